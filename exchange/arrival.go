@@ -56,6 +56,7 @@ type arrival struct {
 	// pull.mu guards what follows.
 	here       int64            // bytes from the start of the piece that are in the file
 	hash       swarm.Hash       // of these bytes
+	direct     int64            // how many of them this node has read from the origin itself
 	att        wire.Attestation // known once the piece is complete
 	from       []*Supplier      // one for each answer that brought blocks
 	fromOrigin bool             // the origin is sending the blocks, and nobody else may
@@ -172,6 +173,9 @@ func (a *arrival) add(at int64, data []byte, from *Supplier, attest func(swarm.H
 		return partial.WritePart(int(a.index), at, data)
 	}, func() {
 		a.here, a.hash = end, hash
+		if from.Source == fromOrigin {
+			a.direct = end
+		}
 		a.signal()
 		if last {
 			p.addPiece(a.index, att, *from)
@@ -263,6 +267,19 @@ func (a *arrival) held() time.Duration {
 		return 0
 	}
 	return max(0, proofWait-time.Since(a.began))
+}
+
+// readable returns up to which offset of the blob a local reader may read blocks, if its range stops
+// at end. Blocks from peers may be wrong, so the last byte of the range waits for the whole piece.
+// The caller holds pull.mu.
+func (a *arrival) readable(end int64) int64 {
+	switch {
+	case end <= a.off+a.direct:
+		return end
+	case a.held() > 0:
+		return a.off
+	}
+	return min(a.off+a.here, end-1)
 }
 
 // lost reports whether the blocks cannot be read from the file any more. The caller holds

@@ -126,12 +126,14 @@ type receiver struct {
 	pull *pull
 	d    digest.Digest
 	data []byte
+	dir  string
 }
 
 func startReceiver(t *testing.T, data []byte) *receiver {
 	t.Helper()
-	n := startNode(t, nodeConfig{zone: "a"})
-	r := &receiver{node: n, d: digest.FromBytes(data), data: data}
+	dir := t.TempDir()
+	n := startNode(t, nodeConfig{zone: "a", dir: dir})
+	r := &receiver{node: n, d: digest.FromBytes(data), data: data, dir: dir}
 	r.pull = n.pulls.getOrStart(r.d)
 	if _, err := n.openPartial(r.pull, int64(len(data))); err != nil {
 		t.Fatal(err)

@@ -314,7 +314,7 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 		return nil, ErrReaderClosed
 	}
 	r := &Reader{
-		x: h.x, pull: h.pull, blob: h.blob, size: h.size, part: h.want.isPart(),
+		x: h.x, pull: h.pull, blob: h.blob, size: h.size, part: h.want.isPart() && n < h.size,
 		start: off, off: off, end: off + n, closed: make(chan struct{}),
 		delivery: h.delivery, reported: off,
 	}
@@ -330,17 +330,31 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 
 // WriteRange writes n bytes from offset off to w as they arrive, or all bytes from there if n < 0.
 // It ends with ctx. One goroutine may call it. It closes the reader of the range before only when
-// it has the next one, so that the exchange goes on fetching the blob.
+// it has the next one, so that the exchange goes on fetching the blob. All ranges of a handle count
+// as one answer: if the blob proves wrong after the first, the others fail.
 func (h *Handle) WriteRange(ctx context.Context, w io.Writer, off, n int64) error {
 	r, err := h.Reader(off, n)
 	if err != nil {
 		return err
 	}
-	h.closeLast()
+	if h.closeLast(); h.last != nil {
+		r.restarts, r.delivered = h.last.restarts, h.last.delivered
+	}
 	h.last = r
 	defer context.AfterFunc(ctx, func() { _ = r.Close() })()
 	_, err = r.WriteTo(w)
 	return err
+}
+
+// Unchecked is for a caller that finishes a range from another source after WriteRange has failed.
+// The last n bytes that WriteRange has written may be wrong. The caller writes the right bytes to check,
+// from the first of these on, before it sends each of them. check fails with ErrRestarted if the client
+// has got others.
+func (h *Handle) Unchecked() (n int64, check io.Writer) {
+	if h.last == nil || h.last.off == h.last.end {
+		return 0, io.Discard
+	}
+	return h.last.unchecked()
 }
 
 func (h *Handle) closeLast() {

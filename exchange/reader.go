@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -29,8 +30,9 @@ const (
 // errMoved says that the pull's file is being replaced, and that the caller has to look again.
 var errMoved = errors.New("file is being replaced")
 
-// Reader reads a range of a blob, waiting for bytes that are on their way. Only one goroutine may
-// read, but any goroutine may call Close.
+// Reader reads a range of a blob, waiting for bytes that are on their way. It returns the last byte of
+// the range only when all of its bytes are checked. Only one goroutine may read, but any goroutine may
+// call Close.
 type Reader struct {
 	x    *Exchange
 	pull *pull       // nil: the blob was complete at Open
@@ -41,16 +43,17 @@ type Reader struct {
 	start, off, end int64
 	ready           int64       // bytes before this offset may be read
 	keeper          pieceKeeper // of the pull, when ready was set
+	commit          commitState // the same
 	pieceSize       int64
 	restarts        int   // pull.restarts when the first bytes were delivered
 	delivered       bool  // the client has got some bytes
 	proof           proof // of the bytes delivered, if the keeper needs one
+	receipt         receipt
 
 	id      uint64 // the number by which the core knows this reader
 	toldOff int64  // the last offset that was posted to the core
 
 	arriving *arrival // the piece at the offset, if only some of its blocks are here
-	shown    *arrival // the last piece of which the client got blocks before the piece was complete
 	blocks   []byte   // holds bytes of such blocks while they are sent
 
 	delivery *Delivery // gets the reports of the reader
@@ -63,6 +66,9 @@ type Reader struct {
 	closeOnce sync.Once
 	closed    chan struct{}
 }
+
+// isWhole reports whether the reader's range is the whole blob.
+func (r *Reader) isWhole() bool { return r.end-r.start == r.size }
 
 // register gives a new reader its number and tells the core of it.
 func (r *Reader) register() {
@@ -142,10 +148,22 @@ func (r *Reader) source(n int64) (int64, io.Reader, error) {
 	return r.keeper.read(r, n)
 }
 
-func (onDisk) read(r *Reader, n int64) (int64, io.Reader, error) {
-	if r.arriving != nil {
+func (p onDisk) read(r *Reader, n int64) (int64, io.Reader, error) {
+	var err error
+	switch last := r.off+n == r.end; {
+	case r.arriving != nil:
 		return r.nextArriving(n)
+	case r.commit == committed:
+		err = p.checkComplete(r.off, n)
+	case r.commit == committing && last && n > 1:
+		n--
+	case r.commit == committing && last:
+		err = r.awaitCommit()
 	}
+	if err != nil {
+		return 0, nil, err
+	}
+	r.receipt.fileEnd = r.off + n
 	f, err := r.openFile()
 	if err == errMoved { // the exchange stops before the blob is durable
 		err = ErrClosed
@@ -192,6 +210,9 @@ func (r *Reader) await() error {
 	var blocked time.Time
 	for {
 		changed, block, held, err := r.update()
+		if r.commit == commitFailed && r.receipt.fileEnd > 0 {
+			err = cmp.Or(r.recheckFile(r.receipt.fileEnd), err)
+		}
 		if changed == nil || err != nil {
 			if !blocked.IsZero() {
 				r.waited(time.Since(blocked))
@@ -223,21 +244,22 @@ func (r *Reader) update() (changed, block <-chan struct{}, held time.Duration, e
 	p := r.pull
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.phase == failed {
+	if r.commit = p.disk.commit; p.phase == failed {
 		return nil, nil, 0, p.err
 	}
 	if p.pieces.size != r.size {
 		return nil, nil, 0, fmt.Errorf("read %s: %d bytes, now %d: %w", p.digest, r.size, p.pieces.size, ErrSize)
 	}
-	if p.restarts != r.restarts || r.shown != nil && r.shown.dropped {
+	if p.restarts != r.restarts || r.receipt.arrival != nil && r.receipt.arrival.dropped {
 		if r.delivered {
 			return nil, nil, 0, fmt.Errorf("read %s: %w", p.digest, ErrRestarted)
 		}
-		r.restarts, r.proof, r.shown = p.restarts, proof{}, nil
+		r.restarts, r.proof, r.receipt = p.restarts, proof{}, receipt{}
 		r.closeFile() // it may have been replaced
 	}
 	r.keeper, r.pieceSize = p.keeper, p.pieces.layout.PieceSize
-	if r.ready, r.arriving = p.keeper.readable(r.off, r.end, r.part); r.ready > r.off {
+	r.ready, r.arriving = p.keeper.readable(r.off, r.end, r.part)
+	if r.receipt.addPieces(p, r.start, r.ready); r.ready > r.off {
 		return nil, nil, 0, nil
 	}
 	if r.arriving != nil {
@@ -260,7 +282,7 @@ func (p onDisk) readable(off, end int64, part bool) (ready int64, arriving *arri
 	switch {
 	case p.phase == verified:
 		return end, nil
-	case p.phase != filling, p.doubted && !part && p.pieces.size <= maxDoubted:
+	case p.phase != filling, p.disk.commit == commitFailed, p.doubted && !part && p.pieces.size <= maxDoubted:
 		return off, nil
 	case part && p.pieces.count < l.Pieces():
 		last++
@@ -272,8 +294,8 @@ func (p onDisk) readable(off, end int64, part bool) (ready int64, arriving *arri
 		ready = start + n
 	}
 	if i := l.Piece(off); ready == off && i < last {
-		if arriving = p.arrivals[i]; arriving != nil && arriving.held() == 0 {
-			ready = max(off, arriving.off+arriving.here)
+		if arriving = p.arrivals[i]; arriving != nil {
+			ready = max(off, arriving.readable(end))
 		}
 	}
 	return min(ready, end), arriving
@@ -292,7 +314,8 @@ func (r *Reader) nextArriving(n int64) (int64, io.Reader, error) {
 	} else if err != nil {
 		return 0, nil, err
 	}
-	r.shown = r.arriving
+	r.receipt.addBlocks(r.arriving, r.off, b)
+	r.receipt.fileEnd = r.off + int64(len(b))
 	return int64(len(b)), bytes.NewReader(b), nil
 }
 

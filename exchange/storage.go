@@ -26,6 +26,8 @@ type pieceKeeper interface {
 	keep(ctx context.Context, x *Exchange, piece arrivedPiece) (kept bool, err error)
 	// readable returns how far a local reader at offset off may read. part is as in Reader.
 	readable(off, end int64, part bool) (ready int64, arriving *arrival)
+	// hash returns the attested hash of a piece that is here.
+	hash(i swarm.PieceIndex) swarm.Hash
 	// read returns up to n readable bytes at the reader's offset, as Reader.source does.
 	read(r *Reader, n int64) (int64, io.Reader, error)
 	// refusal returns why pieces do not go into the blob's file, or nil while they do.
@@ -41,6 +43,26 @@ func (onDisk) hasRoom(swarm.PieceIndex) bool { return true }
 func (onDisk) refusal() error                { return nil }
 func (onDisk) close()                        {}
 
+func (p onDisk) hash(i swarm.PieceIndex) swarm.Hash {
+	switch {
+	case p.disk.complete != nil:
+		return swarm.Hash(p.disk.complete.Hash(int(i)))
+	case p.disk.partial != nil:
+		return swarm.Hash(p.disk.partial.Hash(int(i)))
+	}
+	return swarm.Hash{}
+}
+
+// commitState says whether the disk has confirmed that it holds the bytes of a blob.
+type commitState uint8
+
+const (
+	unverified   commitState = iota // the blob is not verified yet
+	committing                      // it is verified, and being made durable
+	committed                       // it is complete in the store
+	commitFailed                    // the file may have lost bytes
+)
+
 // diskBlob is the blob of a pull on disk. tasks has its own lock; pull.mu guards the other fields.
 type diskBlob struct {
 	tasks taskQueue // runs open, verify, reset and close in the order the core asked for
@@ -48,6 +70,7 @@ type diskBlob struct {
 	partial  *store.Partial                     // until the blob is complete
 	complete *store.Blob                        // after that
 	file     *os.File                           // of either one, for uploads
+	commit   commitState                        // how far the first is on its way to the second
 	writes   map[swarm.PieceIndex]chan struct{} // pieces being written; closed when written
 	resets   int                                // resets to carry out before another piece is written
 	openSize int64                              // size of the blob that the core believes to be open; -1: none
@@ -217,7 +240,7 @@ func (x *Exchange) useStored(p *pull) bool {
 	p.mu.Lock()
 	p.disk.complete, p.disk.file = blob, f
 	p.pieces = newPieces(blob.Size(), swarm.FullBitmap(swarm.LayoutOf(blob.Size()).Pieces()))
-	p.phase = verified
+	p.phase, p.disk.commit = verified, committed
 	p.signal()
 	p.mu.Unlock()
 	x.finishPull(p)
@@ -358,7 +381,7 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 			return
 		}
 		p.mu.Lock()
-		p.phase = verified
+		p.phase, p.disk.commit = verified, committing
 		p.signal()
 		p.mu.Unlock()
 		for _, e := range p.attesters.convict(partial) {
@@ -392,7 +415,8 @@ func (x *Exchange) commit(ctx context.Context, p *pull, partial *store.Partial) 
 	x.disk.recovered(false)
 	p.users.retain()
 	p.mu.Lock()
-	p.disk.complete, p.disk.partial = blob, nil
+	p.disk.complete, p.disk.partial, p.disk.commit = blob, nil, committed
+	p.signal()
 	p.mu.Unlock()
 	_ = partial.Close()
 	log.Infow("blob complete", "blob", p.digest, "image", p.origins.repository(), "bytes", partial.Size(),
@@ -455,6 +479,17 @@ func (p *pull) resetPartial() error {
 	p.disk.resets--
 	p.signal()
 	return err
+}
+
+// checkComplete checks n bytes at offset off of the complete blob, as store.Blob.Check does.
+func (p *pull) checkComplete(off, n int64) error {
+	p.mu.Lock()
+	blob := p.disk.complete
+	p.mu.Unlock()
+	if blob == nil { // the last handle was closed
+		return ErrReaderClosed
+	}
+	return blob.Check(off, n)
 }
 
 // openFile opens the blob's file, complete or partial. It returns errMoved while there is none.

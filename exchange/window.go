@@ -69,7 +69,7 @@ func (x *Exchange) openWindow(p *pull, size int64, err error) *window {
 	}
 	if p.phase == verified && p.disk.partial != nil {
 		// No reader may finish from the file unchecked, even if there is no memory for the window.
-		p.phase = filling
+		p.phase, p.disk.commit = filling, commitFailed
 		p.disk.closeFile()
 		if isClosed(p.left) { // endPull has spared the readers of a verified blob
 			p.fail(err)
@@ -150,6 +150,13 @@ func (w *window) piece(i swarm.PieceIndex) (arrivedPiece, bool) {
 		return piece, true
 	}
 	return arrivedPiece{}, false
+}
+
+func (w *window) hash(i swarm.PieceIndex) swarm.Hash {
+	if piece, ok := w.piece(i); ok {
+		return piece.att.Hash
+	}
+	return onDisk{w.p}.hash(i)
 }
 
 func (w *window) refusal() error { return w.err }
@@ -241,7 +248,7 @@ func (w *window) prove(r *Reader, l swarm.Layout, file io.ReaderAt, piece arrive
 	off, n := l.Span(l.Piece(r.off))
 	s, end := &r.proof, off+n
 	switch {
-	case (r.start > 0 || r.end < r.size) && l.Pieces() > 1:
+	case !r.isWhole() && l.Pieces() > 1:
 		return nil // a part cannot prove the whole
 	case s.to == end && s.last == piece.att.Hash:
 		return nil

@@ -1,0 +1,158 @@
+package exchange
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"hash"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// receipt says, by their hashes, which bytes a reader has given to its client. With it they can be
+// checked later: against the file if the disk is in doubt, and against the origin if that has to send
+// the rest of the answer.
+type receipt struct {
+	pieces []span // complete ones, from the reader's first on, with their attested hashes
+
+	// What the client has got of a piece that is not complete. arrival is nil if there is none.
+	arrival *arrival
+	blocks  span
+	sum     hash.Hash
+
+	fileEnd int64 // the bytes before this offset were read from the blob's file
+}
+
+// span is n bytes of a blob from offset off, and their SHA-256.
+type span struct {
+	off, n int64
+	hash   swarm.Hash
+}
+
+// addPieces notes the complete pieces that have bytes from start up to end. The caller holds p.mu.
+func (rc *receipt) addPieces(p *pull, start, end int64) {
+	l := p.pieces.layout
+	for i := l.Piece(start) + swarm.PieceIndex(len(rc.pieces)); p.pieces.have.Has(i); i++ {
+		off, n := l.Span(i)
+		if off >= end {
+			break
+		}
+		rc.pieces = append(rc.pieces, span{off, n, p.keeper.hash(i)})
+	}
+	if rc.arrival != nil && p.pieces.have.Has(rc.arrival.index) {
+		rc.arrival = nil // its blocks have proved right, or it would have been dropped
+	}
+}
+
+// addBlocks notes bytes at offset off that belong to a piece which is still arriving.
+func (rc *receipt) addBlocks(a *arrival, off int64, data []byte) {
+	if rc.arrival != a {
+		rc.arrival, rc.blocks, rc.sum = a, span{off: off}, sha256.New()
+	}
+	_, _ = rc.sum.Write(data)
+	rc.blocks.n += int64(len(data))
+	rc.blocks.hash = swarm.Hash(rc.sum.Sum(nil))
+}
+
+// piecesBefore returns the pieces that begin before offset end.
+func (rc *receipt) piecesBefore(end int64) []span {
+	if i := slices.IndexFunc(rc.pieces, func(s span) bool { return s.off >= end }); i >= 0 {
+		return rc.pieces[:i:i]
+	}
+	return slices.Clip(rc.pieces)
+}
+
+// unchecked implements Handle.Unchecked.
+func (r *Reader) unchecked() (n int64, check io.Writer) {
+	var spans []span
+	if r.isWhole() {
+		spans = r.receipt.piecesBefore(r.off)
+	}
+	if r.receipt.arrival != nil {
+		spans = append(spans, r.receipt.blocks)
+	}
+	if len(spans) == 0 {
+		return 0, io.Discard
+	}
+	return r.off - spans[0].off, &spanChecker{spans: spans, sum: sha256.New()}
+}
+
+// spanChecker takes the bytes of spans that follow each other. Its Write fails with ErrRestarted at
+// the end of a span that has another hash. It ignores bytes after the last span.
+type spanChecker struct {
+	spans []span
+	sum   hash.Hash // of the bytes of spans[0] so far
+	got   int64
+}
+
+func (c *spanChecker) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0 && len(c.spans) > 0; {
+		s := c.spans[0]
+		n := min(int64(len(rest)), s.n-c.got)
+		_, _ = c.sum.Write(rest[:n])
+		if rest, c.got = rest[n:], c.got+n; c.got < s.n {
+			break
+		}
+		if swarm.Hash(c.sum.Sum(nil)) != s.hash {
+			return 0, fmt.Errorf("%d bytes at %d: %w", s.n, s.off, ErrRestarted)
+		}
+		c.spans, c.got = c.spans[1:], 0
+		c.sum.Reset()
+	}
+	return len(p), nil
+}
+
+// If the disk fails to write a page of the blob's file, the kernel may drop the page, and the file
+// then has other bytes. Only the commit tells whether that has happened. A lost page stays lost, so a
+// piece that still has its hash was right when the client got it.
+
+// hashTime is about how long it takes to hash one byte.
+const hashTime = time.Nanosecond
+
+// awaitCommit is called before the last byte of a range, while the blob is being made durable. It
+// returns nil if the commit succeeds or the file still has the right bytes. A slow disk holds the
+// client up no longer than it takes to check that.
+func (r *Reader) awaitCommit() error {
+	p := r.pull
+	patience := time.NewTimer(time.Duration(r.end-r.start) * hashTime)
+	defer patience.Stop()
+	for {
+		p.mu.Lock()
+		state, changed := p.disk.commit, p.changed
+		p.mu.Unlock()
+		switch state {
+		case committed:
+			return nil
+		case commitFailed:
+			return r.recheckFile(r.end)
+		}
+		select {
+		case <-changed:
+		case <-patience.C:
+			return r.recheckFile(r.end)
+		case <-r.closed:
+			return ErrReaderClosed
+		}
+	}
+}
+
+// recheckFile hashes again the pieces that the reader reads from the file before offset end. It
+// returns ErrRestarted if one of them has changed or cannot be read.
+func (r *Reader) recheckFile(end int64) error {
+	f, err := r.openFile()
+	check := &spanChecker{spans: r.receipt.piecesBefore(end), sum: sha256.New()}
+	for err == nil && len(check.spans) > 0 {
+		s := check.spans[0]
+		_, err = io.CopyN(check, io.NewSectionReader(f, s.off, s.n), s.n)
+	}
+	switch {
+	case err == nil:
+		r.receipt.fileEnd = 0
+		return nil
+	case isClosed(r.closed):
+		return ErrReaderClosed
+	}
+	return fmt.Errorf("read %s: %w: the disk has lost a piece (%v)", r.pull.digest, ErrRestarted, err)
+}

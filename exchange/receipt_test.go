@@ -1,0 +1,223 @@
+package exchange
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// client takes the bytes of an answer, and counts them for other goroutines.
+type client struct {
+	data bytes.Buffer
+	got  atomic.Int64
+}
+
+func (c *client) Write(p []byte) (int, error) {
+	defer c.got.Add(int64(len(p)))
+	return c.data.Write(p)
+}
+
+// writeRange starts to write a range to a new client. The channel gets the result.
+func writeRange(ctx context.Context, h *Handle, off, n int64) (*client, <-chan error) {
+	c, ended := new(client), make(chan error, 1)
+	go func() { ended <- h.WriteRange(ctx, c, off, n) }()
+	return c, ended
+}
+
+// fourBlocks makes a peer send four blocks of piece 0, with a wrong byte in the second if damaged is
+// set. It returns that peer, and a handle that gets the blocks as if they had waited for proofWait.
+func (r *receiver) fourBlocks(t *testing.T, damaged bool) (*sender, *Handle) {
+	t.Helper()
+	from := startSender(t, r.node, r.data, func(s *sender) {
+		if s.until = 4 * testBlock; damaged {
+			wrongByte(r.data, testBlock)(s)
+		}
+	})
+	fetched := make(chan swarm.Failure, 1)
+	go func() { fetched <- r.fetch(t.Context(), from) }()
+	t.Cleanup(func() { <-fetched })
+	testkit.Eventually(t, "four blocks", func() bool { return r.here() == 4*testBlock })
+	r.pull.mu.Lock()
+	r.pull.arrivals[0].began = time.Time{}
+	r.pull.mu.Unlock()
+	h := &Handle{x: r.Exchange, pull: r.pull, size: int64(len(r.data))}
+	t.Cleanup(h.closeLast)
+	return from, h
+}
+
+// A range that ends among the blocks of a peer gets its last byte only if the whole piece proves right.
+func TestRangeEndsOnlyWithCheckedBytes(t *testing.T) {
+	const off, n = 100, 3 * testBlock
+	data, _ := content(4<<20, 50)
+	for name, want := range map[string]error{"healthy peer": nil, "damaged peer": ErrRestarted} {
+		t.Run(name, func(t *testing.T) {
+			from, h := startReceiver(t, data).fourBlocks(t, want != nil)
+			c, ended := writeRange(t.Context(), h, off, n)
+			testkit.Eventually(t, "the blocks", func() bool { return c.got.Load() >= n-1 })
+			close(from.resume)
+			if err := <-ended; !errors.Is(err, want) {
+				t.Errorf("got %v, want %v", err, want)
+			}
+			if got := c.data.Bytes(); want == nil && !bytes.Equal(got, data[off:off+n]) || want != nil && len(got) != n-1 {
+				t.Errorf("the client has %d of %d bytes", len(got), n)
+			}
+		})
+	}
+}
+
+// What this node reads from the origin is what the client would get there, so a range does not wait
+// for the rest of its piece.
+func TestRangeFromOriginEndsAtOnce(t *testing.T) {
+	data, d := content(4<<20, 51)
+	o := newOrigin(data)
+	o.gate, o.before = make(chan struct{}), 3*testBlock
+	startNode(t, nodeConfig{zone: "a", origin: o}).pullPart(t, data, d, 100, testBlock, true)
+}
+
+// After an answer has broken off, the right bytes show whether the client has got wrong ones.
+func TestUncheckedBytesAreCompared(t *testing.T) {
+	data, _ := content(4<<20, 52)
+	size := int64(len(data))
+	for name, row := range map[string]struct {
+		off  int64
+		want error
+	}{
+		"right blob": {0, nil}, "wrong blob": {0, ErrRestarted}, "right range": {100, nil}, "wrong range": {100, ErrRestarted},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, h := startReceiver(t, data).fourBlocks(t, row.want != nil)
+			ctx, cancel := context.WithCancel(t.Context())
+			c, ended := writeRange(ctx, h, row.off, size-row.off)
+			testkit.Eventually(t, "the blocks", func() bool { return c.got.Load() == 4*testBlock-row.off })
+			cancel()
+			<-ended
+			n, check := h.Unchecked()
+			if _, err := check.Write(data[row.off:]); n != c.got.Load() || !errors.Is(err, row.want) {
+				t.Errorf("%d bytes are unchecked; the check: %v", n, err)
+			}
+		})
+	}
+}
+
+// storePieces gives a receiver pieces of data, and signs their hashes whether they are right or not.
+func (r *receiver) storePieces(data []byte, first, end swarm.PieceIndex) {
+	r.t.Helper()
+	_, l := r.pull.layout()
+	f := originFetch{x: r.Exchange, pull: r.pull, layout: l, FetchOrigin: swarm.FetchOrigin{Digest: r.d}}
+	f.restarts = r.pull.restarts
+	for i := first; i < end; i++ {
+		off, n := l.Span(i)
+		if err := f.storePiece(r.t.Context(), arrivedPiece{index: i, restarts: f.restarts, data: data[off : off+n]}); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+}
+
+// A piece with a signed hash may still be a lie. In a whole blob it counts as unchecked.
+func TestSignedPiecesOfWholeBlobAreUnchecked(t *testing.T) {
+	data, _ := content(4<<20, 53)
+	lie := bytes.Clone(data)
+	lie[swarm.MinPieceSize+1] ^= 1
+	r := startReceiver(t, data)
+	r.storePieces(lie, 0, 3)
+	h := &Handle{x: r.Exchange, pull: r.pull, size: int64(len(data))}
+	ctx, cancel := context.WithCancel(t.Context())
+	c, ended := writeRange(ctx, h, 0, -1)
+	testkit.Eventually(t, "three pieces", func() bool { return c.got.Load() == 3*swarm.MinPieceSize })
+	cancel()
+	<-ended
+	n, check := h.Unchecked()
+	if _, err := check.Write(data); n != c.got.Load() || !errors.Is(err, ErrRestarted) {
+		t.Errorf("%d bytes are unchecked; the check: %v", n, err)
+	}
+}
+
+// If the blob proves wrong between two ranges of one answer, the second one fails.
+func TestRangesOfOneAnswerFailTogether(t *testing.T) {
+	data, d := content(4<<20, 54)
+	r := startReceiver(t, data)
+	r.storePieces(make([]byte, len(data)), 0, 1)
+	h := &Handle{x: r.Exchange, pull: r.pull, size: int64(len(data))}
+	defer h.closeLast()
+	if err := h.WriteRange(t.Context(), io.Discard, 0, 100); err != nil {
+		t.Fatal(err)
+	}
+	r.pull.mu.Lock()
+	r.pull.restart()
+	r.pull.mu.Unlock()
+	if err := h.WriteRange(t.Context(), io.Discard, 200, 100); !errors.Is(err, ErrRestarted) {
+		t.Errorf("the second range of %s: %v", d, err)
+	}
+}
+
+// Between the check of the digest and the commit, the disk may lose pages. A client that may have got
+// such a page does not get the last byte. Other clients do, without waiting for a disk that hangs.
+func TestLastByteWaitsForTheDisk(t *testing.T) {
+	data, d := content(4<<20, 55)
+	size := int64(len(data))
+	for name, row := range map[string]struct {
+		off, n      int64
+		commitFails bool // after the client has got the first piece
+		want        error
+	}{
+		"the commit hangs":                {0, size, false, nil},
+		"a page is lost":                  {0, size, false, ErrRestarted},
+		"a page of a range is lost":       {50, 100, false, ErrRestarted},
+		"the commit fails":                {0, size, true, nil},
+		"it fails, and has lost a page":   {0, size, true, ErrRestarted},
+		"a page outside a range was lost": {size - 100, 100, false, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := startReceiver(t, data)
+			p := r.pull
+			r.storePieces(data, 0, swarm.PieceIndex(size/swarm.MinPieceSize))
+			p.mu.Lock()
+			p.phase, p.disk.commit = verified, committing
+			p.mu.Unlock()
+			if row.want != nil || row.off > 0 {
+				losePage(t, filepath.Join(r.dir, "partial", "sha256", d.Encoded()))
+			}
+			reader, err := (&Handle{x: r.Exchange, pull: p, size: size}).Reader(row.off, row.n)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer reader.Close()
+			var got bytes.Buffer
+			if row.commitFails {
+				p.users.join(Want{})
+				defer p.release()
+				if _, err := io.CopyN(&got, reader, swarm.MinPieceSize); err != nil || r.openWindow(p, size, os.ErrNotExist) == nil {
+					t.Fatalf("no window after the first piece: %v", err)
+				}
+			}
+			if _, err := reader.WriteTo(&got); !errors.Is(err, row.want) {
+				t.Errorf("got %v, want %v", err, row.want)
+			}
+			if whole := int64(got.Len()) == row.n; whole != (row.want == nil) || whole && !bytes.Equal(got.Bytes(), data[row.off:][:row.n]) {
+				t.Errorf("the client has %d of %d bytes", got.Len(), row.n)
+			}
+		})
+	}
+}
+
+// losePage overwrites the first page of a file with zeros.
+func losePage(t *testing.T, name string) {
+	t.Helper()
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
+	if err == nil {
+		_, err = f.Write(make([]byte, 4096))
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
