@@ -60,18 +60,33 @@ func (d *delivery) openRegistry(ctx context.Context) (Blob, error) {
 	return d.m.origin.Blobs.Open(ctx, d.want)
 }
 
+// Unchecked is a Blob whose WriteRange may write bytes before it has checked them, as long as it has
+// not come to the end of the range.
+type Unchecked interface {
+	// Unchecked says, after WriteRange has failed, how many of the last bytes that it has written may be
+	// wrong. For a whole blob these are all or none. check takes the right bytes from the first of them
+	// on, and fails if they differ.
+	Unchecked() (n int64, check io.Writer)
+}
+
 // finishFromRegistry writes the rest of a part of the blob to the client, which has got the first
 // bytes of the part from the mesh.
 //
-// Peers may have lied about those: the answer must not end as if it were right. So the last bytes of a
-// whole blob go out only if its digest is right. If the mesh has lost the first bytes too, the client
-// finds out by itself.
+// Peers may have lied about those: the answer must not end as if it were right. So what the mesh has
+// not checked is read again and compared, and the last bytes of a whole blob go out only if its digest
+// is right.
 func (d *delivery) finishFromRegistry(ctx context.Context, w io.Writer, off, n, sent int64) error {
-	whole := n == d.Size()
-	var sum stdhash.Hash // of the bytes that the client has got; nil if nobody can tell
-	if whole {
+	again, check := int64(0), io.Discard
+	if blob, ok := d.Blob.(Unchecked); ok {
+		again, check = blob.Unchecked()
+	}
+	from := off + sent - again
+	if n < d.Size() {
+		w = io.MultiWriter(check, &restWriter{w, again})
+	} else {
+		w = io.MultiWriter(check, &lastChecked{&restWriter{w, sent}, d.rq.digest.Algorithm().Hash(), d.rq.digest, n})
 		var err error
-		if sum, err = d.sumOf(ctx, sent); errors.Is(err, ErrCorrupt) {
+		if from, err = d.reread(ctx, w, sent); err != nil {
 			return err
 		}
 	}
@@ -83,29 +98,40 @@ func (d *delivery) finishFromRegistry(ctx context.Context, w io.Writer, off, n, 
 	if blob.Size() != d.Size() {
 		return fmt.Errorf("blob %s has %d bytes at the registry, and %d in the mesh", d.rq.digest, blob.Size(), d.Size())
 	}
-	if whole && sum == nil {
-		w = &restWriter{w, sent} // the registry's client checks the digest of a whole blob
-	} else {
-		off, n = off+sent, n-sent
-	}
-	if sum != nil {
-		w = &lastChecked{w, sum, d.rq.digest, n}
-	}
-	return watchStalls(ctx, w, d.m.cfg.StallTimeout, d.m.cfg.StallTimeout, func(ctx context.Context, w io.Writer) error { return blob.WriteRange(ctx, w, off, n) })
+	return watchStalls(ctx, w, d.m.cfg.StallTimeout, d.m.cfg.StallTimeout, func(ctx context.Context, w io.Writer) error {
+		return blob.WriteRange(ctx, w, from, off+n-from)
+	})
 }
 
-// rereadPatience is how long sumOf waits for the next bytes. They are on disk, or gone.
+// rereadPatience is how long reread waits for the next bytes. They are on disk, or gone.
 const rereadPatience = 10 * time.Second
 
-// sumOf returns the hash of the first n bytes of the blob, which the mesh has delivered before, or
-// nil and an error.
-func (d *delivery) sumOf(ctx context.Context, n int64) (stdhash.Hash, error) {
-	sum := d.rq.digest.Algorithm().Hash()
-	err := watchStalls(ctx, sum, rereadPatience, rereadPatience, func(ctx context.Context, w io.Writer) error { return d.Blob.WriteRange(ctx, w, 0, n) })
-	if err != nil {
-		return nil, err
+// reread writes the first n bytes of the blob, which the mesh has delivered before, to w as far as the
+// mesh still has them, and returns how many these are. It fails only if they have proved wrong.
+func (d *delivery) reread(ctx context.Context, w io.Writer, n int64) (int64, error) {
+	first := &firstWriter{Writer: w, left: n}
+	err := watchStalls(ctx, first, rereadPatience, rereadPatience, func(ctx context.Context, w io.Writer) error {
+		return d.Blob.WriteRange(ctx, w, 0, d.Size()) // of a shorter range, the last byte would be held back
+	})
+	if first.err != nil || errors.Is(err, ErrCorrupt) {
+		return 0, err
 	}
-	return sum, nil
+	return n - first.left, nil
+}
+
+// firstWriter passes on the first bytes that it gets, and then fails with io.EOF.
+type firstWriter struct {
+	io.Writer
+	left int64
+	err  error // of Writer
+}
+
+func (w *firstWriter) Write(p []byte) (n int, err error) {
+	n, w.err = w.Writer.Write(p[:min(int64(len(p)), w.left)])
+	if w.left -= int64(n); w.err == nil && w.left == 0 {
+		return n, io.EOF
+	}
+	return n, w.err
 }
 
 // lastChecked passes the rest of a blob on, but its last bytes only if the digest of the whole is right.
@@ -124,7 +150,7 @@ func (w *lastChecked) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-// restWriter passes a blob on to the client without the first bytes, which the client has got.
+// restWriter passes bytes on to the client without the first ones, which the client has got.
 type restWriter struct {
 	io.Writer
 	skip int64 // bytes still to be left out

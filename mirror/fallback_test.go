@@ -1,0 +1,85 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+)
+
+// hastyBlobs is a mesh that has not checked the bytes from offset from on when it fails.
+type hastyBlobs struct {
+	Blobs
+	from int64
+}
+
+func (m hastyBlobs) Open(ctx context.Context, want BlobWant) (Blob, error) {
+	b, err := m.Blobs.Open(ctx, want)
+	if err != nil {
+		return nil, err
+	}
+	open := b.(*openBlob)
+	return hastyBlob{b, open.data[m.from:open.cutAt]}, nil
+}
+
+type hastyBlob struct {
+	Blob
+	unchecked []byte
+}
+
+func (b hastyBlob) Unchecked() (int64, io.Writer) {
+	return int64(len(b.unchecked)), &comparer{b.unchecked}
+}
+
+// comparer fails if the first bytes that it gets are not the expected ones.
+type comparer struct{ expected []byte }
+
+func (c *comparer) Write(p []byte) (int, error) {
+	n := min(len(p), len(c.expected))
+	if !bytes.Equal(p[:n], c.expected[:n]) {
+		return 0, ErrCorrupt
+	}
+	c.expected = c.expected[n:]
+	return len(p), nil
+}
+
+// The registry finishes an answer only if the unchecked bytes that the client has got from the mesh are
+// the same as its own. That holds for a range, and for a blob that the mesh cannot read again.
+func TestRegistryFinishesOnlyRightBytes(t *testing.T) {
+	const size, cutAt = 1 << 20, 300_000
+	for name, row := range map[string]struct {
+		header          string
+		first, from     int64
+		lost, wrongByte bool
+	}{
+		"range":                       {header: "bytes=1000-", first: 1000, from: 200_000},
+		"range with a wrong byte":     {header: "bytes=1000-", first: 1000, from: 200_000, wrongByte: true},
+		"blob":                        {},
+		"blob with a wrong byte":      {wrongByte: true},
+		"lost blob":                   {lost: true},
+		"lost blob with a wrong byte": {lost: true, wrongByte: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, _, b, target := newBlobWorld(t, Config{}, size)
+			right := bytes.Clone(b.data)
+			w.direct.add(right)
+			w.Mirror.blobs = hastyBlobs{w.Mirror.blobs, row.from}
+			b.cutAt, b.cutErr, b.lost = cutAt, errors.New("gone"), row.lost
+			if row.wrongByte {
+				b.data[cutAt-1] ^= 1
+			}
+			rec, req := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, target, nil)
+			req.Header.Set("Range", row.header)
+			defer func() {
+				cut, got := recover() == http.ErrAbortHandler, rec.Body.Bytes()
+				if cut != row.wrongByte || cut && len(got) >= len(right[row.first:]) || !cut && !bytes.Equal(got, right[row.first:]) {
+					t.Errorf("cut off: %v, after %d bytes", cut, len(got))
+				}
+			}()
+			w.ServeHTTP(rec, req)
+		})
+	}
+}
