@@ -114,7 +114,7 @@ func New(cfg Config, h host.Host) *Files {
 	f.client = file.New(file.Config{Control: f.control(cfg.Allow.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
 	f.gatewayClient = file.New(file.Config{Control: f.control(cfg.Gateway.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
 	if h := cfg.Hub; h != nil {
-		f.hubClient = file.New(file.Config{Control: f.control(h.mayBeAt), Proxies: h.Proxies, RootCAs: h.RootCAs, MaxConns: maxHubConns})
+		f.hubClient = file.New(file.Config{Control: f.control(h.mayBeAt), Proxies: h.Proxies, RootCAs: h.RootCAs})
 	}
 	f.stop = func() {}
 	if h != nil {

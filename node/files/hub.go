@@ -24,8 +24,6 @@ import (
 const (
 	// privateHub stands for hub.Registry in messages about files that the hub gives only to some clients.
 	privateHub = "private." + hub.Registry
-
-	maxHubConns = 64
 )
 
 // Hub says how to reach the hub for models and datasets.

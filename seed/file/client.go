@@ -19,6 +19,7 @@ import (
 
 const (
 	maxRedirects = 50               // of one request, as many as curl follows
+	maxConns     = 1024             // to one host: so many that slow downloads hold up no other
 	probeTimeout = 15 * time.Second // for the answer to a HEAD; a GET follows
 )
 
@@ -38,8 +39,6 @@ type Config struct {
 	// HeaderTimeout is the longest wait for the answer's header, IdleTimeout that for the next
 	// byte of its body. Default 30 s.
 	HeaderTimeout, IdleTimeout time.Duration
-	// MaxConns is the maximum number of connections per host. Default 16.
-	MaxConns int
 	// UserAgent is sent if the request has none. Default "meshd".
 	UserAgent string
 }
@@ -57,7 +56,6 @@ func New(cfg Config) *Client {
 	cfg.DialTimeout = cmp.Or(cfg.DialTimeout, 10*time.Second)
 	cfg.HeaderTimeout = cmp.Or(cfg.HeaderTimeout, 30*time.Second)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 30*time.Second)
-	cfg.MaxConns = cmp.Or(cfg.MaxConns, 16)
 	cfg.UserAgent = cmp.Or(cfg.UserAgent, "meshd")
 	if cfg.RootCAs == nil {
 		cfg.RootCAs = func() *x509.CertPool { return nil }
@@ -79,7 +77,7 @@ func (cfg Config) newTransport(w way) *http.Transport {
 		dialer.Control = cfg.Control
 	}
 	t := route.NewTransport(dialer.DialContext, &tls.Config{RootCAs: w.roots, MinVersion: tls.VersionTLS12}, w.proxy)
-	t.TLSHandshakeTimeout, t.ResponseHeaderTimeout, t.MaxConnsPerHost = cfg.DialTimeout, cfg.HeaderTimeout, cfg.MaxConns
+	t.TLSHandshakeTimeout, t.ResponseHeaderTimeout, t.MaxConnsPerHost = cfg.DialTimeout, cfg.HeaderTimeout, maxConns
 	return t
 }
 

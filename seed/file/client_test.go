@@ -661,3 +661,33 @@ func FuzzVersion(f *testing.F) {
 		}
 	})
 }
+
+// A hundred downloads that take long hold up no other request to their server.
+func TestSlowDownloadsHoldUpNoOthers(t *testing.T) {
+	s := newSite(t, 1000, func(s *site) {
+		s.before = func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path != "/slow" {
+				return false
+			}
+			w.Header().Set("ETag", s.etag)
+			w.Header().Set("Content-Length", "1000")
+			_, _ = w.Write(s.data[:1])
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+			return true
+		}
+	})
+	c := newClient(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for i := range 100 {
+		body, err := c.Read(ctx, parse(t, s.URL+"/slow"), Version{ETag: s.etag, Size: 1000}, 0, -1)
+		if err != nil {
+			t.Fatalf("download %d: %v", i, err)
+		}
+		defer body.Close()
+	}
+	if got, _, err := s.read(t, c, 0, -1); err != nil || !bytes.Equal(got, s.data) {
+		t.Errorf("another file: %d bytes, %v", len(got), err)
+	}
+}

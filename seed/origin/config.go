@@ -31,7 +31,11 @@ const (
 	// maxRetryAfter is the longest Retry-After to wait for; a longer one is returned to the caller.
 	maxRetryAfter = 10 * time.Second
 
-	maxConns  = 64      // connections per host
+	// maxConns is how many connections to one host there may be for blobs, and how many more for all
+	// other requests. That is as many as a node has clients at most, so requests that hang hold up no
+	// others.
+	maxConns = 1024
+
 	userAgent = "meshd" // of requests that have none of a client (agent.go)
 )
 

@@ -17,6 +17,7 @@ type transports = route.Pool[transportKey]
 type transportKey struct {
 	allowed addressKinds
 	proxy   url.URL // empty without a proxy
+	blobs   bool    // they have connections of their own: a seed reads them for many hosts, and for minutes
 }
 
 func newTransports(dial dialer, trust *tls.Config) *transports {

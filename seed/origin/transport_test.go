@@ -201,3 +201,40 @@ func TestFirstNameserverDead(t *testing.T) {
 		}
 	})
 }
+
+// Hundreds of layers and manifests that take long hold up no other request to their registry.
+func TestSlowAnswersHoldUpNoOthers(t *testing.T) {
+	const slow = 200
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", "1000")
+		if !strings.Contains(r.URL.Path, "/slow/") {
+			_, _ = w.Write(content)
+			return
+		}
+		_, _ = w.Write(content[:1])
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	}))
+	defer srv.Close()
+	c, err := New(Config{Registries: named("reg.test", Registry{URL: srv.URL})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for i := range slow + 1 {
+		layer := wholeBlob()
+		if i < slow {
+			layer.Repository = "slow"
+		}
+		body, err := c.Blob(t.Context(), layer)
+		if err != nil {
+			t.Fatalf("layer %d: %v", i, err)
+		}
+		defer body.Close()
+		resp, err := c.Do(t.Context(), Request{Ref: layer.Ref, Path: "manifests/v1"})
+		if err != nil {
+			t.Fatalf("manifest %d: %v", i, err)
+		}
+		defer resp.Body.Close()
+	}
+}

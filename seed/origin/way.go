@@ -29,7 +29,7 @@ func (ep *endpoint) wayTo(ctx context.Context, u *url.URL, allowed addressKinds,
 	ts := ep.connections().to(own)
 	proxy := ep.proxies.For(u)
 	if proxy == nil {
-		return way{transport: ts.Get(transportKey{allowed: allowed})}, nil
+		return way{transport: ts.Get(transportKey{allowed: allowed, blobs: blob})}, nil
 	}
 	trusted := own || blob && ep.httpBlobs
 	addrs, err := ep.proxies.Check(ctx, route.Target{URL: u, Control: allowed.control, Referred: !trusted, Unverified: ep.unverified})
@@ -42,7 +42,7 @@ func (ep *endpoint) wayTo(ctx context.Context, u *url.URL, allowed addressKinds,
 		return way{}, err
 	}
 	// The operator has named the proxy, so it may have any address.
-	w := way{transport: ts.Get(transportKey{public | private | loopback | linkLocal, *proxy}), proxy: proxy}
+	w := way{transport: ts.Get(transportKey{public | private | loopback | linkLocal, *proxy, blob}), proxy: proxy}
 	for _, a := range addrs {
 		w.kind |= kindOf(a)
 	}
