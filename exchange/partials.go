@@ -16,7 +16,7 @@ import (
 // blob itself, the pull becomes an ordinary one.
 
 const (
-	maxShared = 16 // partial blobs; others stay on disk and are not announced
+	maxShared = 16 // partial blobs at a time; others stay on disk and wait for their turn
 	sharedFor = time.Hour
 )
 
@@ -28,10 +28,11 @@ func (x *Exchange) announcePartials(ctx context.Context) {
 			x.endSharing(p)
 		}
 	}
-	blobs := x.store.List()
+	blobs := slices.DeleteFunc(x.store.List(), func(b store.Info) bool { return b.Complete || b.Have == 0 })
+	x.pulls.forgetShared(blobs)
 	slices.SortFunc(blobs, func(a, b store.Info) int { return b.Used.Compare(a.Used) })
 	for _, b := range blobs {
-		if !b.Complete && b.Have > 0 && x.peers.Count() > 0 && x.sharePartial(ctx, b) != nil && x.providers != nil {
+		if x.peers.Count() > 0 && x.sharePartial(ctx, b) != nil && x.providers != nil {
 			x.providers.ProvidePart(b.Digest)
 		}
 	}
@@ -78,7 +79,7 @@ func (t *pulls) share(b store.Info) (p *pull, started bool) {
 		}
 		return p, false
 	}
-	if t.stopped || len(t.shared) >= maxShared || t.shared[b.Digest] || b.PieceSize != swarm.LayoutOf(b.Size).PieceSize {
+	if t.stopped || t.shared[b.Digest] || b.PieceSize != swarm.LayoutOf(b.Size).PieceSize || t.countShared() >= maxShared {
 		return nil, false
 	}
 	t.shared[b.Digest] = true
@@ -86,6 +87,29 @@ func (t *pulls) share(b store.Info) (p *pull, started bool) {
 	p.users.shared = true
 	t.active[b.Digest] = p
 	return p, true
+}
+
+// countShared returns how many pulls are open for peers alone. The caller holds t.mu.
+func (t *pulls) countShared() (n int) {
+	for _, p := range t.active {
+		if shared, ended := p.users.sharing(); shared && !ended {
+			n++
+		}
+	}
+	return n
+}
+
+// forgetShared forgets that blobs were shared, except for the partial ones that are still on disk.
+func (t *pulls) forgetShared(onDisk []store.Info) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	shared := make(map[digest.Digest]bool)
+	for _, b := range onDisk {
+		if t.shared[b.Digest] {
+			shared[b.Digest] = true
+		}
+	}
+	t.shared = shared
 }
 
 // endSharing ends a shared pull and reports whether it did. It returns false, and the pull

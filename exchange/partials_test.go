@@ -121,3 +121,29 @@ func TestWantWhileSharingEnds(t *testing.T) {
 		t.Error("shared twice")
 	}
 }
+
+// A node shares maxShared partial blobs at a time, and the next ones when those have had their turn. It
+// remembers none that has left the disk.
+func TestPartialsAreSharedInTurn(t *testing.T) {
+	a := startNode(t, nodeConfig{zone: "a"})
+	mesh(t, a, startNode(t, nodeConfig{zone: "a"}))
+	for i := range maxShared + 3 {
+		data, d := content(2<<20, byte(i))
+		leavePartial(t, a, d, data, 1)
+	}
+	for _, want := range []int{maxShared, 3, 0} {
+		a.announcePartials(t.Context())
+		if got := len(a.pulls.list()); got != want {
+			t.Errorf("%d blobs are shared, want %d", got, want)
+		}
+		a.closeShared()
+	}
+	for _, b := range a.st.List() {
+		if err := a.st.Delete(b.Digest); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if a.announcePartials(t.Context()); len(a.pulls.shared) > 0 {
+		t.Errorf("%d deleted blobs are remembered", len(a.pulls.shared))
+	}
+}

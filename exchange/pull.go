@@ -189,7 +189,7 @@ type pulls struct {
 	mu      sync.Mutex
 	active  map[digest.Digest]*pull
 	closing map[digest.Digest]*pull // ended, and closing their partial blobs
-	shared  map[digest.Digest]bool  // partial blobs opened for peers alone since the start (partials.go)
+	shared  map[digest.Digest]bool  // partial blobs that are or were open for peers alone (partials.go)
 	stopped bool
 	traces  *tracing.Tracer
 }
