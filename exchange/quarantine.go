@@ -77,7 +77,6 @@ var failureTexts = map[swarm.Failure]string{
 	swarm.FailedProtocol:     "protocol broken",
 	swarm.FailedHash:         "bytes do not match their attested hash",
 	swarm.FailedDistrusted:   "distrusted attester",
-	swarm.FailedBadWant:      "asked for blobs that do not exist",
 	swarm.FailedAttestation:  "signed hashes proved wrong",
 	swarm.FailedFalseHave:    "advertises pieces that it does not have",
 	swarm.FailedUnresponsive: "accepts requests and sends nothing",

@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -57,15 +58,18 @@ func (a *auditor) rule(holds bool, format string, args ...any) {
 // of all blobs.
 func (a *auditor) members() {
 	c := a.c
-	a.rule(*strangers == dealings{shared: true, slowness: 1}, "strangers have changed: %+v", *strangers)
+	a.rule(reflect.DeepEqual(*strangers, dealings{shared: true, slowness: 1}), "strangers have changed: %+v", *strangers)
 	for i, m := range c.members.all {
 		a.rule(c.member(m.ID) == m, "member %s is not found by its id", m.ID)
 		a.rule(i == 0 || c.members.all[i-1].ID < m.ID, "members out of order at %s", m.ID)
-		asked, leases, bonds := 0, 0, 0
+		asked, followed, leases, bonds := 0, 0, 0, 0
 		for _, b := range c.order {
 			for _, f := range b.requests.all {
 				if f.to == m {
 					asked++
+				}
+				if f.to == m && f.follows {
+					followed++
 				}
 			}
 			for _, l := range b.leases.held {
@@ -80,6 +84,7 @@ func (a *auditor) members() {
 			}
 		}
 		a.rule(int(m.requests) == asked, "%s has %d requests by its counter, in fact %d", m.ID, m.requests, asked)
+		a.rule(len(m.followed) == followed && followed <= maxFollowed, "%s has %d requests for arriving pieces, in fact %d", m.ID, len(m.followed), followed)
 		a.rule(asked <= c.cfg.PlacesPerPeer(1), "%d requests at %s", asked, m.ID)
 		a.rule(int(m.leases) == leases, "%s has %d leases by its counter, in fact %d", m.ID, m.leases, leases)
 		a.rule(m == c.me || leases <= maxLeases, "%d leases of %s", leases, m.ID)
@@ -121,7 +126,8 @@ func (a *auditor) uploads() {
 		a.rule(!seen[q.xfer], "upload %d is there twice", q.xfer)
 		seen[q.xfer] = true
 	}
-	a.rule(far[false] <= c.cfg.UploadSlots && far[true] <= c.cfg.FarSlots, "%d uploads into the own zone, %d into others", far[false], far[true])
+	// One more may run beside those of a single peer; the model in uploadoracle_test.go checks when.
+	a.rule(far[false] <= c.cfg.UploadSlots+1 && far[true] <= c.cfg.FarSlots+1, "%d uploads into the own zone, %d into others", far[false], far[true])
 	far = map[bool]int{}
 	for _, q := range u.queue {
 		far[q.far]++

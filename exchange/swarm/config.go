@@ -40,7 +40,7 @@ type Config struct {
 	// UploadSlots is how many pieces this node may send at a time to peers of its own zone, and
 	// FarSlots how many to peers of other zones. UploadQueue and ImportQueue are how many requests
 	// from its own zone and from other zones may wait for that. Pieces of up to smallPiece bytes do
-	// not count.
+	// not count, and uploads that may hang leave room for others: see uploads.hasSlot.
 	UploadSlots, FarSlots, UploadQueue, ImportQueue int
 
 	// AskAll is the number of members up to which a node that wants a blob greets all of them. In a
@@ -207,7 +207,7 @@ const (
 func (c Config) PlacesPerPeer(near int) int {
 	switch near {
 	case 0, 1:
-		return max(c.PerProvider, 8)
+		return max(c.PerProvider, maxPlaces)
 	case 2:
 		return max(c.PerProvider, 6)
 	}

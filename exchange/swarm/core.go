@@ -36,15 +36,14 @@ type env struct {
 	scheduled []*blob                 // those that need ticks
 	sweep     Time                    // when blobs that nobody asks for are forgotten next
 
-	deliveredBy     *member       // the peer that sent the piece which is being handled; else nil
-	answerTime      time.Duration // EWMA of the time that peers take to answer a Join or AskSeed
-	pieceTime       time.Duration // EWMA of the time from a request to the last byte of its piece
-	farPieceTime    time.Duration // the same for pieces from other zones
-	zonePieceTime   time.Duration // the same for pieces from our zone, with outliers capped
-	originPieceTime time.Duration // between the last two pieces of a fetch from an origin
-	lastFetch       uint32
-	sweptAt         Time // when expired leases were last removed
-	origins         originSpeeds
+	deliveredBy   *member       // the peer that sent the piece which is being handled; else nil
+	answerTime    time.Duration // EWMA of the time that peers take to answer a Join or AskSeed
+	pieceTime     time.Duration // EWMA of the time from a request to the last byte of its piece
+	farPieceTime  time.Duration // the same for pieces from other zones
+	zonePieceTime time.Duration // the same for pieces from our zone, with outliers capped
+	lastFetch     uint32
+	sweptAt       Time // when expired leases were last removed
+	origins       originSpeeds
 }
 
 // New returns a core. All its randomness comes from seed: the same events at the same times give

@@ -47,6 +47,7 @@
 //	state.go               the states of a blob, and the transitions between them
 //	session.go             a blob is wanted, read by local clients, and given up
 //	discovery.go           finding peers and seeds that have a blob
+//	askseed.go             which blobs a seed fetches for others
 //	neighbour.go           which peers are our neighbours for a blob
 //	have.go                exchanging with them who has which piece
 //	claim.go, lease.go     the leases that we ask for before we read or import, and those that we grant
@@ -54,6 +55,7 @@
 //	origin.go              who reads which part of a blob from the origin
 //	passing.go             passing a piece on while it arrives
 //	request.go             which piece is requested from which peer of our zone
+//	places.go              how many requests a peer gets at a time, and for which images
 //	upload.go              which peers are served, and in which order
 //	verify.go              checking the whole blob, and convicting nodes that signed wrong hashes
 //

@@ -49,8 +49,6 @@ const (
 	FailedDistrusted Failure = 7
 	// FailedAttestation: the node signed wrong hashes.
 	FailedAttestation Failure = 8
-	// FailedBadWant: the peer asked a seed for a blob that its origin does not have.
-	FailedBadWant Failure = 9
 	// FailedFalseHave: the peer lacks pieces that it announced, and announced them again.
 	FailedFalseHave Failure = 10
 	// FailedUnresponsive: the peer accepts requests and does not begin to send, several times in
@@ -173,7 +171,7 @@ type (
 		Piece  PieceIndex
 		From   PeerID
 		Bytes  int64
-		Held   bool // since the last report, a rate limit of this node has held the bytes up
+		Held   bool // since the last report, a rate limit or the disk of this node has held the bytes up
 	}
 	// PieceArrived reports that a piece came from a peer, matched its attested hash and is
 	// stored.

@@ -164,7 +164,7 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 	var best *neighbour
 	least := float32(0)
 	for _, n := range im.b.neighbours.all {
-		if n.near || !n.have.Has(p) || !im.mayAsk(n) {
+		if n.near || !im.mayAskFor(n, p) {
 			continue
 		}
 		s := im.source(n.peer)

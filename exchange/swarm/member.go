@@ -33,6 +33,8 @@ type dealings struct {
 	neighbourhoods *neighbour // the blobs for which it is our neighbour, as a linked list
 	leases         int32      // that this node keeps for it as arbiter
 	requests       int32      // our piece requests under way at it
+	followed       []*blob    // the blob of each such request whose piece was still arriving there
+	misses         []miss     // its last AskSeed for blobs that the origin does not have
 	load           uint8      // uploads under way or waiting, as it last reported
 
 	slowness float32 // EWMA of observed over expected time of a piece, at least 1

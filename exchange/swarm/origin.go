@@ -256,14 +256,14 @@ func (o *originReads) fetchRuns(alone bool) {
 // maxFetches returns how many requests to the origin this node may have under way for the blob. On
 // a slow link a second one would only delay the pieces of the first. But a client that reads
 // several parts at a time gets as many requests as it would have made itself: some registries limit
-// the speed of each. If the first piece of another blob is on its way, there is none: clients wait
-// for the start of that blob.
+// the speed of each. If the first piece of another blob of the image is on its way, there is none:
+// clients wait for the start of that blob.
 func (o *originReads) maxFetches() int {
 	if n := len(o.b.readers); n > parallelFetches {
 		return min(n, maxParallelFetches)
 	}
-	if o.originPieceTime == 0 || o.originPieceTime >= PassTime {
-		if slices.ContainsFunc(o.scheduled, func(b *blob) bool { return b != o.b && b.origin.begins() }) {
+	if took := o.speed().pieceTime; took == 0 || took >= PassTime {
+		if slices.ContainsFunc(o.scheduled, func(b *blob) bool { return b != o.b && sameImage(b, o.b) && b.origin.begins() }) {
 			return 0
 		}
 		return max(1, o.extraFetches())
@@ -304,12 +304,16 @@ func (o *originReads) countFetches() int {
 // long, or that is not known yet and clients wait for the start of the blob, or for many of its
 // parts.
 func (o *originReads) passes(p PieceIndex) bool {
-	return o.originPieceTime >= PassTime || o.originPieceTime == 0 && (p == 0 || len(o.b.readers) > parallelFetches)
+	took := o.speed().pieceTime
+	return took >= PassTime || took == 0 && (p == 0 || len(o.b.readers) > parallelFetches)
 }
 
-// begins reports whether this node waits for the first piece of a request to the origin.
+// begins reports whether this node waits for the first piece of a request to the origin. A request
+// that has brought nothing for stillTime does not count: it may hang for minutes.
 func (o *originReads) begins() bool {
-	return slices.ContainsFunc(o.fetches, func(f *fetch) bool { return f.next == f.first })
+	return slices.ContainsFunc(o.fetches, func(f *fetch) bool {
+		return f.next == f.first && o.now.Sub(max(f.sentAt, f.speed.updated)) < stillTime
+	})
 }
 
 // leasedRun returns how many pieces, from first on, this node may read from the origin in one
@@ -509,7 +513,7 @@ func (o *originReads) advanceFetch(f *fetch, p PieceIndex) {
 	_, n := o.b.layout.Span(p)
 	took := o.now.Sub(f.pieceAt)
 	if p > f.first && n >= MinPieceSize {
-		o.originPieceTime = took
+		o.speed().pieceTime = took
 	}
 	n = f.finish(o.now, n)
 	o.measureSpeed(n, true)
@@ -560,7 +564,7 @@ func (o *originReads) handleFailed(e OriginFailed) {
 	case OriginUnauthorized, OriginNotFound, OriginRefused:
 		o.dead = true
 		if e.Kind == OriginNotFound && b.forPeers {
-			o.members.penalise(b.requester, FailedBadWant)
+			o.members.noteMiss(b.requester, o.ref)
 		}
 	default:
 		o.tries++

@@ -20,6 +20,7 @@ type originSpeed struct {
 	most      float64        // the most that the nodes of our zone got together
 	told      float64        // the rate that the neighbours were told last
 	toldAt    Time
+	pieceTime time.Duration // between the last two pieces of a fetch; 0 while unknown
 	lanes     lanes
 	debt      debt
 }

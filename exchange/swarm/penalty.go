@@ -29,8 +29,6 @@ func penaltyPoints(why Failure) float64 {
 		return 2
 	case FailedReset:
 		return 1
-	case FailedBadWant:
-		return 0.5
 	}
 	return 0
 }
@@ -55,7 +53,7 @@ func (ms *members) penalise(id PeerID, why Failure) {
 		m.strikes = 0
 	}
 	d := min(30*time.Second<<min(m.strikes, 10), 30*time.Minute)
-	if why == FailedProtocol || why == FailedBadWant {
+	if why == FailedProtocol {
 		ms.isolate(m, d, why)
 	} else {
 		ms.distrust(m, d, why)

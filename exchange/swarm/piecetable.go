@@ -193,9 +193,9 @@ func (t *pieceTable) rarest(of Bitmap, fromEnd bool) PieceIndex {
 	return best
 }
 
-// canUse reports whether a neighbour has a piece that is missing here and not under way.
-func (t *pieceTable) canUse(n *neighbour) bool {
-	for k, w := range n.have.words {
+// canUse reports whether a near neighbour offers a piece that is missing here and not under way.
+func (t *pieceTable) canUse(offer Bitmap) bool {
+	for k, w := range offer.words {
 		if w&t.lacking(inZone, k) != 0 {
 			return true
 		}

@@ -133,21 +133,6 @@ func (rs *requests) mayAdd() bool {
 	return len(rs.all) < limit
 }
 
-// mayAsk reports whether a neighbour may be asked for a piece now.
-func (e *env) mayAsk(n *neighbour) bool {
-	return int(n.peer.requests) < n.places() && e.state(n.peer) < paused
-}
-
-// places returns how many pieces, of all blobs, may be requested from a neighbour at a time. If
-// peers are slow, one piece at a time is complete before the origin has brought the others.
-func (n *neighbour) places() int {
-	rs := &n.b.requests
-	if n.peer.slow || rs.spread || rs.b.origin.overtakes() {
-		return 1
-	}
-	return rs.cfg.PlacesPerPeer(rs.near)
-}
-
 // cost estimates how long a neighbour would take to deliver one more piece, in units of the usual
 // time of a piece. It counts the uploads that the neighbour has reported and our requests to it,
 // and multiplies them by how slow the neighbour has been. A peer that sends slowly
@@ -174,7 +159,7 @@ func (rs *requests) choose() (PieceIndex, *neighbour) {
 	if who == nil {
 		return 0, nil
 	}
-	return rs.b.rarest(who.have, rs.b.origin.overtakes()), who
+	return rs.b.rarest(rs.offer(who), rs.b.origin.overtakes()), who
 }
 
 // bestProvider returns the neighbour to ask for a piece: of those that have it and may be asked,
@@ -187,7 +172,7 @@ func (rs *requests) bestProvider(p PieceIndex, near bool, except PeerID) *neighb
 	}
 	var best *neighbour
 	for _, n := range rs.b.neighbours.all {
-		if n.near != near || n.peer.ID == except || !n.have.Has(p) || !rs.mayAsk(n) {
+		if n.near != near || n.peer.ID == except || !rs.mayAskFor(n, p) {
 			continue
 		}
 		if best == nil || cost(n) < cost(best) || cost(n) == cost(best) && n.peer.RTT < best.peer.RTT {
@@ -215,7 +200,7 @@ func (rs *requests) leastBusy() *neighbour {
 		if n.peer == rs.deliveredBy {
 			x = 0
 		}
-		if x > least || !rs.b.canUse(n) {
+		if x > least || !rs.b.canUse(rs.offer(n)) {
 			continue
 		}
 		if x < least {
@@ -230,9 +215,10 @@ func (rs *requests) leastBusy() *neighbour {
 // start requests a piece from a neighbour.
 func (rs *requests) start(p PieceIndex, n *neighbour) {
 	follows := !n.hasWhole(p)
-	rs.all = append(rs.all, request{transfer: transfer{sentAt: rs.now}, piece: p, to: n.peer, follows: follows})
+	r := request{transfer: transfer{sentAt: rs.now}, piece: p, to: n.peer, follows: follows}
+	rs.all = append(rs.all, r)
 	rs.b.setBusy(p, true)
-	n.peer.requests++
+	n.peer.own().takePlace(rs.b, r)
 	rs.emit(RequestPiece{
 		To: n.peer.ID, Digest: rs.b.digest, Piece: p, Timeout: requestTimeout, Passable: rs.passable(), Follows: follows,
 	})
@@ -328,8 +314,8 @@ func (rs *requests) handleFailed(e PieceFailed) {
 	switch e.Why {
 	case FailedBusy:
 		m.load = e.Load
-		m.own().handleRefusal(r.sentAt)
 		rs.pause(m, time.Duration(float64(max(e.Wait, 5*time.Millisecond))*(0.5+rs.rng.Float64())))
+		m.own().handleRefusal(b, r)
 	case FailedNotFound:
 		if n != nil && !r.follows {
 			b.neighbours.recheck(n, r.sentAt)
@@ -408,10 +394,10 @@ func (rs *requests) remove(p PieceIndex, to *member) {
 	if rs.all[i].flows() {
 		rs.receiving--
 	}
+	to.freePlace(rs.b, rs.all[i])
 	rs.all = slices.Delete(rs.all, i, i+1)
 	rs.b.passing.peerLost(p)
 	rs.b.updateBusy(p)
-	to.requests--
 }
 
 // cancel cancels a request.

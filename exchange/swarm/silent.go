@@ -21,7 +21,9 @@ func (rs *requests) failUnanswered() {
 	for _, r := range slices.Clone(rs.all) {
 		if !r.flows() && rs.now.Sub(r.sentAt) >= rs.queueTime(r.to) && rs.find(r.piece, r.to) >= 0 {
 			rs.emit(CancelPiece{To: r.to.ID, Digest: rs.b.digest, Piece: r.piece})
-			r.to.own().becomeSlow()
+			if !r.follows {
+				r.to.own().becomeSlow()
+			}
 			rs.handleFailed(PieceFailed{Digest: rs.b.digest, Piece: r.piece, From: r.to.ID, Why: FailedTimeout})
 		}
 	}
@@ -29,9 +31,12 @@ func (rs *requests) failUnanswered() {
 
 // distrustBusy distrusts neighbours that have pieces we miss but refuse all our requests as busy.
 // Otherwise we would wait for them for ever: what a neighbour claims to have is never read from
-// the origin.
+// the origin. Pieces that are only arriving there are forgotten, without blame.
 func (ns *neighbourhood) distrustBusy() {
 	for _, n := range slices.Clone(ns.all) {
+		for _, p := range slices.Clone(n.arriving) {
+			ns.forgetPiece(n, p)
+		}
 		m := n.peer
 		busy := m.busySince != 0 && ns.now.Sub(m.busySince) >= lastResort/2 && m.pausedUntil.Add(ns.cfg.ClaimTimeout) >= ns.now
 		if busy && n.hasMissing(ns.b) {

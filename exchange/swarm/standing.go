@@ -7,6 +7,7 @@ type standing struct {
 	slow        bool // its last piece came slowly or not at all
 	busySince   Time // since when it refuses all our requests as busy; 0: it does not
 	pausedUntil Time
+	pausedFor   OriginRef // the peer has only refused an arriving piece of this image (see mayAsk); else zero
 	bannedUntil Time
 	refused     bool // banned, and what it requests is refused too
 }
@@ -25,10 +26,14 @@ const (
 // becomeSlow is called when a piece from the peer comes slowly, or not at all.
 func (s *standing) becomeSlow() { s.slow = true }
 
-// handleRefusal notes that the peer is too busy for a request, which was made at the given time.
-func (s *standing) handleRefusal(asked Time) {
-	if s.busySince == 0 {
-		s.busySince = max(asked, 1)
+// handleRefusal notes that the peer is paused because it is too busy for a request of a blob. If the
+// piece is still arriving there, it may have room for whole ones.
+func (s *standing) handleRefusal(b *blob, r request) {
+	switch {
+	case r.follows:
+		s.pausedFor = b.origin.ref
+	case s.busySince == 0:
+		s.busySince = max(r.sentAt, 1)
 	}
 }
 
@@ -62,7 +67,9 @@ func (e *env) distrusted(m *member) bool { return e.state(m) >= distrusted }
 func (e *env) isolated(m *member) bool { return e.state(m) == isolated }
 
 // pause stops requests to a peer for a moment.
-func (e *env) pause(m *member, d time.Duration) { m.own().pausedUntil = e.now.Add(d) }
+func (e *env) pause(m *member, d time.Duration) {
+	m.own().pausedUntil, m.pausedFor = e.now.Add(d), OriginRef{}
+}
 
 // distrust stops all requests to a peer for d and ignores the pieces that it announces. The peer
 // is still served: it may not know what is wrong with it, and without peers it would read

@@ -13,6 +13,7 @@ type upload struct {
 	piece PieceIndex
 	bytes int64
 	far   bool // the requester imports into another zone
+	until Time // of an upload under way: when it has taken too long for others to wait for it
 }
 
 // uploads are the pieces of all blobs that are being sent to peers, and the requests that wait.
@@ -26,7 +27,7 @@ type uploads struct {
 	active []upload
 	queue  []upload
 	nextAt Time // no further upload starts before this if minUploads are under way
-	wakeAt Time // when to start an upload that waits for nextAt; 0: none waits
+	wakeAt Time // when a waiting upload may be able to start; 0: only after another event
 
 	rate         float64 // bytes per nanosecond that the uplink was seen to carry; 0 while unknown
 	measuredFrom Time    // when the current measurement began
@@ -119,13 +120,15 @@ func (u *uploads) startNext() {
 	for len(u.queue) > 0 {
 		i := u.choose()
 		if i < 0 {
-			return
-		}
-		if len(u.active) >= minUploads && u.now < u.nextAt {
-			u.wakeAt = u.nextAt
+			u.wakeWhenOverdue()
 			return
 		}
 		up := u.queue[i]
+		if u.now < u.nextAt && u.running(up) >= minUploads {
+			u.wakeAt = u.nextAt
+			return
+		}
+		up.until = u.now.Add(u.patience(up.bytes))
 		u.queue = slices.Delete(u.queue, i, i+1)
 		if len(u.active) == 0 {
 			u.measuredFrom, u.sent, u.ended = u.now, 0, 0
@@ -143,10 +146,9 @@ func (u *uploads) startNext() {
 // piece that nobody else near has is sent to one peer at a time: it can pass the piece on
 // sooner.
 func (u *uploads) choose() int {
-	room := [2]bool{countUploads(u.active, false) < u.cfg.UploadSlots, countUploads(u.active, true) < u.cfg.FarSlots}
 	best, first := -1, 0
 	for i, q := range u.queue {
-		if q.far && !room[1] || !q.far && (!room[0] || u.firstCopyUnderWay(q) || u.leavesToOthers(q)) {
+		if !u.hasSlot(q) || !q.far && (u.firstCopyUnderWay(q) || u.leavesToOthers(q)) {
 			continue
 		}
 		if n := u.turn(q); best < 0 || n < first {
@@ -155,6 +157,40 @@ func (u *uploads) choose() int {
 	}
 	return best
 }
+
+// hasSlot reports whether a slot is free for a waiting request. There is one more if all of them are
+// taken by one other peer, which may hang.
+func (u *uploads) hasSlot(q upload) bool {
+	slots := u.cfg.UploadSlots
+	if q.far {
+		slots = u.cfg.FarSlots
+	}
+	var last *member
+	onePeer := true
+	for _, a := range u.active {
+		if a.far == q.far && a.counts(q) {
+			slots, onePeer, last = slots-1, onePeer && a.to != q.to && (last == nil || a.to == last), a.to
+		}
+	}
+	return slots > 0 || slots == 0 && onePeer
+}
+
+// running returns how many uploads under way count against a waiting request.
+func (u *uploads) running(q upload) (n int) {
+	for _, a := range u.active {
+		if a.counts(q) {
+			n++
+		}
+	}
+	return n
+}
+
+// counts reports whether an upload under way counts against a waiting request. One whose piece is
+// still arriving here goes at the pace of its origin, so it leaves room for the whole pieces of other
+// images.
+func (a upload) counts(q upload) bool { return sameImage(a.b, q.b) || !a.arriving() || q.arriving() }
+
+func (a upload) arriving() bool { return slices.Contains(a.b.passing.begun, a.piece) }
 
 // Turns of waiting requests: pieces that nobody else in our zone has and, on slow links, the start
 // of a blob (0); then imports; then the rest.
@@ -197,14 +233,32 @@ func (u *uploads) copies(q upload) int {
 }
 
 // firstCopyUnderWay reports whether the requested piece is being sent to a peer of our zone while
-// no neighbour in our zone has it yet.
+// no neighbour in our zone has it yet. A peer that takes too long for it is not waited for.
 func (u *uploads) firstCopyUnderWay(q upload) bool {
 	if int(q.piece) >= len(q.b.pieces) || q.b.avail.nearCount[q.piece] > 0 {
 		return false
 	}
 	return slices.ContainsFunc(u.active, func(a upload) bool {
-		return a.piece == q.piece && !a.far && a.b == q.b
+		return a.piece == q.piece && !a.far && a.b == q.b && u.now < a.until
 	})
+}
+
+// patience returns how long other peers wait for an upload of some bytes: twice as long as it takes
+// while all slots share the uplink. On fast links they are served before they give their requests up.
+func (u *uploads) patience(bytes int64) time.Duration {
+	if u.rate == 0 {
+		return stillTime
+	}
+	return max(time.Duration(float64(2*int64(u.cfg.UploadSlots)*bytes)/u.rate), u.cfg.HedgeFloor/2)
+}
+
+// wakeWhenOverdue asks for a tick when the next upload under way has taken too long.
+func (u *uploads) wakeWhenOverdue() {
+	for _, a := range u.active {
+		if u.now < a.until && (u.wakeAt == 0 || a.until < u.wakeAt) {
+			u.wakeAt = a.until
+		}
+	}
 }
 
 // leavesToOthers reports whether other nodes are to send the requested piece. In a crowd, a node that

@@ -26,6 +26,7 @@ type waiting struct {
 	b     *blob
 	piece PieceIndex
 	far   bool
+	until Time // while it is served: others do not wait for it after this
 	gone  bool // its requester is gone: it has to be refused
 	told  bool // another peer has the piece and was named to it: it has to be refused
 }
@@ -161,15 +162,18 @@ func (o *slots) refusal(t rapid.TB, e PieceRequested, acts []Action) []Action {
 	return nil
 }
 
-// may reports whether a request may be served now: a slot is free, and the piece is not being sent
-// to the first other node of our zone that will have it.
+// may reports whether a request may be served now: a slot is free or one other peer has them all, and
+// the piece is not being sent, in good time, to the first other node of our zone that will have it.
 func (o *slots) may(c *Core, q waiting) bool {
-	under, same := 0, false
+	under, same, peers := 0, false, map[PeerID]bool{}
 	for _, a := range o.active {
 		if a.far == q.far {
 			under++
-			same = same || a.b == q.b && a.piece == q.piece
+			same, peers[a.to] = same || a.b == q.b && a.piece == q.piece && c.now < a.until, true
 		}
+	}
+	if len(peers) == 1 && !peers[q.to] {
+		under--
 	}
 	if q.far {
 		return under < c.cfg.FarSlots
@@ -219,6 +223,8 @@ func (o *slots) serve(t rapid.TB, c *Core, xfer uint64) {
 	}
 	q := o.queue[i]
 	o.queue = slices.Delete(o.queue, i, i+1)
+	_, n := q.b.layout.Span(q.piece)
+	q.until = c.now.Add(c.uploads.patience(n))
 	o.active = append(o.active, q)
 	if q.b.state.knowsPieces() && !q.b.shared().Has(q.piece) { // else the blob was given up later in this step
 		t.Fatalf("upload %d starts for piece %d, which is missing", xfer, q.piece)

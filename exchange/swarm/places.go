@@ -1,0 +1,80 @@
+package swarm
+
+import "slices"
+
+// All blobs share the places at a peer: how many pieces may be requested from it at a time. A request
+// for a piece that is still arriving there (request.follows) keeps its place for as long as the origin
+// takes, which may be minutes. So such requests leave room for the whole pieces of other images. The
+// peer's upload slots do the same (upload.counts).
+
+const (
+	// maxPlaces is how many requests there may be at one peer. The driver has as many connections.
+	maxPlaces = 8
+	// maxFollowed is how many of them may be for pieces that are still arriving there.
+	maxFollowed = maxPlaces - 2
+)
+
+// sameImage reports whether two blobs come from the same repository.
+func sameImage(a, b *blob) bool { return a.origin.ref == b.origin.ref }
+
+// places returns how many pieces, of all blobs, may be requested from a neighbour at a time. If
+// peers are slow, one piece at a time is complete before the origin has brought the others.
+func (n *neighbour) places() int {
+	rs := &n.b.requests
+	if n.peer.slow || rs.spread || rs.b.origin.overtakes() {
+		return 1
+	}
+	return rs.cfg.PlacesPerPeer(rs.near)
+}
+
+// mayAsk reports whether a neighbour may be asked now for a piece of which it has all.
+func (e *env) mayAsk(n *neighbour) bool {
+	m, places := n.peer, n.places()
+	for _, b := range m.followed {
+		if !sameImage(b, n.b) && places < maxPlaces {
+			places++
+		}
+	}
+	if int(m.requests) >= places {
+		return false
+	}
+	state := e.state(m)
+	return state < paused || state == paused && !m.pausedFor.Zero() && m.pausedFor != n.b.origin.ref
+}
+
+// mayAskArriving reports whether a neighbour may be asked now for a piece that is still arriving there.
+func (e *env) mayAskArriving(n *neighbour) bool {
+	return int(n.peer.requests) < n.places() && len(n.peer.followed) < maxFollowed && e.state(n.peer) < paused
+}
+
+// mayAskFor reports whether a neighbour has a piece and may be asked for it now.
+func (e *env) mayAskFor(n *neighbour, p PieceIndex) bool {
+	return n.have.Has(p) && e.mayAsk(n) && (n.hasWhole(p) || e.mayAskArriving(n))
+}
+
+// offer returns the pieces that a neighbour may be asked for now, provided that mayAsk allows any.
+func (e *env) offer(n *neighbour) Bitmap {
+	if len(n.arriving) == 0 || e.mayAskArriving(n) {
+		return n.have
+	}
+	whole := n.have.Clone()
+	for _, p := range n.arriving {
+		whole.Clear(p)
+	}
+	return whole
+}
+
+// takePlace counts a request of a blob at this peer.
+func (d *dealings) takePlace(b *blob, r request) {
+	if d.requests++; r.follows {
+		d.followed = append(d.followed, b)
+	}
+}
+
+// freePlace undoes takePlace.
+func (d *dealings) freePlace(b *blob, r request) {
+	if d.requests--; r.follows {
+		i := slices.Index(d.followed, b)
+		d.followed = slices.Delete(d.followed, i, i+1)
+	}
+}
