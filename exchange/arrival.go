@@ -345,3 +345,14 @@ func (a *arrival) ReadAt(b []byte, off int64) (int, error) {
 	}
 	return n, err
 }
+
+// readBack reads the blocks that add has stored, and reports whether the file still has them.
+func (a *arrival) readBack(blocks []byte) bool {
+	if _, err := a.ReadAt(blocks, a.off); err != nil {
+		return false
+	}
+	hash := swarm.Hash(sha256.Sum256(blocks))
+	a.pull.mu.Lock()
+	defer a.pull.mu.Unlock()
+	return hash == a.hash
+}

@@ -1,19 +1,20 @@
 package exchange
 
 import (
-	"context"
 	"math/bits"
 	"sync"
-
-	"golang.org/x/sync/semaphore"
+	"sync/atomic"
 )
 
-// buffers lends memory for pieces on their way from the network to the disk. The size of each
-// buffer is a power of two. bufferBytes limits the memory of all lent buffers; get waits
-// while there is too little left. That cannot deadlock, since nobody waits for a buffer while
-// holding another one.
+// buffers lends memory for pieces and blocks on their way from the network to the disk. The size of
+// each buffer is a power of two.
+//
+// Nobody waits for a buffer: slow senders may hold theirs for minutes. Instead, a piece for which
+// there is no room goes to the disk block by block, which needs a sixteenth of the memory. Only the
+// few pieces that cannot (see pull.keepsBlocks) go beyond the limit.
 type buffers struct {
-	limit *semaphore.Weighted
+	limit int64
+	lent  atomic.Int64 // bytes
 	pools [maxClass + 1]sync.Pool
 }
 
@@ -22,24 +23,26 @@ const (
 	maxClass = 23 // buffers of 2^23 bytes: 8 MiB, the largest piece
 )
 
-func newBuffers(limit int64) *buffers { return &buffers{limit: semaphore.NewWeighted(limit)} }
+// hasRoom reports whether n more bytes stay within the limit.
+func (b *buffers) hasRoom(n int64) bool { return b.lent.Load()+n <= b.limit }
 
-// get waits for a buffer of n bytes, at most swarm.MaxPieceSize. It fails when ctx ends.
-func (b *buffers) get(ctx context.Context, n int64) ([]byte, error) {
+// get returns a buffer of n bytes, at most swarm.MaxPieceSize.
+func (b *buffers) get(n int64) []byte {
 	class := max(bits.Len64(uint64(max(n, 1)-1)), minClass)
-	if err := b.limit.Acquire(ctx, 1<<class); err != nil {
-		return nil, err
-	}
+	b.lent.Add(1 << class)
 	if p, ok := b.pools[class].Get().(*[]byte); ok {
-		return (*p)[:n], nil
+		return (*p)[:n]
 	}
-	return make([]byte, n, 1<<class), nil
+	return make([]byte, n, 1<<class)
 }
 
-// put takes back a buffer from get.
+// put takes back a buffer from get. It ignores nil.
 func (b *buffers) put(buf []byte) {
+	if buf == nil {
+		return
+	}
 	class := bits.Len64(uint64(cap(buf) - 1))
 	buf = buf[:cap(buf)]
 	b.pools[class].Put(&buf)
-	b.limit.Release(1 << class)
+	b.lent.Add(-1 << class)
 }

@@ -69,7 +69,7 @@ type Config struct {
 const (
 	maxStreams  = 2048     // control streams that all peers together may have open to this node
 	maxConns    = 1024     // connections that the data port accepts at a time
-	bufferBytes = 64 << 20 // memory for pieces on their way from the network to the disk
+	bufferBytes = 64 << 20 // memory for whole pieces on their way from the network to the disk
 
 	// openTimeout is how long Open waits without a sign that bytes will come. For a blob of
 	// unknown size, each byte that this node or another one reads is such a sign.

@@ -90,7 +90,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		searches:  semaphore.NewWeighted(maxSearches),
 		disk:      diskHealth{store: st},
 		wholeOnly: wholeOnly,
-		buffers:   newBuffers(bufferBytes),
+		buffers:   &buffers{limit: bufferBytes},
 		windows:   semaphore.NewWeighted(cfg.StreamBytes),
 	}
 	x.pulls.traces = cfg.Traces

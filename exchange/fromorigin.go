@@ -254,30 +254,19 @@ func (f *originFetch) readPieces(ctx context.Context, end swarm.PieceIndex, read
 		if !p.await(ctx.Done(), func() bool { return p.keeper.hasRoom(i) || p.restarts != f.restarts }) {
 			return ctx.Err()
 		}
-		_, n := f.layout.Span(i)
-		buf, err := buffers.get(ctx, n)
+		f.progress.begin(0)
+		began := time.Now()
+		buf, err := f.readPiece(ctx, i, slow)
 		if err != nil {
+			err = fmt.Errorf("piece %d: %w", i, err)
+		} else if int(i) == f.layout.Pieces()-1 {
+			err = f.expectEnd()
+		}
+		if err != nil {
+			buffers.put(buf)
 			return err
 		}
-		f.progress.begin(0)
-		began, stored := time.Now(), false
-		if slow && !f.body.spooled {
-			stored, err = f.passPiece(ctx, i, buf)
-		} else {
-			err = f.fill(ctx, buf)
-		}
-		if err != nil {
-			buffers.put(buf)
-			return fmt.Errorf("piece %d: %w", i, err)
-		}
-		if int(i) == f.layout.Pieces()-1 {
-			if err := f.expectEnd(); err != nil {
-				buffers.put(buf)
-				return err
-			}
-		}
-		if slow = time.Since(began) >= swarm.PassTime; stored {
-			buffers.put(buf)
+		if slow = time.Since(began) >= swarm.PassTime; buf == nil {
 			continue
 		}
 		select {
@@ -312,37 +301,55 @@ func (f *originFetch) wrongSize(than string) error {
 	return &originError{swarm.OriginInvalid, fmt.Sprintf("origin sends %s than %d bytes", than, f.layout.Size)}
 }
 
-// passPiece reads a piece into buf, and passes it on block by block as it comes. stored is false if the
-// piece has to be stored as a whole.
-func (f *originFetch) passPiece(ctx context.Context, i swarm.PieceIndex, buf []byte) (stored bool, err error) {
-	a := f.pull.originArrival(f, i)
-	if a == nil {
-		return false, f.fill(ctx, buf)
+// readPiece reads piece i. If it is slow or memory is short, the piece goes to the disk block by block.
+// Otherwise readPiece returns it in a buffer, which the caller has to give back, also after an error.
+func (f *originFetch) readPiece(ctx context.Context, i swarm.PieceIndex, slow bool) ([]byte, error) {
+	_, n := f.layout.Span(i)
+	if !f.body.spooled && (slow || !f.x.buffers.hasRoom(n)) {
+		if a := f.pull.originArrival(f, i); a != nil {
+			defer a.leave()
+			return f.passPiece(ctx, a)
+		}
 	}
-	defer a.leave()
-	stored = true
+	buf := f.x.buffers.get(n)
+	return buf, f.fill(ctx, buf)
+}
+
+// passPiece stores a piece and passes it on block by block as it comes. If the disk stops taking its
+// blocks, passPiece returns the whole piece as readPiece does.
+func (f *originFetch) passPiece(ctx context.Context, a *arrival) ([]byte, error) {
+	buf := f.x.buffers.get(a.block)
+	defer f.x.buffers.put(buf)
 	from := Supplier{Source: fromOrigin}
 	attest := func(hash swarm.Hash) (wire.Attestation, error) {
-		return f.x.notary.attest(f.Digest, f.layout.Size, i, hash)
+		return f.x.notary.attest(f.Digest, f.layout.Size, a.index, hash)
 	}
 	for at := int64(0); at < a.n; at += a.block {
-		block := buf[at:min(at+a.block, a.n)]
+		block := buf[:min(a.block, a.n-at)]
 		if err := f.fill(ctx, block); err != nil {
-			return false, err
+			return nil, err
 		}
-		if stored {
-			if stored, err = a.add(at, block, &from, attest); err != nil {
-				return false, err
-			}
-		}
-		if stored && at == 0 {
-			f.x.post(swarm.OriginStarted{Digest: f.Digest, Fetch: f.Fetch, Piece: i})
+		switch stored, err := a.add(at, block, &from, attest); {
+		case err != nil:
+			return nil, err
+		case !stored:
+			return f.finishWhole(ctx, a, at, block)
+		case at == 0:
+			f.x.post(swarm.OriginStarted{Digest: f.Digest, Fetch: f.Fetch, Piece: a.index})
 		}
 	}
-	if stored {
-		f.noteStored(i, a.attested().Hash)
+	f.noteStored(a.index, a.attested().Hash)
+	return nil, nil
+}
+
+// finishWhole returns all of a piece whose block at offset at was not stored: the blocks before it from
+// the file, and those after it from the origin.
+func (f *originFetch) finishWhole(ctx context.Context, a *arrival, at int64, block []byte) ([]byte, error) {
+	buf := f.x.buffers.get(a.n)
+	if at > 0 && !a.readBack(buf[:at]) {
+		return buf, &originError{swarm.OriginInvalid, "its first blocks were lost or replaced"}
 	}
-	return stored, nil
+	return buf, f.fill(ctx, buf[at+int64(copy(buf[at:], block)):])
 }
 
 // fill reads all of buf from the body. It counts the bytes and keeps to the rate limits, except for

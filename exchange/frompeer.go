@@ -128,21 +128,16 @@ func (d *download) transfer(ctx context.Context) error {
 	p.mu.Lock()
 	d.restarts, d.size = p.restarts, p.pieces.size
 	_, d.n = p.pieces.layout.Span(d.Piece)
-	if d.Passable || p.arrivals[d.Piece] != nil {
-		d.first, d.inBlocks = p.missingBlocks(d.Piece)
-	}
+	first, divisible := p.missingBlocks(d.Piece)
+	begun := p.arrivals[d.Piece] != nil
 	p.mu.Unlock()
-	if x.sendsWhole(d.from.Peer) {
-		d.first, d.inBlocks = 0, false
+	divisible = divisible && !x.sendsWhole(d.from.Peer)
+	if d.inBlocks = divisible && (d.Passable || begun); d.inBlocks {
+		d.first = first
 	}
 	if d.n == 0 {
 		return failure(swarm.FailedProtocol, "no piece %d in %d bytes", d.Piece, d.size)
 	}
-	buf, err := x.buffers.get(ctx, d.n)
-	if err != nil {
-		return err
-	}
-	defer x.buffers.put(buf)
 	resp, err := d.ask(ctx)
 	if err != nil {
 		return err
@@ -163,18 +158,21 @@ func (d *download) transfer(ctx context.Context) error {
 		x.speeds.begin(peer.ID(d.To), time.Now())
 		defer func() { x.speeds.end(peer.ID(d.To), d.received, time.Now()) }()
 	}
+	d.inBlocks = d.inBlocks || divisible && !x.buffers.hasRoom(d.n)
 	if a := p.joinArrival(d); a != nil {
 		defer a.leave()
-		return d.receiveBlocks(ctx, a, buf)
+		return d.receiveBlocks(ctx, a)
 	}
 	if d.start > 0 {
 		return failure(swarm.FailedBusy, "the blocks do not continue those that are here")
 	}
-	return d.receiveWhole(ctx, buf)
+	return d.receiveWhole(ctx)
 }
 
 // receiveWhole reads all of a piece, and then checks and stores it.
-func (d *download) receiveWhole(ctx context.Context, buf []byte) error {
+func (d *download) receiveWhole(ctx context.Context) error {
+	buf := d.x.buffers.get(d.n)
+	defer d.x.buffers.put(buf)
 	sum := sha256.New()
 	if err := d.read(ctx, buf, sum); err != nil {
 		return err
@@ -200,7 +198,9 @@ func (d *download) receiveWhole(ctx context.Context, buf []byte) error {
 }
 
 // receiveBlocks reads a piece block by block, and stores each block as it comes.
-func (d *download) receiveBlocks(ctx context.Context, a *arrival, buf []byte) error {
+func (d *download) receiveBlocks(ctx context.Context, a *arrival) error {
+	buf := d.x.buffers.get(a.block)
+	defer d.x.buffers.put(buf)
 	for at := d.start; at < d.n; at += a.block {
 		last := at+a.block >= d.n
 		block := buf[:min(a.block, d.n-at)]
@@ -212,7 +212,9 @@ func (d *download) receiveBlocks(ctx context.Context, a *arrival, buf []byte) er
 				return err
 			}
 		}
+		resume := d.timeout.pause() // a slow disk is not the peer's fault
 		added, err := a.add(at, block, &d.from, d.attest)
+		d.body.waited += resume()
 		if !added {
 			d.x.counters.duplicate.Add(int64(len(block)))
 		}

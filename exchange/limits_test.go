@@ -1,17 +1,19 @@
 package exchange
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net/http"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
 
 	"github.com/meshd-project/meshd/exchange/dataport"
 	"github.com/meshd-project/meshd/exchange/pace"
+	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
 )
 
@@ -86,20 +88,51 @@ func TestMaxWaiting(t *testing.T) {
 	}
 }
 
-// buffers.get waits while the buffers in use leave too little memory.
-func TestBuffersAreBounded(t *testing.T) {
-	b := newBuffers(3 << 20)
-	one, err := b.get(t.Context(), 2<<20)
-	if err != nil {
-		t.Fatal(err)
+// Answers of a registry that hang may hold all memory for pieces. A blob comes from a healthy peer and
+// from the registry all the same, and further answers that hang take only a block each.
+func TestFullBuffersHoldUpNobody(t *testing.T) {
+	const hanging = 100
+	atPeer, peerDigest := content(4<<20, 200)
+	atOrigin, originDigest := content(4<<20, 201)
+	o := newOrigin(atOrigin)
+	a, b := startNode(t, nodeConfig{zone: "a", origin: o}), startNode(t, nodeConfig{zone: "a", origin: newOrigin(atPeer)})
+	b.mustPull(want(peerDigest, -1), atPeer)
+	mesh(t, a, b)
+	a.buffers.lent.Add(bufferBytes)
+
+	gate := make(chan struct{})
+	var pulls sync.WaitGroup
+	defer pulls.Wait()
+	defer close(gate)
+	for i := range hanging {
+		data, d := content(1<<20, byte(i))
+		o.mu.Lock()
+		o.blobs[d], o.gate = data, gate
+		o.mu.Unlock()
+		pulls.Go(func() { a.mustPull(want(d, 1<<20), data) })
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
-	defer cancel()
-	if _, err := b.get(ctx, 2<<20); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got 4 MiB of 3: %v", err)
+	blocks := hanging * wire.BlockSize(1<<20)
+	testkit.Eventually(t, "a block for each answer", func() bool { return a.buffers.lent.Load() == bufferBytes+blocks })
+	o.mu.Lock()
+	o.gate = nil
+	o.mu.Unlock()
+
+	a.mustPull(Want{Digest: peerDigest, Size: -1, Class: swarm.Foreground}, atPeer)
+	a.mustPull(want(originDigest, -1), atOrigin)
+	if blamed := a.Status().Quarantined; len(blamed) > 0 {
+		t.Errorf("quarantined: %+v", blamed)
 	}
-	b.put(one)
-	if two, err := b.get(t.Context(), 2<<20); err != nil || int64(len(two)) != 2<<20 {
-		t.Errorf("after put: %d bytes, %v", len(two), err)
-	}
+}
+
+// A deadline does not expire while it is paused, and has as much time left afterwards as before.
+func TestPausedDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, expired := time.Now(), make(chan struct{})
+		resume := newDeadline(time.Second, func() { close(expired) }).pause()
+		time.Sleep(time.Minute)
+		resume()
+		if <-expired; time.Since(began) != time.Minute+time.Second {
+			t.Errorf("expired after %v", time.Since(began))
+		}
+	})
 }

@@ -36,6 +36,22 @@ func (t *deadline) extend(d time.Duration) {
 	t.timer.Reset(time.Until(t.end))
 }
 
+// pause stops the time until the caller calls resume, which returns how long that was.
+func (t *deadline) pause() (resume func() time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	began, runs := time.Now(), t.timer != nil && t.timer.Stop()
+	return func() time.Duration {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		paused := time.Since(began)
+		if t.end = t.end.Add(paused); runs {
+			t.timer.Reset(time.Until(t.end))
+		}
+		return paused
+	}
+}
+
 func (t *deadline) stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,7 +68,7 @@ type progress struct {
 	report   func(got int64, held bool)
 	got      int64
 	reported time.Time
-	waited   time.Duration // for our own rate limits, since then
+	waited   time.Duration // for our own rate limits and disk, since then
 }
 
 // begin starts to wait for the next report, with some bytes of the piece here.

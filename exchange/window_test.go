@@ -322,3 +322,27 @@ func TestFetchFailsWithoutRoom(t *testing.T) {
 		t.Errorf("left on disk: %+v", info)
 	}
 }
+
+// If the disk fills up in the middle of a piece that the origin is sending, the piece is neither lost
+// nor read twice.
+func TestDiskFailsInTheMiddleOfPiece(t *testing.T) {
+	data, d := content(4<<20, 22)
+	size := int64(len(data))
+	o := newOrigin(data)
+	o.gate, o.before = make(chan struct{}), 3*testBlock
+	n := startNode(t, nodeConfig{zone: "a", origin: o})
+	h, err := n.Open(t.Context(), want(d, size))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	c, ended := writeRange(t.Context(), h, 0, -1)
+	testkit.Eventually(t, "three blocks", func() bool { return c.got.Load() == o.before })
+	if !n.diskFailed(h.pull, size, size, store.ErrNoSpace) {
+		t.Fatal("the pull has ended")
+	}
+	close(o.gate)
+	if err := <-ended; err != nil || !bytes.Equal(c.data.Bytes(), data) || o.sent.Load() != size {
+		t.Errorf("%d bytes, %v; the origin sent %s copies", c.data.Len(), err, copies(o, data))
+	}
+}
