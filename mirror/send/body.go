@@ -30,6 +30,7 @@ var (
 type body struct {
 	Answer
 	w       http.ResponseWriter
+	request *http.Request
 	control *http.ResponseController
 	wanted  string // the Range header; "" for all
 
@@ -42,6 +43,8 @@ type body struct {
 
 	head []byte // the piece of the frame that goes out before the next byte
 	left int64  // bytes of the present part that are still to be sent; negative if unknown
+	// sentAll: the last byte of the answer is written, and the client was there when that write began.
+	sentAll bool
 }
 
 // start sends the headers, unless they are sent.
@@ -189,8 +192,10 @@ func (b *body) writeChunk(write func() (int64, error)) (int64, error) {
 	if err := b.begin(); err != nil {
 		return 0, err
 	}
+	present := b.request.Context().Err() == nil
 	n, err := write()
 	b.left -= n
+	b.sentAll = present && err == nil && b.left == 0 && len(b.frame.Tail) == 0
 	if b.Sent != nil {
 		b.Sent(n)
 	}

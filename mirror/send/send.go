@@ -3,7 +3,7 @@
 // The caller fills in an [Answer] and calls [Answer.Send]. Status and headers go out with the first
 // byte, or after Answer.HeaderTimeout. Until then a failure is returned, and the caller can still
 // answer in another way. A later one cuts the connection: a body never ends cleanly short of its
-// Content-Length.
+// Content-Length. A client that leaves after its last byte has got a complete answer.
 //
 // Files on disk are sent by the kernel, in chunks with a write deadline each: a client has to make
 // progress, not to be fast.
@@ -62,7 +62,7 @@ var ErrClient = errors.New("the client does not take the bytes")
 // Send answers a GET or HEAD. If it returns an error, nothing was sent, and the caller has to
 // answer. It returns byterange.ErrPastEnd for a range that does not exist.
 func (a Answer) Send(w http.ResponseWriter, r *http.Request) error {
-	b := &body{Answer: a, w: w, control: http.NewResponseController(w), status: http.StatusOK}
+	b := &body{Answer: a, w: w, request: r, control: http.NewResponseController(w), status: http.StatusOK}
 	switch {
 	case Names(r.Header.Values("If-None-Match"), a.Tag):
 		b.status, b.Size = http.StatusNotModified, -1
@@ -103,7 +103,7 @@ func (b *body) send(ctx context.Context) error {
 		if b.left = p.Len; len(b.frame.Heads) > 0 {
 			b.head = b.frame.Heads[i]
 		}
-		if err := c.WriteRange(ctx, b, p.Off, p.Len); err != nil {
+		if err := c.WriteRange(ctx, b, p.Off, p.Len); err != nil && !b.leftWithAll() {
 			return err
 		}
 		if b.left > 0 {
@@ -113,6 +113,10 @@ func (b *body) send(ctx context.Context) error {
 	b.head = b.frame.Tail
 	return b.begin() // an empty file has sent nothing yet
 }
+
+// leftWithAll reports whether the client has left after the last byte of the answer. Many close the
+// connection at once, and the content then fails only because its context has ended.
+func (b *body) leftWithAll() bool { return b.sentAll && b.request.Context().Err() != nil }
 
 // choose finds out which parts of size bytes the client gets.
 func (b *body) choose(size int64) (err error) {

@@ -34,6 +34,11 @@ func get(a Answer, w http.ResponseWriter, c content, headers ...string) (cut, er
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
+	return answer(a, w, r, c)
+}
+
+// answer is get for a given request.
+func answer(a Answer, w http.ResponseWriter, r *http.Request, c content) (cut, err error) {
 	a.Open = func(int64, int64) (Content, error) { return c, nil }
 	a.WriteTimeout = time.Minute
 	a.Cut = func(err error) { cut = err }
@@ -182,6 +187,40 @@ func TestNames(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			if got := Names(c.values, c.tag); got != c.want {
 				t.Errorf("got %v", got)
+			}
+		})
+	}
+}
+
+// The content fails when the client leaves. That cuts the answer only if the client lacks bytes.
+func TestClientMayLeaveAfterItsLastByte(t *testing.T) {
+	for name, row := range map[string]struct {
+		size          int64
+		ranges        string
+		before, after int // bytes that are written before and after the client leaves
+		cut           bool
+	}{
+		"whole":                   {5, "", 5, 0, false},
+		"range":                   {5, "bytes=1-2", 2, 0, false},
+		"early":                   {5, "", 4, 0, true},
+		"before the last write":   {5, "", 4, 1, true},
+		"after one of two ranges": {5, "bytes=0-1,3-4", 2, 0, true},
+		"unknown size":            {-1, "", 5, 0, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, leave := context.WithCancel(t.Context())
+			defer leave()
+			r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
+			r.Header.Set("Range", row.ranges)
+			c := content{row.size, func(ctx context.Context, w io.Writer, _, _ int64) error {
+				_, _ = w.Write(make([]byte, row.before))
+				leave()
+				_, _ = w.Write(make([]byte, row.after))
+				return ctx.Err()
+			}}
+			cut, err := answer(Answer{Tag: "t", Size: row.size, Parts: true}, httptest.NewRecorder(), r, c)
+			if (cut != nil) != row.cut || (err != nil) != row.cut {
+				t.Errorf("%v, %v", cut, err)
 			}
 		})
 	}
