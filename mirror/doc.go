@@ -40,6 +40,7 @@
 //	                repositories.go applies them for package hub
 //	manifest.go     answer for manifests; document.go parses them
 //	askmanifest.go  ask the registry for manifests
+//	lookup.go       manifests for preheats and kept images: calls instead of requests
 //	tag.go          what tags named last, also after a restart
 //	away.go         what other nodes know about tags and public images
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
@@ -135,7 +136,8 @@
 // that within Config.FirstByteTimeout, the registry is asked for it. Until then every failure is
 // an OCI error with a fitting status. If the mesh fails later, the registry sends the rest, unless
 // the client has got wrong bytes. If that fails too, the connection is aborted
-// ([http.ErrAbortHandler]). Package mirror/send writes to the client.
+// ([http.ErrAbortHandler]), so only an HTTP server may call the handler. Package mirror/send writes
+// to the client.
 //
 // # Lifecycle and concurrency
 //

@@ -15,7 +15,7 @@
 //	exchange -> seed/origin       ranges of blobs (exchangeOrigin)
 //	         -> dht, dht/gossip   providers of a digest
 //	seed/preheat -> exchange      blobs, after those that clients want (preheatBlobs)
-//	         -> seed/origin       manifests, with the operator's credentials (preheatOrigin)
+//	         -> mirror, seed/origin   manifests, with the operator's credentials (preheatOrigin)
 //	seed/harbor, seed/notify -> seed/preheat   jobs for Harbor and for pushed images
 //	gossip   -> topology          members, as they describe themselves
 //	topology -> exchange          members that are reachable, with RTT and data address

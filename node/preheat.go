@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -138,22 +137,24 @@ func (o preheatOrigin) Digest(ctx context.Context, r preheat.Repository, tag, au
 	if a, err := o.tags.Ask(ctx, tags.Name{Registry: r.Registry, Repository: r.Name, Tag: tag}, maxTagAge); err == nil {
 		return a.Digest, nil
 	}
-	d, err := askMirror(ctx, o.mirror, http.MethodHead, r, tag, authorization)
-	return d.Digest, err
+	d, err := o.mirror.Digest(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, authorization)
+	return d, preheatError(err)
 }
 
 // Manifest reads what a tag names from the registry, and manifests by digest as clients do, from the
 // mesh if somebody has them.
 func (o preheatOrigin) Manifest(ctx context.Context, r preheat.Repository, reference, authorization string) (preheat.Document, error) {
-	if digest.Digest(reference).Validate() == nil {
-		return askMirror(ctx, o.mirror, http.MethodGet, r, reference, authorization)
+	ref := mirror.Ref{Registry: r.Registry, Repository: r.Name}
+	if d, err := digest.Parse(reference); err == nil {
+		mediaType, data, err := o.mirror.Manifest(ctx, ref, d, authorization)
+		return preheat.Document{Digest: d, MediaType: mediaType, Data: data}, preheatError(err)
 	}
-	d, err := fetchManifest(ctx, o.Client, origin.Ref{Registry: r.Registry, Repository: r.Name}, reference, authorization)
+	d, err := fetchManifest(ctx, o.Client, ref, reference, authorization)
 	return d, preheatError(err)
 }
 
-// preheatError wraps an error of the registry client or the exchange in the error of package
-// preheat that means the same. It returns nil for nil.
+// preheatError wraps an error of the registry client, the mirror or the exchange in the error of
+// package preheat that means the same. It returns nil for nil.
 func preheatError(err error) error {
 	var refused *exchange.RefusedError
 	if errors.As(err, &refused) {
@@ -170,6 +171,7 @@ func preheatError(err error) error {
 		{origin.ErrNotFound, preheat.ErrUnknown},
 		{origin.ErrReference, preheat.ErrInvalid},
 		{origin.ErrInvalid, preheat.ErrCorrupt},
+		{mirror.ErrCorrupt, preheat.ErrCorrupt},
 		{exchange.ErrCorruptOrigin, preheat.ErrCorrupt},
 		{store.ErrNoSpace, preheat.ErrNoRoom},
 		{store.ErrUnsupported, preheat.ErrInvalid},

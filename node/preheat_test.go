@@ -1,12 +1,16 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/v1/random"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -28,5 +32,54 @@ func TestPreheatedManifestHasItsOwnType(t *testing.T) {
 	d, err := o.Manifest(t.Context(), preheat.Repository{Registry: "good.test", Name: "open/app"}, "v1", "")
 	if err != nil || d.MediaType != string(types.DockerManifestSchema2) {
 		t.Errorf("%q, %v", d.MediaType, err)
+	}
+}
+
+// A preheat that asks for a manifest, or for what a tag names, gets an error with its cause. That
+// includes its own cancellation while the registry has not answered.
+func TestPreheatLearnsWhyItGetsNoManifest(t *testing.T) {
+	reg := origintest.Start(t)
+	c := testConfig(t, "")
+	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
+	n := launch(t, c, nil)
+	o := preheatOrigin{Client: n.origin, mirror: n.mirror, tags: n.tags}
+	calls := map[string]func(context.Context, preheat.Repository) error{
+		"manifest": func(ctx context.Context, r preheat.Repository) error {
+			_, err := o.Manifest(ctx, r, digest.FromString("manifest").String(), "")
+			return err
+		},
+		"digest": func(ctx context.Context, r preheat.Repository) error {
+			_, err := o.Digest(ctx, r, "v1", "")
+			return err
+		},
+	}
+	for name, row := range map[string]struct {
+		status int // 0: the caller leaves before the registry answers
+		want   []error
+	}{
+		"cancelled": {0, []error{context.Canceled}},
+		"unknown":   {http.StatusNotFound, []error{preheat.ErrUnknown, origin.ErrNotFound}},
+		"denied":    {http.StatusForbidden, []error{preheat.ErrDenied, origin.ErrDenied}},
+	} {
+		for kind, call := range calls {
+			t.Run(name+" "+kind, func(t *testing.T) {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				reg.Intercept(origintest.Manifests, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
+					if row.status == 0 {
+						cancel()
+						<-t.Context().Done()
+						return
+					}
+					w.WriteHeader(row.status)
+				})
+				err := call(ctx, preheat.Repository{Registry: "good.test", Name: name + "/" + kind})
+				for _, want := range row.want {
+					if !errors.Is(err, want) {
+						t.Errorf("got %v, want %v", err, want)
+					}
+				}
+			})
+		}
 	}
 }

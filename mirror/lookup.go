@@ -1,0 +1,41 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/opencontainers/go-digest"
+)
+
+// Other parts of the node get manifests by these calls. The rules of access are those for clients,
+// and the registry is asked as little as for pulls. The calls do not count as requests, and work
+// until Close. An [OriginError] in an error's chain is the registry's own answer.
+
+// Manifest returns the manifest with the digest d, if the registry lets these credentials read it.
+// authorization is the header for the registry, "" for none. The caller must not change data.
+func (m *Mirror) Manifest(ctx context.Context, ref Ref, d digest.Digest, authorization string) (mediaType string, data []byte, err error) {
+	if _, err := parseDigest(d.String()); err != nil {
+		return "", nil, fmt.Errorf("manifest %.200q of %s: %w", d, ref, err)
+	}
+	doc, err := m.lookUp(ctx, manifestQuery{caller: caller{ref, authorization}, reference: d.String(), digest: d})
+	return doc.mediaType, doc.data, err
+}
+
+// Digest returns the digest of the manifest that a tag names, as a client learns it by a HEAD.
+func (m *Mirror) Digest(ctx context.Context, ref Ref, tag, authorization string) (digest.Digest, error) {
+	if !tagName.MatchString(tag) {
+		return "", fmt.Errorf("tag %.200q of %s: %w", tag, ref, errTag)
+	}
+	doc, err := m.lookUp(ctx, manifestQuery{caller: caller{ref, authorization}, reference: tag, head: true, final404: true})
+	return doc.digest, err
+}
+
+// lookUp finds a manifest of any type.
+func (m *Mirror) lookUp(ctx context.Context, q manifestQuery) (document, error) {
+	q.accept, q.ref.Registry = acceptAll, canonicalHost(q.ref.Registry)
+	doc, err := m.manifests.find(ctx, q)
+	if err != nil && ctx.Err() != nil {
+		return document{}, ctx.Err()
+	}
+	return doc, err
+}
