@@ -22,6 +22,10 @@
 // Each wish is checked again every few minutes, so a tag that moves is followed, and an image that
 // was removed comes back. What a node could not do is in Reports, and tried again.
 //
+// A node that has crashed three times in a row while it worked on a wish gives it up (package
+// internal/crashes): until the wish is made again or, if it is from the configuration, until a clean
+// restart.
+//
 // # Protocols between nodes
 //
 //	/meshd/keep/1         {"wishes": [WISH, …]}  → the same of the other node

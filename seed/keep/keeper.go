@@ -18,6 +18,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/atomicfile"
+	"github.com/meshd-project/meshd/internal/crashes"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -33,7 +34,7 @@ type Images interface {
 
 // Config configures a Keeper. Its functions must be safe for concurrent use.
 type Config struct {
-	File string // stores the wishes
+	File string // stores the wishes; File.running counts crashes
 	Self preheat.Member
 	// Members returns the other known nodes.
 	Members func() []preheat.Member
@@ -52,9 +53,10 @@ type Keeper struct {
 	host    host.Host
 	images  Images
 	own     []Wish
-	turns   chan struct{} // a slot for each node of the zone that is at work, if this node counts
-	changed chan struct{} // capacity 1: the peers have to hear of new wishes
-	woken   chan struct{} // capacity 1: there may be something to do
+	crashes *crashes.Counter // by Wish.name
+	turns   chan struct{}    // a slot for each node of the zone that is at work, if this node counts
+	changed chan struct{}    // capacity 1: the peers have to hear of new wishes
+	woken   chan struct{}    // capacity 1: there may be something to do
 
 	mu    sync.Mutex // guards the fields below
 	set   set
@@ -64,7 +66,7 @@ type Keeper struct {
 // New reads the wishes of an earlier run. Errors wrap preheat.ErrInvalid and are about Config.Own.
 func New(cfg Config, h host.Host, i Images) (*Keeper, error) {
 	k := &Keeper{
-		cfg: cfg, host: h, images: i, set: make(set), tasks: make(map[string]*task),
+		cfg: cfg, host: h, images: i, set: make(set), tasks: make(map[string]*task), crashes: crashes.Open(cfg.File + ".running"),
 		turns: make(chan struct{}, atOnce), changed: make(chan struct{}, 1), woken: make(chan struct{}, 1),
 	}
 	for _, name := range cfg.Own {
@@ -98,7 +100,11 @@ func (k *Keeper) Run(ctx context.Context) error {
 	var parts errgroup.Group
 	parts.Go(func() error { ask.Spread(ctx, k.host, k.changed, k.exchange); return nil })
 	parts.Go(func() error { k.work(ctx); return nil })
-	return parts.Wait()
+	err := parts.Wait()
+	for _, w := range k.own { // no command renews these wishes, so a restart does
+		k.crashes.Forget(w.name())
+	}
+	return err
 }
 
 // Keep makes a wish, stores it and tells all nodes. It replaces the wish for the same image. Errors

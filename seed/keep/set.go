@@ -31,6 +31,9 @@ type Wish struct {
 	Ended   bool  `json:"ended,omitempty"`
 }
 
+// name tells a wish from all others, also from earlier ones for the same image.
+func (w Wish) name() string { return fmt.Sprint(w.Image, " ", w.Version) }
+
 // validate checks a wish that another node has sent, or that was read from disk.
 func (w Wish) validate() error {
 	r, err := w.request()

@@ -75,9 +75,13 @@ func (k *Keeper) assign() {
 		tasks[w.Image] = t
 	}
 	for image, t := range k.tasks {
-		if tasks[image] != t && t.cancel != nil {
+		if tasks[image] == t {
+			continue
+		}
+		if t.cancel != nil {
 			t.cancel()
 		}
+		k.crashes.Forget(t.wish.name())
 	}
 	k.tasks = tasks
 	signal(k.woken)
@@ -170,7 +174,12 @@ func (k *Keeper) fulfil(ctx context.Context, t *task) {
 	if !k.begin(t, cancel) {
 		return
 	}
-	d, fetched, err := k.try(ctx, t)
+	var d digest.Digest
+	var fetched bool
+	err := k.crashes.Run(t.wish.name(), func() (err error) {
+		d, fetched, err = k.try(ctx, t)
+		return err
+	})
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	t.cancel = nil

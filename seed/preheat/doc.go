@@ -18,7 +18,8 @@
 //
 // A job goes from queued to running to succeeded, failed or cancelled. If its owner stops before
 // that, the job continues with the next run of the owner. Blobs that the nodes already have are
-// not fetched again.
+// not fetched again. If the owner crashes three times in a row while a job runs, the job fails
+// (package internal/crashes).
 //
 // # Protocol between nodes: /meshd/preheat/1
 //

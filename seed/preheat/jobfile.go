@@ -16,6 +16,9 @@ import (
 // maxRecord is the maximum size of a job's file in bytes.
 const maxRecord = 64 << 20
 
+// crashFile is the file among those of the jobs in which package crashes counts.
+const crashFile = "running"
+
 // jobDir stores jobs in a directory, each in a file ID.json with mode 0600. Files are replaced
 // atomically and contain no secrets. The directory is created with the first job.
 type jobDir struct{ dir string }
@@ -55,6 +58,9 @@ func (d jobDir) read(owner uint32) (jobs []*job, err error) {
 		return nil, err
 	}
 	for _, e := range entries {
+		if e.Name() == crashFile {
+			continue
+		}
 		path := filepath.Join(d.dir, e.Name())
 		stem, ok := strings.CutSuffix(e.Name(), ".json")
 		id, err := ParseID(stem)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +13,8 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/crashes"
 )
 
 var log = logging.Logger("meshd/preheat")
@@ -42,12 +45,13 @@ type Config struct {
 // Manager runs this node's jobs, and this node's part of other nodes' jobs. It is safe for
 // concurrent use.
 type Manager struct {
-	cfg    Config
-	tag    uint32
-	host   host.Host // nil if the node is not part of a mesh
-	origin Origin
-	blobs  Blobs
-	files  jobDir
+	cfg     Config
+	tag     uint32
+	host    host.Host // nil if the node is not part of a mesh
+	origin  Origin
+	blobs   Blobs
+	files   jobDir
+	crashes *crashes.Counter // by job ID
 
 	queue   chan *job
 	inbound chan struct{}  // semaphore for requests of other nodes
@@ -73,6 +77,7 @@ func New(cfg Config, h host.Host, o Origin, b Blobs) (*Manager, error) {
 		jobs:    make(map[ID]*job),
 		owners:  make(map[uint32]time.Time),
 		files:   jobDir{cfg.Dir},
+		crashes: crashes.Open(filepath.Join(cfg.Dir, crashFile)),
 	}
 	jobs, err := m.files.read(m.tag)
 	if err != nil {
@@ -322,5 +327,6 @@ func (m *Manager) endJob(j *job, s State, reason string) {
 	if err := m.files.write(record{j.view().bounded(), j.request.Timeout}); err != nil {
 		log.Warnw("end of a preheat job not stored: it will run again after a restart", "job", j.ID, "err", err)
 	}
+	m.crashes.Forget(j.ID.String())
 	m.dropOldJobs()
 }

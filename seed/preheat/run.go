@@ -13,7 +13,7 @@ import (
 var errTimeout = errors.New("job took longer than its time-out")
 
 // runJob runs a job to its end. If ctx ends first, the file of the job still says queued, and the
-// next run repeats it.
+// next run repeats it. A job during which the node has crashed too often fails at once.
 func (m *Manager) runJob(ctx context.Context, j *job) {
 	jobCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -28,7 +28,7 @@ func (m *Manager) runJob(ctx context.Context, j *job) {
 	started := time.Now()
 	bounded, release := context.WithTimeoutCause(jobCtx, timeout, errTimeout)
 	defer release()
-	err := m.preheat(bounded, j)
+	err := m.crashes.Run(j.ID.String(), func() error { return m.preheat(bounded, j) })
 	if ctx.Err() != nil {
 		return
 	}
