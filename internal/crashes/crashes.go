@@ -1,8 +1,8 @@
 // Package crashes keeps work that is resumed at each start from crashing a node for ever.
 //
-// A file says how often in a row each piece of work has begun without coming to an end. A clean stop
-// ends the work, so only crashes, kills and power cuts count. They count for all work that was
-// running, because nobody knows which of it was to blame.
+// A file says how often in a row each piece of work has begun without coming to an end. A clean
+// stop ends the work, so only crashes, kills and power cuts count. They count for all work that
+// was running, because nobody knows which of it was to blame.
 package crashes
 
 import (
@@ -34,8 +34,8 @@ type Counter struct {
 	begun map[string]int // runs without an end, the present one included
 }
 
-// Open reads the counts of earlier runs from a file, which exists only while there are any. If it is
-// damaged, all work gets a new chance.
+// Open reads the counts of earlier runs from a file, which exists only while there are any. If it
+// is damaged, all work gets a new chance.
 func Open(path string) *Counter {
 	c := &Counter{path: path}
 	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &c.begun) != nil || c.begun == nil {
@@ -44,8 +44,8 @@ func Open(path string) *Counter {
 	return c
 }
 
-// Run calls work and returns its error. If the last Limit runs with this name have not returned, it
-// returns ErrTooMany instead, until Forget is called.
+// Run calls work and returns its error. If the last Limit runs with this name have not returned,
+// it returns ErrTooMany instead, until Forget is called.
 func (c *Counter) Run(name string, work func() error) error {
 	if !c.begin(name) {
 		return ErrTooMany

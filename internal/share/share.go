@@ -26,8 +26,8 @@ type waiter struct {
 }
 
 // New returns all slots, of which each key may hold a part. Further limits are for keys under a
-// key: New(64, 16, 4) has 16 slots for each registry, and of those 4 for each of its images. Try and
-// Wait then take two keys.
+// key: New(64, 16, 4) has 16 slots for each registry, and of those 4 for each of its images. Try
+// and Wait then take two keys.
 func New(all int, each ...int) *Slots {
 	return &Slots{limits: append([]int{all}, each...), held: make(map[string]int)}
 }
@@ -44,8 +44,8 @@ func (s *Slots) Try(keys ...string) (release func(), ok bool) {
 	return s.releaser(parties), true
 }
 
-// Wait is like Try, but waits for a slot until ctx ends. Callers get slots in the order in which they
-// came, but none waits behind a caller whose own share is used up.
+// Wait is like Try, but waits for a slot until ctx ends. Callers get slots in the order in which
+// they came, but none waits behind a caller whose own share is used up.
 func (s *Slots) Wait(ctx context.Context, keys ...string) (release func(), err error) {
 	w := &waiter{partiesOf(keys), make(chan struct{})}
 	s.mu.Lock()

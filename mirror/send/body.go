@@ -43,7 +43,8 @@ type body struct {
 
 	head []byte // the piece of the frame that goes out before the next byte
 	left int64  // bytes of the present part that are still to be sent; negative if unknown
-	// sentAll: the last byte of the answer is written, and the client was there when that write began.
+	// sentAll: the last byte of the answer is written, and the client was there when that write
+	// began.
 	sentAll bool
 }
 

@@ -114,8 +114,8 @@ func (b *body) send(ctx context.Context) error {
 	return b.begin() // an empty file has sent nothing yet
 }
 
-// leftWithAll reports whether the client has left after the last byte of the answer. Many close the
-// connection at once, and the content then fails only because its context has ended.
+// leftWithAll reports whether the client has left after the last byte of the answer. Many close
+// the connection at once, and the content then fails only because its context has ended.
 func (b *body) leftWithAll() bool { return b.sentAll && b.request.Context().Err() != nil }
 
 // choose finds out which parts of size bytes the client gets.
