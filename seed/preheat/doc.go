@@ -50,10 +50,19 @@
 //
 // # Limits
 //
-// A node runs 4 of its jobs at once, queues 1024, and remembers 1000 that have ended. A job has at
-// most 65,536 blobs and 24 MiB of manifests, and 256 nodes working at once. A node serves 64 requests
-// of other nodes at once. It fetches 4 blobs at once for all of them together, at a lower priority
-// than for its own clients.
+// A job has at most 65,536 blobs and 24 MiB of manifests, and 256 nodes working at once. A node
+// remembers 1000 jobs that have ended. What jobs share has a limit for each party, so that one
+// that hangs leaves room for the others:
+//
+//	                              in all   registry   image
+//	own jobs that wait                         1024
+//	own jobs that run                 16          4       2
+//	orders of other nodes            128         64      32
+//	blobs being fetched               64         16       4
+//
+// Blobs are fetched at a lower priority than for the node's own clients. A job that only waits for
+// other nodes that make no progress does not count as running (queue.go). A node reads 64 requests
+// of other nodes at once, 32 of each, and has at most 32 open questions to each owner of jobs.
 //
 // Registries that are not configured, schema 1 manifests, and platforms that an index lacks are
 // refused. A job leaves out foreign layers, blobs that only the manifest contains, and images of an

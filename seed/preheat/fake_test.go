@@ -23,7 +23,8 @@ import (
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
-// testOrigin is an Origin with one configured registry, r.example, which the real registry client reads.
+// testOrigin is an Origin with the registries r.example and hangs.example, which the real registry
+// client reads.
 type testOrigin struct {
 	*origintest.Registry
 	client *origin.Client
@@ -41,7 +42,9 @@ func newOrigin(t *testing.T) *testOrigin {
 	return &testOrigin{Registry: reg, client: client}
 }
 
-func (r *testOrigin) Listed(registry string) bool { return registry == "r.example" }
+func (r *testOrigin) Listed(registry string) bool {
+	return registry == "r.example" || registry == "hangs.example"
+}
 
 func (r *testOrigin) Authorization(context.Context, string) (string, error) { return r.own, nil }
 
@@ -134,8 +137,9 @@ type fakeBlobs struct {
 	wants         []Want          // of all fetches
 	running, peak int             // fetches at once
 	fail          func(w Want, attempt int) error
-	hold          chan struct{} // not nil: fetches wait until it is closed
-	step          time.Duration // 0: half a second
+	hangs         func(Want) bool // not nil: says which fetches never end
+	hold          chan struct{}   // not nil: fetches wait until it is closed
+	step          time.Duration   // 0: half a second
 }
 
 func (d *fakeBlobs) Keep(_ Repository, doc Document) error {
@@ -168,6 +172,10 @@ func (d *fakeBlobs) Fetch(ctx context.Context, w Want, progress func(int64)) err
 		if err := fail(w, attempt); err != nil {
 			return err
 		}
+	}
+	if d.hangs != nil && d.hangs(w) {
+		<-ctx.Done()
+		return ctx.Err()
 	}
 	if hold != nil {
 		select {

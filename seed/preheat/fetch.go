@@ -57,6 +57,15 @@ func (o fetchOrder) want(l Layer, authorization string) Want {
 	return Want{Repository: o.Repository, Digest: l.Digest, Size: l.Size, Private: o.Private, Authorization: authorization}
 }
 
+// imageKey tells the image of an order from the others of its registry. Orders have no tag, but
+// the last blob is the image's configuration.
+func (o fetchOrder) imageKey() string {
+	if len(o.Layers) == 0 {
+		return o.Name
+	}
+	return o.Name + "@" + o.Layers[len(o.Layers)-1].Digest.String()
+}
+
 func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization string, tell func(report)) {
 	for _, d := range o.Documents {
 		if err := m.blobs.Keep(o.Repository, d); err != nil {
@@ -69,14 +78,13 @@ func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization st
 	var all sync.WaitGroup
 	defer all.Wait()
 	for i, l := range o.Layers {
-		select {
-		case m.fetches <- struct{}{}:
-		case <-ctx.Done():
+		release, err := m.fetches.Wait(ctx, o.Registry, o.imageKey())
+		if err != nil {
 			return
 		}
 		want := o.want(l, authorization)
 		all.Go(func() {
-			defer func() { <-m.fetches }()
+			defer release()
 			m.fetchBlob(ctx, want, func(r report) { r.Layer = i; tell(r) })
 		})
 	}

@@ -10,23 +10,43 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/crashes"
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/share"
 )
 
 var log = logging.Logger("meshd/preheat")
 
-// Limits for one node.
+// Limits for one node. Each registry and each image has a share, so that one that hangs leaves
+// room for the others.
 const (
-	maxRunning = 4    // own jobs running at once
-	maxQueued  = 1024 // own jobs waiting
-	maxKept    = 1000 // own jobs remembered after their end
-	maxActive  = 256  // nodes working for one job at once
-	maxInbound = 64   // requests of other nodes served at once
-	maxFetches = 4    // blobs fetched at once, for all jobs and requests together
+	maxQueued = 1024 // own jobs that wait, for each registry
+	maxKept   = 1000 // own jobs remembered after their end
+	maxActive = 256  // nodes working for one job at once
+
+	// Own jobs that run at once.
+	maxAllRunning   = 16
+	maxRunning      = 4 // for each registry
+	maxImageRunning = 2
+
+	// Streams of other nodes whose request is being read, or that ask for a job.
+	maxInbound     = 64
+	maxPeerInbound = 32
+
+	// Orders of other nodes that are carried out at once.
+	maxAllOrders   = 128
+	maxOrders      = 64 // for each registry
+	maxImageOrders = 32
+
+	// Blobs that are fetched at once, for jobs, orders and kept images together.
+	maxAllFetches   = 64
+	maxFetches      = 16 // for each registry
+	maxImageFetches = 4
 )
 
 // Config configures a Manager. Its functions must be safe for concurrent use.
@@ -53,10 +73,15 @@ type Manager struct {
 	files   jobDir
 	crashes *crashes.Counter // by job ID
 
-	queue   chan *job
-	inbound chan struct{}  // semaphore for requests of other nodes
-	fetches chan struct{}  // semaphore for blobs
+	running *share.Slots   // own jobs, by registry and image
+	inbound *share.Slots   // streams of other nodes, by peer
+	orders  *share.Slots   // orders of other nodes, by registry and image
+	fetches *share.Slots   // blobs, by registry and image
+	queries *share.Slots   // questions about jobs of other nodes, by owner
+	woken   chan struct{}  // capacity 1: a queued job may be able to start
 	serving sync.WaitGroup // requests of other nodes
+
+	progressed *lru.Cache[string, time.Time] // by peer ID: when a node last reported progress of a job
 
 	mu     sync.Mutex // guards the fields below and all jobs
 	closed bool
@@ -71,13 +96,17 @@ type Manager struct {
 func New(cfg Config, h host.Host, o Origin, b Blobs) (*Manager, error) {
 	m := &Manager{
 		cfg: cfg, tag: tagOf(cfg.Self.ID), host: h, origin: o, blobs: b,
-		queue:   make(chan *job, maxQueued),
-		inbound: make(chan struct{}, maxInbound),
-		fetches: make(chan struct{}, maxFetches),
-		jobs:    make(map[ID]*job),
-		owners:  make(map[uint32]time.Time),
-		files:   jobDir{cfg.Dir},
-		crashes: crashes.Open(filepath.Join(cfg.Dir, crashFile)),
+		running:    share.New(maxAllRunning, maxRunning, maxImageRunning),
+		inbound:    share.New(maxInbound, maxPeerInbound),
+		orders:     share.New(maxAllOrders, maxOrders, maxImageOrders),
+		fetches:    share.New(maxAllFetches, maxFetches, maxImageFetches),
+		queries:    share.New(maxQueries, maxPeerInbound),
+		woken:      make(chan struct{}, 1),
+		progressed: lrucache.New[string, time.Time](maxProgressed),
+		jobs:       make(map[ID]*job),
+		owners:     make(map[uint32]time.Time),
+		files:      jobDir{cfg.Dir},
+		crashes:    crashes.Open(filepath.Join(cfg.Dir, crashFile)),
 	}
 	jobs, err := m.files.read(m.tag)
 	if err != nil {
@@ -87,22 +116,9 @@ func New(cfg Config, h host.Host, o Origin, b Blobs) (*Manager, error) {
 	for _, j := range jobs {
 		m.jobs[j.ID], m.byAge = j, append(m.byAge, j)
 		m.count = j.ID.count() // continue after the newest
-		if j.State == Queued && !m.enqueue(j) {
-			j.State, j.Reason = Failed, ErrBusy.Error()
-		}
 	}
 	m.dropOldJobs()
 	return m, nil
-}
-
-// enqueue adds a job to the queue. It returns false if the queue is full.
-func (m *Manager) enqueue(j *job) bool {
-	select {
-	case m.queue <- j:
-		return true
-	default:
-		return false
-	}
 }
 
 // Run runs jobs and serves other nodes until ctx ends. Unfinished jobs are continued by the next
@@ -110,9 +126,7 @@ func (m *Manager) enqueue(j *job) bool {
 func (m *Manager) Run(ctx context.Context) error {
 	stop := m.listen(ctx)
 	var running sync.WaitGroup
-	for range maxRunning {
-		running.Go(func() { m.runJobs(ctx) })
-	}
+	running.Go(func() { m.runJobs(ctx) })
 	m.watchOwners(ctx)
 	m.mu.Lock()
 	m.closed = true
@@ -121,25 +135,6 @@ func (m *Manager) Run(ctx context.Context) error {
 	running.Wait()
 	m.serving.Wait()
 	return nil
-}
-
-// runJobs runs queued jobs one after the other.
-func (m *Manager) runJobs(ctx context.Context) {
-	if m.cfg.Settled != nil {
-		select {
-		case <-m.cfg.Settled:
-		case <-ctx.Done():
-			return
-		}
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case j := <-m.queue:
-			m.runJob(ctx, j)
-		}
-	}
 }
 
 // Create queues a job, stores it on disk and returns it. If an equal job is queued or running,
@@ -173,18 +168,20 @@ func (m *Manager) validate(r Request) (Request, error) {
 func (m *Manager) add(r Request) (*job, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	unfinished := 0 // jobs for the same registry
 	for _, j := range m.byAge {
-		if !j.State.Ended() && !j.cancelRequested && j.request.equal(r) {
+		if j.State.Ended() || j.request.Image.Registry != r.Image.Registry {
+			continue
+		}
+		if !j.cancelRequested && j.request.equal(r) {
 			return j, nil
 		}
-	}
-	if len(m.queue) == cap(m.queue) {
-		m.dropCancelled()
+		unfinished++
 	}
 	switch {
 	case m.closed:
 		return nil, ErrClosed
-	case len(m.queue) == cap(m.queue):
+	case unfinished >= maxQueued+maxRunning:
 		return nil, fmt.Errorf("%w: %d jobs are waiting", ErrBusy, maxQueued)
 	}
 	j := newJob(m.nextID(), r, time.Now().UTC())
@@ -192,23 +189,9 @@ func (m *Manager) add(r Request) (*job, error) {
 		return nil, fmt.Errorf("preheat: store the job: %w", err)
 	}
 	m.jobs[j.ID], m.byAge = j, append(m.byAge, j)
-	m.enqueue(j) // cannot fail: only holders of m.mu enqueue
+	m.wake()
 	m.dropOldJobs()
 	return j, nil
-}
-
-// dropCancelled removes cancelled jobs from the queue. The caller holds m.mu.
-func (m *Manager) dropCancelled() {
-	for range len(m.queue) {
-		select {
-		case j := <-m.queue:
-			if !j.State.Ended() {
-				m.enqueue(j)
-			}
-		default: // the queue is empty: runJobs has taken the other jobs
-			return
-		}
-	}
 }
 
 // nextID returns an unused ID. The caller holds m.mu.

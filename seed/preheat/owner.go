@@ -12,6 +12,7 @@ import (
 const (
 	ownerTTL      = 30 * time.Minute // how long a node that has left is remembered as a possible owner of jobs
 	ownerInterval = 30 * time.Second // how often the members are recorded
+	maxQueries    = 256              // questions to all owners at once
 )
 
 // watchOwners records the members as possible owners of jobs, until ctx ends.
@@ -72,8 +73,14 @@ func (m *Manager) askOwner(ctx context.Context, q jobQuery) (Job, error) {
 	return Job{}, fmt.Errorf("%w: %s", ErrNotFound, q.ID)
 }
 
-// askMember sends a query for a job to one member.
+// askMember sends a query for a job to one member. If that has too many open ones, it fails at
+// once: the callers hold slots of the admin port and the preheat address.
 func (m *Manager) askMember(ctx context.Context, n Member, q jobQuery) (Job, error) {
+	release, ok := m.queries.Try(string(n.ID))
+	if !ok {
+		return Job{}, refusal(answer{Refuse: refusedBusy}, "")
+	}
+	defer release()
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	s, end, err := m.open(ctx, n, opening{Job: &q})

@@ -19,7 +19,7 @@ import (
 
 // fetchAt has another node fetch the blobs of an order, and calls tell with their progress. It
 // repeats the order if the node is unreachable, busy, or stops responding. The node then begins
-// with reports on what it already has.
+// with reports on what it already has. A busy node is asked again until ctx ends.
 func (m *Manager) fetchAt(ctx context.Context, to Member, o fetchOrder, tell func(report)) error {
 	for attempt := 1; ; attempt++ {
 		err := m.fetchAtOnce(ctx, to, o, tell)
@@ -28,6 +28,8 @@ func (m *Manager) fetchAt(ctx context.Context, to Member, o fetchOrder, tell fun
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case errors.Is(err, ErrBusy):
+			attempt = min(attempt, maxAttempts-1)
 		case attempt == maxAttempts, errors.Is(err, ErrUnlisted), errors.Is(err, ErrInvalid), errors.Is(err, ErrUnpack):
 			return err
 		}
@@ -58,6 +60,9 @@ func (m *Manager) fetchAtOnce(ctx context.Context, to Member, o fetchOrder, tell
 		case a.Refuse != "":
 			return refusal(a, o.Registry)
 		case a.Report != nil:
+			if a.Report.Bytes > 0 {
+				m.progressed.Add(to.ID.String(), time.Now())
+			}
 			tell(*a.Report)
 		case a.Done && o.Unpack != "" && !a.Unpacked:
 			return fmt.Errorf("%w: the version of meshd on that node cannot", ErrUnpack)

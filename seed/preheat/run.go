@@ -12,32 +12,22 @@ import (
 
 var errTimeout = errors.New("job took longer than its time-out")
 
-// runJob runs a job to its end. If ctx ends first, the file of the job still says queued, and the
-// next run repeats it. A job during which the node has crashed too often fails at once.
+// runJob runs a job to its end. ctx ends if the job is cancelled, or if the node stops: then the
+// file of the job still says queued, and the next run repeats it. A job during which the node has
+// crashed too often fails at once.
 func (m *Manager) runJob(ctx context.Context, j *job) {
-	jobCtx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	m.mu.Lock()
-	if j.State.Ended() {
-		m.mu.Unlock()
-		return
-	}
-	j.State, j.Updated, j.cancel = Running, time.Now().UTC(), cancel
-	timeout := j.request.Timeout
-	m.mu.Unlock()
-	started := time.Now()
-	bounded, release := context.WithTimeoutCause(jobCtx, timeout, errTimeout)
+	started, timeout := time.Now(), j.request.Timeout
+	bounded, release := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	defer release()
 	err := m.crashes.Run(j.ID.String(), func() error { return m.preheat(bounded, j) })
-	if ctx.Err() != nil {
-		return
-	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
 	case j.cancelRequested:
 		j.endNodes(Cancelled, "cancelled")
 		m.endJob(j, Cancelled, "cancelled")
+	case ctx.Err() != nil:
+		return
 	case bounded.Err() != nil:
 		j.endNodes(Failed, errTimeout.Error())
 		m.endJob(j, Failed, fmt.Sprintf("%v of %v", errTimeout, timeout))

@@ -49,14 +49,13 @@ func (m *Manager) serve(ctx context.Context, s network.Stream) {
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
 	out := &answerWriter{s: s, fail: cancel}
-	select {
-	case m.inbound <- struct{}{}:
-		defer func() { <-m.inbound }()
-	default:
+	release, ok := m.inbound.Try(string(s.Conn().RemotePeer()))
+	if !ok {
 		out.write(answer{Refuse: refusedBusy})
 		_ = s.Close()
 		return
 	}
+	defer release()
 	_ = s.SetReadDeadline(time.Now().Add(openTimeout))
 	o, err := readOpening(s)
 	switch {
@@ -68,6 +67,7 @@ func (m *Manager) serve(ctx context.Context, s network.Stream) {
 	case !m.origin.Listed(o.Fetch.Registry):
 		out.write(answer{Refuse: refusedUnlisted})
 	default:
+		release() // orders take long, and have slots of their own
 		_ = s.SetReadDeadline(time.Time{})
 		go func() { // the other node sends nothing more: a Read returns when it closes the stream
 			_, _ = s.Read(make([]byte, 1))
@@ -91,6 +91,12 @@ func (m *Manager) serveQuery(q jobQuery, out *answerWriter) {
 
 // serveFetch fetches the blobs of another node's order and reports the progress.
 func (m *Manager) serveFetch(ctx context.Context, o fetchOrder, out *answerWriter) {
+	release, ok := m.orders.Try(o.Registry, o.imageKey())
+	if !ok {
+		out.write(answer{Refuse: refusedBusy})
+		return
+	}
+	defer release()
 	authorization := ""
 	if o.Private {
 		var err error
