@@ -12,8 +12,8 @@ import (
 	"github.com/meshd-project/meshd/internal/crashes"
 )
 
-// restart stops a node in the middle of its work and starts it again. After a crash, its files are as they
-// were while it ran.
+// restart stops a node in the middle of its work and starts it again. After a crash, its files are
+// as they were while it ran.
 func (n *testNode) restart(t *testing.T, crash bool) {
 	t.Helper()
 	synctest.Wait()

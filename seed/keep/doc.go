@@ -13,25 +13,29 @@
 //
 // # How a node fulfils them
 //
-// One by one, the oldest first, so that all nodes fetch the same image at the same time (work.go):
+// The oldest first, so that all nodes fetch the same image at the same time (work.go). The next
+// image of a registry begins when the one before is done or has taken ten seconds, up to four at
+// once. Images of other registries do not wait for them. For each image:
 //
 //	Images.Find        what does the name stand for now, and is that here already?
-//	takeTurn           wait until few other nodes of the zone are at work (turn.go)
+//	takeTurn           wait until few other nodes of the zone fetch it (turn.go)
 //	Images.FetchHere   fetch it, and have the runtime unpack it
 //
 // Each wish is checked again every few minutes, so a tag that moves is followed, and an image that
 // was removed comes back. What a node could not do is in Reports, and tried again.
 //
 // A node that has crashed three times in a row while it worked on a wish gives it up (package
-// internal/crashes): until the wish is made again or, if it is from the configuration, until a clean
-// restart.
+// internal/crashes): until the wish is made again or, if it is from the configuration, until a
+// clean restart.
 //
 // # Protocols between nodes
 //
 //	/meshd/keep/1         {"wishes": [WISH, …]}  → the same of the other node
-//	/meshd/keep/turn/1    → one byte: 1 if the node may begin. It closes the stream when it has ended.
+//	/meshd/keep/turn/2    the IDs of registry and image, 16 hex digits each → one byte: 1 if the
+//	                      node may begin. It closes the stream when it has ended.
+//	/meshd/keep/turn/1    the same without the IDs, for nodes that lack version 2
 //
-// Nodes of earlier releases know neither. They fulfil no wishes and pass none on.
+// Nodes that know none of them fulfil no wishes and pass none on.
 //
 // # Trust and limits
 //

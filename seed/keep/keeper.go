@@ -19,6 +19,7 @@ import (
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/atomicfile"
 	"github.com/meshd-project/meshd/internal/crashes"
+	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -54,7 +55,8 @@ type Keeper struct {
 	images  Images
 	own     []Wish
 	crashes *crashes.Counter // by Wish.name
-	turns   chan struct{}    // a slot for each node of the zone that is at work, if this node counts
+	running *share.Slots     // the tasks that this node works on, by registry
+	turns   *share.Slots     // the nodes of the zone at work, by registry and image, if this node counts
 	changed chan struct{}    // capacity 1: the peers have to hear of new wishes
 	woken   chan struct{}    // capacity 1: there may be something to do
 
@@ -67,7 +69,8 @@ type Keeper struct {
 func New(cfg Config, h host.Host, i Images) (*Keeper, error) {
 	k := &Keeper{
 		cfg: cfg, host: h, images: i, set: make(set), tasks: make(map[string]*task), crashes: crashes.Open(cfg.File + ".running"),
-		turns: make(chan struct{}, atOnce), changed: make(chan struct{}, 1), woken: make(chan struct{}, 1),
+		running: share.New(maxAllRunning, maxRunning), turns: share.New(maxTurns, maxRegistryTurns, atOnce),
+		changed: make(chan struct{}, 1), woken: make(chan struct{}, 1),
 	}
 	for _, name := range cfg.Own {
 		image, err := preheat.ParseImage(name, cfg.DefaultRegistry)
@@ -97,6 +100,7 @@ func New(cfg Config, h host.Host, i Images) (*Keeper, error) {
 func (k *Keeper) Run(ctx context.Context) error {
 	defer ask.Serve(k.host, protocol, maxStreams, exchangeTimeout, k.answer)()
 	defer ask.Serve(k.host, turnProtocol, maxTurnStreams, turnTime, k.answerTurn)()
+	defer ask.Serve(k.host, oldTurnProtocol, maxTurnStreams, turnTime, k.answerOldTurn)()
 	var parts errgroup.Group
 	parts.Go(func() error { ask.Spread(ctx, k.host, k.changed, k.exchange); return nil })
 	parts.Go(func() error { k.work(ctx); return nil })

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -33,7 +34,8 @@ func (r *registry) push(image, content string) {
 	r.tags["r.example/"+image] = digest.FromString(content)
 }
 
-// images implements Images for one node. A fetch takes a minute.
+// images implements Images for one node. A fetch takes a minute, or for ever if the name of the
+// image has the word hangs.
 type images struct {
 	registry *registry
 	mu       sync.Mutex
@@ -62,6 +64,10 @@ func (i *images) FetchHere(ctx context.Context, r preheat.Request) error {
 	i.mu.Unlock()
 	if fail != nil {
 		return fail
+	}
+	if strings.Contains(r.Image.String(), "hangs") {
+		<-ctx.Done()
+		return ctx.Err()
 	}
 	i.registry.count(1)
 	defer i.registry.count(-1)
@@ -301,7 +307,7 @@ func TestFewNodesOfZoneFetchAtOnce(t *testing.T) {
 		join(t, nil, nodes...)
 		for _, n := range nodes { // one of them counts
 			for range atOnce - 2 {
-				if _, err := n.grantTurn(); err != nil {
+				if _, err := n.grantTurn(subjectOf(Wish{Image: "r.example/app:v7"})); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -33,6 +34,12 @@ type Wish struct {
 
 // name tells a wish from all others, also from earlier ones for the same image.
 func (w Wish) name() string { return fmt.Sprint(w.Image, " ", w.Version) }
+
+// registry returns the registry of the image.
+func (w Wish) registry() string {
+	registry, _, _ := strings.Cut(w.Image, "/")
+	return registry
+}
 
 // validate checks a wish that another node has sent, or that was read from disk.
 func (w Wish) validate() error {

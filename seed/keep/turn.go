@@ -17,8 +17,14 @@ import (
 )
 
 const (
-	turnProtocol   = "/meshd/keep/turn/1"
-	atOnce         = 16              // nodes of a zone at work at the same time
+	turnProtocol = "/meshd/keep/turn/2"
+	// oldTurnProtocol is that of nodes that do not say which image they want to fetch.
+	oldTurnProtocol = "/meshd/keep/turn/1"
+
+	atOnce           = 16         // nodes of a zone that fetch one image at the same time
+	maxRegistryTurns = 2 * atOnce // the same for all images of a registry
+	maxTurns         = 4 * atOnce // and for all images
+
 	turnTime       = time.Hour       // after that, another node may begin too
 	turnPause      = 5 * time.Second // between two questions for a turn, on average
 	answerTime     = 5 * time.Second // for a node that counts
@@ -28,14 +34,20 @@ const (
 
 var errBusy = errors.New("enough nodes of the zone are at work")
 
-// takeTurn waits until fewer than atOnce nodes of this zone are at work, or ctx ends. The caller has to
+// subject says what a turn is for: the ID of the registry, then that of the image. It is all zeros
+// for nodes that do not tell.
+type subject [2 * idLength]byte
+
+func subjectOf(w Wish) subject { return subject([]byte(ID(w.registry()) + ID(w.Image))) }
+
+// takeTurn waits until few enough nodes of this zone are at work, or ctx ends. The caller has to
 // call end when its own work has ended.
 //
 // One node of the zone counts. All agree which one, because it comes first in an order that depends on
 // the peer ids alone. If it does not answer, the next one counts, and if none does, nobody waits.
-func (k *Keeper) takeTurn(ctx context.Context) (end func()) {
+func (k *Keeper) takeTurn(ctx context.Context, about subject) (end func()) {
 	for {
-		end, err := k.askForTurn(ctx)
+		end, err := k.askForTurn(ctx, about)
 		if err == nil {
 			return end
 		}
@@ -46,12 +58,12 @@ func (k *Keeper) takeTurn(ctx context.Context) (end func()) {
 }
 
 // askForTurn asks once. The only error is errBusy.
-func (k *Keeper) askForTurn(ctx context.Context) (end func(), err error) {
+func (k *Keeper) askForTurn(ctx context.Context, about subject) (end func(), err error) {
 	for _, m := range k.counters() {
 		if m.ID == k.cfg.Self.ID {
-			end, err = k.grantTurn()
+			end, err = k.grantTurn(about)
 		} else {
-			end, err = k.askCounter(ctx, m)
+			end, err = k.askCounter(ctx, m, about)
 		}
 		if err == nil || errors.Is(err, errBusy) {
 			return end, err
@@ -70,7 +82,7 @@ func (k *Keeper) counters() []preheat.Member {
 		}
 	}
 	rank := func(m preheat.Member) string {
-		sum := sha256.Sum256([]byte(turnProtocol + m.ID))
+		sum := sha256.Sum256([]byte(oldTurnProtocol + m.ID)) // the same order in all releases
 		return string(sum[:])
 	}
 	slices.SortFunc(nodes, func(a, b preheat.Member) int { return cmp.Compare(rank(a), rank(b)) })
@@ -78,28 +90,30 @@ func (k *Keeper) counters() []preheat.Member {
 }
 
 // grantTurn counts a node, until end is called.
-func (k *Keeper) grantTurn() (end func(), err error) {
-	select {
-	case k.turns <- struct{}{}:
-		return func() { <-k.turns }, nil
-	default:
+func (k *Keeper) grantTurn(about subject) (end func(), err error) {
+	end, ok := k.turns.Try(string(about[:idLength]), string(about[idLength:]))
+	if !ok {
 		return nil, errBusy
 	}
+	return end, nil
 }
 
 // askCounter asks another node for a turn, which ends when the stream does.
-func (k *Keeper) askCounter(ctx context.Context, m preheat.Member) (end func(), err error) {
+func (k *Keeper) askCounter(ctx context.Context, m preheat.Member, about subject) (end func(), err error) {
 	dial, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	if err := k.host.Connect(dial, peer.AddrInfo{ID: m.ID, Addrs: m.Addrs}); err != nil {
 		return nil, err
 	}
-	s, err := k.host.NewStream(dial, m.ID, turnProtocol)
+	s, err := k.host.NewStream(dial, m.ID, turnProtocol, oldTurnProtocol)
 	if err != nil {
 		return nil, err
 	}
 	end = func() { _ = s.Reset() }
-	_ = s.SetReadDeadline(time.Now().Add(answerTime))
+	_ = s.SetDeadline(time.Now().Add(answerTime))
+	if s.Protocol() == turnProtocol {
+		_, _ = s.Write(about[:]) // if it fails, so does the read
+	}
 	var allowed [1]byte
 	if _, err = io.ReadFull(s, allowed[:]); err == nil && allowed[0] == 0 {
 		err = errBusy
@@ -111,9 +125,23 @@ func (k *Keeper) askCounter(ctx context.Context, m preheat.Member) (end func(), 
 	return end, nil
 }
 
-// answerTurn answers another node that asks for a turn, and counts it until it closes the stream.
+// answerTurn answers another node that asks for a turn.
 func (k *Keeper) answerTurn(_ context.Context, _ peer.ID, s io.ReadWriter) error {
-	end, err := k.grantTurn()
+	var about subject
+	if _, err := io.ReadFull(s, about[:]); err != nil {
+		return err
+	}
+	return k.serveTurn(s, about)
+}
+
+// answerOldTurn is answerTurn for oldTurnProtocol.
+func (k *Keeper) answerOldTurn(_ context.Context, _ peer.ID, s io.ReadWriter) error {
+	return k.serveTurn(s, subject{})
+}
+
+// serveTurn tells a node whether it may begin, and counts it until it closes the stream.
+func (k *Keeper) serveTurn(s io.ReadWriter, about subject) error {
+	end, err := k.grantTurn(about)
 	if err != nil {
 		_, err := s.Write([]byte{0})
 		return err

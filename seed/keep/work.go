@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -21,6 +22,12 @@ const (
 	findTime      = 3 * time.Minute // for the registry's answer about a tag
 	fetchTime     = time.Hour       // for one image
 	maxReason     = 200             // bytes
+	idLength      = 16              // of the result of ID
+
+	// headStart is how long the work on an image holds up the next image of its registry.
+	headStart     = 10 * time.Second
+	maxRunning    = 4  // images of a registry that a node works on at once
+	maxAllRunning = 16 // the same for all registries
 )
 
 // State says how far a node is with a wish.
@@ -47,17 +54,18 @@ type Report struct {
 // ID returns the ID of an image in reports.
 func ID(image string) string {
 	sum := sha256.Sum256([]byte(image))
-	return hex.EncodeToString(sum[:8])
+	return hex.EncodeToString(sum[:idLength/2])
 }
 
 // task is a wish for this node.
 type task struct {
 	wish    Wish
 	report  Report
-	due     time.Time // the next check
-	failed  int       // times in a row
-	removed int       // times that the image was ready, and then gone
-	cancel  context.CancelFunc
+	due     time.Time          // the next check
+	failed  int                // times in a row
+	removed int                // times that the image was ready, and then gone
+	cancel  context.CancelFunc // nil unless the node works on it
+	begun   time.Time          // when that work began
 }
 
 // assign makes a task for each wish that is for this node, and removes those of other wishes. The wishes
@@ -131,19 +139,17 @@ func (k *Keeper) inOrder() []*task {
 	return out
 }
 
-// work fulfils wishes, one by one, until ctx ends.
+// work fulfils wishes until ctx ends.
 func (k *Keeper) work(ctx context.Context) {
 	select {
 	case <-k.cfg.Settled:
 	case <-ctx.Done():
 		return
 	}
+	var running sync.WaitGroup
+	defer running.Wait()
 	for ctx.Err() == nil {
-		t, wait := k.next()
-		if t != nil {
-			k.fulfil(ctx, t)
-			continue
-		}
+		wait := k.startDue(ctx, &running)
 		select {
 		case <-ctx.Done():
 		case <-k.woken:
@@ -152,28 +158,47 @@ func (k *Keeper) work(ctx context.Context) {
 	}
 }
 
-// next returns the first task that is due. If there is none, it returns how long to wait for one.
-func (k *Keeper) next() (*task, time.Duration) {
+// startDue starts the tasks that are due and need not wait for others of their registry. It
+// returns how long it takes until another one may start, unless a task ends before.
+func (k *Keeper) startDue(ctx context.Context, running *sync.WaitGroup) time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	wait := checkInterval
 	for _, t := range k.inOrder() {
-		left := time.Until(t.due)
-		if left <= 0 {
-			return t, 0
+		if t.cancel != nil {
+			continue
 		}
-		wait = min(wait, left)
+		if left := max(time.Until(t.due), k.headStartLeft(t.wish.registry())); left > 0 {
+			wait = min(wait, left)
+			continue
+		}
+		if release, ok := k.running.Try(t.wish.registry()); ok {
+			ctx, cancel := context.WithCancel(ctx)
+			t.cancel, t.begun = cancel, time.Now()
+			running.Go(func() {
+				k.fulfil(ctx, t)
+				cancel()
+				release()
+				signal(k.woken)
+			})
+		}
 	}
-	return nil, wait
+	return wait
+}
+
+// headStartLeft returns for how long the running tasks of a registry still hold up others. mu is
+// held.
+func (k *Keeper) headStartLeft(registry string) (left time.Duration) {
+	for _, t := range k.tasks {
+		if t.cancel != nil && t.wish.registry() == registry {
+			left = max(left, headStart-time.Since(t.begun))
+		}
+	}
+	return left
 }
 
 // fulfil checks whether this node has the image of a wish, and fetches it if not.
 func (k *Keeper) fulfil(ctx context.Context, t *task) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if !k.begin(t, cancel) {
-		return
-	}
 	var d digest.Digest
 	var fetched bool
 	err := k.crashes.Run(t.wish.name(), func() (err error) {
@@ -211,14 +236,6 @@ func (t *task) end(d digest.Digest, fetched bool, err error) time.Duration {
 	return min(checkInterval<<min(t.removed, 10), maxRemoved)
 }
 
-// begin returns false if the wish of a task has ended. Otherwise cancel is called when it does.
-func (k *Keeper) begin(t *task, cancel context.CancelFunc) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	t.cancel = cancel
-	return k.tasks[t.wish.Image] == t
-}
-
 // try returns the digest of the image that is here at the end, and whether it had to be fetched.
 func (k *Keeper) try(ctx context.Context, t *task) (d digest.Digest, fetched bool, err error) {
 	r, err := t.wish.request()
@@ -233,7 +250,7 @@ func (k *Keeper) try(ctx context.Context, t *task) (d digest.Digest, fetched boo
 		return r.Image.Digest, false, err
 	}
 	k.setState(t, Waiting)
-	defer k.takeTurn(ctx)()
+	defer k.takeTurn(ctx, subjectOf(t.wish))()
 	k.setState(t, Working)
 	fetch, cancel := context.WithTimeout(ctx, fetchTime)
 	defer cancel()
