@@ -13,6 +13,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/meshd-project/meshd/internal/share"
 )
 
 var log = logging.Logger("meshd/ask")
@@ -32,19 +34,19 @@ func Peer(ctx context.Context, h host.Host, id peer.ID, p protocol.ID, talk func
 	return nil
 }
 
-// Serve calls answer for each question of another node: atOnce at a time, and each for at most timeout.
-// It refuses all further questions. stop waits for the answers under way, and their ctx ends.
+// Serve calls answer for each question of another node: atOnce at a time, at most half of them for
+// one node, and each for at most timeout. It refuses all further questions. stop waits for the
+// answers under way, and their ctx ends.
 func Serve(h host.Host, p protocol.ID, atOnce int, timeout time.Duration, answer func(ctx context.Context, from peer.ID, s io.ReadWriter) error) (stop func()) {
 	life, end := context.WithCancel(context.Background())
-	slots := make(chan struct{}, atOnce)
+	slots := share.New(atOnce, (atOnce+1)/2)
 	h.SetStreamHandler(p, func(s network.Stream) {
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-		default:
+		release, ok := slots.Try(string(s.Conn().RemotePeer()))
+		if !ok {
 			_ = s.Reset()
 			return
 		}
+		defer release()
 		ctx, cancel := context.WithTimeout(life, timeout)
 		defer cancel()
 		defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
@@ -58,8 +60,6 @@ func Serve(h host.Host, p protocol.ID, atOnce int, timeout time.Duration, answer
 	return sync.OnceFunc(func() {
 		h.RemoveStreamHandler(p)
 		end()
-		for range atOnce { // nobody gives these slots back
-			slots <- struct{}{}
-		}
+		slots.Close()
 	})
 }

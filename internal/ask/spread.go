@@ -3,12 +3,14 @@ package ask
 import (
 	"context"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
+
+	"github.com/meshd-project/meshd/internal/share"
 )
 
 const (
@@ -43,9 +45,8 @@ func Spread(ctx context.Context, h host.Host, changed <-chan struct{}, exchange 
 		}
 	}
 	offerAll()
-	var exchanges errgroup.Group
-	defer func() { _ = exchanges.Wait() }() // none returns an error
-	exchanges.SetLimit(exchangesAtOnce)
+	running := exchanges{exchange: exchange, slots: share.New(exchangesAtOnce, 1)}
+	defer running.all.Wait()
 	ticker := time.NewTicker(spreadInterval)
 	defer ticker.Stop()
 	for {
@@ -53,14 +54,7 @@ func Spread(ctx context.Context, h host.Host, changed <-chan struct{}, exchange 
 		case <-ctx.Done():
 			return
 		case p := <-queue:
-			exchanges.Go(func() error {
-				ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "spread"), spreadTimeout)
-				defer cancel()
-				if err := exchange(ctx, p); err != nil {
-					log.Debugw("exchange with a peer failed", "peer", p, "err", err)
-				}
-				return nil
-			})
+			running.start(ctx, p)
 		case <-changed:
 			offerAll()
 		case <-ticker.C:
@@ -69,4 +63,32 @@ func Spread(ctx context.Context, h host.Host, changed <-chan struct{}, exchange 
 			}
 		}
 	}
+}
+
+// exchanges runs one exchange at a time with each peer, so that a peer that hangs holds one slot.
+type exchanges struct {
+	exchange func(context.Context, peer.ID) error
+	slots    *share.Slots
+	waiting  sync.Map // the peers whose next exchange waits for a slot
+	all      sync.WaitGroup
+}
+
+// start begins an exchange with a peer, unless one is waiting: that will send the newest list.
+func (e *exchanges) start(ctx context.Context, p peer.ID) {
+	if _, ok := e.waiting.LoadOrStore(p, nil); ok {
+		return
+	}
+	e.all.Go(func() {
+		release, err := e.slots.Wait(ctx, string(p))
+		if err != nil {
+			return
+		}
+		defer release()
+		e.waiting.Delete(p)
+		ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "spread"), spreadTimeout)
+		defer cancel()
+		if err := e.exchange(ctx, p); err != nil {
+			log.Debugw("exchange with a peer failed", "peer", p, "err", err)
+		}
+	})
 }
