@@ -98,6 +98,11 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	if err != nil {
 		return err
 	}
+	release, ok := t.lookups.Try(n.Registry)
+	if !ok {
+		return fmt.Errorf("too many questions about %s at once", n.Registry)
+	}
+	defer release()
 	var out reply
 	if a, err := t.cfg.Lookup(ctx, n, maxAge); err == nil {
 		out = reply{Digest: a.Digest, Age: time.Since(a.At).Milliseconds() + 1} // rounded up

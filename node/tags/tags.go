@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/share"
 	"github.com/opencontainers/go-digest"
 )
 
@@ -25,11 +26,13 @@ const (
 	askedNodes = 2               // trusted nodes that are asked about a tag, one after the other
 	askTimeout = 5 * time.Second // for one node
 	maxStreams = 1024            // streams of peers served at the same time: a rollout asks at once
+	maxLookups = 768             // of those, how many may wait for one registry
 
 	// While a tag is in use, the trusted nodes are told so once in useInterval.
-	useInterval = 10 * time.Minute
-	maxUses     = 4096 // tags that are remembered as told
-	maxTelling  = 16   // questions of Use under way at the same time
+	useInterval   = 10 * time.Minute
+	maxUses       = 4096 // tags that are remembered as told
+	maxTelling    = 16   // questions of Use about one registry under way at the same time
+	maxAllTelling = 64   // the same for all registries
 )
 
 // Name is a tag of a repository.
@@ -61,21 +64,23 @@ type Tags struct {
 	life context.Context // ends with Close
 	stop func()
 
-	telling chan struct{}               // a slot for each question of Use; Close takes all
+	lookups *share.Slots                // questions of peers, by registry
+	telling *share.Slots                // questions of Use, by registry
 	used    *lru.Cache[Name, time.Time] // when the trusted nodes were last told that a tag is in use
 }
 
 // New returns Tags that answer other nodes from now on.
 func New(cfg Config, h host.Host) *Tags {
 	life, end := context.WithCancel(context.Background())
-	t := &Tags{cfg: cfg, host: h, life: life, telling: make(chan struct{}, maxTelling), used: lrucache.New[Name, time.Time](maxUses)}
+	t := &Tags{
+		cfg: cfg, host: h, life: life, used: lrucache.New[Name, time.Time](maxUses),
+		lookups: share.New(maxStreams, maxLookups), telling: share.New(maxAllTelling, maxTelling),
+	}
 	stopAnswers := ask.Serve(h, Protocol, maxStreams, askTimeout, t.answer)
 	t.stop = sync.OnceFunc(func() {
 		stopAnswers()
 		end()
-		for range maxTelling { // nobody gives these slots back
-			t.telling <- struct{}{}
-		}
+		t.telling.Close()
 	})
 	return t
 }
@@ -117,14 +122,13 @@ func (t *Tags) Use(n Name) {
 	if at, ok := t.used.Get(n); ok && time.Since(at) < useInterval {
 		return
 	}
-	select {
-	case t.telling <- struct{}{}:
-	default:
+	release, ok := t.telling.Try(n.Registry)
+	if !ok {
 		return // the next use tells them
 	}
 	t.used.Add(n, time.Now())
 	go func() {
-		defer func() { <-t.telling }()
+		defer release()
 		for _, id := range t.nodesFor(t.life, n) {
 			if _, err := t.askOne(t.life, id, n, useInterval); err != nil {
 				log.Debugw("trusted node does not know a tag", "ref", n.String(), "peer", id, "err", err)

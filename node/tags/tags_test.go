@@ -1,17 +1,22 @@
 package tags
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	"github.com/opencontainers/go-digest"
 	"go.uber.org/goleak"
 
@@ -188,6 +193,44 @@ func FuzzMessages(f *testing.F) {
 		now := time.Now()
 		if a, err := readReply(strings.NewReader(text), now, time.Hour); err == nil && (a.Digest.Validate() != nil || a.At.After(now) || now.Sub(a.At) > time.Hour) {
 			t.Errorf("%q: %+v", text, a)
+		}
+	})
+}
+
+// Questions about a registry that hangs leave room for those about others: the questions of peers,
+// and those of Use.
+func TestHangingRegistryLeavesRoomForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := mocknet.New()
+		defer net.Close()
+		h, err := net.GenPeer()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var waiting, answered atomic.Int32
+		tags := New(Config{
+			Trusted: func(context.Context) []peer.ID { return []peer.ID{h.ID()} },
+			Lookup: func(ctx context.Context, n Name, _ time.Duration) (Answer, error) {
+				if n == name {
+					answered.Add(1)
+				} else {
+					waiting.Add(1)
+					<-ctx.Done()
+				}
+				return Answer{}, ctx.Err()
+			},
+		}, h)
+		defer tags.Close()
+		for i := range maxStreams {
+			tags.Use(Name{"hangs.example", "app", fmt.Sprint(i)})
+			go func() {
+				_ = tags.answer(t.Context(), "peer", bytes.NewBufferString(`{"registry": "hangs.example", "repository": "app", "tag": "v1"}`))
+			}()
+		}
+		tags.Use(name)
+		synctest.Wait()
+		if waiting.Load() != maxLookups+maxTelling || answered.Load() != 1 {
+			t.Errorf("%d questions wait, %d are answered", waiting.Load(), answered.Load())
 		}
 	})
 }
