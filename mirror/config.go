@@ -63,7 +63,9 @@ type Config struct {
 	// the repository. Default 4096.
 	MaxTags int
 
-	// MaxRequests is how many requests are served at once. Further ones get a 429. Default 1024.
+	// MaxRequests is how many requests for one repository are served at once. A registry may have
+	// one and a half times as many, and all together three times as many. Further ones get a 429.
+	// Default 1024.
 	MaxRequests int
 }
 

@@ -3,9 +3,10 @@
 //
 // # The path of a request
 //
-//	ServeHTTP         mirror.go    bounds the requests, chooses pull or push, answers errors (fail)
+//	ServeHTTP         mirror.go    answers errors (fail)
 //	admit, parse      request.go   what is asked for (parsePath), of which registry (resolve),
 //	                               with which credentials (openToken)
+//	serve             mirror.go    bounds the requests of each repository, chooses pull or push
 //	serveRepository   mirror.go    a pull: tries without the client's login first, then with it
 //
 //	serveManifest     manifest.go  calls manifests.find:
@@ -136,8 +137,8 @@
 // that within Config.FirstByteTimeout, the registry is asked for it. Until then every failure is
 // an OCI error with a fitting status. If the mesh fails later, the registry sends the rest, unless
 // the client has got wrong bytes. If that fails too, the connection is aborted
-// ([http.ErrAbortHandler]), so only an HTTP server may call the handler. Package mirror/send writes
-// to the client.
+// ([http.ErrAbortHandler]), so only an HTTP server may call the handler. Package mirror/send
+// writes to the client.
 //
 // # Lifecycle and concurrency
 //

@@ -10,6 +10,7 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -30,6 +31,7 @@ type Mirror struct {
 	meanings  meanings
 	sealer    sealer
 	stats     *counters
+	requests  *share.Slots // by registry and repository
 	drain     drain
 }
 
@@ -41,7 +43,7 @@ func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
 	a := newAccess(cfg, h, from, stats)
 	m := &Mirror{
 		cfg: cfg, blobs: blobs, origin: from, hasher: h, access: a, logins: newLogins(cfg, h, from), stats: stats, sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
-		lists: origin.NewCalls[hash, listing](),
+		lists: origin.NewCalls[hash, listing](), requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests),
 		manifests: &manifests{
 			hasher: h, maxSize: cfg.ManifestMax, docs: docs, origin: from, access: a, stats: stats,
 			tags: newTagTable(h, cfg.MaxTags), tagTTL: cfg.TagTTL, tagShare: cfg.TagShare,
@@ -69,28 +71,40 @@ func (m *Mirror) Close() error {
 // ServeHTTP implements [http.Handler].
 func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer m.stats.add(&m.stats.Active, -1)
-	active := m.stats.add(&m.stats.Active, 1)
+	m.stats.add(&m.stats.Active, 1)
 	m.stats.add(&m.stats.Requests, 1)
 	w.Header().Set("Docker-Distribution-Api-Version", "registry/2.0")
 	// Enough for every answer but a blob, which extends the deadline as it makes progress.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(m.cfg.FirstByteTimeout + m.cfg.ManifestTimeout + m.cfg.WriteTimeout))
 
-	rq, err := m.admit(w, r, active)
+	rq, err := m.admit(w, r)
 	if err == nil {
-		defer m.drain.served(rq)
-	}
-	switch {
-	case err != nil:
-	case rq.push:
-		err = m.servePush(w, r, rq)
-	case rq.whole.Repository != "":
-		err = m.serveAmbiguous(w, r, rq)
-	default:
-		err = m.serveRepository(w, r, rq)
+		err = m.serve(w, r, rq)
 	}
 	if err != nil {
 		m.fail(w, r, rq, err)
 	}
+}
+
+// serve answers a valid request, unless its repository or its registry has too many at once.
+func (m *Mirror) serve(w http.ResponseWriter, r *http.Request, rq request) error {
+	release, ok := m.requests.Try(rq.ref.Registry, rq.ref.Repository)
+	if !ok {
+		m.stats.add(&m.stats.Shed, 1)
+		if rq.push {
+			_ = m.discardBody(w, r) // the client gets ErrBusy in any case
+		}
+		return ErrBusy
+	}
+	defer release()
+	defer m.drain.served(rq)
+	switch {
+	case rq.push:
+		return m.servePush(w, r, rq)
+	case rq.whole.Repository != "":
+		return m.serveAmbiguous(w, r, rq)
+	}
+	return m.serveRepository(w, r, rq)
 }
 
 // serveRepository answers a pull from the repository rq.ref. A login that was given for the

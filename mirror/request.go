@@ -32,9 +32,8 @@ type request struct {
 }
 
 // admit parses a request and checks everything that can be checked without asking a registry.
-// active is how many requests are being served, this one included.
-func (m *Mirror) admit(w http.ResponseWriter, r *http.Request, active int64) (request, error) {
-	rq, err := m.check(w, r, active)
+func (m *Mirror) admit(w http.ResponseWriter, r *http.Request) (request, error) {
+	rq, err := m.check(w, r)
 	if err == nil && rq.push {
 		return rq, nil // the body belongs to the push
 	}
@@ -44,12 +43,8 @@ func (m *Mirror) admit(w http.ResponseWriter, r *http.Request, active int64) (re
 	return rq, err
 }
 
-func (m *Mirror) check(w http.ResponseWriter, r *http.Request, active int64) (request, error) {
-	switch {
-	case active > int64(m.cfg.MaxRequests):
-		m.stats.add(&m.stats.Shed, 1)
-		return request{}, ErrBusy
-	case r.URL.IsAbs():
+func (m *Mirror) check(w http.ResponseWriter, r *http.Request) (request, error) {
+	if r.URL.IsAbs() {
 		return request{}, errRoute
 	}
 	rq, err := m.parse(r)

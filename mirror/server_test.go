@@ -432,6 +432,35 @@ func TestTooManyRequests(t *testing.T) {
 	})
 }
 
+// Requests that hang use up the share of their repository or registry, and no other.
+func TestHangingRequestsLeaveRoomForOthers(t *testing.T) {
+	for name, hanging := range map[string]func(i int) string{
+		"repository": func(int) string { return "h.example/hangs" },
+		"registry":   func(i int) string { return "hangs.example/app" + itoa(i) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, Config{MaxRequests: 4})
+				defer w.Close()
+				w.addImage(w.origin.repo("h.example", "app"), "v1", 100)
+				d, b := w.mesh.add([]byte("hangs"))
+				w.origin.PushBlob(b.data)
+				b.hold = make(chan struct{})
+				var wg sync.WaitGroup
+				for i := range 20 {
+					wg.Go(func() { w.do("GET", "/v2/"+hanging(i)+"/blobs/"+d.String()) })
+				}
+				synctest.Wait()
+				if code := w.do("GET", "/v2/h.example/app/manifests/v1").Code; code != 200 || w.Stats().Shed == 0 {
+					t.Errorf("status %d, %+v", code, w.Stats())
+				}
+				close(b.hold)
+				wg.Wait()
+			})
+		})
+	}
+}
+
 // TestServerConcurrentClients pulls several images at once, for the race detector.
 func TestServerConcurrentClients(t *testing.T) {
 	w := newWorld(t, Config{MaxGrants: 8})

@@ -30,12 +30,11 @@ type counters struct {
 	Stats
 }
 
-// add adds n to a field of c.Stats and returns the sum.
-func (c *counters) add(field *int64, n int64) int64 {
+// add adds n to a field of c.Stats.
+func (c *counters) add(field *int64, n int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	*field += n
-	return *field
 }
 
 // Stats returns the counters.

@@ -44,6 +44,6 @@
 //
 // # Concurrency
 //
-// A [Handler] is safe for concurrent use. It answers Config.MaxRequests at once and refuses more
-// with Retry-After.
+// A [Handler] is safe for concurrent use. Each file and each server has a share of the requests
+// that it answers at once (Config.MaxRequests). It refuses more with Retry-After.
 package gateway

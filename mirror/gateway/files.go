@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -72,6 +73,9 @@ type Error struct {
 	Err        error   // the client gets its text, which must contain no secrets
 	Origin     *Answer // of the file's own server, if that is the reason
 }
+
+// ErrBusy refuses a request because too many are being answered.
+var ErrBusy = &Error{Code: Throttled, Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: errors.New("too many files at once")}
 
 // Answer is the head of an answer without the file.
 type Answer struct {

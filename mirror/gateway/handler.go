@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/mirror/send"
 )
 
@@ -31,7 +33,8 @@ const (
 
 // Config sets the limits of a Handler. Zero values mean the defaults.
 type Config struct {
-	// MaxRequests is how many requests are answered at once. Default 64.
+	// MaxRequests is how many requests for one file are answered at once. A server may have one
+	// and a half times as many, and all together four times as many. Default 64.
 	MaxRequests int
 	// OpenTimeout is the longest wait for the origin's answer about a file, and for the first byte
 	// of a file of known length. Default 60 s, because origins may be slow.
@@ -49,7 +52,7 @@ type Config struct {
 type Handler struct {
 	cfg   Config
 	files Files
-	slots chan struct{}
+	slots *share.Slots // by server and file
 }
 
 // New returns a handler that serves files.
@@ -57,7 +60,7 @@ func New(cfg Config, files Files) *Handler {
 	cfg.MaxRequests = cmp.Or(cfg.MaxRequests, 64)
 	cfg.OpenTimeout = cmp.Or(cfg.OpenTimeout, time.Minute)
 	cfg.WriteTimeout = cmp.Or(cfg.WriteTimeout, 15*time.Minute)
-	return &Handler{cfg: cfg, files: files, slots: make(chan struct{}, cfg.MaxRequests)}
+	return &Handler{cfg: cfg, files: files, slots: share.New(4*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests)}
 }
 
 // Match reports whether a request is for the gateway: its path begins with Prefix, and it is no
@@ -142,26 +145,35 @@ func parseRequest(r *http.Request) (Request, error) {
 
 // Serve answers with the file q, or with an error. It takes the range and the conditions from r.
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, q Request) {
+	release, ok := h.slots.Try(serverAndPath(q.URL))
+	if !ok {
+		h.fail(w, r, ErrBusy)
+		return
+	}
+	defer release()
 	err := h.serve(w, r, func(ctx context.Context) (File, error) { return h.files.Stat(ctx, q) })
 	if err != nil {
 		h.fail(w, r, err)
 	}
 }
 
+// serverAndPath returns the keys of a file's slots. Files.Stat refuses invalid URLs.
+func serverAndPath(file string) (server, path string) {
+	u, err := url.Parse(file)
+	if err != nil {
+		return "", ""
+	}
+	return strings.ToLower(u.Host), u.Path
+}
+
 // ServeFile answers with a file that the caller has found. It takes the range and the conditions
 // from r, and adds to the headers that the caller has set. If it returns an error, the caller has
-// to answer.
+// to answer. The caller also limits how many files it serves at once.
 func (h *Handler) ServeFile(w http.ResponseWriter, r *http.Request, f File) error {
 	return h.serve(w, r, func(context.Context) (File, error) { return f, nil })
 }
 
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request, stat func(context.Context) (File, error)) error {
-	select {
-	case h.slots <- struct{}{}:
-		defer func() { <-h.slots }()
-	default:
-		return &Error{Code: Throttled, Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: errors.New("too many files at once")}
-	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
 	_ = control.SetWriteDeadline(time.Time{})

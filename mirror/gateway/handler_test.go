@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -198,11 +199,45 @@ func TestContentLengthIsThatOfTheContent(t *testing.T) {
 	}
 }
 
-func TestMaxRequests(t *testing.T) {
-	h := New(Config{MaxRequests: 1}, newFakeFile())
-	h.slots <- struct{}{}
-	if resp, _, err := do(t, h, "GET", target); err != nil || resp.StatusCode != 503 || resp.Header.Get("Retry-After") == "" {
-		t.Errorf("%v, %v", resp, err)
+// hangingFiles never answers about URLs that have the word hangs.
+type hangingFiles struct {
+	Files
+	end chan struct{}
+}
+
+func (f hangingFiles) Stat(ctx context.Context, q Request) (File, error) {
+	if strings.Contains(q.URL, "hangs") {
+		<-f.end
+		return nil, problem(Timeout, http.StatusGatewayTimeout, "late")
+	}
+	return f.Files.Stat(ctx, q)
+}
+
+// Requests that hang use up the share of their file or server, and no other.
+func TestHangingRequestsLeaveRoomForOthers(t *testing.T) {
+	for name, hanging := range map[string]string{"file": "https://a.example/hangs?sig=", "server": "https://hangs.example/"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				files := hangingFiles{newFakeFile(), make(chan struct{})}
+				defer close(files.end)
+				h := New(Config{MaxRequests: 2}, files)
+				get := func(url string) *httptest.ResponseRecorder {
+					w := httptest.NewRecorder()
+					h.Serve(w, httptest.NewRequest(http.MethodGet, "/", nil), Request{URL: url})
+					return w
+				}
+				for i := range 10 {
+					go get(fmt.Sprint(hanging, i))
+				}
+				synctest.Wait()
+				if w := get(hanging + "more"); w.Code != 503 || w.Header().Get("Retry-After") == "" {
+					t.Errorf("above the limit: %d, %v", w.Code, w.Header())
+				}
+				if w := get("https://a.example/other"); w.Code != 200 {
+					t.Errorf("another file: %d", w.Code)
+				}
+			})
+		})
 	}
 }
 

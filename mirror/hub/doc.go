@@ -60,5 +60,6 @@
 // # Concurrency
 //
 // A [Hub] is safe for concurrent use. Questions to the hub run in goroutines of their own, because several
-// clients share them. Close ends them.
+// clients share them. Close ends them. Each repository has a share of the requests that are
+// answered at once.
 package hub

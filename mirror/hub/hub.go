@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/outcome"
@@ -56,6 +57,7 @@ type Hub struct {
 	client   client
 	files    Files
 	gateway  *gateway.Handler
+	requests *share.Slots // by repository
 	memory   *memory
 	access   *mirror.Repositories
 	layers   *lru.Cache[layerKey, locatedLayer]
@@ -70,17 +72,19 @@ type Hub struct {
 func New(cfg Config, files Files) *Hub {
 	return &Hub{
 		client: newClient(cfg.URL, cfg.Transport), files: files, memory: newMemory(), access: mirror.NewRepositories(cfg.Mirror), maxPlain: maxPlain,
-		gateway: gateway.New(gateway.Config{MaxRequests: maxRequests, HeaderTimeout: headerTimeout}, nil),
-		layers:  lrucache.New[layerKey, locatedLayer](maxLayers), docs: cfg.Documents, saved: lrucache.New[revisionKey, savedTag](maxRevisions),
+		gateway: gateway.New(gateway.Config{HeaderTimeout: headerTimeout}, nil), requests: share.New(MaxRequests, maxRepositoryRequests),
+		layers: lrucache.New[layerKey, locatedLayer](maxLayers), docs: cfg.Documents, saved: lrucache.New[revisionKey, savedTag](maxRevisions),
 	}
 }
 
 const (
 	// maxPlain is the size in bytes above which the Python client refuses a file over plain HTTP.
 	maxPlain = 50_000_000_000
-	// maxRequests is how many files are sent at once. Some clients open a hundred connections for
-	// one file.
-	maxRequests = 1024
+	// maxRepositoryRequests is how many requests for one repository are answered at once. Some
+	// clients open a hundred connections for one file.
+	maxRepositoryRequests = 1024
+	// MaxRequests is the same for all repositories. It leaves room on the port for other clients.
+	MaxRequests = 2 * maxRepositoryRequests
 	// headerTimeout is how long a client waits for the header of a file. Python clients give up
 	// after 10 s, and do not try again.
 	headerTimeout = 5 * time.Second
@@ -97,6 +101,12 @@ func Match(r *http.Request) bool {
 // ServeHTTP implements http.Handler for requests that Match.
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	rt := parsePath(hubPath(r))
+	release, ok := h.requests.Try(rt.repository.path())
+	if !ok {
+		h.fail(w, r, gateway.ErrBusy)
+		return
+	}
+	defer release()
 	err := errForward
 	switch reads := r.Method == http.MethodGet || r.Method == http.MethodHead; {
 	case rt.question == resolve && reads && h.files != nil:

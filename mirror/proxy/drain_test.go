@@ -125,7 +125,7 @@ func TestPipeEndsSoonerWhileDraining(t *testing.T) {
 		_, far := net.Pipe()
 		p := newPipe(halfOpen{near}, halfOpen{far}, time.Hour)
 		ts := newTunnels(1)
-		leave, err := ts.enter()
+		leave, err := ts.enter(target{})
 		if err != nil {
 			t.Fatal(err)
 		}

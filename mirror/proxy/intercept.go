@@ -35,7 +35,7 @@ func (c *meshConn) CloseWrite() error { return closeWrite(c.Conn) }
 // intercept answers a CONNECT and hands the connection to the inner server. If it returns an
 // error, it has not answered yet.
 func (p *Proxy) intercept(w http.ResponseWriter, d decision) error {
-	leave, err := p.tunnels.enter()
+	leave, err := p.tunnels.enter(d.target)
 	if err != nil {
 		return err
 	}

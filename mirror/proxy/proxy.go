@@ -36,7 +36,9 @@ type Config struct {
 	// http.Server.ConnState, for tunnels with StateActive at the start and StateClosed at the end.
 	// It must not block.
 	ConnState func(net.Conn, http.ConnState)
-	// MaxTunnels is how many CONNECTs are served at once, intercepted ones included. Default 1024.
+	// MaxTunnels is how many CONNECTs, intercepted ones included, and requests without TLS are
+	// served at once for one host and port. All hosts together may have twice as many. Default
+	// 1024.
 	MaxTunnels int
 }
 
@@ -160,13 +162,19 @@ func (p *Proxy) absolute(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	d, err := p.policy.decide(t, "80", r.RemoteAddr)
-	switch {
-	case err != nil:
+	var release func()
+	if err == nil {
+		release, err = p.tunnels.takeSlot(t)
+	}
+	if err != nil {
 		log.Debugw("request refused", "addr", t.String(), "peer", r.RemoteAddr, "err", err)
 		refusalOf(t, err).write(w)
-	case d.action == Mesh:
+		return
+	}
+	defer release()
+	if d.action == Mesh {
 		p.serveRegistry(w, r, d)
-	default:
+	} else {
 		p.forwardDirect(w, r, d)
 	}
 }

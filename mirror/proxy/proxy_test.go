@@ -379,9 +379,21 @@ func TestTunnelsAreBounded(t *testing.T) {
 	defer l.Close()
 	w := newWorld(t, Config{MaxTunnels: 2}, nil, nil, dialTo(l.Addr(), nil))
 	first, _, _ := w.connect(t, "a.example:443", "")
-	w.connect(t, "harbor.example:443", "") // intercepted connections count too
-	if _, _, status := w.connect(t, "b.example:443", ""); !strings.Contains(status, "503 meshd: 2 tunnels are open") {
-		t.Errorf("the third tunnel: %q", status)
+	w.connect(t, "a.example:443", "")
+	if _, _, status := w.connect(t, "a.example:443", ""); !strings.Contains(status, "503 meshd: too many connections") {
+		t.Errorf("the third tunnel to a host: %q", status)
+	}
+	for range 2 { // intercepted connections count too
+		if _, _, status := w.connect(t, "harbor.example:443", ""); !strings.Contains(status, " 200 ") {
+			t.Errorf("a tunnel to another host: %q", status)
+		}
+	}
+	if _, _, status := w.connect(t, "b.example:443", ""); !strings.Contains(status, " 503 ") {
+		t.Errorf("the fifth tunnel: %q", status)
+	}
+	plain := httptest.NewRecorder()
+	if w.proxy.ServeHTTP(plain, httptest.NewRequest(http.MethodGet, "http://harbor.example/v2/", nil)); plain.Code != http.StatusServiceUnavailable {
+		t.Errorf("a request without TLS: %d", plain.Code)
 	}
 	first.Close()
 	far, err := l.Accept()

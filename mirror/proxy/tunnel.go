@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/share"
 )
 
 // established is the answer to a CONNECT that succeeds.
@@ -18,7 +20,7 @@ const established = "HTTP/1.1 200 Connection established\r\n\r\n"
 // tunnel connects the client with the target and returns when both sides are done. If it returns
 // an error, it has not answered the CONNECT yet.
 func (p *Proxy) tunnel(w http.ResponseWriter, r *http.Request, d decision) error {
-	leave, err := p.tunnels.enter()
+	leave, err := p.tunnels.enter(d.target)
 	if err != nil {
 		return err
 	}
@@ -146,8 +148,9 @@ func (p *pipe) close() {
 // tunnels counts the connections that CONNECT opened, intercepted ones included, and ends them
 // when the proxy stops.
 type tunnels struct {
-	mu       sync.Mutex
-	max      int
+	slots *share.Slots // by target
+
+	mu       sync.Mutex // guards the fields below
 	open     int
 	pipes    map[*pipe]struct{} // of the connections that are not intercepted
 	draining bool
@@ -155,23 +158,34 @@ type tunnels struct {
 	empty    chan struct{} // closed when draining and no connection is open
 }
 
-func newTunnels(limit int) *tunnels {
-	return &tunnels{max: limit, pipes: map[*pipe]struct{}{}, empty: make(chan struct{})}
+func newTunnels(perTarget int) *tunnels {
+	return &tunnels{slots: share.New(2*perTarget, perTarget), pipes: map[*pipe]struct{}{}, empty: make(chan struct{})}
+}
+
+// takeSlot counts a tunnel or a request without TLS, or fails if there are too many.
+func (t *tunnels) takeSlot(to target) (release func(), err error) {
+	release, ok := t.slots.Try(to.String())
+	if !ok {
+		return nil, refusef(http.StatusServiceUnavailable, "too many connections are open to %s, or to all hosts together", to)
+	}
+	return release, nil
 }
 
 // enter counts a new connection, or fails if there are too many or the proxy is stopping. The
 // caller calls leave when the connection ends; more calls do nothing.
-func (t *tunnels) enter() (leave func(), err error) {
+func (t *tunnels) enter(to target) (leave func(), err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch {
-	case t.draining:
+	if t.draining {
 		return nil, refusef(http.StatusServiceUnavailable, "the node is stopping")
-	case t.open >= t.max:
-		return nil, refusef(http.StatusServiceUnavailable, "%d tunnels are open: this is the limit", t.open)
+	}
+	release, err := t.takeSlot(to)
+	if err != nil {
+		return nil, err
 	}
 	t.open++
 	return sync.OnceFunc(func() {
+		release()
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.open--
