@@ -9,12 +9,18 @@ import (
 	"time"
 
 	logging "github.com/ipfs/go-log/v2"
+
+	"github.com/meshd-project/meshd/internal/share"
 )
 
 var log = logging.Logger("meshd/admin")
 
-// maxRequests is the number of requests served at the same time.
-const maxRequests = 64
+// How many requests are served at the same time. Some routes wait for registries, file servers or
+// peers, and must leave room for probes and for the commands that show what hangs.
+const (
+	maxRequests    = 128 // for one route; more than one file server may have (package mirror/gateway)
+	maxAllRequests = 192
+)
 
 // Handler answers an authorized request. If it returns an *Error, the client gets the status and
 // the message of that error. For any other error the client gets only status 500. A handler that
@@ -52,7 +58,7 @@ func New(guard Guard, routes []Route) http.Handler {
 			}
 		})
 	}
-	return limitRequests(guard.protect(exactRoutes(mux)))
+	return limitRequests(mux, guard.protect(exactRoutes(mux)))
 }
 
 // exactRoutes returns a handler that answers requests without a route: with 405 if the path has other
@@ -79,19 +85,20 @@ func exactRoutes(mux *http.ServeMux) http.Handler {
 	})
 }
 
-// limitRequests returns a handler that passes at most maxRequests requests to h at the same time,
-// and responds with 503 to a request that would exceed that number.
-func limitRequests(h http.Handler) http.Handler {
-	slots := make(chan struct{}, maxRequests)
+// limitRequests returns a handler that passes requests to h, and responds with 503 to those for
+// which their route in mux has no slot.
+func limitRequests(mux *http.ServeMux, h http.Handler) http.Handler {
+	slots := share.New(maxAllRequests, maxRequests)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cache-Control", "no-store")
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-			h.ServeHTTP(w, r)
-		default:
+		_, route := mux.Handler(r)
+		release, ok := slots.Try(route)
+		if !ok {
 			refuse(w, &Error{Status: http.StatusServiceUnavailable, Message: "too many requests at once", RetryAfter: time.Second})
+			return
 		}
+		defer release()
+		h.ServeHTTP(w, r)
 	})
 }

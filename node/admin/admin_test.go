@@ -209,13 +209,13 @@ func TestOneAtATime(t *testing.T) {
 	}
 }
 
-func TestTooManyRequestsAreRefused(t *testing.T) {
+func TestTooManyRequestsForOneRouteAreRefused(t *testing.T) {
 	inside, leave, done := make(chan struct{}), make(chan struct{}), make(chan int)
 	h := New(onLoopback, []Route{{"GET", "/v1/wait", func(http.ResponseWriter, *http.Request) error {
 		inside <- struct{}{}
 		<-leave
 		return nil
-	}}})
+	}}, {"GET", "/v1/other", Show(statusHandler)}})
 	ask := request{method: "GET", host: localHostPort, path: "/v1/wait"}
 	for range maxRequests {
 		go func() { done <- ask.do(h).Code }()
@@ -225,6 +225,9 @@ func TestTooManyRequestsAreRefused(t *testing.T) {
 	}
 	if w := ask.do(h); w.Code != 503 || w.Header().Get("Retry-After") == "" {
 		t.Errorf("request above the limit: %d", w.Code)
+	}
+	if w := (request{method: "GET", host: localHostPort, path: "/v1/other"}).do(h); w.Code != 200 {
+		t.Errorf("request for another route: %d", w.Code)
 	}
 	close(leave)
 	for range maxRequests {
