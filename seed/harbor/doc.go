@@ -22,7 +22,8 @@
 //
 // The token that Harbor sends for its registry is passed to the job (package preheat) only.
 //
-// The body of a request is limited to 1 MiB. At most 64 requests are served at the same time;
-// others get a 503 with Retry-After. The caller provides the HTTP server, with its time-outs.
+// The body of a request is limited to 1 MiB. At most 64 requests of one address are served at the
+// same time, and 128 in all; others get a 503 with Retry-After. The caller provides the HTTP
+// server, with its time-outs.
 // Specification: Harbor's drivers (goharbor/harbor, src/pkg/p2p/preheat/provider).
 package harbor

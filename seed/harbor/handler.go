@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/seed/notify"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -21,9 +23,11 @@ import (
 var log = logging.Logger("meshd/harbor")
 
 const (
-	maxBody     = 1 << 20 // bytes of a request
-	maxRequests = 64      // served at the same time
-	maxUnproven = 8       // bodies read at the same time to check their signatures
+	maxBody = 1 << 20 // bytes of a request
+
+	// Limits for one sender. All senders together may have twice as much.
+	maxRequests = 64 // served at the same time
+	maxUnproven = 8  // bodies read at the same time to check their signatures
 )
 
 // Jobs creates and shows preheat jobs. *preheat.Manager implements it.
@@ -51,12 +55,12 @@ type server struct {
 	cfg      Config
 	jobs     Jobs
 	notifier Notifier
-	unproven chan struct{} // holds an element for each body that is being read to check its signature
+	unproven *share.Slots // bodies that are being read to check their signatures, by sender
 }
 
 // New returns the handler for all routes.
 func New(cfg Config, jobs Jobs, notifier Notifier) http.Handler {
-	s := &server{cfg, jobs, notifier, make(chan struct{}, maxUnproven)}
+	s := &server{cfg, jobs, notifier, share.New(2*maxUnproven, maxUnproven)}
 	mux := http.NewServeMux()
 	for pattern, handle := range map[string]func(http.ResponseWriter, *http.Request) error{
 		"GET /healthy":                     healthy,
@@ -84,7 +88,7 @@ func New(cfg Config, jobs Jobs, notifier Notifier) http.Handler {
 // limit returns a handler that passes requests on to h. It refuses requests without accepted
 // credentials, and those beyond maxRequests at the same time.
 func (s *server) limit(h http.Handler) http.Handler {
-	slots := make(chan struct{}, maxRequests)
+	slots := share.New(2*maxRequests, maxRequests)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cache-Control", "no-store")
@@ -93,15 +97,21 @@ func (s *server) limit(h http.Handler) http.Handler {
 			writeError(w, http.StatusUnauthorized, "wrong or missing credentials: see the file of --preheat-auth")
 			return
 		}
-		select {
-		case slots <- struct{}{}:
-			defer func() { <-slots }()
-			h.ServeHTTP(w, r)
-		default:
+		release, ok := slots.Try(sender(r))
+		if !ok {
 			w.Header().Set("Retry-After", "1")
 			writeError(w, http.StatusServiceUnavailable, "too many requests at once")
+			return
 		}
+		defer release()
+		h.ServeHTTP(w, r)
 	})
+}
+
+// sender returns the IP address that a request comes from.
+func sender(r *http.Request) string {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	return host
 }
 
 func healthy(w http.ResponseWriter, _ *http.Request) error {

@@ -30,12 +30,11 @@ func (s *server) allowsWebhook(w http.ResponseWriter, r *http.Request) bool {
 	if len(s.cfg.Auth.keys) == 0 || signature == nil {
 		return false
 	}
-	select {
-	case s.unproven <- struct{}{}:
-		defer func() { <-s.unproven }()
-	case <-r.Context().Done():
+	release, err := s.unproven.Wait(r.Context(), sender(r))
+	if err != nil {
 		return false
 	}
+	defer release()
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	r.Body = io.NopCloser(bytes.NewReader(data))
 	return err == nil && s.cfg.Auth.allowsSignature(data, signature, algorithm)

@@ -6,8 +6,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"hash"
+	"io"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 // A webhook passes only with a token in its URL or a signature of its body.
@@ -43,5 +47,38 @@ func TestWebhookCredentials(t *testing.T) {
 		if w.Code != row.want || len(j.created) == 1 != (row.want == http.StatusOK) {
 			t.Errorf("%s: %d %s, %d jobs", row.name, w.Code, w.Body, len(j.created))
 		}
+	}
+}
+
+// A sender whose bodies hang leaves room for others, whether it has a login or signs its bodies.
+func TestHangingSenderLeavesRoomForOthers(t *testing.T) {
+	const body = `{"events":[]}`
+	mac := hmac.New(sha256.New, []byte("key-of-sender"))
+	mac.Write([]byte(body))
+	for header, value := range map[string]string{
+		"Authorization": "Bearer 0123456789", "X-Hub-Signature-256": "sha256=" + hex.EncodeToString(mac.Sum(nil)),
+	} {
+		t.Run(header, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := handler(t, &jobs{}, "bearer 0123456789\nhmac key-of-sender\n")
+				post := func(from string, body io.Reader) int {
+					w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, webhookPath, body)
+					r.RemoteAddr = from
+					r.Header.Set(header, value)
+					h.ServeHTTP(w, r)
+					return w.Code
+				}
+				want := post("192.0.2.2:1", strings.NewReader(body))
+				hanging, end := io.Pipe()
+				defer end.Close()
+				for range 2 * maxRequests {
+					go post("192.0.2.1:1", hanging)
+				}
+				synctest.Wait()
+				if got := post("192.0.2.2:1", strings.NewReader(body)); got != want || got == http.StatusUnauthorized {
+					t.Errorf("status %d, before %d", got, want)
+				}
+			})
+		})
 	}
 }
