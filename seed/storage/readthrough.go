@@ -97,6 +97,10 @@ func (o *readThrough) fromBucket(ctx context.Context, name digest.Digest, off, n
 	if err := o.memory.Acquire(ctx, ps); err != nil {
 		return none, err
 	}
+	if err := o.tier.checkPaused(); err != nil { // the reads that held the memory have failed
+		o.memory.Release(ps)
+		return none, err
+	}
 	b := &verifiedBody{tier: o.tier, name: name, outline: outline, off: off, left: end - off, release: func() { o.memory.Release(ps) }}
 	if err := b.open(ctx, obj); err != nil {
 		b.release()

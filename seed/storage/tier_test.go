@@ -14,6 +14,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	"go.uber.org/goleak"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
@@ -397,6 +398,31 @@ func TestReadFails(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Reads that wait for memory behind those of a bucket that hangs go to the registry. They do not
+// try the bucket one after the other.
+func TestReadsDoNotQueueForHangingBucket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, data := &faultyBucket{silent: true}, sample(1, size)
+		d := digest.FromBytes(data)
+		keep(t, m, d, data)
+		r := newOrigin(t, data)
+		o := &readThrough{Origin: r, tier: New(m, openStore(t, t.TempDir())), memory: semaphore.NewWeighted(pieceSize(size))}
+		var reads sync.WaitGroup
+		for range 4 {
+			reads.Go(func() {
+				if body, err := o.Blob(t.Context(), swarm.OriginRef{}, "", d, 0, pieceSize(size)); err == nil {
+					_, _ = io.Copy(io.Discard, body)
+					body.Close()
+				}
+			})
+		}
+		reads.Wait()
+		if r.requests() != 3 {
+			t.Errorf("%d of 3 waiting reads went to the registry", r.requests())
+		}
+	})
 }
 
 // A bucket counts as slow if it sends less than the minimum rate, but not because its reader is
