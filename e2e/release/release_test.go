@@ -29,7 +29,7 @@ const (
 // systemd and little else, the container image in podman and containerd.
 func TestRelease(t *testing.T) {
 	harness.SkipIfShort(t)
-	harness.NeedPrograms(t, "make", "dpkg", "systemd", "podman", "containerd", "ctr", "docker-registry")
+	harness.NeedPrograms(t, "make", "dpkg", "systemd", "podman", "runc", "containerd", "ctr", "docker-registry")
 	if os.Getuid() != 0 {
 		harness.SkipOrFail(t, "installing a package needs root")
 	}
@@ -104,8 +104,10 @@ func newPodman(t *testing.T) podman {
 	return podman{t, dir}
 }
 
+// command names runc, which comes with containerd. podman would prefer crun, which refuses to run
+// on a host with hybrid cgroups.
 func (p podman) command(args ...string) *exec.Cmd {
-	all := []string{"--root", p.dir, "--storage-driver", "vfs", "--cgroup-manager", "cgroupfs"}
+	all := []string{"--root", p.dir, "--runtime", "runc", "--storage-driver", "vfs", "--cgroup-manager", "cgroupfs"}
 	return exec.Command("podman", append(all, args...)...)
 }
 
