@@ -116,6 +116,8 @@ func (b mirrorBlobs) Stat(d digest.Digest) (int64, bool) { return b.exchange.Sta
 // mirrorBlob implements mirror.Blob.
 type mirrorBlob struct{ *exchange.Handle }
 
+var _ mirror.Unchecked = mirrorBlob{}
+
 func (b mirrorBlob) WriteRange(ctx context.Context, w io.Writer, off, n int64) error {
 	return mirrorError(b.Handle.WriteRange(ctx, w, off, n))
 }

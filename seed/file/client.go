@@ -19,7 +19,6 @@ import (
 
 const (
 	maxRedirects = 50               // of one request, as many as curl follows
-	maxConns     = 1024             // to one host: so many that slow downloads hold up no other
 	probeTimeout = 15 * time.Second // for the answer to a HEAD; a GET follows
 )
 
@@ -43,7 +42,8 @@ type Config struct {
 	UserAgent string
 }
 
-// Client reads files. It is safe for concurrent use.
+// Client reads files. Each request has a connection of its own, so that slow downloads hold up no
+// other: callers limit their number. It is safe for concurrent use.
 type Client struct {
 	cfg        Config
 	transports *route.Pool[way]
@@ -77,7 +77,7 @@ func (cfg Config) newTransport(w way) *http.Transport {
 		dialer.Control = cfg.Control
 	}
 	t := route.NewTransport(dialer.DialContext, &tls.Config{RootCAs: w.roots, MinVersion: tls.VersionTLS12}, w.proxy)
-	t.TLSHandshakeTimeout, t.ResponseHeaderTimeout, t.MaxConnsPerHost = cfg.DialTimeout, cfg.HeaderTimeout, maxConns
+	t.TLSHandshakeTimeout, t.ResponseHeaderTimeout = cfg.DialTimeout, cfg.HeaderTimeout
 	return t
 }
 

@@ -32,9 +32,9 @@ const (
 	maxRetryAfter = 10 * time.Second
 
 	// maxConns is how many connections to one host there may be for blobs, and how many more for all
-	// other requests. That is as many as a node has clients at most, so requests that hang hold up no
+	// other requests. The mirror takes no more requests for one registry, so those that hang hold up no
 	// others.
-	maxConns = 1024
+	maxConns = 1536
 
 	userAgent = "meshd" // of requests that have none of a client (agent.go)
 )
