@@ -19,14 +19,17 @@ type answer struct {
 	redirected bool                    // a redirect led to another host, which sent this answer
 }
 
+// getKey is the same for GETs of a blob that would get the same answer. It is zero for other requests.
+type getKey struct{ registry, request string }
+
 // attempt sends q and waits until the first byte of the answer is here. Any answer but 2xx and 304 is an
 // error. A slow GET of a blob goes on after a time-out, and the next attempt gets its answer.
 func (c *Client) attempt(ctx context.Context, q *query) (*answer, error) {
 	own := *q // the caller may change q afterwards
 	own.header = q.header.Clone()
-	key := ""
+	var key getKey
 	if q.blob && q.method == http.MethodGet {
-		key = fmt.Sprint(q.ep.name, q.url, q.header, q.cred.id) // Sprint sorts maps
+		key = getKey{q.ep.name, fmt.Sprint(q.url, q.header, q.cred.id)} // Sprint sorts maps
 	}
 	wait, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
@@ -52,7 +55,7 @@ func (c *Client) attempt(ctx context.Context, q *query) (*answer, error) {
 
 // awaitAnswer sends q, and again every resendTime while somebody waits, in case a request was lost. The
 // first answer counts.
-func (c *Client) awaitAnswer(ctx context.Context, q *query, key string) (*answer, error) {
+func (c *Client) awaitAnswer(ctx context.Context, q *query, key getKey) (*answer, error) {
 	first, cancelFirst := c.begin(ctx, q)
 	again, cancelAgain := (<-chan result)(nil), func() {}
 	for {

@@ -9,7 +9,7 @@ import (
 const (
 	slowTime = 4 * time.Second // how long a call has to run to go on without a caller
 	lateTTL  = time.Minute     // how long it goes on
-	maxLate  = 16              // how many GETs do at once
+	maxLate  = 16              // how many GETs of one registry do at once
 )
 
 // Calls is a table of running calls. Callers with the same key share a call. A slow call goes on for a
@@ -18,6 +18,7 @@ const (
 type Calls[K comparable, V any] struct {
 	slow   time.Duration   // a call that has run for less ends with its last caller
 	single bool            // each result is for one caller, and calls with the zero key end with theirs
+	origin func(K) string  // with single: the registry of a key
 	life   context.Context // ends with Close
 	end    context.CancelFunc
 
@@ -100,7 +101,7 @@ func (t *Calls[K, V]) leave(key K, c *call[V]) {
 	if c.callers--; c.callers > 0 {
 		return
 	}
-	if none := *new(K); t.single && key != none && len(t.open) < maxLate && t.open[key] == nil {
+	if none := *new(K); t.single && key != none && t.open[key] == nil && t.countLate(key) < maxLate {
 		t.open[key] = c
 	}
 	if t.open[key] != c || time.Since(c.begun) < t.slow || t.life.Err() != nil {
@@ -114,6 +115,16 @@ func (t *Calls[K, V]) leave(key K, c *call[V]) {
 			t.drop(key, c)
 		}
 	})
+}
+
+// countLate returns how many calls without a caller there are for the registry of a key. t.mu is held.
+func (t *Calls[K, V]) countLate(key K) (n int) {
+	for other := range t.open {
+		if t.origin(other) == t.origin(key) {
+			n++
+		}
+	}
+	return n
 }
 
 // drop cancels a call. t.mu is held.

@@ -25,7 +25,7 @@ type Client struct {
 	limits            limits
 	sent              sent
 	unsupported       unsupported
-	gets              *Calls[string, *answer]
+	gets              *Calls[getKey, *answer]
 	stalls            stalls
 	agents            agents
 }
@@ -41,8 +41,8 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	}
 	c := &Client{cfg: cfg, configured: make(map[string]*endpoint), agents: newAgents()}
 	c.stalls.known = lrucache.New[string, stall](maxRegistries)
-	c.gets = NewCalls[string, *answer]()
-	c.gets.single = true
+	c.gets = NewCalls[getKey, *answer]()
+	c.gets.single, c.gets.origin = true, func(k getKey) string { return k.registry }
 	c.limits.known = lrucache.New[limitKey, limit](maxLimits)
 	c.sent.known = lrucache.New[sentKey, time.Time](maxSent)
 	c.unsupported.known = lrucache.New[unsupportedKey, unsupportedKind](maxRegistries)

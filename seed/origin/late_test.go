@@ -181,7 +181,7 @@ func TestLostRequest(t *testing.T) {
 }
 
 // Calls in the background end after lateTTL and when their client is closed. There are never
-// more than maxLate.
+// more than maxLate for one registry.
 func TestLateCallsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newMemNetwork(t)
@@ -193,11 +193,12 @@ func TestLateCallsAreBounded(t *testing.T) {
 				<-r.Context().Done()
 			}
 		})
-		c := f.client(plain())
+		c := f.client(Config{Registries: []Registry{{Host: "reg.test", URL: "http://reg.test"}, {Host: "other.test", URL: "http://reg.test"}}})
+		registry := "reg.test"
 		timeOut := func(n int) {
 			for i := range n {
 				r := wholeBlob()
-				r.Length = int64(i + 1)
+				r.Registry, r.Length = registry, int64(i+1)
 				go func() { _, _ = c.openBlobForTest(r) }()
 			}
 			time.Sleep(headerTimeout + time.Second)
@@ -206,6 +207,10 @@ func TestLateCallsAreBounded(t *testing.T) {
 		timeOut(2 * maxLate)
 		if n := running.Load(); n != maxLate {
 			t.Errorf("%d requests go on, want %d", n, maxLate)
+		}
+		registry = "other.test"
+		if timeOut(1); running.Load() != maxLate+1 {
+			t.Error("the request to another registry does not go on")
 		}
 		time.Sleep(lateTTL)
 		synctest.Wait()
