@@ -40,6 +40,7 @@
 //	hostmeter.go    tell the core how busy this host is, and which limits it has
 //	open.go         Open, Stat and Handle
 //	reader.go       Reader
+//	receipt.go      which bytes a reader has delivered, and how they are checked afterwards
 //	pull.go         one blob on its way, what its lock promises, and the table of all
 //	users.go        for whom a pull stays open
 //	storage.go      the keeper of a pull's pieces; on disk: open, write, verify, commit
@@ -93,6 +94,10 @@
 // On slow links blocks of a piece go to peers, and after a second to local readers, before the piece is
 // complete. A node gives away the last block only once the piece is proven (arrival.go). So whoever sends
 // all of a wrong piece has lied, and those who got only some of its blocks fail.
+//
+// A reader returns the last byte of its range only when all bytes of the range are checked: a range
+// that ends among blocks from peers waits for the whole piece. While a verified blob is being made
+// durable, the last byte waits for that too, or for a second look at the file (receipt.go).
 //
 // Local readers get pieces as they come, but the last piece of a blob only once the whole blob
 // matches its digest, so that a corrupt blob never ends cleanly. If a blob proves wrong, readers
