@@ -106,8 +106,9 @@ func (o *originReads) read() {
 	case o.noRange:
 		o.fetchWhole()
 	default:
-		o.claimStripes(group)
-		o.fetchRuns(len(group) == 1)
+		limit := o.maxFetches() // only once: it looks at all blobs
+		o.claimStripes(group, limit)
+		o.fetchRuns(len(group) == 1, limit)
 	}
 }
 
@@ -158,11 +159,11 @@ func (o *originReads) unleased() bool { return o.bypass || o.b.trust.originOnly 
 // waits, then those that rendezvous hashing gives to this node. If it has nothing else to read, it
 // claims the last stripe that nobody has claimed. If other nodes read too, it claims a stripe only
 // when it can begin to read at once, since nobody else may read a claimed stripe.
-func (o *originReads) claimStripes(group []*member) {
+func (o *originReads) claimStripes(group []*member, maxFetches int) {
 	b := o.b
-	room := o.maxFetches() * int(o.cfg.RunBytes/(int64(b.perStripe)*b.layout.PieceSize))
+	room := maxFetches * int(o.cfg.RunBytes/(int64(b.perStripe)*b.layout.PieceSize))
 	if len(group) > 1 {
-		room = o.maxFetches() - len(o.fetches)
+		room = maxFetches - len(o.fetches)
 	}
 	if !b.discovery.done() {
 		room = min(room, 1)
@@ -233,15 +234,15 @@ func (o *originReads) takeStripe() {
 // requests are for these: it gives up a part that gets nothing for some seconds. If no other node
 // reads the blob (alone), what no client has asked for comes last: it would take a share of the
 // line.
-func (o *originReads) fetchRuns(alone bool) {
+func (o *originReads) fetchRuns(alone bool, maxFetches int) {
 	for p := range o.b.nextForReaders {
-		if n := o.leasedRun(p); n > 0 && o.countActive() <= o.maxFetches() {
+		if n := o.leasedRun(p); n > 0 && o.countActive() <= maxFetches {
 			o.fetchRun(p, n)
 		}
 	}
 	parts := slices.Compact(slices.Sorted(o.b.nextForReaders))
 	for i := range o.b.pieces {
-		if o.countActive() >= o.maxFetches() || len(parts) > parallelFetches {
+		if o.countActive() >= maxFetches || len(parts) > parallelFetches {
 			return
 		}
 		if alone && len(parts) > 0 && !o.b.isRead(PieceIndex(i)) {
@@ -263,7 +264,7 @@ func (o *originReads) maxFetches() int {
 		return min(n, maxParallelFetches)
 	}
 	if took := o.speed().pieceTime; took == 0 || took >= PassTime {
-		if slices.ContainsFunc(o.scheduled, func(b *blob) bool { return b != o.b && sameImage(b, o.b) && b.origin.begins() }) {
+		if slices.ContainsFunc(o.scheduled, func(b *blob) bool { return b != o.b && b.origin.begins() && sameImage(b, o.b) }) {
 			return 0
 		}
 		return max(1, o.extraFetches())
@@ -293,7 +294,7 @@ func (o *originReads) countActive() int {
 func (o *originReads) countFetches() int {
 	n := 0
 	for _, b := range o.scheduled {
-		if b.origin.ref.Registry == o.ref.Registry {
+		if len(b.origin.fetches) > 0 && b.origin.ref.Registry == o.ref.Registry {
 			n += len(b.origin.fetches)
 		}
 	}
