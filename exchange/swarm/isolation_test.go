@@ -170,7 +170,7 @@ func TestHangingPeerLeavesUploads(t *testing.T) {
 			t.Fatalf("upload %d does not start", i)
 		}
 	}
-	if s.pass(defaultInterval); !s.serves("far", 0, 100) {
+	if s.pass(stillTime); !s.serves("far", 0, 100) {
 		t.Error("another peer of that zone is not served")
 	}
 	if s.pass(defaultInterval); !s.serves("hangs", 20, 101) {

@@ -159,20 +159,21 @@ func (u *uploads) choose() int {
 }
 
 // hasSlot reports whether a slot is free for a waiting request. There is one more if all of them are
-// taken by one other peer, which may hang.
+// taken by one other peer that takes too long.
 func (u *uploads) hasSlot(q upload) bool {
 	slots := u.cfg.UploadSlots
 	if q.far {
 		slots = u.cfg.FarSlots
 	}
 	var last *member
-	onePeer := true
+	hangs := true
 	for _, a := range u.active {
 		if a.far == q.far && a.counts(q) {
-			slots, onePeer, last = slots-1, onePeer && a.to != q.to && (last == nil || a.to == last), a.to
+			hangs = hangs && u.now >= a.until && a.to != q.to && (last == nil || a.to == last)
+			slots, last = slots-1, a.to
 		}
 	}
-	return slots > 0 || slots == 0 && onePeer
+	return slots > 0 || slots == 0 && hangs
 }
 
 // running returns how many uploads under way count against a waiting request.

@@ -162,17 +162,17 @@ func (o *slots) refusal(t rapid.TB, e PieceRequested, acts []Action) []Action {
 	return nil
 }
 
-// may reports whether a request may be served now: a slot is free or one other peer has them all, and
+// may reports whether a request may be served now: a slot is free or one other peer hangs in all, and
 // the piece is not being sent, in good time, to the first other node of our zone that will have it.
 func (o *slots) may(c *Core, q waiting) bool {
-	under, same, peers := 0, false, map[PeerID]bool{}
+	under, same, inTime, peers := 0, false, false, map[PeerID]bool{}
 	for _, a := range o.active {
 		if a.far == q.far {
-			under++
+			under, inTime = under+1, inTime || c.now < a.until
 			same, peers[a.to] = same || a.b == q.b && a.piece == q.piece && c.now < a.until, true
 		}
 	}
-	if len(peers) == 1 && !peers[q.to] {
+	if len(peers) == 1 && !peers[q.to] && !inTime {
 		under--
 	}
 	if q.far {
