@@ -16,10 +16,11 @@ func TestHangingImagesLeaveRoomForOthers(t *testing.T) {
 	for name, row := range map[string]struct {
 		registry string
 		images   int
-		delay    time.Duration
+		after    time.Duration // when the healthy image is kept
+		delay    time.Duration // until it begins
 	}{
-		"registry": {"hangs.example", 2 * maxAllRunning, 0},
-		"image":    {"r.example", 1, headStart},
+		"registry": {"hangs.example", 2 * maxAllRunning, checkInterval, 0},
+		"image":    {"r.example", 1, 0, headStart},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -31,6 +32,7 @@ func TestHangingImagesLeaveRoomForOthers(t *testing.T) {
 					r.tags[image], n.cfg.Own = digest.FromString(image), append(n.cfg.Own, image)
 				}
 				n.start(t)
+				time.Sleep(row.after)
 				n.keep(t, "app:v7")
 				time.Sleep(row.delay + time.Minute + time.Second)
 				if got := n.state(); !slices.Contains(got, Ready) {
