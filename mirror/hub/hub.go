@@ -72,7 +72,7 @@ type Hub struct {
 func New(cfg Config, files Files) *Hub {
 	return &Hub{
 		client: newClient(cfg.URL, cfg.Transport), files: files, memory: newMemory(), access: mirror.NewRepositories(cfg.Mirror), maxPlain: maxPlain,
-		gateway: gateway.New(gateway.Config{HeaderTimeout: headerTimeout}, nil), requests: share.New(MaxRequests, maxRepositoryRequests),
+		gateway: gateway.New(gateway.Config{HeaderTimeout: headerTimeout}, nil), requests: share.New(maxRequests, maxRepositoryRequests),
 		layers: lrucache.New[layerKey, locatedLayer](maxLayers), docs: cfg.Documents, saved: lrucache.New[revisionKey, savedTag](maxRevisions),
 	}
 }
@@ -83,8 +83,8 @@ const (
 	// maxRepositoryRequests is how many requests for one repository are answered at once. Some
 	// clients open a hundred connections for one file.
 	maxRepositoryRequests = 1024
-	// MaxRequests is the same for all repositories. It leaves room on the port for other clients.
-	MaxRequests = 2 * maxRepositoryRequests
+	// maxRequests is the same for all repositories. It leaves room on the port for other clients.
+	maxRequests = 2 * maxRepositoryRequests
 	// headerTimeout is how long a client waits for the header of a file. Python clients give up
 	// after 10 s, and do not try again.
 	headerTimeout = 5 * time.Second

@@ -39,7 +39,7 @@ func TestHangingRepositoryLeavesRoomForOthers(t *testing.T) {
 			h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, Prefix+"/"+repository+"/resolve/main/file", nil))
 			return w.Code
 		}
-		for range MaxRequests {
+		for range maxRequests {
 			go get("org/hangs")
 		}
 		synctest.Wait()
