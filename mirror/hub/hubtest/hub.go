@@ -60,6 +60,8 @@ type Hub struct {
 	Slow func(r *http.Request)
 	// Sending, if set, is called before each part of a file is sent, with the bytes sent before.
 	Sending func(sent int64)
+	// Front, if set, gets each request to either server first, and may disturb the answer of next.
+	Front func(w http.ResponseWriter, r *http.Request, next http.Handler)
 
 	hub, storage *http.Server
 
@@ -101,10 +103,21 @@ func New() (*Hub, error) {
 			return nil, err
 		}
 		*s.url = "http://" + l.Addr().String()
-		*s.server = &http.Server{Handler: s.handler, ReadHeaderTimeout: time.Minute}
+		*s.server = &http.Server{Handler: h.behindFront(s.handler), ReadHeaderTimeout: time.Minute}
 		go (*s.server).Serve(l) //nolint:errcheck // ends with Close
 	}
 	return h, nil
+}
+
+// behindFront returns a handler that passes requests to next, through Front if that is set.
+func (h *Hub) behindFront(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if h.Front == nil {
+			next.ServeHTTP(w, r)
+			return
+		}
+		h.Front(w, r, next)
+	}
 }
 
 // Close stops both servers.
@@ -119,6 +132,18 @@ func (h *Hub) Add(path string, r Repository) {
 	defer h.mu.Unlock()
 	r.commits, r.branches = make(map[string]map[string]file), make(map[string]string)
 	h.repos[path] = &r
+}
+
+// Remove removes a repository and its large files, even if other repositories have them too.
+func (h *Hub) Remove(path string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, files := range h.repos[path].commits {
+		for _, f := range files {
+			delete(h.objects, f.sha256)
+		}
+	}
+	delete(h.repos, path)
 }
 
 // Commit makes a commit with exactly these files, moves the branch to it, and returns its name.
