@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os/exec"
@@ -31,10 +32,16 @@ type PreheatJob struct {
 	} `json:"nodes"`
 }
 
+// Command returns a meshd command, not yet started, that talks to this node.
+func (n *Node) Command(ctx context.Context, t testing.TB, args ...string) *exec.Cmd {
+	t.Helper()
+	return exec.CommandContext(ctx, Meshd(t), append(args, "--admin-addr", n.Admin(), "--data-dir", n.Dir)...)
+}
+
 // Run runs a meshd command that talks to this node and returns what it prints.
 func (n *Node) Run(t testing.TB, args ...string) (string, error) {
 	t.Helper()
-	cmd := exec.Command(Meshd(t), append(args, "--admin-addr", n.Admin(), "--data-dir", n.Dir)...)
+	cmd := n.Command(context.Background(), t, args...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
