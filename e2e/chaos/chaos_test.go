@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -87,22 +86,12 @@ func TestChaos(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
 	harness.NeedPrograms(t, "docker-registry", "curl")
-	length := 10 * time.Second
-	if s := os.Getenv("MESHD_CHAOS_TIME"); s != "" {
-		var err error
-		length, err = time.ParseDuration(s)
-		harness.Must(t, err)
-	}
+	length := chaosTime(t, 10*time.Second)
 	build := func() { harness.Meshd(t); harness.Crane(t) }
 	if !harness.Isolated(t, length+20*time.Minute, 0, build) {
 		return
 	}
-	seed := rand.Uint64() >> 32
-	if s := os.Getenv("MESHD_CHAOS_SEED"); s != "" {
-		var err error
-		seed, err = strconv.ParseUint(s, 10, 64)
-		harness.Must(t, err)
-	}
+	seed := chaosSeed(t)
 	r := &chaosRun{t: t, seed: seed, length: length, dir: t.TempDir(), crane: harness.Crane(t)}
 	r.pulls.byHow, r.pulls.excused = map[string]int{}, map[string]int{}
 	t.Logf("replay with: make chaos CHAOS_SEED=%d CHAOS_TIME=%v", seed, length)

@@ -191,13 +191,16 @@ func (r *chaosRun) checkHealth(before vitals) {
 	r.until(time.Minute, checkFiles)
 }
 
+// crashWords are what the Go runtime prints when a program has a bug.
+var crashWords = []string{"panic:", "fatal error:", "DATA RACE"}
+
 // checkLog records a failure of the run for each message in the node's log that must not occur in
 // a mesh of honest nodes.
 func (r *chaosRun) checkLog(n *chaosNode) {
 	data, err := os.ReadFile(n.log)
 	harness.Must(r.t, err)
 	for line := range strings.Lines(string(data)) {
-		for _, bad := range []string{"panic:", "fatal error:", "DATA RACE", "piece rejected", "attested"} {
+		for _, bad := range append([]string{"piece rejected", "attested"}, crashWords...) {
 			if strings.Contains(line, bad) {
 				r.fail("%s logs: %s", n.Name, strings.TrimSpace(line))
 			}
