@@ -6,6 +6,7 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 FUZZTIME ?= 20s
 CHAOS_TIME ?= 5m
 CHAOS_SEED ?=
+CHAOS_TESTS ?= TestChaos|TestLiars|TestMixedDay|TestGiantHasLargestPiecesAndItsDigest
 BENCH ?= .
 ARCHS ?= amd64 arm64
 RIVALS := github.com/spegel-org/spegel github.com/containerd/containerd/v2/cmd/containerd ./cripull
@@ -74,9 +75,9 @@ kube: ## Run the Helm chart in a real Kubernetes cluster (Linux, root, micromamb
 	@.ci/install kube
 	$(GO) test -vet=off -tags kube -count=1 -v -timeout 1h -run '^TestKube$$' ./e2e/kube
 
-chaos: ## Random faults for CHAOS_TIME (5m) while clients pull, replayed by CHAOS_SEED; liars of every kind (docs/dev/testing.md)
+chaos: ## Random faults and a mixed day for CHAOS_TIME (5m), replayed by CHAOS_SEED; liars of every kind (docs/dev/testing.md)
 	@.ci/install
-	MESHD_CHAOS_TIME=$(CHAOS_TIME) MESHD_CHAOS_SEED=$(CHAOS_SEED) $(GO) test -count=1 -v -timeout 90m -run '^(TestChaos|TestLiars)$$' ./e2e/chaos
+	MESHD_CHAOS_TIME=$(CHAOS_TIME) MESHD_CHAOS_SEED=$(CHAOS_SEED) $(GO) test -count=1 -v -timeout 90m -run '^($(CHAOS_TESTS))$$' ./e2e/chaos
 
 bench: ## Measure speed, CPU and memory beside curl, nginx and a Go file server; prints tables (docs/dev/performance.md)
 	@.ci/install bench

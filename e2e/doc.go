@@ -13,7 +13,8 @@
 //	compare   each pull twice, directly and through meshd, from odd registries and with odd clients
 //	faults    a peer, the registry or a client fails in one known way
 //	release   the packages and the image of `make release`, an upgrade of a running mesh
-//	chaos     random faults, and members that lie (`make chaos`, docs/dev/testing.md)
+//	chaos     random faults, a mixed day with an operator, and members that lie
+//	          (`make chaos`, docs/dev/testing.md)
 //	kube      the Helm chart in a Kubernetes cluster (`make kube`)
 //	lab       `meshd sim lab`: real processes on a simulated network
 //	bench     benchmarks (`make bench`, docs/dev/performance.md)
