@@ -21,6 +21,9 @@ const (
 	// seedTries is how many layers a host may pull until the seed alone has read one. A host on a
 	// busy machine may rightly lose patience with its seed, but not each time.
 	seedTries = 4
+	// forgetLateness is the pause between two such layers. A host that was late stays impatient
+	// until it has pulled nothing for a second.
+	forgetLateness = 1200 * time.Millisecond
 )
 
 // episode is a part of a day with one fault. Victims are the clients that pull what the fault
@@ -178,6 +181,7 @@ func (e *episode) passBy() {
 			bystanders.Go(func() { e.pullUnharmed(n, order) })
 		}
 	}
+	bystanders.Wait()
 	for _, o := range e.spared() {
 		if g := e.registryOf(o); g != nil {
 			// They have stocks of their own: how often they try must not change what others draw.
@@ -211,7 +215,10 @@ func (e *episode) beginAtSeed(img *image) *image {
 // them once. A host that reads from the registry itself has waited in vain for the seed.
 func (e *episode) checkSeedReads(what string, next func() *image) {
 	var seen []map[string]int64
-	for range seedTries {
+	for try := range seedTries {
+		if try > 0 {
+			pause(e.ctx, forgetLateness)
+		}
 		img := next()
 		if !e.pullUnharmed(e.host, imageOrder(img)) {
 			return
