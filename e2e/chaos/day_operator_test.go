@@ -2,10 +2,13 @@ package chaos
 
 import (
 	"context"
-	"errors"
+	"io"
+	"log"
 	"math/rand/v2"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -62,28 +65,29 @@ func (o *operator) tidyUp() {
 	}
 }
 
-// changesOfMind are the chores that end a job while it may be reading manifests.
-var changesOfMind = []chore{
-	func(s *shift) {
-		id, _, _ := strings.Cut(s.finish("preheat", s.image, "--scope", s.scope()), " ")
-		if id != "" {
-			s.interrupt("preheat", "get", id)
-			s.takeBack("preheat", "cancel", id)
-		}
-	},
-	func(s *shift) {
-		s.finish("preheat", s.image, "--keep")
-		s.interrupt("preheat", s.image, "--keep", "--scope", "zone=east", "--wait")
-		s.takeBack("preheat", "unkeep", s.image)
-	},
-	func(s *shift) {
-		timeout := 200*time.Millisecond + upTo(s.rng, time.Second)
-		s.finish("preheat", s.image, "--scope", s.scope(), "--timeout", timeout.String(), "--wait")
-	},
+func cancelPreheat(s *shift) {
+	if id, _, _ := strings.Cut(s.finish("preheat", s.image, "--scope", s.scope()), " "); id != "" {
+		s.interrupt("preheat", "get", id)
+		s.takeBack("preheat", "cancel", id)
+	}
+}
+
+func unkeep(s *shift) {
+	s.finish("preheat", s.image, "--keep")
+	s.interrupt("preheat", s.image, "--keep", "--scope", "zone=east", "--wait")
+	s.takeBack("preheat", "unkeep", s.image)
+}
+
+func outlastTimeout(s *shift) {
+	timeout := 200*time.Millisecond + upTo(s.rng, 2*manifestDelay)
+	s.finish("preheat", s.image, "--scope", s.scope(), "--timeout", timeout.String(), "--wait")
 }
 
 // chores have all commands that talk to a node, but for `meshd revoke`.
-var chores = append([]chore{
+var chores = []chore{
+	cancelPreheat,
+	unkeep,
+	outlastTimeout,
 	func(s *shift) {
 		s.interrupt("preheat", s.image, "--check")
 		s.interrupt("preheat", s.image, "--scope", s.scope(), "--wait")
@@ -120,12 +124,12 @@ var chores = append([]chore{
 		s.interrupt("fleet", "--image", s.image)
 		s.interrupt("evidence")
 	},
-}, changesOfMind...)
+}
 
 func (s *shift) scope() string { return oneOf(s.rng, []string{"seed", "seeds", "zone=east", "all"}) }
 
 // moment returns a random time up to a second. Short ones are likelier: most commands end soon.
-func (s *shift) moment() time.Duration { return upTo(s.rng, time.Second>>s.rng.IntN(5)) }
+func (s *shift) moment() time.Duration { return upTo(s.rng, time.Second>>s.rng.IntN(8)) }
 
 // takeBack gives a command that undoes an earlier one, at a random moment. It gives it once with
 // Ctrl-C and once without, and again after the fault.
@@ -143,31 +147,47 @@ func (s *shift) interrupt(args ...string) { s.run(s.moment(), args) }
 // operator then presses Ctrl-C after some seconds.
 func (s *shift) finish(args ...string) string { return s.run(5*time.Second, args) }
 
-// run runs a command, with Ctrl-C after the time limit. The command may fail, but it has to end,
-// and must neither crash nor be refused as wrongly written.
+// run runs a command, and presses Ctrl-C at the time limit after its first request. The command may
+// fail, but it has to end, and must neither crash nor be refused as wrongly written.
 func (s *shift) run(limit time.Duration, args []string) string {
 	e := s.e
 	ctx, cancel := context.WithCancel(e.ctx)
 	defer cancel()
+	admin := s.relay(sync.OnceFunc(func() { time.AfterFunc(limit, cancel) }))
+	defer admin.Close()
 	var stdout, stderr strings.Builder
 	cmd := s.node.Command(ctx, e.t, args...)
+	cmd.Args = append(cmd.Args, "--admin-addr", admin.Listener.Addr().String())
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &stdout, &stderr, patience
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	what := "meshd " + strings.Join(args, " ") + " at " + s.node.Name
-	if err := cmd.Start(); err != nil {
+	err := cmd.Run()
+	if cmd.ProcessState == nil {
 		e.errorf("%s: %v", what, err)
 		return ""
 	}
-	defer time.AfterFunc(limit, cancel).Stop()
-	err := cmd.Wait()
 	e.counts.add("commands")
 	if ctx.Err() != nil {
 		e.counts.add("interrupted commands")
 	}
 	const usageOrPanic = 2
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && (exit.ExitCode() == usageOrPanic || exit.String() == "signal: killed") {
+	if cmd.ProcessState.ExitCode() == usageOrPanic || cmd.ProcessState.String() == "signal: killed" {
 		e.errorf("%s: %v\n%s", what, err, &stderr)
 	}
 	return stdout.String()
+}
+
+// relay starts a server that passes requests on to the node's admin API, and calls asked for each.
+// On a busy machine a command takes longer to start than to do its work, so a Ctrl-C that is timed
+// from the start would rarely reach the node.
+func (s *shift) relay(asked func()) *httptest.Server {
+	return httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) {
+			asked()
+			r.SetURL(&url.URL{Scheme: "http", Host: s.node.Admin()})
+		},
+		Transport:     hastyClient.Transport,
+		FlushInterval: -1,
+		ErrorLog:      log.New(io.Discard, "", 0),
+	})
 }

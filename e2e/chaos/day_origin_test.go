@@ -15,12 +15,13 @@ import (
 type symptom int
 
 const (
-	trickles       symptom = iota // sends content at outage.rate
-	hangs                         // accepts requests for content and does not answer
-	stalls                        // sends the headers of content and then nothing
-	lacks                         // answers 404 for content
-	holdsManifests                // does not answer requests for manifests by digest
-	holdsAll                      // answers no request
+	trickles        symptom = iota // sends content at outage.rate
+	hangs                          // accepts requests for content and does not answer
+	stalls                         // sends the headers of content and then nothing
+	lacks                          // answers 404 for content
+	delaysManifests                // answers each request for a manifest after manifestDelay
+	holdsManifests                 // does not answer requests for manifests by digest
+	holdsAll                       // answers no request
 )
 
 const (
@@ -32,6 +33,8 @@ const (
 	// trickleRate is enough to keep a node's time-outs from ending an answer, and too little for
 	// a piece to arrive while a test waits.
 	trickleRate = 4 << 10
+
+	manifestDelay = 700 * time.Millisecond
 )
 
 // outage is a fault of an origin. It lasts until the test ends it. The answers that it has held
@@ -83,17 +86,27 @@ func (o *origin) outageFor(r *http.Request) *outage {
 	if out == nil || !out.lasts() || !strings.Contains(r.URL.Path, out.only) {
 		return nil
 	}
-	switch {
-	case out.symptom == holdsAll:
-	case out.symptom == holdsManifests:
-		if !strings.Contains(r.URL.Path, "/manifests/sha256:") {
-			return nil
-		}
-	case !o.isContent(r), r.Method != http.MethodGet && out.symptom != lacks:
+	if !o.shows(out.symptom, r) {
 		return nil
 	}
 	out.hits.Add(1)
 	return out
+}
+
+// shows reports whether a symptom concerns requests of the kind of r.
+func (o *origin) shows(s symptom, r *http.Request) bool {
+	switch s {
+	case holdsAll:
+		return true
+	case delaysManifests:
+		return strings.Contains(r.URL.Path, "/manifests/")
+	case holdsManifests:
+		return strings.Contains(r.URL.Path, "/manifests/sha256:")
+	case lacks:
+		return o.isContent(r)
+	default:
+		return o.isContent(r) && r.Method == http.MethodGet
+	}
 }
 
 // serve lets next answer a request, as far as an outage allows.
@@ -106,6 +119,8 @@ func (o *origin) serve(w http.ResponseWriter, r *http.Request, next http.Handler
 			return
 		case hangs, holdsManifests, holdsAll:
 			out.hold(r.Context())
+		case delaysManifests:
+			pause(r.Context(), manifestDelay)
 		case trickles, stalls: // pacedWriter plays these
 		}
 	}

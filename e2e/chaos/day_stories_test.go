@@ -25,7 +25,8 @@ var stories = []story{
 	{name: "missing", begin: beginMissing},
 	{name: "hundred", begin: beginHundred},
 	{name: "giant", begin: beginGiant},
-	{name: "manifests", begin: beginSlowManifests, chores: changesOfMind},
+	{name: "late-manifests", begin: beginManifests(delaysManifests), chores: []chore{cancelPreheat, unkeep, outlastTimeout}},
+	{name: "no-manifests", begin: beginManifests(holdsManifests), chores: []chore{cancelPreheat, outlastTimeout}},
 	{name: "damaged", begin: beginDamaged},
 }
 
@@ -109,10 +110,12 @@ func (e *episode) awaitCrowd(n int64) {
 	})
 }
 
-// beginSlowManifests makes a registry hold back manifests. The operator is the main victim.
-func beginSlowManifests(e *episode) {
-	g := oneOf(e.rng, e.registries[:])
-	e.beginOutage(&g.origin, &outage{symptom: holdsManifests, only: e.hit.prefix})
-	e.addVictim(e.host, imageOrder(e.hit.image(g, e.hit.size())))
-	e.awaitHits(1)
+// beginManifests makes a registry slow with manifests. The operator is the main victim.
+func beginManifests(how symptom) func(*episode) {
+	return func(e *episode) {
+		g := oneOf(e.rng, e.registries[:])
+		e.beginOutage(&g.origin, &outage{symptom: how, only: e.hit.prefix})
+		e.addPatientVictim(e.host, imageOrder(e.hit.image(g, e.hit.size())))
+		e.awaitHits(1)
+	}
 }
