@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxModels is how many models the hub keeps in memory: those of several episodes.
-	maxModels = 100
+	// maxModels is how many models the hub keeps in memory: at least those of the last episode.
+	maxModels = 40
 	// maxBlobs is how many blobs a node may keep that it was asked to remove. They are in use for
 	// a while after an episode.
 	maxBlobs = 500
