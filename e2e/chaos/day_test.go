@@ -103,6 +103,13 @@ func (d *day) startMesh() {
 	last := len(m.Nodes) - 1
 	d.mesh, d.seedNode, d.hosts, d.bad = m, m.Nodes[0], m.Nodes[1:last], m.Nodes[last]
 	d.badIDs = []string{d.bad.Status(d.t).PeerID}
+
+	// Any node may be replaced by one with another peer id, so the file must name none.
+	var addrs strings.Builder
+	for _, n := range m.Nodes {
+		fmt.Fprintf(&addrs, "/ip4/%s/tcp/65003\n", n.Host)
+	}
+	harness.Must(d.t, os.WriteFile(m.BootstrapFile(), []byte(addrs.String()), 0o600))
 }
 
 // playRound plays each story once, in a random order. The operator does each chore once.
