@@ -31,7 +31,7 @@ const flipAt = swarm.MinPieceSize + 500
 var aroundFlip = span{swarm.MinPieceSize, 50_000}
 
 // beginDamaged lets each host read from a peer that is slow and has flipped bits on its disk. The
-// registry is slow too, so that they prefer the peer.
+// registry is even slower, so that they prefer the peer.
 func beginDamaged(e *episode) {
 	g := oneOf(e.rng, e.registries[:])
 	baits := e.newBaits(g)
@@ -41,7 +41,7 @@ func beginDamaged(e *episode) {
 	}
 	laid.Wait()
 
-	e.beginOutage(&g.origin, &outage{symptom: trickles, rate: 200_000, only: e.hit.prefix})
+	e.beginOutage(&g.origin, &outage{symptom: trickles, rate: 100_000, only: e.hit.prefix})
 	e.counts.add(damagedEpisodes)
 	before, _ := e.bad.TryStatus() // checkNodes reports a node that has ended
 	var tries []<-chan error
