@@ -180,3 +180,29 @@ func TestHangingPeerLeavesUploads(t *testing.T) {
 		t.Error("the second copy does not wait for a while, and then start")
 	}
 }
+
+// A client that is late because its image hangs at the seed does not make this node read other images
+// of that registry itself.
+func TestOnlyLateImageIsReadTwice(t *testing.T) {
+	s := newScript(t)
+	s.step(Member{ID: "p", Zone: "a", Seed: true})
+	pull := func(name string, from OriginRef) digest.Digest {
+		d := s.open(name, from)
+		s.step(Reading{Digest: d, Reader: 1, End: -1})
+		s.step(Received{From: "p", Msg: OriginSpeed{Digest: d, Rate: 1e9}})
+		return d
+	}
+	reads := func(d digest.Digest, acts []Action) bool {
+		return slices.ContainsFunc(acts, func(a Action) bool { f, ok := a.(FetchOrigin); return ok && f.Digest == d })
+	}
+	late := pull("hangs", hanging)
+	s.step(Received{From: "p", Msg: Have{Digest: late, Pieces: []Units{{Count: 8}}}})
+	if !reads(late, s.pass(5*slack/2)) {
+		t.Fatal("the late image is not read from the origin")
+	}
+	other := pull("comes", healthy["another image"])
+	s.step(Received{From: "p", Msg: Have{Digest: other, Pieces: []Units{{Count: 8}}}})
+	if reads(other, s.pass(slack*9/10)) {
+		t.Error("the other image is read from the origin before it is late")
+	}
+}

@@ -23,6 +23,7 @@ type originSpeed struct {
 	pieceTime time.Duration // between the last two pieces of a fetch; 0 while unknown
 	lanes     lanes
 	debt      debt
+	images    []*imageDebt
 }
 
 // originReader is another node that reads from an origin.

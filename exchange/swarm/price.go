@@ -1,6 +1,9 @@
 package swarm
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // The origin has a price: each byte should leave it once, so this node first waits for peers. But a
 // client that does not use the mesh must never be much better off. The price is paid when our
@@ -14,10 +17,12 @@ type price struct {
 	heardAt   Time       // when bytes last came that this node did not read because it was late
 	awaited   PieceIndex // the piece that a reader waits for
 	awaitedAt Time       // since when
+	image     *imageDebt // nil until debts has looked it up
 }
 
-// debt compares what our readers have got of all blobs of an origin with what it would have sent.
-// It begins anew after a pause.
+// debt compares what our readers have got with what an origin would have sent them. It begins anew
+// after a pause. There is one for all blobs of a registry, since they would share its speed, and one for
+// each image, which must not pay for another that hangs. Readers are late only if both say so.
 type debt struct {
 	owed, got float64       // bytes
 	at        Time          // when owed was counted last
@@ -71,21 +76,55 @@ func (e *env) busyTime() time.Duration { return min(4*e.answerTime, maxBusyTime)
 
 // count records n bytes. overtaking says that this node read them because it was late.
 func (pr *price) count(n int64, overtaking bool) {
-	b, d := pr.b, &pr.b.origin.speed().debt
+	b := pr.b
 	if pr.now.Sub(b.progressAt) > pause {
 		pr.lateSince = 0 // after an outage the nodes take turns again
 	}
 	b.progressed()
-	if len(b.readers) > 0 {
+	if !overtaking {
+		pr.heardAt = pr.now
+	}
+	for _, d := range pr.debts() {
+		d.pay(pr.now, n, len(b.readers) > 0, overtaking)
+	}
+}
+
+// pay records n bytes of a blob, which may have readers.
+func (d *debt) pay(now Time, n int64, read, overtaking bool) {
+	if read {
 		d.got += float64(n)
 	}
 	if overtaking {
 		d.stage = max(d.stage, probing)
 		return
 	}
-	pr.heardAt = pr.now
-	d.inflow.add(pr.now, n)
-	d.burst.add(pr.now, n)
+	d.inflow.add(now, n)
+	d.burst.add(now, n)
+}
+
+// debts returns the debts of the blob's registry and of its image.
+func (pr *price) debts() [2]*debt {
+	s := pr.b.origin.speed()
+	if pr.image == nil {
+		pr.image = s.debtOf(pr.now, pr.b.origin.ref.Repository)
+	}
+	return [2]*debt{&s.debt, &pr.image.debt}
+}
+
+// imageDebt is the debt of one repository of a registry.
+type imageDebt struct {
+	repository string
+	debt
+}
+
+// debtOf returns the debt of an image. Before it makes a new one, it forgets those that have paused.
+func (s *originSpeed) debtOf(now Time, repository string) *imageDebt {
+	if i := slices.IndexFunc(s.images, func(d *imageDebt) bool { return d.repository == repository }); i >= 0 {
+		return s.images[i]
+	}
+	d := &imageDebt{repository: repository}
+	s.images = append(slices.DeleteFunc(s.images, func(d *imageDebt) bool { return now.Sub(d.at) > pause }), d)
+	return d
 }
 
 // update counts the time that has passed. Nothing is late while the size is unknown or the origin
@@ -97,7 +136,9 @@ func (pr *price) update() {
 	}
 	owes := b.origin.owes()
 	if owes {
-		b.origin.speed().owe(pr.now, pr.slowdown(), b.origin.rate())
+		for _, d := range pr.debts() {
+			b.origin.speed().owe(d, pr.now, pr.slowdown(), b.origin.rate())
+		}
 	}
 	switch {
 	case !owes || pr.cfg.WaitForPeers || !pr.isBehind() || pr.keepsUp():
@@ -117,8 +158,7 @@ func (o *originReads) owes() bool {
 // owe counts what the origin could have sent at a rate since the last call. A call that comes late
 // counts no more than two ticks: this host was busy. If peers are ahead, that excuses only a short
 // delay: what is left may come slowly.
-func (s *originSpeed) owe(now Time, slowdown, rate float64) {
-	d := &s.debt
+func (s *originSpeed) owe(d *debt, now Time, slowdown, rate float64) {
 	passed := now.Sub(d.at)
 	if passed > pause || d.at == 0 {
 		*d = debt{at: now, inflow: speed{since: now, updated: now}, burst: speed{updated: now, quick: true}}
@@ -135,16 +175,22 @@ func (s *originSpeed) owe(now Time, slowdown, rate float64) {
 	}
 }
 
-// isBehind reports whether the debt is more than our readers can spare.
+// isBehind reports whether both debts are more than our readers can spare.
 func (pr *price) isBehind() bool {
-	b, s := pr.b, pr.b.origin.speed()
-	d := &s.debt
+	ref, debts := pr.b.origin.ref, pr.debts()
+	return pr.exceeds(debts[1], func(o OriginRef) bool { return o == ref }) &&
+		pr.exceeds(debts[0], func(o OriginRef) bool { return o.Registry == ref.Registry })
+}
+
+// exceeds reports whether a debt is more than our readers can spare. of says which blobs it is for.
+func (pr *price) exceeds(d *debt, of func(OriginRef) bool) bool {
+	b := pr.b
 	if d.owed <= d.got {
 		return false
 	}
 	all := d.got
 	for _, b := range pr.scheduled {
-		if b.origin.ref.Registry == s.registry && b.origin.owes() {
+		if of(b.origin.ref) && b.origin.owes() {
 			all += float64(b.missing) * float64(b.layout.PieceSize)
 		}
 	}
