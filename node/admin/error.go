@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,7 +34,9 @@ type ErrorBody struct {
 func refuse(w http.ResponseWriter, err error) {
 	var e *Error
 	if !errors.As(err, &e) {
-		log.Errorw("request failed", "err", err)
+		if !errors.Is(err, context.Canceled) { // else the client has left
+			log.Errorw("request failed", "err", err)
+		}
 		e = Errorf(http.StatusInternalServerError, "internal error: see the node's log")
 	}
 	if e.RetryAfter > 0 {
