@@ -352,6 +352,7 @@ func TestBlobStallsMidway(t *testing.T) {
 func TestBlobFailsMidway(t *testing.T) {
 	for name, fault := range map[string]func(*fakeBlob){
 		"error":             func(b *fakeBlob) { b.cutErr = ErrCorrupt },
+		"wrong bytes":       func(b *fakeBlob) { b.cutErr = ErrWrongBytes },
 		"early end":         func(b *fakeBlob) { b.short = true },
 		"one byte too many": func(b *fakeBlob) { b.long = true },
 	} {

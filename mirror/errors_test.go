@@ -46,6 +46,7 @@ func TestErrorTable(t *testing.T) {
 		ErrDraining:              {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
 		ErrNoSpace:               {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
 		ErrCorrupt:               same(502, "MANIFEST_INVALID"),
+		ErrWrongBytes:            same(502, "MANIFEST_INVALID"),
 		errNotShared:             same(502, "UNAVAILABLE"),
 		errPage:                  same(502, "UNAVAILABLE"),
 		errStall:                 same(504, "UNAVAILABLE"),

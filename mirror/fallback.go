@@ -31,7 +31,7 @@ func (m *Mirror) registryMayHelp(r *http.Request, ref Ref, err error) bool {
 		return false
 	case errors.Is(err, errRange), errors.Is(err, ErrCorrupt): // the registry's own answers
 		return false
-	case errors.Is(err, send.ErrClient):
+	case errors.Is(err, send.ErrClient), errors.Is(err, ErrWrongBytes):
 		return false
 	}
 	return !refused(err)
@@ -113,7 +113,7 @@ func (d *delivery) reread(ctx context.Context, w io.Writer, n int64) (int64, err
 	err := watchStalls(ctx, first, rereadPatience, rereadPatience, func(ctx context.Context, w io.Writer) error {
 		return d.Blob.WriteRange(ctx, w, 0, d.Size()) // of a shorter range, the last byte would be held back
 	})
-	if first.err != nil || errors.Is(err, ErrCorrupt) {
+	if first.err != nil || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrWrongBytes) {
 		return 0, err
 	}
 	return n - first.left, nil
@@ -145,7 +145,7 @@ type lastChecked struct {
 func (w *lastChecked) Write(p []byte) (int, error) {
 	_, _ = w.sum.Write(p)
 	if w.left -= int64(len(p)); w.left == 0 && digest.NewDigest(w.digest.Algorithm(), w.sum) != w.digest {
-		return 0, fmt.Errorf("%w: the client has got wrong bytes from the mesh", ErrCorrupt)
+		return 0, ErrWrongBytes
 	}
 	return w.Writer.Write(p)
 }

@@ -40,7 +40,7 @@ type comparer struct{ expected []byte }
 func (c *comparer) Write(p []byte) (int, error) {
 	n := min(len(p), len(c.expected))
 	if !bytes.Equal(p[:n], c.expected[:n]) {
-		return 0, ErrCorrupt
+		return 0, ErrWrongBytes
 	}
 	c.expected = c.expected[n:]
 	return len(p), nil

@@ -127,7 +127,9 @@ func (b mirrorBlob) WriteRange(ctx context.Context, w io.Writer, off, n int64) e
 func mirrorError(err error) error {
 	var refused *exchange.RefusedError
 	switch {
-	case errors.Is(err, exchange.ErrCorruptOrigin), errors.Is(err, exchange.ErrRestarted):
+	case errors.Is(err, exchange.ErrRestarted):
+		return fmt.Errorf("%w: %w", mirror.ErrWrongBytes, err)
+	case errors.Is(err, exchange.ErrCorruptOrigin):
 		return fmt.Errorf("%w: %w", mirror.ErrCorrupt, err)
 	case errors.Is(err, store.ErrNoSpace):
 		return fmt.Errorf("%w: %w", mirror.ErrNoSpace, err)
