@@ -234,13 +234,14 @@ func (u *uploads) copies(q upload) int {
 }
 
 // firstCopyUnderWay reports whether the requested piece is being sent to a peer of our zone while
-// no neighbour in our zone has it yet. A peer that takes too long for it is not waited for.
+// no neighbour in our zone has it yet. A peer that takes too long for a whole piece is not
+// waited for.
 func (u *uploads) firstCopyUnderWay(q upload) bool {
 	if int(q.piece) >= len(q.b.pieces) || q.b.avail.nearCount[q.piece] > 0 {
 		return false
 	}
 	return slices.ContainsFunc(u.active, func(a upload) bool {
-		return a.piece == q.piece && !a.far && a.b == q.b && u.now < a.until
+		return a.piece == q.piece && !a.far && a.b == q.b && (u.now < a.until || a.arriving())
 	})
 }
 
