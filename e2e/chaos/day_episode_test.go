@@ -21,9 +21,6 @@ const (
 	// seedTries is how many layers a host may pull until the seed alone has read one. A host on a
 	// busy machine may rightly lose patience with its seed, but not each time.
 	seedTries = 4
-	// forgetLateness is the pause between two such layers. A host that was late stays impatient
-	// until it has pulled nothing for a second.
-	forgetLateness = 1200 * time.Millisecond
 )
 
 // episode is a part of a day with one fault. Victims are the clients that pull what the fault
@@ -215,10 +212,7 @@ func (e *episode) beginAtSeed(img *image) *image {
 // them once. A host that reads from the registry itself has waited in vain for the seed.
 func (e *episode) checkSeedReads(what string, next func() *image) {
 	var seen []map[string]int64
-	for try := range seedTries {
-		if try > 0 {
-			pause(e.ctx, forgetLateness)
-		}
+	for range seedTries {
 		img := next()
 		if !e.pullUnharmed(e.host, imageOrder(img)) {
 			return
