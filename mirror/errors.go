@@ -28,7 +28,7 @@ var (
 	// ErrCorrupt: the registry's bytes do not match the digest.
 	ErrCorrupt = errors.New("digest mismatch in data from the registry")
 	// ErrWrongBytes: the client has got bytes that have proved wrong, so the answer cannot go on.
-	ErrWrongBytes = errors.New("the client has got wrong bytes from the mesh")
+	ErrWrongBytes = errors.New("bytes that the client has got have failed their check")
 )
 
 // Errors in the request itself.
@@ -128,7 +128,7 @@ var rows = []row{
 	{origin.ErrClosed, http.StatusServiceUnavailable, codeUnavailable, "this node is stopping: try again"},
 	{ErrDraining, http.StatusServiceUnavailable, codeUnavailable, "this node is stopping: try again"},
 	{ErrCorrupt, http.StatusBadGateway, codeManifestInvalid, "the registry sent data that does not match the digest, and no peer has the right data: push the image again"},
-	{ErrWrongBytes, http.StatusBadGateway, codeManifestInvalid, "a peer or this host's disk gave wrong bytes, which are being fetched again: pull again"},
+	{ErrWrongBytes, http.StatusBadGateway, codeManifestInvalid, "bytes that were already sent have failed their check: pull again"},
 	{errNotShared, http.StatusBadGateway, codeUnavailable, "the registry does not answer, and no other node may serve this in its place: private images need the registry; for tags, the operator has to trust a node that knows them (--tag-peers)"},
 	{errPage, http.StatusBadGateway, codeUnavailable, "a web page came instead of the registry's answer: look for a network that wants a sign-in, or a proxy or ingress in front of the registry"},
 	{errStall, http.StatusGatewayTimeout, codeUnavailable, "neither peers nor the registry sent data in time: try again; the log of meshd has the reason"},

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,27 +110,36 @@ const rereadPatience = 10 * time.Second
 // reread writes the first n bytes of the blob, which the mesh has delivered before, to w as far as the
 // mesh still has them, and returns how many these are. It fails only if they have proved wrong.
 func (d *delivery) reread(ctx context.Context, w io.Writer, n int64) (int64, error) {
-	first := &firstWriter{Writer: w, left: n}
+	if n == 0 {
+		return 0, nil
+	}
+	ctx, enough := context.WithCancel(ctx)
+	defer enough()
+	first := &firstWriter{Writer: w, left: n, done: enough}
 	err := watchStalls(ctx, first, rereadPatience, rereadPatience, func(ctx context.Context, w io.Writer) error {
 		return d.Blob.WriteRange(ctx, w, 0, d.Size()) // of a shorter range, the last byte would be held back
 	})
 	if first.err != nil || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrWrongBytes) {
-		return 0, err
+		return 0, cmp.Or(first.err, err)
 	}
 	return n - first.left, nil
 }
 
-// firstWriter passes on the first bytes that it gets, and then fails with io.EOF.
+// firstWriter passes on the first bytes that it gets. Then it calls done, and takes no more.
 type firstWriter struct {
 	io.Writer
 	left int64
+	done func()
 	err  error // of Writer
 }
 
 func (w *firstWriter) Write(p []byte) (n int, err error) {
 	n, w.err = w.Writer.Write(p[:min(int64(len(p)), w.left)])
-	if w.left -= int64(n); w.err == nil && w.left == 0 {
-		return n, io.EOF
+	if w.left -= int64(n); w.left == 0 {
+		w.done()
+	}
+	if w.err == nil && n < len(p) {
+		return n, io.ErrShortWrite
 	}
 	return n, w.err
 }

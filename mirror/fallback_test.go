@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // hastyBlobs is a mesh that has not checked the bytes from offset from on when it fails.
@@ -82,4 +84,19 @@ func TestRegistryFinishesOnlyRightBytes(t *testing.T) {
 			w.ServeHTTP(rec, req)
 		})
 	}
+}
+
+// If the mesh stalls, the registry sends the rest before CRI-O gives up.
+func TestRegistryTakesOverAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _, b, target := newBlobWorld(t, Config{}, 1<<20)
+		defer w.Close()
+		w.direct.add(b.data)
+		b.hangAt = 300_000
+		began := time.Now()
+		rec := w.do(http.MethodGet, target, "User-Agent", "cri-o/1.31")
+		if took := time.Since(began); took != 6*time.Second || !bytes.Equal(rec.Body.Bytes(), b.data) {
+			t.Errorf("%d bytes after %v", rec.Body.Len(), took)
+		}
+	})
 }
