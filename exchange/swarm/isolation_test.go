@@ -130,15 +130,25 @@ func TestArrivingPiecesLeavePlaces(t *testing.T) {
 	}
 }
 
-// A peer is not slow because a piece that is still arriving there does not come.
-func TestPeerIsNotSlowForItsOrigin(t *testing.T) {
-	s := newScript(t, "p")
+// A peer that always refuses an arriving piece is not blamed, and this node does not wait for it for ever.
+func TestRefusedArrivingPieceIsReadFromOrigin(t *testing.T) {
+	s := newScript(t)
+	s.step(Member{ID: "p", Zone: "a", Seed: true})
 	d := s.open("hangs", hanging)
-	s.step(Received{From: "p", Msg: Arriving{Digest: d, Pieces: firstPiece}})
-	cancelled := slices.Contains(s.pass(5*time.Second), Action(CancelPiece{To: "p", Digest: d}))
-	if state := s.c.state(s.c.member("p")); !cancelled || state != usable {
-		t.Errorf("the request is cancelled: %v; the peer has state %d", cancelled, state)
+	acts := s.step(Received{From: "p", Msg: Arriving{Digest: d, Pieces: firstPiece}})
+	for end := s.now.Add(2 * lastResort); s.now < end; acts = append(acts, s.pass(100*time.Millisecond)...) {
+		if slices.ContainsFunc(acts, func(a Action) bool { f, ok := a.(FetchOrigin); return ok && f.First == 0 }) {
+			if s.c.distrusted(s.c.member("p")) {
+				t.Error("the peer is distrusted")
+			}
+			return
+		}
+		if len(requested(acts)) > 0 {
+			s.step(PieceFailed{Digest: d, From: "p", Why: FailedBusy, Wait: time.Second})
+		}
+		acts = s.step(Received{From: "p", Msg: Hello{Digest: d, Size: 4 << 20, Want: true, Reply: true, Have: NewBitmap(8)}})
 	}
+	t.Error("the piece is not read from the origin")
 }
 
 // Uploads of pieces that trickle in here leave slots for the whole pieces of other images.

@@ -21,9 +21,7 @@ func (rs *requests) failUnanswered() {
 	for _, r := range slices.Clone(rs.all) {
 		if !r.flows() && rs.now.Sub(r.sentAt) >= rs.queueTime(r.to) && rs.find(r.piece, r.to) >= 0 {
 			rs.emit(CancelPiece{To: r.to.ID, Digest: rs.b.digest, Piece: r.piece})
-			if !r.follows {
-				r.to.own().becomeSlow()
-			}
+			r.to.own().becomeSlow()
 			rs.handleFailed(PieceFailed{Digest: rs.b.digest, Piece: r.piece, From: r.to.ID, Why: FailedTimeout})
 		}
 	}
@@ -31,13 +29,15 @@ func (rs *requests) failUnanswered() {
 
 // distrustBusy distrusts neighbours that have pieces we miss but refuse all our requests as busy.
 // Otherwise we would wait for them for ever: what a neighbour claims to have is never read from
-// the origin. Pieces that are only arriving there are forgotten, without blame.
+// the origin. If they refuse pieces that are still arriving there, these are only forgotten.
 func (ns *neighbourhood) distrustBusy() {
 	for _, n := range slices.Clone(ns.all) {
-		for _, p := range slices.Clone(n.arriving) {
-			ns.forgetPiece(n, p)
-		}
 		m := n.peer
+		if m.pausedFor == ns.b.origin.ref {
+			for _, p := range slices.Clone(n.arriving) {
+				ns.forgetPiece(n, p)
+			}
+		}
 		busy := m.busySince != 0 && ns.now.Sub(m.busySince) >= lastResort/2 && m.pausedUntil.Add(ns.cfg.ClaimTimeout) >= ns.now
 		if busy && n.hasMissing(ns.b) {
 			ns.members.penalise(m.ID, FailedUnresponsive)
