@@ -2,6 +2,7 @@ package preheat
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -79,14 +80,16 @@ func (m *Manager) awaitEndOrStall(ctx context.Context, j *job) {
 
 // stalled reports whether all nodes that still work on a job are other nodes that have lately
 // reported no progress. A node that is busy with another job is slow, not stalled: more orders
-// would only run into their time-outs there.
+// would only run into their time-outs there. So is one that has all blobs: its runtime reports
+// nothing while it unpacks them.
 func (m *Manager) stalled(j *job) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	self := m.cfg.Self.ID.String()
-	for _, n := range j.Nodes {
+	for i, n := range j.Nodes {
 		last, _ := m.progressed.Peek(n.PeerID)
-		if !n.State.Ended() && (n.PeerID == self || time.Since(last) < stallTime) {
+		unpacks := j.Unpack && !slices.Contains(j.states[i].arrived, false)
+		if !n.State.Ended() && (n.PeerID == self || unpacks || time.Since(last) < stallTime) {
 			return false
 		}
 	}

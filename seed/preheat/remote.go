@@ -21,7 +21,7 @@ import (
 // repeats the order if the node is unreachable, busy, or stops responding. The node then begins
 // with reports on what it already has. A busy node is asked again until ctx ends.
 func (m *Manager) fetchAt(ctx context.Context, to Member, o fetchOrder, tell func(report)) error {
-	for attempt := 1; ; attempt++ {
+	for attempt, failures := 1, 0; ; attempt++ {
 		err := m.fetchAtOnce(ctx, to, o, tell)
 		switch {
 		case err == nil:
@@ -29,12 +29,13 @@ func (m *Manager) fetchAt(ctx context.Context, to Member, o fetchOrder, tell fun
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case errors.Is(err, ErrBusy):
-			attempt = min(attempt, maxAttempts-1)
-		case attempt == maxAttempts, errors.Is(err, ErrUnlisted), errors.Is(err, ErrInvalid), errors.Is(err, ErrUnpack):
+		case failures == maxAttempts-1, errors.Is(err, ErrUnlisted), errors.Is(err, ErrInvalid), errors.Is(err, ErrUnpack):
 			return err
+		default:
+			failures++
 		}
 		log.Debugw("retrying preheat on a node", "peer", to.ID, "err", err)
-		if !sleep.For(ctx, firstPause<<(attempt-1)) {
+		if !sleep.For(ctx, firstPause<<(min(attempt, maxAttempts-1)-1)) {
 			return ctx.Err()
 		}
 	}

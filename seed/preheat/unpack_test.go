@@ -3,10 +3,12 @@ package preheat
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/opencontainers/go-digest"
@@ -17,15 +19,39 @@ type fakeRuntime struct {
 	mu     sync.Mutex
 	pulled []string // "IMAGE AUTHORIZATION"
 	fail   error
+	takes  time.Duration // for each image
 }
 
 func (r *fakeRuntime) Has(context.Context, string, digest.Digest) (bool, error) { return false, nil }
 
 func (r *fakeRuntime) Pull(_ context.Context, image, authorization string) error {
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.pulled = append(r.pulled, image+" "+authorization)
+	r.mu.Unlock()
+	time.Sleep(r.takes)
 	return r.fail
+}
+
+// A runtime that takes long does not count as hanging, or it would get the images of all queued jobs at once.
+func TestSlowRuntimeGetsFewImagesAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newOrigin(t)
+		ns := startNodes(t, r, nodeSpec{"east", false}, nodeSpec{"east", true})
+		runtime := &fakeRuntime{takes: 4 * stallTime}
+		ns[1].cfg.Runtime = runtime
+		var last Job
+		for i := range 2 * maxRunning {
+			r.pushImage("app", fmt.Sprint(i), fmt.Sprint("layer ", i))
+			last = ns[0].create(t, Request{Image: image(t, fmt.Sprint("app:", i)), Scope: ScopeSeeds, Unpack: true})
+		}
+		time.Sleep(3 * stallTime)
+		runtime.mu.Lock()
+		if len(runtime.pulled) != maxRunning {
+			t.Errorf("the runtime unpacks %d images at once", len(runtime.pulled))
+		}
+		runtime.mu.Unlock()
+		ns[0].await(t, last.ID)
+	})
 }
 
 // The runtime of each host that allows it pulls the image, with the credentials of that host alone. The
