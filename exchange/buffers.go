@@ -10,8 +10,9 @@ import (
 // each buffer is a power of two.
 //
 // Nobody waits for a buffer: slow senders may hold theirs for minutes. Instead, a piece for which
-// there is no room goes to the disk block by block, which needs a sixteenth of the memory. Only the
-// few pieces that cannot (see pull.keepsBlocks) go beyond the limit.
+// there is no room goes to the disk block by block, which needs a sixteenth of the memory. Blocks
+// may go beyond the limit, and so may the pieces that have to come whole: those of a blob that is not
+// stored or has been wrong, those of a peer that has sent wrong blocks, and second copies.
 type buffers struct {
 	limit int64
 	lent  atomic.Int64 // bytes

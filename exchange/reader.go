@@ -150,15 +150,13 @@ func (r *Reader) source(n int64) (int64, io.Reader, error) {
 
 func (p onDisk) read(r *Reader, n int64) (int64, io.Reader, error) {
 	var err error
-	switch last := r.off+n == r.end; {
+	switch {
 	case r.arriving != nil:
 		return r.nextArriving(n)
 	case r.commit == committed:
 		err = p.checkComplete(r.off, n)
-	case r.commit == committing && last && n > 1:
-		n--
-	case r.commit == committing && last:
-		err = r.awaitCommit()
+	case r.commit == committing:
+		n, err = r.beforeCommit(n)
 	}
 	if err != nil {
 		return 0, nil, err
@@ -211,7 +209,7 @@ func (r *Reader) await() error {
 	for {
 		changed, block, held, err := r.update()
 		if r.commit == commitFailed && r.receipt.fileEnd > 0 {
-			err = cmp.Or(r.recheckFile(r.receipt.fileEnd), err)
+			err = cmp.Or(r.recheckFile(), err)
 		}
 		if changed == nil || err != nil {
 			if !blocked.IsZero() {

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"hash"
@@ -22,7 +23,8 @@ type receipt struct {
 	blocks  span
 	sum     hash.Hash
 
-	fileEnd int64 // the bytes before this offset were read from the blob's file
+	fileEnd int64        // the bytes before this offset were read from the blob's file
+	recheck *spanChecker // of the file, while the commit takes long; nil before
 }
 
 // span is n bytes of a blob from offset off, and their SHA-256.
@@ -76,7 +78,7 @@ func (r *Reader) unchecked() (n int64, check io.Writer) {
 	if len(spans) == 0 {
 		return 0, io.Discard
 	}
-	return r.off - spans[0].off, &spanChecker{spans: spans, sum: sha256.New()}
+	return r.off - spans[0].off, newSpanChecker(spans)
 }
 
 // spanChecker takes the bytes of spans that follow each other. Its Write fails with ErrRestarted at
@@ -86,6 +88,8 @@ type spanChecker struct {
 	sum   hash.Hash // of the bytes of spans[0] so far
 	got   int64
 }
+
+func newSpanChecker(spans []span) *spanChecker { return &spanChecker{spans: spans, sum: sha256.New()} }
 
 func (c *spanChecker) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0 && len(c.spans) > 0; {
@@ -108,48 +112,74 @@ func (c *spanChecker) Write(p []byte) (int, error) {
 // then has other bytes. Only the commit tells whether that has happened. A lost page stays lost, so a
 // piece that still has its hash was right when the client got it.
 
-// hashTime is about how long it takes to hash one byte.
-const hashTime = time.Nanosecond
+const (
+	// hashTime is about how long it takes to hash one byte.
+	hashTime = time.Nanosecond
+	// commitWait is how long a reader waits for the commit at most before it checks the file itself.
+	commitWait = 200 * time.Millisecond
+	// heldTail is how many bytes at the end of a range wait for that. If the check takes long, the client
+	// gets one of them every dripTime, so that it does not give up.
+	heldTail = 256
+	dripTime = time.Second
+)
 
-// awaitCommit is called before the last byte of a range, while the blob is being made durable. It
-// returns nil if the commit succeeds or the file still has the right bytes. A slow disk holds the
-// client up no longer than it takes to check that.
-func (r *Reader) awaitCommit() error {
-	p := r.pull
-	patience := time.NewTimer(time.Duration(r.end-r.start) * hashTime)
-	defer patience.Stop()
-	for {
-		p.mu.Lock()
-		state, changed := p.disk.commit, p.changed
-		p.mu.Unlock()
-		switch state {
-		case committed:
-			return nil
-		case commitFailed:
-			return r.recheckFile(r.end)
+// beforeCommit returns how many of n readable bytes may be read while the blob is being made durable.
+// The last byte of the range waits until the commit has succeeded, or until the reader has seen that
+// the file still has the right bytes.
+func (r *Reader) beforeCommit(n int64) (int64, error) {
+	if ahead := r.end - heldTail - r.off; ahead > 0 {
+		return min(n, ahead), nil
+	}
+	rc := &r.receipt
+	if rc.recheck == nil {
+		r.pull.awaitCommit(min(time.Duration(r.end-r.start)*hashTime, commitWait))
+		rc.recheck = newSpanChecker(rc.piecesBefore(r.end))
+	}
+	for began := time.Now(); len(rc.recheck.spans) > 0 && !r.pull.isCommitted(); {
+		if r.off < r.end-1 && time.Since(began) >= dripTime {
+			return 1, nil
 		}
-		select {
-		case <-changed:
-		case <-patience.C:
-			return r.recheckFile(r.end)
-		case <-r.closed:
-			return ErrReaderClosed
+		if err := r.recheckPiece(rc.recheck); err != nil {
+			return 0, err
 		}
 	}
+	return n, nil
 }
 
-// recheckFile hashes again the pieces that the reader reads from the file before offset end. It
-// returns ErrRestarted if one of them has changed or cannot be read.
-func (r *Reader) recheckFile(end int64) error {
+// awaitCommit waits until the commit has ended, for at most d.
+func (p *pull) awaitCommit(d time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), d)
+	defer cancel()
+	p.await(ctx.Done(), func() bool { return p.disk.commit != committing })
+}
+
+func (p *pull) isCommitted() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.disk.commit == committed
+}
+
+// recheckFile is called after the commit has failed. It checks all that the client has got from the
+// file.
+func (r *Reader) recheckFile() error {
+	for check := newSpanChecker(r.receipt.piecesBefore(r.receipt.fileEnd)); len(check.spans) > 0; {
+		if err := r.recheckPiece(check); err != nil {
+			return err
+		}
+	}
+	r.receipt.fileEnd = 0
+	return nil
+}
+
+// recheckPiece gives check its next piece from the file. It returns ErrRestarted if the piece has changed
+// or cannot be read.
+func (r *Reader) recheckPiece(check *spanChecker) error {
 	f, err := r.openFile()
-	check := &spanChecker{spans: r.receipt.piecesBefore(end), sum: sha256.New()}
-	for err == nil && len(check.spans) > 0 {
-		s := check.spans[0]
+	if s := check.spans[0]; err == nil {
 		_, err = io.CopyN(check, io.NewSectionReader(f, s.off, s.n), s.n)
 	}
 	switch {
 	case err == nil:
-		r.receipt.fileEnd = 0
 		return nil
 	case isClosed(r.closed):
 		return ErrReaderClosed

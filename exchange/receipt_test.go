@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -206,6 +207,37 @@ func TestLastByteWaitsForTheDisk(t *testing.T) {
 				t.Errorf("the client has %d of %d bytes", got.Len(), row.n)
 			}
 		})
+	}
+}
+
+// While the file of a huge blob is checked, its client gets single bytes. The commit ends the check.
+func TestClientGetsBytesDuringLongCheck(t *testing.T) {
+	data, _ := content(4<<20, 56)
+	size := int64(len(data))
+	r := startReceiver(t, data)
+	p := r.pull
+	r.storePieces(data, 0, swarm.PieceIndex(size/swarm.MinPieceSize))
+	p.mu.Lock()
+	p.phase, p.disk.commit = verified, committing
+	p.mu.Unlock()
+	reader, err := (&Handle{x: r.Exchange, pull: p, size: size}).Reader(0, -1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	if _, err := io.CopyN(io.Discard, reader, size-heldTail); err != nil {
+		t.Fatal(err)
+	}
+	reader.receipt.recheck = newSpanChecker(slices.Repeat(reader.receipt.pieces, 10_000)) // 40 GB
+	tail := make([]byte, heldTail)
+	if n, err := reader.Read(tail); n != 1 || err != nil {
+		t.Fatalf("%d bytes during the check: %v", n, err)
+	}
+	p.users.retain() // as the handle of a client does
+	defer p.release()
+	r.commit(t.Context(), p, p.partial())
+	if _, err := io.ReadFull(reader, tail[1:]); err != nil || !bytes.Equal(tail, data[size-heldTail:]) {
+		t.Errorf("the rest: %v", err)
 	}
 }
 
