@@ -245,8 +245,8 @@ func (u *uploads) firstCopyUnderWay(q upload) bool {
 	})
 }
 
-// patience returns how long other peers wait for an upload of some bytes: twice as long as it takes
-// while all slots share the uplink. On fast links they are served before they give their requests up.
+// patience returns how long other peers wait for an upload of some bytes: twice as long as it
+// takes while all slots share the uplink. On fast links that ends before they give their requests up.
 func (u *uploads) patience(bytes int64) time.Duration {
 	if u.rate == 0 {
 		return stillTime
