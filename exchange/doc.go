@@ -97,7 +97,7 @@
 //
 // A reader returns the last byte of its range only when all bytes of the range are checked: a range
 // that ends among blocks from peers waits for the whole piece. While a verified blob is being made
-// durable, the last byte waits for that too, or for a second look at the file (receipt.go).
+// durable, the last byte waits until it is certain that the disk has lost nothing (receipt.go).
 //
 // Local readers get pieces as they come, but the last piece of a blob only once the whole blob
 // matches its digest, so that a corrupt blob never ends cleanly. If a blob proves wrong, readers

@@ -109,8 +109,9 @@ func (c *spanChecker) Write(p []byte) (int, error) {
 }
 
 // If the disk fails to write a page of the blob's file, the kernel may drop the page, and the file
-// then has other bytes. Only the commit tells whether that has happened. A lost page stays lost, so a
-// piece that still has its hash was right when the client got it.
+// then has other bytes. The commit tells whether that has happened, and most file systems tell it at
+// once (store.Watch). Otherwise the reader looks: a lost page stays lost, so a piece that still has its
+// hash was right when the client got it.
 
 const (
 	// hashTime is about how long it takes to hash one byte.
@@ -124,14 +125,16 @@ const (
 )
 
 // beforeCommit returns how many of n readable bytes may be read while the blob is being made durable.
-// The last byte of the range waits until the commit has succeeded, or until the reader has seen that
-// the file still has the right bytes.
+// The last byte of the range waits until it is certain that the file has not lost any.
 func (r *Reader) beforeCommit(n int64) (int64, error) {
 	if ahead := r.end - heldTail - r.off; ahead > 0 {
 		return min(n, ahead), nil
 	}
 	rc := &r.receipt
 	if rc.recheck == nil {
+		if r.pull.fileIsIntact() {
+			return n, nil
+		}
 		r.pull.awaitCommit(min(time.Duration(r.end-r.start)*hashTime, commitWait))
 		rc.recheck = newSpanChecker(rc.piecesBefore(r.end))
 	}
@@ -151,6 +154,13 @@ func (p *pull) awaitCommit(d time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
 	p.await(ctx.Done(), func() bool { return p.disk.commit != committing })
+}
+
+func (p *pull) fileIsIntact() bool {
+	p.mu.Lock()
+	watch := p.disk.watch
+	p.mu.Unlock()
+	return watch.Intact()
 }
 
 func (p *pull) isCommitted() bool {

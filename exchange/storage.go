@@ -71,6 +71,7 @@ type diskBlob struct {
 	complete *store.Blob                        // after that
 	file     *os.File                           // of either one, for uploads
 	commit   commitState                        // how far the first is on its way to the second
+	watch    *store.Watch                       // of file, from the check of the digest on
 	writes   map[swarm.PieceIndex]chan struct{} // pieces being written; closed when written
 	resets   int                                // resets to carry out before another piece is written
 	openSize int64                              // size of the blob that the core believes to be open; -1: none
@@ -362,7 +363,10 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 		if partial == nil {
 			return
 		}
-		step := p.trace.Begin(tracing.Verify)
+		p.mu.Lock()
+		file := p.disk.file
+		p.mu.Unlock()
+		watch, step := store.NewWatch(file), p.trace.Begin(tracing.Verify)
 		err := partial.Verify(ctx)
 		if err == nil {
 			err = x.checkSeal(ctx, partial)
@@ -381,7 +385,7 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 			return
 		}
 		p.mu.Lock()
-		p.phase, p.disk.commit = verified, committing
+		p.phase, p.disk.commit, p.disk.watch = verified, committing, watch
 		p.signal()
 		p.mu.Unlock()
 		for _, e := range p.attesters.convict(partial) {

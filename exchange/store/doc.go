@@ -47,6 +47,7 @@
 //     did not reach the disk fails its hash. The journal ends at the first bad checksum.
 //   - The hasher reads behind the writers from the page cache, so Verify does not read the blob
 //     again.
+//   - Between Verify and Commit, a Watch tells whether the disk may have lost bytes.
 //   - Data that Commit moved to blobs/ was verified and synced before. Disks still lose bits:
 //     Blob.ReadAt hashes each piece that this process has not written or hashed lately against the
 //     sidecar. Users of Blob.OpenFile descriptors (sendfile) call Blob.Check first. If the file's
