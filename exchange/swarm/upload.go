@@ -165,12 +165,12 @@ func (u *uploads) hasSlot(q upload) bool {
 	if q.far {
 		slots = u.cfg.FarSlots
 	}
-	var last *member
+	var last PeerID
 	hangs := true
 	for _, a := range u.active {
 		if a.far == q.far && a.counts(q) {
-			hangs = hangs && u.now >= a.until && a.to != q.to && (last == nil || a.to == last)
-			slots, last = slots-1, a.to
+			hangs = hangs && u.now >= a.until && a.to.ID != q.to.ID && (last == "" || a.to.ID == last)
+			slots, last = slots-1, a.to.ID
 		}
 	}
 	return slots > 0 || slots == 0 && hangs
