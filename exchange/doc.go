@@ -16,8 +16,9 @@
 //	  fetchOrigin     fromorigin.go   opens the blob at the registry (readAndReport, readOrigin);
 //	                                  Open returns a Handle once the registry has answered
 //	copyPieces        fromorigin.go   reads the blob piece by piece (readPieces)
-//	  passPiece       fromorigin.go   a piece that takes 100 ms or more, and the first one while the
-//	                                  registry's speed is unknown: arrival.add (arrival.go) writes
+//	  passPiece       fromorigin.go   a piece that takes 100 ms or more, the first one while the
+//	                                  registry's speed is unknown, and any piece while memory is
+//	                                  short: arrival.add (arrival.go) writes
 //	                                  each block to disk as it comes and wakes the readers;
 //	                                  OriginStarted tells the core, and it offers the piece to peers;
 //	                                  the hash of the piece is signed at its end

@@ -43,7 +43,7 @@ type Reader struct {
 	start, off, end int64
 	ready           int64       // bytes before this offset may be read
 	keeper          pieceKeeper // of the pull, when ready was set
-	commit          commitState // the same
+	commit          commitState // of the pull, at the last update
 	pieceSize       int64
 	restarts        int   // pull.restarts when the first bytes were delivered
 	delivered       bool  // the client has got some bytes

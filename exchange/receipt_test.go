@@ -160,6 +160,19 @@ func TestRangesOfOneAnswerFailTogether(t *testing.T) {
 	}
 }
 
+// startCommitting returns a receiver that has verified all of data and whose commit has not ended. The
+// kernel does not vouch for its file.
+func startCommitting(t *testing.T, data []byte) (*receiver, *pull) {
+	t.Helper()
+	r := startReceiver(t, data)
+	p := r.pull
+	r.storePieces(data, 0, swarm.PieceIndex(len(data)/swarm.MinPieceSize))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.phase, p.disk.commit = verified, committing
+	return r, p
+}
+
 // Between the check of the digest and the commit, the disk may lose pages. A client that may have got
 // such a page does not get the last byte. Other clients do, without waiting for a disk that hangs.
 func TestLastByteWaitsForTheDisk(t *testing.T) {
@@ -178,12 +191,7 @@ func TestLastByteWaitsForTheDisk(t *testing.T) {
 		"a page outside a range was lost": {size - 100, 100, false, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := startReceiver(t, data)
-			p := r.pull
-			r.storePieces(data, 0, swarm.PieceIndex(size/swarm.MinPieceSize))
-			p.mu.Lock()
-			p.phase, p.disk.commit = verified, committing
-			p.mu.Unlock()
+			r, p := startCommitting(t, data)
 			if row.want != nil || row.off > 0 {
 				losePage(t, filepath.Join(r.dir, "partial", "sha256", d.Encoded()))
 			}
@@ -214,12 +222,7 @@ func TestLastByteWaitsForTheDisk(t *testing.T) {
 func TestClientGetsBytesDuringLongCheck(t *testing.T) {
 	data, _ := content(4<<20, 56)
 	size := int64(len(data))
-	r := startReceiver(t, data)
-	p := r.pull
-	r.storePieces(data, 0, swarm.PieceIndex(size/swarm.MinPieceSize))
-	p.mu.Lock()
-	p.phase, p.disk.commit = verified, committing
-	p.mu.Unlock()
+	r, p := startCommitting(t, data)
 	reader, err := (&Handle{x: r.Exchange, pull: p, size: size}).Reader(0, -1)
 	if err != nil {
 		t.Fatal(err)

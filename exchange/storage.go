@@ -70,7 +70,7 @@ type diskBlob struct {
 	partial  *store.Partial                     // until the blob is complete
 	complete *store.Blob                        // after that
 	file     *os.File                           // of either one, for uploads
-	commit   commitState                        // how far the first is on its way to the second
+	commit   commitState                        // whether the disk has confirmed the blob's bytes
 	watch    *store.Watch                       // of file, from the check of the digest on
 	writes   map[swarm.PieceIndex]chan struct{} // pieces being written; closed when written
 	resets   int                                // resets to carry out before another piece is written
