@@ -74,6 +74,11 @@ func (f *memNetwork) serve(rawURL, ip string, h http.HandlerFunc) {
 		wg.Add(1)
 		defer wg.Done()
 		h(w, r)
+		if r.Context().Err() != nil {
+			// A handler that has waited for the client to leave must not answer with an empty 200: a
+			// client that is closing a TLS connection may still read it.
+			panic(http.ErrAbortHandler)
+		}
 	})}
 	wg.Go(func() {
 		if scheme == "https" {

@@ -28,8 +28,7 @@ func TestAnswers(t *testing.T) {
 				f := newMemNetwork(t)
 				f.serve("https://h.example", "192.0.2.1", func(w http.ResponseWriter, r *http.Request) {
 					if tt.status == 0 {
-						<-r.Context().Done()
-						return
+						hang(w, r)
 					}
 					if r.URL.Path != "/hub/v2/" {
 						t.Errorf("asked for %s", r.URL.Path)

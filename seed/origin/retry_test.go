@@ -21,7 +21,6 @@ func TestRetries(t *testing.T) {
 			ociError(w, code, "X")
 		}
 	}
-	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 	late := func(d time.Duration, h http.HandlerFunc) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) { time.Sleep(d); h(w, r) }
 	}
