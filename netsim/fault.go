@@ -160,7 +160,7 @@ func (w *world) scheduleStrike(k vnet.Strike) {
 	case vnet.HarmCut:
 		w.Schedule(at, func(now swarm.Time) { w.cutZone(zone, now, k.For) })
 	case vnet.HarmPipe:
-		w.scheduleScaling(at, k, w.Net.PipeIn(zone), w.Net.PipeOut(zone))
+		w.ScheduleScaling(k, w.Net.PipeIn(zone), w.Net.PipeOut(zone))
 	case vnet.HarmOrigin:
 		w.Schedule(at, func(now swarm.Time) { w.stopOrigin(now, k.For) })
 	case vnet.HarmKill:
@@ -171,21 +171,6 @@ func (w *world) scheduleStrike(k vnet.Strike) {
 			w.Schedule(at.Add(k.For), func(swarm.Time) { w.setStopped(i, false) })
 		}
 	case vnet.HarmSlow:
-		w.scheduleScaling(at, k, w.Net.Uplink(i), w.Net.Downlink(i))
-	}
-}
-
-func (w *world) scheduleScaling(at swarm.Time, k vnet.Strike, links ...int32) {
-	w.Schedule(at, func(swarm.Time) {
-		for _, l := range links {
-			w.Net.ScaleLink(l, k.Factor)
-		}
-	})
-	if k.For > 0 {
-		w.Schedule(at.Add(k.For), func(swarm.Time) {
-			for _, l := range links {
-				w.Net.ScaleLink(l, 1/k.Factor)
-			}
-		})
+		w.ScheduleScaling(k, w.Net.Uplink(i), w.Net.Downlink(i))
 	}
 }

@@ -150,8 +150,10 @@ func (h *host) dispatch(ev *vnet.Event) {
 		h.requestLayer(ev.Blob)
 	case vnet.EventMessage:
 		h.ensureKnown(ev.From)
+		h.introduceBlobOf(ev.Msg.(swarm.Message))
 		h.step(swarm.Received{From: h.peer(ev.From), Msg: ev.Msg.(swarm.Message)})
 	case vnet.EventPieceRequested:
+		h.introduceBlob(ev.Blob)
 		h.handleRequest(ev)
 	case vnet.EventRequestCancelled:
 		h.handleCancel(ev.Xfer)

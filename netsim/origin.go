@@ -15,30 +15,10 @@ type fetch struct {
 	conn   *vnet.Conn
 }
 
-// origin is a node's connections to the registry. Each request has a connection for itself; idle
-// connections are reused.
+// origin is a node's requests and connections to the registry.
 type origin struct {
-	fetches    map[uint64]*fetch // requests under way, by key
-	tokenReady swarm.Time        // when the token is known; 0: never requested
-	idle       []*vnet.Conn
-}
-
-// connectOrigin returns a connection to the registry, and how long a request sent on it now waits
-// for the first byte of the response, including connecting and getting a token.
-func (h *host) connectOrigin() (*vnet.Conn, time.Duration) {
-	r, rtt := &h.origin, 2*h.w.Topo.OriginDelay
-	var c *vnet.Conn
-	var ready swarm.Time
-	if n := len(r.idle); n > 0 {
-		c, r.idle = r.idle[n-1], r.idle[:n-1]
-		ready = h.now
-	} else {
-		c, ready = &vnet.Conn{}, h.now.Add(vnet.OriginDialTrips*rtt)
-	}
-	if r.tokenReady == 0 {
-		r.tokenReady = ready.Add(vnet.OriginTokenTrips * rtt)
-	}
-	return c, max(ready, r.tokenReady).Add(rtt).Sub(h.now)
+	fetches map[uint64]*fetch // requests under way, by key
+	conns   vnet.OriginConns
 }
 
 // fetchOrigin requests a run of pieces from the registry.
@@ -51,7 +31,8 @@ func (h *host) fetchOrigin(a swarm.FetchOrigin) {
 		h.origin.fetches = map[uint64]*fetch{}
 	}
 	h.origin.fetches[f.key] = f
-	c, head := h.connectOrigin()
+	delay := h.w.Topo.OriginDelay(h.id)
+	c, head := h.origin.conns.Take(h.now, 2*delay)
 	f.conn = c
 	if fail := h.w.originError(h.id, h.now); fail != 0 {
 		h.scheduleLocal(head, vnet.Event{Kind: vnet.EventOriginFailed, Xfer: f.key, Load: uint8(fail)})
@@ -69,15 +50,12 @@ func (h *host) fetchOrigin(a swarm.FetchOrigin) {
 	if !a.Passable {
 		fl.Flags |= vnet.FlagWhole
 	}
-	fl.MaxRate = h.w.Topo.MaxFlowRate(2 * h.w.Topo.OriginDelay)
-	if per := float64(h.w.Topo.Scenario.Origin.PerConnection); per > 0 {
-		fl.MaxRate = min(fl.MaxRate, per)
-	}
+	fl.MaxRate = h.w.Topo.MaxOriginRate(h.id)
 	if h.w.Topo.Nodes[h.id].Lie == vnet.LieForge {
 		fl.Flags |= vnet.FlagForged
 	}
 	rate := min(h.w.Topo.Nodes[h.id].Down/float64(len(h.origin.fetches)), float64(h.w.Topo.Scenario.Origin.Egress), fl.MaxRate)
-	begin := head - h.w.Topo.OriginDelay + c.SlowStart(h.w.Topo, h.now, size, 2*h.w.Topo.OriginDelay, rate)
+	begin := head - delay + c.SlowStart(h.w.Topo, h.now, size, 2*delay, rate)
 	h.out.Commands = append(h.out.Commands, vnet.Command{At: h.now.Add(max(begin, time.Duration(h.w.Window))), Op: vnet.StartFlow, Key: f.key, Flow: fl})
 }
 
@@ -116,7 +94,7 @@ func (h *host) handleOrigin(ev *vnet.Event) {
 	}
 	if ev.Kind == vnet.EventOriginDone {
 		delete(h.origin.fetches, ev.Xfer)
-		h.origin.idle = append(h.origin.idle, f.conn)
+		h.origin.conns.Release(f.conn, h.now)
 		h.step(swarm.OriginDone{Digest: l.digest, Fetch: f.coreID})
 		return
 	}
@@ -146,7 +124,7 @@ func (h *host) stopFetch(id uint64) {
 	for key, f := range h.origin.fetches {
 		if f.coreID == id {
 			delete(h.origin.fetches, key)
-			h.out.Commands = append(h.out.Commands, vnet.Command{At: h.now.Add(max(h.w.Topo.OriginDelay, time.Duration(h.w.Window))), Op: vnet.StopFlow, Key: key, Flow: vnet.Flow{Src: vnet.OriginNode, Size: onTheWay}})
+			h.out.Commands = append(h.out.Commands, vnet.Command{At: h.now.Add(max(h.w.Topo.OriginDelay(h.id), time.Duration(h.w.Window))), Op: vnet.StopFlow, Key: key, Flow: vnet.Flow{Src: vnet.OriginNode, Size: onTheWay}})
 		}
 	}
 }

@@ -15,6 +15,8 @@ type disk struct {
 	attesters   []int32 // by piece: the node that signed its hash; -1: the piece was on the disk at the start
 	wrongPieces swarm.Bitmap
 	wrongCount  int
+	whole       bool       // the blob is complete and has passed its check
+	introduceAt swarm.Time // see introduceBlob
 }
 
 func newDisk(pieces int) disk {
@@ -40,6 +42,30 @@ func (d *disk) store(i swarm.PieceIndex, by int32, bad bool) {
 }
 
 func (d *disk) complete() bool { return d.count == d.have.Len() }
+
+// introduceBlobOf calls introduceBlob for a message that may be the first about its blob.
+func (h *host) introduceBlobOf(m swarm.Message) {
+	switch m := m.(type) {
+	case swarm.Hello:
+		h.introduceBlob(h.blobIndex(m.Digest))
+	case swarm.Join:
+		h.introduceBlob(h.blobIndex(m.Digest))
+	case swarm.Claim:
+		h.introduceBlob(h.blobIndex(m.Digest))
+	case swarm.AskSeed:
+		h.introduceBlob(h.blobIndex(m.Digest))
+	}
+}
+
+// introduceBlob tells the core that a blob is on the disk, because the core forgets blobs that
+// nobody asks for. The daemon does so whenever a peer asks; once a second costs less time here.
+func (h *host) introduceBlob(b int32) {
+	p, l := &h.pulls[b], &h.w.layers.list[b]
+	if p.whole && h.now >= p.introduceAt {
+		p.introduceAt = h.now.Add(time.Second)
+		h.step(swarm.Held{Digest: l.digest, Size: l.layout.Size, Have: p.have.Clone()})
+	}
+}
 
 // openBlob makes room for a blob in the store.
 func (h *host) openBlob(b int32) {
@@ -82,7 +108,7 @@ func (h *host) handleVerified(b int32) {
 		h.step(swarm.VerifyFailed{Digest: d})
 		return
 	}
-	p.verifiedAt = h.now
+	p.verifiedAt, p.whole = h.now, true
 	if p.firstByte == vnet.Never {
 		p.firstByte = h.now
 	}

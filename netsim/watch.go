@@ -18,6 +18,7 @@ type watcher struct {
 	moves      int64 // pieces that came, and reports of their progress
 	openPulls  int
 	lastChange swarm.Time // when something last changed, or was still expected to
+	endAt      swarm.Time // when the run ends; 0 while pulls are open
 }
 
 // check reports whether the run is over. It fails if a rule is broken, or if nothing has changed
@@ -28,7 +29,7 @@ func (v *watcher) check() (bool, error) {
 		return false, err
 	}
 	if w.openPulls == 0 {
-		return true, nil
+		return v.settled(), nil
 	}
 	if v.calls++; v.calls%256 != 0 {
 		return false, nil
@@ -51,6 +52,15 @@ func (v *watcher) check() (bool, error) {
 		return false, w.stalled(fmt.Sprintf("no piece has moved for %v", vnet.StallTimeout))
 	}
 	return false, nil
+}
+
+// settled is called after all pulls have ended. It reports whether Scenario.Settle has passed since.
+func (v *watcher) settled() bool {
+	if v.endAt == 0 {
+		v.endAt = v.w.Now.Add(time.Duration(v.w.Topo.Scenario.Settle))
+		v.w.Schedule(v.endAt, func(swarm.Time) {}) // the engine needs something to wait for
+	}
+	return v.w.Now >= v.endAt
 }
 
 // expectsChange reports whether something scheduled is still to come: a fault, its end, or the

@@ -82,6 +82,7 @@ func (w *world) fillDisk(node, b int32, part quantity.Share) {
 			p.store(swarm.PieceIndex(i), -1, false)
 		}
 	}
+	p.whole = p.complete()
 }
 
 // sourceOf returns how to count bytes that one node (from) sends to another (to): as

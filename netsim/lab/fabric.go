@@ -23,8 +23,9 @@ const bufferSize = 2048
 // clock: callers pass the time since some start, which must not go back.
 type fabric struct {
 	pipes  []*pipe
-	routes [][][]hop // by source port and destination port
-	counts []count   // by port
+	pairs  map[[2]int]*pipe // from one zone to another
+	routes [][][]hop        // by source port and destination port
+	counts []count          // by port
 	zones  int
 	home   int
 
@@ -85,12 +86,11 @@ type packet struct {
 // newFabric returns the fabric of a scenario.
 func newFabric(s *netsim.Scenario, p *netsim.Script) *fabric {
 	n := len(s.Zones)
-	f := &fabric{zones: n, home: p.Home, counts: make([]count, n+1)}
+	f := &fabric{zones: n, home: p.Home, counts: make([]count, n+1), pairs: map[[2]int]*pipe{}}
 	for _, z := range s.Zones {
 		f.pipes = append(f.pipes, &pipe{rate: float64(z.Out)}, &pipe{rate: float64(z.In)})
 	}
 	egress := &pipe{rate: float64(s.Origin.Egress)}
-	f.pipes = append(f.pipes, egress)
 	for from := range n + 1 {
 		var row [][]hop
 		for to := range n + 1 {
@@ -102,7 +102,7 @@ func newFabric(s *netsim.Scenario, p *netsim.Script) *fabric {
 }
 
 // route returns the hops from one port to another. The pipe of a pair of zones exists once for
-// each direction.
+// each direction, and the registry shares it with the nodes of its zone.
 func (f *fabric) route(s *netsim.Scenario, p *netsim.Script, egress *pipe, from, to int) []hop {
 	var hops []hop
 	if from == f.zones {
@@ -112,14 +112,18 @@ func (f *fabric) route(s *netsim.Scenario, p *netsim.Script, egress *pipe, from,
 	if a != b && a >= 0 {
 		hops = append(hops, hop{pipe: f.out(a)})
 	}
-	if rate := pairRate(s, a, b); rate > 0 && from < f.zones && to < f.zones {
-		own := &pipe{rate: rate}
-		f.pipes = append(f.pipes, own)
-		hops = append(hops, hop{pipe: own})
+	if rate := pairRate(s, a, b); rate > 0 {
+		pair := [2]int{a, b}
+		if f.pairs[pair] == nil {
+			f.pairs[pair] = &pipe{rate: rate}
+		}
+		hops = append(hops, hop{pipe: f.pairs[pair]})
 	}
-	delay := p.Origin
+	var delay time.Duration
 	if from < f.zones && to < f.zones {
 		delay = p.OneWay[from][to]
+	} else if zone := min(from, to); zone < f.zones {
+		delay = p.ToOrigin[zone]
 	}
 	hops = append(hops, hop{after: delay})
 	if a != b && b >= 0 {

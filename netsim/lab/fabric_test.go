@@ -71,8 +71,8 @@ func TestFabricDelay(t *testing.T) {
 		{"by a pair's own pipe", zoneC, zoneB, ms/4 + 2*ms + 50*ms + ms/2},
 		{"the same way back", zoneB, zoneC, 1*ms + 2*ms + 50*ms + ms/1000},
 		{"from the registry to its own zone: no pipe but its egress", theRegistry, zoneA, ms/4 + 10*ms},
-		{"from the registry beyond: out of its zone as well", theRegistry, zoneB, ms/4 + 1*ms + 10*ms + ms/2},
-		{"to the registry", zoneB, theRegistry, 1*ms + 10*ms + ms/2},
+		{"from the registry beyond: out of its zone as well", theRegistry, zoneB, ms/4 + 1*ms + 25*ms + ms/2},
+		{"to the registry", zoneB, theRegistry, 1*ms + 25*ms + ms/2},
 		{"to the registry from its own zone", zoneA, theRegistry, 10 * ms},
 	} {
 		t.Run(row.name, func(t *testing.T) {

@@ -37,7 +37,7 @@ func Median(runs []*Result) *Result {
 func (r *Result) measures() []*float64 {
 	return []*float64{
 		&r.MedianS, &r.P99S, &r.LastS, &r.MedianOverBound, &r.P99OverBound, &r.LastOverBound, &r.EndS,
-		&r.FirstByteS, &r.FirstByteP99S, &r.OriginCopies, &r.ZoneCopies, &r.ZoneCopiesMax, &r.Duplicates,
-		&r.CPUS, &r.CPUPerGiB, &r.CPUBusy, &r.CPULab, &r.RouterLateS, &r.WallS,
+		&r.FirstByteS, &r.FirstByteP99S, &r.OriginCopies, &r.ZoneCopies, &r.ZoneCopiesMax,
+		&r.CrossedCopies, &r.Duplicates, &r.CPUS, &r.CPUPerGiB, &r.CPUBusy, &r.CPULab, &r.RouterLateS, &r.WallS,
 	}
 }

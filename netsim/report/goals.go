@@ -25,8 +25,10 @@ type Goals struct {
 	LongestWait  quantity.Duration
 	OriginCopies float64 `check:"positive"`
 	// ZoneCopies is how many copies of the image may enter any one zone (Result.ZoneCopiesMax).
-	ZoneCopies float64        `check:"positive"`
-	Duplicates quantity.Share `check:"positive"`
+	ZoneCopies float64 `check:"positive"`
+	// CrossedCopies is how many copies may cross between zones in all (Result.CrossedCopies).
+	CrossedCopies float64        `check:"positive"`
+	Duplicates    quantity.Share `check:"positive"`
 	// Complete demands that every judged host finished, unless it was killed.
 	Complete bool
 }
@@ -78,17 +80,18 @@ func (f figure) score(field string, got, goal float64) Score {
 
 // scores has the figures of a run that can have a goal. Each is a column of the table that
 // WriteGoals writes.
-type scores struct{ last, wait, origin, zone, dup, failed, wrong Score }
+type scores struct{ last, wait, origin, zone, crossed, dup, failed, wrong Score }
 
 func (g Goals) scores(r *Result) scores {
 	s := scores{
-		last:   ratioFigure.score("last_over_bound", r.LastOverBound, g.LastOverBound),
-		wait:   secondsFigure.score("longest_wait", r.LongestWaitS, time.Duration(g.LongestWait).Seconds()),
-		origin: ratioFigure.score("origin_copies", r.OriginCopies, g.OriginCopies),
-		zone:   ratioFigure.score("zone_copies", r.ZoneCopiesMax, g.ZoneCopies),
-		dup:    percentFigure.score("duplicates", r.Duplicates, float64(g.Duplicates)),
-		failed: Score{Field: "complete", Got: fmt.Sprint(r.Failed), Missed: g.Complete && (r.Failed > 0 || r.Completed == 0)},
-		wrong:  Score{Field: "wrong_bytes", Got: fmt.Sprint(r.WrongBytes), Missed: r.WrongBytes > 0},
+		last:    ratioFigure.score("last_over_bound", r.LastOverBound, g.LastOverBound),
+		wait:    secondsFigure.score("longest_wait", r.LongestWaitS, time.Duration(g.LongestWait).Seconds()),
+		origin:  ratioFigure.score("origin_copies", r.OriginCopies, g.OriginCopies),
+		zone:    ratioFigure.score("zone_copies", r.ZoneCopiesMax, g.ZoneCopies),
+		crossed: ratioFigure.score("crossed_copies", r.CrossedCopies, g.CrossedCopies),
+		dup:     percentFigure.score("duplicates", r.Duplicates, float64(g.Duplicates)),
+		failed:  Score{Field: "complete", Got: fmt.Sprint(r.Failed), Missed: g.Complete && (r.Failed > 0 || r.Completed == 0)},
+		wrong:   Score{Field: "wrong_bytes", Got: fmt.Sprint(r.WrongBytes), Missed: r.WrongBytes > 0},
 	}
 	if g.LastOverBoundPlus > 0 {
 		plus := secondsFigure.score("last_over_bound_plus", r.LastS-r.BoundS, time.Duration(g.LastOverBoundPlus).Seconds())
@@ -103,7 +106,7 @@ func (g Goals) scores(r *Result) scores {
 func (g Goals) Missed(r *Result) []Score {
 	s := g.scores(r)
 	var missed []Score
-	for _, c := range []Score{s.last, s.wait, s.origin, s.zone, s.dup, s.failed, s.wrong} {
+	for _, c := range []Score{s.last, s.wait, s.origin, s.zone, s.crossed, s.dup, s.failed, s.wrong} {
 		if c.Missed {
 			missed = append(missed, c)
 		}
@@ -126,15 +129,15 @@ type Scored struct {
 // rivals names the columns of Scored.Rivals, if there are any.
 func WriteGoals(w io.Writer, rivals []string, rows ...Scored) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprint(t, "scenario\tnodes\tbound s\tmedian\tp99\tlast\tlast/bound\tlongest wait\torigin\tinto a zone\tdup\tfailed\twrong\tcontrol\twall s\t")
+	fmt.Fprint(t, "scenario\tnodes\tbound s\tmedian\tp99\tlast\tlast/bound\tlongest wait\torigin\tinto a zone\tcrossed\tdup\tfailed\twrong\tcontrol\twall s\t")
 	for _, name := range rivals {
 		fmt.Fprintf(t, "%s\torigin\t", name)
 	}
 	fmt.Fprintln(t)
 	for _, row := range rows {
 		r, s := row.Result, row.Goals.scores(row.Result)
-		fmt.Fprintf(t, "%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%v\t%v\t%v\t%v\t%v\t%v\t%v\t%s\t%.1f\t", r.Scenario, r.Nodes, r.BoundS,
-			r.MedianS, r.P99S, r.LastS, s.last, s.wait, s.origin, s.zone, s.dup, s.failed, s.wrong, percentFigure.text(r.MessageShare), r.WallS)
+		fmt.Fprintf(t, "%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%v\t%v\t%v\t%v\t%v\t%v\t%v\t%v\t%s\t%.1f\t", r.Scenario, r.Nodes, r.BoundS,
+			r.MedianS, r.P99S, r.LastS, s.last, s.wait, s.origin, s.zone, s.crossed, s.dup, s.failed, s.wrong, percentFigure.text(r.MessageShare), r.WallS)
 		for _, rival := range row.Rivals {
 			if rival == nil {
 				fmt.Fprint(t, "-\t-\t")

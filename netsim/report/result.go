@@ -38,6 +38,9 @@ type Result struct {
 	ZoneCopies    float64            `json:"zone_copies"`
 	ZoneCopiesMax float64            `json:"zone_copies_max"`
 	IntoZone      map[string]float64 `json:"into_zone"`
+	// CrossedCopies is how many copies crossed between zones in all: the sum of IntoZone. It
+	// includes what came from a registry outside all zones.
+	CrossedCopies float64 `json:"crossed_copies"`
 	// Duplicates is the share of the moved bytes that were useless: received twice, corrupt, or of
 	// a transfer that was stopped.
 	Duplicates float64          `json:"duplicates"`
@@ -109,7 +112,7 @@ type HostTime struct {
 // Bound is the least time that the last host needs with any system, and what sets it.
 type Bound struct {
 	Time time.Duration
-	By   string // "origin", "host", "swarm", "pipe into ZONE", "pipes out"
+	By   string // "origin", "host", "swarm", "pipe into ZONE", "pipe out of ZONE", "pipes out"
 }
 
 // Outcome is how the pull of one host went.
@@ -198,6 +201,7 @@ func SetCopies(r *Result, zoneNames []string, home int, origin int64, into []int
 	for z, name := range zoneNames {
 		copies := float64(into[z]) / size
 		r.IntoZone[name] = copies
+		r.CrossedCopies += copies
 		if z == home {
 			continue
 		}

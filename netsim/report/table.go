@@ -26,11 +26,11 @@ func (r *Result) JSON(w io.Writer) error {
 // up and why runs stopped early.
 func WriteTable(w io.Writer, results ...*Result) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "scenario\tsystem\tnodes\tbound s\tmedian\tp99\tlast\tlast/bound\torigin\tzone\tdup %\tctl %\tfirst byte\twait\tdone\tfailed\tkilled\twrong\twall s\t")
+	fmt.Fprintln(t, "scenario\tsystem\tnodes\tbound s\tmedian\tp99\tlast\tlast/bound\torigin\tzone\tcrossed\tdup %\tctl %\tfirst byte\twait\tdone\tfailed\tkilled\twrong\twall s\t")
 	for _, r := range results {
-		fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%.3f\t%.3f\t%.3f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%d\t%d\t%d\t%.1f\t\n",
+		fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%.3f\t%.3f\t%.3f\t%.3f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%d\t%d\t%d\t%.1f\t\n",
 			r.Scenario, r.System, r.Nodes, r.BoundS, r.MedianS, r.P99S, r.LastS, r.LastOverBound, r.OriginCopies, r.ZoneCopies,
-			100*r.Duplicates, 100*r.MessageShare, r.FirstByteS, r.LongestWaitS, r.Completed+r.OthersCompleted, r.Failed, r.Killed, r.WrongBytes, r.WallS)
+			r.CrossedCopies, 100*r.Duplicates, 100*r.MessageShare, r.FirstByteS, r.LongestWaitS, r.Completed+r.OthersCompleted, r.Failed, r.Killed, r.WrongBytes, r.WallS)
 	}
 	if err := t.Flush(); err != nil {
 		return fmt.Errorf("write table: %w", err)
@@ -72,7 +72,7 @@ func (r *Result) link(name string) LinkLoad {
 // figure is the median, followed by the lowest and the highest.
 func WriteSeeds(w io.Writer, groups ...[]*Result) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "scenario\tsystem\tseeds\tbound s\tmedian\tlast\tlast/bound\torigin\tzone\tdup %\tfailed\t")
+	fmt.Fprintln(t, "scenario\tsystem\tseeds\tbound s\tmedian\tlast\tlast/bound\torigin\tzone\tcrossed\tdup %\tfailed\t")
 	for _, runs := range groups {
 		r := runs[0]
 		fmt.Fprintf(t, "%s\t%s\t%d\t", r.Scenario, r.System, len(runs))
@@ -86,6 +86,7 @@ func WriteSeeds(w io.Writer, groups ...[]*Result) error {
 			{"%.3f", func(r *Result) float64 { return r.LastOverBound }},
 			{"%.3f", func(r *Result) float64 { return r.OriginCopies }},
 			{"%.3f", func(r *Result) float64 { return r.ZoneCopies }},
+			{"%.3f", func(r *Result) float64 { return r.CrossedCopies }},
 			{"%.2f", func(r *Result) float64 { return 100 * r.Duplicates }},
 			{"%.0f", func(r *Result) float64 { return float64(r.Failed) }},
 		} {

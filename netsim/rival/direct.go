@@ -5,8 +5,15 @@ import (
 	"github.com/meshd-project/meshd/netsim/vnet"
 )
 
-// direct is a host that pulls the image from the registry.
-type direct struct{ station }
+// direct is a host that pulls the image from the registry as a client without a mirror does: each
+// layer with one request, and Pull.Parallel layers at a time.
+type direct struct {
+	station
+	next    int32                // index of the layer to request next
+	running map[int32]*vnet.Conn // by layer
+}
+
+func newDirect(st station) *direct { return &direct{station: st, running: map[int32]*vnet.Conn{}} }
 
 func (d *direct) Tick(swarm.Time, *vnet.Outbox) {}
 
@@ -15,13 +22,31 @@ func (d *direct) Handle(ev *vnet.Event, out *vnet.Outbox) {
 	switch ev.Kind {
 	case vnet.EventPullStarts:
 		d.started = d.now
-		d.readOrigin()
+		d.requestLayers()
 	case vnet.EventOriginPiece:
-		if d.storePiece(ev); d.firstByte == vnet.Never {
-			d.firstByte = d.now
-		}
-		if d.complete() {
+		d.countPiece(ev)
+	case vnet.EventOriginDone:
+		d.origin.Release(d.running[ev.Blob], d.now)
+		delete(d.running, ev.Blob)
+		if d.requestLayers(); len(d.running) == 0 {
 			d.finishPull()
 		}
 	}
+}
+
+// requestLayers requests the next layers, until as many are under way as the client allows.
+func (d *direct) requestLayers() {
+	for len(d.running) < d.mesh.Topo.Scenario.Pull.Parallel && int(d.next) < len(d.mesh.layers) {
+		d.running[d.next] = d.requestOrigin(d.next, d.mesh.layers[d.next], len(d.running)+1)
+		d.next++
+	}
+}
+
+// countPiece counts a piece of a layer. A station counts its progress in pieces of the whole image.
+func (d *direct) countPiece(ev *vnet.Event) {
+	size, got := d.mesh.pieceSize, &d.counts.BySource[vnet.SourceOrigin]
+	*got += min(size, d.mesh.layers[ev.Blob]-int64(ev.Piece)*size)
+	d.counts.Pieces = (*got + size - 1) / size
+	d.count = int(d.counts.Pieces)
+	d.firstByte = min(d.firstByte, d.now)
 }

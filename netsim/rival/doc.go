@@ -7,7 +7,7 @@
 //	tree           a scheduler assigns parents, as in Dragonfly
 //
 // The models follow the systems' documentation, code and published measurements. They favour the
-// rivals: none loses a connection, stalls or fills a disk. They pull the image as one blob. Of
-// what a scenario may have, they support only arrivals, classes, warm origins, kills and slow
-// links; Run refuses other scenarios.
+// rivals: none loses a connection, stalls or fills a disk. All but direct pull the image as one
+// blob. Of what a scenario may have, they support only arrivals, classes, warm origins, kills and
+// slow links; Run refuses other scenarios.
 package rival

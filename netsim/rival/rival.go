@@ -15,7 +15,7 @@ import (
 
 // systems has, for each rival system, the function that makes one of its nodes.
 var systems = map[string]func(station) node{
-	"direct":       func(st station) node { return &direct{station: st} },
+	"direct":       func(st station) node { return newDirect(st) },
 	"cdn":          func(st station) node { return newCDNNode(st) },
 	"random-swarm": func(st station) node { return newSwarmPeer(st) },
 	"tree":         func(st station) node { return newTreePeer(st) },
@@ -32,12 +32,14 @@ type node interface {
 // swarm and the scheduler of the tree.
 type mesh struct {
 	*vnet.Engine
-	size      int64 // of the image, in bytes
-	pieceSize int64
-	pieces    int
-	stations  []*station
-	openPulls int // pulls that have not ended
-	dead      []bool
+	size        int64   // of the image, in bytes
+	layers      []int64 // their sizes
+	pieceSize   int64
+	pieces      int
+	stations    []*station
+	openPulls   int        // pulls that have not ended
+	lastArrival swarm.Time // when the last pull begins
+	dead        []bool
 
 	announced   []int32 // nodes that announced themselves to the tracker, in order
 	originReady bool    // the rival's own origin has the image
@@ -84,6 +86,9 @@ func newMesh(s *spec.Scenario, system string) *mesh {
 		dead: make([]bool, len(t.Nodes)), originReady: s.Baseline.Warm,
 	}
 	m.pieces = int((m.size + m.pieceSize - 1) / m.pieceSize)
+	for _, l := range s.Layers {
+		m.layers = append(m.layers, slices.Repeat([]int64{int64(l.Size)}, l.Count)...)
+	}
 	m.Apply = m.applyUpdate
 	m.scheduler = newScheduler(m)
 	arrivals := vnet.Arrivals(t)
@@ -101,6 +106,7 @@ func newMesh(s *spec.Scenario, system string) *mesh {
 		m.Events.Put(vnet.Event{Node: int32(i), Kind: vnet.EventNodeUp})
 		if !n.Seed {
 			m.openPulls++
+			m.lastArrival = max(m.lastArrival, arrivals[i])
 			m.Events.Put(vnet.Event{At: arrivals[i], Node: int32(i), Kind: vnet.EventPullStarts})
 		}
 	}
@@ -115,19 +121,11 @@ func (m *mesh) scheduleFaults() {
 		case vnet.HarmKill:
 			m.Schedule(at, func(now swarm.Time) { m.kill(node, now) })
 		case vnet.HarmSlow:
-			m.scheduleScaling(at, k.Factor, m.Net.Uplink(node), m.Net.Downlink(node))
+			m.ScheduleScaling(k, m.Net.Uplink(node), m.Net.Downlink(node))
 		case vnet.HarmPipe:
-			m.scheduleScaling(at, k.Factor, m.Net.PipeIn(zone), m.Net.PipeOut(zone))
+			m.ScheduleScaling(k, m.Net.PipeIn(zone), m.Net.PipeOut(zone))
 		}
 	}
-}
-
-func (m *mesh) scheduleScaling(at swarm.Time, factor float64, links ...int32) {
-	m.Schedule(at, func(swarm.Time) {
-		for _, l := range links {
-			m.Net.ScaleLink(l, factor)
-		}
-	})
 }
 
 // kill ends a node. All others learn it after one message delay.
@@ -194,7 +192,7 @@ func (m *mesh) answer(u vnet.Update, nodes []int32) {
 }
 
 // play runs the simulation until all pulls have ended. It fails with a *report.StalledError if no
-// piece arrives for vnet.StallTimeout.
+// piece moves for vnet.StallTimeout.
 func (m *mesh) play(ctx context.Context, limit time.Duration, progress func(report.Progress)) error {
 	var last int64
 	var lastChange swarm.Time
@@ -206,17 +204,17 @@ func (m *mesh) play(ctx context.Context, limit time.Duration, progress func(repo
 		if calls++; calls%256 != 0 || m.openPulls == 0 {
 			return m.openPulls == 0, nil
 		}
-		var pieces int64
+		var pieces, reports int64
 		for _, st := range m.stations {
-			pieces += st.counts.Pieces
+			pieces, reports = pieces+st.counts.Pieces, reports+st.reports
 		}
 		if progress != nil {
 			progress(report.Progress{
 				Virtual: time.Duration(m.Now), Pieces: pieces, Total: int64(m.pieces) * int64(len(m.Topo.Hosts)), Open: m.openPulls,
 			})
 		}
-		if pieces != last || m.Pending() {
-			last, lastChange = pieces, m.Now
+		if pieces+reports != last || m.Pending() || m.Now < m.lastArrival {
+			last, lastChange = pieces+reports, m.Now
 		}
 		if m.Now.Sub(lastChange) > vnet.StallTimeout {
 			return false, m.stalled(fmt.Sprintf("no piece has moved for %v", vnet.StallTimeout))

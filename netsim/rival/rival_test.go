@@ -63,6 +63,30 @@ func TestDirectAndCacheMeetTheirFormulas(t *testing.T) {
 	}
 }
 
+func TestDirectPaysForDistanceAndSlowLinks(t *testing.T) {
+	const (
+		one = "zones: [{name: a, hosts: 1}]\n"
+		far = "zones: [{name: a, seeds: 1}, {name: b, hosts: 1}]\nwan: {rtt: 99ms}\norigin: {rtt: 1ms}\n"
+	)
+	for _, tc := range []struct {
+		name, text string
+		secs       float64
+	}{
+		// Connection and token take three round trips, and each request one.
+		{"one layer after the other", far + "layers: [{size: 10, count: 6}]\npull: {parallel: 1}", 0.9},
+		{"three layers at a time", far + "layers: [{size: 10, count: 6}]", 0.5},
+		{"a window in each round trip", far + "layers: [{size: 100MB}]\nnetwork: {window: 1MB, initial_window: 1MB}", 10.4},
+		{"a fault ends", one + "layers: [{size: 2.5GB}]\nfaults: [{at: 1s, slow: 100%, factor: 0.5, for: 4s}]", 12.2},
+		{"a piece takes minutes", one + "layers: [{size: 4MB}]\norigin: {egress: 20kB/s}", 200},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			if r := run(t, parse(t, tc.text), "direct"); math.Abs(r.LastS-tc.secs) > 0.02*tc.secs {
+				t.Errorf("last host after %.3f s, want %.3f s", r.LastS, tc.secs)
+			}
+		})
+	}
+}
+
 func TestTreeFinishes(t *testing.T) {
 	r := run(t, parse(t, "zones: [{name: a, hosts: 20, seeds: 2}]\nlayers: [{size: 256MB}]\n"), "tree")
 	if r.Completed != 20 || r.OriginCopies != 2 {

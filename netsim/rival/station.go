@@ -22,7 +22,9 @@ type station struct {
 	have        swarm.Bitmap
 	count       int                  // pieces in have
 	uploadConns map[int32]*vnet.Conn // by receiver
+	origin      vnet.OriginConns
 	counts      vnet.Counts
+	reports     int64      // of the progress of pieces
 	nextTick    swarm.Time // vnet.Never: no tick is needed
 }
 
@@ -36,7 +38,12 @@ func (st *station) Deadline() (swarm.Time, bool) {
 
 // begin is called first for each event. It sets the time and the outbox that the other methods
 // use.
-func (st *station) begin(ev *vnet.Event, out *vnet.Outbox) { st.now, st.out = max(st.now, ev.At), out }
+func (st *station) begin(ev *vnet.Event, out *vnet.Outbox) {
+	st.now, st.out = max(st.now, ev.At), out
+	if ev.Kind == vnet.EventProgress {
+		st.reports++
+	}
+}
 
 // messageSize is the assumed size of a control message.
 const messageSize = 60
@@ -100,17 +107,25 @@ func (st *station) readOrigin() {
 		return
 	}
 	st.reading = true
+	st.requestOrigin(0, st.mesh.size, 1)
+}
+
+// requestOrigin requests a blob from the registry, and returns the connection that brings it.
+// running is the number of the station's requests that share its link, with this one.
+func (st *station) requestOrigin(blob int32, size int64, running int) *vnet.Conn {
 	st.counts.OriginRequests++
 	t := st.mesh.Topo
-	wait := max(time.Duration(2*(vnet.OriginDialTrips+vnet.OriginTokenTrips+1)-1)*t.OriginDelay, time.Duration(st.mesh.Window))
-	limit := t.MaxFlowRate(2 * t.OriginDelay)
-	if per := float64(t.Scenario.Origin.PerConnection); per > 0 {
-		limit = min(limit, per)
-	}
+	delay, limit := t.OriginDelay(st.id), t.MaxOriginRate(st.id)
+	c, head := st.origin.Take(st.now, 2*delay)
+	rate := min(t.Nodes[st.id].Down/float64(running), float64(t.Scenario.Origin.Egress), limit)
+	wait := head - delay + c.SlowStart(t, st.now, size, 2*delay, rate)
 	st.out.Commands = append(st.out.Commands, vnet.Command{
-		At: st.now.Add(wait), Op: vnet.StartFlow, Key: st.newKey(),
-		Flow: vnet.Flow{Src: vnet.OriginNode, Dst: st.id, PartSize: st.mesh.pieceSize, Size: st.mesh.size, MaxRate: limit},
+		At: st.now.Add(max(wait, time.Duration(st.mesh.Window))), Op: vnet.StartFlow, Key: st.newKey(),
+		Flow: vnet.Flow{
+			Src: vnet.OriginNode, Dst: st.id, Blob: blob, PartSize: st.mesh.pieceSize, Size: size, MaxRate: limit,
+		},
 	})
+	return c
 }
 
 // storePiece stores a piece from a peer or the registry and reports whether it was new.

@@ -15,6 +15,9 @@ type Scenario struct {
 	Seed uint64
 	// Limit ends a run at this virtual time. Default 1h.
 	Limit quantity.Duration `check:"positive"`
+	// Settle is how long a run of meshd goes on after the last pull has ended, so that the copies
+	// include what seeds fetch afterwards. Default 0.
+	Settle quantity.Duration
 	// Host and SeedHost are the links of hosts and seeds, unless their zone has its own. Default
 	// 250MB/s.
 	Host, SeedHost Link
@@ -98,9 +101,11 @@ type Origin struct {
 	// Egress is the highest rate at which the registry sends, all responses together. Default
 	// 500MB/s. PerConnection is the highest rate of a single response. Default: no limit.
 	Egress, PerConnection quantity.Rate
-	RTT                   quantity.Duration `yaml:"rtt"` // to every node. Default 20ms
-	NoRange               bool              // it ignores Range headers
-	Down                  bool              // it cannot be reached
+	// RTT is the round trip to the nodes of the registry's zone, or to all nodes if it is outside
+	// all zones. Nodes of other zones add the round trip between the two zones. Default 20ms.
+	RTT     quantity.Duration `yaml:"rtt"`
+	NoRange bool              // it ignores Range headers
+	Down    bool              // it cannot be reached
 }
 
 // Layer is a blob, or Count blobs of the same size.

@@ -41,7 +41,7 @@ func (s *Scenario) Slower(factor float64) *Scenario {
 	for i := range one.Faults {
 		late(&one.Faults[i].At, &one.Faults[i].For, &one.Faults[i].Spread)
 	}
-	late(&one.Churn.From, &one.Churn.Until)
+	late(&one.Churn.From, &one.Churn.Until, &one.Settle)
 	one.Churn.Rate /= factor
 	return &one
 }

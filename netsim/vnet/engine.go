@@ -112,6 +112,22 @@ func (e *Engine) Schedule(t swarm.Time, run func(now swarm.Time)) {
 	e.operations = slices.Insert(e.operations, i, operation{t, run})
 }
 
+// ScheduleScaling multiplies the capacity of some links by the factor of a strike, for as long as
+// the strike lasts.
+func (e *Engine) ScheduleScaling(k Strike, links ...int32) {
+	scale := func(at time.Duration, by float64) {
+		e.Schedule(PullStart.Add(at), func(swarm.Time) {
+			for _, l := range links {
+				e.Net.ScaleLink(l, by)
+			}
+		})
+	}
+	scale(k.At, k.Factor)
+	if k.For > 0 {
+		scale(k.At+k.For, 1/k.Factor)
+	}
+}
+
 // Pending reports whether a call that Schedule has planned is still to come.
 func (e *Engine) Pending() bool { return len(e.operations) > 0 }
 

@@ -71,10 +71,11 @@ type Flow struct {
 
 	Key uint64 // unique in the run
 
-	live  bool       // the flow is under way
-	began swarm.Time // start of the current stretch
-	sent  int64      // bytes of the stretches that are complete
-	part  part       // the current one
+	live   bool       // the flow is under way
+	began  swarm.Time // start of the current stretch
+	sent   int64      // bytes of the stretches that are complete
+	part   part       // the current one
+	stored swarm.Time // when the receiver has stored the parts that are complete
 
 	// A flow moves its parts in stretches, see nextStretch. A stretch is a whole part unless the
 	// piece is passed on while it arrives.
@@ -416,8 +417,11 @@ func (net *Network) stretchEnded(i int32) {
 	net.beginStretch(i)
 }
 
+// reportOriginPart reports a part of n bytes of a response, and the end of the response after its
+// last part. Parts are stored in order: a short one does not overtake the one before it.
 func (net *Network) reportOriginPart(fl *Flow, n int64) {
-	at := net.now.Add(net.topo.OriginDelay + net.topo.storeTime(n))
+	at := max(net.now.Add(net.topo.OriginDelay(fl.Dst)+net.topo.storeTime(n)), fl.stored)
+	fl.stored = at
 	net.emit(Event{At: at, Node: fl.Dst, Kind: EventOriginPiece, Blob: fl.Blob, Piece: fl.Piece, Xfer: fl.Key, Flags: fl.Flags})
 	if fl.sent >= fl.Size {
 		net.emit(Event{At: at, Node: fl.Dst, Kind: EventOriginDone, Blob: fl.Blob, Xfer: fl.Key})

@@ -129,7 +129,7 @@ func (net *Network) passOn(fl *Flow) {
 // blockDelay returns the time from the end of a block at the sender until the receiver has checked
 // it.
 func (net *Network) blockDelay(fl *Flow) time.Duration {
-	way := net.topo.OriginDelay
+	way := net.topo.OriginDelay(fl.Dst)
 	if fl.Src != OriginNode {
 		way = net.topo.OneWay(fl.Src, fl.Dst)
 	}

@@ -1,6 +1,7 @@
 package vnet
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meshd-project/meshd/netsim/quantity"
@@ -14,12 +15,14 @@ import (
 type Script struct {
 	Nodes []Node
 	// OneWay[a][b] is the delay from a node of zone a to a node of zone b, which may be the same
-	// zone. Origin is the delay between the registry and any node.
-	OneWay  [][]time.Duration
-	Origin  time.Duration
-	Home    int // zone of the registry, -1 if it is outside all zones
-	Strikes []Strike
-	Bound   report.Bound
+	// zone. ToOrigin[a] is the delay between a node of zone a and the registry, and Origin the least
+	// of these.
+	OneWay   [][]time.Duration
+	ToOrigin []time.Duration
+	Origin   time.Duration
+	Home     int // zone of the registry, -1 if it is outside all zones
+	Strikes  []Strike
+	Bound    report.Bound
 }
 
 // Node is a host or a seed.
@@ -63,7 +66,10 @@ type Strike struct {
 // leaves out churn.
 func NewScript(s *spec.Scenario) *Script {
 	t := NewTopology(s)
-	p := &Script{OneWay: t.ZoneDelay, Origin: t.OriginDelay, Home: int(t.OriginZone), Strikes: t.Strikes(), Bound: t.Bound(t.Missing())}
+	p := &Script{
+		OneWay: t.ZoneDelay, ToOrigin: t.originDelay, Origin: slices.Min(t.originDelay),
+		Home: int(t.OriginZone), Strikes: t.Strikes(), Bound: t.Bound(t.Missing()),
+	}
 	at := Arrivals(t)
 	for i, n := range t.Nodes {
 		one := Node{Name: n.Name, Zone: int(n.Zone), Seed: n.Seed, Judged: t.Judged(int32(i)), Up: quantity.Rate(n.Up), Down: quantity.Rate(n.Down), Arrives: -1}

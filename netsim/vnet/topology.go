@@ -3,6 +3,7 @@ package vnet
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -33,7 +34,7 @@ type Topology struct {
 	knownToAll []int32           // seeds and relays
 
 	ZoneDelay   [][]time.Duration // one way, from zone to zone
-	OriginDelay time.Duration     // one way, to the registry
+	originDelay []time.Duration   // one way, from each zone to the registry
 	OriginZone  int32             // zone of the registry, -1 if it is outside all zones
 	Salt        uint64            // for Mix, from the scenario's seed
 	fullMesh    bool              // all nodes know each other
@@ -124,8 +125,8 @@ func (t *Topology) setDelays() {
 		}
 		t.ZoneDelay = append(t.ZoneDelay, row)
 	}
-	t.OriginDelay = time.Duration(t.Scenario.Origin.RTT) / 2
 	t.OriginZone = int32(t.Scenario.ZoneIndex(t.Scenario.Origin.Zone))
+	t.setOriginDelays()
 }
 
 func (t *Topology) applyClasses() {
@@ -193,7 +194,7 @@ func (t *Topology) RTT(a, b int32) time.Duration { return 2 * t.OneWay(a, b) }
 // windowWidth returns the length of the engine's windows: the least delay between two nodes. In a
 // longer window, nodes could affect each other.
 func (t *Topology) windowWidth() time.Duration {
-	least := t.OriginDelay
+	least := slices.Min(t.originDelay)
 	for _, row := range t.ZoneDelay {
 		for _, d := range row {
 			least = min(least, d)
