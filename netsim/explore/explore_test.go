@@ -1,0 +1,155 @@
+package explore
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/meshd-project/meshd/netsim"
+)
+
+// mayFail is how many of the first hundred fleets may break a promise. Lower it when fewer do.
+const mayFail = 61
+
+func TestHundredFleetsKeepThePromises(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes half a minute of CPU time")
+	}
+	fleets, err := Fleets(1, 100, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	verdicts, err := JudgeAll(t.Context(), fleets, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var table strings.Builder
+	if err := WriteTable(&table, verdicts); err != nil {
+		t.Fatal(err)
+	}
+	incomplete := slices.ContainsFunc(verdicts, func(v Verdict) bool { return breaks(v.Broken, Complete) })
+	if n := len(Failed(verdicts)); n > mayFail || incomplete {
+		t.Errorf("%d fleets break a promise; %d may, and all have to complete:\n%s", n, mayFail, &table)
+	}
+}
+
+func TestEverySeedGivesOneValidSmallFleet(t *testing.T) {
+	for seed := range uint64(1000) {
+		f := Draw(seed)
+		if _, err := f.Scenario(); err != nil {
+			t.Fatalf("%v in\n%s", err, f.File())
+		}
+		if f.pieces() > maxPieces || f.leastTime() > maxLeastTime {
+			t.Errorf("%s has %d pieces and takes %v", f.Name(), f.pieces(), f.leastTime())
+		}
+		if !bytes.Equal(f.File(), Draw(seed).File()) {
+			t.Errorf("seed %d gives different fleets", seed)
+		}
+	}
+}
+
+func TestFleetsOfOneFamily(t *testing.T) {
+	fleets, err := Fleets(4, 2, "thin-sites")
+	if err != nil || len(fleets) != 2 || fleets[0].Name() != "thin-sites-9" || fleets[1].Name() != "thin-sites-15" {
+		t.Errorf("fleets %v, error %v", fleets, err)
+	}
+	if _, err := Fleets(1, 1, "large"); err == nil {
+		t.Error("an unknown family was accepted")
+	}
+}
+
+func names(list []Breach) []Promise {
+	var all []Promise
+	for _, b := range list {
+		all = append(all, b.Promise)
+	}
+	return all
+}
+
+func TestBreaches(t *testing.T) {
+	const (
+		seeded   = "zones: [{name: home, hosts: 1, seeds: 1}, {name: far, hosts: 1}, {name: idle, seeds: 1}]\n"
+		unseeded = "zones: [{name: home, hosts: 1}, {name: far, hosts: 1}, {name: idle, seeds: 1}]\n"
+	)
+	into := func(zone string, copies float64) netsim.Result {
+		return netsim.Result{IntoZone: map[string]float64{zone: copies}}
+	}
+	took := func(seconds float64) netsim.Result {
+		return netsim.Result{Hosts: []netsim.HostTime{{Name: "far-1", Took: seconds, State: "done"}}}
+	}
+	for _, tc := range []struct {
+		name, text string
+		result     netsim.Result
+		want       []Promise
+	}{
+		{"a host fails", seeded, netsim.Result{Failed: 1}, []Promise{Complete}},
+		{"about one copy", seeded, netsim.Result{OriginCopies: 1.01}, nil},
+		{"more than one copy", seeded, netsim.Result{OriginCopies: 1.1}, []Promise{OneCopy}},
+		{"as much after a fault", seeded + "faults: [{kill_seeds: 1}]", netsim.Result{OriginCopies: 1.1}, nil},
+		{"once into a zone", seeded, into("far", 1), nil},
+		{"twice into a zone", seeded, into("far", 2), []Promise{OnceIntoZone}},
+		{"into a zone that does not pull", seeded, into("idle", 0.5), []Promise{NothingInVain}},
+		{"to the only seed", unseeded, into("idle", 1), nil},
+		{"back to the registry's seed", seeded, into("home", 0.5), []Promise{NothingInVain}},
+		{"back to hosts without a seed", unseeded, into("home", 0.5), nil},
+		{"just in time", seeded, took(12.9), nil},
+		{"late", seeded, took(13.1), []Promise{InTime}},
+		{"as late on busy hosts", seeded + "processors: {wait: 1s, turn: 1s}", took(13.1), nil},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			s, err := netsim.Parse("x.yaml", []byte("name: x\nlayers: [{size: 1GB}]\n"+tc.text))
+			if err != nil {
+				t.Fatal(err)
+			}
+			direct := took(10)
+			tc.result.Bytes = 1e9
+			if got := breaches(s, &tc.result, &direct); !slices.Equal(names(got), tc.want) {
+				t.Errorf("breaches %v, want %v", got, tc.want)
+			}
+		})
+	}
+}
+
+func TestExtraCopiesAreExcusedOnlyIfTheySavedTime(t *testing.T) {
+	copies, late := Breach{Promise: OneCopy}, Breach{Promise: InTime}
+	for _, tc := range []struct {
+		name            string
+		broken, waiting []Breach
+		conflicts       int
+	}{
+		{"waiting is late", []Breach{copies}, []Breach{late}, 1},
+		{"waiting is in time", []Breach{copies}, nil, 0},
+		{"both are late", []Breach{copies, late}, []Breach{late}, 0},
+		{"waiting saves no copy", []Breach{copies}, []Breach{copies, late}, 0},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			var v Verdict
+			v.sort(tc.broken, tc.waiting)
+			if len(v.Conflicts) != tc.conflicts || len(v.Broken) != len(tc.broken)-tc.conflicts {
+				t.Errorf("broken %v, conflicts %v", v.Broken, v.Conflicts)
+			}
+		})
+	}
+}
+
+func TestShrinkKeepsOnlyWhatTheFailureNeeds(t *testing.T) {
+	f := Fleet{
+		zones:  []zone{{name: "a", hosts: 5, seeds: 2}, {name: "b", hosts: 4}, {name: "c", hosts: 9, seeds: 1}},
+		layers: []kB{300, 400_000, 29_000}, wait: time.Second, arrival: "rolling", over: time.Minute,
+	}
+	before := f.File()
+	small := shrink(f, func(f Fleet) bool {
+		last := f.zones[len(f.zones)-1]
+		return last.name == "c" && last.hosts >= 3 && f.size() >= 100_000 && f.wait > 0
+	})
+	hosts, seeds := small.nodes()
+	if len(small.zones) != 2 || hosts != 3 || seeds != 0 || !slices.Equal(small.layers, []kB{100_000}) ||
+		small.arrival != "" || small.wait == 0 {
+		t.Errorf("shrunk to\n%s", small.File())
+	}
+	if !bytes.Equal(f.File(), before) {
+		t.Error("the first fleet has changed")
+	}
+}

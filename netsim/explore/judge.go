@@ -1,0 +1,167 @@
+package explore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"runtime"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshd-project/meshd/netsim"
+)
+
+// Verdict says which promises meshd broke in a scenario.
+type Verdict struct {
+	Scenario string `json:"scenario"`
+	Family   string `json:"family,omitempty"` // empty if the scenario is not that of a fleet
+	Seed     uint64 `json:"seed"`
+	Faults   bool   `json:"faults"` // something goes wrong in the scenario
+
+	Broken []Breach `json:"broken"`
+	// Conflicts are breaches that do not count, because the promises conflict: the extra copies
+	// kept all hosts in time. With wait_for_peers there are none, but a host is late.
+	Conflicts []Breach `json:"conflicts"`
+	// Needless says that meshd moved too many copies, and keeps all promises with wait_for_peers.
+	Needless bool `json:"needless"`
+
+	OriginCopies  float64 `json:"origin_copies"`
+	CrossedCopies float64 `json:"crossed_copies"`
+	LastS         float64 `json:"last_s"`
+	DirectS       float64 `json:"direct_s"` // LastS if all hosts pull directly
+	BoundS        float64 `json:"bound_s"`
+}
+
+// Judge holds a scenario against the promises. It fails if ctx ends, or if a direct pull cannot be
+// simulated.
+func Judge(ctx context.Context, s *netsim.Scenario) (Verdict, error) {
+	direct, err := withoutMesh(s).Run(ctx, netsim.Options{System: "direct", Workers: 1})
+	if err != nil {
+		return Verdict{}, fmt.Errorf("%s, direct: %w", s.Name, err)
+	}
+	r, broken, err := play(ctx, s, direct)
+	if err != nil {
+		return Verdict{}, err
+	}
+	v := Verdict{
+		Scenario: s.Name, Seed: s.Seed, Faults: len(s.Faults) > 0, Broken: []Breach{}, Conflicts: []Breach{},
+		OriginCopies: r.OriginCopies, CrossedCopies: r.CrossedCopies,
+		LastS: r.LastS, DirectS: direct.LastS, BoundS: r.BoundS,
+	}
+	var waiting []Breach // with wait_for_peers
+	if slices.ContainsFunc(broken, aboutCopies) {
+		if _, waiting, err = play(ctx, waitingForPeers(s), direct); err != nil {
+			return Verdict{}, err
+		}
+		v.Needless = len(waiting) == 0
+	}
+	v.sort(broken, waiting)
+	return v, nil
+}
+
+// sort divides the breaches of a run into Broken and Conflicts. waiting has those of the run with
+// wait_for_peers.
+func (v *Verdict) sort(broken, waiting []Breach) {
+	savedTime := breaks(waiting, InTime) && !breaks(broken, InTime)
+	for _, b := range broken {
+		if aboutCopies(b) && savedTime && !breaks(waiting, b.Promise) {
+			v.Conflicts = append(v.Conflicts, b)
+		} else {
+			v.Broken = append(v.Broken, b)
+		}
+	}
+}
+
+func aboutCopies(b Breach) bool { return b.Promise != Complete && b.Promise != InTime }
+
+// play runs a scenario with meshd. A run that stalls or breaks an invariant is a breach, not an
+// error.
+func play(ctx context.Context, s *netsim.Scenario, direct *netsim.Result) (*netsim.Result, []Breach, error) {
+	r, err := s.Run(ctx, netsim.Options{Workers: 1})
+	switch {
+	case err == nil:
+		return r, breaches(s, r, direct), nil
+	case r == nil || ctx.Err() != nil:
+		return nil, nil, fmt.Errorf("%s: %w", s.Name, err)
+	}
+	why, _, _ := strings.Cut(err.Error(), "\n")
+	return r, []Breach{{Complete, why}}, nil
+}
+
+// standstill is the factor on a link that carries next to nothing.
+const standstill = 1e-9
+
+// withoutMesh returns the scenario in terms that the model of a direct pull knows. What only
+// concerns nodes goes, and hosts and zones that stand still get links that do.
+func withoutMesh(s *netsim.Scenario) *netsim.Scenario {
+	one := *s
+	one.Liars, one.Warm, one.Faults = nil, nil, slices.Clone(s.Faults)
+	for i := range one.Faults { // each keeps its index, which decides whom it hits
+		switch f := &one.Faults[i]; {
+		case f.StopSeeds > 0:
+			f.KillSeeds, f.StopSeeds = f.StopSeeds, 0
+		case f.Stop > 0:
+			f.Slow, f.Stop, f.Factor = f.Stop, 0, standstill
+		case f.Cut != "":
+			f.Pipe, f.Cut, f.Factor = f.Cut, "", standstill
+		}
+	}
+	return &one
+}
+
+func waitingForPeers(s *netsim.Scenario) *netsim.Scenario {
+	one := *s
+	one.Swarm = map[string]string{}
+	maps.Copy(one.Swarm, s.Swarm)
+	one.Swarm["wait_for_peers"] = "true"
+	return &one
+}
+
+// Judge holds the fleet against the promises.
+func (f Fleet) Judge(ctx context.Context) (Verdict, error) {
+	s, err := f.Scenario()
+	if err != nil {
+		return Verdict{}, err
+	}
+	v, err := Judge(ctx, s)
+	v.Family = f.Family
+	return v, err
+}
+
+// JudgeAll judges fleets with some goroutines; 0 is one per processor. It returns the verdicts in
+// the order of the fleets, after an error those that were complete.
+func JudgeAll(ctx context.Context, fleets []Fleet, workers int) ([]Verdict, error) {
+	verdicts := make([]Verdict, len(fleets))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(cmp.Or(workers, runtime.GOMAXPROCS(0)))
+	for i, f := range fleets {
+		if ctx.Err() != nil {
+			g.Go(func() error { return context.Cause(ctx) })
+			break
+		}
+		g.Go(func() (err error) {
+			verdicts[i], err = f.Judge(ctx)
+			return err
+		})
+	}
+	err := g.Wait()
+	return slices.DeleteFunc(verdicts, func(v Verdict) bool { return v.Scenario == "" }), err
+}
+
+// String returns the breaches in one line.
+func (v Verdict) String() string {
+	var parts []string
+	for _, b := range v.Broken {
+		parts = append(parts, b.Text)
+	}
+	for _, b := range v.Conflicts {
+		parts = append(parts, b.Text+" (conflict: late with wait_for_peers)")
+	}
+	if v.Needless {
+		parts = append(parts, "all is kept with wait_for_peers")
+	}
+	return cmp.Or(strings.Join(parts, "; "), "all promises are kept")
+}

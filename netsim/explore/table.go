@@ -1,0 +1,71 @@
+package explore
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+)
+
+// Failed returns the verdicts with a broken promise.
+func Failed(verdicts []Verdict) []Verdict {
+	return only(verdicts, func(v Verdict) bool { return len(v.Broken) > 0 })
+}
+
+func only(verdicts []Verdict, keep func(Verdict) bool) []Verdict {
+	return slices.DeleteFunc(slices.Clone(verdicts), func(v Verdict) bool { return !keep(v) })
+}
+
+// WriteTable writes a line for each verdict with a breach, and then a table with a row for each
+// family.
+func WriteTable(w io.Writer, verdicts []Verdict) error {
+	for _, v := range verdicts {
+		if len(v.Broken)+len(v.Conflicts) == 0 {
+			continue
+		}
+		if _, err := fmt.Fprintf(w, "%s: %v\n", v.Scenario, v); err != nil {
+			return err
+		}
+	}
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprint(t, "\nfamily\tfleets\tbroken\t")
+	for _, p := range promises {
+		fmt.Fprint(t, p, "\t")
+	}
+	fmt.Fprintln(t, "conflict\tmost copies\tlast/direct\tworst\tlast/bound\t")
+	for _, name := range Families() {
+		writeRow(t, name, only(verdicts, func(v Verdict) bool { return v.Family == name }))
+	}
+	if sound := only(verdicts, func(v Verdict) bool { return !v.Faults }); len(sound) < len(verdicts) {
+		writeRow(t, "without faults", sound)
+	}
+	writeRow(t, "all", verdicts)
+	return t.Flush()
+}
+
+// writeRow writes how many verdicts break each promise, the most copies from the registry where the
+// promises do not conflict, and how long the last host took.
+func writeRow(t io.Writer, name string, verdicts []Verdict) {
+	if len(verdicts) == 0 {
+		return
+	}
+	fmt.Fprintf(t, "%s\t%d\t%d\t", name, len(verdicts), len(Failed(verdicts)))
+	for _, p := range promises {
+		fmt.Fprint(t, len(only(verdicts, func(v Verdict) bool { return breaks(v.Broken, p) })), "\t")
+	}
+	conflicts, copies := 0, 0.0
+	var overDirect, overBound []float64
+	for _, v := range verdicts {
+		if len(v.Conflicts) > 0 {
+			conflicts++
+		}
+		if !breaks(v.Conflicts, OneCopy) {
+			copies = max(copies, v.OriginCopies)
+		}
+		overDirect, overBound = append(overDirect, v.LastS/v.DirectS), append(overBound, v.LastS/v.BoundS)
+	}
+	fmt.Fprintf(t, "%d\t%.2f\t%.2f\t%.2f\t%.2f\t\n",
+		conflicts, copies, median(overDirect), slices.Max(overDirect), median(overBound))
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
