@@ -54,7 +54,7 @@ func (v *watcher) check() (bool, error) {
 	return false, nil
 }
 
-// settled is called after all pulls have ended. It reports whether Scenario.Settle has passed since.
+// settled is called once all pulls have ended. It reports whether Scenario.Settle is over.
 func (v *watcher) settled() bool {
 	if v.endAt == 0 {
 		v.endAt = v.w.Now.Add(time.Duration(v.w.Topo.Scenario.Settle))

@@ -27,6 +27,8 @@ type Verdict struct {
 	Conflicts []Breach `json:"conflicts"`
 	// Needless says that meshd moved too many copies, and keeps all promises with wait_for_peers.
 	Needless bool `json:"needless"`
+	// WaitingIsLate says that meshd moved too many copies, and a host is late with wait_for_peers.
+	WaitingIsLate bool `json:"waiting_is_late"`
 
 	OriginCopies  float64 `json:"origin_copies"`
 	CrossedCopies float64 `json:"crossed_copies"`
@@ -56,7 +58,7 @@ func Judge(ctx context.Context, s *netsim.Scenario) (Verdict, error) {
 		if _, waiting, err = play(ctx, waitingForPeers(s), direct); err != nil {
 			return Verdict{}, err
 		}
-		v.Needless = len(waiting) == 0
+		v.Needless, v.WaitingIsLate = len(waiting) == 0, breaks(waiting, InTime)
 	}
 	v.sort(broken, waiting)
 	return v, nil
@@ -158,10 +160,13 @@ func (v Verdict) String() string {
 		parts = append(parts, b.Text)
 	}
 	for _, b := range v.Conflicts {
-		parts = append(parts, b.Text+" (conflict: late with wait_for_peers)")
+		parts = append(parts, b.Text+" (the promises conflict)")
 	}
 	if v.Needless {
 		parts = append(parts, "all is kept with wait_for_peers")
+	}
+	if v.WaitingIsLate {
+		parts = append(parts, "late with wait_for_peers")
 	}
 	return cmp.Or(strings.Join(parts, "; "), "all promises are kept")
 }
