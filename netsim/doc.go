@@ -14,8 +14,8 @@
 //     The host translates them for its core (host.step) and carries out the core's actions
 //     (host.execute): it sends messages (messages.go), transfers pieces (transfer.go) and reads
 //     from the registry (origin.go). client.go is the local client that pulls the image.
-//  4. A watcher ends the run when all pulls have ended, or with a *StalledError after a
-//     virtual minute without progress.
+//  4. A watcher ends the run when all pulls have ended and Scenario.Settle has passed, or with a
+//     *StalledError after a virtual minute without progress.
 //  5. world.result collects a Result. It can be written as JSON, as a table and as pictures
 //     (package report).
 //
@@ -31,6 +31,7 @@
 //	netsim/vnet      the virtual network, its nodes and its time
 //	netsim/rival     models of other systems
 //	netsim/report    results, goals, tables and pictures
+//	netsim/explore   holds random fleets against meshd's promises
 //	netsim/lab       runs scenarios with real processes, to calibrate the simulator
 //	netsim/testbed   starts meshd processes and registries for lab, demo and tests
 //
@@ -42,6 +43,7 @@
 // each round trip, and slows down with packet loss. Slow start is a delay before the transfer
 // (vnet.Conn.SlowStart); it returns after a second of idle time, as in Linux. The first request to
 // a peer waits for TCP and TLS, the first to the registry for its challenge and token as well.
+// The way to a registry in another zone includes the round trip between the two zones.
 //
 // Control messages take half a round trip and the time of handling. Between two nodes they arrive
 // in order; a lost one arrives after a retransmission. They are counted with their sizes in

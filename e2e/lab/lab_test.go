@@ -130,13 +130,18 @@ type labResult struct {
 		LastS        float64 `json:"last_s"`
 		CPUS         float64 `json:"cpu_s"`
 	} `json:"chain"`
+	Direct struct {
+		Completed     int     `json:"completed"`
+		OriginCopies  float64 `json:"origin_copies"`
+		CrossedCopies float64 `json:"crossed_copies"`
+	} `json:"direct"`
 	Simulator struct {
 		OriginCopies float64 `json:"origin_copies"`
 		LastS        float64 `json:"last_s"`
 	} `json:"simulator"`
 }
 
-// The hosts of the lab pull an image through the mesh, and then through the chain of proxies. The
+// The hosts of the lab pull an image through the mesh, the chain of proxies, and directly. The
 // registry sends each byte once, and each byte enters the other zone once, also while other work
 // keeps a processor busy. No link is faster than the scenario says, and nothing is left afterwards
 // but the logs that the test asked for.
@@ -144,7 +149,7 @@ func TestLab(t *testing.T) {
 	t.Parallel()
 	needLab(t)
 	logs := t.TempDir()
-	r := newLabRun(t, labScenario+"busy: 1\n", "--json", "--sims", "1", "--logs", logs)
+	r := newLabRun(t, labScenario+"busy: 1\n", "--json", "--sims", "1", "--direct", "--logs", logs)
 	var errs bytes.Buffer
 	r.Stderr = &errs
 	out, err := r.Output()
@@ -169,6 +174,9 @@ func TestLab(t *testing.T) {
 	}
 	if c := got.Chain; c.Completed != 2 || c.OriginCopies != 1 || c.LastS < l.BoundS || c.CPUS == 0 || l.CPUS == 0 {
 		t.Errorf("the chain of proxies got %+v, the mesh took %.1f s of CPU", c, l.CPUS)
+	}
+	if d := got.Direct; d.Completed != 2 || d.OriginCopies != 2 || d.CrossedCopies < 1 || d.CrossedCopies > 1.05 {
+		t.Errorf("direct pulls got %+v", d)
 	}
 	if l.LastS < l.BoundS { // the bound is the time that the slowest link needs for the content
 		t.Errorf("the last host finished after %.2f s, the bound is %.2f s: links are not limited", l.LastS, l.BoundS)

@@ -21,23 +21,27 @@ type Pair struct {
 	Simulated *netsim.Result
 	Measured  *Result
 	Chain     *Result // of the chain of proxies; nil if that did not run
+	// Direct and SimulatedDirect are those without any mirror; nil if that did not run.
+	Direct          *Result
+	SimulatedDirect *netsim.Result
 }
 
 // WriteSystems writes a table in which each scenario has one line for the simulator, one for the
-// mesh in the lab, and one for the chain of proxies. "most" is the run in which the registry sent
-// most.
+// mesh in the lab, and one each for the chain of proxies and for direct pulls. "most" is the run in
+// which the registry sent most.
 func WriteSystems(w io.Writer, pairs ...Pair) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "scenario\tsystem\truns\tbound s\tlast s\tlast/bound\tfirst byte s\tCPU s\tCPU s/GiB\torigin\tmost\tinto a zone\tfailed\tbusy\t")
+	fmt.Fprintln(t, "scenario\tsystem\truns\tbound s\tlast s\tlast/bound\tfirst byte s\tCPU s\tCPU s/GiB\torigin\tmost\tinto a zone\tcrossed\tfailed\tbusy\t")
 	for _, p := range pairs {
 		s := p.Simulated
-		fmt.Fprintf(t, "%s\t%s\t\t%.2f\t%.2f\t%.3f\t%.2f\t\t\t%.3f\t\t%.3f\t%d\t\t\n",
-			s.Scenario, "simulator", s.BoundS, s.LastS, s.LastOverBound, s.FirstByteS, s.OriginCopies, s.ZoneCopiesMax, s.Failed)
-		for _, r := range []*Result{p.Measured, p.Chain} {
+		fmt.Fprintf(t, "%s\t%s\t\t%.2f\t%.2f\t%.3f\t%.2f\t\t\t%.3f\t\t%.3f\t%.3f\t%d\t\t\n",
+			s.Scenario, "simulator", s.BoundS, s.LastS, s.LastOverBound, s.FirstByteS, s.OriginCopies, s.ZoneCopiesMax,
+			s.CrossedCopies, s.Failed)
+		for _, r := range []*Result{p.Measured, p.Chain, p.Direct} {
 			if r != nil {
-				fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.3f\t%.2f\t%.1f\t%.1f\t%.3f\t%.3f\t%.3f\t%d\t%.0f %%\t\n",
+				fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.3f\t%.2f\t%.1f\t%.1f\t%.3f\t%.3f\t%.3f\t%.3f\t%d\t%.0f %%\t\n",
 					r.Scenario, r.System, r.Runs, r.BoundS, r.LastS, r.LastOverBound, r.FirstByteS, r.CPUS, r.CPUPerGiB,
-					r.OriginCopies, r.OriginCopiesMost, r.ZoneCopiesMax, r.Failed, 100*r.CPUBusy)
+					r.OriginCopies, r.OriginCopiesMost, r.ZoneCopiesMax, r.CrossedCopies, r.Failed, 100*r.CPUBusy)
 			}
 		}
 	}
@@ -54,7 +58,7 @@ type figure struct {
 
 func (p *Pair) figures() []figure {
 	s, m := p.Simulated, p.Measured
-	return []figure{
+	all := []figure{
 		{"first byte s", s.FirstByteS, m.FirstByteS, true, 0},
 		{"median s", s.MedianS, m.MedianS, true, 0},
 		{"last s", s.LastS, m.LastS, true, maxTimeError},
@@ -62,8 +66,13 @@ func (p *Pair) figures() []figure {
 		{"origin copies", s.OriginCopies, m.OriginCopies, false, maxCopiesError},
 		{"zone copies", s.ZoneCopies, m.ZoneCopies, false, maxCopiesError},
 		{"zone copies, worst", s.ZoneCopiesMax, m.ZoneCopiesMax, false, 0},
+		{"crossed copies", s.CrossedCopies, m.CrossedCopies, false, 0},
 		{"failed", float64(s.Failed), float64(m.Failed), false, 0.5},
 	}
+	if p.Direct != nil && p.SimulatedDirect != nil {
+		all = append(all, figure{"last s, directly", p.SimulatedDirect.LastS, p.Direct.LastS, true, 0})
+	}
+	return all
 }
 
 // diff returns how much larger the simulator's number is than the lab's, as a share of the lab's

@@ -17,7 +17,8 @@
 // Within a zone the kernel's own delay is the only one: some hundredths of a millisecond.
 //
 // With Options.Chain the hosts run a chain of plain caching proxies instead of nodes: a baseline
-// that shows what the links can carry.
+// that shows what the links can carry. With Options.Direct they run nothing, and clients pull from
+// the registry.
 //
 // RunContest compares meshd with other systems. containerd pulls the image on each host, through
 // nodes, through Spegel, through a caching proxy for each zone, or from the registry.

@@ -30,7 +30,7 @@ type hosts struct {
 
 // host is a host, and the process on it from which its client pulls.
 type host struct {
-	*testbed.Node // its Process is nil before the start, and on the seeds of a chain
+	*testbed.Node // its Process is nil before the start, on the seeds of a chain, and for direct pulls
 	script        netsim.Node
 	address       string
 
@@ -200,7 +200,7 @@ func (h *hosts) end() {
 func (h *hosts) failures(errs []error) string {
 	var b strings.Builder
 	for i, err := range errs {
-		if one := h.all[i]; err != nil && !errors.Is(err, context.Canceled) && !one.killed() {
+		if one := h.all[i]; err != nil && !errors.Is(err, context.Canceled) && one.Process != nil && !one.killed() {
 			fmt.Fprintf(&b, "--- end of the log of %s\n%s", one.Name, one.Tail(2000))
 		}
 	}

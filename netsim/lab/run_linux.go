@@ -19,11 +19,14 @@ const startTimeout = 3 * time.Minute
 
 const askTimeout = 5 * time.Second // for the status of a node
 
-// Run runs a scenario with real nodes, or with a chain of proxies, which are child processes of the
-// same binary, in a temporary directory. It needs root. When it returns, everything that it created
-// is gone. It fails if Check does or if the processes cannot be set up; hosts that fail are part of
-// the result.
+// Run runs a scenario with real nodes, with a chain of proxies, or with neither. These are child
+// processes of the same binary, in a temporary directory. It needs root. When it returns,
+// everything that it created is gone. It fails if Check does or if the processes cannot be set up;
+// hosts that fail are part of the result.
 func Run(ctx context.Context, s *netsim.Scenario, opts Options) (r *Result, err error) {
+	if opts.Direct && len(s.Faults) > 0 {
+		return nil, refuse(s, "faults", "a direct pull has no nodes that could fail")
+	}
 	err = with(ctx, s, opts, func(l *labRun) error {
 		r, err = l.run(ctx)
 		return err
@@ -91,11 +94,14 @@ func (l *labRun) run(ctx context.Context) (*Result, error) {
 	}
 	l.log("pulling %v", netsim.Bytes(img.Size))
 	clients, before := l.play(ctx, img)
+	now := l.usage()
+	if l.opts.system() == systemMesh {
+		sleepUntil(ctx, time.Now().Add(time.Duration(l.scenario.Settle)))
+	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	now := l.usage()
-	r := l.result(ctx, img, clients, now.into(before))
+	r := l.result(ctx, img, clients, l.usage().into(before))
 	r.RouterLateS = l.router.lateness().Seconds()
 	r.setCPU(before, now, int64(r.Completed+r.OthersCompleted)*img.Size)
 	r.WallS = time.Since(began).Seconds()
@@ -107,9 +113,12 @@ func (l *labRun) run(ctx context.Context) (*Result, error) {
 func (l *labRun) start(ctx context.Context) (*testbed.Image, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("not ready after %v", startTimeout))
 	defer cancel()
-	if l.opts.Chain {
+	switch l.opts.system() {
+	case systemDirect:
+		l.log("starting a registry for direct pulls")
+	case systemChain:
 		l.log("starting a registry and a chain of proxies")
-	} else {
+	default:
 		l.log("starting a registry and %d nodes in %d zones", len(l.script.Nodes), len(l.scenario.Zones))
 	}
 	if err := l.hosts.startRegistry(); err != nil {
@@ -119,9 +128,10 @@ func (l *labRun) start(ctx context.Context) (*testbed.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.opts.Chain {
+	switch l.opts.system() {
+	case systemChain:
 		err = l.hosts.startChain(ctx)
-	} else {
+	case systemMesh:
 		err = l.hosts.startMesh(ctx, "--log-level", l.logLevel())
 	}
 	return img, errors.Join(err, l.hosts.startBusy())
@@ -167,7 +177,7 @@ func (l *labRun) play(ctx context.Context, img *testbed.Image) (c *clients, befo
 		before = l.usage()
 	})
 	for i, node := range l.script.Nodes {
-		if node.Arrives < 0 || l.opts.Chain && node.Seed {
+		if node.Arrives < 0 || l.opts.system() == systemChain && node.Seed {
 			continue
 		}
 		pulls.Go(func() {
@@ -176,10 +186,7 @@ func (l *labRun) play(ctx context.Context, img *testbed.Image) (c *clients, befo
 				return
 			}
 			host := l.hosts.all[i]
-			one := &testbed.Client{HTTP: host.HTTP, Mirror: host.Mirror, Parallel: l.scenario.Pull.Parallel}
-			if l.opts.Chain {
-				one.Mirror = host.Data
-			}
+			one := &testbed.Client{HTTP: host.HTTP, Mirror: l.source(host), Parallel: l.scenario.Pull.Parallel}
 			c.took[i], c.errs[i] = one.Pull(ctx, img)
 			c.done[i] = c.errs[i] == nil
 		})
@@ -188,6 +195,17 @@ func (l *labRun) play(ctx context.Context, img *testbed.Image) (c *clients, befo
 	over()
 	harm.Wait()
 	return c, before
+}
+
+// source returns the address from which a host's client pulls.
+func (l *labRun) source(h *host) string {
+	switch l.opts.system() {
+	case systemDirect:
+		return l.hosts.registry.Addr
+	case systemChain:
+		return h.Data
+	}
+	return h.Mirror
 }
 
 // firstArrival returns when the first client begins.
@@ -256,11 +274,8 @@ func (l *labRun) harm(k netsim.Strike, on bool) {
 func (l *labRun) result(ctx context.Context, img *testbed.Image, c *clients, into []count) *Result {
 	n := len(l.script.Nodes)
 	m := &netsim.Measured{
-		System: "lab", Image: img.Size, BySource: map[string]int64{}, Into: make([]int64, len(l.scenario.Zones)),
+		System: l.opts.system(), Image: img.Size, BySource: map[string]int64{}, Into: make([]int64, len(l.scenario.Zones)),
 		Took: make([]time.Duration, n), First: make([]time.Duration, n), Killed: make([]bool, n),
-	}
-	if l.opts.Chain {
-		m.System = "chain"
 	}
 	for i, host := range l.hosts.all {
 		m.Took[i], m.First[i], m.Killed[i] = -1, -1, host.killed()
@@ -271,7 +286,7 @@ func (l *labRun) result(ctx context.Context, img *testbed.Image, c *clients, int
 		if errors.As(c.errs[i], &wrong) {
 			m.WrongBytes += wrong.Bytes
 		}
-		if !m.Killed[i] && !l.opts.Chain {
+		if !m.Killed[i] && m.System == systemMesh {
 			l.addStatus(ctx, host, m)
 		}
 	}

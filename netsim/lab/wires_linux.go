@@ -14,10 +14,23 @@ import (
 	"github.com/meshd-project/meshd/netsim"
 )
 
-// registrySend limits how large the registry's send buffer for a connection can become. Without a
-// limit, the registry would count too much if clients die: it counts bytes in the buffer as
-// written, even if the client never gets them.
-const registrySend = "4096 65536 524288" // smallest, initial and largest size in bytes
+// Limits of the registry's send buffer for a connection, in bytes. The largest is Linux's default.
+const (
+	minRegistrySend = 512 << 10
+	maxRegistrySend = 4 << 20
+)
+
+// registrySend returns how large the registry's send buffer for a connection may become: enough to
+// fill the longest and fastest path. With more, the registry would count too much if clients die:
+// it counts bytes in the buffer as written, even if the client never gets them.
+func registrySend(s *netsim.Scenario, p *netsim.Script) int {
+	size := minRegistrySend
+	for _, n := range p.Nodes {
+		inFlight := float64(min(n.Down, s.Origin.Egress)) * 2 * p.ToOrigin[n.Zone].Seconds()
+		size = max(size, int(min(2*inFlight, maxRegistrySend))) // the kernel's overhead counts too
+	}
+	return size
+}
 
 const (
 	mtu       = 1500
@@ -63,7 +76,7 @@ func (w *wires) build(s *netsim.Scenario, p *netsim.Script) error {
 		}
 		inZone[n.Zone]++
 	}
-	if err := w.addRegistry(); err != nil {
+	if err := w.addRegistry(registrySend(s, p)); err != nil {
 		return fmt.Errorf("set up the registry: %w", err)
 	}
 	return nil
@@ -82,12 +95,13 @@ func (w *wires) addZone(z int) error {
 	return errors.Join(ns.up(bridge, gateway(z), 16), w.openTUN(ns, nil))
 }
 
-func (w *wires) addRegistry() error {
+func (w *wires) addRegistry(sendBuffer int) error {
 	var err error
 	if w.registry, err = newNamespace(); err != nil {
 		return err
 	}
-	return errors.Join(w.registry.set("ipv4/tcp_wmem", registrySend), w.openTUN(w.registry, registryAddress()))
+	sizes := fmt.Sprintf("4096 65536 %d", sendBuffer) // smallest, initial and largest
+	return errors.Join(w.registry.set("ipv4/tcp_wmem", sizes), w.openTUN(w.registry, registryAddress()))
 }
 
 // openTUN creates the device that connects a namespace with all other namespaces.

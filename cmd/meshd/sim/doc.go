@@ -2,9 +2,9 @@
 //
 // Results go to the standard output, as a table or as JSON. If the standard error is a terminal,
 // it shows a progress bar for runs that take longer than a second. Except for `meshd sim lab`, the
-// commands open no socket, and they write only the files of --plot and --record. When the context
+// commands open no socket, and they write only the files that flags ask for. When the context
 // ends, a run stops at once, and the results so far are printed.
 //
-// A command fails if a run stopped early, broke an invariant or missed a goal. For a mistake in a
-// scenario it returns a cli.UsageError.
+// A command fails if a run stopped early, broke an invariant or a promise, or missed a goal. For a
+// mistake in a scenario it returns a cli.UsageError.
 package sim

@@ -23,6 +23,7 @@ type labCommand struct {
 	engineFlags
 	Runs   int     `default:"1" help:"Run each scenario this many times in the lab and print the medians."`
 	Chain  bool    `default:"true" negatable:"" help:"Also run each scenario without faults with a chain of plain caching proxies, as a baseline (default: on)."`
+	Direct bool    `help:"Also run each scenario without faults with no mirror: all hosts pull from the registry."`
 	Sims   int     `default:"9" help:"Simulate each scenario with this many seeds and take the run with the median time (default ${default})."`
 	Slower float64 `default:"1" placeholder:"FACTOR" help:"Divide all rates of the scenario by this factor and stretch its times, for a slow or busy machine. Ratios to the bound hardly change."`
 	Rival  string  `enum:",spegel" default:"" placeholder:"spegel" help:"Compare meshd with this system, a caching proxy for each zone, and no mirror. containerd pulls the image, on all hosts but one, and then on that one."`
@@ -100,20 +101,27 @@ func (c *labCommand) pair(ctx context.Context, p *player, std cli.Streams, s *ne
 		return lab.Pair{}, err
 	}
 	pair := lab.Pair{Simulated: simulated}
-	pair.Measured, err = c.measure(ctx, std, s, false)
+	pair.Measured, err = c.measure(ctx, std, s, lab.Options{})
 	if err == nil && c.Chain && len(s.Faults) == 0 { // the chain breaks with each of its hosts
-		pair.Chain, err = c.measure(ctx, std, s, true)
+		pair.Chain, err = c.measure(ctx, std, s, lab.Options{Chain: true})
+	}
+	if err == nil && c.Direct && len(s.Faults) == 0 {
+		opts := c.options()
+		opts.System = "direct"
+		if pair.SimulatedDirect, err = s.Run(ctx, opts); err == nil {
+			pair.Direct, err = c.measure(ctx, std, s, lab.Options{Direct: true})
+		}
 	}
 	return pair, err
 }
 
-// measure runs a scenario in the lab, with a mesh or with the chain of proxies, and returns the
-// medians of all runs. If a run fails, it returns those of the earlier ones, nil if there are none.
-func (c *labCommand) measure(ctx context.Context, std cli.Streams, s *netsim.Scenario, chain bool) (*lab.Result, error) {
+// measure runs a scenario in the lab, with the system that opts names, and returns the medians of
+// all runs. If a run fails, it returns those of the earlier ones, nil if there are none.
+func (c *labCommand) measure(ctx context.Context, std cli.Streams, s *netsim.Scenario, opts lab.Options) (*lab.Result, error) {
+	opts.Progress = std.Err
 	var runs []*lab.Result
 	for i := range c.Runs {
-		opts := lab.Options{Progress: std.Err, Chain: chain}
-		if c.Logs != "" && !chain {
+		if c.Logs != "" && !opts.Chain && !opts.Direct {
 			opts.Logs = filepath.Join(c.Logs, fmt.Sprintf("%s-%d", fileName(s.Name), i+1))
 		}
 		r, err := c.run(ctx, s, opts)
@@ -163,8 +171,9 @@ func (c *labCommand) print(std cli.Streams, pairs []lab.Pair) error {
 				Simulated *netsim.Result `json:"simulator"`
 				Measured  *lab.Result    `json:"lab"`
 				Chain     *lab.Result    `json:"chain,omitempty"`
+				Direct    *lab.Result    `json:"direct,omitempty"`
 				Apart     []string       `json:"apart"`
-			}{p.Simulated, p.Measured, p.Chain, append([]string{}, p.Apart()...)}); err != nil {
+			}{p.Simulated, p.Measured, p.Chain, p.Direct, append([]string{}, p.Apart()...)}); err != nil {
 				return err
 			}
 		}
