@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"sync"
@@ -100,23 +101,36 @@ func (r *Reader) report() {
 		return
 	}
 	defer func() { r.reported, r.waits = r.off, nil }()
-	if r.pull == nil {
+	p := r.prefetched
+	switch {
+	case r.pull != nil:
+		r.pull.mu.Lock()
+		defer r.pull.mu.Unlock()
+		p = &r.pull.pieces
+	case p == nil:
 		r.delivery.Add(Supplier{Source: fromDisk}, r.off-r.reported, 0)
 		return
 	}
-	r.pull.mu.Lock()
-	defer r.pull.mu.Unlock()
-	p := &r.pull.pieces
 	for i := p.layout.Piece(r.reported); r.off > r.reported; i++ {
 		off, n := p.layout.Span(i)
 		if n == 0 || off >= r.off {
 			break
 		}
-		r.delivery.Add(p.supplier(i), min(off+n, r.off)-max(off, r.reported), 0)
+		r.delivery.Add(r.supplier(p, i), min(off+n, r.off)-max(off, r.reported), 0)
 	}
 	for _, w := range r.waits {
 		r.delivery.Add(p.supplier(w.piece), 0, w.took)
 	}
+}
+
+// supplier returns who has sent piece i of p. A piece that a prefetch has left on disk counts for
+// the one who sent it then.
+func (r *Reader) supplier(p *pieces, i swarm.PieceIndex) Supplier {
+	from := p.supplier(i)
+	if r.prefetched != nil && (r.pull == nil || from.Source == fromDisk) {
+		return cmp.Or(r.prefetched.supplier(i), Supplier{Source: fromDisk})
+	}
+	return from
 }
 
 // supplier returns who has sent a piece.

@@ -56,6 +56,7 @@
 // Needed less often:
 //
 //	todisk.go       Fetch: onto the disk, without a reader
+//	prefetch.go     Prefetch: onto the disk, for a client that is expected soon
 //	origins.go      where a pull's blob can be read, and which origin is to blame
 //	unsized.go      an origin that does not tell a blob's size
 //	partials.go     share incomplete blobs that no client wants

@@ -48,6 +48,7 @@ type Exchange struct {
 	speeds     peerSpeeds          // of peers that send pieces
 	uploads    uploads             // requests of peers that wait for the core's decision
 	searches   *semaphore.Weighted // searches for providers
+	prefetches prefetches          // blobs that clients are expected to open
 	disk       diskHealth          // whether the store takes blobs
 
 	wholeOnly *lru.Cache[peer.ID, time.Time] // peers that sent wrong blocks, and when (arrival.go)

@@ -46,8 +46,9 @@ type Want struct {
 	// blob without Sparse. Size has to be known.
 	Sparse bool
 
-	toDisk  bool       // set by Fetch, which needs the blob in the store
-	waiting trace.Span // of the client
+	toDisk   bool       // set by Fetch and Prefetch, which need the blob in the store
+	prefetch bool       // set by Prefetch
+	waiting  trace.Span // of the client
 }
 
 // isPart reports whether less than the whole blob is wanted.
@@ -73,8 +74,9 @@ type Handle struct {
 	size int64
 	want Want // without its credentials
 
-	delivery *Delivery     // nil if nobody wants to know
-	waited   time.Duration // until bytes could be expected; the first reader reports it
+	delivery   *Delivery     // nil if nobody wants to know
+	prefetched *pieces       // where the pieces came from that Prefetch brought for this client, or nil
+	waited     time.Duration // until bytes could be expected; the first reader reports it
 
 	last *Reader // of WriteRange
 
@@ -104,7 +106,7 @@ func (x *Exchange) Open(ctx context.Context, w Want) (*Handle, error) {
 		if err != nil {
 			return nil, err
 		}
-		h.delivery = delivery
+		h.delivery, h.prefetched = delivery, x.prefetches.opened(w.name())
 		if h.pull == nil {
 			return h, nil
 		}
@@ -234,6 +236,11 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
 		NoSeeds: w.NoSeeds || w.isScoped(), Sparse: w.Sparse,
 	}
+	if w.prefetch {
+		h.placeholder = 0
+		x.post(wanted)
+		return h, nil
+	}
 	// If the store has no room, the core hears of it at once, and gives up a blob without readers.
 	x.post(inTurn{wanted, swarm.Reading{Digest: w.Digest, Reader: h.placeholder, Off: w.Off, End: w.end()}})
 	return h, nil
@@ -316,7 +323,10 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 	r := &Reader{
 		x: h.x, pull: h.pull, blob: h.blob, size: h.size, part: h.want.isPart() && n < h.size,
 		start: off, off: off, end: off + n, closed: make(chan struct{}),
-		delivery: h.delivery, reported: off,
+		delivery: h.delivery, prefetched: h.prefetched, reported: off,
+	}
+	if h.prefetched != nil && h.prefetched.size != h.size {
+		r.prefetched = nil
 	}
 	if h.pull != nil {
 		r.pieceSize = swarm.LayoutOf(h.size).PieceSize

@@ -12,6 +12,8 @@ import (
 
 // origins has the places from which a pull can read its blob, and how reading them went.
 type origins struct {
+	firstFailure chan struct{} // closed when failures gets its first entry
+
 	mu          sync.Mutex
 	named       swarm.OriginRef            // by the last client, or by the core
 	credentials map[swarm.OriginRef]string // of local clients; "" for anonymous ones
@@ -80,6 +82,7 @@ func (o *origins) failed(d digest.Digest, ref swarm.OriginRef, kind swarm.Origin
 	}
 	if o.failures == nil {
 		o.failures = make(map[swarm.OriginRef]int)
+		close(o.firstFailure)
 	}
 	o.failures[ref]++
 	return o.best(ref) != ref

@@ -110,7 +110,7 @@ func newPull(d digest.Digest, previous *pull) *pull {
 		changed: make(chan struct{}), arrivals: make(map[swarm.PieceIndex]*arrival),
 		pieces: pieces{size: -1},
 		disk:   diskBlob{openSize: -1, writes: make(map[swarm.PieceIndex]chan struct{})},
-		users:  users{refs: 1},
+		users:  users{refs: 1}, origins: origins{firstFailure: make(chan struct{})},
 	}
 	p.keeper = onDisk{p}
 	return p

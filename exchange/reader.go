@@ -56,9 +56,10 @@ type Reader struct {
 	arriving *arrival // the piece at the offset, if only some of its blocks are here
 	blocks   []byte   // holds bytes of such blocks while they are sent
 
-	delivery *Delivery // gets the reports of the reader
-	reported int64     // bytes before this offset were reported
-	waits    []pieceWait
+	delivery   *Delivery // gets the reports of the reader
+	prefetched *pieces   // as in Handle
+	reported   int64     // bytes before this offset were reported
+	waits      []pieceWait
 
 	fileMu sync.Mutex
 	file   *os.File // nil until it is needed, and after Close
@@ -177,7 +178,7 @@ func (r *Reader) advance(n int64, err error) error {
 	if n > 0 {
 		r.delivered = true
 		r.x.counters.clients.Add(n)
-		if r.pull == nil {
+		if r.pull == nil && r.prefetched == nil {
 			r.x.counters.in.disk.Add(n)
 		}
 	}

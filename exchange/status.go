@@ -23,6 +23,11 @@ type Status struct {
 	Quarantined    []Quarantined `json:"quarantined"`
 	StreamedBytes  int64         `json:"streamed_bytes"`     // delivered to local readers from memory, and not stored
 	NotKept        *Shortage     `json:"not_kept,omitempty"` // why blobs are not stored; absent while they are
+
+	// PrefetchedBytes came before a client opened their blob. They are counted when a client opens
+	// it, or when none is expected any more: then they are PrefetchedUnusedBytes too.
+	PrefetchedBytes       int64 `json:"prefetched_bytes"`
+	PrefetchedUnusedBytes int64 `json:"prefetched_unused_bytes"`
 }
 
 // Sources has the number of bytes for each place that they came from or went to.
@@ -81,6 +86,7 @@ func (x *Exchange) Status() Status {
 		Pulls:          []Pull{},
 		Quarantined:    x.quarantine.list(),
 	}
+	st.PrefetchedBytes, st.PrefetchedUnusedBytes = x.prefetches.counts()
 	for _, p := range x.pulls.list() {
 		if shared, _ := p.users.sharing(); !shared {
 			st.Pulls = append(st.Pulls, p.status())

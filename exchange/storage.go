@@ -104,6 +104,10 @@ func (x *Exchange) openBlob(a swarm.OpenBlob) {
 			x.closeShared()
 			have, err = x.openPartial(p, a.Size)
 		}
+		if errors.Is(err, store.ErrNoSpace) && !p.users.onlyPrefetched() {
+			x.endPrefetches()
+			have, err = x.openPartial(p, a.Size)
+		}
 		if errors.Is(err, store.ErrComplete) && x.useStored(p) {
 			x.post(swarm.Held{Digest: p.digest, Size: p.pieces.size, Have: swarm.FullBitmap(p.pieces.layout.Pieces())})
 			return

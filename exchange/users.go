@@ -8,14 +8,16 @@ import (
 
 // users knows for whom a pull and its files stay open.
 type users struct {
-	mu       sync.Mutex // guards the fields below
-	refs     int        // handles, uploads under way, and the pull itself until it has finished
-	clients  int        // handles that will be read, as opposed to those of Fetch
-	readers  int
-	lastID   uint64      // the last number given to a reader
-	priority swarm.Class // the highest that a client asked for
-	shared   bool        // open for peers alone: no client wants the blob (partials.go)
-	closed   bool        // takes no clients any more: those that come now need another pull
+	mu         sync.Mutex // guards the fields below
+	refs       int        // handles, uploads under way, and the pull itself until it has finished
+	clients    int        // handles that will be read, as opposed to those of Fetch
+	prefetches int        // handles of Prefetch
+	needed     bool       // there is or was a handle other than those
+	readers    int
+	lastID     uint64      // the last number given to a reader
+	priority   swarm.Class // the highest that a client asked for
+	shared     bool        // open for peers alone: no client wants the blob (partials.go)
+	closed     bool        // takes no clients any more: those that come now need another pull
 }
 
 // join adds the handle of a client, and returns a number for its made-up reader. ok is false if the
@@ -32,6 +34,11 @@ func (u *users) join(w Want) (reader uint64, ok bool) {
 	if !w.toDisk {
 		u.clients++
 	}
+	if w.prefetch {
+		u.prefetches++
+	} else {
+		u.needed = true
+	}
 	u.priority = max(u.priority, w.Class)
 	return u.lastID, true
 }
@@ -43,6 +50,23 @@ func (u *users) leave(w Want) {
 	if !w.toDisk {
 		u.clients--
 	}
+	if w.prefetch {
+		u.prefetches--
+	}
+}
+
+// onlyPrefetched reports whether prefetches want the blob, and nobody else on this node has.
+func (u *users) onlyPrefetched() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.prefetches > 0 && !u.needed
+}
+
+// noneLeft reports whether no client and no prefetch has a handle.
+func (u *users) noneLeft() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.clients == 0 && u.prefetches == 0
 }
 
 // addReader adds a reader and returns its number.
@@ -94,6 +118,11 @@ func (u *users) closeUnused() bool { return u.closeIf(func() bool { return u.ref
 // closeShared does what closeUnused does, but only for a shared pull.
 func (u *users) closeShared() bool {
 	return u.closeIf(func() bool { return u.shared && u.refs == 1 })
+}
+
+// closePrefetched does what close does, but only if onlyPrefetched is true.
+func (u *users) closePrefetched() bool {
+	return u.closeIf(func() bool { return u.prefetches > 0 && !u.needed })
 }
 
 func (u *users) closeIf(unneeded func() bool) bool {

@@ -128,6 +128,14 @@ func (s *Store) Fits(size int64) error {
 	return err
 }
 
+// HasRoom reports whether size more bytes fit without evicting anything.
+func (s *Store) HasRoom(size int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	over, _, err := s.excessBytes(newBlob(size))
+	return err == nil && over <= 0
+}
+
 // planEviction returns the entries that have to be evicted before there is room for need: none if
 // there is already, else enough to reach Config.LowWater and Config.FreeTarget. If evicting
 // everything unused is not enough, it returns all of that with ErrNoSpace. Store.mu must be held.
