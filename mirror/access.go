@@ -37,6 +37,8 @@ import (
 //     another registry that claims to have its digest. A manifest in another repository does not
 //     give access either, because registries may accept manifests unchecked: the registry has to
 //     confirm a private blob itself once.
+//   - A blob is prefetched only for a caller with a fresh grant, and with the credentials that the
+//     caller's own request would use. That gives no access: the request is checked when it comes.
 //
 // All of this is in memory only and bounded. Credentials are kept as salted hashes. An access is
 // safe for concurrent use.
@@ -169,6 +171,21 @@ func (a *access) blobCredentials(ctx context.Context, c caller, d digest.Digest,
 		return ""
 	}
 	return holder.auth
+}
+
+// prefetchWant returns what the caller's request for a blob would ask of the mesh. ok is false if
+// that takes a question to the registry. A prefetch asks none, because a refusal or an outage would
+// be cached and then hit the caller's own requests.
+func (a *access) prefetchWant(c caller, d digest.Digest) (want BlobWant, ok bool) {
+	g, ok := a.freshGrant(c, d)
+	if !ok || a.away(c.ref) {
+		return BlobWant{}, false
+	}
+	want = BlobWant{Ref: c.ref, Digest: d, Size: g.sizeHint()}
+	if !a.isPublic(c, func() (bool, error) { ok = false; return false, errAway }) {
+		want.Authorization = c.auth
+	}
+	return want, ok
 }
 
 // allow returns a grant if the caller may read d, or the reason why not. ask puts the question to

@@ -34,6 +34,9 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 		}
 		return d.send(w, size, nil)
 	}
+	served := false // stays so if the connection is cut
+	d.followed = m.prefetcher.follow(r, rq)
+	defer func() { d.followed.end(served) }()
 	g, err := m.access.allowBlob(r.Context(), rq.caller, rq.digest)
 	if err != nil {
 		return err
@@ -42,6 +45,7 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 	if m.registryMayHelp(r, rq.ref, err) {
 		err = d.sendFromRegistry(w, err)
 	}
+	served = err == nil
 	return err
 }
 
@@ -52,6 +56,7 @@ type delivery struct {
 	r  *http.Request
 	rq request
 
+	followed partRequest
 	want     BlobWant
 	Blob               // nil until it is open
 	direct   bool      // Blob is read from the registry
@@ -82,11 +87,9 @@ func (d *delivery) send(w http.ResponseWriter, size int64, open func() (Blob, er
 
 // openMesh opens the blob in the mesh. The client may read it by the grant g.
 func (d *delivery) openMesh(g grant) (Blob, error) {
-	ctx, rq, size := d.r.Context(), d.rq, g.size
-	if g.confirmed && size <= maxPage {
-		size = -1 // it may be that of an error page; the mesh finds out
-	}
+	ctx, rq, size := d.r.Context(), d.rq, g.sizeHint()
 	d.want = BlobWant{Ref: rq.ref, Digest: rq.digest, Size: size, Authorization: d.m.access.blobCredentials(ctx, rq.caller, rq.digest, g)}
+	d.followed.allowed() // only now is it known whether the repository is public
 	d.want.Off, d.want.Len = wantedPart(d.r.Header, rq.digest, size)
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
 	opening, cancel := context.WithDeadline(ctx, d.deadline)

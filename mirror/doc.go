@@ -22,6 +22,7 @@
 //	  Answer.Send     mirror/send  answers with the blob, or with ranges of it, while it arrives:
 //	    openMesh      blob.go
 //	      blobCredentials          with which credentials does the mesh get it?
+//	      allowed     prefetch.go  from the second layer on, the layers above are prefetched
 //	      Blobs.Open               finds it on disk, at peers or at the registry (node/mirror.go)
 //	      confirmBlob access.go    has the registry confirmed that the repository has a private blob?
 //	    WriteRange    blob.go      writes it, and watches for stalls
@@ -33,7 +34,7 @@
 // # Files in reading order
 //
 //	interfaces.go   what the mirror needs: Blobs (the mesh), Documents (manifests on disk), Peers
-//	                (manifests in the mesh); package node implements them
+//	                (manifests in the mesh), Prefetcher; package node implements them
 //	registries.go   questions to registries, by the client in seed/origin
 //	mirror.go       Mirror, and the path of a request
 //	request.go      parse and check a request; path.go and upstream.go have the grammar
@@ -46,6 +47,8 @@
 //	away.go         what other nodes know about tags and public images
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
 //	fallback.go     blobs that the mesh does not deliver, from the registry
+//	prefetch.go     fetch the upper layers of an image before the client requests them, and the
+//	                rules for that; layers.go finds them in a manifest
 //	list.go         tags and referrers
 //	push.go         pushes and deletions
 //	login.go        the token endpoint and challenges; token.go encrypts the tokens; logins.go says which
@@ -147,7 +150,7 @@
 // last of its clients leaves, unless it has run for some seconds: then it goes on for a minute, for the
 // next client (origin.Calls). To stop, call [Mirror.Drain] (new pulls get 503), [Mirror.Finish]
 // (waits for the others), then the server's Shutdown, then [Mirror.Close] (cancels open questions and
-// waits for them).
+// prefetches, and waits for them).
 //
 // # What it refuses
 //

@@ -34,6 +34,14 @@ func (g grant) holder(c caller) caller {
 	return c
 }
 
+// sizeHint returns the size to tell the mesh, or -1.
+func (g grant) sizeHint() int64 {
+	if g.confirmed && g.size <= maxPage {
+		return -1 // it may be that of an error page; the mesh finds out
+	}
+	return g.size
+}
+
 // grants remembers what the registries let each caller read. It is bounded and safe for concurrent
 // use.
 type grants struct {

@@ -46,6 +46,17 @@ type Blobs interface {
 	Stat(d digest.Digest) (size int64, ok bool)
 }
 
+// Prefetcher fetches blobs that clients are expected to request. Implementations are safe for
+// concurrent use.
+type Prefetcher interface {
+	// HasRoom reports whether the cache can hold all these blobs without evicting any other.
+	HasRoom(wants []BlobWant) bool
+	// Prefetch begins to bring a blob onto the disk, behind those that clients wait for. ctx ends
+	// when the client is not expected any more. The caller calls wait, which returns when the blob
+	// is on disk, the fetch has failed, or ctx has ended.
+	Prefetch(ctx context.Context, want BlobWant) (wait func() error)
+}
+
 // Blob is an open blob, complete or still arriving. Its size is known.
 type Blob = send.Content
 

@@ -33,6 +33,8 @@ type Mirror struct {
 	stats     *counters
 	requests  *share.Slots // by registry and repository
 	drain     drain
+
+	prefetcher *prefetcher
 }
 
 // New returns a mirror that uses the given mesh, manifests on disk and registries. New starts
@@ -51,6 +53,7 @@ func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
 			asks:    origin.NewCalls[hash, document](),
 		},
 	}
+	m.prefetcher = newPrefetcher(a)
 	a.renew = m.manifests.renew
 	return m
 }
@@ -58,10 +61,11 @@ func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
 // UsePeers makes the mirror get manifests from other nodes. Call it before the mirror serves clients.
 func (m *Mirror) UsePeers(p Peers) { m.manifests.peers = p }
 
-// Close cancels the questions to registries and waits until their goroutines have ended. Call it
-// after the server has stopped.
+// Close cancels the prefetches and the questions to registries, and waits until their goroutines
+// have ended. Call it after the server has stopped.
 func (m *Mirror) Close() error {
 	m.Drain()
+	m.prefetcher.close()
 	m.access.asks.Close()
 	m.manifests.asks.Close()
 	m.lists.Close()

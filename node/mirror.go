@@ -36,6 +36,7 @@ func (n *node) openMirror() error {
 		registries.Trace = n.askRegistry
 	}
 	n.mirror = mirror.New(n.mirrorConfig(), mesh, manifests{n.store}, registries)
+	n.mirror.UsePrefetcher(mesh)
 	n.onClose(n.mirror.Close)
 	n.mirror.Restore(slices.DeleteFunc(n.savedTags(), isHubTag))
 	n.tags = tags.New(tags.Config{Trusted: n.tagPeers, Lookup: n.lookupTag}, n.host)
@@ -80,7 +81,8 @@ func registryRef(o swarm.OriginRef) origin.Ref {
 	return origin.Ref{Registry: o.Registry, Repository: wire.WithCapitals(o.Repository)}
 }
 
-// mirrorBlobs fetches blobs through the exchange. It implements mirror.Blobs.
+// mirrorBlobs fetches blobs through the exchange. It implements mirror.Blobs and
+// mirror.Prefetcher.
 type mirrorBlobs struct {
 	exchange  *exchange.Exchange
 	search    *searchWait
@@ -93,10 +95,7 @@ func (b mirrorBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, 
 			return nil, err
 		}
 	}
-	want := exchange.Want{
-		Digest: w.Digest, Size: w.Size, Authorization: w.Authorization, Class: swarm.Foreground,
-		Origin: originRef(w.Ref), Granted: true,
-	}
+	want := wholeBlob(w)
 	if w.Len > 0 {
 		want.Off, want.End = w.Off, w.Off+w.Len
 		want.Sparse = !b.rangeRest && w.Len < wholeFrom
@@ -112,6 +111,29 @@ func (b mirrorBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, 
 }
 
 func (b mirrorBlobs) Stat(d digest.Digest) (int64, bool) { return b.exchange.Stat(d) }
+
+func (b mirrorBlobs) HasRoom(wants []mirror.BlobWant) bool {
+	whole := make([]exchange.Want, len(wants))
+	for i, w := range wants {
+		whole[i] = wholeBlob(w)
+	}
+	return b.exchange.HasRoom(whole)
+}
+
+func (b mirrorBlobs) Prefetch(ctx context.Context, w mirror.BlobWant) (wait func() error) {
+	if err := b.search.wait(ctx); err != nil {
+		return func() error { return err }
+	}
+	return b.exchange.Prefetch(ctx, wholeBlob(w))
+}
+
+// wholeBlob returns what the exchange is asked for if a client wants all of a blob.
+func wholeBlob(w mirror.BlobWant) exchange.Want {
+	return exchange.Want{
+		Digest: w.Digest, Size: w.Size, Authorization: w.Authorization, Class: swarm.Foreground,
+		Origin: originRef(w.Ref), Granted: true,
+	}
+}
 
 // mirrorBlob implements mirror.Blob.
 type mirrorBlob struct{ *exchange.Handle }

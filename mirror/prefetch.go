@@ -1,0 +1,320 @@
+package mirror
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
+
+const (
+	// prefetchFrom is how many layers of an image a client has to request before others are
+	// prefetched. After the first one it may want no more.
+	prefetchFrom = 2
+	// maxPrefetches is how many layers the node prefetches at a time, for all clients together.
+	maxPrefetches = 12
+	// prefetchIdle is how long a client may request nothing of an image before it counts as gone.
+	prefetchIdle = 10 * time.Second
+	// maxImagePulls is how many manifests are remembered, each with up to maxLayers layers.
+	maxImagePulls = 128
+)
+
+// prefetcher fetches the upper layers of images while clients pull the lower ones. Clients request
+// a few layers at a time and pay round trips for each. The rules:
+//
+//   - A client is an address, a User-Agent, credentials and a repository. It has read the manifest
+//     of an image here, and has requested prefetchFrom whole layers of it.
+//   - The layers above the highest one that it has requested are fetched, the lowest first. It
+//     has those that it skipped.
+//   - While its requests also fit another image whose manifest it has read, only the layers of
+//     both are fetched.
+//   - A layer is fetched only with a fresh grant (access.prefetchWant), and only if the cache has
+//     room for the rest of the image without evicting anything.
+//   - After a prefetch has failed, no other one begins for that pull.
+//   - All prefetches end when a request of the client fails or is aborted, when it requests a range,
+//     as lazy pullers do, or after prefetchIdle without a request.
+//
+// It is safe for concurrent use.
+type prefetcher struct {
+	mesh    Prefetcher // nil: nothing is prefetched
+	access  *access
+	slots   chan struct{} // one element for each running prefetch
+	workers sync.WaitGroup
+
+	mu     sync.Mutex   // guards the fields below, and what changes in each imagePull
+	pulls  []*imagePull // the oldest first
+	closed bool
+}
+
+// imagePull is an image whose manifest a client has read, and what it has requested since.
+type imagePull struct {
+	imageParts
+	client   hash
+	manifest digest.Digest
+	ctx      context.Context // ends when the client has left
+	cancel   context.CancelFunc
+	planned  chan struct{} // tells prefetcher.run that the plan has changed
+	idle     *time.Timer
+
+	requested map[digest.Digest]bool // layers
+	hasConfig bool                   // the client has requested the config
+	active    int                    // requests that are being answered
+	last      time.Time              // when the last request ended
+	plan      []part                 // layers to prefetch, the lowest first
+	begun     map[digest.Digest]bool // prefetches; nil until prefetcher.run is started
+	failed    bool                   // one of them has failed
+}
+
+func newPrefetcher(a *access) *prefetcher {
+	return &prefetcher{access: a, slots: make(chan struct{}, maxPrefetches)}
+}
+
+// UsePrefetcher makes the mirror fetch layers before clients request them. Call it before the
+// mirror serves clients.
+func (m *Mirror) UsePrefetcher(mesh Prefetcher) { m.prefetcher.mesh = mesh }
+
+// clientOf returns who has sent a request.
+func (p *prefetcher) clientOf(r *http.Request, c caller) hash {
+	host, _, _ := net.SplitHostPort(r.RemoteAddr)
+	return p.access.hasher.sum("client", host, r.UserAgent(), c.auth, c.ref.Registry, c.ref.Repository)
+}
+
+// remember notes that a client has got a manifest.
+func (p *prefetcher) remember(r *http.Request, c caller, doc document) {
+	if p.mesh == nil {
+		return
+	}
+	parts, ok := imagePartsOf(doc.data)
+	if !ok || len(parts.layers) < prefetchFrom {
+		return
+	}
+	client := p.clientOf(r, c)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return
+	}
+	for _, pull := range p.pulls {
+		if pull.client == client && pull.manifest == doc.digest {
+			pull.touch()
+			return
+		}
+	}
+	if len(p.pulls) >= maxImagePulls {
+		p.forgetClient(p.pulls[0].client)
+	}
+	pull := &imagePull{
+		imageParts: parts, client: client, manifest: doc.digest, last: time.Now(),
+		planned: make(chan struct{}, 1), requested: make(map[digest.Digest]bool),
+	}
+	pull.ctx, pull.cancel = context.WithCancel(context.Background())
+	pull.idle = time.AfterFunc(prefetchIdle, p.forgetIdle)
+	p.pulls = append(p.pulls, pull)
+}
+
+// touch restarts the time after which the client counts as gone. The caller holds prefetcher.mu.
+func (pull *imagePull) touch() {
+	if pull.ctx.Err() == nil {
+		pull.last = time.Now()
+		pull.idle.Reset(prefetchIdle)
+	}
+}
+
+// forget ends and removes the pulls for which gone is true. The caller holds p.mu.
+func (p *prefetcher) forget(gone func(*imagePull) bool) {
+	p.pulls = slices.DeleteFunc(p.pulls, func(pull *imagePull) bool {
+		if !gone(pull) {
+			return false
+		}
+		pull.cancel()
+		pull.idle.Stop()
+		return true
+	})
+}
+
+// forgetClient forgets all images of a client. If some stayed, they could be mistaken for the one
+// that it pulls. The caller holds p.mu.
+func (p *prefetcher) forgetClient(client hash) {
+	p.forget(func(pull *imagePull) bool { return pull.client == client })
+}
+
+func (p *prefetcher) forgetIdle() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forget(func(pull *imagePull) bool { return pull.active == 0 && time.Since(pull.last) >= prefetchIdle })
+}
+
+// close ends all prefetches and waits for them.
+func (p *prefetcher) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.forget(func(*imagePull) bool { return true })
+	p.mu.Unlock()
+	p.workers.Wait()
+}
+
+// partRequest is a GET of a blob, as the prefetcher follows it.
+type partRequest struct {
+	p      *prefetcher
+	caller caller
+	digest digest.Digest
+	pulls  []*imagePull // of the client's images that have the blob
+}
+
+// follow notes the beginning of a GET of a blob. The caller calls end on the result.
+func (p *prefetcher) follow(r *http.Request, rq request) partRequest {
+	q := partRequest{p: p, caller: rq.caller, digest: rq.digest}
+	client := p.clientOf(r, rq.caller)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, pull := range p.pulls {
+		if pull.client == client && (pull.config == rq.digest || pull.hasLayer(rq.digest)) {
+			pull.active++
+			q.pulls = append(q.pulls, pull)
+		}
+	}
+	if len(q.pulls) > 0 && r.Header.Get("Range") != "" {
+		p.forgetClient(client)
+	}
+	return q
+}
+
+// allowed notes that the client may read the blob, and begins the prefetches that follow from that.
+func (q partRequest) allowed() {
+	q.p.mu.Lock()
+	defer q.p.mu.Unlock()
+	for _, pull := range q.pulls {
+		if pull.config == q.digest {
+			pull.hasConfig = true
+		} else {
+			pull.requested[q.digest] = true
+		}
+	}
+	for _, pull := range q.pulls {
+		if len(pull.requested) < prefetchFrom || pull.ctx.Err() != nil {
+			continue
+		}
+		pull.makePlan(q.p.pulls)
+		if pull.begun == nil {
+			pull.begun = make(map[digest.Digest]bool)
+			q.p.workers.Go(func() { q.p.run(pull, q.caller) })
+		}
+		select {
+		case pull.planned <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// end notes the end of the request. served is false if it has failed or the client has left.
+func (q partRequest) end(served bool) {
+	q.p.mu.Lock()
+	defer q.p.mu.Unlock()
+	for _, pull := range q.pulls {
+		pull.active--
+		pull.touch()
+		if !served && pull.ctx.Err() == nil {
+			q.p.forgetClient(pull.client)
+		}
+	}
+}
+
+// makePlan chooses the layers to prefetch. all are the pulls of all clients. The caller holds
+// prefetcher.mu.
+func (pull *imagePull) makePlan(all []*imagePull) {
+	above := len(pull.layers)
+	for above > 0 && !pull.requested[pull.layers[above-1].digest] {
+		above--
+	}
+	pull.plan = slices.Clone(pull.layers[above:])
+	for _, other := range all {
+		if other != pull && pull.mayBeFor(other) {
+			pull.plan = slices.DeleteFunc(pull.plan, func(l part) bool { return !other.hasLayer(l.digest) })
+		}
+	}
+}
+
+// mayBeFor reports whether the requests that the pull has seen may just as well be for another
+// image.
+func (pull *imagePull) mayBeFor(other *imagePull) bool {
+	if other.client != pull.client || pull.hasConfig && !other.hasConfig {
+		return false
+	}
+	for d := range pull.requested {
+		if !other.requested[d] {
+			return false
+		}
+	}
+	return true
+}
+
+// run begins the prefetches of a pull, one after the other, until the client has left.
+func (p *prefetcher) run(pull *imagePull, c caller) {
+	for {
+		select {
+		case p.slots <- struct{}{}:
+		case <-pull.ctx.Done():
+			return
+		}
+		if p.beginNext(pull, c) {
+			continue
+		}
+		<-p.slots
+		select {
+		case <-pull.planned:
+		case <-pull.ctx.Done():
+			return
+		}
+	}
+}
+
+// beginNext begins to prefetch the next layer of the plan, and frees a slot when that has ended. It
+// returns false if there is nothing to begin now.
+func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
+	layer, needed, ok := p.next(pull)
+	if !ok {
+		return false
+	}
+	want, ok := p.access.prefetchWant(c, layer)
+	if !ok {
+		return false
+	}
+	wants := make([]BlobWant, len(needed))
+	for i, l := range needed {
+		wants[i] = BlobWant{Ref: c.ref, Digest: l.digest, Size: l.size, Authorization: want.Authorization}
+	}
+	if !p.mesh.HasRoom(wants) {
+		return false
+	}
+	p.mu.Lock()
+	pull.begun[layer] = true
+	p.mu.Unlock()
+	wait := p.mesh.Prefetch(pull.ctx, want)
+	p.workers.Go(func() {
+		defer func() { <-p.slots }()
+		if err := wait(); err != nil && pull.ctx.Err() == nil {
+			log.Debugw("prefetch failed", "blob", layer, "ref", c.ref.String(), "err", err)
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			pull.failed = true
+		}
+	})
+	return true
+}
+
+// next returns the layer to prefetch next, and all layers that the cache has to hold for the
+// client. ok is false if there is none.
+func (p *prefetcher) next(pull *imagePull) (layer digest.Digest, needed []part, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.IndexFunc(pull.plan, func(l part) bool { return !pull.begun[l.digest] })
+	if i < 0 || pull.failed || pull.ctx.Err() != nil {
+		return "", nil, false
+	}
+	lowest := slices.IndexFunc(pull.layers, func(l part) bool { return pull.requested[l.digest] })
+	return pull.plan[i].digest, pull.layers[lowest:], true
+}
