@@ -75,7 +75,7 @@ type Handle struct {
 	want Want // without its credentials
 
 	delivery   *Delivery     // nil if nobody wants to know
-	prefetched *pieces       // where the pieces came from that Prefetch brought for this client, or nil
+	prefetched *pieces       // who sent the pieces that Prefetch has brought, or nil
 	waited     time.Duration // until bytes could be expected; the first reader reports it
 
 	last *Reader // of WriteRange

@@ -10,7 +10,7 @@ import (
 type users struct {
 	mu         sync.Mutex // guards the fields below
 	refs       int        // handles, uploads under way, and the pull itself until it has finished
-	clients    int        // handles that will be read, as opposed to those of Fetch
+	clients    int        // handles that will be read, as opposed to those of Fetch and Prefetch
 	prefetches int        // handles of Prefetch
 	needed     bool       // there is or was a handle other than those
 	readers    int

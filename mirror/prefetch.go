@@ -35,8 +35,8 @@ const (
 //   - A layer is fetched only with a fresh grant (access.prefetchWant), and only if the cache has
 //     room for the rest of the image without evicting anything.
 //   - After a prefetch has failed, no other one begins for that pull.
-//   - All prefetches end when a request of the client fails or is aborted, when it requests a range,
-//     as lazy pullers do, or after prefetchIdle without a request.
+//   - All prefetches end when a request of the client fails or is aborted, when it requests a
+//     range, as lazy pullers do, or after prefetchIdle without a request.
 //
 // It is safe for concurrent use.
 type prefetcher struct {
