@@ -17,6 +17,7 @@ services:
     environment:
       MESHD_BOOTSTRAP: ${BOOTSTRAP:-}
       MESHD_ZONE: ${ZONE:-}
+      MESHD_ADVERTISE_ADDR: ${ADVERTISE_ADDR:-}   # only if other hosts are to use one certain address of this one
     volumes:
       - blobs:/var/lib/meshd
       - ./mesh.key:/run/secrets/mesh.key:ro   # chown 65532 mesh.key; chmod 600 mesh.key

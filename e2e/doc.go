@@ -3,6 +3,7 @@
 // Each folder tests one subject:
 //
 //	mesh      pulls through many nodes, ranges, restarts, rate limits
+//	networks  NAT, firewalls, new addresses, dead hosts and splits, in network namespaces
 //	clients   dockerd, containerd, podman, buildah, skopeo, crane, regctl, oras-go and curl:
 //	          pull, push, login, proxy, `meshd setup`
 //	security  private images, refused requests, change of the mesh key, revoked nodes

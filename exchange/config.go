@@ -25,6 +25,9 @@ type Config struct {
 	// Transport carries pieces between nodes. From New on the Exchange owns it and closes it.
 	Transport Transport
 
+	// Network knows more ways to members than their data address. Default nil: there are none.
+	Network Network
+
 	// Plaintext allows unencrypted pieces, sent by sendfile, between two nodes that both set it.
 	// All other nodes get pieces over TLS. Whoever can watch the network can read unencrypted
 	// pieces, but cannot change them unnoticed.
@@ -100,6 +103,13 @@ func (c Config) withDefaults() Config {
 
 // Transport is the network under the data port.
 type Transport = dataport.Transport
+
+// Network knows how members can be reached, and whether they are alive.
+type Network interface {
+	dataport.Routes
+	// Unanswered is told of a peer that has sent nothing after a message to it. It does not wait.
+	Unanswered(peer.ID)
+}
 
 // TCP is the Transport between hosts.
 type TCP = dataport.TCP

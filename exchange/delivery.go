@@ -12,8 +12,8 @@ import (
 
 // Supplier is one from whom a client's bytes came.
 type Supplier struct {
-	Source string  // disk, zone, other_zone, origin; "" while nobody has sent the bytes
-	Peer   peer.ID // with zone and other_zone
+	Source string  // disk, zone, other_zone, origin; "" while nobody has sent the bytes; see also waits.go
+	Peer   peer.ID // with zone, other_zone and no_answer
 }
 
 // Supply is what a supplier has sent, and how long the client had to wait for it.
@@ -78,6 +78,7 @@ func (d *Delivery) Open(at time.Time) {
 // pieceWait is how long a reader has waited for a piece.
 type pieceWait struct {
 	piece swarm.PieceIndex
+	since time.Time
 	took  time.Duration
 }
 
@@ -91,7 +92,7 @@ func (r *Reader) waited(took time.Duration) {
 		r.waits[n-1].took += took
 		return
 	}
-	r.waits = append(r.waits, pieceWait{i, took})
+	r.waits = append(r.waits, pieceWait{i, time.Now().Add(-took), took})
 }
 
 // report adds what the reader has delivered since the last report to the client's Delivery.
@@ -115,7 +116,7 @@ func (r *Reader) report() {
 		r.delivery.Add(p.supplier(i), min(off+n, r.off)-max(off, r.reported), 0)
 	}
 	for _, w := range r.waits {
-		r.delivery.Add(p.supplier(w.piece), 0, w.took)
+		bookWait(r.delivery, w, p.supplier(w.piece), r.pull.originAsked.Load(), r.x.lost.Load())
 	}
 }
 

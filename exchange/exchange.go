@@ -52,6 +52,8 @@ type Exchange struct {
 
 	wholeOnly *lru.Cache[peer.ID, time.Time] // peers that sent wrong blocks, and when (arrival.go)
 
+	lost atomic.Pointer[lostPeer] // (waits.go)
+
 	buffers  *buffers            // memory for pieces on their way from the network to the disk
 	windows  *semaphore.Weighted // bytes left of Config.StreamBytes (window.go)
 	waiting  atomic.Int64        // open handles of blobs that are on their way
@@ -96,12 +98,12 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 	x.pulls.traces = cfg.Traces
 	x.peers = control.New(control.Config{
 		Host: h, Card: card, MaxStreams: maxStreams, IdleTimeout: idleTimeout, ProgressTimeout: progressTimeout,
-		Post: x.post, Receive: x.receive, Go: x.workers.start,
+		Post: x.postOfPeer, Receive: x.receive, Go: x.workers.start, Unanswered: x.unanswered,
 	})
 	x.port, err = dataport.New(dataport.Config{
 		Host: h, Key: key, Transport: cfg.Transport, Plaintext: cfg.Plaintext,
 		MaxConns: maxConns, MaxUploads: cfg.MaxUploads, Upload: cfg.Limits.Upload, ProgressTimeout: progressTimeout,
-		Allowed: x.allowed, Addr: x.peers.DataAddr,
+		Allowed: x.allowed, Addr: x.peers.DataAddr, Routes: cfg.Network, Download: cfg.Limits.Download,
 	}, x.servePiece)
 	if err != nil {
 		return nil, fmt.Errorf("exchange: data port: %w", err)
@@ -115,7 +117,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	x.store.OnEvict(func(d digest.Digest) { x.post(swarm.Dropped{Digest: d}) })
-	stopStreams, stopTickets := x.peers.Listen(ctx), x.port.IssueTickets()
+	stopStreams, stopPort := x.peers.Listen(ctx), x.port.Attend()
 	x.workers.start(func() { x.reannounceStored(ctx) })
 	x.workers.start(func() { x.keepOpen(ctx) })
 
@@ -128,7 +130,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 	x.runLoop(ctx)
 
 	stopStreams()
-	stopTickets()
+	stopPort()
 	x.workers.stop()
 	x.peers.Close()
 	for _, p := range x.pulls.stop() {

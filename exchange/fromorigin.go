@@ -56,6 +56,7 @@ func (x *Exchange) fetchOrigin(ctx context.Context, a swarm.FetchOrigin) {
 // it.
 func (x *Exchange) readAndReport(ctx context.Context, p *pull, a swarm.FetchOrigin) {
 	started := time.Now()
+	p.originAsked.CompareAndSwap(nil, &started)
 	a.Origin = p.origins.choose(a.Origin)
 	step := p.trace.Begin(tracing.ReadRegistry)
 	err := x.readOrigin(ctx, p, a)

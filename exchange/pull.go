@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/store"
@@ -40,6 +41,8 @@ type pull struct {
 	transfers pullTransfers
 	bytesIn   account
 	trace     *tracing.Blob // nil without traces
+
+	originAsked atomic.Pointer[time.Time] // for the first time (waits.go)
 
 	mu       sync.Mutex    // guards the fields below
 	changed  chan struct{} // closed and replaced by signal

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -10,6 +11,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshd-project/meshd/internal/sockets"
+	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
@@ -81,8 +83,8 @@ func isAnyIPv6(a multiaddr.Multiaddr) bool {
 }
 
 // advertisedDataAddr returns the address of the data port that this node advertises to members.
-// host is "" if the port is open on all addresses.
-func advertisedDataAddr(l net.Listener) (host string, port uint16, err error) {
+// host is "" if the port is open on all addresses, and the operator has set none.
+func advertisedDataAddr(l net.Listener, c config.P2P) (host string, port uint16, err error) {
 	a, ok := l.Addr().(*net.TCPAddr)
 	if !ok {
 		return "", 0, fmt.Errorf("--data-addr: %s is not a TCP address", l.Addr())
@@ -90,5 +92,8 @@ func advertisedDataAddr(l net.Listener) (host string, port uint16, err error) {
 	if !a.IP.IsUnspecified() {
 		host = a.AddrPort().Addr().Unmap().WithZone("").String()
 	}
-	return host, uint16(a.Port), nil
+	if set, _ := p2p.ParseAdvertised(c.Advertise); set.IsValid() { // openHost reports an error
+		host = set.Addr().String()
+	}
+	return host, cmp.Or(c.AdvertiseDataPort, uint16(a.Port)), nil
 }

@@ -33,10 +33,16 @@ func (n *node) openHost() (err error) {
 	if err != nil {
 		log.Warnw("cannot read the host name, peers will not see it", "err", err)
 	}
+	advertised, err := p2p.ParseAdvertised(n.cfg.P2P.Advertise)
+	if err != nil {
+		return fmt.Errorf("--advertise-addr: %w", err)
+	}
 	n.addrs = p2p.NewAddrFilter(listen)
+	n.ownAddrs = p2p.NewOwnAddrs(n.addrs, advertised)
 	n.host, err = p2p.NewHost(p2p.HostConfig{
 		Key: n.key, Agent: p2p.Agent{Version: n.cfg.Version, Host: hostname}, MeshKeys: n.meshKeys,
 		Listen: listen, Addrs: n.addrs, Gate: n.gate, MaxPeers: n.cfg.P2P.MaxPeers, Limits: n.limits,
+		Own: n.ownAddrs, Forwarders: n.forwarders, Heard: n.heard,
 	})
 	if err != nil {
 		return fmt.Errorf("start the libp2p host: %w", err)
@@ -61,12 +67,12 @@ func parseP2PAddrs(addrs []string) ([]multiaddr.Multiaddr, error) {
 func (n *node) openMesh() (err error) {
 	n.topology = topology.New(n.host, topology.Config{
 		Zone: n.zone.Name, Inferred: n.zone.IsInferred(), ZoneWindow: n.cfg.Topology.ZoneWindow, ZoneChanged: n.changeZone,
-		Up:     func(m topology.Member) { n.setMember(m) },
+		Up:     func(m topology.Member) { n.setMember(m); n.reachWatch.MembersChanged() },
 		Down:   func(id peer.ID) { n.exchange.RemoveMember(id) },
 		Before: n.members.Load(),
 	})
 	n.members.Store(n.topology)
-	dataHost, dataPort, err := advertisedDataAddr(n.dataListener)
+	dataHost, dataPort, err := advertisedDataAddr(n.dataListener, n.cfg.P2P)
 	if err != nil {
 		return err
 	}
@@ -96,13 +102,14 @@ func (n *node) openMesh() (err error) {
 		Host: n.host, Member: n.topology.Member, Identify: n.identifier.PeerID, Serves: n.identifier.Serves, Strangers: n.meshKeys.Strangers,
 	})
 	n.onClose(n.reach.Close)
+	n.reachWatch = reach.NewWatch(n.reach, reach.WatchConfig{Zone: n.zone.Name, Members: n.topology.Members, Own: n.ownAddrs, Changed: n.reachChanged})
 	known := n.path(PeersFile)
 	if n.cfg.P2P.MeshKey == "" {
 		known = "" // they have a mesh key, so this node cannot join them
 	}
 	n.bootstrap, err = bootstrap.New(bootstrap.Config{
 		Host: n.host, Specs: n.cfg.P2P.Bootstrap, PeersFile: known, Interval: n.cfg.P2P.BootstrapInterval,
-		Connected: n.topology.Connected, Identify: n.identifier.PeerID,
+		Connected: n.topology.Connected, Members: n.topology.Members, Entrances: n.topology.SetEntrances, Identify: n.identifier.PeerID,
 		SelfSeen: func(a multiaddr.Multiaddr) { n.twins.suspect(a) },
 	})
 	return err

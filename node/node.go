@@ -87,12 +87,14 @@ type node struct {
 
 	// The mesh.
 	addrs        *p2p.AddrFilter
+	ownAddrs     *p2p.OwnAddrs
 	host         host.Host
 	topology     *topology.Map
 	gossip       *gossip.Gossip
 	dht          *dht.DHT
 	identifier   *p2p.Identifier
 	reach        *reach.Reach
+	reachWatch   *reach.Watch
 	bootstrap    *bootstrap.Bootstrapper
 	meshSearched chan struct{} // closed when the node has found the mesh, or has looked for it long enough
 	search       *searchWait   // for clients

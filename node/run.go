@@ -135,6 +135,8 @@ func (n *node) meshParts() []part {
 		{"gossip", n.gossip.Run},
 		{"dht", n.dht.Run},
 		{"bootstrap", n.bootstrap.Run},
+		{"own addresses", n.watchAddrs},
+		{"reach", n.reachWatch.Run},
 		{"peers file", n.savePeers},
 		{"preheat", n.preheat.Run},
 		{"kept images", n.keeper.Run},

@@ -12,7 +12,6 @@ import (
 	"github.com/meshd-project/meshd/internal/atomicfile"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror"
-	"github.com/meshd-project/meshd/node/bootstrap"
 	"github.com/meshd-project/meshd/node/config"
 )
 
@@ -39,7 +38,7 @@ func (n *node) savedTags() []mirror.Tag {
 
 // savePeers keeps the peers file up to date until ctx is done.
 func (n *node) savePeers(ctx context.Context) error {
-	return saveRegularly(ctx, n.path(PeersFile), savePeersInterval, func() []byte { return bootstrap.PeersFile(n.topology.Members()) })
+	return saveRegularly(ctx, n.path(PeersFile), savePeersInterval, n.bootstrap.PeersFile)
 }
 
 // savePulls reads the pulls of earlier runs, and keeps their file up to date until ctx is done.

@@ -103,7 +103,7 @@ func (n *node) doctor() *doctor.Node {
 		MirrorAddr:        n.mirrorListener.Addr().String(), DataAddr: n.dataListener.Addr().String(),
 		Host: n.host, Gate: n.gate, Topology: n.topology, Bootstrap: n.bootstrap, Exchange: n.exchange, Origin: n.origin,
 		Pulled: func() bool { return len(n.pulled.Since(time.Time{})) > 0 },
-		Store:  n.store, Storage: n.storage, Reach: n.reach, Strangers: n.meshKeys.Strangers,
+		Store:  n.store, Storage: n.storage, Own: n.ownAddrs, Reach: n.reach, Strangers: n.meshKeys.Strangers,
 	}
 }
 

@@ -65,10 +65,14 @@ func sharesText(disk, ownZone, otherZones, registry int64) string {
 
 // waitsText says for whom the client waited, the longest first.
 func waitsText(waits []node.Wait) string {
-	names := map[string]string{"origin": "registry", "": "nobody sent it"}
+	names := map[string]string{"origin": "registry", "peers": "peers in vain", "": "nobody sent it"}
 	var out []string
 	for _, w := range waits {
-		out = append(out, cmp.Or(singleLine(w.Host), names[w.Source], w.Source)+" "+secondsText(w.Seconds))
+		who := cmp.Or(singleLine(w.Host), names[w.Source], w.Source)
+		if w.Source == "no_answer" {
+			who += " (no answer)"
+		}
+		out = append(out, who+" "+secondsText(w.Seconds))
 	}
 	return cmp.Or(strings.Join(out, ", "), "-")
 }

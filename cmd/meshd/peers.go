@@ -22,7 +22,7 @@ type peersCommand struct {
 
 // Run lists the other hosts of the mesh.
 func (p *peersCommand) Run(ctx context.Context, std cli.Streams) error {
-	return show(ctx, std, &p.adminFlags, p.JSON, "/v1/peers?gone=true", func(w io.Writer, peers []node.Peer) { printPeers(w, peers, time.Now()) })
+	return show(ctx, std, &p.adminFlags, p.JSON, "/v1/peers?gone=true&check=true", func(w io.Writer, peers []node.Peer) { printPeers(w, peers, time.Now()) })
 }
 
 // printPeers prints a table of hosts, ordered by zone and name.
@@ -66,6 +66,12 @@ func speedText(p node.Peer) string {
 func peerState(p node.Peer, now time.Time) string {
 	state := "known"
 	switch {
+	case p.Silent:
+		return "does not answer"
+	case p.Via != "":
+		return "connected through " + singleLine(p.Via)
+	case p.Connected && p.Unreachable:
+		return "connected, cannot be dialed"
 	case p.Connected:
 		return "connected"
 	case p.Gone:

@@ -95,6 +95,7 @@ type Gossip struct {
 	wakeCallbacks chan struct{} // signals new callbacks; capacity 1, as the next two
 	wakeFlush     chan struct{} // signals new announcements or forwards
 	wakePresence  chan struct{} // signals that the next presence is to be sent soon
+	wakeAddrs     chan struct{} // signals that this node may have other addresses
 
 	limits neighbourLimits
 
@@ -119,7 +120,7 @@ func New(h host.Host, cfg Config) (*Gossip, error) {
 	}
 	g := &Gossip{
 		cfg: cfg, host: h, self: h.ID(), holdings: newHoldings(),
-		helloQueue:    make(chan network.Conn, 1024),
+		helloQueue: make(chan network.Conn, 1024), wakeAddrs: make(chan struct{}, 1),
 		wakeCallbacks: make(chan struct{}, 1), wakeFlush: make(chan struct{}, 1), wakePresence: make(chan struct{}, 1),
 		limits: neighbourLimits{peers: make(map[peer.ID]*peerLimits)},
 		table:  table{self: h.ID(), members: make(map[peer.ID]*member)},

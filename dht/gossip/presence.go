@@ -2,10 +2,12 @@ package gossip
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -54,6 +56,7 @@ func (g *Gossip) heartbeat(ctx context.Context) error {
 			next = time.Now().Add(wait)
 			timer.Reset(wait)
 			continue
+		case <-g.wakeAddrs:
 		case <-beat.C:
 		}
 		if rounds++; rounds == earlyRounds {
@@ -62,6 +65,7 @@ func (g *Gossip) heartbeat(ctx context.Context) error {
 		if now := g.host.Addrs(); !sameAddrs(addrs, now) {
 			addrs = now
 			g.greetAll()
+			wake(g.wakePresence)
 		}
 		g.expire()
 		if err := bb.elect(ctx, &eg); err != nil {
@@ -69,6 +73,9 @@ func (g *Gossip) heartbeat(ctx context.Context) error {
 		}
 	}
 }
+
+// AddrsChanged makes the node tell others at once if it has other addresses now.
+func (g *Gossip) AddrsChanged() { wake(g.wakeAddrs) }
 
 // nextPresence returns how long this node waits before it sends its next presence, with jitter.
 func (g *Gossip) nextPresence() time.Duration {
@@ -109,10 +116,9 @@ func (g *Gossip) presence() presence {
 			p.Coord = &c
 		}
 	}
-	for _, a := range g.host.Addrs() {
-		if len(p.Addrs) < maxAddrs && len(a.Bytes()) <= maxAddr {
-			p.Addrs = append(p.Addrs, a)
-		}
+	p.Addrs = slices.DeleteFunc(slices.Clone(g.host.Addrs()), func(a ma.Multiaddr) bool { return len(a.Bytes()) > maxAddr })
+	if n := len(p.Addrs); n > maxAddrs { // the last ones say how to reach the node from outside
+		p.Addrs = slices.Delete(p.Addrs, maxAddrs-2, n-2)
 	}
 	return p
 }

@@ -7,6 +7,8 @@
 // breaks, messages may be lost, and they are never repeated: the core then gets MemberLost, and
 // Member again if the peer is still connected.
 //
+// If a peer sends nothing after a message to it, Config.Unanswered has it checked.
+//
 // A peer's zone comes from the topology (SetMember) or from the peer's card. Peers without a known
 // zone are never named to the core.
 //

@@ -16,12 +16,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
 var log = logging.Logger("meshd/exchange")
 
-// Config connects Peers with the rest of the node. All fields are required.
+// Config connects Peers with the rest of the node. All fields but Unanswered are required.
 type Config struct {
 	Host host.Host
 	Card wire.Card // introduces this node
@@ -37,6 +38,9 @@ type Config struct {
 	Receive func(from peer.ID, m swarm.Message)
 	// Go runs a function in a goroutine, or returns false if the node is stopping.
 	Go func(func()) bool
+	// Unanswered is told of a peer that has sent no message for answerTime after it was sent one. Not
+	// every message has an answer, so the peer may be well. It must not wait.
+	Unanswered func(peer.ID)
 }
 
 // Peers has what this node knows of the other nodes, and the control streams with them.
@@ -166,7 +170,7 @@ func (p *Peers) DataAddr(id peer.ID) (string, error) {
 	}
 	for _, c := range p.cfg.Host.Network().ConnsToPeer(id) {
 		ip, err := manet.ToIP(c.RemoteMultiaddr())
-		if err != nil {
+		if err != nil || isForwarded(c) {
 			continue
 		}
 		if a, ok := netip.AddrFromSlice(ip); ok {
@@ -174,6 +178,12 @@ func (p *Peers) DataAddr(id peer.ID) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("no connection to %s", id)
+}
+
+// isForwarded reports whether a connection goes through another member, whose address it has.
+func isForwarded(c network.Conn) bool {
+	_, err := c.RemoteMultiaddr().ValueForProtocol(multiaddr.P_CIRCUIT)
+	return err == nil
 }
 
 // Introduce learns the zone of a peer, by exchanging cards if need be, and reports whether the

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -29,7 +30,8 @@ const takeoverWait = 2 * time.Second
 // waits until the old one has ended, so that messages stay in order.
 type inStream struct {
 	stream network.Stream
-	done   chan struct{} // closed when its reader has ended
+	done   chan struct{}             // closed when its reader has ended
+	heard  atomic.Pointer[time.Time] // when the last message came
 }
 
 // listenStreams accepts control streams until the returned function is called.
@@ -65,7 +67,7 @@ func (p *Peers) serveStream(ctx context.Context, st network.Stream) {
 	defer close(in.done)
 	p.replaceInStream(id, in)
 	defer context.AfterFunc(ctx, func() { _ = st.Reset() })()
-	err := p.readMessages(ctx, id, st)
+	err := p.readMessages(ctx, id, in)
 	p.mu.Lock()
 	if r := p.byID[id]; r != nil && r.in == in {
 		r.in = nil
@@ -102,7 +104,8 @@ func (p *Peers) replaceInStream(id peer.ID, in *inStream) {
 
 // readMessages exchanges cards with the peer, and then passes its messages to Config.Receive until
 // the stream ends. A clean end between two frames is no error.
-func (p *Peers) readMessages(ctx context.Context, id peer.ID, st network.Stream) error {
+func (p *Peers) readMessages(ctx context.Context, id peer.ID, in *inStream) error {
+	st := in.stream
 	_ = st.SetReadDeadline(time.Now().Add(cardTimeout))
 	r := bufio.NewReaderSize(st, 4<<10)
 	card, err := readCard(r)
@@ -124,6 +127,7 @@ func (p *Peers) readMessages(ctx context.Context, id peer.ID, st network.Stream)
 		if err != nil {
 			return err
 		}
+		in.heard.Store(new(time.Now()))
 		if cap(frame) <= 4<<10 {
 			buf = frame // large frames are rare, and not worth keeping the memory for
 		}
@@ -137,6 +141,19 @@ func (p *Peers) readMessages(ctx context.Context, id peer.ID, st network.Stream)
 		if _, arriving := m.(swarm.Arriving); !arriving || st.Protocol() == Protocol {
 			p.cfg.Receive(id, m)
 		}
+	}
+}
+
+// checkAnswered calls Config.Unanswered if a peer has sent no message since some time.
+func (p *Peers) checkAnswered(id peer.ID, since time.Time) {
+	var heard *time.Time
+	p.mu.Lock()
+	if r := p.byID[id]; r != nil && r.in != nil {
+		heard = r.in.heard.Load()
+	}
+	p.mu.Unlock()
+	if p.cfg.Unanswered != nil && (heard == nil || heard.Before(since)) {
+		p.cfg.Unanswered(id)
 	}
 }
 

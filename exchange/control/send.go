@@ -37,6 +37,7 @@ const (
 	maxQueued   = 2 << 20 // bytes of frames that wait for a slow peer
 	openTimeout = 5 * time.Second
 	cardTimeout = 5 * time.Second
+	answerTime  = time.Second // see Config.Unanswered
 )
 
 var (
@@ -246,9 +247,14 @@ func (o *outStream) watch(st network.Stream) error {
 func (o *outStream) writeQueue(ctx context.Context, st network.Stream, ended <-chan error) error {
 	idle := time.NewTimer(o.peers.cfg.IdleTimeout)
 	defer idle.Stop()
+	var sent time.Time             // of the message whose answer is awaited
+	var answerDue <-chan time.Time // nil if none is
 	for {
 		select {
 		case <-o.wake:
+		case <-answerDue:
+			o.peers.checkAnswered(o.id, sent)
+			answerDue = nil
 		case err := <-ended:
 			return err
 		case <-ctx.Done():
@@ -264,6 +270,9 @@ func (o *outStream) writeQueue(ctx context.Context, st network.Stream, ended <-c
 			return err
 		}
 		if len(frames) > 0 {
+			if answerDue == nil {
+				sent, answerDue = time.Now(), time.After(answerTime)
+			}
 			_ = st.SetWriteDeadline(time.Now().Add(o.peers.cfg.ProgressTimeout))
 			if _, err := st.Write(frames); err != nil {
 				return fmt.Errorf("write: %w", err)

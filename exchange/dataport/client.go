@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -45,8 +44,11 @@ func (p *Port) Get(ctx context.Context, id peer.ID, path string, header http.Hea
 
 // Greet sends a request that costs the peer next to nothing: for a piece of an empty blob, which
 // nobody has. Afterwards there is a connection for the next request. Greet waits for at most
-// greetTimeout.
+// greetTimeout. It does nothing if a third member would have to keep the connection open.
 func (p *Port) Greet(ctx context.Context, id peer.ID) error {
+	if p.isForwarded(id) {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
 	resp, err := p.Get(ctx, id, wire.PiecePath(digest.SHA256.FromBytes(nil), 0), nil)
@@ -121,34 +123,6 @@ func (p *Port) newClient() *http.Client {
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-}
-
-// dial connects to the data port of a peer.
-func (p *Port) dial(ctx context.Context, id peer.ID) (net.Conn, error) {
-	if !p.cfg.Allowed(id) {
-		return nil, fmt.Errorf("peer %s is not connected or not allowed in the mesh", id)
-	}
-	addr, err := p.cfg.Addr(id)
-	if err != nil {
-		return nil, err
-	}
-	return p.cfg.Transport.DialContext(ctx, addr)
-}
-
-// dialTLS connects to the data port of a peer and verifies that the peer is at the other end.
-func (p *Port) dialTLS(ctx context.Context, id peer.ID) (net.Conn, error) {
-	c, err := p.dial(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	conn := tls.Client(c, p.tlsConfig(id))
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	if err := conn.HandshakeContext(ctx); err != nil {
-		_ = c.Close()
-		return nil, fmt.Errorf("handshake with %s at %s: %w", id, c.RemoteAddr(), err)
-	}
-	return conn, nil
 }
 
 // urlHost writes a peer id as the host of a URL.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -17,13 +18,15 @@ import (
 // tlsHandshake is the first byte of a TLS connection. No HTTP method starts with it.
 const tlsHandshake = 22
 
-// conn is an accepted connection: TLS if it begins with a handshake, else plaintext. The first Read
-// finds out, in the goroutine that net/http has for the connection.
+// conn is an accepted connection: TLS if it begins with a handshake, a call (call.go) if it begins with
+// callMark, else plaintext. The first Read finds out, in the goroutine that net/http has for the
+// connection.
 type conn struct {
 	*socket
 	port  *Port
 	start sync.Once
-	tls   *tls.Conn // nil in plaintext
+	tls   *tls.Conn              // nil in plaintext
+	call  atomic.Pointer[callID] // nil unless it is a call
 	close sync.Once
 
 	limits   *connLimits
@@ -33,19 +36,32 @@ type conn struct {
 }
 
 func (c *conn) Read(p []byte) (int, error) {
-	c.start.Do(c.startTLS)
+	c.start.Do(c.begin)
+	if c.call.Load() != nil {
+		return 0, io.EOF // net/http calls Close, which passes the call on
+	}
 	if c.tls != nil {
 		return c.tls.Read(p)
 	}
 	return c.socket.Read(p)
 }
 
-// startTLS does the handshake if the other end has begun one. It waits for at most headerTimeout,
+// begin finds out what kind of connection this is.
+func (c *conn) begin() {
+	switch first, err := c.first.Peek(1); {
+	case err != nil:
+	case first[0] == tlsHandshake:
+		c.startTLS()
+	case first[0] == callMark:
+		var id callID
+		_, _ = io.ReadFull(c.first, id[:]) // nobody expects a part of one
+		c.call.Store(&id)
+	}
+}
+
+// startTLS does the handshake that the other end has begun. It waits for at most headerTimeout,
 // and the request may then take as long again. If the handshake fails, so does each Read and Write.
 func (c *conn) startTLS() {
-	if first, err := c.first.Peek(1); err != nil || first[0] != tlsHandshake {
-		return
-	}
 	c.tls = tls.Server(c.socket, c.port.tlsServerConfig(c))
 	_ = c.SetDeadline(time.Now().Add(headerTimeout))
 	if err := c.tls.Handshake(); err != nil {
@@ -75,9 +91,14 @@ func (c *conn) ReadFrom(r io.Reader) (int64, error) {
 	return io.CopyBuffer(struct{ io.Writer }{c.tls}, r, *buf)
 }
 
-func (c *conn) Close() error {
-	c.close.Do(func() { c.limits.remove(c) })
-	return c.Conn.Close()
+func (c *conn) Close() (err error) {
+	c.close.Do(func() {
+		c.limits.remove(c)
+		if id := c.call.Load(); id == nil || !c.port.calls.deliver(*id, c.Conn) {
+			err = c.Conn.Close()
+		}
+	})
+	return err
 }
 
 // chunkSize is how many bytes are read and written at a time.
@@ -95,7 +116,9 @@ type socket struct {
 	most int    // bytes to gather at a time
 }
 
-func newSocket(c net.Conn) *socket { return &socket{Conn: c, first: bufio.NewReaderSize(c, 16)} }
+func newSocket(c net.Conn) *socket {
+	return &socket{Conn: c, first: bufio.NewReaderSize(c, len(callID{}))}
+}
 
 func (s *socket) Read(p []byte) (int, error) { return s.first.Read(p) }
 

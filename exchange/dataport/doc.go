@@ -9,7 +9,8 @@
 //
 // # Asking for a piece
 //
-//	client.go     Get: connect to a peer's port, over TLS or in plaintext
+//	client.go     Get: send a request to a peer, over TLS or in plaintext
+//	ways.go       connect to it, by the first way that works
 //	wakeups.go    read larger portions from a slow link
 //	tickets.go    tickets for plaintext: given, asked for, kept
 //	clock.go      Clock: ask a peer for the time
@@ -21,6 +22,21 @@
 //	limits.go     how many connections there may be: in all, of one peer, and of strangers
 //	server.go     authenticate the peer, parse the request, call the Handler
 //	send.go       Request.Send: the piece's bytes, through TLS or by sendfile
+//
+// # Peers that cannot be dialed
+//
+//	call.go       the peer dials this node, and serves on that connection
+//	forward.go    both dial a third member, which joins the two connections
+//	openconns.go  Attend; connections end with the control connection to their peer
+//
+// Either way gives a bare connection, on which TLS or plaintext run from end to end as usual.
+//
+//	/meshd/call/1     → secret (16 bytes)
+//	/meshd/forward/1  → secret, length of a peer id (1 byte), the id  ← 0xca: call now
+//	a call            → 0xca, 15 bytes of the secret's SHA-256        ← 0xca
+//
+// No request names an address. A node calls only where it would dial that member for pieces, and
+// sends nothing there that the member has chosen.
 //
 // Only members that are connected over libp2p are answered. When there are too many connections,
 // one whose other end has not proved that it is a member is closed to make room.

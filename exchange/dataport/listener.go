@@ -1,10 +1,19 @@
 package dataport
 
-import "net"
+import (
+	"net"
+	"sync"
+)
 
 // Serve answers requests until Close is called or the listener fails. Its error is
 // http.ErrServerClosed after Close.
-func (p *Port) Serve() error { return p.server.Serve(&listener{p.cfg.Transport, p}) }
+func (p *Port) Serve() error {
+	var called sync.WaitGroup
+	defer called.Wait()
+	defer p.called.Close()
+	called.Go(func() { _ = p.server.Serve(&listener{p.called, p}) }) // ends only when it is closed
+	return p.server.Serve(&listener{p.cfg.Transport, p})
+}
 
 // listener accepts connections for net/http, waiting while members have all that are allowed.
 type listener struct {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -56,8 +57,8 @@ func (TCP) DialContext(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", addr)
 }
 
-// Config says who the node is, how it finds peers, and what it limits. All fields but Plaintext
-// are required.
+// Config says who the node is, how it finds peers, and what it limits. All fields but Plaintext,
+// Download and Routes are required.
 type Config struct {
 	Host      host.Host
 	Key       crypto.PrivKey // the host's
@@ -67,6 +68,7 @@ type Config struct {
 	MaxConns   int // accepted connections
 	MaxUploads int // requests that wait or are being answered
 	Upload     *pace.Limiter
+	Download   *pace.Limiter // for what this node forwards
 	// ProgressTimeout is how long a write to a peer may take, in addition to the TransferTime of
 	// its bytes.
 	ProgressTimeout time.Duration
@@ -75,6 +77,8 @@ type Config struct {
 	Allowed func(peer.ID) bool
 	// Addr returns ip:port of a peer's data port.
 	Addr func(peer.ID) (string, error)
+	// Routes knows more ways to peers. nil: the port only dials Addr.
+	Routes Routes
 }
 
 // Port asks peers for pieces, and answers their requests for pieces.
@@ -87,6 +91,11 @@ type Port struct {
 	server   *http.Server
 	uploads  chan struct{} // a slot for each request that is being answered
 	handler  Handler
+
+	ways   *lru.Cache[peer.ID, knownWay]
+	conns  openConns
+	calls  calls        // that this node expects
+	called *dialedConns // calls that this node has made, to serve on them
 }
 
 // New returns a port. Once Serve is called, h answers the requests of peers.
@@ -95,9 +104,13 @@ func New(cfg Config, h Handler) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("TLS identity: %w", err)
 	}
+	ways, err := lru.New[peer.ID, knownWay](maxKnownWays)
+	if err != nil {
+		return nil, err
+	}
 	p := &Port{
 		cfg: cfg, identity: identity, tickets: newTickets(), limits: newConnLimits(cfg.MaxConns),
-		uploads: make(chan struct{}, cfg.MaxUploads), handler: h,
+		uploads: make(chan struct{}, cfg.MaxUploads), handler: h, ways: ways, called: newDialedConns(),
 	}
 	p.client, p.server = p.newClient(), p.newServer()
 	return p, nil
@@ -121,6 +134,7 @@ func (p *Port) authenticated(c *conn, id peer.ID) error {
 	if !p.isMember(id) {
 		return fmt.Errorf("peer %s is not connected or not allowed in the mesh", id)
 	}
+	p.conns.add(c.Conn, id)
 	return p.limits.authenticated(c, id)
 }
 

@@ -13,7 +13,12 @@ const prioBulk = 2
 // lowerPriority makes the host send the data of a connection after all other data, so that uploads
 // do not delay the requests and acknowledgements of the host's own pulls. It does nothing for a
 // connection that is no socket.
-func lowerPriority(c net.Conn) {
+func lowerPriority(c net.Conn) { setPriority(c, prioBulk) }
+
+// restorePriority undoes lowerPriority.
+func restorePriority(c net.Conn) { setPriority(c, 0) }
+
+func setPriority(c net.Conn, priority int) {
 	s, ok := c.(syscall.Conn)
 	if !ok {
 		return
@@ -23,7 +28,7 @@ func lowerPriority(c net.Conn) {
 		return
 	}
 	_ = raw.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PRIORITY, prioBulk) // not vital
+		_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PRIORITY, priority) // not vital
 	})
 }
 

@@ -12,3 +12,6 @@ func lowerPriority(net.Conn) {}
 
 // setWakeSize does nothing.
 func setWakeSize(syscall.Conn, int) bool { return false }
+
+// restorePriority does nothing.
+func restorePriority(net.Conn) {}

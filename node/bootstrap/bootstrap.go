@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	logging "github.com/ipfs/go-log/v2"
@@ -20,7 +23,10 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/topology"
 )
 
 var log = logging.Logger("meshd/bootstrap")
@@ -44,6 +50,10 @@ type Config struct {
 	Interval  time.Duration
 	// Connected returns how many members are connected.
 	Connected func() int
+	// Members returns the members of the mesh. Default: none.
+	Members func() []topology.Member
+	// Entrances is told the addresses at which the mesh was found, again and again. Default: nothing.
+	Entrances func([]netip.Addr)
 	// Identify returns the peer id of the node at ip:port.
 	Identify func(ctx context.Context, addr string) (peer.ID, error)
 	// SelfSeen is called when a node with this node's own id answers at a configured address. That is
@@ -63,7 +73,9 @@ type Bootstrapper struct {
 	mu  sync.Mutex
 	ids map[string]peer.ID // the node that answered last at each address
 
-	named named
+	named      named
+	saved      *savedMembers
+	configured atomic.Pointer[[]netip.Addr] // to which --bootstrap has led; nil if to none
 }
 
 // New returns a Bootstrapper for the --bootstrap values in c. It connects to nobody before Run.
@@ -72,6 +84,17 @@ func New(c Config) (*Bootstrapper, error) {
 	if b.cfg.SelfSeen == nil {
 		b.cfg.SelfSeen = func(multiaddr.Multiaddr) {}
 	}
+	if b.cfg.Members == nil {
+		b.cfg.Members = func() []topology.Member { return nil }
+	}
+	if b.cfg.Entrances == nil {
+		b.cfg.Entrances = func([]netip.Addr) {}
+	}
+	text, err := fileperm.ReadText(c.PeersFile, maxFile)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		log.Warnw("cannot read the members of the last run", "err", err)
+	}
+	b.saved = newSavedMembers(parsePeers(text, time.Now()))
 	for _, s := range c.Specs {
 		spec, err := Parse(s)
 		if err != nil {
@@ -96,15 +119,21 @@ func (b *Bootstrapper) Run(ctx context.Context) error {
 			defer stop()
 		}
 	}
+	var saved sync.WaitGroup
+	defer saved.Wait()
+	saved.Go(func() { b.rejoin(ctx) })
 	shortest := b.cfg.Interval / 30
 	wait := shortest
 	for {
-		b.connectToSome(ctx)
+		silent := b.connectToSome(ctx)
 		next := wait
-		if b.cfg.Connected() > 0 {
-			wait, next = shortest, b.cfg.Interval*slowFactor
-		} else {
+		switch {
+		case b.cfg.Connected() == 0:
 			wait = min(2*wait, b.cfg.Interval)
+		case silent: // it may lead to another part of the mesh
+			wait, next = shortest, b.cfg.Interval
+		default:
+			wait, next = shortest, b.cfg.Interval*slowFactor
 		}
 		if !sleep.For(ctx, time.Duration((0.75+0.5*rand.Float64())*float64(next))) {
 			return nil
@@ -112,10 +141,11 @@ func (b *Bootstrapper) Run(ctx context.Context) error {
 	}
 }
 
-// connectToSome tries to connect to a few of the known addresses, chosen at random. It logs errors
-// only while no member is connected.
-func (b *Bootstrapper) connectToSome(ctx context.Context) {
-	targets, errs := b.targets(ctx, true)
+// connectToSome tries to connect to a few of the configured addresses, chosen at random, and reports
+// whether nobody answers at one of them. It logs errors only while no member is connected.
+func (b *Bootstrapper) connectToSome(ctx context.Context) (silent bool) {
+	targets, errs := b.targets(ctx)
+	b.setConfigured(targets)
 	targets = sample(targets, b.cfg.Connected() > 0)
 	failed := make([]error, len(targets))
 	var dials errgroup.Group
@@ -131,6 +161,7 @@ func (b *Bootstrapper) connectToSome(ctx context.Context) {
 	if len(errs) > 0 && ctx.Err() == nil && b.cfg.Connected() == 0 {
 		log.Warnw("not in the mesh yet", "err", summary(errs))
 	}
+	return slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, p2p.ErrOtherKey) && !errors.Is(err, errRefused) })
 }
 
 // maxReasons is how many errors a summary has.
@@ -171,7 +202,7 @@ type Answer struct {
 // Check tests up to limit of the configured addresses: it asks for the peer id of the node there,
 // but does not connect to the mesh. It leaves out the addresses of this node itself.
 func (b *Bootstrapper) Check(ctx context.Context, limit int) []Answer {
-	targets, errs := b.targets(ctx, false)
+	targets, errs := b.targets(ctx)
 	out := make([]Answer, min(len(targets), limit))
 	var wg sync.WaitGroup
 	for i := range out {
@@ -199,7 +230,7 @@ func (b *Bootstrapper) check(ctx context.Context, t target) Answer {
 
 // Addrs returns up to limit of the addresses that --bootstrap leads to.
 func (b *Bootstrapper) Addrs(ctx context.Context, limit int) (out []multiaddr.Multiaddr) {
-	targets, _ := b.targets(ctx, false)
+	targets, _ := b.targets(ctx)
 	for _, t := range targets[:min(len(targets), limit)] {
 		out = append(out, t.addr)
 	}
@@ -251,9 +282,7 @@ func (b *Bootstrapper) connect(ctx context.Context, info peer.AddrInfo) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	if s, ok := b.cfg.Host.Network().(*swarm.Swarm); ok {
-		s.Backoff().Clear(info.ID) // this package has pauses of its own
-	}
+	p2p.ClearBackoff(b.cfg.Host, info.ID)
 	err := b.cfg.Host.Connect(ctx, info)
 	if err == nil {
 		return nil

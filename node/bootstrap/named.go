@@ -48,7 +48,7 @@ func (b *Bootstrapper) Named(ctx context.Context) []peer.ID {
 
 // identifyAll returns the peer ids of the nodes at up to maxNamed of the configured addresses.
 func (b *Bootstrapper) identifyAll(ctx context.Context) []peer.ID {
-	targets, _ := b.targets(ctx, false)
+	targets, _ := b.targets(ctx)
 	weight := func(t target) []byte {
 		sum := sha256.Sum256([]byte(t.addr.String()))
 		return sum[:]

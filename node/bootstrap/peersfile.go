@@ -2,43 +2,84 @@ package bootstrap
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
-	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshd-project/meshd/node/topology"
+	"github.com/multiformats/go-multiaddr"
 )
 
-// maxSavedPeers is the maximum number of members that the node saves in a peers file.
-const maxSavedPeers = 64
+// A peers file has one multiaddr with /p2p/ID a line. A comment before the addresses of a member says
+// more about it. Earlier releases skip the comments, and write none.
+//
+//	# member SEEN ZONE ROLE HOST
+//
+// SEEN is in Unix seconds, ROLE is seed or node.
+const memberComment = "# member "
 
-// PeersFile returns the content of a peers file, which the node uses to find the mesh after a
-// restart. It has the multiaddrs of connected members, one a line. Seeds come first, then relays,
-// because they keep their addresses longest. The result is nil while nobody is connected, so that
-// the caller keeps the previous file.
-func PeersFile(members []topology.Member) []byte {
-	members = slices.DeleteFunc(slices.Clone(members), func(m topology.Member) bool { return !m.Connected })
-	rank := func(m topology.Member) int {
-		switch {
-		case m.Seed:
-			return 0
-		case m.Relay:
-			return 1
-		}
-		return 2
-	}
-	slices.SortStableFunc(members, func(a, b topology.Member) int { return cmp.Compare(rank(a), rank(b)) })
+// seenPrecision is how exact the times of connected members are in the file, so that it is not written
+// again and again.
+const seenPrecision = time.Hour
+
+// PeersFile returns the content of the peers file, which the node uses to find the mesh after a
+// restart. It is nil while no member is known, so that the caller keeps the previous file.
+func (b *Bootstrapper) PeersFile() []byte {
+	b.saved.update(b.cfg.Members(), time.Now())
+	return peersText(b.saved.list())
+}
+
+func peersText(members []Saved) []byte {
 	var b bytes.Buffer
-	for _, m := range members[:min(len(members), maxSavedPeers)] {
-		addrs, err := peer.AddrInfoToP2pAddrs(&peer.AddrInfo{ID: m.ID, Addrs: m.Addrs})
-		if err != nil {
-			continue
+	for _, m := range members {
+		role, seen := "node", m.Seen
+		if m.Seed {
+			role = "seed"
 		}
-		for _, a := range addrs {
-			fmt.Fprintln(&b, a)
+		if !m.Lost {
+			seen = seen.Truncate(seenPrecision)
+		}
+		if m.Zone != "" {
+			fmt.Fprintf(&b, "%s%d %s %s %s\n", memberComment, seen.Unix(), m.Zone, role, m.Host)
+		}
+		for _, a := range m.Addrs {
+			fmt.Fprintf(&b, "%s/p2p/%s\n", a, m.ID)
 		}
 	}
 	return b.Bytes()
+}
+
+// parsePeers returns the members in a peers file, and skips lines that are not valid. Members without a
+// comment count as seen now.
+func parsePeers(text []byte, now time.Time) (members []Saved) {
+	next := Saved{Seen: now}
+	for line := range strings.Lines(string(text)) {
+		if rest, ok := strings.CutPrefix(line, memberComment); ok {
+			next = parseComment(rest, now)
+			continue
+		}
+		full, err := multiaddr.NewMultiaddr(strings.TrimSpace(line))
+		addr, id := peer.SplitAddr(full)
+		if err != nil || id == "" || len(addr) != 2 {
+			continue
+		}
+		if len(members) == 0 || members[len(members)-1].ID != id {
+			next.ID = id
+			members, next = append(members, next), Saved{Seen: now}
+		}
+		if m := &members[len(members)-1]; len(m.Addrs) < maxSavedAddrs {
+			m.Addrs = append(m.Addrs, addr)
+		}
+	}
+	return members
+}
+
+func parseComment(text string, now time.Time) Saved {
+	words := append(strings.Fields(text), "", "", "", "")
+	m := Saved{Seen: now, Zone: words[1], Seed: words[2] == "seed", Host: words[3]}
+	if seen, err := strconv.ParseInt(words[0], 10, 64); err == nil && seen < now.Unix() {
+		m.Seen = time.Unix(seen, 0)
+	}
+	return m
 }

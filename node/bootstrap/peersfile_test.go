@@ -1,30 +1,99 @@
 package bootstrap
 
 import (
+	"net/netip"
+	"slices"
 	"testing"
+	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/test"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshd-project/meshd/dht/gossip"
+	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/node/topology"
 )
 
-func TestPeersFileListsConnectedMembersSeedsFirst(t *testing.T) {
-	a, b, c := test.RandPeerIDFatal(t), test.RandPeerIDFatal(t), test.RandPeerIDFatal(t)
-	member := func(id peer.ID, connected, seed bool) topology.Member {
-		return topology.Member{
-			Member:    gossip.Member{ID: id, Seed: seed, Addrs: []ma.Multiaddr{ma.StringCast("/ip4/10.0.0.1/tcp/1")}},
-			Connected: connected,
+var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+
+func connectedMember(t *testing.T, name, zone string, seed bool) topology.Member {
+	return topology.Member{
+		Member:    gossip.Member{ID: test.RandPeerIDFatal(t), Zone: zone, Seed: seed, Addrs: []ma.Multiaddr{ma.StringCast("/ip4/10.1.0.1/tcp/1"), ma.StringCast("/ip4/10.9.0.1/tcp/1")}},
+		Connected: true, Agent: p2p.Agent{Host: name}, From: netip.MustParseAddr("10.9.0.1"),
+	}
+}
+
+func hostsOf(members []Saved) (names []string) {
+	for _, m := range members {
+		names = append(names, m.Host)
+	}
+	return names
+}
+
+func TestPeersFileKeepsLostMembersForAWeek(t *testing.T) {
+	stays, seed, never := connectedMember(t, "stays", "a", false), connectedMember(t, "seed", "a", true), connectedMember(t, "never", "a", false)
+	never.Connected = false
+	s := newSavedMembers(nil)
+	if s.update([]topology.Member{never}, noon); peersText(s.list()) != nil {
+		t.Errorf("no member was connected: got %q", peersText(s.list()))
+	}
+	s.update([]topology.Member{stays, seed, never}, noon)
+	for _, step := range []struct {
+		name    string
+		after   time.Duration
+		members []topology.Member
+		want    []string
+	}{
+		{"days later", keepLost - time.Hour, []topology.Member{stays}, []string{"seed", "stays"}},
+		{"alone", 3 * keepLost, nil, []string{"seed", "stays"}},
+		{"weeks later", 3 * keepLost, []topology.Member{stays}, []string{"stays"}},
+	} {
+		now := noon.Add(step.after)
+		s = newSavedMembers(parsePeers(peersText(s.list()), now)) // a restart
+		s.update(step.members, now)
+		if got := s.list(); !slices.Equal(hostsOf(got), step.want) || got[0].Addrs[0].String() != "/ip4/10.9.0.1/tcp/1" || len(got[0].Addrs) != 2 {
+			t.Errorf("%s: got %+v, want %v with the address in use first", step.name, got, step.want)
 		}
 	}
-	if got := PeersFile([]topology.Member{member(a, false, false)}); got != nil {
-		t.Errorf("no member is connected: got %q", got)
+}
+
+func TestPeersFileOfAnEarlierReleaseIsRead(t *testing.T) {
+	a, b := test.RandPeerIDFatal(t), test.RandPeerIDFatal(t)
+	text := "/ip4/10.0.0.1/tcp/1/p2p/" + a.String() + "\n/ip6/fd00::1/tcp/1/p2p/" + a.String() + "\nrubbish\n# member\n/ip4/10.0.0.2/tcp/1/p2p/" + b.String()
+	got := parsePeers([]byte(text), noon)
+	if len(got) != 2 || got[0].ID != a || len(got[0].Addrs) != 2 || got[1].ID != b || !got[1].Seen.Equal(noon) {
+		t.Errorf("got %+v", got)
 	}
-	line := func(id peer.ID) string { return "/ip4/10.0.0.1/tcp/1/p2p/" + id.String() + "\n" }
-	got := PeersFile([]topology.Member{member(a, true, false), member(b, false, true), member(c, true, true)})
-	if want := line(c) + line(a); string(got) != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
+}
+
+func TestPausesBetweenTriesOfLostMembers(t *testing.T) {
+	stays := connectedMember(t, "stays", "a", false)
+	for _, row := range []struct {
+		name    string
+		lost    topology.Member
+		away    time.Duration
+		foreign bool
+		pause   time.Duration
+	}{
+		{"just lost", connectedMember(t, "", "a", false), time.Minute, false, minPause},
+		{"lost for a day", connectedMember(t, "", "a", false), 24 * time.Hour, false, maxPause},
+		{"seed", connectedMember(t, "", "a", true), 24 * time.Hour, false, vitalPause},
+		{"last of its zone", connectedMember(t, "", "b", false), 24 * time.Hour, false, vitalPause},
+		{"another mesh has its address", connectedMember(t, "", "a", true), time.Minute, true, maxPause},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			s, now := newSavedMembers(nil), noon.Add(row.away)
+			s.update([]topology.Member{stays, row.lost}, noon)
+			s.update([]topology.Member{stays}, now)
+			s.setForeign(row.lost.ID, row.foreign)
+			for _, step := range []struct {
+				after time.Duration
+				want  int
+			}{{0, 1}, {row.pause - 1001*time.Millisecond, 0}, {row.pause, 1}} {
+				if got := len(s.due(8, now.Add(step.after))); got != step.want {
+					t.Errorf("after %v: %d tries, want %d", step.after, got, step.want)
+				}
+			}
+		})
 	}
 }

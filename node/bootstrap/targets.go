@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -28,9 +27,8 @@ type target struct {
 	id   peer.ID // "" if not known
 }
 
-// targets returns the addresses that the values of --bootstrap lead to, and if saved is true, also
-// those in the peers file of an earlier run.
-func (b *Bootstrapper) targets(ctx context.Context, saved bool) (out []target, errs []error) {
+// targets returns the addresses that the values of --bootstrap lead to.
+func (b *Bootstrapper) targets(ctx context.Context) (out []target, errs []error) {
 	seen := make(map[string]bool)
 	add := func(ts []target, err error) {
 		if err != nil {
@@ -50,12 +48,6 @@ func (b *Bootstrapper) targets(ctx context.Context, saved bool) (out []target, e
 		case kindFile:
 			add(b.readFile(ctx, s.path))
 		}
-	}
-	if !saved {
-		return out, errs
-	}
-	if ts, err := b.readFile(ctx, b.cfg.PeersFile); !errors.Is(err, os.ErrNotExist) {
-		add(ts, err)
 	}
 	return out, errs
 }

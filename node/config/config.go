@@ -99,6 +99,9 @@ type P2P struct {
 	// Without MeshKey the node listens on loopback instead of unspecified addresses. An unspecified IPv6
 	// address is left out if the host has no IPv6, or the data port is open for IPv4 only.
 	Addrs []string `name:"p2p-addr" env:"MESHD_P2P_ADDR" type:"commas" sep:";" placeholder:"MULTIADDR" help:"Address for control connections of peers, as a multiaddr or IP:PORT; may be repeated (default ${default}; without --mesh-key on loopback only)."`
+	// Advertise is for both ports. Its own port is that for control connections.
+	Advertise         string `name:"advertise-addr" env:"MESHD_ADVERTISE_ADDR" placeholder:"IP[:PORT]" help:"Address at which other hosts reach this one, and its port for control connections if that differs from --p2p-addr (default: the addresses of this host, and those at which members reach it from outside)."`
+	AdvertiseDataPort uint16 `name:"advertise-data-port" env:"MESHD_ADVERTISE_DATA_PORT" placeholder:"PORT" help:"Port at which other hosts reach the port of --data-addr, if it is published under another number."`
 	// A file in Bootstrap is read again for every attempt.
 	Bootstrap []string `name:"bootstrap" env:"MESHD_BOOTSTRAP" type:"commas" sep:";" placeholder:"WHERE" help:"Where to find members of the mesh: HOST:PORT, MULTIADDR, dns:NAME, file:PATH or mdns; may be repeated."`
 	// MeshKey is in libp2p's pnet format. Without it the node makes its own key in DataDir.

@@ -106,6 +106,9 @@ func (c *Config) validateP2P(report reportFunc) {
 			report("data-addr", "%s is not loopback: other hosts join only with --mesh-key", c.Exchange.DataAddr)
 		}
 	}
+	if _, err := p2p.ParseAdvertised(c.P2P.Advertise); err != nil {
+		report("advertise-addr", "%v", err)
+	}
 	for _, b := range c.P2P.Bootstrap {
 		if _, err := bootstrap.Parse(b); err != nil {
 			report("bootstrap", "%v", err)

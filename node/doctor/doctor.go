@@ -13,6 +13,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/node/bootstrap"
 	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/node/reach"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/node/trust"
@@ -65,6 +66,7 @@ type Node struct {
 
 	MirrorAddr, DataAddr string // that the node listens on
 
+	Own       *p2p.OwnAddrs
 	Reach     *reach.Reach
 	Strangers func() []string // see reach.Config
 
@@ -83,7 +85,7 @@ func (n *Node) Examine(ctx context.Context) []Check {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	checks := []func(context.Context) []Check{
-		n.checkReady, n.checkIdentity, n.checkSettings, n.checkMesh, n.checkClocks, n.checkPackets, n.checkPorts,
+		n.checkReady, n.checkIdentity, n.checkSettings, n.checkMesh, n.checkSplit, n.checkAddresses, n.checkClocks, n.checkPackets, n.checkPorts,
 		n.checkDisk, n.checkBucket, n.checkClients, n.checkUnpack, n.checkDataDir, n.checkZone, n.checkRegistries,
 		n.checkPulls, n.checkLimits,
 	}

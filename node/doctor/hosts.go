@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshd-project/meshd/node/p2p"
@@ -44,6 +45,12 @@ type otherHost struct {
 	seed      bool
 	connected bool
 	gone      time.Duration // since when it is no member; 0 if it is one
+	away      time.Duration // since when a member that was connected cannot be dialed; else 0
+	silent    bool          // it is connected, but does not answer pings
+
+	unreachable bool   // it says that others cannot dial it
+	natAt       string // the address of the NAT that keeps others from it, "" if none is known
+	via         string // the name of the member that forwards the connection, "" if none does
 
 	control, data error // of connecting to its ports; nil if it answers
 }
@@ -52,7 +59,8 @@ type otherHost struct {
 type test struct {
 	by string // its name
 	reach.Answer
-	err error // it has not tried
+	err        error // it has not tried
+	translated bool  // it sees this node at an address that this host does not have
 }
 
 // look tries the ports of other hosts, and lets some of them try those of this node.
@@ -70,9 +78,12 @@ func (n *Node) look(ctx context.Context) survey {
 	for i, h := range list {
 		wg.Go(func() {
 			s.hosts[i] = describe(h)
+			if h.Via != "" {
+				s.hosts[i].via = n.Topology.Name(h.Via)
+			}
 			s.hosts[i].control, s.hosts[i].data = n.Reach.Try(ctx, h)
 		})
-		if !h.Connected || asked == maxAsked {
+		if !h.Connected || h.Via != "" || asked == maxAsked {
 			continue
 		}
 		asked++
@@ -80,7 +91,7 @@ func (n *Node) look(ctx context.Context) survey {
 			a, err := n.Reach.Ask(ctx, h.ID)
 			mu.Lock()
 			defer mu.Unlock()
-			s.tests = append(s.tests, test{describe(h).name, a, err})
+			s.tests = append(s.tests, test{describe(h).name, a, err, a.From.IsValid() && !n.Own.IsLocal(a.From)})
 		})
 	}
 	wg.Wait()
@@ -120,7 +131,14 @@ func (n *Node) otherHosts() []topology.Member {
 }
 
 func describe(h topology.Member) otherHost {
-	out := otherHost{name: h.Agent.Host, ports: reach.PortsOf(h), seed: h.Seed, connected: h.Connected}
+	out := otherHost{name: h.Agent.Host, ports: reach.PortsOf(h), seed: h.Seed, connected: h.Connected, silent: h.Silent, unreachable: h.Unreachable}
+	if !h.Connected && h.Failures > 0 && h.Agent.Host != "" { // only a connection tells the name
+		out.away = max(time.Since(h.LastSeen), time.Second)
+	}
+	announced := slices.ContainsFunc(h.Addrs, func(a multiaddr.Multiaddr) bool { return p2p.IPOf(a) == h.From })
+	if h.Unreachable && h.From.IsValid() && !announced {
+		out.natAt = h.From.String()
+	}
 	if h.Gone {
 		out.gone = max(time.Since(h.LastSeen), time.Second)
 	}
@@ -144,7 +162,9 @@ func portOf(addr string) string {
 	return port
 }
 
-func (h *otherHost) hasOtherKey() bool { return errors.Is(h.control, p2p.ErrOtherKey) }
+// hasOtherKey reports whether a node with another key answers at a host's address. If the host is
+// connected, that is another one: private networks use the same addresses.
+func (h *otherHost) hasOtherKey() bool { return !h.connected && errors.Is(h.control, p2p.ErrOtherKey) }
 
 // isMissingSeed reports whether a host is a seed that does not run.
 func (h *otherHost) isMissingSeed() bool {
@@ -153,7 +173,7 @@ func (h *otherHost) isMissingSeed() bool {
 
 // closed names the ports of a member that do not answer, "" if both do.
 func (h *otherHost) closed() string {
-	if h.gone > 0 || h.hasOtherKey() || h.isMissingSeed() {
+	if h.gone > 0 || h.hasOtherKey() || h.isMissingSeed() || h.isIndirect() || h.hasVanished() {
 		return ""
 	}
 	return h.ports.Closed(h.control == nil, h.data == nil)
@@ -162,7 +182,7 @@ func (h *otherHost) closed() string {
 // names reports whether a check names the host at an address ip:port.
 func (s *survey) names(addr string) bool {
 	return slices.ContainsFunc(s.hosts, func(h otherHost) bool {
-		return slices.Contains(h.addrs, addr) && (h.hasOtherKey() || h.isMissingSeed() || h.closed() != "")
+		return slices.Contains(h.addrs, addr) && (h.hasOtherKey() || h.isMissingSeed() || h.hasVanished() || h.closed() != "")
 	})
 }
 
@@ -188,7 +208,7 @@ func (m *mesh) checkKeys() []Check {
 	}
 	slices.Sort(others)
 	return one(Warn, "mesh key", "not the same on "+someOf(others)+", which cannot join the mesh",
-		"copy the key file of this host there; no restart is needed. If it belongs to another mesh, correct its --bootstrap")
+		"run `meshd doctor` there. A host of another mesh must not get this key: correct its --bootstrap, if that names this mesh")
 }
 
 // isAt reports whether one of the addresses ip:port has this IP address.
@@ -217,18 +237,19 @@ func (m *mesh) checkMissingSeeds() []Check {
 // checkPortsOfOthers names the hosts to whose ports this node cannot connect.
 func (m *mesh) checkPortsOfOthers() []Check {
 	hosts := make(map[string][]string) // by what is closed
-	tried := 0
+	tried, theirs := 0, false          // theirs: other members cannot dial one of them either
 	for _, h := range m.hosts {
-		if h.gone > 0 {
+		if h.gone > 0 || h.isIndirect() || h.hasVanished() {
 			continue
 		}
 		tried++
 		if closed := h.closed(); closed != "" {
 			hosts[closed] = append(hosts[closed], h.name)
+			theirs = theirs || h.unreachable
 		}
 	}
 	for closed, names := range hosts {
-		if len(names) == tried && tried > 1 {
+		if len(names) == tried && tried > 1 && !theirs {
 			return one(Fail, "ports of others", fmt.Sprintf("this host cannot connect to %s of any other host", closed),
 				"let it out to there: look at its own firewall first")
 		}
@@ -254,6 +275,9 @@ func closedChecks(hosts map[string][]string, level Level, what, found, where str
 // checkOwnPorts says whether other hosts can connect to the ports of this node.
 func (m *mesh) checkOwnPorts() []Check {
 	const what = "ports from outside"
+	if nat := m.checkOwnNAT(); nat != nil {
+		return nat
+	}
 	hosts := make(map[string][]string) // by what is closed to them
 	var problem error
 	tried := 0
@@ -274,7 +298,7 @@ func (m *mesh) checkOwnPorts() []Check {
 	level := Warn
 	switch {
 	case len(hosts) == 0 && tried > 0:
-		return one(OK, what, "open to "+someOf(open), "")
+		return one(OK, what, "open to "+someOf(open)+m.outsideAddr(), "")
 	case len(open) == 0:
 		level = Fail
 	}
@@ -295,7 +319,7 @@ func someOf(names []string) string {
 func (n *Node) ClosedPorts(ctx context.Context) string {
 	var members []topology.Member
 	for _, h := range n.otherHosts() {
-		if h.Connected && len(members) < maxAsked {
+		if h.Connected && h.Via == "" && len(members) < maxAsked {
 			members = append(members, h)
 		}
 	}

@@ -19,6 +19,7 @@ type mesh struct {
 	self             peer.ID
 	revoked          bool   // the operator has revoked this node
 	keyFile          string // --mesh-key
+	advertised       string // --advertise-addr
 	connected, known int    // members
 	otherVersion     string // not empty: the known members have another IP version
 
@@ -40,7 +41,7 @@ func (n *Node) checkMesh(ctx context.Context) []Check {
 		return []Check{c}
 	}
 	m := mesh{
-		self: n.Host.ID(), revoked: revoked, keyFile: n.Config.P2P.MeshKey,
+		self: n.Host.ID(), revoked: revoked, keyFile: n.Config.P2P.MeshKey, advertised: n.Config.P2P.Advertise,
 		connected: n.Topology.Connected(), known: len(n.Topology.Members()), otherVersion: n.otherIPVersion(),
 		bootstrap: len(n.Config.P2P.Bootstrap) > 0, allowFile: n.Config.P2P.AllowPeers,
 	}
@@ -64,7 +65,8 @@ func (n *Node) checkMesh(ctx context.Context) []Check {
 func (m *mesh) checks(seeds []Check) []Check {
 	if addr := m.otherKeyAt(); m.connected == 0 && addr != "" && !m.answered() {
 		return one(Fail, "mesh key", fmt.Sprintf("%s does not have the key in %s, so this node is alone", addr, m.keyFile),
-			"copy the key file of a host whose `meshd peers` lists the others over "+m.keyFile+"; no restart is needed")
+			"if that host belongs to another mesh, correct --bootstrap and leave both keys as they are. "+
+				"Else put the current key of this mesh into "+m.keyFile+"; no restart is needed")
 	}
 	out := slices.Concat(m.checkKeys(), m.checkPeers(), m.checkBootstrap(), m.checkAllowList())
 	if m.connected == 0 {
@@ -73,7 +75,7 @@ func (m *mesh) checks(seeds []Check) []Check {
 	if missing := m.checkMissingSeeds(); missing != nil {
 		seeds = missing
 	}
-	return slices.Concat(out, seeds, m.checkPortsOfOthers(), m.checkOwnPorts())
+	return slices.Concat(out, seeds, m.checkVanished(), m.checkIndirectHosts(), m.checkPortsOfOthers(), m.checkOwnPorts())
 }
 
 // otherKeyAt returns an address at which somebody answers who has another mesh key, "" if none is known.

@@ -80,7 +80,7 @@ func NewAddrFilter(listen []multiaddr.Multiaddr) *AddrFilter {
 	return f
 }
 
-// Own returns which of the host's own addresses to advertise. It is libp2p's AddrsFactory.
+// Own returns which of the host's own addresses to advertise.
 func (f *AddrFilter) Own(addrs []multiaddr.Multiaddr) []multiaddr.Multiaddr {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -109,7 +109,14 @@ func (f *AddrFilter) Own(addrs []multiaddr.Multiaddr) []multiaddr.Multiaddr {
 	return good
 }
 
-// Others returns which addresses of another node to keep. These are TCP addresses; loopback
+// forgetBridges makes Own read the bridges of this host again.
+func (f *AddrFilter) forgetBridges() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.bridges = nil
+}
+
+// Others returns which addresses of another node to keep: TCP addresses and ViaMember. Loopback
 // addresses are kept only while this node has no other address itself.
 func (f *AddrFilter) Others(addrs []multiaddr.Multiaddr) []multiaddr.Multiaddr {
 	f.mu.Lock()
@@ -117,6 +124,9 @@ func (f *AddrFilter) Others(addrs []multiaddr.Multiaddr) []multiaddr.Multiaddr {
 	f.mu.Unlock()
 	out := make([]multiaddr.Multiaddr, 0, len(addrs))
 	for _, a := range addrs {
+		if a.Equal(ViaMember) {
+			out = append(out, a)
+		}
 		ip, err := manet.ToIP(a)
 		if err != nil || ip.IsUnspecified() || ip.IsLinkLocalUnicast() || ip.IsMulticast() || dropLoopback && ip.IsLoopback() {
 			continue

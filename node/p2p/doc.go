@@ -10,4 +10,20 @@
 // and later removes the old key (RetireMeshKey). The Keyring reads the file again when it changes.
 // It dials with the first key, falls back to the second, accepts both, and replaces its old
 // connections as soon as the peers have the new key.
+//
+// # Addresses
+//
+// OwnAddrs has the addresses that the node tells others, and follows those of the host (ownaddrs.go).
+// AddrFilter leaves out those that are of no use (addrs.go).
+//
+// # Peers that cannot dial each other
+//
+// They connect through a member that is connected to both (forward.go). Such a connection is
+// encrypted from end to end like any other. It carries control messages only; for pieces see
+// exchange/dataport.
+//
+// # Dead connections
+//
+// A connection is closed if the other host acknowledges nothing for a second and a few round trips
+// (deadconn.go). Its kernel sends the acknowledgements, so a busy process is not taken for dead.
 package p2p

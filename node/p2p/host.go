@@ -39,7 +39,7 @@ var muxers = []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: quietYamux()}}
 
 // quietYamux returns yamux with fewer pings. yamux sends pings to measure the round-trip time, from
 // which it chooses the size of its windows. One measurement at the start is good enough for that.
-// Dead peers are found by the keep-alive.
+// The keep-alive makes sure that something is written to an idle connection, too (see ackWatch).
 func quietYamux() *yamux.Transport {
 	config := *yamux.DefaultTransport
 	config.MeasureRTTInterval = time.Hour
@@ -53,17 +53,31 @@ type HostConfig struct {
 	MeshKeys *Keyring
 	Listen   []multiaddr.Multiaddr
 	Addrs    *AddrFilter
+	Own      *OwnAddrs                   // nil: those of the interfaces at the start that pass Addrs
 	Gate     coreconnmgr.ConnectionGater // nil: admit everybody with the mesh key
 	MaxPeers int
 	Limits   *pace.Limits // rate limits, which also apply to control messages; nil: none
+
+	// Forwarders returns the members to ask, in order, for a connection to a peer that this node
+	// cannot dial. nil: none.
+	Forwarders func(to peer.ID) []peer.ID
+	// Heard reports whether anything has come from an address lately, on connections other than
+	// libp2p's. Pieces can fill the queues of a line so that acknowledgements take seconds. nil: no.
+	Heard func(from netip.Addr, within time.Duration) bool
 }
 
-// NewHost makes a libp2p host with TCP, TLS and yamux under the mesh key, and without relays, NAT
-// mapping, address discovery and QUIC, which libp2p.New would link (11 MB of binary). It listens
+// NewHost makes a libp2p host with TCP, TLS and yamux under the mesh key, and without NAT
+// mapping, AutoNAT and QUIC, which libp2p.New would link (11 MB of binary). It listens
 // on all addresses or fails, except that it leaves out IPv6 on a host without it.
 func NewHost(c HostConfig) (_ host.Host, err error) {
 	if c.Limits == nil {
 		c.Limits = new(pace.Limits)
+	}
+	if c.Own == nil {
+		c.Own = NewOwnAddrs(c.Addrs, netip.AddrPort{})
+	}
+	if c.Forwarders == nil {
+		c.Forwarders = func(peer.ID) []peer.ID { return nil }
 	}
 	id, err := peer.IDFromPrivateKey(c.Key)
 	if err != nil {
@@ -94,6 +108,7 @@ func NewHost(c HostConfig) (_ host.Host, err error) {
 		swarm.WithResourceManager(rm),
 		swarm.WithDialTimeout(10*time.Second),
 		swarm.WithDialTimeoutLocal(5*time.Second),
+		swarm.WithDialRanker(rankAddrs),
 		swarm.WithUDPBlackHoleSuccessCounter(nil),
 		swarm.WithIPv6BlackHoleSuccessCounter(nil),
 		swarm.WithMetrics(controlTraffic{limits: c.Limits}),
@@ -102,9 +117,14 @@ func NewHost(c HostConfig) (_ host.Host, err error) {
 		return nil, err
 	}
 	closers = append(closers, sw.Close)
-	if err := addTransport(sw, c, rm); err != nil {
+	up, err := newUpgrader(c, rm)
+	if err != nil {
 		return nil, err
 	}
+	if err := addTCP(sw, up, rm); err != nil {
+		return nil, err
+	}
+	sw.Notify(&network.NotifyBundle{ConnectedF: testOlderConns})
 	cm, err := connmgr.NewConnManager(c.MaxPeers, c.MaxPeers+c.MaxPeers/4, connmgr.WithGracePeriod(time.Minute))
 	if err != nil {
 		return nil, err
@@ -113,10 +133,16 @@ func NewHost(c HostConfig) (_ host.Host, err error) {
 	if err := listen(sw, c.Listen); err != nil {
 		return nil, err
 	}
-	h, err := basichost.NewHost(sw, &basichost.HostOpts{
-		EventBus: bus, ConnManager: cm, AddrsFactory: c.Addrs.Own, EnablePing: true, UserAgent: c.Agent.String(),
+	nw := tcpNetwork{sw}
+	h, err := basichost.NewHost(nw, &basichost.HostOpts{
+		EventBus: bus, ConnManager: cm, EnablePing: true, UserAgent: c.Agent.String(),
+		AddrsFactory: func([]multiaddr.Multiaddr) []multiaddr.Multiaddr { return c.Own.list(nw.ListenAddresses()) },
 	})
 	if err != nil {
+		return nil, err
+	}
+	closers = append(closers, h.Close)
+	if err := addForwarding(h, sw, up, c); err != nil {
 		return nil, err
 	}
 	h.Start()
@@ -149,21 +175,22 @@ func listen(sw *swarm.Swarm, addrs []multiaddr.Multiaddr) error {
 	return nil
 }
 
-func addTransport(sw *swarm.Swarm, c HostConfig, rm network.ResourceManager) error {
+func newUpgrader(c HostConfig, rm network.ResourceManager) (*privateUpgrader, error) {
 	security, err := newTLSSecurity(c.Key)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// The upgrader gets no mesh key, because privateUpgrader encrypts the connections.
 	up, err := upgrader.New([]sec.SecureTransport{security}, muxers, nil, rm, c.Gate)
+	return &privateUpgrader{up, c.MeshKeys, newDeadConns(c.Heard)}, err
+}
+
+func addTCP(sw *swarm.Swarm, up *privateUpgrader, rm network.ResourceManager) error {
+	t, err := tcp.NewTCPTransport(up, rm, nil, tcp.DisableReuseport(), tcp.WithConnectionTimeout(5*time.Second))
 	if err != nil {
 		return err
 	}
-	t, err := tcp.NewTCPTransport(&privateUpgrader{up, c.MeshKeys}, rm, nil, tcp.DisableReuseport(), tcp.WithConnectionTimeout(5*time.Second))
-	if err != nil {
-		return err
-	}
-	return sw.AddTransport(&privateTransport{t, c.MeshKeys})
+	return sw.AddTransport(&privateTransport{t, up.keys})
 }
 
 // newResourceManager limits what one peer and all peers together may use. libp2p's defaults would

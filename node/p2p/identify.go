@@ -40,6 +40,9 @@ func NewIdentifier(key crypto.PrivKey, keys *Keyring) (*Identifier, error) {
 	return &Identifier{identity: identity, keys: keys, timeout: identifyTimeout}, nil
 }
 
+// ErrNoAnswer means that a port has accepted a connection, but the handshake has not ended in time.
+var ErrNoAnswer = errors.New("accepts connections but does not answer")
+
 // errIdentified ends a handshake once the peer id is known.
 var errIdentified = errors.New("identified")
 
@@ -66,11 +69,15 @@ func (i *Identifier) Ask(ctx context.Context, addr string) (Answer, error) {
 func (i *Identifier) Serves(ctx context.Context, addr string, id peer.ID) error {
 	conf, _ := i.identity.ConfigForPeer(id)
 	conf.NextProtos = []string{"http/1.1"}
-	c, err := (&tls.Dialer{Config: conf}).DialContext(ctx, "tcp", addr)
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return err
 	}
-	return c.Close()
+	defer raw.Close()
+	if err = tls.Client(raw, conf).HandshakeContext(ctx); err != nil && ctx.Err() != nil {
+		return fmt.Errorf("%s %w: %w", addr, ErrNoAnswer, err)
+	}
+	return err
 }
 
 // LosesLargePackets reports whether the node at a TCP address ip:port answers a small first message,
@@ -118,7 +125,7 @@ func (i *Identifier) ask(ctx context.Context, addr string, key meshKey, change f
 	}
 	if err := mss.SelectProtoOrFail(protocol.ID(libp2ptls.ID), conn); err != nil {
 		if ctx.Err() != nil {
-			return Answer{}, fmt.Errorf("%s accepts connections but does not answer: %w", addr, ctx.Err())
+			return Answer{}, fmt.Errorf("%s %w: %w", addr, ErrNoAnswer, ctx.Err())
 		}
 		return Answer{}, fmt.Errorf("no member of this mesh answers at %s: %w: %w", addr, ErrOtherKey, err)
 	}
@@ -134,6 +141,9 @@ func (i *Identifier) ask(ctx context.Context, addr string, key meshKey, change f
 		return errIdentified
 	}
 	if err := tls.Client(conn, conf).HandshakeContext(ctx); !errors.Is(err, errIdentified) {
+		if ctx.Err() != nil {
+			return Answer{}, fmt.Errorf("%s %w: %w", addr, ErrNoAnswer, ctx.Err())
+		}
 		return Answer{}, fmt.Errorf("handshake with %s: %w", addr, err)
 	}
 	public := <-keys

@@ -107,7 +107,8 @@ func (k *Keyring) reload() (changed bool) {
 // also replaces the connections that this node has dialed with the older one. It dials again with
 // the newest key, and closes the old connection at its next call. So the peer stays connected, and
 // streams can move over. If the peer does not have the newest key yet, a later call tries again.
-// Connections that peers dialed are replaced by those peers.
+// Connections that peers dialed are replaced by those peers. A forwarded connection cannot have a
+// second one beside it, so it is closed at once.
 func (k *Keyring) replaceConns(ctx context.Context, h host.Host) {
 	invalid, outdated := k.oldConns()
 	for _, c := range invalid {
@@ -127,14 +128,14 @@ func (k *Keyring) replaceConns(ctx context.Context, h host.Host) {
 	}
 }
 
-// oldConns returns the connections with a key that is no longer valid (invalid), and those that
+// oldConns returns the connections that have to be closed (invalid), and the direct ones that
 // this node dialed with a valid key that is not the newest (outdated).
 func (k *Keyring) oldConns() (invalid, outdated []*memberConn) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for c, id := range k.conns {
 		switch {
-		case !k.validLocked(id):
+		case !k.validLocked(id), id != k.keys[0].id && c.peer != "" && Forwarder(c.RemoteMultiaddr()) != "":
 			invalid = append(invalid, c)
 		case id != k.keys[0].id && c.peer != "":
 			outdated = append(outdated, c)

@@ -86,18 +86,19 @@ type keyedTransport struct {
 }
 
 // Proxy implements transport.Transport.
-func (t keyedTransport) Proxy() bool { return !t.keys.usesNewest(t.conn) }
+func (t keyedTransport) Proxy() bool { return t.Transport.Proxy() || !t.keys.usesNewest(t.conn) }
 
 // privateUpgrader encrypts connections with a mesh key before libp2p negotiates anything on them.
 type privateUpgrader struct {
 	transport.Upgrader
 	keys *Keyring
+	dead *deadConns
 }
 
 // Upgrade implements transport.Upgrader for connections that this host dialed.
 func (u *privateUpgrader) Upgrade(ctx context.Context, t transport.Transport, raw manet.Conn, dir network.Direction, p peer.ID, scope network.ConnManagementScope) (transport.CapableConn, error) {
 	key, ok := ctx.Value(dialKey{}).(meshKey)
-	c := &memberConn{Conn: raw, keys: u.keys, peer: p}
+	c := &memberConn{Conn: raw, keys: u.keys, acks: u.dead.watch(raw), peer: p}
 	var err error
 	if !ok || dir != network.DirOutbound {
 		err = errors.New("not dialed with a mesh key")
@@ -118,7 +119,7 @@ func (u *privateUpgrader) Upgrade(ctx context.Context, t transport.Transport, ra
 
 // UpgradeGatedMaListener implements transport.Upgrader for connections that peers dialed.
 func (u *privateUpgrader) UpgradeGatedMaListener(t transport.Transport, l transport.GatedMaListener) transport.Listener {
-	return upgradedListener{u.Upgrader.UpgradeGatedMaListener(t, privateListener{l, u.keys}), u.keys}
+	return upgradedListener{u.Upgrader.UpgradeGatedMaListener(t, privateListener{l, u.keys, u.dead}), u.keys}
 }
 
 // upgradedListener gives each accepted connection a keyedTransport, as Upgrade does for dialed
@@ -157,6 +158,7 @@ func (c acceptedConn) Stat() network.ConnStats {
 type privateListener struct {
 	transport.GatedMaListener
 	keys *Keyring
+	dead *deadConns
 }
 
 // Accept implements transport.GatedMaListener. It does not wait for the peer's first message. The
@@ -166,13 +168,14 @@ func (l privateListener) Accept() (manet.Conn, network.ConnManagementScope, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	return &memberConn{Conn: c, keys: l.keys, accepted: true}, scope, nil
+	return &memberConn{Conn: c, keys: l.keys, acks: l.dead.watch(c), accepted: true}, scope, nil
 }
 
 // memberConn is a connection encrypted with one of the mesh keys.
 type memberConn struct {
 	manet.Conn
 	keys     *Keyring
+	acks     *ackWatch
 	peer     peer.ID // that this node dialed; "" if the peer dialed
 	accepted bool    // the peer dialed, so it chose the key
 	closed   bool    // guarded by keys.mu
@@ -250,6 +253,7 @@ func (c *memberConn) Write(p []byte) (int, error) {
 	if err := c.ready(); err != nil {
 		return 0, err
 	}
+	defer c.acks.wrote()
 	return c.encrypted.Write(p)
 }
 

@@ -31,8 +31,11 @@ type stranger struct {
 
 // note remembers a connection with another key.
 func (s *strangers) note(from net.Addr, now time.Time) {
-	tcp, _ := from.(*net.TCPAddr)
-	ip := tcp.AddrPort().Addr().Unmap() // the zero Addr if tcp is nil
+	tcp, direct := from.(*net.TCPAddr)
+	if !direct {
+		return
+	}
+	ip := tcp.AddrPort().Addr().Unmap()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.forget(now)

@@ -266,14 +266,14 @@ async function refreshPast() {
 }
 
 function drawPast() {
-  const waits = { zone: "this zone", other_zone: "other zones", origin: "the registry", "": "bytes that nobody sent" };
+  const waits = { zone: "this zone", other_zone: "other zones", origin: "the registry", peers: "peers, in vain", "": "bytes that nobody sent" };
   const bad = (p) => p.result === "failed" || p.result === "refused";
   table("past", headOf("Image", "Result", "Started", "Took", "Got", "Waited for"), past.filter((p) => bad(p) || !byId("only-failed").checked).map((p) => element("tr", {},
     cell(p.image, "text name"),
     cell(`${p.result}${p.slow ? ", slow" : ""}${p.cause ? `: ${p.cause}` : ""}`, bad(p) ? "text name bad" : p.slow ? "text warn" : "text"),
     cell(`${ago(p.started)} ago`), cell(p.seconds < 1 ? "< 1 s" : duration(p.seconds), "number"),
     element("td", { class: "text" }, ...sourcesOf(p.bytes_in)),
-    element("td", { class: "text" }, ...(p.waited || []).map((w) => element("div", {}, `${w.host || waits[w.source]}: ${duration(w.seconds)}`))))), "None.");
+    element("td", { class: "text" }, ...(p.waited || []).map((w) => element("div", {}, `${w.host || waits[w.source]}${w.source === "no_answer" ? " (no answer)" : ""}: ${duration(w.seconds)}`))))), "None.");
 }
 
 // Nodes.

@@ -15,10 +15,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/multiformats/go-multistream"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/node/topology"
 )
 
@@ -61,6 +63,14 @@ type Answer struct {
 	Control   bool     `json:"control"`
 	Data      bool     `json:"data"`
 	Strangers []string `json:"strangers,omitempty"`
+
+	// From is the address from which the other node sees this one come. It has tried the ports there
+	// too. Older releases leave out these fields.
+	From          netip.Addr `json:"from,omitzero"`
+	ControlAtFrom bool       `json:"control_at_from,omitempty"`
+	DataAtFrom    bool       `json:"data_at_from,omitempty"`
+	// Unsure means that a port has accepted the connection, but not answered in time, as on a busy host.
+	Unsure bool `json:"unsure,omitempty"`
 }
 
 // New returns a Reach that answers other nodes from now on.
@@ -79,27 +89,49 @@ func (r *Reach) Close() error {
 // Try connects to the two ports of a member, at the addresses that it announces. The errors say why a
 // port cannot be used, nil if it can.
 func (r *Reach) Try(ctx context.Context, m topology.Member) (control, data error) {
+	var addrs []string
+	for _, a := range m.Addrs {
+		if _, addr, err := manet.DialArgs(a); err == nil {
+			addrs = append(addrs, addr)
+		}
+	}
+	if len(addrs) > maxAddrs { // the last one may be the one outside of a NAT
+		addrs = slices.Delete(addrs, maxAddrs-1, len(addrs)-1)
+	}
+	dataAddrs := []string{m.DataAddr}
+	if data, err := netip.ParseAddrPort(m.DataAddr); err == nil && m.DataHost == "" && data.Addr() != m.From && isAnnounced(m, m.From) {
+		dataAddrs = append(dataAddrs, netip.AddrPortFrom(m.From, data.Port()).String())
+	}
+	return r.try(ctx, m.ID, addrs, dataAddrs)
+}
+
+func isAnnounced(m topology.Member, ip netip.Addr) bool {
+	return ip.IsValid() && slices.ContainsFunc(m.Addrs, func(a multiaddr.Multiaddr) bool { return p2p.IPOf(a) == ip })
+}
+
+// try connects to the control port and the data port of a node, each at some addresses.
+func (r *Reach) try(ctx context.Context, id peer.ID, controlAddrs, dataAddrs []string) (control, data error) {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	wg.Go(func() { control = r.tryControl(ctx, m) })
-	wg.Go(func() { data = r.cfg.Serves(ctx, m.DataAddr, m.ID) })
+	wg.Go(func() { control = tryAny(ctx, id, controlAddrs, r.identify) })
+	wg.Go(func() { data = tryAny(ctx, id, dataAddrs, r.cfg.Serves) })
 	wg.Wait()
 	return control, data
 }
 
-// tryControl returns nil if the member answers at one of its addresses.
-func (r *Reach) tryControl(ctx context.Context, m topology.Member) error {
-	if len(m.Addrs) == 0 {
+// tryAny returns nil if a node answers at one of the addresses.
+func tryAny(ctx context.Context, id peer.ID, addrs []string, answers func(context.Context, string, peer.ID) error) error {
+	if len(addrs) == 0 {
 		return errors.New("it announces no address")
 	}
 	ctx, answered := context.WithCancel(ctx)
 	defer answered()
-	errs := make([]error, min(len(m.Addrs), maxAddrs))
+	errs := make([]error, len(addrs))
 	var wg sync.WaitGroup
-	for i := range errs {
+	for i, addr := range addrs {
 		wg.Go(func() {
-			if errs[i] = r.identify(ctx, m, i); errs[i] == nil {
+			if errs[i] = answers(ctx, addr, id); errs[i] == nil {
 				answered() // the other addresses do not matter
 			}
 		})
@@ -111,14 +143,10 @@ func (r *Reach) tryControl(ctx context.Context, m topology.Member) error {
 	return errors.Join(errs...)
 }
 
-// identify returns nil if the member answers at its address with this index.
-func (r *Reach) identify(ctx context.Context, m topology.Member, i int) error {
-	_, addr, err := manet.DialArgs(m.Addrs[i])
-	if err != nil {
-		return err
-	}
+// identify returns nil if the node with this id answers at a control port.
+func (r *Reach) identify(ctx context.Context, addr string, want peer.ID) error {
 	id, err := r.cfg.Identify(ctx, addr)
-	if err == nil && id != m.ID {
+	if err == nil && id != want {
 		err = fmt.Errorf("another node answers at %s", addr)
 	}
 	return err
@@ -134,6 +162,9 @@ func (r *Reach) Ask(ctx context.Context, id peer.ID) (a Answer, err error) {
 		}
 		if len(a.Strangers) > maxStrangers {
 			return fmt.Errorf("%d strangers", len(a.Strangers))
+		}
+		if a.From.IsValid() && (a.From.Zone() != "" || !a.From.IsGlobalUnicast() && !a.From.IsLoopback()) {
+			a.From = netip.Addr{}
 		}
 		for _, ip := range a.Strangers {
 			if _, err := netip.ParseAddr(ip); err != nil {
@@ -154,6 +185,20 @@ func (r *Reach) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error
 	if !ok {
 		return errors.New("it has not announced itself")
 	}
-	control, data := r.Try(ctx, m)
-	return json.NewEncoder(s).Encode(Answer{control == nil, data == nil, r.cfg.Strangers()})
+	var control, data, controlAtFrom, dataAtFrom error
+	var wg sync.WaitGroup
+	tryFrom := m.From.IsValid() && (len(m.Addrs) > 1 || !isAnnounced(m, m.From))
+	if tryFrom {
+		at := func(port uint16) []string { return []string{netip.AddrPortFrom(m.From, port).String()} }
+		wg.Go(func() { controlAtFrom, dataAtFrom = r.try(ctx, m.ID, at(p2p.PortFor(m.From, m.Addrs)), at(m.DataPort)) })
+	}
+	control, data = r.Try(ctx, m)
+	if wg.Wait(); !tryFrom {
+		controlAtFrom, dataAtFrom = control, data
+	}
+	return json.NewEncoder(s).Encode(Answer{
+		Control: control == nil, Data: data == nil, Strangers: r.cfg.Strangers(),
+		From: m.From, ControlAtFrom: m.From.IsValid() && controlAtFrom == nil, DataAtFrom: m.From.IsValid() && dataAtFrom == nil,
+		Unsure: errors.Is(control, p2p.ErrNoAnswer) || errors.Is(data, p2p.ErrNoAnswer),
+	})
 }

@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -10,9 +11,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/peerstore"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
-	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/meshd-project/meshd/node/p2p"
 )
 
 const (
@@ -23,7 +23,8 @@ const (
 	dialTimeout      = 10 * time.Second
 	minRedial        = time.Second // wait after the first failed dial; doubles
 	maxRedial        = 2 * time.Minute
-	unreachableAfter = 3 // after this many failed dials the node also connects to another member
+	unreachableAfter = 3               // after this many failed dials the node also connects to another member
+	handOverTime     = 2 * time.Second // for streams to move from a forwarded connection to a direct one
 	protectTag       = "meshd/topology"
 )
 
@@ -45,17 +46,30 @@ func (m *Map) nearest(list []*entry, n int) []*entry {
 	return list[:n]
 }
 
-func (m *Map) dial(ctx context.Context, info peer.AddrInfo) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	if s, ok := m.host.Network().(*swarm.Swarm); ok {
-		s.Backoff().Clear(info.ID) // this package has its own backoff
+// prepareDial marks a member as being dialed, and returns the function that dials it. After a failure
+// other members are asked too. If one of them forwards already, only a direct connection counts. mu
+// is held.
+func (m *Map) prepareDial(ctx context.Context, e *entry) func() {
+	info := peer.AddrInfo{ID: e.id, Addrs: e.member.Addrs}
+	if e.connected {
+		ctx = network.WithForceDirectDial(ctx, "replace a forwarded connection")
+	} else if e.failures > 0 {
+		info.Addrs = append(slices.Clip(info.Addrs), p2p.ViaMember)
 	}
-	m.host.Peerstore().AddAddrs(info.ID, info.Addrs, peerstore.TempAddrTTL)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	e.stopDial = cancel
+	return func() {
+		defer cancel()
+		m.dial(ctx, info)
+	}
+}
+
+func (m *Map) dial(ctx context.Context, info peer.AddrInfo) {
+	p2p.ClearBackoff(m.host, info.ID)
 	err := m.host.Connect(ctx, info)
 	m.update(info.ID, func(e *entry) {
-		e.dialing = false
-		if err == nil {
+		e.stopDial = nil
+		if errors.Is(ctx.Err(), context.Canceled) || e.isDirect() || err == nil && !e.connected {
 			return
 		}
 		e.failures++
@@ -67,29 +81,61 @@ func (m *Map) dial(ctx context.Context, info peer.AddrInfo) {
 	}
 }
 
-func (m *Map) onConnected(_ network.Network, c network.Conn) {
-	ip := ""
-	if addr, err := manet.ToIP(c.RemoteMultiaddr()); err == nil {
-		ip = addr.String()
+// dialSoon ends the pause after failed dials, and a dial that is under way, because the member or this
+// node has other addresses now.
+func (e *entry) dialSoon() {
+	if e.stopDial != nil {
+		e.stopDial()
 	}
-	outbound := c.Stat().Direction == network.DirOutbound
-	m.update(c.RemotePeer(), func(e *entry) {
-		if !e.connected || outbound { // a dialed address is known to work
-			e.remoteIP, e.outbound = ip, outbound
-		}
+	if e.failures > 0 {
+		e.failures, e.nextDial = 1, time.Now()
+	}
+}
+
+// Redial dials at once all members that dials have failed to reach. The caller knows that the network
+// has changed.
+func (m *Map) Redial() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, e := range m.peers {
+		e.dialSoon()
+	}
+	m.wake()
+}
+
+func (m *Map) onConnected(n network.Network, c network.Conn) {
+	id := c.RemotePeer()
+	m.update(id, func(e *entry) {
 		if !e.connected {
 			e.nextPing = time.Now()
 		}
-		e.connected, e.failures = true, 0
+		e.connected, e.missed, e.path = true, 0, pathOf(n.ConnsToPeer(id))
+		if e.isDirect() {
+			e.failures = 0
+		}
 	})
+	if len(n.ConnsToPeer(id)) > 1 && slices.ContainsFunc(n.ConnsToPeer(id), isForwarded) {
+		time.AfterFunc(handOverTime, func() { closeForwarded(n, id) })
+	}
+}
+
+func isForwarded(c network.Conn) bool { return p2p.Forwarder(c.RemoteMultiaddr()) != "" }
+
+// closeForwarded closes the forwarded connections to a peer if there is a direct one.
+func closeForwarded(n network.Network, id peer.ID) {
+	for _, c := range n.ConnsToPeer(id) {
+		if isForwarded(c) && p2p.DirectConn(n, id) != nil {
+			_ = c.Close()
+		}
+	}
 }
 
 func (m *Map) onDisconnected(n network.Network, c network.Conn) {
 	id := c.RemotePeer()
 	m.update(id, func(e *entry) {
-		e.connected = n.Connectedness(id) == network.Connected
+		e.connected, e.path = n.Connectedness(id) == network.Connected, pathOf(n.ConnsToPeer(id))
 		if !e.connected {
-			e.seen, e.remoteIP = time.Now(), ""
+			e.seen, e.missed, e.failures = time.Now(), 0, min(e.failures, 1)
 			e.rtts = rttSamples{}
 			m.coords.forget(id)
 			e.nextDial = time.Now().Add(time.Duration((0.5 + rand.Float64()) * float64(dialDelay)))

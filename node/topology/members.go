@@ -106,8 +106,9 @@ func (m *Map) describe(e *entry) Member {
 		e.seen = e.member.Heard
 	}
 	v := Member{
-		Member: e.member, Connected: e.connected, DataAddr: e.dataAddr(), Agent: e.agent, LastSeen: e.seen,
+		Member: e.member, Connected: e.connected, DataAddr: e.dataAddr(m.entrances), Agent: e.agent, LastSeen: e.seen,
 		RTT: e.rtts.least(), Rounds: e.rtts.count, Measured: e.rtts.last, Distrust: e.strikes >= distrustAt,
+		Unreachable: saysUnreachable(e.member), Via: e.path.via, From: e.path.remote, Silent: e.isSilent(), Failures: e.failures,
 	}
 	if v.RTT == 0 && e.known {
 		v.Estimate, v.EstimateError = m.coords.estimate(e.member.Coord, e.strikes)
@@ -118,7 +119,7 @@ func (m *Map) describe(e *entry) Member {
 // remember keeps what is known of a host that is no member now. If there are too many, it forgets
 // the one that was last seen the longest time ago. mu is held.
 func (m *Map) remember(v Member) {
-	v.Gone, v.Connected = true, false
+	v.Gone, v.Connected, v.Silent, v.Via = true, false, false, ""
 	m.past[v.ID] = v
 	if len(m.past) <= maxPast {
 		return

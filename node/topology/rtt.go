@@ -2,7 +2,9 @@ package topology
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -16,7 +18,7 @@ const (
 	initialInterval = 200 * time.Millisecond // between the first two rounds on a connection
 	intervalGrowth  = 4                      // from each interval to the next, up to pingInterval
 	pingInterval    = 4 * time.Minute        // jittered
-	pingTimeout     = 5 * time.Second
+	pingTimeout     = 4 * time.Second
 )
 
 // rttSamples holds the last rounds of pings to a peer.
@@ -43,19 +45,40 @@ func (s *rttSamples) least() time.Duration {
 	return least
 }
 
-// ping runs one round of pings and records its minimum RTT.
+// ping runs one round of pings and records its minimum RTT. It disconnects a peer that has answered
+// none in deadAfter rounds.
 func (m *Map) ping(ctx context.Context, id peer.ID) {
-	least := m.pingRound(ctx, id)
+	conns := m.host.Network().ConnsToPeer(id)
+	round, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	least := m.pingRound(round, id)
+	unanswered, dead := least == 0 && errors.Is(round.Err(), context.DeadlineExceeded), false
 	m.update(id, func(e *entry) {
-		e.pinging = false
+		e.pingedAt = time.Time{}
 		wait := pingInterval
-		if least > 0 && e.connected {
+		switch {
+		case !e.connected:
+		case unanswered:
+			e.missed++
+			wait, dead = 0, e.missed >= deadAfter
+		case least == 0: // the connection has ended, or the peer has refused
+			if e.missed = 0; !slices.Equal(conns, m.host.Network().ConnsToPeer(id)) {
+				wait = initialInterval
+			}
+		default:
+			e.missed = 0
 			e.rtts.add(least, time.Now())
 			wait = intervalAfter(e.rtts.count)
 			m.coords.sample(id, e.member.Coord, e.rtts.least(), &e.strikes)
 		}
 		e.nextPing = time.Now().Add(time.Duration((0.75 + 0.5*rand.Float64()) * float64(wait)))
 	})
+	if dead {
+		log.Infow("member does not answer pings, closing the connection", "peer", id)
+		for _, c := range conns {
+			_ = c.Close()
+		}
+	}
 }
 
 // intervalAfter returns the time from a round of pings to the next, after the given number of
@@ -69,8 +92,6 @@ func intervalAfter(rounds int) time.Duration {
 }
 
 func (m *Map) pingRound(ctx context.Context, id peer.ID) time.Duration {
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
-	defer cancel()
 	var least time.Duration
 	n := 0
 	for r := range ping.Ping(network.WithNoDial(ctx, "ping"), m.host, id) {

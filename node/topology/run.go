@@ -29,7 +29,7 @@ func (m *Map) Run(ctx context.Context) error {
 		case <-m.wakeups:
 		case <-timer.C:
 		}
-		w := m.review(time.Now())
+		w := m.review(ctx, time.Now())
 		for _, id := range w.downs {
 			log.Debugw("member down", "peer", id)
 			m.cfg.Down(id)
@@ -38,8 +38,8 @@ func (m *Map) Run(ctx context.Context) error {
 			log.Debugw("member up", "peer", v.ID, "zone", v.Zone, "dur", v.Distance())
 			m.cfg.Up(v)
 		}
-		for _, info := range w.dials {
-			wg.Go(func() { m.dial(ctx, info) })
+		for _, dial := range w.dials {
+			wg.Go(dial)
 		}
 		for _, id := range w.pings {
 			wg.Go(func() { m.ping(ctx, id) })
@@ -52,13 +52,21 @@ func (m *Map) Run(ctx context.Context) error {
 type work struct {
 	ups   []Member  // can be used now, or have changed
 	downs []peer.ID // can no longer be used
-	dials []peer.AddrInfo
+	dials []func()
 	pings []peer.ID
 	wait  time.Duration // until there may be more
 }
 
+// isDue reports whether a time has come. If not, it makes sure that Run wakes up then.
+func (w *work) isDue(at, now time.Time) bool {
+	if at.After(now) {
+		w.wait = min(w.wait, at.Sub(now))
+	}
+	return !at.After(now)
+}
+
 // review goes through all peers and returns what has to be done now.
-func (m *Map) review(now time.Time) work {
+func (m *Map) review(ctx context.Context, now time.Time) work {
 	w := work{wait: time.Minute}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -78,20 +86,15 @@ func (m *Map) review(now time.Time) work {
 		if e.dirty {
 			m.report(e, want, &w)
 		}
+		if e.connected && e.known && e.pingedAt.IsZero() && w.isDue(e.nextPing, now) {
+			e.pingedAt = now
+			w.pings = append(w.pings, id)
+		}
 		switch {
-		case e.dialing:
+		case e.stopDial != nil:
 			dialing++
-		case e.connected && e.known && !e.pinging:
-			if d := e.nextPing.Sub(now); d > 0 {
-				w.wait = min(w.wait, d)
-			} else {
-				e.pinging = true
-				w.pings = append(w.pings, id)
-			}
-		case !e.connected && want:
-			if d := e.nextDial.Sub(now); d > 0 {
-				w.wait = min(w.wait, d)
-			} else {
+		case !e.isDirect() && want:
+			if w.isDue(e.nextDial, now) {
 				due = append(due, e)
 			}
 		case !e.known && !e.connected:
@@ -100,8 +103,7 @@ func (m *Map) review(now time.Time) work {
 		}
 	}
 	for _, e := range m.nearest(due, max(maxDials-dialing, 0)) { // the end of a dial wakes the loop for the rest
-		e.dialing = true
-		w.dials = append(w.dials, peer.AddrInfo{ID: e.id, Addrs: e.member.Addrs})
+		w.dials = append(w.dials, m.prepareDial(ctx, e))
 	}
 	return w
 }
@@ -127,5 +129,6 @@ func (m *Map) report(e *entry, want bool, w *work) {
 func hasChanged(old, now Member) bool {
 	d := now.Distance() - old.Distance()
 	return old.Zone != now.Zone || old.Seed != now.Seed || old.Relay != now.Relay || old.DataAddr != now.DataAddr ||
-		old.Connected != now.Connected || (old.RTT == 0) != (now.RTT == 0) || 5*max(d, -d) > old.Distance()
+		old.Unreachable != now.Unreachable || old.Via != now.Via || old.Connected != now.Connected ||
+		(old.RTT == 0) != (now.RTT == 0) || 5*max(d, -d) > old.Distance()
 }

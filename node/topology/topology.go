@@ -1,7 +1,10 @@
 package topology
 
 import (
+	"context"
 	"hash/fnv"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -9,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
+	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshd-project/meshd/dht/gossip"
 	"github.com/meshd-project/meshd/node/p2p"
@@ -65,6 +69,12 @@ type Member struct {
 	Distrust      bool          // its coordinate contradicts the measured RTT
 	DataAddr      string        // IP:port that serves pieces, "" = unknown
 
+	Unreachable bool       // it says that other members cannot dial it
+	Via         peer.ID    // the member that forwards the connection, "" = none
+	From        netip.Addr // its address on a direct connection, if there is one
+	Silent      bool       // it is connected, but does not answer pings
+	Failures    int        // dials that have failed since the last direct connection
+
 	Agent    p2p.Agent // host name and version, as soon as the host has said them
 	LastSeen time.Time // when it was last connected, or said that it is a member
 	Gone     bool      // it is a member no more: see Map.Hosts
@@ -94,6 +104,8 @@ type Map struct {
 	coords   *coordinates
 	inferrer zoneInferrer
 
+	entrances []netip.Addr // at which the mesh was found
+
 	nextWindow time.Time // when inferrer runs next; zero before the first
 }
 
@@ -106,15 +118,15 @@ type entry struct {
 	connected bool
 	seen      time.Time // end of the last connection
 	agent     p2p.Agent // what it has said about itself
-	remoteIP  string    // of the connection
-	outbound  bool      // this node dialed it
+	path      path
 
-	dialing   bool
+	stopDial  context.CancelFunc // nil unless it is being dialed
 	failures  int
 	nextDial  time.Time
 	protected bool
 
-	pinging  bool
+	pingedAt time.Time // when the running round of pings began; zero if none runs
+	missed   int       // rounds in a row without an answer
 	nextPing time.Time
 	rtts     rttSamples
 	strikes  int // measurements that contradicted its coordinate
@@ -161,6 +173,9 @@ func (m *Map) SetMember(g gossip.Member) {
 			e.agent, e.seen = before.Agent, before.LastSeen
 			delete(m.past, g.ID)
 		}
+		if e.known && !sameAddrs(e.member, g) {
+			e.dialSoon()
+		}
 		e.member, e.known = g, true
 	})
 }
@@ -171,11 +186,15 @@ func (m *Map) refresh(g gossip.Member) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e := m.peers[g.ID]
-	if e == nil || !e.known || !e.isUp {
+	if e == nil || !e.known || !e.isUp || !sameAddrs(e.member, g) {
 		return false
 	}
 	e.member = g
 	return !hasChanged(e.reported, m.describe(e))
+}
+
+func sameAddrs(a, b gossip.Member) bool {
+	return slices.EqualFunc(a.Addrs, b.Addrs, ma.Multiaddr.Equal)
 }
 
 // RemoveMember removes a member that left or stopped responding.

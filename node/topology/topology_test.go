@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -262,6 +263,7 @@ func TestDeadNeighboursAreReplaced(t *testing.T) {
 }
 
 func TestDataAddr(t *testing.T) {
+	ip := netip.MustParseAddr
 	addrs := []ma.Multiaddr{ma.StringCast("/ip4/10.0.0.5/tcp/1"), ma.StringCast("/ip4/10.0.0.6/tcp/1")}
 	for _, row := range []struct {
 		name string
@@ -270,16 +272,16 @@ func TestDataAddr(t *testing.T) {
 	}{
 		{"unknown", entry{}, ""},
 		{"no data port", entry{known: true}, ""},
-		{"named by the member", entry{known: true, remoteIP: "10.0.0.9", outbound: true, member: gossip.Member{DataPort: 4, DataHost: "10.0.0.7"}}, "10.0.0.7:4"},
-		{"dialed address", entry{known: true, remoteIP: "10.0.0.9", outbound: true, member: gossip.Member{DataPort: 4, Addrs: addrs}}, "10.0.0.9:4"},
-		{"source address that the member lists", entry{known: true, remoteIP: "10.0.0.6", member: gossip.Member{DataPort: 4, Addrs: addrs}}, "10.0.0.6:4"},
-		{"source address that it does not list", entry{known: true, remoteIP: "10.0.0.9", member: gossip.Member{DataPort: 4, Addrs: addrs}}, "10.0.0.5:4"},
+		{"named by the member", entry{known: true, path: path{remote: ip("10.0.0.9"), dialed: true}, member: gossip.Member{DataPort: 4, DataHost: "10.0.0.7"}}, "10.0.0.7:4"},
+		{"dialed address", entry{known: true, path: path{remote: ip("10.0.0.9"), dialed: true}, member: gossip.Member{DataPort: 4, Addrs: addrs}}, "10.0.0.9:4"},
+		{"source address that the member lists", entry{known: true, path: path{remote: ip("10.0.0.6")}, member: gossip.Member{DataPort: 4, Addrs: addrs}}, "10.0.0.6:4"},
+		{"source address that it does not list", entry{known: true, path: path{remote: ip("10.0.0.9")}, member: gossip.Member{DataPort: 4, Addrs: addrs}}, "10.0.0.5:4"},
 		{"not connected", entry{known: true, member: gossip.Member{DataPort: 4, Addrs: addrs}}, "10.0.0.5:4"},
-		{"source address is all we know", entry{known: true, remoteIP: "2001:db8::1", member: gossip.Member{DataPort: 4}}, "[2001:db8::1]:4"},
+		{"source address is all we know", entry{known: true, path: path{remote: ip("2001:db8::1")}, member: gossip.Member{DataPort: 4}}, "[2001:db8::1]:4"},
 		{"nothing", entry{known: true, member: gossip.Member{DataPort: 4}}, ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			if got := row.e.dataAddr(); got != row.want {
+			if got := row.e.dataAddr(nil); got != row.want {
 				t.Errorf("got %q, want %q", got, row.want)
 			}
 		})

@@ -70,6 +70,9 @@ preheat:
 models:
   enabled: false
 
+# Each pod tells the others only the address that Kubernetes has for its node. For nodes with several networks.
+advertiseNodeIP: false
+
 ports:
   mirror: 65001          # on the loopback address of each node
   admin: 65002           # the same

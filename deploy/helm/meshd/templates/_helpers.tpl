@@ -83,6 +83,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- if eq (include "meshd.zoneFrom" .) "kubernetes" }}
 {{- $env = append $env (dict "name" "NODE_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "spec.nodeName"))) }}
 {{- end }}
+{{- if .Values.advertiseNodeIP }}
+{{- $env = append $env (dict "name" "MESHD_ADVERTISE_ADDR" "valueFrom" (dict "fieldRef" (dict "fieldPath" "status.hostIP"))) }}
+{{- end }}
 {{- toYaml $env }}
 {{- end }}
 

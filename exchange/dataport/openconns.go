@@ -1,0 +1,112 @@
+package dataport
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/share"
+	"github.com/meshd-project/meshd/internal/tcpstate"
+)
+
+// suspectAfter is how long a connection has to be silent to be closed together with one of several
+// control connections to its peer.
+const suspectAfter = 500 * time.Millisecond
+
+// openConns knows the sockets over which pieces come and go, and their peers. Nobody reports when one
+// is closed: the kernel is asked.
+type openConns struct {
+	mu      sync.Mutex
+	peers   map[net.Conn]peer.ID
+	pruneAt int // size of peers at which the closed ones are removed
+}
+
+// add notes a socket. It may be called again for the same one.
+func (o *openConns) add(c net.Conn, id peer.ID) {
+	if _, isTCP := c.(*net.TCPConn); !isTCP {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.peers == nil {
+		o.peers = make(map[net.Conn]peer.ID)
+	}
+	if len(o.peers) >= o.pruneAt {
+		maps.DeleteFunc(o.peers, func(c net.Conn, _ peer.ID) bool { _, open := tcpstate.Of(c); return !open })
+		o.pruneAt = 2*len(o.peers) + 64
+	}
+	o.peers[c] = id
+}
+
+// closeSilent closes the sockets of a peer on which nothing has come for at least this long.
+func (o *openConns) closeSilent(id peer.ID, silence time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for c, of := range o.peers {
+		if of != id {
+			continue
+		}
+		if s, _ := tcpstate.Of(c); s.Silence >= silence {
+			_ = c.Close()
+			delete(o.peers, c)
+		}
+	}
+}
+
+// Heard reports whether data or an acknowledgement has come from an address within some time.
+func (p *Port) Heard(from netip.Addr, within time.Duration) bool {
+	p.conns.mu.Lock()
+	defer p.conns.mu.Unlock()
+	for c := range p.conns.peers {
+		if tcpstate.IP(c.RemoteAddr()) != from {
+			continue
+		}
+		if s, open := tcpstate.Of(c); open && s.Silence < within {
+			return true
+		}
+	}
+	return false
+}
+
+// disconnected is called when a control connection has ended. Whatever has killed it has probably
+// killed the connections for pieces too, and requests on them would hang.
+func (p *Port) disconnected(n network.Network, c network.Conn) {
+	id := c.RemotePeer()
+	p.ways.Remove(id)
+	if n.Connectedness(id) == network.Connected {
+		p.conns.closeSilent(id, suspectAfter)
+	} else {
+		p.conns.closeSilent(id, 0)
+	}
+}
+
+// Attend gives tickets to members, calls them back, forwards for them and watches their control
+// connections, until the returned function is called. Without Config.Routes it only gives tickets.
+func (p *Port) Attend() (stop func()) {
+	stopTickets := p.IssueTickets()
+	if p.cfg.Routes == nil {
+		return stopTickets
+	}
+	h := p.cfg.Host
+	life, end := context.WithCancel(context.Background())
+	f := &forwarder{port: p, life: life, slots: share.New(maxForwarded, maxForwardedOf)}
+	stopCalls := ask.Serve(h, CallProtocol, maxAsking, dialTimeout, p.answerCallRequest)
+	stopForwards := ask.Serve(h, ForwardProtocol, maxAsking, dialTimeout, f.answer)
+	watch := &network.NotifyBundle{DisconnectedF: p.disconnected}
+	h.Network().Notify(watch)
+	return func() {
+		h.Network().StopNotify(watch)
+		stopTickets()
+		stopCalls()
+		stopForwards()
+		end()
+		f.slots.Close()
+	}
+}

@@ -1,0 +1,54 @@
+package exchange
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// Sources of a Supplier for whom a client has waited in vain.
+const (
+	fromNoAnswer = "no_answer" // a peer that was lost during the wait
+	fromPeers    = "peers"     // the mesh, before the registry was asked
+)
+
+// lossSpread is how far apart the losses of hosts that vanished together may be noticed.
+const lossSpread = 250 * time.Millisecond
+
+// lostPeer is the member that was lost last.
+type lostPeer struct {
+	id peer.ID
+	at time.Time
+}
+
+// postOfPeer hands an event about a peer to the core, and notes if the peer is lost.
+func (x *Exchange) postOfPeer(ev swarm.Event) {
+	if l, ok := ev.(swarm.MemberLost); ok {
+		now := time.Now()
+		if last := x.lost.Load(); last == nil || last.id != peer.ID(l.ID) || now.Sub(last.at) > time.Second { // it is reported several times
+			x.lost.Store(&lostPeer{peer.ID(l.ID), now})
+		}
+	}
+	x.post(ev)
+}
+
+// bookWait adds a wait for a piece to a Delivery. Whoever sent the piece in the end is not to blame for
+// the time before a peer was given up, and the registry not for the time before it was asked.
+// originAsked and lost are nil if that has not happened.
+func bookWait(d *Delivery, w pieceWait, supplier Supplier, originAsked *time.Time, lost *lostPeer) {
+	at, end := w.since, w.since.Add(w.took)
+	bookUntil := func(s Supplier, t time.Time) {
+		if t.After(at) && !t.After(end) {
+			d.Add(s, 0, t.Sub(at))
+			at = t
+		}
+	}
+	if lost != nil && (originAsked == nil || originAsked.Add(lossSpread).After(lost.at)) {
+		bookUntil(Supplier{fromNoAnswer, lost.id}, lost.at)
+	}
+	if originAsked != nil && supplier.Source == fromOrigin {
+		bookUntil(Supplier{Source: fromPeers}, *originAsked)
+	}
+	bookUntil(supplier, end)
+}

@@ -1,0 +1,23 @@
+// Package tcpstate asks the kernel when the other end of a TCP connection last answered. The kernel
+// of a host answers even while its processes are too busy to, so this tells a dead host from a busy
+// one. It works on Linux only.
+package tcpstate
+
+import (
+	"net"
+	"net/netip"
+	"time"
+)
+
+// State is what the kernel knows of a connection.
+type State struct {
+	Waiting bool          // data waits for an acknowledgement
+	Silence time.Duration // since the last data or acknowledgement came
+	RTT     time.Duration // that few round trips exceed
+}
+
+// IP returns the IP address of one end of a TCP connection, the zero Addr for any other address.
+func IP(a net.Addr) netip.Addr {
+	tcp, _ := a.(*net.TCPAddr)
+	return tcp.AddrPort().Addr().Unmap().WithZone("")
+}

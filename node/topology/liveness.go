@@ -1,0 +1,60 @@
+package topology
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/internal/sleep"
+)
+
+const (
+	// checkInterval is how long an answered ping counts as a sign of life.
+	checkInterval = 10 * time.Second
+	// deadAfter is the number of unanswered rounds of pings in a row that ends a connection. One is not
+	// enough, because this node may have been the one that stood still.
+	deadAfter = 2
+	// silentAfter is how long a ping may be unanswered before Member.Silent says so.
+	silentAfter = 1500 * time.Millisecond
+	checkPoll   = 20 * time.Millisecond
+)
+
+// Unanswered pings a peer that has not answered a message, unless it has answered a ping lately. If it
+// does not answer that either, the node closes the connection and dials again.
+func (m *Map) Unanswered(id peer.ID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if e := m.peers[id]; e != nil && e.connected && time.Since(e.rtts.last) >= checkInterval {
+		e.nextPing = time.Now()
+		m.wake()
+	}
+}
+
+// CheckAll pings all connected members, and waits until each has answered, is disconnected, or counts as
+// silent.
+func (m *Map) CheckAll(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*silentAfter)
+	defer cancel()
+	began := time.Now()
+	var open []*entry
+	m.mu.Lock()
+	for _, e := range m.peers {
+		if e.known && e.connected && began.Sub(e.rtts.last) > silentAfter {
+			e.nextPing, open = began, append(open, e)
+		}
+	}
+	m.mu.Unlock()
+	m.wake()
+	for len(open) > 0 && sleep.For(ctx, checkPoll) {
+		m.mu.Lock()
+		open = slices.DeleteFunc(open, func(e *entry) bool { return !e.connected || e.isSilent() || e.rtts.last.After(began) })
+		m.mu.Unlock()
+	}
+}
+
+// isSilent reports whether a connected peer leaves pings unanswered.
+func (e *entry) isSilent() bool {
+	return e.connected && (e.missed > 0 || !e.pingedAt.IsZero() && time.Since(e.pingedAt) >= silentAfter)
+}

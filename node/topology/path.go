@@ -1,0 +1,91 @@
+package topology
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/dht/gossip"
+	"github.com/meshd-project/meshd/node/p2p"
+)
+
+// maxForwarders is how many members are asked, one after the other, to forward a connection.
+const maxForwarders = 8
+
+// path is how this node is connected to a peer. It is the zero value if it is not.
+type path struct {
+	remote netip.Addr // the peer's address on a direct connection
+	dialed bool       // this node dialed that address
+	via    peer.ID    // the member that forwards, if there is no direct connection
+}
+
+// pathOf returns the path of the best of these connections: a direct one before a forwarded one, and
+// one that this node dialed before others, because its address is known to work.
+func pathOf(conns []network.Conn) (p path) {
+	for _, c := range conns {
+		via, dialed := p2p.Forwarder(c.RemoteMultiaddr()), c.Stat().Direction == network.DirOutbound
+		switch {
+		case c.IsClosed():
+		case via == "" && (dialed || !p.dialed):
+			p = path{remote: p2p.IPOf(c.RemoteMultiaddr()), dialed: dialed}
+		case !p.remote.IsValid():
+			p.via = via
+		}
+	}
+	return p
+}
+
+// isDirect reports whether this node is connected to the peer without a member between them.
+func (e *entry) isDirect() bool { return e.connected && e.path.via == "" }
+
+// saysUnreachable reports whether a member says that others cannot dial it.
+func saysUnreachable(g gossip.Member) bool { return slices.ContainsFunc(g.Addrs, p2p.ViaMember.Equal) }
+
+// Route says how to reach a member: whether it says that others cannot dial it, and whether a member
+// forwards the control connection with it.
+func (m *Map) Route(id peer.ID) (unreachable, forwarded bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if e := m.peers[id]; e != nil {
+		return saysUnreachable(e.member), e.path.via != ""
+	}
+	return false, false
+}
+
+// Forwarders returns the members that may be connected to both this node and a peer, the most likely
+// one first. Equal ones are in random order, which spreads the load.
+func (m *Map) Forwarders(to peer.ID) []peer.ID {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	target := cmp.Or(m.peers[to], new(entry))
+	var list []*entry
+	for id, e := range m.peers {
+		if id != to && e.known && e.isDirect() {
+			list = append(list, e)
+		}
+	}
+	rank := func(e *entry) int {
+		switch {
+		case e.id == target.path.via:
+			return 0
+		case saysUnreachable(e.member):
+			return 4
+		case e.member.Seed || e.member.Relay && len(m.peers) >= smallMesh: // all nodes connect to these
+			return 1
+		case e.member.Zone == target.member.Zone:
+			return 2
+		}
+		return 3
+	}
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	slices.SortStableFunc(list, func(a, b *entry) int { return cmp.Compare(rank(a), rank(b)) })
+	out := make([]peer.ID, min(len(list), maxForwarders))
+	for i := range out {
+		out[i] = list[i].id
+	}
+	return out
+}
