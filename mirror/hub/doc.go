@@ -54,8 +54,9 @@
 // # The hub's own transfer
 //
 // The hub offers its files in pieces from servers of its own (Xet), and clients that see this offer
-// bypass every mirror. So it is removed from all answers, except to a HEAD of a file that the Python
-// client takes in no other way (maxPlain).
+// bypass every mirror. So lists and files that are answered here lack it, except for the HEAD of a
+// file that the Python client takes in no other way (maxPlain). All other answers keep it: uploads
+// need it, and so does what the mesh does not serve.
 //
 // # Concurrency
 //

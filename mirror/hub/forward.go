@@ -4,13 +4,13 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"strconv"
 	"strings"
 )
 
-// forward passes a request on to the hub: searches, uploads and all else that this package does not answer
-// itself.
+// forward passes a request on to the hub: searches, uploads and all else that this package does
+// not answer itself. The client gets the hub's answer, in which only links to the hub differ.
 func (h *Hub) forward(w http.ResponseWriter, r *http.Request, rt route) {
+	clear(w.Header()) // of an attempt to answer from the mesh
 	proxy := httputil.ReverseProxy{
 		Transport: h.client.http.Transport,
 		Rewrite: func(p *httputil.ProxyRequest) {
@@ -24,7 +24,6 @@ func (h *Hub) forward(w http.ResponseWriter, r *http.Request, rt route) {
 			if resp.StatusCode >= 400 && rt.question != other {
 				return readRefusal(resp)
 			}
-			resp.StatusCode = repeatable(r, resp.StatusCode)
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) { h.fail(w, r, err) },
@@ -34,64 +33,50 @@ func (h *Hub) forward(w http.ResponseWriter, r *http.Request, rt route) {
 
 // nextPage returns the query for the next page of a list, nil for the last one.
 func nextPage(h http.Header) url.Values {
-	for link := range strings.SplitSeq(strings.Join(h.Values("Link"), ","), ",") {
-		target, rest, _ := strings.Cut(strings.TrimSpace(link), ">")
-		if u, err := url.Parse(strings.TrimPrefix(target, "<")); err == nil && strings.Contains(rest, `"next"`) {
-			return u.Query()
+	next := nextLink(h)
+	u, err := url.Parse(next)
+	if err != nil || next == "" {
+		return nil
+	}
+	return u.Query()
+}
+
+// nextLink returns the URL of the next page of a list, "" for the last one.
+func nextLink(h http.Header) string {
+	for _, link := range strings.Split(strings.Join(h.Values("Link"), ","), "<")[1:] {
+		if target, rest, _ := strings.Cut(link, ">"); strings.Contains(rest, `"next"`) {
+			return target
 		}
 	}
-	return nil
+	return ""
 }
 
 // linker rewrites the links in the hub's answers.
 type linker struct {
 	hub  *url.URL
 	here string // scheme and host, as the client knows this node
-
-	maxPlain int64
 }
 
 func (h *Hub) linker(r *http.Request) linker {
-	l := linker{hub: h.client.base, here: "http://" + r.Host, maxPlain: h.maxPlain}
+	l := linker{hub: h.client.base, here: "http://" + r.Host}
 	if r.TLS != nil {
 		l.here = "https://" + r.Host
 	}
 	return l
 }
 
-// rewrite makes links to the hub lead here, so that clients stay at this node. It removes those to
-// the hub's own transfer, which would bypass the mesh, unless the Python client takes a file in no other
-// way.
+// rewrite makes redirects and links to the next page lead here if they lead to the hub. So clients
+// stay at this node, and keep their token, which they send to no other host.
 func (l linker) rewrite(h http.Header) {
 	if location := h.Get("Location"); location != "" {
 		if path, ok := l.local(location); ok {
 			h.Set("Location", path)
 		}
 	}
-	if size, err := strconv.ParseInt(h.Get("X-Linked-Size"), 10, 64); err == nil && size > l.maxPlain {
-		return
-	}
-	if links := strings.Join(h.Values("Link"), ","); links != "" {
-		var kept []string
-		for link := range strings.SplitSeq(links, ",") {
-			target, rest, _ := strings.Cut(strings.TrimSpace(link), ">")
-			target = strings.TrimPrefix(target, "<")
-			if strings.Contains(rest, "xet-") {
-				continue
-			}
-			if path, ok := l.local(target); ok {
-				target = l.here + path // clients expect a whole URL
-			}
-			kept = append(kept, "<"+target+">"+rest)
-		}
-		h.Del("Link")
-		if len(kept) > 0 {
-			h.Set("Link", strings.Join(kept, ", "))
-		}
-	}
-	for name := range h {
-		if strings.HasPrefix(name, "X-Xet-") {
-			h.Del(name)
+	next := nextLink(h)
+	if path, ok := l.local(next); ok && next != "" {
+		for i, links := range h["Link"] { // clients expect a whole URL
+			h["Link"][i] = strings.Replace(links, "<"+next+">", "<"+l.here+path+">", 1)
 		}
 	}
 }

@@ -242,11 +242,6 @@ func TestVeryLargeFile(t *testing.T) {
 		if got := resp.Header.Get("X-Xet-Hash") != "" && strings.Contains(resp.Header.Get("Link"), "xet-auth"); got != offered || resp.StatusCode != 200 {
 			t.Errorf("%s: %d, transfer offered: %v", name, resp.StatusCode, got)
 		}
-		forwarded := httptest.NewRecorder()
-		h.forward(forwarded, httptest.NewRequest(http.MethodHead, Prefix+"/org/m/resolve/"+commit+"/"+name, nil), route{})
-		if got := forwarded.Header().Get("X-Xet-Hash") != ""; got != offered {
-			t.Errorf("%s, by the hub: transfer offered: %v", name, got)
-		}
 	}
 	if resp, body := s.do(http.MethodGet, "/org/m/resolve/"+commit+"/x", ""); resp.StatusCode != 200 || body != string(large) {
 		t.Errorf("%d, %d bytes", resp.StatusCode, len(body))
