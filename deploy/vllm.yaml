@@ -20,7 +20,7 @@ spec:
             - name: NODE
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}
             - name: HF_ENDPOINT
-              value: http://$(NODE):65007/hf
+              value: http://$(NODE):65007
           ports:
             - containerPort: 8000
           resources:

@@ -19,6 +19,7 @@ func TestClientsGetTheirKindOfAnswer(t *testing.T) {
 	}{
 		{"image", "/v2/a/manifests/latest", "docker/27", true, "images /v2/a/manifests/latest"},
 		{"model", "/hf/a/b/resolve/main/x", "docker/27", true, "models /hf/a/b/resolve/main/x"},
+		{"model, without /hf", "/a/b/resolve/main/x", "curl/8", true, "models /a/b/resolve/main/x"},
 		{"file", "/mesh/http://a/b", "curl/8", true, "files /mesh/http://a/b"},
 		{"file, switched off", "/mesh/http://a/b", "curl/8", false, "images /mesh/http://a/b"},
 		{"Ollama", "/v2/a/manifests/latest", "ollama/0.12", true, "images /v2/a/manifests/latest?ns=registry.ollama.ai"},

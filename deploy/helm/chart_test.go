@@ -273,7 +273,7 @@ func TestVLLMExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(objects(t, data)) != 1 || !bytes.Contains(data, []byte("http://$(NODE):65007/hf")) {
+	if len(objects(t, data)) != 1 || !bytes.Contains(data, []byte("http://$(NODE):65007\n")) {
 		t.Error("no deployment with the port of the node")
 	}
 	if all := render(t, "examples/cloud.yaml", "v1.35.0"); !bytes.Contains(all, []byte("models-addr: :65007")) {

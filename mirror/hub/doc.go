@@ -1,19 +1,20 @@
 // Package hub serves models and datasets of a hub such as huggingface.co to its clients. They use
-// this node as the hub's address (HF_ENDPOINT=http://127.0.0.1:65001/hf) and get the files from the
+// this node as the hub's address (HF_ENDPOINT=http://127.0.0.1:65001) and get the files from the
 // mesh.
 //
 // # What is answered here
 //
-//	GET, HEAD /hf/ID/resolve/REVISION/FILE            a file, whole or in ranges
-//	GET /hf/api/models/ID[/revision/REVISION]         what a revision is
-//	GET /hf/api/models/ID/tree/REVISION[/DIRECTORY]   its files
-//	POST /hf/api/models/ID/paths-info/REVISION        some of its files
-//	GET /hf/api/models/ID/refs                        branches and tags
+//	GET, HEAD /ID/resolve/REVISION/FILE            a file, whole or in ranges
+//	GET /api/models/ID[/revision/REVISION]         what a revision is
+//	GET /api/models/ID/tree/REVISION[/DIRECTORY]   its files
+//	POST /api/models/ID/paths-info/REVISION        some of its files
+//	GET /api/models/ID/refs                        branches and tags
 //
-// The same for datasets and spaces. All else goes to the hub as it is.
+// The same for datasets and spaces, and the same below /hf. All else goes to the hub as it is.
 //
 // # The path of a request
 //
+//	Match             address.go   tells requests for the hub from others on the port
 //	ServeHTTP         hub.go       chooses by the path (parsePath, path.go)
 //	serveFile         file.go      sends a file
 //	  find                         what is known about it, or else the hub's answer about this one file

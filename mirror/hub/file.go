@@ -40,7 +40,7 @@ func (h *Hub) serveFile(w http.ResponseWriter, r *http.Request, rt route) error 
 	if rt.revision != f.commit {
 		// The branch may move before the client asks for the content. This path names the commit.
 		// It is relative, because clients drop their token if the host changes.
-		hd.Set("Location", Prefix+rt.file(f.commit, rt.path))
+		hd.Set("Location", localPath(prefixOf(r), rt.file(f.commit, rt.path)))
 		hd.Set("ETag", `"`+f.tag+`"`)
 		w.WriteHeader(http.StatusTemporaryRedirect)
 		return nil

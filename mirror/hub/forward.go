@@ -53,12 +53,13 @@ func nextLink(h http.Header) string {
 
 // linker rewrites the links in the hub's answers.
 type linker struct {
-	hub  *url.URL
-	here string // scheme and host, as the client knows this node
+	hub    *url.URL
+	here   string // scheme and host, as the client knows this node
+	prefix string // of the client's request
 }
 
 func (h *Hub) linker(r *http.Request) linker {
-	l := linker{hub: h.client.base, here: "http://" + r.Host}
+	l := linker{hub: h.client.base, here: "http://" + r.Host, prefix: prefixOf(r)}
 	if r.TLS != nil {
 		l.here = "https://" + r.Host
 	}
@@ -87,7 +88,7 @@ func (l linker) local(link string) (path string, ok bool) {
 	if err != nil || u.Host != l.hub.Host || u.Scheme != l.hub.Scheme {
 		return "", false
 	}
-	path = Prefix + strings.TrimPrefix(u.EscapedPath(), l.hub.EscapedPath())
+	path = localPath(l.prefix, strings.TrimPrefix(u.EscapedPath(), l.hub.EscapedPath()))
 	if u.RawQuery != "" {
 		path += "?" + u.RawQuery
 	}

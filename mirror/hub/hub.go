@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -19,9 +18,6 @@ import (
 )
 
 var log = logging.Logger("meshd/hub")
-
-// Prefix begins the path of every request for the hub. Clients use it as the hub's address.
-const Prefix = "/hf"
 
 // Config says where the hub is, and how long its answers count.
 type Config struct {
@@ -92,11 +88,6 @@ const (
 
 // Close ends the questions to the hub. Call it after the server has stopped.
 func (h *Hub) Close() error { return h.access.Close() }
-
-// Match reports whether a request is for the hub.
-func Match(r *http.Request) bool {
-	return r.URL.Host == "" && r.Method != http.MethodConnect && strings.HasPrefix(r.URL.EscapedPath(), Prefix+"/")
-}
 
 // ServeHTTP implements http.Handler for requests that Match.
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {

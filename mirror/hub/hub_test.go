@@ -120,6 +120,8 @@ type site struct {
 	t     *testing.T
 	files *direct
 	front *httptest.Server
+
+	prefix string // of all requests
 }
 
 func newSite(t *testing.T, cfg Config) *site {
@@ -134,7 +136,7 @@ func newSite(t *testing.T, cfg Config) *site {
 		t.Fatal(err)
 	}
 	cfg.Transport, cfg.Documents = http.DefaultTransport, make(documents)
-	s := &site{Hub: h, t: t, files: &direct{base: h.URL}}
+	s := &site{Hub: h, t: t, files: &direct{base: h.URL}, prefix: Prefix}
 	s.front = httptest.NewServer(New(cfg, s.files))
 	t.Cleanup(s.front.Close)
 	return s
@@ -143,7 +145,7 @@ func newSite(t *testing.T, cfg Config) *site {
 // do sends a request and does not follow redirects. headers are alternately names and values.
 func (s *site) do(method, path, body string, headers ...string) (*http.Response, string) {
 	s.t.Helper()
-	req, err := http.NewRequestWithContext(s.t.Context(), method, s.front.URL+Prefix+path, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(s.t.Context(), method, s.front.URL+s.prefix+path, strings.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)
 	}

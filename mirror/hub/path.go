@@ -2,7 +2,6 @@ package hub
 
 import (
 	"cmp"
-	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
@@ -74,12 +73,6 @@ var (
 
 // questions are what the verbs in apiPath ask for.
 var questions = map[string]question{"": info, "revision": info, "tree": tree, "paths-info": pathsInfo, "refs": refs}
-
-// hubPath returns the escaped path at the hub that a request is for. The address of this node may have been
-// given with a slash at its end.
-func hubPath(r *http.Request) string {
-	return "/" + strings.TrimLeft(strings.TrimPrefix(r.URL.EscapedPath(), Prefix), "/")
-}
 
 // parsePath parses an escaped path below the hub's address. A path that means nothing to this
 // package has the question other. Some paths below the name of a repository look like the name of another

@@ -12,6 +12,8 @@ import (
 	"github.com/felixge/httpsnoop"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/meshd-project/meshd/mirror/hub"
 )
 
 // Metrics has the metrics of all clients of a node. It is a prometheus.Collector.
@@ -73,7 +75,7 @@ func kindOf(r *http.Request) string {
 	switch {
 	case r.Method != http.MethodGet || r.URL.Host != "":
 		return ""
-	case strings.HasPrefix(r.URL.Path, "/hf/") && strings.Contains(r.URL.Path, "/resolve/"):
+	case strings.Contains(r.URL.Path, "/resolve/") && hub.Match(r):
 		return "model"
 	case !strings.HasPrefix(r.URL.Path, "/v2/"):
 		return ""

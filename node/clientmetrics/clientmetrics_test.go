@@ -95,7 +95,7 @@ func TestModelNames(t *testing.T) {
 	get := func(name string) {
 		w, a := Watch(httptest.NewRecorder())
 		w.Write([]byte("file")) //nolint:errcheck
-		m.Add(httptest.NewRequest(http.MethodGet, "/hf/org/m/resolve/main/x", nil), a, name)
+		m.Add(httptest.NewRequest(http.MethodGet, "/org/m/resolve/main/x", nil), a, name)
 	}
 	get("") // private
 	for i := range maxModels + 5 {

@@ -47,7 +47,7 @@ type Config struct {
 // Mirror configures the pull API for clients such as docker.
 type Mirror struct {
 	Addr            string `name:"mirror-addr" env:"MESHD_MIRROR_ADDR" placeholder:"HOST:PORT" help:"Address of the mirror, from which clients pull (default ${default})."`
-	ModelsAddr      string `name:"models-addr" env:"MESHD_MODELS_ADDR" placeholder:"HOST:PORT" help:"Address of a server with only the models and datasets at /hf, for containers and others that do not reach --mirror-addr (default: none)."`
+	ModelsAddr      string `name:"models-addr" env:"MESHD_MODELS_ADDR" placeholder:"HOST:PORT" help:"Address of a server with only models and datasets, for containers and others that do not reach --mirror-addr (default: none)."`
 	DefaultRegistry string `name:"default-registry" env:"MESHD_DEFAULT_REGISTRY" placeholder:"HOST" help:"Registry for requests that name none (default ${default})."`
 	// FirstByteTimeout is how long the mesh may take for the first byte of a blob.
 	FirstByteTimeout time.Duration `kong:"-"`

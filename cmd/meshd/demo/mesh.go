@@ -78,7 +78,7 @@ func (m *mesh) explain(w io.Writer) {
 	}
 	fmt.Fprintf(w, "\nTheir logs and data are in %s.\n", m.dir)
 	if m.hub != nil {
-		fmt.Fprintf(w, "\n  HF_ENDPOINT=http://%s/hf hf download %s\n", last, modelName)
+		fmt.Fprintf(w, "\n  HF_ENDPOINT=http://%s hf download %s\n", last, modelName)
 		return
 	}
 	ref := last + "/" + testbed.Repository + ":" + testbed.Tag

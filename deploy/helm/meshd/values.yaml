@@ -64,7 +64,7 @@ preheat:
   # all rights on the node: docs/seed.md says who gains what.
   runtimeSocket: ""
 
-# Serve models and datasets of huggingface.co to pods, at http://ADDRESS-OF-THE-NODE:65007/hf. Everybody
+# Serve models and datasets of huggingface.co to pods, at http://ADDRESS-OF-THE-NODE:65007. Everybody
 # who reaches that port can use it: for public models, for private ones with a token of their own, and for
 # nothing else.
 models:
