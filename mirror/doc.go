@@ -38,7 +38,7 @@
 //	mirror.go       Mirror, and the path of a request
 //	request.go      parse and check a request; path.go and upstream.go have the grammar
 //	access.go       who may read what: all rules in one type; grants.go remembers the answers;
-//	                repositories.go applies them for package hub
+//	                repositories.go applies them for package hub, and parts.go to single files
 //	manifest.go     answer for manifests; document.go parses them
 //	askmanifest.go  ask the registry for manifests
 //	lookup.go       manifests for preheats and kept images: calls instead of requests

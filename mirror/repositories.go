@@ -8,10 +8,12 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Repositories applies the rules of access to a source that allows or refuses whole repositories, as the hub
-// of package hub does. What it gives without credentials is for everybody. It is safe for concurrent use.
+// Repositories applies the rules of access to a source that allows whole repositories or parts of
+// them, as the hub of package hub does with files. What it gives without credentials is for
+// everybody. It is safe for concurrent use.
 type Repositories struct {
-	access *access
+	access *access // its grants are for whole repositories
+	parts  *partGrants
 	tagTTL time.Duration
 	asks   *origin.Calls[hash, any]
 }
@@ -23,7 +25,8 @@ const repositoryPatience = 5 * time.Second
 func NewRepositories(cfg Config) *Repositories {
 	cfg = cfg.withDefaults()
 	cfg.StaleTTL = max(cfg.StaleTTL, cfg.TagTTL)
-	r := &Repositories{newAccess(cfg, newHasher(), Registries{}, new(counters)), cfg.TagTTL, origin.NewCalls[hash, any]()}
+	h := newHasher()
+	r := &Repositories{newAccess(cfg, h, Registries{}, new(counters)), newPartGrants(h, cfg.MaxGrants), cfg.TagTTL, origin.NewCalls[hash, any]()}
 	r.access.stalePatience = repositoryPatience
 	return r
 }
@@ -34,7 +37,7 @@ func (r *Repositories) Close() error {
 	return nil
 }
 
-// Allow records when the source gave something of a repository for these credentials; "": to everybody.
+// Allow records when the source allowed these credentials a whole repository; "": everybody.
 func (r *Repositories) Allow(ref Ref, authorization string, at time.Time) {
 	r.access.addGrant(caller{ref, authorization}, "", grant{at: at})
 	if authorization == "" {
@@ -42,34 +45,71 @@ func (r *Repositories) Allow(ref Ref, authorization string, at time.Time) {
 	}
 }
 
+// AllowPart records when the source gave one part of a repository for these credentials.
+func (r *Repositories) AllowPart(ref Ref, part, authorization string, at time.Time) {
+	r.parts.add(caller{ref, authorization}, part, partGrant{at: at})
+}
+
+// AllowInOutage is AllowPart for a permission that counts only while the source does not answer.
+// The part "" stands for all parts.
+func (r *Repositories) AllowInOutage(ref Ref, part, authorization string, at time.Time) {
+	r.parts.add(caller{ref, authorization}, part, partGrant{at: at, outageOnly: true})
+}
+
 // Refuse records that the source does not give a repository for these credentials.
 func (r *Repositories) Refuse(ref Ref, authorization string) {
-	r.access.removeGrant(caller{ref, authorization}, "")
-	if authorization == "" {
-		r.access.repositories.Add(ref, visibility{until: time.Now().Add(publicTTL)})
+	r.parts.removeAll(caller{ref, authorization})
+	r.refuseWhole(caller{ref, authorization})
+}
+
+// RefusePart records that the source does not give a part for these credentials; "": not all parts.
+// Permissions for other parts stay, unless the source had allowed this one: then its rules have
+// changed.
+func (r *Repositories) RefusePart(ref Ref, part, authorization string) {
+	c := caller{ref, authorization}
+	if !r.allowedAt(c, part, true).IsZero() {
+		r.parts.removeAll(c)
+	}
+	r.refuseWhole(c)
+}
+
+func (r *Repositories) refuseWhole(c caller) {
+	r.access.removeGrant(c, "")
+	if c.auth == "" {
+		r.access.repositories.Add(c.ref, visibility{until: time.Now().Add(publicTTL)})
 	}
 }
 
-// IsPrivate reports whether the source has just refused a repository without credentials.
+// IsPrivate reports whether the source has just refused some of a repository without credentials.
 func (r *Repositories) IsPrivate(ref Ref) bool {
 	known, ok := r.access.repositories.Get(ref)
 	return ok && time.Now().Before(known.until)
 }
 
-// IsPublic reports whether everybody may read a repository, if only while the source is away.
+// IsPublic reports whether everybody may read all of a repository, if only while the source is away.
 func (r *Repositories) IsPublic(ref Ref) bool {
 	_, ok := r.access.usableGrant(caller{ref: ref}, "")
-	return ok || r.publicWithin(ref, publicTTL)
+	g, _ := r.access.known.Get(r.access.grantKey(caller{ref: ref}, ""))
+	return ok || time.Since(g.at) < publicTTL
 }
 
-func (r *Repositories) publicWithin(ref Ref, ttl time.Duration) bool {
-	g, ok := r.access.known.Get(r.access.grantKey(caller{ref: ref}, ""))
-	return ok && time.Since(g.at) < ttl
+// allowedAt returns when the source last allowed a caller a part, alone or with all others. The
+// time is zero if it has not.
+func (r *Repositories) allowedAt(c caller, part string, outage bool) time.Time {
+	whole, _ := r.access.known.Get(r.access.grantKey(c, ""))
+	at := whole.at
+	for _, g := range []partGrant{r.parts.get(c, part), r.parts.get(c, "")} {
+		if g.at.After(at) && (outage || !g.outageOnly) {
+			at = g.at
+		}
+	}
+	return at
 }
 
 // Question is a client's question about a repository.
 type Question struct {
 	Ref
+	Part          string // of the repository, as for AllowPart
 	Authorization string
 	// Tagged is when the source last said what the tag names that the question is about. It is zero if the
 	// question is about something that never changes.
@@ -85,8 +125,28 @@ func (r *Repositories) may(q Question) (public, ok bool) {
 		}
 		ttl = max(ttl, r.tagTTL)
 	}
-	_, ok = r.access.freshGrant(caller{q.Ref, q.Authorization}, "")
-	return r.publicWithin(q.Ref, publicTTL), r.publicWithin(q.Ref, ttl) || ok && q.Authorization != ""
+	everybody, own := r.ages(q, false)
+	return everybody < publicTTL, everybody < ttl || own < r.access.grantTTL
+}
+
+// mayInOutage does what may does while the source does not answer. What the source has given to the
+// client's credentials counts as private, because the mesh has got it under its private name.
+func (r *Repositories) mayInOutage(q Question) (public, ok bool) {
+	everybody, own := r.ages(q, true)
+	if own < r.access.stalePrivateTTL {
+		return false, true
+	}
+	return everybody < r.access.staleTTL, everybody < r.access.staleTTL
+}
+
+// ages returns how long ago the source allowed what a question is about: to everybody, and to the
+// client's credentials. What it has never allowed has the longest duration.
+func (r *Repositories) ages(q Question, outage bool) (everybody, own time.Duration) {
+	var ownAt time.Time
+	if q.Authorization != "" {
+		ownAt = r.allowedAt(caller{q.Ref, q.Authorization}, q.Part, outage)
+	}
+	return time.Since(r.allowedAt(caller{ref: q.Ref}, q.Part, outage)), time.Since(ownAt)
 }
 
 // Answer returns the answer to a question: an earlier one if the client may have it, else the source's. known
@@ -103,9 +163,8 @@ func Answer[V any](ctx context.Context, r *Repositories, q Question, known func(
 		if !errors.Is(err, errAway) && r.access.staleTTL > r.access.grantTTL {
 			restore(ctx, r.access.staleTTL)
 		}
-		_, public := r.access.usableGrant(caller{ref: q.Ref}, "")
-		_, ok := r.access.usableGrant(caller{q.Ref, q.Authorization}, "")
-		if value, known := known(public, true); (public || ok) && known {
+		public, ok := r.mayInOutage(q)
+		if value, known := known(public, true); ok && known {
 			log.Infow("hub unavailable, using its last answer", "ref", q.Ref.String(), "err", err)
 			return value, nil
 		}

@@ -183,7 +183,7 @@ func TestTagTTL(t *testing.T) {
 // TestMovedBranchIsSaved: other nodes and the next run hear of the new commit, also if it has as many files.
 func TestMovedBranchIsSaved(t *testing.T) {
 	s := newSite(t, Config{})
-	h := s.front.Config.Handler.(*Hub)
+	h := s.handler()
 	s.Add("models/org/m", hubtest.Repository{})
 	for _, text := range []string{"old", "new"} {
 		commit := s.Commit("models/org/m", "main", map[string][]byte{"x": []byte(text)})

@@ -45,9 +45,17 @@
 //
 // # Access
 //
-// What the hub gives without credentials is for everybody. Otherwise a client gets a file or a list from here
-// only if the hub has allowed its credentials a file of the repository lately. A list proves nothing: the hub
-// lists the files of a gated repository for everybody. Credentials go to the hub only.
+// What the hub says of one file holds for that file: it gives the card of a gated model to
+// everybody, and the weights only to some. So a client gets a file from here only if the hub has
+// lately given this file to everybody or to the client's credentials. Credentials go to the hub only.
+//
+// Only the hub's answer about a repository tells that all its files are public. Only then do lists
+// and files come from memory without a question of their own, and only then is a list saved or given
+// to other nodes. A list proves nothing about files: the hub lists those of a gated repository for
+// everybody.
+//
+// While the hub is away, clients that it has given a list get lists, and a client that it has given
+// one file of a private repository that is not gated gets all of them. access.go has these rules.
 //
 // A refusal goes to the client as it is. Only the status may differ, because each version of the Python client
 // tries again after others (repeatable).

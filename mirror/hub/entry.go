@@ -47,9 +47,12 @@ type repositoryInfo struct {
 }
 
 // public reports whether everybody may read the files.
-func (i repositoryInfo) public() bool {
+func (i repositoryInfo) public() bool { return !i.Private && !i.gated() }
+
+// gated reports whether the hub gives most files only to those who have accepted some terms.
+func (i repositoryInfo) gated() bool {
 	gated := string(i.Gated)
-	return !i.Private && (gated == "" || gated == "false" || gated == "null")
+	return gated != "" && gated != "false" && gated != "null"
 }
 
 // sibling is a file in the answer about a repository.

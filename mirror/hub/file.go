@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -24,6 +25,19 @@ type found struct {
 
 // serveFile answers GET and HEAD of a file.
 func (h *Hub) serveFile(w http.ResponseWriter, r *http.Request, rt route) error {
+	err := h.sendFile(w, r, rt)
+	if errors.Is(err, errNotPublic) {
+		err = h.sendFile(w, r, rt) // now with the client's credentials
+	}
+	return err
+}
+
+// errNotPublic means that the hub has refused a file that was taken for public, and that the client
+// has credentials.
+var errNotPublic = fmt.Errorf("the file is not public any more: %w", errForward)
+
+// sendFile is one attempt of serveFile.
+func (h *Hub) sendFile(w http.ResponseWriter, r *http.Request, rt route) error {
 	o := outcome.Of(r.Context())
 	o.Content = r.Method == http.MethodGet
 	o.Name(rt.repository.String(), "@"+rt.revision, rt.path)
@@ -63,7 +77,14 @@ func (h *Hub) serveFile(w http.ResponseWriter, r *http.Request, rt route) error 
 	if err == nil {
 		err = h.gateway.ServeFile(w, r, content)
 	}
-	return h.explain(r, rt, err)
+	err = h.explain(r, rt, err)
+	if isDenial(err) {
+		h.learnRefusal(rt, auth, err, time.Now())
+		if auth != authorization(r) {
+			return errNotPublic
+		}
+	}
+	return err
 }
 
 // explain returns the error for a file that the mesh has not delivered: the hub's own answer. If the hub
@@ -119,11 +140,16 @@ func (h *Hub) ask(ctx context.Context, rt route, auth string) (found, error) {
 }
 
 func (h *Hub) askOnce(ctx context.Context, rt route, auth string) (found, error) {
-	return mirror.Ask(ctx, h.access, rt.ref(), auth, rt.revision+"\n"+rt.path, func(ctx context.Context) (found, error) {
+	f, err := mirror.Ask(ctx, h.access, rt.ref(), auth, rt.revision+"\n"+rt.path, func(ctx context.Context) (found, error) {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
 		defer cancel()
 		return h.head(ctx, rt, auth)
 	})
+	if err == nil && f.err == nil && f.public {
+		h.announce(rt.repository, rt.revision)
+		h.askVisibility(ctx, rt.repository, f.commit)
+	}
+	return f, err
 }
 
 // head asks the hub about a file, and remembers the answer.
@@ -131,10 +157,7 @@ func (h *Hub) head(ctx context.Context, rt route, auth string) (found, error) {
 	at := time.Now()
 	resp, err := h.client.ask(ctx, http.MethodHead, rt.file(rt.revision, rt.path), auth)
 	if err != nil {
-		var no *answer
-		if errors.As(err, &no) && no.denies() {
-			h.access.Refuse(rt.ref(), auth)
-		}
+		h.learnRefusal(rt, auth, err, at)
 		return found{}, err
 	}
 	_ = resp.Body.Close()
@@ -146,7 +169,7 @@ func (h *Hub) head(ctx context.Context, rt route, auth string) (found, error) {
 		return found{err: errForward}, nil
 	}
 	f.at = h.client.redirected(resp)
-	h.access.Allow(rt.ref(), auth, at)
+	h.allowFile(rt, f.commit, auth, at)
 	h.remember(rt, revision{commit: f.commit, at: at}, []entry{f.entry})
 	return f, nil
 }

@@ -50,14 +50,15 @@ type File struct {
 
 // Hub answers requests for the hub. It is safe for concurrent use.
 type Hub struct {
-	client   client
-	files    Files
-	gateway  *gateway.Handler
-	requests *share.Slots // by repository
-	memory   *memory
-	access   *mirror.Repositories
-	layers   *lru.Cache[layerKey, locatedLayer]
-	maxPlain int64 // size from which on clients insist on the hub's own transfer
+	client    client
+	files     Files
+	gateway   *gateway.Handler
+	requests  *share.Slots // by repository
+	memory    *memory
+	access    *mirror.Repositories
+	described *lru.Cache[repository, time.Time] // when the hub was last asked whether each is public
+	layers    *lru.Cache[layerKey, locatedLayer]
+	maxPlain  int64 // size from which on clients insist on the hub's own transfer
 
 	docs  mirror.Documents
 	saved *lru.Cache[revisionKey, savedTag] // public revisions whose manifests are in docs
@@ -70,6 +71,7 @@ func New(cfg Config, files Files) *Hub {
 		client: newClient(cfg.URL, cfg.Transport), files: files, memory: newMemory(), access: mirror.NewRepositories(cfg.Mirror), maxPlain: maxPlain,
 		gateway: gateway.New(gateway.Config{HeaderTimeout: headerTimeout}, nil), requests: share.New(maxRequests, maxRepositoryRequests),
 		layers: lrucache.New[layerKey, locatedLayer](maxLayers), docs: cfg.Documents, saved: lrucache.New[revisionKey, savedTag](maxRevisions),
+		described: lrucache.New[repository, time.Time](maxRevisions),
 	}
 }
 

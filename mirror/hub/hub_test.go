@@ -52,6 +52,7 @@ type directFile struct {
 	d             *direct
 	file          File
 	authorization string
+	data          []byte // set by Open
 }
 
 func (f *directFile) Info() gateway.Info {
@@ -60,19 +61,18 @@ func (f *directFile) Info() gateway.Info {
 func (f *directFile) Waiting() gateway.Waiting { return gateway.Waiting{} }
 func (f *directFile) Size() int64              { return f.file.Size }
 func (f *directFile) Close() error             { return nil }
-func (f *directFile) Open(context.Context, int64, int64) (send.Content, error) {
+func (f *directFile) Open(context.Context, int64, int64) (_ send.Content, err error) {
+	if f.data, err = f.d.get(f.file.Path, f.authorization); err != nil {
+		return nil, err
+	}
 	return f, nil
 }
 
 func (f *directFile) WriteRange(_ context.Context, w io.Writer, off, n int64) error {
-	data, err := f.d.get(f.file.Path, f.authorization)
-	if err != nil {
-		return err
-	}
 	if n < 0 {
-		n = int64(len(data)) - off
+		n = int64(len(f.data)) - off
 	}
-	_, err = w.Write(data[off : off+n])
+	_, err := w.Write(f.data[off : off+n])
 	return err
 }
 
@@ -96,7 +96,7 @@ func (d *direct) get(path, authorization string) ([]byte, error) {
 	defer resp.Body.Close()
 	data, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = errors.New(resp.Status)
+		err = &gateway.Error{Status: resp.StatusCode, Err: errors.New(resp.Status), Origin: &gateway.Answer{Status: resp.StatusCode, Header: resp.Header}}
 	}
 	return data, err
 }
@@ -235,7 +235,7 @@ func TestBranchMoves(t *testing.T) {
 // others get the file from the mesh.
 func TestVeryLargeFile(t *testing.T) {
 	s := newSite(t, Config{})
-	h := s.front.Config.Handler.(*Hub)
+	h := s.handler()
 	h.maxPlain = 3000
 	s.Add("models/org/m", hubtest.Repository{})
 	commit := s.Commit("models/org/m", "main", map[string][]byte{"x": large, "y": large[:2000]})

@@ -31,13 +31,9 @@ func (h *Hub) learnRevision(rt route, query url.Values, data []byte, at time.Tim
 	var about map[string]json.RawMessage
 	_ = json.Unmarshal(data, &about) // as above
 	delete(about, "siblings")
-	is := revision{commit: info.SHA, told: true, at: at}
+	is := revision{commit: info.SHA, told: true, at: at, membersOnly: info.Private && !info.gated()}
 	is.about, _ = json.Marshal(about) // cannot fail: it was JSON
-	if info.public() {
-		h.access.Allow(rt.ref(), "", at)
-	} else {
-		h.access.Refuse(rt.ref(), "")
-	}
+	h.learnVisibility(rt.repository, info, at)
 	var files []entry
 	for _, f := range info.Files {
 		if e, ok := f.entry(); ok {
@@ -47,13 +43,12 @@ func (h *Hub) learnRevision(rt route, query url.Values, data []byte, at time.Tim
 	h.remember(rt, is, files)
 }
 
-// remember keeps what the hub has said about a revision and some of its files. Trusted nodes hear that a public
-// one is in use, so that they know it while the hub is away.
+// remember keeps what the hub has said about a revision and some of its files.
 func (h *Hub) remember(rt route, is revision, files []entry) {
 	h.memory.add(rt.repository, is.commit, files)
 	h.memory.setRevision(rt.repository, rt.revision, is)
-	if h.peers != nil && h.access.IsPublic(rt.ref()) {
-		h.peers.UsesTag(rt.ref(), rt.revision)
+	if h.access.IsPublic(rt.ref()) {
+		h.announce(rt.repository, rt.revision)
 	}
 }
 
@@ -94,12 +89,15 @@ func (h *Hub) learnFiles(rt route, query url.Values, data []byte, next url.Value
 		return data
 	}
 	var found []entry
+	hidden := false // the hub may hide the digests of a gated repository from those without access
 	for _, f := range files {
 		if e, ok := f.entry(); ok {
 			found = append(found, e)
+		} else if f.LFS != nil {
+			hidden = true
 		}
 	}
-	if rt.question == tree && rt.path == "" && isTrue(query.Get("recursive")) {
+	if !hidden && rt.question == tree && rt.path == "" && isTrue(query.Get("recursive")) {
 		h.memory.addPage(rt.repository, commit, pageOf(query), pageOf(next), next == nil, found)
 	} else {
 		h.memory.add(rt.repository, commit, found)

@@ -74,7 +74,7 @@ func (h *Hub) load(ctx context.Context, r repository, name, auth string) (*snaps
 	}
 	s := h.memory.snapshot(r, is.commit)
 	if !s.complete {
-		return nil, fmt.Errorf("%w: the list of files of %s lacks some", errAnswer, r)
+		return nil, fmt.Errorf("%w: the list of files of %s lacks some; if the repository is gated, give a token with access", errAnswer, r)
 	}
 	return s, nil
 }

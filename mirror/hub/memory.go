@@ -39,6 +39,8 @@ type revision struct {
 	told   bool   // the hub was asked for the revision, and has named some or all of its files
 	about  []byte // its answer without the files; nil if it is not known
 	at     time.Time
+	// membersOnly: the repository is private and not gated, so who may read one file may read all.
+	membersOnly bool
 }
 
 // commit has the files of a commit that the hub has named.
@@ -60,7 +62,7 @@ func (m *memory) setRevision(r repository, name string, is revision) {
 	defer m.mu.Unlock()
 	for _, name := range []string{is.commit, name} {
 		if old, ok := m.revisions.Peek(revisionKey{r, name}); ok && !is.told && old.commit == is.commit {
-			is.told, is.about = old.told, old.about
+			is.told, is.about, is.membersOnly = old.told, old.about, old.membersOnly
 		}
 		m.revisions.Add(revisionKey{r, name}, is)
 	}
@@ -144,6 +146,20 @@ func (m *memory) find(r repository, name, path string) (e entry, known, absent b
 	}
 	e, known = c.files[path]
 	return e, known, !known && c.complete
+}
+
+// listed reports whether the hub has sent a list with some or all files of a commit.
+func (m *memory) listed(r repository, name string) bool {
+	is, _ := m.revision(r, name)
+	return is.told || m.complete(r, name)
+}
+
+// complete reports whether all files of a commit are known.
+func (m *memory) complete(r repository, name string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c, ok := m.commits.Get(revisionKey{r, name})
+	return ok && c.complete
 }
 
 // snapshot returns the files of a commit that are known.

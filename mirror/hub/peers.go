@@ -88,6 +88,15 @@ func (h *Hub) PublicTag(ctx context.Context, repository, name string, maxAge tim
 	return known, nil
 }
 
+// announce tells trusted nodes that a revision is in use, so that they know it while the hub is
+// away. They ask the hub themselves whether all its files are public. Call it only for a repository
+// whose name everybody may know.
+func (h *Hub) announce(r repository, name string) {
+	if h.peers != nil && !h.access.IsPrivate(r.ref()) {
+		h.peers.UsesTag(r.ref(), name)
+	}
+}
+
 // parseRepository is the inverse of repository.path.
 func parseRepository(path string) (repository, bool) {
 	kind, id, _ := strings.Cut(path, "/")
@@ -130,12 +139,21 @@ func (h *Hub) save(k revisionKey) (mirror.Tag, bool) {
 	return now.Tag, true
 }
 
+// unsave forgets the saved revisions of a repository that is not public any more.
+func (h *Hub) unsave(r repository) {
+	for _, k := range h.saved.Keys() {
+		if k.repository == r {
+			h.saved.Remove(k)
+		}
+	}
+}
+
 // restorer returns the function that takes what is known about a public revision from disk or, if that is
 // nothing, from other nodes.
 func (h *Hub) restorer(rt route) func(ctx context.Context, maxAge time.Duration) {
 	r, name := rt.repository, rt.revision
 	return func(ctx context.Context, maxAge time.Duration) {
-		if is, known := h.memory.revision(r, name); known && is.told {
+		if is, known := h.memory.revision(r, name); known && is.told || h.access.IsPrivate(r.ref()) {
 			return
 		}
 		if saved, ok := h.saved.Get(revisionKey{r, name}); ok {

@@ -1,9 +1,11 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/opencontainers/go-digest"
 
@@ -31,8 +33,9 @@ func (h *Hub) Keep(repository string, d digest.Digest, data []byte) error {
 }
 
 // Manifest returns the list of files of a revision for a preheat, as a manifest whose layers Layer then
-// knows. If not everybody may read the files, the hub has to allow these credentials one of them. Such a
-// list has the names of the files in the mesh, and is not kept on disk.
+// knows. If not everybody may read the files, the hub has to allow these credentials the largest:
+// it gives small ones, such as the card of a gated model, to everybody. Such a list has the names of
+// the files in the mesh, and is not kept on disk.
 func (h *Hub) Manifest(ctx context.Context, repository, revision, authorization string) ([]byte, error) {
 	r, ok := parseRepository(repository)
 	if !ok || !(route{repository: r, revision: revision}).valid() {
@@ -44,7 +47,8 @@ func (h *Hub) Manifest(ctx context.Context, repository, revision, authorization 
 	}
 	public := h.access.IsPublic(r.ref())
 	if !public && len(s.files) > 0 {
-		if _, err := h.ask(ctx, route{resolve, r, s.commit, s.files[0].path}, authorization); err != nil {
+		largest := slices.MaxFunc(s.files, func(a, b entry) int { return cmp.Compare(a.size, b.size) })
+		if _, err := h.ask(ctx, route{resolve, r, s.commit, largest.path}, authorization); err != nil {
 			return nil, err
 		}
 	}

@@ -57,16 +57,6 @@ func (h *Hub) answer(w http.ResponseWriter, r *http.Request, rt route) (*answer,
 	}, h.restorer(rt))
 }
 
-// about returns what a question is about, for the rules of access.
-func (h *Hub) about(rt route, auth string) mirror.Question {
-	q := mirror.Question{Ref: rt.ref(), Authorization: auth}
-	if !IsCommit(rt.revision) {
-		is, _ := h.memory.revision(rt.repository, rt.revision)
-		q.Tagged = is.at
-	}
-	return q
-}
-
 // commitOf returns the last known commit of a revision.
 func (h *Hub) commitOf(rt route) string {
 	if IsCommit(rt.revision) {
@@ -150,6 +140,9 @@ func (h *Hub) fetch(ctx context.Context, r *http.Request, rt route, body io.Read
 		}
 	}
 	resp, err := h.client.do(req)
+	if isDenial(err) {
+		h.learnRefusal(rt, authorization(r), err, at)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -165,6 +158,7 @@ func (h *Hub) fetch(ctx context.Context, r *http.Request, rt route, body io.Read
 	}
 	if resp.StatusCode == http.StatusOK {
 		data = h.learn(rt, r.URL.Query(), resp.Header, data, at)
+		h.access.AllowInOutage(rt.ref(), listsPart, authorization(r), at)
 	}
 	h.linker(r).rewrite(resp.Header)
 	for _, name := range []string{"Connection", "Content-Length", "Keep-Alive", "Set-Cookie"} {

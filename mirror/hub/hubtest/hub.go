@@ -31,6 +31,7 @@ type Repository struct {
 	Private bool
 	Gated   bool
 	Tokens  []string // those that may read it, if it is private or gated
+	Open    []string // files of a gated repository that everybody may read
 
 	commits  map[string]map[string]file // by commit and path
 	branches map[string]string
@@ -131,6 +132,14 @@ func (h *Hub) Add(path string, r Repository) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r.commits, r.branches = make(map[string]map[string]file), make(map[string]string)
+	h.repos[path] = &r
+}
+
+// SetAccess changes who may read a repository.
+func (h *Hub) SetAccess(path string, r Repository) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r.commits, r.branches = h.repos[path].commits, h.repos[path].branches
 	h.repos[path] = &r
 }
 
@@ -366,7 +375,8 @@ func (h *Hub) serveHub(w http.ResponseWriter, r *http.Request) {
 		h.serveAPI(w, r, path, repo, parts[3:])
 		return
 	}
-	if repo.Gated && !member {
+	open := slices.ContainsFunc(repo.Open, func(name string) bool { return strings.HasSuffix(r.URL.Path, "/"+name) })
+	if repo.Gated && !member && !open {
 		status := http.StatusForbidden
 		if token == "" {
 			status = http.StatusUnauthorized

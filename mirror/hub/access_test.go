@@ -1,0 +1,249 @@
+package hub
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/hub/hubtest"
+)
+
+const (
+	card    = "README.md"
+	weights = "weights"
+	model   = "models/org/m"
+)
+
+// gated gives the card to everybody, and all other files to the token "member".
+var gated = hubtest.Repository{Gated: true, Tokens: []string{"member"}, Open: []string{card}}
+
+// modelSite is a site with one model, whose permissions do not expire during a test.
+type modelSite struct {
+	*site
+	commit string
+}
+
+func newModelSite(t *testing.T, r hubtest.Repository) modelSite {
+	t.Helper()
+	s := newSite(t, Config{Mirror: mirror.Config{GrantTTL: time.Hour}})
+	s.Distance = 0
+	s.Add(model, r)
+	return modelSite{s, s.Commit(model, "main", map[string][]byte{card: small, weights: large, "config": []byte("{}")})}
+}
+
+func (s *site) handler() *Hub { return s.front.Config.Handler.(*Hub) }
+
+// want fails the test unless a request with a token, or without one, gets a status.
+func (s modelSite) want(status int, method, path, token string) {
+	s.t.Helper()
+	var headers []string
+	if token != "" {
+		headers = []string{"Authorization", bearer + token}
+	}
+	if resp, _ := s.do(method, path, "", headers...); resp.StatusCode != status {
+		s.t.Errorf("%s %s with token %q: %d, want %d", method, path, token, resp.StatusCode, status)
+	}
+}
+
+// wantFile is want for the HEAD of a file. A 200 means that the mesh would deliver it.
+func (s modelSite) wantFile(status int, name, token string) {
+	s.t.Helper()
+	s.want(status, http.MethodHead, "/org/m/resolve/"+s.commit+"/"+name, token)
+}
+
+// wantLists is want for the revision and its list of files.
+func (s modelSite) wantLists(status int, token string) {
+	s.t.Helper()
+	s.want(status, http.MethodGet, "/api/models/org/m/revision/main", token)
+	s.want(status, http.MethodGet, "/api/models/org/m/tree/"+s.commit+"?recursive=true", token)
+}
+
+// wantFetchedWith checks the credentials with which the mesh was last asked for a file.
+func (s modelSite) wantFetchedWith(authorization string) {
+	s.t.Helper()
+	s.files.mu.Lock()
+	defer s.files.mu.Unlock()
+	if got := s.files.auths[len(s.files.auths)-1]; got != authorization {
+		s.t.Errorf("the mesh was asked with %q, want %q", got, authorization)
+	}
+}
+
+// The card of a gated model opens no other file, and the other files do not close the card. That
+// holds whoever reads the card and when, and also while the hub is away.
+func TestAnswerAboutFileHoldsForThatFile(t *testing.T) {
+	for name, before := range map[string]func(s modelSite){
+		"card first":      func(s modelSite) { s.wantFile(200, card, "") },
+		"lists first":     func(s modelSite) { s.wantLists(200, "member") },
+		"weights first":   func(s modelSite) { s.wantFile(200, weights, "member") },
+		"card by a guest": func(s modelSite) { s.wantLists(200, "guest"); s.wantFile(200, card, "guest") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newModelSite(t, gated)
+			before(s)
+			s.wantFile(200, card, "")
+			s.wantFetchedWith("")
+			s.wantFile(200, weights, "member")
+			s.wantFetchedWith(bearer + "member")
+			s.wantFile(200, card, "guest")
+			s.wantFile(403, weights, "guest")
+			s.wantFile(401, weights, "")
+			s.wantLists(200, "member")
+			s.wantFile(404, "optional", "member")
+			s.wantFile(403, "optional", "guest")
+
+			s.SetStatus(http.StatusServiceUnavailable)
+			s.wantLists(200, "member")
+			s.wantFile(200, weights, "member")
+			s.wantFetchedWith(bearer + "member")
+			s.wantFile(404, "optional", "member")
+			for _, token := range []string{"", "guest"} {
+				s.wantFile(200, card, token)
+				s.wantFile(503, weights, token)
+			}
+		})
+	}
+}
+
+// Neither other nodes nor the next run take a gated model for public because its card is.
+func TestGatedModelIsNotShared(t *testing.T) {
+	s := newModelSite(t, hubtest.Repository{})
+	s.wantLists(200, "")
+	if tags := s.handler().Tags(); len(tags) == 0 {
+		t.Fatal("the public model is not saved")
+	}
+	s.SetAccess(model, gated)
+	s.want(200, http.MethodGet, "/api/models/org/m/revision/main", "member")
+	s.wantFile(200, card, "")
+	if tags := s.handler().Tags(); len(tags) > 0 {
+		t.Errorf("saved: %v", tags)
+	}
+	if tag, err := s.handler().PublicTag(t.Context(), model, "main", time.Hour); err == nil {
+		t.Errorf("told to other nodes: %v", tag)
+	}
+}
+
+// onePeer answers for all other nodes. It implements mirror.Peers.
+type onePeer struct{ manifest []byte }
+
+func (onePeer) AnyConnected(context.Context) bool { return true }
+func (onePeer) UsesTag(mirror.Ref, string)        {}
+func (p onePeer) Manifest(context.Context, mirror.BlobWant) ([]byte, error) {
+	return p.manifest, nil
+}
+
+func (p onePeer) Tag(_ context.Context, ref mirror.Ref, name string, _ time.Duration) (mirror.Tag, error) {
+	return mirror.Tag{Ref: ref, Name: name, Digest: digest.FromBytes(p.manifest), At: time.Now()}, nil
+}
+
+// An older node may call a gated model public. A member's token is used all the same.
+func TestWrongPeerDoesNotCostTheToken(t *testing.T) {
+	s := newModelSite(t, gated)
+	h := s.handler()
+	other := New(Config{URL: h.client.base, Transport: http.DefaultTransport}, s.files)
+	defer other.Close()
+	manifest, err := other.Manifest(t.Context(), model, "main", bearer+"member")
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.UsePeers(onePeer{manifest})
+	s.Fail(1, http.StatusServiceUnavailable)
+	s.wantFile(200, card, "") // the peer is asked
+	s.want(200, http.MethodGet, "/org/m/resolve/"+s.commit+"/config", "member")
+	s.wantFetchedWith(bearer + "member")
+	s.wantFile(401, weights, "")
+}
+
+// A public model becomes gated. Members go on at once, and all others lose it.
+func TestModelBecomesGated(t *testing.T) {
+	s := newModelSite(t, hubtest.Repository{})
+	s.wantFile(200, "config", "")
+	s.wantLists(200, "")
+	s.SetAccess(model, gated)
+	s.want(200, http.MethodGet, "/org/m/resolve/"+s.commit+"/"+weights, "member")
+	s.wantFetchedWith(bearer + "member")
+	s.wantFile(401, "config", "")
+}
+
+// One refusal ends all that a token was allowed.
+func TestRevokedTokenLosesAllFiles(t *testing.T) {
+	s := newModelSite(t, gated)
+	s.wantFile(200, weights, "member")
+	s.SetAccess(model, hubtest.Repository{Gated: true})
+	s.wantFile(403, "config", "member")
+	s.SetStatus(http.StatusServiceUnavailable)
+	s.wantFile(503, weights, "member")
+}
+
+// A private repository has no open files, so one file proves access to all while the hub is away.
+func TestPrivateModelInOutage(t *testing.T) {
+	s := newModelSite(t, hubtest.Repository{Private: true, Tokens: []string{"member"}})
+	s.wantLists(200, "member")
+	s.wantFile(200, card, "member")
+	s.SetStatus(http.StatusServiceUnavailable)
+	s.wantLists(200, "member")
+	s.wantFile(200, weights, "member")
+	for _, token := range []string{"", "guest"} {
+		s.wantLists(503, token)
+		s.wantFile(503, weights, token)
+	}
+}
+
+func TestPreheatOfGatedModelNeedsAccess(t *testing.T) {
+	s := newModelSite(t, gated)
+	for token, want := range map[string]error{"": ErrRefused, bearer + "guest": ErrRefused, bearer + "member": nil} {
+		if _, err := s.handler().Manifest(t.Context(), model, "main", token); !errors.Is(err, want) {
+			t.Errorf("with %q: %v, want %v", token, err, want)
+		}
+	}
+}
+
+// A list in which the hub hides digests from a guest does not hide the files from a member.
+func TestListWithHiddenDigestsIsIncomplete(t *testing.T) {
+	s := newModelSite(t, gated)
+	s.Front = func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Header.Get("Authorization") != bearer+"guest" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		whole := httptest.NewRecorder()
+		next.ServeHTTP(whole, r)
+		_, _ = w.Write(regexp.MustCompile(`[0-9a-f]{64}`).ReplaceAll(whole.Body.Bytes(), bytes.Repeat([]byte("*"), 64)))
+	}
+	s.wantLists(200, "guest")
+	manifest, err := s.handler().Manifest(t.Context(), model, "main", bearer+"member")
+	if err != nil || !strings.Contains(string(manifest), weights) {
+		t.Errorf("%s, %v", manifest, err)
+	}
+}
+
+// A client that only lists a public model costs one more question, and its other files none.
+func TestListedPublicFilesNeedNoQuestion(t *testing.T) {
+	s := newModelSite(t, hubtest.Repository{})
+	s.want(200, http.MethodGet, "/api/models/org/m/tree/"+s.commit+"?recursive=true", "")
+	s.wantFile(200, card, "")
+	s.waitUntilPublic()
+	before := s.Requests()
+	s.wantFile(200, weights, "")
+	if after := s.Requests(); after["api"] != 2 || after["resolve"] != before["resolve"] {
+		t.Errorf("requests to the hub: %v, then %v", before, after)
+	}
+}
+
+// waitUntilPublic waits for the answer of askVisibility, which may come after the file.
+func (s modelSite) waitUntilPublic() {
+	s.t.Helper()
+	for limit := time.Now().Add(time.Minute); !s.handler().access.IsPublic(repository{models, "org/m"}.ref()); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(limit) {
+			s.t.Fatal("the model is not known to be public")
+		}
+	}
+}
