@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -241,6 +242,50 @@ func TestHubIsAway(t *testing.T) {
 			if resp, _ := s.do(http.MethodHead, "/org/other/resolve/main/x", ""); resp.StatusCode != status {
 				t.Errorf("an unknown repository: %d", resp.StatusCode)
 			}
+		})
+	}
+}
+
+// llama.cpp asks for the branches, the list of files and one file, and for no revision by name. While
+// the hub is away, it gets the same again, and a public model also after a restart.
+func TestBranchesWhileHubIsAway(t *testing.T) {
+	for _, row := range []struct {
+		name, token string
+		repository  hubtest.Repository
+	}{
+		{"public", "", hubtest.Repository{}},
+		{"public, with a token", "member", hubtest.Repository{}},
+		{"gated", "member", gated},
+		{"private", "member", hubtest.Repository{Private: true, Tokens: []string{"member"}}},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			s := newModelSite(t, row.repository)
+			s.Commit(model, "another", many(1))
+			download := func(token string) {
+				s.want(200, http.MethodGet, "/api/models/org/m/refs", token)
+				s.want(200, http.MethodGet, "/api/models/org/m/tree/"+s.commit+"?recursive=true", token)
+				s.wantFile(200, weights, token)
+			}
+			download(row.token)
+			public := row.repository.Tokens == nil
+			if public {
+				s.waitUntilPublic()
+			}
+			s.SetStatus(http.StatusServiceUnavailable)
+			download(row.token)
+			if !public {
+				s.want(503, http.MethodGet, "/api/models/org/m/refs", "guest")
+				return
+			}
+			old := s.handler()
+			next := New(Config{URL: old.client.base, Transport: http.DefaultTransport, Documents: old.docs}, s.files)
+			next.Restore(old.Tags())
+			s.front = httptest.NewServer(next)
+			defer s.front.Close()
+			if _, body := s.do(http.MethodGet, "/api/models/org/m/refs", ""); !strings.Contains(body, `"refs/heads/main","targetCommit":"`+s.commit) {
+				t.Errorf("branches after a restart: %s", body)
+			}
+			download("")
 		})
 	}
 }

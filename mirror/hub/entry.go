@@ -55,6 +55,19 @@ func (i repositoryInfo) gated() bool {
 	return gated != "" && gated != "false" && gated != "null"
 }
 
+// branchList is the hub's answer about the branches and tags of a repository.
+type branchList struct {
+	Branches []branch `json:"branches"`
+	Converts []branch `json:"converts"`
+	Tags     []branch `json:"tags"`
+}
+
+type branch struct {
+	Name   string `json:"name"`
+	Ref    string `json:"ref"`
+	Commit string `json:"targetCommit"`
+}
+
 // sibling is a file in the answer about a repository.
 type sibling struct {
 	Name   string `json:"rfilename"`

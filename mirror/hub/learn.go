@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 )
 
@@ -12,6 +13,8 @@ func (h *Hub) learn(rt route, query url.Values, header http.Header, data []byte,
 	switch rt.question {
 	case info:
 		h.learnRevision(rt, query, data, at)
+	case refs:
+		h.learnBranches(rt, data, at)
 	case tree, pathsInfo:
 		return h.learnFiles(rt, query, data, nextPage(header), header.Get("X-Repo-Commit"))
 	}
@@ -41,6 +44,19 @@ func (h *Hub) learnRevision(rt route, query url.Values, data []byte, at time.Tim
 		}
 	}
 	h.remember(rt, is, files)
+}
+
+// learnBranches remembers the commit of the branch that llama.cpp takes from the hub's list of
+// branches: main, or else the first one. It asks for no revision by name.
+func (h *Hub) learnBranches(rt route, data []byte, at time.Time) {
+	var list branchList
+	if json.Unmarshal(data, &list) != nil || len(list.Branches) == 0 {
+		return
+	}
+	b := list.Branches[max(0, slices.IndexFunc(list.Branches, func(b branch) bool { return b.Name == "main" }))]
+	if rt.revision = b.Name; rt.valid() && IsCommit(b.Commit) && !IsCommit(b.Name) {
+		h.remember(rt, revision{commit: b.Commit, at: at}, nil)
+	}
 }
 
 // remember keeps what the hub has said about a revision and some of its files.

@@ -153,7 +153,8 @@ func (h *Hub) unsave(r repository) {
 func (h *Hub) restorer(rt route) func(ctx context.Context, maxAge time.Duration) {
 	r, name := rt.repository, rt.revision
 	return func(ctx context.Context, maxAge time.Duration) {
-		if is, known := h.memory.revision(r, name); known && is.told || h.access.IsPrivate(r.ref()) {
+		is, _ := h.memory.revision(r, name)
+		if is.told || h.access.IsPrivate(r.ref()) || h.access.IsPublic(r.ref()) && h.memory.complete(r, is.commit) {
 			return
 		}
 		if saved, ok := h.saved.Get(revisionKey{r, name}); ok {

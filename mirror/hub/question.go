@@ -2,11 +2,14 @@ package hub
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/meshd-project/meshd/mirror"
@@ -74,8 +77,8 @@ func (h *Hub) known(r *http.Request, rt route, body []byte, stale bool) *answer 
 	switch {
 	case rt.question == info && (s.complete || is.told && len(s.files) > 0) && (stale || isPlain(r.URL.Query())):
 		return jsonAnswer(s.commit, is.describe(rt.repository, s))
-	case rt.question == refs && stale && s.commit != "":
-		return jsonAnswer(s.commit, h.branches(rt.repository))
+	case rt.question == refs && stale:
+		return h.answerRefs(rt.repository)
 	case rt.question == tree && s.complete:
 		return s.answerTree(rt.path, r.URL.Query())
 	case rt.question == pathsInfo && s.complete:
@@ -101,18 +104,17 @@ func (is revision) describe(r repository, s *snapshot) any {
 	return about
 }
 
-// branches returns the answer to the question which branches a repository has.
-func (h *Hub) branches(r repository) any {
-	type branch struct {
-		Name   string `json:"name"`
-		Ref    string `json:"ref"`
-		Commit string `json:"targetCommit"`
+// answerRefs lists the branches that are known of a repository. The result is nil if none is.
+func (h *Hub) answerRefs(r repository) *answer {
+	commits := h.memory.branches(r)
+	if len(commits) == 0 {
+		return nil
 	}
-	found := []branch{}
-	for name, commit := range h.memory.branches(r) {
-		found = append(found, branch{name, "refs/heads/" + name, commit})
+	list := branchList{Converts: []branch{}, Tags: []branch{}}
+	for _, name := range slices.Sorted(maps.Keys(commits)) {
+		list.Branches = append(list.Branches, branch{name, "refs/heads/" + name, commits[name]})
 	}
-	return map[string]any{"branches": found, "converts": []branch{}, "tags": []branch{}}
+	return jsonAnswer(cmp.Or(commits["main"], list.Branches[0].Commit), list)
 }
 
 func jsonAnswer(commit string, v any) *answer {
