@@ -62,9 +62,9 @@ func (r *Repositories) Refuse(ref Ref, authorization string) {
 	r.refuseWhole(caller{ref, authorization})
 }
 
-// RefusePart records that the source does not give a part for these credentials; "": not all parts.
-// Permissions for other parts stay, unless the source had allowed this one: then its rules have
-// changed.
+// RefusePart records that the source does not give a part for these credentials; "": not all
+// parts. Permissions for other parts stay, unless the source had allowed this one: then its rules
+// have changed.
 func (r *Repositories) RefusePart(ref Ref, part, authorization string) {
 	c := caller{ref, authorization}
 	if !r.allowedAt(c, part, true).IsZero() {
@@ -86,7 +86,8 @@ func (r *Repositories) IsPrivate(ref Ref) bool {
 	return ok && time.Now().Before(known.until)
 }
 
-// IsPublic reports whether everybody may read all of a repository, if only while the source is away.
+// IsPublic reports whether everybody may read all of a repository, if only while the source is
+// away.
 func (r *Repositories) IsPublic(ref Ref) bool {
 	_, ok := r.access.usableGrant(caller{ref: ref}, "")
 	g, _ := r.access.known.Get(r.access.grantKey(caller{ref: ref}, ""))
@@ -129,8 +130,8 @@ func (r *Repositories) may(q Question) (public, ok bool) {
 	return everybody < publicTTL, everybody < ttl || own < r.access.grantTTL
 }
 
-// mayInOutage does what may does while the source does not answer. What the source has given to the
-// client's credentials counts as private, because the mesh has got it under its private name.
+// mayInOutage does what may does while the source does not answer. What the source has given to
+// the client's credentials counts as private, because the mesh has got it under its private name.
 func (r *Repositories) mayInOutage(q Question) (public, ok bool) {
 	everybody, own := r.ages(q, true)
 	if own < r.access.stalePrivateTTL {

@@ -86,14 +86,15 @@ func (h *Hub) learnVisibility(r repository, info repositoryInfo, at time.Time) {
 }
 
 const (
-	// describeInterval is the least time between two questions of askVisibility about a repository.
+	// describeInterval is the least time between two questions of askVisibility about a
+	// repository.
 	describeInterval = 4 * time.Minute
 	// describePatience is how long a client waits for the answer. A later one counts too.
 	describePatience = 2 * time.Second
 )
 
-// askVisibility asks the hub whether all files of a repository are for everybody, after it has given
-// one of them without credentials. If they are, the other files in the commit's list need no
+// askVisibility asks the hub whether all files of a repository are for everybody, after it has
+// given one of them without credentials. If they are, the other files in the commit's list need no
 // question of their own, and other nodes may have the list.
 func (h *Hub) askVisibility(ctx context.Context, r repository, commit string) {
 	if at, _ := h.described.Get(r); time.Since(at) < describeInterval || !h.memory.listed(r, commit) {

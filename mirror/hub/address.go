@@ -8,8 +8,8 @@ import (
 	"github.com/meshd-project/meshd/mirror/gateway"
 )
 
-// Prefix is the path that clients may have in the hub's address: HF_ENDPOINT is http://HOST:PORT or
-// http://HOST:PORT/hf. All that is below Prefix is for the hub.
+// Prefix is the path that clients may have in the hub's address: HF_ENDPOINT is http://HOST:PORT
+// or http://HOST:PORT/hf. All that is below Prefix is for the hub.
 const Prefix = "/hf"
 
 // Match reports whether a request is for the hub. The port is that of images and plain files too,

@@ -246,8 +246,8 @@ func TestHubIsAway(t *testing.T) {
 	}
 }
 
-// llama.cpp asks for the branches, the list of files and one file, and for no revision by name. While
-// the hub is away, it gets the same again, and a public model also after a restart.
+// llama.cpp asks for the branches, the list of files and one file, and for no revision by name.
+// While the hub is away, it gets the same again, and a public model also after a restart.
 func TestBranchesWhileHubIsAway(t *testing.T) {
 	for _, row := range []struct {
 		name, token string

@@ -18,6 +18,7 @@
 //	ServeHTTP         hub.go       chooses by the path (parsePath, path.go)
 //	serveFile         file.go      sends a file
 //	  find                         what is known about it, or else the hub's answer about this one file
+//	    askVisibility access.go    after an open file: are all files of the repository public?
 //	  Files.HubFile                the file in the mesh; package node/files implements it
 //	  explain                      if the mesh does not deliver it: what the hub says
 //	serveQuestion     question.go  answers all other questions above
@@ -47,15 +48,17 @@
 //
 // What the hub says of one file holds for that file: it gives the card of a gated model to
 // everybody, and the weights only to some. So a client gets a file from here only if the hub has
-// lately given this file to everybody or to the client's credentials. Credentials go to the hub only.
+// lately given this file to everybody or to the client's credentials. Credentials go to the hub
+// only.
 //
 // Only the hub's answer about a repository tells that all its files are public. Only then do lists
-// and files come from memory without a question of their own, and only then is a list saved or given
-// to other nodes. A list proves nothing about files: the hub lists those of a gated repository for
-// everybody.
+// and files come from memory without a question of their own, and only then is a list saved or
+// given to other nodes. A list proves nothing about files: the hub lists those of a gated
+// repository for everybody.
 //
-// While the hub is away, clients that it has given a list get lists, and a client that it has given
-// one file of a private repository that is not gated gets all of them. access.go has these rules.
+// While the hub is away, clients that it has given a list get lists, and a client that it has
+// given one file of a private repository that is not gated gets all of them. access.go has these
+// rules.
 //
 // A refusal goes to the client as it is. Only the status may differ, because each version of the Python client
 // tries again after others (repeatable).

@@ -32,8 +32,8 @@ func (h *Hub) serveFile(w http.ResponseWriter, r *http.Request, rt route) error 
 	return err
 }
 
-// errNotPublic means that the hub has refused a file that was taken for public, and that the client
-// has credentials.
+// errNotPublic means that the hub has refused a file that was taken for public, and that the
+// client has credentials.
 var errNotPublic = fmt.Errorf("the file is not public any more: %w", errForward)
 
 // sendFile is one attempt of serveFile.

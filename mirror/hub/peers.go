@@ -89,8 +89,8 @@ func (h *Hub) PublicTag(ctx context.Context, repository, name string, maxAge tim
 }
 
 // announce tells trusted nodes that a revision is in use, so that they know it while the hub is
-// away. They ask the hub themselves whether all its files are public. Call it only for a repository
-// whose name everybody may know.
+// away. They ask the hub themselves whether all its files are public. Call it only for a
+// repository whose name everybody may know.
 func (h *Hub) announce(r repository, name string) {
 	if h.peers != nil && !h.access.IsPrivate(r.ref()) {
 		h.peers.UsesTag(r.ref(), name)
@@ -149,7 +149,7 @@ func (h *Hub) unsave(r repository) {
 }
 
 // restorer returns the function that takes what is known about a public revision from disk or, if that is
-// nothing, from other nodes.
+// nothing, from other nodes. It leaves alone what this run has heard from the hub.
 func (h *Hub) restorer(rt route) func(ctx context.Context, maxAge time.Duration) {
 	r, name := rt.repository, rt.revision
 	return func(ctx context.Context, maxAge time.Duration) {

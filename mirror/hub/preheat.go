@@ -32,10 +32,10 @@ func (h *Hub) Keep(repository string, d digest.Digest, data []byte) error {
 	return h.docs.Put(d, ManifestType, data)
 }
 
-// Manifest returns the list of files of a revision for a preheat, as a manifest whose layers Layer then
-// knows. If not everybody may read the files, the hub has to allow these credentials the largest:
-// it gives small ones, such as the card of a gated model, to everybody. Such a list has the names of
-// the files in the mesh, and is not kept on disk.
+// Manifest returns the list of files of a revision for a preheat, as a manifest whose layers Layer
+// then knows. If not everybody may read the files, the hub has to allow these credentials the
+// largest: it gives small ones, such as the card of a gated model, to everybody. Such a list has
+// the names of the files in the mesh, and is not kept on disk.
 func (h *Hub) Manifest(ctx context.Context, repository, revision, authorization string) ([]byte, error) {
 	r, ok := parseRepository(repository)
 	if !ok || !(route{repository: r, revision: revision}).valid() {
