@@ -59,8 +59,12 @@ type client struct {
 	direct   bool // the endpoint is the hub itself, which redirects
 }
 
+// endpointOf returns the HF_ENDPOINT that the manual recommends for a node.
+func endpointOf(n *harness.Node) string { return "http://" + n.Mirror() }
+
+// clientOf returns a client of a node. Its endpoint has the path /hf, which older nodes need.
 func clientOf(n *harness.Node, token string) client {
-	return client{endpoint: "http://" + n.Mirror() + "/hf", token: token}
+	return client{endpoint: endpointOf(n) + "/hf", token: token}
 }
 
 // do sends a request, and returns answers below 400. It follows redirects only for the content of a

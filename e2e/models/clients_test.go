@@ -30,7 +30,7 @@ func TestClients(t *testing.T) {
 	h.Commit("models/Org/Model", "main", files)
 	private := newModel(2, 1, 1)
 	h.Commit("models/Org/Private", "main", private)
-	hf := clientOf(n, "").endpoint
+	hf := endpointOf(n)
 	large := "model-00002-of-00002.safetensors"
 	url := hf + "/Org/Model/resolve/main/" + large
 

@@ -2,9 +2,8 @@ package models
 
 import (
 	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,71 +12,65 @@ import (
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 )
 
-// python is an installation of huggingface_hub in two versions.
+// python is one version of huggingface_hub.
 type python struct {
+	version string
 	program string
-	older   string // the directory with version 0.36
+	path    string // PYTHONPATH
 }
 
-// installPython installs huggingface_hub from conda-forge. The older version is only its own package: it
-// works with the libraries of the newer one.
-func installPython(t *testing.T) python {
+// pythons returns huggingface_hub in both tested versions.
+func pythons(t *testing.T) []python {
 	t.Helper()
-	if _, err := exec.LookPath("micromamba"); err != nil {
-		t.Skip("micromamba is not installed, so huggingface_hub is not tested")
+	program := filepath.Join(harness.Conda(t, "hf"), "bin", "python")
+	return []python{{"1.32", program, ""}, {"0.36", program, harness.Conda(t, "hf-0.36")}}
+}
+
+// run runs a script in testdata with an empty cache, and returns the last word that it prints. env
+// may override the settings.
+func (p python) run(t *testing.T, endpoint, token string, env []string, script string, args ...string) (string, error) {
+	t.Helper()
+	home := t.TempDir()
+	env = append([]string{
+		"HOME=" + home, "HF_HOME=" + home, "HF_ENDPOINT=" + endpoint, "HF_TOKEN=" + token, "PYTHONPATH=" + p.path,
+		"HF_HUB_DISABLE_XET=0", "HF_HUB_DISABLE_TELEMETRY=1", "HF_HUB_DISABLE_PROGRESS_BARS=1",
+	}, env...)
+	out, err := harness.RunWithin(2*time.Minute, env, p.program, append([]string{filepath.Join("testdata", script)}, args...)...)
+	if err != nil {
+		return "", err
 	}
-	dir := t.TempDir()
-	p := python{filepath.Join(dir, "env", "bin", "python"), filepath.Join(dir, "older")}
-	for _, args := range [][]string{
-		{"-p", filepath.Join(dir, "env"), "huggingface_hub=1.32", "requests"},
-		{"-p", p.older, "--no-deps", "huggingface_hub=0.36"},
-	} {
-		args = append([]string{"create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge"}, args...)
-		_, err := harness.RunWithin(5*time.Minute, append(os.Environ(), "MAMBA_ROOT_PREFIX="+dir), "micromamba", args...)
-		harness.Must(t, err)
-	}
-	return p
+	words := strings.Fields(out)
+	return words[len(words)-1], nil
 }
 
 // snapshot downloads a model as users do, and compares it with want.
-func (p python) snapshot(t *testing.T, older bool, endpoint, id, token string, want model) error {
+func (p python) snapshot(t *testing.T, endpoint, id, token string, want model, env ...string) error {
 	t.Helper()
-	home := t.TempDir()
-	env := []string{"HOME=" + home, "HF_HOME=" + home, "HF_ENDPOINT=" + endpoint, "HF_HUB_DISABLE_TELEMETRY=1", "HF_HUB_DISABLE_PROGRESS_BARS=1", "PYTHONDONTWRITEBYTECODE=1"}
-	if token != "" {
-		env = append(env, "HF_TOKEN="+token)
-	}
-	if older {
-		env = append(env, "PYTHONPATH="+p.older)
-	}
-	out, err := harness.RunWithin(2*time.Minute, env, p.program, "testdata/snapshot.py", id)
+	dir, err := p.run(t, endpoint, token, env, "snapshot.py", id)
 	if err != nil {
 		return err
 	}
-	lines := strings.Fields(out)
-	return checkDir(lines[len(lines)-1], want)
+	return checkDir(dir, want)
 }
 
 // TestPython: the Python client, on which most others build, gets whole models through a node, and asks the
 // hub for no more than without it. That holds too while the hub fails for a moment and limits requests.
 func TestPython(t *testing.T) {
 	t.Parallel()
-	p := installPython(t)
+	clients := pythons(t)
 	m, h := prepareMesh(t)
 	h.Siblings = 100 // version 0.36 gets only the files that the answer about a revision names
-	endpoint := clientOf(m.StartStandalone(t), "").endpoint
-	for i, row := range []struct {
-		name  string
-		older bool
-	}{{"1.32", false}, {"0.36", true}} {
-		t.Run(row.name, func(t *testing.T) {
-			files, id := newModel(byte(10+i), 1, 30), "Org/Model-"+row.name
+	endpoint := endpointOf(m.StartStandalone(t))
+	for i, p := range clients {
+		t.Run(p.version, func(t *testing.T) {
+			files, id := newModel(byte(10+i), 1, 30), "Org/Model-"+p.version
 			h.Add("models/"+id, hubtest.Repository{})
 			h.Commit("models/"+id, "main", files)
 			var asked []map[string]int
 			for _, at := range []string{endpoint, h.URL} {
 				before, began := h.Requests(), time.Now()
-				harness.Must(t, p.snapshot(t, row.older, at, id, "", files))
+				// The hub of the test offers Xet, and does not have it.
+				harness.Must(t, p.snapshot(t, at, id, "", files, "HF_HUB_DISABLE_XET="+strconv.FormatBool(at == h.URL)))
 				after := h.Requests()
 				for kind := range after {
 					after[kind] -= before[kind]
@@ -95,7 +88,7 @@ func TestPython(t *testing.T) {
 			h.Fail(2, http.StatusServiceUnavailable)
 			h.Limit(15, 3*time.Second)
 			defer h.Limit(3000, time.Minute)
-			harness.Must(t, p.snapshot(t, row.older, endpoint, id, "hf_secret", files))
+			harness.Must(t, p.snapshot(t, endpoint, id, "hf_secret", files))
 		})
 	}
 }
