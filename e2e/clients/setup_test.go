@@ -63,12 +63,7 @@ func TestSetupPodman(t *testing.T) {
 	img := r.PushImage(t, "team/setup", 12, harness.MiB)
 	home := t.TempDir()
 	setup("podman", "--root", home, "--registry", "quay.io,harbor.example:8443")
-	user := filepath.Join(home, ".config/containers") // a user's configuration replaces that of the system
-	harness.Must(t, os.MkdirAll(user, 0o755))
-	harness.Must(t, os.WriteFile(filepath.Join(user, "registries.conf"), nil, 0o600))
-	// skopeo looks for the files in the directory of the user. They are moved there, because it
-	// does not follow symbolic links.
-	harness.Must(t, os.Rename(filepath.Join(home, "etc/containers/registries.conf.d"), filepath.Join(user, "registries.conf.d")))
+	moveToUser(t, home)
 	for _, registry := range []string{"quay.io", "harbor.example:8443"} {
 		dir := filepath.Join(t.TempDir(), "image")
 		_, err := harness.RunWithEnv([]string{"HOME=" + home, "XDG_CONFIG_HOME="}, "skopeo", "--insecure-policy", "copy", "docker://"+registry+"/team/setup:latest", "dir:"+dir)
@@ -78,6 +73,17 @@ func TestSetupPodman(t *testing.T) {
 	if got := node.Status(t).BytesIn.Origin; got < img.Size {
 		t.Errorf("%d bytes came through the node, the image has %d", got, img.Size)
 	}
+}
+
+// moveToUser makes what `meshd setup podman --root home` has written count for a user with this
+// home.
+func moveToUser(t *testing.T, home string) {
+	t.Helper()
+	user := filepath.Join(home, ".config/containers") // a user's configuration replaces that of the system
+	harness.Must(t, os.MkdirAll(user, 0o755))
+	harness.Must(t, os.WriteFile(filepath.Join(user, "registries.conf"), nil, 0o600))
+	// The files are moved, because the clients do not follow symbolic links.
+	harness.Must(t, os.Rename(filepath.Join(home, "etc/containers/registries.conf.d"), filepath.Join(user, "registries.conf.d")))
 }
 
 // `meshd setup containerd` changes config.toml so that containerd still accepts it, and writes a

@@ -69,6 +69,9 @@ func registries(h host, names []string, reload string, notes io.Writer) ([]part,
 		}
 	}
 	warnUserFile(h, notes)
+	if len(mirrored) > 0 {
+		warnApptainer(h, notes)
+	}
 	return []part{{
 		path: own, reload: reload,
 		add: func(old []byte) ([]byte, error) {
@@ -127,6 +130,13 @@ func warnUserFile(h host, notes io.Writer) {
 	if _, err := os.Stat(file); err == nil {
 		fmt.Fprintf(notes, "note: %s replaces /etc/containers for its user, whose pulls do not go through meshd\n", file)
 	}
+}
+
+// warnApptainer says what the mirrors mean for Apptainer, which reads the same files. It warns on
+// every host, because Apptainer often comes from a module that is not on root's PATH.
+func warnApptainer(h host, notes io.Writer) {
+	fmt.Fprintf(notes, "note: Apptainer uses these mirrors too, and never falls back to the registry. Its pulls fail while meshd is stopped, "+
+		"and private ones until its user runs: apptainer registry login --username NAME docker://%s\n", h.addr)
 }
 
 // configuredRegistries are the registries that the user configures, each with the file. A key is
