@@ -1,22 +1,24 @@
 // Package hub serves models and datasets of a hub such as huggingface.co to its clients. They use
-// this node as the hub's address (HF_ENDPOINT=http://127.0.0.1:65001/hf) and get the files from the
+// this node as the hub's address (HF_ENDPOINT=http://127.0.0.1:65001) and get the files from the
 // mesh.
 //
 // # What is answered here
 //
-//	GET, HEAD /hf/ID/resolve/REVISION/FILE            a file, whole or in ranges
-//	GET /hf/api/models/ID[/revision/REVISION]         what a revision is
-//	GET /hf/api/models/ID/tree/REVISION[/DIRECTORY]   its files
-//	POST /hf/api/models/ID/paths-info/REVISION        some of its files
-//	GET /hf/api/models/ID/refs                        branches and tags
+//	GET, HEAD /ID/resolve/REVISION/FILE            a file, whole or in ranges
+//	GET /api/models/ID[/revision/REVISION]         what a revision is
+//	GET /api/models/ID/tree/REVISION[/DIRECTORY]   its files
+//	POST /api/models/ID/paths-info/REVISION        some of its files
+//	GET /api/models/ID/refs                        branches and tags
 //
-// The same for datasets and spaces. All else goes to the hub as it is.
+// The same for datasets and spaces, and the same below /hf. All else goes to the hub as it is.
 //
 // # The path of a request
 //
+//	Match             address.go   tells requests for the hub from others on the port
 //	ServeHTTP         hub.go       chooses by the path (parsePath, path.go)
 //	serveFile         file.go      sends a file
 //	  find                         what is known about it, or else the hub's answer about this one file
+//	    askVisibility access.go    after an open file: are all files of the repository public?
 //	  Files.HubFile                the file in the mesh; package node/files implements it
 //	  explain                      if the mesh does not deliver it: what the hub says
 //	serveQuestion     question.go  answers all other questions above
@@ -44,9 +46,19 @@
 //
 // # Access
 //
-// What the hub gives without credentials is for everybody. Otherwise a client gets a file or a list from here
-// only if the hub has allowed its credentials a file of the repository lately. A list proves nothing: the hub
-// lists the files of a gated repository for everybody. Credentials go to the hub only.
+// What the hub says of one file holds for that file: it gives the card of a gated model to
+// everybody, and the weights only to some. So a client gets a file from here only if the hub has
+// lately given this file to everybody or to the client's credentials. Credentials go to the hub
+// only.
+//
+// Only the hub's answer about a repository tells that all its files are public. Only then do lists
+// and files come from memory without a question of their own, and only then is a list saved or
+// given to other nodes. A list proves nothing about files: the hub lists those of a gated
+// repository for everybody.
+//
+// While the hub is away, clients that it has given a list get lists, and a client that it has
+// given one file of a private repository that is not gated gets all of them. access.go has these
+// rules.
 //
 // A refusal goes to the client as it is. Only the status may differ, because each version of the Python client
 // tries again after others (repeatable).
@@ -54,8 +66,9 @@
 // # The hub's own transfer
 //
 // The hub offers its files in pieces from servers of its own (Xet), and clients that see this offer
-// bypass every mirror. So it is removed from all answers, except to a HEAD of a file that the Python
-// client takes in no other way (maxPlain).
+// bypass every mirror. So lists and files that are answered here lack it, except for the HEAD of a
+// file that the Python client takes in no other way (maxPlain). All other answers keep it: uploads
+// need it, and so does what the mesh does not serve.
 //
 // # Concurrency
 //

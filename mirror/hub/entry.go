@@ -47,9 +47,25 @@ type repositoryInfo struct {
 }
 
 // public reports whether everybody may read the files.
-func (i repositoryInfo) public() bool {
+func (i repositoryInfo) public() bool { return !i.Private && !i.gated() }
+
+// gated reports whether the hub gives most files only to those who have accepted some terms.
+func (i repositoryInfo) gated() bool {
 	gated := string(i.Gated)
-	return !i.Private && (gated == "" || gated == "false" || gated == "null")
+	return gated != "" && gated != "false" && gated != "null"
+}
+
+// branchList is the hub's answer about the branches and tags of a repository.
+type branchList struct {
+	Branches []branch `json:"branches"`
+	Converts []branch `json:"converts"`
+	Tags     []branch `json:"tags"`
+}
+
+type branch struct {
+	Name   string `json:"name"`
+	Ref    string `json:"ref"`
+	Commit string `json:"targetCommit"`
 }
 
 // sibling is a file in the answer about a repository.

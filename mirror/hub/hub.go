@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -19,9 +18,6 @@ import (
 )
 
 var log = logging.Logger("meshd/hub")
-
-// Prefix begins the path of every request for the hub. Clients use it as the hub's address.
-const Prefix = "/hf"
 
 // Config says where the hub is, and how long its answers count.
 type Config struct {
@@ -54,14 +50,15 @@ type File struct {
 
 // Hub answers requests for the hub. It is safe for concurrent use.
 type Hub struct {
-	client   client
-	files    Files
-	gateway  *gateway.Handler
-	requests *share.Slots // by repository
-	memory   *memory
-	access   *mirror.Repositories
-	layers   *lru.Cache[layerKey, locatedLayer]
-	maxPlain int64 // size from which on clients insist on the hub's own transfer
+	client    client
+	files     Files
+	gateway   *gateway.Handler
+	requests  *share.Slots // by repository
+	memory    *memory
+	access    *mirror.Repositories
+	described *lru.Cache[repository, time.Time] // when the hub was last asked whether each is public
+	layers    *lru.Cache[layerKey, locatedLayer]
+	maxPlain  int64 // size from which on clients insist on the hub's own transfer
 
 	docs  mirror.Documents
 	saved *lru.Cache[revisionKey, savedTag] // public revisions whose manifests are in docs
@@ -74,6 +71,7 @@ func New(cfg Config, files Files) *Hub {
 		client: newClient(cfg.URL, cfg.Transport), files: files, memory: newMemory(), access: mirror.NewRepositories(cfg.Mirror), maxPlain: maxPlain,
 		gateway: gateway.New(gateway.Config{HeaderTimeout: headerTimeout}, nil), requests: share.New(maxRequests, maxRepositoryRequests),
 		layers: lrucache.New[layerKey, locatedLayer](maxLayers), docs: cfg.Documents, saved: lrucache.New[revisionKey, savedTag](maxRevisions),
+		described: lrucache.New[repository, time.Time](maxRevisions),
 	}
 }
 
@@ -92,11 +90,6 @@ const (
 
 // Close ends the questions to the hub. Call it after the server has stopped.
 func (h *Hub) Close() error { return h.access.Close() }
-
-// Match reports whether a request is for the hub.
-func Match(r *http.Request) bool {
-	return r.URL.Host == "" && r.Method != http.MethodConnect && strings.HasPrefix(r.URL.EscapedPath(), Prefix+"/")
-}
 
 // ServeHTTP implements http.Handler for requests that Match.
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {

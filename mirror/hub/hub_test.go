@@ -52,6 +52,7 @@ type directFile struct {
 	d             *direct
 	file          File
 	authorization string
+	data          []byte // set by Open
 }
 
 func (f *directFile) Info() gateway.Info {
@@ -60,19 +61,18 @@ func (f *directFile) Info() gateway.Info {
 func (f *directFile) Waiting() gateway.Waiting { return gateway.Waiting{} }
 func (f *directFile) Size() int64              { return f.file.Size }
 func (f *directFile) Close() error             { return nil }
-func (f *directFile) Open(context.Context, int64, int64) (send.Content, error) {
+func (f *directFile) Open(context.Context, int64, int64) (_ send.Content, err error) {
+	if f.data, err = f.d.get(f.file.Path, f.authorization); err != nil {
+		return nil, err
+	}
 	return f, nil
 }
 
 func (f *directFile) WriteRange(_ context.Context, w io.Writer, off, n int64) error {
-	data, err := f.d.get(f.file.Path, f.authorization)
-	if err != nil {
-		return err
-	}
 	if n < 0 {
-		n = int64(len(data)) - off
+		n = int64(len(f.data)) - off
 	}
-	_, err = w.Write(data[off : off+n])
+	_, err := w.Write(f.data[off : off+n])
 	return err
 }
 
@@ -96,7 +96,7 @@ func (d *direct) get(path, authorization string) ([]byte, error) {
 	defer resp.Body.Close()
 	data, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = errors.New(resp.Status)
+		err = &gateway.Error{Status: resp.StatusCode, Err: errors.New(resp.Status), Origin: &gateway.Answer{Status: resp.StatusCode, Header: resp.Header}}
 	}
 	return data, err
 }
@@ -120,6 +120,8 @@ type site struct {
 	t     *testing.T
 	files *direct
 	front *httptest.Server
+
+	prefix string // of all requests
 }
 
 func newSite(t *testing.T, cfg Config) *site {
@@ -134,7 +136,7 @@ func newSite(t *testing.T, cfg Config) *site {
 		t.Fatal(err)
 	}
 	cfg.Transport, cfg.Documents = http.DefaultTransport, make(documents)
-	s := &site{Hub: h, t: t, files: &direct{base: h.URL}}
+	s := &site{Hub: h, t: t, files: &direct{base: h.URL}, prefix: Prefix}
 	s.front = httptest.NewServer(New(cfg, s.files))
 	t.Cleanup(s.front.Close)
 	return s
@@ -143,7 +145,7 @@ func newSite(t *testing.T, cfg Config) *site {
 // do sends a request and does not follow redirects. headers are alternately names and values.
 func (s *site) do(method, path, body string, headers ...string) (*http.Response, string) {
 	s.t.Helper()
-	req, err := http.NewRequestWithContext(s.t.Context(), method, s.front.URL+Prefix+path, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(s.t.Context(), method, s.front.URL+s.prefix+path, strings.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -233,7 +235,7 @@ func TestBranchMoves(t *testing.T) {
 // others get the file from the mesh.
 func TestVeryLargeFile(t *testing.T) {
 	s := newSite(t, Config{})
-	h := s.front.Config.Handler.(*Hub)
+	h := s.handler()
 	h.maxPlain = 3000
 	s.Add("models/org/m", hubtest.Repository{})
 	commit := s.Commit("models/org/m", "main", map[string][]byte{"x": large, "y": large[:2000]})
@@ -241,11 +243,6 @@ func TestVeryLargeFile(t *testing.T) {
 		resp, _ := s.do(http.MethodHead, "/org/m/resolve/"+commit+"/"+name, "")
 		if got := resp.Header.Get("X-Xet-Hash") != "" && strings.Contains(resp.Header.Get("Link"), "xet-auth"); got != offered || resp.StatusCode != 200 {
 			t.Errorf("%s: %d, transfer offered: %v", name, resp.StatusCode, got)
-		}
-		forwarded := httptest.NewRecorder()
-		h.forward(forwarded, httptest.NewRequest(http.MethodHead, Prefix+"/org/m/resolve/"+commit+"/"+name, nil), route{})
-		if got := forwarded.Header().Get("X-Xet-Hash") != ""; got != offered {
-			t.Errorf("%s, by the hub: transfer offered: %v", name, got)
 		}
 	}
 	if resp, body := s.do(http.MethodGet, "/org/m/resolve/"+commit+"/x", ""); resp.StatusCode != 200 || body != string(large) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 )
 
@@ -12,6 +13,8 @@ func (h *Hub) learn(rt route, query url.Values, header http.Header, data []byte,
 	switch rt.question {
 	case info:
 		h.learnRevision(rt, query, data, at)
+	case refs:
+		h.learnBranches(rt, data, at)
 	case tree, pathsInfo:
 		return h.learnFiles(rt, query, data, nextPage(header), header.Get("X-Repo-Commit"))
 	}
@@ -31,13 +34,9 @@ func (h *Hub) learnRevision(rt route, query url.Values, data []byte, at time.Tim
 	var about map[string]json.RawMessage
 	_ = json.Unmarshal(data, &about) // as above
 	delete(about, "siblings")
-	is := revision{commit: info.SHA, told: true, at: at}
+	is := revision{commit: info.SHA, told: true, at: at, membersOnly: info.Private && !info.gated()}
 	is.about, _ = json.Marshal(about) // cannot fail: it was JSON
-	if info.public() {
-		h.access.Allow(rt.ref(), "", at)
-	} else {
-		h.access.Refuse(rt.ref(), "")
-	}
+	h.learnVisibility(rt.repository, info, at)
 	var files []entry
 	for _, f := range info.Files {
 		if e, ok := f.entry(); ok {
@@ -47,13 +46,25 @@ func (h *Hub) learnRevision(rt route, query url.Values, data []byte, at time.Tim
 	h.remember(rt, is, files)
 }
 
-// remember keeps what the hub has said about a revision and some of its files. Trusted nodes hear that a public
-// one is in use, so that they know it while the hub is away.
+// learnBranches remembers the commit of the branch that llama.cpp takes from the hub's list of
+// branches: main, or else the first one. It asks for no revision by name.
+func (h *Hub) learnBranches(rt route, data []byte, at time.Time) {
+	var list branchList
+	if json.Unmarshal(data, &list) != nil || len(list.Branches) == 0 {
+		return
+	}
+	b := list.Branches[max(0, slices.IndexFunc(list.Branches, func(b branch) bool { return b.Name == "main" }))]
+	if rt.revision = b.Name; rt.valid() && IsCommit(b.Commit) && !IsCommit(b.Name) {
+		h.remember(rt, revision{commit: b.Commit, at: at}, nil)
+	}
+}
+
+// remember keeps what the hub has said about a revision and some of its files.
 func (h *Hub) remember(rt route, is revision, files []entry) {
 	h.memory.add(rt.repository, is.commit, files)
 	h.memory.setRevision(rt.repository, rt.revision, is)
-	if h.peers != nil && h.access.IsPublic(rt.ref()) {
-		h.peers.UsesTag(rt.ref(), rt.revision)
+	if h.access.IsPublic(rt.ref()) {
+		h.announce(rt.repository, rt.revision)
 	}
 }
 
@@ -94,12 +105,15 @@ func (h *Hub) learnFiles(rt route, query url.Values, data []byte, next url.Value
 		return data
 	}
 	var found []entry
+	hidden := false // the hub may hide the digests of a gated repository from those without access
 	for _, f := range files {
 		if e, ok := f.entry(); ok {
 			found = append(found, e)
+		} else if f.LFS != nil {
+			hidden = true
 		}
 	}
-	if rt.question == tree && rt.path == "" && isTrue(query.Get("recursive")) {
+	if !hidden && rt.question == tree && rt.path == "" && isTrue(query.Get("recursive")) {
 		h.memory.addPage(rt.repository, commit, pageOf(query), pageOf(next), next == nil, found)
 	} else {
 		h.memory.add(rt.repository, commit, found)
