@@ -7,13 +7,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/ipfs/go-cid"
 	logging "github.com/ipfs/go-log/v2"
 	kad "github.com/libp2p/go-libp2p-kad-dht"
 	"github.com/libp2p/go-libp2p-kad-dht/records"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 var log = logging.Logger("meshd/dht")
@@ -22,8 +24,7 @@ var log = logging.Logger("meshd/dht")
 type Config struct {
 	// Zone is this node's zone. Each zone has its own key for a blob, which Find looks up first.
 	Zone string
-	// Seed makes the node announce every blob that it holds in its zone, however many other nodes
-	// announce it.
+	// Seed makes other nodes name this one as a holder, however many others there are.
 	Seed bool
 	// Bootstrap returns peers to connect to when the routing table is empty. Default: none.
 	Bootstrap func() []peer.AddrInfo
@@ -31,13 +32,13 @@ type Config struct {
 	AddrFilter func([]ma.Multiaddr) []ma.Multiaddr
 	// Members tells which nodes are in the mesh, and in which zone. Default: this node is alone.
 	Members Members
-	// RecordTTL is how long a record is valid. Default 45 min.
+	// RecordTTL is how long the records of a node are valid after it has last renewed them.
+	// Default 45 min.
 	RecordTTL time.Duration
-	// ZoneAnnouncers is how many announcements of a blob are enough under the key of a zone. The
-	// other holders in the zone then do not announce it. Default 32.
+	// ZoneAnnouncers is how many holders an answer names under the key of a zone. Default 32.
 	ZoneAnnouncers int
-	// GlobalAnnouncers is how many announcements from each zone are enough under the global key of
-	// a blob. The other holders in the zone then do not announce it there. Default 3.
+	// GlobalAnnouncers is how many holders of each zone an answer names under the global key.
+	// Default 3.
 	GlobalAnnouncers int
 	// Stagger is how long Find waits for the lookup of the zone key. If that has found fewer than
 	// three holders by then, Find looks up the global key too. Default 300 ms.
@@ -63,14 +64,16 @@ func (c Config) withDefaults() Config {
 
 // DHT is this node's part of the distributed table that lists the holders of each blob.
 type DHT struct {
-	cfg      Config
-	self     peer.ID
-	table    *table
-	own      *ownRecords  // that name this node
-	records  *recordStore // that name other nodes
-	requests requests
-	lookups  atomic.Int64 // calls of Find
-	checks   atomic.Int64 // checks whether enough other nodes announce a blob
+	cfg         Config
+	host        host.Host
+	table       *table
+	own         *ownRecords  // that name this node
+	leases      *leases      // records that this node keeps for providers
+	records     *recordStore // the same for old nodes, which send them one by one
+	stopUpdates func()       // ends the answers to updates
+
+	requests                       requests
+	lookups, looks, placed, failed atomic.Int64 // see Stats
 }
 
 // New joins the DHT on h, in server mode: this node also stores records for others and answers
@@ -78,13 +81,15 @@ type DHT struct {
 func New(h host.Host, cfg Config) (*DHT, error) {
 	cfg = cfg.withDefaults()
 	_ = logging.SetLogLevel("dht/RtRefreshManager", "error") // without peers it would warn at every refresh
-	d := &DHT{cfg: cfg, self: h.ID(), records: newRecordStore(maxRecords)}
+	d := &DHT{cfg: cfg, host: h, own: newOwnRecords(cfg.Zone), leases: newLeases(cfg), records: newRecordStore(maxRecords)}
+	// Before the kad-dht starts, so that nobody takes this node for an old one.
+	d.stopUpdates = ask.Serve(h, updateProtocol, maxUpdates, updateTimeout, d.answerUpdate)
 	var err error
 	d.table, err = newTable(bucketFor(cfg.Members.Count(), 0), func(k int) (*kad.IpfsDHT, error) { return d.openKad(h, k) })
 	if err != nil {
+		d.stopUpdates()
 		return nil, err
 	}
-	d.own = newOwnRecords(cfg.RecordTTL, d.putRecord, d.enough)
 	return d, nil
 }
 
@@ -98,7 +103,7 @@ func (d *DHT) openKad(h host.Host, bucket int) (*kad.IpfsDHT, error) {
 		kad.Concurrency(3),
 		kad.Resiliency(min(2, bucket)),
 		kad.LookupCheckConcurrency(32),
-		kad.Datastore(d.records),
+		kad.Datastore(datastore{d.records, d.leases}),
 		kad.AddressFilter(d.usableAddrs),
 		kad.BootstrapPeersFunc(d.cfg.Bootstrap),
 		kad.OnRequestHook(d.requests.count),
@@ -106,15 +111,9 @@ func (d *DHT) openKad(h host.Host, bucket int) (*kad.IpfsDHT, error) {
 			records.ProvideValidity(d.cfg.RecordTTL),
 			records.ProviderAddrTTL(d.cfg.RecordTTL),
 			records.CleanupInterval(d.cfg.RecordTTL/2),
+			records.Cache(noCache{}),
 		),
 	)
-}
-
-// putRecord stores a record that names this node as a provider of the key, at the nodes
-// responsible for the key.
-func (d *DHT) putRecord(ctx context.Context, key cid.Cid) error {
-	k, _ := d.table.current()
-	return k.Provide(ctx, key, true)
 }
 
 // maxAddrs is the number of addresses kept for each peer. It is small because kad-dht sends all of
@@ -128,17 +127,22 @@ func (d *DHT) usableAddrs(all []ma.Multiaddr) []ma.Multiaddr {
 	return good[:min(len(good), maxAddrs)]
 }
 
-// Run places and renews this node's records and adapts the bucket size until ctx is done. It returns nil when
-// its goroutines have ended.
+// Run places and renews this node's records and adapts the bucket size until ctx is done. It
+// returns nil when its goroutines have ended.
 func (d *DHT) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { d.followMeshSize(ctx) })
-	return d.own.run(ctx)
+	wg.Go(func() { d.announce(ctx) })
+	for sleep.For(ctx, time.Minute) {
+		d.leases.expire()
+	}
+	return nil
 }
 
 // Close leaves the DHT. Run must have returned.
 func (d *DHT) Close() error {
+	d.stopUpdates()
 	k, _ := d.table.current()
 	return k.Close()
 }

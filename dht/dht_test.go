@@ -125,14 +125,11 @@ func findAll(t *testing.T, d *DHT, blob digest.Digest) []peer.ID {
 
 // fixedMembers is a Members whose methods always return the same values.
 type fixedMembers struct {
-	count, before, of, held int
-	near                    []peer.ID
+	count, before, of int
 }
 
 func (c fixedMembers) Count() int                        { return c.count }
 func (c fixedMembers) ZoneRank(digest.Digest) (int, int) { return c.before, c.of }
-func (c fixedMembers) ZoneHolders(digest.Digest) int     { return c.held }
-func (c fixedMembers) InZone(id peer.ID) bool            { return slices.Contains(c.near, id) }
 
 func inZones(zones int) func(int) Config {
 	return func(i int) Config {
@@ -140,11 +137,11 @@ func inZones(zones int) func(int) Config {
 	}
 }
 
-// provide announces a blob and waits until so many records of it are placed.
-func provide(t *testing.T, d *DHT, blob digest.Digest, global bool, records int) {
+// provide announces a blob and waits until its records are placed.
+func provide(t *testing.T, d *DHT, blob digest.Digest) {
 	t.Helper()
-	want := d.Stats().Announced + records
-	d.Provide(blob, global)
+	want := d.Stats().Announced + 2
+	d.Provide(blob)
 	deadline := time.After(time.Minute)
 	for d.Stats().Announced < want {
 		select {
@@ -159,20 +156,17 @@ func TestFindOverRealHosts(t *testing.T) {
 	hosts := tcpHosts(t, 8)
 	nodes := startNodes(t, hosts, inZones(2))
 	waitPeers(t, nodes, 3)
-	zoneOnly, everywhere := digest.FromString("zone only"), digest.FromString("everywhere")
-	provide(t, nodes[2], zoneOnly, false, 1)
-	provide(t, nodes[3], everywhere, true, 2)
+	blob := digest.FromString("layer")
+	provide(t, nodes[2], blob)
 	for _, row := range []struct {
 		name string
 		from int
 		blob digest.Digest
 		want []peer.ID
 	}{
-		{"same zone", 4, zoneOnly, []peer.ID{hosts[2].ID()}},
-		{"another zone", 5, zoneOnly, nil},
-		{"the provider itself", 2, zoneOnly, nil},
-		{"same zone, announced globally", 5, everywhere, []peer.ID{hosts[3].ID()}},
-		{"another zone, announced globally", 6, everywhere, []peer.ID{hosts[3].ID()}},
+		{"same zone", 4, blob, []peer.ID{hosts[2].ID()}},
+		{"another zone", 5, blob, []peer.ID{hosts[2].ID()}},
+		{"the provider itself", 2, blob, nil},
 		{"nobody", 6, digest.FromString("nothing"), nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -220,7 +214,7 @@ func TestAddrFilter(t *testing.T) {
 	})
 	waitPeers(t, nodes, 1)
 	d := digest.FromString("x")
-	provide(t, nodes[1], d, false, 2)
+	provide(t, nodes[1], d)
 	err := nodes[2].Find(t.Context(), d, func(found []peer.AddrInfo) {
 		for _, p := range found {
 			if len(p.Addrs) > 0 {
@@ -253,12 +247,16 @@ func TestRecordsAreRenewedUntilWithdrawn(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		kept, dropped := digest.FromString("kept"), digest.FromString("dropped")
 		for _, d := range []digest.Digest{kept, dropped} {
-			provide(t, nodes[1], d, false, 2)
+			provide(t, nodes[1], d)
 		}
 		if got := findAll(t, nodes[5], dropped); len(got) != 1 {
 			t.Fatalf("found %v at first", got)
 		}
 		nodes[1].Withdraw(dropped)
+		time.Sleep(2 * withdrawDelay)
+		if got := findAll(t, nodes[5], dropped); len(got) != 0 {
+			t.Errorf("the record was not withdrawn: %v", got)
+		}
 		time.Sleep(3 * ttl)
 		if got := findAll(t, nodes[5], kept); len(got) != 1 {
 			t.Errorf("the record was not renewed: %v", got)
@@ -274,7 +272,7 @@ func TestFirstNodePlacesRecordsWhenOthersJoin(t *testing.T) {
 		hosts := simHosts(t, 4)
 		alone := startNodes(t, hosts[:1], func(int) Config { return Config{Zone: "a"} })
 		d := digest.FromString("early")
-		alone[0].Provide(d, true)
+		alone[0].Provide(d)
 		time.Sleep(time.Minute)
 		others := startNodes(t, hosts[1:], func(int) Config { return Config{Zone: "a"} })
 		for _, h := range hosts[1:] {
@@ -286,54 +284,6 @@ func TestFirstNodePlacesRecordsWhenOthersJoin(t *testing.T) {
 		hosts[1].Network().ClosePeer(hosts[0].ID())
 		if got := findAll(t, others[0], d); !slices.Equal(got, []peer.ID{hosts[0].ID()}) {
 			t.Errorf("got %v", got)
-		}
-	})
-}
-
-func TestFailedRecordIsRetriedAndRenewed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var mu sync.Mutex
-		var placed []time.Duration
-		start := time.Now()
-		fail := true
-		o := newOwnRecords(time.Hour, func(context.Context, cid.Cid) error {
-			mu.Lock()
-			defer mu.Unlock()
-			placed = append(placed, time.Since(start))
-			if fail {
-				return errors.New("no")
-			}
-			return nil
-		}, nil)
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- o.run(ctx) }()
-		d := digest.FromString("x")
-		o.add(record{key: globalKey(d), blob: d, always: true}, 0)
-		time.Sleep(2 * time.Minute)
-		mu.Lock()
-		if n := len(placed); n < 4 || n > 7 {
-			t.Errorf("%d placements in two minutes of failure: %v", n, placed)
-		}
-		fail, placed = false, nil
-		mu.Unlock()
-		time.Sleep(6 * time.Hour)
-		mu.Lock()
-		if n := len(placed); n < 12 || n > 21 {
-			t.Errorf("%d placements in six hours, want one each 18 to 27 minutes", n)
-		}
-		before := len(placed)
-		mu.Unlock()
-		o.add(record{key: globalKey(d), blob: d, always: true}, 0)
-		time.Sleep(2 * time.Second)
-		mu.Lock()
-		if len(placed) != before {
-			t.Error("a record that is up to date was placed again")
-		}
-		mu.Unlock()
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
 		}
 	})
 }

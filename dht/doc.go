@@ -4,14 +4,17 @@
 //
 // # The path of a record
 //
-//	DHT.Provide          provide.go     decides when: at once, or later if others rank higher
-//	ownRecords.renew     ownrecords.go  places the record, again and again, or leaves it to others
-//	                                    (DHT.enough)
-//	recordStore.Put      records.go     at another node: kad-dht stores the record
-//	DHT.Find, lookup     find.go        a third node looks it up
+//	DHT.Provide             provide.go     queues the blob (ownrecords.go)
+//	DHT.announce            provide.go     sends what is queued, and starts a round when one is due
+//	DHT.explore             keepers.go     finds the nodes around the keys
+//	assign                  position.go    chooses the closest of them as keepers of each record
+//	sendChanges, renewAll   place.go       send each keeper one update (update.go)
+//	leases.apply            leases.go      at the keeper: stores the records
+//	DHT.Find, lookup        find.go        a third node looks a key up, with kad-dht
+//	datastore.Query         datastore.go   at the keeper: gives kad-dht the providers
 //
-// key.go computes keys, table.go owns the kad-dht and its bucket size, and members.go has the
-// interface to package gossip.
+// key.go computes keys, table.go owns the kad-dht and its bucket size, members.go has the interface
+// to package gossip, records.go the records of old nodes, and stats.go the counters.
 //
 // # Keys
 //
@@ -26,30 +29,47 @@
 // If a node has a part of a blob, and no local client wants that blob, it announces itself under
 // the zone's key for a while, once for each call of ProvidePart.
 //
-// # How many nodes announce a blob
+// # The cost follows what changes
 //
-// kad-dht returns all providers of a key with every answer, so a key that all nodes announce would
-// cost the square of the mesh. A zone key therefore gets about ZoneAnnouncers records. A global
-// key gets about GlobalAnnouncers records from each zone, and those of nodes that ask for it in
-// their call of Provide.
+// A record is the first 8 bytes of its key's position. A node sends each keeper its new and
+// withdrawn records, many in one message. All records of a provider at a keeper form one lease,
+// which each message renews for RecordTTL.
 //
-// All members of a zone compute the same ranking of its members for a blob (Members.ZoneRank). The
-// highest ranked announce at once. The others wait some seconds, longer in larger zones, so that
-// about eight of them check a key each second, and announce if they find too few records. They
-// check again whenever a record would be due for renewal, and let their own record expire if there
-// are enough others. Seeds always announce.
+// A round starts at 0.3 to 0.45 of RecordTTL, after a failure, and when the size of the mesh has
+// changed by a quarter. In it the node finds its keepers again and sends each the checksum of its
+// share. Only a keeper that has something else gets the whole share: it is new, has restarted or
+// has missed a message.
 //
-// A node stores up to 1<<20 records of other nodes, at most a sixteenth of them from one provider,
-// with 8 addresses each. kad-dht accepts a record only from the provider itself and dates it by
-// its own clock. Records are valid for RecordTTL, are renewed at 0.3 to 0.45 of it, and are kept
-// in memory.
+// Every holder announces every blob. Keepers limit their answers instead, which would else cost the
+// square of the mesh: to ZoneAnnouncers holders under a zone key, GlobalAnnouncers of each zone
+// under a global key, and all seeds. When a large zone gets a blob, only the highest ranked members
+// announce it at once (Members.ZoneRank). The others wait, about a second for every eight members.
+//
+// A node keeps up to 1<<22 records in memory, at most a sixteenth of them from one provider, and 8
+// addresses of each. It accepts records only from the provider itself and dates them by its own
+// clock.
+//
+// # Updates
+//
+// Protocol /meshd/records/1 has one update on each stream, in the format of package codec:
+//
+//	length (4 bytes), kind (1 change, 2 compare, 3 replace), zone, flags (1 seed), addresses,
+//	checksum, positions to add, positions to remove
+//
+// Checksum and positions have 8 bytes each, big-endian. The answer is one byte: 1 if a comparison
+// has found a difference, else 0.
+//
+// # Old nodes
+//
+// Nodes without that protocol search in the same way, so they find leased records. They place their
+// own with Kademlia's ADD_PROVIDER, of which a node keeps 1<<20. If fewer than three of the closest
+// keepers of a record understand updates, three old nodes get it in that way, in every round.
+//
+// # Bucket size
 //
 // The bucket size is also the number of copies of a record: 10 below 200 members, and 20 from
 // there on. kad-dht cannot change it, so it is restarted on the same records when the mesh has
 // grown.
-//
-// kad-dht's SweepingProvider needs half the requests, but it renews every key of a node, while most
-// holders here have to check each time whether their record is needed.
 //
 // # Lifecycle
 //

@@ -59,7 +59,7 @@ func (d *DHT) lookup(ctx context.Context, key cid.Cid, limit int, tell func([]pe
 	for first := range ch {
 		var batch []peer.AddrInfo
 		for _, p := range append(drain(ch), first) {
-			if p.ID != d.self {
+			if p.ID != d.host.ID() {
 				batch = append(batch, peer.AddrInfo{ID: p.ID, Addrs: d.usableAddrs(p.Addrs)})
 			}
 		}

@@ -24,7 +24,7 @@ func TestPartialHolderIsFound(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		d := digest.FromString("in part")
 		nodes[2].ProvidePart(d)
-		time.Sleep(2 * time.Second)
+		time.Sleep(3 * time.Second)
 		check := func(when string, from int, want ...peer.ID) {
 			t.Helper()
 			if got := findAll(t, nodes[from], d); !slices.Equal(got, want) {
@@ -35,7 +35,7 @@ func TestPartialHolderIsFound(t *testing.T) {
 		check("announced", 5) // in the other zone
 		time.Sleep(ttl + time.Minute)
 		check("after it expired", 4)
-		if s := nodes[2].Stats(); s.Placed != 1 || s.Announced != 0 {
+		if s := nodes[2].Stats(); s.Announced != 0 || s.Left != 0 {
 			t.Errorf("stats %+v", s)
 		}
 	})

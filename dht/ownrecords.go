@@ -1,167 +1,161 @@
 package dht
 
 import (
-	"context"
-	"errors"
-	"math/rand/v2"
+	"maps"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/ipfs/go-cid"
-	kb "github.com/libp2p/go-libp2p-kbucket"
 	"github.com/opencontainers/go-digest"
-	"golang.org/x/sync/errgroup"
-
-	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 const (
-	provideTimeout = 20 * time.Second // to place one record
-	provideLimit   = 4                // records placed at the same time
-	retryFirst     = 5 * time.Second  // wait after a first failure to place a record; then doubles
+	gatherDelay   = time.Second      // new blobs of this time share their messages
+	withdrawDelay = 30 * time.Second // the same for blobs that are gone
 )
 
-// ownRecords keeps this node's records alive: it places each record again when 0.3 to 0.45 of its
-// validity have passed. Before that it checks whether enough other nodes announce the blob. If so,
-// it lets the record expire and checks again when the next renewal would be due.
+// ownRecords knows which blobs this node announces, and queues the changes that the keepers have
+// yet to hear of.
 type ownRecords struct {
-	ttl    time.Duration
-	put    func(context.Context, cid.Cid) error
-	enough func(context.Context, record) bool
+	zone string
 
-	puts, failed atomic.Int64 // placements, and those that failed
-
-	mu   sync.Mutex
-	keys map[cid.Cid]*record
+	mu      sync.Mutex                  // guards the fields below
+	blobs   map[digest.Digest]bool      // true once the records are placed
+	placed  int                         // how many are true
+	parts   map[digest.Digest]time.Time // partial blobs, and when their record ends
+	changed map[digest.Digest]struct{}
+	due     time.Time // when to send the changes, if there are any
 }
 
-// record is a key under which this node announces itself, or leaves that to other nodes while
-// enough of them do. The mutex of ownRecords guards the fields that change.
-type record struct {
-	key       cid.Cid
-	blob      digest.Digest
-	global    bool          // this is the blob's global key
-	always    bool          // placed even if enough others announce the blob
-	once      bool          // not renewed
-	due       time.Time     // when it is to be placed or checked
-	busy      bool          // that is happening now
-	retryWait time.Duration // wait after the last failure, 0 after a success
-	placed    bool          // this node has placed it, and has not left it to other nodes since
+func newOwnRecords(zone string) *ownRecords {
+	return &ownRecords{
+		zone: zone, blobs: make(map[digest.Digest]bool), parts: make(map[digest.Digest]time.Time),
+		changed: make(map[digest.Digest]struct{}),
+	}
 }
 
-func newOwnRecords(ttl time.Duration, put func(context.Context, cid.Cid) error, enough func(context.Context, record) bool) *ownRecords {
-	return &ownRecords{ttl: ttl, put: put, enough: enough, keys: make(map[cid.Cid]*record)}
-}
-
-// add has run place a record after wait. If there is a record for the key already, add only updates
-// it. If that one is not placed or its last renewal failed, and wait is 0, run tries again now.
-func (o *ownRecords) add(want record, wait time.Duration) {
+// add adds a blob, unless it is known. wait returns how long the change may stay in the queue.
+func (o *ownRecords) add(blob digest.Digest, wait func() time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	r := o.keys[want.key]
-	switch {
-	case r == nil:
-		want.due = time.Now().Add(wait)
-		o.keys[want.key] = &want
-	case want.once:
+	if _, known := o.blobs[blob]; known {
 		return
-	default:
-		r.always, r.once = want.always, false
-		if wait == 0 && (!r.placed || r.retryWait > 0) {
-			r.due = time.Now()
-		}
 	}
+	o.blobs[blob] = false
+	if len(o.changed) > 0 && time.Until(o.due) <= gatherDelay {
+		o.queue(blob, gatherDelay) // wait takes long in a large zone, and would change nothing
+		return
+	}
+	o.queue(blob, wait())
+}
+
+// addPart adds a partial blob for some time.
+func (o *ownRecords) addPart(blob digest.Digest, ttl time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if _, known := o.parts[blob]; !known {
+		o.queue(blob, gatherDelay)
+	}
+	o.parts[blob] = time.Now().Add(ttl)
 }
 
 func (o *ownRecords) withdraw(blob digest.Digest) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for key, r := range o.keys {
-		if r.blob == blob {
-			delete(o.keys, key)
-		}
+	placed, known := o.blobs[blob]
+	if _, part := o.parts[blob]; !known && !part {
+		return
 	}
+	if placed {
+		o.placed--
+	}
+	delete(o.blobs, blob)
+	delete(o.parts, blob)
+	o.queue(blob, withdrawDelay)
 }
 
-// run places and renews the records until ctx is done.
-func (o *ownRecords) run(ctx context.Context) error {
-	var placing errgroup.Group
-	placing.SetLimit(provideLimit)
-	for sleep.For(ctx, time.Second) {
-		for _, r := range o.takeDue() {
-			placing.Go(func() error { o.renew(ctx, r); return nil })
-		}
+// queue notes that the records of a blob have changed, and are to be sent after at most wait. mu is
+// held.
+func (o *ownRecords) queue(blob digest.Digest, wait time.Duration) {
+	if at := time.Now().Add(wait); len(o.changed) == 0 || at.Before(o.due) {
+		o.due = at
 	}
-	return placing.Wait()
+	o.changed[blob] = struct{}{}
 }
 
-// takeDue returns the records that are due, for the caller to renew.
-func (o *ownRecords) takeDue() (due []*record) {
+// changesDue ends the records of partial blobs whose time is over, and reports whether it is time
+// to send the changes.
+func (o *ownRecords) changesDue(now time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	now := time.Now()
-	for _, r := range o.keys {
-		if !r.busy && !now.Before(r.due) {
-			r.busy = true
-			due = append(due, r)
+	for blob, until := range o.parts {
+		if now.After(until) {
+			delete(o.parts, blob)
+			o.queue(blob, 0)
 		}
 	}
-	return due
+	return len(o.changed) > 0 && !now.Before(o.due)
 }
 
-// renew places r, unless enough other nodes announce its blob, and schedules the next time.
-func (o *ownRecords) renew(ctx context.Context, r *record) {
+// takeChanges empties the queue, and returns the records to add and to remove, sorted by position.
+func (o *ownRecords) takeChanges() (add, remove []record) {
+	var whole, partial, gone []digest.Digest
 	o.mu.Lock()
-	now, withdrawn := *r, o.keys[r.key] != r
+	for blob := range o.changed {
+		if _, ok := o.blobs[blob]; ok {
+			whole = append(whole, blob)
+		} else if _, ok := o.parts[blob]; ok {
+			partial = append(partial, blob)
+		} else {
+			gone = append(gone, blob)
+		}
+	}
+	o.changed = make(map[digest.Digest]struct{})
 	o.mu.Unlock()
-	if withdrawn || ctx.Err() != nil {
-		return
+	return o.records(whole, partial), o.records(gone, nil)
+}
+
+// takeAll empties the queue, and returns all records, sorted by position.
+func (o *ownRecords) takeAll() []record {
+	o.mu.Lock()
+	whole := slices.AppendSeq(make([]digest.Digest, 0, len(o.blobs)), maps.Keys(o.blobs))
+	partial := slices.DeleteFunc(slices.Collect(maps.Keys(o.parts)), func(blob digest.Digest) bool {
+		_, complete := o.blobs[blob]
+		return complete
+	})
+	o.changed = make(map[digest.Digest]struct{})
+	o.mu.Unlock()
+	return o.records(whole, partial)
+}
+
+// records returns the records of complete and partial blobs, sorted by position.
+func (o *ownRecords) records(whole, partial []digest.Digest) []record {
+	out := make([]record, 0, 2*len(whole)+len(partial))
+	for _, blob := range whole {
+		out = append(out, zoneRecord(o.zone, blob), globalRecord(blob))
 	}
-	left, err := o.place(ctx, now)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, kb.ErrLookupFailure) { // that one means that this node is alone
-		log.Debugw("cannot place provider record", "blob", now.blob, "err", err)
+	for _, blob := range partial {
+		out = append(out, zoneRecord(o.zone, blob))
 	}
+	sortRecords(out)
+	return out
+}
+
+// markPlaced notes that keepers have these records.
+func (o *ownRecords) markPlaced(records []record) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	r.busy = false
-	if r.once && o.keys[r.key] == r {
-		delete(o.keys, r.key)
-		return
+	for _, r := range records {
+		if placed, known := o.blobs[r.blob]; known && !placed {
+			o.blobs[r.blob] = true
+			o.placed++
+		}
 	}
-	wait := time.Duration((0.3 + 0.15*rand.Float64()) * float64(o.ttl))
-	if err == nil {
-		r.retryWait, r.placed = 0, !left
-	} else {
-		r.retryWait = min(max(2*r.retryWait, retryFirst), wait)
-		wait = time.Duration((0.75 + 0.5*rand.Float64()) * float64(r.retryWait))
-	}
-	r.due = time.Now().Add(wait)
 }
 
-// place places a record, unless enough other nodes announce the blob: then left is true.
-func (o *ownRecords) place(ctx context.Context, r record) (left bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, provideTimeout)
-	defer cancel()
-	if !r.always && o.enough(ctx, r) {
-		return true, nil
-	}
-	o.puts.Add(1)
-	if err = o.put(ctx, r.key); err != nil {
-		o.failed.Add(1)
-	}
-	return false, err
-}
-
-// countRecords returns how many records this node has placed and renews, and how many it has not
-// placed, because enough other nodes announce the blob or because it has yet to check that.
+// countRecords returns how many records of complete blobs are placed, and how many are not yet.
 func (o *ownRecords) countRecords() (placed, left int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, r := range o.keys {
-		if r.placed {
-			placed++
-		}
-	}
-	return placed, len(o.keys) - placed
+	return 2 * o.placed, 2 * (len(o.blobs) - o.placed)
 }

@@ -5,80 +5,88 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// Provide announces this node as a holder of blob under the zone key and the global key, and
-// renews the records until Withdraw. It returns at once; Run places the records, or in a large zone
-// leaves them to other members (see doc.go). Seeds always announce, and if global is set, the
-// global record is always placed.
-func (d *DHT) Provide(blob digest.Digest, global bool) {
-	before, of := d.cfg.Members.ZoneRank(blob)
-	near := record{key: zoneKey(d.cfg.Zone, blob), blob: blob, always: d.cfg.Seed}
-	far := record{key: globalKey(blob), blob: blob, global: true, always: global}
-	for _, r := range []record{near, far} {
-		var wait time.Duration
-		if !r.always && before >= d.enoughAnnouncers(r) {
-			wait = checkDelay(of)
+// Provide announces this node as a holder of blob under the zone key and the global key, until
+// Withdraw. It returns at once; Run places the records. A second call costs nothing.
+func (d *DHT) Provide(blob digest.Digest) {
+	d.own.add(blob, func() time.Duration {
+		before, of := d.cfg.Members.ZoneRank(blob)
+		if d.cfg.Seed || before < d.cfg.ZoneAnnouncers {
+			return gatherDelay
 		}
-		d.own.add(r, wait)
-	}
+		// The whole zone may just have got the blob. Its keepers hear from eight nodes a second.
+		return 3*gatherDelay + rand.N(time.Duration(of)*time.Second/8+1)
+	})
 }
 
-// ProvidePart announces in this node's zone that it holds a part of a blob. The record is not
-// renewed: call it again before RecordTTL is over. Otherwise it is like Provide.
-func (d *DHT) ProvidePart(blob digest.Digest) {
-	d.own.add(record{key: zoneKey(d.cfg.Zone, blob), blob: blob, always: d.cfg.Seed, once: true}, 0)
-}
+// ProvidePart announces in this node's zone that it holds a part of a blob, for RecordTTL from now.
+func (d *DHT) ProvidePart(blob digest.Digest) { d.own.addPart(blob, d.cfg.RecordTTL) }
 
-// Withdraw stops renewing the records of blob. They expire by themselves.
+// Withdraw ends the announcement of a blob. The keepers hear of it within withdrawDelay.
 func (d *DHT) Withdraw(blob digest.Digest) { d.own.withdraw(blob) }
 
-// enoughAnnouncers returns how many members of this zone have to announce a blob under the key of
-// r, so that the others need not: Config.GlobalAnnouncers for the global key, else
-// Config.ZoneAnnouncers.
-func (d *DHT) enoughAnnouncers(r record) int {
-	if r.global {
-		return d.cfg.GlobalAnnouncers
-	}
-	return d.cfg.ZoneAnnouncers
+const (
+	retryFirst = 5 * time.Second  // from a first failure to the next round; then doubles
+	settleTime = 30 * time.Second // from a round to one that a change of the mesh causes, at least
+)
+
+// rounds says when the next round is due, in which this node renews all its records.
+type rounds struct {
+	ttl     time.Duration
+	last    time.Time     // zero before the first round
+	next    time.Time     // the same
+	members int           // at the last round
+	retry   time.Duration // wait after the last failure, 0 after a round without one
 }
 
-// enough reports whether enough other members of the zone announce the blob of r, so that this
-// node need not announce it.
-func (d *DHT) enough(ctx context.Context, r record) bool {
-	before, _ := d.cfg.Members.ZoneRank(r.blob)
-	if before < d.enoughAnnouncers(r) {
-		return false // this node is one of those that announce
+// due reports whether it is time for a round. That is early if the mesh has grown or shrunk by a
+// quarter, because then many records belong to other keepers.
+func (r *rounds) due(now time.Time, members int) bool {
+	moved := 4*max(members, r.members) >= 5*min(members, r.members) && now.Sub(r.last) >= settleTime
+	return !r.last.IsZero() && (moved || !now.Before(r.next))
+}
+
+// begin notes the start of a round, and schedules the next.
+func (r *rounds) begin(now time.Time, members int) {
+	r.last, r.members = now, members
+	r.next = now.Add(time.Duration((0.3 + 0.15*rand.Float64()) * float64(r.ttl)))
+}
+
+// failed brings the next round forward.
+func (r *rounds) failed(now time.Time) {
+	r.retry = min(max(2*r.retry, retryFirst), r.ttl)
+	if at := now.Add(r.retry*3/4 + rand.N(r.retry/2+1)); at.Before(r.next) {
+		r.next = at
 	}
-	if r.global && d.cfg.Members.ZoneHolders(r.blob) >= d.cfg.GlobalAnnouncers {
-		return true // these members announce it under the global key too
-	}
-	d.checks.Add(1)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	n, need, limit := 0, d.enoughAnnouncers(r), d.enoughAnnouncers(r)+1 // one may be this node's own
-	if r.global {
-		limit = 0 // holders of all zones are returned
-	}
-	d.lookup(ctx, r.key, limit, func(found []peer.AddrInfo) {
-		for _, p := range found {
-			if !r.global || d.cfg.Members.InZone(p.ID) {
-				n++
+}
+
+// announce sends the changes of this node's records and renews all of them, each when it is due,
+// until ctx is done. The first change starts the first round.
+func (d *DHT) announce(ctx context.Context) {
+	var keepers *keeperMap
+	r := rounds{ttl: d.cfg.RecordTTL}
+	for sleep.For(ctx, gatherDelay) {
+		now, members := time.Now(), d.cfg.Members.Count()
+		changes := d.own.changesDue(now)
+		var err error
+		switch {
+		case r.due(now, members) || changes && keepers == nil:
+			r.begin(now, members)
+			keepers = newKeeperMap(d.host.ID())
+			if err = d.renewAll(ctx, keepers); err == nil {
+				r.retry = 0
 			}
+		case changes:
+			err = d.sendChanges(ctx, keepers)
 		}
-		if n >= need {
-			cancel()
+		if err != nil && ctx.Err() == nil {
+			log.Debugw("cannot place provider records", "err", err)
+			d.failed.Add(1)
+			r.failed(time.Now())
 		}
-	})
-	return n >= need
-}
-
-// checkDelay returns how long a node waits before it checks whether others have announced a blob;
-// n is the number of members of its zone. The wait leaves time for those that announce at once,
-// and spreads the checks to about eight a second in the zone.
-func checkDelay(n int) time.Duration {
-	spread := time.Duration(n) * time.Second / 8
-	return 3*time.Second + time.Duration(rand.Float64()*float64(spread))
+	}
 }

@@ -4,34 +4,18 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/ipfs/go-cid"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 )
 
 var crowdSize = flag.Int("nodes", 24, "nodes in the test of a flash crowd, an even number")
 
-// zoneMembers splits the hosts into zones of equal size. It returns a function that, given the
-// index of a host, returns its zone and a Members that knows all hosts of that zone.
-func zoneMembers(hosts []host.Host, zones int) func(int) (zone string, c fixedMembers) {
-	per := len(hosts) / zones
-	return func(i int) (string, fixedMembers) {
-		c := fixedMembers{count: len(hosts), before: i % per, of: per}
-		for _, h := range hosts[i/per*per:][:per] {
-			c.near = append(c.near, h.ID())
-		}
-		return fmt.Sprint("z", i/per), c
-	}
-}
-
-// countProviders returns how many nodes have announced themselves under a key. It asks all nodes
-// that store records of the key.
+// countProviders returns how many providers all keepers of a key name together.
 func countProviders(t *testing.T, from *DHT, key cid.Cid) int {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -45,60 +29,46 @@ func countProviders(t *testing.T, from *DHT, key cid.Cid) int {
 	return len(seen)
 }
 
-// When all nodes of two zones get a layer in the same second, only about ZoneAnnouncers of them in
-// each zone announce it under the zone's key, and about GlobalAnnouncers of each zone under the
-// global key. That holds at once as well as after the records were renewed.
-func TestFlashCrowdHasFewRecords(t *testing.T) {
+// When all nodes of two zones get a layer in the same second, the keepers name only ZoneAnnouncers
+// of them under a zone's key, and GlobalAnnouncers of each zone under the global key. They always
+// name the seed.
+func TestFlashCrowdGetsShortAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const (
-			enough = 6
-			zones  = 2
-			ttl    = 3 * time.Minute
-		)
-		hosts := simHosts(t, *crowdSize)
-		place := zoneMembers(hosts, zones)
-		nodes := startNodes(t, hosts, func(i int) Config {
-			zone, c := place(i)
-			return Config{Zone: zone, Members: c, ZoneAnnouncers: enough, RecordTTL: ttl, Stagger: time.Second}
+		const enough, zones = 6, 2
+		n := *crowdSize
+		nodes := startNodes(t, simHosts(t, n), func(i int) Config {
+			members := fixedMembers{count: n, before: i / zones, of: n / zones}
+			return Config{Zone: fmt.Sprint("z", i%zones), Seed: i == 1, Members: members, ZoneAnnouncers: enough}
 		})
 		time.Sleep(10 * time.Second)
 		d := digest.FromString("popular")
 		for _, n := range nodes {
-			n.Provide(d, false)
+			n.Provide(d)
 		}
-		for _, after := range []time.Duration{2 * time.Second, 20 * time.Second, ttl} { // at once, after all checks, after renewal
-			time.Sleep(after)
-			near, far := countProviders(t, nodes[len(nodes)-1], zoneKey("z1", d)), countProviders(t, nodes[len(nodes)-1], globalKey(d))
-			t.Logf("%v later: %d records under a zone key, %d under the global key", after, near, far)
-			if near < enough || near > 2*enough {
-				t.Errorf("%v later: %d records under a zone key, want about %d", after, near, enough)
-			}
-			if far < 2*zones || far > 6*zones {
-				t.Errorf("%v later: %d records under the global key, want about %d", after, far, 3*zones)
-			}
+		time.Sleep(10*time.Second + time.Duration(n)*time.Second/8)
+		// The nodes do not quite agree on the keepers, so some of these name other providers.
+		if got := countProviders(t, nodes[0], zoneKey("z1", d)); got < enough+1 || got > enough+4 {
+			t.Errorf("%d providers under a zone key, want about %d and the seed", got, enough)
 		}
-		var busiest int64
-		for _, n := range nodes {
-			busiest = max(busiest, n.Stats().AskedFind+n.Stats().AskedStore)
+		if got := countProviders(t, nodes[0], globalKey(d)); got < 3*zones || got > 6*zones {
+			t.Errorf("%d providers under the global key, want about %d and the seed", got, 3*zones)
 		}
-		t.Logf("the busiest node got %d requests", busiest)
 	})
 }
 
-// A node that ranks low in its zone still announces a blob, in its zone and globally, if nobody
-// else does.
-func TestOnlyHolderAnnounces(t *testing.T) {
+// A node that ranks low in a large zone waits for its turn.
+func TestLowRankAnnouncesLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		hosts := simHosts(t, 8)
+		hosts := simHosts(t, 4)
 		nodes := startNodes(t, hosts, func(i int) Config {
-			return Config{Zone: fmt.Sprint("z", i%2), Members: fixedMembers{count: 1000, before: 700, of: 1000, near: []peer.ID{hosts[i].ID()}}}
+			return Config{Zone: fmt.Sprint("z", i%2), Members: fixedMembers{count: 1000, before: 700, of: 1000}}
 		})
 		time.Sleep(10 * time.Second)
 		d := digest.FromString("rare")
-		nodes[1].Provide(d, false)
+		nodes[1].Provide(d)
 		time.Sleep(2 * time.Second)
-		if got := nodes[1].Stats(); got.Announced != 0 || got.Placed != 0 {
-			t.Errorf("announced too early: %+v", got)
+		if s := nodes[1].Stats(); s.Announced != 0 || s.Left != 2 {
+			t.Errorf("announced too early: %+v", s)
 		}
 		time.Sleep(3 * time.Minute)
 		for _, i := range []int{2, 3} {
@@ -106,58 +76,8 @@ func TestOnlyHolderAnnounces(t *testing.T) {
 				t.Errorf("node %d finds %v", i, got)
 			}
 		}
-		s := nodes[1].Stats()
-		if s.Announced != 2 || s.Left != 0 || s.Looks != 2 || s.Placed != 2 {
+		if s := nodes[1].Stats(); s.Announced != 2 || s.Left != 0 || s.Placed != 2 {
 			t.Errorf("stats %+v", s)
-		}
-	})
-}
-
-// lateMembers is a Members that knows no other node of the zone until known is set.
-type lateMembers struct {
-	fixedMembers
-	known *atomic.Bool
-}
-
-func (l lateMembers) ZoneRank(d digest.Digest) (before, of int) {
-	if !l.known.Load() {
-		return 0, 1
-	}
-	return l.fixedMembers.ZoneRank(d)
-}
-
-// A node that does not know the other members yet announces a blob. Once it knows them, and that
-// enough of them rank before it, it lets its record expire and leaves the key to them.
-func TestSurplusRecordIsDropped(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const ttl = 10 * time.Minute
-		hosts := simHosts(t, 8)
-		place := zoneMembers(hosts, 1)
-		var known atomic.Bool
-		nodes := startNodes(t, hosts, func(i int) Config {
-			_, c := place(i)
-			return Config{Zone: "a", Members: lateMembers{c, &known}, ZoneAnnouncers: 3, GlobalAnnouncers: 1, RecordTTL: ttl}
-		})
-		time.Sleep(10 * time.Second)
-		d := digest.FromString("restarted")
-		for _, n := range nodes {
-			n.Provide(d, false)
-		}
-		time.Sleep(2 * time.Second)
-		if got := countProviders(t, nodes[0], zoneKey("a", d)); got != len(nodes)-1 {
-			t.Fatalf("%d other nodes announce the blob at first, want all", got)
-		}
-		known.Store(true)
-		time.Sleep(2 * ttl)
-		announced := 0
-		for _, n := range nodes {
-			announced += n.Stats().Announced
-		}
-		if want := 3 + 1; announced != want {
-			t.Errorf("%d records are kept, want %d in the zone and 1 global", announced, 3)
-		}
-		if got := countProviders(t, nodes[7], zoneKey("a", d)); got != 3 {
-			t.Errorf("%d records under the zone key, want 3", got)
 		}
 	})
 }
@@ -194,7 +114,7 @@ func TestRecordsSurviveBucketResize(t *testing.T) {
 		nodes := startNodes(t, hosts, func(int) Config { return Config{Zone: "a", Members: g} })
 		time.Sleep(10 * time.Second)
 		d := digest.FromString("kept")
-		provide(t, nodes[1], d, false, 2)
+		provide(t, nodes[1], d)
 		<-g.count
 		g.count <- 300
 		time.Sleep(2*resizeInterval + closeDelay)

@@ -13,15 +13,15 @@ import (
 type Stats struct {
 	Peers      int   `json:"peers"`       // in the routing table
 	BucketSize int   `json:"bucket_size"` // Kademlia's k: copies of each record
-	Records    int   `json:"records"`     // stored for other nodes; -1 if the datastore cannot tell
+	Records    int   `json:"records"`     // stored for other nodes
 	Announced  int   `json:"announced"`   // records that this node has placed and renews
-	Left       int   `json:"left"`        // records not placed: other nodes have placed enough, or that is still to be checked
+	Left       int   `json:"left"`        // records that it has yet to place
 	Lookups    int64 `json:"lookups"`     // searches for holders
-	Looks      int64 `json:"looks"`       // checks whether enough other nodes announce a blob
+	Looks      int64 `json:"looks"`       // searches for the nodes that keep its records
 	Placed     int64 `json:"placed"`      // records placed or renewed
-	Failed     int64 `json:"failed"`      // attempts to place or renew a record that failed
+	Failed     int64 `json:"failed"`      // attempts to place or renew records that failed
 	AskedFind  int64 `json:"asked_find"`  // requests received for providers or near nodes
-	AskedStore int64 `json:"asked_store"` // requests received to store a record
+	AskedStore int64 `json:"asked_store"` // requests received to store or renew records
 }
 
 // requests counts the requests that other nodes have sent to this one.
@@ -40,8 +40,8 @@ func (r *requests) count(_ context.Context, _ network.Stream, m *pb.Message) {
 func (d *DHT) Stats() Stats {
 	k, bucket := d.table.current()
 	s := Stats{
-		Peers: k.RoutingTable().Size(), BucketSize: bucket, Records: d.records.Len(),
-		Lookups: d.lookups.Load(), Looks: d.checks.Load(), Placed: d.own.puts.Load(), Failed: d.own.failed.Load(),
+		Peers: k.RoutingTable().Size(), BucketSize: bucket, Records: d.records.Len() + d.leases.count(d.host.ID()),
+		Lookups: d.lookups.Load(), Looks: d.looks.Load(), Placed: d.placed.Load(), Failed: d.failed.Load(),
 		AskedFind: d.requests.find.Load(), AskedStore: d.requests.store.Load(),
 	}
 	s.Announced, s.Left = d.own.countRecords()

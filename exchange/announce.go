@@ -2,32 +2,65 @@ package exchange
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/opencontainers/go-digest"
 )
 
-// provideDelay is how long a node waits before it tells the DHT of a new blob. The DHT needs many
-// requests for that, and they would slow down the pulls that are still going on. Gossip tells at
-// once.
+// provideDelay is how long a node waits before it tells the DHT of a new blob. The layers of an image
+// then share their messages, which do not slow down the pull. Gossip tells at once.
 const provideDelay = 5 * time.Second
 
 // announce tells gossip that this node has a blob, or if holding is false, that it is bringing the
 // blob into the zone. The DHT hears later, and only of complete blobs that are still here.
-func (x *Exchange) announce(d digest.Digest, holding, global bool) {
+func (x *Exchange) announce(d digest.Digest, holding bool) {
 	if x.gossip != nil {
 		x.gossip.Announce(d, holding)
 	}
-	if !holding || x.providers == nil {
-		return
+	if holding && x.providers != nil && x.newBlobs.add(d) {
+		time.AfterFunc(provideDelay, func() {
+			for _, d := range x.newBlobs.take() {
+				x.provide(d)
+			}
+		})
 	}
-	time.AfterFunc(provideDelay, func() {
-		if b, err := x.store.Stat(d); err == nil && b.Complete {
-			x.providers.Provide(d, global)
-		}
-	})
 }
+
+// provide tells the DHT of a blob, if it is complete in the store.
+func (x *Exchange) provide(d digest.Digest) {
+	if b, err := x.store.Stat(d); err == nil && b.Complete && x.providers != nil {
+		x.providers.Provide(d)
+	}
+}
+
+// newBlobs gathers the blobs that arrive within provideDelay after a first one.
+type newBlobs struct {
+	mu   sync.Mutex
+	list []digest.Digest
+}
+
+func (n *newBlobs) add(d digest.Digest) (first bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.list = append(n.list, d)
+	return len(n.list) == 1
+}
+
+func (n *newBlobs) take() []digest.Digest {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	list := n.list
+	n.list = nil
+	return list
+}
+
+// maxGossiped is how many of the blobs on disk a node announces by gossip, which every member has
+// to read. The others are found in the DHT.
+const maxGossiped = 128
 
 // When a node that has just started announces the blobs on its disk. That has to be soon: until
 // then no peer knows that a restarted node has them.
@@ -51,10 +84,21 @@ func (x *Exchange) reannounceStored(ctx context.Context) {
 	pauses := []time.Duration{firstAnnounce, nextAnnounce, x.cfg.Reannounce}
 	for i := 0; sleep.For(ctx, min(pauses[min(i, 2)], x.cfg.Reannounce)); i++ {
 		x.announcePartials(ctx)
-		for _, b := range x.store.List() { // all at once: one message of gossip announces many
-			if b.Complete && x.peers.Count() > 0 {
-				x.announce(b.Digest, true, x.cfg.Seed)
-			}
-		}
+		x.announceStored()
+	}
+}
+
+// announceStored tells the DHT of all complete blobs, and gossip of those that were used last.
+func (x *Exchange) announceStored() {
+	blobs := slices.DeleteFunc(x.store.List(), func(b store.Info) bool { return !b.Complete })
+	for _, b := range blobs {
+		x.provide(b.Digest)
+	}
+	if x.gossip == nil || x.peers.Count() == 0 {
+		return
+	}
+	slices.SortFunc(blobs, func(a, b store.Info) int { return b.Used.Compare(a.Used) })
+	for _, b := range blobs[:min(len(blobs), maxGossiped)] {
+		x.gossip.Announce(b.Digest, true)
 	}
 }

@@ -65,7 +65,7 @@ func TestDHTHearsOfNewBlobLater(t *testing.T) {
 		if err := n.st.Put(d, "", data); err != nil {
 			t.Fatal(err)
 		}
-		n.announce(d, true, false)
+		n.announce(d, true)
 		for _, step := range []struct {
 			after time.Duration
 			told  bool
@@ -75,6 +75,33 @@ func TestDHTHearsOfNewBlobLater(t *testing.T) {
 			_ = p.Find(t.Context(), d, func(found []peer.AddrInfo) { told = len(found) > 0 })
 			if !g.heard(d) || told != step.told {
 				t.Errorf("%v later: gossip %t, DHT %t, want true and %t", step.after, g.heard(d), told, step.told)
+			}
+		}
+	})
+}
+
+// Of many blobs on disk, gossip hears only of those that were used last. The DHT hears of all.
+func TestGossipOfStoredBlobsIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, p := &fakeGossip{}, &fakeProviders{table: newTable()}
+		hosts, ports := simulated(t, 2)
+		a := startNode(t, nodeConfig{host: hosts[0], port: ports.Listen("a"), gossip: g, find: p})
+		mesh(t, a, startNode(t, nodeConfig{host: hosts[1], port: ports.Listen("b")}))
+		var blobs []digest.Digest
+		for i := range maxGossiped + 1 {
+			data := []byte{byte(i)}
+			blobs = append(blobs, digest.FromBytes(data))
+			if err := a.st.Put(blobs[i], "", data); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Millisecond)
+		}
+		a.announceStored()
+		for i, d := range blobs {
+			told := false
+			_ = p.Find(t.Context(), d, func(found []peer.AddrInfo) { told = len(found) > 0 })
+			if g.heard(d) != (i > 0) || !told {
+				t.Errorf("blob %d: gossip %t, DHT %t", i, g.heard(d), told)
 			}
 		}
 	})

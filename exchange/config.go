@@ -137,9 +137,9 @@ type Providers interface {
 	// Find calls found with holders of the blob, or of a part of it, as they become known, never
 	// concurrently, and returns when there are no more or ctx ends.
 	Find(ctx context.Context, d digest.Digest, found func([]peer.AddrInfo)) error
-	// Provide makes this node findable as a holder in its zone, and in the whole mesh if global. It
-	// returns at once, as ProvidePart does.
-	Provide(d digest.Digest, global bool)
+	// Provide makes this node findable as a holder in the whole mesh. It returns at once, as
+	// ProvidePart does, and costs nothing for a blob that it was called for before.
+	Provide(d digest.Digest)
 	// ProvidePart makes this node findable for a while, in its zone, as a holder of a part of a
 	// blob.
 	ProvidePart(d digest.Digest)

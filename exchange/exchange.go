@@ -49,6 +49,7 @@ type Exchange struct {
 	uploads    uploads             // requests of peers that wait for the core's decision
 	searches   *semaphore.Weighted // searches for providers
 	disk       diskHealth          // whether the store takes blobs
+	newBlobs   newBlobs            // that the DHT has yet to hear of
 
 	wholeOnly *lru.Cache[peer.ID, time.Time] // peers that sent wrong blocks, and when (arrival.go)
 

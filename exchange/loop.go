@@ -157,7 +157,7 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 	case swarm.FindProviders:
 		x.workers.start(func() { x.findProviders(ctx, a) })
 	case swarm.Announce:
-		x.announce(a.Digest, a.State == swarm.Holding, a.Global)
+		x.announce(a.Digest, a.State == swarm.Holding)
 	case swarm.OpenBlob:
 		x.openBlob(a)
 	case swarm.SetWindow:

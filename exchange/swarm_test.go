@@ -601,7 +601,7 @@ func (p *fakeProviders) Find(_ context.Context, d digest.Digest, found func([]pe
 	return nil
 }
 
-func (p *fakeProviders) Provide(d digest.Digest, _ bool) {
+func (p *fakeProviders) Provide(d digest.Digest) {
 	m := <-p.table.holders
 	m[d] = append(m[d], p.self)
 	p.table.holders <- m
@@ -611,7 +611,7 @@ func (p *fakeProviders) ProvidePart(d digest.Digest) {
 	if p.parts != nil {
 		p.parts <- d
 	}
-	p.Provide(d, false)
+	p.Provide(d)
 }
 
 // A node gets a blob from a peer that it knows from the DHT alone: they exchange cards to learn
@@ -628,7 +628,7 @@ func TestPullFromPeerFoundInDHT(t *testing.T) {
 	pa.self = peer.AddrInfo{ID: a.host.ID(), Addrs: a.host.Addrs()}
 	pb.self = peer.AddrInfo{ID: b.host.ID(), Addrs: b.host.Addrs()}
 	a.mustPull(want(d, -1), data)
-	pa.Provide(d, false)
+	pa.Provide(d)
 	b.mustPull(want(d, -1), data)
 	if in := b.Status().BytesIn; in.Zone != int64(len(data)) {
 		t.Errorf("in %+v", in)

@@ -107,8 +107,8 @@
 //	  200   1095, 1396     1852, 2638
 //
 // Larger zones have the same traffic up to 7200 members, where the interval reaches its maximum
-// of an hour. Relays and seeds send as much again on the backbone. Each blob that the zone holds
-// adds 0.5 B/s at every node.
+// of an hour. Relays and seeds send as much again on the backbone. Each blob that is announced
+// again every 20 minutes adds 0.5 B/s at every node.
 //
 // # Lifecycle
 //

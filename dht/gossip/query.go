@@ -32,22 +32,7 @@ func (g *Gossip) Holders(d digest.Digest) []peer.ID {
 	})
 }
 
-// ZoneHolders returns how many other members of this node's zone have announced lately that they
-// hold a blob. More members may hold it: if many do, only a few of them announce it.
-func (g *Gossip) ZoneHolders(d digest.Digest) int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.holdings.countHolders(d, time.Now(), holdingTTL, g.inZone)
-}
-
-// InZone reports whether a peer is a known member of this node's zone.
-func (g *Gossip) InZone(id peer.ID) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.inZone(id)
-}
-
-// inZone does the work of InZone. mu is held.
+// inZone reports whether a peer is a known member of this node's zone. mu is held.
 func (g *Gossip) inZone(id peer.ID) bool {
 	m := g.table.members[id]
 	return m != nil && m.Zone == g.cfg.Zone

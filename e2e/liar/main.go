@@ -214,7 +214,7 @@ func (l *liar) tell(ctx context.Context) error {
 			l.gossip.Announce(d, true)
 			if !told[d] {
 				told[d] = true
-				l.dht.Provide(d, true)
+				l.dht.Provide(d)
 			}
 		}
 		time.Sleep(200 * time.Millisecond)

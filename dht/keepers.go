@@ -1,0 +1,93 @@
+package dht
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/bits"
+	"slices"
+	"time"
+
+	kb "github.com/libp2p/go-libp2p-kbucket"
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// exploreTimeout is how long one search for the nodes around a key may take.
+const exploreTimeout = 20 * time.Second
+
+// keeperMap has the nodes around this node's keys, and the node itself. One search finds those of a
+// whole region of the key space, so the number of searches depends on the size of the mesh, and not
+// on the number of keys.
+type keeperMap struct {
+	keepers  []keeper // sorted by position
+	explored []region
+}
+
+// region is the positions whose first bits are those of at.
+type region struct {
+	at   position
+	bits int
+}
+
+func (r region) contains(at position) bool { return commonBits(r.at, at) >= r.bits }
+
+func commonBits(a, b position) int { return bits.LeadingZeros64(uint64(a ^ b)) }
+
+func newKeeperMap(self peer.ID) *keeperMap {
+	m := new(keeperMap)
+	m.add(self)
+	return m
+}
+
+// add adds a keeper, unless it is known, and returns its position.
+func (m *keeperMap) add(id peer.ID) position {
+	at := positionOf([]byte(id))
+	i, known := slices.BinarySearchFunc(m.keepers, at, func(k keeper, at position) int { return cmp.Compare(k.at, at) })
+	if !known {
+		m.keepers = slices.Insert(m.keepers, i, keeper{at, id})
+	}
+	return at
+}
+
+// explore adds the nodes around those records to m that lie in no explored region. The records are
+// sorted by position.
+func (d *DHT) explore(ctx context.Context, m *keeperMap, records []record) error {
+	current := -1 // the region of the last record
+	for _, r := range records {
+		if current >= 0 && m.explored[current].contains(r.at) {
+			continue
+		}
+		current = slices.IndexFunc(m.explored, func(e region) bool { return e.contains(r.at) })
+		if current >= 0 {
+			continue
+		}
+		closest, all, err := d.closestPeers(ctx, r)
+		if err != nil {
+			return err
+		}
+		found := region{r.at, 64}
+		for _, id := range closest {
+			// We now know all nodes that are closer to the key than the farthest of these.
+			found.bits = min(found.bits, commonBits(m.add(id), r.at)+1)
+		}
+		if all {
+			found.bits = 0
+		}
+		m.explored = append(m.explored, found)
+	}
+	return nil
+}
+
+// closestPeers searches for the nodes that are closest to a record. all is true if the mesh has no
+// others.
+func (d *DHT) closestPeers(ctx context.Context, r record) (closest []peer.ID, all bool, err error) {
+	d.looks.Add(1)
+	k, bucket := d.table.current()
+	search, cancel := context.WithTimeout(ctx, exploreTimeout)
+	defer cancel()
+	closest, err = k.GetClosestPeers(search, string(r.key(d.cfg.Zone)))
+	if len(closest) == 0 || ctx.Err() != nil {
+		return nil, false, errors.Join(kb.ErrLookupFailure, err)
+	}
+	return closest, err == nil && len(closest) < bucket, nil // a search that took too long is good enough
+}

@@ -1,0 +1,148 @@
+package dht
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/multiformats/go-multistream"
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	keepersAtOnce = 8 // that this node talks to
+	// minCopies is how many keepers must have a record. If fewer of them understand updates, old
+	// nodes get the record too.
+	minCopies = 3
+)
+
+var errNoKeeper = errors.New("no node has taken some of the records")
+
+// renewAll compares all records of this node with what their keepers have, and sends a keeper its
+// share if they differ.
+func (d *DHT) renewAll(ctx context.Context, m *keeperMap) error {
+	records := d.own.takeAll()
+	if err := d.explore(ctx, m, records); err != nil {
+		return err
+	}
+	_, copies := d.table.current()
+	shares := assign(records, m.keepers, copies)
+	return d.place(ctx, m, records, func(id peer.ID) error {
+		share := positions(records, shares[id])
+		differs, err := d.send(ctx, id, update{kind: compare, sum: checksum(share)})
+		if err == nil && differs {
+			_, err = d.send(ctx, id, update{kind: replace, add: share})
+		}
+		return err
+	})
+}
+
+// sendChanges tells the keepers of the records that are new or gone. A keeper that misses this is
+// corrected in the next round.
+func (d *DHT) sendChanges(ctx context.Context, m *keeperMap) error {
+	add, remove := d.own.takeChanges()
+	if err := d.explore(ctx, m, add); err != nil {
+		return err
+	}
+	_, copies := d.table.current()
+	added, removed := assign(add, m.keepers, copies), assign(remove, m.keepers, copies)
+	return d.place(ctx, m, add, func(id peer.ID) (err error) {
+		if added[id] != nil || removed[id] != nil {
+			_, err = d.send(ctx, id, update{kind: change, add: positions(add, added[id]), remove: positions(remove, removed[id])})
+		}
+		return err
+	})
+}
+
+// place calls tell for each keeper, to give it its share of the records. Then it gives those
+// records to old nodes that have too few copies. It fails if a record has none.
+func (d *DHT) place(ctx context.Context, m *keeperMap, records []record, tell func(peer.ID) error) error {
+	errs := forEach(m.keepers, tell)
+	// Only the closest keepers count: a node with small buckets asks no others.
+	copies := d.countCopies(records, assign(records, m.keepers, smallBucket), errs)
+	old := slices.DeleteFunc(slices.Clone(m.keepers), func(k keeper) bool {
+		return !errors.Is(errs[k.id], multistream.ErrNotSupported[protocol.ID]{})
+	})
+	var rare []record
+	var before []uint8 // their copies
+	for i, r := range records {
+		if copies[i] < minCopies {
+			rare, before = append(rare, r), append(before, copies[i])
+		}
+	}
+	shares := assign(rare, old, minCopies)
+	errs = forEach(old, func(id peer.ID) error { return d.putSingly(ctx, id, rare, shares[id]) })
+	for i, n := range d.countCopies(rare, shares, errs) {
+		if before[i]+n == 0 {
+			return errNoKeeper
+		}
+	}
+	d.placed.Add(int64(len(records)))
+	d.own.markPlaced(records)
+	return nil
+}
+
+// forEach calls f for each keeper, and returns the errors.
+func forEach(keepers []keeper, f func(peer.ID) error) map[peer.ID]error {
+	var (
+		calls errgroup.Group
+		mu    sync.Mutex
+	)
+	errs := make(map[peer.ID]error)
+	calls.SetLimit(keepersAtOnce)
+	for _, k := range keepers {
+		calls.Go(func() error {
+			if err := f(k.id); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				errs[k.id] = err
+			}
+			return nil
+		})
+	}
+	_ = calls.Wait() // all return nil
+	return errs
+}
+
+// countCopies returns for each record how many keepers have taken it. This node's own copy is
+// enough, because it lasts as long as the node can serve the blob.
+func (d *DHT) countCopies(records []record, shares map[peer.ID][]span, errs map[peer.ID]error) []uint8 {
+	copies := make([]uint8, len(records))
+	for id, spans := range shares {
+		if errs[id] != nil {
+			continue
+		}
+		n := uint8(1)
+		if id == d.host.ID() {
+			n = minCopies
+		}
+		for _, s := range spans {
+			for i := s.from; i < s.to; i++ {
+				copies[i] += n
+			}
+		}
+	}
+	return copies
+}
+
+// putSingly gives records to an old node, with one Kademlia message for each.
+func (d *DHT) putSingly(ctx context.Context, to peer.ID, records []record, spans []span) error {
+	k, _ := d.table.current()
+	messenger, err := pb.NewProtocolMessenger(k.MessageSender())
+	if err != nil {
+		return err
+	}
+	self := peer.AddrInfo{ID: d.host.ID(), Addrs: d.ownAddrs()}
+	for _, s := range spans {
+		for _, r := range records[s.from:s.to] {
+			if err := messenger.PutProviderAddrs(ctx, to, r.key(d.cfg.Zone), self); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
