@@ -156,7 +156,7 @@ func (x *Exchange) open(w Want) (*Handle, error) {
 		}
 	}
 	if w.Granted && x.store.Adopt(w.Digest) == nil {
-		x.announce(w.Digest, true, x.cfg.Seed)
+		x.announce(w.Digest, true)
 		if h, err := x.openStored(w.Digest); !errors.Is(err, store.ErrNotFound) {
 			return h, err
 		}
