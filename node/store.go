@@ -28,6 +28,7 @@ const openBucketTimeout = 10 * time.Second
 
 func (n *node) openStore() (err error) {
 	c := storeConfig(n.cfg.Store, n.path(BlobDir))
+	c.PinsCopy = n.path(config.PinsFile)
 	if share := n.cfg.Store.MinFreeShare; share > 0 {
 		var disk unix.Statfs_t
 		if err := unix.Statfs(n.cfg.DataDir, &disk); err != nil {

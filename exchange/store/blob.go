@@ -48,7 +48,7 @@ func (s *Store) get(d digest.Digest, use bool) (*Blob, error) {
 	}
 	e.refs++
 	if use {
-		e.used = s.now()
+		e.used, e.inIndex = s.now(), false
 	}
 	used, stamp := e.used, use && e.used.Sub(e.stamped) > stampUseEvery
 	if stamp {

@@ -128,10 +128,27 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 	return e.checks, nil
 }
 
+// forgetChecks frees the piece hashes of the blobs that nobody has used for recheckAfter. Else the
+// scrubber would bring those of all blobs into memory.
+func (s *Store) forgetChecks() {
+	for _, e := range s.idleBlobs() {
+		if !e.load.TryLock() {
+			continue // in use again
+		}
+		s.mu.Lock()
+		if e.checks != nil && e.idle() && s.now().Sub(e.used) >= recheckAfter {
+			e.checks = nil
+		}
+		s.mu.Unlock()
+		e.load.Unlock()
+	}
+}
+
 // setLayout takes over what a sidecar says. The entry may know it from an older index file.
 func (s *Store) setLayout(e *entry, side Outline) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	e.inIndex = e.inIndex && e.layout == side.layout() && e.mediaType == side.MediaType
 	e.layout, e.mediaType = side.layout(), side.MediaType
 }
 

@@ -37,6 +37,9 @@ type Config struct {
 	// (contentdir.go). The store serves blobs from there in place instead of keeping a copy. Empty:
 	// none.
 	ExternalDir string
+	// PinsCopy is a file outside of Dir with a copy of the pins. Open takes them from there if Dir
+	// has none, because somebody has emptied it. Empty: no copy.
+	PinsCopy string
 	// Capacity limits the bytes of all blobs, arriving ones included. 0: only the disk limits
 	// them.
 	Capacity int64

@@ -43,6 +43,21 @@ func (l *contentDir) path(d digest.Digest) string {
 	return filepath.Join(l.dir, "blobs", string(content.Algorithm()), content.Encoded())
 }
 
+// list returns the digests of all files.
+func (l *contentDir) list() (map[digest.Digest]bool, error) {
+	out := make(map[digest.Digest]bool)
+	for _, a := range algorithms {
+		files, err := readDir(filepath.Join(l.dir, "blobs", string(a)))
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range files {
+			out[digest.NewDigestFromEncoded(a, f.Name())] = f.Type().IsRegular()
+		}
+	}
+	return out, nil
+}
+
 // stat describes the file of a blob. ErrNotFound if there is no regular file: symbolic links are not
 // followed.
 func (l *contentDir) stat(d digest.Digest) (fs.FileInfo, error) {

@@ -19,7 +19,7 @@ func (s *Store) retireDamaged(e *entry, checks *pieceChecks, why error) {
 	}
 	s.scrubs.Corrupt++
 	if !drop {
-		s.entries[d] = partial
+		s.addEntry(partial)
 	}
 	s.mu.Unlock()
 	if drop {

@@ -28,7 +28,8 @@
 //	blobs/ALG/HEX.meta       sidecar: piece size, piece hashes, media    only when Put adds a media
 //	                         type; its mtime is the last use             type to a stored blob
 //	pins                     JSON: the blobs that must stay              before Pin or Unpin returns
-//	index                    JSON: what the sidecars say, for Open       by Close, and every 10 minutes
+//	index                    JSON: what the sidecars say, and when each  by Close, and after many changes
+//	                         blob was scrubbed, for Open
 //	trash/                   files being deleted, and each open Spool;   never
 //	                         Open empties it
 //
@@ -74,6 +75,10 @@
 // Partials and pinned blobs are never evicted. If evicting everything else is not enough, Begin
 // and Put evict nothing and return ErrNoSpace. Where the file system can, Begin reserves the disk
 // blocks of the whole blob, so that a disk that fills up later does not fail the pull.
+//
+// space.go says how much room is needed, lru.go which blobs go first, and evict.go evicts them.
+// Evicted blobs are gone at once. But the call that evicts deletes only as many files as it needs
+// room for, and Run deletes the others.
 //
 // # Other places for complete blobs
 //

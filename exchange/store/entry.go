@@ -26,18 +26,19 @@ type entry struct {
 	mediaType   string
 	state       state
 	external    bool      // the data is a file in Config.ExternalDir and takes no room here
+	inIndex     bool      // the index file describes the entry as it is
 	refs        int       // open Blobs
 	partial     *Partial  // the open Partial, if any; it stays set after Commit, until Close
 	used        time.Time // last use, for eviction
 	stamped     time.Time // the last use that the sidecar's mtime records
-	scrubbed    time.Time // start of the last full check; zero: none since Open
+	scrubbed    time.Time // end of the last full check; zero: not known
 	completed   time.Time // zero: before Open
 	journaled   int64     // stateResumable: bytes that the journal lists
 	unallocated int64     // bytes without disk blocks, if the file system could not reserve them
 
 	// Guarded by load, which is held while checks is read from disk or computed.
 	load   sync.Mutex
-	checks *pieceChecks // nil until the first Get
+	checks *pieceChecks // nil until the first Get, and after forgetChecks
 }
 
 // content returns the digest that the bytes must have.

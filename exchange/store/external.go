@@ -110,11 +110,19 @@ func (s *Store) syncExternal() {
 	if s.external == nil {
 		return
 	}
+	there, err := s.external.list()
+	if err != nil {
+		log.Debugw("cannot list the external directory", "err", err)
+		return
+	}
 	for _, e := range s.idleBlobs() {
-		info, err := s.external.stat(e.digest)
 		s.mu.Lock()
 		external, pinned, size := e.external, s.isPinned(e.digest), e.layout.size
 		s.mu.Unlock()
+		if external == there[e.content()] {
+			continue // as most are, so it costs no system call
+		}
+		info, err := s.external.stat(e.digest)
 		switch {
 		case external && errors.Is(err, ErrNotFound):
 			s.dropDamaged(e, err)
@@ -146,7 +154,7 @@ func (s *Store) dropOwnCopy(e *entry) {
 	s.mu.Lock()
 	if s.entries[e.digest] == e && e.idle() {
 		e.checks, e.scrubbed = nil, time.Time{}
-		e.external = true
+		e.external, e.inIndex = true, false
 		s.bytes -= e.layout.size
 		s.moveToTrash(s.paths.blob(e.digest), &out)
 		log.Infow("blob is in the external directory, deleting own copy", "blob", e.digest, "bytes", e.layout.size)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -10,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -24,9 +24,13 @@ import (
 // The first line is the SHA-256 of all others, which are a JSON array.
 
 const (
-	// saveIndexEvery is the time between two updates of the index file while Run works. After a
-	// crash, Open reads the sidecars of the blobs that are newer.
+	// saveIndexEvery is how often Run looks whether the index file needs an update. After a crash,
+	// Open reads the sidecars of the blobs that are newer than the file.
 	saveIndexEvery = 10 * time.Minute
+	// The file is written whole. So Run waits until one blob in indexShare has changed, or the
+	// file is indexMaxAge old.
+	indexShare  = 10
+	indexMaxAge = 12 * time.Hour
 	// writtenBackAfter is how long the kernel may take to write a file to disk that nobody syncs. The
 	// index leaves out younger blobs, because a power loss may cut them short.
 	writtenBackAfter = time.Minute
@@ -43,6 +47,7 @@ type indexed struct {
 	MediaType string        `json:"media_type,omitempty"`
 	External  bool          `json:"external,omitempty"`
 	Used      time.Time     `json:"used"`
+	Scrubbed  time.Time     `json:"scrubbed,omitzero"`
 }
 
 func encodeIndex(list []indexed) ([]byte, error) {
@@ -99,38 +104,77 @@ func (s *Store) readIndex() map[digest.Digest]indexed {
 	return out
 }
 
+// indexFile is what the store knows about the index file.
+type indexFile struct {
+	blobs   int       // that it lists
+	written time.Time // zero: before Open
+	failed  bool      // the last write
+}
+
+// indexReason says what makes saveIndex write the file.
+type indexReason bool
+
+const (
+	anyChange   indexReason = true
+	manyChanges indexReason = false // see indexShare
+)
+
 // saveIndex updates the index file. If that fails, the old file stays valid.
-func (s *Store) saveIndex() {
+func (s *Store) saveIndex(reason indexReason) {
 	s.indexMu.Lock()
 	defer s.indexMu.Unlock()
-	text, err := encodeIndex(s.listForIndex())
-	if err == nil && bytes.Equal(text[:sha256.Size], s.savedIndex) {
+	changes, now := s.countIndexChanges(), s.now()
+	old := now.Sub(cmp.Or(s.index.written, s.openedAt)) >= indexMaxAge
+	due := changes > 0 && (reason == anyChange || old || changes*indexShare >= s.index.blobs)
+	if !due && !s.index.failed {
 		return
 	}
+	list := s.listForIndex()
+	text, err := encodeIndex(list)
 	if err == nil {
 		err = s.replaceFile(s.paths.index(), text, true)
 	}
 	if err != nil {
 		log.Warnw("saving the index of the store failed, the next start may be slow", "err", err)
-		return
 	}
-	s.savedIndex = text[:sha256.Size]
+	s.index = indexFile{blobs: len(list), written: now, failed: err != nil}
 }
 
+// belongsInIndex reports whether an entry is a blob that a power loss cannot cut short any more.
+// Store.mu must be held.
+func (e *entry) belongsInIndex(now time.Time) bool {
+	return e.state == stateComplete && now.Sub(e.completed) >= writtenBackAfter
+}
+
+// countIndexChanges returns about how many blobs the index file lacks, describes wrongly or lists
+// in vain. Store.indexMu must be held.
+func (s *Store) countIndexChanges() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now, changed, same := s.now(), 0, 0
+	for _, e := range s.entries {
+		if e.inIndex {
+			same++
+		} else if e.belongsInIndex(now) {
+			changed++
+		}
+	}
+	return max(changed, s.index.blobs-same)
+}
+
+// listForIndex returns the content of the next index file, and marks its blobs as listed.
 func (s *Store) listForIndex() []indexed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]indexed, 0, len(s.entries))
+	now, list := s.now(), make([]indexed, 0, len(s.entries))
 	for _, e := range s.entries {
-		if e.state != stateComplete || s.now().Sub(e.completed) < writtenBackAfter {
-			continue
+		if e.inIndex = e.belongsInIndex(now); e.inIndex {
+			list = append(list, indexed{
+				Digest: e.digest, Size: e.layout.size, PieceSize: e.layout.pieceSize, MediaType: e.mediaType,
+				External: e.external, Used: e.used.UTC(), Scrubbed: e.scrubbed.UTC().Truncate(time.Second),
+			})
 		}
-		list = append(list, indexed{
-			Digest: e.digest, Size: e.layout.size, PieceSize: e.layout.pieceSize, MediaType: e.mediaType,
-			External: e.external, Used: e.used.UTC(),
-		})
 	}
-	slices.SortFunc(list, func(a, b indexed) int { return strings.Compare(string(a.Digest), string(b.Digest)) })
 	return list
 }
 
@@ -141,10 +185,14 @@ func (s *Store) recoverIndexed(b indexed) bool {
 	if !s.acceptsPieceSize(l) || b.External && s.external == nil {
 		return false
 	}
-	s.entries[b.Digest] = &entry{
+	e := &entry{
 		digest: b.Digest, layout: l, mediaType: b.MediaType, state: stateComplete, external: b.External,
-		used: b.Used, stamped: b.Used,
+		inIndex: true, used: b.Used, stamped: b.Used,
 	}
+	if !b.Scrubbed.After(s.now()) { // else the clock was wrong
+		e.scrubbed = b.Scrubbed
+	}
+	s.addEntry(e)
 	if !b.External {
 		s.bytes += b.Size
 	}

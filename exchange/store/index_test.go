@@ -42,7 +42,7 @@ func TestOpenReadsOnlyNewSidecars(t *testing.T) {
 		}
 	}
 	s.ageBlobs()
-	s.saveIndex()
+	s.saveIndex(anyChange)
 	if err := s.Delete(digest.FromBytes(gone)); err != nil {
 		t.Fatal(err)
 	}
@@ -162,8 +162,8 @@ func FuzzIndex(f *testing.F) {
 			t.Fatal(err)
 		}
 		if got, err := parseIndex(again); err != nil || !slices.EqualFunc(got, list, func(a, b indexed) bool {
-			same := a.Used.Equal(b.Used)
-			a.Used, b.Used = time.Time{}, time.Time{}
+			same := a.Used.Equal(b.Used) && a.Scrubbed.Equal(b.Scrubbed)
+			a.Used, a.Scrubbed = b.Used, b.Scrubbed
 			return same && a == b
 		}) {
 			t.Fatalf("encoding again gives %v, %v instead of %v", got, err, list)

@@ -50,11 +50,11 @@ func (s *Store) Stat(d digest.Digest) (Info, error) {
 // List describes all blobs, complete or not, sorted by digest.
 func (s *Store) List() []Info {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	out := make([]Info, 0, len(s.entries))
 	for _, e := range s.entries {
 		out = append(out, s.info(e))
 	}
+	s.mu.Unlock()
 	slices.SortFunc(out, func(a, b Info) int { return strings.Compare(string(a.Digest), string(b.Digest)) })
 	return out
 }
@@ -63,9 +63,9 @@ func (s *Store) List() []Info {
 func (s *Store) Usage() Usage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	u := Usage{Bytes: s.bytes, Capacity: s.cfg.Capacity}
+	u, now := Usage{Bytes: s.bytes, Capacity: s.cfg.Capacity}, s.now()
 	for _, e := range s.entries {
-		if s.isPinned(e.digest) {
+		if s.pins.holds(e.digest, now) {
 			u.Pinned += e.layout.size
 		}
 		if e.external {

@@ -9,13 +9,13 @@ import (
 // checkRoomEvery is how often Run checks whether other programs have filled the disk.
 const checkRoomEvery = time.Minute
 
-// Run does the store's background work until ctx is done: it evicts blobs when other programs fill
-// the disk, follows changes of the external directory, looks for damaged blobs, and updates the index
-// file. Call it once;
-// it must have returned before Close.
+// Run does the store's background work until ctx is done: it deletes the files of evicted blobs,
+// evicts blobs when other programs fill the disk, follows changes of the external directory, looks
+// for damaged blobs, and updates the index file. Call it once; it must have returned before Close.
 func (s *Store) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer work.Wait()
+	work.Go(func() { s.deleteLeftovers(ctx) })
 	if s.cfg.ScrubRate > 0 {
 		work.Go(func() { s.scrub(ctx) })
 	}
@@ -23,7 +23,7 @@ func (s *Store) Run(ctx context.Context) error {
 	defer tick.Stop()
 	saveIndex := time.NewTicker(saveIndexEvery)
 	defer saveIndex.Stop()
-	s.saveIndex() // reading all blobs may have taken long
+	s.saveIndex(manyChanges) // reading all blobs may have taken long
 	for {
 		select {
 		case <-ctx.Done():
@@ -32,7 +32,8 @@ func (s *Store) Run(ctx context.Context) error {
 			s.syncExternal()
 			s.shrink()
 		case <-saveIndex.C:
-			s.saveIndex()
+			s.saveIndex(manyChanges)
+			s.forgetChecks()
 		}
 	}
 }

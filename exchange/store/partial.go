@@ -293,6 +293,7 @@ func (p *Partial) closeCommitted() error {
 func (s *Store) partialClosed(e *entry, keep bool, held int64) {
 	s.mu.Lock()
 	e.partial, e.state, e.journaled, e.used = nil, stateResumable, held, s.now()
+	s.byUse.partials[e] = struct{}{}
 	s.unallocated -= e.unallocated
 	e.unallocated = 0
 	s.mu.Unlock()

@@ -119,6 +119,7 @@ func (s *Store) markComplete(e *entry, checks *pieceChecks, refs int) {
 	defer s.mu.Unlock()
 	now := s.now()
 	e.state, e.used, e.stamped, e.scrubbed, e.completed = stateComplete, now, now, now, now
+	delete(s.byUse.partials, e)
 	s.unallocated -= e.unallocated
 	e.unallocated = 0
 	e.refs += refs

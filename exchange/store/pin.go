@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -117,9 +118,11 @@ func (s *Store) changePins(change func(map[string]Pin) error) error {
 	if err := s.writePins(pins); err != nil {
 		return noSpace(err)
 	}
+	set := newPinSet(pins)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pins = newPinSet(pins)
+	s.pins = set
+	s.requeueUnpinned()
 	return nil
 }
 
@@ -173,10 +176,38 @@ func (s *Store) writePins(pins map[string]Pin) error {
 	if err != nil {
 		return err
 	}
-	if err := s.replaceFile(s.paths.pins(), append(text, '\n'), true); err != nil {
+	text = append(text, '\n')
+	if err := s.replaceFile(s.paths.pins(), text, true); err != nil {
 		return err
 	}
+	s.copyPins(text)
 	return s.disk.SyncDir(s.paths.root)
+}
+
+// copyPins writes Config.PinsCopy. If it cannot, it removes the outdated copy.
+func (s *Store) copyPins(text []byte) {
+	if s.cfg.PinsCopy == "" {
+		return
+	}
+	if err := s.replaceFile(s.cfg.PinsCopy, text, true); err != nil {
+		log.Warnw("cannot write the copy of the pins", "file", s.cfg.PinsCopy, "err", err)
+		s.remove(s.cfg.PinsCopy)
+	}
+}
+
+// restorePins takes the pins from Config.PinsCopy, if that has any.
+func (s *Store) restorePins() {
+	text, _ := readPins(s.cfg.PinsCopy)
+	pins, err := parsePins(text)
+	if err != nil || len(pins) == 0 {
+		return
+	}
+	log.Warnw("the cache has lost its pins, restoring them; pinned images that are gone stay away until they are pulled or preheated",
+		"file", s.cfg.PinsCopy, "count", len(pins))
+	s.pins = newPinSet(pins)
+	if err := s.replaceFile(s.paths.pins(), text, true); err != nil {
+		log.Warnw("cannot write the pins", "err", err)
+	}
 }
 
 // pinsFile is the JSON content of the pins file.
@@ -185,30 +216,42 @@ type pinsFile struct {
 }
 
 // recoverPins reads the pins file when the store is opened. If the file is damaged, recoverPins
-// renames it and goes on without pins, because a node without its pins can still serve blobs.
+// renames it and goes on with the copy or without pins, because a node without its pins can still
+// serve blobs.
 func (s *Store) recoverPins() error {
 	name := s.paths.pins()
-	f, err := os.Open(name)
+	text, err := readPins(name)
 	if errors.Is(err, fs.ErrNotExist) {
+		s.restorePins()
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxPinsFile+1))
-	if err != nil {
-		return err
-	}
 	pins, err := parsePins(text)
 	if err != nil {
-		log.Errorw("pins file is damaged, all pins are lost", "file", name+damagedSuffix, "err", err)
-		return s.disk.Rename(name, name+damagedSuffix)
+		log.Errorw("pins file is damaged", "file", name+damagedSuffix, "err", err)
+		if err := s.disk.Rename(name, name+damagedSuffix); err != nil {
+			return err
+		}
+		s.restorePins()
+		return nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	if copied, _ := readPins(s.cfg.PinsCopy); !bytes.Equal(copied, text) {
+		s.copyPins(text)
+	}
 	s.pins = newPinSet(pins)
 	return nil
+}
+
+// readPins returns the content of a file of pins, or of its start if it is too large.
+func readPins(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, maxPinsFile+1))
 }
 
 // parsePins reads what writePins wrote and refuses anything else.

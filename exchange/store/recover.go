@@ -21,6 +21,7 @@ func (s *Store) recover() error {
 		return err
 	}
 	index := s.readIndex()
+	s.index.blobs = len(index)
 	for _, a := range algorithms {
 		if err := s.recoverBlobs(a, index); err != nil {
 			return err
@@ -129,7 +130,7 @@ func (s *Store) recoverBlob(d digest.Digest, info, meta fs.FileInfo) {
 		e.used = meta.ModTime()
 	}
 	e.stamped = e.used
-	s.entries[d] = e
+	s.addEntry(e)
 	s.bytes += e.layout.size
 	side, err := s.readSidecarHeader(d)
 	switch {
@@ -176,7 +177,8 @@ func (s *Store) recoverPartials(a digest.Algorithm) error {
 		if expired || !s.readJournaled(e, info.Size()) {
 			continue
 		}
-		s.entries[d] = e
+		s.addEntry(e)
+		s.byUse.partials[e] = struct{}{}
 		s.bytes += e.layout.size
 		kept[name], kept[name+journalExt] = true, true
 	}

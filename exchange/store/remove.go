@@ -56,22 +56,36 @@ type removal struct {
 // can be begun again at once. It cannot fail: a file that cannot be moved is found by the next
 // Open, or overwritten by the next blob of that digest. Store.mu must be held.
 func (s *Store) removeEntry(e *entry, out *removal) {
+	s.forgetEntry(e, out)
+	s.removeFiles(e, out)
+}
+
+// forgetEntry removes an entry from s.entries, and leaves its files. Store.mu must be held.
+func (s *Store) forgetEntry(e *entry, out *removal) {
 	delete(s.entries, e.digest)
-	if e.external {
+	delete(s.byUse.partials, e)
+	if e.external || e.state == stateComplete {
 		out.evicted = append(out.evicted, e.digest)
+	}
+	if !e.external {
+		s.bytes -= e.layout.size
+		s.unallocated -= e.unallocated
+		e.unallocated = 0
+	}
+}
+
+// removeFiles moves the data of an entry to trash/ and deletes its other file. Store.mu must be held.
+func (s *Store) removeFiles(e *entry, out *removal) {
+	switch {
+	case e.external:
 		s.remove(s.paths.meta(e.digest))
-		return
+	case e.state == stateComplete:
+		s.moveToTrash(s.paths.blob(e.digest), out)
+		s.remove(s.paths.meta(e.digest))
+	default:
+		s.moveToTrash(s.paths.partial(e.digest), out)
+		s.remove(s.paths.journal(e.digest))
 	}
-	s.bytes -= e.layout.size
-	s.unallocated -= e.unallocated
-	e.unallocated = 0
-	data, companion := s.paths.partial(e.digest), s.paths.journal(e.digest)
-	if e.state == stateComplete {
-		data, companion = s.paths.blob(e.digest), s.paths.meta(e.digest)
-		out.evicted = append(out.evicted, e.digest)
-	}
-	s.moveToTrash(data, out)
-	s.remove(companion)
 }
 
 // moveToTrash moves a file to trash/ and adds its new name to out, for deleteFiles. Store.mu must

@@ -1,18 +1,20 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
+	"github.com/opencontainers/go-digest"
 	"golang.org/x/time/rate"
 
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// scrubIdle is how long the scrubber waits before it looks again, if it has found no blob whose
-// check is due.
+// scrubIdle is how long the scrubber waits before it looks again which blobs are due.
 const scrubIdle = time.Minute
 
 // Scrub is the progress of the scrubber, which reads all blobs again and again to find those that
@@ -24,7 +26,7 @@ type Scrub struct {
 	Bytes   int64 // bytes hashed
 	Corrupt int64 // damaged blobs, including those that readers found
 	// Oldest is the longest time since a blob was last fully checked; 0 without blobs. For a blob
-	// not checked since Open it counts from Open.
+	// whose last check is not known it counts from Open.
 	Oldest time.Duration
 }
 
@@ -72,16 +74,21 @@ func (s *Store) Scrub() Scrub {
 func (s *Store) scrub(ctx context.Context) {
 	pace := rate.NewLimiter(rate.Limit(s.cfg.ScrubRate), bufSize)
 	for s.waitWhilePaused(ctx) {
-		e := s.nextScrub()
-		if e == nil {
-			sleep.For(ctx, scrubIdle)
-			continue
+		for _, d := range s.dueForScrub() {
+			if !s.waitWhilePaused(ctx) {
+				return
+			}
+			e := s.beginScrub(d)
+			if e == nil {
+				continue
+			}
+			err := s.scrubBlob(ctx, pace, e)
+			s.endScrub(e, err == nil || ctx.Err() == nil)
+			if err != nil && ctx.Err() == nil {
+				log.Warnw("scrubbing blob failed", "blob", d, "err", err)
+			}
 		}
-		err := s.scrubBlob(ctx, pace, e)
-		s.unref(e)
-		if err != nil && ctx.Err() == nil {
-			log.Warnw("scrubbing blob failed", "blob", e.digest, "err", err)
-		}
+		sleep.For(ctx, scrubIdle)
 	}
 }
 
@@ -102,28 +109,51 @@ func (s *Store) waitWhilePaused(ctx context.Context) bool {
 	return false
 }
 
-// nextScrub returns the blob whose last check is longest ago, and adds 1 to its refs. It returns
-// nil if no blob is due. It skips blobs that are being read: their readers verify them, and their
-// pages should stay in memory. It does not change the time of last use, which decides about
-// eviction.
-func (s *Store) nextScrub() *entry {
+// dueForScrub returns the blobs whose check is due, first those whose last one is longest ago.
+func (s *Store) dueForScrub() []digest.Digest {
+	type blob struct {
+		name     digest.Digest
+		scrubbed time.Time
+	}
+	var due []blob
+	s.mu.Lock()
+	before := s.now().Add(-scrubEvery)
+	for _, e := range s.entries {
+		if e.state == stateComplete && !e.scrubbed.After(before) {
+			due = append(due, blob{e.digest, e.scrubbed})
+		}
+	}
+	s.mu.Unlock()
+	slices.SortFunc(due, func(a, b blob) int { return cmp.Or(a.scrubbed.Compare(b.scrubbed), cmp.Compare(a.name, b.name)) })
+	names := make([]digest.Digest, len(due))
+	for i, b := range due {
+		names[i] = b.name
+	}
+	return names
+}
+
+// beginScrub returns the entry of a blob, and adds 1 to its refs. It returns nil if the blob is no
+// longer due, or is being read: its readers verify it, and its pages should stay in memory. It does
+// not change the time of last use, which decides about eviction.
+func (s *Store) beginScrub(d digest.Digest) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	due := s.now().Add(-scrubEvery)
-	var next *entry
-	for _, e := range s.entries {
-		if e.state != stateComplete || !e.idle() || e.scrubbed.After(due) {
-			continue
-		}
-		if next == nil || e.scrubbed.Before(next.scrubbed) || e.scrubbed.Equal(next.scrubbed) && e.digest < next.digest {
-			next = e
-		}
+	e := s.entries[d]
+	if e == nil || e.state != stateComplete || !e.idle() || s.now().Sub(e.scrubbed) < scrubEvery {
+		return nil
 	}
-	if next != nil {
-		next.refs++
-		next.scrubbed = s.now() // already now, so that a blob that fails does not hold up the others
+	e.refs++
+	return e
+}
+
+// endScrub ends what beginScrub began. A check counts if it is finished, even with an error.
+func (s *Store) endScrub(e *entry, finished bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e.refs--
+	if finished {
+		e.scrubbed, e.inIndex = s.now(), false
 	}
-	return next
 }
 
 // scrubBlob hashes all pieces of a blob and takes the blob out of use if one is wrong. The caller

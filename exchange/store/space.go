@@ -1,12 +1,9 @@
 package store
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 
 	"github.com/opencontainers/go-digest"
 )
@@ -64,19 +61,22 @@ func (s *Store) reserve(e *entry, need demand, out *removal) error {
 	if err := s.vacate(e.digest, out); err != nil {
 		return err
 	}
-	victims, err := s.planEviction(need)
+	plan, err := s.planEviction(need)
 	if err != nil {
 		return err
 	}
-	s.evict(victims, out)
-	s.entries[e.digest] = e
+	s.evict(plan, out)
+	s.addEntry(e)
 	s.bytes += e.layout.size
 	return nil
 }
 
-// vacate removes the closed partial of d, if there is one. It returns ErrComplete if the store has
-// the whole blob, and ErrInUse if somebody is writing it. Store.mu must be held.
+// vacate removes the closed partial or the leftover of d, if there is one. It returns ErrComplete if
+// the store has the whole blob, and ErrInUse if somebody is writing it. Store.mu must be held.
 func (s *Store) vacate(d digest.Digest, out *removal) error {
+	if e := s.leftovers.entries[d]; e != nil {
+		s.trashLeftover(e, out)
+	}
 	switch e := s.entries[d]; {
 	case e == nil:
 	case e.state == stateComplete:
@@ -128,33 +128,14 @@ func (s *Store) Fits(size int64) error {
 	return err
 }
 
-// planEviction returns the entries that have to be evicted before there is room for need: none if
-// there is already, else enough to reach Config.LowWater and Config.FreeTarget. If evicting
-// everything unused is not enough, it returns all of that with ErrNoSpace. Store.mu must be held.
-func (s *Store) planEviction(need demand) ([]*entry, error) {
-	over, above, err := s.excessBytes(need)
-	if err != nil || over <= 0 {
-		return nil, err
-	}
-	idle := s.evictable()
-	for i, e := range idle {
-		over -= e.layout.size
-		if above -= e.layout.size; above <= 0 {
-			return idle[:i+1], nil
-		}
-	}
-	if over > 0 {
-		return idle, fmt.Errorf("%w: %d bytes short even after evicting everything unused", ErrNoSpace, over)
-	}
-	return idle, nil
-}
-
 // excessBytes returns how many bytes have to be evicted before need fits the capacity and the disk
 // (over), and how many to reach Config.LowWater and Config.FreeTarget as well (above).
+// Leftovers count as not evicted yet.
 func (s *Store) excessBytes(need demand) (over, above int64, err error) {
 	if s.cfg.Capacity > 0 && need.cache >= 0 {
-		if over = s.bytes + need.cache - s.cfg.Capacity; over > 0 {
-			above = s.bytes + need.cache - s.cfg.LowWater
+		taken := s.bytes + s.leftovers.bytes
+		if over = taken + need.cache - s.cfg.Capacity; over > 0 {
+			above = taken + need.cache - s.cfg.LowWater
 		}
 	}
 	free, total, err := s.disk.Free(s.paths.root)
@@ -172,37 +153,6 @@ func (s *Store) excessBytes(need demand) (over, above int64, err error) {
 	return over, above, nil
 }
 
-// evictable lists the entries that may be evicted, in this order: first closed partials older than
-// partialTTL, then all others, the least recently used first. Store.mu must be held.
-func (s *Store) evictable() []*entry {
-	stale := s.now().Add(-partialTTL)
-	rank := func(e *entry) int {
-		if e.state == stateResumable && e.used.Before(stale) {
-			return 0
-		}
-		return 1
-	}
-	var out []*entry
-	for _, e := range s.entries {
-		if e.idle() && !e.external && !s.isPinned(e.digest) {
-			out = append(out, e)
-		}
-	}
-	slices.SortFunc(out, func(a, b *entry) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), a.used.Compare(b.used), cmp.Compare(a.digest, b.digest))
-	})
-	return out
-}
-
-// evict removes the given entries from s.entries and moves their files to trash/. Store.mu must be
-// held.
-func (s *Store) evict(victims []*entry, out *removal) {
-	for _, v := range victims {
-		log.Infow("blob evicted", "blob", v.digest, "bytes", v.layout.size, "complete", v.state == stateComplete)
-		s.removeEntry(v, out)
-	}
-}
-
 // makeRoom evicts blobs until there is room for need. If there is not enough to evict, it evicts
 // none and returns ErrNoSpace. Without a need it evicts what it can until the store is within its
 // limits.
@@ -214,9 +164,9 @@ func (s *Store) makeRoom(need demand) error {
 	defer s.deleteFiles(&out)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	victims, err := s.planEviction(need)
+	plan, err := s.planEviction(need)
 	if err == nil || need == (demand{}) {
-		s.evict(victims, &out)
+		s.evict(plan, &out)
 	}
 	return err
 }

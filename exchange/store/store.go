@@ -42,8 +42,8 @@ type Store struct {
 	// the damage at once. Taken before mu.
 	damageMu sync.Mutex
 	// indexMu lets one saveIndex run at a time. Taken before mu.
-	indexMu    sync.Mutex
-	savedIndex []byte // start of the index file that was written last
+	indexMu sync.Mutex
+	index   indexFile // guarded by indexMu
 	// ops counts the calls that Close waits for. startOp adds to it under mu while closed is
 	// false.
 	ops sync.WaitGroup
@@ -53,6 +53,9 @@ type Store struct {
 	entries     map[digest.Digest]*entry
 	bytes       int64 // sum of the entries' sizes, without external ones
 	unallocated int64 // sum of entry.unallocated over all entries
+	byUse       useQueue
+	leftovers   leftovers
+	evictions   Evictions
 	trashSeq    uint64
 	pins        pinSet
 	scrubs      scrubber
@@ -75,7 +78,9 @@ func open(cfg Config, d disk) (*Store, error) {
 		cfg: cfg.withDefaults(), disk: d, paths: paths{cfg.Dir}, now: time.Now,
 		hashing: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		entries: make(map[digest.Digest]*entry), openedAt: time.Now(),
-		scrubs: scrubber{pauseChanged: make(chan struct{})},
+		byUse:     useQueue{partials: make(map[*entry]struct{})},
+		leftovers: leftovers{entries: make(map[digest.Digest]*entry)},
+		scrubs:    scrubber{pauseChanged: make(chan struct{})},
 	}
 	dirsErr := s.makeDirs()
 	if dirsErr != nil && !isNoSpace(dirsErr) {
@@ -150,7 +155,7 @@ func (s *Store) Close() error {
 			log.Warnw("closing partial blob failed", "blob", p.Digest(), "err", err)
 		}
 	}
-	s.saveIndex()
+	s.saveIndex(anyChange)
 	return s.lock.Close()
 }
 

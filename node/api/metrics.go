@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/node/history"
 )
@@ -40,6 +41,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	m.mesh(s)
 	m.bytes(s)
 	m.store(s.Store)
+	m.evictions(c.api.Store.Evictions())
 	if s.Storage != nil {
 		m.bucket(s.Storage)
 	}
@@ -114,6 +116,18 @@ func (m scrape) store(s StoreStatus) {
 	m.counter("meshd_scrub_corrupt_total", "Blobs on disk that the scrubber found corrupt.", s.Scrub.Corrupt)
 	m.gauge("meshd_scrub_due", "Blobs on disk that the scrubber has yet to check.", s.Scrub.Due)
 	m.gauge("meshd_store_blobs", "Complete blobs on disk.", s.Blobs)
+}
+
+func (m scrape) evictions(e store.Evictions) {
+	m.counter("meshd_store_evicted_blobs_total", "Blobs deleted to make room.", e.Blobs)
+	m.counter("meshd_store_evicted_bytes_total", "Bytes of blobs deleted to make room.", e.Bytes)
+	buckets := make(map[float64]uint64)
+	for i, age := range store.EvictionAges {
+		buckets[age.Seconds()] = uint64(e.UpToAge[i])
+	}
+	m <- prometheus.MustNewConstHistogram(prometheus.NewDesc("meshd_store_evicted_age_seconds",
+		"Time from the last use of a blob until it was deleted to make room. Short times mean that the cache is too small.", nil, nil),
+		uint64(e.Blobs), e.AgeSeconds, buckets)
 }
 
 func (m scrape) bucket(b *StorageStatus) {

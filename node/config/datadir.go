@@ -13,6 +13,7 @@ const (
 	PeerAddrFile = "peer.addr"    // dialable address with /p2p/ID; exists while the node serves
 	PeersFile    = "peers"        // members seen lately, to find the mesh again after a restart
 	BlobDir      = "blobs"        // the store
+	PinsFile     = "pins"         // a copy of the pins, for when BlobDir is deleted; JSON, mode 0600
 	ZoneFile     = "zone"         // the inferred zone, one line
 	CAFile       = "ca.crt"       // the proxy's certificate authority, PEM; exists before the mirror listens
 	CAKeyFile    = "ca.key"       // private key of CAFile, PEM, mode 0600

@@ -1,0 +1,169 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
+
+// eviction is a plan to make room.
+type eviction struct {
+	victims []*entry
+	urgent  int64 // bytes that must have left the disk before the new blob is written
+}
+
+// planEviction returns the entries that have to be evicted before there is room for need: none if
+// there is already, else enough to reach Config.LowWater and Config.FreeTarget. If evicting
+// everything unused is not enough, it returns ErrNoSpace, and without a need all of that too.
+// Store.mu must be held.
+func (s *Store) planEviction(need demand) (plan eviction, err error) {
+	over, above, err := s.excessBytes(need)
+	plan.urgent = over
+	over, above = over-s.leftovers.bytes, above-s.leftovers.bytes
+	if err != nil || over <= 0 {
+		return plan, err
+	}
+	if over > s.bytes && need != (demand{}) {
+		return plan, fmt.Errorf("%w: %d bytes short even after evicting everything", ErrNoSpace, over-s.bytes)
+	}
+	for e := range s.evictable() {
+		plan.victims = append(plan.victims, e)
+		over -= e.layout.size
+		if above -= e.layout.size; above <= 0 {
+			break
+		}
+	}
+	if over > 0 {
+		return plan, fmt.Errorf("%w: %d bytes short even after evicting everything unused", ErrNoSpace, over)
+	}
+	return plan, nil
+}
+
+// evict removes the victims from s.entries. It moves as many files to trash/ as are urgent, and
+// leaves the others to Run, so that a pull does not wait for them. Store.mu must be held.
+func (s *Store) evict(plan eviction, out *removal) {
+	now := s.now()
+	for _, e := range plan.victims {
+		if e.state != stateComplete {
+			logEviction(e)
+			s.removeEntry(e, out)
+			plan.urgent -= e.layout.size
+			continue
+		}
+		s.evictions.count(e.layout.size, now.Sub(e.used))
+		s.forgetEntry(e, out)
+		s.leftovers.add(e)
+	}
+	for len(s.leftovers.entries) > 0 && (plan.urgent > 0 || s.leftovers.wake == nil) {
+		plan.urgent -= s.trashLeftover(s.leftovers.any(), out)
+	}
+	if len(s.leftovers.entries) > 0 {
+		select {
+		case s.leftovers.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func logEviction(e *entry) {
+	log.Infow("blob evicted", "blob", e.digest, "bytes", e.layout.size, "complete", e.state == stateComplete)
+}
+
+// leftovers has the evicted blobs whose files are still in blobs/. If the store closes first, the
+// next Open takes them for stored blobs. Store.mu guards it.
+type leftovers struct {
+	entries map[digest.Digest]*entry
+	bytes   int64
+	wake    chan struct{} // signals new entries to Run; nil unless that runs
+}
+
+func (l *leftovers) add(e *entry) {
+	l.entries[e.digest] = e
+	l.bytes += e.layout.size
+}
+
+// any returns one of the entries, nil if there is none.
+func (l *leftovers) any() *entry {
+	for _, e := range l.entries {
+		return e
+	}
+	return nil
+}
+
+// trashLeftover moves the files of a leftover to trash/, and returns its size. Store.mu must be
+// held.
+func (s *Store) trashLeftover(e *entry, out *removal) int64 {
+	delete(s.leftovers.entries, e.digest)
+	s.leftovers.bytes -= e.layout.size
+	logEviction(e)
+	s.removeFiles(e, out)
+	return e.layout.size
+}
+
+// deleteLeftovers deletes the files of evicted blobs until ctx is done.
+func (s *Store) deleteLeftovers(ctx context.Context) {
+	wake := make(chan struct{}, 1)
+	setWake := func(ch chan struct{}) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.leftovers.wake = ch
+	}
+	setWake(wake)
+	defer setWake(nil)
+	for ctx.Err() == nil {
+		if s.deleteLeftover() {
+			continue
+		}
+		select {
+		case <-wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// deleteLeftover deletes the files of one leftover, and returns false if there is none.
+func (s *Store) deleteLeftover() bool {
+	var out removal
+	s.roomMu.Lock() // until the disk has the room that the store counts on
+	defer s.roomMu.Unlock()
+	defer s.deleteFiles(&out)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.leftovers.any()
+	if e != nil {
+		s.trashLeftover(e, &out)
+	}
+	return e != nil
+}
+
+// EvictionAges are the limits by which Evictions counts blobs.
+var EvictionAges = [...]time.Duration{10 * time.Minute, time.Hour, 6 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, 30 * 24 * time.Hour}
+
+// Evictions counts the complete blobs that were evicted since Open. The age of one is the time since
+// its last use.
+type Evictions struct {
+	Blobs      int64
+	Bytes      int64
+	AgeSeconds float64                  // of all together
+	UpToAge    [len(EvictionAges)]int64 // blobs of at most that age
+}
+
+func (c *Evictions) count(size int64, age time.Duration) {
+	c.Blobs++
+	c.Bytes += size
+	c.AgeSeconds += max(age, 0).Seconds()
+	for i, limit := range EvictionAges {
+		if age <= limit {
+			c.UpToAge[i]++
+		}
+	}
+}
+
+// Evictions returns what was evicted since Open.
+func (s *Store) Evictions() Evictions {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.evictions
+}

@@ -1,0 +1,129 @@
+package store
+
+import (
+	"cmp"
+	"container/heap"
+	"iter"
+	"slices"
+	"time"
+)
+
+// useQueue has the entries in the order of their last use, so that an eviction costs the same
+// however many blobs there are. Nobody tells it when an entry is used or removed: it notices that
+// when the entry comes first. Store.mu guards it.
+type useQueue struct {
+	heap useHeap
+	// pinned has the entries that were pinned when they came first. They wait here, so that not
+	// every eviction has to pass them.
+	pinned    []*entry
+	firstFree time.Time // when the first of their pins expires; zero: never
+	// partials has the entries that were closed as partial blobs. They are in the queue too.
+	partials map[*entry]struct{}
+}
+
+// queued is an entry with its last use as the queue knows it.
+type queued struct {
+	e    *entry
+	used time.Time
+}
+
+func (a queued) compare(b queued) int {
+	return cmp.Or(a.used.Compare(b.used), cmp.Compare(a.e.digest, b.e.digest))
+}
+
+// useHeap implements heap.Interface.
+type useHeap []queued
+
+func (h *useHeap) Len() int           { return len(*h) }
+func (h *useHeap) Less(i, j int) bool { return (*h)[i].compare((*h)[j]) < 0 }
+func (h *useHeap) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
+func (h *useHeap) Push(x any)         { *h = append(*h, x.(queued)) }
+
+func (h *useHeap) Pop() any {
+	last := len(*h) - 1
+	q := (*h)[last]
+	*h = slices.Delete(*h, last, last+1)
+	return q
+}
+
+func (q *useQueue) push(entries ...*entry) {
+	for _, e := range entries {
+		heap.Push(&q.heap, queued{e, e.used})
+	}
+}
+
+// addEntry adds an entry to s.entries and to the queue. Store.mu must be held.
+func (s *Store) addEntry(e *entry) {
+	s.entries[e.digest] = e
+	q := &s.byUse
+	if len(q.heap) > len(s.entries)*5/4+64 {
+		q.heap = slices.DeleteFunc(q.heap, func(q queued) bool { return s.entries[q.e.digest] != q.e })
+		heap.Init(&q.heap)
+	}
+	q.push(e)
+}
+
+// requeueUnpinned puts the entries back into the queue whose pins have ended. Store.mu must be held.
+func (s *Store) requeueUnpinned() {
+	q, now := &s.byUse, s.now()
+	waiting := q.pinned
+	q.pinned, q.firstFree = nil, time.Time{}
+	for _, e := range waiting {
+		if s.pins.holds(e.digest, now) && s.entries[e.digest] == e {
+			s.setAside(e)
+		} else {
+			q.push(e)
+		}
+	}
+}
+
+// setAside lets a pinned entry wait outside of the queue. Store.mu must be held.
+func (s *Store) setAside(e *entry) {
+	q := &s.byUse
+	q.pinned = append(q.pinned, e)
+	if until := s.pins.until[e.digest]; !until.IsZero() && (q.firstFree.IsZero() || until.Before(q.firstFree)) {
+		q.firstFree = until
+	}
+}
+
+// evictable yields the entries that may be evicted, in this order: first closed partials older than
+// partialTTL, then all others, the least recently used first. It changes no entry. Store.mu must be
+// held.
+func (s *Store) evictable() iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		q, now := &s.byUse, s.now()
+		stale := func(e *entry) bool { return e.state == stateResumable && now.Sub(e.used) > partialTTL }
+		var first []queued
+		for e := range q.partials {
+			if stale(e) && !s.pins.holds(e.digest, now) {
+				first = append(first, queued{e, e.used})
+			}
+		}
+		slices.SortFunc(first, queued.compare)
+		for _, f := range first {
+			if !yield(f.e) {
+				return
+			}
+		}
+		if !q.firstFree.IsZero() && !now.Before(q.firstFree) {
+			s.requeueUnpinned()
+		}
+		var passed []*entry
+		defer func() { q.push(passed...) }()
+		for len(q.heap) > 0 {
+			next := heap.Pop(&q.heap).(queued)
+			switch e := next.e; {
+			case s.entries[e.digest] != e || e.external:
+			case !e.used.Equal(next.used):
+				q.push(e)
+			case s.pins.holds(e.digest, now):
+				s.setAside(e)
+			default:
+				passed = append(passed, e)
+				if e.idle() && !stale(e) && !yield(e) {
+					return
+				}
+			}
+		}
+	}
+}
