@@ -84,6 +84,20 @@ func readCredentials(ctx context.Context, source, registry string) (string, erro
 	return fromDockerConfig(source, data, target)
 }
 
+// CheckCredentials returns the error that Authorization would return for the file with the
+// credentials of r. It runs no credential helper, and takes for granted that one would work.
+func CheckCredentials(ctx context.Context, r Registry) error {
+	if r.Credentials == DockerCredentials {
+		return nil
+	}
+	data, _ := fileperm.ReadCredentials(r.Credentials, maxCredentials) // readCredentials reports the error
+	if file, err := config.LoadFromReader(bytes.NewReader(data)); err == nil && (file.CredentialsStore != "" || len(file.CredentialHelpers) > 0) {
+		return nil
+	}
+	_, err := readCredentials(ctx, r.Credentials, r.Host)
+	return err
+}
+
 // fromLine reads USER:PASSWORD. source is the file's name, for errors.
 func fromLine(source, line string) (string, error) {
 	user, password, ok := strings.Cut(line, ":")

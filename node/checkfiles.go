@@ -1,0 +1,49 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/meshd-project/meshd/internal/fileperm"
+	"github.com/meshd-project/meshd/node/bootstrap"
+	"github.com/meshd-project/meshd/node/trust"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// fileDoubts returns a sentence for each unusable file that a node reads only when it needs it. It
+// starts all the same, because the file may be put right by then.
+func fileDoubts(cfg Config) (out []string) {
+	for _, r := range cfg.Origin.Registries {
+		if err := checkCredentials(r); err != nil {
+			out = append(out, fmt.Sprintf("--registry %s: its credentials cannot be used: %v", r.Host, err))
+		}
+	}
+	for _, spec := range cfg.P2P.Bootstrap {
+		if err := bootstrap.CheckFile(spec); err != nil {
+			out = append(out, fmt.Sprintf("--bootstrap: %v", err))
+		}
+	}
+	if path := cfg.P2P.AllowPeers; path != "" {
+		text, err := fileperm.ReadTrusted(path, maxAllowList) // an error keeps the node from starting
+		if peers, invalid := trust.ParseAllow(string(text)); err == nil && invalid == nil && len(peers) == 0 {
+			out = append(out, fmt.Sprintf("--allow-peers: %s names no peer, so this node connects to no other host", path))
+		}
+	}
+	return out
+}
+
+// checkCredentials checks the file with the login or token for a registry, if it has one.
+func checkCredentials(r origin.Registry) error {
+	if r.Credentials == "" {
+		return nil
+	}
+	if !strings.EqualFold(r.Host, hubName) {
+		return origin.CheckCredentials(context.Background(), r)
+	}
+	token, err := fileperm.ReadCredentials(r.Credentials, maxHubToken)
+	if err == nil && len(strings.Fields(string(token))) != 1 {
+		return fmt.Errorf("%s: want one line with a token", r.Credentials)
+	}
+	return err
+}
