@@ -20,12 +20,14 @@ const (
 	saveTagsInterval   = 30 * time.Second
 	savePeersInterval  = 5 * time.Second
 	savePullsInterval  = 5 * time.Second
-	saveTotalsInterval = time.Minute
+	saveTotalsInterval = 10 * time.Minute // the file is written whole, and has up to 70 kB
 )
 
 // saveTags keeps the tags file up to date until ctx is done.
 func (n *node) saveTags(ctx context.Context) error {
-	return saveRegularly(ctx, n.path(TagsFile), saveTagsInterval, func() []byte { return tagsText(n.lateClock.toSave(append(n.mirror.Tags(), n.hub.Tags()...))) })
+	return saveLines(ctx, n.path(TagsFile), saveTagsInterval, &tagLines{current: func() []mirror.Tag {
+		return n.lateClock.toSave(append(n.mirror.Tags(), n.hub.Tags()...))
+	}})
 }
 
 // savedTags returns the tags that the last run has saved.
@@ -48,7 +50,7 @@ func (n *node) savePulls(ctx context.Context) error {
 	if text, err := os.ReadFile(path); err == nil {
 		n.pulled.Restore(text)
 	}
-	return saveRegularly(ctx, path, savePullsInterval, n.pulled.Text)
+	return saveLines(ctx, path, savePullsInterval, n.pulled)
 }
 
 // runHistory reads the totals of earlier runs, measures the traffic until ctx is done, and keeps the

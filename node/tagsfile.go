@@ -2,32 +2,91 @@ package node
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"slices"
+
+	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/mirror"
 )
 
-const maxTagsFile = 16 << 20 // bytes read of a tags file
+const maxTagsFile = 32 << 20 // bytes read of a tags file
 
-// tagsText returns the content of a tags file, the oldest tags first, because the mirror forgets
-// tags in the order of the file. It is never nil.
-func tagsText(tags []mirror.Tag) []byte {
-	slices.SortFunc(tags, func(a, b mirror.Tag) int {
-		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.String()+":"+a.Name, b.String()+":"+b.Name))
-	})
-	text := bytes.NewBuffer([]byte{})
-	enc := json.NewEncoder(text)
-	for _, t := range tags {
-		t.At, t.Granted = t.At.UTC(), t.Granted.UTC()
-		_ = enc.Encode(t) // strings and times always marshal
+// tagLine is a line of a tags file. It replaces earlier lines about the same tag.
+type tagLine struct {
+	mirror.Tag
+	Gone bool `json:"gone,omitempty"` // the node has forgotten the tag
+}
+
+// tagKey says which tag a line is about.
+type tagKey struct {
+	ref    mirror.Ref
+	name   string
+	digest digest.Digest // only if there is no name
+}
+
+func keyOfTag(t mirror.Tag) tagKey {
+	if t.Name != "" {
+		return tagKey{ref: t.Ref, name: t.Name}
 	}
-	return text.Bytes()
+	return tagKey{ref: t.Ref, digest: t.Digest}
+}
+
+// tagLines is the content of the tags file. It implements lines.
+type tagLines struct {
+	current func() []mirror.Tag
+	saved   map[tagKey]mirror.Tag
+}
+
+func (l *tagLines) Text() []byte {
+	l.saved = nil
+	return l.Changes()
+}
+
+func (l *tagLines) Changes() []byte {
+	tags, before := l.current(), l.saved
+	l.saved = make(map[tagKey]mirror.Tag, len(tags))
+	for _, t := range tags {
+		l.saved[keyOfTag(t)] = t
+	}
+	text := tagsText(slices.DeleteFunc(tags, func(t mirror.Tag) bool { return before[keyOfTag(t)] == t }))
+	for key, t := range before {
+		if _, ok := l.saved[key]; !ok {
+			text = tagLine{mirror.Tag{Ref: t.Ref, Name: t.Name, Digest: t.Digest}, true}.appendTo(text)
+		}
+	}
+	return text
+}
+
+// tagsText returns the lines for some tags, the oldest first.
+func tagsText(tags []mirror.Tag) (text []byte) {
+	sortTags(tags)
+	for _, t := range tags {
+		text = tagLine{Tag: t}.appendTo(text)
+	}
+	return text
+}
+
+func (l tagLine) appendTo(text []byte) []byte {
+	l.At, l.Granted = l.At.UTC(), l.Granted.UTC()
+	line, _ := json.Marshal(l) // strings and times always marshal
+	return append(append(text, line...), '\n')
+}
+
+// sortTags puts the oldest tags first, because the mirror forgets tags in the order in which it has
+// got them.
+func sortTags(tags []mirror.Tag) {
+	slices.SortFunc(tags, func(a, b mirror.Tag) int {
+		if c := a.At.Compare(b.At); c != 0 {
+			return c
+		}
+		return cmp.Or(cmp.Compare(a.Registry, b.Registry), cmp.Compare(a.Repository, b.Repository), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Digest, b.Digest))
+	})
 }
 
 // readTags reads a tags file. It logs errors and returns what it could read, because the node
@@ -48,15 +107,21 @@ func readTags(path string) []mirror.Tag {
 	return tags
 }
 
-// parseTags reads the content of a tags file and skips invalid lines.
+// parseTags returns the tags in a tags file, the oldest first. It skips invalid lines.
 func parseTags(r io.Reader) ([]mirror.Tag, error) {
-	var tags []mirror.Tag
+	byKey := make(map[tagKey]mirror.Tag)
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
-		var t mirror.Tag
-		if json.Unmarshal(lines.Bytes(), &t) == nil {
-			tags = append(tags, t)
+		var l tagLine
+		switch err := json.Unmarshal(lines.Bytes(), &l); {
+		case err != nil:
+		case l.Gone:
+			delete(byKey, keyOfTag(l.Tag))
+		default:
+			byKey[keyOfTag(l.Tag)] = l.Tag
 		}
 	}
+	tags := slices.Collect(maps.Values(byKey))
+	sortTags(tags)
 	return tags, lines.Err()
 }

@@ -31,7 +31,7 @@ func TestSavedTagsAreReadAgain(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() {
-			done <- saveRegularly(ctx, path, saveTagsInterval, func() []byte { return tagsText(slices.Clone(tags)) })
+			done <- saveLines(ctx, path, saveTagsInterval, &tagLines{current: func() []mirror.Tag { return slices.Clone(tags) }})
 		}()
 		time.Sleep(saveTagsInterval)
 		synctest.Wait()

@@ -27,7 +27,7 @@ const (
 )
 
 // Pulls is the history of what clients on this host pulled. Its methods may be called from any
-// goroutine. Requests never wait for the disk: package node saves what Text returns.
+// goroutine. Requests never wait for the disk: package node saves what Text and Changes return.
 type Pulls struct {
 	name   func(peer.ID) string // of a peer
 	totals *Totals
@@ -36,6 +36,8 @@ type Pulls struct {
 	current map[clientImage]*current
 	past    []Pull // those that have ended, the oldest first
 	lastID  int64
+	swept   time.Time // when endIdle last ran
+	saved   savedPulls
 }
 
 type clientImage struct{ client, image string }
@@ -93,7 +95,12 @@ func clip(s string) string {
 func (p *Pulls) begin(key clientImage, o *outcome.Outcome, now time.Time) *current {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.endIdle(now)
+	if c := p.current[key]; c != nil {
+		p.endIfIdle(key, c, now)
+	}
+	if now.Sub(p.swept) >= time.Second { // not for each request: there may be thousands of pulls
+		p.endIdle(now)
+	}
 	c := p.current[key]
 	if c == nil {
 		p.lastID = max(p.lastID+1, now.UnixMilli())
@@ -120,21 +127,28 @@ func (p *Pulls) end(c *current, o *outcome.Outcome, d *exchange.Delivery, began 
 // endIdle moves the pulls to the past that have had no request for a while, and forgets the oldest. mu is
 // held.
 func (p *Pulls) endIdle(now time.Time) {
+	p.swept = now
 	for key, c := range p.current {
-		if c.active > 0 || now.Sub(c.last) < idle {
-			continue
-		}
-		delete(p.current, key)
-		if s := c.summary(now, p.name); c.matters(&s) {
-			p.past = append(p.past, s)
-			var n Total
-			n.addPull(&s)
-			p.totals.add(s.End(), n)
-		}
+		p.endIfIdle(key, c, now)
 	}
 	p.past = p.past[max(0, len(p.past)-maxPulls):]
 	for len(p.past) > 0 && now.Sub(p.past[0].Started) > Keep {
 		p.past = p.past[1:]
+	}
+}
+
+// endIfIdle does the work of endIdle for one pull. mu is held.
+func (p *Pulls) endIfIdle(key clientImage, c *current, now time.Time) {
+	if c.active > 0 || now.Sub(c.last) < idle {
+		return
+	}
+	delete(p.current, key)
+	if s := c.summary(now, p.name); c.matters(&s) {
+		p.past = append(p.past, s)
+		p.saved.ended++
+		var n Total
+		n.addPull(&s)
+		p.totals.add(s.End(), n)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -157,6 +158,49 @@ func TestPullsAreBounded(t *testing.T) {
 	if p.Text(); len(p.past) != maxPulls-1 || p.past[0].ID != maxPulls+2 {
 		t.Errorf("%d pulls from number %d on", len(p.past), p.past[0].ID)
 	}
+}
+
+// After thousands of pulls, one more adds a line or two to the file. With those, the file reads as
+// the whole history does.
+func TestChangesAreOnlyTheNewLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPulls()
+		for i := range maxPulls {
+			p.past = append(p.past, Pull{ID: int64(1 + i), Image: "r/app", Started: time.Now(), Result: Done})
+		}
+		file := p.Text()
+		save := func(when string, lines int) {
+			t.Helper()
+			changes := p.Changes()
+			if got := strings.Count(string(changes), "\n"); got != lines {
+				t.Errorf("%s: %d lines, want %d", when, got, lines)
+			}
+			file = append(file, changes...)
+		}
+		save("idle", 0)
+		p.get(func(o *outcome.Outcome, _ *exchange.Delivery) {
+			layer(o, "r/new")
+			save("running", 1)
+			save("still running", 0)
+		})
+		save("done", 1)
+		for _, problem := range []string{"registry down", ""} {
+			p.get(func(o *outcome.Outcome, _ *exchange.Delivery) {
+				layer(o, "r/retried")
+				for _, c := range p.current {
+					c.content = c.content && c.Image != "r/retried" // only a manifest
+				}
+				o.Problem = problem
+			})
+			save("a manifest: "+problem, 1)
+		}
+		time.Sleep(idle)
+		save("ended", 0)
+		read := newPulls()
+		if read.Restore(file); string(read.Text()) != string(p.Text()) {
+			t.Error("the file has other pulls than the history")
+		}
+	})
 }
 
 func TestTotals(t *testing.T) {

@@ -4,17 +4,34 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 )
 
-// Text returns the pulls for Restore, a JSON object in each line. It changes only when a pull begins or
-// ends.
-func (p *Pulls) Text() []byte {
+// savedPulls is what Text and Changes have returned so far. Pulls.mu guards it.
+type savedPulls struct {
+	ended   int              // how many pulls at the end of Pulls.past have ended since
+	current map[int64]string // the last line of each pull that had not ended
+}
+
+// Text returns the pulls for Restore, a JSON object in each line.
+func (p *Pulls) Text() []byte { return p.lines(true) }
+
+// Changes returns the lines to append to what Text and Changes have returned so far. There are some
+// only if a pull has begun or ended.
+func (p *Pulls) Changes() []byte { return p.lines(false) }
+
+func (p *Pulls) lines(all bool) (text []byte) {
 	p.mu.Lock()
 	now := time.Now()
 	p.endIdle(now)
-	all := slices.Clone(p.past)
+	before := p.saved
+	if all {
+		before = savedPulls{ended: len(p.past)}
+	}
+	list := slices.Clone(p.past[max(0, len(p.past)-before.ended):])
+	p.saved = savedPulls{current: make(map[int64]string)}
 	for _, c := range p.current {
 		s := c.summary(now, p.name)
 		if c.active > 0 {
@@ -22,28 +39,42 @@ func (p *Pulls) Text() []byte {
 			s.Result = Running
 		}
 		if c.matters(&s) {
-			all = append(all, s)
+			list = append(list, s)
+			p.saved.current[s.ID] = s.line()
 		}
 	}
 	p.mu.Unlock()
-	sortByID(all)
-	var text bytes.Buffer
-	enc := json.NewEncoder(&text)
-	for i := range all {
-		_ = enc.Encode(&all[i]) // strings, numbers and times always marshal
+	sortByID(list)
+	for i := range list {
+		if line := list[i].line(); line != before.current[list[i].ID] {
+			text = append(text, line...)
+		}
+		delete(before.current, list[i].ID)
 	}
-	return text.Bytes()
+	for id := range before.current { // these no longer matter
+		text = fmt.Appendf(text, "{\"id\":%d}\n", id)
+	}
+	return text
+}
+
+func (p *Pull) line() string {
+	text, _ := json.Marshal(p) // strings, numbers and times always marshal
+	return string(text) + "\n"
 }
 
 // Restore adds the pulls of earlier runs. It skips lines that are not valid. If several are about one
-// pull, the last one counts.
+// pull, the last one counts. One without an image drops the pull.
 func (p *Pulls) Restore(text []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	byID := make(map[int64]Pull)
 	for line := range bytes.Lines(text) {
 		var s Pull
-		if json.Unmarshal(line, &s) != nil || s.ID <= 0 || s.Image == "" {
+		if json.Unmarshal(line, &s) != nil || s.ID <= 0 {
+			continue
+		}
+		if s.Image == "" {
+			delete(byID, s.ID)
 			continue
 		}
 		if s.Result == Running {

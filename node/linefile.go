@@ -1,0 +1,80 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/atomicfile"
+	"github.com/meshd-project/meshd/internal/sleep"
+)
+
+// minOutdated is how many bytes a lineFile may always grow before it is written whole.
+const minOutdated = 64 << 10
+
+// lines is the content of a file in which later lines replace earlier ones.
+type lines interface {
+	// Text returns all lines that count.
+	Text() []byte
+	// Changes returns the lines to append to what Text and Changes have returned so far.
+	Changes() []byte
+}
+
+// lineFile appends changes to a file, and writes the file whole when it has doubled. So a change
+// costs the same however long the file is.
+type lineFile struct {
+	path     string
+	content  lines
+	whole    int  // bytes when it was last written whole
+	appended int  // bytes since then
+	stale    bool // it may lack changes, or end in the middle of a line
+}
+
+// saveLines keeps a file up to date until ctx is done. It leaves a file without outdated lines. A
+// failed write is logged and made up for after the next interval.
+func saveLines(ctx context.Context, path string, interval time.Duration, content lines) error {
+	text := content.Text()
+	f := lineFile{path: path, content: content, whole: len(text)}
+	if old, _ := os.ReadFile(path); !bytes.Equal(old, text) {
+		f.rewrite()
+	}
+	for sleep.For(ctx, interval) {
+		f.update()
+	}
+	if f.stale || f.appended > 0 || len(content.Changes()) > 0 {
+		f.rewrite()
+	}
+	return nil
+}
+
+func (f *lineFile) update() {
+	changes := f.content.Changes()
+	if len(changes) == 0 && !f.stale {
+		return
+	}
+	f.appended += len(changes)
+	if f.stale || f.appended > max(f.whole, minOutdated) || appendFile(f.path, changes) != nil {
+		f.rewrite()
+	}
+}
+
+func (f *lineFile) rewrite() {
+	text := f.content.Text()
+	err := atomicfile.Write(f.path, text, 0o600)
+	if err != nil {
+		log.Warnw("cannot save file", "err", err)
+	}
+	f.whole, f.appended, f.stale = len(text), 0, err != nil
+}
+
+// appendFile appends to a file that exists, and waits for the disk.
+func appendFile(path string, data []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return errors.Join(err, f.Sync(), f.Close())
+}
