@@ -50,6 +50,7 @@ type Exchange struct {
 	searches   *semaphore.Weighted // searches for providers
 	prefetches prefetches          // blobs that clients are expected to open
 	disk       diskHealth          // whether the store takes blobs
+	newBlobs   newBlobs            // that the DHT has yet to hear of
 
 	wholeOnly *lru.Cache[peer.ID, time.Time] // peers that sent wrong blocks, and when (arrival.go)
 

@@ -13,12 +13,13 @@ const (
 	PeerAddrFile = "peer.addr"    // dialable address with /p2p/ID; exists while the node serves
 	PeersFile    = "peers"        // members seen lately, to find the mesh again after a restart
 	BlobDir      = "blobs"        // the store
+	PinsFile     = "pins"         // a copy of the pins, for when BlobDir is deleted; JSON, mode 0600
 	ZoneFile     = "zone"         // the inferred zone, one line
 	CAFile       = "ca.crt"       // the proxy's certificate authority, PEM; exists before the mirror listens
 	CAKeyFile    = "ca.key"       // private key of CAFile, PEM, mode 0600
 	PreheatDir   = "preheat"      // the preheat jobs of this node, a file each
 	KeptFile     = "kept"         // which images the hosts of the mesh keep ready; JSON, mode 0600. kept.running counts crashes
-	TagsFile     = "tags"         // last digests of tags, used while a registry is unavailable; JSON, mode 0600
+	TagsFile     = "tags"         // last digests of tags, used while a registry is unavailable; JSON lines, mode 0600
 	PullsFile    = "pulls"        // the pulls of the last 30 days; JSON lines, mode 0600
 	TotalsFile   = "totals"       // bytes and pulls of each hour of the last 30 days; JSON, mode 0600
 
