@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -20,6 +21,8 @@ type client struct {
 	started swarm.Time // vnet.Never before the pull
 	ended   swarm.Time // 0 before the end
 	failed  bool
+	asked   int     // layers that it has requested
+	ahead   []int32 // layers that the node fetches before the client requests them
 }
 
 // startPull starts the pull of the local client.
@@ -34,23 +37,50 @@ func (h *host) startPull() {
 	for range h.w.Topo.Scenario.Pull.Parallel {
 		h.startNextLayer()
 	}
+	h.fetchAhead()
 }
 
 // startNextLayer lets the local client request its next layer, if there is one. It skips layers
 // that are on the disk already.
 func (h *host) startNextLayer() {
-	for len(h.client.waiting) > 0 {
+	if len(h.client.waiting) > 0 {
 		b := h.client.waiting[0]
 		h.client.waiting = h.client.waiting[1:]
 		p := &h.pulls[b]
 		p.wanted, p.readAt = true, h.now
-		if p.complete() && p.verifiedAt != vnet.Never || p.opened && p.complete() {
+		if p.complete() && p.verifiedAt != vnet.Never || p.opened && p.complete() && !slices.Contains(h.client.ahead, b) {
 			p.firstByte, p.verifiedAt = h.now, h.now
 			h.endLayer(b)
-			continue
+			return
 		}
 		h.requestLayer(b)
+		h.client.asked++
+	}
+}
+
+// layersAhead is how many layers a node fetches at a time before the client requests them.
+const layersAhead = 12
+
+// fetchAhead fetches the next layers that the client will request, as package mirror does once a
+// client has requested two.
+func (h *host) fetchAhead() {
+	c := &h.client
+	if c.asked < 2 || h.w.Topo.Scenario.Pull.Unsized {
 		return
+	}
+	running := 0
+	for _, b := range c.ahead {
+		if !h.pulls[b].complete() {
+			running++
+		}
+	}
+	for _, b := range c.waiting {
+		if running < layersAhead && !h.pulls[b].complete() && !slices.Contains(c.ahead, b) {
+			running++
+			c.ahead = append(c.ahead, b)
+			l := &h.w.layers.list[b]
+			h.step(swarm.Wanted{Digest: l.digest, Size: l.layout.Size, Origin: originRef, Class: swarm.Background})
+		}
 	}
 }
 
@@ -107,6 +137,7 @@ func (h *host) endLayer(b int32) {
 	p.longestWait = max(p.longestWait, h.now.Sub(p.readAt))
 	if len(h.client.waiting) > 0 {
 		h.startNextLayer()
+		h.fetchAhead()
 		return
 	}
 	for i := range h.pulls {

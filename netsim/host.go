@@ -24,7 +24,7 @@ type host struct {
 	origin origin
 
 	known       vnet.NodeSet         // nodes that the core was told about
-	links       map[int32]*link      // connections to other nodes
+	links       map[linkKey]*link    // connections to other nodes
 	lastArrival map[int32]swarm.Time // arrival of the last message to each peer, if packets get lost
 	frame       []byte               // the last message as encoded
 
@@ -65,7 +65,7 @@ type pull struct {
 type distrusted struct{ blob, by int32 }
 
 func newHost(w *world, id int32) *host {
-	h := &host{w: w, id: id, known: w.Topo.KnownAtStart(id), links: map[int32]*link{}, client: client{started: vnet.Never}, nextTimeout: vnet.Never}
+	h := &host{w: w, id: id, known: w.Topo.KnownAtStart(id), links: map[linkKey]*link{}, client: client{started: vnet.Never}, nextTimeout: vnet.Never}
 	n := &w.Topo.Nodes[id]
 	cfg := w.cfg
 	cfg.Self, cfg.Zone, cfg.Seed = n.ID, w.Topo.Scenario.Zones[n.Zone].Name, n.Seed
@@ -155,6 +155,8 @@ func (h *host) dispatch(ev *vnet.Event) {
 	case vnet.EventPieceRequested:
 		h.introduceBlob(ev.Blob)
 		h.handleRequest(ev)
+	case vnet.EventLineFree:
+		h.readRequest(ev.From, int(ev.Load))
 	case vnet.EventRequestCancelled:
 		h.handleCancel(ev.Xfer)
 	case vnet.EventPieceStarted:
@@ -215,6 +217,10 @@ func (h *host) execute(a swarm.Action) {
 		h.refuseUpload(a)
 	case swarm.FetchOrigin:
 		h.fetchOrigin(a)
+	case swarm.ProbeOrigin:
+		h.probeOrigin(a)
+	case swarm.CheckPeer:
+		h.checkHost(a.ID)
 	case swarm.StopOrigin:
 		h.stopFetch(a.Fetch)
 	case swarm.Verify:

@@ -56,10 +56,10 @@ type originFetch struct {
 }
 
 // maxRequests returns how many requests for pieces of one blob may be under way at a time.
-// Config.Outstanding (at least two) and Config.Imports together limit the number of pieces. Each
+// Config.Outstanding (at least two) and swarm.MaxImports together limit the number of pieces. Each
 // of these pieces may be requested a second time, from another peer, in case the first peer is
 // slow.
-func maxRequests(cfg *swarm.Config) int { return 2 * (max(cfg.Outstanding, 2) + cfg.Imports) }
+func maxRequests(cfg *swarm.Config) int { return 2 * (max(cfg.Outstanding, 2) + swarm.MaxImports) }
 
 // violate records that a host broke a rule, unless it has broken one before. The run ends after
 // the current window.
@@ -281,7 +281,7 @@ func (h *host) checkRequest(a swarm.RequestPiece) {
 		h.violate("requests piece %d of %s a third time", a.Piece, short(a.Digest))
 	case ofBlob >= maxRequests(&h.w.cfg):
 		h.violate("has %d requests for %s under way and makes another", ofBlob, short(a.Digest))
-	case ofPeer >= h.w.cfg.PlacesPerPeer(1):
+	case a.Line == 0 && ofPeer >= h.w.cfg.PlacesPerPeer(1), ofPeer >= swarm.MaxLines*swarm.MaxQueued:
 		h.violate("has %d requests at %s under way and makes another", ofPeer, h.w.Topo.Nodes[to].Name)
 	}
 }

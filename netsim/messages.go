@@ -55,7 +55,9 @@ func (h *host) losePeer(i int32) {
 		return
 	}
 	h.known.Remove(i)
-	delete(h.links, i)
+	for line := range uint8(swarm.MaxLines + 1) {
+		delete(h.links, linkKey{i, line})
+	}
 	h.step(swarm.MemberLost{ID: h.peer(i)})
 }
 

@@ -18,6 +18,7 @@ type fetch struct {
 // origin is a node's requests and connections to the registry.
 type origin struct {
 	fetches map[uint64]*fetch // requests under way, by key
+	probes  map[uint64]probe
 	conns   vnet.OriginConns
 }
 
@@ -74,6 +75,9 @@ func (h *host) fetchSpan(l swarm.Layout, a swarm.FetchOrigin, noRange bool) (off
 
 // handleOrigin hands the core the progress of a fetch.
 func (h *host) handleOrigin(ev *vnet.Event) {
+	if p, ok := h.origin.probes[ev.Xfer]; ok {
+		h.handleProbe(p, ev)
+	}
 	f := h.origin.fetches[ev.Xfer]
 	if f == nil {
 		return

@@ -52,6 +52,8 @@ func (h *host) introduceBlobOf(m swarm.Message) {
 		h.introduceBlob(h.blobIndex(m.Digest))
 	case swarm.Claim:
 		h.introduceBlob(h.blobIndex(m.Digest))
+	case swarm.Insist:
+		h.introduceBlob(h.blobIndex(m.Digest))
 	case swarm.AskSeed:
 		h.introduceBlob(h.blobIndex(m.Digest))
 	}

@@ -35,24 +35,32 @@ func (h *host) requestPiece(a swarm.RequestPiece) {
 	}
 	h.requests = append(h.requests, r)
 	h.nextTimeout = min(h.nextTimeout, r.deadline)
-	ev := vnet.Event{Kind: vnet.EventPieceRequested, Blob: r.blob, Piece: uint32(a.Piece), Xfer: r.xfer}
+	ev := vnet.Event{Kind: vnet.EventPieceRequested, Blob: r.blob, Piece: uint32(a.Piece), Xfer: r.xfer, Load: uint8(a.Line)}
 	if a.Passable {
 		ev.Flags = vnet.FlagPassable
 	}
-	h.sendEvent(to, h.dialWait(to), ev)
+	h.sendEvent(to, h.dialWait(to, a.Line), ev)
 }
 
-// link is a node's connections to another node.
+// link is a connection between this node and another.
 type link struct {
 	vnet.Conn              // for uploads
 	connectedAt swarm.Time // when the connection to its data port is up; 0: never requested
 }
 
-func (h *host) linkTo(node int32) *link {
-	l := h.links[node]
+// linkKey names a link: the other node, and the swarm.RequestPiece.Line. In a zone, where slow start
+// hardly matters, one link stands for all connections.
+type linkKey struct {
+	node int32
+	line uint8
+}
+
+func (h *host) linkTo(node int32, line int) *link {
+	k := linkKey{node, uint8(line)}
+	l := h.links[k]
 	if l == nil {
 		l = &link{}
-		h.links[node] = l
+		h.links[k] = l
 	}
 	return l
 }
@@ -64,13 +72,13 @@ func (h *host) newKey() uint64 {
 }
 
 // dialWait returns how long a request to a peer has to wait until the connection to the peer's
-// data port is up. The first call for a peer starts to connect. In a small mesh the connections are
-// open already (swarm.Config.AskAll).
-func (h *host) dialWait(to int32) time.Duration {
-	if len(h.w.Topo.Nodes) <= h.w.cfg.AskAll {
+// data port is up. The first call for a connection starts to connect. In a small mesh one connection
+// to each peer is open already, and all to seeds (swarm.Config.AskAll).
+func (h *host) dialWait(to int32, line int) time.Duration {
+	if len(h.w.Topo.Nodes) <= h.w.cfg.AskAll && (line <= 1 || h.w.Topo.Nodes[to].Seed) {
 		return 0
 	}
-	p := h.linkTo(to)
+	p := h.linkTo(to, line)
 	if p.connectedAt == 0 {
 		p.connectedAt = h.now.Add(dialTrips * h.w.Topo.RTT(h.id, to))
 	}

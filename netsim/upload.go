@@ -14,6 +14,8 @@ type upload struct {
 	to     int32
 	blob   int32
 	piece  swarm.PieceIndex
+	line   int  // swarm.RequestPiece.Line
+	queued bool // it waits for those before it on its line, and the core does not know of it yet
 	active bool
 	blocks bool // the peer wants each block proven, to pass it on
 	// arriving says that the upload began before this host had all of the piece. startsAt is when
@@ -30,10 +32,20 @@ func (h *host) handleRequest(ev *vnet.Event) {
 	h.ensureKnown(ev.From)
 	h.uploads = append(h.uploads, upload{
 		xfer: ev.Xfer, to: ev.From, blob: ev.Blob, piece: swarm.PieceIndex(ev.Piece), blocks: ev.Flags&vnet.FlagPassable != 0,
+		line: int(ev.Load), queued: true,
 	})
-	h.step(swarm.PieceRequested{
-		From: h.peer(ev.From), Digest: h.w.layers.list[ev.Blob].digest, Piece: swarm.PieceIndex(ev.Piece), Xfer: ev.Xfer,
-	})
+	h.readRequest(ev.From, int(ev.Load))
+}
+
+// readRequest hands the core the next request on a line, unless one is being answered there.
+func (h *host) readRequest(from int32, line int) {
+	i := slices.IndexFunc(h.uploads, func(u upload) bool { return u.to == from && u.line == line && (line > 0 || u.queued) })
+	if i < 0 || !h.uploads[i].queued {
+		return
+	}
+	h.uploads[i].queued = false
+	u := h.uploads[i]
+	h.step(swarm.PieceRequested{From: h.peer(from), Digest: h.w.layers.list[u.blob].digest, Piece: u.piece, Xfer: u.xfer})
 }
 
 func (h *host) findUpload(xfer uint64) int {
@@ -70,7 +82,7 @@ func (h *host) startUpload(xfer uint64) {
 	rtt := h.w.Topo.RTT(h.id, u.to)
 	f.MaxRate = h.w.Topo.MaxFlowRate(rtt)
 	rate := min(h.w.Topo.Nodes[h.id].Up/float64(h.activeUploads()), h.w.Topo.Nodes[u.to].Down)
-	extra := h.linkTo(u.to).SlowStart(h.w.Topo, h.now, n, rtt, rate)
+	extra := h.linkTo(u.to, u.line).SlowStart(h.w.Topo, h.now, n, rtt, rate)
 	u.startsAt = h.now.Add(time.Duration(h.w.Window) + extra)
 	h.out.Commands = append(h.out.Commands, vnet.Command{At: u.startsAt, Op: vnet.StartFlow, Key: xfer, Flow: f})
 }
@@ -94,6 +106,9 @@ func (h *host) refuseUpload(a swarm.RefusePiece) {
 	u := h.uploads[i]
 	h.uploads = slices.Delete(h.uploads, i, i+1)
 	h.sendEvent(u.to, 0, vnet.Event{Kind: vnet.EventRequestRefused, Xfer: a.Xfer, Wait: int64(a.Wait), Load: a.Load})
+	if u.line > 0 {
+		h.scheduleLocal(0, vnet.Event{Kind: vnet.EventLineFree, From: u.to, Load: uint8(u.line)})
+	}
 }
 
 // handleCancel ends an upload that its requester cancelled.
@@ -114,6 +129,13 @@ func (h *host) endUpload(ev *vnet.Event) {
 	if i < 0 {
 		return
 	}
+	u := h.uploads[i]
 	h.uploads = slices.Delete(h.uploads, i, i+1)
+	if u.queued {
+		return
+	}
 	h.step(swarm.PieceServed{Xfer: ev.Xfer, OK: ev.Flags&vnet.FlagOK != 0})
+	if u.line > 0 {
+		h.readRequest(u.to, u.line)
+	}
 }

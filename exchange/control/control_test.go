@@ -223,20 +223,28 @@ func readByes(st network.Stream, take func(digest.Digest)) (n int, err error) {
 // Older nodes are spared the newer messages: they refuse messages that they do not know, and reset the
 // stream. They would ask for arriving pieces in a way that has gone.
 func TestOldPeersAreSparedNewMessages(t *testing.T) {
-	a, b, older, oldest := startNode(t, 16), startNode(t, 16), startNode(t, 16), startNode(t, 16)
-	older.host.RemoveStreamHandler(Protocol)
-	oldest.host.RemoveStreamHandler(Protocol)
-	oldest.host.RemoveStreamHandler(protocol3)
-	for _, n := range []*node{b, older, oldest} {
-		connect(t, a.host, n.host)
-	}
-	d := digest.FromString("x")
-	for to, want := range map[*node]int{b: 4, older: 3, oldest: 2} {
+	a, d := startNode(t, 16), digest.FromString("x")
+	for lacks, want := range []int{6, 5, 4, 3} { // by how many of the newest protocols the peer lacks
+		to := startNode(t, 16)
+		for _, id := range protocols[:lacks] {
+			to.host.RemoveStreamHandler(id)
+		}
+		connect(t, a.host, to.host)
+		testkit.Eventually(t, "the peer's protocols", func() bool {
+			best, _ := a.host.Peerstore().FirstSupportedProtocol(to.host.ID(), protocols...)
+			return best == protocols[lacks]
+		})
+		refusal := swarm.Refuse{Digest: d, Kind: swarm.OriginRefused}
+		if lacks == 0 {
+			refusal.Kind = swarm.OriginNearer
+		}
 		for _, m := range []swarm.Message{
 			swarm.Join{Digest: d},
 			swarm.Arriving{Digest: d, Pieces: []swarm.Units{{First: 1, Count: 1}}},
 			swarm.OriginSpeed{Digest: d, Rate: 1},
+			swarm.Probe{Digest: d},
 			swarm.Bye{Digest: d},
+			swarm.Refuse{Digest: d, Kind: swarm.OriginNearer},
 		} {
 			if !a.Send(t.Context(), to.host.ID(), m) {
 				t.Fatal("message lost")
@@ -250,7 +258,7 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 		testkit.Eventually(t, "the last message", func() bool {
 			to.mu.Lock()
 			defer to.mu.Unlock()
-			return to.last == swarm.Message(swarm.Bye{Digest: d})
+			return to.last == swarm.Message(refusal)
 		})
 		if to.received != want {
 			t.Errorf("%d messages came, want %d", to.received, want)

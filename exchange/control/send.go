@@ -18,9 +18,13 @@ import (
 )
 
 // Protocol is the id of the control streams.
-const Protocol protocol.ID = "/meshd/swarm/4"
+const Protocol protocol.ID = "/meshd/swarm/5"
 
-// Ids of the control streams with older nodes. They send and take only whole pieces, so swarm.Arriving
+// protocol4 is the id of the control streams with nodes that know neither swarm.OriginDistance, Insist
+// and Probe, nor swarm.OriginNearer.
+const protocol4 protocol.ID = "/meshd/swarm/4"
+
+// Ids of the control streams with still older nodes. They send and take only whole pieces, so swarm.Arriving
 // neither goes to them nor counts if it comes from them. With protocols 2 and 1 they do not know
 // swarm.OriginSpeed either.
 const (
@@ -30,7 +34,7 @@ const (
 )
 
 // protocols is all protocols that this node speaks, the best one first.
-var protocols = []protocol.ID{Protocol, protocol3, protocol2, protocol1}
+var protocols = []protocol.ID{Protocol, protocol4, protocol3, protocol2, protocol1}
 
 // Limits of the control stream to a peer.
 const (
@@ -73,6 +77,9 @@ func (p *Peers) Send(ctx context.Context, to peer.ID, m swarm.Message) bool {
 	if !p.takes(to, m) {
 		return true
 	}
+	if r, ok := m.(swarm.Refuse); ok && r.Kind == swarm.OriginNearer && !p.isCurrent(to) {
+		m = swarm.Refuse{Digest: r.Digest, Kind: swarm.OriginRefused}
+	}
 	frame, err := wire.AppendMessage(nil, m)
 	if err != nil {
 		log.Errorw("cannot encode message", "peer", to, "err", err)
@@ -98,9 +105,11 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 	var carry []protocol.ID
 	switch m.(type) {
 	case swarm.Arriving:
-		carry = []protocol.ID{Protocol}
+		carry = []protocol.ID{Protocol, protocol4}
+	case swarm.OriginDistance, swarm.Insist, swarm.Probe:
+		return p.isCurrent(id)
 	case swarm.OriginSpeed:
-		carry = []protocol.ID{Protocol, protocol3}
+		carry = []protocol.ID{Protocol, protocol4, protocol3}
 	default:
 		return true
 	}
@@ -113,6 +122,21 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 	r.out.mu.Lock()
 	defer r.out.mu.Unlock()
 	return slices.Contains(carry, r.out.protocol)
+}
+
+// isCurrent reports whether a peer speaks Protocol: on a stream that is open or, without one, by what it
+// has said when it connected.
+func (p *Peers) isCurrent(id peer.ID) bool {
+	var spoken protocol.ID
+	p.mu.Lock()
+	if r := p.byID[id]; r != nil && r.in != nil {
+		spoken = r.in.stream.Protocol()
+	}
+	p.mu.Unlock()
+	if spoken == "" {
+		spoken, _ = p.cfg.Host.Peerstore().FirstSupportedProtocol(id, Protocol)
+	}
+	return spoken == Protocol
 }
 
 // outStream returns the stream to a peer, starting it if there is none; nil if the node is
@@ -323,4 +347,16 @@ func readCard(r *bufio.Reader) (wire.Card, error) {
 		return wire.Card{}, fmt.Errorf("read card: %w", err)
 	}
 	return wire.DecodeCard(frame)
+}
+
+// Poke writes something to the connections with a peer, by opening a stream and resetting it. The host
+// closes a connection on which the other end acknowledges nothing, and the core then gets MemberLost.
+func (p *Peers) Poke(ctx context.Context, id peer.ID) {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	for _, c := range p.cfg.Host.Network().ConnsToPeer(id) {
+		if s, err := c.NewStream(ctx); err == nil {
+			_ = s.Reset()
+		}
+	}
 }

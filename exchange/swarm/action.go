@@ -20,6 +20,20 @@ const (
 	GaveUpStore     GiveUpReason = 4 // the store had no room for it, or could not write it
 )
 
+// Reason says why a node reads from the origin. With any but FirstCopy, the bytes may leave the
+// origin a second time.
+type Reason uint8
+
+const (
+	FirstCopy     Reason = iota // no node has the bytes, and this one has the lease on them
+	NoRoom                      // the store has no room, and no other node fetches the blob
+	PeersLate                   // peers bring the blob later than the origin would
+	ReaderWaits                 // a client has waited long for one piece
+	PeerTrickles                // only peers that hardly send have the piece
+	NothingComes                // nothing has come for long
+	PeersSentJunk               // what peers sent did not match the digest
+)
+
 // AnnounceState says, when a node announces a blob, whether the node has the blob yet.
 type AnnounceState uint8
 
@@ -76,6 +90,10 @@ type (
 		Passable bool
 		// Follows: the piece was still arriving at the peer.
 		Follows bool
+		// Line is the connection to the peer on which to send the request, from 1 to MaxLines. It is
+		// sent at once, and answered after those before it. With 0 the request needs a connection
+		// for itself.
+		Line int
 	}
 	// CancelPiece cancels a RequestPiece. No event follows, except one that is already under way.
 	CancelPiece struct {
@@ -107,7 +125,19 @@ type (
 		// Passable: the first piece is to be passed on while it arrives (OriginStarted). Each further one
 		// is if the piece before it took PassTime.
 		Passable bool
+		Why      Reason
 	}
+	// ProbeOrigin measures the path from an origin. It reads the first Bytes of a blob and drops
+	// them; with 0 it only asks whether the blob is there. Answered by OriginProbed.
+	ProbeOrigin struct {
+		Digest digest.Digest
+		Origin OriginRef
+		Bytes  int64
+	}
+	// CheckPeer asks whether the host of a peer is still there, since this node waits for it. If
+	// the host's network does not answer within some round trips, MemberLost follows. A host that
+	// is only busy does answer.
+	CheckPeer struct{ ID PeerID }
 	// StopOrigin ends a FetchOrigin early. Pieces that were read before may still be reported;
 	// OriginDone does not follow.
 	StopOrigin struct {
@@ -164,6 +194,8 @@ func (CancelPiece) action()   {}
 func (ServePiece) action()    {}
 func (RefusePiece) action()   {}
 func (FetchOrigin) action()   {}
+func (ProbeOrigin) action()   {}
+func (CheckPeer) action()     {}
 func (StopOrigin) action()    {}
 func (Await) action()         {}
 func (Verify) action()        {}

@@ -38,10 +38,18 @@ func (ds *discovery) arbiters(s Scope) []*member {
 // forgetArbiters makes arbiters compute its answers anew.
 func (ds *discovery) forgetArbiters() { ds.arbiterSets = [2]arbiterSet{{silent: -1}, {silent: -1}} }
 
-// firstRanked returns the n members that rank highest for the blob, among those that satisfy ok,
+// firstRanked is firstOf among the members that can be reached or, if there are none, among all.
+func (ds *discovery) firstRanked(n int, ok func(*member) bool) []*member {
+	if set := ds.firstOf(n, func(m *member) bool { return !m.Unreachable && ok(m) }); len(set) > 0 {
+		return set
+	}
+	return ds.firstOf(n, ok)
+}
+
+// firstOf returns the n members that rank highest for the blob, among those that satisfy ok,
 // are not isolated, have not left a question about the blob unanswered, and are not rejected (see
 // trust).
-func (ds *discovery) firstRanked(n int, ok func(*member) bool) []*member {
+func (ds *discovery) firstOf(n int, ok func(*member) bool) []*member {
 	set := make([]*member, 0, n+1)
 	for _, m := range ds.members.all {
 		if !ok(m) || len(set) == n && outranks(ds.b.key, set[n-1], m) || ds.isolated(m) {

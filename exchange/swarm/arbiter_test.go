@@ -53,7 +53,12 @@ func newSuccessor(t *testing.T, blob int) *successor {
 func isOriginFetch(a swarm.Action) bool { _, ok := a.(swarm.FetchOrigin); return ok }
 
 func (s *successor) step(ev swarm.Event) {
-	s.actions = append(s.actions, s.core.Step(s.now, ev, nil)...)
+	for _, a := range s.core.Step(s.now, ev, nil) {
+		if p, ok := a.(swarm.ProbeOrigin); ok {
+			s.step(swarm.OriginProbed{Digest: p.Digest, Origin: p.Origin})
+		}
+		s.actions = append(s.actions, a)
+	}
 }
 
 // runUntil advances the time by at most d, until a new action satisfies match. It reports

@@ -20,36 +20,84 @@ type miss struct {
 	at     Time
 }
 
-// handleAskSeed answers a peer that asks this node, as a seed, to bring a blob into the mesh. The
-// seed fetches the whole blob or refuses.
-func (b *blob) handleAskSeed(from PeerID, w AskSeed) {
-	b.active = b.now
-	if !b.shares() {
+// asks are the requests of peers that this node, as a seed, bring a blob into the mesh.
+type asks struct {
+	part
+	waiting []ask // from other zones, until the seeds know how far the origin is
+}
+
+type ask struct {
+	AskSeed
+	from    *member
+	insists bool
+}
+
+// handle answers a request. The seed fetches the blob or refuses. It fetches for another zone only if
+// it is to read the origin for that (see distance.go).
+func (as *asks) handle(a ask) {
+	b, from := as.b, a.from.ID
+	b.active = as.now
+	refuse := func(why OriginErrorKind) { as.send(from, Refuse{Digest: b.digest, Kind: why}) }
+	forZone := a.from.Zone == as.cfg.Zone && !a.from.Seed // another seed may be asking for a third zone
+	switch {
+	case !b.shares():
 		b.neighbours.acceptAskSeed(from) // for the pieces in the store
-		b.send(from, Refuse{Digest: b.digest, Kind: OriginUnreachable})
+		refuse(OriginUnreachable)
 		return
-	}
-	if b.state == held || b.state.wanted() {
-		if b.state.wanted() {
-			b.origin.learnRef(w.Origin)
-			b.wantWhole()
-			b.fetchForPeers(true)
+	case b.state == held:
+	case b.state.wanted():
+		b.origin.learnRef(a.Origin)
+		b.wantWhole()
+		b.fetchForPeers(true)
+		b.keepIf(forZone)
+	case !as.me.Seed || a.Origin.Zero() || as.now < b.origin.refuseUntil:
+		refuse(OriginRefused)
+		return
+	case as.isolated(a.from) || !as.mayFetchFor(a.from, a.Origin):
+		refuse(OriginThrottled)
+		return
+	default:
+		if !as.begin(a, forZone) {
+			return
 		}
-		b.neighbours.acceptAskSeed(from)
-		return
 	}
-	if !b.me.Seed || w.Origin.Zero() || b.now < b.origin.refuseUntil {
-		b.send(from, Refuse{Digest: b.digest, Kind: OriginRefused})
-		return
-	}
-	if m := b.member(from); b.isolated(m) || !b.mayFetchFor(m, w.Origin) {
-		b.send(from, Refuse{Digest: b.digest, Kind: OriginThrottled})
-		return
-	}
-	small := w.Size >= 0 && w.Size <= smallPiece
-	s := session{class: Background, forPeers: true, requester: from, small: small}
-	b.startSession(s, w.Origin, false, -1) // only the origin tells the size: a peer must not reserve room on our disk
 	b.neighbours.acceptAskSeed(from)
+}
+
+// begin starts a session for a request, and reports whether it did. Otherwise the request is refused or
+// waits.
+func (as *asks) begin(a ask, forZone bool) bool {
+	b := as.b
+	b.measureDistance(a.Origin, as.members.allSeeds())
+	if a.from.Zone != as.cfg.Zone && !a.insists {
+		if as.awaitsDistances(a.Origin) {
+			as.waiting = append(slices.DeleteFunc(as.waiting, func(w ask) bool { return w.from == a.from }), a)
+			b.scheduleTicks()
+			return false
+		}
+		if !as.readsFor(a.from, a.Origin) {
+			as.send(a.from.ID, Refuse{Digest: b.digest, Kind: OriginNearer})
+			return false
+		}
+	}
+	small := a.Size >= 0 && a.Size <= smallPiece
+	s := session{class: Background, forPeers: true, readsOnly: !forZone, requester: a.from.ID, small: small}
+	b.startSession(s, a.Origin, false, -1) // only the origin tells the size: a peer must not reserve room on our disk
+	return true
+}
+
+// answerWaiting answers the requests that need not wait any longer.
+func (as *asks) answerWaiting() {
+	if len(as.waiting) == 0 || !as.b.state.wanted() && as.awaitsDistances(as.waiting[0].Origin) {
+		return
+	}
+	waiting := as.waiting
+	as.waiting = nil
+	for _, a := range waiting {
+		if as.member(a.from.ID) == a.from {
+			as.handle(a)
+		}
+	}
 }
 
 // mayFetchFor reports whether this seed has room for one more blob of an origin that a peer asks for.

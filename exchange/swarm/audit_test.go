@@ -33,6 +33,7 @@ func audit(c *Core) []string {
 	a.members()
 	a.blobs()
 	a.uploads()
+	a.paths()
 	for _, b := range c.order {
 		a.where = "blob " + b.digest.Encoded()[:6]
 		a.session(b)
@@ -85,7 +86,12 @@ func (a *auditor) members() {
 		}
 		a.rule(int(m.requests) == asked, "%s has %d requests by its counter, in fact %d", m.ID, m.requests, asked)
 		a.rule(len(m.followed) == followed && followed <= maxFollowed, "%s has %d requests for arriving pieces, in fact %d", m.ID, len(m.followed), followed)
-		a.rule(asked <= c.cfg.PlacesPerPeer(1), "%d requests at %s", asked, m.ID)
+		onLines := 0
+		for _, l := range m.lines {
+			onLines += l.requests
+			a.rule(l.requests >= l.follows && l.follows >= 0 && l.requests <= MaxQueued, "a line to %s is %+v", m.ID, l)
+		}
+		a.rule(onLines <= asked && asked-onLines <= maxPlaces, "%d requests at %s, %d of them on lines", asked, m.ID, onLines)
 		a.rule(int(m.leases) == leases, "%s has %d leases by its counter, in fact %d", m.ID, m.leases, leases)
 		a.rule(m == c.me || leases <= maxLeases, "%d leases of %s", leases, m.ID)
 		for n := m.neighbourhoods; n != nil; n = n.next {
@@ -127,7 +133,7 @@ func (a *auditor) uploads() {
 		seen[q.xfer] = true
 	}
 	// One more may run beside those of a single peer; the model in uploadoracle_test.go checks when.
-	a.rule(far[false] <= c.cfg.UploadSlots+1 && far[true] <= c.cfg.FarSlots+1, "%d uploads into the own zone, %d into others", far[false], far[true])
+	a.rule(far[false] <= c.cfg.UploadSlots+1 && far[true] <= maxFarUploads, "%d uploads into the own zone, %d into others", far[false], far[true])
 	far = map[bool]int{}
 	for _, q := range u.queue {
 		far[q.far]++
@@ -135,7 +141,26 @@ func (a *auditor) uploads() {
 		seen[q.xfer] = true
 		a.rule(c.member(q.to.ID) == q.to, "upload %d waits for %s, which is gone", q.xfer, q.to.ID)
 	}
-	a.rule(far[false] <= c.cfg.UploadQueue && far[true] <= c.cfg.ImportQueue, "%d requests of the own zone wait, %d of others", far[false], far[true])
+	a.rule(far[false] <= max(c.cfg.UploadQueue, c.cfg.UploadSlots) && far[true] <= c.cfg.ImportQueue, "%d requests of the own zone wait, %d of others", far[false], far[true])
+}
+
+// paths checks that the bytes under way on each path are those of its requests or uploads.
+func (a *auditor) paths() {
+	c, bytes := a.c, map[*path]int64{}
+	for _, b := range c.order {
+		for _, r := range b.requests.all {
+			bytes[r.passage.path] += r.passage.bytes
+		}
+	}
+	for _, q := range c.uploads.active {
+		bytes[q.passage.path] += q.passage.bytes
+	}
+	for _, z := range slices.Concat(c.zones.all, c.uploads.toZones.all) {
+		a.rule(z.underWay == bytes[&z.path], "zone %s: %d bytes under way by the counter, in fact %d", z.zone, z.underWay, bytes[&z.path])
+	}
+	for _, m := range c.members.all {
+		a.rule(m.path.underWay == bytes[&m.path], "%s: %d bytes under way by the counter, in fact %d", m.ID, m.path.underWay, bytes[&m.path])
+	}
 }
 
 // session checks that the state of a blob agrees with what is known of it and under way for it.
@@ -235,9 +260,11 @@ func (a *auditor) availability(b *blob) {
 // that there are not too many.
 func (a *auditor) requests(b *blob) {
 	cfg := &a.c.cfg
-	flowing := 0
+	flowing, far := 0, 0
 	for i, f := range b.requests.all {
-		if f.flows() {
+		if f.line > 0 {
+			far++
+		} else if f.flows() {
 			flowing++
 		}
 		a.rule(int(f.piece) < len(b.pieces) && !b.have.Has(f.piece), "piece %d is requested, and here or beyond the end", f.piece)
@@ -253,7 +280,8 @@ func (a *auditor) requests(b *blob) {
 		a.rule(same < 2, "piece %d is requested from three peers", f.piece)
 	}
 	a.rule(b.requests.receiving == flowing, "%d requests are receiving by the counter, in fact %d", b.requests.receiving, flowing)
-	most := 2 * (max(cfg.Outstanding, 2) + cfg.QueuedRequests + cfg.Imports)
+	most := 2 * (max(cfg.Outstanding, 2) + cfg.QueuedRequests + MaxImports)
+	a.rule(b.requests.far == far, "%d requests go to other zones by the counter, in fact %d", b.requests.far, far)
 	a.rule(len(b.requests.all) <= most, "%d requests, at most %d may be", len(b.requests.all), most)
 }
 

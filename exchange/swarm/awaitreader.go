@@ -73,17 +73,3 @@ func (o *originReads) takesOver() bool {
 func (o *originReads) awaitedByPeers() bool {
 	return o.b.size < 0 && len(o.fetches) > 0 && o.b.neighbours.anyWants()
 }
-
-// stopUnanswered stops a request that was made before the size was known and has no answer yet,
-// once neighbours have all the pieces it would bring: an origin that does not tell the size may
-// take long.
-func (o *originReads) stopUnanswered() {
-	i := slices.IndexFunc(o.fetches, func(f *fetch) bool { return f.unanswered && o.b.othersHave(f) })
-	if i < 0 {
-		return
-	}
-	o.stop(o.fetches[i])
-	if len(o.fetches) == 0 {
-		o.b.claims.release(ScopeOrigin)
-	}
-}

@@ -29,6 +29,7 @@ type blob struct {
 	price      price         // whether the origin may be asked for what peers are to bring
 	stream     stream        // the blob goes to local readers without being stored
 
+	asks       asks       // requests to fetch it, as a seed
 	leases     leaseBook  // leases that we keep for others, as arbiter
 	rendezvous rendezvous // members that we name to others, as arbiter
 }
@@ -50,6 +51,7 @@ func newBlob(e *env, d digest.Digest) *blob {
 	b.discovery, b.neighbours, b.trust = discovery{part: p}, neighbourhood{part: p}, trust{part: p}
 	b.price, b.stream = price{part: p}, stream{part: p}
 	b.leases, b.rendezvous = leaseBook{part: p}, rendezvous{part: p}
+	b.asks = asks{part: p}
 	return b
 }
 
@@ -95,6 +97,12 @@ func (b *blob) handle(ev Event) {
 		}
 	case OriginFailed:
 		b.origin.handleFailed(e)
+	case OriginProbed:
+		if e.Bytes == 0 {
+			b.handleDistance(e)
+		} else {
+			b.origin.handleProbe(e)
+		}
 	case Verified:
 		b.handleVerified()
 	case VerifyFailed:
@@ -110,7 +118,13 @@ func (b *blob) receive(from *member, msg Message) {
 	case Join:
 		b.rendezvous.handleJoin(from.ID)
 	case AskSeed:
-		b.handleAskSeed(from.ID, msg)
+		b.asks.handle(ask{from: from, AskSeed: msg})
+	case Insist:
+		b.asks.handle(ask{from: from, AskSeed: AskSeed(msg), insists: true})
+	case Probe:
+		if b.state.wanted() && from.in(b) != nil && from.Zone == b.cfg.Zone {
+			b.origin.speed().evidence.adopt(b.now, msg)
+		}
 	case Claim:
 		b.leases.handleClaim(from.ID, msg)
 	case Have:
@@ -126,7 +140,7 @@ func (b *blob) receive(from *member, msg Message) {
 	case Members:
 		b.discovery.handleMembers(from.ID, msg)
 	case Refuse:
-		b.discovery.handleRefuse(from.ID)
+		b.discovery.handleRefuse(from.ID, msg.Kind)
 	case Verdict:
 		b.claims.handleVerdict(from.ID, msg)
 		b.work()
@@ -136,13 +150,16 @@ func (b *blob) receive(from *member, msg Message) {
 // work does everything that is due for a blob: it claims leases, requests pieces, reads from the
 // origin, and ends a session that cannot go on.
 func (b *blob) work() {
+	b.asks.answerWaiting()
 	if b.state.incomplete() {
+		b.findRank(b)
 		b.price.update()
 		b.discovery.expireQueries()
+		b.discovery.insist()
 		b.claims.expire()
 		b.neighbours.seekMore()
 		if b.state.fetches() {
-			b.origin.stopUnanswered()
+			b.origin.stopNeedless()
 			b.requests.fill()
 			b.imports.claimPieces()
 			b.requests.failUnanswered()
@@ -151,6 +168,7 @@ func (b *blob) work() {
 		b.origin.read()
 		b.stream.fetch()
 		b.claims.renew()
+		b.checkAwaited()
 		b.checkProgress()
 	}
 	b.wake = b.now.Add(tickInterval)
@@ -180,7 +198,7 @@ func (b *blob) scheduleTicks() {
 // needsTicks reports whether the blob may have something to do although no event comes, for
 // instance because a time-out is over.
 func (b *blob) needsTicks() bool {
-	return b.state.incomplete() || b.neighbours.announceAt != 0
+	return b.state.incomplete() || b.neighbours.announceAt != 0 || len(b.asks.waiting) > 0
 }
 
 // gotPiece notes a new piece: other requests for it are cancelled, and neighbours will hear of it.

@@ -75,6 +75,15 @@ func (cs *claims) forgetPeer(id PeerID) {
 	}
 }
 
+// retryStripesOf lets this node claim at once the stripes that it was denied because a peer held them.
+func (cs *claims) retryStripesOf(id PeerID) {
+	for i := range cs.stripes {
+		if cl := &cs.stripes[i]; cl.state == denied && cl.node == id {
+			cl.at = cs.now
+		}
+	}
+}
+
 // unitOf names a unit of a blob.
 type unitOf struct {
 	scope Scope

@@ -35,7 +35,8 @@ type Config struct {
 	// blobs. There may be more if our zone has few neighbours: see PlacesPerPeer. On slow links
 	// there is only one if our zone has as many neighbours as Outstanding.
 	PerProvider int
-	// Imports is how many pieces of one blob this node may bring into its zone at a time.
+	// Imports is how many pieces the nodes of a zone request from another zone at first, until they
+	// have measured the path from there.
 	Imports int
 	// UploadSlots is how many pieces this node may send at a time to peers of its own zone, and
 	// FarSlots how many to peers of other zones. UploadQueue and ImportQueue are how many requests
@@ -140,14 +141,6 @@ const (
 	// only these importers exchange piece state with other zones. A node accepts up to four times as
 	// many neighbours from each other zone, because the importers of a zone change while nodes join.
 	importersPerZone = 24
-	// firstWindow is how many pieces of a blob a node may import from the same other zone at first,
-	// until we know what the pipe to that zone carries. The window grows while an import takes no
-	// more than importTime, importTrips round trips or the usual time of a piece, whichever is
-	// longest. It shrinks when an import takes more than twice as long. An import takes some ten round
-	// trips over a cold connection, and two over a warm one.
-	firstWindow = 1
-	importTime  = 150 * time.Millisecond
-	importTrips = 6
 	// zoneStall is how long other zones wait for a zone that makes no progress. They wait because
 	// each piece has one zone that is to import it first, and the others get it from there.
 	zoneStall = 2 * time.Second

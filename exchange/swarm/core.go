@@ -29,21 +29,24 @@ type env struct {
 	members members
 	uploads uploads
 
-	fullPieceTime time.Duration // pieceTime of pieces that are not small: see requests.passable
+	fullPieceTime time.Duration // zonePieceTime of pieces that are not small: see requests.passable
+	farFlowTime   time.Duration // EWMA of the time from the first byte to the last of such a piece from another zone
 
 	blobs     map[digest.Digest]*blob // for look-up only
 	order     []*blob                 // all blobs, in the order in which they were first heard of
 	scheduled []*blob                 // those that need ticks
 	sweep     Time                    // when blobs that nobody asks for are forgotten next
 
-	deliveredBy   *member       // the peer that sent the piece which is being handled; else nil
-	answerTime    time.Duration // EWMA of the time that peers take to answer a Join or AskSeed
-	pieceTime     time.Duration // EWMA of the time from a request to the last byte of its piece
-	farPieceTime  time.Duration // the same for pieces from other zones
-	zonePieceTime time.Duration // the same for pieces from our zone, with outliers capped
-	lastFetch     uint32
-	sweptAt       Time // when expired leases were last removed
-	origins       originSpeeds
+	deliveredBy    *member       // the peer that sent the piece which is being handled; else nil
+	answerTime     time.Duration // EWMA of the time that peers take to answer a Join or AskSeed
+	nearAnswerTime time.Duration // the same for peers of our zone: it is long only if hosts are busy
+	pieceTime      time.Duration // EWMA of the time from a request to the last byte of its piece
+	farPieceTime   time.Duration // the same for pieces from other zones
+	zonePieceTime  time.Duration // the same for pieces from our zone, with outliers capped
+	lastFetch      uint32
+	sweptAt        Time // when expired leases were last removed
+	origins        originSpeeds
+	zones          zonePaths
 }
 
 // New returns a core. All its randomness comes from seed: the same events at the same times give
@@ -138,8 +141,11 @@ func (c *Core) receive(e Received) {
 		return
 	}
 	b := c.blobs[e.Msg.blob()]
-	switch e.Msg.(type) {
-	case Hello, Join, AskSeed, Claim: // these may be the first that we hear of a blob
+	switch msg := e.Msg.(type) {
+	case OriginDistance:
+		c.learnDistance(m, msg)
+		return
+	case Hello, Join, AskSeed, Insist, Claim: // these may be the first that we hear of a blob
 		b = c.blob(e.Msg.blob())
 	}
 	if b != nil {

@@ -51,7 +51,7 @@ func TestCrowdSendsFewPiecesAtATime(t *testing.T) {
 // it is lost, another one gets it.
 func TestCrowdGetsOneCopyFromTheOrigin(t *testing.T) {
 	s, peers := newCrowd(t, 0)
-	s.c.blobs[s.d].origin.fetchRun(1, 7)
+	s.c.blobs[s.d].origin.fetchRun(1, 7, FirstCopy)
 	if !s.serves(peers[0], 0, 1) {
 		t.Fatal("the first request is refused")
 	}

@@ -9,11 +9,13 @@ import (
 type discovery struct {
 	part
 	askedDriver bool          // for providers, in this session
+	insisted    bool          // seeds were asked again, in this session
 	searching   bool          // FindProviders is under way
 	queries     []query       // Join or AskSeed without an answer yet
 	silent      []PeerID      // did not answer in time: ignored as arbiters and seeds of this blob
 	retriedAt   Time          // when silent peers were last greeted again
 	refused     []PeerID      // seeds that cannot fetch it
+	passed      []PeerID      // those of them that only left it to other seeds
 	left        []PeerID      // said that they do not want it
 	arbiterSets [2]arbiterSet // by Scope
 }
@@ -27,8 +29,8 @@ type query struct {
 
 // reset forgets what earlier sessions found out about peers.
 func (ds *discovery) reset() {
-	ds.refused, ds.silent, ds.left, ds.queries = nil, nil, nil, nil
-	ds.askedDriver = false
+	ds.refused, ds.passed, ds.silent, ds.left, ds.queries = nil, nil, nil, nil, nil
+	ds.askedDriver, ds.insisted = false, false
 }
 
 // end stops waiting for answers.
@@ -48,6 +50,7 @@ func (ds *discovery) forgetPeer(id PeerID) {
 	ds.silent = slices.DeleteFunc(ds.silent, is)
 	ds.left = slices.DeleteFunc(ds.left, is)
 	ds.refused = slices.DeleteFunc(ds.refused, is)
+	ds.passed = slices.DeleteFunc(ds.passed, is)
 }
 
 // search asks everybody who may help. Arbiters name members of the swarm, and seeds fetch the blob.
@@ -156,12 +159,28 @@ func (ds *discovery) handleMembers(from PeerID, msg Members) {
 }
 
 // handleRefuse notes that a seed cannot fetch the blob.
-func (ds *discovery) handleRefuse(from PeerID) {
+func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 	ds.answered(from)
 	if !slices.Contains(ds.refused, from) {
 		ds.refused = append(ds.refused, from)
+		if why == OriginNearer && !ds.insisted {
+			ds.passed = append(ds.passed, from)
+		}
 	}
 	ds.b.work()
+}
+
+// insist asks the seeds again that have left the blob to others, if none of those is left.
+func (ds *discovery) insist() {
+	if len(ds.passed) == 0 || len(ds.willingSeeds()) > 0 {
+		return
+	}
+	for _, id := range ds.passed {
+		ds.refused = slices.DeleteFunc(ds.refused, func(p PeerID) bool { return p == id })
+		ds.queries = append(ds.queries, query{id: id, at: ds.now, seed: true})
+		ds.send(id, Insist{Digest: ds.b.digest, Size: ds.b.size, Origin: ds.b.origin.ref})
+	}
+	ds.passed, ds.insisted = nil, true
 }
 
 // asked reports whether a Join or, with seed, an AskSeed to a peer has no answer yet.
@@ -177,6 +196,9 @@ func (ds *discovery) learnAnswerTime(from PeerID) {
 		return
 	}
 	ds.answerTime = average(ds.answerTime, ds.now.Sub(ds.queries[i].at))
+	if ds.zoneOf(from) == ds.cfg.Zone {
+		ds.nearAnswerTime = average(ds.nearAnswerTime, ds.now.Sub(ds.queries[i].at))
+	}
 }
 
 // answered notes that a peer no longer owes us an answer to a Join or AskSeed.
@@ -213,12 +235,17 @@ func (ds *discovery) done() bool {
 }
 
 // mayReadOrigin reports whether the search has gone far enough to read from the origin. A seed
-// waits for SeedHeadStart only, and may read one stripe while the search goes on.
+// waits for SeedHeadStart only, and may read one stripe while the search goes on. But it waits for the
+// seeds of other zones, which may have read the blob.
 func (ds *discovery) mayReadOrigin() bool {
-	if ds.me.Seed {
-		return !ds.leavesToIdleSeeds() && (ds.done() || ds.now.Sub(ds.b.wantedAt) >= ds.cfg.SeedHeadStart)
+	if !ds.me.Seed {
+		return ds.done()
 	}
-	return ds.done()
+	if ds.leavesToIdleSeeds() {
+		return false
+	}
+	farSeed := func(q query) bool { return q.seed && ds.zoneOf(q.id) != ds.cfg.Zone }
+	return ds.done() || ds.now.Sub(ds.b.wantedAt) >= ds.cfg.SeedHeadStart && !slices.ContainsFunc(ds.queries, farSeed)
 }
 
 // leavesToIdleSeeds reports whether this seed is about to begin another blob, so that an idle seed,

@@ -172,45 +172,6 @@ func (o *originReads) isSooner(d time.Duration) bool {
 	return d > originMargin*timeFor(o.b.layout.PieceSize, o.rate())
 }
 
-// overtake reads from the origin what peers would bring much later, as far as its price is paid.
-func (o *originReads) overtake() {
-	b := o.b
-	o.overtakeTrickler()
-	if !o.canOvertake() {
-		return
-	}
-	if p := b.price.awaited; o.isSooner(b.price.paidByReader()) && b.pieces[p].fetch == 0 && o.countActive() <= lateFetches {
-		o.overtakeRun(p, 1)
-	}
-	o.readClaimed()
-	if b.price.isPaid() {
-		o.readLate()
-	}
-}
-
-// overtakeTrickler reads a piece that only trickling peers have, one of them near. It does not wait
-// for the price, so it also helps preheats and nodes with Config.WaitForPeers. The nodes of a zone
-// take turns.
-func (o *originReads) overtakeTrickler() {
-	b, rs := o.b, &o.b.requests
-	if len(o.fetches) > 0 || !b.state.fetches() || b.yields() {
-		return
-	}
-	for _, r := range rs.all {
-		due := r.to.Zone == o.cfg.Zone && rs.isTrickling(r) && r.speed.lasted(o.now) >= o.cfg.SlowTime+b.lastResortDelay()
-		better := func(n *neighbour) bool { return n.have.Has(r.piece) && !n.peer.slow && rs.find(r.piece, n.peer) < 0 }
-		if !due || !o.isSooner(b.fromPeers(r.piece)) || slices.ContainsFunc(b.neighbours.all, better) {
-			continue
-		}
-		if o.noRange {
-			o.overtakeRun(0, len(b.pieces))
-		} else {
-			o.overtakeRun(r.piece, 1)
-		}
-		return
-	}
-}
-
 // replaceCrawling lets new requests bring the pieces of a connection to the origin that crawls or
 // has stopped, as a client would that pulls again. It does so for one at a time. The old one is
 // closed when its present piece has come, in one way or another.
@@ -223,8 +184,8 @@ func (o *originReads) replaceCrawling() {
 		f := o.fetches[i]
 		f.replacedAt = o.now
 		o.unassign(f, 0)
-		if f.overtakes { // without a lease, nothing else would request these pieces
-			o.overtakeRun(f.next, f.left())
+		if f.overtakes() { // without a lease, nothing else would request these pieces
+			o.fetchRun(f.next, f.left(), f.why)
 		}
 	}
 }
@@ -236,7 +197,7 @@ func (o *originReads) crawls(f *fetch) bool {
 		return false
 	}
 	usual := o.limited(cmp.Or(o.speed().near, fastRate/2)) / float64(o.countFetches())
-	if peers := o.speed().debt.inflow.at(o.now); f.overtakes && peers > f.speed.at(o.now) {
+	if peers := o.speed().debt.inflow.at(o.now); f.overtakes() && peers > f.speed.at(o.now) {
 		usual = min(usual, peers) // they may fill our link
 	}
 	n := int64(f.left()) * o.b.layout.PieceSize

@@ -32,6 +32,7 @@ const (
 	OriginRefused      OriginErrorKind = 5 // this node does not fetch from that registry for peers
 	OriginNoRange      OriginErrorKind = 6 // the whole blob came, not the range
 	OriginInvalid      OriginErrorKind = 7 // contradicting sizes, or a body that is too short
+	OriginNearer       OriginErrorKind = 8 // only in Refuse: other seeds are better placed
 )
 
 // Failure says why a piece did not come from a peer, or why a peer is in quarantine.
@@ -70,6 +71,8 @@ type (
 		Seed  bool
 		Relay bool          // it passes gossip between zones
 		RTT   time.Duration // measured minimum; 0 while unknown
+		// Unreachable: other members cannot connect to it, as behind NAT. Two such nodes need a third.
+		Unreachable bool
 	}
 	// MemberLost reports that the connection to a peer broke or that it left.
 	MemberLost struct{ ID PeerID }
@@ -239,6 +242,15 @@ type (
 		RetryAfter time.Duration
 	}
 
+	// OriginProbed answers ProbeOrigin. RTT and Took are 0 if the probe failed.
+	OriginProbed struct {
+		Digest digest.Digest
+		Origin OriginRef
+		Bytes  int64         // as in ProbeOrigin
+		RTT    time.Duration // from the last request to the start of its answer
+		Took   time.Duration // from then to the last byte
+	}
+
 	// Verified answers Verify: the whole blob matches its digest and is stored.
 	Verified struct{ Digest digest.Digest }
 	// VerifyFailed answers Verify: the SHA-256 of the whole does not match.
@@ -282,6 +294,7 @@ func (e OriginProgressed) blob() digest.Digest { return e.Digest }
 func (e OriginPiece) blob() digest.Digest      { return e.Digest }
 func (e OriginDone) blob() digest.Digest       { return e.Digest }
 func (e OriginFailed) blob() digest.Digest     { return e.Digest }
+func (e OriginProbed) blob() digest.Digest     { return e.Digest }
 func (e Verified) blob() digest.Digest         { return e.Digest }
 func (e VerifyFailed) blob() digest.Digest     { return e.Digest }
 func (HostMeasured) blob() digest.Digest       { return "" }

@@ -41,7 +41,9 @@ func (ns *neighbourhood) handleHave(from *member, h Have, arriving bool) {
 			if arriving {
 				n.arriving = append(n.arriving, i)
 			}
-			ns.addPiece(n, i)
+			if ns.addPiece(n, i); !b.have.Has(i) {
+				b.origin.deferBypass()
+			}
 			useful = useful || !b.have.Has(i) && !b.avail.busy.Has(i)
 		}
 	})

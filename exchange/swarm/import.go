@@ -1,9 +1,6 @@
 package swarm
 
-import (
-	"slices"
-	"time"
-)
+import "slices"
 
 // A blob comes into a zone through its import group: the importersPerZone nodes of the zone that
 // rendezvous hashing puts first among those that want it. They know the importers of other zones.
@@ -13,14 +10,17 @@ import (
 // imports is this node's part in bringing a blob into its zone.
 type imports struct {
 	part
-	importer bool      // an arbiter named this node among those that import
-	askedAt  Time      // when this node asked to become an importer, because nothing came
-	sources  []*source // other zones, in the order in which they were met
-	fullest  *source   // the source that has most pieces; nil if several share the first place
+	importer  bool      // an arbiter named this node among those that import
+	askedAt   Time      // when this node asked to become an importer, because nothing came
+	waiting   int       // pieces that are claimed and not requested yet
+	missing   int64     // bytes of all blobs, as of the last count
+	starvedAt Time      // since when the windows have had no room for the blob; 0: they have
+	sources   []*source // other zones, in the order in which they were met
+	fullest   *source   // the source that has most pieces; nil if several share the first place
 }
 
 // resize forgets what other zones have of a blob of another size.
-func (im *imports) resize() { im.sources = nil }
+func (im *imports) resize() { im.sources, im.waiting = nil, 0 }
 
 // claimPieces claims pieces that another zone has and no neighbour in our zone has, and requests
 // those that are granted. It begins with pieces for which a local reader waits, goes on with those
@@ -32,16 +32,22 @@ func (im *imports) resize() { im.sources = nil }
 // be late.
 func (im *imports) claimPieces() {
 	b := im.b
-	if !b.shares() {
+	if !b.shares() || b.readsOnly {
 		return
 	}
-	room := im.cfg.Imports - im.requestClaimed()
+	room := MaxImports - im.requestClaimed()
 	if room <= 0 || !b.lacks(inOtherZones) || !im.allowed() {
+		im.starvedAt = 0
 		return
 	}
 	im.refresh()
+	if im.room() || b.requests.far+im.waiting > 0 {
+		im.starvedAt = 0
+	} else if im.starvedAt == 0 {
+		im.starvedAt = max(im.now, 1)
+	}
 	if b.origin.bypass {
-		im.takePieces(room)
+		im.takePieces(im.cfg.Imports - len(b.claims.importing))
 		return
 	}
 	var list []uint32
@@ -60,13 +66,13 @@ func (im *imports) claimPieces() {
 		}
 	}
 	words := len(b.have.words)
-	first := im.rng.IntN(words) // random, or all importers would claim the same pieces
+	first := im.firstWord()
 	for _, n := range b.neighbours.all {
 		if n.near || n.count == 0 || !im.isWarm(n) || !im.mayAsk(n) {
 			continue
 		}
 		s := im.source(n.peer)
-		if n.peer.Seed && im.sparesSeeds(s) || !s.room(im.now) {
+		if n.peer.Seed && im.sparesSeeds(s) || !s.room() {
 			continue
 		}
 		eachFrom(first, words, func(k int) bool {
@@ -78,7 +84,7 @@ func (im *imports) claimPieces() {
 	eachFrom(first, words, func(k int) bool {
 		return eachPiece(k, b.lacking(inOtherZones, k), func(p PieceIndex) bool {
 			take(p, im.sourceFor(p))
-			return room > 0 && im.room(im.now)
+			return room > 0 && im.room()
 		})
 	})
 	if len(list) > 0 {
@@ -87,15 +93,26 @@ func (im *imports) claimPieces() {
 	}
 }
 
+// MaxImports is how many pieces of one blob a node brings into its zone at a time.
+const MaxImports = 256
+
+// firstWord returns the word of the bitmaps at which the search for pieces to import begins. A node
+// that imports alone goes in order, as clients read. Several would all claim the same pieces, so
+// they begin at random places.
+func (im *imports) firstWord() int {
+	words := len(im.b.have.words)
+	return (int(im.b.firstAwaited())/64 + im.rng.IntN(min(words, im.importers()))) % words
+}
+
 // handleOffer claims pieces that a neighbour in another zone has just got.
 func (im *imports) handleOffer(n *neighbour, list []Units) {
 	b := im.b
 	s := im.source(n.peer)
-	if !b.state.fetches() || !im.importer || n.peer.Seed && im.sparesSeeds(s) {
+	if !b.state.fetches() || !im.importer || b.readsOnly || n.peer.Seed && im.sparesSeeds(s) {
 		return
 	}
 	im.countActive()
-	room := im.cfg.Imports - len(b.claims.importing)
+	room := MaxImports - len(b.claims.importing)
 	var take []uint32
 	eachUnit(list, func(u uint32) {
 		p := PieceIndex(u)
@@ -107,7 +124,7 @@ func (im *imports) handleOffer(n *neighbour, list []Units) {
 			s.progressAt = im.now
 		}
 		free := b.lacking(inOtherZones, int(p/64))&(1<<(p%64)) != 0 && b.claims.ofPiece(p).open(im.now)
-		if free && room > 0 && s.room(im.now) && im.mayLeave(p, s) {
+		if free && room > 0 && s.room() && im.mayLeave(p, s) {
 			room--
 			s.active++
 			take = append(take, u)
@@ -122,6 +139,9 @@ func (im *imports) handleOffer(n *neighbour, list []Units) {
 // takePieces imports up to room pieces without asking their arbiters for leases, as a last resort.
 func (im *imports) takePieces(room int) {
 	b := im.b
+	if room <= 0 {
+		return
+	}
 	var list []uint32
 	eachFrom(0, len(b.have.words), func(k int) bool {
 		return eachPiece(k, b.lacking(inOtherZones, k), func(p PieceIndex) bool {
@@ -140,6 +160,8 @@ func (im *imports) takePieces(room int) {
 // how many pieces are still claimed or on their way.
 func (im *imports) requestClaimed() int {
 	b := im.b
+	im.waiting = 0
+	im.countActive()
 	b.claims.keepImporting(func(i PieceIndex, cl claim) bool {
 		inZone := b.avail.near.Has(i)
 		switch {
@@ -152,9 +174,15 @@ func (im *imports) requestClaimed() int {
 		}
 		if n := im.provider(i); n != nil {
 			b.requests.start(i, n)
+			im.source(n.peer).active++
 		}
 		return true
 	})
+	for _, p := range b.claims.importing {
+		if !b.underWay(p) && !b.claims.ofPiece(p).fromOrigin {
+			im.waiting++
+		}
+	}
 	return len(b.claims.importing)
 }
 
@@ -168,10 +196,8 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 			continue
 		}
 		s := im.source(n.peer)
-		x := cost(n) / float32(s.window)
-		if im.isWarm(n) {
-			x /= 8 // a cold connection takes some eight round trips more
-		}
+		_, wait := n.peer.lines.choose(im.now, im.b.layout.PieceSize)
+		x := costWith(n, wait) * float32(s.load())
 		if n.peer.Seed && im.sparesSeeds(s) {
 			x *= 64
 		}
@@ -192,7 +218,7 @@ func (im *imports) sourceFor(p PieceIndex) *source {
 	}
 	var best *source
 	for _, s := range im.sources {
-		if s.have.Has(p) && s.room(im.now) && (best == nil || s.load() < best.load()) && im.mayLeave(p, s) {
+		if s.have.Has(p) && s.room() && (best == nil || s.load() < best.load()) && im.mayLeave(p, s) {
 			best = s
 		}
 	}
@@ -210,20 +236,23 @@ func (im *imports) mayLeave(p PieceIndex, from *source) bool {
 		if s == from || !s.have.Has(p) {
 			continue
 		}
-		if alone = false; from == im.fullest && s.took <= 2*from.took {
+		if alone = false; from.lags(s) || from == im.fullest && s.matches(from) {
 			return false
 		}
 	}
-	if !alone {
+	if !alone || im.missing <= from.path.bytesIn(relayTrips*from.path.rtt) || from.path.rate() == 0 {
 		return true
 	}
 	key := im.b.key ^ unitKey(ScopeZone, uint32(p))
 	mine, here := mix(key^hash64(im.cfg.Zone)), im.b.have.Len()-im.b.missing
 	return !slices.ContainsFunc(im.sources, func(s *source) bool {
 		keepsUp := im.now.Sub(s.progressAt) < zoneStall && 8*(s.count+maxLag) > 7*here
-		return s != from && s.wants && keepsUp && mix(key^s.key) > mine
+		return s != from && s.wants && keepsUp && s.matches(from) && mix(key^s.key) > mine
 	})
 }
+
+// relayTrips is how many round trips later a piece comes by way of a third zone.
+const relayTrips = 12
 
 // maxLag is how many pieces a zone may have less than ours and never count as far behind (see
 // mayLeave).
@@ -286,14 +315,9 @@ func (im *imports) leaveOtherZones() {
 	}
 }
 
-// warmTime is how long a connection stays fast after a piece came over it: TCP starts slowly
-// again after a pause.
-const warmTime = time.Second
-
-// isWarm reports whether the connection to a neighbour in another zone is fast, because a piece
-// came over it a moment ago.
+// isWarm reports whether a connection to a neighbour in another zone is fast now.
 func (e *env) isWarm(n *neighbour) bool {
-	return n.lastPieceAt != 0 && e.now.Sub(n.lastPieceAt) < warmTime
+	return slices.ContainsFunc(n.peer.lines, func(l line) bool { return l.warm(e.now) })
 }
 
 // eachFrom calls f for the numbers below n, beginning with from and wrapping around, until f

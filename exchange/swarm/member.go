@@ -37,6 +37,11 @@ type dealings struct {
 	misses         []miss     // its last AskSeed for blobs that the origin does not have
 	load           uint8      // uploads under way or waiting, as it last reported
 
+	path  path  // from it, if it is in our zone
+	lines lines // to it, if it is in another
+
+	checkedAt Time // when the driver was last asked whether its host is there
+
 	slowness float32 // EWMA of observed over expected time of a piece, at least 1
 
 	record
@@ -73,7 +78,7 @@ func (ms *members) update(ev Member) {
 	} else {
 		old := ms.all[i].Member
 		ms.all[i].Member = ev
-		if old.Zone == ev.Zone && old.Seed == ev.Seed && old.Relay == ev.Relay {
+		if old.Zone == ev.Zone && old.Seed == ev.Seed && old.Relay == ev.Relay && old.Unreachable == ev.Unreachable {
 			return
 		}
 	}

@@ -1,6 +1,10 @@
 package swarm
 
-import "github.com/opencontainers/go-digest"
+import (
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
 
 // PeerID names a node of the mesh: the binary form of its libp2p peer id. The core only compares
 // ids.
@@ -85,6 +89,23 @@ type OriginSpeed struct {
 	Past   bool  // the sender is not reading now: this is the best that it knows
 }
 
+// OriginDistance tells a node of another zone how far a registry is from the sender.
+type OriginDistance struct {
+	Digest digest.Digest // the blob that was the occasion
+	Origin OriginRef
+	RTT    time.Duration
+	Reply  bool // this answers an OriginDistance: do not answer again
+}
+
+// Probe tells a neighbour of the same zone whether the blob's origin adds to what peers bring.
+type Probe struct {
+	Digest digest.Digest
+	Begins bool // the sender is finding that out, for at most Holds
+	Gains  bool
+	Inflow int64         // bytes a second that peers brought the sender meanwhile
+	Holds  time.Duration // for how long this counts
+}
+
 // Bye tells a neighbour that the sender no longer serves or wants the blob. With Full the sender
 // stays in the blob's swarm but has no room for another neighbour; this answers a Hello or a
 // AskSeed.
@@ -122,6 +143,9 @@ type AskSeed struct {
 	Origin OriginRef
 }
 
+// Insist is AskSeed to a seed that has refused with OriginNearer, after the other seeds have failed.
+type Insist AskSeed
+
 // Refuse answers AskSeed: this seed cannot fetch the blob, and why.
 type Refuse struct {
 	Digest digest.Digest
@@ -152,14 +176,17 @@ type Denial struct {
 	Done   bool // the holder has their bytes: ask it for them
 }
 
-func (m OriginSpeed) blob() digest.Digest { return m.Digest }
-func (m Hello) blob() digest.Digest       { return m.Digest }
-func (m Have) blob() digest.Digest        { return m.Digest }
-func (m Arriving) blob() digest.Digest    { return m.Digest }
-func (m Bye) blob() digest.Digest         { return m.Digest }
-func (m Join) blob() digest.Digest        { return m.Digest }
-func (m Members) blob() digest.Digest     { return m.Digest }
-func (m AskSeed) blob() digest.Digest     { return m.Digest }
-func (m Refuse) blob() digest.Digest      { return m.Digest }
-func (m Claim) blob() digest.Digest       { return m.Digest }
-func (m Verdict) blob() digest.Digest     { return m.Digest }
+func (m OriginSpeed) blob() digest.Digest    { return m.Digest }
+func (m OriginDistance) blob() digest.Digest { return m.Digest }
+func (m Probe) blob() digest.Digest          { return m.Digest }
+func (m Insist) blob() digest.Digest         { return m.Digest }
+func (m Hello) blob() digest.Digest          { return m.Digest }
+func (m Have) blob() digest.Digest           { return m.Digest }
+func (m Arriving) blob() digest.Digest       { return m.Digest }
+func (m Bye) blob() digest.Digest            { return m.Digest }
+func (m Join) blob() digest.Digest           { return m.Digest }
+func (m Members) blob() digest.Digest        { return m.Digest }
+func (m AskSeed) blob() digest.Digest        { return m.Digest }
+func (m Refuse) blob() digest.Digest         { return m.Digest }
+func (m Claim) blob() digest.Digest          { return m.Digest }
+func (m Verdict) blob() digest.Digest        { return m.Digest }

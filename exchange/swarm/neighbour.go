@@ -25,11 +25,10 @@ type neighbour struct {
 	next *neighbour // the same peer as neighbour for another blob
 	near bool       // it is in our zone
 
-	greetedAt   Time // when we sent Hello; 0: not yet
-	replied     bool
-	probedAt    Time // when we asked for a sign of life; 0: not asked
-	heardAt     Time // when its last message about the blob came
-	lastPieceAt Time // another zone's neighbour: when its last piece came
+	greetedAt Time // when we sent Hello; 0: not yet
+	replied   bool
+	probedAt  Time // when we asked for a sign of life; 0: not asked
+	heardAt   Time // when its last message about the blob came
 
 	wants        bool
 	have         Bitmap       // of length 0 until it told the blob's size
@@ -77,6 +76,9 @@ func (ns *neighbourhood) handleHello(from PeerID, h Hello) {
 		ns.send(from, b.hello(true))
 	}
 	b.passing.tell(n)
+	if !n.near && n.wants && b.state.incomplete() {
+		b.origin.compareDistance(n.peer)
+	}
 	if s := b.origin.speed(); n.wants && s.near > 0 {
 		ns.send(from, OriginSpeed{Digest: b.digest, Rate: int64(s.near), Past: true})
 	}
@@ -113,13 +115,6 @@ func (b *blob) hello(reply bool) Hello {
 		h.Have = b.shared().Clone()
 	}
 	return h
-}
-
-// noteImport notes that a piece came from a peer in another zone.
-func (ns *neighbourhood) noteImport(m *member) {
-	if n := m.in(ns.b); n != nil {
-		n.lastPieceAt = ns.now
-	}
 }
 
 // reset begins a session.

@@ -33,13 +33,19 @@ type fetch struct {
 	limit      int64      // bytes asked for while the size was unknown; 0: all
 	pieceAt    Time       // when it was made, or its last piece came
 	unanswered bool       // made while the size was unknown, and without an answer yet
-	overtakes  bool       // it brings what peers would bring too late
-	shortened  bool       // the driver would bring more than count pieces
-	replacedAt Time       // when its pieces were requested again because it crawls; 0: never
+	why        Reason
+	passage    passage // of the piece that it is bringing
+	shortened  bool    // the driver would bring more than count pieces
+	replacedAt Time    // when its pieces were requested again because it crawls; 0: never
 }
 
 // left returns how many pieces a fetch has yet to bring; at most 0 while the size is unknown.
 func (f *fetch) left() int { return f.count - int(f.next-f.first) }
+
+// overtakes reports whether a fetch brings what peers would bring too late.
+func (f *fetch) overtakes() bool {
+	return f.why == PeersLate || f.why == ReaderWaits || f.why == PeerTrickles
+}
 
 // ended reports whether the driver has nothing more to read for a fetch.
 func (f *fetch) ended() bool { return f.count > 0 && f.left() <= 0 && !f.shortened }
@@ -71,6 +77,14 @@ func (o *originReads) beginBypass() { o.bypass = true }
 
 func (o *originReads) endBypass() { o.bypass = false }
 
+// deferBypass is called when a neighbour offers new pieces. It may have begun to read a moment before
+// this node would, and its first piece ends the bypass.
+func (o *originReads) deferBypass() {
+	if o.bypass {
+		o.notBefore = max(o.notBefore, o.now.Add(firstTurnTime))
+	}
+}
+
 // revive asks the origin again although it failed for good.
 func (o *originReads) revive() { o.dead = false }
 
@@ -99,7 +113,9 @@ func (o *originReads) read() {
 	o.replaceCrawling()
 	o.overtake()
 	switch {
-	case !b.shares(), !in && !o.unleased() && !o.takesOver():
+	case !b.shares():
+	case !in && !o.unleased() && !o.takesOver():
+		o.standBack(group)
 	case b.size < 0:
 		o.fetchStart(len(group) == 1)
 	case !b.state.knowsPieces() || !b.lacks(atOriginOnly):
@@ -124,28 +140,7 @@ func (o *originReads) fetchStart(alone bool) {
 	if alone && o.b.discovery.done() {
 		bytes = o.cfg.RunBytes
 	}
-	f := o.add(0, 0)
-	f.limit, f.unanswered = bytes, true
-	o.emit(FetchOrigin{Digest: o.b.digest, Fetch: f.id, Origin: o.ref, Bytes: bytes, Passable: o.passes(0)})
-}
-
-// group returns the nodes that share the reading of a blob from the origin: the seeds that may
-// fetch it or, if there are none, this node and the neighbours that want it. in reports whether
-// this node is one of them.
-func (o *originReads) group() (group []*member, in bool) {
-	if o.b.sparse {
-		return append(group, o.me), true // nobody else reads just the pieces that our readers need
-	}
-	if seeds := o.b.discovery.willingSeeds(); len(seeds) > 0 {
-		return seeds, slices.Contains(seeds, o.me)
-	}
-	group = append(group, o.me)
-	for _, n := range o.b.neighbours.all {
-		if n.wants {
-			group = append(group, n.peer)
-		}
-	}
-	return group, true
+	o.request(FetchOrigin{Bytes: bytes, Why: o.leaseReason()})
 }
 
 // works reports whether the origin has answered this node's last request.
@@ -237,7 +232,7 @@ func (o *originReads) takeStripe() {
 func (o *originReads) fetchRuns(alone bool, maxFetches int) {
 	for p := range o.b.nextForReaders {
 		if n := o.leasedRun(p); n > 0 && o.countActive() <= maxFetches {
-			o.fetchRun(p, n)
+			o.fetchRun(p, n, o.leaseReason())
 		}
 	}
 	parts := slices.Compact(slices.Sorted(o.b.nextForReaders))
@@ -249,7 +244,7 @@ func (o *originReads) fetchRuns(alone bool, maxFetches int) {
 			continue
 		}
 		if n := o.leasedRun(PieceIndex(i)); n > 0 {
-			o.fetchRun(PieceIndex(i), n)
+			o.fetchRun(PieceIndex(i), n, o.leaseReason())
 		}
 	}
 }
@@ -267,6 +262,9 @@ func (o *originReads) maxFetches() int {
 		if slices.ContainsFunc(o.scheduled, func(b *blob) bool { return b != o.b && b.origin.begins() && sameImage(b, o.b) }) {
 			return 0
 		}
+		if o.b.behind && took != 0 && o.countFetches() > 0 {
+			return o.extraFetches()
+		}
 		return max(1, o.extraFetches())
 	}
 	return max(parallelFetches, o.extraFetches())
@@ -275,8 +273,8 @@ func (o *originReads) maxFetches() int {
 // extraFetches returns how many requests this node may have under way for the blob because more of
 // them bring more, as at registries that limit the speed of each connection.
 func (o *originReads) extraFetches() int {
-	n := o.countFetches()
-	return min(o.speed().tryAnother(o.now, n), maxParallelFetches) - n + len(o.fetches)
+	s, n := o.speed(), o.countFetches()
+	return s.connections.allowed(o.now, &s.path, n) - n + len(o.fetches)
 }
 
 // countActive counts the fetches that have not been replaced.
@@ -349,11 +347,19 @@ func (o *originReads) runBytes() int64 {
 const longRun = 8 * time.Second
 
 // fetchRun requests n pieces from first on.
-func (o *originReads) fetchRun(first PieceIndex, n int) *fetch {
-	f := o.add(first, n)
-	o.emit(FetchOrigin{Digest: o.b.digest, Fetch: f.id, Origin: o.ref, First: first, Count: uint32(n), Passable: o.passes(first)})
-	o.markCarried(f)
-	return f
+func (o *originReads) fetchRun(first PieceIndex, n int, why Reason) {
+	o.request(FetchOrigin{First: first, Count: uint32(n), Why: why})
+}
+
+// leaseReason returns why this node reads what no peer has.
+func (o *originReads) leaseReason() Reason {
+	switch {
+	case o.b.trust.originOnly:
+		return PeersSentJunk
+	case o.bypass:
+		return NothingComes
+	}
+	return FirstCopy
 }
 
 // fetchWhole reads everything in one request, from an origin that ignores ranges. The lease on
@@ -362,9 +368,7 @@ func (o *originReads) fetchWhole() {
 	if len(o.fetches) > 0 || !o.leaseFirst() {
 		return
 	}
-	f := o.add(0, len(o.b.pieces))
-	o.emit(FetchOrigin{Digest: o.b.digest, Fetch: f.id, Origin: o.ref, Passable: o.passes(0)})
-	o.markCarried(f)
+	o.request(FetchOrigin{Why: o.leaseReason()})
 }
 
 // leaseFirst claims the first stripe if that is possible now, and reports whether this node may
@@ -380,12 +384,20 @@ func (o *originReads) leaseFirst() bool {
 	return b.claims.stripes[0].state == granted || o.unleased()
 }
 
-// add adds a request to those under way at the origin.
-func (o *originReads) add(first PieceIndex, count int) *fetch {
+// request sends a request to the origin. The caller says which bytes, and why.
+func (o *originReads) request(a FetchOrigin) {
 	o.lastFetch++
-	f := &fetch{transfer: transfer{sentAt: o.now}, id: uint64(o.lastFetch), first: first, next: first, count: count, pieceAt: o.now}
+	a.Digest, a.Fetch, a.Origin, a.Passable = o.b.digest, uint64(o.lastFetch), o.ref, o.b.shares() && o.passes(a.First)
+	f := &fetch{
+		transfer: transfer{sentAt: o.now}, id: a.Fetch, first: a.First, next: a.First, count: int(a.Count), pieceAt: o.now,
+		limit: a.Bytes, unanswered: o.b.size < 0, why: a.Why,
+	}
+	if a.Count == 0 {
+		f.count = len(o.b.pieces)
+	}
 	o.fetches = append(o.fetches, f)
-	return f
+	o.emit(a)
+	o.markCarried(f)
 }
 
 // markCarried notes which missing pieces a fetch will bring, and tells the zone's arbiters that
@@ -422,6 +434,7 @@ func (o *originReads) handleSize(e OriginSized) {
 	}
 	f.unanswered = false
 	f.speed.start(o.now)
+	o.speed().path.noteRTT(o.now.Sub(f.sentAt))
 	o.speed().own.start(o.now)
 	if b.size >= 0 && b.size != e.Size {
 		o.handleWrongSize()
@@ -505,7 +518,7 @@ func (o *originReads) handleProgress(e OriginProgressed) {
 		f.held = e.Held
 		n := f.advance(o.now, e.Bytes)
 		o.measureSpeed(n, false)
-		o.b.price.count(n, f.overtakes)
+		o.b.price.count(n, f.overtakes())
 	}
 }
 
@@ -516,9 +529,10 @@ func (o *originReads) advanceFetch(f *fetch, p PieceIndex) {
 	if p > f.first && n >= MinPieceSize {
 		o.speed().pieceTime = took
 	}
+	f.passage = o.speed().path.flow(o.now, f.passage, n)
 	n = f.finish(o.now, n)
 	o.measureSpeed(n, true)
-	o.b.price.count(n, f.overtakes)
+	o.b.price.count(n, f.overtakes())
 	f.next, f.pieceAt = max(f.next, p+1), o.now
 	o.b.requests.judgeTricklers(p, o.me, took)
 }
@@ -576,7 +590,7 @@ func (o *originReads) handleFailed(e OriginFailed) {
 		case OriginUnreachable:
 			o.outageUntil = never
 		case OriginThrottled:
-			o.speed().lanes = lanes{triedAt: o.now.Add(noLanesTime)}
+			o.speed().connections.throttle(o.now)
 		}
 	}
 	if len(o.fetches) == 0 {

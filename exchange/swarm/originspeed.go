@@ -12,18 +12,22 @@ type originSpeeds struct{ all []*originSpeed }
 
 // originSpeed is what one origin gives, in bytes a second, and what our readers have got instead.
 type originSpeed struct {
-	registry  string
-	own       speed          // what this node reads
-	readers   []originReader // the other nodes that read from it now
-	mine      float64        // what this node got when it last read; 0 while unknown
-	near, far float64        // what a node of our zone, and of another, usually gets; 0 while unknown
-	most      float64        // the most that the nodes of our zone got together
-	told      float64        // the rate that the neighbours were told last
-	toldAt    Time
-	pieceTime time.Duration // between the last two pieces of a fetch; 0 while unknown
-	lanes     lanes
-	debt      debt
-	images    []*imageDebt
+	registry      string
+	own           speed          // what this node reads
+	readers       []originReader // the other nodes that read from it now
+	mine          float64        // what this node got when it last read; 0 while unknown
+	near, far     float64        // what a node of our zone, and of another, usually gets; 0 while unknown
+	most          float64        // the most that the nodes of our zone got together
+	told          float64        // the rate that the neighbours were told last
+	toldAt        Time
+	pieceTime     time.Duration // between the last two pieces of a fetch; 0 while unknown
+	path          path
+	connections   connections
+	distances     distances
+	evidence      evidence
+	outpacedUntil Time // see originReads.outpaced
+	debt          debt
+	images        []*imageDebt
 }
 
 // originReader is another node that reads from an origin.
@@ -152,6 +156,11 @@ func (o *originReads) handleSpeed(from *member, msg OriginSpeed) {
 	} else {
 		o.speed().learn(o.now, from.ID, near, rate)
 	}
+	if rate == 0 && !near {
+		for _, b := range o.scheduled {
+			b.claims.retryStripesOf(from.ID) // it may have given them back
+		}
+	}
 }
 
 // measureSpeed counts n bytes from the origin. The usual speed changes only if they complete a
@@ -189,6 +198,7 @@ func (o *originReads) endSpeed() {
 		o.tellSpeed(rate)
 	}
 	s.own.stop(o.now)
+	s.connections.pause()
 	if s.told > 0 {
 		o.tellSpeed(0)
 	}
@@ -199,12 +209,20 @@ func (o *originReads) endSpeed() {
 func (o *originReads) tellSpeed(rate float64) {
 	s := o.speed()
 	s.told, s.toldAt = rate, o.now
+	o.tellWanting(func(n *neighbour) Message { return OriginSpeed{Digest: n.b.digest, Rate: int64(rate)} })
+}
+
+// tellWanting sends a message to each peer that wants a blob of the same registry, unless it is nil.
+func (o *originReads) tellWanting(message func(*neighbour) Message) {
 	var told []PeerID
 	for _, b := range o.scheduled {
 		for _, n := range b.neighbours.all {
-			if b.origin.ref.Registry == o.ref.Registry && n.wants && !slices.Contains(told, n.peer.ID) {
+			if b.origin.ref.Registry != o.ref.Registry || !n.wants || slices.Contains(told, n.peer.ID) {
+				continue
+			}
+			if msg := message(n); msg != nil {
 				told = append(told, n.peer.ID)
-				o.send(n.peer.ID, OriginSpeed{Digest: b.digest, Rate: int64(rate)})
+				o.send(n.peer.ID, msg)
 			}
 		}
 	}

@@ -18,11 +18,57 @@ func (o *originReads) canOvertake() bool { return o.b.state == fetching && !o.no
 
 // overtakes reports whether this node reads what peers would bring too late. Then it takes the end
 // of the blob from peers, so that the rest stays in one part and needs few requests.
-func (o *originReads) overtakes() bool {
-	return slices.ContainsFunc(o.fetches, func(f *fetch) bool { return f.overtakes })
+func (o *originReads) overtakes() bool { return slices.ContainsFunc(o.fetches, (*fetch).overtakes) }
+
+// secondRead is the gate to the origin for all that peers have or are to bring. It returns why this
+// node may read such pieces now, and the piece that is the cause. ok is false if it may not.
+func (o *originReads) secondRead() (why Reason, p PieceIndex, ok bool) {
+	pr := &o.b.price
+	if p, ok := o.tricklingPiece(); ok {
+		return PeerTrickles, p, !o.speed().evidence.refutes(o.now)
+	}
+	if !o.canOvertake() {
+		return 0, 0, false
+	}
+	if o.isSooner(pr.paidByReader()) && o.b.pieces[pr.awaited].fetch == 0 && o.countActive() <= lateFetches {
+		return ReaderWaits, pr.awaited, o.gains()
+	}
+	return PeersLate, 0, pr.isPaid() && o.gains()
 }
 
-func (o *originReads) overtakeRun(first PieceIndex, n int) { o.fetchRun(first, n).overtakes = true }
+// overtake reads from the origin what secondRead allows.
+func (o *originReads) overtake() {
+	if o.canOvertake() {
+		o.readClaimed()
+	}
+	switch why, p, ok := o.secondRead(); {
+	case !ok:
+	case why == PeersLate:
+		o.readLate()
+	case o.noRange:
+		o.fetchRun(0, len(o.b.pieces), why)
+	default:
+		o.fetchRun(p, 1, why)
+	}
+}
+
+// tricklingPiece returns a piece that only trickling peers have, one of them near. Such a piece has
+// no price, so that preheats and nodes with Config.WaitForPeers get it too. The nodes of a zone take
+// turns.
+func (o *originReads) tricklingPiece() (PieceIndex, bool) {
+	b, rs := o.b, &o.b.requests
+	if len(o.fetches) > 0 || !b.state.fetches() || b.yields() {
+		return 0, false
+	}
+	for _, r := range rs.all {
+		due := r.to.Zone == o.cfg.Zone && rs.isTrickling(r) && r.speed.lasted(o.now) >= o.cfg.SlowTime+b.lastResortDelay()
+		better := func(n *neighbour) bool { return n.have.Has(r.piece) && !n.peer.slow && rs.find(r.piece, n.peer) < 0 }
+		if due && o.isSooner(b.fromPeers(r.piece)) && !slices.ContainsFunc(b.neighbours.all, better) {
+			return r.piece, true
+		}
+	}
+	return 0, false
+}
 
 // readLate keeps as many pieces requested as the origin sends in one to two seconds.
 func (o *originReads) readLate() {
@@ -51,7 +97,7 @@ func (o *originReads) readLate() {
 	}
 	for p := b.firstAwaited(); int(p) < len(b.pieces) && room > 0 && len(o.fetches) < lateFetches; p++ {
 		if n := b.runFrom(p, room, late); n > 0 {
-			o.overtakeRun(p, n)
+			o.fetchRun(p, n, PeersLate)
 			room -= n
 		}
 	}
@@ -88,7 +134,7 @@ func (o *originReads) readClaimed() {
 			return
 		}
 		if n := b.runFrom(p, len(b.pieces), leased); n > 0 {
-			o.overtakeRun(p, n)
+			o.fetchRun(p, n, PeersLate)
 		}
 	}
 }

@@ -21,10 +21,13 @@ func sameImage(a, b *blob) bool { return a.origin.ref == b.origin.ref }
 // peers are slow, one piece at a time is complete before the origin has brought the others.
 func (n *neighbour) places() int {
 	rs := &n.b.requests
-	if n.peer.slow || rs.spread || rs.b.origin.overtakes() {
+	switch {
+	case n.peer.slow || rs.b.origin.overtakes() || n.near && rs.spread:
 		return 1
+	case !n.near:
+		return MaxLines * MaxQueued
 	}
-	return rs.cfg.PlacesPerPeer(rs.near)
+	return max(rs.cfg.PlacesPerPeer(rs.near), min(1+int(n.peer.path.window()/MinPieceSize), maxPlaces))
 }
 
 // mayAsk reports whether a neighbour may be asked now for a piece of which it has all.
@@ -35,7 +38,7 @@ func (e *env) mayAsk(n *neighbour) bool {
 			places++
 		}
 	}
-	if int(m.requests) >= places {
+	if int(m.requests) >= places || !n.near && !m.lines.hasRoom() {
 		return false
 	}
 	state := e.state(m)

@@ -80,6 +80,12 @@ func (h *eventFuzzer) size() int64 {
 	return []int64{-1, 0, 1, 20 << 20, 20 << 20, 1 << 62, -5}[h.rng.IntN(7)]
 }
 
+func (h *eventFuzzer) duration() time.Duration {
+	return []time.Duration{0, 1, time.Millisecond, 80 * time.Millisecond, time.Hour}[h.rng.IntN(5)]
+}
+
+var fuzzOrigin = swarm.OriginRef{Registry: "r", Repository: "x"}
+
 func (h *eventFuzzer) units() (u []swarm.Units) {
 	for range h.rng.IntN(4) {
 		u = append(u, swarm.Units{First: h.rng.Uint32() >> h.rng.IntN(32), Count: h.rng.Uint32() >> h.rng.IntN(32)})
@@ -96,13 +102,13 @@ func (h *eventFuzzer) fetch() (digest.Digest, uint64) {
 }
 
 func (h *eventFuzzer) event() swarm.Event {
-	switch h.rng.IntN(20) {
+	switch h.rng.IntN(21) {
 	case 0, 1:
-		return swarm.Member{ID: h.peer(), Zone: []string{"a", "b", ""}[h.rng.IntN(3)], Seed: h.rng.IntN(2) == 0, Relay: h.rng.IntN(2) == 0}
+		return swarm.Member{ID: h.peer(), Zone: []string{"a", "b", ""}[h.rng.IntN(3)], Seed: h.rng.IntN(2) == 0, Relay: h.rng.IntN(2) == 0, Unreachable: h.rng.IntN(4) == 0}
 	case 2:
 		return swarm.MemberLost{ID: h.peer()}
 	case 3:
-		return swarm.Wanted{Digest: h.blob(), Size: h.size(), Origin: swarm.OriginRef{Registry: "r", Repository: "x"}, Class: swarm.Class(h.rng.IntN(2)), NoSeeds: h.rng.IntN(3) == 0}
+		return swarm.Wanted{Digest: h.blob(), Size: h.size(), Origin: fuzzOrigin, Class: swarm.Class(h.rng.IntN(2)), NoSeeds: h.rng.IntN(3) == 0}
 	case 4:
 		return swarm.Reading{Digest: h.blob(), Reader: h.rng.Uint64N(3), Off: h.rng.Int64N(30<<20) - 9, End: h.size()}
 	case 5:
@@ -154,6 +160,8 @@ func (h *eventFuzzer) event() swarm.Event {
 		return []swarm.Event{swarm.Verified{Digest: h.blob()}, swarm.VerifyFailed{Digest: h.blob()}, swarm.Dropped{Digest: h.blob()}, swarm.OpenFailed{Digest: h.blob()}}[h.rng.IntN(4)]
 	case 17:
 		return swarm.Tick{}
+	case 18:
+		return swarm.OriginProbed{Digest: h.blob(), Origin: fuzzOrigin, Bytes: h.rng.Int64N(2) << 17, RTT: h.duration(), Took: h.duration()}
 	}
 	return swarm.Received{From: h.peer(), Msg: h.message()}
 }
@@ -175,7 +183,7 @@ func (h *eventFuzzer) answer() swarm.Event {
 
 func (h *eventFuzzer) message() swarm.Message {
 	d := h.blob()
-	switch h.rng.IntN(9) {
+	switch h.rng.IntN(13) {
 	case 0, 1:
 		return swarm.Hello{
 			Digest: d, Size: h.size(), NoRange: h.rng.IntN(9) == 0, Want: h.rng.IntN(2) == 0, Reply: h.rng.IntN(2) == 0,
@@ -190,9 +198,17 @@ func (h *eventFuzzer) message() swarm.Message {
 	case 5:
 		return swarm.Members{Digest: d, Peers: []swarm.MemberRef{{ID: h.peer(), Zone: "a"}, {ID: "me"}}}
 	case 6:
-		return swarm.AskSeed{Digest: d, Size: h.size(), Origin: swarm.OriginRef{Registry: "r", Repository: "x"}}
+		return swarm.AskSeed{Digest: d, Size: h.size(), Origin: fuzzOrigin}
 	case 7:
 		return swarm.Claim{Digest: d, Scope: swarm.Scope(h.rng.IntN(4)), State: swarm.ClaimState(h.rng.IntN(6)), Units: h.units()}
+	case 8:
+		return swarm.OriginDistance{Digest: d, Origin: fuzzOrigin, RTT: h.duration(), Reply: h.rng.IntN(2) == 0}
+	case 9:
+		return swarm.Insist{Digest: d, Size: h.size(), Origin: fuzzOrigin}
+	case 10:
+		return swarm.Probe{Digest: d, Begins: h.rng.IntN(2) == 0, Gains: h.rng.IntN(2) == 0, Inflow: h.size(), Holds: h.duration()}
+	case 11:
+		return swarm.Refuse{Digest: d, Kind: swarm.OriginErrorKind(h.rng.IntN(9))}
 	}
 	return swarm.Verdict{Digest: d, Scope: swarm.Scope(h.rng.IntN(4)), Granted: h.units(), Denied: []swarm.Denial{{Units: swarm.Units{First: h.rng.Uint32N(9), Count: 3}, Holder: h.peer(), Done: true}}}
 }

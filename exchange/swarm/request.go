@@ -10,7 +10,8 @@ import (
 type requests struct {
 	part
 	all       []request // the oldest first; a piece is requested twice only if a peer is slow
-	receiving int       // how many of them have bytes coming in
+	far       int       // how many of them go to other zones
+	receiving int       // how many of the others have bytes coming in
 	hedges    int       // pieces requested a second time
 	near      int       // neighbours in our zone when pieces were last requested
 	spread    bool      // slow links, and enough peers to ask each for one piece at a time
@@ -23,6 +24,8 @@ type request struct {
 	piece   PieceIndex
 	follows bool // the piece was still arriving at the peer: what holds it up is not the peer's fault
 	to      *member
+	passage passage
+	line    int // see RequestPiece.Line; 0 in our zone
 }
 
 // showsPeer reports whether the speed of a request is that of its peer.
@@ -65,7 +68,7 @@ func (rs *requests) letOthersAsk() {
 		return
 	}
 	for _, b := range rs.scheduled {
-		if b != rs.b && b.requests.starved() && b.requests.mayAdd() {
+		if b != rs.b && !b.behind && b.requests.starved() && b.requests.mayAdd() {
 			if p, n := b.requests.choose(); n != nil {
 				b.requests.start(p, n)
 			}
@@ -96,7 +99,7 @@ func (rs *requests) starved() bool {
 func (e *env) requestsPerBlob() int {
 	active := 0
 	for _, b := range e.scheduled {
-		if b.state.fetches() && b.missing > 0 {
+		if b.state.fetches() && b.missing > 0 && !b.behind {
 			active++
 		}
 	}
@@ -109,6 +112,10 @@ func (e *env) requestsPerBlob() int {
 func (rs *requests) limit() int {
 	share := rs.requestsPerBlob()
 	switch {
+	case rs.b.behind && rs.fullPieceTime >= PassTime:
+		return 0
+	case rs.b.behind:
+		return min(share, 2)
 	case rs.b.forPeers && len(rs.b.readers) == 0 && len(rs.b.origin.fetches) > 0:
 		return 0
 	case rs.b.forPeers && len(rs.b.readers) == 0:
@@ -130,19 +137,22 @@ func (rs *requests) mayAdd() bool {
 	if !rs.passable() {
 		limit += rs.cfg.QueuedRequests
 	}
-	return len(rs.all) < limit
+	return len(rs.all)-rs.far < limit
 }
 
 // cost estimates how long a neighbour would take to deliver one more piece, in units of the usual
 // time of a piece. It counts the uploads that the neighbour has reported and our requests to it,
 // and multiplies them by how slow the neighbour has been. A peer that sends slowly
 // comes after all others.
-func cost(n *neighbour) float32 {
+func cost(n *neighbour) float32 { return costWith(n, int(n.peer.requests)) }
+
+// costWith is cost for a request that waits for some others of ours.
+func costWith(n *neighbour, ours int) float32 {
 	last := float32(0)
 	if n.peer.slow {
 		last = 1000
 	}
-	return float32(1+int32(n.peer.load)+n.peer.requests)*n.peer.slowness + last
+	return float32(1+int(n.peer.load)+ours)*n.peer.slowness + last
 }
 
 // choose chooses the next piece to request in our zone: one for which a local reader waits, else
@@ -215,12 +225,21 @@ func (rs *requests) leastBusy() *neighbour {
 // start requests a piece from a neighbour.
 func (rs *requests) start(p PieceIndex, n *neighbour) {
 	follows := !n.hasWhole(p)
+	_, bytes := rs.b.layout.Span(p)
 	r := request{transfer: transfer{sentAt: rs.now}, piece: p, to: n.peer, follows: follows}
+	r.passage = rs.pathFrom(n.peer).begin(rs.now, bytes)
+	passable := rs.passable()
+	if !n.near {
+		passable = rs.farFlowTime == 0 || rs.farFlowTime >= PassTime
+		r.line = n.peer.own().takeLine(rs.now, r)
+		rs.far++
+	}
 	rs.all = append(rs.all, r)
 	rs.b.setBusy(p, true)
 	n.peer.own().takePlace(rs.b, r)
 	rs.emit(RequestPiece{
-		To: n.peer.ID, Digest: rs.b.digest, Piece: p, Timeout: requestTimeout, Passable: rs.passable(), Follows: follows,
+		To: n.peer.ID, Digest: rs.b.digest, Piece: p, Timeout: requestTimeout, Passable: passable, Follows: follows,
+		Line: r.line,
 	})
 }
 
@@ -240,11 +259,16 @@ func (rs *requests) handleStarted(e PieceStarted) {
 	}
 	if e.Passable {
 		rs.b.price.count(0, false)
-		rs.b.passing.begin(e.Piece)
+		if rs.all[i].line == 0 || rs.fullPieceTime >= PassTime { // else the next hop is quick anyway
+			rs.b.passing.begin(e.Piece)
+		}
 	}
 	if !rs.all[i].flows() {
 		rs.all[i].speed.start(rs.now)
-		rs.receiving++
+		rs.all[i].passage.path.noteRTT(rs.now.Sub(rs.all[i].sentAt))
+		if rs.all[i].line == 0 {
+			rs.receiving++
+		}
 	}
 }
 
@@ -252,6 +276,7 @@ func (rs *requests) handleStarted(e PieceStarted) {
 func (rs *requests) handleProgress(e PieceProgressed) {
 	if i := rs.find(e.Piece, rs.member(e.From)); i >= 0 && rs.all[i].flows() {
 		rs.all[i].held = e.Held
+		rs.all[i].moved(rs.now)
 		rs.b.price.count(rs.all[i].advance(rs.now, e.Bytes), false)
 	}
 }
@@ -267,6 +292,8 @@ func (rs *requests) handleArrived(e PieceArrived) {
 	var r request
 	if i := rs.find(e.Piece, m); i >= 0 {
 		r = rs.all[i]
+		r.passage.arrive(rs.now)
+		r.moved(rs.now)
 	}
 	if m != nil {
 		rs.remove(e.Piece, m)
@@ -282,9 +309,6 @@ func (rs *requests) handleArrived(e PieceArrived) {
 	imported := m == nil || m.Zone != rs.cfg.Zone
 	b.gotPiece(e.Piece, e.Consumed)
 	if imported {
-		if m != nil {
-			b.imports.learnSpeed(m, e.Took)
-		}
 		b.claims.doneInZone(e.Piece)
 	}
 	b.verifyIfComplete()
@@ -356,7 +380,11 @@ func (rs *requests) learnSpeed(m *member, e PieceArrived, r request) {
 	if trickled {
 		return
 	}
-	if n >= MinPieceSize {
+	switch {
+	case n < MinPieceSize:
+	case r.line > 0: // the round trips and the queue before it say nothing about the line
+		rs.farFlowTime = average(rs.farFlowTime, max(r.speed.lasted(rs.now), 1))
+	default:
 		rs.fullPieceTime = average(rs.fullPieceTime, took)
 	}
 	if rs.pieceTime == 0 {
@@ -391,9 +419,14 @@ func (rs *requests) remove(p PieceIndex, to *member) {
 	if i < 0 {
 		return
 	}
-	if rs.all[i].flows() {
+	switch r := rs.all[i]; {
+	case r.line > 0:
+		rs.far--
+		to.freeLine(r)
+	case r.flows():
 		rs.receiving--
 	}
+	rs.all[i].passage.end()
 	to.freePlace(rs.b, rs.all[i])
 	rs.all = slices.Delete(rs.all, i, i+1)
 	rs.b.passing.peerLost(p)

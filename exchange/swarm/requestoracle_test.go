@@ -12,6 +12,7 @@ import (
 type picker struct {
 	due       []*blob    // blobs that a tick works on in this step
 	neighbour [][]PeerID // of each blob in order, before the step
+	behind    []bool     // the same
 	under     bool       // the failed request was under way
 	again     bool       // the piece that came was here already: then its sender is not preferred
 	picks     int        // requests in our zone
@@ -22,6 +23,7 @@ type picker struct {
 // before notes the state before a step.
 func (o *picker) before(c *Core, now Time, ev Event) {
 	o.due, o.neighbour, o.under, o.again = nil, nil, false, false
+	o.behind = behind(c)
 	for _, b := range c.order {
 		if _, tick := ev.(Tick); tick && b.isScheduled && c.driverTime(b.wake) <= max(now, c.driverTime(c.now)) {
 			o.due = append(o.due, b)
@@ -38,6 +40,13 @@ func (o *picker) before(c *Core, now Time, ev Event) {
 	}
 }
 
+func behind(c *Core) (list []bool) {
+	for _, b := range c.order {
+		list = append(list, b.behind)
+	}
+	return list
+}
+
 func neighbourIDs(b *blob) (ids []PeerID) {
 	for _, n := range b.neighbours.all {
 		ids = append(ids, n.peer.ID)
@@ -48,6 +57,9 @@ func neighbourIDs(b *blob) (ids []PeerID) {
 // after checks the requests that the core made in a step, and that it did not leave out any.
 func (o *picker) after(t rapid.TB, c *Core, ev Event, acts []Action) {
 	t.Helper()
+	if now := behind(c); !slices.Equal(o.behind, now) && slices.Contains(slices.Concat(o.behind, now), true) {
+		return // the shares of the blobs have changed during the step
+	}
 	last, cancels := -1, false // requests made before the last cancellation cannot be checked
 	for i, a := range acts {
 		switch a.(type) {
@@ -183,7 +195,7 @@ func (v *view) unask(p PieceIndex, to *member) {
 
 func (v *view) unfetch(id uint32) {
 	v.fetches--
-	v.overtakes = slices.ContainsFunc(v.b.origin.fetches, func(f *fetch) bool { return f.overtakes && uint32(f.id) < id })
+	v.overtakes = slices.ContainsFunc(v.b.origin.fetches, func(f *fetch) bool { return f.overtakes() && uint32(f.id) < id })
 	for i := range v.fetch {
 		if v.fetch[i] == id {
 			v.fetch[i] = 0
@@ -207,8 +219,11 @@ func (v *view) lacking(p PieceIndex) bool {
 }
 
 func (v *view) usable(n *neighbour) bool {
-	limit := v.c.cfg.PlacesPerPeer(v.b.requests.near)
-	if n.peer.slow || v.b.requests.spread || v.overtakes {
+	limit := max(v.c.cfg.PlacesPerPeer(v.b.requests.near), min(1+int(n.peer.path.window()/MinPieceSize), maxPlaces))
+	if !n.near {
+		limit = MaxLines * MaxQueued
+	}
+	if n.peer.slow || v.b.requests.spread && n.near || v.overtakes {
 		limit = 1 // it is slow, or there are enough others
 	}
 	return int(n.peer.requests) < limit && v.c.now >= n.peer.pausedUntil && v.c.now >= n.peer.bannedUntil
@@ -239,12 +254,16 @@ func (v *view) near(p PieceIndex) (k int) {
 func (v *view) limit() int {
 	sessions := 0
 	for _, b := range v.c.order {
-		if b.state.fetches() && b.missing > 0 {
+		if b.state.fetches() && b.missing > 0 && !b.behind {
 			sessions++
 		}
 	}
 	n := max(v.c.cfg.Outstanding/max(sessions, 1), 2)
-	if v.b.forPeers && len(v.b.readers) == 0 {
+	if v.b.behind {
+		if n = min(n, 2); v.c.fullPieceTime >= PassTime {
+			n = 0
+		}
+	} else if v.b.forPeers && len(v.b.readers) == 0 {
 		if n = min(n, 2); v.fetches > 0 {
 			n = 0
 		}
@@ -257,9 +276,12 @@ func (v *view) limit() int {
 // room reports whether one more piece may be requested: on fast links there may be QueuedRequests
 // more requests than pieces that may come in at a time.
 func (v *view) room() bool {
-	n, flow := v.limit(), 0
+	n, flow, near := v.limit(), 0, 0
 	for _, f := range v.requests {
-		if f.flows() {
+		if f.line > 0 {
+			continue
+		}
+		if near++; f.flows() {
 			flow++
 		}
 	}
@@ -267,7 +289,7 @@ func (v *view) room() bool {
 	if v.c.passable() {
 		queued = 0
 	}
-	return flow < n && len(v.requests) < n+queued
+	return flow < n && near < n+queued
 }
 
 // pick checks a request to a peer in our zone.
@@ -366,7 +388,8 @@ func (v *view) importing(t rapid.TB, p PieceIndex, n *neighbour) {
 		t.Fatalf("piece %d is imported from %s: has it: %v, usable: %v", p, n.peer.ID, n.have.Has(p), v.usable(n))
 	}
 	for _, o := range v.b.neighbours.all {
-		alike := o.peer.Zone == n.peer.Zone && o.peer.Seed == n.peer.Seed && v.c.isWarm(o) == v.c.isWarm(n)
+		idle := o.peer.requests == 0 && n.peer.requests == 0
+		alike := o.peer.Zone == n.peer.Zone && o.peer.Seed == n.peer.Seed && idle && v.c.isWarm(o) == v.c.isWarm(n) && o.peer.slowness == n.peer.slowness
 		if alike && o.have.Has(p) && v.usable(o) && cost(o) < cost(n) {
 			t.Fatalf("piece %d is imported from %s at a cost of %v, %s has it at %v", p, n.peer.ID, cost(n), o.peer.ID, cost(o))
 		}

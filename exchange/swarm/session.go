@@ -11,8 +11,11 @@ type session struct {
 	class     Class
 	noSeeds   bool
 	forPeers  bool   // a peer sent an AskSeed: the session does not end for lack of local readers
+	readsOnly bool   // nobody in our zone wants the blob, so this seed takes nothing from other zones
 	requester PeerID // the peer whose AskSeed began the session, if one did
 	small     bool   // that peer says that the blob has at most smallPiece bytes
+
+	behind bool // no client waits for it yet, but one does for another blob of its image
 
 	readers  []reader
 	lastRead Time
@@ -33,8 +36,20 @@ func (s *session) end() { s.forPeers, s.readers = false, nil }
 
 // join adds what the local client wants to a session under way.
 func (s *session) join(e Wanted) {
-	s.class = max(s.class, e.Class)
-	s.noSeeds = s.noSeeds && e.NoSeeds
+	if s.class = max(s.class, e.Class); e.Class == Foreground {
+		s.lastRead = s.now // its reader follows
+	}
+	s.noSeeds, s.readsOnly = s.noSeeds && e.NoSeeds, false
+}
+
+// keepIf makes this seed complete the blob from other zones, if its own zone wants it.
+func (s *session) keepIf(zoneWants bool) { s.readsOnly = s.readsOnly && !zoneWants }
+
+// findRank notes whether the blob goes behind others: it is fetched ahead of a client that still
+// waits for other layers.
+func (s *session) findRank(b *blob) {
+	s.behind = s.class == Background && !s.forPeers && len(s.readers) == 0 &&
+		slices.ContainsFunc(s.scheduled, func(o *blob) bool { return len(o.readers) > 0 && o.state.incomplete() && sameImage(o, b) })
 }
 
 // fetchForPeers makes the session go on without local readers.
@@ -137,6 +152,7 @@ func (b *blob) startSession(s session, from OriginRef, sparse bool, size int64) 
 		b.becomeSizing()
 		b.learnSize(size, "")
 	}
+	b.origin.group() // begins to measure the distance, if that matters
 	b.discovery.search()
 	b.verifyIfComplete()
 	b.scheduleTicks() // it counts among the sessions that share Config.Outstanding
@@ -313,7 +329,11 @@ func (b *blob) checkProgress() {
 	if len(b.origin.fetches) > 0 || b.state == opening {
 		return
 	}
-	if b.satisfied() {
+	if b.hasReadAll() && b.now.Sub(b.active) > b.cfg.Linger {
+		b.giveUp(GaveUpAbandoned) // the store keeps the pieces
+		return
+	}
+	if b.satisfied() || b.hasReadAll() {
 		b.progressed()
 		b.claims.release(ScopeOrigin) // we need no more of them, but others may
 		return
@@ -338,6 +358,12 @@ func (b *blob) checkProgress() {
 		b.origin.beginBypass()
 		b.neighbours.distrustBusy()
 	}
+}
+
+// hasReadAll reports whether a seed that only reads for other zones has nothing left to do: all that it
+// lacks is in other zones.
+func (b *blob) hasReadAll() bool {
+	return b.readsOnly && b.state == fetching && len(b.requests.all) == 0 && !b.lacks(atOriginOnly) && !b.lacks(inZone)
 }
 
 // abandoned reports whether the local readers have been gone for so long that the session ends.

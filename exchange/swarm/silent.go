@@ -15,16 +15,58 @@ import (
 //   - distrustBusy: the session is about to read the origin as a last resort. Neighbours that
 //     have only said that they are busy are distrusted first.
 
+// checkTime is how long this node waits for a peer before it asks whether the peer's host is still
+// there, and recheckTime how long before it asks again.
+const checkTime, recheckTime = 500 * time.Millisecond, 3 * time.Second
+
+// checkAwaited has the peers checked for which the blob waits: those that leave a request without
+// bytes and, if nothing comes at all, seeds, arbiters and the holders of leases. A host that is gone
+// is then lost for all blobs.
+func (b *blob) checkAwaited() {
+	for _, r := range b.requests.all {
+		if b.now.Sub(max(r.waitsSince(), r.speed.updated)) >= checkTime+coldTrips*r.to.RTT {
+			b.checkPeer(r.to)
+		}
+	}
+	if b.now.Sub(b.progressAt) < checkTime || len(b.origin.fetches)+len(b.requests.all) > 0 || b.now < b.origin.notBefore {
+		return
+	}
+	for _, m := range b.discovery.willingSeeds() {
+		b.checkPeer(m)
+	}
+	for _, list := range [][]claim{b.claims.stripes, b.claims.imports} {
+		for _, cl := range list {
+			if cl.state == pending || cl.state == denied {
+				b.checkPeer(b.member(cl.node))
+			}
+		}
+	}
+}
+
+// checkPeer has a peer checked, unless that was done a moment ago. m may be nil.
+func (e *env) checkPeer(m *member) {
+	if m != nil && m != e.me && (m.checkedAt == 0 || e.now.Sub(m.checkedAt) >= recheckTime) {
+		m.own().checkedAt = max(e.now, 1)
+		e.emit(CheckPeer{ID: m.ID})
+	}
+}
+
 // failUnanswered gives up requests that got no byte although even the longest queue would have
 // passed by now. They count as timed out.
 func (rs *requests) failUnanswered() {
 	for _, r := range slices.Clone(rs.all) {
-		if !r.flows() && rs.now.Sub(r.sentAt) >= rs.queueTime(r.to) && rs.find(r.piece, r.to) >= 0 {
+		if !r.flows() && rs.now.Sub(r.waitsSince()) >= rs.patience(r.to) && rs.find(r.piece, r.to) >= 0 {
 			rs.emit(CancelPiece{To: r.to.ID, Digest: rs.b.digest, Piece: r.piece})
 			r.to.own().becomeSlow()
 			rs.handleFailed(PieceFailed{Digest: rs.b.digest, Piece: r.piece, From: r.to.ID, Why: FailedTimeout})
 		}
 	}
+}
+
+// patience returns how long a request may stay without a byte. A host that waits for a processor
+// answers some requests at once and others a second later.
+func (e *env) patience(to *member) time.Duration {
+	return time.Duration(float64(e.queueTime(to))*e.slowdown()) + e.busyTime()
 }
 
 // distrustBusy distrusts neighbours that have pieces we miss but refuse all our requests as busy.

@@ -38,7 +38,13 @@ func (s *standing) handleRefusal(b *blob, r request) {
 }
 
 // handlePiece notes that the peer has sent a piece, perhaps slowly.
-func (s *standing) handlePiece(slowly bool) { s.busySince, s.slow = 0, slowly }
+// A peer that was too busy has room for the next request then.
+func (s *standing) handlePiece(slowly bool) {
+	if s.busySince != 0 {
+		s.resume()
+	}
+	s.busySince, s.slow = 0, slowly
+}
 
 // resume ends a pause: the peer has room for requests.
 func (s *standing) resume() { s.pausedUntil = 0 }

@@ -218,11 +218,9 @@ func (st *stream) readOrigin() {
 		switch {
 		case !b.needsOrigin(p) || len(b.origin.fetches) >= limit && !st.stopAhead():
 		case b.origin.noRange:
-			f := b.origin.add(0, len(b.pieces))
-			st.emit(FetchOrigin{Digest: b.digest, Fetch: f.id, Origin: b.origin.ref})
-			b.origin.markCarried(f)
+			b.origin.request(FetchOrigin{Why: NoRoom})
 		default:
-			b.origin.fetchRun(p, st.runLength(p, st.cfg.RunBytes))
+			b.origin.fetchRun(p, st.runLength(p, st.cfg.RunBytes), NoRoom)
 		}
 	}
 }
@@ -282,10 +280,7 @@ func (st *stream) importPieces() {
 		return
 	}
 	b.imports.refresh()
-	room := st.cfg.Imports
-	for _, s := range b.imports.sources {
-		room -= s.active
-	}
+	room := st.cfg.Imports - b.requests.far
 	for k := range b.have.words {
 		eachPiece(k, b.lacking(inOtherZones, k), func(p PieceIndex) bool {
 			if n := b.imports.provider(p); n != nil && room > 0 {

@@ -14,6 +14,8 @@ type upload struct {
 	bytes int64
 	far   bool // the requester imports into another zone
 	until Time // of an upload under way: when it has taken too long for others to wait for it
+
+	passage passage // of an upload under way to another zone
 }
 
 // uploads are the pieces of all blobs that are being sent to peers, and the requests that wait.
@@ -29,6 +31,8 @@ type uploads struct {
 	nextAt Time // no further upload starts before this if minUploads are under way
 	wakeAt Time // when a waiting upload may be able to start; 0: only after another event
 
+	toZones zonePaths // to other zones
+
 	rate         float64 // bytes per nanosecond that the uplink was seen to carry; 0 while unknown
 	measuredFrom Time    // when the current measurement began
 	sent         int64   // bytes since then
@@ -38,12 +42,13 @@ type uploads struct {
 // minUploads is the number of uploads that may run at a time whatever the uplink carries.
 const minUploads = 2
 
-// maxQueue is how many requests from our zone may wait until this node sends the piece.
+// maxQueue returns how many requests from our zone may wait until this node sends the piece. Between
+// busy hosts a refusal costs much time, so they may be as many as the uplink carries meanwhile.
 func (rs *requests) maxQueue() int {
 	if rs.crowd {
 		return 0
 	}
-	return rs.cfg.UploadQueue
+	return max(rs.cfg.UploadQueue, min(int(rs.uploads.rate*float64(rs.lag())/MinPieceSize), rs.cfg.UploadSlots))
 }
 
 // defaultInterval is the time between the starts of uploads while the rate of the uplink is
@@ -93,6 +98,11 @@ func (u *uploads) handleServed(e PieceServed) {
 	if i := slices.IndexFunc(u.active, is); i >= 0 {
 		up := u.active[i]
 		u.active = slices.Delete(u.active, i, i+1)
+		if up.far {
+			if up.passage.end(); e.OK {
+				up.passage.arrive(u.now)
+			}
+		}
 		if e.OK {
 			u.measure(up.bytes)
 			u.redirect(up)
@@ -124,11 +134,14 @@ func (u *uploads) startNext() {
 			return
 		}
 		up := u.queue[i]
-		if u.now < u.nextAt && u.running(up) >= minUploads {
+		if u.now < u.nextAt && u.running(up) >= minUploads && !u.fitsPath(up) {
 			u.wakeAt = u.nextAt
 			return
 		}
 		up.until = u.now.Add(u.patience(up.bytes))
+		if up.far {
+			up.passage = u.toZones.of(u.now, up.to).begin(u.now, up.bytes)
+		}
 		u.queue = slices.Delete(u.queue, i, i+1)
 		if len(u.active) == 0 {
 			u.measuredFrom, u.sent, u.ended = u.now, 0, 0
@@ -148,7 +161,7 @@ func (u *uploads) startNext() {
 func (u *uploads) choose() int {
 	best, first := -1, 0
 	for i, q := range u.queue {
-		if !u.hasSlot(q) || !q.far && (u.firstCopyUnderWay(q) || u.leavesToOthers(q)) {
+		if !u.hasSlot(q) && !u.fitsPath(q) || !q.far && (u.firstCopyUnderWay(q) || u.leavesToOthers(q)) {
 			continue
 		}
 		if n := u.turn(q); best < 0 || n < first {
@@ -174,6 +187,22 @@ func (u *uploads) hasSlot(q upload) bool {
 		}
 	}
 	return slots > 0 || slots == 0 && hangs
+}
+
+// maxFarUploads is how many uploads to other zones may run at a time, however wide their paths are.
+const maxFarUploads = 64
+
+// fitsPath reports whether the path to another zone has room for a waiting request. It may start
+// then whatever else is under way: most of the time, such uploads wait for the other end.
+func (u *uploads) fitsPath(q upload) bool {
+	if !q.far || countUploads(u.active, true) >= maxFarUploads {
+		return false
+	}
+	p := u.toZones.of(u.now, q.to)
+	if p.rate() == 0 {
+		return p.underWay+q.bytes <= int64(u.cfg.Imports)*MinPieceSize
+	}
+	return p.underWay+q.bytes <= p.window()
 }
 
 // running returns how many uploads under way count against a waiting request.

@@ -25,6 +25,8 @@ type waiting struct {
 	to    PeerID
 	b     *blob
 	piece PieceIndex
+	bytes int64
+	zone  string
 	far   bool
 	until Time // while it is served: others do not wait for it after this
 	gone  bool // its requester is gone: it has to be refused
@@ -47,7 +49,8 @@ func (o *slots) before(c *Core, ev Event) {
 	if b, m := c.blobs[e.Digest], c.member(e.From); ok && b != nil && m != nil {
 		o.room = b.requests.maxQueue()
 		o.accept = b.state.knowsPieces() && b.shared().Has(e.Piece) && !c.isolated(m)
-		q := waiting{xfer: e.Xfer, to: e.From, b: b, piece: e.Piece, far: m.Zone != c.cfg.Zone}
+		q := waiting{xfer: e.Xfer, to: e.From, b: b, piece: e.Piece, zone: m.Zone, far: m.Zone != c.cfg.Zone}
+		_, q.bytes = b.layout.Span(e.Piece)
 		o.queue = append(o.queue, q)
 		o.facts[q.xfer] = factsOf(q)
 	}
@@ -176,9 +179,26 @@ func (o *slots) may(c *Core, q waiting) bool {
 		under--
 	}
 	if q.far {
-		return under < c.cfg.FarSlots
+		return under < c.cfg.FarSlots || o.fits(c, q)
 	}
 	return under < c.cfg.UploadSlots && (!same || o.facts[q.xfer].holders > 0)
+}
+
+// fits reports whether the path to another zone has room for a request.
+func (o *slots) fits(c *Core, q waiting) bool {
+	window := int64(c.cfg.Imports) * MinPieceSize
+	for _, z := range c.uploads.toZones.all {
+		if z.zone == q.zone && z.rate() > 0 {
+			window = z.window()
+		}
+	}
+	window -= q.bytes
+	for _, a := range o.active {
+		if a.far && a.zone == q.zone {
+			window -= a.bytes
+		}
+	}
+	return window >= 0
 }
 
 // turn ranks requests: first pieces that no other near node has or is getting and, on slow links, the

@@ -7,11 +7,9 @@ import (
 
 // source is another zone from which we import pieces.
 type source struct {
-	zone      string
-	key       uint64
-	window    float64       // imports at a time; below 1 there are pauses between them
-	notBefore Time          // no import starts before this
-	took      time.Duration // EWMA of the time an import takes; 0 before the first
+	zone string
+	key  uint64
+	path *path
 
 	// As of the last refresh.
 	have       Bitmap // what its nodes have, and its seeds if those are to be asked
@@ -19,7 +17,8 @@ type source struct {
 	withSeeds  int    // pieces that its nodes together have, or one of its seeds if that has more
 	progressAt Time   // when count last changed, or the zone was met
 	wants      bool   // nodes of it lack pieces
-	active     int    // imports under way
+	active     int    // imports of the blob that are under way or claimed
+	limit      int    // how many there may be
 }
 
 // source returns the state of the zone of m, which is not our own.
@@ -30,7 +29,7 @@ func (im *imports) source(m *member) *source {
 		}
 	}
 	s := &source{
-		zone: m.Zone, key: hash64(m.Zone), window: float64(firstWindow),
+		zone: m.Zone, key: hash64(m.Zone), path: im.pathFrom(m),
 		have: NewBitmap(len(im.b.pieces)), progressAt: im.now,
 	}
 	im.sources = append(im.sources, s)
@@ -92,16 +91,74 @@ func (s *source) add(n *neighbour) {
 	}
 }
 
-// countActive counts what is under way from each zone.
+// countActive counts what is under way from each zone, and how much may be. All blobs share the
+// window of a path. Each may take what is free, and one that is not behind others gets its share in
+// any case. If the window is too small to share, the blobs of an image take turns with one piece.
 func (im *imports) countActive() {
 	for _, s := range im.sources {
 		s.active = 0
 	}
 	for _, r := range im.b.requests.all {
-		if r.to.Zone != im.cfg.Zone {
-			im.source(r.to).active++
+		for _, s := range im.sources {
+			if s.path == r.passage.path {
+				s.active++
+			}
 		}
 	}
+	var claimed int64
+	im.missing = 0
+	blobs, first, alone := 1, true, true
+	for _, b := range im.scheduled {
+		im.missing += int64(b.missing) * b.layout.PieceSize
+		claimed += int64(b.imports.waiting) * b.layout.PieceSize
+		if b == im.b || b.behind {
+			continue
+		}
+		busy := b.requests.far+b.imports.waiting > 0
+		if busy || b.imports.starvedAt != 0 {
+			blobs++
+		}
+		waitsLonger := b.imports.starvedAt != 0 && (im.starvedAt == 0 || b.imports.starvedAt < im.starvedAt)
+		if b.state.fetches() && sameImage(b, im.b) {
+			first, alone = first && !waitsLonger, alone && !busy
+		}
+	}
+	piece := im.b.layout.PieceSize
+	for _, s := range im.sources {
+		window := im.window(s.path)
+		s.limit = s.active + int((window-s.path.underWay-claimed)/piece)
+		least := 0
+		if first && (alone || s.path.underWay+claimed == 0) {
+			least = 1
+		}
+		if !im.b.behind {
+			s.limit = max(s.limit, max(int(window/piece)/blobs, least)-im.waiting)
+		}
+	}
+}
+
+// window returns how many bytes this node may have under way from another zone. The importers of a
+// zone share the first window, and the two pieces that keep a thin line full between requests.
+func (im *imports) window(p *path) int64 {
+	importers := int64(im.importers())
+	if p.rate() == 0 {
+		return int64(im.cfg.Imports) * MinPieceSize / importers
+	}
+	return max(p.window()+p.bytesIn(gain*im.lag()), p.bytesIn(tickInterval+im.zonePieceTime)) + 2*im.b.layout.PieceSize/importers
+}
+
+// lag returns how much later than usual this host and its neighbours act, because they are busy.
+func (e *env) lag() time.Duration { return min(max(e.nearAnswerTime, e.host.Work/4), time.Second) }
+
+// importers estimates how many nodes of our zone import the blob, this one included.
+func (im *imports) importers() int {
+	count := 1
+	for _, n := range im.b.neighbours.all {
+		if n.near && n.wants && n.count < len(im.b.pieces) {
+			count++
+		}
+	}
+	return count
 }
 
 // sparesSeeds reports whether we leave the seeds of another zone to the nodes of that zone, and
@@ -111,38 +168,21 @@ func (e *env) sparesSeeds(s *source) bool {
 }
 
 // room reports whether one more import from the zone may begin.
-func (s *source) room(now Time) bool {
-	if s.window < 1 {
-		return s.active == 0 && now >= s.notBefore
-	}
-	return s.active < int(s.window)
-}
+func (s *source) room() bool { return s.active < s.limit }
 
 // room reports whether one more import may begin from any zone.
-func (im *imports) room(now Time) bool {
-	return slices.ContainsFunc(im.sources, func(s *source) bool { return s.room(now) })
+func (im *imports) room() bool { return slices.ContainsFunc(im.sources, (*source).room) }
+
+// lags reports whether pieces from this zone take more than twice as long as those from another.
+func (s *source) lags(other *source) bool {
+	return other.path.took > 0 && s.path.took > 2*other.path.took
 }
 
-// load returns how full the window of the zone would be with one more import: 1 is full.
-func (s *source) load() float64 { return float64(s.active+1) / s.window }
-
-// learnSpeed adapts the window of a zone to how long an import from it took.
-func (im *imports) learnSpeed(m *member, took time.Duration) {
-	im.b.neighbours.noteImport(m)
-	s := im.source(m)
-	s.took = average(s.took, took)
-	good := max(importTime, time.Duration(importTrips)*m.RTT, im.pieceTime)
-	switch {
-	case took <= good:
-		s.window = min(s.window+0.5/max(s.window, 0.5), float64(im.cfg.Imports))
-	case took > 2*good:
-		s.window = max(s.window*0.75, minWindow)
-	}
-	if s.window < 1 {
-		s.notBefore = im.now.Add(time.Duration(float64(took) * (1/s.window - 1)))
-	}
+// matches reports whether this zone may be about as good a source as another: it has not been tried,
+// or its pieces do not lag and come at half the rate at least.
+func (s *source) matches(other *source) bool {
+	return s.path.took == 0 || s.path.took <= 2*other.path.took && 2*s.path.rate() >= other.path.rate()
 }
 
-// minWindow is the size below which the window of a zone never shrinks, however slow its imports
-// are.
-const minWindow = 1.0 / 16
+// load returns how full the blob's part of the window would be with one more import: 1 is full.
+func (s *source) load() float64 { return float64(s.active+1) / float64(max(s.limit, 1)) }

@@ -2,7 +2,7 @@
 // stream and the headers of the data port. It only encodes and decodes; it does no I/O. All
 // functions may be called from any goroutine.
 //
-// # Control stream, protocols /meshd/swarm/4 to /meshd/swarm/1
+// # Control stream, protocols /meshd/swarm/5 to /meshd/swarm/1
 //
 // A node opens one stream to each peer that it sends messages to. Both ends start with a Card;
 // after that only the opener sends. A stream is a sequence of frames:
@@ -10,11 +10,12 @@
 //	frame   = length type body       length: uvarint, bytes of type and body, at most MaxFrame
 //	type    = 1 byte                 1 Card, 2 Hello, 3 Have, 4 Bye, 5 Join, 6 Members, 7 AskSeed,
 //	                                 8 Refuse, 9 Claim, 10 Verdict, 11 Arriving,
-//	                                 12 OriginSpeed
+//	                                 12 OriginSpeed, 13 OriginDistance, 14 Insist, 15 Probe
 //
 // A body is its fields in order, without tags. A changed layout needs a new protocol id. Older
-// nodes know only /meshd/swarm/3, where Arriving stands for another way to ask for pieces and is neither
-// sent nor heeded, or those before it, which have no OriginSpeed either.
+// nodes know only /meshd/swarm/4, which has neither the types from 13 on nor kind 8 of Refuse; or
+// /meshd/swarm/3, where Arriving stands for another way to ask for pieces and is neither sent nor
+// heeded; or those before it, which have no OriginSpeed either.
 //
 //	number  = uvarint in its shortest form
 //	size    = number, the size in bytes plus one; 0 is an unknown size
@@ -32,7 +33,9 @@
 //	Bye     = digest, flags (1 full)
 //	Join    = digest, flags (1 want)
 //	Members = digest, number of members, and for each: id string, zone string
-//	AskSeed = digest, size, registry string, repository string
+//	AskSeed = digest, size, registry string, repository string; the same for Insist
+//	OriginDistance = digest, registry string, repository string, nanoseconds, flags (1 reply)
+//	Probe   = digest, flags (1 begins, 2 gains), number of bytes a second, nanoseconds
 //	Refuse  = digest, kind byte
 //	Claim   = digest, scope byte, state byte, units
 //	Verdict = digest, scope byte, granted units, number of denials, and for each: first, count,
@@ -47,6 +50,8 @@
 // A piece is fetched by HTTP/1.1 over TLS with libp2p identities on both sides:
 //
 //	GET /meshd/1/{digest}/{piece}
+//
+// A node may send further requests before the answer; they are answered in order.
 //
 // A 200 carries the piece, and its Attestation in headers: the node that read the piece from the
 // origin, the piece's SHA-256, and that node's ed25519 signature over AttestedText. 503 means busy

@@ -3,6 +3,7 @@ package wire
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/codec"
@@ -60,7 +61,7 @@ var messages = [...]func(*codec.Codec, swarm.Message) (coded swarm.Message, ok b
 	}),
 	8: fields(func(c *codec.Codec, m *swarm.Refuse) {
 		blob(c, &m.Digest)
-		codec.Between(c, "kind", &m.Kind, swarm.OriginUnreachable, swarm.OriginInvalid)
+		codec.Between(c, "kind", &m.Kind, swarm.OriginUnreachable, swarm.OriginNearer)
 	}),
 	9: fields(func(c *codec.Codec, m *swarm.Claim) {
 		blob(c, &m.Digest)
@@ -87,6 +88,23 @@ var messages = [...]func(*codec.Codec, swarm.Message) (coded swarm.Message, ok b
 		blob(c, &m.Digest)
 		codec.Number(c, &m.Rate, math.MaxInt64)
 		c.Flags(&m.Past)
+	}),
+	13: fields(func(c *codec.Codec, m *swarm.OriginDistance) { // this and the rest since protocol /meshd/swarm/5
+		blob(c, &m.Digest)
+		origin(c, &m.Origin)
+		codec.Number(c, &m.RTT, time.Hour)
+		c.Flags(&m.Reply)
+	}),
+	14: fields(func(c *codec.Codec, m *swarm.Insist) {
+		blob(c, &m.Digest)
+		size(c, &m.Size)
+		origin(c, &m.Origin)
+	}),
+	15: fields(func(c *codec.Codec, m *swarm.Probe) {
+		blob(c, &m.Digest)
+		c.Flags(&m.Begins, &m.Gains)
+		codec.Number(c, &m.Inflow, math.MaxInt64)
+		codec.Number(c, &m.Holds, swarm.MaxVerdictTime)
 	}),
 }
 

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
@@ -66,10 +67,13 @@ func genBitmap(t *rapid.T, n int) swarm.Bitmap {
 	return b
 }
 
+var someOrigin = swarm.OriginRef{Registry: "r", Repository: "p"}
+
 func genMessage(t *rapid.T) swarm.Message {
 	d := genDigest().Draw(t, "digest")
 	flag := func(l string) bool { return rapid.Bool().Draw(t, l) }
-	switch rapid.IntRange(0, 10).Draw(t, "kind") {
+	duration := func(l string) time.Duration { return time.Duration(rapid.Int64Range(0, int64(time.Minute)).Draw(t, l)) }
+	switch rapid.IntRange(0, 13).Draw(t, "kind") {
 	case 0:
 		size := genSize(t)
 		m := swarm.Hello{
@@ -98,7 +102,7 @@ func genMessage(t *rapid.T) swarm.Message {
 			Repository: rapid.StringMatching(`[a-z0-9]{1,9}((\.|_|__|-{1,3})[a-z0-9]{1,5}){0,2}(/[a-z0-9]{1,9}){0,3}`).Draw(t, "repository"),
 		}}
 	case 6:
-		return swarm.Refuse{Digest: d, Kind: swarm.OriginErrorKind(rapid.IntRange(1, 7).Draw(t, "kind"))}
+		return swarm.Refuse{Digest: d, Kind: swarm.OriginErrorKind(rapid.IntRange(1, 8).Draw(t, "kind"))}
 	case 7:
 		return swarm.Claim{
 			Digest: d, Scope: genScope(t), State: swarm.ClaimState(rapid.IntRange(1, 4).Draw(t, "state")),
@@ -108,6 +112,14 @@ func genMessage(t *rapid.T) swarm.Message {
 		return swarm.Arriving{Digest: d, Load: rapid.Byte().Draw(t, "load"), Pieces: genUnits(t, "pieces")}
 	case 9:
 		return swarm.OriginSpeed{Digest: d, Rate: rapid.Int64Min(0).Draw(t, "rate"), Past: flag("past")}
+	case 10:
+		return swarm.OriginDistance{Digest: d, Origin: someOrigin, RTT: duration("rtt"), Reply: flag("reply")}
+	case 11:
+		return swarm.Insist{Digest: d, Size: genSize(t), Origin: someOrigin}
+	case 12:
+		return swarm.Probe{
+			Digest: d, Begins: flag("begins"), Gains: flag("gains"), Inflow: rapid.Int64Min(0).Draw(t, "inflow"), Holds: duration("holds"),
+		}
 	default:
 		m := swarm.Verdict{Digest: d, Scope: genScope(t), Granted: genUnits(t, "granted")}
 		for range rapid.IntRange(0, 20).Draw(t, "denials") {
@@ -187,6 +199,9 @@ func TestMessageFormat(t *testing.T) {
 		"verdict":       {swarm.Verdict{Digest: someDigest, Scope: swarm.ScopeOrigin, Granted: units, Denied: denied}, "2e0a" + x + "010101ac020101ac02017001"},
 		"arriving":      {swarm.Arriving{Digest: someDigest, Load: 1, Pieces: units}, "270b" + x + "010101ac02"},
 		"origin speed":  {swarm.OriginSpeed{Digest: someDigest, Rate: 125e6, Past: true}, "270c" + x + "c0b2cd3b01"},
+		"distance":      {swarm.OriginDistance{Digest: someDigest, Origin: someOrigin, RTT: 300, Reply: true}, "290d" + x + "01720170ac0201"},
+		"insist":        {swarm.Insist{Digest: someDigest, Size: 1, Origin: someOrigin}, "270e" + x + "0201720170"},
+		"probe":         {swarm.Probe{Digest: someDigest, Gains: true, Inflow: 1, Holds: 300}, "260f" + x + "0201ac02"},
 	} {
 		if b, err := AppendMessage(nil, row.message); err != nil || hex.EncodeToString(b) != row.want {
 			t.Errorf("%s: got  %x, %v\nwant %s", name, b, err, row.want)
@@ -307,6 +322,8 @@ func FuzzDecodeMessage(f *testing.F) {
 		swarm.Have{Digest: someDigest, Load: 3, Pieces: []swarm.Units{{First: 1, Count: 300}}},
 		swarm.Arriving{Digest: someDigest, Load: 1, Pieces: []swarm.Units{{First: 7, Count: 1}}},
 		swarm.OriginSpeed{Digest: someDigest, Rate: 125e6, Past: true},
+		swarm.OriginDistance{Digest: someDigest, Origin: someOrigin, RTT: time.Millisecond},
+		swarm.Probe{Digest: someDigest, Begins: true, Holds: time.Second},
 		swarm.Bye{Digest: digest.SHA512.FromString("x")},
 		swarm.Join{Digest: someDigest, Want: true},
 		swarm.Members{Digest: someDigest, Peers: []swarm.MemberRef{{ID: "peer", Zone: "a"}}},

@@ -85,10 +85,6 @@ type fault struct {
 // turn is how long a busy node has a processor each time.
 const turn = 100 * time.Millisecond
 
-// window is what a connection carries in a round trip. Linux's send buffer has 4 MiB, and the
-// kernel's overhead takes a quarter of it.
-const window = "3MiB"
-
 // settle is how long a run goes on after the last pull, to count what seeds fetch afterwards.
 const settle = 10 * time.Second
 
@@ -123,7 +119,7 @@ func (f Fleet) File() []byte {
 	if f.wait > 0 {
 		fmt.Fprintf(&b, "processors: {wait: %v, turn: %v}\n", f.wait, turn)
 	}
-	fmt.Fprintf(&b, "network: {window: %s}\nsettle: %v\n", window, settle)
+	fmt.Fprintf(&b, "settle: %v\n", settle)
 	return b.Bytes()
 }
 

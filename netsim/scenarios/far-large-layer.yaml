@@ -8,7 +8,6 @@ zones:
   - {name: home, hosts: 0, seeds: 1}
   - {name: far, hosts: 1}
 wan: {rtt: 120ms}
-network: {window: 3MiB}
 origin: {zone: home, egress: 1Gbit/s, rtt: 1ms}
 layers: [{size: 384MiB}]
 arrivals: [{kind: at_once, at: 8s}]

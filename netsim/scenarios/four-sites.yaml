@@ -8,7 +8,6 @@ zones:
   - {name: home, hosts: 3, seeds: 1}
   - {name: far, count: 3, hosts: 0, seeds: 1}
 wan: {rtt: 60ms, out: 500Mbit/s, in: 500Mbit/s}
-network: {window: 3MiB}
 origin: {zone: home, egress: 1Gbit/s, rtt: 1ms}
 layers: [{size: 64MiB, count: 2}]
 arrivals: [{kind: at_once, at: 8s}]

@@ -6,7 +6,6 @@ zones:
   - {name: home, hosts: 2, seeds: 1}
   - {name: far, count: 2, hosts: 0, seeds: 1}
 wan: {rtt: 60ms, out: 500Mbit/s, in: 500Mbit/s}
-network: {window: 3MiB}
 origin: {zone: home, egress: 1Gbit/s, rtt: 1ms}
 settle: 5s
 layers: [{size: 64MiB, count: 2}]

@@ -6,7 +6,6 @@ zones:
   - {name: home, hosts: 0, seeds: 1}
   - {name: far, hosts: 1}
 wan: {rtt: 80ms}
-network: {window: 3MiB}
 origin: {zone: home, egress: 2Gbit/s, rtt: 1ms}
 layers: [{size: 512MiB}]
 arrivals: [{kind: at_once, at: 8s}]

@@ -20,7 +20,7 @@ func defaults() Scenario {
 		Origin:   Origin{Zone: firstZone, Egress: 500e6, RTT: quantity.Duration(20 * time.Millisecond)},
 		Pull:     Pull{Parallel: 3},
 		Mesh:     Mesh{Relays: 4, Contacts: 8, Small: 256},
-		Network:  Network{Jitter: 0.1, Window: 6 << 20, InitialWindow: 14600, Tolerance: 0.001},
+		Network:  Network{Jitter: 0.1, Window: 3 << 20, InitialWindow: 14600, Tolerance: 0.001},
 		Delays: Delays{
 			Process: quantity.Duration(100 * time.Microsecond), Store: 2e9, Open: quantity.Duration(2 * time.Millisecond),
 			Verify: quantity.Duration(20 * time.Millisecond), Gossip: quantity.Duration(10 * time.Millisecond),

@@ -220,7 +220,8 @@ type Network struct {
 	// Overhead is the share of each link's rate that packet headers take. The bound is computed
 	// without it. Default 0. TCP with time stamps over Ethernet has 4.6% (1514 bytes for 1448).
 	Overhead quantity.Share
-	// Window limits the bytes in flight on a connection, and so its rate. Default 6MiB.
+	// Window limits the bytes in flight on a connection, and so its rate. Default 3MiB:
+	// Linux's send buffer has 4 MiB, and the kernel's overhead takes a quarter of it.
 	Window quantity.Bytes `check:"positive"`
 	// InitialWindow is the window of a new connection. It doubles each round trip. Default 14600.
 	InitialWindow quantity.Bytes `check:"positive"`

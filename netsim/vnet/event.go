@@ -16,6 +16,8 @@ const (
 	EventRequestCancelled // the requester cancelled Xfer
 	EventUploadEnded      // an upload ended, with success if FlagOK is set
 
+	EventLineFree // the next request of From on the line in Load may be answered
+
 	// Events at a requester.
 
 	EventRequestRefused // the provider refused Xfer; with Wait 0 it lacks the piece, else it is busy

@@ -1,6 +1,7 @@
 package swarmtest
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -42,6 +43,8 @@ func (nd *Node) act(a swarm.Action) {
 		nd.uploads[a.Xfer](false, a)
 	case swarm.FetchOrigin:
 		nd.fetchOrigin(a)
+	case swarm.ProbeOrigin:
+		nd.probeOrigin(a)
 	case swarm.StopOrigin:
 		nd.stoppedFetches[a.Fetch] = true
 	case swarm.Verify:
@@ -244,6 +247,19 @@ func (nd *Node) fetchOrigin(a swarm.FetchOrigin) {
 		nd.Step(swarm.OriginSized{Digest: a.Digest, Fetch: a.Fetch, Size: n.Size, Ranges: !noRange})
 		n.after(0, func() { nd.readPieces(a, int(a.First), last) })
 	})
+}
+
+// probeOrigin simulates a measurement of the origin.
+func (nd *Node) probeOrigin(a swarm.ProbeOrigin) {
+	n, o := nd.net, &nd.net.Origin
+	result := swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin, Bytes: a.Bytes}
+	if o.Fail == 0 || o.FailFor != nil && !o.FailFor(nd.ID) {
+		result.RTT = cmp.Or(nd.OriginRTT, n.LatencyBetweenZones)
+		result.Took = time.Duration(float64(a.Bytes) / cmp.Or(nd.OriginRate, o.Rate) * float64(time.Second))
+		o.Sent += a.Bytes
+		nd.FromOrigin += a.Bytes
+	}
+	n.after(n.LatencyBetweenZones+result.Took, func() { nd.Step(result) })
 }
 
 // readUnsized reads a blob of unknown size to its end before it reports anything. left is the

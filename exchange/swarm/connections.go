@@ -1,0 +1,63 @@
+package swarm
+
+import "time"
+
+// One connection to an origin may not fill the path: Linux sends at most 4 MiB in a round trip, and
+// some registries limit the speed of each. The path's window shows the first. The second shows only
+// by trying, so a node doubles its connections for as long as that raises the rate.
+
+// connections is how many connections to an origin are worth while, for all blobs.
+type connections struct {
+	tried     int     // allowed by the last trial; 0: no more than usual
+	before    float64 // the rate before that trial, in bytes a second
+	since     Time    // when the present measurement began; 0: none runs
+	delivered int64   // by the path at that time
+	calmUntil Time    // no trial until then
+	throttled bool    // and no more than usual: the origin has asked for fewer requests
+}
+
+const (
+	// connectionWindow is how many bytes one connection can have under way.
+	connectionWindow = 3 << 20
+	// A trial lasts for trialTrips round trips and trialBytes bytes, but at most for maxTrialTime.
+	trialTrips, trialBytes, maxTrialTime = 16, 64 << 20, 3 * time.Second
+	// calmTime is how long no trial follows one that brought nothing, or an origin's request to slow down.
+	calmTime = time.Minute
+)
+
+// allowed returns how many connections there may be on a path; open are open now.
+func (c *connections) allowed(now Time, p *path, open int) int {
+	if c.throttled = c.throttled && now < c.calmUntil; c.throttled {
+		return 0
+	}
+	c.try(now, p, open)
+	return min(max(c.tried, 1+int(p.window()/connectionWindow)), maxParallelFetches)
+}
+
+// try measures the rate while all connections are in use, and then begins or ends a trial.
+func (c *connections) try(now Time, p *path, open int) {
+	if now < c.calmUntil || open == 0 || p.usedAt == 0 {
+		return
+	}
+	if c.since == 0 || 2*open <= c.tried {
+		c.since, c.delivered = now, p.delivered
+	}
+	lasted, bytes := now.Sub(c.since), p.delivered-c.delivered
+	if lasted < maxTrialTime && (lasted < trialTrips*p.rtt || bytes < trialBytes) {
+		return
+	}
+	rate := float64(bytes) / lasted.Seconds()
+	if c.before > 0 && rate < 1.4*c.before || open >= maxParallelFetches {
+		*c = connections{tried: min(c.tried, max(c.tried/2, open/maxParallelFetches*open)), calmUntil: now.Add(calmTime)}
+		return
+	}
+	*c = connections{tried: 2 * open, before: rate}
+}
+
+// pause is called when the last request has ended. The next measurement begins anew.
+func (c *connections) pause() { c.since = 0 }
+
+// throttle is called when the origin has said that it gets too many requests.
+func (c *connections) throttle(now Time) {
+	*c = connections{calmUntil: now.Add(calmTime), throttled: true}
+}

@@ -1,0 +1,146 @@
+package swarm
+
+import (
+	"slices"
+	"time"
+)
+
+// If the nodes that could read a blob are in several zones, those that are clearly nearest to the
+// registry do: the bytes pass them anyway. If it is equally far from all, those of zones that want the
+// blob do. So such a node measures its round trip to a registry when it first needs a blob from there
+// (ProbeOrigin), and tells the others (OriginDistance). A zone that has not told counts as far.
+
+// distances is how far one registry is from the zones.
+type distances struct {
+	own       time.Duration // 0: unknown
+	askedAt   Time          // when the last measurement began; 0: never
+	settledAt Time          // until then the first measurement may take, and those of other seeds
+	measured  bool          // the first has ended, with or without success
+	others    []zoneDistance
+}
+
+type zoneDistance struct {
+	zone string
+	rtt  time.Duration
+}
+
+const (
+	// measureTime is how long a node waits for its first measurement.
+	measureTime = 2 * time.Second
+	// distanceMemory is how long a measurement holds. One that failed is repeated after refusalMemory.
+	distanceMemory = 10 * time.Minute
+	// leastGap is the least difference of two round trips that counts.
+	leastGap = 5 * time.Millisecond
+	// maxDistances is of how many zones the distance is kept. The oldest one is forgotten.
+	maxDistances = 64
+)
+
+func (e *env) isFar(m *member) bool { return m.Zone != e.cfg.Zone }
+
+func (e *env) distancesTo(ref OriginRef) *distances { return &e.origins.of(ref.Registry).distances }
+
+// measureDistance makes sure that this node knows how far the origin of a blob is, if some of the
+// nodes that could read it (readers) are in other zones.
+func (b *blob) measureDistance(ref OriginRef, readers []*member) {
+	if ref.Zero() || !slices.ContainsFunc(readers, b.isFar) {
+		return
+	}
+	ds := b.distancesTo(ref)
+	holds := distanceMemory
+	if ds.own == 0 {
+		holds = refusalMemory
+	}
+	if ds.askedAt == 0 {
+		ds.settledAt = b.now.Add(measureTime)
+	}
+	if ds.askedAt == 0 || b.now.Sub(ds.askedAt) >= holds {
+		ds.askedAt = max(b.now, 1)
+		b.emit(ProbeOrigin{Digest: b.digest, Origin: ref})
+	}
+}
+
+// handleDistance notes the outcome of a measurement and tells it to the others that could read. A
+// seed that is as near began its own a little earlier or later, so the first one waits as long again
+// for what the others tell.
+func (b *blob) handleDistance(e OriginProbed) {
+	ds := b.distancesTo(e.Origin)
+	if !ds.measured {
+		ds.measured, ds.settledAt = true, min(ds.settledAt, b.now.Add(b.now.Sub(ds.askedAt)))
+	}
+	for _, waiting := range b.scheduled {
+		waiting.wake = b.now
+	}
+	if e.RTT == 0 {
+		return
+	}
+	ds.own = e.RTT
+	for _, m := range b.members.all {
+		if b.isFar(m) && (m.Seed && b.me.Seed || !m.Seed && !b.me.Seed && m.neighbourhoods != nil) {
+			b.send(m.ID, OriginDistance{Digest: b.digest, Origin: e.Origin, RTT: ds.own})
+		}
+	}
+}
+
+// learnDistance notes what a node tells, and answers with the distance of this one.
+func (e *env) learnDistance(from *member, msg OriginDistance) {
+	if !e.isFar(from) || msg.RTT <= 0 {
+		return
+	}
+	ds := e.distancesTo(msg.Origin)
+	ds.others = slices.DeleteFunc(ds.others, func(d zoneDistance) bool { return d.zone == from.Zone })
+	ds.others = append(ds.others[max(len(ds.others)+1-maxDistances, 0):], zoneDistance{from.Zone, msg.RTT})
+	if !msg.Reply && ds.own > 0 {
+		e.send(from.ID, OriginDistance{Digest: msg.Digest, Origin: msg.Origin, RTT: ds.own, Reply: true})
+	}
+}
+
+// distanceOf returns how far a registry is from the zone of a member; 0 if that is unknown.
+func (e *env) distanceOf(m *member, ref OriginRef) time.Duration {
+	ds := e.distancesTo(ref)
+	if !e.isFar(m) {
+		return ds.own
+	}
+	if i := slices.IndexFunc(ds.others, func(d zoneDistance) bool { return d.zone == m.Zone }); i >= 0 {
+		return ds.others[i].rtt
+	}
+	return 0
+}
+
+// nearest returns those of some nodes than which none is clearly nearer to a registry: by half the
+// round trip between this node and them.
+func (e *env) nearest(nodes []*member, ref OriginRef) []*member {
+	var best *member
+	var least time.Duration
+	for _, m := range nodes {
+		if d := e.distanceOf(m, ref); d > 0 && (best == nil || d < least) {
+			best, least = m, d
+		}
+	}
+	if best == nil {
+		return nodes
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), func(m *member) bool {
+		d := e.distanceOf(m, ref)
+		return d == 0 || d-least >= max(max(m.RTT, best.RTT)/2, leastGap)
+	})
+}
+
+// measures reports whether this node still waits for its first measurement of a registry.
+func (e *env) measures(ref OriginRef) bool {
+	ds := e.distancesTo(ref)
+	return !ds.measured && e.now < ds.settledAt
+}
+
+// awaitsDistances reports whether this seed still waits for its first measurement of a registry, or
+// for those of other seeds.
+func (e *env) awaitsDistances(ref OriginRef) bool {
+	unknown := func(m *member) bool { return e.distanceOf(m, ref) == 0 }
+	return e.measures(ref) || e.now < e.distancesTo(ref).settledAt && slices.ContainsFunc(e.members.allSeeds(), unknown)
+}
+
+// readsFor reports whether this seed is among those that read from a registry for a peer of another
+// zone.
+func (e *env) readsFor(asker *member, ref OriginRef) bool {
+	nearest := e.nearest(e.members.allSeeds(), ref)
+	return slices.Contains(nearest, e.me) && !slices.ContainsFunc(nearest, func(m *member) bool { return m.Zone == asker.Zone })
+}

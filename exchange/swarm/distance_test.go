@@ -1,0 +1,77 @@
+package swarm_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/swarm/swarmtest"
+)
+
+// Zones a, b and c have a seed each, and d has none. A host pulls in one of them. The table says what
+// each seed gets, as a copy from the origin (o), one from another zone (z), or nothing (-).
+func TestWhichSeedReads(t *testing.T) {
+	const near, far = time.Millisecond, 31 * time.Millisecond
+	for _, tt := range []struct {
+		name      string
+		distances [3]time.Duration
+		zone      string
+		refused   swarm.PeerID // by the origin
+		want      string
+	}{
+		{"beside the registry", [3]time.Duration{near, far, far}, "a", "", "o--"},
+		{"in a far zone", [3]time.Duration{near, far, far}, "b", "", "oz-"},
+		{"in a zone without a seed", [3]time.Duration{far, near, far}, "d", "", "-o-"},
+		{"equally far from all", [3]time.Duration{far, far + near, far}, "b", "", "-o-"},
+		{"the nearest seed has no access", [3]time.Duration{near, far, far}, "b", "n0", "-o-"},
+		{"only a far seed has access", [3]time.Duration{near, far, 3 * far}, "a", "n0", "-o-"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			net := swarmtest.New(64 * mib)
+			for i, zone := range []string{"a", "b", "c"} {
+				net.Add(zone, true).OriginRTT = tt.distances[i]
+			}
+			host := net.Add(tt.zone, false)
+			net.Origin.Fail, net.Origin.FailFor = swarm.OriginRefused, func(id swarm.PeerID) bool { return id == tt.refused }
+			host.Want(net.Size)
+			net.Run(2 * time.Minute)
+			got := ""
+			for _, seed := range net.Nodes()[:3] {
+				switch [2]int64{seed.FromOrigin, seed.FromOtherZones} {
+				case [2]int64{net.Size, 0}:
+					got += "o"
+				case [2]int64{0, net.Size}:
+					got += "z"
+				case [2]int64{}:
+					got += "-"
+				default:
+					got += "?"
+				}
+			}
+			if got != tt.want || host.DoneAt == 0 || net.Origin.Sent != net.Size {
+				t.Errorf("the seeds got %s, want %s; done at %v; the origin sent %d", got, tt.want, time.Duration(host.DoneAt), net.Origin.Sent)
+			}
+		})
+	}
+}
+
+// Without seeds, a node that cannot be reached leaves the origin to one that can.
+func TestReachableNodeReads(t *testing.T) {
+	net := swarmtest.New(64 * mib)
+	for range 4 {
+		net.Add("a", false)
+	}
+	for _, nd := range net.Nodes() {
+		for _, other := range net.Nodes()[1:] {
+			nd.Step(swarm.Member{ID: other.ID, Zone: "a", Unreachable: true})
+		}
+	}
+	for _, nd := range net.Nodes() {
+		nd.Want(net.Size)
+	}
+	net.Run(time.Minute)
+	checkPulled(t, net, 1, 1)
+	if got := net.Nodes()[0].FromOrigin; got != net.Size {
+		t.Errorf("the reachable node read %d of %d bytes", got, net.Size)
+	}
+}

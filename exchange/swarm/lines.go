@@ -1,0 +1,89 @@
+package swarm
+
+// A far peer may have to send a hundred pieces in one round trip. The requests for them share a few
+// connections (RequestPiece.Line), on which the peer answers them in order. One connection would not
+// do: Linux sends at most 4 MiB in a round trip, and several start sooner.
+
+const (
+	// MaxLines is how many connections carry the requests to one peer of another zone.
+	MaxLines = 8
+	// MaxQueued is how many requests may be under way on one of them.
+	MaxQueued = 16
+)
+
+// line is a connection to a peer of another zone.
+type line struct {
+	requests int
+	follows  int  // requests for pieces that are still arriving there: no other request may wait for them
+	movedAt  Time // when bytes last came; 0: never
+}
+
+// warm reports whether bytes came so recently that TCP goes on at full speed.
+func (l line) warm(now Time) bool { return l.movedAt != 0 && now.Sub(l.movedAt) < warmTime }
+
+// lines is the connections to one peer; nil until it is asked for a piece.
+type lines []line
+
+// choose returns the line that brings n bytes soonest, and how many other requests they would wait
+// for there. A cold line counts as several, and more for more bytes. It returns -1 if all are full.
+func (ls lines) choose(now Time, n int64) (best, wait int) {
+	cold := int(2 * MaxQueued * min(n, MinPieceSize) / MinPieceSize)
+	if ls == nil {
+		return 0, cold
+	}
+	best = -1
+	for i, l := range ls {
+		if l.follows > 0 || l.requests >= MaxQueued {
+			continue
+		}
+		x := l.requests
+		if !l.warm(now) {
+			x += cold
+		}
+		if best < 0 || x < wait {
+			best, wait = i, x
+		}
+	}
+	return best, wait
+}
+
+// hasRoom reports whether a line takes one more request.
+func (ls lines) hasRoom() bool {
+	i, _ := ls.choose(0, 0)
+	return i >= 0
+}
+
+// takeLine counts a request on the best line, and returns the number of that, from 1 on.
+func (d *dealings) takeLine(now Time, r request) int {
+	if d.lines == nil {
+		d.lines = make(lines, MaxLines)
+	}
+	i, _ := d.lines.choose(now, r.passage.bytes)
+	if d.lines[i].requests++; r.follows {
+		d.lines[i].follows++
+	}
+	return i + 1
+}
+
+// freeLine undoes takeLine.
+func (d *dealings) freeLine(r request) {
+	l := &d.lines[r.line-1]
+	if l.requests--; r.follows {
+		l.follows--
+	}
+}
+
+// moved notes that bytes of a request have come.
+func (r request) moved(now Time) {
+	if r.line > 0 && r.passage.bytes > smallPiece {
+		r.to.lines[r.line-1].movedAt = max(now, 1)
+	}
+}
+
+// waitsSince returns since when a request has waited for the peer rather than for other requests.
+func (r request) waitsSince() Time {
+	if r.line == 0 {
+		return r.sentAt
+	}
+	return max(r.sentAt, r.to.lines[r.line-1].movedAt)
+}

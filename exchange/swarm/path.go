@@ -1,0 +1,140 @@
+package swarm
+
+import (
+	"slices"
+	"time"
+)
+
+// A path is the way that bytes take between this node and a near peer, another zone or a registry.
+// The node knows two things of each, across blobs and pulls: the least round trip and the best
+// recent rate. What may be under way is their product, times a gain (window). While the path has
+// room, all of that arrives within a round trip, so the rate and the window grow by the gain. Once
+// it is full, the rate stays. BBR does the same for one connection (Cardwell et al. 2016).
+
+// path is what this node has measured of a path.
+type path struct {
+	rtt         time.Duration // 0 while unknown
+	best, older float64       // the highest rates of this round and of the last, in bytes a second
+	roundAt     Time          // when this round began
+	took        time.Duration // EWMA of the time from a request to its last byte
+
+	underWay  int64 // bytes
+	delivered int64 // bytes so far
+	usedAt    Time  // when bytes were last delivered; 0: never
+}
+
+// passage is a transfer on a path. It remembers the state of the path at its start.
+type passage struct {
+	path      *path
+	bytes     int64
+	at        Time
+	delivered int64
+	cold      bool // TCP had to start slowly
+	full      bool // the window was in use, so a low rate is the path's own
+}
+
+const (
+	// gain is how many round trips of bytes may be under way.
+	gain = 3
+	// handling is what two hosts add to a round trip between a piece and the request that follows it.
+	handling = time.Millisecond
+	// roundTime is how long a round lasts at least. A rate counts for two rounds of a full path.
+	roundTime = 500 * time.Millisecond
+	// warmTime is the pause after which TCP starts slowly again, and coldTrips how many round trips
+	// more a piece takes then.
+	warmTime, coldTrips = time.Second, 5
+)
+
+// rate returns the best recent rate in bytes a second; 0 while unknown.
+func (p *path) rate() float64 { return max(p.best, p.older) }
+
+// window returns how many bytes keep the path full.
+func (p *path) window() int64 { return p.bytesIn(gain*p.rtt + handling) }
+
+// bytesIn returns how many bytes the path carries in a time.
+func (p *path) bytesIn(d time.Duration) int64 { return int64(p.rate() * d.Seconds()) }
+
+// warm reports whether bytes came so recently that TCP goes on at full speed.
+func (p *path) warm(now Time) bool { return p.usedAt != 0 && now.Sub(p.usedAt) < warmTime }
+
+// noteRTT notes a round trip; 0 is none.
+func (p *path) noteRTT(rtt time.Duration) {
+	if rtt > 0 && (p.rtt == 0 || rtt < p.rtt) {
+		p.rtt = rtt
+	}
+}
+
+// begin notes that n more bytes are under way.
+func (p *path) begin(now Time, n int64) passage {
+	p.underWay += n
+	return passage{path: p, bytes: n, at: now, delivered: p.delivered, cold: !p.warm(now), full: 2*p.underWay >= p.window()}
+}
+
+// end notes that the bytes are no longer under way, whether they have arrived or not.
+func (t passage) end() { t.path.underWay -= t.bytes }
+
+// arrive measures the path: all that it has delivered during the passage, over that time.
+func (t passage) arrive(now Time) {
+	p, took := t.path, now.Sub(t.at)
+	p.delivered, p.usedAt = p.delivered+t.bytes, max(now, 1)
+	if t.bytes <= smallPiece {
+		return // it takes a round trip at any rate
+	}
+	p.took = average(p.took, took)
+	if t.cold {
+		took -= coldTrips * p.rtt
+	}
+	if t.full && t.at >= p.roundAt && now.Sub(p.roundAt) >= roundTime {
+		p.older, p.best, p.roundAt = p.best, 0, now
+	}
+	p.best = max(p.best, float64(p.delivered-t.delivered)/max(took, p.rtt, time.Microsecond).Seconds())
+}
+
+// flow measures the path with a long transfer, which has just delivered n more bytes. since is what
+// the last call returned for it, or the zero value. Bytes come in bursts, so a measurement spans a
+// round trip and a tick at least.
+func (p *path) flow(now Time, since passage, n int64) passage {
+	if since.path != nil && now.Sub(since.at) < max(p.rtt, tickInterval) {
+		p.delivered += n
+		return since
+	}
+	if since.bytes = n; since.path != nil {
+		since.arrive(now)
+	} else {
+		p.delivered, p.usedAt = p.delivered+n, max(now, 1)
+	}
+	return passage{path: p, at: now, delivered: p.delivered, full: true}
+}
+
+// zonePaths is the paths from other zones. Those from near peers are in their dealings, and those
+// from registries in originSpeed.
+type zonePaths struct{ all []*zonePath }
+
+type zonePath struct {
+	zone string
+	path
+}
+
+// pathMemory is how long the path from a zone is kept at least without being used.
+const pathMemory = time.Hour
+
+// of returns the path from the zone of a member. Before it makes a new one, it forgets old ones.
+func (zs *zonePaths) of(now Time, m *member) *path {
+	i := slices.IndexFunc(zs.all, func(z *zonePath) bool { return z.zone == m.Zone })
+	if i < 0 {
+		zs.all = slices.DeleteFunc(zs.all, func(z *zonePath) bool { return z.underWay == 0 && now.Sub(max(z.usedAt, z.roundAt)) > pathMemory })
+		i, zs.all = len(zs.all), append(zs.all, &zonePath{m.Zone, path{roundAt: now}})
+	}
+	zs.all[i].noteRTT(m.RTT)
+	return &zs.all[i].path
+}
+
+// pathFrom returns the path on which the pieces of a peer come.
+func (e *env) pathFrom(m *member) *path {
+	if m.Zone != e.cfg.Zone {
+		return e.zones.of(e.now, m)
+	}
+	p := &m.own().path
+	p.noteRTT(m.RTT)
+	return p
+}

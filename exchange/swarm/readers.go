@@ -1,0 +1,108 @@
+package swarm
+
+import "slices"
+
+// candidates returns the nodes that could read a blob from the origin: the seeds that may fetch it
+// or, if there are none, this node and the neighbours that want it. Of the latter, those that
+// cannot be reached leave it to the others.
+func (o *originReads) candidates() []*member {
+	if o.b.sparse {
+		return []*member{o.me} // nobody else reads just the pieces that our readers need
+	}
+	if seeds := o.b.discovery.willingSeeds(); len(seeds) > 0 {
+		return seeds
+	}
+	all := []*member{o.me}
+	for _, n := range o.b.neighbours.all {
+		if n.wants {
+			all = append(all, n.peer)
+		}
+	}
+	if slices.ContainsFunc(all, func(m *member) bool { return !m.Unreachable }) {
+		return slices.DeleteFunc(all, func(m *member) bool { return m.Unreachable })
+	}
+	return all
+}
+
+// group returns the nodes that share the reading of a blob from the origin: the candidates that are
+// nearest to it. in reports whether this node is one of them. It is not while it finds that out, or if
+// it is outpaced.
+func (o *originReads) group() (group []*member, in bool) {
+	group = o.candidates()
+	if in = slices.Contains(group, o.me); !in || !slices.ContainsFunc(group, o.isFar) {
+		return group, in
+	}
+	o.b.measureDistance(o.ref, group)
+	group = o.nearest(group, o.ref)
+	return group, slices.Contains(group, o.me) && !o.measures(o.ref) && !o.outpaced(group)
+}
+
+// compareDistance is called for a neighbour of another zone that wants the blob. If both could read,
+// they find out which is nearer to the origin.
+func (o *originReads) compareDistance(m *member) {
+	all := o.candidates()
+	if !slices.Contains(all, o.me) || !slices.Contains(all, m) {
+		return
+	}
+	o.b.measureDistance(o.ref, all)
+	if own := o.distanceOf(o.me, o.ref); own > 0 && o.distanceOf(m, o.ref) == 0 {
+		o.send(m.ID, OriginDistance{Digest: o.b.digest, Origin: o.ref, RTT: own})
+	}
+}
+
+const (
+	// thinRate is the rate, in bytes a second, below which a line is thin.
+	thinRate = 15e6
+	// outpaceFactor is how many times as fast as ours another zone has to read to do all the reading.
+	outpaceFactor = 3
+)
+
+// outpaced reports whether our zone seems to be behind a thin line: it gets little from the origin,
+// and another zone of the group much more. What we read would leave by that line too, and hold up the
+// others.
+func (o *originReads) outpaced(group []*member) bool {
+	s := o.speed()
+	if s.own.lasted(o.now) >= firstSpan+2*coldTrips*s.distances.own {
+		others, _ := s.total(o.now)
+		ours := max(others+max(s.own.at(o.now), s.path.rate()), s.debt.inflow.at(o.now))
+		if ours < thinRate && s.far > outpaceFactor*ours {
+			s.outpacedUntil = o.now.Add(distanceMemory)
+		}
+	}
+	return o.now < s.outpacedUntil && slices.ContainsFunc(group, o.isFar)
+}
+
+// standBack leaves the origin to the others of the group. This node gives back its leases, and stops
+// its requests if they would take long.
+func (o *originReads) standBack(group []*member) {
+	leased := func(f *fetch) bool { return f.why == FirstCopy }
+	if o.noRange || o.b.size < 0 || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
+		return
+	}
+	if o.outpaced(group) {
+		for _, f := range slices.Clone(o.fetches) {
+			if leased(f) {
+				o.stop(f)
+			}
+		}
+	}
+	if !slices.ContainsFunc(o.fetches, leased) {
+		o.b.claims.release(ScopeOrigin)
+	}
+}
+
+// stopNeedless stops a request once neighbours have all the pieces that it would bring, if it is long
+// and no local reader waits for it, or if it was made before the size was known and has no answer yet:
+// an origin that does not tell the size may take long.
+func (o *originReads) stopNeedless() {
+	i := slices.IndexFunc(o.fetches, func(f *fetch) bool {
+		return (f.unanswered || o.b.forPeers && len(o.b.readers) == 0 && f.why == FirstCopy && f.left() > probePieces) && o.b.othersHave(f)
+	})
+	if i < 0 {
+		return
+	}
+	o.stop(o.fetches[i])
+	if len(o.fetches) == 0 {
+		o.b.claims.release(ScopeOrigin)
+	}
+}
