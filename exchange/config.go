@@ -42,6 +42,10 @@ type Config struct {
 	// must not wait for ever. nil: no check.
 	Seal func(ctx context.Context, file digest.Digest, root store.Hash) error
 
+	// HeadBlob asks an origin about a blob by HTTP, without reading it. Nodes time that to find out
+	// which of them is nearest to the origin. nil: all are equally far.
+	HeadBlob func(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest) error
+
 	// MaxUploads is how many requests of peers for pieces may wait or be served at a time. Default
 	// 256.
 	MaxUploads int

@@ -15,6 +15,8 @@ import (
 type Supplier struct {
 	Source string  // disk, zone, other_zone, origin; "" while nobody has sent the bytes; see also waits.go
 	Peer   peer.ID // with zone, other_zone and no_answer
+	// SecondCopy is, with origin, why the bytes were read although they may have left it before.
+	SecondCopy string
 }
 
 // Supply is what a supplier has sent, and how long the client had to wait for it.

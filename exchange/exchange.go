@@ -179,8 +179,10 @@ func (x *Exchange) receive(from peer.ID, m swarm.Message) {
 		x.introduceBlob(m.Digest)
 	case swarm.AskSeed:
 		x.introduceBlob(m.Digest)
+	case swarm.Insist:
+		x.introduceBlob(m.Digest)
 	case swarm.Refuse:
-		if p := x.pulls.get(m.Digest); p != nil {
+		if p := x.pulls.get(m.Digest); p != nil && m.Kind != swarm.OriginNearer {
 			p.origins.refusedBy(from, m)
 		}
 	}

@@ -56,6 +56,7 @@ func (x *Exchange) fetchOrigin(ctx context.Context, a swarm.FetchOrigin) {
 // it.
 func (x *Exchange) readAndReport(ctx context.Context, p *pull, a swarm.FetchOrigin) {
 	started := time.Now()
+	p.logSecondCopy(a)
 	p.originAsked.CompareAndSwap(nil, &started)
 	a.Origin = p.origins.choose(a.Origin)
 	step := p.trace.Begin(tracing.ReadRegistry)
@@ -137,12 +138,15 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 
 // mayRead returns the credentials to read an origin with. It returns an error if this node reads
 // no origins at all, or if no local client has named this one and its registry is not listed
-// (Origin.Listed).
+// (Origin.Listed). p is nil if the blob has no pull.
 func (x *Exchange) mayRead(p *pull, o swarm.OriginRef) (authorization string, err error) {
 	if x.origin == nil {
 		return "", &originError{swarm.OriginRefused, "this node reads no origin"}
 	}
-	authorization, local := p.origins.use(o)
+	local := false
+	if p != nil {
+		authorization, local = p.origins.use(o)
+	}
 	if !local && !x.origin.Listed(o.Registry) {
 		return "", &originError{swarm.OriginRefused, fmt.Sprintf("registry %s is not listed", o.Registry)}
 	}
@@ -271,7 +275,7 @@ func (f *originFetch) readPieces(ctx context.Context, end swarm.PieceIndex, read
 			continue
 		}
 		select {
-		case read <- arrivedPiece{index: i, restarts: f.restarts, data: buf, from: Supplier{Source: fromOrigin}}:
+		case read <- arrivedPiece{index: i, restarts: f.restarts, data: buf, from: originSupplier(f.Why)}:
 		case <-ctx.Done():
 			buffers.put(buf)
 			return ctx.Err()
@@ -321,7 +325,7 @@ func (f *originFetch) readPiece(ctx context.Context, i swarm.PieceIndex, slow bo
 func (f *originFetch) passPiece(ctx context.Context, a *arrival) ([]byte, error) {
 	buf := f.x.buffers.get(a.block)
 	defer f.x.buffers.put(buf)
-	from := Supplier{Source: fromOrigin}
+	from := originSupplier(f.Why)
 	attest := func(hash swarm.Hash) (wire.Attestation, error) {
 		return f.x.notary.attest(f.Digest, f.layout.Size, a.index, hash)
 	}
@@ -367,6 +371,7 @@ func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 		n, waited, err := pace.Read(ctx, f.pull.users.class(), &f.progress, buf[got:], limits.Origin, limits.Download)
 		f.progress.waited += waited
 		f.x.counters.in.origin.Add(int64(n))
+		f.x.counters.reasons.fetched[f.Why].Add(int64(n))
 		f.pull.bytesIn.origin.Add(int64(n))
 		got += n
 		switch {

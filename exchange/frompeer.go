@@ -121,7 +121,7 @@ type download struct {
 // it.
 func (d *download) transfer(ctx context.Context) error {
 	x, p := d.x, d.pull
-	d.from = Supplier{fromOtherZone, peer.ID(d.To)}
+	d.from = Supplier{Source: fromOtherZone, Peer: peer.ID(d.To)}
 	if x.peers.SameZone(d.from.Peer) {
 		d.from.Source = fromZone
 	}
@@ -271,7 +271,7 @@ func (d *download) ask(ctx context.Context) (*http.Response, error) {
 	if parent := d.trace.Header(); parent != "" {
 		header.Set(tracing.Header, parent)
 	}
-	resp, err := d.x.port.Get(ctx, peer.ID(d.To), wire.PiecePath(d.Digest, d.Piece), header)
+	resp, err := d.x.port.GetOn(ctx, peer.ID(d.To), d.Line, wire.PiecePath(d.Digest, d.Piece), header)
 	if err != nil {
 		return nil, failure(swarm.FailedReset, "request: %w", err)
 	}

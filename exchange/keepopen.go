@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/meshd-project/meshd/exchange/swarm"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -47,7 +48,7 @@ func (x *Exchange) useConnections(ctx context.Context, used map[peer.ID]bool) {
 	var g errgroup.Group
 	g.SetLimit(openAtOnce)
 	for i, id := range peers {
-		g.Go(func() error { errs[i] = x.port.Greet(ctx, id); return nil })
+		g.Go(func() error { errs[i] = x.greet(ctx, id); return nil })
 	}
 	_ = g.Wait()
 	for i, id := range peers {
@@ -55,4 +56,21 @@ func (x *Exchange) useConnections(ctx context.Context, used map[peer.ID]bool) {
 			log.Debugw("no connection to the data port of a peer", "peer", id, "err", errs[i])
 		}
 	}
+}
+
+// greet uses the connections to a peer that a pull would begin with: one, or all lines to a seed of
+// another zone. Each of them would cost two long round trips.
+func (x *Exchange) greet(ctx context.Context, id peer.ID) error {
+	m, _ := x.peers.Lookup(id)
+	if m.Zone == x.cfg.Zone {
+		return x.port.Greet(ctx, id, 0)
+	}
+	if err := x.port.Greet(ctx, id, 1); err != nil || !m.Seed {
+		return err
+	}
+	var g errgroup.Group
+	for line := 2; line <= swarm.MaxLines; line++ {
+		g.Go(func() error { return x.port.Greet(ctx, id, line) })
+	}
+	return g.Wait()
 }

@@ -172,6 +172,10 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 		x.uploads.decide(a.Xfer, decision{wait: a.Wait, load: a.Load})
 	case swarm.FetchOrigin:
 		x.fetchOrigin(ctx, a)
+	case swarm.ProbeOrigin:
+		x.workers.start(func() { x.probeOrigin(ctx, a) })
+	case swarm.CheckPeer:
+		x.workers.start(func() { x.peers.Poke(ctx, peer.ID(a.ID)) })
 	case swarm.StopOrigin:
 		x.transfers.cancel(a.Fetch)
 	case swarm.Await:

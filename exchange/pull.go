@@ -42,7 +42,8 @@ type pull struct {
 	bytesIn   account
 	trace     *tracing.Blob // nil without traces
 
-	originAsked atomic.Pointer[time.Time] // for the first time (waits.go)
+	originAsked   atomic.Pointer[time.Time] // for the first time (waits.go)
+	loggedReasons atomic.Uint32             // a bit for each swarm.Reason (reasons.go)
 
 	mu       sync.Mutex    // guards the fields below
 	changed  chan struct{} // closed and replaced by signal

@@ -28,6 +28,9 @@ type Status struct {
 	// it, or when none is expected any more: then they are PrefetchedUnusedBytes too.
 	PrefetchedBytes       int64 `json:"prefetched_bytes"`
 	PrefetchedUnusedBytes int64 `json:"prefetched_unused_bytes"`
+
+	// OriginBytes is BytesIn.Origin by the reason for which the node has read them.
+	OriginBytes map[string]int64 `json:"origin_bytes"`
 }
 
 // Sources has the number of bytes for each place that they came from or went to.
@@ -80,6 +83,7 @@ func (x *Exchange) Status() Status {
 		BytesOut:       x.counters.out.sources(),
 		ClientBytes:    x.counters.clients.Load(),
 		OriginRequests: x.counters.originRequests.Load(),
+		OriginBytes:    x.counters.reasons.counts(),
 		DuplicateBytes: x.counters.duplicate.Load(),
 		StreamedBytes:  x.counters.streamed.Load(),
 		NotKept:        x.disk.shortage(),
@@ -131,6 +135,7 @@ func (p *pull) status() Pull {
 // counters has what Status reports of the node's traffic since its start.
 type counters struct {
 	in, out        account
+	reasons        byReason
 	originRequests atomic.Int64
 	duplicate      atomic.Int64
 	clients        atomic.Int64

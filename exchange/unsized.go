@@ -100,7 +100,7 @@ func (x *Exchange) spool(ctx context.Context, p *pull, a swarm.FetchOrigin, body
 		return body, &storeError{err}
 	}
 	log.Infow("origin tells no length, reading the whole blob first", "blob", a.Digest, "origin", a.Origin.Registry)
-	n, err := x.fillSpool(ctx, p, f, body)
+	n, err := x.fillSpool(ctx, p, f, body, a.Why)
 	if err != nil {
 		_ = f.Close()
 		return body, err
@@ -112,7 +112,7 @@ func (x *Exchange) spool(ctx context.Context, p *pull, a swarm.FetchOrigin, body
 }
 
 // fillSpool copies a body to its end and returns its length. Errors of the file are *storeError.
-func (x *Exchange) fillSpool(ctx context.Context, p *pull, f io.Writer, body OriginBody) (n int64, err error) {
+func (x *Exchange) fillSpool(ctx context.Context, p *pull, f io.Writer, body OriginBody, why swarm.Reason) (n int64, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { _ = body.Close() })()
@@ -125,6 +125,7 @@ func (x *Exchange) fillSpool(ctx context.Context, p *pull, f io.Writer, body Ori
 		got, waited, err := pace.Read(ctx, p.users.class(), from, buf, x.cfg.Limits.Origin, x.cfg.Limits.Download)
 		timeout.extend(waited)
 		x.counters.in.origin.Add(int64(got))
+		x.counters.reasons.fetched[why].Add(int64(got))
 		p.bytesIn.origin.Add(int64(got))
 		if _, werr := f.Write(buf[:got]); werr != nil {
 			x.disk.failed(n, werr)

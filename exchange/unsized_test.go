@@ -70,7 +70,7 @@ func TestSpool(t *testing.T) {
 				x := &Exchange{cfg: Config{Limits: &pace.Limits{Origin: pace.New(row.limit)}}.withDefaults()}
 				p := newPull(digest.FromString("spooled"), nil)
 				began := time.Now()
-				n, err := x.fillSpool(t.Context(), p, f, OriginBody{ReadCloser: closeOnce(&body), Size: -1})
+				n, err := x.fillSpool(t.Context(), p, f, OriginBody{ReadCloser: closeOnce(&body), Size: -1}, swarm.FirstCopy)
 				took := time.Since(began)
 				if !errors.Is(err, row.err) || row.err == nil && n != int64(row.body.left) {
 					t.Errorf("%d bytes, %v", n, err)

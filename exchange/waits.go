@@ -45,7 +45,7 @@ func bookWait(d *Delivery, w pieceWait, supplier Supplier, originAsked *time.Tim
 		}
 	}
 	if lost != nil && (originAsked == nil || originAsked.Add(lossSpread).After(lost.at)) {
-		bookUntil(Supplier{fromNoAnswer, lost.id}, lost.at)
+		bookUntil(Supplier{Source: fromNoAnswer, Peer: lost.id}, lost.at)
 	}
 	if originAsked != nil && supplier.Source == fromOrigin {
 		bookUntil(Supplier{Source: fromPeers}, *originAsked)

@@ -17,15 +17,16 @@ import (
 )
 
 func (n *node) openExchange() (err error) {
-	var from exchange.Origin = exchangeOrigin{n.origin, n.cfg.Mirror.DefaultRegistry, n.files, n.manifestNames}
+	registries := exchangeOrigin{n.origin, n.cfg.Mirror.DefaultRegistry, n.files, n.manifestNames}
+	var from exchange.Origin = registries
 	if n.storage != nil {
 		from = n.storage.Origin(from) // the bucket first, then the registries
 	}
 	policy := swarm.DefaultConfig()
 	policy.WaitForPeers = n.cfg.Exchange.WaitForPeers
 	n.exchange, err = exchange.New(exchange.Config{
-		Swarm: policy,
-		Zone:  n.zone.Name, Seed: n.cfg.Seed, Transport: exchange.TCP{Listener: n.dataListener},
+		Swarm: policy, HeadBlob: registries.headBlob,
+		Zone: n.zone.Name, Seed: n.cfg.Seed, Transport: exchange.TCP{Listener: n.dataListener},
 		Plaintext: n.cfg.Exchange.DataPlaintext, Limits: n.limits, Seal: n.files.Seal,
 		Admit: n.gate.Admits, Evidence: n.evidence.Save, Traces: n.traces, Network: n.topology,
 	}, n.host, n.store, from, n.dht, n.gossip)
@@ -68,6 +69,15 @@ func (o exchangeOrigin) Blob(ctx context.Context, ref swarm.OriginRef, authoriza
 		return exchange.OriginBody{}, err
 	}
 	return exchange.OriginBody{ReadCloser: b, Size: b.Size, Offset: b.Offset, Ranged: b.Ranged}, nil
+}
+
+// headBlob asks a registry about a blob. It does nothing for files, whose URLs may be good for one request.
+func (o exchangeOrigin) headBlob(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest) error {
+	if files.IsRegistry(ref.Registry) {
+		return nil
+	}
+	_, err := o.client.HeadBlob(ctx, origin.BlobRequest{Ref: registryRef(ref), Digest: d, Authorization: authorization})
+	return err
 }
 
 func (o exchangeOrigin) Listed(registry string) bool {

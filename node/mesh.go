@@ -127,12 +127,13 @@ func (n *node) memberChanged(m gossip.Member) {
 func (n *node) setRelay(relay bool) {
 	n.exchange.SetMember(swarm.Member{
 		ID: swarm.PeerID(n.host.ID()), Zone: n.zone.Name, Seed: n.cfg.Seed, Relay: relay || n.cfg.Seed,
+		Unreachable: n.ownAddrs.Unreachable(),
 	}, "")
 }
 
 func (n *node) setMember(m topology.Member) {
 	n.exchange.SetMember(swarm.Member{
-		ID: swarm.PeerID(m.ID), Zone: m.Zone, Seed: m.Seed, Relay: m.Relay, RTT: m.Distance(),
+		ID: swarm.PeerID(m.ID), Zone: m.Zone, Seed: m.Seed, Relay: m.Relay, RTT: m.Distance(), Unreachable: m.Unreachable,
 	}, m.DataAddr)
 }
 

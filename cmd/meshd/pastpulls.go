@@ -82,6 +82,9 @@ func resultText(p *node.PastPull) string {
 	if p.Slow {
 		text += ", slow"
 	}
+	if p.SecondCopy != "" {
+		text += ", second copy (" + strings.ReplaceAll(singleLine(p.SecondCopy), "_", " ") + ")"
+	}
 	if cause := cmp.Or(p.Cause, p.Reason()); cause != "" {
 		text += ": " + singleLine(cause)
 	}

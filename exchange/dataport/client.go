@@ -17,8 +17,13 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// maxPeerConns is how many connections a node makes at most to the data port of one peer.
-const maxPeerConns = 8
+const (
+	// maxPeerConns is how many connections a node makes at most to the data port of one peer, besides
+	// lines. It needs only one kind for each peer.
+	maxPeerConns   = 8
+	idleTimeout    = time.Minute // after which it closes one
+	readBufferSize = 16 << 10
+)
 
 // errSignature is the error of a plaintext response without a valid signature.
 var errSignature = errors.New("plaintext response is not signed with the ticket: it may have been changed on the way")
@@ -27,8 +32,14 @@ var errSignature = errors.New("plaintext response is not signed with the ticket:
 // else over TLS. header has more headers for the request and may be nil. The caller closes the
 // body, or hands the answer to Discard.
 func (p *Port) Get(ctx context.Context, id peer.ID, path string, header http.Header) (*http.Response, error) {
+	return p.GetOn(ctx, id, 0, path, header)
+}
+
+// GetOn is Get on one of the lines to the peer, which the caller numbers from 1 to swarm.MaxLines.
+// With 0 the request has a connection for itself.
+func (p *Port) GetOn(ctx context.Context, id peer.ID, line int, path string, header http.Header) (*http.Response, error) {
 	if t, ok := p.ticket(ctx, id); ok {
-		resp, err := p.getPlain(ctx, id, path, header, t)
+		resp, err := p.getPlain(ctx, id, line, path, header, t)
 		if err != nil || !rejectsTicket(resp) {
 			return resp, err
 		}
@@ -36,22 +47,22 @@ func (p *Port) Get(ctx context.Context, id peer.ID, path string, header http.Hea
 		Discard(resp)
 		p.tickets.byPeer.Delete(id)
 		if t, ok = p.ticket(ctx, id); ok {
-			return p.getPlain(ctx, id, path, header, t)
+			return p.getPlain(ctx, id, line, path, header, t)
 		}
 	}
-	return p.do(ctx, "https", id, path, header, nil)
+	return p.do(ctx, "https", id, line, path, header, nil)
 }
 
 // Greet sends a request that costs the peer next to nothing: for a piece of an empty blob, which
 // nobody has. Afterwards there is a connection for the next request. Greet waits for at most
 // greetTimeout. It does nothing if a third member would have to keep the connection open.
-func (p *Port) Greet(ctx context.Context, id peer.ID) error {
+func (p *Port) Greet(ctx context.Context, id peer.ID, line int) error {
 	if p.isForwarded(id) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
-	resp, err := p.Get(ctx, id, wire.PiecePath(digest.SHA256.FromBytes(nil), 0), nil)
+	resp, err := p.GetOn(ctx, id, line, wire.PiecePath(digest.SHA256.FromBytes(nil), 0), nil)
 	if err == nil {
 		Discard(resp)
 	}
@@ -64,8 +75,8 @@ func rejectsTicket(resp *http.Response) bool {
 }
 
 // getPlain sends a request in plaintext and checks the signature of the piece that comes back.
-func (p *Port) getPlain(ctx context.Context, id peer.ID, path string, header http.Header, t wire.Ticket) (*http.Response, error) {
-	resp, err := p.do(ctx, "http", id, path, header, &t)
+func (p *Port) getPlain(ctx context.Context, id peer.ID, line int, path string, header http.Header, t wire.Ticket) (*http.Response, error) {
+	resp, err := p.do(ctx, "http", id, line, path, header, &t)
 	if err != nil || resp.StatusCode != http.StatusOK {
 		return resp, err
 	}
@@ -80,7 +91,7 @@ func (p *Port) getPlain(ctx context.Context, id peer.ID, path string, header htt
 	return resp, nil
 }
 
-func (p *Port) do(ctx context.Context, scheme string, id peer.ID, path string, header http.Header, t *wire.Ticket) (*http.Response, error) {
+func (p *Port) do(ctx context.Context, scheme string, id peer.ID, line int, path string, header http.Header, t *wire.Ticket) (*http.Response, error) {
 	var conn net.Conn
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { conn = i.Conn }})
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+urlHost(id)+path, nil)
@@ -91,6 +102,12 @@ func (p *Port) do(ctx context.Context, scheme string, id peer.ID, path string, h
 	req.Header["User-Agent"] = nil
 	if t != nil {
 		t.SignRequest(req.Header, swarm.PeerID(p.cfg.Host.ID()), path)
+	}
+	switch {
+	case line > 0 && t != nil:
+		return p.lines.roundTrip(req, lineKey{id, line, true}, p.dial)
+	case line > 0:
+		return p.lines.roundTrip(req, lineKey{id, line, false}, p.dialTLS)
 	}
 	resp, err := p.client.Do(req)
 	if err == nil {
@@ -117,8 +134,8 @@ func (p *Port) newClient() *http.Client {
 			DisableCompression:  true,
 			MaxIdleConnsPerHost: 4,
 			MaxConnsPerHost:     maxPeerConns,
-			IdleConnTimeout:     time.Minute,
-			ReadBufferSize:      16 << 10,
+			IdleConnTimeout:     idleTimeout,
+			ReadBufferSize:      readBufferSize,
 			TLSNextProto:        map[string]func(string, *tls.Conn) http.RoundTripper{},
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -17,7 +17,7 @@ const clockPath = "/clock"
 // result is exact to about a second.
 func (p *Port) Clock(ctx context.Context, id peer.ID) (ahead time.Duration, err error) {
 	sent := time.Now()
-	resp, err := p.do(ctx, "https", id, clockPath, nil, nil)
+	resp, err := p.do(ctx, "https", id, 0, clockPath, nil, nil)
 	if err != nil {
 		return 0, err
 	}

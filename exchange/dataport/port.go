@@ -88,6 +88,7 @@ type Port struct {
 	tickets  *tickets
 	limits   *connLimits
 	client   *http.Client
+	lines    lines
 	server   *http.Server
 	uploads  chan struct{} // a slot for each request that is being answered
 	handler  Handler
@@ -120,7 +121,10 @@ func New(cfg Config, h Handler) (*Port, error) {
 func (p *Port) Close() error { return p.server.Close() }
 
 // CloseIdle closes the connections to peers that carry no request.
-func (p *Port) CloseIdle() { p.client.CloseIdleConnections() }
+func (p *Port) CloseIdle() {
+	p.client.CloseIdleConnections()
+	p.lines.closeIdle()
+}
 
 // isMember reports whether a peer may use the data port: it is connected over libp2p, and
 // Config.Allowed accepts it.

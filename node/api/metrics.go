@@ -105,6 +105,9 @@ func (m scrape) bytes(s Status) {
 	m.bySource("meshd_bytes_out_total", "Bytes sent to peers, by their zone.", s.BytesOut)
 	m.counter("meshd_client_bytes_total", "Bytes sent to local clients.", s.ClientBytes)
 	m.counter("meshd_origin_requests_total", "Blob ranges requested from registries.", s.OriginRequests)
+	for reason, n := range s.OriginBytes {
+		m.counter("meshd_origin_bytes_total", "Bytes read from registries, by the reason why.", n, "reason", reason)
+	}
 	m.counter("meshd_duplicate_bytes_total", "Bytes received over the network and not used.", s.DuplicateBytes)
 	m.counter("meshd_prefetched_bytes_total", "Bytes of layers fetched before a client requested them.", s.PrefetchedBytes)
 	m.counter("meshd_prefetched_unused_bytes_total", "Prefetched bytes that the client did not request.", s.PrefetchedUnusedBytes)

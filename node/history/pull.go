@@ -44,6 +44,9 @@ type Pull struct {
 	Started time.Time        `json:"started"`
 	Seconds float64          `json:"seconds"`
 	BytesIn exchange.Sources `json:"bytes_in"` // what the client got, by where it came from
+	// SecondCopy says why this node has read bytes from the registry that may have left it before. Of
+	// several reasons it is the one for most bytes.
+	SecondCopy string `json:"second_copy,omitempty"`
 	// Waited says for whom the client waited longest.
 	Waited []Wait `json:"waited,omitempty"`
 	Slow   bool   `json:"slow,omitempty"`
@@ -118,6 +121,7 @@ type current struct {
 	content  bool          // layers or files were asked for, not only manifests
 	problems map[string]problem
 	waits    map[exchange.Supplier]time.Duration
+	again    map[string]int64 // bytes of second copies, by reason
 }
 
 // end adds a request that has ended to the pull.
@@ -139,6 +143,8 @@ func (c *current) end(o *outcome.Outcome, d *exchange.Delivery, began, now time.
 	}
 	c.waits[exchange.Supplier{Source: "origin"}] += opened.Sub(began) // the registry was asked until then
 	for s, n := range from {
+		c.addSecondCopy(s.SecondCopy, n.Bytes)
+		s.SecondCopy = ""
 		c.waits[s] += n.Waited
 		switch s.Source {
 		case "disk":
@@ -150,6 +156,19 @@ func (c *current) end(o *outcome.Outcome, d *exchange.Delivery, began, now time.
 		case "origin":
 			c.BytesIn.Origin += n.Bytes
 		}
+	}
+}
+
+// addSecondCopy counts bytes that were read from the registry again for a reason, unless that is "".
+func (c *current) addSecondCopy(reason string, bytes int64) {
+	if reason == "" {
+		return
+	}
+	if c.again == nil {
+		c.again = make(map[string]int64)
+	}
+	if c.again[reason] += bytes; c.again[reason] > c.again[c.SecondCopy] {
+		c.SecondCopy = reason
 	}
 }
 

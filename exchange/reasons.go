@@ -1,0 +1,50 @@
+package exchange
+
+import (
+	"sync/atomic"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// reasonNames says why a node has read from an origin, for logs, metrics and the list of pulls.
+var reasonNames = [...]string{
+	swarm.FirstCopy:     "first_copy",
+	swarm.NoRoom:        "no_room",
+	swarm.PeersLate:     "peers_late",
+	swarm.ReaderWaits:   "client_waits",
+	swarm.PeerTrickles:  "peer_trickles",
+	swarm.NothingComes:  "nothing_comes",
+	swarm.PeersSentJunk: "wrong_bytes",
+}
+
+// reasonProbe is the name for the bytes of swarm.ProbeOrigin.
+const reasonProbe = "probe"
+
+// byReason counts the bytes from origins.
+type byReason struct {
+	fetched [len(reasonNames)]atomic.Int64
+	probed  atomic.Int64
+}
+
+func (c *byReason) counts() map[string]int64 {
+	all := map[string]int64{reasonProbe: c.probed.Load()}
+	for why, name := range reasonNames {
+		all[name] = c.fetched[why].Load()
+	}
+	return all
+}
+
+// originSupplier returns the Supplier of the pieces that are read from the origin for a reason.
+func originSupplier(why swarm.Reason) Supplier {
+	if why == swarm.FirstCopy {
+		return Supplier{Source: fromOrigin}
+	}
+	return Supplier{Source: fromOrigin, SecondCopy: reasonNames[why]}
+}
+
+// logSecondCopy says, once for each blob and reason, that bytes may leave the origin a second time.
+func (p *pull) logSecondCopy(a swarm.FetchOrigin) {
+	if bit := uint32(1) << a.Why; a.Why != swarm.FirstCopy && p.loggedReasons.Or(bit)&bit == 0 {
+		log.Infow("reading a second copy from the origin", "blob", a.Digest, "origin", a.Origin.Registry, "reason", reasonNames[a.Why])
+	}
+}
