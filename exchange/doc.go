@@ -58,6 +58,8 @@
 //	todisk.go       Fetch: onto the disk, without a reader
 //	prefetch.go     Prefetch: onto the disk, for a client that is expected soon
 //	origins.go      where a pull's blob can be read, and which origin is to blame
+//	probe.go        measure how far an origin is, and how fast it sends
+//	reasons.go      why bytes were read from an origin
 //	unsized.go      an origin that does not tell a blob's size
 //	partials.go     share incomplete blobs that no client wants
 //	window.go       the disk refuses a blob: its pieces go through memory to the readers

@@ -41,8 +41,9 @@
 // pipes out of and into each zone, pipes between pairs of zones, and the registry's egress. They
 // share the links max-min fairly at every moment. A flow is also limited to one TCP window for
 // each round trip, and slows down with packet loss. Slow start is a delay before the transfer
-// (vnet.Conn.SlowStart); it returns after a second of idle time, as in Linux. The first request to
-// a peer waits for TCP and TLS, the first to the registry for its challenge and token as well.
+// (vnet.Conn.SlowStart); it returns after a second of idle time, as in Linux. The first request on
+// a connection waits for TCP and TLS, the first to the registry for its challenge and token as well.
+// Requests on one connection to another zone are answered in order.
 // The way to a registry in another zone includes the round trip between the two zones.
 //
 // Control messages take half a round trip and the time of handling. Between two nodes they arrive
@@ -54,7 +55,7 @@
 // A node knows its zone, all seeds and relays, and some contacts in other zones; in a small mesh
 // all nodes know each other. A killed node resets its connections, unless it dies silently; a
 // stopped one keeps them. A zone that is cut off loses its connections after some silence. The
-// client reads each layer in order, as fast as it arrives.
+// client reads each layer in order, as fast as it arrives, and its node fetches the next ones ahead.
 //
 // If the scenario has processors, they are one more link, which all transfers cross. A host that
 // waits for a processor handles its events late, and then all at once (turns.go).

@@ -32,8 +32,8 @@ func (e *InvariantError) Error() string {
 //     stored or its first block has arrived.
 //   - At most two requests for a piece are under way at a time, to different peers. The second is
 //     at least swarm.Config.HedgeFloor later than the first. A stored piece is not requested.
-//   - At most maxRequests pieces of a blob are requested at a time, and at most PlacesPerPeer from
-//     one peer.
+//   - At most maxRequests pieces of a blob are requested at a time, and no more from one peer than
+//     it has places or room on its lines.
 //   - Requests of a host to the registry for the same blob do not overlap, unless one has been
 //     under way for swarm.CrawlTime: a new connection may replace one that crawls.
 //   - Actions only name peers that the driver or a message has named, and blobs that exist.

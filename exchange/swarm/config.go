@@ -41,7 +41,8 @@ type Config struct {
 	// UploadSlots is how many pieces this node may send at a time to peers of its own zone, and
 	// FarSlots how many to peers of other zones. UploadQueue and ImportQueue are how many requests
 	// from its own zone and from other zones may wait for that. Pieces of up to smallPiece bytes do
-	// not count, and uploads that may hang leave room for others: see uploads.hasSlot.
+	// not count, and uploads that may hang leave room for others: see uploads.hasSlot. More go to a
+	// zone whose path has room for them.
 	UploadSlots, FarSlots, UploadQueue, ImportQueue int
 
 	// AskAll is the number of members up to which a node that wants a blob greets all of them. In a

@@ -35,6 +35,7 @@
 //   - verifies each piece against its attested hash before PieceArrived,
 //   - has stored a piece before it reports it,
 //   - reports the progress of pieces that take long,
+//   - answers each ProbeOrigin,
 //   - sends HostMeasured while blobs are wanted, if the host may be busy or limited.
 //
 // # Where to find what
@@ -52,7 +53,9 @@
 //	have.go                exchanging with them who has which piece
 //	claim.go, lease.go     the leases that we ask for before we read or import, and those that we grant
 //	arbiter.go             which node grants leases
-//	origin.go              who reads which part of a blob from the origin
+//	readers.go             which nodes read a blob from the origin
+//	origin.go              which part of it this node reads
+//	path.go                the round trip and the rate of each path, and how much may be under way on it
 //	passing.go             passing a piece on while it arrives
 //	request.go             which piece is requested from which peer of our zone
 //	places.go              how many requests a peer gets at a time, and for which images
@@ -64,15 +67,18 @@
 //	message.go, config.go  what nodes say to each other; settings and constants
 //	piecetable.go          which pieces we and our neighbours have
 //	import.go, zone.go     bringing pieces into our zone from other zones
+//	lines.go               the connections to a peer of another zone
+//	distance.go            how far an origin is from each zone
 //	rendezvous.go          the members of a swarm that an arbiter names to others
 //	speed.go               measuring how fast bytes come, and how long a transfer will still take
 //	estimate.go            the rule for all that is slow: if another source would be sooner, ask it too
 //	price.go               when the origin may be asked for what peers are to bring
-//	overtake.go            the requests to the origin that follow
+//	evidence.go            whether the origin would add anything to that
+//	overtake.go            the gate for such second reads, and their requests
 //	originspeed.go         how fast the origin would send to this node
 //	silent.go              peers that send nothing
 //	awaitreader.go         waiting for the node that reads a blob whose size the origin does not tell
-//	lanes.go               more connections to an origin that limits the speed of each
+//	connections.go         how many connections to an origin are worth while
 //	stream.go              blobs for which the store has no room
 //	member.go              the nodes we know, and what follows when one is lost
 //	standing.go            how we treat a peer: usable, slow, paused, distrusted or isolated
@@ -109,7 +115,8 @@
 //	becomeHeld        idle, partial                  held        Held, with all pieces
 //	becomePartial     idle                           partial     Held, with some pieces
 //	becomeIdle        sizing to verifying            idle        giveUp: OpenFailed, Unwanted, no reader, no source,
-//	                                                             or content that is corrupt or of another size
+//	                                                             content that is corrupt or of another size,
+//	                                                             or a seed has read all that other zones need
 //	becomeIdle        partial, held                  idle        Dropped
 //	becomeIdle        held                           idle        Wanted, since the store has lost it
 //
@@ -131,16 +138,21 @@
 // not answer is replaced by the next in rank, and holders tell the new one what they hold before
 // others may ask it (handover). Arbiters also answer Join with members of the swarm.
 //
-// Origin. The seeds share the stripes of a blob by rendezvous hashing. Each reads its own in
-// order and then, from the end, those of slower seeds. Without a willing seed the nodes that want
-// the blob do the same. A node without progress asks its neighbours for a sign of life and
-// ignores the silent ones; as a last resort it reads without a lease.
+// Origin. The seeds that are nearest to it share the stripes of a blob by rendezvous hashing. Each
+// reads its own in order and then, from the end, those of slower seeds. A seed imports nothing that
+// its zone does not want. Without a willing seed the nodes that want the blob read in the same way. A
+// node without progress has the hosts checked for which it waits. Later it asks its neighbours for a
+// sign of life and ignores the silent ones; as a last resort it reads without a lease.
+//
+// Paths. A node knows the least round trip and the best recent rate of each near peer, other zone
+// and registry, across blobs. Their product sets how much it requests and sends at a time.
 //
 // Slow sources. Each transfer has a speed, which falls while nothing comes. If another source would
 // clearly bring a piece sooner, it is asked too: another peer, a new connection to the origin, or
 // the origin in place of peers. The last has a price. Nodes tell each other how fast the origin
 // sends to them, and a node waits until its readers are later than they would be without the mesh.
-// With Config.WaitForPeers it waits even then. The nodes of a crowd begin one by one, and each
+// With Config.WaitForPeers it waits even then, and so it does unless a probe shows that the origin
+// would add to what peers bring. The nodes of a crowd begin one by one, and each
 // counts on its share only.
 //
 // Within a zone. A node chooses its least busy neighbour and requests the rarest piece that this
@@ -164,8 +176,8 @@
 // the nodes that want the blob. They know each other. The pipes between zones may be the
 // bottleneck, so a piece leaves a zone only once if possible. Each piece has an order of zones:
 // the first takes it from where it is, and the others from zones that got it, but never from the
-// zone that has most pieces, where all would wait. A window for each zone allows no more imports
-// than its pipe brings in a short time (type imports).
+// zone that has most pieces, where all would wait. That detour is not worth its round trips for the
+// last pieces, or by a zone that sends slowly (type imports).
 //
 // Neighbours. In a small mesh (Config.AskAll) a node that wants a blob greets all others. In a
 // larger one it chooses half of its neighbours at random from the members that arbiters name; the

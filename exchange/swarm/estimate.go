@@ -11,7 +11,7 @@ import (
 // missing bytes at its present speed (transfer.remaining). That is compared with
 //
 //	another peer      askSecondPeer     the time that pieces usually take, with the queue before them
-//	the origin        overtake          the time at our share of its speed, once its price is paid
+//	the origin        secondRead        the time at our share of its speed, once its price is paid
 //	a new connection  replaceCrawling   the time at the speed that connections to the origin usually have
 //
 // A peer that trickles while another source is fast is distrusted (judgeTricklers).

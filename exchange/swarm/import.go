@@ -27,8 +27,8 @@ func (im *imports) resize() { im.sources, im.waiting = nil, 0 }
 // that come over fast connections, and ends with all others.
 //
 // The pipes between zones may be the bottleneck. So a piece leaves a zone only once if possible
-// (mayLeave). And for each zone a window allows no more imports at a time than its pipe brings in
-// a short time: a piece that is complete soon is passed on soon, and with many at a time all would
+// (mayLeave). And the window of the path from each zone allows no more imports at a time than keep
+// it full: a piece that is complete soon is passed on soon, and with many at a time all would
 // be late.
 func (im *imports) claimPieces() {
 	b := im.b
@@ -225,11 +225,12 @@ func (im *imports) sourceFor(p PieceIndex) *source {
 	return best
 }
 
-// mayLeave reports whether a piece may now leave another zone for ours. If several zones have it,
-// it is not taken from the zone that has most pieces, unless that zone is twice as fast: otherwise
-// all zones would wait for the same uplink. If only one zone has it, rendezvous hashing chooses
-// which of the other zones takes it first, and the rest get it from there. But nobody waits for a
-// zone that has made no progress for zoneStall or is far behind ours.
+// mayLeave reports whether a piece may now leave another zone for ours. If several zones have it, it
+// is not taken from one that lags, nor from the zone that has most pieces if another matches that:
+// otherwise all zones would wait for the same uplink. If only one zone has it, rendezvous hashing
+// chooses which of the other zones takes it first, and the rest get it from there. But nobody waits
+// for a zone that is a poor source, has made no progress for zoneStall or is far behind ours, or if
+// the detour takes longer than all that is missing.
 func (im *imports) mayLeave(p PieceIndex, from *source) bool {
 	alone := true
 	for _, s := range im.sources {

@@ -8,7 +8,8 @@ import "slices"
 // peer's upload slots do the same (upload.counts).
 
 const (
-	// maxPlaces is how many requests there may be at one peer. The driver has as many connections.
+	// maxPlaces is how many requests there may be at a peer of our zone. The driver has as many
+	// connections.
 	maxPlaces = 8
 	// maxFollowed is how many of them may be for pieces that are still arriving there.
 	maxFollowed = maxPlaces - 2

@@ -8,7 +8,7 @@ import (
 // The origin has a price: each byte should leave it once, so this node first waits for peers. But a
 // client that does not use the mesh must never be much better off. The price is paid when our
 // readers have got less than the origin would have sent them, by more than they can spare.
-// estimate.go says what is read then.
+// overtake.go says what is read then.
 
 // price is how long the readers of a blob have waited.
 type price struct {

@@ -7,6 +7,8 @@ import (
 
 // This file deals with peers that send nothing; estimate.go deals with those that are slow.
 //
+//   - checkAwaited: a peer for which we wait has sent nothing for checkTime. The driver finds out
+//     whether its host is gone.
 //   - failUnanswered: a request got no byte although even the longest queue would have passed. The
 //     peer counts as slow until it sends a piece. After two or three such requests it is distrusted.
 //   - probe: nothing at all came for probeTime. The neighbours are asked for a sign of life,
