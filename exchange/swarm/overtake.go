@@ -33,7 +33,7 @@ func (o *originReads) secondRead() (why Reason, p PieceIndex, ok bool) {
 	if o.isSooner(pr.paidByReader()) && o.b.pieces[pr.awaited].fetch == 0 && o.countActive() <= lateFetches {
 		return ReaderWaits, pr.awaited, o.gains()
 	}
-	return PeersLate, 0, pr.isPaid() && o.gains()
+	return PeersLate, 0, pr.isPaid() && o.anyLate() && o.gains()
 }
 
 // overtake reads from the origin what secondRead allows.
@@ -87,20 +87,37 @@ func (o *originReads) readLate() {
 	}
 	o.claimLate(room)
 	room -= busy
-	all := timeFor(int64(b.missing)*b.layout.PieceSize, o.rate())
-	late := func(p PieceIndex) bool {
-		if !b.wants(p) || b.pieces[p].fetch != 0 {
-			return false
-		}
-		d := b.fromPeers(p) // a piece that is on its way has time until all others are here
-		return o.isSooner(d) && (!b.underWay(p) || d > all || b.isAwaited(p))
-	}
+	late := o.isLate()
 	for p := b.firstAwaited(); int(p) < len(b.pieces) && room > 0 && len(o.fetches) < lateFetches; p++ {
 		if n := b.runFrom(p, room, late); n > 0 {
 			o.fetchRun(p, n, PeersLate)
 			room -= n
 		}
 	}
+}
+
+// isLate returns a function that reports whether the origin would clearly bring a piece sooner than peers.
+func (o *originReads) isLate() func(PieceIndex) bool {
+	b := o.b
+	all := timeFor(int64(b.missing)*b.layout.PieceSize, o.rate())
+	return func(p PieceIndex) bool {
+		if !b.wants(p) || b.pieces[p].fetch != 0 {
+			return false
+		}
+		d := b.fromPeers(p) // a piece that is on its way has time until all others are here
+		return o.isSooner(d) && (!b.underWay(p) || d > all || b.isAwaited(p))
+	}
+}
+
+// anyLate reports whether readLate would find a piece to claim or to read.
+func (o *originReads) anyLate() bool {
+	b, late := o.b, o.isLate()
+	for p := b.firstAwaited(); int(p) < len(b.pieces); p++ {
+		if b.wants(p) && !b.underWay(p) && !b.avail.near.Has(p) && b.claims.ofPiece(p).open(o.now) || late(p) {
+			return true
+		}
+	}
+	return false
 }
 
 // claimLate claims up to room pieces that nobody in our zone has, to read them from the origin.
