@@ -21,6 +21,8 @@ const (
 	connectionWindow = 3 << 20
 	// A trial lasts for trialTrips round trips and trialBytes bytes, but at most for maxTrialTime.
 	trialTrips, trialBytes, maxTrialTime = 16, 64 << 20, 3 * time.Second
+	// trialGain is by how much twice as many connections have to raise the rate.
+	trialGain = 1.4
 	// calmTime is how long no trial follows one that brought nothing, or an origin's request to slow down.
 	calmTime = time.Minute
 )
@@ -47,11 +49,14 @@ func (c *connections) try(now Time, p *path, open int) {
 		return
 	}
 	rate := float64(bytes) / lasted.Seconds()
-	if c.before > 0 && rate < 1.4*c.before || open >= maxParallelFetches {
-		*c = connections{tried: min(c.tried, max(c.tried/2, open/maxParallelFetches*open)), calmUntil: now.Add(calmTime)}
-		return
+	switch {
+	case rate < trialGain*c.before:
+		*c = connections{tried: c.tried / 2, calmUntil: now.Add(calmTime)}
+	case open >= maxParallelFetches:
+		*c = connections{tried: c.tried, calmUntil: now.Add(calmTime)}
+	default:
+		*c = connections{tried: 2 * open, before: rate}
 	}
-	*c = connections{tried: 2 * open, before: rate}
 }
 
 // pause is called when the last request has ended. The next measurement begins anew.

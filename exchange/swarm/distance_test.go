@@ -75,3 +75,16 @@ func TestReachableNodeReads(t *testing.T) {
 		t.Errorf("the reachable node read %d of %d bytes", got, net.Size)
 	}
 }
+
+// The nearest seed accepts a request and never gets an answer from the origin. A preheat, for which no
+// client waits, then gets all stripes that the seed has not leased from the seed of its own zone.
+func TestFarSeedStepsIn(t *testing.T) {
+	net := swarmtest.New(256 * mib)
+	nearest, own := net.Add("a", true), net.Add("b", true)
+	nearest.OriginRTT, nearest.OriginRate, own.OriginRTT = time.Millisecond, 1, 31*time.Millisecond
+	own.Preheat(net.Size)
+	net.Run(10 * time.Second)
+	if own.FromOrigin < net.Size/2 {
+		t.Errorf("after 10 s the far seed has read %d of %d bytes", own.FromOrigin, net.Size)
+	}
+}

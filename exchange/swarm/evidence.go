@@ -16,6 +16,7 @@ type evidence struct {
 	gains  bool
 	until  Time    // the verdict holds until then
 	inflow float64 // and while peers bring about so many bytes a second
+	since  Time    // verdicts of neighbours have held without a pause since then
 
 	probeUntil Time          // a probe is under way, here or at a neighbour, and is waited for until then
 	rtt        time.Duration // of the last probe
@@ -45,6 +46,8 @@ func (o *originReads) gains() bool {
 	switch {
 	case o.now.Sub(s.debt.inflow.updated) > pause, inflow < SlowRate/2 && s.debt.waited > fullSpan:
 		return true // the link is idle
+	case o.awaitsStuckReader():
+		return true
 	case s.reading(o.now) && s.own.at(o.now) > inflow/2:
 		return true // this node sees it for itself
 	case o.now < ev.probeUntil:
@@ -60,6 +63,14 @@ func (o *originReads) gains() bool {
 	ev.spent += bytes
 	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*bytes, inflow), MaxVerdictTime)})
 	return false
+}
+
+// awaitsStuckReader reports whether no neighbour has the piece for which a client waits, and nothing
+// comes of the blob. The client would then get at least a share of the link from the origin.
+func (o *originReads) awaitsStuckReader() bool {
+	b := o.b
+	p := b.firstAwaited()
+	return int(p) < len(b.pieces) && b.needsOrigin(p) && o.now.Sub(max(b.price.heardAt, b.wantedAt)) > stillTime+o.busyTime()
 }
 
 // inflow returns how many bytes a second peers bring of the blobs of an origin. What other nodes are
@@ -112,7 +123,9 @@ func (o *originReads) handleProbe(e OriginProbed) {
 
 // tell notes that a probe begins, or its verdict, and tells that to the nodes of our zone.
 func (o *originReads) tell(verdict Probe) {
-	o.speed().evidence.adopt(o.now, verdict)
+	ev := &o.speed().evidence
+	ev.since = o.now
+	ev.note(o.now, verdict)
 	o.tellWanting(func(n *neighbour) Message {
 		if verdict.Digest = n.b.digest; n.near {
 			return verdict
@@ -121,12 +134,24 @@ func (o *originReads) tell(verdict Probe) {
 	})
 }
 
+// adopt notes what a neighbour tells. So that a liar cannot make this node wait for ever, neighbours hold
+// it back for at most MaxVerdictTime in a row, and not against evidence of a gain.
 func (ev *evidence) adopt(now Time, v Probe) {
+	if now > max(ev.until, ev.probeUntil).Add(pause) {
+		ev.since = now
+	}
+	v.Holds = min(v.Holds, ev.since.Add(MaxVerdictTime).Sub(now))
+	if v.Holds > 0 && (!ev.gains || now >= ev.until) {
+		ev.note(now, v)
+	}
+}
+
+func (ev *evidence) note(now Time, v Probe) {
 	if v.Begins {
-		ev.probeUntil = now.Add(min(v.Holds, MaxVerdictTime))
+		ev.probeUntil = now.Add(v.Holds)
 		return
 	}
-	ev.gains, ev.until, ev.inflow, ev.probeUntil = v.Gains, now.Add(min(v.Holds, MaxVerdictTime)), float64(v.Inflow), 0
+	ev.gains, ev.until, ev.inflow, ev.probeUntil = v.Gains, now.Add(v.Holds), float64(v.Inflow), 0
 }
 
 // refutes reports whether a probe has shown that the origin adds nothing, or may be about to.

@@ -33,6 +33,7 @@ func (im *imports) resize() { im.sources, im.waiting = nil, 0 }
 func (im *imports) claimPieces() {
 	b := im.b
 	if !b.shares() || b.readsOnly {
+		im.waiting, im.starvedAt = 0, 0
 		return
 	}
 	room := MaxImports - im.requestClaimed()

@@ -20,6 +20,7 @@ type originReads struct {
 	refuseUntil Time // this seed refuses AskSeed for the blob until then
 
 	bypass  bool          // read without a lease, as a last resort
+	stepsIn bool          // read although others are better placed: see group
 	awaited awaitedReader // unknown size: the node that reads it while we wait
 }
 
@@ -53,7 +54,7 @@ func (f *fetch) ended() bool { return f.count > 0 && f.left() <= 0 && !f.shorten
 // reset begins a session that reads from ref, and forgets the failures of earlier ones.
 func (o *originReads) reset(ref OriginRef) {
 	o.ref, o.dead, o.tries, o.notBefore, o.outageUntil = ref, false, 0, 0, 0
-	o.bypass, o.awaited = false, awaitedReader{}
+	o.bypass, o.stepsIn, o.awaited = false, false, awaitedReader{}
 }
 
 // replaceDead goes on with another origin if there is none yet or it failed for good.

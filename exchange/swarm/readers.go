@@ -18,7 +18,7 @@ func (o *originReads) candidates() []*member {
 			all = append(all, n.peer)
 		}
 	}
-	if slices.ContainsFunc(all, func(m *member) bool { return !m.Unreachable }) {
+	if !o.stepsIn && slices.ContainsFunc(all, func(m *member) bool { return !m.Unreachable }) {
 		return slices.DeleteFunc(all, func(m *member) bool { return m.Unreachable })
 	}
 	return all
@@ -26,10 +26,10 @@ func (o *originReads) candidates() []*member {
 
 // group returns the nodes that share the reading of a blob from the origin: the candidates that are
 // nearest to it. in reports whether this node is one of them. It is not while it finds that out, or if
-// it is outpaced.
+// it is outpaced. But it steps in if those that are better placed bring nothing.
 func (o *originReads) group() (group []*member, in bool) {
 	group = o.candidates()
-	if in = slices.Contains(group, o.me); !in || !slices.ContainsFunc(group, o.isFar) {
+	if in = slices.Contains(group, o.me); !in || o.stepsIn || !slices.ContainsFunc(group, o.isFar) {
 		return group, in
 	}
 	o.b.measureDistance(o.ref, group)
@@ -73,8 +73,12 @@ func (o *originReads) outpaced(group []*member) bool {
 }
 
 // standBack leaves the origin to the others of the group. This node gives back its leases, and stops
-// its requests if they would take long.
+// its requests if it is outpaced.
 func (o *originReads) standBack(group []*member) {
+	if o.now.Sub(o.b.progressAt) > probeTime+o.busyTime() && len(o.b.requests.all) == 0 && !o.b.offered() && !o.b.satisfied() {
+		o.stepsIn = true
+		return
+	}
 	leased := func(f *fetch) bool { return f.why == FirstCopy }
 	if o.noRange || o.b.size < 0 || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
 		return

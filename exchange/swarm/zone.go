@@ -95,46 +95,52 @@ func (s *source) add(n *neighbour) {
 // window of a path. Each may take what is free, and one that is not behind others gets its share in
 // any case. If the window is too small to share, the blobs of an image take turns with one piece.
 func (im *imports) countActive() {
+	all, piece := im.survey(), im.b.layout.PieceSize
+	im.missing = all.missing
 	for _, s := range im.sources {
 		s.active = 0
-	}
-	for _, r := range im.b.requests.all {
-		for _, s := range im.sources {
-			if s.path == r.passage.path {
+		for _, r := range im.b.requests.all {
+			if r.passage.path == s.path {
 				s.active++
 			}
 		}
+		window, used := im.window(s.path), s.path.underWay+all.claimed
+		share := int(window/piece) / all.blobs
+		if all.ourTurn && (!all.imageBusy || used == 0) {
+			share = max(share, 1)
+		}
+		if s.limit = s.active + int((window-used)/piece); !im.b.behind {
+			s.limit = max(s.limit, share-im.waiting)
+		}
 	}
-	var claimed int64
-	im.missing = 0
-	blobs, first, alone := 1, true, true
+}
+
+// importSurvey is what all blobs together need from other zones, as one of them sees it.
+type importSurvey struct {
+	missing, claimed int64 // bytes; the claimed ones are not requested yet
+	blobs            int   // that share the windows, this one included
+	imageBusy        bool  // another blob of its image imports
+	ourTurn          bool  // none of those has waited longer for room
+}
+
+func (im *imports) survey() importSurvey {
+	all := importSurvey{blobs: 1, ourTurn: true}
 	for _, b := range im.scheduled {
-		im.missing += int64(b.missing) * b.layout.PieceSize
-		claimed += int64(b.imports.waiting) * b.layout.PieceSize
-		if b == im.b || b.behind {
+		if !b.state.fetches() {
 			continue
 		}
-		busy := b.requests.far+b.imports.waiting > 0
-		if busy || b.imports.starvedAt != 0 {
-			blobs++
+		all.missing += int64(b.missing) * b.layout.PieceSize
+		all.claimed += int64(b.imports.waiting) * b.layout.PieceSize
+		busy, starvedAt := b.requests.far+b.imports.waiting > 0, b.imports.starvedAt
+		if b == im.b || b.behind || !busy && starvedAt == 0 {
+			continue
 		}
-		waitsLonger := b.imports.starvedAt != 0 && (im.starvedAt == 0 || b.imports.starvedAt < im.starvedAt)
-		if b.state.fetches() && sameImage(b, im.b) {
-			first, alone = first && !waitsLonger, alone && !busy
-		}
-	}
-	piece := im.b.layout.PieceSize
-	for _, s := range im.sources {
-		window := im.window(s.path)
-		s.limit = s.active + int((window-s.path.underWay-claimed)/piece)
-		least := 0
-		if first && (alone || s.path.underWay+claimed == 0) {
-			least = 1
-		}
-		if !im.b.behind {
-			s.limit = max(s.limit, max(int(window/piece)/blobs, least)-im.waiting)
+		if all.blobs++; sameImage(b, im.b) {
+			all.imageBusy = all.imageBusy || busy
+			all.ourTurn = all.ourTurn && (starvedAt == 0 || im.starvedAt != 0 && im.starvedAt <= starvedAt)
 		}
 	}
+	return all
 }
 
 // window returns how many bytes this node may have under way from another zone. The importers of a

@@ -259,7 +259,7 @@ func (nd *Node) probeOrigin(a swarm.ProbeOrigin) {
 		o.Sent += a.Bytes
 		nd.FromOrigin += a.Bytes
 	}
-	n.after(n.LatencyBetweenZones+result.Took, func() { nd.Step(result) })
+	n.after(max(2*nd.OriginRTT, n.LatencyBetweenZones)+result.Took, func() { nd.Step(result) })
 }
 
 // readUnsized reads a blob of unknown size to its end before it reports anything. left is the
