@@ -9,7 +9,7 @@ import (
 )
 
 // Zones a, b and c have a seed each, and d has none. A host pulls in one of them. The table says what
-// each seed gets, as a copy from the origin (o), one from another zone (z), or nothing (-).
+// each seed gets, as a copy from the origin (o), one from peers (z), or nothing (-).
 func TestWhichSeedReads(t *testing.T) {
 	const near, far = time.Millisecond, 31 * time.Millisecond
 	for _, tt := range []struct {
@@ -37,7 +37,7 @@ func TestWhichSeedReads(t *testing.T) {
 			net.Run(2 * time.Minute)
 			got := ""
 			for _, seed := range net.Nodes()[:3] {
-				switch [2]int64{seed.FromOrigin, seed.FromOtherZones} {
+				switch [2]int64{seed.FromOrigin, seed.FromOtherZones + seed.FromZone} {
 				case [2]int64{net.Size, 0}:
 					got += "o"
 				case [2]int64{0, net.Size}:
