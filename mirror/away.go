@@ -66,7 +66,7 @@ func notShared(err error) error {
 // shared returns the manifest that a public tag names. It uses the answer of a trusted node that
 // has asked the registry within Config.TagShare. ok is false if this node has to ask the registry.
 func (m *manifests) shared(ctx context.Context, q manifestQuery) (doc document, ok bool) {
-	if m.tagShare <= 0 || q.auth != "" || m.peers == nil || !m.peers.AnyConnected(ctx) {
+	if m.tagShare <= 0 || q.now || q.auth != "" || m.peers == nil || !m.peers.AnyConnected(ctx) {
 		return document{}, false
 	}
 	tag, err := m.peers.Tag(ctx, q.ref, q.reference, m.tagShare)

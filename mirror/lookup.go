@@ -23,10 +23,19 @@ func (m *Mirror) Manifest(ctx context.Context, ref Ref, d digest.Digest, authori
 
 // Digest returns the digest of the manifest that a tag names, as a client learns it by a HEAD.
 func (m *Mirror) Digest(ctx context.Context, ref Ref, tag, authorization string) (digest.Digest, error) {
+	return m.digest(ctx, ref, tag, authorization, false)
+}
+
+// DigestNow is like Digest, but asks the registry whatever Config.TagTTL and Config.TagShare allow.
+func (m *Mirror) DigestNow(ctx context.Context, ref Ref, tag, authorization string) (digest.Digest, error) {
+	return m.digest(ctx, ref, tag, authorization, true)
+}
+
+func (m *Mirror) digest(ctx context.Context, ref Ref, tag, authorization string, now bool) (digest.Digest, error) {
 	if !tagName.MatchString(tag) {
 		return "", fmt.Errorf("tag %.200q of %s: %w", tag, ref, errTag)
 	}
-	doc, err := m.lookUp(ctx, manifestQuery{caller: caller{ref, authorization}, reference: tag, head: true, final404: true})
+	doc, err := m.lookUp(ctx, manifestQuery{caller: caller{ref, authorization}, reference: tag, head: true, now: now, final404: true})
 	return doc.digest, err
 }
 

@@ -3,6 +3,7 @@ package mirror
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 )
@@ -39,5 +40,19 @@ func TestLookupOfPrivateManifestNeedsLogin(t *testing.T) {
 	}
 	if _, _, err := w.Manifest(t.Context(), ref, img.manifest, ""); !refused(err) {
 		t.Errorf("manifest without the login: %v", err)
+	}
+}
+
+func TestDigestNowIgnoresTagTTL(t *testing.T) {
+	w := newWorld(t, Config{TagTTL: time.Hour})
+	repo, ref := w.origin.repo("h.example", "app"), Ref{Registry: "h.example", Repository: "app"}
+	w.addImage(repo, "v1", 100)
+	wantStatus(t, w.do("GET", "/v2/h.example/app/manifests/v1"), 200)
+	pushed := w.addImage(repo, "v1", 200)
+	if d, err := w.DigestNow(t.Context(), ref, "v1", ""); err != nil || d != pushed.manifest {
+		t.Errorf("%s, %v", d, err)
+	}
+	if d, err := w.Digest(t.Context(), ref, "v1", ""); err != nil || d != pushed.manifest {
+		t.Errorf("afterwards: %s, %v", d, err)
 	}
 }

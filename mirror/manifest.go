@@ -50,6 +50,7 @@ type manifestQuery struct {
 	digest    digest.Digest // "" if the reference is a tag
 	accept    string
 	head      bool
+	now       bool   // for a tag: neither tagTTL nor tagShare applies
 	final404  bool   // see origin.Request
 	pushes    uint64 // manifests.pushes when the query was put to the registry
 }
@@ -163,7 +164,7 @@ func (m *manifests) renew(ctx context.Context, c caller, d digest.Digest) {
 // last manifest serves clients that may read it.
 func (m *manifests) byTag(ctx context.Context, q manifestQuery) (document, error) {
 	last, doc, ok := m.lastOfTag(q)
-	if ok && time.Since(last.At) < m.tagTTL && m.tags.sameAnswer(q, last, doc) {
+	if ok && !q.now && time.Since(last.At) < m.tagTTL && m.tags.sameAnswer(q, last, doc) {
 		if g, fresh := m.access.freshGrant(q.caller, doc.digest); fresh {
 			m.stats.add(&m.stats.TagHits, 1)
 			m.access.addParts(q.caller, g.at, doc)
