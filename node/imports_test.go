@@ -32,7 +32,7 @@ var allowed = map[string][]string{
 		"seed/preheat", "seed/storage", "dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store",
 	},
 	"node/doctor": {
-		"node/bootstrap", "node/config", "node/p2p", "node/reach", "node/topology", "node/trust", "node/zonesource", "seed/origin", "seed/storage", "exchange", "exchange/store",
+		"node/bootstrap", "node/config", "node/p2p", "node/reach", "node/topology", "node/trust", "node/zonesource", "seed/origin", "seed/storage", "seed/unpack", "exchange", "exchange/store",
 	},
 	"node/config": {
 		"node/bootstrap", "node/p2p", "node/topology", "node/zonesource", "mirror/proxy", "seed/file", "seed/notify",
@@ -72,7 +72,7 @@ var allowed = map[string][]string{
 	"seed/harbor":              {"seed/notify", "seed/preheat"},
 	"seed/keep":                {"seed/preheat"},
 	"seed/notify":              {"seed/preheat"},
-	"seed/preheat":             {"exchange/swarm", "exchange/wire", "seed/platform"},
+	"seed/preheat":             {"exchange/swarm", "exchange/wire", "seed/platform", "seed/unpack"},
 	"seed/platform":            {},
 	"seed/unpack":              {},
 	"dht":                      {},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -33,7 +34,7 @@ func (n *node) openPreheat() (err error) {
 	c := n.cfg.Preheat
 	var runtime preheat.Runtime
 	if c.RuntimeSocket != "" {
-		runtime = unpack.New(c.RuntimeSocket)
+		runtime = n.openRuntime()
 	}
 	self := preheat.Member{ID: n.host.ID(), Name: firstIP(n.host.Addrs()), Zone: n.zone.Name, Seed: n.cfg.Seed}
 	n.preheat, err = preheat.New(preheat.Config{
@@ -42,9 +43,10 @@ func (n *node) openPreheat() (err error) {
 		Members: n.preheatMembers,
 		Settled: n.meshSearched,
 		Runtime: runtime,
+		Turn:    func(ctx context.Context, image string) func() { return n.keeper.Turn(ctx, image) },
 	}, n.host,
-		modelOrigin{preheatOrigin{n.origin, n.cfg.Mirror.DefaultRegistry, n.mirror, n.tags}, n.hub, n.hubAuthorization, manifests{n.store}},
-		modelBlobs{preheatBlobs{n.exchange, manifests{n.store}, n.mirror}, n.hub, n.files})
+		modelOrigin{preheatOrigin{n.origin, n.cfg.Mirror.DefaultRegistry, n.mirror, n.tags, n.cfg.Mirror.TagShare > 0}, n.hub, n.hubAuthorization, manifests{n.store}},
+		modelBlobs{preheatBlobs{n.exchange, n.store, manifests{n.store}, n.mirror}, n.hub, n.files})
 	if err != nil {
 		return err
 	}
@@ -57,6 +59,27 @@ func (n *node) openPreheat() (err error) {
 		return fmt.Errorf("--preheat-image: %w", err)
 	}
 	return nil
+}
+
+// openRuntime returns the container runtime of this host, which need not run yet.
+func (n *node) openRuntime() *unpack.Runtime {
+	socket := n.cfg.Preheat.RuntimeSocket
+	if err := unpack.CheckRights(socket); err != nil {
+		log.Warnw("cannot unpack images", "err", err)
+	}
+	mirror := n.mirrorListener.Addr().String()
+	if a, err := netip.ParseAddrPort(mirror); err == nil && a.Addr().IsUnspecified() {
+		mirror = fmt.Sprint("127.0.0.1:", a.Port())
+	}
+	return unpack.New(unpack.Config{
+		Socket: socket, File: n.path(config.UnpackedFile), Mirror: mirror, CacheDir: n.path(BlobDir), Yield: n.store.Yield,
+		MinFree: func(total int64) int64 {
+			if share := n.cfg.Store.MinFreeShare; share > 0 {
+				return int64(share * float64(total))
+			}
+			return store.Config{MinFree: int64(n.cfg.Store.MinFree)}.Reserved(total)
+		},
+	})
 }
 
 // preheatMembers returns the other nodes: first those in this node's zone, then those with a known
@@ -111,6 +134,7 @@ type preheatOrigin struct {
 	defaultRegistry string
 	mirror          *mirror.Mirror
 	tags            *tags.Tags
+	sharesTags      bool // the mirror answers clients with what trusted nodes say
 }
 
 func (o preheatOrigin) Listed(registry string) bool {
@@ -138,6 +162,16 @@ func (o preheatOrigin) Digest(ctx context.Context, r preheat.Repository, tag, au
 		return a.Digest, nil
 	}
 	d, err := o.mirror.Digest(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, authorization)
+	return d, preheatError(err)
+}
+
+// DigestNow asks the registry. If the mirror takes the answers of trusted nodes, it first has one of
+// them ask, so that the runtime does not get an older one.
+func (o preheatOrigin) DigestNow(ctx context.Context, r preheat.Repository, tag, authorization string) (digest.Digest, error) {
+	if o.sharesTags {
+		_, _ = o.tags.Ask(ctx, tags.Name{Registry: r.Registry, Repository: r.Name, Tag: tag}, 0)
+	}
+	d, err := o.mirror.DigestNow(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, authorization)
 	return d, preheatError(err)
 }
 
@@ -189,6 +223,7 @@ func preheatError(err error) error {
 // implements preheat.Blobs.
 type preheatBlobs struct {
 	exchange  *exchange.Exchange
+	store     *store.Store
 	manifests manifests
 	mirror    *mirror.Mirror
 }
@@ -212,6 +247,20 @@ func (b preheatBlobs) Has(w preheat.Want) bool {
 	}
 	_, ok := b.exchange.Stat(name)
 	return ok
+}
+
+// Open takes a public copy of a private blob too, as the exchange does.
+func (b preheatBlobs) Open(w preheat.Want) (preheat.Blob, error) {
+	if name, err := store.Scoped(w.Repository.Registry, w.Digest); w.Private && err == nil {
+		if blob, err := b.store.Get(name); err == nil {
+			return blob, nil
+		}
+	}
+	blob, err := b.store.Get(w.Digest)
+	if err != nil {
+		return nil, err
+	}
+	return blob, nil
 }
 
 func (b preheatBlobs) Keep(r preheat.Repository, d preheat.Document) error {

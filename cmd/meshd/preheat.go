@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,48 +47,60 @@ type preheatRunCommand struct {
 	Keep     bool          `help:"Keep the image on these hosts: those that join later fetch it as they start, and all fetch it again when the tag moves, until meshd preheat unkeep."`
 	Check    bool          `help:"Only show how much disk space it would take on which hosts."`
 	Timeout  time.Duration `placeholder:"DURATION" help:"Give up after this time (default: 1h)."`
-	Wait     bool          `help:"Wait for the end and show the progress of each layer in each zone; exit code 1 unless all succeeded."`
+	Wait     bool          `help:"Wait for the end and show the progress of each layer in each zone; exit code 1 unless all succeeded. With --unpack, success means that each runtime has the image as it is now."`
 	JSON     bool          `name:"json" help:"Print the jobs as JSON, one a line, and no progress."`
 	adminFlags
 }
 
-// Run starts a preheat job for each image. With --wait it returns when all have ended.
+// Run starts a preheat job for each image. With --wait it returns when all have ended. An image
+// that is refused does not keep the others from being fetched.
 func (p *preheatRunCommand) Run(ctx context.Context, std cli.Streams) error {
-	switch {
-	case p.Check:
+	if p.Check {
 		return p.check(ctx, std)
-	case p.Keep:
-		return p.keep(ctx, std)
 	}
 	token, err := p.token()
 	if err != nil {
 		return err
 	}
+	images, refused := p.Image, error(nil)
+	if p.Keep {
+		p.Scope = cmp.Or(p.Scope, "all")
+		if images, refused = p.keep(ctx, std); !p.Wait && !p.JSON {
+			return refused // the hosts begin by themselves, and nobody asks for the result
+		}
+	}
 	var jobs []node.PreheatJob
-	for _, image := range p.Image {
-		body := map[string]any{"image": image, "platforms": p.Platform, "scope": p.Scope, "include": p.Include, "exclude": p.Exclude, "token": token}
-		if p.Unpack { // nodes of earlier releases refuse the field
-			body["unpack"] = true
-		}
-		if p.Timeout > 0 {
-			body["timeout"] = p.Timeout.String()
-		}
-		var job node.PreheatJob
-		if err := p.do(ctx, http.MethodPost, "/v1/preheats", body, &job); err != nil {
-			return fmt.Errorf("preheat %s: %w", image, err)
+	for _, image := range images {
+		job, err := p.start(ctx, image, token)
+		if err != nil {
+			refused = errors.Join(refused, fmt.Errorf("preheat %s: %w", image, err))
+			continue
 		}
 		if !p.JSON {
 			fmt.Fprintf(std.Out, "%s  %s\n", job.ID, job.Image)
 		}
 		jobs = append(jobs, job)
 	}
-	if p.Wait {
-		return p.wait(ctx, std, jobs)
+	switch {
+	case p.Wait:
+		err = p.wait(ctx, std, jobs)
+	case p.JSON:
+		err = writeJobs(std.Out, jobs)
 	}
-	if p.JSON {
-		return writeJobs(std.Out, jobs)
+	return errors.Join(refused, err)
+}
+
+// start creates the job for an image.
+func (p *preheatRunCommand) start(ctx context.Context, image, token string) (job node.PreheatJob, err error) {
+	body := map[string]any{"image": image, "platforms": p.Platform, "scope": p.Scope, "include": p.Include, "exclude": p.Exclude, "token": token}
+	if p.Unpack { // nodes of earlier releases refuse the field
+		body["unpack"] = true
 	}
-	return nil
+	if p.Timeout > 0 {
+		body["timeout"] = p.Timeout.String()
+	}
+	err = p.do(ctx, http.MethodPost, "/v1/preheats", body, &job)
+	return job, err
 }
 
 // writeJobs prints the jobs as JSON, one a line.
@@ -160,8 +173,8 @@ func (f *adminFlags) awaitPreheat(ctx context.Context, job node.PreheatJob, show
 	}
 }
 
-// writeOutcome prints a line for the job, one for each zone, and one for each node and blob that
-// failed.
+// writeOutcome prints a line for the job, one for each zone, one for each blob that failed, and
+// one for each node that failed, was skipped or has a note.
 func writeOutcome(w io.Writer, j node.PreheatJob) {
 	fmt.Fprintf(w, "%s  %s  %s  %s of %s\n", j.ID, j.Image, j.State, units.Rounded(j.Bytes), units.Rounded(j.Total))
 	if j.Reason != "" {
@@ -173,13 +186,16 @@ func writeOutcome(w io.Writer, j node.PreheatJob) {
 		if z.Failed > 0 {
 			fmt.Fprintf(w, ", %d failed", z.Failed)
 		}
+		if z.Skipped > 0 {
+			fmt.Fprintf(w, ", %d skipped", z.Skipped)
+		}
 		fmt.Fprintln(w)
 	}
 	for _, n := range j.Nodes {
-		if n.State != "failed" {
+		if n.State != "failed" && n.State != "skipped" && n.Note == "" {
 			continue
 		}
-		fmt.Fprintf(w, "  node %s %s: %s\n", n.PeerID, n.Name, n.Reason)
+		fmt.Fprintf(w, "  node %s %s: %s\n", n.PeerID, n.Name, cmp.Or(n.Reason, n.Note))
 		for _, l := range n.Layers {
 			if l.State != "succeeded" {
 				fmt.Fprintf(w, "    %s: %s, %s here: %s\n", l.Digest, l.State, units.Rounded(l.Bytes), l.Reason)

@@ -9,56 +9,62 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/node/admin"
 )
 
-// keep has hosts keep the images ready (--keep). With --wait it returns when they have them.
-func (p *preheatRunCommand) keep(ctx context.Context, std cli.Streams) error {
-	for _, image := range p.Image {
-		var kept struct{ Image string }
-		body := map[string]any{"image": image, "platforms": p.Platform, "scope": cmp.Or(p.Scope, "all"), "unpack": p.Unpack}
-		if err := p.do(ctx, http.MethodPost, "/v1/kept", body, &kept); err != nil {
-			return fmt.Errorf("keep %s: %w", image, err)
+// keep has hosts keep the images ready (--keep), and returns those for which that has worked. The
+// node asks the registry about each, so registries are not asked one after the other.
+func (p *preheatRunCommand) keep(ctx context.Context, std cli.Streams) (kept []string, err error) {
+	c, err := p.client()
+	if err != nil {
+		return nil, err
+	}
+	if p.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, p.Timeout)
+		defer cancel()
+	}
+	answers := make([]struct {
+		Image, Warning string
+		err            error
+	}, len(p.Image))
+	byRegistry := make(map[string][]int) // positions of images, in order: the oldest wish comes first
+	for i, image := range p.Image {
+		registry, _, _ := strings.Cut(image, "/")
+		if registry == image || !strings.ContainsAny(registry, ".:") {
+			registry = ""
 		}
-		if _, err := fmt.Fprintf(std.Out, "%s is kept\n", kept.Image); err != nil {
-			return err
+		byRegistry[registry] = append(byRegistry[registry], i)
+	}
+	var asking sync.WaitGroup
+	for _, positions := range byRegistry {
+		asking.Go(func() {
+			for _, i := range positions {
+				body := map[string]any{"image": p.Image[i], "platforms": p.Platform, "scope": p.Scope, "unpack": p.Unpack}
+				answers[i].err = c.Do(ctx, http.MethodPost, "/v1/kept", body, &answers[i])
+			}
+		})
+	}
+	asking.Wait()
+	for i, a := range answers {
+		if a.err != nil {
+			err = errors.Join(err, fmt.Errorf("keep %s: %w", p.Image[i], a.err))
+			continue
 		}
-		for p.Wait {
-			report, err := p.fleet(ctx, url.Values{})
-			if err != nil {
-				return err
-			}
-			done, err := settled(report, kept.Image)
-			if done || err != nil {
-				return err
-			}
-			if !sleep.For(ctx, preheatPoll) {
-				return ctx.Err()
-			}
+		kept = append(kept, a.Image)
+		if !p.JSON {
+			fmt.Fprintf(std.Out, "%s is kept\n", a.Image)
+		}
+		if a.Warning != "" {
+			fmt.Fprintf(std.Err, "warning: %s. If that is a mistake: meshd preheat unkeep %s --scope %s\n", a.Warning, a.Image, p.Scope)
 		}
 	}
-	return nil
-}
-
-// settled reports whether no host is still at work on an image. It fails if one of them has not got it.
-func settled(r node.Fleet, image string) (bool, error) {
-	for _, k := range r.Kept {
-		switch {
-		case k.Image != image:
-		case k.Hosts == 0, k.Ready+k.Fetched+k.Failed < k.Hosts:
-			return false, nil
-		case k.Failed > 0:
-			return true, fmt.Errorf("%d of %d hosts have not got %s yet:\n%s", k.Failed, k.Hosts, image, strings.Join(failures(&r, k), "\n"))
-		default:
-			return true, nil
-		}
-	}
-	return true, fmt.Errorf("%s is not kept any more", image)
+	return kept, err
 }
 
 // failures returns a line for each host that fails to get an image.
@@ -103,9 +109,9 @@ func (p *preheatLsCommand) listKept(ctx context.Context, std cli.Streams) error 
 
 // printKept prints how many hosts have each kept image, and which do not get it.
 func printKept(w io.Writer, r *node.Fleet) {
-	fmt.Fprintln(w, "KEPT IMAGE\tHOSTS\tREADY\tNOT UNPACKED\tFAILED")
+	fmt.Fprintln(w, "KEPT IMAGE\tHOSTS\tREADY\tNOT UNPACKED\tFAILED\tSKIPPED\tSCOPE")
 	for _, k := range r.Kept {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\n", singleLine(k.Image), k.Hosts, k.Ready, k.Fetched, k.Failed)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%s\n", singleLine(k.Image), k.Hosts, k.Ready, k.Fetched, k.Failed, k.Skipped, singleLine(strings.Join(k.Scopes, ", ")))
 	}
 	for _, k := range r.Kept {
 		for _, line := range failures(r, k) {
@@ -169,14 +175,17 @@ func (p *preheatRunCommand) printCost(w io.Writer, r *node.Fleet) {
 // unkeepCommand is `meshd preheat unkeep IMAGE...`.
 type unkeepCommand struct {
 	Image []string `arg:"" placeholder:"IMAGE" help:"Image, as it was given with --keep."`
+	Scope string   `placeholder:"seeds|zone=NAME|all" help:"End only what --keep began with this scope (default: with any)."`
 	adminFlags
 }
 
-func (u *unkeepCommand) Run(ctx context.Context) error {
+func (u *unkeepCommand) Run(ctx context.Context) (err error) {
 	for _, image := range u.Image {
-		if err := u.do(ctx, http.MethodPost, "/v1/unkeep", map[string]any{"image": image}, nil); err != nil {
-			return err
+		body := map[string]any{"image": image}
+		if u.Scope != "" { // nodes of earlier releases refuse the field
+			body["scope"] = u.Scope
 		}
+		err = errors.Join(err, u.do(ctx, http.MethodPost, "/v1/unkeep", body, nil))
 	}
-	return nil
+	return err
 }

@@ -3,15 +3,18 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/seed/keep"
+	"github.com/meshd-project/meshd/seed/preheat"
 )
 
 // keptImage is an image that hosts keep ready: an element of /v1/kept.
 type keptImage struct {
-	keep.Wish
+	keep.Wish          // the newest of the image's wishes; one for this node if there is any
+	Scopes    []string `json:"scopes"` // of all its wishes
 	// Here says how far this node is with it; nil if it is for other nodes.
 	Here *keep.Report `json:"here,omitempty"`
 }
@@ -31,12 +34,11 @@ func (a *API) listKept(w http.ResponseWriter, r *http.Request) error {
 	}
 	mayName := a.namesFor(r)
 	out := []keptImage{}
-	for _, wish := range a.Keeper.Wishes() {
-		k := keptImage{Wish: wish}
-		if report, ok := reports[keep.ID(wish.Image)]; ok {
+	for _, k := range a.keptImages() {
+		if report, ok := reports[keep.ID(k.Image)]; ok {
 			k.Here = &report
 		}
-		if !mayName(wish.Image) {
+		if !mayName(k.Image) {
 			k.Image = hiddenName
 			if k.Here != nil {
 				k.Here.Reason = ""
@@ -45,6 +47,24 @@ func (a *API) listKept(w http.ResponseWriter, r *http.Request) error {
 		out = append(out, k)
 	}
 	return admin.WriteJSON(w, http.StatusOK, out)
+}
+
+// keptImages returns each image that hosts keep, once and without Here.
+func (a *API) keptImages() (out []keptImage) {
+	for _, wish := range a.Keeper.Wishes() {
+		i := slices.IndexFunc(out, func(k keptImage) bool { return k.Image == wish.Image })
+		if i < 0 {
+			i, out = len(out), append(out, keptImage{Wish: wish})
+		}
+		k := &out[i]
+		if a.Keeper.Concerns(wish) || !a.Keeper.Concerns(k.Wish) {
+			k.Wish = wish
+		}
+		if !slices.Contains(k.Scopes, string(wish.Scope)) {
+			k.Scopes = append(k.Scopes, string(wish.Scope))
+		}
+	}
+	return out
 }
 
 // namesFor returns a function that reports whether a client may see the name of an image.
@@ -76,15 +96,36 @@ func (a *API) keepImage(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return preheatError(err)
 	}
-	return admin.WriteJSON(w, http.StatusCreated, wish)
+	return admin.WriteJSON(w, http.StatusCreated, keptAnswer{wish, a.warnOfScope(wish.Scope)})
+}
+
+// keptAnswer is the answer to POST /v1/kept.
+type keptAnswer struct {
+	keep.Wish
+	Warning string `json:"warning,omitempty"`
+}
+
+// warnOfScope says so if a scope has no host. That is no error: its hosts may start later.
+func (a *API) warnOfScope(scope preheat.Scope) string {
+	if err := a.Preheat.CheckScope(scope); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 func (a *API) unkeepImage(w http.ResponseWriter, r *http.Request) error {
-	image, err := a.decodeImage(r)
-	if err != nil {
+	var body struct {
+		Image string        `json:"image"`
+		Scope preheat.Scope `json:"scope"` // "": all that the image is kept for
+	}
+	if err := admin.Decode(r, &body); err != nil {
 		return err
 	}
-	if err := a.Keeper.End(image); err != nil {
+	image, err := preheat.ParseImage(body.Image, a.Config.Mirror.DefaultRegistry)
+	if err == nil {
+		err = a.Keeper.End(image, body.Scope)
+	}
+	if err != nil {
 		return preheatError(err)
 	}
 	w.WriteHeader(http.StatusNoContent)
@@ -94,7 +135,7 @@ func (a *API) unkeepImage(w http.ResponseWriter, r *http.Request) error {
 // addKept adds the images that hosts keep ready to a report on all hosts. Without the token it leaves out
 // what tells about images that may be private.
 func (a *API) addKept(r *http.Request, report *fleet.Report) {
-	wishes := a.Keeper.Wishes()
+	wishes := a.keptImages()
 	if len(wishes) == 0 {
 		return
 	}
@@ -104,7 +145,7 @@ func (a *API) addKept(r *http.Request, report *fleet.Report) {
 		if mayName(w.Image) {
 			name, shown[id] = w.Image, true
 		}
-		report.AddKept(name, id)
+		report.AddKept(name, id, w.Scopes)
 	}
 	for i := range report.Hosts {
 		for k := range report.Hosts[i].Kept {

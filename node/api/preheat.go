@@ -61,6 +61,7 @@ func (a *API) createPreheat(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return preheatError(err)
 	}
+	request.Kept = a.Keeper.Keeps(request.Image, request.Scope)
 	job, err := a.Preheat.Create(request)
 	if err != nil {
 		return preheatError(err)

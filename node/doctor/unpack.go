@@ -2,16 +2,33 @@ package doctor
 
 import (
 	"context"
+	"errors"
 
-	"github.com/meshd-project/meshd/internal/unpack"
+	tools "github.com/meshd-project/meshd/internal/unpack"
+	"github.com/meshd-project/meshd/seed/unpack"
 )
 
-// checkUnpack says how the clients of this host could unpack layers faster. That is no fault of the host,
-// and a container sees only its own files.
-func (n *Node) checkUnpack(context.Context) []Check {
-	advice := unpack.Advice("/")
-	if advice == "" {
+// checkUnpack checks the runtime's socket, and says how the clients of this host could unpack layers
+// faster. That is no fault of the host, and a container sees only its own files.
+func (n *Node) checkUnpack(ctx context.Context) []Check {
+	out := n.checkRuntime(ctx)
+	if advice := tools.Advice("/"); advice != "" {
+		out = append(out, one(OK, "unpacking", advice, "")...)
+	}
+	return out
+}
+
+// checkRuntime checks whether the node can have the container runtime unpack images.
+func (n *Node) checkRuntime(ctx context.Context) []Check {
+	socket := n.Config.Preheat.RuntimeSocket
+	if socket == "" {
 		return nil
 	}
-	return one(OK, "unpacking", advice, "")
+	switch err := unpack.Check(ctx, socket); {
+	case errors.Is(err, unpack.ErrForbidden):
+		return one(Fail, "runtime", "meshd may not open "+socket+", so it unpacks no images", unpack.HowToAllow(socket))
+	case err != nil:
+		return one(Warn, "runtime", firstLine(err), "start the runtime, or correct --runtime-socket")
+	}
+	return one(OK, "runtime", "answers at "+socket, "")
 }

@@ -53,17 +53,19 @@ type Image struct {
 
 // Kept is an image that hosts keep ready.
 type Kept struct {
-	Image   string `json:"image"`
-	ID      string `json:"id"`      // in the reports of the hosts
-	Hosts   int    `json:"hosts"`   // that are to have it, without those that do not answer
-	Ready   int    `json:"ready"`   // hosts that have it, unpacked if that is wanted
-	Fetched int    `json:"fetched"` // hosts that have its layers, but do not allow to unpack them
-	Failed  int    `json:"failed"`  // hosts that try again
+	Image   string   `json:"image"`
+	ID      string   `json:"id"`                // in the reports of the hosts
+	Scopes  []string `json:"scopes,omitempty"`  // that it is kept for
+	Hosts   int      `json:"hosts"`             // that are to have it, without those that do not answer or skip it
+	Ready   int      `json:"ready"`             // hosts that have it, unpacked if that is wanted
+	Fetched int      `json:"fetched"`           // hosts that have its layers, but do not allow to unpack them
+	Failed  int      `json:"failed"`            // hosts that try again
+	Skipped int      `json:"skipped,omitempty"` // hosts that cannot run it
 }
 
 // AddKept sums up how far the hosts are with an image that they keep ready.
-func (r *Report) AddKept(image, id string) {
-	k := Kept{Image: image, ID: id}
+func (r *Report) AddKept(image, id string, scopes []string) {
+	k := Kept{Image: image, ID: id, Scopes: scopes}
 	for i := range r.Hosts {
 		for _, report := range r.Hosts[i].Kept {
 			if report.ID != id {
@@ -77,6 +79,9 @@ func (r *Report) AddKept(image, id string) {
 				k.Fetched++
 			case keep.Failed:
 				k.Failed++
+			case keep.Skipped:
+				k.Hosts--
+				k.Skipped++
 			}
 		}
 	}

@@ -8,8 +8,9 @@
 // other their lists (spread.go): when they connect, when something has changed, and from time to
 // time. So wishes survive as long as one node does.
 //
-// Of two wishes for the same image the one with the higher version counts, wherever they meet
-// (set.go). An ended wish stays in the list as such, so that an old copy cannot bring it back.
+// An image has one wish for each scope. Of two wishes for the same image and scope the one with the
+// higher version counts, wherever they meet (set.go). An ended wish stays in the list as such, so
+// that an old copy cannot bring it back. When it is dropped, the horizon of the list does that job.
 //
 // # How a node fulfils them
 //
@@ -17,12 +18,17 @@
 // image of a registry begins when the one before is done or has taken ten seconds, up to four at
 // once. Images of other registries do not wait for them. For each image:
 //
-//	Images.Find        what does the name stand for now, and is that here already?
-//	takeTurn           wait until few other nodes of the zone fetch it (turn.go)
-//	Images.FetchHere   fetch it, and have the runtime unpack it
+//	Images.Digest      what does the name stand for now?
+//	Images.Has         is that here already?
+//	Keeper.Turn        wait until few other nodes of the zone fetch it (turn.go)
+//	Images.FetchHere   fetch it, and have the runtime unpack it, as a preheat job does
 //
-// Each wish is checked again every few minutes, so a tag that moves is followed, and an image that
-// was removed comes back. What a node could not do is in Reports, and tried again.
+// Each wish is checked again every few minutes, so a tag that moves is followed. The runtime is
+// asked more often, so that an image that was removed comes back soon (hold.go). What a node could
+// not do is in Reports, and tried again.
+//
+// Nobody waits for Reports: they may be older than the last push. `meshd preheat --keep --wait`
+// waits for a job of package preheat.
 //
 // A node that has crashed three times in a row while it worked on a wish gives it up (package
 // internal/crashes): until the wish is made again or, if it is from the configuration, until a
@@ -30,12 +36,13 @@
 //
 // # Protocols between nodes
 //
-//	/meshd/keep/1         {"wishes": [WISH, …]}  → the same of the other node
+//	/meshd/keep/1         {"wishes": [WISH, …], "horizon": VERSION}  → the same of the other node
 //	/meshd/keep/turn/2    the IDs of registry and image, 16 hex digits each → one byte: 1 if the
 //	                      node may begin. It closes the stream when it has ended.
 //	/meshd/keep/turn/1    the same without the IDs, for nodes that lack version 2
 //
-// Nodes that know none of them fulfil no wishes and pass none on.
+// Nodes that know none of them fulfil no wishes and pass none on. Nodes that know no horizon
+// have one wish for each image, the newest.
 //
 // # Trust and limits
 //
@@ -44,7 +51,8 @@
 // its own credentials. Its runtime is asked only if the operator has allowed that.
 //
 // A mesh has at most 128 wishes, and remembers 256 that have ended. If there are more, all nodes drop
-// the same ones, the oldest.
+// the same ones, the oldest. If a mesh is split while one part ends more than 256 wishes, the wishes
+// that the other part makes meanwhile may be behind the horizon, and end when the parts meet.
 //
 // A Keeper may be used by any goroutine. Run returns when its goroutines have ended.
 package keep

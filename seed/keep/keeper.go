@@ -2,6 +2,7 @@ package keep
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,10 +11,10 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"time"
 
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/opencontainers/go-digest"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/internal/ask"
@@ -25,12 +26,13 @@ import (
 
 var log = logging.Logger("meshd/keep")
 
-// Images fetches images to this node. *preheat.Manager implements it.
+// Images fetches images to this node. *preheat.Manager implements it, and describes the methods.
 type Images interface {
-	// Find returns the request with the digest that its image has now, and whether that is here.
-	Find(ctx context.Context, r preheat.Request) (preheat.Request, bool, error)
-	// FetchHere fetches an image, and has the runtime unpack it if the request says so.
-	FetchHere(ctx context.Context, r preheat.Request) error
+	Digest(ctx context.Context, i preheat.Image, now bool) (digest.Digest, error)
+	Has(ctx context.Context, r preheat.Request, d digest.Digest) (bool, error)
+	FetchHere(ctx context.Context, r preheat.Request, d digest.Digest) (note string, err error)
+	Hold(ctx context.Context, images map[preheat.Image]digest.Digest) (gone []preheat.Image, err error)
+	CancelKept(kept func(preheat.Image, preheat.Scope) bool)
 }
 
 // Config configures a Keeper. Its functions must be safe for concurrent use.
@@ -59,18 +61,21 @@ type Keeper struct {
 	turns   *share.Slots     // the nodes of the zone at work, by registry and image, if this node counts
 	changed chan struct{}    // capacity 1: the peers have to hear of new wishes
 	woken   chan struct{}    // capacity 1: there may be something to do
+	held    chan struct{}    // capacity 1: the runtime has to hear which images are kept
 
 	mu    sync.Mutex // guards the fields below
 	set   set
 	tasks map[string]*task // by image: the wishes for this node
+	taken map[string]*turn // by image: the turns that this node has, or waits for
 }
 
 // New reads the wishes of an earlier run. Errors wrap preheat.ErrInvalid and are about Config.Own.
 func New(cfg Config, h host.Host, i Images) (*Keeper, error) {
 	k := &Keeper{
-		cfg: cfg, host: h, images: i, set: make(set), tasks: make(map[string]*task), crashes: crashes.Open(cfg.File + ".running"),
+		cfg: cfg, host: h, images: i, set: newSet(), tasks: make(map[string]*task), taken: make(map[string]*turn),
+		crashes: crashes.Open(cfg.File + ".running"),
 		running: share.New(maxAllRunning, maxRunning), turns: share.New(maxTurns, maxRegistryTurns, atOnce),
-		changed: make(chan struct{}, 1), woken: make(chan struct{}, 1),
+		changed: make(chan struct{}, 1), woken: make(chan struct{}, 1), held: make(chan struct{}, 1),
 	}
 	for _, name := range cfg.Own {
 		image, err := preheat.ParseImage(name, cfg.DefaultRegistry)
@@ -85,7 +90,7 @@ func New(cfg Config, h host.Host, i Images) (*Keeper, error) {
 	}
 	data, err := os.ReadFile(cfg.File)
 	if err == nil {
-		var old []Wish
+		var old message
 		old, err = readMessage(bytes.NewReader(data))
 		k.set.merge(old)
 	}
@@ -104,6 +109,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	var parts errgroup.Group
 	parts.Go(func() error { ask.Spread(ctx, k.host, k.changed, k.exchange); return nil })
 	parts.Go(func() error { k.work(ctx); return nil })
+	parts.Go(func() error { k.hold(ctx); return nil })
 	err := parts.Wait()
 	for _, w := range k.own { // no command renews these wishes, so a restart does
 		k.crashes.Forget(w.name())
@@ -111,94 +117,104 @@ func (k *Keeper) Run(ctx context.Context) error {
 	return err
 }
 
-// Keep makes a wish, stores it and tells all nodes. It replaces the wish for the same image. Errors
-// wrap preheat.ErrInvalid or preheat.ErrBusy.
+// Keep makes a wish, stores it and tells all nodes. It replaces the wish for the same image and
+// scope. Errors wrap preheat.ErrInvalid or preheat.ErrBusy.
 func (k *Keeper) Keep(r preheat.Request) (Wish, error) {
-	w := Wish{Image: r.Image.String(), Platforms: r.Platforms, Scope: r.Scope, Unpack: r.Unpack}
-	if r, err := w.request(); err != nil {
+	w := Wish{Image: r.Image.String(), Platforms: r.Platforms, Scope: cmp.Or(r.Scope, preheat.ScopeAll), Unpack: r.Unpack}
+	if _, err := w.request(); err != nil {
 		return w, err
-	} else {
-		w.Scope = r.Scope
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if old, ok := k.set[w.Image]; !ok || old.Ended {
-		live := 0
-		for _, o := range k.set {
-			if !o.Ended {
-				live++
-			}
-		}
-		if live >= maxWishes {
-			return w, fmt.Errorf("%w: %d images are kept already", preheat.ErrBusy, live)
-		}
+	if live := len(k.set.live()); live >= maxWishes && !k.has(w.key()) {
+		return w, fmt.Errorf("%w: %d images are kept already", preheat.ErrBusy, live)
 	}
-	return w, k.put(&w)
+	err := k.put(&w)
+	return w, err
 }
 
-// End ends the wish for an image on all nodes. What they have fetched stays. It fails with
-// preheat.ErrNotFound if there is none.
-func (k *Keeper) End(i preheat.Image) error {
+// End ends the wish for an image and a scope on all nodes, or for all its scopes if scope is "".
+// What they have fetched stays. It fails with preheat.ErrNotFound if there is none.
+func (k *Keeper) End(i preheat.Image, scope preheat.Scope) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	w, ok := k.set[i.String()]
+	matches := func(w Wish) bool { return w.Image == i.String() && (scope == "" || w.Scope == scope) }
 	switch {
-	case ok && !w.Ended:
-		return k.put(&Wish{Image: w.Image, Ended: true})
-	case slices.ContainsFunc(k.own, func(o Wish) bool { return o.Image == i.String() }):
+	case slices.ContainsFunc(k.set.live(), matches):
+		return k.put(&Wish{Image: i.String(), Scope: scope, Ended: true})
+	case slices.ContainsFunc(k.own, matches):
 		return fmt.Errorf("%w: %s is kept by the configuration of hosts (--preheat-image)", preheat.ErrInvalid, i)
+	case scope != "":
+		return fmt.Errorf("%w: %s is not kept for the scope %.80s", preheat.ErrNotFound, i, scope)
 	}
 	return fmt.Errorf("%w: %s is not kept", preheat.ErrNotFound, i)
 }
 
+// Keeps reports whether there is a wish for an image and a scope.
+func (k *Keeper) Keeps(i preheat.Image, scope preheat.Scope) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.has(key{i.String(), scope})
+}
+
+// has reports whether the set has a wish that has not ended. mu is held.
+func (k *Keeper) has(of key) bool {
+	w, ok := k.set.wishes[of]
+	return ok && !w.Ended
+}
+
 // put gives a wish the next version and adds it to the set. mu is held.
 func (k *Keeper) put(w *Wish) error {
-	w.Version = max(time.Now().UnixMilli(), k.set[w.Image].Version+1)
+	w.Version = k.set.nextVersion(w.Image)
 	if err := w.validate(); err != nil {
 		return err
 	}
-	before := k.set[w.Image]
-	k.set.merge([]Wish{*w})
+	before := k.set.clone()
+	k.set.add(*w)
+	k.set.trim()
 	if err := k.save(); err != nil {
-		k.set[w.Image] = before
-		if before.Version == 0 {
-			delete(k.set, w.Image)
-		}
+		k.set = before
 		return fmt.Errorf("store the wish: %w", err)
 	}
-	k.assign()
-	signal(k.changed)
+	k.announce()
 	return nil
 }
 
 // take merges the wishes of another node.
-func (k *Keeper) take(list []Wish) {
+func (k *Keeper) take(m message) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.set.merge(list) {
+	if !k.set.merge(m) {
 		return
 	}
 	if err := k.save(); err != nil {
 		log.Warnw("cannot store the wishes of peers", "err", err)
 	}
+	k.announce()
+}
+
+// announce passes a change of the set on to this node's tasks and jobs, and to its peers. mu is
+// held.
+func (k *Keeper) announce() {
 	k.assign()
+	k.images.CancelKept(func(i preheat.Image, scope preheat.Scope) bool { return k.has(key{i.String(), scope}) })
 	signal(k.changed)
 }
 
 // save writes all wishes to the file. mu is held.
 func (k *Keeper) save() error {
-	data, err := json.Marshal(message{k.set.list()})
+	data, err := json.Marshal(k.set.message())
 	if err != nil {
 		return err
 	}
 	return atomicfile.Write(k.cfg.File, data, 0o600)
 }
 
-// wishes returns all wishes, the oldest first.
-func (k *Keeper) wishes() []Wish {
+// message returns the set in the form in which other nodes get it.
+func (k *Keeper) message() message {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.set.list()
+	return k.set.message()
 }
 
 // signal makes sure that a channel of capacity 1 has a value.

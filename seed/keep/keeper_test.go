@@ -25,6 +25,7 @@ import (
 type registry struct {
 	mu            sync.Mutex
 	tags          map[string]digest.Digest
+	stale         digest.Digest // if not "", what other nodes say about every tag
 	running, peak int
 }
 
@@ -42,23 +43,47 @@ type images struct {
 	here     map[string]digest.Digest
 	fetched  []string
 	fail     error
+	held     int // images, in the last call of Hold
 }
 
-func (i *images) Find(_ context.Context, r preheat.Request) (preheat.Request, bool, error) {
+func (i *images) Digest(_ context.Context, image preheat.Image, now bool) (digest.Digest, error) {
 	i.registry.mu.Lock()
 	defer i.registry.mu.Unlock()
-	name := r.Image.String()
-	d, ok := i.registry.tags[name]
+	d, ok := i.registry.tags[image.String()]
 	if !ok {
-		return r, false, preheat.ErrUnknown
+		return "", preheat.ErrUnknown
 	}
-	r.Image.Digest = d
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return r, i.here[name] == d, nil
+	if i.registry.stale != "" && !now {
+		return i.registry.stale, nil
+	}
+	return d, nil
 }
 
-func (i *images) FetchHere(ctx context.Context, r preheat.Request) error {
+func (i *images) Has(_ context.Context, r preheat.Request, d digest.Digest) (bool, error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.here[r.Image.String()] == d, nil
+}
+
+func (i *images) Hold(_ context.Context, kept map[preheat.Image]digest.Digest) (gone []preheat.Image, _ error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.held = len(kept)
+	for image, d := range kept {
+		if i.here[image.String()] != d {
+			gone = append(gone, image)
+		}
+	}
+	return gone, nil
+}
+
+func (i *images) CancelKept(func(preheat.Image, preheat.Scope) bool) {}
+
+func (i *images) FetchHere(ctx context.Context, r preheat.Request, d digest.Digest) (string, error) {
+	return "", i.fetch(ctx, r, d)
+}
+
+func (i *images) fetch(ctx context.Context, r preheat.Request, d digest.Digest) error {
 	i.mu.Lock()
 	fail := i.fail
 	i.mu.Unlock()
@@ -76,8 +101,6 @@ func (i *images) FetchHere(ctx context.Context, r preheat.Request) error {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	d := r.Image.Digest
-	r.Image.Digest = ""
 	i.here[r.Image.String()] = d
 	i.fetched = append(i.fetched, r.Image.Name)
 	return nil
@@ -132,9 +155,14 @@ func (n *testNode) start(t *testing.T) {
 
 func (n *testNode) keep(t *testing.T, image string) {
 	t.Helper()
+	n.keepFor(t, image, "")
+}
+
+func (n *testNode) keepFor(t *testing.T, image string, scope preheat.Scope) {
+	t.Helper()
 	i, err := preheat.ParseImage("r.example/"+image, "")
 	if err == nil {
-		_, err = n.Keep(preheat.Request{Image: i, Unpack: true})
+		_, err = n.Keep(preheat.Request{Image: i, Scope: scope, Unpack: true})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +173,7 @@ func (n *testNode) end(t *testing.T, image string) {
 	t.Helper()
 	i, err := preheat.ParseImage("r.example/"+image, "")
 	if err == nil {
-		err = n.End(i)
+		err = n.End(i, "")
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -26,11 +27,19 @@ type Wish struct {
 	Platforms []string      `json:"platforms,omitempty"`
 	Scope     preheat.Scope `json:"scope,omitempty"`
 	Unpack    bool          `json:"unpack,omitempty"`
-	// Version is when the wish was made or ended, in ms since 1970, or one more than the version that
-	// it replaces.
+	// Version is when the wish was made or ended, in ms since 1970, or higher (set.nextVersion).
 	Version int64 `json:"version"`
 	Ended   bool  `json:"ended,omitempty"`
 }
+
+// key is what a wish shares with those that it replaces. An ended wish without a scope is for all
+// scopes of its image.
+type key struct {
+	image string
+	scope preheat.Scope
+}
+
+func (w Wish) key() key { return key{w.Image, w.Scope} }
 
 // name tells a wish from all others, also from earlier ones for the same image.
 func (w Wish) name() string { return fmt.Sprint(w.Image, " ", w.Version) }
@@ -44,7 +53,7 @@ func (w Wish) registry() string {
 // validate checks a wish that another node has sent, or that was read from disk.
 func (w Wish) validate() error {
 	r, err := w.request()
-	if err == nil && (r.Image.String() != w.Image || w.Version <= 0 || w.Version > maxVersion) {
+	if err == nil && (r.Image.String() != w.Image || w.Version <= 0 || w.Version > maxVersion || w.Scope == "" && !w.Ended) {
 		err = preheat.ErrInvalid
 	}
 	return err
@@ -66,7 +75,7 @@ func (w Wish) request() (preheat.Request, error) {
 	return r, r.Validate()
 }
 
-// replaces reports whether w counts, and not o, which is for the same image.
+// replaces reports whether w counts, and not o, which has the same key.
 func (w Wish) replaces(o Wish) bool {
 	if w.Version != o.Version {
 		return w.Version > o.Version
@@ -79,52 +88,103 @@ func (w Wish) replaces(o Wish) bool {
 	return string(a) > string(b)
 }
 
-// set has the newest wish for each image. Nodes that have merged the same wishes, in whatever order,
-// have equal sets.
-type set map[string]Wish
+// set has the newest wish for each image and scope. Nodes that have merged each other's sets, in
+// whatever order, have equal ones.
+type set struct {
+	wishes map[key]Wish
+	// horizon is the highest version of an ended wish that the set has dropped for lack of room. If
+	// the set lacks a wish that is not newer than that, the wish has ended.
+	horizon int64
+}
 
-// merge adds the wishes that are newer than those in the set. It leaves out invalid ones, and returns
-// whether the set has changed.
-func (s set) merge(list []Wish) bool {
-	var before set
-	for _, w := range list {
-		if old, ok := s[w.Image]; (!ok || w.replaces(old)) && w.validate() == nil {
-			if before == nil {
-				before = maps.Clone(s)
-			}
-			s[w.Image] = w
+func newSet() set { return set{wishes: make(map[key]Wish)} }
+
+func (s set) clone() set { return set{maps.Clone(s.wishes), s.horizon} }
+
+// merge adds the whole set of another node. It leaves out invalid wishes, and returns whether the
+// set has changed.
+func (s *set) merge(m message) bool {
+	before := s.clone()
+	theirs := make(map[key]bool)
+	for _, w := range m.Wishes {
+		theirs[w.key()] = true
+		if _, known := before.wishes[w.key()]; known || w.Ended || w.Version > s.horizon {
+			s.add(w)
 		}
 	}
-	if before == nil {
-		return false
+	maps.DeleteFunc(s.wishes, func(k key, w Wish) bool { return !theirs[k] && !w.Ended && w.Version <= m.Horizon })
+	s.horizon = max(s.horizon, m.Horizon)
+	s.trim()
+	return !reflect.DeepEqual(before, *s)
+}
+
+// add adds a wish if it is valid, and newer than the one with its key.
+func (s *set) add(w Wish) {
+	if old, ok := s.wishes[w.key()]; (!ok || w.replaces(old)) && w.validate() == nil {
+		s.wishes[w.key()] = w
 	}
+}
+
+// trim drops the wishes that have ended with all others of their image, and the oldest if there
+// are too many.
+func (s *set) trim() {
+	maps.DeleteFunc(s.wishes, func(k key, w Wish) bool {
+		return k.scope != "" && w.Version <= s.wishes[key{image: k.image}].Version
+	})
 	wishes, ended := 0, 0
 	for _, w := range slices.Backward(s.list()) {
 		n, limit := &wishes, maxWishes
 		if w.Ended {
 			n, limit = &ended, maxEnded
 		}
-		if *n++; *n > limit {
-			delete(s, w.Image)
+		if *n++; *n <= limit {
+			continue
+		}
+		delete(s.wishes, w.key())
+		if w.Ended {
+			s.horizon = max(s.horizon, w.Version)
 		}
 	}
-	return !reflect.DeepEqual(before, s)
+}
+
+// nextVersion returns the version for a new wish, which counts even if this node's clock is behind.
+func (s set) nextVersion(image string) int64 {
+	now := time.Now().UnixMilli()
+	version := max(now, s.horizon+1)
+	for _, w := range s.wishes {
+		if w.Image == image || w.Ended && now <= s.horizon { // or the horizon would soon pass it
+			version = max(version, w.Version+1)
+		}
+	}
+	return version
 }
 
 // list returns all wishes, the oldest first.
-func (s set) list() []Wish {
-	return slices.SortedFunc(maps.Values(s), func(a, b Wish) int {
-		return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.Image, b.Image))
-	})
+func (s set) list() []Wish { return slices.SortedFunc(maps.Values(s.wishes), oldestFirst) }
+
+// live returns the wishes that have not ended, the oldest first.
+func (s set) live() []Wish { return slices.DeleteFunc(s.list(), func(w Wish) bool { return w.Ended }) }
+
+func oldestFirst(a, b Wish) int {
+	return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.Image, b.Image), cmp.Compare(a.Scope, b.Scope))
 }
 
-// message is what nodes send each other, and the content of the file.
+// message is what nodes send each other, and the content of the file: a whole set.
 type message struct {
-	Wishes []Wish `json:"wishes"`
+	Wishes  []Wish `json:"wishes"`
+	Horizon int64  `json:"horizon,omitempty"`
 }
 
-func readMessage(r io.Reader) ([]Wish, error) {
+func (s set) message() message { return message{s.list(), s.horizon} }
+
+// readMessage returns an empty message with every error.
+func readMessage(r io.Reader) (message, error) {
 	var m message
-	err := json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(&m)
-	return m.Wishes, err
+	if err := json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(&m); err != nil {
+		return message{}, err
+	}
+	if m.Horizon >= maxVersion {
+		return message{}, fmt.Errorf("%w: horizon %d", preheat.ErrInvalid, m.Horizon)
+	}
+	return m, nil
 }

@@ -20,7 +20,7 @@ const (
 // exchange sends the wishes of this node to a peer, and takes those of the peer.
 func (k *Keeper) exchange(ctx context.Context, p peer.ID) error {
 	return ask.Peer(ctx, k.host, p, protocol, func(s io.ReadWriter) error {
-		if err := json.NewEncoder(s).Encode(message{k.wishes()}); err != nil {
+		if err := json.NewEncoder(s).Encode(k.message()); err != nil {
 			return err
 		}
 		theirs, err := readMessage(s)
@@ -36,5 +36,5 @@ func (k *Keeper) answer(_ context.Context, _ peer.ID, s io.ReadWriter) error {
 		return err
 	}
 	k.take(theirs)
-	return json.NewEncoder(s).Encode(message{k.wishes()})
+	return json.NewEncoder(s).Encode(k.message())
 }

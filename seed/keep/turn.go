@@ -40,6 +40,43 @@ type subject [2 * idLength]byte
 
 func subjectOf(w Wish) subject { return subject([]byte(ID(w.registry()) + ID(w.Image))) }
 
+// turn is this node's turn for an image. Its task and jobs for the same image share it.
+type turn struct {
+	users   int           // guarded by Keeper.mu
+	granted chan struct{} // closed when they may begin
+	end     context.CancelFunc
+}
+
+// Turn waits until this node may fetch a kept image, or ctx ends. The caller has to call end, once,
+// when its work has ended.
+func (k *Keeper) Turn(ctx context.Context, image string) (end func()) {
+	k.mu.Lock()
+	t := k.taken[image]
+	if t == nil {
+		shared, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		t = &turn{granted: make(chan struct{}), end: cancel}
+		k.taken[image] = t
+		go func() {
+			context.AfterFunc(shared, k.takeTurn(shared, subjectOf(Wish{Image: image})))
+			close(t.granted)
+		}()
+	}
+	t.users++
+	k.mu.Unlock()
+	select {
+	case <-t.granted:
+	case <-ctx.Done():
+	}
+	return func() {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if t.users--; t.users == 0 {
+			t.end()
+			delete(k.taken, image)
+		}
+	}
+}
+
 // takeTurn waits until few enough nodes of this zone are at work, or ctx ends. The caller has to
 // call end when its own work has ended.
 //

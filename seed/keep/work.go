@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
+	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,10 +20,10 @@ import (
 const (
 	checkInterval = 5 * time.Minute // between two checks of an image that is ready
 	firstRetry    = 5 * time.Second // after a failure; doubles each time, up to checkInterval
-	maxRemoved    = 24 * time.Hour  // an image that is removed again and again comes back this often
 	findTime      = 3 * time.Minute // for the registry's answer about a tag
 	fetchTime     = time.Hour       // for one image
-	maxReason     = 200             // bytes
+	maxReason     = 1000            // bytes
+	maxReasons    = 32 << 10        // bytes of all together: reports have to fit into one message
 	idLength      = 16              // of the result of ID
 
 	// headStart is how long the work on an image holds up the next image of its registry.
@@ -40,6 +42,7 @@ const (
 	Ready   State = "ready"
 	Fetched State = "fetched" // its layers are in meshd's cache, but the host does not allow to unpack it
 	Failed  State = "failed"  // and is tried again
+	Skipped State = "skipped" // the host cannot run the image
 )
 
 // Report says how far this node is with a wish. Nodes send it to each other, so it names the image by
@@ -47,7 +50,7 @@ const (
 type Report struct {
 	ID     string        `json:"id"`
 	State  State         `json:"state"`
-	Reason string        `json:"reason,omitempty"`
+	Reason string        `json:"reason,omitempty"` // with Ready: a note, see preheat.Node
 	Digest digest.Digest `json:"digest,omitempty"` // that is ready
 }
 
@@ -57,30 +60,39 @@ func ID(image string) string {
 	return hex.EncodeToString(sum[:idLength/2])
 }
 
-// task is a wish for this node.
+// task is the work of this node for an image.
 type task struct {
-	wish    Wish
+	wish    Wish            // all wishes for the image that concern this node, combined
+	request preheat.Request // what this node does of it
 	report  Report
 	due     time.Time          // the next check
 	failed  int                // times in a row
-	removed int                // times that the image was ready, and then gone
 	cancel  context.CancelFunc // nil unless the node works on it
 	begun   time.Time          // when that work began
 }
 
-// assign makes a task for each wish that is for this node, and removes those of other wishes. The wishes
-// of the configuration count first. mu is held, or k is new.
+// assign makes a task for each image that is wished for this node, and removes all others. mu is
+// held, or k is new.
 func (k *Keeper) assign() {
-	tasks := make(map[string]*task)
-	for _, w := range slices.Concat(k.set.list(), k.own) {
-		if w.Ended || !k.concerns(w) {
+	wishes := make(map[string]Wish)
+	for _, w := range slices.Concat(k.own, k.set.live()) {
+		if !k.Concerns(w) {
 			continue
 		}
-		t := k.tasks[w.Image]
-		if t == nil || t.wish.Version != w.Version {
-			t = &task{wish: w, report: Report{ID: ID(w.Image), State: Waiting}}
+		if older, ok := wishes[w.Image]; ok {
+			w = w.and(older)
 		}
-		tasks[w.Image] = t
+		wishes[w.Image] = w
+	}
+	tasks := make(map[string]*task)
+	for image, w := range wishes {
+		if t := k.tasks[image]; t != nil && reflect.DeepEqual(t.wish, w) {
+			tasks[image] = t
+			continue
+		}
+		r, _ := w.request() // all wishes were validated, and FetchHere does so again
+		r.Unpack = r.Unpack && k.cfg.Unpack
+		tasks[image] = &task{wish: w, request: r, report: Report{ID: ID(image), State: Waiting}}
 	}
 	for image, t := range k.tasks {
 		if tasks[image] == t {
@@ -93,10 +105,28 @@ func (k *Keeper) assign() {
 	}
 	k.tasks = tasks
 	signal(k.woken)
+	signal(k.held)
 }
 
-// concerns reports whether a wish is for this node.
-func (k *Keeper) concerns(w Wish) bool {
+// and returns a wish that asks for all that w and an older wish for the same image do.
+func (w Wish) and(older Wish) Wish {
+	w.Unpack = w.Unpack || older.Unpack
+	if len(w.Platforms) == 0 && len(older.Platforms) == 0 {
+		return w
+	}
+	all := slices.Concat(w.Platforms, older.Platforms)
+	if len(w.Platforms) == 0 || len(older.Platforms) == 0 {
+		all = append(all, preheat.HostPlatform())
+	}
+	slices.Sort(all)
+	if w.Platforms = slices.Compact(all); preheat.CheckPlatforms(w.Platforms) != nil { // too many, or all
+		w.Platforms = []string{preheat.AllPlatforms}
+	}
+	return w
+}
+
+// Concerns reports whether a wish is for this node.
+func (k *Keeper) Concerns(w Wish) bool {
 	zone, ok := w.Scope.Zone()
 	return w.Scope == preheat.ScopeAll || w.Scope == preheat.ScopeSeeds && k.cfg.Self.Seed || ok && zone == k.cfg.Self.Zone
 }
@@ -105,38 +135,31 @@ func (k *Keeper) concerns(w Wish) bool {
 func (k *Keeper) Reports() []Report {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	reasons := 0
+	for _, t := range k.tasks {
+		if t.report.Reason != "" {
+			reasons++
+		}
+	}
 	out := []Report{}
 	for _, t := range k.inOrder() {
-		out = append(out, t.report)
+		r := t.report
+		r.Reason = preheat.Shorten(r.Reason, max(16, min(maxReason, maxReasons/max(reasons, 1))))
+		out = append(out, r)
 	}
 	return out
 }
 
-// Wishes returns the wishes that have not ended, and those of this node's configuration.
+// Wishes returns the wishes of this node's configuration, and then the others that have not ended.
 func (k *Keeper) Wishes() []Wish {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	out := slices.Clone(k.own)
-	for _, w := range k.set.list() {
-		own := slices.ContainsFunc(k.own, func(o Wish) bool { return o.Image == w.Image })
-		if !w.Ended && !own {
-			out = append(out, w)
-		}
-	}
-	return out
+	return slices.Concat(k.own, k.set.live())
 }
 
 // inOrder returns the tasks in the order in which all nodes work on them. mu is held.
 func (k *Keeper) inOrder() []*task {
-	s := make(set)
-	for image, t := range k.tasks {
-		s[image] = t.wish
-	}
-	var out []*task
-	for _, w := range s.list() {
-		out = append(out, k.tasks[w.Image])
-	}
-	return out
+	return slices.SortedFunc(maps.Values(k.tasks), func(a, b *task) int { return oldestFirst(a.wish, b.wish) })
 }
 
 // work fulfils wishes until ctx ends.
@@ -197,12 +220,12 @@ func (k *Keeper) headStartLeft(registry string) (left time.Duration) {
 	return left
 }
 
-// fulfil checks whether this node has the image of a wish, and fetches it if not.
+// fulfil checks whether this node has the image of a task, and fetches it if not.
 func (k *Keeper) fulfil(ctx context.Context, t *task) {
 	var d digest.Digest
-	var fetched bool
+	var note string
 	err := k.crashes.Run(t.wish.name(), func() (err error) {
-		d, fetched, err = k.try(ctx, t)
+		d, note, err = k.try(ctx, t)
 		return err
 	})
 	k.mu.Lock()
@@ -211,50 +234,80 @@ func (k *Keeper) fulfil(ctx context.Context, t *task) {
 	if ctx.Err() != nil {
 		return // the wish has ended, or the node stops
 	}
-	pause := t.end(d, fetched, err)
-	if t.report.State == Ready && t.wish.Unpack && !k.cfg.Unpack {
-		t.report.State, t.report.Reason = Fetched, "not unpacked: start meshd there with --runtime-socket"
+	before := t.report.Digest
+	pause := t.end(d, note, err)
+	if t.report.Digest != before {
+		signal(k.held)
 	}
 	t.due = time.Now().Add(pause*9/10 + rand.N(pause/5))
 }
 
 // end records the result of try, and returns how long to wait before the next one.
-func (t *task) end(d digest.Digest, fetched bool, err error) time.Duration {
-	if err != nil {
+func (t *task) end(d digest.Digest, note string, err error) time.Duration {
+	switch r := &t.report; {
+	case errors.Is(err, preheat.ErrSkipped):
+		r.State, r.Reason, r.Digest = Skipped, err.Error(), ""
+	case err != nil:
 		log.Warnw("kept image not ready", "ref", t.wish.Image, "err", err)
-		t.report.State, t.report.Reason = Failed, clip(err.Error())
+		r.State, r.Reason = Failed, err.Error()
 		t.failed++
 		return min(firstRetry<<min(t.failed-1, 10), checkInterval)
+	case t.wish.Unpack && !t.request.Unpack:
+		r.State, r.Reason, r.Digest = Fetched, "not unpacked: start meshd there with --runtime-socket", d
+	default:
+		r.State, r.Reason, r.Digest = Ready, note, d
 	}
-	if fetched {
-		log.Infow("kept image ready", "ref", t.wish.Image, "digest", d)
-		if d == t.report.Digest {
-			t.removed++
-		}
-	}
-	t.failed, t.report.State, t.report.Reason, t.report.Digest = 0, Ready, "", d
-	return min(checkInterval<<min(t.removed, 10), maxRemoved)
+	t.failed = 0
+	return checkInterval
 }
 
-// try returns the digest of the image that is here at the end, and whether it had to be fetched.
-func (k *Keeper) try(ctx context.Context, t *task) (d digest.Digest, fetched bool, err error) {
-	r, err := t.wish.request()
-	if err != nil {
-		return "", false, err
+// try returns the digest of the image that is here at the end, and the note of Images.FetchHere.
+func (k *Keeper) try(ctx context.Context, t *task) (d digest.Digest, note string, err error) {
+	k.mu.Lock()
+	last := t.report
+	k.mu.Unlock()
+	d, here, err := k.find(ctx, t.request, last)
+	switch {
+	case err != nil:
+	case !here:
+		note, err = k.fetch(ctx, t, d)
+	case last.State == Ready && last.Digest == d:
+		note = last.Reason
 	}
-	r.Unpack = r.Unpack && k.cfg.Unpack
-	find, cancel := context.WithTimeout(ctx, findTime)
+	return d, note, err
+}
+
+// find returns the digest of an image, and whether that is here. Another node's answer about the
+// tag may be old, so it only serves to confirm the last check.
+func (k *Keeper) find(ctx context.Context, r preheat.Request, last Report) (d digest.Digest, here bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
-	r, here, err := k.images.Find(find, r)
-	if err != nil || here {
-		return r.Image.Digest, false, err
+	if last.Digest != "" {
+		if d, err = k.images.Digest(ctx, r.Image, false); err == nil && d == last.Digest {
+			here, err = k.images.Has(ctx, r, d)
+		}
+		if err != nil || here {
+			return d, here, err
+		}
 	}
+	if d, err = k.images.Digest(ctx, r.Image, true); err == nil {
+		here, err = k.images.Has(ctx, r, d)
+	}
+	return d, here, err
+}
+
+// fetch brings the image of a task here, when it is this node's turn.
+func (k *Keeper) fetch(ctx context.Context, t *task, d digest.Digest) (note string, err error) {
 	k.setState(t, Waiting)
-	defer k.takeTurn(ctx, subjectOf(t.wish))()
+	defer k.Turn(ctx, t.wish.Image)()
 	k.setState(t, Working)
-	fetch, cancel := context.WithTimeout(ctx, fetchTime)
+	ctx, cancel := context.WithTimeout(ctx, fetchTime)
 	defer cancel()
-	return r.Image.Digest, true, k.images.FetchHere(fetch, r)
+	if note, err = k.images.FetchHere(ctx, t.request, d); err == nil {
+		signal(k.held)
+		log.Infow("kept image ready", "ref", t.wish.Image, "digest", d)
+	}
+	return note, err
 }
 
 func (k *Keeper) setState(t *task, s State) {
@@ -262,6 +315,3 @@ func (k *Keeper) setState(t *task, s State) {
 	defer k.mu.Unlock()
 	t.report.State, t.report.Reason = s, ""
 }
-
-// clip shortens an error message for a report.
-func clip(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxReason)], "") }

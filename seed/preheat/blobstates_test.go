@@ -37,7 +37,7 @@ func TestLargeJobIsRemembered(t *testing.T) {
 	_, j := largeJob()
 	j.endNodes(Cancelled, "cancelled")
 	j.State = Cancelled
-	text, err := json.Marshal(record{j.view().bounded(), time.Hour})
+	text, err := json.Marshal(record{Job: j.view().bounded(), Timeout: time.Hour})
 	if err != nil || len(text) > maxRecord {
 		t.Fatalf("%d bytes, at most %d are read (%v)", len(text), maxRecord, err)
 	}

@@ -9,6 +9,13 @@
 // Package exchange transfers the blobs as for a pull: the registry sends each once, and each zone
 // gets each once.
 //
+// # Unpacked and kept images
+//
+// Jobs and package keep (here.go) bring an image to a host in the same way: fetchHere in fetch.go,
+// and unpack.go if the runtime is to have it. The owner of a job asks the registry what the name
+// stands for when the job starts. A node succeeds only if its runtime then has that digest under
+// that name. Each node takes the image for its own platform, and is skipped if there is none.
+//
 // # Lifecycle
 //
 //	m, err := preheat.New(cfg, host, origin, blobs)   // reads the jobs of an earlier run
@@ -25,8 +32,9 @@
 //
 // Nodes exchange lines of JSON on a stream of the libp2p host, thus between members only. The node
 // that opens the stream sends one message of at most 48 MiB, with one of two fields. "fetch" is an
-// order to fetch blobs: registry, repository, digests, sizes, and the manifests if the image is
-// public. The answers are reports on single blobs, at most four times a second, an empty object at
+// order to fetch blobs: registry, repository, digests, sizes, the manifests if the image is
+// public, and the tag and digest if it is to be unpacked.
+// The answers are reports on single blobs, at most four times a second, an empty object at
 // least every 5 s, and at the end "done". "job" gets or cancels a job by its ID. The answer is the
 // job. Unknown fields are ignored, so that fields can be added. A change of meaning needs a new
 // protocol ID.

@@ -1,6 +1,10 @@
 package preheat
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
 
 // Kinds of errors, for errors.Is.
 var (
@@ -23,13 +27,24 @@ var (
 	ErrUnpack  = errors.New("not unpacked") // the runtime of the host did not, or may not be asked
 )
 
+// ErrSkipped means that an image is not meant for a host, which is no failure.
+var ErrSkipped = errors.New("skipped")
+
+func skipped(why error) error { return fmt.Errorf("%w: %w", ErrSkipped, why) }
+
 // maxReason is the maximum length of a stored error message in bytes.
 const maxReason = 500
 
 // clip shortens an error message to maxReason.
-func clip(s string) string {
-	if len(s) > maxReason {
-		return s[:maxReason] + "…"
+func clip(s string) string { return Shorten(s, maxReason) }
+
+// Shorten cuts an error message to limit bytes, which must be at least 16. It cuts in the middle:
+// the start says what failed, and the end says why.
+func Shorten(s string, limit int) string {
+	if len(s) <= limit {
+		return s
 	}
-	return s
+	const gap = " … "
+	head := limit / 4
+	return strings.ToValidUTF8(s[:head]+gap+s[len(s)-(limit-head-len(gap)):], "")
 }

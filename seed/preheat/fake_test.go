@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -67,6 +68,10 @@ func (r *testOrigin) Manifest(ctx context.Context, repo Repository, reference, a
 func (r *testOrigin) Digest(ctx context.Context, repo Repository, tag, authorization string) (digest.Digest, error) {
 	d, err := r.Manifest(ctx, repo, tag, authorization)
 	return d.Digest, err
+}
+
+func (r *testOrigin) DigestNow(ctx context.Context, repo Repository, tag, authorization string) (digest.Digest, error) {
+	return r.Digest(ctx, repo, tag, authorization)
 }
 
 func (r *testOrigin) Has(ctx context.Context, repo Repository, d digest.Digest, authorization string) bool {
@@ -139,6 +144,7 @@ type fakeBlobs struct {
 	fail          func(w Want, attempt int) error
 	hangs         func(Want) bool // not nil: says which fetches never end
 	hold          chan struct{}   // not nil: fetches wait until it is closed
+	config        string          // what Open returns
 	step          time.Duration   // 0: half a second
 }
 
@@ -201,6 +207,17 @@ func (d *fakeBlobs) Has(w Want) bool {
 	defer d.mu.Unlock()
 	return d.have[w.Digest]
 }
+
+func (d *fakeBlobs) Open(w Want) (Blob, error) {
+	if !d.Has(w) {
+		return nil, errors.New("not on disk")
+	}
+	return memoryBlob{strings.NewReader(d.config)}, nil
+}
+
+type memoryBlob struct{ *strings.Reader }
+
+func (memoryBlob) Close() error { return nil }
 
 // start records a fetch and reports whether the blob is already there.
 func (d *fakeBlobs) start(w Want) bool {

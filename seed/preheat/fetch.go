@@ -1,7 +1,6 @@
 package preheat
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,29 +26,120 @@ func newOrder(r Request, c Contents) fetchOrder {
 		o.Documents = slices.DeleteFunc(slices.Clone(c.Documents), func(d Document) bool { return !d.valid() })
 	}
 	if r.Unpack {
-		o.Unpack = cmp.Or(r.Image.Tag, r.Image.Digest.String())
+		o.Unpack = r.Image.reference()
+	}
+	if r.Kept {
+		o.Kept = r.Image.String()
+	}
+	if r.promisesReady() {
+		o.Digest = c.Digest
+		if r.ownPlatform {
+			o.Platform = HostPlatform()
+		}
 	}
 	return o
 }
 
-// fetchHere fetches the blobs of an order to this node, then has the runtime unpack the image if the
-// order says so. Whenever a blob makes progress, it calls tell. Several goroutines call tell. Errors
-// wrap ErrUnpack; tell gets those of blobs.
-func (m *Manager) fetchHere(ctx context.Context, o fetchOrder, authorization string, tell func(report)) error {
-	var missing atomic.Bool
+// fetchHere carries out an order on this node, for a job or for a kept image. Whenever a blob makes
+// progress, it calls tell. Several goroutines call tell. Errors of an order to unpack wrap ErrUnpack
+// or ErrSkipped, or are those of ctx. The note is that of Node.Note.
+func (m *Manager) fetchHere(ctx context.Context, o fetchOrder, authorization string, tell func(report)) (note string, err error) {
+	for _, d := range o.Documents {
+		if err := m.blobs.Keep(o.Repository, d); err != nil {
+			log.Warnw("manifest not stored", "blob", d.Digest, "err", err)
+		}
+	}
+	if o.Unpack != "" && m.cfg.Runtime != nil {
+		note, err = m.unpackHere(ctx, o, authorization, tell)
+	} else {
+		err = m.cacheHere(ctx, o, authorization, tell)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return "", ctx.Err()
+	case o.Unpack == "", errors.Is(err, ErrSkipped):
+		return "", err
+	case err != nil:
+		return "", fmt.Errorf("%w: %s", ErrUnpack, err.Error()) // a time-out in err is not that of ctx
+	case m.cfg.Runtime != nil:
+		return note, nil
+	case m.cfg.Self.Seed:
+		return "", fmt.Errorf("%w: a seed without --runtime-socket only fetches the layers", ErrSkipped)
+	}
+	return "", fmt.Errorf("%w: not allowed on that host: start meshd with --runtime-socket", ErrUnpack)
+}
+
+// cacheHere carries out an order as far as this node's cache is concerned.
+func (m *Manager) cacheHere(ctx context.Context, o fetchOrder, authorization string, tell func(report)) error {
+	defer m.takeTurn(ctx, o)()
+	if !o.forOtherPlatform() {
+		return m.fetchAll(ctx, o, authorization, tell)
+	}
+	own, authorization, err := m.resolveOwn(ctx, o, authorization)
+	if err != nil {
+		return err
+	}
+	return m.fetchOwn(ctx, o, newOrder(Request{Image: Image{Repository: o.Repository}}, own), authorization, tell)
+}
+
+// takeTurn waits until this node may work on a kept image. For other orders it returns at once.
+func (m *Manager) takeTurn(ctx context.Context, o fetchOrder) (end func()) {
+	if o.Kept == "" || m.cfg.Turn == nil {
+		return func() {}
+	}
+	return m.cfg.Turn(ctx, o.Kept)
+}
+
+// forOtherPlatform reports whether the blobs of an order are only there because its sender has
+// another platform than this node.
+func (o fetchOrder) forOtherPlatform() bool { return o.Platform != "" && o.Platform != HostPlatform() }
+
+// resolveOwn returns the contents that the image of an order has for this node's platform, and the
+// Authorization header for them. It fails with ErrSkipped if there are none.
+func (m *Manager) resolveOwn(ctx context.Context, o fetchOrder, authorization string) (Contents, string, error) {
+	r := Request{Image: Image{Repository: o.Repository, Digest: o.Digest}, Platforms: []string{HostPlatform()}, Authorization: authorization}
+	c, authorization, err := m.resolve(ctx, r)
+	if errors.Is(err, ErrPlatform) {
+		err = skipped(err)
+	}
+	return c, authorization, err
+}
+
+// fetchOwn fetches own, the order for this node's platform, and the blobs of o unless own takes
+// their place.
+func (m *Manager) fetchOwn(ctx context.Context, o, own fetchOrder, authorization string, tell func(report)) error {
+	if !o.forOtherPlatform() {
+		if err := m.fetchAll(ctx, o, authorization, tell); err != nil {
+			return err
+		}
+	}
+	err := m.fetchAll(ctx, own, authorization, func(report) {})
+	if err == nil {
+		o.tellDone(tell)
+	}
+	return err
+}
+
+// tellDone reports that no blob of an order is left to fetch.
+func (o fetchOrder) tellDone(tell func(report)) {
+	for i, l := range o.Layers {
+		tell(report{Layer: i, State: Succeeded, Bytes: max(l.Size, 0)})
+	}
+}
+
+// fetchAll fetches the blobs of an order. Its error is the reason of the first that failed.
+func (m *Manager) fetchAll(ctx context.Context, o fetchOrder, authorization string, tell func(report)) error {
+	var reason atomic.Pointer[string]
 	m.fetchBlobs(ctx, o, authorization, func(r report) {
 		if r.State == Failed {
-			missing.Store(true)
+			reason.CompareAndSwap(nil, &r.Reason)
 		}
 		tell(r)
 	})
-	switch {
-	case o.Unpack == "" || ctx.Err() != nil:
-		return nil
-	case missing.Load():
-		return fmt.Errorf("%w: a blob is missing", ErrUnpack)
+	if r := reason.Load(); r != nil {
+		return errors.New(*r)
 	}
-	return m.unpackHere(ctx, o, authorization)
+	return ctx.Err()
 }
 
 // want returns a blob of the order in the form in which Blobs gets it.
@@ -67,11 +157,6 @@ func (o fetchOrder) imageKey() string {
 }
 
 func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization string, tell func(report)) {
-	for _, d := range o.Documents {
-		if err := m.blobs.Keep(o.Repository, d); err != nil {
-			log.Warnw("manifest not stored", "blob", d.Digest, "err", err)
-		}
-	}
 	if !o.Private {
 		authorization = ""
 	}

@@ -146,6 +146,11 @@ func (e echo) Manifest(context.Context, Repository, string, string) (Document, e
 func (echo) Digest(context.Context, Repository, string, string) (digest.Digest, error) {
 	return "", ErrUnknown
 }
+
+func (echo) DigestNow(context.Context, Repository, string, string) (digest.Digest, error) {
+	return "", ErrUnknown
+}
+
 func (echo) Has(context.Context, Repository, digest.Digest, string) bool { return false }
 
 func (echo) Public(context.Context, Repository, digest.Digest) bool { return true }

@@ -4,65 +4,95 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
+
+	"github.com/opencontainers/go-digest"
 )
 
-// Find returns the request with the digest that its image has now, and whether that image is on this
-// node: unpacked if the request says so. It fails with the errors of Resolve.
-func (m *Manager) Find(ctx context.Context, r Request) (Request, bool, error) {
-	r, err := m.validate(r)
+// The methods in this file are for package keep, which works on this node alone and without jobs.
+
+// Digest returns the digest of an image. For a tag, the answer may be that of another node and some
+// minutes old, unless now is true. It fails with the errors of Resolve.
+func (m *Manager) Digest(ctx context.Context, i Image, now bool) (digest.Digest, error) {
+	if _, err := m.validate(Request{Image: i}); err != nil || i.Digest != "" {
+		return i.Digest, err
+	}
+	authorization, err := m.origin.Authorization(ctx, i.Registry)
 	if err != nil {
-		return r, false, err
+		return "", err
 	}
-	named := r.Image
-	if r.Image.Digest == "" {
-		authorization, err := m.authorization(ctx, r)
-		if err == nil {
-			r.Image.Digest, err = m.origin.Digest(ctx, named.Repository, named.Tag, authorization)
-		}
-		if err != nil {
-			return r, false, err
-		}
+	if now {
+		return m.origin.DigestNow(ctx, i.Repository, i.Tag, authorization)
 	}
-	if r.Unpack && m.cfg.Runtime != nil {
-		here, err := m.cfg.Runtime.Has(ctx, named.String(), r.Image.Digest)
-		return r, here, err
-	}
-	c, _, err := m.resolve(ctx, r)
-	if err != nil {
-		return r, false, err
-	}
-	o := newOrder(r, c)
-	missing := slices.ContainsFunc(c.Layers, func(l Layer) bool { return !m.blobs.Has(o.want(l, "")) })
-	return r, !missing, nil
+	return m.origin.Digest(ctx, i.Repository, i.Tag, authorization)
 }
 
-// FetchHere fetches an image to this node, without a job that others can see, and has the runtime
-// unpack it if the request says so. Besides the errors of Resolve it returns those of Blobs.Fetch as
-// text.
-func (m *Manager) FetchHere(ctx context.Context, r Request) error {
+// Has reports whether the image of a request is on this node with the digest d: unpacked if the
+// request says so. It fails like FetchHere.
+func (m *Manager) Has(ctx context.Context, r Request, d digest.Digest) (bool, error) {
+	if r.Unpack && m.cfg.Runtime != nil {
+		return m.cfg.Runtime.Has(ctx, r.Image.runtimeName(), d)
+	}
+	o, _, err := m.orderFor(ctx, r, d)
+	return err == nil && !slices.ContainsFunc(o.Layers, func(l Layer) bool { return !m.blobs.Has(o.want(l, "")) }), err
+}
+
+// FetchHere does on this node what a job for the request would, if its image had the digest d. The
+// note is that of Node.Note. Besides the errors of Resolve it returns ErrSkipped, ErrUnpack, and
+// those of Blobs.Fetch as text.
+func (m *Manager) FetchHere(ctx context.Context, r Request, d digest.Digest) (note string, err error) {
+	o, authorization, err := m.orderFor(ctx, r, d)
+	if err != nil {
+		return "", err
+	}
+	return m.fetchHere(ctx, o, authorization, func(report) {})
+}
+
+// orderFor returns the order for a request whose image has the digest d, and the Authorization
+// header for it.
+func (m *Manager) orderFor(ctx context.Context, r Request, d digest.Digest) (fetchOrder, string, error) {
 	r, err := m.validate(r)
 	if err != nil {
-		return err
+		return fetchOrder{}, "", err
 	}
-	c, authorization, err := m.resolve(ctx, r)
-	if err != nil {
-		return err
+	exact := r
+	exact.Image.Digest = d
+	c, authorization, err := m.resolve(ctx, exact)
+	if errors.Is(err, ErrPlatform) && r.ownPlatform {
+		err = skipped(err)
 	}
-	var mu sync.Mutex
-	var reason error // of the first blob that failed
-	err = m.fetchHere(ctx, newOrder(r, c), authorization, func(b report) {
-		mu.Lock()
-		defer mu.Unlock()
-		if b.State == Failed && reason == nil {
-			reason = errors.New(b.Reason)
+	return newOrder(r, c), authorization, err
+}
+
+// Hold tells the runtime which images this host keeps unpacked, and with which digests. It returns
+// those that the runtime lacks.
+func (m *Manager) Hold(ctx context.Context, images map[Image]digest.Digest) (gone []Image, err error) {
+	if m.cfg.Runtime == nil {
+		return nil, nil
+	}
+	names := make(map[string]digest.Digest)
+	for i, d := range images {
+		names[i.runtimeName()] = d
+		if i.Digest != "" { // several images may have this name
+			names[i.runtimeName()] = i.Digest
 		}
-	})
-	if reason != nil {
-		return reason
 	}
-	if err == nil {
-		err = ctx.Err()
+	lacking, err := m.cfg.Runtime.Hold(ctx, names)
+	for i := range images {
+		if slices.Contains(lacking, i.runtimeName()) {
+			gone = append(gone, i)
+		}
 	}
-	return err
+	return gone, err
+}
+
+// CancelKept cancels this node's jobs for kept images, unless kept says that they still are. kept
+// must not call the Manager.
+func (m *Manager) CancelKept(kept func(Image, Scope) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, j := range slices.Clone(m.byAge) {
+		if j.request.Kept && !j.State.Ended() && !kept(j.request.Image, j.Scope) {
+			m.cancelJob(j)
+		}
+	}
 }

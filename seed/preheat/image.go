@@ -103,6 +103,15 @@ func (i Image) String() string {
 	return s
 }
 
+// runtimeName returns the name that runtimes know an image by. They drop the tag of a name with a
+// digest.
+func (i Image) runtimeName() string {
+	if i.Digest != "" {
+		i.Tag = ""
+	}
+	return i.String()
+}
+
 // reference returns the digest or tag to request from the registry. The hub knows no digests of
 // manifests, so it gets both.
 func (i Image) reference() string {

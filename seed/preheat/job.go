@@ -13,17 +13,18 @@ import (
 // State is the state of a job, of a node's part of it, or of a blob there.
 type State string
 
-// The last three are final.
+// All but the first two are final.
 const (
 	Queued    State = "queued"
 	Running   State = "running"
 	Succeeded State = "succeeded"
 	Failed    State = "failed"
 	Cancelled State = "cancelled"
+	Skipped   State = "skipped" // of a node only: the image is not meant for it
 )
 
 // Ended reports whether the state is final.
-func (s State) Ended() bool { return s == Succeeded || s == Failed || s == Cancelled }
+func (s State) Ended() bool { return s == Succeeded || s == Failed || s == Cancelled || s == Skipped }
 
 // Request describes a new job.
 type Request struct {
@@ -36,6 +37,11 @@ type Request struct {
 	// Authorization is the header for the registry. It is kept in memory until the job ends. After
 	// a restart, the job continues with the operator's own credentials.
 	Authorization string
+	// Kept says that the hosts of the scope keep the image (package keep). They then take turns,
+	// and the job ends with the wish.
+	Kept bool
+
+	ownPlatform bool // Platforms was empty
 }
 
 // Limits for Request.Timeout.
@@ -53,7 +59,7 @@ func (r Request) withDefaults() (Request, error) {
 		r.Scope = ScopeSeeds
 	}
 	if len(r.Platforms) == 0 {
-		r.Platforms = []string{HostPlatform()}
+		r.Platforms, r.ownPlatform = []string{HostPlatform()}, true
 	}
 	if r.Timeout == 0 {
 		r.Timeout = DefaultTimeout
@@ -83,10 +89,15 @@ func (r Request) Validate() error {
 // maxAuthorization is the maximum length of Request.Authorization in bytes.
 const maxAuthorization = 16 << 10
 
+// promisesReady reports whether the success of a job says that hosts have the image as it was when
+// the job was requested. Each host then takes the image for its own platform.
+func (r Request) promisesReady() bool { return r.Unpack || r.Kept }
+
 // equal reports whether two requests ask for the same job, so that one job is enough. They may
 // differ in the time-out.
 func (r Request) equal(o Request) bool {
-	return r.Image == o.Image && r.Scope == o.Scope && r.Authorization == o.Authorization && r.Unpack == o.Unpack && r.Files.equal(o.Files) && slices.Equal(r.Platforms, o.Platforms)
+	return r.Image == o.Image && r.Scope == o.Scope && r.Authorization == o.Authorization && r.Unpack == o.Unpack && r.Kept == o.Kept &&
+		r.Files.equal(o.Files) && slices.Equal(r.Platforms, o.Platforms)
 }
 
 // Job is the public view of a job, as in GET /v1/preheats/ID. Fields may be added, but never
@@ -114,20 +125,23 @@ type Job struct {
 
 // Zone is the progress of a job in one zone.
 type Zone struct {
-	Zone   string  `json:"zone"`
-	Nodes  int     `json:"nodes"`
-	Done   int     `json:"done"`   // nodes that have the image
-	Failed int     `json:"failed"` // nodes that failed or were cancelled
-	Layers []int64 `json:"layers"` // bytes fetched of each of Job.Layers, sum over the zone's nodes
+	Zone    string  `json:"zone"`
+	Nodes   int     `json:"nodes"`
+	Done    int     `json:"done"`              // nodes that have the image
+	Failed  int     `json:"failed"`            // nodes that failed or were cancelled
+	Skipped int     `json:"skipped,omitempty"` // nodes that the image is not meant for
+	Layers  []int64 `json:"layers"`            // bytes fetched of each of Job.Layers, sum over the zone's nodes
 }
 
 // Node is the progress of a job at one node.
 type Node struct {
-	PeerID string      `json:"peer_id"`
-	Name   string      `json:"name"` // its address
-	Zone   string      `json:"zone"`
-	State  State       `json:"state"`
-	Reason string      `json:"reason,omitempty"`
+	PeerID string `json:"peer_id"`
+	Name   string `json:"name"` // its address
+	Zone   string `json:"zone"`
+	State  State  `json:"state"`
+	Reason string `json:"reason,omitempty"`
+	// Note says why the runtime of a node that succeeded may have read layers from the registry.
+	Note   string      `json:"note,omitempty"`
 	Layers []NodeLayer `json:"layers,omitempty"` // empty after the node has succeeded
 }
 
@@ -186,6 +200,8 @@ func (j *job) view() Job {
 			z.Done++
 		case Failed, Cancelled:
 			z.Failed++
+		case Skipped:
+			z.Skipped++
 		}
 		for k := range j.Layers {
 			z.Layers[k] += j.fetched(i, k)
@@ -212,10 +228,11 @@ func (j Job) bounded() Job {
 	return j
 }
 
-// fetched returns how many bytes of a blob a node has. A node that has succeeded has all of them.
+// fetched returns how many bytes of a blob a node has. One that has succeeded or was skipped lacks
+// none.
 func (j *job) fetched(node, blob int) int64 {
 	size := j.Layers[blob].Size
-	if j.Nodes[node].State == Succeeded {
+	if s := j.Nodes[node].State; s == Succeeded || s == Skipped {
 		return max(size, 0)
 	}
 	return j.states[node].get(blob, size).Bytes

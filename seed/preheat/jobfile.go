@@ -26,7 +26,14 @@ type jobDir struct{ dir string }
 // record is the content of a job's file.
 type record struct {
 	Job
-	Timeout time.Duration `json:"timeout"`
+	Timeout     time.Duration `json:"timeout"`
+	Kept        bool          `json:"kept,omitempty"`
+	OwnPlatform bool          `json:"own_platform,omitempty"`
+}
+
+// record returns what is stored of the job, given a view of it.
+func (j *job) record(view Job) record {
+	return record{view, j.request.Timeout, j.request.Kept, j.request.ownPlatform}
 }
 
 func (d jobDir) path(id ID) string { return filepath.Join(d.dir, id.String()+".json") }
@@ -106,7 +113,10 @@ func parseJob(data []byte, id ID) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	request, err := Request{Image: image, Files: r.Patterns, Platforms: r.Platforms, Scope: r.Scope, Unpack: r.Unpack, Timeout: r.Timeout}.withDefaults()
+	request, err := Request{
+		Image: image, Files: r.Patterns, Platforms: r.Platforms, Scope: r.Scope, Unpack: r.Unpack, Timeout: r.Timeout,
+		Kept: r.Kept, ownPlatform: r.OwnPlatform,
+	}.withDefaults()
 	if err != nil {
 		return nil, err
 	}

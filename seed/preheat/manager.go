@@ -60,6 +60,8 @@ type Config struct {
 	Settled <-chan struct{}
 	// Runtime pulls images on this host. It is nil unless the operator has allowed that.
 	Runtime Runtime
+	// Turn waits until this node may fetch a kept image, or ctx ends. If it is nil, nobody waits.
+	Turn func(ctx context.Context, image string) (end func())
 }
 
 // Manager runs this node's jobs, and this node's part of other nodes' jobs. It is safe for
@@ -138,8 +140,8 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 // Create queues a job, stores it on disk and returns it. If an equal job is queued or running,
-// Create returns that one and creates none. Errors wrap ErrInvalid, ErrUnlisted, ErrBusy or
-// ErrClosed.
+// Create returns that one and creates none; for images that are unpacked or kept, only if it is
+// queued. Errors wrap ErrInvalid, ErrUnlisted, ErrBusy or ErrClosed.
 func (m *Manager) Create(r Request) (Job, error) {
 	r, err := m.validate(r)
 	if err != nil {
@@ -163,8 +165,7 @@ func (m *Manager) validate(r Request) (Request, error) {
 	return r, err
 }
 
-// add creates the job for a request. If an equal job is queued or running, it returns that one
-// instead.
+// add creates the job for a request. If an equal job does as well, it returns that one instead.
 func (m *Manager) add(r Request) (*job, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -173,7 +174,8 @@ func (m *Manager) add(r Request) (*job, error) {
 		if j.State.Ended() || j.request.Image.Registry != r.Image.Registry {
 			continue
 		}
-		if !j.cancelRequested && j.request.equal(r) {
+		// A job that runs may have read the tag before it moved.
+		if !j.cancelRequested && j.request.equal(r) && (j.State == Queued || !r.promisesReady()) {
 			return j, nil
 		}
 		unfinished++
@@ -185,7 +187,7 @@ func (m *Manager) add(r Request) (*job, error) {
 		return nil, fmt.Errorf("%w: %d jobs are waiting", ErrBusy, maxQueued)
 	}
 	j := newJob(m.nextID(), r, time.Now().UTC())
-	if err := m.files.write(record{j.view(), r.Timeout}); err != nil {
+	if err := m.files.write(j.record(j.view())); err != nil {
 		return nil, fmt.Errorf("preheat: store the job: %w", err)
 	}
 	m.jobs[j.ID], m.byAge = j, append(m.byAge, j)
@@ -289,25 +291,30 @@ func (m *Manager) queryHere(q jobQuery) (Job, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	j := m.jobs[q.ID]
-	switch {
-	case j == nil:
+	if j == nil {
 		return Job{}, fmt.Errorf("%w: %s", ErrNotFound, q.ID)
-	case !q.Cancel, j.State.Ended():
-	case j.cancel != nil:
-		j.cancelRequested = true
-		j.cancel() // runJob ends it
-	default:
-		j.cancelRequested = true
-		m.endJob(j, Cancelled, "cancelled before it started")
+	}
+	if q.Cancel && !j.State.Ended() {
+		m.cancelJob(j)
 	}
 	return j.view(), nil
+}
+
+// cancelJob cancels a job that has not ended. The caller holds m.mu.
+func (m *Manager) cancelJob(j *job) {
+	j.cancelRequested = true
+	if j.cancel != nil {
+		j.cancel() // runJob ends it
+		return
+	}
+	m.endJob(j, Cancelled, "cancelled before it started")
 }
 
 // endJob sets the final state of a job and stores it. The caller holds m.mu.
 func (m *Manager) endJob(j *job, s State, reason string) {
 	j.State, j.Reason, j.Updated, j.cancel = s, reason, time.Now().UTC(), nil
 	j.request.Authorization = ""
-	if err := m.files.write(record{j.view().bounded(), j.request.Timeout}); err != nil {
+	if err := m.files.write(j.record(j.view().bounded())); err != nil {
 		log.Warnw("end of a preheat job not stored: it will run again after a restart", "job", j.ID, "err", err)
 	}
 	m.crashes.Forget(j.ID.String())

@@ -31,6 +31,14 @@ type fetchOrder struct {
 	Documents []Document `json:"documents,omitempty"` // manifests to store; public images only
 	// Unpack is the tag or digest of the image that the runtime of the host pulls afterwards; "": none.
 	Unpack string `json:"unpack,omitempty"`
+
+	// The fields below are for images that are unpacked or kept. Older nodes do not know them.
+
+	Digest digest.Digest `json:"digest,omitempty"` // of the image
+	Kept   string        `json:"kept,omitempty"`   // the name by which hosts keep it; "": they do not
+	// Platform is the one that Layers are for, if the request has named none. A node of another
+	// platform fetches the layers for its own instead.
+	Platform string `json:"platform,omitempty"`
 }
 
 // jobQuery requests a job from its owner, or cancels it.
@@ -49,6 +57,7 @@ type answer struct {
 	Found    *Job   `json:"found,omitempty"`  // the only line after a jobQuery
 	Refuse   string `json:"refuse,omitempty"` // one of the refusal codes below
 	Reason   string `json:"reason,omitempty"` // for display
+	Note     string `json:"note,omitempty"`   // in the last line; see Node.Note
 }
 
 // report is the progress of one blob of a fetchOrder.
@@ -65,7 +74,9 @@ const (
 	refusedUnlisted = "unlisted"
 	refusedInvalid  = "invalid"
 	refusedUnknown  = "unknown"
-	refusedUnpack   = "unpack" // the blobs are there, but the runtime did not pull the image
+	refusedUnpack   = "unpack"  // the blobs are there, but the runtime did not pull the image
+	refusedSkipped  = "skipped" // the image is not meant for the node
+	refusedFailed   = "failed"  // the node did not get the image for its own platform
 )
 
 // readOpening reads and validates the first message. Errors wrap ErrInvalid.
@@ -101,7 +112,7 @@ func parseReport(line []byte, n int) (answer, error) {
 		}
 		r.Reason = clip(r.Reason)
 	}
-	a.Reason = clip(a.Reason)
+	a.Reason, a.Note = clip(a.Reason), clip(a.Note)
 	return a, nil
 }
 
@@ -131,9 +142,15 @@ func (o fetchOrder) valid() error {
 			return ErrInvalid
 		}
 	}
+	if (o.Digest != "" || o.Platform != "") && o.Digest.Validate() != nil || len(o.Kept) > maxImage {
+		return ErrInvalid
+	}
 	if o.Unpack == "" {
 		return nil
 	}
-	_, err := o.unpackImage()
+	i, err := o.unpackImage()
+	if err == nil && i.Digest != "" && o.Digest != "" && i.Digest != o.Digest {
+		return ErrInvalid
+	}
 	return err
 }

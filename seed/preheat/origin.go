@@ -2,6 +2,7 @@ package preheat
 
 import (
 	"context"
+	"io"
 
 	"github.com/opencontainers/go-digest"
 )
@@ -28,6 +29,8 @@ type Origin interface {
 	// Digest returns the digest of the manifest that a tag names now. Many nodes may ask for the same
 	// tag at the same time. Errors are those of Manifest.
 	Digest(ctx context.Context, r Repository, tag, authorization string) (digest.Digest, error)
+	// DigestNow is like Digest, but takes an earlier answer only while the registry is away.
+	DigestNow(ctx context.Context, r Repository, tag, authorization string) (digest.Digest, error)
 	// Has reports whether the registry has a blob. If it does not tell, the result is true.
 	Has(ctx context.Context, r Repository, d digest.Digest, authorization string) bool
 	// Public reports whether a blob can be read without credentials.
@@ -45,6 +48,13 @@ type Want struct {
 	Authorization string
 }
 
+// Blob is a blob on disk. It stays there until Close.
+type Blob interface {
+	io.ReaderAt
+	io.Closer
+	Size() int64
+}
+
 // Blobs is this node's store and its access to the mesh. Implementations are safe for concurrent
 // use.
 type Blobs interface {
@@ -55,6 +65,8 @@ type Blobs interface {
 	Fetch(ctx context.Context, w Want, progress func(bytes int64)) error
 	// Has reports whether a blob is on disk.
 	Has(w Want) bool
+	// Open opens a blob that is on disk.
+	Open(w Want) (Blob, error)
 	// Keep stores a public manifest on disk.
 	Keep(r Repository, d Document) error
 }

@@ -17,34 +17,37 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
+var errFailed = errors.New("not fetched for the platform of that node")
+
 // fetchAt has another node fetch the blobs of an order, and calls tell with their progress. It
 // repeats the order if the node is unreachable, busy, or stops responding. The node then begins
 // with reports on what it already has. A busy node is asked again until ctx ends.
-func (m *Manager) fetchAt(ctx context.Context, to Member, o fetchOrder, tell func(report)) error {
+func (m *Manager) fetchAt(ctx context.Context, to Member, o fetchOrder, tell func(report)) (note string, err error) {
 	for attempt, failures := 1, 0; ; attempt++ {
-		err := m.fetchAtOnce(ctx, to, o, tell)
+		note, err := m.fetchAtOnce(ctx, to, o, tell)
 		switch {
 		case err == nil:
-			return nil
+			return note, nil
 		case ctx.Err() != nil:
-			return ctx.Err()
+			return "", ctx.Err()
 		case errors.Is(err, ErrBusy):
-		case failures == maxAttempts-1, errors.Is(err, ErrUnlisted), errors.Is(err, ErrInvalid), errors.Is(err, ErrUnpack):
-			return err
+		case failures == maxAttempts-1, errors.Is(err, ErrUnlisted), errors.Is(err, ErrInvalid), errors.Is(err, ErrUnpack),
+			errors.Is(err, ErrSkipped), errors.Is(err, errFailed):
+			return "", err
 		default:
 			failures++
 		}
 		log.Debugw("retrying preheat on a node", "peer", to.ID, "err", err)
 		if !sleep.For(ctx, firstPause<<(min(attempt, maxAttempts-1)-1)) {
-			return ctx.Err()
+			return "", ctx.Err()
 		}
 	}
 }
 
-func (m *Manager) fetchAtOnce(ctx context.Context, to Member, o fetchOrder, tell func(report)) error {
+func (m *Manager) fetchAtOnce(ctx context.Context, to Member, o fetchOrder, tell func(report)) (note string, err error) {
 	s, end, err := m.open(ctx, to, opening{Fetch: &o})
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer end()
 	in := bufio.NewScanner(s)
@@ -52,23 +55,23 @@ func (m *Manager) fetchAtOnce(ctx context.Context, to Member, o fetchOrder, tell
 	for {
 		_ = s.SetReadDeadline(time.Now().Add(aliveTimeout))
 		if !in.Scan() {
-			return fmt.Errorf("node stopped responding: %w", cmp.Or(in.Err(), io.ErrUnexpectedEOF))
+			return "", fmt.Errorf("node stopped responding: %w", cmp.Or(in.Err(), io.ErrUnexpectedEOF))
 		}
 		a, err := parseReport(in.Bytes(), len(o.Layers))
 		switch {
 		case err != nil:
-			return fmt.Errorf("invalid answer: %w", err)
+			return "", fmt.Errorf("invalid answer: %w", err)
 		case a.Refuse != "":
-			return refusal(a, o.Registry)
+			return "", refusal(a, o.Registry)
 		case a.Report != nil:
 			if a.Report.Bytes > 0 {
 				m.progressed.Add(to.ID.String(), time.Now())
 			}
 			tell(*a.Report)
 		case a.Done && o.Unpack != "" && !a.Unpacked:
-			return fmt.Errorf("%w: the version of meshd on that node cannot", ErrUnpack)
+			return "", fmt.Errorf("%w: the version of meshd on that node cannot", ErrUnpack)
 		case a.Done:
-			return nil
+			return a.Note, nil
 		}
 	}
 }
@@ -86,6 +89,10 @@ func refusal(a answer, registry string) error {
 		return fmt.Errorf("%w on that node: start it with --registry %s=https://%s", ErrUnlisted, registry, registry)
 	case refusedUnknown:
 		return ErrNotFound
+	case refusedSkipped:
+		return fmt.Errorf("%w: %s", ErrSkipped, strings.TrimPrefix(a.Reason, ErrSkipped.Error()+": "))
+	case refusedFailed:
+		return fmt.Errorf("%w: %s", errFailed, a.Reason)
 	case refusedUnpack:
 		return fmt.Errorf("%w: %s", ErrUnpack, strings.TrimPrefix(a.Reason, ErrUnpack.Error()+": "))
 	}

@@ -1,6 +1,7 @@
 package preheat
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,6 +38,16 @@ type Contents struct {
 	Layers    []Layer       // in the order of the manifests, without duplicates
 	LeftOut   []LeftOut     // parts that the manifests name and that cannot be fetched
 	Private   bool          // reading the image needs credentials
+
+	images []imageParts // among Documents
+}
+
+// imageParts is what the manifest of a container image names.
+type imageParts struct {
+	config  Layer
+	layers  []Layer         // the lowest first
+	diffIDs []digest.Digest // of layers; nil until the configuration has been read
+	indexed bool            // an index says which platform it is for
 }
 
 // LeftOut is a part of an image that a job does not fetch. The image works without it, or clients
@@ -119,6 +130,7 @@ func (r *resolver) addManifest(ctx context.Context, d Document, depth int) (isIn
 		return true, r.addIndex(ctx, m.Manifests, depth)
 	}
 	if m.Config != nil {
+		r.images = append(r.images, partsOf(m))
 		m.Layers = append(m.Layers, *m.Config)
 	}
 	for _, desc := range append(m.Layers, m.Blobs...) {
@@ -127,6 +139,15 @@ func (r *resolver) addManifest(ctx context.Context, d Document, depth int) (isIn
 		}
 	}
 	return false, nil
+}
+
+// partsOf returns the parts of a manifest that has a configuration.
+func partsOf(m manifest) imageParts {
+	p := imageParts{config: Layer{digest.Digest(m.Config.Digest.String()), cmp.Or(max(m.Config.Size, 0), -1)}}
+	for _, l := range m.Layers {
+		p.layers = append(p.layers, Layer{digest.Digest(l.Digest.String()), l.Size})
+	}
+	return p
 }
 
 // addBlob adds a blob, unless it is a duplicate, empty, or not stored in the registry.
@@ -209,7 +230,11 @@ func (r *resolver) addEntry(ctx context.Context, desc v1.Descriptor, wanted []in
 	if err != nil {
 		return err
 	}
+	first := len(r.images)
 	isIndex, err := r.addManifest(ctx, d, depth+1)
+	if !isIndex && first < len(r.images) {
+		r.images[first].indexed = desc.Platform != nil
+	}
 	if err == nil && (!isIndex || desc.Platform != nil) { // otherwise the entries of the nested index count
 		set(r.found, wanted)
 	}

@@ -55,12 +55,19 @@ func (j *job) endNodes(s State, reason string) {
 // outcome derives the final state of a job, and the reason for it, from the states on its nodes. The
 // caller holds Manager.mu.
 func (j *job) outcome() (State, string) {
-	failed, first := 0, ""
+	failed, skipped, first := 0, 0, ""
 	for _, n := range j.Nodes {
-		if n.State != Succeeded {
+		switch n.State {
+		case Succeeded:
+		case Skipped:
+			skipped++
+		default:
 			failed++
 			first = cmp.Or(first, fmt.Sprintf("%s (%s): %s", n.PeerID, n.Name, n.Reason))
 		}
+	}
+	if skipped > 0 && skipped == len(j.Nodes) {
+		return Failed, "no node takes the image: " + j.Nodes[0].Reason
 	}
 	if failed == 0 {
 		return Succeeded, ""
@@ -82,10 +89,12 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 	if err != nil {
 		return err
 	}
+	inScope := func(n Member) bool { return true }
 	if here := slices.ContainsFunc(nodes, func(n Member) bool { return n.ID == m.cfg.Self.ID }); c.Private && !here {
 		// Nodes without credentials get a private image from this node, so this node fetches it
 		// too.
 		nodes = slices.Insert(nodes, 0, m.cfg.Self)
+		inScope = func(n Member) bool { return n.ID != m.cfg.Self.ID }
 	}
 	m.assign(j, c, nodes)
 	o := newOrder(r, c)
@@ -100,7 +109,12 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 		}
 		all.Go(func() {
 			defer func() { <-slots }()
-			m.finishNode(j, i, m.fetchOn(ctx, n, o, authorization, func(r report) { m.record(j, i, r) }))
+			o := o
+			if !inScope(n) {
+				o.Unpack = ""
+			}
+			note, err := m.fetchOn(ctx, n, o, authorization, func(r report) { m.record(j, i, r) })
+			m.finishNode(j, i, note, err)
 		})
 	}
 	all.Wait()
@@ -174,7 +188,7 @@ func (m *Manager) assign(j *job, c Contents, nodes []Member) {
 }
 
 // fetchOn has a node fetch the blobs of an order, and calls tell with their progress.
-func (m *Manager) fetchOn(ctx context.Context, n Member, o fetchOrder, authorization string, tell func(report)) error {
+func (m *Manager) fetchOn(ctx context.Context, n Member, o fetchOrder, authorization string, tell func(report)) (note string, err error) {
 	if n.ID == m.cfg.Self.ID {
 		return m.fetchHere(ctx, o, authorization, tell)
 	}
@@ -194,8 +208,8 @@ func (m *Manager) record(j *job, node int, r report) {
 }
 
 // finishNode sets the final state of a node that no longer works on the job. It follows from the states
-// of the blobs, and from err, the error of a remote node, if any.
-func (m *Manager) finishNode(j *job, node int, err error) {
+// of the blobs, and from the result of fetchOn.
+func (m *Manager) finishNode(j *job, node int, note string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	j.Updated = time.Now().UTC()
@@ -206,11 +220,12 @@ func (m *Manager) finishNode(j *job, node int, err error) {
 	blobs := j.states[node].all(j.Layers)
 	missing := slices.IndexFunc(blobs, func(l NodeLayer) bool { return l.State != Succeeded })
 	failed := slices.IndexFunc(blobs, func(l NodeLayer) bool { return l.State == Failed })
-	notUnpacked := errors.Is(err, ErrUnpack)
 	switch {
-	case missing < 0 && !notUnpacked:
-		n.State, j.states[node] = Succeeded, blobStates{}
-	case failed >= 0 && (err == nil || notUnpacked):
+	case errors.Is(err, ErrSkipped):
+		n.State, n.Reason, j.states[node] = Skipped, clip(err.Error()), blobStates{}
+	case missing < 0 && (err == nil || !j.Unpack): // for an unpacked image the blobs are not enough
+		n.State, n.Note, j.states[node] = Succeeded, note, blobStates{}
+	case failed >= 0 && (err == nil || errors.Is(err, ErrUnpack)):
 		n.State, n.Reason = Failed, blobs[failed].Reason
 	case err != nil:
 		n.State, n.Reason = Failed, clip(err.Error())

@@ -46,6 +46,12 @@ type Member struct {
 	Addrs []multiaddr.Multiaddr
 }
 
+// CheckScope fails with ErrNoNode if a job with this scope would find no node now.
+func (m *Manager) CheckScope(s Scope) error {
+	_, err := s.choose(m.cfg.Self, m.cfg.Members())
+	return err
+}
+
 // choose returns the members in the scope: self first if it is one of them, then the others from
 // the nearest to the farthest. The list others has to be in that order.
 func (s Scope) choose(self Member, others []Member) ([]Member, error) {

@@ -106,10 +106,11 @@ func (m *Manager) serveFetch(ctx context.Context, o fetchOrder, out *answerWrite
 	}
 	p := progress{states: make([]report, len(o.Layers)), reported: make([]report, len(o.Layers))}
 	done := make(chan struct{})
+	var note string
 	var failure error
 	go func() {
 		defer close(done)
-		failure = m.fetchHere(ctx, o, authorization, p.set)
+		note, failure = m.fetchHere(ctx, o, authorization, p.set)
 	}()
 	tick := time.NewTicker(reportInterval)
 	defer tick.Stop()
@@ -129,10 +130,14 @@ func (m *Manager) serveFetch(ctx context.Context, o fetchOrder, out *answerWrite
 	}
 	switch {
 	case ctx.Err() != nil:
-	case failure != nil:
+	case failure != nil && o.Unpack != "" && (o.Digest == "" || !errors.Is(failure, ErrSkipped)): // older nodes know no skipping
 		out.write(answer{Refuse: refusedUnpack, Reason: clip(failure.Error())})
-	default:
-		out.write(answer{Done: true, Unpacked: o.Unpack != ""})
+	case errors.Is(failure, ErrSkipped):
+		out.write(answer{Refuse: refusedSkipped, Reason: clip(failure.Error())})
+	case failure != nil && o.forOtherPlatform():
+		out.write(answer{Refuse: refusedFailed, Reason: clip(failure.Error())})
+	default: // the reports say which blobs have failed
+		out.write(answer{Done: true, Unpacked: o.Unpack != "", Note: note})
 	}
 }
 

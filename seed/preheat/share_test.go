@@ -73,7 +73,7 @@ func TestHangingOrdersLeaveRoomForOthers(t *testing.T) {
 		ns[1].blobs.hangs = hasHangingSize
 		for i := range maxAllOrders {
 			o := fetchOrder{Repository: Repository{Registry: "hangs.example", Name: "app"}, Layers: []Layer{{digest.FromString(fmt.Sprint(i)), hangingSize}}}
-			go func() { _ = ns[0].fetchAtOnce(t.Context(), ns[1].member, o, func(report) {}) }()
+			go func() { _, _ = ns[0].fetchAtOnce(t.Context(), ns[1].member, o, func(report) {}) }()
 			time.Sleep(100 * time.Millisecond)
 		}
 		ns[0].wantPrompt(t, ScopeSeeds)

@@ -4,8 +4,11 @@ package unpack
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -20,31 +23,88 @@ type criClient struct {
 }
 
 func newCRI(socket string) (client, error) {
-	conn, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
 	if err != nil {
 		return nil, err
 	}
 	return &criClient{conn, cri.NewImageServiceClient(conn)}, nil
 }
 
-func (c *criClient) digests(ctx context.Context, image string) ([]string, error) {
-	got, err := c.images.ImageStatus(ctx, &cri.ImageStatusRequest{Image: &cri.ImageSpec{Image: image}})
-	if err != nil {
-		return nil, criError(err)
-	}
-	return got.GetImage().GetRepoDigests(), nil
+func (c *criClient) close() { _ = c.conn.Close() }
+
+func fromCRI(i *cri.Image) stored {
+	return stored{id: i.GetId(), tags: i.GetRepoTags(), digests: i.GetRepoDigests(), pinned: i.GetPinned()}
 }
 
-func (c *criClient) pull(ctx context.Context, image string, l login) error {
-	request := &cri.PullImageRequest{Image: &cri.ImageSpec{Image: image}}
-	if l != (login{}) {
-		request.Auth = &cri.AuthConfig{Username: l.user, Password: l.password, RegistryToken: l.token}
+func (c *criClient) inspect(ctx context.Context, name string) (stored, error) {
+	got, err := c.images.ImageStatus(ctx, &cri.ImageStatusRequest{Image: &cri.ImageSpec{Image: name}, Verbose: true})
+	if err != nil {
+		return stored{}, criError(err)
 	}
-	_, err := c.images.PullImage(ctx, request)
+	s := fromCRI(got.GetImage())
+	var info struct{ ImageSpec v1.Image } // as containerd and CRI-O have it
+	if json.Unmarshal([]byte(got.GetInfo()["info"]), &info) == nil {
+		s.diffIDs = info.ImageSpec.RootFS.DiffIDs
+	}
+	return s, nil
+}
+
+func (c *criClient) list(ctx context.Context) (out []stored, err error) {
+	got, err := c.images.ListImages(ctx, &cri.ListImagesRequest{})
+	for _, i := range got.GetImages() {
+		out = append(out, fromCRI(i))
+	}
+	return out, criError(err)
+}
+
+func (c *criClient) used(ctx context.Context) (out []string, err error) {
+	got, err := cri.NewRuntimeServiceClient(c.conn).ListContainers(ctx, &cri.ListContainersRequest{})
+	for _, container := range got.GetContainers() { // which field has the ID depends on the version
+		out = append(out, container.GetImageId(), container.GetImageRef(), container.GetImage().GetImage())
+	}
+	return out, criError(err)
+}
+
+func (c *criClient) remove(ctx context.Context, s stored) error {
+	_, err := c.images.RemoveImage(ctx, &cri.RemoveImageRequest{Image: &cri.ImageSpec{Image: s.id}})
 	return criError(err)
 }
 
-func (c *criClient) close() { _ = c.conn.Close() }
+func (c *criClient) directory(ctx context.Context) (string, error) {
+	got, err := c.images.ImageFsInfo(ctx, &cri.ImageFsInfoRequest{})
+	if err != nil {
+		return "", criError(err)
+	}
+	if len(got.GetImageFilesystems()) == 0 {
+		return "", errors.New("it does not say where it stores images")
+	}
+	return got.GetImageFilesystems()[0].GetFsId().GetMountpoint(), nil // the kubelet takes the first too
+}
+
+func (c *criClient) pull(ctx context.Context, i Image, _ string) (note string, err error) {
+	leased, release, err := c.lease(ctx)
+	switch {
+	case err == nil:
+		defer release()
+		ctx, err = leased, c.stage(leased, i)
+	case status.Code(err) == codes.Unimplemented:
+		err = nil
+		if i.Authorization != "" {
+			note = "CRI-O sends its mirror no login: it reads private images from the registry, unless it is logged in at the mirror"
+		}
+	}
+	if err != nil {
+		return "", fmt.Errorf("hand over the layers: %w", criError(err))
+	}
+	l := parseLogin(i.Authorization)
+	request := &cri.PullImageRequest{Image: &cri.ImageSpec{Image: i.Name()}}
+	if l.user != "" { // without Auth, the runtime uses a login of its own if it has one
+		request.Auth = &cri.AuthConfig{Username: l.user, Password: l.password}
+	}
+	_, err = c.images.PullImage(ctx, request)
+	return note, l.explainToken(criError(err))
+}
 
 // criError returns the runtime's own message.
 func criError(err error) error {
@@ -56,6 +116,6 @@ func criError(err error) error {
 	case codes.Unavailable:
 		return fmt.Errorf("%w: %s", ErrUnavailable, s.Message())
 	default:
-		return fmt.Errorf("%s", s.Message())
+		return errors.New(s.Message())
 	}
 }

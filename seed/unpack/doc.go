@@ -1,13 +1,33 @@
-// Package unpack has the container runtime of this host pull images, so that they are unpacked
-// before a container needs them.
+// Package unpack brings images from this node's cache into the container runtime of this host, so
+// that they are unpacked before a container needs them.
 //
 // New takes the socket of the runtime, which the operator has to allow. Whoever answers there as
-// dockerd does (docker.go), such as podman's service, is asked by that API, and all others by
-// Kubernetes' container runtime interface, CRI (cri.go). The runtime pulls as it is configured to,
-// thus through this node if `meshd setup` has been run.
+// dockerd does, such as podman's service, is asked by that API, and all others by Kubernetes'
+// container runtime interface, CRI.
 //
-// This package only asks whether the runtime has an image, and has it pull one. Names of images
-// come from package preheat, which allows those of configured registries only.
+// # One image
+//
+// Runtime.Unpack does nothing if the name of the image stands for the wanted digest already.
+// Otherwise it takes these steps:
+//
+//  1. It makes sure that the runtime's disk has room, and watches the disk until the end.
+//  2. It stages the layers: it hands them to the runtime, whether that has a mirror or not.
+//  3. The runtime pulls the image by its real name, and needs only the manifests for that. So the
+//     registry says what a tag names, and the runtime's own rules for signatures apply.
+//  4. It checks the digest, and removes the version that it has replaced.
+//
+// # Files in reading order
+//
+//	unpack.go      Runtime, Image, and the steps above
+//	connect.go     finds out which runtime listens, or why its socket is closed to this process
+//	room.go        the runtime's disk; measure.go says how much of it a layer takes
+//	replaced.go    which images meshd has pulled, and when it removes them
+//	docker.go      dockerd and podman, which stage by a pull from this node's mirror
+//	cri.go         containerd and CRI-O; nocri.go takes its place in lean builds
+//	containerd.go  what CRI cannot do: stage layers and pin images. CRI-O does without both
+//	login.go       credentials in the form in which runtimes want them
+//
+// Names of images come from package preheat, which allows those of configured registries only.
 //
 // All methods may be called from any goroutine. Each connects anew, because the runtime may start
 // after meshd, or restart.

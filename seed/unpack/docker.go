@@ -1,6 +1,7 @@
 package unpack
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -10,108 +11,216 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
-	"time"
+
+	"github.com/opencontainers/go-digest"
 )
 
-const (
-	dockerPatience = 5 * time.Second // for the first answer, which says whether dockerd listens
-	maxInspect     = 4 << 20         // bytes of the description of an image
-)
+const maxAnswer = 64 << 20 // bytes of a list of images or containers
+
+var errNotFound = errors.New("not found")
 
 // dockerClient speaks the API of dockerd, which podman has too.
-type dockerClient struct{ http *http.Client }
+type dockerClient struct {
+	http   *http.Client
+	podman bool
+}
 
-func newDocker(socket string) *dockerClient {
-	return &dockerClient{&http.Client{Transport: &http.Transport{
+// newDocker returns nil unless dockerd, or a program with its API, listens on the socket.
+func newDocker(ctx context.Context, socket string) *dockerClient {
+	d := &dockerClient{http: &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", socket)
 		},
 	}}}
+	resp, err := d.do(ctx, http.MethodGet, "/_ping", login{})
+	if err == nil {
+		resp.Body.Close()
+		if resp.Header.Get("Api-Version") != "" {
+			d.podman = resp.Header.Get("Libpod-Api-Version") != ""
+			return d
+		}
+	}
+	d.close()
+	return nil
 }
 
-func (d *dockerClient) do(ctx context.Context, method, path string, header http.Header) (*http.Response, error) {
+func (d *dockerClient) close() { d.http.CloseIdleConnections() }
+
+// do sends a request. It returns the runtime's own message for every status but a success.
+func (d *dockerClient) do(ctx context.Context, method, path string, l login) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://docker"+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	req.Header = header
-	return d.http.Do(req)
-}
-
-// answers reports whether dockerd, or a program with its API, listens on the socket.
-func (d *dockerClient) answers(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, dockerPatience)
-	defer cancel()
-	resp, err := d.do(ctx, http.MethodGet, "/_ping", http.Header{})
-	if err != nil {
-		d.close()
-		return false
+	if l != (login{}) {
+		text, _ := json.Marshal(map[string]string{"username": l.user, "password": l.password, "registrytoken": l.token})
+		req.Header.Set("X-Registry-Auth", base64.URLEncoding.EncodeToString(text))
 	}
-	resp.Body.Close()
-	if resp.StatusCode == http.StatusOK && resp.Header.Get("Api-Version") != "" {
-		return true
-	}
-	d.close()
-	return false
-}
-
-func (d *dockerClient) digests(ctx context.Context, image string) ([]string, error) {
-	resp, err := d.do(ctx, http.MethodGet, "/images/"+image+"/json", http.Header{})
+	resp, err := d.http.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNotFound {
-		return nil, nil
+	if resp.StatusCode < http.StatusMultipleChoices {
+		return resp, nil
 	}
-	var found struct{ RepoDigests []string }
-	err = decode(resp, &found)
-	return found.RepoDigests, err
+	defer resp.Body.Close()
+	var refused struct{ Message string }
+	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&refused)
+	message := cmp.Or(strings.TrimSpace(refused.Message), resp.Status)
+	if resp.StatusCode == http.StatusNotFound {
+		return nil, fmt.Errorf("%w: %s", errNotFound, message)
+	}
+	return nil, errors.New(message)
 }
 
-// pull reads the progress of the pull to its end, which says whether it has worked.
-func (d *dockerClient) pull(ctx context.Context, image string, l login) error {
-	header := http.Header{}
-	if l != (login{}) {
-		text, err := json.Marshal(map[string]string{"username": l.user, "password": l.password, "registrytoken": l.token})
-		if err != nil {
-			return err
-		}
-		header.Set("X-Registry-Auth", base64.URLEncoding.EncodeToString(text))
-	}
-	resp, err := d.do(ctx, http.MethodPost, "/images/create?"+url.Values{"fromImage": {image}}.Encode(), header)
+// call sends a request, and reads the answer into v unless that is nil.
+func (d *dockerClient) call(ctx context.Context, method, path string, v any) error {
+	resp, err := d.do(ctx, method, path, login{})
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return decode(resp, nil)
+	if v == nil {
+		return nil
 	}
+	return json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(v)
+}
+
+// dockerImage is an image in the answers of dockerd.
+type dockerImage struct {
+	ID          string
+	RepoTags    []string
+	RepoDigests []string
+	RootFS      struct{ Layers []digest.Digest }
+}
+
+func (i dockerImage) stored() stored {
+	none := func(name string) bool { return strings.HasPrefix(name, "<none>") }
+	return stored{id: i.ID, tags: slices.DeleteFunc(i.RepoTags, none), digests: slices.DeleteFunc(i.RepoDigests, none), diffIDs: i.RootFS.Layers}
+}
+
+func (d *dockerClient) inspect(ctx context.Context, name string) (stored, error) {
+	var found dockerImage
+	err := d.call(ctx, http.MethodGet, "/images/"+name+"/json", &found)
+	if errors.Is(err, errNotFound) {
+		return stored{}, nil
+	}
+	return found.stored(), err
+}
+
+func (d *dockerClient) list(ctx context.Context) (out []stored, err error) {
+	var images []dockerImage
+	err = d.call(ctx, http.MethodGet, "/images/json?all=true", &images)
+	for _, i := range images {
+		out = append(out, i.stored())
+	}
+	return out, err
+}
+
+func (d *dockerClient) used(ctx context.Context) (out []string, err error) {
+	var containers []struct{ ImageID string }
+	err = d.call(ctx, http.MethodGet, "/containers/json?all=true", &containers)
+	for _, c := range containers {
+		out = append(out, c.ImageID)
+	}
+	return out, err
+}
+
+// remove takes the digests first: by its ID, dockerd removes no image of several repositories.
+func (d *dockerClient) remove(ctx context.Context, s stored) error {
+	for _, name := range append(slices.Clone(s.digests), s.id) {
+		if err := d.removeName(ctx, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeName removes a name of an image, and the image if that has no other.
+func (d *dockerClient) removeName(ctx context.Context, name string) error {
+	if err := d.call(ctx, http.MethodDelete, "/images/"+name+"?noprune=true", nil); !errors.Is(err, errNotFound) {
+		return err
+	}
+	return nil
+}
+
+func (d *dockerClient) directory(ctx context.Context) (string, error) {
+	var info struct{ DockerRootDir string }
+	err := d.call(ctx, http.MethodGet, "/info", &info)
+	return info.DockerRootDir, err
+}
+
+// pin does nothing: these runtimes remove no images by themselves.
+func (d *dockerClient) pin(context.Context, []string) error { return nil }
+
+// pull stages an image by pulling it under the name MIRROR/REGISTRY/REPOSITORY. A configured mirror
+// is not enough: dockerd uses that for Docker Hub only, and podman sends it no login.
+func (d *dockerClient) pull(ctx context.Context, i Image, mirror string) (note string, err error) {
+	l := parseLogin(i.Authorization)
+	staged := mirror + "/" + strings.Replace(i.Repository, ":", ".port-", 1) + "@" + i.Digest.String()
+	if err := d.stage(ctx, staged, l); err != nil {
+		if ctx.Err() != nil || isDiskFull(err) {
+			return "", err
+		}
+		return "the runtime could not pull from its node, so it used its own mirrors or the registry: " + err.Error(), d.create(ctx, i.Name(), l)
+	}
+	err = d.create(ctx, i.Name(), l)
+	if err != nil && i.Tag != "" && !d.podman {
+		// dockerd may not reach the registry, and has no rules for signatures. The staged name
+		// stays, because only that tells the digest.
+		if d.call(ctx, http.MethodPost, "/images/"+staged+"/tag?"+url.Values{"repo": {i.Repository}, "tag": {i.Tag}}.Encode(), nil) == nil {
+			return "", nil
+		}
+	}
+	cleanUp, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
+	defer cancel()
+	if err := d.removeName(cleanUp, staged); err != nil {
+		log.Warnw("staged name of an image not removed", "ref", staged, "err", err)
+	}
+	return "", err
+}
+
+// stage pulls an image from the mirror. dockerd speaks plain HTTP to loopback addresses by itself.
+// podman has to be told, which only its own API can do.
+func (d *dockerClient) stage(ctx context.Context, name string, l login) error {
+	if d.podman {
+		return d.follow(ctx, "/v4.0.0/libpod/images/pull?"+url.Values{"reference": {name}, "tlsVerify": {"false"}}.Encode(), l)
+	}
+	return d.create(ctx, name, l)
+}
+
+// create pulls an image as `docker pull` does.
+func (d *dockerClient) create(ctx context.Context, name string, l login) error {
+	err := d.follow(ctx, "/images/create?"+url.Values{"fromImage": {name}}.Encode(), l)
+	if d.podman {
+		return l.explainToken(err)
+	}
+	return err
+}
+
+// follow begins a pull and reads its progress to the end, which says whether it has worked.
+func (d *dockerClient) follow(ctx context.Context, path string, l login) error {
+	resp, err := d.do(ctx, http.MethodPost, path, l)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
 	for progress := json.NewDecoder(resp.Body); ; {
-		var line struct{ Error string }
+		var line struct {
+			ErrorDetail *struct{ Message string }
+			Error       string // deprecated in dockerd, and the only field in podman's own API
+		}
 		switch err := progress.Decode(&line); {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
 			return fmt.Errorf("%w: the pull was cut off: %w", ErrUnavailable, err)
+		case line.ErrorDetail != nil:
+			return errors.New(cmp.Or(line.ErrorDetail.Message, line.Error, "the pull failed"))
 		case line.Error != "":
 			return errors.New(line.Error)
 		}
 	}
-}
-
-func (d *dockerClient) close() { d.http.CloseIdleConnections() }
-
-// decode reads a response into v, or returns the error in it.
-func decode(resp *http.Response, v any) error {
-	body := json.NewDecoder(io.LimitReader(resp.Body, maxInspect))
-	if resp.StatusCode == http.StatusOK {
-		return body.Decode(v)
-	}
-	var refused struct{ Message string }
-	if err := body.Decode(&refused); err != nil || refused.Message == "" {
-		return errors.New(resp.Status)
-	}
-	return errors.New(strings.TrimSpace(refused.Message))
 }

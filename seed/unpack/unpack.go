@@ -2,93 +2,239 @@ package unpack
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+	logging "github.com/ipfs/go-log/v2"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/share"
 )
 
-// ErrUnavailable means that the runtime cannot be asked.
-var ErrUnavailable = errors.New("container runtime unavailable")
+var log = logging.Logger("meshd/unpack")
+
+// Kinds of errors, for errors.Is.
+var (
+	ErrUnavailable = errors.New("container runtime unavailable")
+	ErrForbidden   = errors.New("permission denied") // this process may not open the socket
+	ErrNoRoom      = errors.New("no room on the disk of the runtime")
+)
+
+const (
+	askTime     = time.Minute      // for everything but a pull
+	cleanUpTime = 10 * time.Second // after a pull, even if that was cancelled
+	maxPulls    = 256              // at once; package preheat has lower limits for each registry
+	maxRecalled = 4096             // entries of each cache
+)
+
+// Config configures a Runtime. Its functions must be safe for concurrent use.
+type Config struct {
+	Socket string // path
+	File   string // stores which images meshd has pulled
+	Mirror string // HOST:PORT at which the runtime reaches this node's mirror
+	// MinFree returns how many bytes have to stay free on a disk of this size.
+	MinFree func(total int64) int64
+	// CacheDir is the directory of this node's cache. If the runtime uses the same disk, Yield is
+	// called to make room there for so many bytes besides MinFree.
+	CacheDir string
+	Yield    func(bytes int64) error
+}
+
+// Image is an image whose blobs are in this node's cache.
+type Image struct {
+	Repository    string        // with its registry
+	Tag           string        // "" if containers name the image by its digest
+	Digest        digest.Digest // of its index, or of its manifest if it has none
+	Config        Blob
+	Layers        []Blob // for this host's platform, the lowest first
+	Authorization string // the header for its registry, "" for none
+}
+
+// Name returns the name by which containers use the image.
+func (i Image) Name() string {
+	if i.Tag == "" {
+		return i.Repository + "@" + i.Digest.String()
+	}
+	return i.Repository + ":" + i.Tag
+}
+
+// Blob is a layer or the configuration of an image.
+type Blob struct {
+	Digest digest.Digest
+	DiffID digest.Digest // of a layer once it is decompressed; "" if unknown
+	Size   int64
+	Data   io.ReaderAt
+}
 
 // Runtime is a container runtime on this host.
 type Runtime struct {
-	socket string // path
+	cfg      Config
+	pulls    *share.Slots // one for each digest
+	room     *room
+	replaced *replaced
+	diffIDs  *lru.Cache[string, []digest.Digest] // of the runtime's images, by ID
 }
 
 // New returns the runtime that listens on a Unix socket. It does not connect.
-func New(socket string) *Runtime { return &Runtime{socket} }
+func New(cfg Config) *Runtime {
+	return &Runtime{
+		cfg: cfg, pulls: share.New(maxPulls, 1), room: newRoom(cfg), replaced: openReplaced(cfg.File),
+		diffIDs: lrucache.New[string, []digest.Digest](maxRecalled),
+	}
+}
 
 // client is one connection to a runtime.
 type client interface {
-	// digests returns the digests under which the runtime has an image, none if it lacks the image.
-	digests(ctx context.Context, image string) ([]string, error)
-	pull(ctx context.Context, image string, l login) error
+	// inspect returns the image with a name or ID. Its id is "" if the runtime has none.
+	inspect(ctx context.Context, name string) (stored, error)
+	// list returns all images, without their diffIDs.
+	list(ctx context.Context) ([]stored, error)
+	// used returns the IDs or digests of the images of all containers, running or not.
+	used(ctx context.Context) ([]string, error)
+	remove(ctx context.Context, s stored) error
+	// directory returns where the runtime unpacks images.
+	directory(ctx context.Context) (string, error)
+	// pull stages the blobs of an image and pulls it. The note is that of Runtime.Unpack.
+	pull(ctx context.Context, i Image, mirror string) (note string, err error)
+	// pin pins these images, and unpins all others that it has pinned, if the runtime has pins.
+	pin(ctx context.Context, names []string) error
 	close()
 }
 
+// stored is an image in a runtime.
+type stored struct {
+	id      string
+	tags    []string
+	digests []string // REPOSITORY@DIGEST
+	diffIDs []digest.Digest
+	pinned  bool
+}
+
+// is reports whether the runtime knows the image under a digest.
+func (s stored) is(d digest.Digest) bool {
+	return slices.ContainsFunc(s.digests, func(name string) bool { return strings.HasSuffix(name, "@"+d.String()) })
+}
+
 // Has reports whether the runtime has an image, and whether its name stands for this digest there.
-func (r *Runtime) Has(ctx context.Context, image string, d digest.Digest) (bool, error) {
-	c, err := r.connect(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer c.close()
-	list, err := c.digests(ctx, image)
-	if err != nil {
-		return false, r.explain(err)
-	}
-	for _, name := range list { // REPOSITORY@DIGEST
-		if strings.HasSuffix(name, "@"+d.String()) {
-			return true, nil
+func (r *Runtime) Has(ctx context.Context, name string, d digest.Digest) (has bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	err = with(ctx, r.cfg.Socket, func(c client) error {
+		s, err := c.inspect(ctx, name)
+		if has = s.is(d); has && strings.Contains(name, "@") {
+			r.replaced.forget(s.id)
 		}
-	}
-	return false, nil
-}
-
-// Pull has the runtime pull and unpack an image. authorization is the header for its registry, ""
-// for none.
-func (r *Runtime) Pull(ctx context.Context, image, authorization string) error {
-	c, err := r.connect(ctx)
-	if err != nil {
 		return err
-	}
-	defer c.close()
-	if err := c.pull(ctx, image, parseLogin(authorization)); err != nil {
-		return r.explain(err)
-	}
-	return nil
+	})
+	return has, err
 }
 
-func (r *Runtime) connect(ctx context.Context) (client, error) {
-	if d := newDocker(r.socket); d.answers(ctx) {
-		return d, nil
-	}
-	c, err := newCRI(r.socket)
+// Unpack returns nil once the name of an image stands for its digest in the runtime. note is ""
+// unless the runtime may have read layers from the registry, which it then explains.
+func (r *Runtime) Unpack(ctx context.Context, i Image) (note string, err error) {
+	release, err := r.pulls.Wait(ctx, i.Digest.String())
 	if err != nil {
-		return nil, r.explain(err)
+		return "", err
 	}
-	return c, nil
+	defer release()
+	if has, err := r.Has(ctx, i.Name(), i.Digest); has || err != nil {
+		return "", err
+	}
+	err = with(ctx, r.cfg.Socket, func(c client) error {
+		note, err = r.pull(ctx, c, i)
+		return err
+	})
+	if note != "" {
+		log.Warnw("runtime may have read an image from the registry", "ref", i.Name(), "err", note)
+	}
+	return note, err
 }
 
-func (r *Runtime) explain(err error) error { return fmt.Errorf("runtime at %s: %w", r.socket, err) }
-
-// login has the credentials of an Authorization header, in the form in which runtimes want them.
-type login struct{ user, password, token string }
-
-func parseLogin(authorization string) login {
-	scheme, value, _ := strings.Cut(authorization, " ")
-	switch strings.ToLower(scheme) {
-	case "basic":
-		text, err := base64.StdEncoding.DecodeString(value)
-		user, password, ok := strings.Cut(string(text), ":")
-		if err == nil && ok {
-			return login{user: user, password: password}
-		}
-	case "bearer":
-		return login{token: value}
+// pull has the runtime pull an image that it lacks.
+func (r *Runtime) pull(ctx context.Context, c client, i Image) (note string, err error) {
+	r.replaced.remove(ctx, c)
+	before, err := c.list(ctx)
+	if err != nil {
+		return "", err
 	}
-	return login{}
+	dir, err := c.directory(ctx)
+	if err != nil {
+		return "", err
+	}
+	i.Layers = i.Layers[r.sharedLayers(ctx, c, before, i.Layers):]
+	err = r.room.fill(ctx, dir, i, func(ctx context.Context) error {
+		note, err = c.pull(ctx, i, r.cfg.Mirror)
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	s, err := c.inspect(ctx, i.Name())
+	switch {
+	case err != nil:
+		return "", err
+	case i.Tag == "":
+		r.replaced.forget(s.id)
+	case s.id != "" && !slices.ContainsFunc(before, func(o stored) bool { return o.id == s.id }):
+		r.replaced.add(s.id)
+	}
+	r.replaced.remove(ctx, c)
+	if !s.is(i.Digest) {
+		return "", fmt.Errorf("after its pull, %s stands for %q and not for %s", i.Name(), s.digests, i.Digest)
+	}
+	return note, nil
+}
+
+// sharedLayers returns how many of the lowest layers the runtime has unpacked for other images.
+func (r *Runtime) sharedLayers(ctx context.Context, c client, images []stored, layers []Blob) (most int) {
+	for _, s := range images {
+		have, ok := r.diffIDs.Get(s.id)
+		if !ok {
+			found, err := c.inspect(ctx, s.id)
+			if err != nil || found.id == "" {
+				continue
+			}
+			have = found.diffIDs
+			r.diffIDs.Add(s.id, have)
+		}
+		n := 0
+		for n < min(len(have), len(layers)) && have[n] == layers[n].DiffID {
+			n++
+		}
+		most = max(most, n)
+	}
+	return most
+}
+
+// Hold looks after the images that this host keeps, given as the digest of each name. It returns
+// the names that do not stand for their digest. It pins these images and no others of meshd's,
+// and removes replaced versions that containers have stopped using.
+func (r *Runtime) Hold(ctx context.Context, images map[string]digest.Digest) (gone []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	err = with(ctx, r.cfg.Socket, func(c client) error {
+		names := slices.Sorted(maps.Keys(images))
+		for _, name := range names {
+			s, err := c.inspect(ctx, name)
+			if err != nil {
+				return err
+			}
+			if !s.is(images[name]) {
+				gone = append(gone, name)
+			}
+		}
+		if err := c.pin(ctx, names); err != nil && ctx.Err() == nil {
+			log.Warnw("cannot pin or unpin kept images", "err", err)
+		}
+		r.replaced.remove(ctx, c)
+		return nil
+	})
+	return gone, err
 }

@@ -1,0 +1,122 @@
+//go:build !lean
+
+package unpack
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	content "github.com/containerd/containerd/api/services/content/v1"
+	images "github.com/containerd/containerd/api/services/images/v1"
+	leases "github.com/containerd/containerd/api/services/leases/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+)
+
+const (
+	// pinnedLabel makes containerd tell the kubelet not to remove an image.
+	pinnedLabel = "io.cri-containerd.pinned"
+	// ownPinLabel tells meshd's pins from those of others.
+	ownPinLabel = "meshd.kept"
+
+	leaseTime = 24 * time.Hour // after that containerd cleans up behind a meshd that has crashed
+	chunkSize = 1 << 20        // bytes of a blob in one message
+)
+
+// inKubernetes returns a context for calls in the namespace that containerd has for CRI.
+func inKubernetes(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, "containerd-namespace", "k8s.io")
+}
+
+// lease returns a context for calls whose blobs and snapshots containerd keeps until release. It
+// then deletes those that no image has, so that a pull that was stopped leaves nothing on the disk.
+// Other runtimes answer with codes.Unimplemented.
+func (c *criClient) lease(ctx context.Context) (leased context.Context, release func(), err error) {
+	ctx = inKubernetes(ctx)
+	service, id := leases.NewLeasesClient(c.conn), "meshd-"+rand.Text()
+	expiry := map[string]string{"containerd.io/gc.expire": time.Now().Add(leaseTime).Format(time.RFC3339)}
+	if _, err := service.Create(ctx, &leases.CreateRequest{ID: id, Labels: expiry}); err != nil {
+		return nil, nil, err
+	}
+	return metadata.AppendToOutgoingContext(ctx, "containerd-lease", id), func() {
+		cleanUp, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
+		defer cancel()
+		if _, err := service.Delete(cleanUp, &leases.DeleteRequest{ID: id, Sync: true}); err != nil {
+			log.Warnw("lease in containerd not deleted", "err", err)
+		}
+	}, nil
+}
+
+// stage writes the blobs of an image to containerd's content store, where its pull finds them.
+func (c *criClient) stage(ctx context.Context, i Image) error {
+	for _, b := range append(slices.Clone(i.Layers), i.Config) {
+		if b.Data == nil { // a configuration that only the manifest contains
+			continue
+		}
+		if err := c.write(ctx, b); err != nil && status.Code(err) != codes.AlreadyExists {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *criClient) write(ctx context.Context, b Blob) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := content.NewContentClient(c.conn).Write(ctx)
+	if err != nil {
+		return err
+	}
+	ref := "meshd-" + rand.Text()
+	send := func(action content.WriteAction, offset int64, data []byte) (next int64, err error) {
+		err = stream.Send(&content.WriteContentRequest{Action: action, Ref: ref, Total: b.Size, Expected: b.Digest.String(), Offset: offset, Data: data})
+		if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, Recv has the cause
+			return 0, err
+		}
+		answer, err := stream.Recv()
+		return answer.GetOffset(), err
+	}
+	offset, err := send(content.WriteAction_STAT, 0, nil)
+	for chunk := make([]byte, min(chunkSize, b.Size)); err == nil && offset < b.Size; {
+		data := chunk[:min(chunkSize, b.Size-offset)]
+		if n, err := b.Data.ReadAt(data, offset); n < len(data) {
+			return err
+		}
+		offset, err = send(content.WriteAction_WRITE, offset, data)
+	}
+	if err == nil {
+		_, err = send(content.WriteAction_COMMIT, offset, nil)
+	}
+	return err
+}
+
+func (c *criClient) pin(ctx context.Context, names []string) error {
+	ctx, service := inKubernetes(ctx), images.NewImagesClient(c.conn)
+	all, err := service.List(ctx, &images.ListImagesRequest{})
+	if status.Code(err) == codes.Unimplemented {
+		return nil
+	}
+	for _, i := range all.GetImages() {
+		var labels map[string]string // nil deletes both
+		switch kept := slices.Contains(names, i.GetName()); {
+		case kept && i.GetLabels()[pinnedLabel] == "":
+			labels = map[string]string{pinnedLabel: "pinned", ownPinLabel: "true"}
+		case kept || i.GetLabels()[ownPinLabel] == "":
+			continue
+		}
+		_, failure := service.Update(ctx, &images.UpdateImageRequest{
+			Image:      &images.Image{Name: i.GetName(), Labels: labels},
+			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"labels." + pinnedLabel, "labels." + ownPinLabel}},
+		})
+		if status.Code(failure) != codes.NotFound {
+			err = errors.Join(err, failure)
+		}
+	}
+	return err
+}
