@@ -10,16 +10,19 @@ import (
 // from all registries through the mirror only.
 func StartCRI(t testing.TB, mirror string) *Containerd {
 	t.Helper()
-	return StartContainerdWith(t, func(string) string {
-		return fmt.Sprintf(`version = 2
+	return StartContainerdWith(t, func(string) string { return CRIConfig(HostsDir(t, mirror)) })
+}
+
+// CRIConfig returns a config.toml with the CRI plugin, which reads hosts.toml files in hosts.
+func CRIConfig(hosts string) string {
+	return fmt.Sprintf(`version = 2
 [plugins."io.containerd.grpc.v1.cri"]
   stream_server_port = "0"
   [plugins."io.containerd.grpc.v1.cri".containerd]
     snapshotter = "native"
   [plugins."io.containerd.grpc.v1.cri".registry]
     config_path = %q
-`, HostsDir(t, mirror))
-	})
+`, hosts)
 }
 
 // Unpacked returns nil if Kubernetes can start containers from an image, named as in a pod, without

@@ -16,12 +16,12 @@ import (
 // containerd has the image unpacked before anybody asks for it. The registry sends it once in all.
 func TestHostThatJoinsHasKeptImage(t *testing.T) {
 	t.Parallel()
-	m := harness.PrepareMesh(t)
-	runtimes := make(map[string]*harness.Containerd)
+	m := harness.PrepareMesh(t, "--min-free", "0")
+	hosts := make(map[string]*harness.Containerd)
 	for i := 1; i <= 3; i++ {
-		runtimes[m.Net.Host(i)] = harness.StartCRI(t, m.Net.Host(i)+":65001")
+		hosts[m.Net.Host(i)] = harness.StartCRI(t, m.Net.Host(i)+":65001")
 	}
-	m.FlagsOf = func(n *harness.Node) []string { return []string{"--runtime-socket", runtimes[n.Host].Socket()} }
+	m.FlagsOf = func(n *harness.Node) []string { return []string{"--runtime-socket", hosts[n.Host].Socket()} }
 	m.Start(t, harness.SeedIn("east"), harness.NodeIn("east"), harness.NodeIn("east"))
 	late := m.Nodes[2]
 	harness.Must(t, late.Terminate(t, time.Minute))
@@ -36,11 +36,11 @@ func TestHostThatJoinsHasKeptImage(t *testing.T) {
 	_, err = m.Nodes[1].Run(t, "preheat", "kept", "--unpack", "--keep", "--wait")
 	harness.Must(t, err)
 	for _, n := range m.Nodes[:2] {
-		harness.Must(t, runtimes[n.Host].Unpacked(name))
+		harness.Must(t, hosts[n.Host].Unpacked(name))
 	}
 
 	late.Start(t)
-	late.WaitFor(t, "the kept image", 2*time.Minute, func() error { return runtimes[late.Host].Unpacked(name) })
+	late.WaitFor(t, "the kept image", 2*time.Minute, func() error { return hosts[late.Host].Unpacked(name) })
 	m.CheckCopies(t, img.Size, harness.MaxCopies)
 	late.WaitFor(t, "a list with three hosts", time.Minute, func() error {
 		out, err := m.Nodes[0].Run(t, "preheat", "ls")
@@ -68,14 +68,10 @@ func TestHostThatJoinsHasKeptImage(t *testing.T) {
 func TestPreheatUnpacksInDockerAndPodman(t *testing.T) {
 	t.Parallel()
 	harness.NeedPrograms(t, "dockerd", "podman")
-	m := harness.PrepareMesh(t)
-	dir, err := os.MkdirTemp("", "meshd-e2e-") // the path of a socket must be short
-	harness.Must(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	podmanSocket := filepath.Join(dir, "podman.sock")
+	m := harness.PrepareMesh(t, "--min-free", "0")
 	docker := harness.StartDocker(t, m.Net.Host(1)+":65001")
+	podmanSocket, podman := startPodman(t, fmt.Sprintf("[[registry]]\nprefix = \"docker.io\"\nlocation = %q\ninsecure = true\n", m.Net.Host(2)+":65001"))
 	sockets := map[string]string{m.Net.Host(1): docker.Socket(), m.Net.Host(2): podmanSocket}
-	podman := startPodman(t, dir, podmanSocket, m.Net.Host(2)+":65001")
 	m.FlagsOf = func(n *harness.Node) []string {
 		if s := sockets[n.Host]; s != "" {
 			return []string{"--runtime-socket", s}
@@ -100,17 +96,20 @@ func TestPreheatUnpacksInDockerAndPodman(t *testing.T) {
 	}
 }
 
-// startPodman starts podman's service, which pulls images of Docker Hub from the mirror only. The result
-// runs other podman commands with the same storage.
-func startPodman(t *testing.T, dir, socket, mirror string) func(args ...string) (string, error) {
+// startPodman starts podman's service with this registries.conf. cli runs other podman commands
+// with the same storage.
+func startPodman(t *testing.T, text string) (socket string, cli func(args ...string) (string, error)) {
 	t.Helper()
-	registries := filepath.Join(dir, "registries.conf")
-	text := fmt.Sprintf("[[registry]]\nprefix = \"docker.io\"\nlocation = %q\ninsecure = true\n", mirror)
+	harness.NeedPrograms(t, "podman")
+	dir, err := os.MkdirTemp("", "meshd-e2e-") // the path of a socket must be short
+	harness.Must(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	socket, registries := filepath.Join(dir, "podman.sock"), filepath.Join(dir, "registries.conf")
 	harness.Must(t, os.WriteFile(registries, []byte(text), 0o600))
-	flags := []string{"--root", dir + "/root", "--runroot", dir + "/run", "--storage-driver", "vfs", "--cgroup-manager", "cgroupfs"}
+	flags := []string{"--root", dir + "/root", "--runroot", dir + "/run", "--storage-driver", "vfs", "--cgroup-manager", "cgroupfs", "--tmpdir", dir + "/tmp", "--events-backend", "none"}
 	service := exec.Command("podman", append(flags, "system", "service", "--time", "0", "unix://"+socket)...)
 	service.Env = append(os.Environ(), "CONTAINERS_REGISTRIES_CONF="+registries)
 	p := harness.StartProcess(t, "podman", service)
 	p.WaitFor(t, "a socket", time.Minute, func() error { _, err := os.Stat(socket); return err })
-	return func(args ...string) (string, error) { return harness.Run("podman", append(flags, args...)...) }
+	return socket, func(args ...string) (string, error) { return harness.Run("podman", append(flags, args...)...) }
 }
