@@ -13,8 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Check returns nil if this process can ask the runtime at a socket for its images. If the error
-// wraps ErrForbidden, it says how to give the right.
+// Check returns nil if this process can ask the runtime at a socket for its images.
 func Check(ctx context.Context, socket string) error {
 	return with(ctx, socket, func(c client) error {
 		_, err := c.inspect(ctx, "meshd.invalid/none:none")
@@ -25,8 +24,12 @@ func Check(ctx context.Context, socket string) error {
 // CheckRights returns an error if this process may not open a socket. It does not wait for the
 // runtime, and does not mind if that is not there.
 func CheckRights(socket string) error {
-	if err := dial(context.Background(), socket); errors.Is(err, ErrForbidden) {
+	conn, err := dial(context.Background(), socket)
+	if errors.Is(err, ErrForbidden) {
 		return fmt.Errorf("runtime at %s: %w", socket, err)
+	}
+	if err == nil {
+		_ = conn.Close()
 	}
 	return nil
 }
@@ -44,23 +47,24 @@ func with(ctx context.Context, socket string, use func(client) error) error {
 	return nil
 }
 
-// dial returns nil if somebody listens on a socket, and this process may open it.
-func dial(ctx context.Context, socket string) error {
+func dial(ctx context.Context, socket string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: %s", ErrForbidden, HowToAllow(socket))
+		return nil, fmt.Errorf("%w: %s", ErrForbidden, HowToAllow(socket))
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-	return conn.Close()
+	return conn, nil
 }
 
 func connect(ctx context.Context, socket string) (client, error) {
-	if err := dial(ctx, socket); err != nil {
+	conn, err := dial(ctx, socket)
+	if err != nil {
 		return nil, err
 	}
-	if d := newDocker(ctx, socket); d != nil {
+	defer conn.Close()
+	if d := newDocker(ctx, conn, socket); d != nil {
 		return d, nil
 	}
 	if ctx.Err() != nil {

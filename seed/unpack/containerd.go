@@ -111,7 +111,7 @@ func (c *criClient) pin(ctx context.Context, names []string) error {
 			continue
 		}
 		_, failure := service.Update(ctx, &images.UpdateImageRequest{
-			Image:      &images.Image{Name: i.GetName(), Labels: labels},
+			Image:      &images.Image{Name: i.GetName(), Target: i.GetTarget(), Labels: labels}, // containerd 2 crashes without a target
 			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"labels." + pinnedLabel, "labels." + ownPinLabel}},
 		})
 		if status.Code(failure) != codes.NotFound {

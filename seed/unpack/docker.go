@@ -1,6 +1,7 @@
 package unpack
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/base64"
@@ -27,23 +28,26 @@ type dockerClient struct {
 	podman bool
 }
 
-// newDocker returns nil unless dockerd, or a program with its API, listens on the socket.
-func newDocker(ctx context.Context, socket string) *dockerClient {
-	d := &dockerClient{http: &http.Client{Transport: &http.Transport{
+// newDocker returns nil unless dockerd, or a program with its API, listens on the socket. It asks
+// on conn, and not by an http.Client, which would log what a gRPC server answers.
+func newDocker(ctx context.Context, conn net.Conn, socket string) *dockerClient {
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if _, err := io.WriteString(conn, "GET /_ping HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"); err != nil {
+		return nil
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxAnswer)), nil)
+	if err != nil {
+		return nil
+	}
+	defer resp.Body.Close()
+	if resp.Header.Get("Api-Version") == "" {
+		return nil
+	}
+	return &dockerClient{podman: resp.Header.Get("Libpod-Api-Version") != "", http: &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", socket)
 		},
 	}}}
-	resp, err := d.do(ctx, http.MethodGet, "/_ping", login{})
-	if err == nil {
-		resp.Body.Close()
-		if resp.Header.Get("Api-Version") != "" {
-			d.podman = resp.Header.Get("Libpod-Api-Version") != ""
-			return d
-		}
-	}
-	d.close()
-	return nil
 }
 
 func (d *dockerClient) close() { d.http.CloseIdleConnections() }
