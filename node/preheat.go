@@ -165,8 +165,8 @@ func (o preheatOrigin) Digest(ctx context.Context, r preheat.Repository, tag, au
 	return d, preheatError(err)
 }
 
-// DigestNow asks the registry. If the mirror takes the answers of trusted nodes, it first has one of
-// them ask, so that the runtime does not get an older one.
+// DigestNow asks the registry. If the mirror takes the answers of trusted nodes, it first has one
+// of them ask, so that the runtime does not get an older one.
 func (o preheatOrigin) DigestNow(ctx context.Context, r preheat.Repository, tag, authorization string) (digest.Digest, error) {
 	if o.sharesTags {
 		_, _ = o.tags.Ask(ctx, tags.Name{Registry: r.Registry, Repository: r.Name, Tag: tag}, 0)

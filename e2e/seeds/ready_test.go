@@ -258,7 +258,7 @@ func TestNodeSaysHowItGetsTheRightToTheSocket(t *testing.T) {
 	withGroups := func(flag string) string {
 		script := filepath.Join(t.TempDir(), "meshd")
 		text := fmt.Sprintf("#!/bin/sh\nexec setpriv --bounding-set=-all --inh-caps=-all %s %q \"$@\"\n", flag, harness.Meshd(t))
-		// Another process writes it: a file that this one has open while a test forks cannot be run.
+		// Another process writes it: a file that is open here while a test forks cannot be run.
 		_, err := harness.Run("sh", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, script, text)
 		harness.Must(t, err)
 		return script

@@ -8,8 +8,8 @@ import (
 	"github.com/meshd-project/meshd/seed/unpack"
 )
 
-// checkUnpack checks the runtime's socket, and says how the clients of this host could unpack layers
-// faster. That is no fault of the host, and a container sees only its own files.
+// checkUnpack checks the runtime's socket, and says how the clients of this host could unpack
+// layers faster. That is no fault of the host, and a container sees only its own files.
 func (n *Node) checkUnpack(ctx context.Context) []Check {
 	out := n.checkRuntime(ctx)
 	if advice := tools.Advice("/"); advice != "" {

@@ -36,7 +36,7 @@
 //
 // # Protocols between nodes
 //
-//	/meshd/keep/1         {"wishes": [WISH, …], "horizon": VERSION}  → the same of the other node
+//	/meshd/keep/1         {"wishes": [WISH, …], "horizon": VERSION}  → the other node's
 //	/meshd/keep/turn/2    the IDs of registry and image, 16 hex digits each → one byte: 1 if the
 //	                      node may begin. It closes the stream when it has ended.
 //	/meshd/keep/turn/1    the same without the IDs, for nodes that lack version 2
@@ -51,7 +51,7 @@
 // its own credentials. Its runtime is asked only if the operator has allowed that.
 //
 // A mesh has at most 128 wishes, and remembers 256 that have ended. If there are more, all nodes drop
-// the same ones, the oldest. If a mesh is split while one part ends more than 256 wishes, the wishes
+// the same ones, the oldest. If a mesh is split while one part ends more than 256 wishes, those
 // that the other part makes meanwhile may be behind the horizon, and end when the parts meet.
 //
 // A Keeper may be used by any goroutine. Run returns when its goroutines have ended.

@@ -41,8 +41,8 @@ func newOrder(r Request, c Contents) fetchOrder {
 }
 
 // fetchHere carries out an order on this node, for a job or for a kept image. Whenever a blob makes
-// progress, it calls tell. Several goroutines call tell. Errors of an order to unpack wrap ErrUnpack
-// or ErrSkipped, or are those of ctx. The note is that of Node.Note.
+// progress, it calls tell. Several goroutines call tell. Errors of an order to unpack wrap
+// ErrUnpack or ErrSkipped, or are those of ctx. The note is that of Node.Note.
 func (m *Manager) fetchHere(ctx context.Context, o fetchOrder, authorization string, tell func(report)) (note string, err error) {
 	for _, d := range o.Documents {
 		if err := m.blobs.Keep(o.Repository, d); err != nil {
