@@ -22,10 +22,8 @@ func TestHostThatJoinsHasKeptImage(t *testing.T) {
 		hosts[m.Net.Host(i)] = harness.StartCRI(t, m.Net.Host(i)+":65001")
 	}
 	m.FlagsOf = func(n *harness.Node) []string { return []string{"--runtime-socket", hosts[n.Host].Socket()} }
-	m.Start(t, harness.SeedIn("east"), harness.NodeIn("east"), harness.NodeIn("east"))
-	late := m.Nodes[2]
-	harness.Must(t, late.Terminate(t, time.Minute))
-	harness.Must(t, os.RemoveAll(late.Dir))
+	m.Start(t, harness.SeedIn("east"), harness.NodeIn("east"))
+	late := &harness.Node{Mesh: m, Host: m.Net.Host(3), Zone: "east", Dir: filepath.Join(m.Dir, "late")}
 
 	img := m.Registry.PushImage(t, "library/kept", 7, 8*harness.MiB, 3*harness.MiB)
 	const name = "docker.io/library/kept:latest"
@@ -35,7 +33,7 @@ func TestHostThatJoinsHasKeptImage(t *testing.T) {
 	}
 	_, err = m.Nodes[1].Run(t, "preheat", "kept", "--unpack", "--keep", "--wait")
 	harness.Must(t, err)
-	for _, n := range m.Nodes[:2] {
+	for _, n := range m.Nodes {
 		harness.Must(t, hosts[n.Host].Unpacked(name))
 	}
 
