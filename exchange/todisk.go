@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"go.opentelemetry.io/otel/trace"
@@ -29,6 +30,7 @@ func (x *Exchange) Fetch(ctx context.Context, w Want, progress func(bytes int64)
 		progress(h.size)
 		return nil
 	}
+	defer x.bookFetch(DeliveryOf(ctx), h.pull, time.Now())
 	err = h.awaitStored(ctx, progress)
 	if ctx.Err() != nil {
 		_ = h.Close() // first, so that the core sees no reader

@@ -33,6 +33,15 @@ func (x *Exchange) postOfPeer(ev swarm.Event) {
 	x.post(ev)
 }
 
+// bookFetch adds to a Delivery that its client has waited for a whole blob, such as a manifest.
+func (x *Exchange) bookFetch(d *Delivery, p *pull, since time.Time) {
+	p.mu.Lock()
+	supplier := p.pieces.supplier(0)
+	p.mu.Unlock()
+	d.Open(since)
+	bookWait(d, pieceWait{since: since, took: time.Since(since)}, supplier, p.originAsked.Load(), x.lost.Load())
+}
+
 // bookWait adds a wait for a piece to a Delivery. Whoever sent the piece in the end is not to blame for
 // the time before a peer was given up, and the registry not for the time before it was asked.
 // originAsked and lost are nil if that has not happened.

@@ -79,14 +79,14 @@ func (n *node) openMesh() (err error) {
 	n.gossip, err = gossip.New(n.host, gossip.Config{
 		Zone: n.zone.Name, Inferred: n.zone.IsInferred(), Seed: n.cfg.Seed, DataHost: dataHost, DataPort: dataPort,
 		Interval: n.cfg.Gossip.PresenceInterval, Coordinate: n.topology.Coordinate, AddrFilter: n.addrs.Others,
-		MemberChanged: n.memberChanged, MemberLost: n.topology.RemoveMember, RelayChanged: n.setRelay,
+		MemberChanged: n.memberChanged, MemberLost: n.topology.RemoveMember, RelayChanged: func(bool) { n.setSelf() },
 		SelfSeen: func(addrs []multiaddr.Multiaddr) { n.twins.suspect(addrs...) },
 	})
 	if err != nil {
 		return err
 	}
 	n.onClose(n.gossip.Close)
-	n.dht, err = dht.New(n.host, dht.Config{
+	n.dht, err = dht.New(lookupHost{n.host, n.topology.IsDown}, dht.Config{
 		Zone: n.zone.Name, Seed: n.cfg.Seed, Members: n.gossip, RecordTTL: n.cfg.DHT.RecordTTL,
 		AddrFilter: n.addrs.Others, Bootstrap: n.connectedPeers,
 	})
@@ -123,10 +123,12 @@ func (n *node) memberChanged(m gossip.Member) {
 	}
 }
 
-// setRelay tells the exchange whether this node relays gossip between zones.
-func (n *node) setRelay(relay bool) {
+// setSelf tells the exchange the roles of this node.
+func (n *node) setSelf() {
+	n.settingSelf.Lock()
+	defer n.settingSelf.Unlock()
 	n.exchange.SetMember(swarm.Member{
-		ID: swarm.PeerID(n.host.ID()), Zone: n.zone.Name, Seed: n.cfg.Seed, Relay: relay || n.cfg.Seed,
+		ID: swarm.PeerID(n.host.ID()), Zone: n.zone.Name, Seed: n.cfg.Seed, Relay: n.gossip.Relay(),
 	}, "")
 }
 

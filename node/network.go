@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
@@ -22,7 +24,22 @@ func (n *node) watchAddrs(ctx context.Context) error {
 // reachChanged tells the mesh and the exchange what members have found out about this node's ports.
 func (n *node) reachChanged() {
 	n.gossip.AddrsChanged()
-	n.setRelay(n.gossip.Relay())
+	n.setSelf()
+}
+
+// lookupHost is the host as the DHT sees it. A lookup waits for each node that it dials, and a pull for
+// the lookup. So a dial to a member that is known to be down fails at once.
+type lookupHost struct {
+	host.Host
+	isDown func(peer.ID) bool
+}
+
+// Connect implements host.Host.
+func (h lookupHost) Connect(ctx context.Context, to peer.AddrInfo) error {
+	if h.isDown(to.ID) {
+		return errors.New("the member does not answer")
+	}
+	return h.Host.Connect(ctx, to)
 }
 
 // forwarders and heard answer the libp2p host, which is made before the parts that know.

@@ -96,6 +96,7 @@ type node struct {
 	reach        *reach.Reach
 	reachWatch   *reach.Watch
 	bootstrap    *bootstrap.Bootstrapper
+	settingSelf  sync.Mutex    // keeps an older description of this node from overtaking a newer one
 	meshSearched chan struct{} // closed when the node has found the mesh, or has looked for it long enough
 	search       *searchWait   // for clients
 

@@ -57,6 +57,8 @@
 //	2 have      peer id, seq, zone, items (at most 64): state (1 importing, 2 holding),
 //	            algorithm (1 sha256, 2 sha512), sum
 //
+// The address /p2p-circuit means that members cannot dial the node (see node/reach).
+//
 // Messages are not signed: connections are authenticated, and all members have the mesh key. A
 // message's id is the hash of topic and body. So pubsub drops the same message from several
 // relays as a duplicate (for two minutes), but not a repeated announcement, which has a new seq.

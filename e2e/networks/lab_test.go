@@ -59,7 +59,7 @@ func newLab(t *testing.T) *lab {
 // pulled.
 func (l *lab) addSwitch(name string) {
 	l.cables++
-	l.switches.sh(fmt.Sprintf("ip link add %s address 02:00:00:00:00:%02x type bridge; ip link set %[1]s up", name, l.cables))
+	l.switches.sh(fmt.Sprintf("ip link add name %s address 02:00:00:00:00:%02x type bridge; ip link set dev %[1]s up", name, l.cables))
 }
 
 // host is a network namespace, in which a meshd may run.

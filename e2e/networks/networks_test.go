@@ -1,6 +1,9 @@
 package networks
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -145,6 +148,13 @@ func TestSplitMeshHeals(t *testing.T) {
 	west := []*host{l.host("west1", "10.9.0.21").join("--zone", "west"), l.host("west2", "10.9.0.22").join("--zone", "west")}
 	all := []*host{east[0], east[1], west[0], west[1]}
 	waitConnected(all...)
+	west[0].waitFor("the file of peers", func() error {
+		text, err := os.ReadFile(filepath.Join(west[0].dir, "peers"))
+		if err == nil && !strings.Contains(string(text), "east1") {
+			err = fmt.Errorf("it has %q", text)
+		}
+		return err
+	})
 	first.process.Kill()
 	for _, h := range west {
 		h.nft("table ip cut { chain input { type filter hook input priority 0; ip saddr 10.9.0.0/28 drop; }; }")

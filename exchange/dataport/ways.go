@@ -27,7 +27,7 @@ type Routes interface {
 	// DataAddrs returns the addresses ip:port at which a member may serve pieces, the best one first.
 	DataAddrs(peer.ID) []string
 	// Route reports whether a member says that others cannot dial it, and whether another member
-	// forwards the control connection with it.
+	// probably has to forward its pieces.
 	Route(peer.ID) (unreachable, forwarded bool)
 	// Forwarders returns the members to ask, in order, for a connection to a peer.
 	Forwarders(to peer.ID) []peer.ID

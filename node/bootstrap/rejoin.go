@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 
@@ -43,7 +42,7 @@ func (b *Bootstrapper) rejoin(ctx context.Context) {
 }
 
 // trySaved connects to whichever members answer at the addresses of a lost one. It forgets that one if
-// its host has another identity now, or if this node refuses it.
+// others answer at all of them, or if this node refuses it.
 func (b *Bootstrapper) trySaved(ctx context.Context, m Saved) {
 	ids, errs := make([]peer.ID, len(m.Addrs)), make([]error, len(m.Addrs))
 	var wg sync.WaitGroup
@@ -56,9 +55,8 @@ func (b *Bootstrapper) trySaved(ctx context.Context, m Saved) {
 	}
 	wg.Wait()
 	err := errors.Join(errs...)
-	b.saved.setForeign(m.ID, errors.Is(errs[0], p2p.ErrOtherKey))
-	replaced := errs[0] == nil && !slices.Contains(ids, m.ID) && b.cfg.Host.Network().Connectedness(m.ID) != network.Connected
-	if replaced || errors.Is(err, errRefused) {
+	b.saved.setForeign(m.ID, errors.Is(err, p2p.ErrOtherKey))
+	if replaced := err == nil && !slices.Contains(ids, m.ID); replaced || errors.Is(err, errRefused) {
 		b.saved.forget(m.ID)
 	}
 	if err != nil && ctx.Err() == nil {

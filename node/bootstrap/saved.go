@@ -97,7 +97,7 @@ func addrsToSave(m topology.Member, old *Saved) []multiaddr.Multiaddr {
 	if old != nil && old.Zone != "" && slices.ContainsFunc(addrs, old.Addrs[0].Equal) {
 		first, err = old.Addrs[0], nil
 	}
-	if err == nil {
+	if err == nil && !manet.IsIPLoopback(first) {
 		addrs = slices.Insert(slices.DeleteFunc(addrs, first.Equal), 0, first)
 	}
 	return addrs[:min(len(addrs), maxSavedAddrs)]

@@ -136,7 +136,7 @@ func describe(h topology.Member) otherHost {
 		out.away = max(time.Since(h.LastSeen), time.Second)
 	}
 	announced := slices.ContainsFunc(h.Addrs, func(a multiaddr.Multiaddr) bool { return p2p.IPOf(a) == h.From })
-	if h.Unreachable && h.From.IsValid() && !announced {
+	if h.Unreachable && h.From.IsValid() && !h.From.IsLoopback() && !announced {
 		out.natAt = h.From.String()
 	}
 	if h.Gone {

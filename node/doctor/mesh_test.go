@@ -33,6 +33,7 @@ func TestOneProblemNamesTheCause(t *testing.T) {
 		return func(h *otherHost) { h.connected, h.gone, h.control, h.data = false, time.Hour, why, why }
 	}
 	b := with(a, func(h *otherHost) { h.name, h.addrs = "b (10.0.0.2)", []string{"10.0.0.2:65003"} })
+	behindNAT := func(h *otherHost) { h.control, h.data, h.unreachable, h.natAt = refused, refused, true, "203.0.113.7" }
 	closedData := func(h *otherHost) { h.data = refused }
 	for _, row := range []struct {
 		name  string
@@ -66,6 +67,11 @@ func TestOneProblemNamesTheCause(t *testing.T) {
 		{"closed way out", mesh{connected: 2, survey: survey{hosts: []otherHost{with(a, closedData), with(b, closedData)}}}, Fail, "this host cannot connect to TCP port 65004 of any other"},
 		{"closed ports of this host", mesh{connected: 2, survey: survey{ports: usual, tests: []test{{by: "a"}, {by: "b"}}}}, Fail, "TCP ports 65003 and 65004 of this host closed to a, b"},
 		{"port of this host closed to some", mesh{connected: 2, survey: survey{ports: usual, tests: []test{{by: "a", Answer: reach.Answer{Control: true}}, {by: "b", Answer: reach.Answer{Control: true, Data: true}}}}}, Warn, "TCP port 65004 of this host closed to a"},
+		{"other hosts behind NAT", mesh{connected: 2, survey: survey{hosts: []otherHost{with(a, behindNAT), with(b, behindNAT)}}}, Warn, "behind NAT: a (10.0.0.1) at 203.0.113.7"},
+		{"host of another mesh at the private address of a member", mesh{connected: 1, survey: survey{hosts: []otherHost{with(with(a, behindNAT), func(h *otherHost) { h.control = otherKey })}}}, Warn, "behind NAT"},
+		{"this host behind NAT", mesh{connected: 1, survey: survey{ports: usual, tests: []test{{by: "a", translated: true}}}}, Warn, "this host is behind NAT"},
+		{"wrong address set", mesh{connected: 1, advertised: "10.0.0.8", survey: survey{ports: usual, tests: []test{{by: "a", translated: true}}}}, Fail, "--advertise-addr 10.0.0.8"},
+		{"vanished host", mesh{connected: 1, survey: survey{hosts: []otherHost{with(a, func(h *otherHost) { h.connected, h.away, h.control = false, time.Minute, refused }), b}}}, Warn, "no answer any more from a"},
 		{"members of an old release", mesh{connected: 1, survey: survey{ports: usual, tests: []test{{by: "a", err: reach.ErrOldRelease}}}}, OK, "its release of meshd cannot test"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -86,6 +92,9 @@ func TestOneProblemNamesTheCause(t *testing.T) {
 				t.Errorf("got %+v, want one problem: %s, %q", problems, row.level, row.names)
 			}
 			for _, c := range checks {
+				if strings.Contains(c.Do, "copy the key") {
+					t.Errorf("the host may belong to another mesh: %+v", c)
+				}
 				for what, level := range levels {
 					if strings.Contains(c.Found+c.Do, "see the "+what+" check") && (level == OK || level == Skipped) {
 						t.Errorf("%s refers to %s, which is %s", c.What, what, level)

@@ -59,7 +59,8 @@ type OwnAddrs struct {
 	lost        LostAddr
 }
 
-// LostAddr is an address that this host had, and used for connections with members.
+// LostAddr is an IPv4 address that this host had, and told others. IPv6 addresses come and go all the
+// time.
 type LostAddr struct {
 	IP netip.Addr
 	At time.Time
@@ -139,7 +140,7 @@ func (o *OwnAddrs) IsLocal(ip netip.Addr) bool {
 	return ip.IsLoopback() || hasIP(o.local, ip)
 }
 
-// Lost returns the last address in use that this host has lost, the zero value if there is none.
+// Lost returns the last address that this host has lost, the zero value if there is none.
 func (o *OwnAddrs) Lost() LostAddr {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -161,7 +162,7 @@ func (o *OwnAddrs) Run(ctx context.Context, n network.Network, changed func()) e
 		if before == nil {
 			continue
 		}
-		o.closeConnsOfLost(n, before)
+		o.giveUpLost(n, before, told)
 		if !slices.EqualFunc(told, o.list(n.ListenAddresses()), multiaddr.Multiaddr.Equal) {
 			changed()
 		}
@@ -186,12 +187,19 @@ func (o *OwnAddrs) readInterfaces() (before []multiaddr.Multiaddr) {
 	return before
 }
 
-func (o *OwnAddrs) closeConnsOfLost(n network.Network, before []multiaddr.Multiaddr) {
-	for _, c := range n.Conns() {
-		if ip := IPOf(c.LocalMultiaddr()); hasIP(before, ip) && !o.IsLocal(ip) {
+// giveUpLost notes which of the told addresses the host has lost, and closes the connections of all lost
+// ones. before has the addresses that the host had.
+func (o *OwnAddrs) giveUpLost(n network.Network, before, told []multiaddr.Multiaddr) {
+	isLost := func(a multiaddr.Multiaddr) bool { return hasIP(before, IPOf(a)) && !o.IsLocal(IPOf(a)) }
+	for _, a := range told {
+		if IPOf(a).Is4() && isLost(a) {
 			o.mu.Lock()
-			o.lost = LostAddr{ip, time.Now()}
+			o.lost = LostAddr{IPOf(a), time.Now()}
 			o.mu.Unlock()
+		}
+	}
+	for _, c := range n.Conns() {
+		if isLost(c.LocalMultiaddr()) {
 			_ = c.Close()
 		}
 	}

@@ -187,7 +187,7 @@ func (r *Reach) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error
 	}
 	var control, data, controlAtFrom, dataAtFrom error
 	var wg sync.WaitGroup
-	tryFrom := m.From.IsValid() && (len(m.Addrs) > 1 || !isAnnounced(m, m.From))
+	tryFrom := m.From.IsValid() && !m.From.IsLoopback() && (len(m.Addrs) > 1 || !isAnnounced(m, m.From))
 	if tryFrom {
 		at := func(port uint16) []string { return []string{netip.AddrPortFrom(m.From, port).String()} }
 		wg.Go(func() { controlAtFrom, dataAtFrom = r.try(ctx, m.ID, at(p2p.PortFor(m.From, m.Addrs)), at(m.DataPort)) })

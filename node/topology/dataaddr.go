@@ -87,7 +87,7 @@ func (e *entry) hosts(entrances []netip.Addr) (ips []netip.Addr) {
 	if e.path.dialed || slices.Contains(ips, from) {
 		ips = slices.Insert(ips, 0, from)
 	}
-	if ips = preferNear(ips, entrances); from.IsValid() {
+	if ips = preferNear(ips, entrances); from.IsValid() && (len(ips) == 0 || !from.IsLoopback()) {
 		ips = append(ips, from)
 	}
 	return ips

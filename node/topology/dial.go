@@ -136,7 +136,7 @@ func (m *Map) onDisconnected(n network.Network, c network.Conn) {
 		e.connected, e.path = n.Connectedness(id) == network.Connected, pathOf(n.ConnsToPeer(id))
 		if !e.connected {
 			e.seen, e.missed, e.failures = time.Now(), 0, min(e.failures, 1)
-			e.rtts = rttSamples{}
+			e.rtts, e.wasConnected = rttSamples{}, true
 			m.coords.forget(id)
 			e.nextDial = time.Now().Add(time.Duration((0.5 + rand.Float64()) * float64(dialDelay)))
 		}

@@ -58,3 +58,18 @@ func (m *Map) CheckAll(ctx context.Context) {
 func (e *entry) isSilent() bool {
 	return e.connected && (e.missed > 0 || !e.pingedAt.IsZero() && time.Since(e.pingedAt) >= silentAfter)
 }
+
+// IsDown reports whether a dial to a peer is likely to hang: the node has lost a connection that it
+// needs, or the last dial has failed. The Map itself goes on dialing.
+func (m *Map) IsDown(id peer.ID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	e := m.peers[id]
+	switch {
+	case e != nil && e.connected:
+		return false
+	case e != nil && e.known:
+		return e.protected && (e.failures > 0 || e.wasConnected)
+	}
+	return m.past[id].Failures > 0 && time.Since(m.past[id].LastSeen) < time.Hour
+}

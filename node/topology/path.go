@@ -45,15 +45,18 @@ func (e *entry) isDirect() bool { return e.connected && e.path.via == "" }
 // saysUnreachable reports whether a member says that others cannot dial it.
 func saysUnreachable(g gossip.Member) bool { return slices.ContainsFunc(g.Addrs, p2p.ViaMember.Equal) }
 
-// Route says how to reach a member: whether it says that others cannot dial it, and whether a member
-// forwards the control connection with it.
+// Route says how to get pieces from a member: whether it says that others cannot dial it, and whether
+// another member has to forward them. That is so if one forwards the control connection, unless the
+// member can dial this node.
 func (m *Map) Route(id peer.ID) (unreachable, forwarded bool) {
+	closedHere := slices.ContainsFunc(m.host.Addrs(), p2p.ViaMember.Equal)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e := m.peers[id]; e != nil {
-		return saysUnreachable(e.member), e.path.via != ""
+		unreachable = saysUnreachable(e.member)
+		forwarded = e.path.via != "" && (closedHere || !unreachable)
 	}
-	return false, false
+	return unreachable, forwarded
 }
 
 // Forwarders returns the members that may be connected to both this node and a peer, the most likely

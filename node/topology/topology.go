@@ -120,10 +120,11 @@ type entry struct {
 	agent     p2p.Agent // what it has said about itself
 	path      path
 
-	stopDial  context.CancelFunc // nil unless it is being dialed
-	failures  int
-	nextDial  time.Time
-	protected bool
+	wasConnected bool               // a connection has ended
+	stopDial     context.CancelFunc // nil unless it is being dialed
+	failures     int
+	nextDial     time.Time
+	protected    bool
 
 	pingedAt time.Time // when the running round of pings began; zero if none runs
 	missed   int       // rounds in a row without an answer
