@@ -16,9 +16,14 @@ import (
 	"github.com/meshd-project/meshd/internal/tcpstate"
 )
 
-// suspectAfter is how long a connection has to be silent to be closed together with one of several
-// control connections to its peer.
-const suspectAfter = 500 * time.Millisecond
+const (
+	// suspectAfter is how long a connection has to be silent to be closed together with one of several
+	// control connections to its peer.
+	suspectAfter = 500 * time.Millisecond
+	// closeDelay lets the policy learn first that a peer is lost. It would otherwise punish the peer for
+	// each transfer that is cut.
+	closeDelay = 100 * time.Millisecond
+)
 
 // openConns knows the sockets over which pieces come and go, and their peers. Nobody reports when one
 // is closed: the kernel is asked.
@@ -54,7 +59,7 @@ func (o *openConns) closeSilent(id peer.ID, silence time.Duration) {
 			continue
 		}
 		if s, _ := tcpstate.Of(c); s.Silence >= silence {
-			_ = c.Close()
+			time.AfterFunc(closeDelay, func() { _ = c.Close() })
 			delete(o.peers, c)
 		}
 	}

@@ -40,7 +40,7 @@ func (m *mesh) checkIndirectHosts() (out []Check) {
 		case h.natAt != "":
 			natted = append(natted, h.name+" at "+h.natAt)
 		default:
-			forwarded = append(forwarded, h.name+" through "+h.via)
+			forwarded = append(forwarded, h.name+", reached through "+h.via)
 		}
 	}
 	slices.Sort(natted)
@@ -51,7 +51,7 @@ func (m *mesh) checkIndirectHosts() (out []Check) {
 	}
 	if len(forwarded) > 0 {
 		out = append(out, Check{
-			Warn, "forwarded", "NAT or a firewall leaves no direct way to " + someOf(forwarded),
+			Warn, "forwarded", "NAT or a firewall is in the way to " + someOf(forwarded),
 			"nothing, if the host between them has room for all pieces on its line; else let one of the two accept connections from the other",
 		})
 	}

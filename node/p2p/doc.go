@@ -24,6 +24,6 @@
 //
 // # Dead connections
 //
-// A connection is closed if the other host acknowledges nothing for a second and a few round trips
+// A connection is closed if the other host acknowledges nothing for about a second and a few round trips
 // (deadconn.go). Its kernel sends the acknowledgements, so a busy process is not taken for dead.
 package p2p
