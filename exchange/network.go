@@ -7,7 +7,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// Heard reports whether anything has come from an address within some time, on a connection for pieces.
+// Heard reports whether anything has come from an address within some time, on a connection for
+// pieces.
 func (x *Exchange) Heard(from netip.Addr, within time.Duration) bool {
 	return x.port.Heard(from, within)
 }

@@ -42,9 +42,9 @@ func (x *Exchange) bookFetch(d *Delivery, p *pull, since time.Time) {
 	bookWait(d, pieceWait{since: since, took: time.Since(since)}, supplier, p.originAsked.Load(), x.lost.Load())
 }
 
-// bookWait adds a wait for a piece to a Delivery. Whoever sent the piece in the end is not to blame for
-// the time before a peer was given up, and the registry not for the time before it was asked.
-// originAsked and lost are nil if that has not happened.
+// bookWait adds a wait for a piece to a Delivery. Whoever sent the piece in the end is not to
+// blame for the time before a peer was given up, and the registry not for the time before it was
+// asked. originAsked and lost are nil if that has not happened.
 func bookWait(d *Delivery, w pieceWait, supplier Supplier, originAsked *time.Time, lost *lostPeer) {
 	at, end := w.since, w.since.Add(w.took)
 	bookUntil := func(s Supplier, t time.Time) {

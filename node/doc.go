@@ -19,6 +19,7 @@
 //	seed/harbor, seed/notify -> seed/preheat   jobs for Harbor and for pushed images
 //	gossip   -> topology          members, as they describe themselves
 //	topology -> exchange          members that are reachable, with RTT and data address
+//	reach    -> node/p2p, gossip  whether members can dial this node, and where (network.go)
 //
 // These packages know each other only through interfaces that they declare themselves, which the
 // types in brackets implement. imports_test.go checks the directions of imports.

@@ -10,8 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// watchAddrs follows the addresses of this host until ctx is done. After a change the node tells the
-// mesh, and dials at once whom it has lost.
+// watchAddrs follows the addresses of this host until ctx is done. After a change the node tells
+// the mesh, and dials at once whom it has lost.
 func (n *node) watchAddrs(ctx context.Context) error {
 	return n.ownAddrs.Run(ctx, n.host.Network(), func() {
 		n.gossip.AddrsChanged()
@@ -21,14 +21,15 @@ func (n *node) watchAddrs(ctx context.Context) error {
 	})
 }
 
-// reachChanged tells the mesh and the exchange what members have found out about this node's ports.
+// reachChanged tells the mesh and the exchange what members have found out about this node's
+// ports.
 func (n *node) reachChanged() {
 	n.gossip.AddrsChanged()
 	n.setSelf()
 }
 
-// lookupHost is the host as the DHT sees it. A lookup waits for each node that it dials, and a pull for
-// the lookup. So a dial to a member that is known to be down fails at once.
+// lookupHost is the host as the DHT sees it. A lookup waits for each node that it dials, and a
+// pull for the lookup. So a dial to a member that is known to be down fails at once.
 type lookupHost struct {
 	host.Host
 	isDown func(peer.ID) bool

@@ -24,8 +24,8 @@ const (
 	patience     = 90 * time.Second
 )
 
-// lab is a network without a way out: each host and router is a network namespace. The backbone is the
-// switch "core" with 10.9.0.0/24. All switches and the registry are in one more namespace.
+// lab is a network without a way out: each host and router is a network namespace. The backbone is
+// the switch "core" with 10.9.0.0/24. All switches and the registry are in one more namespace.
 type lab struct {
 	t        *testing.T
 	switches *host
@@ -55,8 +55,8 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-// addSwitch adds a switch. Without an Ethernet address of its own it would change it when a cable is
-// pulled.
+// addSwitch adds a switch. Without an Ethernet address of its own it would change it when a cable
+// is pulled.
 func (l *lab) addSwitch(name string) {
 	l.cables++
 	l.switches.sh(fmt.Sprintf("ip link add name %s address 02:00:00:00:00:%02x type bridge; ip link set dev %[1]s up", name, l.cables))
@@ -89,8 +89,8 @@ func (l *lab) host(name, ip string) *host {
 	return h
 }
 
-// behindNAT adds a host with a router of its own, which has the address outside on the backbone. forward
-// is a rule of nftables for connections from there, or "".
+// behindNAT adds a host with a router of its own, which has the address outside on the backbone.
+// forward is a rule of nftables for connections from there, or "".
 func (l *lab) behindNAT(name, outside, inside, forward string) *host {
 	router, h := l.host("router", outside), l.namespace(name)
 	gateway := inside[:strings.LastIndex(inside, ".")] + ".1"
@@ -181,8 +181,8 @@ type peer struct {
 	DataAddr    string `json:"data_addr"`
 }
 
-// waitUntilSees waits until the host says of another one what holds wants. If it does not know that one,
-// holds gets the zero value.
+// waitUntilSees waits until the host says of another one what holds wants. If it does not know
+// that one, holds gets the zero value.
 func (h *host) waitUntilSees(other *host, what string, holds func(peer) bool) {
 	h.lab.t.Helper()
 	h.waitFor(other.name+" "+what, func() error {
@@ -204,7 +204,8 @@ func (h *host) waitUntilSees(other *host, what string, holds func(peer) bool) {
 func isConnected(p peer) bool    { return p.Connected }
 func isDisconnected(p peer) bool { return !p.Connected }
 
-// servesAt returns a condition: the peer is connected directly, and can be dialed at this data address.
+// servesAt returns a condition: the peer is connected directly, and can be dialed at this data
+// address.
 func servesAt(addr string) func(peer) bool {
 	return func(p peer) bool { return p.Connected && p.Via == "" && !p.Unreachable && p.DataAddr == addr }
 }
@@ -220,7 +221,8 @@ func waitConnected(hosts ...*host) {
 	}
 }
 
-// waitUntilSays waits until a command of meshd prints all these texts on the host, and returns its output.
+// waitUntilSays waits until a command of meshd prints all these texts on the host, and returns its
+// output.
 func (h *host) waitUntilSays(command string, texts ...string) (out string) {
 	h.lab.t.Helper()
 	h.waitFor("meshd "+command, func() error {
@@ -250,8 +252,9 @@ func (h *host) pull(img *testbed.Image) {
 	}
 }
 
-// checkOneCopy has the hosts pull a new image, one after the other, of which the registry has to send
-// one copy. On a busy machine a node may rightly turn to the registry, so it tries several images.
+// checkOneCopy has the hosts pull a new image, one after the other, of which the registry has to
+// send one copy. On a busy machine a node may rightly turn to the registry, so it tries several
+// images.
 func (l *lab) checkOneCopy(hosts ...*host) {
 	l.t.Helper()
 	var copies []float64

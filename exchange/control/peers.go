@@ -38,8 +38,8 @@ type Config struct {
 	Receive func(from peer.ID, m swarm.Message)
 	// Go runs a function in a goroutine, or returns false if the node is stopping.
 	Go func(func()) bool
-	// Unanswered is told of a peer that has sent no message for answerTime after it was sent one. Not
-	// every message has an answer, so the peer may be well. It must not wait.
+	// Unanswered is told of a peer that has sent no message for answerTime after it was sent one.
+	// Not every message has an answer, so the peer may be well. It must not wait.
 	Unanswered func(peer.ID)
 }
 

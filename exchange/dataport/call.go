@@ -29,8 +29,8 @@ const (
 // secret is chosen by the node that asks for a call or for forwarding.
 type secret [16]byte
 
-// callID is what the caller sends first: callMark, and the start of the secret's hash. So a peer cannot
-// choose what this node sends to an address. It is as long as the buffer of a socket, which
+// callID is what the caller sends first: callMark, and the start of the secret's hash. So a peer
+// cannot choose what this node sends to an address. It is as long as the buffer of a socket, which
 // therefore holds no bytes that follow it.
 type callID [16]byte
 
@@ -99,8 +99,8 @@ func pickUp(ctx context.Context, arrives <-chan net.Conn) (net.Conn, error) {
 	}
 }
 
-// askForCall asks a peer to dial this node, and returns that connection. The peer treats it like one
-// that it has accepted.
+// askForCall asks a peer to dial this node, and returns that connection. The peer treats it like
+// one that it has accepted.
 func (p *Port) askForCall(ctx context.Context, id peer.ID) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "call"), dialTimeout)
 	defer cancel()
@@ -138,8 +138,8 @@ func (p *Port) answerCallRequest(ctx context.Context, from peer.ID, stream io.Re
 	return p.called.put(ctx, c)
 }
 
-// call dials the data port of a member that expects it, at the addresses that this node would dial for
-// pieces.
+// call dials the data port of a member that expects it, at the addresses that this node would dial
+// for pieces.
 func (p *Port) call(ctx context.Context, id peer.ID, s secret) (net.Conn, error) {
 	if !p.isMember(id) {
 		return nil, fmt.Errorf("peer %s is not connected or not allowed in the mesh", id)

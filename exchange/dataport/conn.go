@@ -18,9 +18,9 @@ import (
 // tlsHandshake is the first byte of a TLS connection. No HTTP method starts with it.
 const tlsHandshake = 22
 
-// conn is an accepted connection: TLS if it begins with a handshake, a call (call.go) if it begins with
-// callMark, else plaintext. The first Read finds out, in the goroutine that net/http has for the
-// connection.
+// conn is an accepted connection: TLS if it begins with a handshake, a call (call.go) if it begins
+// with callMark, else plaintext. The first Read finds out, in the goroutine that net/http has for
+// the connection.
 type conn struct {
 	*socket
 	port  *Port

@@ -17,8 +17,8 @@ import (
 	"github.com/meshd-project/meshd/internal/share"
 )
 
-// ForwardProtocol is the id of the libp2p streams on which a node asks a member for a connection to
-// a third one.
+// ForwardProtocol is the id of the libp2p streams on which a node asks a member for a connection
+// to a third one.
 const ForwardProtocol protocol.ID = "/meshd/forward/1"
 
 const (
@@ -56,9 +56,9 @@ func (p *Port) forwardVia(ctx context.Context, via, to peer.ID) (net.Conn, error
 	return p.call(ctx, via, s)
 }
 
-// forwarder joins the connections of two members that cannot dial each other. Both dial this node: if it
-// dialed an address that one member names, and sent there what another one writes, the two could
-// use it to talk to any server.
+// forwarder joins the connections of two members that cannot dial each other. Both dial this node:
+// if it dialed an address that one member names, and sent there what another one writes, the two
+// could use it to talk to any server.
 type forwarder struct {
 	port  *Port
 	life  context.Context // ends all connections

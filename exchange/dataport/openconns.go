@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// suspectAfter is how long a connection has to be silent to be closed together with one of several
-	// control connections to its peer.
+	// suspectAfter is how long a connection has to be silent to be closed together with one of
+	// several control connections to its peer.
 	suspectAfter = 500 * time.Millisecond
-	// closeDelay lets the policy learn first that a peer is lost. It would otherwise punish the peer for
-	// each transfer that is cut.
+	// closeDelay lets the policy learn first that a peer is lost. It would otherwise punish the
+	// peer for each transfer that is cut.
 	closeDelay = 100 * time.Millisecond
 )
 
-// openConns knows the sockets over which pieces come and go, and their peers. Nobody reports when one
-// is closed: the kernel is asked.
+// openConns knows the sockets over which pieces come and go, and their peers. Nobody reports when
+// one is closed: the kernel is asked.
 type openConns struct {
 	mu      sync.Mutex
 	peers   map[net.Conn]peer.ID

@@ -24,7 +24,8 @@ const (
 
 // Routes knows how members can be reached. Its methods may be called concurrently.
 type Routes interface {
-	// DataAddrs returns the addresses ip:port at which a member may serve pieces, the best one first.
+	// DataAddrs returns the addresses ip:port at which a member may serve pieces, the best one
+	// first.
 	DataAddrs(peer.ID) []string
 	// Route reports whether a member says that others cannot dial it, and whether another member
 	// probably has to forward its pieces.
@@ -33,7 +34,8 @@ type Routes interface {
 	Forwarders(to peer.ID) []peer.ID
 }
 
-// way is a way to get a connection to a peer's data port: its address ip:port, or one of the constants.
+// way is a way to get a connection to a peer's data port: its address ip:port, or one of the
+// constants.
 type way string
 
 const (
@@ -179,8 +181,8 @@ func (p *Port) open(ctx context.Context, id peer.ID, w way) (c net.Conn, err err
 	return c, err
 }
 
-// firstConn calls open for 0 to n-1, each when the one before has failed or taken wayDelay. It returns
-// the first connection and its number, and closes any others.
+// firstConn calls open for 0 to n-1, each when the one before has failed or taken wayDelay. It
+// returns the first connection and its number, and closes any others.
 func firstConn(ctx context.Context, n int, open func(context.Context, int) (net.Conn, error)) (net.Conn, int, error) {
 	type result struct {
 		conn net.Conn

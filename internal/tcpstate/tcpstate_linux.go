@@ -25,7 +25,8 @@ func Of(c net.Conn) (s State, ok bool) {
 		return State{}, false
 	}
 	return State{
-		// Data stays unsent if there is no route. With a closed window it only waits for the reader.
+		// Data stays unsent if there is no route. With a closed window it only waits for the
+		// reader.
 		Waiting: info.Unacked > 0 || info.Notsent_bytes > 0 && info.Snd_wnd >= info.Snd_mss,
 		Silence: time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond,
 		RTT:     time.Duration(info.Rtt+info.Rttvar) * time.Microsecond,

@@ -52,7 +52,8 @@ type Config struct {
 	Connected func() int
 	// Members returns the members of the mesh. Default: none.
 	Members func() []topology.Member
-	// Entrances is told the addresses at which the mesh was found, again and again. Default: nothing.
+	// Entrances is told the addresses at which the mesh was found, again and again. Default:
+	// nothing.
 	Entrances func([]netip.Addr)
 	// Identify returns the peer id of the node at ip:port.
 	Identify func(ctx context.Context, addr string) (peer.ID, error)
@@ -141,8 +142,8 @@ func (b *Bootstrapper) Run(ctx context.Context) error {
 	}
 }
 
-// connectToSome tries to connect to a few of the configured addresses, chosen at random, and reports
-// whether nobody answers at one of them. It logs errors only while no member is connected.
+// connectToSome tries to connect to a few of the configured addresses, chosen at random, and
+// reports whether nobody answers at one of them. It logs errors only while no member is connected.
 func (b *Bootstrapper) connectToSome(ctx context.Context) (silent bool) {
 	targets, errs := b.targets(ctx)
 	b.setConfigured(targets)

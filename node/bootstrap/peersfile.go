@@ -11,16 +11,16 @@ import (
 	"github.com/multiformats/go-multiaddr"
 )
 
-// A peers file has one multiaddr with /p2p/ID a line. A comment before the addresses of a member says
-// more about it. Earlier releases skip the comments, and write none.
+// A peers file has one multiaddr with /p2p/ID a line. A comment before the addresses of a member
+// says more about it. Earlier releases skip the comments, and write none.
 //
 //	# member SEEN ZONE ROLE HOST
 //
 // SEEN is in Unix seconds, ROLE is seed or node.
 const memberComment = "# member "
 
-// seenPrecision is how exact the times of connected members are in the file, so that it is not written
-// again and again.
+// seenPrecision is how exact the times of connected members are in the file, so that it is not
+// written again and again.
 const seenPrecision = time.Hour
 
 // PeersFile returns the content of the peers file, which the node uses to find the mesh after a
@@ -50,8 +50,8 @@ func peersText(members []Saved) []byte {
 	return b.Bytes()
 }
 
-// parsePeers returns the members in a peers file, and skips lines that are not valid. Members without a
-// comment count as seen now.
+// parsePeers returns the members in a peers file, and skips lines that are not valid. Members
+// without a comment count as seen now.
 func parsePeers(text []byte, now time.Time) (members []Saved) {
 	next := Saved{Seen: now}
 	for line := range strings.Lines(string(text)) {

@@ -21,8 +21,8 @@ const (
 	maxEntrances   = 16
 )
 
-// rejoin tries saved members that are lost, until ctx is done. A round does not wait for the one before,
-// in which addresses may not answer.
+// rejoin tries saved members that are lost, until ctx is done. A round does not wait for the one
+// before, in which addresses may not answer.
 func (b *Bootstrapper) rejoin(ctx context.Context) {
 	var tries sync.WaitGroup
 	defer tries.Wait()
@@ -41,8 +41,8 @@ func (b *Bootstrapper) rejoin(ctx context.Context) {
 	}
 }
 
-// trySaved connects to whichever members answer at the addresses of a lost one. It forgets that one if
-// others answer at all of them, or if this node refuses it.
+// trySaved connects to whichever members answer at the addresses of a lost one. It forgets that
+// one if others answer at all of them, or if this node refuses it.
 func (b *Bootstrapper) trySaved(ctx context.Context, m Saved) {
 	ids, errs := make([]peer.ID, len(m.Addrs)), make([]error, len(m.Addrs))
 	var wg sync.WaitGroup
@@ -64,14 +64,15 @@ func (b *Bootstrapper) trySaved(ctx context.Context, m Saved) {
 	}
 }
 
-// Lost returns the members that this node has been connected to within the last days, and cannot reach.
+// Lost returns the members that this node has been connected to within the last days, and cannot
+// reach.
 func (b *Bootstrapper) Lost() []Saved {
 	b.saved.update(b.cfg.Members(), time.Now())
 	return slices.DeleteFunc(b.saved.list(), func(m Saved) bool { return !m.Lost })
 }
 
-// TryLostSoon ends the pauses between the tries of lost members. The caller knows that the network has
-// changed.
+// TryLostSoon ends the pauses between the tries of lost members. The caller knows that the network
+// has changed.
 func (b *Bootstrapper) TryLostSoon() { b.saved.tryAllSoon() }
 
 // setConfigured notes to which addresses --bootstrap leads.
@@ -87,8 +88,8 @@ func (b *Bootstrapper) setConfigured(targets []target) {
 	}
 }
 
-// tellEntrances calls Config.Entrances with the addresses of --bootstrap. A node without any, such as
-// the first one, goes by the addresses with which members came to it.
+// tellEntrances calls Config.Entrances with the addresses of --bootstrap. A node without any, such
+// as the first one, goes by the addresses with which members came to it.
 func (b *Bootstrapper) tellEntrances() {
 	var ips []netip.Addr
 	if configured := b.configured.Load(); configured != nil {

@@ -22,13 +22,13 @@ const (
 	maxSavedAddrs = 4  // of one member
 	keepLost      = 7 * 24 * time.Hour
 
-	// The pause between two tries of a lost member grows with the time for which it has been away: it
-	// is 18 s after an hour.
+	// The pause between two tries of a lost member grows with the time for which it has been away:
+	// it is 18 s after an hour.
 	pauseShare = 200
 	minPause   = 3 * time.Second
 	maxPause   = 5 * time.Minute
-	// vitalPause is the longest pause for a seed, for a member of a zone of which none is connected,
-	// and for everybody while this node is alone.
+	// vitalPause is the longest pause for a seed, for a member of a zone of which none is
+	// connected, and for everybody while this node is alone.
 	vitalPause = 15 * time.Second
 )
 
@@ -44,13 +44,13 @@ type Saved struct {
 
 	relay bool
 	tried time.Time // when the last try began
-	// foreign means that a node with another mesh key answers at its address. The address has probably
-	// gone to a host of another mesh, whose operator should not be bothered.
+	// foreign means that a node with another mesh key answers at its address. The address has
+	// probably gone to a host of another mesh, whose operator should not be bothered.
 	foreign bool
 }
 
-// savedMembers remembers members beyond their presence in the mesh, and says when to try the lost ones.
-// It may be used concurrently.
+// savedMembers remembers members beyond their presence in the mesh, and says when to try the lost
+// ones. It may be used concurrently.
 type savedMembers struct {
 	mu    sync.Mutex
 	byID  map[peer.ID]*Saved
@@ -89,8 +89,8 @@ func (s *savedMembers) update(members []topology.Member, now time.Time) {
 	s.trim(now)
 }
 
-// addrsToSave returns the addresses of a directly connected member. old is what was saved before, or
-// nil. The first address stays the first while the member has it.
+// addrsToSave returns the addresses of a directly connected member. old is what was saved before,
+// or nil. The first address stays the first while the member has it.
 func addrsToSave(m topology.Member, old *Saved) []multiaddr.Multiaddr {
 	addrs := slices.DeleteFunc(slices.Clone(m.Addrs), p2p.ViaMember.Equal)
 	first, err := manet.FromNetAddr(net.TCPAddrFromAddrPort(netip.AddrPortFrom(m.From, p2p.PortFor(m.From, addrs))))
@@ -103,8 +103,8 @@ func addrsToSave(m topology.Member, old *Saved) []multiaddr.Multiaddr {
 	return addrs[:min(len(addrs), maxSavedAddrs)]
 }
 
-// trim forgets members that have been away for too long, or are too many. A node that is alone forgets
-// none for their age, because it may be the one that was away. mu is held.
+// trim forgets members that have been away for too long, or are too many. A node that is alone
+// forgets none for their age, because it may be the one that was away. mu is held.
 func (s *savedMembers) trim(now time.Time) {
 	count := make(map[bool]int)
 	for _, m := range s.sorted() {
@@ -115,8 +115,8 @@ func (s *savedMembers) trim(now time.Time) {
 	}
 }
 
-// sorted returns the members, those most worth keeping first: seeds, then relays, because they keep
-// their addresses longest, and of lost ones those seen last. mu is held.
+// sorted returns the members, those most worth keeping first: seeds, then relays, because they
+// keep their addresses longest, and of lost ones those seen last. mu is held.
 func (s *savedMembers) sorted() []*Saved {
 	rank := func(m *Saved) int {
 		switch {
@@ -146,8 +146,8 @@ func (s *savedMembers) list() (out []Saved) {
 	return out
 }
 
-// due returns up to n lost members whose pause is over, the most overdue first, and notes that they
-// are tried now.
+// due returns up to n lost members whose pause is over, the most overdue first, and notes that
+// they are tried now.
 func (s *savedMembers) due(n int, now time.Time) (out []Saved) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,8 +20,8 @@ const (
 	reportHostsFor = time.Hour
 )
 
-// isIndirect reports whether a member is behind NAT, or is reached only through another one. Advice
-// about its firewall would then be wrong.
+// isIndirect reports whether a member is behind NAT, or is reached only through another one.
+// Advice about its firewall would then be wrong.
 func (h *otherHost) isIndirect() bool {
 	return h.gone == 0 && !h.silent && (h.natAt != "" || h.via != "")
 }
@@ -31,7 +31,8 @@ func (h *otherHost) hasVanished() bool {
 	return h.gone == 0 && (h.silent || h.away > 0 && h.control != nil && !h.hasOtherKey() && !h.isMissingSeed())
 }
 
-// checkIndirectHosts names the members that are behind NAT, and those that another one forwards to.
+// checkIndirectHosts names the members that are behind NAT, and those that another one forwards
+// to.
 func (m *mesh) checkIndirectHosts() (out []Check) {
 	var natted, forwarded []string
 	for _, h := range m.hosts {
@@ -107,8 +108,8 @@ func (n *Node) checkSplit(context.Context) []Check {
 	return splitChecks(n.Zone.Name, n.Topology.Members(), n.Bootstrap.Lost(), time.Now())
 }
 
-// splitChecks names the zones that are lost as a whole, or else the lost hosts if they are about half of
-// the mesh. A node without any peer has other checks.
+// splitChecks names the zones that are lost as a whole, or else the lost hosts if they are about
+// half of the mesh. A node without any peer has other checks.
 func splitChecks(ownZone string, members []topology.Member, lost []bootstrap.Saved, now time.Time) []Check {
 	const do = "if those hosts still run, repair the line to them: this node keeps trying them, and joins them again by itself"
 	there, connected := map[string]bool{ownZone: true, "": true, topology.Undecided: true}, 0
@@ -161,8 +162,8 @@ func (n *Node) checkAddresses(context.Context) []Check {
 	return out
 }
 
-// networkCheck says which networks carry pieces, if this host has several. own has its addresses, and
-// sources those from which it takes pieces.
+// networkCheck says which networks carry pieces, if this host has several. own has its addresses,
+// and sources those from which it takes pieces.
 func networkCheck(own, sources []netip.Addr) []Check {
 	if len(own) < 2 || len(sources) == 0 {
 		return nil

@@ -75,8 +75,8 @@ func (d *deadConns) watch(c net.Conn) *ackWatch {
 	}
 }
 
-// ackWatch checks that the other host acknowledges what is written to a connection. It sends nothing
-// itself, and does nothing while the connection is idle.
+// ackWatch checks that the other host acknowledges what is written to a connection. It sends
+// nothing itself, and does nothing while the connection is idle.
 type ackWatch struct {
 	timeout time.Duration
 	state   func() (tcpstate.State, bool)

@@ -13,8 +13,8 @@
 //
 // # Addresses
 //
-// OwnAddrs has the addresses that the node tells others, and follows those of the host (ownaddrs.go).
-// AddrFilter leaves out those that are of no use (addrs.go).
+// OwnAddrs has the addresses that the node tells others, and follows those of the host
+// (ownaddrs.go). AddrFilter leaves out those that are of no use (addrs.go).
 //
 // # Peers that cannot dial each other
 //
@@ -24,6 +24,7 @@
 //
 // # Dead connections
 //
-// A connection is closed if the other host acknowledges nothing for about a second and a few round trips
-// (deadconn.go). Its kernel sends the acknowledgements, so a busy process is not taken for dead.
+// A connection is closed if the other host acknowledges nothing for about a second and a few round
+// trips (deadconn.go). Its kernel sends the acknowledgements, so a busy process is not taken for
+// dead.
 package p2p

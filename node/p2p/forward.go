@@ -34,8 +34,8 @@ const (
 	forwardDelay = 500 * time.Millisecond // lets a direct connection win
 )
 
-// ViaMember is the address that stands for "through a member that is connected to both". A node that
-// others cannot dial has it among its addresses. Older releases ignore it.
+// ViaMember is the address that stands for "through a member that is connected to both". A node
+// that others cannot dial has it among its addresses. Older releases ignore it.
 var ViaMember = multiaddr.StringCast("/p2p-circuit")
 
 // Forwarder returns the member through which a connection with this remote address goes, "" if it
@@ -48,7 +48,8 @@ func Forwarder(remote multiaddr.Multiaddr) peer.ID {
 	return ""
 }
 
-// DirectConn returns the newest connection to a peer that no member forwards, nil if there is none.
+// DirectConn returns the newest connection to a peer that no member forwards, nil if there is
+// none.
 func DirectConn(n network.Network, id peer.ID) network.Conn {
 	for _, c := range slices.Backward(n.ConnsToPeer(id)) {
 		if !c.IsClosed() && Forwarder(c.RemoteMultiaddr()) == "" {
@@ -75,14 +76,16 @@ func rankAddrs(addrs []multiaddr.Multiaddr) []network.AddrDelay {
 }
 
 // viaTransport dials ViaMember, with libp2p's client for circuits. The two ends prove the mesh key
-// and their identities to each other, so the member between them can neither read nor change anything.
+// and their identities to each other, so the member between them can neither read nor change
+// anything.
 type viaTransport struct {
 	*client.Client
 	keys       *Keyring
 	forwarders func(to peer.ID) []peer.ID
 }
 
-// addForwarding lets a host dial and accept connections through members, and forward those of others.
+// addForwarding lets a host dial and accept connections through members, and forward those of
+// others.
 func addForwarding(h host.Host, sw *swarm.Swarm, up transport.Upgrader, c HostConfig) error {
 	circuits, err := client.New(h, up)
 	if err != nil {
@@ -129,9 +132,10 @@ func (t *viaTransport) dialVia(ctx context.Context, via, to peer.ID) (c transpor
 	return c, err
 }
 
-// forwarding joins two peers of this node that cannot dial each other. It speaks libp2p's protocol for
-// circuits, but unlike libp2p's relay it wants no reservations: every member may use it, and two
-// members may find out only when they need each other that they have no direct way. It never dials.
+// forwarding joins two peers of this node that cannot dial each other. It speaks libp2p's protocol
+// for circuits, but unlike libp2p's relay it wants no reservations: every member may use it, and
+// two members may find out only when they need each other that they have no direct way. It never
+// dials.
 type forwarding struct {
 	host  host.Host
 	slots *share.Slots
@@ -192,7 +196,8 @@ func (f *forwarding) connect(from network.Stream) (network.Stream, error) {
 	return to, nil
 }
 
-// offerConn asks the peer at the other end of a stream to take it as a connection from another peer.
+// offerConn asks the peer at the other end of a stream to take it as a connection from another
+// peer.
 func offerConn(to network.Stream, from peer.ID) error {
 	_ = to.SetDeadline(time.Now().Add(forwardTimeout))
 	offer := pb.StopMessage{Type: pb.StopMessage_CONNECT.Enum(), Peer: util.PeerInfoToPeerV2(peer.AddrInfo{ID: from})}
@@ -219,7 +224,8 @@ func (n tcpNetwork) ListenAddresses() []multiaddr.Multiaddr {
 	return slices.DeleteFunc(n.Swarm.ListenAddresses(), ViaMember.Equal)
 }
 
-// ClearBackoff lets the next dial to a peer begin at once. It is for callers with pauses of their own.
+// ClearBackoff lets the next dial to a peer begin at once. It is for callers with pauses of their
+// own.
 func ClearBackoff(h host.Host, id peer.ID) {
 	if s, ok := h.Network().(interface{ Backoff() *swarm.DialBackoff }); ok {
 		s.Backoff().Clear(id)

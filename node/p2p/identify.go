@@ -40,7 +40,8 @@ func NewIdentifier(key crypto.PrivKey, keys *Keyring) (*Identifier, error) {
 	return &Identifier{identity: identity, keys: keys, timeout: identifyTimeout}, nil
 }
 
-// ErrNoAnswer means that a port has accepted a connection, but the handshake has not ended in time.
+// ErrNoAnswer means that a port has accepted a connection, but the handshake has not ended in
+// time.
 var ErrNoAnswer = errors.New("accepts connections but does not answer")
 
 // errIdentified ends a handshake once the peer id is known.

@@ -16,8 +16,8 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// interfacePoll is the time between two looks at the addresses of this host. libp2p looks only once a
-// minute.
+// interfacePoll is the time between two looks at the addresses of this host. libp2p looks only
+// once a minute.
 const interfacePoll = time.Second
 
 // ParseAdvertised parses the address that a node tells others: IP or IP:PORT. Without a port, the
@@ -44,9 +44,9 @@ func IPOf(a multiaddr.Multiaddr) netip.Addr {
 	return ip.Unmap()
 }
 
-// OwnAddrs decides which addresses the node tells others: the one that the operator has set, or else
-// those of its interfaces and those at which members have reached it from outside. Its methods may
-// be called concurrently.
+// OwnAddrs decides which addresses the node tells others: the one that the operator has set, or
+// else those of its interfaces and those at which members have reached it from outside. Its
+// methods may be called concurrently.
 type OwnAddrs struct {
 	filter     *AddrFilter
 	advertised netip.AddrPort // not valid unless the operator has set it
@@ -59,8 +59,8 @@ type OwnAddrs struct {
 	lost        LostAddr
 }
 
-// LostAddr is an IPv4 address that this host had, and told others. IPv6 addresses come and go all the
-// time.
+// LostAddr is an IPv4 address that this host had, and told others. IPv6 addresses come and go all
+// the time.
 type LostAddr struct {
 	IP netip.Addr
 	At time.Time
@@ -101,8 +101,8 @@ func (o *OwnAddrs) list(listen []multiaddr.Multiaddr) []multiaddr.Multiaddr {
 	return out
 }
 
-// PortFor returns the port of the first TCP address with the IP version of ip, or else that of any. It
-// is 0 if there is no TCP address.
+// PortFor returns the port of the first TCP address with the IP version of ip, or else that of
+// any. It is 0 if there is no TCP address.
 func PortFor(ip netip.Addr, addrs []multiaddr.Multiaddr) (port uint16) {
 	for _, a := range addrs {
 		na, _ := manet.ToNetAddr(a)
@@ -115,8 +115,8 @@ func PortFor(ip netip.Addr, addrs []multiaddr.Multiaddr) (port uint16) {
 	return port
 }
 
-// SetReach takes what members have found out: at which addresses outside of this host they reach it,
-// and whether they cannot dial it.
+// SetReach takes what members have found out: at which addresses outside of this host they reach
+// it, and whether they cannot dial it.
 func (o *OwnAddrs) SetReach(outside []netip.Addr, unreachable bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -151,8 +151,9 @@ func hasIP(addrs []multiaddr.Multiaddr, ip netip.Addr) bool {
 	return slices.ContainsFunc(addrs, func(a multiaddr.Multiaddr) bool { return IPOf(a) == ip })
 }
 
-// Run follows the addresses of this host until ctx ends. It closes the connections of an address that
-// is gone, which would otherwise hang. If the node has other addresses to tell, it calls changed.
+// Run follows the addresses of this host until ctx ends. It closes the connections of an address
+// that is gone, which would otherwise hang. If the node has other addresses to tell, it calls
+// changed.
 func (o *OwnAddrs) Run(ctx context.Context, n network.Network, changed func()) error {
 	for wait := interfacePoll; sleep.For(ctx, wait); {
 		began, told := time.Now(), o.list(n.ListenAddresses())
@@ -187,8 +188,8 @@ func (o *OwnAddrs) readInterfaces() (before []multiaddr.Multiaddr) {
 	return before
 }
 
-// giveUpLost notes which of the told addresses the host has lost, and closes the connections of all lost
-// ones. before has the addresses that the host had.
+// giveUpLost notes which of the told addresses the host has lost, and closes the connections of
+// all lost ones. before has the addresses that the host had.
 func (o *OwnAddrs) giveUpLost(n network.Network, before, told []multiaddr.Multiaddr) {
 	isLost := func(a multiaddr.Multiaddr) bool { return hasIP(before, IPOf(a)) && !o.IsLocal(IPOf(a)) }
 	for _, a := range told {

@@ -1,8 +1,9 @@
 // Package reach finds out whether the nodes of a mesh can connect to each other's two ports. A node
 // cannot test its own ports: a firewall may let it out and nobody in. So it asks other members to try
-// them (Ask). A Watch does so all the time, and has the node tell others the outcome: that they cannot
-// dial it, or at which address outside of a NAT they can. libp2p's AutoNAT would test only public
-// addresses, and not the data port; its observed addresses need dials from the listening port.
+// them (Ask). A Watch does so all the time, and has the node tell others the outcome: that they
+// cannot dial it, or at which address outside of a NAT they can. libp2p's AutoNAT would test only
+// public addresses, and not the data port; its observed addresses need dials from the listening
+// port.
 //
 // # Protocol
 //
@@ -17,9 +18,9 @@
 // # What nobody can do with it
 //
 // Only members can ask. A node tries the addresses in the presence of the member that asks, to which
-// all nodes connect anyway, and the one from which it has come. It says yes only if that very member
-// answers there and proves its key, so its answers tell nothing about other servers. Addresses, time
-// and the number of questions are bounded.
+// all nodes connect anyway, and the one from which it has come. It says yes only if that very
+// member answers there and proves its key, so its answers tell nothing about other servers.
+// Addresses, time and the number of questions are bounded.
 //
 // All methods may be called from any goroutine.
 package reach

@@ -64,12 +64,13 @@ type Answer struct {
 	Data      bool     `json:"data"`
 	Strangers []string `json:"strangers,omitempty"`
 
-	// From is the address from which the other node sees this one come. It has tried the ports there
-	// too. Older releases leave out these fields.
+	// From is the address from which the other node sees this one come. It has tried the ports
+	// there too. Older releases leave out these fields.
 	From          netip.Addr `json:"from,omitzero"`
 	ControlAtFrom bool       `json:"control_at_from,omitempty"`
 	DataAtFrom    bool       `json:"data_at_from,omitempty"`
-	// Unsure means that a port has accepted the connection, but not answered in time, as on a busy host.
+	// Unsure means that a port has accepted the connection, but not answered in time, as on a busy
+	// host.
 	Unsure bool `json:"unsure,omitempty"`
 }
 

@@ -106,8 +106,8 @@ func (w *Watch) Run(ctx context.Context) error {
 }
 
 // nextTesters drops the results that no longer count, and returns the members to ask for new ones:
-// first those that could not dial this node, then those of other zones, which are most likely to be
-// outside of a NAT.
+// first those that could not dial this node, then those of other zones, which are most likely to
+// be outside of a NAT.
 func (w *Watch) nextTesters(now time.Time) []peer.ID {
 	failed := make(map[peer.ID]bool)
 	maps.DeleteFunc(w.results, func(id peer.ID, r result) bool {
@@ -169,7 +169,8 @@ func (w *Watch) ask(ctx context.Context, id peer.ID) result {
 	return result{a, conn, time.Now().Add(time.Duration((0.75 + 0.5*rand.Float64()) * float64(life)))}
 }
 
-// isUsable reports whether an answer counts. Older releases do not tell a busy node from a closed port.
+// isUsable reports whether an answer counts. Older releases do not tell a busy node from a closed
+// port.
 func (a Answer) isUsable() bool { return a.From.IsValid() && !a.Unsure }
 
 // conclude applies what follows from the results.
@@ -196,8 +197,8 @@ func (w *Watch) conclude() {
 	w.cfg.Changed()
 }
 
-// judge returns what follows from answers. before has the outside addresses that the node tells so far.
-// If fixed is true, it tells only the address that the operator has set.
+// judge returns what follows from answers. before has the outside addresses that the node tells so
+// far. If fixed is true, it tells only the address that the operator has set.
 //
 // The node is unreachable if a NAT keeps one member out, or something else most of them. A single
 // member may be the one whose firewall lets nothing out.

@@ -12,7 +12,8 @@ import (
 
 const (
 	maxDataAddrs = 4 // of a member that are tried
-	// minCommonBits is how many leading bits two addresses need in common to be in related networks.
+	// minCommonBits is how many leading bits two addresses need in common to be in related
+	// networks.
 	minCommonBits = 8
 )
 
@@ -28,8 +29,8 @@ func (m *Map) DataAddrs(id peer.ID) (out []string) {
 	return out
 }
 
-// SetEntrances says at which addresses the mesh was found. If members are in several networks, pieces
-// take the network of these addresses.
+// SetEntrances says at which addresses the mesh was found. If members are in several networks,
+// pieces take the network of these addresses.
 func (m *Map) SetEntrances(ips []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -51,8 +52,8 @@ func (e *entry) dataAddr(entrances []netip.Addr) string {
 	return ""
 }
 
-// dataAddrs returns the addresses at which the peer may serve pieces. If the peer names a host for this,
-// there is no other. Otherwise they are, in this order:
+// dataAddrs returns the addresses at which the peer may serve pieces. If the peer names a host for
+// this, there is no other. Otherwise they are, in this order:
 //
 //  1. the one in the network by which the mesh was found
 //  2. that of the connection, if this node dialed it or the peer advertises it
@@ -93,8 +94,9 @@ func (e *entry) hosts(entrances []netip.Addr) (ips []netip.Addr) {
 	return ips
 }
 
-// preferNear moves the address to the front that is most like one of the entrances. Of equal ones the
-// first wins. A public address never overtakes a private one, because clouds charge for its traffic.
+// preferNear moves the address to the front that is most like one of the entrances. Of equal ones
+// the first wins. A public address never overtakes a private one, because clouds charge for its
+// traffic.
 func preferNear(ips, entrances []netip.Addr) []netip.Addr {
 	best, most := 0, minCommonBits-1
 	for i, ip := range ips {

@@ -13,9 +13,9 @@
 //	  ping            rtt.go         measures the RTT, and updates the coordinate (coordinates.go)
 //	  inferZone       inferzone.go   lets zoneInferrer (inferrer.go) choose this node's zone
 //
-// members.go answers who is or was a member, dataaddr.go finds the addresses of a member's data port,
-// path.go knows how a member is reached, liveness.go checks that it still answers, and zones.go
-// summarises zones for operators.
+// members.go answers who is or was a member, dataaddr.go finds the addresses of a member's data
+// port, path.go knows how a member is reached, liveness.go checks that it still answers, and
+// zones.go summarises zones for operators.
 //
 // # Connections
 //
@@ -27,8 +27,9 @@
 // often. Few dials run at once, and if two nodes find each other at the same time, one of them
 // waits.
 //
-// If a member says that it cannot be dialed, or a dial has failed, other members are asked to forward
-// a connection (Forwarders). The node goes on dialing, and replaces that connection by a direct one.
+// If a member says that it cannot be dialed, or a dial has failed, other members are asked to
+// forward a connection (Forwarders). The node goes on dialing, and replaces that connection by a
+// direct one.
 //
 // Package p2p closes the connection to a host that is gone. If only its process hangs, pings show
 // that: after deadAfter unanswered rounds the node closes the connection and dials again.

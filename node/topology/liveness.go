@@ -13,16 +13,16 @@ import (
 const (
 	// checkInterval is how long an answered ping counts as a sign of life.
 	checkInterval = 10 * time.Second
-	// deadAfter is the number of unanswered rounds of pings in a row that ends a connection. One is not
-	// enough, because this node may have been the one that stood still.
+	// deadAfter is the number of unanswered rounds of pings in a row that ends a connection. One
+	// is not enough, because this node may have been the one that stood still.
 	deadAfter = 2
 	// silentAfter is how long a ping may be unanswered before Member.Silent says so.
 	silentAfter = 1500 * time.Millisecond
 	checkPoll   = 20 * time.Millisecond
 )
 
-// Unanswered pings a peer that has not answered a message, unless it has answered a ping lately. If it
-// does not answer that either, the node closes the connection and dials again.
+// Unanswered pings a peer that has not answered a message, unless it has answered a ping lately.
+// If it does not answer that either, the node closes the connection and dials again.
 func (m *Map) Unanswered(id peer.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -32,8 +32,8 @@ func (m *Map) Unanswered(id peer.ID) {
 	}
 }
 
-// CheckAll pings all connected members, and waits until each has answered, is disconnected, or counts as
-// silent.
+// CheckAll pings all connected members, and waits until each has answered, is disconnected, or
+// counts as silent.
 func (m *Map) CheckAll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*silentAfter)
 	defer cancel()
@@ -59,8 +59,8 @@ func (e *entry) isSilent() bool {
 	return e.connected && (e.missed > 0 || !e.pingedAt.IsZero() && time.Since(e.pingedAt) >= silentAfter)
 }
 
-// IsDown reports whether a dial to a peer is likely to hang: the node has lost a connection that it
-// needs, or the last dial has failed. The Map itself goes on dialing.
+// IsDown reports whether a dial to a peer is likely to hang: the node has lost a connection that
+// it needs, or the last dial has failed. The Map itself goes on dialing.
 func (m *Map) IsDown(id peer.ID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

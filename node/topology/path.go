@@ -23,8 +23,8 @@ type path struct {
 	via    peer.ID    // the member that forwards, if there is no direct connection
 }
 
-// pathOf returns the path of the best of these connections: a direct one before a forwarded one, and
-// one that this node dialed before others, because its address is known to work.
+// pathOf returns the path of the best of these connections: a direct one before a forwarded one,
+// and one that this node dialed before others, because its address is known to work.
 func pathOf(conns []network.Conn) (p path) {
 	for _, c := range conns {
 		via, dialed := p2p.Forwarder(c.RemoteMultiaddr()), c.Stat().Direction == network.DirOutbound
@@ -45,9 +45,9 @@ func (e *entry) isDirect() bool { return e.connected && e.path.via == "" }
 // saysUnreachable reports whether a member says that others cannot dial it.
 func saysUnreachable(g gossip.Member) bool { return slices.ContainsFunc(g.Addrs, p2p.ViaMember.Equal) }
 
-// Route says how to get pieces from a member: whether it says that others cannot dial it, and whether
-// another member has to forward them. That is so if one forwards the control connection, unless the
-// member can dial this node.
+// Route says how to get pieces from a member: whether it says that others cannot dial it, and
+// whether another member has to forward them. That is so if one forwards the control connection,
+// unless the member can dial this node.
 func (m *Map) Route(id peer.ID) (unreachable, forwarded bool) {
 	closedHere := slices.ContainsFunc(m.host.Addrs(), p2p.ViaMember.Equal)
 	m.mu.Lock()
@@ -59,8 +59,8 @@ func (m *Map) Route(id peer.ID) (unreachable, forwarded bool) {
 	return unreachable, forwarded
 }
 
-// Forwarders returns the members that may be connected to both this node and a peer, the most likely
-// one first. Equal ones are in random order, which spreads the load.
+// Forwarders returns the members that may be connected to both this node and a peer, the most
+// likely one first. Equal ones are in random order, which spreads the load.
 func (m *Map) Forwarders(to peer.ID) []peer.ID {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -45,8 +45,8 @@ func (s *rttSamples) least() time.Duration {
 	return least
 }
 
-// ping runs one round of pings and records its minimum RTT. It disconnects a peer that has answered
-// none in deadAfter rounds.
+// ping runs one round of pings and records its minimum RTT. It disconnects a peer that has
+// answered none in deadAfter rounds.
 func (m *Map) ping(ctx context.Context, id peer.ID) {
 	conns := m.host.Network().ConnsToPeer(id)
 	round, cancel := context.WithTimeout(ctx, pingTimeout)
