@@ -342,7 +342,9 @@ func (h *Handle) WriteRange(ctx context.Context, w io.Writer, off, n int64) erro
 	}
 	h.last = r
 	defer context.AfterFunc(ctx, func() { _ = r.Close() })()
-	_, err = r.WriteTo(w)
+	if _, err = r.WriteTo(w); errors.Is(err, ErrReaderClosed) && r.off == r.end {
+		return nil // the client has hung up after its last byte
+	}
 	return err
 }
 
