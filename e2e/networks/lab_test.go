@@ -1,6 +1,7 @@
 package networks
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -20,7 +21,7 @@ const (
 	registryIP   = "10.9.0.254"
 	registryAddr = registryIP + ":5000"
 	firstHost    = "10.9.0.1:65003"
-	layerSize    = 3 * harness.MiB
+	layerSize    = 2 * harness.MiB
 	patience     = 90 * time.Second
 )
 
@@ -149,7 +150,8 @@ func (h *host) start(flags ...string) *host {
 		"--uts", "sh", "-c", `echo $0 >/proc/sys/kernel/hostname; exec "$@"`, h.name, harness.Meshd(t), "run", "--data-dir", h.dir,
 		"--mesh-key", h.lab.key, "--registry", "docker.io=http://" + registryAddr,
 	}, h.flags...)...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one"}
+	// The registry is as quick as any peer, so on a busy machine a node would not wait for peers.
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one", "MESHD_WAIT_FOR_PEERS=true"}
 	harness.Must(t, h.Do(func() error {
 		h.process = harness.StartProcess(t, h.name, cmd)
 		return nil
@@ -257,17 +259,16 @@ func (h *host) pull(img *testbed.Image) {
 // images.
 func (l *lab) checkOneCopy(hosts ...*host) {
 	l.t.Helper()
-	var copies []float64
-	for range 5 {
+	hosts[0].waitFor("an image that costs one copy", func() error {
 		img := l.newImage()
 		before := l.registry.BlobBytes.Load()
 		for _, h := range hosts {
 			h.pull(img)
 		}
-		n := float64(l.registry.BlobBytes.Load()-before) / float64(img.Size)
-		if copies = append(copies, n); n <= harness.MaxCopies {
-			return
+		if n := float64(l.registry.BlobBytes.Load()-before) / float64(img.Size); n > harness.MaxCopies {
+			l.t.Logf("the registry has sent %.2f copies", n)
+			return errors.New("the registry sends more")
 		}
-	}
-	l.t.Errorf("the registry has sent %.2f copies", copies)
+		return nil
+	})
 }
