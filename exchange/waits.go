@@ -33,9 +33,18 @@ func (x *Exchange) postOfPeer(ev swarm.Event) {
 	x.post(ev)
 }
 
-// bookWait adds a wait for a piece to a Delivery. Whoever sent the piece in the end is not to blame for
-// the time before a peer was given up, and the registry not for the time before it was asked.
-// originAsked and lost are nil if that has not happened.
+// bookFetch adds to a Delivery that its client has waited for a whole blob, such as a manifest.
+func (x *Exchange) bookFetch(d *Delivery, p *pull, since time.Time) {
+	p.mu.Lock()
+	supplier := p.pieces.supplier(0)
+	p.mu.Unlock()
+	d.Open(since)
+	bookWait(d, pieceWait{since: since, took: time.Since(since)}, supplier, p.originAsked.Load(), x.lost.Load())
+}
+
+// bookWait adds a wait for a piece to a Delivery. Whoever sent the piece in the end is not to
+// blame for the time before a peer was given up, and the registry not for the time before it was
+// asked. originAsked and lost are nil if that has not happened.
 func bookWait(d *Delivery, w pieceWait, supplier Supplier, originAsked *time.Time, lost *lostPeer) {
 	at, end := w.since, w.since.Add(w.took)
 	bookUntil := func(s Supplier, t time.Time) {

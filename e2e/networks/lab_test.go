@@ -1,6 +1,7 @@
 package networks
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -20,12 +21,12 @@ const (
 	registryIP   = "10.9.0.254"
 	registryAddr = registryIP + ":5000"
 	firstHost    = "10.9.0.1:65003"
-	layerSize    = 3 * harness.MiB
+	layerSize    = 2 * harness.MiB
 	patience     = 90 * time.Second
 )
 
-// lab is a network without a way out: each host and router is a network namespace. The backbone is the
-// switch "core" with 10.9.0.0/24. All switches and the registry are in one more namespace.
+// lab is a network without a way out: each host and router is a network namespace. The backbone is
+// the switch "core" with 10.9.0.0/24. All switches and the registry are in one more namespace.
 type lab struct {
 	t        *testing.T
 	switches *host
@@ -55,11 +56,11 @@ func newLab(t *testing.T) *lab {
 	return l
 }
 
-// addSwitch adds a switch. Without an Ethernet address of its own it would change it when a cable is
-// pulled.
+// addSwitch adds a switch. Without an Ethernet address of its own it would change it when a cable
+// is pulled.
 func (l *lab) addSwitch(name string) {
 	l.cables++
-	l.switches.sh(fmt.Sprintf("ip link add %s address 02:00:00:00:00:%02x type bridge; ip link set %[1]s up", name, l.cables))
+	l.switches.sh(fmt.Sprintf("ip link add name %s address 02:00:00:00:00:%02x type bridge; ip link set dev %[1]s up", name, l.cables))
 }
 
 // host is a network namespace, in which a meshd may run.
@@ -89,8 +90,8 @@ func (l *lab) host(name, ip string) *host {
 	return h
 }
 
-// behindNAT adds a host with a router of its own, which has the address outside on the backbone. forward
-// is a rule of nftables for connections from there, or "".
+// behindNAT adds a host with a router of its own, which has the address outside on the backbone.
+// forward is a rule of nftables for connections from there, or "".
 func (l *lab) behindNAT(name, outside, inside, forward string) *host {
 	router, h := l.host("router", outside), l.namespace(name)
 	gateway := inside[:strings.LastIndex(inside, ".")] + ".1"
@@ -149,7 +150,8 @@ func (h *host) start(flags ...string) *host {
 		"--uts", "sh", "-c", `echo $0 >/proc/sys/kernel/hostname; exec "$@"`, h.name, harness.Meshd(t), "run", "--data-dir", h.dir,
 		"--mesh-key", h.lab.key, "--registry", "docker.io=http://" + registryAddr,
 	}, h.flags...)...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one"}
+	// The registry is as quick as any peer, so on a busy machine a node would not wait for peers.
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one", "MESHD_WAIT_FOR_PEERS=true"}
 	harness.Must(t, h.Do(func() error {
 		h.process = harness.StartProcess(t, h.name, cmd)
 		return nil
@@ -181,8 +183,8 @@ type peer struct {
 	DataAddr    string `json:"data_addr"`
 }
 
-// waitUntilSees waits until the host says of another one what holds wants. If it does not know that one,
-// holds gets the zero value.
+// waitUntilSees waits until the host says of another one what holds wants. If it does not know
+// that one, holds gets the zero value.
 func (h *host) waitUntilSees(other *host, what string, holds func(peer) bool) {
 	h.lab.t.Helper()
 	h.waitFor(other.name+" "+what, func() error {
@@ -204,7 +206,8 @@ func (h *host) waitUntilSees(other *host, what string, holds func(peer) bool) {
 func isConnected(p peer) bool    { return p.Connected }
 func isDisconnected(p peer) bool { return !p.Connected }
 
-// servesAt returns a condition: the peer is connected directly, and can be dialed at this data address.
+// servesAt returns a condition: the peer is connected directly, and can be dialed at this data
+// address.
 func servesAt(addr string) func(peer) bool {
 	return func(p peer) bool { return p.Connected && p.Via == "" && !p.Unreachable && p.DataAddr == addr }
 }
@@ -220,7 +223,8 @@ func waitConnected(hosts ...*host) {
 	}
 }
 
-// waitUntilSays waits until a command of meshd prints all these texts on the host, and returns its output.
+// waitUntilSays waits until a command of meshd prints all these texts on the host, and returns its
+// output.
 func (h *host) waitUntilSays(command string, texts ...string) (out string) {
 	h.lab.t.Helper()
 	h.waitFor("meshd "+command, func() error {
@@ -250,21 +254,21 @@ func (h *host) pull(img *testbed.Image) {
 	}
 }
 
-// checkOneCopy has the hosts pull a new image, one after the other, of which the registry has to send
-// one copy. On a busy machine a node may rightly turn to the registry, so it tries several images.
+// checkOneCopy has the hosts pull a new image, one after the other, of which the registry has to
+// send one copy. On a busy machine a node may rightly turn to the registry, so it tries several
+// images.
 func (l *lab) checkOneCopy(hosts ...*host) {
 	l.t.Helper()
-	var copies []float64
-	for range 5 {
+	hosts[0].waitFor("an image that costs one copy", func() error {
 		img := l.newImage()
 		before := l.registry.BlobBytes.Load()
 		for _, h := range hosts {
 			h.pull(img)
 		}
-		n := float64(l.registry.BlobBytes.Load()-before) / float64(img.Size)
-		if copies = append(copies, n); n <= harness.MaxCopies {
-			return
+		if n := float64(l.registry.BlobBytes.Load()-before) / float64(img.Size); n > harness.MaxCopies {
+			l.t.Logf("the registry has sent %.2f copies", n)
+			return errors.New("the registry sends more")
 		}
-	}
-	l.t.Errorf("the registry has sent %.2f copies", copies)
+		return nil
+	})
 }

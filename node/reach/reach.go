@@ -64,12 +64,13 @@ type Answer struct {
 	Data      bool     `json:"data"`
 	Strangers []string `json:"strangers,omitempty"`
 
-	// From is the address from which the other node sees this one come. It has tried the ports there
-	// too. Older releases leave out these fields.
+	// From is the address from which the other node sees this one come. It has tried the ports
+	// there too. Older releases leave out these fields.
 	From          netip.Addr `json:"from,omitzero"`
 	ControlAtFrom bool       `json:"control_at_from,omitempty"`
 	DataAtFrom    bool       `json:"data_at_from,omitempty"`
-	// Unsure means that a port has accepted the connection, but not answered in time, as on a busy host.
+	// Unsure means that a port has accepted the connection, but not answered in time, as on a busy
+	// host.
 	Unsure bool `json:"unsure,omitempty"`
 }
 
@@ -187,7 +188,7 @@ func (r *Reach) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error
 	}
 	var control, data, controlAtFrom, dataAtFrom error
 	var wg sync.WaitGroup
-	tryFrom := m.From.IsValid() && (len(m.Addrs) > 1 || !isAnnounced(m, m.From))
+	tryFrom := m.From.IsValid() && !m.From.IsLoopback() && (len(m.Addrs) > 1 || !isAnnounced(m, m.From))
 	if tryFrom {
 		at := func(port uint16) []string { return []string{netip.AddrPortFrom(m.From, port).String()} }
 		wg.Go(func() { controlAtFrom, dataAtFrom = r.try(ctx, m.ID, at(p2p.PortFor(m.From, m.Addrs)), at(m.DataPort)) })

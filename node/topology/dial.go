@@ -46,9 +46,9 @@ func (m *Map) nearest(list []*entry, n int) []*entry {
 	return list[:n]
 }
 
-// prepareDial marks a member as being dialed, and returns the function that dials it. After a failure
-// other members are asked too. If one of them forwards already, only a direct connection counts. mu
-// is held.
+// prepareDial marks a member as being dialed, and returns the function that dials it. After a
+// failure other members are asked too. If one of them forwards already, only a direct connection
+// counts. mu is held.
 func (m *Map) prepareDial(ctx context.Context, e *entry) func() {
 	info := peer.AddrInfo{ID: e.id, Addrs: e.member.Addrs}
 	if e.connected {
@@ -81,8 +81,8 @@ func (m *Map) dial(ctx context.Context, info peer.AddrInfo) {
 	}
 }
 
-// dialSoon ends the pause after failed dials, and a dial that is under way, because the member or this
-// node has other addresses now.
+// dialSoon ends the pause after failed dials, and a dial that is under way, because the member or
+// this node has other addresses now.
 func (e *entry) dialSoon() {
 	if e.stopDial != nil {
 		e.stopDial()
@@ -92,8 +92,8 @@ func (e *entry) dialSoon() {
 	}
 }
 
-// Redial dials at once all members that dials have failed to reach. The caller knows that the network
-// has changed.
+// Redial dials at once all members that dials have failed to reach. The caller knows that the
+// network has changed.
 func (m *Map) Redial() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -136,7 +136,7 @@ func (m *Map) onDisconnected(n network.Network, c network.Conn) {
 		e.connected, e.path = n.Connectedness(id) == network.Connected, pathOf(n.ConnsToPeer(id))
 		if !e.connected {
 			e.seen, e.missed, e.failures = time.Now(), 0, min(e.failures, 1)
-			e.rtts = rttSamples{}
+			e.rtts, e.wasConnected = rttSamples{}, true
 			m.coords.forget(id)
 			e.nextDial = time.Now().Add(time.Duration((0.5 + rand.Float64()) * float64(dialDelay)))
 		}
