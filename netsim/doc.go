@@ -56,6 +56,10 @@
 // stopped one keeps them. A zone that is cut off loses its connections after some silence. The
 // client reads each layer in order, as fast as it arrives.
 //
+// A host that cannot be dialled calls back, which takes one more round trip for a new connection.
+// Pieces between two such hosts cross the links of a third node as well (vnet/forward.go), but
+// their latency stays that of the direct way.
+//
 // If the scenario has processors, they are one more link, which all transfers cross. A host that
 // waits for a processor handles its events late, and then all at once (turns.go).
 //

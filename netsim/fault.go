@@ -27,7 +27,10 @@ func (w *world) kill(i int32, now swarm.Time, silent bool) {
 		case fl.Src == vnet.OriginNode, silent:
 		case fl.Src == i:
 			w.notify(fl.Dst, i, now, 0, vnet.Event{Kind: vnet.EventTransferReset, Xfer: fl.Key})
-		default:
+		case fl.Dst == i:
+			w.notify(fl.Src, i, now, 0, vnet.Event{Kind: vnet.EventTransferReset, Xfer: fl.Key})
+		default: // the node forwarded it
+			w.notify(fl.Dst, i, now, 0, vnet.Event{Kind: vnet.EventTransferReset, Xfer: fl.Key})
 			w.notify(fl.Src, i, now, 0, vnet.Event{Kind: vnet.EventTransferReset, Xfer: fl.Key})
 		}
 	}

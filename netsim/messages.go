@@ -17,7 +17,7 @@ func (h *host) startCore() {
 	if w := h.waiting(); w > 0 {
 		h.step(swarm.HostMeasured{Work: w})
 	}
-	if h.w.Topo.Nodes[h.id].Relay {
+	if n := &h.w.Topo.Nodes[h.id]; n.Relay || n.Unreachable {
 		h.step(h.w.Topo.Member(h.id, h.id)) // the node's own role is not in the core's configuration
 	}
 	for _, i := range h.w.byID {

@@ -73,14 +73,22 @@ func (h *host) newKey() uint64 {
 
 // dialWait returns how long a request to a peer has to wait until the connection to the peer's
 // data port is up. The first call for a connection starts to connect. In a small mesh one connection
-// to each peer is open already, and all to seeds (swarm.Config.AskAll).
+// to each peer is open already, and all to seeds (swarm.Config.AskAll). A peer that cannot be
+// dialled has to be asked to dial, which takes one more round trip.
 func (h *host) dialWait(to int32, line int) time.Duration {
+	trips := time.Duration(dialTrips)
 	if len(h.w.Topo.Nodes) <= h.w.cfg.AskAll && (line <= 1 || h.w.Topo.Nodes[to].Seed) {
+		trips = 0
+	}
+	if h.w.Topo.Nodes[to].Unreachable {
+		trips++
+	}
+	if trips == 0 {
 		return 0
 	}
 	p := h.linkTo(to, line)
 	if p.connectedAt == 0 {
-		p.connectedAt = h.now.Add(dialTrips * h.w.Topo.RTT(h.id, to))
+		p.connectedAt = h.now.Add(trips * h.w.Topo.RTT(h.id, to))
 	}
 	return max(p.connectedAt.Sub(h.now), 0)
 }

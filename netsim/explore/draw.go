@@ -62,6 +62,8 @@ func Draw(seed uint64) Fleet {
 	d.drawClients()
 	d.trim()
 	family.change(d)
+	d.rng = rand.New(rand.NewPCG(seed, 2)) // so that it does not depend on the draws above
+	d.hideHosts()
 	return d.Fleet
 }
 
@@ -123,6 +125,20 @@ func (d *drawer) placeSeeds() {
 		withSeeds[i].seeds = seeds
 		if i != pulling && d.chance(30) {
 			withSeeds[i].hosts = 0
+		}
+	}
+}
+
+// hideHosts puts hosts of a fifth of the fleets behind NAT. Some node of the first zone can always be
+// reached.
+func (d *drawer) hideHosts() {
+	if !d.chance(20) {
+		return
+	}
+	for i := range d.zones {
+		z := &d.zones[i]
+		if z.unreachable = oneOf(d, 0, 30, 50, 100); i == 0 && z.seeds == 0 {
+			z.unreachable = min(z.unreachable, 30)
 		}
 	}
 }

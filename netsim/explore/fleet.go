@@ -60,6 +60,7 @@ type zone struct {
 	link, seedLink mbit
 	in, out        mbit // of its line to all others
 	x, y           int  // its place, in milliseconds of round trip
+	unreachable    int  // per cent of its hosts
 }
 
 // leastRTT is the round trip between two zones at the same place.
@@ -129,6 +130,9 @@ func (f Fleet) writeZones(b *bytes.Buffer) {
 		fmt.Fprintf(b, "  - {name: %s, in: %v, out: %v", z.name, z.in, z.out)
 		if z.hosts > 0 {
 			fmt.Fprintf(b, ", hosts: %d, host: {up: %v, down: %[2]v}", z.hosts, z.link)
+		}
+		if z.hosts > 0 && z.unreachable > 0 {
+			fmt.Fprintf(b, ", unreachable: %d%%", z.unreachable)
 		}
 		if z.seeds > 0 {
 			fmt.Fprintf(b, ", seeds: %d, seed_host: {up: %v, down: %[2]v}", z.seeds, z.seedLink)

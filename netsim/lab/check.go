@@ -60,9 +60,13 @@ func Check(s *netsim.Scenario) error {
 	return nil
 }
 
-// checkZone refuses a zone if the round trip between its hosts is longer than maxRTT, or if a link
-// is slower than minRate: too slow even for the acknowledgements of TCP.
+// checkZone refuses a zone with hosts that cannot be dialled, with a round trip between its hosts
+// that is longer than maxRTT, or with a link that is slower than minRate: too slow even for the
+// acknowledgements of TCP.
 func checkZone(s *netsim.Scenario, at string, z netsim.Zone) error {
+	if z.Unreachable > 0 {
+		return refuse(s, at+"unreachable", "its router has no NAT, so every host can be dialled")
+	}
 	if time.Duration(z.RTT) > maxRTT {
 		return refuse(s, at+"rtt", fmt.Sprintf("at most %v: within a zone the kernel adds the only delay", maxRTT))
 	}

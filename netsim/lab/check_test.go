@@ -16,6 +16,7 @@ func TestCheckRefuses(t *testing.T) {
 		{"zones: [{name: a, hosts: 4, rtt: 5ms}]\n", "zones[0].rtt"},
 		{"zones: [{name: a, hosts: 4}, {name: b, hosts: 1, out: 0B/s}]\n", "zones[1].out"},
 		{"zones: [{name: a, hosts: 4, host: {up: 1kB/s}}]\n", "zones[0].host.up"},
+		{"zones: [{name: a, hosts: 4, unreachable: 50%}]\n", "zones[0].unreachable"},
 		{zones + "pull: {unsized: true}\n", "pull.unsized"},
 		{zones + "origin: {no_range: true}\n", "origin.no_range"},
 		{zones + "origin: {per_connection: 1MB/s}\n", "origin.per_connection"},

@@ -44,7 +44,8 @@
 //
 // Check refuses scenarios with parts that the lab cannot reproduce with real processes: liars,
 // warm disks, lost packets, constants of the swarm policy, a registry that goes away or does not
-// support ranges, and more nodes than a machine can run. The lab ignores the constants of the
+// support ranges, hosts that cannot be dialled, and more nodes than a machine can run.
+// The lab ignores the constants of the
 // simulator's model (delays, mesh, network, and all of processors but their count). It needs Linux
 // and root.
 package lab

@@ -75,7 +75,12 @@ type Zone struct {
 	Out, In quantity.Rate
 	// RTT between two hosts of the zone. Default 500us.
 	RTT quantity.Duration `yaml:"rtt"`
+	// Unreachable is the share of the hosts that no other node can dial, as behind NAT.
+	Unreachable quantity.Share
 }
+
+// UnreachableHosts returns the number of hosts that no other node can dial.
+func (z *Zone) UnreachableHosts() int { return int(float64(z.Unreachable)*float64(z.Hosts) + 0.5) }
 
 // WAN is the network between zones.
 type WAN struct {

@@ -78,6 +78,9 @@ func (s *Scenario) checkZones() error {
 			return s.FieldError(at, "has neither hosts nor seeds")
 		}
 	}
+	if !slices.ContainsFunc(s.Zones, func(z Zone) bool { return z.Seeds+z.Hosts > z.UnreachableHosts() }) {
+		return s.FieldError("zones[0].unreachable", "no node can be reached, so no mesh can form")
+	}
 	for i, p := range s.WAN.Pairs {
 		at := fmt.Sprintf("wan.pairs[%d]", i)
 		if s.ZoneIndex(p.A) < 0 {

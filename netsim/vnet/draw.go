@@ -44,4 +44,5 @@ const (
 	KeyChurn
 	KeyPart
 	keyContact
+	keyUnreachable
 )

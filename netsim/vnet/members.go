@@ -5,7 +5,10 @@ import "github.com/meshd-project/meshd/exchange/swarm"
 // Member returns the event that introduces one node (about) to another (to).
 func (t *Topology) Member(to, about int32) swarm.Member {
 	n := &t.Nodes[about]
-	return swarm.Member{ID: n.ID, Zone: t.Scenario.Zones[n.Zone].Name, Seed: n.Seed, Relay: n.Relay, RTT: t.RTT(to, about)}
+	return swarm.Member{
+		ID: n.ID, Zone: t.Scenario.Zones[n.Zone].Name, Seed: n.Seed, Relay: n.Relay, Unreachable: n.Unreachable,
+		RTT: t.RTT(to, about),
+	}
 }
 
 // NodeSet is a set of nodes.

@@ -71,6 +71,7 @@ type Flow struct {
 
 	Key uint64 // unique in the run
 
+	via    int32      // the node that forwards it, or noForwarder
 	live   bool       // the flow is under way
 	began  swarm.Time // start of the current stretch
 	sent   int64      // bytes of the stretches that are complete
@@ -185,6 +186,24 @@ func (net *Network) processors() int32 { return int32(len(net.caps) - 1) }
 // Path appends the links between src and dst to the list links, in the order in which bytes cross
 // them.
 func (net *Network) Path(links []int32, src, dst int32) []int32 {
+	via, _ := net.forwarder(src, dst)
+	return net.pathVia(links, src, via, dst)
+}
+
+// pathVia is Path with a given forwarder, which may be noForwarder.
+func (net *Network) pathVia(links []int32, src, via, dst int32) []int32 {
+	if via != noForwarder {
+		links, src = append(net.linksToZone(links, src, via), net.Downlink(via)), via
+	}
+	links = net.linksToZone(links, src, dst)
+	if !math.IsInf(net.caps[net.processors()], 1) {
+		links = append(links, net.processors())
+	}
+	return append(links, net.Downlink(dst))
+}
+
+// linksToZone appends the links from src into the zone of dst.
+func (net *Network) linksToZone(links []int32, src, dst int32) []int32 {
 	to := net.topo.Nodes[dst].Zone
 	from := net.topo.OriginZone
 	if src == OriginNode {
@@ -202,10 +221,7 @@ func (net *Network) Path(links []int32, src, dst int32) []int32 {
 		}
 		links = append(links, net.PipeIn(to))
 	}
-	if !math.IsInf(net.caps[net.processors()], 1) {
-		links = append(links, net.processors())
-	}
-	return append(links, net.Downlink(dst))
+	return links
 }
 
 // ScaleLink multiplies the capacity of a link by a factor, from the next window on.
@@ -311,11 +327,15 @@ func (net *Network) execute(c *Command) {
 	if net.dead[fl.Dst] || fl.Src != OriginNode && net.dead[fl.Src] {
 		return
 	}
-	fl.Key, fl.began, fl.live = c.Key, net.now, true
+	via, ok := net.forwarder(fl.Src, fl.Dst)
+	if !ok {
+		return // the request times out
+	}
+	fl.Key, fl.began, fl.live, fl.via = c.Key, net.now, true, via
 	fl.part.began, fl.part.whole = net.now, fl.Flags&FlagWhole != 0
 	net.resume(&fl)
 	var links [maxPath]int32
-	i := net.solver.add(net.Path(links[:0], fl.Src, fl.Dst), fl.MaxRate)
+	i := net.solver.add(net.pathVia(links[:0], fl.Src, via, fl.Dst), fl.MaxRate)
 	for int(i) >= len(net.flows) {
 		net.flows, net.progress = append(net.flows, Flow{}), append(net.progress, flowProgress{})
 	}
@@ -482,8 +502,8 @@ func (net *Network) StopAll(l int32) []Flow {
 	return stopped
 }
 
-// KillNode stops and returns all flows from and to a node. Later commands to start flows from or
-// to that node have no effect.
+// KillNode stops and returns all flows from, to and through a node. Later commands to start
+// flows from or to that node have no effect.
 func (net *Network) KillNode(node int32) []Flow {
 	net.dead[node] = true
 	return append(net.StopAll(net.Uplink(node)), net.StopAll(net.Downlink(node))...)

@@ -20,6 +20,8 @@ type NodeSpec struct {
 	slow     bool // of a slow class: not judged
 	Lie      Lie
 	Up, Down float64
+
+	Unreachable bool // no other node can dial it
 }
 
 // Topology is the nodes of a run and the delays between them. It does not change during the run.
@@ -96,6 +98,7 @@ func NewTopology(s *spec.Scenario) *Topology {
 	t.setDelays()
 	t.applyClasses()
 	t.assignLies()
+	t.drawUnreachable()
 	return t
 }
 

@@ -46,14 +46,27 @@ func (l *traffic) add(net *Network, i int32, n int64) {
 	case fl.Src == OriginNode:
 		source = SourceOrigin
 		l.origin += n
-		if net.topo.OriginZone != to {
-			l.into[to] += n
-		}
 	case net.topo.Nodes[fl.Src].Zone != to:
 		source = SourceOtherZone
-		l.into[to] += n
+	}
+	if fl.via == noForwarder {
+		l.addHop(net.topo, fl.Src, fl.Dst, n)
+	} else {
+		l.addHop(net.topo, fl.Src, fl.via, n)
+		l.addHop(net.topo, fl.via, fl.Dst, n)
 	}
 	l.bySource[source] = addEvenly(l.bySource[source], fl.began, net.now, float64(n))
+}
+
+// addHop counts n bytes that went straight from src to dst.
+func (l *traffic) addHop(t *Topology, src, dst int32, n int64) {
+	from, to := t.OriginZone, t.ZoneOf[dst]
+	if src != OriginNode {
+		from = t.ZoneOf[src]
+	}
+	if from != to {
+		l.into[to] += n
+	}
 }
 
 // draw adds n bytes to the series of the shared links that flow i crosses. The flow moved them at one

@@ -1,0 +1,46 @@
+package vnet
+
+// noForwarder stands for the forwarder of a flow that goes straight to its receiver.
+const noForwarder = -1
+
+// drawUnreachable draws the hosts that no other node can dial.
+func (t *Topology) drawUnreachable() {
+	for z, zone := range t.Scenario.Zones {
+		for _, i := range t.Sample(t.Zones[z][:zone.Hosts], zone.UnreachableHosts(), keyUnreachable<<32) {
+			t.Nodes[i].Unreachable = true
+		}
+	}
+}
+
+// forwarder returns the node that bytes from src to dst pass, or noForwarder if one of the two can
+// be dialled. It returns false if they need a forwarder and no living node can be dialled. A pair
+// keeps its forwarder while that lives.
+func (net *Network) forwarder(src, dst int32) (int32, bool) {
+	t := net.topo
+	if src == OriginNode || !t.Nodes[src].Unreachable || !t.Nodes[dst].Unreachable {
+		return noForwarder, true
+	}
+	best, least := int32(noForwarder), 0.0
+	for i := range int32(len(t.Nodes)) {
+		if t.Nodes[i].Unreachable || net.dead[i] {
+			continue
+		}
+		lot := Uniform(Mix(t.Salt ^ Mix(uint64(src)<<40|uint64(dst)<<20|uint64(i))))
+		if order := t.forwarderRank(i, src) + lot; best == noForwarder || order < least {
+			best, least = i, order
+		}
+	}
+	return best, best != noForwarder
+}
+
+// forwarderRank orders the nodes that could forward bytes from src, as the daemon does: first those
+// to which all nodes connect, in any zone, then those in the zone of src.
+func (t *Topology) forwarderRank(i, src int32) float64 {
+	switch n := &t.Nodes[i]; {
+	case n.Seed || n.Relay && !t.fullMesh:
+		return 0
+	case n.Zone == t.ZoneOf[src]:
+		return 1
+	}
+	return 2
+}
