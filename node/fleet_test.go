@@ -63,4 +63,8 @@ func TestFleetFromAnyHost(t *testing.T) {
 	if r := ask("?image=registry.test/team/app:v1"); r.Image.Complete != 1 || r.Hosts[1].Image.Bytes < 2<<20 || r.Hosts[0].Image.Bytes != 0 {
 		t.Errorf("image: %+v, hosts %+v", r.Image, r.Hosts)
 	}
+	r := ask("?image=registry.test/team/app:v1&traffic=true")
+	if tr := r.Hosts[1].Traffic; tr == nil || len(tr.Steps) == 0 || r.Image.Layers[0].Size != m.Layers[0].Size {
+		t.Errorf("for a plan: image %+v, traffic %+v", r.Image, tr)
+	}
 }

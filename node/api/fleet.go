@@ -28,7 +28,24 @@ func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 	if len(q.Blobs) > 0 {
 		out.Image = a.share(q.Blobs)
 	}
+	if q.Traffic {
+		out.Traffic = a.traffic()
+	}
 	return out
+}
+
+// traffic returns how fast bytes have come to this node in the last hour.
+func (a *API) traffic() *fleet.Traffic {
+	t, limits, speeds := fleet.NewTraffic(a.History.Steps(time.Now())), a.limits(), a.Exchange.PeerSpeeds()
+	t.Download, t.Upload = int64(limits.Download), int64(limits.Upload)
+	for _, h := range a.Topology.Hosts() {
+		if h.Zone == a.Zone.Name {
+			t.Near = max(t.Near, speeds[h.ID])
+		} else {
+			t.Far = max(t.Far, speeds[h.ID])
+		}
+	}
+	return t
 }
 
 // troubles returns what an operator should know about this node. It names no images, URLs or paths.
@@ -72,9 +89,10 @@ func (a *API) share(blobs []digest.Digest) *fleet.Share {
 }
 
 // getFleet asks all members how they are, and with ?image=NAME how much of an image they have.
+// With ?traffic=true they add their traffic of the last hour.
 func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 	var image *fleet.Image
-	var q fleet.Question
+	q := fleet.Question{Traffic: r.URL.Query().Get("traffic") == "true"}
 	if name := r.URL.Query().Get("image"); name != "" {
 		var err error
 		if image, q.Blobs, err = a.blobsToFind(r, name); err != nil {
@@ -127,6 +145,7 @@ func (a *API) blobsToFind(r *http.Request, name string) (*fleet.Image, []digest.
 	image := &fleet.Image{Name: request.Image.String(), Blobs: len(c.Layers)}
 	for _, l := range c.Layers {
 		image.Bytes += max(0, l.Size)
+		image.Layers = append(image.Layers, fleet.Layer{Digest: l.Digest.String(), Size: max(0, l.Size)})
 	}
 	blobs, err := storeNames(request.Image.Registry, preheat.Contents{Layers: c.Layers, Private: c.Private})
 	return image, blobs, err

@@ -5,7 +5,7 @@
 //
 // One JSON object each way on a stream of the libp2p host. The mesh key decides who may ask.
 //
-//	/meshd/fleet/1    {"blobs": [DIGEST, …]} or {}    → Answer
+//	/meshd/fleet/1    {"blobs": [DIGEST, …], "traffic": true}, each optional    → Answer
 //
 // Questions name blobs by their names in the store, and answers have numbers and sentences, but no
 // names of images and no secrets. Fields are added, never renamed. A node of an earlier release does
@@ -62,6 +62,8 @@ var errNotAsked = errors.New("not asked: the others took too long")
 type Question struct {
 	// Blobs are those of an image, by their names in the store; empty if the question is about none.
 	Blobs []digest.Digest `json:"blobs,omitempty"`
+	// Traffic asks for Answer.Traffic.
+	Traffic bool `json:"traffic,omitempty"`
 }
 
 // Answer is what a node says about itself.
@@ -75,6 +77,7 @@ type Answer struct {
 	Trouble []string      `json:"trouble"` // sentences, without names of images
 	Image   *Share        `json:"image,omitempty"`
 	Kept    []keep.Report `json:"kept,omitempty"` // images that the host is to keep ready
+	Traffic *Traffic      `json:"traffic,omitempty"`
 }
 
 // Share is how much of an image is on a host.

@@ -44,11 +44,18 @@ type Group struct {
 
 // Image is an image that the hosts were asked about.
 type Image struct {
-	Name     string `json:"name"`
-	Blobs    int    `json:"blobs"`
-	Bytes    int64  `json:"bytes"`
-	Complete int    `json:"complete"` // hosts that have all of it
-	Partial  int    `json:"partial"`  // hosts that have some of it
+	Name     string  `json:"name"`
+	Blobs    int     `json:"blobs"`
+	Bytes    int64   `json:"bytes"`
+	Complete int     `json:"complete"` // hosts that have all of it
+	Partial  int     `json:"partial"`  // hosts that have some of it
+	Layers   []Layer `json:"layers,omitempty"`
+}
+
+// Layer is a blob of an Image.
+type Layer struct {
+	Digest string `json:"digest"`
+	Size   int64  `json:"size"`
 }
 
 // Kept is an image that hosts keep ready.

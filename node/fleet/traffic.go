@@ -1,0 +1,39 @@
+package fleet
+
+import (
+	"time"
+
+	"github.com/meshd-project/meshd/node/history"
+)
+
+// maxSteps is how many steps a Traffic has at most: the latest.
+const maxSteps = 120
+
+// Traffic is how fast bytes have come to a host in the last hour. `meshd sim plan` derives the rates
+// of links from it. Rates are in bytes a second, and 0 if there is none.
+type Traffic struct {
+	StepSeconds int64  `json:"step_seconds"`
+	Steps       []Step `json:"steps"`
+	Near        int64  `json:"near"`     // of the fastest peer in the host's zone
+	Far         int64  `json:"far"`      // of the fastest peer in another zone
+	Download    int64  `json:"download"` // the node's limit
+	Upload      int64  `json:"upload"`   // the node's limit
+}
+
+// Step is the bytes that a host got from each kind of source in a short time, and sent to peers.
+type Step struct {
+	At        int64 `json:"at"` // its start, in seconds since 1970
+	Zone      int64 `json:"zone,omitempty"`
+	OtherZone int64 `json:"other_zone,omitempty"`
+	Origin    int64 `json:"origin,omitempty"`
+	Out       int64 `json:"out,omitempty"`
+}
+
+// NewTraffic returns a Traffic with the latest of some steps.
+func NewTraffic(steps []history.Step) *Traffic {
+	t := &Traffic{StepSeconds: int64(history.StepLength / time.Second), Steps: []Step{}}
+	for _, s := range steps[max(0, len(steps)-maxSteps):] {
+		t.Steps = append(t.Steps, Step{s.Start.Unix(), s.BytesIn.Zone, s.BytesIn.OtherZone, s.BytesIn.Origin, s.BytesOut})
+	}
+	return t
+}
