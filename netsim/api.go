@@ -21,6 +21,8 @@ type (
 	Pair       = spec.Pair
 	Origin     = spec.Origin
 	Layer      = spec.Layer
+	Image      = spec.Image
+	Rollout    = spec.Rollout
 	Pull       = spec.Pull
 	Arrival    = spec.Arrival
 	Class      = spec.Class
@@ -84,15 +86,16 @@ const (
 )
 
 // Parse reads a scenario from text; file is its name in errors. A problem with the scenario is
-// returned as an *Error that names line and field. If a scenario has sweeps, Parse returns the
-// first run; Expand returns all.
+// returned as an *Error that names line and field. If a scenario has sweeps or rollouts, Parse
+// returns the first run; Expand returns all.
 func Parse(file string, text []byte) (*Scenario, error) {
 	s, err := spec.Parse(file, text)
 	return (*Scenario)(s), err
 }
 
 // Expand reads the runs of a scenario file: one run for each combination of the values that the
-// file sweeps over, named after these values, or a single run if it has no sweeps.
+// file sweeps over, named after these values, or a single run if it has no sweeps. With rollouts,
+// each of these is a run for each rollout.
 func Expand(file string) ([]*Scenario, error) { return scenarios(spec.Expand(file)) }
 
 func scenarios(runs []*spec.Scenario, err error) ([]*Scenario, error) {
@@ -107,6 +110,12 @@ func (s *Scenario) spec() *spec.Scenario { return (*spec.Scenario)(s) }
 
 // Nodes returns the number of hosts and seeds.
 func (s *Scenario) Nodes() int { return s.spec().Nodes() }
+
+// Rollout returns the rollout that this run plays, nil if the scenario has none.
+func (s *Scenario) Rollout() *Rollout { return s.spec().Rollout() }
+
+// Lacks returns how many bytes each host of a zone has to get in this run. It ignores Warm.
+func (s *Scenario) Lacks(zone string) int64 { return s.spec().Lacks(zone) }
 
 // Given reports whether the scenario file sets a field, such as "faults[1].slow".
 func (s *Scenario) Given(field string) bool { return s.spec().Given(field) }

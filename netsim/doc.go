@@ -32,6 +32,7 @@
 //	netsim/rival     models of other systems
 //	netsim/report    results, goals, tables and pictures
 //	netsim/explore   holds random fleets against meshd's promises
+//	netsim/plan      predicts rollouts in a running mesh, and compares placements of seeds
 //	netsim/lab       runs scenarios with real processes, to calibrate the simulator
 //	netsim/testbed   starts meshd processes and registries for lab, demo and tests
 //

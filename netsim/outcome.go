@@ -1,6 +1,8 @@
 package netsim
 
 import (
+	"slices"
+
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/netsim/report"
 	"github.com/meshd-project/meshd/netsim/vnet"
@@ -56,11 +58,12 @@ func (h *host) giveUpReason() swarm.GiveUpReason {
 func (w *world) bound() report.Bound {
 	m := w.Topo.Missing()
 	for b := range w.layers.list {
+		present := w.layers.list[b].presentIn // Missing has left these out already
 		pieces := w.layers.list[b].layout.Pieces()
 		anywhere := swarm.NewBitmap(pieces)
 		inZone := make([]swarm.Bitmap, len(m.Zone))
 		for _, h := range w.hosts {
-			if h.pulls[b].count == 0 {
+			if h.pulls[b].count == 0 || slices.Contains(present, w.Topo.Refs[h.id].Zone) {
 				continue
 			}
 			zone := w.Topo.ZoneOf[h.id]
@@ -77,7 +80,7 @@ func (w *world) bound() report.Bound {
 					inZone[zone].Set(i)
 					m.Zone[zone] -= size
 				}
-				if !anywhere.Has(i) {
+				if !anywhere.Has(i) && len(present) == 0 {
 					anywhere.Set(i)
 					m.Anywhere -= size
 				}

@@ -55,8 +55,15 @@ func newWorld(s *spec.Scenario) (*world, error) {
 	return w, nil
 }
 
-// fillDisks puts the layers of Scenario.Warm on the disks.
+// fillDisks puts the layers of Scenario.Warm on the disks, and those that are present in a zone.
 func (w *world) fillDisks() {
+	for b, l := range w.layers.list {
+		for _, zone := range l.presentIn {
+			for _, i := range w.Topo.Zones[w.Topo.Scenario.ZoneIndex(zone)] {
+				w.fillDisk(i, int32(b), 1)
+			}
+		}
+	}
 	for k, warm := range w.Topo.Scenario.Warm {
 		nodes := w.Topo.DrawHosts(warm.Share, uint64(vnet.KeyWarm+k)<<32)
 		if warm.Seeds {

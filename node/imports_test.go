@@ -18,7 +18,7 @@ var allowed = map[string][]string{
 	"cmd/meshd/get":   {"cmd/meshd/cli", "mirror/gateway", "mirror/hub", "node", "seed/file", "seed/platform", "seed/preheat"},
 	"cmd/meshd/demo":  {"cmd/meshd/cli", "mirror/hub/hubtest", "netsim/testbed", "node"},
 	"cmd/meshd/setup": {"cmd/meshd/cli", "node"},
-	"cmd/meshd/sim":   {"cmd/meshd/cli", "netsim", "netsim/lab", "netsim/testbed"},
+	"cmd/meshd/sim":   {"cmd/meshd/cli", "netsim", "netsim/explore", "netsim/lab", "netsim/plan", "netsim/testbed", "node", "node/admin/client"},
 	"cmd/meshd/usage": {},
 	"node": {
 		"node/admin", "node/api", "node/bootstrap", "node/catalog", "node/clientmetrics", "node/config", "node/doctor", "node/evidence",
@@ -93,7 +93,8 @@ var allowed = map[string][]string{
 	"netsim/spec":              {"exchange/swarm", "netsim/quantity", "netsim/report"},
 	"netsim/vnet":              {"exchange/swarm", "netsim/report", "netsim/spec", "netsim/quantity"},
 	"netsim/rival":             {"exchange/swarm", "netsim/report", "netsim/spec", "netsim/vnet"},
-	"netsim/lab":               {"netsim", "netsim/testbed"},
+	"netsim/lab":               {"netsim", "netsim/plan", "netsim/testbed"},
+	"netsim/plan":              {"exchange/swarm", "netsim"},
 	"netsim/testbed":           {},
 	"e2e":                      {},
 	"e2e/bench":                {},

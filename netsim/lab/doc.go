@@ -23,6 +23,9 @@
 // RunContest compares meshd with other systems. containerd pulls the image on each host, through
 // nodes, through Spegel, through a caching proxy for each zone, or from the registry.
 //
+// RunForecast checks package plan. After the scenario's rollout it plans another one from what a node
+// says, and then carries that one out.
+//
 // # What is counted
 //
 // The scenario starts as soon as all nodes are ready and know each other. Times run from the

@@ -92,6 +92,16 @@ func (l *labRun) run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	r, err := l.rollOut(ctx, img)
+	if err != nil {
+		return nil, err
+	}
+	r.WallS = time.Since(began).Seconds()
+	return r, nil
+}
+
+// rollOut carries out the script with an image that the registry has.
+func (l *labRun) rollOut(ctx context.Context, img *testbed.Image) (*Result, error) {
 	l.log("pulling %v", netsim.Bytes(img.Size))
 	clients, before := l.play(ctx, img)
 	now := l.usage()
@@ -104,7 +114,6 @@ func (l *labRun) run(ctx context.Context) (*Result, error) {
 	r := l.result(ctx, img, clients, l.usage().into(before))
 	r.RouterLateS = l.router.lateness().Seconds()
 	r.setCPU(before, now, int64(r.Completed+r.OthersCompleted)*img.Size)
-	r.WallS = time.Since(began).Seconds()
 	return r, nil
 }
 

@@ -22,4 +22,9 @@ func RunContest(context.Context, *netsim.Scenario, string, Options) (*Contest, e
 	return nil, errLinux
 }
 
+// RunForecast fails: the lab needs Linux.
+func RunForecast(context.Context, *netsim.Scenario, Options) (*Forecast, error) {
+	return nil, errLinux
+}
+
 var errLinux = errors.New("the lab needs Linux, for its network namespaces")

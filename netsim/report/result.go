@@ -79,6 +79,9 @@ type Result struct {
 	Curve  []float64            `json:"-"` // sorted completion times of judged hosts, in seconds
 	Series map[string][]float64 `json:"-"` // bytes per second by source, with one value for each BinS
 	Pipes  map[string][]float64 `json:"-"` // the same for each shared link
+	// Between has the bytes from each zone to each zone, in the order of the scenario. Its last row
+	// has those from the registry.
+	Between [][]int64 `json:"-"`
 }
 
 // Bin is the time that one value in a series stands for.

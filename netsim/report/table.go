@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"text/tabwriter"
 )
 
@@ -40,16 +41,25 @@ func WriteTable(w io.Writer, results ...*Result) error {
 			return fmt.Errorf("write table: %w", err)
 		}
 	}
-	if len(results) == 1 && results[0].Zones > 1 {
-		return results[0].writeZones(w)
+	for _, r := range results {
+		var title string
+		if len(results) > 1 {
+			title = r.Scenario + ", " + r.System + "\n"
+		}
+		// The runs of sweeps and rollouts have a value in their names.
+		if r.Zones > 1 && (len(results) == 1 || strings.Contains(r.Scenario, "=")) {
+			if err := r.writeZones(w, title); err != nil {
+				return fmt.Errorf("write table: %w", err)
+			}
+		}
 	}
 	return nil
 }
 
 // writeZones writes a table with the times of each zone and the load of its pipes.
-func (r *Result) writeZones(w io.Writer) error {
+func (r *Result) writeZones(w io.Writer, title string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "\nzone\thosts\tmedian\tlast\tMB in\tpeak\tMB out\tpeak\t")
+	fmt.Fprintln(t, "\n"+title+"zone\thosts\tmedian\tlast\tMB in\tpeak\tMB out\tpeak\t")
 	for _, z := range r.ZoneTimes {
 		in, out := r.link("into "+z.Zone), r.link("out of "+z.Zone)
 		fmt.Fprintf(t, "%s\t%d\t%.2f\t%.2f\t%.1f\t%.0f %%\t%.1f\t%.0f %%\t\n", z.Zone, z.Hosts, z.MedianS, z.LastS,

@@ -9,11 +9,14 @@ import (
 // layer with one request, and Pull.Parallel layers at a time.
 type direct struct {
 	station
+	layers  []int64              // sizes of those that it lacks
 	next    int32                // index of the layer to request next
 	running map[int32]*vnet.Conn // by layer
 }
 
-func newDirect(st station) *direct { return &direct{station: st, running: map[int32]*vnet.Conn{}} }
+func newDirect(st station) *direct {
+	return &direct{station: st, layers: st.mesh.layers[st.mesh.Topo.ZoneOf[st.id]], running: map[int32]*vnet.Conn{}}
+}
 
 func (d *direct) Tick(swarm.Time, *vnet.Outbox) {}
 
@@ -22,7 +25,10 @@ func (d *direct) Handle(ev *vnet.Event, out *vnet.Outbox) {
 	switch ev.Kind {
 	case vnet.EventPullStarts:
 		d.started = d.now
-		d.requestLayers()
+		if d.requestLayers(); len(d.running) == 0 {
+			d.firstByte = d.now
+			d.finishPull()
+		}
 	case vnet.EventOriginPiece:
 		d.countPiece(ev)
 	case vnet.EventOriginDone:
@@ -36,8 +42,8 @@ func (d *direct) Handle(ev *vnet.Event, out *vnet.Outbox) {
 
 // requestLayers requests the next layers, until as many are under way as the client allows.
 func (d *direct) requestLayers() {
-	for len(d.running) < d.mesh.Topo.Scenario.Pull.Parallel && int(d.next) < len(d.mesh.layers) {
-		d.running[d.next] = d.requestOrigin(d.next, d.mesh.layers[d.next], len(d.running)+1)
+	for len(d.running) < d.mesh.Topo.Scenario.Pull.Parallel && int(d.next) < len(d.layers) {
+		d.running[d.next] = d.requestOrigin(d.next, d.layers[d.next], len(d.running)+1)
 		d.next++
 	}
 }
@@ -45,7 +51,7 @@ func (d *direct) requestLayers() {
 // countPiece counts a piece of a layer. A station counts its progress in pieces of the whole image.
 func (d *direct) countPiece(ev *vnet.Event) {
 	size, got := d.mesh.pieceSize, &d.counts.BySource[vnet.SourceOrigin]
-	*got += min(size, d.mesh.layers[ev.Blob]-int64(ev.Piece)*size)
+	*got += min(size, d.layers[ev.Blob]-int64(ev.Piece)*size)
 	d.counts.Pieces = (*got + size - 1) / size
 	d.count = int(d.counts.Pieces)
 	d.firstByte = min(d.firstByte, d.now)

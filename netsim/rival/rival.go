@@ -32,8 +32,8 @@ type node interface {
 // swarm and the scheduler of the tree.
 type mesh struct {
 	*vnet.Engine
-	size        int64   // of the image, in bytes
-	layers      []int64 // their sizes
+	size        int64     // of the image, in bytes
+	layers      [][]int64 // by zone: the sizes of those that its hosts lack
 	pieceSize   int64
 	pieces      int
 	stations    []*station
@@ -54,6 +54,9 @@ func Run(ctx context.Context, s *spec.Scenario, system string, workers int, prog
 	}
 	if system != "direct" && !slices.ContainsFunc(s.Zones, func(z spec.Zone) bool { return z.Seeds > 0 }) {
 		return nil, s.FieldError("zones", "%s needs a seed, to read from the registry", system)
+	}
+	if system != "direct" && slices.ContainsFunc(s.Zones, func(z spec.Zone) bool { return s.Lacks(z.Name) < s.ImageSize() }) {
+		return nil, s.FieldError("layers", "%s needs an image that all zones pull and none has a part of", system)
 	}
 	m := newMesh(s, system)
 	m.SetWorkers(workers)
@@ -86,15 +89,20 @@ func newMesh(s *spec.Scenario, system string) *mesh {
 		dead: make([]bool, len(t.Nodes)), originReady: s.Baseline.Warm,
 	}
 	m.pieces = int((m.size + m.pieceSize - 1) / m.pieceSize)
-	for _, l := range s.Layers {
-		m.layers = append(m.layers, slices.Repeat([]int64{int64(l.Size)}, l.Count)...)
+	m.layers = make([][]int64, len(s.Zones))
+	for z, zone := range s.Zones {
+		for _, l := range s.Layers {
+			if !slices.Contains(l.PresentIn, zone.Name) {
+				m.layers[z] = append(m.layers[z], slices.Repeat([]int64{int64(l.Size)}, l.Count)...)
+			}
+		}
 	}
 	m.Apply = m.applyUpdate
 	m.scheduler = newScheduler(m)
 	arrivals := vnet.Arrivals(t)
 	for i, n := range t.Nodes {
 		st := station{
-			mesh: m, id: int32(i), isClient: !n.Seed, have: swarm.NewBitmap(m.pieces),
+			mesh: m, id: int32(i), isClient: !n.Seed && arrivals[i] != vnet.Never, have: swarm.NewBitmap(m.pieces),
 			started: vnet.Never, firstByte: vnet.Never, nextTick: vnet.Never,
 		}
 		if n.Seed && s.Baseline.Warm {
@@ -104,7 +112,7 @@ func newMesh(s *spec.Scenario, system string) *mesh {
 		m.Agents[i] = a
 		m.stations = append(m.stations, a.base())
 		m.Events.Put(vnet.Event{Node: int32(i), Kind: vnet.EventNodeUp})
-		if !n.Seed {
+		if st.isClient {
 			m.openPulls++
 			m.lastArrival = max(m.lastArrival, arrivals[i])
 			m.Events.Put(vnet.Event{At: arrivals[i], Node: int32(i), Kind: vnet.EventPullStarts})

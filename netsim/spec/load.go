@@ -32,18 +32,23 @@ func read(file string) ([]byte, error) {
 }
 
 // Parse reads a scenario from text; file is its name in errors. A problem with the scenario is
-// returned as an *Error that names line and field. If a scenario has sweeps, Parse returns the
-// first run; Expand returns all.
+// returned as an *Error that names line and field. If a scenario has sweeps or rollouts, Parse
+// returns the first run; Expand returns all.
 func Parse(file string, text []byte) (*Scenario, error) {
 	root, err := parseYAML(file, text)
 	if err != nil {
 		return nil, err
 	}
-	return build(file, root)
+	s, err := build(file, root)
+	if err != nil {
+		return nil, err
+	}
+	return s.rolloutRuns()[0], nil
 }
 
 // Expand reads the runs of a scenario file: one run for each combination of the values that the
-// file sweeps over, named after these values, or a single run if it has no sweeps.
+// file sweeps over, named after these values, or a single run if it has no sweeps. With rollouts,
+// each of these is a run for each rollout.
 func Expand(file string) ([]*Scenario, error) {
 	text, err := read(file)
 	if err != nil {

@@ -24,9 +24,12 @@ type Scenario struct {
 	Zones          []Zone
 	WAN            WAN `yaml:"wan"`
 	Origin         Origin
-	// Layers are the blobs of the image that every host pulls.
-	Layers []Layer
-	Pull   Pull
+	// Layers are the blobs of the image that every host pulls. A file with Rollouts lists those of
+	// all its Images, and each of its runs has those of one.
+	Layers   []Layer
+	Images   []Image
+	Rollouts []Rollout
+	Pull     Pull
 	// Arrivals say when hosts begin to pull. Default: all at the same time.
 	Arrivals []Arrival
 	// Classes are groups of hosts whose links differ from those of the other hosts.
@@ -54,8 +57,9 @@ type Scenario struct {
 	// Goals are what a run with meshd has to reach, such as the longest time for the last host.
 	Goals report.Goals
 
-	file  string
-	lines map[string]int
+	rollout *Rollout // the one that this run plays
+	file    string
+	lines   map[string]int
 }
 
 // Link is the rate at which a host can send (Up) and receive (Down). It is that of its network
@@ -117,6 +121,9 @@ type Origin struct {
 type Layer struct {
 	Size  quantity.Bytes
 	Count int
+	Name  string // for Image.Layers
+	// PresentIn names the zones whose hosts and seeds have it at the start.
+	PresentIn []string
 }
 
 // Pull is how the local client of a host reads the image.

@@ -28,19 +28,23 @@ func ExpandText(file string, text []byte) ([]*Scenario, error) {
 			if err := first.assign(root, fmt.Sprintf("sweep[%d]", i), sw.Field, sw.Values, v); err != nil {
 				return nil, err
 			}
+			names = append(names, sw.Field+"="+sw.Values[v])
+			repeated := slices.Contains(slices.Delete(slices.Clone(sw.Values), v, v+1), sw.Values[v])
 			for k, w := range sw.With {
+				if repeated { // then only these tell the runs apart
+					names = append(names, w.Field+"="+w.Values[v])
+				}
 				if err := first.assign(root, fmt.Sprintf("sweep[%d].with[%d]", i, k), w.Field, w.Values, v); err != nil {
 					return nil, err
 				}
 			}
-			names = append(names, sw.Field+"="+sw.Values[v])
 		}
 		s, err := build(file, root)
 		if err != nil {
 			return nil, err
 		}
 		s.Name = strings.Join(append([]string{s.Name}, names...), " ")
-		runs = append(runs, s)
+		runs = append(runs, s.rolloutRuns()...)
 	}
 	return runs, nil
 }

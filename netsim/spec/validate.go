@@ -23,7 +23,7 @@ const (
 func (s *Scenario) validate() error {
 	for _, check := range []func() error{
 		s.checkZones, s.checkPull, s.checkArrivals, s.checkFaults, s.checkLiars, s.checkWarm, s.checkClasses,
-		s.checkLimits, s.checkSweep, s.checkSwarm, s.checkGoals, s.checkReach,
+		s.checkImages, s.checkRollouts, s.checkLimits, s.checkSweep, s.checkSwarm, s.checkGoals, s.checkReach,
 	} {
 		if err := check(); err != nil {
 			return err
@@ -253,7 +253,7 @@ const maxBusy = 64
 const maxChurn = 1_000_000
 
 func (s *Scenario) checkSweep() error {
-	runs := 1
+	runs := max(len(s.Rollouts), 1)
 	for i, w := range s.Sweep {
 		at := fmt.Sprintf("sweep[%d]", i)
 		switch {

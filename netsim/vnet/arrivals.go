@@ -19,7 +19,7 @@ func Arrivals(t *Topology) []swarm.Time {
 	for i := range at {
 		at[i] = Never
 	}
-	left := slices.Clone(t.Hosts)
+	left := t.pulling(t.Hosts)
 	// place sets when some hosts begin to pull, as the entry a says. k is its index in the
 	// scenario's arrivals.
 	place := func(k int, a spec.Arrival, hosts []int32) {
@@ -42,10 +42,10 @@ func Arrivals(t *Topology) []swarm.Time {
 	}
 	for k, a := range t.Scenario.Arrivals {
 		if a.Seeds {
-			place(k, a, t.Seeds)
+			place(k, a, t.pulling(t.Seeds))
 		}
 		if a.Share > 0 {
-			n := int(float64(a.Share)*float64(len(t.Hosts)) + 0.5)
+			n := int(float64(a.Share)*float64(len(t.pulling(t.Hosts))) + 0.5)
 			place(k, a, t.Sample(left, n, uint64(keyArrival+k)<<32))
 		}
 	}
@@ -58,3 +58,10 @@ func Arrivals(t *Topology) []swarm.Time {
 	place(len(t.Scenario.Arrivals), rest, left)
 	return at
 }
+
+// pulling returns those of some nodes whose zones pull in this run.
+func (t *Topology) pulling(nodes []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(nodes), func(i int32) bool { return !t.pulls(i) })
+}
+
+func (t *Topology) pulls(i int32) bool { return t.Scenario.Pulls(t.Scenario.Zones[t.ZoneOf[i]].Name) }

@@ -113,10 +113,10 @@ func (t *Topology) pairRates(zone int) []float64 {
 }
 
 // Judged reports whether a node counts in the times of a result. It returns false for seeds, for
-// hosts of a slow class, and for liars.
+// hosts of a slow class, for liars, and in zones that do not pull.
 func (t *Topology) Judged(i int32) bool {
 	n := &t.Nodes[i]
-	return !n.Seed && !n.slow && n.Lie == Honest
+	return !n.Seed && !n.slow && n.Lie == Honest && t.pulls(i)
 }
 
 // Missing is how many bytes of the image are missing at the start.
@@ -126,15 +126,20 @@ type Missing struct {
 	Anywhere int64   // bytes that no node has
 }
 
-// Missing returns what is missing if some nodes have everything, and the others nothing.
+// Missing returns what is missing if some nodes have everything, and the others only the
+// layers that are present in their zones.
 func (t *Topology) Missing(full ...int32) *Missing {
-	size := t.Scenario.ImageSize()
-	m := &Missing{Node: make([]int64, len(t.Nodes)), Zone: make([]int64, len(t.Scenario.Zones)), Anywhere: size}
-	for i := range m.Node {
-		m.Node[i] = size
+	m := &Missing{Node: make([]int64, len(t.Nodes)), Zone: make([]int64, len(t.Scenario.Zones))}
+	for _, l := range t.Scenario.Layers {
+		if len(l.PresentIn) == 0 {
+			m.Anywhere += int64(l.Size) * int64(l.Count)
+		}
 	}
-	for z := range m.Zone {
-		m.Zone[z] = size
+	for z, zone := range t.Scenario.Zones {
+		m.Zone[z] = t.Scenario.Lacks(zone.Name)
+	}
+	for i := range m.Node {
+		m.Node[i] = m.Zone[t.ZoneOf[i]]
 	}
 	for _, i := range full {
 		m.Node[i], m.Zone[t.ZoneOf[i]], m.Anywhere = 0, 0, 0

@@ -46,7 +46,7 @@ func (c *Counts) Add(o *Counts) {
 func (net *Network) FillResult(r *report.Result, c *Counts) {
 	l := &net.traffic
 	report.SetCopies(r, net.topo.Scenario.ZoneNames(), int(net.topo.OriginZone), l.origin, l.into)
-	r.OriginRequests = c.OriginRequests
+	r.OriginRequests, r.Between = c.OriginRequests, l.between
 	if moved := float64(l.total); moved > 0 {
 		r.Duplicates, r.MessageShare = float64(l.wasted+c.DuplicateBytes+c.CorruptBytes)/moved, float64(c.MessageBytes)/moved
 	}

@@ -22,14 +22,20 @@ type traffic struct {
 	links    []int64
 	bySource [numSources][]float64 // for each bin
 	pipes    map[int32][]float64
-	into     []int64 // by zone, from outside
+	into     []int64   // by zone, from outside
+	between  [][]int64 // as Result.Between
 	origin   int64
 	wasted   int64 // by transfers that were stopped
 	total    int64
 }
 
 func newTraffic(t *Topology, links int) traffic {
-	return traffic{links: make([]int64, links), pipes: map[int32][]float64{}, into: make([]int64, len(t.Scenario.Zones))}
+	zones := len(t.Scenario.Zones)
+	l := traffic{links: make([]int64, links), pipes: map[int32][]float64{}, into: make([]int64, zones)}
+	for range zones + 1 {
+		l.between = append(l.between, make([]int64, zones))
+	}
+	return l
 }
 
 // add counts n bytes that flow i moved since its current part began.
@@ -60,10 +66,11 @@ func (l *traffic) add(net *Network, i int32, n int64) {
 
 // addHop counts n bytes that went straight from src to dst.
 func (l *traffic) addHop(t *Topology, src, dst int32, n int64) {
-	from, to := t.OriginZone, t.ZoneOf[dst]
+	from, to, row := t.OriginZone, t.ZoneOf[dst], int32(len(l.into))
 	if src != OriginNode {
-		from = t.ZoneOf[src]
+		from, row = t.ZoneOf[src], t.ZoneOf[src]
 	}
+	l.between[row][to] += n
 	if from != to {
 		l.into[to] += n
 	}

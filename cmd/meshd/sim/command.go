@@ -19,6 +19,7 @@ import (
 // Command is the command line of `meshd sim`.
 type Command struct {
 	Run      runCommand      `cmd:"" help:"Simulate scenarios and print the results."`
+	Plan     planCommand     `cmd:"" help:"Predict rollouts in this mesh or in a scenario: without meshd, as it is, and with other seeds."`
 	Baseline baselineCommand `cmd:"" help:"Simulate scenarios with meshd and with rival systems, to compare them."`
 	Lab      labCommand      `cmd:"" help:"Run scenarios with real nodes in network namespaces, to compare them with the simulation (Linux, root)."`
 	Goals    goalsCommand    `cmd:"" help:"Simulate the ready-made scenarios that have goals, and check the goals."`

@@ -27,6 +27,7 @@ type labCommand struct {
 	Sims   int     `default:"9" help:"Simulate each scenario with this many seeds and take the run with the median time (default ${default})."`
 	Slower float64 `default:"1" placeholder:"FACTOR" help:"Divide all rates of the scenario by this factor and stretch its times, for a slow or busy machine. Ratios to the bound hardly change."`
 	Rival  string  `enum:",spegel" default:"" placeholder:"spegel" help:"Compare meshd with this system, a caching proxy for each zone, and no mirror. containerd pulls the image, on all hosts but one, and then on that one."`
+	Plan   bool    `help:"Check meshd sim plan: after the rollout of the scenario, plan another one from the running mesh, and compare the plan with that rollout."`
 	Logs   string  `placeholder:"DIR" help:"Keep the nodes' logs, with debug messages, in a directory below this one for each run."`
 	JSON   bool    `name:"json" help:"Print the simulator's and the lab's result of each scenario as a JSON object."`
 	Strict bool    `help:"Fail if simulator and lab differ too much."`
@@ -39,6 +40,8 @@ func (c *labCommand) Validate() error {
 	switch {
 	case c.Runs < 1:
 		return errors.New("--runs: want 1 or more")
+	case c.Plan && c.Rival != "":
+		return errors.New("--plan and --rival do not work together")
 	case c.Sims < 1:
 		return errors.New("--sims: want 1 or more")
 	case !(c.Slower >= 1 && c.Slower <= maxSlower):
@@ -54,6 +57,8 @@ func (c *labCommand) Run(ctx context.Context, std cli.Streams) error {
 	}
 	switch {
 	case len(c.Files) > 0:
+	case c.Plan:
+		c.Files = forecastScenarios
 	case c.Rival != "":
 		c.Files = contestScenarios
 	default:
@@ -72,6 +77,9 @@ func (c *labCommand) Run(ctx context.Context, std cli.Streams) error {
 		if err := lab.Check(s); err != nil {
 			return cli.Usagef("%w", err)
 		}
+	}
+	if c.Plan {
+		return c.forecast(ctx, std, runs)
 	}
 	if c.Rival != "" {
 		return c.contest(ctx, std, runs)

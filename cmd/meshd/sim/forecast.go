@@ -1,0 +1,38 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/netsim"
+	"github.com/meshd-project/meshd/netsim/lab"
+)
+
+// forecastScenarios are what `meshd sim lab --plan` runs if no scenario is named.
+var forecastScenarios = []string{"plan-3-sites"}
+
+// forecast holds a plan from the running mesh of each scenario against the next rollout there.
+func (c *labCommand) forecast(ctx context.Context, std cli.Streams, runs []*netsim.Scenario) error {
+	for _, s := range runs {
+		f, err := lab.RunForecast(ctx, s, lab.Options{Progress: std.Err, Logs: c.Logs})
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.Name, err)
+		}
+		table := std.Out
+		if c.JSON {
+			table, err = std.Err, printJSON(std, f)
+		} else {
+			_, err = fmt.Fprintln(std.Out, f.Scenario)
+		}
+		if err != nil {
+			return err
+		}
+		if right, err := f.Write(table); err != nil {
+			return err
+		} else if c.Strict && !right {
+			return fmt.Errorf("%s: plan and lab differ", s.Name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"time"
+)
+
+// Get sends a GET request to the admin API of a node and decodes the JSON response into out.
+type Get func(ctx context.Context, path string, out any) error
+
+// Question says which rollout to plan.
+type Question struct {
+	Image string // "": the average pull of the last day
+	After string // an image whose layers are on the hosts already; may be ""
+}
+
+// survey is what a node says about its mesh, as far as a plan needs it. Fields that an older node
+// lacks stay empty.
+type survey struct {
+	Day   total
+	Zones []struct {
+		Name         string
+		Hosts, Seeds int // Hosts includes the seeds
+		Day          total
+	}
+	Hosts []host
+	Image *image
+
+	after  *image
+	status struct {
+		Zone  string
+		Zones []struct {
+			Zone     string
+			Median   float64            `json:"median_rtt_ms"`
+			ZoneRTTs map[string]float64 `json:"zone_rtt_ms"`
+		}
+	}
+	peers []struct {
+		Zone              string
+		Seed, Unreachable bool
+	}
+}
+
+type total struct{ Pulled, Origin, Pulls int64 }
+
+type image struct {
+	Name   string
+	Blobs  int
+	Bytes  int64
+	Layers []layer
+}
+
+type layer struct {
+	Digest string
+	Size   int64
+}
+
+type host struct {
+	Zone    string
+	Seed    bool
+	Traffic traffic
+}
+
+// Survey asks a node about its mesh, and returns a scenario file for a rollout there.
+func Survey(ctx context.Context, get Get, q Question) ([]byte, error) {
+	var s survey
+	query := url.Values{"traffic": {"true"}, "image": {q.Image}}
+	if err := get(ctx, "/v1/fleet?"+query.Encode(), &s); err != nil {
+		return nil, err
+	}
+	if q.After != "" {
+		var before survey
+		if err := get(ctx, "/v1/fleet?image="+url.QueryEscape(q.After), &before); err != nil {
+			return nil, err
+		}
+		if s.after = before.Image; s.after == nil || len(s.after.Layers) == 0 {
+			return nil, errors.New("the node is too old to list the layers that two images share")
+		}
+	}
+	if err := get(ctx, "/v1/status", &s.status); err != nil {
+		return nil, err
+	}
+	if err := get(ctx, "/v1/peers", &s.peers); err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(s.Hosts, func(h host) bool { return !h.Seed }) {
+		return nil, errors.New("the mesh has only seeds, and a plan needs a host that pulls")
+	}
+	return s.file(), nil
+}
+
+// home returns the zone that has read most from registries. No node knows where the registry is, but
+// the nodes nearest to it read most.
+func (s *survey) home() string {
+	best := s.Zones[0]
+	for _, z := range s.Zones {
+		if z.Day.Origin > best.Day.Origin {
+			best = z
+		}
+	}
+	return best.Name
+}
+
+// rtt returns the round trip between two zones or within one, 0 if it is not known. It prefers the
+// node's own pings to estimates from coordinates.
+func (s *survey) rtt(a, b string) time.Duration {
+	var pinged, estimated float64
+	for _, z := range s.status.Zones {
+		if own := s.status.Zone; own == a && z.Zone == b || own == b && z.Zone == a {
+			pinged = z.Median
+		}
+		if z.Zone == a {
+			estimated = z.ZoneRTTs[b]
+		}
+	}
+	return time.Duration(cmp.Or(pinged, estimated) * float64(time.Millisecond)).Round(10 * time.Microsecond)
+}
+
+// unreachable returns how many hosts of a zone say that they cannot be dialled.
+func (s *survey) unreachable(zone string) int {
+	n := 0
+	for _, p := range s.peers {
+		if p.Zone == zone && p.Unreachable && !p.Seed {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,88 @@
+package plan
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// answers returns a node that has an answer for each path. It says nothing about other paths.
+func answers(byPath map[string]string) Get {
+	return func(_ context.Context, path string, out any) error {
+		if text, ok := byPath[path]; ok {
+			return json.Unmarshal([]byte(text), out)
+		}
+		return nil
+	}
+}
+
+func mustSurvey(t *testing.T, q Question, byPath map[string]string) string {
+	t.Helper()
+	text, err := Survey(t.Context(), answers(byPath), q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestSurveyTakesWhatTheMeshHasMeasured(t *testing.T) {
+	// Each of two hosts gets half of a line of 1 MB/s. The first and the last step are partly idle.
+	const far = `{"zone": "b", "traffic": {"step_seconds": 10, "near": 9000000, "upload": 2000000, "steps": [
+		{"at": 0, "other_zone": 1}, {"at": 10, "other_zone": 5000000}, {"at": 20, "origin": 5000000}, {"at": 30, "other_zone": 1}]}}`
+	s := parse(t, mustSurvey(t, Question{Image: "v7", After: "v6"}, map[string]string{
+		"/v1/fleet?image=v7&traffic=true": `{"day": {"pulled": 3000},
+			"zones": [{"name": "a", "hosts": 2, "seeds": 1, "day": {"origin": 9}}, {"name": "b", "hosts": 2}],
+			"hosts": [{"zone": "a"}, {"zone": "a", "seed": true}, ` + far + `, ` + far + `],
+			"image": {"name": "v7", "layers": [{"digest": "base", "size": 900}, {"digest": "new", "size": 100}]}}`,
+		"/v1/fleet?image=v6": `{"image": {"layers": [{"digest": "base", "size": 900}]}}`,
+		"/v1/status":         `{"zone": "a", "zones": [{"zone": "b", "median_rtt_ms": 80}]}`,
+		"/v1/peers":          `[{"zone": "b", "unreachable": true}]`,
+	}))
+	a, b := s.Zones[0], s.Zones[1]
+	if a.Hosts != 1 || a.Seeds != 1 || !near(b.In, 1e6) || !near(b.Host.Down, 9e6) || !near(b.Host.Up, 2e6) || b.Unreachable != 0.5 {
+		t.Errorf("zones: %+v", s.Zones)
+	}
+	if s.Origin.Zone != "a" || s.WAN.Pairs[0].RTT != 80e6 || s.Lacks("b") != 100 || s.Rollout().Times != 10 {
+		t.Errorf("registry %+v, pairs %v, %d bytes lack, %+v", s.Origin, s.WAN.Pairs, s.Lacks("b"), s.Rollout())
+	}
+}
+
+func TestSurveyOfOldNodesMarksWhatItAssumes(t *testing.T) {
+	text := mustSurvey(t, Question{Image: "v7"}, map[string]string{
+		"/v1/fleet?image=v7&traffic=true": `{"zones": [{"name": "", "hosts": 1}], "hosts": [{}],
+			"image": {"name": "v7", "blobs": 2, "bytes": 1000}}`,
+	})
+	if s := parse(t, text); s.Lacks(s.Zones[0].Name) != 1000 {
+		t.Errorf("layers: %v", s.Layers)
+	}
+	for line := range strings.Lines(text) {
+		if (strings.Contains(line, "Mbit/s") || strings.Contains(line, "size:")) && !strings.Contains(line, "# assumed") {
+			t.Errorf("not marked as assumed: %s", line)
+		}
+	}
+}
+
+func TestNamesFromTheMeshStayText(t *testing.T) {
+	const name = "<script>\"x\": [%d\n\x1b[2J# \u2028"
+	quoted, _ := json.Marshal(name)
+	text := mustSurvey(t, Question{Image: "i"}, map[string]string{
+		"/v1/fleet?image=i&traffic=true": fmt.Sprintf(`{"zones": [{"name": %s, "hosts": 1}, {"name": "null", "hosts": 1}],
+			"hosts": [{}], "image": {"name": %[1]s, "blobs": 1, "bytes": 1000}}`, quoted),
+	})
+	p := mustPlan(t, text)
+	if p.Zones[0].Name != name || p.Zones[1].Name != "null" || p.Rollout != name {
+		t.Errorf("zones %+v, image %q", p.Zones, p.Rollout)
+	}
+	var page, table strings.Builder
+	if err := p.WriteHTML(&page, []byte(text)); err != nil {
+		t.Fatal(err)
+	}
+	if html := page.String(); strings.Contains(html, "<script") || strings.Contains(html, "://") || strings.Contains(html, "ZgotmplZ") {
+		t.Errorf("the page has a script, a link or a value that was filtered out:\n%s", html)
+	}
+	if err := p.WriteText(&table); err != nil || strings.Contains(table.String(), "\x1b") {
+		t.Errorf("table %q, error %v", &table, err)
+	}
+}

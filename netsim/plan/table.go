@@ -1,0 +1,99 @@
+package plan
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+	"unicode"
+
+	"github.com/meshd-project/meshd/netsim"
+)
+
+// row is a line of a plan's table: a heading if it has no cells.
+type row struct {
+	Label string
+	Cells []string
+}
+
+func (p *Plan) cases() []*Case { return []*Case{&p.Without, &p.AsItIs, &p.Best} }
+
+func (p *Plan) title() string {
+	return fmt.Sprintf("Rollout of %s (hosts: %d, zones: %d)", p.Rollout, p.Hosts, len(p.Zones))
+}
+
+// rows returns the table of the plan, with a column for each case.
+func (p *Plan) rows() []row {
+	var rows []row
+	add := func(label string, cell func(*Case) string) {
+		r := row{Label: label}
+		for _, c := range p.cases() {
+			r.Cells = append(r.Cells, cell(c))
+		}
+		rows = append(rows, r)
+	}
+	addTraffic := func(of func(*Case) *Traffic) {
+		add("from the registry", func(c *Case) string { return size(of(c).Registry) })
+		for i, z := range p.Zones {
+			add("line of "+z.Name+", in / out", func(c *Case) string { return size(of(c).In[i]) + " / " + size(of(c).Out[i]) })
+		}
+	}
+	add("", func(c *Case) string { return c.Name })
+	add("seeds", func(c *Case) string { return p.seedsText(c.Seeds) })
+	rows = append(rows, row{Label: "One rollout"})
+	add("last host", func(c *Case) string { return seconds(c.LastS) })
+	addTraffic(func(c *Case) *Traffic { return &c.Rollout })
+	rows = append(rows, row{Label: fmt.Sprintf("A day (rollouts: %.4g)", p.DayRollouts)})
+	addTraffic(func(c *Case) *Traffic { return &c.Day })
+	return rows
+}
+
+// WriteText writes the plan as a table, followed by its notes and its advice.
+func (p *Plan) WriteText(w io.Writer) error {
+	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
+	fmt.Fprintf(t, "%s\n\n", printable(p.title()))
+	for _, r := range p.rows() {
+		if r.Cells == nil {
+			fmt.Fprintf(t, "%s\t\t\t\n", r.Label)
+			continue
+		}
+		fmt.Fprint(t, "  ", printable(r.Label))
+		for _, cell := range r.Cells {
+			fmt.Fprint(t, "\t", printable(cell))
+		}
+		fmt.Fprintln(t)
+	}
+	for _, sentence := range append(p.Notes[:len(p.Notes):len(p.Notes)], p.Advice) {
+		if sentence != "" {
+			fmt.Fprintf(t, "\n%s\n", printable(sentence))
+		}
+	}
+	return t.Flush()
+}
+
+// printable replaces control characters, so that names from other hosts cannot steer a terminal.
+func printable(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, s)
+}
+
+func size(n int64) string {
+	if n == 0 {
+		return "0"
+	}
+	return netsim.Bytes(n).String()
+}
+
+func seconds(s float64) string {
+	switch {
+	case s >= 2*3600:
+		return fmt.Sprintf("%.1f h", s/3600)
+	case s >= 2*60:
+		return fmt.Sprintf("%.1f min", s/60)
+	}
+	return fmt.Sprintf("%.1f s", s)
+}
