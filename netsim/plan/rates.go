@@ -22,6 +22,23 @@ const (
 	assumedEgress = 500e6
 )
 
+// leastBytes is how many bytes it takes to tell a rate. Fewer tell only the round trip.
+const leastBytes = 2 << 20
+
+// speeds returns the rates of the fastest peers in the host's zone and in others, or 0 where too few
+// bytes have come.
+func (t *traffic) speeds() (near, far float64) {
+	for _, s := range t.Steps {
+		if s.Zone >= leastBytes {
+			near = t.Near
+		}
+		if s.OtherZone >= leastBytes {
+			far = t.Far
+		}
+	}
+	return near, far
+}
+
 // rate is a number of bytes a second, and where it comes from.
 type rate struct {
 	perSecond float64
@@ -46,7 +63,7 @@ func peak(hosts []host, bytes func(host, step) int64) float64 {
 			sums[s.At] += bytes(h, s)
 		}
 	}
-	full := func(at int64) bool { return sums[at-length] > 0 && sums[at] > 0 && sums[at+length] > 0 }
+	full := func(at int64) bool { return sums[at-length] > 0 && sums[at] >= leastBytes && sums[at+length] > 0 }
 	var one, two float64 // the mean of two steps is more exact
 	for at, n := range sums {
 		if full(at) {
@@ -70,7 +87,8 @@ func (s *survey) link(zone string) (up, down rate) {
 		}
 		in := peak([]host{h}, func(_ host, s step) int64 { return s.Zone + s.OtherZone + s.Origin })
 		out := peak([]host{h}, func(_ host, s step) int64 { return s.Out })
-		seen = max(seen, in, out, h.Traffic.Near, h.Traffic.Far)
+		near, far := h.Traffic.speeds()
+		seen = max(seen, in, out, near, far)
 		if !h.Seed {
 			ups, downs = append(ups, h.Traffic.Upload), append(downs, h.Traffic.Download)
 		}
@@ -107,8 +125,8 @@ func (s *survey) line(zone string) rate {
 	})
 	if seen == 0 { // only short transfers
 		for _, h := range s.Hosts {
-			if behind(h) && zone != home {
-				seen = max(seen, h.Traffic.Far)
+			if _, far := h.Traffic.speeds(); behind(h) && zone != home {
+				seen = max(seen, far)
 			}
 		}
 	}
