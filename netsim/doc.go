@@ -32,6 +32,7 @@
 //	netsim/rival     models of other systems
 //	netsim/report    results, goals, tables and pictures
 //	netsim/explore   holds random fleets against meshd's promises
+//	netsim/plan      predicts rollouts in a running mesh, and compares placements of seeds
 //	netsim/lab       runs scenarios with real processes, to calibrate the simulator
 //	netsim/testbed   starts meshd processes and registries for lab, demo and tests
 //
@@ -56,6 +57,10 @@
 // all nodes know each other. A killed node resets its connections, unless it dies silently; a
 // stopped one keeps them. A zone that is cut off loses its connections after some silence. The
 // client reads each layer in order, as fast as it arrives, and its node fetches the next ones ahead.
+//
+// A host that cannot be dialled calls back, which takes one more round trip for a new connection.
+// Pieces between two such hosts cross the links of a third node as well (vnet/forward.go), but
+// their latency stays that of the direct way.
 //
 // If the scenario has processors, they are one more link, which all transfers cross. A host that
 // waits for a processor handles its events late, and then all at once (turns.go).

@@ -40,6 +40,7 @@ func Check(s *netsim.Scenario) error {
 		{s.Network.Loss > 0, "network.loss", "the router loses packets only when a queue is full"},
 		{len(s.Liars) > 0, "liars", "real nodes do not break the rules"},
 		{len(s.Warm) > 0, "warm", "disks are empty at the start"},
+		{slices.ContainsFunc(s.Layers, func(l netsim.Layer) bool { return len(l.PresentIn) > 0 }), "layers", "disks are empty at the start"},
 		{s.Churn.Rate > 0, "churn", "use faults and arrivals instead"},
 		{len(s.Swarm) > 0, "swarm", "the daemon's constants cannot be set from outside"},
 	} {
@@ -60,9 +61,13 @@ func Check(s *netsim.Scenario) error {
 	return nil
 }
 
-// checkZone refuses a zone if the round trip between its hosts is longer than maxRTT, or if a link
-// is slower than minRate: too slow even for the acknowledgements of TCP.
+// checkZone refuses a zone with hosts that cannot be dialled, with a round trip between its hosts
+// that is longer than maxRTT, or with a link that is slower than minRate: too slow even for the
+// acknowledgements of TCP.
 func checkZone(s *netsim.Scenario, at string, z netsim.Zone) error {
+	if z.Unreachable > 0 {
+		return refuse(s, at+"unreachable", "its router has no NAT, so every host can be dialled")
+	}
 	if time.Duration(z.RTT) > maxRTT {
 		return refuse(s, at+"rtt", fmt.Sprintf("at most %v: within a zone the kernel adds the only delay", maxRTT))
 	}

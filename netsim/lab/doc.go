@@ -23,6 +23,9 @@
 // RunContest compares meshd with other systems. containerd pulls the image on each host, through
 // nodes, through Spegel, through a caching proxy for each zone, or from the registry.
 //
+// RunForecast checks package plan. After the scenario's rollout it plans another one from what a node
+// says, and then carries that one out.
+//
 // # What is counted
 //
 // The scenario starts as soon as all nodes are ready and know each other. Times run from the
@@ -44,7 +47,8 @@
 //
 // Check refuses scenarios with parts that the lab cannot reproduce with real processes: liars,
 // warm disks, lost packets, constants of the swarm policy, a registry that goes away or does not
-// support ranges, and more nodes than a machine can run. The lab ignores the constants of the
+// support ranges, hosts that cannot be dialled, and more nodes than a machine can run.
+// The lab ignores the constants of the
 // simulator's model (delays, mesh, network, and all of processors but their count). It needs Linux
 // and root.
 package lab
