@@ -128,19 +128,17 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 	return e.checks, nil
 }
 
-// forgetChecks frees the piece hashes of the blobs that nobody has used for recheckAfter. Else the
-// scrubber would bring those of all blobs into memory.
-func (s *Store) forgetChecks() {
-	for _, e := range s.idleBlobs() {
-		if !e.load.TryLock() {
-			continue // in use again
-		}
-		s.mu.Lock()
-		if e.checks != nil && e.idle() && s.now().Sub(e.used) >= recheckAfter {
-			e.checks = nil
-		}
-		s.mu.Unlock()
-		e.load.Unlock()
+// forgetChecks frees the piece hashes of a blob that nobody has used for recheckAfter, or since
+// Open. Else those of all blobs would end up in memory.
+func (s *Store) forgetChecks(e *entry) {
+	if !e.load.TryLock() {
+		return // in use
+	}
+	defer e.load.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e.idle() && (e.used.Before(s.openedAt) || s.now().Sub(e.used) >= recheckAfter) {
+		e.checks = nil
 	}
 }
 

@@ -7,10 +7,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -50,14 +48,31 @@ type indexed struct {
 	Scrubbed  time.Time     `json:"scrubbed,omitzero"`
 }
 
+// indexHead is the length of the first line of the index file, with its newline.
+const indexHead = 2*sha256.Size + 1
+
+// encodeIndex returns the content of the index file. It may be large, so it is not copied.
 func encodeIndex(list []indexed) ([]byte, error) {
-	text, err := json.Marshal(list)
-	return withChecksum(text), err
+	text := bytes.NewBuffer(make([]byte, indexHead, indexHead+200*(len(list)+1)))
+	enc := json.NewEncoder(text)
+	text.WriteByte('[')
+	for i := range list {
+		if i > 0 {
+			text.WriteByte(',')
+		}
+		if err := enc.Encode(&list[i]); err != nil {
+			return nil, err
+		}
+	}
+	text.WriteByte(']')
+	return setChecksum(text.Bytes()), nil
 }
 
-func withChecksum(text []byte) []byte {
-	sum := sha256.Sum256(text)
-	return slices.Concat([]byte(hex.EncodeToString(sum[:])+"\n"), text)
+// setChecksum fills in the first line of an index file.
+func setChecksum(file []byte) []byte {
+	sum := sha256.Sum256(file[indexHead:])
+	copy(file, hex.EncodeToString(sum[:])+"\n")
+	return file
 }
 
 // parseIndex reads what encodeIndex wrote, and refuses anything else.
@@ -66,7 +81,7 @@ func parseIndex(raw []byte) ([]indexed, error) {
 	if sum := sha256.Sum256(text); string(head) != hex.EncodeToString(sum[:]) {
 		return nil, errIndex
 	}
-	var list []indexed
+	list := make([]indexed, 0, bytes.Count(text, []byte(`"digest"`)))
 	if err := json.Unmarshal(text, &list); err != nil {
 		return nil, errIndex
 	}
@@ -78,30 +93,29 @@ func parseIndex(raw []byte) ([]indexed, error) {
 	return list, nil
 }
 
-// readIndex reads the index file by digest. Without a usable file it returns nil: Open then reads
-// all sidecars.
-func (s *Store) readIndex() map[digest.Digest]indexed {
-	f, err := os.Open(s.paths.index())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	var list []indexed
-	if err == nil {
-		defer f.Close()
-		var raw []byte
-		if raw, err = io.ReadAll(io.LimitReader(f, maxIndexFile)); err == nil {
-			list, err = parseIndex(raw)
-		}
-	}
-	if err != nil {
+// readIndex reads the index file by digest. Without a usable file the result is empty: Open
+// then reads all sidecars.
+func (s *Store) readIndex() map[digest.Digest]*indexed {
+	list, err := readIndexFile(s.paths.index())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warnw("cannot use the index of the store, reading all blobs", "err", err)
-		return nil
 	}
-	out := make(map[digest.Digest]indexed, len(list))
-	for _, b := range list {
-		out[b.Digest] = b
+	out := make(map[digest.Digest]*indexed, len(list))
+	for i := range list {
+		out[list[i].Digest] = &list[i]
 	}
 	return out
+}
+
+func readIndexFile(name string) ([]indexed, error) {
+	if info, err := os.Stat(name); err == nil && info.Size() > maxIndexFile {
+		return nil, errIndex
+	}
+	raw, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return parseIndex(raw)
 }
 
 // indexFile is what the store knows about the index file.
@@ -180,7 +194,7 @@ func (s *Store) listForIndex() []indexed {
 
 // recoverIndexed adds a complete blob that the index lists. It returns false if the record cannot
 // be used with this Config.
-func (s *Store) recoverIndexed(b indexed) bool {
+func (s *Store) recoverIndexed(b *indexed) bool {
 	l := pieceLayout{b.Size, b.PieceSize}
 	if !s.acceptsPieceSize(l) || b.External && s.external == nil {
 		return false

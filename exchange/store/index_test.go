@@ -18,6 +18,8 @@ func (s *Store) ageBlobs() {
 	}
 }
 
+func withChecksum(text []byte) []byte { return setChecksum(append(make([]byte, indexHead), text...)) }
+
 // relabel writes a sidecar with another media type behind the back of the store.
 func relabel(t *testing.T, s *Store, d digest.Digest) {
 	t.Helper()

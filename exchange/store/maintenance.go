@@ -33,7 +33,9 @@ func (s *Store) Run(ctx context.Context) error {
 			s.shrink()
 		case <-saveIndex.C:
 			s.saveIndex(manyChanges)
-			s.forgetChecks()
+			for _, e := range s.idleBlobs() {
+				s.forgetChecks(e)
+			}
 		}
 	}
 }

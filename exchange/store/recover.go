@@ -74,7 +74,7 @@ func regularFiles(dir string) (map[string]fs.DirEntry, error) {
 // recoverBlobs adds the complete blobs to s.entries. It reads the files only of those that are not
 // in the index. It removes temporary files, and sidecars whose blob is missing. Files with other
 // names do not belong to the store, so they stay.
-func (s *Store) recoverBlobs(a digest.Algorithm, index map[digest.Digest]indexed) error {
+func (s *Store) recoverBlobs(a digest.Algorithm, index map[digest.Digest]*indexed) error {
 	dir := s.paths.blobs(a)
 	files, err := regularFiles(dir)
 	if err != nil {
@@ -140,6 +140,7 @@ func (s *Store) recoverBlob(d digest.Digest, info, meta fs.FileInfo) {
 		e.layout, e.mediaType = side.layout, side.text
 	case info.Size() <= maxHashAtOpen:
 		_, err = s.hashFile(e)
+		s.forgetChecks(e)
 	}
 	if errors.Is(err, ErrCorrupt) {
 		s.dropDamaged(e, err)

@@ -84,6 +84,7 @@ func (s *Store) scrub(ctx context.Context) {
 			}
 			err := s.scrubBlob(ctx, pace, e)
 			s.endScrub(e, err == nil || ctx.Err() == nil)
+			s.forgetChecks(e)
 			if err != nil && ctx.Err() == nil {
 				log.Warnw("scrubbing blob failed", "blob", d, "err", err)
 			}
