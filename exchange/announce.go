@@ -59,8 +59,8 @@ func (n *newBlobs) take() []digest.Digest {
 }
 
 // maxGossiped is how many of the blobs on disk a node announces by gossip, which every member has
-// to read. The others are found in the DHT.
-const maxGossiped = 128
+// to read. They fit into one message. The others are found in the DHT.
+const maxGossiped = 64
 
 // When a node that has just started announces the blobs on its disk. That has to be soon: until
 // then no peer knows that a restarted node has them.
