@@ -44,6 +44,10 @@ contents:
     dst: /usr/share/doc/meshd/ansible
     type: tree
     expand: true
+  - src: ${FILES}/monitoring
+    dst: /usr/share/meshd/monitoring
+    type: tree
+    expand: true
 
 scripts:
   postinstall: deploy/package/postinstall

@@ -42,7 +42,7 @@ func TestDashboardMetricsExist(t *testing.T) {
 	if err != nil || len(files) != 2 {
 		t.Fatal(files, err)
 	}
-	used := regexp.MustCompile(`\b((?:meshd|process)_[a-z_]+?)(?:_bucket)?[{\[ )]`)
+	used := regexp.MustCompile(`\b((?:meshd|process)_[a-z_]+?)(?:_bucket|_sum|_count)?[{\[ )]`)
 	for _, file := range files {
 		data, err := os.ReadFile(file)
 		if err != nil {

@@ -30,6 +30,20 @@ groups:
         annotations:
           summary: pulls through {{ $labels.instance }} fail ({{ $labels.cause }})
           description: The log of meshd there has a line for each.
+      - alert: MeshdPullsSlow
+        expr: increase(meshd_client_pulls_slow_total[1h]) > 2 and increase(meshd_client_pulls_slow_total[1h]) > 0.1 * increase(meshd_client_pulls_total[1h])
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: more than a tenth of the pulls through {{ $labels.instance }} are slow
+          description: Run `meshd pulls --since 1h` there to see for whom the clients waited.
+      - alert: MeshdCacheTooSmall
+        expr: increase(meshd_store_evicted_age_seconds_sum[6h]) < 3600 * increase(meshd_store_evicted_age_seconds_count[6h])
+        for: 6h
+        labels: {severity: info}
+        annotations:
+          summary: meshd on {{ $labels.instance }} deletes blobs that were used less than an hour ago
+          description: Raise --cache-size, or make room on the disk.
       - alert: MeshdRegistryLimit
         expr: sum by (instance) (rate(meshd_client_errors_total{cause="rate_limited"}[10m])) > 0
         for: 10m
