@@ -43,8 +43,14 @@ func (n *Node) Admin() string { return n.Host + ":65002" }
 // Start starts the node, for the first time or again, and waits until it is ready.
 func (n *Node) Start(t testing.TB) {
 	t.Helper()
+	n.StartWithin(t, time.Minute)
+}
+
+// StartWithin is Start for a node that may take longer.
+func (n *Node) StartWithin(t testing.TB, limit time.Duration) {
+	t.Helper()
 	n.launch(t)
-	n.WaitFor(t, "readiness", time.Minute, n.Ready)
+	n.WaitFor(t, "readiness", limit, n.Ready)
 }
 
 // launch starts the node's process.

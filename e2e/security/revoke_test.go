@@ -197,7 +197,7 @@ func checkConnectionsRefused(ctx context.Context, t *testing.T, m *harness.Mesh,
 		harness.Must(t, err)
 		to, err := peer.AddrInfoFromString(strings.TrimSpace(string(addr)))
 		harness.Must(t, err)
-		for _, p := range []protocol.ID{exchange.Protocol, "/meshd/kad/1.0.0", "/meshd/hello/3", "/meshsub/1.2.0"} {
+		for _, p := range []protocol.ID{exchange.Protocol, "/meshd/kad/1.0.0", "/meshd/records/1", "/meshd/hello/3", "/meshsub/1.2.0"} {
 			if err := speak(ctx, newKey, psk, *to, p); err != nil {
 				t.Errorf("%s refuses a member on %s: %v", n.Name, p, err)
 			}
