@@ -94,6 +94,7 @@ networkPolicy:
 # OpenShift, super_t on Bottlerocket.
 seLinuxType: ""
 
+# Enough for 20,000 blobs in a mesh of 30 nodes: see "What a host needs" in docs/mesh.md.
 resources:
   requests: {cpu: 100m, memory: 128Mi}
   limits: {memory: 1Gi}
