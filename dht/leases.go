@@ -32,8 +32,8 @@ type lease struct {
 	zone    string
 	seed    bool
 	renewed time.Time
-	// lists has the positions of the keys, sorted. There are many lists, so that each is short enough
-	// to insert into.
+	// lists has the positions of the keys, sorted. There are many lists, so that each is short
+	// enough to insert into.
 	lists [64][]position
 	n     int
 	sum   position

@@ -11,8 +11,8 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// provideDelay is how long a node waits before it tells the DHT of a new blob. The layers of an image
-// then share their messages, which do not slow down the pull. Gossip tells at once.
+// provideDelay is how long a node waits before it tells the DHT of a new blob. The layers of an
+// image then share their messages, which do not slow down the pull. Gossip tells at once.
 const provideDelay = 5 * time.Second
 
 // announce tells gossip that this node has a blob, or if holding is false, that it is bringing the

@@ -185,8 +185,8 @@ func waitForMetric(t testing.TB, n *harness.Node, name string, want int) {
 	})
 }
 
-// idleMinute lets a mesh settle, and returns the bytes that all its nodes then write in a minute, and
-// their CPU seconds.
+// idleMinute lets a mesh settle, and returns the bytes that all its nodes then write in a minute,
+// and their CPU seconds.
 func idleMinute(t testing.TB, m *harness.Mesh) (bytes, cpu float64) {
 	t.Helper()
 	add := func(sign float64) {
@@ -202,8 +202,8 @@ func idleMinute(t testing.TB, m *harness.Mesh) (bytes, cpu float64) {
 	return bytes, cpu
 }
 
-// ioBytes returns the sum of a figure of /proc/PID/io: rchar for the bytes that nodes have read from
-// files and sockets, wchar for those that they have written.
+// ioBytes returns the sum of a figure of /proc/PID/io: rchar for the bytes that nodes have read
+// from files and sockets, wchar for those that they have written.
 func ioBytes(t testing.TB, key string, nodes ...*harness.Node) (sum float64) {
 	t.Helper()
 	for _, n := range nodes {

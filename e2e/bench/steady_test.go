@@ -22,8 +22,8 @@ import (
 const steadyTimeEnv = "MESHD_STEADY_TIME"
 
 // BenchmarkSteadyHeap lets two nodes with small caches pull a new image every second, so that they
-// evict all the time. It fails if a heap is more than a tenth larger in the last quarter of the time
-// than in the first.
+// evict all the time. It fails if a heap is more than a tenth larger in the last quarter of the
+// time than in the first.
 func BenchmarkSteadyHeap(b *testing.B) {
 	length, err := time.ParseDuration(cmp.Or(os.Getenv(steadyTimeEnv), "20s"))
 	harness.Must(b, err)

@@ -28,8 +28,8 @@
 //	blobs/ALG/HEX.meta       sidecar: piece size, piece hashes, media    only when Put adds a media
 //	                         type; its mtime is the last use             type to a stored blob
 //	pins                     JSON: the blobs that must stay              before Pin or Unpin returns
-//	index                    JSON: what the sidecars say, and when each  by Close, and after many changes
-//	                         blob was scrubbed, for Open
+//	index                    JSON: what the sidecars say, and when each  by Close, and after many
+//	                         blob was scrubbed, for Open                 changes
 //	trash/                   files being deleted, and each open Spool;   never
 //	                         Open empties it
 //

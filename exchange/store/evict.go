@@ -141,8 +141,8 @@ func (s *Store) deleteLeftover() bool {
 // EvictionAges are the limits by which Evictions counts blobs.
 var EvictionAges = [...]time.Duration{10 * time.Minute, time.Hour, 6 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, 30 * 24 * time.Hour}
 
-// Evictions counts the complete blobs that were evicted since Open. The age of one is the time since
-// its last use.
+// Evictions counts the complete blobs that were evicted since Open. The age of one is the time
+// since its last use.
 type Evictions struct {
 	Blobs      int64
 	Bytes      int64

@@ -63,7 +63,8 @@ func (s *Store) addEntry(e *entry) {
 	q.push(e)
 }
 
-// requeueUnpinned puts the entries back into the queue whose pins have ended. Store.mu must be held.
+// requeueUnpinned puts the entries back into the queue whose pins have ended. Store.mu must be
+// held.
 func (s *Store) requeueUnpinned() {
 	q, now := &s.byUse, s.now()
 	waiting := q.pinned

@@ -74,7 +74,8 @@ func (s *Store) forgetEntry(e *entry, out *removal) {
 	}
 }
 
-// removeFiles moves the data of an entry to trash/ and deletes its other file. Store.mu must be held.
+// removeFiles moves the data of an entry to trash/ and deletes its other file. Store.mu must be
+// held.
 func (s *Store) removeFiles(e *entry, out *removal) {
 	switch {
 	case e.external:

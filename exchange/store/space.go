@@ -71,8 +71,8 @@ func (s *Store) reserve(e *entry, need demand, out *removal) error {
 	return nil
 }
 
-// vacate removes the closed partial or the leftover of d, if there is one. It returns ErrComplete if
-// the store has the whole blob, and ErrInUse if somebody is writing it. Store.mu must be held.
+// vacate removes the closed partial or the leftover of d, if there is one. It returns ErrComplete
+// if the store has the whole blob, and ErrInUse if somebody is writing it. Store.mu must be held.
 func (s *Store) vacate(d digest.Digest, out *removal) error {
 	if e := s.leftovers.entries[d]; e != nil {
 		s.trashLeftover(e, out)
