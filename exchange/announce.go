@@ -11,8 +11,8 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// provideDelay is how long a node waits before it tells the DHT of a new blob. The layers of an image
-// then share their messages, which do not slow down the pull. Gossip tells at once.
+// provideDelay is how long a node waits before it tells the DHT of a new blob. The layers of an
+// image then share their messages, which do not slow down the pull. Gossip tells at once.
 const provideDelay = 5 * time.Second
 
 // announce tells gossip that this node has a blob, or if holding is false, that it is bringing the
@@ -59,8 +59,8 @@ func (n *newBlobs) take() []digest.Digest {
 }
 
 // maxGossiped is how many of the blobs on disk a node announces by gossip, which every member has
-// to read. The others are found in the DHT.
-const maxGossiped = 128
+// to read. They fit into one message. The others are found in the DHT.
+const maxGossiped = 64
 
 // When a node that has just started announces the blobs on its disk. That has to be soon: until
 // then no peer knows that a restarted node has them.
