@@ -129,6 +129,14 @@ func (b *Blob) Hash(i int) Hash {
 	return b.checks.hashes[i]
 }
 
+// State returns the State at the start of piece i, if that is known.
+func (b *Blob) State(i int) State {
+	if i < 0 || i >= len(b.checks.states) {
+		return State{}
+	}
+	return b.checks.states[i]
+}
+
 // MediaType returns the media type given to Put, or "".
 func (b *Blob) MediaType() string { return b.mediaType }
 

@@ -16,6 +16,7 @@ import (
 type pieceChecks struct {
 	layout pieceLayout
 	hashes []Hash
+	states []State // at the start of each piece; nil if they are not known
 
 	corrupt atomic.Bool // the blob is damaged and its file may be rewritten: every check fails
 

@@ -4,69 +4,143 @@ import (
 	"context"
 	"hash"
 	"io"
+	"slices"
 	"sync"
 )
 
-// hashStep is how many bytes the hasher hashes before it checks again whether it has to stop. That
+// hashChunk is how many bytes the hasher hashes before it checks again whether it has to stop. That
 // takes about a millisecond.
-const hashStep = 1 << 20
+const hashChunk = 1 << 20
 
 // hasher computes the digest of a whole blob while its pieces still arrive. It starts at the front
-// of the file and follows the writers as far as there is no gap. It reads the bytes back from the
-// page cache instead of taking them from the callers' buffers. That copy costs 0.1 s/GB, but
-// hashing in WritePiece would make each write wait for its hash (all writes of 1 GiB: 1.1 s
-// instead of 0.19 s) and would not help with pieces out of order.
+// of the file and follows the writers as far as there is no gap. It gets over a piece in one of two
+// ways. If the piece came with a Step that begins at the hasher's own state, it takes the state at
+// the Step's end. Otherwise it reads the piece back from the page cache and hashes it. Both ways
+// give the same digest.
 //
-// Its goroutine runs only while there is something to hash.
+// Its goroutine runs only while there is something to read.
 type hasher struct {
 	src     io.ReaderAt
+	layout  pieceLayout
 	newHash func() hash.Hash
 	slots   chan struct{} // limits how many hashers of the store work at once
 
 	mu      sync.Mutex
 	cond    sync.Cond
-	h       hash.Hash // used by the goroutine alone while it runs, else guarded by mu
-	hashed  int64     // bytes hashed
-	written int64     // bytes from the start that are in the file and may be hashed
+	h       hash.Hash    // used by the goroutine alone while it runs, else guarded by mu
+	hashed  int64        // bytes hashed
+	written int64        // bytes from the start that are in the file and may be hashed
+	states  []State      // of h at the start of each piece that it has reached
+	steps   map[int]Step // of the pieces that it has not passed
 	running bool
 	stopped bool
 	err     error // reading failed; Reset clears it
 }
 
-func newHasher(src io.ReaderAt, newHash func() hash.Hash, slots chan struct{}) *hasher {
-	h := &hasher{src: src, newHash: newHash, slots: slots, h: newHash()}
+func newHasher(src io.ReaderAt, l pieceLayout, newHash func() hash.Hash, slots chan struct{}) *hasher {
+	h := &hasher{src: src, layout: l, newHash: newHash, slots: slots}
 	h.cond.L = &h.mu
+	h.Reset()
 	return h
 }
 
+// AddStep notes the Step of piece i, whose bytes are in the file. Call it before Grow announces them.
+func (h *hasher) AddStep(i int, s Step) {
+	if !s.from.Known() {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.steps[i] = s
+}
+
 // Grow tells the hasher that the file now has all bytes from its start up to offset written, so
-// that they can be hashed.
+// that they can be hashed. written is the end of a piece.
 func (h *hasher) Grow(written int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.written = max(h.written, written)
-	if !h.running && !h.stopped && h.err == nil && h.hashed < h.written {
+	if !h.running && h.takeSteps() {
 		h.running = true
 		go h.run()
+	}
+}
+
+// takeSteps gets over pieces by their Steps as far as it can, and reports whether bytes have to be
+// read next. The caller holds h.mu.
+func (h *hasher) takeSteps() (mustRead bool) {
+	for !h.stopped && h.err == nil && h.hashed < h.written {
+		i := len(h.states) - 1
+		off, _ := h.layout.span(i)
+		s, ok := h.steps[i]
+		delete(h.steps, i)
+		if !ok || h.hashed != off || s.from != h.states[i] {
+			return true
+		}
+		h.h = resumeHash(s.to, off+s.n)
+		h.advance(s.n)
+	}
+	return false
+}
+
+// advance notes that h.h has got n more bytes of its present piece. The caller holds h.mu.
+func (h *hasher) advance(n int64) {
+	h.hashed += n
+	if h.hashed == int64(len(h.states))*h.layout.pieceSize {
+		h.states = append(h.states, stateOf(h.h))
+		h.cond.Broadcast()
 	}
 }
 
 func (h *hasher) run() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for !h.stopped && h.err == nil && h.hashed < h.written {
-		n := min(h.written-h.hashed, hashStep)
+	for h.takeSteps() {
+		off, size := h.layout.span(len(h.states) - 1)
+		n := min(off+size-h.hashed, hashChunk)
 		h.mu.Unlock()
 		h.slots <- struct{}{}
 		err := copyRange(h.h, h.src, h.hashed, n) // h.hashed changes only here while running
 		<-h.slots
 		h.mu.Lock()
 		if h.err = err; err == nil {
-			h.hashed += n
+			h.advance(n)
 		}
 	}
 	h.running = false
 	h.cond.Broadcast()
+}
+
+// State returns the State at the start of piece i if the hasher has got there, and otherwise the
+// one that the piece's Step claims.
+func (h *hasher) State(i int) State {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if i >= 0 && i < len(h.states) {
+		return h.states[i]
+	}
+	return h.steps[i].from
+}
+
+// maxCatchUp is how many bytes the hasher may be behind for CatchUp to wait.
+const maxCatchUp = 32 << 20
+
+// CatchUp waits until the hasher has reached piece i, if all pieces before it are written and that
+// does not take long.
+func (h *hasher) CatchUp(i int) {
+	off, _ := h.layout.span(i)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for h.running && h.hashed < off && off <= min(h.written, h.hashed+maxCatchUp) {
+		h.cond.Wait()
+	}
+}
+
+// States returns the States at the start of the pieces that the hasher has reached.
+func (h *hasher) States() []State {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Clone(h.states)
 }
 
 // Wait waits until the first size bytes are hashed and returns their digest. It returns
@@ -115,5 +189,6 @@ func (h *hasher) Reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.h, h.hashed, h.written, h.err, h.stopped = h.newHash(), 0, 0, nil, false
+	h.states, h.steps = []State{stateOf(h.h)}, make(map[int]Step)
 	h.cond.Broadcast()
 }

@@ -65,7 +65,7 @@ type Partial struct {
 func newPartial(s *Store, e *entry, data file, j *journal) *Partial {
 	p := &Partial{
 		s: s, e: e, layout: e.layout, data: data, journal: j,
-		hasher: newHasher(data, e.content().Algorithm().Hash, s.hashing),
+		hasher: newHasher(data, e.layout, e.content().Algorithm().Hash, s.hashing),
 		pieces: make([]piece, e.layout.pieces()),
 	}
 	p.cond.L = &p.mu
@@ -120,6 +120,22 @@ func (p *Partial) Hash(i int) Hash {
 		return Hash{}
 	}
 	return p.pieces[i].hash
+}
+
+// State returns the State at the start of piece i, as far as it is known, for SumPiece here or at a
+// peer. It may be wrong, as may the pieces before it.
+func (p *Partial) State(i int) State {
+	if p.needsNoHasher() {
+		return State{}
+	}
+	return p.hasher.State(i)
+}
+
+// AwaitState is State for a writer that goes on where the held pieces end. If the last of them are
+// still being hashed, it waits for that, which takes some milliseconds.
+func (p *Partial) AwaitState(i int) State {
+	p.hasher.CatchUp(i)
+	return p.State(i)
 }
 
 // Proof returns the proof that WritePiece got with piece i, or nil if the piece is not held.

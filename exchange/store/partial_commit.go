@@ -66,6 +66,9 @@ func (p *Partial) commit() (*Blob, error) {
 		return nil, noSpace(err)
 	}
 	checks := newPieceChecks(side, info, p.s.now(), true)
+	if !p.needsNoHasher() {
+		checks.states = p.hasher.States()
+	}
 	p.s.markComplete(p.e, checks, 1)
 	return &Blob{s: p.s, e: p.e, f: f, checks: checks}, nil
 }

@@ -1,6 +1,9 @@
 package store
 
-import "fmt"
+import (
+	"crypto/sha256"
+	"fmt"
+)
 
 // WritePiece stores piece i. The caller has checked that sum is the SHA-256 of data; the store
 // relies on it until a restart. proof has at most MaxProof bytes and shows which node vouches for
@@ -12,7 +15,13 @@ import "fmt"
 // for another one. After an error the piece is still missing and may be written again;
 // ErrNoSpace means that the disk is full.
 func (p *Partial) WritePiece(i int, data []byte, sum Hash, proof []byte) error {
-	return p.FinishPiece(i, 0, data, sum, proof)
+	return p.finishPiece(i, 0, data, sum, Step{}, proof)
+}
+
+// WriteWithStep is WritePiece with the Step that SumPiece has returned for data. The store then need
+// not hash the piece again for the digest of the blob.
+func (p *Partial) WriteWithStep(i int, data []byte, sum Hash, step Step, proof []byte) error {
+	return p.finishPiece(i, 0, data, sum, step, proof)
 }
 
 // WritePart stores bytes of piece i from offset at in the piece, while the end of the piece is still
@@ -35,7 +44,13 @@ func (p *Partial) WritePart(i int, at int64, data []byte) (err error) {
 
 // FinishPiece is WritePiece for a piece of which the bytes before offset at were stored by
 // WritePart: data has the rest, and sum is the SHA-256 of the whole piece.
-func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, proof []byte) (err error) {
+func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, proof []byte) error {
+	return p.finishPiece(i, at, data, sum, Step{}, proof)
+}
+
+// finishPiece takes a Step only with a whole piece. Parts come in several writes, so only the file
+// can tell what they add up to.
+func (p *Partial) finishPiece(i int, at int64, data []byte, sum Hash, step Step, proof []byte) (err error) {
 	defer describe("write a piece of", p.e.digest, &err)
 	off, n := p.layout.span(i)
 	if n == 0 || at < 0 || at+int64(len(data)) != n || len(proof) > MaxProof {
@@ -54,6 +69,9 @@ func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, proof []by
 	}
 	if len(p.pieces) > 1 {
 		p.flushSoon(n)
+	}
+	if step.n == n-n%sha256.BlockSize {
+		p.hasher.AddStep(i, step)
 	}
 	p.addPiece(r)
 	return nil

@@ -1,0 +1,68 @@
+package store
+
+import (
+	"crypto/sha256"
+	"crypto/sha512"
+	"testing"
+)
+
+// stateAfter returns the state of crypto/sha256 after whole blocks.
+func stateAfter(blocks []byte) State {
+	h := sha256.New()
+	h.Write(blocks)
+	return stateOf(h)
+}
+
+// checkSumPiece compares SumPiece with crypto/sha256, for the piece of blob that begins at off.
+func checkSumPiece(t *testing.T, blob []byte, off int) {
+	t.Helper()
+	piece, from := blob[off:], stateAfter(blob[:off])
+	sum, step := SumPiece(piece, from)
+	if sum != sha256.Sum256(piece) {
+		t.Fatalf("%d bytes at %d: wrong hash of the piece", len(piece), off)
+	}
+	h := resumeHash(step.End(), int64(off)+step.n)
+	h.Write(piece[step.n:])
+	if Hash(h.Sum(nil)) != sha256.Sum256(blob) {
+		t.Fatalf("%d bytes at %d: the step does not lead to the digest", len(piece), off)
+	}
+	if own, to := hashInTurn(firstState, from, piece[:step.n]); own != stateAfter(piece[:step.n]) || to != step.End() {
+		t.Fatalf("%d bytes at %d: hashInTurn gives other states", len(piece), off)
+	}
+}
+
+func TestSumPieceAgreesWithStandardLibrary(t *testing.T) {
+	data := sample(1, 1<<18)
+	for n := range 300 {
+		checkSumPiece(t, data[n%17:][:128+n], 128) // at any alignment in memory
+	}
+	for _, n := range []int{1<<16 - 1, 1 << 16, 1<<16 + 64, 1 << 18} {
+		checkSumPiece(t, data[:n], 0)
+	}
+}
+
+func FuzzSumPiece(f *testing.F) {
+	f.Add([]byte{}, uint8(0))
+	f.Add(sample(2, 1000), uint8(3))
+	f.Fuzz(func(t *testing.T, blob []byte, before uint8) {
+		checkSumPiece(t, blob, min(int(before), len(blob)/sha256.BlockSize)*sha256.BlockSize)
+	})
+}
+
+func TestOnlySHA256AtEndOfBlockHasState(t *testing.T) {
+	if stateAfter(make([]byte, 65)).Known() || stateOf(sha512.New()).Known() || stateOf(sha256.New224()).Known() {
+		t.Error("got a state that cannot be resumed")
+	}
+}
+
+func BenchmarkSumPiece(b *testing.B) {
+	data := sample(1, 1<<20)
+	for name, from := range map[string]State{"hash": {}, "hash and step": firstState} {
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(int64(len(data)))
+			for b.Loop() {
+				SumPiece(data, from)
+			}
+		})
+	}
+}
