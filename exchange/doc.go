@@ -22,7 +22,9 @@
 //	                                  each block to disk as it comes and wakes the readers;
 //	                                  OriginStarted tells the core, and it offers the piece to peers;
 //	                                  the hash of the piece is signed at its end
-//	  storePiece      fromorigin.go   a piece that takes only milliseconds: signs its hash; keepPiece
+//	  hashPieces      fromorigin.go   a piece that takes only milliseconds: computes its hash and its
+//	                                  part of the blob's digest in one pass (store.SumPiece)
+//	  storePiece      fromorigin.go   signs the hash of such a piece; keepPiece
 //	                                  (storage.go) writes it to disk and wakes the readers
 //	Reader.WriteTo    reader.go       waits for bytes (await) and sends them from the file
 //	verify, commit    storage.go      compares the digest, releases the last piece to readers,

@@ -239,18 +239,23 @@ func (f *originFetch) copyPieces(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(ctx, func() { _ = f.body.Close() })() // a store error ends the reading
-	read := make(chan arrivedPiece, 1)
+	read, hashed := make(chan arrivedPiece, 1), make(chan arrivedPiece, 1)
 	g.Go(func() error {
 		defer close(read)
 		return f.readPieces(ctx, end, read)
 	})
+	g.Go(func() error {
+		defer close(hashed)
+		f.hashPieces(read, hashed)
+		return nil
+	})
 	for range storeWorkers {
-		g.Go(func() error { return f.storePieces(ctx, read) })
+		g.Go(func() error { return f.storePieces(ctx, hashed) })
 	}
 	return g.Wait()
 }
 
-// readPieces reads the pieces before end into buffers, and hands them to storePieces through the
+// readPieces reads the pieces before end into buffers, and hands them to hashPieces through the
 // channel read.
 func (f *originFetch) readPieces(ctx context.Context, end swarm.PieceIndex, read chan<- arrivedPiece) error {
 	p, buffers := f.pull, f.x.buffers
@@ -388,7 +393,32 @@ func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 	return nil
 }
 
-// storePieces stores the pieces that readPieces sends. After an error it stores no more, and only
+// hashPieces hashes each piece for itself and for the blob's digest in one pass. That has to be done
+// in order, from a known state, and pays only on some processors. Other pieces go on without a hash.
+func (f *originFetch) hashPieces(read <-chan arrivedPiece, hashed chan<- arrivedPiece) {
+	var state store.State // at the start of piece next
+	var next swarm.PieceIndex
+	for piece := range read {
+		if piece.index != next || !state.Known() {
+			state = f.stateAt(piece.index)
+		}
+		if state.Known() {
+			piece.att.Hash, piece.step = store.SumPiece(piece.data, state)
+		}
+		state, next = piece.step.End(), piece.index+1
+		hashed <- piece
+	}
+}
+
+// stateAt returns the state of the blob's digest at the start of piece i, if hashPieces can use it.
+func (f *originFetch) stateAt(i swarm.PieceIndex) store.State {
+	if partial := f.pull.partial(); partial != nil && store.StepsAreCheap() {
+		return partial.AwaitState(int(i))
+	}
+	return store.State{}
+}
+
+// storePieces stores the pieces that hashPieces sends. After an error it stores no more, and only
 // gives the buffers back.
 func (f *originFetch) storePieces(ctx context.Context, read <-chan arrivedPiece) error {
 	var err error
@@ -401,7 +431,7 @@ func (f *originFetch) storePieces(ctx context.Context, read <-chan arrivedPiece)
 	return err
 }
 
-// storePiece hashes a piece, attests its hash, stores it, and tells the core.
+// storePiece hashes a piece unless hashPieces has, attests its hash, stores it, and tells the core.
 func (f *originFetch) storePiece(ctx context.Context, piece arrivedPiece) error {
 	x, p := f.x, f.pull
 	p.mu.Lock()
@@ -414,7 +444,10 @@ func (f *originFetch) storePiece(ctx context.Context, piece arrivedPiece) error 
 		}
 		return nil
 	}
-	hash := swarm.Hash(sha256.Sum256(piece.data))
+	hash := piece.att.Hash
+	if hash == (swarm.Hash{}) {
+		hash = sha256.Sum256(piece.data)
+	}
 	var err error
 	if piece.att, err = x.notary.attest(f.Digest, f.layout.Size, piece.index, hash); err != nil {
 		return err

@@ -2,10 +2,8 @@ package exchange
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"net/http"
 	"time"
@@ -13,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/meshd-project/meshd/exchange/dataport"
 	"github.com/meshd-project/meshd/exchange/pace"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/exchange/wire"
@@ -166,25 +165,26 @@ func (d *download) transfer(ctx context.Context) error {
 	if d.start > 0 {
 		return failure(swarm.FailedBusy, "the blocks do not continue those that are here")
 	}
-	return d.receiveWhole(ctx)
+	return d.receiveWhole(ctx, wire.ParseState(resp.Header))
 }
 
-// receiveWhole reads all of a piece, and then checks and stores it.
-func (d *download) receiveWhole(ctx context.Context) error {
+// receiveWhole reads all of a piece, and then checks and stores it. state is where the peer says
+// that the blob's digest stands at the start of the piece.
+func (d *download) receiveWhole(ctx context.Context, state store.State) error {
 	buf := d.x.buffers.get(d.n)
 	defer d.x.buffers.put(buf)
-	sum := sha256.New()
-	if err := d.read(ctx, buf, sum); err != nil {
+	if err := d.read(ctx, buf); err != nil {
 		return err
 	}
 	if err := d.readProof(); err != nil {
 		return err
 	}
-	if _, err := d.attest(swarm.Hash(sum.Sum(nil))); err != nil {
+	hash, step := store.SumPiece(buf, state)
+	if _, err := d.attest(hash); err != nil {
 		d.x.counters.duplicate.Add(d.n)
 		return err
 	}
-	kept, err := d.x.keepPiece(ctx, d.pull, arrivedPiece{d.Piece, d.restarts, buf, d.att, d.from})
+	kept, err := d.x.keepPiece(ctx, d.pull, arrivedPiece{d.Piece, d.restarts, buf, d.att, step, d.from})
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (d *download) receiveBlocks(ctx context.Context, a *arrival) error {
 	for at := d.start; at < d.n; at += a.block {
 		last := at+a.block >= d.n
 		block := buf[:min(a.block, d.n-at)]
-		if err := d.read(ctx, block, nil); err != nil {
+		if err := d.read(ctx, block); err != nil {
 			return err
 		}
 		if last {
@@ -327,9 +327,9 @@ func (d *download) checkAttestation(wrong swarm.Failure) error {
 	return nil
 }
 
-// read fills buf from the body, and adds its bytes to sum unless that is nil. If it fails, the
-// bytes count as received in vain (Status.DuplicateBytes).
-func (d *download) read(ctx context.Context, buf []byte, sum hash.Hash) error {
+// read fills buf from the body. If it fails, the bytes count as received in vain
+// (Status.DuplicateBytes).
+func (d *download) read(ctx context.Context, buf []byte) error {
 	x, sameZone := d.x, d.from.Source == fromZone
 	total, ofBlob := x.counters.in.peer(sameZone), d.pull.bytesIn.peer(sameZone)
 	for got := 0; got < len(buf); {
@@ -338,9 +338,6 @@ func (d *download) read(ctx context.Context, buf []byte, sum hash.Hash) error {
 		d.body.waited += waited
 		total.Add(int64(n))
 		ofBlob.Add(int64(n))
-		if sum != nil {
-			_, _ = sum.Write(buf[got : got+n])
-		}
 		got += n
 		d.received += int64(n)
 		if err != nil {

@@ -258,6 +258,7 @@ type arrivedPiece struct {
 	restarts int // of the pull, when the piece was asked for
 	data     []byte
 	att      wire.Attestation
+	step     store.Step // of data; zero: the store hashes the piece again for the blob's digest
 	from     Supplier
 }
 
@@ -282,7 +283,7 @@ func (p *pull) currentKeeper() pieceKeeper {
 func (d onDisk) keep(_ context.Context, x *Exchange, piece arrivedPiece) (kept bool, err error) {
 	return x.write(d.pull, piece.restarts, piece.index, func(partial *store.Partial) error {
 		d.checkArrival(piece)
-		return partial.WritePiece(int(piece.index), piece.data, store.Hash(piece.att.Hash), piece.att.Proof())
+		return partial.WriteWithStep(int(piece.index), piece.data, store.Hash(piece.att.Hash), piece.step, piece.att.Proof())
 	}, func() { d.addPiece(piece.index, piece.att, piece.from) })
 }
 

@@ -166,7 +166,7 @@ func (x *Exchange) openPiece(d digest.Digest, i swarm.PieceIndex) (*localPiece, 
 	}
 	x.introduceBlob(d)
 	return &localPiece{
-		Piece: dataport.Piece{Off: off, Size: n, Source: b, File: func() (*os.File, error) {
+		Piece: dataport.Piece{Off: off, Size: n, State: b.State(int(i)), Source: b, File: func() (*os.File, error) {
 			if err := b.Check(off, n); err != nil {
 				return nil, err
 			}
@@ -192,9 +192,10 @@ func (p *pull) openPiece(i swarm.PieceIndex) *localPiece {
 	case a != nil:
 		piece.arriving, piece.Source, piece.Arrived, piece.Attested = a, a, a.await, a.attested
 	case d.complete != nil:
-		piece.hash = d.complete.Hash(int(i))
+		piece.hash, piece.State = d.complete.Hash(int(i)), d.complete.State(int(i))
 	case d.partial != nil && d.partial.Have(int(i)):
 		piece.hash, piece.proof = d.partial.Hash(int(i)), d.partial.Proof(int(i))
+		piece.State = d.partial.State(int(i))
 	default:
 		return nil
 	}

@@ -16,7 +16,8 @@ import (
 // Piece is what Request.Send sends: Size bytes of a blob from Off. They are a piece, or the blocks
 // of it that the requester lacks.
 type Piece struct {
-	Attestation wire.Attestation // of the whole piece; none while the piece is still arriving
+	Attestation wire.Attestation     // of the whole piece; none while the piece is still arriving
+	State       [wire.StateSize]byte // of the blob's SHA-256 at the start of the piece; zero: not known
 	Off, Size   int64
 	// Source is read when the piece goes over TLS, or while it is still arriving.
 	Source io.ReaderAt
@@ -94,6 +95,7 @@ func (r *Request) setHeader(p Piece) {
 	} else {
 		length += wire.ProofSize
 	}
+	wire.SetState(h, p.State)
 	if !r.Encrypted() {
 		r.ticket.SignResponse(h, r.http.URL.Path, p.Attestation)
 	}

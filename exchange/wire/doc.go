@@ -57,6 +57,11 @@
 // origin, the piece's SHA-256, and that node's ed25519 signature over AttestedText. 503 means busy
 // (Meshd-Wait in milliseconds, Meshd-Load), 404 that this node does not have the piece.
 //
+// A 200 may also have Meshd-State: the inner state of the blob's SHA-256 at the start of the piece.
+// With it the requester computes the piece's part of the blob's digest together with the piece's
+// hash. Nothing signs the state, because the requester uses the result only if the pieces before
+// lead to that very state (store.Step). Older nodes neither send nor read the header.
+//
 // A requester that can use a piece before all of it has come sends the header Meshd-First-Block, with the
 // number of the first block that it lacks. The body then begins with that block. If the piece is still
 // arriving at the sender, the answer has no Attestation in its headers: the signature and the attester
