@@ -112,12 +112,13 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 	if err == nil && side.Size == info.Size() && s.acceptsPieceSize(side.layout()) {
 		s.setLayout(e, side)
 		e.checks = newPieceChecks(side, info, s.now(), false)
+		e.checks.states = s.readStates(e, side.layout())
 		return e.checks, nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		log.Warnw("piece hashes of a blob are unusable, computing them again", "blob", e.digest, "err", err)
 	}
-	side, err = s.computeSidecar(e, f)
+	side, states, err := s.computeSidecar(e, f)
 	if err != nil {
 		return nil, err
 	}
@@ -126,6 +127,8 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 	}
 	s.setLayout(e, side)
 	e.checks = newPieceChecks(side, info, s.now(), true)
+	e.checks.states = states
+	s.writeStates(e, side.layout(), states)
 	return e.checks, nil
 }
 

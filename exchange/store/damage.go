@@ -32,7 +32,7 @@ func (s *Store) retireDamaged(e *entry, checks *pieceChecks, why error) {
 	if err != nil {
 		log.Warnw("good pieces of damaged blob are lost", "blob", d, "err", err)
 	}
-	s.remove(s.paths.meta(d))
+	s.removeSidecar(partial)
 	s.remove(s.paths.blob(d)) // if it could not be moved
 	s.partialClosed(partial, err == nil, checks.layout.size)
 	s.notifyEvicted(&removal{evicted: []digest.Digest{d}})

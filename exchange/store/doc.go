@@ -27,6 +27,8 @@
 //	blobs/ALG/HEX            complete blob, unless it is external        see above; never after Put
 //	blobs/ALG/HEX.meta       sidecar: piece size, piece hashes, media    only when Put adds a media
 //	                         type; its mtime is the last use             type to a stored blob
+//	states/HEX.ALG           of a large blob: the State before each      never
+//	                         piece, for peers (states.go)
 //	pins                     JSON: the blobs that must stay              before Pin or Unpin returns
 //	index                    JSON: what the sidecars say, and when each  by Close, and after many changes
 //	                         blob was scrubbed, for Open

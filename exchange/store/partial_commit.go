@@ -68,6 +68,7 @@ func (p *Partial) commit() (*Blob, error) {
 	checks := newPieceChecks(side, info, p.s.now(), true)
 	if !p.needsNoHasher() {
 		checks.states = p.hasher.States()
+		p.s.writeStates(p.e, p.layout, checks.states)
 	}
 	p.s.markComplete(p.e, checks, 1)
 	return &Blob{s: p.s, e: p.e, f: f, checks: checks}, nil

@@ -38,6 +38,12 @@ func (p paths) blob(d digest.Digest) string {
 
 func (p paths) meta(d digest.Digest) string { return p.blob(d) + metaExt }
 
+func (p paths) allStates() string { return filepath.Join(p.root, "states") }
+
+func (p paths) states(d digest.Digest) string {
+	return filepath.Join(p.allStates(), d.Encoded()+"."+string(d.Algorithm()))
+}
+
 func (p paths) partial(d digest.Digest) string {
 	return filepath.Join(p.partials(d.Algorithm()), d.Encoded())
 }
@@ -46,7 +52,7 @@ func (p paths) journal(d digest.Digest) string { return p.partial(d) + journalEx
 
 // dirs lists all directories, parents first.
 func (p paths) dirs() []string {
-	out := []string{p.root, filepath.Join(p.root, "blobs"), filepath.Join(p.root, "partial"), p.trash()}
+	out := []string{p.root, filepath.Join(p.root, "blobs"), filepath.Join(p.root, "partial"), p.allStates(), p.trash()}
 	for _, a := range algorithms {
 		out = append(out, p.blobs(a), p.partials(a))
 	}

@@ -74,14 +74,15 @@ func (s *Store) forgetEntry(e *entry, out *removal) {
 	}
 }
 
-// removeFiles moves the data of an entry to trash/ and deletes its other file. Store.mu must be held.
+// removeFiles moves the data of an entry to trash/ and deletes its other files. Store.mu must
+// be held.
 func (s *Store) removeFiles(e *entry, out *removal) {
 	switch {
 	case e.external:
-		s.remove(s.paths.meta(e.digest))
+		s.removeSidecar(e)
 	case e.state == stateComplete:
 		s.moveToTrash(s.paths.blob(e.digest), out)
-		s.remove(s.paths.meta(e.digest))
+		s.removeSidecar(e)
 	default:
 		s.moveToTrash(s.paths.partial(e.digest), out)
 		s.remove(s.paths.journal(e.digest))

@@ -129,27 +129,29 @@ func (s *Store) writeFile(name string, data []byte, sync bool) error {
 }
 
 // computeSidecar makes the sidecar of a complete blob that has no readable one, by hashing its
-// file. It returns ErrCorrupt if the blob does not match its digest.
-func (s *Store) computeSidecar(e *entry, f *os.File) (side Outline, err error) {
+// file. It also returns the State at the start of each piece, or ErrCorrupt if the blob does not
+// match its digest.
+func (s *Store) computeSidecar(e *entry, f *os.File) (side Outline, states []State, err error) {
 	s.mu.Lock()
 	mediaType := e.mediaType
 	s.mu.Unlock()
 	l, err := newLayout(e.layout.size, s.cfg.PieceSize(e.layout.size))
 	if err != nil {
-		return side, err
+		return side, nil, err
 	}
 	side = newOutline(l, mediaType)
 	whole := e.content().Algorithm().Hash()
 	for i := range side.Hashes {
+		states = append(states, stateOf(whole))
 		piece := sha256.New()
 		off, n := l.span(i)
 		if err := copyRange(io.MultiWriter(whole, piece), f, off, n); err != nil {
-			return side, fmt.Errorf("%w: %w", ErrCorrupt, err)
+			return side, nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 		piece.Sum(side.Hashes[i][:0])
 	}
 	if digest.NewDigest(e.content().Algorithm(), whole) != e.content() {
-		return side, fmt.Errorf("%w: %w", ErrCorrupt, ErrDigestMismatch)
+		return side, nil, fmt.Errorf("%w: %w", ErrCorrupt, ErrDigestMismatch)
 	}
-	return side, nil
+	return side, states, nil
 }
