@@ -17,8 +17,7 @@ import (
 
 // bare is a minimal pull from a peer, written in plain Go and run in this process. A file server
 // sends the blob. A client hashes each piece and the whole blob, writes the pieces to disk and
-// sends them on from there. Every pull from a peer has to do at least this, so the benchmarks
-// compare meshd with it.
+// sends them on from there. The benchmarks compare meshd with it.
 type bare struct {
 	source *http.Client
 	url    string // of the blob at the file server
@@ -115,14 +114,17 @@ func selfSeconds(b *testing.B) float64 {
 // useMemory writes a large file and removes it, so that the machine really has the memory for the
 // next files. In a virtual machine the hypervisor may have taken free memory back. The first write
 // to each page of it is then slow, and writing a file can take ten times as long.
-func useMemory(b *testing.B, dir string) {
+func useMemory(b *testing.B, dir string) { useMemoryFor(b, dir, gib) }
+
+// useMemoryFor is useMemory for a blob of the given size.
+func useMemoryFor(b *testing.B, dir string, size int64) {
 	b.Helper()
 	f, err := os.CreateTemp(dir, "memory")
 	harness.Must(b, err)
 	defer os.Remove(f.Name())
 	defer f.Close()
 	piece := make([]byte, harness.MiB)
-	for range 3 * gib / 2 / harness.MiB {
+	for range 3 * size / 2 / harness.MiB {
 		_, err := f.Write(piece)
 		harness.Must(b, err)
 	}
