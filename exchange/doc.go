@@ -103,6 +103,9 @@
 // that ends among blocks from peers waits for the whole piece. While a verified blob is being made
 // durable, the last byte waits until it is certain that the disk has lost nothing (receipt.go).
 //
+// The state of SHA-256 that comes with a piece is not signed and not trusted. The store uses it only
+// if the pieces before lead to the same state (store.Step).
+//
 // Local readers get pieces as they come, but the last piece of a blob only once the whole blob
 // matches its digest, so that a corrupt blob never ends cleanly. If a blob proves wrong, readers
 // that were given some of it fail with ErrRestarted, and the others go on with new bytes. If the

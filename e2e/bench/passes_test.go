@@ -12,7 +12,7 @@ import (
 
 // BenchmarkPasses measures the processor time of a cold pull and of a pull from a peer in passes of
 // SHA-256 over the blob, which no system that verifies it can avoid. Each round measures its own pass,
-// so the figures mean something on a busy machine too. MESHD_BENCH_MIB sets the size of the blob,
+// so the figures of different machines can be compared. MESHD_BENCH_MIB sets the size of the blob,
 // and MESHD_BENCH_PROGRAM names another meshd to measure.
 func BenchmarkPasses(b *testing.B) {
 	harness.NeedPrograms(b, "curl")
