@@ -22,7 +22,9 @@
 //	                                  each block to disk as it comes and wakes the readers;
 //	                                  OriginStarted tells the core, and it offers the piece to peers;
 //	                                  the hash of the piece is signed at its end
-//	  storePiece      fromorigin.go   a piece that takes only milliseconds: signs its hash; keepPiece
+//	  hashPieces      fromorigin.go   a piece that takes only milliseconds: computes its hash and its
+//	                                  part of the blob's digest in one pass (store.SumPiece)
+//	  storePiece      fromorigin.go   signs the hash of such a piece; keepPiece
 //	                                  (storage.go) writes it to disk and wakes the readers
 //	Reader.WriteTo    reader.go       waits for bytes (await) and sends them from the file
 //	verify, commit    storage.go      compares the digest, releases the last piece to readers,
@@ -102,6 +104,9 @@
 // A reader returns the last byte of its range only when all bytes of the range are checked: a range
 // that ends among blocks from peers waits for the whole piece. While a verified blob is being made
 // durable, the last byte waits until it is certain that the disk has lost nothing (receipt.go).
+//
+// The state of SHA-256 that comes with a piece is not signed and not trusted. The store uses it only
+// if the pieces before lead to the same state (store.Step).
 //
 // Local readers get pieces as they come, but the last piece of a blob only once the whole blob
 // matches its digest, so that a corrupt blob never ends cleanly. If a blob proves wrong, readers

@@ -7,7 +7,7 @@
 //	                    earlier Partial and hashes the pieces that the journal lists
 //	Partial.WritePiece  writes a piece, then its journal record; pieces may come in any order.
 //	                    Behind it the kernel starts writing to disk, and the hasher computes the
-//	                    digest of the whole blob from its front
+//	                    digest of the whole blob from its front. WriteWithStep spares it that work
 //	Partial.Verify      waits for that digest and compares it; readers may have the last bytes now
 //	Partial.Commit      syncs the data and moves it to blobs/ (Partial.makeDurable)
 //	Partial.Close       lets go of the files; without Commit the pieces stay for the next Begin
@@ -27,6 +27,8 @@
 //	blobs/ALG/HEX            complete blob, unless it is external        see above; never after Put
 //	blobs/ALG/HEX.meta       sidecar: piece size, piece hashes, media    only when Put adds a media
 //	                         type; its mtime is the last use             type to a stored blob
+//	states/HEX.ALG           of a large blob: the State before each      never
+//	                         piece, for peers (states.go)
 //	pins                     JSON: the blobs that must stay              before Pin or Unpin returns
 //	index                    JSON: what the sidecars say, and when each  by Close, and after many
 //	                         blob was scrubbed, for Open                 changes
@@ -46,8 +48,10 @@
 //
 //   - Begin hashes the pieces in a journal before Partial.Have reports them. A record whose data
 //     did not reach the disk fails its hash. The journal ends at the first bad checksum.
-//   - The hasher reads behind the writers from the page cache, so Verify does not read the blob
-//     again.
+//   - The hasher follows the writers, so Verify does not read the blob again. SumPiece computes a
+//     piece's hash and its Step, the part of the digest that the piece adds, in any order and on any
+//     core (piecesum.go). The hasher joins the Steps. It reads a piece from the page cache only if
+//     its Step is missing or does not begin where the piece before it ends (hasher.go).
 //   - Between Verify and Commit, a Watch tells whether the disk may have lost bytes.
 //   - Data that Commit moved to blobs/ was verified and synced before. Disks still lose bits:
 //     Blob.ReadAt hashes each piece that this process has not written or hashed lately against the
