@@ -50,7 +50,7 @@ var allowed = map[string][]string{
 	"node/catalog":             {"exchange/store"},
 	"node/topology":            {"dht/gossip", "node/p2p"},
 	"node/admin":               {},
-	"node/clientmetrics":       {},
+	"node/clientmetrics":       {"mirror/hub"},
 	"node/otlp":                {"exchange/tracing"},
 	"node/page":                {},
 	"node/trust":               {},

@@ -26,21 +26,22 @@ func (net *Network) forwarder(src, dst int32) (int32, bool) {
 			continue
 		}
 		lot := Uniform(Mix(t.Salt ^ Mix(uint64(src)<<40|uint64(dst)<<20|uint64(i))))
-		if order := t.forwarderRank(i, src) + lot; best == noForwarder || order < least {
+		if order := t.forwarderRank(i, src, dst) + lot; best == noForwarder || order < least {
 			best, least = i, order
 		}
 	}
 	return best, best != noForwarder
 }
 
-// forwarderRank orders the nodes that could forward bytes from src, as the daemon does: first those
-// to which all nodes connect, in any zone, then those in the zone of src.
-func (t *Topology) forwarderRank(i, src int32) float64 {
-	switch n := &t.Nodes[i]; {
-	case n.Seed || n.Relay && !t.fullMesh:
-		return 0
-	case n.Zone == t.ZoneOf[src]:
-		return 1
+// forwarderRank orders the nodes that could forward bytes from src to dst, as the daemon does: first
+// those to which all nodes connect, and among these and the others those in the zone of either.
+func (t *Topology) forwarderRank(i, src, dst int32) (rank float64) {
+	n := &t.Nodes[i]
+	if !t.fullMesh && !n.Seed && !n.Relay {
+		rank += 2
 	}
-	return 2
+	if n.Zone != t.ZoneOf[src] && n.Zone != t.ZoneOf[dst] {
+		rank++
+	}
+	return rank
 }

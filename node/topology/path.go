@@ -59,8 +59,9 @@ func (m *Map) Route(id peer.ID) (unreachable, forwarded bool) {
 	return unreachable, forwarded
 }
 
-// Forwarders returns the members that may be connected to both this node and a peer, the most
-// likely one first. Equal ones are in random order, which spreads the load.
+// Forwarders returns the members that may be connected to both this node and a peer. Those in the
+// zone of either come first, so that bytes cross no line in vain; then the most likely ones. Equal ones
+// are in random order, which spreads the load.
 func (m *Map) Forwarders(to peer.ID) []peer.ID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,23 +73,30 @@ func (m *Map) Forwarders(to peer.ID) []peer.ID {
 		}
 	}
 	rank := func(e *entry) int {
+		onTheWay := e.member.Zone == target.member.Zone || e.member.Zone == m.cfg.Zone
+		knownToAll := len(m.peers) < smallMesh || e.member.Seed || e.member.Relay
 		switch {
-		case e.id == target.path.via:
-			return 0
 		case saysUnreachable(e.member):
-			return 4
-		case e.member.Seed || e.member.Relay && len(m.peers) >= smallMesh: // all nodes connect to these
+			return 5
+		case onTheWay && (knownToAll || e.id == target.path.via):
+			return 0
+		case e.id == target.path.via:
 			return 1
-		case e.member.Zone == target.member.Zone:
+		case knownToAll:
 			return 2
+		case onTheWay:
+			return 3
 		}
-		return 3
+		return 4
 	}
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	slices.SortStableFunc(list, func(a, b *entry) int { return cmp.Compare(rank(a), rank(b)) })
 	out := make([]peer.ID, min(len(list), maxForwarders))
 	for i := range out {
 		out[i] = list[i].id
+	}
+	if via := target.path.via; via != "" && len(out) > 0 && !slices.Contains(out, via) {
+		out[len(out)-1] = via // it is certain to reach the peer
 	}
 	return out
 }
