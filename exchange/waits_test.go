@@ -9,7 +9,8 @@ import (
 func TestWaitIsBookedToItsCause(t *testing.T) {
 	start := time.Now()
 	at := func(seconds time.Duration) *time.Time { return new(start.Add(seconds * time.Second)) }
-	origin, peers, alive, dead := Supplier{Source: fromOrigin}, Supplier{Source: fromPeers}, Supplier{fromZone, "alive"}, Supplier{fromNoAnswer, "dead"}
+	origin, peers := Supplier{Source: fromOrigin}, Supplier{Source: fromPeers}
+	alive, dead := Supplier{Source: fromZone, Peer: "alive"}, Supplier{Source: fromNoAnswer, Peer: "dead"}
 	for _, row := range []struct {
 		name        string
 		supplier    Supplier
