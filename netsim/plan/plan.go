@@ -81,6 +81,9 @@ func Make(ctx context.Context, rollouts []*netsim.Scenario, run Run) (*Plan, err
 	}
 	p.Best = p.AsItIs
 	for _, seeds := range all[1:] {
+		if p.unbeatable(&p.Best) {
+			break
+		}
 		c, err := p.simulate(ctx, "seeds: "+p.seedsText(seeds), "meshd", seeds)
 		if err != nil {
 			return nil, err
@@ -93,7 +96,7 @@ func Make(ctx context.Context, rollouts []*netsim.Scenario, run Run) (*Plan, err
 	return &p.Plan, nil
 }
 
-// Runs returns how many simulations Make runs.
+// Runs returns how many simulations Make runs at most.
 func Runs(rollouts []*netsim.Scenario) int { return len(rollouts) * (1 + len(placements(rollouts[0]))) }
 
 func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
@@ -260,6 +263,26 @@ func (c *Case) beats(o *Case) bool {
 		better = better || f[0] < worthwhile*f[1]
 	}
 	return better
+}
+
+// unbeatable reports whether a case is so near to the least possible time and bytes that other seeds
+// need not be tried.
+func (p *planner) unbeatable(c *Case) bool {
+	var registry, crossed float64 // the least in a day
+	for _, s := range p.rollouts {
+		for _, l := range s.Layers {
+			if len(l.PresentIn) == 0 {
+				registry += timesADay(s) * float64(l.Size) * float64(l.Count)
+			}
+		}
+		for _, z := range p.Zones {
+			if z.Hosts > 0 && !z.Registry {
+				crossed += timesADay(s) * float64(s.Lacks(z.Name))
+			}
+		}
+	}
+	fast := c.result.Bound != "swarm" && worthwhile*c.LastS <= c.result.BoundS // seeds add to the swarm
+	return fast && worthwhile*float64(c.Day.Registry) <= registry && worthwhile*float64(c.Day.crossed()) <= crossed
 }
 
 // advice returns one sentence about what would help, or "".

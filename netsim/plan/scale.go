@@ -8,11 +8,12 @@ import (
 	"github.com/meshd-project/meshd/netsim"
 )
 
-// Limits of the fleet that a plan simulates, so that it takes less than a minute.
+// Limits of the fleet that a plan simulates, so that it takes less than a minute. Very large
+// images and very thin lines take longer.
 const (
 	minHosts  = 12
 	maxHosts  = 100
-	maxPieces = 60_000 // on all hosts, in all rollouts together
+	maxPieces = 30_000 // on all hosts, in all rollouts together
 )
 
 // shrinkFactor returns by how much the number of hosts has to be divided; 1 if the fleet is small
