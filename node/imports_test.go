@@ -95,6 +95,7 @@ var allowed = map[string][]string{
 	"netsim/rival":             {"exchange/swarm", "netsim/report", "netsim/spec", "netsim/vnet"},
 	"netsim/lab":               {"netsim", "netsim/plan", "netsim/testbed"},
 	"netsim/plan":              {"exchange/swarm", "netsim"},
+	"netsim/explore":           {"exchange/swarm", "netsim"},
 	"netsim/testbed":           {},
 	"e2e":                      {},
 	"e2e/bench":                {},
