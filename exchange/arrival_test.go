@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -569,11 +570,17 @@ func TestPieceOfAnotherSize(t *testing.T) {
 // While the origin is still sending the first piece, clients of all nodes get the blocks that have
 // come. A peer that asks for the whole piece gets it when it is complete.
 func TestOriginBlocksArePassedOnAsTheyCome(t *testing.T) {
+	synctest.Test(t, passOriginBlocks) // in real time, a busy host would ask a second peer
+}
+
+func passOriginBlocks(t *testing.T) {
 	data, d := content(4<<20, 44)
 	o := newOrigin(data)
 	o.gate, o.before = make(chan struct{}), 3*testBlock+100
-	seed := startNode(t, nodeConfig{zone: "a", seed: true, origin: o})
-	a, b := startNode(t, nodeConfig{zone: "a"}), startNode(t, nodeConfig{zone: "a"})
+	hosts, ports := simulated(t, 3)
+	seed := startNode(t, nodeConfig{zone: "a", seed: true, origin: o, host: hosts[0], port: ports.Listen("seed")})
+	a := startNode(t, nodeConfig{zone: "a", host: hosts[1], port: ports.Listen("a")})
+	b := startNode(t, nodeConfig{zone: "a", host: hosts[2], port: ports.Listen("b")})
 	mesh(t, seed, a, b)
 	var readers []*Reader
 	for _, n := range []*node{a, b, seed} {

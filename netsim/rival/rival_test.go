@@ -76,7 +76,7 @@ func TestDirectPaysForDistanceAndSlowLinks(t *testing.T) {
 		{"one layer after the other", far + "layers: [{size: 10, count: 6}]\npull: {parallel: 1}", 0.9},
 		{"three layers at a time", far + "layers: [{size: 10, count: 6}]", 0.5},
 		{"a window in each round trip", far + "layers: [{size: 100MB}]\nnetwork: {window: 1MB, initial_window: 1MB}", 10.4},
-		{"a fault ends", one + "layers: [{size: 2.5GB}]\nfaults: [{at: 1s, slow: 100%, factor: 0.5, for: 4s}]", 12.2},
+		{"a fault ends", one + "layers: [{size: 2.5GB}]\nfaults: [{at: 1s, slow: 100%, factor: 0.5, for: 4s}]\norigin: {rtt: 5ms}", 12.1},
 		{"a piece takes minutes", one + "layers: [{size: 4MB}]\norigin: {egress: 20kB/s}", 200},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
