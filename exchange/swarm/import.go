@@ -319,7 +319,12 @@ func (im *imports) leaveOtherZones() {
 
 // isWarm reports whether a connection to a neighbour in another zone is fast now.
 func (e *env) isWarm(n *neighbour) bool {
-	return slices.ContainsFunc(n.peer.lines, func(l line) bool { return l.warm(e.now) })
+	for i := range n.peer.lines {
+		if n.peer.lines[i].warm(e.now) {
+			return true
+		}
+	}
+	return false
 }
 
 // eachFrom calls f for the numbers below n, beginning with from and wrapping around, until f

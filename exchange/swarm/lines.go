@@ -2,45 +2,58 @@ package swarm
 
 // A far peer may have to send a hundred pieces in one round trip. The requests for them share a few
 // connections (RequestPiece.Line), on which the peer answers them in order. One connection would not
-// do: Linux sends at most 4 MiB in a round trip, and several start sooner.
+// do: Linux sends at most 4 MiB in a round trip, and several start sooner. Their rates differ tenfold
+// if TCP has left slow start early on some, so each gets requests in proportion to its own.
 
 const (
 	// MaxLines is how many connections carry the requests to one peer of another zone.
 	MaxLines = 8
 	// MaxQueued is how many requests may be under way on one of them.
 	MaxQueued = 16
+	// coldQueued is how many while its rate is not known.
+	coldQueued = 2
 )
 
 // line is a connection to a peer of another zone.
 type line struct {
+	path     path
 	requests int
 	follows  int  // requests for pieces that are still arriving there: no other request may wait for them
 	movedAt  Time // when bytes last came; 0: never
 }
 
 // warm reports whether bytes came so recently that TCP goes on at full speed.
-func (l line) warm(now Time) bool { return l.movedAt != 0 && now.Sub(l.movedAt) < warmTime }
+func (l *line) warm(now Time) bool { return l.movedAt != 0 && now.Sub(l.movedAt) < warmTime }
 
 // lines is the connections to one peer; nil until it is asked for a piece.
 type lines []line
 
-// choose returns the line that brings n bytes soonest, and how many other requests they would wait
-// for there. A cold line counts as several, and more for more bytes. It returns -1 if all are full.
+// choose returns the line that brings n bytes soonest, and for how many pieces of the fastest line
+// they would wait there. A cold line counts as many, and more for more bytes. It returns -1 if all
+// are full.
 func (ls lines) choose(now Time, n int64) (best, wait int) {
 	cold := int(2 * MaxQueued * min(n, MinPieceSize) / MinPieceSize)
 	if ls == nil {
 		return 0, cold
 	}
+	fastest := 0.0
+	for i := range ls {
+		if ls[i].warm(now) {
+			fastest = max(fastest, ls[i].path.rate())
+		}
+	}
 	best = -1
-	for i, l := range ls {
-		if l.follows > 0 || l.requests >= MaxQueued {
-			continue
+	for i := range ls {
+		l := &ls[i]
+		x, full := cold+l.requests, l.requests >= coldQueued
+		if l.warm(now) {
+			x = l.requests
+			if rate := l.path.rate(); rate > 0 {
+				x = int(min(float64(l.requests+1)*fastest/rate, 1<<20)) - 1
+				full = x >= MaxQueued && l.requests > 0
+			}
 		}
-		x := l.requests
-		if !l.warm(now) {
-			x += cold
-		}
-		if best < 0 || x < wait {
+		if l.follows == 0 && !full && (best < 0 || x < wait) {
 			best, wait = i, x
 		}
 	}
@@ -48,26 +61,33 @@ func (ls lines) choose(now Time, n int64) (best, wait int) {
 }
 
 // hasRoom reports whether a line takes one more request.
-func (ls lines) hasRoom() bool {
-	i, _ := ls.choose(0, 0)
+func (ls lines) hasRoom(now Time) bool {
+	i, _ := ls.choose(now, 0)
 	return i >= 0
 }
 
-// takeLine counts a request on the best line, and returns the number of that, from 1 on.
-func (d *dealings) takeLine(now Time, r request) int {
+// takeLine counts a request on the best line. It returns the number of that, from 1 on, and the passage
+// on it.
+func (d *dealings) takeLine(now Time, r request) (int, passage) {
 	if d.lines == nil {
 		d.lines = make(lines, MaxLines)
 	}
 	i, _ := d.lines.choose(now, r.passage.bytes)
-	if d.lines[i].requests++; r.follows {
-		d.lines[i].follows++
+	l := &d.lines[i]
+	if l.requests++; r.follows {
+		l.follows++
 	}
-	return i + 1
+	if !l.warm(now) {
+		l.path.forgetRate()
+	}
+	l.path.noteRTT(r.passage.path.rtt)
+	return i + 1, l.path.begin(now, r.passage.bytes)
 }
 
 // freeLine undoes takeLine.
 func (d *dealings) freeLine(r request) {
 	l := &d.lines[r.line-1]
+	r.onLine.end()
 	if l.requests--; r.follows {
 		l.follows--
 	}

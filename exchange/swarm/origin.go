@@ -130,7 +130,7 @@ func (o *originReads) read() {
 }
 
 // fetchStart requests the start of a blob of unknown size: the origin's answer tells the size. Each
-// seed begins so, since it does not believe the size that a peer tells (handleAskSeed).
+// seed begins so, since it does not believe the size that a peer tells (asks.begin).
 // It requests one stripe, or Config.RunBytes if the search for peers is over and no other node
 // would read (alone).
 func (o *originReads) fetchStart(alone bool) {

@@ -57,6 +57,8 @@ func (p *path) bytesIn(d time.Duration) int64 { return int64(p.rate() * d.Second
 // warm reports whether bytes came so recently that TCP goes on at full speed.
 func (p *path) warm(now Time) bool { return p.usedAt != 0 && now.Sub(p.usedAt) < warmTime }
 
+func (p *path) forgetRate() { p.best, p.older = 0, 0 }
+
 // noteRTT notes a round trip; 0 is none.
 func (p *path) noteRTT(rtt time.Duration) {
 	if rtt > 0 && (p.rtt == 0 || rtt < p.rtt) {

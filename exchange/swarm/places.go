@@ -39,7 +39,7 @@ func (e *env) mayAsk(n *neighbour) bool {
 			places++
 		}
 	}
-	if int(m.requests) >= places || !n.near && !m.lines.hasRoom() {
+	if int(m.requests) >= places || !n.near && !m.lines.hasRoom(e.now) {
 		return false
 	}
 	state := e.state(m)

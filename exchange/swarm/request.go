@@ -26,6 +26,7 @@ type request struct {
 	to      *member
 	passage passage
 	line    int // see RequestPiece.Line; 0 in our zone
+	onLine  passage
 }
 
 // showsPeer reports whether the speed of a request is that of its peer.
@@ -231,7 +232,7 @@ func (rs *requests) start(p PieceIndex, n *neighbour) {
 	passable := rs.passable()
 	if !n.near {
 		passable = rs.farFlowTime == 0 || rs.farFlowTime >= PassTime
-		r.line = n.peer.own().takeLine(rs.now, r)
+		r.line, r.onLine = n.peer.own().takeLine(rs.now, r)
 		rs.far++
 	}
 	rs.all = append(rs.all, r)
@@ -293,7 +294,9 @@ func (rs *requests) handleArrived(e PieceArrived) {
 	if i := rs.find(e.Piece, m); i >= 0 {
 		r = rs.all[i]
 		r.passage.arrive(rs.now)
-		r.moved(rs.now)
+		if r.moved(rs.now); r.line > 0 {
+			r.onLine.arrive(rs.now)
+		}
 	}
 	if m != nil {
 		rs.remove(e.Piece, m)

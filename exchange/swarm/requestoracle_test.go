@@ -221,7 +221,7 @@ func (v *view) lacking(p PieceIndex) bool {
 func (v *view) usable(n *neighbour) bool {
 	limit := max(v.c.cfg.PlacesPerPeer(v.b.requests.near), min(1+int(n.peer.path.window()/MinPieceSize), maxPlaces))
 	if !n.near {
-		limit = MaxLines * MaxQueued
+		limit = MaxLines * MaxQueued // the audit checks each line
 	}
 	if n.peer.slow || v.b.requests.spread && n.near || v.overtakes {
 		limit = 1 // it is slow, or there are enough others
@@ -388,7 +388,7 @@ func (v *view) importing(t rapid.TB, p PieceIndex, n *neighbour) {
 		t.Fatalf("piece %d is imported from %s: has it: %v, usable: %v", p, n.peer.ID, n.have.Has(p), v.usable(n))
 	}
 	for _, o := range v.b.neighbours.all {
-		idle := o.peer.requests == 0 && n.peer.requests == 0
+		idle := o.peer.requests == 0 && n.peer.requests == 0 && !v.c.isWarm(o)
 		alike := o.peer.Zone == n.peer.Zone && o.peer.Seed == n.peer.Seed && idle && v.c.isWarm(o) == v.c.isWarm(n) && o.peer.slowness == n.peer.slowness
 		if alike && o.have.Has(p) && v.usable(o) && cost(o) < cost(n) {
 			t.Fatalf("piece %d is imported from %s at a cost of %v, %s has it at %v", p, n.peer.ID, cost(n), o.peer.ID, cost(o))
