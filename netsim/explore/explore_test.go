@@ -11,7 +11,7 @@ import (
 )
 
 // mayFail is how many of the first hundred fleets may break a promise. Lower it when fewer do.
-const mayFail = 61
+const mayFail = 15
 
 func TestHundredFleetsKeepThePromises(t *testing.T) {
 	if testing.Short() {
