@@ -1,6 +1,9 @@
 package swarm
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // This file makes the requests to the origin for pieces that peers bring too late (see
 // estimate.go). A piece that nobody in our zone has is read under a lease of the zone, so that the
@@ -31,9 +34,15 @@ func (o *originReads) secondRead() (why Reason, p PieceIndex, ok bool) {
 		return 0, 0, false
 	}
 	if o.isSooner(pr.paidByReader()) && o.b.pieces[pr.awaited].fetch == 0 && o.countActive() <= lateFetches {
-		return ReaderWaits, pr.awaited, o.gains()
+		return ReaderWaits, pr.awaited, o.isPassedOver(pr.paidByReader()) || o.gains()
 	}
 	return PeersLate, 0, pr.isPaid() && o.anyLate() && o.gains()
+}
+
+// isPassedOver reports whether so many other pieces have come while a reader waited that even a small
+// share of a full link would have brought its own.
+func (o *originReads) isPassedOver(waited time.Duration) bool {
+	return waited > 2*originMargin*timeFor(o.b.layout.PieceSize, o.inflow(o.speed()))
 }
 
 // overtake reads from the origin what secondRead allows.
