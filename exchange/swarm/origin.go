@@ -79,9 +79,9 @@ func (o *originReads) beginBypass() { o.bypass = true }
 func (o *originReads) endBypass() { o.bypass = false }
 
 // deferBypass is called when a neighbour offers new pieces. It may have begun to read a moment before
-// this node would, and its first piece ends the bypass.
+// this node would, and its first piece ends the bypass. This node waits for that once.
 func (o *originReads) deferBypass() {
-	if o.bypass {
+	if o.bypass && o.notBefore <= o.b.progressAt {
 		o.notBefore = max(o.notBefore, o.now.Add(firstTurnTime))
 	}
 }

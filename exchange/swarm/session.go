@@ -338,6 +338,9 @@ func (b *blob) checkProgress() {
 		b.claims.release(ScopeOrigin) // we need no more of them, but others may
 		return
 	}
+	if b.behind {
+		b.progressed() // it may get nothing because this node wants it so
+	}
 	still := b.now.Sub(b.progressAt)
 	b.neighbours.probe(still)
 	b.discovery.retrySilentPeers(still)
