@@ -33,7 +33,7 @@ func (o *originReads) secondRead() (why Reason, p PieceIndex, ok bool) {
 	if !o.canOvertake() {
 		return 0, 0, false
 	}
-	if o.isSooner(pr.paidByReader()) && o.b.pieces[pr.awaited].fetch == 0 && o.countActive() <= lateFetches {
+	if o.isSooner(pr.paidByReader()) && o.b.pieces[pr.awaited].fetch == 0 && o.countActive() <= maxParallelFetches {
 		return ReaderWaits, pr.awaited, o.isPassedOver(pr.paidByReader()) || o.gains()
 	}
 	return PeersLate, 0, pr.isPaid() && o.anyLate() && o.gains()
