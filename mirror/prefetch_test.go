@@ -161,6 +161,8 @@ func (w *prefetchWorld) finish(layer int, err error) {
 func (w *prefetchWorld) wantBegun(layers ...int) {
 	w.t.Helper()
 	var got []int
+	w.ahead.mu.Lock()
+	defer w.ahead.mu.Unlock()
 	for _, want := range w.ahead.begun {
 		got = append(got, slices.IndexFunc(upTo(0, 300), func(n int) bool { return layerDigest(n) == want.Digest }))
 	}
@@ -172,6 +174,8 @@ func (w *prefetchWorld) wantBegun(layers ...int) {
 func (w *prefetchWorld) wantRunning(n int) {
 	w.t.Helper()
 	synctest.Wait()
+	w.ahead.mu.Lock()
+	defer w.ahead.mu.Unlock()
 	if got := len(w.ahead.running); got != n {
 		w.t.Errorf("%d prefetches are running, want %d", got, n)
 	}
@@ -403,9 +407,11 @@ func TestRememberedManifestsAreBounded(t *testing.T) {
 		for i := range maxImagePulls + 1 {
 			w.get("manifests/v1", "User-Agent", itoa(i))
 		}
+		w.prefetcher.mu.Lock()
 		if pulls := w.prefetcher.pulls; len(pulls) != maxImagePulls || len(pulls[0].layers) != maxLayers {
 			w.t.Errorf("%d manifests with %d layers", len(pulls), len(pulls[0].layers))
 		}
+		w.prefetcher.mu.Unlock()
 		time.Sleep(prefetchIdle)
 		synctest.Wait()
 		if n := len(w.prefetcher.pulls); n != 0 {
