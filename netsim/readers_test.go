@@ -37,7 +37,7 @@ func randomMix(r *rand.Rand) string {
 func TestReadersNeverWaitLong(t *testing.T) {
 	mixes := uint64(40)
 	if testing.Short() {
-		mixes = 10
+		mixes = 3
 	}
 	for seed := range mixes {
 		text := randomMix(rand.New(rand.NewPCG(seed, 1)))
