@@ -117,7 +117,7 @@ type zonePath struct {
 	path
 }
 
-// pathMemory is how long the path from a zone is kept at least without being used.
+// pathMemory is the time after which an unused path from a zone may be forgotten.
 const pathMemory = time.Hour
 
 // of returns the path from the zone of a member. Before it makes a new one, it forgets old ones.
