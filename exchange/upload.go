@@ -129,7 +129,11 @@ func (x *Exchange) sendPiece(r *dataport.Request, piece *localPiece) error {
 			return err
 		}
 	}
-	return r.Send(answer, x.counters.out.peer(x.peers.SameZone(r.Peer)))
+	near := x.peers.SameZone(r.Peer)
+	if !near {
+		r.FromAfar()
+	}
+	return r.Send(answer, x.counters.out.peer(near))
 }
 
 // localPiece is a checked piece on this node's disk, or one of which the first blocks are there.

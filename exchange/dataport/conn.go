@@ -27,6 +27,7 @@ type conn struct {
 	start sync.Once
 	tls   *tls.Conn              // nil in plaintext
 	call  atomic.Pointer[callID] // nil unless it is a call
+	far   sync.Once              // see Request.FromAfar
 	close sync.Once
 
 	limits   *connLimits

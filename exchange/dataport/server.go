@@ -41,6 +41,9 @@ type Request struct {
 // Encrypted reports whether the answer goes over TLS.
 func (r *Request) Encrypted() bool { return r.conn.tls != nil }
 
+// FromAfar tunes the connection for an asker in another zone.
+func (r *Request) FromAfar() { r.conn.far.Do(func() { preferBBR(r.conn.socket.Conn) }) }
+
 // Context ends when the asker hangs up.
 func (r *Request) Context() context.Context { return r.http.Context() }
 

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package dataport
+
+import "net"
+
+// preferBBR does nothing.
+func preferBBR(net.Conn) {}
