@@ -41,7 +41,8 @@ const (
 	maxQueued   = 2 << 20 // bytes of frames that wait for a slow peer
 	openTimeout = 5 * time.Second
 	cardTimeout = 5 * time.Second
-	answerTime  = time.Second // see Config.Unanswered
+	answerTime  = time.Second           // see Config.Unanswered
+	farRTT      = 12 * time.Millisecond // see outStream.gather
 )
 
 var (
@@ -306,6 +307,17 @@ func (o *outStream) writeQueue(ctx context.Context, st network.Stream, ended <-c
 		if err != nil {
 			return err
 		}
+		if len(frames) > 0 {
+			o.gather()
+		}
+	}
+}
+
+// gather lets messages to a far peer collect for a moment after a write. A quiet TCP connection
+// sends only ten packets in a round trip, however small they are.
+func (o *outStream) gather() {
+	if m, _ := o.peers.Lookup(o.id); m.RTT >= farRTT {
+		time.Sleep(min(m.RTT/12, farRTT))
 	}
 }
 
