@@ -63,11 +63,14 @@ func (a *auditor) members() {
 	for i, m := range c.members.all {
 		a.rule(c.member(m.ID) == m, "member %s is not found by its id", m.ID)
 		a.rule(i == 0 || c.members.all[i-1].ID < m.ID, "members out of order at %s", m.ID)
-		asked, followed, leases, bonds := 0, 0, 0, 0
+		asked, followed, holding, leases, bonds := 0, 0, 0, 0, 0
 		for _, b := range c.order {
 			for _, f := range b.requests.all {
 				if f.to == m {
 					asked++
+				}
+				if f.to == m && f.holdsLine {
+					holding++
 				}
 				if f.to == m && f.follows {
 					followed++
@@ -88,9 +91,10 @@ func (a *auditor) members() {
 		a.rule(len(m.followed) == followed && followed <= maxFollowed, "%s has %d requests for arriving pieces, in fact %d", m.ID, len(m.followed), followed)
 		onLines := 0
 		for _, l := range m.lines {
-			onLines += l.requests
+			onLines, holding = onLines+l.requests, holding-l.follows
 			a.rule(l.requests >= l.follows && l.follows >= 0 && l.requests <= MaxQueued, "a line to %s is %+v", m.ID, l)
 		}
+		a.rule(holding == 0, "%d more requests hold a line to %s than the lines count", holding, m.ID)
 		a.rule(onLines <= asked && asked-onLines <= maxPlaces, "%d requests at %s, %d of them on lines", asked, m.ID, onLines)
 		a.rule(int(m.leases) == leases, "%s has %d leases by its counter, in fact %d", m.ID, m.leases, leases)
 		a.rule(m == c.me || leases <= maxLeases, "%d leases of %s", leases, m.ID)

@@ -122,7 +122,7 @@ func (b *blob) receive(from *member, msg Message) {
 	case Insist:
 		b.asks.handle(ask{from: from, AskSeed: AskSeed(msg), insists: true})
 	case Probe:
-		if b.state.wanted() && from.in(b) != nil && from.Zone == b.cfg.Zone {
+		if b.state.wanted() && from.in(b) != nil && from.sharesLine {
 			b.origin.speed().evidence.adopt(b.now, msg)
 		}
 	case Claim:
@@ -161,6 +161,7 @@ func (b *blob) work() {
 		if b.state.fetches() {
 			b.origin.stopNeedless()
 			b.requests.fill()
+			b.imports.moveSlow()
 			b.imports.claimPieces()
 			b.requests.failUnanswered()
 			b.requests.askSecondPeer(false)

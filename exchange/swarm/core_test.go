@@ -223,3 +223,16 @@ func TestManyPeersTakeBoundedMemory(t *testing.T) {
 		t.Errorf("%d uploads", n)
 	}
 }
+
+// No member has a blob, and the search for unknown nodes goes on.
+func TestOnlyLargeBlobsWaitForTheSearch(t *testing.T) {
+	for _, small := range []bool{true, false} {
+		s := newScript(t, "p")
+		s.step(Wanted{Digest: s.d, Size: -1, Small: small, Origin: OriginRef{Registry: "r", Repository: "x"}})
+		s.step(Received{From: "p", Msg: Members{Digest: s.d}})
+		s.step(Received{From: "p", Msg: Bye{Digest: s.d}})
+		if ds := &s.c.blobs[s.d].discovery; !ds.searching || ds.mayReadOrigin() != small {
+			t.Errorf("small: %t, searching: %t, may read the origin: %t", small, ds.searching, ds.mayReadOrigin())
+		}
+	}
+}

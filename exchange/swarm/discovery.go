@@ -230,7 +230,9 @@ func (ds *discovery) done() bool {
 	if ds.now.Sub(ds.b.wantedAt) >= ds.cfg.Discover {
 		return true
 	}
-	return !ds.searching && len(ds.queries) == 0 &&
+	// All members of a small mesh were greeted. A small blob is not worth waiting for unknown ones.
+	allAsked := ds.b.small && len(ds.members.all) <= ds.cfg.AskAll && ds.b.origin.works()
+	return (!ds.searching || allAsked) && len(ds.queries) == 0 &&
 		!slices.ContainsFunc(ds.b.neighbours.all, func(n *neighbour) bool { return !n.replied })
 }
 

@@ -67,13 +67,15 @@
 //	message.go, config.go  what nodes say to each other; settings and constants
 //	piecetable.go          which pieces we and our neighbours have
 //	import.go, zone.go     bringing pieces into our zone from other zones
+//	source.go              the zone from which a piece is imported
 //	lines.go               the connections to a peer of another zone
 //	distance.go            how far an origin is from each zone
 //	rendezvous.go          the members of a swarm that an arbiter names to others
 //	speed.go               measuring how fast bytes come, and how long a transfer will still take
 //	estimate.go            the rule for all that is slow: if another source would be sooner, ask it too
 //	price.go               when the origin may be asked for what peers are to bring
-//	evidence.go            whether the origin would add anything to that
+//	forecast.go            whether other zones will be late, before they are
+//	evidence.go, probe.go  whether the origin would add anything to what peers bring
 //	overtake.go            the gate for such second reads, and their requests
 //	originspeed.go         how fast the origin would send to this node
 //	silent.go              peers that send nothing
@@ -152,8 +154,8 @@
 // the origin in place of peers. The last has a price. Nodes tell each other how fast the origin
 // sends to them, and a node waits until its readers are later than they would be without the mesh.
 // With Config.WaitForPeers it waits even then, and so it does unless a probe shows that the origin
-// would add to what peers bring. The nodes of a crowd begin one by one, and each
-// counts on its share only.
+// would add to what peers bring. The nodes of a crowd begin one by one, and each counts on its
+// share only. A host that waits for other zones begins as soon as they are sure to be late.
 //
 // Within a zone. A node chooses its least busy neighbour and requests the rarest piece that this
 // neighbour has, ties at random. Pieces for which a local reader waits go first. All links are
@@ -177,7 +179,8 @@
 // bottleneck, so a piece leaves a zone only once if possible. Each piece has an order of zones:
 // the first takes it from where it is, and the others from zones that got it, but never from the
 // zone that has most pieces, where all would wait. That detour is not worth its round trips for the
-// last pieces, or by a zone that sends slowly (type imports).
+// last pieces, or by a zone that sends slowly (source.go). A node that cannot keep up with its own
+// zone imports nothing.
 //
 // Neighbours. In a small mesh (Config.AskAll) a node that wants a blob greets all others. In a
 // larger one it chooses half of its neighbours at random from the members that arbiters name; the

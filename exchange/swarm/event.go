@@ -73,6 +73,8 @@ type (
 		RTT   time.Duration // measured minimum; 0 while unknown
 		// Unreachable: other members cannot connect to it, as behind NAT. Two such nodes need a third.
 		Unreachable bool
+		// Detour: that third node is in neither's zone, so pieces from the member cross two lines.
+		Detour bool
 	}
 	// MemberLost reports that the connection to a peer broke or that it left.
 	MemberLost struct{ ID PeerID }
@@ -91,6 +93,8 @@ type (
 		Origin  OriginRef
 		Class   Class
 		NoSeeds bool
+		// Small says that the blob has only some kB, as a manifest does, even if Size is unknown.
+		Small bool
 		// Sparse means that only the pieces that local readers need are fetched. It requires Size.
 		// If Wanted comes again without Sparse, the session fetches the whole blob.
 		Sparse bool

@@ -36,6 +36,7 @@ func (ns *neighbourhood) handleHave(from *member, h Have, arriving bool) {
 		case n.have.Has(i):
 			if !arriving {
 				n.noteWhole(i)
+				b.requests.openLine(i, from)
 			}
 		case !arriving || b.passing.mayFollow(n, i):
 			if arriving {

@@ -23,8 +23,7 @@ type imports struct {
 func (im *imports) resize() { im.sources, im.waiting = nil, 0 }
 
 // claimPieces claims pieces that another zone has and no neighbour in our zone has, and requests
-// those that are granted. It begins with pieces for which a local reader waits, goes on with those
-// that come over fast connections, and ends with all others.
+// those that are granted. It begins with pieces for which a local reader waits.
 //
 // The pipes between zones may be the bottleneck. So a piece leaves a zone only once if possible
 // (mayLeave). And the window of the path from each zone allows no more imports at a time than keep
@@ -67,21 +66,7 @@ func (im *imports) claimPieces() {
 		}
 	}
 	words := len(b.have.words)
-	first := im.firstWord()
-	for _, n := range b.neighbours.all {
-		if n.near || n.count == 0 || !im.isWarm(n) || !im.mayAsk(n) {
-			continue
-		}
-		s := im.source(n.peer)
-		if n.peer.Seed && im.sparesSeeds(s) || !s.room() {
-			continue
-		}
-		eachFrom(first, words, func(k int) bool {
-			return eachPiece(k, n.have.words[k]&b.lacking(inOtherZones, k), func(p PieceIndex) bool {
-				return !b.claims.ofPiece(p).open(im.now) || !im.mayLeave(p, s) || !take(p, s)
-			})
-		})
-	}
+	first := int(b.firstAwaited()) / 64 // in order, as clients read
 	eachFrom(first, words, func(k int) bool {
 		return eachPiece(k, b.lacking(inOtherZones, k), func(p PieceIndex) bool {
 			take(p, im.sourceFor(p))
@@ -96,14 +81,6 @@ func (im *imports) claimPieces() {
 
 // MaxImports is how many pieces of one blob a node brings into its zone at a time.
 const MaxImports = 256
-
-// firstWord returns the word of the bitmaps at which the search for pieces to import begins. A node
-// that imports alone goes in order, as clients read. Several would all claim the same pieces, so
-// they begin at random places.
-func (im *imports) firstWord() int {
-	words := len(im.b.have.words)
-	return (int(im.b.firstAwaited())/64 + im.rng.IntN(min(words, im.importers()))) % words
-}
 
 // handleOffer claims pieces that a neighbour in another zone has just got.
 func (im *imports) handleOffer(n *neighbour, list []Units) {
@@ -226,40 +203,6 @@ func (im *imports) sourceFor(p PieceIndex) *source {
 	return best
 }
 
-// mayLeave reports whether a piece may now leave another zone for ours. If several zones have it, it
-// is not taken from one that lags, nor from the zone that has most pieces if another matches that:
-// otherwise all zones would wait for the same uplink. If only one zone has it, rendezvous hashing
-// chooses which of the other zones takes it first, and the rest get it from there. But nobody waits
-// for a zone that is a poor source, has made no progress for zoneStall or is far behind ours, or if
-// the detour takes longer than all that is missing.
-func (im *imports) mayLeave(p PieceIndex, from *source) bool {
-	alone := true
-	for _, s := range im.sources {
-		if s == from || !s.have.Has(p) {
-			continue
-		}
-		if alone = false; from.lags(s) || from == im.fullest && s.matches(from) {
-			return false
-		}
-	}
-	if !alone || im.missing <= from.path.bytesIn(relayTrips*from.path.rtt) || from.path.rate() == 0 {
-		return true
-	}
-	key := im.b.key ^ unitKey(ScopeZone, uint32(p))
-	mine, here := mix(key^hash64(im.cfg.Zone)), im.b.have.Len()-im.b.missing
-	return !slices.ContainsFunc(im.sources, func(s *source) bool {
-		keepsUp := im.now.Sub(s.progressAt) < zoneStall && 8*(s.count+maxLag) > 7*here
-		return s != from && s.wants && keepsUp && s.matches(from) && mix(key^s.key) > mine
-	})
-}
-
-// relayTrips is how many round trips later a piece comes by way of a third zone.
-const relayTrips = 12
-
-// maxLag is how many pieces a zone may have less than ours and never count as far behind (see
-// mayLeave).
-const maxLag = 16
-
 // allowed reports whether this node is to import pieces: an arbiter named it as importer, or it is
 // itself an arbiter for the origin, or nothing has come for importIdle. In the last case it
 // also asks the arbiters to make it an importer.
@@ -315,16 +258,6 @@ func (im *imports) leaveOtherZones() {
 			im.send(n.peer.ID, Bye{Digest: b.digest, Full: true})
 		}
 	}
-}
-
-// isWarm reports whether a connection to a neighbour in another zone is fast now.
-func (e *env) isWarm(n *neighbour) bool {
-	for i := range n.peer.lines {
-		if n.peer.lines[i].warm(e.now) {
-			return true
-		}
-	}
-	return false
 }
 
 // eachFrom calls f for the numbers below n, beginning with from and wrapping around, until f

@@ -74,13 +74,13 @@ func (d *dealings) takeLine(now Time, r request) (int, passage) {
 	}
 	i, _ := d.lines.choose(now, r.passage.bytes)
 	l := &d.lines[i]
-	if l.requests++; r.follows {
+	if l.requests++; r.holdsLine {
 		l.follows++
 	}
 	if !l.warm(now) {
 		l.path.forgetRate()
 	}
-	l.path.noteRTT(r.passage.path.rtt)
+	l.path.noteRTT(now, r.passage.path.rtt)
 	return i + 1, l.path.begin(now, r.passage.bytes)
 }
 
@@ -88,8 +88,17 @@ func (d *dealings) takeLine(now Time, r request) (int, passage) {
 func (d *dealings) freeLine(r request) {
 	l := &d.lines[r.line-1]
 	r.onLine.end()
-	if l.requests--; r.follows {
+	if l.requests--; r.holdsLine {
 		l.follows--
+	}
+}
+
+// openLine is called when a peer has all of a piece that was arriving there. If we have requested
+// it, its line takes further requests.
+func (rs *requests) openLine(p PieceIndex, at *member) {
+	if i := rs.find(p, at); i >= 0 && rs.all[i].holdsLine {
+		rs.all[i].holdsLine = false
+		at.lines[rs.all[i].line-1].follows--
 	}
 }
 

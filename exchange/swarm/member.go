@@ -20,7 +20,8 @@ type members struct {
 // member is a node of the mesh and what we have learnt about it.
 type member struct {
 	Member
-	key uint64 // hash of the id, for rendezvous hashing
+	key        uint64 // hash of the id, for rendezvous hashing
+	sharesLine bool   // it is in our zone, even if it counts as in detourZone
 	*dealings
 }
 
@@ -67,17 +68,25 @@ func (m *member) own() *dealings {
 
 func compareMember(m *member, id PeerID) int { return strings.Compare(string(m.ID), string(id)) }
 
+// detourZone stands for the zone of all members whose pieces take a detour, even if they are in our
+// zone. They are asked last: see source.lags.
+const detourZone = "(detour)"
+
 // update adds or updates a member. When roles change, so may the arbiters: the new ones are told
 // about our leases.
 func (ms *members) update(ev Member) {
+	sharesLine := ev.Zone == ms.cfg.Zone
+	if ev.Detour {
+		ev.Zone = detourZone
+	}
 	i, ok := slices.BinarySearchFunc(ms.all, ev.ID, compareMember)
 	if !ok {
 		ms.all = slices.Insert(ms.all, i, newMember(ev))
 		ms.restoreRecord(ms.all[i])
-		ms.byID[ev.ID] = ms.all[i]
+		ms.byID[ev.ID], ms.all[i].sharesLine = ms.all[i], sharesLine
 	} else {
 		old := ms.all[i].Member
-		ms.all[i].Member = ev
+		ms.all[i].Member, ms.all[i].sharesLine = ev, sharesLine
 		if old.Zone == ev.Zone && old.Seed == ev.Seed && old.Relay == ev.Relay && old.Unreachable == ev.Unreachable {
 			return
 		}

@@ -25,6 +25,7 @@ type neighbour struct {
 	next *neighbour // the same peer as neighbour for another blob
 	near bool       // it is in our zone
 
+	metAt     Time // when it became a neighbour
 	greetedAt Time // when we sent Hello; 0: not yet
 	replied   bool
 	probedAt  Time // when we asked for a sign of life; 0: not asked
@@ -150,7 +151,7 @@ func (ns *neighbourhood) add(id PeerID, why introduction) *neighbour {
 		return nil
 	}
 	i, _ := slices.BinarySearchFunc(ns.all, id, compareNeighbour)
-	n := &neighbour{peer: m, b: b, next: m.neighbourhoods, near: m.Zone == ns.cfg.Zone}
+	n := &neighbour{peer: m, b: b, next: m.neighbourhoods, near: m.Zone == ns.cfg.Zone, metAt: ns.now}
 	m.own().neighbourhoods = n
 	if !n.near {
 		if b.origin.zoneCutOff() { // the zone is reachable again: ask it before the origin, which is the last resort

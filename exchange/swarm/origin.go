@@ -435,7 +435,7 @@ func (o *originReads) handleSize(e OriginSized) {
 	}
 	f.unanswered = false
 	f.speed.start(o.now)
-	o.speed().path.noteRTT(o.now.Sub(f.sentAt))
+	o.speed().path.noteRTT(o.now, o.now.Sub(f.sentAt))
 	o.speed().own.start(o.now)
 	if b.size >= 0 && b.size != e.Size {
 		o.handleWrongSize()

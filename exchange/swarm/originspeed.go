@@ -12,22 +12,24 @@ type originSpeeds struct{ all []*originSpeed }
 
 // originSpeed is what one origin gives, in bytes a second, and what our readers have got instead.
 type originSpeed struct {
-	registry      string
-	own           speed          // what this node reads
-	readers       []originReader // the other nodes that read from it now
-	mine          float64        // what this node got when it last read; 0 while unknown
-	near, far     float64        // what a node of our zone, and of another, usually gets; 0 while unknown
-	most          float64        // the most that the nodes of our zone got together
-	told          float64        // the rate that the neighbours were told last
-	toldAt        Time
-	pieceTime     time.Duration // between the last two pieces of a fetch; 0 while unknown
-	path          path
-	connections   connections
-	distances     distances
-	evidence      evidence
-	outpacedUntil Time // see originReads.outpaced
-	debt          debt
-	images        []*imageDebt
+	registry    string
+	own         speed          // what this node reads
+	readers     []originReader // the other nodes that read from it now
+	mine        float64        // what this node got when it last read; 0 while unknown
+	near, far   float64        // what a node of our zone, and of another, usually gets; 0 while unknown
+	most        float64        // the most that the nodes of our zone got together
+	told        float64        // the rate that the neighbours were told last
+	toldAt      Time
+	pieceTime   time.Duration // between the last two pieces of a fetch; 0 while unknown
+	path        path
+	connections connections
+	distances   distances
+	evidence    evidence
+	probes      probes
+	fastest     originReader // of the other nodes of our zone that have read lately
+	outpaced    outpacing
+	debt        debt
+	images      []*imageDebt
 }
 
 // originReader is another node that reads from an origin.
@@ -76,7 +78,7 @@ func (s *originSpeed) known() bool { return s.near+s.far+s.told > 0 }
 // share returns how fast the origin sends to this node, or would probably send if it read too.
 func (s *originSpeed) share(now Time) float64 {
 	others := cmp.Or(s.near, s.far, s.told, assumedSpeed)
-	if total, n := s.total(now); n > 0 { // their line may be full: two readers would have to share it
+	if total, n := s.total(now, true); n > 0 { // their line may be full: two readers would have to share it
 		others = min(others, max(s.most, total)/float64(max(n, 2)))
 	}
 	switch lasted := s.own.lasted(now); {
@@ -95,10 +97,10 @@ func (s *originSpeed) reading(now Time) bool {
 	return s.own.running || s.own.updated > 0 && now.Sub(s.own.updated) < pause
 }
 
-// total returns what the n other nodes of our zone that read now get together.
-func (s *originSpeed) total(now Time) (total float64, n int) {
+// total returns what the n other nodes that read now get together: those of our zone, or of all others.
+func (s *originSpeed) total(now Time, near bool) (total float64, n int) {
 	for _, r := range s.readers {
-		if r.near && now.Sub(r.at) <= rateMemory {
+		if r.near == near && now.Sub(r.at) <= rateMemory {
 			total, n = total+r.rate, n+1
 		}
 	}
@@ -115,9 +117,13 @@ func (s *originSpeed) learn(now Time, id PeerID, near bool, rate float64) {
 	if rate <= 0 {
 		return
 	}
-	s.readers = append(s.readers, originReader{id, near, rate, since, now})
+	r := originReader{id, near, rate, since, now}
+	s.readers = append(s.readers, r)
+	if near && (rate > s.fastest.rate || now.Sub(s.fastest.at) > mineMemory) {
+		s.fastest = r
+	}
 	s.note(near, rate, now.Sub(since))
-	total, _ := s.total(now)
+	total, _ := s.total(now, true)
 	if s.own.running {
 		total += s.own.at(now)
 	}
@@ -132,6 +138,15 @@ func (s *originSpeed) note(near bool, rate float64, lasted time.Duration) {
 	case !near && (full || rate > s.far):
 		s.far = rate
 	}
+}
+
+// noteProbe notes that the origin has sent a probe at a rate. If that was still growing, TCP would
+// have doubled it in the next round trip.
+func (s *originSpeed) noteProbe(rate float64, growing bool) {
+	if growing {
+		rate *= 2
+	}
+	s.near = max(s.near, rate)
 }
 
 // speed returns what is known about the speed of the blob's origin.
@@ -156,7 +171,7 @@ func (o *originReads) handleSpeed(from *member, msg OriginSpeed) {
 	} else {
 		o.speed().learn(o.now, from.ID, near, rate)
 	}
-	if rate == 0 && !near {
+	if rate == 0 {
 		for _, b := range o.scheduled {
 			b.claims.retryStripesOf(from.ID) // it may have given them back
 		}

@@ -42,7 +42,7 @@ func (o *originReads) secondRead() (why Reason, p PieceIndex, ok bool) {
 // isPassedOver reports whether so many other pieces have come while a reader waited that even a small
 // share of a full link would have brought its own.
 func (o *originReads) isPassedOver(waited time.Duration) bool {
-	return waited > 2*originMargin*timeFor(o.b.layout.PieceSize, o.inflow(o.speed()))
+	return waited > 2*originMargin*timeFor(o.b.layout.PieceSize, o.speed().debt.inflow.at(o.now))
 }
 
 // overtake reads from the origin what secondRead allows.

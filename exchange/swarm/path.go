@@ -14,6 +14,7 @@ import (
 // path is what this node has measured of a path.
 type path struct {
 	rtt         time.Duration // 0 while unknown
+	rttAt       Time          // when it was measured
 	best, older float64       // the highest rates of this round and of the last, in bytes a second
 	roundAt     Time          // when this round began
 	took        time.Duration // EWMA of the time from a request to its last byte
@@ -43,6 +44,8 @@ const (
 	// warmTime is the pause after which TCP starts slowly again, and coldTrips how many round trips
 	// more a piece takes then.
 	warmTime, coldTrips = time.Second, 5
+	// dialTrips is how many round trips it takes to connect, with TLS.
+	dialTrips = 2
 )
 
 // rate returns the best recent rate in bytes a second; 0 while unknown.
@@ -59,10 +62,10 @@ func (p *path) warm(now Time) bool { return p.usedAt != 0 && now.Sub(p.usedAt) <
 
 func (p *path) forgetRate() { p.best, p.older = 0, 0 }
 
-// noteRTT notes a round trip; 0 is none.
-func (p *path) noteRTT(rtt time.Duration) {
-	if rtt > 0 && (p.rtt == 0 || rtt < p.rtt) {
-		p.rtt = rtt
+// noteRTT notes a round trip; 0 is none. The least one counts for distanceMemory: routes change.
+func (p *path) noteRTT(now Time, rtt time.Duration) {
+	if rtt > 0 && (p.rtt == 0 || rtt <= p.rtt || now.Sub(p.rttAt) > distanceMemory) {
+		p.rtt, p.rttAt = rtt, now
 	}
 }
 
@@ -75,6 +78,9 @@ func (p *path) begin(now Time, n int64) passage {
 // end notes that the bytes are no longer under way, whether they have arrived or not.
 func (t passage) end() { t.path.underWay -= t.bytes }
 
+// abandon notes how long a transfer would have taken that is given up.
+func (t passage) abandon(took time.Duration) { t.path.took = max(t.path.took, took) }
+
 // arrive measures the path: all that it has delivered during the passage, over that time.
 func (t passage) arrive(now Time) {
 	p, took := t.path, now.Sub(t.at)
@@ -84,7 +90,7 @@ func (t passage) arrive(now Time) {
 	}
 	p.took = average(p.took, took)
 	if t.cold {
-		took -= coldTrips * p.rtt
+		took -= (coldTrips + dialTrips) * p.rtt
 	}
 	if t.full && t.at >= p.roundAt && now.Sub(p.roundAt) >= roundTime {
 		p.older, p.best, p.roundAt = p.best, 0, now
@@ -127,7 +133,7 @@ func (zs *zonePaths) of(now Time, m *member) *path {
 		zs.all = slices.DeleteFunc(zs.all, func(z *zonePath) bool { return z.underWay == 0 && now.Sub(max(z.usedAt, z.roundAt)) > pathMemory })
 		i, zs.all = len(zs.all), append(zs.all, &zonePath{m.Zone, path{roundAt: now}})
 	}
-	zs.all[i].noteRTT(m.RTT)
+	zs.all[i].noteRTT(now, m.RTT)
 	return &zs.all[i].path
 }
 
@@ -137,6 +143,6 @@ func (e *env) pathFrom(m *member) *path {
 		return e.zones.of(e.now, m)
 	}
 	p := &m.own().path
-	p.noteRTT(m.RTT)
+	p.noteRTT(e.now, m.RTT)
 	return p
 }

@@ -62,3 +62,14 @@ func TestPathKeepsItsRateAcrossSmallPulls(t *testing.T) {
 		t.Errorf("%.0f MB/s, before %.0f", p.rate()/1e6, want/1e6)
 	}
 }
+
+func TestPathLearnsThatItsRouteIsLonger(t *testing.T) {
+	var p path
+	p.noteRTT(0, 10*time.Millisecond)
+	if p.noteRTT(Time(time.Minute), 90*time.Millisecond); p.rtt != 10*time.Millisecond {
+		t.Errorf("one slow answer makes the round trip %v", p.rtt)
+	}
+	if p.noteRTT(Time(time.Hour), 80*time.Millisecond); p.rtt != 80*time.Millisecond {
+		t.Errorf("the round trip is %v an hour later", p.rtt)
+	}
+}

@@ -161,6 +161,14 @@ func (t *pieceTable) lacks(w where) bool {
 	return false
 }
 
+// lackingBytes returns about how many bytes the pieces have that lacks looks for.
+func (t *pieceTable) lackingBytes(w where) (n int64) {
+	for k := range t.have.words {
+		n += int64(bits.OnesCount64(t.lacking(w, k)))
+	}
+	return min(n*t.layout.PieceSize, t.size)
+}
+
 // eachPiece yields the pieces in one word of a set: w is word k, which stands for the pieces from
 // 64k on. It returns false if yield stopped it.
 func eachPiece(k int, w uint64, yield func(PieceIndex) bool) bool {

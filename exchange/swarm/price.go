@@ -25,12 +25,15 @@ type price struct {
 // each image, which must not pay for another that hangs. Readers are late only if both say so.
 type debt struct {
 	owed, got float64       // bytes
+	came      float64       // got, and the bytes of blobs that were fetched ahead of their readers
 	at        Time          // when owed was counted last
 	waited    time.Duration // since the beginning
-	unpriced  time.Duration // the part of it that is not counted yet, because the speed is unknown
+	counted   time.Duration // the part of waited in which this host was not too busy
+	unpriced  time.Duration // the part of counted that is not in owed yet: the speed is unknown
 	// What comes without overtaking: on average, and in the last moment.
 	inflow, burst speed
 	stage         stage
+	forecast      forecast
 }
 
 // stage says what this node has done about a debt.
@@ -91,7 +94,7 @@ func (pr *price) count(n int64, overtaking bool) {
 
 // pay records n bytes of a blob, which may have readers.
 func (d *debt) pay(now Time, n int64, read, overtaking bool) {
-	if read {
+	if d.came += float64(n); read {
 		d.got += float64(n)
 	}
 	if overtaking {
@@ -141,7 +144,7 @@ func (pr *price) update() {
 		}
 	}
 	switch {
-	case !owes || pr.cfg.WaitForPeers || !pr.isBehind() || pr.keepsUp():
+	case !owes || pr.cfg.WaitForPeers || !pr.willBeLate() && (!pr.isBehind() || pr.keepsUp()):
 		pr.lateSince = 0
 	case pr.lateSince == 0:
 		pr.lateSince = pr.now
@@ -165,7 +168,8 @@ func (s *originSpeed) owe(d *debt, now Time, slowdown, rate float64) {
 		return
 	}
 	d.at, d.waited = now, d.waited+passed
-	d.unpriced += time.Duration(float64(min(passed, 2*tickInterval)) / slowdown)
+	passed = time.Duration(float64(min(passed, 2*tickInterval)) / slowdown)
+	d.unpriced, d.counted = d.unpriced+passed, d.counted+passed
 	if s.known() || d.unpriced > unknownTime {
 		d.owed, d.unpriced = max(d.owed+rate*d.unpriced.Seconds(), d.got-rate*slack.Seconds()), 0
 	}
@@ -208,11 +212,8 @@ func (pr *price) exceeds(d *debt, of func(OriginRef) bool) bool {
 
 // keepsUp reports whether bytes come as fast as the origin would send them.
 func (pr *price) keepsUp() bool {
-	s, rate := pr.b.origin.speed(), pr.b.origin.rate()
-	if s.near == 0 {
-		rate *= farCertainty
-	}
-	return max(s.debt.inflow.at(pr.now), s.debt.burst.at(pr.now)) >= rate
+	d := &pr.b.origin.speed().debt
+	return max(d.inflow.at(pr.now), d.burst.at(pr.now)) >= pr.b.origin.rate()
 }
 
 // isPaid reports whether this node may read from the origin what peers bring too late. The nodes of
@@ -223,12 +224,29 @@ func (pr *price) isPaid() bool {
 	if pr.lateSince == 0 {
 		return false
 	}
-	s, rank := pr.b.origin.speed(), pr.b.rankedBefore()
+	s := pr.b.origin.speed()
+	rank, _ := pr.crowd()
 	turn := time.Duration(rank) * turnTime
 	if s.near == 0 {
 		turn = doubling(firstTurnTime, rank)
 	}
 	return s.reading(pr.now) || pr.now.Sub(pr.lateSince) >= turn
+}
+
+// crowd counts the hosts of our zone that have waited for the blob about as long as this one, or
+// longer: those that rank before this one, and all. The order is the same for all blobs.
+func (pr *price) crowd() (before, all int) {
+	b := pr.b
+	for _, n := range b.neighbours.all {
+		early := n.metAt.Sub(b.wantedAt) < firstTurnTime+b.busyTime()
+		if !n.peer.sharesLine || !n.wants || n.peer.Seed || !early || n.count == len(b.pieces) {
+			continue
+		}
+		if all++; n.peer.key > b.me.key {
+			before++
+		}
+	}
+	return before, all + 1
 }
 
 // doubling returns when it is the turn of a rank, if the first wait is d and each is twice the

@@ -104,11 +104,14 @@ func (h *eventFuzzer) fetch() (digest.Digest, uint64) {
 func (h *eventFuzzer) event() swarm.Event {
 	switch h.rng.IntN(21) {
 	case 0, 1:
-		return swarm.Member{ID: h.peer(), Zone: []string{"a", "b", ""}[h.rng.IntN(3)], Seed: h.rng.IntN(2) == 0, Relay: h.rng.IntN(2) == 0, Unreachable: h.rng.IntN(4) == 0}
+		return swarm.Member{
+			ID: h.peer(), Zone: []string{"a", "b", ""}[h.rng.IntN(3)], Seed: h.rng.IntN(2) == 0, Relay: h.rng.IntN(2) == 0,
+			Unreachable: h.rng.IntN(4) == 0, Detour: h.rng.IntN(4) == 0,
+		}
 	case 2:
 		return swarm.MemberLost{ID: h.peer()}
 	case 3:
-		return swarm.Wanted{Digest: h.blob(), Size: h.size(), Origin: fuzzOrigin, Class: swarm.Class(h.rng.IntN(2)), NoSeeds: h.rng.IntN(3) == 0}
+		return swarm.Wanted{Digest: h.blob(), Size: h.size(), Origin: fuzzOrigin, Class: swarm.Class(h.rng.IntN(2)), NoSeeds: h.rng.IntN(3) == 0, Small: h.rng.IntN(3) == 0}
 	case 4:
 		return swarm.Reading{Digest: h.blob(), Reader: h.rng.Uint64N(3), Off: h.rng.Int64N(30<<20) - 9, End: h.size()}
 	case 5:

@@ -29,12 +29,15 @@ func (o *originReads) candidates() []*member {
 // it is outpaced. But it steps in if those that are better placed bring nothing.
 func (o *originReads) group() (group []*member, in bool) {
 	group = o.candidates()
-	if in = slices.Contains(group, o.me); !in || o.stepsIn || !slices.ContainsFunc(group, o.isFar) {
+	if in = slices.Contains(group, o.me); !in || o.stepsIn {
 		return group, in
 	}
-	o.b.measureDistance(o.ref, group)
-	group = o.nearest(group, o.ref)
-	return group, slices.Contains(group, o.me) && !o.measures(o.ref) && !o.outpaced(group)
+	if slices.ContainsFunc(group, o.isFar) {
+		o.b.measureDistance(o.ref, group)
+		group = o.nearest(group, o.ref)
+		in = slices.Contains(group, o.me) && !o.measures(o.ref)
+	}
+	return group, in && !o.outpaced(group)
 }
 
 // compareDistance is called for a neighbour of another zone that wants the blob. If both could read,
@@ -51,25 +54,36 @@ func (o *originReads) compareDistance(m *member) {
 }
 
 const (
-	// thinRate is the rate, in bytes a second, below which a line is thin.
+	// thinRate is the rate, in bytes a second, below which a line or link is thin.
 	thinRate = 15e6
-	// outpaceFactor is how many times as fast as ours another zone has to read to do all the reading.
+	// outpaceFactor is how many times as fast as ours another zone or node has to read to do all the reading.
 	outpaceFactor = 3
 )
 
-// outpaced reports whether our zone seems to be behind a thin line: it gets little from the origin,
-// and another zone of the group much more. What we read would leave by that line too, and hold up the
-// others.
+// outpacing is until when this node leaves an origin to faster readers.
+type outpacing struct {
+	byZones Time
+	byNode  Time // to originSpeed.fastest
+}
+
+// outpaced reports whether this node seems to be behind a thin link, or its zone behind a thin line: it
+// gets little, and another node of the group gets much more from the origin. What this one reads would
+// leave by that link or line too, and hold up the others.
 func (o *originReads) outpaced(group []*member) bool {
 	s := o.speed()
-	if s.own.lasted(o.now) >= firstSpan+2*coldTrips*s.distances.own {
-		others, _ := s.total(o.now)
-		ours := max(others+max(s.own.at(o.now), s.path.rate()), s.debt.inflow.at(o.now))
-		if ours < thinRate && s.far > outpaceFactor*ours {
-			s.outpacedUntil = o.now.Add(distanceMemory)
+	if s.own.lasted(o.now) >= firstSpan+2*coldTrips*max(s.distances.own, s.path.rtt) {
+		others, _ := s.total(o.now, true)
+		own, inflow := max(s.own.at(o.now), s.path.rate()), s.debt.inflow.at(o.now)
+		if ours := max(others+own, inflow); ours < thinRate && s.far > outpaceFactor*ours {
+			s.outpaced.byZones = o.now.Add(distanceMemory)
+		}
+		if ours := max(own, inflow); ours < thinRate && s.fastest.rate > outpaceFactor*ours {
+			s.outpaced.byNode = s.fastest.at.Add(mineMemory)
 		}
 	}
-	return o.now < s.outpacedUntil && slices.ContainsFunc(group, o.isFar)
+	return slices.ContainsFunc(group, func(m *member) bool {
+		return o.now < s.outpaced.byZones && o.isFar(m) || o.now < s.outpaced.byNode && m.ID == s.fastest.id
+	})
 }
 
 // standBack leaves the origin to the others of the group. This node gives back its leases, and stops

@@ -21,12 +21,13 @@ type requests struct {
 // request is a piece requested from a peer.
 type request struct {
 	transfer
-	piece   PieceIndex
-	follows bool // the piece was still arriving at the peer: what holds it up is not the peer's fault
-	to      *member
-	passage passage
-	line    int // see RequestPiece.Line; 0 in our zone
-	onLine  passage
+	piece     PieceIndex
+	follows   bool // the piece was still arriving at the peer: what holds it up is not the peer's fault
+	to        *member
+	passage   passage
+	line      int // see RequestPiece.Line; 0 in our zone
+	onLine    passage
+	holdsLine bool // the piece is still arriving at the peer, so no request may be sent behind it
 }
 
 // showsPeer reports whether the speed of a request is that of its peer.
@@ -232,6 +233,7 @@ func (rs *requests) start(p PieceIndex, n *neighbour) {
 	passable := rs.passable()
 	if !n.near {
 		passable = rs.farFlowTime == 0 || rs.farFlowTime >= PassTime
+		r.holdsLine = follows
 		r.line, r.onLine = n.peer.own().takeLine(rs.now, r)
 		rs.far++
 	}
@@ -266,7 +268,7 @@ func (rs *requests) handleStarted(e PieceStarted) {
 	}
 	if !rs.all[i].flows() {
 		rs.all[i].speed.start(rs.now)
-		rs.all[i].passage.path.noteRTT(rs.now.Sub(rs.all[i].sentAt))
+		rs.all[i].passage.path.noteRTT(rs.now, rs.now.Sub(rs.all[i].sentAt))
 		if rs.all[i].line == 0 {
 			rs.receiving++
 		}

@@ -13,7 +13,7 @@ type session struct {
 	forPeers  bool   // a peer sent an AskSeed: the session does not end for lack of local readers
 	readsOnly bool   // nobody in our zone wants the blob, so this seed takes nothing from other zones
 	requester PeerID // the peer whose AskSeed began the session, if one did
-	small     bool   // that peer says that the blob has at most smallPiece bytes
+	small     bool   // that peer, or Wanted, says that the blob has at most smallPiece bytes
 
 	behind bool // no client waits for it yet, but one does for another blob of its image
 
@@ -103,7 +103,7 @@ func (b *blob) handleWanted(e Wanted) {
 	}
 	if !b.state.wanted() {
 		sparse := e.Sparse && max(e.Size, b.size) >= 0
-		b.startSession(session{class: e.Class, noSeeds: e.NoSeeds}, e.Origin, sparse, e.Size)
+		b.startSession(session{class: e.Class, noSeeds: e.NoSeeds, small: e.Small}, e.Origin, sparse, e.Size)
 		return
 	}
 	b.session.join(e)

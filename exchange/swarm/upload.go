@@ -205,10 +205,11 @@ func (u *uploads) fitsPath(q upload) bool {
 	return p.underWay+q.bytes <= p.window()
 }
 
-// running returns how many uploads under way count against a waiting request.
+// running returns how many uploads under way count against a waiting request. Those to other zones
+// do not hold up our own: they may be slow because of a line.
 func (u *uploads) running(q upload) (n int) {
 	for _, a := range u.active {
-		if a.counts(q) {
+		if a.counts(q) && (q.far || !a.far) {
 			n++
 		}
 	}

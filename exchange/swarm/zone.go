@@ -97,6 +97,8 @@ func (s *source) add(n *neighbour) {
 func (im *imports) countActive() {
 	all, piece := im.survey(), im.b.layout.PieceSize
 	im.missing = all.missing
+	inflow := im.b.origin.speed().debt.burst.at(im.now)
+	backlog := inflow > SlowRate && float64(all.inZone) > max(inflow*backlogTime.Seconds(), float64(im.cfg.StripeBytes))
 	for _, s := range im.sources {
 		s.active = 0
 		for _, r := range im.b.requests.all {
@@ -112,12 +114,20 @@ func (im *imports) countActive() {
 		if s.limit = s.active + int((window-used)/piece); !im.b.behind {
 			s.limit = max(s.limit, share-im.waiting)
 		}
+		if backlog {
+			s.limit = 0
+		}
 	}
 }
+
+// backlogTime is how far a node may be behind its zone and still import. If its link is slower than
+// that, the others would wait for what it brings in.
+const backlogTime = time.Second
 
 // importSurvey is what all blobs together need from other zones, as one of them sees it.
 type importSurvey struct {
 	missing, claimed int64 // bytes; the claimed ones are not requested yet
+	inZone           int64 // missing bytes that neighbours in our zone have
 	blobs            int   // that share the windows, this one included
 	imageBusy        bool  // another blob of its image imports
 	ourTurn          bool  // none of those has waited longer for room
@@ -130,6 +140,7 @@ func (im *imports) survey() importSurvey {
 			continue
 		}
 		all.missing += int64(b.missing) * b.layout.PieceSize
+		all.inZone += b.lackingBytes(inZone)
 		all.claimed += int64(b.imports.waiting) * b.layout.PieceSize
 		busy, starvedAt := b.requests.far+b.imports.waiting > 0, b.imports.starvedAt
 		if b == im.b || b.behind || !busy && starvedAt == 0 {
@@ -147,6 +158,9 @@ func (im *imports) survey() importSurvey {
 // zone share the first window, and the two pieces that keep a thin line full between requests.
 func (im *imports) window(p *path) int64 {
 	importers := int64(im.importers())
+	if p.rate() == 0 && importers == 1 {
+		return coldQueued * int64(im.cfg.Imports) * MinPieceSize // no line idles after its first piece
+	}
 	if p.rate() == 0 {
 		return int64(im.cfg.Imports) * MinPieceSize / importers
 	}
@@ -160,11 +174,25 @@ func (e *env) lag() time.Duration { return min(max(e.nearAnswerTime, e.host.Work
 func (im *imports) importers() int {
 	count := 1
 	for _, n := range im.b.neighbours.all {
-		if n.near && n.wants && n.count < len(im.b.pieces) {
+		if n.peer.sharesLine && n.wants && n.count < len(im.b.pieces) {
 			count++
 		}
 	}
 	return count
+}
+
+// distance returns the round trip to the nearest zone that has pieces or, without one, to the
+// farthest neighbour.
+func (im *imports) distance() (rtt time.Duration) {
+	for _, n := range im.b.neighbours.all {
+		rtt = max(rtt, n.peer.RTT)
+	}
+	for _, s := range im.sources {
+		if s.withSeeds > 0 {
+			rtt = min(rtt, s.path.rtt)
+		}
+	}
+	return rtt
 }
 
 // sparesSeeds reports whether we leave the seeds of another zone to the nodes of that zone, and
@@ -178,17 +206,6 @@ func (s *source) room() bool { return s.active < s.limit }
 
 // room reports whether one more import may begin from any zone.
 func (im *imports) room() bool { return slices.ContainsFunc(im.sources, (*source).room) }
-
-// lags reports whether pieces from this zone take more than twice as long as those from another.
-func (s *source) lags(other *source) bool {
-	return other.path.took > 0 && s.path.took > 2*other.path.took
-}
-
-// matches reports whether this zone may be about as good a source as another: it has not been tried,
-// or its pieces do not lag and come at half the rate at least.
-func (s *source) matches(other *source) bool {
-	return s.path.took == 0 || s.path.took <= 2*other.path.took && 2*s.path.rate() >= other.path.rate()
-}
 
 // load returns how full the blob's part of the window would be with one more import: 1 is full.
 func (s *source) load() float64 { return float64(s.active+1) / float64(max(s.limit, 1)) }

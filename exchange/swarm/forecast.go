@@ -1,0 +1,122 @@
+package swarm
+
+import (
+	"cmp"
+	"math"
+	"time"
+)
+
+// A debt (price.go) needs to know how fast the origin sends, and shows only what has gone wrong
+// already. That is too late if the blob comes over a thin line while the origin is near and fast.
+// So a host that waits for other zones also looks ahead. It works out how fast the origin would
+// have to send for the pull to end late, and probes whether it does.
+
+// forecast is what a host expects of a pull from other zones. It ends with the registry's debt.
+type forecast struct {
+	doubtAt Time    // since when the pull may end late; 0: it will not
+	rate    float64 // it will, since the origin sends us this much a second; 0: that is not proven
+}
+
+const (
+	// startTrips is how many round trips a connection to the origin needs to reach its full speed,
+	// and importTrips how many the first import does.
+	startTrips, importTrips = 12, 16
+	// clearGain is how many times as much as peers the origin has to bring.
+	clearGain = 1.5
+	// maxOutlook is how many times as long as it has waited a host expects to wait at most, unless
+	// the readers of the origin tell that they need longer.
+	maxOutlook = 4
+)
+
+// willBeLate reports whether peers of other zones will clearly bring the pull later than the
+// origin. A busy host makes no forecast: it cannot time anything.
+func (pr *price) willBeLate() bool {
+	o, b := &pr.b.origin, pr.b
+	s := o.speed()
+	f := &s.debt.forecast
+	if !b.neighbours.metOtherZone || s.debt.counted < firstTurnTime || pr.slowdown() > clearGain {
+		return false
+	}
+	if f.rate > 0 && s.debt.stage != trusting { // go on, unless reading shows the probe wrong
+		return s.own.lasted(pr.now) < fullSpan || o.rate() >= f.rate/clearGain
+	}
+	if _, n := s.total(pr.now, true); n > 0 || s.reading(pr.now) || b.avail.near.Has(b.firstAwaited()) {
+		return false // this host waits for its own zone
+	}
+	rank, crowd := pr.crowd()
+	need := max(pr.lateRate(crowd), clearGain*o.recentInflow(), 2*fastRate)
+	if need > o.limited(maxSpeed) {
+		*f = forecast{}
+		return false
+	}
+	f.doubtAt, f.rate = cmp.Or(f.doubtAt, pr.now), 0
+	if s.near > 0 && o.limited(max(o.rate(), s.most)) >= need {
+		f.rate = need / float64(crowd)
+		return true
+	}
+	ourTurn := pr.now.Sub(f.doubtAt) >= time.Duration(rank)*turnTime
+	cost := int64(4 * need * s.distances.own.Seconds()) // a probe has to last some round trips
+	if ourTurn && s.evidence.isOpen(pr.now) && b.size >= s.probes.size() && o.affords(cost) {
+		o.probe(need)
+	}
+	return false
+}
+
+// lateRate returns how fast the origin has to send to a crowd of hosts so that peers are late at
+// the end of the pull. It is infinite if they are in time in any case, and while this node measures
+// how far the origin is.
+func (pr *price) lateRate(crowd int) float64 {
+	o := &pr.b.origin
+	s := o.speed()
+	d, left := &s.debt, float64(o.missingBytes())
+	rest := pr.restFromPeers()
+	if s.distances.own == 0 {
+		if d.counted+rest > slack {
+			pr.b.measureDistance(o.ref, pr.members.all)
+		}
+		return math.Inf(1)
+	}
+	start := (startTrips * s.distances.own).Seconds()
+	whole := (d.counted+rest-slack).Seconds()/(1+acceptedDelay) - start // what a direct pull may take
+	sooner := rest.Seconds() - start                                    // and the rest from now on
+	if whole <= 0 || sooner <= 0 {
+		return math.Inf(1)
+	}
+	return max(float64(crowd)*(d.came+left)/whole, left/sooner)
+}
+
+// restFromPeers estimates how long peers will still need for all blobs of the registry. It expects
+// a rate that is growing to grow further.
+func (pr *price) restFromPeers() time.Duration {
+	o := &pr.b.origin
+	s := o.speed()
+	d := &s.debt
+	growth := max(1+acceptedDelay, d.burst.at(pr.now)/max(d.inflow.at(pr.now), 1))
+	rest := max(timeFor(o.missingBytes(), growth*max(o.recentInflow(), 1)), 2*pr.now.Sub(d.inflow.updated))
+	rest = min(rest, maxOutlook*d.waited)
+	if start := importTrips * pr.b.imports.distance(); d.waited < start {
+		rest = min(rest, start-d.waited)
+	}
+	if rate, n := s.total(pr.now, false); n > 0 && d.waited > firstSpan+startTrips*s.distances.own {
+		rest = max(rest, timeFor(o.unreadBytes(), (1+acceptedDelay)*rate))
+	}
+	return rest
+}
+
+// recentInflow returns how many bytes a second peers have brought in the last moment. On a thin
+// line whole pieces come too seldom for that, so the average counts there.
+func (o *originReads) recentInflow() float64 {
+	s := o.speed()
+	burst := s.debt.burst.at(o.now)
+	return max(burst, min(o.inflow(s), max(thinRate/4, 4*burst)))
+}
+
+// unreadBytes returns how much of missingBytes no neighbour has.
+func (o *originReads) unreadBytes() (n int64) {
+	for _, b := range o.scheduled {
+		if b.state.fetches() && b.origin.ref.Registry == o.ref.Registry {
+			n += b.lackingBytes(atOriginOnly)
+		}
+	}
+	return n
+}

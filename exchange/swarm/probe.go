@@ -1,0 +1,102 @@
+package swarm
+
+import (
+	"cmp"
+	"math"
+	"time"
+)
+
+// A probe times some bytes from an origin, and drops them. TCP starts slowly, so a short probe may
+// show only that. Then a longer one follows, until there is a verdict (evidence.go) or the probes
+// would cost too much.
+
+// probes is this node's probes of one origin since its last verdict.
+type probes struct {
+	rate  float64       // bytes a second that the present one is to prove; 0: any gain
+	rtt   time.Duration // of the last one
+	last  int64         // its bytes; 0: there was none
+	endAt Time          // when it ended
+	spent int64         // bytes of all
+}
+
+const (
+	// firstProbe is the size of the first probe in bytes. Each further one is four times as large.
+	firstProbe = 128 << 10
+	// probeShare is the part of a pull that probes may read besides the first two.
+	probeShare = 0.01
+	// probeCost is how many times as many bytes peers bring before a verdict without gain ends.
+	probeCost = 1000
+	// probeWait is how long others wait for a verdict.
+	probeWait = 2 * time.Second
+	// firstFlight is how many bytes a new TCP connection sends in its first round trip.
+	firstFlight = 14600
+	// leastProbeTime is the shortest probe that shows a limit: a host may pause for a moment.
+	leastProbeTime = 25 * time.Millisecond
+)
+
+// size returns the bytes of the next probe.
+func (ps *probes) size() int64 { return max(4*ps.last, firstProbe) }
+
+// end notes a probe that has ended, and returns how long TCP's slow start has held it up.
+func (ps *probes) end(now Time, e OriginProbed) time.Duration {
+	window := int64(firstFlight)
+	if now.Sub(ps.endAt)-e.Took-e.RTT < warmTime {
+		window += ps.spent
+	}
+	ps.rtt, ps.last, ps.endAt, ps.spent = e.RTT, e.Bytes, now, ps.spent+e.Bytes
+	return time.Duration(math.Log2(1+float64(e.Bytes)/float64(window)) * float64(e.RTT))
+}
+
+// reset is called after a verdict.
+func (ps *probes) reset() { *ps = probes{rtt: ps.rtt} }
+
+// probe begins a probe that is to prove a rate of the origin; with 0, that the origin adds to what
+// peers bring. If that costs too much, it counts for a while as if the origin added nothing.
+func (o *originReads) probe(rate float64) {
+	s := o.speed()
+	ps, inflow := &s.probes, o.inflow(s)
+	if !o.affords(ps.spent + ps.size()) {
+		o.tell(Probe{Inflow: int64(inflow), Holds: refusalMemory})
+		return
+	}
+	ps.rate = rate
+	o.emit(ProbeOrigin{Digest: o.b.digest, Origin: o.ref, Bytes: ps.size()})
+	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*ps.size(), inflow), MaxVerdictTime)})
+}
+
+// affords reports whether probes may read so many bytes. They may read more if they are likely to
+// find a gain: the blob does not come from other zones, or these are slow to read it too.
+func (o *originReads) affords(bytes int64) bool {
+	s := o.speed()
+	share := probeShare
+	if o.inflow(s) < thinRate && s.far < thinRate || !o.b.neighbours.metOtherZone {
+		share = acceptedDelay
+	}
+	return float64(bytes) <= 5*firstProbe+share*(s.debt.came+float64(o.missingBytes()))
+}
+
+// handleProbe judges a probe. A client of the origin would have several connections, so it gains if
+// one brings half as much as all peers. A probe that is slower although slow start has not held it
+// up has found a limit. Else it was too short.
+func (o *originReads) handleProbe(e OriginProbed) {
+	s := o.origins.of(e.Origin.Registry)
+	ps, inflow := &s.probes, o.inflow(s)
+	slowStart, need := ps.end(o.now, e), cmp.Or(ps.rate, inflow/2)
+	rate := float64(e.Bytes) / max(e.Took, 1).Seconds()
+	limited := e.Took-slowStart > max(min(timeFor(e.Bytes, need), slowStart), e.RTT, leastProbeTime)
+	if ps.rate > 0 && e.Took > 0 && rate > inflow {
+		s.noteProbe(rate, e.Took < slowStart+e.RTT/2)
+	}
+	switch {
+	case e.Took == 0 || rate > need || limited && rate > inflow: // a request shows why one failed
+		o.tell(Probe{Gains: true, Inflow: int64(inflow), Holds: mineMemory})
+		ps.reset()
+	case limited:
+		holds := min(timeFor(probeCost*ps.spent, inflow), MaxVerdictTime)
+		o.tell(Probe{Inflow: int64(inflow), Holds: holds})
+		ps.reset()
+	default:
+		s.evidence.endProbe()
+	}
+	o.b.work()
+}

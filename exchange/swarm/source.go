@@ -1,0 +1,107 @@
+package swarm
+
+import (
+	"slices"
+	"time"
+)
+
+// This file chooses the zone from which a piece is imported. The main source is the zone that has
+// most pieces. Other zones take load off its uplink, but only if they prove to be about as quick:
+// a site may send far less than it receives.
+
+const (
+	// relayTrips is how many round trips later a piece comes by way of a third zone.
+	relayTrips = 12
+	// maxLag is how many pieces a zone may have less than ours and never count as far behind.
+	maxLag = 16
+	// trialTime is how long the main source must still need for another zone to be tried.
+	trialTime = 2 * time.Second
+)
+
+// mayLeave reports whether a piece may now leave another zone for ours. If several zones have it,
+// it is taken from the one that no other is better than. If only one has it, rendezvous hashing
+// chooses which of the other zones takes it first, and the rest get it from there. But nobody waits
+// for a zone that is a poor source, has made no progress for zoneStall or is far behind ours, or if
+// the way through it takes longer than all that is missing.
+func (im *imports) mayLeave(p PieceIndex, from *source) bool {
+	alone := true
+	for _, s := range im.sources {
+		if s == from || !s.have.Has(p) {
+			continue
+		}
+		if alone = false; im.prefers(s, from) {
+			return false
+		}
+	}
+	nearlyDone := im.missing <= from.path.bytesIn(relayTrips*from.path.rtt)
+	if !alone || !from.detours() && (nearlyDone || from.path.rate() == 0) {
+		return true
+	}
+	key := im.b.key ^ unitKey(ScopeZone, uint32(p))
+	mine, here := mix(key^hash64(im.cfg.Zone)), im.b.have.Len()-im.b.missing
+	return !slices.ContainsFunc(im.sources, func(s *source) bool {
+		keepsUp := im.now.Sub(s.progressAt) < zoneStall && 8*(s.count+maxLag) > 7*here
+		return s != from && s.wants && keepsUp && (from.detours() || mix(key^s.key) > mine && im.relieves(s, from))
+	})
+}
+
+// prefers reports whether a piece that two zones have is to come from a rather than from b.
+func (im *imports) prefers(a, b *source) bool {
+	switch {
+	case a.lags(b) || b.lags(a):
+		return b.lags(a)
+	case b == im.fullest:
+		return im.relieves(a, b)
+	}
+	return a == im.fullest && !im.relieves(b, a)
+}
+
+// lags reports whether pieces from this zone take a detour, or more than twice as long as those
+// from another.
+func (s *source) lags(other *source) bool {
+	return !other.detours() && (s.detours() || other.path.took > 0 && s.path.took > 2*other.path.took)
+}
+
+func (s *source) detours() bool { return s.zone == detourZone }
+
+// relieves reports whether a zone may take load off the main source: its pieces do not lag and come
+// at half the rate at least, or there is time to try it.
+func (im *imports) relieves(s, main *source) bool {
+	switch {
+	case s.lags(main):
+		return false
+	case s.path.took == 0:
+		return main.path.took > 0 && im.missing > main.path.bytesIn(trialTime)*int64(im.importers())
+	}
+	return 2*s.path.rate() >= main.path.rate()
+}
+
+// moveSlow gives up the imports that would hold up the rest, and requests these pieces from a
+// quicker zone. So a zone with a thin uplink costs little when it is tried.
+func (im *imports) moveSlow() {
+	rs := &im.b.requests
+	if rs.far == 0 || len(im.sources) < 2 {
+		return
+	}
+	for _, r := range slices.Clone(rs.all) {
+		age := im.now.Sub(r.sentAt)
+		if r.line == 0 || age < im.cfg.HedgeFloor+coldTrips*r.to.RTT+im.busyTime() || rs.has(r.piece, r.to) {
+			continue
+		}
+		left := rs.remaining(r)
+		i := slices.IndexFunc(im.b.neighbours.all, func(n *neighbour) bool {
+			other := !n.near && n.peer.Zone != r.to.Zone
+			return other && n.hasWhole(r.piece) && im.mayAsk(n) && im.source(n.peer).isSooner(left)
+		})
+		if i >= 0 {
+			r.passage.abandon(age + left)
+			rs.start(r.piece, im.b.neighbours.all[i])
+			rs.cancel(r)
+		}
+	}
+}
+
+// isSooner reports whether a zone has proved to bring a piece clearly sooner than in d.
+func (s *source) isSooner(d time.Duration) bool {
+	return !s.detours() && s.path.took > 0 && d > 2*s.path.took+coldTrips*s.path.rtt
+}
