@@ -33,7 +33,9 @@ type Want struct {
 	// NoSeeds keeps seeds from reading the blob: only nodes whose clients want it read it from the
 	// origin. Without Authorization the blob keeps its public name all the same.
 	NoSeeds bool
-	Class   swarm.Class
+	// Small: the blob has only some kB, as a manifest does, even if Size is unknown.
+	Small bool
+	Class swarm.Class
 	// Granted: the origin lets anybody read the blob. A copy in the store's external directory
 	// may be served under this name from now on (store.Adopt).
 	Granted bool
@@ -234,7 +236,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	p.trace.Follow(w.waiting)
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
-		NoSeeds: w.NoSeeds || w.isScoped(), Sparse: w.Sparse,
+		NoSeeds: w.NoSeeds || w.isScoped(), Sparse: w.Sparse, Small: w.Small,
 	}
 	if w.prefetch {
 		h.placeholder = 0

@@ -58,7 +58,9 @@ func (p mirrorPeers) AnyConnected(ctx context.Context) bool {
 // Manifest implements mirror.Peers. Only nodes whose own clients want the manifest read it from the
 // registry: seeds do not know which digests are those of manifests.
 func (p mirrorPeers) Manifest(ctx context.Context, w mirror.BlobWant) ([]byte, error) {
-	want := exchange.Want{Digest: w.Digest, Size: w.Size, Authorization: w.Authorization, NoSeeds: true, Class: swarm.Foreground}
+	want := exchange.Want{
+		Digest: w.Digest, Size: w.Size, Authorization: w.Authorization, NoSeeds: true, Small: true, Class: swarm.Foreground,
+	}
 	if w.Registry != "" {
 		want.Origin = originRef(w.Ref)
 		want.Granted = true

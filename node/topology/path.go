@@ -45,6 +45,17 @@ func (e *entry) isDirect() bool { return e.connected && e.path.via == "" }
 // saysUnreachable reports whether a member says that others cannot dial it.
 func saysUnreachable(g gossip.Member) bool { return slices.ContainsFunc(g.Addrs, p2p.ViaMember.Equal) }
 
+// openZones returns the zones that have a member which could forward for this node. mu is held.
+func (m *Map) openZones() map[string]bool {
+	open := map[string]bool{}
+	for _, e := range m.peers {
+		if e.known && e.isDirect() && !saysUnreachable(e.member) {
+			open[e.member.Zone] = true
+		}
+	}
+	return open
+}
+
 // Route says how to get pieces from a member: whether it says that others cannot dial it, and
 // whether another member has to forward them. That is so if one forwards the control connection,
 // unless the member can dial this node.

@@ -70,7 +70,7 @@ func (m *Map) review(ctx context.Context, now time.Time) work {
 	w := work{wait: time.Minute}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	wanted := m.wanted()
+	wanted, open := m.wanted(), m.openZones()
 	var due []*entry // to be dialed
 	dialing := 0
 	for id, e := range m.peers {
@@ -83,8 +83,8 @@ func (m *Map) review(ctx context.Context, now time.Time) work {
 				m.host.ConnManager().Unprotect(id, protectTag)
 			}
 		}
-		if e.dirty {
-			m.report(e, want, &w)
+		if e.dirty || e.path.via != "" {
+			m.report(e, want, open, &w)
 		}
 		if e.connected && e.known && e.pingedAt.IsZero() && w.isDue(e.nextPing, now) {
 			e.pingedAt = now
@@ -109,10 +109,11 @@ func (m *Map) review(ctx context.Context, now time.Time) work {
 }
 
 // report adds a member to those that came up, changed or went down, if it did. want says that this
-// node should be connected to it. mu is held.
-func (m *Map) report(e *entry, want bool, w *work) {
+// node should be connected to it, and open is what openZones returns. mu is held.
+func (m *Map) report(e *entry, want bool, open map[string]bool, w *work) {
 	e.dirty = false
 	v := m.describe(e)
+	v.Detour = v.Via != "" && !open[v.Zone] && !open[m.cfg.Zone]
 	up := e.known && (e.connected || !want)
 	switch {
 	case up && (!e.isUp || hasChanged(e.reported, v)):
@@ -129,6 +130,6 @@ func (m *Map) report(e *entry, want bool, w *work) {
 func hasChanged(old, now Member) bool {
 	d := now.Distance() - old.Distance()
 	return old.Zone != now.Zone || old.Seed != now.Seed || old.Relay != now.Relay || old.DataAddr != now.DataAddr ||
-		old.Unreachable != now.Unreachable || old.Via != now.Via || old.Connected != now.Connected ||
+		old.Unreachable != now.Unreachable || old.Via != now.Via || old.Detour != now.Detour || old.Connected != now.Connected ||
 		(old.RTT == 0) != (now.RTT == 0) || 5*max(d, -d) > old.Distance()
 }

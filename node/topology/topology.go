@@ -71,6 +71,7 @@ type Member struct {
 
 	Unreachable bool       // it says that other members cannot dial it
 	Via         peer.ID    // the member that forwards the connection, "" = none
+	Detour      bool       // for Up only: its pieces have to pass a zone that is neither its own nor ours
 	From        netip.Addr // its address on a direct connection, if there is one
 	Silent      bool       // it is connected, but does not answer pings
 	Failures    int        // dials that have failed since the last direct connection

@@ -319,7 +319,7 @@ func TestOnlyChangesWakeTheLoop(t *testing.T) {
 	m := settledMap()
 	m.SetMember(memberAt("b", 0.1, 0.1))
 	m.update("b", func(e *entry) { e.connected = true })
-	m.report(m.peers["b"], true, new(work))
+	m.report(m.peers["b"], true, nil, new(work))
 	<-m.wakeups
 	for _, row := range []struct {
 		g    gossip.Member
@@ -328,6 +328,21 @@ func TestOnlyChangesWakeTheLoop(t *testing.T) {
 		m.SetMember(row.g)
 		if got := len(m.wakeups) > 0; got != row.wake {
 			t.Errorf("woken: %t, want %t", got, row.wake)
+		}
+	}
+}
+
+func TestForwardingThroughAThirdZoneIsADetour(t *testing.T) {
+	for zone, want := range map[string]bool{"ours": false, "theirs": false, "third": true} {
+		m := idleMap(Config{Zone: "ours"})
+		m.SetMember(gossip.Member{ID: "forwarder", Zone: zone})
+		m.SetMember(gossip.Member{ID: "peer", Zone: "theirs"})
+		m.update("forwarder", func(e *entry) { e.connected = true })
+		m.update("peer", func(e *entry) { e.connected, e.path.via = true, "forwarder" })
+		var w work
+		m.report(m.peers["peer"], true, m.openZones(), &w)
+		if len(w.ups) != 1 || w.ups[0].Detour != want {
+			t.Errorf("forwarder in zone %s: reported %+v, want Detour %t", zone, w.ups, want)
 		}
 	}
 }
