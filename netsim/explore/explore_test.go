@@ -2,6 +2,7 @@ package explore
 
 import (
 	"bytes"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -32,6 +33,25 @@ func TestHundredFleetsKeepThePromises(t *testing.T) {
 	incomplete := slices.ContainsFunc(verdicts, func(v Verdict) bool { return breaks(v.Broken, Complete) })
 	if n := len(Failed(verdicts)); n > mayFail || incomplete {
 		t.Errorf("%d fleets break a promise; %d may, and all have to complete:\n%s", n, mayFail, &table)
+	}
+}
+
+// In the fleets of testdata, something is slow or cannot be reached, and the others must not suffer.
+func TestWeakNodesHoldNobodyUp(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.yaml")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("files %v, error %v", files, err)
+	}
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			runs, err := netsim.Find(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if v, err := Judge(t.Context(), runs[0]); err != nil || len(v.Broken) > 0 {
+				t.Errorf("%v, error %v", v, err)
+			}
+		})
 	}
 }
 
@@ -71,6 +91,7 @@ func names(list []Breach) []Promise {
 func TestBreaches(t *testing.T) {
 	const (
 		seeded   = "zones: [{name: home, hosts: 1, seeds: 1}, {name: far, hosts: 1}, {name: idle, seeds: 1}]\n"
+		closed   = "zones: [{name: home, seeds: 1}, {name: far, hosts: 2, unreachable: 100%}]\n"
 		unseeded = "zones: [{name: home, hosts: 1}, {name: far, hosts: 1}, {name: idle, seeds: 1}]\n"
 	)
 	into := func(zone string, copies float64) netsim.Result {
@@ -90,6 +111,8 @@ func TestBreaches(t *testing.T) {
 		{"as much after a fault", seeded + "faults: [{kill_seeds: 1}]", netsim.Result{OriginCopies: 1.1}, nil},
 		{"once into a zone", seeded, into("far", 1), nil},
 		{"twice into a zone", seeded, into("far", 2), []Promise{OnceIntoZone}},
+		{"once for each host of a closed zone", closed, into("far", 2), nil},
+		{"more often than that", closed, into("far", 3), []Promise{OnceIntoZone}},
 		{"into a zone that does not pull", seeded, into("idle", 0.5), []Promise{NothingInVain}},
 		{"to the only seed", unseeded, into("idle", 1), nil},
 		{"back to the registry's seed", seeded, into("home", 0.5), []Promise{NothingInVain}},

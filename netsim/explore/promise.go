@@ -85,11 +85,15 @@ func breaches(s *netsim.Scenario, r, direct *netsim.Result) []Breach {
 }
 
 // mostInto returns the zone that most copies entered, of those that need a copy or those that do
-// not.
+// not. Hosts that cannot reach each other within their zone need a copy each, so these count as one.
 func mostInto(s *netsim.Scenario, r *netsim.Result, needed bool) (name string, copies float64) {
 	for _, z := range s.Zones {
-		if needsCopy(s, z) == needed && r.IntoZone[z.Name] > copies {
-			name, copies = z.Name, r.IntoZone[z.Name]
+		n := r.IntoZone[z.Name]
+		if z.Closed() {
+			n /= float64(max(z.Hosts, 1))
+		}
+		if needsCopy(s, z) == needed && n > copies {
+			name, copies = z.Name, n
 		}
 	}
 	return name, copies

@@ -83,6 +83,9 @@ type Zone struct {
 	Unreachable quantity.Share
 }
 
+// Closed reports whether no node of the zone can be dialled, not even by the others there.
+func (z *Zone) Closed() bool { return z.Seeds+z.Hosts <= z.UnreachableHosts() }
+
 // UnreachableHosts returns the number of hosts that no other node can dial.
 func (z *Zone) UnreachableHosts() int { return int(float64(z.Unreachable)*float64(z.Hosts) + 0.5) }
 

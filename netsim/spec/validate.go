@@ -78,7 +78,7 @@ func (s *Scenario) checkZones() error {
 			return s.FieldError(at, "has neither hosts nor seeds")
 		}
 	}
-	if !slices.ContainsFunc(s.Zones, func(z Zone) bool { return z.Seeds+z.Hosts > z.UnreachableHosts() }) {
+	if !slices.ContainsFunc(s.Zones, func(z Zone) bool { return !z.Closed() }) {
 		return s.FieldError("zones[0].unreachable", "no node can be reached, so no mesh can form")
 	}
 	for i, p := range s.WAN.Pairs {

@@ -12,6 +12,12 @@ func (t *Topology) drawUnreachable() {
 	}
 }
 
+// detour reports whether bytes between two nodes have to pass a zone that is neither's.
+func (t *Topology) detour(a, b int32) bool {
+	closed := func(i int32) bool { return t.Nodes[i].Unreachable && t.Scenario.Zones[t.ZoneOf[i]].Closed() }
+	return a != b && closed(a) && closed(b)
+}
+
 // forwarder returns the node that bytes from src to dst pass, or noForwarder if one of the two can
 // be dialled. It returns false if they need a forwarder and no living node can be dialled. A pair
 // keeps its forwarder while that lives.
