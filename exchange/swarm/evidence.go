@@ -40,7 +40,7 @@ func (o *originReads) gains() bool {
 		return ev.gains
 	case timeFor(o.missingBytes(), inflow) < slack/2+2*coldTrips*s.probes.rtt:
 		return false // the peers are nearly done
-	case o.b.size <= s.probes.size():
+	case o.b.size <= firstProbe:
 		return true // it costs no more than the probe
 	}
 	o.probe(0)

@@ -12,11 +12,12 @@ import (
 
 // probes is this node's probes of one origin since its last verdict.
 type probes struct {
-	rate  float64       // bytes a second that the present one is to prove; 0: any gain
-	rtt   time.Duration // of the last one
-	last  int64         // its bytes; 0: there was none
-	endAt Time          // when it ended
-	spent int64         // bytes of all
+	rate   float64       // bytes a second that the present one is to prove; 0: any gain
+	inflow float64       // what peers brought when it began
+	rtt    time.Duration // of the last one
+	last   int64         // its bytes; 0: there was none
+	endAt  Time          // when it ended
+	spent  int64         // bytes of all
 }
 
 const (
@@ -47,7 +48,7 @@ func (ps *probes) end(now Time, e OriginProbed) time.Duration {
 	return time.Duration(math.Log2(1+float64(e.Bytes)/float64(window)) * float64(e.RTT))
 }
 
-// reset is called after a verdict.
+// reset makes the next probe a first one.
 func (ps *probes) reset() { *ps = probes{rtt: ps.rtt} }
 
 // probe begins a probe that is to prove a rate of the origin; with 0, that the origin adds to what
@@ -55,11 +56,14 @@ func (ps *probes) reset() { *ps = probes{rtt: ps.rtt} }
 func (o *originReads) probe(rate float64) {
 	s := o.speed()
 	ps, inflow := &s.probes, o.inflow(s)
+	if o.now.Sub(ps.endAt) > mineMemory || inflow < ps.inflow/2 {
+		ps.reset() // a short probe may be enough now
+	}
 	if !o.affords(ps.spent + ps.size()) {
 		o.tell(Probe{Inflow: int64(inflow), Holds: refusalMemory})
 		return
 	}
-	ps.rate = rate
+	ps.rate, ps.inflow = rate, inflow
 	o.emit(ProbeOrigin{Digest: o.b.digest, Origin: o.ref, Bytes: ps.size()})
 	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*ps.size(), inflow), MaxVerdictTime)})
 }

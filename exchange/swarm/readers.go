@@ -56,7 +56,7 @@ func (o *originReads) compareDistance(m *member) {
 const (
 	// thinRate is the rate, in bytes a second, below which a line or link is thin.
 	thinRate = 15e6
-	// outpaceFactor is how many times as fast as ours another zone or node has to read to do all the reading.
+	// outpaceFactor is how many times as fast another zone or node has to read to do all the reading.
 	outpaceFactor = 3
 )
 

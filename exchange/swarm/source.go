@@ -45,7 +45,8 @@ func (im *imports) mayLeave(p PieceIndex, from *source) bool {
 	})
 }
 
-// prefers reports whether a piece that two zones have is to come from a rather than from b.
+// prefers reports whether a piece that two zones have is to come from a rather than from b. Of
+// any zones, one has no other that is preferred to it.
 func (im *imports) prefers(a, b *source) bool {
 	switch {
 	case a.lags(b) || b.lags(a):
@@ -53,7 +54,7 @@ func (im *imports) prefers(a, b *source) bool {
 	case b == im.fullest:
 		return im.relieves(a, b)
 	}
-	return a == im.fullest && !im.relieves(b, a)
+	return a == im.fullest && b.path.took == 0 && !im.relieves(b, a)
 }
 
 // lags reports whether pieces from this zone take a detour, or more than twice as long as those
