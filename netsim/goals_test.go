@@ -12,7 +12,6 @@ var knownMissed = map[string][]string{
 	"lab-3x7":                        {"last_over_bound"}, // reached with four seeds of nine
 	"table-20 layers[0].size=1.28GB": {"last_over_bound"},
 	"zones-3x50":                     {"last_over_bound"},
-	"zones-3x50-cut":                 {"zone_copies"}, // after a long pause all hosts of a zone read at once
 	"zones-3x50-slow":                {"last_over_bound"},
 }
 

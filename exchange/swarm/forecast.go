@@ -54,12 +54,23 @@ func (pr *price) willBeLate() bool {
 		f.rate = need / float64(crowd)
 		return true
 	}
-	ourTurn := pr.now.Sub(f.doubtAt) >= time.Duration(rank)*turnTime
-	cost := int64(4 * need * s.distances.own.Seconds()) // a probe has to last some round trips
-	if ourTurn && s.evidence.isOpen(pr.now) && b.size >= s.probes.size() && o.affords(cost) {
+	if pr.now.Sub(f.doubtAt) >= time.Duration(rank)*turnTime && o.isWorthProbing(need, crowd) {
 		o.probe(need)
 	}
 	return false
+}
+
+// isWorthProbing reports whether a probe may prove a rate of the origin at a fair cost. It may not if
+// our zone has read from there and knows better. Nor are hosts whose links may be slow likely to
+// gain from an origin that is no nearer than the peers.
+func (o *originReads) isWorthProbing(rate float64, crowd int) bool {
+	s := o.speed()
+	slowLinks := o.passable() && (crowd > 1 || o.fullPieceTime > 0)
+	if s.most > 0 || slowLinks && s.distances.own >= o.b.imports.distance() {
+		return false
+	}
+	cost := int64(4 * rate * s.distances.own.Seconds()) // it has to last some round trips
+	return s.evidence.isOpen(o.now) && o.b.size >= s.probes.size() && o.affords(cost)
 }
 
 // lateRate returns how fast the origin has to send to a crowd of hosts so that peers are late at

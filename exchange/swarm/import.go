@@ -23,7 +23,8 @@ type imports struct {
 func (im *imports) resize() { im.sources, im.waiting = nil, 0 }
 
 // claimPieces claims pieces that another zone has and no neighbour in our zone has, and requests
-// those that are granted. It begins with pieces for which a local reader waits.
+// those that are granted. It begins with pieces for which a local reader waits, goes on with those
+// that come over fast connections, and ends with all others.
 //
 // The pipes between zones may be the bottleneck. So a piece leaves a zone only once if possible
 // (mayLeave). And the window of the path from each zone allows no more imports at a time than keep
@@ -66,7 +67,21 @@ func (im *imports) claimPieces() {
 		}
 	}
 	words := len(b.have.words)
-	first := int(b.firstAwaited()) / 64 // in order, as clients read
+	first := im.firstWord()
+	for _, n := range b.neighbours.all {
+		if n.near || n.count == 0 || !im.isWarm(n) || !im.mayAsk(n) {
+			continue
+		}
+		s := im.source(n.peer)
+		if n.peer.Seed && im.sparesSeeds(s) || !s.room() {
+			continue
+		}
+		eachFrom(first, words, func(k int) bool {
+			return eachPiece(k, n.have.words[k]&b.lacking(inOtherZones, k), func(p PieceIndex) bool {
+				return !b.claims.ofPiece(p).open(im.now) || !im.mayLeave(p, s) || !take(p, s)
+			})
+		})
+	}
 	eachFrom(first, words, func(k int) bool {
 		return eachPiece(k, b.lacking(inOtherZones, k), func(p PieceIndex) bool {
 			take(p, im.sourceFor(p))
@@ -81,6 +96,14 @@ func (im *imports) claimPieces() {
 
 // MaxImports is how many pieces of one blob a node brings into its zone at a time.
 const MaxImports = 256
+
+// firstWord returns the word of the bitmaps at which the search for pieces to import begins. A node
+// that imports alone goes in order, as clients read. Several would all claim the same pieces, so
+// they begin at random places.
+func (im *imports) firstWord() int {
+	words := len(im.b.have.words)
+	return (int(im.b.firstAwaited())/64 + im.rng.IntN(min(words, im.importers()))) % words
+}
 
 // handleOffer claims pieces that a neighbour in another zone has just got.
 func (im *imports) handleOffer(n *neighbour, list []Units) {
@@ -258,6 +281,16 @@ func (im *imports) leaveOtherZones() {
 			im.send(n.peer.ID, Bye{Digest: b.digest, Full: true})
 		}
 	}
+}
+
+// isWarm reports whether a connection to a neighbour in another zone is fast now.
+func (e *env) isWarm(n *neighbour) bool {
+	for i := range n.peer.lines {
+		if n.peer.lines[i].warm(e.now) {
+			return true
+		}
+	}
+	return false
 }
 
 // eachFrom calls f for the numbers below n, beginning with from and wrapping around, until f

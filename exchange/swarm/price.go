@@ -212,8 +212,11 @@ func (pr *price) exceeds(d *debt, of func(OriginRef) bool) bool {
 
 // keepsUp reports whether bytes come as fast as the origin would send them.
 func (pr *price) keepsUp() bool {
-	d := &pr.b.origin.speed().debt
-	return max(d.inflow.at(pr.now), d.burst.at(pr.now)) >= pr.b.origin.rate()
+	s, rate := pr.b.origin.speed(), pr.b.origin.rate()
+	if s.near == 0 {
+		rate *= farCertainty
+	}
+	return max(s.debt.inflow.at(pr.now), s.debt.burst.at(pr.now)) >= rate
 }
 
 // isPaid reports whether this node may read from the origin what peers bring too late. The nodes of

@@ -387,11 +387,9 @@ func (v *view) importing(t rapid.TB, p PieceIndex, n *neighbour) {
 	if !n.have.Has(p) || !v.usable(n) {
 		t.Fatalf("piece %d is imported from %s: has it: %v, usable: %v", p, n.peer.ID, n.have.Has(p), v.usable(n))
 	}
-	idle := func(n *neighbour) bool {
-		return n.peer.requests == 0 && !slices.ContainsFunc(n.peer.lines, func(l line) bool { return l.warm(v.c.now) })
-	}
 	for _, o := range v.b.neighbours.all {
-		alike := o.peer.Zone == n.peer.Zone && o.peer.Seed == n.peer.Seed && idle(o) && idle(n) && o.peer.slowness == n.peer.slowness
+		idle := o.peer.requests == 0 && n.peer.requests == 0 && !v.c.isWarm(o)
+		alike := o.peer.Zone == n.peer.Zone && o.peer.Seed == n.peer.Seed && idle && v.c.isWarm(o) == v.c.isWarm(n) && o.peer.slowness == n.peer.slowness
 		if alike && o.have.Has(p) && v.usable(o) && cost(o) < cost(n) {
 			t.Fatalf("piece %d is imported from %s at a cost of %v, %s has it at %v", p, n.peer.ID, cost(n), o.peer.ID, cost(o))
 		}
