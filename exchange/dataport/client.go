@@ -132,7 +132,7 @@ func (p *Port) newClient() *http.Client {
 			DialContext:         dialer(p.dial),
 			DialTLSContext:      dialer(p.dialTLS),
 			DisableCompression:  true,
-			MaxIdleConnsPerHost: 4,
+			MaxIdleConnsPerHost: maxPeerConns, // with fewer, pieces that end together cause new handshakes
 			MaxConnsPerHost:     maxPeerConns,
 			IdleConnTimeout:     idleTimeout,
 			ReadBufferSize:      readBufferSize,

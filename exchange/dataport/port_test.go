@@ -501,3 +501,32 @@ func (l *fullTable) Accept() (net.Conn, error) {
 	}
 	return l.Listener.Accept()
 }
+
+// Requests that end together leave all their connections open for the next ones.
+func TestConnectionsAreReusedAfterBurst(t *testing.T) {
+	a, b := startNode(t, nil), startNode(t, nil)
+	connect(t, a, b)
+	conns := make(chan *conn, 2*maxPeerConns)
+	a.handler = func(r *Request) {
+		conns <- r.conn
+		_ = r.Send(Piece{Size: int64(len(pieceData)), Source: bytes.NewReader(pieceData)}, new(atomic.Int64))
+	}
+	used := make(map[*conn]bool)
+	for range 2 {
+		var answers []*http.Response
+		for range maxPeerConns {
+			resp, err := b.Get(t.Context(), a.host.ID(), wire.PiecePath(blob, 0), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			answers, used[<-conns] = append(answers, resp), true
+		}
+		for _, resp := range answers {
+			_, _ = io.Copy(io.Discard, resp.Body)
+			_ = resp.Body.Close()
+		}
+	}
+	if len(used) != maxPeerConns {
+		t.Errorf("%d connections, want %d", len(used), maxPeerConns)
+	}
+}
