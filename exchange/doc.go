@@ -50,6 +50,7 @@
 //	frompeer.go     a piece from a peer
 //	arrival.go      pass a piece on while it arrives
 //	fromorigin.go   pieces from the origin
+//	inorder.go      read runs of pieces one after the other while this host is the limit
 //	upload.go       a piece to a peer
 //	attest.go       signed piece hashes, whose are trusted, and the proof that a peer lied
 //	discover.go     find holders of a blob

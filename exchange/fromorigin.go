@@ -237,12 +237,17 @@ func (f *originFetch) copyPieces(ctx context.Context) error {
 	case f.Bytes > 0 && f.Bytes < f.layout.Size:
 		end = min(end, swarm.PieceIndex(f.Bytes/f.layout.PieceSize))
 	}
+	run, done := f.pull.runs.begin(end)
+	defer done()
+	if f.stateAt(0).Known() { // else the order saves no pass
+		f.pull.runs.awaitTurn(ctx, run, f.First)
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(ctx, func() { _ = f.body.Close() })() // a store error ends the reading
 	read, hashed := make(chan arrivedPiece, 1), make(chan arrivedPiece, 1)
 	g.Go(func() error {
 		defer close(read)
-		return f.readPieces(ctx, end, read)
+		return f.readPieces(ctx, run, end, read)
 	})
 	g.Go(func() error {
 		defer close(hashed)
@@ -257,7 +262,7 @@ func (f *originFetch) copyPieces(ctx context.Context) error {
 
 // readPieces reads the pieces before end into buffers, and hands them to hashPieces through the
 // channel read.
-func (f *originFetch) readPieces(ctx context.Context, end swarm.PieceIndex, read chan<- arrivedPiece) error {
+func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.PieceIndex, read chan<- arrivedPiece) error {
 	p, buffers := f.pull, f.x.buffers
 	slow := f.Passable
 	for i := f.First; i < end; i++ {
@@ -279,9 +284,7 @@ func (f *originFetch) readPieces(ctx context.Context, end swarm.PieceIndex, read
 		if slow = time.Since(began) >= swarm.PassTime; buf == nil {
 			continue
 		}
-		select {
-		case read <- arrivedPiece{index: i, restarts: f.restarts, data: buf, from: originSupplier(f.Why)}:
-		case <-ctx.Done():
+		if !run.handOver(ctx, arrivedPiece{index: i, restarts: f.restarts, data: buf, from: originSupplier(f.Why)}, read) {
 			buffers.put(buf)
 			return ctx.Err()
 		}

@@ -36,6 +36,7 @@ type pull struct {
 
 	users     users       // for whom the pull stays open
 	origins   origins     // where the blob can be read
+	runs      originRuns  // what is being read there
 	attesters attesters   // whose signed hashes are accepted
 	unsized   unsizedRead // progress of reading a blob of unknown size
 	transfers pullTransfers

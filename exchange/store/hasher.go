@@ -123,7 +123,7 @@ func (h *hasher) State(i int) State {
 }
 
 // maxCatchUp is how many bytes the hasher may be behind for CatchUp to wait.
-const maxCatchUp = 32 << 20
+const maxCatchUp = 64 << 20
 
 // CatchUp waits until the hasher has reached piece i, if all pieces before it are written and that
 // does not take long.
