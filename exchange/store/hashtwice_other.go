@@ -2,7 +2,7 @@
 
 package store
 
-// StepsAreCheap reports whether SumPiece computes a Step in the same pass as the hash.
+// StepsAreCheap reports whether a Summer computes a Step in the same pass as the hash.
 func StepsAreCheap() bool { return false }
 
 // hashTwice advances two states of SHA-256 over the same whole blocks.
