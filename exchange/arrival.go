@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"hash"
 	"slices"
 	"sync"
 	"time"
@@ -49,9 +48,10 @@ type arrival struct {
 	off, n   int64 // offset of the piece in the blob, and its length
 	block    int64 // bytes
 	began    time.Time
+	state    store.State // of the blob's digest at the start of the piece, as far as it is known
 
-	adding sync.Mutex // held while a block is added
-	sum    hash.Hash  // of the blocks that are here; adding guards it
+	adding sync.Mutex    // held while a block is added
+	sum    *store.Summer // of the blocks that are here; adding guards it
 
 	// pull.mu guards what follows.
 	here       int64            // bytes from the start of the piece that are in the file
@@ -76,7 +76,7 @@ func (p *pull) joinArrival(d *download) *arrival {
 	}
 	a := p.arrivals[d.Piece]
 	if a == nil && d.start == 0 && len(p.arrivals) < maxArrivals {
-		a = p.newArrival(d.x, d.Piece)
+		a = p.newArrival(d.x, d.Piece, d.state)
 	}
 	if a == nil || a.fromOrigin || d.start > a.here {
 		return nil
@@ -89,21 +89,25 @@ func (p *pull) joinArrival(d *download) *arrival {
 // returns nil if the blocks are of no use one by one: the piece has only one, is here already or comes
 // from a peer too.
 func (p *pull) originArrival(f *originFetch, i swarm.PieceIndex) *arrival {
+	state := f.stateAt(i)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, n := p.pieces.layout.Span(i)
 	if p.restarts != f.restarts || !p.keepsBlocks(i) || p.arrivals[i] != nil || len(p.arrivals) >= maxArrivals || n <= wire.BlockSize(p.pieces.size) {
 		return nil
 	}
-	a := p.newArrival(f.x, i)
+	a := p.newArrival(f.x, i, state)
 	a.fromOrigin = true
 	a.senders++
 	return a
 }
 
 // newArrival makes an arrival for piece i. The caller holds p.mu.
-func (p *pull) newArrival(x *Exchange, i swarm.PieceIndex) *arrival {
-	a := &arrival{x: x, pull: p, restarts: p.restarts, index: i, block: wire.BlockSize(p.pieces.size), began: time.Now(), sum: sha256.New()}
+func (p *pull) newArrival(x *Exchange, i swarm.PieceIndex, state store.State) *arrival {
+	a := &arrival{
+		x: x, pull: p, restarts: p.restarts, index: i, block: wire.BlockSize(p.pieces.size), began: time.Now(),
+		state: state, sum: store.NewSummer(state),
+	}
 	a.off, a.n = p.pieces.layout.Span(i)
 	p.arrivals[i] = a
 	return a
@@ -157,8 +161,9 @@ func (a *arrival) add(at int64, data []byte, from *Supplier, attest func(swarm.H
 	if !needed {
 		return false, nil
 	}
-	_, _ = a.sum.Write(data)
-	end, hash := at+int64(len(data)), swarm.Hash(a.sum.Sum(nil))
+	a.sum.Add(data)
+	sum, step := a.sum.Sum()
+	end, hash := at+int64(len(data)), swarm.Hash(sum)
 	last := end == a.n
 	var att wire.Attestation
 	if last {
@@ -168,7 +173,7 @@ func (a *arrival) add(at int64, data []byte, from *Supplier, attest func(swarm.H
 	}
 	return a.x.write(p, a.restarts, a.index, func(partial *store.Partial) error {
 		if last {
-			return partial.FinishPiece(int(a.index), at, data, store.Hash(hash), att.Proof())
+			return partial.FinishPiece(int(a.index), at, data, sum, step, att.Proof())
 		}
 		return partial.WritePart(int(a.index), at, data)
 	}, func() {

@@ -108,9 +108,10 @@ type download struct {
 
 	// What the peer answers:
 	att   wire.Attestation
-	late  bool   // the attestation comes after the piece, which is still arriving at the peer
-	proof []byte // what came after the piece
-	start int64  // offset in the piece at which the body begins
+	state store.State // of the blob's digest at the start of the piece; not trusted
+	late  bool        // the attestation comes after the piece, which is still arriving at the peer
+	proof []byte      // what came after the piece
+	start int64       // offset in the piece at which the body begins
 	body  progress
 
 	received int64 // bytes of the body
@@ -145,6 +146,7 @@ func (d *download) transfer(ctx context.Context) error {
 	if err := d.checkHeader(resp); err != nil {
 		return err
 	}
+	d.state = wire.ParseState(resp.Header)
 	x.post(swarm.PieceStarted{Digest: d.Digest, Piece: d.Piece, From: d.To})
 	if !d.Follows {
 		dataport.WakeRarely(resp)
@@ -165,12 +167,11 @@ func (d *download) transfer(ctx context.Context) error {
 	if d.start > 0 {
 		return failure(swarm.FailedBusy, "the blocks do not continue those that are here")
 	}
-	return d.receiveWhole(ctx, wire.ParseState(resp.Header))
+	return d.receiveWhole(ctx)
 }
 
-// receiveWhole reads all of a piece, and then checks and stores it. state is where the peer says
-// that the blob's digest stands at the start of the piece.
-func (d *download) receiveWhole(ctx context.Context, state store.State) error {
+// receiveWhole reads all of a piece, and then checks and stores it.
+func (d *download) receiveWhole(ctx context.Context) error {
 	buf := d.x.buffers.get(d.n)
 	defer d.x.buffers.put(buf)
 	if err := d.read(ctx, buf); err != nil {
@@ -179,7 +180,7 @@ func (d *download) receiveWhole(ctx context.Context, state store.State) error {
 	if err := d.readProof(); err != nil {
 		return err
 	}
-	hash, step := store.SumPiece(buf, state)
+	hash, step := store.SumPiece(buf, d.state)
 	if _, err := d.attest(hash); err != nil {
 		d.x.counters.duplicate.Add(d.n)
 		return err

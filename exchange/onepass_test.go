@@ -72,26 +72,48 @@ func TestStatesOfSenderDoNotDecideDigest(t *testing.T) {
 		"wrong bytes with right states":    {wrong, statesOf(t, right), store.ErrDigestMismatch},
 		"wrong bytes with matching states": {wrong, statesOf(t, wrong), store.ErrDigestMismatch},
 	} {
-		t.Run(name, func(t *testing.T) {
-			r := startReceiver(t, right)
-			from := startSender(t, r.node, c.sent, func(s *sender) {
-				s.d = d
-				s.edit = func(p *dataport.Piece) { p.State = c.states[p.Off/swarm.MinPieceSize] }
+		for way, inBlocks := range map[string]bool{"whole": false, "in blocks": true} {
+			t.Run(name+", "+way, func(t *testing.T) {
+				r := startReceiver(t, right)
+				from := startSender(t, r.node, c.sent, func(s *sender) {
+					s.d = d
+					s.edit = func(p *dataport.Piece) { p.State = c.states[p.Off/swarm.MinPieceSize] }
+				})
+				partial := r.pull.partial()
+				for i := len(c.states) - 1; i >= 0; i-- {
+					a := swarm.RequestPiece{To: from.id, Digest: d, Piece: swarm.PieceIndex(i), Passable: inBlocks}
+					piece := download{RequestPiece: a, x: r.Exchange, pull: r.pull, timeout: newDeadline(0, nil)}
+					if err := piece.transfer(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+					if i > 0 && partial.State(i) != c.states[i] {
+						t.Errorf("the store did not get the step of piece %d", i)
+					}
+				}
+				if err := partial.Verify(t.Context()); !errors.Is(err, c.want) {
+					t.Errorf("got %v, want %v", err, c.want)
+				}
 			})
-			partial := r.pull.partial()
-			for i := len(c.states) - 1; i >= 0; i-- {
-				a := swarm.RequestPiece{To: from.id, Digest: d, Piece: swarm.PieceIndex(i)}
-				piece := download{RequestPiece: a, x: r.Exchange, pull: r.pull, timeout: newDeadline(0, nil)}
-				if err := piece.transfer(t.Context()); err != nil {
-					t.Fatal(err)
-				}
-				if i > 0 && partial.State(i) != c.states[i] {
-					t.Errorf("the store did not get the step of piece %d", i)
-				}
-			}
-			if err := partial.Verify(t.Context()); !errors.Is(err, c.want) {
-				t.Errorf("got %v, want %v", err, c.want)
-			}
-		})
+		}
+	}
+}
+
+func TestArrivingPieceIsPassedOnWithItsState(t *testing.T) {
+	data, d := content(4<<20, 63)
+	r, state := startReceiver(t, data), statesOf(t, data)[0]
+	from := startSender(t, r.node, data, func(s *sender) {
+		s.until, s.edit = testBlock, func(p *dataport.Piece) { p.State = state }
+	})
+	fetched := make(chan swarm.Failure)
+	go func() { fetched <- r.fetch(t.Context(), from) }()
+	defer func() { close(from.resume); <-fetched }()
+	testkit.Eventually(t, "a block", func() bool { return r.here() == testBlock })
+	piece, err := r.openPiece(d, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer piece.close()
+	if piece.State != state {
+		t.Errorf("got the state %x, want %x", piece.State, state)
 	}
 }

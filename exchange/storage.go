@@ -283,7 +283,7 @@ func (p *pull) currentKeeper() pieceKeeper {
 func (d onDisk) keep(_ context.Context, x *Exchange, piece arrivedPiece) (kept bool, err error) {
 	return x.write(d.pull, piece.restarts, piece.index, func(partial *store.Partial) error {
 		d.checkArrival(piece)
-		return partial.WriteWithStep(int(piece.index), piece.data, store.Hash(piece.att.Hash), piece.step, piece.att.Proof())
+		return partial.FinishPiece(int(piece.index), 0, piece.data, store.Hash(piece.att.Hash), piece.step, piece.att.Proof())
 	}, func() { d.addPiece(piece.index, piece.att, piece.from) })
 }
 

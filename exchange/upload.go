@@ -195,6 +195,7 @@ func (p *pull) openPiece(i swarm.PieceIndex) *localPiece {
 	switch {
 	case a != nil:
 		piece.arriving, piece.Source, piece.Arrived, piece.Attested = a, a, a.await, a.attested
+		piece.State = a.state
 	case d.complete != nil:
 		piece.hash, piece.State = d.complete.Hash(int(i)), d.complete.State(int(i))
 	case d.partial != nil && d.partial.Have(int(i)):

@@ -7,7 +7,7 @@
 //	                    earlier Partial and hashes the pieces that the journal lists
 //	Partial.WritePiece  writes a piece, then its journal record; pieces may come in any order.
 //	                    Behind it the kernel starts writing to disk, and the hasher computes the
-//	                    digest of the whole blob from its front. WriteWithStep spares it that work
+//	                    digest of the whole blob from its front. A Step spares it that work
 //	Partial.Verify      waits for that digest and compares it; readers may have the last bytes now
 //	Partial.Commit      syncs the data and moves it to blobs/ (Partial.makeDurable)
 //	Partial.Close       lets go of the files; without Commit the pieces stay for the next Begin
@@ -48,7 +48,7 @@
 //
 //   - Begin hashes the pieces in a journal before Partial.Have reports them. A record whose data
 //     did not reach the disk fails its hash. The journal ends at the first bad checksum.
-//   - The hasher follows the writers, so Verify does not read the blob again. SumPiece computes a
+//   - The hasher follows the writers, so Verify does not read the blob again. A Summer computes a
 //     piece's hash and its Step, the part of the digest that the piece adds, in any order and on any
 //     core (piecesum.go). The hasher joins the Steps. It reads a piece from the page cache only if
 //     its Step is missing or does not begin where the piece before it ends (hasher.go).

@@ -28,7 +28,7 @@ func writeFrom(t *testing.T, p *Partial, data []byte, i int, from State) {
 	t.Helper()
 	piece, _ := pieceOf(p.layout, data, i)
 	sum, step := SumPiece(piece, from)
-	if err := p.WriteWithStep(i, piece, sum, step, proofOf(i)); err != nil {
+	if err := p.FinishPiece(i, 0, piece, sum, step, proofOf(i)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -87,7 +87,7 @@ func TestStepsOfOtherBytesDoNotCount(t *testing.T) {
 			writePieces(t, p, wrong, 1)
 			piece, _ := pieceOf(p.layout, right, 1)
 			sum, step := SumPiece(piece, from)
-			if err := p.WriteWithStep(1, piece, sum, step, nil); !errors.Is(err, ErrConflict) {
+			if err := p.FinishPiece(1, 0, piece, sum, step, nil); !errors.Is(err, ErrConflict) {
 				t.Fatal(err)
 			}
 		},

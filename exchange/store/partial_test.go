@@ -102,7 +102,7 @@ func TestPieceInParts(t *testing.T) {
 	if p.Have(0) || p.Held() != 0 {
 		t.Error("the piece counts as held before its last part")
 	}
-	if err := p.FinishPiece(0, 200, piece[200:], sum, proofOf(0)); err != nil {
+	if err := p.FinishPiece(0, 200, piece[200:], sum, Step{}, proofOf(0)); err != nil {
 		t.Fatal(err)
 	}
 	got := make([]byte, smallPieces)
@@ -116,7 +116,7 @@ func TestPieceInParts(t *testing.T) {
 		"part to the end of its piece": p.WritePart(1, smallPieces-1, []byte{1}),
 		"part before its piece":        p.WritePart(1, -1, []byte{1}),
 		"part of no piece":             p.WritePart(2, 0, []byte{1}),
-		"last part that is too short":  p.FinishPiece(1, 10, make([]byte, 5), Hash{}, nil),
+		"last part that is too short":  p.FinishPiece(1, 10, make([]byte, 5), Hash{}, Step{}, nil),
 	} {
 		if !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: %v", name, err)

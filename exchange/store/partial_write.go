@@ -15,13 +15,7 @@ import (
 // for another one. After an error the piece is still missing and may be written again;
 // ErrNoSpace means that the disk is full.
 func (p *Partial) WritePiece(i int, data []byte, sum Hash, proof []byte) error {
-	return p.finishPiece(i, 0, data, sum, Step{}, proof)
-}
-
-// WriteWithStep is WritePiece with the Step that SumPiece has returned for data. The store then need
-// not hash the piece again for the digest of the blob.
-func (p *Partial) WriteWithStep(i int, data []byte, sum Hash, step Step, proof []byte) error {
-	return p.finishPiece(i, 0, data, sum, step, proof)
+	return p.FinishPiece(i, 0, data, sum, Step{}, proof)
 }
 
 // WritePart stores bytes of piece i from offset at in the piece, while the end of the piece is still
@@ -42,15 +36,10 @@ func (p *Partial) WritePart(i int, at int64, data []byte) (err error) {
 	return noSpace(err)
 }
 
-// FinishPiece is WritePiece for a piece of which the bytes before offset at were stored by
-// WritePart: data has the rest, and sum is the SHA-256 of the whole piece.
-func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, proof []byte) error {
-	return p.finishPiece(i, at, data, sum, Step{}, proof)
-}
-
-// finishPiece takes a Step only with a whole piece. Parts come in several writes, so only the file
-// can tell what they add up to.
-func (p *Partial) finishPiece(i int, at int64, data []byte, sum Hash, step Step, proof []byte) (err error) {
+// FinishPiece is WritePiece for a piece of which WritePart has stored the bytes before offset at, if
+// there are any. data has the rest. sum and step are what a Summer has made of exactly these bytes.
+// Unless step is zero, the store need not hash the piece again for the digest of the blob.
+func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step, proof []byte) (err error) {
 	defer describe("write a piece of", p.e.digest, &err)
 	off, n := p.layout.span(i)
 	if n == 0 || at < 0 || at+int64(len(data)) != n || len(proof) > MaxProof {

@@ -15,7 +15,7 @@ type State [sha256.Size]byte
 func (s State) Known() bool { return s != State{} }
 
 // Step is what one piece adds to the digest of its blob: hashing n bytes leads from one State to
-// another. Only SumPiece makes Steps, so a Step is always true of the bytes that it was made from.
+// another. Only a Summer makes Steps, so a Step is always true of the bytes that it was made from.
 // Whether it begins at the right State shows when the hasher gets there (hasher.go). If it does not,
 // or if the Step is zero, the hasher reads the piece from the file. So a State needs no signature:
 // a wrong one costs time and nothing else.
@@ -27,17 +27,40 @@ type Step struct {
 // End returns the State at which the next piece begins, if the Step began at the right one.
 func (s Step) End() State { return s.to }
 
-// SumPiece returns the SHA-256 of a piece. If from is known, it also returns the piece's Step from
-// there.
-func SumPiece(data []byte, from State) (Hash, Step) {
-	if !from.Known() {
-		return sha256.Sum256(data), Step{}
+// Summer computes the SHA-256 of a piece whose bytes come in parts, and the piece's Step.
+type Summer struct {
+	own  hash.Hash
+	step Step // zero if there is none
+}
+
+// NewSummer returns a Summer for a piece that begins at a State. If that is not known, there is no
+// Step.
+func NewSummer(from State) *Summer {
+	return &Summer{own: sha256.New(), step: Step{from: from, to: from}}
+}
+
+// Add hashes the next part. If a part before the last ends inside a block of 64 bytes, there is no
+// Step.
+func (s *Summer) Add(data []byte) {
+	if own := stateOf(s.own); own.Known() && s.step.from.Known() {
+		n := len(data) - len(data)%sha256.BlockSize
+		own, s.step.to = hashTwice(own, s.step.to, data[:n])
+		s.step.n += int64(n)
+		s.own, data = resumeHash(own, s.step.n), data[n:]
+	} else {
+		s.step = Step{}
 	}
-	n := len(data) - len(data)%sha256.BlockSize
-	own, to := hashTwice(firstState, from, data[:n])
-	h := resumeHash(own, int64(n))
-	_, _ = h.Write(data[n:])
-	return Hash(h.Sum(nil)), Step{from: from, to: to, n: int64(n)}
+	_, _ = s.own.Write(data)
+}
+
+// Sum returns the hash and the Step of the parts so far.
+func (s *Summer) Sum() (Hash, Step) { return Hash(s.own.Sum(nil)), s.step }
+
+// SumPiece is a Summer for a piece in one part.
+func SumPiece(data []byte, from State) (Hash, Step) {
+	s := NewSummer(from)
+	s.Add(data)
+	return s.Sum()
 }
 
 // hashInTurn is hashTwice for any processor: it hashes the blocks once for each state.
@@ -54,9 +77,6 @@ const (
 	marshalMagic = "sha\x03"
 	marshalSize  = len(marshalMagic) + sha256.Size + sha256.BlockSize + 8
 )
-
-// firstState is the State before the first piece of every blob.
-var firstState = stateOf(sha256.New())
 
 // stateOf returns the state of h. It is not known unless h is a SHA-256 at the end of a block.
 func stateOf(h hash.Hash) State {

@@ -3,8 +3,12 @@ package store
 import (
 	"crypto/sha256"
 	"crypto/sha512"
+	"slices"
 	"testing"
 )
+
+// firstState is the State before the first piece of every blob.
+var firstState = stateAfter(nil)
 
 // stateAfter returns the state of crypto/sha256 after whole blocks.
 func stateAfter(blocks []byte) State {
@@ -64,5 +68,26 @@ func BenchmarkSumPiece(b *testing.B) {
 				SumPiece(data, from)
 			}
 		})
+	}
+}
+
+func TestSummerTakesPieceInParts(t *testing.T) {
+	piece, from := sample(1, 1000), State{1}
+	wantSum, whole := SumPiece(piece, from)
+	for name, c := range map[string]struct {
+		part int
+		want Step
+	}{
+		"whole blocks":           {128, whole},
+		"parts that cut a block": {100, Step{}},
+		"parts of half a block":  {32, Step{}},
+	} {
+		s := NewSummer(from)
+		for part := range slices.Chunk(piece, c.part) {
+			s.Add(part)
+		}
+		if sum, step := s.Sum(); sum != wantSum || step != c.want {
+			t.Errorf("%s: got %x and %x, want %x and %x", name, sum, step, wantSum, c.want)
+		}
 	}
 }
