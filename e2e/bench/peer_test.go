@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -78,23 +79,32 @@ func (s *stamped) Seek(off int64, whence int) (int64, error) {
 // blob's path.
 func serveStamped(b *testing.B, addr string, s *stamped) (path string) {
 	b.Helper()
-	h := sha256.New()
-	_, err := io.Copy(h, s)
-	harness.Must(b, err)
-	path = "/v2/library/big/blobs/" + digest.NewDigest(digest.SHA256, h).String()
+	return serveAllStamped(b, addr, []*stamped{s})[0]
+}
+
+// serveAllStamped is serveStamped for several blobs.
+func serveAllStamped(b *testing.B, addr string, blobs []*stamped) (paths []string) {
+	b.Helper()
+	for _, s := range blobs {
+		h := sha256.New()
+		_, err := io.Copy(h, s)
+		harness.Must(b, err)
+		paths = append(paths, "/v2/library/big/blobs/"+digest.NewDigest(digest.SHA256, h).String())
+	}
 	l, err := net.Listen("tcp", addr)
 	harness.Must(b, err)
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != path {
+		i := slices.Index(paths, r.URL.Path)
+		if i < 0 {
 			http.NotFound(w, r)
 			return
 		}
-		own := *s
+		own := *blobs[i]
 		http.ServeContent(w, r, "", time.Time{}, &own)
 	})}
 	go func() { _ = srv.Serve(l) }()
 	b.Cleanup(func() { _ = srv.Close() })
-	return path
+	return paths
 }
 
 // BenchmarkPeer1GiB pulls 1 GiB through a node that gets the blob from a peer, and compares the
