@@ -172,8 +172,16 @@ func (a *arrival) add(at int64, data []byte, from *Supplier, attest func(swarm.H
 		}
 	}
 	return a.x.write(p, a.restarts, a.index, func(partial *store.Partial) error {
-		if last {
+		p.mu.Lock()
+		dropped := a.dropped // by a write that came first, and may have left other bytes in the file
+		p.mu.Unlock()
+		switch {
+		case last && dropped:
+			return partial.FinishPiece(int(a.index), at, data, sum, store.Step{}, att.Proof())
+		case last:
 			return partial.FinishPiece(int(a.index), at, data, sum, step, att.Proof())
+		case dropped:
+			return nil
 		}
 		return partial.WritePart(int(a.index), at, data)
 	}, func() {
