@@ -21,6 +21,8 @@ const (
 	// startTrips is how many round trips a connection to the origin needs to reach its full speed,
 	// and importTrips how many the first import does.
 	startTrips, importTrips = 12, 16
+	// nearbyZone is the round trip below which zones are in one region, with wide lines between them.
+	nearbyZone = 10 * time.Millisecond
 	// clearGain is how many times as much as peers the origin has to bring.
 	clearGain = 1.5
 	// maxOutlook is how many times as long as it has waited a host expects to wait at most, unless
@@ -29,12 +31,16 @@ const (
 )
 
 // willBeLate reports whether peers of other zones will clearly bring the pull later than the
-// origin. A busy host makes no forecast: it cannot time anything.
+// origin. A busy host makes no forecast: it cannot time anything. Nor does one that waits for a zone
+// nearby, which gets from the origin what ours would.
 func (pr *price) willBeLate() bool {
 	o, b := &pr.b.origin, pr.b
 	s := o.speed()
 	f := &s.debt.forecast
 	if !b.neighbours.metOtherZone || s.debt.counted < firstTurnTime || pr.slowdown() > clearGain {
+		return false
+	}
+	if b.imports.distance() < nearbyZone {
 		return false
 	}
 	if f.rate > 0 && s.debt.stage != trusting { // go on, unless reading shows the probe wrong
