@@ -2,6 +2,7 @@ package cache
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -79,7 +80,16 @@ func TestBlobLargerThanDiskIsStreamed(t *testing.T) {
 	}{
 		{"all at once, no seed", []harness.NodeSpec{harness.NodeIn("east"), harness.NodeIn("east"), harness.NodeIn("east")}, func(m *harness.Mesh, small *harness.Node, b harness.Blob) (fs []func() error) {
 			for _, n := range m.Nodes {
-				fs = append(fs, func() error { return n.PullBlob(b) })
+				fs = append(fs, func() error {
+					if n == small { // if it came first, it would rightly read for itself
+						ctx, cancel := context.WithTimeout(t.Context(), harness.ClientTimeout)
+						defer cancel()
+						if err := m.WaitSent(ctx, t, 1); err != nil {
+							return err
+						}
+					}
+					return n.PullBlob(b)
+				})
 			}
 			return fs
 		}},
