@@ -2,7 +2,6 @@ package dataport
 
 import (
 	"net"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -11,17 +10,9 @@ import (
 // ends its slow start after a few packets, and then needs many seconds to reach the line's rate.
 // Nothing changes if the operator has chosen another algorithm, or if the kernel has no BBR.
 func preferBBR(c net.Conn) {
-	s, ok := c.(syscall.Conn)
-	if !ok {
-		return
-	}
-	raw, err := s.SyscallConn()
-	if err != nil {
-		return
-	}
-	_ = raw.Control(func(fd uintptr) {
-		if now, _ := unix.GetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION); now == "cubic" {
-			_ = unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, "bbr")
+	withSocket(c, func(fd int) {
+		if now, _ := unix.GetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION); now == "cubic" {
+			_ = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "bbr")
 		}
 	})
 }

@@ -19,17 +19,18 @@ func lowerPriority(c net.Conn) { setPriority(c, prioBulk) }
 func restorePriority(c net.Conn) { setPriority(c, 0) }
 
 func setPriority(c net.Conn, priority int) {
+	withSocket(c, func(fd int) { _ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PRIORITY, priority) }) // not vital
+}
+
+// withSocket calls f with the socket of a connection, if it has one that is open.
+func withSocket(c net.Conn, f func(fd int)) {
 	s, ok := c.(syscall.Conn)
 	if !ok {
 		return
 	}
-	raw, err := s.SyscallConn()
-	if err != nil {
-		return
+	if raw, err := s.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { f(int(fd)) })
 	}
-	_ = raw.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PRIORITY, priority) // not vital
-	})
 }
 
 // setWakeSize makes reads of a socket wait until so many bytes have arrived, and reports whether that
