@@ -14,7 +14,7 @@ import (
 // forecast is what a host expects of a pull from other zones. It ends with the registry's debt.
 type forecast struct {
 	doubtAt Time    // since when the pull may end late; 0: it will not
-	rate    float64 // it will, since the origin sends us this much a second; 0: that is not proven
+	rate    float64 // bytes a second that the origin has proved, which makes peers late; 0: no proof
 }
 
 const (

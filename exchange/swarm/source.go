@@ -19,7 +19,7 @@ const (
 )
 
 // mayLeave reports whether a piece may now leave another zone for ours. If several zones have it,
-// it is taken from the one that no other is better than. If only one has it, rendezvous hashing
+// it is taken from the best of them (prefers). If only one has it, rendezvous hashing
 // chooses which of the other zones takes it first, and the rest get it from there. But nobody waits
 // for a zone that is a poor source, has made no progress for zoneStall or is far behind ours, or if
 // the way through it takes longer than all that is missing.
@@ -45,8 +45,8 @@ func (im *imports) mayLeave(p PieceIndex, from *source) bool {
 	})
 }
 
-// prefers reports whether a piece that two zones have is to come from a rather than from b. Of
-// any zones, one has no other that is preferred to it.
+// prefers reports whether a piece that two zones have is to come from a rather than from b. The
+// preferences never form a circle, so the piece may always leave some zone.
 func (im *imports) prefers(a, b *source) bool {
 	switch {
 	case a.lags(b) || b.lags(a):
