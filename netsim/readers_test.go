@@ -52,6 +52,27 @@ func TestReadersNeverWaitLong(t *testing.T) {
 	}
 }
 
+// Hosts distrust each other because they send so slowly. One that then claims the pieces of another,
+// to read them from the registry, must not give the leases back and claim them again without end.
+func TestDistrustedHoldersCauseNoFloodOfClaims(t *testing.T) {
+	res, err := parse(t, `
+seed: 115
+host: {up: 100kB/s, down: 10MB/s}
+origin: {zone: "", egress: 2GB/s, rtt: 5ms}
+wan: {out: 100MB/s, in: 1GB/s, rtt: 80ms}
+zones: [{name: z0, hosts: 3}, {name: z1, hosts: 2}]
+layers: [{size: 150MB, count: 3}]
+pull: {parallel: 1}
+arrivals: [{kind: rolling, over: 20s}]
+`).Run(t.Context(), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if res.MessageShare > 0.001 {
+		t.Errorf("messages are %.2f %% of the bytes, want at most 0.1 %%", 100*res.MessageShare)
+	}
+}
+
 // Each host sends a tenth or less of what it can receive and what the registry sends. The second one to
 // pull must not be much later than directly, and no layer may wait for the others.
 func TestSlowPeersHardlyDelayPulls(t *testing.T) {

@@ -235,7 +235,7 @@ func (cs *claims) handleDenial(from PeerID, s Scope, d Denial) (again []uint32) 
 		}
 		holder := cs.member(d.Holder)
 		reclaim := d.Done && !cl.reclaimed && cs.b.trust.rejects(holder)
-		*cl = claim{state: denied, at: cs.now.Add(claimRetry), node: d.Holder, reclaimed: reclaim}
+		*cl = claim{state: denied, at: cs.now.Add(claimRetry), node: d.Holder, reclaimed: reclaim, fromOrigin: reclaim && cl.fromOrigin}
 		if s == ScopeOrigin && !d.Done {
 			cs.b.origin.awaitReader(d.Holder)
 		}
@@ -261,7 +261,7 @@ func (cs *claims) reclaim(s Scope, to PeerID, u uint32) {
 			to = m.ID
 		}
 	}
-	cs.expect(s, u, claim{reclaimed: true, node: to})
+	cs.expect(s, u, claim{reclaimed: true, fromOrigin: cs.of(s, u).fromOrigin, node: to})
 	for _, state := range []ClaimState{ClaimRelease, ClaimWant} {
 		cs.deliver(to, Claim{Digest: b.digest, Scope: s, State: state, Units: []Units{{First: u, Count: 1}}})
 	}
