@@ -45,6 +45,7 @@ func (as *asks) handle(a ask) {
 		refuse(OriginUnreachable)
 		return
 	case b.state == held:
+		b.origin.learnRef(a.Origin) // to tell how fast it sends
 	case b.state.wanted():
 		b.origin.learnRef(a.Origin)
 		b.wantWhole()

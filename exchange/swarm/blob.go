@@ -122,9 +122,7 @@ func (b *blob) receive(from *member, msg Message) {
 	case Insist:
 		b.asks.handle(ask{from: from, AskSeed: AskSeed(msg), insists: true})
 	case Probe:
-		if b.state.wanted() && from.in(b) != nil && from.sharesLine {
-			b.origin.speed().evidence.adopt(b.now, msg)
-		}
+		b.handleProbe(from, msg)
 	case Claim:
 		b.leases.handleClaim(from.ID, msg)
 	case Have:
@@ -132,7 +130,7 @@ func (b *blob) receive(from *member, msg Message) {
 	case Arriving:
 		b.neighbours.handleHave(from, Have(msg), true)
 	case OriginSpeed:
-		if b.state.wanted() && from.in(b) != nil {
+		if !b.origin.ref.Zero() { // it comes ahead of Hello, and may be about other blobs too
 			b.origin.handleSpeed(from, msg)
 		}
 	case Bye:

@@ -84,6 +84,15 @@ func (cs *claims) retryStripesOf(id PeerID) {
 	}
 }
 
+// retryPieces lets this node claim at once the pieces that it was denied.
+func (cs *claims) retryPieces() {
+	for i := range cs.imports {
+		if cl := &cs.imports[i]; cl.state == denied {
+			cl.at = cs.now
+		}
+	}
+}
+
 // unitOf names a unit of a blob.
 type unitOf struct {
 	scope Scope
@@ -236,6 +245,9 @@ func (cs *claims) handleDenial(from PeerID, s Scope, d Denial) (again []uint32) 
 		holder := cs.member(d.Holder)
 		reclaim := d.Done && !cl.reclaimed && cs.b.trust.rejects(holder)
 		*cl = claim{state: denied, at: cs.now.Add(claimRetry), node: d.Holder, reclaimed: reclaim, fromOrigin: reclaim && cl.fromOrigin}
+		if s == ScopeZone && cs.b.imports.paused() {
+			cl.at = cs.now.Add(handover) // the holder is about to give it back
+		}
 		if s == ScopeOrigin && !d.Done {
 			cs.b.origin.awaitReader(d.Holder)
 		}

@@ -70,11 +70,13 @@
 //	source.go              the zone from which a piece is imported
 //	lines.go               the connections to a peer of another zone
 //	distance.go            how far an origin is from each zone
+//	width.go               how fast it sends to each zone, and which zones are too thin to read
 //	rendezvous.go          the members of a swarm that an arbiter names to others
 //	speed.go               measuring how fast bytes come, and how long a transfer will still take
 //	estimate.go            the rule for all that is slow: if another source would be sooner, ask it too
 //	price.go               when the origin may be asked for what peers are to bring
 //	forecast.go            whether other zones will be late, before they are
+//	takeover.go            reading an image for our zone in their place
 //	evidence.go, probe.go  whether the origin would add anything to what peers bring
 //	overtake.go            the gate for such second reads, and their requests
 //	originspeed.go         how fast the origin would send to this node
@@ -141,8 +143,8 @@
 // others may ask it (handover). Arbiters also answer Join with members of the swarm.
 //
 // Origin. The seeds that are nearest to it share the stripes of a blob by rendezvous hashing. Each
-// reads its own in order and then, from the end, those of slower seeds. A seed imports nothing that
-// its zone does not want. Without a willing seed the nodes that want the blob read in the same way. A
+// reads its own in order and then, from the end, those of slower seeds. Zones behind thin lines leave
+// that to wide ones. A seed imports nothing that its zone does not want. Without a willing seed the nodes that want the blob read in the same way. A
 // node without progress has the hosts checked for which it waits. Later it asks its neighbours for a
 // sign of life and ignores the silent ones; as a last resort it reads without a lease.
 //
@@ -155,7 +157,7 @@
 // sends to them, and a node waits until its readers are later than they would be without the mesh.
 // With Config.WaitForPeers it waits even then, and so it does unless a probe shows that the origin
 // would add to what peers bring. The nodes of a crowd begin one by one, and each counts on its
-// share only. A host that waits for other zones begins as soon as they are sure to be late.
+// share only. If other zones are sure to be late, one host reads the rest for its zone at once.
 //
 // Within a zone. A node chooses its least busy neighbour and requests the rarest piece that this
 // neighbour has, ties at random. Pieces for which a local reader waits go first. All links are

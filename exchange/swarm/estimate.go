@@ -161,10 +161,6 @@ func (b *blob) fromPeers(p PieceIndex) time.Duration {
 		return peerMargin * b.now.Sub(b.avail.nearSince[p])
 	}
 	still := b.now.Sub(max(b.price.heardAt, b.wantedAt))
-	if s := b.origin.speed(); s.debt.forecast.rate > 0 { // whoever imports it is known to be late
-		rank, _ := b.price.crowd()
-		return still - time.Duration(1+rank)*firstTurnTime - coldTrips*s.distances.own
-	}
 	still -= stillTime + b.busyTime()
 	if still <= 0 {
 		return 0

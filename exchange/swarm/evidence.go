@@ -30,9 +30,9 @@ func (o *originReads) gains() bool {
 	switch {
 	case o.now.Sub(s.debt.inflow.updated) > pause && !o.b.avail.far.Has(o.b.firstAwaited()):
 		return true // the link is idle, and no importer fills the line for us
-	case inflow < SlowRate/2 && s.debt.waited > fullSpan, o.awaitsStuckReader():
+	case inflow < SlowRate/2 && s.debt.waited > fullSpan, o.awaitsStuckReader(), o.awaitsThinZone():
 		return true
-	case s.reading(o.now) && own > inflow/2 && (!ev.refutes(o.now) || own+inflow > clearGain*ev.inflow):
+	case s.reading(o.now) && own > max(inflow/2, o.enough(max(inflow, ev.inflowAtGain(o.now)))) && (!ev.refutes(o.now) || own+inflow > clearGain*ev.inflow):
 		return true // this node sees it for itself
 	case o.now < ev.probeUntil:
 		return false
@@ -45,6 +45,30 @@ func (o *originReads) gains() bool {
 	}
 	o.probe(0)
 	return false
+}
+
+// maxCrowdGain is how many times as much as peers the origin has to send at most to be enough.
+const maxCrowdGain = 4
+
+// enough returns how much the origin has to send to this host to be better than distant zones that
+// bring inflow. Any connection gets a share of a full line, and pulling directly the hosts of our zone
+// would each get only theirs. It returns 0 if most of the blob is to come from our own zone.
+func (o *originReads) enough(inflow float64) float64 {
+	b := o.b
+	hosts, distant := 1, false
+	for _, n := range b.neighbours.all {
+		switch {
+		case n.peer.sharesLine && n.wants && !n.peer.Seed:
+			hosts++
+		case !n.peer.sharesLine && n.peer.RTT >= nearbyZone:
+			distant = true
+		}
+	}
+	if !distant || b.lackingBytes(inZone) > b.lackingBytes(inOtherZones)+b.lackingBytes(atOriginOnly) {
+		return 0
+	}
+	gain := min((1+acceptedDelay)*float64(hosts), maxCrowdGain)
+	return max(min(gain*inflow, wideRate), inflow, 1)
 }
 
 // awaitsStuckReader reports whether no neighbour has the piece for which a client waits, and nothing
@@ -102,6 +126,18 @@ func (o *originReads) tell(verdict Probe) {
 	})
 }
 
+// handleProbe notes what a neighbour of our zone tells about the origin. The news may be about other
+// blobs too, so it counts although this one is complete.
+func (b *blob) handleProbe(from *member, msg Probe) {
+	switch {
+	case from.in(b) == nil || !from.sharesLine || b.origin.ref.Zero():
+	case !msg.Begins || !msg.Gains:
+		b.origin.speed().evidence.adopt(b.now, msg)
+	case !b.isFar(from):
+		b.imports.pauseFor(msg.Holds)
+	}
+}
+
 // adopt notes what a neighbour tells. So that a liar cannot make this node wait for ever, neighbours hold
 // it back for at most MaxVerdictTime in a row, and not against evidence of a gain.
 func (ev *evidence) adopt(now Time, v Probe) {
@@ -124,6 +160,15 @@ func (ev *evidence) note(now Time, v Probe) {
 
 // endProbe notes that a probe has ended without a verdict.
 func (ev *evidence) endProbe() { ev.probeUntil = 0 }
+
+// inflowAtGain returns what peers brought when a verdict of gain was made, since reading takes some of that
+// away. It is 0 if no such verdict holds.
+func (ev *evidence) inflowAtGain(now Time) float64 {
+	if ev.gains && now < ev.until {
+		return ev.inflow
+	}
+	return 0
+}
 
 // isOpen reports whether no verdict holds and no probe is under way.
 func (ev *evidence) isOpen(now Time) bool { return now >= max(ev.probeUntil, ev.until) }

@@ -3,19 +3,15 @@ package swarm
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 )
 
 // A debt (price.go) needs to know how fast the origin sends, and shows only what has gone wrong
 // already. That is too late if the blob comes over a thin line while the origin is near and fast.
 // So a host that waits for other zones also looks ahead. It works out how fast the origin would
-// have to send for the pull to end late, and probes whether it does.
-
-// forecast is what a host expects of a pull from other zones. It ends with the registry's debt.
-type forecast struct {
-	doubtAt Time    // since when the pull may end late; 0: it will not
-	rate    float64 // bytes a second that the origin has proved, which makes peers late; 0: no proof
-}
+// have to send for the pull to end late, and probes whether it does. If so, it takes over
+// (takeover.go). A zone that has proved wide needs no probe while it waits for a thin one.
 
 const (
 	// startTrips is how many round trips a connection to the origin needs to reach its full speed,
@@ -36,34 +32,44 @@ const (
 func (pr *price) willBeLate() bool {
 	o, b := &pr.b.origin, pr.b
 	s := o.speed()
-	f := &s.debt.forecast
-	if !b.neighbours.metOtherZone || s.debt.counted < firstTurnTime || pr.slowdown() > clearGain {
+	d := &s.debt
+	if !b.neighbours.metOtherZone || d.counted < firstTurnTime || pr.slowdown() > clearGain || b.imports.distance() < nearbyZone {
 		return false
 	}
-	if b.imports.distance() < nearbyZone {
-		return false
-	}
-	if f.rate > 0 && s.debt.stage != trusting { // go on, unless reading shows the probe wrong
-		return s.own.lasted(pr.now) < fullSpan || o.rate() >= f.rate/clearGain
+	rank, crowd := pr.crowd()
+	turn := time.Duration(rank) * turnTime
+	if o.awaitsThinZone() && pr.restIsLate(crowd, turn) {
+		return true
 	}
 	if _, n := s.total(pr.now, true); n > 0 || s.reading(pr.now) || b.avail.near.Has(b.firstAwaited()) {
 		return false // this host waits for its own zone
 	}
-	rank, crowd := pr.crowd()
 	need := max(pr.lateRate(crowd), clearGain*o.recentInflow(), 2*fastRate)
 	if need > o.limited(maxSpeed) {
-		*f = forecast{}
+		d.doubtAt = 0
 		return false
 	}
-	f.doubtAt, f.rate = cmp.Or(f.doubtAt, pr.now), 0
-	if s.near > 0 && o.limited(max(o.rate(), s.most)) >= need {
-		f.rate = need / float64(crowd)
+	if d.doubtAt = cmp.Or(d.doubtAt, pr.now); pr.now.Sub(d.doubtAt) < turn {
+		return false
+	}
+	if s.near > 0 && o.limited(max(o.rate(), s.most)) >= max(need, o.enough(o.recentInflow())) {
 		return true
 	}
-	if pr.now.Sub(f.doubtAt) >= time.Duration(rank)*turnTime && o.isWorthProbing(need, crowd) {
+	if o.isWorthProbing(need, crowd) {
 		o.probe(need)
 	}
 	return false
+}
+
+// restIsLate reports whether a crowd would have had all that has come so far from the origin a while ago,
+// and would get the rest from there sooner than from peers. This host waits for its turn on top.
+func (pr *price) restIsLate(crowd int, turn time.Duration) bool {
+	o := &pr.b.origin
+	s := o.speed()
+	share := max(s.widths.own, s.most) / float64(crowd)
+	directly := startTrips*s.distances.own + timeFor(int64(s.debt.came), share)
+	rest := coldTrips*s.distances.own + timeFor(o.missingBytes(), share)
+	return s.debt.counted > directly+slack/2+turn && pr.restFromPeers() > rest
 }
 
 // isWorthProbing reports whether a probe may prove a rate of the origin at a fair cost. It may not if
@@ -136,4 +142,16 @@ func (o *originReads) unreadBytes() (n int64) {
 		}
 	}
 	return n
+}
+
+// awaitsThinZone reports whether our zone is wide, has nothing left for this host, and only thin zones have
+// the piece for which a client waits.
+func (o *originReads) awaitsThinZone() bool {
+	b := o.b
+	p := b.firstAwaited()
+	if int(p) >= len(b.pieces) || !b.avail.far.Has(p) {
+		return false
+	}
+	quick := func(n *neighbour) bool { return n.have.Has(p) && !o.isThin(n.peer.Zone, o.speed().widths.own) }
+	return !slices.ContainsFunc(b.neighbours.all, quick) && b.imports.survey().inZone == 0
 }

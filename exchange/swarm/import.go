@@ -10,11 +10,12 @@ import "slices"
 // imports is this node's part in bringing a blob into its zone.
 type imports struct {
 	part
-	importer  bool      // an arbiter named this node among those that import
-	askedAt   Time      // when this node asked to become an importer, because nothing came
-	waiting   int       // pieces that are claimed and not requested yet
-	missing   int64     // bytes of all blobs, as of the last count
-	starvedAt Time      // since when the windows have had no room for the blob; 0: they have
+	importer  bool  // an arbiter named this node among those that import
+	askedAt   Time  // when this node asked to become an importer, because nothing came
+	waiting   int   // pieces that are claimed and not requested yet
+	missing   int64 // bytes of all blobs, as of the last count
+	starvedAt Time  // since when the windows have had no room for the blob; 0: they have
+	pause     importPause
 	sources   []*source // other zones, in the order in which they were met
 	fullest   *source   // the source that has most pieces; nil if several share the first place
 }
@@ -32,7 +33,8 @@ func (im *imports) resize() { im.sources, im.waiting = nil, 0 }
 // be late.
 func (im *imports) claimPieces() {
 	b := im.b
-	if !b.shares() || b.readsOnly {
+	im.checkPause()
+	if !b.shares() || b.readsOnly || im.paused() {
 		im.waiting, im.starvedAt = 0, 0
 		return
 	}
@@ -109,7 +111,7 @@ func (im *imports) firstWord() int {
 func (im *imports) handleOffer(n *neighbour, list []Units) {
 	b := im.b
 	s := im.source(n.peer)
-	if !b.state.fetches() || !im.importer || b.readsOnly || n.peer.Seed && im.sparesSeeds(s) {
+	if !b.state.fetches() || !im.importer || b.readsOnly || im.paused() || n.peer.Seed && im.sparesSeeds(s) {
 		return
 	}
 	im.countActive()
@@ -203,6 +205,9 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 			x *= 64
 		}
 		if !im.mayLeave(p, s) {
+			if s.detours() {
+				continue
+			}
 			x += 1e6
 		}
 		if best == nil || x < least {

@@ -74,14 +74,14 @@ func (ns *neighbourhood) handleHello(from PeerID, h Hello) {
 		n.rechecking, n.reaffirmedAt = false, max(ns.now, 1)
 	}
 	if !h.Reply && !crossed {
+		if n.wants {
+			b.origin.introduce(n)
+		}
 		ns.send(from, b.hello(true))
 	}
 	b.passing.tell(n)
 	if !n.near && n.wants && b.state.incomplete() {
 		b.origin.compareDistance(n.peer)
-	}
-	if s := b.origin.speed(); n.wants && s.near > 0 {
-		ns.send(from, OriginSpeed{Digest: b.digest, Rate: int64(s.near), Past: true})
 	}
 	b.work()
 }
@@ -232,6 +232,17 @@ func (ns *neighbourhood) countWanting() int {
 	return n
 }
 
+// onlyOneHasAll reports whether one neighbour of our zone has the whole blob, and the others nothing.
+func (ns *neighbourhood) onlyOneHasAll() bool {
+	sum, most := 0, 0
+	for _, n := range ns.all {
+		if n.near {
+			sum, most = sum+n.count, max(most, n.count)
+		}
+	}
+	return most == len(ns.b.pieces) && sum == most
+}
+
 // countNear counts the neighbours in our zone.
 func (ns *neighbourhood) countNear() int {
 	k := 0
@@ -261,6 +272,7 @@ func (ns *neighbourhood) seekMore() {
 func (ns *neighbourhood) greet(id PeerID, why introduction) {
 	if n := ns.add(id, why); n != nil && n.greetedAt == 0 && !n.replied {
 		n.greetedAt = max(ns.now, 1)
+		ns.b.origin.introduce(n)
 		ns.send(id, ns.b.hello(false))
 	}
 }
@@ -293,6 +305,7 @@ func (ns *neighbourhood) acceptAskSeed(from PeerID) {
 		return
 	}
 	n.wants = true
+	ns.b.origin.introduce(n)
 	if n.greetedAt == 0 {
 		n.greetedAt = max(ns.now, 1)
 		ns.send(from, ns.b.hello(false))

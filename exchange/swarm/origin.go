@@ -38,6 +38,8 @@ type fetch struct {
 	passage    passage // of the piece that it is bringing
 	shortened  bool    // the driver would bring more than count pieces
 	replacedAt Time    // when its pieces were requested again because it crawls; 0: never
+
+	deliveredBefore int64 // by the path, when the answer began
 }
 
 // left returns how many pieces a fetch has yet to bring; at most 0 while the size is unknown.
@@ -114,7 +116,7 @@ func (o *originReads) read() {
 	o.replaceCrawling()
 	o.overtake()
 	switch {
-	case !b.shares():
+	case !b.shares(), b.imports.paused() && !o.unleased(): // a host of our zone reads it
 	case !in && !o.unleased() && !o.takesOver():
 		o.standBack(group)
 	case b.size < 0:
@@ -433,7 +435,7 @@ func (o *originReads) handleSize(e OriginSized) {
 	if f == nil {
 		return
 	}
-	f.unanswered = false
+	f.unanswered, f.deliveredBefore = false, o.speed().path.delivered
 	f.speed.start(o.now)
 	o.speed().path.noteRTT(o.now, o.now.Sub(f.sentAt))
 	o.speed().own.start(o.now)
@@ -531,6 +533,7 @@ func (o *originReads) advanceFetch(f *fetch, p PieceIndex) {
 		o.speed().pieceTime = took
 	}
 	f.passage = o.speed().path.flow(o.now, f.passage, n)
+	o.measureWidth(f)
 	n = f.finish(o.now, n)
 	o.measureSpeed(n, true)
 	o.b.price.count(n, f.overtakes())

@@ -12,24 +12,25 @@ type originSpeeds struct{ all []*originSpeed }
 
 // originSpeed is what one origin gives, in bytes a second, and what our readers have got instead.
 type originSpeed struct {
-	registry    string
-	own         speed          // what this node reads
-	readers     []originReader // the other nodes that read from it now
-	mine        float64        // what this node got when it last read; 0 while unknown
-	near, far   float64        // what a node of our zone, and of another, usually gets; 0 while unknown
-	most        float64        // the most that the nodes of our zone got together
-	told        float64        // the rate that the neighbours were told last
-	toldAt      Time
-	pieceTime   time.Duration // between the last two pieces of a fetch; 0 while unknown
-	path        path
-	connections connections
-	distances   distances
-	evidence    evidence
-	probes      probes
-	fastest     originReader // of the other nodes of our zone that have read lately
-	outpaced    outpacing
-	debt        debt
-	images      []*imageDebt
+	registry      string
+	own           speed          // what this node reads
+	readers       []originReader // the other nodes that read from it now
+	mine          float64        // what this node got when it last read; 0 while unknown
+	near, far     float64        // what a node of our zone, and of another, usually gets; 0 while unknown
+	most          float64        // the most that the nodes of our zone got together
+	told          float64        // the rate that the neighbours were told last
+	toldAt        Time
+	pieceTime     time.Duration // between the last two pieces of a fetch; 0 while unknown
+	path          path
+	connections   connections
+	distances     distances
+	evidence      evidence
+	probes        probes
+	fastest       originReader // of the other nodes of our zone that have read lately
+	outpacedUntil Time         // this node leaves the origin to fastest until then
+	widths        widths
+	debt          debt
+	images        []*imageDebt
 }
 
 // originReader is another node that reads from an origin.
@@ -147,6 +148,7 @@ func (s *originSpeed) noteProbe(rate float64, growing bool) {
 		rate *= 2
 	}
 	s.near = max(s.near, rate)
+	s.widths.raise(rate)
 }
 
 // speed returns what is known about the speed of the blob's origin.
@@ -170,6 +172,11 @@ func (o *originReads) handleSpeed(from *member, msg OriginSpeed) {
 		o.speed().note(near, rate, 0)
 	} else {
 		o.speed().learn(o.now, from.ID, near, rate)
+	}
+	if near {
+		o.speed().widths.raise(rate)
+	} else {
+		o.speed().widths.learn(o.now, from, rate, msg.Past)
 	}
 	if rate == 0 {
 		for _, b := range o.scheduled {
@@ -225,6 +232,22 @@ func (o *originReads) tellSpeed(rate float64) {
 	s := o.speed()
 	s.told, s.toldAt = rate, o.now
 	o.tellWanting(func(n *neighbour) Message { return OriginSpeed{Digest: n.b.digest, Rate: int64(rate)} })
+}
+
+// introduce tells a new neighbour what this node knows of the origin's speed. That goes ahead of Hello,
+// after which the neighbour may begin to read.
+func (o *originReads) introduce(n *neighbour) {
+	s := o.speed()
+	rate := s.near
+	if !n.near {
+		rate = s.widths.own
+	}
+	if rate > 0 && !o.ref.Zero() {
+		o.send(n.peer.ID, OriginSpeed{Digest: o.b.digest, Rate: int64(rate), Past: true})
+	}
+	if s.told > 0 && !n.near {
+		o.send(n.peer.ID, OriginSpeed{Digest: o.b.digest, Rate: int64(s.told)})
+	}
 }
 
 // tellWanting sends a message to each peer that wants a blob of the same registry, unless it is nil.

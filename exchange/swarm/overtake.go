@@ -36,8 +36,11 @@ func (o *originReads) secondRead() (why Reason, p PieceIndex, ok bool) {
 	if o.isSooner(pr.paidByReader()) && o.b.pieces[pr.awaited].fetch == 0 && o.countActive() <= maxParallelFetches {
 		return ReaderWaits, pr.awaited, o.isPassedOver(pr.paidByReader()) || o.gains()
 	}
-	return PeersLate, 0, pr.isPaid() && o.anyLate() && o.gains()
+	return PeersLate, 0, o.hasTakenOver() || o.mayReadLate()
 }
+
+// mayReadLate reports whether this node may read single pieces that peers bring too late.
+func (o *originReads) mayReadLate() bool { return o.b.price.isPaid() && o.anyLate() && o.gains() }
 
 // isPassedOver reports whether so many other pieces have come while a reader waited that even a small
 // share of a full link would have brought its own.
@@ -52,6 +55,10 @@ func (o *originReads) overtake() {
 	}
 	switch why, p, ok := o.secondRead(); {
 	case !ok:
+	case why == PeersLate && o.hasTakenOver():
+		if o.readForZone(); o.mayReadLate() { // our own zone may be slow too
+			o.readLate()
+		}
 	case why == PeersLate:
 		o.readLate()
 	case o.noRange:
@@ -94,7 +101,9 @@ func (o *originReads) readLate() {
 	if busy >= room/2 {
 		return
 	}
-	o.claimLate(room)
+	if !b.imports.paused() {
+		o.claimLate(b.firstAwaited(), room)
+	}
 	room -= busy
 	late := o.isLate()
 	for p := b.firstAwaited(); int(p) < len(b.pieces) && room > 0 && len(o.fetches) < lateFetches; p++ {
@@ -122,18 +131,20 @@ func (o *originReads) isLate() func(PieceIndex) bool {
 func (o *originReads) anyLate() bool {
 	b, late := o.b, o.isLate()
 	for p := b.firstAwaited(); int(p) < len(b.pieces); p++ {
-		if b.wants(p) && !b.underWay(p) && !b.avail.near.Has(p) && b.claims.ofPiece(p).open(o.now) || late(p) {
+		free := b.wants(p) && !b.underWay(p) && !b.avail.near.Has(p) && b.claims.ofPiece(p).open(o.now)
+		if free && !b.imports.paused() || late(p) {
 			return true
 		}
 	}
 	return false
 }
 
-// claimLate claims up to room pieces that nobody in our zone has, to read them from the origin.
-func (o *originReads) claimLate(room int) {
+// claimLate claims up to room pieces, from first on, that nobody in our zone has, to read them from
+// the origin.
+func (o *originReads) claimLate(first PieceIndex, room int) {
 	b := o.b
 	var list []uint32
-	for p := b.firstAwaited(); int(p) < len(b.pieces) && room > 0; p++ {
+	for p := first; int(p) < len(b.pieces) && room > 0; p++ {
 		if !b.wants(p) || b.underWay(p) || b.avail.near.Has(p) {
 			continue
 		}
@@ -155,11 +166,12 @@ func (o *originReads) readClaimed() {
 		cl := b.claims.ofPiece(p)
 		return cl.fromOrigin && cl.state == granted && b.wants(p) && !b.underWay(p)
 	}
+	run := max(len(b.claims.importing)/lateFetches+1, int(connectionWindow/b.layout.PieceSize)) // the requests share them
 	for _, p := range b.claims.importing {
 		if len(o.fetches) >= lateFetches {
 			return
 		}
-		if n := b.runFrom(p, len(b.pieces), leased); n > 0 {
+		if n := b.runFrom(p, run, leased); n > 0 {
 			o.fetchRun(p, n, PeersLate)
 		}
 	}

@@ -33,7 +33,8 @@ type debt struct {
 	// What comes without overtaking: on average, and in the last moment.
 	inflow, burst speed
 	stage         stage
-	forecast      forecast
+	doubtAt       Time // since when the pull may end late: see willBeLate; 0: it will not
+	takeover      takeover
 }
 
 // stage says what this node has done about a debt.
@@ -143,8 +144,11 @@ func (pr *price) update() {
 			b.origin.speed().owe(d, pr.now, pr.slowdown(), b.origin.rate())
 		}
 	}
+	if owes && !pr.cfg.WaitForPeers && b.origin.mayTakeOver() && pr.willBeLate() {
+		b.origin.takeOver()
+	}
 	switch {
-	case !owes || pr.cfg.WaitForPeers || !pr.willBeLate() && (!pr.isBehind() || pr.keepsUp()):
+	case !owes || pr.cfg.WaitForPeers || !pr.isBehind() || pr.keepsUp():
 		pr.lateSince = 0
 	case pr.lateSince == 0:
 		pr.lateSince = pr.now
@@ -199,8 +203,8 @@ func (pr *price) exceeds(d *debt, of func(OriginRef) bool) bool {
 		}
 	}
 	wait := slack
-	if b.neighbours.metOtherZone { // what crosses a border takes one hop more, over new connections
-		wait *= 2
+	if b.neighbours.metOtherZone && !b.neighbours.onlyOneHasAll() {
+		wait *= 2 // what crosses a border takes one hop more, over new connections
 	}
 	hops := float64(b.neighbours.countWanting()) * float64(b.layout.PieceSize) // a piece may pass through all
 	spare := max(acceptedDelay*all, b.origin.rate()*wait.Seconds(), hops)

@@ -14,6 +14,7 @@ import (
 type probes struct {
 	rate   float64       // bytes a second that the present one is to prove; 0: any gain
 	inflow float64       // what peers brought when it began
+	enough float64       // what the origin had to send then to beat other zones; 0: there were none
 	rtt    time.Duration // of the last one
 	last   int64         // its bytes; 0: there was none
 	endAt  Time          // when it ended
@@ -63,36 +64,48 @@ func (o *originReads) probe(rate float64) {
 		o.tell(Probe{Inflow: int64(inflow), Holds: refusalMemory})
 		return
 	}
-	ps.rate, ps.inflow = rate, inflow
+	ps.rate, ps.inflow, ps.enough = rate, inflow, o.enough(inflow)
 	o.emit(ProbeOrigin{Digest: o.b.digest, Origin: o.ref, Bytes: ps.size()})
 	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*ps.size(), inflow), MaxVerdictTime)})
 }
 
 // affords reports whether probes may read so many bytes. They may read more if they are likely to
-// find a gain: the blob does not come from other zones, or these are slow to read it too.
+// find a gain.
 func (o *originReads) affords(bytes int64) bool {
 	s := o.speed()
 	share := probeShare
-	if o.inflow(s) < thinRate && s.far < thinRate || !o.b.neighbours.metOtherZone {
+	if o.suspectsPeers() {
 		share = acceptedDelay
 	}
 	return float64(bytes) <= 5*firstProbe+share*(s.debt.came+float64(o.missingBytes()))
 }
 
+// suspectsPeers reports whether slow peers are more likely than a slow line of ours. The blob does not
+// come from other zones then, or from one peer only, or from zones that are slow to read it too.
+func (o *originReads) suspectsPeers() bool {
+	s, ns := o.speed(), &o.b.neighbours
+	started := s.far > 0 || s.debt.waited > importTrips*o.b.imports.distance()
+	return !ns.metOtherZone || o.inflow(s) < thinRate && (ns.onlyOneHasAll() || started && s.far < thinRate)
+}
+
 // handleProbe judges a probe. A client of the origin would have several connections, so it gains if
-// one brings half as much as all peers. A probe that is slower although slow start has not held it
-// up has found a limit. Else it was too short.
+// one brings half as much as all peers of our zone, or enough to beat other zones. A probe that is
+// slower although slow start has not held it up has found a limit. Else it was too short.
 func (o *originReads) handleProbe(e OriginProbed) {
 	s := o.origins.of(e.Origin.Registry)
 	ps, inflow := &s.probes, o.inflow(s)
-	slowStart, need := ps.end(o.now, e), cmp.Or(ps.rate, inflow/2)
+	slowStart, need, enough := ps.end(o.now, e), cmp.Or(ps.rate, inflow/2), inflow
+	if ps.enough > 0 {
+		enough = max(inflow, ps.enough)
+		need = max(ps.rate, enough)
+	}
 	rate := float64(e.Bytes) / max(e.Took, 1).Seconds()
 	limited := e.Took-slowStart > max(min(timeFor(e.Bytes, need), slowStart), e.RTT, leastProbeTime)
 	if ps.rate > 0 && e.Took > 0 && rate > inflow {
 		s.noteProbe(rate, e.Took < slowStart+e.RTT/2)
 	}
 	switch {
-	case e.Took == 0 || rate > need || limited && rate > inflow: // a request shows why one failed
+	case e.Took == 0 || rate > need || limited && rate > enough: // a request shows why one failed
 		o.tell(Probe{Gains: true, Inflow: int64(inflow), Holds: mineMemory})
 		ps.reset()
 	case limited:

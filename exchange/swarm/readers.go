@@ -25,8 +25,8 @@ func (o *originReads) candidates() []*member {
 }
 
 // group returns the nodes that share the reading of a blob from the origin: the candidates that are
-// nearest to it. in reports whether this node is one of them. It is not while it finds that out, or if
-// it is outpaced. But it steps in if those that are better placed bring nothing.
+// nearest to it and not in a thin zone. in reports whether this node is one of them. It is not while it
+// finds that out, or if it is outpaced. But it steps in if those that are better placed bring nothing.
 func (o *originReads) group() (group []*member, in bool) {
 	group = o.candidates()
 	if in = slices.Contains(group, o.me); !in || o.stepsIn {
@@ -34,7 +34,8 @@ func (o *originReads) group() (group []*member, in bool) {
 	}
 	if slices.ContainsFunc(group, o.isFar) {
 		o.b.measureDistance(o.ref, group)
-		group = o.nearest(group, o.ref)
+		o.settleWidth()
+		group = o.widest(o.nearest(group, o.ref))
 		in = slices.Contains(group, o.me) && !o.measures(o.ref)
 	}
 	return group, in && !o.outpaced(group)
@@ -60,52 +61,41 @@ const (
 	outpaceFactor = 3
 )
 
-// outpacing is until when this node leaves an origin to faster readers.
-type outpacing struct {
-	byZones Time
-	byNode  Time // to originSpeed.fastest
-}
-
-// outpaced reports whether this node seems to be behind a thin link, or its zone behind a thin line: it
-// gets little, and another node of the group gets much more from the origin. What this one reads would
-// leave by that link or line too, and hold up the others.
+// outpaced reports whether this node seems to be behind a thin link: it gets little, and another node
+// of the group and of our zone gets much more from the origin. What this one reads would leave by that
+// link too, and hold up the others.
 func (o *originReads) outpaced(group []*member) bool {
 	s := o.speed()
-	if s.own.lasted(o.now) >= firstSpan+2*coldTrips*max(s.distances.own, s.path.rtt) {
-		others, _ := s.total(o.now, true)
-		own, inflow := max(s.own.at(o.now), s.path.rate()), s.debt.inflow.at(o.now)
-		if ours := max(others+own, inflow); ours < thinRate && s.far > outpaceFactor*ours {
-			s.outpaced.byZones = o.now.Add(distanceMemory)
-		}
-		if ours := max(own, inflow); ours < thinRate && s.fastest.rate > outpaceFactor*ours {
-			s.outpaced.byNode = s.fastest.at.Add(mineMemory)
-		}
+	ours := max(s.ownRate(o.now), s.debt.inflow.at(o.now))
+	if s.own.lasted(o.now) >= s.startTime() && ours < thinRate && s.fastest.rate > outpaceFactor*ours {
+		s.outpacedUntil = s.fastest.at.Add(mineMemory)
 	}
-	return slices.ContainsFunc(group, func(m *member) bool {
-		return o.now < s.outpaced.byZones && o.isFar(m) || o.now < s.outpaced.byNode && m.ID == s.fastest.id
-	})
+	return o.now < s.outpacedUntil && slices.ContainsFunc(group, func(m *member) bool { return m.ID == s.fastest.id })
 }
 
 // standBack leaves the origin to the others of the group. This node gives back its leases, and stops
-// its requests if it is outpaced.
+// its long requests if it is outpaced or its zone is thin. What is on the wire then is read twice, so with
+// Config.WaitForPeers a thin zone lets them end.
 func (o *originReads) standBack(group []*member) {
 	if o.now.Sub(o.b.progressAt) > probeTime+o.busyTime() && len(o.b.requests.all) == 0 && !o.b.offered() && !o.b.satisfied() {
 		o.stepsIn = true
 		return
 	}
 	leased := func(f *fetch) bool { return f.why == FirstCopy }
-	if o.noRange || o.b.size < 0 || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
+	readsWhole := len(o.fetches) > 0 && (o.noRange || o.b.size < 0)
+	if readsWhole || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
 		return
 	}
-	if o.outpaced(group) {
+	if o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group) {
 		for _, f := range slices.Clone(o.fetches) {
-			if leased(f) {
+			if leased(f) && f.left() > probePieces {
 				o.stop(f)
 			}
 		}
 	}
 	if !slices.ContainsFunc(o.fetches, leased) {
 		o.b.claims.release(ScopeOrigin)
+		o.tellSpeed(0) // so that the others claim them at once
 	}
 }
 

@@ -75,6 +75,17 @@ func (n *Net) Add(zone string, seed bool) *Node {
 	return node
 }
 
+// NextBlob replaces the blob by another of the same size, and forgets the results. The cores keep what
+// they have learnt. Nothing may be under way.
+func (n *Net) NextBlob() {
+	n.Digest, n.Origin.Sent = digest.FromString(string(n.Digest)), 0
+	for _, nd := range n.nodes {
+		nd.reset()
+		clear(nd.cancelled)
+		nd.DoneAt, nd.FromOrigin, nd.FromZone, nd.FromOtherZones, nd.Duplicate = 0, 0, 0, 0, 0
+	}
+}
+
 // Nodes returns all nodes, including dead ones.
 func (n *Net) Nodes() []*Node { return n.nodes }
 
