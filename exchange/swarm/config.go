@@ -9,7 +9,7 @@ type Config struct {
 	Zone string
 	Seed bool
 	// WaitForPeers makes this node wait for peers even if they bring a blob later than the origin
-	// would.
+	// would. Nor does it stop a request to the origin so that a wider zone makes it again.
 	WaitForPeers bool
 
 	// StripeBytes is the size of a stripe, in bytes. A node claims whole stripes before it reads

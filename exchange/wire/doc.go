@@ -36,6 +36,7 @@
 //	AskSeed = digest, size, registry string, repository string; the same for Insist
 //	OriginDistance = digest, registry string, repository string, nanoseconds, flags (1 reply)
 //	Probe   = digest, flags (1 begins, 2 gains), number of bytes a second, nanoseconds
+//	          both flags: the sender reads the blob for its zone
 //	Refuse  = digest, kind byte
 //	Claim   = digest, scope byte, state byte, units
 //	Verdict = digest, scope byte, granted units, number of denials, and for each: first, count,
