@@ -133,8 +133,11 @@ func (o *originReads) tellWidth() {
 }
 
 // settleWidth notes what our zone gets from the origin, once one of its nodes has read for longer
-// than TCP needs to start.
+// than TCP needs to start. A busy host cannot tell: it may be the limit itself.
 func (o *originReads) settleWidth() {
+	if o.slowdown() > clearGain {
+		return
+	}
 	s := o.speed()
 	others, _ := s.total(o.now, true)
 	inflow := min(s.debt.inflow.at(o.now), thinRate) // imports may have taken a part of a thin line
