@@ -47,7 +47,7 @@ func (o *originReads) gains() bool {
 	return false
 }
 
-// maxCrowdGain is how many times as much as peers the origin has to send at most to be enough.
+// maxCrowdGain limits enough: an origin that sends so many times as much as peers always gains.
 const maxCrowdGain = 4
 
 // enough returns how much the origin has to send to this host to be better than distant zones that

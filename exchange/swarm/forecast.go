@@ -61,8 +61,8 @@ func (pr *price) willBeLate() bool {
 	return false
 }
 
-// restIsLate reports whether a crowd would have had all that has come so far from the origin a while ago,
-// and would get the rest from there sooner than from peers. This host waits for its turn on top.
+// restIsLate reports whether the pull is clearly behind a direct pull by a crowd of hosts, and the origin
+// would bring the rest sooner than peers. This host waits for its turn on top.
 func (pr *price) restIsLate(crowd int, turn time.Duration) bool {
 	o := &pr.b.origin
 	s := o.speed()

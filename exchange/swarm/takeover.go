@@ -72,6 +72,7 @@ func (o *originReads) readForZone() {
 	}
 }
 
+// announceTakeover makes the nodes of our zone, this one included, pause their imports of the blob.
 func (o *originReads) announceTakeover() {
 	for _, n := range o.b.neighbours.all {
 		if n.near && n.wants {

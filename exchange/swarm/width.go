@@ -103,8 +103,8 @@ func (o *originReads) widest(readers []*member) []*member {
 	return slices.DeleteFunc(slices.Clone(readers), func(m *member) bool { return o.isThin(m.Zone, best) || trails && !o.isFar(m) })
 }
 
-// trails reports whether our zone has read for long enough to be sure that it is thin, and that of one of
-// some readers gets much more. That one need not be wide.
+// trails reports whether our zone is thin for sure, and one of some readers is in a zone that gets much
+// more. That zone need not be wide.
 func (o *originReads) trails(readers []*member) bool {
 	ws, best := &o.speed().widths, o.bestWidth(readers)
 	sure := isRecent(ws.settledAt, o.now) && !isRecent(ws.fellAt, o.now)
