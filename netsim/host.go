@@ -14,7 +14,8 @@ type host struct {
 	w       *world
 	id      int32
 	core    *swarm.Core
-	out     *vnet.Outbox // effects on others in the current window
+	age     time.Duration // of the core, when the run began
+	out     *vnet.Outbox  // effects on others in the current window
 	now     swarm.Time
 	actions []swarm.Action
 	rng     *rand.Rand
@@ -84,12 +85,16 @@ func (h *host) Deadline() (swarm.Time, bool) {
 	if h.dead || h.stopped {
 		return 0, false
 	}
-	at, ok := h.core.Deadline()
-	if !ok {
-		at = vnet.Never
-	}
-	at = h.turns.next(min(at, h.nextTimeout))
+	at := h.turns.next(min(h.coreDeadline(), h.nextTimeout))
 	return max(at, h.now), at != vnet.Never
+}
+
+// coreDeadline returns when the core needs a tick; vnet.Never if it needs none.
+func (h *host) coreDeadline() swarm.Time {
+	if at, ok := h.core.Deadline(); ok {
+		return at.Add(-h.age)
+	}
+	return vnet.Never
 }
 
 func (h *host) Tick(now swarm.Time, out *vnet.Outbox) {
@@ -101,7 +106,7 @@ func (h *host) Tick(now swarm.Time, out *vnet.Outbox) {
 	if now >= h.nextTimeout {
 		h.expireRequests()
 	}
-	if at, ok := h.core.Deadline(); ok && at <= now {
+	if h.coreDeadline() <= now {
 		h.step(swarm.Tick{})
 	}
 }
@@ -110,7 +115,7 @@ func (h *host) Tick(now swarm.Time, out *vnet.Outbox) {
 func (h *host) step(ev swarm.Event) {
 	first := len(h.actions)
 	h.checkEvent(ev)
-	h.actions = h.core.Step(h.now, ev, h.actions)
+	h.actions = h.core.Step(h.now.Add(h.age), ev, h.actions)
 	for i := first; i < len(h.actions) && h.checkAction(h.actions[i]); i++ {
 		h.execute(h.actions[i])
 	}

@@ -36,6 +36,15 @@ func newLayers(s *spec.Scenario) *layers {
 	return l
 }
 
+// rename makes the blobs those of another image, which has a number.
+func (l *layers) rename(image int) {
+	clear(l.index)
+	for i := range l.list {
+		d := digest.FromString(fmt.Sprintf("%s %d", l.list[i].digest, image))
+		l.list[i].digest, l.index[d] = d, int32(i)
+	}
+}
+
 // find returns the index of a blob in the list, or -1 if the image has no blob with that digest.
 func (l *layers) find(d digest.Digest) int32 {
 	if len(l.list) == 1 && l.list[0].digest == d {

@@ -81,6 +81,9 @@ func runMesh(ctx context.Context, s *spec.Scenario, opts Options) (*report.Resul
 	if err != nil {
 		return nil, err
 	}
+	if err := w.playEarlier(ctx, opts.Workers); err != nil {
+		return nil, err
+	}
 	w.SetWorkers(opts.Workers)
 	if opts.Record != nil {
 		if err := w.record(opts.Record, opts.RecordNodes); err != nil {

@@ -16,6 +16,8 @@ type Fleet struct {
 	Seed   uint64
 	Family string
 	About  string // for the scenario file
+	// EarlierPulls is how many other images the hosts have pulled before: see netsim.Scenario.
+	EarlierPulls int
 
 	zones    []zone
 	registry registry
@@ -119,6 +121,9 @@ func (f Fleet) File() []byte {
 	}
 	if f.wait > 0 {
 		fmt.Fprintf(&b, "processors: {wait: %v, turn: %v}\n", f.wait, turn)
+	}
+	if f.EarlierPulls > 0 {
+		fmt.Fprintf(&b, "earlier_pulls: %d\n", f.EarlierPulls)
 	}
 	fmt.Fprintf(&b, "settle: %v\n", settle)
 	return b.Bytes()

@@ -41,6 +41,7 @@ func Check(s *netsim.Scenario) error {
 		{len(s.Liars) > 0, "liars", "real nodes do not break the rules"},
 		{len(s.Warm) > 0, "warm", "disks are empty at the start"},
 		{slices.ContainsFunc(s.Layers, func(l netsim.Layer) bool { return len(l.PresentIn) > 0 }), "layers", "disks are empty at the start"},
+		{s.EarlierPulls > 0, "earlier_pulls", "the lab has one image"},
 		{s.Churn.Rate > 0, "churn", "use faults and arrivals instead"},
 		{len(s.Swarm) > 0, "swarm", "the daemon's constants cannot be set from outside"},
 	} {

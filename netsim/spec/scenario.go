@@ -18,6 +18,9 @@ type Scenario struct {
 	// Settle is how long a run of meshd goes on after the last pull has ended, so that the copies
 	// include what seeds fetch afterwards. Default 0.
 	Settle quantity.Duration
+	// EarlierPulls is how many other images of the same shape the hosts have pulled before, an hour
+	// apart and without faults. Nodes of meshd keep what they have measured. Default 0: they are new.
+	EarlierPulls int
 	// Host and SeedHost are the links of hosts and seeds, unless their zone has its own. Default
 	// 250MB/s.
 	Host, SeedHost Link

@@ -12,6 +12,7 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/explore"
+	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // maxFleets is the highest value that --count accepts.
@@ -19,14 +20,15 @@ const maxFleets = 1_000_000
 
 // exploreCommand is `meshd sim explore`, which holds random fleets against meshd's promises.
 type exploreCommand struct {
-	Files   []string `arg:"" optional:"" name:"file" help:"Judge these scenario files or ready-made scenarios instead of random fleets."`
-	First   uint64   `default:"1" placeholder:"SEED" help:"Seed of the first fleet (default ${default}). A seed always gives the same fleet."`
-	Count   int      `default:"100" placeholder:"N" help:"Number of fleets (default ${default})."`
-	Family  string   `placeholder:"NAME" help:"Take only the seeds of this family: one-zone, many-zones, rolling, thin-sites, busy or faults."`
-	Write   string   `placeholder:"DIR" help:"Write the scenario file of each fleet to this directory."`
-	Shrink  string   `placeholder:"DIR" help:"Make each fleet that breaks a promise as small as possible, and write its scenario file to this directory. Takes some seconds for each."`
-	JSON    bool     `name:"json" help:"Print the verdict on each fleet as a JSON object."`
-	Workers int      `placeholder:"N" help:"Number of goroutines; 0 is one per processor. It does not change the results."`
+	Files        []string `arg:"" optional:"" name:"file" help:"Judge these scenario files or ready-made scenarios instead of random fleets."`
+	First        uint64   `default:"1" placeholder:"SEED" help:"Seed of the first fleet (default ${default}). A seed always gives the same fleet."`
+	Count        int      `default:"100" placeholder:"N" help:"Number of fleets (default ${default})."`
+	Family       string   `placeholder:"NAME" help:"Take only the seeds of this family: one-zone, many-zones, rolling, thin-sites, busy or faults."`
+	EarlierPulls int      `placeholder:"N" help:"Let the hosts of each fleet pull this many other images first, so that the nodes are not new."`
+	Write        string   `placeholder:"DIR" help:"Write the scenario file of each fleet to this directory."`
+	Shrink       string   `placeholder:"DIR" help:"Make each fleet that breaks a promise as small as possible, and write its scenario file to this directory. Takes some seconds for each."`
+	JSON         bool     `name:"json" help:"Print the verdict on each fleet as a JSON object."`
+	Workers      int      `placeholder:"N" help:"Number of goroutines; 0 is one per processor. It does not change the results."`
 }
 
 // Validate checks the flags. kong calls it before Run.
@@ -34,12 +36,14 @@ func (c *exploreCommand) Validate() error {
 	switch {
 	case c.Count < 1 || c.Count > maxFleets:
 		return fmt.Errorf("--count: want 1 to %d", maxFleets)
+	case c.EarlierPulls < 0 || c.EarlierPulls > spec.MaxEarlierPulls:
+		return fmt.Errorf("--earlier-pulls: want 0 to %d", spec.MaxEarlierPulls)
 	case c.Workers < 0:
 		return errors.New("--workers: want 0 or more")
 	case c.Family != "" && !slices.Contains(explore.Families(), c.Family):
 		return fmt.Errorf("--family: want one of %s", strings.Join(explore.Families(), ", "))
-	case len(c.Files) > 0 && c.Family+c.Write+c.Shrink != "":
-		return errors.New("--family, --write and --shrink work only with random fleets, not with files")
+	case len(c.Files) > 0 && (c.Family+c.Write+c.Shrink != "" || c.EarlierPulls > 0):
+		return errors.New("--family, --earlier-pulls, --write and --shrink work only with random fleets, not with files")
 	}
 	return nil
 }
@@ -69,6 +73,9 @@ func (c *exploreCommand) judgeFleets(ctx context.Context) ([]explore.Verdict, er
 	fleets, err := explore.Fleets(c.First, c.Count, c.Family)
 	if err != nil {
 		return nil, err
+	}
+	for i := range fleets {
+		fleets[i].EarlierPulls = c.EarlierPulls
 	}
 	if c.Write != "" {
 		for _, f := range fleets {
@@ -101,7 +108,9 @@ func (c *exploreCommand) judgeFiles(ctx context.Context) ([]explore.Verdict, err
 // shrink writes a small scenario file for the first promise that each fleet breaks.
 func (c *exploreCommand) shrink(ctx context.Context, std cli.Streams, failed []explore.Verdict) error {
 	for _, v := range failed {
-		f, err := explore.Shrink(ctx, explore.Draw(v.Seed), v.Broken[0].Promise)
+		whole := explore.Draw(v.Seed)
+		whole.EarlierPulls = c.EarlierPulls
+		f, err := explore.Shrink(ctx, whole, v.Broken[0].Promise)
 		if err != nil {
 			return err
 		}
