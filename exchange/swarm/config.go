@@ -36,7 +36,7 @@ type Config struct {
 	// there is only one if our zone has as many neighbours as Outstanding.
 	PerProvider int
 	// Imports is how many pieces the nodes of a zone request from another zone at first, until they
-	// have measured the path from there.
+	// have measured the path from there. From a distant zone they request more: see path.firstWindow.
 	Imports int
 	// UploadSlots is how many pieces this node may send at a time to peers of its own zone, and
 	// FarSlots how many to peers of other zones. UploadQueue and ImportQueue are how many requests

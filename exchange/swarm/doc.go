@@ -58,7 +58,7 @@
 //	path.go                the round trip and the rate of each path, and how much may be under way on it
 //	passing.go             passing a piece on while it arrives
 //	request.go             which piece is requested from which peer of our zone
-//	places.go              how many requests a peer gets at a time, and for which images
+//	places.go              how many requests a peer gets at a time, and for which pieces
 //	upload.go              which peers are served, and in which order
 //	verify.go              checking the whole blob, and convicting nodes that signed wrong hashes
 //
@@ -144,9 +144,10 @@
 //
 // Origin. The seeds that are nearest to it share the stripes of a blob by rendezvous hashing. Each
 // reads its own in order and then, from the end, those of slower seeds. Zones behind thin lines leave
-// that to wide ones. A seed imports nothing that its zone does not want. Without a willing seed the nodes that want the blob read in the same way. A
-// node without progress has the hosts checked for which it waits. Later it asks its neighbours for a
-// sign of life and ignores the silent ones; as a last resort it reads without a lease.
+// that to wide ones. A seed imports nothing that its zone does not want. Without a willing seed the
+// nodes that want the blob read in the same way. A node without progress has the hosts checked for
+// which it waits. Later it asks its neighbours for a sign of life and ignores the silent ones; as a
+// last resort it reads without a lease.
 //
 // Paths. A node knows the least round trip and the best recent rate of each near peer, other zone
 // and registry, across blobs. Their product sets how much it requests and sends at a time.
@@ -167,7 +168,8 @@
 // could carry it (type uploads). A provider first sends what no other near node has, to one peer
 // at a time, and refers the others to that peer; then what other zones ask for; then the rest. On
 // slow links the start of a blob goes first too, because clients wait for it. A seed without local
-// readers leaves the links to nodes that have some until it has read its share of the origin.
+// readers leaves the links to nodes that have some until it has read its share of the origin. A peer
+// whose pieces a third node has to forward is asked only for what no other peer has.
 //
 // Crowds. If many nodes of one zone want a small blob over slow links, each requests only a few
 // pieces at a time, sends no more than that, and lets no request wait, so that a piece is soon

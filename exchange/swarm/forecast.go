@@ -41,8 +41,8 @@ func (pr *price) willBeLate() bool {
 	if o.awaitsThinZone() && pr.restIsLate(crowd, turn) {
 		return true
 	}
-	if _, n := s.total(pr.now, true); n > 0 || s.reading(pr.now) || b.avail.near.Has(b.firstAwaited()) {
-		return false // this host waits for its own zone
+	if o.awaitsOwnZone() {
+		return false
 	}
 	need := max(pr.lateRate(crowd), clearGain*o.recentInflow(), 2*fastRate)
 	if need > o.limited(maxSpeed) {
@@ -61,12 +61,22 @@ func (pr *price) willBeLate() bool {
 	return false
 }
 
+// awaitsOwnZone reports whether our zone reads the origin, or has what this host waits for. A host that
+// is far behind its zone may have a slow link, and must not read for the others.
+func (o *originReads) awaitsOwnZone() bool {
+	b, s := o.b, o.speed()
+	_, readers := s.total(o.now, true)
+	return readers > 0 || s.reading(o.now) || b.avail.near.Has(b.firstAwaited()) || b.imports.survey().inZone > o.cfg.StripeBytes/2
+}
+
 // restIsLate reports whether the pull is clearly behind a direct pull by a crowd of hosts, and the origin
-// would bring the rest sooner than peers. This host waits for its turn on top.
+// would bring the rest sooner than peers. This host waits for its turn on top. What our zone has got
+// may be the limit of its line, which the crowd would share, or that of one host. The estimate lies
+// between the two.
 func (pr *price) restIsLate(crowd int, turn time.Duration) bool {
 	o := &pr.b.origin
 	s := o.speed()
-	share := max(s.widths.own, s.most) / float64(crowd)
+	share := max(s.widths.own, s.most) / math.Sqrt(float64(crowd))
 	directly := startTrips*s.distances.own + timeFor(int64(s.debt.came), share)
 	rest := coldTrips*s.distances.own + timeFor(o.missingBytes(), share)
 	return s.debt.counted > directly+slack/2+turn && pr.restFromPeers() > rest
@@ -108,22 +118,35 @@ func (pr *price) lateRate(crowd int) float64 {
 	return max(float64(crowd)*(d.came+left)/whole, left/sooner)
 }
 
-// restFromPeers estimates how long peers will still need for all blobs of the registry. It expects
-// a rate that is growing to grow further.
+// restFromPeers estimates how long peers will still need for all blobs of the registry. Connections
+// start slowly, both to the origin and between zones. So it expects a rate that is growing to grow
+// further, and a path to be as fast as it has been.
 func (pr *price) restFromPeers() time.Duration {
 	o := &pr.b.origin
 	s := o.speed()
 	d := &s.debt
 	growth := max(1+acceptedDelay, d.burst.at(pr.now)/max(d.inflow.at(pr.now), 1))
-	rest := max(timeFor(o.missingBytes(), growth*max(o.recentInflow(), 1)), 2*pr.now.Sub(d.inflow.updated))
+	known := pr.b.imports.bestRate()
+	rest := timeFor(o.missingBytes(), max(known, growth*max(o.recentInflow(), 1)))
+	if known == 0 {
+		rest = max(rest, 2*pr.now.Sub(d.inflow.updated))
+	}
 	rest = min(rest, maxOutlook*d.waited)
-	if start := importTrips * pr.b.imports.distance(); d.waited < start {
+	if start := startTrips*s.distances.own + importTrips*pr.b.imports.distance(); d.waited < start {
 		rest = min(rest, start-d.waited)
 	}
-	if rate, n := s.total(pr.now, false); n > 0 && d.waited > firstSpan+startTrips*s.distances.own {
+	if rate, n := s.total(pr.now, false); n > 0 && d.waited > firstSpan+startTrips*s.distances.own && !o.farReaderStarts() {
 		rest = max(rest, timeFor(o.unreadBytes(), (1+acceptedDelay)*rate))
 	}
 	return rest
+}
+
+// farReaderStarts reports whether a node of another zone has only just begun to read from the origin.
+func (o *originReads) farReaderStarts() bool {
+	return slices.ContainsFunc(o.speed().readers, func(r originReader) bool {
+		m := o.member(r.id)
+		return !r.near && m != nil && o.now.Sub(r.since) < coldTrips*o.distanceOf(m, o.ref)
+	})
 }
 
 // recentInflow returns how many bytes a second peers have brought in the last moment. On a thin
@@ -131,7 +154,7 @@ func (pr *price) restFromPeers() time.Duration {
 func (o *originReads) recentInflow() float64 {
 	s := o.speed()
 	burst := s.debt.burst.at(o.now)
-	return max(burst, min(o.inflow(s), max(thinRate/4, 4*burst)))
+	return max(burst, min(o.inflow(s), max(wideRate/8, 4*burst)))
 }
 
 // unreadBytes returns how much of missingBytes no neighbour has.

@@ -14,7 +14,7 @@ type imports struct {
 	askedAt   Time  // when this node asked to become an importer, because nothing came
 	waiting   int   // pieces that are claimed and not requested yet
 	missing   int64 // bytes of all blobs, as of the last count
-	starvedAt Time  // since when the windows have had no room for the blob; 0: they have
+	starvedAt Time  // since when a window has had no room for the blob; 0: it has
 	pause     importPause
 	sources   []*source // other zones, in the order in which they were met
 	fullest   *source   // the source that has most pieces; nil if several share the first place
@@ -44,7 +44,7 @@ func (im *imports) claimPieces() {
 		return
 	}
 	im.refresh()
-	if im.room() || b.requests.far+im.waiting > 0 {
+	if b.requests.far+im.waiting > 0 || !slices.ContainsFunc(im.sources, (*source).holdsUp) {
 		im.starvedAt = 0
 	} else if im.starvedAt == 0 {
 		im.starvedAt = max(im.now, 1)
@@ -199,9 +199,9 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 			continue
 		}
 		s := im.source(n.peer)
-		_, wait := n.peer.lines.choose(im.now, im.b.layout.PieceSize)
+		_, wait := n.peer.lines.choose(im.now, im.b.layout.PieceSize, n.peer.Seed)
 		x := costWith(n, wait) * float32(s.load())
-		if n.peer.Seed && im.sparesSeeds(s) {
+		if fast := im.isWarm(n) && im.farFlowTime < PassTime; n.peer.Seed && im.sparesSeeds(s) && !fast {
 			x *= 64
 		}
 		if !im.mayLeave(p, s) {

@@ -11,7 +11,9 @@ const (
 	// MaxQueued is how many requests may be under way on one of them.
 	MaxQueued = 16
 	// coldQueued is how many while its rate is not known.
-	coldQueued = 2
+	coldQueued = 4
+	// tripCost is what a round trip counts when lines are compared, in pieces of the fastest line.
+	tripCost = 6
 )
 
 // line is a connection to a peer of another zone.
@@ -29,10 +31,11 @@ func (l *line) warm(now Time) bool { return l.movedAt != 0 && now.Sub(l.movedAt)
 type lines []line
 
 // choose returns the line that brings n bytes soonest, and for how many pieces of the fastest line
-// they would wait there. A cold line counts as many, and more for more bytes. It returns -1 if all
-// are full.
-func (ls lines) choose(now Time, n int64) (best, wait int) {
-	cold := int(2 * MaxQueued * min(n, MinPieceSize) / MinPieceSize)
+// they would wait there. A cold line needs round trips to gain speed, and more if it is not connected
+// yet. The driver connects the first line ahead of time, and with allOpen the others too. choose
+// returns -1 if all lines are full.
+func (ls lines) choose(now Time, n int64, allOpen bool) (best, wait int) {
+	cold := int(coldTrips * tripCost * min(n, MinPieceSize) / MinPieceSize)
 	if ls == nil {
 		return 0, cold
 	}
@@ -45,13 +48,15 @@ func (ls lines) choose(now Time, n int64) (best, wait int) {
 	best = -1
 	for i := range ls {
 		l := &ls[i]
-		x, full := cold+l.requests, l.requests >= coldQueued
-		if l.warm(now) {
+		x, full := cold+tripCost*l.requests, l.requests >= coldQueued
+		switch rate := l.path.rate(); {
+		case l.warm(now) && rate > 0:
+			x = int(min(float64(l.requests+1)*fastest/rate, 1<<20)) - 1
+			full = x >= MaxQueued && l.requests > 0
+		case l.warm(now):
 			x = l.requests
-			if rate := l.path.rate(); rate > 0 {
-				x = int(min(float64(l.requests+1)*fastest/rate, 1<<20)) - 1
-				full = x >= MaxQueued && l.requests > 0
-			}
+		case i > 0 && !allOpen && l.requests == 0 && l.movedAt == 0:
+			x += tripCost * dialTrips
 		}
 		if l.follows == 0 && !full && (best < 0 || x < wait) {
 			best, wait = i, x
@@ -62,7 +67,7 @@ func (ls lines) choose(now Time, n int64) (best, wait int) {
 
 // hasRoom reports whether a line takes one more request.
 func (ls lines) hasRoom(now Time) bool {
-	i, _ := ls.choose(now, 0)
+	i, _ := ls.choose(now, 0, true)
 	return i >= 0
 }
 
@@ -72,7 +77,7 @@ func (d *dealings) takeLine(now Time, r request) (int, passage) {
 	if d.lines == nil {
 		d.lines = make(lines, MaxLines)
 	}
-	i, _ := d.lines.choose(now, r.passage.bytes)
+	i, _ := d.lines.choose(now, r.passage.bytes, r.to.Seed)
 	l := &d.lines[i]
 	if l.requests++; r.holdsLine {
 		l.follows++

@@ -43,7 +43,7 @@ type dealings struct {
 
 	checkedAt Time // when the driver was last asked whether its host is there
 
-	slowness float32 // EWMA of observed over expected time of a piece, at least 1
+	slowness float32 // EWMA of observed over usual time of a piece, at least 1; in other zones always 1
 
 	record
 }

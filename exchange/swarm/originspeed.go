@@ -129,6 +129,7 @@ func (s *originSpeed) learn(now Time, id PeerID, near bool, rate float64) {
 		total += s.own.at(now)
 	}
 	s.most = max(s.most, total)
+	s.widths.raise(total)
 }
 
 // note notes how fast a node has read for some time. A short reading only raises the estimate.

@@ -46,6 +46,8 @@ const (
 	warmTime, coldTrips = time.Second, 5
 	// dialTrips is how many round trips it takes to connect, with TLS.
 	dialTrips = 2
+	// firstRate is the rate, in bytes a second, that a path is taken to have until it is measured.
+	firstRate = 100e6
 )
 
 // rate returns the best recent rate in bytes a second; 0 while unknown.
@@ -53,6 +55,10 @@ func (p *path) rate() float64 { return max(p.best, p.older) }
 
 // window returns how many bytes keep the path full.
 func (p *path) window() int64 { return p.bytesIn(gain*p.rtt + handling) }
+
+// firstWindow returns how many bytes may be under way before the rate is known. Pieces take several
+// round trips then, so a small start would cost a distant zone many more.
+func (p *path) firstWindow() int64 { return int64(firstRate * p.rtt.Seconds()) }
 
 // bytesIn returns how many bytes the path carries in a time.
 func (p *path) bytesIn(d time.Duration) int64 { return int64(p.rate() * d.Seconds()) }

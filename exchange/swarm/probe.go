@@ -85,7 +85,7 @@ func (o *originReads) affords(bytes int64) bool {
 func (o *originReads) suspectsPeers() bool {
 	s, ns := o.speed(), &o.b.neighbours
 	started := s.far > 0 || s.debt.waited > importTrips*o.b.imports.distance()
-	return !ns.metOtherZone || o.inflow(s) < thinRate && (ns.onlyOneHasAll() || started && s.far < thinRate)
+	return !ns.metOtherZone || o.inflow(s) < wideRate && (ns.onlyOneHasAll() || started && s.far < wideRate)
 }
 
 // handleProbe judges a probe. A client of the origin would have several connections, so it gains if

@@ -54,12 +54,8 @@ func (o *originReads) compareDistance(m *member) {
 	}
 }
 
-const (
-	// thinRate is the rate, in bytes a second, below which a line or link is thin.
-	thinRate = 15e6
-	// outpaceFactor is how many times as fast another zone or node has to read to do all the reading.
-	outpaceFactor = 3
-)
+// outpaceFactor is how many times as fast another zone or node has to read to do all the reading.
+const outpaceFactor = 3
 
 // outpaced reports whether this node seems to be behind a thin link: it gets little, and another node
 // of the group and of our zone gets much more from the origin. What this one reads would leave by that
@@ -67,7 +63,7 @@ const (
 func (o *originReads) outpaced(group []*member) bool {
 	s := o.speed()
 	ours := max(s.ownRate(o.now), s.debt.inflow.at(o.now))
-	if s.own.lasted(o.now) >= s.startTime() && ours < thinRate && s.fastest.rate > outpaceFactor*ours {
+	if s.own.lasted(o.now) >= s.startTime() && ours < wideRate && s.fastest.rate > outpaceFactor*ours {
 		s.outpacedUntil = s.fastest.at.Add(mineMemory)
 	}
 	return o.now < s.outpacedUntil && slices.ContainsFunc(group, func(m *member) bool { return m.ID == s.fastest.id })

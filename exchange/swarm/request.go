@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -392,20 +393,15 @@ func (rs *requests) learnSpeed(m *member, e PieceArrived, r request) {
 	default:
 		rs.fullPieceTime = average(rs.fullPieceTime, took)
 	}
-	if rs.pieceTime == 0 {
-		rs.pieceTime = took
-	}
-	slow := max(1, float32(took)/float32(max(rs.pieceTime, time.Millisecond))/float32(m.load+1))
-	m.slowness += 0.3 * (slow - m.slowness)
 	rs.pieceTime = average(rs.pieceTime, took)
-	switch {
-	case m.Zone != rs.cfg.Zone:
-		rs.farPieceTime = average(rs.farPieceTime, took)
-	case rs.zonePieceTime == 0:
-		rs.zonePieceTime = took
-	default:
-		rs.zonePieceTime = average(rs.zonePieceTime, min(took, 4*rs.zonePieceTime))
+	if m.Zone != rs.cfg.Zone {
+		rs.farPieceTime = average(rs.farPieceTime, took) // each line to the peer has its own rate
+		return
 	}
+	usual := cmp.Or(rs.zonePieceTime, took)
+	slow := max(1, float32(took)/float32(max(usual, time.Millisecond))/float32(m.load+1))
+	m.slowness += 0.3 * (slow - m.slowness)
+	rs.zonePieceTime = average(usual, min(took, 4*usual))
 }
 
 // has reports whether a piece is requested from any peer other than except.

@@ -22,8 +22,12 @@ const (
 // it is taken from the best of them (prefers). If only one has it, rendezvous hashing
 // chooses which of the other zones takes it first, and the rest get it from there. But nobody waits
 // for a zone that is a poor source, has made no progress for zoneStall or is far behind ours, or if
-// the way through it takes longer than all that is missing.
+// the way through it takes longer than all that is missing. A detour waits until the search is over:
+// better peers are farther away, so they answer later.
 func (im *imports) mayLeave(p PieceIndex, from *source) bool {
+	if from.detours() && !im.b.discovery.done() {
+		return false
+	}
 	alone := true
 	for _, s := range im.sources {
 		if s == from || !s.have.Has(p) {
@@ -65,23 +69,19 @@ func (s *source) lags(other *source) bool {
 
 func (s *source) detours() bool { return s.zone == detourZone }
 
-// relieves reports whether a zone may take load off the main source: its pieces do not lag and come
-// at half the rate at least, or there is time to try it.
+// relieves reports whether a zone may take load off the main source: its pieces do not lag, or there
+// is time to try it.
 func (im *imports) relieves(s, main *source) bool {
-	switch {
-	case s.lags(main):
-		return false
-	case s.path.took == 0:
-		return main.path.took > 0 && im.missing > main.path.bytesIn(trialTime)*int64(im.importers())
-	}
-	return 2*s.path.rate() >= main.path.rate()
+	hasTime := main.path.took > 0 && im.missing > main.path.bytesIn(trialTime)*int64(im.importers())
+	return !s.lags(main) && (s.path.took > 0 || hasTime)
 }
 
-// moveSlow gives up the imports that would hold up the rest, and requests these pieces from a
-// quicker zone. So a zone with a thin uplink costs little when it is tried.
+// moveSlow gives up the imports that would hold up the rest, and requests these pieces on idle lines
+// that have proved quicker. So a peer with a thin uplink costs little when it is tried. A piece that
+// is well on its way stays: it would cross the line twice.
 func (im *imports) moveSlow() {
 	rs := &im.b.requests
-	if rs.far == 0 || len(im.sources) < 2 {
+	if rs.far == 0 {
 		return
 	}
 	for _, r := range slices.Clone(rs.all) {
@@ -90,9 +90,12 @@ func (im *imports) moveSlow() {
 			continue
 		}
 		left := rs.remaining(r)
+		if r.flows() && left < stillTime {
+			continue
+		}
 		i := slices.IndexFunc(im.b.neighbours.all, func(n *neighbour) bool {
-			other := !n.near && n.peer.Zone != r.to.Zone
-			return other && n.hasWhole(r.piece) && im.mayAsk(n) && im.source(n.peer).isSooner(left)
+			other := !n.near && n.peer != r.to && n.peer.Zone != detourZone
+			return other && n.hasWhole(r.piece) && im.mayAsk(n) && im.isSooner(n.peer, left)
 		})
 		if i >= 0 {
 			r.passage.abandon(age + left)
@@ -102,7 +105,13 @@ func (im *imports) moveSlow() {
 	}
 }
 
-// isSooner reports whether a zone has proved to bring a piece clearly sooner than in d.
-func (s *source) isSooner(d time.Duration) bool {
-	return !s.detours() && s.path.took > 0 && d > 2*s.path.took+coldTrips*s.path.rtt
+// isSooner reports whether the best line to a peer is idle, and has proved to bring a piece clearly
+// sooner than in d.
+func (im *imports) isSooner(m *member, d time.Duration) bool {
+	i, _ := m.lines.choose(im.now, im.b.layout.PieceSize, m.Seed)
+	if m.lines == nil || i < 0 {
+		return false
+	}
+	l := &m.lines[i]
+	return l.requests == 0 && l.path.took > 0 && d > 2*l.path.took+coldTrips*l.path.rtt
 }

@@ -50,9 +50,9 @@ func (o *originReads) hasTakenOver() bool {
 // readClaimed reads them.
 func (o *originReads) readForZone() {
 	b, s, t := o.b, o.speed(), &o.b.price.debts()[1].takeover
-	if min(s.own.lasted(o.now), o.now.Sub(t.since)) > s.startTime() && s.widths.own < wideRate && s.ownRate(o.now) < clearGain*t.inflow {
+	if min(s.own.lasted(o.now), o.now.Sub(t.since)) > s.startTime() && s.ownRate(o.now) < min(wideRate, clearGain*t.inflow) {
+		o.tell(Probe{Inflow: int64(max(o.inflow(s), t.inflow)), Holds: mineMemory})
 		*t = takeover{failed: true}
-		o.tell(Probe{Inflow: int64(o.inflow(s)), Holds: mineMemory})
 		return
 	}
 	begins := !b.imports.paused()

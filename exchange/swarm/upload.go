@@ -199,10 +199,11 @@ func (u *uploads) fitsPath(q upload) bool {
 		return false
 	}
 	p := u.toZones.of(u.now, q.to)
-	if p.rate() == 0 {
-		return p.underWay+q.bytes <= int64(u.cfg.Imports)*MinPieceSize
+	window := p.window()
+	if !p.warm(u.now) || p.rate() == 0 { // uploads that start slowly need little of the uplink
+		window = max(window, 2*p.firstWindow(), int64(u.cfg.Imports)*MinPieceSize)
 	}
-	return p.underWay+q.bytes <= p.window()
+	return p.underWay+q.bytes <= window
 }
 
 // running returns how many uploads under way count against a waiting request. Those to other zones

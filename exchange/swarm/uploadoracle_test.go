@@ -188,8 +188,12 @@ func (o *slots) may(c *Core, q waiting) bool {
 func (o *slots) fits(c *Core, q waiting) bool {
 	window := int64(c.cfg.Imports) * MinPieceSize
 	for _, z := range c.uploads.toZones.all {
-		if z.zone == q.zone && z.rate() > 0 {
+		switch {
+		case z.zone != q.zone:
+		case z.rate() > 0 && z.warm(c.now):
 			window = z.window()
+		default:
+			window = max(window, z.window(), 2*z.firstWindow())
 		}
 	}
 	window -= q.bytes

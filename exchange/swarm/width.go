@@ -30,7 +30,7 @@ type widthClaim struct {
 // widthSpan is the least time over which a width is measured: a thin line may let a burst pass.
 const widthSpan = 100 * time.Millisecond
 
-// wideRate is the rate, in bytes a second, from which on a line is wide.
+// wideRate is the rate, in bytes a second, from which on a line or link is wide. Others are thin.
 const wideRate = 30e6
 
 // raise notes that our zone gets at least a rate.
@@ -140,7 +140,7 @@ func (o *originReads) settleWidth() {
 	}
 	s := o.speed()
 	others, _ := s.total(o.now, true)
-	inflow := min(s.debt.inflow.at(o.now), thinRate) // imports may have taken a part of a thin line
+	inflow := min(s.debt.inflow.at(o.now), wideRate/2) // imports may have taken a part of a thin line
 	isOld := func(r originReader) bool {
 		return r.near && o.now.Sub(r.at) <= rateMemory && o.now.Sub(r.since)+2*firstSpan >= s.startTime()
 	}

@@ -93,12 +93,14 @@ func (s *source) add(n *neighbour) {
 
 // countActive counts what is under way from each zone, and how much may be. All blobs share the
 // window of a path. Each may take what is free, and one that is not behind others gets its share in
-// any case. If the window is too small to share, the blobs of an image take turns with one piece.
+// any case. If the window is too small to share, the blobs of an image take turns with one piece, and
+// none waits longer than stillTime: its client would give up.
 func (im *imports) countActive() {
 	all, piece := im.survey(), im.b.layout.PieceSize
 	im.missing = all.missing
 	inflow := im.b.origin.speed().debt.burst.at(im.now)
 	backlog := inflow > SlowRate && float64(all.inZone) > max(inflow*backlogTime.Seconds(), float64(im.cfg.StripeBytes))
+	overdue := im.starvedAt != 0 && im.now.Sub(im.starvedAt) > stillTime
 	for _, s := range im.sources {
 		s.active = 0
 		for _, r := range im.b.requests.all {
@@ -108,7 +110,7 @@ func (im *imports) countActive() {
 		}
 		window, used := im.window(s.path), s.path.underWay+all.claimed
 		share := int(window/piece) / all.blobs
-		if all.ourTurn && (!all.imageBusy || used == 0) {
+		if overdue || all.ourTurn && (!all.imageBusy || used == 0) {
 			share = max(share, 1)
 		}
 		if s.limit = s.active + int((window-used)/piece); !im.b.behind {
@@ -158,11 +160,12 @@ func (im *imports) survey() importSurvey {
 // zone share the first window, and the two pieces that keep a thin line full between requests.
 func (im *imports) window(p *path) int64 {
 	importers := int64(im.importers())
-	if p.rate() == 0 && importers == 1 {
-		return coldQueued * int64(im.cfg.Imports) * MinPieceSize // no line idles after its first piece
-	}
 	if p.rate() == 0 {
-		return int64(im.cfg.Imports) * MinPieceSize / importers
+		least := int64(im.cfg.Imports) * MinPieceSize
+		if importers == 1 {
+			least *= 2 // no line idles after its first piece
+		}
+		return max(min(p.firstWindow(), im.missing/8), least) / importers // most is to come over warm lines
 	}
 	return max(p.window()+p.bytesIn(gain*im.lag()), p.bytesIn(tickInterval+im.zonePieceTime)) + 2*im.b.layout.PieceSize/importers
 }
@@ -195,6 +198,17 @@ func (im *imports) distance() (rtt time.Duration) {
 	return rtt
 }
 
+// bestRate returns the highest rate of the paths from the zones that have or want the blob; 0 while
+// none is known.
+func (im *imports) bestRate() (rate float64) {
+	for _, s := range im.sources {
+		if s.withSeeds > 0 || s.wants {
+			rate = max(rate, s.path.rate())
+		}
+	}
+	return rate
+}
+
 // sparesSeeds reports whether we leave the seeds of another zone to the nodes of that zone, and
 // ask those nodes for pieces instead. We do so while they want the blob and make progress.
 func (e *env) sparesSeeds(s *source) bool {
@@ -203,6 +217,9 @@ func (e *env) sparesSeeds(s *source) bool {
 
 // room reports whether one more import from the zone may begin.
 func (s *source) room() bool { return s.active < s.limit }
+
+// holdsUp reports whether the zone has pieces, but no import from there may begin.
+func (s *source) holdsUp() bool { return s.withSeeds > 0 && !s.room() }
 
 // room reports whether one more import may begin from any zone.
 func (im *imports) room() bool { return slices.ContainsFunc(im.sources, (*source).room) }
