@@ -19,8 +19,8 @@ const (
 	maxRuns   = 10_000
 )
 
-// MaxEarlierPulls is the highest Scenario.EarlierPulls.
-const MaxEarlierPulls = 100
+// maxEarlierPulls is the highest Scenario.EarlierPulls.
+const maxEarlierPulls = 100
 
 // validate checks a complete scenario. Each check names the field that fails it.
 func (s *Scenario) validate() error {
@@ -238,8 +238,8 @@ func (s *Scenario) checkLimits() error {
 		return s.FieldError("mesh.contacts", "must be at most %d", maxZones)
 	case s.Churn.Rate > 0 && s.Churn.Until <= s.Churn.From:
 		return s.FieldError("churn.until", "must be after from")
-	case s.EarlierPulls > MaxEarlierPulls:
-		return s.FieldError("earlier_pulls", "must be at most %d", MaxEarlierPulls)
+	case s.EarlierPulls > maxEarlierPulls:
+		return s.FieldError("earlier_pulls", "must be at most %d", maxEarlierPulls)
 	case s.Busy > maxBusy:
 		return s.FieldError("busy", "must be at most %d processors", maxBusy)
 	case s.Processors.Wait > 0 && s.Processors.Turn < minTurn:

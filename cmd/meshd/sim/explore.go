@@ -12,7 +12,6 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/explore"
-	"github.com/meshd-project/meshd/netsim/spec"
 )
 
 // maxFleets is the highest value that --count accepts.
@@ -36,8 +35,8 @@ func (c *exploreCommand) Validate() error {
 	switch {
 	case c.Count < 1 || c.Count > maxFleets:
 		return fmt.Errorf("--count: want 1 to %d", maxFleets)
-	case c.EarlierPulls < 0 || c.EarlierPulls > spec.MaxEarlierPulls:
-		return fmt.Errorf("--earlier-pulls: want 0 to %d", spec.MaxEarlierPulls)
+	case c.EarlierPulls < 0:
+		return errors.New("--earlier-pulls: want 0 or more")
 	case c.Workers < 0:
 		return errors.New("--workers: want 0 or more")
 	case c.Family != "" && !slices.Contains(explore.Families(), c.Family):
