@@ -89,10 +89,3 @@ func BitmapFromBytes(n int, raw []byte) Bitmap {
 	}
 	return b
 }
-
-// subtract clears the pieces that another bitmap has.
-func (b Bitmap) subtract(other Bitmap) {
-	for k := range min(len(b.words), len(other.words)) {
-		b.words[k] &^= other.words[k]
-	}
-}

@@ -58,7 +58,7 @@
 //	path.go                the round trip and the rate of each path, and how much may be under way on it
 //	passing.go             passing a piece on while it arrives
 //	request.go             which piece is requested from which peer of our zone
-//	places.go              how many requests a peer gets at a time, and for which pieces
+//	places.go              how many requests a peer gets at a time, and for which images
 //	upload.go              which peers are served, and in which order
 //	verify.go              checking the whole blob, and convicting nodes that signed wrong hashes
 //
@@ -168,8 +168,7 @@
 // could carry it (type uploads). A provider first sends what no other near node has, to one peer
 // at a time, and refers the others to that peer; then what other zones ask for; then the rest. On
 // slow links the start of a blob goes first too, because clients wait for it. A seed without local
-// readers leaves the links to nodes that have some until it has read its share of the origin. A peer
-// whose pieces a third node has to forward is asked only for what no other peer has.
+// readers leaves the links to nodes that have some until it has read its share of the origin.
 //
 // Crowds. If many nodes of one zone want a small blob over slow links, each requests only a few
 // pieces at a time, sends no more than that, and lets no request wait, so that a piece is soon

@@ -53,40 +53,20 @@ func (e *env) mayAskArriving(n *neighbour) bool {
 
 // mayAskFor reports whether a neighbour has a piece and may be asked for it now.
 func (e *env) mayAskFor(n *neighbour, p PieceIndex) bool {
-	hasDirectly := func(o *neighbour) bool { return e.isDirect(o) && o.have.Has(p) }
-	if e.isForwarded(n) && slices.ContainsFunc(n.b.neighbours.all, hasDirectly) {
-		return false
-	}
 	return n.have.Has(p) && e.mayAsk(n) && (n.hasWhole(p) || e.mayAskArriving(n))
 }
 
 // offer returns the pieces that a neighbour may be asked for now, provided that mayAsk allows any.
 func (e *env) offer(n *neighbour) Bitmap {
-	wholeOnly := len(n.arriving) > 0 && !e.mayAskArriving(n)
-	if !wholeOnly && !e.isForwarded(n) {
+	if len(n.arriving) == 0 || e.mayAskArriving(n) {
 		return n.have
 	}
-	offer := n.have.Clone()
-	if wholeOnly {
-		for _, p := range n.arriving {
-			offer.Clear(p)
-		}
+	whole := n.have.Clone()
+	for _, p := range n.arriving {
+		whole.Clear(p)
 	}
-	for _, o := range n.b.neighbours.all {
-		if e.isForwarded(n) && e.isDirect(o) {
-			offer.subtract(o.have)
-		}
-	}
-	return offer
+	return whole
 }
-
-// isForwarded reports whether the pieces of a neighbour in our zone have to pass a third node. That
-// node could as well send them itself, and would then keep its downlink free. So such a neighbour is
-// asked only for what no direct one has.
-func (e *env) isForwarded(n *neighbour) bool { return n.near && n.peer.Unreachable && e.me.Unreachable }
-
-// isDirect reports whether a neighbour in our zone can be dialled, and sends at a normal speed.
-func (e *env) isDirect(n *neighbour) bool { return n.near && !n.peer.Unreachable && !n.peer.slow }
 
 // takePlace counts a request of a blob at this peer.
 func (d *dealings) takePlace(b *blob, r request) {
