@@ -45,6 +45,7 @@ func withoutMishaps(s *spec.Scenario) *spec.Scenario {
 	one := *s
 	one.Faults, one.Liars, one.Warm, one.Churn, one.Origin.Down = nil, nil, nil, spec.Churn{}, false
 	one.Layers, one.Settle = slices.Clone(s.Layers), quantity.Duration(quietTime)
+	one.Limit += one.Settle
 	for i := range one.Layers {
 		one.Layers[i].PresentIn = nil
 	}

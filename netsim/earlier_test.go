@@ -21,7 +21,7 @@ layers: [{size: 8MB, count: 4}]
 	if n := outOfSite(mustRun(t, fleet, Options{})); n == 0 {
 		t.Error("nothing has left a site of new nodes")
 	}
-	r := mustRun(t, fleet+"earlier_pulls: 2\nfaults: [{at: 500ms, kill_hosts: 1}]", Options{})
+	r := mustRun(t, fleet+"earlier_pulls: 2\nlimit: 1m\nfaults: [{at: 500ms, kill_hosts: 1}]", Options{})
 	if n := outOfSite(r); n != 0 || r.OriginCopies > 1.01 || r.Killed != 1 {
 		t.Errorf("%d bytes have left the site, the registry sent %v copies, %d hosts were killed; want 0, 1 and probes, 1", n, r.OriginCopies, r.Killed)
 	}
