@@ -14,7 +14,7 @@ type imports struct {
 	askedAt   Time  // when this node asked to become an importer, because nothing came
 	waiting   int   // pieces that are claimed and not requested yet
 	missing   int64 // bytes of all blobs, as of the last count
-	starvedAt Time  // since when a window has had no room for the blob; 0: it has
+	starvedAt Time  // since when the blob has waited for room in a window; 0: it does not wait
 	pause     importPause
 	sources   []*source // other zones, in the order in which they were met
 	fullest   *source   // the source that has most pieces; nil if several share the first place
@@ -201,6 +201,7 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 		s := im.source(n.peer)
 		_, wait := n.peer.lines.choose(im.now, im.b.layout.PieceSize, n.peer.Seed)
 		x := costWith(n, wait) * float32(s.load())
+		// A seed is not spared if its lines are warm and fast: cold ones to a host would start slowly.
 		if fast := im.isWarm(n) && im.farFlowTime < PassTime; n.peer.Seed && im.sparesSeeds(s) && !fast {
 			x *= 64
 		}

@@ -12,7 +12,7 @@ const (
 	MaxQueued = 16
 	// coldQueued is how many while its rate is not known.
 	coldQueued = 4
-	// tripCost is what a round trip counts when lines are compared, in pieces of the fastest line.
+	// tripCost compares cold lines with warm ones: one round trip counts as this many queued pieces.
 	tripCost = 6
 )
 
@@ -32,8 +32,8 @@ type lines []line
 
 // choose returns the line that brings n bytes soonest, and for how many pieces of the fastest line
 // they would wait there. A cold line needs round trips to gain speed, and more if it is not connected
-// yet. The driver connects the first line ahead of time, and with allOpen the others too. choose
-// returns -1 if all lines are full.
+// yet. In a small mesh the driver connects the first line ahead of time, and all lines to a seed
+// (allOpen). choose returns -1 if all lines are full.
 func (ls lines) choose(now Time, n int64, allOpen bool) (best, wait int) {
 	cold := int(coldTrips * tripCost * min(n, MinPieceSize) / MinPieceSize)
 	if ls == nil {

@@ -337,8 +337,8 @@ func (o *originReads) leasedRun(first PieceIndex) int {
 
 // runBytes is how many bytes one request may ask for. Runs are short until the origin has proved to
 // send fast over one connection, so that other connections can take a part of the blob. A blob that
-// fits into one request is left whole: some registries never answer a range. In a zone that is cut
-// off, one piece shows whether the origin is back; the other zones then are too.
+// fits into one request is left whole: some registries never answer a range. A zone that is cut off
+// asks for one piece only. If that comes, the other zones are probably back too, and have the rest.
 func (o *originReads) runBytes() int64 {
 	if o.zoneCutOff() {
 		return o.b.layout.PieceSize

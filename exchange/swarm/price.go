@@ -206,8 +206,9 @@ func (pr *price) exceeds(d *debt, of func(OriginRef) bool) bool {
 	if b.neighbours.metOtherZone && !b.neighbours.onlyOneHasAll() {
 		wait *= 2 // what crosses a border takes one hop more, over new connections
 	}
-	hops := float64(b.neighbours.countWanting()) * float64(b.layout.PieceSize)  // a piece may pass through all
-	rate := max(b.origin.rate(), d.owed/max(d.counted, tickInterval).Seconds()) // at which the debt has grown
+	hops := float64(b.neighbours.countWanting()) * float64(b.layout.PieceSize) // a piece may pass through all
+	// A debt that has grown at a high rate must not look large because the estimate has fallen since.
+	rate := max(b.origin.rate(), d.owed/max(d.counted, tickInterval).Seconds())
 	spare := max(acceptedDelay*all, rate*wait.Seconds(), hops)
 	if d.stage != trusting && d.inflow.at(pr.now) < b.origin.rate()/2 {
 		spare /= 4 // peers are still slow: catch up, rather than stop and begin again all the time

@@ -395,8 +395,8 @@ func (rs *requests) learnSpeed(m *member, e PieceArrived, r request) {
 	}
 	rs.pieceTime = average(rs.pieceTime, took)
 	if m.Zone != rs.cfg.Zone {
-		rs.farPieceTime = average(rs.farPieceTime, took) // each line to the peer has its own rate
-		return
+		rs.farPieceTime = average(rs.farPieceTime, took)
+		return // far peers are compared by their lines, not by slowness
 	}
 	usual := cmp.Or(rs.zonePieceTime, took)
 	slow := max(1, float32(took)/float32(max(usual, time.Millisecond))/float32(m.load+1))

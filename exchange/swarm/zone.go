@@ -165,7 +165,8 @@ func (im *imports) window(p *path) int64 {
 		if importers == 1 {
 			least *= 2 // no line idles after its first piece
 		}
-		return max(min(p.firstWindow(), im.missing/8), least) / importers // most is to come over warm lines
+		// Cold lines get only a small part of a pull, since warm ones will bring the rest sooner.
+		return max(min(p.firstWindow(), im.missing/8), least) / importers
 	}
 	return max(p.window()+p.bytesIn(gain*im.lag()), p.bytesIn(tickInterval+im.zonePieceTime)) + 2*im.b.layout.PieceSize/importers
 }
