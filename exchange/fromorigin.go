@@ -185,11 +185,14 @@ func (p *pull) originRange(a swarm.FetchOrigin) (off, n int64) {
 }
 
 // openedSize returns the size of the blob that the pull has room for; -1 if there is none yet,
-// as while nobody knows the size.
+// as while nobody knows the size. The core may start a fetch before disk.openSize is set.
 func (p *pull) openedSize() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.disk.openSize
+	if p.phase == opening {
+		return -1
+	}
+	return p.pieces.size
 }
 
 // awaitOpen waits until the blob is open with the given size and the core knows that. It returns

@@ -32,6 +32,9 @@ func TestFetchWaitsUntilCoreKnowsBlobIsOpen(t *testing.T) {
 	if _, _, err := p.awaitOpen(ctx, 1000); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the fetch does not wait: %v", err)
 	}
+	if size := p.openedSize(); size != 1000 {
+		t.Errorf("a fetch takes the size to be %d, and would spool an answer without a length", size)
+	}
 	p.disk.openSize = 1000
 	if _, l, err := p.awaitOpen(ctx, 1000); err != nil || l.Size != 1000 {
 		t.Fatalf("layout %v, %v", l, err)
