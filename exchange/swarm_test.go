@@ -378,19 +378,33 @@ func TestPeerAttestsWrongBytes(t *testing.T) {
 	checkEvidence(t, evidence, a.host.ID(), data, wrong)
 }
 
-// pausing is a connection that stops for a while. left is how many bytes it and all others with
-// the same counter may still send together. After that, their writes wait until resume is closed.
-type pausing struct {
+// mute is a connection whose writes wait until speak is closed.
+type mute struct {
 	net.Conn
-	left   *atomic.Int64
-	resume <-chan struct{}
+	speak <-chan struct{}
 }
 
-func (c pausing) Write(p []byte) (int, error) {
-	if c.left.Add(-int64(len(p))) < 0 {
-		<-c.resume
-	}
+func (c mute) Write(p []byte) (int, error) {
+	<-c.speak
 	return c.Conn.Write(p)
+}
+
+// openUnchecked opens a blob of which no peer sends anything until speak is closed. It closes speak,
+// and keeps the node from checking the digest until the caller calls check.
+func (n *node) openUnchecked(w Want, speak chan<- struct{}) (h *Handle, check func()) {
+	n.t.Helper()
+	h, err := n.open(w)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	testkit.Eventually(n.t, "room for the blob", func() bool { return h.pull.partial() != nil })
+	held, check := context.WithCancel(n.t.Context())
+	n.storeTask(h.pull, func() { <-held.Done() }) // the check waits behind this task
+	close(speak)
+	if err := h.await(held, time.Now()); err != nil {
+		n.t.Fatal(err)
+	}
+	return h, check
 }
 
 // If two peers attest wrong bytes of a blob, one after the other, only the client that was given
@@ -409,16 +423,11 @@ func TestTwoPeersAttestWrongBytes(t *testing.T) {
 		mesh(t, liar, b)
 		return liar
 	}
-	var left atomic.Int64
-	left.Store(7 << 20)
-	resume := make(chan struct{})
+	speak := make(chan struct{})
 	join(7<<20, func(l net.Listener) net.Listener {
-		return &wrappingListener{l, func(c net.Conn) net.Conn { return pausing{c, &left, resume} }}
+		return &wrappingListener{l, func(c net.Conn) net.Conn { return mute{c, speak} }}
 	})
-	h, err := b.Open(t.Context(), want(d, int64(len(data))))
-	if err != nil {
-		t.Fatal(err)
-	}
+	h, check := b.openUnchecked(want(d, int64(len(data))), speak)
 	defer h.Close()
 	r, err := h.Reader(0, -1)
 	if err != nil {
@@ -428,7 +437,7 @@ func TestTwoPeersAttestWrongBytes(t *testing.T) {
 	if _, err := io.ReadFull(r, make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	close(resume)
+	check()
 	if _, err := io.Copy(io.Discard, r); !errors.Is(err, ErrRestarted) {
 		t.Fatalf("got %v", err)
 	}
