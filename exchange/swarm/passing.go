@@ -97,13 +97,16 @@ func (ps *passing) retract() {
 	}
 }
 
-// handleRetracted is called when a neighbour takes back what it has announced as arriving.
+// handleRetracted is called when a neighbour takes back what it has announced as arriving. The
+// requests for such pieces end, also for those that this node passes on itself.
 func (ps *passing) handleRetracted(n *neighbour) {
 	b := ps.b
 	for _, p := range slices.Clone(n.arriving) {
 		b.neighbours.forgetPiece(n, p)
-		if i := b.requests.find(p, n.peer); i >= 0 {
-			b.requests.cancel(b.requests.all[i])
+	}
+	for _, r := range slices.Clone(b.requests.all) {
+		if r.to == n.peer && r.follows && !n.have.Has(r.piece) {
+			b.requests.cancel(r)
 		}
 	}
 	b.work() // others may send these pieces

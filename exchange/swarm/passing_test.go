@@ -78,6 +78,25 @@ func TestNodesDoNotWaitForEachOther(t *testing.T) {
 	}
 }
 
+// A node passes on a piece that is still arriving at its sender. If the sender takes the piece back, so
+// does the node. Else the sender would ask the node for it, and each would wait for the other.
+func TestRetractionIsPassedOn(t *testing.T) {
+	s := newPassing(t)
+	s.step(Received{From: "p", Msg: Arriving{Digest: s.d, Pieces: firstPiece}})
+	s.step(PieceStarted{Digest: s.d, Piece: 0, From: "p", Passable: true})
+	s.pass(haveBatch)
+	acts := s.step(Received{From: "p", Msg: Arriving{Digest: s.d}})
+	cancelled := slices.Contains(acts, Action(CancelPiece{To: "p", Digest: s.d}))
+	told := slices.ContainsFunc(acts, func(a Action) bool {
+		m, _ := a.(Send)
+		news, ok := m.Msg.(Arriving)
+		return ok && m.To == "q" && len(news.Pieces) == 0
+	})
+	if !cancelled || !told {
+		t.Errorf("the request is cancelled: %v; q is told: %v", cancelled, told)
+	}
+}
+
 // A Hello does not name the pieces that are still arriving at its sender. A node that gets such a
 // piece from there goes on, until the sender takes the piece back.
 func TestHelloLeavesArrivingPieces(t *testing.T) {
