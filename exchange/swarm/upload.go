@@ -157,15 +157,16 @@ func (u *uploads) startNext() {
 
 // choose returns the index of the waiting request that is served next, -1 if none may start. A
 // piece that nobody else near has is sent to one peer at a time: it can pass the piece on
-// sooner.
+// sooner. Of equal turns, the peer with the fewest uploads goes first: a slow one would keep them all.
 func (u *uploads) choose() int {
-	best, first := -1, 0
+	best, first, fewest := -1, 0, 0
 	for i, q := range u.queue {
 		if !u.hasSlot(q) && !u.fitsPath(q) || !q.far && (u.firstCopyUnderWay(q) || u.leavesToOthers(q)) {
 			continue
 		}
-		if n := u.turn(q); best < 0 || n < first {
-			best, first = i, n
+		turn, has := u.turn(q), u.countTo(u.active, q)
+		if best < 0 || turn < first || turn == first && has < fewest {
+			best, first, fewest = i, turn, has
 		}
 	}
 	return best
@@ -231,8 +232,8 @@ const (
 	turnCopied = 1 << 20
 )
 
-// turn ranks a waiting request. The request with the lowest turn is served first; of equal ones,
-// the oldest. Clients wait for the start of a blob. A node with a slow link that gets new pieces
+// turn ranks a waiting request. The request with the lowest turn is served first.
+// Clients wait for the start of a blob. A node with a slow link that gets new pieces
 // all the time would otherwise keep it from other zones for seconds. Among imports, the piece that
 // the fewest nodes of other zones have goes first.
 func (u *uploads) turn(q upload) int {
@@ -334,12 +335,14 @@ func (u *uploads) redirect(first upload) {
 // refuseLast refuses the waiting request that would be served last; of equal ones, the newest. It
 // looks at the requests from other zones if far is set, else at those from our zone.
 func (u *uploads) refuseLast(far bool) {
-	worst, last := -1, -1
+	worst, last, most := -1, -1, 0
 	for i, q := range u.queue {
-		if q.far == far {
-			if n := u.turn(q); n >= last {
-				worst, last = i, n
-			}
+		if q.far != far {
+			continue
+		}
+		turn, has := u.turn(q), u.countTo(u.active, q)+u.countTo(u.queue, q)
+		if turn > last || turn == last && has >= most {
+			worst, last, most = i, turn, has
 		}
 	}
 	u.emit(RefusePiece{Xfer: u.queue[worst].xfer, Wait: u.busyWait(u.queue[worst].b), Load: u.load()})
@@ -404,6 +407,20 @@ func countUploads(list []upload, far bool) int {
 	n := 0
 	for i := range list {
 		if list[i].far == far {
+			n++
+		}
+	}
+	return n
+}
+
+// countTo returns how many uploads of a list go to the peer of q, if that could crowd others out: in a
+// small zone each has many places (Config.PlacesPerPeer). Else it returns 0.
+func (u *uploads) countTo(list []upload, q upload) (n int) {
+	if q.far || u.cfg.PlacesPerPeer(q.b.neighbours.countNear()) == u.cfg.PerProvider {
+		return 0
+	}
+	for i := range list {
+		if list[i].to == q.to {
 			n++
 		}
 	}

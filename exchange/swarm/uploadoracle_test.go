@@ -35,7 +35,8 @@ type waiting struct {
 
 // facts is what decides, besides the uploads under way, when a waiting request is served.
 type facts struct {
-	holders int // neighbours on the requester's side that have the piece
+	holders int  // neighbours on the requester's side that have the piece
+	small   bool // our zone has so few neighbours that each has more places than usual
 }
 
 // before notes what decides the order of the waiting requests. It does so before the step, because
@@ -68,6 +69,7 @@ func factsOf(q waiting) (f facts) {
 			f.holders++
 		}
 	}
+	f.small = q.b.cfg.PlacesPerPeer(q.b.neighbours.countNear()) > q.b.cfg.PerProvider
 	return f
 }
 
@@ -226,11 +228,17 @@ func (o *slots) turn(q waiting) (class, rest int) {
 	return 2, 0
 }
 
-// compareTurns orders two requests by turn.
-func (o *slots) compareTurns(a, b waiting) int {
+// compareTurns orders two requests by turn and, in a small zone, by how many of some others their peers have.
+func (o *slots) compareTurns(a, b waiting, others []waiting) int {
 	ca, ra := o.turn(a)
 	cb, rb := o.turn(b)
-	return cmp.Or(cmp.Compare(ca, cb), cmp.Compare(ra, rb))
+	has := func(q waiting) int {
+		if q.far || !o.facts[q.xfer].small {
+			return 0
+		}
+		return len(slices.DeleteFunc(slices.Clone(others), func(other waiting) bool { return other.to != q.to }))
+	}
+	return cmp.Or(cmp.Compare(ca, cb), cmp.Compare(ra, rb), cmp.Compare(has(a), has(b)))
 }
 
 func (o *slots) serve(t rapid.TB, c *Core, xfer uint64) {
@@ -241,7 +249,7 @@ func (o *slots) serve(t rapid.TB, c *Core, xfer uint64) {
 		t.Fatalf("upload %d starts, number %d of %d", xfer, i, len(o.queue))
 	}
 	for k, q := range o.queue {
-		if o.may(c, q) && (o.compareTurns(q, o.queue[i]) < 0 || k < i && o.compareTurns(q, o.queue[i]) == 0) {
+		if d := o.compareTurns(q, o.queue[i], o.active); o.may(c, q) && (d < 0 || d == 0 && k < i) {
 			t.Fatalf("upload %d starts before upload %d", xfer, q.xfer)
 		}
 	}
@@ -278,7 +286,7 @@ func (o *slots) bounce(t rapid.TB, c *Core, a RefusePiece) {
 			continue
 		}
 		wait++
-		if d := o.compareTurns(q, o.queue[i]); d > 0 || d == 0 && k > i {
+		if d := o.compareTurns(q, o.queue[i], slices.Concat(o.active, o.queue)); d > 0 || d == 0 && k > i {
 			t.Fatalf("upload %d is refused and not upload %d", a.Xfer, q.xfer)
 		}
 	}
