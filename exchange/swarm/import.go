@@ -190,17 +190,20 @@ func (im *imports) requestClaimed() int {
 }
 
 // provider returns the neighbour in another zone to ask for a piece. It prefers zones that the
-// piece may leave, fast connections and a low cost.
+// piece may leave, fast connections and a low cost. It returns nil if the piece has to wait.
 func (im *imports) provider(p PieceIndex) *neighbour {
 	var best *neighbour
-	least := float32(0)
+	least, staysWarm := float32(0), im.warmLinesSuffice(p)
 	for _, n := range im.b.neighbours.all {
 		if n.near || !im.mayAskFor(n, p) {
 			continue
 		}
 		s := im.source(n.peer)
-		_, wait := n.peer.lines.choose(im.now, im.b.layout.PieceSize, n.peer.Seed)
-		x := costWith(n, wait) * float32(s.load())
+		line, wait := n.peer.lines.choose(im.now, im.b.layout.PieceSize, n.peer.Seed)
+		if staysWarm && !n.peer.lines.inUse(im.now, line) {
+			continue
+		}
+		x := costWith(n, im.inPiecesOfZone(n, wait)) * float32(s.load())
 		// A seed is not spared if its lines are warm and fast: cold ones to a host would start slowly.
 		if fast := im.isWarm(n) && im.farFlowTime < PassTime; n.peer.Seed && im.sparesSeeds(s) && !fast {
 			x *= 64
@@ -287,16 +290,6 @@ func (im *imports) leaveOtherZones() {
 			im.send(n.peer.ID, Bye{Digest: b.digest, Full: true})
 		}
 	}
-}
-
-// isWarm reports whether a connection to a neighbour in another zone is fast now.
-func (e *env) isWarm(n *neighbour) bool {
-	for i := range n.peer.lines {
-		if n.peer.lines[i].warm(e.now) {
-			return true
-		}
-	}
-	return false
 }
 
 // eachFrom calls f for the numbers below n, beginning with from and wrapping around, until f

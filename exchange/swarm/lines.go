@@ -1,5 +1,7 @@
 package swarm
 
+import "slices"
+
 // A far peer may have to send a hundred pieces in one round trip. The requests for them share a few
 // connections (RequestPiece.Line), on which the peer answers them in order. One connection would not
 // do: Linux sends at most 4 MiB in a round trip, and several start sooner. Their rates differ tenfold
@@ -39,19 +41,14 @@ func (ls lines) choose(now Time, n int64, allOpen bool) (best, wait int) {
 	if ls == nil {
 		return 0, cold
 	}
-	fastest := 0.0
-	for i := range ls {
-		if ls[i].warm(now) {
-			fastest = max(fastest, ls[i].path.rate())
-		}
-	}
+	fastest := ls.fastest(now)
 	best = -1
 	for i := range ls {
 		l := &ls[i]
 		x, full := cold+tripCost*l.requests, l.requests >= coldQueued
 		switch rate := l.path.rate(); {
 		case l.warm(now) && rate > 0:
-			x = int(min(float64(l.requests+1)*fastest/rate, 1<<20)) - 1
+			x = scaleWait(l.requests, fastest/rate)
 			full = x >= MaxQueued && l.requests > 0
 		case l.warm(now):
 			x = l.requests
@@ -63,6 +60,66 @@ func (ls lines) choose(now Time, n int64, allOpen bool) (best, wait int) {
 		}
 	}
 	return best, wait
+}
+
+// fastest returns the highest rate of a warm line; 0 if none is known.
+func (ls lines) fastest(now Time) (rate float64) {
+	for i := range ls {
+		if ls[i].warm(now) {
+			rate = max(rate, ls[i].path.rate())
+		}
+	}
+	return rate
+}
+
+// inUse reports whether a line is warm, or has requests that make it so.
+func (ls lines) inUse(now Time, i int) bool {
+	return ls != nil && (ls[i].warm(now) || ls[i].requests > 0)
+}
+
+// isWarm reports whether a connection to a neighbour in another zone is fast now.
+func (e *env) isWarm(n *neighbour) bool {
+	for i := range n.peer.lines {
+		if n.peer.lines[i].warm(e.now) {
+			return true
+		}
+	}
+	return false
+}
+
+// inPiecesOfZone converts the wait that lines.choose returns for a neighbour into pieces of the
+// fastest line to its zone. The peers of a zone share one window, and a slow one must not fill it.
+func (im *imports) inPiecesOfZone(n *neighbour, wait int) int {
+	own := n.peer.lines.fastest(im.now)
+	if own == 0 {
+		return wait
+	}
+	best := own
+	for _, other := range im.b.neighbours.all {
+		if other.peer.Zone == n.peer.Zone {
+			best = max(best, other.peer.lines.fastest(im.now))
+		}
+	}
+	return scaleWait(wait, best/own)
+}
+
+// scaleWait returns for how many pieces a request waits if all takes some times as long.
+func scaleWait(pieces int, times float64) int { return int(min(float64(pieces+1)*times, 1<<20)) - 1 }
+
+// warmLinesSuffice reports whether a piece can come on a warm line, and its path will have brought all
+// that is missing before a new line is up to speed. The pull would end with the wait for that line.
+func (im *imports) warmLinesSuffice(p PieceIndex) bool {
+	if _, n := im.b.layout.Span(p); n <= smallPiece {
+		return false
+	}
+	ours := im.missing / int64(im.importers())
+	return slices.ContainsFunc(im.b.neighbours.all, func(n *neighbour) bool {
+		if n.near || !im.isWarm(n) || !n.hasWhole(p) || im.state(n.peer) >= paused {
+			return false
+		}
+		path := im.source(n.peer).path
+		return ours < path.bytesIn(importTrips*path.rtt)
+	})
 }
 
 // hasRoom reports whether a line takes one more request.

@@ -14,8 +14,6 @@ const (
 	relayTrips = 12
 	// maxLag is how many pieces a zone may have less than ours and never count as far behind.
 	maxLag = 16
-	// trialTime is how long the main source must still need for another zone to be tried.
-	trialTime = 2 * time.Second
 )
 
 // mayLeave reports whether a piece may now leave another zone for ours. If several zones have it,
@@ -72,7 +70,7 @@ func (s *source) detours() bool { return s.zone == detourZone }
 // relieves reports whether a zone may take load off the main source: its pieces do not lag, or there
 // is time to try it.
 func (im *imports) relieves(s, main *source) bool {
-	hasTime := main.path.took > 0 && im.missing > main.path.bytesIn(trialTime)*int64(im.importers())
+	hasTime := main.path.took > 0 && im.missing > main.path.bytesIn(relayTrips*main.path.rtt)*int64(im.importers())
 	return !s.lags(main) && (s.path.took > 0 || hasTime)
 }
 
