@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -72,6 +73,38 @@ func TestSizeLearntWhileReadingTheOrigin(t *testing.T) {
 		if f, ok := a.(FetchOrigin); ok && f.First < PieceIndex(begun.Bytes/LayoutOf(size).PieceSize) {
 			t.Errorf("pieces from %d on are fetched again", f.First)
 		}
+	}
+}
+
+// A peer turns up that has all that a request to the origin is still to bring. The request ends, unless
+// it is nearly done or could not be taken up again.
+func TestReadingStopsWhenPeersHaveTheRest(t *testing.T) {
+	const size = 16 << 20
+	for _, row := range []struct {
+		name          string
+		pieceTime     time.Duration
+		ranges, stops bool
+	}{
+		{"slow origin", 100 * time.Millisecond, true, true},
+		{"fast origin", time.Millisecond, true, false},
+		{"slow origin without ranges", 100 * time.Millisecond, false, false},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			s, pieces := newScript(t), LayoutOf(size).Pieces()
+			s.want(size)
+			s.step(Held{Digest: s.d, Size: size, Have: NewBitmap(pieces)})
+			s.step(Reading{Digest: s.d, Reader: 1, End: -1})
+			s.step(OriginSized{Digest: s.d, Fetch: 1, Size: size, Ranges: row.ranges})
+			for p := range PieceIndex(20) {
+				s.pass(row.pieceTime)
+				s.step(OriginPiece{Digest: s.d, Fetch: 1, Piece: p})
+			}
+			s.step(Member{ID: "p", Zone: "a"})
+			acts := s.step(Received{From: "p", Msg: Hello{Digest: s.d, Size: size, Have: FullBitmap(pieces)}})
+			if stops := slices.Contains(append(acts, s.pass(tickInterval)...), Action(StopOrigin{Digest: s.d, Fetch: 1})); stops != row.stops {
+				t.Errorf("the request is stopped: %v", stops)
+			}
+		})
 	}
 }
 

@@ -83,12 +83,13 @@ func (pr *price) restIsLate(crowd int, turn time.Duration) bool {
 }
 
 // isWorthProbing reports whether a probe may prove a rate of the origin at a fair cost. It may not if
-// our zone has read from there and knows better. Nor are hosts whose links may be slow likely to
+// our zone has read enough from there to know. Nor are hosts whose links may be slow likely to
 // gain from an origin that is no nearer than the peers.
 func (o *originReads) isWorthProbing(rate float64, crowd int) bool {
 	s := o.speed()
 	slowLinks := o.passable() && (crowd > 1 || o.fullPieceTime > 0)
-	if s.most > 0 || slowLinks && s.distances.own >= o.b.imports.distance() {
+	knows := s.most >= wideRate || s.most > 0 && s.widths.settledAt != 0
+	if knows || slowLinks && s.distances.own >= o.b.imports.distance() {
 		return false
 	}
 	cost := int64(4 * rate * s.distances.own.Seconds()) // it has to last some round trips

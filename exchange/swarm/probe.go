@@ -110,6 +110,9 @@ func (o *originReads) handleProbe(e OriginProbed) {
 		ps.reset()
 	case limited:
 		holds := min(timeFor(probeCost*ps.spent, inflow), MaxVerdictTime)
+		if s.own.running { // our own requests may fill the link, and the verdict has to end with them
+			inflow = max(inflow, s.own.at(o.now))
+		}
 		o.tell(Probe{Inflow: int64(inflow), Holds: holds})
 		ps.reset()
 	default:

@@ -84,7 +84,7 @@ func (o *originReads) standBack(group []*member) {
 	}
 	if o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group) {
 		for _, f := range slices.Clone(o.fetches) {
-			if leased(f) && f.left() > probePieces {
+			if leased(f) && o.isLong(f) {
 				o.stop(f)
 			}
 		}
@@ -95,12 +95,19 @@ func (o *originReads) standBack(group []*member) {
 	}
 }
 
-// stopNeedless stops a request once neighbours have all the pieces that it would bring, if it is long
-// and no local reader waits for it, or if it was made before the size was known and has no answer yet:
-// an origin that does not tell the size may take long.
+// isLong reports whether a fetch still needs longer than another reader would need to start.
+func (o *originReads) isLong(f *fetch) bool {
+	return f.left() > probePieces && f.remaining(o.now, int64(f.left())*o.b.layout.PieceSize) > o.speed().startTime()
+}
+
+// stopNeedless stops a request once neighbours have all the pieces that it would bring. It does so if
+// the request is long, if no local reader waits for it, or if it was made before the size was known
+// and has no answer yet: an origin that does not tell the size may take long.
 func (o *originReads) stopNeedless() {
+	unread := o.b.forPeers && len(o.b.readers) == 0
 	i := slices.IndexFunc(o.fetches, func(f *fetch) bool {
-		return (f.unanswered || o.b.forPeers && len(o.b.readers) == 0 && f.why == FirstCopy && f.left() > probePieces) && o.b.othersHave(f)
+		spared := unread && f.left() > probePieces || !o.noRange && o.isLong(f)
+		return (f.unanswered || f.why == FirstCopy && spared) && o.b.othersHave(f)
 	})
 	if i < 0 {
 		return

@@ -185,14 +185,14 @@ func (im *imports) importers() int {
 	return count
 }
 
-// distance returns the round trip to the nearest zone that has pieces or, without one, to the
-// farthest neighbour.
+// distance returns the round trip to the nearest of the zones that have most pieces or, while none has
+// any, to the farthest neighbour.
 func (im *imports) distance() (rtt time.Duration) {
 	for _, n := range im.b.neighbours.all {
 		rtt = max(rtt, n.peer.RTT)
 	}
 	for _, s := range im.sources {
-		if s.withSeeds > 0 {
+		if s.withSeeds > 0 && (im.fullest == nil || s == im.fullest) {
 			rtt = min(rtt, s.path.rtt)
 		}
 	}
