@@ -355,6 +355,14 @@ func (cs *claims) release(s Scope) {
 	cs.tell(s, ClaimRelease, list)
 }
 
+// releaseStripes gives back the leases on some stripes.
+func (cs *claims) releaseStripes(list []uint32) {
+	for _, u := range list {
+		cs.stripes[u] = claim{}
+	}
+	cs.tell(ScopeOrigin, ClaimRelease, list)
+}
+
 // doneAtOrigin tells the arbiter of a stripe that this node has read it.
 func (cs *claims) doneAtOrigin(u uint32) {
 	cs.stripes[u] = claim{}

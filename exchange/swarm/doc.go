@@ -144,10 +144,10 @@
 //
 // Origin. The seeds that are nearest to it share the stripes of a blob by rendezvous hashing. Each
 // reads its own in order and then, from the end, those of slower seeds. Zones behind thin lines leave
-// that to wide ones. A seed imports nothing that its zone does not want. Without a willing seed the
-// nodes that want the blob read in the same way. A node without progress has the hosts checked for
-// which it waits. Later it asks its neighbours for a sign of life and ignores the silent ones; as a
-// last resort it reads without a lease.
+// that to wide ones, and hosts behind thin links to others of their zone. A seed imports nothing that
+// its zone does not want. Without a willing seed the nodes that want the blob read in the same way. A
+// node without progress has the hosts checked for which it waits. Later it asks its neighbours for a
+// sign of life and ignores the silent ones; as a last resort it reads without a lease.
 //
 // Paths. A node knows the least round trip and the best recent rate of each near peer, other zone
 // and registry, across blobs. Their product sets how much it requests and sends at a time.

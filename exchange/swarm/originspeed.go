@@ -27,7 +27,8 @@ type originSpeed struct {
 	evidence      evidence
 	probes        probes
 	fastest       originReader // of the other nodes of our zone that have read lately
-	outpacedUntil Time         // this node leaves the origin to fastest until then
+	outpacedBy    PeerID       // this node leaves the origin to that one
+	outpacedUntil Time         // until then
 	widths        widths
 	debt          debt
 	images        []*imageDebt

@@ -58,15 +58,53 @@ func (o *originReads) compareDistance(m *member) {
 const outpaceFactor = 3
 
 // outpaced reports whether this node seems to be behind a thin link: it gets little, and another node
-// of the group and of our zone gets much more from the origin. What this one reads would leave by that
-// link too, and hold up the others.
+// of the group and of our zone gets much more, from the origin or from peers. What this one reads would
+// leave by that link too, and hold up the others.
 func (o *originReads) outpaced(group []*member) bool {
 	s := o.speed()
 	ours := max(s.ownRate(o.now), s.debt.inflow.at(o.now))
-	if s.own.lasted(o.now) >= s.startTime() && ours < wideRate && s.fastest.rate > outpaceFactor*ours {
-		s.outpacedUntil = s.fastest.at.Add(mineMemory)
+	if s.own.lasted(o.now) >= s.startTime() && ours < wideRate {
+		if s.fastest.rate > outpaceFactor*ours {
+			s.outpacedBy, s.outpacedUntil = s.fastest.id, s.fastest.at.Add(mineMemory)
+		} else if i := slices.IndexFunc(group, o.isFarAhead); i >= 0 && o.isCrowdedOut() {
+			s.outpacedBy, s.outpacedUntil = group[i].ID, o.now.Add(mineMemory)
+		}
 	}
-	return o.now < s.outpacedUntil && slices.ContainsFunc(group, func(m *member) bool { return m.ID == s.fastest.id })
+	return o.now < s.outpacedUntil && slices.ContainsFunc(group, func(m *member) bool { return m.ID == s.outpacedBy })
+}
+
+// isCrowdedOut reports whether pieces from peers leave little of this host's link to its requests to the
+// origin. A busy host cannot tell.
+func (o *originReads) isCrowdedOut() bool {
+	s := o.speed()
+	return outpaceFactor*s.own.at(o.now) < s.debt.inflow.at(o.now) && o.slowdown() <= clearGain
+}
+
+// isFarAhead reports whether a node of our zone has over two stripes more than this one, of all blobs
+// that clients wait for here.
+func (o *originReads) isFarAhead(m *member) bool {
+	var lead int64
+	for _, b := range o.scheduled {
+		if n := m.in(b); n != nil && n.near && b.state.fetches() && len(b.readers) > 0 {
+			lead += int64(n.count-b.have.Count()) * b.layout.PieceSize
+		}
+	}
+	return lead > 2*o.cfg.StripeBytes
+}
+
+// shareStripes gives back the stripes that this node has not begun to read, except for the first. It has
+// claimed them while it was the only reader, and the others may be much quicker.
+func (o *originReads) shareStripes() {
+	b := o.b
+	var unbegun []uint32
+	for u, cl := range b.claims.stripes {
+		if first, n := b.stripe(uint32(u)); cl.state == granted && b.runFrom(first, n, b.needsOrigin) == n {
+			unbegun = append(unbegun, uint32(u))
+		}
+	}
+	if len(unbegun) > 1 {
+		b.claims.releaseStripes(unbegun[1:])
+	}
 }
 
 // standBack leaves the origin to the others of the group. This node gives back its leases, and stops
