@@ -106,8 +106,8 @@ func (im *imports) inPiecesOfZone(n *neighbour, wait int) int {
 // scaleWait returns for how many pieces a request waits if all takes some times as long.
 func scaleWait(pieces int, times float64) int { return int(min(float64(pieces+1)*times, 1<<20)) - 1 }
 
-// warmLinesSuffice reports whether a piece can come on a warm line, and its path will have brought all
-// that is missing before a new line is up to speed. The pull would end with the wait for that line.
+// warmLinesSuffice reports whether a piece can come on a warm line, and so little is missing that a new
+// line would still be starting when all else is here.
 func (im *imports) warmLinesSuffice(p PieceIndex) bool {
 	if _, n := im.b.layout.Span(p); n <= smallPiece {
 		return false

@@ -127,7 +127,8 @@ func (o *originReads) read() {
 	default:
 		limit := o.maxFetches() // only once: it looks at all blobs
 		o.claimStripes(group, limit)
-		if o.fetchRuns(len(group) == 1, limit); len(group) > 1 {
+		o.fetchRuns(len(group) == 1, limit)
+		if len(group) > 1 {
 			o.shareStripes()
 		}
 	}

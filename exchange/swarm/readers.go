@@ -144,8 +144,8 @@ func (o *originReads) isLong(f *fetch) bool {
 func (o *originReads) stopNeedless() {
 	unread := o.b.forPeers && len(o.b.readers) == 0
 	i := slices.IndexFunc(o.fetches, func(f *fetch) bool {
-		spared := unread && f.left() > probePieces || !o.noRange && o.isLong(f)
-		return (f.unanswered || f.why == FirstCopy && spared) && o.b.othersHave(f)
+		worthStopping := unread && f.left() > probePieces || !o.noRange && o.isLong(f)
+		return (f.unanswered || f.why == FirstCopy && worthStopping) && o.b.othersHave(f)
 	})
 	if i < 0 {
 		return

@@ -232,10 +232,10 @@ const (
 	turnCopied = 1 << 20
 )
 
-// turn ranks a waiting request. The request with the lowest turn is served first.
-// Clients wait for the start of a blob. A node with a slow link that gets new pieces
-// all the time would otherwise keep it from other zones for seconds. Among imports, the piece that
-// the fewest nodes of other zones have goes first.
+// turn ranks a waiting request. The request with the lowest turn is served first. Clients wait for the
+// start of a blob. A node with a slow link that gets new pieces all the time would otherwise keep it
+// from other zones for seconds. Among imports, the piece that the fewest nodes of other zones have goes
+// first.
 func (u *uploads) turn(q upload) int {
 	n := u.copies(q)
 	switch {
@@ -332,8 +332,9 @@ func (u *uploads) redirect(first upload) {
 	})
 }
 
-// refuseLast refuses the waiting request that would be served last; of equal ones, the newest. It
-// looks at the requests from other zones if far is set, else at those from our zone.
+// refuseLast refuses the waiting request that would be served last; of equal ones, the newest of the
+// peer that has most. It looks at the requests from other zones if far is set, else at those from our
+// zone.
 func (u *uploads) refuseLast(far bool) {
 	worst, last, most := -1, -1, 0
 	for i, q := range u.queue {
@@ -413,8 +414,8 @@ func countUploads(list []upload, far bool) int {
 	return n
 }
 
-// countTo returns how many uploads of a list go to the peer of q, if that could crowd others out: in a
-// small zone each has many places (Config.PlacesPerPeer). Else it returns 0.
+// countTo returns how many uploads of a list go to the peer of q. It returns 0 unless that peer is in
+// our zone and the zone is small: only then may it make enough requests to crowd others out.
 func (u *uploads) countTo(list []upload, q upload) (n int) {
 	if q.far || u.cfg.PlacesPerPeer(q.b.neighbours.countNear()) == u.cfg.PerProvider {
 		return 0
