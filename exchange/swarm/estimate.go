@@ -168,15 +168,6 @@ func (b *blob) fromPeers(p PieceIndex) time.Duration {
 	return still - doubling(2*firstTurnTime, b.rankedBefore())
 }
 
-// awaitedTime estimates how long the piece for which a client waits still takes; 0 if no peer is asked
-// for it.
-func (rs *requests) awaitedTime() time.Duration {
-	if p := rs.b.firstAwaited(); rs.has(p, nil) {
-		return rs.b.fromPeers(p)
-	}
-	return 0
-}
-
 // isSooner reports whether the origin would clearly bring a piece sooner than in d.
 func (o *originReads) isSooner(d time.Duration) bool {
 	return d > originMargin*timeFor(o.b.layout.PieceSize, o.rate())

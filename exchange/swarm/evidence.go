@@ -38,7 +38,7 @@ func (o *originReads) gains() bool {
 		return false
 	case o.now < ev.until && inflow > ev.inflow/4 && s.debt.inflow.at(o.now) < 4*ev.inflow:
 		return ev.gains
-	case max(timeFor(o.missingBytes(), inflow), o.b.requests.awaitedTime()) < max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10):
+	case timeFor(o.missingBytes(), inflow) < max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10):
 		return false // the peers are nearly done
 	case o.b.size <= firstProbe:
 		return true // it costs no more than the probe
