@@ -174,8 +174,6 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 		x.fetchOrigin(ctx, a)
 	case swarm.ProbeOrigin:
 		x.workers.start(func() { x.probeOrigin(ctx, a) })
-	case swarm.CheckPeer:
-		x.workers.start(func() { x.peers.Poke(ctx, peer.ID(a.ID)) })
 	case swarm.StopOrigin:
 		x.transfers.cancel(a.Fetch)
 	case swarm.Await:
@@ -194,6 +192,8 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 		x.giveUp(a)
 	case swarm.Quarantine:
 		x.quarantine.set(a, a.Until.Sub(x.now()))
+	case swarm.Silent:
+		logSilent(a)
 	default:
 		log.Errorw("unknown action", "action", a)
 	}

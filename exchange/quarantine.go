@@ -85,3 +85,11 @@ var failureTexts = map[swarm.Failure]string{
 }
 
 func failureText(f swarm.Failure) string { return cmp.Or(failureTexts[f], "unknown") }
+
+func logSilent(a swarm.Silent) {
+	if a.Over {
+		log.Infow("silent peer answers again", "peer", peer.ID(a.Peer))
+		return
+	}
+	log.Infow("peer does not answer, others take over its work", "peer", peer.ID(a.Peer))
+}

@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -47,6 +48,14 @@ func (w *world) kill(i int32, now swarm.Time, silent bool) {
 			w.notify(o.id, i, now, notice, vnet.Event{Kind: vnet.EventPeerLost})
 		}
 	}
+}
+
+// lacksForwarder reports whether two nodes cannot dial each other, and no node runs that could forward
+// their messages.
+func (w *world) lacksForwarder(a, b int32) bool {
+	nodes := w.Topo.Nodes
+	forwards := func(h *host) bool { return !nodes[h.id].Unreachable && !h.dead && !h.stopped }
+	return nodes[a].Unreachable && nodes[b].Unreachable && !slices.ContainsFunc(w.hosts, forwards)
 }
 
 // notify schedules an event that tells one node (to) something about another (from). It arrives

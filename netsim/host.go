@@ -224,8 +224,6 @@ func (h *host) execute(a swarm.Action) {
 		h.fetchOrigin(a)
 	case swarm.ProbeOrigin:
 		h.probeOrigin(a)
-	case swarm.CheckPeer:
-		h.checkHost(a.ID)
 	case swarm.StopOrigin:
 		h.stopFetch(a.Fetch)
 	case swarm.Verify:

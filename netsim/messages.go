@@ -77,8 +77,16 @@ func (h *host) send(to swarm.PeerID, m swarm.Message) {
 	if !h.knows(i) {
 		wait = 2 * h.w.Topo.RTT(h.id, i)
 	}
+	if h.w.hosts[i].dead || h.w.lacksForwarder(h.id, i) {
+		h.scheduleLocal(ackTimeout+4*h.w.Topo.RTT(h.id, i), vnet.Event{Kind: vnet.EventPeerLost, From: i})
+		return
+	}
 	h.sendEvent(i, wait, vnet.Event{Kind: vnet.EventMessage, Msg: m})
 }
+
+// ackTimeout is how long the daemon waits for a host to acknowledge a message, besides some round
+// trips. Then it closes the connection.
+const ackTimeout = time.Second
 
 // encodedSize returns the number of bytes that a message has on the wire. It is 0 for a list of
 // members whose zones have names that only a scenario can have, such as "HQ".

@@ -54,15 +54,3 @@ func (h *host) handleProbe(p probe, ev *vnet.Event) {
 	}
 	h.step(result)
 }
-
-// checkTime is how long the daemon waits for the network of a peer's host to answer, besides some
-// round trips.
-const checkTime = time.Second
-
-// checkHost loses a peer whose host is dead. One that is stopped, or in a zone that is cut off for a
-// moment, keeps its connections.
-func (h *host) checkHost(id swarm.PeerID) {
-	if i := h.w.Topo.IndexOf(id); i >= 0 && h.w.hosts[i].dead {
-		h.scheduleLocal(checkTime+4*h.w.Topo.RTT(h.id, i), vnet.Event{Kind: vnet.EventPeerLost, From: i})
-	}
-}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
@@ -67,6 +69,38 @@ func TestPullSurvivesFailingPeer(t *testing.T) {
 			}
 			m.CheckCopies(t, size, 1)
 		})
+	}
+}
+
+// The only seed hangs in the middle of a blob. The hosts read the rest once, and do not wait until the
+// connections to the seed are closed.
+func TestHostsGoOnWithoutHangingSeed(t *testing.T) {
+	t.Parallel()
+	harness.SkipIfShort(t)
+	const size = 32 * harness.MiB
+	m := harness.NewMesh(t, harness.SeedIn("east"), harness.NodeIn("east"), harness.NodeIn("east"))
+	seed, hosts := m.Nodes[0], m.Nodes[1:]
+	b := m.Registry.PushBlob(t, "library/source", 1, size)
+	m.Registry.Proxy.SetBehaviour(harness.Behaviour{Rate: 8 * harness.MiB})
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	var pulls errgroup.Group
+	for _, n := range hosts {
+		pulls.Go(func() error {
+			_, err := harness.Fetch(ctx, n.BlobURL(b), b.Hash)
+			return err
+		})
+	}
+	harness.Must(t, waitReceived(ctx, t, hosts[0], harness.MiB))
+	harness.Must(t, seed.Cmd.Process.Signal(syscall.SIGSTOP))
+	err := pulls.Wait()
+	harness.Must(t, seed.Cmd.Process.Signal(syscall.SIGCONT))
+	harness.Must(t, err)
+	if read := hosts[0].Status(t).BytesIn.Origin + hosts[1].Status(t).BytesIn.Origin; read >= size {
+		t.Errorf("the hosts have read %d bytes of a blob of %d from the registry", read, size)
+	}
+	if logs := hosts[0].Output() + hosts[1].Output(); !strings.Contains(logs, "peer does not answer") {
+		t.Errorf("no host has noticed that the seed hangs:\n%s", logs)
 	}
 }
 

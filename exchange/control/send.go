@@ -360,15 +360,3 @@ func readCard(r *bufio.Reader) (wire.Card, error) {
 	}
 	return wire.DecodeCard(frame)
 }
-
-// Poke writes something to the connections with a peer, by opening a stream and resetting it. The host
-// closes a connection on which the other end acknowledges nothing, and the core then gets MemberLost.
-func (p *Peers) Poke(ctx context.Context, id peer.ID) {
-	ctx, cancel := context.WithTimeout(ctx, openTimeout)
-	defer cancel()
-	for _, c := range p.cfg.Host.Network().ConnsToPeer(id) {
-		if s, err := c.NewStream(ctx); err == nil {
-			_ = s.Reset()
-		}
-	}
-}

@@ -134,10 +134,6 @@ type (
 		Origin OriginRef
 		Bytes  int64
 	}
-	// CheckPeer asks whether the host of a peer is still there, since this node waits for it. If
-	// the host's network does not answer within some round trips, MemberLost follows. A host that
-	// is only busy does answer.
-	CheckPeer struct{ ID PeerID }
 	// StopOrigin ends a FetchOrigin early. Pieces that were read before may still be reported;
 	// OriginDone does not follow.
 	StopOrigin struct {
@@ -182,6 +178,12 @@ type (
 		Why    Failure
 		Refuse bool
 	}
+	// Silent reports that a peer gives no sign of life, so that others take over its work. With Over,
+	// something has come from it again.
+	Silent struct {
+		Peer PeerID
+		Over bool
+	}
 )
 
 func (Send) action()          {}
@@ -195,7 +197,6 @@ func (ServePiece) action()    {}
 func (RefusePiece) action()   {}
 func (FetchOrigin) action()   {}
 func (ProbeOrigin) action()   {}
-func (CheckPeer) action()     {}
 func (StopOrigin) action()    {}
 func (Await) action()         {}
 func (Verify) action()        {}
@@ -203,3 +204,4 @@ func (Discard) action()       {}
 func (Distrust) action()      {}
 func (GiveUp) action()        {}
 func (Quarantine) action()    {}
+func (Silent) action()        {}

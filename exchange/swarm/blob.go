@@ -15,6 +15,7 @@ type blob struct {
 	wake        Time // when work runs again
 	isScheduled bool // in env.scheduled
 	active      Time // last time that anybody, here or elsewhere, asked for it
+	checkedAt   Time // when checkAwaited last ran
 
 	session                  // why we fetch it, and how far it got
 	pieceTable               // which pieces we have, and which our neighbours have
@@ -140,8 +141,10 @@ func (b *blob) receive(from *member, msg Message) {
 	case Refuse:
 		b.discovery.handleRefuse(from.ID, msg.Kind)
 	case Verdict:
-		b.claims.handleVerdict(from.ID, msg)
-		b.work()
+		if len(msg.Granted)+len(msg.Denied) > 0 { // else it is only a sign of life
+			b.claims.handleVerdict(from.ID, msg)
+			b.work()
+		}
 	}
 }
 

@@ -93,6 +93,22 @@ func (cs *claims) retryPieces() {
 	}
 }
 
+// awaited yields the nodes for which claims wait: arbiters that have not answered, and holders that have
+// not brought their unit. A node may come several times, and may be nil.
+func (cs *claims) awaited(yield func(*member) bool) {
+	waits := func(cl claim, needed bool) bool { return cl.state == pending || cl.state == denied && needed }
+	for u, cl := range cs.stripes {
+		if waits(cl, cl.state == denied && (cs.b.size < 0 || cs.b.stripeNeedsOrigin(uint32(u)))) && !yield(cs.member(cl.node)) {
+			return
+		}
+	}
+	for i, cl := range cs.imports {
+		if p := PieceIndex(i); waits(cl, !cs.b.have.Has(p) && !cs.b.avail.near.Has(p)) && !yield(cs.member(cl.node)) {
+			return
+		}
+	}
+}
+
 // unitOf names a unit of a blob.
 type unitOf struct {
 	scope Scope
@@ -245,7 +261,7 @@ func (cs *claims) handleDenial(from PeerID, s Scope, d Denial) (again []uint32) 
 		holder := cs.member(d.Holder)
 		reclaim := d.Done && !cl.reclaimed && cs.b.trust.rejects(holder)
 		*cl = claim{state: denied, at: cs.now.Add(claimRetry), node: d.Holder, reclaimed: reclaim, fromOrigin: reclaim && cl.fromOrigin}
-		if s == ScopeZone && cs.b.imports.paused() {
+		if s == ScopeZone && cs.b.imports.paused() || cs.liveness.silentPeer(d.Holder) != nil {
 			cl.at = cs.now.Add(handover) // the holder is about to give it back
 		}
 		if s == ScopeOrigin && !d.Done {

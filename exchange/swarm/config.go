@@ -56,8 +56,9 @@ type Config struct {
 	// SeedSilence is how long a seed may leave an AskSeed unanswered before it is ignored.
 	SeedSilence time.Duration
 	// ClaimTimeout is how long a connected arbiter may take to answer before the next in rank is
-	// asked. A dead arbiter is noticed sooner, by its lost connection. An arbiter on a busy host may
-	// take seconds, and if the next one is asked too soon, both may grant the same unit.
+	// asked, and the longest wait for a sign of life. An arbiter that is dead or hangs is noticed
+	// sooner. One on a busy host may take seconds, and if the next one is asked too soon, both may
+	// grant the same unit.
 	ClaimTimeout time.Duration
 	// UnsizedPatience is how long a node waits while another node reads a blob of unknown size.
 	// Such a read shows no progress before its end. After this time the waiting node reads the
@@ -169,9 +170,8 @@ const (
 	// again.
 	handover = 100 * time.Millisecond
 
-	// probeTime is the time without progress after which neighbours are asked for a sign of life: a
-	// stopped process keeps its connections and sends nothing. A neighbour that does not answer within
-	// Config.ClaimTimeout is ignored for the blob.
+	// probeTime is the time without progress after which a node doubts all that others have told: it
+	// asks each neighbour for a sign of life, and reads although others are better placed.
 	probeTime = 3 * time.Second
 	// lastResort is the time without progress after which a node reads from the origin without a
 	// lease. For a blob of unknown size it first asks who reads it, and waits as long again for an

@@ -24,10 +24,11 @@ type env struct {
 	stopped time.Duration // for how long the process was stopped so far; now leaves that out
 	out     []Action      // decided in this step
 
-	me      *member
-	host    HostMeasured // what this host can do now
-	members members
-	uploads uploads
+	me       *member
+	host     HostMeasured // what this host can do now
+	members  members
+	liveness liveness
+	uploads  uploads
 
 	fullPieceTime time.Duration // zonePieceTime of pieces that are not small: see requests.passable
 	farFlowTime   time.Duration // EWMA of the time from the first byte to the last of such a piece from another zone
@@ -54,7 +55,7 @@ type env struct {
 func New(cfg Config, seed uint64) *Core {
 	c := &Core{env{cfg: cfg, rng: rand.New(rand.NewPCG(seed, hash64(string(cfg.Self)))), blobs: make(map[digest.Digest]*blob)}}
 	c.me = newMember(Member{ID: cfg.Self, Zone: cfg.Zone, Seed: cfg.Seed})
-	c.members.env, c.uploads.env = &c.env, &c.env
+	c.members.env, c.liveness.env, c.uploads.env = &c.env, &c.env, &c.env
 	c.members.all = []*member{c.me}
 	c.rng.Uint64() // is not used: without it, all published results of simulations would change
 	c.members.byID = map[PeerID]*member{cfg.Self: c.me}
@@ -75,7 +76,7 @@ func (c *Core) Step(now Time, ev Event, out []Action) []Action {
 // Deadline returns the time at which the driver is to call Step with Tick, unless another event
 // comes before. It returns false if no Tick is needed.
 func (c *Core) Deadline() (Time, bool) {
-	first := c.sweep
+	first := min(c.sweep, c.liveness.deadline())
 	for _, b := range c.scheduled {
 		if first = min(first, b.wake); b.neighbours.announceAt != 0 {
 			first = min(first, b.neighbours.announceAt)
@@ -107,10 +108,14 @@ func (e *env) driverTime(t Time) Time { return t.Add(e.stopped) }
 
 // step passes an event to the blob or the part of the core that it concerns.
 func (c *Core) step(ev Event) {
+	if from, ok := senderOf(ev); ok {
+		c.liveness.heard(from)
+	}
 	switch e := ev.(type) {
 	case Member:
 		c.members.update(e)
 	case MemberLost:
+		c.liveness.forget(e.ID)
 		c.members.remove(e.ID)
 	case Received:
 		c.receive(e)
@@ -210,6 +215,7 @@ func (c *Core) forget(gone []*blob) {
 // tick does what is due by now for uploads and blobs, and forgets blobs that nobody has asked for
 // in idleTime.
 func (c *Core) tick() {
+	c.liveness.tick()
 	c.uploads.startNext()
 	for _, b := range c.scheduled {
 		b.requests.markSlow()

@@ -14,6 +14,8 @@ type script struct {
 	c   *Core
 	now Time
 	d   digest.Digest
+
+	hanging []PeerID // peers that give no sign of life
 }
 
 func newScript(t *testing.T, peers ...PeerID) *script {
@@ -26,10 +28,23 @@ func newScript(t *testing.T, peers ...PeerID) *script {
 	return s
 }
 
-func (s *script) step(ev Event) []Action {
+// step hands the core an event and returns its actions. Requests for a sign of life are left out and
+// answered, unless the peer hangs.
+func (s *script) step(ev Event) (acts []Action) {
 	s.t.Helper()
-	acts := s.c.Step(s.now, ev, nil)
+	var answers []Event
+	for _, a := range s.c.Step(s.now, ev, nil) {
+		send, _ := a.(Send)
+		if cl, ok := send.Msg.(Claim); !ok || len(cl.Units) > 0 {
+			acts = append(acts, a)
+		} else if !slices.Contains(s.hanging, send.To) {
+			answers = append(answers, Received{From: send.To, Msg: Verdict{Digest: cl.Digest, Scope: cl.Scope}})
+		}
+	}
 	Check(s.t, s.c)
+	for _, ev := range answers {
+		acts = append(acts, s.step(ev)...)
+	}
 	return acts
 }
 

@@ -13,7 +13,6 @@ type discovery struct {
 	searching   bool          // FindProviders is under way
 	queries     []query       // Join or AskSeed without an answer yet
 	silent      []PeerID      // did not answer in time: ignored as arbiters and seeds of this blob
-	retriedAt   Time          // when silent peers were last greeted again
 	refused     []PeerID      // seeds that cannot fetch it
 	passed      []PeerID      // those of them that only left it to other seeds
 	left        []PeerID      // said that they do not want it

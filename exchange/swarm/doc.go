@@ -80,7 +80,8 @@
 //	evidence.go, probe.go  whether the origin would add anything to what peers bring
 //	overtake.go            the gate for such second reads, and their requests
 //	originspeed.go         how fast the origin would send to this node
-//	silent.go              peers that send nothing
+//	silent.go              peers that send no pieces
+//	liveness.go            peers that send nothing at all
 //	awaitreader.go         waiting for the node that reads a blob whose size the origin does not tell
 //	connections.go         how many connections to an origin are worth while
 //	stream.go              blobs for which the store has no room
@@ -146,8 +147,8 @@
 // reads its own in order and then, from the end, those of slower seeds. Zones behind thin lines leave
 // that to wide ones, and hosts behind thin links to others of their zone. A seed imports nothing that
 // its zone does not want. Without a willing seed the nodes that want the blob read in the same way. A
-// node without progress has the hosts checked for which it waits. Later it asks its neighbours for a
-// sign of life and ignores the silent ones; as a last resort it reads without a lease.
+// node asks the peers for which it waits for a sign of life, and goes on without the silent ones. As a
+// last resort it reads without a lease.
 //
 // Paths. A node knows the least round trip and the best recent rate of each near peer, other zone
 // and registry, across blobs. Their product sets how much it requests and sends at a time.

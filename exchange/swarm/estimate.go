@@ -144,9 +144,9 @@ func (rs *requests) judgeTricklers(p PieceIndex, from *member, took time.Duratio
 }
 
 // fromPeers estimates how long peers still need for a piece. If it is not requested yet, the
-// estimate grows with the time for which a near peer has had it. If no near peer has it, another
-// node is to bring it in. When nothing comes at all, the nodes stop relying on that one after the
-// other, and the first serves the others.
+// estimate grows with the time for which a near peer has had it, once that has had time to pass it on.
+// If no near peer has it, another node is to bring it in. When nothing comes at all, the nodes stop
+// relying on that one after the other, and the first serves the others.
 func (b *blob) fromPeers(p PieceIndex) time.Duration {
 	switch {
 	case b.underWay(p):
@@ -158,7 +158,7 @@ func (b *blob) fromPeers(p PieceIndex) time.Duration {
 		}
 		return least
 	case b.avail.near.Has(p):
-		return peerMargin * b.now.Sub(b.avail.nearSince[p])
+		return peerMargin * max(b.now.Sub(b.avail.nearSince[p])-PassTime, 0)
 	}
 	still := b.now.Sub(max(b.price.heardAt, b.wantedAt))
 	still -= stillTime + b.busyTime()

@@ -10,7 +10,7 @@ func (ns *neighbourhood) handleHave(from *member, h Have, arriving bool) {
 	if n == nil {
 		return
 	}
-	from.load, n.heardAt = h.Load, ns.now
+	from.load = h.Load
 	if int(h.Load) < ns.cfg.UploadSlots {
 		from.own().resume()
 	}

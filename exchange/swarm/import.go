@@ -268,7 +268,7 @@ func (im *imports) handleMembers(from PeerID, refs []MemberRef) {
 	}
 	added := 0
 	for _, r := range refs {
-		if r.Zone != im.cfg.Zone && im.member(r.ID) == nil && added < maxNewPeers {
+		if r.Zone != im.cfg.Zone && im.member(r.ID) == nil && im.liveness.silentPeer(r.ID) == nil && added < maxNewPeers {
 			added++
 			im.members.update(Member{ID: r.ID, Zone: r.Zone})
 		}

@@ -75,6 +75,9 @@ func (ls *leaseBook) decide(from PeerID, cl Claim) Verdict {
 		}
 		if holder, done, ok := ls.holder(k, from); ok {
 			v.deny(u, holder, done)
+			if !done {
+				ls.b.checkPeer(ls.member(holder))
+			}
 			return
 		}
 		if ls.set(k, lease{holder: from, until: ls.now.Add(leaseTime)}) {

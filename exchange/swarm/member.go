@@ -3,6 +3,7 @@ package swarm
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // members are the nodes of the mesh that this node knows, itself included.
@@ -41,7 +42,9 @@ type dealings struct {
 	path  path  // from it, if it is in our zone
 	lines lines // to it, if it is in another
 
-	checkedAt Time // when the driver was last asked whether its host is there
+	askedAt  Time          // when it was last asked for a sign of life
+	signTime time.Duration // how long it took to give that
+	heardAt  Time          // when something last came from it
 
 	slowness float32 // EWMA of observed over usual time of a piece, at least 1; in other zones always 1
 
@@ -78,6 +81,10 @@ func (ms *members) update(ev Member) {
 	sharesLine := ev.Zone == ms.cfg.Zone
 	if ev.Detour {
 		ev.Zone = detourZone
+	}
+	if m := ms.liveness.silentPeer(ev.ID); m != nil {
+		m.Member, m.sharesLine = ev, sharesLine
+		return
 	}
 	i, ok := slices.BinarySearchFunc(ms.all, ev.ID, compareMember)
 	if !ok {
@@ -134,7 +141,11 @@ func (ms *members) remove(id PeerID) {
 	}
 	ms.uploads.refusePeer(id)
 	ms.keepRecord(ms.all[i])
+	awaited := ms.all[i].owesSign()
 	for _, b := range ms.order {
+		if awaited && b.state.incomplete() {
+			b.price.forgive()
+		}
 		b.claims.handOver(id)
 		for k, l := range b.leases.held {
 			if l.holder == id {
@@ -143,7 +154,7 @@ func (ms *members) remove(id PeerID) {
 		}
 		b.rendezvous.forgetPeer(id)
 		b.forgetPeer(id)
-		b.neighbours.remove(id)
+		b.neighbours.lose(id)
 	}
 	ms.all = slices.Delete(ms.all, i, i+1)
 	delete(ms.byID, id)

@@ -9,9 +9,10 @@ import (
 // neighbourhood is the peers with which this node exchanges the state of a blob's pieces.
 type neighbourhood struct {
 	part
-	all          []*neighbour // ordered by id
-	seekAt       Time         // when to look for more neighbours; 0: there are enough
-	metOtherZone bool         // a peer of another zone was a neighbour in this session
+	all           []*neighbour // ordered by id
+	seekAt        Time         // when to look for more neighbours; 0: there are enough
+	metOtherZone  bool         // a peer of another zone was a neighbour in this session
+	lostOtherZone bool         // such a peer was lost while it had pieces or wanted some
 
 	unannounced []PieceIndex // new pieces of which neighbours do not know yet
 	announceAt  Time         // when they are told; 0: there is no news
@@ -28,8 +29,7 @@ type neighbour struct {
 	metAt     Time // when it became a neighbour
 	greetedAt Time // when we sent Hello; 0: not yet
 	replied   bool
-	probedAt  Time // when we asked for a sign of life; 0: not asked
-	heardAt   Time // when its last message about the blob came
+	askedAt   Time // when we asked for the size of the blob; 0: never
 
 	wants        bool
 	have         Bitmap       // of length 0 until it told the blob's size
@@ -59,7 +59,7 @@ func (ns *neighbourhood) handleHello(from PeerID, h Hello) {
 	b.active = ns.now
 	b.discovery.heardFrom(from)
 	crossed := n.greetedAt != 0 && !n.replied // the peer gets our Hello, so it needs no answer
-	n.replied, n.heardAt, n.peer.load = true, ns.now, h.Load
+	n.replied, n.peer.load = true, h.Load
 	n.wants = h.Want
 	b.discovery.learnAnswerTime(from)
 	b.discovery.answered(from)
@@ -119,7 +119,7 @@ func (b *blob) hello(reply bool) Hello {
 }
 
 // reset begins a session.
-func (ns *neighbourhood) reset() { ns.metOtherZone = false }
+func (ns *neighbourhood) reset() { ns.metOtherZone, ns.lostOtherZone = false, false }
 
 // resize forgets which pieces the neighbours have: they counted those of another size.
 func (ns *neighbourhood) resize() {
@@ -207,6 +207,14 @@ func (ns *neighbourhood) remove(id PeerID) {
 		ns.seekAt = ns.now.Add(seekDelay)
 	}
 	ns.b.requests.cancelPeer(n.peer)
+}
+
+// lose removes a neighbour that is no member any more.
+func (ns *neighbourhood) lose(id PeerID) {
+	if n := ns.member(id).in(ns.b); n != nil && !n.near && (n.wants || n.count > 0) {
+		ns.lostOtherZone = true
+	}
+	ns.remove(id)
 }
 
 // seekDelay is how long a node that lost most of its neighbours waits for others to greet it
@@ -336,8 +344,8 @@ func (ns *neighbourhood) leave() {
 // not know yet. The neighbour may have told the size before it had pieces, but a seed does not
 // believe that.
 func (ns *neighbourhood) askSize(n *neighbour) {
-	if ns.b.state.wanted() && !ns.distrusted(n.peer) && (n.probedAt == 0 || ns.now.Sub(n.probedAt) >= ns.cfg.ClaimTimeout) {
-		n.probedAt = ns.now
+	if ns.b.state.wanted() && !ns.distrusted(n.peer) && (n.askedAt == 0 || ns.now.Sub(n.askedAt) >= ns.cfg.ClaimTimeout) {
+		n.askedAt = ns.now
 		ns.send(n.peer.ID, ns.b.hello(false))
 	}
 }

@@ -673,12 +673,12 @@ func (o *originReads) stopFetches() {
 	}
 }
 
-// zoneCutOff reports whether this zone seems to be cut off from the network: we had neighbours in
-// other zones and have none now, and the origin is unreachable too, or was until a moment ago.
+// zoneCutOff reports whether this zone seems to be cut off from the network: we have lost our
+// neighbours in other zones, and the origin is unreachable too, or was until a moment ago.
 // This node then does not read from the origin yet: when the origin comes back, so will those
 // neighbours, with what they have read from it.
 func (o *originReads) zoneCutOff() bool {
-	if !o.b.neighbours.metOtherZone || o.now >= o.outageUntil {
+	if !o.b.neighbours.lostOtherZone || o.now >= o.outageUntil {
 		return false
 	}
 	return !slices.ContainsFunc(o.b.neighbours.all, func(n *neighbour) bool { return !n.near })

@@ -144,22 +144,39 @@ func (pr *price) update() {
 			b.origin.speed().owe(d, pr.now, pr.slowdown(), b.origin.rate())
 		}
 	}
-	if owes && !pr.cfg.WaitForPeers && b.origin.mayTakeOver() && pr.willBeLate() {
+	waits := pr.cfg.WaitForPeers || pr.liveness.suspects() // a silent peer's work goes to one successor
+	if owes && !waits && b.origin.mayTakeOver() && pr.willBeLate() {
 		b.origin.takeOver()
 	}
 	switch {
-	case !owes || pr.cfg.WaitForPeers || !pr.isBehind() || pr.keepsUp():
+	case !owes || waits || !pr.isBehind() || pr.keepsUp():
 		pr.lateSince = 0
 	case pr.lateSince == 0:
 		pr.lateSince = pr.now
 	}
 }
 
+// forgive cancels the debts, because they were the fault of a peer that is gone. One node takes over
+// its work. If all that are late read now, they would gain little, and read the same pieces.
+func (pr *price) forgive() {
+	pr.lateSince, pr.heardAt, pr.awaitedAt = 0, pr.now, pr.now
+	for _, d := range pr.debts() {
+		d.owed, d.unpriced, d.stage = min(d.owed, d.got), 0, trusting
+		d.counted, d.waited = 0, 0
+	}
+}
+
 // owes reports whether the origin would send something to a reader of the blob now.
 func (o *originReads) owes() bool {
 	b := o.b
-	reachable := o.works() && o.now >= o.outageUntil
+	reachable := o.works() && o.now >= o.outageUntil && !o.hangs()
 	return reachable && len(b.readers) > 0 && b.size >= 0 && !(b.state.knowsPieces() && b.satisfied())
+}
+
+// hangs reports whether this node has requests to the origin, and none has brought a byte for a while.
+func (o *originReads) hangs() bool {
+	moves := func(f *fetch) bool { return o.now.Sub(max(f.sentAt, f.speed.updated)) < stillTime+o.busyTime() }
+	return len(o.fetches) > 0 && !slices.ContainsFunc(o.fetches, moves)
 }
 
 // owe counts what the origin could have sent at a rate since the last call. A call that comes late

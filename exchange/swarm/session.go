@@ -342,8 +342,6 @@ func (b *blob) checkProgress() {
 		b.progressed() // it may get nothing because this node wants it so
 	}
 	still := b.now.Sub(b.progressAt)
-	b.neighbours.probe(still)
-	b.discovery.retrySilentPeers(still)
 	if len(b.requests.all) > 0 {
 		return
 	}

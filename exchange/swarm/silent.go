@@ -5,53 +5,13 @@ import (
 	"time"
 )
 
-// This file deals with peers that send nothing; estimate.go deals with those that are slow.
+// This file deals with peers that are there but send no pieces. liveness.go deals with those that
+// send nothing at all, and estimate.go with those that are slow.
 //
-//   - checkAwaited: a peer for which we wait has sent nothing for checkTime. The driver finds out
-//     whether its host is gone.
 //   - failUnanswered: a request got no byte although even the longest queue would have passed. The
 //     peer counts as slow until it sends a piece. After two or three such requests it is distrusted.
-//   - probe: nothing at all came for probeTime. The neighbours are asked for a sign of life,
-//     and those that give none are dropped and ignored as arbiters and seeds. retrySilentPeers
-//     greets them again later.
 //   - distrustBusy: the session is about to read the origin as a last resort. Neighbours that
 //     have only said that they are busy are distrusted first.
-
-// checkTime is how long this node waits for a peer before it asks whether the peer's host is still
-// there, and recheckTime how long before it asks again.
-const checkTime, recheckTime = 500 * time.Millisecond, 3 * time.Second
-
-// checkAwaited has the peers checked for which the blob waits: those that leave a request without
-// bytes and, if nothing comes at all, seeds, arbiters and the holders of leases. A host that is gone
-// is then lost for all blobs.
-func (b *blob) checkAwaited() {
-	for _, r := range b.requests.all {
-		if b.now.Sub(max(r.waitsSince(), r.speed.updated)) >= checkTime+coldTrips*r.to.RTT {
-			b.checkPeer(r.to)
-		}
-	}
-	if b.now.Sub(b.progressAt) < checkTime || len(b.origin.fetches)+len(b.requests.all) > 0 || b.now < b.origin.notBefore {
-		return
-	}
-	for _, m := range b.discovery.willingSeeds() {
-		b.checkPeer(m)
-	}
-	for _, list := range [][]claim{b.claims.stripes, b.claims.imports} {
-		for _, cl := range list {
-			if cl.state == pending || cl.state == denied {
-				b.checkPeer(b.member(cl.node))
-			}
-		}
-	}
-}
-
-// checkPeer has a peer checked, unless that was done a moment ago. m may be nil.
-func (e *env) checkPeer(m *member) {
-	if m != nil && m != e.me && (m.checkedAt == 0 || e.now.Sub(m.checkedAt) >= recheckTime) {
-		m.own().checkedAt = max(e.now, 1)
-		e.emit(CheckPeer{ID: m.ID})
-	}
-}
 
 // failUnanswered gives up requests that got no byte although even the longest queue would have
 // passed by now. They count as timed out.
@@ -89,27 +49,6 @@ func (ns *neighbourhood) distrustBusy() {
 	}
 }
 
-// probe asks the neighbours for a sign of life when nothing comes, and drops those that give
-// none: their pieces and leases are then taken over by others.
-func (ns *neighbourhood) probe(still time.Duration) {
-	if still < probeTime {
-		return
-	}
-	for _, n := range slices.Clone(ns.all) {
-		switch {
-		case n.probedAt == 0:
-			n.probedAt = ns.now
-			ns.send(n.peer.ID, ns.b.hello(false))
-		case ns.now.Sub(n.probedAt) < ns.cfg.ClaimTimeout:
-		case n.heardAt >= n.probedAt:
-			n.probedAt = 0 // it is alive; ask again if still nothing comes
-		default:
-			ns.remove(n.peer.ID)
-			ns.b.discovery.ignore(n.peer.ID)
-		}
-	}
-}
-
 // ignore puts a peer that does not answer on the silent list: it no longer counts as an arbiter or
 // a seed for the blob.
 func (ds *discovery) ignore(id PeerID) {
@@ -118,21 +57,6 @@ func (ds *discovery) ignore(id PeerID) {
 		ds.silent = append(ds.silent, id)
 	}
 	ds.b.claims.renewNow()
-	ds.retriedAt = ds.now
-}
-
-// retrySilentPeers greets silent peers again from time to time, as they may be reachable again. No
-// event would report that: a link that is cut for a short time keeps its connections.
-func (ds *discovery) retrySilentPeers(still time.Duration) {
-	if len(ds.silent) == 0 || still < probeTime || ds.now.Sub(ds.retriedAt) < probeTime {
-		return
-	}
-	ds.retriedAt = ds.now
-	for _, id := range ds.silent {
-		if !slices.Contains(ds.refused, id) {
-			ds.send(id, ds.b.hello(false))
-		}
-	}
 }
 
 // heardFrom takes a peer off the lists of those that left or are silent, because it sent a Hello.

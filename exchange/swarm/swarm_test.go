@@ -169,7 +169,7 @@ func TestStoppedOnlySeed(t *testing.T) {
 	lost := float64(seed.FromOrigin) / float64(n.Size) // only what the seed had alone is read again
 	checkPulled(t, n, 1+lost, 1+lost)
 	for _, nd := range n.Nodes()[1:] {
-		if time.Duration(nd.DoneAt) > swarm.ProbeTime+n.Config.ClaimTimeout+7*time.Second {
+		if time.Duration(nd.DoneAt) > 3*time.Second {
 			t.Errorf("%s took %v", nd.ID, time.Duration(nd.DoneAt))
 		}
 	}

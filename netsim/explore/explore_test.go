@@ -36,7 +36,7 @@ func TestHundredFleetsKeepThePromises(t *testing.T) {
 	}
 }
 
-// In the fleets of testdata, something is slow or cannot be reached, and the others must not suffer.
+// In the fleets of testdata, something is slow, fails or cannot be reached, and the others must not suffer.
 func TestWeakNodesHoldNobodyUp(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.yaml")
 	if err != nil || len(files) == 0 {

@@ -1,0 +1,193 @@
+package swarm
+
+import (
+	"slices"
+	"time"
+)
+
+// A process that hangs keeps its connections, and so does a line that is cut for some seconds. So a
+// node asks a peer for which it waits for a sign of life. A peer that gives none is silent: it is
+// no member, for any blob, until something comes from it. Its work then goes to others, as if it
+// had left.
+
+// liveness is the peers that owe this node a sign of life.
+type liveness struct {
+	*env
+	questions []question
+	countedAt Time // when their waiting was last counted
+}
+
+// question is a request for a sign of life that has no answer yet.
+type question struct {
+	to     *member
+	waited time.Duration // while this process ran
+	silent bool          // to is no member now
+	blobs  []*blob       // for which it was a neighbour until then
+}
+
+const (
+	// checkTime is how long nothing may come from an awaited peer before it is asked for a sign of life.
+	// A blob that has been wanted for long waits longer, up to probeTime.
+	checkTime = 500 * time.Millisecond
+	// silenceTime is how long a sign of life may take, besides round trips and busy processors.
+	silenceTime = time.Second
+)
+
+// checkAwaited checks the peers for which the blob waits: those that are to send a piece, seeds that are to
+// read one, arbiters and the holders of leases. If nothing comes at all, it checks all neighbours: they
+// may be gone together, with a line or a rack.
+func (b *blob) checkAwaited() {
+	if b.now.Sub(b.wantedAt) < checkTime || b.now.Sub(b.checkedAt) < checkTime/5 {
+		return
+	}
+	b.checkedAt = b.now
+	for _, r := range b.requests.all {
+		if b.now.Sub(r.sentAt) >= checkTime {
+			b.checkPeer(r.to)
+		}
+	}
+	still := b.now.Sub(b.progressAt)
+	if still >= checkTime || !b.state.knowsPieces() || b.lacks(atOriginOnly) {
+		for _, m := range b.discovery.willingSeeds() {
+			b.checkPeer(m)
+		}
+	}
+	for m := range b.claims.awaited {
+		b.checkPeer(m)
+	}
+	if still >= probeTime || still >= checkTime && b.liveness.suspects() {
+		for _, n := range b.neighbours.all {
+			b.checkPeer(n.peer)
+		}
+	}
+}
+
+// checkPeer asks a peer for a sign of life, unless it was heard a moment ago. m may be nil.
+func (b *blob) checkPeer(m *member) {
+	quiet := checkTime
+	if b.state.incomplete() {
+		quiet = min(max(checkTime, b.now.Sub(b.wantedAt)/10), probeTime)
+	}
+	if m == nil || m == b.me || m.owesSign() || m.heardAt != 0 && b.now.Sub(m.heardAt) < quiet+m.RTT {
+		return
+	}
+	if b.liveness.deadline() == never {
+		b.liveness.countedAt = b.now
+	}
+	m.own().askedAt = max(b.now, 1)
+	b.liveness.questions = append(b.liveness.questions, question{to: m})
+	b.send(m.ID, Claim{Digest: b.digest, Scope: ScopeOrigin, State: ClaimWant})
+}
+
+// owesSign reports whether the peer has not answered the last request for a sign of life.
+func (d *dealings) owesSign() bool { return d.askedAt > d.heardAt }
+
+func (l *liveness) find(id PeerID) int {
+	return slices.IndexFunc(l.questions, func(q question) bool { return q.to.ID == id })
+}
+
+// heard notes that something has come from a peer. A silent one is a member again.
+func (l *liveness) heard(id PeerID) {
+	if i := l.find(id); i >= 0 {
+		q := l.questions[i]
+		l.questions = slices.Delete(l.questions, i, i+1)
+		if q.silent {
+			l.readmit(q)
+		}
+		l.member(id).own().signTime = l.now.Sub(q.to.askedAt)
+	}
+	if m := l.member(id); m != nil && !m.shared {
+		m.heardAt = max(l.now, 1)
+	}
+}
+
+// readmit makes a silent peer a member again. It is told which pieces we have got meanwhile, or it
+// would read them from the origin once more.
+func (l *liveness) readmit(q question) {
+	ev := q.to.Member
+	if q.to.sharesLine {
+		ev.Zone = l.cfg.Zone
+	}
+	l.emit(Silent{Peer: ev.ID, Over: true})
+	l.members.update(ev)
+	for _, b := range l.order {
+		if b.state.incomplete() || b.state.knowsPieces() && slices.Contains(q.blobs, b) {
+			b.neighbours.greet(ev.ID, byItself)
+		}
+	}
+}
+
+// suspects reports whether a peer seems to be falling silent.
+func (l *liveness) suspects() bool {
+	return slices.ContainsFunc(l.questions, func(q question) bool {
+		return !q.silent && q.waited > 2*q.to.RTT+tickInterval && q.waited <= silenceTime+2*q.to.RTT
+	})
+}
+
+// forget stops waiting for a peer that the driver has lost.
+func (l *liveness) forget(id PeerID) {
+	if i := l.find(id); i >= 0 {
+		l.questions = slices.Delete(l.questions, i, i+1)
+	}
+}
+
+// silentPeer returns what was known of a peer before it fell silent; nil if it is not silent.
+func (l *liveness) silentPeer(id PeerID) *member {
+	if i := l.find(id); i >= 0 && l.questions[i].silent {
+		return l.questions[i].to
+	}
+	return nil
+}
+
+// deadline returns when the waiting has to be counted next; never if no member owes an answer.
+func (l *liveness) deadline() Time {
+	if slices.ContainsFunc(l.questions, func(q question) bool { return !q.silent }) {
+		return l.countedAt.Add(tickInterval)
+	}
+	return never
+}
+
+// tick removes the members that have left their question unanswered for too long. A call that comes
+// late counts no more than two ticks: this host was busy, and the answer may be waiting for it.
+func (l *liveness) tick() {
+	passed := min(l.now.Sub(l.countedAt), 2*tickInterval)
+	l.countedAt = l.now
+	var silent []PeerID
+	for i := range l.questions {
+		q := &l.questions[i]
+		if q.waited += passed; !q.silent && q.waited > l.patienceWith(q.to) {
+			q.silent, silent = true, append(silent, q.to.ID)
+			for n := q.to.neighbourhoods; n != nil; n = n.next {
+				q.blobs = append(q.blobs, n.b)
+			}
+		}
+	}
+	for _, id := range silent {
+		l.emit(Silent{Peer: id})
+		l.members.remove(id)
+	}
+}
+
+// patienceWith returns how long a sign of life may take. A peer that was slow to give the last one
+// gets more time.
+func (l *liveness) patienceWith(m *member) time.Duration {
+	usual := time.Duration(float64(silenceTime)*l.slowdown()) + 2*m.RTT + l.busyTime()
+	return min(max(usual, 2*m.signTime), l.cfg.ClaimTimeout)
+}
+
+// senderOf returns the peer whose process an event shows to be alive.
+func senderOf(ev Event) (PeerID, bool) {
+	switch e := ev.(type) {
+	case Received:
+		return e.From, true
+	case PieceRequested:
+		return e.From, true
+	case PieceStarted:
+		return e.From, true
+	case PieceProgressed:
+		return e.From, true
+	case PieceArrived:
+		return e.From, true
+	}
+	return "", false
+}

@@ -1,0 +1,119 @@
+package swarm
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
+
+const hangingSize = 4 << 20
+
+// awaitHangingSeed returns a script whose client waits for a seed that has begun to fetch the blob, and hangs.
+func awaitHangingSeed(t *testing.T) *script {
+	s := newScript(t)
+	s.step(Member{ID: "seed", Zone: "a", Seed: true})
+	s.want(hangingSize)
+	s.step(Reading{Digest: s.d, Reader: 1, End: -1})
+	s.step(Held{Digest: s.d, Size: hangingSize, Have: NewBitmap(LayoutOf(hangingSize).Pieces())})
+	s.have(hangingSize, true, "seed")
+	s.hanging = []PeerID{"seed"}
+	return s
+}
+
+// untilSilent passes time in steps of d until the seed is silent, and returns how long that took.
+func (s *script) untilSilent(d time.Duration) time.Duration {
+	s.t.Helper()
+	for began := s.now; s.now.Sub(began) < time.Minute; {
+		if s.now = s.now.Add(d); slices.Contains(s.step(Tick{}), Action(Silent{Peer: "seed"})) {
+			return s.now.Sub(began)
+		}
+	}
+	s.t.Fatal("the seed never counts as silent")
+	return 0
+}
+
+func sendsTo(acts []Action, id PeerID) (list []Message) {
+	for _, a := range acts {
+		if send, ok := a.(Send); ok && send.To == id {
+			list = append(list, send.Msg)
+		}
+	}
+	return list
+}
+
+func TestWaitForSignOfLife(t *testing.T) {
+	for _, row := range []struct {
+		name        string
+		work, ticks time.Duration
+		least, most time.Duration
+	}{
+		{"idle host", 0, tickInterval, 1500 * time.Millisecond, 1700 * time.Millisecond},
+		{"busy processors", time.Second, tickInterval, 3500 * time.Millisecond, 3700 * time.Millisecond},
+		{"this process seldom runs", 0, 10 * tickInterval, 5 * time.Second, 6 * time.Second},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			s := awaitHangingSeed(t)
+			s.step(HostMeasured{Work: row.work})
+			if took := s.untilSilent(row.ticks); took < row.least || took > row.most {
+				t.Errorf("the seed is silent after %v, want %v to %v", took, row.least, row.most)
+			}
+		})
+	}
+}
+
+func TestPeerThatAnswersIsNeverSilent(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.hanging = nil
+	if slices.Contains(s.pass(StallTime/2), Action(Silent{Peer: "seed"})) {
+		t.Error("the seed counts as silent")
+	}
+}
+
+func TestSilentPeerIsSoForAllBlobs(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.untilSilent(tickInterval)
+	if begun, _ := fetchesOf(s.pass(2 * handover)); len(begun) != 1 || begun[0].Why != FirstCopy {
+		t.Errorf("the host reads %+v, want the first copy", begun)
+	}
+	s.step(Member{ID: "seed", Zone: "a", Seed: true, RTT: time.Millisecond}) // gossip still names it
+	s.d = digest.FromString("next blob")
+	acts := s.want(-1)
+	if begun, _ := fetchesOf(acts); len(begun) != 1 || len(sendsTo(acts, "seed")) > 0 {
+		t.Errorf("for the next blob the host does %+v, want it to read at once", acts)
+	}
+}
+
+// The seed would otherwise go on reading what the host has read in its place.
+func TestSilentPeerLearnsWhatItHasMissed(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.untilSilent(tickInterval)
+	pieces := LayoutOf(hangingSize).Pieces()
+	s.step(Held{Digest: s.d, Size: hangingSize, Have: FullBitmap(pieces)})
+	s.step(Verified{Digest: s.d})
+	acts := s.step(Received{From: "seed", Msg: Verdict{Digest: s.d, Scope: ScopeOrigin}})
+	tellsAll := func(m Message) bool { h, ok := m.(Hello); return ok && h.Have.Count() == pieces }
+	if !slices.Contains(acts, Action(Silent{Peer: "seed", Over: true})) || !slices.ContainsFunc(sendsTo(acts, "seed"), tellsAll) {
+		t.Errorf("the host does %+v", acts)
+	}
+}
+
+func TestPeerThatAnsweredLateGetsMoreTime(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.untilSilent(tickInterval)
+	s.pass(time.Second) // 2 s after the question
+	s.have(hangingSize, true, "seed")
+	if took := s.untilSilent(tickInterval); took < 4*time.Second {
+		t.Errorf("the seed is silent again after %v", took)
+	}
+}
+
+func TestSilentPeerThatConnectsAgainIsAMember(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.untilSilent(tickInterval)
+	s.step(MemberLost{ID: "seed"})
+	if acts := s.step(Member{ID: "seed", Zone: "a", Seed: true}); len(sendsTo(acts, "seed")) == 0 {
+		t.Errorf("the seed is not asked for the blob: %+v", acts)
+	}
+}
