@@ -22,6 +22,7 @@ type env struct {
 	rng     *rand.Rand
 	now     Time
 	stopped time.Duration // for how long the process was stopped so far; now leaves that out
+	wokeAt  Time          // when the process last ran again after it had waited for a processor
 	out     []Action      // decided in this step
 
 	me       *member
@@ -94,13 +95,18 @@ const suspended = 2 * time.Second
 // advance sets the time. While the process is stopped, the core's clock stands still, so that this
 // time counts against no peer or session.
 func (c *Core) advance(now Time) {
-	if last := c.driverTime(c.now); now.Sub(last) >= suspended {
-		due, ok := c.Deadline()
-		if late := now.Sub(max(due, last)); ok && late >= suspended {
-			c.stopped += late - tickInterval
+	var late time.Duration
+	if last := c.driverTime(c.now); now.Sub(last) > 2*tickInterval {
+		if due, ok := c.Deadline(); ok {
+			late = now.Sub(max(due, last))
 		}
 	}
-	c.now = max(c.now, now.Add(-c.stopped))
+	if late >= suspended {
+		c.stopped += late - tickInterval
+	}
+	if c.now = max(c.now, now.Add(-c.stopped)); late > 2*tickInterval {
+		c.wokeAt = c.now
+	}
 }
 
 // driverTime returns what the driver's clock shows at a time of the core's clock.

@@ -117,3 +117,18 @@ func TestSilentPeerThatConnectsAgainIsAMember(t *testing.T) {
 		t.Errorf("the seed is not asked for the blob: %+v", acts)
 	}
 }
+
+func TestPeerIsNotBlamedForThePauseOfThisHost(t *testing.T) {
+	s := newReading(t, hangingSize, "p")
+	s.step(Held{Digest: s.d, Size: hangingSize, Have: NewBitmap(LayoutOf(hangingSize).Pieces())})
+	s.have(hangingSize, false, "p")
+	s.step(PieceArrived{Digest: s.d, From: "p", Took: time.Millisecond}) // pieces come quickly
+	cancels := func(a Action) bool { _, ok := a.(CancelPiece); return ok }
+	s.now = s.now.Add(suspended / 2)
+	if acts := s.step(Tick{}); slices.ContainsFunc(acts, cancels) {
+		t.Errorf("before it has seen what came meanwhile, the host does %+v", acts)
+	}
+	if !slices.ContainsFunc(s.pass(2*tickInterval), cancels) {
+		t.Error("requests without an answer are not given up afterwards")
+	}
+}

@@ -14,8 +14,12 @@ import (
 //     have only said that they are busy are distrusted first.
 
 // failUnanswered gives up requests that got no byte although even the longest queue would have
-// passed by now. They count as timed out.
+// passed by now. They count as timed out. After this host has waited for a processor, the answers may
+// be among the events that it has not seen yet.
 func (rs *requests) failUnanswered() {
+	if rs.now.Sub(rs.wokeAt) < tickInterval {
+		return
+	}
 	for _, r := range slices.Clone(rs.all) {
 		if !r.flows() && rs.now.Sub(r.waitsSince()) >= rs.patience(r.to) && rs.find(r.piece, r.to) >= 0 {
 			rs.emit(CancelPiece{To: r.to.ID, Digest: rs.b.digest, Piece: r.piece})
