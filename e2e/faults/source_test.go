@@ -81,7 +81,7 @@ func TestHostsGoOnWithoutHangingSeed(t *testing.T) {
 	m := harness.NewMesh(t, harness.SeedIn("east"), harness.NodeIn("east"), harness.NodeIn("east"))
 	seed, hosts := m.Nodes[0], m.Nodes[1:]
 	b := m.Registry.PushBlob(t, "library/source", 1, size)
-	m.Registry.Proxy.SetBehaviour(harness.Behaviour{Rate: 8 * harness.MiB})
+	m.Registry.Proxy.SetBehaviour(harness.Behaviour{Rate: 2 * harness.MiB})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var pulls errgroup.Group
@@ -91,8 +91,9 @@ func TestHostsGoOnWithoutHangingSeed(t *testing.T) {
 			return err
 		})
 	}
-	harness.Must(t, waitReceived(ctx, t, hosts[0], harness.MiB))
+	harness.Must(t, waitReceived(ctx, t, hosts[0], size/8))
 	harness.Must(t, seed.Cmd.Process.Signal(syscall.SIGSTOP))
+	m.Registry.Proxy.SetBehaviour(harness.Behaviour{})
 	err := pulls.Wait()
 	harness.Must(t, seed.Cmd.Process.Signal(syscall.SIGCONT))
 	harness.Must(t, err)
