@@ -74,8 +74,22 @@ func (b *blob) checkPeer(m *member) {
 	if b.liveness.deadline() == never {
 		b.liveness.countedAt = b.now
 	}
-	m.own().askedAt = max(b.now, 1)
 	b.liveness.questions = append(b.liveness.questions, question{to: m})
+	b.askForSign(m)
+}
+
+// askSilentAgain repeats old questions when a session begins. A peer may have ignored one, and a seed
+// says nothing unless it is asked.
+func (b *blob) askSilentAgain() {
+	for _, q := range b.liveness.questions {
+		if q.silent && b.now.Sub(q.to.askedAt) >= b.cfg.ClaimTimeout {
+			b.askForSign(q.to)
+		}
+	}
+}
+
+func (b *blob) askForSign(m *member) {
+	m.own().askedAt = max(b.now, 1)
 	b.send(m.ID, Claim{Digest: b.digest, Scope: ScopeOrigin, State: ClaimWant})
 }
 

@@ -118,6 +118,17 @@ func TestSilentPeerThatConnectsAgainIsAMember(t *testing.T) {
 	}
 }
 
+func TestSilentPeerIsAskedAgainForALaterBlob(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.untilSilent(tickInterval)
+	s.hanging = nil // but it has dropped the question
+	s.pass(s.c.cfg.ClaimTimeout)
+	s.d = digest.FromString("next blob")
+	if acts := s.want(-1); !slices.Contains(acts, Action(Silent{Peer: "seed", Over: true})) {
+		t.Errorf("the seed stays silent: %+v", acts)
+	}
+}
+
 func TestPeerIsNotBlamedForThePauseOfThisHost(t *testing.T) {
 	s := newReading(t, hangingSize, "p")
 	s.step(Held{Digest: s.d, Size: hangingSize, Have: NewBitmap(LayoutOf(hangingSize).Pieces())})

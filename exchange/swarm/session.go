@@ -153,6 +153,7 @@ func (b *blob) startSession(s session, from OriginRef, sparse bool, size int64) 
 		b.learnSize(size, "")
 	}
 	b.origin.group() // begins to measure the distance, if that matters
+	b.askSilentAgain()
 	b.discovery.search()
 	b.verifyIfComplete()
 	b.scheduleTicks() // it counts among the sessions that share Config.Outstanding
