@@ -183,8 +183,13 @@ func (l *liveness) tick() {
 }
 
 // patienceWith returns how long a sign of life may take. A peer that was slow to give the last one
-// gets more time.
+// gets more time. A successor reads some pieces again, so all get the most with Config.WaitForPeers
+// and on slow links, where that would gain little. So they do while several owe an answer and none has
+// ever given one: all hosts may be that slow.
 func (l *liveness) patienceWith(m *member) time.Duration {
+	if l.cfg.WaitForPeers || l.fullPieceTime >= PassTime || l.answerTime == 0 && len(l.questions) > 1 {
+		return l.cfg.ClaimTimeout
+	}
 	usual := time.Duration(float64(silenceTime)*l.slowdown()) + 2*m.RTT + l.busyTime()
 	return min(max(usual, 2*m.signTime), l.cfg.ClaimTimeout)
 }

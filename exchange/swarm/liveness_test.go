@@ -63,6 +63,14 @@ func TestWaitForSignOfLife(t *testing.T) {
 	}
 }
 
+func TestWaitForPeersWaitsLongForSignOfLife(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.c.cfg.WaitForPeers = true
+	if took := s.untilSilent(tickInterval); took < s.c.cfg.ClaimTimeout {
+		t.Errorf("the seed is silent after %v", took)
+	}
+}
+
 func TestPeerThatAnswersIsNeverSilent(t *testing.T) {
 	s := awaitHangingSeed(t)
 	s.hanging = nil
