@@ -262,7 +262,7 @@ func (cs *claims) handleDenial(from PeerID, s Scope, d Denial) (again []uint32) 
 		reclaim := d.Done && !cl.reclaimed && cs.b.trust.rejects(holder)
 		*cl = claim{state: denied, at: cs.now.Add(claimRetry), node: d.Holder, reclaimed: reclaim, fromOrigin: reclaim && cl.fromOrigin}
 		if s == ScopeZone && cs.b.imports.paused() || cs.liveness.silentPeer(d.Holder) != nil {
-			cl.at = cs.now.Add(handover) // the holder is about to give it back
+			cl.at = cs.now.Add(handover) // the holder is about to give it back, or to lose it
 		}
 		if s == ScopeOrigin && !d.Done {
 			cs.b.origin.awaitReader(d.Holder)

@@ -144,7 +144,7 @@ func (rs *requests) judgeTricklers(p PieceIndex, from *member, took time.Duratio
 }
 
 // fromPeers estimates how long peers still need for a piece. If it is not requested yet, the
-// estimate grows with the time for which a near peer has had it, once that has had time to pass it on.
+// estimate grows with the time for which a near peer has had it, less PassTime for passing it on.
 // If no near peer has it, another node is to bring it in. When nothing comes at all, the nodes stop
 // relying on that one after the other, and the first serves the others.
 func (b *blob) fromPeers(p PieceIndex) time.Duration {

@@ -182,10 +182,10 @@ func (l *liveness) tick() {
 	}
 }
 
-// patienceWith returns how long a sign of life may take. A peer that was slow to give the last one
-// gets more time. A successor reads some pieces again, so all get the most with Config.WaitForPeers
-// and on slow links, where that would gain little. So they do while several owe an answer and none has
-// ever given one: all hosts may be that slow.
+// patienceWith returns how long a sign of life may take. A peer whose last one was slow gets more time.
+// The wait is longest with Config.WaitForPeers and on slow links, because a successor reads some pieces
+// again. It is also longest while several peers owe an answer and none has ever answered: all hosts
+// may be that slow.
 func (l *liveness) patienceWith(m *member) time.Duration {
 	if l.cfg.WaitForPeers || l.fullPieceTime >= PassTime || l.answerTime == 0 && len(l.questions) > 1 {
 		return l.cfg.ClaimTimeout

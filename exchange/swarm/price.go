@@ -157,7 +157,7 @@ func (pr *price) update() {
 }
 
 // forgive cancels the debts, because they were the fault of a peer that is gone. One node takes over
-// its work. If all that are late read now, they would gain little, and read the same pieces.
+// its work. If every late node read now, all would read the same pieces and gain little.
 func (pr *price) forgive() {
 	pr.lateSince, pr.heardAt, pr.awaitedAt = 0, pr.now, pr.now
 	for _, d := range pr.debts() {
