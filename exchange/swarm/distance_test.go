@@ -88,3 +88,22 @@ func TestFarSeedStepsIn(t *testing.T) {
 		t.Errorf("after 10 s the far seed has read %d of %d bytes", own.FromOrigin, net.Size)
 	}
 }
+
+// On busy hosts round trips are hard to measure. One seed takes itself for the nearest, and the other both
+// for equally near. Leases must keep them apart.
+func TestSeedsThatDisagreeReadOneCopy(t *testing.T) {
+	for later := time.Duration(0); later < 300*time.Millisecond; later += 20 * time.Millisecond {
+		net := swarmtest.New(64 * mib)
+		net.Origin.Wait = 200 * time.Millisecond
+		sure, other := net.Add("a", true), net.Add("b", true)
+		sure.OriginRTT, other.OriginRTT = time.Millisecond, 11*time.Millisecond
+		sure.Step(swarm.Member{ID: other.ID, Zone: "b", Seed: true, RTT: time.Millisecond})
+		other.Step(swarm.Member{ID: sure.ID, Zone: "a", Seed: true, RTT: 40 * time.Millisecond})
+		sure.Want(-1)
+		net.At(later, func() { other.Want(net.Size) })
+		net.Run(time.Minute)
+		if sure.DoneAt == 0 || other.DoneAt == 0 || net.Origin.Sent != net.Size {
+			t.Errorf("%v later: the origin sent %d of %d bytes; done at %v and %v", later, net.Origin.Sent, net.Size, sure.DoneAt, other.DoneAt)
+		}
+	}
+}

@@ -120,7 +120,7 @@ func (o *originReads) read() {
 	case !in && !o.unleased() && !o.takesOver():
 		o.standBack(group)
 	case b.size < 0:
-		o.fetchStart(len(group) == 1)
+		o.fetchStart()
 	case !b.state.knowsPieces() || !b.lacks(atOriginOnly):
 	case o.noRange:
 		o.fetchWhole()
@@ -136,14 +136,14 @@ func (o *originReads) read() {
 
 // fetchStart requests the start of a blob of unknown size: the origin's answer tells the size. Each
 // seed begins so, since it does not believe the size that a peer tells (asks.begin).
-// It requests one stripe, or Config.RunBytes if the search for peers is over and no other node
-// would read (alone).
-func (o *originReads) fetchStart(alone bool) {
+// It has a lease on one stripe only. So it requests more, Config.RunBytes, only if the search for
+// peers is over and it is the only arbiter: others might grant the next stripes meanwhile.
+func (o *originReads) fetchStart() {
 	if len(o.fetches) > 0 || !o.leaseFirst() {
 		return
 	}
 	bytes := o.cfg.StripeBytes
-	if alone && o.b.discovery.done() {
+	if o.b.discovery.done() && slices.Equal(o.b.discovery.arbiters(ScopeOrigin), []*member{o.me}) {
 		bytes = o.cfg.RunBytes
 	}
 	o.request(FetchOrigin{Bytes: bytes, Why: o.leaseReason()})
