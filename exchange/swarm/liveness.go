@@ -21,6 +21,7 @@ type liveness struct {
 type question struct {
 	to     *member
 	waited time.Duration // while this process ran
+	urgent bool          // clients cannot spare a long wait
 	silent bool          // to is no member now
 	blobs  []*blob       // for which it was a neighbour until then
 }
@@ -133,9 +134,14 @@ func (l *liveness) readmit(q question) {
 
 // suspects reports whether a peer seems to be falling silent.
 func (l *liveness) suspects() bool {
-	return slices.ContainsFunc(l.questions, func(q question) bool {
-		return !q.silent && q.waited > 2*q.to.RTT+tickInterval && q.waited <= silenceTime+2*q.to.RTT
-	})
+	return slices.ContainsFunc(l.questions, func(q question) bool { return !q.silent && q.waited > 2*q.to.RTT+tickInterval })
+}
+
+// hurry is called when clients are late. The open questions then get the least time for their answer.
+func (l *liveness) hurry() {
+	for i := range l.questions {
+		l.questions[i].urgent = true
+	}
 }
 
 // forget stops waiting for a peer that the driver has lost.
@@ -169,7 +175,7 @@ func (l *liveness) tick() {
 	var silent []PeerID
 	for i := range l.questions {
 		q := &l.questions[i]
-		if q.waited += passed; !q.silent && q.waited > l.patienceWith(q.to) {
+		if q.waited += passed; !q.silent && q.waited > l.patienceWith(*q) {
 			q.silent, silent = true, append(silent, q.to.ID)
 			for n := q.to.neighbourhoods; n != nil; n = n.next {
 				q.blobs = append(q.blobs, n.b)
@@ -185,13 +191,17 @@ func (l *liveness) tick() {
 // patienceWith returns how long a sign of life may take. A peer whose last one was slow gets more time.
 // The wait is longest with Config.WaitForPeers and on slow links, because a successor reads some pieces
 // again. It is also longest while several peers owe an answer and none has ever answered: all hosts
-// may be that slow.
-func (l *liveness) patienceWith(m *member) time.Duration {
-	if l.cfg.WaitForPeers || l.fullPieceTime >= PassTime || l.answerTime == 0 && len(l.questions) > 1 {
+// may be that slow. None of this counts once clients are late.
+func (l *liveness) patienceWith(q question) time.Duration {
+	switch trips := 2 * q.to.RTT; {
+	case q.urgent:
+		return silenceTime + trips
+	case l.cfg.WaitForPeers || l.fullPieceTime >= PassTime || l.answerTime == 0 && len(l.questions) > 1:
 		return l.cfg.ClaimTimeout
+	default:
+		usual := time.Duration(float64(silenceTime)*l.slowdown()) + trips + l.busyTime()
+		return min(max(usual, 2*q.to.signTime), l.cfg.ClaimTimeout)
 	}
-	usual := time.Duration(float64(silenceTime)*l.slowdown()) + 2*m.RTT + l.busyTime()
-	return min(max(usual, 2*m.signTime), l.cfg.ClaimTimeout)
 }
 
 // senderOf returns the peer whose process an event shows to be alive.

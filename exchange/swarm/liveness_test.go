@@ -151,3 +151,24 @@ func TestPeerIsNotBlamedForThePauseOfThisHost(t *testing.T) {
 		t.Error("requests without an answer are not given up afterwards")
 	}
 }
+
+// A busy host would wait for seconds. If it read a second copy meanwhile, so would all other hosts.
+func TestLateHostEndsTheWaitForSignOfLife(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.step(HostMeasured{Work: 2 * time.Second})
+	s.c.env.answerTime = time.Second
+	s.step(Received{From: "seed", Msg: OriginSpeed{Digest: s.d, Rate: 100e6}})
+	acts := s.pass(8 * time.Second)
+	if begun, _ := fetchesOf(acts); len(begun) == 0 || begun[0].Why != FirstCopy || !slices.Contains(acts, Action(Silent{Peer: "seed"})) {
+		t.Errorf("the host reads %+v, want it to go on without the seed", begun)
+	}
+}
+
+func TestSlowLinkWaitsLongForSignOfLife(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.c.env.fullPieceTime = PassTime
+	s.step(Received{From: "seed", Msg: OriginSpeed{Digest: s.d, Rate: 100e3}})
+	if took := s.untilSilent(tickInterval); took < 5*time.Second {
+		t.Errorf("the seed is silent after %v", took)
+	}
+}

@@ -144,12 +144,20 @@ func (pr *price) update() {
 			b.origin.speed().owe(d, pr.now, pr.slowdown(), b.origin.rate())
 		}
 	}
-	waits := pr.cfg.WaitForPeers || pr.liveness.suspects() // a silent peer's work goes to one successor
-	if owes && !waits && b.origin.mayTakeOver() && pr.willBeLate() {
+	minds := owes && !pr.cfg.WaitForPeers
+	late := minds && pr.isBehind() && !pr.keepsUp()
+	if pr.liveness.suspects() { // a silent peer's work goes to one successor, not to every late node
+		if late {
+			pr.liveness.hurry()
+		}
+		pr.lateSince = 0
+		return
+	}
+	if minds && b.origin.mayTakeOver() && pr.willBeLate() {
 		b.origin.takeOver()
 	}
 	switch {
-	case !owes || waits || !pr.isBehind() || pr.keepsUp():
+	case !late:
 		pr.lateSince = 0
 	case pr.lateSince == 0:
 		pr.lateSince = pr.now
