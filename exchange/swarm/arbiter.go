@@ -3,11 +3,11 @@ package swarm
 import "slices"
 
 // arbiterSet caches the arbiters of a blob for one scope. They are computed anew when the members
-// of the mesh (epoch) or the number of silent peers have changed.
+// of the mesh (epoch) or the number of ignored peers have changed.
 type arbiterSet struct {
-	epoch  uint64
-	silent int
-	set    []*member
+	epoch   uint64
+	ignored int
+	set     []*member
 }
 
 // maxSeedArbiters is the number of seeds, at most, that grant leases on a blob's stripes.
@@ -19,7 +19,7 @@ const maxSeedArbiters = 8
 // seeds, they are arbiterCount of all nodes in a small mesh, and of the relays in a large one.
 func (ds *discovery) arbiters(s Scope) []*member {
 	cache := &ds.arbiterSets[s-1]
-	if cache.epoch == ds.members.epoch && cache.silent == len(ds.silent) {
+	if cache.epoch == ds.members.epoch && cache.ignored == len(ds.ignored) {
 		return cache.set
 	}
 	var set []*member
@@ -31,12 +31,12 @@ func (ds *discovery) arbiters(s Scope) []*member {
 			set = ds.firstRanked(arbiterCount, func(*member) bool { return true })
 		}
 	}
-	*cache = arbiterSet{epoch: ds.members.epoch, silent: len(ds.silent), set: set}
+	*cache = arbiterSet{epoch: ds.members.epoch, ignored: len(ds.ignored), set: set}
 	return set
 }
 
 // forgetArbiters makes arbiters compute its answers anew.
-func (ds *discovery) forgetArbiters() { ds.arbiterSets = [2]arbiterSet{{silent: -1}, {silent: -1}} }
+func (ds *discovery) forgetArbiters() { ds.arbiterSets = [2]arbiterSet{{ignored: -1}, {ignored: -1}} }
 
 // firstRanked is firstOf among the members that can be reached or, if there are none, among all.
 func (ds *discovery) firstRanked(n int, ok func(*member) bool) []*member {
@@ -55,7 +55,7 @@ func (ds *discovery) firstOf(n int, ok func(*member) bool) []*member {
 		if !ok(m) || len(set) == n && outranks(ds.b.key, set[n-1], m) || ds.isolated(m) {
 			continue
 		}
-		if slices.Contains(ds.silent, m.ID) || slices.Contains(ds.b.trust.rejected, m.ID) {
+		if slices.Contains(ds.ignored, m.ID) || slices.Contains(ds.b.trust.rejected, m.ID) {
 			continue
 		}
 		i := len(set)

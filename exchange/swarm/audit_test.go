@@ -331,7 +331,7 @@ func (a *auditor) memory(b *blob) {
 	a.rule(len(b.discovery.queries) <= 2*members, "%d queries to %d members", len(b.discovery.queries), members)
 	a.rule(len(b.discovery.refused) <= members+units, "%d refused of %d members", len(b.discovery.refused), members)
 	a.rule(len(b.discovery.left) <= members, "%d of %d members have left", len(b.discovery.left), members)
-	a.rule(len(b.discovery.silent) <= 3*members+units, "%d silent of %d members", len(b.discovery.silent), members)
+	a.rule(len(b.discovery.ignored) <= 3*members+units, "%d ignored of %d members", len(b.discovery.ignored), members)
 	a.rule(len(b.claims.pending) <= 4*units, "%d claims wait, of %d units", len(b.claims.pending), units)
 	a.rule(len(b.claims.importing) <= 2*len(b.pieces), "%d imports of %d pieces", len(b.claims.importing), len(b.pieces))
 	a.rule(len(b.trust.suspects) <= (1+maxRepairs)*len(b.pieces), "%d suspects of %d pieces", len(b.trust.suspects), len(b.pieces))

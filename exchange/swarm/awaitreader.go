@@ -50,10 +50,10 @@ func (o *originReads) awaitReader(by PeerID) {
 }
 
 // mayBeReading reports whether a node may be reading the blob. It returns false for a node that is
-// unknown, rejected or silent, or that has said that it does not want the blob.
+// unknown, rejected or ignored, or that has said that it does not want the blob.
 func (o *originReads) mayBeReading(id PeerID) bool {
 	m := o.member(id)
-	if m == nil || m == o.me || o.b.trust.rejects(m) || slices.Contains(o.b.discovery.silent, id) {
+	if m == nil || m == o.me || o.b.trust.rejects(m) || slices.Contains(o.b.discovery.ignored, id) {
 		return false
 	}
 	if n := m.in(o.b); n != nil {

@@ -315,7 +315,7 @@ func (cs *claims) expire() {
 	cs.pending = slices.DeleteFunc(cs.pending, late)
 }
 
-// handOver is called when an arbiter (gone) was lost or is silent. This node then waits for
+// handOver is called when an arbiter (gone) was lost or is ignored. This node then waits for
 // handover before it claims a stripe of that arbiter. In that time the holders of such
 // stripes tell the next arbiter in rank about their leases.
 func (cs *claims) handOver(gone PeerID) {

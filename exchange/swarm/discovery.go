@@ -12,7 +12,7 @@ type discovery struct {
 	insisted    bool          // seeds were asked again, in this session
 	searching   bool          // FindProviders is under way
 	queries     []query       // Join or AskSeed without an answer yet
-	silent      []PeerID      // did not answer in time: ignored as arbiters and seeds of this blob
+	ignored     []PeerID      // did not answer in time: they are no arbiters or seeds of this blob
 	refused     []PeerID      // seeds that cannot fetch it
 	passed      []PeerID      // those of them that only left it to other seeds
 	left        []PeerID      // said that they do not want it
@@ -28,7 +28,7 @@ type query struct {
 
 // reset forgets what earlier sessions found out about peers.
 func (ds *discovery) reset() {
-	ds.refused, ds.passed, ds.silent, ds.left, ds.queries = nil, nil, nil, nil, nil
+	ds.refused, ds.passed, ds.ignored, ds.left, ds.queries = nil, nil, nil, nil, nil
 	ds.askedDriver, ds.insisted = false, false
 }
 
@@ -46,7 +46,7 @@ func (ds *discovery) handleLeft(id PeerID) {
 func (ds *discovery) forgetPeer(id PeerID) {
 	is := func(p PeerID) bool { return p == id }
 	ds.answered(id)
-	ds.silent = slices.DeleteFunc(ds.silent, is)
+	ds.ignored = slices.DeleteFunc(ds.ignored, is)
 	ds.left = slices.DeleteFunc(ds.left, is)
 	ds.refused = slices.DeleteFunc(ds.refused, is)
 	ds.passed = slices.DeleteFunc(ds.passed, is)
@@ -294,7 +294,7 @@ func (ds *discovery) willingSeeds() []*member {
 	}
 	var out []*member
 	for _, m := range ds.members.allSeeds() {
-		ok := !slices.Contains(ds.refused, m.ID) && !slices.Contains(ds.silent, m.ID) && !ds.b.trust.rejects(m)
+		ok := !slices.Contains(ds.refused, m.ID) && !slices.Contains(ds.ignored, m.ID) && !ds.b.trust.rejects(m)
 		if ok && (m != ds.me || !ds.b.origin.dead) {
 			out = append(out, m)
 		}

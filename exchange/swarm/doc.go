@@ -80,7 +80,7 @@
 //	evidence.go, probe.go  whether the origin would add anything to what peers bring
 //	overtake.go            the gate for such second reads, and their requests
 //	originspeed.go         how fast the origin would send to this node
-//	silent.go              peers that send no pieces
+//	unanswered.go          peers that send no pieces
 //	liveness.go            peers that send nothing at all
 //	awaitreader.go         waiting for the node that reads a blob whose size the origin does not tell
 //	connections.go         how many connections to an origin are worth while

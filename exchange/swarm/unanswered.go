@@ -53,22 +53,22 @@ func (ns *neighbourhood) distrustBusy() {
 	}
 }
 
-// ignore puts a peer that does not answer on the silent list: it no longer counts as an arbiter or
+// ignore puts a peer that does not answer on the list of ignored ones: it no longer counts as an arbiter or
 // a seed for the blob.
 func (ds *discovery) ignore(id PeerID) {
-	if !slices.Contains(ds.silent, id) {
+	if !slices.Contains(ds.ignored, id) {
 		ds.b.claims.handOver(id)
-		ds.silent = append(ds.silent, id)
+		ds.ignored = append(ds.ignored, id)
 	}
 	ds.b.claims.renewNow()
 }
 
-// heardFrom takes a peer off the lists of those that left or are silent, because it sent a Hello.
+// heardFrom takes a peer off the lists of those that left or are ignored, because it sent a Hello.
 // The peer may be an arbiter or a seed again.
 func (ds *discovery) heardFrom(id PeerID) {
 	ds.left = slices.DeleteFunc(ds.left, func(p PeerID) bool { return p == id })
-	if i := slices.Index(ds.silent, id); i >= 0 && !slices.Contains(ds.refused, id) {
-		ds.silent = slices.Delete(ds.silent, i, i+1)
+	if i := slices.Index(ds.ignored, id); i >= 0 && !slices.Contains(ds.refused, id) {
+		ds.ignored = slices.Delete(ds.ignored, i, i+1)
 		ds.forgetArbiters()
 		ds.b.claims.renewNow()
 		if m := ds.member(id); m != nil {
