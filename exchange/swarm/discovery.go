@@ -12,7 +12,7 @@ type discovery struct {
 	insisted    bool          // seeds were asked again, in this session
 	searching   bool          // FindProviders is under way
 	queries     []query       // Join or AskSeed without an answer yet
-	ignored     []PeerID      // did not answer in time: they are no arbiters or seeds of this blob
+	ignored     []PeerID      // did not answer in time: not used as arbiters or seeds of this blob
 	refused     []PeerID      // seeds that cannot fetch it
 	passed      []PeerID      // those of them that only left it to other seeds
 	left        []PeerID      // said that they do not want it

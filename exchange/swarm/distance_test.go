@@ -89,8 +89,8 @@ func TestFarSeedStepsIn(t *testing.T) {
 	}
 }
 
-// On busy hosts round trips are hard to measure. One seed takes itself for the nearest, and the other both
-// for equally near. Leases must keep them apart.
+// Round trips are hard to measure on busy hosts. One seed thinks that it is nearest to the origin,
+// and the other that both are equally near. Leases must keep them from reading the same stripes.
 func TestSeedsThatDisagreeReadOneCopy(t *testing.T) {
 	for later := time.Duration(0); later < 300*time.Millisecond; later += 20 * time.Millisecond {
 		net := swarmtest.New(64 * mib)

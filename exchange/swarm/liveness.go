@@ -188,10 +188,10 @@ func (l *liveness) tick() {
 	}
 }
 
-// patienceWith returns how long a sign of life may take. A peer whose last one was slow gets more time.
-// The wait is longest with Config.WaitForPeers and on slow links, because a successor reads some pieces
+// patienceWith returns how long a sign of life may take. The wait is shortest if clients are late.
+// It is longest with Config.WaitForPeers and on slow links, because a successor reads some pieces
 // again. It is also longest while several peers owe an answer and none has ever answered: all hosts
-// may be that slow. None of this counts once clients are late.
+// may be that slow. Otherwise a peer whose last answer was slow gets more time.
 func (l *liveness) patienceWith(q question) time.Duration {
 	switch trips := 2 * q.to.RTT; {
 	case q.urgent:

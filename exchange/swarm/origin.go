@@ -136,8 +136,8 @@ func (o *originReads) read() {
 
 // fetchStart requests the start of a blob of unknown size: the origin's answer tells the size. Each
 // seed begins so, since it does not believe the size that a peer tells (asks.begin).
-// It has a lease on one stripe only. So it requests more, Config.RunBytes, only if the search for
-// peers is over and it is the only arbiter: others might grant the next stripes meanwhile.
+// It requests the one stripe that it has leased. A sole arbiter requests Config.RunBytes once the
+// search for peers is over, since no other node can grant the next stripes.
 func (o *originReads) fetchStart() {
 	if len(o.fetches) > 0 || !o.leaseFirst() {
 		return

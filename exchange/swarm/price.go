@@ -144,8 +144,8 @@ func (pr *price) update() {
 			b.origin.speed().owe(d, pr.now, pr.slowdown(), b.origin.rate())
 		}
 	}
-	minds := owes && !pr.cfg.WaitForPeers
-	late := minds && pr.isBehind() && !pr.keepsUp()
+	mayBeLate := owes && !pr.cfg.WaitForPeers
+	late := mayBeLate && pr.isBehind() && !pr.keepsUp()
 	if pr.liveness.suspects() { // a silent peer's work goes to one successor, not to every late node
 		if late {
 			pr.liveness.hurry()
@@ -153,7 +153,7 @@ func (pr *price) update() {
 		pr.lateSince = 0
 		return
 	}
-	if minds && b.origin.mayTakeOver() && pr.willBeLate() {
+	if mayBeLate && b.origin.mayTakeOver() && pr.willBeLate() {
 		b.origin.takeOver()
 	}
 	switch {

@@ -53,8 +53,7 @@ func (ns *neighbourhood) distrustBusy() {
 	}
 }
 
-// ignore puts a peer that does not answer on the list of ignored ones: it no longer counts as an arbiter or
-// a seed for the blob.
+// ignore stops using a peer that does not answer as an arbiter or a seed of the blob.
 func (ds *discovery) ignore(id PeerID) {
 	if !slices.Contains(ds.ignored, id) {
 		ds.b.claims.handOver(id)
