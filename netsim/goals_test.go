@@ -9,7 +9,6 @@ import (
 // knownMissed lists the goals that runs are known to miss. A goal that is reached has to be
 // removed; none may be added without a reason.
 var knownMissed = map[string][]string{
-	"lab-3x7":                        {"last_over_bound"}, // reached with four seeds of nine
 	"table-20 layers[0].size=1.28GB": {"last_over_bound"},
 	"zones-3x50":                     {"last_over_bound"},
 	"zones-3x50-slow":                {"last_over_bound"},
