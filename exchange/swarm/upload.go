@@ -421,7 +421,7 @@ func (u *uploads) countTo(list []upload, q upload) (n int) {
 		return 0
 	}
 	for i := range list {
-		if list[i].to == q.to {
+		if list[i].to.ID == q.to.ID { // a peer that has come back is a new member
 			n++
 		}
 	}
