@@ -76,7 +76,8 @@
 //	estimate.go            the rule for all that is slow: if another source would be sooner, ask it too
 //	price.go               when the origin may be asked for what peers are to bring
 //	forecast.go            whether other zones will be late, before they are
-//	takeover.go            reading an image for our zone in their place
+//	slowseed.go            whether the links of our seeds will make a pull late
+//	takeover.go            reading an image for our zone in the place of either
 //	evidence.go, probe.go  whether the origin would add anything to what peers bring
 //	overtake.go            the gate for such second reads, and their requests
 //	originspeed.go         how fast the origin would send to this node
@@ -159,7 +160,8 @@
 // sends to them, and a node waits until its readers are later than they would be without the mesh.
 // With Config.WaitForPeers it waits even then, and so it does unless a probe shows that the origin
 // would add to what peers bring. The nodes of a crowd begin one by one, and each counts on its
-// share only. If other zones are sure to be late, one host reads the rest for its zone at once.
+// share only. If other zones or the links of our seeds are sure to make a pull late, one host reads
+// the rest for its zone at once.
 //
 // Within a zone. A node chooses its least busy neighbour and requests the rarest piece that this
 // neighbour has, ties at random. Pieces for which a local reader waits go first. All links are

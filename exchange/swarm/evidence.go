@@ -164,7 +164,7 @@ func (ev *evidence) endProbe() { ev.probeUntil = 0 }
 // inflowAtGain returns what peers brought when a verdict of gain was made, since reading takes some of that
 // away. It is 0 if no such verdict holds.
 func (ev *evidence) inflowAtGain(now Time) float64 {
-	if ev.gains && now < ev.until {
+	if ev.confirms(now) {
 		return ev.inflow
 	}
 	return 0
@@ -172,6 +172,9 @@ func (ev *evidence) inflowAtGain(now Time) float64 {
 
 // isOpen reports whether no verdict holds and no probe is under way.
 func (ev *evidence) isOpen(now Time) bool { return now >= max(ev.probeUntil, ev.until) }
+
+// confirms reports whether a verdict of gain holds.
+func (ev *evidence) confirms(now Time) bool { return ev.gains && now < ev.until }
 
 // refutes reports whether a probe has shown that the origin adds nothing, or may be about to.
 func (ev *evidence) refutes(now Time) bool { return now < ev.probeUntil || now < ev.until && !ev.gains }

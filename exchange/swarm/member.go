@@ -39,8 +39,9 @@ type dealings struct {
 	misses         []miss     // its last AskSeed for blobs that the origin does not have
 	load           uint8      // uploads under way or waiting, as it last reported
 
-	path  path  // from it, if it is in our zone
-	lines lines // to it, if it is in another
+	path  path     // from it, if it is in our zone
+	best  bestRate // of its pieces, if it is in our zone
+	lines lines    // to it, if it is in another
 
 	askedAt  Time          // when it was last asked for a sign of life
 	signTime time.Duration // how long it took to give that

@@ -45,6 +45,9 @@ type fetch struct {
 // left returns how many pieces a fetch has yet to bring; at most 0 while the size is unknown.
 func (f *fetch) left() int { return f.count - int(f.next-f.first) }
 
+// leased reports whether a fetch brings the first copy of its pieces.
+func (f *fetch) leased() bool { return f.why == FirstCopy }
+
 // overtakes reports whether a fetch brings what peers would bring too late.
 func (f *fetch) overtakes() bool {
 	return f.why == PeersLate || f.why == ReaderWaits || f.why == PeerTrickles
@@ -116,7 +119,11 @@ func (o *originReads) read() {
 	o.replaceCrawling()
 	o.overtake()
 	switch {
-	case !b.shares(), b.imports.paused() && !o.unleased(): // a host of our zone reads it
+	case !b.shares():
+	case b.imports.paused() && !o.unleased(): // a host of our zone reads it
+		if o.me.Seed && !o.cfg.WaitForPeers && !o.readsWhole() {
+			o.stopLong()
+		}
 	case !in && !o.unleased() && !o.takesOver():
 		o.standBack(group)
 	case b.size < 0:

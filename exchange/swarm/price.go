@@ -153,7 +153,7 @@ func (pr *price) update() {
 		pr.lateSince = 0
 		return
 	}
-	if mayBeLate && b.origin.mayTakeOver() && pr.willBeLate() {
+	if mayBeLate && b.origin.mayTakeOver() && (pr.willBeLate() || pr.seedsAreTooSlow()) {
 		b.origin.takeOver()
 	}
 	switch {

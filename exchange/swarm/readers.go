@@ -115,21 +115,27 @@ func (o *originReads) standBack(group []*member) {
 		o.stepsIn = true
 		return
 	}
-	leased := func(f *fetch) bool { return f.why == FirstCopy }
-	readsWhole := len(o.fetches) > 0 && (o.noRange || o.b.size < 0)
-	if readsWhole || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
+	if o.readsWhole() || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
 		return
 	}
 	if o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group) {
-		for _, f := range slices.Clone(o.fetches) {
-			if leased(f) && o.isLong(f) {
-				o.stop(f)
-			}
-		}
+		o.stopLong()
 	}
-	if !slices.ContainsFunc(o.fetches, leased) {
+	if !slices.ContainsFunc(o.fetches, (*fetch).leased) {
 		o.b.claims.release(ScopeOrigin)
 		o.tellSpeed(0) // so that the others claim them at once
+	}
+}
+
+// readsWhole reports whether a request is under way that no other node can continue.
+func (o *originReads) readsWhole() bool { return len(o.fetches) > 0 && (o.noRange || o.b.size < 0) }
+
+// stopLong stops the leased requests that another reader would finish sooner.
+func (o *originReads) stopLong() {
+	for _, f := range slices.Clone(o.fetches) {
+		if f.leased() && o.isLong(f) {
+			o.stop(f)
+		}
 	}
 }
 
@@ -145,7 +151,7 @@ func (o *originReads) stopNeedless() {
 	unread := o.b.forPeers && len(o.b.readers) == 0
 	i := slices.IndexFunc(o.fetches, func(f *fetch) bool {
 		worthStopping := unread && f.left() > probePieces || !o.noRange && o.isLong(f)
-		return (f.unanswered || f.why == FirstCopy && worthStopping) && o.b.othersHave(f)
+		return (f.unanswered || f.leased() && worthStopping) && o.b.othersHave(f)
 	})
 	if i < 0 {
 		return

@@ -392,6 +392,10 @@ func (rs *requests) learnSpeed(m *member, e PieceArrived, r request) {
 		rs.farFlowTime = average(rs.farFlowTime, max(r.speed.lasted(rs.now), 1))
 	default:
 		rs.fullPieceTime = average(rs.fullPieceTime, took)
+		if r.showsPeer() {
+			m.best.note(n, took)
+			rs.bestNear.note(n, took)
+		}
 	}
 	rs.pieceTime = average(rs.pieceTime, took)
 	if m.Zone != rs.cfg.Zone {
