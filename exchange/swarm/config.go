@@ -39,7 +39,7 @@ type Config struct {
 	// have measured the path from there. From a distant zone they request more: see path.firstWindow.
 	Imports int
 	// UploadSlots is how many pieces this node may send at a time to peers of its own zone, and
-	// FarSlots how many to peers of other zones. UploadQueue and ImportQueue are how many requests
+	// FarSlots how many to peers of each other zone. UploadQueue and ImportQueue are how many requests
 	// from its own zone and from other zones may wait for that. Pieces of up to smallPiece bytes do
 	// not count, and uploads that may hang leave room for others: see uploads.hasSlot. More go to a
 	// zone whose path has room for them.

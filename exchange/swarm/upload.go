@@ -172,8 +172,8 @@ func (u *uploads) choose() int {
 	return best
 }
 
-// hasSlot reports whether a slot is free for a waiting request. There is one more if all of them are
-// taken by one other peer that takes too long.
+// hasSlot reports whether a slot of its zone is free for a waiting request. There is one more if all
+// of them are taken by one other peer that takes too long.
 func (u *uploads) hasSlot(q upload) bool {
 	slots := u.cfg.UploadSlots
 	if q.far {
@@ -190,7 +190,8 @@ func (u *uploads) hasSlot(q upload) bool {
 	return slots > 0 || slots == 0 && hangs
 }
 
-// maxFarUploads is how many uploads to other zones may run at a time, however wide their paths are.
+// maxFarUploads is how many uploads to other zones may run before each zone is held to its slots,
+// however wide its path is.
 const maxFarUploads = 64
 
 // fitsPath reports whether the path to another zone has room for a waiting request. It may start
@@ -207,21 +208,25 @@ func (u *uploads) fitsPath(q upload) bool {
 	return p.underWay+q.bytes <= window
 }
 
-// running returns how many uploads under way count against a waiting request. Those to other zones
-// do not hold up our own: they may be slow because of a line.
+// running returns how many uploads under way count against a waiting request.
 func (u *uploads) running(q upload) (n int) {
 	for _, a := range u.active {
-		if a.counts(q) && (q.far || !a.far) {
+		if a.counts(q) {
 			n++
 		}
 	}
 	return n
 }
 
-// counts reports whether an upload under way counts against a waiting request. One whose piece is
-// still arriving here goes at the pace of its origin, so it leaves room for the whole pieces of other
-// images.
-func (a upload) counts(q upload) bool { return sameImage(a.b, q.b) || !a.arriving() || q.arriving() }
+// counts reports whether an upload under way counts against a waiting request. One to another zone
+// may be slow because of that zone's line, so it holds up no other zone. One whose piece is still
+// arriving here goes at the pace of its origin, so it leaves room for the whole pieces of other images.
+func (a upload) counts(q upload) bool {
+	if a.far && a.to.Zone != q.to.Zone {
+		return false
+	}
+	return sameImage(a.b, q.b) || !a.arriving() || q.arriving()
+}
 
 func (a upload) arriving() bool { return slices.Contains(a.b.passing.begun, a.piece) }
 

@@ -172,7 +172,7 @@ func (o *slots) refusal(t rapid.TB, e PieceRequested, acts []Action) []Action {
 func (o *slots) may(c *Core, q waiting) bool {
 	under, same, inTime, peers := 0, false, false, map[PeerID]bool{}
 	for _, a := range o.active {
-		if a.far == q.far {
+		if a.zone == q.zone {
 			under, inTime = under+1, inTime || c.now < a.until
 			same, peers[a.to] = same || a.b == q.b && a.piece == q.piece && c.now < a.until, true
 		}
