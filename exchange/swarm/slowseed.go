@@ -7,7 +7,8 @@ import "time"
 // whether the origin would send more, and takes over if it does (takeover.go).
 
 const (
-	// assumedLink is the rate, in bytes a second, that a host expects of its link while it can ask only seeds.
+	// assumedLink is the rate, in bytes a second, that a host expects of its link while it can ask
+	// only seeds.
 	assumedLink = 500e6
 	// leastPieces is how many pieces show the link of their sender if this host is idle.
 	leastPieces = 4
