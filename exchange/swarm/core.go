@@ -33,7 +33,7 @@ type env struct {
 
 	fullPieceTime time.Duration // zonePieceTime of pieces that are not small: see requests.passable
 	farFlowTime   time.Duration // EWMA of the time from the first byte to the last of such a piece from another zone
-	bestNear      bestRate      // of all such pieces from our zone
+	bestNear      bestRate      // of all full pieces from our zone
 
 	blobs     map[digest.Digest]*blob // for look-up only
 	order     []*blob                 // all blobs, in the order in which they were first heard of

@@ -77,7 +77,7 @@
 //	price.go               when the origin may be asked for what peers are to bring
 //	forecast.go            whether other zones will be late, before they are
 //	slowseed.go            whether the links of our seeds will make a pull late
-//	takeover.go            reading an image for our zone in the place of either
+//	takeover.go            reading an image for our zone if other zones or seeds are too slow
 //	evidence.go, probe.go  whether the origin would add anything to what peers bring
 //	overtake.go            the gate for such second reads, and their requests
 //	originspeed.go         how fast the origin would send to this node

@@ -2,15 +2,15 @@ package swarm
 
 import "time"
 
-// What a seed gets from the origin is all that hosts know of its speed. But the limit may be the
-// seed's own link: then it sends no piece much faster than it reads. A host with a wider link probes
+// Hosts judge the origin's speed by how fast their seeds read. But the limit may be a seed's own
+// link: then the seed sends no piece much faster than it reads. A host with a wider link probes
 // whether the origin would send more, and takes over if it does (takeover.go).
 
 const (
 	// assumedLink is the rate, in bytes a second, that a host expects of its link while it can ask
 	// only seeds.
 	assumedLink = 500e6
-	// leastPieces is how many pieces show the link of their sender if this host is idle.
+	// leastPieces is how many pieces an idle host needs from a seed to judge its link.
 	leastPieces = 4
 )
 

@@ -9,7 +9,7 @@ import (
 // reads the rest of it for its zone. It tells its neighbours, and they stop importing and reading.
 // Otherwise the same pieces would come twice, and the host would have to read around those that hang.
 
-// takeover is this host's reading of an image in their place. It ends with the image's debt.
+// takeover is this host's reading of an image for its zone. It ends with the image's debt.
 type takeover struct {
 	since  Time    // 0: there is none
 	inflow float64 // what peers brought before, in bytes a second
