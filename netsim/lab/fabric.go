@@ -15,9 +15,6 @@ const (
 	maxHeld   = 1 << 15
 )
 
-// bufferSize has room for an Ethernet packet and the header that a device puts before it.
-const bufferSize = 2048
-
 // fabric is the network between zones. Its ports are the zones, followed by the registry. It
 // decides when a packet leaves at another port, or that it is lost. It does no I/O and reads no
 // clock: callers pass the time since some start, which must not go back.
@@ -80,7 +77,7 @@ type packet struct {
 	to      int
 	head    header
 	crosses bool // it enters or leaves a zone
-	data    *[bufferSize]byte
+	data    []byte
 }
 
 // newFabric returns the fabric of a scenario.
@@ -164,7 +161,7 @@ func (f *fabric) scale(zone int, factor float64) {
 
 // offer accepts a packet from one port for another. The fabric keeps data until advance has passed
 // the packet to done. It reports false if the packet is lost at once.
-func (f *fabric) offer(now time.Duration, from, to int, head header, data *[bufferSize]byte) bool {
+func (f *fabric) offer(now time.Duration, from, to int, head header, data []byte) bool {
 	if len(f.waiting) >= maxHeld {
 		f.dropped++
 		return false

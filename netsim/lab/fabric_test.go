@@ -39,7 +39,7 @@ func testFabric(t testing.TB, text string) *fabric {
 // without those that are lost.
 func leaves(f *fabric, now time.Duration, from, to, n int) []time.Duration {
 	for range n {
-		f.offer(now, from, to, header{size: packetSize, payload: packetSize - 52, to: dataPort}, new([bufferSize]byte))
+		f.offer(now, from, to, header{size: packetSize, payload: packetSize - 52, to: dataPort}, nil)
 	}
 	return drain(f)
 }
@@ -99,8 +99,8 @@ func TestFabricRate(t *testing.T) {
 	}
 	f.out(zoneA).rate, f.out(zoneC).rate, f.in(zoneB).rate = 0, 0, 1e6
 	for range 20 {
-		f.offer(time.Second, zoneA, zoneB, header{size: packetSize}, new([bufferSize]byte))
-		f.offer(time.Second, zoneC, zoneB, header{size: packetSize}, new([bufferSize]byte))
+		f.offer(time.Second, zoneA, zoneB, header{size: packetSize}, nil)
+		f.offer(time.Second, zoneC, zoneB, header{size: packetSize}, nil)
 	}
 	if at := drain(f); len(at) != 40 || at[39]-at[0] != 39*time.Millisecond {
 		t.Errorf("two times 20 packets into one pipe take %v", at[39]-at[0])
@@ -135,7 +135,7 @@ func TestFabricIsBounded(t *testing.T) {
 // works as before.
 func TestFabricCutAndScale(t *testing.T) {
 	f := testFabric(t, twoZones)
-	f.offer(0, zoneA, zoneB, header{size: packetSize}, new([bufferSize]byte))
+	f.offer(0, zoneA, zoneB, header{size: packetSize}, nil)
 	f.cut(zoneB, true)
 	if at := drain(f); len(at) > 0 {
 		t.Errorf("what was under way arrived at %v", at)
@@ -161,7 +161,7 @@ func TestFabricCounts(t *testing.T) {
 	leaves(f, 0, registry, zoneA, 5) // not counted: the registry is in zone a
 	leaves(f, 0, registry, zoneB, 7)
 	// Control messages count only as packets.
-	f.offer(0, zoneA, zoneB, header{size: 100, payload: 48, from: p2pPort}, new([bufferSize]byte))
+	f.offer(0, zoneA, zoneB, header{size: 100, payload: 48, from: p2pPort}, nil)
 	drain(f)
 	want := []count{{3000, 3 * 948}, {7100, 7 * 948}, {}}
 	for i := range want {

@@ -14,7 +14,7 @@ const (
 // header is the part of a packet that the router reads.
 type header struct {
 	src, dst [4]byte
-	size     int // of the whole packet
+	size     int // of the whole packet; of a frame, that of all packets that it stands for
 	payload  int // bytes after the TCP or UDP header; for other protocols after the IP header
 	from, to int // TCP ports; 0 for other protocols and later fragments
 }
@@ -30,6 +30,27 @@ const (
 // the registry.
 func (h *header) bulk() bool {
 	return h.from == dataPort || h.to == dataPort || h.from == registryPort || h.to == registryPort
+}
+
+// A frame is what a TUN device gives and takes: a struct virtio_net_hdr, and then an IP packet. That
+// may be far larger than the MTU, and stand for a run of TCP segments. The router leaves it whole:
+// cutting it up and joining it again would take as much CPU time as the nodes need.
+const (
+	frameHeader   = 10 // bytes
+	segmentSizeAt = 4  // offset of gso_size, the payload of each segment; 0 there means one packet
+	maxFrame      = frameHeader + 64<<10
+)
+
+// parseFrame is parse for a frame. It counts the headers of each segment.
+func parseFrame(f []byte) (header, bool) {
+	if len(f) < frameHeader {
+		return header{}, false
+	}
+	h, ok := parse(f[frameHeader:])
+	if segment := int(binary.NativeEndian.Uint16(f[segmentSizeAt:])); segment > 0 && h.payload > segment {
+		h.size += (h.payload - 1) / segment * (h.size - h.payload)
+	}
+	return h, ok
 }
 
 // parse reads the header of an IPv4 packet. It reports false for other packets and for

@@ -24,6 +24,13 @@ func tcp(header, payload int) []byte {
 	return s
 }
 
+// framed returns the frame of a packet whose segments have the given payload; 0 makes it one packet.
+func framed(packet []byte, segment uint16) []byte {
+	f := make([]byte, frameHeader)
+	binary.NativeEndian.PutUint16(f[segmentSizeAt:], segment)
+	return append(f, packet...)
+}
+
 var (
 	addrA = [4]byte{10, 1, 1, 1}
 	addrB = [4]byte{10, 2, 1, 1}
@@ -61,6 +68,30 @@ func TestParse(t *testing.T) {
 				t.Errorf("from %v to %v", h.src, h.dst)
 			}
 		})
+	}
+}
+
+func TestFrameCountsAllItsPackets(t *testing.T) {
+	for _, row := range []struct {
+		name    string
+		payload int
+		segment uint16
+		packets int
+	}{
+		{"one packet", 1448, 0, 1},
+		{"an acknowledgement", 0, 1448, 1},
+		{"full segments", 3 * 1448, 1448, 3},
+		{"a short last segment", 3*1448 + 1, 1448, 4},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			h, ok := parseFrame(framed(ipv4(addrA, addrB, ipTCP, 20, 0, tcp(32, row.payload)), row.segment))
+			if !ok || h.payload != row.payload || h.size != row.payload+52*row.packets {
+				t.Errorf("got %+v, %v", h, ok)
+			}
+		})
+	}
+	if _, ok := parseFrame(make([]byte, frameHeader-1)); ok {
+		t.Error("a frame without a whole header was taken")
 	}
 }
 

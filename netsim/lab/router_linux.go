@@ -3,20 +3,21 @@ package lab
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
-	"golang.zx2c4.com/wireguard/tun"
 )
 
 const (
-	headRoom  = 16       // bytes before each packet for the device's header
-	maxGSO    = 64 << 10 // most bytes of packets in one write to the kernel
-	readAhead = 64       // batches that are read and not yet forwarded
+	smallFrame = 4 << 10 // bytes up to which a frame is copied, so that it holds no large buffer
+	readAhead  = 256     // frames that are read and not yet forwarded
 )
 
 // router moves packets between TUN devices as its fabric decides. Run starts the goroutines; any
@@ -26,38 +27,26 @@ const (
 // (prioritize), the Go runtime that wakes them runs before the nodes (yield), and it measures the
 // delay that remains (lateness).
 type router struct {
-	devs  []tun.Device
+	devs  []io.ReadWriteCloser // each read and each write is one frame
 	began time.Time
-	in    chan batch
-	free  sync.Pool // of *[bufferSize]byte
+	in    chan frame
+	free  sync.Pool // of *[maxFrame]byte
 
 	mu      sync.Mutex
 	fabric  *fabric
 	late    time.Duration // by how much packets left too late, added up
 	packets int64
-
-	// used only by the goroutine of forward
-	out     [][]*[bufferSize]byte // packets to write, by port
-	sizes   [][]int
-	scratch [][]byte // buffers for writing; the device merges packets of the same flow in them
 }
 
-// batch is the packets of one read from a device.
-type batch struct {
-	from  int
-	bufs  []*[bufferSize]byte
-	sizes []int
+// frame is the bytes that a device has given or is to get.
+type frame struct {
+	port int
+	data []byte
 }
 
-func newRouter(f *fabric, devs []tun.Device) *router {
-	r := &router{
-		devs: devs, began: time.Now(), in: make(chan batch, readAhead), fabric: f,
-		out: make([][]*[bufferSize]byte, len(devs)), sizes: make([][]int, len(devs)),
-	}
-	r.free.New = func() any { return new([bufferSize]byte) }
-	for range devs[0].BatchSize() {
-		r.scratch = append(r.scratch, make([]byte, headRoom+maxGSO))
-	}
+func newRouter(f *fabric, devs []io.ReadWriteCloser) *router {
+	r := &router{devs: devs, began: time.Now(), in: make(chan frame, readAhead), fabric: f}
+	r.free.New = func() any { return new([maxFrame]byte) }
 	return r
 }
 
@@ -91,122 +80,109 @@ func prioritize() {
 	}
 }
 
-// read reads packets from a device and passes them to forward.
+// read reads frames from a device and passes them to forward.
 func (r *router) read(ctx context.Context, from int) error {
 	prioritize()
-	n := r.devs[from].BatchSize()
-	bufs, sizes := make([]*[bufferSize]byte, n), make([]int, n)
-	room := make([][]byte, n)
 	for {
-		for i := range bufs {
-			if bufs[i] == nil {
-				bufs[i] = r.free.Get().(*[bufferSize]byte)
-				room[i] = bufs[i][:]
-			}
-		}
-		got, err := r.devs[from].Read(room, sizes, headRoom)
+		buf := r.free.Get().(*[maxFrame]byte)
+		n, err := r.devs[from].Read(buf[:])
 		if errors.Is(err, os.ErrClosed) || ctx.Err() != nil {
 			return nil
 		}
-		if err != nil && !errors.Is(err, tun.ErrTooManySegments) {
-			continue // the device could not split one packet
+		if err != nil {
+			return fmt.Errorf("read from a TUN device: %w", err)
 		}
-		b := batch{from: from, bufs: append([]*[bufferSize]byte(nil), bufs[:got]...), sizes: append([]int(nil), sizes[:got]...)}
-		clear(bufs[:got])
+		data := buf[:n]
+		if n <= smallFrame {
+			data = slices.Clone(data)
+			r.free.Put(buf)
+		}
 		select {
-		case r.in <- b:
+		case r.in <- frame{from, data}:
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// forward passes packets through the fabric and writes those that arrive.
+// release takes back the buffer of a frame that has arrived or is lost.
+func (r *router) release(data []byte) {
+	if len(data) > smallFrame {
+		r.free.Put((*[maxFrame]byte)(data[:maxFrame]))
+	}
+}
+
+// forward passes frames through the fabric and writes those that arrive.
 func (r *router) forward(ctx context.Context) {
 	prioritize()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+	var arrived []frame
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case b := <-r.in:
-			r.offer(b)
+		case f := <-r.in:
+			r.offer(f)
 		case <-timer.C:
 		}
-		wait := r.advance()
-		r.write()
-		timer.Reset(wait)
+		arrived = r.advance(arrived[:0])
+		for _, f := range arrived {
+			_, _ = r.devs[f.port].Write(f.data) // what the kernel refuses is lost, as on a network
+			r.release(f.data)
+		}
+		timer.Reset(r.untilNext())
 	}
 }
 
-// offer passes a batch to the fabric, and then all other batches that are waiting.
-func (r *router) offer(b batch) {
+// offer passes a frame to the fabric, and then all others that are waiting.
+func (r *router) offer(f frame) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Since(r.began)
 	for {
-		for i, buf := range b.bufs {
-			data := buf[headRoom : headRoom+b.sizes[i]]
-			head, ok := parse(data)
-			to := 0
-			if ok {
-				to, ok = port(head.dst, r.fabric.zones)
-			}
-			if !ok || to == b.from || !r.fabric.offer(now, b.from, to, head, buf) {
-				r.free.Put(buf)
-			}
+		head, ok := parseFrame(f.data)
+		to := 0
+		if ok {
+			to, ok = port(head.dst, r.fabric.zones)
+		}
+		if !ok || to == f.port || !r.fabric.offer(now, f.port, to, head, f.data) {
+			r.release(f.data)
 		}
 		select {
-		case b = <-r.in:
+		case f = <-r.in:
 		default:
 			return
 		}
 	}
 }
 
-// advance collects the packets that have arrived by now. It returns the time until the next one is
-// due.
-func (r *router) advance() time.Duration {
+// advance appends the frames that have arrived by now to a list.
+func (r *router) advance(arrived []frame) []frame {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Since(r.began)
 	r.fabric.advance(now, func(to int, p *packet) {
 		if to < 0 {
-			r.free.Put(p.data)
+			r.release(p.data)
 			return
 		}
 		r.late += now - p.at
 		r.packets++
-		r.out[to] = append(r.out[to], p.data)
-		r.sizes[to] = append(r.sizes[to], p.head.size)
+		arrived = append(arrived, frame{to, p.data})
 	})
+	return arrived
+}
+
+// untilNext returns the time until the next frame is due.
+func (r *router) untilNext() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	at, ok := r.fabric.next()
 	if !ok {
 		return time.Hour
 	}
-	return max(at-now, 0)
-}
-
-// write writes the collected packets to the devices. It copies them into common buffers, so that
-// the device can hand several packets of a flow to the kernel as one.
-func (r *router) write() {
-	for to := range r.out {
-		for len(r.out[to]) > 0 {
-			n := min(len(r.out[to]), len(r.scratch))
-			bufs := make([][]byte, n)
-			for i := range n {
-				size := r.sizes[to][i]
-				bufs[i] = r.scratch[i][:headRoom+size]
-				copy(bufs[i][headRoom:], r.out[to][i][headRoom:headRoom+size])
-				r.free.Put(r.out[to][i])
-			}
-			// Packets that the kernel refuses are lost, as on a network.
-			_, _ = r.devs[to].Write(bufs, headRoom)
-			r.out[to], r.sizes[to] = r.out[to][n:], r.sizes[to][n:]
-		}
-		r.out[to], r.sizes[to] = r.out[to][:0], r.sizes[to][:0]
-	}
+	return max(at-time.Since(r.began), 0)
 }
 
 // change calls f with the router's fabric. No other goroutine uses the fabric during the call.

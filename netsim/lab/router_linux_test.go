@@ -3,19 +3,18 @@ package lab
 import (
 	"context"
 	"encoding/binary"
+	"io"
 	"os"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"golang.zx2c4.com/wireguard/tun"
 )
 
 // device is a TUN device with the test in the role of the kernel.
 type device struct {
-	in   chan []byte // packets from the kernel
-	out  chan []byte // packets to it
+	in   chan []byte // frames from the kernel
+	out  chan []byte // frames to it
 	once sync.Once
 	gone chan struct{}
 }
@@ -24,36 +23,28 @@ func newDevice() *device {
 	return &device{in: make(chan []byte, 100), out: make(chan []byte, 100), gone: make(chan struct{})}
 }
 
-func (d *device) Read(bufs [][]byte, sizes []int, offset int) (int, error) {
+func (d *device) Read(buf []byte) (int, error) {
 	select {
-	case p := <-d.in:
-		sizes[0] = copy(bufs[0][offset:], p)
-		return 1, nil
+	case f := <-d.in:
+		return copy(buf, f), nil
 	case <-d.gone:
 		return 0, os.ErrClosed
 	}
 }
 
-func (d *device) Write(bufs [][]byte, offset int) (int, error) {
-	for _, b := range bufs {
-		d.out <- append([]byte(nil), b[offset:]...)
-	}
-	return len(bufs), nil
+func (d *device) Write(f []byte) (int, error) {
+	d.out <- append([]byte(nil), f...)
+	return len(f), nil
 }
 
-func (d *device) Close() error             { d.once.Do(func() { close(d.gone) }); return nil }
-func (d *device) BatchSize() int           { return 8 }
-func (d *device) File() *os.File           { return nil }
-func (d *device) MTU() (int, error)        { return mtu, nil }
-func (d *device) Name() (string, error)    { return tunName, nil }
-func (d *device) Events() <-chan tun.Event { return nil }
+func (d *device) Close() error { d.once.Do(func() { close(d.gone) }); return nil }
 
 // startRouter runs a router with fake devices in a synctest bubble. stop ends it and waits for its
 // goroutines.
 func startRouter(t *testing.T, text string) (r *router, devs []*device, stop func()) {
 	t.Helper()
 	f := testFabric(t, text)
-	var all []tun.Device
+	var all []io.ReadWriteCloser
 	for range f.zones + 1 {
 		d := newDevice()
 		devs, all = append(devs, d), append(all, d)
@@ -80,9 +71,10 @@ func TestRouter(t *testing.T) {
 		first, second := ipv4(addrA, addrB, ipTCP, 20, 0, tcp(32, 100)), ipv4(addrA, addrB, ipTCP, 20, 0, tcp(32, 200))
 		binary.BigEndian.PutUint16(first[20:], dataPort)
 		binary.BigEndian.PutUint16(second[22:], registryPort)
+		first, second = framed(first, 0), framed(second, 0)
 		devs[zoneA].in <- []byte("not a packet")
-		devs[zoneA].in <- ipv4(addrA, [4]byte{192, 168, 1, 1}, ipTCP, 20, 0, tcp(20, 1))
-		devs[zoneA].in <- ipv4(addrA, addrA, ipTCP, 20, 0, tcp(20, 1)) // of its own zone
+		devs[zoneA].in <- framed(ipv4(addrA, [4]byte{192, 168, 1, 1}, ipTCP, 20, 0, tcp(20, 1)), 0)
+		devs[zoneA].in <- framed(ipv4(addrA, addrA, ipTCP, 20, 0, tcp(20, 1)), 0) // of its own zone
 		devs[zoneA].in <- first
 		devs[zoneA].in <- second
 		for _, want := range [][]byte{first, second} {
@@ -116,7 +108,7 @@ func TestRouterLimitsRate(t *testing.T) {
 		defer stop()
 		came := 0
 		for began := time.Now(); time.Since(began) < time.Second; time.Sleep(500 * time.Microsecond) {
-			devs[zoneA].in <- ipv4(addrA, addrB, ipTCP, 20, 0, tcp(20, 960)) // 2 MB/s
+			devs[zoneA].in <- framed(ipv4(addrA, addrB, ipTCP, 20, 0, tcp(20, 960)), 0) // 2 MB/s
 			for len(devs[zoneB].out) > 0 {
 				<-devs[zoneB].out
 				came++
@@ -130,5 +122,33 @@ func TestRouterLimitsRate(t *testing.T) {
 				t.Errorf("%d packets were dropped", f.dropped)
 			}
 		})
+	})
+}
+
+// A run of segments stays whole, but takes the time of all its packets. Its buffer is not used again
+// while it is on its way.
+func TestRouterForwardsRunsOfSegments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, devs, stop := startRouter(t, twoZones) // 1 MB/s out of each zone, 2 MB/s in
+		defer stop()
+		began := time.Now()
+		var runs [][]byte
+		for i := range 3 {
+			run := framed(ipv4(addrA, addrB, ipTCP, 20, 0, tcp(32, 20*948)), 948)
+			run[len(run)-1] = byte(i)
+			runs = append(runs, run)
+			devs[zoneA].in <- run
+		}
+		for i, want := range runs {
+			if got := <-devs[zoneB].out; string(got) != string(want) {
+				t.Errorf("run %d has changed", i)
+			}
+		}
+		if took, want := time.Since(began), (3*20+15+10)*time.Millisecond; took != want {
+			t.Errorf("it took %v, want %v", took, want)
+		}
+		if got := r.traffic()[zoneB].packets; got != 60*1000 {
+			t.Errorf("counted %d bytes", got)
+		}
 	})
 }

@@ -3,13 +3,14 @@ package lab
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"sync"
 	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
-	"golang.zx2c4.com/wireguard/tun"
 
 	"github.com/meshd-project/meshd/netsim"
 )
@@ -49,7 +50,7 @@ type wires struct {
 	hosts    []*namespace
 	cards    []card // by host
 	registry *namespace
-	tuns     []tun.Device // by zone, followed by the registry's
+	tuns     []io.ReadWriteCloser // by zone, followed by the registry's
 
 	mu sync.Mutex // guards the rates of cards
 }
@@ -127,10 +128,10 @@ func (w *wires) openTUN(ns *namespace, addr net.IP) error {
 	return ns.route(link, everywhere(), nil)
 }
 
-// createTUN opens a TUN device with segmentation offload in the namespace of the calling thread.
-// It avoids tun.CreateTUN, whose listeners assume that the process stays in that namespace.
-func createTUN() (tun.Device, error) {
-	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0)
+// createTUN opens a TUN device in the namespace of the calling thread. The kernel leaves checksums
+// and the cutting of TCP segments to it.
+func createTUN() (*os.File, error) {
+	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -139,11 +140,13 @@ func createTUN() (tun.Device, error) {
 		req.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
 		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, req)
 	}
+	if err == nil {
+		err = unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, unix.TUN_F_CSUM|unix.TUN_F_TSO4)
+	}
 	if err != nil {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
-	dev, _, err := tun.CreateUnmonitoredTUNFromFD(fd)
-	return dev, err
+	return os.NewFile(uintptr(fd), "/dev/net/tun"), nil
 }
 
 // addHost creates a host's namespace and its card, and connects the card to the zone's bridge.
