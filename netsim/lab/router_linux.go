@@ -15,10 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	smallFrame = 4 << 10 // bytes up to which a frame is copied, so that it holds no large buffer
-	readAhead  = 256     // frames that are read and not yet forwarded
-)
+// smallFrame is the size in bytes up to which a frame is copied, so that it holds no large buffer.
+const smallFrame = 4 << 10
 
 // router moves packets between TUN devices as its fabric decides. Run starts the goroutines; any
 // goroutine may call the other methods.
@@ -29,23 +27,17 @@ const (
 type router struct {
 	devs  []io.ReadWriteCloser // each read and each write is one frame
 	began time.Time
-	in    chan frame
 	free  sync.Pool // of *[maxFrame]byte
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards what follows
 	fabric  *fabric
+	timer   *time.Timer   // fires when the first packet of the fabric is due
 	late    time.Duration // by how much packets left too late, added up
 	packets int64
 }
 
-// frame is the bytes that a device has given or is to get.
-type frame struct {
-	port int
-	data []byte
-}
-
 func newRouter(f *fabric, devs []io.ReadWriteCloser) *router {
-	r := &router{devs: devs, began: time.Now(), in: make(chan frame, readAhead), fabric: f}
+	r := &router{devs: devs, began: time.Now(), fabric: f, timer: time.NewTimer(0)}
 	r.free.New = func() any { return new([maxFrame]byte) }
 	return r
 }
@@ -80,7 +72,7 @@ func prioritize() {
 	}
 }
 
-// read reads frames from a device and passes them to forward.
+// read reads frames from a device and passes them to the fabric.
 func (r *router) read(ctx context.Context, from int) error {
 	prioritize()
 	for {
@@ -97,10 +89,8 @@ func (r *router) read(ctx context.Context, from int) error {
 			data = slices.Clone(data)
 			r.free.Put(buf)
 		}
-		select {
-		case r.in <- frame{from, data}:
-		case <-ctx.Done():
-			return nil
+		if !r.offer(from, data) {
+			r.release(data)
 		}
 	}
 }
@@ -112,53 +102,45 @@ func (r *router) release(data []byte) {
 	}
 }
 
-// forward passes frames through the fabric and writes those that arrive.
+// offer passes a frame to the fabric. It reports false if the frame is lost at once.
+func (r *router) offer(from int, frame []byte) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	head, ok := parseFrame(frame)
+	if !ok {
+		return false
+	}
+	to, ok := port(head.dst, r.fabric.zones)
+	before, _ := r.fabric.next()
+	if !ok || to == from || !r.fabric.offer(time.Since(r.began), from, to, head, frame) {
+		return false
+	}
+	if first, _ := r.fabric.next(); first != before || len(r.fabric.waiting) == 1 {
+		r.timer.Reset(first - time.Since(r.began))
+	}
+	return true
+}
+
+// forward writes the frames that arrive to their devices.
 func (r *router) forward(ctx context.Context) {
 	prioritize()
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	var arrived []frame
+	var arrived []packet
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case f := <-r.in:
-			r.offer(f)
-		case <-timer.C:
+		case <-r.timer.C:
 		}
 		arrived = r.advance(arrived[:0])
-		for _, f := range arrived {
-			_, _ = r.devs[f.port].Write(f.data) // what the kernel refuses is lost, as on a network
-			r.release(f.data)
-		}
-		timer.Reset(r.untilNext())
-	}
-}
-
-// offer passes a frame to the fabric, and then all others that are waiting.
-func (r *router) offer(f frame) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := time.Since(r.began)
-	for {
-		head, ok := parseFrame(f.data)
-		to := 0
-		if ok {
-			to, ok = port(head.dst, r.fabric.zones)
-		}
-		if !ok || to == f.port || !r.fabric.offer(now, f.port, to, head, f.data) {
-			r.release(f.data)
-		}
-		select {
-		case f = <-r.in:
-		default:
-			return
+		for _, p := range arrived {
+			_, _ = r.devs[p.to].Write(p.data) // what the kernel refuses is lost, as on a network
+			r.release(p.data)
 		}
 	}
 }
 
-// advance appends the frames that have arrived by now to a list.
-func (r *router) advance(arrived []frame) []frame {
+// advance appends the packets that have arrived by now to a list.
+func (r *router) advance(arrived []packet) []packet {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Since(r.began)
@@ -169,20 +151,12 @@ func (r *router) advance(arrived []frame) []frame {
 		}
 		r.late += now - p.at
 		r.packets++
-		arrived = append(arrived, frame{to, p.data})
+		arrived = append(arrived, *p)
 	})
-	return arrived
-}
-
-// untilNext returns the time until the next frame is due.
-func (r *router) untilNext() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	at, ok := r.fabric.next()
-	if !ok {
-		return time.Hour
+	if at, ok := r.fabric.next(); ok {
+		r.timer.Reset(at - now)
 	}
-	return max(at-time.Since(r.began), 0)
+	return arrived
 }
 
 // change calls f with the router's fabric. No other goroutine uses the fabric during the call.
