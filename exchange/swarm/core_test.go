@@ -284,3 +284,48 @@ func TestOnlyLargeBlobsWaitForTheSearch(t *testing.T) {
 		}
 	}
 }
+
+// The arbiter of a manifest is a far seed. Its lease costs no round trip of its own, and is given back
+// if a peer has the manifest.
+func TestManifestIsClaimedDuringTheSearch(t *testing.T) {
+	const size = 500
+	for _, row := range []struct {
+		name     string
+		seedHas  bool
+		requests int // to the origin
+	}{{"nobody has it", false, 1}, {"the seed has it", true, 0}} {
+		t.Run(row.name, func(t *testing.T) {
+			s, first := newScript(t), []Units{{Count: 1}}
+			s.step(Member{ID: "seed", Zone: "b", Seed: true})
+			sends := func(acts []Action, state ClaimState) bool {
+				return slices.ContainsFunc(acts, func(a Action) bool {
+					send, _ := a.(Send)
+					cl, ok := send.Msg.(Claim)
+					return ok && cl.Scope == ScopeOrigin && cl.State == state
+				})
+			}
+			acts := s.step(Wanted{Digest: s.d, Size: -1, Small: true, NoSeeds: true, Origin: OriginRef{Registry: "r", Repository: "x"}})
+			if !sends(acts, ClaimWant) {
+				t.Fatalf("no claim among %+v", acts)
+			}
+			answers := []Event{
+				Received{From: "seed", Msg: Verdict{Digest: s.d, Scope: ScopeOrigin, Granted: first}},
+				Received{From: "seed", Msg: Members{Digest: s.d}},
+				Received{From: "seed", Msg: Bye{Digest: s.d}},
+			}
+			if row.seedHas {
+				answers = append(answers[:1],
+					Received{From: "seed", Msg: Hello{Digest: s.d, Size: size, Reply: true, Have: BitmapFromBytes(1, []byte{1})}},
+					Held{Digest: s.d, Size: size, Have: NewBitmap(1)},
+					PieceArrived{Digest: s.d, From: "seed", Attester: "seed"})
+			}
+			for _, ev := range answers {
+				acts = append(acts, s.step(ev)...)
+			}
+			requests := len(slices.DeleteFunc(slices.Clone(acts), func(a Action) bool { _, ok := a.(FetchOrigin); return !ok }))
+			if released := sends(acts, ClaimRelease); requests != row.requests || released != row.seedHas {
+				t.Errorf("%d requests to the origin; lease given back: %t", requests, released)
+			}
+		})
+	}
+}

@@ -112,6 +112,7 @@ func (o *originReads) mayRead() bool {
 // read requests this node's share of the blob from the origin, if it has a share.
 func (o *originReads) read() {
 	b := o.b
+	o.claimManifest()
 	if !o.mayRead() {
 		return
 	}
@@ -138,6 +139,16 @@ func (o *originReads) read() {
 		if len(group) > 1 {
 			o.shareStripes()
 		}
+	}
+}
+
+// claimManifest claims a manifest while the search for peers that have it goes on. All layers wait for
+// the manifest, and its arbiter may be far away.
+func (o *originReads) claimManifest() {
+	b := o.b
+	searches := b.isManifest() && b.state.incomplete() && !b.pieceSeen && !b.discovery.done()
+	if searches && b.shares() && o.works() && !o.me.Unreachable {
+		o.leaseFirst()
 	}
 }
 

@@ -32,8 +32,11 @@ func (o *originReads) group() (group []*member, in bool) {
 	if in = slices.Contains(group, o.me); !in || o.stepsIn {
 		return group, in
 	}
+	o.b.measureDistance(o.ref, group)
+	if o.b.isManifest() {
+		return group, true // to read it takes less time than to find the best reader
+	}
 	if slices.ContainsFunc(group, o.isFar) {
-		o.b.measureDistance(o.ref, group)
 		o.settleWidth()
 		group = o.widest(o.nearest(group, o.ref))
 		in = slices.Contains(group, o.me) && !o.measures(o.ref)

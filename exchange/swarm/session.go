@@ -42,6 +42,9 @@ func (s *session) join(e Wanted) {
 	s.noSeeds, s.readsOnly = s.noSeeds && e.NoSeeds, false
 }
 
+// isManifest reports whether the blob is like a manifest: small, and read by the nodes that want it.
+func (s *session) isManifest() bool { return s.small && s.noSeeds }
+
 // keepIf makes this seed complete the blob from other zones, if its own zone wants it.
 func (s *session) keepIf(zoneWants bool) { s.readsOnly = s.readsOnly && !zoneWants }
 
