@@ -329,3 +329,32 @@ func TestManifestIsClaimedDuringTheSearch(t *testing.T) {
 		})
 	}
 }
+
+// A node withdraws a claim because a neighbour has sent the piece meanwhile. The arbiter still knows that
+// the piece is in the zone. Only a node that releases it and claims it again may import it once more.
+func TestWithdrawnClaimFreesNoPiece(t *testing.T) {
+	s := newScript(t, "importer", "early", "late")
+	granted := func(from PeerID, state ClaimState) bool {
+		acts := s.step(Received{From: from, Msg: Claim{Digest: s.d, Scope: ScopeZone, State: state, Units: []Units{{Count: 1}}}})
+		return slices.ContainsFunc(acts, func(a Action) bool {
+			send, _ := a.(Send)
+			v, _ := send.Msg.(Verdict)
+			return len(v.Granted) > 0
+		})
+	}
+	for i, step := range []struct {
+		from  PeerID
+		state ClaimState
+		want  bool
+	}{
+		{"importer", ClaimWant, true}, {"importer", ClaimDone, false},
+		{"early", ClaimWant, false}, {"early", ClaimRelease, false},
+		{"late", ClaimWant, false},
+		{"late", ClaimRelease, false}, {"late", ClaimWant, true},
+		{"early", ClaimWant, false},
+	} {
+		if got := granted(step.from, step.state); got != step.want {
+			t.Errorf("step %d, %+v: granted is %t", i, step, got)
+		}
+	}
+}

@@ -13,9 +13,10 @@ type leases map[leaseKey]lease
 // lease says that one node, and no other, brings a unit out of the origin or into a zone. It
 // ends by release, by the loss of its holder, or if it is not renewed.
 type lease struct {
-	holder PeerID
-	done   bool
-	until  Time
+	holder  PeerID
+	done    bool
+	until   Time
+	doubter PeerID // the last other node that has released the unit after it was done
 }
 
 // leaseKey names a unit. It includes the zone for a piece that is to be imported, because each
@@ -100,8 +101,8 @@ func (v *Verdict) deny(u uint32, holder PeerID, done bool) {
 }
 
 // note records what the holder of a unit says about it. Other nodes change nothing, with one
-// exception: a node that distrusts whoever brought a unit in may release that unit, which is then
-// brought in once more.
+// exception: a node that distrusts whoever brought a unit in releases that unit and claims it, to bring
+// it in once more. The release alone frees it for nobody else: nodes also withdraw their claims so.
 func (ls *leaseBook) note(k leaseKey, from PeerID, s ClaimState) {
 	old, ok := ls.held[k]
 	if ls.distrusted(ls.member(from)) && s != ClaimRelease || ok && old.holder != from && old.until > ls.now && !old.done {
@@ -113,8 +114,11 @@ func (ls *leaseBook) note(k leaseKey, from PeerID, s ClaimState) {
 	case ClaimDone:
 		ls.set(k, lease{holder: from, done: true, until: ls.now.Add(doneLeaseTime)})
 	case ClaimRelease:
-		if ok && (old.holder == from || old.done) {
+		if ok && old.holder == from {
 			ls.drop(k)
+		} else if old.done {
+			old.doubter = from
+			ls.held[k] = old
 		}
 	}
 }
@@ -188,7 +192,7 @@ func (ls *leaseBook) holder(k leaseKey, asker PeerID) (holder PeerID, done, ok b
 		return ls.cfg.Self, false, true // we distrust the asker and would not take the unit from it
 	}
 	l, found := ls.held[k]
-	if found && l.until > ls.now && l.holder != asker && !ls.distrusted(ls.member(l.holder)) {
+	if found && l.until > ls.now && l.holder != asker && l.doubter != asker && !ls.distrusted(ls.member(l.holder)) {
 		return l.holder, l.done, true
 	}
 	if asker != ls.cfg.Self && ls.b.state.knowsPieces() && ls.b.holdsUnit(k) {
