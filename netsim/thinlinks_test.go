@@ -35,3 +35,57 @@ layers: [{size: 8MB, count: 6}]`, Options{})
 		t.Errorf("%s is %s after %.2f s, want wide-2 done within 2.6 s", wide.Name, wide.State, wide.Took)
 	}
 }
+
+// slowest returns the longest pull in a zone, in seconds.
+func slowest(t *testing.T, r *Result, zone string) (took float64) {
+	t.Helper()
+	for _, h := range r.Hosts {
+		if h.State != "done" {
+			t.Errorf("%s is %s", h.Name, h.State)
+		}
+		if h.Zone == zone {
+			took = max(took, h.Took)
+		}
+	}
+	return took
+}
+
+// New nodes of all zones share the reading of a cloud. The head office soon has all but the few pieces
+// that a site sends at 10 Mbit/s. It reads those again: directly it would need 0.8 s.
+func TestWideZoneDoesNotWaitForLastPiecesOfThinOne(t *testing.T) {
+	r := mustRun(t, `
+seed: 120291
+zones:
+  - {name: a, hosts: 7, seeds: 1, in: 10Gbit/s, out: 10Gbit/s, seed_host: {up: 10Gbit/s, down: 10Gbit/s}}
+  - {name: b, hosts: 3, seeds: 1, in: 100Mbit/s, out: 100Mbit/s}
+  - {name: c, hosts: 2, seeds: 1, in: 50Mbit/s, out: 10Mbit/s}
+host: {up: 1Gbit/s, down: 1Gbit/s}
+seed_host: {up: 1Gbit/s, down: 1Gbit/s}
+wan: {pairs: [{a: a, b: b, rtt: 61ms}, {a: a, b: c, rtt: 43ms}, {a: b, b: c, rtt: 56ms}]}
+origin: {zone: "", egress: 10Gbit/s, rtt: 10ms, per_connection: 400Mbit/s}
+layers: [{size: 3600kB}, {size: 20kB}, {size: 34250kB}, {size: 9254kB}, {size: 15171kB}]
+pull: {parallel: 3}`, Options{})
+	if took := slowest(t, r, "a"); took > 1.96 || r.OriginCopies > 1.1 {
+		t.Errorf("zone a needs %.2f s, and the registry sends %.3f copies", took, r.OriginCopies)
+	}
+}
+
+// The only host of a far zone that has the image has a link of 100 Mbit/s, over which the image takes
+// 13 s. The next host there finds out that the registry is quicker.
+func TestHostDoesNotWaitForThinNeighbour(t *testing.T) {
+	r := mustRun(t, `
+seed: 120986
+zones:
+  - {name: a, hosts: 1, seeds: 2, in: 1Gbit/s, out: 1Gbit/s}
+  - {name: b, hosts: 2, in: 10Gbit/s, out: 10Gbit/s, host: {up: 2500Mbit/s, down: 2500Mbit/s}}
+host: {up: 1Gbit/s, down: 1Gbit/s}
+seed_host: {up: 1Gbit/s, down: 1Gbit/s}
+classes: [{name: old, share: 20%, host: {up: 100Mbit/s, down: 100Mbit/s}}]
+wan: {rtt: 62ms}
+origin: {zone: a, egress: 10Gbit/s, rtt: 1ms}
+layers: [{size: 78MB}, {size: 85500kB}]
+arrivals: [{kind: rolling, over: 30s}]`, Options{})
+	if last := r.Hosts[len(r.Hosts)-1]; last.Name != "b-2" || last.State != "done" || last.Took > 6 {
+		t.Errorf("%s is %s after %.2f s, want b-2 done within 6 s", last.Name, last.State, last.Took)
+	}
+}

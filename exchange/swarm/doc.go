@@ -76,6 +76,7 @@
 //	estimate.go            the rule for all that is slow: if another source would be sooner, ask it too
 //	price.go               when the origin may be asked for what peers are to bring
 //	forecast.go            whether other zones will be late, before they are
+//	thinzone.go            whether a wide zone has waited too long for a thin one
 //	slowseed.go            whether the links of our seeds will make a pull late
 //	takeover.go            reading an image for our zone if other zones or seeds are too slow
 //	evidence.go, probe.go  whether the origin would add anything to what peers bring

@@ -64,7 +64,7 @@ func (o *originReads) enough(inflow float64) float64 {
 			distant = true
 		}
 	}
-	if !distant || b.lackingBytes(inZone) > b.lackingBytes(inOtherZones)+b.lackingBytes(atOriginOnly) {
+	if !distant || b.isMostlyInZone() {
 		return 0
 	}
 	gain := min((1+acceptedDelay)*float64(hosts), maxCrowdGain)

@@ -11,7 +11,7 @@ import (
 // already. That is too late if the blob comes over a thin line while the origin is near and fast.
 // So a host that waits for other zones also looks ahead. It works out how fast the origin would
 // have to send for the pull to end late, and probes whether it does. If so, it takes over
-// (takeover.go). A zone that has proved wide needs no probe while it waits for a thin one.
+// (takeover.go). A wide zone needs no probe while it waits for a thin one (thinzone.go).
 
 const (
 	// startTrips is how many round trips a connection to the origin needs to reach its full speed,
@@ -38,7 +38,7 @@ func (pr *price) willBeLate() bool {
 	}
 	rank, crowd := pr.crowd()
 	turn := time.Duration(rank) * turnTime
-	if o.awaitsThinZone() && pr.restIsLate(crowd, turn) {
+	if pr.awaitsThinZoneTooLong(crowd, turn) {
 		return true
 	}
 	if o.awaitsOwnZone() {
@@ -67,19 +67,6 @@ func (o *originReads) awaitsOwnZone() bool {
 	b, s := o.b, o.speed()
 	_, readers := s.total(o.now, true)
 	return readers > 0 || s.reading(o.now) || b.avail.near.Has(b.firstAwaited()) || b.imports.survey().inZone > o.cfg.StripeBytes/2
-}
-
-// restIsLate reports whether the pull is clearly behind a direct pull by a crowd of hosts, and the origin
-// would bring the rest sooner than peers. This host waits for its turn on top. What our zone has got
-// may be the limit of its line, which the crowd would share, or that of one host. The estimate lies
-// between the two.
-func (pr *price) restIsLate(crowd int, turn time.Duration) bool {
-	o := &pr.b.origin
-	s := o.speed()
-	share := max(s.widths.own, s.most) / math.Sqrt(float64(crowd))
-	directly := startTrips*s.distances.own + timeFor(int64(s.debt.came), share)
-	rest := coldTrips*s.distances.own + timeFor(o.missingBytes(), share)
-	return s.debt.counted > directly+slack/2+turn && pr.restFromPeers() > rest
 }
 
 // isWorthProbing reports whether a probe may prove a rate of the origin at a fair cost. It may not if
@@ -166,16 +153,4 @@ func (o *originReads) unreadBytes() (n int64) {
 		}
 	}
 	return n
-}
-
-// awaitsThinZone reports whether our zone is wide, has nothing left for this host, and only thin zones have
-// the piece for which a client waits.
-func (o *originReads) awaitsThinZone() bool {
-	b := o.b
-	p := b.firstAwaited()
-	if int(p) >= len(b.pieces) || !b.avail.far.Has(p) {
-		return false
-	}
-	quick := func(n *neighbour) bool { return n.have.Has(p) && !o.isThin(n.peer.Zone, o.speed().widths.own) }
-	return !slices.ContainsFunc(b.neighbours.all, quick) && b.imports.survey().inZone == 0
 }

@@ -101,6 +101,9 @@ func (ns *neighbourhood) countHave(n *neighbour, by int) {
 
 // addPiece notes that a neighbour has one more piece.
 func (ns *neighbourhood) addPiece(n *neighbour, p PieceIndex) {
+	if n.near {
+		ns.b.price.countImport(p)
+	}
 	n.have.Set(p)
 	n.count++
 	ns.b.avail.add(ns.now, p, n.near, 1)

@@ -169,6 +169,11 @@ func (t *pieceTable) lackingBytes(w where) (n int64) {
 	return min(n*t.layout.PieceSize, t.size)
 }
 
+// isMostlyInZone reports whether our zone has most of the pieces that are still to be requested.
+func (t *pieceTable) isMostlyInZone() bool {
+	return t.lackingBytes(inZone) > t.lackingBytes(inOtherZones)+t.lackingBytes(atOriginOnly)
+}
+
 // eachPiece yields the pieces in one word of a set: w is word k, which stands for the pieces from
 // 64k on. It returns false if yield stopped it.
 func eachPiece(k int, w uint64, yield func(PieceIndex) bool) bool {

@@ -32,6 +32,7 @@ type debt struct {
 	unpriced  time.Duration // the part of counted that is not in owed yet: the speed is unknown
 	// What comes without overtaking: on average, and in the last moment.
 	inflow, burst speed
+	intake        intake
 	stage         stage
 	doubtAt       Time // since when the pull may end late: see willBeLate; 0: it will not
 	takeover      takeover
@@ -143,6 +144,7 @@ func (pr *price) update() {
 		for _, d := range pr.debts() {
 			b.origin.speed().owe(d, pr.now, pr.slowdown(), b.origin.rate())
 		}
+		pr.watchImports()
 	}
 	mayBeLate := owes && !pr.cfg.WaitForPeers
 	late := mayBeLate && pr.isBehind() && !pr.keepsUp()
@@ -193,7 +195,8 @@ func (o *originReads) hangs() bool {
 func (s *originSpeed) owe(d *debt, now Time, slowdown, rate float64) {
 	passed := now.Sub(d.at)
 	if passed > pause || d.at == 0 {
-		*d = debt{at: now, inflow: speed{since: now, updated: now}, burst: speed{updated: now, quick: true}}
+		quick := speed{updated: now, quick: true}
+		*d = debt{at: now, inflow: speed{since: now, updated: now}, burst: quick, intake: intake{speed: quick}}
 		return
 	}
 	d.at, d.waited = now, d.waited+passed

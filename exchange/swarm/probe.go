@@ -81,11 +81,14 @@ func (o *originReads) affords(bytes int64) bool {
 }
 
 // suspectsPeers reports whether slow peers are more likely than a slow line of ours. The blob does not
-// come from other zones then, or from one peer only, or from zones that are slow to read it too.
+// come from other zones then, or from zones that are slow to read it too. So they are if little has come
+// for long: on a line so thin, the first probes would have found the limit.
 func (o *originReads) suspectsPeers() bool {
-	s, ns := o.speed(), &o.b.neighbours
+	s := o.speed()
 	started := s.far > 0 || s.debt.waited > importTrips*o.b.imports.distance()
-	return !ns.metOtherZone || o.inflow(s) < wideRate && (ns.onlyOneHasAll() || started && s.far < wideRate)
+	inflow := o.inflow(s)
+	trickles := inflow < wideRate/8 && s.debt.waited > fullSpan
+	return !o.b.neighbours.metOtherZone || inflow < wideRate && (o.b.isMostlyInZone() || started && s.far < wideRate || trickles)
 }
 
 // handleProbe judges a probe. A client of the origin would have several connections, so it gains if

@@ -310,6 +310,7 @@ func (rs *requests) handleArrived(e PieceArrived) {
 		return
 	}
 	b.price.count(n-r.got, false)
+	b.price.countImport(e.Piece)
 	rs.judgeTricklers(e.Piece, m, e.Took)
 	b.attest(e.Piece, e.Hash, e.Attester)
 	imported := m == nil || m.Zone != rs.cfg.Zone

@@ -1,0 +1,98 @@
+package swarm
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// Until they know each other's widths, all zones share the reading of a cloud. A wide zone is then soon
+// done but for what thin ones have read, and that may take many seconds to leave them. So it reads these
+// pieces again, once it is behind a direct pull.
+
+// thinTrips is how many round trips imports need to fill a thin line.
+const thinTrips = 8
+
+// intake is how fast the pieces of a pull come into our zone from others. A host counts each piece that
+// appears in its zone after another zone had it. What it receives itself would say little: most of that
+// may be what its own zone has read.
+type intake struct {
+	speed speed
+	since Time // when a client first waited for a piece that only other zones had; 0: never
+}
+
+// countImport is called before a piece is noted at this node or a neighbour of its zone.
+func (pr *price) countImport(p PieceIndex) {
+	if b := pr.b; b.state.fetches() && b.avail.far.Has(p) && !b.avail.near.Has(p) && !b.have.Has(p) {
+		_, n := b.layout.Span(p)
+		b.origin.speed().debt.intake.speed.add(pr.now, n)
+	}
+}
+
+// watchImports notes when a client begins to wait for imports.
+func (pr *price) watchImports() {
+	b := pr.b
+	in, p := &b.origin.speed().debt.intake, b.firstAwaited()
+	if in.since == 0 && b.size > smallPiece && b.avail.far.Has(p) && !b.avail.near.Has(p) {
+		in.since = max(pr.now, 1)
+	}
+}
+
+// intakeRate returns how many bytes a second our zone imports. It is infinite while the imports gain speed.
+// Only whole pieces show, so each importer is taken to have got half of one since the last.
+func (pr *price) intakeRate() float64 {
+	b := pr.b
+	in := &b.origin.speed().debt.intake
+	if in.since == 0 || pr.now.Sub(in.since) < thinTrips*b.imports.distance() {
+		return math.Inf(1)
+	}
+	unseen := float64(b.imports.importers()) * float64(b.layout.PieceSize) / 2
+	return max(in.speed.at(pr.now), unseen/max(pr.now.Sub(in.speed.updated), pause/2).Seconds())
+}
+
+// awaitsThinZoneTooLong reports whether this host waits for thin zones, and the origin has to bring the rest
+// for the pull to be in time. If the zones are very thin and send little, ours need not have proved wide.
+func (pr *price) awaitsThinZoneTooLong(crowd int, turn time.Duration) bool {
+	o := &pr.b.origin
+	s := o.speed()
+	width := max(s.widths.own, s.most)
+	if o.awaitsThinZone() && pr.restIsLate(pr.restFromPeers(), width, crowd, turn) {
+		return true
+	}
+	imported := pr.intakeRate()
+	if o.limited(width) < outpaceFactor*imported {
+		return false
+	}
+	if s.widths.settledAt == 0 && s.distances.own >= nearbyZone {
+		width *= outpaceFactor // our zone has read only while TCP was starting
+	}
+	return o.awaitsThinnerThan(min(o.limited(width), wideRate)) && pr.restIsLate(timeFor(o.missingBytes(), imported), width, crowd, turn)
+}
+
+// awaitsThinZone reports whether our zone has proved wide, and this host waits only for thin ones.
+func (o *originReads) awaitsThinZone() bool { return o.awaitsThinnerThan(o.speed().widths.own) }
+
+// awaitsThinnerThan reports whether our zone has nothing left for this host, and only zones that are thin
+// beside a width have the piece for which a client waits.
+func (o *originReads) awaitsThinnerThan(width float64) bool {
+	b := o.b
+	p := b.firstAwaited()
+	if int(p) >= len(b.pieces) || !b.avail.far.Has(p) {
+		return false
+	}
+	quick := func(n *neighbour) bool { return n.have.Has(p) && !o.isThin(n.peer.Zone, width) }
+	return !slices.ContainsFunc(b.neighbours.all, quick) && b.imports.survey().inZone == 0
+}
+
+// restIsLate reports whether the pull is clearly behind a direct pull by a crowd of hosts, and the origin
+// would bring the rest sooner than peers, which need fromPeers. This host waits for its turn on top. The width
+// of our zone may be the limit of its line, which the crowd would share, or that of one host. The estimate
+// lies between the two.
+func (pr *price) restIsLate(fromPeers time.Duration, width float64, crowd int, turn time.Duration) bool {
+	o := &pr.b.origin
+	s := o.speed()
+	share := width / math.Sqrt(float64(crowd))
+	directly := startTrips*s.distances.own + timeFor(int64(s.debt.came), share)
+	rest := coldTrips*s.distances.own + timeFor(o.missingBytes(), share)
+	return s.debt.counted > directly+slack/2+turn && fromPeers > rest
+}
