@@ -347,10 +347,13 @@ func TestWithdrawnClaimFreesNoPiece(t *testing.T) {
 		state ClaimState
 		want  bool
 	}{
-		{"importer", ClaimWant, true}, {"importer", ClaimDone, false},
-		{"early", ClaimWant, false}, {"early", ClaimRelease, false},
+		{"importer", ClaimWant, true},
+		{"importer", ClaimDone, false},
+		{"early", ClaimWant, false},
+		{"early", ClaimRelease, false},
 		{"late", ClaimWant, false},
-		{"late", ClaimRelease, false}, {"late", ClaimWant, true},
+		{"late", ClaimRelease, false},
+		{"late", ClaimWant, true},
 		{"early", ClaimWant, false},
 	} {
 		if got := granted(step.from, step.state); got != step.want {

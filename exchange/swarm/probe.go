@@ -87,7 +87,7 @@ func (o *originReads) suspectsPeers() bool {
 	s := o.speed()
 	started := s.far > 0 || s.debt.waited > importTrips*o.b.imports.distance()
 	inflow := o.inflow(s)
-	trickles := inflow < wideRate/8 && s.debt.waited > fullSpan
+	trickles := inflow < wideRate/8 && s.debt.waited > probeTime
 	return !o.b.neighbours.metOtherZone || inflow < wideRate && (o.b.isMostlyInZone() || started && s.far < wideRate || trickles)
 }
 
