@@ -101,8 +101,8 @@ func (v *Verdict) deny(u uint32, holder PeerID, done bool) {
 }
 
 // note records what the holder of a unit says about it. Other nodes change nothing, with one
-// exception: a node that distrusts whoever brought a unit in releases that unit and claims it, to bring
-// it in once more. The release alone frees it for nobody else: nodes also withdraw their claims so.
+// exception: a node that distrusts whoever brought a unit in may release that unit and then claim it.
+// Such a release frees the unit only for its sender, because the same message withdraws a claim.
 func (ls *leaseBook) note(k leaseKey, from PeerID, s ClaimState) {
 	old, ok := ls.held[k]
 	if ls.distrusted(ls.member(from)) && s != ClaimRelease || ok && old.holder != from && old.until > ls.now && !old.done {

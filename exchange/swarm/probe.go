@@ -80,9 +80,9 @@ func (o *originReads) affords(bytes int64) bool {
 	return float64(bytes) <= 5*firstProbe+share*(s.debt.came+float64(o.missingBytes()))
 }
 
-// suspectsPeers reports whether slow peers are more likely than a slow line of ours. The blob does not
-// come from other zones then, or from zones that are slow to read it too. So they are if little has come
-// for long: on a line so thin, the first probes would have found the limit.
+// suspectsPeers reports whether slow peers are more likely than a slow line of ours. They are if the
+// blob comes from our own zone, or from zones that read it slowly too. They also are if only a trickle
+// has come for some seconds: if our line were that thin, a short probe would show it.
 func (o *originReads) suspectsPeers() bool {
 	s := o.speed()
 	started := s.far > 0 || s.debt.waited > importTrips*o.b.imports.distance()

@@ -34,7 +34,7 @@ func (o *originReads) group() (group []*member, in bool) {
 	}
 	o.b.measureDistance(o.ref, group)
 	if o.b.isManifest() {
-		return group, true // to read it takes less time than to find the best reader
+		return group, true // reading it is quicker than finding the best reader
 	}
 	if slices.ContainsFunc(group, o.isFar) {
 		o.settleWidth()

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Until they know each other's widths, all zones share the reading of a cloud. A wide zone is then soon
-// done but for what thin ones have read, and that may take many seconds to leave them. So it reads these
-// pieces again, once it is behind a direct pull.
+// Until they know each other's widths, all zones share the reading of a registry in a cloud. A wide
+// zone soon lacks only the pieces that thin zones have read, and they may need seconds to send them.
+// So the wide zone reads these pieces again, once it is behind a direct pull.
 
 // thinTrips is how many round trips imports need to fill a thin line.
 const thinTrips = 8
@@ -72,8 +72,8 @@ func (pr *price) awaitsThinZoneTooLong(crowd int, turn time.Duration) bool {
 // awaitsThinZone reports whether our zone has proved wide, and this host waits only for thin ones.
 func (o *originReads) awaitsThinZone() bool { return o.awaitsThinnerThan(o.speed().widths.own) }
 
-// awaitsThinnerThan reports whether our zone has nothing left for this host, and only zones that are thin
-// beside a width have the piece for which a client waits.
+// awaitsThinnerThan reports whether our zone has nothing left for this host, and only thin zones have
+// the piece for which a client waits. Zones count as thin in comparison with width: see isThin.
 func (o *originReads) awaitsThinnerThan(width float64) bool {
 	b := o.b
 	p := b.firstAwaited()

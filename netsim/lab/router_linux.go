@@ -29,7 +29,7 @@ type router struct {
 	began time.Time
 	free  sync.Pool // of *[maxFrame]byte
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards what follows; forward receives from timer.C without it
 	fabric  *fabric
 	timer   *time.Timer   // fires when the first packet of the fabric is due
 	late    time.Duration // by how much packets left too late, added up
