@@ -130,14 +130,18 @@ func (a *auditor) blobs() {
 func (a *auditor) uploads() {
 	c, u := a.c, &a.c.uploads
 	seen := map[uint64]bool{}
-	far := map[bool]int{}
+	far, zones := map[bool]int{}, map[string]bool{}
 	for _, q := range u.active {
-		far[q.far]++
+		if far[q.far]++; q.far {
+			zones[q.to.Zone] = true
+		}
 		a.rule(!seen[q.xfer], "upload %d is there twice", q.xfer)
 		seen[q.xfer] = true
 	}
 	// One more may run beside those of a single peer; the model in uploadoracle_test.go checks when.
-	a.rule(far[false] <= c.cfg.UploadSlots+1 && far[true] <= maxFarUploads, "%d uploads into the own zone, %d into others", far[false], far[true])
+	// Each other zone gets its slots, even if wide paths have used up maxFarUploads.
+	abroad := maxFarUploads + len(zones)*(c.cfg.FarSlots+1)
+	a.rule(far[false] <= c.cfg.UploadSlots+1 && far[true] <= abroad, "%d uploads into the own zone, %d into others", far[false], far[true])
 	far = map[bool]int{}
 	for _, q := range u.queue {
 		far[q.far]++
