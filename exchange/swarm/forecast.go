@@ -33,7 +33,7 @@ func (pr *price) willBeLate() bool {
 	o, b := &pr.b.origin, pr.b
 	s := o.speed()
 	d := &s.debt
-	if !b.neighbours.metOtherZone || d.counted < firstTurnTime || pr.slowdown() > clearGain || b.imports.distance() < nearbyZone {
+	if !b.neighbours.metOtherZone || d.counted < firstTurnTime || pr.isBusy() || b.imports.distance() < nearbyZone {
 		return false
 	}
 	rank, crowd := pr.crowd()
@@ -126,7 +126,28 @@ func (pr *price) restFromPeers() time.Duration {
 	if rate, n := s.total(pr.now, false); n > 0 && d.waited > firstSpan+startTrips*s.distances.own && !o.farReaderStarts() {
 		rest = max(rest, timeFor(o.unreadBytes(), (1+acceptedDelay)*rate))
 	}
-	return rest
+	return max(rest, pr.restFromFinishedZones())
+}
+
+// restFromFinishedZones estimates how long other zones need for the rest, if they have read all of it. A
+// zone sends hardly faster than it has read, so this is known before the imports have gained speed. It is
+// 0 while a zone reads, or has not told its width.
+func (pr *price) restFromFinishedZones() time.Duration {
+	o, im := &pr.b.origin, &pr.b.imports
+	var rate float64
+	for _, from := range im.sources {
+		switch width := o.widthOf(from.zone); {
+		case from.withSeeds == 0:
+		case width == 0:
+			return 0
+		default:
+			rate += max((1+acceptedDelay)*width, from.path.rate())
+		}
+	}
+	if _, readers := o.speed().total(pr.now, false); rate == 0 || readers > 0 || o.unreadBytes() > 0 {
+		return 0
+	}
+	return max(2*coldTrips*im.distance()-o.speed().debt.waited, 0) + timeFor(o.missingBytes(), rate)
 }
 
 // farReaderStarts reports whether a node of another zone has only just begun to read from the origin.

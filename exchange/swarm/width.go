@@ -135,7 +135,7 @@ func (o *originReads) tellWidth() {
 // settleWidth notes what our zone gets from the origin, once one of its nodes has read for longer
 // than TCP needs to start. A busy host cannot tell: it may be the limit itself.
 func (o *originReads) settleWidth() {
-	if o.slowdown() > clearGain {
+	if o.isBusy() {
 		return
 	}
 	s := o.speed()

@@ -116,7 +116,7 @@ func (im *imports) countActive() {
 		if s.limit = s.active + int((window-used)/piece); !im.b.behind {
 			s.limit = max(s.limit, share-im.waiting)
 		}
-		if backlog {
+		if backlog || im.b.origin.needsLink() {
 			s.limit = 0
 		}
 	}
@@ -211,9 +211,11 @@ func (im *imports) bestRate() (rate float64) {
 }
 
 // sparesSeeds reports whether we leave the seeds of another zone to the nodes of that zone, and
-// ask those nodes for pieces instead. We do so while they want the blob and make progress.
+// ask those nodes for pieces instead. We do so while they want the blob and make progress, unless
+// they are so far behind the seeds that they would hold us up.
 func (e *env) sparesSeeds(s *source) bool {
-	return s.wants && e.now.Sub(s.progressAt) < zoneStall
+	farBehind := s.withSeeds > outpaceFactor*s.count+maxLag
+	return s.wants && e.now.Sub(s.progressAt) < zoneStall && !farBehind
 }
 
 // room reports whether one more import from the zone may begin.
