@@ -70,7 +70,6 @@
 //	source.go              the zone from which a piece is imported
 //	lines.go               the connections to a peer of another zone
 //	distance.go            how far an origin is from each zone
-//	outpace.go             which readers are so slow that they leave the origin to others
 //	width.go               how fast it sends to each zone, and which zones are too thin to read
 //	rendezvous.go          the members of a swarm that an arbiter names to others
 //	speed.go               measuring how fast bytes come, and how long a transfer will still take

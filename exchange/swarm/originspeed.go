@@ -12,26 +12,26 @@ type originSpeeds struct{ all []*originSpeed }
 
 // originSpeed is what one origin gives, in bytes a second, and what our readers have got instead.
 type originSpeed struct {
-	registry    string
-	own         speed          // what this node reads
-	readers     []originReader // the other nodes that read from it now
-	mine        float64        // what this node got when it last read; 0 while unknown
-	near, far   float64        // what a node of our zone, and of another, usually gets; 0 while unknown
-	most        float64        // the most that the nodes of our zone got together
-	told        float64        // the rate that the neighbours were told last
-	toldAt      Time
-	pieceTime   time.Duration // between the last two pieces of a fetch; 0 while unknown
-	path        path
-	connections connections
-	distances   distances
-	evidence    evidence
-	probes      probes
-	fastest     originReader // of the other nodes of our zone that have read lately
-	outpaced    yield
-	crowdedOut  yield
-	widths      widths
-	debt        debt
-	images      []*imageDebt
+	registry      string
+	own           speed          // what this node reads
+	readers       []originReader // the other nodes that read from it now
+	mine          float64        // what this node got when it last read; 0 while unknown
+	near, far     float64        // what a node of our zone, and of another, usually gets; 0 while unknown
+	most          float64        // the most that the nodes of our zone got together
+	told          float64        // the rate that the neighbours were told last
+	toldAt        Time
+	pieceTime     time.Duration // between the last two pieces of a fetch; 0 while unknown
+	path          path
+	connections   connections
+	distances     distances
+	evidence      evidence
+	probes        probes
+	fastest       originReader // of the other nodes of our zone that have read lately
+	outpacedBy    PeerID       // this node leaves the origin to that one
+	outpacedUntil Time         // until then
+	widths        widths
+	debt          debt
+	images        []*imageDebt
 }
 
 // originReader is another node that reads from an origin.
@@ -186,10 +186,14 @@ func (o *originReads) handleSpeed(from *member, msg OriginSpeed) {
 }
 
 // retryStripesOf claims again the stripes of a node that has stopped reading: it may have given them
-// back.
+// back. A zone that gets clearly more from the origin may claim them first.
 func (o *originReads) retryStripesOf(m *member) {
+	at := o.now
+	if o.bestWidth(o.candidates()) > 2*o.speed().widths.own {
+		at = at.Add(claimRetry / 2)
+	}
 	for _, b := range o.scheduled {
-		b.claims.retryStripesOf(m.ID)
+		b.claims.retryStripesOf(m.ID, at)
 	}
 }
 

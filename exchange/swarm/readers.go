@@ -26,7 +26,7 @@ func (o *originReads) candidates() []*member {
 
 // group returns the nodes that share the reading of a blob from the origin: the candidates that are
 // nearest to it and not in a thin zone. in reports whether this node is one of them. It is not while it
-// finds that out, or if it reads too slowly (outpace.go). But it steps in if the others bring nothing.
+// finds that out, or if it is outpaced. But it steps in if those that are better placed bring nothing.
 func (o *originReads) group() (group []*member, in bool) {
 	group = o.candidates()
 	if in = slices.Contains(group, o.me); !in || o.stepsIn {
@@ -41,7 +41,7 @@ func (o *originReads) group() (group []*member, in bool) {
 		group = o.widest(o.nearest(group, o.ref))
 		in = slices.Contains(group, o.me) && !o.measures(o.ref)
 	}
-	return group, in && !o.isOutpaced(group) && !o.isCrowdedOut(group)
+	return group, in && !o.outpaced(group)
 }
 
 // compareDistance is called for a neighbour of another zone that wants the blob. If both could read,
@@ -55,6 +55,44 @@ func (o *originReads) compareDistance(m *member) {
 	if own := o.distanceOf(o.me, o.ref); own > 0 && o.distanceOf(m, o.ref) == 0 {
 		o.send(m.ID, OriginDistance{Digest: o.b.digest, Origin: o.ref, RTT: own})
 	}
+}
+
+// outpaceFactor is how many times as fast another zone or node has to read to do all the reading.
+const outpaceFactor = 3
+
+// outpaced reports whether this node seems to be behind a thin link: it gets little, and another node
+// of the group and of our zone gets much more, from the origin or from peers. What this one reads would
+// leave by that link too, and hold up the others.
+func (o *originReads) outpaced(group []*member) bool {
+	s := o.speed()
+	ours := max(s.ownRate(o.now), s.debt.inflow.at(o.now))
+	if s.own.lasted(o.now) >= s.startTime() && ours < wideRate {
+		if s.fastest.rate > outpaceFactor*ours {
+			s.outpacedBy, s.outpacedUntil = s.fastest.id, s.fastest.at.Add(mineMemory)
+		} else if i := slices.IndexFunc(group, o.isFarAhead); i >= 0 && o.isCrowdedOut() {
+			s.outpacedBy, s.outpacedUntil = group[i].ID, o.now.Add(mineMemory)
+		}
+	}
+	return o.now < s.outpacedUntil && slices.ContainsFunc(group, func(m *member) bool { return m.ID == s.outpacedBy })
+}
+
+// isCrowdedOut reports whether pieces from peers leave little of this host's link to its requests to the
+// origin. A busy host cannot tell.
+func (o *originReads) isCrowdedOut() bool {
+	s := o.speed()
+	return outpaceFactor*s.own.at(o.now) < s.debt.inflow.at(o.now) && o.slowdown() <= clearGain
+}
+
+// isFarAhead reports whether a node of our zone has over two stripes more than this one, of all blobs
+// that clients wait for here.
+func (o *originReads) isFarAhead(m *member) bool {
+	var lead int64
+	for _, b := range o.scheduled {
+		if n := m.in(b); n != nil && n.near && b.state.fetches() && len(b.readers) > 0 {
+			lead += int64(n.count-b.have.Count()) * b.layout.PieceSize
+		}
+	}
+	return lead > 2*o.cfg.StripeBytes
 }
 
 // shareStripes gives back the stripes that this node has not begun to read, except for the first. It has
@@ -73,7 +111,8 @@ func (o *originReads) shareStripes() {
 }
 
 // standBack leaves the origin to the others of the group. This node gives back its leases, and stops
-// its long requests if it is too slow to finish them.
+// its long requests if it is outpaced or its zone is thin. What is on the wire then is read twice, so with
+// Config.WaitForPeers a thin zone lets them end.
 func (o *originReads) standBack(group []*member) {
 	if o.now.Sub(o.b.progressAt) > probeTime+o.busyTime() && len(o.b.requests.all) == 0 && !o.b.offered() && !o.b.satisfied() {
 		o.stepsIn = true
@@ -82,7 +121,7 @@ func (o *originReads) standBack(group []*member) {
 	if o.readsWhole() || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
 		return
 	}
-	if o.isTooSlowToFinish(group) {
+	if o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group) {
 		o.stopLong()
 	}
 	if !slices.ContainsFunc(o.fetches, (*fetch).leased) {
@@ -103,9 +142,9 @@ func (o *originReads) stopLong() {
 	}
 }
 
-// isLong reports whether a fetch still needs twice as long as another reader would need to start.
+// isLong reports whether a fetch still needs longer than another reader would need to start.
 func (o *originReads) isLong(f *fetch) bool {
-	return f.left() > probePieces && f.remaining(o.now, int64(f.left())*o.b.layout.PieceSize) > 2*o.speed().startTime()
+	return f.left() > probePieces && f.remaining(o.now, int64(f.left())*o.b.layout.PieceSize) > o.speed().startTime()
 }
 
 // stopNeedless stops a request once neighbours have all the pieces that it would bring. It does so if

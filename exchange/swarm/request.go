@@ -115,7 +115,7 @@ func (e *env) requestsPerBlob() int {
 func (rs *requests) limit() int {
 	share := rs.requestsPerBlob()
 	switch {
-	case rs.b.behind && rs.fullPieceTime >= PassTime, rs.b.origin.needsLink():
+	case rs.b.behind && rs.fullPieceTime >= PassTime:
 		return 0
 	case rs.b.behind:
 		return min(share, 2)

@@ -130,7 +130,7 @@ func (o *picker) idle(t rapid.TB, c *Core, ev Event, acts []Action, cancels bool
 			continue
 		}
 		v := newView(c, b, nil)
-		if !v.room() || b.origin.needsLink() { // a reader that is crowded out pauses its peers
+		if !v.room() {
 			continue
 		}
 		for _, n := range b.neighbours.all {

@@ -116,7 +116,7 @@ func (im *imports) countActive() {
 		if s.limit = s.active + int((window-used)/piece); !im.b.behind {
 			s.limit = max(s.limit, share-im.waiting)
 		}
-		if backlog || im.b.origin.needsLink() {
+		if backlog {
 			s.limit = 0
 		}
 	}
@@ -199,12 +199,21 @@ func (im *imports) distance() (rtt time.Duration) {
 	return rtt
 }
 
+// bestRate returns the highest rate of the paths from the zones that have or want the blob; 0 while
+// none is known.
+func (im *imports) bestRate() (rate float64) {
+	for _, s := range im.sources {
+		if s.withSeeds > 0 || s.wants {
+			rate = max(rate, s.path.rate())
+		}
+	}
+	return rate
+}
+
 // sparesSeeds reports whether we leave the seeds of another zone to the nodes of that zone, and
-// ask those nodes for pieces instead. We do so while they want the blob and make progress, unless
-// they are so far behind the seeds that they would hold us up.
+// ask those nodes for pieces instead. We do so while they want the blob and make progress.
 func (e *env) sparesSeeds(s *source) bool {
-	farBehind := s.withSeeds > outpaceFactor*s.count+maxLag
-	return s.wants && e.now.Sub(s.progressAt) < zoneStall && !farBehind
+	return s.wants && e.now.Sub(s.progressAt) < zoneStall
 }
 
 // room reports whether one more import from the zone may begin.
