@@ -75,11 +75,11 @@ func (cs *claims) forgetPeer(id PeerID) {
 	}
 }
 
-// retryStripesOf sets when this node may claim the stripes that it was denied because a peer held them.
-func (cs *claims) retryStripesOf(id PeerID, at Time) {
+// retryStripesOf lets this node claim at once the stripes that it was denied because a peer held them.
+func (cs *claims) retryStripesOf(id PeerID) {
 	for i := range cs.stripes {
 		if cl := &cs.stripes[i]; cl.state == denied && cl.node == id {
-			cl.at = at
+			cl.at = cs.now
 		}
 	}
 }

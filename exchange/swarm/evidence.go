@@ -30,9 +30,9 @@ func (o *originReads) gains() bool {
 	switch {
 	case o.now.Sub(s.debt.inflow.updated) > pause && !o.b.avail.far.Has(o.b.firstAwaited()):
 		return true // the link is idle, and no importer fills the line for us
-	case inflow < SlowRate/2 && s.debt.waited > fullSpan, o.awaitsStuckReader(), o.awaitsThinZone():
+	case inflow < SlowRate/2 && s.debt.waited > fullSpan, o.awaitsStuckReader():
 		return true
-	case s.reading(o.now) && own > max(inflow/2, o.enough(max(inflow, ev.inflowAtGain(o.now)))) && (!ev.refutes(o.now) || own+inflow > clearGain*ev.inflow):
+	case s.reading(o.now) && own > max(inflow/2, o.enough(inflow)) && (!ev.refutes(o.now) || own+inflow > clearGain*ev.inflow):
 		return true // this node sees it for itself
 	case o.now < ev.probeUntil:
 		return false
@@ -160,15 +160,6 @@ func (ev *evidence) note(now Time, v Probe) {
 
 // endProbe notes that a probe has ended without a verdict.
 func (ev *evidence) endProbe() { ev.probeUntil = 0 }
-
-// inflowAtGain returns what peers brought when a verdict of gain was made, since reading takes some of that
-// away. It is 0 if no such verdict holds.
-func (ev *evidence) inflowAtGain(now Time) float64 {
-	if ev.confirms(now) {
-		return ev.inflow
-	}
-	return 0
-}
 
 // isOpen reports whether no verdict holds and no probe is under way.
 func (ev *evidence) isOpen(now Time) bool { return now >= max(ev.probeUntil, ev.until) }

@@ -3,7 +3,6 @@ package swarm
 import (
 	"cmp"
 	"math"
-	"slices"
 	"time"
 )
 
@@ -33,7 +32,7 @@ func (pr *price) willBeLate() bool {
 	o, b := &pr.b.origin, pr.b
 	s := o.speed()
 	d := &s.debt
-	if !b.neighbours.metOtherZone || d.counted < firstTurnTime || pr.slowdown() > clearGain || b.imports.distance() < nearbyZone {
+	if !b.neighbours.metOtherZone || d.counted < firstTurnTime || pr.isBusy() || b.imports.distance() < nearbyZone {
 		return false
 	}
 	rank, crowd := pr.crowd()
@@ -107,34 +106,40 @@ func (pr *price) lateRate(crowd int) float64 {
 }
 
 // restFromPeers estimates how long peers will still need for all blobs of the registry. Connections
-// start slowly, both to the origin and between zones. So it expects a rate that is growing to grow
-// further, and a path to be as fast as it has been.
+// start slowly, both to the origin and between zones, so it expects little delay at first.
 func (pr *price) restFromPeers() time.Duration {
 	o := &pr.b.origin
 	s := o.speed()
 	d := &s.debt
-	growth := max(1+acceptedDelay, d.burst.at(pr.now)/max(d.inflow.at(pr.now), 1))
-	known := pr.b.imports.bestRate()
-	rest := timeFor(o.missingBytes(), max(known, growth*max(o.recentInflow(), 1)))
-	if known == 0 {
-		rest = max(rest, 2*pr.now.Sub(d.inflow.updated))
-	}
-	rest = min(rest, maxOutlook*d.waited)
+	rest := min(timeFor(o.missingBytes(), (1+acceptedDelay)*max(o.recentInflow(), 1)), maxOutlook*d.waited)
 	if start := startTrips*s.distances.own + importTrips*pr.b.imports.distance(); d.waited < start {
 		rest = min(rest, start-d.waited)
 	}
-	if rate, n := s.total(pr.now, false); n > 0 && d.waited > firstSpan+startTrips*s.distances.own && !o.farReaderStarts() {
+	if rate, n := s.total(pr.now, false); n > 0 && d.waited > firstSpan+startTrips*s.distances.own {
 		rest = max(rest, timeFor(o.unreadBytes(), (1+acceptedDelay)*rate))
 	}
-	return rest
+	return max(rest, pr.restFromFinishedZones())
 }
 
-// farReaderStarts reports whether a node of another zone has only just begun to read from the origin.
-func (o *originReads) farReaderStarts() bool {
-	return slices.ContainsFunc(o.speed().readers, func(r originReader) bool {
-		m := o.member(r.id)
-		return !r.near && m != nil && o.now.Sub(r.since) < coldTrips*o.distanceOf(m, o.ref)
-	})
+// restFromFinishedZones estimates how long other zones need for the rest, if they have read all of it. A
+// zone sends hardly faster than it has read, so this is known before the imports have gained speed. It is
+// 0 while a zone reads, or has not told its width.
+func (pr *price) restFromFinishedZones() time.Duration {
+	o, im := &pr.b.origin, &pr.b.imports
+	var rate float64
+	for _, from := range im.sources {
+		switch width := o.widthOf(from.zone); {
+		case from.withSeeds == 0:
+		case width == 0:
+			return 0
+		default:
+			rate += max((1+acceptedDelay)*width, from.path.rate())
+		}
+	}
+	if _, readers := o.speed().total(pr.now, false); rate == 0 || readers > 0 || o.unreadBytes() > 0 {
+		return 0
+	}
+	return max(2*coldTrips*im.distance()-o.speed().debt.waited, 0) + timeFor(o.missingBytes(), rate)
 }
 
 // recentInflow returns how many bytes a second peers have brought in the last moment. On a thin

@@ -186,14 +186,10 @@ func (o *originReads) handleSpeed(from *member, msg OriginSpeed) {
 }
 
 // retryStripesOf claims again the stripes of a node that has stopped reading: it may have given them
-// back. A zone that gets clearly more from the origin may claim them first.
+// back.
 func (o *originReads) retryStripesOf(m *member) {
-	at := o.now
-	if o.bestWidth(o.candidates()) > 2*o.speed().widths.own {
-		at = at.Add(claimRetry / 2)
-	}
 	for _, b := range o.scheduled {
-		b.claims.retryStripesOf(m.ID, at)
+		b.claims.retryStripesOf(m.ID)
 	}
 }
 

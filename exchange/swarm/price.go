@@ -76,6 +76,9 @@ const (
 // one is probably as busy as this one.
 func (e *env) slowdown() float64 { return min(1+2*e.host.Work.Seconds(), maxSlowdown) }
 
+// isBusy reports whether this host waits for processors so much that it cannot time its links.
+func (e *env) isBusy() bool { return e.slowdown() > clearGain }
+
 // busyTime is how much longer things may take because this host or its peers are busy.
 func (e *env) busyTime() time.Duration { return min(4*e.answerTime, maxBusyTime) }
 

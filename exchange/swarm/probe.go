@@ -13,8 +13,7 @@ import (
 // probes is this node's probes of one origin since its last verdict.
 type probes struct {
 	rate   float64       // bytes a second that the present one is to prove; 0: any gain
-	inflow float64       // what peers brought when it began
-	enough float64       // what the origin had to send then to beat other zones; 0: there were none
+	enough float64       // what the origin had to send at its start to beat other zones; 0: there were none
 	rtt    time.Duration // of the last one
 	last   int64         // its bytes; 0: there was none
 	endAt  Time          // when it ended
@@ -57,14 +56,14 @@ func (ps *probes) reset() { *ps = probes{rtt: ps.rtt} }
 func (o *originReads) probe(rate float64) {
 	s := o.speed()
 	ps, inflow := &s.probes, o.inflow(s)
-	if o.now.Sub(ps.endAt) > mineMemory || inflow < ps.inflow/2 {
-		ps.reset() // a short probe may be enough now
+	if o.now.Sub(ps.endAt) > mineMemory {
+		ps.reset()
 	}
 	if !o.affords(ps.spent + ps.size()) {
 		o.tell(Probe{Inflow: int64(inflow), Holds: refusalMemory})
 		return
 	}
-	ps.rate, ps.inflow, ps.enough = rate, inflow, o.enough(inflow)
+	ps.rate, ps.enough = rate, o.enough(inflow)
 	o.emit(ProbeOrigin{Digest: o.b.digest, Origin: o.ref, Bytes: ps.size()})
 	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*ps.size(), inflow), MaxVerdictTime)})
 }
@@ -81,14 +80,11 @@ func (o *originReads) affords(bytes int64) bool {
 }
 
 // suspectsPeers reports whether slow peers are more likely than a slow line of ours. They are if the
-// blob comes from our own zone, or from zones that read it slowly too. They also are if only a trickle
-// has come for some seconds: if our line were that thin, a short probe would show it.
+// blob comes from our own zone, or from zones that read it slowly too.
 func (o *originReads) suspectsPeers() bool {
 	s := o.speed()
 	started := s.far > 0 || s.debt.waited > importTrips*o.b.imports.distance()
-	inflow := o.inflow(s)
-	trickles := inflow < wideRate/8 && s.debt.waited > probeTime
-	return !o.b.neighbours.metOtherZone || inflow < wideRate && (o.b.isMostlyInZone() || started && s.far < wideRate || trickles)
+	return !o.b.neighbours.metOtherZone || o.inflow(s) < wideRate && (o.b.isMostlyInZone() || started && s.far < wideRate)
 }
 
 // handleProbe judges a probe. A client of the origin would have several connections, so it gains if

@@ -62,11 +62,11 @@ const outpaceFactor = 3
 
 // outpaced reports whether this node seems to be behind a thin link: it gets little, and another node
 // of the group and of our zone gets much more, from the origin or from peers. What this one reads would
-// leave by that link too, and hold up the others.
+// leave by that link too, and hold up the others. A busy host cannot tell.
 func (o *originReads) outpaced(group []*member) bool {
 	s := o.speed()
 	ours := max(s.ownRate(o.now), s.debt.inflow.at(o.now))
-	if s.own.lasted(o.now) >= s.startTime() && ours < wideRate {
+	if s.own.lasted(o.now) >= s.startTime() && ours < wideRate && !o.isBusy() {
 		if s.fastest.rate > outpaceFactor*ours {
 			s.outpacedBy, s.outpacedUntil = s.fastest.id, s.fastest.at.Add(mineMemory)
 		} else if i := slices.IndexFunc(group, o.isFarAhead); i >= 0 && o.isCrowdedOut() {
@@ -77,10 +77,10 @@ func (o *originReads) outpaced(group []*member) bool {
 }
 
 // isCrowdedOut reports whether pieces from peers leave little of this host's link to its requests to the
-// origin. A busy host cannot tell.
+// origin.
 func (o *originReads) isCrowdedOut() bool {
 	s := o.speed()
-	return outpaceFactor*s.own.at(o.now) < s.debt.inflow.at(o.now) && o.slowdown() <= clearGain
+	return outpaceFactor*s.own.at(o.now) < s.debt.inflow.at(o.now)
 }
 
 // isFarAhead reports whether a node of our zone has over two stripes more than this one, of all blobs

@@ -56,9 +56,6 @@ func (pr *price) awaitsThinZoneTooLong(crowd int, turn time.Duration) bool {
 	o := &pr.b.origin
 	s := o.speed()
 	width := max(s.widths.own, s.most)
-	if o.awaitsThinZone() && pr.restIsLate(pr.restFromPeers(), width, crowd, turn) {
-		return true
-	}
 	imported := pr.intakeRate()
 	if o.limited(width) < outpaceFactor*imported {
 		return false
@@ -68,9 +65,6 @@ func (pr *price) awaitsThinZoneTooLong(crowd int, turn time.Duration) bool {
 	}
 	return o.awaitsThinnerThan(min(o.limited(width), wideRate)) && pr.restIsLate(timeFor(o.missingBytes(), imported), width, crowd, turn)
 }
-
-// awaitsThinZone reports whether our zone has proved wide, and this host waits only for thin ones.
-func (o *originReads) awaitsThinZone() bool { return o.awaitsThinnerThan(o.speed().widths.own) }
 
 // awaitsThinnerThan reports whether our zone has nothing left for this host, and only thin zones have
 // the piece for which a client waits. Zones count as thin in comparison with width: see isThin.

@@ -99,16 +99,13 @@ func (o *originReads) bestWidth(nodes []*member) (best float64) {
 
 // widest returns those of some readers that need not leave the origin to a wider zone.
 func (o *originReads) widest(readers []*member) []*member {
-	best, trails := o.bestWidth(readers), o.trails(readers)
-	return slices.DeleteFunc(slices.Clone(readers), func(m *member) bool { return o.isThin(m.Zone, best) || trails && !o.isFar(m) })
+	best := o.bestWidth(readers)
+	return slices.DeleteFunc(slices.Clone(readers), func(m *member) bool { return o.isThin(m.Zone, best) })
 }
 
-// trails reports whether our zone is thin for sure, and one of some readers is in a zone that gets much
-// more. That zone need not be wide.
+// trails reports whether our zone is thin for sure, and one of some readers is in a wide zone.
 func (o *originReads) trails(readers []*member) bool {
-	ws, best := &o.speed().widths, o.bestWidth(readers)
-	sure := isRecent(ws.settledAt, o.now) && !isRecent(ws.fellAt, o.now)
-	return sure && (o.isThin(o.cfg.Zone, best) || ws.own < wideRate && best > outpaceFactor*ws.own)
+	return isRecent(o.speed().widths.settledAt, o.now) && o.isThin(o.cfg.Zone, o.bestWidth(readers))
 }
 
 // measureWidth notes how fast the registry has sent since it began to answer a fetch.
@@ -135,21 +132,20 @@ func (o *originReads) tellWidth() {
 // settleWidth notes what our zone gets from the origin, once one of its nodes has read for longer
 // than TCP needs to start. A busy host cannot tell: it may be the limit itself.
 func (o *originReads) settleWidth() {
-	if o.slowdown() > clearGain {
+	if o.isBusy() {
 		return
 	}
 	s := o.speed()
 	others, _ := s.total(o.now, true)
-	inflow := min(s.debt.inflow.at(o.now), wideRate/2) // imports may have taken a part of a thin line
 	isOld := func(r originReader) bool {
 		return r.near && o.now.Sub(r.at) <= rateMemory && o.now.Sub(r.since)+2*firstSpan >= s.startTime()
 	}
 	switch {
 	case s.own.lasted(o.now) >= s.startTime():
-		s.widths.settle(o.now, max(others+s.ownRate(o.now), inflow))
+		s.widths.settle(o.now, others+s.ownRate(o.now))
 		o.tellWidth()
 	case !s.own.running && slices.ContainsFunc(s.readers, isOld):
-		s.widths.settle(o.now, max(others, inflow, s.widths.own))
+		s.widths.settle(o.now, max(others, s.widths.own))
 	}
 }
 

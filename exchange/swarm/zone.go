@@ -199,21 +199,12 @@ func (im *imports) distance() (rtt time.Duration) {
 	return rtt
 }
 
-// bestRate returns the highest rate of the paths from the zones that have or want the blob; 0 while
-// none is known.
-func (im *imports) bestRate() (rate float64) {
-	for _, s := range im.sources {
-		if s.withSeeds > 0 || s.wants {
-			rate = max(rate, s.path.rate())
-		}
-	}
-	return rate
-}
-
 // sparesSeeds reports whether we leave the seeds of another zone to the nodes of that zone, and
-// ask those nodes for pieces instead. We do so while they want the blob and make progress.
+// ask those nodes for pieces instead. We do so while they want the blob and make progress, unless
+// they are so far behind the seeds that they would hold us up.
 func (e *env) sparesSeeds(s *source) bool {
-	return s.wants && e.now.Sub(s.progressAt) < zoneStall
+	farBehind := s.withSeeds > outpaceFactor*s.count+maxLag
+	return s.wants && e.now.Sub(s.progressAt) < zoneStall && !farBehind
 }
 
 // room reports whether one more import from the zone may begin.
