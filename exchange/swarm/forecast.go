@@ -122,7 +122,7 @@ func (pr *price) restFromPeers() time.Duration {
 }
 
 // restFromFinishedZones estimates how long other zones need for the rest, if they have read all of it. A
-// zone sends hardly faster than it has read, so this is known before the imports have gained speed. It is
+// zone sends about as fast as it has read, so this is known before the imports have gained speed. It is
 // 0 while a zone reads, or has not told its width.
 func (pr *price) restFromFinishedZones() time.Duration {
 	o, im := &pr.b.origin, &pr.b.imports

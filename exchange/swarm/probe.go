@@ -13,7 +13,7 @@ import (
 // probes is this node's probes of one origin since its last verdict.
 type probes struct {
 	rate   float64       // bytes a second that the present one is to prove; 0: any gain
-	enough float64       // what the origin had to send at its start to beat other zones; 0: there were none
+	enough float64       // the rate that beat other zones when the probe began; 0: there were none
 	rtt    time.Duration // of the last one
 	last   int64         // its bytes; 0: there was none
 	endAt  Time          // when it ended
