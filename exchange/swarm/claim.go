@@ -75,11 +75,12 @@ func (cs *claims) forgetPeer(id PeerID) {
 	}
 }
 
-// retryStripesOf lets this node claim at once the stripes that it was denied because a peer held them.
+// retryStripesOf lets this node claim again the stripes that it was denied because a peer held them. It
+// waits for a tick, or its claim might reach the arbiter before the peer's release.
 func (cs *claims) retryStripesOf(id PeerID) {
 	for i := range cs.stripes {
 		if cl := &cs.stripes[i]; cl.state == denied && cl.node == id {
-			cl.at = cs.now
+			cl.at = min(cl.at, cs.now.Add(tickInterval))
 		}
 	}
 }

@@ -78,8 +78,8 @@ func (o *originReads) isWorthProbing(rate float64, crowd int) bool {
 	if knows || slowLinks && s.distances.own >= o.b.imports.distance() {
 		return false
 	}
-	cost := int64(4 * rate * s.distances.own.Seconds()) // it has to last some round trips
-	return s.evidence.isOpen(o.now) && o.b.size >= s.probes.size() && o.affords(cost)
+	cost := int64(3 * rate * s.distances.own.Seconds()) // it has to last some round trips
+	return s.evidence.isOpen(o.now) && o.b.size >= s.probes.size() && cost <= o.probeBudget()
 }
 
 // lateRate returns how fast the origin has to send to a crowd of hosts so that peers are late at

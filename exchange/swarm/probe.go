@@ -52,31 +52,32 @@ func (ps *probes) end(now Time, e OriginProbed) time.Duration {
 func (ps *probes) reset() { *ps = probes{rtt: ps.rtt} }
 
 // probe begins a probe that is to prove a rate of the origin; with 0, that the origin adds to what
-// peers bring. If that costs too much, it counts for a while as if the origin added nothing.
+// peers bring. The last probe gets what is left of the budget. If that is too little, it counts for a while
+// as if the origin added nothing.
 func (o *originReads) probe(rate float64) {
 	s := o.speed()
 	ps, inflow := &s.probes, o.inflow(s)
 	if o.now.Sub(ps.endAt) > mineMemory {
 		ps.reset()
 	}
-	if !o.affords(ps.spent + ps.size()) {
+	size := min(ps.size(), o.probeBudget()-ps.spent)
+	if size < ps.size()/2 {
 		o.tell(Probe{Inflow: int64(inflow), Holds: refusalMemory})
 		return
 	}
 	ps.rate, ps.enough = rate, o.enough(inflow)
-	o.emit(ProbeOrigin{Digest: o.b.digest, Origin: o.ref, Bytes: ps.size()})
-	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*ps.size(), inflow), MaxVerdictTime)})
+	o.emit(ProbeOrigin{Digest: o.b.digest, Origin: o.ref, Bytes: size})
+	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*size, inflow), MaxVerdictTime)})
 }
 
-// affords reports whether probes may read so many bytes. They may read more if they are likely to
-// find a gain.
-func (o *originReads) affords(bytes int64) bool {
+// probeBudget returns how many bytes probes may read. It is more if they are likely to find a gain.
+func (o *originReads) probeBudget() int64 {
 	s := o.speed()
 	share := probeShare
 	if o.suspectsPeers() {
 		share = acceptedDelay
 	}
-	return float64(bytes) <= 5*firstProbe+share*(s.debt.came+float64(o.missingBytes()))
+	return 5*firstProbe + int64(share*(s.debt.came+float64(o.missingBytes())))
 }
 
 // suspectsPeers reports whether slow peers are more likely than a slow line of ours. They are if the

@@ -142,13 +142,26 @@ func (o *originReads) standBack(group []*member) {
 	if o.readsWhole() || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
 		return
 	}
-	if o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group) {
+	if slow := o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group); slow && !o.sharesSlowOrigin(group) {
 		o.stopLong()
 	}
 	if !slices.ContainsFunc(o.fetches, (*fetch).leased) {
 		o.b.claims.release(ScopeOrigin)
 		o.tellSpeed(0) // so that the others claim them at once
 	}
+}
+
+// sharesSlowOrigin reports whether the others of the group read more than this node now, but not much in
+// all. The origin is the likely limit then, and this node will get more when they are done.
+func (o *originReads) sharesSlowOrigin(group []*member) bool {
+	s := o.speed()
+	var others float64
+	for _, r := range s.readers {
+		if o.now.Sub(r.at) <= rateMemory && slices.Contains(group, o.member(r.id)) {
+			others += r.rate
+		}
+	}
+	return others > s.own.at(o.now) && others < 2*wideRate
 }
 
 // readsWhole reports whether a request is under way that no other node can continue.

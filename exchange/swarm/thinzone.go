@@ -55,6 +55,9 @@ func (pr *price) intakeRate() float64 {
 func (pr *price) awaitsThinZoneTooLong(crowd int, turn time.Duration) bool {
 	o := &pr.b.origin
 	s := o.speed()
+	if _, n := s.total(o.now, true); (n > 0 || s.own.running) && 2*o.unreadBytes() > o.missingBytes() {
+		return false // our zone is reading the first copy of the rest
+	}
 	width := max(s.widths.own, s.most)
 	imported := pr.intakeRate()
 	if o.limited(width) < outpaceFactor*imported {
