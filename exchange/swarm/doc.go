@@ -68,6 +68,7 @@
 //	piecetable.go          which pieces we and our neighbours have
 //	import.go, zone.go     bringing pieces into our zone from other zones
 //	source.go              the zone from which a piece is imported
+//	export.go              how many pieces go to other zones at a time
 //	lines.go               the connections to a peer of another zone
 //	distance.go            how far an origin is from each zone
 //	width.go               how fast it sends to each zone, and which zones are too thin to read

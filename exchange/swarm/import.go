@@ -24,8 +24,8 @@ type imports struct {
 func (im *imports) resize() { im.sources, im.waiting = nil, 0 }
 
 // claimPieces claims pieces that another zone has and no neighbour in our zone has, and requests
-// those that are granted. It begins with pieces for which a local reader waits, goes on with those
-// that come over fast connections, and ends with all others.
+// those that are granted. It begins with pieces for which a local reader waits. Next are those for
+// which it is our zone's turn, then those that come over fast connections, and then all others.
 //
 // The pipes between zones may be the bottleneck. So a piece leaves a zone only once if possible
 // (mayLeave). And the window of the path from each zone allows no more imports at a time than keep
@@ -70,6 +70,19 @@ func (im *imports) claimPieces() {
 	}
 	words := len(b.have.words)
 	first := im.firstWord()
+	takeAll := func(ok func(PieceIndex, *source) bool) {
+		eachFrom(first, words, func(k int) bool {
+			return eachPiece(k, b.lacking(inOtherZones, k), func(p PieceIndex) bool {
+				if s := im.sourceFor(p); s != nil && ok(p, s) {
+					take(p, s)
+				}
+				return room > 0 && im.room()
+			})
+		})
+	}
+	if len(im.sources) > 1 && im.importers() < importersPerZone/2 { // many would each open too many lines
+		takeAll(im.isOurTurn)
+	}
 	for _, n := range b.neighbours.all {
 		if n.near || n.count == 0 || !im.isWarm(n) || !im.mayAsk(n) {
 			continue
@@ -84,12 +97,7 @@ func (im *imports) claimPieces() {
 			})
 		})
 	}
-	eachFrom(first, words, func(k int) bool {
-		return eachPiece(k, b.lacking(inOtherZones, k), func(p PieceIndex) bool {
-			take(p, im.sourceFor(p))
-			return room > 0 && im.room()
-		})
-	})
+	takeAll(func(PieceIndex, *source) bool { return true })
 	if len(list) > 0 {
 		b.claims.request(ScopeZone, list)
 		im.requestClaimed()
@@ -203,9 +211,12 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 		if staysWarm && !n.peer.lines.inUse(im.now, line) {
 			continue
 		}
+		if im.isWorthTrying(n) {
+			wait = 0
+		}
 		x := costWith(n, im.inPiecesOfZone(n, wait)) * float32(s.load())
 		// A seed is not spared if its lines are warm and fast: cold ones to a host would start slowly.
-		if fast := im.isWarm(n) && im.farFlowTime < PassTime; n.peer.Seed && im.sparesSeeds(s) && !fast {
+		if fast := im.isWarm(n) && im.farFlowTime < PassTime && !s.path.hasQueue(); n.peer.Seed && im.sparesSeeds(s) && !fast {
 			x *= 64
 		}
 		if !im.mayLeave(p, s) {

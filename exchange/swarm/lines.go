@@ -107,7 +107,8 @@ func (im *imports) inPiecesOfZone(n *neighbour, wait int) int {
 func scaleWait(pieces int, times float64) int { return int(min(float64(pieces+1)*times, 1<<20)) - 1 }
 
 // warmLinesSuffice reports whether a piece can come on a warm line, and so little is missing that a new
-// line would still be starting when all else is here.
+// line would still be starting when all else is here. They do not suffice if pieces wait there for longer
+// than a new line needs to start.
 func (im *imports) warmLinesSuffice(p PieceIndex) bool {
 	if _, n := im.b.layout.Span(p); n <= smallPiece {
 		return false
@@ -118,8 +119,28 @@ func (im *imports) warmLinesSuffice(p PieceIndex) bool {
 			return false
 		}
 		path := im.source(n.peer).path
-		return ours < path.bytesIn(importTrips*path.rtt)
+		return ours < path.bytesIn(importTrips*path.rtt) && path.took < startTrips*path.rtt
 	})
+}
+
+// triedPeers is how many peers of another zone our zone tries at least.
+const triedPeers = 3
+
+// isWorthTrying reports whether a neighbour of another zone gets a request although its lines are cold.
+// It does if much is missing, and requests queue at the few peers of its zone that we use: their links
+// may be the limit. If our zone has many importers, they ask different peers anyway.
+func (im *imports) isWorthTrying(n *neighbour) bool {
+	used := func(n *neighbour) bool { return n.peer.requests > 0 || im.isWarm(n) }
+	if used(n) || im.missing < startTrips*im.source(n.peer).path.firstWindow() {
+		return false
+	}
+	peers, requests := 0, 0
+	for _, other := range im.b.neighbours.all {
+		if other.peer.Zone == n.peer.Zone && used(other) {
+			peers, requests = peers+1, requests+int(other.peer.requests)
+		}
+	}
+	return peers > 0 && requests >= peers*coldQueued && peers*im.importers() < triedPeers
 }
 
 // hasRoom reports whether a line takes one more request.

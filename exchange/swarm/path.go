@@ -66,6 +66,10 @@ func (p *path) bytesIn(d time.Duration) int64 { return int64(p.rate() * d.Second
 // warm reports whether bytes came so recently that TCP goes on at full speed.
 func (p *path) warm(now Time) bool { return p.usedAt != 0 && now.Sub(p.usedAt) < warmTime }
 
+// hasQueue reports whether transfers take longer than connecting, asking and TCP's slow start explain.
+// Until then a low rate need not be the path's own.
+func (p *path) hasQueue() bool { return p.took > (dialTrips+1+coldTrips)*p.rtt }
+
 func (p *path) forgetRate() { p.best, p.older = 0, 0 }
 
 // noteRTT notes a round trip; 0 is none. The least one counts for distanceMemory: routes change.

@@ -39,12 +39,25 @@ func (im *imports) mayLeave(p PieceIndex, from *source) bool {
 	if !alone || !from.detours() && (nearlyDone || from.path.rate() == 0) {
 		return true
 	}
-	key := im.b.key ^ unitKey(ScopeZone, uint32(p))
-	mine, here := mix(key^hash64(im.cfg.Zone)), im.b.have.Len()-im.b.missing
+	here := im.b.have.Len() - im.b.missing
 	return !slices.ContainsFunc(im.sources, func(s *source) bool {
 		keepsUp := im.now.Sub(s.progressAt) < zoneStall && 8*(s.count+maxLag) > 7*here
-		return s != from && s.wants && keepsUp && (from.detours() || mix(key^s.key) > mine && im.relieves(s, from))
+		return s != from && s.wants && keepsUp && (from.detours() || im.ranksBefore(s, p) && im.relieves(s, from))
 	})
+}
+
+// ranksBefore reports whether another zone is to import a piece before ours.
+func (im *imports) ranksBefore(s *source, p PieceIndex) bool {
+	key := im.b.key ^ unitKey(ScopeZone, uint32(p))
+	return mix(key^s.key) > mix(key^hash64(im.cfg.Zone))
+}
+
+// isOurTurn reports whether a piece has reached a second zone, or ours is to import it first. Such
+// pieces go before others, so that zones which do not wait for each other still take different ones.
+func (im *imports) isOurTurn(p PieceIndex, from *source) bool {
+	has := func(s *source) bool { return s != from && s.have.Has(p) }
+	goesFirst := func(s *source) bool { return s != from && s.wants && !s.detours() && im.ranksBefore(s, p) }
+	return slices.ContainsFunc(im.sources, has) || !slices.ContainsFunc(im.sources, goesFirst)
 }
 
 // prefers reports whether a piece that two zones have is to come from a rather than from b. The

@@ -13,6 +13,7 @@ type upload struct {
 	piece PieceIndex
 	bytes int64
 	far   bool // the requester imports into another zone
+	since Time // of an upload under way: when it began
 	until Time // of an upload under way: when it has taken too long for others to wait for it
 
 	passage passage // of an upload under way to another zone
@@ -31,7 +32,8 @@ type uploads struct {
 	nextAt Time // no further upload starts before this if minUploads are under way
 	wakeAt Time // when a waiting upload may be able to start; 0: only after another event
 
-	toZones zonePaths // to other zones
+	toZones           zonePaths     // to other zones
+	nearTime, farTime time.Duration // EWMA of how long uploads take, to our zone and to others
 
 	rate         float64 // bytes per nanosecond that the uplink was seen to carry; 0 while unknown
 	measuredFrom Time    // when the current measurement began
@@ -105,6 +107,7 @@ func (u *uploads) handleServed(e PieceServed) {
 		}
 		if e.OK {
 			u.measure(up.bytes)
+			u.noteTime(up)
 			u.redirect(up)
 			if up.b.requests.crowd { // elsewhere a piece spreads faster if redirect goes on for it
 				up.b.neighbours.noteSent(up.to, up.piece)
@@ -138,7 +141,7 @@ func (u *uploads) startNext() {
 			u.wakeAt = u.nextAt
 			return
 		}
-		up.until = u.now.Add(u.patience(up.bytes))
+		up.since, up.until = u.now, u.now.Add(u.patience(up.bytes))
 		if up.far {
 			up.passage = u.toZones.of(u.now, up.to).begin(u.now, up.bytes)
 		}
@@ -162,6 +165,9 @@ func (u *uploads) choose() int {
 	best, first, fewest := -1, 0, 0
 	for i, q := range u.queue {
 		if !u.hasSlot(q) && !u.fitsPath(q) || !q.far && (u.firstCopyUnderWay(q) || u.leavesToOthers(q)) {
+			continue
+		}
+		if q.far && u.yieldsToZone(q) {
 			continue
 		}
 		turn, has := u.turn(q), u.countTo(u.active, q)
@@ -188,24 +194,6 @@ func (u *uploads) hasSlot(q upload) bool {
 		}
 	}
 	return slots > 0 || slots == 0 && hangs
-}
-
-// maxFarUploads is how many uploads to other zones may run before each zone is held to its slots,
-// however wide its path is.
-const maxFarUploads = 64
-
-// fitsPath reports whether the path to another zone has room for a waiting request. It may start
-// then whatever else is under way: most of the time, such uploads wait for the other end.
-func (u *uploads) fitsPath(q upload) bool {
-	if !q.far || countUploads(u.active, true) >= maxFarUploads {
-		return false
-	}
-	p := u.toZones.of(u.now, q.to)
-	window := p.window()
-	if !p.warm(u.now) || p.rate() == 0 { // uploads that start slowly need little of the uplink
-		window = max(window, 2*p.firstWindow(), int64(u.cfg.Imports)*MinPieceSize)
-	}
-	return p.underWay+q.bytes <= window
 }
 
 // running returns how many uploads under way count against a waiting request.

@@ -43,7 +43,7 @@ type facts struct {
 // the core starts uploads before the step changes anything else.
 func (o *slots) before(c *Core, ev Event) {
 	o.facts, o.accept, o.slowLinks = map[uint64]facts{}, false, c.passable()
-	for _, q := range o.queue {
+	for _, q := range slices.Concat(o.active, o.queue) {
 		o.facts[q.xfer] = factsOf(q)
 	}
 	e, ok := ev.(PieceRequested)
@@ -102,7 +102,7 @@ func (o *slots) after(t rapid.TB, c *Core, ev Event, acts []Action) {
 		}
 	}
 	if _, ok := ev.(Received); ok { // a Have counts before uploads start
-		for _, q := range o.queue {
+		for _, q := range slices.Concat(o.active, o.queue) {
 			o.facts[q.xfer] = factsOf(q)
 		}
 	}
@@ -181,9 +181,24 @@ func (o *slots) may(c *Core, q waiting) bool {
 		under--
 	}
 	if q.far {
-		return under < c.cfg.FarSlots || o.fits(c, q)
+		return (under < c.cfg.FarSlots || o.fits(c, q)) && !o.yields(c, q)
 	}
 	return under < c.cfg.UploadSlots && (!same || o.facts[q.xfer].holders > 0)
+}
+
+// yields reports whether a request of another zone waits for ours: the uplink is full, enough pieces
+// are leaving, one of them for that zone, and a neighbour is getting the first copy of a piece.
+func (o *slots) yields(c *Core, q waiting) bool {
+	far, served, first := 0, false, false
+	for _, a := range o.active {
+		if a.far {
+			far, served = far+1, served || a.zone == q.zone
+			continue
+		}
+		twin := func(t waiting) bool { return !t.far && t.b == a.b && t.piece == a.piece && t.xfer != a.xfer }
+		first = first || o.facts[a.xfer].holders == 0 && !slices.ContainsFunc(o.active, twin)
+	}
+	return c.uploads.sharesFullUplink() && far >= yieldingUploads && served && first
 }
 
 // fits reports whether the path to another zone has room for a request.
@@ -192,7 +207,7 @@ func (o *slots) fits(c *Core, q waiting) bool {
 	for _, z := range c.uploads.toZones.all {
 		switch {
 		case z.zone != q.zone:
-		case z.rate() > 0 && z.warm(c.now):
+		case z.rate() > 0 && z.warm(c.now) && z.hasQueue():
 			window = z.window()
 		default:
 			window = max(window, z.window(), 2*z.firstWindow())
