@@ -13,6 +13,16 @@ const (
 	yieldingUploads = 4
 )
 
+// noteRoundTrips updates the paths of all waiting exports. That has to come before one is chosen, or the
+// requests of a zone would be judged by different round trips.
+func (u *uploads) noteRoundTrips() {
+	for _, q := range u.queue {
+		if q.far {
+			u.toZones.of(u.now, q.to)
+		}
+	}
+}
+
 // fitsPath reports whether the path to another zone has room for a waiting request. It then needs no
 // slot: most of the time, exports wait for the other end.
 func (u *uploads) fitsPath(q upload) bool {
@@ -38,8 +48,8 @@ func (u *uploads) yieldsToZone(q upload) bool {
 	return served && slices.ContainsFunc(u.active, func(a upload) bool { return !a.far && u.copies(a) == 1 })
 }
 
-// sharesFullUplink reports whether uploads to our zone are slow, and exports are not much quicker. If
-// they are, the limit is the link of a neighbour.
+// sharesFullUplink reports whether uploads to our zone are slow, and exports are not much quicker. Quick
+// exports would show that the limit is the link of a neighbour.
 func (u *uploads) sharesFullUplink() bool {
 	return u.nearTime >= tickInterval && 2*u.farTime >= u.nearTime
 }

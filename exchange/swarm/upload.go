@@ -130,6 +130,7 @@ func (u *uploads) startNext() {
 		}
 		return gone
 	})
+	u.noteRoundTrips()
 	for len(u.queue) > 0 {
 		i := u.choose()
 		if i < 0 {
