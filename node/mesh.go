@@ -136,7 +136,7 @@ func (n *node) setSelf() {
 func (n *node) setMember(m topology.Member) {
 	n.exchange.SetMember(swarm.Member{
 		ID: swarm.PeerID(m.ID), Zone: m.Zone, Seed: m.Seed, Relay: m.Relay, RTT: m.Distance(), Unreachable: m.Unreachable,
-		Detour: m.Detour,
+		Forwarded: m.Unreachable && m.Via != "", Detour: m.Detour,
 	}, m.DataAddr)
 }
 

@@ -267,6 +267,9 @@ func (cs *claims) handleDenial(from PeerID, s Scope, d Denial) (again []uint32) 
 		}
 		if s == ScopeOrigin && !d.Done {
 			cs.b.origin.awaitReader(d.Holder)
+			if holder != nil && cs.now < holder.releasesUntil {
+				cl.at = cs.now.Add(tickInterval)
+			}
 		}
 		if reclaim && cs.b.state.wanted() {
 			again = append(again, u)

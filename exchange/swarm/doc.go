@@ -69,6 +69,7 @@
 //	import.go, zone.go     bringing pieces into our zone from other zones
 //	source.go              the zone from which a piece is imported
 //	export.go              how many pieces go to other zones at a time
+//	forwarded.go           neighbours behind NAT, whose pieces pass a third node
 //	lines.go               the connections to a peer of another zone
 //	distance.go            how far an origin is from each zone
 //	width.go               how fast it sends to each zone, and which zones are too thin to read
@@ -79,6 +80,7 @@
 //	forecast.go            whether other zones will be late, before they are
 //	thinzone.go            whether a wide zone has waited too long for a thin one
 //	slowseed.go            whether the links of our seeds will make a pull late
+//	slowholder.go          whether those of the neighbours that have the blob will
 //	takeover.go            reading an image for our zone if other zones or seeds are too slow
 //	evidence.go, probe.go  whether the origin would add anything to what peers bring
 //	overtake.go            the gate for such second reads, and their requests

@@ -73,6 +73,8 @@ type (
 		RTT   time.Duration // measured minimum; 0 while unknown
 		// Unreachable: other members cannot connect to it, as behind NAT. Two such nodes need a third.
 		Unreachable bool
+		// Forwarded: pieces between the member and this node pass such a third node.
+		Forwarded bool
 		// Detour: that third node is in neither's zone, so pieces from the member cross two lines.
 		Detour bool
 	}

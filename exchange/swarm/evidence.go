@@ -16,7 +16,13 @@ type evidence struct {
 	since  Time    // verdicts of neighbours have held without a pause since then
 
 	probeUntil Time // a probe is under way, here or at a neighbour, and is waited for until then
+
+	fullRate  float64 // with this inflow, a probe of this node found no room on its link
+	fullUntil Time    // that counts until then
 }
+
+// fullMemory is how long a node remembers at which rate its link is full. Else it would probe in each pull.
+const fullMemory = 24 * time.Hour
 
 // MaxVerdictTime is how long a verdict holds at most.
 const MaxVerdictTime = 2 * time.Minute
@@ -38,6 +44,8 @@ func (o *originReads) gains() bool {
 		return false
 	case o.now < ev.until && inflow > ev.inflow/4 && s.debt.inflow.at(o.now) < 4*ev.inflow:
 		return ev.gains
+	case ev.isFull(o.now, max(inflow, s.debt.burst.at(o.now))):
+		return false
 	case timeFor(o.missingBytes(), inflow) < max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10):
 		return false // the peers are nearly done
 	case o.b.size <= firstProbe:
@@ -156,6 +164,19 @@ func (ev *evidence) note(now Time, v Probe) {
 		return
 	}
 	ev.gains, ev.until, ev.inflow, ev.probeUntil = v.Gains, now.Add(v.Holds), float64(v.Inflow), 0
+}
+
+// noteFull notes that a probe has added nothing to an inflow. A low inflow is not remembered: if the
+// origin was only slow for a moment, that error would cost much time.
+func (ev *evidence) noteFull(now Time, inflow float64) {
+	if inflow >= wideRate {
+		ev.fullRate, ev.fullUntil = inflow, now.Add(fullMemory)
+	}
+}
+
+// isFull reports whether an inflow is about as high as one that has filled this node's link.
+func (ev *evidence) isFull(now Time, inflow float64) bool {
+	return now < ev.fullUntil && (1+acceptedDelay)*inflow > ev.fullRate
 }
 
 // endProbe notes that a probe has ended without a verdict.

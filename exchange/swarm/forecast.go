@@ -51,7 +51,8 @@ func (pr *price) willBeLate() bool {
 	if d.doubtAt = cmp.Or(d.doubtAt, pr.now); pr.now.Sub(d.doubtAt) < turn {
 		return false
 	}
-	if s.near > 0 && o.limited(max(o.rate(), s.most)) >= max(need, o.enough(o.recentInflow())) {
+	linkSuffices := o.provenLink() >= min(need, wideRate) // the rates below may be those of other hosts
+	if linkSuffices && s.near > 0 && o.limited(max(o.rate(), s.most)) >= max(need, o.enough(o.recentInflow())) {
 		return true
 	}
 	if o.isWorthProbing(need, crowd) {
@@ -88,15 +89,21 @@ func (o *originReads) isWorthProbing(rate float64, crowd int) bool {
 func (pr *price) lateRate(crowd int) float64 {
 	o := &pr.b.origin
 	s := o.speed()
-	d, left := &s.debt, float64(o.missingBytes())
 	rest := pr.restFromPeers()
 	if s.distances.own == 0 {
-		if d.counted+rest > slack {
+		if s.debt.counted+rest > slack {
 			pr.b.measureDistance(o.ref, pr.members.all)
 		}
 		return math.Inf(1)
 	}
-	start := (startTrips * s.distances.own).Seconds()
+	return pr.rateToBeat(rest, s.distances.own, crowd)
+}
+
+// rateToBeat is lateRate for peers that still need the time rest, and an origin with a round trip.
+func (pr *price) rateToBeat(rest, rtt time.Duration, crowd int) float64 {
+	o := &pr.b.origin
+	d, left := &o.speed().debt, float64(o.missingBytes())
+	start := (startTrips * rtt).Seconds()
 	whole := (d.counted+rest-slack).Seconds()/(1+acceptedDelay) - start // what a direct pull may take
 	sooner := rest.Seconds() - start                                    // and the rest from now on
 	if whole <= 0 || sooner <= 0 {

@@ -10,11 +10,12 @@ import "slices"
 // imports is this node's part in bringing a blob into its zone.
 type imports struct {
 	part
-	importer  bool  // an arbiter named this node among those that import
-	askedAt   Time  // when this node asked to become an importer, because nothing came
-	waiting   int   // pieces that are claimed and not requested yet
-	missing   int64 // bytes of all blobs, as of the last count
-	starvedAt Time  // since when the blob has waited for room in a window; 0: it does not wait
+	importer  bool    // an arbiter named this node among those that import
+	askedAt   Time    // when this node asked to become an importer, because nothing came
+	waiting   int     // pieces that are claimed and not requested yet
+	missing   int64   // bytes of all blobs, as of the last count
+	inflowNow float64 // bytes a second from all peers, as of the last count
+	starvedAt Time    // since when the blob has waited for room in a window; 0: it does not wait
 	pause     importPause
 	sources   []*source // other zones, in the order in which they were met
 	fullest   *source   // the source that has most pieces; nil if several share the first place
@@ -215,8 +216,7 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 			wait = 0
 		}
 		x := costWith(n, im.inPiecesOfZone(n, wait)) * float32(s.load())
-		// A seed is not spared if its lines are warm and fast: cold ones to a host would start slowly.
-		if fast := im.isWarm(n) && im.farFlowTime < PassTime && !s.path.hasQueue(); n.peer.Seed && im.sparesSeeds(s) && !fast {
+		if n.peer.Seed && im.sparesSeeds(s) && !im.staysWithSeed(n) {
 			x *= 64
 		}
 		if !im.mayLeave(p, s) {
@@ -230,6 +230,15 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 		}
 	}
 	return best
+}
+
+// staysWithSeed reports whether we go on importing from a seed although its hosts have the pieces. We
+// do if its lines are warm and fast, since cold ones would start slowly. But if its hosts fall behind
+// and much is missing, they need its uplink.
+func (im *imports) staysWithSeed(n *neighbour) bool {
+	s := im.source(n.peer)
+	needed := s.withSeeds > s.count+maxLag && im.missing > s.path.bytesIn(importTrips*s.path.rtt)
+	return im.isWarm(n) && im.farFlowTime < PassTime && !s.path.hasQueue() && !needed
 }
 
 // sourceFor returns the zone from which to import a piece now, nil if there is none.

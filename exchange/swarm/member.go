@@ -33,6 +33,7 @@ type dealings struct {
 	shared bool // by all strangers: must not be changed
 
 	neighbourhoods *neighbour // the blobs for which it is our neighbour, as a linked list
+	releasesUntil  Time       // it has stopped reading an origin, and its releases may be on their way until then
 	leases         int32      // that this node keeps for it as arbiter
 	requests       int32      // our piece requests under way at it
 	followed       []*blob    // the blob of each such request whose piece was still arriving there

@@ -123,7 +123,7 @@ func (o *originReads) read() {
 	case !b.shares():
 	case b.imports.paused() && !o.unleased(): // a host of our zone reads it
 		if o.me.Seed && !o.cfg.WaitForPeers && !o.readsWhole() {
-			o.stopLong()
+			o.stopLeased(o.isLong)
 		}
 	case !in && !o.unleased() && !o.takesOver():
 		o.standBack(group)
@@ -463,7 +463,7 @@ func (o *originReads) handleSize(e OriginSized) {
 	f.unanswered, f.deliveredBefore = false, o.speed().path.delivered
 	f.speed.start(o.now)
 	o.speed().path.noteRTT(o.now, o.now.Sub(f.sentAt))
-	o.speed().own.start(o.now)
+	o.speed().beginReading(o.now)
 	if b.size >= 0 && b.size != e.Size {
 		o.handleWrongSize()
 		return

@@ -16,8 +16,10 @@ type originSpeed struct {
 	own           speed          // what this node reads
 	readers       []originReader // the other nodes that read from it now
 	mine          float64        // what this node got when it last read; 0 while unknown
+	probed        float64        // the most that its probes have shown
 	near, far     float64        // what a node of our zone, and of another, usually gets; 0 while unknown
 	most          float64        // the most that the nodes of our zone got together
+	mostReaders   int            // the most of them that have read at a time
 	told          float64        // the rate that the neighbours were told last
 	toldAt        Time
 	pieceTime     time.Duration // between the last two pieces of a fetch; 0 while unknown
@@ -94,6 +96,15 @@ func (s *originSpeed) share(now Time) float64 {
 	return others
 }
 
+// beginReading is called when the origin answers. After a long pause TCP starts slowly again, so the
+// earlier reading must not make this one look settled.
+func (s *originSpeed) beginReading(now Time) {
+	if !s.own.running && now.Sub(s.own.updated) > rateMemory {
+		s.own = speed{}
+	}
+	s.own.start(now)
+}
+
 // reading reports whether this node reads from the origin, or did so a moment ago.
 func (s *originSpeed) reading(now Time) bool {
 	return s.own.running || s.own.updated > 0 && now.Sub(s.own.updated) < pause
@@ -125,11 +136,11 @@ func (s *originSpeed) learn(now Time, id PeerID, near bool, rate float64) {
 		s.fastest = r
 	}
 	s.note(near, rate, now.Sub(since))
-	total, _ := s.total(now, true)
+	total, n := s.total(now, true)
 	if s.own.running {
 		total += s.own.at(now)
 	}
-	s.most = max(s.most, total)
+	s.most, s.mostReaders = max(s.most, total), max(s.mostReaders, n)
 	s.widths.raise(total)
 }
 
@@ -149,7 +160,7 @@ func (s *originSpeed) noteProbe(rate float64, growing bool) {
 	if growing {
 		rate *= 2
 	}
-	s.near = max(s.near, rate)
+	s.near, s.probed = max(s.near, rate), max(s.probed, rate)
 	s.widths.raise(rate)
 }
 
@@ -157,7 +168,14 @@ func (s *originSpeed) noteProbe(rate float64, growing bool) {
 func (o *originReads) speed() *originSpeed { return o.origins.of(o.ref.Registry) }
 
 // rate returns how fast the blob's origin would send to this node.
-func (o *originReads) rate() float64 { return o.limited(o.speed().share(o.now)) }
+func (o *originReads) rate() float64 {
+	return o.limited(min(o.speed().share(o.now), o.shareBehindNAT()))
+}
+
+// provenLink returns the highest rate at which this node itself has received, from its zone or the origin.
+func (o *originReads) provenLink() float64 {
+	return max(o.bestNear.rate, o.speed().path.rate(), o.speed().probed)
+}
 
 // limited returns how much of a rate the limits of this node allow.
 func (e *env) limited(rate float64) float64 {
@@ -188,6 +206,7 @@ func (o *originReads) handleSpeed(from *member, msg OriginSpeed) {
 // retryStripesOf claims again the stripes of a node that has stopped reading: it may have given them
 // back.
 func (o *originReads) retryStripesOf(m *member) {
+	m.own().releasesUntil = o.now.Add(claimRetry / 2)
 	for _, b := range o.scheduled {
 		b.claims.retryStripesOf(m.ID)
 	}
@@ -217,13 +236,13 @@ func (o *originReads) measureSpeed(n int64, complete bool) {
 }
 
 // endSpeed is called when a fetch has ended. After the last one this node no longer counts among
-// those that read from the origin.
+// those that read from the origin. It also tells the rate of a short reading: slower nodes stand back then.
 func (o *originReads) endSpeed() {
 	s := o.speed()
 	if !s.own.running || o.countFetches() > 0 {
 		return
 	}
-	if rate := s.own.at(o.now); s.own.bytes >= measuredBytes && rate > s.near {
+	if rate := s.own.at(o.now); s.own.bytes >= measuredBytes && (s.told == 0 || rate > s.near) {
 		s.note(true, rate, 0)
 		o.tellSpeed(rate)
 	}

@@ -40,7 +40,10 @@ func (o *originReads) secondRead() (why Reason, p PieceIndex, ok bool) {
 }
 
 // mayReadLate reports whether this node may read single pieces that peers bring too late.
-func (o *originReads) mayReadLate() bool { return o.b.price.isPaid() && o.anyLate() && o.gains() }
+func (o *originReads) mayReadLate() bool {
+	pr := &o.b.price
+	return pr.isPaid() && o.anyLate() && (pr.slowHolders || o.gains())
+}
 
 // isPassedOver reports whether so many other pieces have come while a reader waited that even a small
 // share of a full link would have brought its own.

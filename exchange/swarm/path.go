@@ -66,9 +66,12 @@ func (p *path) bytesIn(d time.Duration) int64 { return int64(p.rate() * d.Second
 // warm reports whether bytes came so recently that TCP goes on at full speed.
 func (p *path) warm(now Time) bool { return p.usedAt != 0 && now.Sub(p.usedAt) < warmTime }
 
-// hasQueue reports whether transfers take longer than connecting, asking and TCP's slow start explain.
-// Until then a low rate need not be the path's own.
-func (p *path) hasQueue() bool { return p.took > (dialTrips+1+coldTrips)*p.rtt }
+// coldTime returns how long the first piece takes: to connect, to ask, and for TCP's slow start.
+func (p *path) coldTime() time.Duration { return (dialTrips + 1 + coldTrips) * p.rtt }
+
+// hasQueue reports whether transfers take longer than coldTime. Until then a low rate need not be the
+// path's own.
+func (p *path) hasQueue() bool { return p.took > p.coldTime() }
 
 func (p *path) forgetRate() { p.best, p.older = 0, 0 }
 

@@ -13,11 +13,13 @@ import (
 // price is how long the readers of a blob have waited.
 type price struct {
 	part
-	lateSince Time       // 0: they are not late
-	heardAt   Time       // when bytes last came that this node did not read because it was late
-	awaited   PieceIndex // the piece that a reader waits for
-	awaitedAt Time       // since when
-	image     *imageDebt // nil until debts has looked it up
+	lateSince   Time       // 0: they are not late
+	heardAt     Time       // when bytes last came that this node did not read because it was late
+	awaited     PieceIndex // the piece that a reader waits for
+	awaitedAt   Time       // since when
+	doubtAt     Time       // when the holders first seemed too slow; 0: never
+	slowHolders bool       // as of the last update: see holdersAreTooSlow
+	image       *imageDebt // nil until debts has looked it up
 }
 
 // debt compares what our readers have got with what an origin would have sent them. It begins anew
@@ -150,7 +152,8 @@ func (pr *price) update() {
 		pr.watchImports()
 	}
 	mayBeLate := owes && !pr.cfg.WaitForPeers
-	late := mayBeLate && pr.isBehind() && !pr.keepsUp()
+	pr.slowHolders = mayBeLate && pr.holdersAreTooSlow()
+	late := pr.slowHolders || mayBeLate && pr.isBehind() && !pr.keepsUp()
 	if pr.liveness.suspects() { // a silent peer's work goes to one successor, not to every late node
 		if late {
 			pr.liveness.hurry()

@@ -74,7 +74,7 @@ func (o *originReads) probe(rate float64) {
 func (o *originReads) probeBudget() int64 {
 	s := o.speed()
 	share := probeShare
-	if o.suspectsPeers() {
+	if o.suspectsPeers() || o.fillsLineOfSource() {
 		share = acceptedDelay
 	}
 	return 5*firstProbe + int64(share*(s.debt.came+float64(o.missingBytes())))
@@ -86,6 +86,21 @@ func (o *originReads) suspectsPeers() bool {
 	s := o.speed()
 	started := s.far > 0 || s.debt.waited > importTrips*o.b.imports.distance()
 	return !o.b.neighbours.metOtherZone || o.inflow(s) < wideRate && (o.b.isMostlyInZone() || started && s.far < wideRate)
+}
+
+// fillsLineOfSource reports whether this host alone imports about as fast as the main source has read the
+// image, and will do so for a while. Then that zone's line is likely to be the limit. It is false if a probe
+// would gain little: the origin is not much nearer, or this host's link not much wider.
+func (o *originReads) fillsLineOfSource() bool {
+	s, im := o.speed(), &o.b.imports
+	if _, crowd := o.b.price.crowd(); crowd > 1 || im.fullest == nil || o.unreadBytes() > 0 {
+		return false
+	}
+	width, inflow := o.widthOf(im.fullest.zone), o.recentInflow()
+	settled := s.debt.waited > importTrips*im.distance() && im.fullest.path.rate() < 2*width
+	fills := clearGain*inflow > width && inflow < (1+acceptedDelay)*width
+	hasRoom := o.bestNear.pieces < leastPieces || o.bestNear.rate > outpaceFactor*inflow
+	return settled && fills && hasRoom && 2*s.distances.own < im.distance() && timeFor(o.missingBytes(), width) > 2*slack
 }
 
 // handleProbe judges a probe. A client of the origin would have several connections, so it gains if
@@ -103,6 +118,7 @@ func (o *originReads) handleProbe(e OriginProbed) {
 	limited := e.Took-slowStart > max(min(timeFor(e.Bytes, need), slowStart), e.RTT, leastProbeTime)
 	if ps.rate > 0 && e.Took > 0 && rate > inflow {
 		s.noteProbe(rate, e.Took < slowStart+e.RTT/2)
+		o.tellWidth()
 	}
 	switch {
 	case e.Took == 0 || rate > need || limited && rate > enough: // a request shows why one failed
@@ -112,6 +128,8 @@ func (o *originReads) handleProbe(e OriginProbed) {
 		holds := min(timeFor(probeCost*ps.spent, inflow), MaxVerdictTime)
 		if s.own.running { // our own requests may fill the link, and the verdict has to end with them
 			inflow = max(inflow, s.own.at(o.now))
+		} else if ps.rate == 0 {
+			s.evidence.noteFull(o.now, inflow)
 		}
 		o.tell(Probe{Inflow: int64(inflow), Holds: holds})
 		ps.reset()

@@ -82,11 +82,12 @@ func (o *originReads) outpaced(group []*member) bool {
 	return o.now < s.outpacedUntil && slices.ContainsFunc(group, func(m *member) bool { return m.ID == s.outpacedBy })
 }
 
-// readsSlowly reports whether this node gets little from the origin now. The cause may pass: imports
-// may be filling the line into its zone.
+// readsSlowly reports whether this node gets little from the origin, although a request has had time to
+// gain speed. The cause may pass: imports may be filling the line into its zone.
 func (o *originReads) readsSlowly() bool {
 	s := o.speed()
-	return s.own.lasted(o.now) >= s.startTime() && s.own.at(o.now) < wideRate && !o.isBusy()
+	started := func(f *fetch) bool { return f.speed.lasted(o.now) >= s.startTime() }
+	return slices.ContainsFunc(o.fetches, started) && s.own.at(o.now) < wideRate && !o.isBusy()
 }
 
 // isIdleAndFaster reports whether a node is in another zone that does not read from the origin now, but
@@ -132,8 +133,8 @@ func (o *originReads) shareStripes() {
 }
 
 // standBack leaves the origin to the others of the group. This node gives back its leases, and stops
-// its long requests if it is outpaced or its zone is thin. What is on the wire then is read twice, so with
-// Config.WaitForPeers a thin zone lets them end.
+// its long requests if it is outpaced, or its zone is thin or far from the origin. What is on the wire
+// then is read twice, so with Config.WaitForPeers such a zone lets them end.
 func (o *originReads) standBack(group []*member) {
 	if o.now.Sub(o.b.progressAt) > probeTime+o.busyTime() && len(o.b.requests.all) == 0 && !o.b.offered() && !o.b.satisfied() {
 		o.stepsIn = true
@@ -142,13 +143,23 @@ func (o *originReads) standBack(group []*member) {
 	if o.readsWhole() || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
 		return
 	}
-	if slow := o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group); slow && !o.sharesSlowOrigin(group) {
-		o.stopLong()
+	slow := o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group)
+	if slow && !o.sharesSlowOrigin(group) && !o.speed().isLimitedByDistance(o.now) {
+		o.stopLeased(o.isLong)
+	}
+	if !o.cfg.WaitForPeers && o.isFartherThan(group) {
+		o.stopLeased(o.isCheapToStop)
 	}
 	if !slices.ContainsFunc(o.fetches, (*fetch).leased) {
 		o.b.claims.release(ScopeOrigin)
 		o.tellSpeed(0) // so that the others claim them at once
 	}
+}
+
+// isFartherThan reports whether one of some nodes is clearly nearer to the origin than this one.
+func (o *originReads) isFartherThan(others []*member) bool {
+	all := append([]*member{o.me}, others...)
+	return o.speed().distances.own > 0 && !slices.Contains(o.nearest(all, o.ref), o.me)
 }
 
 // sharesSlowOrigin reports whether the others of the group read more than this node now, but not much in
@@ -167,13 +178,19 @@ func (o *originReads) sharesSlowOrigin(group []*member) bool {
 // readsWhole reports whether a request is under way that no other node can continue.
 func (o *originReads) readsWhole() bool { return len(o.fetches) > 0 && (o.noRange || o.b.size < 0) }
 
-// stopLong stops the leased requests that another reader would finish sooner.
-func (o *originReads) stopLong() {
+// stopLeased stops the leased requests for which worthIt is true.
+func (o *originReads) stopLeased(worthIt func(*fetch) bool) {
 	for _, f := range slices.Clone(o.fetches) {
-		if f.leased() && o.isLong(f) {
+		if f.leased() && worthIt(f) {
 			o.stop(f)
 		}
 	}
+}
+
+// isCheapToStop reports whether less than a tenth of the rest of a fetch is on the wire.
+func (o *originReads) isCheapToStop(f *fetch) bool {
+	onWire := int64(f.speed.at(o.now) * o.speed().distances.own.Seconds())
+	return f.left() > probePieces && 10*onWire < int64(f.left())*o.b.layout.PieceSize
 }
 
 // isLong reports whether a fetch still needs longer than another reader would need to start.

@@ -172,7 +172,7 @@ func (rs *requests) choose() (PieceIndex, *neighbour) {
 	if who == nil {
 		return 0, nil
 	}
-	return rs.b.rarest(rs.offer(who), rs.b.origin.overtakes()), who
+	return rs.b.rarest(rs.firstChoices(who), rs.b.origin.overtakes()), who
 }
 
 // bestProvider returns the neighbour to ask for a piece: of those that have it and may be asked,
@@ -185,7 +185,7 @@ func (rs *requests) bestProvider(p PieceIndex, near bool, except PeerID) *neighb
 	}
 	var best *neighbour
 	for _, n := range rs.b.neighbours.all {
-		if n.near != near || n.peer.ID == except || !rs.mayAskFor(n, p) {
+		if n.near != near || n.peer.ID == except || !rs.mayAskFor(n, p) || except == "" && rs.hasDirectSource(n, p) {
 			continue
 		}
 		if best == nil || cost(n) < cost(best) || cost(n) == cost(best) && n.peer.RTT < best.peer.RTT {
@@ -213,7 +213,7 @@ func (rs *requests) leastBusy() *neighbour {
 		if n.peer == rs.deliveredBy {
 			x = 0
 		}
-		if x > least || !rs.b.canUse(rs.offer(n)) {
+		if x > least || !rs.b.canUse(rs.firstChoices(n)) {
 			continue
 		}
 		if x < least {

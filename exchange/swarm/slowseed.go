@@ -47,7 +47,7 @@ func (pr *price) seedsAreTooSlow() bool {
 	if s.debt.counted+rest < directly+time.Duration(o.slowdown()*float64(slack)) || rest < 2*start+timeFor(unread, link) {
 		return false
 	}
-	if s.evidence.isOpen(o.now) {
+	if s.evidence.isOpen(o.now) && !s.evidence.isFull(o.now, read) {
 		o.probe(0)
 	}
 	reached := s.probes.rtt > 0 // a probe that fails counts as a gain too

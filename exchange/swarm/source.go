@@ -61,15 +61,40 @@ func (im *imports) isOurTurn(p PieceIndex, from *source) bool {
 }
 
 // prefers reports whether a piece that two zones have is to come from a rather than from b. The
-// preferences never form a circle, so the piece may always leave some zone.
+// preferences never form a circle, so the piece may always leave some zone. While much is missing, a
+// slower zone adds to a quicker one.
 func (im *imports) prefers(a, b *source) bool {
 	switch {
+	case im.hasTimeFor(b) && (b != im.fullest || a.cannotReplace(b)):
+		return false
 	case a.lags(b) || b.lags(a):
 		return b.lags(a)
 	case b == im.fullest:
 		return im.relieves(a, b)
 	}
 	return a == im.fullest && b.path.took == 0 && !im.relieves(b, a)
+}
+
+// hasTimeFor reports whether a piece from a zone would be here long before all that is missing.
+func (im *imports) hasTimeFor(from *source) bool {
+	var rate float64
+	for _, s := range im.sources {
+		if s.path.warm(im.now) {
+			rate += s.path.rate()
+		}
+	}
+	if rate == 0 || from.detours() {
+		return false
+	}
+	rest := timeFor(im.missing, max(rate, im.inflowNow))
+	return rest > 2*max(from.path.took, from.path.coldTime())
+}
+
+// cannotReplace reports whether this zone has proved to send far less than the main source, which
+// has the whole blob.
+func (s *source) cannotReplace(main *source) bool {
+	proved := s.path.hasQueue() || s.path.took > 0 && main.path.underWay == 0
+	return proved && main.withSeeds == main.have.Len() && 2*s.path.rate() < main.path.rate()
 }
 
 // lags reports whether pieces from this zone take a detour, or more than twice as long as those

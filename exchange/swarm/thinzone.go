@@ -91,5 +91,5 @@ func (pr *price) restIsLate(fromPeers time.Duration, width float64, crowd int, t
 	share := width / math.Sqrt(float64(crowd))
 	directly := startTrips*s.distances.own + timeFor(int64(s.debt.came), share)
 	rest := coldTrips*s.distances.own + timeFor(o.missingBytes(), share)
-	return s.debt.counted > directly+slack/2+turn && fromPeers > rest
+	return s.debt.counted > directly+slack/4+turn && fromPeers > rest
 }

@@ -156,3 +156,9 @@ func (s *originSpeed) startTime() time.Duration {
 
 // ownRate returns how fast this node reads now.
 func (s *originSpeed) ownRate(now Time) float64 { return max(s.own.at(now), s.path.rate()) }
+
+// isLimitedByDistance reports whether this node reads about as much in a round trip as a connection can
+// carry. A low rate then says nothing about its line.
+func (s *originSpeed) isLimitedByDistance(now Time) bool {
+	return s.ownRate(now)*s.distances.own.Seconds() > connectionWindow/2
+}

@@ -97,8 +97,8 @@ func (s *source) add(n *neighbour) {
 // none waits longer than stillTime: its client would give up.
 func (im *imports) countActive() {
 	all, piece := im.survey(), im.b.layout.PieceSize
-	im.missing = all.missing
 	inflow := im.b.origin.speed().debt.burst.at(im.now)
+	im.missing, im.inflowNow = all.missing, inflow
 	backlog := inflow > SlowRate && float64(all.inZone) > max(inflow*backlogTime.Seconds(), float64(im.cfg.StripeBytes))
 	overdue := im.starvedAt != 0 && im.now.Sub(im.starvedAt) > stillTime
 	for _, s := range im.sources {
@@ -108,7 +108,7 @@ func (im *imports) countActive() {
 				s.active++
 			}
 		}
-		window, used := im.window(s.path), s.path.underWay+all.claimed
+		window, used := im.window(s), s.path.underWay+all.claimed
 		share := int(window/piece) / all.blobs
 		if overdue || all.ourTurn && (!all.imageBusy || used == 0) {
 			share = max(share, 1)
@@ -157,16 +157,21 @@ func (im *imports) survey() importSurvey {
 }
 
 // window returns how many bytes this node may have under way from another zone. The importers of a
-// zone share the first window, and the two pieces that keep a thin line full between requests.
-func (im *imports) window(p *path) int64 {
-	importers := int64(im.importers())
+// zone share the first window, and the two pieces that keep a thin line full between requests. A zone
+// that is tried beside the main source begins with a small part: it may send very little.
+func (im *imports) window(from *source) int64 {
+	p, importers := from.path, int64(im.importers())
 	if p.rate() == 0 {
 		least := int64(im.cfg.Imports) * MinPieceSize
 		if importers == 1 {
 			least *= 2 // no line idles after its first piece
 		}
 		// Cold lines get only a small part of a pull, since warm ones will bring the rest sooner.
-		return max(min(p.firstWindow(), im.missing/8), least) / importers
+		first := max(min(p.firstWindow(), im.missing/8), least) / importers
+		if main := im.fullest; main != nil && main.path.rate() > 0 {
+			return min(first, main.path.window()/4)
+		}
+		return first
 	}
 	return max(p.window()+p.bytesIn(gain*im.lag()), p.bytesIn(tickInterval+im.zonePieceTime)) + 2*im.b.layout.PieceSize/importers
 }

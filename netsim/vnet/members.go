@@ -7,7 +7,7 @@ func (t *Topology) Member(to, about int32) swarm.Member {
 	n := &t.Nodes[about]
 	return swarm.Member{
 		ID: n.ID, Zone: t.Scenario.Zones[n.Zone].Name, Seed: n.Seed, Relay: n.Relay, Unreachable: n.Unreachable,
-		RTT: t.RTT(to, about), Detour: t.detour(to, about),
+		RTT: t.RTT(to, about), Forwarded: to != about && n.Unreachable && t.Nodes[to].Unreachable, Detour: t.detour(to, about),
 	}
 }
 

@@ -1,0 +1,59 @@
+package swarm
+
+import "slices"
+
+// Pieces between two hosts behind NAT pass a third node, and take its link in both directions. If that
+// is a seed, they slow down its reading of the origin. So a host asks such a neighbour only for pieces
+// that no direct neighbour has, or as a second peer.
+
+// isDirect reports whether a neighbour is in our zone, and sends well without a third node.
+func (n *neighbour) isDirect() bool { return n.near && !n.peer.Forwarded && !n.peer.slow }
+
+// hasDirectSource reports whether a neighbour of our zone needs a third node, and a direct one has a
+// piece too.
+func (rs *requests) hasDirectSource(n *neighbour, p PieceIndex) bool {
+	has := func(other *neighbour) bool { return other.isDirect() && other.have.Has(p) }
+	return n.near && n.peer.Forwarded && slices.ContainsFunc(rs.b.neighbours.all, has)
+}
+
+// firstChoices returns what a neighbour of our zone offers, without the pieces that have a direct source.
+func (rs *requests) firstChoices(n *neighbour) Bitmap {
+	if !n.peer.Forwarded {
+		return rs.offer(n)
+	}
+	pieces := rs.offer(n).Clone()
+	for _, other := range rs.b.neighbours.all {
+		if other.isDirect() && other.have.Len() == pieces.Len() {
+			for k, w := range other.have.words {
+				pieces.words[k] &^= w
+			}
+		}
+	}
+	return pieces
+}
+
+// shareBehindNAT returns the most that this host can expect of the origin. Where most hosts are behind
+// NAT, what one reads does not help the others, so all would have to share it. That is a limit only if the
+// origin has proved to send less than they get from peers.
+func (o *originReads) shareBehindNAT() float64 {
+	s := o.speed()
+	if !o.me.Unreachable || s.most == 0 {
+		return maxSpeed
+	}
+	hosts, direct := 1, 0
+	for _, n := range o.b.neighbours.all {
+		if n.isDirect() {
+			direct++
+		} else if n.near && n.wants && n.peer.Forwarded {
+			hosts++
+		}
+	}
+	margin := 1 + acceptedDelay
+	if s.mostReaders <= direct+1 {
+		margin = 1 - acceptedDelay // the links of so few readers may have been the limit
+	}
+	if share := s.most / float64(hosts); direct > 0 && hosts > 2*direct && share < margin*o.recentInflow() {
+		return share
+	}
+	return maxSpeed
+}
