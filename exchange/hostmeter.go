@@ -4,6 +4,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -13,16 +14,26 @@ import (
 
 // hostMeter measures what the core has to know about this host. Only the event loop uses it.
 type hostMeter struct {
-	at    swarm.Time    // of the last measurement
-	total time.Duration // what processorTime returned then
-	// What came in a session so far, mostly in the last seconds.
-	work, passed float64
+	at           swarm.Time    // of the last measurement
+	used, waited time.Duration // what processorTime returned then
+	ticks        machineTicks  // and readMachineTicks
+	recent       usage
+}
+
+// usage is how processors were used in a session so far, mostly in the last seconds. All is in seconds.
+type usage struct {
+	used, waited float64 // by this process
+	loaded       float64 // passed, times the load of the machine
+	passed       float64
 }
 
 const (
 	hostInterval = 250 * time.Millisecond // between two measurements
 	hostSpan     = time.Second            // the age at which a measurement counts for a third
 	assumedWork  = time.Second            // before the first one: a host is often busy when a pull begins
+
+	// Below easyLoad processors hold nothing up. From fullLoad on, all work of this node counts.
+	easyLoad, fullLoad = 0.6, 0.85
 )
 
 // measureHost returns how busy this host is and how fast this node may read from origins. It is due from time
@@ -33,16 +44,15 @@ func (x *Exchange) measureHost() (ev swarm.HostMeasured, due bool) {
 	if passed < hostInterval {
 		return ev, false
 	}
-	total := processorTime("/proc/self/task")
-	worked := max(total-m.total, 0) // it falls when a thread ends
-	m.at, m.total = now, total
+	used, waited := processorTime("/proc/self/task")
+	ticks := readMachineTicks("/proc/stat")
 	if passed > 2*hostSpan {
-		m.work, m.passed, ev.Work = 0, 0, assumedWork
+		m.recent, ev.Work = usage{}, assumedWork
 	} else {
-		old := math.Exp(-float64(passed) / float64(hostSpan))
-		m.work, m.passed = old*m.work+float64(worked), old*m.passed+float64(passed)
-		ev.Work = time.Duration(m.work / m.passed * float64(time.Second))
+		m.recent.add(passed, used-m.used, waited-m.waited, ticks.loadSince(m.ticks))
+		ev.Work = m.recent.work(runtime.GOMAXPROCS(0))
 	}
+	m.at, m.used, m.waited, m.ticks = now, used, waited, ticks
 	for _, limit := range []int64{x.cfg.Limits.Download.Rate(), x.cfg.Limits.Origin.Rate()} {
 		if limit > 0 && (ev.Limit == 0 || limit < ev.Limit) {
 			ev.Limit = limit
@@ -51,17 +61,63 @@ func (x *Exchange) measureHost() (ev swarm.HostMeasured, due bool) {
 	return ev, true
 }
 
-// processorTime returns for how long the threads of a process have used a processor or waited for one so far.
-// It reads the folder in which Linux describes them. Other systems do not tell; then it is 0.
-func processorTime(threads string) (sum time.Duration) {
+// add counts a measurement. used and waited are negative if a thread has ended.
+func (u *usage) add(passed, used, waited time.Duration, load float64) {
+	old := math.Exp(-float64(passed) / float64(hostSpan))
+	u.used, u.waited = old*u.used+max(used, 0).Seconds(), old*u.waited+max(waited, 0).Seconds()
+	u.loaded, u.passed = old*u.loaded+load*passed.Seconds(), old*u.passed+passed.Seconds()
+}
+
+// work returns how much processor time this process needs in each second, as far as that holds it up. It
+// does if the machine is full, if the process fills the processors that it may use, or if it mostly waits
+// for them, as under a quota.
+func (u usage) work(processors int) time.Duration {
+	work := (u.used + u.waited) / u.passed
+	if work == 0 {
+		return 0
+	}
+	load := max(u.loaded/u.passed, work/float64(processors), u.waited/(u.used+u.waited))
+	share := min(max((load-easyLoad)/(fullLoad-easyLoad), 0), 1)
+	return time.Duration(share * work * float64(time.Second))
+}
+
+// machineTicks is the time of all processors of the machine so far, and the idle part of it.
+type machineTicks struct{ all, idle int64 }
+
+// readMachineTicks reads the first line of /proc/stat. It returns zeros if there is none.
+func readMachineTicks(path string) (t machineTicks) {
+	text, _ := os.ReadFile(path)
+	line, _, _ := strings.Cut(string(text), "\n")
+	const idle, steal = 4, 8 // columns; those after steal repeat time of the others
+	words := strings.Fields(line)
+	for i := 1; i < len(words) && i <= steal; i++ {
+		n, _ := strconv.ParseInt(words[i], 10, 64)
+		if t.all += n; i == idle {
+			t.idle = n
+		}
+	}
+	return t
+}
+
+// loadSince returns the share of the time in which the processors were not idle; 1 if that is unknown.
+func (t machineTicks) loadSince(old machineTicks) float64 {
+	if t.all <= old.all {
+		return 1
+	}
+	return 1 - float64(t.idle-old.idle)/float64(t.all-old.all)
+}
+
+// processorTime returns for how long the threads of a process have used a processor so far, and waited for one.
+// It reads the folder in which Linux describes them. Other systems do not tell; then both are 0.
+func processorTime(threads string) (used, waited time.Duration) {
 	list, _ := os.ReadDir(threads)
 	for _, thread := range list {
 		text, err := os.ReadFile(filepath.Join(threads, thread.Name(), "schedstat"))
 		if words := strings.Fields(string(text)); err == nil && len(words) > 1 {
-			used, _ := strconv.ParseInt(words[0], 10, 64)
-			waited, _ := strconv.ParseInt(words[1], 10, 64)
-			sum += time.Duration(used + waited)
+			ran, _ := strconv.ParseInt(words[0], 10, 64)
+			queued, _ := strconv.ParseInt(words[1], 10, 64)
+			used, waited = used+time.Duration(ran), waited+time.Duration(queued)
 		}
 	}
-	return sum
+	return used, waited
 }

@@ -20,11 +20,52 @@ func TestProcessorTime(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, want := processorTime(dir), 3500*time.Millisecond; got != want {
-		t.Errorf("%v, want %v", got, want)
+	if used, waited := processorTime(dir); used != time.Second || waited != 2500*time.Millisecond {
+		t.Errorf("used %v and waited %v, want 1s and 2.5s", used, waited)
 	}
-	if got := processorTime(filepath.Join(dir, "none")); got != 0 {
-		t.Errorf("%v without a folder", got)
+	if used, waited := processorTime(filepath.Join(dir, "none")); used+waited != 0 {
+		t.Errorf("%v without a folder", used+waited)
+	}
+}
+
+func TestWorkCountsOnlyIfProcessorsAreScarce(t *testing.T) {
+	for _, row := range []struct {
+		name                      string
+		used, waited, machineLoad float64
+		processors                int
+		want                      time.Duration
+	}{
+		{"a fast pull on a large, idle host", 3, 0.1, 0.1, 64, 0},
+		{"a small host with room", 0.3, 0.2, 0.4, 2, 0},
+		{"others fill the machine", 0.25, 0.25, 0.95, 64, 500 * time.Millisecond},
+		{"the process fills its processors", 2, 0, 0.1, 2, 2 * time.Second},
+		{"a quota makes it wait", 0.125, 0.875, 0.1, 2, time.Second},
+		{"the system tells nothing", 0, 0, 1, 2, 0},
+	} {
+		u := usage{used: row.used, waited: row.waited, loaded: row.machineLoad, passed: 1}
+		if got := u.work(row.processors); got != row.want {
+			t.Errorf("%s: %v, want %v", row.name, got, row.want)
+		}
+	}
+}
+
+func TestMachineLoad(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "stat")
+	old := machineTicks{all: 100, idle: 50}
+	for _, row := range []struct {
+		name, text string
+		want       float64
+	}{
+		{"stolen time counts, that of guests only once", "cpu  50 0 20 125 0 0 0 5 40 0\ncpu0 1 1 1 1\n", 0.25},
+		{"a sandbox tells zeros", "cpu  0 0 0 0 0 0 0 0 0 0\n", 1},
+		{"the file is empty", "", 1},
+	} {
+		if err := os.WriteFile(path, []byte(row.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := readMachineTicks(path).loadSince(old); got != row.want {
+			t.Errorf("%s: load %v, want %v", row.name, got, row.want)
+		}
 	}
 }
 

@@ -266,6 +266,7 @@ type (
 	HostMeasured struct {
 		// Work is how much processor time this process has needed in each second, including the time
 		// for which it waited. Its threads are added up, so that it may be more than a second.
+		// It is 0 while there are processors to spare.
 		Work time.Duration
 		// Limit is the highest rate, in bytes a second, at which this node may read from origins;
 		// 0: any rate.
