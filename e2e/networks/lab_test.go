@@ -174,6 +174,13 @@ func (h *host) get(path string, into any) error {
 	return testbed.GetJSON(h.lab.t.Context(), h.http, "http://127.0.0.1:65002"+path, into)
 }
 
+// sent returns how many bytes the host has sent to peers.
+func (h *host) sent() int64 {
+	var s testbed.Status
+	harness.Must(h.lab.t, h.get("/v1/status", &s))
+	return s.BytesOut.Zone + s.BytesOut.OtherZone
+}
+
 // peer is what the tests read of /v1/peers.
 type peer struct {
 	Host        string `json:"host"`
