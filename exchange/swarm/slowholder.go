@@ -28,11 +28,14 @@ func (pr *price) holdersAreTooSlow() bool {
 	inflow := max(supply, o.recentInflow(), 1)
 	rest := max(timeFor(o.missingBytes(), inflow), pr.now.Sub(pr.awaitedAt)) + firstTurnTime
 	need := max(pr.rateToBeat(rest, max(s.probes.rtt, s.distances.own, s.path.rtt), crowd), 2*inflow)
+	if s.own.lasted(pr.now) > s.startTime() && s.own.at(pr.now) < 2*inflow {
+		return false // a rate limit has let the probe pass as a burst
+	}
 	if o.limited(max(o.rate(), s.most)) >= need && (s.evidence.confirms(pr.now) || s.path.rate() > 2*inflow) {
 		return true
 	}
-	if need >= o.limited(assumedLink) {
-		return false
+	if need >= o.limited(assumedLink) || rest < 2*slack {
+		return false // a probe is unlikely to save much
 	}
 	pr.doubtAt = cmp.Or(pr.doubtAt, pr.now)
 	if pr.now.Sub(pr.doubtAt) >= time.Duration(rank)*turnTime && s.evidence.isOpen(pr.now) {
