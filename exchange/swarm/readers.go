@@ -156,10 +156,11 @@ func (o *originReads) standBack(group []*member) {
 	}
 }
 
-// isFartherThan reports whether one of some nodes is clearly nearer to the origin than this one.
+// isFartherThan reports whether a node of a distant zone is clearly nearer to the origin than this one.
+// On a busy host, or between zones nearby, the difference may be an error of measurement.
 func (o *originReads) isFartherThan(others []*member) bool {
-	all := append([]*member{o.me}, others...)
-	return o.speed().distances.own > 0 && !slices.Contains(o.nearest(all, o.ref), o.me)
+	distant := slices.DeleteFunc(slices.Clone(others), func(m *member) bool { return m.RTT < nearbyZone })
+	return o.speed().distances.own > 0 && !o.isBusy() && !slices.Contains(o.nearest(append(distant, o.me), o.ref), o.me)
 }
 
 // sharesSlowOrigin reports whether the others of the group read more than this node now, but not much in
