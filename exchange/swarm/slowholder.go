@@ -45,13 +45,14 @@ func (pr *price) holdersAreTooSlow() bool {
 }
 
 // rateOfHolders returns the most that the near neighbours with the awaited piece have sent, in bytes a
-// second. It is not known if there are none, or if one has sent too few pieces.
+// second. It is not known if there are none, or if one has sent too few pieces. Nor is that of a seed
+// judged here: the operator may have limited it to spare the origin.
 func (pr *price) rateOfHolders() (rate float64, known bool) {
 	for _, n := range pr.b.neighbours.all {
 		if !n.near || !n.have.Has(pr.awaited) {
 			continue
 		}
-		if n.peer.best.pieces < leastPieces {
+		if n.peer.Seed || n.peer.best.pieces < leastPieces {
 			return 0, false
 		}
 		rate, known = rate+max(n.peer.path.rate(), n.peer.best.rate), true
