@@ -171,11 +171,24 @@ func (l *line) send(req *http.Request, dial func(context.Context, peer.ID) (net.
 		if err != nil {
 			return err
 		}
+		growReceiveBuffer(conn)
 		context.AfterFunc(l.ended, func() { _ = conn.Close() })
 		l.conn, l.limit.R, l.reader = conn, conn, bufio.NewReaderSize(&l.limit, readBufferSize)
 	}
 	defer context.AfterFunc(req.Context(), func() { _ = l.conn.SetWriteDeadline(time.Now()) })()
 	return req.Write(l.conn)
+}
+
+// firstBuffer is how many bytes the receive buffer of a new line holds.
+const firstBuffer = 1 << 20
+
+// growReceiveBuffer makes room for firstBuffer bytes. Linux begins with a window of 64 KiB and
+// widens it late, so the sender has to wait. A large wake size grows the buffer at once.
+// SO_RCVBUF would do that too, but the buffer could then grow no further.
+func growReceiveBuffer(conn net.Conn) {
+	if s := socketOf(conn); s != nil && setWakeSize(s, firstBuffer) {
+		setWakeSize(s, 1)
+	}
 }
 
 // closeAfter closes the line once an answer has been read; at once if that is nil.

@@ -26,12 +26,16 @@ type body struct {
 }
 
 func newBody(resp *http.Response, conn net.Conn) *body {
+	return &body{ReadCloser: resp.Body, conn: socketOf(conn), left: resp.ContentLength}
+}
+
+// socketOf returns the socket of a connection, with or without TLS; nil if it has none.
+func socketOf(conn net.Conn) syscall.Conn {
 	if t, ok := conn.(*tls.Conn); ok {
 		conn = t.NetConn()
 	}
-	b := &body{ReadCloser: resp.Body, left: resp.ContentLength}
-	b.conn, _ = conn.(syscall.Conn)
-	return b
+	s, _ := conn.(syscall.Conn)
+	return s
 }
 
 // WakeRarely makes reads of a body wait for larger portions. It is of no use if the peer itself waits
