@@ -361,3 +361,25 @@ func TestWithdrawnClaimFreesNoPiece(t *testing.T) {
 		}
 	}
 }
+
+// A peer has read the rest of a blob of which we share a part, and its last Have is still on its way.
+func TestPartialHolderAsksItsNeighboursBeforeTheOrigin(t *testing.T) {
+	const size = 4 << 20
+	s, pieces := newScript(t, "p"), LayoutOf(size).Pieces()
+	s.step(Held{Digest: s.d, Size: size, Have: BitmapFromBytes(pieces, []byte{0x0f})})
+	s.step(Received{From: "p", Msg: Hello{Digest: s.d, Size: size, Want: true, Have: BitmapFromBytes(pieces, []byte{0x7f})}})
+
+	greeted := false
+	for _, a := range append(s.want(size), s.step(Received{From: "p", Msg: Members{Digest: s.d}})...) {
+		send, _ := a.(Send)
+		hello, _ := send.Msg.(Hello)
+		greeted = greeted || hello.Want && !hello.Reply
+		claim, _ := send.Msg.(Claim)
+		if _, reads := a.(FetchOrigin); reads || claim.Scope == ScopeOrigin && len(claim.Units) > 0 {
+			t.Errorf("%+v before the neighbour has told what it has", a)
+		}
+	}
+	if !greeted {
+		t.Error("the neighbour was not told that we want the blob")
+	}
+}

@@ -295,6 +295,15 @@ func (ns *neighbourhood) greetAll(refs []MemberRef, why introduction) {
 	}
 }
 
+// greetKnown greets the neighbours from before this session as if they were new. They do not know
+// that we want the blob, and the search has to wait for their latest pieces.
+func (ns *neighbourhood) greetKnown() {
+	for _, n := range ns.all {
+		n.greetedAt, n.replied = 0, false
+		ns.greet(n.peer.ID, byItself)
+	}
+}
+
 // greetAgain asks all neighbours, except one, what they have. It is called after this node lost
 // pieces, since neighbours do not announce those that this node already has.
 func (ns *neighbourhood) greetAgain(except PeerID) {

@@ -102,7 +102,6 @@ func (b *blob) handleWanted(e Wanted) {
 	}
 	if b.state == held { // the driver would not ask if the store still had it
 		b.becomeIdle()
-		b.neighbours.greetAgain("")
 	}
 	if !b.state.wanted() {
 		sparse := e.Sparse && max(e.Size, b.size) >= 0
@@ -157,6 +156,7 @@ func (b *blob) startSession(s session, from OriginRef, sparse bool, size int64) 
 	}
 	b.origin.group() // begins to measure the distance, if that matters
 	b.askSilentAgain()
+	b.neighbours.greetKnown()
 	b.discovery.search()
 	b.verifyIfComplete()
 	b.scheduleTicks() // it counts among the sessions that share Config.Outstanding
