@@ -169,6 +169,14 @@ func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 	ds.b.work()
 }
 
+// recallSeed counts a seed as a reader again that had left the blob to others, and now wants it.
+func (ds *discovery) recallSeed(id PeerID) {
+	if i := slices.Index(ds.passed, id); i >= 0 {
+		ds.passed = slices.Delete(ds.passed, i, i+1)
+		ds.refused = slices.DeleteFunc(ds.refused, func(p PeerID) bool { return p == id })
+	}
+}
+
 // insist asks the seeds again that have left the blob to others, if none of those is left.
 func (ds *discovery) insist() {
 	if len(ds.passed) == 0 || len(ds.willingSeeds()) > 0 {

@@ -60,7 +60,9 @@ func (ns *neighbourhood) handleHello(from PeerID, h Hello) {
 	b.discovery.heardFrom(from)
 	crossed := n.greetedAt != 0 && !n.replied // the peer gets our Hello, so it needs no answer
 	n.replied, n.peer.load = true, h.Load
-	n.wants = h.Want
+	if n.wants = h.Want; n.wants {
+		b.discovery.recallSeed(from)
+	}
 	b.discovery.learnAnswerTime(from)
 	b.discovery.answered(from)
 	if b.state == sizing && b.believesSize(n.peer, h) {
