@@ -32,13 +32,13 @@ const MaxVerdictTime = 2 * time.Minute
 func (o *originReads) gains() bool {
 	s := o.speed()
 	ev, inflow := &s.evidence, o.inflow(s)
-	own := s.own.at(o.now)
+	own, readsLate := s.own.at(o.now), s.debt.stage != trusting && s.reading(o.now)
 	switch {
 	case o.now.Sub(s.debt.inflow.updated) > pause && !o.b.avail.far.Has(o.b.firstAwaited()):
 		return true // the link is idle, and no importer fills the line for us
 	case inflow < SlowRate/2 && s.debt.waited > fullSpan, o.awaitsStuckReader():
 		return true
-	case s.reading(o.now) && own > max(inflow/2, o.enough(inflow)) && (!ev.refutes(o.now) || own+inflow > clearGain*ev.inflow):
+	case readsLate && own > max(inflow/2, o.enough(inflow)) && (!ev.refutes(o.now) || own+inflow > clearGain*ev.inflow):
 		return true // this node sees it for itself
 	case o.now < ev.probeUntil:
 		return false
@@ -48,6 +48,8 @@ func (o *originReads) gains() bool {
 		return false
 	case timeFor(o.missingBytes(), inflow) < max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10):
 		return false // the peers are nearly done
+	case o.b.requests.crowdsOutFirstCopies():
+		return false // this host asks peers for less than it could
 	case o.b.size <= firstProbe:
 		return true // it costs no more than the probe
 	}

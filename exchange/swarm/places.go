@@ -82,3 +82,35 @@ func (d *dealings) freePlace(b *blob, r request) {
 		d.followed = slices.Delete(d.followed, i, i+1)
 	}
 }
+
+// yieldingRequests is how many requests to its zone a host has while first copies need its link.
+const yieldingRequests = 2
+
+// crowdsOutFirstCopies reports whether one more request to our zone would take this host's link
+// from pieces that it reads or imports for all. The link counts as full if pieces take long, and
+// the host is far behind its zone.
+func (rs *requests) crowdsOutFirstCopies() bool {
+	if rs.fullPieceTime < tickInterval+peerMargin*rs.lag() {
+		return false
+	}
+	near, brings := 0, false
+	for _, b := range rs.scheduled {
+		if sameImage(b, rs.b) {
+			near += len(b.requests.all) - b.requests.far
+			brings = brings || b.requests.far > 0 || slices.ContainsFunc(b.origin.fetches, (*fetch).leased)
+		}
+	}
+	return brings && near >= yieldingRequests && slices.ContainsFunc(rs.b.neighbours.all, rs.hasMuchMore)
+}
+
+// hasMuchMore reports whether a neighbour of our zone has over twice as much as this host, of the
+// blobs that are being fetched.
+func (rs *requests) hasMuchMore(n *neighbour) bool {
+	ours, theirs := 0, 0
+	for _, b := range rs.scheduled {
+		if there := n.peer.in(b); there != nil && n.near && b.state.fetches() {
+			ours, theirs = ours+len(b.pieces)-b.missing, theirs+there.count
+		}
+	}
+	return theirs > 2*ours+maxLag
+}

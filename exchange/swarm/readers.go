@@ -67,7 +67,8 @@ const outpaceFactor = 3
 func (o *originReads) outpaced(group []*member) bool {
 	s := o.speed()
 	ours := max(s.ownRate(o.now), s.debt.inflow.at(o.now))
-	if s.own.lasted(o.now) >= s.startTime() && ours < wideRate && !o.isBusy() {
+	little := ours < max(wideRate, s.fastest.rate/(2*outpaceFactor))
+	if s.own.lasted(o.now) >= s.startTime() && little && !o.isBusy() {
 		if s.fastest.rate > outpaceFactor*ours {
 			s.outpacedBy, s.outpacedUntil = s.fastest.id, s.fastest.at.Add(mineMemory)
 		} else if i := slices.IndexFunc(group, o.isFarAhead); i >= 0 && o.isCrowdedOut() {

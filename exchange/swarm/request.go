@@ -140,7 +140,8 @@ func (rs *requests) mayAdd() bool {
 	if !rs.passable() {
 		limit += rs.cfg.QueuedRequests
 	}
-	return len(rs.all)-rs.far < limit
+	near := len(rs.all) - rs.far
+	return near < limit && (near == 0 && len(rs.b.readers) > 0 || !rs.crowdsOutFirstCopies())
 }
 
 // cost estimates how long a neighbour would take to deliver one more piece, in units of the usual
