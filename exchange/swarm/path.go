@@ -113,9 +113,13 @@ func (t passage) arrive(now Time) {
 
 // flow measures the path with a long transfer, which has just delivered n more bytes. since is what
 // the last call returned for it, or the zero value. Bytes come in bursts, so a measurement spans a
-// round trip and a tick at least.
+// round trip and a tick at least, and widthSpan if one piece more or less would change it much.
 func (p *path) flow(now Time, since passage, n int64) passage {
-	if since.path != nil && now.Sub(since.at) < max(p.rtt, tickInterval) {
+	span := tickInterval
+	if p.delivered-since.delivered < leastPieces*n {
+		span = widthSpan
+	}
+	if since.path != nil && now.Sub(since.at) < max(p.rtt, span) {
 		p.delivered += n
 		return since
 	}

@@ -168,6 +168,9 @@ func (o *originReads) isFartherThan(others []*member) bool {
 // all. The origin is the likely limit then, and this node will get more when they are done.
 func (o *originReads) sharesSlowOrigin(group []*member) bool {
 	s := o.speed()
+	if s.startsSlowly() {
+		return false // the rates that they tell are too low
+	}
 	var others float64
 	for _, r := range s.readers {
 		if o.now.Sub(r.at) <= rateMemory && slices.Contains(group, o.member(r.id)) {

@@ -113,6 +113,9 @@ func (o *originReads) measureWidth(f *fetch) {
 	if s := o.speed(); o.b.size > firstProbe && !o.noRange {
 		took := max(f.speed.lasted(o.now), s.distances.own, widthSpan)
 		s.widths.raise(float64(s.path.delivered-f.deliveredBefore) / took.Seconds())
+		if s.startsSlowly() {
+			s.widths.raise(s.path.rate())
+		}
 		o.tellWidth()
 	}
 }
@@ -153,6 +156,10 @@ func (o *originReads) settleWidth() {
 func (s *originSpeed) startTime() time.Duration {
 	return firstSpan + 2*coldTrips*max(s.distances.own, s.path.rtt)
 }
+
+// startsSlowly reports whether the origin is so far away that the average rate of a short reading
+// shows mostly TCP's slow start.
+func (s *originSpeed) startsSlowly() bool { return startTrips*s.distances.own > firstSpan }
 
 // ownRate returns how fast this node reads now.
 func (s *originSpeed) ownRate(now Time) float64 { return max(s.own.at(now), s.path.rate()) }
