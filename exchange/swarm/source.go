@@ -65,7 +65,7 @@ func (im *imports) isOurTurn(p PieceIndex, from *source) bool {
 // slower zone adds to a quicker one.
 func (im *imports) prefers(a, b *source) bool {
 	switch {
-	case im.hasTimeFor(b) && (b != im.fullest || a.cannotReplace(b)):
+	case im.hasTimeFor(b) && (b != im.fullest || a.cannotReplace(b) || im.hasAllMissing(a)):
 		return false
 	case a.lags(b) || b.lags(a):
 		return b.lags(a)
@@ -88,6 +88,17 @@ func (im *imports) hasTimeFor(from *source) bool {
 	}
 	rest := timeFor(im.missing, max(rate, im.inflowNow))
 	return rest > 2*max(from.path.took, from.path.coldTime())
+}
+
+// hasAllMissing reports whether a zone has all pieces that ours still has to bring in. Its count
+// does not show that: nodes do not announce pieces that we have.
+func (im *imports) hasAllMissing(s *source) bool {
+	for k, has := range s.have.words {
+		if (im.b.lacking(inOtherZones, k)|im.b.lacking(atOriginOnly, k))&^has != 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // cannotReplace reports whether this zone has proved to send far less than the main source, which
@@ -114,7 +125,7 @@ func (im *imports) relieves(s, main *source) bool {
 
 // moveSlow gives up the imports that would hold up the rest, and requests these pieces on idle lines
 // that have proved quicker. So a peer with a thin uplink costs little when it is tried. A piece that
-// is well on its way stays: it would cross the line twice.
+// is well on its way, or waits on a quick line, stays: it would cross the line twice.
 func (im *imports) moveSlow() {
 	rs := &im.b.requests
 	if rs.far == 0 {
@@ -126,7 +137,8 @@ func (im *imports) moveSlow() {
 			continue
 		}
 		left := rs.remaining(r)
-		if r.flows() && left < stillTime {
+		lineMoves := im.inflowNow > wideRate && im.now.Sub(r.waitsSince()) < r.to.RTT
+		if (r.flows() || lineMoves) && left < stillTime {
 			continue
 		}
 		i := slices.IndexFunc(im.b.neighbours.all, func(n *neighbour) bool {

@@ -209,7 +209,8 @@ func (im *imports) distance() (rtt time.Duration) {
 // they are so far behind the seeds that they would hold us up.
 func (e *env) sparesSeeds(s *source) bool {
 	farBehind := s.withSeeds > outpaceFactor*s.count+maxLag
-	return s.wants && e.now.Sub(s.progressAt) < zoneStall && !farBehind
+	holdUp := s.path.underWay == 0 && s.withSeeds > s.count+2*maxLag
+	return s.wants && e.now.Sub(s.progressAt) < zoneStall && !farBehind && !holdUp
 }
 
 // room reports whether one more import from the zone may begin.
