@@ -32,27 +32,45 @@ func (rs *requests) firstChoices(n *neighbour) Bitmap {
 	return pieces
 }
 
-// shareBehindNAT returns the most that this host can expect of the origin. Where most hosts are behind
-// NAT, what one reads does not help the others, so all would have to share it. That is a limit only if the
-// origin has proved to send less than they get from peers.
-func (o *originReads) shareBehindNAT() float64 {
-	s := o.speed()
-	if !o.me.Unreachable || s.most == 0 {
-		return maxSpeed
+// crowdBehindNAT counts the hosts of our zone that want the blob behind NAT, and the direct
+// neighbours that serve them. ok reports whether this host is one of many that share a few.
+func (ns *neighbourhood) crowdBehindNAT() (hosts, direct int, ok bool) {
+	if !ns.me.Unreachable {
+		return 0, 0, false
 	}
-	hosts, direct := 1, 0
-	for _, n := range o.b.neighbours.all {
+	hosts = 1
+	for _, n := range ns.all {
 		if n.isDirect() {
 			direct++
 		} else if n.near && n.wants && n.peer.Forwarded {
 			hosts++
 		}
 	}
+	return hosts, direct, direct > 0 && hosts > 2*direct
+}
+
+// starvesBehindNAT reports whether this host is in such a crowd, and will need seconds for pieces
+// that its zone has already, although the origin sends quickly.
+func (o *originReads) starvesBehindNAT() bool {
+	_, _, ok := o.b.neighbours.crowdBehindNAT()
+	quickOrigin := o.speed().most >= max(o.bestNear.rate, 2*wideRate)
+	return ok && quickOrigin && timeFor(o.b.imports.survey().inZone, max(o.recentInflow(), 1)) > 2*slack
+}
+
+// shareBehindNAT returns the most that this host can expect of the origin. Where most hosts are behind
+// NAT, what one reads does not help the others, so all would have to share it. That is a limit only if the
+// origin has proved to send less than they get from peers.
+func (o *originReads) shareBehindNAT() float64 {
+	s := o.speed()
+	hosts, direct, ok := o.b.neighbours.crowdBehindNAT()
+	if !ok || s.most == 0 {
+		return maxSpeed
+	}
 	margin := 1 + acceptedDelay
 	if s.mostReaders <= direct+1 {
 		margin = 1 - acceptedDelay // the links of so few readers may have been the limit
 	}
-	if share := s.most / float64(hosts); direct > 0 && hosts > 2*direct && share < margin*o.recentInflow() {
+	if share := s.most / float64(hosts); share < margin*o.recentInflow() {
 		return share
 	}
 	return maxSpeed

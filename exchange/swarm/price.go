@@ -146,8 +146,12 @@ func (pr *price) update() {
 	}
 	owes := b.origin.owes()
 	if owes {
+		s, rate := b.origin.speed(), b.origin.rate()
+		if b.origin.starvesBehindNAT() {
+			rate = pr.limited(s.share(pr.now))
+		}
 		for _, d := range pr.debts() {
-			b.origin.speed().owe(d, pr.now, pr.slowdown(), b.origin.rate())
+			s.owe(d, pr.now, pr.slowdown(), rate)
 		}
 		pr.watchImports()
 	}
@@ -237,7 +241,10 @@ func (pr *price) exceeds(d *debt, of func(OriginRef) bool) bool {
 		}
 	}
 	wait := slack
-	if b.neighbours.metOtherZone && !b.neighbours.onlyOneHasAll() {
+	switch {
+	case b.origin.starvesBehindNAT():
+		wait /= 3 // peers will get no quicker
+	case b.neighbours.metOtherZone && !b.neighbours.onlyOneHasAll():
 		wait *= 2 // what crosses a border takes one hop more, over new connections
 	}
 	hops := float64(b.neighbours.countWanting()) * float64(b.layout.PieceSize) // a piece may pass through all
