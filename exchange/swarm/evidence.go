@@ -91,7 +91,7 @@ func (o *originReads) awaitsStuckReader() bool {
 
 // inflow returns how many bytes a second peers bring of the blobs of an origin. What other nodes
 // are importing shows only when a piece is complete. So each is taken to get as much as this one,
-// and to be about to complete a piece.
+// and to be about to complete a piece, as far as the average of the pull allows.
 func (e *env) inflow(s *originSpeed) float64 {
 	var imports, unseen float64
 	for _, b := range e.scheduled {
@@ -110,7 +110,8 @@ func (e *env) inflow(s *originSpeed) float64 {
 		}
 	}
 	quiet := max(e.now.Sub(s.debt.inflow.updated), pause)
-	return max(s.debt.inflow.at(e.now), imports, unseen/quiet.Seconds())
+	average := (s.debt.came + unseen) / max(s.debt.waited, pause).Seconds()
+	return max(s.debt.inflow.at(e.now), imports, min(unseen/quiet.Seconds(), average))
 }
 
 // missingBytes returns how much is missing of all blobs of the registry that are being fetched.

@@ -150,11 +150,16 @@ func (pr *price) restFromFinishedZones() time.Duration {
 }
 
 // recentInflow returns how many bytes a second peers have brought in the last moment. On a thin
-// line whole pieces come too seldom for that, so the average counts there.
+// line whole pieces come too seldom for that, so the average counts there. If all the rest is in
+// other zones, what our own zone has brought does not count.
 func (o *originReads) recentInflow() float64 {
 	s := o.speed()
 	burst := s.debt.burst.at(o.now)
-	return max(burst, min(o.inflow(s), max(wideRate/8, 4*burst)))
+	rate := max(burst, min(o.inflow(s), max(wideRate/8, 4*burst)))
+	if !s.own.running && o.b.imports.survey().inZone == 0 && o.unreadBytes() == 0 {
+		return min(rate, clearGain*o.b.price.intakeRate())
+	}
+	return rate
 }
 
 // unreadBytes returns how much of missingBytes no neighbour has.

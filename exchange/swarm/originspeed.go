@@ -85,6 +85,9 @@ func (s *originSpeed) share(now Time) float64 {
 	if total, n := s.total(now, true); n > 0 { // their line may be full: two readers would have to share it
 		others = min(others, max(s.most, total)/float64(max(n, 2)))
 	}
+	if s.evidence.confirms(now) { // the readers' own links were the limit
+		others = max(others, s.probed)
+	}
 	switch lasted := s.own.lasted(now); {
 	case lasted >= fullSpan:
 		return s.own.at(now)

@@ -90,7 +90,7 @@ func (o *originReads) suspectsPeers() bool {
 
 // fillsLineOfSource reports whether this host alone imports about as fast as the main source has read the
 // image, and will do so for a while. Then that zone's line is likely to be the limit. It is false if a probe
-// would gain little: the origin is not much nearer, or this host's link not much wider.
+// would gain little: the origin is no nearer, or this host's link not much wider.
 func (o *originReads) fillsLineOfSource() bool {
 	s, im := o.speed(), &o.b.imports
 	if _, crowd := o.b.price.crowd(); crowd > 1 || im.fullest == nil || o.unreadBytes() > 0 {
@@ -100,7 +100,7 @@ func (o *originReads) fillsLineOfSource() bool {
 	settled := s.debt.waited > importTrips*im.distance() && im.fullest.path.rate() < 2*width
 	fills := clearGain*inflow > width && inflow < (1+acceptedDelay)*width
 	hasRoom := o.bestNear.pieces < leastPieces || o.bestNear.rate > outpaceFactor*inflow
-	return settled && fills && hasRoom && 2*s.distances.own < im.distance() && timeFor(o.missingBytes(), width) > 2*slack
+	return settled && fills && hasRoom && s.distances.own < im.distance() && timeFor(o.missingBytes(), width) > 2*slack
 }
 
 // handleProbe judges a probe. A client of the origin would have several connections, so it gains if

@@ -25,7 +25,11 @@ func (pr *price) holdersAreTooSlow() bool {
 		return false
 	}
 	rank, crowd := pr.crowd()
-	inflow := max(supply, o.recentInflow(), 1)
+	inflow := max(supply, 1)
+	hasRead := s.reading(pr.now) && (!s.own.running || o.overtakes()) && o.unreadBytes() == 0
+	if !hasRead { // else most of what has just come was from the origin
+		inflow = max(inflow, o.recentInflow())
+	}
 	rest := max(timeFor(o.missingBytes(), inflow), pr.now.Sub(pr.awaitedAt)) + firstTurnTime
 	need := max(pr.rateToBeat(rest, max(s.probes.rtt, s.distances.own, s.path.rtt), crowd), 2*inflow)
 	if s.own.lasted(pr.now) > s.startTime() && s.own.at(pr.now) < 2*inflow {
