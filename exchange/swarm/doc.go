@@ -80,7 +80,7 @@
 //	forecast.go            whether other zones will be late, before they are
 //	thinzone.go            whether a wide zone has waited too long for a thin one
 //	slowseed.go            whether the links of our seeds will make a pull late
-//	slowholder.go          whether those of the neighbours that have the blob will
+//	slowholder.go          whether the links of the neighbours that have a blob will make it late
 //	takeover.go            reading an image for our zone if other zones or seeds are too slow
 //	evidence.go, probe.go  whether the origin would add anything to what peers bring
 //	overtake.go            the gate for such second reads, and their requests

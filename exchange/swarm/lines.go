@@ -123,26 +123,6 @@ func (im *imports) warmLinesSuffice(p PieceIndex) bool {
 	})
 }
 
-// triedPeers is how many peers of another zone our zone tries at least.
-const triedPeers = 3
-
-// isWorthTrying reports whether a neighbour of another zone gets a request although its lines are cold.
-// It does if much is missing, and requests queue at the few peers of its zone that we use: their links
-// may be the limit. If our zone has many importers, they ask different peers anyway.
-func (im *imports) isWorthTrying(n *neighbour) bool {
-	used := func(n *neighbour) bool { return n.peer.requests > 0 || im.isWarm(n) }
-	if used(n) || im.missing < startTrips*im.source(n.peer).path.firstWindow() {
-		return false
-	}
-	peers, requests := 0, 0
-	for _, other := range im.b.neighbours.all {
-		if other.peer.Zone == n.peer.Zone && used(other) {
-			peers, requests = peers+1, requests+int(other.peer.requests)
-		}
-	}
-	return peers > 0 && requests >= peers*coldQueued && peers*im.importers() < triedPeers
-}
-
 // hasRoom reports whether a line takes one more request.
 func (ls lines) hasRoom(now Time) bool {
 	i, _ := ls.choose(now, 0, true)

@@ -62,8 +62,7 @@ const outpaceFactor = 3
 
 // outpaced reports whether this node seems to be behind a thin link: it gets little, and another node
 // of the group and of our zone gets much more, from the origin or from peers. What this one reads would
-// leave by that link too, and hold up the others. A busy host cannot tell. For a short time, a slow
-// reader is also outpaced by a faster zone that has nothing left to read.
+// leave by that link too, and hold up the others. A busy host cannot tell.
 func (o *originReads) outpaced(group []*member) bool {
 	s := o.speed()
 	ours := max(s.ownRate(o.now), s.debt.inflow.at(o.now))
@@ -75,28 +74,7 @@ func (o *originReads) outpaced(group []*member) bool {
 			s.outpacedBy, s.outpacedUntil = group[i].ID, o.now.Add(mineMemory)
 		}
 	}
-	if o.now >= s.outpacedUntil && o.readsSlowly() && !o.cfg.WaitForPeers {
-		if i := slices.IndexFunc(group, o.isIdleAndFaster); i >= 0 {
-			s.outpacedBy, s.outpacedUntil = group[i].ID, o.now.Add(rateMemory)
-		}
-	}
 	return o.now < s.outpacedUntil && slices.ContainsFunc(group, func(m *member) bool { return m.ID == s.outpacedBy })
-}
-
-// readsSlowly reports whether this node gets little from the origin, although a request has had time to
-// gain speed. The cause may pass: imports may be filling the line into its zone.
-func (o *originReads) readsSlowly() bool {
-	s := o.speed()
-	started := func(f *fetch) bool { return f.speed.lasted(o.now) >= s.startTime() }
-	return slices.ContainsFunc(o.fetches, started) && s.own.at(o.now) < wideRate && !o.isBusy()
-}
-
-// isIdleAndFaster reports whether a node is in another zone that does not read from the origin now, but
-// has read much faster than this node does.
-func (o *originReads) isIdleAndFaster(m *member) bool {
-	s := o.speed()
-	reads := func(r originReader) bool { return o.now.Sub(r.at) <= rateMemory && o.zoneOf(r.id) == m.Zone }
-	return o.isFar(m) && o.widthOf(m.Zone) > max(outpaceFactor*s.own.at(o.now), wideRate) && !slices.ContainsFunc(s.readers, reads)
 }
 
 // isCrowdedOut reports whether pieces from peers leave little of this host's link to its requests to the
