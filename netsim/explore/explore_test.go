@@ -12,7 +12,7 @@ import (
 )
 
 // mayFail is how many of the first hundred fleets may break a promise. Lower it when fewer do.
-const mayFail = 7
+const mayFail = 5
 
 func TestHundredFleetsKeepThePromises(t *testing.T) {
 	if testing.Short() {
