@@ -169,7 +169,8 @@ func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 	ds.b.work()
 }
 
-// recallSeed counts a seed as a reader again that had left the blob to others, and now wants it.
+// recallSeed is called for a peer that wants the blob. If that is a seed which had left the blob
+// to others, it counts as a reader again.
 func (ds *discovery) recallSeed(id PeerID) {
 	if i := slices.Index(ds.passed, id); i >= 0 {
 		ds.passed = slices.Delete(ds.passed, i, i+1)

@@ -49,7 +49,7 @@ func (o *originReads) gains() bool {
 	case timeFor(o.missingBytes(), inflow) < max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10):
 		return false // the peers are nearly done
 	case o.b.requests.crowdsOutFirstCopies():
-		return false // this host asks peers for less than it could
+		return false // this host holds its requests back, so a probe would show a false gain
 	case o.b.size <= firstProbe:
 		return true // it costs no more than the probe
 	}
@@ -91,7 +91,7 @@ func (o *originReads) awaitsStuckReader() bool {
 
 // inflow returns how many bytes a second peers bring of the blobs of an origin. What other nodes
 // are importing shows only when a piece is complete. So each is taken to get as much as this one,
-// and to be about to complete a piece, as far as the average of the pull allows.
+// and to be about to complete a piece. That last guess is capped by the average rate of the pull.
 func (e *env) inflow(s *originSpeed) float64 {
 	var imports, unseen float64
 	for _, b := range e.scheduled {
@@ -110,8 +110,8 @@ func (e *env) inflow(s *originSpeed) float64 {
 		}
 	}
 	quiet := max(e.now.Sub(s.debt.inflow.updated), pause)
-	average := (s.debt.came + unseen) / max(s.debt.waited, pause).Seconds()
-	return max(s.debt.inflow.at(e.now), imports, min(unseen/quiet.Seconds(), average))
+	overall := (s.debt.came + unseen) / max(s.debt.waited, pause).Seconds()
+	return max(s.debt.inflow.at(e.now), imports, min(unseen/quiet.Seconds(), overall))
 }
 
 // missingBytes returns how much is missing of all blobs of the registry that are being fetched.

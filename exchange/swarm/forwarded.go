@@ -49,8 +49,8 @@ func (ns *neighbourhood) crowdBehindNAT() (hosts, direct int, ok bool) {
 	return hosts, direct, direct > 0 && hosts > 2*direct
 }
 
-// starvesBehindNAT reports whether this host is in such a crowd, and will need seconds for pieces
-// that its zone has already, although the origin sends quickly.
+// starvesBehindNAT reports whether this host is in a crowd behind NAT, and will need seconds for
+// pieces that its zone has already, although the origin sends quickly.
 func (o *originReads) starvesBehindNAT() bool {
 	_, _, ok := o.b.neighbours.crowdBehindNAT()
 	quickOrigin := o.speed().most >= max(o.bestNear.rate, 2*wideRate)

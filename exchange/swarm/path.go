@@ -113,7 +113,7 @@ func (t passage) arrive(now Time) {
 
 // flow measures the path with a long transfer, which has just delivered n more bytes. since is what
 // the last call returned for it, or the zero value. Bytes come in bursts, so a measurement spans a
-// round trip and a tick at least, and widthSpan if one piece more or less would change it much.
+// round trip and a tick at least. If only a few pieces have come, it spans widthSpan.
 func (p *path) flow(now Time, since passage, n int64) passage {
 	span := tickInterval
 	if p.delivered-since.delivered < leastPieces*n {

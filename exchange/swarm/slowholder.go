@@ -26,8 +26,9 @@ func (pr *price) holdersAreTooSlow() bool {
 	}
 	rank, crowd := pr.crowd()
 	inflow := max(supply, 1)
+	// Just after this host has read the rest, its inflow shows the origin rather than the holders.
 	hasRead := s.reading(pr.now) && (!s.own.running || o.overtakes()) && o.unreadBytes() == 0
-	if !hasRead { // else most of what has just come was from the origin
+	if !hasRead {
 		inflow = max(inflow, o.recentInflow())
 	}
 	rest := max(timeFor(o.missingBytes(), inflow), pr.now.Sub(pr.awaitedAt)) + firstTurnTime

@@ -209,8 +209,8 @@ func (im *imports) distance() (rtt time.Duration) {
 // they are so far behind the seeds that they would hold us up.
 func (e *env) sparesSeeds(s *source) bool {
 	farBehind := s.withSeeds > outpaceFactor*s.count+maxLag
-	holdUp := s.path.underWay == 0 && s.withSeeds > s.count+2*maxLag
-	return s.wants && e.now.Sub(s.progressAt) < zoneStall && !farBehind && !holdUp
+	leavesUsIdle := s.path.underWay == 0 && s.withSeeds > s.count+2*maxLag
+	return s.wants && e.now.Sub(s.progressAt) < zoneStall && !farBehind && !leavesUsIdle
 }
 
 // room reports whether one more import from the zone may begin.
