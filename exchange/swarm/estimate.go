@@ -176,12 +176,22 @@ func (o *originReads) isSooner(d time.Duration) bool {
 // replaceCrawling lets new requests bring the pieces of a connection to the origin that crawls or
 // has stopped, as a client would that pulls again. It does so for one at a time. The old one is
 // closed when its present piece has come, in one way or another.
+// If the origin has just become quicker, one connection shows that before the others. So each gets the
+// time for two reports.
 func (o *originReads) replaceCrawling() {
+	for _, f := range o.fetches {
+		if !o.crawls(f) {
+			f.keptUpAt = o.now
+		}
+	}
+	hasCrawled := func(f *fetch) bool {
+		return o.now.Sub(max(f.keptUpAt, f.sentAt)) >= 2*ProgressInterval && f.speed.lasted(o.now) >= CrawlTime
+	}
 	if i := slices.IndexFunc(o.fetches, func(f *fetch) bool { return f.replacedAt != 0 }); i >= 0 {
 		if f := o.fetches[i]; f.pieceAt > f.replacedAt || o.b.have.Has(f.next) {
 			o.stop(f)
 		}
-	} else if i := slices.IndexFunc(o.fetches, o.crawls); i >= 0 {
+	} else if i := slices.IndexFunc(o.fetches, hasCrawled); i >= 0 {
 		f := o.fetches[i]
 		f.replacedAt = o.now
 		o.unassign(f, 0)
@@ -194,7 +204,7 @@ func (o *originReads) replaceCrawling() {
 // crawls reports whether a new connection would clearly bring the rest of a fetch sooner. While the
 // origin has not answered, it would not: another request would wait as long.
 func (o *originReads) crawls(f *fetch) bool {
-	if o.noRange || !o.b.state.knowsPieces() || f.left() <= 0 || f.speed.lasted(o.now) < CrawlTime {
+	if o.noRange || !o.b.state.knowsPieces() || f.left() <= 0 || !f.flows() {
 		return false
 	}
 	usual := o.limited(cmp.Or(o.speed().near, fastRate/2)) / float64(o.countFetches())

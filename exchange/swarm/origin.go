@@ -37,6 +37,7 @@ type fetch struct {
 	why        Reason
 	passage    passage // of the piece that it is bringing
 	shortened  bool    // the driver would bring more than count pieces
+	keptUpAt   Time    // when it was last found not to crawl
 	replacedAt Time    // when its pieces were requested again because it crawls; 0: never
 
 	deliveredBefore int64 // by the path, when the answer began
