@@ -70,8 +70,17 @@ func (o *originReads) shareBehindNAT() float64 {
 	if s.mostReaders <= direct+1 {
 		margin = 1 - acceptedDelay // the links of so few readers may have been the limit
 	}
-	if share := s.most / float64(hosts); share < margin*o.recentInflow() {
+	usual := s.debt.behindNAT / float64(hosts-1) / max(s.debt.waited, firstSpan).Seconds() // this host may be unlucky
+	if share := s.most / float64(hosts); share < margin*max(o.recentInflow(), usual) {
 		return share
 	}
 	return maxSpeed
+}
+
+// countBehindNAT is called when a neighbour of our zone has got a piece.
+func (pr *price) countBehindNAT(n *neighbour, p PieceIndex) {
+	if n.peer.Forwarded && pr.b.state.fetches() {
+		_, bytes := pr.b.layout.Span(p)
+		pr.b.origin.speed().debt.behindNAT += float64(bytes)
+	}
 }

@@ -103,6 +103,7 @@ func (ns *neighbourhood) countHave(n *neighbour, by int) {
 func (ns *neighbourhood) addPiece(n *neighbour, p PieceIndex) {
 	if n.near {
 		ns.b.price.countImport(p)
+		ns.b.price.countBehindNAT(n, p)
 	}
 	n.have.Set(p)
 	n.count++

@@ -28,6 +28,7 @@ type price struct {
 type debt struct {
 	owed, got float64       // bytes
 	came      float64       // got, and the bytes of blobs that were fetched ahead of their readers
+	behindNAT float64       // bytes that neighbours behind NAT have announced meanwhile
 	at        Time          // when owed was counted last
 	waited    time.Duration // since the beginning
 	counted   time.Duration // the part of waited in which this host was not too busy
