@@ -199,6 +199,10 @@ func (h *host) checkAction(a swarm.Action) bool {
 		if h.checkBlob(a.Digest) {
 			h.checkFetch(a)
 		}
+	case swarm.ProbeOrigin:
+		if h.checkBlob(a.Digest) && a.Bytes > h.w.layers.list[h.blobIndex(a.Digest)].layout.Size {
+			h.violate("probes with %d bytes of %s, which is smaller", a.Bytes, short(a.Digest))
+		}
 	case swarm.StopOrigin:
 		h.endFetch(a.Fetch)
 	case swarm.FindProviders:

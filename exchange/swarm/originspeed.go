@@ -17,6 +17,7 @@ type originSpeed struct {
 	readers       []originReader // the other nodes that read from it now
 	mine          float64        // what this node got when it last read; 0 while unknown
 	probed        float64        // the most that its probes have shown
+	guessed       float64        // the most that they have suggested: see noteProbe
 	near, far     float64        // what a node of our zone, and of another, usually gets; 0 while unknown
 	most          float64        // the most that the nodes of our zone got together
 	mostReaders   int            // the most of them that have read at a time
@@ -157,14 +158,25 @@ func (s *originSpeed) note(near bool, rate float64, lasted time.Duration) {
 	}
 }
 
-// noteProbe notes that the origin has sent a probe at a rate. If that was still growing, TCP would
-// have doubled it in the next round trip.
-func (s *originSpeed) noteProbe(rate float64, growing bool) {
-	if growing {
+// noteProbe notes that the origin has sent a probe at a rate. If only TCP has held it back, the
+// origin is taken to send twice as much, until a later probe finds a limit.
+func (s *originSpeed) noteProbe(rate float64, heldByTCP bool) {
+	if heldByTCP {
 		rate *= 2
+		s.guessed = max(s.guessed, rate)
 	}
 	s.near, s.probed = max(s.near, rate), max(s.probed, rate)
 	s.widths.raise(rate)
+}
+
+// dropGuess puts what a probe has measured in the place of what noteProbe has made of it.
+func (s *originSpeed) dropGuess() {
+	for _, rate := range []*float64{&s.near, &s.probed, &s.widths.own} {
+		if *rate == s.guessed {
+			*rate /= 2
+		}
+	}
+	s.guessed = 0
 }
 
 // speed returns what is known about the speed of the blob's origin.
@@ -176,8 +188,9 @@ func (o *originReads) rate() float64 {
 }
 
 // provenLink returns the highest rate at which this node itself has received, from its zone or the origin.
+// The rate of the path counts for less: it is too high if several pieces have ended together.
 func (o *originReads) provenLink() float64 {
-	return max(o.bestNear.rate, o.speed().path.rate(), o.speed().probed)
+	return max(o.bestNear.rate, o.speed().path.rate()/clearGain, o.speed().probed)
 }
 
 // limited returns how much of a rate the limits of this node allow.

@@ -66,8 +66,20 @@ func (o *originReads) probe(rate float64) {
 		return
 	}
 	ps.rate, ps.enough = rate, o.enough(inflow)
-	o.emit(ProbeOrigin{Digest: o.b.digest, Origin: o.ref, Bytes: size})
+	b := o.largestOfImage()
+	o.emit(ProbeOrigin{Digest: b.digest, Origin: o.ref, Bytes: min(size, b.size)})
 	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*size, inflow), MaxVerdictTime)})
+}
+
+// largestOfImage returns the largest blob of the image that is being fetched.
+func (o *originReads) largestOfImage() *blob {
+	largest := o.b
+	for _, b := range o.scheduled {
+		if b.state.fetches() && sameImage(b, o.b) && b.size > largest.size {
+			largest = b
+		}
+	}
+	return largest
 }
 
 // probeBudget returns how many bytes probes may read. It is more if they are likely to find a gain.
@@ -85,7 +97,9 @@ func (o *originReads) probeBudget() int64 {
 func (o *originReads) suspectsPeers() bool {
 	s := o.speed()
 	started := s.far > 0 || s.debt.waited > importTrips*o.b.imports.distance()
-	return !o.b.neighbours.metOtherZone || o.inflow(s) < wideRate && (o.b.isMostlyInZone() || started && s.far < wideRate)
+	supply, known := o.b.price.rateOfHolders()
+	fromZone := o.b.isMostlyInZone() || known && supply < wideRate
+	return !o.b.neighbours.metOtherZone || o.inflow(s) < wideRate && (fromZone || started && s.far < wideRate)
 }
 
 // fillsLineOfSource reports whether this host alone imports about as fast as the main source has read the
@@ -116,9 +130,15 @@ func (o *originReads) handleProbe(e OriginProbed) {
 	}
 	rate := float64(e.Bytes) / max(e.Took, 1).Seconds()
 	limited := e.Took-slowStart > max(min(timeFor(e.Bytes, need), slowStart), e.RTT, leastProbeTime)
+	if limited && !fillsConnection(rate, e.RTT) {
+		s.dropGuess()
+	}
 	if ps.rate > 0 && e.Took > 0 && rate > inflow {
-		s.noteProbe(rate, e.Took < slowStart+e.RTT/2)
+		s.noteProbe(rate, e.Took < slowStart+e.RTT/2 || fillsConnection(rate, e.RTT))
 		o.tellWidth()
+	}
+	if fillsConnection(rate, e.RTT) {
+		rate *= 2 // a second connection would bring as much
 	}
 	switch {
 	case e.Took == 0 || rate > need || limited && rate > enough: // a request shows why one failed
@@ -134,6 +154,7 @@ func (o *originReads) handleProbe(e OriginProbed) {
 		o.tell(Probe{Inflow: int64(inflow), Holds: holds})
 		ps.reset()
 	default:
+		o.tell(Probe{Begins: true, Holds: probeWait}) // the neighbours may have expected a long probe
 		s.evidence.endProbe()
 	}
 	o.b.work()

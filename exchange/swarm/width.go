@@ -167,5 +167,5 @@ func (s *originSpeed) ownRate(now Time) float64 { return max(s.own.at(now), s.pa
 // isLimitedByDistance reports whether this node reads about as much in a round trip as a connection can
 // carry. A low rate then says nothing about its line.
 func (s *originSpeed) isLimitedByDistance(now Time) bool {
-	return s.ownRate(now)*s.distances.own.Seconds() > connectionWindow/2
+	return fillsConnection(s.ownRate(now), s.distances.own)
 }
