@@ -19,6 +19,7 @@ type evidence struct {
 
 	fullRate  float64 // with this inflow, a probe of this node found no room on its link
 	fullUntil Time    // that counts until then
+	heardFull float64 // the fullRate that a neighbour has told last
 }
 
 // fullMemory is how long a node remembers at which rate its link is full. Else it would probe in each pull.
@@ -46,6 +47,9 @@ func (o *originReads) gains() bool {
 		return ev.gains
 	case ev.isFull(o.now, max(inflow, s.debt.burst.at(o.now))):
 		return false
+	case o.getsAsMuchAsFullNeighbour(inflow):
+		ev.noteFull(o.now, inflow)
+		return false
 	case timeFor(o.missingBytes(), inflow) < max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10):
 		return false // the peers are nearly done
 	case o.b.requests.crowdsOutFirstCopies():
@@ -55,6 +59,16 @@ func (o *originReads) gains() bool {
 	}
 	o.probe(0)
 	return false
+}
+
+// getsAsMuchAsFullNeighbour reports whether several peers of our zone together bring just the rate
+// that has filled a neighbour's link. This host probably has the same link then. Without this, each
+// host of a rolling update would probe.
+func (o *originReads) getsAsMuchAsFullNeighbour(inflow float64) bool {
+	b, heard := o.b, o.speed().evidence.heardFull
+	p := b.firstAwaited()
+	several := int(p) < len(b.pieces) && b.avail.nearCount[p] > 1
+	return several && inflow >= wideRate && max(inflow, heard) < (1+acceptedDelay)*min(inflow, heard)
 }
 
 // maxCrowdGain limits enough: an origin that sends so many times as much as peers always gains.
@@ -141,7 +155,10 @@ func (o *originReads) tell(verdict Probe) {
 // blobs too, so it counts although this one is complete.
 func (b *blob) handleProbe(from *member, msg Probe) {
 	switch {
-	case from.in(b) == nil || !from.sharesLine || b.origin.ref.Zero():
+	case !from.sharesLine || b.origin.ref.Zero():
+	case msg.Holds == 0: // it comes ahead of Hello
+		b.origin.speed().evidence.heardFull = float64(msg.Inflow)
+	case from.in(b) == nil:
 	case !msg.Begins || !msg.Gains:
 		b.origin.speed().evidence.adopt(b.now, msg)
 	case !b.isFar(from):

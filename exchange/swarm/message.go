@@ -99,7 +99,7 @@ type OriginDistance struct {
 
 // Probe tells a neighbour of the same zone whether the blob's origin adds to what peers bring.
 // With both Begins and Gains it says that the sender reads the blob for the zone. Nodes that do not
-// know this take it for Begins.
+// know this take it for Begins. Without Holds it says that Inflow has filled the sender's link.
 type Probe struct {
 	Digest digest.Digest
 	Begins bool // the sender is finding that out, for at most Holds

@@ -288,6 +288,9 @@ func (o *originReads) introduce(n *neighbour) {
 	if rate > 0 && !o.ref.Zero() {
 		o.send(n.peer.ID, OriginSpeed{Digest: o.b.digest, Rate: int64(rate), Past: true})
 	}
+	if ev := &s.evidence; n.near && o.now < ev.fullUntil {
+		o.send(n.peer.ID, Probe{Digest: o.b.digest, Inflow: int64(ev.fullRate)})
+	}
 	if s.told > 0 && !n.near {
 		o.send(n.peer.ID, OriginSpeed{Digest: o.b.digest, Rate: int64(s.told)})
 	}

@@ -37,6 +37,7 @@
 //	OriginDistance = digest, registry string, repository string, nanoseconds, flags (1 reply)
 //	Probe   = digest, flags (1 begins, 2 gains), number of bytes a second, nanoseconds
 //	          both flags: the sender reads the blob for its zone
+//	          0 nanoseconds: the rate has filled the sender's link
 //	Refuse  = digest, kind byte
 //	Claim   = digest, scope byte, state byte, units
 //	Verdict = digest, scope byte, granted units, number of denials, and for each: first, count,
