@@ -48,7 +48,8 @@ func (pr *price) willBeLate() bool {
 		d.doubtAt = 0
 		return false
 	}
-	if d.doubtAt = cmp.Or(d.doubtAt, pr.now); pr.now.Sub(d.doubtAt) < turn {
+	dip := max(d.waited-fullSpan, 0) / 10 // a long pull makes up for a slow moment
+	if d.doubtAt = cmp.Or(d.doubtAt, pr.now); pr.now.Sub(d.doubtAt) < turn+dip {
 		return false
 	}
 	linkSuffices := o.provenLink() >= min(need, wideRate) // the rates below may be those of other hosts
@@ -120,12 +121,23 @@ func (pr *price) restFromPeers() time.Duration {
 	d := &s.debt
 	rest := min(timeFor(o.missingBytes(), (1+acceptedDelay)*max(o.recentInflow(), 1)), maxOutlook*d.waited)
 	if start := startTrips*s.distances.own + importTrips*pr.b.imports.distance(); d.waited < start {
-		rest = min(rest, start-d.waited)
+		rest = min(rest, start-d.waited) + pr.leastImportTime()
 	}
 	if rate, n := s.total(pr.now, false); n > 0 && d.waited > firstSpan+startTrips*s.distances.own {
 		rest = max(rest, timeFor(o.unreadBytes(), (1+acceptedDelay)*rate))
 	}
 	return max(rest, pr.restFromFinishedZones())
+}
+
+// leastImportTime returns how long the rest takes if each importer fills all its lines to two
+// peers. It is 0 while the origin is still being read.
+func (pr *price) leastImportTime() time.Duration {
+	o, im := &pr.b.origin, &pr.b.imports
+	if o.unreadBytes() > 0 {
+		return 0
+	}
+	trips := float64(o.missingBytes()) / (float64(im.importers()) * 2 * MaxLines * connectionWindow)
+	return time.Duration(trips * float64(im.distance()))
 }
 
 // restFromFinishedZones estimates how long other zones need for the rest, if they have read all of it. A

@@ -284,12 +284,12 @@ func (pr *price) isPaid() bool {
 	return s.reading(pr.now) || pr.now.Sub(pr.lateSince) >= turn
 }
 
-// crowd counts the hosts of our zone that have waited for the blob about as long as this one, or
-// longer: those that rank before this one, and all. The order is the same for all blobs.
+// crowd counts the hosts of our zone that have waited for the blob at least half as long as
+// this one: those that rank before this one, and all. The order is the same for all blobs.
 func (pr *price) crowd() (before, all int) {
 	b := pr.b
 	for _, n := range b.neighbours.all {
-		early := n.metAt.Sub(b.wantedAt) < firstTurnTime+b.busyTime()
+		early := n.metAt.Sub(b.wantedAt) < max(firstTurnTime+b.busyTime(), pr.now.Sub(b.wantedAt)/2)
 		if !n.peer.sharesLine || !n.wants || n.peer.Seed || !early || n.count == len(b.pieces) {
 			continue
 		}
