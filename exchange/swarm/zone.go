@@ -99,7 +99,7 @@ func (im *imports) countActive() {
 	all, piece := im.survey(), im.b.layout.PieceSize
 	inflow := im.b.origin.speed().debt.burst.at(im.now)
 	im.missing, im.inflowNow = all.missing, inflow
-	backlog := inflow > SlowRate && float64(all.inZone) > max(inflow*backlogTime.Seconds(), float64(im.cfg.StripeBytes))
+	backlog := inflow > SlowRate && all.inZone > max(int64(inflow*backlogTime.Seconds()), im.cfg.StripeBytes, all.missing/4)
 	overdue := im.starvedAt != 0 && im.now.Sub(im.starvedAt) > stillTime
 	for _, s := range im.sources {
 		s.active = 0
@@ -123,7 +123,8 @@ func (im *imports) countActive() {
 }
 
 // backlogTime is how far a node may be behind its zone and still import. If its link is slower than
-// that, the others would wait for what it brings in.
+// that, the others would wait for what it brings in. It also has to be behind by a quarter of the rest:
+// a host that came a little later never catches up with a slow importer.
 const backlogTime = time.Second
 
 // importSurvey is what all blobs together need from other zones, as one of them sees it.
