@@ -212,6 +212,9 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 		if staysWarm && !n.peer.lines.inUse(im.now, line) {
 			continue
 		}
+		if n.peer.requests == 0 && !im.isWarm(n) && im.needsMorePeers(s) {
+			wait = 0
+		}
 		x := costWith(n, im.inPiecesOfZone(n, wait)) * float32(s.load())
 		if n.peer.Seed && im.sparesSeeds(s) && !im.staysWithSeed(n) {
 			x *= 64
