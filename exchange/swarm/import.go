@@ -25,8 +25,7 @@ type imports struct {
 func (im *imports) resize() { im.sources, im.waiting = nil, 0 }
 
 // claimPieces claims pieces that another zone has and no neighbour in our zone has, and requests
-// those that are granted. It begins with pieces for which a local reader waits. Next are those for
-// which it is our zone's turn, then those that come over fast connections, and then all others.
+// those that are granted.
 //
 // The pipes between zones may be the bottleneck. So a piece leaves a zone only once if possible
 // (mayLeave). And the window of the path from each zone allows no more imports at a time than keep
@@ -54,52 +53,7 @@ func (im *imports) claimPieces() {
 		im.takePieces(im.cfg.Imports - len(b.claims.importing))
 		return
 	}
-	var list []uint32
-	take := func(p PieceIndex, s *source) bool {
-		if s == nil || room == 0 || slices.Contains(list, uint32(p)) {
-			return false
-		}
-		s.active++
-		room--
-		list = append(list, uint32(p))
-		return true
-	}
-	for p := range b.nextForReaders {
-		if b.lacking(inOtherZones, int(p/64))&(1<<(p%64)) != 0 {
-			take(p, im.sourceFor(p))
-		}
-	}
-	words := len(b.have.words)
-	first := im.firstWord()
-	takeAll := func(ok func(PieceIndex, *source) bool) {
-		eachFrom(first, words, func(k int) bool {
-			return eachPiece(k, b.lacking(inOtherZones, k), func(p PieceIndex) bool {
-				if s := im.sourceFor(p); s != nil && ok(p, s) {
-					take(p, s)
-				}
-				return room > 0 && im.room()
-			})
-		})
-	}
-	if len(im.sources) > 1 && im.importers() < importersPerZone/2 { // many would each open too many lines
-		takeAll(im.isOurTurn)
-	}
-	for _, n := range b.neighbours.all {
-		if n.near || n.count == 0 || !im.isWarm(n) || !im.mayAsk(n) {
-			continue
-		}
-		s := im.source(n.peer)
-		if n.peer.Seed && im.sparesSeeds(s) || !s.room() {
-			continue
-		}
-		eachFrom(first, words, func(k int) bool {
-			return eachPiece(k, n.have.words[k]&b.lacking(inOtherZones, k), func(p PieceIndex) bool {
-				return !b.claims.ofPiece(p).open(im.now) || !im.mayLeave(p, s) || !take(p, s)
-			})
-		})
-	}
-	takeAll(func(PieceIndex, *source) bool { return true })
-	if len(list) > 0 {
+	if list := im.choosePieces(room); len(list) > 0 {
 		b.claims.request(ScopeZone, list)
 		im.requestClaimed()
 	}
@@ -107,14 +61,6 @@ func (im *imports) claimPieces() {
 
 // MaxImports is how many pieces of one blob a node brings into its zone at a time.
 const MaxImports = 256
-
-// firstWord returns the word of the bitmaps at which the search for pieces to import begins. A node
-// that imports alone goes in order, as clients read. Several would all claim the same pieces, so
-// they begin at random places.
-func (im *imports) firstWord() int {
-	words := len(im.b.have.words)
-	return (int(im.b.firstAwaited())/64 + im.rng.IntN(min(words, im.importers()))) % words
-}
 
 // handleOffer claims pieces that a neighbour in another zone has just got.
 func (im *imports) handleOffer(n *neighbour, list []Units) {
@@ -155,14 +101,14 @@ func (im *imports) takePieces(room int) {
 		return
 	}
 	var list []uint32
-	eachFrom(0, len(b.have.words), func(k int) bool {
-		return eachPiece(k, b.lacking(inOtherZones, k), func(p PieceIndex) bool {
-			if b.claims.ofPiece(p).state != granted {
-				list = append(list, uint32(p))
-			}
-			return len(list) < room
-		})
-	})
+	for p := range im.importable(importOrder{}, b.avail.far) {
+		if b.claims.ofPiece(p).state != granted {
+			list = append(list, uint32(p))
+		}
+		if len(list) == room {
+			break
+		}
+	}
 	b.claims.take(ScopeZone, list)
 	im.requestClaimed()
 }
@@ -308,16 +254,6 @@ func (im *imports) leaveOtherZones() {
 		if !n.near && !n.peer.Seed && !busy {
 			b.neighbours.remove(n.peer.ID)
 			im.send(n.peer.ID, Bye{Digest: b.digest, Full: true})
-		}
-	}
-}
-
-// eachFrom calls f for the numbers below n, beginning with from and wrapping around, until f
-// returns false.
-func eachFrom(from, n int, f func(int) bool) {
-	for i := range n {
-		if !f((from + i) % n) {
-			return
 		}
 	}
 }

@@ -304,6 +304,13 @@ func (pr *price) crowd() (before, all int) {
 // last.
 func doubling(d time.Duration, rank int) time.Duration { return (1<<min(rank, 10) - 1) * d }
 
+// mayWait reports whether one client reads the whole blob, and has waited for a piece for less than d.
+func (pr *price) mayWait(p PieceIndex, d time.Duration) bool {
+	b := pr.b
+	timed := b.state == fetching && !b.sparse && len(b.readers) == 1 && b.origin.works()
+	return timed && (p != pr.awaited || pr.now.Sub(pr.awaitedAt) < d)
+}
+
 // paidByReader returns for how long a reader has waited for the awaited piece, if that pays for
 // this piece however fast others come; else 0.
 func (pr *price) paidByReader() time.Duration {
