@@ -161,6 +161,7 @@ func (b *blob) work() {
 		b.neighbours.seekMore()
 		if b.state.fetches() {
 			b.origin.stopNeedless()
+			b.requests.findBottlenecks()
 			b.requests.fill()
 			b.imports.moveSlow()
 			b.imports.claimPieces()

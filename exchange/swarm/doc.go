@@ -59,6 +59,7 @@
 //	passing.go             passing a piece on while it arrives
 //	request.go             which piece is requested from which peer of our zone
 //	places.go              how many requests a peer gets at a time, and for which images
+//	spare.go               the peers that are asked only for what no other has
 //	upload.go              which peers are served, and in which order
 //	verify.go              checking the whole blob, and convicting nodes that signed wrong hashes
 //

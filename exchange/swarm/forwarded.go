@@ -1,36 +1,11 @@
 package swarm
 
-import "slices"
-
 // Pieces between two hosts behind NAT pass a third node, and take its link in both directions. If that
 // is a seed, they slow down its reading of the origin. So a host asks such a neighbour only for pieces
-// that no direct neighbour has, or as a second peer.
+// that no direct neighbour has, or as a second peer (spare.go).
 
 // isDirect reports whether a neighbour is in our zone, and sends well without a third node.
 func (n *neighbour) isDirect() bool { return n.near && !n.peer.Forwarded && !n.peer.slow }
-
-// hasDirectSource reports whether a neighbour of our zone needs a third node, and a direct one has a
-// piece too.
-func (rs *requests) hasDirectSource(n *neighbour, p PieceIndex) bool {
-	has := func(other *neighbour) bool { return other.isDirect() && other.have.Has(p) }
-	return n.near && n.peer.Forwarded && slices.ContainsFunc(rs.b.neighbours.all, has)
-}
-
-// firstChoices returns what a neighbour of our zone offers, without the pieces that have a direct source.
-func (rs *requests) firstChoices(n *neighbour) Bitmap {
-	if !n.peer.Forwarded {
-		return rs.offer(n)
-	}
-	pieces := rs.offer(n).Clone()
-	for _, other := range rs.b.neighbours.all {
-		if other.isDirect() && other.have.Len() == pieces.Len() {
-			for k, w := range other.have.words {
-				pieces.words[k] &^= w
-			}
-		}
-	}
-	return pieces
-}
 
 // crowdBehindNAT counts the hosts of our zone that want the blob behind NAT, and the direct
 // neighbours that serve them. ok reports whether this host is one of many that share a few.

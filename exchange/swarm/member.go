@@ -34,6 +34,7 @@ type dealings struct {
 
 	neighbourhoods *neighbour // the blobs for which it is our neighbour, as a linked list
 	releasesUntil  Time       // it has stopped reading an origin, and its releases may be on their way until then
+	sparedUntil    Time       // it is a bottleneck of our zone until then
 	leases         int32      // that this node keeps for it as arbiter
 	requests       int32      // our piece requests under way at it
 	followed       []*blob    // the blob of each such request whose piece was still arriving there

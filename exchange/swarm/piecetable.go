@@ -87,6 +87,7 @@ type piece struct {
 type availability struct {
 	nearCount, farCount []uint16 // neighbours in our zone and in others
 	near, far           Bitmap   // counts above 0
+	sole                Bitmap   // nearCount is 1
 	nearSince           []Time   // since when near has a piece
 	busy                Bitmap   // being fetched, from a peer or the origin
 	lot                 []uint16 // random; decides between equally rare pieces
@@ -99,7 +100,7 @@ func newAvailability(n int, rng *rand.Rand) availability {
 	}
 	return availability{
 		nearCount: make([]uint16, n), farCount: make([]uint16, n), nearSince: make([]Time, n),
-		near: NewBitmap(n), far: NewBitmap(n), busy: NewBitmap(n), lot: lot,
+		near: NewBitmap(n), far: NewBitmap(n), sole: NewBitmap(n), busy: NewBitmap(n), lot: lot,
 	}
 }
 
@@ -117,6 +118,11 @@ func (a *availability) add(now Time, i PieceIndex, near bool, by int) {
 		set.Set(i)
 	} else {
 		set.Clear(i)
+	}
+	if a.nearCount[i] == 1 {
+		a.sole.Set(i)
+	} else {
+		a.sole.Clear(i)
 	}
 }
 

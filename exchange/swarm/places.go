@@ -48,6 +48,9 @@ func (e *env) mayAsk(n *neighbour) bool {
 
 // mayAskArriving reports whether a neighbour may be asked now for a piece that is still arriving there.
 func (e *env) mayAskArriving(n *neighbour) bool {
+	if e.isBottleneck(n.peer) {
+		return false // it has whole pieces, which take a place for less time
+	}
 	return int(n.peer.requests) < n.places() && len(n.peer.followed) < maxFollowed && e.state(n.peer) < paused
 }
 
@@ -59,6 +62,14 @@ func (e *env) mayAskFor(n *neighbour, p PieceIndex) bool {
 // offer returns the pieces that a neighbour may be asked for now, provided that mayAsk allows any.
 func (e *env) offer(n *neighbour) Bitmap {
 	if len(n.arriving) == 0 || e.mayAskArriving(n) {
+		return n.have
+	}
+	return n.whole()
+}
+
+// whole returns the pieces of which a neighbour has all. The caller must not change them.
+func (n *neighbour) whole() Bitmap {
+	if len(n.arriving) == 0 {
 		return n.have
 	}
 	whole := n.have.Clone()

@@ -17,6 +17,7 @@ type requests struct {
 	near      int       // neighbours in our zone when pieces were last requested
 	spread    bool      // slow links, and enough peers to ask each for one piece at a time
 	crowd     bool      // pieces move as in a crowd: see crowdTransfers
+	portion   portion
 }
 
 // request is a piece requested from a peer.
@@ -186,7 +187,7 @@ func (rs *requests) bestProvider(p PieceIndex, near bool, except PeerID) *neighb
 	}
 	var best *neighbour
 	for _, n := range rs.b.neighbours.all {
-		if n.near != near || n.peer.ID == except || !rs.mayAskFor(n, p) || except == "" && rs.hasDirectSource(n, p) {
+		if n.near != near || n.peer.ID == except || !rs.mayAskFor(n, p) || except == "" && rs.sparesAwaited(n, p) {
 			continue
 		}
 		if best == nil || cost(n) < cost(best) || cost(n) == cost(best) && n.peer.RTT < best.peer.RTT {

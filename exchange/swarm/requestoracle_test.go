@@ -13,6 +13,7 @@ type picker struct {
 	due       []*blob    // blobs that a tick works on in this step
 	neighbour [][]PeerID // of each blob in order, before the step
 	behind    []bool     // the same
+	spared    []*member  // the bottlenecks before the step
 	under     bool       // the failed request was under way
 	again     bool       // the piece that came was here already: then its sender is not preferred
 	picks     int        // requests in our zone
@@ -23,7 +24,7 @@ type picker struct {
 // before notes the state before a step.
 func (o *picker) before(c *Core, now Time, ev Event) {
 	o.due, o.neighbour, o.under, o.again = nil, nil, false, false
-	o.behind = behind(c)
+	o.behind, o.spared = behind(c), bottlenecks(c, now)
 	for _, b := range c.order {
 		if _, tick := ev.(Tick); tick && b.isScheduled && c.driverTime(b.wake) <= max(now, c.driverTime(c.now)) {
 			o.due = append(o.due, b)
@@ -47,6 +48,12 @@ func behind(c *Core) (list []bool) {
 	return list
 }
 
+func bottlenecks(c *Core, now Time) []*member {
+	return slices.DeleteFunc(slices.Clone(c.members.all), func(m *member) bool {
+		return m.sparedUntil == 0 || c.driverTime(m.sparedUntil) <= max(now, c.driverTime(c.now))
+	})
+}
+
 func neighbourIDs(b *blob) (ids []PeerID) {
 	for _, n := range b.neighbours.all {
 		ids = append(ids, n.peer.ID)
@@ -59,6 +66,9 @@ func (o *picker) after(t rapid.TB, c *Core, ev Event, acts []Action) {
 	t.Helper()
 	if now := behind(c); !slices.Equal(o.behind, now) && slices.Contains(slices.Concat(o.behind, now), true) {
 		return // the shares of the blobs have changed during the step
+	}
+	if len(c.order) > 1 && !slices.Equal(o.spared, bottlenecks(c, c.driverTime(c.now))) {
+		return // one blob may have found a bottleneck after another has made its requests
 	}
 	last, cancels := -1, false // requests made before the last cancellation cannot be checked
 	for i, a := range acts {
@@ -231,11 +241,21 @@ func (v *view) usable(n *neighbour) bool {
 
 func (v *view) offers(n *neighbour) bool {
 	for i := range v.b.pieces {
-		if p := PieceIndex(i); n.have.Has(p) && v.lacking(p) {
+		if p := PieceIndex(i); n.have.Has(p) && v.lacking(p) && !v.spared(n, p) {
 			return true
 		}
 	}
 	return false
+}
+
+// spared reports whether a neighbour is a bottleneck, and either a quick one that is none has a piece
+// too, or another host is to get it first.
+func (v *view) spared(n *neighbour, p PieceIndex) bool {
+	standsIn := func(o *neighbour) bool {
+		return o.near && o.have.Has(p) && !o.peer.slow && o.peer.slowness < 2 && !v.c.isBottleneck(o.peer)
+	}
+	others := v.near(p) == 1 && !v.b.requests.portion.has(p)
+	return v.c.isBottleneck(n.peer) && (others || slices.ContainsFunc(v.b.neighbours.all, standsIn))
 }
 
 // near counts the neighbours of our zone that have a piece.
@@ -304,13 +324,16 @@ func (v *view) pick(t rapid.TB, p PieceIndex, n *neighbour) {
 		}
 		return
 	}
+	if v.spared(n, p) {
+		t.Fatalf("piece %d is requested from the bottleneck %s, which is to be spared it", p, n.peer.ID)
+	}
 	for _, o := range v.b.neighbours.all {
 		if o.near && v.usable(o) && v.offers(o) && v.cost(o) < v.cost(n) {
 			t.Fatalf("%s is asked at a cost of %v, %s has missing pieces at %v", n.peer.ID, v.cost(n), o.peer.ID, v.cost(o))
 		}
 	}
 	for i := range v.b.pieces {
-		if q := PieceIndex(i); n.have.Has(q) && v.lacking(q) && v.near(q) < v.near(p) {
+		if q := PieceIndex(i); n.have.Has(q) && v.lacking(q) && !v.spared(n, q) && v.near(q) < v.near(p) {
 			t.Fatalf("piece %d is requested from %s, and %d have it; piece %d is rarer with %d", p, n.peer.ID, v.near(p), q, v.near(q))
 		}
 	}
@@ -346,7 +369,7 @@ func (v *view) cost(n *neighbour) float32 {
 // best returns the provider of a piece: the lowest cost, then the lowest RTT, then the lowest id.
 func (v *view) best(p PieceIndex, near bool, not *member) (best *neighbour) {
 	for _, n := range v.b.neighbours.all {
-		if n.near != near || n.peer == not || !n.have.Has(p) || !v.usable(n) {
+		if n.near != near || n.peer == not || !n.have.Has(p) || !v.usable(n) || not == nil && v.b.requests.sparesAwaited(n, p) {
 			continue
 		}
 		if best == nil || cost(n) < cost(best) || cost(n) == cost(best) && n.peer.RTT < best.peer.RTT {
