@@ -208,7 +208,10 @@ func (o *originReads) claimStripes(group []*member, maxFetches int) {
 		add(uint32(int(p) / b.perStripe))
 	}
 	for u := range b.claims.stripes {
-		if topRanked(b.key^unitKey(ScopeOrigin, uint32(u)), group) == o.me {
+		if room <= 0 {
+			break
+		}
+		if b.stripeNeedsOrigin(uint32(u)) && topRanked(b.key^unitKey(ScopeOrigin, uint32(u)), group) == o.me {
 			add(uint32(u))
 		}
 	}
