@@ -177,7 +177,8 @@
 // could carry it (type uploads). A provider first sends what no other near node has, to one peer
 // at a time, and refers the others to that peer; then what other zones ask for; then the rest. On
 // slow links the start of a blob goes first too, because clients wait for it. A seed without local
-// readers leaves the links to nodes that have some until it has read its share of the origin.
+// readers leaves the links to nodes that have some until it has read its share of the origin. If
+// pieces pile up at one node, each host asks it only for its own portion of them (spare.go).
 //
 // Crowds. If many nodes of one zone want a small blob over slow links, each requests only a few
 // pieces at a time, sends no more than that, and lets no request wait, so that a piece is soon

@@ -7,7 +7,7 @@ import (
 
 // Zones that import the same piece at the same time take it twice from its source, whose line may be
 // the bottleneck. So each zone takes the pieces of its own turn from the start of the blob, and those
-// of other zones from the end: there they will come last.
+// of other zones from the end, which those zones will reach last.
 
 // importOrder is an order in which to go through the pieces of a blob. It wraps around.
 type importOrder struct {

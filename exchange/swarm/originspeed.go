@@ -169,7 +169,7 @@ func (s *originSpeed) noteProbe(rate float64, heldByTCP bool) {
 	s.widths.raise(rate)
 }
 
-// dropGuess puts what a probe has measured in the place of what noteProbe has made of it.
+// dropGuess undoes the doubling of noteProbe in the estimates that still rest on it.
 func (s *originSpeed) dropGuess() {
 	for _, rate := range []*float64{&s.near, &s.probed, &s.widths.own} {
 		if *rate == s.guessed {

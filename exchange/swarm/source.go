@@ -14,8 +14,8 @@ const (
 	relayTrips = 12
 	// maxLag is how many pieces a zone may have less than ours and never count as far behind.
 	maxLag = 16
-	// fewImporters is up to how many importers a zone may have for the path of one to show whether its
-	// line idles.
+	// fewImporters is the most importers of a small zone. With more, one idle path does not show that
+	// the zone's line idles.
 	fewImporters = 3
 )
 

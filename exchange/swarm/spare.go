@@ -10,7 +10,8 @@ import "slices"
 // pileUp is how many pieces of our part of a blob a neighbour alone has to have to be a bottleneck.
 const pileUp = 4
 
-// portion is this host's part of the pieces that only a bottleneck has: one in each of some.
+// portion is this host's part of the pieces that only a bottleneck has. The hosts take turns piece by
+// piece; rank is the place of this one, and of is their number.
 type portion struct{ rank, of int }
 
 func (pt portion) has(p PieceIndex) bool { return pt.of < 2 || int(p)%pt.of == pt.rank }
@@ -83,7 +84,7 @@ func (rs *requests) sparesAwaited(n *neighbour, p PieceIndex) bool {
 	return rs.spares(n) && slices.ContainsFunc(rs.b.neighbours.all, has)
 }
 
-// firstChoices returns what a neighbour of our zone offers, without the pieces that it is spared.
+// firstChoices returns what a neighbour of our zone offers, without the pieces that others are to send.
 func (rs *requests) firstChoices(n *neighbour) Bitmap {
 	if !rs.spares(n) {
 		return rs.offer(n)
