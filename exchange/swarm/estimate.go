@@ -177,7 +177,7 @@ func (o *originReads) isSooner(d time.Duration) bool {
 // has stopped, as a client would that pulls again. It does so for one at a time. The old one is
 // closed when its present piece has come, in one way or another.
 // If the origin has just become quicker, one connection shows that before the others. So each gets the
-// time for two reports.
+// time of two progress reports to follow.
 func (o *originReads) replaceCrawling() {
 	for _, f := range o.fetches {
 		if !o.crawls(f) {

@@ -17,7 +17,7 @@ type evidence struct {
 
 	probeUntil Time // a probe is under way, here or at a neighbour, and is waited for until then
 
-	fullRate  float64 // with this inflow, a probe of this node found no room on its link
+	fullRate  float64 // this inflow fills the link, as a probe here or at a neighbour has shown
 	fullUntil Time    // that counts until then
 	heardFull float64 // the fullRate that a neighbour has told last
 }

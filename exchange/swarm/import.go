@@ -159,7 +159,7 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 			continue
 		}
 		if n.peer.requests == 0 && !im.isWarm(n) && im.needsMorePeers(s) {
-			wait = 0
+			wait = 0 // try this peer, although its lines are cold
 		}
 		x := costWith(n, im.inPiecesOfZone(n, wait)) * float32(s.load())
 		if n.peer.Seed && im.sparesSeeds(s) && !im.staysWithSeed(n) {

@@ -4,33 +4,33 @@ import "slices"
 
 // A seed that reads as fast as its link allows can send each piece only once. Every second copy makes
 // the whole zone later. Hosts see that by the pieces that pile up there, and then spare the seed: each
-// asks it for its own part of these, and gets the rest from the other hosts. The same goes for any
+// asks it for its own portion of these, and gets the rest from the other hosts. The same goes for any
 // other such bottleneck. Neighbours behind NAT are spared too (forwarded.go).
 
-// pileUp is how many pieces of our part of a blob a neighbour alone has to have to be a bottleneck.
+// pileUp is how many pieces of our portion must wait at one neighbour to make it a bottleneck.
 const pileUp = 4
 
 // portion is this host's part of the pieces that only a bottleneck has. The hosts take turns piece by
-// piece; rank is the place of this one, and of is their number.
-type portion struct{ rank, of int }
+// piece; rank is the place of this one, and hosts is their number.
+type portion struct{ rank, hosts int }
 
-func (pt portion) has(p PieceIndex) bool { return pt.of < 2 || int(p)%pt.of == pt.rank }
+func (pt portion) has(p PieceIndex) bool { return pt.hosts < 2 || int(p)%pt.hosts == pt.rank }
 
 // findBottlenecks divides the pieces among the hosts that want them, and notes which neighbours are
 // bottlenecks. That counts for all blobs, since they share the link. On slow links there are none:
 // a further hop would cost more than it saves.
 func (rs *requests) findBottlenecks() {
 	b := rs.b
-	rs.portion = portion{of: 1}
+	rs.portion = portion{hosts: 1}
 	for _, n := range b.neighbours.all {
 		if n.isDirect() && n.wants && !n.peer.Seed && !rs.isBottleneck(n.peer) && n.count < len(b.pieces) {
-			if rs.portion.of++; outranks(b.key, n.peer, rs.me) {
+			if rs.portion.hosts++; outranks(b.key, n.peer, rs.me) {
 				rs.portion.rank++
 			}
 		}
 	}
 	slowLinks := rs.spread || rs.fullPieceTime == 0 || rs.fullPieceTime > ProgressInterval
-	if slowLinks || rs.portion.of < 2 || !rs.pilesUp(b.avail.near) {
+	if slowLinks || rs.portion.hosts < 2 || !rs.pilesUp(b.avail.near) {
 		return
 	}
 	for _, n := range b.neighbours.all {

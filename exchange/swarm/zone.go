@@ -123,8 +123,8 @@ func (im *imports) countActive() {
 }
 
 // backlogTime is how far a node may be behind its zone and still import. If its link is slower than
-// that, the others would wait for what it brings in. It also has to be behind by a quarter of the rest:
-// a host that came a little later never catches up with a slow importer.
+// that, the others would wait for what it brings in. But it goes on importing while its zone has less
+// than a quarter of what it lacks: it may be behind only because the other importer is slow.
 const backlogTime = time.Second
 
 // importSurvey is what all blobs together need from other zones, as one of them sees it.
