@@ -19,7 +19,9 @@ type evidence struct {
 
 	fullRate  float64 // this inflow fills the link, as a probe here or at a neighbour has shown
 	fullUntil Time    // that counts until then
+
 	heardFull float64 // the fullRate that a neighbour has told last
+	heardAt   Time
 }
 
 // fullMemory is how long a node remembers at which rate its link is full. Else it would probe in each pull.
@@ -48,7 +50,7 @@ func (o *originReads) gains() bool {
 	case ev.isFull(o.now, max(inflow, s.debt.burst.at(o.now))):
 		return false
 	case o.getsAsMuchAsFullNeighbour(inflow):
-		ev.noteFull(o.now, inflow)
+		ev.noteFull(o.now.Add(MaxVerdictTime), inflow) // not for long: the rates may match by chance
 		return false
 	case timeFor(o.missingBytes(), inflow) < max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10):
 		return false // the peers are nearly done
@@ -65,7 +67,7 @@ func (o *originReads) gains() bool {
 // that has filled a neighbour's link. This host probably has the same link then. Without this, each
 // host of a rolling update would probe.
 func (o *originReads) getsAsMuchAsFullNeighbour(inflow float64) bool {
-	b, heard := o.b, o.speed().evidence.heardFull
+	b, heard := o.b, o.speed().evidence.fullAtNeighbour(o.now)
 	p := b.firstAwaited()
 	several := int(p) < len(b.pieces) && b.avail.nearCount[p] > 1
 	return several && inflow >= wideRate && max(inflow, heard) < (1+acceptedDelay)*min(inflow, heard)
@@ -157,7 +159,7 @@ func (b *blob) handleProbe(from *member, msg Probe) {
 	switch {
 	case !from.sharesLine || b.origin.ref.Zero():
 	case msg.Holds == 0: // it comes ahead of Hello
-		b.origin.speed().evidence.heardFull = float64(msg.Inflow)
+		b.origin.speed().evidence.hearFull(b.now, float64(msg.Inflow))
 	case from.in(b) == nil:
 	case !msg.Begins || !msg.Gains:
 		b.origin.speed().evidence.adopt(b.now, msg)
@@ -186,12 +188,23 @@ func (ev *evidence) note(now Time, v Probe) {
 	ev.gains, ev.until, ev.inflow, ev.probeUntil = v.Gains, now.Add(v.Holds), float64(v.Inflow), 0
 }
 
-// noteFull notes that a probe has added nothing to an inflow. A low inflow is not remembered: if the
+// noteFull notes, until some time, that an inflow fills the link. A low inflow is not remembered: if the
 // origin was only slow for a moment, that error would cost much time.
-func (ev *evidence) noteFull(now Time, inflow float64) {
+func (ev *evidence) noteFull(until Time, inflow float64) {
 	if inflow >= wideRate {
-		ev.fullRate, ev.fullUntil = inflow, now.Add(fullMemory)
+		ev.fullRate, ev.fullUntil = inflow, until
 	}
+}
+
+// hearFull notes that a rate fills the link of a neighbour.
+func (ev *evidence) hearFull(now Time, rate float64) { ev.heardFull, ev.heardAt = rate, now }
+
+// fullAtNeighbour returns the rate that fills the link of a neighbour; 0 if none has told that lately.
+func (ev *evidence) fullAtNeighbour(now Time) float64 {
+	if now.Sub(ev.heardAt) > MaxVerdictTime {
+		return 0
+	}
+	return ev.heardFull
 }
 
 // isFull reports whether an inflow is about as high as one that has filled this node's link.

@@ -14,6 +14,7 @@ import (
 type probes struct {
 	rate   float64       // bytes a second that the present one is to prove; 0: any gain
 	enough float64       // the rate that beat other zones when the probe began; 0: there were none
+	before float64       // the highest inflow with which one began: on a full link a probe lowers the inflow
 	rtt    time.Duration // of the last one
 	last   int64         // its bytes; 0: there was none
 	endAt  Time          // when it ended
@@ -52,23 +53,37 @@ func (ps *probes) end(now Time, e OriginProbed) time.Duration {
 func (ps *probes) reset() { *ps = probes{rtt: ps.rtt} }
 
 // probe begins a probe that is to prove a rate of the origin; with 0, that the origin adds to what
-// peers bring. The last probe gets what is left of the budget. If that is too little, it counts for a while
-// as if the origin added nothing.
+// peers bring. If there may be no more probes, the origin is taken to add nothing for a while.
 func (o *originReads) probe(rate float64) {
 	s := o.speed()
 	ps, inflow := &s.probes, o.inflow(s)
 	if o.now.Sub(ps.endAt) > mineMemory {
 		ps.reset()
 	}
-	size := min(ps.size(), o.probeBudget()-ps.spent)
-	if size < ps.size()/2 {
+	size := o.nextProbe()
+	if size == 0 {
 		o.tell(Probe{Inflow: int64(inflow), Holds: refusalMemory})
 		return
 	}
 	ps.rate, ps.enough = rate, o.enough(inflow)
+	if o.now.Sub(ps.endAt) > pause {
+		ps.before = 0 // peers may have become slower since
+	}
+	ps.before = max(ps.before, s.debt.burst.at(o.now))
 	b := o.largestOfImage()
 	o.emit(ProbeOrigin{Digest: b.digest, Origin: o.ref, Bytes: min(size, b.size)})
 	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*size, inflow), MaxVerdictTime)})
+}
+
+// nextProbe returns the bytes of the next probe. The last one gets what is left of the budget. It returns 0
+// if that is too little, or if a probe was longer than TCP's window: a longer one would show no more.
+func (o *originReads) nextProbe() int64 {
+	ps := &o.speed().probes
+	size := min(ps.size(), o.probeBudget()-ps.spent)
+	if size < ps.size()/2 || ps.last > connectionWindow {
+		return 0
+	}
+	return size
 }
 
 // largestOfImage returns the largest blob of the image that is being fetched.
@@ -122,7 +137,7 @@ func (o *originReads) fillsLineOfSource() bool {
 // slower although slow start has not held it up has found a limit. Else it was too short.
 func (o *originReads) handleProbe(e OriginProbed) {
 	s := o.origins.of(e.Origin.Registry)
-	ps, inflow := &s.probes, o.inflow(s)
+	ps, inflow := &s.probes, max(o.inflow(s), s.probes.before)
 	slowStart, need, enough := ps.end(o.now, e), cmp.Or(ps.rate, inflow/2), inflow
 	if ps.enough > 0 {
 		enough = max(inflow, ps.enough)
@@ -134,7 +149,8 @@ func (o *originReads) handleProbe(e OriginProbed) {
 		s.dropGuess()
 	}
 	if ps.rate > 0 && e.Took > 0 && rate > inflow {
-		s.noteProbe(rate, e.Took < slowStart+e.RTT/2 || fillsConnection(rate, e.RTT))
+		canMeasure := e.RTT < nearbyZone && o.nextProbe() > 0 // that takes little time, so there is no need to guess
+		s.noteProbe(rate, e.Took < slowStart+e.RTT/2 && !canMeasure || fillsConnection(rate, e.RTT))
 		o.tellWidth()
 	}
 	if fillsConnection(rate, e.RTT) {
@@ -149,7 +165,7 @@ func (o *originReads) handleProbe(e OriginProbed) {
 		if s.own.running { // our own requests may fill the link, and the verdict has to end with them
 			inflow = max(inflow, s.own.at(o.now))
 		} else if ps.rate == 0 {
-			s.evidence.noteFull(o.now, inflow)
+			s.evidence.noteFull(o.now.Add(fullMemory), inflow)
 		}
 		o.tell(Probe{Inflow: int64(inflow), Holds: holds})
 		ps.reset()
