@@ -61,11 +61,11 @@ func (b *blob) measureDistance(ref OriginRef, readers []*member) {
 
 // handleDistance notes the outcome of a measurement and tells it to the others that could read. A
 // seed that is as near began its own a little earlier or later, so the first one waits as long again
-// for what the others tell.
+// for what the others tell, and longer if hosts are busy.
 func (b *blob) handleDistance(e OriginProbed) {
 	ds := b.distancesTo(e.Origin)
 	if !ds.measured {
-		ds.measured, ds.settledAt = true, min(ds.settledAt, b.now.Add(b.now.Sub(ds.askedAt)))
+		ds.measured, ds.settledAt = true, min(ds.settledAt, b.now.Add(b.now.Sub(ds.askedAt)+peerMargin*b.lag()))
 	}
 	for _, waiting := range b.scheduled {
 		waiting.wake = b.now
