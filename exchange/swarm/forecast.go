@@ -3,6 +3,7 @@ package swarm
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -100,14 +101,15 @@ func (pr *price) lateRate(crowd int) float64 {
 	return pr.rateToBeat(rest, s.distances.own, crowd)
 }
 
-// rateToBeat is lateRate for peers that still need the time rest, and an origin with a round trip.
+// rateToBeat is lateRate for peers that still need the time rest, and an origin with a round trip. It
+// is infinite if a second read could save only a moment.
 func (pr *price) rateToBeat(rest, rtt time.Duration, crowd int) float64 {
 	o := &pr.b.origin
 	d, left := &o.speed().debt, float64(o.missingBytes())
 	start := (startTrips * rtt).Seconds()
 	whole := (d.counted+rest-slack).Seconds()/(1+acceptedDelay) - start // what a direct pull may take
 	sooner := rest.Seconds() - start                                    // and the rest from now on
-	if whole <= 0 || sooner <= 0 {
+	if whole <= 0 || sooner <= slack.Seconds()/2 {
 		return math.Inf(1)
 	}
 	return max(float64(crowd)*(d.came+left)/whole, left/sooner)
@@ -145,10 +147,14 @@ func (pr *price) leastImportTime() time.Duration {
 // 0 while a zone reads, or has not told its width.
 func (pr *price) restFromFinishedZones() time.Duration {
 	o, im := &pr.b.origin, &pr.b.imports
+	if o.largestOfImage().size > 4*pr.b.size {
+		return 0 // the zones that have a small layer need not be those that have the rest
+	}
 	var rate float64
 	for _, from := range im.sources {
+		offers := func(n *neighbour) bool { return n.count > 0 && n.peer.Zone == from.zone }
 		switch width := o.widthOf(from.zone); {
-		case from.withSeeds == 0:
+		case !slices.ContainsFunc(pr.b.neighbours.all, offers):
 		case width == 0:
 			return 0
 		default:
