@@ -128,7 +128,7 @@ func (im *imports) warmLinesSuffice(p PieceIndex) bool {
 func (im *imports) needsMorePeers(from *source) bool {
 	p := from.path
 	start, ours := importTrips*p.rtt, im.missing/int64(im.importers())
-	queues := im.b.origin.speed().debt.waited > start && p.took > 2*p.rtt
+	queues := im.now.Sub(im.b.wantedAt) > start && p.took > 2*p.rtt
 	return queues && p.rate() > wideRate && ours > p.bytesIn(2*start)
 }
 
