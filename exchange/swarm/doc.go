@@ -69,6 +69,7 @@
 //	piecetable.go          which pieces we and our neighbours have
 //	import.go, zone.go     bringing pieces into our zone from other zones
 //	importorder.go         which pieces are imported next
+//	importhold.go          whether imports wait for our zone's reading of the origin
 //	source.go              the zone from which a piece is imported
 //	export.go              how many pieces go to other zones at a time
 //	forwarded.go           neighbours behind NAT, whose pieces pass a third node

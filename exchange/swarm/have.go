@@ -102,7 +102,7 @@ func (ns *neighbourhood) countHave(n *neighbour, by int) {
 // addPiece notes that a neighbour has one more piece.
 func (ns *neighbourhood) addPiece(n *neighbour, p PieceIndex) {
 	if n.near {
-		ns.b.price.countImport(p)
+		ns.b.price.countInZone(p, ns.b.avail.far.Has(p))
 		ns.b.price.countBehindNAT(n, p)
 	}
 	n.have.Set(p)

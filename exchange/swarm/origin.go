@@ -583,6 +583,7 @@ func (o *originReads) handlePiece(e OriginPiece) {
 	if b.have.Has(e.Piece) {
 		return
 	}
+	b.price.countInZone(e.Piece, false)
 	b.attest(e.Piece, e.Hash, o.cfg.Self)
 	o.tries = 0
 	o.outageUntil = min(o.outageUntil, o.now.Add(rejoinWait))

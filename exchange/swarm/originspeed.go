@@ -33,6 +33,7 @@ type originSpeed struct {
 	outpacedBy    PeerID       // this node leaves the origin to that one
 	outpacedUntil Time         // until then
 	widths        widths
+	hold          importHold
 	debt          debt
 	images        []*imageDebt
 }

@@ -312,7 +312,7 @@ func (rs *requests) handleArrived(e PieceArrived) {
 		return
 	}
 	b.price.count(n-r.got, false)
-	b.price.countImport(e.Piece)
+	b.price.countInZone(e.Piece, b.avail.far.Has(e.Piece))
 	rs.judgeTricklers(e.Piece, m, e.Took)
 	b.attest(e.Piece, e.Hash, e.Attester)
 	imported := m == nil || m.Zone != rs.cfg.Zone

@@ -21,11 +21,20 @@ type intake struct {
 	since Time // when a client first waited for a piece that only other zones had; 0: never
 }
 
-// countImport is called before a piece is noted at this node or a neighbour of its zone.
-func (pr *price) countImport(p PieceIndex) {
-	if b := pr.b; b.state.fetches() && b.avail.far.Has(p) && !b.avail.near.Has(p) && !b.have.Has(p) {
-		_, n := b.layout.Span(p)
-		b.origin.speed().debt.intake.speed.add(pr.now, n)
+// restart notes that the imports have been held back, and have to gain speed again.
+func (in *intake) restart() { in.since = 0 }
+
+// countInZone is called before a piece is noted at this node or a neighbour of its zone. imported says
+// that it has come from another zone, if it is new in ours.
+func (pr *price) countInZone(p PieceIndex, imported bool) {
+	b := pr.b
+	if !b.state.fetches() || b.avail.near.Has(p) || b.have.Has(p) {
+		return
+	}
+	s := b.origin.speed()
+	_, n := b.layout.Span(p)
+	if s.hold.count(pr.now, n, imported); imported {
+		s.debt.intake.speed.add(pr.now, n)
 	}
 }
 
@@ -66,11 +75,16 @@ func (pr *price) awaitsThinZoneTooLong(crowd int, turn time.Duration) bool {
 	if s.widths.settledAt == 0 && s.distances.own >= nearbyZone {
 		width *= outpaceFactor // our zone has read only while TCP was starting
 	}
-	return o.awaitsThinnerThan(min(o.limited(width), wideRate)) && pr.restIsLate(timeFor(o.missingBytes(), imported), width, crowd, turn)
+	wide := wideRate
+	if imported < wideRate/5 && pr.now.Sub(s.debt.intake.since) > importTrips*pr.b.imports.distance() {
+		wide *= 2 // a site that sends so little is thin, even if it receives nearly wideRate
+	}
+	return o.awaitsThinnerThan(min(o.limited(width), wide)) && pr.restIsLate(timeFor(o.missingBytes(), imported), width, crowd, turn)
 }
 
-// awaitsThinnerThan reports whether our zone has nothing left for this host, and only thin zones have
-// the piece for which a client waits. Zones count as thin in comparison with width: see isThin.
+// awaitsThinnerThan reports whether our zone has nothing left for this host, only thin zones have the
+// piece for which a client waits, and the others have at most half of the rest.
+// Zones count as thin in comparison with width: see isThin.
 func (o *originReads) awaitsThinnerThan(width float64) bool {
 	b := o.b
 	p := b.firstAwaited()
@@ -78,7 +92,29 @@ func (o *originReads) awaitsThinnerThan(width float64) bool {
 		return false
 	}
 	quick := func(n *neighbour) bool { return n.have.Has(p) && !o.isThin(n.peer.Zone, width) }
-	return !slices.ContainsFunc(b.neighbours.all, quick) && b.imports.survey().inZone == 0
+	if slices.ContainsFunc(b.neighbours.all, quick) || b.imports.survey().inZone > 0 {
+		return false
+	}
+	return 2*o.bytesInWideZones(width) <= o.missingBytes()
+}
+
+// bytesInWideZones returns how much of what is missing of the image is in zones that are not thin.
+func (o *originReads) bytesInWideZones(width float64) (bytes int64) {
+	for _, b := range o.scheduled {
+		if !b.state.fetches() || !sameImage(b, o.b) {
+			continue
+		}
+		offered := NewBitmap(len(b.pieces))
+		for _, n := range b.neighbours.all {
+			if n.have.Len() == offered.Len() && !o.isThin(n.peer.Zone, width) {
+				for k, w := range n.have.words {
+					offered.words[k] |= w &^ b.have.words[k]
+				}
+			}
+		}
+		bytes += int64(offered.Count()) * b.layout.PieceSize
+	}
+	return bytes
 }
 
 // restIsLate reports whether the pull is clearly behind a direct pull by a crowd of hosts, and the origin

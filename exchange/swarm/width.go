@@ -36,9 +36,10 @@ const wideRate = 30e6
 // raise notes that our zone gets at least a rate.
 func (ws *widths) raise(rate float64) { ws.own = max(ws.own, rate) }
 
-// settle notes that our zone gets no more than a rate.
+// settle notes that our zone gets no more than a rate. It has fallen only if it was clearly wide: the
+// rates that several readers have told may add up to a little more than their line carries.
 func (ws *widths) settle(now Time, rate float64) {
-	if ws.own >= wideRate && rate < wideRate {
+	if ws.own >= (1+acceptedDelay)*wideRate && rate < wideRate {
 		ws.fellAt = max(now, 1)
 	}
 	ws.own, ws.settledAt = rate, max(now, 1)
@@ -144,6 +145,8 @@ func (o *originReads) settleWidth() {
 		return r.near && o.now.Sub(r.at) <= rateMemory && o.now.Sub(r.since)+2*firstSpan >= s.startTime()
 	}
 	switch {
+	case others+s.ownRate(o.now) < wideRate && s.hold.rate(o.now) >= wideRate:
+		// The line is wide. Imports take a part of it, or the origin is slow.
 	case s.own.lasted(o.now) >= s.startTime():
 		s.widths.settle(o.now, others+s.ownRate(o.now))
 		o.tellWidth()

@@ -100,6 +100,7 @@ func (im *imports) countActive() {
 	inflow := im.b.origin.speed().debt.burst.at(im.now)
 	im.missing, im.inflowNow = all.missing, inflow
 	backlog := inflow > SlowRate && all.inZone > max(int64(inflow*backlogTime.Seconds()), im.cfg.StripeBytes, all.missing/4)
+	held := len(im.sources) > 0 && im.holdForReading()
 	overdue := im.starvedAt != 0 && im.now.Sub(im.starvedAt) > stillTime
 	for _, s := range im.sources {
 		s.active = 0
@@ -116,7 +117,7 @@ func (im *imports) countActive() {
 		if s.limit = s.active + int((window-used)/piece); !im.b.behind {
 			s.limit = max(s.limit, share-im.waiting)
 		}
-		if backlog {
+		if backlog || held {
 			s.limit = 0
 		}
 	}
