@@ -81,7 +81,7 @@ func (o *originReads) outpaced(group []*member) bool {
 // origin.
 func (o *originReads) isCrowdedOut() bool {
 	s := o.speed()
-	return outpaceFactor*s.own.at(o.now) < s.debt.inflow.at(o.now)
+	return clearGain*s.own.at(o.now) < s.debt.inflow.at(o.now)
 }
 
 // isFarAhead reports whether a node of our zone has over two stripes more than this one, of all blobs
@@ -96,8 +96,9 @@ func (o *originReads) isFarAhead(m *member) bool {
 	return lead > 2*o.cfg.StripeBytes
 }
 
-// shareStripes gives back the stripes that this node has not begun to read, except for the first. It has
-// claimed them while it was the only reader, and the others may be much quicker.
+// shareStripes gives back the stripes that this node has not begun to read. It has claimed them while it
+// was the only reader, and the others may be much quicker. It keeps the first if it reads nothing else of the
+// blob, if all readers share its line, or if a client waits for that stripe.
 func (o *originReads) shareStripes() {
 	b := o.b
 	var unbegun []uint32
@@ -106,8 +107,12 @@ func (o *originReads) shareStripes() {
 			unbegun = append(unbegun, uint32(u))
 		}
 	}
-	if len(unbegun) > 1 {
-		b.claims.releaseStripes(unbegun[1:])
+	keep, awaited := 0, uint32(int(b.firstAwaited())/b.perStripe)
+	if len(o.fetches) == 0 || !b.neighbours.metOtherZone || slices.Index(unbegun, awaited) == 0 {
+		keep = 1
+	}
+	if len(unbegun) > keep {
+		b.claims.releaseStripes(unbegun[keep:])
 	}
 }
 
@@ -126,7 +131,7 @@ func (o *originReads) standBack(group []*member) {
 	if slow && !o.sharesSlowOrigin(group) && !o.speed().isLimitedByDistance(o.now) {
 		o.stopLeased(o.isLong)
 	}
-	if !o.cfg.WaitForPeers && o.isFartherThan(group) {
+	if !o.cfg.WaitForPeers && o.isFartherThan(group) && o.mayBeSlowerThan(group) {
 		o.stopLeased(o.isCheapToStop)
 	}
 	if !slices.ContainsFunc(o.fetches, (*fetch).leased) {
@@ -140,6 +145,13 @@ func (o *originReads) standBack(group []*member) {
 func (o *originReads) isFartherThan(others []*member) bool {
 	distant := slices.DeleteFunc(slices.Clone(others), func(m *member) bool { return m.RTT < nearbyZone })
 	return o.speed().distances.own > 0 && !o.isBusy() && !slices.Contains(o.nearest(append(distant, o.me), o.ref), o.me)
+}
+
+// mayBeSlowerThan reports whether this node reads slowly, or the zone of one of some readers has got twice
+// as much as ours. Otherwise stopping would waste what is on the wire, and probably save no time.
+func (o *originReads) mayBeSlowerThan(readers []*member) bool {
+	s := o.speed()
+	return s.ownRate(o.now) <= wideRate || o.bestWidth(readers) >= 2*s.widths.own
 }
 
 // sharesSlowOrigin reports whether the others of the group read more than this node now, but not much in
