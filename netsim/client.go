@@ -34,6 +34,15 @@ func (h *host) startPull() {
 	for i := range h.pulls {
 		h.client.waiting = append(h.client.waiting, int32(i))
 	}
+	if h.w.Topo.Scenario.Pull.Manifest {
+		h.resolveTag()
+		return
+	}
+	h.startFirstLayers()
+}
+
+// startFirstLayers lets the local client request as many layers as it reads at a time.
+func (h *host) startFirstLayers() {
 	for range h.w.Topo.Scenario.Pull.Parallel {
 		h.startNextLayer()
 	}
@@ -54,7 +63,9 @@ func (h *host) startNextLayer() {
 			return
 		}
 		h.requestLayer(b)
-		h.client.asked++
+		if !h.isManifest(b) {
+			h.client.asked++
+		}
 	}
 }
 
@@ -87,12 +98,12 @@ func (h *host) fetchAhead() {
 // requestLayer lets the local client request a layer.
 func (h *host) requestLayer(b int32) {
 	l := &h.w.layers.list[b]
-	size := l.layout.Size
-	if h.w.Topo.Scenario.Pull.Unsized {
+	size, manifest := l.layout.Size, h.isManifest(b)
+	if h.w.Topo.Scenario.Pull.Unsized || manifest {
 		size = -1
 	}
 	h.pulls[b].giveUpReason = 0
-	h.step(swarm.Wanted{Digest: l.digest, Size: size, Origin: originRef, Class: swarm.Foreground})
+	h.step(swarm.Wanted{Digest: l.digest, Size: size, Origin: originRef, Class: swarm.Foreground, NoSeeds: manifest, Small: manifest})
 	h.step(swarm.Reading{Digest: l.digest, Reader: readerID, Off: 0, End: -1})
 }
 
@@ -135,6 +146,10 @@ func (h *host) endLayer(b int32) {
 	}
 	p.ended = true
 	p.longestWait = max(p.longestWait, h.now.Sub(p.readAt))
+	if h.isManifest(b) {
+		h.startFirstLayers()
+		return
+	}
 	if len(h.client.waiting) > 0 {
 		h.startNextLayer()
 		h.fetchAhead()
@@ -159,14 +174,16 @@ func (h *host) longestWait() time.Duration {
 }
 
 // pullTimes returns how long the host's pull took, and how long its client waited for the first
-// byte. ok is false if the pull did not succeed.
+// byte of a layer. ok is false if the pull did not succeed.
 func (h *host) pullTimes() (whole, first time.Duration, ok bool) {
 	if h.client.started == vnet.Never || h.client.ended == 0 || h.client.failed {
 		return 0, 0, false
 	}
 	at := vnet.Never
 	for i := range h.pulls {
-		at = min(at, h.pulls[i].firstByte)
+		if !h.isManifest(int32(i)) {
+			at = min(at, h.pulls[i].firstByte)
+		}
 	}
 	return h.client.ended.Sub(h.client.started), at.Sub(h.client.started), true
 }

@@ -14,7 +14,8 @@
 //  3. world.play calls vnet.Engine.Run. The engine hands each host its events (host.Handle).
 //     The host translates them for its core (host.step) and carries out the core's actions
 //     (host.execute): it sends messages (messages.go), transfers pieces (transfer.go) and reads
-//     from the registry (origin.go). client.go is the local client that pulls the image.
+//     from the registry (origin.go). client.go is the local client that pulls the image. It may
+//     ask for the manifest first (manifest.go).
 //  4. A watcher ends the run when all pulls have ended and Scenario.Settle has passed, or with a
 //     *StalledError after a virtual minute without progress.
 //  5. world.result collects a Result. It can be written as JSON, as a table and as pictures

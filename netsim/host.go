@@ -151,6 +151,8 @@ func (h *host) dispatch(ev *vnet.Event) {
 		h.startCore()
 	case vnet.EventPullStarts:
 		h.startPull()
+	case vnet.EventTagResolved:
+		h.startNextLayer()
 	case vnet.EventPullAgain:
 		h.requestLayer(ev.Blob)
 	case vnet.EventMessage:

@@ -54,6 +54,9 @@ func (s *Scenario) Run(ctx context.Context, opts Options) (*Result, error) {
 	if opts.Seed != 0 {
 		one.Seed = opts.Seed
 	}
+	if one.Pull.Manifest {
+		one.Layers = withManifest(one.Layers)
+	}
 	var r *Result
 	var err error
 	switch system := opts.System; {

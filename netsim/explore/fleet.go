@@ -18,6 +18,8 @@ type Fleet struct {
 	About  string // for the scenario file
 	// EarlierPulls is how many other images the hosts have pulled before: see netsim.Scenario.
 	EarlierPulls int
+	// Manifest makes the clients ask for the manifest before the layers, as real ones do.
+	Manifest bool
 
 	zones    []zone
 	registry registry
@@ -107,10 +109,14 @@ func (f Fleet) File() []byte {
 	for _, size := range f.layers {
 		fmt.Fprintf(&b, "  - {size: %v}\n", size)
 	}
+	pull := fmt.Sprintf("parallel: %d", f.parallel)
+	if f.Manifest {
+		pull += ", manifest: true"
+	}
 	if f.fault.what == "" {
-		fmt.Fprintf(&b, "pull: {parallel: %d}\n", f.parallel)
+		fmt.Fprintf(&b, "pull: {%s}\n", pull)
 	} else {
-		fmt.Fprintf(&b, "pull: {parallel: %d, retry: 1s}\n", f.parallel)
+		fmt.Fprintf(&b, "pull: {%s, retry: 1s}\n", pull)
 		fmt.Fprintf(&b, "faults: [{at: %v, %s}]\n", f.fault.at, f.fault.what)
 	}
 	if f.arrival != "" {

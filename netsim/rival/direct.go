@@ -42,7 +42,11 @@ func (d *direct) Handle(ev *vnet.Event, out *vnet.Outbox) {
 
 // requestLayers requests the next layers, until as many are under way as the client allows.
 func (d *direct) requestLayers() {
-	for len(d.running) < d.mesh.Topo.Scenario.Pull.Parallel && int(d.next) < len(d.layers) {
+	limit := d.mesh.Topo.Scenario.Pull.Parallel
+	if d.isManifest(d.next) {
+		limit = 1
+	}
+	for len(d.running) < limit && int(d.next) < len(d.layers) {
 		d.running[d.next] = d.requestOrigin(d.next, d.layers[d.next], len(d.running)+1)
 		d.next++
 	}
@@ -54,5 +58,10 @@ func (d *direct) countPiece(ev *vnet.Event) {
 	*got += min(size, d.layers[ev.Blob]-int64(ev.Piece)*size)
 	d.counts.Pieces = (*got + size - 1) / size
 	d.count = int(d.counts.Pieces)
-	d.firstByte = min(d.firstByte, d.now)
+	if !d.isManifest(ev.Blob) || len(d.layers) == 1 { // the host may have all layers already
+		d.firstByte = min(d.firstByte, d.now)
+	}
 }
+
+// isManifest reports whether a blob is the manifest, for which all layers wait.
+func (d *direct) isManifest(blob int32) bool { return d.mesh.Topo.Scenario.Pull.Manifest && blob == 0 }

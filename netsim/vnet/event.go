@@ -37,6 +37,7 @@ const (
 	// Events from the node itself.
 
 	EventPullStarts  // the local client begins to pull
+	EventTagResolved // the registry has told which manifest it is to get
 	EventPullAgain   // it requests Blob again after a failure
 	EventStoreOpened // the store can take Blob
 	EventVerified    // Blob was checked as a whole

@@ -24,6 +24,7 @@ type exploreCommand struct {
 	Count        int      `default:"100" placeholder:"N" help:"Number of fleets (default ${default})."`
 	Family       string   `placeholder:"NAME" help:"Take only the seeds of this family: one-zone, many-zones, rolling, thin-sites, busy or faults."`
 	EarlierPulls int      `placeholder:"N" help:"Let the hosts of each fleet pull this many other images first, so that the nodes are not new."`
+	Manifest     bool     `help:"Let the clients of each fleet ask for the manifest before the layers."`
 	Write        string   `placeholder:"DIR" help:"Write the scenario file of each fleet to this directory."`
 	Shrink       string   `placeholder:"DIR" help:"Make each fleet that breaks a promise as small as possible, and write its scenario file to this directory. Takes some seconds for each."`
 	JSON         bool     `name:"json" help:"Print the verdict on each fleet as a JSON object."`
@@ -41,8 +42,8 @@ func (c *exploreCommand) Validate() error {
 		return errors.New("--workers: want 0 or more")
 	case c.Family != "" && !slices.Contains(explore.Families(), c.Family):
 		return fmt.Errorf("--family: want one of %s", strings.Join(explore.Families(), ", "))
-	case len(c.Files) > 0 && (c.Family+c.Write+c.Shrink != "" || c.EarlierPulls > 0):
-		return errors.New("--family, --earlier-pulls, --write and --shrink work only with random fleets, not with files")
+	case len(c.Files) > 0 && (c.Family+c.Write+c.Shrink != "" || c.EarlierPulls > 0 || c.Manifest):
+		return errors.New("--family, --earlier-pulls, --manifest, --write and --shrink work only with random fleets, not with files")
 	}
 	return nil
 }
@@ -74,7 +75,7 @@ func (c *exploreCommand) judgeFleets(ctx context.Context) ([]explore.Verdict, er
 		return nil, err
 	}
 	for i := range fleets {
-		fleets[i].EarlierPulls = c.EarlierPulls
+		fleets[i].EarlierPulls, fleets[i].Manifest = c.EarlierPulls, c.Manifest
 	}
 	if c.Write != "" {
 		for _, f := range fleets {
@@ -108,7 +109,7 @@ func (c *exploreCommand) judgeFiles(ctx context.Context) ([]explore.Verdict, err
 func (c *exploreCommand) shrink(ctx context.Context, std cli.Streams, failed []explore.Verdict) error {
 	for _, v := range failed {
 		whole := explore.Draw(v.Seed)
-		whole.EarlierPulls = c.EarlierPulls
+		whole.EarlierPulls, whole.Manifest = c.EarlierPulls, c.Manifest
 		f, err := explore.Shrink(ctx, whole, v.Broken[0].Promise)
 		if err != nil {
 			return err

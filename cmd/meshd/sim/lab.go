@@ -104,7 +104,9 @@ func (c *labCommand) Run(ctx context.Context, std cli.Streams) error {
 // pair runs a scenario in the simulator and in the lab. If it fails, it returns what was complete by
 // then; Measured is nil if nothing was.
 func (c *labCommand) pair(ctx context.Context, p *player, std cli.Streams, s *netsim.Scenario) (lab.Pair, error) {
-	simulated, err := c.simulate(ctx, p, s)
+	model := *s
+	model.Pull.Manifest = true // the clients of the lab always ask for it
+	simulated, err := c.simulate(ctx, p, &model)
 	if err != nil {
 		return lab.Pair{}, err
 	}
@@ -116,7 +118,7 @@ func (c *labCommand) pair(ctx context.Context, p *player, std cli.Streams, s *ne
 	if err == nil && c.Direct && len(s.Faults) == 0 {
 		opts := c.options()
 		opts.System = "direct"
-		if pair.SimulatedDirect, err = s.Run(ctx, opts); err == nil {
+		if pair.SimulatedDirect, err = model.Run(ctx, opts); err == nil {
 			pair.Direct, err = c.measure(ctx, std, s, lab.Options{Direct: true})
 		}
 	}
