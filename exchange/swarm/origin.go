@@ -40,7 +40,7 @@ type fetch struct {
 	keptUpAt   Time    // when it was last found not to crawl
 	replacedAt Time    // when its pieces were requested again because it crawls; 0: never
 
-	deliveredBefore int64 // by the path, when the answer began
+	deliveredBefore int64 // bytes of the registry when the answer began, with parts of pieces
 }
 
 // left returns how many pieces a fetch has yet to bring; at most 0 while the size is unknown.
@@ -464,7 +464,7 @@ func (o *originReads) handleSize(e OriginSized) {
 	if f == nil {
 		return
 	}
-	f.unanswered, f.deliveredBefore = false, o.speed().path.delivered
+	f.unanswered, f.deliveredBefore = false, o.speed().path.delivered+o.partlyReadBytes()
 	f.speed.start(o.now)
 	o.speed().path.noteRTT(o.now, o.now.Sub(f.sentAt))
 	o.speed().beginReading(o.now)

@@ -121,6 +121,19 @@ func (o *originReads) measureWidth(f *fetch) {
 	}
 }
 
+// partlyReadBytes estimates how much has come of the pieces that the registry is sending: half of
+// each. A path counts a piece at its end, so these bytes would make a later fetch look too quick.
+func (o *originReads) partlyReadBytes() (n int64) {
+	for _, b := range o.scheduled {
+		for _, f := range b.origin.fetches {
+			if f.speed.lasted(o.now) > 0 && f.left() > 0 && b.origin.ref.Registry == o.ref.Registry {
+				n += min(b.size, b.layout.PieceSize) / 2
+			}
+		}
+	}
+	return n
+}
+
 // tellWidth tells the neighbours if our zone has become wide or thin, or a thin one gets twice or half
 // of what they have heard.
 func (o *originReads) tellWidth() {
