@@ -67,6 +67,9 @@ func (pr *price) awaitsThinZoneTooLong(crowd int, turn time.Duration) bool {
 	if _, n := s.total(o.now, true); (n > 0 || s.own.running) && 2*o.unreadBytes() > o.missingBytes() {
 		return false // our zone is reading the first copy of the rest
 	}
+	if o.unreadBytes() > 0 && o.isThin(o.cfg.Zone, o.bestWidth(o.members.all)) {
+		return false // ours is thin too, and a wide zone will read the rest
+	}
 	width := max(s.widths.own, s.most)
 	imported := pr.intakeRate()
 	if o.limited(width) < outpaceFactor*imported {
@@ -82,9 +85,9 @@ func (pr *price) awaitsThinZoneTooLong(crowd int, turn time.Duration) bool {
 	return o.awaitsThinnerThan(min(o.limited(width), wide)) && pr.restIsLate(timeFor(o.missingBytes(), imported), width, crowd, turn)
 }
 
-// awaitsThinnerThan reports whether our zone has nothing left for this host, only thin zones have the
-// piece for which a client waits, and the others have at most half of the rest.
-// Zones count as thin in comparison with width: see isThin.
+// awaitsThinnerThan reports whether our zone has nothing left for this host, only thin zones have
+// the piece for which a client waits, and the others have at most half of the rest. Zones count as
+// thin in comparison with width: see isThin.
 func (o *originReads) awaitsThinnerThan(width float64) bool {
 	b := o.b
 	p := b.firstAwaited()
