@@ -45,7 +45,7 @@ func (o *originReads) gains() bool {
 		return true // this node sees it for itself
 	case o.now < ev.probeUntil:
 		return false
-	case o.now < ev.until && inflow > ev.inflow/4 && s.debt.inflow.at(o.now) < 4*ev.inflow:
+	case o.verdictHoldsAt(inflow) && s.debt.inflow.at(o.now) < 4*ev.inflow:
 		return ev.gains
 	case ev.isFull(o.now, max(inflow, s.debt.burst.at(o.now))):
 		return false
@@ -61,6 +61,14 @@ func (o *originReads) gains() bool {
 	}
 	o.probe(0)
 	return false
+}
+
+// verdictHoldsAt reports whether the verdict holds although the inflow may have fallen. A line that
+// was full has room once peers bring only half as much, and this host has all that its zone has.
+func (o *originReads) verdictHoldsAt(inflow float64) bool {
+	ev := &o.speed().evidence
+	hasRoom := !ev.gains && inflow <= ev.inflow/2 && o.b.imports.survey().inZone == 0
+	return o.now < ev.until && inflow > ev.inflow/4 && !hasRoom
 }
 
 // getsAsMuchAsFullNeighbour reports whether several peers of our zone together bring just the rate
@@ -188,8 +196,8 @@ func (ev *evidence) note(now Time, v Probe) {
 	ev.gains, ev.until, ev.inflow, ev.probeUntil = v.Gains, now.Add(v.Holds), float64(v.Inflow), 0
 }
 
-// noteFull notes, until some time, that an inflow fills the link. A low inflow is not remembered: if the
-// origin was only slow for a moment, that error would cost much time.
+// noteFull notes, until some time, that an inflow fills the link. A low inflow is not remembered:
+// if the origin was only slow for a moment, that error would cost much time.
 func (ev *evidence) noteFull(until Time, inflow float64) {
 	if inflow >= wideRate {
 		ev.fullRate, ev.fullUntil = inflow, until
