@@ -75,8 +75,9 @@ func (o *originReads) probe(rate float64) {
 	o.tell(Probe{Begins: true, Holds: min(probeWait+timeFor(16*size, inflow), MaxVerdictTime)})
 }
 
-// nextProbe returns the bytes of the next probe. The last one gets what is left of the budget. It returns 0
-// if that is too little, or if a probe was longer than TCP's window: a longer one would show no more.
+// nextProbe returns the bytes of the next probe. The last one gets what is left of the budget. It
+// returns 0 if that is too little, or if a probe was longer than TCP's window: a longer one would
+// show no more.
 func (o *originReads) nextProbe() int64 {
 	ps := &o.speed().probes
 	size := min(ps.size(), o.probeBudget()-ps.spent)
@@ -152,6 +153,7 @@ func (o *originReads) handleProbe(e OriginProbed) {
 		canMeasure := e.RTT < nearbyZone && o.nextProbe() > 0 // that takes little time, so there is no need to guess
 		s.noteProbe(rate, e.Took < slowStart+e.RTT/2 && !canMeasure || fillsConnection(rate, e.RTT))
 		o.tellWidth()
+		o.tellSlowReaders(rate)
 	}
 	if fillsConnection(rate, e.RTT) {
 		rate *= 2 // a second connection would bring as much
@@ -174,4 +176,14 @@ func (o *originReads) handleProbe(e OriginProbed) {
 		s.evidence.endProbe()
 	}
 	o.b.work()
+}
+
+// tellSlowReaders tells the rate of a quick probe like that of a short reading, if others of our
+// zone are reading. Those with slow links then stand back.
+func (o *originReads) tellSlowReaders(rate float64) {
+	s := o.speed()
+	if _, readers := s.total(o.now, true); readers > 0 && !s.own.running && rate > wideRate {
+		o.tellSpeed(rate)
+		o.tellSpeed(0)
+	}
 }
