@@ -125,6 +125,9 @@ func (o *originReads) isLate() func(PieceIndex) bool {
 		if !b.wants(p) || b.pieces[p].fetch != 0 {
 			return false
 		}
+		if b.price.slowHolders && o.me.Unreachable && b.needsOrigin(p) {
+			return true // a slow reader does not leave its leases to a host behind NAT
+		}
 		d := b.fromPeers(p) // a piece that is on its way has time until all others are here
 		return o.isSooner(d) && (!b.underWay(p) || d > all || b.isAwaited(p))
 	}
