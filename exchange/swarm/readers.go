@@ -96,9 +96,10 @@ func (o *originReads) isFarAhead(m *member) bool {
 	return lead > 2*o.cfg.StripeBytes
 }
 
-// shareStripes gives back the stripes that this node has not begun to read. It has claimed them while it
-// was the only reader, and the others may be much quicker. It keeps the first if it reads nothing else of the
-// blob, if all readers share its line, or if a client waits for that stripe.
+// shareStripes gives back the stripes that this node has not begun to read. It has claimed them
+// while it was the only reader, and the others may be much quicker. It keeps the first if it reads
+// nothing else from the registry, if all readers share its line, or if a client waits for that
+// stripe.
 func (o *originReads) shareStripes() {
 	b := o.b
 	var unbegun []uint32
@@ -108,7 +109,7 @@ func (o *originReads) shareStripes() {
 		}
 	}
 	keep, awaited := 0, uint32(int(b.firstAwaited())/b.perStripe)
-	if len(o.fetches) == 0 || !b.neighbours.metOtherZone || slices.Index(unbegun, awaited) == 0 {
+	if o.countFetches() == 0 || !b.neighbours.metOtherZone || slices.Index(unbegun, awaited) == 0 {
 		keep = 1
 	}
 	if len(unbegun) > keep {
@@ -147,8 +148,9 @@ func (o *originReads) isFartherThan(others []*member) bool {
 	return o.speed().distances.own > 0 && !o.isBusy() && !slices.Contains(o.nearest(append(distant, o.me), o.ref), o.me)
 }
 
-// mayBeSlowerThan reports whether this node reads slowly, or the zone of one of some readers has got twice
-// as much as ours. Otherwise stopping would waste what is on the wire, and probably save no time.
+// mayBeSlowerThan reports whether this node reads slowly, or the zone of one of some readers has
+// got twice as much as ours. Otherwise stopping would waste what is on the wire, and probably save
+// no time.
 func (o *originReads) mayBeSlowerThan(readers []*member) bool {
 	s := o.speed()
 	return s.ownRate(o.now) <= wideRate || o.bestWidth(readers) >= 2*s.widths.own
