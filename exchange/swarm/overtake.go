@@ -165,9 +165,19 @@ func (o *originReads) claimLate(first PieceIndex, room int) {
 	b.claims.tell(ScopeZone, ClaimWant, list)
 }
 
-// readClaimed reads the pieces on which claimLate got a lease.
+// awaitsVerdict reports whether claimLate has just claimed a piece, and has no answer yet.
+func (o *originReads) awaitsVerdict(p PieceIndex) bool {
+	cl := o.b.claims.ofPiece(p)
+	return cl.fromOrigin && cl.state == pending && o.now.Sub(cl.at) < tickInterval
+}
+
+// readClaimed reads the pieces on which claimLate got a lease. It waits a moment for all arbiters:
+// each grants scattered pieces, which would need many short requests.
 func (o *originReads) readClaimed() {
 	b := o.b
+	if slices.ContainsFunc(b.claims.importing, o.awaitsVerdict) {
+		return
+	}
 	leased := func(p PieceIndex) bool {
 		cl := b.claims.ofPiece(p)
 		return cl.fromOrigin && cl.state == granted && b.wants(p) && !b.underWay(p)
