@@ -162,7 +162,7 @@ func (im *imports) provider(p PieceIndex) *neighbour {
 			wait = 0 // try this peer, although its lines are cold
 		}
 		x := costWith(n, im.inPiecesOfZone(n, wait)) * float32(s.load())
-		if n.peer.Seed && im.sparesSeeds(s) && !im.staysWithSeed(n) {
+		if n.peer.Forwarded || n.peer.Seed && im.sparesSeeds(s) && !im.staysWithSeed(n) {
 			x *= 64
 		}
 		if !im.mayLeave(p, s) {

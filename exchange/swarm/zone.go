@@ -17,6 +17,7 @@ type source struct {
 	withSeeds  int    // pieces that its nodes together have, or one of its seeds if that has more
 	progressAt Time   // when count last changed, or the zone was met
 	wants      bool   // nodes of it lack pieces
+	direct     bool   // one of those can send to us without a third node
 	active     int    // imports of the blob that are under way or claimed
 	limit      int    // how many there may be
 }
@@ -39,12 +40,13 @@ func (im *imports) source(m *member) *source {
 // refresh determines anew which pieces other zones have and how many are on their way from there.
 func (im *imports) refresh() {
 	for _, s := range im.sources {
-		s.wants, s.withSeeds = false, 0
+		s.wants, s.direct, s.withSeeds = false, false, 0
 		clear(s.have.words)
 	}
 	for _, n := range im.b.neighbours.all {
 		if s := im.sourceOfNode(n); s != nil {
 			s.wants = s.wants || n.wants
+			s.direct = s.direct || n.wants && !n.peer.Forwarded
 			s.add(n)
 		}
 	}
@@ -208,11 +210,12 @@ func (im *imports) distance() (rtt time.Duration) {
 
 // sparesSeeds reports whether we leave the seeds of another zone to the nodes of that zone, and
 // ask those nodes for pieces instead. We do so while they want the blob and make progress, unless
-// they are so far behind the seeds that they would hold us up.
+// they are so far behind the seeds that they would hold us up. Nodes whose pieces have to be
+// forwarded do not count: a seed would carry those too.
 func (e *env) sparesSeeds(s *source) bool {
 	farBehind := s.withSeeds > outpaceFactor*s.count+maxLag
 	leavesUsIdle := s.path.underWay == 0 && s.withSeeds > s.count+2*maxLag
-	return s.wants && e.now.Sub(s.progressAt) < zoneStall && !farBehind && !leavesUsIdle
+	return s.direct && e.now.Sub(s.progressAt) < zoneStall && !farBehind && !leavesUsIdle
 }
 
 // room reports whether one more import from the zone may begin.
