@@ -12,24 +12,29 @@ import (
 	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
-// lastRelease is a commit whose nodes pass pieces on while they arrive, but in another way than today's.
-const lastRelease = "41850642"
+// laterReleases are the commits of all releases but the first.
+var laterReleases = []string{"c41e586", "41850642", "2eb28981"}
 
-// Nodes of the first release, of the last one and of today pull from each other, and the registry sends
+// Nodes of all releases and of today pull from each other, and the registry sends
 // each blob once. All links are slow, the registry's too, so that nodes pass pieces on while they
 // arrive. A node of the first release is killed in the middle of a pull, and today's program goes on
 // with what is on its disk.
 func TestNodesOfTheReleaseAndOfToday(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	released, last := harness.ReleasedMeshd(t), harness.MeshdOf(t, lastRelease)
+	released := harness.ReleasedMeshd(t)
 	var traces atomic.Int64
 	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { traces.Add(1) }))
 	defer collector.Close()
 	m := harness.PrepareMesh(t)
 	m.Env = []string{"OTEL_EXPORTER_OTLP_ENDPOINT=" + collector.URL} // today's nodes tell those of the release to which trace a request belongs
 	old, today := harness.NodeSpec{Zone: "east", Binary: released}, harness.NodeIn("east")
-	m.Start(t, old, today, old, today, harness.NodeSpec{Zone: "east", Binary: last})
+	specs := []harness.NodeSpec{old, today, old, today}
+	firstLater := len(specs)
+	for _, commit := range laterReleases {
+		specs = append(specs, harness.NodeSpec{Zone: "east", Binary: harness.MeshdOf(t, commit)})
+	}
+	m.Start(t, specs...)
 	for _, n := range m.Nodes {
 		n.SetLimits(t, "--upload", "8MB")
 	}
@@ -54,15 +59,19 @@ func TestNodesOfTheReleaseAndOfToday(t *testing.T) {
 	harness.Concurrently(t, pulls...)
 	m.CheckCopies(t, total, harness.MaxCopies)
 
-	for _, row := range []struct {
+	type pair struct {
 		name     string
 		from, to *harness.Node
-	}{
+	}
+	pairs := []pair{
 		{"today's node from the first release's", m.Nodes[0], m.Nodes[1]},
 		{"the first release's node from today's", m.Nodes[3], m.Nodes[2]},
-		{"today's node from the last release's", m.Nodes[4], m.Nodes[3]},
-		{"the last release's node from today's", m.Nodes[1], m.Nodes[4]},
-	} {
+	}
+	for i, commit := range laterReleases {
+		n := m.Nodes[firstLater+i]
+		pairs = append(pairs, pair{"today's node from " + commit, n, m.Nodes[3]}, pair{commit + " from today's node", m.Nodes[1], n})
+	}
+	for _, row := range pairs {
 		b := push(4 * harness.MiB)
 		harness.Must(t, pull(row.from, b))
 		sent, before := m.Registry.Proxy.Counts().BlobBytes, row.to.Status(t).BytesIn
