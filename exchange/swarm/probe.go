@@ -109,18 +109,18 @@ func (o *originReads) probeBudget() int64 {
 }
 
 // suspectsPeers reports whether slow peers are more likely than a slow line of ours. They are if the
-// blob comes from our own zone, or from zones that read it slowly too.
+// blob comes from slow hosts of our zone, or from zones that read it slowly too.
 func (o *originReads) suspectsPeers() bool {
 	s := o.speed()
 	started := s.far > 0 || s.debt.waited > importTrips*o.b.imports.distance()
 	supply, known := o.b.price.rateOfHolders()
-	fromZone := o.b.isMostlyInZone() || known && supply < wideRate
+	fromZone := known && supply < wideRate
 	return !o.b.neighbours.metOtherZone || o.inflow(s) < wideRate && (fromZone || started && s.far < wideRate)
 }
 
 // fillsLineOfSource reports whether this host alone imports about as fast as the main source has read the
 // image, and will do so for a while. Then that zone's line is likely to be the limit. It is false if a probe
-// would gain little: the origin is no nearer, or this host's link not much wider.
+// would gain little because the origin is no nearer.
 func (o *originReads) fillsLineOfSource() bool {
 	s, im := o.speed(), &o.b.imports
 	if _, crowd := o.b.price.crowd(); crowd > 1 || im.fullest == nil || o.unreadBytes() > 0 {
@@ -129,8 +129,7 @@ func (o *originReads) fillsLineOfSource() bool {
 	width, inflow := o.widthOf(im.fullest.zone), o.recentInflow()
 	settled := s.debt.waited > importTrips*im.distance() && im.fullest.path.rate() < 2*width
 	fills := clearGain*inflow > width && inflow < (1+acceptedDelay)*width
-	hasRoom := o.bestNear.pieces < leastPieces || o.bestNear.rate > outpaceFactor*inflow
-	return settled && fills && hasRoom && s.distances.own < im.distance() && timeFor(o.missingBytes(), width) > 2*slack
+	return settled && fills && s.distances.own < im.distance() && timeFor(o.missingBytes(), width) > 2*slack
 }
 
 // handleProbe judges a probe. A client of the origin would have several connections, so it gains if

@@ -22,9 +22,9 @@ const (
 // mayLeave reports whether a piece may now leave another zone for ours. If several zones have it,
 // it is taken from the best of them (prefers). If only one has it, rendezvous hashing
 // chooses which of the other zones takes it first, and the rest get it from there. But nobody waits
-// for a zone that is a poor source, has made no progress for zoneStall or is far behind ours, if the
-// way through it takes longer than all that is missing, or if our own path would idle. A detour waits
-// until the search is over: better peers are farther away, so they answer later.
+// for a zone that is a poor source, has made no progress for zoneStall or is far behind ours, or if
+// our own path would idle. A detour waits until the search is over: better peers are farther away,
+// so they answer later.
 func (im *imports) mayLeave(p PieceIndex, from *source) bool {
 	if from.detours() && !im.b.discovery.done() {
 		return false
@@ -38,9 +38,8 @@ func (im *imports) mayLeave(p PieceIndex, from *source) bool {
 			return false
 		}
 	}
-	nearlyDone := im.missing <= from.path.bytesIn(relayTrips*from.path.rtt)
 	idles := im.importers() <= fewImporters && 2*from.path.underWay <= from.path.window()
-	if !alone || !from.detours() && (nearlyDone || idles || from.path.rate() == 0) {
+	if !alone || !from.detours() && (idles || from.path.rate() == 0) {
 		return true
 	}
 	here := im.b.have.Len() - im.b.missing
