@@ -171,11 +171,11 @@ func (o *originReads) awaitsVerdict(p PieceIndex) bool {
 	return cl.fromOrigin && cl.state == pending && o.now.Sub(cl.at) < tickInterval
 }
 
-// readClaimed reads the pieces on which claimLate got a lease. It waits a moment for all arbiters:
-// each grants scattered pieces, which would need many short requests.
+// readClaimed reads the pieces on which claimLate got a lease. A takeover waits a moment for all
+// arbiters: each grants scattered pieces, which would need many short requests.
 func (o *originReads) readClaimed() {
 	b := o.b
-	if slices.ContainsFunc(b.claims.importing, o.awaitsVerdict) {
+	if o.hasTakenOver() && slices.ContainsFunc(b.claims.importing, o.awaitsVerdict) {
 		return
 	}
 	leased := func(p PieceIndex) bool {
