@@ -242,6 +242,17 @@ func (ns *neighbourhood) countWanting() int {
 	return n
 }
 
+// onlyOneHasAll reports whether one neighbour of our zone has the whole blob, and the others nothing.
+func (ns *neighbourhood) onlyOneHasAll() bool {
+	sum, most := 0, 0
+	for _, n := range ns.all {
+		if n.near {
+			sum, most = sum+n.count, max(most, n.count)
+		}
+	}
+	return most == len(ns.b.pieces) && sum == most
+}
+
 // countNear counts the neighbours in our zone.
 func (ns *neighbourhood) countNear() int {
 	k := 0

@@ -245,7 +245,7 @@ func (pr *price) exceeds(d *debt, of func(OriginRef) bool) bool {
 	switch {
 	case b.origin.starvesBehindNAT():
 		wait /= 3 // peers will get no quicker
-	case b.neighbours.metOtherZone:
+	case b.neighbours.metOtherZone && !b.neighbours.onlyOneHasAll():
 		wait *= 2 // what crosses a border takes one hop more, over new connections
 	}
 	hops := float64(b.neighbours.countWanting()) * float64(b.layout.PieceSize) // a piece may pass through all
