@@ -192,9 +192,9 @@
 // the nodes that want the blob. They know each other. The pipes between zones may be the
 // bottleneck, so a piece leaves a zone only once if possible. Each piece has an order of zones:
 // the first takes it from where it is, and the others from zones that got it, but never from the
-// zone that has most pieces, where all would wait. No zone waits for that while its own line
-// idles, or for a zone that sends slowly (source.go). A node that cannot keep up with its own zone
-// imports nothing.
+// zone that has most pieces, where all would wait. Nobody waits for a zone that sends slowly, and
+// a small zone does not wait while its own line idles (source.go). A node that cannot keep up with
+// its own zone imports nothing.
 //
 // Neighbours. In a small mesh (Config.AskAll) a node that wants a blob greets all others. In a
 // larger one it chooses half of its neighbours at random from the members that arbiters name; the
