@@ -38,8 +38,7 @@ func (im *imports) mayLeave(p PieceIndex, from *source) bool {
 			return false
 		}
 	}
-	idles := im.importers() <= fewImporters && 2*from.path.underWay <= from.path.window()
-	if !alone || !from.detours() && (idles || from.path.rate() == 0) {
+	if !alone || !from.detours() && (im.idles(from) || from.path.rate() == 0) {
 		return true
 	}
 	here := im.b.have.Len() - im.b.missing
@@ -47,6 +46,12 @@ func (im *imports) mayLeave(p PieceIndex, from *source) bool {
 		keepsUp := im.now.Sub(s.progressAt) < zoneStall && 8*(s.count+maxLag) > 7*here
 		return s != from && s.wants && keepsUp && (from.detours() || im.ranksBefore(s, p) && im.relieves(s, from))
 	})
+}
+
+// idles reports whether our zone uses at most half of the path from another. Only a node of a small
+// zone can tell.
+func (im *imports) idles(from *source) bool {
+	return im.importers() <= fewImporters && 2*from.path.underWay <= from.path.window()
 }
 
 // ranksBefore reports whether another zone is to import a piece before ours.
@@ -65,9 +70,11 @@ func (im *imports) isOurTurn(p PieceIndex, from *source) bool {
 
 // prefers reports whether a piece that two zones have is to come from a rather than from b. The
 // preferences never form a circle, so the piece may always leave some zone. While much is missing, a
-// slower zone adds to a quicker one.
+// slower zone adds to a quicker one. No piece waits for a full path while a quicker one idles.
 func (im *imports) prefers(a, b *source) bool {
 	switch {
+	case !a.room() && im.idles(b) && b.isQuickerThan(a):
+		return false
 	case im.hasTimeFor(b) && (b != im.fullest || a.cannotReplace(b) || im.hasAllMissing(a)):
 		return false
 	case a.lags(b) || b.lags(a):
@@ -109,6 +116,11 @@ func (im *imports) hasAllMissing(s *source) bool {
 func (s *source) cannotReplace(main *source) bool {
 	proved := s.path.hasQueue() || s.path.took > 0 && main.path.underWay == 0
 	return proved && main.withSeeds == main.have.Len() && 2*s.path.rate() < main.path.rate()
+}
+
+// isQuickerThan reports whether this zone has proved to send more than another, without a detour.
+func (s *source) isQuickerThan(other *source) bool {
+	return !s.detours() && other.path.took > 0 && s.path.rate() > (1+acceptedDelay)*other.path.rate()
 }
 
 // lags reports whether pieces from this zone take a detour, or more than twice as long as those
