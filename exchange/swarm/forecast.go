@@ -122,13 +122,24 @@ func (pr *price) restFromPeers() time.Duration {
 	s := o.speed()
 	d := &s.debt
 	rest := min(timeFor(o.missingBytes(), (1+acceptedDelay)*max(o.recentInflow(), 1)), maxOutlook*d.waited)
-	if start := startTrips*s.distances.own + importTrips*pr.b.imports.distance(); d.waited < start {
-		rest = min(rest, start-d.waited) + pr.leastImportTime()
+	if start := pr.untilFullSpeed(); start > 0 {
+		rest = min(rest, start) + pr.leastImportTime()
 	}
 	if rate, n := s.total(pr.now, false); n > 0 && d.waited > firstSpan+startTrips*s.distances.own {
 		rest = max(rest, timeFor(o.unreadBytes(), (1+acceptedDelay)*rate))
 	}
 	return max(rest, pr.restFromFinishedZones())
+}
+
+// untilFullSpeed returns how long the imports may still need to gain speed; at most 0 after that.
+// They begin when the origin has started to send, and begin again after a hold (importhold.go).
+func (pr *price) untilFullSpeed() time.Duration {
+	s := pr.b.origin.speed()
+	lasted := s.debt.waited - startTrips*s.distances.own
+	if heldAt := s.debt.intake.heldAt; heldAt != 0 {
+		lasted = min(lasted, pr.now.Sub(heldAt))
+	}
+	return importTrips*pr.b.imports.distance() - lasted
 }
 
 // leastImportTime returns how long the rest takes if each importer fills all its lines to two

@@ -59,7 +59,7 @@ func (im *imports) holdForReading() bool {
 	if s.hold.update(im.now, unread); unread == 0 || im.now >= s.hold.until {
 		return false
 	}
-	s.debt.intake.restart()
+	s.debt.intake.restart(im.now)
 	return true
 }
 

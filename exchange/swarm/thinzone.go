@@ -17,12 +17,13 @@ const thinTrips = 8
 // appears in its zone after another zone had it. What it receives itself would say little: most of that
 // may be what its own zone has read.
 type intake struct {
-	speed speed
-	since Time // when a client first waited for a piece that only other zones had; 0: never
+	speed  speed
+	heldAt Time // when the imports were last held back; 0: never
+	since  Time // when a client first waited for a piece that only other zones had; 0: never
 }
 
 // restart notes that the imports have been held back, and have to gain speed again.
-func (in *intake) restart() { in.since = 0 }
+func (in *intake) restart(now Time) { in.since, in.heldAt = 0, now }
 
 // countInZone is called before a piece is noted at this node or a neighbour of its zone. imported says
 // that it has come from another zone, if it is new in ours.
