@@ -147,10 +147,7 @@ func (pr *price) update() {
 	}
 	owes := b.origin.owes()
 	if owes {
-		s, rate := b.origin.speed(), b.origin.rate()
-		if b.origin.starvesBehindNAT() {
-			rate = pr.limited(s.share(pr.now))
-		}
+		s, rate := b.origin.speed(), b.origin.owedRate()
 		for _, d := range pr.debts() {
 			s.owe(d, pr.now, pr.slowdown(), rate)
 		}
@@ -192,6 +189,19 @@ func (o *originReads) owes() bool {
 	b := o.b
 	reachable := o.works() && o.now >= o.outageUntil && !o.hangs()
 	return reachable && len(b.readers) > 0 && b.size >= 0 && !(b.state.knowsPieces() && b.satisfied())
+}
+
+// owedRate returns the rate at which the debts grow. A host that starves behind NAT expects as much
+// as each reader gets, as long as there have been only one or two: their links may be the limit.
+func (o *originReads) owedRate() float64 {
+	switch s := o.speed(); {
+	case !o.starvesBehindNAT():
+		return o.rate()
+	case s.mostReaders <= 2 && !s.reading(o.now):
+		return o.limited(max(s.share(o.now), s.near))
+	default:
+		return o.limited(s.share(o.now))
+	}
 }
 
 // hangs reports whether this node has requests to the origin, and none has brought a byte for a while.
