@@ -8,10 +8,10 @@ package swarm
 func (n *neighbour) isDirect() bool { return n.near && !n.peer.Forwarded && !n.peer.slow }
 
 // crowdBehindNAT counts the hosts of our zone that want the blob behind NAT, and the direct
-// neighbours that serve them. ok reports whether this host is one of many that share a few.
-func (ns *neighbourhood) crowdBehindNAT() (hosts, direct int, ok bool) {
+// neighbours that serve them. Both are 0 unless this host is one of many that share a few.
+func (ns *neighbourhood) crowdBehindNAT() (hosts, direct int) {
 	if !ns.me.Unreachable {
-		return 0, 0, false
+		return 0, 0
 	}
 	hosts = 1
 	for _, n := range ns.all {
@@ -21,15 +21,18 @@ func (ns *neighbourhood) crowdBehindNAT() (hosts, direct int, ok bool) {
 			hosts++
 		}
 	}
-	return hosts, direct, direct > 0 && hosts > 2*direct
+	if direct == 0 || hosts <= 2*direct {
+		return 0, 0
+	}
+	return hosts, direct
 }
 
 // starvesBehindNAT reports whether this host is in a crowd behind NAT, and will need seconds for
 // pieces that its zone has already, although the origin sends quickly.
 func (o *originReads) starvesBehindNAT() bool {
-	_, _, ok := o.b.neighbours.crowdBehindNAT()
+	hosts, _ := o.b.neighbours.crowdBehindNAT()
 	quickOrigin := o.speed().most >= max(o.bestNear.rate, 2*wideRate)
-	return ok && quickOrigin && timeFor(o.b.imports.survey().inZone, max(o.recentInflow(), 1)) > 2*slack
+	return hosts > 0 && quickOrigin && timeFor(o.b.imports.survey().inZone, max(o.recentInflow(), 1)) > 2*slack
 }
 
 // shareBehindNAT returns the most that this host can expect of the origin. Where most hosts are behind
@@ -37,8 +40,8 @@ func (o *originReads) starvesBehindNAT() bool {
 // origin has proved to send less than they get from peers.
 func (o *originReads) shareBehindNAT() float64 {
 	s := o.speed()
-	hosts, direct, ok := o.b.neighbours.crowdBehindNAT()
-	if !ok || s.most == 0 {
+	hosts, direct := o.b.neighbours.crowdBehindNAT()
+	if hosts == 0 || s.most == 0 {
 		return maxSpeed
 	}
 	margin := 1 + acceptedDelay

@@ -20,6 +20,8 @@ func sameImage(a, b *blob) bool { return a.origin.ref == b.origin.ref }
 
 // places returns how many pieces, of all blobs, may be requested from a neighbour at a time. If
 // peers are slow, one piece at a time is complete before the origin has brought the others.
+// A crowd behind NAT shares a peer equally. With windows, the host that gets most would ask for
+// most, and the others have nowhere else to go.
 func (n *neighbour) places() int {
 	rs := &n.b.requests
 	switch {
@@ -28,7 +30,11 @@ func (n *neighbour) places() int {
 	case !n.near:
 		return MaxLines * MaxQueued
 	}
-	return max(rs.cfg.PlacesPerPeer(rs.near), min(1+int(n.peer.path.window()/MinPieceSize), maxPlaces))
+	places := 1 + int(n.peer.path.window()/MinPieceSize)
+	if rs.behindNAT > 0 {
+		places = rs.cfg.UploadSlots / rs.behindNAT
+	}
+	return max(rs.cfg.PlacesPerPeer(rs.near), min(places, maxPlaces))
 }
 
 // mayAsk reports whether a neighbour may be asked now for a piece of which it has all.

@@ -15,6 +15,7 @@ type requests struct {
 	receiving int       // how many of the others have bytes coming in
 	hedges    int       // pieces requested a second time
 	near      int       // neighbours in our zone when pieces were last requested
+	behindNAT int       // hosts in our crowd behind NAT at that time; 0: there is none
 	spread    bool      // slow links, and enough peers to ask each for one piece at a time
 	crowd     bool      // pieces move as in a crowd: see crowdTransfers
 	portion   portion
@@ -42,6 +43,7 @@ func (rs *requests) fill() {
 		return
 	}
 	rs.near = rs.b.neighbours.countNear()
+	rs.behindNAT, _ = rs.b.neighbours.crowdBehindNAT()
 	rs.spread = rs.passable() && rs.near >= rs.cfg.Outstanding
 	rs.crowd = rs.spread && rs.inCrowd()
 	rs.askSecondPeer(true) // first: afterwards the fast providers have no room left
