@@ -135,7 +135,9 @@ func (o *originReads) read() {
 		o.fetchWhole()
 	default:
 		limit := o.maxFetches() // only once: it looks at all blobs
-		o.claimStripes(group, limit)
+		if !o.hasEnoughToRead(group) {
+			o.claimStripes(group, limit)
+		}
 		o.fetchRuns(len(group) == 1, limit)
 		if len(group) > 1 {
 			o.shareStripes()

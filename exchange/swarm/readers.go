@@ -96,6 +96,16 @@ func (o *originReads) isFarAhead(m *member) bool {
 	return lead > 2*o.cfg.StripeBytes
 }
 
+// hasEnoughToRead reports whether this node is to end its requests before it claims more stripes.
+// It is far behind another reader, so all would have to wait for these stripes in the end. But a
+// client that reads many parts at a time needs a request for each.
+func (o *originReads) hasEnoughToRead(group []*member) bool {
+	if len(group) < 2 || o.unleased() || len(o.b.readers) > parallelFetches {
+		return false
+	}
+	return o.countFetches() > 0 && slices.ContainsFunc(group, o.isFarAhead)
+}
+
 // shareStripes gives back the stripes that this node has not begun to read. It has claimed them
 // while it was the only reader, and the others may be much quicker. It keeps the first if it reads
 // nothing else from the registry, if all readers share its line, or if a client waits for that
