@@ -81,8 +81,9 @@ func (o *originReads) isWorthProbing(rate float64, crowd int) bool {
 	if knows || slowLinks && s.distances.own >= o.b.imports.distance() {
 		return false
 	}
-	cost := int64(3 * rate * s.distances.own.Seconds()) // it has to last some round trips
-	return s.evidence.isOpen(o.now) && o.b.size >= s.probes.size() && cost <= o.probeBudget()
+	cost := int64(3 * rate * s.distances.own.Seconds())          // it has to last some round trips
+	longer := o.b.size >= firstProbe && o.b.size > s.probes.last // a probe ends with its blob
+	return s.evidence.isOpen(o.now) && longer && cost <= o.probeBudget()
 }
 
 // lateRate returns how fast the origin has to send to a crowd of hosts so that peers are late at

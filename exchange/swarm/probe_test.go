@@ -44,3 +44,14 @@ func TestLongerProbeCorrectsGuess(t *testing.T) {
 		t.Errorf("the origin is taken to send %v bytes a second, want the 50e6 of the longer probe", rate)
 	}
 }
+
+func TestProbesGoOnUntilOneSpansTheBlob(t *testing.T) {
+	const size = 2 * firstProbe
+	s, o := fetchingWithPeer(t, size)
+	for _, last := range []int64{firstProbe, size} {
+		o.speed().probes.end(s.now, OriginProbed{Bytes: last})
+		if got, want := o.isWorthProbing(wideRate, 1), last < size; got != want {
+			t.Errorf("after a probe of %d bytes, another is worth while: %v, want %v", last, got, want)
+		}
+	}
+}
