@@ -35,6 +35,16 @@ func (o *originReads) starvesBehindNAT() bool {
 	return hosts > 0 && quickOrigin && timeFor(o.b.imports.survey().inZone, max(o.recentInflow(), 1)) > 2*slack
 }
 
+// expectedShare returns how fast the origin would probably send to this host. A crowd behind NAT
+// expects at least what its zone has got before: the seed may read slowly only because it forwards.
+func (o *originReads) expectedShare() float64 {
+	s := o.speed()
+	if hosts, _ := o.b.neighbours.crowdBehindNAT(); hosts > 0 {
+		return max(s.share(o.now), s.most/float64(hosts))
+	}
+	return s.share(o.now)
+}
+
 // shareBehindNAT returns the most that this host can expect of the origin. Where most hosts are behind
 // NAT, what one reads does not help the others, so all would have to share it. That is a limit only if the
 // origin has proved to send less than they get from peers.

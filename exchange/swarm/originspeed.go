@@ -185,7 +185,7 @@ func (o *originReads) speed() *originSpeed { return o.origins.of(o.ref.Registry)
 
 // rate returns how fast the blob's origin would send to this node.
 func (o *originReads) rate() float64 {
-	return o.limited(min(o.speed().share(o.now), o.shareBehindNAT()))
+	return o.limited(min(o.expectedShare(), o.shareBehindNAT()))
 }
 
 // provenLink returns the highest rate at which this node itself has received, from its zone or the origin.

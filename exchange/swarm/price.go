@@ -200,7 +200,7 @@ func (o *originReads) owedRate() float64 {
 	case s.mostReaders <= 2 && !s.reading(o.now):
 		return o.limited(max(s.share(o.now), s.near))
 	default:
-		return o.limited(s.share(o.now))
+		return o.limited(o.expectedShare())
 	}
 }
 
