@@ -1,6 +1,9 @@
 package swarm
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // An export is an upload to another zone. Many have to run at a time to fill a long path. But TCP shares
 // a full uplink equally among connections, so they would leave little to the few uploads to our own zone.
@@ -41,7 +44,7 @@ func (u *uploads) fitsPath(q upload) bool {
 // pieces that only this node has. Each piece that a neighbour gets can leave by its uplink too. Every
 // other zone may have one upload in any case.
 func (u *uploads) yieldsToZone(q upload) bool {
-	if !u.sharesFullUplink() || countUploads(u.active, true) < yieldingUploads {
+	if !u.sharesFullUplink() || countUploads(u.active, true) < yieldingUploads || u.leavesLinkIdle(q.b) {
 		return false
 	}
 	served := slices.ContainsFunc(u.active, func(a upload) bool { return a.to.Zone == q.to.Zone })
@@ -52,6 +55,13 @@ func (u *uploads) yieldsToZone(q upload) bool {
 // exports would show that the limit is the link of a neighbour.
 func (u *uploads) sharesFullUplink() bool {
 	return u.nearTime >= tickInterval && 2*u.farTime >= u.nearTime
+}
+
+// leavesLinkIdle reports whether this node has read a blob's origin far quicker than it has ever sent.
+// Its uploads are then slow because of their receivers.
+func (u *uploads) leavesLinkIdle(b *blob) bool {
+	sent, read := u.rate*float64(time.Second), b.origin.speed().path.rate()
+	return sent > 0 && read > max(wideRate, peerMargin*sent)
 }
 
 // noteTime notes how long an upload has taken.
