@@ -33,6 +33,17 @@ func penaltyPoints(why Failure) float64 {
 	return 0
 }
 
+// isNewFault reports whether a failed request counts against its peer. One stall or cut ends all
+// the requests that are under way, so it counts once. But each request counts if the peer has never
+// sent a piece: a firewall may close its port. None counts if the peer itself waits for the piece.
+func (r request) isNewFault(why Failure) bool {
+	if why != FailedTimeout && why != FailedReset {
+		return true
+	}
+	counted := r.to.hasSent && r.sentAt <= r.to.penaltyAt
+	return !r.follows && !counted
+}
+
 // penalise gives a peer the penalty points for a failure. Once the peer has
 // quarantinePoints, it goes into quarantine: for 30 s the first time, and each time for
 // twice as long as before, up to 30 min.

@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -99,5 +100,43 @@ func TestRecordsAreBounded(t *testing.T) {
 	step(0, MemberLost{ID: "x"})
 	if len(c.members.departed) != 0 {
 		t.Errorf("%d lapsed records are kept", len(c.members.departed))
+	}
+}
+
+func TestRequestsThatFailTogetherCountOnce(t *testing.T) {
+	const size = 64 << 20
+	for _, row := range []struct {
+		name    string
+		why     Failure
+		hasSent bool
+		rounds  int // of failures, until the quarantine
+	}{
+		{"stalls", FailedTimeout, true, 3},
+		{"cuts", FailedReset, true, 5},
+		{"port never answers", FailedTimeout, false, 1},
+		{"port is closed", FailedReset, false, 1},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			s := newScript(t)
+			s.c.cfg.WaitForPeers = true
+			s.step(Member{ID: "p", Zone: "a"})
+			s.want(size)
+			s.step(Held{Digest: s.d, Size: size, Have: NewBitmap(LayoutOf(size).Pieces())})
+			s.have(size, false, "p")
+			rs := &s.c.blobs[s.d].requests
+			if row.hasSent {
+				s.step(PieceArrived{Digest: s.d, Piece: rs.all[0].piece, From: "p", Took: time.Millisecond})
+			}
+			rounds := 0
+			for ; rounds < 10 && !s.c.distrusted(s.c.member("p")); rounds++ {
+				for _, r := range slices.Clone(rs.all) {
+					s.step(PieceFailed{Digest: s.d, Piece: r.piece, From: "p", Why: row.why})
+				}
+				s.pass(time.Second + 2*tickInterval)
+			}
+			if rounds != row.rounds {
+				t.Errorf("in quarantine after %d rounds of failures, want %d", rounds, row.rounds)
+			}
+		})
 	}
 }

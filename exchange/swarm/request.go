@@ -367,7 +367,7 @@ func (rs *requests) handleFailed(e PieceFailed) {
 	if r.follows && e.Why != FailedBusy && n != nil && !n.hasWhole(e.Piece) {
 		b.neighbours.forgetPiece(n, e.Piece) // until it has the whole piece
 	}
-	if !r.follows || e.Why != FailedTimeout && e.Why != FailedReset {
+	if r.isNewFault(e.Why) {
 		rs.members.penalise(e.From, e.Why)
 	}
 	if rs.isolated(m) {

@@ -5,6 +5,7 @@ import "time"
 // standing is how this node treats a peer that it asks for pieces. state tells the result.
 type standing struct {
 	slow        bool // its last piece came slowly or not at all
+	hasSent     bool // a piece has come from it
 	busySince   Time // since when it refuses all our requests as busy; 0: it does not
 	pausedUntil Time
 	pausedFor   OriginRef // the peer has only refused an arriving piece of this image (see mayAsk); else zero
@@ -43,7 +44,7 @@ func (s *standing) handlePiece(slowly bool) {
 	if s.busySince != 0 {
 		s.resume()
 	}
-	s.busySince, s.slow = 0, slowly
+	s.busySince, s.slow, s.hasSent = 0, slowly, true
 }
 
 // resume ends a pause: the peer has room for requests.

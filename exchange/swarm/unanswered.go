@@ -9,7 +9,7 @@ import (
 // send nothing at all, and estimate.go with those that are slow.
 //
 //   - failUnanswered: a request got no byte although even the longest queue would have passed. The
-//     peer counts as slow until it sends a piece. After two or three such requests it is distrusted.
+//     peer counts as slow until it sends a piece. After two or three such faults it is distrusted.
 //   - distrustBusy: the session is about to read the origin as a last resort. Neighbours that
 //     have only said that they are busy are distrusted first.
 
