@@ -57,11 +57,12 @@ func (u *uploads) sharesFullUplink() bool {
 	return u.nearTime >= tickInterval && 2*u.farTime >= u.nearTime
 }
 
-// leavesLinkIdle reports whether this node has read a blob's origin far quicker than it has ever sent.
-// Its uploads are then slow because of their receivers.
+// leavesLinkIdle reports whether this node reads a blob's origin far quicker than it sends. Its
+// uploads are then slow because of their receivers. If it sends very little, the likelier cause is
+// a link that is thin in one direction.
 func (u *uploads) leavesLinkIdle(b *blob) bool {
 	sent, read := u.rate*float64(time.Second), b.origin.speed().path.rate()
-	return sent > 0 && read > max(wideRate, peerMargin*sent)
+	return peerMargin*sent > wideRate && read > peerMargin*sent
 }
 
 // noteTime notes how long an upload has taken.
