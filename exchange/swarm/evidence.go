@@ -52,8 +52,8 @@ func (o *originReads) gains() bool {
 	case o.getsAsMuchAsFullNeighbour(inflow):
 		ev.noteFull(o.now.Add(MaxVerdictTime), inflow) // not for long: the rates may match by chance
 		return false
-	case timeFor(o.missingBytes(), inflow) < max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10):
-		return false // the peers are nearly done
+	case o.peersAreNearlyDone(inflow):
+		return false
 	case o.b.requests.crowdsOutFirstCopies():
 		return false // this host holds its requests back, so a probe would show a false gain
 	case o.b.size <= firstProbe:
@@ -61,6 +61,14 @@ func (o *originReads) gains() bool {
 	}
 	o.probe(0)
 	return false
+}
+
+// peersAreNearlyDone reports whether the rest will come too soon for a probe to pay. The inflow
+// does not show that if a client has waited long for one piece.
+func (o *originReads) peersAreNearlyDone(inflow float64) bool {
+	s := o.speed()
+	soon := max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10)
+	return timeFor(o.missingBytes(), inflow) < soon && o.b.price.paidByReader() == 0
 }
 
 // verdictHoldsAt reports whether the verdict holds although the inflow may have fallen. A line that
