@@ -63,8 +63,8 @@ func (o *originReads) gains() bool {
 	return false
 }
 
-// peersAreNearlyDone reports whether the rest will come too soon for a probe to pay. The inflow
-// does not show that if a client has waited long for one piece.
+// peersAreNearlyDone reports whether the rest will come so soon that a probe is not worth it. It is
+// false if a client has waited long for one piece, since that piece may be stuck.
 func (o *originReads) peersAreNearlyDone(inflow float64) bool {
 	s := o.speed()
 	soon := max(slack/2+2*coldTrips*s.probes.rtt, s.debt.waited/10)

@@ -57,9 +57,9 @@ func (u *uploads) sharesFullUplink() bool {
 	return u.nearTime >= tickInterval && 2*u.farTime >= u.nearTime
 }
 
-// leavesLinkIdle reports whether this node reads a blob's origin far quicker than it sends. Its
-// uploads are then slow because of their receivers. If it sends very little, the likelier cause is
-// a link that is thin in one direction.
+// leavesLinkIdle reports whether the uplink seems to have room, because this node reads the blob's
+// origin much faster than it sends. It is false if the node sends very little: its uplink may
+// simply be thinner than its downlink.
 func (u *uploads) leavesLinkIdle(b *blob) bool {
 	sent, read := u.rate*float64(time.Second), b.origin.speed().path.rate()
 	return peerMargin*sent > wideRate && read > peerMargin*sent
