@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 	"sync"
+
+	"github.com/meshd-project/meshd/exchange/store/sha256x2"
 )
 
 // hashChunk is how many bytes the hasher hashes before it checks again whether it has to stop. That
@@ -77,7 +79,7 @@ func (h *hasher) takeSteps() (mustRead bool) {
 		if !ok || h.hashed != off || s.from != h.states[i] {
 			return true
 		}
-		h.h = resumeHash(s.to, off+s.n)
+		h.h = sha256x2.Resume(s.to, off+s.n)
 		h.advance(s.n)
 	}
 	return false
@@ -87,7 +89,7 @@ func (h *hasher) takeSteps() (mustRead bool) {
 func (h *hasher) advance(n int64) {
 	h.hashed += n
 	if h.hashed == int64(len(h.states))*h.layout.pieceSize {
-		h.states = append(h.states, stateOf(h.h))
+		h.states = append(h.states, sha256x2.StateOf(h.h))
 		h.cond.Broadcast()
 	}
 }
@@ -189,6 +191,6 @@ func (h *hasher) Reset() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.h, h.hashed, h.written, h.err, h.stopped = h.newHash(), 0, 0, nil, false
-	h.states, h.steps = []State{stateOf(h.h)}, make(map[int]Step)
+	h.states, h.steps = []State{sha256x2.StateOf(h.h)}, make(map[int]Step)
 	h.cond.Broadcast()
 }

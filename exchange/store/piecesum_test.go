@@ -2,9 +2,10 @@ package store
 
 import (
 	"crypto/sha256"
-	"crypto/sha512"
 	"slices"
 	"testing"
+
+	"github.com/meshd-project/meshd/exchange/store/sha256x2"
 )
 
 // firstState is the State before the first piece of every blob.
@@ -14,7 +15,7 @@ var firstState = stateAfter(nil)
 func stateAfter(blocks []byte) State {
 	h := sha256.New()
 	h.Write(blocks)
-	return stateOf(h)
+	return sha256x2.StateOf(h)
 }
 
 // checkSumPiece compares SumPiece with crypto/sha256, for the piece of blob that begins at off.
@@ -25,13 +26,10 @@ func checkSumPiece(t *testing.T, blob []byte, off int) {
 	if sum != sha256.Sum256(piece) {
 		t.Fatalf("%d bytes at %d: wrong hash of the piece", len(piece), off)
 	}
-	h := resumeHash(step.End(), int64(off)+step.n)
+	h := sha256x2.Resume(step.End(), int64(off)+step.n)
 	h.Write(piece[step.n:])
 	if Hash(h.Sum(nil)) != sha256.Sum256(blob) {
 		t.Fatalf("%d bytes at %d: the step does not lead to the digest", len(piece), off)
-	}
-	if own, to := hashInTurn(firstState, from, piece[:step.n]); own != stateAfter(piece[:step.n]) || to != step.End() {
-		t.Fatalf("%d bytes at %d: hashInTurn gives other states", len(piece), off)
 	}
 }
 
@@ -51,12 +49,6 @@ func FuzzSumPiece(f *testing.F) {
 	f.Fuzz(func(t *testing.T, blob []byte, before uint8) {
 		checkSumPiece(t, blob, min(int(before), len(blob)/sha256.BlockSize)*sha256.BlockSize)
 	})
-}
-
-func TestOnlySHA256AtEndOfBlockHasState(t *testing.T) {
-	if stateAfter(make([]byte, 65)).Known() || stateOf(sha512.New()).Known() || stateOf(sha256.New224()).Known() {
-		t.Error("got a state that cannot be resumed")
-	}
 }
 
 func BenchmarkSumPiece(b *testing.B) {

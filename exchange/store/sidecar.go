@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/meshd-project/meshd/exchange/store/sha256x2"
 	"github.com/opencontainers/go-digest"
 )
 
@@ -142,7 +143,7 @@ func (s *Store) computeSidecar(e *entry, f *os.File) (side Outline, states []Sta
 	side = newOutline(l, mediaType)
 	whole := e.content().Algorithm().Hash()
 	for i := range side.Hashes {
-		states = append(states, stateOf(whole))
+		states = append(states, sha256x2.StateOf(whole))
 		piece := sha256.New()
 		off, n := l.span(i)
 		if err := copyRange(io.MultiWriter(whole, piece), f, off, n); err != nil {

@@ -13,6 +13,8 @@ import (
 
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/store/sha256x2"
 )
 
 var log = logging.Logger("meshd/store")
@@ -73,6 +75,9 @@ func Open(cfg Config) (*Store, error) { return open(cfg, osDisk{}) }
 func open(cfg Config, d disk) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
+	}
+	if err := sha256x2.Check(); err != nil {
+		log.Warnw("SHA-256 self-test failed, hashing in a slower way", "err", err)
 	}
 	s := &Store{
 		cfg: cfg.withDefaults(), disk: d, paths: paths{cfg.Dir}, now: time.Now,

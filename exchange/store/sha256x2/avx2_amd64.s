@@ -2,7 +2,7 @@
 
 #include "textflag.h"
 
-// SHA-256 (FIPS 180-4) with AVX2, for two states and one message. hashtwice_avx2_amd64.go describes
+// SHA-256 (FIPS 180-4) with AVX2, for two states and one message. avx2_amd64.go describes
 // the types.
 
 // SIGMA leaves σ0 or σ1 of the words in Y0 in out: they are rotated by r1 and r2, and shifted by s.

@@ -1,6 +1,6 @@
 //go:build !purego
 
-package store
+package sha256x2
 
 import (
 	"crypto/sha256"
@@ -18,9 +18,9 @@ type batch = [8 * sha256.BlockSize]byte
 // schedules has the message schedules of a batch: a row for each round, a column for each block.
 type schedules [64][8]uint32
 
-// twiceWithAVX2 advances two states over the same whole blocks. Both share the message schedule, and
-// each instruction of a round works on both.
-func twiceWithAVX2(a, b *State, blocks []byte) {
+// withAVX2 is Advance with AVX2. Both states share the message schedule, and each instruction of a
+// round works on both.
+func withAVX2(a, b State, blocks []byte) (State, State) {
 	var s twoStates
 	for i := range s {
 		x, y := binary.BigEndian.Uint32(a[4*i:]), binary.BigEndian.Uint32(b[4*i:])
@@ -36,8 +36,9 @@ func twiceWithAVX2(a, b *State, blocks []byte) {
 		binary.BigEndian.PutUint32(b[4*i:], s[i][2])
 	}
 	if len(blocks) > 0 {
-		*a, *b = hashInTurn(*a, *b, blocks)
+		return inTurn(a, b, blocks)
 	}
+	return a, b
 }
 
 // schedule fills w from blocks, and adds the constant of its round to each row.
