@@ -13,8 +13,8 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// The mtime of a sidecar records when its blob was last used, so that a restart does not change
-// the order of eviction. stampUseEvery is how far it may be behind before a use updates it.
+// The mtime of a sidecar and the useLog record when a blob was last used, so that a restart does not
+// change the order of eviction. stampUseEvery is how far they may be behind before a use updates them.
 const stampUseEvery = time.Minute
 
 // Blob is an open complete blob. The store does not evict or delete it until Close.
@@ -63,6 +63,7 @@ func (s *Store) get(d digest.Digest, use bool) (*Blob, error) {
 	if stamp {
 		// On failure the order of eviction is a little off after a restart.
 		_ = os.Chtimes(s.paths.meta(d), time.Time{}, used)
+		s.uses.add(d, used)
 	}
 	return b, nil
 }

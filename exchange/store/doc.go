@@ -32,6 +32,8 @@
 //	pins                     JSON: the blobs that must stay              before Pin or Unpin returns
 //	index                    JSON: what the sidecars say, and when each  by Close, and after many
 //	                         blob was scrubbed, for Open                 changes
+//	uses                     the uses of blobs since the index was       never
+//	                         written (uselog.go)
 //	trash/                   files being deleted, and each open Spool;   never
 //	                         Open empties it
 //

@@ -173,13 +173,13 @@ func wantContent(t testing.TB, b *Blob, data []byte) {
 	}
 }
 
-// filesUnder lists the files under a directory, relative to it, without the index file, which only
-// makes the next Open faster.
+// filesUnder lists the files under a directory, relative to it, without the index file and its log
+// of uses, which only make the next Open faster.
 func filesUnder(t testing.TB, dir string) []string {
 	t.Helper()
 	var out []string
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if err == nil && !e.IsDir() && e.Name() != "index" {
+		if err == nil && !e.IsDir() && e.Name() != "index" && e.Name() != "uses" {
 			rel, _ := filepath.Rel(dir, path)
 			out = append(out, rel)
 		}

@@ -25,8 +25,8 @@ const (
 	// saveIndexEvery is how often Run looks whether the index file needs an update. After a crash,
 	// Open reads the sidecars of the blobs that are newer than the file.
 	saveIndexEvery = 10 * time.Minute
-	// The file is written whole. So Run waits until one blob in indexShare has changed, or the
-	// file is indexMaxAge old.
+	// The file is written whole. So Run waits until one blob in indexShare has changed, the
+	// useLog has more lines than the file has blobs, or the file is indexMaxAge old.
 	indexShare  = 10
 	indexMaxAge = 12 * time.Hour
 	// writtenBackAfter is how long the kernel may take to write a file to disk that nobody syncs. The
@@ -138,11 +138,12 @@ func (s *Store) saveIndex(reason indexReason) {
 	s.indexMu.Lock()
 	defer s.indexMu.Unlock()
 	changes, now := s.countIndexChanges(), s.now()
-	old := now.Sub(cmp.Or(s.index.written, s.openedAt)) >= indexMaxAge
+	old := now.Sub(cmp.Or(s.index.written, s.openedAt)) >= indexMaxAge || s.uses.len() > s.index.blobs
 	due := changes > 0 && (reason == anyChange || old || changes*indexShare >= s.index.blobs)
 	if !due && !s.index.failed {
 		return
 	}
+	s.uses.needed.Store(true)
 	list := s.listForIndex()
 	text, err := encodeIndex(list)
 	if err == nil {
@@ -150,6 +151,8 @@ func (s *Store) saveIndex(reason indexReason) {
 	}
 	if err != nil {
 		log.Warnw("saving the index of the store failed, the next start may be slow", "err", err)
+	} else {
+		s.uses.restart(s.usesSinceIndex)
 	}
 	s.index = indexFile{blobs: len(list), written: now, failed: err != nil}
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -106,6 +107,65 @@ func TestIndexKeepsTheLastUse(t *testing.T) {
 	s = s.reopened(t)
 	if i, err := s.Stat(d); err != nil || !i.Used.Equal(used) {
 		t.Errorf("used %v, %v; want %v", i.Used, err, used)
+	}
+}
+
+// After a kill, the index file does not know the latest uses. Blobs are evicted by these all the same.
+func TestKillKeepsOrderOfEviction(t *testing.T) {
+	const blobs = 2 * indexShare // so that one change is not worth a new index file
+	hot := sample(0, smallPieces)
+	for name, use := range map[string]func(*testing.T, *Store){
+		"read": func(t *testing.T, s *Store) { mustRead(t, s, hot) },
+		"deleted and fetched again": func(t *testing.T, s *Store) {
+			if err := s.Delete(digest.FromBytes(hot)); err != nil {
+				t.Fatal(err)
+			}
+			commitBlob(t, s, hot)
+		},
+		"read, before a line that is torn": func(t *testing.T, s *Store) {
+			mustRead(t, s, hot)
+			s.uses.add(digest.FromBytes(sample(1, smallPieces)), s.now())
+			edit(t, s.paths.uses(), cut(10))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := tempStore(t, func(c *Config) { c.Capacity = blobs * smallPieces })
+			now := time.Now().Add(-time.Hour)
+			s.now = func() time.Time { return now }
+			var names []digest.Digest
+			for i := range blobs {
+				names, now = append(names, putMany(t, s, i, i+1)...), now.Add(time.Second)
+			}
+			now = now.Add(saveIndexEvery)
+			s.saveIndex(manyChanges)
+			use(t, s)
+			for range 2 {
+				s.saveIndex(manyChanges)
+				s.kill()
+				s = openStore(t, s.cfg)
+			}
+			putMany(t, s, blobs, blobs+1)
+			_, first := s.Stat(names[0])
+			if _, second := s.Stat(names[1]); first != nil || second == nil {
+				t.Errorf("the blob that was used last: %v; the one that is unused for longest: %v", first, second)
+			}
+		})
+	}
+}
+
+// The log of uses does not outgrow the index file.
+func TestUseLogStaysShort(t *testing.T) {
+	const blobs = 2 * indexShare
+	s, now := tempStore(t), time.Now()
+	s.now = func() time.Time { return now }
+	putMany(t, s, 0, blobs)
+	for range 3 * blobs {
+		now = now.Add(saveIndexEvery)
+		mustRead(t, s, sample(0, smallPieces))
+		s.saveIndex(manyChanges)
+	}
+	if text, _ := os.ReadFile(s.paths.uses()); bytes.Count(text, []byte("\n")) > blobs {
+		t.Errorf("the log has:\n%s", text)
 	}
 }
 

@@ -119,9 +119,10 @@ func (s *Store) markComplete(e *entry, checks *pieceChecks, refs int) {
 	e.load.Lock()
 	e.checks = checks
 	e.load.Unlock()
+	now := s.now()
+	s.uses.add(e.digest, now) // the index file may list an earlier copy of the blob
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := s.now()
 	e.state, e.used, e.stamped, e.scrubbed, e.completed = stateComplete, now, now, now, now
 	delete(s.byUse.partials, e)
 	s.unallocated -= e.unallocated

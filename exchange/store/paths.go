@@ -24,6 +24,8 @@ func (p paths) pins() string { return filepath.Join(p.root, "pins") }
 
 func (p paths) index() string { return filepath.Join(p.root, "index") }
 
+func (p paths) uses() string { return filepath.Join(p.root, "uses") }
+
 func (p paths) blobs(a digest.Algorithm) string { return filepath.Join(p.root, "blobs", string(a)) }
 
 func (p paths) partials(a digest.Algorithm) string {

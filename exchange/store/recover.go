@@ -30,6 +30,7 @@ func (s *Store) recover() error {
 			return err
 		}
 	}
+	s.recoverUses()
 	s.removeOrphanedStates()
 	for _, dir := range s.paths.dirs() {
 		if err := s.disk.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -46,6 +46,7 @@ type Store struct {
 	// indexMu lets one saveIndex run at a time. Taken before mu.
 	indexMu sync.Mutex
 	index   indexFile // guarded by indexMu
+	uses    useLog
 	// ops counts the calls that Close waits for. startOp adds to it under mu while closed is
 	// false.
 	ops sync.WaitGroup
@@ -83,6 +84,7 @@ func open(cfg Config, d disk) (*Store, error) {
 		cfg: cfg.withDefaults(), disk: d, paths: paths{cfg.Dir}, now: time.Now,
 		hashing: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		entries: make(map[digest.Digest]*entry), openedAt: time.Now(),
+		uses:      useLog{path: paths{cfg.Dir}.uses()},
 		byUse:     useQueue{partials: make(map[*entry]struct{})},
 		leftovers: leftovers{entries: make(map[digest.Digest]*entry)},
 		scrubs:    scrubber{pauseChanged: make(chan struct{})},
