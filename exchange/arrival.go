@@ -62,6 +62,7 @@ type arrival struct {
 	fromOrigin bool             // the origin is sending the blocks, and nobody else may
 	senders    int              // running transfers that bring blocks
 	dropped    bool             // the file may have other bytes now
+	damaged    bool             // the disk has changed blocks: nobody gets more before the piece is repaired
 	changed    chan struct{}    // closed at the next change; nil while nobody waits for it
 }
 
@@ -171,20 +172,21 @@ func (a *arrival) add(at int64, data []byte, from *Supplier, attest func(swarm.H
 			return false, a.disprove(err)
 		}
 	}
-	return a.x.write(p, a.restarts, a.index, func(partial *store.Partial) error {
+	_, err = a.x.write(p, a.restarts, a.index, func(partial *store.Partial) error {
 		p.mu.Lock()
 		dropped := a.dropped // by a write that came first, and may have left other bytes in the file
 		p.mu.Unlock()
 		switch {
-		case last && dropped:
-			return partial.FinishPiece(int(a.index), at, data, sum, store.Step{}, att.Proof())
-		case last:
-			return partial.FinishPiece(int(a.index), at, data, sum, step, att.Proof())
 		case dropped:
 			return nil
+		case last:
+			return partial.FinishPiece(int(a.index), at, data, sum, step, att.Proof())
 		}
 		return partial.WritePart(int(a.index), at, data)
 	}, func() {
+		if added = !a.dropped; !added {
+			return
+		}
 		a.here, a.hash = end, hash
 		if from.Source == fromOrigin {
 			a.direct = end
@@ -197,6 +199,7 @@ func (a *arrival) add(at int64, data []byte, from *Supplier, attest func(swarm.H
 			p.signal()
 		}
 	})
+	return added, err
 }
 
 // disprove drops the blocks, because the piece is wrong; err says why. If one answer brought all of
@@ -287,6 +290,8 @@ func (a *arrival) held() time.Duration {
 // The caller holds pull.mu.
 func (a *arrival) readable(end int64) int64 {
 	switch {
+	case a.damaged:
+		return a.off
 	case end <= a.off+a.direct:
 		return end
 	case a.held() > 0:
@@ -343,6 +348,7 @@ func (a *arrival) attested() wire.Attestation {
 }
 
 // ReadAt reads blocks at offset off of the blob. It never returns bytes that have replaced them.
+// If the disk has changed them, the piece is repaired when it is read after its end has come.
 func (a *arrival) ReadAt(b []byte, off int64) (int, error) {
 	a.pull.mu.Lock()
 	f := a.pull.disk.file
@@ -354,6 +360,10 @@ func (a *arrival) ReadAt(b []byte, off int64) (int, error) {
 	a.pull.mu.Lock()
 	defer a.pull.mu.Unlock()
 	if a.lost() {
+		return 0, errDropped
+	}
+	if isDamage(err) {
+		a.damaged = true
 		return 0, errDropped
 	}
 	return n, err

@@ -26,7 +26,7 @@
 //	                                  part of the blob's digest in one pass (store.SumPiece)
 //	  storePiece      fromorigin.go   signs the hash of such a piece; keepPiece
 //	                                  (storage.go) writes it to disk and wakes the readers
-//	Reader.WriteTo    reader.go       waits for bytes (await) and sends them from the file
+//	Reader.WriteTo    reader.go       waits for bytes (await), reads them from the file and checks them
 //	verify, commit    storage.go      compares the digest, releases the last piece to readers,
 //	                                  and makes the blob durable
 //
@@ -43,6 +43,7 @@
 //	hostmeter.go    tell the core how busy this host is, and which limits it has
 //	open.go         Open, Stat and Handle
 //	reader.go       Reader
+//	sendfile.go     most of a large stored blob goes out without a copy
 //	receipt.go      which bytes a reader has delivered, and how they are checked afterwards
 //	pull.go         one blob on its way, what its lock promises, and the table of all
 //	users.go        for whom a pull stays open
@@ -66,6 +67,7 @@
 //	unsized.go      an origin that does not tell a blob's size
 //	partials.go     share incomplete blobs that no client wants
 //	window.go       the disk refuses a blob: its pieces go through memory to the readers
+//	repair.go       the disk has damaged pieces of an arriving blob: fetch them again
 //	diskhealth.go   whether the disk takes blobs, and what an operator can do about it
 //	progress.go     deadlines, and reports of how far a piece has come
 //	quarantine.go   peers to avoid
@@ -103,8 +105,9 @@
 // all of a wrong piece has lied, and those who got only some of its blocks fail.
 //
 // A reader returns the last byte of its range only when all bytes of the range are checked: a range
-// that ends among blocks from peers waits for the whole piece. While a verified blob is being made
-// durable, the last byte waits until it is certain that the disk has lost nothing (receipt.go).
+// that ends among blocks from peers waits for the whole piece.
+//
+// The disk is not trusted. The store checks what is read from it, for readers and for peers.
 //
 // The state of SHA-256 that comes with a piece is not signed and not trusted. The store uses it only
 // if the pieces before lead to the same state (store.Step).

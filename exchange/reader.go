@@ -1,12 +1,9 @@
 package exchange
 
 import (
-	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"time"
 
@@ -16,9 +13,8 @@ import (
 )
 
 const (
-	// sendSize is how many bytes WriteTo passes on at a time, so that a writer that watches the
-	// progress is called often.
-	sendSize = 1 << 20
+	// copySize is how many bytes WriteTo reads and writes at a time.
+	copySize = 128 << 10
 
 	chunkSize = pace.MaxChunk
 
@@ -27,8 +23,10 @@ const (
 	maxDoubted = 64 << 20
 )
 
-// errMoved says that the pull's file is being replaced, and that the caller has to look again.
-var errMoved = errors.New("file is being replaced")
+// errMoved says that bytes of a pull are being replaced, and that the caller has to look again.
+var errMoved = errors.New("bytes are being replaced")
+
+var copyBuffers = sync.Pool{New: func() any { return new([copySize]byte) }}
 
 // Reader reads a range of a blob, waiting for bytes that are on their way. It returns the last byte of
 // the range only when all of its bytes are checked. Only one goroutine may read, but any goroutine may
@@ -43,7 +41,7 @@ type Reader struct {
 	start, off, end int64
 	ready           int64       // bytes before this offset may be read
 	keeper          pieceKeeper // of the pull, when ready was set
-	commit          commitState // of the pull, at the last update
+	repairs         int         // of the pull, when ready was set
 	pieceSize       int64
 	restarts        int   // pull.restarts when the first bytes were delivered
 	delivered       bool  // the client has got some bytes
@@ -54,15 +52,11 @@ type Reader struct {
 	toldOff int64  // the last offset that was posted to the core
 
 	arriving *arrival // the piece at the offset, if only some of its blocks are here
-	blocks   []byte   // holds bytes of such blocks while they are sent
 
 	delivery   *Delivery // gets the reports of the reader
 	prefetched *pieces   // as in Handle
 	reported   int64     // bytes before this offset were reported
 	waits      []pieceWait
-
-	fileMu sync.Mutex
-	file   *os.File // nil until it is needed, and after Close
 
 	closeOnce sync.Once
 	closed    chan struct{}
@@ -82,92 +76,105 @@ func (r *Reader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	n, src, err := r.next(int64(len(p)))
+	n, err := r.next(p)
 	if err != nil {
 		r.report()
 		return 0, err
 	}
-	m, err := src.Read(p[:n])
-	return m, r.advance(int64(m), err)
+	return n, r.advance(int64(n), nil)
 }
 
-// WriteTo writes the rest of the range to w as it comes. Sockets, and an http.ResponseWriter on
-// top of one, get it by sendfile. After an error the range is not complete, and the caller has to
-// make sure that the client notices.
+// WriteTo writes the rest of the range to w as it comes. Sockets, and an http.ResponseWriter on top of
+// one, get most of a large stored blob by sendfile. After an error the range is not complete, and the
+// caller has to make sure that the client notices.
 func (r *Reader) WriteTo(w io.Writer) (written int64, err error) {
 	defer r.report()
-	for {
-		n, src, err := r.next(sendSize)
-		if err == io.EOF {
-			return written, nil
-		}
-		if err != nil {
-			return written, err
-		}
-		m, err := io.CopyN(w, src, n)
-		written += m
-		if err = r.advance(m, err); err != nil {
-			return written, err
-		}
+	from := r.off
+	if r.pull == nil && r.end-r.off > copiedTail {
+		err = r.sendFile(w)
+	} else {
+		err = r.copyTo(w, r.end)
 	}
+	return r.off - from, err
 }
 
-// next waits until at least one byte at the offset may be read. It returns how many bytes may be
-// read, at most limit, and where to read them: the file, positioned at the offset, or a reader of
-// memory. At the end of the range it returns io.EOF.
-func (r *Reader) next(limit int64) (int64, io.Reader, error) {
-	if isClosed(r.closed) {
-		return 0, nil, ErrReaderClosed
+// copyTo writes the bytes before offset end to w. They are checked in memory, so nothing that happens
+// to the file changes them.
+func (r *Reader) copyTo(w io.Writer, end int64) error {
+	buf := copyBuffers.Get().(*[copySize]byte)
+	defer copyBuffers.Put(buf)
+	for r.off < end {
+		n, err := r.next(buf[:min(copySize-r.off%copySize, end-r.off)])
+		if err != nil {
+			return err
+		}
+		n, err = w.Write(buf[:n])
+		if err = r.advance(int64(n), err); err != nil {
+			return err
+		}
 	}
-	if r.off >= r.end {
-		return 0, nil, io.EOF
+	return nil
+}
+
+// next waits until at least one byte at the offset may be read, and reads what is there into b. At the
+// end of the range it returns io.EOF.
+func (r *Reader) next(b []byte) (int, error) {
+	switch {
+	case isClosed(r.closed):
+		return 0, ErrReaderClosed
+	case r.off >= r.end:
+		return 0, io.EOF
+	case r.pull == nil:
+		return r.blob.ReadAt(b[:min(int64(len(b)), r.end-r.off)], r.off)
 	}
 	for {
 		if err := r.await(); err != nil {
-			return 0, nil, err
+			return 0, err
 		}
-		n, src, err := r.source(min(limit, r.ready-r.off))
-		if err != errMoved {
-			return n, src, err
+		if r.off/r.pieceSize != r.toldOff/r.pieceSize {
+			r.tellOffset(false)
+		}
+		if n, err := r.keeper.read(r, b[:min(int64(len(b)), r.ready-r.off)]); err != errMoved {
+			return n, err
 		}
 	}
 }
 
-// source returns up to n bytes at the offset, which may be read. It returns errMoved if they are
-// gone, and the reader has to wait for them again.
-func (r *Reader) source(n int64) (int64, io.Reader, error) {
-	if r.pull == nil {
-		if err := r.blob.Check(r.off, n); err != nil {
-			return 0, nil, err
-		}
-		f, err := r.openFile()
-		return n, f, err
+func (onDisk) read(r *Reader, b []byte) (int, error) {
+	if r.arriving != nil {
+		return r.readArriving(b)
 	}
-	if r.off/r.pieceSize != r.toldOff/r.pieceSize {
-		r.tellOffset(false)
-	}
-	return r.keeper.read(r, n)
+	return r.readFile(b, r.off)
 }
 
-func (p onDisk) read(r *Reader, n int64) (int64, io.Reader, error) {
-	var err error
-	switch {
-	case r.arriving != nil:
-		return r.nextArriving(n)
-	case r.commit == committed:
-		err = p.checkComplete(r.off, n)
-	case r.commit == committing:
-		n, err = r.beforeCommit(n)
+// readFile fills b from pieces in the pull's file. If the disk has damaged them, it has them fetched
+// again. It returns errMoved if any pieces were dropped since the last update.
+func (r *Reader) readFile(b []byte, off int64) (int, error) {
+	file, current := r.file()
+	n, err := 0, ErrReaderClosed // the last handle was closed
+	if file != nil && current {
+		n, err = file.ReadAt(b, off)
 	}
-	if err != nil {
-		return 0, nil, err
+	if isDamage(err) {
+		select {
+		case <-r.x.startRepair(r.pull, r.repairs):
+		case <-r.x.loop.ended:
+		case <-r.closed:
+			return 0, ErrReaderClosed
+		}
 	}
-	r.receipt.fileEnd = r.off + n
-	f, err := r.openFile()
-	if err == errMoved { // the exchange stops before the blob is durable
-		err = ErrClosed
+	if _, current = r.file(); !current {
+		return 0, errMoved
 	}
-	return n, f, err
+	return n, err
+}
+
+// file returns the pull's file, and whether it has all pieces that it had at the last update.
+func (r *Reader) file() (_ blobFile, current bool) {
+	p := r.pull
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.disk.file, p.restarts == r.restarts && p.disk.repairs == r.repairs
 }
 
 // advance moves the offset by the n bytes that were read. err is the error of that read; advance
@@ -202,16 +209,9 @@ func isClosed(c <-chan struct{}) bool {
 
 // await waits until the byte at the offset may be read.
 func (r *Reader) await() error {
-	if r.pull == nil {
-		r.ready = r.end
-		return nil
-	}
 	var blocked time.Time
 	for {
 		changed, block, held, err := r.update()
-		if r.commit == commitFailed && r.receipt.fileEnd > 0 {
-			err = cmp.Or(r.recheckFile(), err)
-		}
 		if changed == nil || err != nil {
 			if !blocked.IsZero() {
 				r.waited(time.Since(blocked))
@@ -243,7 +243,7 @@ func (r *Reader) update() (changed, block <-chan struct{}, held time.Duration, e
 	p := r.pull
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if r.commit = p.disk.commit; p.phase == failed {
+	if p.phase == failed {
 		return nil, nil, 0, p.err
 	}
 	if p.pieces.size != r.size {
@@ -254,9 +254,8 @@ func (r *Reader) update() (changed, block <-chan struct{}, held time.Duration, e
 			return nil, nil, 0, fmt.Errorf("read %s: %w", p.digest, ErrRestarted)
 		}
 		r.restarts, r.proof, r.receipt = p.restarts, proof{}, receipt{}
-		r.closeFile() // it may have been replaced
 	}
-	r.keeper, r.pieceSize = p.keeper, p.pieces.layout.PieceSize
+	r.keeper, r.pieceSize, r.repairs = p.keeper, p.pieces.layout.PieceSize, p.disk.repairs
 	r.ready, r.arriving = p.keeper.readable(r.off, r.end, r.part)
 	if r.receipt.addPieces(p, r.start, r.ready); r.ready > r.off {
 		return nil, nil, 0, nil
@@ -281,7 +280,7 @@ func (p onDisk) readable(off, end int64, part bool) (ready int64, arriving *arri
 	switch {
 	case p.phase == verified:
 		return end, nil
-	case p.phase != filling, p.disk.commit == commitFailed, p.doubted && !part && p.pieces.size <= maxDoubted:
+	case p.phase != filling, p.doubted && !part && p.pieces.size <= maxDoubted:
 		return off, nil
 	case part && p.pieces.count < l.Pieces():
 		last++
@@ -300,22 +299,16 @@ func (p onDisk) readable(off, end int64, part bool) (ready int64, arriving *arri
 	return min(ready, end), arriving
 }
 
-// nextArriving is source for a piece that is still arriving. It returns a copy of the bytes,
-// because the file is overwritten if the blocks prove false. If that has just happened, it returns
-// errMoved.
-func (r *Reader) nextArriving(n int64) (int64, io.Reader, error) {
-	if r.blocks == nil {
-		r.blocks = make([]byte, min(r.arriving.block, chunkSize))
-	}
-	b := r.blocks[:min(n, int64(len(r.blocks)))]
+// readArriving fills b from a piece that is still arriving. It returns errMoved if the blocks have just
+// proved false.
+func (r *Reader) readArriving(b []byte) (int, error) {
 	if _, err := r.arriving.ReadAt(b, r.off); errors.Is(err, errDropped) {
-		return 0, nil, errMoved
+		return 0, errMoved
 	} else if err != nil {
-		return 0, nil, err
+		return 0, err
 	}
 	r.receipt.addBlocks(r.arriving, r.off, b)
-	r.receipt.fileEnd = r.off + int64(len(b))
-	return int64(len(b)), bytes.NewReader(b), nil
+	return len(b), nil
 }
 
 // tellOffset tells the core where the reader is, if it has come to another piece. If the core's
@@ -333,43 +326,11 @@ func (r *Reader) tellOffset(blocked bool) {
 	r.toldOff = r.off
 }
 
-// openFile returns the reader's own file, positioned at the offset.
-func (r *Reader) openFile() (f *os.File, err error) {
-	r.fileMu.Lock()
-	defer r.fileMu.Unlock()
-	if isClosed(r.closed) {
-		return nil, ErrReaderClosed
-	}
-	if r.file == nil {
-		if r.blob != nil {
-			f, err = r.blob.OpenFile()
-		} else {
-			f, err = r.pull.openFile()
-		}
-		if err != nil {
-			return nil, err
-		}
-		r.file = f
-	}
-	_, err = r.file.Seek(r.off, io.SeekStart)
-	return r.file, err
-}
-
-func (r *Reader) closeFile() {
-	r.fileMu.Lock()
-	defer r.fileMu.Unlock()
-	if r.file != nil {
-		_ = r.file.Close()
-		r.file = nil
-	}
-}
-
 // Close ends the reader, and a Read or WriteTo that is blocked in it. The fetch goes on for other
 // readers.
 func (r *Reader) Close() error {
 	r.closeOnce.Do(func() {
 		close(r.closed)
-		r.closeFile()
 		if r.pull != nil {
 			r.pull.users.removeReader()
 			r.x.post(swarm.ReadClosed{Digest: r.pull.digest, Reader: r.id})

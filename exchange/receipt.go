@@ -1,20 +1,17 @@
 package exchange
 
 import (
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"hash"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
 // receipt says, by their hashes, which bytes a reader has given to its client. With it they can be
-// checked later: against the file if the disk is in doubt, and against the origin if that has to send
-// the rest of the answer.
+// checked against the origin, if that has to send the rest of the answer.
 type receipt struct {
 	pieces []span // complete ones, from the reader's first on, with their attested hashes
 
@@ -22,9 +19,6 @@ type receipt struct {
 	arrival *arrival
 	blocks  span
 	sum     hash.Hash
-
-	fileEnd int64        // the bytes before this offset were read from the blob's file
-	recheck *spanChecker // of the file, while the commit takes long; nil before
 }
 
 // span is n bytes of a blob from offset off, and their SHA-256.
@@ -106,93 +100,4 @@ func (c *spanChecker) Write(p []byte) (int, error) {
 		c.sum.Reset()
 	}
 	return len(p), nil
-}
-
-// If the disk fails to write a page of the blob's file, the kernel may drop the page, and the file
-// then has other bytes. The commit tells whether that has happened, and most file systems tell it at
-// once (store.Watch). Otherwise the reader looks: a lost page stays lost, so a piece that still has its
-// hash was right when the client got it.
-
-const (
-	// hashTime is about how long it takes to hash one byte.
-	hashTime = time.Nanosecond
-	// commitWait is how long a reader waits for the commit at most before it checks the file itself.
-	commitWait = 200 * time.Millisecond
-	// heldTail is how many bytes at the end of a range wait for that. If the check takes long, the client
-	// gets one of them every dripTime, so that it does not give up.
-	heldTail = 256
-	dripTime = time.Second
-)
-
-// beforeCommit returns how many of n readable bytes may be read while the blob is being made durable.
-// The last byte of the range waits until it is certain that the file has not lost any.
-func (r *Reader) beforeCommit(n int64) (int64, error) {
-	if ahead := r.end - heldTail - r.off; ahead > 0 {
-		return min(n, ahead), nil
-	}
-	rc := &r.receipt
-	if rc.recheck == nil {
-		if r.pull.fileIsIntact() {
-			return n, nil
-		}
-		r.pull.awaitCommit(min(time.Duration(r.end-r.start)*hashTime, commitWait))
-		rc.recheck = newSpanChecker(rc.piecesBefore(r.end))
-	}
-	for began := time.Now(); len(rc.recheck.spans) > 0 && !r.pull.isCommitted(); {
-		if r.off < r.end-1 && time.Since(began) >= dripTime {
-			return 1, nil
-		}
-		if err := r.recheckPiece(rc.recheck); err != nil {
-			return 0, err
-		}
-	}
-	return n, nil
-}
-
-// awaitCommit waits until the commit has ended, for at most d.
-func (p *pull) awaitCommit(d time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	defer cancel()
-	p.await(ctx.Done(), func() bool { return p.disk.commit != committing })
-}
-
-func (p *pull) fileIsIntact() bool {
-	p.mu.Lock()
-	watch := p.disk.watch
-	p.mu.Unlock()
-	return watch.Intact()
-}
-
-func (p *pull) isCommitted() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.disk.commit == committed
-}
-
-// recheckFile is called after the commit has failed. It checks all that the client has got from the
-// file.
-func (r *Reader) recheckFile() error {
-	for check := newSpanChecker(r.receipt.piecesBefore(r.receipt.fileEnd)); len(check.spans) > 0; {
-		if err := r.recheckPiece(check); err != nil {
-			return err
-		}
-	}
-	r.receipt.fileEnd = 0
-	return nil
-}
-
-// recheckPiece gives check its next piece from the file. It returns ErrRestarted if the piece has changed
-// or cannot be read.
-func (r *Reader) recheckPiece(check *spanChecker) error {
-	f, err := r.openFile()
-	if s := check.spans[0]; err == nil {
-		_, err = io.CopyN(check, io.NewSectionReader(f, s.off, s.n), s.n)
-	}
-	switch {
-	case err == nil:
-		return nil
-	case isClosed(r.closed):
-		return ErrReaderClosed
-	}
-	return fmt.Errorf("read %s: %w: the disk has lost a piece (%v)", r.pull.digest, ErrRestarted, err)
 }

@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
-	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -157,102 +154,5 @@ func TestRangesOfOneAnswerFailTogether(t *testing.T) {
 	r.pull.mu.Unlock()
 	if err := h.WriteRange(t.Context(), io.Discard, 200, 100); !errors.Is(err, ErrRestarted) {
 		t.Errorf("the second range of %s: %v", d, err)
-	}
-}
-
-// startCommitting returns a receiver that has verified all of data and whose commit has not ended. The
-// kernel does not vouch for its file.
-func startCommitting(t *testing.T, data []byte) (*receiver, *pull) {
-	t.Helper()
-	r := startReceiver(t, data)
-	p := r.pull
-	r.storePieces(data, 0, swarm.PieceIndex(len(data)/swarm.MinPieceSize))
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.phase, p.disk.commit = verified, committing
-	return r, p
-}
-
-// Between the check of the digest and the commit, the disk may lose pages. A client that may have got
-// such a page does not get the last byte. Other clients do, without waiting for a disk that hangs.
-func TestLastByteWaitsForTheDisk(t *testing.T) {
-	data, d := content(4<<20, 55)
-	size := int64(len(data))
-	for name, row := range map[string]struct {
-		off, n      int64
-		commitFails bool // after the client has got the first piece
-		want        error
-	}{
-		"the commit hangs":                {0, size, false, nil},
-		"a page is lost":                  {0, size, false, ErrRestarted},
-		"a page of a range is lost":       {50, 100, false, ErrRestarted},
-		"the commit fails":                {0, size, true, nil},
-		"it fails, and has lost a page":   {0, size, true, ErrRestarted},
-		"a page outside a range was lost": {size - 100, 100, false, nil},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r, p := startCommitting(t, data)
-			if row.want != nil || row.off > 0 {
-				losePage(t, filepath.Join(r.dir, "partial", "sha256", d.Encoded()))
-			}
-			reader, err := (&Handle{x: r.Exchange, pull: p, size: size}).Reader(row.off, row.n)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer reader.Close()
-			var got bytes.Buffer
-			if row.commitFails {
-				p.users.join(Want{})
-				defer p.release()
-				if _, err := io.CopyN(&got, reader, swarm.MinPieceSize); err != nil || r.openWindow(p, size, os.ErrNotExist) == nil {
-					t.Fatalf("no window after the first piece: %v", err)
-				}
-			}
-			if _, err := reader.WriteTo(&got); !errors.Is(err, row.want) {
-				t.Errorf("got %v, want %v", err, row.want)
-			}
-			if whole := int64(got.Len()) == row.n; whole != (row.want == nil) || whole && !bytes.Equal(got.Bytes(), data[row.off:][:row.n]) {
-				t.Errorf("the client has %d of %d bytes", got.Len(), row.n)
-			}
-		})
-	}
-}
-
-// While the file of a huge blob is checked, its client gets single bytes. The commit ends the check.
-func TestClientGetsBytesDuringLongCheck(t *testing.T) {
-	data, _ := content(4<<20, 56)
-	size := int64(len(data))
-	r, p := startCommitting(t, data)
-	reader, err := (&Handle{x: r.Exchange, pull: p, size: size}).Reader(0, -1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer reader.Close()
-	if _, err := io.CopyN(io.Discard, reader, size-heldTail); err != nil {
-		t.Fatal(err)
-	}
-	reader.receipt.recheck = newSpanChecker(slices.Repeat(reader.receipt.pieces, 10_000)) // 40 GB
-	tail := make([]byte, heldTail)
-	if n, err := reader.Read(tail); n != 1 || err != nil {
-		t.Fatalf("%d bytes during the check: %v", n, err)
-	}
-	p.users.retain() // as the handle of a client does
-	defer p.release()
-	r.commit(t.Context(), p, p.partial())
-	if _, err := io.ReadFull(reader, tail[1:]); err != nil || !bytes.Equal(tail, data[size-heldTail:]) {
-		t.Errorf("the rest: %v", err)
-	}
-}
-
-// losePage overwrites the first page of a file with zeros.
-func losePage(t *testing.T, name string) {
-	t.Helper()
-	f, err := os.OpenFile(name, os.O_WRONLY, 0)
-	if err == nil {
-		_, err = f.Write(make([]byte, 4096))
-		err = errors.Join(err, f.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
 	}
 }

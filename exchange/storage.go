@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
@@ -28,8 +27,9 @@ type pieceKeeper interface {
 	readable(off, end int64, part bool) (ready int64, arriving *arrival)
 	// hash returns the attested hash of a piece that is here.
 	hash(i swarm.PieceIndex) swarm.Hash
-	// read returns up to n readable bytes at the reader's offset, as Reader.source does.
-	read(r *Reader, n int64) (int64, io.Reader, error)
+	// read fills b, or its start, with readable bytes at the reader's offset. It returns errMoved if
+	// they are gone, and the reader has to wait for them again.
+	read(r *Reader, b []byte) (int, error)
 	// refusal returns why pieces do not go into the blob's file, or nil while they do.
 	refusal() error
 	// close frees what the keeper holds, when the pull has finished.
@@ -53,15 +53,12 @@ func (p onDisk) hash(i swarm.PieceIndex) swarm.Hash {
 	return swarm.Hash{}
 }
 
-// commitState says whether the disk has confirmed that it holds the bytes of a blob.
-type commitState uint8
-
-const (
-	unverified   commitState = iota // the blob is not verified yet
-	committing                      // it is verified, and being made durable
-	committed                       // it is complete in the store
-	commitFailed                    // the file may have lost bytes
-)
+// blobFile reads the file of a pull. It returns no bytes that the disk has changed: see
+// store.Partial.ReadAt and store.Blob.ReadAt.
+type blobFile interface {
+	io.ReaderAt
+	io.Closer
+}
 
 // diskBlob is the blob of a pull on disk. tasks has its own lock; pull.mu guards the other fields.
 type diskBlob struct {
@@ -69,16 +66,16 @@ type diskBlob struct {
 
 	partial  *store.Partial                     // until the blob is complete
 	complete *store.Blob                        // after that
-	file     *os.File                           // of either one, for uploads
-	commit   commitState                        // whether the disk has confirmed the blob's bytes
-	watch    *store.Watch                       // of file, from the check of the digest on
+	file     blobFile                           // of either one, for readers and uploads
+	suspect  bool                               // the commit has failed: peers get nothing more
+	repairs  int                                // how often damaged pieces were dropped (repair.go)
 	writes   map[swarm.PieceIndex]chan struct{} // pieces being written; closed when written
 	resets   int                                // resets to carry out before another piece is written
 	openSize int64                              // size of the blob that the core believes to be open; -1: none
 	err      error                              // the store's error that ends the pull
 }
 
-// closeFile closes the file that uploads read. The caller holds pull.mu.
+// closeFile closes the file that readers and uploads read. The caller holds pull.mu.
 func (d *diskBlob) closeFile() {
 	if d.file != nil {
 		_ = d.file.Close()
@@ -194,7 +191,7 @@ func (p *pull) beginPartial(st *store.Store, size int64) error {
 	if err != nil {
 		return err
 	}
-	f, err := partial.OpenFile()
+	f, err := partial.NewReader()
 	if err != nil {
 		_ = partial.Close()
 		return err
@@ -237,15 +234,10 @@ func (x *Exchange) useStored(p *pull) bool {
 	if err != nil {
 		return false
 	}
-	f, err := blob.OpenFile()
-	if err != nil {
-		_ = blob.Close()
-		return false
-	}
 	p.mu.Lock()
-	p.disk.complete, p.disk.file = blob, f
+	p.disk.complete, p.disk.file = blob, blob
 	p.pieces = newPieces(blob.Size(), swarm.FullBitmap(swarm.LayoutOf(blob.Size()).Pieces()))
-	p.phase, p.disk.commit = verified, committed
+	p.phase = verified
 	p.signal()
 	p.mu.Unlock()
 	x.finishPull(p)
@@ -368,10 +360,7 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 		if partial == nil {
 			return
 		}
-		p.mu.Lock()
-		file := p.disk.file
-		p.mu.Unlock()
-		watch, step := store.NewWatch(file), p.trace.Begin(tracing.Verify)
+		step := p.trace.Begin(tracing.Verify)
 		err := partial.Verify(ctx)
 		if err == nil {
 			err = x.checkSeal(ctx, partial)
@@ -385,12 +374,17 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 			p.attesters.dispute(partial, x.notary.id)
 			x.post(pullEvent{swarm.VerifyFailed{Digest: d}, p})
 			return
+		case errors.Is(err, store.ErrIncomplete): // the core did not know of a repair yet
+			x.tellMissing(p)
+			return
+		case errors.Is(err, store.ErrCorrupt) && x.repair(p):
+			return
 		case err != nil:
 			x.storeFailed(p, fmt.Errorf("verify %s: %w", d, err))
 			return
 		}
 		p.mu.Lock()
-		p.phase, p.disk.commit, p.disk.watch = verified, committing, watch
+		p.phase = verified
 		p.signal()
 		p.mu.Unlock()
 		for _, e := range p.attesters.convict(partial) {
@@ -417,6 +411,9 @@ func (x *Exchange) checkSeal(ctx context.Context, partial *store.Partial) error 
 // commit makes a verified blob durable and ends its pull.
 func (x *Exchange) commit(ctx context.Context, p *pull, partial *store.Partial) {
 	blob, err := partial.Commit(ctx)
+	if errors.Is(err, store.ErrCorrupt) && x.repair(p) {
+		return
+	}
 	if err != nil {
 		x.diskFailed(p, partial.Size(), partial.Size(), fmt.Errorf("keep %s: %w", p.digest, err))
 		return
@@ -424,7 +421,7 @@ func (x *Exchange) commit(ctx context.Context, p *pull, partial *store.Partial) 
 	x.disk.recovered(false)
 	p.users.retain()
 	p.mu.Lock()
-	p.disk.complete, p.disk.partial, p.disk.commit = blob, nil, committed
+	p.disk.complete, p.disk.partial = blob, nil
 	p.signal()
 	p.mu.Unlock()
 	_ = partial.Close()
@@ -488,30 +485,4 @@ func (p *pull) resetPartial() error {
 	p.disk.resets--
 	p.signal()
 	return err
-}
-
-// checkComplete checks n bytes at offset off of the complete blob, as store.Blob.Check does.
-func (p *pull) checkComplete(off, n int64) error {
-	p.mu.Lock()
-	blob := p.disk.complete
-	p.mu.Unlock()
-	if blob == nil { // the last handle was closed
-		return ErrReaderClosed
-	}
-	return blob.Check(off, n)
-}
-
-// openFile opens the blob's file, complete or partial. It returns errMoved while there is none.
-func (p *pull) openFile() (*os.File, error) {
-	p.mu.Lock() // neither is closed meanwhile
-	defer p.mu.Unlock()
-	switch {
-	case p.disk.complete != nil:
-		return p.disk.complete.OpenFile()
-	case p.disk.partial != nil:
-		return p.disk.partial.OpenFile()
-	case p.disk.err != nil:
-		return nil, p.disk.err
-	}
-	return nil, errMoved
 }

@@ -287,7 +287,7 @@ func serveSignedBy(t *testing.T, n *node, who func() notary, d digest.Digest, da
 		t.Fatal(err)
 	}
 	p := n.pulls.getOrStart(d)
-	f, err := partial.OpenFile()
+	f, err := partial.NewReader()
 	if err != nil {
 		t.Fatal(err)
 	}

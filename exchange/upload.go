@@ -81,6 +81,9 @@ func (x *Exchange) servePiece(r *dataport.Request) {
 		sent = piece.Size
 	}
 	x.post(swarm.PieceServed{Xfer: xfer, OK: err == nil})
+	if isDamage(err) && piece.pull != nil {
+		x.startRepair(piece.pull, piece.repairs)
+	}
 	if err != nil {
 		log.Debugw("upload failed", "peer", r.Peer, "blob", r.Digest, "piece", r.Piece, "err", err)
 		r.Abort()
@@ -147,6 +150,8 @@ type localPiece struct {
 	close          func()
 
 	arriving *arrival // nil: all of the piece is here
+	pull     *pull    // nil: the piece is of a stored blob
+	repairs  int      // of the pull, when the piece was opened
 }
 
 var errNotHere = errors.New("piece is not on disk")
@@ -171,10 +176,14 @@ func (x *Exchange) openPiece(d digest.Digest, i swarm.PieceIndex) (*localPiece, 
 	x.introduceBlob(d)
 	return &localPiece{
 		Piece: dataport.Piece{Off: off, Size: n, State: b.State(int(i)), Source: b, File: func() (*os.File, error) {
-			if err := b.Check(off, n); err != nil {
+			f, err := b.OpenFile()
+			if err != nil {
 				return nil, err
 			}
-			return b.OpenFile()
+			if err := b.Check(off, n); err != nil {
+				return nil, errors.Join(err, f.Close())
+			}
+			return f.File, nil
 		}},
 		digest: d, index: i, blob: b.Size(), hash: b.Hash(int(i)), close: func() { _ = b.Close() },
 	}, nil
@@ -186,11 +195,11 @@ func (p *pull) openPiece(i swarm.PieceIndex) *localPiece {
 	defer p.mu.Unlock()
 	d := &p.disk
 	a := p.arrivals[i]
-	if d.file == nil || p.phase == failed || !p.pieces.have.Has(i) && (a == nil || a.here == 0) {
+	if d.file == nil || d.suspect || p.phase == failed || !p.pieces.have.Has(i) && (a == nil || a.here == 0) {
 		return nil
 	}
 	piece := &localPiece{digest: p.digest, index: i, blob: p.pieces.size}
-	piece.Source, piece.File = d.file, p.openFile
+	piece.Source, piece.pull, piece.repairs = d.file, p, d.repairs
 	piece.Off, piece.Size = p.pieces.layout.Span(i)
 	switch {
 	case a != nil:

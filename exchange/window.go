@@ -3,10 +3,7 @@ package exchange
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"hash"
-	"io"
-	"maps"
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -17,9 +14,9 @@ import (
 // the local readers, and the core says which pieces to keep (swarm.SetWindow). Pieces that are on
 // disk already stay there, and peers get only those.
 //
-// The store cannot verify such a blob, so each reader checks the digest itself (prove). If the
-// blob was verified and the disk then failed to make it durable, the kernel may have dropped pages
-// of it. Then each piece is checked against its hash in the verified blob (recheck).
+// The store cannot verify such a blob, so each reader checks the digest itself (prove). That is not
+// needed if the blob was verified, and the disk then failed to make it durable. A piece that has to be
+// fetched again must then have its hash in the verified blob.
 type window struct {
 	x      *Exchange
 	p      *pull
@@ -29,12 +26,9 @@ type window struct {
 	// pull.mu guards what follows. The bytes of a piece never change.
 	reserved   int64 // bytes of Exchange.windows
 	pieces     map[swarm.PieceIndex]arrivedPiece
-	rechecked  map[swarm.PieceIndex][]byte // the last ones from disk, at most maxRechecked
-	now, later swarm.Bitmap                // as in swarm.SetWindow; empty until the first one
-	disproved  int                         // 1 + pull.restarts at the last digest mismatch
+	now, later swarm.Bitmap // as in swarm.SetWindow; empty until the first one
+	disproved  int          // 1 + pull.restarts at the last digest mismatch
 }
-
-const maxRechecked = 2
 
 // diskFailed is called with each error of the store in opening, writing or committing a blob of the
 // given size. need is how many bytes did not fit. The pull goes on in a window if it can. If not,
@@ -65,28 +59,22 @@ func (x *Exchange) openWindow(p *pull, size int64, err error) *window {
 	l := swarm.LayoutOf(size)
 	w := &window{
 		x: x, p: p, err: err, reserved: swarm.WindowBytes(l),
-		pieces: make(map[swarm.PieceIndex]arrivedPiece), rechecked: make(map[swarm.PieceIndex][]byte),
+		pieces: make(map[swarm.PieceIndex]arrivedPiece),
 	}
 	if p.phase == verified && p.disk.partial != nil {
-		// No reader may finish from the file unchecked, even if there is no memory for the window.
-		p.phase, p.disk.commit = filling, commitFailed
-		p.disk.closeFile()
-		if isClosed(p.left) { // endPull has spared the readers of a verified blob
-			p.fail(err)
-		}
-		w.reserved += maxRechecked * l.PieceSize
+		p.disk.suspect = true
 		for i := range l.Pieces() {
 			w.hashes = append(w.hashes, p.disk.partial.Hash(i))
 		}
 	}
 	provable := w.hashes != nil || !store.IsFile(p.digest)
-	if p.phase == failed || !isDiskError(err) || !provable || p.users.closeUnread() || !x.windows.TryAcquire(w.reserved) {
+	if p.phase == failed || isClosed(p.left) || !isDiskError(err) || !provable || p.users.closeUnread() || !x.windows.TryAcquire(w.reserved) {
 		return nil
 	}
 	if p.phase == opening {
-		p.phase, p.pieces = filling, newPieces(size, swarm.NewBitmap(l.Pieces()))
+		p.pieces = newPieces(size, swarm.NewBitmap(l.Pieces()))
 	}
-	p.keeper = w
+	p.phase, p.keeper = filling, w
 	log.Warnw("blob is not stored, streaming it to its readers", "blob", p.digest, "bytes", size, "err", err)
 	return w
 }
@@ -130,7 +118,7 @@ func (x *Exchange) setWindow(a swarm.SetWindow) {
 
 // reported is called when the core learns of a piece. Only now do readers get a piece in memory:
 // when one of them finds the digest wrong, the core has to know who attested each piece. consumed
-// is true if the window has dropped the piece, or never took it.
+// is true if the piece is not here: the window never took it, or it has been dropped since.
 func (x *Exchange) reported(d digest.Digest, i swarm.PieceIndex, hash swarm.Hash) (consumed bool) {
 	x.withWindow(d, func(w *window) {
 		p := w.p
@@ -138,9 +126,14 @@ func (x *Exchange) reported(d digest.Digest, i swarm.PieceIndex, hash swarm.Hash
 			delete(p.arrivals, i) // its missing blocks do not come into the file
 			p.addPiece(i, piece.att, piece.from)
 		}
-		consumed = !p.pieces.have.Has(i)
 	})
-	return consumed
+	p := x.pulls.get(d)
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.pieces.have.Has(i)
 }
 
 // piece returns a piece in memory, unless all pieces were dropped since it was asked for. The
@@ -187,7 +180,6 @@ func (w *window) close() {
 	w.x.windows.Release(w.reserved)
 	w.reserved, w.now = 0, swarm.Bitmap{}
 	clear(w.pieces)
-	clear(w.rechecked)
 }
 
 // readable allows one piece at a time, even the last one: read checks it first.
@@ -200,57 +192,52 @@ func (w *window) readable(off, end int64, _ bool) (ready int64, _ *arrival) {
 	return min(start+n, end), nil
 }
 
-func (w *window) read(r *Reader, n int64) (int64, io.Reader, error) {
+func (w *window) read(r *Reader, b []byte) (n int, err error) {
 	p := w.p
 	p.mu.Lock()
-	l, file := p.pieces.layout, p.disk.file
+	l := p.pieces.layout
 	i := l.Piece(r.off)
 	piece, inMemory := w.piece(i)
-	here := p.pieces.have.Has(i) && p.restarts == r.restarts
+	here, hash := p.pieces.have.Has(i) && p.restarts == r.restarts, w.hash(i)
 	p.mu.Unlock()
-	if !here {
-		return 0, nil, errMoved
-	}
-	data, at := piece.data, r.off%l.PieceSize
 	switch {
+	case !here:
+		return 0, errMoved
 	case w.hashes == nil:
-		if err := w.prove(r, l, file, piece); err != nil {
-			return 0, nil, err
+		if err := w.prove(r, l, hash, piece.data); err != nil {
+			return 0, err
 		}
-		if !inMemory {
-			f, err := r.openFile()
-			return n, f, err
-		}
-	case !inMemory:
-		if data = w.recheck(i); data == nil {
-			return 0, nil, errMoved
-		}
-		n = min(n, chunkSize) // a short copy, so that a slow client does not hold the whole piece
-		data, at = bytes.Clone(data[at:at+n]), 0
-	case store.Hash(piece.att.Hash) != w.hashes[i]:
-		return 0, nil, w.disprove(r)
+	case inMemory && store.Hash(hash) != w.hashes[i]:
+		return 0, w.disprove(r)
 	}
-	w.x.counters.streamed.Add(n)
-	return n, bytes.NewReader(data[at : at+n]), nil
+	if inMemory {
+		n = copy(b, piece.data[r.off%l.PieceSize:])
+	} else {
+		n, err = r.readFile(b, r.off)
+	}
+	if inMemory || w.hashes != nil { // else the piece stays on disk
+		w.x.counters.streamed.Add(int64(n))
+	}
+	return n, err
 }
 
 // proof is a reader's own running digest of a blob.
 type proof struct {
 	sum  hash.Hash
 	to   int64      // bytes that went into sum
-	last swarm.Hash // of the last piece that did, if that was in memory
+	last swarm.Hash // of the last piece that did
 }
 
 // prove adds the piece at the reader's offset to its running digest, and checks that after the last
-// piece. piece is zero if it is in the file. The digest also lacks what the reader got
-// before the disk was full: reading that again takes about 0.6 s per GB.
-func (w *window) prove(r *Reader, l swarm.Layout, file io.ReaderAt, piece arrivedPiece) error {
+// piece. data is nil if the piece is in the file. The digest also lacks what the reader got before the
+// disk was full: reading that again takes about 0.6 s per GB.
+func (w *window) prove(r *Reader, l swarm.Layout, hash swarm.Hash, data []byte) error {
 	off, n := l.Span(l.Piece(r.off))
 	s, end := &r.proof, off+n
 	switch {
 	case !r.isWhole() && l.Pieces() > 1:
 		return nil // a part cannot prove the whole
-	case s.to == end && s.last == piece.att.Hash:
+	case s.to == end && s.last == hash:
 		return nil
 	case s.to == end: // the piece was dropped while it was read, and has come back with other bytes
 		return w.disprove(r)
@@ -259,16 +246,29 @@ func (w *window) prove(r *Reader, l swarm.Layout, file io.ReaderAt, piece arrive
 	if s.sum == nil {
 		s.sum = content.Algorithm().Hash()
 	}
-	lacks := end - int64(len(piece.data)) - s.to
-	copied, err := io.CopyN(s.sum, io.NewSectionReader(file, s.to, lacks), lacks)
-	if s.to += copied; err != nil {
-		return err
+	for s.to < end-int64(len(data)) {
+		if err := r.proveFromFile(l); err != nil {
+			return err
+		}
 	}
-	_, _ = s.sum.Write(piece.data)
-	s.to, s.last = end, piece.att.Hash
+	_, _ = s.sum.Write(data)
+	s.to, s.last = end, hash
 	if end == l.Size && digest.NewDigest(content.Algorithm(), s.sum) != content {
 		return w.disprove(r)
 	}
+	return nil
+}
+
+// proveFromFile adds the next piece that the running digest lacks from the file.
+func (r *Reader) proveFromFile(l swarm.Layout) error {
+	off, n := l.Span(l.Piece(r.proof.to))
+	buf := r.x.buffers.get(n)
+	defer r.x.buffers.put(buf)
+	if _, err := r.readFile(buf, off); err != nil {
+		return err
+	}
+	_, _ = r.proof.sum.Write(buf)
+	r.proof.to += n
 	return nil
 }
 
@@ -288,41 +288,4 @@ func (w *window) disprove(r *Reader) error {
 		return ErrReaderClosed
 	}
 	return errMoved
-}
-
-// recheck returns piece i from disk if it still has its hash. If not, it returns nil and has the
-// piece fetched again.
-func (w *window) recheck(i swarm.PieceIndex) []byte {
-	p := w.p
-	p.mu.Lock()
-	data, partial := w.rechecked[i], p.disk.partial
-	off, n := p.pieces.layout.Span(i)
-	p.mu.Unlock()
-	if data != nil || partial == nil {
-		return data
-	}
-	data = make([]byte, n)
-	_, err := partial.ReadAt(data, off)
-	if store.Hash(sha256.Sum256(data)) != w.hashes[i] {
-		w.lost(i, err)
-		return nil
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	maps.DeleteFunc(w.rechecked, func(swarm.PieceIndex, []byte) bool { return len(w.rechecked) >= maxRechecked })
-	w.rechecked[i] = data
-	return data
-}
-
-// lost tells the core that the disk has lost piece i, unless another reader has.
-func (w *window) lost(i swarm.PieceIndex, err error) {
-	p := w.p
-	p.mu.Lock()
-	_, refetched := w.piece(i)
-	first := !refetched && p.pieces.remove(i)
-	p.mu.Unlock()
-	if first {
-		log.Warnw("disk lost a piece, fetching it again", "blob", p.digest, "piece", i, "err", err)
-		w.x.post(pullEvent{w.streamOnly(), p})
-	}
 }

@@ -137,9 +137,9 @@ func TestPiecesLostAfterFailedCommit(t *testing.T) {
 	}
 }
 
-// If the commit fails and there is no memory to check the pieces again, readers get the disk's
-// error. The file may have lost bytes.
-func TestFailedCommitWithoutMemoryFailsReaders(t *testing.T) {
+// If the commit fails and there is no memory to fetch pieces again, readers get what the file still
+// has, and nothing else.
+func TestFailedCommitWithoutMemory(t *testing.T) {
 	data, d := content(5<<20, 21)
 	o := newOrigin(data)
 	o.gate, o.before = make(chan struct{}), 1<<20
@@ -155,11 +155,16 @@ func TestFailedCommitWithoutMemoryFailsReaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
+	file := openToDamage(t, partialPath(dir, d))
 	breakCommit(t, dir)
 	close(o.gate)
 	<-h.pull.finished
-	if got, err := io.Copy(io.Discard, r); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("%d bytes, %v", got, err)
+	if !bytes.Equal(h.readAll(t, 0, -1), data) {
+		t.Error("wrong bytes")
+	}
+	flipByte(t, file, 2<<20)
+	if got, err := io.Copy(io.Discard, r); got != 2<<20 || !errors.Is(err, store.ErrCorrupt) {
+		t.Errorf("after damage: %d bytes, %v", got, err)
 	}
 }
 

@@ -19,9 +19,10 @@ type Piece struct {
 	Attestation wire.Attestation     // of the whole piece; none while the piece is still arriving
 	State       [wire.StateSize]byte // of the blob's SHA-256 at the start of the piece; zero: not known
 	Off, Size   int64
-	// Source is read when the piece goes over TLS, or while it is still arriving.
+	// Source is read when the piece goes over TLS, or if File is nil.
 	Source io.ReaderAt
 	// File opens the file that sendfile reads, once the piece in it is verified. Send closes it.
+	// It is nil for a piece of an incomplete blob.
 	File func() (*os.File, error)
 	// Arrived is nil if all of the piece is here. Otherwise Arrived waits until Source has bytes from
 	// offset off on, and returns the offset at which they end. It does not return the end of the piece
@@ -124,9 +125,9 @@ func (p *Piece) awaitMore(ctx context.Context, n int64) (int64, error) {
 }
 
 // open returns a reader of the piece's bytes. For plaintext it is the file itself, which sendfile
-// needs, unless the piece is still arriving.
+// needs, if the piece has one.
 func (p *Piece) open(encrypted bool) (io.ReadCloser, error) {
-	if encrypted || p.Arrived != nil {
+	if encrypted || p.File == nil {
 		return io.NopCloser(io.NewSectionReader(p.Source, p.Off, p.Size)), nil
 	}
 	f, err := p.File()

@@ -148,10 +148,9 @@ func (b *Blob) Outline() (Outline, error) {
 	}, nil
 }
 
-// Check verifies the n bytes at off. It hashes the pieces that this process has not hashed
-// lately (about 0.65 ms for each MiB); the others cost nothing. On ErrCorrupt the blob leaves
-// the store; its good pieces stay for the next Begin. Users of an OpenFile descriptor call
-// Check before they send a range; ReadAt calls it itself.
+// Check verifies the n bytes at off. It hashes the pieces that this process has not hashed within
+// recheckAfter, or since the file last changed (about 0.65 ms for each MiB). On ErrCorrupt the blob
+// leaves the store; its good pieces stay for the next Begin.
 func (b *Blob) Check(off, n int64) (err error) {
 	defer describe("check", b.e.digest, &err)
 	size := b.Size()
@@ -161,42 +160,66 @@ func (b *Blob) Check(off, n int64) (err error) {
 	if b.closed.Load() {
 		return ErrClosed
 	}
-	err = b.checks.verify(b.f, off, min(n, size-off))
+	err = b.checks.verify(b.f, off, min(n, size-off), b.s.now())
 	if err == nil || errors.Is(err, os.ErrClosed) {
 		return err
 	}
-	if !errors.Is(err, ErrCorrupt) { // the file is too short, or the disk cannot read it
-		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
+	_, _ = b.checks.observe(b.f) // for BlobFile.Confirm
+	err = asCorrupt(err)
 	b.s.retireDamaged(b.e, b.checks, err)
 	return err
 }
 
-// ReadAt implements io.ReaderAt. It returns only bytes that passed Check.
+// ReadAt implements io.ReaderAt. It returns only bytes that passed Check. The check follows the read, so
+// that it covers any change of the file before that.
 func (b *Blob) ReadAt(p []byte, off int64) (int, error) {
+	n, err := b.f.ReadAt(p, off)
 	if err := b.Check(min(off, b.Size()), int64(len(p))); err != nil {
 		return 0, err
 	}
-	n, err := b.f.ReadAt(p, off)
 	if errors.Is(err, os.ErrClosed) {
 		err = fmt.Errorf("store: read %s: %w", b.e.digest, ErrClosed)
 	}
 	return n, err
 }
 
-// OpenFile returns a new descriptor at offset 0, for sendfile. The caller closes it, and may do so
-// after the Blob is closed. Its bytes are verified only where Check returned nil.
-func (b *Blob) OpenFile() (f *os.File, err error) {
+// BlobFile is a descriptor of a complete blob, for sendfile. Call Blob.Check before a range is sent,
+// and Confirm before the receiver may rely on it.
+type BlobFile struct {
+	*os.File
+	b      *Blob
+	opened fileVersion
+}
+
+// OpenFile returns a new descriptor at offset 0. The caller closes it, and may do so after the Blob is
+// closed.
+func (b *Blob) OpenFile() (_ *BlobFile, err error) {
 	defer describe("open", b.e.digest, &err)
 	if b.closed.Load() {
 		return nil, ErrClosed
 	}
-	f, err = reopen(b.f, b.s.dataPath(b.e))
-	if err == nil && b.checks.corrupt.Load() {
+	opened, err := b.checks.observe(b.f)
+	if err != nil {
+		return nil, err
+	}
+	f, err := reopen(b.f, b.s.dataPath(b.e))
+	if err != nil {
+		return nil, err
+	}
+	if b.checks.corrupt.Load() {
 		_ = f.Close()
 		return nil, ErrNotFound
 	}
-	return f, err
+	return &BlobFile{f, b, opened}, nil
+}
+
+// Confirm checks the n bytes at off again if the file has changed since it was opened. sendfile gives
+// the socket the file's own pages, so a change after Check still reaches the receiver.
+func (f *BlobFile) Confirm(off, n int64) error {
+	if now, err := f.b.checks.observe(f.b.f); err == nil && now == f.opened {
+		return nil
+	}
+	return f.b.Check(off, n)
 }
 
 // Close closes the Blob. Once all Blobs of the same digest are closed, the store may evict or

@@ -11,8 +11,16 @@ import (
 	"time"
 )
 
-// pieceChecks holds the piece hashes of a complete blob and remembers which pieces this process
-// has verified.
+// fileVersion changes whenever a program changes or replaces a file. It stays the same if the disk
+// loses bits.
+type fileVersion struct{ size, mtime, ctime int64 }
+
+func versionOf(info fs.FileInfo) fileVersion {
+	return fileVersion{info.Size(), info.ModTime().UnixNano(), changeTime(info)}
+}
+
+// pieceChecks holds the piece hashes of a complete blob and remembers when this process has hashed
+// each piece. Such a check holds for recheckAfter, and only while the file has the same version.
 type pieceChecks struct {
 	layout pieceLayout
 	hashes []Hash
@@ -20,75 +28,85 @@ type pieceChecks struct {
 
 	corrupt atomic.Bool // the blob is damaged and its file may be rewritten: every check fails
 
-	mu       sync.Mutex
-	verified []bool
-	mtime    time.Time // of the data file when verified was created or last cleared
-	oldest   time.Time // when the oldest check was made
+	mu      sync.Mutex // guards the fields below
+	version fileVersion
+	checked []time.Time // when each piece of that version was right; zero: not known
 }
 
-// newPieceChecks returns the pieceChecks of a data file. verified says whether this process has
-// just written or hashed the whole file, so that all its pieces count as verified.
-func newPieceChecks(o Outline, info fs.FileInfo, now time.Time, verified bool) *pieceChecks {
-	c := &pieceChecks{
-		layout: o.layout(), hashes: o.Hashes, verified: make([]bool, len(o.Hashes)),
-		mtime: info.ModTime(), oldest: now,
-	}
-	for i := range c.verified {
-		c.verified[i] = verified
-	}
-	return c
+func newPieceChecks(o Outline) *pieceChecks {
+	return &pieceChecks{layout: o.layout(), hashes: o.Hashes, checked: make([]time.Time, len(o.Hashes))}
 }
 
-// expire marks all pieces as not verified if the oldest check was made longer than recheckAfter
-// ago, or if the file has changed since.
-func (c *pieceChecks) expire(info fs.FileInfo, now time.Time) {
+// observe returns the version of the file, and forgets the checks of any other. Once the blob is
+// corrupt, it returns the version in which that was found.
+func (c *pieceChecks) observe(f *os.File) (fileVersion, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return fileVersion{}, err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mtime.Equal(info.ModTime()) && now.Sub(c.oldest) < recheckAfter {
-		return
+	if v := versionOf(info); v != c.version && !c.corrupt.Load() {
+		c.version = v
+		clear(c.checked)
 	}
-	clear(c.verified)
-	c.mtime, c.oldest = info.ModTime(), now
+	return c.version, nil
 }
 
-func (c *pieceChecks) isVerified(i int) bool {
+// holds reports whether a check of piece i holds for a version of the file.
+func (c *pieceChecks) holds(i int, v fileVersion, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.verified[i]
+	return v == c.version && now.Sub(c.checked[i]) < recheckAfter
 }
 
-// verify hashes the pieces that overlap the n bytes at off, except those that are verified
-// already. It returns ErrCorrupt for a wrong hash, and the error of r if a piece cannot be read.
-func (c *pieceChecks) verify(r io.ReaderAt, off, n int64) error {
+// note records that piece i was right in a version of the file.
+func (c *pieceChecks) note(i int, v fileVersion, when time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if v == c.version {
+		c.checked[i] = when
+	}
+}
+
+// verify hashes the pieces that overlap the n bytes at off, except those whose check still holds. It
+// returns ErrCorrupt for a wrong hash, and the error of f if a piece cannot be read.
+func (c *pieceChecks) verify(f *os.File, off, n int64, now time.Time) error {
+	v, err := c.observe(f)
+	if err != nil {
+		return err
+	}
 	if c.corrupt.Load() {
 		return ErrCorrupt
 	}
 	first, end := c.layout.cover(off, n)
 	for i := first; i < end; i++ {
-		if c.isVerified(i) {
+		if c.holds(i, v, now) {
 			continue
 		}
-		if err := c.hashPiece(r, i); err != nil {
+		if err := c.hashPiece(f, i); err != nil {
 			return err
 		}
+		c.note(i, v, now)
 	}
 	return nil
 }
 
-// hashPiece hashes piece i and notes whether it is right. The errors are those of verify.
+// hashPiece compares piece i with its hash. The errors are those of verify. After an error, no
+// earlier check holds.
 func (c *pieceChecks) hashPiece(r io.ReaderAt, i int) error {
 	off, n := c.layout.span(i)
 	sum, err := hashRange(r, off, n)
 	if err == nil && sum != c.hashes[i] {
 		err = ErrCorrupt
 	}
-	c.mu.Lock()
-	c.verified[i] = err == nil
-	c.mu.Unlock()
-	if err != nil {
-		return fmt.Errorf("piece %d: %w", i, err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.checked)
+	return fmt.Errorf("piece %d: %w", i, err)
 }
 
 // loadChecks returns the piece checks of an entry, whose data file is f. It takes them from memory
@@ -105,13 +123,12 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 		return nil, fmt.Errorf("%d bytes instead of %d: %w", info.Size(), e.layout.size, ErrCorrupt)
 	}
 	if e.checks != nil {
-		e.checks.expire(info, s.now())
 		return e.checks, nil
 	}
 	side, err := s.readSidecar(e.digest)
 	if err == nil && side.Size == info.Size() && s.acceptsPieceSize(side.layout()) {
 		s.setLayout(e, side)
-		e.checks = newPieceChecks(side, info, s.now(), false)
+		e.checks = newPieceChecks(side)
 		e.checks.states = s.readStates(e, side.layout())
 		return e.checks, nil
 	}
@@ -126,13 +143,13 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 		log.Warnw("writing sidecar failed", "blob", e.digest, "err", err)
 	}
 	s.setLayout(e, side)
-	e.checks = newPieceChecks(side, info, s.now(), true)
+	e.checks = newPieceChecks(side)
 	e.checks.states = states
 	s.writeStates(e, side.layout(), states)
 	return e.checks, nil
 }
 
-// forgetChecks frees the piece hashes of a blob that nobody has used for recheckAfter, or since
+// forgetChecks frees the piece hashes of a blob that nobody has used for keepHashesFor, or since
 // Open. Else those of all blobs would end up in memory.
 func (s *Store) forgetChecks(e *entry) {
 	if !e.load.TryLock() {
@@ -141,7 +158,7 @@ func (s *Store) forgetChecks(e *entry) {
 	defer e.load.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e.idle() && (e.used.Before(s.openedAt) || s.now().Sub(e.used) >= recheckAfter) {
+	if e.idle() && (e.used.Before(s.openedAt) || s.now().Sub(e.used) >= keepHashesFor) {
 		e.checks = nil
 	}
 }

@@ -57,8 +57,13 @@ func TestDamagedPieceIsNotServed(t *testing.T) {
 			damageByte(t, s.paths.blob(d), 3*smallPieces+1, false)
 			return s
 		}},
-		{"with unchanged mtime, after recheckAfter", func(t *testing.T, s *Store) *Store {
+		{"without a trace, recheckAfter after the last check", func(t *testing.T, s *Store) *Store {
 			damageByte(t, s.paths.blob(d), 3*smallPieces+1, true)
+			info, err := os.Stat(s.paths.blob(d))
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.entries[d].checks.version = versionOf(info)
 			newClock(s).t = time.Now().Add(recheckAfter)
 			return s
 		}},
@@ -66,6 +71,7 @@ func TestDamagedPieceIsNotServed(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			s := tempStore(t)
 			commitBlob(t, s, data)
+			mustRead(t, s, data)
 			s = row.damage(t, s)
 			evicted := 0
 			s.OnEvict(func(digest.Digest) { evicted++ })

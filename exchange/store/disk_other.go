@@ -2,7 +2,10 @@
 
 package store
 
-import "os"
+import (
+	"io/fs"
+	"os"
+)
 
 // Allocate makes a sparse file.
 func (f osFile) Allocate(size int64) (bool, error) { return false, f.Truncate(size) }
@@ -12,3 +15,6 @@ func (f osFile) Flush() {}
 
 // forgetPages does nothing.
 func forgetPages(*os.File, int64, int64) {}
+
+// changeTime returns 0: only size and mtime tell that a file has changed.
+func changeTime(fs.FileInfo) int64 { return 0 }

@@ -9,7 +9,7 @@
 //	                    Behind it the kernel starts writing to disk, and the hasher computes the
 //	                    digest of the whole blob from its front. A Step spares it that work
 //	Partial.Verify      waits for that digest and compares it; readers may have the last bytes now
-//	Partial.Commit      syncs the data and moves it to blobs/ (Partial.makeDurable)
+//	Partial.Commit      syncs the data, reads it back and moves it to blobs/
 //	Partial.Close       lets go of the files; without Commit the pieces stay for the next Begin
 //	Store.Get           opens the complete blob until it is evicted or deleted
 //
@@ -54,12 +54,12 @@
 //     piece's hash and its Step, the part of the digest that the piece adds, in any order and on any
 //     core (piecesum.go). The hasher joins the Steps. It reads a piece from the page cache only if
 //     its Step is missing or does not begin where the piece before it ends (hasher.go).
-//   - Between Verify and Commit, a Watch tells whether the disk may have lost bytes.
-//   - Data that Commit moved to blobs/ was verified and synced before. Disks still lose bits:
-//     Blob.ReadAt hashes each piece that this process has not written or hashed lately against the
-//     sidecar. Users of Blob.OpenFile descriptors (sendfile) call Blob.Check first. If the file's
-//     mtime changed, or the checks are older than recheckAfter, all pieces are hashed again. A
-//     file of the wrong size is dropped.
+//   - A hash proves what came, not what is stored. So every read of a Partial, also the hasher's, is
+//     compared with checksums of the bytes that were written (checksums.go), and Commit reads the
+//     whole file. DropDamaged makes the pieces that fail missing again.
+//   - A complete blob is checked against the piece hashes in its sidecar (checks.go). Blob.ReadAt hashes
+//     a piece unless this process has done so within recheckAfter and the file is unchanged since.
+//     Users of sendfile have to ask for that (BlobFile). A file of the wrong size is dropped.
 //   - A damaged blob is no longer served. Its good pieces stay as a partial blob, so that only the
 //     others are fetched again.
 //   - Run scrubs: it hashes every unused blob once in scrubEvery, slowly, and from the disk

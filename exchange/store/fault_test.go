@@ -310,12 +310,12 @@ func TestFailedSyncIsFinal(t *testing.T) {
 	defer s.Close()
 	p := begin(t, s, data)
 	writePieces(t, p, data)
-	f, err := p.OpenFile()
+	f, err := p.NewReader()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	d.calls, d.at = 0, 1
+	d.calls, d.at = 0, 2 // after a stat
 	if _, err := p.Commit(context.Background()); !errors.Is(err, errFault) || d.failedOp != "sync" {
 		t.Fatalf("commit: %v at %s", err, d.failedOp)
 	}

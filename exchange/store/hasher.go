@@ -17,7 +17,7 @@ const hashChunk = 1 << 20
 // hasher computes the digest of a whole blob while its pieces still arrive. It starts at the front
 // of the file and follows the writers as far as there is no gap. It gets over a piece in one of two
 // ways. If the piece came with a Step that begins at the hasher's own state, it takes the state at
-// the Step's end. Otherwise it reads the piece back from the page cache and hashes it. Both ways
+// the Step's end. Otherwise it reads the piece back and hashes it. Both ways
 // give the same digest.
 //
 // Its goroutine runs only while there is something to read.

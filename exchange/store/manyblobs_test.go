@@ -98,7 +98,7 @@ func TestScrubRemembersOverRestart(t *testing.T) {
 		s.endScrub(s.beginScrub(s.dueForScrub()[0]), true)
 		s = s.reopened(t)
 		s.startRun(t)
-		time.Sleep(recheckAfter + time.Hour)
+		time.Sleep(keepHashesFor + time.Hour)
 		if got := s.Scrub(); got.Blobs != 1 || got.Due != 0 {
 			t.Errorf("after the restart: %+v", got)
 		}
@@ -109,7 +109,7 @@ func TestScrubRemembersOverRestart(t *testing.T) {
 			}
 			e.load.Unlock()
 		}
-		time.Sleep(scrubEvery - recheckAfter)
+		time.Sleep(scrubEvery - keepHashesFor)
 		if got := s.Scrub(); got.Blobs != 3 {
 			t.Errorf("after a week: %+v", got)
 		}

@@ -4,8 +4,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 
@@ -20,12 +18,12 @@ const (
 	pieceHeld
 )
 
-// piece is what a Partial knows about one of its pieces. hash and proof are set only while the
-// piece is held, that is, stored and verified.
+// piece is what a Partial knows about one of its pieces.
 type piece struct {
-	state pieceState
-	hash  Hash
-	proof []byte
+	state   pieceState
+	hash    Hash      // set once the piece is held; it stays if DropDamaged drops the piece
+	proof   []byte    // set while the piece is held
+	written checksums // of the bytes from the piece's start that are in the file
 }
 
 // access is what may be done with a Partial.
@@ -65,9 +63,9 @@ type Partial struct {
 func newPartial(s *Store, e *entry, data file, j *journal) *Partial {
 	p := &Partial{
 		s: s, e: e, layout: e.layout, data: data, journal: j,
-		hasher: newHasher(data, e.layout, e.content().Algorithm().Hash, s.hashing),
 		pieces: make([]piece, e.layout.pieces()),
 	}
+	p.hasher = newHasher(p, e.layout, e.content().Algorithm().Hash, s.hashing)
 	p.cond.L = &p.mu
 	return p
 }
@@ -165,47 +163,6 @@ func (p *Partial) Root() (Hash, error) {
 		h.Write(p.pieces[i].hash[:])
 	}
 	return Hash(h.Sum(nil)), nil
-}
-
-// ReadAt implements io.ReaderAt for pieces that are held. ErrIncomplete if the range touches a
-// missing piece.
-func (p *Partial) ReadAt(b []byte, off int64) (n int, err error) {
-	if off >= p.layout.size {
-		return 0, io.EOF
-	}
-	defer func() {
-		if err != io.EOF {
-			describe("read", p.e.digest, &err)
-		}
-	}()
-	if off < 0 {
-		return 0, ErrInvalid
-	}
-	first, end := p.layout.cover(off, min(int64(len(b)), p.layout.size-off))
-	p.mu.Lock()
-	for i := first; i < end; i++ {
-		if p.pieces[i].state != pieceHeld {
-			p.mu.Unlock()
-			return 0, fmt.Errorf("piece %d: %w", i, ErrIncomplete)
-		}
-	}
-	p.mu.Unlock()
-	return p.data.ReadAt(b, off)
-}
-
-// OpenFile returns a new read-only descriptor at offset 0, for sendfile. The caller owns it; it
-// stays readable after Commit, Discard and Close. The file has its full length from the start:
-// only pieces that are held have valid bytes.
-func (p *Partial) OpenFile() (f *os.File, err error) {
-	defer describe("open", p.e.digest, &err)
-	p.mu.Lock()
-	closed := p.access == accessClosed
-	p.mu.Unlock()
-	if closed {
-		return nil, ErrClosed
-	}
-	// Commit renames the first to the second, so in this order one of them is found.
-	return reopen(p.data, p.s.paths.partial(p.e.digest), p.s.paths.blob(p.e.digest))
 }
 
 // takeExclusive gives the files of the partial to the caller alone: it waits for writes in

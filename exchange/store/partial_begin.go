@@ -1,6 +1,7 @@
 package store
 
 import (
+	"crypto/sha256"
 	"errors"
 	"io"
 	"io/fs"
@@ -138,13 +139,14 @@ func (p *Partial) verifyJournaled(journaled map[int]record) {
 			for r := range todo {
 				off, n := p.layout.span(r.piece)
 				p.s.hashing <- struct{}{}
-				sum, err := hashRange(p.data, off, n)
+				sum, written := sha256.New(), checksums{}
+				err := copyRange(io.MultiWriter(sum, &written), p.data, off, n)
 				<-p.s.hashing
-				if err != nil || sum != r.hash {
+				if err != nil || Hash(sum.Sum(nil)) != r.hash {
 					failed.Add(1)
 					continue
 				}
-				p.addPiece(r)
+				p.addPiece(r, written)
 			}
 		})
 	}

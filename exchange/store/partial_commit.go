@@ -4,19 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
+	"io"
 )
 
-// Commit verifies the blob if Verify did not, makes it durable and returns it open. It waits
-// for the disk, which by then has little left to write. Readers that accept verified bytes
-// before they are durable can be served after Verify. Once the blob is verified, Commit ignores
-// ctx.
+// Commit verifies the blob if Verify did not, makes it durable, reads all of it back, and returns it
+// open. It waits for the disk, which by then has little left to write. Readers can be served after
+// Verify. Once the blob is verified, Commit ignores ctx.
 //
-// After ErrIncomplete, ErrDigestMismatch or the error of ctx the partial is unchanged. After
-// any other error the content of the disk is unknown: the partial takes no more pieces, and
-// Close removes it. Open descriptors stay readable. After success the Partial can still be read
-// until its Close; another Commit returns the same as Get.
+// After ErrIncomplete, ErrDigestMismatch, ErrCorrupt (see ReadAt) or the error of ctx the partial is
+// unchanged. After any other error the content of the disk is unknown: the partial takes no more
+// pieces, and Close removes it. It stays readable. After success the Partial can still be read until
+// its Close; another Commit returns the same as Get.
 func (p *Partial) Commit(ctx context.Context) (b *Blob, err error) {
 	defer describe("commit", p.e.digest, &err)
 	if err := p.verify(ctx); err != nil {
@@ -52,20 +50,22 @@ func (p *Partial) commit() (*Blob, error) {
 		return nil, ErrIncomplete
 	}
 	// Open the reader first: once the blob is in place, running out of descriptors must not fail
-	// the Commit.
-	f, err := os.Open(p.s.paths.partial(p.e.digest))
+	// the Commit. This also finds out if another file has taken the name.
+	f, err := reopen(p.data, p.s.paths.partial(p.e.digest))
 	if err != nil {
 		return nil, err
 	}
-	info, err := p.makeDurable(side)
-	if err != nil {
+	if err := p.makeDurable(side); err != nil {
 		_ = f.Close()
+		if errors.Is(err, ErrCorrupt) {
+			return nil, err
+		}
 		p.mu.Lock()
 		p.broken = fmt.Errorf("commit failed: %w", err)
 		p.mu.Unlock()
 		return nil, noSpace(err)
 	}
-	checks := newPieceChecks(side, info, p.s.now(), true)
+	checks := newPieceChecks(side)
 	if !p.needsNoHasher() {
 		checks.states = p.hasher.States()
 		p.s.writeStates(p.e, p.layout, checks.states)
@@ -76,7 +76,7 @@ func (p *Partial) commit() (*Blob, error) {
 
 // makeDurable syncs the verified data and moves it to blobs/, in this order:
 //
-//	fsync(data)                  the renamed file holds what was verified
+//	fsync(data), read it back    the renamed file holds what was verified
 //	write and rename sidecar     before the blob, so that the blob never appears without it; not
 //	                             synced, see doc.go
 //	rename data, fsync(blobs/)   the blob is complete
@@ -84,16 +84,15 @@ func (p *Partial) commit() (*Blob, error) {
 //
 // If only the last fsync fails, that is just logged: after a power loss the file may have its old
 // name again, but it is whole.
-func (p *Partial) makeDurable(side Outline) (fs.FileInfo, error) {
+func (p *Partial) makeDurable(side Outline) error {
 	s, d := p.s, p.e.digest
 	p.awaitFlush()
 	p.hasher.Stop()
 	if err := p.data.Sync(); err != nil {
-		return nil, err
+		return err
 	}
-	info, err := p.data.Stat()
-	if err != nil {
-		return nil, err
+	if err := p.readBack(); err != nil {
+		return err
 	}
 	if err := s.writeSidecar(d, side, false); err != nil {
 		log.Warnw("writing sidecar failed", "blob", d, "err", err) // it can be computed again
@@ -101,7 +100,7 @@ func (p *Partial) makeDurable(side Outline) (fs.FileInfo, error) {
 	if err := s.disk.Rename(s.paths.partial(d), s.paths.blob(d)); err != nil {
 		s.remove(s.paths.meta(d))
 		s.remove(s.paths.blob(d)) // a rename that failed may have taken effect
-		return nil, err
+		return err
 	}
 	if err := s.disk.SyncDir(s.paths.blobs(d.Algorithm())); err != nil {
 		log.Warnw("syncing blob directory failed", "blob", d, "err", err)
@@ -110,7 +109,20 @@ func (p *Partial) makeDurable(side Outline) (fs.FileInfo, error) {
 		log.Warnw("closing journal failed", "blob", d, "err", err)
 	}
 	s.remove(s.paths.journal(d))
-	return info, nil
+	return nil
+}
+
+// readBack returns ErrCorrupt unless the file has all bytes that were written. If something has made
+// the file longer, it cuts that off.
+func (p *Partial) readBack() error {
+	if err := copyRange(io.Discard, p, 0, p.layout.size); err != nil {
+		return err
+	}
+	info, err := p.data.Stat()
+	if err != nil || info.Size() == p.layout.size {
+		return err
+	}
+	return errors.Join(p.data.Truncate(p.layout.size), p.data.Sync())
 }
 
 // markComplete marks an entry as a complete blob. checks has the piece hashes of its file, and

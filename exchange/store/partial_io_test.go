@@ -55,7 +55,7 @@ func (f *countingFile) Sync() error {
 }
 
 // A pull writes each piece and its journal record once, in whatever order they arrive. It reads
-// the blob back once for the digest, and syncs only once, in Commit.
+// the blob back once for the digest. Commit syncs it once, and reads it once more.
 func TestPullDiskIO(t *testing.T) {
 	const pieces = 64
 	for name, order := range map[string]func(i int) int{
@@ -88,7 +88,7 @@ func TestPullDiskIO(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer b.Close()
-			if want.syncs = 1; d.data != want {
+			if want.syncs, want.read = 1, 2*want.read; d.data != want {
 				t.Errorf("after the commit: %+v, want %+v", d.data, want)
 			}
 		})

@@ -172,7 +172,7 @@ func TestLifecycle(t *testing.T) {
 	if _, err := p.Commit(ctx); !errors.Is(err, ErrIncomplete) {
 		t.Errorf("commit with a piece missing: %v", err)
 	}
-	early, err := p.OpenFile()
+	early, err := p.NewReader()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,10 +187,10 @@ func TestLifecycle(t *testing.T) {
 	}
 	defer b.Close()
 	wantContent(t, b, data)
-	if got, err := io.ReadAll(early); err != nil || !bytes.Equal(got, data) {
+	if got, err := io.ReadAll(io.NewSectionReader(early, 0, p.Size())); err != nil || !bytes.Equal(got, data) {
 		t.Errorf("descriptor from before the commit reads %d bytes, %v", len(got), err)
 	}
-	late, err := p.OpenFile()
+	late, err := p.NewReader()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,7 +211,7 @@ func TestLifecycle(t *testing.T) {
 		t.Errorf("second close: %v", err)
 	}
 	mustRead(t, s, data)
-	if _, err := p.OpenFile(); !errors.Is(err, ErrClosed) {
+	if _, err := p.NewReader(); !errors.Is(err, ErrClosed) {
 		t.Errorf("open after close: %v", err)
 	}
 	if _, err := p.ReadAt(make([]byte, 1), 0); !errors.Is(err, ErrClosed) {
@@ -283,7 +283,7 @@ func TestDiscardLeavesNothing(t *testing.T) {
 		data := sample(1, 2*smallPieces)
 		p := begin(t, s, data)
 		writePieces(t, p, data, written...)
-		f, err := p.OpenFile()
+		f, err := p.NewReader()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,10 +10,10 @@ import (
 )
 
 // Verify waits until the whole blob is hashed, and compares the result with its digest. It returns
-// ErrIncomplete if pieces are missing. If it returns nil, the bytes are correct but not durable
-// yet: Commit does that. ErrDigestMismatch changes nothing, so the caller has to call Reset or
-// Discard. A cancelled Verify may be called again. A File has no digest: it counts as verified
-// once it has all pieces.
+// ErrIncomplete if pieces are missing. If it returns nil, the right bytes have come, and ReadAt returns
+// no others. Whether the disk has them all is for Commit to find out. ErrDigestMismatch changes
+// nothing, so the caller has to call Reset or Discard. ErrCorrupt is as in ReadAt. A cancelled Verify
+// may be called again. A File has no digest: it counts as verified once it has all pieces.
 func (p *Partial) Verify(ctx context.Context) (err error) {
 	defer describe("verify", p.e.digest, &err)
 	return p.verify(ctx)
@@ -85,11 +85,18 @@ func (p *Partial) restartHasher() {
 		return
 	}
 	defer p.endExclusive(accessOpen)
+	p.hashFromStart()
+}
+
+// hashFromStart is restartHasher for a caller that has called takeExclusive.
+func (p *Partial) hashFromStart() {
 	p.hasher.Reset()
 	p.mu.Lock()
 	ready := p.prefixBytes()
 	p.mu.Unlock()
-	p.hasher.Grow(ready)
+	if !p.needsNoHasher() {
+		p.hasher.Grow(ready)
+	}
 }
 
 // prefixBytes returns how many bytes from the start of the blob are held without a gap. p.mu must

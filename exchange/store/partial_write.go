@@ -19,12 +19,12 @@ func (p *Partial) WritePiece(i int, data []byte, sum Hash, proof []byte) error {
 }
 
 // WritePart stores bytes of piece i from offset at in the piece, while the end of the piece is still
-// on its way. The file has them, but the piece stays missing until FinishPiece, and a later Begin
-// does not know of them. If the piece is held already, WritePart changes nothing and returns
-// ErrConflict.
+// on its way. at is 0, or the end of the part before. The file has the bytes, but the piece stays
+// missing until FinishPiece, and a later Begin does not know of them. If the piece is held already,
+// WritePart changes nothing and returns ErrConflict.
 func (p *Partial) WritePart(i int, at int64, data []byte) (err error) {
 	defer describe("write part of a piece of", p.e.digest, &err)
-	off, n := p.layout.span(i)
+	_, n := p.layout.span(i)
 	if at < 0 || at+int64(len(data)) >= n {
 		return fmt.Errorf("%d bytes at %d of piece %d: %w", len(data), at, i, ErrInvalid)
 	}
@@ -32,8 +32,31 @@ func (p *Partial) WritePart(i int, at int64, data []byte) (err error) {
 		return err
 	}
 	defer p.releasePiece(i)
+	written, err := p.writeData(i, at, data)
+	if err != nil {
+		return noSpace(err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pieces[i].written = written
+	return nil
+}
+
+// writeData writes bytes of a claimed piece, which begin it or follow those that are there. It returns
+// the checksums of the piece up to their end.
+func (p *Partial) writeData(i int, at int64, data []byte) (written checksums, err error) {
+	if at > 0 {
+		p.mu.Lock()
+		written = p.pieces[i].written
+		p.mu.Unlock()
+	}
+	if at != written.n {
+		return written, fmt.Errorf("piece %d has %d bytes, not %d: %w", i, written.n, at, ErrInvalid)
+	}
+	_, _ = written.Write(data)
+	off, _ := p.layout.span(i)
 	_, err = p.data.WriteAt(data, off+at)
-	return noSpace(err)
+	return written, err
 }
 
 // FinishPiece is WritePiece for a piece of which WritePart has stored the bytes before offset at, if
@@ -41,7 +64,7 @@ func (p *Partial) WritePart(i int, at int64, data []byte) (err error) {
 // Unless step is zero, the store need not hash the piece again for the digest of the blob.
 func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step, proof []byte) (err error) {
 	defer describe("write a piece of", p.e.digest, &err)
-	off, n := p.layout.span(i)
+	_, n := p.layout.span(i)
 	if n == 0 || at < 0 || at+int64(len(data)) != n || len(proof) > MaxProof {
 		return fmt.Errorf("%d bytes at %d of piece %d, %d of proof: %w", len(data), at, i, len(proof), ErrInvalid)
 	}
@@ -50,7 +73,8 @@ func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step,
 	}
 	defer p.releasePiece(i)
 	r := record{piece: i, hash: sum, proof: append([]byte(nil), proof...)}
-	if _, err = p.data.WriteAt(data, off+at); err == nil {
+	written, err := p.writeData(i, at, data)
+	if err == nil {
 		err = p.journal.Append(r)
 	}
 	if err != nil {
@@ -62,7 +86,7 @@ func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step,
 	if step.n == n-n%sha256.BlockSize {
 		p.hasher.AddStep(i, step)
 	}
-	p.addPiece(r)
+	p.addPiece(r, written)
 	return nil
 }
 
@@ -102,6 +126,8 @@ func (p *Partial) claimPiece(i int, sum Hash) (bool, error) {
 			return false, ErrClosed
 		case pc.state == pieceHeld && pc.hash != sum:
 			return false, ErrConflict
+		case pc.hash != sum && pc.hash != Hash{} && sum != Hash{}: // see DropDamaged
+			return false, ErrConflict
 		case pc.state == pieceHeld:
 			return false, nil
 		case p.broken != nil:
@@ -128,10 +154,10 @@ func (p *Partial) releasePiece(i int) {
 
 // addPiece marks a piece as held. If the blob now has more bytes from its start without a gap, the
 // hasher gets them to hash.
-func (p *Partial) addPiece(r record) {
+func (p *Partial) addPiece(r record, written checksums) {
 	_, n := p.layout.span(r.piece)
 	p.mu.Lock()
-	p.pieces[r.piece] = piece{state: pieceHeld, hash: r.hash, proof: r.proof}
+	p.pieces[r.piece] = piece{state: pieceHeld, hash: r.hash, proof: r.proof, written: written}
 	p.held++
 	p.bytes += n
 	for p.prefix < len(p.pieces) && p.pieces[p.prefix].state == pieceHeld {

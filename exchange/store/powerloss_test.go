@@ -433,7 +433,7 @@ func TestRestartReadsOnlyUnverifiedPieces(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.Close()
-	if want := int64(len(arriving)); d.read != want { // once, for the digest of the whole
+	if want := 2 * int64(len(arriving)); d.read != want { // for the digest, and after the sync
 		t.Errorf("commit read %d bytes instead of %d", d.read, want)
 	}
 
@@ -445,8 +445,8 @@ func TestRestartReadsOnlyUnverifiedPieces(t *testing.T) {
 	if _, err := b.ReadAt(make([]byte, 10), 5*smallPieces); err != nil {
 		t.Fatal(err)
 	}
-	for i, verified := range b.checks.verified {
-		if verified != (i == 5) {
+	for i, when := range b.checks.checked {
+		if verified := !when.IsZero(); verified != (i == 5) {
 			t.Errorf("piece %d hashed: %v", i, verified)
 		}
 	}

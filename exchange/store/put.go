@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/opencontainers/go-digest"
 )
@@ -45,10 +44,6 @@ func (s *Store) putFiles(e *entry, data []byte) error {
 	if err := s.writeFile(s.paths.partial(d), data, false); err != nil {
 		return err
 	}
-	info, err := os.Stat(s.paths.partial(d))
-	if err != nil {
-		return err
-	}
 	if err := s.writeSidecar(d, side, false); err != nil {
 		return err
 	}
@@ -57,7 +52,7 @@ func (s *Store) putFiles(e *entry, data []byte) error {
 		s.remove(s.paths.blob(d))
 		return err
 	}
-	s.markComplete(e, newPieceChecks(side, info, s.now(), true), 0)
+	s.markComplete(e, newPieceChecks(side), 0)
 	return nil
 }
 

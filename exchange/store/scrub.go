@@ -3,7 +3,6 @@ package store
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -174,7 +173,8 @@ func (s *Store) scrubBlob(ctx context.Context, pace *rate.Limiter, e *entry) err
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			s.retireDamaged(e, b.checks, fmt.Errorf("%w: %w", ErrCorrupt, err))
+			_, _ = b.checks.observe(b.f) // for BlobFile.Confirm
+			s.retireDamaged(e, b.checks, asCorrupt(err))
 			return err
 		}
 	}

@@ -150,7 +150,7 @@ type (
 	}
 
 	// Verify asks the driver to check the whole blob against its digest and to store it. Answered
-	// by Verified or VerifyFailed.
+	// by Verified, VerifyFailed or PiecesLost.
 	Verify struct{ Digest digest.Digest }
 	// Discard drops all pieces of an incomplete blob, because their verification failed. The blob
 	// stays open for new ones.

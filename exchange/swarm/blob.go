@@ -71,6 +71,8 @@ func (b *blob) handle(ev Event) {
 		}
 	case StreamOnly:
 		b.stream.handleStreamOnly(e)
+	case PiecesLost:
+		b.handleLost(e.Pieces)
 	case Dropped:
 		b.handleDropped()
 	case ProvidersFound:

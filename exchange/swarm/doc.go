@@ -120,7 +120,7 @@
 //	becomeOpening     idle                           opening     Wanted or AskSeed; an earlier session left the size
 //	becomeFetching    sizing, opening                fetching    Held
 //	becomeFetching    partial                        fetching    Wanted, or AskSeed at a seed
-//	becomeFetching    verifying                      fetching    VerifyFailed
+//	becomeFetching    verifying                      fetching    VerifyFailed, PiecesLost
 //	becomeStreaming   sizing to fetching             streaming   StreamOnly
 //	becomeStreaming   verifying                      streaming   StreamOnly, if the disk failed to keep the blob
 //	becomeVerifying   fetching                       verifying   the last missing piece is here

@@ -131,13 +131,18 @@ type (
 	// could not write a piece of it. The session goes on for those readers through memory;
 	// SetWindow tells the driver what to keep there. Have lists the pieces that are in the store
 	// and stay there. If the whole blob was verified but could not be made durable, Suspect is
-	// set: the pieces on disk go only to local readers, who verify them. If some of these pieces
-	// turn out to be lost, StreamOnly is repeated with the remaining ones.
+	// set: the pieces on disk go only to local readers, who verify them.
 	StreamOnly struct {
 		Digest  digest.Digest
 		Size    int64
 		Have    Bitmap
 		Suspect bool
+	}
+	// PiecesLost reports that the disk has damaged pieces of an incomplete blob, and that the store has
+	// dropped them. It may also answer Verify.
+	PiecesLost struct {
+		Digest digest.Digest
+		Pieces Bitmap
 	}
 	// Dropped reports that the local store no longer has a blob.
 	Dropped struct{ Digest digest.Digest }
@@ -287,6 +292,7 @@ func (e Unwanted) blob() digest.Digest         { return e.Digest }
 func (e Held) blob() digest.Digest             { return e.Digest }
 func (e OpenFailed) blob() digest.Digest       { return e.Digest }
 func (e StreamOnly) blob() digest.Digest       { return e.Digest }
+func (e PiecesLost) blob() digest.Digest       { return e.Digest }
 func (e Dropped) blob() digest.Digest          { return e.Digest }
 func (e ProvidersFound) blob() digest.Digest   { return e.Digest }
 func (e PieceRequested) blob() digest.Digest   { return e.Digest }

@@ -391,13 +391,9 @@ func (w *world) diskLoses() {
 	}
 	d := w.disks[i]
 	w.losses++
-	left := w.bits("left", d.kept.Len())
-	for k := range d.kept.words {
-		lost := d.kept.words[k] &^ left.words[k]
-		d.kept.words[k] &^= lost
-		d.have.words[k] &^= lost
-	}
-	w.step(StreamOnly{Digest: d.digest, Size: d.partOf, Have: d.kept.Clone(), Suspect: true})
+	lost := d.kept.without(w.bits("left", d.kept.Len()))
+	d.kept, d.have = d.kept.without(lost), d.have.without(lost)
+	w.step(PiecesLost{Digest: d.digest, Pieces: lost})
 }
 
 // streamOnly tells the core that the store cannot take a blob, so that its session goes on through

@@ -205,6 +205,24 @@ func (b *blob) handleHeld(e Held) {
 	b.work()
 }
 
+// handleLost makes pieces missing that the disk has lost. A session fetches them again.
+func (b *blob) handleLost(lost Bitmap) {
+	if !b.state.knowsPieces() || b.state == held || lost.Len() != b.have.Len() {
+		return
+	}
+	b.setPieces(b.have.without(lost))
+	if b.state == verifying && b.missing > 0 {
+		b.becomeFetching()
+	}
+	if b.shares() {
+		b.neighbours.clearNews()
+		b.neighbours.greetAgain("")
+	}
+	b.progressed()
+	b.updateTarget()
+	b.work()
+}
+
 // resize changes the size of the blob to the one with which the store has opened it. All requests
 // for its pieces are cancelled.
 func (b *blob) resize(size int64) {

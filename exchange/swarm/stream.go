@@ -56,10 +56,7 @@ func (b *blob) keeps(i PieceIndex) bool {
 func (st *stream) handleStreamOnly(e StreamOnly) {
 	b := st.b
 	switch {
-	case !b.state.wanted(), b.state == verifying && !e.Suspect:
-		return
-	case b.state == streaming:
-		st.handleLoss(e.Have)
+	case !b.state.wanted(), b.state == verifying && !e.Suspect, b.state == streaming:
 		return
 	case b.state == verifying:
 		b.neighbours.clearNews()
@@ -80,19 +77,6 @@ func (st *stream) handleStreamOnly(e StreamOnly) {
 		}
 	}
 	st.leaveToOthers()
-	b.updateTarget()
-	b.work()
-}
-
-// handleLoss marks pieces that the disk has lost as missing. They are fetched again when the
-// readers come to them.
-func (st *stream) handleLoss(have Bitmap) {
-	b := st.b
-	if !st.suspect || have.Len() != st.kept.Len() {
-		return
-	}
-	b.setPieces(b.have.without(st.kept.without(have)))
-	b.progressed()
 	b.updateTarget()
 	b.work()
 }

@@ -156,10 +156,10 @@ func TestStreamAfterFailedSync(t *testing.T) {
 	if !refused {
 		t.Error("a peer is served a piece that the disk may have lost")
 	}
-	less := all.Clone()
-	less.Clear(3)
+	lost := NewBitmap(all.Len())
+	lost.Set(3)
 	var asked []PieceIndex
-	for _, a := range append(s.step(StreamOnly{Digest: s.d, Size: size, Have: less, Suspect: true}), s.pass(s.c.cfg.Discover)...) {
+	for _, a := range append(s.step(PiecesLost{Digest: s.d, Pieces: lost}), s.pass(s.c.cfg.Discover)...) {
 		if r, ok := a.(RequestPiece); ok {
 			asked = append(asked, r.Piece)
 		}

@@ -118,7 +118,7 @@ func (m scrape) store(s StoreStatus) {
 	m.send(prometheus.GaugeValue, "meshd_store_pinned_bytes", "Bytes of pinned blobs on disk.", float64(s.Pinned))
 	m.counter("meshd_scrub_bytes_total", "Bytes on disk that the scrubber has checked.", s.Scrub.Bytes)
 	m.counter("meshd_scrub_blobs_total", "Blobs on disk that the scrubber has checked.", s.Scrub.Blobs)
-	m.counter("meshd_scrub_corrupt_total", "Blobs on disk that the scrubber found corrupt.", s.Scrub.Corrupt)
+	m.counter("meshd_scrub_corrupt_total", "Blobs that were found corrupt on disk, by the scrubber or while they were read.", s.Scrub.Corrupt)
 	m.gauge("meshd_scrub_due", "Blobs on disk that the scrubber has yet to check.", s.Scrub.Due)
 	m.gauge("meshd_store_blobs", "Complete blobs on disk.", s.Blobs)
 }

@@ -1,0 +1,82 @@
+package store
+
+import (
+	"hash/crc32"
+	"io"
+	"slices"
+)
+
+// sumSpan is how many bytes one checksum covers. A read takes whole spans from the file.
+const sumSpan = 32 << 10
+
+// checksums has a CRC-32C of each sumSpan bytes of a piece, as far as the piece is written. They are
+// made from the bytes in memory that also went into the piece's hash, and they stay in memory. So a
+// read can tell whether the file still has those bytes, at a tenth of the cost of SHA-256 and without
+// reading the whole piece.
+type checksums struct {
+	n    int64 // bytes
+	sums []uint32
+}
+
+// Write adds the next bytes of the piece. It does not change earlier copies of c.
+func (c *checksums) Write(data []byte) (int, error) {
+	c.sums = slices.Clone(c.sums)
+	for rest := data; len(rest) > 0; {
+		if c.n%sumSpan == 0 {
+			c.sums = append(c.sums, 0)
+		}
+		n, last := min(int64(len(rest)), sumSpan-c.n%sumSpan), &c.sums[len(c.sums)-1]
+		*last = crc32.Update(*last, castagnoli, rest[:n])
+		rest, c.n = rest[n:], c.n+n
+	}
+	return len(data), nil
+}
+
+// read fills b from offset at of the piece, which begins at offset start of the file. The checksums
+// have to cover these bytes. It returns ErrCorrupt if the file has other bytes.
+func (c checksums) read(file io.ReaderAt, start int64, b []byte, at int64) error {
+	for len(b) > 0 {
+		n := int64(len(b))
+		if at+n < c.n {
+			n -= n % sumSpan
+		}
+		var err error
+		if at%sumSpan == 0 && n > 0 {
+			err = c.readSpans(file, start, b[:n], at)
+		} else {
+			n, err = c.readInSpan(file, start, b, at)
+		}
+		if err != nil {
+			return err
+		}
+		b, at = b[n:], at+n
+	}
+	return nil
+}
+
+// readSpans is read for whole spans.
+func (c checksums) readSpans(file io.ReaderAt, start int64, b []byte, at int64) error {
+	if n, err := file.ReadAt(b, start+at); n < len(b) {
+		return shortRead(err)
+	}
+	for i := at / sumSpan; len(b) > 0; i++ {
+		n := min(len(b), sumSpan)
+		if crc32.Checksum(b[:n], castagnoli) != c.sums[i] {
+			return ErrCorrupt
+		}
+		b = b[n:]
+	}
+	return nil
+}
+
+// readInSpan is read up to the end of the span that has offset at. It returns how many bytes that are.
+func (c checksums) readInSpan(file io.ReaderAt, start int64, b []byte, at int64) (int64, error) {
+	buf := buffers.Get().(*[]byte)
+	defer buffers.Put(buf)
+	from := at - at%sumSpan
+	span := (*buf)[:min(sumSpan, c.n-from)]
+	if err := c.readSpans(file, start, span, from); err != nil {
+		return 0, err
+	}
+	return int64(copy(b, span[at-from:])), nil
+}

@@ -1,0 +1,129 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+)
+
+// ReadAt implements io.ReaderAt for pieces that are held, and for what WritePart has stored of others.
+// It returns exactly the bytes that were written, or an error: ErrIncomplete if some of them are
+// missing, and ErrCorrupt if the file has lost them. After ErrCorrupt, call DropDamaged.
+func (p *Partial) ReadAt(b []byte, off int64) (int, error) { return p.readFrom(p.data, b, off) }
+
+// readFrom is ReadAt with any descriptor of the file.
+func (p *Partial) readFrom(file io.ReaderAt, b []byte, off int64) (n int, err error) {
+	defer func() {
+		if err != io.EOF {
+			describe("read", p.e.digest, &err)
+		}
+	}()
+	if off < 0 {
+		return 0, ErrInvalid
+	}
+	for n < len(b) && off < p.layout.size {
+		i := int(off / p.layout.pieceSize)
+		start, size := p.layout.span(i)
+		part := b[n:][:min(int64(len(b)-n), start+size-off)]
+		if err := p.readPiece(file, i, part, off-start); err != nil {
+			return 0, fmt.Errorf("piece %d: %w", i, err)
+		}
+		n, off = n+len(part), off+int64(len(part))
+	}
+	if n < len(b) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+// readPiece fills b from offset at of piece i.
+func (p *Partial) readPiece(file io.ReaderAt, i int, b []byte, at int64) error {
+	p.mu.Lock()
+	written := p.pieces[i].written
+	p.mu.Unlock()
+	if at+int64(len(b)) > written.n {
+		return ErrIncomplete
+	}
+	start, _ := p.layout.span(i)
+	return asCorrupt(written.read(file, start, b, at))
+}
+
+// asCorrupt turns the error of a file that is too short or unreadable into ErrCorrupt.
+func asCorrupt(err error) error {
+	if err == nil || errors.Is(err, ErrCorrupt) || errors.Is(err, os.ErrClosed) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrCorrupt, err)
+}
+
+// PartialReader reads a Partial with a descriptor of its own. It stays readable after Commit, Discard
+// and Close of the Partial.
+type PartialReader struct {
+	p *Partial
+	f *os.File
+}
+
+// NewReader returns a PartialReader, which the caller has to close.
+func (p *Partial) NewReader() (r *PartialReader, err error) {
+	defer describe("open", p.e.digest, &err)
+	p.mu.Lock()
+	closed := p.access == accessClosed
+	p.mu.Unlock()
+	if closed {
+		return nil, ErrClosed
+	}
+	// Commit renames the first to the second, so in this order one of them is found.
+	f, err := reopen(p.data, p.s.paths.partial(p.e.digest), p.s.paths.blob(p.e.digest))
+	if err != nil {
+		return nil, err
+	}
+	return &PartialReader{p, f}, nil
+}
+
+// ReadAt does what Partial.ReadAt does.
+func (r *PartialReader) ReadAt(b []byte, off int64) (int, error) { return r.p.readFrom(r.f, b, off) }
+
+// Close closes the descriptor.
+func (r *PartialReader) Close() error { return r.f.Close() }
+
+// DropDamaged reads all pieces that are held, drops those that the file has lost, and returns their
+// numbers. They may be written again, but only with the hashes that they had: readers may have got the
+// earlier bytes.
+func (p *Partial) DropDamaged() (dropped []int, err error) {
+	defer describe("check", p.e.digest, &err)
+	for i := range p.pieces {
+		off, n := p.layout.span(i)
+		if p.Have(i) && errors.Is(copyRange(io.Discard, p, off, n), ErrCorrupt) {
+			dropped = append(dropped, i)
+		}
+	}
+	if len(dropped) == 0 {
+		return nil, nil
+	}
+	if err := p.takeExclusive(); err != nil {
+		return nil, err
+	}
+	defer p.endExclusive(accessOpen)
+	p.mu.Lock()
+	for _, i := range dropped {
+		p.dropPiece(i)
+	}
+	p.mu.Unlock()
+	p.hashFromStart()
+	p.s.mu.Lock()
+	defer p.s.mu.Unlock()
+	p.s.scrubs.Corrupt++
+	return dropped, nil
+}
+
+// dropPiece makes a held piece missing. Its record stays in the journal, where the next Begin finds
+// that it does not match. The caller holds p.mu.
+func (p *Partial) dropPiece(i int) {
+	if !p.has(i) {
+		return
+	}
+	_, n := p.layout.span(i)
+	p.pieces[i] = piece{hash: p.pieces[i].hash}
+	p.held, p.bytes, p.prefix, p.verified = p.held-1, p.bytes-n, min(p.prefix, i), false
+}
