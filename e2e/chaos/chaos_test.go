@@ -58,6 +58,7 @@ type chaosRun struct {
 	images   []*chaosImage
 	excuses  excuses
 	pulls    pullCounts
+	rotten   int            // arriving files that were damaged
 	returns  sync.WaitGroup // done when all nodes that were started are ready
 
 	mu     sync.Mutex
@@ -246,7 +247,7 @@ func (r *chaosRun) play() {
 	r.carryOut(faults)
 	close(stop)
 	clients.Wait()
-	r.t.Logf("%d faults: %s", len(faults), tally(faults))
+	r.t.Logf("%d faults: %s; %d arriving files damaged", len(faults), tally(faults), r.rotten)
 }
 
 // step is something to do at a certain time of the run: start or end a fault. do returns a line
@@ -309,6 +310,13 @@ func (r *chaosRun) apply(f fault) (what string, undo func() string) {
 			harness.Must(r.t, n.Cmd.Process.Signal(syscall.SIGCONT))
 			n.end()
 			return n.Name + " continues"
+		}
+	case faultRot: // no excuse: the node has to fetch the pieces again
+		stop := rot(filepath.Join(n.spot.dir, "data"), f.pick)
+		return what, func() string {
+			files := stop()
+			r.rotten += files
+			return fmt.Sprintf("%s had %d arriving files damaged", n.Name, files)
 		}
 	case faultFill:
 		harness.Must(r.t, n.spot.fill())

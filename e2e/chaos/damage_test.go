@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // damageClasses are the kinds of files in a data directory that may be damaged without harm,
@@ -101,4 +102,54 @@ func damageFile(path string, rng *rand.Rand) (how string, err error) {
 		err = os.Chtimes(path, info.ModTime(), info.ModTime())
 	}
 	return how, err
+}
+
+// rotEvery is how often rot looks for new files. A blob may arrive within a few milliseconds.
+const rotEvery = 5 * time.Millisecond
+
+// rot damages the file of each blob that arrives in the data directory dir once, until stop is called.
+// stop returns how many files these were. pick is the seed of the random choices.
+func rot(dir string, pick uint64) (stop func() int) {
+	stopped, count := make(chan struct{}), make(chan int)
+	go func() {
+		rng, damaged := rand.New(rand.NewPCG(pick, 3)), map[string]bool{}
+		for {
+			journals, _ := filepath.Glob(filepath.Join(dir, "blobs", "partial", "*", "*.journal"))
+			for _, journal := range journals {
+				if path := strings.TrimSuffix(journal, ".journal"); !damaged[path] && rotFile(path, rng) {
+					damaged[path] = true
+				}
+			}
+			select {
+			case <-time.After(rotEvery):
+			case <-stopped:
+				count <- len(damaged)
+				return
+			}
+		}
+	}()
+	return func() int { close(stopped); return <-count }
+}
+
+// rotFile changes a byte of an arriving file in place, or cuts the file off there. It returns false if
+// the file is gone, or if it has found no byte that has arrived. Those that have not are zero.
+func rotFile(path string, rng *rand.Rand) bool {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil || info.Size() == 0 {
+		return false
+	}
+	at, b := rng.Int64N(info.Size()), make([]byte, 1)
+	if _, err := f.ReadAt(b, at); err != nil || b[0] == 0 {
+		return false
+	}
+	if rng.IntN(8) == 0 {
+		return f.Truncate(at) == nil
+	}
+	_, err = f.WriteAt([]byte{^b[0]}, at)
+	return err == nil
 }

@@ -18,6 +18,7 @@ const (
 	faultRestart faultKind = "restart" // SIGTERM, started again after the time that a node may take to end
 	faultPause   faultKind = "pause"   // SIGSTOP, later SIGCONT
 	faultDamage  faultKind = "damage"  // SIGKILL, files in the data directory damaged, started again
+	faultRot     faultKind = "rot"     // the files of arriving blobs are damaged while the node runs
 	faultWipe    faultKind = "wipe"    // SIGKILL, data directory deleted, started again with a new identity
 	faultFill    faultKind = "fill"    // another file fills its disk
 	faultCut     faultKind = "cut"     // packets between two nodes are lost in one direction
@@ -68,6 +69,7 @@ var odds = []oddsRow{
 	{faultRestart, 8, 10500 * time.Millisecond, 12 * time.Second, false, false},
 	{faultPause, 16, 500 * time.Millisecond, 8 * time.Second, false, false},
 	{faultDamage, 18, 100 * time.Millisecond, time.Second, false, false},
+	{faultRot, 18, time.Second, 4 * time.Second, false, false},
 	{faultWipe, 3, 100 * time.Millisecond, time.Second, false, false},
 	{faultFill, 8, 2 * time.Second, 8 * time.Second, true, false},
 	{faultCut, 10, time.Second, 10 * time.Second, true, false},
