@@ -22,7 +22,7 @@ type Client struct {
 	configured        map[string]*endpoint // by canonical name; never changes
 	defaultTransports *transports          // for all other registries
 	tokens            *tokens
-	limits            limits
+	limits            *limits
 	sent              sent
 	unsupported       unsupported
 	gets              *Calls[getKey, *answer]
@@ -43,7 +43,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.stalls.known = lrucache.New[string, stall](maxRegistries)
 	c.gets = NewCalls[getKey, *answer]()
 	c.gets.single, c.gets.origin = true, func(k getKey) string { return k.registry }
-	c.limits.known = lrucache.New[limitKey, limit](maxLimits)
+	c.limits = newLimits()
 	c.sent.known = lrucache.New[sentKey, time.Time](maxSent)
 	c.unsupported.known = lrucache.New[unsupportedKey, unsupportedKind](maxRegistries)
 	c.tokens = newTokens(c.fetchToken)

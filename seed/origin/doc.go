@@ -10,7 +10,8 @@
 //	Client.Blob, HeadBlob, Do     check the reference and build a query
 //	  send                        failover.go: try mirrors, then the registry's addresses
 //	    sendWithRetries           retry.go: repeat after a lost connection or a 5xx
-//	      attemptWithinLimits     limits.go: while a 429 holds, return it again
+//	      attemptWithinLimits     limits.go: while a 429 holds, return it again; if the registry takes
+//	                              only a few blobs at a time, wait for a place (downloads.go)
 //	        attempt               attempt.go: wait for the first byte; the request may go on (calls.go)
 //	          followRedirects     redirect.go: check redirects, drop credentials at other hosts
 //	            sendToHop         attempt.go: if a token is needed, get it (token.go) and repeat

@@ -1,6 +1,7 @@
 package origin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/meshd-project/meshd/internal/lrucache"
 )
 
 const (
@@ -15,6 +17,9 @@ const (
 	maxLimit  = 5 * time.Minute // for which one counts
 
 	maxLimitBody = 4 << 10 // longer bodies of a 429 are not kept
+
+	// minPlaceWait is how long a request waits for a place unless the registry has named a longer time.
+	minPlaceWait = time.Second
 )
 
 // limitKey identifies the requests that count towards the same limit: those with the same credentials
@@ -42,7 +47,16 @@ func limitKeyOf(q *query) limitKey {
 // refused too, later requests get the same answer without being sent, for as long as Retry-After says.
 // It is safe for concurrent use.
 type limits struct {
-	known *lru.Cache[limitKey, limit]
+	known     *lru.Cache[limitKey, limit]
+	refusedAt *lru.Cache[string, time.Time] // the last 429 for a blob, by the name of the registry
+	downloads downloads
+}
+
+func newLimits() *limits {
+	return &limits{
+		known: lrucache.New[limitKey, limit](maxLimits), refusedAt: lrucache.New[string, time.Time](maxLimits),
+		downloads: downloads{queues: make(map[limitKey]*downloadQueue)},
+	}
 }
 
 type limit struct {
@@ -88,14 +102,72 @@ func (l *limits) note(q *query, begun time.Time, err error) {
 	l.known.Add(key, limit{answer: answer, at: now, until: now.Add(min(e.RetryAfter, maxLimit)), confirmed: again})
 }
 
-// attemptWithinLimits sends q once. If a limit applies to q, it returns the registry's 429 instead.
+// refusedLately reports whether a registry has answered a GET of a blob with 429 in the last minutes.
+func (l *limits) refusedLately(registry string) bool {
+	at, ok := l.refusedAt.Get(registry)
+	return ok && time.Since(at) < maxLimit
+}
+
+// LimitsBlobs reports whether a registry has lately refused a blob with 429. Callers then leave out
+// the requests that they can do without.
+func (c *Client) LimitsBlobs(registry string) bool {
+	name, err := canonicalRegistry(registry)
+	return err == nil && c.limits.refusedLately(name)
+}
+
+// attemptWithinLimits sends q. If a limit applies to q, it returns the registry's 429 instead.
 // sendWithRetries waits for the end of the limit if that is near.
 func (c *Client) attemptWithinLimits(ctx context.Context, q *query) (*answer, error) {
 	if e := c.limits.active(q); e != nil {
 		return nil, e
 	}
+	attempt := c.attempt
+	if q.blob && q.method == http.MethodGet {
+		attempt = c.download
+	}
 	begun := time.Now()
-	a, err := c.attempt(ctx, q)
+	a, err := attempt(ctx, q)
 	c.limits.note(q, begun, err)
 	return a, err
+}
+
+// download sends the GET of a blob. If the registry answers 429 again and again while it sends this
+// node other blobs of the repository, it probably limits parallel requests. The GET is then repeated
+// as soon as one of the others has ended, which is mostly long before the time that the registry names.
+// Later GETs line up behind it.
+func (c *Client) download(ctx context.Context, q *query) (*answer, error) {
+	key, giveUp := limitKeyOf(q), time.Now().Add(cmp.Or(q.patience, maxLimit))
+	if c.limits.downloads.isFull(key) {
+		c.limits.downloads.awaitPlace(ctx, key, minPlaceWait)
+	}
+	for {
+		end := c.limits.downloads.begin(key)
+		a, err := c.attempt(ctx, q)
+		if err == nil {
+			cancel := a.cancel
+			a.cancel = func(cause error) {
+				cancel(cause)
+				end(true)
+			}
+			return a, nil
+		}
+		end(false)
+		var e *Error
+		if !errors.As(err, &e) || e.Status != http.StatusTooManyRequests {
+			return nil, err
+		}
+		again := c.limits.refusedLately(q.ep.name)
+		c.limits.refusedAt.Add(q.ep.name, time.Now())
+		if !again || q.moreAddresses {
+			return nil, err
+		}
+		wait := min(max(e.RetryAfter, minPlaceWait), time.Until(giveUp))
+		if !c.limits.downloads.awaitPlace(ctx, key, wait) {
+			return nil, err
+		}
+		if !time.Now().Before(giveUp) {
+			e.RetryAfter = 0 // other requests need not wait that long: they may find a place
+			return nil, err
+		}
+	}
 }

@@ -120,6 +120,54 @@ func TestBurstLimit(t *testing.T) {
 	})
 }
 
+// Requests beyond a registry's limit take the places of those that end, and do not wait for the time that it
+// names. Later ones line up without being refused.
+func TestDownloadsTakeTurnsAtParallelLimit(t *testing.T) {
+	const places, downloadTime = 3, 900 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		f := newMemNetwork(t)
+		var running, refused atomic.Int32
+		f.serve("http://reg.test", "10.0.0.1", func(w http.ResponseWriter, r *http.Request) {
+			if running.Add(1) > places {
+				running.Add(-1)
+				refused.Add(1)
+				w.Header().Set("Retry-After", "60")
+				w.WriteHeader(http.StatusTooManyRequests)
+				return
+			}
+			time.Sleep(downloadTime)
+			running.Add(-1)
+			serveBlob(w, r)
+		})
+		c := f.client(plain())
+		defer c.Close()
+		if c.LimitsBlobs(testRef.Registry) {
+			t.Error("limited before the first request")
+		}
+		var wg sync.WaitGroup
+		begun := time.Now()
+		for range 2 * places {
+			wg.Go(func() {
+				b, err := c.Blob(t.Context(), wholeBlob())
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				b.Close()
+			})
+			synctest.Wait()
+		}
+		wg.Wait()
+		// The first 429 is repeated after a moment, or lines up behind the second.
+		if took := time.Since(begun); took != 2*downloadTime || refused.Load() != 2 || !c.LimitsBlobs(testRef.Registry) {
+			t.Errorf("%d refusals in %v, limited: %v", refused.Load(), took, c.LimitsBlobs(testRef.Registry))
+		}
+		if time.Sleep(maxLimit); c.LimitsBlobs(testRef.Registry) || len(c.limits.downloads.queues) > 0 {
+			t.Error("the limit is not forgotten")
+		}
+	})
+}
+
 func testSingle429(t *testing.T, method, where, after string) {
 	f := newMemNetwork(t)
 	seen := 0
