@@ -138,7 +138,7 @@ func (p *Peers) readMessages(ctx context.Context, id peer.ID, in *inStream) erro
 		if err := limit.WaitN(ctx, weight(m, len(frame))); err != nil {
 			return err
 		}
-		if _, arriving := m.(swarm.Arriving); !arriving || st.Protocol() == Protocol || st.Protocol() == protocol4 {
+		if _, arriving := m.(swarm.Arriving); !arriving || isAtLeast(st.Protocol(), protocol4) {
 			p.cfg.Receive(id, m)
 		}
 	}

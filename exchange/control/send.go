@@ -18,7 +18,10 @@ import (
 )
 
 // Protocol is the id of the control streams.
-const Protocol protocol.ID = "/meshd/swarm/5"
+const Protocol protocol.ID = "/meshd/swarm/6"
+
+// protocol5 is the id of the control streams with nodes that do not know swarm.Withdraw.
+const protocol5 protocol.ID = "/meshd/swarm/5"
 
 // protocol4 is the id of the control streams with nodes that know neither swarm.OriginDistance, Insist
 // and Probe, nor swarm.OriginNearer.
@@ -34,7 +37,12 @@ const (
 )
 
 // protocols is all protocols that this node speaks, the best one first.
-var protocols = []protocol.ID{Protocol, protocol4, protocol3, protocol2, protocol1}
+var protocols = []protocol.ID{Protocol, protocol5, protocol4, protocol3, protocol2, protocol1}
+
+// isAtLeast reports whether a protocol is the given oldest one, or newer.
+func isAtLeast(spoken, oldest protocol.ID) bool {
+	return slices.Contains(protocols[:slices.Index(protocols, oldest)+1], spoken)
+}
 
 // Limits of the control stream to a peer.
 const (
@@ -78,7 +86,7 @@ func (p *Peers) Send(ctx context.Context, to peer.ID, m swarm.Message) bool {
 	if !p.takes(to, m) {
 		return true
 	}
-	if r, ok := m.(swarm.Refuse); ok && r.Kind == swarm.OriginNearer && !p.isCurrent(to) {
+	if r, ok := m.(swarm.Refuse); ok && r.Kind == swarm.OriginNearer && !p.speaks(to, protocol5) {
 		m = swarm.Refuse{Digest: r.Digest, Kind: swarm.OriginRefused}
 	}
 	frame, err := wire.AppendMessage(nil, m)
@@ -103,14 +111,16 @@ func (p *Peers) Send(ctx context.Context, to peer.ID, m swarm.Message) bool {
 // takes reports whether a message may be sent to a peer. The newer messages need a stream that is known
 // to carry them.
 func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
-	var carry []protocol.ID
+	var oldest protocol.ID
 	switch m.(type) {
 	case swarm.Arriving:
-		carry = []protocol.ID{Protocol, protocol4}
+		oldest = protocol4
 	case swarm.OriginDistance, swarm.Insist, swarm.Probe:
-		return p.isCurrent(id)
+		return p.speaks(id, protocol5)
+	case swarm.Withdraw:
+		return p.speaks(id, Protocol)
 	case swarm.OriginSpeed:
-		carry = []protocol.ID{Protocol, protocol4, protocol3}
+		oldest = protocol3
 	default:
 		return true
 	}
@@ -122,12 +132,12 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 	}
 	r.out.mu.Lock()
 	defer r.out.mu.Unlock()
-	return slices.Contains(carry, r.out.protocol)
+	return isAtLeast(r.out.protocol, oldest)
 }
 
-// isCurrent reports whether a peer speaks Protocol: on a stream that is open or, without one, by what it
-// has said when it connected.
-func (p *Peers) isCurrent(id peer.ID) bool {
+// speaks reports whether a peer speaks a protocol or a newer one: on a stream that is open or,
+// without one, by what it has said when it connected.
+func (p *Peers) speaks(id peer.ID, oldest protocol.ID) bool {
 	var spoken protocol.ID
 	p.mu.Lock()
 	if r := p.byID[id]; r != nil && r.in != nil {
@@ -135,9 +145,9 @@ func (p *Peers) isCurrent(id peer.ID) bool {
 	}
 	p.mu.Unlock()
 	if spoken == "" {
-		spoken, _ = p.cfg.Host.Peerstore().FirstSupportedProtocol(id, Protocol)
+		spoken, _ = p.cfg.Host.Peerstore().FirstSupportedProtocol(id, protocols...)
 	}
-	return spoken == Protocol
+	return isAtLeast(spoken, oldest)
 }
 
 // outStream returns the stream to a peer, starting it if there is none; nil if the node is

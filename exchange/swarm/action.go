@@ -16,7 +16,7 @@ type GiveUpReason uint8
 const (
 	GaveUpOrigin    GiveUpReason = 1 // the origin refused or failed, and no peer has the blob
 	GaveUpCorrupt   GiveUpReason = 2 // the origin's own bytes do not match the digest
-	GaveUpAbandoned GiveUpReason = 3 // no local reader for Config.Linger, or Unwanted came
+	GaveUpAbandoned GiveUpReason = 3 // no local reader for Config.Linger, or Unwanted or Withdraw came
 	GaveUpStore     GiveUpReason = 4 // the store had no room for it, or could not write it
 )
 

@@ -87,6 +87,20 @@ func (as *asks) begin(a ask, forZone bool) bool {
 	return true
 }
 
+// handleWithdraw ends a session that peers asked for, if no other host wants the blob. Other seeds
+// do not count: they mostly fetch it for the same host. Those that need it go on without this one.
+func (as *asks) handleWithdraw(from *member) {
+	b := as.b
+	as.waiting = slices.DeleteFunc(as.waiting, func(a ask) bool { return a.from == from })
+	otherHost := func(n *neighbour) bool { return n.wants && n.peer != from && !n.peer.Seed }
+	if !b.state.incomplete() || b.wantedHere || slices.ContainsFunc(b.neighbours.all, otherHost) {
+		return
+	}
+	b.neighbours.remove(from.ID) // it may ask again, and must not take the refusal for the answer
+	b.neighbours.refuseFetch(OriginRefused)
+	b.giveUp(GaveUpAbandoned)
+}
+
 // answerWaiting answers the requests that need not wait any longer.
 func (as *asks) answerWaiting() {
 	if len(as.waiting) == 0 || !as.b.state.wanted() && as.awaitsDistances(as.waiting[0].Origin) {

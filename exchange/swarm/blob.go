@@ -124,6 +124,8 @@ func (b *blob) receive(from *member, msg Message) {
 		b.asks.handle(ask{from: from, AskSeed: msg})
 	case Insist:
 		b.asks.handle(ask{from: from, AskSeed: AskSeed(msg), insists: true})
+	case Withdraw:
+		b.asks.handleWithdraw(from)
 	case Probe:
 		b.handleProbe(from, msg)
 	case Claim:

@@ -122,6 +122,15 @@ func (ds *discovery) askSeed(m *member) {
 	ds.send(m.ID, AskSeed{Digest: b.digest, Size: b.size, Origin: b.origin.ref})
 }
 
+// withdraw tells the seeds that they need not fetch the blob for this node any more.
+func (ds *discovery) withdraw() {
+	for _, m := range ds.willingSeeds() {
+		if m != ds.me {
+			ds.send(m.ID, Withdraw{Digest: ds.b.digest})
+		}
+	}
+}
+
 // includeMember asks a node for help with the session under way, because the node has just joined
 // the mesh or changed its role. An arbiter is asked to name members of the swarm, a seed to fetch
 // the blob.

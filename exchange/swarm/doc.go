@@ -127,7 +127,7 @@
 //	becomeHeld        verifying                      held        Verified
 //	becomeHeld        idle, partial                  held        Held, with all pieces
 //	becomePartial     idle                           partial     Held, with some pieces
-//	becomeIdle        sizing to verifying            idle        giveUp: OpenFailed, Unwanted, no reader, no source,
+//	becomeIdle        sizing to verifying            idle        giveUp: OpenFailed, Unwanted, Withdraw, no reader, no source,
 //	                                                             content that is corrupt or of another size,
 //	                                                             or a seed has read all that other zones need
 //	becomeIdle        partial, held                  idle        Dropped

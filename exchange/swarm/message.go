@@ -148,6 +148,9 @@ type AskSeed struct {
 // Insist is AskSeed to a seed that has refused with OriginNearer, after the other seeds have failed.
 type Insist AskSeed
 
+// Withdraw takes an AskSeed back: the blob was fetched ahead of need, and the need will not come.
+type Withdraw struct{ Digest digest.Digest }
+
 // Refuse answers AskSeed: this seed cannot fetch the blob, and why.
 type Refuse struct {
 	Digest digest.Digest
@@ -183,6 +186,7 @@ func (m OriginSpeed) blob() digest.Digest    { return m.Digest }
 func (m OriginDistance) blob() digest.Digest { return m.Digest }
 func (m Probe) blob() digest.Digest          { return m.Digest }
 func (m Insist) blob() digest.Digest         { return m.Digest }
+func (m Withdraw) blob() digest.Digest       { return m.Digest }
 func (m Hello) blob() digest.Digest          { return m.Digest }
 func (m Have) blob() digest.Digest           { return m.Digest }
 func (m Arriving) blob() digest.Digest       { return m.Digest }

@@ -186,7 +186,7 @@ func (h *eventFuzzer) answer() swarm.Event {
 
 func (h *eventFuzzer) message() swarm.Message {
 	d := h.blob()
-	switch h.rng.IntN(13) {
+	switch h.rng.IntN(14) {
 	case 0, 1:
 		return swarm.Hello{
 			Digest: d, Size: h.size(), NoRange: h.rng.IntN(9) == 0, Want: h.rng.IntN(2) == 0, Reply: h.rng.IntN(2) == 0,
@@ -212,6 +212,8 @@ func (h *eventFuzzer) message() swarm.Message {
 		return swarm.Probe{Digest: d, Begins: h.rng.IntN(2) == 0, Gains: h.rng.IntN(2) == 0, Inflow: h.size(), Holds: h.duration()}
 	case 11:
 		return swarm.Refuse{Digest: d, Kind: swarm.OriginErrorKind(h.rng.IntN(9))}
+	case 12:
+		return swarm.Withdraw{Digest: d}
 	}
 	return swarm.Verdict{Digest: d, Scope: swarm.Scope(h.rng.IntN(4)), Granted: h.units(), Denied: []swarm.Denial{{Units: swarm.Units{First: h.rng.Uint32N(9), Count: 3}, Holder: h.peer(), Done: true}}}
 }

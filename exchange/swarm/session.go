@@ -8,12 +8,13 @@ import (
 // session is why a blob is fetched, for whom, and how far it got.
 type session struct {
 	*env
-	class     Class
-	noSeeds   bool
-	forPeers  bool   // a peer sent an AskSeed: the session does not end for lack of local readers
-	readsOnly bool   // nobody in our zone wants the blob, so this seed takes nothing from other zones
-	requester PeerID // the peer whose AskSeed began the session, if one did
-	small     bool   // that peer, or Wanted, says that the blob has at most smallPiece bytes
+	class      Class
+	noSeeds    bool
+	wantedHere bool   // the driver has sent Wanted
+	forPeers   bool   // a peer sent an AskSeed: the session does not end for lack of local readers
+	readsOnly  bool   // nobody in our zone wants the blob, so this seed takes nothing from other zones
+	requester  PeerID // the peer whose AskSeed began the session, if one did
+	small      bool   // that peer, or Wanted, says that the blob has at most smallPiece bytes
 
 	behind bool // no client waits for it yet, but one does for another blob of its image
 
@@ -39,7 +40,7 @@ func (s *session) join(e Wanted) {
 	if s.class = max(s.class, e.Class); e.Class == Foreground {
 		s.lastRead = s.now // its reader follows
 	}
-	s.noSeeds, s.readsOnly = s.noSeeds && e.NoSeeds, false
+	s.wantedHere, s.noSeeds, s.readsOnly = true, s.noSeeds && e.NoSeeds, false
 }
 
 // isManifest reports whether the blob is like a manifest: small, and read by the nodes that want it.
@@ -105,7 +106,7 @@ func (b *blob) handleWanted(e Wanted) {
 	}
 	if !b.state.wanted() {
 		sparse := e.Sparse && max(e.Size, b.size) >= 0
-		b.startSession(session{class: e.Class, noSeeds: e.NoSeeds, small: e.Small}, e.Origin, sparse, e.Size)
+		b.startSession(session{class: e.Class, wantedHere: true, noSeeds: e.NoSeeds, small: e.Small}, e.Origin, sparse, e.Size)
 		return
 	}
 	b.session.join(e)
@@ -317,9 +318,10 @@ func (b *blob) updateTarget() {
 }
 
 // handleUnwanted ends a session that was begun in the background, unless a local reader or a peer
-// needs it. A session that a client began goes on until Config.Linger has passed.
+// needs it, and tells the seeds. A session that a client began goes on until Config.Linger has passed.
 func (b *blob) handleUnwanted() {
 	if b.state.incomplete() && b.class == Background && !b.forPeers && len(b.readers) == 0 {
+		b.discovery.withdraw()
 		b.giveUp(GaveUpAbandoned)
 	}
 }

@@ -89,7 +89,7 @@ var messages = [...]func(*codec.Codec, swarm.Message) (coded swarm.Message, ok b
 		codec.Number(c, &m.Rate, math.MaxInt64)
 		c.Flags(&m.Past)
 	}),
-	13: fields(func(c *codec.Codec, m *swarm.OriginDistance) { // this and the rest since protocol /meshd/swarm/5
+	13: fields(func(c *codec.Codec, m *swarm.OriginDistance) { // this and the next two since protocol /meshd/swarm/5
 		blob(c, &m.Digest)
 		origin(c, &m.Origin)
 		codec.Number(c, &m.RTT, time.Hour)
@@ -105,6 +105,9 @@ var messages = [...]func(*codec.Codec, swarm.Message) (coded swarm.Message, ok b
 		c.Flags(&m.Begins, &m.Gains)
 		codec.Number(c, &m.Inflow, math.MaxInt64)
 		codec.Number(c, &m.Holds, swarm.MaxVerdictTime)
+	}),
+	16: fields(func(c *codec.Codec, m *swarm.Withdraw) { // since protocol /meshd/swarm/6
+		blob(c, &m.Digest)
 	}),
 }
 
