@@ -63,7 +63,7 @@ func (h *Handle) awaitPrefetched(ctx context.Context) (err error) {
 	return err
 }
 
-// HasRoom reports whether the store can take all these blobs without evicting any other. Their
+// HasRoom reports whether the store can take all these blobs, if it evicts what nobody uses. Their
 // sizes have to be known.
 func (x *Exchange) HasRoom(wants []Want) bool {
 	var missing int64
@@ -72,7 +72,7 @@ func (x *Exchange) HasRoom(wants []Want) bool {
 			missing += min(w.Size, swarm.MaxBlobSize)
 		}
 	}
-	return missing == 0 || x.store.HasRoom(missing)
+	return missing == 0 || x.store.Fits(missing) == nil
 }
 
 // name returns the name under which the wanted blob is fetched and stored.

@@ -180,7 +180,7 @@ func TestPrefetchGivesItsRoomToAClient(t *testing.T) {
 	}
 }
 
-func TestHasRoomEvictsNothing(t *testing.T) {
+func TestFullCacheHasRoomForPrefetches(t *testing.T) {
 	data, stored := content(4<<20, 37)
 	_, a := content(1, 38)
 	_, b := content(2, 39)
@@ -194,8 +194,8 @@ func TestHasRoomEvictsNothing(t *testing.T) {
 		room  bool
 	}{
 		{"a stored blob needs none", []Want{want(stored, 4<<20), want(a, 4<<20)}, true},
-		{"each alone would fit", []Want{want(a, 3<<20), want(b, 3<<20)}, false},
-		{"only in place of an unused blob", []Want{want(a, 5<<20)}, false},
+		{"each alone would fit", []Want{want(a, 5<<20), want(b, 5<<20)}, false},
+		{"in place of an unused blob", []Want{want(a, 5<<20)}, true},
 		{"sizes that overflow", []Want{want(a, 1<<62), want(b, 1<<62)}, false},
 	} {
 		if room := n.HasRoom(row.wants); room != row.room {

@@ -104,6 +104,7 @@ func (d *delivery) openMesh(g grant) (Blob, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open blob %s: %w", rq.digest, err)
 	}
+	d.followed.opened()
 	if d.want.Authorization != "" {
 		if err := d.m.access.confirmBlob(ctx, rq.caller, rq.digest, g); err != nil {
 			return nil, errors.Join(err, blob.Close())

@@ -48,7 +48,8 @@
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
 //	fallback.go     blobs that the mesh does not deliver, from the registry
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
-//	                rules for that; layers.go finds them in a manifest
+//	                rules for that; layers.go finds them in a manifest, and lookahead.go says how
+//	                many bytes the line has room for
 //	list.go         tags and referrers
 //	push.go         pushes and deletions
 //	login.go        the token endpoint and challenges; token.go encrypts the tokens; logins.go says which

@@ -49,7 +49,7 @@ type Blobs interface {
 // Prefetcher fetches blobs that clients are expected to request. Implementations are safe for
 // concurrent use.
 type Prefetcher interface {
-	// HasRoom reports whether the cache can hold all these blobs without evicting any other.
+	// HasRoom reports whether the cache can hold all these blobs, if it evicts what nobody uses.
 	HasRoom(wants []BlobWant) bool
 	// Prefetch begins to bring a blob onto the disk, behind those that clients wait for. ctx ends
 	// when the client is not expected any more. The caller calls wait, which returns when the blob

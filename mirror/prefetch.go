@@ -16,7 +16,7 @@ const (
 	// prefetched. After the first one it may want no more.
 	prefetchFrom = 2
 	// maxPrefetches is how many layers the node prefetches at a time, for all clients together.
-	maxPrefetches = 12
+	maxPrefetches = 6
 	// prefetchIdle is how long a client may request nothing of an image before it counts as gone.
 	prefetchIdle = 10 * time.Second
 	// maxImagePulls is how many manifests are remembered, each with up to maxLayers layers.
@@ -30,11 +30,11 @@ const (
 //     of an image here, and has requested prefetchFrom whole layers of it.
 //   - The layers above the highest one that it has requested are fetched, the lowest first. It
 //     has those that it skipped.
+//   - Together they have no more bytes than its lookahead allows. Larger layers are left out.
 //   - While its requests also fit another image whose manifest it has read, only the layers of
 //     both are fetched.
-//   - A layer is fetched only with a fresh grant (access.prefetchWant), and only if the cache has
-//     room for the rest of the image without evicting anything.
-//   - After a prefetch has failed, no other one begins for that pull.
+//   - A layer is fetched only with a fresh grant (access.prefetchWant), and only if the cache can
+//     hold the rest of the image.
 //   - All prefetches end when a request of the client fails or is aborted, when it requests a
 //     range, as lazy pullers do, or after prefetchIdle without a request.
 //
@@ -57,7 +57,7 @@ type imagePull struct {
 	manifest digest.Digest
 	ctx      context.Context // ends when the client has left
 	cancel   context.CancelFunc
-	planned  chan struct{} // tells prefetcher.run that the plan has changed
+	planned  chan struct{} // tells prefetcher.run that the plan or the lookahead has changed
 	idle     *time.Timer
 
 	requested map[digest.Digest]bool // layers
@@ -66,7 +66,7 @@ type imagePull struct {
 	last      time.Time              // when the last request ended
 	plan      []part                 // layers to prefetch, the lowest first
 	begun     map[digest.Digest]bool // prefetches; nil until prefetcher.run is started
-	failed    bool                   // one of them has failed
+	lookahead lookahead
 }
 
 func newPrefetcher(a *access) *prefetcher {
@@ -163,6 +163,9 @@ type partRequest struct {
 	caller caller
 	digest digest.Digest
 	pulls  []*imagePull // of the client's images that have the blob
+
+	asked  time.Time     // when the mesh was asked for the blob
+	waited time.Duration // until the mesh had opened it; 0 if it has not
 }
 
 // follow notes the beginning of a GET of a blob. The caller calls end on the result.
@@ -184,7 +187,8 @@ func (p *prefetcher) follow(r *http.Request, rq request) partRequest {
 }
 
 // allowed notes that the client may read the blob, and begins the prefetches that follow from that.
-func (q partRequest) allowed() {
+func (q *partRequest) allowed() {
+	q.asked = time.Now()
 	q.p.mu.Lock()
 	defer q.p.mu.Unlock()
 	for _, pull := range q.pulls {
@@ -203,23 +207,46 @@ func (q partRequest) allowed() {
 			pull.begun = make(map[digest.Digest]bool)
 			q.p.workers.Go(func() { q.p.run(pull, q.caller) })
 		}
-		select {
-		case pull.planned <- struct{}{}:
-		default:
-		}
+		pull.wake()
 	}
 }
 
+// opened notes that the mesh has begun to deliver the blob.
+func (q *partRequest) opened() { q.waited = time.Since(q.asked) }
+
 // end notes the end of the request. served is false if it has failed or the client has left.
-func (q partRequest) end(served bool) {
+func (q *partRequest) end(served bool) {
 	q.p.mu.Lock()
 	defer q.p.mu.Unlock()
 	for _, pull := range q.pulls {
 		pull.active--
 		pull.touch()
-		if !served && pull.ctx.Err() == nil {
+		if served {
+			pull.measure(q.digest, q.waited, time.Since(q.asked))
+		} else if pull.ctx.Err() == nil {
 			q.p.forgetClient(pull.client)
 		}
+	}
+}
+
+// measure tells the lookahead how a blob has come. The caller holds prefetcher.mu.
+func (pull *imagePull) measure(d digest.Digest, waited, took time.Duration) {
+	if d == pull.config {
+		pull.lookahead.noteConfig(waited)
+	}
+	for _, l := range pull.layers {
+		if l.digest == d && !pull.begun[d] { // a prefetched layer had a head start
+			pull.lookahead.noteLayer(l.size, waited, took)
+		}
+	}
+	pull.wake()
+}
+
+// wake makes prefetcher.run look for a layer to begin.
+func (pull *imagePull) wake() {
+	select {
+	case pull.planned <- struct{}{}:
+	default:
 	}
 }
 
@@ -293,15 +320,16 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 	p.mu.Lock()
 	pull.begun[layer] = true
 	p.mu.Unlock()
-	wait := p.mesh.Prefetch(pull.ctx, want)
+	begun, wait := time.Now(), p.mesh.Prefetch(pull.ctx, want)
 	p.workers.Go(func() {
 		defer func() { <-p.slots }()
-		if err := wait(); err != nil && pull.ctx.Err() == nil {
+		err := wait()
+		if err != nil && pull.ctx.Err() == nil {
 			log.Debugw("prefetch failed", "blob", layer, "ref", c.ref.String(), "err", err)
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			pull.failed = true
 		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		pull.lookahead.notePrefetch(time.Since(begun), err)
 	})
 	return true
 }
@@ -311,8 +339,14 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 func (p *prefetcher) next(pull *imagePull) (layer digest.Digest, needed []part, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	i := slices.IndexFunc(pull.plan, func(l part) bool { return !pull.begun[l.digest] })
-	if i < 0 || pull.failed || pull.ctx.Err() != nil {
+	room := pull.lookahead.bytes()
+	for _, l := range pull.layers {
+		if pull.begun[l.digest] && !pull.requested[l.digest] {
+			room -= l.size
+		}
+	}
+	i := slices.IndexFunc(pull.plan, func(l part) bool { return !pull.begun[l.digest] && l.size <= room })
+	if i < 0 || pull.ctx.Err() != nil {
 		return "", nil, false
 	}
 	lowest := slices.IndexFunc(pull.layers, func(l part) bool { return pull.requested[l.digest] })

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -58,10 +59,14 @@ type prefetchWorld struct {
 	t       *testing.T
 	ahead   *fakePrefetcher
 	repo    repository
-	headers []string // of the client
+	headers []string    // of the client
+	sizes   map[int]int // of layers, if not layerSize
 }
 
-const layerSize = 100
+const (
+	layerSize = 100
+	roundTrip = 100 * time.Millisecond
+)
 
 func runPrefetchTest(t *testing.T, name string, test func(*prefetchWorld)) {
 	t.Run(name, func(t *testing.T) {
@@ -75,13 +80,13 @@ func runPrefetchTest(t *testing.T, name string, test func(*prefetchWorld)) {
 	})
 }
 
-func layerData(n int) []byte {
-	data := make([]byte, layerSize)
+func (w *prefetchWorld) layerData(n int) []byte {
+	data := make([]byte, cmp.Or(w.sizes[n], layerSize))
 	copy(data, strconv.Itoa(n))
 	return data
 }
 
-func layerDigest(n int) digest.Digest { return digest.FromBytes(layerData(n)) }
+func (w *prefetchWorld) layerDigest(n int) digest.Digest { return digest.FromBytes(w.layerData(n)) }
 
 func upTo(from, to int) (numbers []int) {
 	for n := from; n <= to; n++ {
@@ -99,7 +104,7 @@ func (w *prefetchWorld) push(tag string, layers []int, change func(*v1.Manifest)
 	}
 	m := v1.Manifest{MediaType: v1.MediaTypeImageManifest, Config: add(v1.MediaTypeImageConfig, []byte(tag))}
 	for _, n := range layers {
-		m.Layers = append(m.Layers, add(v1.MediaTypeImageLayerGzip, layerData(n)))
+		m.Layers = append(m.Layers, add(v1.MediaTypeImageLayerGzip, w.layerData(n)))
 	}
 	if change != nil {
 		change(&m)
@@ -121,31 +126,45 @@ func (w *prefetchWorld) get(path string, headers ...string) {
 	}
 }
 
-// read pushes an image, and lets the client get its manifest.
+// read pushes an image, and lets the client begin to pull it.
 func (w *prefetchWorld) read(tag string, layers ...int) {
 	w.t.Helper()
 	w.push(tag, layers, nil)
-	w.get("manifests/" + tag)
+	w.begin(tag)
 }
 
-func layerPath(n int) string { return "blobs/" + layerDigest(n).String() }
+// begin lets the client get the manifest of an image, and its config, which takes a round trip.
+func (w *prefetchWorld) begin(tag string) {
+	w.t.Helper()
+	w.get("manifests/" + tag)
+	w.getAfter(roundTrip, digest.FromString(tag))
+}
 
-func (w *prefetchWorld) getConfig(tag string) { w.get("blobs/" + digest.FromString(tag).String()) }
+// getAfter lets the client get a blob that the mesh needs some time for.
+func (w *prefetchWorld) getAfter(wait time.Duration, d digest.Digest) {
+	w.t.Helper()
+	hold := make(chan struct{})
+	w.mesh.blobs[d].hold = hold
+	time.AfterFunc(wait, func() { close(hold) })
+	w.get("blobs/" + d.String())
+}
+
+func (w *prefetchWorld) layerPath(n int) string { return "blobs/" + w.layerDigest(n).String() }
 
 func (w *prefetchWorld) getLayers(layers ...int) {
 	w.t.Helper()
 	for _, n := range layers {
-		w.get(layerPath(n))
+		w.get(w.layerPath(n))
 	}
 }
 
 // hang begins a request for a layer that gets no answer. abort makes the client leave.
 func (w *prefetchWorld) hang(layer int) (abort func()) {
-	w.mesh.blobs[layerDigest(layer)].openHang = true
+	w.mesh.blobs[w.layerDigest(layer)].openHang = true
 	ctx, cancel := context.WithCancel(w.t.Context())
 	go func() {
 		defer func() { _ = recover() }() // http.ErrAbortHandler
-		w.doCtx(ctx, http.MethodGet, "/v2/registry.test/team/app/"+layerPath(layer))
+		w.doCtx(ctx, http.MethodGet, "/v2/registry.test/team/app/"+w.layerPath(layer))
 	}()
 	synctest.Wait()
 	return func() { cancel(); synctest.Wait() }
@@ -153,7 +172,7 @@ func (w *prefetchWorld) hang(layer int) (abort func()) {
 
 // finish ends the prefetch of a layer.
 func (w *prefetchWorld) finish(layer int, err error) {
-	w.ahead.running[layerDigest(layer)] <- err
+	w.ahead.running[w.layerDigest(layer)] <- err
 	synctest.Wait()
 }
 
@@ -164,7 +183,7 @@ func (w *prefetchWorld) wantBegun(layers ...int) {
 	w.ahead.mu.Lock()
 	defer w.ahead.mu.Unlock()
 	for _, want := range w.ahead.begun {
-		got = append(got, slices.IndexFunc(upTo(0, 300), func(n int) bool { return layerDigest(n) == want.Digest }))
+		got = append(got, slices.IndexFunc(upTo(0, 30), func(n int) bool { return w.layerDigest(n) == want.Digest }))
 	}
 	if !slices.Equal(got, layers) {
 		w.t.Errorf("prefetched layers %v, want %v", got, layers)
@@ -182,15 +201,14 @@ func (w *prefetchWorld) wantRunning(n int) {
 }
 
 func TestPrefetchFetchesTheLayersAbove(t *testing.T) {
-	runPrefetchTest(t, "from the second layer on, lowest first, twelve at a time", func(w *prefetchWorld) {
+	runPrefetchTest(t, "from the second layer on, lowest first, six at a time", func(w *prefetchWorld) {
 		w.read("v1", upTo(1, 20)...)
-		w.getConfig("v1")
 		w.getLayers(1, 1)
 		w.wantBegun()
 		w.getLayers(2)
-		w.wantBegun(upTo(3, 14)...)
+		w.wantBegun(upTo(3, 8)...)
 		w.finish(7, nil)
-		w.wantBegun(upTo(3, 15)...)
+		w.wantBegun(upTo(3, 9)...)
 		w.wantRunning(maxPrefetches)
 	})
 	runPrefetchTest(t, "while the second layer is still awaited", func(w *prefetchWorld) {
@@ -209,7 +227,7 @@ func TestPrefetchFetchesTheLayersAbove(t *testing.T) {
 			m.Layers[2].URLs = []string{"https://elsewhere.test/layer"}
 			m.Layers[3].MediaType = typeDockerForeign
 		})
-		w.get("manifests/v1")
+		w.begin("v1")
 		w.getLayers(1, 2, 5)
 		w.wantBegun(5, 6)
 	})
@@ -220,7 +238,7 @@ func TestPrefetchFetchesTheLayersAbove(t *testing.T) {
 				m.Layers[i].MediaType = typeDockerLayer + ".gzip"
 			}
 		})
-		w.get("manifests/v1")
+		w.begin("v1")
 		w.getLayers(1, 2)
 		w.wantBegun(3)
 	})
@@ -229,15 +247,15 @@ func TestPrefetchFetchesTheLayersAbove(t *testing.T) {
 func TestNoPrefetchForOtherClients(t *testing.T) {
 	for name, client := range map[string]func(*prefetchWorld){
 		"HEAD of layers": func(w *prefetchWorld) {
-			w.request(http.MethodHead, layerPath(1))
-			w.request(http.MethodHead, layerPath(2))
+			w.request(http.MethodHead, w.layerPath(1))
+			w.request(http.MethodHead, w.layerPath(2))
 		},
 		"ranges": func(w *prefetchWorld) {
-			w.get(layerPath(1), "Range", "bytes=0-")
-			w.get(layerPath(2), "Range", "bytes=0-")
+			w.get(w.layerPath(1), "Range", "bytes=0-")
+			w.get(w.layerPath(2), "Range", "bytes=0-")
 		},
 		"a lazy puller that gets small layers whole": func(w *prefetchWorld) {
-			w.get(layerPath(1), "Range", "bytes=0-9")
+			w.get(w.layerPath(1), "Range", "bytes=0-9")
 			w.getLayers(2, 3)
 		},
 		"another program has read the manifest": func(w *prefetchWorld) {
@@ -266,7 +284,7 @@ func TestNoPrefetchOfArtifacts(t *testing.T) {
 	} {
 		runPrefetchTest(t, name, func(w *prefetchWorld) {
 			w.push("v1", upTo(1, 5), change)
-			w.get("manifests/v1")
+			w.begin("v1")
 			w.getLayers(1, 2, 3)
 			w.wantBegun()
 		})
@@ -277,8 +295,8 @@ func TestPrefetchStopsWhenTheClientLeaves(t *testing.T) {
 	for name, leave := range map[string]func(*prefetchWorld){
 		"it aborts": func(w *prefetchWorld) { w.hang(3)() },
 		"its request fails": func(w *prefetchWorld) {
-			w.mesh.blobs[layerDigest(3)].openErr = ErrCorrupt
-			w.request(http.MethodGet, layerPath(3))
+			w.mesh.blobs[w.layerDigest(3)].openErr = ErrCorrupt
+			w.request(http.MethodGet, w.layerPath(3))
 		},
 		"it asks for nothing more": func(w *prefetchWorld) {
 			time.Sleep(prefetchIdle - time.Second)
@@ -298,7 +316,7 @@ func TestPrefetchStopsWhenTheClientLeaves(t *testing.T) {
 			w.getLayers(1, 2)
 			leave(w)
 			w.wantRunning(0)
-			w.wantBegun(upTo(3, 14)...)
+			w.wantBegun(upTo(3, 8)...)
 		})
 	}
 }
@@ -312,7 +330,7 @@ func TestPrefetchFollowsTheAccessRules(t *testing.T) {
 			w.read("v1", 1, 2, 3)
 			w.getLayers(1, 2, 3)
 			w.wantBegun(3)
-			if got, own := w.ahead.begun[0], w.mesh.wants[2]; got != own || got.Authorization != required {
+			if got, own := w.ahead.begun[0], w.mesh.wants[3]; got != own || got.Authorization != required {
 				w.t.Errorf("prefetched %+v, and the client's request wants %+v", got, own)
 			}
 		})
@@ -322,13 +340,16 @@ func TestPrefetchFollowsTheAccessRules(t *testing.T) {
 		w.headers = []string{"Authorization", login}
 		w.read("v1", 1, 2, 3)
 		w.headers = nil
-		w.request(http.MethodGet, layerPath(1))
-		w.request(http.MethodGet, layerPath(2))
+		w.request(http.MethodGet, w.layerPath(1))
+		w.request(http.MethodGet, w.layerPath(2))
 		w.wantBegun()
 	})
 	runPrefetchTest(t, "expired grants wait for the client's next request", func(w *prefetchWorld) {
 		w.read("v1", upTo(1, 15)...)
 		w.getLayers(1, 2)
+		w.prefetcher.mu.Lock()
+		w.prefetcher.pulls[0].lookahead.roundTrip = time.Hour // no prefetch is late
+		w.prefetcher.mu.Unlock()
 		for range 9 { // the client stays, as if it waited for a large layer
 			time.Sleep(w.cfg.GrantTTL / 8)
 			w.prefetcher.mu.Lock()
@@ -337,12 +358,12 @@ func TestPrefetchFollowsTheAccessRules(t *testing.T) {
 		}
 		manifests, blobs := w.origin.asked()
 		w.finish(3, nil)
-		w.wantBegun(upTo(3, 14)...)
+		w.wantBegun(upTo(3, 8)...)
 		if m, b := w.origin.asked(); m != manifests || b != blobs {
 			w.t.Error("a prefetch has asked the registry for permission")
 		}
 		w.getLayers(3)
-		w.wantBegun(upTo(3, 15)...)
+		w.wantBegun(upTo(3, 9)...)
 	})
 }
 
@@ -360,7 +381,53 @@ func TestPrefetchMakesNothingWorse(t *testing.T) {
 		w.getLayers(1, 2)
 		w.finish(3, errors.New("registry unavailable"))
 		w.getLayers(3, 4)
-		w.wantBegun(upTo(3, 14)...)
+		w.wantBegun(upTo(3, 8)...)
+	})
+}
+
+func TestPrefetchTakesOnlyAnIdleLine(t *testing.T) {
+	const kB = 1000
+	for name, row := range map[string]struct {
+		config, layers time.Duration // how long the config and each of the first two layers take
+		sizes          []int
+		begun          []int
+	}{
+		"round trips are the limit":     {roundTrip, roundTrip, []int{100 * kB, 100 * kB, 300 * kB, 300 * kB, 300 * kB}, []int{3, 4}},
+		"a large layer is left out":     {roundTrip, roundTrip, []int{100 * kB, 100 * kB, 700 * kB, 300 * kB}, []int{4}},
+		"a full line":                   {roundTrip, 3 * roundTrip, []int{100 * kB, 100 * kB, 100 * kB, kB}, []int{4}},
+		"lower layers from a neighbour": {roundTrip, time.Millisecond, []int{100 * kB, 100 * kB, 100 * kB, kB}, []int{4}},
+		"a registry nearby":             {time.Millisecond, time.Millisecond, []int{kB, kB, kB}, nil},
+		"never more than maxAhead":      {roundTrip, roundTrip, []int{4000 * kB, kB, maxAhead + 1}, nil},
+	} {
+		runPrefetchTest(t, name, func(w *prefetchWorld) {
+			w.sizes = map[int]int{}
+			for i, size := range row.sizes {
+				w.sizes[i+1] = size
+			}
+			w.push("v1", upTo(1, len(row.sizes)), nil)
+			w.get("manifests/v1")
+			w.getAfter(row.config, digest.FromString("v1"))
+			w.getAfter(row.layers, w.layerDigest(1))
+			w.getAfter(row.layers, w.layerDigest(2))
+			w.wantBegun(row.begun...)
+		})
+	}
+	runPrefetchTest(t, "the client's requests make room for the next layer", func(w *prefetchWorld) {
+		w.sizes = map[int]int{3: minAhead, 4: minAhead}
+		w.read("v1", upTo(1, 4)...)
+		w.getLayers(1, 2)
+		w.finish(3, nil)
+		w.wantBegun(3)
+		w.getLayers(3)
+		w.wantBegun(3, 4)
+	})
+	runPrefetchTest(t, "a slow prefetch is the last", func(w *prefetchWorld) {
+		w.read("v1", upTo(1, 20)...)
+		w.getLayers(1, 2)
+		time.Sleep(4 * roundTrip)
+		w.finish(3, nil)
+		w.getLayers(3, 4)
+		w.wantBegun(upTo(3, 8)...)
 	})
 }
 
@@ -372,7 +439,7 @@ func TestPrefetchTellsImagesWithSharedLayersApart(t *testing.T) {
 	runPrefetchTest(t, "by a layer", func(w *prefetchWorld) {
 		both(w)
 		w.getLayers(1, 2)
-		if len(w.ahead.running) != 1 || w.ahead.running[layerDigest(3)] == nil {
+		if len(w.ahead.running) != 1 || w.ahead.running[w.layerDigest(3)] == nil {
 			w.t.Errorf("prefetched %v, want only the shared layer", w.ahead.begun)
 		}
 		w.ahead.begun = nil
@@ -380,15 +447,14 @@ func TestPrefetchTellsImagesWithSharedLayersApart(t *testing.T) {
 		w.wantBegun(11)
 	})
 	runPrefetchTest(t, "by the config", func(w *prefetchWorld) {
-		both(w)
-		w.getConfig("v1")
+		w.push("v2", []int{1, 2, 3, 20, 21}, nil)
+		w.get("manifests/v2")
+		w.read("v1", 1, 2, 3, 10, 11)
 		w.getLayers(2, 3)
 		w.wantBegun(10, 11)
 	})
 	runPrefetchTest(t, "not if the client has both configs", func(w *prefetchWorld) {
 		both(w)
-		w.getConfig("v1")
-		w.getConfig("v2")
 		w.getLayers(2, 3)
 		w.wantBegun()
 	})

@@ -3,6 +3,7 @@ package clients
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -10,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,59 +21,92 @@ import (
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
-// holdLayers returns the URL of a way to a registry on which requests for these layers wait until
-// release is called.
-func holdLayers(t *testing.T, registry string, layers []v1.Descriptor) (at string, release func()) {
+// farRegistry is a way to a registry on which requests for blobs take a round trip, and some wait.
+type farRegistry struct {
+	url     string
+	release func()       // lets the held requests go on
+	waiting atomic.Int32 // requests for held layers that are not answered yet
+	refused atomic.Int32
+}
+
+// startFarRegistry holds the requests for some layers back. It takes so many of them at a time as there
+// are places, and answers further ones with 429.
+func startFarRegistry(t *testing.T, registry string, held []v1.Descriptor, places int32) *farRegistry {
+	const roundTrip = 50 * time.Millisecond
 	to, err := url.Parse(registry)
 	harness.Must(t, err)
 	next, released := httputil.NewSingleHostReverseProxy(to), make(chan struct{})
+	far := &farRegistry{release: sync.OnceFunc(func() { close(released) })}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if slices.ContainsFunc(layers, func(l v1.Descriptor) bool { return l.Digest.String() == path.Base(r.URL.Path) }) {
+		if slices.ContainsFunc(held, func(l v1.Descriptor) bool { return l.Digest.String() == path.Base(r.URL.Path) }) {
+			if far.waiting.Add(1) > places {
+				far.waiting.Add(-1)
+				far.refused.Add(1)
+				w.Header().Set("Retry-After", "3600")
+				w.WriteHeader(http.StatusTooManyRequests)
+				return
+			}
 			select {
 			case <-released:
 			case <-r.Context().Done():
-				return
 			}
+			far.waiting.Add(-1)
 		}
-		next.ServeHTTP(w, r)
+		select {
+		case <-time.After(roundTrip):
+			next.ServeHTTP(w, r)
+		case <-r.Context().Done():
+		}
 	}))
 	t.Cleanup(server.Close)
-	return server.URL, sync.OnceFunc(func() { close(released) })
+	far.url = server.URL
+	return far
 }
 
-// dockerd requests three layers at a time. While the registry holds these back, the node fetches
-// the others.
-func TestUpperLayersComeBeforeDockerAsks(t *testing.T) {
+// pullBehind lets dockerd pull in the background. finish releases the registry and waits for the pull.
+func pullBehind(t *testing.T, docker *harness.Docker, img *harness.Image, far *farRegistry) (finish func() error) {
+	done := make(chan error, 1)
+	go func() { done <- docker.Pull(img) }()
+	finish = sync.OnceValue(func() error {
+		far.release()
+		return <-done
+	})
+	t.Cleanup(func() { _ = finish() })
+	return finish
+}
+
+const smallLayer = 4 << 10
+
+// dockerd requests three layers at a time. While the registry holds these back, the node fetches the
+// small ones above them, although its cache is full. It leaves the line to the client, so the large one
+// has to wait.
+func TestSmallUpperLayersComeBeforeDockerAsks(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	m := harness.PrepareMesh(t)
-	img := m.Registry.PushImage(t, "library/layers", 1, slices.Repeat([]int64{2 * harness.MiB}, 8)...)
-	var release func()
-	m.Origin, release = holdLayers(t, m.Origin, img.Manifest.Layers[:3])
-	m.Start(t, harness.NodeIn("east"))
-	n := m.Nodes[0]
-	docker := harness.StartDocker(t, n.Mirror())
-	var upper int64
-	for _, l := range img.Manifest.Layers[3:] {
-		upper += l.Size
-	}
+	m := harness.PrepareMesh(t, "--cache-size", "14MiB")
+	old := m.Registry.PushBlob(t, "library/old", 2, 5*harness.MiB)
+	img := m.Registry.PushImage(t, "library/layers", 1, harness.MiB, harness.MiB, harness.MiB, smallLayer, 7*harness.MiB, smallLayer)
+	far := startFarRegistry(t, m.Origin, img.Manifest.Layers[:3], math.MaxInt32)
+	m.Origin = far.url
+	n := m.StartStandalone(t)
+	harness.Must(t, n.PullBlob(old))
+	upper := img.Manifest.Layers[3].Size + img.Manifest.Layers[5].Size
 
-	var pulling sync.WaitGroup
-	var pullErr error
-	pulling.Go(func() { pullErr = docker.Pull(img) })
-	defer pulling.Wait()
-	defer release()
-	n.WaitFor(t, "the upper layers", 2*time.Minute, func() error {
-		if s := n.Status(t); s.BytesIn.Origin < upper || s.Pulls.N > 3 {
-			return fmt.Errorf("%d of %d bytes, %d blobs on their way", s.BytesIn.Origin, upper, s.Pulls.N)
+	finish := pullBehind(t, harness.StartDocker(t, n.Mirror()), img, far)
+	n.WaitFor(t, "the small layers", 2*time.Minute, func() error {
+		want := int64(len(old.Data)) + img.Manifest.Config.Size + upper
+		if s := n.Status(t); s.BytesIn.Origin < want || s.Pulls.N > 3 {
+			return fmt.Errorf("%d of %d bytes, %d blobs on their way", s.BytesIn.Origin, want, s.Pulls.N)
 		}
 		return nil
 	})
-	release()
-	pulling.Wait()
-	harness.Must(t, pullErr)
+	if got, want := n.Status(t).BytesIn.Origin-int64(len(old.Data)), img.Manifest.Config.Size+upper; got != want {
+		t.Errorf("%d bytes came while the client waited, want %d", got, want)
+	}
+	harness.Must(t, finish())
 
-	m.CheckCopies(t, img.Size, 1)
+	all := img.Size + int64(len(old.Data))
+	m.CheckCopies(t, all, 1)
 	early, unused := n.Metric(t, "meshd_prefetched_bytes_total"), n.Metric(t, "meshd_prefetched_unused_bytes_total")
 	if int64(early) != upper || unused != 0 {
 		t.Errorf("%.0f bytes prefetched, %.0f of them unused; want %d and 0", early, unused, upper)
@@ -88,9 +123,72 @@ func TestUpperLayersComeBeforeDockerAsks(t *testing.T) {
 		for _, p := range past {
 			in = in.Plus(p.In)
 		}
-		if in != (testbed.Source{Origin: img.Size}) {
-			return errors.Join(err, fmt.Errorf("%+v, want %d bytes", in, img.Size))
+		if in != (testbed.Source{Origin: all}) {
+			return errors.Join(err, fmt.Errorf("%+v, want %d bytes", in, all))
 		}
 		return nil
 	})
+}
+
+// The registry takes as many layers at a time as dockerd requests, and tells further requests to come back
+// in an hour. That must not hold up the pull, and the node does not try to prefetch again.
+func TestPrefetchBacksOffAtParallelLimit(t *testing.T) {
+	t.Parallel()
+	harness.SkipIfShort(t)
+	m := harness.PrepareMesh(t)
+	sizes := slices.Repeat([]int64{smallLayer}, 8)
+	first, second := m.Registry.PushImage(t, "library/first", 1, sizes...), m.Registry.PushImage(t, "library/second", 2, sizes...)
+	far := startFarRegistry(t, m.Origin, first.Manifest.Layers, 3)
+	m.Origin = far.url
+	n := m.StartStandalone(t)
+	docker := harness.StartDocker(t, n.Mirror())
+
+	finish := pullBehind(t, docker, first, far)
+	n.WaitFor(t, "the registry's limit", 2*time.Minute, func() error {
+		if refused := far.refused.Load(); refused < 2 {
+			return fmt.Errorf("%d refusals", refused)
+		}
+		return nil
+	})
+	harness.Must(t, finish())
+	before := n.Metric(t, "meshd_prefetched_bytes_total")
+	harness.Must(t, docker.Pull(second))
+	if after := n.Metric(t, "meshd_prefetched_bytes_total"); after != before {
+		t.Errorf("%.0f bytes were prefetched after a 429", after-before)
+	}
+	m.CheckCopies(t, first.Size+second.Size, 1)
+}
+
+// A client wants only the lower layers of an image. When it has left, the seed gives up the
+// small layer above them, and it has never asked for the large one.
+func TestPrefetchEndsAtTheSeed(t *testing.T) {
+	t.Parallel()
+	harness.SkipIfShort(t)
+	m := harness.PrepareMesh(t)
+	img := m.Registry.PushImage(t, "library/rebased", 1, smallLayer, smallLayer, 20*harness.MiB, smallLayer)
+	far := startFarRegistry(t, m.Origin, img.Manifest.Layers[3:], math.MaxInt32)
+	m.Origin = far.url
+	m.Start(t, harness.SeedIn("east"), harness.NodeIn("east"))
+	seed, host := m.Nodes[0], m.Nodes[1]
+	get := func(path string, want v1.Hash) int64 {
+		size, err := harness.Fetch(t.Context(), "http://"+host.Mirror()+"/v2/"+img.Repo+path+want.String(), want)
+		harness.Must(t, err)
+		return size
+	}
+	waitForSeed := func(what string, blobs int) {
+		seed.WaitFor(t, what, time.Minute, func() error {
+			if waiting, pulls := far.waiting.Load(), seed.Status(t).Pulls.N; waiting == 0 && blobs > 0 || pulls != blobs {
+				return fmt.Errorf("%d requests at the registry, %d blobs on their way", waiting, pulls)
+			}
+			return nil
+		})
+	}
+	get("/manifests/", img.Digest)
+	var wanted int64
+	for _, blob := range []v1.Descriptor{img.Manifest.Config, img.Manifest.Layers[0], img.Manifest.Layers[1]} {
+		wanted += get("/blobs/", blob.Digest)
+	}
+	waitForSeed("the prefetch", 1)
+	waitForSeed("the end of the prefetch", 0)
+	m.CheckCopies(t, wanted, 1)
 }

@@ -128,14 +128,6 @@ func (s *Store) Fits(size int64) error {
 	return err
 }
 
-// HasRoom reports whether size more bytes fit without evicting anything.
-func (s *Store) HasRoom(size int64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	over, _, err := s.excessBytes(newBlob(size))
-	return err == nil && over <= 0
-}
-
 // excessBytes returns how many bytes have to be evicted before need fits the capacity and the disk
 // (over), and how many to reach Config.LowWater and Config.FreeTarget as well (above).
 // Leftovers count as not evicted yet.

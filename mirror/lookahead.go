@@ -1,0 +1,53 @@
+package mirror
+
+import "time"
+
+const (
+	// minRoundTrip is how long a blob has to take at least for prefetching to gain anything. Blobs
+	// that come sooner are on the disk, or near it.
+	minRoundTrip = 20 * time.Millisecond
+	// minAhead is so few bytes that they delay nothing on any line.
+	minAhead = 64 << 10
+	// maxAhead bounds the bytes that are fetched in vain if the client has the upper layers.
+	maxAhead = 16 << 20
+)
+
+// lookahead says how many bytes of an image may be fetched before the client requests them.
+//
+// Prefetching saves round trips, and on a full line it only delays the layers that the client waits
+// for. So it gets no more bytes than the line has just carried in the time of a few round trips.
+// The client's own requests measure both: the image's config is so small that its time is all round
+// trips, and a layer that takes at most twice as long has left the line idle half of the time.
+//
+// The zero value allows nothing.
+type lookahead struct {
+	roundTrip time.Duration // how long the config took; 0 until it has come
+	largest   int64         // bytes of the largest layer that has left the line idle
+	ended     bool
+}
+
+// bytes returns how many bytes may be prefetched and not requested yet.
+func (l *lookahead) bytes() int64 {
+	if l.ended || l.roundTrip < minRoundTrip {
+		return 0
+	}
+	return min(max(maxPrefetches*l.largest, minAhead), maxAhead)
+}
+
+// noteConfig notes how long the client has waited for the image's config.
+func (l *lookahead) noteConfig(waited time.Duration) { l.roundTrip = waited }
+
+// noteLayer notes how long the client has waited for the first byte of a layer, and how long the
+// whole layer took.
+func (l *lookahead) noteLayer(size int64, waited, took time.Duration) {
+	// A layer from the disk or a neighbour begins sooner than the config, and says nothing of the line.
+	if roundTrip := min(waited, l.roundTrip); roundTrip >= minRoundTrip && took <= 2*roundTrip {
+		l.largest = max(l.largest, min(size, maxAhead))
+	}
+}
+
+// notePrefetch ends prefetching if a prefetch has failed or took long. Then something else than round
+// trips is the limit: the line, or how many requests the registry takes at a time.
+func (l *lookahead) notePrefetch(took time.Duration, err error) {
+	l.ended = l.ended || err != nil || took > 3*l.roundTrip
+}
