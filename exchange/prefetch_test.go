@@ -110,6 +110,25 @@ func TestPrefetchEndsWhenItsLastClientLeaves(t *testing.T) {
 	}
 }
 
+func TestPrefetchEndsAtTheSeed(t *testing.T) {
+	data, d := content(8<<20, 40)
+	o := newOrigin(data)
+	release := o.holdAfter(2 << 20)
+	seed, host := startNode(t, nodeConfig{origin: o, seed: true}), startNode(t, nodeConfig{origin: o})
+	mesh(t, seed, host)
+	ctx, leave := context.WithCancel(t.Context())
+	wait := host.Prefetch(ctx, want(d, 8<<20))
+	host.awaitHave(2 << 20)
+	leave()
+	_ = wait()
+	testkit.Eventually(t, "the end at the seed", func() bool { return len(seed.Status().Pulls) == 0 && o.open.Load() == 0 })
+	release()
+	if _, complete := seed.Stat(d); complete {
+		t.Error("the seed has read all of the blob")
+	}
+	host.mustPull(want(d, 8<<20), data)
+}
+
 // Rate limits go by the class of the pull.
 func TestClientTakesPrefetchToTheForeground(t *testing.T) {
 	data, d := content(8<<20, 33)

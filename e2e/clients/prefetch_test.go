@@ -25,12 +25,31 @@ import (
 type farRegistry struct {
 	url     string
 	release func()       // lets the held requests go on
-	waiting atomic.Int32 // requests for held layers that are not answered yet
+	waiting atomic.Int32 // requests for held layers that have not ended
 	refused atomic.Int32
+	asked   sync.Map // has the digests of all requested blobs
 }
 
-// startFarRegistry holds the requests for some layers back. It takes so many of them at a time as there
-// are places, and answers further ones with 429.
+// heldWriter sends the first byte of a body, and calls hold before it sends the rest.
+type heldWriter struct {
+	http.ResponseWriter
+	hold func()
+}
+
+func (w *heldWriter) Write(p []byte) (int, error) {
+	if w.hold == nil || len(p) == 0 {
+		return w.ResponseWriter.Write(p)
+	}
+	_, _ = w.ResponseWriter.Write(p[:1]) // the next Write fails too
+	_ = http.NewResponseController(w.ResponseWriter).Flush()
+	w.hold()
+	w.hold = nil
+	n, err := w.ResponseWriter.Write(p[1:])
+	return n + 1, err
+}
+
+// startFarRegistry holds some layers back after their first byte. It sends so many of them at a time as
+// there are places, and answers further requests with 429.
 func startFarRegistry(t *testing.T, registry string, held []v1.Descriptor, places int32) *farRegistry {
 	const roundTrip = 50 * time.Millisecond
 	to, err := url.Parse(registry)
@@ -38,6 +57,7 @@ func startFarRegistry(t *testing.T, registry string, held []v1.Descriptor, place
 	next, released := httputil.NewSingleHostReverseProxy(to), make(chan struct{})
 	far := &farRegistry{release: sync.OnceFunc(func() { close(released) })}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		far.asked.Store(path.Base(r.URL.Path), true)
 		if slices.ContainsFunc(held, func(l v1.Descriptor) bool { return l.Digest.String() == path.Base(r.URL.Path) }) {
 			if far.waiting.Add(1) > places {
 				far.waiting.Add(-1)
@@ -46,11 +66,13 @@ func startFarRegistry(t *testing.T, registry string, held []v1.Descriptor, place
 				w.WriteHeader(http.StatusTooManyRequests)
 				return
 			}
-			select {
-			case <-released:
-			case <-r.Context().Done():
-			}
-			far.waiting.Add(-1)
+			w = &heldWriter{w, func() {
+				defer far.waiting.Add(-1)
+				select {
+				case <-released:
+				case <-r.Context().Done():
+				}
+			}}
 		}
 		select {
 		case <-time.After(roundTrip):
@@ -151,12 +173,28 @@ func TestPrefetchBacksOffAtParallelLimit(t *testing.T) {
 		return nil
 	})
 	harness.Must(t, finish())
-	before := n.Metric(t, "meshd_prefetched_bytes_total")
-	harness.Must(t, docker.Pull(second))
-	if after := n.Metric(t, "meshd_prefetched_bytes_total"); after != before {
-		t.Errorf("%.0f bytes were prefetched after a 429", after-before)
+	wanted := first.Size + pullLowerLayers(t, n, second)
+	n.WaitFor(t, "the end of all pulls", time.Minute, func() error {
+		if pulls := n.Status(t).Pulls.N; pulls > 0 {
+			return fmt.Errorf("%d blobs on their way", pulls)
+		}
+		return nil
+	})
+	m.CheckCopies(t, wanted, 1)
+}
+
+// pullLowerLayers gets the manifest of an image, its config and its first two layers, as a client does
+// that has the others. It returns the size of these blobs.
+func pullLowerLayers(t *testing.T, n *harness.Node, img *harness.Image) (size int64) {
+	base := "http://" + n.Mirror() + "/v2/" + img.Repo
+	_, err := harness.Fetch(t.Context(), base+"/manifests/"+img.Tag, img.Digest)
+	harness.Must(t, err)
+	for _, blob := range []v1.Descriptor{img.Manifest.Config, img.Manifest.Layers[0], img.Manifest.Layers[1]} {
+		_, err := harness.Fetch(t.Context(), base+"/blobs/"+blob.Digest.String(), blob.Digest)
+		harness.Must(t, err)
+		size += blob.Size
 	}
-	m.CheckCopies(t, first.Size+second.Size, 1)
+	return size
 }
 
 // A client wants only the lower layers of an image. When it has left, the seed gives up the
@@ -170,11 +208,6 @@ func TestPrefetchEndsAtTheSeed(t *testing.T) {
 	m.Origin = far.url
 	m.Start(t, harness.SeedIn("east"), harness.NodeIn("east"))
 	seed, host := m.Nodes[0], m.Nodes[1]
-	get := func(path string, want v1.Hash) int64 {
-		size, err := harness.Fetch(t.Context(), "http://"+host.Mirror()+"/v2/"+img.Repo+path+want.String(), want)
-		harness.Must(t, err)
-		return size
-	}
 	waitForSeed := func(what string, blobs int) {
 		seed.WaitFor(t, what, time.Minute, func() error {
 			if waiting, pulls := far.waiting.Load(), seed.Status(t).Pulls.N; waiting == 0 && blobs > 0 || pulls != blobs {
@@ -183,12 +216,10 @@ func TestPrefetchEndsAtTheSeed(t *testing.T) {
 			return nil
 		})
 	}
-	get("/manifests/", img.Digest)
-	var wanted int64
-	for _, blob := range []v1.Descriptor{img.Manifest.Config, img.Manifest.Layers[0], img.Manifest.Layers[1]} {
-		wanted += get("/blobs/", blob.Digest)
-	}
+	pullLowerLayers(t, host, img)
 	waitForSeed("the prefetch", 1)
 	waitForSeed("the end of the prefetch", 0)
-	m.CheckCopies(t, wanted, 1)
+	if _, asked := far.asked.Load(img.Manifest.Layers[2].Digest.String()); asked {
+		t.Error("the large layer was requested")
+	}
 }
