@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/meshd-project/meshd/e2e/harness"
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
@@ -86,7 +88,7 @@ func (e *episode) lay(b bait) {
 		path = storedFile(e.bad, b.content)
 		return path != ""
 	})
-	if err := flipBit(path, flipAt); err != nil {
+	if err := flipBit(path, flipAt, func() error { return e.try(e.bad, b.whole, patience) }); err != nil {
 		e.errorf("damage %s: %v", b.name, err)
 	}
 	name := filepath.Base(filepath.Dir(path)) + ":" + filepath.Base(path)
@@ -107,23 +109,29 @@ func storedFile(n *harness.Node, c content) string {
 	return ""
 }
 
-// flipBit changes one bit of a file in place and keeps its modification time, as bit rot does.
-func flipBit(path string, off int64) error {
-	info, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
-	if err := os.Chmod(path, 0o600); err != nil {
-		return err
-	}
+// flipBit changes one bit of a file and leaves no trace, as bad memory does. Only the first write to a
+// mapped page changes the file's times. After that write, check has the node hash the file, so that
+// the node trusts it when the bit flips.
+func flipBit(path string, off int, check func() error) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	var b [1]byte
-	if _, err = f.ReadAt(b[:], off); err == nil {
-		b[0] ^= 1
-		_, err = f.WriteAt(b[:], off)
+	defer f.Close()
+	pages, err := unix.Mmap(int(f.Fd()), 0, off+1, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, f.Close(), os.Chtimes(path, info.ModTime(), info.ModTime()))
+	defer func() { _ = unix.Munmap(pages) }()
+	for right := pages[off]; ; { // again if the kernel has written the page out meanwhile
+		pages[off] = right
+		before, err := f.Stat()
+		if err = errors.Join(err, check()); err != nil {
+			return err
+		}
+		pages[off] = right ^ 1
+		if after, err := f.Stat(); err != nil || after.ModTime().Equal(before.ModTime()) {
+			return err
+		}
+	}
 }
