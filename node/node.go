@@ -47,6 +47,7 @@ import (
 	"github.com/meshd-project/meshd/seed/preheat"
 	"github.com/meshd-project/meshd/seed/route"
 	"github.com/meshd-project/meshd/seed/storage"
+	"github.com/meshd-project/meshd/seed/unpack"
 )
 
 var log = logging.Logger("meshd/node")
@@ -127,6 +128,7 @@ type node struct {
 	hub            *hub.Hub
 	preheat        *preheat.Manager
 	keeper         *keep.Keeper
+	runtime        *unpack.Runtime // nil without --runtime-socket
 	notifier       *notify.Notifier
 	api            *api.API
 

@@ -34,7 +34,8 @@ func (n *node) openPreheat() (err error) {
 	c := n.cfg.Preheat
 	var runtime preheat.Runtime
 	if c.RuntimeSocket != "" {
-		runtime = n.openRuntime()
+		n.runtime = n.openRuntime()
+		runtime = n.runtime
 	}
 	self := preheat.Member{ID: n.host.ID(), Name: firstIP(n.host.Addrs()), Zone: n.zone.Name, Seed: n.cfg.Seed}
 	n.preheat, err = preheat.New(preheat.Config{

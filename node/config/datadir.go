@@ -19,7 +19,7 @@ const (
 	CAKeyFile    = "ca.key"       // private key of CAFile, PEM, mode 0600
 	PreheatDir   = "preheat"      // the preheat jobs of this node, a file each
 	KeptFile     = "kept"         // which images the hosts of the mesh keep ready; JSON, mode 0600. kept.running counts crashes
-	UnpackedFile = "unpacked"     // IDs of the images that the runtime has pulled for meshd, mode 0600
+	UnpackedFile = "unpacked"     // the images in the runtime that meshd may remove; JSON, mode 0600
 	TagsFile     = "tags"         // last digests of tags, used while a registry is unavailable; JSON lines, mode 0600
 	PullsFile    = "pulls"        // the pulls of the last 30 days; JSON lines, mode 0600
 	TotalsFile   = "totals"       // bytes and pulls of each hour of the last 30 days; JSON, mode 0600

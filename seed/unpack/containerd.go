@@ -10,9 +10,12 @@ import (
 	"slices"
 	"time"
 
+	containers "github.com/containerd/containerd/api/services/containers/v1"
 	content "github.com/containerd/containerd/api/services/content/v1"
 	images "github.com/containerd/containerd/api/services/images/v1"
 	leases "github.com/containerd/containerd/api/services/leases/v1"
+	snapshots "github.com/containerd/containerd/api/services/snapshots/v1"
+	"github.com/opencontainers/image-spec/identity"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -24,6 +27,8 @@ const (
 	pinnedLabel = "io.cri-containerd.pinned"
 	// ownPinLabel tells meshd's pins from those of others.
 	ownPinLabel = "meshd.kept"
+	// kindLabel is "container" on the containers that CRI lists.
+	kindLabel = "io.cri-containerd.kind"
 
 	leaseTime = 24 * time.Hour // after that containerd cleans up behind a meshd that has crashed
 	chunkSize = 1 << 20        // bytes of a blob in one message
@@ -119,4 +124,63 @@ func (c *criClient) pin(ctx context.Context, names []string) error {
 		}
 	}
 	return err
+}
+
+// trace adds what containerd's records tell about who has pulled the images. It has one record for
+// each name. A pull by a tag makes that of the ID, and then that of the digest. A pull by the
+// digest makes the digest's record first, or updates it. containerd 1.6 also updates it when the
+// tag is pulled again, which therefore counts as a pull by the digest.
+func (c *criClient) trace(ctx context.Context, list []stored) error {
+	all, err := images.NewImagesClient(c.conn).List(inKubernetes(ctx), &images.ListImagesRequest{})
+	if status.Code(err) == codes.Unimplemented {
+		return nil
+	}
+	records := make(map[string]*images.Image)
+	for _, i := range all.GetImages() {
+		records[i.GetName()] = i
+	}
+	for at := range list {
+		s := &list[at]
+		if records[s.id] == nil {
+			continue
+		}
+		born := records[s.id].GetCreatedAt().AsTime()
+		s.birth = born.Format(time.RFC3339Nano)
+		for _, name := range s.digests {
+			created, updated := records[name].GetCreatedAt().AsTime(), records[name].GetUpdatedAt().AsTime()
+			if created.Before(born) || !updated.Equal(created) {
+				s.tags = append(s.tags, name)
+			}
+		}
+	}
+	return err
+}
+
+// isUsedOutsideCRI reports whether an image has a container that CRI does not list: one of ctr or
+// nerdctl, or a pod's sandbox. Its name for the image may be a tag that has moved since, so this
+// compares the layers below its snapshot too.
+func (c *criClient) isUsedOutsideCRI(ctx context.Context, s stored) (bool, error) {
+	s, err := c.inspect(ctx, s.id)
+	if err != nil {
+		return false, err
+	}
+	ctx, layers := inKubernetes(ctx), identity.ChainID(s.diffIDs).String()
+	all, err := containers.NewContainersClient(c.conn).List(ctx, &containers.ListContainersRequest{})
+	for _, container := range all.GetContainers() {
+		if s.hasName(container.GetImage()) {
+			return true, nil
+		}
+		if container.GetSnapshotKey() == "" || container.GetLabels()[kindLabel] == "container" {
+			continue
+		}
+		got, err := snapshots.NewSnapshotsClient(c.conn).Stat(ctx,
+			&snapshots.StatSnapshotRequest{Snapshotter: container.GetSnapshotter(), Key: container.GetSnapshotKey()})
+		if err != nil && status.Code(err) != codes.NotFound {
+			return false, err
+		}
+		if err == nil && got.GetInfo().GetParent() == layers {
+			return true, nil
+		}
+	}
+	return false, err
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"google.golang.org/grpc"
@@ -52,19 +53,33 @@ func (c *criClient) inspect(ctx context.Context, name string) (stored, error) {
 
 func (c *criClient) list(ctx context.Context) (out []stored, err error) {
 	got, err := c.images.ListImages(ctx, &cri.ListImagesRequest{})
+	if err != nil {
+		return nil, criError(err)
+	}
 	for _, i := range got.GetImages() {
 		out = append(out, fromCRI(i))
 	}
-	return out, criError(err)
+	return out, criError(c.trace(ctx, out))
 }
 
-func (c *criClient) used(ctx context.Context) (out []string, err error) {
+func (c *criClient) claims(context.Context, int64) (claims, error) { return claims{}, nil }
+
+func (c *criClient) isUsed(ctx context.Context, s stored) (bool, error) {
 	got, err := cri.NewRuntimeServiceClient(c.conn).ListContainers(ctx, &cri.ListContainersRequest{})
-	for _, container := range got.GetContainers() { // which field has the ID depends on the version
-		out = append(out, container.GetImageId(), container.GetImageRef(), container.GetImage().GetImage())
+	if err != nil {
+		return false, criError(err)
 	}
-	return out, criError(err)
+	for _, container := range got.GetContainers() { // which field has the ID depends on the version
+		if slices.ContainsFunc([]string{container.GetImageId(), container.GetImageRef(), container.GetImage().GetImage()}, s.hasName) {
+			return true, nil
+		}
+	}
+	used, err := c.isUsedOutsideCRI(ctx, s)
+	return used, criError(err)
 }
+
+// hasName reports whether a name is the image's ID, or one of its REPOSITORY@DIGEST.
+func (s stored) hasName(name string) bool { return name == s.id || slices.Contains(s.digests, name) }
 
 func (c *criClient) remove(ctx context.Context, s stored) error {
 	_, err := c.images.RemoveImage(ctx, &cri.RemoveImageRequest{Image: &cri.ImageSpec{Image: s.id}})

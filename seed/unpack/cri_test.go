@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	containers "github.com/containerd/containerd/api/services/containers/v1"
+	images "github.com/containerd/containerd/api/services/images/v1"
 	"github.com/opencontainers/go-digest"
 	"google.golang.org/grpc"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
@@ -27,12 +29,16 @@ type fakeCRIO struct {
 	container *cri.Container
 }
 
-func startCRIO(t *testing.T, f *fakeCRIO) *Runtime {
+// startCRIO starts the runtime. With more services it stands for containerd.
+func startCRIO(t *testing.T, f *fakeCRIO, more ...func(*grpc.Server)) *Runtime {
 	t.Helper()
 	l, socket := listen(t)
 	server := grpc.NewServer()
 	cri.RegisterImageServiceServer(server, f)
 	cri.RegisterRuntimeServiceServer(server, f)
+	for _, register := range more {
+		register(server)
+	}
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(server.Stop)
 	return newRuntime(socket, filepath.Join(t.TempDir(), "ids"))
@@ -66,7 +72,7 @@ func (f *fakeCRIO) PullImage(_ context.Context, r *cri.PullImageRequest) (*cri.P
 	if len(f.images) > 0 {
 		f.images[0].RepoTags = nil
 	}
-	pulled := &cri.Image{Id: f.tag.Encoded(), RepoTags: []string{r.GetImage().GetImage()}, RepoDigests: []string{"app@" + f.tag.String()}}
+	pulled := &cri.Image{Id: f.tag.Encoded(), RepoTags: []string{r.GetImage().GetImage()}, RepoDigests: []string{app("").Repository + "@" + f.tag.String()}}
 	f.images = append([]*cri.Image{pulled}, f.images...)
 	return &cri.PullImageResponse{}, nil
 }
@@ -104,19 +110,49 @@ func TestLoginsWithCRIO(t *testing.T) {
 	}
 }
 
+// recordsOf has containerd's records for the images of a fakeCRIO, all pulled by a tag.
+type recordsOf struct {
+	images.UnimplementedImagesServer
+	runtime *fakeCRIO
+}
+
+func (r recordsOf) List(ctx context.Context, _ *images.ListImagesRequest) (*images.ListImagesResponse, error) {
+	got, err := r.runtime.ListImages(ctx, nil)
+	all := &images.ListImagesResponse{}
+	for _, i := range got.GetImages() {
+		all.Images = append(all.Images, &images.Image{Name: i.GetId()}, &images.Image{Name: i.GetRepoDigests()[0]})
+	}
+	return all, err
+}
+
+type noContainers struct {
+	containers.UnimplementedContainersServer
+}
+
+func (noContainers) List(context.Context, *containers.ListContainersRequest) (*containers.ListContainersResponse, error) {
+	return &containers.ListContainersResponse{}, nil
+}
+
 func TestImageOfAPodIsNotRemoved(t *testing.T) {
 	old := app("old").Digest
 	for name, row := range map[string]struct {
 		container *cri.Container
 		left      int
+		crio      bool
 	}{
-		"another image": {&cri.Container{ImageRef: "other"}, 1},
-		"by ID":         {&cri.Container{ImageId: old.Encoded()}, 2},
-		"by digest":     {&cri.Container{ImageRef: "app@" + old.String()}, 2},
+		"another image":                          {&cri.Container{ImageRef: "other"}, 1, false},
+		"CRI-O does not tell who wants an image": {&cri.Container{ImageRef: "other"}, 2, true},
+		"by ID":                                  {&cri.Container{ImageId: old.Encoded()}, 2, false},
+		"by digest":                              {&cri.Container{ImageRef: app("").Repository + "@" + old.String()}, 2, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := &fakeCRIO{container: row.container}
-			r := startCRIO(t, f)
+			r := startCRIO(t, f, func(s *grpc.Server) {
+				if !row.crio {
+					images.RegisterImagesServer(s, recordsOf{runtime: f})
+					containers.RegisterContainersServer(s, noContainers{})
+				}
+			})
 			for _, i := range []Image{app("old"), app("new")} {
 				f.mu.Lock()
 				f.tag = i.Digest

@@ -16,15 +16,28 @@
 //     registry says what a tag names, and the runtime's own rules for signatures apply.
 //  4. It checks the digest, and removes the version that it has replaced.
 //
+// # What meshd removes
+//
+// meshd removes an image only if its own pull by a tag has brought it, its own pulls have taken all
+// its tags, and nobody has claimed it since. It records the names of such an image, so other tags
+// and a tag that somebody else has moved show in every runtime. The rest differs:
+//
+//	            pulled by its digest            removed and pulled again
+//	dockerd     an event                        an event; if events were missed, all images stay
+//	podman      a name of its own               its first name is not the staged one
+//	containerd  the times of a record           the time of a record
+//	CRI-O       does not tell, so all images stay
+//
 // # Files in reading order
 //
 //	unpack.go      Runtime, Image, and the steps above
 //	connect.go     finds out which runtime listens, or why its socket is closed to this process
 //	room.go        the runtime's disk; measure.go says how much of it a layer takes
-//	replaced.go    which images meshd has pulled, and when it removes them
+//	own.go         which images are meshd's own, and when it removes them
 //	docker.go      dockerd and podman, which stage by a pull from this node's mirror
+//	events.go      what dockerd's events tell about claims
 //	cri.go         containerd and CRI-O; nocri.go takes its place in lean builds
-//	containerd.go  what CRI cannot do: stage layers and pin images. CRI-O does without both
+//	containerd.go  what CRI cannot do: stage layers, pin and trace images. CRI-O does without
 //	login.go       credentials in the form in which runtimes want them
 //
 // Names of images come from package preheat, which allows those of configured registries only.

@@ -115,21 +115,30 @@ func (d *dockerClient) inspect(ctx context.Context, name string) (stored, error)
 }
 
 func (d *dockerClient) list(ctx context.Context) (out []stored, err error) {
-	var images []dockerImage
+	var images []struct {
+		dockerImage
+		// Only podman has these: the names that the image was given, and all that it ever had.
+		Names, History []string
+	}
 	err = d.call(ctx, http.MethodGet, "/images/json?all=true", &images)
 	for _, i := range images {
-		out = append(out, i.stored())
+		s := i.stored()
+		s.tags = slices.Compact(slices.Sorted(slices.Values(append(s.tags, i.Names...))))
+		if !d.podman {
+			s.birth = "dockerd" // its events tell
+		} else if n := len(i.History); n > 0 && strings.Contains(i.History[n-1], "@") {
+			s.birth = i.History[n-1] // the first name, which is the staged one if meshd has pulled it
+		}
+		out = append(out, s)
 	}
 	return out, err
 }
 
-func (d *dockerClient) used(ctx context.Context) (out []string, err error) {
-	var containers []struct{ ImageID string }
-	err = d.call(ctx, http.MethodGet, "/containers/json?all=true", &containers)
-	for _, c := range containers {
-		out = append(out, c.ImageID)
-	}
-	return out, err
+func (d *dockerClient) isUsed(ctx context.Context, s stored) (bool, error) {
+	type container struct{ ImageID string }
+	var containers []container
+	err := d.call(ctx, http.MethodGet, "/containers/json?all=true", &containers)
+	return slices.Contains(containers, container{s.id}), err
 }
 
 // remove takes the digests first: by its ID, dockerd removes no image of several repositories.
@@ -163,7 +172,8 @@ func (d *dockerClient) pin(context.Context, []string) error { return nil }
 // is not enough: dockerd uses that for Docker Hub only, and podman sends it no login.
 func (d *dockerClient) pull(ctx context.Context, i Image, mirror string) (note string, err error) {
 	l := parseLogin(i.Authorization)
-	staged := mirror + "/" + strings.Replace(i.Repository, ":", ".port-", 1) + "@" + i.Digest.String()
+	staged := i.stagedName(mirror)
+	hadName, hadImage := d.mayHave(ctx, staged), d.mayHave(ctx, i.Config.Digest.String()) || d.mayHave(ctx, i.Digest.String())
 	if err := d.stage(ctx, staged, l); err != nil {
 		if ctx.Err() != nil || isDiskFull(err) {
 			return "", err
@@ -178,12 +188,22 @@ func (d *dockerClient) pull(ctx context.Context, i Image, mirror string) (note s
 			return "", nil
 		}
 	}
+	// The staged name stays if it is not meshd's, or may be the last name of somebody else's image.
+	if hadName || hadImage && err != nil {
+		return "", err
+	}
 	cleanUp, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
 	defer cancel()
 	if err := d.removeName(cleanUp, staged); err != nil {
 		log.Warnw("staged name of an image not removed", "ref", staged, "err", err)
 	}
 	return "", err
+}
+
+// mayHave reports false if the runtime says that it has no image with a name or ID.
+func (d *dockerClient) mayHave(ctx context.Context, name string) bool {
+	s, err := d.inspect(ctx, name)
+	return err != nil || s.id != ""
 }
 
 // stage pulls an image from the mirror. dockerd speaks plain HTTP to loopback addresses by itself.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -54,6 +55,18 @@ type fakeDocker struct {
 	used     []string          // IDs
 	progress map[bool]string   // of pulls that fail, by whether they are from the mirror
 	pulls    []string
+	events   []dockerEvent // the latest maxEvents
+	clock    int64         // the time of the last one
+	// digestTags lists names with a digest as tags, if they were pulled, as containerd's image store does.
+	digestTags bool
+	onPull     func(name string)
+}
+
+func (d *fakeDocker) log(kind, action, name string) {
+	d.clock++
+	e := dockerEvent{Type: kind, Action: action, TimeNano: d.clock}
+	e.Actor.ID, e.Actor.Attributes = name, map[string]string{"image": name}
+	d.events = append(d.events[max(0, len(d.events)+1-maxEvents):], e)
 }
 
 func startDocker(t *testing.T) *fakeDocker {
@@ -80,7 +93,8 @@ func (d *fakeDocker) images() (all []dockerImage) {
 		}
 		if strings.Contains(name, "@") {
 			all[at].RepoDigests = append(all[at].RepoDigests, name)
-		} else {
+		}
+		if !strings.Contains(name, "@") || d.digestTags && slices.Contains(d.pulls, name) {
 			all[at].RepoTags = append(all[at].RepoTags, name)
 		}
 	}
@@ -101,6 +115,12 @@ func (d *fakeDocker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			all = append(all, map[string]string{"ImageID": id})
 		}
 		_ = answer.Encode(all)
+	case r.URL.Path == "/events":
+		for _, e := range d.events {
+			if eventTime(e.TimeNano) >= r.FormValue("since") {
+				_ = answer.Encode(e)
+			}
+		}
 	case name == "json":
 		_ = answer.Encode(d.images())
 	case name == "create":
@@ -121,7 +141,7 @@ func (d *fakeDocker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (d *fakeDocker) pull(w http.ResponseWriter, name string) {
+func (d *fakeDocker) pull(w io.Writer, name string) {
 	d.pulls = append(d.pulls, name)
 	fmt.Fprintln(w, `{"status":"Pulling"}`)
 	if failure := d.progress[strings.HasPrefix(name, "127.")]; failure != "" {
@@ -134,6 +154,10 @@ func (d *fakeDocker) pull(w http.ResponseWriter, name string) {
 		d.names[name[:strings.LastIndexByte(name, ':')]+"@"+id] = id
 	}
 	d.names[name] = id
+	d.log("image", "pull", name)
+	if d.onPull != nil {
+		d.onPull(name)
+	}
 }
 
 // unpack pushes an image, and has the runtime unpack it.
@@ -201,45 +225,6 @@ func TestResultOfDockerPull(t *testing.T) {
 			}
 			if has, err := r.Has(t.Context(), i.Name(), i.Digest); err != nil || has != (row.err == "") {
 				t.Errorf("has it: %v, %v", has, err)
-			}
-		})
-	}
-}
-
-func TestOnlyReplacedImagesThatNobodyNeedsAreRemoved(t *testing.T) {
-	old := app("old")
-	id := old.Digest.String()
-	for name, row := range map[string]struct {
-		before, after func(*testing.T, *fakeDocker, *Runtime) // the pull of the old version
-		stays         bool
-	}{
-		"unused": {},
-		"pulled by somebody else": {stays: true, before: func(_ *testing.T, d *fakeDocker, _ *Runtime) {
-			d.change(func() { d.names[old.Repository+"@"+id] = id })
-		}},
-		"has another tag": {stays: true, after: func(_ *testing.T, d *fakeDocker, _ *Runtime) {
-			d.change(func() { d.names["backup:1"] = id })
-		}},
-		"used by a container": {stays: true, after: func(_ *testing.T, d *fakeDocker, _ *Runtime) {
-			d.change(func() { d.used = []string{id} })
-		}},
-		"wanted by its digest": {stays: true, after: func(t *testing.T, d *fakeDocker, r *Runtime) {
-			d.unpack(t, r, Image{Repository: old.Repository, Digest: old.Digest})
-		}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			d, file := startDocker(t), filepath.Join(t.TempDir(), "ids")
-			r := newRuntime(d.socket, file)
-			if row.before != nil {
-				row.before(t, d, r)
-			}
-			d.unpack(t, r, old)
-			if row.after != nil {
-				row.after(t, d, r)
-			}
-			d.unpack(t, newRuntime(d.socket, file), app("new")) // after a restart
-			if d.has("old") != row.stays || !d.has("new") {
-				t.Errorf("has the old version: %v, the new one: %v", d.has("old"), d.has("new"))
 			}
 		})
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/share"
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 var log = logging.Logger("meshd/unpack")
@@ -30,6 +31,7 @@ var (
 const (
 	askTime     = time.Minute      // for everything but a pull
 	cleanUpTime = 10 * time.Second // after a pull, even if that was cancelled
+	followTime  = 5 * time.Second  // between two questions for dockerd's events
 	maxPulls    = 256              // at once; package preheat has lower limits for each registry
 	maxRecalled = 4096             // entries of each cache
 )
@@ -65,6 +67,11 @@ func (i Image) Name() string {
 	return i.Repository + ":" + i.Tag
 }
 
+// stagedName returns the name by which dockerd and podman pull the image from a mirror.
+func (i Image) stagedName(mirror string) string {
+	return mirror + "/" + strings.Replace(i.Repository, ":", ".port-", 1) + "@" + i.Digest.String()
+}
+
 // Blob is a layer or the configuration of an image.
 type Blob struct {
 	Digest digest.Digest
@@ -75,29 +82,43 @@ type Blob struct {
 
 // Runtime is a container runtime on this host.
 type Runtime struct {
-	cfg      Config
-	pulls    *share.Slots // one for each digest
-	room     *room
-	replaced *replaced
-	diffIDs  *lru.Cache[string, []digest.Digest] // of the runtime's images, by ID
+	cfg     Config
+	pulls   *share.Slots // one for each digest
+	room    *room
+	own     *ownImages
+	diffIDs *lru.Cache[string, []digest.Digest] // of the runtime's images, by ID
 }
 
 // New returns the runtime that listens on a Unix socket. It does not connect.
 func New(cfg Config) *Runtime {
 	return &Runtime{
-		cfg: cfg, pulls: share.New(maxPulls, 1), room: newRoom(cfg), replaced: openReplaced(cfg.File),
+		cfg: cfg, pulls: share.New(maxPulls, 1), room: newRoom(cfg), own: openOwnImages(cfg.File),
 		diffIDs: lrucache.New[string, []digest.Digest](maxRecalled),
 	}
+}
+
+// Run follows dockerd's events until ctx is done, and returns nil. dockerd remembers only a few, so
+// without Run replaced versions would stay on a busy host.
+func (r *Runtime) Run(ctx context.Context) error {
+	for sleep.For(ctx, followTime) {
+		r.own.follow(ctx, r.cfg.Socket)
+	}
+	cleanUp, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
+	defer cancel()
+	r.own.close(cleanUp)
+	return nil
 }
 
 // client is one connection to a runtime.
 type client interface {
 	// inspect returns the image with a name or ID. Its id is "" if the runtime has none.
 	inspect(ctx context.Context, name string) (stored, error)
-	// list returns all images, without their diffIDs.
+	// list returns all images, without their diffIDs. Only list tells births, and all tags.
 	list(ctx context.Context) ([]stored, error)
-	// used returns the IDs or digests of the images of all containers, running or not.
-	used(ctx context.Context) ([]string, error)
+	// claims returns the claims that list does not show, since the call that returned the cursor.
+	claims(ctx context.Context, cursor int64) (claims, error)
+	// isUsed reports whether there is a container of an image, running or not.
+	isUsed(ctx context.Context, s stored) (bool, error)
 	remove(ctx context.Context, s stored) error
 	// directory returns where the runtime unpacks images.
 	directory(ctx context.Context) (string, error)
@@ -111,10 +132,20 @@ type client interface {
 // stored is an image in a runtime.
 type stored struct {
 	id      string
-	tags    []string
+	tags    []string // and each REPOSITORY@DIGEST by which it was pulled, if the runtime tells
 	digests []string // REPOSITORY@DIGEST
 	diffIDs []digest.Digest
 	pinned  bool
+	// birth changes if the image is removed and pulled again, unless claims tells of that. It is ""
+	// if the runtime tells too little to know who wants the image.
+	birth string
+}
+
+// claims is a part of a runtime's log.
+type claims struct {
+	names  []string // by which images were pulled, run or deleted
+	gap    bool     // some may be missing
+	cursor int64    // where the part ends; 0 if the log is empty, or there is none
 }
 
 // is reports whether the runtime knows the image under a digest.
@@ -123,14 +154,18 @@ func (s stored) is(d digest.Digest) bool {
 }
 
 // Has reports whether the runtime has an image, and whether its name stands for this digest there.
+// An image that is asked for by its digest is never removed.
 func (r *Runtime) Has(ctx context.Context, name string, d digest.Digest) (has bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
+	if strings.Contains(name, "@") {
+		if err := r.own.claim(ctx, name); err != nil {
+			return false, fmt.Errorf("%w: %w", ErrUnavailable, err)
+		}
+	}
 	err = with(ctx, r.cfg.Socket, func(c client) error {
 		s, err := c.inspect(ctx, name)
-		if has = s.is(d); has && strings.Contains(name, "@") {
-			r.replaced.forget(s.id)
-		}
+		has = s.is(d)
 		return err
 	})
 	return has, err
@@ -159,16 +194,18 @@ func (r *Runtime) Unpack(ctx context.Context, i Image) (note string, err error) 
 
 // pull has the runtime pull an image that it lacks.
 func (r *Runtime) pull(ctx context.Context, c client, i Image) (note string, err error) {
-	r.replaced.remove(ctx, c)
-	before, err := c.list(ctx)
+	r.own.tidy(ctx, c)
+	p, err := r.own.begin(ctx, c, i, i.stagedName(r.cfg.Mirror))
 	if err != nil {
 		return "", err
 	}
+	defer r.own.tidy(ctx, c)
+	defer r.own.end(ctx, c, p)
 	dir, err := c.directory(ctx)
 	if err != nil {
 		return "", err
 	}
-	i.Layers = i.Layers[r.sharedLayers(ctx, c, before, i.Layers):]
+	i.Layers = i.Layers[r.sharedLayers(ctx, c, p.before, i.Layers):]
 	err = r.room.fill(ctx, dir, i, func(ctx context.Context) error {
 		note, err = c.pull(ctx, i, r.cfg.Mirror)
 		return err
@@ -177,15 +214,9 @@ func (r *Runtime) pull(ctx context.Context, c client, i Image) (note string, err
 		return "", err
 	}
 	s, err := c.inspect(ctx, i.Name())
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", err
-	case i.Tag == "":
-		r.replaced.forget(s.id)
-	case s.id != "" && !slices.ContainsFunc(before, func(o stored) bool { return o.id == s.id }):
-		r.replaced.add(s.id)
 	}
-	r.replaced.remove(ctx, c)
 	if !s.is(i.Digest) {
 		return "", fmt.Errorf("after its pull, %s stands for %q and not for %s", i.Name(), s.digests, i.Digest)
 	}
@@ -233,7 +264,7 @@ func (r *Runtime) Hold(ctx context.Context, images map[string]digest.Digest) (go
 		if err := c.pin(ctx, names); err != nil && ctx.Err() == nil {
 			log.Warnw("cannot pin or unpin kept images", "err", err)
 		}
-		r.replaced.remove(ctx, c)
+		r.own.tidy(ctx, c)
 		return nil
 	})
 	return gone, err
