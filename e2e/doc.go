@@ -25,9 +25,9 @@
 //	go test ./e2e/clients
 //	go test ./e2e/clients -run TestSetupDocker -v
 //
-// A test is skipped, and says so, if it needs a program that is not installed, or needs root and
-// another user runs it. If MESHD_REQUIRE_ALL is set, it fails instead. `make test` sets it for
-// root. As root on Debian, .ci/install installs the programs.
+// A test is skipped, and says so, if it needs a program that is not installed, an earlier
+// release that a shallow clone lacks, or root. If MESHD_REQUIRE_ALL is set, it fails instead.
+// `make test` sets it for root. As root on Debian, .ci/install installs the programs.
 //
 // Run one folder at a time (`go test -p 1 ./e2e/...`): four of its tests run at once, and each starts
 // many processes. Every test has its own network 127.A.B.0/24, so nodes can use their usual ports.

@@ -88,18 +88,24 @@ func Meshd(t testing.TB) string {
 
 const buildTime = 20 * time.Minute // at most, on a busy machine that has compiled nothing yet
 
-// releasedCommit is the commit that tests of upgrades start from. Nodes of that commit have to work
-// in one mesh with today's, and today's program has to go on with their data.
-const releasedCommit = "2e9296e"
+// The commits of the first and the last release, which tests of upgrades start from.
+const (
+	FirstRelease = "2e9296e"
+	LastRelease  = "8fc99abc"
+)
 
-// ReleasedMeshd builds meshd as it was at releasedCommit and returns the path of the binary.
+// Releases are the commits of all releases, the oldest first. Their nodes have to work in one mesh
+// with today's, and today's program has to go on with their data.
+var Releases = []string{FirstRelease, "c41e586", "41850642", "2eb28981", LastRelease}
+
+// ReleasedMeshd builds the first release and returns the path of the binary.
 func ReleasedMeshd(t testing.TB) string {
 	t.Helper()
-	return MeshdOf(t, releasedCommit)
+	return MeshdOf(t, FirstRelease)
 }
 
 // MeshdOf builds meshd as it was at a commit and returns the path of the binary. If the source has no
-// history, or one without that commit, the test is skipped: nothing that could be installed would help.
+// history, or one without that commit, it skips or fails the test (see SkipOrFail).
 func MeshdOf(t testing.TB, commit string) string {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join(binDir, "meshd-"+commit))
@@ -108,8 +114,8 @@ func MeshdOf(t testing.TB, commit string) string {
 		return path // a commit never changes
 	}
 	if out, err := exec.Command("git", "-C", moduleDir, "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		t.Skipf("commit %s is not in the history of this clone; git fetch --unshallow brings it: %v: %s",
-			commit, err, bytes.TrimSpace(out))
+		SkipOrFail(t, fmt.Sprintf("commit %s is not in the history of this clone; git fetch --unshallow brings it: %v: %s",
+			commit, err, bytes.TrimSpace(out)))
 	}
 	source := t.TempDir()
 	archive := filepath.Join(source, "source.tar")

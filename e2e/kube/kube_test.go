@@ -50,7 +50,7 @@ func TestKube(t *testing.T) {
 		{"images that are kept ready", r.keep},
 		{"a node that joins later", r.join},
 		{"uninstall", r.uninstall},
-		{"upgrade from commit " + released, r.upgradeReleased},
+		{"upgrades from earlier releases", r.upgradeReleased},
 	} {
 		start := time.Now()
 		stage.run()

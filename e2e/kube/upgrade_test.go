@@ -11,34 +11,43 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// released is a commit from whose chart clusters are upgraded.
-const released = "c41e586"
+// chartReleases are the commits from whose charts clusters are upgraded.
+var chartReleases = []string{"c41e586", harness.LastRelease}
 
-func releasedChart() string { return filepath.Join(binDir, "meshd-"+released+".tgz") }
+func releasedChart(commit string) string { return filepath.Join(binDir, "meshd-"+commit+".tgz") }
 
-// buildReleased makes the program and the chart of the released commit.
+// buildReleased makes the programs and the charts of chartReleases.
 func buildReleased(t *testing.T) {
-	t.Run("release", func(t *testing.T) { // is skipped alone if the source has no history
-		harness.Must(t, os.RemoveAll(releasedChart()))
-		harness.MeshdOf(t, released)
-		out, err := filepath.Abs(releasedChart())
-		harness.Must(t, err)
-		_, err = harness.Run("git", "-C", "../..", "archive", "--prefix=meshd/", "--output="+out, released+":deploy/helm/meshd")
-		harness.Must(t, err)
-	})
+	for _, commit := range chartReleases {
+		t.Run(commit, func(t *testing.T) { // is skipped or fails alone if the source has no history
+			harness.Must(t, os.RemoveAll(releasedChart(commit)))
+			harness.MeshdOf(t, commit)
+			out, err := filepath.Abs(releasedChart(commit))
+			harness.Must(t, err)
+			_, err = harness.Run("git", "-C", "../..", "archive", "--prefix=meshd/", "--output="+out, commit+":deploy/helm/meshd")
+			harness.Must(t, err)
+		})
+	}
+}
+
+func (r release) upgradeReleased() {
+	for i, commit := range chartReleases {
+		r.upgradeFrom(commit, int64(1000*(i+1)))
+	}
 }
 
 // A cluster is upgraded from the released chart while pods start. All of them do, and what the old
-// program has stored is used. The install finds the mesh key of the one before.
-func (r release) upgradeReleased() {
-	if _, err := os.Stat(releasedChart()); err != nil {
+// program has stored is used. The install finds the mesh key of the one before. The images are
+// made from seed and the numbers after it.
+func (r release) upgradeFrom(released string, seed int64) {
+	if _, err := os.Stat(releasedChart(released)); err != nil {
 		r.t.Log("NOT TESTED: the upgrade from commit " + released)
 		return
 	}
 	r.registry.pushMeshd(r.t, released, harness.MeshdOf(r.t, released))
-	r.helm("install meshd "+releasedChart(), "--values="+filepath.Join(r.dir, "values.yaml"), "--set=image.tag="+released, "--set=cache.minFree=1Gi")
+	r.helm("install meshd "+releasedChart(released), "--values="+filepath.Join(r.dir, "values.yaml"), "--set=image.tag="+released, "--set=cache.minFree=1Gi")
 	r.checkMesh()
-	stored := r.registry.pushApp(r.t, "stored", 20, appSize)
+	stored := r.registry.pushApp(r.t, "stored-"+released, seed, appSize)
 	r.runPod(r.nodes[0], "stored", stored)
 
 	upgraded := make(chan error)
@@ -47,8 +56,8 @@ func (r release) upgradeReleased() {
 		upgraded <- err
 	}()
 	for i, running := 0, true; running; i++ {
-		name := fmt.Sprintf("meanwhile-%d", i)
-		r.deploy(name, len(r.nodes), r.registry.pushApp(r.t, name, int64(30+i), appSize))
+		name := fmt.Sprintf("meanwhile-%s-%d", released, i)
+		r.deploy(name, len(r.nodes), r.registry.pushApp(r.t, name, seed+1+int64(i), appSize))
 		r.kubectl("rollout status --timeout=10m deployment/" + name)
 		r.kubectl("delete deployment " + name)
 		select {

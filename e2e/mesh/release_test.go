@@ -12,9 +12,6 @@ import (
 	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
-// laterReleases are the commits of all releases but the first.
-var laterReleases = []string{"c41e586", "41850642", "2eb28981"}
-
 // Nodes of all releases and of today pull from each other, and the registry sends
 // each blob once. All links are slow, the registry's too, so that nodes pass pieces on while they
 // arrive. A node of the first release is killed in the middle of a pull, and today's program goes on
@@ -22,7 +19,7 @@ var laterReleases = []string{"c41e586", "41850642", "2eb28981"}
 func TestNodesOfTheReleaseAndOfToday(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	released := harness.ReleasedMeshd(t)
+	released, laterReleases := harness.ReleasedMeshd(t), harness.Releases[1:]
 	var traces atomic.Int64
 	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { traces.Add(1) }))
 	defer collector.Close()

@@ -8,13 +8,22 @@ import (
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 )
 
-// TestPreheatAcrossReleases: nodes of the last release, which kept small files in packs, and of today preheat
-// models for each other. What came so is there while the hub is away.
+// TestPreheatAcrossReleases: nodes of a release and of today preheat models for each other.
+// What came so is there while the hub is away.
 func TestPreheatAcrossReleases(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	m, h := newMesh(t, harness.NodeSpec{Zone: "east", Binary: harness.MeshdOf(t, "41850642")}, harness.NodeIn("east"))
-	h.Siblings = 100 // nodes of the last release believe that these are all
+	for _, commit := range []string{"41850642", harness.LastRelease} { // the first kept small files in packs
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			preheatAcrossReleases(t, harness.MeshdOf(t, commit))
+		})
+	}
+}
+
+func preheatAcrossReleases(t *testing.T, released string) {
+	m, h := newMesh(t, harness.NodeSpec{Zone: "east", Binary: released}, harness.NodeIn("east"))
+	h.Siblings = 100 // nodes of 41850642 believe that these are all
 	files := []model{newModel(30, 1, 12), newModel(31, 1, 12)}
 	for i, id := range []string{"org/old", "org/new"} {
 		h.Add("models/"+id, hubtest.Repository{})

@@ -15,7 +15,12 @@ import (
 // to the release.
 func TestUpgradeNodeByNode(t *testing.T) {
 	harness.SkipIfShort(t)
-	released := harness.ReleasedMeshd(t)
+	for _, commit := range []string{harness.FirstRelease, harness.LastRelease} {
+		t.Run(commit, func(t *testing.T) { upgradeNodeByNode(t, harness.MeshdOf(t, commit)) })
+	}
+}
+
+func upgradeNodeByNode(t *testing.T, released string) {
 	m := harness.PrepareMesh(t)
 	specs := slices.Clone(harness.TwoZones)
 	for i := range specs {
