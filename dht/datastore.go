@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/golang-lru/simplelru"
 	dsq "github.com/ipfs/go-datastore/query"
 	"github.com/libp2p/go-libp2p-kad-dht/records"
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 // kadEncoding is how kad-dht writes keys and peer ids in the names of its datastore.
@@ -19,7 +20,8 @@ var kadEncoding = base32.StdEncoding.WithPadding(base32.NoPadding)
 // the leased records there too.
 type datastore struct {
 	*recordStore
-	leases *leases
+	leases    *leases
+	connected func(peer.ID) bool
 }
 
 // Query returns what recordStore.Query does. If that is the records of one key, it adds the leased
@@ -32,7 +34,7 @@ func (s datastore) Query(ctx context.Context, q dsq.Query) (dsq.Results, error) 
 	}
 	found, err := single.Rest()
 	now := binary.AppendVarint(nil, time.Now().UnixNano())
-	for _, id := range s.leases.providers(key) {
+	for _, id := range s.leases.providers(key, s.connected) {
 		found = append(found, dsq.Entry{Key: q.Prefix + "/" + kadEncoding.EncodeToString([]byte(id)), Value: now, Size: len(now)})
 	}
 	return dsq.ResultsWithEntries(q, found), err

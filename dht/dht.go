@@ -11,6 +11,7 @@ import (
 	kad "github.com/libp2p/go-libp2p-kad-dht"
 	"github.com/libp2p/go-libp2p-kad-dht/records"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -41,7 +42,7 @@ type Config struct {
 	// Default 3.
 	GlobalAnnouncers int
 	// Stagger is how long Find waits for the lookup of the zone key. If that has found fewer than
-	// three holders by then, Find looks up the global key too. Default 300 ms.
+	// three connected holders by then, Find looks up the global key too. Default 300 ms.
 	Stagger time.Duration
 }
 
@@ -70,7 +71,8 @@ type DHT struct {
 	own         *ownRecords  // that name this node
 	leases      *leases      // records that this node keeps for providers
 	records     *recordStore // the same for old nodes, which send them one by one
-	stopUpdates func()       // ends the answers to updates
+	doubts      doubts
+	stopUpdates func() // ends the answers to updates
 
 	requests                       requests
 	lookups, looks, placed, failed atomic.Int64 // see Stats
@@ -103,7 +105,7 @@ func (d *DHT) openKad(h host.Host, bucket int) (*kad.IpfsDHT, error) {
 		kad.Concurrency(3),
 		kad.Resiliency(min(2, bucket)),
 		kad.LookupCheckConcurrency(32),
-		kad.Datastore(datastore{d.records, d.leases}),
+		kad.Datastore(datastore{d.records, d.leases, d.isConnected}),
 		kad.AddressFilter(d.usableAddrs),
 		kad.BootstrapPeersFunc(d.cfg.Bootstrap),
 		kad.OnRequestHook(d.requests.count),
@@ -127,9 +129,17 @@ func (d *DHT) usableAddrs(all []ma.Multiaddr) []ma.Multiaddr {
 	return good[:min(len(good), maxAddrs)]
 }
 
+// isConnected reports whether a node is this one, or has a connection to it.
+func (d *DHT) isConnected(id peer.ID) bool {
+	return id == d.host.ID() || d.host.Network().Connectedness(id) != network.NotConnected
+}
+
 // Run places and renews this node's records and adapts the bucket size until ctx is done. It
 // returns nil when its goroutines have ended.
 func (d *DHT) Run(ctx context.Context) error {
+	watch := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { d.doubts.add(c.RemotePeer()) }}
+	d.host.Network().Notify(watch)
+	defer d.host.Network().StopNotify(watch)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { d.followMeshSize(ctx) })

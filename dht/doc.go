@@ -9,6 +9,7 @@
 //	DHT.explore             keepers.go     finds the nodes around the keys
 //	assign                  position.go    chooses the closest of them as keepers of each record
 //	sendChanges, renewAll   place.go       send each keeper one update (update.go)
+//	DHT.repair              repair.go      does so again for keepers that may have restarted
 //	leases.apply            leases.go      at the keeper: stores the records
 //	DHT.Find, lookup        find.go        a third node looks a key up, with kad-dht
 //	datastore.Query         datastore.go   at the keeper: gives kad-dht the providers
@@ -35,10 +36,9 @@
 // withdrawn records, many in one message. All records of a provider at a keeper form one lease,
 // which each message renews for RecordTTL.
 //
-// A round starts at 0.3 to 0.45 of RecordTTL, after a failure, and when the size of the mesh has
-// changed by a quarter. In it the node finds its keepers again and sends each the checksum of its
-// share. Only a keeper that has something else gets the whole share: it is new, has restarted or
-// has missed a message.
+// A round starts at 0.3 to 0.45 of RecordTTL, and after a failure. In it the node finds its keepers
+// again and sends each the checksum of its share. Only a keeper that has something else gets the
+// whole share.
 //
 // Every holder announces every blob. Keepers limit their answers instead, which would else cost the
 // square of the mesh: to ZoneAnnouncers holders under a zone key, GlobalAnnouncers of each zone
@@ -48,6 +48,16 @@
 // A node keeps up to 1<<22 records in memory, at most a sixteenth of them from one provider, and 8
 // addresses of each. It accepts records only from the provider itself and dates them by its own
 // clock.
+//
+// # Nodes that come and go
+//
+// Connections tell of that, so it costs an idle mesh nothing.
+//
+//	a holder stops or dies   keepers name connected holders first
+//	a keeper restarts        its connection closes, and within 30 s it gets the checksum
+//	keepers stay away        a round starts when a record has lost a third of them
+//	keepers join             a round starts when a quarter of the node's neighbours in the key
+//	                         space are new, or the number of members has changed by a quarter
 //
 // # Updates
 //

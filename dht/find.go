@@ -2,6 +2,7 @@ package dht
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,19 +12,19 @@ import (
 )
 
 // Find looks up holders of blob and calls found with them as they arrive, one call at a time. It
-// looks up the zone key first. If that finds fewer than three holders within Config.Stagger, Find
-// looks up the global key too. It returns when all lookups have ended, with ctx's error or nil,
-// even if nobody was found. A holder may be reported several times, and may have only a part of the
-// blob; this node is never reported.
+// looks up the zone key first. Unless that finds three holders within Config.Stagger that are
+// connected, and so alive, Find looks up the global key too. It returns when all lookups have
+// ended, with ctx's error or nil, even if nobody was found. A holder may be reported several times,
+// may be down, and may have only a part of the blob; this node is never reported.
 func (d *DHT) Find(ctx context.Context, blob digest.Digest, found func([]peer.AddrInfo)) error {
 	var (
-		mu    sync.Mutex
-		count int
+		mu      sync.Mutex
+		holders []peer.AddrInfo
 	)
 	tell := func(peers []peer.AddrInfo) {
 		mu.Lock()
 		defer mu.Unlock()
-		count += len(peers)
+		holders = append(holders, peers...)
 		found(peers)
 	}
 	d.lookups.Add(1)
@@ -40,7 +41,7 @@ func (d *DHT) Find(ctx context.Context, blob digest.Digest, found func([]peer.Ad
 	case <-ctx.Done():
 	}
 	mu.Lock()
-	enough := count >= 3
+	enough := len(slices.DeleteFunc(slices.Clone(holders), func(p peer.AddrInfo) bool { return !d.isConnected(p.ID) })) >= 3
 	mu.Unlock()
 	if !enough && ctx.Err() == nil {
 		d.lookup(ctx, globalKey(blob), d.cfg.ZoneAnnouncers, tell)

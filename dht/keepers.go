@@ -21,6 +21,7 @@ const exploreTimeout = 20 * time.Second
 type keeperMap struct {
 	keepers  []keeper // sorted by position
 	explored []region
+	met      []peer.ID // the nodes that were connected when the round began
 }
 
 // region is the positions whose first bits are those of at.
@@ -33,20 +34,35 @@ func (r region) contains(at position) bool { return commonBits(r.at, at) >= r.bi
 
 func commonBits(a, b position) int { return bits.LeadingZeros64(uint64(a ^ b)) }
 
-func newKeeperMap(self peer.ID) *keeperMap {
-	m := new(keeperMap)
+func newKeeperMap(self peer.ID, connected []peer.ID) *keeperMap {
+	m := &keeperMap{met: connected}
 	m.add(self)
 	return m
 }
 
-// add adds a keeper, unless it is known, and returns its position.
-func (m *keeperMap) add(id peer.ID) position {
+// add adds a keeper, unless it is known.
+func (m *keeperMap) add(id peer.ID) {
 	at := positionOf([]byte(id))
 	i, known := slices.BinarySearchFunc(m.keepers, at, func(k keeper, at position) int { return cmp.Compare(k.at, at) })
 	if !known {
 		m.keepers = slices.Insert(m.keepers, i, keeper{at, id})
 	}
-	return at
+}
+
+// knows reports whether a node was in the mesh in time for the round.
+func (m *keeperMap) knows(id peer.ID) bool {
+	return slices.Contains(m.met, id) || slices.ContainsFunc(m.keepers, func(k keeper) bool { return k.id == id })
+}
+
+// hasManyNewcomers reports whether a quarter of this node's neighbours in the key space have joined
+// since the round. A node that joins calls its neighbours, so they are a sample of the whole mesh:
+// as many keepers are new, and have no records.
+func (d *DHT) hasManyNewcomers(m *keeperMap) bool {
+	_, bucket := d.table.current()
+	neighbours := kb.SortClosestPeers(d.host.Network().Peers(), kb.ConvertPeerID(d.host.ID()))
+	neighbours = neighbours[:min(bucket, len(neighbours))]
+	all := len(neighbours)
+	return all > 0 && 4*len(slices.DeleteFunc(neighbours, m.knows)) >= all
 }
 
 // explore adds the nodes around those records to m that lie in no explored region. The records are
@@ -68,7 +84,11 @@ func (d *DHT) explore(ctx context.Context, m *keeperMap, records []record) error
 		found := region{r.at, 64}
 		for _, id := range closest {
 			// We now know all nodes that are closer to the key than the farthest of these.
-			found.bits = min(found.bits, commonBits(m.add(id), r.at)+1)
+			found.bits = min(found.bits, commonBits(positionOf([]byte(id)), r.at)+1)
+			// The search has dialed each of them. Other nodes name dead ones for some minutes.
+			if d.isConnected(id) {
+				m.add(id)
+			}
 		}
 		if all {
 			found.bits = 0

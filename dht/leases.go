@@ -2,6 +2,7 @@ package dht
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -127,9 +128,12 @@ func (s *leases) count(without peer.ID) int {
 }
 
 // providers returns the providers to name for a key: all seeds, and of each zone
-// Config.ZoneAnnouncers others, or Config.GlobalAnnouncers for a global key. It takes those that
-// are closest to the key, so that all keepers name the same ones.
-func (s *leases) providers(key []byte) []peer.ID {
+// Config.ZoneAnnouncers others, or Config.GlobalAnnouncers for a global key.
+//
+// Connected providers come first, the closest to the key, so that all keepers name the same ones.
+// The others may be dead. They only fill an answer up to Config.ZoneAnnouncers, where a search
+// ends, and are drawn at random, so that the living among them are named by some keeper.
+func (s *leases) providers(key []byte, connected func(peer.ID) bool) []peer.ID {
 	at, now := positionOf(key), time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,10 +148,22 @@ func (s *leases) providers(key []byte) []peer.ID {
 			found, perZone = append(found, l), s.cfg.GlobalAnnouncers
 		}
 	}
-	slices.SortFunc(found, func(a, b *lease) int { return cmp.Compare(a.at^at, b.at^at) })
+	var alive, unknown []*lease
+	for _, l := range found {
+		if connected(l.id) {
+			alive = append(alive, l)
+		} else {
+			unknown = append(unknown, l)
+		}
+	}
+	slices.SortFunc(alive, func(a, b *lease) int { return cmp.Compare(a.at^at, b.at^at) })
+	rand.Shuffle(len(unknown), func(i, j int) { unknown[i], unknown[j] = unknown[j], unknown[i] })
 	var out []peer.ID
 	named := make(map[string]int) // by zone
-	for _, l := range found {
+	for i, l := range slices.Concat(alive, unknown) {
+		if i >= len(alive) && len(out) >= s.cfg.ZoneAnnouncers {
+			break
+		}
 		if !l.seed {
 			named[l.zone]++
 		}

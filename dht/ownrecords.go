@@ -118,12 +118,19 @@ func (o *ownRecords) takeChanges() (add, remove []record) {
 // takeAll empties the queue, and returns all records, sorted by position.
 func (o *ownRecords) takeAll() []record {
 	o.mu.Lock()
+	o.changed = make(map[digest.Digest]struct{})
+	o.mu.Unlock()
+	return o.all()
+}
+
+// all returns all records, sorted by position.
+func (o *ownRecords) all() []record {
+	o.mu.Lock()
 	whole := slices.AppendSeq(make([]digest.Digest, 0, len(o.blobs)), maps.Keys(o.blobs))
 	partial := slices.DeleteFunc(slices.Collect(maps.Keys(o.parts)), func(blob digest.Digest) bool {
 		_, complete := o.blobs[blob]
 		return complete
 	})
-	o.changed = make(map[digest.Digest]struct{})
 	o.mu.Unlock()
 	return o.records(whole, partial)
 }

@@ -22,8 +22,7 @@ const (
 
 var errNoKeeper = errors.New("no node has taken some of the records")
 
-// renewAll compares all records of this node with what their keepers have, and sends a keeper its
-// share if they differ.
+// renewAll finds the keepers of all records of this node, and renews their shares.
 func (d *DHT) renewAll(ctx context.Context, m *keeperMap) error {
 	records := d.own.takeAll()
 	if err := d.explore(ctx, m, records); err != nil {
@@ -32,17 +31,22 @@ func (d *DHT) renewAll(ctx context.Context, m *keeperMap) error {
 	_, copies := d.table.current()
 	shares := assign(records, m.keepers, copies)
 	return d.place(ctx, m, records, func(id peer.ID) error {
-		share := positions(records, shares[id])
-		differs, err := d.send(ctx, id, update{kind: compare, sum: checksum(share)})
-		if err == nil && differs {
-			_, err = d.send(ctx, id, update{kind: replace, add: share})
-		}
+		_, err := d.renew(ctx, id, positions(records, shares[id]))
 		return err
 	})
 }
 
+// renew compares a share with what its keeper has, and sends it if they differ.
+func (d *DHT) renew(ctx context.Context, id peer.ID, share []position) (differs bool, err error) {
+	differs, err = d.send(ctx, id, update{kind: compare, sum: checksum(share)})
+	if err == nil && differs {
+		_, err = d.send(ctx, id, update{kind: replace, add: share})
+	}
+	return differs, err
+}
+
 // sendChanges tells the keepers of the records that are new or gone. A keeper that misses this is
-// corrected in the next round.
+// corrected by repair.
 func (d *DHT) sendChanges(ctx context.Context, m *keeperMap) error {
 	add, remove := d.own.takeChanges()
 	if err := d.explore(ctx, m, add); err != nil {
@@ -64,9 +68,7 @@ func (d *DHT) place(ctx context.Context, m *keeperMap, records []record, tell fu
 	errs := forEach(m.keepers, tell)
 	// Only the closest keepers count: a node with small buckets asks no others.
 	copies := d.countCopies(records, assign(records, m.keepers, smallBucket), errs)
-	old := slices.DeleteFunc(slices.Clone(m.keepers), func(k keeper) bool {
-		return !errors.Is(errs[k.id], multistream.ErrNotSupported[protocol.ID]{})
-	})
+	old := slices.DeleteFunc(slices.Clone(m.keepers), func(k keeper) bool { return !isOldNode(errs[k.id]) })
 	var rare []record
 	var before []uint8 // their copies
 	for i, r := range records {
@@ -85,6 +87,9 @@ func (d *DHT) place(ctx context.Context, m *keeperMap, records []record, tell fu
 	d.own.markPlaced(records)
 	return nil
 }
+
+// isOldNode reports whether an update has failed because the node does not know the protocol.
+func isOldNode(err error) bool { return errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) }
 
 // forEach calls f for each keeper, and returns the errors.
 func forEach(keepers []keeper, f func(peer.ID) error) map[peer.ID]error {

@@ -56,6 +56,13 @@ func (r *rounds) begin(now time.Time, members int) {
 	r.next = now.Add(time.Duration((0.3 + 0.15*rand.Float64()) * float64(r.ttl)))
 }
 
+// hurry brings the next round forward, because the keepers have changed.
+func (r *rounds) hurry() {
+	if at := r.last.Add(settleTime); at.Before(r.next) {
+		r.next = at
+	}
+}
+
 // failed brings the next round forward.
 func (r *rounds) failed(now time.Time) {
 	r.retry = min(max(2*r.retry, retryFirst), r.ttl)
@@ -64,10 +71,11 @@ func (r *rounds) failed(now time.Time) {
 	}
 }
 
-// announce sends the changes of this node's records and renews all of them, each when it is due,
-// until ctx is done. The first change starts the first round.
+// announce sends the changes of this node's records, renews all of them and repairs keepers, each
+// when it is due, until ctx is done. The first change starts the first round.
 func (d *DHT) announce(ctx context.Context) {
 	var keepers *keeperMap
+	var repaired time.Time
 	r := rounds{ttl: d.cfg.RecordTTL}
 	for sleep.For(ctx, gatherDelay) {
 		now, members := time.Now(), d.cfg.Members.Count()
@@ -76,7 +84,8 @@ func (d *DHT) announce(ctx context.Context) {
 		switch {
 		case r.due(now, members) || changes && keepers == nil:
 			r.begin(now, members)
-			keepers = newKeeperMap(d.host.ID())
+			d.doubts.reset()
+			keepers = newKeeperMap(d.host.ID(), d.host.Network().Peers())
 			if err = d.renewAll(ctx, keepers); err == nil {
 				r.retry = 0
 			}
@@ -87,6 +96,12 @@ func (d *DHT) announce(ctx context.Context) {
 			log.Debugw("cannot place provider records", "err", err)
 			d.failed.Add(1)
 			r.failed(time.Now())
+		}
+		if keepers != nil && time.Since(repaired) >= repairInterval {
+			if d.repair(ctx, keepers) || d.hasManyNewcomers(keepers) {
+				r.hurry()
+			}
+			repaired = time.Now()
 		}
 	}
 }

@@ -117,6 +117,9 @@ func (d *DHT) send(ctx context.Context, to peer.ID, u update) (differs bool, err
 		}
 		return binary.Read(s, binary.BigEndian, &differs)
 	})
+	if err != nil && !isOldNode(err) {
+		d.doubts.add(to)
+	}
 	return differs, err
 }
 
