@@ -3,14 +3,13 @@ package store
 import (
 	"hash/crc32"
 	"io"
-	"slices"
 )
 
 // sumSpan is how many bytes one checksum covers. A read takes whole spans from the file.
 const sumSpan = 32 << 10
 
-// checksums has a CRC-32C of each sumSpan bytes of a piece, as far as the piece is written. They are
-// made from the bytes in memory that also went into the piece's hash, and they stay in memory. So a
+// checksums has a CRC-32C of each sumSpan bytes of a piece or a Spool, as far as it is written. They
+// are made from the bytes in memory that also went into the piece's hash, and they stay in memory. So a
 // read can tell whether the file still has those bytes, at a tenth of the cost of SHA-256 and without
 // reading the whole piece.
 type checksums struct {
@@ -18,9 +17,8 @@ type checksums struct {
 	sums []uint32
 }
 
-// Write adds the next bytes of the piece. It does not change earlier copies of c.
+// Write adds the next bytes of the piece.
 func (c *checksums) Write(data []byte) (int, error) {
-	c.sums = slices.Clone(c.sums)
 	for rest := data; len(rest) > 0; {
 		if c.n%sumSpan == 0 {
 			c.sums = append(c.sums, 0)

@@ -3,6 +3,7 @@ package store
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 )
 
 // WritePiece stores piece i. The caller has checked that sum is the SHA-256 of data; the store
@@ -49,6 +50,7 @@ func (p *Partial) writeData(i int, at int64, data []byte) (written checksums, er
 		p.mu.Lock()
 		written = p.pieces[i].written
 		p.mu.Unlock()
+		written.sums = slices.Clone(written.sums) // readers use the old ones
 	}
 	if at != written.n {
 		return written, fmt.Errorf("piece %d has %d bytes, not %d: %w", i, written.n, at, ErrInvalid)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"io"
 	"os"
 
 	"github.com/opencontainers/go-digest"
@@ -11,11 +12,11 @@ import (
 // disk as it grows, and leaves Config.MinFree free. Its bytes do not count for Config.Capacity
 // until Keep. One goroutine uses it.
 type Spool struct {
-	s    *Store
-	name string // in trash/, so that Open removes it after a crash
-	data file
-	size int64
-	kept bool // the file belongs to a blob now
+	s       *Store
+	name    string // in trash/, so that Open removes it after a crash
+	data    file
+	written checksums
+	kept    bool // the file belongs to a blob now
 }
 
 // NewSpool creates an empty spool.
@@ -49,13 +50,25 @@ func (p *Spool) Write(b []byte) (wrote int, err error) {
 	if err := s.makeRoom(demand{cache: -1, disk: n}); err != nil {
 		return 0, err
 	}
-	wrote, err = p.data.WriteAt(b, p.size)
-	p.size += int64(wrote)
+	wrote, err = p.data.WriteAt(b, p.written.n)
+	_, _ = p.written.Write(b[:wrote])
 	return wrote, noSpace(err)
 }
 
-// ReadAt implements io.ReaderAt.
-func (p *Spool) ReadAt(b []byte, off int64) (int, error) { return p.data.ReadAt(b, off) }
+// ReadAt implements io.ReaderAt. It returns ErrCorrupt if the file has other bytes than were written.
+func (p *Spool) ReadAt(b []byte, off int64) (int, error) {
+	if off < 0 {
+		return 0, ErrInvalid
+	}
+	n := int(max(0, min(int64(len(b)), p.written.n-off)))
+	if err := asCorrupt(p.written.read(p.data, 0, b[:n], off)); err != nil {
+		return 0, err
+	}
+	if n < len(b) {
+		return n, io.EOF
+	}
+	return n, nil
+}
 
 // Keep makes the spool the data file of blob d, which then needs no room for a second copy. The next
 // Begin with the same sizes opens it. As for any other blob, the pieces are missing until WritePiece
@@ -64,13 +77,13 @@ func (p *Spool) ReadAt(b []byte, off int64) (int, error) { return p.data.ReadAt(
 // After an error the spool is as before. The errors are those of Begin.
 func (p *Spool) Keep(d digest.Digest, pieceSize int64) (err error) {
 	defer describe("keep spool as", d, &err)
-	l, err := p.s.startWrite(d, p.size, pieceSize)
+	l, err := p.s.startWrite(d, p.written.n, pieceSize)
 	if err != nil {
 		return err
 	}
 	defer p.s.ops.Done()
 	e := &entry{digest: d, layout: l}
-	if err := p.s.create(e, demand{cache: p.size}, func() error { return p.moveTo(e) }); err != nil {
+	if err := p.s.create(e, demand{cache: p.written.n}, func() error { return p.moveTo(e) }); err != nil {
 		return err
 	}
 	p.s.partialClosed(e, true, 0)

@@ -151,3 +151,15 @@ func TestOpenRemovesSpools(t *testing.T) {
 	}
 	wantEmpty(t, s.reopened(t))
 }
+
+// Bytes that the disk has changed in a spool do not pass for the origin's.
+func TestDamagedSpoolIsNotRead(t *testing.T) {
+	p, _, err := fillSpool(t, tempStore(t), sample(1, 80*kib))
+	if err != nil {
+		t.Fatal(err)
+	}
+	damageByte(t, p.name, 70*kib, true)
+	if n, err := io.Copy(io.Discard, io.NewSectionReader(p, 0, 80*kib)); n != 2*sumSpan || !errors.Is(err, ErrCorrupt) {
+		t.Errorf("%d bytes, %v", n, err)
+	}
+}
