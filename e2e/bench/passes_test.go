@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/harness"
 	"github.com/meshd-project/meshd/e2e/table"
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 // layer is a large blob at a registry, for pulls through new nodes.
@@ -46,11 +47,12 @@ func startNodes(b *testing.B, n harness.Network, count int, program string, env 
 }
 
 // pull pulls the layer through the first of the nodes. It returns how long that took, and the
-// processor time of all nodes, in seconds.
+// processor time of all nodes until the layer is stored, in seconds.
 func (l layer) pull(b *testing.B, nodes ...*harness.Node) (seconds, cpu float64) {
 	useMemoryFor(b, nodes[0].Mesh.Dir, l.size)
 	before := nodeSeconds(b, nodes)
 	seconds = curl(b, "http://"+nodes[0].Mirror()+l.path)
+	testkit.Eventually(b, "the blob to be stored", func() bool { return nodes[0].Status(b).Pulls.N == 0 })
 	return seconds, nodeSeconds(b, nodes) - before
 }
 
@@ -89,21 +91,25 @@ func inTurns(b *testing.B, rows []table.Row, measure func(program string, f figu
 	}
 }
 
-// BenchmarkPasses measures the processor time of a cold pull and of a pull from a peer in passes of
+// BenchmarkPasses measures the processor time of pulls from the registry, a peer and the disk in passes of
 // SHA-256 over the blob, which no system that verifies it can avoid. Each round measures its own pass,
 // so the figures of different machines can be compared.
 func BenchmarkPasses(b *testing.B) {
 	const passes = "passes of SHA-256"
 	var (
-		pass      = table.Row{What: "a pass of SHA-256, CPU", Unit: "s/GiB"}
-		coldCPU   = table.Row{What: "cold pull, CPU of the node", Unit: passes, Goal: table.Goal{AtMost: 2.2}}
-		coldSpeed = table.Row{What: "cold pull, speed", Unit: "MB/s"}
-		peerCPU   = table.Row{What: "pull from a peer, CPU of both nodes", Unit: passes, Goal: table.Goal{AtMost: 4}}
-		peerSpeed = table.Row{What: "pull from a peer, speed", Unit: "MB/s"}
+		pass       = table.Row{What: "a pass of SHA-256, CPU", Unit: "s/GiB"}
+		coldCPU    = table.Row{What: "cold pull, CPU of the node", Unit: passes, Goal: table.Goal{AtMost: 2.2}}
+		coldSpeed  = table.Row{What: "cold pull, speed", Unit: "MB/s"}
+		peerCPU    = table.Row{What: "pull from a peer, CPU of both nodes", Unit: passes, Goal: table.Goal{AtMost: 4}}
+		peerSpeed  = table.Row{What: "pull from a peer, speed", Unit: "MB/s"}
+		diskCPU    = table.Row{What: "first pull from disk, CPU", Unit: passes}
+		diskSpeed  = table.Row{What: "first pull from disk, speed", Unit: "MB/s"}
+		againCPU   = table.Row{What: "next pull from disk, CPU", Unit: passes}
+		againSpeed = table.Row{What: "next pull from disk, speed", Unit: "MB/s"}
 	)
 	l := serveLayer(b)
 	size := float64(l.size)
-	inTurns(b, []table.Row{pass, coldCPU, coldSpeed, peerCPU, peerSpeed}, func(program string, f figures) {
+	inTurns(b, []table.Row{pass, coldCPU, coldSpeed, peerCPU, peerSpeed, diskCPU, diskSpeed, againCPU, againSpeed}, func(program string, f figures) {
 		nodes, stop := startNodes(b, l.net, 2, program)
 		defer stop()
 		one := passSeconds(b, l.size)
@@ -114,6 +120,11 @@ func BenchmarkPasses(b *testing.B) {
 		if seconds, cpu = l.pull(b, nodes[1], nodes[0]); usedPeerOnly(b, nodes[1]) {
 			f.note(peerCPU.What, cpu/one)
 			f.note(peerSpeed.What, size/1e6/seconds)
+		}
+		for _, rows := range [][2]table.Row{{diskCPU, diskSpeed}, {againCPU, againSpeed}} { // the first one hashes
+			seconds, cpu = l.pull(b, nodes[1])
+			f.note(rows[0].What, cpu/one)
+			f.note(rows[1].What, size/1e6/seconds)
 		}
 	})
 }
