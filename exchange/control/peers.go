@@ -284,9 +284,14 @@ func (p *Peers) setCard(id peer.ID, c wire.Card) {
 	}
 }
 
-// messagesLost tells the core that messages to or from a peer may have been lost. If the peer is
-// still connected, the core then gets it as a new member.
-func (p *Peers) messagesLost(id peer.ID) {
+// messagesLost tells the core that messages to or from a peer may have been lost. on is the
+// connection of the stream that broke, nil if none was open. Unless another connection has replaced
+// that one, the core loses the peer, and gets it as a new member if it is still connected.
+func (p *Peers) messagesLost(id peer.ID, on network.Conn) {
+	if on != nil && on.IsClosed() && p.isConnected(id) {
+		p.cfg.Post(swarm.Reconnected{ID: swarm.PeerID(id)})
+		return
+	}
 	p.cfg.Post(swarm.MemberLost{ID: swarm.PeerID(id)})
 	if !p.isConnected(id) {
 		return

@@ -80,7 +80,7 @@ func (p *Peers) serveStream(ctx context.Context, st network.Stream) {
 	}
 	_ = st.Reset()
 	log.Debugw("control stream from peer broke", "peer", id, "err", err)
-	p.messagesLost(id)
+	p.messagesLost(id, st.Conn())
 }
 
 // replaceInStream registers a new stream from a peer, and waits for the peer's old stream to end.

@@ -68,6 +68,7 @@ type outStream struct {
 	id    peer.ID
 	done  chan struct{} // closed when it has ended
 	wake  chan struct{} // tells the writer that the fields below have changed
+	conn  network.Conn  // of the stream; nil until it is open. Only the writer uses it
 
 	mu       sync.Mutex
 	queue    []byte // frames
@@ -226,7 +227,7 @@ func (o *outStream) run(ctx context.Context) {
 	close(o.done)
 	if err != nil && ctx.Err() == nil {
 		log.Debugw("control stream to peer broke", "peer", o.id, "err", err)
-		p.messagesLost(o.id)
+		p.messagesLost(o.id, o.conn)
 	}
 }
 
@@ -234,12 +235,14 @@ func (o *outStream) run(ctx context.Context) {
 // long enough, errMoving if the stream has to move to another connection, and any other error if
 // the stream breaks.
 func (o *outStream) serve(ctx context.Context) error {
+	o.conn = nil
 	open, cancel := context.WithTimeout(ctx, openTimeout)
 	st, err := o.peers.cfg.Host.NewStream(open, o.id, protocols...)
 	cancel()
 	if err != nil {
 		return fmt.Errorf("open stream: %w", err)
 	}
+	o.conn = st.Conn()
 	o.mu.Lock()
 	o.protocol = st.Protocol()
 	o.mu.Unlock()

@@ -124,6 +124,10 @@ func (c *Core) step(ev Event) {
 	case MemberLost:
 		c.liveness.forget(e.ID)
 		c.members.remove(e.ID)
+	case Reconnected:
+		c.members.resume(e.ID)
+	case HostSilent:
+		c.liveness.stopWaiting(e.ID)
 	case Received:
 		c.receive(e)
 	case PieceRequested:

@@ -80,6 +80,12 @@ type (
 	}
 	// MemberLost reports that the connection to a peer broke or that it left.
 	MemberLost struct{ ID PeerID }
+	// Reconnected reports that a new connection to a peer has replaced a broken one. Messages and
+	// requests for pieces may have been lost, in both directions.
+	Reconnected struct{ ID PeerID }
+	// HostSilent reports that not even the kernel of a peer's host has answered for some seconds. It
+	// is repeated while that lasts.
+	HostSilent struct{ ID PeerID }
 	// Received is a message from a peer.
 	Received struct {
 		From PeerID
@@ -284,6 +290,8 @@ type (
 
 func (Member) blob() digest.Digest             { return "" }
 func (MemberLost) blob() digest.Digest         { return "" }
+func (Reconnected) blob() digest.Digest        { return "" }
+func (HostSilent) blob() digest.Digest         { return "" }
 func (Received) blob() digest.Digest           { return "" }
 func (e Wanted) blob() digest.Digest           { return e.Digest }
 func (e Reading) blob() digest.Digest          { return e.Digest }

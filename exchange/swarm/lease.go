@@ -159,12 +159,21 @@ func (ls *leaseBook) drop(k leaseKey) {
 	}
 }
 
-// dropOwn drops the leases that this node, as arbiter, granted to itself. It is called when the
-// blob is streamed: nobody else gets what this node brings in.
-func (ls *leaseBook) dropOwn() {
+// dropAllOf drops the leases that this node, as arbiter, has granted to a node.
+func (ls *leaseBook) dropAllOf(id PeerID) {
 	for k, l := range ls.held {
-		if l.holder == ls.cfg.Self {
+		if l.holder == id {
 			ls.drop(k)
+		}
+	}
+}
+
+// doubtAllOf lets the leases of a node end soon unless it renews them. Its releases may have been lost.
+func (ls *leaseBook) doubtAllOf(id PeerID) {
+	for k, l := range ls.held {
+		if l.holder == id && !l.done {
+			l.until = min(l.until, ls.now.Add(probeTime))
+			ls.held[k] = l
 		}
 	}
 }

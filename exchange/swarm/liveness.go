@@ -144,6 +144,14 @@ func (l *liveness) hurry() {
 	}
 }
 
+// stopWaiting lets the next tick end the wait for a peer. Neither busy processors nor a slow link
+// explain its silence.
+func (l *liveness) stopWaiting(id PeerID) {
+	if i := l.find(id); i >= 0 && !l.cfg.WaitForPeers {
+		l.questions[i].waited = l.cfg.ClaimTimeout + silenceTime
+	}
+}
+
 // forget stops waiting for a peer that the driver has lost.
 func (l *liveness) forget(id PeerID) {
 	if i := l.find(id); i >= 0 {
@@ -209,6 +217,8 @@ func senderOf(ev Event) (PeerID, bool) {
 	switch e := ev.(type) {
 	case Received:
 		return e.From, true
+	case Reconnected:
+		return e.ID, true
 	case PieceRequested:
 		return e.From, true
 	case PieceStarted:

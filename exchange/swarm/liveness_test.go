@@ -107,6 +107,71 @@ func TestSilentPeerLearnsWhatItHasMissed(t *testing.T) {
 	}
 }
 
+func TestSilentHostIsNotAwaitedOnASlowLink(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.c.env.fullPieceTime = PassTime
+	s.pass(2 * checkTime)
+	s.step(HostSilent{ID: "seed"})
+	if took := s.untilSilent(tickInterval); took != tickInterval {
+		t.Errorf("the seed is silent after %v", took)
+	}
+}
+
+func TestSeedSkipsWhatItsZoneHasReadMeanwhile(t *testing.T) {
+	s := newScript(t)
+	s.step(Member{ID: s.c.cfg.Self, Zone: "a", Seed: true})
+	s.step(Member{ID: "p", Zone: "a"})
+	acts := s.step(Received{From: "p", Msg: AskSeed{Digest: s.d, Size: hangingSize, Origin: OriginRef{Registry: "r", Repository: "x"}}})
+	old, _ := fetchesOf(append(acts, s.pass(s.c.cfg.Discover)...))
+	has := NewBitmap(LayoutOf(hangingSize).Pieces())
+	s.step(OriginSized{Digest: s.d, Fetch: old[0].Fetch, Size: hangingSize, Ranges: true})
+	s.step(Held{Digest: s.d, Size: hangingSize, Have: has.Clone()})
+	for p := range PieceIndex(4) {
+		has.Set(p)
+	}
+	begun, stopped := fetchesOf(s.step(Received{From: "p", Msg: Hello{Digest: s.d, Size: hangingSize, Have: has, Want: true}}))
+	if !slices.Equal(stopped, []uint64{old[0].Fetch}) || len(begun) != 1 || begun[0].First != 4 {
+		t.Errorf("the seed stops %v and begins %+v", stopped, begun)
+	}
+}
+
+func TestLeaseOutlastsItsConnectionForAMoment(t *testing.T) {
+	s := newScript(t)
+	s.step(Member{ID: "holder", Zone: "a"})
+	s.step(Member{ID: "other", Zone: "a"})
+	gets := func(id PeerID) bool {
+		acts := s.step(Received{From: id, Msg: Claim{Digest: s.d, Scope: ScopeOrigin, State: ClaimWant, Units: []Units{{Count: 1}}}})
+		return slices.ContainsFunc(sendsTo(acts, id), func(m Message) bool { v, ok := m.(Verdict); return ok && len(v.Granted) > 0 })
+	}
+	gets("holder")
+	if s.step(Reconnected{ID: "holder"}); gets("other") {
+		t.Error("the lease has ended with the connection")
+	}
+	if s.pass(probeTime); !gets("other") {
+		t.Error("the lease lasts although it was not renewed")
+	}
+}
+
+func TestHostStopsReadingWhenTheSeedIsBack(t *testing.T) {
+	s := awaitHangingSeed(t)
+	s.untilSilent(tickInterval)
+	begun, _ := fetchesOf(s.pass(2 * handover))
+	if _, stopped := fetchesOf(s.have(hangingSize, true, "seed")); len(begun) != 1 || !slices.Equal(stopped, []uint64{begun[0].Fetch}) {
+		t.Errorf("the host has begun %+v, and stops %v", begun, stopped)
+	}
+}
+
+func TestPeerKeepsItsWorkOnANewConnection(t *testing.T) {
+	s := newReading(t, hangingSize, "p")
+	s.step(Held{Digest: s.d, Size: hangingSize, Have: NewBitmap(LayoutOf(hangingSize).Pieces())})
+	s.have(hangingSize, false, "p")
+	acts := append(s.step(Reconnected{ID: "p"}), s.pass(tickInterval)...)
+	greets := slices.ContainsFunc(sendsTo(acts, "p"), func(m Message) bool { h, ok := m.(Hello); return ok && !h.Reply })
+	if begun, _ := fetchesOf(acts); len(begun) > 0 || !greets || !slices.Equal(requested(acts), []PeerID{"p"}) {
+		t.Errorf("the host does %+v, want it to greet the peer and to request the pieces again", acts)
+	}
+}
+
 func TestPeerThatAnsweredLateGetsMoreTime(t *testing.T) {
 	s := awaitHangingSeed(t)
 	s.untilSilent(tickInterval)

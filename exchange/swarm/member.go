@@ -150,11 +150,7 @@ func (ms *members) remove(id PeerID) {
 			b.price.forgive()
 		}
 		b.claims.handOver(id)
-		for k, l := range b.leases.held {
-			if l.holder == id {
-				b.leases.drop(k)
-			}
-		}
+		b.leases.dropAllOf(id)
 		b.rendezvous.forgetPeer(id)
 		b.forgetPeer(id)
 		b.neighbours.lose(id)
@@ -164,6 +160,28 @@ func (ms *members) remove(id PeerID) {
 	ms.rolesChanged()
 	for _, b := range ms.order {
 		b.work()
+	}
+}
+
+// resume goes on with a member after messages may have been lost. The member keeps its work. This
+// node tells it again what it has, and asks again for all that it waits for.
+func (ms *members) resume(id PeerID) {
+	m := ms.member(id)
+	if m == nil || m == ms.me {
+		return
+	}
+	for _, b := range ms.order {
+		b.leases.doubtAllOf(id)
+		b.claims.renewNow()
+		b.forgetPeer(id)
+		if m.in(b) != nil {
+			ms.send(id, b.hello(false))
+		}
+		if b.state.incomplete() {
+			b.requests.cancelPeer(m)
+			b.discovery.includeMember(m)
+			b.price.forgive()
+		}
 	}
 }
 

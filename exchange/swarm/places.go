@@ -45,7 +45,7 @@ func (e *env) mayAsk(n *neighbour) bool {
 			places++
 		}
 	}
-	if int(m.requests) >= places || !n.near && !m.lines.hasRoom(e.now) {
+	if int(m.requests) >= places || !n.near && !m.lines.hasRoom(e.now) || m.Forwarded && n.b.neighbours.awaitsDirect() {
 		return false
 	}
 	state := e.state(m)

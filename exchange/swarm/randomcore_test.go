@@ -304,6 +304,8 @@ func (w *world) member() {
 func (w *world) lose() {
 	if w.coin("lose", 3) {
 		w.step(MemberLost{ID: w.somePeer()})
+	} else {
+		w.step(Reconnected{ID: w.somePeer()})
 	}
 }
 

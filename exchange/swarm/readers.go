@@ -138,6 +138,9 @@ func (o *originReads) standBack(group []*member) {
 	if o.readsWhole() || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
 		return
 	}
+	if !o.me.Seed && slices.ContainsFunc(group, o.isSeedAtWork) {
+		o.stopLeased(func(*fetch) bool { return true })
+	}
 	slow := o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group)
 	if slow && !o.sharesSlowOrigin(group) && !o.speed().isLimitedByDistance(o.now) {
 		o.stopLeased(o.isLong)
@@ -149,6 +152,13 @@ func (o *originReads) standBack(group []*member) {
 		o.b.claims.release(ScopeOrigin)
 		o.tellSpeed(0) // so that the others claim them at once
 	}
+}
+
+// isSeedAtWork reports whether a member is a seed that fetches the blob. A host that has read in its
+// place stops then: a seed that was only cut off goes on with the same stripes.
+func (o *originReads) isSeedAtWork(m *member) bool {
+	n := m.in(o.b)
+	return m.Seed && n != nil && n.wants
 }
 
 // isFartherThan reports whether a node of a distant zone is clearly nearer to the origin than this one.
@@ -207,10 +217,14 @@ func (o *originReads) isLong(f *fetch) bool {
 
 // stopNeedless stops a request once neighbours have all the pieces that it would bring. It does so if
 // the request is long, if no local reader waits for it, or if it was made before the size was known
-// and has no answer yet: an origin that does not tell the size may take long.
+// and has no answer yet: an origin that does not tell the size may take long. A seed also
+// stops a request whose next pieces its zone has read meanwhile, and then requests the rest.
 func (o *originReads) stopNeedless() {
 	unread := o.b.forPeers && len(o.b.readers) == 0
 	i := slices.IndexFunc(o.fetches, func(f *fetch) bool {
+		if unread && f.leased() && !o.noRange && o.b.runFrom(f.next, f.left(), o.b.avail.near.Has) > probePieces {
+			return true
+		}
 		worthStopping := unread && f.left() > probePieces || !o.noRange && o.isLong(f)
 		return (f.unanswered || f.leased() && worthStopping) && o.b.othersHave(f)
 	})

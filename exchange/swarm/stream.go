@@ -60,7 +60,7 @@ func (st *stream) handleStreamOnly(e StreamOnly) {
 		return
 	case b.state == verifying:
 		b.neighbours.clearNews()
-		b.leases.dropOwn()
+		b.leases.dropAllOf(b.cfg.Self) // nobody else gets what this node brings in
 	}
 	if b.size != e.Size {
 		b.resize(e.Size)
