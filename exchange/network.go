@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
 // Heard reports whether anything has come from an address within some time, on a connection for
@@ -12,6 +14,10 @@ import (
 func (x *Exchange) Heard(from netip.Addr, within time.Duration) bool {
 	return x.port.Heard(from, within)
 }
+
+// HostSilent is told, again and again, of a peer whose host has not answered for some seconds.
+// Others then take over its work until it answers.
+func (x *Exchange) HostSilent(id peer.ID) { x.tryPost(swarm.HostSilent{ID: swarm.PeerID(id)}) }
 
 // unanswered tells Config.Network of a peer that has sent nothing after a message to it.
 func (x *Exchange) unanswered(id peer.ID) {

@@ -42,7 +42,7 @@ func (n *node) openHost() (err error) {
 	n.host, err = p2p.NewHost(p2p.HostConfig{
 		Key: n.key, Agent: p2p.Agent{Version: n.cfg.Version, Host: hostname}, MeshKeys: n.meshKeys,
 		Listen: listen, Addrs: n.addrs, Gate: n.gate, MaxPeers: n.cfg.P2P.MaxPeers, Limits: n.limits,
-		Own: n.ownAddrs, Forwarders: n.forwarders, Heard: n.heard,
+		Own: n.ownAddrs, Forwarders: n.forwarders, Heard: n.heard, Silent: n.hostSilent,
 	})
 	if err != nil {
 		return fmt.Errorf("start the libp2p host: %w", err)

@@ -43,7 +43,7 @@ func (h lookupHost) Connect(ctx context.Context, to peer.AddrInfo) error {
 	return h.Host.Connect(ctx, to)
 }
 
-// forwarders and heard answer the libp2p host, which is made before the parts that know.
+// forwarders, heard and hostSilent serve the libp2p host, which is made before the parts that know.
 
 func (n *node) forwarders(to peer.ID) []peer.ID {
 	if !n.isComplete() {
@@ -54,4 +54,10 @@ func (n *node) forwarders(to peer.ID) []peer.ID {
 
 func (n *node) heard(from netip.Addr, within time.Duration) bool {
 	return n.isComplete() && n.exchange.Heard(from, within)
+}
+
+func (n *node) hostSilent(id peer.ID) {
+	if n.isComplete() {
+		n.exchange.HostSilent(id)
+	}
 }

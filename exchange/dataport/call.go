@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/sockets"
 )
 
 // CallProtocol is the id of the libp2p streams on which a node asks a peer to dial its data port.
@@ -148,7 +149,7 @@ func (p *Port) call(ctx context.Context, id peer.ID, s secret) (net.Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	c, _, err := firstConn(ctx, len(addrs), func(ctx context.Context, i int) (net.Conn, error) {
+	c, _, err := sockets.First(ctx, len(addrs), wayDelay, func(ctx context.Context, i int) (net.Conn, error) {
 		c, err := p.cfg.Transport.DialContext(ctx, addrs[i])
 		if err != nil {
 			return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/tcpstate"
 	"github.com/opencontainers/go-digest"
 )
 
@@ -93,7 +94,11 @@ func (p *Port) getPlain(ctx context.Context, id peer.ID, line int, path string, 
 
 func (p *Port) do(ctx context.Context, scheme string, id peer.ID, line int, path string, header http.Header, t *wire.Ticket) (*http.Response, error) {
 	var conn net.Conn
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) { conn = i.Conn }})
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) {
+		if conn = i.Conn; i.Reused {
+			tcpstate.WatchRequest(conn, func(ctx context.Context) (net.Conn, error) { return p.openBest(ctx, id) }, p.CloseIdle)
+		}
+	}})
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+urlHost(id)+path, nil)
 	if err != nil {
 		return nil, err

@@ -39,6 +39,8 @@
 // No request names an address. A node calls only where it would dial that member for pieces, and
 // sends nothing there that the member has chosen.
 //
+// If a request is not acknowledged and a new connection answers first, the request is sent again.
+//
 // Only members that are connected over libp2p are answered. When there are too many connections,
 // one whose other end has not proved that it is a member is closed to make room.
 //

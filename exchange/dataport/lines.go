@@ -7,6 +7,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"sync"
 	"time"
 
@@ -174,6 +175,8 @@ func (l *line) send(req *http.Request, dial func(context.Context, peer.ID) (net.
 		growReceiveBuffer(conn)
 		context.AfterFunc(l.ended, func() { _ = conn.Close() })
 		l.conn, l.limit.R, l.reader = conn, conn, bufio.NewReaderSize(&l.limit, readBufferSize)
+	} else if trace := httptrace.ContextClientTrace(req.Context()); trace != nil && trace.GotConn != nil {
+		trace.GotConn(httptrace.GotConnInfo{Conn: l.conn, Reused: true})
 	}
 	defer context.AfterFunc(req.Context(), func() { _ = l.conn.SetWriteDeadline(time.Now()) })()
 	return req.Write(l.conn)

@@ -17,9 +17,6 @@ import (
 )
 
 const (
-	// suspectAfter is how long a connection has to be silent to be closed together with one of
-	// several control connections to its peer.
-	suspectAfter = 500 * time.Millisecond
 	// closeDelay lets the policy learn first that a peer is lost. It would otherwise punish the
 	// peer for each transfer that is cut.
 	closeDelay = 100 * time.Millisecond
@@ -50,7 +47,8 @@ func (o *openConns) add(c net.Conn, id peer.ID) {
 	o.peers[c] = id
 }
 
-// closeSilent closes the sockets of a peer on which nothing has come for at least this long.
+// closeSilent closes the sockets of a peer on which nothing has come for at least this long, and
+// nothing comes during closeDelay. With 0 it closes all of them.
 func (o *openConns) closeSilent(id peer.ID, silence time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -58,10 +56,11 @@ func (o *openConns) closeSilent(id peer.ID, silence time.Duration) {
 		if of != id {
 			continue
 		}
-		if s, _ := tcpstate.Of(c); s.Silence >= silence {
-			time.AfterFunc(closeDelay, func() { _ = c.Close() })
-			delete(o.peers, c)
-		}
+		time.AfterFunc(closeDelay, func() {
+			if s, _ := tcpstate.Of(c); silence == 0 || s.Silence >= silence+closeDelay {
+				_ = c.Close()
+			}
+		})
 	}
 }
 
@@ -86,7 +85,7 @@ func (p *Port) disconnected(n network.Network, c network.Conn) {
 	id := c.RemotePeer()
 	p.ways.Remove(id)
 	if n.Connectedness(id) == network.Connected {
-		p.conns.closeSilent(id, suspectAfter)
+		p.conns.closeSilent(id, tcpstate.SilentAfter)
 	} else {
 		p.conns.closeSilent(id, 0)
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/internal/sockets"
 )
 
 const (
@@ -84,7 +86,7 @@ func (p *Port) dialTLS(ctx context.Context, id peer.ID) (net.Conn, error) {
 	defer cancel()
 	var errs []error
 	for len(ways) > 0 && ctx.Err() == nil {
-		c, i, err := firstConn(ctx, len(ways), func(ctx context.Context, i int) (net.Conn, error) { return p.open(ctx, id, ways[i]) })
+		c, i, err := sockets.First(ctx, len(ways), wayDelay, func(ctx context.Context, i int) (net.Conn, error) { return p.open(ctx, id, ways[i]) })
 		if err != nil {
 			return nil, errors.Join(append(errs, err)...)
 		}
@@ -165,6 +167,15 @@ func (p *Port) isForwarded(id peer.ID) bool {
 	return err == nil && ways[0] == byForward
 }
 
+// openBest returns a connection by the most promising way. It has not been used yet.
+func (p *Port) openBest(ctx context.Context, id peer.ID) (net.Conn, error) {
+	ways, err := p.waysTo(id)
+	if err != nil {
+		return nil, err
+	}
+	return p.open(ctx, id, ways[0])
+}
+
 // open returns a connection by one way. It has not been used yet.
 func (p *Port) open(ctx context.Context, id peer.ID, w way) (c net.Conn, err error) {
 	switch w {
@@ -179,45 +190,4 @@ func (p *Port) open(ctx context.Context, id peer.ID, w way) (c net.Conn, err err
 		p.conns.add(c, id)
 	}
 	return c, err
-}
-
-// firstConn calls open for 0 to n-1, each when the one before has failed or taken wayDelay. It
-// returns the first connection and its number, and closes any others.
-func firstConn(ctx context.Context, n int, open func(context.Context, int) (net.Conn, error)) (net.Conn, int, error) {
-	type result struct {
-		conn net.Conn
-		i    int
-		err  error
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	results, decided := make(chan result), make(chan struct{})
-	defer close(decided)
-	try := func(i int) {
-		c, err := open(ctx, i)
-		select {
-		case results <- result{c, i, err}:
-		case <-decided:
-			if err == nil {
-				_ = c.Close()
-			}
-		}
-	}
-	var errs []error
-	for begun := 0; len(errs) < n; {
-		var next <-chan time.Time
-		if begun < n {
-			go try(begun)
-			begun, next = begun+1, time.After(wayDelay)
-		}
-		select {
-		case r := <-results:
-			if r.err == nil {
-				return r.conn, r.i, nil
-			}
-			errs = append(errs, r.err)
-		case <-next:
-		}
-	}
-	return nil, 0, errors.Join(errs...)
 }

@@ -2,8 +2,6 @@ package dataport
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -142,22 +140,4 @@ func TestConnectionsEndWithTheControlConnection(t *testing.T) {
 	c := a.mustAskTLS(t, b)
 	_ = a.host.Network().ClosePeer(b.host.ID())
 	testkit.Eventually(t, "the connection to be closed", func() bool { return c.SetDeadline(time.Time{}) != nil })
-}
-
-func TestWayThatHangsDoesNotHoldUpTheNext(t *testing.T) {
-	near, far := net.Pipe()
-	defer far.Close()
-	c, i, err := firstConn(t.Context(), 3, func(ctx context.Context, i int) (net.Conn, error) {
-		switch i {
-		case 0:
-			<-ctx.Done()
-			return nil, ctx.Err()
-		case 1:
-			return nil, errors.New("refused")
-		}
-		return near, nil
-	})
-	if c != near || i != 2 || err != nil {
-		t.Errorf("got way %d, %v", i, err)
-	}
 }

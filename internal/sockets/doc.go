@@ -1,5 +1,5 @@
 // Package sockets opens the ports on which a node answers clients and operators, and bounds the
-// connections to them.
+// connections to them. First races several attempts to connect.
 //
 // A listening socket outlives the servers on it: when a node restarts itself within the same
 // process, Lend hands the socket to the new server, and clients that connect in between wait in

@@ -22,9 +22,11 @@
 // encrypted from end to end like any other. It carries control messages only; for pieces see
 // exchange/dataport.
 //
-// # Dead connections
+// # Silent connections
 //
-// A connection is closed if the other host acknowledges nothing for about a second and a few round
-// trips (deadconn.go). Its kernel sends the acknowledgements, so a busy process is not taken for
-// dead.
+// A connection is silent if the other host acknowledges nothing for a moment. Its kernel sends the
+// acknowledgements, so a busy process is not silent. The network may have a short break, a firewall
+// may have forgotten the connection, or the host may be gone. The node dials a new connection beside
+// the silent one, and keeps whichever answers first. If neither does, it gives the host up
+// (silent.go).
 package p2p

@@ -39,7 +39,7 @@ var muxers = []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: quietYamux()}}
 
 // quietYamux returns yamux with fewer pings. yamux sends pings to measure the round-trip time, from
 // which it chooses the size of its windows. One measurement at the start is good enough for that.
-// The keep-alive makes sure that something is written to an idle connection, too (see ackWatch).
+// The keep-alive makes sure that something is written to an idle connection, too (see silent.go).
 func quietYamux() *yamux.Transport {
 	config := *yamux.DefaultTransport
 	config.MeasureRTTInterval = time.Hour
@@ -65,6 +65,9 @@ type HostConfig struct {
 	// libp2p's. Pieces can fill the queues of a line so that acknowledgements take seconds. nil:
 	// no.
 	Heard func(from netip.Addr, within time.Duration) bool
+	// Silent is told, again and again, of a peer from whose host nothing has come for a while,
+	// although this node dials it. It must not wait. nil: nobody is told.
+	Silent func(peer.ID)
 }
 
 // NewHost makes a libp2p host with TCP, TLS and yamux under the mesh key, and without NAT
@@ -79,6 +82,12 @@ func NewHost(c HostConfig) (_ host.Host, err error) {
 	}
 	if c.Forwarders == nil {
 		c.Forwarders = func(peer.ID) []peer.ID { return nil }
+	}
+	if c.Heard == nil {
+		c.Heard = func(netip.Addr, time.Duration) bool { return false }
+	}
+	if c.Silent == nil {
+		c.Silent = func(peer.ID) {}
 	}
 	id, err := peer.IDFromPrivateKey(c.Key)
 	if err != nil {
@@ -118,7 +127,7 @@ func NewHost(c HostConfig) (_ host.Host, err error) {
 		return nil, err
 	}
 	closers = append(closers, sw.Close)
-	up, err := newUpgrader(c, rm)
+	up, err := newUpgrader(c, sw, rm)
 	if err != nil {
 		return nil, err
 	}
@@ -176,18 +185,19 @@ func listen(sw *swarm.Swarm, addrs []multiaddr.Multiaddr) error {
 	return nil
 }
 
-func newUpgrader(c HostConfig, rm network.ResourceManager) (*privateUpgrader, error) {
+func newUpgrader(c HostConfig, n network.Network, rm network.ResourceManager) (*privateUpgrader, error) {
 	security, err := newTLSSecurity(c.Key)
 	if err != nil {
 		return nil, err
 	}
 	// The upgrader gets no mesh key, because privateUpgrader encrypts the connections.
 	up, err := upgrader.New([]sec.SecureTransport{security}, muxers, nil, rm, c.Gate)
-	return &privateUpgrader{up, c.MeshKeys, newDeadConns(c.Heard)}, err
+	return &privateUpgrader{up, c.MeshKeys, &silentConns{n, c.Heard, c.Silent}}, err
 }
 
 func addTCP(sw *swarm.Swarm, up *privateUpgrader, rm network.ResourceManager) error {
-	t, err := tcp.NewTCPTransport(up, rm, nil, tcp.DisableReuseport(), tcp.WithConnectionTimeout(5*time.Second))
+	dialer := func(multiaddr.Multiaddr) (tcp.ContextDialer, error) { return eagerDialer{}, nil }
+	t, err := tcp.NewTCPTransport(up, rm, nil, tcp.DisableReuseport(), tcp.WithDialerForAddr(dialer), tcp.WithConnectionTimeout(5*time.Second))
 	if err != nil {
 		return err
 	}

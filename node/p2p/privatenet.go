@@ -19,6 +19,8 @@ import (
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	mss "github.com/multiformats/go-multistream"
+
+	"github.com/meshd-project/meshd/internal/tcpstate"
 )
 
 // libp2p's private network supports one key per host; this one supports two. Each connection uses
@@ -76,9 +78,9 @@ func dialWithNewestKey(ctx context.Context, h host.Host, p peer.ID) error {
 	return err
 }
 
-// keyedTransport is the transport of one connection. It tells libp2p that a connection with an
-// older key is not a direct one, because libp2p then allows a second connection beside it, and
-// prefers that for new streams.
+// keyedTransport is the transport of one connection. It tells libp2p that a connection which is
+// silent or has an older key is not a direct one. libp2p then allows a second connection beside it,
+// and prefers that for new streams.
 type keyedTransport struct {
 	transport.Transport
 	keys *Keyring
@@ -86,19 +88,22 @@ type keyedTransport struct {
 }
 
 // Proxy implements transport.Transport.
-func (t keyedTransport) Proxy() bool { return t.Transport.Proxy() || !t.keys.usesNewest(t.conn) }
+func (t keyedTransport) Proxy() bool {
+	return t.Transport.Proxy() || !t.keys.usesNewest(t.conn) || t.conn.acks.IsSilent()
+}
 
 // privateUpgrader encrypts connections with a mesh key before libp2p negotiates anything on them.
 type privateUpgrader struct {
 	transport.Upgrader
-	keys *Keyring
-	dead *deadConns
+	keys   *Keyring
+	silent *silentConns
 }
 
 // Upgrade implements transport.Upgrader for connections that this host dialed.
 func (u *privateUpgrader) Upgrade(ctx context.Context, t transport.Transport, raw manet.Conn, dir network.Direction, p peer.ID, scope network.ConnManagementScope) (transport.CapableConn, error) {
 	key, ok := ctx.Value(dialKey{}).(meshKey)
-	c := &memberConn{Conn: raw, keys: u.keys, acks: u.dead.watch(raw), peer: p}
+	c := &memberConn{Conn: raw, keys: u.keys, peer: p}
+	c.acks = u.silent.watch(c)
 	var err error
 	if !ok || dir != network.DirOutbound {
 		err = errors.New("not dialed with a mesh key")
@@ -109,17 +114,17 @@ func (u *privateUpgrader) Upgrade(ctx context.Context, t transport.Transport, ra
 		scope.Done()
 		return nil, errors.Join(err, raw.Close())
 	}
-	up, err := u.Upgrader.Upgrade(ctx, keyedTransport{t, u.keys, c}, c, dir, p, scope)
+	up, err := u.Upgrader.Upgrade(ctx, t, c, dir, p, scope)
 	if err != nil {
 		c.Close() //nolint:errcheck // the handshake's error counts
 		return nil, fmt.Errorf("%w: %w", ErrOtherKey, err)
 	}
-	return up, nil
+	return keyedConn{up, keyedTransport{t, u.keys, c}}, nil
 }
 
 // UpgradeGatedMaListener implements transport.Upgrader for connections that peers dialed.
 func (u *privateUpgrader) UpgradeGatedMaListener(t transport.Transport, l transport.GatedMaListener) transport.Listener {
-	return upgradedListener{u.Upgrader.UpgradeGatedMaListener(t, privateListener{l, u.keys, u.dead}), u.keys}
+	return upgradedListener{u.Upgrader.UpgradeGatedMaListener(t, privateListener{l, u.keys, u.silent}), u.keys}
 }
 
 // upgradedListener gives each accepted connection a keyedTransport, as Upgrade does for dialed
@@ -135,20 +140,29 @@ func (l upgradedListener) Accept() (transport.CapableConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return acceptedConn{c, keyedTransport{c.Transport(), l.keys, l.keys.acceptedFrom(c.RemoteMultiaddr())}}, nil
+	return keyedConn{c, keyedTransport{c.Transport(), l.keys, l.keys.acceptedFrom(c.RemoteMultiaddr())}}, nil
 }
 
-// acceptedConn is a connection that a peer dialed.
-type acceptedConn struct {
+// keyedConn is a connection with a keyedTransport.
+type keyedConn struct {
 	transport.CapableConn
 	keyed keyedTransport
 }
 
 // Transport implements transport.CapableConn.
-func (c acceptedConn) Transport() transport.Transport { return c.keyed }
+func (c keyedConn) Transport() transport.Transport { return c.keyed }
+
+// As implements transport.CapableConn. It also finds the memberConn.
+func (c keyedConn) As(target any) bool {
+	if member, ok := target.(**memberConn); ok {
+		*member = c.keyed.conn
+		return true
+	}
+	return c.CapableConn.As(target)
+}
 
 // Stat implements network.ConnStat.
-func (c acceptedConn) Stat() network.ConnStats {
+func (c keyedConn) Stat() network.ConnStats {
 	if s, ok := c.CapableConn.(network.ConnStat); ok {
 		return s.Stat()
 	}
@@ -157,8 +171,8 @@ func (c acceptedConn) Stat() network.ConnStats {
 
 type privateListener struct {
 	transport.GatedMaListener
-	keys *Keyring
-	dead *deadConns
+	keys   *Keyring
+	silent *silentConns
 }
 
 // Accept implements transport.GatedMaListener. It does not wait for the peer's first message. The
@@ -168,14 +182,16 @@ func (l privateListener) Accept() (manet.Conn, network.ConnManagementScope, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	return &memberConn{Conn: c, keys: l.keys, acks: l.dead.watch(c), accepted: true}, scope, nil
+	member := &memberConn{Conn: c, keys: l.keys, accepted: true}
+	member.acks = l.silent.watch(member)
+	return member, scope, nil
 }
 
 // memberConn is a connection encrypted with one of the mesh keys.
 type memberConn struct {
 	manet.Conn
 	keys     *Keyring
-	acks     *ackWatch
+	acks     *tcpstate.Watch
 	peer     peer.ID // that this node dialed; "" if the peer dialed
 	accepted bool    // the peer dialed, so it chose the key
 	closed   bool    // guarded by keys.mu
@@ -253,7 +269,7 @@ func (c *memberConn) Write(p []byte) (int, error) {
 	if err := c.ready(); err != nil {
 		return 0, err
 	}
-	defer c.acks.wrote()
+	defer c.acks.Wrote()
 	return c.encrypted.Write(p)
 }
 

@@ -31,8 +31,9 @@
 // forward a connection (Forwarders). The node goes on dialing, and replaces that connection by a
 // direct one.
 //
-// Package p2p closes the connection to a host that is gone. If only its process hangs, pings show
-// that: after deadAfter unanswered rounds the node closes the connection and dials again.
+// Package p2p replaces a silent connection, and closes it if the host is gone. If only its process
+// hangs, pings show that: after deadAfter unanswered rounds the node closes the connection and dials
+// again.
 //
 // # Up and down
 //

@@ -236,7 +236,7 @@ func (c *Client) RoundTrip(r *http.Request) (*http.Response, error) { return c.r
 func (c *Client) roundTrip(req *http.Request, referred bool) (*http.Response, error) {
 	proxy := c.cfg.Proxies.For(req.URL)
 	if proxy == nil {
-		return c.transports.Get(way{roots: c.cfg.RootCAs()}).RoundTrip(req)
+		return route.Send(c.transports.Get(way{roots: c.cfg.RootCAs()}), req, nil)
 	}
 	_, err := c.cfg.Proxies.Check(req.Context(), route.Target{URL: req.URL, Control: c.cfg.Control, Referred: referred})
 	if errors.Is(err, route.ErrUnverified) {

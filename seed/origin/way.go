@@ -54,11 +54,8 @@ func (ep *endpoint) wayTo(ctx context.Context, u *url.URL, allowed addressKinds,
 
 // RoundTrip implements http.RoundTripper.
 func (w way) RoundTrip(r *http.Request) (*http.Response, error) {
-	switch {
-	case w.instead != nil:
+	if w.instead != nil {
 		return w.instead.RoundTrip(r)
-	case w.proxy == nil:
-		return w.transport.RoundTrip(r)
 	}
 	return route.Send(w.transport, r, w.proxy)
 }

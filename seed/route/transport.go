@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/tcpstate"
 )
 
 // RefusedError is the answer of a proxy that does not connect to the wanted host.
@@ -81,15 +84,30 @@ func useProxy(t *http.Transport, proxy *url.URL, dial Dialer) {
 	}
 }
 
-// Send sends a request with a transport for this proxy. If the proxy wants another login,
-// the error is a *RefusedError.
+// Send sends a request with a transport for this proxy, which is nil for none. If the proxy wants
+// another login, the error is a *RefusedError.
 func Send(t *http.Transport, r *http.Request, proxy *url.URL) (*http.Response, error) {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead { // net/http repeats only those
+		r = r.WithContext(httptrace.WithClientTrace(r.Context(), replaceSilent(t)))
+	}
 	resp, err := t.RoundTrip(r)
-	if err == nil && resp.StatusCode == http.StatusProxyAuthRequired && r.URL.Scheme == "http" {
+	if err == nil && proxy != nil && resp.StatusCode == http.StatusProxyAuthRequired && r.URL.Scheme == "http" {
 		_ = resp.Body.Close()
 		return nil, &RefusedError{proxy.Host, resp.StatusCode}
 	}
 	return resp, err
+}
+
+// replaceSilent returns a trace that moves a request off a connection that has fallen silent.
+func replaceSilent(t *http.Transport) *httptrace.ClientTrace {
+	return &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
+		dial := func(ctx context.Context) (net.Conn, error) {
+			return t.DialContext(ctx, "tcp", got.Conn.RemoteAddr().String())
+		}
+		if got.Reused {
+			tcpstate.WatchRequest(got.Conn, dial, t.CloseIdleConnections)
+		}
+	}}
 }
 
 // Pool keeps a transport for each way to connect, so that a request never reuses a connection of a way

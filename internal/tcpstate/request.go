@@ -1,0 +1,32 @@
+package tcpstate
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"time"
+)
+
+// WatchRequest is called when a request is sent on a connection that has been used before. A
+// firewall may have forgotten the connection since. If it falls silent, WatchRequest tries dial. If
+// that answers first, WatchRequest closes the connection, so that the caller sends the request
+// again. Before that it calls closeIdle, because other idle connections are probably forgotten too.
+func WatchRequest(c net.Conn, dial func(context.Context) (net.Conn, error), closeIdle func()) {
+	for t, ok := c.(*tls.Conn); ok; t, ok = c.(*tls.Conn) {
+		c = t.NetConn()
+	}
+	if _, ok := c.(*net.TCPConn); !ok {
+		return
+	}
+	NewWatch(c, func(ctx context.Context, since time.Time) {
+		trial, err := dial(ctx)
+		if err != nil {
+			return
+		}
+		_ = trial.Close()
+		if s, open := Of(c); open && s.Silence >= time.Since(since) {
+			closeIdle()
+			_ = c.Close()
+		}
+	}).Wrote()
+}

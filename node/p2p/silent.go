@@ -1,0 +1,176 @@
+package p2p
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
+
+	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/internal/sockets"
+	"github.com/meshd-project/meshd/internal/tcpstate"
+)
+
+const (
+	// A new connection has dialTime and dialRTTs round trips to answer. After that the host is reported
+	// as silent once nothing has come from it for shortBreak, and given up after longestBreak.
+	shortBreak   = 2 * time.Second
+	longestBreak = 6 * time.Second
+	dialTime     = time.Second
+	dialRTTs     = 4
+	// fullLineTime replaces dialTime while pieces come from the host. They can fill the queues of a
+	// line so that acknowledgements take seconds.
+	fullLineTime = 16 * time.Second
+
+	silentPoll  = 50 * time.Millisecond
+	pokeTimeout = 5 * time.Second
+
+	// replaceSilent is the reason that libp2p gets for a dial beside a silent connection.
+	replaceSilent = "replace a silent connection"
+	// Such a dial makes up to eagerTries attempts, eagerPause apart. Each lasts for eagerTime.
+	eagerTries = 20
+	eagerPause = 250 * time.Millisecond
+	eagerTime  = time.Second
+)
+
+// silentConns replaces connections that have fallen silent, and gives up hosts that are gone.
+type silentConns struct {
+	network network.Network
+	heard   func(from netip.Addr, within time.Duration) bool // HostConfig.Heard
+	report  func(peer.ID)                                    // HostConfig.Silent
+}
+
+// watch returns the watch for a new connection.
+func (s *silentConns) watch(c *memberConn) *tcpstate.Watch {
+	return tcpstate.NewWatch(c.Conn, func(ctx context.Context, since time.Time) { s.replace(ctx, c, since) })
+}
+
+// replace dials a new connection beside a silent one. It closes the silent one if the new one
+// answers first, or if the host is gone. ctx ends if the silent one answers.
+func (s *silentConns) replace(ctx context.Context, c *memberConn, since time.Time) {
+	addr, id, replaced := c.RemoteAddr(), s.peerOf(c), make(chan struct{})
+	heard := func() bool { return s.heard(tcpstate.IP(addr), time.Since(since)) }
+	go func() {
+		if id == "" || heard() && !sleep.For(ctx, dialTime) { // the line works, and is probably full
+			return
+		}
+		if s.dialBeside(ctx, c, id, since) {
+			close(replaced)
+		}
+	}()
+	for began := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-replaced:
+			log.Infow("connection is silent, using a new one", "addr", addr, "dur", time.Since(since).Round(time.Millisecond))
+		case <-time.After(silentPoll):
+			state, _ := tcpstate.Of(c.Conn)
+			if away := awayFor(state, time.Since(began), heard()); away < longestBreak {
+				if away >= shortBreak && id != "" {
+					s.report(id)
+				}
+				continue
+			}
+			log.Infow("connection is dead: the host does not answer", "addr", addr, "dur", time.Since(since).Round(time.Millisecond))
+		}
+		_ = c.Close() // its reader fails, and libp2p closes the rest
+		return
+	}
+}
+
+// awayFor returns for how long the host of a silent connection may have been away. It returns 0 if the
+// dial, which has lasted for dialed, has not had its time yet. heard says that other connections
+// with the host work.
+func awayFor(s tcpstate.State, dialed time.Duration, heard bool) time.Duration {
+	if dialed < dialTime+dialRTTs*s.RTT || heard && dialed < fullLineTime {
+		return 0
+	}
+	return s.Silence
+}
+
+// peerOf returns the peer of a connection, "" if its handshake has not ended.
+func (s *silentConns) peerOf(c *memberConn) peer.ID {
+	for _, conn := range s.network.Conns() {
+		if memberConnOf(conn) == c {
+			return conn.RemotePeer()
+		}
+	}
+	return ""
+}
+
+// dialBeside reports whether another connection with the peer of c answers before ctx ends. The
+// peer may be the one that dials it.
+func (s *silentConns) dialBeside(ctx context.Context, c *memberConn, id peer.ID, since time.Time) bool {
+	if !c.accepted {
+		s.network.Peerstore().AddAddr(id, c.RemoteMultiaddr(), peerstore.TempAddrTTL)
+	}
+	go func() {
+		for ctx.Err() == nil {
+			// libp2p returns a connection that is not silent, if there is one.
+			if other, err := s.network.DialPeer(network.WithForceDirectDial(ctx, replaceSilent), id); err == nil {
+				Poke(other)
+			}
+			sleep.For(ctx, eagerPause)
+		}
+	}()
+	answers := func(conn network.Conn) bool {
+		other := memberConnOf(conn)
+		if other == nil || other == c {
+			return false
+		}
+		state, open := tcpstate.Of(other.Conn)
+		return open && state.Silence < time.Since(since)-tcpstate.SilentAfter/2
+	}
+	for !slices.ContainsFunc(s.network.ConnsToPeer(id), answers) {
+		if !sleep.For(ctx, silentPoll/2) {
+			return false
+		}
+	}
+	return true
+}
+
+// memberConnOf returns the connection below one of libp2p, nil if that is closed.
+func memberConnOf(conn network.Conn) (c *memberConn) {
+	conn.As(&c)
+	return c
+}
+
+// eagerDialer dials TCP. Beside a silent connection it does not wait for the kernel to repeat its
+// first packet, which takes a second or more, but begins further attempts.
+type eagerDialer struct{}
+
+// DialContext implements tcp.ContextDialer.
+func (eagerDialer) DialContext(ctx context.Context, kind, addr string) (net.Conn, error) {
+	if _, reason := network.GetForceDirectDial(ctx); reason != replaceSilent {
+		return new(net.Dialer).DialContext(ctx, kind, addr)
+	}
+	c, _, err := sockets.First(ctx, eagerTries, eagerPause, func(ctx context.Context, _ int) (net.Conn, error) {
+		return (&net.Dialer{Timeout: eagerTime}).DialContext(ctx, kind, addr)
+	})
+	return c, err
+}
+
+// testOlderConns is called for each new connection. A peer usually dials again because its old
+// connection is silent, so this tests the old ones.
+func testOlderConns(n network.Network, c network.Conn) {
+	for _, old := range n.ConnsToPeer(c.RemotePeer()) {
+		if old != c {
+			go Poke(old)
+		}
+	}
+}
+
+// Poke writes a few bytes to a connection. The host then notices if the connection is broken.
+func Poke(c network.Conn) {
+	ctx, cancel := context.WithTimeout(context.Background(), pokeTimeout)
+	defer cancel()
+	if s, err := c.NewStream(ctx); err == nil {
+		_ = s.Reset()
+	}
+}

@@ -1,0 +1,29 @@
+package p2p
+
+import (
+	"testing"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/tcpstate"
+)
+
+func TestHostIsAwayOnlyAfterAnUnansweredDial(t *testing.T) {
+	near, far := tcpstate.State{Silence: time.Hour}, tcpstate.State{Silence: time.Hour, RTT: time.Second}
+	for _, row := range []struct {
+		name   string
+		state  tcpstate.State
+		dialed time.Duration
+		heard  bool
+		want   time.Duration
+	}{
+		{"the dial has just begun", near, dialTime / 2, false, 0},
+		{"the dial gets no answer", near, dialTime, false, time.Hour},
+		{"the same from far away", far, dialTime, false, 0},
+		{"pieces come", near, fullLineTime / 2, true, 0},
+		{"only pieces come, for long", near, fullLineTime, true, time.Hour},
+	} {
+		if got := awayFor(row.state, row.dialed, row.heard); got != row.want {
+			t.Errorf("%s: away for %v, want %v", row.name, got, row.want)
+		}
+	}
+}
