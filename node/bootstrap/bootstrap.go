@@ -36,7 +36,8 @@ const (
 	triesAlone     = 16 // addresses tried in one round while no member is connected
 	triesConnected = 3  // addresses tried in one round while members are connected
 	connectTimeout = 10 * time.Second
-	slowFactor     = 8 // while members are connected, rounds are this many Intervals apart
+	// While members are connected, only one of so many rounds is a wide one: see choose.
+	wideEvery = 16
 )
 
 // errRefused means that this node does not admit a peer.
@@ -70,10 +71,7 @@ type Bootstrapper struct {
 	cfg   Config
 	specs []Spec
 
-	// mu guards ids.
-	mu  sync.Mutex
-	ids map[string]peer.ID // the node that answered last at each address
-
+	answers    answers
 	named      named
 	saved      *savedMembers
 	configured atomic.Pointer[[]netip.Addr] // to which --bootstrap has led; nil if to none
@@ -81,7 +79,7 @@ type Bootstrapper struct {
 
 // New returns a Bootstrapper for the --bootstrap values in c. It connects to nobody before Run.
 func New(c Config) (*Bootstrapper, error) {
-	b := &Bootstrapper{Resolver: madns.DefaultResolver, cfg: c, ids: make(map[string]peer.ID)}
+	b := &Bootstrapper{Resolver: madns.DefaultResolver, cfg: c}
 	if b.cfg.SelfSeen == nil {
 		b.cfg.SelfSeen = func(multiaddr.Multiaddr) {}
 	}
@@ -125,16 +123,13 @@ func (b *Bootstrapper) Run(ctx context.Context) error {
 	saved.Go(func() { b.rejoin(ctx) })
 	shortest := b.cfg.Interval / 30
 	wait := shortest
-	for {
-		silent := b.connectToSome(ctx)
-		next := wait
-		switch {
-		case b.cfg.Connected() == 0:
-			wait = min(2*wait, b.cfg.Interval)
-		case silent: // it may lead to another part of the mesh
-			wait, next = shortest, b.cfg.Interval
-		default:
-			wait, next = shortest, b.cfg.Interval*slowFactor
+	for round := 0; ; round++ {
+		b.connectToSome(ctx, round%wideEvery == 0)
+		next := b.cfg.Interval
+		if b.cfg.Connected() == 0 {
+			next, wait = wait, min(2*wait, b.cfg.Interval)
+		} else {
+			wait = shortest
 		}
 		if !sleep.For(ctx, time.Duration((0.75+0.5*rand.Float64())*float64(next))) {
 			return nil
@@ -142,18 +137,19 @@ func (b *Bootstrapper) Run(ctx context.Context) error {
 	}
 }
 
-// connectToSome tries to connect to a few of the configured addresses, chosen at random, and
-// reports whether nobody answers at one of them. It logs errors only while no member is connected.
-func (b *Bootstrapper) connectToSome(ctx context.Context) (silent bool) {
+// connectToSome looks up the configured addresses, and tries to connect to some of them. It logs
+// errors only while no member is connected.
+func (b *Bootstrapper) connectToSome(ctx context.Context, wide bool) {
 	targets, errs := b.targets(ctx)
 	b.setConfigured(targets)
-	targets = sample(targets, b.cfg.Connected() > 0)
+	targets = b.choose(targets, b.cfg.Connected() > 0, wide)
 	failed := make([]error, len(targets))
 	var dials errgroup.Group
 	dials.SetLimit(parallelDials)
 	for i, t := range targets {
 		dials.Go(func() error {
 			failed[i] = b.connectTo(ctx, t)
+			b.answers.noteTry(t.addr, failed[i])
 			return nil
 		})
 	}
@@ -162,7 +158,6 @@ func (b *Bootstrapper) connectToSome(ctx context.Context) (silent bool) {
 	if len(errs) > 0 && ctx.Err() == nil && b.cfg.Connected() == 0 {
 		log.Warnw("not in the mesh yet", "err", summary(errs))
 	}
-	return slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, p2p.ErrOtherKey) && !errors.Is(err, errRefused) })
 }
 
 // maxReasons is how many errors a summary has.
@@ -183,14 +178,21 @@ func summary(errs []error) string {
 	return text
 }
 
-// sample returns the targets to try in one round: a few, chosen at random, and fewer if a member
-// is connected already. It does not return all, because a DNS name may have a thousand addresses.
-func sample(targets []target, connected bool) []target {
+// choose returns the targets to try in one round. A few addresses are the entrances of the mesh, and
+// a new node at one of them may know nobody. So each round tries all of them, except that only wide
+// rounds bother foreign nodes. If there are many, as when a name leads to all hosts, a new node
+// finds the others itself. Then a random sample is enough.
+func (b *Bootstrapper) choose(targets []target, connected, wide bool) []target {
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
-	if connected {
-		return targets[:min(len(targets), triesConnected)]
+	switch {
+	case !connected:
+		return targets[:min(len(targets), triesAlone)]
+	case len(targets) <= triesAlone:
+		return slices.DeleteFunc(targets, func(t target) bool { return !wide && b.answers.of(t.addr).foreign })
+	case wide:
+		return targets[:triesConnected]
 	}
-	return targets[:min(len(targets), triesAlone)]
+	return nil
 }
 
 // Answer is what came from a configured address.
@@ -251,29 +253,29 @@ func (b *Bootstrapper) connectTo(ctx context.Context, t target) error {
 		b.cfg.SelfSeen(t.addr)
 		return nil
 	}
+	for _, c := range b.cfg.Host.Network().ConnsToPeer(t.id) {
+		p2p.Poke(c) // the node may have died without a goodbye, and another may have its address
+	}
 	return b.connect(ctx, peer.AddrInfo{ID: t.id, Addrs: []multiaddr.Multiaddr{t.addr}})
 }
 
-// peerAt returns the peer id of the node at an address. It does not ask again while the node that
-// answered there last is connected.
+// peerAt returns the peer id of the node at an address. It does not ask again while the connection
+// lasts that this node had, or made, when it asked last.
 func (b *Bootstrapper) peerAt(ctx context.Context, addr multiaddr.Multiaddr) (peer.ID, error) {
-	b.mu.Lock()
-	id := b.ids[addr.String()]
-	b.mu.Unlock()
-	if id != "" && (id == b.cfg.Host.ID() || b.cfg.Host.Network().Connectedness(id) == network.Connected) {
-		return id, nil
+	last := b.answers.of(addr)
+	lasts := func(c network.Conn) bool { return c.Stat().Opened.Before(last.at.Add(connectTimeout)) }
+	if last.id == b.cfg.Host.ID() || slices.ContainsFunc(b.cfg.Host.Network().ConnsToPeer(last.id), lasts) {
+		return last.id, nil
 	}
 	_, hostport, err := manet.DialArgs(addr)
 	if err != nil {
 		return "", err
 	}
-	id, err = b.cfg.Identify(ctx, hostport)
+	id, err := b.cfg.Identify(ctx, hostport)
 	if err != nil {
 		return "", err
 	}
-	b.mu.Lock()
-	b.ids[addr.String()] = id
-	b.mu.Unlock()
+	b.answers.noteID(addr, id)
 	return id, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -17,23 +18,30 @@ import (
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
-func TestSample(t *testing.T) {
-	many := make([]target, 100)
-	for i := range many {
-		many[i].addr = multiaddr.StringCast("/ip4/127.0.0.1/tcp/1")
-	}
+func TestAddressesOfARound(t *testing.T) {
 	for _, row := range []struct {
-		name      string
-		n         int
-		connected bool
-		want      int
+		name            string
+		n, foreign      int
+		connected, wide bool
+		want            int
 	}{
-		{"none", 0, false, 0},
-		{"few", 2, true, 2},
-		{"many, no member connected", 100, false, triesAlone},
-		{"many, members connected", 100, true, triesConnected},
+		{"none", 0, 0, false, false, 0},
+		{"few", 5, 0, true, false, 5},
+		{"few, one of another mesh", 5, 1, true, false, 4},
+		{"the same in a wide round", 5, 1, true, true, 5},
+		{"the same with no member connected", 5, 1, false, false, 5},
+		{"many, no member connected", 100, 0, false, false, triesAlone},
+		{"many, members connected", 100, 0, true, false, 0},
+		{"the same in a wide round", 100, 0, true, true, triesConnected},
 	} {
-		if got := len(sample(many[:row.n], row.connected)); got != row.want {
+		b, targets := new(Bootstrapper), make([]target, row.n)
+		for i := range targets {
+			targets[i].addr = multiaddr.StringCast(fmt.Sprint("/ip4/127.0.0.1/tcp/", 1+i))
+			if i < row.foreign {
+				b.answers.noteTry(targets[i].addr, p2p.ErrOtherKey)
+			}
+		}
+		if got := len(b.choose(targets, row.connected, row.wide)); got != row.want {
 			t.Errorf("%s: %d targets, want %d", row.name, got, row.want)
 		}
 	}

@@ -110,9 +110,8 @@ type P2P struct {
 	// again when it changes.
 	OperatorPublic string `name:"operator-public" env:"MESHD_OPERATOR_PUBLIC" placeholder:"FILE" help:"Public key of the operator who may revoke peers (meshd key public). Without it nobody can."`
 	AllowPeers     string `name:"allow-peers" env:"MESHD_ALLOW_PEERS" placeholder:"FILE" help:"File with the peer ids that may join, one a line. Without it every node with the mesh key may."`
-	// BootstrapInterval is the longest time between two attempts to find members while none is
-	// connected. The first interval is a thirtieth of it, and it doubles after each attempt, with
-	// jitter.
+	// BootstrapInterval is the time between two looks at the Bootstrap addresses, with jitter. While no
+	// member is connected, the first interval is a thirtieth of it, and doubles after each attempt.
 	BootstrapInterval time.Duration `kong:"-"`
 	// MaxPeers is how many peers may be connected at the same time.
 	MaxPeers int `kong:"-"`
@@ -191,7 +190,7 @@ func Default() Config {
 		Admin: Admin{Addr: "127.0.0.1:65002"},
 		P2P: P2P{
 			Addrs:             []string{"/ip4/0.0.0.0/tcp/65003", "/ip6/::/tcp/65003"},
-			BootstrapInterval: 15 * time.Second,
+			BootstrapInterval: 8 * time.Second,
 			MaxPeers:          1024,
 		},
 		DHT:      DHT{RecordTTL: 45 * time.Minute},
