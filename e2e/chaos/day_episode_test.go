@@ -15,13 +15,8 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-const (
-	// patience is how long an episode waits for a condition or a pull.
-	patience = time.Minute
-	// seedTries is how many layers a host may pull until the seed alone has read one. A host on a
-	// busy machine may rightly lose patience with its seed, but not each time.
-	seedTries = 4
-)
+// patience is how long an episode waits for a condition or a pull.
+const patience = time.Minute
 
 // episode is a part of a day with one fault. Victims are the clients that pull what the fault
 // hits. Bystanders pull something else.
@@ -181,11 +176,11 @@ func (e *episode) passBy() {
 	bystanders.Wait()
 	for _, o := range e.spared() {
 		if g := e.registryOf(o); g != nil {
-			// They have stocks of their own: how often they try must not change what others draw.
+			// They have stocks of their own, because they draw at the same time.
 			fresh, begun := e.clear.fork(), e.clear.fork()
 			bystanders.Go(func() {
-				e.checkSeedReads("new layers", func() *image { return fresh.image(g, fresh.size()) })
-				e.checkSeedReads("layers that the seed has in part", func() *image { return e.beginAtSeed(begun.image(g, begun.size())) })
+				e.checkSeedReads("a new layer", fresh.image(g, fresh.size()))
+				e.checkSeedReads("a layer that the seed has in part", e.beginAtSeed(begun.image(g, begun.size())))
 			})
 		}
 	}
@@ -210,21 +205,12 @@ func (e *episode) beginAtSeed(img *image) *image {
 
 // checkSeedReads checks that the victims' host still gets layers through the seed, which reads
 // them once. A host that reads from the registry itself has waited in vain for the seed.
-func (e *episode) checkSeedReads(what string, next func() *image) {
-	var seen []map[string]int64
-	for range seedTries {
-		img := next()
-		if !e.pullUnharmed(e.host, imageOrder(img)) {
-			return
-		}
-		l := img.layers[0]
-		if maps.Equal(l.readers(), map[string]int64{e.seedNode.Name: l.size}) {
-			e.counts.add("layers read by the seed alone")
-			return
-		}
-		e.counts.add("layers not read by the seed alone")
-		seen = append(seen, l.readers())
+func (e *episode) checkSeedReads(what string, img *image) {
+	if !e.pullUnharmed(e.host, imageOrder(img)) {
+		return
 	}
-	e.errorf("%s pulled %d %s, which have nothing to do with the fault, and the seed (%s) read none of them alone and once; bytes read: %v",
-		e.host.Name, seedTries, what, e.seedNode.Name, seen)
+	if l := img.layers[0]; !maps.Equal(l.readers(), map[string]int64{e.seedNode.Name: l.size}) {
+		e.errorf("%s pulled %s, which has nothing to do with the fault, and the seed (%s) did not read its %d bytes alone and once: %v",
+			e.host.Name, what, e.seedNode.Name, l.size, l.readers())
+	}
 }

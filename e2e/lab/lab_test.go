@@ -208,7 +208,7 @@ faults:
 	}
 	var got labResult
 	harness.Must(t, json.Unmarshal(out, &got))
-	if l := got.Lab; l.Completed != 2 || l.Killed != 1 || l.Failed != 0 || l.WrongBytes != 0 || l.OriginCopies > 1.5 {
+	if l := got.Lab; l.Completed != 2 || l.Killed != 1 || l.Failed != 0 || l.WrongBytes != 0 || l.OriginCopies > harness.MaxCopies {
 		t.Errorf("got %+v\n%s", l, &errs)
 	}
 	r.checkGone(t, true)

@@ -1,7 +1,6 @@
 package networks
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -22,7 +21,7 @@ const (
 	registryAddr = registryIP + ":5000"
 	firstHost    = "10.9.0.1:65003"
 	layerSize    = 2 * harness.MiB
-	patience     = 90 * time.Second
+	patience     = time.Minute
 )
 
 // lab is a network without a way out: each host and router is a network namespace. The backbone is
@@ -32,6 +31,7 @@ type lab struct {
 	switches *host
 	registry *testbed.Registry
 	key      string // file of the mesh key
+	names    string // file that all hosts have as /etc/hosts
 	cables   int
 	images   uint64
 }
@@ -43,8 +43,10 @@ func newLab(t *testing.T) *lab {
 	if os.Geteuid() != 0 {
 		harness.SkipOrFail(t, "network namespaces need root")
 	}
-	harness.NeedPrograms(t, "ip", "nft", "unshare")
+	harness.NeedPrograms(t, "ip", "nft", "tc", "unshare")
 	l := &lab{t: t, registry: testbed.NewRegistry(), key: filepath.Join(t.TempDir(), "mesh.key")}
+	l.names = filepath.Join(t.TempDir(), "hosts")
+	l.setNames("")
 	l.switches = l.namespace("switches")
 	l.addSwitch("core")
 	l.switches.sh("echo 0 >/proc/sys/net/ipv4/ip_forward; ip addr add " + registryIP + "/24 dev core")
@@ -54,6 +56,11 @@ func newLab(t *testing.T) *lab {
 	harness.Must(t, err)
 	harness.Must(t, os.WriteFile(l.key, text, 0o600))
 	return l
+}
+
+// setNames sets what host names lead to.
+func (l *lab) setNames(lines string) {
+	harness.Must(l.t, os.WriteFile(l.names, []byte("127.0.0.1 localhost\n"+lines), 0o600))
 }
 
 // addSwitch adds a switch. Without an Ethernet address of its own it would change it when a cable
@@ -147,11 +154,11 @@ func (h *host) start(flags ...string) *host {
 		h.flags = flags
 	}
 	cmd := exec.Command("unshare", append([]string{
-		"--uts", "sh", "-c", `echo $0 >/proc/sys/kernel/hostname; exec "$@"`, h.name, harness.Meshd(t), "run", "--data-dir", h.dir,
+		"--uts", "--mount", "sh", "-ec", `echo $0 >/proc/sys/kernel/hostname; mount --bind "$1" /etc/hosts; shift; exec "$@"`,
+		h.name, h.lab.names, harness.Meshd(t), "run", "--data-dir", h.dir,
 		"--mesh-key", h.lab.key, "--registry", "docker.io=http://" + registryAddr,
 	}, h.flags...)...)
-	// The registry is as quick as any peer, so on a busy machine a node would not wait for peers.
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one", "MESHD_WAIT_FOR_PEERS=true"}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one"}
 	harness.Must(t, h.Do(func() error {
 		h.process = harness.StartProcess(t, h.name, cmd)
 		return nil
@@ -262,20 +269,21 @@ func (h *host) pull(img *testbed.Image) {
 }
 
 // checkOneCopy has the hosts pull a new image, one after the other, of which the registry has to
-// send one copy. On a busy machine a node may rightly turn to the registry, so it tries several
-// images.
+// send one copy.
 func (l *lab) checkOneCopy(hosts ...*host) {
 	l.t.Helper()
-	hosts[0].waitFor("an image that costs one copy", func() error {
-		img := l.newImage()
-		before := l.registry.BlobBytes.Load()
-		for _, h := range hosts {
-			h.pull(img)
-		}
-		if n := float64(l.registry.BlobBytes.Load()-before) / float64(img.Size); n > harness.MaxCopies {
-			l.t.Logf("the registry has sent %.2f copies", n)
-			return errors.New("the registry sends more")
-		}
-		return nil
-	})
+	img := l.newImage()
+	before := l.registry.BlobBytes.Load()
+	for _, h := range hosts {
+		h.pull(img)
+	}
+	l.checkSent(img, before)
+}
+
+// checkSent checks that the registry has sent one copy of an image since it had sent before bytes.
+func (l *lab) checkSent(img *testbed.Image, before int64) {
+	l.t.Helper()
+	if n := l.registry.BlobBytes.Load() - before; n != img.Size {
+		l.t.Errorf("the registry has sent %d bytes of an image of %d", n, img.Size)
+	}
 }

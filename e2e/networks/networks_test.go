@@ -22,17 +22,14 @@ func TestHostsBehindNATShareThroughOneThatBothReach(t *testing.T) {
 	b.waitUntilSees(a, "unreachable and forwarded", func(p peer) bool { return p.Unreachable && p.Via == "centre" })
 	l.checkOneCopy(a, b)
 	l.checkOneCopy(b, centre)
-	b.waitFor("a pull that needs no forwarding", func() error {
-		img := l.newImage()
-		centre.pull(img)
-		a.pull(img)
-		before := a.sent()
-		b.pull(img)
-		if n := a.sent() - before; n > 0 {
-			return fmt.Errorf("a has sent %d bytes through centre, which has them too", n)
-		}
-		return nil
-	})
+	img := l.newImage()
+	centre.pull(img)
+	a.pull(img)
+	before := a.sent()
+	b.pull(img)
+	if n := a.sent() - before; n > 0 {
+		t.Errorf("a has sent %d bytes through centre, which has them too", n)
+	}
 
 	a.waitUntilSays("doctor", "this host is behind NAT", "10.9.0.101", "through centre")
 	if out := centre.waitUntilSays("doctor", "behind NAT: a"); strings.Contains(out, "firewall first") {
