@@ -12,17 +12,17 @@ import (
 // here for the place of another one. It is safe for concurrent use.
 type downloads struct {
 	mu     sync.Mutex
-	queues map[limitKey]*downloadQueue // those with a running download
+	queues map[limitKey]*downloadQueue // those with a running or waiting download
 }
 
 type downloadQueue struct {
 	running int
-	waiting []chan struct{} // the oldest first; each is closed when its request may be sent again
+	waiting []chan bool // the oldest first; each is told once whether it has got a place
 }
 
-// begin counts a download until end is called. served says that the registry has accepted it, so that
-// its end frees a place. Only the first call of end counts.
-func (d *downloads) begin(key limitKey) (end func(served bool)) {
+// begin counts a download until end is called. refused says that the registry has answered 429, so
+// the download had no place to free. Only the first call of end counts.
+func (d *downloads) begin(key limitKey) (end func(refused bool)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.queues[key] == nil {
@@ -30,22 +30,30 @@ func (d *downloads) begin(key limitKey) (end func(served bool)) {
 	}
 	d.queues[key].running++
 	var once sync.Once
-	return func(served bool) { once.Do(func() { d.end(key, served) }) }
+	return func(refused bool) { once.Do(func() { d.end(key, refused) }) }
 }
 
-func (d *downloads) end(key limitKey, served bool) {
+func (d *downloads) end(key limitKey, refused bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	q := d.queues[key]
 	switch q.running--; {
-	case q.running == 0: // no other place will be freed
-		for _, turn := range q.waiting {
-			close(turn)
-		}
-		delete(d.queues, key)
-	case served && len(q.waiting) > 0:
-		close(q.waiting[0])
+	case !refused && len(q.waiting) > 0:
+		q.waiting[0] <- true
 		q.waiting = q.waiting[1:]
+	case q.running == 0: // the registry refuses even a single download
+		for _, turn := range q.waiting {
+			turn <- false
+		}
+		q.waiting = nil
+	}
+	d.dropIfEmpty(key)
+}
+
+// dropIfEmpty forgets a queue without downloads. The caller holds d.mu.
+func (d *downloads) dropIfEmpty(key limitKey) {
+	if q := d.queues[key]; q.running == 0 && len(q.waiting) == 0 {
+		delete(d.queues, key)
 	}
 }
 
@@ -56,10 +64,10 @@ func (d *downloads) isFull(key limitKey) bool {
 	return d.queues[key] != nil && len(d.queues[key].waiting) > 0
 }
 
-// awaitPlace waits until another download has ended, but at most for the given time. It returns
-// false if there is none, or if ctx has ended.
+// awaitPlace waits until another download frees a place, but at most for the given time. It returns
+// false if no download is left that could free one, or if ctx has ended.
 func (d *downloads) awaitPlace(ctx context.Context, key limitKey, most time.Duration) bool {
-	turn := make(chan struct{})
+	turn := make(chan bool, 1)
 	d.mu.Lock()
 	q := d.queues[key]
 	if q == nil {
@@ -69,13 +77,17 @@ func (d *downloads) awaitPlace(ctx context.Context, key limitKey, most time.Dura
 	q.waiting = append(q.waiting, turn)
 	d.mu.Unlock()
 	select {
-	case <-turn:
-		return true
+	case got := <-turn:
+		return got
 	case <-time.After(most):
 	case <-ctx.Done():
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	q.waiting = slices.DeleteFunc(q.waiting, func(other chan struct{}) bool { return other == turn })
+	if len(turn) > 0 { // a place that is not used would not pass to the next in line
+		return <-turn
+	}
+	q.waiting = slices.DeleteFunc(q.waiting, func(other chan bool) bool { return other == turn })
+	d.dropIfEmpty(key)
 	return ctx.Err() == nil
 }

@@ -18,7 +18,8 @@ const (
 
 	maxLimitBody = 4 << 10 // longer bodies of a 429 are not kept
 
-	// minPlaceWait is how long a request waits for a place unless the registry has named a longer time.
+	// minPlaceWait is how long a refused download first waits for a place. The time doubles with
+	// each refusal. A longer Retry-After counts instead.
 	minPlaceWait = time.Second
 )
 
@@ -131,29 +132,28 @@ func (c *Client) attemptWithinLimits(ctx context.Context, q *query) (*answer, er
 	return a, err
 }
 
-// download sends the GET of a blob. If the registry answers 429 again and again while it sends this
-// node other blobs of the repository, it probably limits parallel requests. The GET is then repeated
-// as soon as one of the others has ended, which is mostly long before the time that the registry names.
-// Later GETs line up behind it.
+// download sends the GET of a blob. A registry that repeatedly answers 429 while it sends this node
+// other blobs of the repository probably limits parallel requests. So download repeats the GET as
+// soon as one of the others has ended, without waiting for Retry-After. Later GETs line up behind it.
 func (c *Client) download(ctx context.Context, q *query) (*answer, error) {
 	key, giveUp := limitKeyOf(q), time.Now().Add(cmp.Or(q.patience, maxLimit))
 	if c.limits.downloads.isFull(key) {
 		c.limits.downloads.awaitPlace(ctx, key, minPlaceWait)
 	}
-	for {
+	for pause := minPlaceWait; ; pause = min(2*pause, maxLimit) {
 		end := c.limits.downloads.begin(key)
 		a, err := c.attempt(ctx, q)
 		if err == nil {
 			cancel := a.cancel
 			a.cancel = func(cause error) {
 				cancel(cause)
-				end(true)
+				end(false)
 			}
 			return a, nil
 		}
-		end(false)
 		var e *Error
-		if !errors.As(err, &e) || e.Status != http.StatusTooManyRequests {
+		refused := errors.As(err, &e) && e.Status == http.StatusTooManyRequests
+		if end(refused); !refused {
 			return nil, err
 		}
 		again := c.limits.refusedLately(q.ep.name)
@@ -161,7 +161,7 @@ func (c *Client) download(ctx context.Context, q *query) (*answer, error) {
 		if !again || q.moreAddresses {
 			return nil, err
 		}
-		wait := min(max(e.RetryAfter, minPlaceWait), time.Until(giveUp))
+		wait := min(max(e.RetryAfter, pause), time.Until(giveUp))
 		if !c.limits.downloads.awaitPlace(ctx, key, wait) {
 			return nil, err
 		}

@@ -168,6 +168,66 @@ func TestDownloadsTakeTurnsAtParallelLimit(t *testing.T) {
 	})
 }
 
+// A registry that refuses all downloads gets none of them more often because others are under way.
+func TestRefusedDownloadsFreeNoPlace(t *testing.T) {
+	const downloads = 12
+	synctest.Test(t, func(t *testing.T) {
+		f := newMemNetwork(t)
+		var refused atomic.Int32
+		f.serve("http://reg.test", "10.0.0.1", func(w http.ResponseWriter, _ *http.Request) {
+			time.Sleep(time.Duration(refused.Add(1)) * time.Millisecond)
+			w.Header().Set("Retry-After", "60")
+			w.WriteHeader(http.StatusTooManyRequests)
+		})
+		cfg := plain()
+		cfg.attempts = 1
+		c := f.client(cfg)
+		defer c.Close()
+		var wg sync.WaitGroup
+		for range downloads {
+			wg.Go(func() {
+				if _, err := c.Blob(t.Context(), wholeBlob()); !errors.Is(err, ErrThrottled) {
+					t.Error(err)
+				}
+			})
+			synctest.Wait()
+		}
+		wg.Wait()
+		if refused.Load() != downloads || len(c.limits.downloads.queues) > 0 {
+			t.Errorf("%d requests, %d queues are left", refused.Load(), len(c.limits.downloads.queues))
+		}
+	})
+}
+
+// A download that is refused beside a long one is repeated ever less often.
+func TestRefusedDownloadBacksOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newMemNetwork(t)
+		var requests atomic.Int32
+		f.serve("http://reg.test", "10.0.0.1", func(w http.ResponseWriter, r *http.Request) {
+			if requests.Add(1) == 1 {
+				serveBlob(w, r)
+				return
+			}
+			w.WriteHeader(http.StatusTooManyRequests)
+		})
+		c := f.client(plain())
+		defer c.Close()
+		long, err := c.Blob(t.Context(), wholeBlob())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer long.Close()
+		if _, err := c.Blob(t.Context(), wholeBlob()); !errors.Is(err, ErrThrottled) {
+			t.Error(err)
+		}
+		// Two refusals, and one more after each pause of 1, 2 and 4 s. Then the patience ends.
+		if refused := requests.Load() - 1; refused != 5 {
+			t.Errorf("%d refusals", refused)
+		}
+	})
+}
+
 func testSingle429(t *testing.T, method, where, after string) {
 	f := newMemNetwork(t)
 	seen := 0
