@@ -8,8 +8,8 @@ import (
 )
 
 // downloads counts the GETs of blobs that are under way, from the request to the end of the body.
-// Some registries take only a few at a time and answer further ones with 429. Such a request waits
-// here for the place of another one. It is safe for concurrent use.
+// Some registries take only a few at a time and answer further ones with 429 or 503. Such a request
+// waits here for the place of another one. It is safe for concurrent use.
 type downloads struct {
 	mu     sync.Mutex
 	queues map[limitKey]*downloadQueue // those with a running or waiting download
@@ -20,7 +20,7 @@ type downloadQueue struct {
 	waiting []chan bool // the oldest first; each is told once whether it has got a place
 }
 
-// begin counts a download until end is called. refused says that the registry has answered 429, so
+// begin counts a download until end is called. refused says that the registry was too busy, so
 // the download had no place to free. Only the first call of end counts.
 func (d *downloads) begin(key limitKey) (end func(refused bool)) {
 	d.mu.Lock()

@@ -18,8 +18,8 @@ const (
 
 	maxLimitBody = 4 << 10 // longer bodies of a 429 are not kept
 
-	// minPlaceWait is how long a refused download first waits for a place. The time doubles with
-	// each refusal. A longer Retry-After counts instead.
+	// minPlaceWait is how long a download waits for a place at a registry that is known to be busy.
+	// The time doubles with each refusal. A longer Retry-After counts instead.
 	minPlaceWait = time.Second
 )
 
@@ -49,7 +49,7 @@ func limitKeyOf(q *query) limitKey {
 // It is safe for concurrent use.
 type limits struct {
 	known     *lru.Cache[limitKey, limit]
-	refusedAt *lru.Cache[string, time.Time] // the last 429 for a blob, by the name of the registry
+	refusedAt *lru.Cache[string, time.Time] // the last refused download, by the name of the registry
 	downloads downloads
 }
 
@@ -103,14 +103,20 @@ func (l *limits) note(q *query, begun time.Time, err error) {
 	l.known.Add(key, limit{answer: answer, at: now, until: now.Add(min(e.RetryAfter, maxLimit)), confirmed: again})
 }
 
-// refusedLately reports whether a registry has answered a GET of a blob with 429 in the last minutes.
+// isBusy reports whether a status may mean that the registry takes no more requests at a time.
+// nginx says so with 503.
+func isBusy(status int) bool {
+	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
+}
+
+// refusedLately reports whether a registry was too busy for a download within maxLimit.
 func (l *limits) refusedLately(registry string) bool {
 	at, ok := l.refusedAt.Get(registry)
 	return ok && time.Since(at) < maxLimit
 }
 
-// LimitsBlobs reports whether a registry has lately refused a blob with 429. Callers then leave out
-// the requests that they can do without.
+// LimitsBlobs reports whether a registry has lately refused a blob with 429 or 503. Callers then
+// leave out the requests that they can do without.
 func (c *Client) LimitsBlobs(registry string) bool {
 	name, err := canonicalRegistry(registry)
 	return err == nil && c.limits.refusedLately(name)
@@ -132,9 +138,9 @@ func (c *Client) attemptWithinLimits(ctx context.Context, q *query) (*answer, er
 	return a, err
 }
 
-// download sends the GET of a blob. A registry that repeatedly answers 429 while it sends this node
-// other blobs of the repository probably limits parallel requests. So download repeats the GET as
-// soon as one of the others has ended, without waiting for Retry-After. Later GETs line up behind it.
+// download sends the GET of a blob. A registry that refuses it while it sends this node other blobs
+// of the repository probably limits parallel requests. So download repeats the GET as soon as one
+// of the others has ended, without waiting for Retry-After. Later GETs line up behind it.
 func (c *Client) download(ctx context.Context, q *query) (*answer, error) {
 	key, giveUp := limitKeyOf(q), time.Now().Add(cmp.Or(q.patience, maxLimit))
 	if c.limits.downloads.isFull(key) {
@@ -152,17 +158,16 @@ func (c *Client) download(ctx context.Context, q *query) (*answer, error) {
 			return a, nil
 		}
 		var e *Error
-		refused := errors.As(err, &e) && e.Status == http.StatusTooManyRequests
+		refused := errors.As(err, &e) && isBusy(e.Status)
 		if end(refused); !refused {
 			return nil, err
 		}
-		again := c.limits.refusedLately(q.ep.name)
-		c.limits.refusedAt.Add(q.ep.name, time.Now())
-		if !again || q.moreAddresses {
-			return nil, err
+		wait := backoff // a single refusal proves no limit, whatever time it names
+		if c.limits.refusedLately(q.ep.name) {
+			wait = max(e.RetryAfter, pause)
 		}
-		wait := min(max(e.RetryAfter, pause), time.Until(giveUp))
-		if !c.limits.downloads.awaitPlace(ctx, key, wait) {
+		c.limits.refusedAt.Add(q.ep.name, time.Now())
+		if q.moreAddresses || !c.limits.downloads.awaitPlace(ctx, key, min(wait, time.Until(giveUp))) {
 			return nil, err
 		}
 		if !time.Now().Before(giveUp) {

@@ -120,9 +120,15 @@ func TestBurstLimit(t *testing.T) {
 	})
 }
 
-// Requests beyond a registry's limit take the places of those that end, and do not wait for the time that it
-// names. Later ones line up without being refused.
+// Requests beyond a registry's limit take the places of those that end, without waiting for
+// Retry-After. Later ones line up without being refused.
 func TestDownloadsTakeTurnsAtParallelLimit(t *testing.T) {
+	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+		t.Run(http.StatusText(status), func(t *testing.T) { testParallelLimit(t, status) })
+	}
+}
+
+func testParallelLimit(t *testing.T, status int) {
 	const places, downloadTime = 3, 900 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		f := newMemNetwork(t)
@@ -132,7 +138,7 @@ func TestDownloadsTakeTurnsAtParallelLimit(t *testing.T) {
 				running.Add(-1)
 				refused.Add(1)
 				w.Header().Set("Retry-After", "60")
-				w.WriteHeader(http.StatusTooManyRequests)
+				w.WriteHeader(status)
 				return
 			}
 			time.Sleep(downloadTime)
@@ -158,7 +164,7 @@ func TestDownloadsTakeTurnsAtParallelLimit(t *testing.T) {
 			synctest.Wait()
 		}
 		wg.Wait()
-		// The first 429 is repeated after a moment, or lines up behind the second.
+		// The first refused request is repeated after a moment. The later ones line up behind it.
 		if took := time.Since(begun); took != 2*downloadTime || refused.Load() != 2 || !c.LimitsBlobs(testRef.Registry) {
 			t.Errorf("%d refusals in %v, limited: %v", refused.Load(), took, c.LimitsBlobs(testRef.Registry))
 		}
@@ -221,7 +227,7 @@ func TestRefusedDownloadBacksOff(t *testing.T) {
 		if _, err := c.Blob(t.Context(), wholeBlob()); !errors.Is(err, ErrThrottled) {
 			t.Error(err)
 		}
-		// Two refusals, and one more after each pause of 1, 2 and 4 s. Then the patience ends.
+		// The first refusal, and one more after each pause of 0.2, 2, 4 and 8 s. Then the patience ends.
 		if refused := requests.Load() - 1; refused != 5 {
 			t.Errorf("%d refusals", refused)
 		}
