@@ -51,7 +51,7 @@
 //
 // # Nodes that come and go
 //
-// Connections tell of that, so it costs an idle mesh nothing.
+// A node learns of these changes from its connections, so an idle mesh sends no messages for them.
 //
 //	a holder stops or dies   keepers name connected holders first
 //	a keeper restarts        its connection closes, and within 30 s it gets the checksum

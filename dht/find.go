@@ -12,10 +12,10 @@ import (
 )
 
 // Find looks up holders of blob and calls found with them as they arrive, one call at a time. It
-// looks up the zone key first. Unless that finds three holders within Config.Stagger that are
-// connected, and so alive, Find looks up the global key too. It returns when all lookups have
-// ended, with ctx's error or nil, even if nobody was found. A holder may be reported several times,
-// may be down, and may have only a part of the blob; this node is never reported.
+// looks up the zone key first. If that finds fewer than three connected holders within
+// Config.Stagger, Find looks up the global key too. It returns when all lookups have ended, with
+// ctx's error or nil, even if nobody was found. A holder may be reported several times, may be
+// down, and may have only a part of the blob; this node is never reported.
 func (d *DHT) Find(ctx context.Context, blob digest.Digest, found func([]peer.AddrInfo)) error {
 	var (
 		mu      sync.Mutex

@@ -55,8 +55,8 @@ func (m *keeperMap) knows(id peer.ID) bool {
 }
 
 // hasManyNewcomers reports whether a quarter of this node's neighbours in the key space have joined
-// since the round. A node that joins calls its neighbours, so they are a sample of the whole mesh:
-// as many keepers are new, and have no records.
+// since the round. A node that joins dials its neighbours, so they are a fair sample of the mesh.
+// About a quarter of the keepers are then new too, and have no records.
 func (d *DHT) hasManyNewcomers(m *keeperMap) bool {
 	_, bucket := d.table.current()
 	neighbours := kb.SortClosestPeers(d.host.Network().Peers(), kb.ConvertPeerID(d.host.ID()))

@@ -24,9 +24,9 @@ type doubts struct {
 type doubt struct {
 	since time.Time // zero once the node has been asked
 	lost  bool      // it has not answered
-	// dialedInVain is true if a dial has found the node down, or with all its records. It is then
-	// asked only while it is connected: a host with too many connections would close them, and dial
-	// again, without end.
+	// dialedInVain is true if a dial has found that the node is down or lacks no records. The node
+	// is not dialed again in this round. Otherwise a host at its limit of connections would close
+	// and dial them without end.
 	dialedInVain bool
 }
 

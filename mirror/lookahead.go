@@ -3,10 +3,10 @@ package mirror
 import "time"
 
 const (
-	// minRoundTrip is how long a blob has to take at least for prefetching to gain anything. Blobs
-	// that come sooner are on the disk, or near it.
+	// minRoundTrip is the shortest wait for a blob that makes prefetching worthwhile. A blob that
+	// comes sooner is from the disk or a nearby peer.
 	minRoundTrip = 20 * time.Millisecond
-	// minAhead is so few bytes that they delay nothing on any line.
+	// minAhead is allowed before any layer is measured. So few bytes delay nothing on any line.
 	minAhead = 64 << 10
 	// maxAhead bounds the bytes that are fetched in vain if the client has the upper layers.
 	maxAhead = 16 << 20
@@ -46,8 +46,8 @@ func (l *lookahead) noteLayer(size int64, waited, took time.Duration) {
 	}
 }
 
-// notePrefetch ends prefetching if a prefetch has failed or took long. Then something else than round
-// trips is the limit: the line, or how many requests the registry takes at a time.
+// notePrefetch ends prefetching if a prefetch has failed or was slow. The limit is then not round
+// trips but the line, or how many requests the registry takes at a time.
 func (l *lookahead) notePrefetch(took time.Duration, err error) {
 	l.ended = l.ended || err != nil || took > 3*l.roundTrip
 }

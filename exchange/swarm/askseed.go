@@ -88,7 +88,8 @@ func (as *asks) begin(a ask, forZone bool) bool {
 }
 
 // handleWithdraw ends a session that peers asked for, if no other host wants the blob. Other seeds
-// do not count: they mostly fetch it for the same host. Those that need it go on without this one.
+// do not count, because they mostly fetch it for the same host. A seed that needs the blob itself
+// gets a refusal and goes on alone.
 func (as *asks) handleWithdraw(from *member) {
 	b := as.b
 	as.waiting = slices.DeleteFunc(as.waiting, func(a ask) bool { return a.from == from })

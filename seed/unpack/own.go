@@ -127,7 +127,7 @@ func (o *ownImages) save() {
 	o.saved = slices.Clone(o.state.Images)
 }
 
-// begin has to be called before a pull, and end after it. The pull has the runtime's images.
+// begin notes which images the runtime has before a pull. The caller calls end after the pull.
 func (o *ownImages) begin(ctx context.Context, c client, i Image, staged string) (*ownPull, error) {
 	p := &ownPull{image: i, staged: staged}
 	return p, o.change(ctx, func(ctx context.Context) (err error) {

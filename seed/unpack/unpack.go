@@ -136,8 +136,8 @@ type stored struct {
 	digests []string // REPOSITORY@DIGEST
 	diffIDs []digest.Digest
 	pinned  bool
-	// birth changes if the image is removed and pulled again, unless claims tells of that. It is ""
-	// if the runtime tells too little to know who wants the image.
+	// birth changes if the image is removed and pulled again. With dockerd it is constant, because
+	// the events report that. It is "" if the runtime does not tell who has pulled the image.
 	birth string
 }
 
