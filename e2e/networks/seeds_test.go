@@ -37,6 +37,8 @@ func TestHostsJoinANewSeedBehindTheName(t *testing.T) {
 			old := l.host("old", "10.9.0.1").start("--seed", byName)
 			a, b := l.host("a", "10.9.0.11").start(byName), l.host("b", "10.9.0.12").start(byName)
 			waitConnected(old, a, b)
+			l.checkOneCopy(old, a, b)
+			l.checkOneCopy(b, a, old)
 			seed := replace(l, old)
 			waitConnected(seed, a, b)
 			l.checkOneCopy(a, seed, b)
