@@ -411,10 +411,12 @@ func (x *Exchange) checkSeal(ctx context.Context, partial *store.Partial) error 
 // commit makes a verified blob durable and ends its pull.
 func (x *Exchange) commit(ctx context.Context, p *pull, partial *store.Partial) {
 	blob, err := partial.Commit(ctx)
-	if errors.Is(err, store.ErrCorrupt) && x.repair(p) {
+	switch {
+	case err != nil && ctx.Err() != nil: // the node stops; the next pull finds all pieces on disk
 		return
-	}
-	if err != nil {
+	case errors.Is(err, store.ErrCorrupt) && x.repair(p):
+		return
+	case err != nil:
 		x.diskFailed(p, partial.Size(), partial.Size(), fmt.Errorf("keep %s: %w", p.digest, err))
 		return
 	}

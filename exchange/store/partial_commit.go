@@ -9,7 +9,7 @@ import (
 
 // Commit verifies the blob if Verify did not, makes it durable, reads all of it back, and returns it
 // open. It waits for the disk, which by then has little left to write. Readers can be served after
-// Verify. Once the blob is verified, Commit ignores ctx.
+// Verify. If ctx ends, Commit gives up the reading after at most readBackStep more bytes.
 //
 // After ErrIncomplete, ErrDigestMismatch, ErrCorrupt (see ReadAt) or the error of ctx the partial is
 // unchanged. After any other error the content of the disk is unknown: the partial takes no more
@@ -26,7 +26,7 @@ func (p *Partial) Commit(ctx context.Context) (b *Blob, err error) {
 	case err != nil:
 		return nil, err
 	}
-	if b, err = p.commit(); err != nil {
+	if b, err = p.commit(ctx); err != nil {
 		p.endExclusive(accessOpen)
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (p *Partial) Commit(ctx context.Context) (b *Blob, err error) {
 }
 
 // commit does the work of Commit once the blob is verified and takeExclusive has succeeded.
-func (p *Partial) commit() (*Blob, error) {
+func (p *Partial) commit(ctx context.Context) (*Blob, error) {
 	side := newOutline(p.layout, "")
 	p.mu.Lock()
 	broken, verified := p.broken, p.verified
@@ -55,9 +55,9 @@ func (p *Partial) commit() (*Blob, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := p.makeDurable(side); err != nil {
+	if err := p.makeDurable(ctx, side); err != nil {
 		_ = f.Close()
-		if errors.Is(err, ErrCorrupt) {
+		if errors.Is(err, ErrCorrupt) || errors.Is(err, context.Cause(ctx)) {
 			return nil, err
 		}
 		p.mu.Lock()
@@ -84,14 +84,14 @@ func (p *Partial) commit() (*Blob, error) {
 //
 // If only the last fsync fails, that is just logged: after a power loss the file may have its old
 // name again, but it is whole.
-func (p *Partial) makeDurable(side Outline) error {
+func (p *Partial) makeDurable(ctx context.Context, side Outline) error {
 	s, d := p.s, p.e.digest
 	p.awaitFlush()
 	p.hasher.Stop()
 	if err := p.data.Sync(); err != nil {
 		return err
 	}
-	if err := p.readBack(); err != nil {
+	if err := p.readBack(ctx); err != nil {
 		return err
 	}
 	if err := s.writeSidecar(d, side, false); err != nil {
@@ -112,11 +112,20 @@ func (p *Partial) makeDurable(side Outline) error {
 	return nil
 }
 
-// readBack returns ErrCorrupt unless the file has all bytes that were written. If something has made
-// the file longer, it cuts that off.
-func (p *Partial) readBack() error {
-	if err := copyRange(io.Discard, p, 0, p.layout.size); err != nil {
-		return err
+// readBackStep is how many bytes readBack reads before it looks at its context. A step is short
+// enough for a shutdown to wait for, and most blobs need only one.
+const readBackStep = 64 << 20
+
+// readBack returns ErrCorrupt unless the file has all bytes that were written. If the file has
+// grown, readBack truncates it.
+func (p *Partial) readBack(ctx context.Context) error {
+	for off := int64(0); off < p.layout.size; off += readBackStep {
+		if off > 0 && ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err := copyRange(io.Discard, p, off, min(readBackStep, p.layout.size-off)); err != nil {
+			return err
+		}
 	}
 	info, err := p.data.Stat()
 	if err != nil || info.Size() == p.layout.size {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"errors"
 	rand "math/rand/v2"
@@ -107,6 +108,46 @@ func TestDamagedPartialIsNotCommitted(t *testing.T) {
 			}
 			defer b.Close()
 			wantContent(t, b, data)
+		})
+	}
+}
+
+// A shutdown does not wait until a large blob is read back, and costs none of its pieces.
+func TestCancelledCommitKeepsPieces(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	piece := make([]byte, readBackStep/64)
+	sum := sha256.Sum256(piece)
+	for name, row := range map[string]struct {
+		pieces int
+		want   error
+	}{
+		"one step":  {2, nil},
+		"two steps": {65, context.Canceled},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, d, size := tempStore(t), File([]byte(name)), int64(row.pieces*len(piece))
+			p, err := s.Begin(d, size, int64(len(piece)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer p.Close()
+			for i := range row.pieces {
+				if err := p.WritePiece(i, piece, sum, nil); err != nil {
+					t.Fatal(err)
+				}
+			}
+			b, err := p.Commit(ctx)
+			if err == nil {
+				b.Close()
+			}
+			if !errors.Is(err, row.want) {
+				t.Fatalf("commit: %v, want %v", err, row.want)
+			}
+			p.Close()
+			if info, err := s.Stat(d); err != nil || info.Have != size || info.Complete != (row.want == nil) {
+				t.Errorf("the store has %+v, %v", info, err)
+			}
 		})
 	}
 }
