@@ -22,7 +22,7 @@ const (
 type piece struct {
 	state   pieceState
 	hash    Hash      // set once the piece is held; it stays if DropDamaged drops the piece
-	proof   []byte    // set while the piece is held
+	proof   []byte    // set and kept together with hash
 	written checksums // of the bytes from the piece's start that are in the file
 }
 
@@ -110,11 +110,12 @@ func (p *Partial) has(i int) bool {
 	return i >= 0 && i < len(p.pieces) && p.pieces[i].state == pieceHeld
 }
 
-// Hash returns the SHA-256 of piece i, or zero if the piece is not held.
+// Hash returns the SHA-256 of piece i, or zero if the piece was never held. DropDamaged does not
+// change the result, so a caller that has just seen the piece gets its hash.
 func (p *Partial) Hash(i int) Hash {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.has(i) {
+	if i < 0 || i >= len(p.pieces) {
 		return Hash{}
 	}
 	return p.pieces[i].hash
@@ -136,12 +137,12 @@ func (p *Partial) AwaitState(i int) State {
 	return p.State(i)
 }
 
-// Proof returns the proof that WritePiece got with piece i, or nil if the piece is not held.
-// The caller must not change it.
+// Proof returns the proof that WritePiece got with piece i, or nil if the piece was never held.
+// Like the hash, the proof outlasts DropDamaged. The caller must not change it.
 func (p *Partial) Proof(i int) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.has(i) {
+	if i < 0 || i >= len(p.pieces) {
 		return nil
 	}
 	if len(p.pieces[i].proof) == 0 { // a piece left from a damaged blob has none

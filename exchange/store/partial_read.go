@@ -124,6 +124,6 @@ func (p *Partial) dropPiece(i int) {
 		return
 	}
 	_, n := p.layout.span(i)
-	p.pieces[i] = piece{hash: p.pieces[i].hash}
+	p.pieces[i] = piece{hash: p.pieces[i].hash, proof: p.pieces[i].proof}
 	p.held, p.bytes, p.prefix, p.verified = p.held-1, p.bytes-n, min(p.prefix, i), false
 }

@@ -94,8 +94,15 @@ func TestDamagedPartialIsNotCommitted(t *testing.T) {
 			if _, err := p.Commit(t.Context()); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("commit: %v", err)
 			}
+			proof := p.Proof(2)
 			if dropped, err := p.DropDamaged(); err != nil || !slices.Equal(dropped, []int{2}) {
 				t.Fatalf("dropped %v, %v", dropped, err)
+			}
+			if _, sum := pieceOf(p.layout, data, 2); p.Have(2) || p.Hash(2) != sum {
+				t.Errorf("the dropped piece: held %v, hash %x", p.Have(2), p.Hash(2))
+			}
+			if !bytes.Equal(p.Proof(2), proof) {
+				t.Errorf("the dropped piece has proof %q, want %q", p.Proof(2), proof)
 			}
 			other := data[:smallPieces]
 			if err := p.WritePiece(2, other, sha256.Sum256(other), nil); !errors.Is(err, ErrConflict) {
