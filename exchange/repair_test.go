@@ -262,6 +262,12 @@ func TestStoredBlobChangesDuringAnswer(t *testing.T) {
 			if !errors.Is(err, ErrRestarted) && !bytes.HasPrefix(data, c.got) {
 				t.Error("the client has wrong bytes, and the error does not say so")
 			}
+			if errors.Is(err, ErrRestarted) {
+				again, check := h.Unchecked()
+				if _, err := check.Write(data[len(c.got)-int(again):]); !errors.Is(err, ErrRestarted) {
+					t.Errorf("another source may finish the answer: %v", err)
+				}
+			}
 			n.mustPull(w, data)
 		})
 	}

@@ -35,7 +35,8 @@ func (r *Reader) sendFile(w io.Writer) error {
 	}
 	// Also after an error: the caller may finish the range from another source.
 	if changed := f.Confirm(from, sent); changed != nil && sent > 0 {
-		return fmt.Errorf("%w: %w", ErrRestarted, changed)
+		r.receipt.spoiled = fmt.Errorf("%w: %w", ErrRestarted, changed)
+		return r.receipt.spoiled
 	}
 	if err != nil {
 		return err
