@@ -12,7 +12,7 @@ import (
 // instead: a reader, an upload, or the store when it verifies and commits. The damaged pieces are then
 // fetched again, and readers wait for them as for any others. No peer is blamed.
 
-// maxRepairs is how often that may happen to a pull before the disk counts as broken.
+// maxRepairs is how often a pull may be repaired before the disk counts as broken.
 const maxRepairs = 3
 
 // isDamage reports whether reading a pull's file has failed because of damage, or because a repair has
@@ -21,8 +21,9 @@ func isDamage(err error) bool {
 	return errors.Is(err, store.ErrCorrupt) || errors.Is(err, store.ErrIncomplete)
 }
 
-// startRepair runs repair in the background, and closes the channel when that has ended. repairs is
-// what diskBlob.repairs was before the caller found damage. If it has grown, another caller was first.
+// startRepair runs repair in the background, and closes the channel when the repair has ended.
+// repairs is the value of diskBlob.repairs before the caller's read. If the counter has grown
+// since, another repair has run, and startRepair does not repeat it.
 func (x *Exchange) startRepair(p *pull, repairs int) <-chan struct{} {
 	done := make(chan struct{})
 	x.storeTask(p, func() {
@@ -61,7 +62,7 @@ func (x *Exchange) repair(p *pull) bool {
 	return true
 }
 
-// losePieces notes that the store has dropped pieces. It returns them, and how often that has happened.
+// losePieces notes that the store has dropped pieces. It returns them, and the number of repairs.
 func (p *pull) losePieces(dropped []int) (lost swarm.Bitmap, repairs int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,7 +83,7 @@ func (p *pull) losePieces(dropped []int) (lost swarm.Bitmap, repairs int) {
 	return lost, p.disk.repairs
 }
 
-// tellMissing tells the core which pieces are missing, if it believes that all are here.
+// tellMissing answers a Verify that came too early: it tells the core which pieces are missing.
 func (x *Exchange) tellMissing(p *pull) {
 	p.mu.Lock()
 	missing := swarm.NewBitmap(p.pieces.layout.Pieces())

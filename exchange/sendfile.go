@@ -7,9 +7,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 )
 
-// sendfile gives the socket the pages of the file, not a copy. Until the client has read them, a write
-// to the file changes what it gets. So the end of a range is copied, and its last byte waits for a look
-// at the file.
+// sendfile gives the socket the pages of the file, not a copy. Until the client has read them, a
+// write to the file changes what the client gets. So the end of a range is copied, and the last
+// byte is sent only after BlobFile.Confirm.
 
 const (
 	// sendSize is how many bytes go to sendfile at a time, so that a writer that watches the progress is
@@ -20,7 +20,7 @@ const (
 	copiedTail = 16 << 20
 )
 
-// sendFile writes the rest of a range of a stored blob to w, which is more than copiedTail.
+// sendFile writes the rest of a range of a stored blob to w. The rest is longer than copiedTail.
 func (r *Reader) sendFile(w io.Writer) error {
 	f, err := r.blob.OpenFile()
 	if err != nil {

@@ -170,8 +170,8 @@ func (b *Blob) Check(off, n int64) (err error) {
 	return err
 }
 
-// ReadAt implements io.ReaderAt. It returns only bytes that passed Check. The check follows the read, so
-// that it covers any change of the file before that.
+// ReadAt implements io.ReaderAt. It returns only bytes that passed Check. It reads first and checks
+// afterwards, so that no change of the file can slip in between the check and the read.
 func (b *Blob) ReadAt(p []byte, off int64) (int, error) {
 	n, err := b.f.ReadAt(p, off)
 	if err := b.Check(min(off, b.Size()), int64(len(p))); err != nil {

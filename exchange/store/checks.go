@@ -37,8 +37,8 @@ func newPieceChecks(o Outline) *pieceChecks {
 	return &pieceChecks{layout: o.layout(), hashes: o.Hashes, checked: make([]time.Time, len(o.Hashes))}
 }
 
-// observe returns the version of the file, and forgets the checks of any other. Once the blob is
-// corrupt, it returns the version in which that was found.
+// observe returns the version of the file, and forgets the checks of earlier versions. For a
+// corrupt blob it keeps returning the version in which the damage was found.
 func (c *pieceChecks) observe(f *os.File) (fileVersion, error) {
 	info, err := f.Stat()
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 // sumSpan is how many bytes one checksum covers. A read takes whole spans from the file.
 const sumSpan = 32 << 10
 
-// checksums has a CRC-32C of each sumSpan bytes of a piece or a Spool, as far as it is written. They
-// are made from the bytes in memory that also went into the piece's hash, and they stay in memory. So a
-// read can tell whether the file still has those bytes, at a tenth of the cost of SHA-256 and without
-// reading the whole piece.
+// checksums has a CRC-32C of each sumSpan bytes that were written to a piece or a Spool. The sums
+// are computed before the bytes reach the file, and stay in memory. With them a read can tell
+// whether the file still has those bytes. That costs a tenth of SHA-256, and does not need the
+// whole piece.
 type checksums struct {
 	n    int64 // bytes
 	sums []uint32
@@ -67,7 +67,7 @@ func (c checksums) readSpans(file io.ReaderAt, start int64, b []byte, at int64) 
 	return nil
 }
 
-// readInSpan is read up to the end of the span that has offset at. It returns how many bytes that are.
+// readInSpan does what read does, but stops at the end of a span. It returns the number of bytes.
 func (c checksums) readInSpan(file io.ReaderAt, start int64, b []byte, at int64) (int64, error) {
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf)

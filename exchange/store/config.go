@@ -23,8 +23,8 @@ const (
 	// Begin can resume it. Open removes older ones, and an eviction takes them before any complete
 	// blob.
 	partialTTL = 24 * time.Hour
-	// recheckAfter is how long a piece counts as verified after this process hashed it. So a crowd
-	// that wants a blob costs one pass a minute, and mostly gets the very pages that were hashed.
+	// recheckAfter is how long a piece counts as verified after this process hashed it. So a blob
+	// that many clients read is hashed about once a minute.
 	recheckAfter = time.Minute
 	// keepHashesFor is how long the piece hashes of an unused blob stay in memory.
 	keepHashesFor = 24 * time.Hour
