@@ -46,6 +46,10 @@ type Config struct {
 	// which of them is nearest to the origin. nil: all are equally far.
 	HeadBlob func(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest) error
 
+	// Throttled reports whether a registry has lately refused this node's requests for blobs as too
+	// many. It must not wait. Default: none has.
+	Throttled func(registry string) bool
+
 	// MaxUploads is how many requests of peers for pieces may wait or be served at a time. Default
 	// 256.
 	MaxUploads int
@@ -98,6 +102,9 @@ func (c Config) withDefaults() Config {
 	c.Swarm = cmp.Or(c.Swarm, swarm.DefaultConfig())
 	if c.Admit == nil {
 		c.Admit = func(peer.ID) bool { return true }
+	}
+	if c.Throttled == nil {
+		c.Throttled = func(string) bool { return false }
 	}
 	if c.Evidence == nil {
 		c.Evidence = func(Evidence) {}

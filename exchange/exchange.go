@@ -20,6 +20,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sync/semaphore"
 )
@@ -53,6 +54,7 @@ type Exchange struct {
 	newBlobs   newBlobs            // that the DHT has yet to hear of
 
 	wholeOnly *lru.Cache[peer.ID, time.Time] // peers that sent wrong blocks, and when (arrival.go)
+	throttled *lru.Cache[string, time.Time]  // registries that have refused a seed, and when it said so
 
 	lost atomic.Pointer[lostPeer] // (waits.go)
 
@@ -94,6 +96,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		searches:  semaphore.NewWeighted(maxSearches),
 		disk:      diskHealth{store: st},
 		wholeOnly: wholeOnly,
+		throttled: lrucache.New[string, time.Time](maxThrottled),
 		buffers:   &buffers{limit: bufferBytes},
 		windows:   semaphore.NewWeighted(cfg.StreamBytes),
 	}
@@ -169,7 +172,7 @@ func (x *Exchange) Clock(ctx context.Context, id peer.ID) (ahead time.Duration, 
 
 // receive passes a peer's message to the core. If the message is about a blob on disk here, the
 // core is told first that this node has the blob.
-func (x *Exchange) receive(from peer.ID, m swarm.Message) {
+func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 	switch m := m.(type) {
 	case swarm.Hello:
 		x.introduceBlob(m.Digest)
@@ -179,6 +182,9 @@ func (x *Exchange) receive(from peer.ID, m swarm.Message) {
 		x.introduceBlob(m.Digest)
 	case swarm.AskSeed:
 		x.introduceBlob(m.Digest)
+		x.tellThrottled(ctx, from, m)
+	case swarm.Throttled:
+		x.noteThrottled(m)
 	case swarm.Insist:
 		x.introduceBlob(m.Digest)
 	case swarm.Refuse:

@@ -17,12 +17,16 @@ import (
 //
 // A prefetch differs from Fetch in these ways:
 //   - The core knows of no reader, and the class is swarm.Background.
+//   - It does not begin if the registry has lately refused requests as too many.
 //   - It ends at the first failure of an origin, so that the client does not inherit the pause
 //     before the next attempt.
 //   - It ends when a blob that somebody needs now finds no room on disk.
 //   - The first client that opens the blob before ctx ends is told where the bytes came from, even
 //     if they are on disk by then. If there is no such client, the bytes count as unused.
 func (x *Exchange) Prefetch(ctx context.Context, w Want) (wait func() error) {
+	if x.isThrottled(w.Origin.Registry) {
+		return func() error { return errThrottled }
+	}
 	w.Off, w.End, w.Sparse, w.Class, w.toDisk, w.prefetch = 0, 0, false, swarm.Background, true, true
 	var before int64
 	if p := x.pulls.get(w.name()); p != nil {

@@ -129,6 +129,22 @@ func TestPrefetchEndsAtTheSeed(t *testing.T) {
 	host.mustPull(want(d, 8<<20), data)
 }
 
+func TestNoPrefetchFromRegistryThatRefusesTheSeed(t *testing.T) {
+	lower, lowerDigest := content(1<<20, 41)
+	upper, upperDigest := content(1<<20, 42)
+	o := newOrigin(lower, upper)
+	refused := func(c *Config) { c.Throttled = func(string) bool { return true } }
+	seed, host := startNode(t, nodeConfig{origin: o, seed: true, edit: refused}), startNode(t, nodeConfig{origin: o})
+	mesh(t, seed, host)
+	host.mustPull(want(lowerDigest, 1<<20), lower)
+	for _, n := range []*node{seed, host} {
+		if err := n.Prefetch(t.Context(), want(upperDigest, 1<<20))(); !errors.Is(err, errThrottled) {
+			t.Errorf("the prefetch ended with %v", err)
+		}
+	}
+	host.mustPull(want(upperDigest, 1<<20), upper)
+}
+
 // Rate limits go by the class of the pull.
 func TestClientTakesPrefetchToTheForeground(t *testing.T) {
 	data, d := content(8<<20, 33)

@@ -30,7 +30,7 @@ func (n *node) openRegistryMirror() error {
 
 func (n *node) openMirror() error {
 	search := n.search
-	mesh := mirrorBlobs{n.exchange, n.origin, search, n.cfg.Mirror.RangeRest}
+	mesh := mirrorBlobs{n.exchange, search, n.cfg.Mirror.RangeRest}
 	registries := mirror.Registries{Client: n.origin, Blobs: registryBlobs{n.origin, n.limits}}
 	if n.traces != nil {
 		registries.Trace = n.askRegistry
@@ -85,7 +85,6 @@ func registryRef(o swarm.OriginRef) origin.Ref {
 // mirror.Prefetcher.
 type mirrorBlobs struct {
 	exchange  *exchange.Exchange
-	origin    *origin.Client
 	search    *searchWait
 	rangeRest bool // a request for a range also fetches the rest of the blob
 }
@@ -122,9 +121,6 @@ func (b mirrorBlobs) HasRoom(wants []mirror.BlobWant) bool {
 }
 
 func (b mirrorBlobs) Prefetch(ctx context.Context, w mirror.BlobWant) (wait func() error) {
-	if b.origin.LimitsBlobs(w.Ref.Registry) {
-		return func() error { return origin.ErrThrottled }
-	}
 	if err := b.search.wait(ctx); err != nil {
 		return func() error { return err }
 	}

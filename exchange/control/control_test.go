@@ -2,6 +2,7 @@ package control
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -43,7 +44,7 @@ func startNode(t *testing.T, maxStreams int) *node {
 	n.Peers = New(Config{
 		Host: n.host, MaxStreams: maxStreams, IdleTimeout: time.Minute, ProgressTimeout: 15 * time.Second,
 		Post: func(swarm.Event) {},
-		Receive: func(_ peer.ID, m swarm.Message) {
+		Receive: func(_ context.Context, _ peer.ID, m swarm.Message) {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.received++
@@ -224,7 +225,7 @@ func readByes(st network.Stream, take func(digest.Digest)) (n int, err error) {
 // stream. They would ask for arriving pieces in a way that has gone.
 func TestOldPeersAreSparedNewMessages(t *testing.T) {
 	a, d := startNode(t, 16), digest.FromString("x")
-	for lacks, want := range []int{7, 6, 5, 4, 3} { // by how many of the newest protocols the peer lacks
+	for lacks, want := range []int{8, 6, 5, 4, 3} { // by how many of the newest protocols the peer lacks
 		to := startNode(t, 16)
 		for _, id := range protocols[:lacks] {
 			to.host.RemoveStreamHandler(id)
@@ -244,6 +245,7 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 			swarm.OriginSpeed{Digest: d, Rate: 1},
 			swarm.Probe{Digest: d},
 			swarm.Withdraw{Digest: d},
+			swarm.Throttled{Digest: d},
 			swarm.Bye{Digest: d},
 			swarm.Refuse{Digest: d, Kind: swarm.OriginNearer},
 		} {

@@ -35,7 +35,7 @@ type Config struct {
 	// It may wait.
 	Post func(swarm.Event)
 	// Receive takes the messages of a peer in order, one at a time. It may wait.
-	Receive func(from peer.ID, m swarm.Message)
+	Receive func(ctx context.Context, from peer.ID, m swarm.Message)
 	// Go runs a function in a goroutine, or returns false if the node is stopping.
 	Go func(func()) bool
 	// Unanswered is told of a peer that has sent no message for answerTime after it was sent one.

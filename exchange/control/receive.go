@@ -139,7 +139,7 @@ func (p *Peers) readMessages(ctx context.Context, id peer.ID, in *inStream) erro
 			return err
 		}
 		if _, arriving := m.(swarm.Arriving); !arriving || isAtLeast(st.Protocol(), protocol4) {
-			p.cfg.Receive(id, m)
+			p.cfg.Receive(ctx, id, m)
 		}
 	}
 }

@@ -20,7 +20,8 @@ import (
 // Protocol is the id of the control streams.
 const Protocol protocol.ID = "/meshd/swarm/6"
 
-// protocol5 is the id of the control streams with nodes that do not know swarm.Withdraw.
+// protocol5 is the id of the control streams with nodes that know neither swarm.Withdraw nor
+// Throttled.
 const protocol5 protocol.ID = "/meshd/swarm/5"
 
 // protocol4 is the id of the control streams with nodes that know neither swarm.OriginDistance, Insist
@@ -118,7 +119,7 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 		oldest = protocol4
 	case swarm.OriginDistance, swarm.Insist, swarm.Probe:
 		return p.speaks(id, protocol5)
-	case swarm.Withdraw:
+	case swarm.Withdraw, swarm.Throttled:
 		return p.speaks(id, Protocol)
 	case swarm.OriginSpeed:
 		oldest = protocol3

@@ -151,6 +151,10 @@ type Insist AskSeed
 // Withdraw takes an AskSeed back: the blob was fetched ahead of need, and the need will not come.
 type Withdraw struct{ Digest digest.Digest }
 
+// Throttled says that the registry of a blob has lately refused the seed's requests as too many.
+// Drivers send it when they get an AskSeed; the core ignores it.
+type Throttled struct{ Digest digest.Digest }
+
 // Refuse answers AskSeed: this seed cannot fetch the blob, and why.
 type Refuse struct {
 	Digest digest.Digest
@@ -187,6 +191,7 @@ func (m OriginDistance) blob() digest.Digest { return m.Digest }
 func (m Probe) blob() digest.Digest          { return m.Digest }
 func (m Insist) blob() digest.Digest         { return m.Digest }
 func (m Withdraw) blob() digest.Digest       { return m.Digest }
+func (m Throttled) blob() digest.Digest      { return m.Digest }
 func (m Hello) blob() digest.Digest          { return m.Digest }
 func (m Have) blob() digest.Digest           { return m.Digest }
 func (m Arriving) blob() digest.Digest       { return m.Digest }

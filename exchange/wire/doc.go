@@ -11,10 +11,10 @@
 //	type    = 1 byte                 1 Card, 2 Hello, 3 Have, 4 Bye, 5 Join, 6 Members, 7 AskSeed,
 //	                                 8 Refuse, 9 Claim, 10 Verdict, 11 Arriving,
 //	                                 12 OriginSpeed, 13 OriginDistance, 14 Insist, 15 Probe,
-//	                                 16 Withdraw
+//	                                 16 Withdraw, 17 Throttled
 //
 // A body is its fields in order, without tags. A changed layout needs a new protocol id. Older
-// nodes know only /meshd/swarm/5, which has no Withdraw; or
+// nodes know only /meshd/swarm/5, which lacks the types from 16 on; or
 // /meshd/swarm/4, which has neither the types from 13 on nor kind 8 of Refuse; or
 // /meshd/swarm/3, where Arriving stands for another way to ask for pieces and is neither sent nor
 // heeded; or those before it, which have no OriginSpeed either.
@@ -40,7 +40,7 @@
 //	Probe   = digest, flags (1 begins, 2 gains), number of bytes a second, nanoseconds
 //	          both flags: the sender reads the blob for its zone
 //	          0 nanoseconds: the rate has filled the sender's link
-//	Withdraw = digest
+//	Withdraw = digest; the same for Throttled
 //	Refuse  = digest, kind byte
 //	Claim   = digest, scope byte, state byte, units
 //	Verdict = digest, scope byte, granted units, number of denials, and for each: first, count,

@@ -106,7 +106,10 @@ var messages = [...]func(*codec.Codec, swarm.Message) (coded swarm.Message, ok b
 		codec.Number(c, &m.Inflow, math.MaxInt64)
 		codec.Number(c, &m.Holds, swarm.MaxVerdictTime)
 	}),
-	16: fields(func(c *codec.Codec, m *swarm.Withdraw) { // since protocol /meshd/swarm/6
+	16: fields(func(c *codec.Codec, m *swarm.Withdraw) { // this and the next since protocol /meshd/swarm/6
+		blob(c, &m.Digest)
+	}),
+	17: fields(func(c *codec.Codec, m *swarm.Throttled) {
 		blob(c, &m.Digest)
 	}),
 }

@@ -73,7 +73,7 @@ func genMessage(t *rapid.T) swarm.Message {
 	d := genDigest().Draw(t, "digest")
 	flag := func(l string) bool { return rapid.Bool().Draw(t, l) }
 	duration := func(l string) time.Duration { return time.Duration(rapid.Int64Range(0, int64(time.Minute)).Draw(t, l)) }
-	switch rapid.IntRange(0, 14).Draw(t, "kind") {
+	switch rapid.IntRange(0, 15).Draw(t, "kind") {
 	case 0:
 		size := genSize(t)
 		m := swarm.Hello{
@@ -122,6 +122,8 @@ func genMessage(t *rapid.T) swarm.Message {
 		}
 	case 13:
 		return swarm.Withdraw{Digest: d}
+	case 14:
+		return swarm.Throttled{Digest: d}
 	default:
 		m := swarm.Verdict{Digest: d, Scope: genScope(t), Granted: genUnits(t, "granted")}
 		for range rapid.IntRange(0, 20).Draw(t, "denials") {
@@ -204,6 +206,7 @@ func TestMessageFormat(t *testing.T) {
 		"distance":      {swarm.OriginDistance{Digest: someDigest, Origin: someOrigin, RTT: 300, Reply: true}, "290d" + x + "01720170ac0201"},
 		"insist":        {swarm.Insist{Digest: someDigest, Size: 1, Origin: someOrigin}, "270e" + x + "0201720170"},
 		"withdraw":      {swarm.Withdraw{Digest: someDigest}, "2210" + x},
+		"throttled":     {swarm.Throttled{Digest: someDigest}, "2211" + x},
 		"probe":         {swarm.Probe{Digest: someDigest, Gains: true, Inflow: 1, Holds: 300}, "260f" + x + "0201ac02"},
 	} {
 		if b, err := AppendMessage(nil, row.message); err != nil || hex.EncodeToString(b) != row.want {

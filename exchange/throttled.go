@@ -1,0 +1,40 @@
+package exchange
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// Nothing is prefetched from a registry that refuses requests as too many. A seed meets such refusals
+// in place of its hosts, so it tells those that ask it for blobs.
+
+const (
+	throttledTime = 5 * time.Minute // for which a seed's word counts
+	maxThrottled  = 256             // registries that are remembered
+)
+
+var errThrottled = errors.New("the registry has lately refused requests as too many")
+
+// isThrottled reports whether a registry has lately refused this node or one of its seeds.
+func (x *Exchange) isThrottled(registry string) bool {
+	at, told := x.throttled.Get(registry)
+	return told && time.Since(at) < throttledTime || x.cfg.Throttled(registry)
+}
+
+// tellThrottled tells a peer that asks for a blob if its registry has lately refused this node.
+func (x *Exchange) tellThrottled(ctx context.Context, to peer.ID, ask swarm.AskSeed) {
+	if x.cfg.Throttled(ask.Origin.Registry) && !x.peers.Send(ctx, to, swarm.Throttled{Digest: ask.Digest}) {
+		x.post(swarm.MemberLost{ID: swarm.PeerID(to)})
+	}
+}
+
+// noteThrottled notes a seed's word about the registry of a blob that this node fetches.
+func (x *Exchange) noteThrottled(m swarm.Throttled) {
+	if p := x.pulls.get(m.Digest); p != nil {
+		x.throttled.Add(p.origins.responsible().Registry, time.Now())
+	}
+}
