@@ -24,6 +24,7 @@
 //	presence.go    describe this node, keep track of the others
 //	members.go     the table of members
 //	hello.go       exchange members with a new peer
+//	replaced.go    go on when a peer's connection is replaced
 //	announce.go    announce blobs (schedule.go: at the right time)
 //	holdings.go    who holds which blob
 //	backbone.go    forward messages between zones

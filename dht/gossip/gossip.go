@@ -97,7 +97,8 @@ type Gossip struct {
 	wakePresence  chan struct{} // signals that the next presence is to be sent soon
 	wakeAddrs     chan struct{} // signals that this node may have other addresses
 
-	limits neighbourLimits
+	limits        neighbourLimits
+	subscriptions *subscriptions
 
 	// mu guards everything below. Nothing blocks while it is held.
 	mu            sync.Mutex

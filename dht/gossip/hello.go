@@ -115,9 +115,11 @@ func (g *Gossip) greetAll() {
 func (g *Gossip) disconnected(n network.Network, c network.Conn) {
 	id := c.RemotePeer()
 	if n.Connectedness(id) == network.Connected {
+		time.AfterFunc(reopenDelay, func() { g.reopenStream(id) })
 		return
 	}
 	g.limits.forget(id)
+	g.subscriptions.forget(id)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	m := g.table.members[id]

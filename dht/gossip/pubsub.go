@@ -10,7 +10,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
+const zoneTopicPrefix = "/meshd/3/zone/"
+
 func (g *Gossip) join(ctx context.Context) error {
+	names := []string{zoneTopicPrefix + g.cfg.Zone, "/meshd/3/backbone"}
+	g.subscriptions = &subscriptions{topics: names, byPeer: make(map[peer.ID]map[string]*pb.RPC_SubOpts)}
 	params := pubsub.DefaultGossipSubParams()
 	params.D, params.Dlo, params.Dhi, params.Dout, params.Dscore = 4, 3, 6, 1, 3
 	// Lists of recent messages (IHAVE) go to two neighbours outside of the topic's gossipsub mesh,
@@ -24,11 +28,15 @@ func (g *Gossip) join(ctx context.Context) error {
 		pubsub.WithMaxMessageSize(64<<10), // of a frame, which has several messages and control data
 		pubsub.WithPeerOutboundQueueSize(128),
 		pubsub.WithRawTracer(&g.traffic),
+		pubsub.WithAppSpecificRpcInspector(func(from peer.ID, rpc *pubsub.RPC) error {
+			g.traffic.in.Add(int64(rpc.Size())) // before the frame grows
+			g.subscriptions.repeat(from, rpc)
+			return nil
+		}),
 	)
 	if err != nil {
 		return err
 	}
-	names := [...]string{"/meshd/3/zone/" + g.cfg.Zone, "/meshd/3/backbone"}
 	var topics [2]*pubsub.Topic
 	for i, name := range names {
 		if err := ps.RegisterTopicValidator(name, g.validate, pubsub.WithValidatorInline(true)); err != nil {

@@ -33,7 +33,6 @@ func (t *traffic) stats() Stats {
 	}
 }
 
-func (t *traffic) RecvRPC(rpc *pubsub.RPC)            { t.in.Add(int64(rpc.Size())) }
 func (t *traffic) SendRPC(rpc *pubsub.RPC, _ peer.ID) { t.out.Add(int64(rpc.Size())) }
 func (t *traffic) DropRPC(*pubsub.RPC, peer.ID)       { t.dropped.Add(1) }
 func (t *traffic) DeliverMessage(*pubsub.Message)     { t.delivered.Add(1) }
@@ -49,6 +48,7 @@ func (t *traffic) RejectMessage(_ *pubsub.Message, reason string) {
 	t.rejected.Add(1)
 }
 
+func (t *traffic) RecvRPC(*pubsub.RPC)                      {} // counted in join
 func (t *traffic) OnNewOutboundStream(peer.ID, protocol.ID) {}
 func (t *traffic) OnClosedOutboundStream(peer.ID)           {}
 func (t *traffic) Join(string)                              {}
