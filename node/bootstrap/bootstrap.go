@@ -36,7 +36,7 @@ const (
 	triesAlone     = 16 // addresses tried in one round while no member is connected
 	triesConnected = 3  // addresses tried in one round while members are connected
 	connectTimeout = 10 * time.Second
-	// While members are connected, only one of so many rounds is a wide one: see choose.
+	// One round in wideEvery is wide: it also tries the addresses that choose otherwise leaves out.
 	wideEvery = 16
 )
 
@@ -123,8 +123,12 @@ func (b *Bootstrapper) Run(ctx context.Context) error {
 	saved.Go(func() { b.rejoin(ctx) })
 	shortest := b.cfg.Interval / 30
 	wait := shortest
+	found := 0 // addresses at the last look-up
 	for round := 0; ; round++ {
-		b.connectToSome(ctx, round%wideEvery == 0)
+		// Only wide rounds try one of many addresses, so the other rounds spare the name server.
+		if wide := round%wideEvery == 0; wide || found <= triesAlone || b.cfg.Connected() == 0 {
+			found = b.connectToSome(ctx, wide)
+		}
 		next := b.cfg.Interval
 		if b.cfg.Connected() == 0 {
 			next, wait = wait, min(2*wait, b.cfg.Interval)
@@ -137,10 +141,11 @@ func (b *Bootstrapper) Run(ctx context.Context) error {
 	}
 }
 
-// connectToSome looks up the configured addresses, and tries to connect to some of them. It logs
-// errors only while no member is connected.
-func (b *Bootstrapper) connectToSome(ctx context.Context, wide bool) {
+// connectToSome looks up the configured addresses, and tries to connect to some of them. It returns
+// how many it has found. It logs errors only while no member is connected.
+func (b *Bootstrapper) connectToSome(ctx context.Context, wide bool) (found int) {
 	targets, errs := b.targets(ctx)
+	found = len(targets)
 	b.setConfigured(targets)
 	targets = b.choose(targets, b.cfg.Connected() > 0, wide)
 	failed := make([]error, len(targets))
@@ -158,6 +163,7 @@ func (b *Bootstrapper) connectToSome(ctx context.Context, wide bool) {
 	if len(errs) > 0 && ctx.Err() == nil && b.cfg.Connected() == 0 {
 		log.Warnw("not in the mesh yet", "err", summary(errs))
 	}
+	return found
 }
 
 // maxReasons is how many errors a summary has.
@@ -178,10 +184,10 @@ func summary(errs []error) string {
 	return text
 }
 
-// choose returns the targets to try in one round. A few addresses are the entrances of the mesh, and
-// a new node at one of them may know nobody. So each round tries all of them, except that only wide
-// rounds bother foreign nodes. If there are many, as when a name leads to all hosts, a new node
-// finds the others itself. Then a random sample is enough.
+// choose returns the targets to try in one round. If there are few, it returns all, because a new
+// node at one of them may know nobody. Only wide rounds include nodes that are refused or have
+// another mesh key. If there are many, as when a name leads to all hosts, a new node finds the
+// others itself. A random sample in each wide round is then enough.
 func (b *Bootstrapper) choose(targets []target, connected, wide bool) []target {
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 	switch {
@@ -259,8 +265,8 @@ func (b *Bootstrapper) connectTo(ctx context.Context, t target) error {
 	return b.connect(ctx, peer.AddrInfo{ID: t.id, Addrs: []multiaddr.Multiaddr{t.addr}})
 }
 
-// peerAt returns the peer id of the node at an address. It does not ask again while the connection
-// lasts that this node had, or made, when it asked last.
+// peerAt returns the peer id of the node at an address. It remembers the answer while a connection
+// from that time is open. A later connection to the same node may lead to another address.
 func (b *Bootstrapper) peerAt(ctx context.Context, addr multiaddr.Multiaddr) (peer.ID, error) {
 	last := b.answers.of(addr)
 	lasts := func(c network.Conn) bool { return c.Stat().Opened.Before(last.at.Add(connectTimeout)) }

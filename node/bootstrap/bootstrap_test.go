@@ -5,15 +5,20 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
+	madns "github.com/multiformats/go-multiaddr-dns"
 
 	"github.com/meshd-project/meshd/node/p2p"
 )
@@ -112,4 +117,47 @@ func TestSummaryOfErrors(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+}
+
+// countingResolver answers each name with the same addresses, and counts the look-ups.
+type countingResolver struct {
+	madns.BasicResolver
+	addrs   []net.IPAddr
+	lookups int
+}
+
+func (r *countingResolver) LookupIPAddr(context.Context, string) ([]net.IPAddr, error) {
+	r.lookups++
+	return r.addrs, nil
+}
+
+// offlineHost is a host without connections.
+type offlineHost struct{ host.Host }
+
+type offlineNetwork struct{ network.Network }
+
+func (offlineHost) ID() peer.ID                           { return "self" }
+func (offlineHost) Network() network.Network              { return offlineNetwork{} }
+func (offlineNetwork) ConnsToPeer(peer.ID) []network.Conn { return nil }
+
+func TestNameWithManyAddressesIsSeldomLookedUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		names := new(countingResolver)
+		for i := range 100 {
+			names.addrs = append(names.addrs, net.IPAddr{IP: net.IPv4(127, 0, 1, byte(i))})
+		}
+		b, err := New(Config{
+			Host: offlineHost{}, Specs: []string{"dns:mesh.test"}, Interval: time.Second, Connected: func() int { return 1 },
+			Identify: func(context.Context, string) (peer.ID, error) { return "self", nil },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Resolver, _ = madns.NewResolver(madns.WithDefaultResolver(names))
+		ctx, cancel := context.WithTimeout(t.Context(), wideEvery/2*time.Second)
+		defer cancel()
+		if err := b.Run(ctx); err != nil || names.lookups != 1 {
+			t.Errorf("%d look-ups, want 1; error %v", names.lookups, err)
+		}
+	})
 }
