@@ -2,6 +2,7 @@ package dataport
 
 import (
 	"context"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -24,6 +25,9 @@ func TestRequestLeavesAForgottenConnection(t *testing.T) {
 				Discard(resp)
 			}
 			ask()
+			if !a.Heard(netip.MustParseAddr("127.0.0.1"), time.Hour) || a.Heard(netip.MustParseAddr("127.0.0.2"), time.Hour) {
+				t.Error("Heard does not go by the address of the connection")
+			}
 			b.conns.mu.Lock()
 			for c := range b.conns.peers {
 				testkit.Forget(t, c)

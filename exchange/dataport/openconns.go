@@ -2,7 +2,6 @@ package dataport
 
 import (
 	"context"
-	"maps"
 	"net"
 	"net/netip"
 	"sync"
@@ -27,7 +26,8 @@ const (
 type openConns struct {
 	mu      sync.Mutex
 	peers   map[net.Conn]peer.ID
-	pruneAt int // size of peers at which the closed ones are removed
+	byAddr  map[netip.Addr][]net.Conn // the same sockets, by the address of their other end
+	pruneAt int                       // size of peers at which the closed ones are removed
 }
 
 // add notes a socket. It may be called again for the same one.
@@ -37,18 +37,35 @@ func (o *openConns) add(c net.Conn, id peer.ID) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.peers == nil {
-		o.peers = make(map[net.Conn]peer.ID)
-	}
 	if len(o.peers) >= o.pruneAt {
-		maps.DeleteFunc(o.peers, func(c net.Conn, _ peer.ID) bool { _, open := tcpstate.Of(c); return !open })
-		o.pruneAt = 2*len(o.peers) + 64
+		o.prune()
+	}
+	o.put(c, id)
+}
+
+// prune forgets the closed sockets. mu is held.
+func (o *openConns) prune() {
+	all := o.peers
+	o.peers, o.byAddr = make(map[net.Conn]peer.ID), make(map[netip.Addr][]net.Conn)
+	for c, id := range all {
+		if _, open := tcpstate.Of(c); open {
+			o.put(c, id)
+		}
+	}
+	o.pruneAt = 2*len(o.peers) + 64
+}
+
+// put notes a socket in both maps. mu is held.
+func (o *openConns) put(c net.Conn, id peer.ID) {
+	if _, known := o.peers[c]; !known {
+		ip := tcpstate.IP(c.RemoteAddr())
+		o.byAddr[ip] = append(o.byAddr[ip], c)
 	}
 	o.peers[c] = id
 }
 
-// closeSilent closes the sockets of a peer on which nothing has come for at least this long, and
-// nothing comes during closeDelay. With 0 it closes all of them.
+// closeSilent waits for closeDelay, and then closes the sockets of a peer on which nothing has come
+// for silence plus closeDelay. If silence is 0, it closes all of them.
 func (o *openConns) closeSilent(id peer.ID, silence time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -68,10 +85,7 @@ func (o *openConns) closeSilent(id peer.ID, silence time.Duration) {
 func (p *Port) Heard(from netip.Addr, within time.Duration) bool {
 	p.conns.mu.Lock()
 	defer p.conns.mu.Unlock()
-	for c := range p.conns.peers {
-		if tcpstate.IP(c.RemoteAddr()) != from {
-			continue
-		}
+	for _, c := range p.conns.byAddr[from] {
 		if s, open := tcpstate.Of(c); open && s.Silence < within {
 			return true
 		}
