@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"time"
 
@@ -17,12 +18,13 @@ import (
 )
 
 const (
-	// A new connection has dialTime and dialRTTs round trips to answer. After that the host is reported
-	// as silent once nothing has come from it for shortBreak, and given up after longestBreak.
+	// A host from which nothing has come for shortBreak is reported as silent. After longestBreak it
+	// is given up.
 	shortBreak   = 2 * time.Second
 	longestBreak = 6 * time.Second
-	dialTime     = time.Second
-	dialRTTs     = 4
+	// Before either happens, a new connection gets dialTime plus dialRTTs round trips to answer.
+	dialTime = time.Second
+	dialRTTs = 4
 	// fullLineTime replaces dialTime while pieces come from the host. They can fill the queues of a
 	// line so that acknowledgements take seconds.
 	fullLineTime = 16 * time.Second
@@ -84,9 +86,9 @@ func (s *silentConns) replace(ctx context.Context, c *memberConn, since time.Tim
 	}
 }
 
-// awayFor returns for how long the host of a silent connection may have been away. It returns 0 if the
-// dial, which has lasted for dialed, has not had its time yet. heard says that other connections
-// with the host work.
+// awayFor returns how long the host of a silent connection may have been away. It returns 0 while
+// the new connection may still answer. dialed is how long ago its dial began. heard says that
+// other connections with the host work.
 func awayFor(s tcpstate.State, dialed time.Duration, heard bool) time.Duration {
 	if dialed < dialTime+dialRTTs*s.RTT || heard && dialed < fullLineTime {
 		return 0
@@ -150,8 +152,14 @@ func (eagerDialer) DialContext(ctx context.Context, kind, addr string) (net.Conn
 	if _, reason := network.GetForceDirectDial(ctx); reason != replaceSilent {
 		return new(net.Dialer).DialContext(ctx, kind, addr)
 	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	c, _, err := sockets.First(ctx, eagerTries, eagerPause, func(ctx context.Context, _ int) (net.Conn, error) {
-		return (&net.Dialer{Timeout: eagerTime}).DialContext(ctx, kind, addr)
+		c, err := (&net.Dialer{Timeout: eagerTime}).DialContext(ctx, kind, addr)
+		if err != nil && !os.IsTimeout(err) {
+			stop() // a refusal is an answer
+		}
+		return c, err
 	})
 	return c, err
 }

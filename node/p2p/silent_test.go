@@ -1,8 +1,12 @@
 package p2p
 
 import (
+	"net"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/meshd-project/meshd/internal/tcpstate"
 )
@@ -25,5 +29,23 @@ func TestHostIsAwayOnlyAfterAnUnansweredDial(t *testing.T) {
 		if got := awayFor(row.state, row.dialed, row.heard); got != row.want {
 			t.Errorf("%s: away for %v, want %v", row.name, got, row.want)
 		}
+	}
+}
+
+func TestEagerDialEndsAtARefusal(t *testing.T) {
+	// The local port of a connection is taken, and nobody listens on it.
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	c, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, err = eagerDialer{}.DialContext(network.WithForceDirectDial(t.Context(), replaceSilent), "tcp", c.LocalAddr().String())
+	if err == nil || strings.Count(err.Error(), "refused") == eagerTries {
+		t.Errorf("all attempts were made: %v", err)
 	}
 }
