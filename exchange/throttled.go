@@ -25,7 +25,8 @@ func (x *Exchange) isThrottled(registry string) bool {
 	return told && time.Since(at) < throttledTime || x.cfg.Throttled(registry)
 }
 
-// tellThrottled tells a peer that asks for a blob if its registry has lately refused this node.
+// tellThrottled answers a request for a blob with swarm.Throttled if the blob's registry has lately
+// refused this node.
 func (x *Exchange) tellThrottled(ctx context.Context, to peer.ID, ask swarm.AskSeed) {
 	if x.cfg.Throttled(ask.Origin.Registry) && !x.peers.Send(ctx, to, swarm.Throttled{Digest: ask.Digest}) {
 		x.post(swarm.MemberLost{ID: swarm.PeerID(to)})

@@ -144,8 +144,8 @@ func (l *liveness) hurry() {
 	}
 }
 
-// stopWaiting lets the next tick end the wait for a peer. Neither busy processors nor a slow link
-// explain its silence.
+// stopWaiting makes the next tick give up a peer that owes a sign of life. It is called when the
+// peer's host is silent, which busy processors or a slow link cannot explain.
 func (l *liveness) stopWaiting(id PeerID) {
 	if i := l.find(id); i >= 0 && !l.cfg.WaitForPeers {
 		l.questions[i].waited = l.cfg.ClaimTimeout + silenceTime

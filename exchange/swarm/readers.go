@@ -154,8 +154,8 @@ func (o *originReads) standBack(group []*member) {
 	}
 }
 
-// isSeedAtWork reports whether a member is a seed that fetches the blob. A host that has read in its
-// place stops then: a seed that was only cut off goes on with the same stripes.
+// isSeedAtWork reports whether a member is a seed that fetches the blob. Hosts then stop reading the
+// origin, because a seed that was only cut off goes on with the stripes that they took over.
 func (o *originReads) isSeedAtWork(m *member) bool {
 	n := m.in(o.b)
 	return m.Seed && n != nil && n.wants
