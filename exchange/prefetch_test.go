@@ -223,6 +223,9 @@ func TestFullCacheHasRoomForPrefetches(t *testing.T) {
 	if err := n.Fetch(t.Context(), want(stored, 4<<20), nil); err != nil {
 		t.Fatal(err)
 	}
+	testkit.Eventually(t, "room in place of the blob, once its pull has let it go", func() bool {
+		return n.HasRoom([]Want{want(a, 5<<20)})
+	})
 	for _, row := range []struct {
 		name  string
 		wants []Want
@@ -230,7 +233,6 @@ func TestFullCacheHasRoomForPrefetches(t *testing.T) {
 	}{
 		{"a stored blob needs none", []Want{want(stored, 4<<20), want(a, 4<<20)}, true},
 		{"each alone would fit", []Want{want(a, 5<<20), want(b, 5<<20)}, false},
-		{"in place of an unused blob", []Want{want(a, 5<<20)}, true},
 		{"sizes that overflow", []Want{want(a, 1<<62), want(b, 1<<62)}, false},
 	} {
 		if room := n.HasRoom(row.wants); room != row.room {

@@ -97,6 +97,16 @@ func pullBehind(t *testing.T, docker *harness.Docker, img *harness.Image, far *f
 	return finish
 }
 
+// awaitIdle waits until a node fetches nothing.
+func awaitIdle(t *testing.T, n *harness.Node) {
+	n.WaitFor(t, "the end of all pulls", time.Minute, func() error {
+		if pulls := n.Status(t).Pulls.N; pulls > 0 {
+			return fmt.Errorf("%d blobs on their way", pulls)
+		}
+		return nil
+	})
+}
+
 const smallLayer = 4 << 10
 
 // dockerd requests three layers at a time. While the registry holds these back, the node fetches the
@@ -112,6 +122,7 @@ func TestSmallUpperLayersComeBeforeDockerAsks(t *testing.T) {
 	m.Origin = far.url
 	n := m.StartStandalone(t)
 	harness.Must(t, n.PullBlob(old))
+	awaitIdle(t, n)
 	upper := img.Manifest.Layers[3].Size + img.Manifest.Layers[5].Size
 
 	finish := pullBehind(t, harness.StartDocker(t, n.Mirror()), img, far)
@@ -174,12 +185,7 @@ func TestPrefetchBacksOffAtParallelLimit(t *testing.T) {
 	})
 	harness.Must(t, finish())
 	wanted := first.Size + pullLowerLayers(t, n, second)
-	n.WaitFor(t, "the end of all pulls", time.Minute, func() error {
-		if pulls := n.Status(t).Pulls.N; pulls > 0 {
-			return fmt.Errorf("%d blobs on their way", pulls)
-		}
-		return nil
-	})
+	awaitIdle(t, n)
 	m.CheckCopies(t, wanted, 1)
 }
 
