@@ -161,6 +161,19 @@ func TestHostStopsReadingWhenTheSeedIsBack(t *testing.T) {
 	}
 }
 
+func TestSeedThatWantsAPrivateBlobReadsForNobody(t *testing.T) {
+	for _, private := range []bool{false, true} {
+		s := newScript(t)
+		s.step(Member{ID: "seed", Zone: "a", Seed: true})
+		s.step(Wanted{Digest: s.d, Size: hangingSize, Class: Foreground, Origin: hanging, NoSeeds: private})
+		s.step(Held{Digest: s.d, Size: hangingSize, Have: NewBitmap(LayoutOf(hangingSize).Pieces())})
+		s.have(hangingSize, true, "seed")
+		if atWork := s.c.blobs[s.d].origin.hasSeedAtWork(); atWork == private {
+			t.Errorf("private: %v; hosts leave the origin to the seed: %v", private, atWork)
+		}
+	}
+}
+
 func TestPeerKeepsItsWorkOnANewConnection(t *testing.T) {
 	s := newReading(t, hangingSize, "p")
 	s.step(Held{Digest: s.d, Size: hangingSize, Have: NewBitmap(LayoutOf(hangingSize).Pieces())})

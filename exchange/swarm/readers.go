@@ -138,7 +138,7 @@ func (o *originReads) standBack(group []*member) {
 	if o.readsWhole() || !slices.ContainsFunc(o.b.claims.stripes, func(cl claim) bool { return cl.state == granted }) {
 		return
 	}
-	if !o.me.Seed && slices.ContainsFunc(group, o.isSeedAtWork) {
+	if !o.me.Seed && o.hasSeedAtWork() {
 		o.stopLeased(func(*fetch) bool { return true })
 	}
 	slow := o.outpaced(group) || !o.cfg.WaitForPeers && o.trails(group)
@@ -154,11 +154,14 @@ func (o *originReads) standBack(group []*member) {
 	}
 }
 
-// isSeedAtWork reports whether a member is a seed that fetches the blob. Hosts then stop reading the
-// origin, because a seed that was only cut off goes on with the stripes that they took over.
-func (o *originReads) isSeedAtWork(m *member) bool {
-	n := m.in(o.b)
-	return m.Seed && n != nil && n.wants
+// hasSeedAtWork reports whether a seed fetches the blob for others. Hosts then stop reading the
+// origin, because a seed that was only cut off goes on with the stripes that they took over. A seed
+// that wants a private blob for its own client is a host like any other.
+func (o *originReads) hasSeedAtWork() bool {
+	return slices.ContainsFunc(o.b.discovery.willingSeeds(), func(m *member) bool {
+		n := m.in(o.b)
+		return n != nil && n.wants
+	})
 }
 
 // isFartherThan reports whether a node of a distant zone is clearly nearer to the origin than this one.
