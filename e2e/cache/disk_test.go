@@ -146,9 +146,13 @@ func TestNodeStartsOnFullDisk(t *testing.T) {
 		return nil
 	})
 	harness.Must(t, small.PullBlob(second))
-	if s := small.Status(t); s.NotKept != nil || s.BytesIn.Disk != int64(len(second.Data)) {
-		t.Errorf("with room: %d bytes from disk, not kept: %+v", s.BytesIn.Disk, s.NotKept)
-	}
+	// The node counts bytes after it has sent them.
+	small.WaitFor(t, "the second pull to come from the disk", time.Minute, func() error {
+		if s := small.Status(t); s.NotKept != nil || s.BytesIn.Disk != int64(len(second.Data)) {
+			return fmt.Errorf("%d bytes from disk, not kept: %+v", s.BytesIn.Disk, s.NotKept)
+		}
+		return nil
+	})
 }
 
 // A disk that the kernel has made read-only keeps no node from starting. The node serves what is on
