@@ -131,6 +131,7 @@ func (b *blob) wantWhole() {
 	}
 	for _, m := range b.discovery.willingSeeds() {
 		b.discovery.askSeed(m)
+		b.neighbours.greet(m.ID, byItself) // so that it knows our pieces before it begins to read
 	}
 }
 
