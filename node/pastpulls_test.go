@@ -51,6 +51,11 @@ func TestPastPullsNameTheirSources(t *testing.T) {
 			return slices.ContainsFunc(n.store.List(), func(i store.Info) bool { return i.Complete && i.Size == size })
 		})
 	}
+	// A node notes a request after its client has got the last byte.
+	eventually(t, "all requests in the history", func() bool {
+		first, second := a.pastPulls(t), b.pastPulls(t)
+		return len(first) > 0 && first[0].Result != history.Running && len(second) > 0 && second[0].Bytes() >= 2*size
+	})
 	if p := a.pastPulls(t); len(p) != 1 || p[0].BytesIn.Origin != size || p[0].Bytes() != size || p[0].Image != "registry.test/a/b" || p[0].Result != history.Done {
 		t.Errorf("from the registry: %+v", p)
 	}
