@@ -9,11 +9,11 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// Nothing is prefetched from a registry that refuses requests as too many. A seed meets such refusals
-// in place of its hosts, so it tells those that ask it for blobs.
+// Nothing is prefetched from a registry that says it gets too many requests. If a seed reads for its
+// hosts, only the seed sees those refusals, so it reports them to the hosts that ask it for blobs.
 
 const (
-	throttledTime = 5 * time.Minute // for which a seed's word counts
+	throttledTime = 5 * time.Minute // how long a seed's report counts
 	maxThrottled  = 256             // registries that are remembered
 )
 
@@ -33,7 +33,7 @@ func (x *Exchange) tellThrottled(ctx context.Context, to peer.ID, ask swarm.AskS
 	}
 }
 
-// noteThrottled notes a seed's word about the registry of a blob that this node fetches.
+// noteThrottled records a seed's report. It ignores reports about blobs that this node does not fetch.
 func (x *Exchange) noteThrottled(m swarm.Throttled) {
 	if p := x.pulls.get(m.Digest); p != nil {
 		x.throttled.Add(p.origins.responsible().Registry, time.Now())

@@ -6,7 +6,8 @@ const (
 	// minRoundTrip is the shortest wait for a blob that makes prefetching worthwhile. A blob that
 	// comes sooner is from the disk or a nearby peer.
 	minRoundTrip = 20 * time.Millisecond
-	// minAhead is allowed before any layer is measured. So few bytes delay nothing on any line.
+	// minAhead is allowed before any layer is measured. It is enough for the tiny layers that
+	// most images have.
 	minAhead = 64 << 10
 	// maxAhead bounds the bytes that are fetched in vain if the client has the upper layers.
 	maxAhead = 16 << 20
@@ -16,8 +17,8 @@ const (
 //
 // Prefetching saves round trips, and on a full line it only delays the layers that the client waits
 // for. So it gets no more bytes than the line has just carried in the time of a few round trips.
-// The client's own requests measure both: the image's config is so small that its time is all round
-// trips, and a layer that takes at most twice as long has left the line idle half of the time.
+// The client's own requests show how much that is. The image's config is tiny, so its time is the
+// time of the round trips. A layer that takes at most twice as long has left the line half idle.
 //
 // The zero value allows nothing.
 type lookahead struct {
