@@ -79,8 +79,9 @@ func (n *node) openMesh() (err error) {
 	n.gossip, err = gossip.New(n.host, gossip.Config{
 		Zone: n.zone.Name, Inferred: n.zone.IsInferred(), Seed: n.cfg.Seed, DataHost: dataHost, DataPort: dataPort,
 		Interval: n.cfg.Gossip.PresenceInterval, Coordinate: n.topology.Coordinate, AddrFilter: n.addrs.Others,
-		MemberChanged: n.memberChanged, MemberLost: n.topology.RemoveMember, RelayChanged: func(bool) { n.setSelf() },
-		SelfSeen: func(addrs []multiaddr.Multiaddr) { n.twins.suspect(addrs...) },
+		MemberChanged: n.memberChanged, MemberLost: n.topology.RemoveMember, MemberLeft: n.topology.NoteGoodbye,
+		RelayChanged: func(bool) { n.setSelf() },
+		SelfSeen:     func(addrs []multiaddr.Multiaddr) { n.twins.suspect(addrs...) },
 	})
 	if err != nil {
 		return err
@@ -109,7 +110,7 @@ func (n *node) openMesh() (err error) {
 	}
 	n.bootstrap, err = bootstrap.New(bootstrap.Config{
 		Host: n.host, Specs: n.cfg.P2P.Bootstrap, PeersFile: known, Interval: n.cfg.P2P.BootstrapInterval,
-		Connected: n.topology.Connected, Members: n.topology.Members, Entrances: n.topology.SetEntrances, Identify: n.identifier.PeerID,
+		Connected: n.topology.Connected, Members: n.topology.Hosts, Entrances: n.topology.SetEntrances, Identify: n.identifier.PeerID,
 		SelfSeen: func(a multiaddr.Multiaddr) { n.twins.suspect(a) },
 	})
 	return err

@@ -16,6 +16,8 @@ func (g *Gossip) notify(id peer.ID, v outcome) {
 		m := g.table.members[id].Member
 		g.emit(func() { g.cfg.MemberChanged(m) })
 	case departed:
+		g.emit(func() { g.cfg.MemberLost(id); g.cfg.MemberLeft(id) })
+	case dropped:
 		g.emit(func() { g.cfg.MemberLost(id) })
 	}
 }

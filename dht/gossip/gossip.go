@@ -47,6 +47,8 @@ type Config struct {
 	MemberChanged func(Member)
 	// MemberLost is called when a member left or stopped responding.
 	MemberLost func(peer.ID)
+	// MemberLeft is called after MemberLost if the member has said goodbye.
+	MemberLeft func(peer.ID)
 	// SelfSeen is called when members know this node at an address that it does not have. That may be
 	// an old one, or another host with a copy of this node's key.
 	SelfSeen func([]ma.Multiaddr)
@@ -63,6 +65,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MemberChanged == nil {
 		c.MemberChanged = func(Member) {}
+	}
+	if c.MemberLeft == nil {
+		c.MemberLeft = func(peer.ID) {}
 	}
 	if c.MemberLost == nil {
 		c.MemberLost = func(peer.ID) {}

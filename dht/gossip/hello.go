@@ -243,7 +243,7 @@ func (g *Gossip) applyHello(h hello) {
 	h.self.Addrs = g.cfg.AddrFilter(h.self.Addrs)
 	if g.table.members[h.self.ID] == nil {
 		if gone, removed := g.table.makeRoom(); removed {
-			g.notify(gone, departed)
+			g.notify(gone, dropped)
 		}
 	}
 	v := g.table.apply(h.self, isConnected, now, 0)

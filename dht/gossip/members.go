@@ -48,6 +48,7 @@ const (
 	ignored   outcome = iota // nothing
 	updated                  // the member, or only when it was last heard of
 	departed                 // the member left
+	dropped                  // the member was removed without a goodbye
 	departing                // a connected member said that it leaves; it stays until its connection closes
 )
 

@@ -152,6 +152,6 @@ func (g *Gossip) expire() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range g.table.expire(time.Now(), isConnected) {
-		g.notify(id, departed)
+		g.notify(id, dropped)
 	}
 }

@@ -51,7 +51,7 @@ type Config struct {
 	Interval  time.Duration
 	// Connected returns how many members are connected.
 	Connected func() int
-	// Members returns the members of the mesh. Default: none.
+	// Members returns the members of the mesh, and those that are gone. Default: none.
 	Members func() []topology.Member
 	// Entrances is told the addresses at which the mesh was found, again and again. Default:
 	// nothing.

@@ -15,9 +15,13 @@ import (
 // says more about it. Earlier releases skip the comments, and write none.
 //
 //	# member SEEN ZONE ROLE HOST
+//	# left
 //
-// SEEN is in Unix seconds, ROLE is seed or node.
-const memberComment = "# member "
+// SEEN is in Unix seconds, ROLE is seed or node. The second line follows if the member said goodbye.
+const (
+	memberComment = "# member "
+	leftComment   = "# left\n"
+)
 
 // seenPrecision is how exact the times of connected members are in the file, so that it is not
 // written again and again.
@@ -43,6 +47,9 @@ func peersText(members []Saved) []byte {
 		if m.Zone != "" {
 			fmt.Fprintf(&b, "%s%d %s %s %s\n", memberComment, seen.Unix(), m.Zone, role, m.Host)
 		}
+		if m.Left {
+			b.WriteString(leftComment)
+		}
 		for _, a := range m.Addrs {
 			fmt.Fprintf(&b, "%s/p2p/%s\n", a, m.ID)
 		}
@@ -59,6 +66,7 @@ func parsePeers(text []byte, now time.Time) (members []Saved) {
 			next = parseComment(rest, now)
 			continue
 		}
+		next.Left = next.Left || line == leftComment
 		full, err := multiaddr.NewMultiaddr(strings.TrimSpace(line))
 		addr, id := peer.SplitAddr(full)
 		if err != nil || id == "" || len(addr) != 2 {

@@ -97,3 +97,27 @@ func TestPausesBetweenTriesOfLostMembers(t *testing.T) {
 		})
 	}
 }
+
+func TestGoodbyeCountsUntilTheMemberIsBack(t *testing.T) {
+	there := connectedMember(t, "", "a", false)
+	silent := topology.Member{Member: there.Member, Gone: true}
+	left := topology.Member{Member: there.Member, Gone: true, Left: true}
+	s := newSavedMembers(nil)
+	for _, step := range []struct {
+		name       string
+		members    []topology.Member
+		lost, left bool
+	}{
+		{"connected", []topology.Member{there}, false, false},
+		{"goodbye", []topology.Member{left}, true, true},
+		{"known from the file only", nil, true, true},
+		{"back", []topology.Member{there}, false, false},
+		{"gone without a word", []topology.Member{silent}, true, false},
+	} {
+		s = newSavedMembers(parsePeers(peersText(s.list()), noon)) // a restart
+		s.update(step.members, noon)
+		if got := s.list()[0]; got.Lost != step.lost || got.Left != step.left {
+			t.Errorf("%s: got %+v", step.name, got)
+		}
+	}
+}

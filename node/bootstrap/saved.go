@@ -41,6 +41,7 @@ type Saved struct {
 	Addrs []multiaddr.Multiaddr // first the one at which this node has met it
 	Seen  time.Time
 	Lost  bool // it is no member now, or does not answer
+	Left  bool // it has said goodbye since it was last connected
 
 	relay bool
 	tried time.Time // when the last try began
@@ -66,7 +67,7 @@ func newSavedMembers(members []Saved) *savedMembers {
 	return s
 }
 
-// update takes the current members of the mesh.
+// update takes the current and former members of the mesh.
 func (s *savedMembers) update(members []topology.Member, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,8 +83,11 @@ func (s *savedMembers) update(members []topology.Member, now time.Time) {
 		switch {
 		case m.Connected && m.Via == "":
 			s.byID[m.ID] = &Saved{ID: m.ID, Host: m.Agent.Host, Zone: m.Zone, Seed: m.Seed, Addrs: addrsToSave(m, old), Seen: now, relay: m.Relay}
-		case old != nil && (m.Connected || m.Failures == 0): // forwarded, not needed, or being dialed
-			old.Lost = false
+		case old == nil:
+		case m.Gone:
+			old.Left = old.Left || m.Left
+		case m.Connected || m.Failures == 0: // forwarded, not needed, or being dialed
+			old.Lost, old.Left = false, old.Left && !m.Connected
 		}
 	}
 	s.trim(now)

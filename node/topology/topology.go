@@ -79,6 +79,7 @@ type Member struct {
 	Agent    p2p.Agent // host name and version, as soon as the host has said them
 	LastSeen time.Time // when it was last connected, or said that it is a member
 	Gone     bool      // it is a member no more: see Map.Hosts
+	Left     bool      // it is gone, and has said goodbye
 }
 
 // Distance is the value to order members by: the measured RTT, or else the estimate plus its
@@ -207,6 +208,16 @@ func (m *Map) RemoveMember(id peer.ID) {
 		}
 		e.known = false
 	})
+}
+
+// NoteGoodbye notes that a member that was just removed has left on purpose.
+func (m *Map) NoteGoodbye(id peer.ID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if v, ok := m.past[id]; ok {
+		v.Left = true
+		m.past[id] = v
+	}
 }
 
 // update calls change with the entry of a peer, which it makes if there is none, and wakes the
