@@ -79,7 +79,11 @@ type Bootstrapper struct {
 
 // New returns a Bootstrapper for the --bootstrap values in c. It connects to nobody before Run.
 func New(c Config) (*Bootstrapper, error) {
-	b := &Bootstrapper{Resolver: madns.DefaultResolver, cfg: c}
+	resolver, err := newResolver()
+	if err != nil {
+		return nil, err
+	}
+	b := &Bootstrapper{Resolver: resolver, cfg: c}
 	if b.cfg.SelfSeen == nil {
 		b.cfg.SelfSeen = func(multiaddr.Multiaddr) {}
 	}
@@ -124,14 +128,24 @@ func (b *Bootstrapper) Run(ctx context.Context) error {
 	shortest := b.cfg.Interval / 30
 	wait := shortest
 	found := 0 // addresses at the last look-up
+	var warned time.Time
 	for round := 0; ; round++ {
+		began := time.Now()
+		var errs []error
 		// Only wide rounds try one of many addresses, so the other rounds spare the name server.
 		if wide := round%wideEvery == 0; wide || found <= triesAlone || b.cfg.Connected() == 0 {
-			found = b.connectToSome(ctx, wide)
+			found, errs = b.connectToSome(ctx, wide)
 		}
 		next := b.cfg.Interval
 		if b.cfg.Connected() == 0 {
 			next, wait = wait, min(2*wait, b.cfg.Interval)
+			if len(errs) > 0 && ctx.Err() == nil && time.Since(warned) >= next/2 {
+				warned = time.Now()
+				log.Warnw("not in the mesh yet", "err", summary(errs))
+			}
+			if found == 0 && slices.ContainsFunc(errs, isLookupError) {
+				next = min(next, askAgainAfter-time.Since(began))
+			}
 		} else {
 			wait = shortest
 		}
@@ -142,8 +156,8 @@ func (b *Bootstrapper) Run(ctx context.Context) error {
 }
 
 // connectToSome looks up the configured addresses, and tries to connect to some of them. It returns
-// how many it has found. It logs errors only while no member is connected.
-func (b *Bootstrapper) connectToSome(ctx context.Context, wide bool) (found int) {
+// how many it has found, and what has failed.
+func (b *Bootstrapper) connectToSome(ctx context.Context, wide bool) (found int, errs []error) {
 	targets, errs := b.targets(ctx)
 	found = len(targets)
 	b.setConfigured(targets)
@@ -159,11 +173,7 @@ func (b *Bootstrapper) connectToSome(ctx context.Context, wide bool) (found int)
 		})
 	}
 	_ = dials.Wait() // none returns an error
-	errs = slices.DeleteFunc(append(errs, failed...), func(err error) bool { return err == nil })
-	if len(errs) > 0 && ctx.Err() == nil && b.cfg.Connected() == 0 {
-		log.Warnw("not in the mesh yet", "err", summary(errs))
-	}
-	return found
+	return found, slices.DeleteFunc(append(errs, failed...), func(err error) bool { return err == nil })
 }
 
 // maxReasons is how many errors a summary has.

@@ -1,0 +1,49 @@
+package bootstrap
+
+import (
+	"context"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	madns "github.com/multiformats/go-multiaddr-dns"
+
+	"github.com/meshd-project/meshd/internal/sleep"
+)
+
+func TestNodeDialsWithinASecondOfTheNameServer(t *testing.T) {
+	for name, server := range map[string]struct{ toFail, toAnswer time.Duration }{
+		"silent at first":             {time.Hour, 0},
+		"refuses at first":            {0, 0},
+		"refuses at first, then slow": {0, 3 * time.Second},
+	} {
+		for away := time.Duration(0); away < time.Minute; away += 7300 * time.Millisecond {
+			synctest.Test(t, func(t *testing.T) {
+				up := time.Now().Add(away)
+				lookup := func(ctx context.Context, _ string) ([]net.IPAddr, error) {
+					if time.Now().Before(up) {
+						sleep.For(ctx, server.toFail)
+					} else if sleep.For(ctx, server.toAnswer) {
+						return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 1)}}, nil
+					}
+					return nil, &net.DNSError{Err: "no answer"}
+				}
+				ctx, dialed := context.WithTimeout(t.Context(), time.Hour)
+				defer dialed()
+				b, err := New(Config{
+					Host: offlineHost{}, Specs: []string{"dns:mesh.test"}, Interval: 8 * time.Second, Connected: func() int { return 0 },
+					Identify: func(context.Context, string) (peer.ID, error) { dialed(); return "self", nil },
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				b.Resolver, _ = madns.NewResolver(madns.WithDefaultResolver(eagerResolver{lookup: lookup}))
+				if err := b.Run(ctx); err != nil || time.Since(up) > server.toAnswer+time.Second {
+					t.Errorf("%s, for %v: dialed %v later; error %v", name, away, time.Since(up), err)
+				}
+			})
+		}
+	}
+}
