@@ -15,6 +15,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -167,7 +168,7 @@ func TestRefusalRemovesAStaleGrant(t *testing.T) {
 }
 
 // TestSilentRegistry: if the registry does not answer, a client with a stale grant waits for
-// stalePatience, and one without gets a 504 in time.
+// access.StalePatience, and one without gets a 504 in time.
 func TestSilentRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, img := newPrivateWorld(t, Config{})
@@ -176,7 +177,7 @@ func TestSilentRegistry(t *testing.T) {
 		w.origin.silent = true
 		start := time.Now()
 		wantStatus(t, w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", good), 200)
-		if d := time.Since(start); d != stalePatience {
+		if d := time.Since(start); d != access.StalePatience {
 			t.Fatalf("waited %v", d)
 		}
 		start = time.Now()
@@ -329,32 +330,8 @@ func TestCachesAreBounded(t *testing.T) {
 		w.do("GET", appPath+fmt.Sprint("manifests/t", i), "Authorization", fmt.Sprint("Bearer ", i))
 		w.do("HEAD", appPath+"blobs/"+img.layer.String(), "Authorization", fmt.Sprint("Bearer x", i))
 	}
-	if g, n := w.access.known.Len(), w.manifests.tags.byName.Len(); g != 100 || n != 50 {
+	if g, n := w.Stats().Grants, w.manifests.tags.byName.Len(); g != 100 || n != 50 {
 		t.Fatalf("%d grants and %d tags", g, n)
-	}
-}
-
-func TestAddGrantMerges(t *testing.T) {
-	w := newWorld(t, Config{})
-	c := caller{ref: Ref{Registry: "h.example", Repository: "a"}}
-	now := time.Now()
-	get := func() grant { g, _ := w.access.known.Get(w.access.grantKey(c, someSHA256)); return g }
-	w.access.addGrant(c, someSHA256, grant{at: now, size: 10, confirmed: true})
-	w.access.addGrant(c, someSHA256, grant{at: now.Add(-time.Hour), size: 99})
-	if g := get(); g.at != now || g.size != 10 {
-		t.Fatalf("an older claim won: %+v", g)
-	}
-	w.access.addGrant(c, someSHA256, grant{at: now.Add(time.Hour), size: 99})
-	if g := get(); g.at != now.Add(time.Hour) || g.size != 10 || !g.confirmed {
-		t.Fatalf("a claim replaced a confirmed size: %+v", g)
-	}
-	w.access.addGrant(c, someSHA256, grant{at: now.Add(2 * time.Hour), size: -1})
-	if g := get(); g.size != 10 {
-		t.Fatalf("a size was forgotten: %+v", g)
-	}
-	w.access.addGrant(c, someSHA256, grant{at: now, size: 11, confirmed: true})
-	if g := get(); g.at != now.Add(2*time.Hour) {
-		t.Fatalf("an older grant won: %+v", g)
 	}
 }
 
@@ -378,8 +355,8 @@ func TestPublicBlobNeedsNoCredentials(t *testing.T) {
 		sent   string // Authorization that the mesh gets
 		ttl    time.Duration
 	}{
-		{"public", "", "", publicTTL},
-		{"private", good, good, privateTTL},
+		{"public", "", "", access.PublicTTL},
+		{"private", good, good, access.PrivateTTL},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -66,7 +67,7 @@ func (s meanings) restore(ref Ref, at time.Time) {
 // request.
 func (m *Mirror) serveAmbiguous(w http.ResponseWriter, r *http.Request, rq request) error {
 	whole, short := rq, rq
-	whole.ref = rq.whole
+	whole.Ref = rq.whole
 	known, ok := m.meanings.known.Get(rq.whole)
 	switch {
 	case ok && !known.short:
@@ -79,7 +80,7 @@ func (m *Mirror) serveAmbiguous(w http.ResponseWriter, r *http.Request, rq reque
 		m.meanings.found(rq, false)
 		return nil
 	}
-	if !refused(err) && !(ok && cannotAnswer(err)) {
+	if !access.IsRefusal(err) && !(ok && access.IsOutage(err)) {
 		return err
 	}
 	shortErr := m.serveRepository(w, r, short)
@@ -87,7 +88,7 @@ func (m *Mirror) serveAmbiguous(w http.ResponseWriter, r *http.Request, rq reque
 		m.meanings.found(rq, true)
 		return nil
 	}
-	if refused(shortErr) && originStatus(shortErr) != http.StatusUnauthorized {
+	if access.IsRefusal(shortErr) && access.Status(shortErr) != http.StatusUnauthorized {
 		return err // about the name that the client sent
 	}
 	return shortErr
@@ -103,12 +104,12 @@ func (m *Mirror) choosePushed(ctx context.Context, rq request) request {
 	known, ok := m.meanings.known.Get(rq.whole)
 	if !ok {
 		whole, short := rq.caller, rq.caller
-		whole.ref = rq.whole
+		whole.Ref = rq.whole
 		known = meaning{short: !m.exists(ctx, whole) && m.exists(ctx, short), at: time.Now()}
 		m.meanings.known.Add(rq.whole, known)
 	}
 	if !known.short {
-		rq.ref = rq.whole
+		rq.Ref = rq.whole
 	}
 	return rq
 }
@@ -118,7 +119,7 @@ func (m *Mirror) exists(ctx context.Context, c caller) bool {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.ManifestTimeout)
 	defer cancel()
 	resp, err := m.origin.do(ctx, origin.Request{
-		Ref: c.ref, Method: http.MethodGet, Path: "tags/list", RawQuery: "n=1", Header: http.Header{}, Authorization: c.auth,
+		Ref: c.Ref, Method: http.MethodGet, Path: "tags/list", RawQuery: "n=1", Header: http.Header{}, Authorization: c.Auth,
 	})
 	if err != nil {
 		return false

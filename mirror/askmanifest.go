@@ -10,6 +10,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -24,8 +25,8 @@ const (
 // request.
 func (m *manifests) ask(ctx context.Context, q manifestQuery) (document, error) {
 	q.pushes = m.pushes.Load()
-	key := m.hasher.sum(strconv.FormatUint(q.pushes, 10), q.method(), q.auth, q.ref.Registry, q.ref.Repository, q.reference, q.accept)
-	return askOrigin(ctx, m.access, m.asks, q.caller, key, m.access.repositoryKey(q.caller), func(ctx context.Context) (document, error) {
+	key := m.hasher.Sum(strconv.FormatUint(q.pushes, 10), q.method(), q.Auth, q.Ref.Registry, q.Ref.Repository, q.reference, q.accept)
+	return access.AskOnce(ctx, m.access, m.asks, q.caller, key, access.WholeRepository, func(ctx context.Context) (document, error) {
 		return m.askAndRecord(ctx, q)
 	})
 }
@@ -47,10 +48,7 @@ func (m *manifests) askAndRecord(ctx context.Context, q manifestQuery) (document
 	if q.digest == "" && q.pushes == m.pushes.Load() { // else the tag may have been pushed meanwhile
 		m.tags.set(q, doc.digest, at)
 	}
-	m.access.addGrant(q.caller, doc.digest, grant{at: at, size: doc.size, confirmed: true})
-	if doc.data != nil {
-		m.access.addParts(q.caller, at, doc)
-	}
+	m.access.Allowed(q.caller, doc.outline(), at)
 	return doc, nil
 }
 
@@ -58,16 +56,16 @@ func (m *manifests) askAndRecord(ctx context.Context, q manifestQuery) (document
 // by digest, the caller's grant for it is removed. If a tag does not exist, its last manifest is
 // forgotten. If an anonymous client was refused a tag, the tag counts as private.
 func (m *manifests) recordError(q manifestQuery, err error) {
-	status := originStatus(err)
+	status := access.Status(err)
 	switch {
-	case q.digest != "" && refused(err):
-		m.access.removeGrant(q.caller, q.digest)
+	case q.digest != "" && access.IsRefusal(err):
+		m.access.Refused(q.caller, q.digest)
 		m.tags.digestRefused(q.caller, q.digest)
 	case q.digest != "":
 	case status == http.StatusNotFound || status == http.StatusGone:
-		m.tags.remove(q.ref, q.reference)
-	case q.auth == "" && refused(err):
-		m.tags.makePrivate(q.ref, q.reference)
+		m.tags.remove(q.Ref, q.reference)
+	case q.Auth == "" && access.IsRefusal(err):
+		m.tags.makePrivate(q.Ref, q.reference)
 	}
 }
 
@@ -128,8 +126,8 @@ func (m *manifests) get(ctx context.Context, q manifestQuery) (document, error) 
 // so. If it still is last, or the registry does not support HEAD, the result has the manifest's
 // bytes. known is false if the answer lacks the headers that identify a manifest.
 func (m *manifests) identify(ctx context.Context, q manifestQuery, last document) (doc document, known bool, err error) {
-	if g, fresh := m.access.freshGrant(q.caller, q.digest); fresh && q.digest != "" {
-		return document{digest: q.digest, size: g.size, askedAt: g.at}, true, nil
+	if g, fresh := m.access.FreshGrant(q.caller, q.digest); fresh && q.digest != "" {
+		return document{digest: q.digest, size: g.Size, askedAt: g.At}, true, nil
 	}
 	q.head = true
 	resp, err := m.send(ctx, q, last.digest)
@@ -164,11 +162,11 @@ func (m *manifests) content(ctx context.Context, q manifestQuery, head document)
 	doc, ok := m.local(q.caller, head.digest)
 	if !ok && m.peers != nil {
 		c := q.caller
-		if c.auth != "" && m.isPublic(ctx, q, head.digest) {
-			c = c.anonymous()
+		if c.Auth != "" && m.isPublic(ctx, q, head.digest) {
+			c = c.Anonymous()
 		}
 		// Without the size, which is wrong in some answers to a HEAD.
-		doc, ok = m.fromMesh(ctx, c, head, BlobWant{Ref: c.ref, Digest: head.digest, Size: -1, Authorization: c.auth})
+		doc, ok = m.fromMesh(ctx, c, head, BlobWant{Ref: c.Ref, Digest: head.digest, Size: -1, Authorization: c.Auth})
 	}
 	doc.askedAt, doc.warnings = head.askedAt, head.warnings
 	return doc, ok
@@ -183,7 +181,7 @@ func (m *manifests) fromMesh(ctx context.Context, c caller, head document, want 
 		err = ErrCorrupt
 	}
 	if err != nil {
-		log.Infow("the mesh did not deliver a manifest", "ref", c.ref.String(), "blob", head.digest, "err", err)
+		log.Infow("the mesh did not deliver a manifest", "ref", c.Ref.String(), "blob", head.digest, "err", err)
 		return document{}, false
 	}
 	asked := http.Header{"Content-Type": {head.mediaType}}
@@ -194,10 +192,10 @@ func (m *manifests) fromMesh(ctx context.Context, c caller, head document, want 
 
 // isPublic reports whether anonymous clients may read a manifest.
 func (m *manifests) isPublic(ctx context.Context, q manifestQuery, d digest.Digest) bool {
-	return m.access.isPublic(q.caller, func() (bool, error) {
-		q.auth, q.head, q.digest, q.reference = "", true, d, d.String()
+	return m.access.IsPublic(q.caller, func() (bool, error) {
+		q.Auth, q.head, q.digest, q.reference = "", true, d, d.String()
 		resp, err := m.send(ctx, q, "")
-		switch status := originStatus(err); {
+		switch status := access.Status(err); {
 		case err == nil:
 			return true, resp.Body.Close()
 		case status == http.StatusUnauthorized, status == http.StatusForbidden:
@@ -217,7 +215,7 @@ func (m *manifests) download(ctx context.Context, q manifestQuery, last document
 	if resp.StatusCode == http.StatusNotModified {
 		resp.Body.Close()
 		if last.digest == "" {
-			return document{}, fmt.Errorf("get manifest %s of %s: 304 to a request without condition: %w", q.reference, q.ref, ErrCorrupt)
+			return document{}, fmt.Errorf("get manifest %s of %s: 304 to a request without condition: %w", q.reference, q.Ref, ErrCorrupt)
 		}
 		last.warnings = warningsOf(resp.Header)
 		return last, nil
@@ -229,7 +227,7 @@ func (m *manifests) download(ctx context.Context, q manifestQuery, last document
 func (m *manifests) read(q manifestQuery, resp *http.Response) (document, error) {
 	doc, err := readDocument(resp, q.digest, m.maxSize)
 	if err != nil {
-		log.Warnw("invalid manifest from the registry", "ref", q.ref.String(), "blob", q.reference, "origin", q.ref.Registry, "err", err)
+		log.Warnw("invalid manifest from the registry", "ref", q.Ref.String(), "blob", q.reference, "origin", q.Ref.Registry, "err", err)
 		return document{}, err
 	}
 	m.keep(q.caller, doc)
@@ -244,15 +242,15 @@ func (m *manifests) send(ctx context.Context, q manifestQuery, noneMatch digest.
 	}
 	m.stats.add(&m.stats.OriginAsks, 1)
 	resp, err := m.origin.do(ctx, origin.Request{
-		Ref: q.ref, Method: q.method(), Path: "manifests/" + q.reference, Header: h, Authorization: q.auth, Final404: q.final404,
+		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.reference, Header: h, Authorization: q.Auth, Final404: q.final404,
 	})
 	d := q.digest
 	if d == "" {
-		tag, _ := m.tags.get(q.ref, q.reference)
+		tag, _ := m.tags.get(q.Ref, q.reference)
 		d = tag.Digest
 	}
-	if err = m.access.checkPage(ctx, q.caller, d, err); err != nil {
-		return nil, fmt.Errorf("%s manifest %s of %s: %w", strings.ToLower(q.method()), q.reference, q.ref, err)
+	if err = m.access.CheckPage(ctx, q.caller, d, err); err != nil {
+		return nil, fmt.Errorf("%s manifest %s of %s: %w", strings.ToLower(q.method()), q.reference, q.Ref, err)
 	}
 	return resp, nil
 }

@@ -6,8 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/opencontainers/go-digest"
-
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -20,17 +19,17 @@ import (
 // query with err. If there is none, or this node has served the manifest for as long as
 // Config.StaleTTL allows, staleFromPeers returns err.
 func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err error) (document, error) {
-	if m.peers == nil || !cannotAnswer(err) || m.access.staleTTL <= m.access.grantTTL || !m.peers.AnyConnected(ctx) {
+	if m.peers == nil || !access.IsOutage(err) || m.access.MaxAge() == 0 || !m.peers.AnyConnected(ctx) {
 		return document{}, err
 	}
-	public := q.caller.anonymous()
+	public := q.caller.Anonymous()
 	d := q.digest
-	at, ok := m.access.lastAllowed(public, d)
+	at, ok := m.access.LastAllowed(public, d)
 	switch {
 	case d == "":
-		tag, tagErr := m.peers.Tag(ctx, q.ref, q.reference, m.access.staleTTL)
+		tag, tagErr := m.peers.Tag(ctx, q.Ref, q.reference, m.access.MaxAge())
 		if tagErr != nil {
-			log.Infow("registry unavailable, and no other node tells what the tag names", "ref", q.ref.String()+":"+q.reference, "err", tagErr)
+			log.Infow("registry unavailable, and no other node tells what the tag names", "ref", q.Ref.String()+":"+q.reference, "err", tagErr)
 			return document{}, notShared(err)
 		}
 		d, at = tag.Digest, tag.At
@@ -44,20 +43,20 @@ func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err err
 	if !ok || !acceptable(q.accept, doc.mediaType) {
 		return document{}, notShared(err)
 	}
-	m.access.addOutage(public, at, doc)
+	m.access.AllowedEarlier(public, doc.outline(), at)
 	if q.digest == "" {
 		m.tags.set(manifestQuery{caller: public, reference: q.reference, accept: acceptAll}, d, at)
 		m.stats.add(&m.stats.StaleTags, 1)
 		doc.stale, doc.age = true, time.Since(at)
 	}
-	log.Infow("registry unavailable, using a manifest from other nodes", "ref", q.ref.String(), "blob", d, "origin", q.ref.Registry, "err", err)
+	log.Infow("registry unavailable, using a manifest from other nodes", "ref", q.Ref.String(), "blob", d, "origin", q.Ref.Registry, "err", err)
 	return doc, nil
 }
 
 // notShared adds to the error of an outage that other nodes cannot serve the image either. It does
 // not change a 429: the client has to read first that it sends the registry too many requests.
 func notShared(err error) error {
-	if originStatus(err) == http.StatusTooManyRequests {
+	if access.Status(err) == http.StatusTooManyRequests {
 		return err
 	}
 	return fmt.Errorf("%w: %w", err, errNotShared)
@@ -66,20 +65,19 @@ func notShared(err error) error {
 // shared returns the manifest that a public tag names. It uses the answer of a trusted node that
 // has asked the registry within Config.TagShare. ok is false if this node has to ask the registry.
 func (m *manifests) shared(ctx context.Context, q manifestQuery) (doc document, ok bool) {
-	if m.tagShare <= 0 || q.now || q.auth != "" || m.peers == nil || !m.peers.AnyConnected(ctx) {
+	if m.tagShare <= 0 || q.now || q.Auth != "" || m.peers == nil || !m.peers.AnyConnected(ctx) {
 		return document{}, false
 	}
-	tag, err := m.peers.Tag(ctx, q.ref, q.reference, m.tagShare)
+	tag, err := m.peers.Tag(ctx, q.Ref, q.reference, m.tagShare)
 	if err != nil {
-		log.Debugw("no shared answer for a tag, asking the registry", "ref", q.ref.String()+":"+q.reference, "err", err)
+		log.Debugw("no shared answer for a tag, asking the registry", "ref", q.Ref.String()+":"+q.reference, "err", err)
 		return document{}, false
 	}
 	doc, ok = m.content(ctx, q, document{digest: tag.Digest, size: -1, askedAt: tag.At})
 	if !ok || !acceptable(q.accept, doc.mediaType) {
 		return document{}, false
 	}
-	m.access.addGrant(q.caller, doc.digest, grant{at: tag.At, size: doc.size, confirmed: true})
-	m.access.addParts(q.caller, tag.At, doc)
+	m.access.Allowed(q.caller, doc.outline(), tag.At)
 	m.tags.set(q, doc.digest, tag.At)
 	m.stats.add(&m.stats.TagHits, 1)
 	return doc, true
@@ -104,32 +102,9 @@ func (m *Mirror) PublicTag(ctx context.Context, ref Ref, name string, maxAge tim
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.ManifestTimeout)
 	defer cancel()
 	at := time.Now()
-	doc, err := m.manifests.ask(ctx, manifestQuery{caller: caller{ref: ref}, reference: name, accept: acceptAll, head: true})
+	doc, err := m.manifests.ask(ctx, manifestQuery{caller: caller{Ref: ref}, reference: name, accept: acceptAll, head: true})
 	if err != nil {
 		return Tag{}, err
 	}
 	return Tag{Ref: ref, Name: name, Digest: doc.digest, At: at}, nil
-}
-
-// lastAllowed returns when the registry last let the caller read d, or now if this node has never
-// asked. ok is false if that was too long ago to count during an outage.
-func (a *access) lastAllowed(c caller, d digest.Digest) (at time.Time, ok bool) {
-	if g, usable := a.usableGrant(c, d); usable {
-		return g.at, true
-	}
-	return time.Now(), !a.known.Contains(a.grantKey(c, d))
-}
-
-// away reports whether the registry has just failed to answer a question about a repository.
-func (a *access) away(ref Ref) bool {
-	until, ok := a.outages.Get(ref)
-	return ok && time.Now().Before(until)
-}
-
-// addOutage lets a caller read a manifest and its parts while the registry cannot answer. at is when
-// the registry allowed it.
-func (a *access) addOutage(c caller, at time.Time, doc document) {
-	at = earlier(at, time.Now().Add(-a.grantTTL)) // not fresh: the registry is asked as soon as it answers
-	a.addGrant(c, doc.digest, grant{at: at, size: doc.size})
-	a.addParts(c, at, doc)
 }

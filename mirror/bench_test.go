@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"time"
 
 	"github.com/meshd-project/meshd/internal/byterange"
 )
@@ -116,22 +115,6 @@ func BenchmarkParseRange(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := byterange.ParseAll("bytes=1048576-2097151", 1<<30); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-// BenchmarkFreshGrant looks up a grant in a full cache.
-func BenchmarkFreshGrant(b *testing.B) {
-	w := newWorld(b, Config{})
-	c := caller{ref: Ref{Registry: "harbor.example", Repository: "team/app"}, auth: "Bearer " + string(make([]byte, 2000))}
-	for i := range w.cfg.MaxGrants {
-		w.access.known.Add(hash{byte(i), byte(i >> 8), byte(i >> 16)}, grant{})
-	}
-	w.access.addGrant(c, someSHA256, grant{at: time.Now().Add(time.Hour)})
-	b.ReportAllocs()
-	for b.Loop() {
-		if _, err := w.access.allow(context.Background(), c, someSHA256, nil, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

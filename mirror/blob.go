@@ -12,37 +12,34 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/mirror/send"
 )
-
-// maxPage is the length up to which the answer to a HEAD of a blob may be that of an error page, in
-// bytes.
-const maxPage = 64 << 10
 
 // serveBlob answers GET and HEAD of a blob.
 func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) error {
 	d := &delivery{m: m, r: r, rq: rq}
 	if r.Method == http.MethodHead {
-		g, err := m.access.headBlob(r.Context(), rq.caller, rq.digest)
+		g, err := m.access.HeadBlob(r.Context(), rq.caller, rq.digest)
 		if err != nil {
 			return err
 		}
 		size, ok := m.blobs.Stat(rq.digest)
 		if !ok {
-			size = g.size // as the registry told it
+			size = g.Size // as the registry told it
 		}
 		return d.send(w, size, nil)
 	}
 	served := false // stays so if the connection is cut
 	d.followed = m.prefetcher.follow(r, rq)
 	defer func() { d.followed.end(served) }()
-	g, err := m.access.allowBlob(r.Context(), rq.caller, rq.digest)
+	g, err := m.access.AllowBlob(r.Context(), rq.caller, rq.digest)
 	if err != nil {
 		return err
 	}
 	err = d.send(w, -1, func() (Blob, error) { return d.openMesh(g) })
-	if m.registryMayHelp(r, rq.ref, err) {
+	if m.registryMayHelp(r, rq.Ref, err) {
 		err = d.sendFromRegistry(w, err)
 	}
 	served = err == nil
@@ -86,9 +83,9 @@ func (d *delivery) send(w http.ResponseWriter, size int64, open func() (Blob, er
 }
 
 // openMesh opens the blob in the mesh. The client may read it by the grant g.
-func (d *delivery) openMesh(g grant) (Blob, error) {
-	ctx, rq, size := d.r.Context(), d.rq, g.sizeHint()
-	d.want = BlobWant{Ref: rq.ref, Digest: rq.digest, Size: size, Authorization: d.m.access.blobCredentials(ctx, rq.caller, rq.digest, g)}
+func (d *delivery) openMesh(g access.Grant) (Blob, error) {
+	ctx, rq, size := d.r.Context(), d.rq, g.SizeHint()
+	d.want = BlobWant{Ref: rq.Ref, Digest: rq.digest, Size: size, Authorization: d.m.access.BlobCredentials(ctx, rq.caller, rq.digest, g)}
 	d.followed.allowed() // only now is it known whether the repository is public
 	d.want.Off, d.want.Len = wantedPart(d.r.Header, rq.digest, size)
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
@@ -97,7 +94,7 @@ func (d *delivery) openMesh(g grant) (Blob, error) {
 	blob, err := d.m.blobs.Open(opening, d.want)
 	if errors.Is(err, ErrCorrupt) && size >= 0 {
 		// The size was only a hint: the manifest may be wrong.
-		d.m.access.forgetSize(g.holder(rq.caller), rq.digest)
+		d.m.access.ForgetSize(rq.caller, rq.digest, g)
 		d.want.Size, d.want.Off, d.want.Len = -1, 0, 0
 		blob, err = d.m.blobs.Open(opening, d.want)
 	}
@@ -106,7 +103,7 @@ func (d *delivery) openMesh(g grant) (Blob, error) {
 	}
 	d.followed.opened()
 	if d.want.Authorization != "" {
-		if err := d.m.access.confirmBlob(ctx, rq.caller, rq.digest, g); err != nil {
+		if err := d.m.access.ConfirmBlob(ctx, rq.caller, rq.digest, g); err != nil {
 			return nil, errors.Join(err, blob.Close())
 		}
 	}
@@ -148,10 +145,10 @@ func (d *delivery) WriteRange(ctx context.Context, w io.Writer, off, n int64) er
 	}
 	err := watchStalls(ctx, w, first, next, func(ctx context.Context, w io.Writer) error { return d.Blob.WriteRange(ctx, w, off, n) })
 	switch sent := d.sent - before; {
-	case d.direct, d.sent == 0, sent == n, !d.m.registryMayHelp(d.r, d.rq.ref, err):
+	case d.direct, d.sent == 0, sent == n, !d.m.registryMayHelp(d.r, d.rq.Ref, err):
 		return err
 	default:
-		log.Warnw("blob failed midway, reading the rest from the registry", "blob", d.rq.digest, "ref", d.rq.ref.String(), "origin", d.rq.ref.Registry, "bytes", sent, "err", err)
+		log.Warnw("blob failed midway, reading the rest from the registry", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "origin", d.rq.Ref.Registry, "bytes", sent, "err", err)
 		return d.finishFromRegistry(ctx, w, off, n, sent)
 	}
 }
@@ -162,8 +159,8 @@ func (d *delivery) cut(err error) {
 	o := outcome.Of(d.r.Context())
 	o.Problem = problemOf(err, d.rq).text(d.rq)
 	if o.Left = d.r.Context().Err() != nil || errors.Is(err, send.ErrClient); o.Left {
-		log.Debugw("client left during a blob", "blob", d.rq.digest, "ref", d.rq.ref.String(), "bytes", d.sent, "err", err)
+		log.Debugw("client left during a blob", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "bytes", d.sent, "err", err)
 		return
 	}
-	log.Warnw("blob aborted", "blob", d.rq.digest, "ref", d.rq.ref.String(), "origin", d.rq.ref.Registry, "bytes", d.sent, "err", err)
+	log.Warnw("blob aborted", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "origin", d.rq.Ref.Registry, "bytes", d.sent, "err", err)
 }

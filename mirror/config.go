@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"time"
 
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -89,4 +90,13 @@ func (c Config) withDefaults() Config {
 	c.MaxTags = cmp.Or(c.MaxTags, 1<<12)
 	c.MaxRequests = cmp.Or(c.MaxRequests, 1024)
 	return c
+}
+
+// Access returns the part of the configuration that package access needs, with its defaults.
+func (c Config) Access() access.Config {
+	c = c.withDefaults()
+	return access.Config{
+		GrantTTL: c.GrantTTL, RefusalTTL: c.RefusalTTL, StaleTTL: c.StaleTTL, StalePrivateTTL: c.StalePrivateTTL,
+		Patience: c.ManifestTimeout, MaxGrants: c.MaxGrants,
+	}
 }

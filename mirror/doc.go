@@ -11,20 +11,20 @@
 //
 //	serveManifest     manifest.go  calls manifests.find:
 //	  byTag                        asks the registry what the tag names
-//	  byDigest                     serves the copy kept here if access.allow permits it
+//	  byDigest                     serves the copy kept here if package access permits it
 //	  ask           askmanifest.go asks the registry, and records what it answers
 //	    identify                   which manifest may the client read? (HEAD)
 //	    content                    its bytes, from disk or the mesh (Peers.Manifest)
 //	    download                   or from the registry (GET)
 //	  staleFromPeers  away.go      what other nodes know, if the registry does not answer
 //	serveBlob         blob.go
-//	  allowBlob       access.go    may this client read the blob? The registry decides
+//	  AllowBlob     mirror/access  may this client read the blob? The registry decides
 //	  Answer.Send     mirror/send  answers with the blob, or with ranges of it, while it arrives:
 //	    openMesh      blob.go
-//	      blobCredentials          with which credentials does the mesh get it?
+//	      BlobCredentials          with which credentials does the mesh get it?
 //	      allowed     prefetch.go  from the second layer on, the layers above are prefetched
 //	      Blobs.Open               finds it on disk, at peers or at the registry (node/mirror.go)
-//	      confirmBlob access.go    has the registry confirmed that the repository has a private blob?
+//	      ConfirmBlob              has the registry confirmed that the repository has a private blob?
 //	    WriteRange    blob.go      writes it, and watches for stalls
 //	  sendFromRegistry fallback.go sends it from the registry, if the mesh does not deliver it
 //	serveList         list.go      tags and referrers, always from the registry
@@ -38,8 +38,6 @@
 //	registries.go   questions to registries, by the client in seed/origin
 //	mirror.go       Mirror, and the path of a request
 //	request.go      parse and check a request; path.go and upstream.go have the grammar
-//	access.go       who may read what: all rules in one type; grants.go remembers the answers;
-//	                repositories.go applies them for package hub, and parts.go to single files
 //	manifest.go     answer for manifests; document.go parses them
 //	askmanifest.go  ask the registry for manifests
 //	lookup.go       manifests for preheats and kept images: calls instead of requests
@@ -52,12 +50,11 @@
 //	                many bytes the line has room for
 //	list.go         tags and referrers
 //	push.go         pushes and deletions
-//	login.go        the token endpoint and challenges; token.go encrypts the tokens; logins.go says which
-//	                registry gets a login
+//	login.go        the token endpoint and challenges; token.go encrypts the tokens
 //	ambiguous.go    names that may mean two repositories
 //	errors.go       errors as clients get them
 //	drain.go        finish running pulls before the node stops
-//	config.go, conditional.go, hash.go, server.go, stats.go, warning.go
+//	config.go, conditional.go, server.go, stats.go, warning.go
 //
 // # Routes
 //
@@ -81,7 +78,7 @@
 //
 // # Access
 //
-// A client gets only what the registry lets it read. The type access (access.go) states the rules
+// A client gets only what the registry lets it read. Package mirror/access states the rules
 // and decides: grants and their age, cached refusals, outages, private blobs, logins.
 //
 // # Tags
@@ -97,7 +94,7 @@
 // in the log, and the registry is not asked about the repository for some seconds. If this node
 // has no answer, that of a trusted node serves for public tags, and any node that has a public
 // manifest serves it by digest. A web page in place of the registry's answer counts as an outage,
-// unless it may be a refusal of the registry (access.go). A slow registry counts as away after some
+// unless it may be a refusal of the registry. A slow registry counts as away after some
 // seconds if there is such an answer; else the client waits minutes for it.
 //
 // With [Mirror.Tags] and [Mirror.Restore], the answers that anonymous clients got, by tag and by

@@ -10,6 +10,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/mirror/access"
 )
 
 // Media types outside the OCI image specification.
@@ -51,11 +53,12 @@ type document struct {
 	age   time.Duration
 }
 
-// part is a blob or manifest that a manifest refers to and that the registry holds.
-type part struct {
-	digest digest.Digest
-	size   int64 // bytes as the manifest claims, -1 if unknown
+// outline returns what the rules of access need to know of the manifest.
+func (doc document) outline() access.Manifest {
+	return access.Manifest{Digest: doc.digest, Size: doc.size, Parts: partsOf(doc.data)}
 }
+
+type part = access.Part
 
 // partsOf returns the blobs and manifests whose presence the registry checked when it accepted a
 // manifest or index. It leaves out what registries do not check: the subject, and layers that are
@@ -98,7 +101,7 @@ func checkedPart(desc v1.Descriptor) (part, bool) {
 	if desc.Size < 0 || desc.Size == 0 && d != digest.SHA256.FromBytes(nil) {
 		desc.Size = -1
 	}
-	return part{digest: d, size: desc.Size}, true
+	return part{Digest: d, Size: desc.Size}, true
 }
 
 // readDocument reads a manifest and closes the body. The manifest has to match the digest want. If
@@ -124,7 +127,7 @@ func readDocument(resp *http.Response, want digest.Digest, limit int64) (documen
 	case hasClaim:
 		doc.digest = claimed
 	case !looksLikeManifest(data):
-		return document{}, fmt.Errorf("read manifest: %w", errPage)
+		return document{}, fmt.Errorf("read manifest: %w", access.ErrPage)
 	default:
 		doc.digest = digest.SHA256.FromBytes(data)
 	}
@@ -132,7 +135,7 @@ func readDocument(resp *http.Response, want digest.Digest, limit int64) (documen
 	case matches(doc.digest, data):
 		return doc, nil
 	case !looksLikeManifest(data):
-		return document{}, fmt.Errorf("read manifest %s: %w", doc.digest, errPage)
+		return document{}, fmt.Errorf("read manifest %s: %w", doc.digest, access.ErrPage)
 	}
 	return document{}, fmt.Errorf("read manifest %s: %w", doc.digest, ErrCorrupt)
 }

@@ -26,11 +26,11 @@ func TestPartsOf(t *testing.T) {
 		doc  any
 		want []part
 	}{
-		{"image", v1.Manifest{Config: desc("c", 2), Layers: []v1.Descriptor{desc("l1", 10), desc("l2", 20)}}, []part{{d("l1"), 10}, {d("l2"), 20}, {d("c"), 2}}},
-		{"index", v1.Index{Manifests: []v1.Descriptor{desc("m", 7)}}, []part{{d("m"), 7}}},
-		{"artifact", map[string]any{"blobs": []v1.Descriptor{desc("b", 3)}}, []part{{d("b"), 3}}},
-		{"parts that registries do not check", v1.Manifest{Config: desc("c", 2), Layers: []v1.Descriptor{foreign, nondist, dockerForeign}, Subject: &subject}, []part{{d("c"), 2}}},
-		{"impossible sizes", v1.Manifest{Config: desc("c", -5), Layers: []v1.Descriptor{desc("l", 0), desc("", 0)}}, []part{{d("l"), -1}, {d(""), 0}, {d("c"), -1}}},
+		{"image", v1.Manifest{Config: desc("c", 2), Layers: []v1.Descriptor{desc("l1", 10), desc("l2", 20)}}, []part{{Digest: d("l1"), Size: 10}, {Digest: d("l2"), Size: 20}, {Digest: d("c"), Size: 2}}},
+		{"index", v1.Index{Manifests: []v1.Descriptor{desc("m", 7)}}, []part{{Digest: d("m"), Size: 7}}},
+		{"artifact", map[string]any{"blobs": []v1.Descriptor{desc("b", 3)}}, []part{{Digest: d("b"), Size: 3}}},
+		{"parts that registries do not check", v1.Manifest{Config: desc("c", 2), Layers: []v1.Descriptor{foreign, nondist, dockerForeign}, Subject: &subject}, []part{{Digest: d("c"), Size: 2}}},
+		{"impossible sizes", v1.Manifest{Config: desc("c", -5), Layers: []v1.Descriptor{desc("l", 0), desc("", 0)}}, []part{{Digest: d("l"), Size: -1}, {Digest: d(""), Size: 0}, {Digest: d("c"), Size: -1}}},
 		{"bad digests", map[string]any{"layers": []any{map[string]any{"digest": "sha256:12"}, map[string]any{"digest": "md5:x"}}}, nil},
 		{"no object", []int{1}, nil},
 		{"wrong types", map[string]any{"layers": "x"}, nil},
@@ -89,7 +89,7 @@ func FuzzParts(f *testing.F) {
 	f.Add([]byte(`{"manifests":[null,{}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, p := range partsOf(data) {
-			if p.digest.Validate() != nil || p.size < -1 {
+			if p.Digest.Validate() != nil || p.Size < -1 {
 				t.Fatalf("part %+v", p)
 			}
 		}

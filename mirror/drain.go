@@ -53,7 +53,7 @@ func (d *drain) expect(doc document) {
 		d.expected = make(map[digest.Digest]struct{})
 	}
 	for _, p := range parts {
-		d.expected[p.digest] = struct{}{}
+		d.expected[p.Digest] = struct{}{}
 	}
 }
 
@@ -78,8 +78,8 @@ func (m *Mirror) refusesNew(rq request) bool {
 	case rq.digest == "":
 		return true
 	}
-	g, ok := m.access.staleGrant(rq.caller, rq.digest)
-	return !ok || time.Since(g.at) > pullTTL
+	g, ok := m.access.StaleGrant(rq.caller, rq.digest)
+	return !ok || time.Since(g.At) > pullTTL
 }
 
 // Drain makes the mirror refuse new pulls and pushes with a 503. Those that have begun go on.

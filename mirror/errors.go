@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -22,11 +23,11 @@ var (
 	// ErrBusy: a local limit is reached. The client should try again.
 	ErrBusy = errors.New("too many requests")
 	// ErrDraining: the node is stopping.
-	ErrDraining = errors.New("draining")
+	ErrDraining error = access.NoOutage("draining")
 	// ErrNoSpace: the blob does not fit on this node.
 	ErrNoSpace = errors.New("no room on disk")
 	// ErrCorrupt: the registry's bytes do not match the digest.
-	ErrCorrupt = errors.New("digest mismatch in data from the registry")
+	ErrCorrupt error = access.NoOutage("digest mismatch in data from the registry")
 	// ErrWrongBytes: the client has got bytes that have proved wrong, so the answer cannot go on.
 	ErrWrongBytes = errors.New("bytes that the client has got have failed their check")
 )
@@ -51,15 +52,9 @@ var (
 	errNoToken = errors.New("no token")
 )
 
-// errPage: something between this node and the registry answered in its place.
-var errPage = errors.New("a web page instead of the registry's answer")
-
 // errNoReferrers: the registry answered a request for referrers with a web page. On a 404, clients
 // read the tag that lists the referrers.
 var errNoReferrers = errors.New("the registry does not list referrers")
-
-// errAway: the registry has just failed to answer about the same repository, or is slow.
-var errAway = errors.New("the registry does not answer")
 
 // errNotShared: the registry cannot answer, and neither can other nodes in its place.
 var errNotShared = errors.New("not known as a public image to other nodes")
@@ -73,6 +68,8 @@ func (e tooLargeError) Error() string {
 	}
 	return fmt.Sprintf("the registry's answer is too large: the limit is %d bytes", e.limit)
 }
+
+func (e tooLargeError) Unwrap() error { return access.NoOutage(e.Error()) }
 
 // Error codes of the specification, and the common UNAVAILABLE.
 const (
@@ -130,7 +127,7 @@ var rows = []row{
 	{ErrCorrupt, http.StatusBadGateway, codeManifestInvalid, "the registry sent data that does not match the digest, and no peer has the right data: push the image again"},
 	{ErrWrongBytes, http.StatusBadGateway, codeManifestInvalid, "bytes that were already sent have failed their check: pull again"},
 	{errNotShared, http.StatusBadGateway, codeUnavailable, "the registry does not answer, and no other node may serve this in its place: private images need the registry; for tags, the operator has to trust a node that knows them (--tag-peers)"},
-	{errPage, http.StatusBadGateway, codeUnavailable, "a web page came instead of the registry's answer: look for a network that wants a sign-in, or a proxy or ingress in front of the registry"},
+	{access.ErrPage, http.StatusBadGateway, codeUnavailable, "a web page came instead of the registry's answer: look for a network that wants a sign-in, or a proxy or ingress in front of the registry"},
 	{errStall, http.StatusGatewayTimeout, codeUnavailable, "neither peers nor the registry sent data in time: try again; the log of meshd has the reason"},
 	{context.DeadlineExceeded, http.StatusGatewayTimeout, codeUnavailable, "the registry did not answer in time: run `meshd doctor` to test it"},
 }
@@ -166,7 +163,7 @@ func problemOf(err error, rq request) problem {
 	}
 	r := rowOf(err)
 	p := newProblem(r.status)
-	if errors.Is(r.cause, errNotShared) && originStatus(err) == http.StatusServiceUnavailable {
+	if errors.Is(r.cause, errNotShared) && access.Status(err) == http.StatusServiceUnavailable {
 		p = registryProblem(oe)
 	}
 	code := r.code
@@ -244,7 +241,7 @@ func passOn(err OriginError, status int, body []byte, rq request) problem {
 	p.body = body
 	code, message := explain(status, rq.endpoint)
 	switch {
-	case rq.withheld && refused(err):
+	case rq.withheld && access.IsRefusal(err):
 		message = "not visible without a login, and yours may be for another registry: name the registry in the image (MIRROR/REGISTRY/REPOSITORY) or in the request"
 	case isErrorBody(body):
 		return p
@@ -282,14 +279,14 @@ func explain(status int, e endpoint) (code, message string) {
 // target returns the start of a message: which registry was asked, and for what. It is "" if the
 // registry is not known.
 func (rq request) target() string {
-	if rq.ref.Registry == "" {
+	if rq.Ref.Registry == "" {
 		return ""
 	}
 	what := rq.endpoint.String()
 	if subject := rq.subject(); subject != "" {
 		what += " " + subject
 	}
-	return rq.ref.Registry + ", " + what + " of " + rq.ref.Repository + ": "
+	return rq.Ref.Registry + ", " + what + " of " + rq.Ref.Repository + ": "
 }
 
 // notFoundCode returns the OCI code for a missing manifest, blob or repository. For referrers it
@@ -348,50 +345,4 @@ func (p problem) write(w http.ResponseWriter, method string) {
 	if method != http.MethodHead {
 		_, _ = w.Write(p.body) // fails only if the client has left
 	}
-}
-
-// cannotAnswer reports whether err is an outage of the registry: it was not reached, is overloaded
-// or broken. Such an error says nothing about what the client may read.
-func cannotAnswer(err error) bool {
-	var oe OriginError
-	if errors.As(err, &oe) {
-		status, _, _ := oe.HTTP()
-		return status < 400 || status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
-	}
-	var large tooLargeError
-	return !errors.Is(err, context.Canceled) && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrDraining) && !errors.As(err, &large)
-}
-
-// isPage reports whether err is a web page with a status of 4xx and without a challenge. Registries
-// answer with JSON: such a page may come from a firewall, a proxy or an ingress before the registry.
-func isPage(err error) bool {
-	var oe OriginError
-	if !errors.As(err, &oe) {
-		return false
-	}
-	status, header, _ := oe.HTTP()
-	return status >= 400 && status < 500 && isHTML(header) && header.Get("Www-Authenticate") == ""
-}
-
-func isHTML(h http.Header) bool {
-	return strings.HasPrefix(strings.ToLower(h.Get("Content-Type")), "text/html")
-}
-
-// refused reports whether err is a refusal by the registry: 401, 403, 404 or 410.
-func refused(err error) bool {
-	switch originStatus(err) {
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone:
-		return true
-	}
-	return false
-}
-
-// originStatus returns the registry's status in err's chain, 0 if there is none.
-func originStatus(err error) int {
-	var oe OriginError
-	if !errors.As(err, &oe) {
-		return 0
-	}
-	status, _, _ := oe.HTTP()
-	return status
 }

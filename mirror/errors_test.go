@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -48,7 +49,7 @@ func TestErrorTable(t *testing.T) {
 		ErrCorrupt:               same(502, "MANIFEST_INVALID"),
 		ErrWrongBytes:            same(502, "MANIFEST_INVALID"),
 		errNotShared:             same(502, "UNAVAILABLE"),
-		errPage:                  same(502, "UNAVAILABLE"),
+		access.ErrPage:           same(502, "UNAVAILABLE"),
 		errStall:                 same(504, "UNAVAILABLE"),
 		context.DeadlineExceeded: same(504, "UNAVAILABLE"),
 	}

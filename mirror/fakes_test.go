@@ -24,6 +24,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -424,6 +425,15 @@ func newWorld(t testing.TB, cfg Config, configured ...origin.Registry) *world {
 // Close ends the mirror and its questions to registries.
 func (w *world) Close() error {
 	return errors.Join(w.Mirror.Close(), w.client.Close())
+}
+
+// forgetAnswers replaces the mirror's rules by new ones, which know no grant and no refusal.
+func (w *world) forgetAnswers() {
+	w.access.Close()
+	cfg := w.cfg.Access()
+	cfg.Renew = w.manifests.renew
+	w.access = access.New(cfg, w.Mirror.origin)
+	w.manifests.access, w.prefetcher.access = w.access, w.access
 }
 
 // do serves one request without a network. headers are pairs of name and value.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/send"
 )
 
@@ -28,14 +29,14 @@ const registryPatience = 10 * time.Minute
 // deliver with err.
 func (m *Mirror) registryMayHelp(r *http.Request, ref Ref, err error) bool {
 	switch {
-	case err == nil, r.Context().Err() != nil, m.access.away(ref):
+	case err == nil, r.Context().Err() != nil, m.access.Away(ref):
 		return false
 	case errors.Is(err, errRange), errors.Is(err, ErrCorrupt): // the registry's own answers
 		return false
 	case errors.Is(err, send.ErrClient), errors.Is(err, ErrWrongBytes):
 		return false
 	}
-	return !refused(err)
+	return !access.IsRefusal(err)
 }
 
 // sendFromRegistry sends the blob after the mesh has failed with cause and before the client has
@@ -45,11 +46,11 @@ func (d *delivery) sendFromRegistry(w http.ResponseWriter, cause error) error {
 		d.direct, d.deadline = true, time.Now().Add(registryPatience)
 		blob, err := d.openRegistry(d.r.Context())
 		if err == nil {
-			log.Warnw("the mesh does not deliver a blob, reading it from the registry", "blob", d.rq.digest, "ref", d.rq.ref.String(), "origin", d.rq.ref.Registry, "err", cause)
+			log.Warnw("the mesh does not deliver a blob, reading it from the registry", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "origin", d.rq.Ref.Registry, "err", cause)
 		}
 		return blob, err
 	})
-	if err == nil || refused(err) || errors.Is(err, errRange) || originStatus(err) == http.StatusServiceUnavailable {
+	if err == nil || access.IsRefusal(err) || errors.Is(err, errRange) || access.Status(err) == http.StatusServiceUnavailable {
 		return err
 	}
 	return cause

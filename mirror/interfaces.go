@@ -2,11 +2,11 @@ package mirror
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/send"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -61,12 +61,7 @@ type Prefetcher interface {
 type Blob = send.Content
 
 // OriginError is an answer of the registry that the client should get as it is.
-type OriginError interface {
-	error
-	// HTTP returns the registry's answer. Retry-After is read from header; body may be empty or
-	// cut. Status 0 means that there was no answer.
-	HTTP() (status int, header http.Header, body []byte)
-}
+type OriginError = access.OriginError
 
 // Documents keeps manifests on disk. Implementations are safe for concurrent use.
 type Documents interface {

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/opencontainers/go-digest"
-
-	"github.com/meshd-project/meshd/internal/lrucache"
 )
 
 // TestKnown: Known lists a manifest that was pulled by digest, with its repository. Public entries
@@ -42,8 +40,8 @@ func TestKnown(t *testing.T) {
 	if got := names(next.Known()); !slices.Equal(got, want[:1]) {
 		t.Errorf("after a restart: %q", got)
 	}
-	if _, fresh := next.access.freshGrant(caller{ref: Ref{Registry: "h.example", Repository: "team/app"}}, img.manifest); fresh || next.access.known.Len() != 1 {
-		t.Errorf("%d grants restored, fresh: %t", next.access.known.Len(), fresh)
+	if _, fresh := next.access.FreshGrant(caller{Ref: Ref{Registry: "h.example", Repository: "team/app"}}, img.manifest); fresh || next.Stats().Grants != 1 {
+		t.Errorf("%d grants restored, fresh: %t", next.Stats().Grants, fresh)
 	}
 	w.Close()
 }
@@ -62,7 +60,7 @@ func TestName(t *testing.T) {
 		t.Errorf("%+v", known)
 	}
 	repo.login(good)
-	w.access.known = lrucache.New[hash, grant](10)
+	w.forgetAnswers()
 	wantStatus(t, w.do("GET", target), 401)
 	if known := w.Known(); len(known) != 0 {
 		t.Errorf("after the refusal: %+v", known)

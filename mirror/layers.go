@@ -37,13 +37,13 @@ func imagePartsOf(data []byte) (parts imageParts, ok bool) {
 	if t := m.Config.MediaType; !ok || t != v1.MediaTypeImageConfig && t != typeDockerConfig {
 		return imageParts{}, false
 	}
-	parts.config = config.digest
+	parts.config = config.Digest
 	for _, desc := range m.Layers[:min(len(m.Layers), maxLayers)] {
 		layer, held := checkedPart(desc)
 		isTar := strings.HasPrefix(desc.MediaType, v1.MediaTypeImageLayer) || strings.HasPrefix(desc.MediaType, typeDockerLayer)
 		switch {
-		case !held, parts.hasLayer(layer.digest):
-		case !isTar, layer.size < 0:
+		case !held, parts.hasLayer(layer.Digest):
+		case !isTar, layer.Size < 0:
 			return imageParts{}, false
 		default:
 			parts.layers = append(parts.layers, layer)
@@ -53,5 +53,5 @@ func imagePartsOf(data []byte) (parts imageParts, ok bool) {
 }
 
 func (p imageParts) hasLayer(d digest.Digest) bool {
-	return slices.ContainsFunc(p.layers, func(l part) bool { return l.digest == d })
+	return slices.ContainsFunc(p.layers, func(l part) bool { return l.Digest == d })
 }

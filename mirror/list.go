@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -32,16 +33,16 @@ func (m *Mirror) serveList(w http.ResponseWriter, r *http.Request, rq request) e
 	}
 	query := originQuery(rq.query)
 	accept := acceptOf(r.Header)
-	key := m.hasher.sum("list", rq.auth, rq.ref.Registry, rq.ref.Repository, path, query, accept)
+	key := m.hasher.Sum("list", rq.Auth, rq.Ref.Registry, rq.Ref.Repository, path, query, accept)
 	// Some registries refuse lists to clients that may pull: a 401 is cached for this list only.
-	l, _, err := answer(r.Context(), m.access, rq.ref, func(ctx context.Context) (listing, error) {
-		return askOrigin(ctx, m.access, m.lists, rq.caller, key, key, func(ctx context.Context) (listing, error) {
+	l, _, err := access.AnswerOr(r.Context(), m.access, rq.Ref, func(ctx context.Context) (listing, error) {
+		return access.AskOnce(ctx, m.access, m.lists, rq.caller, key, access.OneQuestion, func(ctx context.Context) (listing, error) {
 			return m.fetchList(ctx, origin.Request{
-				Ref: rq.ref, Method: http.MethodGet, Path: path, RawQuery: query,
-				Header: http.Header{"Accept": {accept}}, Authorization: rq.auth,
+				Ref: rq.Ref, Method: http.MethodGet, Path: path, RawQuery: query,
+				Header: http.Header{"Accept": {accept}}, Authorization: rq.Auth,
 			})
 		})
-	}, nothingElse[listing])
+	}, access.NothingElse[listing])
 	if err != nil {
 		return err
 	}
@@ -66,11 +67,11 @@ func (m *Mirror) fetchList(ctx context.Context, req origin.Request) (listing, er
 	}
 	defer resp.Body.Close()
 	switch {
-	case isHTML(resp.Header) && strings.HasPrefix(req.Path, "referrers/"):
+	case access.IsHTML(resp.Header) && strings.HasPrefix(req.Path, "referrers/"):
 		// Registries without this API lead to a sign-in page.
 		return listing{}, fmt.Errorf("get %s of %s: %w", req.Path, req.Ref, errNoReferrers)
-	case isHTML(resp.Header):
-		return listing{}, fmt.Errorf("get %s of %s: %w", req.Path, req.Ref, errPage)
+	case access.IsHTML(resp.Header):
+		return listing{}, fmt.Errorf("get %s of %s: %w", req.Path, req.Ref, access.ErrPage)
 	}
 	data, err := readAll(resp, listMax)
 	if err != nil {

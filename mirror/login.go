@@ -24,12 +24,12 @@ const (
 // otherwise clients would not send their credentials with the pull. Clients without a password get
 // a token too.
 func (m *Mirror) serveBase(w http.ResponseWriter, r *http.Request, rq request) error {
-	scheme, _, _ := strings.Cut(rq.auth, " ")
+	scheme, _, _ := strings.Cut(rq.Auth, " ")
 	switch {
 	case rq.fromToken, strings.EqualFold(scheme, "Basic"):
 		w.Header().Set("Content-Type", "application/json")
 		return m.writeAll(w, r, 2, []byte("{}"))
-	case rq.auth == "":
+	case rq.Auth == "":
 		return errNoToken
 	}
 	return errToken
@@ -42,12 +42,12 @@ func (m *Mirror) serveToken(w http.ResponseWriter, r *http.Request, rq request) 
 	if err != nil {
 		return err
 	}
-	auth, err := basicLogin(rq.auth)
+	auth, err := basicLogin(rq.Auth)
 	if err != nil {
 		return err
 	}
 	if auth != "" && registry == "" { // `docker login`: pulls name a repository
-		m.logins.given(auth)
+		m.logins.Given(auth)
 	}
 	now := time.Now()
 	token := loginFree
@@ -128,7 +128,7 @@ func challenge(r *http.Request, rq request, err error) string {
 		realm.RawQuery = url.Values{"ns": {ns}}.Encode()
 	}
 	c := `Bearer realm="` + realm.String() + `",service="` + service + `"`
-	if rq.ref.Repository != "" { // the name is valid and needs no quoting
+	if rq.Ref.Repository != "" { // the name is valid and needs no quoting
 		c += `,scope="repository:` + rq.name + `:` + rq.rights() + `"`
 	}
 	if errors.Is(err, errToken) {

@@ -170,7 +170,7 @@ func TestPublicImageIsPulledWithoutLogin(t *testing.T) {
 	w.origin.mu.Lock()
 	w.origin.requests = nil
 	w.origin.mu.Unlock()
-	w.access.denials.Remove(w.access.repositoryKey(caller{ref: Ref{Registry: "h.example", Repository: "team/app"}}))
+	w.forgetAnswers()
 	wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", token), 200)
 	wantStatus(t, w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", token), 200)
 	if len(w.origin.requests) != 1 || w.origin.last().Authorization != "" || w.mesh.wants[0].Authorization != "" {
@@ -241,7 +241,7 @@ func TestWrongPassword(t *testing.T) {
 	w := newWorld(t, Config{})
 	_, token := login(t, w)
 	w.origin.down = &fakeError{status: 401, header: http.Header{"Www-Authenticate": {`Basic realm="team"`}}}
-	w.access.denials.Remove(w.access.repositoryKey(caller{ref: Ref{Registry: "h.example", Repository: "team/app"}}))
+	w.forgetAnswers()
 	for _, auth := range []string{token, "", basic("me:wrong")} {
 		rec := w.do("GET", appPath+"manifests/latest", "Authorization", auth)
 		wantStatus(t, rec, 401)

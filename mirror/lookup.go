@@ -17,7 +17,7 @@ func (m *Mirror) Manifest(ctx context.Context, ref Ref, d digest.Digest, authori
 	if _, err := parseDigest(d.String()); err != nil {
 		return "", nil, fmt.Errorf("manifest %.200q of %s: %w", d, ref, err)
 	}
-	doc, err := m.lookUp(ctx, manifestQuery{caller: caller{ref, authorization}, reference: d.String(), digest: d})
+	doc, err := m.lookUp(ctx, manifestQuery{caller: caller{Ref: ref, Auth: authorization}, reference: d.String(), digest: d})
 	return doc.mediaType, doc.data, err
 }
 
@@ -35,16 +35,21 @@ func (m *Mirror) digest(ctx context.Context, ref Ref, tag, authorization string,
 	if !tagName.MatchString(tag) {
 		return "", fmt.Errorf("tag %.200q of %s: %w", tag, ref, errTag)
 	}
-	doc, err := m.lookUp(ctx, manifestQuery{caller: caller{ref, authorization}, reference: tag, head: true, now: now, final404: true})
+	doc, err := m.lookUp(ctx, manifestQuery{caller: caller{Ref: ref, Auth: authorization}, reference: tag, head: true, now: now, final404: true})
 	return doc.digest, err
 }
 
 // lookUp finds a manifest of any type.
 func (m *Mirror) lookUp(ctx context.Context, q manifestQuery) (document, error) {
-	q.accept, q.ref.Registry = acceptAll, canonicalHost(q.ref.Registry)
+	q.accept, q.Ref.Registry = acceptAll, canonicalHost(q.Ref.Registry)
 	doc, err := m.manifests.find(ctx, q)
 	if err != nil && ctx.Err() != nil {
 		return document{}, ctx.Err()
 	}
 	return doc, err
+}
+
+// Public reports whether anonymous clients may read a blob of a repository.
+func (m *Mirror) Public(ctx context.Context, ref Ref, d digest.Digest) bool {
+	return m.access.PublicBlob(ctx, ref, d)
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/mirror/access"
 )
 
 // A manifest that a client has just got costs the node's own parts no question to the registry.
@@ -35,10 +37,10 @@ func TestLookupOfPrivateManifestNeedsLogin(t *testing.T) {
 	if _, _, err := w.Manifest(t.Context(), ref, img.manifest, login); err != nil {
 		t.Errorf("manifest with the login: %v", err)
 	}
-	if _, err := w.Digest(t.Context(), ref, "v1", ""); !refused(err) {
+	if _, err := w.Digest(t.Context(), ref, "v1", ""); !access.IsRefusal(err) {
 		t.Errorf("tag without the login: %v", err)
 	}
-	if _, _, err := w.Manifest(t.Context(), ref, img.manifest, ""); !refused(err) {
+	if _, _, err := w.Manifest(t.Context(), ref, img.manifest, ""); !access.IsRefusal(err) {
 		t.Errorf("manifest without the login: %v", err)
 	}
 }

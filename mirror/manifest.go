@@ -10,6 +10,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -22,12 +24,12 @@ const (
 // manifests finds the manifests that clients request: a copy kept here if access allows it, else
 // the registry's. It is safe for concurrent use.
 type manifests struct {
-	hasher  hasher
+	hasher  salted.Hasher
 	maxSize int64 // largest manifest that is accepted, in bytes
 	docs    Documents
 	origin  Registries
 	peers   Peers // nil if there is no mesh
-	access  *access
+	access  *access.Rules
 	tags    *tagTable
 	tagTTL  time.Duration
 	// tagShare is Config.TagShare.
@@ -35,8 +37,8 @@ type manifests struct {
 	// private holds manifests that were fetched with credentials, by caller and digest. They are
 	// not stored in docs, because a client could read them there with another registry's grant for
 	// the same digest.
-	private *lru.Cache[hash, document]
-	asks    *origin.Calls[hash, document]
+	private *lru.Cache[salted.Hash, document]
+	asks    *origin.Calls[salted.Hash, document]
 	// pushes counts the pushes that went through here. A query that began after a push must
 	// not get the answer to a query that began before it.
 	pushes atomic.Uint64
@@ -117,46 +119,39 @@ func (m *manifests) find(ctx context.Context, q manifestQuery) (document, error)
 func (m *manifests) byDigest(ctx context.Context, q manifestQuery) (document, error) {
 	doc, ok := m.local(q.caller, q.digest)
 	if !ok {
-		doc, _, err := answer(ctx, m.access, q.ref, func(ctx context.Context) (document, error) {
+		doc, _, err := access.AnswerOr(ctx, m.access, q.Ref, func(ctx context.Context) (document, error) {
 			return m.ask(ctx, q)
 		}, func(err error) (document, error) { return m.staleFromPeers(ctx, q, err) })
 		return doc, err
 	}
-	allow := m.access.allow
-	if q.head {
-		allow = m.access.askAgain
-	}
-	g, err := allow(ctx, q.caller, q.digest, func(ctx context.Context) (grant, error) {
+	err := m.access.AllowManifest(ctx, q.caller, doc.outline(), q.head, func(ctx context.Context) error {
 		head := q
 		head.head = true
 		answer, err := m.ask(ctx, head)
 		doc.warnings = answer.warnings
-		g, _ := m.access.usableGrant(q.caller, q.digest) // as askAndRecord has recorded it
-		return g, err
-	}, func(err error) (grant, error) {
+		return err
+	}, func(err error) error {
 		_, err = m.staleFromPeers(ctx, q, err)
-		g, _ := m.access.staleGrant(q.caller, q.digest)
-		return g, err
+		return err
 	})
 	if err != nil {
 		return document{}, err
 	}
-	m.access.addParts(g.holder(q.caller), g.at, doc)
 	return doc, nil
 }
 
-// renew is access.renew. If it fails, the registry has to be asked about each part itself.
+// renew is access.Config.Renew. If it fails, the registry has to be asked about each part itself.
 func (m *manifests) renew(ctx context.Context, c caller, d digest.Digest) {
 	doc, ok := m.local(c, d)
 	if !ok {
 		return
 	}
 	at := time.Now()
-	_, stale, err := answer(ctx, m.access, c.ref, func(ctx context.Context) (document, error) {
+	_, stale, err := access.AnswerOr(ctx, m.access, c.Ref, func(ctx context.Context) (document, error) {
 		return m.ask(ctx, manifestQuery{caller: c, reference: d.String(), digest: d, accept: acceptAll, head: true})
 	}, func(error) (document, error) { return doc, nil })
 	if err == nil && !stale {
-		m.access.addParts(c, at, doc)
+		m.access.Allowed(c, doc.outline(), at)
 	}
 }
 
@@ -165,33 +160,27 @@ func (m *manifests) renew(ctx context.Context, c caller, d digest.Digest) {
 // last manifest serves clients that may read it.
 func (m *manifests) byTag(ctx context.Context, q manifestQuery) (document, error) {
 	last, doc, ok := m.lastOfTag(q)
-	if ok && !q.now && time.Since(last.At) < m.tagTTL && m.tags.sameAnswer(q, last, doc) {
-		if g, fresh := m.access.freshGrant(q.caller, doc.digest); fresh {
-			m.stats.add(&m.stats.TagHits, 1)
-			m.access.addParts(q.caller, g.at, doc)
-			return doc, nil
-		}
+	if ok && !q.now && time.Since(last.At) < m.tagTTL && m.tags.sameAnswer(q, last, doc) && m.access.AllowFresh(q.caller, doc.outline()) {
+		m.stats.add(&m.stats.TagHits, 1)
+		return doc, nil
 	}
 	if doc, ok := m.shared(ctx, q); ok {
 		return doc, nil
 	}
-	g, usable := m.access.staleGrant(q.caller, doc.digest)
-	usable = usable && ok && acceptable(q.accept, doc.mediaType)
-	found, stale, err := answer(ctx, m.access, q.ref, func(ctx context.Context) (document, error) {
+	found, stale, err := access.AnswerOr(ctx, m.access, q.Ref, func(ctx context.Context) (document, error) {
 		return m.ask(ctx, q)
 	}, func(err error) (document, error) {
-		if !usable {
+		if !ok || !acceptable(q.accept, doc.mediaType) || !m.access.AllowStale(q.caller, doc.outline()) {
 			return m.staleFromPeers(ctx, q, err)
 		}
 		doc.stale, doc.age = true, time.Since(last.At)
 		m.stats.add(&m.stats.StaleTags, 1)
-		m.access.addParts(g.holder(q.caller), g.at, doc)
-		log.Infow("registry unavailable, using the last known manifest of the tag", "ref", q.ref.String()+":"+q.reference, "blob", doc.digest,
-			"origin", q.ref.Registry, "dur", doc.age.Round(time.Second))
+		log.Infow("registry unavailable, using the last known manifest of the tag", "ref", q.Ref.String()+":"+q.reference, "blob", doc.digest,
+			"origin", q.Ref.Registry, "dur", doc.age.Round(time.Second))
 		return doc, nil
 	})
-	if err == nil && !stale && q.auth == "" && m.peers != nil {
-		m.peers.UsesTag(q.ref, q.reference)
+	if err == nil && !stale && q.Auth == "" && m.peers != nil {
+		m.peers.UsesTag(q.Ref, q.reference)
 	}
 	return found, err
 }
@@ -199,7 +188,7 @@ func (m *manifests) byTag(ctx context.Context, q manifestQuery) (document, error
 // lastOfTag returns the manifest that a tag named when the registry was last asked, if a copy of
 // it is kept here.
 func (m *manifests) lastOfTag(q manifestQuery) (Tag, document, bool) {
-	t, ok := m.tags.get(q.ref, q.reference)
+	t, ok := m.tags.get(q.Ref, q.reference)
 	if !ok || q.digest != "" {
 		return Tag{}, document{}, false
 	}
@@ -209,8 +198,8 @@ func (m *manifests) lastOfTag(q manifestQuery) (Tag, document, bool) {
 
 // local returns a verified copy of a manifest that is kept here.
 func (m *manifests) local(c caller, d digest.Digest) (document, bool) {
-	if c.auth != "" {
-		if doc, ok := m.private.Get(m.access.grantKey(c, d)); ok {
+	if c.Auth != "" {
+		if doc, ok := m.private.Get(m.privateKey(c, d)); ok {
 			return doc, true
 		}
 	}
@@ -226,18 +215,22 @@ func (m *manifests) local(c caller, d digest.Digest) (document, bool) {
 	return document{digest: d, mediaType: MediaTypeOf(stored, data), size: int64(len(data)), data: data}, true
 }
 
+func (m *manifests) privateKey(c caller, d digest.Digest) salted.Hash {
+	return m.hasher.Sum(c.Auth, c.Ref.Registry, c.Ref.Repository, d.String())
+}
+
 // keep stores a copy of a manifest: on disk if anybody may read it, else in memory for callers
 // with the same credentials.
 func (m *manifests) keep(c caller, doc document) {
 	doc.warnings = nil
 	switch {
 	case isSchema1(doc.mediaType):
-	case c.auth == "":
+	case c.Auth == "":
 		if err := m.docs.Put(doc.digest, doc.mediaType, doc.data); err != nil {
 			log.Warnw("manifest not stored", "blob", doc.digest, "err", err)
 		}
 	case len(doc.data) <= maxPrivateSize:
-		m.private.Add(m.access.grantKey(c, doc.digest), doc)
+		m.private.Add(m.privateKey(c, doc.digest), doc)
 	}
 }
 
@@ -247,8 +240,8 @@ func (m *manifests) pushed(rq request, deleted bool) {
 	m.pushes.Add(1)
 	switch {
 	case rq.tag != "":
-		m.tags.remove(rq.ref, rq.tag)
+		m.tags.remove(rq.Ref, rq.tag)
 	case deleted:
-		m.access.removeGrant(rq.caller, rq.digest)
+		m.access.Refused(rq.caller, rq.digest)
 	}
 }

@@ -195,7 +195,7 @@ func TestInvalidManifests(t *testing.T) {
 			}
 			rec := w.do("GET", appPath+"manifests/"+ref)
 			wantStatus(t, rec, 502)
-			if len(w.docs.docs) != 0 || w.access.known.Len() != 0 {
+			if len(w.docs.docs) != 0 || w.Stats().Grants != 0 {
 				t.Fatal("the manifest or a grant was stored")
 			}
 		})
@@ -238,7 +238,7 @@ func TestManifestSchema1(t *testing.T) {
 	if rec.Body.String() != string(data) || rec.Header().Get("Docker-Content-Digest") != digest.FromString("its payload").String() {
 		t.Fatalf("%v %s", rec.Header(), rec.Body)
 	}
-	if len(w.docs.docs) != 0 || w.access.known.Len() != 0 {
+	if len(w.docs.docs) != 0 || w.Stats().Grants != 0 {
 		t.Fatal("an unverified manifest or a grant was stored")
 	}
 }

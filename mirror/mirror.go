@@ -10,7 +10,9 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/internal/share"
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -23,11 +25,11 @@ type Mirror struct {
 	cfg       Config
 	blobs     Blobs
 	origin    Registries
-	hasher    hasher
-	access    *access
-	logins    *logins
+	hasher    salted.Hasher
+	access    *access.Rules
+	logins    *access.Logins
 	manifests *manifests
-	lists     *origin.Calls[hash, listing]
+	lists     *origin.Calls[salted.Hash, listing]
 	meanings  meanings
 	sealer    sealer
 	stats     *counters
@@ -41,20 +43,24 @@ type Mirror struct {
 // no goroutine.
 func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
 	cfg = cfg.withDefaults()
-	h, stats := newHasher(), new(counters)
-	a := newAccess(cfg, h, from, stats)
+	h, stats := salted.New(), new(counters)
 	m := &Mirror{
-		cfg: cfg, blobs: blobs, origin: from, hasher: h, access: a, logins: newLogins(cfg, h, from), stats: stats, sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
-		lists: origin.NewCalls[hash, listing](), requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests),
+		cfg: cfg, blobs: blobs, origin: from, hasher: h, stats: stats, sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
+		lists: origin.NewCalls[salted.Hash, listing](), requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests),
 		manifests: &manifests{
-			hasher: h, maxSize: cfg.ManifestMax, docs: docs, origin: from, access: a, stats: stats,
+			hasher: h, maxSize: cfg.ManifestMax, docs: docs, origin: from, stats: stats,
 			tags: newTagTable(h, cfg.MaxTags), tagTTL: cfg.TagTTL, tagShare: cfg.TagShare,
-			private: lrucache.New[hash, document](maxPrivates),
-			asks:    origin.NewCalls[hash, document](),
+			private: lrucache.New[salted.Hash, document](maxPrivates),
+			asks:    origin.NewCalls[salted.Hash, document](),
 		},
 	}
-	m.prefetcher = newPrefetcher(a)
-	a.renew = m.manifests.renew
+	rules := cfg.Access()
+	rules.Renew = m.manifests.renew
+	m.access = access.New(rules, from)
+	m.manifests.access, m.prefetcher = m.access, newPrefetcher(m.access)
+	m.logins = access.NewLogins(func(registry string) bool {
+		return registry == canonicalHost(cfg.DefaultRegistry) || from.Listed(registry)
+	})
 	return m
 }
 
@@ -66,7 +72,7 @@ func (m *Mirror) UsePeers(p Peers) { m.manifests.peers = p }
 func (m *Mirror) Close() error {
 	m.Drain()
 	m.prefetcher.close()
-	m.access.asks.Close()
+	m.access.Close()
 	m.manifests.asks.Close()
 	m.lists.Close()
 	return nil
@@ -92,7 +98,7 @@ func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // serve answers a valid request, unless its repository or its registry has too many at once.
 func (m *Mirror) serve(w http.ResponseWriter, r *http.Request, rq request) error {
-	release, ok := m.requests.Try(rq.ref.Registry, rq.ref.Repository)
+	release, ok := m.requests.Try(rq.Ref.Registry, rq.Ref.Repository)
 	if !ok {
 		m.stats.add(&m.stats.Shed, 1)
 		if rq.push {
@@ -115,23 +121,23 @@ func (m *Mirror) serve(w http.ResponseWriter, r *http.Request, rq request) error
 // mirror's name is used only if the registry refuses anonymous access, or has granted the same
 // content to this login before.
 func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq request) error {
-	if !rq.fromToken || rq.auth == "" {
+	if !rq.fromToken || rq.Auth == "" {
 		return m.serveEndpoint(w, r, rq)
 	}
 	if m.loginWorked(rq) {
 		return m.serveEndpoint(w, r, rq)
 	}
 	anonymous := rq
-	anonymous.auth = ""
+	anonymous.Auth = ""
 	err := m.serveEndpoint(w, r, anonymous)
-	if !refused(err) && originStatus(err) != http.StatusTooManyRequests {
+	if !access.IsRefusal(err) && access.Status(err) != http.StatusTooManyRequests {
 		return err
 	}
-	if !m.logins.mayUse(rq.caller) {
+	if !m.logins.MayUse(rq.caller) {
 		return err
 	}
 	if err = m.serveEndpoint(w, r, rq); err == nil {
-		m.logins.accepted(rq.caller)
+		m.logins.Accepted(rq.caller)
 	}
 	return err
 }
@@ -141,10 +147,10 @@ func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq requ
 func (m *Mirror) loginWorked(rq request) bool {
 	d := rq.digest
 	if rq.tag != "" {
-		t, _ := m.manifests.tags.get(rq.ref, rq.tag)
+		t, _ := m.manifests.tags.get(rq.Ref, rq.tag)
 		d = t.Digest
 	}
-	_, ok := m.access.usableGrant(rq.caller, d)
+	_, ok := m.access.OwnGrant(rq.caller, d)
 	return ok
 }
 
@@ -157,11 +163,11 @@ func (m *Mirror) serveEndpoint(w http.ResponseWriter, r *http.Request, rq reques
 		if rq.tag != "" {
 			version = ":" + rq.tag
 		}
-		o.Name(rq.ref.String(), version, rq.subject())
+		o.Name(rq.Ref.String(), version, rq.subject())
 		err = m.serveManifest(w, r, rq)
 	case endpointBlob:
 		o.Content = true
-		o.Name(rq.ref.String(), "", rq.subject())
+		o.Name(rq.Ref.String(), "", rq.subject())
 		err = m.serveBlob(w, r, rq)
 	case endpointTags, endpointReferrers:
 		return m.serveList(w, r, rq)
@@ -170,7 +176,7 @@ func (m *Mirror) serveEndpoint(w http.ResponseWriter, r *http.Request, rq reques
 	default:
 		return m.serveBase(w, r, rq)
 	}
-	o.Public = err == nil && rq.auth == ""
+	o.Public = err == nil && rq.Auth == ""
 	return err
 }
 
@@ -195,9 +201,9 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 	}
 	m.stats.add(&m.stats.Failures, 1)
 	if p.status >= 500 {
-		log.Warnw("request failed", "ref", rq.ref.String(), "blob", rq.subject(), "origin", rq.ref.Registry, "err", err)
+		log.Warnw("request failed", "ref", rq.Ref.String(), "blob", rq.subject(), "origin", rq.Ref.Registry, "err", err)
 	} else {
-		log.Debugw("request refused", "ref", rq.ref.String(), "blob", rq.subject(), "err", err)
+		log.Debugw("request refused", "ref", rq.Ref.String(), "blob", rq.subject(), "err", err)
 	}
 	p.write(w, r.Method)
 }

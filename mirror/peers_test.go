@@ -16,6 +16,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -223,7 +224,7 @@ func TestPeersAnswerForASilentRegistry(t *testing.T) {
 			if byDigest {
 				target = appPath + "manifests/" + img.manifest.String()
 			}
-			for _, want := range []time.Duration{stalePatience, 0} {
+			for _, want := range []time.Duration{access.StalePatience, 0} {
 				start := time.Now()
 				wantStatus(t, w.do("GET", target), 200)
 				if took := time.Since(start); took != want {

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/access"
 )
 
 const (
@@ -33,7 +36,7 @@ const (
 //   - Together they have no more bytes than its lookahead allows. Larger layers are left out.
 //   - While its requests also fit another image whose manifest it has read, only the layers of
 //     both are fetched.
-//   - A layer is fetched only with a fresh grant (access.prefetchWant), and only if the cache can
+//   - A layer is fetched only with a fresh grant (access.Rules.MayPrefetch), and only if the cache can
 //     hold the rest of the image.
 //   - All prefetches end when a request of the client fails or is aborted, when it requests a
 //     range, as lazy pullers do, or after prefetchIdle without a request.
@@ -41,7 +44,8 @@ const (
 // It is safe for concurrent use.
 type prefetcher struct {
 	mesh    Prefetcher // nil: nothing is prefetched
-	access  *access
+	access  *access.Rules
+	hasher  salted.Hasher
 	slots   chan struct{} // one element for each running prefetch
 	workers sync.WaitGroup
 
@@ -53,7 +57,7 @@ type prefetcher struct {
 // imagePull is an image whose manifest a client has read, and what it has requested since.
 type imagePull struct {
 	imageParts
-	client   hash
+	client   salted.Hash
 	manifest digest.Digest
 	ctx      context.Context // ends when the client has left
 	cancel   context.CancelFunc
@@ -69,8 +73,8 @@ type imagePull struct {
 	lookahead lookahead
 }
 
-func newPrefetcher(a *access) *prefetcher {
-	return &prefetcher{access: a, slots: make(chan struct{}, maxPrefetches)}
+func newPrefetcher(a *access.Rules) *prefetcher {
+	return &prefetcher{access: a, hasher: salted.New(), slots: make(chan struct{}, maxPrefetches)}
 }
 
 // UsePrefetcher makes the mirror fetch layers before clients request them. Call it before the
@@ -78,9 +82,9 @@ func newPrefetcher(a *access) *prefetcher {
 func (m *Mirror) UsePrefetcher(mesh Prefetcher) { m.prefetcher.mesh = mesh }
 
 // clientOf returns who has sent a request.
-func (p *prefetcher) clientOf(r *http.Request, c caller) hash {
+func (p *prefetcher) clientOf(r *http.Request, c caller) salted.Hash {
 	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	return p.access.hasher.sum("client", host, r.UserAgent(), c.auth, c.ref.Registry, c.ref.Repository)
+	return p.hasher.Sum("client", host, r.UserAgent(), c.Auth, c.Ref.Registry, c.Ref.Repository)
 }
 
 // remember notes that a client has got a manifest.
@@ -138,7 +142,7 @@ func (p *prefetcher) forget(gone func(*imagePull) bool) {
 
 // forgetClient forgets all images of a client. If some stayed, they could be mistaken for the one
 // that it pulls. The caller holds p.mu.
-func (p *prefetcher) forgetClient(client hash) {
+func (p *prefetcher) forgetClient(client salted.Hash) {
 	p.forget(func(pull *imagePull) bool { return pull.client == client })
 }
 
@@ -235,8 +239,8 @@ func (pull *imagePull) measure(d digest.Digest, waited, took time.Duration) {
 		pull.lookahead.noteConfig(waited)
 	}
 	for _, l := range pull.layers {
-		if l.digest == d && !pull.begun[d] { // a prefetched layer had a head start
-			pull.lookahead.noteLayer(l.size, waited, took)
+		if l.Digest == d && !pull.begun[d] { // a prefetched layer had a head start
+			pull.lookahead.noteLayer(l.Size, waited, took)
 		}
 	}
 	pull.wake()
@@ -254,13 +258,13 @@ func (pull *imagePull) wake() {
 // prefetcher.mu.
 func (pull *imagePull) makePlan(all []*imagePull) {
 	above := len(pull.layers)
-	for above > 0 && !pull.requested[pull.layers[above-1].digest] {
+	for above > 0 && !pull.requested[pull.layers[above-1].Digest] {
 		above--
 	}
 	pull.plan = slices.Clone(pull.layers[above:])
 	for _, other := range all {
 		if other != pull && pull.mayBeFor(other) {
-			pull.plan = slices.DeleteFunc(pull.plan, func(l part) bool { return !other.hasLayer(l.digest) })
+			pull.plan = slices.DeleteFunc(pull.plan, func(l part) bool { return !other.hasLayer(l.Digest) })
 		}
 	}
 }
@@ -306,13 +310,14 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 	if !ok {
 		return false
 	}
-	want, ok := p.access.prefetchWant(c, layer)
+	size, authorization, ok := p.access.MayPrefetch(c, layer)
 	if !ok {
 		return false
 	}
+	want := BlobWant{Ref: c.Ref, Digest: layer, Size: size, Authorization: authorization}
 	wants := make([]BlobWant, len(needed))
 	for i, l := range needed {
-		wants[i] = BlobWant{Ref: c.ref, Digest: l.digest, Size: l.size, Authorization: want.Authorization}
+		wants[i] = BlobWant{Ref: c.Ref, Digest: l.Digest, Size: l.Size, Authorization: want.Authorization}
 	}
 	if !p.mesh.HasRoom(wants) {
 		return false
@@ -325,7 +330,7 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 		defer func() { <-p.slots }()
 		err := wait()
 		if err != nil && pull.ctx.Err() == nil {
-			log.Debugw("prefetch failed", "blob", layer, "ref", c.ref.String(), "err", err)
+			log.Debugw("prefetch failed", "blob", layer, "ref", c.Ref.String(), "err", err)
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -341,14 +346,14 @@ func (p *prefetcher) next(pull *imagePull) (layer digest.Digest, needed []part, 
 	defer p.mu.Unlock()
 	room := pull.lookahead.bytes()
 	for _, l := range pull.layers {
-		if pull.begun[l.digest] && !pull.requested[l.digest] {
-			room -= l.size
+		if pull.begun[l.Digest] && !pull.requested[l.Digest] {
+			room -= l.Size
 		}
 	}
-	i := slices.IndexFunc(pull.plan, func(l part) bool { return !pull.begun[l.digest] && l.size <= room })
+	i := slices.IndexFunc(pull.plan, func(l part) bool { return !pull.begun[l.Digest] && l.Size <= room })
 	if i < 0 || pull.ctx.Err() != nil {
 		return "", nil, false
 	}
-	lowest := slices.IndexFunc(pull.layers, func(l part) bool { return pull.requested[l.digest] })
-	return pull.plan[i].digest, pull.layers[lowest:], true
+	lowest := slices.IndexFunc(pull.layers, func(l part) bool { return pull.requested[l.Digest] })
+	return pull.plan[i].Digest, pull.layers[lowest:], true
 }

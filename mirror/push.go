@@ -45,8 +45,8 @@ func (m *Mirror) servePush(w http.ResponseWriter, r *http.Request, rq request) e
 	m.stats.add(&m.stats.Pushes, 1)
 	body := m.newPushBody(w, r, rq)
 	defer body.close()
-	if rq.fromToken && rq.auth != "" && !m.logins.mayUse(rq.caller) {
-		rq.auth = ""
+	if rq.fromToken && rq.Auth != "" && !m.logins.MayUse(rq.caller) {
+		rq.Auth = ""
 	}
 	rq = m.choosePushed(r.Context(), rq)
 	req, err := m.pushRequest(r, rq, body)
@@ -58,11 +58,11 @@ func (m *Mirror) servePush(w http.ResponseWriter, r *http.Request, rq request) e
 		if cause := body.cause(); cause != nil {
 			err = cause
 		}
-		return fmt.Errorf("%s %s of %s: %w", strings.ToLower(r.Method), req.Path, rq.ref, err)
+		return fmt.Errorf("%s %s of %s: %w", strings.ToLower(r.Method), req.Path, rq.Ref, err)
 	}
 	defer resp.Body.Close()
-	if rq.fromToken && rq.auth != "" {
-		m.logins.accepted(rq.caller)
+	if rq.fromToken && rq.Auth != "" {
+		m.logins.Accepted(rq.caller)
 	}
 	if resp.StatusCode < http.StatusMultipleChoices && rq.endpoint != endpointUpload {
 		m.manifests.pushed(rq, r.Method == http.MethodDelete)
@@ -72,7 +72,7 @@ func (m *Mirror) servePush(w http.ResponseWriter, r *http.Request, rq request) e
 
 // pushRequest returns the request as the registry gets it.
 func (m *Mirror) pushRequest(r *http.Request, rq request, body *pushBody) (origin.Request, error) {
-	req := origin.Request{Ref: rq.ref, Method: r.Method, Header: http.Header{}, Authorization: rq.auth}
+	req := origin.Request{Ref: rq.Ref, Method: r.Method, Header: http.Header{}, Authorization: rq.Auth}
 	for _, name := range pushHeaders {
 		if v := r.Header.Values(name); len(v) > 0 {
 			req.Header[http.CanonicalHeaderKey(name)] = v
@@ -91,7 +91,7 @@ func (m *Mirror) pushRequest(r *http.Request, rq request, body *pushBody) (origi
 		req.Path = "blobs/" + rq.digest.String()
 	case strings.HasPrefix(rq.upload, uploadMark):
 		at, err := m.sealer.openFor(uploadMark, strings.TrimPrefix(rq.upload, uploadMark), time.Now())
-		if err != nil || at.registry != rq.ref.String() {
+		if err != nil || at.registry != rq.Ref.String() {
 			return req, errUpload
 		}
 		req.Path = at.auth
@@ -115,7 +115,7 @@ func (m *Mirror) mountQuery(rq request) url.Values {
 		out[name] = values
 	}
 	ref, err := resolve(q.Get("from"), q.Get("ns"), m.cfg.DefaultRegistry, m.origin.Listed)
-	if err != nil || ref.Registry != rq.ref.Registry {
+	if err != nil || ref.Registry != rq.Ref.Registry {
 		out.Del("from")
 		out.Del("mount")
 		return out
@@ -148,11 +148,11 @@ func (m *Mirror) answerPush(w http.ResponseWriter, r *http.Request, rq request, 
 // here. One at another host stays as it is: the client decides whether to send its credentials
 // there.
 func (m *Mirror) relocate(location string, r *http.Request, rq request) string {
-	path, query, ok := m.atOrigin(location, rq.ref)
+	path, query, ok := m.atOrigin(location, rq.Ref)
 	if !ok {
 		return location
 	}
-	rest, inAPI := strings.CutPrefix(path, "/v2/"+rq.ref.Repository+"/")
+	rest, inAPI := strings.CutPrefix(path, "/v2/"+rq.Ref.Repository+"/")
 	if inAPI {
 		_, err := parsePath(path)
 		inAPI = err == nil
@@ -161,7 +161,7 @@ func (m *Mirror) relocate(location string, r *http.Request, rq request) string {
 	case inAPI:
 	case rq.endpoint == endpointUpload: // the registry keeps uploads at a path that this mirror does not serve
 		rest = "blobs/uploads/" + uploadMark + m.sealer.sealFor(uploadMark, tokenContent{
-			auth: path, registry: rq.ref.String(), expires: time.Now().Add(uploadTTL),
+			auth: path, registry: rq.Ref.String(), expires: time.Now().Add(uploadTTL),
 		})
 	default:
 		return location

@@ -82,7 +82,7 @@ func TestPushIsForwarded(t *testing.T) {
 			if got.length != 5 {
 				t.Error("the registry does not get the length")
 			}
-			if len(w.docs.docs)+w.access.known.Len()+w.manifests.tags.byName.Len() != 0 {
+			if len(w.docs.docs)+int(w.Stats().Grants)+w.manifests.tags.byName.Len() != 0 {
 				t.Error("something was stored")
 			}
 		})

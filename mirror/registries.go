@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/opencontainers/go-digest"
@@ -28,23 +27,13 @@ func (r Registries) do(ctx context.Context, q origin.Request) (*http.Response, e
 	return resp, err
 }
 
-// headBlob asks whether the credentials may read a blob. size is -1 if the registry does not tell it.
+// AskBlob asks whether the credentials may read a blob. size is -1 if the registry does not tell it.
 // final404 is as in origin.Request.
-func (r Registries) headBlob(ctx context.Context, ref Ref, d digest.Digest, authorization string, final404 bool) (size int64, err error) {
+func (r Registries) AskBlob(ctx context.Context, ref Ref, d digest.Digest, authorization string, final404 bool) (size int64, err error) {
 	ctx, end := r.begin(ctx, http.MethodHead)
 	size, err = r.HeadBlob(ctx, origin.BlobRequest{Ref: ref, Digest: d, Length: -1, Authorization: authorization, Final404: final404})
 	end(nil, err)
 	return size, err
-}
-
-// public asks whether anonymous clients may read a blob. An error means that the registry gave no
-// clear answer.
-func (r Registries) public(ctx context.Context, ref Ref, d digest.Digest) (bool, error) {
-	_, err := r.headBlob(ctx, ref, d, "", false)
-	if errors.Is(err, origin.ErrUnauthorized) || errors.Is(err, origin.ErrDenied) {
-		return false, nil
-	}
-	return err == nil, err
 }
 
 func (r Registries) begin(ctx context.Context, method string) (context.Context, func(*http.Response, error)) {

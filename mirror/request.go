@@ -9,11 +9,15 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/meshd-project/meshd/mirror/access"
 )
 
 // maxBody is how many bytes of a pull's request body are read and ignored, so that the connection
 // can serve the next request.
 const maxBody = 64 << 10
+
+type caller = access.Caller
 
 // request is a client's request, parsed: what it asks for, of which registry, with which
 // credentials.
@@ -92,25 +96,25 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 	if ns := headerRegistry(r.Header); ns != "" && !rq.query.Has("ns") {
 		rq.query.Set("ns", ns)
 	}
-	rq.auth = authorization(r.Header)
+	rq.Auth = authorization(r.Header)
 	switch rt.endpoint {
 	case endpointToken:
 		return rq, nil
 	case endpointBase:
 		return m.openToken(rq)
 	}
-	if rq.ref, err = resolve(rt.name, rq.query.Get("ns"), m.cfg.DefaultRegistry, m.origin.Listed); err != nil {
+	if rq.Ref, err = resolve(rt.name, rq.query.Get("ns"), m.cfg.DefaultRegistry, m.origin.Listed); err != nil {
 		return rq, err
 	}
-	if whole, ok := wholeName(rt.name, rq.ref); ok && rq.query.Get("ns") != "" {
+	if whole, ok := wholeName(rt.name, rq.Ref); ok && rq.query.Get("ns") != "" {
 		rq.whole = whole
 	}
-	if rq, err = m.openToken(rq); err != nil || rq.auth == "" {
+	if rq, err = m.openToken(rq); err != nil || rq.Auth == "" {
 		return rq, err
 	}
 	registry, _ := namedRegistry(rt.name, rq.query.Get("ns"), m.origin.Listed)
-	if registry == "" && !m.logins.isForDefault(rq.caller, r.UserAgent()) {
-		rq.auth, rq.withheld = "", true
+	if registry == "" && !m.logins.IsForDefault(rq.caller, r.UserAgent()) {
+		rq.Auth, rq.withheld = "", true
 	}
 	return rq, nil
 }
@@ -129,11 +133,11 @@ func authorization(h http.Header) string {
 // openToken replaces a token of this mirror by the login in it. Any other Authorization is between
 // the client and its registry and stays as it is.
 func (m *Mirror) openToken(rq request) (request, error) {
-	token, ok := ownToken(rq.auth)
+	token, ok := ownToken(rq.Auth)
 	if !ok {
 		return rq, nil
 	}
-	rq.auth, rq.fromToken = "", true
+	rq.Auth, rq.fromToken = "", true
 	if token == loginFree {
 		return rq, nil
 	}
@@ -141,10 +145,10 @@ func (m *Mirror) openToken(rq request) (request, error) {
 	if err != nil {
 		return rq, err
 	}
-	if p.auth != "" && rq.endpoint != endpointBase && p.registry != rq.ref.Registry {
+	if p.auth != "" && rq.endpoint != endpointBase && p.registry != rq.Ref.Registry {
 		return rq, fmt.Errorf("%w: it is for another registry", errToken)
 	}
-	rq.auth = p.auth
+	rq.Auth = p.auth
 	return rq, nil
 }
 

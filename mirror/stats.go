@@ -42,6 +42,8 @@ func (m *Mirror) Stats() Stats {
 	m.stats.mu.Lock()
 	defer m.stats.mu.Unlock()
 	s := m.stats.Stats
-	s.Grants = int64(m.access.known.Len())
+	a := m.access.Stats()
+	s.GrantHits, s.StaleGrants, s.Coalesced, s.Refusals, s.Grants = a.GrantHits, a.StaleGrants, a.Coalesced, a.Refusals, a.Grants
+	s.OriginAsks += a.OriginAsks
 	return s
 }

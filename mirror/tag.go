@@ -12,7 +12,8 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
-
+	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -30,9 +31,9 @@ type Tag struct {
 	// ambiguous.go.
 	Prefixed bool `json:"prefixed,omitempty"`
 
-	accept   hash      // Accept header of the client that asked; zero after Restore
-	publicAt time.Time // when an anonymous client was last given this answer; zero if never
-	general  bool      // the client accepted indexes and manifests
+	accept   salted.Hash // Accept header of the client that asked; zero after Restore
+	publicAt time.Time   // when an anonymous client was last given this answer; zero if never
+	general  bool        // the client accepted indexes and manifests
 }
 
 // Known is a manifest, and the name that clients used for it.
@@ -48,10 +49,10 @@ type Known struct {
 // tagTable remembers which manifest each tag named last, and the repository of each manifest that
 // was asked for by digest. It is bounded and safe for concurrent use.
 type tagTable struct {
-	hasher hasher
+	hasher salted.Hasher
 
 	mu       sync.Mutex // held to change an entry that depends on its old value, and to remove one
-	byName   *lru.Cache[hash, Tag]
+	byName   *lru.Cache[salted.Hash, Tag]
 	byDigest *lru.Cache[digest.Digest, Tag]
 	// usedRegistries are registries that have resolved a tag for anonymous clients.
 	usedRegistries *lru.Cache[string, struct{}]
@@ -59,12 +60,12 @@ type tagTable struct {
 
 const maxUsedRegistries = 256
 
-func newTagTable(h hasher, size int) *tagTable {
-	return &tagTable{hasher: h, byName: lrucache.New[hash, Tag](size), byDigest: lrucache.New[digest.Digest, Tag](size), usedRegistries: lrucache.New[string, struct{}](maxUsedRegistries)}
+func newTagTable(h salted.Hasher, size int) *tagTable {
+	return &tagTable{hasher: h, byName: lrucache.New[salted.Hash, Tag](size), byDigest: lrucache.New[digest.Digest, Tag](size), usedRegistries: lrucache.New[string, struct{}](maxUsedRegistries)}
 }
 
-func (t *tagTable) key(ref Ref, tag string) hash {
-	return t.hasher.sum("tag", ref.Registry, ref.Repository, tag)
+func (t *tagTable) key(ref Ref, tag string) salted.Hash {
+	return t.hasher.Sum("tag", ref.Registry, ref.Repository, tag)
 }
 
 // get returns the manifest that a tag named when the registry was last asked.
@@ -72,13 +73,13 @@ func (t *tagTable) get(ref Ref, tag string) (Tag, bool) { return t.byName.Get(t.
 
 // set records the registry's answer to a query by tag.
 func (t *tagTable) set(q manifestQuery, d digest.Digest, at time.Time) {
-	tag := Tag{Ref: q.ref, Name: q.reference, Digest: d, At: at, accept: t.hasher.sum(q.accept), general: acceptsAll(q.accept)}
-	key := t.key(q.ref, q.reference)
+	tag := Tag{Ref: q.Ref, Name: q.reference, Digest: d, At: at, accept: t.hasher.Sum(q.accept), general: acceptsAll(q.accept)}
+	key := t.key(q.Ref, q.reference)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if q.auth == "" {
+	if q.Auth == "" {
 		tag.publicAt = at
-		t.usedRegistries.Add(q.ref.Registry, struct{}{})
+		t.usedRegistries.Add(q.Ref.Registry, struct{}{})
 	} else if old, ok := t.byName.Peek(key); ok && old.Digest == d {
 		tag.publicAt = old.publicAt
 	}
@@ -111,13 +112,13 @@ func (t *tagTable) makePrivate(ref Ref, name string) {
 // anonymous, the other repository stays recorded.
 func (t *tagTable) setDigest(c caller, d digest.Digest) {
 	now := time.Now()
-	tag := Tag{Ref: c.ref, Digest: d, At: now}
-	if c.auth == "" {
+	tag := Tag{Ref: c.Ref, Digest: d, At: now}
+	if c.Auth == "" {
 		tag.publicAt = now
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if old, ok := t.byDigest.Get(d); ok && c.auth != "" && !old.publicAt.IsZero() {
+	if old, ok := t.byDigest.Get(d); ok && c.Auth != "" && !old.publicAt.IsZero() {
 		return
 	}
 	t.byDigest.Add(d, tag)
@@ -126,12 +127,12 @@ func (t *tagTable) setDigest(c caller, d digest.Digest) {
 // digestRefused is called when the registry has refused a manifest to a caller. If the caller was
 // anonymous, the manifest's repository is forgotten.
 func (t *tagTable) digestRefused(c caller, d digest.Digest) {
-	if c.auth != "" {
+	if c.Auth != "" {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.removePublicDigest(c.ref, d)
+	t.removePublicDigest(c.Ref, d)
 }
 
 // removePublicDigest forgets that the manifest d is in the repository ref. If another repository
@@ -174,7 +175,7 @@ func (m *Mirror) Known() []Known {
 // if the mirror already knows a repository of the manifest.
 func (m *Mirror) Name(ref Ref, d digest.Digest) {
 	if _, ok := m.manifests.tags.byDigest.Get(d); !ok {
-		m.manifests.tags.setDigest(caller{ref: ref}, d)
+		m.manifests.tags.setDigest(caller{Ref: ref}, d)
 	}
 }
 
@@ -188,8 +189,8 @@ func (m *Mirror) Tags() []Tag {
 		}
 		kept := Tag{Ref: t.Ref, Name: t.Name, Digest: t.Digest, At: t.publicAt, Prefixed: m.meanings.isPrefixed(t.Ref)}
 		if t.Name == "" {
-			g, _ := m.access.usableGrant(caller{ref: t.Ref}, t.Digest)
-			kept.Granted = g.at
+			g, _ := m.access.OwnGrant(caller{Ref: t.Ref}, t.Digest)
+			kept.Granted = g.At
 		}
 		out = append(out, kept)
 	}
@@ -216,15 +217,15 @@ func (m *Mirror) Restore(tags []Tag) {
 		if t.Name == "" {
 			m.Name(t.Ref, t.Digest)
 			if !t.Granted.IsZero() && !now.Before(t.Granted) {
-				m.access.addGrant(caller{ref: t.Ref}, t.Digest, grant{at: earlier(t.Granted, latest), size: -1})
+				m.access.AllowedEarlier(caller{Ref: t.Ref}, access.Manifest{Digest: t.Digest, Size: -1}, earlier(t.Granted, latest))
 			}
 			continue
 		}
 		t.At = earlier(t.At, latest)
-		t.accept, t.publicAt, t.general = hash{}, t.At, true
+		t.accept, t.publicAt, t.general = salted.Hash{}, t.At, true
 		m.manifests.tags.usedRegistries.Add(t.Registry, struct{}{})
 		m.manifests.tags.byName.Add(m.manifests.tags.key(t.Ref, t.Name), t)
-		m.access.addGrant(caller{ref: t.Ref}, t.Digest, grant{at: t.At, size: -1})
+		m.access.AllowedEarlier(caller{Ref: t.Ref}, access.Manifest{Digest: t.Digest, Size: -1}, t.At)
 	}
 }
 
@@ -240,7 +241,7 @@ func earlier(a, b time.Time) time.Time {
 // manifest by that header. It also would if doc is an index and q accepts indexes.
 func (t *tagTable) sameAnswer(q manifestQuery, tag Tag, doc document) bool {
 	index := doc.mediaType == v1.MediaTypeImageIndex || doc.mediaType == typeDockerList
-	return tag.accept == t.hasher.sum(q.accept) || index && acceptable(q.accept, doc.mediaType)
+	return tag.accept == t.hasher.Sum(q.accept) || index && acceptable(q.accept, doc.mediaType)
 }
 
 // acceptsAll reports whether an Accept header allows indexes and manifests, so that the registry

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -88,7 +89,7 @@ func TestTagAfterAnOutage(t *testing.T) {
 		wantStatus(t, rec, 200)
 		moved := w.addImage(repo, "latest", 2000)
 		w.origin.down = nil
-		time.Sleep(outageTTL)
+		time.Sleep(access.OutageTTL)
 		rec = w.do("GET", appPath+"manifests/latest")
 		if rec.Body.String() != string(moved.data) || rec.Header().Get("Age") != "" || rec.Header().Get("Warning") != "" {
 			t.Fatalf("%d %v", rec.Code, rec.Header())
@@ -97,7 +98,7 @@ func TestTagAfterAnOutage(t *testing.T) {
 }
 
 // TestTagWithSilentRegistry: if the registry does not answer, all clients get the tag's last
-// manifest. The first one waits for stalePatience, the next ones do not wait.
+// manifest. The first one waits for access.StalePatience, the next ones do not wait.
 func TestTagWithSilentRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, Config{})
@@ -105,7 +106,7 @@ func TestTagWithSilentRegistry(t *testing.T) {
 		w.addImage(w.origin.repo("h.example", "team/app"), "latest", 1000)
 		wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
 		w.origin.silent = true
-		for _, want := range []time.Duration{stalePatience, 0, 0} {
+		for _, want := range []time.Duration{access.StalePatience, 0, 0} {
 			start := time.Now()
 			wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
 			if d := time.Since(start); d != want {
@@ -178,7 +179,7 @@ func TestTagTTL(t *testing.T) {
 		asked("other credentials", 1, "manifests/latest", "Authorization", good)
 		time.Sleep(time.Minute)
 		asked("later", 1, "manifests/multi")
-		if _, doc, ok := w.manifests.lastOfTag(manifestQuery{caller: caller{ref: Ref{Registry: "h.example", Repository: "team/app"}}, reference: "multi"}); !ok || doc.digest != index || img.manifest == index {
+		if _, doc, ok := w.manifests.lastOfTag(manifestQuery{caller: caller{Ref: Ref{Registry: "h.example", Repository: "team/app"}}, reference: "multi"}); !ok || doc.digest != index || img.manifest == index {
 			t.Fatal("the tag is not cached")
 		}
 	})
@@ -222,7 +223,7 @@ func TestTagsRestored(t *testing.T) {
 			t.Fatalf("a restored tag or grant counted as fresh: %+v", next.Stats())
 		}
 		next.origin.down = &fakeError{status: 401}
-		time.Sleep(outageTTL)
+		time.Sleep(access.OutageTTL)
 		wantStatus(t, next.do("GET", appPath+"manifests/latest"), 401)
 		if n := len(next.Tags()); n != 0 {
 			t.Fatal("a tag that the registry refuses is still public")
@@ -248,7 +249,7 @@ func TestAcceptable(t *testing.T) {
 	}
 }
 
-// TestTagOfASlowRegistry: if the registry takes longer than stalePatience, the client gets the
+// TestTagOfASlowRegistry: if the registry takes longer than access.StalePatience, the client gets the
 // tag's last manifest. The registry's late answer is recorded, and the next client gets the new
 // manifest.
 func TestTagOfASlowRegistry(t *testing.T) {
@@ -264,7 +265,7 @@ func TestTagOfASlowRegistry(t *testing.T) {
 			if rec := w.do("GET", appPath+"manifests/latest"); rec.Body.String() != string(old.data) {
 				t.Fatalf("first pull: %d", rec.Code)
 			}
-			time.Sleep(2*delay - stalePatience)
+			time.Sleep(2*delay - access.StalePatience)
 			synctest.Wait()
 			if rec := w.do("GET", appPath+"manifests/latest"); rec.Body.String() != string(moved.data) {
 				t.Fatalf("%v: the tag still has its old image", delay)

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/access"
 )
 
 // This file turns the hub's answers into permissions. The package's documentation has the rules.
@@ -21,8 +21,8 @@ func filePart(commit, path string) string { return commit + "/" + path }
 const listsPart = "lists"
 
 // about returns what a question is about, for the rules of access.
-func (h *Hub) about(rt route, auth string) mirror.Question {
-	q := mirror.Question{Ref: rt.ref(), Part: listsPart, Authorization: auth}
+func (h *Hub) about(rt route, auth string) access.Question {
+	q := access.Question{Ref: rt.ref(), Part: listsPart, Authorization: auth}
 	if rt.question == resolve {
 		q.Part = filePart(h.commitOf(rt), rt.path)
 	}
@@ -102,7 +102,7 @@ func (h *Hub) askVisibility(ctx context.Context, r repository, commit string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, describePatience)
 	defer cancel()
-	_, err := mirror.Ask(ctx, h.access, r.ref(), "", "visibility", func(ctx context.Context) (any, error) {
+	_, err := access.Ask(ctx, h.access, r.ref(), "", "visibility", func(ctx context.Context) (any, error) {
 		return nil, h.fetchVisibility(ctx, r, commit)
 	})
 	if err != nil {

@@ -33,7 +33,7 @@
 // # As in package mirror
 //
 // A revision is a tag, and the list of its files a manifest (manifest.go). On disk and to other nodes it is
-// nothing else (peers.go). [mirror.Repositories] says who may read what, and [mirror.Answer] whether a client gets
+// nothing else (peers.go). [access.Repositories] says who may read what, and [access.Answer] whether a client gets
 // an earlier answer, the hub's, or during an outage that of another node.
 //
 // Clients are not answered from manifests, because they want a file before anybody knows all others: the hub's

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/outcome"
 )
@@ -107,7 +107,7 @@ func (h *Hub) explain(r *http.Request, rt route, err error) error {
 // find returns the file that a client asks for. If this node does not know it, it asks the hub about this
 // one file, as the client would.
 func (h *Hub) find(ctx context.Context, rt route, auth string) (found, error) {
-	f, err := mirror.Answer(ctx, h.access, h.about(rt, auth), func(public, _ bool) (found, bool) {
+	f, err := access.Answer(ctx, h.access, h.about(rt, auth), func(public, _ bool) (found, bool) {
 		return h.recall(rt, public)
 	}, func(ctx context.Context) (found, error) { return h.ask(ctx, rt, auth) }, h.restorer(rt))
 	if err == nil {
@@ -140,7 +140,7 @@ func (h *Hub) ask(ctx context.Context, rt route, auth string) (found, error) {
 }
 
 func (h *Hub) askOnce(ctx context.Context, rt route, auth string) (found, error) {
-	f, err := mirror.Ask(ctx, h.access, rt.ref(), auth, rt.revision+"\n"+rt.path, func(ctx context.Context) (found, error) {
+	f, err := access.Ask(ctx, h.access, rt.ref(), auth, rt.revision+"\n"+rt.path, func(ctx context.Context) (found, error) {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
 		defer cancel()
 		return h.head(ctx, rt, auth)

@@ -13,6 +13,7 @@ import (
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/outcome"
 )
@@ -55,7 +56,7 @@ type Hub struct {
 	gateway   *gateway.Handler
 	requests  *share.Slots // by repository
 	memory    *memory
-	access    *mirror.Repositories
+	access    *access.Repositories
 	described *lru.Cache[repository, time.Time] // when the hub was last asked whether each is public
 	layers    *lru.Cache[layerKey, locatedLayer]
 	maxPlain  int64 // size from which on clients insist on the hub's own transfer
@@ -68,7 +69,7 @@ type Hub struct {
 // New returns a handler that serves the hub's files from the mesh. If files is nil, they come from the hub.
 func New(cfg Config, files Files) *Hub {
 	return &Hub{
-		client: newClient(cfg.URL, cfg.Transport), files: files, memory: newMemory(), access: mirror.NewRepositories(cfg.Mirror), maxPlain: maxPlain,
+		client: newClient(cfg.URL, cfg.Transport), files: files, memory: newMemory(), access: access.NewRepositories(cfg.Mirror.Access(), cfg.Mirror.TagTTL), maxPlain: maxPlain,
 		gateway: gateway.New(gateway.Config{HeaderTimeout: headerTimeout}, nil), requests: share.New(maxRequests, maxRepositoryRequests),
 		layers: lrucache.New[layerKey, locatedLayer](maxLayers), docs: cfg.Documents, saved: lrucache.New[revisionKey, savedTag](maxRevisions),
 		described: lrucache.New[repository, time.Time](maxRevisions),

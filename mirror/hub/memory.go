@@ -19,7 +19,7 @@ const (
 )
 
 // memory has what the hub has said: which commit a revision is, and which files a commit has. The
-// files of a commit never change, so answers of all kinds add to it. mirror.Repositories says who may know them.
+// files of a commit never change, so answers of all kinds add to it. access.Repositories says who may know them.
 type memory struct {
 	mu        sync.Mutex
 	revisions *lru.Cache[revisionKey, revision]

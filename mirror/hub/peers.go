@@ -10,6 +10,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/access"
 )
 
 // To other nodes, and on disk, a public revision is a tag that names the manifest of its files. The name of
@@ -75,7 +76,7 @@ func (h *Hub) PublicTag(ctx context.Context, repository, name string, maxAge tim
 		return known, nil
 	}
 	// Many nodes may ask the same at the same time.
-	_, err := mirror.Ask(ctx, h.access, r.ref(), "", "list "+name, func(ctx context.Context) (*snapshot, error) {
+	_, err := access.Ask(ctx, h.access, r.ref(), "", "list "+name, func(ctx context.Context) (*snapshot, error) {
 		return h.load(ctx, r, name, "")
 	})
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/access"
 )
 
 // maxPathsInfo is the maximum size in bytes of a question about some files that may be answered here.
@@ -50,11 +50,11 @@ func (h *Hub) answer(w http.ResponseWriter, r *http.Request, rt route) (*answer,
 	}
 	auth := authorization(r)
 	key := fmt.Sprintf("%s %s %s %q %q", r.Method, h.linker(r).here, r.URL.RequestURI(), r.Header["Accept"], body)
-	return mirror.Answer(r.Context(), h.access, h.about(rt, auth), func(_, stale bool) (*answer, bool) {
+	return access.Answer(r.Context(), h.access, h.about(rt, auth), func(_, stale bool) (*answer, bool) {
 		a := h.known(r, rt, body, stale)
 		return a, a != nil
 	}, func(ctx context.Context) (*answer, error) {
-		return mirror.Ask(ctx, h.access, rt.ref(), auth, key, func(ctx context.Context) (*answer, error) {
+		return access.Ask(ctx, h.access, rt.ref(), auth, key, func(ctx context.Context) (*answer, error) {
 			return h.fetch(ctx, r, rt, bytes.NewReader(body))
 		})
 	}, h.restorer(rt))

@@ -1,10 +1,11 @@
-package mirror
+package access
 
 import (
 	"context"
 	"errors"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -12,22 +13,22 @@ import (
 // them, as the hub of package hub does with files. What it gives without credentials is for
 // everybody. It is safe for concurrent use.
 type Repositories struct {
-	access *access // its grants are for whole repositories
+	rules  *Rules // its grants are for whole repositories
 	parts  *partGrants
 	tagTTL time.Duration
-	asks   *origin.Calls[hash, any]
+	asks   *origin.Calls[salted.Hash, any]
 }
 
-// repositoryPatience is stalePatience for such a source, whose clients give up after 10 s.
+// repositoryPatience is StalePatience for such a source, whose clients give up after 10 s.
 const repositoryPatience = 5 * time.Second
 
-// NewRepositories returns an empty Repositories, for which the TTLs in cfg count.
-func NewRepositories(cfg Config) *Repositories {
-	cfg = cfg.withDefaults()
-	cfg.StaleTTL = max(cfg.StaleTTL, cfg.TagTTL)
-	h := newHasher()
-	r := &Repositories{newAccess(cfg, h, Registries{}, new(counters)), newPartGrants(h, cfg.MaxGrants), cfg.TagTTL, origin.NewCalls[hash, any]()}
-	r.access.stalePatience = repositoryPatience
+// NewRepositories returns an empty Repositories, for which the TTLs in cfg count. tagTTL is
+// mirror.Config.TagTTL.
+func NewRepositories(cfg Config, tagTTL time.Duration) *Repositories {
+	cfg.StaleTTL = max(cfg.StaleTTL, tagTTL)
+	h := salted.New()
+	r := &Repositories{New(cfg, nil), newPartGrants(h, cfg.MaxGrants), tagTTL, origin.NewCalls[salted.Hash, any]()}
+	r.rules.patience = repositoryPatience
 	return r
 }
 
@@ -39,69 +40,69 @@ func (r *Repositories) Close() error {
 
 // Allow records when the source allowed these credentials a whole repository; "": everybody.
 func (r *Repositories) Allow(ref Ref, authorization string, at time.Time) {
-	r.access.addGrant(caller{ref, authorization}, "", grant{at: at})
+	r.rules.addGrant(Caller{ref, authorization}, "", Grant{At: at})
 	if authorization == "" {
-		r.access.repositories.Remove(ref)
+		r.rules.repositories.Remove(ref)
 	}
 }
 
 // AllowPart records when the source gave one part of a repository for these credentials.
 func (r *Repositories) AllowPart(ref Ref, part, authorization string, at time.Time) {
-	r.parts.add(caller{ref, authorization}, part, partGrant{at: at})
+	r.parts.add(Caller{ref, authorization}, part, partGrant{At: at})
 }
 
 // AllowInOutage is AllowPart for a permission that counts only while the source does not answer.
 // The part "" stands for all parts.
 func (r *Repositories) AllowInOutage(ref Ref, part, authorization string, at time.Time) {
-	r.parts.add(caller{ref, authorization}, part, partGrant{at: at, outageOnly: true})
+	r.parts.add(Caller{ref, authorization}, part, partGrant{At: at, outageOnly: true})
 }
 
 // Refuse records that the source does not give a repository for these credentials.
 func (r *Repositories) Refuse(ref Ref, authorization string) {
-	r.parts.removeAll(caller{ref, authorization})
-	r.refuseWhole(caller{ref, authorization})
+	r.parts.removeAll(Caller{ref, authorization})
+	r.refuseWhole(Caller{ref, authorization})
 }
 
 // RefusePart records that the source does not give a part for these credentials; "": not all
 // parts. Permissions for other parts stay, unless the source had allowed this one: then its rules
 // have changed.
 func (r *Repositories) RefusePart(ref Ref, part, authorization string) {
-	c := caller{ref, authorization}
+	c := Caller{ref, authorization}
 	if !r.allowedAt(c, part, true).IsZero() {
 		r.parts.removeAll(c)
 	}
 	r.refuseWhole(c)
 }
 
-func (r *Repositories) refuseWhole(c caller) {
-	r.access.removeGrant(c, "")
-	if c.auth == "" {
-		r.access.repositories.Add(c.ref, visibility{until: time.Now().Add(publicTTL)})
+func (r *Repositories) refuseWhole(c Caller) {
+	r.rules.removeGrant(c, "")
+	if c.Auth == "" {
+		r.rules.repositories.Add(c.Ref, visibility{until: time.Now().Add(PublicTTL)})
 	}
 }
 
 // IsPrivate reports whether the source has just refused some of a repository without credentials.
 func (r *Repositories) IsPrivate(ref Ref) bool {
-	known, ok := r.access.repositories.Get(ref)
+	known, ok := r.rules.repositories.Get(ref)
 	return ok && time.Now().Before(known.until)
 }
 
 // IsPublic reports whether everybody may read all of a repository, if only while the source is
 // away.
 func (r *Repositories) IsPublic(ref Ref) bool {
-	_, ok := r.access.usableGrant(caller{ref: ref}, "")
-	g, _ := r.access.known.Get(r.access.grantKey(caller{ref: ref}, ""))
-	return ok || time.Since(g.at) < publicTTL
+	_, ok := r.rules.OwnGrant(Caller{Ref: ref}, "")
+	g, _ := r.rules.known.Get(r.rules.grantKey(Caller{Ref: ref}, ""))
+	return ok || time.Since(g.At) < PublicTTL
 }
 
 // allowedAt returns when the source last allowed a caller a part, alone or with all others. The
 // time is zero if it has not.
-func (r *Repositories) allowedAt(c caller, part string, outage bool) time.Time {
-	whole, _ := r.access.known.Get(r.access.grantKey(c, ""))
-	at := whole.at
+func (r *Repositories) allowedAt(c Caller, part string, outage bool) time.Time {
+	whole, _ := r.rules.known.Get(r.rules.grantKey(c, ""))
+	at := whole.At
 	for _, g := range []partGrant{r.parts.get(c, part), r.parts.get(c, "")} {
-		if g.at.After(at) && (outage || !g.outageOnly) {
-			at = g.at
+		if g.At.After(at) && (outage || !g.outageOnly) {
+			at = g.At
 		}
 	}
 	return at
@@ -119,7 +120,7 @@ type Question struct {
 
 // may reports whether the client may have an earlier answer without another question to the source.
 func (r *Repositories) may(q Question) (public, ok bool) {
-	ttl := publicTTL
+	ttl := PublicTTL
 	if !q.Tagged.IsZero() {
 		if time.Since(q.Tagged) >= r.tagTTL {
 			return false, false
@@ -127,17 +128,17 @@ func (r *Repositories) may(q Question) (public, ok bool) {
 		ttl = max(ttl, r.tagTTL)
 	}
 	everybody, own := r.ages(q, false)
-	return everybody < publicTTL, everybody < ttl || own < r.access.grantTTL
+	return everybody < PublicTTL, everybody < ttl || own < r.rules.grantTTL
 }
 
 // mayInOutage does what may does while the source does not answer. What the source has given to
 // the client's credentials counts as private, because the mesh has got it under its private name.
 func (r *Repositories) mayInOutage(q Question) (public, ok bool) {
 	everybody, own := r.ages(q, true)
-	if own < r.access.stalePrivateTTL {
+	if own < r.rules.stalePrivateTTL {
 		return false, true
 	}
-	return everybody < r.access.staleTTL, everybody < r.access.staleTTL
+	return everybody < r.rules.staleTTL, everybody < r.rules.staleTTL
 }
 
 // ages returns how long ago the source allowed what a question is about: to everybody, and to the
@@ -145,9 +146,9 @@ func (r *Repositories) mayInOutage(q Question) (public, ok bool) {
 func (r *Repositories) ages(q Question, outage bool) (everybody, own time.Duration) {
 	var ownAt time.Time
 	if q.Authorization != "" {
-		ownAt = r.allowedAt(caller{q.Ref, q.Authorization}, q.Part, outage)
+		ownAt = r.allowedAt(Caller{q.Ref, q.Authorization}, q.Part, outage)
 	}
-	return time.Since(r.allowedAt(caller{ref: q.Ref}, q.Part, outage)), time.Since(ownAt)
+	return time.Since(r.allowedAt(Caller{Ref: q.Ref}, q.Part, outage)), time.Since(ownAt)
 }
 
 // Answer returns the answer to a question: an earlier one if the client may have it, else the source's. known
@@ -160,9 +161,9 @@ func Answer[V any](ctx context.Context, r *Repositories, q Question, known func(
 			return value, nil
 		}
 	}
-	value, _, err := answer(ctx, r.access, q.Ref, ask, func(err error) (V, error) {
-		if !errors.Is(err, errAway) && r.access.staleTTL > r.access.grantTTL {
-			restore(ctx, r.access.staleTTL)
+	value, _, err := AnswerOr(ctx, r.rules, q.Ref, ask, func(err error) (V, error) {
+		if !errors.Is(err, ErrAway) && r.rules.staleTTL > r.rules.grantTTL {
+			restore(ctx, r.rules.staleTTL)
 		}
 		public, ok := r.mayInOutage(q)
 		if value, known := known(public, true); ok && known {
@@ -177,7 +178,7 @@ func Answer[V any](ctx context.Context, r *Repositories, q Question, known func(
 // Ask calls ask, which puts a question about a repository to the source. Clients with the same question and
 // credentials at the same time share one request.
 func Ask[V any](ctx context.Context, r *Repositories, ref Ref, authorization, question string, ask func(context.Context) (V, error)) (V, error) {
-	key := r.access.hasher.sum(authorization, ref.Registry, ref.Repository, question)
+	key := r.rules.hasher.Sum(authorization, ref.Registry, ref.Repository, question)
 	value, _, err := r.asks.Do(ctx, key, func(ctx context.Context) (any, error) { return ask(ctx) })
 	answer, _ := value.(V)
 	return answer, err

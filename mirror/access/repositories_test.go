@@ -1,4 +1,4 @@
-package mirror
+package access
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 // TestRepositories: an earlier answer serves only clients that the source has allowed the repository, and
 // longer while the source does not answer.
 func TestRepositories(t *testing.T) {
-	away, refusal := errors.New("connection refused"), &fakeError{status: 403}
+	away, refusal := errors.New("connection refused"), status(403)
 	for name, c := range map[string]struct {
 		allowed, asks string // credentials
 		age           time.Duration
@@ -33,11 +33,11 @@ func TestRepositories(t *testing.T) {
 		"outage, private, long ago":      {good, good, 25 * time.Hour, away, ""},
 		"outage, private, other":         {good, bad, time.Hour, away, ""},
 		"outage, private, anonymous":     {good, "", time.Hour, away, ""},
-		"too many requests, then public": {"", "", time.Hour, &fakeError{status: 429}, "old"},
+		"too many requests, then public": {"", "", time.Hour, status(429), "old"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := NewRepositories(Config{})
+				r := NewRepositories(usual, 0)
 				defer r.Close()
 				ref := Ref{Registry: "h.example", Repository: "models/org/m"}
 				r.Allow(ref, c.allowed, time.Now())
@@ -57,7 +57,7 @@ func TestRepositories(t *testing.T) {
 // and does not wait for other nodes.
 func TestSlowRepository(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := NewRepositories(Config{})
+		r := NewRepositories(usual, 0)
 		defer r.Close()
 		start := time.Now()
 		got, err := Answer(t.Context(), r, Question{}, func(bool, bool) (string, bool) { return "", false }, func(ctx context.Context) (string, error) {
@@ -76,7 +76,7 @@ func TestSlowRepository(t *testing.T) {
 // source one request.
 func TestRepositoryQuestionIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := NewRepositories(Config{})
+		r := NewRepositories(usual, 0)
 		defer r.Close()
 		asked := map[string]int{}
 		var mu sync.Mutex

@@ -1,0 +1,160 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// allow returns a grant if the caller may read d, or the reason why not. ask puts the question to
+// the registry and records the answer; it is called only if no fresh grant answers. fallback may
+// return another grant if the registry does not answer and there is no stale one.
+func (a *Rules) allow(ctx context.Context, c Caller, d digest.Digest, ask func(context.Context) (Grant, error), fallback func(error) (Grant, error)) (Grant, error) {
+	if g, ok := a.FreshGrant(c, d); ok {
+		a.stats.GrantHits.Add(1)
+		return g, nil
+	}
+	return a.askAgain(ctx, c, d, ask, fallback)
+}
+
+// askAgain does what allow does, without regard to a fresh grant.
+func (a *Rules) askAgain(ctx context.Context, c Caller, d digest.Digest, ask func(context.Context) (Grant, error), fallback func(error) (Grant, error)) (Grant, error) {
+	old, usable := a.StaleGrant(c, d)
+	g, _, err := AnswerOr(ctx, a, c.Ref, ask, func(err error) (Grant, error) {
+		if !usable {
+			return fallback(err)
+		}
+		a.stats.StaleGrants.Add(1)
+		log.Infow("registry unavailable, using cached authorization", "blob", d, "ref", c.Ref.String(), "origin", c.Ref.Registry, "dur", time.Since(old.At).Round(time.Second))
+		return old, nil
+	})
+	if IsRefusal(err) {
+		a.removeGrant(c, d)
+	}
+	return g, err
+}
+
+// AnswerOr returns the registry's answer to a question about a repository, which it gets by calling
+// ask. If the registry cannot answer, or needs longer than StalePatience, fallback may return what the
+// registry said before, or what other nodes know. Then stale is true. A slower question runs on in
+// the background, and its answer counts for the next client.
+//
+// If fallback has no answer either, the client waits as it would without the mirror: some registries
+// need minutes, for example a cache that has to get the image first.
+func AnswerOr[V any](ctx context.Context, a *Rules, ref Ref, ask func(context.Context) (V, error), fallback func(error) (V, error)) (value V, stale bool, err error) {
+	if a.Away(ref) {
+		if value, err = fallback(ErrAway); err == nil {
+			return value, true, nil
+		}
+	}
+	wait, cancel := context.WithTimeout(ctx, a.patience)
+	defer cancel()
+	value, err = ask(wait)
+	for late := wait.Err() != nil; ; late = false {
+		if err == nil || ctx.Err() != nil || !IsOutage(err) {
+			return value, false, err
+		}
+		if late {
+			err = ErrAway
+		}
+		if value, err = fallback(err); err == nil {
+			a.outages.Add(ref, time.Now().Add(OutageTTL))
+			return value, true, nil
+		}
+		if !late {
+			return value, false, err
+		}
+		value, err = ask(ctx)
+	}
+}
+
+// NothingElse is for questions that only the registry can answer.
+func NothingElse[V any](err error) (none V, _ error) { return none, err }
+
+// Away reports whether the registry has just failed to answer a question about a repository.
+func (a *Rules) Away(ref Ref) bool {
+	until, ok := a.outages.Get(ref)
+	return ok && time.Now().Before(until)
+}
+
+// Scope says for what a 401 of the registry counts.
+type Scope bool
+
+// The scopes.
+const (
+	OneQuestion     Scope = false
+	WholeRepository Scope = true
+)
+
+// AskOnce calls ask, which puts a question to the registry, unless a cached denial answers it.
+// key is a hash of the question and the credentials: callers with the same key at the same time
+// share one request. A 403 is cached for this key. A 401 is cached for scope.
+func AskOnce[V any](ctx context.Context, a *Rules, asks *origin.Calls[salted.Hash, V], c Caller, key salted.Hash, scope Scope, ask func(context.Context) (V, error)) (value V, err error) {
+	if err := a.cachedDenial(a.repositoryKey(c), key); err != nil {
+		a.stats.Refusals.Add(1)
+		return value, err
+	}
+	value, shared, err := asks.Do(ctx, key, func(ctx context.Context) (V, error) {
+		ctx, cancel := context.WithTimeout(ctx, a.cfg.Patience)
+		defer cancel()
+		return ask(ctx)
+	})
+	if shared {
+		a.stats.Coalesced.Add(1)
+	}
+	scopeKey := key
+	if scope == WholeRepository {
+		scopeKey = a.repositoryKey(c)
+	}
+	no := denial{err: err, until: time.Now().Add(a.cfg.RefusalTTL)}
+	switch {
+	case err == nil:
+		a.denials.Remove(scopeKey)
+	case Status(err) == http.StatusUnauthorized:
+		a.denials.Add(scopeKey, no)
+	case Status(err) == http.StatusForbidden:
+		a.denials.Add(key, no)
+	}
+	return value, err
+}
+
+// denial is a 401 or 403 of the registry. Until it expires, it answers the same question again.
+type denial struct {
+	err   error
+	until time.Time
+}
+
+// cachedDenial returns the registry's recent refusal under one of the keys, nil if there is none.
+func (a *Rules) cachedDenial(keys ...salted.Hash) error {
+	for _, key := range keys {
+		if no, ok := a.denials.Get(key); ok && time.Now().Before(no.until) {
+			return no.err
+		}
+	}
+	return nil
+}
+
+// repositoryKey is the key of a denial that covers the whole repository for the caller's
+// credentials.
+func (a *Rules) repositoryKey(c Caller) salted.Hash {
+	return a.hasher.Sum("everything", c.Auth, c.Ref.Registry, c.Ref.Repository)
+}
+
+// CheckPage returns err, the registry's answer to a question about d. If something else in front of
+// the registry may have sent it, the result is an ErrPage, which does not count as a refusal.
+func (a *Rules) CheckPage(ctx context.Context, c Caller, d digest.Digest, err error) error {
+	if !isPage(err) {
+		return err
+	}
+	_, public := a.OwnGrant(c.Anonymous(), d)
+	if !public && Status(err) != http.StatusNotFound || a.origin.Answers(ctx, c.Ref.Registry) {
+		return err
+	}
+	return fmt.Errorf("%w: %v", ErrPage, err) // without the page's status
+}

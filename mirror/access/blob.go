@@ -1,0 +1,93 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/salted"
+)
+
+// AllowBlob returns a grant if the caller may read a blob, or the reason why not.
+func (a *Rules) AllowBlob(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
+	if via, ok := a.expiredVia(c, d); ok {
+		a.cfg.Renew(ctx, c, via)
+	}
+	return a.allow(ctx, c, d, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, false) }, NothingElse[Grant])
+}
+
+// HeadBlob asks the registry whether the caller may read a blob, also if it has said so before. The old
+// answer serves during an outage.
+func (a *Rules) HeadBlob(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
+	return a.askAgain(ctx, c, d, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, true) }, NothingElse[Grant])
+}
+
+// askBlob asks the registry whether the caller may read a blob, and records the answer. final404 is as in
+// origin.Request.
+func (a *Rules) askBlob(ctx context.Context, c Caller, d digest.Digest, final404 bool) (Grant, error) {
+	key := a.hasher.Sum("blob", c.Auth, c.Ref.Registry, c.Ref.Repository, d.String())
+	return AskOnce(ctx, a, a.asks, c, key, WholeRepository, func(ctx context.Context) (Grant, error) {
+		at := time.Now()
+		a.stats.OriginAsks.Add(1)
+		size, err := a.origin.AskBlob(ctx, c.Ref, d, c.Auth, final404)
+		if err = a.CheckPage(ctx, c, d, err); err == nil {
+			a.held.Add(a.heldKey(c.Ref, d), struct{}{})
+			return a.addGrant(c, d, Grant{At: at, Size: max(size, -1), confirmed: true}), nil
+		}
+		if IsRefusal(err) {
+			a.removeGrant(c, d) // here, because the clients may have left
+		}
+		return Grant{}, fmt.Errorf("head blob %s of %s: %w", d, c.Ref, err)
+	})
+}
+
+// ConfirmBlob makes sure that the registry has a private blob in the caller's repository, if g, the
+// caller's grant, only comes from a manifest. Call it when the mesh has begun to deliver the blob: if that
+// comes from the registry, the registry has confirmed it.
+func (a *Rules) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g Grant) error {
+	key := a.heldKey(c.Ref, d)
+	if g.confirmed || g.stale || a.held.Contains(key) {
+		return nil
+	}
+	if a.origin.Sent(c.Ref, d, c.Auth) {
+		a.held.Add(key, struct{}{})
+		return nil
+	}
+	_, _, err := AnswerOr(ctx, a, c.Ref, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, false) }, NothingElse[Grant])
+	return err
+}
+
+func (a *Rules) heldKey(ref Ref, d digest.Digest) salted.Hash {
+	return a.hasher.Sum("held", ref.Registry, ref.Repository, d.String())
+}
+
+// BlobCredentials returns the Authorization header for fetching a blob for which the caller has the
+// grant g. It is "" if the blob is public.
+func (a *Rules) BlobCredentials(ctx context.Context, c Caller, d digest.Digest, g Grant) string {
+	holder := g.holder(c)
+	public := a.IsPublic(holder, func() (bool, error) {
+		ctx, cancel := context.WithTimeout(ctx, publicPatience)
+		defer cancel()
+		return a.askPublic(ctx, c.Ref, d)
+	})
+	if public {
+		return ""
+	}
+	return holder.Auth
+}
+
+// MayPrefetch returns the size and the Authorization header with which the caller's request would
+// fetch a blob. ok is false if that takes a question to the registry. A prefetch asks none, because
+// a refusal or an outage would be cached and then hit the caller's own requests.
+func (a *Rules) MayPrefetch(c Caller, d digest.Digest) (size int64, authorization string, ok bool) {
+	g, ok := a.FreshGrant(c, d)
+	if !ok || a.Away(c.Ref) {
+		return 0, "", false
+	}
+	if !a.IsPublic(c, func() (bool, error) { ok = false; return false, ErrAway }) {
+		authorization = c.Auth
+	}
+	return g.SizeHint(), authorization, ok
+}

@@ -1,0 +1,57 @@
+// Package access decides which client may read which manifest or blob. A copy on this disk or in
+// the mesh is never a reason to serve it: the registry decides, and [Rules] remembers its answers.
+//
+// # Who gets what
+//
+// A grant is the registry's yes to one login, or to anonymous clients, for one digest in one
+// repository. It is fresh for Config.GrantTTL. Then it is stale, until it has expired after
+// Config.StaleTTL (anonymous) or Config.StalePrivateTTL (login). An outage is no answer, a 5xx or a
+// 429. TestTable reads this table and tries each row:
+//
+//	| granted to | grant is | who asks         | registry says   | gets it |
+//	| nobody     | -        | login, anonymous | 200             | yes     |
+//	| nobody     | -        | login, anonymous | refusal, outage | no      |
+//	| login      | fresh    | login            | refusal, outage | yes     |
+//	| login      | stale    | login            | 200, outage     | yes     |
+//	| login      | stale    | login            | refusal         | no      |
+//	| login      | expired  | login            | refusal, outage | no      |
+//	| login      | any      | other, anonymous | refusal, outage | no      |
+//	| login      | any      | elsewhere        | refusal, outage | no      |
+//	| anonymous  | fresh    | anonymous        | refusal, outage | yes     |
+//	| anonymous  | stale    | login, anonymous | 200, outage     | yes     |
+//	| anonymous  | stale    | login, anonymous | refusal         | no      |
+//	| anonymous  | expired  | login, anonymous | refusal, outage | no      |
+//	| anonymous  | any      | elsewhere        | refusal, outage | no      |
+//
+// "other" has another login. "elsewhere" has the same, but names another repository or registry.
+//
+// # More rules
+//
+//   - A grant for a manifest covers the config, the layers and the manifests that it names. When
+//     these grants are no longer fresh in the middle of a pull, one question renews all of them.
+//   - A refusal (401, 403, 404, 410) removes the grant. A 401 is cached for the whole repository
+//     with these credentials, a 403 for the one question, both for Config.RefusalTTL.
+//   - A refusal in the form of a web page may come from a firewall or a sign-in page. It counts as
+//     an outage if it is a 404 or about content that was public, unless the registry answers at /v2/.
+//   - A blob is public if the registry serves it to anonymous clients. Then it is fetched and
+//     shared without credentials, whoever asks. A private blob is fetched with the client's
+//     credentials, and the mesh keeps the blobs of each registry apart.
+//   - Registries may accept manifests that name the blobs of other repositories. So the registry
+//     has to confirm a private blob itself once.
+//   - A blob is prefetched only for a caller with a fresh grant. That gives no access: the request
+//     is checked when it comes.
+//
+// All of this is in memory only and bounded. Credentials are kept as salted hashes.
+//
+// # Files in reading order
+//
+//	rules.go         Rules and what they need
+//	grants.go        the table of grants, and questions that memory alone answers
+//	manifest.go      may a caller read this manifest? Takes the registry's answers about manifests
+//	blob.go          may it read this blob, and with which credentials is the blob fetched?
+//	ask.go           asks the registry once for all who wait, and falls back in an outage
+//	public.go        may anonymous clients read a repository?
+//	errors.go        tells refusals from outages
+//	logins.go        which registry gets a login that was given for the mirror's name
+//	repositories.go  the same rules for package hub; parts.go for its single files
+package access
