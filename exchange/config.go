@@ -50,6 +50,17 @@ type Config struct {
 	// many. It must not wait. Default: none has.
 	Throttled func(registry string) bool
 
+	// Tunnelled reports whether this node reaches a registry only through a seed. It then reads
+	// nothing from there just to be quicker than peers. It must not wait. Default: none is.
+	Tunnelled func(registry string) bool
+
+	// SeedLogins lets seeds read private blobs for others. Default nil: none does.
+	SeedLogins SeedLogins
+
+	// Used is told of a blob each time that a local client or job has finished with it. It must not
+	// wait. Default nil.
+	Used func(Used)
+
 	// MaxUploads is how many requests of peers for pieces may wait or be served at a time. Default
 	// 256.
 	MaxUploads int
@@ -105,6 +116,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Throttled == nil {
 		c.Throttled = func(string) bool { return false }
+	}
+	if c.Tunnelled == nil {
+		c.Tunnelled = func(string) bool { return false }
 	}
 	if c.Evidence == nil {
 		c.Evidence = func(Evidence) {}

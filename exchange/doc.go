@@ -61,6 +61,7 @@
 //
 //	todisk.go       Fetch: onto the disk, without a reader
 //	prefetch.go     Prefetch: onto the disk, for a client that is expected soon
+//	seeds.go        what seeds do beyond public blobs: their logins, their copies, their tunnels
 //	throttled.go    which registries refuse requests as too many, here or at a seed
 //	origins.go      where a pull's blob can be read, and which origin is to blame
 //	probe.go        measure how far an origin is, and how fast it sends

@@ -94,7 +94,10 @@ func (x *Exchange) classify(err error) (swarm.OriginErrorKind, time.Duration) {
 
 // readOrigin opens the range that the core wants and streams its pieces into the store.
 func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin) error {
-	authorization, err := x.mayRead(p, a.Origin)
+	if !isNeeded(a.Why) && x.cfg.Tunnelled(a.Origin.Registry) {
+		return errTunnelled
+	}
+	authorization, err := x.mayRead(ctx, p, a.Origin)
 	if err != nil {
 		return err
 	}
@@ -134,23 +137,6 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 		x.tryPost(swarm.OriginProgressed{Digest: a.Digest, Fetch: a.Fetch, Bytes: got, Held: held})
 	}}
 	return f.copyPieces(ctx)
-}
-
-// mayRead returns the credentials to read an origin with. It returns an error if this node reads
-// no origins at all, or if no local client has named this one and its registry is not listed
-// (Origin.Listed). p is nil if the blob has no pull.
-func (x *Exchange) mayRead(p *pull, o swarm.OriginRef) (authorization string, err error) {
-	if x.origin == nil {
-		return "", &originError{swarm.OriginRefused, "this node reads no origin"}
-	}
-	local := false
-	if p != nil {
-		authorization, local = p.origins.use(o)
-	}
-	if !local && !x.origin.Listed(o.Registry) {
-		return "", &originError{swarm.OriginRefused, fmt.Sprintf("registry %s is not listed", o.Registry)}
-	}
-	return authorization, nil
 }
 
 // contentAt returns the digest by which an origin knows a blob. The name of a private blob is

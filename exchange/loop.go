@@ -151,7 +151,7 @@ func (x *Exchange) refresh(ev swarm.Event) (current swarm.Event, ok bool) {
 func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 	switch a := a.(type) {
 	case swarm.Send:
-		if !x.peers.Send(ctx, peer.ID(a.To), a.Msg) {
+		if !x.refusesUnasked(a) && !x.peers.Send(ctx, peer.ID(a.To), a.Msg) {
 			x.loop.pending = append(x.loop.pending, swarm.MemberLost{ID: a.To})
 		}
 	case swarm.FindProviders:

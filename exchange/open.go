@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
@@ -20,9 +21,9 @@ type Want struct {
 	Size   int64           // bytes, as a manifest says; -1 while unknown
 	Origin swarm.OriginRef // zero: from peers only
 	// Authorization is the client's own header for the origin. With it the blob is private: it
-	// goes by the name that store.Scoped gives it, and only nodes whose own clients have
-	// credentials for it read it from the origin. If this node has a complete public copy, Open
-	// uses that. The header stays in memory until the fetch ends.
+	// goes by the name that store.Scoped gives it. It is read from the origin only by seeds with
+	// credentials of their own, or by nodes whose own clients have some. If this node has a complete
+	// public copy, Open uses that. The header stays in memory until the fetch ends.
 	Authorization string
 	// FromPeers: the blob is a private one of Origin.Registry, but this node has no credentials
 	// for it and gets it from peers only.
@@ -50,6 +51,7 @@ type Want struct {
 
 	toDisk   bool       // set by Fetch and Prefetch, which need the blob in the store
 	prefetch bool       // set by Prefetch
+	holder   peer.ID    // set by Copy: a node of this zone that has the blob
 	waiting  trace.Span // of the client
 }
 
@@ -142,7 +144,7 @@ func (x *Exchange) open(w Want) (*Handle, error) {
 	if w.Digest == w.Digest.Algorithm().FromBytes(nil) {
 		return &Handle{x: x}, nil
 	}
-	if h, err := x.openStored(w.Digest); !errors.Is(err, store.ErrNotFound) {
+	if h, err := x.openStored(w); !errors.Is(err, store.ErrNotFound) {
 		return h, err
 	}
 	public := w.Digest
@@ -152,7 +154,7 @@ func (x *Exchange) open(w Want) (*Handle, error) {
 			return nil, fmt.Errorf("open %s: %w", w.Digest, err)
 		}
 		w.Digest = name
-		if h, err := x.openStored(name); !errors.Is(err, store.ErrNotFound) {
+		if h, err := x.openStored(w); !errors.Is(err, store.ErrNotFound) {
 			return h, err
 		}
 		if w.Authorization == "" {
@@ -161,7 +163,7 @@ func (x *Exchange) open(w Want) (*Handle, error) {
 	}
 	if w.Granted && x.store.Adopt(w.Digest) == nil {
 		x.announce(w.Digest, true)
-		if h, err := x.openStored(w.Digest); !errors.Is(err, store.ErrNotFound) {
+		if h, err := x.openStored(w); !errors.Is(err, store.ErrNotFound) {
 			return h, err
 		}
 	}
@@ -190,12 +192,13 @@ func (x *Exchange) Stat(d digest.Digest) (size int64, ok bool) {
 	return info.Size, true
 }
 
-func (x *Exchange) openStored(d digest.Digest) (*Handle, error) {
-	b, err := x.store.Get(d)
+func (x *Exchange) openStored(w Want) (*Handle, error) {
+	b, err := x.store.Get(w.Digest)
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", d, err)
+		return nil, fmt.Errorf("open %s: %w", w.Digest, err)
 	}
-	return &Handle{x: x, blob: b, size: b.Size()}, nil
+	w.Authorization, w.waiting = "", nil
+	return &Handle{x: x, blob: b, size: b.Size(), want: w}, nil
 }
 
 // joinWithinLimit calls join, or returns ErrBusy if Config.MaxWaiting handles wait already.
@@ -219,7 +222,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 		return nil, ErrClosed
 	}
 	// An earlier pull may have completed the blob between the look at the disk and now.
-	if h, err := x.openStored(w.Digest); err == nil {
+	if h, err := x.openStored(w); err == nil {
 		x.finishUnused(p)
 		return h, nil
 	}
@@ -236,7 +239,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	p.trace.Follow(w.waiting)
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
-		NoSeeds: w.NoSeeds || w.isScoped(), Sparse: w.Sparse, Small: w.Small,
+		NoSeeds: !x.asksSeeds(w), Sparse: w.Sparse, Small: w.Small,
 	}
 	if w.prefetch {
 		h.placeholder = 0
@@ -245,6 +248,9 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	}
 	// If the store has no room, the core hears of it at once, and gives up a blob without readers.
 	x.post(inTurn{wanted, swarm.Reading{Digest: w.Digest, Reader: h.placeholder, Off: w.Off, End: w.end()}})
+	if w.holder != "" { // in a large mesh, a search may not find it yet
+		x.post(swarm.ProvidersFound{Digest: w.Digest, Peers: []swarm.MemberRef{{ID: swarm.PeerID(w.holder), Zone: x.cfg.Zone}}})
+	}
 	return h, nil
 }
 
@@ -394,6 +400,7 @@ func (h *Handle) Close() error {
 		return nil
 	}
 	h.closed = true
+	h.reportUse()
 	if h.pull != nil {
 		h.dropPlaceholder()
 		h.pull.users.leave(h.want)

@@ -1,11 +1,13 @@
 package exchange
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
 )
@@ -137,4 +139,30 @@ func (o *origins) lastError() error {
 		return o.refused
 	}
 	return nil
+}
+
+// mayRead returns the credentials to read an origin with: those of the local client that has named
+// it, or else this seed's own if the blob is private. A blob with a public name is never read with
+// the seed's credentials, because every client may get it. mayRead returns an error if this node
+// reads no origins at all, or if no local client has named this one and its registry is not listed
+// (Origin.Listed). p is nil if the blob has no pull.
+func (x *Exchange) mayRead(ctx context.Context, p *pull, o swarm.OriginRef) (authorization string, err error) {
+	if x.origin == nil {
+		return "", &originError{swarm.OriginRefused, "this node reads no origin"}
+	}
+	var local, private bool
+	if p != nil {
+		authorization, local = p.origins.use(o)
+		_, private = store.Content(p.digest)
+	}
+	switch {
+	case local:
+	case !x.origin.Listed(o.Registry):
+		return "", &originError{swarm.OriginRefused, fmt.Sprintf("registry %s is not listed", o.Registry)}
+	case private && x.cfg.SeedLogins != nil:
+		if authorization, err = x.cfg.SeedLogins.Authorization(ctx, o.Registry); err != nil {
+			return "", &originError{swarm.OriginUnauthorized, err.Error()}
+		}
+	}
+	return authorization, nil
 }

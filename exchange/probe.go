@@ -35,7 +35,7 @@ func (x *Exchange) probeOrigin(ctx context.Context, a swarm.ProbeOrigin) {
 // timeAnswer returns the round trip to an origin: the shorter of two, since a server may need long
 // for the first. Any answer counts.
 func (x *Exchange) timeAnswer(ctx context.Context, a swarm.ProbeOrigin) (rtt, _ time.Duration, err error) {
-	authorization, err := x.mayRead(x.pulls.get(a.Digest), a.Origin)
+	authorization, err := x.mayRead(ctx, x.pulls.get(a.Digest), a.Origin)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -64,7 +64,7 @@ func (x *Exchange) timeBytes(ctx context.Context, a swarm.ProbeOrigin) (rtt, too
 		return 0, 0, errors.New("the pull has ended")
 	}
 	from := p.origins.choose(a.Origin)
-	authorization, err := x.mayRead(p, from)
+	authorization, err := x.mayRead(ctx, p, from)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -1,0 +1,97 @@
+package exchange
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/opencontainers/go-digest"
+)
+
+// SeedLogins knows which seeds read private blobs for others, with credentials of their own. Only
+// Authorization may wait. All methods may be called concurrently.
+type SeedLogins interface {
+	// Any reports whether some seed, which may be this node, has credentials for a registry.
+	Any(registry string) bool
+	// Has reports whether another seed has credentials for a registry.
+	Has(seed peer.ID, registry string) bool
+	// Authorization returns the header with which this node reads for others, "" if it has none.
+	Authorization(ctx context.Context, registry string) (string, error)
+}
+
+// asksSeeds reports whether seeds are asked to read a wanted blob from its origin.
+func (x *Exchange) asksSeeds(w Want) bool {
+	return !w.NoSeeds && (!w.isScoped() || x.cfg.SeedLogins != nil && x.cfg.SeedLogins.Any(w.Origin.Registry))
+}
+
+// refusesUnasked reports whether a message asks a seed for a private blob that the seed cannot
+// read. If so, it gives the core a refusal in the seed's place. The seed must not get the message:
+// it would copy the blob from peers, even if it is set to keep no private blobs.
+func (x *Exchange) refusesUnasked(a swarm.Send) bool {
+	ask, ok := a.Msg.(swarm.AskSeed)
+	if !ok {
+		return false
+	}
+	if _, private := store.Content(ask.Digest); !private || x.cfg.SeedLogins != nil && x.cfg.SeedLogins.Has(peer.ID(a.To), ask.Origin.Registry) {
+		return false
+	}
+	x.loop.pending = append(x.loop.pending, swarm.Received{From: a.To, Msg: swarm.Refuse{Digest: ask.Digest, Kind: swarm.OriginUnauthorized}})
+	return true
+}
+
+// Used describes a blob of an image that was wanted on this node and is whole here.
+type Used struct {
+	Digest   digest.Digest // of the content, also if the blob is private
+	Size     int64
+	Origin   swarm.OriginRef
+	Private  bool
+	Manifest bool
+}
+
+// reportUse calls Config.Used if all pieces of the handle's blob are on disk.
+func (h *Handle) reportUse() {
+	w, size := h.want, h.size
+	if h.x.cfg.Used == nil || w.File || w.FromPeers || w.Origin.Zero() {
+		return
+	}
+	if p := h.pull; p != nil {
+		p.mu.Lock()
+		size = p.pieces.size
+		whole := p.whyNotStored() == nil && p.pieces.bytes() == size
+		p.mu.Unlock()
+		if !whole {
+			return
+		}
+	}
+	content, private := store.Content(w.Digest)
+	h.x.cfg.Used(Used{Digest: content, Size: size, Origin: w.Origin, Private: private, Manifest: w.Small})
+}
+
+// Copy brings a blob that a peer has used onto the disk, from peers only. It works like Fetch. Only
+// the peer says how large the blob is, so a copy may take at most half of the room that the store
+// could make.
+func (x *Exchange) Copy(ctx context.Context, from peer.ID, u Used) error {
+	w := Want{Digest: u.Digest, Size: u.Size, NoSeeds: true, FromPeers: u.Private, Class: swarm.Background, holder: from}
+	if u.Private {
+		w.Origin = u.Origin // for the blob's name
+	}
+	if u.Size < 0 || u.Size > swarm.MaxBlobSize {
+		return fmt.Errorf("copy %s: %d bytes: %w", u.Digest, u.Size, ErrTooLarge)
+	}
+	if info, err := x.store.Stat(w.name()); err != nil || info.Size != u.Size {
+		if err := x.store.Fits(2 * u.Size); err != nil {
+			return fmt.Errorf("copy %s: it would take more than half of the cache: %w", u.Digest, err)
+		}
+	}
+	return x.Fetch(ctx, w, nil)
+}
+
+// errTunnelled ends a read that would bring through a seed's tunnel what peers bring anyway.
+var errTunnelled = &originError{swarm.OriginUnreachable, "the registry is reached only through a seed, waiting for peers instead"}
+
+// isNeeded reports whether a blob would not arrive at all without a read for this reason.
+func isNeeded(why swarm.Reason) bool {
+	return why == swarm.FirstCopy || why == swarm.NoRoom || why == swarm.NothingComes || why == swarm.PeersSentJunk
+}

@@ -1,0 +1,102 @@
+package exchange
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// oneLogin is a SeedLogins in which one seed has credentials for all registries.
+type oneLogin struct{ seed atomic.Value }
+
+const seedLogin = "Basic seed"
+
+func (l *oneLogin) Any(string) bool                                       { return true }
+func (l *oneLogin) Has(id peer.ID, _ string) bool                         { return id == l.seed.Load() }
+func (l *oneLogin) Authorization(context.Context, string) (string, error) { return seedLogin, nil }
+
+func TestSeedUsesItsLoginForPrivateNamesOnly(t *testing.T) {
+	data, d := content(3<<20, 31)
+	o, logins := newOrigin(data), new(oneLogin)
+	o.auth = seedLogin
+	use := func(c *Config) { c.SeedLogins = logins }
+	seed := startNode(t, nodeConfig{origin: o, seed: true, edit: use})
+	logins.seed.Store(seed.host.ID())
+	without := startNode(t, nodeConfig{origin: o, seed: true})
+	host := startNode(t, nodeConfig{origin: o, edit: use})
+	mesh(t, seed, without, host)
+
+	private := want(d, int64(len(data)))
+	private.Authorization = "Basic client"
+	host.mustPull(private, data)
+	if _, err := without.st.Stat(private.name()); !errors.Is(err, store.ErrNotFound) {
+		t.Errorf("the seed without a login has begun to fetch the blob: %v", err)
+	}
+	if err := host.Fetch(t.Context(), want(d, int64(len(data))), nil); err == nil {
+		t.Error("the blob came under its public name")
+	}
+}
+
+func TestSeedCopiesWhatAHostHasUsed(t *testing.T) {
+	for name, row := range map[string]struct {
+		login    string
+		capacity int64
+		want     error
+	}{
+		"public":                      {},
+		"private":                     {login: "Basic client"},
+		"more than half of the cache": {capacity: 5 << 20, want: store.ErrNoSpace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			data, d := content(3<<20, 32)
+			o, used := newOrigin(data), make(chan Used, 1)
+			o.auth = row.login
+			host := startNode(t, nodeConfig{origin: o, edit: func(c *Config) { c.Used = func(u Used) { used <- u } }})
+			seed := startNode(t, nodeConfig{seed: true, capacity: row.capacity})
+			w := want(d, int64(len(data)))
+			w.Authorization = row.login
+			host.mustPull(w, data)
+			mesh(t, host, seed)
+
+			if err := seed.Copy(t.Context(), host.host.ID(), <-used); !errors.Is(err, row.want) {
+				t.Fatalf("got %v, want %v", err, row.want)
+			}
+			if info, _ := seed.st.Stat(w.name()); info.Complete != (row.want == nil) {
+				t.Errorf("the seed has %+v", info)
+			}
+			if _, public := seed.Stat(d); public && row.login != "" {
+				t.Error("the private blob has become public")
+			}
+		})
+	}
+}
+
+func TestLazyReadIsNoUse(t *testing.T) {
+	data, d := content(32<<20, 33)
+	n := startNode(t, nodeConfig{origin: newOrigin(data), edit: func(c *Config) {
+		c.Used = func(u Used) { t.Errorf("reported %+v", u) }
+	}})
+	w := want(d, int64(len(data)))
+	w.End, w.Sparse = 100, true
+	h, err := n.Open(t.Context(), w)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = h.Close()
+}
+
+func TestTunnelCarriesOnlyWhatPeersDoNotBring(t *testing.T) {
+	data, d := content(1<<20, 34)
+	n := startNode(t, nodeConfig{origin: newOrigin(data), edit: func(c *Config) { c.Tunnelled = func(string) bool { return true } }})
+	n.mustPull(want(d, int64(len(data))), data)
+	err := n.readOrigin(t.Context(), newPull(d, nil), swarm.FetchOrigin{Digest: d, Origin: testRef, Why: swarm.PeersLate})
+	if !errors.Is(err, errTunnelled) {
+		t.Errorf("a second copy: %v", err)
+	}
+}
