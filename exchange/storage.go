@@ -191,6 +191,7 @@ func (p *pull) beginPartial(st *store.Store, size int64) error {
 	if err != nil {
 		return err
 	}
+	partial.Postpone(p.users.onlyCached) // the client's own writes go first
 	f, err := partial.NewReader()
 	if err != nil {
 		_ = partial.Close()
@@ -346,7 +347,7 @@ func (p *pull) claimWrite(restarts int, i swarm.PieceIndex) *store.Partial {
 }
 
 // verify checks the whole blob against its digest. If it matches, readers may have the last piece,
-// and the blob is made durable. If not, the core is told.
+// and the blob is committed. If not, the core is told.
 func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 	p := x.pulls.get(d)
 	if p == nil {
@@ -408,7 +409,7 @@ func (x *Exchange) checkSeal(ctx context.Context, partial *store.Partial) error 
 	return x.cfg.Seal(ctx, partial.Digest(), root)
 }
 
-// commit makes a verified blob durable and ends its pull.
+// commit makes a verified blob a complete one of the store, and ends its pull.
 func (x *Exchange) commit(ctx context.Context, p *pull, partial *store.Partial) {
 	blob, err := partial.Commit(ctx)
 	switch {

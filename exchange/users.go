@@ -13,6 +13,8 @@ type users struct {
 	clients    int        // handles that will be read, as opposed to those of Fetch and Prefetch
 	prefetches int        // handles of Prefetch
 	needed     bool       // there is or was a handle other than those
+	forClient  bool       // there is or was a handle of a client, or of a prefetch for one
+	forDisk    bool       // there is or was a handle of Fetch
 	readers    int
 	lastID     uint64      // the last number given to a reader
 	priority   swarm.Class // the highest that a client asked for
@@ -39,6 +41,11 @@ func (u *users) join(w Want) (reader uint64, ok bool) {
 	} else {
 		u.needed = true
 	}
+	if w.toDisk && !w.prefetch && !w.Small {
+		u.forDisk = true
+	} else {
+		u.forClient = true
+	}
 	u.priority = max(u.priority, w.Class)
 	return u.lastID, true
 }
@@ -60,6 +67,13 @@ func (u *users) onlyPrefetched() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.prefetches > 0 && !u.needed
+}
+
+// onlyCached reports whether the store's copy is only a by-product of a client's pull.
+func (u *users) onlyCached() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.forClient && !u.forDisk
 }
 
 // noneLeft reports whether no client and no prefetch has a handle.

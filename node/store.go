@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -29,6 +30,7 @@ const openBucketTimeout = 10 * time.Second
 func (n *node) openStore() (err error) {
 	c := storeConfig(n.cfg.Store, n.path(BlobDir))
 	c.PinsCopy = n.path(config.PinsFile)
+	c.MaxDirty = memoryLimit(os.DirFS("/")) / 4 // the page cache counts towards the limit
 	if share := n.cfg.Store.MinFreeShare; share > 0 {
 		var disk unix.Statfs_t
 		if err := unix.Statfs(n.cfg.DataDir, &disk); err != nil {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -31,11 +32,11 @@ type Blob struct {
 // returns ErrNotFound if the store has nothing or only a part of it.
 func (s *Store) Get(d digest.Digest) (b *Blob, err error) {
 	defer describe("get", d, &err)
-	return s.get(d, true)
+	return s.get(context.Background(), d, true)
 }
 
 // get does what Get does, but if use is false, that does not count as a use.
-func (s *Store) get(d digest.Digest, use bool) (*Blob, error) {
+func (s *Store) get(ctx context.Context, d digest.Digest, use bool) (*Blob, error) {
 	if err := s.startOp(); err != nil {
 		return nil, err
 	}
@@ -60,6 +61,9 @@ func (s *Store) get(d digest.Digest, use bool) (*Blob, error) {
 		s.unref(e)
 		return nil, err
 	}
+	if err := b.checkDoubted(ctx); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
 	if stamp {
 		// On failure the order of eviction is a little off after a restart.
 		_ = os.Chtimes(s.paths.meta(d), time.Time{}, used)
@@ -77,7 +81,7 @@ func (s *Store) unref(e *entry) {
 
 // openBlob opens the file of an entry. The caller has already added 1 to e.refs for it.
 func (s *Store) openBlob(e *entry) (*Blob, error) {
-	f, err := os.Open(s.dataPath(e))
+	f, err := s.openData(e)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			s.dropDamaged(e, err)
@@ -100,14 +104,20 @@ func (s *Store) openBlob(e *entry) (*Blob, error) {
 	return &Blob{s: s, e: e, f: f, checks: checks, mediaType: mediaType}, nil
 }
 
-// dataPath returns the name of a complete blob's file.
-func (s *Store) dataPath(e *entry) string {
+// openData opens the file of a complete blob, wherever that is.
+func (s *Store) openData(e *entry) (*os.File, error) {
+	e.load.Lock()
+	defer e.load.Unlock()
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e.external {
-		return s.external.path(e.digest)
+	external, borrowed := e.external, s.borrowed[e]
+	s.mu.Unlock()
+	switch {
+	case !external:
+		return os.Open(s.paths.blob(e.digest))
+	case borrowed != nil:
+		return os.Open(descriptorPath(borrowed))
 	}
-	return s.paths.blob(e.digest)
+	return os.Open(s.external.path(e.digest))
 }
 
 // Digest returns the blob's name.
@@ -202,7 +212,11 @@ func (b *Blob) OpenFile() (_ *BlobFile, err error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := reopen(b.f, b.s.dataPath(b.e))
+	names := []string{b.s.paths.blob(b.e.digest)}
+	if b.s.external != nil { // the blob may have changed its place since it was opened
+		names = append(names, b.s.external.path(b.e.digest), descriptorPath(b.f))
+	}
+	f, err := reopen(b.f, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -260,7 +274,7 @@ func reopen(like interface{ Stat() (fs.FileInfo, error) }, names ...string) (*os
 // limit, or is a File; ErrCorrupt if it is damaged.
 func (s *Store) Data(d digest.Digest, limit int64) (data []byte, err error) {
 	defer describe("read", d, &err)
-	b, err := s.get(d, false)
+	b, err := s.get(context.Background(), d, false)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -135,7 +136,7 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		log.Warnw("piece hashes of a blob are unusable, computing them again", "blob", e.digest, "err", err)
 	}
-	side, states, err := s.computeSidecar(e, f)
+	side, states, err := s.computeSidecar(context.Background(), e, f)
 	if err != nil {
 		return nil, err
 	}

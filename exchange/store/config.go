@@ -56,6 +56,9 @@ type Config struct {
 	// FreeTarget is how many bytes of the disk are free after an eviction that MinFree made
 	// necessary. 0: MinFree, which evicts only what is needed.
 	FreeTarget int64
+	// MaxDirty limits the bytes of blobs that wait in memory for the disk. Further pieces are written
+	// at once, and their writers wait if the disk is slow. 0: only the kernel limits them.
+	MaxDirty int64
 	// PieceSize returns the piece size in bytes for a blob of size bytes. It applies to blobs that
 	// Put stores and to sidecars that are computed again. nil: always 1 MiB.
 	PieceSize func(size int64) int64

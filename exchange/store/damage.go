@@ -11,14 +11,15 @@ func (s *Store) retireDamaged(e *entry, checks *pieceChecks, why error) {
 	defer s.damageMu.Unlock()
 	d := e.digest
 	partial := &entry{digest: d, layout: checks.layout, state: stateBusy}
-	drop := len(checks.hashes) < 2 || e.external
 	s.mu.Lock()
+	drop := len(checks.hashes) < 2 || e.external
 	if s.entries[d] != e || e.state != stateComplete {
 		s.mu.Unlock()
 		return
 	}
 	s.scrubs.Corrupt++
 	if !drop {
+		s.unsynced.remove(e)
 		s.addEntry(partial)
 	}
 	s.mu.Unlock()
@@ -54,15 +55,21 @@ func (s *Store) moveBackToPartial(d digest.Digest, checks *pieceChecks) error {
 
 // dropDamaged removes a complete blob whose file is missing or wrong, even if it is in use.
 func (s *Store) dropDamaged(e *entry, why error) {
+	if s.drop(e) {
+		log.Errorw("blob file missing or damaged, dropping blob", "blob", e.digest, "bytes", e.layout.size, "err", why)
+	}
+}
+
+// drop removes a complete blob, even if it is in use. It returns false if the blob has left before.
+func (s *Store) drop(e *entry) bool {
 	var out removal
+	defer s.notifyEvicted(&out)
+	defer s.deleteFiles(&out)
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.entries[e.digest] != e || e.state != stateComplete {
-		s.mu.Unlock()
-		return
+		return false
 	}
 	s.removeEntry(e, &out)
-	s.mu.Unlock()
-	log.Errorw("blob file missing or damaged, dropping blob", "blob", e.digest, "bytes", e.layout.size, "err", why)
-	s.deleteFiles(&out)
-	s.notifyEvicted(&out)
+	return true
 }

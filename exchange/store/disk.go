@@ -40,6 +40,8 @@ type file interface {
 	Allocate(size int64) (bool, error)
 	// Flush asks the system to start writing the file to disk. Nothing is durable before Sync.
 	Flush()
+	// WriteOut writes a range to disk and waits for that. An error is like one of Sync.
+	WriteOut(off, n int64) error
 }
 
 type osDisk struct{}

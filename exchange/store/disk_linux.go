@@ -35,6 +35,15 @@ func (f osFile) Flush() {
 	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
 }
 
+// WriteOut leaves the rest of the file and the file system's journal alone.
+func (f osFile) WriteOut(off, n int64) error {
+	err := unix.SyncFileRange(int(f.Fd()), off, n, unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINTR) {
+		return f.Sync()
+	}
+	return err
+}
+
 // forgetPages drops the clean pages of a range from the page cache.
 func forgetPages(f *os.File, off, n int64) {
 	_ = unix.Fadvise(int(f.Fd()), off, n, unix.FADV_DONTNEED)

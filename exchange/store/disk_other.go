@@ -13,6 +13,9 @@ func (f osFile) Allocate(size int64) (bool, error) { return false, f.Truncate(si
 // Flush does nothing: the kernel decides when to write.
 func (f osFile) Flush() {}
 
+// WriteOut writes the whole file.
+func (f osFile) WriteOut(int64, int64) error { return f.Sync() }
+
 // forgetPages does nothing.
 func forgetPages(*os.File, int64, int64) {}
 

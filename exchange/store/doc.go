@@ -13,6 +13,8 @@
 //	Partial.Close       lets go of the files; without Commit the pieces stay for the next Begin
 //	Store.Get           opens the complete blob until it is evicted or deleted
 //
+// After Partial.Postpone nothing forces the blob to the disk, and Run syncs it later (unsynced.go).
+//
 // Store.Put does all of that at once for a small blob in memory. If the size is known only after the
 // last byte, the blob goes into a Spool before Begin.
 //
@@ -22,7 +24,7 @@
 //
 //	file                     content                                     synced
 //	lock                     flock of the owner, and its pid             -
-//	partial/ALG/HEX          arriving blob, at its full length           by Commit, before rename
+//	partial/ALG/HEX          arriving blob, at its full length           by Commit, or later by Run
 //	partial/ALG/HEX.journal  pieces written so far, with hash and proof  never
 //	blobs/ALG/HEX            complete blob, unless it is external        see above; never after Put
 //	blobs/ALG/HEX.meta       sidecar: piece size, piece hashes, media    only when Put adds a media
@@ -40,8 +42,8 @@
 // Commit syncs the directory blobs/ALG after the rename, Pin and Unpin sync the root directory,
 // and Open syncs all directories after it has cleaned them up.
 //
-// A power loss can therefore take journal records, sidecars and blobs that Put wrote, but none of
-// them is trusted before it is checked: it costs a download, never correctness.
+// A power loss can therefore take journal records, sidecars, postponed blobs and those of Put, but
+// none of them is trusted before it is checked: it costs a download, never correctness.
 //
 // Open lists blobs/ and reads the sidecars only of blobs that are missing in the index (index.go), so
 // that a start does not take longer with more blobs. Versions before the index ignore it.
@@ -89,13 +91,14 @@
 // # Other places for complete blobs
 //
 // With Config.ExternalDir a Store serves blobs in place from the directory of another program
-// (external.go). Keeper is the interface of other storage for complete blobs, such as buckets.
+// (external.go, handover.go). Keeper is the interface of other storage for complete blobs, such as
+// buckets.
 //
 // # Concurrency
 //
 // All methods of Store, Blob and Partial may be called from any goroutine. Different pieces of a
 // Partial are written in parallel; Reset, Commit, Discard and Close wait for writes in progress.
-// Each open Partial has at most two goroutines, to hash and to flush, which run while there is work
+// Each open Partial has goroutines to hash and to flush, which run while there is work
 // and end at Close. OnEvict functions run in the goroutine whose call made the blob leave, with no
 // lock held.
 //

@@ -2,6 +2,7 @@ package store
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -19,7 +20,8 @@ const (
 
 // entry is the store's record of one blob, complete or not.
 type entry struct {
-	digest digest.Digest
+	digest  digest.Digest
+	doubted atomic.Bool // Open has found it unsynced, and it has not been checked since
 
 	// Guarded by Store.mu.
 	layout      pieceLayout
@@ -36,7 +38,8 @@ type entry struct {
 	journaled   int64     // stateResumable: bytes that the journal lists
 	unallocated int64     // bytes without disk blocks, if the file system could not reserve them
 
-	// Guarded by load, which is held while checks is read from disk or computed.
+	// Guarded by load, which is held while checks is read from disk or computed, and while the
+	// data file is opened or replaced by another one. Taken before Store.mu.
 	load   sync.Mutex
 	checks *pieceChecks // nil until the first Get, and after forgetChecks
 }

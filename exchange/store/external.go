@@ -1,9 +1,11 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -16,16 +18,19 @@ import (
 // deletes its copy. Of an external blob the store has only the sidecar. Such a blob takes no room
 // in the store, and leaves it when the other program deletes the file.
 
-// externalMinAge is how old a file in the external directory must be before the store deletes its
-// own copy of the same blob. The store waits because some programs, such as containerd with
-// discard_unpacked_layers, delete layers once they are unpacked.
+// externalMinAge is how old a file in the external directory must be before the store relies on
+// it. Some programs, such as containerd with discard_unpacked_layers, delete layers once they are
+// unpacked.
 const externalMinAge = 10 * time.Minute
 
 // Adopt makes a blob in the external directory a complete blob of the store, under the name d.
 // It hashes all of it, about 1 s for each GB. The caller has checked that whoever asks for d
 // may read it. ErrNotFound if the directory does not have the blob, or its content does not
 // match d; ErrInUse while it is arriving.
-func (s *Store) Adopt(d digest.Digest) (err error) {
+func (s *Store) Adopt(d digest.Digest) error { return s.AdoptContext(context.Background(), d) }
+
+// AdoptContext is Adopt, but stops hashing when ctx ends.
+func (s *Store) AdoptContext(ctx context.Context, d digest.Digest) (err error) {
 	defer describe("adopt", d, &err)
 	if err := checkDigest(d); err != nil {
 		return err
@@ -37,50 +42,69 @@ func (s *Store) Adopt(d digest.Digest) (err error) {
 		return err
 	}
 	defer s.ops.Done()
+	_, err, _ = s.adopting.Do(string(d), func() (any, error) { return nil, s.adopt(ctx, d) })
+	switch {
+	case errors.Is(err, ErrComplete):
+		return nil
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, ErrCorrupt):
+		return fmt.Errorf("%w: %w", ErrNotFound, err)
+	}
+	return err
+}
+
+// adopt adds the entry only after it has hashed the file, so that it does not keep a pull from the blob.
+func (s *Store) adopt(ctx context.Context, d digest.Digest) error {
 	info, err := s.external.stat(d)
 	if err != nil {
 		return err
 	}
-	s.adoptMu.Lock()
-	defer s.adoptMu.Unlock()
-	e, err := s.addExternal(d, info.Size())
-	if errors.Is(err, ErrComplete) {
-		return nil
-	} else if err != nil {
-		return err
+	if own, _ := s.Stat(d); own.Complete {
+		return ErrComplete
+	} else if own.InUse {
+		return ErrInUse
 	}
-	checks, err := s.hashFile(e)
+	f, err := os.Open(s.external.path(d))
 	if err != nil {
-		s.mu.Lock()
-		delete(s.entries, d)
-		s.mu.Unlock()
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrCorrupt) {
-			return fmt.Errorf("%w: %w", ErrNotFound, err)
-		}
 		return err
 	}
+	defer f.Close()
+	e := &entry{digest: d, layout: pieceLayout{info.Size(), s.cfg.PieceSize(info.Size())}, external: true}
+	side, states, err := s.computeSidecar(ctx, e, f)
+	if err != nil {
+		return err
+	}
+	if err := s.addExternal(e); err != nil {
+		return err
+	}
+	if err := s.writeSidecar(d, side, false); err != nil {
+		log.Warnw("writing sidecar failed", "blob", d, "err", err)
+	}
+	s.writeStates(e, e.layout, states)
+	checks := newPieceChecks(side)
+	checks.states = states
 	s.markComplete(e, checks, 0)
 	log.Infow("serving blob from the external directory", "blob", d, "bytes", info.Size())
 	return nil
 }
 
-// addExternal adds an entry for a blob in the external directory. The caller has yet to hash the
-// blob, and nobody else can use the entry until then. The errors are those of vacate.
-func (s *Store) addExternal(d digest.Digest, size int64) (*entry, error) {
-	l, err := newLayout(size, s.cfg.PieceSize(size))
-	if err != nil {
-		return nil, err
-	}
+// addExternal adds the entry of an external blob. The errors are those of vacate.
+func (s *Store) addExternal(e *entry) error {
 	var out removal
 	defer s.deleteFiles(&out)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.vacate(d, &out); err != nil {
-		return nil, err
+	if err := s.vacate(e.digest, &out); err != nil {
+		return err
 	}
-	e := &entry{digest: d, layout: l, external: true}
-	s.entries[d] = e
-	return e, nil
+	s.entries[e.digest] = e
+	return nil
+}
+
+// dropExternal removes a blob whose external file was deleted. That is no fault.
+func (s *Store) dropExternal(e *entry, why error) {
+	if s.drop(e) {
+		log.Infow("blob has left the external directory", "blob", e.digest, "err", why)
+	}
 }
 
 // recoverExternal adds an external blob to s.entries when the store is opened; meta describes its
@@ -117,18 +141,18 @@ func (s *Store) syncExternal() {
 	}
 	for _, e := range s.idleBlobs() {
 		s.mu.Lock()
-		external, pinned, size := e.external, s.isPinned(e.digest), e.layout.size
+		external, borrowed := e.external, s.borrowed[e] != nil
 		s.mu.Unlock()
-		if external == there[e.content()] {
+		if borrowed || external == there[e.content()] {
 			continue // as most are, so it costs no system call
 		}
 		info, err := s.external.stat(e.digest)
 		switch {
 		case external && errors.Is(err, ErrNotFound):
-			s.dropDamaged(e, err)
-		case external || err != nil || pinned || IsFile(e.digest) || info.Size() != size:
+			s.dropExternal(e, err)
+		case external || err != nil || IsFile(e.digest):
 		case s.now().Sub(info.ModTime()) >= externalMinAge:
-			s.dropOwnCopy(e)
+			s.dropOwnCopy(e, info.Size(), nil)
 		}
 	}
 }
@@ -145,21 +169,31 @@ func (s *Store) idleBlobs() (out []*entry) {
 	return out
 }
 
-// dropOwnCopy deletes the store's own copy of a blob that is in the external directory too. From
-// then on the store serves the external file, each piece of which is hashed when it is read. It
-// does nothing if the blob is in use.
-func (s *Store) dropOwnCopy(e *entry) {
+// dropOwnCopy deletes the store's own copy of a blob that has an external file of size bytes, and
+// reports whether it did. From then on the store serves the external file, each piece of which is
+// hashed when it is read. Open Blobs keep the old file. borrowed may be nil (handover.go).
+func (s *Store) dropOwnCopy(e *entry, size int64, borrowed *os.File) bool {
 	var out removal
+	defer s.deleteFiles(&out)
 	e.load.Lock()
+	defer e.load.Unlock()
 	s.mu.Lock()
-	if s.entries[e.digest] == e && e.idle() {
-		e.checks, e.scrubbed = nil, time.Time{}
-		e.external, e.inIndex = true, false
-		s.bytes -= e.layout.size
-		s.moveToTrash(s.paths.blob(e.digest), &out)
-		log.Infow("blob is in the external directory, deleting own copy", "blob", e.digest, "bytes", e.layout.size)
+	defer s.mu.Unlock()
+	if s.entries[e.digest] != e || e.external || e.layout.size != size || s.isPinned(e.digest) {
+		return false
 	}
-	s.mu.Unlock()
-	e.load.Unlock()
-	s.deleteFiles(&out)
+	if borrowed != nil {
+		if len(s.borrowed) >= maxBorrowed {
+			return false
+		}
+		s.borrowed[e] = borrowed
+	} else { // a borrowed file is new, and a scrub would take it out of the page cache
+		e.scrubbed = time.Time{}
+	}
+	e.external, e.inIndex, e.checks = true, false, nil
+	s.bytes -= size
+	s.unsynced.remove(e)
+	s.moveToTrash(s.paths.blob(e.digest), &out)
+	log.Infow("blob is in the external directory, deleting own copy", "blob", e.digest, "bytes", size)
+	return true
 }

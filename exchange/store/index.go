@@ -159,8 +159,9 @@ func (s *Store) saveIndex(reason indexReason) {
 
 // belongsInIndex reports whether an entry is a blob that a power loss cannot cut short any more.
 // Store.mu must be held.
-func (e *entry) belongsInIndex(now time.Time) bool {
-	return e.state == stateComplete && now.Sub(e.completed) >= writtenBackAfter
+func (s *Store) belongsInIndex(e *entry, now time.Time) bool {
+	_, unsynced := s.unsynced.entries[e]
+	return e.state == stateComplete && !unsynced && now.Sub(e.completed) >= writtenBackAfter
 }
 
 // countIndexChanges returns about how many blobs the index file lacks, describes wrongly or lists
@@ -172,7 +173,7 @@ func (s *Store) countIndexChanges() int {
 	for _, e := range s.entries {
 		if e.inIndex {
 			same++
-		} else if e.belongsInIndex(now) {
+		} else if s.belongsInIndex(e, now) {
 			changed++
 		}
 	}
@@ -185,7 +186,7 @@ func (s *Store) listForIndex() []indexed {
 	defer s.mu.Unlock()
 	now, list := s.now(), make([]indexed, 0, len(s.entries))
 	for _, e := range s.entries {
-		if e.inIndex = e.belongsInIndex(now); e.inIndex {
+		if e.inIndex = s.belongsInIndex(e, now); e.inIndex {
 			list = append(list, indexed{
 				Digest: e.digest, Size: e.layout.size, PieceSize: e.layout.pieceSize, MediaType: e.mediaType,
 				External: e.external, Used: e.used.UTC(), Scrubbed: e.scrubbed.UTC().Truncate(time.Second),

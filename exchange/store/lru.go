@@ -52,6 +52,13 @@ func (q *useQueue) push(entries ...*entry) {
 	}
 }
 
+// requeue makes sure that the queue has an entry exactly once.
+func (q *useQueue) requeue(e *entry) {
+	if !slices.Contains(q.pinned, e) && !slices.ContainsFunc(q.heap, func(q queued) bool { return q.e == e }) {
+		q.push(e)
+	}
+}
+
 // addEntry adds an entry to s.entries and to the queue. Store.mu must be held.
 func (s *Store) addEntry(e *entry) {
 	s.entries[e.digest] = e

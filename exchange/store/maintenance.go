@@ -4,18 +4,28 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 // checkRoomEvery is how often Run checks whether other programs have filled the disk.
 const checkRoomEvery = time.Minute
 
+// settleEvery is how often Run looks for blobs to sync or to copy.
+const settleEvery = 2 * time.Second
+
 // Run does the store's background work until ctx is done: it deletes the files of evicted blobs,
 // evicts blobs when other programs fill the disk, follows changes of the external directory, looks
-// for damaged blobs, and updates the index file. Call it once; it must have returned before Close.
+// for damaged blobs, syncs postponed ones, and updates the index file. Call it once; it must have
+// returned before Close.
 func (s *Store) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer work.Wait()
 	work.Go(func() { s.deleteLeftovers(ctx) })
+	work.Go(func() { s.settle(ctx) })
+	if s.external != nil {
+		work.Go(func() { s.runHandOver(ctx) })
+	}
 	if s.cfg.ScrubRate > 0 {
 		work.Go(func() { s.scrub(ctx) })
 	}
@@ -31,11 +41,23 @@ func (s *Store) Run(ctx context.Context) error {
 		case <-tick.C:
 			s.syncExternal()
 			s.shrink()
+			s.pinsDue.Store(true)
 		case <-saveIndex.C:
 			s.saveIndex(manyChanges)
 			for _, e := range s.idleBlobs() {
 				s.forgetChecks(e)
 			}
+		}
+	}
+}
+
+// settle does the work of Run that may wait long for the disk.
+func (s *Store) settle(ctx context.Context) {
+	for sleep.For(ctx, settleEvery) {
+		s.syncDue(ctx)
+		s.reviewBorrowed(ctx)
+		if s.external != nil && s.pinsDue.Swap(false) {
+			s.copyPinned(ctx)
 		}
 	}
 }

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/opencontainers/go-digest"
 )
 
 // Commit verifies the blob if Verify did not, makes it durable, reads all of it back, and returns it
-// open. It waits for the disk, which by then has little left to write. Readers can be served after
+// open. It waits for the disk, unless Postpone says otherwise. Readers can be served after
 // Verify. If ctx ends, Commit gives up the reading after at most readBackStep more bytes.
 //
 // After ErrIncomplete, ErrDigestMismatch, ErrCorrupt (see ReadAt) or the error of ctx the partial is
@@ -36,6 +38,7 @@ func (p *Partial) Commit(ctx context.Context) (b *Blob, err error) {
 
 // commit does the work of Commit once the blob is verified and takeExclusive has succeeded.
 func (p *Partial) commit(ctx context.Context) (*Blob, error) {
+	p.awaitFlush()
 	side := newOutline(p.layout, "")
 	p.mu.Lock()
 	broken, verified := p.broken, p.verified
@@ -55,7 +58,7 @@ func (p *Partial) commit(ctx context.Context) (*Blob, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := p.makeDurable(ctx, side); err != nil {
+	if err := p.moveToBlobs(ctx, side); err != nil {
 		_ = f.Close()
 		if errors.Is(err, ErrCorrupt) || errors.Is(err, context.Cause(ctx)) {
 			return nil, err
@@ -71,10 +74,14 @@ func (p *Partial) commit(ctx context.Context) (*Blob, error) {
 		p.s.writeStates(p.e, p.layout, checks.states)
 	}
 	p.s.markComplete(p.e, checks, 1)
+	select {
+	case p.s.committed <- struct{}{}:
+	default:
+	}
 	return &Blob{s: p.s, e: p.e, f: f, checks: checks}, nil
 }
 
-// makeDurable syncs the verified data and moves it to blobs/, in this order:
+// moveToBlobs syncs the verified data and moves it to blobs/, in this order:
 //
 //	fsync(data), read it back    the renamed file holds what was verified
 //	write and rename sidecar     before the blob, so that the blob never appears without it; not
@@ -82,14 +89,16 @@ func (p *Partial) commit(ctx context.Context) (*Blob, error) {
 //	rename data, fsync(blobs/)   the blob is complete
 //	remove journal               after a crash before this, Open removes it
 //
-// If only the last fsync fails, that is just logged: after a power loss the file may have its old
-// name again, but it is whole.
-func (p *Partial) makeDurable(ctx context.Context, side Outline) error {
+// If the blob is postponed, both syncs are left to Run.
+func (p *Partial) moveToBlobs(ctx context.Context, side Outline) error {
 	s, d := p.s, p.e.digest
-	p.awaitFlush()
 	p.hasher.Stop()
-	if err := p.data.Sync(); err != nil {
-		return err
+	postponed := p.isPostponed()
+	if !postponed {
+		if err := p.data.Sync(); err != nil {
+			return err
+		}
+		s.syncFailed.Store(false)
 	}
 	if err := p.readBack(ctx); err != nil {
 		return err
@@ -97,19 +106,28 @@ func (p *Partial) makeDurable(ctx context.Context, side Outline) error {
 	if err := s.writeSidecar(d, side, false); err != nil {
 		log.Warnw("writing sidecar failed", "blob", d, "err", err) // it can be computed again
 	}
+	s.setUnsynced(p.e, postponed)
 	if err := s.disk.Rename(s.paths.partial(d), s.paths.blob(d)); err != nil {
 		s.remove(s.paths.meta(d))
 		s.remove(s.paths.blob(d)) // a rename that failed may have taken effect
 		return err
 	}
-	if err := s.disk.SyncDir(s.paths.blobs(d.Algorithm())); err != nil {
-		log.Warnw("syncing blob directory failed", "blob", d, "err", err)
+	if !postponed {
+		s.syncBlobDir(d)
 	}
 	if err := p.journal.f.Close(); err != nil {
 		log.Warnw("closing journal failed", "blob", d, "err", err)
 	}
 	s.remove(s.paths.journal(d))
 	return nil
+}
+
+// syncBlobDir makes the name of a blob durable. A failure is only logged: after a power loss the file
+// may have its old name again, but it is whole.
+func (s *Store) syncBlobDir(d digest.Digest) {
+	if err := s.disk.SyncDir(s.paths.blobs(d.Algorithm())); err != nil {
+		log.Warnw("syncing blob directory failed", "blob", d, "err", err)
+	}
 }
 
 // readBackStep is how many bytes readBack reads before it looks at its context. A step is short

@@ -82,39 +82,12 @@ func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step,
 	if err != nil {
 		return noSpace(err)
 	}
-	if len(p.pieces) > 1 {
-		p.flushSoon(n)
-	}
+	p.flushPiece(i)
 	if step.n == n-n%sha256.BlockSize {
 		p.hasher.AddStep(i, step)
 	}
 	p.addPiece(r, written)
 	return nil
-}
-
-// flushStep is how many bytes are flushed at a time. Each call costs the file system something:
-// flushing 1 MiB at a time takes twice as much processor time for each GiB as 8 MiB (0.1 s),
-// and more than 8 MiB saves nothing.
-const flushStep = 8 << 20
-
-// flushSoon has the kernel start to write the blob to disk once flushStep bytes of it are new, so
-// that little is left for the sync in Commit. It does so in a goroutine, because the kernel may
-// block it while the disk's queue is full.
-func (p *Partial) flushSoon(n int64) {
-	if p.unflushed.Add(n) < flushStep || !p.flushing.TryLock() {
-		return
-	}
-	p.unflushed.Store(0)
-	go func() {
-		defer p.flushing.Unlock()
-		p.data.Flush()
-	}()
-}
-
-// awaitFlush waits until nothing is being flushed. No piece is being written meanwhile.
-func (p *Partial) awaitFlush() {
-	p.flushing.Lock()
-	defer p.flushing.Unlock()
 }
 
 // claimPiece marks piece i as being written by the caller, who has to call releasePiece. It returns

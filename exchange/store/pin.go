@@ -123,6 +123,7 @@ func (s *Store) changePins(change func(map[string]Pin) error) error {
 	defer s.mu.Unlock()
 	s.pins = set
 	s.requeueUnpinned()
+	s.pinsDue.Store(true)
 	return nil
 }
 

@@ -115,7 +115,7 @@ func fileInfo(f fs.DirEntry) fs.FileInfo {
 
 // maxHashAtOpen is the size of the largest blob that Open hashes if its sidecar is missing; larger
 // ones are hashed by the first Get. A power loss may have cut short what Put wrote, and Stat must
-// not report such a blob. What Commit wrote was synced and at least has the right size.
+// not report such a blob. What Commit wrote has had the right size since Begin.
 const maxHashAtOpen = 8 << 20
 
 // recoverBlob adds a complete blob to s.entries. info describes its data file, and meta its
@@ -131,6 +131,10 @@ func (s *Store) recoverBlob(d digest.Digest, info, meta fs.FileInfo) {
 	if meta != nil {
 		e.used = meta.ModTime()
 	}
+	if meta != nil && meta.Mode()&unsyncedMark != 0 {
+		e.doubted.Store(true)
+		s.unsynced.add(e, 0)
+	}
 	e.stamped = e.used
 	s.addEntry(e)
 	s.bytes += e.layout.size
@@ -141,7 +145,7 @@ func (s *Store) recoverBlob(d digest.Digest, info, meta fs.FileInfo) {
 	case err == nil && s.acceptsPieceSize(side.layout):
 		e.layout, e.mediaType = side.layout, side.text
 	case info.Size() <= maxHashAtOpen:
-		_, err = s.hashFile(e)
+		err = s.hashFile(e)
 		s.forgetChecks(e)
 	}
 	if errors.Is(err, ErrCorrupt) {
@@ -150,13 +154,14 @@ func (s *Store) recoverBlob(d digest.Digest, info, meta fs.FileInfo) {
 }
 
 // hashFile verifies a blob without a sidecar against its digest, and writes a sidecar for it.
-func (s *Store) hashFile(e *entry) (*pieceChecks, error) {
-	f, err := os.Open(s.dataPath(e))
+func (s *Store) hashFile(e *entry) error {
+	f, err := s.openData(e)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	return s.loadChecks(e, f)
+	_, err = s.loadChecks(e, f)
+	return err
 }
 
 // recoverPartials adds to s.entries each partial blob that has both a data file and a journal, if

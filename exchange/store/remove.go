@@ -64,6 +64,7 @@ func (s *Store) removeEntry(e *entry, out *removal) {
 func (s *Store) forgetEntry(e *entry, out *removal) {
 	delete(s.entries, e.digest)
 	delete(s.byUse.partials, e)
+	s.unsynced.remove(e)
 	if e.external || e.state == stateComplete {
 		out.evicted = append(out.evicted, e.digest)
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -132,7 +133,7 @@ func (s *Store) writeFile(name string, data []byte, sync bool) error {
 // computeSidecar makes the sidecar of a complete blob that has no readable one, by hashing its
 // file. It also returns the State at the start of each piece, or ErrCorrupt if the blob does not
 // match its digest.
-func (s *Store) computeSidecar(e *entry, f *os.File) (side Outline, states []State, err error) {
+func (s *Store) computeSidecar(ctx context.Context, e *entry, f *os.File) (side Outline, states []State, err error) {
 	s.mu.Lock()
 	mediaType := e.mediaType
 	s.mu.Unlock()
@@ -143,6 +144,9 @@ func (s *Store) computeSidecar(e *entry, f *os.File) (side Outline, states []Sta
 	side = newOutline(l, mediaType)
 	whole := e.content().Algorithm().Hash()
 	for i := range side.Hashes {
+		if ctx.Err() != nil {
+			return side, nil, context.Cause(ctx)
+		}
 		states = append(states, sha256x2.StateOf(whole))
 		piece := sha256.New()
 		off, n := l.span(i)

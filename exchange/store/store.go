@@ -8,11 +8,14 @@ import (
 	"os"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/opencontainers/go-digest"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/meshd-project/meshd/exchange/store/sha256x2"
 )
@@ -29,7 +32,13 @@ type Store struct {
 	lock     io.Closer
 	external *contentDir // Config.ExternalDir; nil: none
 	// hashing limits how many goroutines hash at once, over all blobs.
-	hashing chan struct{}
+	hashing    chan struct{}
+	writingOut *semaphore.Weighted // bytes of maxWritingOut
+	committed  chan struct{}       // signals a new blob to runHandOver
+	// syncFailed is set from a failed sync in Run until one in Commit works. Nothing is postponed
+	// meanwhile, so that callers hear of a broken disk.
+	syncFailed atomic.Bool
+	pinsDue    atomic.Bool // Run has to call copyPinned
 
 	// roomMu is held from the check of the free space until disk blocks are reserved for the new
 	// blob, so that the same space is not given out twice. Taken before mu.
@@ -37,9 +46,8 @@ type Store struct {
 	exceeds bool // over the limits when shrink last looked, which it has logged; for Open and then Run
 	// pinsMu is held while the pins change, in memory and on disk. Taken before mu.
 	pinsMu sync.Mutex
-	// adoptMu lets one Adopt run at a time: if two adopt the same blob, the second finds it
-	// complete and need not hash it. Taken before roomMu and mu.
-	adoptMu sync.Mutex
+	// adopting lets calls of Adopt for the same blob share the hashing.
+	adopting singleflight.Group
 	// damageMu lets one retireDamaged run at a time, because several readers of a blob may find
 	// the damage at once. Taken before mu.
 	damageMu sync.Mutex
@@ -58,6 +66,8 @@ type Store struct {
 	unallocated int64 // sum of entry.unallocated over all entries
 	byUse       useQueue
 	leftovers   leftovers
+	unsynced    unsyncedSet
+	borrowed    map[*entry]*os.File // see handover.go; a change needs entry.load too
 	evictions   Evictions
 	trashSeq    uint64
 	pins        pinSet
@@ -84,10 +94,13 @@ func open(cfg Config, d disk) (*Store, error) {
 		cfg: cfg.withDefaults(), disk: d, paths: paths{cfg.Dir}, now: time.Now,
 		hashing: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		entries: make(map[digest.Digest]*entry), openedAt: time.Now(),
-		uses:      useLog{path: paths{cfg.Dir}.uses()},
-		byUse:     useQueue{partials: make(map[*entry]struct{})},
-		leftovers: leftovers{entries: make(map[digest.Digest]*entry)},
-		scrubs:    scrubber{pauseChanged: make(chan struct{})},
+		uses:       useLog{path: paths{cfg.Dir}.uses()},
+		byUse:      useQueue{partials: make(map[*entry]struct{})},
+		leftovers:  leftovers{entries: make(map[digest.Digest]*entry)},
+		unsynced:   unsyncedSet{entries: make(map[*entry]int64)},
+		borrowed:   make(map[*entry]*os.File),
+		writingOut: semaphore.NewWeighted(maxWritingOut), committed: make(chan struct{}, 1),
+		scrubs: scrubber{pauseChanged: make(chan struct{})},
 	}
 	dirsErr := s.makeDirs()
 	if dirsErr != nil && !isNoSpace(dirsErr) {
@@ -161,6 +174,9 @@ func (s *Store) Close() error {
 		if err := p.Close(); err != nil {
 			log.Warnw("closing partial blob failed", "blob", p.Digest(), "err", err)
 		}
+	}
+	for _, e := range s.listBorrowed() {
+		s.giveBack(e)
 	}
 	s.saveIndex(anyChange)
 	return s.lock.Close()

@@ -101,7 +101,7 @@ func (s *Store) usesSinceIndex() map[digest.Digest]time.Time {
 	defer s.mu.Unlock()
 	now, uses := s.now(), make(map[digest.Digest]time.Time)
 	for d, e := range s.entries {
-		if !e.inIndex && e.belongsInIndex(now) {
+		if !e.inIndex && s.belongsInIndex(e, now) {
 			uses[d] = e.used
 		}
 	}

@@ -1,0 +1,168 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/sleep"
+)
+
+// The store deletes its copy of an unsynced blob as soon as the external directory has the blob too, so
+// that the copy never reaches the disk. But the other program may delete its file right after
+// unpacking it. So the store borrows the file: it keeps it open for externalMinAge, and copies it
+// back if it loses its name.
+
+const (
+	// The store looks for the external files of unsynced blobs after each pause of handOverPause, and of
+	// handOverPauseEach for each such blob.
+	handOverPause     = 20 * time.Millisecond
+	handOverPauseEach = 2 * time.Millisecond
+	// maxBorrowed is how many files may be borrowed. Further blobs are left to syncExternal.
+	maxBorrowed = 1024
+)
+
+// descriptorPath returns a name that opens a file again, also after it was deleted. Only Linux has it.
+func descriptorPath(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(int(f.Fd())) }
+
+// runHandOver calls handOver while blobs wait for it, until ctx is done.
+func (s *Store) runHandOver(ctx context.Context) {
+	for ctx.Err() == nil {
+		if waiting := s.handOver(); waiting > 0 {
+			sleep.For(ctx, handOverPause+time.Duration(waiting)*handOverPauseEach)
+			continue
+		}
+		select {
+		case <-s.committed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// handOver replaces unsynced blobs by their external files, and returns how many it has tried.
+func (s *Store) handOver() int {
+	list := s.listUnsynced(func(e *entry) bool { return e.state == stateComplete })
+	for _, e := range list {
+		if _, err := s.external.stat(e.digest); err != nil {
+			continue
+		}
+		f, err := os.Open(s.external.path(e.digest))
+		if err != nil {
+			continue
+		}
+		info, err := os.Stat(descriptorPath(f))
+		if err != nil || !s.dropOwnCopy(e, info.Size(), f) {
+			_ = f.Close()
+		}
+	}
+	return len(list)
+}
+
+func (s *Store) listBorrowed() []*entry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.borrowed))
+}
+
+// reviewBorrowed copies the borrowed files that were deleted, and closes those that seem to stay.
+func (s *Store) reviewBorrowed(ctx context.Context) {
+	for _, e := range s.listBorrowed() {
+		s.mu.Lock()
+		needless, old := s.entries[e.digest] != e || !e.external, s.now().Sub(e.completed) >= externalMinAge
+		s.mu.Unlock()
+		_, err := s.external.stat(e.digest)
+		if err != nil && !needless {
+			if err := s.copyBack(ctx, e); err != nil {
+				s.dropExternal(e, err)
+			}
+		}
+		if err != nil || needless || old {
+			s.giveBack(e)
+		}
+	}
+}
+
+// giveBack closes the borrowed file of an entry, if it has one.
+func (s *Store) giveBack(e *entry) {
+	e.load.Lock()
+	s.mu.Lock()
+	f := s.borrowed[e]
+	delete(s.borrowed, e)
+	s.mu.Unlock()
+	e.load.Unlock()
+	if f != nil {
+		_ = f.Close()
+	}
+}
+
+// copyPinned copies external blobs that are pinned, because the other program knows no pins.
+func (s *Store) copyPinned(ctx context.Context) {
+	var list []*entry
+	s.mu.Lock()
+	for d := range s.pins.until {
+		if e := s.entries[d]; e != nil && e.external && s.isPinned(d) {
+			list = append(list, e)
+		}
+	}
+	s.mu.Unlock()
+	for _, e := range list {
+		if err := s.copyBack(ctx, e); err != nil && ctx.Err() == nil {
+			log.Warnw("cannot copy pinned blob from the external directory", "blob", e.digest, "err", err)
+		}
+	}
+}
+
+// copyBack gives the store its own copy of an external blob. The blob is served meanwhile.
+func (s *Store) copyBack(ctx context.Context, e *entry) error {
+	b, err := s.get(ctx, e.digest, false)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	if err := s.makeRoom(newBlob(b.Size())); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	temp := s.nextTrash()
+	s.bytes += b.Size()
+	s.mu.Unlock()
+	defer s.remove(temp)
+	err = s.writeCopy(ctx, temp, b)
+
+	e.load.Lock()
+	defer e.load.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil && (s.entries[e.digest] != e || !e.external) {
+		err = ErrNotFound
+	}
+	if err == nil {
+		err = s.disk.Rename(temp, s.paths.blob(e.digest))
+	}
+	if err != nil {
+		s.bytes -= b.Size()
+		return err
+	}
+	e.external, e.inIndex, e.checks = false, false, nil
+	s.byUse.requeue(e)
+	return nil
+}
+
+// writeCopy writes a blob to a new file. It syncs after each step, so that little memory is dirty.
+func (s *Store) writeCopy(ctx context.Context, name string, b *Blob) error {
+	f, err := s.disk.Open(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
+	if err != nil {
+		return err
+	}
+	_, err = f.Allocate(b.Size())
+	for off := int64(0); off < b.Size() && err == nil; off += flushStep {
+		err = copyRange(io.NewOffsetWriter(f, off), b, off, min(flushStep, b.Size()-off))
+		err = errors.Join(err, f.Sync(), ctx.Err())
+	}
+	return errors.Join(err, f.Close())
+}
