@@ -181,7 +181,7 @@ func TestSilentRegistry(t *testing.T) {
 			t.Fatalf("waited %v", d)
 		}
 		start = time.Now()
-		wantStatus(t, w.do("GET", appPath+"blobs/"+img.layer.String()), 504)
+		wantStatus(t, w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", noLogin), 504)
 		if d := time.Since(start); d != 22500*time.Millisecond { // for a HEAD and a GET
 			t.Fatalf("waited %v", d)
 		}

@@ -25,7 +25,7 @@ const (
 // request.
 func (m *manifests) ask(ctx context.Context, q manifestQuery) (document, error) {
 	q.pushes = m.pushes.Load()
-	key := m.hasher.Sum(strconv.FormatUint(q.pushes, 10), q.method(), q.Auth, q.Ref.Registry, q.Ref.Repository, q.reference, q.accept)
+	key := m.hasher.Sum(strconv.FormatUint(q.pushes, 10), strconv.FormatBool(q.loginNext), q.method(), q.Auth, q.Ref.Registry, q.Ref.Repository, q.reference, q.accept)
 	return access.AskOnce(ctx, m.access, m.asks, q.caller, key, access.WholeRepository, func(ctx context.Context) (document, error) {
 		return m.askAndRecord(ctx, q)
 	})
@@ -166,7 +166,11 @@ func (m *manifests) content(ctx context.Context, q manifestQuery, head document)
 			c = c.Anonymous()
 		}
 		// Without the size, which is wrong in some answers to a HEAD.
-		doc, ok = m.fromMesh(ctx, c, head, BlobWant{Ref: c.Ref, Digest: head.digest, Size: -1, Authorization: c.Auth})
+		want := BlobWant{Ref: c.Ref, Digest: head.digest, Size: -1, Authorization: c.Auth}
+		if m.access.Limited(q.Ref, access.Manifests) {
+			want.Authorization = q.Auth
+		}
+		doc, ok = m.fromMesh(ctx, c, head, want)
 	}
 	doc.askedAt, doc.warnings = head.askedAt, head.warnings
 	return doc, ok
@@ -193,7 +197,7 @@ func (m *manifests) fromMesh(ctx context.Context, c caller, head document, want 
 // isPublic reports whether anonymous clients may read a manifest.
 func (m *manifests) isPublic(ctx context.Context, q manifestQuery, d digest.Digest) bool {
 	return m.access.IsPublic(q.caller, func() (bool, error) {
-		q.Auth, q.head, q.digest, q.reference = "", true, d, d.String()
+		q.Auth, q.head, q.loginNext, q.digest, q.reference = "", true, true, d, d.String()
 		resp, err := m.send(ctx, q, "")
 		switch status := access.Status(err); {
 		case err == nil:
@@ -242,7 +246,7 @@ func (m *manifests) send(ctx context.Context, q manifestQuery, noneMatch digest.
 	}
 	m.stats.add(&m.stats.OriginAsks, 1)
 	resp, err := m.origin.do(ctx, origin.Request{
-		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.reference, Header: h, Authorization: q.Auth, Final404: q.final404,
+		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.reference, Header: h, Authorization: q.Auth, Final404: q.final404, Final429: q.loginNext,
 	})
 	d := q.digest
 	if d == "" {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -9,6 +10,45 @@ import (
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
+
+// inOutage answers a query that the registry has failed to answer with err.
+func (m *manifests) inOutage(ctx context.Context, q manifestQuery, err error) (document, error) {
+	if q.loginNext && access.IsLimit(err) {
+		return document{}, err // the login gets a current answer
+	}
+	if doc, ok := m.lastAnswer(ctx, q); ok {
+		return doc, nil
+	}
+	if q.loginNext && q.unchallenged && m.access.LoginMayHelp(q.Ref, err) {
+		return document{}, tryLogin(err)
+	}
+	return m.staleFromPeers(ctx, q, err)
+}
+
+// lastAnswer returns the manifest that the registry has last given to this node for a query, if the
+// caller may read it.
+func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, bool) {
+	last, _ := m.tags.get(q.Ref, q.reference)
+	d := cmp.Or(q.digest, last.Digest)
+	if _, ok := m.access.StaleGrant(q.caller, d); !ok {
+		return document{}, false
+	}
+	doc, ok := m.local(q.caller, d)
+	if _, own := m.access.OwnGrant(q.caller, d); !ok && own && q.Auth != "" && m.peers != nil {
+		// Only a few private manifests are in memory, and none for which the client sent just a HEAD.
+		doc, ok = m.fromMesh(ctx, q.caller, document{digest: d}, BlobWant{Ref: q.Ref, Digest: d, Size: -1, FromPeers: true})
+	}
+	if !ok || !acceptable(q.accept, doc.mediaType) || !m.access.AllowStale(q.caller, doc.outline()) {
+		return document{}, false
+	}
+	if q.digest == "" {
+		doc.stale, doc.age = true, time.Since(last.At)
+		m.stats.add(&m.stats.StaleTags, 1)
+		log.Infow("registry unavailable, using the last known manifest of the tag", "ref", q.Ref.String()+":"+q.reference, "blob", d,
+			"origin", q.Ref.Registry, "dur", doc.age.Round(time.Second))
+	}
+	return doc, true
+}
 
 // While a registry cannot answer, a node serves public images that it has never pulled. It gets
 // the manifest from other nodes. The image is public because those nodes got it without

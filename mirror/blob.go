@@ -102,7 +102,7 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 		return nil, fmt.Errorf("open blob %s: %w", rq.digest, err)
 	}
 	d.followed.opened()
-	if d.want.Authorization != "" {
+	if _, public := d.m.blobs.Stat(rq.digest); d.want.Authorization != "" && !public {
 		if err := d.m.access.ConfirmBlob(ctx, rq.caller, rq.digest, g); err != nil {
 			return nil, errors.Join(err, blob.Close())
 		}

@@ -274,7 +274,7 @@ func TestBlobErrors(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w, _, b, target := newBlobWorld(t, Config{}, 1000)
 			c.fault(b)
-			rec := w.do("GET", target)
+			rec := w.do("GET", target, "Authorization", noLogin)
 			wantStatus(t, rec, c.status)
 			if codeOf(rec.Body.Bytes()) != c.code || rec.Header().Get("Etag") != "" || rec.Header().Get("Content-Range") != "" {
 				t.Fatalf("%v %s", rec.Header(), rec.Body)

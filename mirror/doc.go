@@ -7,7 +7,7 @@
 //	admit, parse      request.go   what is asked for (parsePath), of which registry (resolve),
 //	                               with which credentials (openToken)
 //	serve             mirror.go    bounds the requests of each repository, chooses pull or push
-//	serveRepository   mirror.go    a pull: tries without the client's login first, then with it
+//	serveRepository credentials.go a pull: tries without the client's login first, then with it
 //
 //	serveManifest     manifest.go  calls manifests.find:
 //	  byTag                        asks the registry what the tag names
@@ -16,7 +16,7 @@
 //	    identify                   which manifest may the client read? (HEAD)
 //	    content                    its bytes, from disk or the mesh (Peers.Manifest)
 //	    download                   or from the registry (GET)
-//	  staleFromPeers  away.go      what other nodes know, if the registry does not answer
+//	  inOutage        away.go      what this or other nodes know, if the registry does not answer
 //	serveBlob         blob.go
 //	  AllowBlob     mirror/access  may this client read the blob? The registry decides
 //	  Answer.Send     mirror/send  answers with the blob, or with ranges of it, while it arrives:
@@ -38,6 +38,7 @@
 //	registries.go   questions to registries, by the client in seed/origin
 //	mirror.go       Mirror, and the path of a request
 //	request.go      parse and check a request; path.go and upstream.go have the grammar
+//	credentials.go  when a client's login is used, and when it is asked for one
 //	manifest.go     answer for manifests; document.go parses them
 //	askmanifest.go  ask the registry for manifests
 //	lookup.go       manifests for preheats and kept images: calls instead of requests
@@ -109,6 +110,10 @@
 // names. The mirror asks the registry anonymously first, and with the credentials in the token only if
 // that is refused. It never sends the token itself to anybody. A token that has expired, was changed or
 // is another node's gets a 401 with a fresh challenge.
+//
+// containerd begins without a login and sends it only after a 401. So a request without any
+// Authorization is also challenged in place of a 429, and in place of an outage if the registry has
+// granted something of the repository to a login before.
 //
 // Any other Authorization, Basic or a registry's own token, goes to the registry as it is. A
 // registry's challenge is never passed on, for two reasons. A client that logged in at the

@@ -118,6 +118,7 @@ var rows = []row{
 	{errLogin, http.StatusUnauthorized, codeUnauthorized, "tokens need Basic credentials of at most 12 KiB, or none"},
 	{errToken, http.StatusUnauthorized, codeUnauthorized, "the token has expired or is another node's: ask for a new one"},
 	{errNoToken, http.StatusUnauthorized, codeUnauthorized, "ask for a token first; no password is needed for one"},
+	{access.ErrTryLogin, http.StatusUnauthorized, codeUnauthorized, "the registry limits requests or does not answer: ask for a token, with your login if you have one"},
 	{ErrNotFound, http.StatusNotFound, codeUnknown, "neither the registry nor a peer has this"},
 	{errNoReferrers, http.StatusNotFound, codeUnknown, "the registry does not list referrers: read the referrers tag"},
 	{ErrBusy, http.StatusTooManyRequests, codeTooMany, "this node serves too many requests: try again"},

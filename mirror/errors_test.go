@@ -50,6 +50,7 @@ func TestErrorTable(t *testing.T) {
 		ErrWrongBytes:            same(502, "MANIFEST_INVALID"),
 		errNotShared:             same(502, "UNAVAILABLE"),
 		access.ErrPage:           same(502, "UNAVAILABLE"),
+		access.ErrTryLogin:       same(401, "UNAUTHORIZED"),
 		errStall:                 same(504, "UNAVAILABLE"),
 		context.DeadlineExceeded: same(504, "UNAVAILABLE"),
 	}
@@ -131,12 +132,12 @@ func TestRegistryRefusalsReachTheClient(t *testing.T) {
 					endpointManifest: "manifests/latest", endpointBlob: "blobs/" + someSHA256,
 					endpointTags: "tags/list", endpointReferrers: "referrers/" + someSHA256,
 				}[c.e]
-				rec := w.do("GET", "/v2/h.example/a/"+target)
+				rec := w.do("GET", "/v2/h.example/a/"+target, "Authorization", noLogin)
 				wantStatus(t, rec, c.status)
 				if codeOf(rec.Body.Bytes()) != c.code || rec.Header().Get("Content-Type") != "application/json" || rec.Header().Get("Retry-After") != c.retry {
 					t.Fatalf("%v %s", rec.Header(), rec.Body)
 				}
-				if rec = w.do("HEAD", "/v2/h.example/a/"+target); rec.Code != c.status || rec.Body.Len() != 0 {
+				if rec = w.do("HEAD", "/v2/h.example/a/"+target, "Authorization", noLogin); rec.Code != c.status || rec.Body.Len() != 0 {
 					t.Fatalf("HEAD: %d with %d bytes", rec.Code, rec.Body.Len())
 				}
 			})
@@ -160,7 +161,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		} {
 			w := newWorld(t, Config{})
 			w.origin.down = &c.err
-			body := w.do("GET", appPath+c.target).Body.String()
+			body := w.do("GET", appPath+c.target, "Authorization", noLogin).Body.String()
 			for _, want := range c.want {
 				if !strings.Contains(body, want) {
 					t.Errorf("%d: %s lacks %q", c.err.status, body, want)

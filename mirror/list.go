@@ -35,7 +35,7 @@ func (m *Mirror) serveList(w http.ResponseWriter, r *http.Request, rq request) e
 	accept := acceptOf(r.Header)
 	key := m.hasher.Sum("list", rq.Auth, rq.Ref.Registry, rq.Ref.Repository, path, query, accept)
 	// Some registries refuse lists to clients that may pull: a 401 is cached for this list only.
-	l, _, err := access.AnswerOr(r.Context(), m.access, rq.Ref, func(ctx context.Context) (listing, error) {
+	l, _, err := access.AnswerOr(r.Context(), m.access, rq.caller, func(ctx context.Context) (listing, error) {
 		return access.AskOnce(ctx, m.access, m.lists, rq.caller, key, access.OneQuestion, func(ctx context.Context) (listing, error) {
 			return m.fetchList(ctx, origin.Request{
 				Ref: rq.Ref, Method: http.MethodGet, Path: path, RawQuery: query,

@@ -421,6 +421,7 @@ func TestLoginDuringAnOutage(t *testing.T) {
 		defer w.Close()
 		img, token := login(t, w)
 		wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", token), 200)
+		wantStatus(t, w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", token), 200)
 		time.Sleep(time.Hour)
 		w.origin.down = &fakeError{}
 		rec := w.do("GET", appPath+"manifests/latest", "Authorization", "Bearer meshd.old")

@@ -48,13 +48,15 @@ type manifests struct {
 // manifestQuery is one client's request for a manifest.
 type manifestQuery struct {
 	caller
-	reference string        // tag or digest as in the path
-	digest    digest.Digest // "" if the reference is a tag
-	accept    string
-	head      bool
-	now       bool   // for a tag: neither tagTTL nor tagShare applies
-	final404  bool   // see origin.Request
-	pushes    uint64 // manifests.pushes when the query was put to the registry
+	reference    string        // tag or digest as in the path
+	digest       digest.Digest // "" if the reference is a tag
+	accept       string
+	head         bool
+	now          bool   // for a tag: neither tagTTL nor tagShare applies
+	final404     bool   // see origin.Request
+	loginNext    bool   // see request
+	unchallenged bool   // the client has not been asked for its login yet
+	pushes       uint64 // manifests.pushes when the query was put to the registry
 }
 
 func (q manifestQuery) method() string {
@@ -67,6 +69,7 @@ func (q manifestQuery) method() string {
 // serveManifest answers GET and HEAD of a manifest.
 func (m *Mirror) serveManifest(w http.ResponseWriter, r *http.Request, rq request) error {
 	q := manifestQuery{caller: rq.caller, reference: rq.tag, digest: rq.digest, accept: acceptOf(r.Header), head: r.Method == http.MethodHead, final404: r.Method == http.MethodHead}
+	q.loginNext, q.unchallenged = rq.loginNext, !rq.fromToken
 	if q.digest != "" {
 		q.reference = q.digest.String()
 	}
@@ -119,9 +122,9 @@ func (m *manifests) find(ctx context.Context, q manifestQuery) (document, error)
 func (m *manifests) byDigest(ctx context.Context, q manifestQuery) (document, error) {
 	doc, ok := m.local(q.caller, q.digest)
 	if !ok {
-		doc, _, err := access.AnswerOr(ctx, m.access, q.Ref, func(ctx context.Context) (document, error) {
+		doc, _, err := access.AnswerOr(ctx, m.access, q.caller, func(ctx context.Context) (document, error) {
 			return m.ask(ctx, q)
-		}, func(err error) (document, error) { return m.staleFromPeers(ctx, q, err) })
+		}, func(err error) (document, error) { return m.inOutage(ctx, q, err) })
 		return doc, err
 	}
 	err := m.access.AllowManifest(ctx, q.caller, doc.outline(), q.head, func(ctx context.Context) error {
@@ -131,7 +134,7 @@ func (m *manifests) byDigest(ctx context.Context, q manifestQuery) (document, er
 		doc.warnings = answer.warnings
 		return err
 	}, func(err error) error {
-		_, err = m.staleFromPeers(ctx, q, err)
+		_, err = m.inOutage(ctx, q, err)
 		return err
 	})
 	if err != nil {
@@ -147,7 +150,7 @@ func (m *manifests) renew(ctx context.Context, c caller, d digest.Digest) {
 		return
 	}
 	at := time.Now()
-	_, stale, err := access.AnswerOr(ctx, m.access, c.Ref, func(ctx context.Context) (document, error) {
+	_, stale, err := access.AnswerOr(ctx, m.access, c, func(ctx context.Context) (document, error) {
 		return m.ask(ctx, manifestQuery{caller: c, reference: d.String(), digest: d, accept: acceptAll, head: true})
 	}, func(error) (document, error) { return doc, nil })
 	if err == nil && !stale {
@@ -167,17 +170,10 @@ func (m *manifests) byTag(ctx context.Context, q manifestQuery) (document, error
 	if doc, ok := m.shared(ctx, q); ok {
 		return doc, nil
 	}
-	found, stale, err := access.AnswerOr(ctx, m.access, q.Ref, func(ctx context.Context) (document, error) {
+	found, stale, err := access.AnswerOr(ctx, m.access, q.caller, func(ctx context.Context) (document, error) {
 		return m.ask(ctx, q)
 	}, func(err error) (document, error) {
-		if !ok || !acceptable(q.accept, doc.mediaType) || !m.access.AllowStale(q.caller, doc.outline()) {
-			return m.staleFromPeers(ctx, q, err)
-		}
-		doc.stale, doc.age = true, time.Since(last.At)
-		m.stats.add(&m.stats.StaleTags, 1)
-		log.Infow("registry unavailable, using the last known manifest of the tag", "ref", q.Ref.String()+":"+q.reference, "blob", doc.digest,
-			"origin", q.Ref.Registry, "dur", doc.age.Round(time.Second))
-		return doc, nil
+		return m.inOutage(ctx, q, err)
 	})
 	if err == nil && !stale && q.Auth == "" && m.peers != nil {
 		m.peers.UsesTag(q.Ref, q.reference)

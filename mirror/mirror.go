@@ -117,43 +117,6 @@ func (m *Mirror) serve(w http.ResponseWriter, r *http.Request, rq request) error
 	return m.serveRepository(w, r, rq)
 }
 
-// serveRepository answers a pull from the repository rq.ref. A login that was given for the
-// mirror's name is used only if the registry refuses anonymous access, or has granted the same
-// content to this login before.
-func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq request) error {
-	if !rq.fromToken || rq.Auth == "" {
-		return m.serveEndpoint(w, r, rq)
-	}
-	if m.loginWorked(rq) {
-		return m.serveEndpoint(w, r, rq)
-	}
-	anonymous := rq
-	anonymous.Auth = ""
-	err := m.serveEndpoint(w, r, anonymous)
-	if !access.IsRefusal(err) && access.Status(err) != http.StatusTooManyRequests {
-		return err
-	}
-	if !m.logins.MayUse(rq.caller) {
-		return err
-	}
-	if err = m.serveEndpoint(w, r, rq); err == nil {
-		m.logins.Accepted(rq.caller)
-	}
-	return err
-}
-
-// loginWorked reports whether the registry has given this login the same content before. For a
-// tag, that is the last manifest that it named.
-func (m *Mirror) loginWorked(rq request) bool {
-	d := rq.digest
-	if rq.tag != "" {
-		t, _ := m.manifests.tags.get(rq.Ref, rq.tag)
-		d = t.Digest
-	}
-	_, ok := m.access.OwnGrant(rq.caller, d)
-	return ok
-}
-
 // serveEndpoint answers a pull, and notes which image it is for.
 func (m *Mirror) serveEndpoint(w http.ResponseWriter, r *http.Request, rq request) (err error) {
 	o := outcome.Of(r.Context())
@@ -190,12 +153,16 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 	if rq.endpoint == endpointBlob { // it may have taken longer than the deadline that ServeHTTP has set
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(m.cfg.WriteTimeout))
 	}
+	if errors.Is(err, access.ErrTryLogin) {
+		log.Debugw("asking the client for its login", "ref", rq.Ref.String(), "err", err)
+		err = access.ErrTryLogin
+	}
 	p := problemOf(err, rq)
 	o.Status, o.Problem, o.RegistryDown = p.status, p.text(rq), p.registryDown
 	if p.status == http.StatusUnauthorized {
 		p.header["Www-Authenticate"] = []string{challenge(r, rq, err)}
 	}
-	if errors.Is(err, errNoToken) { // each pull begins like this, so it is no failure
+	if errors.Is(err, errNoToken) || errors.Is(err, access.ErrTryLogin) { // the pull goes on, so it is no failure
 		p.write(w, r.Method)
 		return
 	}

@@ -450,7 +450,7 @@ func TestOutageMessages(t *testing.T) {
 			w, _ := withPeers(t, Config{})
 			w.origin.down = c.down
 			for _, reference := range []string{"latest", someSHA256} {
-				rec := w.do("GET", appPath+"manifests/"+reference)
+				rec := w.do("GET", appPath+"manifests/"+reference, "Authorization", noLogin)
 				if rec.Code != c.status || rec.Header().Get("Retry-After") != c.retry || !strings.Contains(rec.Body.String(), c.want) {
 					t.Errorf("%v, %s: %d %v %s", c.down, reference, rec.Code, rec.Header(), rec.Body)
 				}

@@ -31,6 +31,8 @@ type request struct {
 	fromToken bool
 	// withheld: the client sent a login that may be for another registry, so that auth is "".
 	withheld bool
+	// loginNext: if this anonymous request fails, one with the client's login may follow.
+	loginNext bool
 	// push: the request goes to the registry as it is.
 	push bool
 }

@@ -49,6 +49,7 @@ func TestTagDuringAnOutage(t *testing.T) {
 				img := w.addImage(repo, "latest", 1000)
 				pulled := time.Now()
 				wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", c.secret), 200)
+				wantStatus(t, w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", c.secret), 200)
 				time.Sleep(c.age)
 				w.origin.down = c.down
 				for _, method := range []string{"HEAD", "GET"} {

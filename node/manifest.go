@@ -63,7 +63,7 @@ func (p mirrorPeers) Manifest(ctx context.Context, w mirror.BlobWant) ([]byte, e
 	}
 	if w.Registry != "" {
 		want.Origin = originRef(w.Ref)
-		want.Granted = true
+		want.Granted, want.FromPeers = !w.FromPeers, w.FromPeers
 	}
 	p.names.Add(w.Digest, struct{}{})
 	// The store can take note of the manifest's media type only when it has the whole manifest.
@@ -141,7 +141,12 @@ var manifestTypes = strings.Join([]string{
 func fetchManifest(ctx context.Context, c *origin.Client, ref origin.Ref, reference, authorization string) (preheat.Document, error) {
 	resp, err := c.Do(ctx, origin.Request{
 		Ref: ref, Path: "manifests/" + reference, Header: http.Header{"Accept": {manifestTypes}}, Authorization: authorization,
+		Final429: digest.Digest(reference).Validate() == nil,
 	})
+	if errors.Is(err, origin.ErrThrottled) {
+		// The exchange would try again, while the mirror may have a login that is not limited.
+		return preheat.Document{}, fmt.Errorf("%w: %v", origin.ErrRefused, err)
+	}
 	if err != nil {
 		return preheat.Document{}, err
 	}

@@ -1,7 +1,9 @@
 package access
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -26,7 +28,7 @@ func (a *Rules) allow(ctx context.Context, c Caller, d digest.Digest, ask func(c
 // askAgain does what allow does, without regard to a fresh grant.
 func (a *Rules) askAgain(ctx context.Context, c Caller, d digest.Digest, ask func(context.Context) (Grant, error), fallback func(error) (Grant, error)) (Grant, error) {
 	old, usable := a.StaleGrant(c, d)
-	g, _, err := AnswerOr(ctx, a, c.Ref, ask, func(err error) (Grant, error) {
+	g, _, err := AnswerOr(ctx, a, c, ask, func(err error) (Grant, error) {
 		if !usable {
 			return fallback(err)
 		}
@@ -46,11 +48,12 @@ func (a *Rules) askAgain(ctx context.Context, c Caller, d digest.Digest, ask fun
 // the background, and its answer counts for the next client.
 //
 // If fallback has no answer either, the client waits as it would without the mirror: some registries
-// need minutes, for example a cache that has to get the image first.
-func AnswerOr[V any](ctx context.Context, a *Rules, ref Ref, ask func(context.Context) (V, error), fallback func(error) (V, error)) (value V, stale bool, err error) {
-	if a.Away(ref) {
-		if value, err = fallback(ErrAway); err == nil {
-			return value, true, nil
+// need minutes, for example a cache that has to get the image first. ErrTryLogin from fallback
+// ends the wait.
+func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.Context) (V, error), fallback func(error) (V, error)) (value V, stale bool, err error) {
+	if cause := a.lastFailure(c); cause != nil {
+		if value, err = fallback(cause); err == nil || errors.Is(err, ErrTryLogin) {
+			return value, true, err
 		}
 	}
 	wait, cancel := context.WithTimeout(ctx, a.patience)
@@ -61,11 +64,12 @@ func AnswerOr[V any](ctx context.Context, a *Rules, ref Ref, ask func(context.Co
 			return value, false, err
 		}
 		if late {
-			err = ErrAway
+			err = a.whyLate(c.Ref)
 		}
-		if value, err = fallback(err); err == nil {
-			a.outages.Add(ref, time.Now().Add(OutageTTL))
-			return value, true, nil
+		cause := err
+		if value, err = fallback(cause); err == nil || errors.Is(err, ErrTryLogin) && !IsLimit(cause) {
+			a.noteFailure(c, cause)
+			return value, true, err
 		}
 		if !late {
 			return value, false, err
@@ -76,6 +80,36 @@ func AnswerOr[V any](ctx context.Context, a *Rules, ref Ref, ask func(context.Co
 
 // NothingElse is for questions that only the registry can answer.
 func NothingElse[V any](err error) (none V, _ error) { return none, err }
+
+// whyLate returns the error for a question that the registry has not answered in time.
+func (a *Rules) whyLate(ref Ref) error {
+	if a.origin == nil { // Repositories
+		return ErrAway
+	}
+	return cmp.Or(a.origin.Waiting(ref.Registry), ErrAway)
+}
+
+// noteFailure lets earlier answers serve at once for a while. A 429 concerns only the caller's own
+// credentials.
+func (a *Rules) noteFailure(c Caller, cause error) {
+	until := time.Now().Add(OutageTTL)
+	if IsLimit(cause) {
+		a.throttled.Add(a.repositoryKey(c), denial{cause, until})
+	} else {
+		a.outages.Add(c.Ref, until)
+	}
+}
+
+// lastFailure returns why the registry has just failed to answer the caller, nil if it has not.
+func (a *Rules) lastFailure(c Caller) error {
+	if no, ok := a.throttled.Get(a.repositoryKey(c)); ok && time.Now().Before(no.until) {
+		return no.err
+	}
+	if a.Away(c.Ref) {
+		return ErrAway
+	}
+	return nil
+}
 
 // Away reports whether the registry has just failed to answer a question about a repository.
 func (a *Rules) Away(ref Ref) bool {
@@ -124,7 +158,7 @@ func AskOnce[V any](ctx context.Context, a *Rules, asks *origin.Calls[salted.Has
 	return value, err
 }
 
-// denial is a 401 or 403 of the registry. Until it expires, it answers the same question again.
+// denial is a 401, 403 or 429 of the registry. Until it expires, it answers the same question again.
 type denial struct {
 	err   error
 	until time.Time

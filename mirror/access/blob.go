@@ -33,7 +33,7 @@ func (a *Rules) askBlob(ctx context.Context, c Caller, d digest.Digest, final404
 		a.stats.OriginAsks.Add(1)
 		size, err := a.origin.AskBlob(ctx, c.Ref, d, c.Auth, final404)
 		if err = a.CheckPage(ctx, c, d, err); err == nil {
-			a.held.Add(a.heldKey(c.Ref, d), struct{}{})
+			a.noteGiven(c, d)
 			return a.addGrant(c, d, Grant{At: at, Size: max(size, -1), confirmed: true}), nil
 		}
 		if IsRefusal(err) {
@@ -47,16 +47,31 @@ func (a *Rules) askBlob(ctx context.Context, c Caller, d digest.Digest, final404
 // caller's grant, only comes from a manifest. Call it when the mesh has begun to deliver the blob: if that
 // comes from the registry, the registry has confirmed it.
 func (a *Rules) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g Grant) error {
-	key := a.heldKey(c.Ref, d)
-	if g.confirmed || g.stale || a.held.Contains(key) {
+	if a.Confirmed(c, d, g) {
 		return nil
 	}
 	if a.origin.Sent(c.Ref, d, c.Auth) {
-		a.held.Add(key, struct{}{})
+		a.noteGiven(c, d)
 		return nil
 	}
-	_, _, err := AnswerOr(ctx, a, c.Ref, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, false) }, NothingElse[Grant])
+	_, _, err := AnswerOr(ctx, a, c, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, false) }, NothingElse[Grant])
 	return err
+}
+
+// Confirmed reports whether ConfirmBlob has nothing to ask the registry.
+func (a *Rules) Confirmed(c Caller, d digest.Digest, g Grant) bool {
+	return g.confirmed || a.held.Contains(a.heldKey(c.Ref, d)) || g.stale && a.held.Contains(a.givenKey(c, d))
+}
+
+// noteGiven records that the registry has given the caller a blob. So the repository has it, and the
+// credentials may read it, whichever repository's manifest names it.
+func (a *Rules) noteGiven(c Caller, d digest.Digest) {
+	a.held.Add(a.heldKey(c.Ref, d), struct{}{})
+	a.held.Add(a.givenKey(c, d), struct{}{})
+}
+
+func (a *Rules) givenKey(c Caller, d digest.Digest) salted.Hash {
+	return a.hasher.Sum("given", c.Auth, c.Ref.Registry, d.String())
 }
 
 func (a *Rules) heldKey(ref Ref, d digest.Digest) salted.Hash {
@@ -64,10 +79,10 @@ func (a *Rules) heldKey(ref Ref, d digest.Digest) salted.Hash {
 }
 
 // BlobCredentials returns the Authorization header for fetching a blob for which the caller has the
-// grant g. It is "" if the blob is public.
+// grant g. It is "" if the blob is public, unless anonymous requests are limited.
 func (a *Rules) BlobCredentials(ctx context.Context, c Caller, d digest.Digest, g Grant) string {
 	holder := g.holder(c)
-	public := a.IsPublic(holder, func() (bool, error) {
+	public := !a.Limited(c.Ref, Blobs) && a.IsPublic(holder, func() (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, publicPatience)
 		defer cancel()
 		return a.askPublic(ctx, c.Ref, d)
@@ -83,10 +98,10 @@ func (a *Rules) BlobCredentials(ctx context.Context, c Caller, d digest.Digest, 
 // a refusal or an outage would be cached and then hit the caller's own requests.
 func (a *Rules) MayPrefetch(c Caller, d digest.Digest) (size int64, authorization string, ok bool) {
 	g, ok := a.FreshGrant(c, d)
-	if !ok || a.Away(c.Ref) {
+	if !ok || a.lastFailure(c) != nil {
 		return 0, "", false
 	}
-	if !a.IsPublic(c, func() (bool, error) { ok = false; return false, ErrAway }) {
+	if a.Limited(c.Ref, Blobs) || !a.IsPublic(c, func() (bool, error) { ok = false; return false, ErrAway }) {
 		authorization = c.Auth
 	}
 	return g.SizeHint(), authorization, ok

@@ -37,7 +37,9 @@
 //     shared without credentials, whoever asks. A private blob is fetched with the client's
 //     credentials, and the mesh keeps the blobs of each registry apart.
 //   - Registries may accept manifests that name the blobs of other repositories. So the registry
-//     has to confirm a private blob itself once.
+//     has to confirm a private blob itself once. That holds in an outage too.
+//   - A 429 concerns only the credentials that got it. After one to an anonymous request, logins
+//     are used for public content too.
 //   - A blob is prefetched only for a caller with a fresh grant. That gives no access: the request
 //     is checked when it comes.
 //
@@ -51,6 +53,7 @@
 //	blob.go          may it read this blob, and with which credentials is the blob fetched?
 //	ask.go           asks the registry once for all who wait, and falls back in an outage
 //	public.go        may anonymous clients read a repository?
+//	limits.go        when a login helps although the registry has not asked for one
 //	errors.go        tells refusals from outages
 //	logins.go        which registry gets a login that was given for the mirror's name
 //	repositories.go  the same rules for package hub; parts.go for its single files

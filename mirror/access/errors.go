@@ -13,6 +13,9 @@ var ErrPage = errors.New("a web page instead of the registry's answer")
 // ErrAway: the registry has just failed to answer about the same repository, or is slow.
 var ErrAway = errors.New("the registry does not answer")
 
+// ErrTryLogin: the request is to be repeated with the client's login.
+var ErrTryLogin = errors.New("a login may help")
+
 // NoOutage is an error that is no sign of an outage, although it has no status. For example, the
 // registry has answered with wrong bytes.
 type NoOutage string

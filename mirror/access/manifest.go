@@ -23,6 +23,9 @@ type Manifest struct {
 // Allowed takes the registry's answer that the caller may read a manifest. at is when it was asked.
 func (a *Rules) Allowed(c Caller, m Manifest, at time.Time) {
 	a.addGrant(c, m.Digest, Grant{At: at, Size: m.Size, confirmed: true})
+	if c.Auth != "" {
+		a.loggedIn.Add(c.Ref, at)
+	}
 	a.cover(c, m, at)
 }
 

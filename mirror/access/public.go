@@ -53,6 +53,7 @@ func (a *Rules) PublicBlob(ctx context.Context, ref Ref, d digest.Digest) bool {
 // clear answer.
 func (a *Rules) askPublic(ctx context.Context, ref Ref, d digest.Digest) (bool, error) {
 	_, err := a.origin.AskBlob(ctx, ref, d, "", false)
+	a.AnonymousFailed(ref, Blobs, err)
 	if status := Status(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
 		return false, nil
 	}

@@ -33,6 +33,8 @@ type Registry interface {
 	AskBlob(ctx context.Context, ref Ref, d digest.Digest, authorization string, final404 bool) (size int64, err error)
 	// Sent reports whether the registry has just sent a blob for these credentials.
 	Sent(ref Ref, d digest.Digest, authorization string) bool
+	// Waiting returns a 429 if that is why a registry seems to be silent, else nil.
+	Waiting(registry string) error
 	// Answers reports whether a registry answers at /v2/.
 	Answers(ctx context.Context, registry string) bool
 }
@@ -48,7 +50,10 @@ type Rules struct {
 	stats  struct{ GrantHits, StaleGrants, OriginAsks, Coalesced, Refusals atomic.Int64 }
 
 	denials      *lru.Cache[salted.Hash, denial]
-	outages      *lru.Cache[Ref, time.Time] // when each repository may be asked about again
+	outages      *lru.Cache[Ref, time.Time]      // when each repository may be asked about again
+	throttled    *lru.Cache[salted.Hash, denial] // the same for a 429, which concerns one caller
+	limits       *lru.Cache[limitKey, time.Time] // the last 429 to an anonymous request
+	loggedIn     *lru.Cache[Ref, time.Time]      // the last grant of a manifest to a login
 	repositories *lru.Cache[Ref, visibility]
 	// held are the private blobs that a registry has in a repository, as it has said to somebody.
 	held *lru.Cache[salted.Hash, struct{}]
@@ -63,7 +68,7 @@ const (
 	maxDenials      = 4096
 	maxOutages      = 1024
 	maxRepositories = 4096
-	maxHeld         = 1 << 15
+	maxHeld         = 1 << 16
 )
 
 const (
@@ -99,6 +104,9 @@ func New(cfg Config, from Registry) *Rules {
 		denials:      lrucache.New[salted.Hash, denial](maxDenials),
 		outages:      lrucache.New[Ref, time.Time](maxOutages),
 		repositories: lrucache.New[Ref, visibility](maxRepositories),
+		throttled:    lrucache.New[salted.Hash, denial](maxOutages),
+		limits:       lrucache.New[limitKey, time.Time](maxRepositories),
+		loggedIn:     lrucache.New[Ref, time.Time](maxRepositories),
 		held:         lrucache.New[salted.Hash, struct{}](maxHeld),
 		asks:         origin.NewCalls[salted.Hash, Grant](), patience: StalePatience,
 	}

@@ -33,6 +33,7 @@ type status int
 func (s status) Error() string                        { return fmt.Sprint("status ", int(s)) }
 func (s status) HTTP() (int, http.Header, []byte)     { return int(s), nil, nil }
 func (s status) Sent(Ref, digest.Digest, string) bool { return false }
+func (s status) Waiting(string) error                 { return nil }
 func (s status) Answers(context.Context, string) bool { return s != 0 }
 
 func (s status) AskBlob(context.Context, Ref, digest.Digest, string, bool) (int64, error) {

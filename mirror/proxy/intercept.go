@@ -100,7 +100,8 @@ func (p *Proxy) serveByMirror(w http.ResponseWriter, r *http.Request, d decision
 	if r.URL.RawQuery != "" {
 		query = r.URL.RawQuery + "&" + query
 	}
-	asked := r.WithContext(r.Context())
+	asked := r.Clone(r.Context())
+	mirror.Unchallenged(asked.Header)
 	asked.URL = &url.URL{Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: query}
 	answer := &without401{ResponseWriter: w, header: http.Header{}}
 	p.mirror.ServeHTTP(answer, asked)

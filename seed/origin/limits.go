@@ -50,13 +50,14 @@ func limitKeyOf(q *query) limitKey {
 type limits struct {
 	known     *lru.Cache[limitKey, limit]
 	refusedAt *lru.Cache[string, time.Time] // the last refused download, by the name of the registry
+	last      *lru.Cache[string, time.Time] // the last 429 with Retry-After, by the name of the registry
 	downloads downloads
 }
 
 func newLimits() *limits {
 	return &limits{
 		known: lrucache.New[limitKey, limit](maxLimits), refusedAt: lrucache.New[string, time.Time](maxLimits),
-		downloads: downloads{queues: make(map[limitKey]*downloadQueue)},
+		last: lrucache.New[string, time.Time](maxLimits), downloads: downloads{queues: make(map[limitKey]*downloadQueue)},
 	}
 }
 
@@ -79,6 +80,15 @@ func (l *limits) active(q *query) *Error {
 	return &e
 }
 
+// Waiting returns a 429 if requests to a registry may be waiting for the end of a Retry-After, else
+// nil. Such a registry only seems to be silent.
+func (c *Client) Waiting(registry string) error {
+	if at, ok := c.limits.last.Get(registry); ok && time.Since(at) <= maxRetryAfter {
+		return &Error{Op: "ask " + registry, Status: http.StatusTooManyRequests}
+	}
+	return nil
+}
+
 // note records how the registry has answered q, which was sent at the time begun. It ignores answers of
 // hosts that the registry redirects to, and a 429 that names no time.
 func (l *limits) note(q *query, begun time.Time, err error) {
@@ -96,6 +106,7 @@ func (l *limits) note(q *query, begun time.Time, err error) {
 		answer.Body = nil
 	}
 	now := time.Now()
+	l.last.Add(q.ep.name, now)
 	before, again := l.known.Get(key)
 	if again && begun.Before(before.at.Add(backoff/2)) { // refused together with others
 		return

@@ -26,6 +26,7 @@ type query struct {
 	tokenRequest  bool         // goes to a token server: cred is sent as it is, and a 401 is final
 	moreAddresses bool         // another address can be tried: one attempt
 	final404      bool         // no GET follows if the answer to a HEAD is 404
+	final429      bool         // no other attempt follows a 429
 	getFollows    bool         // a GET follows if this HEAD fails
 	ownKind       addressKinds // kind of the registry's own address; 0 if not known yet
 

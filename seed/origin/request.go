@@ -22,6 +22,8 @@ type Request struct {
 	// Final404: a 404 to a HEAD counts, as for a client that asks before a push. Otherwise a GET follows,
 	// because some registries do not support HEAD.
 	Final404 bool
+	// Final429: a 429 is not tried again, because the caller has another way.
+	Final429 bool
 	// Body is sent once: a request with a body is not repeated after a failure, a redirect or a
 	// challenge.
 	Body io.Reader
@@ -78,6 +80,6 @@ func (c *Client) requestQuery(r Request) (*query, error) {
 			q.header[http.CanonicalHeaderKey(name)] = v
 		}
 	}
-	q.body, q.final404 = r.Body, r.Final404
+	q.body, q.final404, q.final429 = r.Body, r.Final404, r.Final429
 	return q, nil
 }

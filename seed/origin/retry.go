@@ -38,6 +38,9 @@ func (c *Client) retryDelay(q *query, err error, attempt int) (time.Duration, bo
 	if !errors.As(err, &e) || !e.retry || q.moreAddresses || !q.replayable() || attempt >= cmp.Or(c.cfg.attempts, maxAttempts) {
 		return 0, false
 	}
+	if q.final429 && e.Status == http.StatusTooManyRequests {
+		return 0, false
+	}
 	after := e.RetryAfter
 	if attempt == 1 && e.Status == http.StatusTooManyRequests && c.limits.active(q) == nil {
 		after = 0 // a single 429 proves no limit, whatever time it names
