@@ -53,8 +53,7 @@ func (c *Command) Validate() error {
 	return nil
 }
 
-// Run runs the demo. It returns an error if a pull fails or the registry or a zone gets more
-// copies than expected.
+// Run runs the demo. It returns an error if a pull fails or the nodes do not share.
 func (c *Command) Run(ctx context.Context, std cli.Streams) (err error) {
 	dir, err := os.MkdirTemp("", "meshd-demo-")
 	if err != nil {

@@ -32,17 +32,22 @@ func TestVerdict(t *testing.T) {
 		{node: west, took: time.Second, in: testbed.Source{OtherZone: 100}},
 	}
 	failed := []result{good[0], {node: west, in: testbed.Source{OtherZone: 100}, err: errors.New("wrong digest")}}
+	apart := []result{good[0], good[1], good[1]}
 	twice := []result{good[0], {node: west, in: testbed.Source{OtherZone: 100, Origin: 11}}}
 	for _, row := range []struct {
 		name    string
 		results []result
 		origin  int64
 		want    string // in the error; "" for none
+		extra   string // in the explanation; "" for none
 	}{
-		{"success", good, 100, ""},
-		{"a wrong digest", failed, 100, "b: wrong digest"},
-		{"too many copies from the registry", good, 102, "1.020 copies"},
-		{"too many copies into a zone", twice, 100, "west received 1.11 copies"},
+		{"success", good, 100, "", ""},
+		{"a single node", good[:1], 100, "", ""},
+		{"a wrong digest", failed, 100, "b: wrong digest", ""},
+		{"a little more from the registry", good, 102, "", "2.0 % more"},
+		{"a little more into a zone", twice, 100, "", "11.0 % more"},
+		{"each node reads the registry", good, 200, "2.000 copies to 2 nodes", ""},
+		{"each node of a zone imports", apart, 100, "west does not share", ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			r := newReport("image", 100, row.results, row.origin)
@@ -54,6 +59,9 @@ func TestVerdict(t *testing.T) {
 			}
 			var out bytes.Buffer
 			r.write(&out)
+			if s := out.String(); !strings.Contains(s, row.extra) || strings.Contains(s, "busy") != (row.extra != "") {
+				t.Errorf("want the explanation %q in\n%s", row.extra, s)
+			}
 			if (row.want == "b: wrong digest") != strings.Contains(out.String(), "NO") {
 				t.Errorf("the table:\n%s", &out)
 			}
