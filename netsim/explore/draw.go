@@ -15,6 +15,7 @@ type family struct {
 	change             func(*drawer)
 }
 
+// Consecutive seeds take turns at these families. A longer list would give each seed another fleet.
 var families = []family{
 	{"one-zone", 1, 1, func(*drawer) {}},
 	{"many-zones", 2, 5, func(*drawer) {}},
@@ -24,35 +25,48 @@ var families = []family{
 	{"faults", 1, 3, (*drawer).addFault},
 }
 
-// Families returns the names of the kinds of fleets. Consecutive seeds take turns at them.
+// slowUplinks is the family of a second fleet that the last seed of each turn gives.
+var slowUplinks = family{"slow-uplinks", 1, 3, (*drawer).limitUplinks}
+
+// Families returns the names of the kinds of fleets.
 func Families() []string {
 	var names []string
 	for _, f := range families {
 		names = append(names, f.name)
 	}
-	return names
+	return append(names, slowUplinks.name)
 }
 
-// Fleets returns the fleets of count seeds from first on. If family is not empty, it skips the
-// seeds of other families.
+// Fleets returns count fleets, from the seed first on. If family is not empty, it skips the fleets
+// of other families.
 func Fleets(first uint64, count int, family string) ([]Fleet, error) {
 	if family != "" && !slices.Contains(Families(), family) {
 		return nil, fmt.Errorf("there is no family %q: %v", family, Families())
 	}
 	var all []Fleet
 	for seed := first; len(all) < count; seed++ {
-		if family == "" || familyOf(seed).name == family {
-			all = append(all, Draw(seed))
+		for _, f := range familiesOf(seed) {
+			if family == "" || f.name == family {
+				all = append(all, draw(f, seed))
+			}
 		}
 	}
-	return all, nil
+	return all[:max(count, 0)], nil
 }
 
-func familyOf(seed uint64) family { return families[seed%uint64(len(families))] }
+// familiesOf returns the families in which a seed has a fleet.
+func familiesOf(seed uint64) []family {
+	i := int(seed % uint64(len(families)))
+	if i == len(families)-1 {
+		return []family{families[i], slowUplinks}
+	}
+	return []family{families[i]}
+}
 
-// Draw returns the fleet of a seed.
-func Draw(seed uint64) Fleet {
-	family := familyOf(seed)
+// Draw returns the first fleet of a seed.
+func Draw(seed uint64) Fleet { return draw(familiesOf(seed)[0], seed) }
+
+func draw(family family, seed uint64) Fleet {
 	d := &drawer{rng: rand.New(rand.NewPCG(seed, 1))}
 	d.Seed, d.Family, d.About = seed, family.name, "a fleet that meshd sim explore drew"
 	d.drawRegistry()
@@ -199,6 +213,28 @@ func (d *drawer) thinLines() {
 		z.link, z.seedLink = 1000, 1000
 		z.in = oneOf[mbit](d, 20, 50, 100, 200)
 		z.out = z.in / oneOf[mbit](d, 1, 1, 5)
+	}
+	d.trim()
+}
+
+// limitUplinks gives the fleet seeds that are much slower than their hosts, hosts that send much
+// less than they receive, or both.
+func (d *drawer) limitUplinks() {
+	slowSeeds := d.chance(60)
+	limitedHosts := !slowSeeds || d.chance(30)
+	if slowSeeds {
+		d.zones[0].seeds = max(d.zones[0].seeds, 1)
+	}
+	d.slowLink = 0
+	for i := range d.zones {
+		z := &d.zones[i]
+		z.link = oneOf[mbit](d, 100, 1000, 1000)
+		if slowSeeds {
+			z.seedLink = z.link / oneOf[mbit](d, 4, 10, 20)
+		}
+		if limitedHosts {
+			z.uplink = z.link / oneOf[mbit](d, 2, 5, 10)
+		}
 	}
 	d.trim()
 }

@@ -4,37 +4,11 @@ import (
 	"bytes"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/meshd-project/meshd/netsim"
 )
-
-// mayFail is how many of the first hundred fleets may break a promise. Lower it when fewer do.
-const mayFail = 5
-
-func TestHundredFleetsKeepThePromises(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute of CPU time")
-	}
-	fleets, err := Fleets(1, 100, "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	verdicts, err := JudgeAll(t.Context(), fleets, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var table strings.Builder
-	if err := WriteTable(&table, verdicts); err != nil {
-		t.Fatal(err)
-	}
-	incomplete := slices.ContainsFunc(verdicts, func(v Verdict) bool { return breaks(v.Broken, Complete) })
-	if n := len(Failed(verdicts)); n > mayFail || incomplete {
-		t.Errorf("%d fleets break a promise; %d may, and all have to complete:\n%s", n, mayFail, &table)
-	}
-}
 
 // In the fleets of testdata, something is slow, fails or cannot be reached, and the others must not suffer.
 func TestWeakNodesHoldNobodyUp(t *testing.T) {
@@ -55,17 +29,20 @@ func TestWeakNodesHoldNobodyUp(t *testing.T) {
 	}
 }
 
-func TestEverySeedGivesOneValidSmallFleet(t *testing.T) {
-	for seed := range uint64(1000) {
-		f := Draw(seed)
+func TestEverySeedGivesValidSmallFleets(t *testing.T) {
+	fleets, err := Fleets(0, 1000, "")
+	if err != nil || len(fleets) != 1000 {
+		t.Fatalf("%d fleets, error %v", len(fleets), err)
+	}
+	for _, f := range fleets {
 		if _, err := f.Scenario(); err != nil {
 			t.Fatalf("%v in\n%s", err, f.File())
 		}
 		if f.pieces() > maxPieces || f.leastTime() > maxLeastTime {
 			t.Errorf("%s has %d pieces and takes %v", f.Name(), f.pieces(), f.leastTime())
 		}
-		if !bytes.Equal(f.File(), Draw(seed).File()) {
-			t.Errorf("seed %d gives different fleets", seed)
+		if again, err := Fleets(f.Seed, 1, f.Family); err != nil || !bytes.Equal(f.File(), again[0].File()) {
+			t.Errorf("%s cannot be drawn again: error %v", f.Name(), err)
 		}
 	}
 }
@@ -77,6 +54,20 @@ func TestFleetsOfOneFamily(t *testing.T) {
 	}
 	if _, err := Fleets(1, 1, "large"); err == nil {
 		t.Error("an unknown family was accepted")
+	}
+}
+
+func TestSlowUplinksHaveASlowSeedOrLimitedHosts(t *testing.T) {
+	fleets, err := Fleets(1, 30, "slow-uplinks")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range fleets {
+		if !slices.ContainsFunc(f.zones, func(z zone) bool {
+			return z.seeds > 0 && z.seedLink < z.link || z.hosts > 0 && z.uplink > 0 && z.uplink < z.link
+		}) {
+			t.Errorf("nothing is slow in\n%s", f.File())
+		}
 	}
 }
 

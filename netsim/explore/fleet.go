@@ -2,6 +2,7 @@ package explore
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -62,6 +63,7 @@ type zone struct {
 	name           string
 	hosts, seeds   int
 	link, seedLink mbit
+	uplink         mbit // what a host can send; 0: as much as link
 	in, out        mbit // of its line to all others
 	x, y           int  // its place, in milliseconds of round trip
 	unreachable    int  // per cent of its hosts
@@ -140,7 +142,7 @@ func (f Fleet) writeZones(b *bytes.Buffer) {
 	for _, z := range f.zones {
 		fmt.Fprintf(b, "  - {name: %s, in: %v, out: %v", z.name, z.in, z.out)
 		if z.hosts > 0 {
-			fmt.Fprintf(b, ", hosts: %d, host: {up: %v, down: %[2]v}", z.hosts, z.link)
+			fmt.Fprintf(b, ", hosts: %d, host: {up: %v, down: %v}", z.hosts, cmp.Or(z.uplink, z.link), z.link)
 		}
 		if z.hosts > 0 && z.unreachable > 0 {
 			fmt.Fprintf(b, ", unreachable: %d%%", z.unreachable)

@@ -14,7 +14,7 @@ import (
 	"github.com/meshd-project/meshd/netsim"
 )
 
-// Verdict says which promises meshd broke in a scenario.
+// Verdict says how meshd did in a scenario.
 type Verdict struct {
 	Scenario string `json:"scenario"`
 	Family   string `json:"family,omitempty"` // empty if the scenario is not that of a fleet
@@ -35,6 +35,8 @@ type Verdict struct {
 	LastS         float64 `json:"last_s"`
 	DirectS       float64 `json:"direct_s"` // LastS if all hosts pull directly
 	BoundS        float64 `json:"bound_s"`
+
+	LateZones []LateZone `json:"late_zones"`
 }
 
 // Judge holds a scenario against the promises. It fails if ctx ends, or if a direct pull cannot be
@@ -51,7 +53,7 @@ func Judge(ctx context.Context, s *netsim.Scenario) (Verdict, error) {
 	v := Verdict{
 		Scenario: s.Name, Seed: s.Seed, Faults: len(s.Faults) > 0, Broken: []Breach{}, Conflicts: []Breach{},
 		OriginCopies: r.OriginCopies, CrossedCopies: r.CrossedCopies,
-		LastS: r.LastS, DirectS: direct.LastS, BoundS: r.BoundS,
+		LastS: r.LastS, DirectS: direct.LastS, BoundS: r.BoundS, LateZones: lateZones(r, direct),
 	}
 	var waiting []Breach // with wait_for_peers
 	if slices.ContainsFunc(broken, aboutCopies) {
@@ -153,7 +155,7 @@ func JudgeAll(ctx context.Context, fleets []Fleet, workers int) ([]Verdict, erro
 	return slices.DeleteFunc(verdicts, func(v Verdict) bool { return v.Scenario == "" }), err
 }
 
-// String returns the breaches in one line.
+// String returns the breaches and late zones in one line.
 func (v Verdict) String() string {
 	var parts []string
 	for _, b := range v.Broken {
@@ -161,6 +163,9 @@ func (v Verdict) String() string {
 	}
 	for _, b := range v.Conflicts {
 		parts = append(parts, b.Text+" (the promises conflict)")
+	}
+	for _, z := range v.LateZones {
+		parts = append(parts, z.String())
 	}
 	if v.Needless {
 		parts = append(parts, "all is kept with wait_for_peers")

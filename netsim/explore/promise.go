@@ -7,7 +7,8 @@ import (
 	"github.com/meshd-project/meshd/netsim"
 )
 
-// Promise is something that meshd promises its users.
+// Promise is something that users want of every pull. Only Complete always holds: no policy keeps
+// both OneCopy and InTime in all fleets.
 type Promise string
 
 // The promises.

@@ -71,6 +71,7 @@ func zoneSteps(f Fleet) []step {
 			func(f *Fleet) { f.zones[i].hosts = max(f.zones[i].hosts-1, 0) },
 			func(f *Fleet) { f.zones[i].seeds /= 2 },
 			func(f *Fleet) { f.zones[i].unreachable = 0 },
+			func(f *Fleet) { f.zones[i].uplink = 0 },
 			func(f *Fleet) { f.zones[i].seedLink = f.zones[i].link },
 		)
 	}

@@ -16,11 +16,15 @@ func only(verdicts []Verdict, keep func(Verdict) bool) []Verdict {
 	return slices.DeleteFunc(slices.Clone(verdicts), func(v Verdict) bool { return !keep(v) })
 }
 
-// WriteTable writes a line for each verdict with a breach, and then a table with a row for each
-// family.
+// hasUsualUplinks reports whether a verdict is not of the family slow-uplinks. That family needs
+// several copies to be in time, which would hide a few per cent more in the others.
+func hasUsualUplinks(v Verdict) bool { return v.Family != slowUplinks.name }
+
+// WriteTable writes a line for each verdict with a breach or a late zone, a table with a row for
+// each family, and the score.
 func WriteTable(w io.Writer, verdicts []Verdict) error {
 	for _, v := range verdicts {
-		if len(v.Broken)+len(v.Conflicts) == 0 {
+		if len(v.Broken)+len(v.Conflicts)+len(v.LateZones) == 0 {
 			continue
 		}
 		if _, err := fmt.Fprintf(w, "%s: %v\n", v.Scenario, v); err != nil {
@@ -32,19 +36,23 @@ func WriteTable(w io.Writer, verdicts []Verdict) error {
 	for _, p := range promises {
 		fmt.Fprint(t, p, "\t")
 	}
-	fmt.Fprintln(t, "conflict\tmost copies\tlast/direct\tworst\tlast/bound\t")
+	fmt.Fprintln(t, "conflict\tmost copies\tlast/direct\tworst\tlast/bound\tmean copies\tmean time\tlate zone\t")
 	for _, name := range Families() {
 		writeRow(t, name, only(verdicts, func(v Verdict) bool { return v.Family == name }))
 	}
 	if sound := only(verdicts, func(v Verdict) bool { return !v.Faults }); len(sound) < len(verdicts) {
 		writeRow(t, "without faults", sound)
 	}
+	if usual := only(verdicts, hasUsualUplinks); len(usual) < len(verdicts) {
+		writeRow(t, "without "+slowUplinks.name, usual)
+	}
 	writeRow(t, "all", verdicts)
+	fmt.Fprintf(t, "\nscore: %v\n", ScoreOf(verdicts))
 	return t.Flush()
 }
 
 // writeRow writes how many verdicts break each promise, the most copies from the registry where the
-// promises do not conflict, and how long the last host took.
+// promises do not conflict, how long the last host took, and the score.
 func writeRow(t io.Writer, name string, verdicts []Verdict) {
 	if len(verdicts) == 0 {
 		return
@@ -64,8 +72,10 @@ func writeRow(t io.Writer, name string, verdicts []Verdict) {
 		}
 		overDirect, overBound = append(overDirect, v.LastS/v.DirectS), append(overBound, v.LastS/v.BoundS)
 	}
-	fmt.Fprintf(t, "%d\t%.2f\t%.2f\t%.2f\t%.2f\t\n",
+	fmt.Fprintf(t, "%d\t%.2f\t%.2f\t%.2f\t%.2f\t",
 		conflicts, copies, median(overDirect), slices.Max(overDirect), median(overBound))
+	s := ScoreOf(verdicts)
+	fmt.Fprintf(t, "%.3f\t%.2f\t%d\t\n", s.Copies, s.OverDirect, s.Late)
 }
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

@@ -23,7 +23,7 @@ type Command struct {
 	Baseline baselineCommand `cmd:"" help:"Simulate scenarios with meshd and with rival systems, to compare them."`
 	Lab      labCommand      `cmd:"" help:"Run scenarios with real nodes in network namespaces, to compare them with the simulation (Linux, root)."`
 	Goals    goalsCommand    `cmd:"" help:"Simulate the ready-made scenarios that have goals, and check the goals."`
-	Explore  exploreCommand  `cmd:"" help:"Simulate fleets drawn at random, and check that meshd keeps its promises in each."`
+	Explore  exploreCommand  `cmd:"" help:"Simulate fleets drawn at random, and print a score: copies, time and late zones."`
 	List     listCommand     `cmd:"" help:"List the ready-made scenarios."`
 	Proxy    proxyCommand    `cmd:"" hidden:"" help:"Run a caching proxy of the lab's chain."`
 	Busy     busyCommand     `cmd:"" hidden:"" help:"Keep a processor busy."`

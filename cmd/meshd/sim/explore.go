@@ -17,12 +17,12 @@ import (
 // maxFleets is the highest value that --count accepts.
 const maxFleets = 1_000_000
 
-// exploreCommand is `meshd sim explore`, which holds random fleets against meshd's promises.
+// exploreCommand is `meshd sim explore`, which scores meshd in random fleets.
 type exploreCommand struct {
 	Files        []string `arg:"" optional:"" name:"file" help:"Judge these scenario files or ready-made scenarios instead of random fleets."`
 	First        uint64   `default:"1" placeholder:"SEED" help:"Seed of the first fleet (default ${default}). A seed always gives the same fleet."`
 	Count        int      `default:"100" placeholder:"N" help:"Number of fleets (default ${default})."`
-	Family       string   `placeholder:"NAME" help:"Take only the seeds of this family: one-zone, many-zones, rolling, thin-sites, busy or faults."`
+	Family       string   `placeholder:"NAME" help:"Take only the fleets of this family: one-zone, many-zones, rolling, thin-sites, busy, faults or slow-uplinks."`
 	EarlierPulls int      `placeholder:"N" help:"Let the hosts of each fleet pull this many other images first, so that the nodes are not new."`
 	Manifest     bool     `help:"Let the clients of each fleet ask for the manifest before the layers."`
 	Write        string   `placeholder:"DIR" help:"Write the scenario file of each fleet to this directory."`
@@ -108,7 +108,11 @@ func (c *exploreCommand) judgeFiles(ctx context.Context) ([]explore.Verdict, err
 // shrink writes a small scenario file for the first promise that each fleet breaks.
 func (c *exploreCommand) shrink(ctx context.Context, std cli.Streams, failed []explore.Verdict) error {
 	for _, v := range failed {
-		whole := explore.Draw(v.Seed)
+		drawn, err := explore.Fleets(v.Seed, 1, v.Family)
+		if err != nil {
+			return err
+		}
+		whole := drawn[0]
 		whole.EarlierPulls, whole.Manifest = c.EarlierPulls, c.Manifest
 		f, err := explore.Shrink(ctx, whole, v.Broken[0].Promise)
 		if err != nil {

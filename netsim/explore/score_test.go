@@ -1,0 +1,82 @@
+package explore
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshd-project/meshd/netsim"
+)
+
+// recorded has two rows of the table that `meshd sim explore` prints. Update them when the policy
+// gets better. Any change moves single fleets either way, and the margins allow for that.
+var recorded = []struct {
+	name          string
+	has           func(Verdict) bool
+	score, margin Score
+}{
+	{
+		"without slow-uplinks", hasUsualUplinks,
+		Score{Fleets: 86, Copies: 1.007, OverDirect: 0.66, Late: 0},
+		Score{Copies: 0.01, OverDirect: 0.03, Late: 1},
+	},
+	{
+		"slow-uplinks", func(v Verdict) bool { return !hasUsualUplinks(v) },
+		Score{Fleets: 14, Copies: 2.284, OverDirect: 1.97, Late: 1},
+		Score{Copies: 0.2, OverDirect: 0.15, Late: 1},
+	},
+}
+
+func TestFixedFleetsHoldTheirScore(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes about a minute of CPU time")
+	}
+	fleets, err := Fleets(1, 100, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	verdicts, err := JudgeAll(t.Context(), fleets, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var table strings.Builder
+	if err := WriteTable(&table, verdicts); err != nil {
+		t.Fatal(err)
+	}
+	t.Log("\n", &table)
+	for _, v := range verdicts {
+		if breaks(v.Broken, Complete) {
+			t.Errorf("%s: %v", v.Scenario, v)
+		}
+	}
+	for _, r := range recorded {
+		got := ScoreOf(only(verdicts, r.has))
+		held := got.Fleets == r.score.Fleets &&
+			got.Copies <= r.score.Copies+r.margin.Copies &&
+			got.OverDirect <= r.score.OverDirect+r.margin.OverDirect &&
+			got.Late <= r.score.Late+r.margin.Late
+		if !held {
+			t.Errorf("%s: the score got worse\n     got: %v\nrecorded: %v", r.name, got, r.score)
+		}
+	}
+}
+
+func TestEachFleetCountsOnceInTheScore(t *testing.T) {
+	got := ScoreOf([]Verdict{
+		{OriginCopies: 1, LastS: 1, DirectS: 2},
+		{OriginCopies: 2, LastS: 400, DirectS: 100, LateZones: []LateZone{{Zone: "a"}, {Zone: "b"}}},
+	})
+	if want := (Score{Fleets: 2, Copies: 1.5, OverDirect: 2.25, Late: 1}); got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestZoneIsHeldAgainstItsOwnDirectTime(t *testing.T) {
+	took := func(office, site float64) *netsim.Result {
+		return &netsim.Result{ZoneTimes: []netsim.ZoneTime{{Zone: "office", LastS: office}, {Zone: "site", LastS: site}}}
+	}
+	got := lateZones(took(12.5, 210), took(1, 100))
+	if want := []LateZone{{"office", 12.5, 1}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
