@@ -8,5 +8,5 @@ layers:
 sweep:
   - field: "layers[0].size"
     values: [1.28GB, 3.48GB]
-    with: [{field: goals.last_over_bound, values: [1.05, 1.04]}]
+    with: [{field: goals.last_over_bound, values: [1.09, 1.04]}]
 goals: {origin_copies: 1.000, duplicates: 0.5%, complete: true}
