@@ -1,0 +1,32 @@
+package exchange
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
+)
+
+func TestPreheatWaitsForTheDiskAndClientDoesNot(t *testing.T) {
+	for name, preheat := range map[string]bool{"client": false, "preheat": true} {
+		t.Run(name, func(t *testing.T) {
+			data, d := content(2<<20, 22)
+			dir, w := t.TempDir(), want(d, int64(len(data)))
+			n := startNode(t, nodeConfig{origin: newOrigin(data), dir: dir})
+			if !preheat {
+				n.mustPull(w, data)
+			} else if err := n.Fetch(t.Context(), background(w), nil); err != nil {
+				t.Fatal(err)
+			}
+			testkit.Eventually(t, "the commit", func() bool { _, ok := n.Stat(d); return ok })
+			sidecar, err := os.Stat(filepath.Join(dir, "blobs", "sha256", d.Encoded()+".meta"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if synced := sidecar.Mode() == 0o600; synced != preheat { // see store/unsynced.go
+				t.Errorf("synced: %v", synced)
+			}
+		})
+	}
+}
