@@ -19,7 +19,7 @@ func (f osFile) Allocate(size int64) (bool, error) {
 		err := unix.Fallocate(int(f.Fd()), 0, 0, size)
 		switch {
 		case err == nil:
-			return true, nil
+			return f.hasBlocks(size), nil
 		case errors.Is(err, unix.EINTR):
 		case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS):
 			return false, nil
@@ -27,6 +27,13 @@ func (f osFile) Allocate(size int64) (bool, error) {
 			return false, err
 		}
 	}
+}
+
+// hasBlocks reports whether the file has disk blocks for size bytes. On ZFS, fallocate succeeds without
+// reserving any.
+func (f osFile) hasBlocks(size int64) bool {
+	var st unix.Stat_t
+	return unix.Fstat(int(f.Fd()), &st) == nil && st.Blocks*512 >= size
 }
 
 // Flush makes the kernel start writing dirty pages of the file, without waiting for them. The
