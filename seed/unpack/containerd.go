@@ -13,6 +13,7 @@ import (
 	containers "github.com/containerd/containerd/api/services/containers/v1"
 	content "github.com/containerd/containerd/api/services/content/v1"
 	images "github.com/containerd/containerd/api/services/images/v1"
+	introspection "github.com/containerd/containerd/api/services/introspection/v1"
 	leases "github.com/containerd/containerd/api/services/leases/v1"
 	snapshots "github.com/containerd/containerd/api/services/snapshots/v1"
 	"github.com/opencontainers/image-spec/identity"
@@ -183,4 +184,25 @@ func (c *criClient) isUsedOutsideCRI(ctx context.Context, s stored) (bool, error
 		}
 	}
 	return false, err
+}
+
+// contentDirectory asks the containerd at a socket where it keeps layers. It returns "" without an answer.
+func contentDirectory(ctx context.Context, socket string) string {
+	if socket == "" {
+		return ""
+	}
+	conn, err := dialGRPC(socket)
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	all, _ := introspection.NewIntrospectionClient(conn).Plugins(ctx, &introspection.PluginsRequest{})
+	for _, p := range all.GetPlugins() {
+		if p.GetType() == "io.containerd.content.v1" {
+			return p.GetExports()["root"]
+		}
+	}
+	return ""
 }

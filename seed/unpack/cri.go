@@ -23,9 +23,13 @@ type criClient struct {
 	images cri.ImageServiceClient
 }
 
-func newCRI(socket string) (client, error) {
-	conn, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()),
+func dialGRPC(socket string) (*grpc.ClientConn, error) {
+	return grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
+}
+
+func newCRI(socket string) (client, error) {
+	conn, err := dialGRPC(socket)
 	if err != nil {
 		return nil, err
 	}

@@ -159,12 +159,6 @@ func (d *dockerClient) removeName(ctx context.Context, name string) error {
 	return nil
 }
 
-func (d *dockerClient) directory(ctx context.Context) (string, error) {
-	var info struct{ DockerRootDir string }
-	err := d.call(ctx, http.MethodGet, "/info", &info)
-	return info.DockerRootDir, err
-}
-
 // pin does nothing: these runtimes remove no images by themselves.
 func (d *dockerClient) pin(context.Context, []string) error { return nil }
 

@@ -2,7 +2,13 @@
 
 package unpack
 
-import "fmt"
+import (
+	"context"
+	"fmt"
+)
+
+// contentDirectory cannot ask containerd in a lean build.
+func contentDirectory(context.Context, string) string { return "" }
 
 // newCRI fails: a lean build (make demo) does without the libraries for it.
 func newCRI(string) (client, error) {
