@@ -209,11 +209,15 @@ func addTCP(sw *swarm.Swarm, up *privateUpgrader, rm network.ResourceManager) er
 func newResourceManager(maxPeers int) (network.ResourceManager, error) {
 	// Two nodes that dial each other at once have two connections for a while.
 	conns := rcmgr.LimitVal(2*maxPeers + 64)
+	// yamux books a window for each stream, without allocating it, and closes the whole connection if
+	// that is refused. So there is room for all streams, twice: windows may grow into one half.
+	streams := conns * 64
+	windows := 2 * rcmgr.LimitVal64(streams) * rcmgr.LimitVal64(yamux.DefaultTransport.InitialStreamWindowSize)
 	limits := rcmgr.PartialLimitConfig{
 		System: rcmgr.ResourceLimits{
 			Conns: conns, ConnsInbound: conns, ConnsOutbound: conns, FD: conns,
-			Streams: conns * 64, StreamsInbound: conns * 48, StreamsOutbound: conns * 48,
-			Memory: rcmgr.LimitVal64(max(256<<20, int64(maxPeers)*(1<<20))),
+			Streams: streams, StreamsInbound: conns * 48, StreamsOutbound: conns * 48,
+			Memory: windows,
 		},
 		Transient: rcmgr.ResourceLimits{ // until handshake and protocol negotiation are done
 			Conns: conns, ConnsInbound: conns, ConnsOutbound: conns, FD: conns,

@@ -3,6 +3,7 @@ package p2p
 import (
 	"crypto/rand"
 	"net"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -142,3 +143,21 @@ func TestResourceManagerLimitsConnections(t *testing.T) {
 }
 
 var eventually = testkit.Eventually
+
+// yamux reserves a window for each stream in the scope of its peer, and closes the whole connection if
+// that is refused.
+func TestMemoryLimitAllowsStreamsOfAllPeers(t *testing.T) {
+	rm, err := newResourceManager(1024)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rm.Close()
+	for i := range 2000 {
+		err := rm.ViewPeer(peer.ID(strconv.Itoa(i)), func(s network.PeerScope) error {
+			return s.ReserveMemory(32*int(quietYamux().InitialStreamWindowSize), network.ReservationPriorityAlways)
+		})
+		if err != nil {
+			t.Fatalf("32 streams of peer %d: %v", i, err)
+		}
+	}
+}
