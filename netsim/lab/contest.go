@@ -25,17 +25,19 @@ type Pulls struct {
 	// containerd, in seconds.
 	CPUS           float64 `json:"cpu_s"`
 	ContainerdCPUS float64 `json:"containerd_cpu_s"`
+	// Written is what all these processes have left for the disks to write, over the image's size.
+	Written float64 `json:"written"`
 }
 
 // WriteContests writes a table with a line for each result.
 func WriteContests(w io.Writer, all ...*Contest) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "\t\tall at once\t\t\t\t\tone later\t\t\t\t\t")
-	fmt.Fprintln(t, "scenario\tsystem\torigin\tlast s\tCPU s\tcontainerd\tfailed\torigin\tlast s\tCPU s\tcontainerd\tbusy\t")
+	fmt.Fprintln(t, "\t\tall at once\t\t\t\t\tone later\t\t\t\t\t\t")
+	fmt.Fprintln(t, "scenario\tsystem\torigin\tlast s\tCPU s\tcontainerd\tfailed\torigin\tlast s\tCPU s\tcontainerd\twritten\tbusy\t")
 	for _, c := range all {
 		a, b := c.Together, c.Later
-		fmt.Fprintf(t, "%s\t%s\t%.2f\t%.1f\t%.1f\t%.1f\t%d\t%.2f\t%.1f\t%.1f\t%.1f\t%.0f %%\t\n", c.Scenario, c.System,
-			a.OriginCopies, a.LastS, a.CPUS, a.ContainerdCPUS, a.Failed+b.Failed, b.OriginCopies, b.LastS, b.CPUS, b.ContainerdCPUS, 100*c.CPUBusy)
+		fmt.Fprintf(t, "%s\t%s\t%.2f\t%.1f\t%.1f\t%.1f\t%d\t%.2f\t%.1f\t%.1f\t%.1f\t%.2f\t%.0f %%\t\n", c.Scenario, c.System,
+			a.OriginCopies, a.LastS, a.CPUS, a.ContainerdCPUS, a.Failed+b.Failed, b.OriginCopies, b.LastS, b.CPUS, b.ContainerdCPUS, b.Written, 100*c.CPUBusy)
 	}
 	return t.Flush()
 }

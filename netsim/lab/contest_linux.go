@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/meshd-project/meshd/netsim"
@@ -19,8 +20,9 @@ import (
 const settle = 10 * time.Second
 
 // RunContest pulls the image of a scenario with containerd on every host, through one of the systems
-// meshd, spegel, proxy (a caching proxy for each zone) or direct. It needs root, and the programs
-// that `make lab` builds into the folder rivals beside the meshd binary.
+// meshd, meshd-content (with --containerd-content), spegel, proxy (a caching proxy for each zone) or
+// direct. It needs root, and the programs that `make lab` builds into the folder rivals beside the
+// meshd binary.
 func RunContest(ctx context.Context, s *netsim.Scenario, system string, opts Options) (r *Contest, err error) {
 	if len(s.Faults) > 0 {
 		return nil, s.Refuse("faults", "not supported with --rival")
@@ -54,6 +56,7 @@ func (c *contest) run(ctx context.Context) (*Contest, error) {
 	}
 	now := c.usage()
 	r.CPUBusy = 1 - float64((now.idle-before.idle)/max(now.machine-before.machine, 1))
+	syscall.Sync() // all hosts share one disk here, and the last one should find it idle
 	if !sleepUntil(ctx, time.Now().Add(settle)) {
 		return nil, context.Cause(ctx)
 	}
@@ -95,6 +98,11 @@ func (c *contest) start(ctx context.Context) (err error) {
 
 func (c *contest) startSystem(ctx context.Context) error {
 	switch c.system {
+	case "meshd-content":
+		for _, s := range c.stores {
+			s.flags = []string{"--containerd-content", s.content()}
+		}
+		fallthrough
 	case "meshd":
 		if err := c.hosts.startMesh(ctx, "--log-level", c.logLevel()); err != nil {
 			return err
@@ -147,7 +155,7 @@ func (c *contest) mirror(of func(zone int) string) error {
 func (c *contest) pull(ctx context.Context, stores []*containerd) (Pulls, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(c.scenario.Limit))
 	defer cancel()
-	sent := c.hosts.registry.BlobBytes.Load()
+	sent, written := c.hosts.registry.BlobBytes.Load(), c.written()
 	agents, daemons := c.cpu()
 	took := make([]time.Duration, len(stores))
 	errs := make([]error, len(stores))
@@ -179,6 +187,7 @@ func (c *contest) pull(ctx context.Context, stores []*containerd) (Pulls, error)
 		p.LastS = max(p.LastS, took[i].Seconds())
 	}
 	p.OriginCopies = float64(c.hosts.registry.BlobBytes.Load()-sent) / float64(c.image.Size)
+	p.Written = float64(c.written()-written) / float64(c.image.Size)
 	agentsNow, daemonsNow := c.cpu()
 	p.CPUS, p.ContainerdCPUS = (agentsNow - agents).seconds(), (daemonsNow - daemons).seconds()
 	return p, nil
@@ -193,6 +202,17 @@ func (c *contest) cpu() (agents, daemons ticks) {
 		daemons += processTime(s.Cmd.Process.Pid)
 	}
 	return agents, daemons
+}
+
+// written returns the bytes that the system's processes and all containerds have written to files.
+func (c *contest) written() (bytes int64) {
+	for _, pid := range c.hosts.pids() {
+		bytes += processWrites(pid)
+	}
+	for _, s := range c.stores {
+		bytes += processWrites(s.Cmd.Process.Pid)
+	}
+	return bytes
 }
 
 // containerd is the containerd of a host.
@@ -236,6 +256,10 @@ func startContainerd(h *hosts, i int) (*containerd, error) {
 }
 
 func (c *containerd) folder() string { return c.Dir + "-containerd" }
+
+func (c *containerd) content() string {
+	return filepath.Join(c.folder(), "root", "io.containerd.content.v1.content")
+}
 
 func (c *containerd) socket() string { return filepath.Join(c.folder(), "sock") }
 

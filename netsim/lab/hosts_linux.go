@@ -32,6 +32,7 @@ type hosts struct {
 type host struct {
 	*testbed.Node // its Process is nil before the start, on the seeds of a chain, and for direct pulls
 	script        netsim.Node
+	flags         []string // of its node alone
 	address       string
 
 	mu   sync.Mutex

@@ -3,6 +3,7 @@ package lab
 import (
 	"context"
 	"os/exec"
+	"slices"
 
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
@@ -22,6 +23,6 @@ func (h *hosts) startMesh(ctx context.Context, flags ...string) error {
 	}
 	flags = append(flags, "--registry", registryName+"="+registryURL(), "--default-registry", registryName)
 	return testbed.StartMesh(ctx, h.program, h.dir, nodes, func(i int) (*testbed.Process, error) {
-		return h.start(i, h.all[i].script.Name, exec.Command(h.program, append(nodes[i].Arguments(h.dir), flags...)...))
+		return h.start(i, h.all[i].script.Name, exec.Command(h.program, slices.Concat(nodes[i].Arguments(h.dir), flags, h.all[i].flags)...))
 	})
 }

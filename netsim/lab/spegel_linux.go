@@ -46,7 +46,7 @@ func (c *contest) startSpegel(ctx context.Context) error {
 		}
 		s := containerd{host: h}
 		own := append(args[:len(args):len(args)], "--data-dir", h.Dir, "--containerd-sock", s.socket(),
-			"--containerd-content-path", filepath.Join(s.folder(), "root", "io.containerd.content.v1.content"))
+			"--containerd-content-path", s.content())
 		if h.Process, err = c.hosts.start(i, h.script.Name, exec.Command(program, own...)); err != nil {
 			return err
 		}

@@ -87,3 +87,19 @@ func processTime(pid int) ticks {
 	}
 	return sum
 }
+
+// processWrites returns how many bytes a process has written to files, without those that it deleted
+// before they reached the disk. It returns 0 if the kernel does not tell.
+func processWrites(pid int) (bytes int64) {
+	data, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	for line := range strings.Lines(string(data)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		switch n, _ := strconv.ParseInt(value, 10, 64); name {
+		case "write_bytes":
+			bytes += n
+		case "cancelled_write_bytes":
+			bytes -= n
+		}
+	}
+	return bytes
+}

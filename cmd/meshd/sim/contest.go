@@ -21,7 +21,7 @@ func (c *labCommand) contest(ctx context.Context, std cli.Streams, runs []*netsi
 	var errs []error
 	for _, s := range runs {
 		for i := range c.Runs {
-			for _, system := range []string{"meshd", c.Rival, "proxy", "direct"} {
+			for _, system := range []string{"meshd", "meshd-content", c.Rival, "proxy", "direct"} {
 				opts := lab.Options{Progress: std.Err}
 				if c.Logs != "" {
 					opts.Logs = filepath.Join(c.Logs, fmt.Sprintf("%s-%s-%d", fileName(s.Name), system, i+1))
