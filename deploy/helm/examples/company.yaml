@@ -34,6 +34,8 @@ networkPolicy:
 cache:
   hostPath: /srv/meshd
   size: 100Gi
+containerd:
+  root: /var/lib/containerd
 preheat:
   images: [harbor.example/prod/app:v7]
   runtimeSocket: /run/containerd/containerd.sock

@@ -55,6 +55,9 @@ cache:
 containerd:
   enabled: true
   certsDir: /etc/containerd/certs.d
+  # containerd's directory, usually /var/lib/containerd. With it, nodes share the images that they had
+  # before meshd, and store no layer twice. docs/disk.md says what the pod can read there.
+  root: ""
 
 # Images that every node has before pods need them, new nodes too.
 preheat:

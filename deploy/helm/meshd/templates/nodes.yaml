@@ -90,6 +90,9 @@ spec:
             {{- if $seed }}
             - --seed
             {{- end }}
+            {{- if .Values.containerd.root }}
+            - --containerd-content=/containerd/io.containerd.content.v1.content
+            {{- end }}
             {{- with include "meshd.preheatArgs" . | fromYamlArray }}{{ toYaml . | nindent 12 }}{{ end }}
             {{- with .Values.extraArgs }}{{ toYaml . | nindent 12 }}{{ end }}
           {{- with include "meshd.env" . | fromYamlArray }}
@@ -118,9 +121,11 @@ spec:
             {{- include "meshd.containerSecurity" . | nindent 12 }}
           volumeMounts:
             {{- include "meshd.volumeMounts" . | nindent 12 }}
+            {{- with include "meshd.contentMounts" . | fromYamlArray }}{{ toYaml . | nindent 12 }}{{ end }}
             {{- with include "meshd.preheatMounts" . | fromYamlArray }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         {{- include "meshd.volumes" . | nindent 8 }}
+        {{- with include "meshd.contentVolumes" . | fromYamlArray }}{{ toYaml . | nindent 8 }}{{ end }}
         {{- with include "meshd.preheatVolumes" . | fromYamlArray }}{{ toYaml . | nindent 8 }}{{ end }}
         - name: blobs
           {{- with .Values.cache.hostPath }}
