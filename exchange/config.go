@@ -46,6 +46,10 @@ type Config struct {
 	// which of them is nearest to the origin. nil: all are equally far.
 	HeadBlob func(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest) error
 
+	// MayAdopt reports whether the origin of w has a say in who gets the file of d in the store's
+	// external directory. It may wait some seconds. nil: none has.
+	MayAdopt func(d digest.Digest, w Want) bool
+
 	// Throttled reports whether a registry has lately refused this node's requests for blobs as too
 	// many. It must not wait. Default: none has.
 	Throttled func(registry string) bool

@@ -37,8 +37,8 @@ type Want struct {
 	// Small: the blob has only some kB, as a manifest does, even if Size is unknown.
 	Small bool
 	Class swarm.Class
-	// Granted: the origin lets anybody read the blob. A copy in the store's external directory
-	// may be served under this name from now on (store.Adopt).
+	// Granted: the origin lets the client read the blob. A copy in the store's external directory
+	// may be served under this name from now on (store.Adopt), if Config.MayAdopt agrees.
 	Granted bool
 	// Off and End select a part of the blob: the bytes from Off up to End, or up to the end of the
 	// blob if End is 0. This part is fetched first. The rest of the blob follows, unless Sparse is
@@ -161,7 +161,7 @@ func (x *Exchange) open(w Want) (*Handle, error) {
 			w.Origin = swarm.OriginRef{}
 		}
 	}
-	if w.Granted && x.store.Adopt(w.Digest) == nil {
+	if w.Granted && x.cfg.MayAdopt != nil && x.cfg.MayAdopt(public, w) && x.store.Adopt(w.Digest) == nil {
 		x.announce(w.Digest, true)
 		if h, err := x.openStored(w); !errors.Is(err, store.ErrNotFound) {
 			return h, err

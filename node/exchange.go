@@ -27,7 +27,7 @@ func (n *node) openExchange() (err error) {
 	n.exchange, err = exchange.New(exchange.Config{
 		Swarm: policy, HeadBlob: registries.headBlob, Throttled: n.origin.LimitsBlobs,
 		Zone: n.zone.Name, Seed: n.cfg.Seed, Transport: exchange.TCP{Listener: n.dataListener},
-		Plaintext: n.cfg.Exchange.DataPlaintext, Limits: n.limits, Seal: n.files.Seal,
+		Plaintext: n.cfg.Exchange.DataPlaintext, Limits: n.limits, Seal: n.files.Seal, MayAdopt: n.mayAdopt,
 		Admit: n.gate.Admits, Evidence: n.evidence.Save, Traces: n.traces, Network: n.topology,
 	}, n.host, n.store, from, n.dht, n.gossip)
 	if err != nil {

@@ -35,6 +35,7 @@ import (
 	"github.com/meshd-project/meshd/node/evidence"
 	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/node/history"
+	"github.com/meshd-project/meshd/node/hostimages"
 	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/node/reach"
 	"github.com/meshd-project/meshd/node/tags"
@@ -113,6 +114,8 @@ type node struct {
 	directHub     http.Handler
 
 	exchange *exchange.Exchange
+
+	hostImages *hostimages.Sharer // nil without --containerd-content
 
 	manifestNames manifestNames
 	traces        *tracing.Tracer // nil without a collector
@@ -246,7 +249,7 @@ func openParts(ctx context.Context, p *process) (*node, error) {
 	opened := make(chan error, 1)
 	go func() {
 		opened <- n.open(n.findZone, n.openStore, n.openBucket, n.openHost, n.openMesh, n.openTraces, n.openFiles, n.openExchange,
-			n.openMirror, n.openPreheat, n.openPreheatServer, n.openAPI)
+			n.openHostImages, n.openMirror, n.openPreheat, n.openPreheatServer, n.openAPI)
 	}()
 	select {
 	case err := <-opened:

@@ -122,6 +122,9 @@ func (n *node) exchangeParts() []part {
 	if n.storage != nil {
 		parts = append(parts, part{"seed storage", n.storage.Run})
 	}
+	if n.hostImages != nil {
+		parts = append(parts, part{"containerd's images", n.hostImages.Run})
+	}
 	if n.runtime != nil {
 		parts = append(parts, part{"container runtime", n.runtime.Run})
 	}

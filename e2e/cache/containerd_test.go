@@ -2,6 +2,7 @@ package cache
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,12 +23,10 @@ func TestContainerdContentIsShared(t *testing.T) {
 	c := harness.StartContainerd(t)
 	m := harness.PrepareMesh(t)
 	r := m.Registry
-	m.FlagsOf = func(n *harness.Node) []string {
-		if filepath.Base(n.Dir) == "node-1" {
-			return []string{"--containerd-content", filepath.Join(c.Dir, "root", "io.containerd.content.v1.content")}
-		}
-		return nil
-	}
+	// As in a service that sees the content store, but not the list of images beside it.
+	content := filepath.Join(t.TempDir(), "content")
+	harness.Must(t, os.Symlink(contentOf(c), content))
+	shareContent(m, content)
 	m.Start(t, harness.NodeIn("east"), harness.NodeIn("east"))
 	beside, other := m.Nodes[0], m.Nodes[1]
 	img := r.PushImage(t, "library/shelved", 63, 9*harness.MiB, 5*harness.MiB+17, harness.MiB)

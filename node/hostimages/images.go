@@ -1,0 +1,143 @@
+package hostimages
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+const (
+	// databaseFile is containerd's database, seen from its content store.
+	databaseFile = "../io.containerd.metadata.v1.bolt/meta.db"
+	maxAttempts  = 10      // to read the database between two of containerd's changes
+	maxManifest  = 4 << 20 // bytes
+)
+
+// image is one of containerd's records of an image.
+type image struct {
+	ref     origin.Ref
+	target  digest.Digest // its manifest or index
+	updated time.Time
+}
+
+// blob is a file of the content store, with a repository from which containerd has it.
+type blob struct {
+	ref      origin.Ref
+	digest   digest.Digest
+	manifest bool
+}
+
+// contentStore is the directory of containerd's content store.
+type contentStore string
+
+// images returns the images of all namespaces that are named after a registry, the newest first.
+func (c contentStore) images() (list []image, err error) {
+	f, err := os.Open(filepath.Join(string(c), databaseFile))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	for range maxAttempts {
+		if list, err = readImages(f); !errors.Is(err, errChanged) {
+			break
+		}
+	}
+	return list, err
+}
+
+// readImages reads v1/NAMESPACE/images/NAME of a database.
+func readImages(file io.ReaderAt) (list []image, err error) {
+	s := newSnapshot(file)
+	for _, namespace := range s.list(s.list(s.top)["v1"]) {
+		for name, record := range s.list(s.list(namespace)["images"]) {
+			fields := s.list(record)
+			ref, ok := repositoryOf(name)
+			i := image{ref: ref, target: digest.Digest(s.list(fields["target"])["digest"].value)}
+			_ = i.updated.UnmarshalBinary(fields["updatedat"].value) // only for the order
+			if ok && i.target.Validate() == nil {
+				list = append(list, i)
+			}
+		}
+	}
+	if err := s.done(); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(list, func(a, b image) int { return b.updated.Compare(a.updated) })
+	return list, nil
+}
+
+// repositoryOf reads HOST[:PORT]/REPOSITORY[:TAG][@DIGEST].
+func repositoryOf(name string) (ref origin.Ref, ok bool) {
+	name, _, _ = strings.Cut(name, "@")
+	host, path, _ := strings.Cut(name, "/")
+	path, _, _ = strings.Cut(path, ":")
+	return origin.Ref{Registry: origin.Canonical(host), Repository: path}, origin.CheckHost(host) == nil && origin.ValidRepository(path)
+}
+
+// find returns the name and size of a blob's file, or "" if there is none.
+func (c contentStore) find(d digest.Digest) (name string, size int64) {
+	if d.Validate() != nil {
+		return "", 0
+	}
+	name = filepath.Join(string(c), "blobs", string(d.Algorithm()), d.Encoded())
+	info, err := os.Lstat(name)
+	if err != nil || !info.Mode().IsRegular() {
+		return "", 0
+	}
+	return name, info.Size()
+}
+
+// blobs returns the files of images, each once for each repository.
+func (c contentStore) blobs(images []image) (list []blob) {
+	seen := make(map[blob]bool)
+	var add func(blob)
+	add = func(b blob) {
+		if seen[b] {
+			return
+		}
+		seen[b] = true
+		name, size := c.find(b.digest)
+		if name == "" {
+			return
+		}
+		list = append(list, b)
+		if b.manifest && size <= maxManifest {
+			for _, part := range readParts(name, b) {
+				add(part)
+			}
+		}
+	}
+	for _, i := range images {
+		add(blob{i.ref, i.target, true})
+	}
+	return list
+}
+
+// readParts returns what a manifest or an index names, or nothing if its file is damaged.
+func readParts(name string, of blob) (parts []blob) {
+	var m struct {
+		Config            v1.Descriptor
+		Layers, Manifests []v1.Descriptor
+	}
+	data, err := os.ReadFile(name)
+	if err != nil || of.digest.Algorithm().FromBytes(data) != of.digest || json.Unmarshal(data, &m) != nil {
+		return nil
+	}
+	for _, d := range m.Manifests {
+		parts = append(parts, blob{of.ref, d.Digest, true})
+	}
+	for _, d := range append(m.Layers, m.Config) {
+		parts = append(parts, blob{of.ref, d.Digest, false})
+	}
+	return parts
+}
