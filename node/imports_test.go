@@ -22,7 +22,7 @@ var allowed = map[string][]string{
 	"cmd/meshd/usage": {},
 	"node": {
 		"node/admin", "node/api", "node/bootstrap", "node/catalog", "node/clientmetrics", "node/config", "node/doctor", "node/evidence",
-		"node/files", "node/fleet", "node/history", "node/otlp", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
+		"node/files", "node/fleet", "node/history", "node/hostimages", "node/otlp", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
 		"mirror", "mirror/gateway", "mirror/hub", "mirror/ollama", "mirror/proxy", "seed", "seed/file", "seed/harbor", "seed/keep", "seed/notify", "seed/origin", "seed/preheat", "seed/route", "seed/storage", "seed/unpack",
 		"dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store", "exchange/swarm", "exchange/tracing", "exchange/wire",
 	},
@@ -44,6 +44,7 @@ var allowed = map[string][]string{
 	"node/reach":               {"node/p2p", "node/topology"},
 	"node/history":             {"exchange"},
 	"node/fleet":               {"node/history", "node/p2p", "node/topology", "seed/keep"},
+	"node/hostimages":          {"exchange/store", "seed/origin"},
 	"node/evidence":            {"exchange"},
 	"node/tags":                {},
 	"node/files":               {"exchange", "exchange/pace", "exchange/store", "exchange/swarm", "mirror/gateway", "mirror/hub", "mirror/send", "seed/file", "seed/route"},
