@@ -12,7 +12,7 @@ import (
 // layers faster. That is no fault of the host, and a container sees only its own files.
 func (n *Node) checkUnpack(ctx context.Context) []Check {
 	out := n.checkRuntime(ctx)
-	if advice := tools.Advice("/"); advice != "" {
+	for _, advice := range tools.AdviceHere(ctx) {
 		out = append(out, one(OK, "unpacking", advice, "")...)
 	}
 	return out
