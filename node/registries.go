@@ -7,15 +7,19 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/route"
 )
 
 func (n *node) openOrigin() (err error) {
-	if n.proxies, err = route.FromEnvironment(n.isOwnProxy); err != nil {
+	names := route.HostNames(n.cfg.Origin.HostResolvConf)
+	_, port, _ := net.SplitHostPort(n.mirrorListener.Addr().String())
+	mirrors := hostmirrors.Files{Paths: n.cfg.Origin.MirrorsFrom, Port: port}
+	if n.proxies, err = route.FromEnvironment(n.isOwnProxy, names); err != nil {
 		log.Warnw("proxy of the environment ignored", "err", err)
 	}
-	if n.origin, err = origin.New(origin.Config{Registries: n.cfg.Origin.Registries, Proxies: n.proxies}); err != nil {
+	if n.origin, err = origin.New(origin.Config{Registries: n.cfg.Origin.Registries, Proxies: n.proxies, Names: names, HostMirrors: mirrors.For}); err != nil {
 		return fmt.Errorf("--registry: %w", err)
 	}
 	n.onClose(n.origin.Close)

@@ -4,6 +4,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/mirror/proxy"
 	"github.com/meshd-project/meshd/seed/file"
@@ -151,6 +152,10 @@ type Exchange struct {
 type Origin struct {
 	Registries []origin.Registry `name:"registry" env:"MESHD_REGISTRY" sep:";" placeholder:"HOST=URL[,ca=FILE][,insecure][,OPTION]" help:"How to reach a registry that is not plain https://HOST; may be repeated. More options: cert=FILE,key=FILE for a client certificate; url=URL for another address; mirror=URL for a mirror to try first; proxy=URL for a proxy in place of HTTPS_PROXY; http-storage if it keeps blobs on servers without TLS behind a proxy; credentials=FILE or credentials=docker for requests of the node itself."`
 	Limit      units.Rate        `name:"origin-limit" env:"MESHD_ORIGIN_LIMIT" placeholder:"RATE" help:"Maximum rate of data from all registries together; 0 for no limit."`
+
+	// The node reads MirrorsFrom and HostResolvConf again whenever it needs them.
+	MirrorsFrom    []string `name:"mirrors-from" env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"A certs.d of containerd or a daemon.json of docker. The node reads through the mirrors that are listed there after meshd; may be repeated (default ${default})."`
+	HostResolvConf string   `name:"host-resolv-conf" env:"MESHD_HOST_RESOLV_CONF" placeholder:"FILE" help:"For pods: the resolv.conf of the host, whose name servers are asked first for the names of registries."`
 }
 
 // Files configures the distribution of plain files by URL.
@@ -187,7 +192,8 @@ func Default() Config {
 			TagPeers: []string{"bootstrap"}, AccessTTL: time.Minute, RefusalTTL: 10 * time.Second,
 			Stale: 7 * 24 * time.Hour, StalePrivate: 24 * time.Hour,
 		},
-		Admin: Admin{Addr: "127.0.0.1:65002"},
+		Origin: Origin{MirrorsFrom: hostmirrors.DefaultPaths()},
+		Admin:  Admin{Addr: "127.0.0.1:65002"},
 		P2P: P2P{
 			Addrs:             []string{"/ip4/0.0.0.0/tcp/65003", "/ip6/::/tcp/65003"},
 			BootstrapInterval: 8 * time.Second,

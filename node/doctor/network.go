@@ -69,7 +69,21 @@ func (n *Node) checkRegistries(ctx context.Context) []Check {
 	if !slices.ContainsFunc(n.Config.Origin.Registries, func(r origin.Registry) bool { return r.Host == names[0] }) {
 		excuseDefault(out, n.Pulled())
 	}
+	for _, m := range n.Origin.HostMirrors() {
+		out = append(out, mirrorCheck(m))
+	}
 	return out
+}
+
+// mirrorCheck returns the Check for a mirror of the host's runtime.
+func mirrorCheck(m origin.HostMirror) Check {
+	if m.Err == nil {
+		return Check{OK, "host mirror", "reads through " + m.URL, ""}
+	}
+	return Check{
+		Warn, "host mirror", "cannot read through " + m.URL + ": " + firstLine(m.Err),
+		"if it needs a login or an authority, give --registry REGISTRY=" + m.URL + " with ca=, or list it before meshd in the runtime's settings",
+	}
 }
 
 // excuseDefault tells hosts that pull from their own registry only, and reach no other, how to end a

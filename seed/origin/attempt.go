@@ -222,6 +222,11 @@ func (c *Client) roundTrip(ctx context.Context, q *query, h hop, authorization s
 	if err != nil {
 		return nil, q.ep.explainAddress(h.url, err)
 	}
+	if !q.moreAddresses && !h.redirected {
+		var end func()
+		ctx, end = c.contacts.watch(ctx, h.url)
+		defer end()
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	a := &answer{cancel: cancel, redirected: h.redirected, kind: w.kind}
 	trace := httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {

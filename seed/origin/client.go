@@ -7,6 +7,7 @@ import (
 
 	logging "github.com/ipfs/go-log/v2"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/lrucache"
 )
 
@@ -27,12 +28,14 @@ type Client struct {
 	unsupported       unsupported
 	gets              *Calls[getKey, *answer]
 	stalls            stalls
+	contacts          contacts
+	hostMirrors       hostMirrors
 	agents            agents
 }
 
 // New returns a client. It fails if Validate refuses cfg or a certificate file cannot be read.
 func New(cfg Config) (*Client, error) {
-	return newClient(cfg, dial)
+	return newClient(cfg, cfg.dial)
 }
 
 func newClient(cfg Config, dial dialer) (*Client, error) {
@@ -43,6 +46,8 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.stalls.known = lrucache.New[string, stall](maxRegistries)
 	c.gets = NewCalls[getKey, *answer]()
 	c.gets.single, c.gets.origin = true, func(k getKey) string { return k.registry }
+	c.contacts.known = lrucache.New[string, contact](maxRegistries)
+	c.hostMirrors = hostMirrors{dial, lrucache.New[hostmirrors.Mirror, *hostMirror](maxRegistries)}
 	c.limits = newLimits()
 	c.sent.known = lrucache.New[sentKey, time.Time](maxSent)
 	c.unsupported.known = lrucache.New[unsupportedKey, unsupportedKind](maxRegistries)
@@ -71,6 +76,7 @@ func (c *Client) Listed(registry string) bool {
 func (c *Client) Close() error {
 	c.tokens.fetches.Close()
 	c.gets.Close()
+	c.hostMirrors.closeIdle()
 	c.defaultTransports.CloseIdle()
 	for _, ep := range c.configured {
 		ep.connections().closeIdle()

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/seed/route"
 )
 
@@ -46,6 +47,10 @@ type Config struct {
 	Registries []Registry
 	// Proxies says which requests go through a proxy. Default nil: none.
 	Proxies *route.Proxies
+	// Names says how host names are resolved. Default: as usual.
+	Names route.HostNames
+	// HostMirrors returns the mirrors that this host's runtime has for a registry. Default nil: none.
+	HostMirrors func(registry string) []hostmirrors.Mirror
 
 	// Transport, for tests, answers all requests in place of the network.
 	Transport http.RoundTripper

@@ -8,7 +8,7 @@
 // # The path of a request
 //
 //	Client.Blob, HeadBlob, Do     check the reference and build a query
-//	  send                        failover.go: try mirrors, then the registry's addresses
+//	  send                        hostmirrors.go, failover.go: mirrors, then the registry's addresses
 //	    sendWithRetries           retry.go: repeat after a lost connection or a 5xx
 //	      attemptWithinLimits     limits.go: while a 429 holds, return it again; if the registry takes
 //	                              only a few blobs at a time, wait for a place (downloads.go)
@@ -53,7 +53,8 @@
 // A registry may have mirrors and several addresses. A request that can be repeated goes to the
 // mirrors first, without credentials, then to the registry's own addresses, until one delivers. A
 // refusal by the registry itself is final. An address that did not answer, or answered 5xx, is tried
-// last for the next half a minute, and a mirror not at all.
+// last for the next half a minute, and a mirror not at all. A registry without such settings has the
+// mirrors of the host's runtime. [WhenUnreached] tells a caller early that the last address is silent.
 //
 // # What it refuses
 //

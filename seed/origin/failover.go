@@ -68,11 +68,11 @@ func (ep *endpoint) order(now time.Time) []*address {
 	return append(append(mirrors, up...), down...)
 }
 
-// send sends q to the addresses of its registry, one after the other, until one gives a final
+// sendToAddresses sends q to the addresses of its registry in turn, until one gives a final
 // answer. An answer is final if it is 2xx or 304 from a mirror, or anything but 429 and 5xx from
 // the registry itself. All addresses but the last get one attempt with a shorter time-out. A query
 // that must not be repeated goes to the registry's first own address only.
-func (c *Client) send(ctx context.Context, q *query) (*answer, error) {
+func (c *Client) sendToAddresses(ctx context.Context, q *query) (*answer, error) {
 	if len(q.ep.addresses) < 2 || !q.replayable() {
 		return c.sendWithRetries(ctx, q)
 	}

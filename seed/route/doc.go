@@ -1,5 +1,5 @@
 // Package route decides which requests to registries and file servers go through a proxy, and
-// applies the rules for addresses to them.
+// applies the rules for addresses to them. [HostNames] lets a pod resolve names as its host does.
 //
 // # Which proxy
 //

@@ -47,7 +47,7 @@ func newProxies(c httpproxy.Config, n *names) *Proxies {
 // FromEnvironment returns the proxies that the environment variables name. It leaves out a proxy
 // for which ignore returns true. If a URL is invalid, the error names the variable, and the result
 // has the other proxy only.
-func FromEnvironment(ignore func(proxy *url.URL) bool) (*Proxies, error) {
+func FromEnvironment(ignore func(proxy *url.URL) bool, names HostNames) (*Proxies, error) {
 	c := httpproxy.FromEnvironment()
 	c.CGI = false // a variable REQUEST_METHOD means nothing here
 	var errs []error
@@ -66,7 +66,7 @@ func FromEnvironment(ignore func(proxy *url.URL) bool) (*Proxies, error) {
 			*v.value = ""
 		}
 	}
-	p, err := New(*c, net.DefaultResolver)
+	p, err := New(*c, names)
 	return p, errors.Join(append(errs, err)...)
 }
 

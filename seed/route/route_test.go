@@ -54,7 +54,7 @@ func TestFromEnvironment(t *testing.T) {
 			}
 			t.Setenv("HTTPS_PROXY", tt.https)
 			t.Setenv("NO_PROXY", tt.no)
-			p, err := FromEnvironment(tt.ignore)
+			p, err := FromEnvironment(tt.ignore, "")
 			if (err != nil) != tt.err || err != nil && strings.Contains(err.Error(), "geheim") {
 				t.Errorf("error %v", err)
 			}

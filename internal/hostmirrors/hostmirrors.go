@@ -1,0 +1,90 @@
+// Package hostmirrors reads which registry mirrors containerd and docker have on this host. The node
+// reads through the mirrors that they list after meshd, and `meshd setup` puts meshd before the
+// mirrors that the node can use. So a pull asks the same mirrors in the same order as without meshd.
+//
+// Only files count, never what a client says in a request: a mirror decides what a tag names.
+package hostmirrors
+
+import (
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshd-project/meshd/internal/fileperm"
+)
+
+const maxFile = 1 << 20 // bytes
+
+// DefaultPaths returns the default of --mirrors-from.
+func DefaultPaths() []string {
+	return []string{"/etc/containerd/certs.d", "/etc/docker/certs.d", "/etc/docker/daemon.json"}
+}
+
+// Mirror is an entry in a client's list of mirrors.
+type Mirror struct {
+	Key string // as the file names it; may contain a password
+	URL string // without user and password
+
+	CA       string // a file with its certificate authorities, or ""
+	Insecure bool   // its certificate is not checked
+
+	Content   bool // it is asked for blobs and manifests by digest
+	Tags      bool // it is asked what a tag names
+	Namespace bool // it is told the registry in the parameter ns
+	Server    bool // it replaces the registry, which the client never asks
+
+	// Obstacle says why meshd cannot read through the mirror, "" if it can.
+	Obstacle string
+}
+
+// HasPort reports whether the mirror is at this port. That is how meshd knows itself in a list,
+// because clients have many names for its host.
+func (m Mirror) HasPort(port string) bool {
+	u, err := url.Parse(m.URL)
+	return err == nil && u.Port() == port
+}
+
+// Files are the clients' settings on a host.
+type Files struct {
+	Paths []string // folders such as certs.d, and files such as daemon.json
+	Port  string   // of meshd's mirror
+}
+
+// For returns the usable mirrors of a registry that follow meshd in the first list that has any. It
+// reads the files at each call, as containerd does, and skips those that it cannot read. registry has
+// to be a valid host name.
+func (f Files) For(registry string) []Mirror {
+	for _, path := range f.Paths {
+		list := read(path, registry)
+		own := slices.IndexFunc(list, func(m Mirror) bool { return m.HasPort(f.Port) })
+		list = slices.DeleteFunc(list[own+1:], func(m Mirror) bool { return m.Obstacle != "" || m.HasPort(f.Port) })
+		if own >= 0 && len(list) > 0 {
+			return list
+		}
+	}
+	return nil
+}
+
+func read(path, registry string) []Mirror {
+	if filepath.Ext(path) == ".json" {
+		if registry != "docker.io" {
+			return nil
+		}
+		text, _ := fileperm.ReadText(path, maxFile)
+		return ParseDaemon(filepath.Dir(path), text)
+	}
+	folders := []string{registry, "_default"}
+	if i := strings.LastIndex(registry, ":"); i > 0 {
+		folders = slices.Insert(folders, 0, registry[:i]+"_"+registry[i+1:]+"_")
+	}
+	for _, folder := range folders {
+		dir := filepath.Join(path, folder)
+		if _, err := os.Stat(dir); err == nil {
+			text, _ := fileperm.ReadText(filepath.Join(dir, "hosts.toml"), maxFile)
+			return ParseHosts(dir, text)
+		}
+	}
+	return nil
+}
