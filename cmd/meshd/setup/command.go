@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/internal/unpack"
 )
@@ -27,11 +28,12 @@ type Command struct {
 
 // common has the flags that all subcommands of `meshd setup` share, whichever client they set up.
 type common struct {
-	MirrorAddr string `env:"MESHD_MIRROR_ADDR" default:"${mirror_addr}" placeholder:"HOST:PORT" help:"Mirror address of the node (default ${default})."`
-	Undo       bool   `help:"Remove what setup added. Later changes by others stay."`
-	DryRun     bool   `help:"Show the changes without making them."`
-	Check      string `placeholder:"IMAGE" help:"Test the setup: get the manifest and config of this image through the node."`
-	Root       string `default:"/" placeholder:"DIR" help:"Root directory of the host, for images and chroots. If it is not /, the node is not checked."`
+	MirrorAddr  string   `env:"MESHD_MIRROR_ADDR" default:"${mirror_addr}" placeholder:"HOST:PORT" help:"Mirror address of the node (default ${default})."`
+	MirrorsFrom []string `env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"The --mirrors-from of the node, if it has one."`
+	Undo        bool     `help:"Remove what setup added. Later changes by others stay."`
+	DryRun      bool     `help:"Show the changes without making them."`
+	Check       string   `placeholder:"IMAGE" help:"Test the setup: get the manifest and config of this image through the node."`
+	Root        string   `default:"/" placeholder:"DIR" help:"Root directory of the host, for images and chroots. If it is not /, the node is not checked."`
 }
 
 // host is the machine whose clients are set up, and the node on it.
@@ -39,6 +41,8 @@ type host struct {
 	root  string
 	addr  string // of the mirror, for clients on the machine
 	local string // of the mirror, for meshd itself
+
+	mirrorsFrom []string // where the node looks for other mirrors
 }
 
 func (c common) host() (host, error) {
@@ -50,7 +54,10 @@ func (c common) host() (host, error) {
 		name = "127.0.0.1"
 	}
 	addr := net.JoinHostPort(name, port)
-	return host{root: c.Root, addr: addr, local: addr}, nil
+	if len(c.MirrorsFrom) == 0 {
+		c.MirrorsFrom = hostmirrors.DefaultPaths()
+	}
+	return host{root: c.Root, addr: addr, local: addr, mirrorsFrom: c.MirrorsFrom}, nil
 }
 
 // notes returns the writer for notes to the user about a setup. With --undo it discards them.

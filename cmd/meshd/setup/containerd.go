@@ -83,7 +83,7 @@ func hostsParts(h host, dirs []string) []part {
 		dir = dirs[i]
 	}
 	file := func(dir string) string { return h.path(filepath.Join(dir, "_default", "hosts.toml")) }
-	parts := []part{hostsPart(file(dir), h.url())}
+	parts := []part{hostsPart(h, file(dir))}
 	for _, other := range append(slices.Clone(dirs), defaultCertsDir) {
 		data, err := readTOML(file(other))
 		if _, found := cutBlock(data); err == nil && found && !slices.ContainsFunc(parts, func(p part) bool { return p.path == file(other) }) {
@@ -94,10 +94,22 @@ func hostsParts(h host, dirs []string) []part {
 }
 
 // hostsPart returns the part that adds the mirror to a hosts.toml.
-func hostsPart(path, url string) part {
+func hostsPart(h host, path string) part {
+	var at position
+	text, _ := readTOML(path) // the edit reports errors
+	text, _ = cutBlock(text)
+	if doc, _ := decodeTOML(path, text); lookup(doc, "host", h.url()) == nil { // else the user has chosen
+		at = h.positionIn(listInHosts(path, text))
+	}
 	return part{
-		path:   path,
-		add:    func(old []byte) ([]byte, error) { return addHost(path, old, url) },
+		path: path,
+		note: at.note,
+		add: func(old []byte) ([]byte, error) {
+			if at.err != nil {
+				return nil, at.err
+			}
+			return addHost(path, old, h.url(), at.last)
+		},
 		remove: removeBlock,
 	}
 }
@@ -197,8 +209,8 @@ func removeConfigBlock(data []byte) ([]byte, error) {
 	return removeBlock(data)
 }
 
-// addHost makes the mirror the first host in hosts.toml.
-func addHost(path string, old []byte, url string) ([]byte, error) {
+// addHost makes the mirror the first or the last host in hosts.toml.
+func addHost(path string, old []byte, url string, last bool) ([]byte, error) {
 	data, _ := cutBlock(old)
 	doc, err := decodeTOML(path, data)
 	if err != nil {
@@ -209,7 +221,7 @@ func addHost(path string, old []byte, url string) ([]byte, error) {
 	}
 	at := len(data)
 	err = expressions(data, func(kind unstable.Kind, _, _ []string, p place) {
-		if kind != unstable.KeyValue {
+		if kind != unstable.KeyValue && !last {
 			at = min(at, p.start)
 		}
 	})

@@ -213,7 +213,7 @@ func TestContainerdWithSeveralDirectories(t *testing.T) {
 			root := t.TempDir()
 			tree{"etc/containerd/config.toml": config(c.dirs)}.write(t, root)
 			c.in.write(t, root)
-			said, err := setUp(t, root, "containerd")
+			said, err := setUp(t, root, "containerd", "--mirrors-from=/a")
 			if err != nil || !strings.Contains(said, c.says) {
 				t.Fatalf("%v, want %q:\n%s", err, c.says, said)
 			}

@@ -7,6 +7,7 @@
 //	part.go         part: what is added to a file; edit: the old and new content
 //	file.go         reading, replacing and backing up files
 //	encoding.go     edits of files with a byte-order mark
+//	mirrors.go      where meshd belongs among the mirrors that a client has
 //	docker.go       daemon.json of docker
 //	rootless.go     how a rootless docker reaches the mirror
 //	containerd.go   hosts.toml of containerd, and config_path in config.toml

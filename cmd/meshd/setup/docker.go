@@ -12,6 +12,7 @@ import (
 
 	"github.com/tailscale/hujson"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/textfile"
 )
 
@@ -27,26 +28,46 @@ const (
 func docker(h host, notes io.Writer) ([]part, error) {
 	var parts []part
 	for _, d := range dockerInstalls(h, os.Geteuid()) {
+		at := positionInDaemon(h, d.daemon)
 		parts = append(parts, part{
-			path: d.daemon, reload: d.reload, unmarked: true,
-			add:    orUTF16(d.daemon, func(old []byte) ([]byte, error) { return addMirror(d.daemon, old, h.url()) }),
+			path: d.daemon, reload: d.reload, unmarked: true, note: at.note,
+			add:    orUTF16(d.daemon, func(old []byte) ([]byte, error) { return addMirror(d.daemon, old, h.url(), at.last) }),
 			remove: orUTF16(d.daemon, func(old []byte) ([]byte, error) { return removeMirror(d.daemon, old, h.url()) }),
 		})
-		hosts := hostsPart(filepath.Join(d.certs, "_default", "hosts.toml"), h.url())
+		hosts := hostsPart(h, filepath.Join(d.certs, "_default", "hosts.toml"))
 		insecure, err := hasInsecure(d.daemon)
 		if err != nil {
 			return nil, err
 		}
-		if insecure {
+		switch {
+		case at.last: // a hosts.toml would come before the mirrors of daemon.json
+			hosts.add, hosts.note = removeBlock, ""
+		case insecure:
 			fmt.Fprintf(notes, "note: docker ignores %s in %s for registries that have a hosts.toml, so only images of docker.io go through meshd\n",
 				insecureKey, d.daemon)
-			hosts.add = removeBlock
-		} else {
+			hosts.add, hosts.note = removeBlock, ""
+		default:
 			warnOverrides([]string{d.certs}, notes)
 		}
 		parts = append(parts, hosts)
 	}
 	return parts, nil
+}
+
+// positionInDaemon returns where meshd belongs in a daemon.json. setup does not move it there, because
+// it cannot tell its own entry from the user's.
+func positionInDaemon(h host, path string) position {
+	data, _ := readFile(path) // the edit reports errors
+	text, _ := textfile.Decode(data)
+	list := listInDaemon(path, text)
+	at := h.positionIn(list)
+	switch i := slices.IndexFunc(list.mirrors, func(m hostmirrors.Mirror) bool { return m.URL == h.url() }); {
+	case i == 0 && at.last:
+		return position{note: "meshd is first in " + path + ", but does not read through all mirrors there: run setup with --undo and then again to see why"}
+	case i > 0 && !at.last:
+		at.note = "other mirrors are before meshd in " + path + ": to put it first, run setup with --undo and then again"
+	}
+	return at
 }
 
 // dockerInstall says where an installation of docker keeps its configuration.
@@ -91,9 +112,9 @@ func hasInsecure(path string) (bool, error) {
 	return len(list) > 0, nil
 }
 
-// addMirror returns the content of daemon.json with url as the first mirror. All other bytes stay
-// as they are.
-func addMirror(path string, old []byte, url string) ([]byte, error) {
+// addMirror returns the content of daemon.json with url as the first or the last mirror. All other
+// bytes stay as they are.
+func addMirror(path string, old []byte, url string, last bool) ([]byte, error) {
 	if len(bytes.TrimSpace(old)) == 0 {
 		return fmt.Appendf(nil, "{\n  %q: [%q]\n}\n", mirrorsKey, url), nil
 	}
@@ -119,6 +140,10 @@ func addMirror(path string, old []byte, url string) ([]byte, error) {
 	}
 	if indexOf(list, url) >= 0 {
 		return old, nil
+	}
+	if last {
+		list.Elements = append(list.Elements, hujson.Value{BeforeExtra: hujson.Extra(" "), Value: hujson.String(url)})
+		return v.Pack(), nil
 	}
 	first := hujson.Value{Value: hujson.String(url)}
 	if len(list.Elements) > 0 {

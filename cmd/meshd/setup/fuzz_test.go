@@ -20,7 +20,7 @@ func FuzzDaemonJSON(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, old []byte) {
-		new, err := addMirror("f", bytes.Clone(old), fuzzURL)
+		new, err := addMirror("f", bytes.Clone(old), fuzzURL, len(old)%2 == 0)
 		if err != nil {
 			return
 		}
@@ -37,7 +37,7 @@ func FuzzDaemonJSON(f *testing.F) {
 		if len(list) == 0 || bytes.Equal(old, new) == (len(list) > len(listOf(before))) {
 			t.Fatalf("%q became %q", old, new)
 		}
-		again, err := addMirror("f", bytes.Clone(new), fuzzURL)
+		again, err := addMirror("f", bytes.Clone(new), fuzzURL, false)
 		if err != nil || !bytes.Equal(again, new) {
 			t.Fatalf("a second time, %q became %q, %v", new, again, err)
 		}
@@ -69,8 +69,9 @@ func FuzzTOML(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, old []byte) {
 		for name, add := range map[string]func([]byte) ([]byte, error){
-			"config.toml": func(b []byte) ([]byte, error) { return addConfigPath("f", b, defaultCertsDir) },
-			"hosts.toml":  func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL) },
+			"config.toml":      func(b []byte) ([]byte, error) { return addConfigPath("f", b, defaultCertsDir) },
+			"hosts.toml":       func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, false) },
+			"hosts.toml, last": func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, true) },
 		} {
 			new, err := add(bytes.Clone(old))
 			if err != nil || bytes.Equal(new, old) {

@@ -24,6 +24,7 @@ type part struct {
 	add    func(old []byte) ([]byte, error)
 	remove func(old []byte) ([]byte, error)
 	reload string // the command that makes the client read the file again; "" if it does so by itself
+	note   string // what the user should know when the part is added
 
 	noBackup bool // the client might read a backup beside the file too
 
@@ -45,7 +46,7 @@ type edit struct {
 
 // install returns the edit that adds the part.
 func (p part) install() (edit, error) {
-	e := edit{path: p.path, reload: p.reload}
+	e := edit{path: p.path, reload: p.reload, note: p.note}
 	var err error
 	if e.old, err = readFile(p.path); err != nil {
 		return e, err

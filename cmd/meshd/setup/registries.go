@@ -47,6 +47,11 @@ func registries(h host, names []string, reload string, notes io.Writer) ([]part,
 		name = strings.TrimRight(name, "/")
 		if file := configured.file(name); file != "" {
 			fmt.Fprintf(notes, "note: %s already configures %s, so setup skips it\n", file, name)
+			if path, err := mirrorPath(name); err == nil {
+				registry, _, _ := strings.Cut(name, "/")
+				fmt.Fprintf(notes, "note: to use meshd all the same, give it those settings (meshd run --registry %s=URL,mirror=URL), "+
+					"and make %s/%s the first mirror there, with insecure = true\n", registry, h.addr, path)
+			}
 			continue
 		}
 		whole, _ := signed.of(name)

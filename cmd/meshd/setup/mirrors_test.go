@@ -1,0 +1,46 @@
+package setup
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestMeshdComesOnlyBeforeMirrorsThatItReadsThrough(t *testing.T) {
+	const (
+		hosts, elsewhere = "etc/containerd/certs.d/_default/hosts.toml", "certs/_default/hosts.toml"
+		cache, daemon    = "[host.'https://cache.test']\n", `{"registry-mirrors": ["https://cache.test"]}`
+		first, last      = "65001 cache.test", "cache.test 65001"
+	)
+	for _, row := range []struct{ name, args, file, text, order, says string }{
+		{"containerd", "containerd", hosts, cache, first, "meshd reads through https://cache.test"},
+		{"another folder", "containerd --certs-dir /certs", elsewhere, cache, last, "--mirrors-from /certs"},
+		{"which the node reads", "containerd --certs-dir /certs --mirrors-from /certs/", elsewhere, cache, first, "meshd reads through"},
+		{"headers", "containerd", hosts, cache + "header.x = 'y'\n", last, "it needs headers"},
+		{"an authority out of sight", "containerd", hosts, cache + "ca = '/pki/ca.pem'\n", last, "does not find /pki/ca.pem"},
+		{"a server", "containerd", hosts, "server = 'cache.test'\nclient = 'c.pem'\n", "cache.test", "would pull past the server"},
+		{"docker", "docker", "etc/docker/daemon.json", daemon, first, "meshd reads through https://cache.test"},
+		{"docker, not read", "docker --mirrors-from /certs", "etc/docker/daemon.json", daemon, last, "--mirrors-from /etc/docker/daemon.json"},
+		{"CRI-O", "crio", registriesConf, "[[registry]]\nlocation = 'quay.io'\n[[registry.mirror]]\nlocation = 'cache.test'\n", "cache.test", "--registry quay.io=URL,mirror=URL"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			root, before := t.TempDir(), tree{row.file: row.text}
+			before.write(t, root)
+			for range 2 {
+				said, err := setUp(t, root, strings.Fields(row.args)...)
+				text, _ := os.ReadFile(filepath.Join(root, row.file))
+				order := regexp.MustCompile(`65001|cache\.test`).FindAllString(string(text), -1)
+				if strings.Join(order, " ") != row.order || !strings.Contains(fmt.Sprint(said, err), row.says) {
+					t.Errorf("the file has\n%s\nsetup says\n%s%v", text, said, err)
+				}
+			}
+			if _, err := setUp(t, root, strings.Fields(row.args+" --undo")...); err != nil {
+				t.Fatal(err)
+			}
+			before.check(t, "after undo", root)
+		})
+	}
+}
