@@ -80,6 +80,8 @@ type host struct {
 	http    *http.Client // connects from inside
 	flags   []string
 	process *harness.Process
+
+	resolvConf string // what meshd has as /etc/resolv.conf; "" for the machine's
 }
 
 func (l *lab) namespace(name string) *host {
@@ -154,8 +156,9 @@ func (h *host) start(flags ...string) *host {
 		h.flags = flags
 	}
 	cmd := exec.Command("unshare", append([]string{
-		"--uts", "--mount", "sh", "-ec", `echo $0 >/proc/sys/kernel/hostname; mount --bind "$1" /etc/hosts; shift; exec "$@"`,
-		h.name, h.lab.names, harness.Meshd(t), "run", "--data-dir", h.dir,
+		"--uts", "--mount", "sh", "-ec", `echo $0 >/proc/sys/kernel/hostname; mount --bind "$1" /etc/hosts
+			[ -z "$2" ] || mount --bind "$2" /etc/resolv.conf; shift 2; exec "$@"`,
+		h.name, h.lab.names, h.resolvConf, harness.Meshd(t), "run", "--data-dir", h.dir,
 		"--mesh-key", h.lab.key, "--registry", "docker.io=http://" + registryAddr,
 	}, h.flags...)...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one"}
