@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	logging "github.com/ipfs/go-log/v2"
@@ -108,6 +109,9 @@ func (m *Mirror) serve(w http.ResponseWriter, r *http.Request, rq request) error
 	}
 	defer release()
 	defer m.drain.served(rq)
+	if strings.Contains(r.RequestURI, "ns=") { // containerd asks a mirror; the proxy adds ns to r.URL only
+		r = r.WithContext(access.WithOwnWay(r.Context()))
+	}
 	switch {
 	case rq.push:
 		return m.servePush(w, r, rq)

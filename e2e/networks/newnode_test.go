@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -98,4 +99,23 @@ func TestNewNodePullsBeforeTheClusterHasNames(t *testing.T) {
 	cluster.silent.Store(false)
 	waitConnected(first, h)
 	h.fetch(c, "c.test", nowhere)
+}
+
+func TestRuntimeGoesItsOwnWayIfMeshdHasNone(t *testing.T) {
+	l := newLab(t)
+	h, _ := l.newPod()
+	h.nft("table ip firewall { chain out { type filter hook output priority 0; tcp dport 443 drop; }; }")
+	h.start("--registry=dropped.test=https://" + registryIP)
+	c := harness.StartContainerd(t)
+	for _, registry := range []string{"unresolved.test", "dropped.test"} {
+		h.fetch(c, registry, registryAddr)
+		h.waitFor("the reason for "+registry, func() error {
+			for line := range strings.Lines(h.process.Output()) {
+				if strings.Contains(line, registry) && strings.Contains(line, "meshd gets no connection") {
+					return nil
+				}
+			}
+			return fmt.Errorf("the log has\n%s", h.process.Output())
+		})
+	}
 }

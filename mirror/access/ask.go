@@ -49,7 +49,7 @@ func (a *Rules) askAgain(ctx context.Context, c Caller, d digest.Digest, ask fun
 //
 // If fallback has no answer either, the client waits as it would without the mirror: some registries
 // need minutes, for example a cache that has to get the image first. ErrTryLogin from fallback
-// ends the wait.
+// ends the wait, and so may a registry without a connection (ownway.go).
 func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.Context) (V, error), fallback func(error) (V, error)) (value V, stale bool, err error) {
 	if cause := a.lastFailure(c); cause != nil {
 		if value, err = fallback(cause); err == nil || errors.Is(err, ErrTryLogin) {
@@ -58,7 +58,12 @@ func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.C
 	}
 	wait, cancel := context.WithTimeout(ctx, a.patience)
 	defer cancel()
-	value, err = ask(wait)
+	if value, err = askIfReached(wait, ask); errors.Is(err, errUnreached) {
+		if value, err = fallback(err); err != nil {
+			return value, false, err
+		}
+		value, err = ask(wait) // it is too early to serve an old answer
+	}
 	for late := wait.Err() != nil; ; late = false {
 		if err == nil || ctx.Err() != nil || !IsOutage(err) {
 			return value, false, err

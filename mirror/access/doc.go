@@ -52,6 +52,7 @@
 //	manifest.go      may a caller read this manifest? Takes the registry's answers about manifests
 //	blob.go          may it read this blob, and with which credentials is the blob fetched?
 //	ask.go           asks the registry once for all who wait, and falls back in an outage
+//	ownway.go        sends a client to the registry itself if this node cannot connect
 //	public.go        may anonymous clients read a repository?
 //	limits.go        when a login helps although the registry has not asked for one
 //	errors.go        tells refusals from outages
