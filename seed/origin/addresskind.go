@@ -76,6 +76,9 @@ func kindOf(a netip.Addr) addressKinds {
 
 // kindOfConn returns the kind of a connection's remote address.
 func kindOfConn(addr net.Addr) addressKinds {
+	if carried, ok := addr.(addressKinds); ok {
+		return carried
+	}
 	ap, err := netip.ParseAddrPort(addr.String())
 	if err != nil {
 		return 0

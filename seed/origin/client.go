@@ -22,6 +22,7 @@ type Client struct {
 	cfg               Config
 	configured        map[string]*endpoint // by canonical name; never changes
 	defaultTransports *transports          // for all other registries
+	tunnels           *tunnels             // nil without Config.Tunnel
 	tokens            *tokens
 	limits            *limits
 	sent              sent
@@ -49,6 +50,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.contacts.known = lrucache.New[string, contact](maxRegistries)
 	c.hostMirrors = hostMirrors{dial, lrucache.New[hostmirrors.Mirror, *hostMirror](maxRegistries)}
 	c.limits = newLimits()
+	c.tunnels = newTunnels(cfg.Tunnel)
 	c.sent.known = lrucache.New[sentKey, time.Time](maxSent)
 	c.unsupported.known = lrucache.New[unsupportedKey, unsupportedKind](maxRegistries)
 	c.tokens = newTokens(c.fetchToken)
@@ -61,6 +63,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 		if c.configured[name], err = newEndpoint(cfg, dial, name, r); err != nil {
 			return nil, fmt.Errorf("origin: registry %s: %w", name, err)
 		}
+		c.configured[name].tunnels = c.tunnels
 	}
 	return c, nil
 }

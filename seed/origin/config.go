@@ -45,6 +45,8 @@ type Config struct {
 	// Registries are those that need settings. All others are at https://NAME, and docker.io is at its
 	// API host.
 	Registries []Registry
+	// Tunnel is a second way for connections without a proxy. Default nil: there is none.
+	Tunnel Tunnel
 	// Proxies says which requests go through a proxy. Default nil: none.
 	Proxies *route.Proxies
 	// Names says how host names are resolved. Default: as usual.

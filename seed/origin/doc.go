@@ -56,6 +56,12 @@
 // last for the next half a minute, and a mirror not at all. A registry without such settings has the
 // mirrors of the host's runtime. [WhenUnreached] tells a caller early that the last address is silent.
 //
+// # Through a seed
+//
+// If a direct connection with verified TLS fails or takes long, the client also tries the seeds of
+// Config.Tunnel, and remembers which way worked (tunnel.go). On a seed, an Exit decides where such
+// connections may lead (exit.go).
+//
 // # What it refuses
 //
 //   - Malformed registry names, repositories, digests and paths, before it sends anything.

@@ -18,6 +18,7 @@ type endpoint struct {
 	httpBlobs  bool // may refer to http URLs for blobs also through a proxy
 
 	proxies    *route.Proxies
+	tunnels    *tunnels          // nil without Config.Tunnel
 	unverified bool              // certificates are not checked
 	instead    http.RoundTripper // Config.Transport
 
@@ -63,7 +64,7 @@ func (c *Client) endpoint(registry string) (*endpoint, error) {
 		return ep, nil
 	}
 	return &endpoint{
-		name: name, base: defaultBase(name), proxies: c.cfg.Proxies, instead: c.cfg.Transport,
+		name: name, base: defaultBase(name), proxies: c.cfg.Proxies, tunnels: c.tunnels, instead: c.cfg.Transport,
 		connections: func() connections { return connections{all: c.defaultTransports} },
 	}, nil
 }

@@ -37,8 +37,9 @@ type Registry struct {
 	// group or one of this process. Default "": none.
 	Cert, Key string
 	// Credentials are those of this node itself: a file with USER:PASSWORD or docker's
-	// config.json, with the same mode, or "docker" for docker's own configuration. The node never uses
-	// them for clients. Default "".
+	// config.json, with the same mode, or "docker" for docker's own configuration. They are for
+	// preheats, pins, and the private blobs that a seed reads for others. They never decide what a
+	// client gets. Default "".
 	Credentials string
 	// HTTPStorage allows the registry to keep its blobs on servers without TLS that are behind a
 	// proxy. Without a proxy that is always allowed. Blobs are verified by their digests. Default

@@ -18,6 +18,9 @@ type transportKey struct {
 	allowed addressKinds
 	proxy   url.URL // empty without a proxy
 	blobs   bool    // they have connections of their own: a seed reads them for many hosts, and for minutes
+
+	tunnels  *tunnels // nil: never through a seed
+	reopened bool     // keeps requests off the connections that seeds still carry
 }
 
 func newTransports(dial dialer, trust *tls.Config) *transports {
@@ -26,6 +29,9 @@ func newTransports(dial dialer, trust *tls.Config) *transports {
 			return dial(ctx, network, address, to.allowed)
 		}, trust.Clone(), to.proxy)
 		t.TLSHandshakeTimeout, t.MaxConnsPerHost = dialTimeout, maxConns
+		if to.tunnels != nil {
+			t.DialTLSContext = to.tunnels.dialTLS(t, to.allowed)
+		}
 		return t
 	})
 }

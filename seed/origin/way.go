@@ -10,12 +10,13 @@ import (
 	"github.com/meshd-project/meshd/seed/route"
 )
 
-// way is how a request reaches a host: directly, or through a proxy.
+// way is how a request reaches a host: directly, through a seed, or through a proxy.
 type way struct {
 	transport *http.Transport
 	instead   http.RoundTripper // of the network, in tests
 	proxy     *url.URL          // nil without a proxy
 	kind      addressKinds      // of the host behind the proxy; 0 without a proxy
+	registry  string            // Target.Registry, if a seed may carry the connection
 }
 
 // wayTo returns the way for a request to u, a host that may have the kinds of addresses in allowed.
@@ -29,7 +30,7 @@ func (ep *endpoint) wayTo(ctx context.Context, u *url.URL, allowed addressKinds,
 	ts := ep.connections().to(own)
 	proxy := ep.proxies.For(u)
 	if proxy == nil {
-		return way{transport: ts.Get(transportKey{allowed: allowed, blobs: blob})}, nil
+		return ep.wayWithoutProxy(ts, u, transportKey{allowed: allowed, blobs: blob}), nil
 	}
 	trusted := own || blob && ep.httpBlobs
 	addrs, err := ep.proxies.Check(ctx, route.Target{URL: u, Control: allowed.control, Referred: !trusted, Unverified: ep.unverified})
@@ -42,7 +43,7 @@ func (ep *endpoint) wayTo(ctx context.Context, u *url.URL, allowed addressKinds,
 		return way{}, err
 	}
 	// The operator has named the proxy, so it may have any address.
-	w := way{transport: ts.Get(transportKey{public | private | loopback | linkLocal, *proxy, blob}), proxy: proxy}
+	w := way{transport: ts.Get(transportKey{allowed: public | private | loopback | linkLocal, proxy: *proxy, blobs: blob}), proxy: proxy}
 	for _, a := range addrs {
 		w.kind |= kindOf(a)
 	}
@@ -52,10 +53,23 @@ func (ep *endpoint) wayTo(ctx context.Context, u *url.URL, allowed addressKinds,
 	return w, nil
 }
 
+// wayWithoutProxy returns a way that may lead through a seed if TLS verifies the server. Otherwise
+// any member that calls itself a seed could read logins and forge tags.
+func (ep *endpoint) wayWithoutProxy(ts *transports, u *url.URL, key transportKey) way {
+	if ep.tunnels == nil || u.Scheme != "https" || ep.unverified {
+		return way{transport: ts.Get(key)}
+	}
+	key.tunnels, key.reopened = ep.tunnels, ep.tunnels.egressTo(hostPort(u)) == reopened
+	return way{transport: ts.Get(key), registry: hostPort(ep.base)}
+}
+
 // RoundTrip implements http.RoundTripper.
 func (w way) RoundTrip(r *http.Request) (*http.Response, error) {
 	if w.instead != nil {
 		return w.instead.RoundTrip(r)
+	}
+	if w.registry != "" {
+		r = r.WithContext(context.WithValue(r.Context(), registryKey{}, w.registry))
 	}
 	return route.Send(w.transport, r, w.proxy)
 }

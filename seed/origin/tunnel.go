@@ -1,0 +1,261 @@
+package origin
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+)
+
+// Tunnel opens connections through seeds, for a host that has no way out of its own. Implementations
+// are safe for concurrent use.
+type Tunnel interface {
+	// Seeds returns the seeds that carry connections, the nearest first. It does not wait.
+	Seeds() []string
+	// AwaitSeeds waits a moment if this node has just started and still looks for the mesh.
+	AwaitSeeds(ctx context.Context)
+	// Dial has a seed connect to a target. ctx bounds this call only.
+	Dial(ctx context.Context, seed string, to Target) (Carried, error)
+}
+
+// Target is where a seed is asked to connect to. Both fields are HOST:PORT.
+type Target struct {
+	Address  string `json:"address"`
+	Registry string `json:"registry"` // the same, or the registry that has referred to Address
+}
+
+// Carried is a connection that a seed has opened.
+type Carried struct {
+	net.Conn
+	Private bool // the server's address is not a public one
+}
+
+// RemoteAddr returns an address from which kindOfConn reads the server's kind, not the seed's.
+func (c Carried) RemoteAddr() net.Addr {
+	if c.Private {
+		return private
+	}
+	return public
+}
+
+// Network makes addressKinds a net.Addr.
+func (addressKinds) Network() string { return "tunnel" }
+
+// egress says how this host has last reached an address.
+type egress uint8
+
+const (
+	usual    egress = iota // directly, or not yet
+	blocked                // through a seed
+	reopened               // directly, after it was blocked. It may only be slow
+)
+
+// headStart is how long a direct connection may take before a seed is asked too.
+var headStart = [...]time.Duration{usual: 300 * time.Millisecond, blocked: 0, reopened: 3 * time.Second}
+
+const (
+	// nextSeedTime is how long one seed may take before the next is asked too.
+	nextSeedTime = 300 * time.Millisecond
+	// blockedPatience is how long a dial waits for a direct connection that is probably blocked.
+	blockedPatience = 2 * time.Second
+)
+
+// tunnels races direct connections against those through seeds, and remembers which worked.
+type tunnels struct {
+	Tunnel
+	last *lru.Cache[string, egress] // by HOST:PORT
+}
+
+// newTunnels returns nil for nil.
+func newTunnels(t Tunnel) *tunnels {
+	if t == nil {
+		return nil
+	}
+	return &tunnels{t, lrucache.New[string, egress](maxRegistries)}
+}
+
+func (t *tunnels) egressTo(address string) egress {
+	e, _ := t.last.Get(address)
+	return e
+}
+
+// Tunnelled reports whether this host reaches a registry only through a seed.
+func (c *Client) Tunnelled(registry string) bool {
+	ep, err := c.endpoint(registry)
+	return err == nil && c.tunnels != nil && c.tunnels.egressTo(hostPort(ep.base)) == blocked
+}
+
+func hostPort(u *url.URL) string { return net.JoinHostPort(strings.ToLower(u.Hostname()), portOf(u)) }
+
+// registryKey is the key of Target.Registry in the context of a dial.
+type registryKey struct{}
+
+// dialTLS returns the DialTLSContext of a transport that verifies certificates. The handshake is a
+// part of the race: many firewalls accept a connection and then look at the server's name, and a
+// seed must not win with a connection that leads elsewhere.
+func (t *tunnels) dialTLS(tr *http.Transport, allowed addressKinds) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, _, address string) (net.Conn, error) {
+		registry, _ := ctx.Value(registryKey{}).(string)
+		r := dialRace{
+			tunnels: t, transport: tr, allowed: allowed, to: Target{Address: strings.ToLower(address), Registry: registry},
+			results: make(chan dialed), over: make(chan struct{}),
+		}
+		return r.run(ctx)
+	}
+}
+
+// dialRace is one dial on several ways.
+type dialRace struct {
+	*tunnels
+	transport *http.Transport
+	allowed   addressKinds
+	to        Target
+	results   chan dialed
+	over      chan struct{} // closed when nobody reads results any more
+
+	// Used by run's goroutine alone.
+	asked     []string // seeds
+	seedErrs  []error  // of those that have failed
+	directErr error
+}
+
+// dialed is the result of one way.
+type dialed struct {
+	conn   net.Conn
+	err    error
+	direct bool
+}
+
+// run returns the first connection whose certificate is verified.
+func (r *dialRace) run(ctx context.Context) (net.Conn, error) {
+	defer close(r.over)
+	before, began := r.egressTo(r.to.Address), time.Now()
+	if len(r.Seeds()) > 0 {
+		noteWay(ctx) // a client that is sent away would meet the same firewall
+	}
+	go r.dialDirect(ctx) // goes on if a seed wins, to find out whether it is only slow
+	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
+	defer cancel()
+	for wait := headStart[before]; ; wait = nextSeedTime {
+		select {
+		case <-time.After(wait):
+		case d := <-r.results:
+			switch {
+			case d.err == nil:
+				r.remember(d)
+				return d.conn, nil
+			case !d.direct:
+				r.seedErrs = append(r.seedErrs, d.err)
+			case errors.Is(d.err, ErrRefused):
+				return nil, d.err
+			default:
+				r.directErr = d.err
+				r.AwaitSeeds(ctx)
+			}
+		}
+		r.askNextSeed(ctx)
+		hopeless := r.directErr != nil || before == blocked && len(r.asked) > 0 && time.Since(began) > blockedPatience
+		if hopeless && len(r.seedErrs) == len(r.asked) {
+			return nil, r.failure()
+		}
+	}
+}
+
+func (r *dialRace) dialDirect(ctx context.Context) {
+	c, err := r.transport.DialContext(ctx, "tcp", r.to.Address)
+	r.finish(ctx, dialed{conn: c, err: err, direct: true})
+}
+
+// askNextSeed dials through the nearest seed that has not been asked, if there is one.
+func (r *dialRace) askNextSeed(ctx context.Context) {
+	for _, seed := range r.Seeds() {
+		if !slices.Contains(r.asked, seed) {
+			r.asked = append(r.asked, seed)
+			go r.dialThrough(ctx, seed)
+			return
+		}
+	}
+}
+
+func (r *dialRace) dialThrough(ctx context.Context, seed string) {
+	c, err := r.Dial(ctx, seed, r.to)
+	if err == nil && kindOfConn(c.RemoteAddr())&r.allowed == 0 {
+		_ = c.Close()
+		err = fmt.Errorf("%s has a private address", r.to.Address)
+	}
+	r.finish(ctx, dialed{conn: c, err: err})
+}
+
+// finish makes the TLS handshake on a new connection, and hands the result to run.
+func (r *dialRace) finish(ctx context.Context, d dialed) {
+	if d.err == nil {
+		d.conn, d.err = r.handshake(ctx, d.conn)
+	}
+	select {
+	case r.results <- d:
+	case <-r.over:
+		if d.err != nil {
+			return
+		}
+		if d.direct {
+			r.remember(d)
+		}
+		_ = d.conn.Close()
+	}
+}
+
+func (r *dialRace) handshake(ctx context.Context, c net.Conn) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	noteWay(ctx)
+	trust := r.transport.TLSClientConfig.Clone()
+	trust.ServerName, _, _ = net.SplitHostPort(r.to.Address)
+	secure := tls.Client(c, trust)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = c.Close()
+		return nil, fmt.Errorf("TLS handshake: %w", err)
+	}
+	return secure, nil
+}
+
+// noteWay tells the request of a dial that there is a way to its host (see WhenUnreached). net/http
+// would do so only after the race.
+func noteWay(ctx context.Context) {
+	if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.TLSHandshakeStart != nil {
+		trace.TLSHandshakeStart()
+	}
+}
+
+// remember notes which way has worked.
+func (r *dialRace) remember(d dialed) {
+	switch was := r.egressTo(r.to.Address); {
+	case d.direct && was == blocked:
+		r.last.Add(r.to.Address, reopened)
+		log.Infow("connecting directly again", "addr", r.to.Address)
+	case !d.direct && was != blocked:
+		r.last.Add(r.to.Address, blocked)
+		log.Infow("no direct connection, using the tunnel of a seed", "addr", r.to.Address)
+	}
+}
+
+// failure returns the error of a race that no way has won. The direct way decides its kind.
+func (r *dialRace) failure() error {
+	switch {
+	case len(r.seedErrs) == 0:
+		return r.directErr
+	case r.directErr == nil:
+		return fmt.Errorf("through a seed: %s", r.seedErrs[0].Error())
+	}
+	return fmt.Errorf("through a seed: %s; directly: %w", r.seedErrs[0].Error(), r.directErr)
+}
