@@ -14,6 +14,8 @@
 //	         -> seed/origin       all other requests to registries
 //	exchange -> seed/origin       ranges of blobs (exchangeOrigin)
 //	         -> dht, dht/gossip   providers of a digest
+//	         -> seed/copies       blobs for the zone's seed to keep (copies.go)
+//	seed/origin -> seed/tunnel    connections through a seed (seedTunnel)
 //	seed/preheat -> exchange      blobs, after those that clients want (preheatBlobs)
 //	         -> mirror, seed/origin   manifests, with the operator's credentials (preheatOrigin)
 //	seed/harbor, seed/notify -> seed/preheat   jobs for Harbor and for pushed images

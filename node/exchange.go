@@ -26,6 +26,7 @@ func (n *node) openExchange() (err error) {
 	policy.WaitForPeers = n.cfg.Exchange.WaitForPeers
 	n.exchange, err = exchange.New(exchange.Config{
 		Swarm: policy, HeadBlob: registries.headBlob, Throttled: n.origin.LimitsBlobs,
+		Tunnelled: n.origin.Tunnelled, SeedLogins: n.newSeedLogins(), Used: n.offerBlob,
 		Zone: n.zone.Name, Seed: n.cfg.Seed, Transport: exchange.TCP{Listener: n.dataListener},
 		Plaintext: n.cfg.Exchange.DataPlaintext, Limits: n.limits, Seal: n.files.Seal, MayAdopt: n.mayAdopt,
 		Admit: n.gate.Admits, Evidence: n.evidence.Save, Traces: n.traces, Network: n.topology,

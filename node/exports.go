@@ -38,6 +38,7 @@ type (
 	Registry       = origin.Registry
 	FilesConfig    = config.Files
 	FileHost       = file.Host
+	SeedsConfig    = config.Seeds
 	StoreConfig    = config.Store
 
 	Bytes = units.Bytes

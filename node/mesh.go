@@ -67,8 +67,8 @@ func parseP2PAddrs(addrs []string) ([]multiaddr.Multiaddr, error) {
 func (n *node) openMesh() (err error) {
 	n.topology = topology.New(n.host, topology.Config{
 		Zone: n.zone.Name, Inferred: n.zone.IsInferred(), ZoneWindow: n.cfg.Topology.ZoneWindow, ZoneChanged: n.changeZone,
-		Up:     func(m topology.Member) { n.setMember(m); n.reachWatch.MembersChanged() },
-		Down:   func(id peer.ID) { n.exchange.RemoveMember(id) },
+		Up:     func(m topology.Member) { n.seeds.up(m); n.setMember(m); n.reachWatch.MembersChanged() },
+		Down:   func(id peer.ID) { n.seeds.down(id); n.exchange.RemoveMember(id) },
 		Before: n.members.Load(),
 	})
 	n.members.Store(n.topology)

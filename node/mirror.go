@@ -35,7 +35,7 @@ func (n *node) openMirror() error {
 	if n.traces != nil {
 		registries.Trace = n.askRegistry
 	}
-	n.mirror = mirror.New(n.mirrorConfig(), mesh, manifests{n.store}, registries)
+	n.mirror = mirror.New(n.mirrorConfig(), mesh, offeredManifests{manifests{n.store}, n.copies}, registries)
 	n.mirror.UsePrefetcher(mesh)
 	n.onClose(n.mirror.Close)
 	n.mirror.Restore(slices.DeleteFunc(n.savedTags(), isHubTag))

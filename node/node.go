@@ -42,6 +42,7 @@ import (
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/node/trust"
 	"github.com/meshd-project/meshd/node/zonesource"
+	"github.com/meshd-project/meshd/seed/copies"
 	"github.com/meshd-project/meshd/seed/keep"
 	"github.com/meshd-project/meshd/seed/notify"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -92,6 +93,7 @@ type node struct {
 	ownAddrs     *p2p.OwnAddrs
 	host         host.Host
 	topology     *topology.Map
+	seeds        seedTable // changes with the topology
 	gossip       *gossip.Gossip
 	dht          *dht.DHT
 	identifier   *p2p.Identifier
@@ -114,6 +116,7 @@ type node struct {
 	directHub     http.Handler
 
 	exchange *exchange.Exchange
+	copies   *copies.Host
 
 	hostImages *hostimages.Sharer // nil without --containerd-content
 
@@ -249,7 +252,7 @@ func openParts(ctx context.Context, p *process) (*node, error) {
 	opened := make(chan error, 1)
 	go func() {
 		opened <- n.open(n.findZone, n.openStore, n.openBucket, n.openHost, n.openMesh, n.openTraces, n.openFiles, n.openExchange,
-			n.openHostImages, n.openMirror, n.openPreheat, n.openPreheatServer, n.openAPI)
+			n.openCopies, n.openTunnel, n.openHostImages, n.openMirror, n.openPreheat, n.openPreheatServer, n.openAPI)
 	}()
 	select {
 	case err := <-opened:

@@ -19,7 +19,8 @@ func (n *node) openOrigin() (err error) {
 	if n.proxies, err = route.FromEnvironment(n.isOwnProxy, names); err != nil {
 		log.Warnw("proxy of the environment ignored", "err", err)
 	}
-	if n.origin, err = origin.New(origin.Config{Registries: n.cfg.Origin.Registries, Proxies: n.proxies, Names: names, HostMirrors: mirrors.For}); err != nil {
+	c := origin.Config{Registries: n.cfg.Origin.Registries, Proxies: n.proxies, Names: names, HostMirrors: mirrors.For, Tunnel: seedTunnel{n}}
+	if n.origin, err = origin.New(c); err != nil {
 		return fmt.Errorf("--registry: %w", err)
 	}
 	n.onClose(n.origin.Close)

@@ -55,7 +55,8 @@ func (s *stage) stop() error {
 // it stops in this order:
 //
 //  1. The node reports that it is not ready, to systemd too, and removes peer.addr.
-//  2. Mirror and proxy take no new pulls and finish the running ones, within DrainTimeout.
+//  2. Mirror and proxy take no new pulls and finish the running ones, and seeds finish their
+//     copies, within DrainTimeout.
 //  3. The mesh parts end: gossip says goodbye, and the node stops looking for members.
 //  4. The exchange ends its transfers, then the admin server closes.
 //  5. close closes everything.
@@ -184,7 +185,9 @@ func (n *node) drain(failed context.Context, m *mirror.Mirror) error {
 	if n.modelsServer != nil {
 		tunnels.Go(func() error { return shutdown(ctx, n.modelsServer) })
 	}
-	return errors.Join(shutdown(ctx, n.mirrorServer), tunnels.Wait())
+	err := errors.Join(shutdown(ctx, n.mirrorServer), tunnels.Wait())
+	n.handOver(ctx)
+	return err
 }
 
 // shutdown waits until a server has answered its requests. When ctx ends, it closes the connections.

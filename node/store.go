@@ -83,6 +83,7 @@ func (n *node) openBucket() error {
 	}
 	n.onClose(b.Close)
 	n.storage = storage.New(b, n.store)
+	n.storage.WritePrivate = n.cfg.Seeds.Private == config.PrivateBucket
 	return nil
 }
 

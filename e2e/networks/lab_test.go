@@ -30,8 +30,9 @@ type lab struct {
 	t        *testing.T
 	switches *host
 	registry *testbed.Registry
-	key      string // file of the mesh key
-	names    string // file that all hosts have as /etc/hosts
+	key      string   // file of the mesh key
+	names    string   // file that all hosts have as /etc/hosts
+	env      []string // more environment variables for meshd
 	cables   int
 	images   uint64
 }
@@ -161,7 +162,7 @@ func (h *host) start(flags ...string) *host {
 		h.name, h.lab.names, h.resolvConf, harness.Meshd(t), "run", "--data-dir", h.dir,
 		"--mesh-key", h.lab.key, "--registry", "docker.io=http://" + registryAddr,
 	}, h.flags...)...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one"}
+	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + h.dir, "MESHD_ZONE=one"}, h.lab.env...)
 	harness.Must(t, h.Do(func() error {
 		h.process = harness.StartProcess(t, h.name, cmd)
 		return nil

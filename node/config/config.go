@@ -35,6 +35,7 @@ type Config struct {
 	Exchange Exchange `embed:""`
 	Mirror   Mirror   `embed:""`
 	Origin   Origin   `embed:""`
+	Seeds    Seeds    `embed:""`
 	Proxy    Proxy    `embed:""`
 	Store    Store    `embed:""`
 	Files    Files    `embed:""`
@@ -193,6 +194,7 @@ func Default() Config {
 			Stale: 7 * 24 * time.Hour, StalePrivate: 24 * time.Hour,
 		},
 		Origin: Origin{MirrorsFrom: hostmirrors.DefaultPaths()},
+		Seeds:  Seeds{Private: PrivateDisk},
 		Admin:  Admin{Addr: "127.0.0.1:65002"},
 		P2P: P2P{
 			Addrs:             []string{"/ip4/0.0.0.0/tcp/65003", "/ip6/::/tcp/65003"},

@@ -77,6 +77,8 @@ func TestValidate(t *testing.T) {
 		{"free target below the minimum", func(c *Config) { c.Store.FreeTarget = 1 << 20 }, "--free-target"},
 		{"relative content store", func(c *Config) { c.Store.ContainerdContent = "content" }, "--containerd-content"},
 		{"bucket", func(c *Config) { c.Seed, c.Store.SeedStorage = true, "s3://bucket" }, ""},
+		{"unknown place for private images", func(c *Config) { c.Seeds.Private = "no" }, "--seed-private"},
+		{"tunnel in a file that all hosts share", func(c *Config) { c.Seeds.Tunnel = true }, ""},
 		{"bucket without --seed", func(c *Config) { c.Store.SeedStorage = "s3://bucket" }, "--seed-storage"},
 		{"bucket without a scheme", func(c *Config) { c.Seed, c.Store.SeedStorage = true, "bucket" }, "--seed-storage"},
 		{"bucket with password", func(c *Config) { c.Seed, c.Store.SeedStorage = true, "s3://me:secret@bucket" }, "--seed-storage"},

@@ -68,6 +68,7 @@ func (c *Config) Validate() error {
 		}
 	})
 	c.Store.validate(report)
+	c.Seeds.validate(report)
 	if c.Store.SeedStorage != "" && !c.Seed {
 		report("seed-storage", "is for seeds only: give --seed as well")
 	}

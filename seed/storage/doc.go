@@ -1,4 +1,4 @@
-// Package storage copies every blob that a seed has completed to a bucket. Seeds read blobs that
+// Package storage copies the blobs that a seed has completed to a bucket. Seeds read blobs that
 // are not on their disks from there, before they ask a registry.
 //
 // Bucket is a store.Keeper in an object store (S3, GCS, Azure or a directory, by gocloud.dev/blob)
@@ -21,7 +21,7 @@
 // only read for fetches with credentials for its registry. Only seeds should have access to the
 // bucket. Readers can read every blob, and writers can make a seed sign wrong pieces, until the
 // whole blob is checked. The credentials for the bucket come from the provider's usual places,
-// never from the URL.
+// never from the URL. Private blobs are written only with Tier.WritePrivate.
 //
 // # Failures
 //

@@ -37,6 +37,9 @@ var errSlow = errors.New("bucket slower than 1 MiB/s")
 // Tier connects the local store of a seed with a bucket: it writes the store's blobs to the
 // bucket, and reads blobs that the store lacks from there.
 type Tier struct {
+	// WritePrivate lets private blobs into the bucket. Set it before the first call of a method.
+	WritePrivate bool
+
 	keeper store.Keeper
 	local  *store.Store
 	read   health
@@ -89,7 +92,7 @@ func (t *Tier) State() State {
 	defer t.mu.Unlock()
 	out := State{Read: t.read.get(), Write: t.write.get(), Sums: t.sums}
 	for _, b := range blobs {
-		if storable(b) && !t.written[b.Digest] {
+		if t.storable(b) && !t.written[b.Digest] {
 			out.Pending++
 		}
 	}
@@ -111,5 +114,8 @@ func (t *Tier) Check(ctx context.Context) State {
 }
 
 // storable reports whether a blob of the local store is to be written to the bucket: it is
-// complete, and not a plain file.
-func storable(b store.Info) bool { return b.Complete && !store.IsFile(b.Digest) }
+// complete, not a plain file, and private only if WritePrivate allows that.
+func (t *Tier) storable(b store.Info) bool {
+	_, private := store.Content(b.Digest)
+	return b.Complete && !store.IsFile(b.Digest) && (!private || t.WritePrivate)
+}

@@ -245,6 +245,7 @@ func TestWriteThrough(t *testing.T) {
 		fill(t, first, private, data)
 		fill(t, first, store.File([]byte("x")), data)
 		tier := New(m, first)
+		tier.WritePrivate = true
 		run(t, tier)
 		second := openStore(t, t.TempDir())
 		fill(t, second, d, data)
@@ -266,6 +267,23 @@ func TestWriteThrough(t *testing.T) {
 		time.Sleep(time.Hour)
 		if m.opens != opens {
 			t.Errorf("%d requests with nothing to write", m.opens-opens)
+		}
+	})
+}
+
+func TestPrivateBlobsStayOutOfTheBucketByDefault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, local, data := &faultyBucket{}, openStore(t, t.TempDir()), sample(1, size)
+		private, err := store.Scoped("registry.example", digest.FromBytes(data))
+		if err != nil {
+			t.Fatal(err)
+		}
+		fill(t, local, private, data)
+		tier := New(m, local)
+		run(t, tier)
+		time.Sleep(time.Minute)
+		if s := tier.State(); m.Kept(private) != 0 || s.Pending != 0 {
+			t.Errorf("state: %+v", s)
 		}
 	})
 }

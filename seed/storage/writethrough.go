@@ -42,7 +42,7 @@ func (t *Tier) missing() []digest.Digest {
 	written := make(map[digest.Digest]bool, len(blobs))
 	var out []digest.Digest
 	for _, b := range blobs {
-		if !storable(b) {
+		if !t.storable(b) {
 			continue
 		}
 		if k, ok := t.known.Peek(b.Digest); ok && k.served > 0 {

@@ -1,0 +1,85 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+
+	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+const (
+	// maxSeedLogins is for how many registries a seed reads private blobs. Peers remember only 128
+	// protocols of a node.
+	maxSeedLogins = 64
+	// loginTime is how long a seed waits for its credentials, and how long it reuses the outcome.
+	// Reading them may start a credential helper.
+	loginTime = 5 * time.Second
+)
+
+// loginProtocol returns the protocol that a seed lists if it has credentials for a registry. It has
+// no messages.
+func loginProtocol(registry string) protocol.ID {
+	return protocol.ID("/meshd/login/1/" + origin.Canonical(registry))
+}
+
+// seedLogins implements exchange.SeedLogins.
+type seedLogins struct {
+	n   *node
+	own map[protocol.ID]*seedLogin // never changes
+}
+
+// seedLogin is the last outcome of reading this seed's credentials for one registry.
+type seedLogin struct {
+	mu     sync.Mutex // guards the fields below; held while the credentials are read
+	at     time.Time
+	header string
+	err    error
+}
+
+// newSeedLogins tells other nodes for which registries this one reads private blobs. It returns nil
+// if private blobs are to stay away from seeds.
+func (n *node) newSeedLogins() exchange.SeedLogins {
+	if n.cfg.Seeds.Private == config.PrivateNone {
+		return nil
+	}
+	l := seedLogins{n, make(map[protocol.ID]*seedLogin)}
+	for _, r := range n.cfg.Origin.Registries {
+		if n.cfg.Seed && r.Credentials != "" && len(l.own) < maxSeedLogins {
+			l.own[loginProtocol(r.Host)] = new(seedLogin)
+			n.host.SetStreamHandler(loginProtocol(r.Host), func(s network.Stream) { _ = s.Reset() })
+		}
+	}
+	return l
+}
+
+func (l seedLogins) Any(registry string) bool {
+	p := loginProtocol(registry)
+	return l.own[p] != nil || len(l.n.seedsWith(p)) > 0
+}
+
+func (l seedLogins) Has(seed peer.ID, registry string) bool {
+	return l.n.speaks(seed, loginProtocol(registry))
+}
+
+func (l seedLogins) Authorization(ctx context.Context, registry string) (string, error) {
+	login := l.own[loginProtocol(registry)]
+	if login == nil {
+		return "", nil
+	}
+	login.mu.Lock()
+	defer login.mu.Unlock()
+	if time.Since(login.at) > loginTime {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loginTime) // others use the outcome too
+		defer cancel()
+		login.header, login.err = l.n.origin.Authorization(ctx, registry)
+		login.at = time.Now()
+	}
+	return login.header, login.err
+}

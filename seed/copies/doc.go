@@ -1,0 +1,23 @@
+// Package copies makes a seed keep the whole images of its zone, also what the seed cannot read from
+// a registry: manifests, private layers, and layers of registries that it does not list.
+//
+// A host tells a seed of its zone about each blob that it has used ([Host.Offer]). The seed
+// ([Serve]) copies the blob from peers, unless it has it. No login is involved. A blob is offered
+// only when it is whole on the host. So no host ever waits for a seed that only copies, and lazy
+// pulls stay lazy.
+//
+// All layers of a repository go to the same seed. Manifests go to all seeds of the zone, since each
+// of them has the layers that seeds read themselves.
+//
+// # Protocol
+//
+// The host opens a stream and writes a JSON array of up to maxBatch blobs. When the seed has dealt
+// with all, it answers with an array that says for each whether it has it. A seed that takes private
+// blobs also lists PrivateProtocol in libp2p's identify. Seeds of earlier releases list neither
+// protocol, and are offered nothing.
+//
+// # Failures
+//
+// A blob that a seed has not taken is offered again at its next use. Queues are bounded, and drop
+// what does not fit.
+package copies
