@@ -35,6 +35,7 @@ func (m *manifests) ask(ctx context.Context, q manifestQuery) (document, error) 
 func (m *manifests) askAndRecord(ctx context.Context, q manifestQuery) (document, error) {
 	at := time.Now()
 	doc, err := m.headOrGet(ctx, q)
+	m.noteReferrers(q.caller, "manifests/"+q.reference, nil, err)
 	if err != nil {
 		m.recordError(q, err)
 		return document{}, err

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/mirror/access"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // inOutage answers a query that the registry has failed to answer with err.
@@ -22,6 +21,9 @@ func (m *manifests) inOutage(ctx context.Context, q manifestQuery, err error) (d
 	if q.loginNext && q.unchallenged && m.access.LoginMayHelp(q.Ref, err) {
 		return document{}, tryLogin(err)
 	}
+	if list, ok := m.lastReferrers(ctx, q.caller, "manifests/"+q.reference); ok && list.missing {
+		return list, nil
+	}
 	return m.staleFromPeers(ctx, q, err)
 }
 
@@ -30,7 +32,8 @@ func (m *manifests) inOutage(ctx context.Context, q manifestQuery, err error) (d
 func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, bool) {
 	last, _ := m.tags.get(q.Ref, q.reference)
 	d := cmp.Or(q.digest, last.Digest)
-	if _, ok := m.access.StaleGrant(q.caller, d); !ok {
+	g, ok := m.access.StaleGrant(q.caller, d)
+	if !ok {
 		return document{}, false
 	}
 	doc, ok := m.local(q.caller, d)
@@ -41,6 +44,7 @@ func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, 
 	if !ok || !acceptable(q.accept, doc.mediaType) || !m.access.AllowStale(q.caller, doc.outline()) {
 		return document{}, false
 	}
+	doc.until = g.Until
 	if q.digest == "" {
 		doc.stale, doc.age = true, time.Since(last.At)
 		m.stats.add(&m.stats.StaleTags, 1)
@@ -63,16 +67,19 @@ func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err err
 		return document{}, err
 	}
 	public := q.caller.Anonymous()
-	d := q.digest
+	d, from := q.digest, ""
 	at, ok := m.access.LastAllowed(public, d)
 	switch {
 	case d == "":
-		tag, tagErr := m.peers.Tag(ctx, q.Ref, q.reference, m.access.MaxAge())
+		tag, tagErr := m.peers.LastTag(ctx, q.Ref, q.reference, m.access.MaxAge())
+		if tagErr != nil { // a trusted node may still reach the registry
+			tag, tagErr = m.peers.Tag(ctx, q.Ref, q.reference, m.access.MaxAge())
+		}
 		if tagErr != nil {
 			log.Infow("registry unavailable, and no other node tells what the tag names", "ref", q.Ref.String()+":"+q.reference, "err", tagErr)
 			return document{}, notShared(err)
 		}
-		d, at = tag.Digest, tag.At
+		d, at, from = tag.Digest, tag.At, tag.From
 	case !ok:
 		return document{}, err
 	}
@@ -84,6 +91,7 @@ func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err err
 		return document{}, notShared(err)
 	}
 	m.access.AllowedEarlier(public, doc.outline(), at)
+	doc.from, doc.until = from, at.Add(m.access.MaxAge())
 	if q.digest == "" {
 		m.tags.set(manifestQuery{caller: public, reference: q.reference, accept: acceptAll}, d, at)
 		m.stats.add(&m.stats.StaleTags, 1)
@@ -100,51 +108,4 @@ func notShared(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: %w", err, errNotShared)
-}
-
-// shared returns the manifest that a public tag names. It uses the answer of a trusted node that
-// has asked the registry within Config.TagShare. ok is false if this node has to ask the registry.
-func (m *manifests) shared(ctx context.Context, q manifestQuery) (doc document, ok bool) {
-	if m.tagShare <= 0 || q.now || q.Auth != "" || m.peers == nil || !m.peers.AnyConnected(ctx) {
-		return document{}, false
-	}
-	tag, err := m.peers.Tag(ctx, q.Ref, q.reference, m.tagShare)
-	if err != nil {
-		log.Debugw("no shared answer for a tag, asking the registry", "ref", q.Ref.String()+":"+q.reference, "err", err)
-		return document{}, false
-	}
-	doc, ok = m.content(ctx, q, document{digest: tag.Digest, size: -1, askedAt: tag.At})
-	if !ok || !acceptable(q.accept, doc.mediaType) {
-		return document{}, false
-	}
-	m.access.Allowed(q.caller, doc.outline(), tag.At)
-	m.tags.set(q, doc.digest, tag.At)
-	m.stats.add(&m.stats.TagHits, 1)
-	return doc, true
-}
-
-// PublicTag returns the manifest that a tag names for anonymous clients who accept every type of
-// manifest. If the registry's last answer is older than maxAge, the registry is asked, provided
-// that listed is true or anonymous clients of this mirror use that registry. Other nodes are never
-// asked.
-func (m *Mirror) PublicTag(ctx context.Context, ref Ref, name string, maxAge time.Duration, listed bool) (Tag, error) {
-	if !origin.ValidRepository(ref.Repository) || !tagName.MatchString(name) {
-		return Tag{}, errTag
-	}
-	t, ok := m.manifests.tags.get(ref, name)
-	if ok && t.general && !t.publicAt.IsZero() && time.Since(t.publicAt) <= maxAge {
-		t.At = t.publicAt
-		return t, nil
-	}
-	if !listed && !m.manifests.tags.usedRegistries.Contains(ref.Registry) {
-		return Tag{}, ErrNotFound
-	}
-	ctx, cancel := context.WithTimeout(ctx, m.cfg.ManifestTimeout)
-	defer cancel()
-	at := time.Now()
-	doc, err := m.manifests.ask(ctx, manifestQuery{caller: caller{Ref: ref}, reference: name, accept: acceptAll, head: true})
-	if err != nil {
-		return Tag{}, err
-	}
-	return Tag{Ref: ref, Name: name, Digest: doc.digest, At: at}, nil
 }

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -76,7 +77,8 @@ func (m *Mirror) loginWorked(rq request) bool {
 	d := rq.digest
 	if rq.tag != "" {
 		t, _ := m.manifests.tags.get(rq.Ref, rq.tag)
-		d = t.Digest
+		subject, _ := subjectOf("manifests/" + rq.tag)
+		d = cmp.Or(t.Digest, subject)
 	}
 	_, ok := m.access.OwnGrant(rq.caller, d)
 	return ok

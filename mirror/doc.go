@@ -27,7 +27,7 @@
 //	      ConfirmBlob              has the registry confirmed that the repository has a private blob?
 //	    WriteRange    blob.go      writes it, and watches for stalls
 //	  sendFromRegistry fallback.go sends it from the registry, if the mesh does not deliver it
-//	serveList         list.go      tags and referrers, always from the registry
+//	serveList         list.go      tags and referrers, from the registry
 //
 //	servePush         push.go      forwards a push to the registry
 //
@@ -43,13 +43,14 @@
 //	askmanifest.go  ask the registry for manifests
 //	lookup.go       manifests for preheats and kept images: calls instead of requests
 //	tag.go          what tags named last, also after a restart
-//	away.go         what other nodes know about tags and public images
+//	sharedtag.go    what nodes tell each other about tags
+//	away.go         manifests while the registry is away
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
 //	fallback.go     blobs that the mesh does not deliver, from the registry
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
 //	                rules for that; layers.go finds them in a manifest, and lookahead.go says how
 //	                many bytes the line has room for
-//	list.go         tags and referrers
+//	list.go         tags and referrers; referrers.go has their last answers for an outage
 //	push.go         pushes and deletions
 //	login.go        the token endpoint and challenges; token.go encrypts the tokens
 //	ambiguous.go    names that may mean two repositories

@@ -51,6 +51,12 @@ type document struct {
 	// age is how long ago it gave that.
 	stale bool
 	age   time.Duration
+	// In an outage, from is the peer id of the trusted node that has named the manifest, if any, and
+	// until is when the answer stops serving.
+	from  string
+	until time.Time
+	// missing is the registry's last answer if that was a 404. All other fields are empty then.
+	missing bool
 }
 
 // outline returns what the rules of access need to know of the manifest.

@@ -54,7 +54,7 @@ var (
 
 // errNoReferrers: the registry answered a request for referrers with a web page. On a 404, clients
 // read the tag that lists the referrers.
-var errNoReferrers = errors.New("the registry does not list referrers")
+var errNoReferrers error = access.NoOutage("the registry does not list referrers")
 
 // errNotShared: the registry cannot answer, and neither can other nodes in its place.
 var errNotShared = errors.New("not known as a public image to other nodes")

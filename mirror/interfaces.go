@@ -87,7 +87,10 @@ type Peers interface {
 	// Tag returns the manifest that a registry named for a public tag at most maxAge ago. The
 	// answer comes from a node that the operator trusts with this.
 	Tag(ctx context.Context, ref Ref, name string, maxAge time.Duration) (Tag, error)
+	// LastTag is like Tag, for an outage: it returns the youngest answer that any trusted node
+	// remembers. They ask no registry.
+	LastTag(ctx context.Context, ref Ref, name string, maxAge time.Duration) (Tag, error)
 	// UsesTag tells the trusted nodes that a public tag is in use, so that they know its manifest
-	// while the registry is away. It does not wait.
-	UsesTag(ref Ref, name string)
+	// while the registry is away. d is that manifest, or "". It does not wait.
+	UsesTag(ref Ref, name string, d digest.Digest)
 }

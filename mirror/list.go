@@ -17,7 +17,7 @@ const listMax = 16 << 20
 // listing is a registry's list, passed on as it is. Callers share it and do not change it.
 type listing struct {
 	data   []byte
-	header http.Header // Content-Type, Link, OCI-Filters-Applied, Warning
+	header http.Header // Content-Type, Link, OCI-Filters-Applied, Warning; nil for a remembered 404
 }
 
 // listHeaders are the headers of the registry's answer that the client gets. Link is changed by
@@ -25,26 +25,29 @@ type listing struct {
 var listHeaders = []string{"Content-Type", "Link", "OCI-Filters-Applied"}
 
 // serveList answers tags/list and referrers. It always asks the registry, with the client's
-// credentials: lists change, and the answer shows that the client may read them.
+// credentials: lists change, and the answer shows that the client may read them. In an outage the
+// last list of referrers serves.
 func (m *Mirror) serveList(w http.ResponseWriter, r *http.Request, rq request) error {
 	path := "tags/list"
 	if rq.endpoint == endpointReferrers {
 		path = "referrers/" + rq.digest.String()
 	}
-	query := originQuery(rq.query)
-	accept := acceptOf(r.Header)
-	key := m.hasher.Sum("list", rq.Auth, rq.Ref.Registry, rq.Ref.Repository, path, query, accept)
-	// Some registries refuse lists to clients that may pull: a 401 is cached for this list only.
+	if query := originQuery(rq.query); query != "" {
+		path += "?" + query
+	}
 	l, _, err := access.AnswerOr(r.Context(), m.access, rq.caller, func(ctx context.Context) (listing, error) {
-		return access.AskOnce(ctx, m.access, m.lists, rq.caller, key, access.OneQuestion, func(ctx context.Context) (listing, error) {
-			return m.fetchList(ctx, origin.Request{
-				Ref: rq.Ref, Method: http.MethodGet, Path: path, RawQuery: query,
-				Header: http.Header{"Accept": {accept}}, Authorization: rq.Auth,
-			})
-		})
-	}, access.NothingElse[listing])
+		return m.askList(ctx, rq.caller, path, acceptOf(r.Header))
+	}, func(err error) (listing, error) {
+		if rq.loginNext && access.IsLimit(err) {
+			return listing{}, err
+		}
+		return m.manifests.staleList(r.Context(), rq.caller, path, err)
+	})
 	if err != nil {
 		return err
+	}
+	if l.header == nil {
+		return errNoReferrers
 	}
 	h := w.Header()
 	for name, values := range l.header {
@@ -57,6 +60,28 @@ func (m *Mirror) serveList(w http.ResponseWriter, r *http.Request, rq request) e
 		}
 	}
 	return m.writeAll(w, r, int64(len(l.data)), l.data)
+}
+
+// askList asks the registry for a list. target is a path with its query.
+func (m *Mirror) askList(ctx context.Context, c caller, target, accept string) (listing, error) {
+	key := m.hasher.Sum("list", c.Auth, c.Ref.Registry, c.Ref.Repository, target, accept)
+	// Some registries refuse lists to clients that may pull: a 401 is cached for this list only.
+	return access.AskOnce(ctx, m.access, m.lists, c, key, access.OneQuestion, func(ctx context.Context) (listing, error) {
+		path, query, _ := strings.Cut(target, "?")
+		l, err := m.fetchList(ctx, origin.Request{
+			Ref: c.Ref, Method: http.MethodGet, Path: path, RawQuery: query,
+			Header: http.Header{"Accept": {accept}}, Authorization: c.Auth,
+		})
+		whole := l.data
+		if l.header.Get("Link") != "" {
+			whole = nil
+		}
+		if subject, ok := subjectOf(target); ok {
+			err = m.access.CheckPage(ctx, c, subject, err)
+		}
+		m.manifests.noteReferrers(c, target, whole, err)
+		return l, err
+	})
 }
 
 func (m *Mirror) fetchList(ctx context.Context, req origin.Request) (listing, error) {

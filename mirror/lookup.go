@@ -21,6 +21,15 @@ func (m *Mirror) Manifest(ctx context.Context, ref Ref, d digest.Digest, authori
 	return doc.mediaType, doc.data, err
 }
 
+// ManifestNow returns the manifest that a tag names. It asks as DigestNow does.
+func (m *Mirror) ManifestNow(ctx context.Context, ref Ref, tag, authorization string) (d digest.Digest, mediaType string, data []byte, err error) {
+	if !tagName.MatchString(tag) {
+		return "", "", nil, fmt.Errorf("tag %.200q of %s: %w", tag, ref, errTag)
+	}
+	doc, err := m.lookUp(ctx, manifestQuery{caller: caller{Ref: ref, Auth: authorization}, reference: tag, now: true})
+	return doc.digest, doc.mediaType, doc.data, err
+}
+
 // Digest returns the digest of the manifest that a tag names, as a client learns it by a HEAD.
 func (m *Mirror) Digest(ctx context.Context, ref Ref, tag, authorization string) (digest.Digest, error) {
 	return m.digest(ctx, ref, tag, authorization, false)

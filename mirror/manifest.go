@@ -176,7 +176,14 @@ func (m *manifests) byTag(ctx context.Context, q manifestQuery) (document, error
 		return m.inOutage(ctx, q, err)
 	})
 	if err == nil && !stale && q.Auth == "" && m.peers != nil {
-		m.peers.UsesTag(q.Ref, q.reference)
+		named := found.digest
+		if !acceptsAll(q.accept) {
+			named = "" // it may be the manifest of one platform
+		}
+		m.peers.UsesTag(q.Ref, q.reference, named)
+	}
+	if found.missing {
+		return document{}, ErrNotFound
 	}
 	return found, err
 }

@@ -73,7 +73,11 @@ func (p *fakePeers) Tag(_ context.Context, ref Ref, name string, maxAge time.Dur
 	return t, nil
 }
 
-func (p *fakePeers) UsesTag(ref Ref, name string) {
+func (p *fakePeers) LastTag(ctx context.Context, ref Ref, name string, maxAge time.Duration) (Tag, error) {
+	return p.Tag(ctx, ref, name, maxAge)
+}
+
+func (p *fakePeers) UsesTag(ref Ref, name string, _ digest.Digest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.used = append(p.used, ref.String()+":"+name)

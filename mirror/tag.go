@@ -30,6 +30,8 @@ type Tag struct {
 	// Prefixed: clients ask for the repository by a name that has the registry in front, see
 	// ambiguous.go.
 	Prefixed bool `json:"prefixed,omitempty"`
+	// From is the peer id of the node that has answered, in a result of Peers.
+	From string `json:"-"`
 
 	accept   salted.Hash // Accept header of the client that asked; zero after Restore
 	publicAt time.Time   // when an anonymous client was last given this answer; zero if never
@@ -162,6 +164,9 @@ func (m *Mirror) Known() []Known {
 	}
 	var out []Known
 	for _, t := range m.manifests.tags.all() {
+		if _, ok := subjectOf(t.Name); ok {
+			continue
+		}
 		k := Known{Tag: t, Private: t.publicAt.IsZero()}
 		if k.Private {
 			k.Document = documents[t.Digest]
@@ -205,7 +210,7 @@ func (m *Mirror) Restore(tags []Tag) {
 	// Old enough that neither a tag nor a grant counts as fresh.
 	latest := now.Add(-max(m.cfg.GrantTTL, m.cfg.TagTTL))
 	for _, t := range tags {
-		if now.Before(t.At) || t.Name != "" && !tagName.MatchString(t.Name) || !origin.ValidRepository(t.Repository) {
+		if now.Before(t.At) || t.Name != "" && !isTagOrReferrers(t.Name) || !origin.ValidRepository(t.Repository) {
 			continue
 		}
 		if _, err := parseDigest(t.Digest.String()); err != nil {

@@ -57,11 +57,11 @@ func (o exchangeOrigin) Blob(ctx context.Context, ref swarm.OriginRef, authoriza
 		return o.files.Blob(ctx, ref, d, off, n)
 	}
 	if o.manifests.Contains(d) {
-		m, err := fetchManifest(ctx, o.client, registryRef(ref), d.String(), authorization)
+		data, err := fetchManifest(ctx, o.client, registryRef(ref), d, authorization)
 		if err != nil {
 			return exchange.OriginBody{}, err
 		}
-		return exchange.OriginBody{ReadCloser: io.NopCloser(bytes.NewReader(m.Data)), Size: int64(len(m.Data))}, nil
+		return exchange.OriginBody{ReadCloser: io.NopCloser(bytes.NewReader(data)), Size: int64(len(data))}, nil
 	}
 	b, err := o.client.Blob(ctx, origin.BlobRequest{
 		Ref: registryRef(ref), Digest: d, Offset: off, Length: n, Authorization: authorization, Patience: firstBytePatience,

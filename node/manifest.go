@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
-	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
@@ -23,7 +20,6 @@ import (
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/origin"
-	"github.com/meshd-project/meshd/seed/preheat"
 )
 
 // maxManifestNames is how many digests a node remembers as those of manifests. It needs them only
@@ -87,82 +83,34 @@ func (p mirrorPeers) Manifest(ctx context.Context, w mirror.BlobWant) ([]byte, e
 	return io.ReadAll(r)
 }
 
-// Tag implements mirror.Peers.
-func (p mirrorPeers) Tag(ctx context.Context, ref mirror.Ref, name string, maxAge time.Duration) (mirror.Tag, error) {
-	a, err := p.tags.Ask(ctx, tags.Name{Registry: ref.Registry, Repository: ref.Repository, Tag: name}, maxAge)
-	return mirror.Tag{Ref: ref, Name: name, Digest: a.Digest, At: a.At}, err
-}
-
-// UsesTag implements mirror.Peers.
-func (p mirrorPeers) UsesTag(ref mirror.Ref, name string) {
-	p.tags.Use(tags.Name{Registry: ref.Registry, Repository: ref.Repository, Tag: name})
-}
-
-// lookupTag answers other nodes' questions about tags.
-func (n *node) lookupTag(ctx context.Context, t tags.Name, maxAge time.Duration) (tags.Answer, error) {
-	if t.Registry == hub.Registry {
-		tag, err := n.hub.PublicTag(ctx, t.Repository, t.Tag, maxAge)
-		return tags.Answer{Digest: tag.Digest, At: tag.At}, err
-	}
-	ref := mirror.Ref{Registry: t.Registry, Repository: t.Repository}
-	listed := n.origin.Listed(ref.Registry) || strings.EqualFold(ref.Registry, n.cfg.Mirror.DefaultRegistry)
-	tag, err := n.mirror.PublicTag(ctx, ref, t.Tag, maxAge, listed)
-	return tags.Answer{Digest: tag.Digest, At: tag.At}, err
-}
-
-// Special values of --tag-peers.
-const (
-	tagPeersBootstrap = "bootstrap" // the nodes at the addresses in --bootstrap
-	tagPeersNone      = "none"
-)
-
-// tagPeers returns the nodes that this node trusts with what a tag names.
-func (n *node) tagPeers(ctx context.Context) []peer.ID {
-	var out []peer.ID
-	for _, s := range n.cfg.Mirror.TagPeers {
-		switch id, err := peer.Decode(s); {
-		case s == tagPeersBootstrap:
-			out = append(out, n.bootstrap.Named(ctx)...)
-		case err == nil:
-			out = append(out, id)
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
-}
-
 // manifestTypes are the media types of the manifests that clients and package preheat read.
 var manifestTypes = strings.Join([]string{
 	v1.MediaTypeImageIndex, v1.MediaTypeImageManifest,
 	"application/vnd.docker.distribution.manifest.list.v2+json", "application/vnd.docker.distribution.manifest.v2+json", "*/*",
 }, ", ")
 
-// fetchManifest reads a manifest from its registry, which finds it by a tag or digest.
-func fetchManifest(ctx context.Context, c *origin.Client, ref origin.Ref, reference, authorization string) (preheat.Document, error) {
+// fetchManifest reads a manifest from its registry for the exchange.
+func fetchManifest(ctx context.Context, c *origin.Client, ref origin.Ref, d digest.Digest, authorization string) ([]byte, error) {
 	resp, err := c.Do(ctx, origin.Request{
-		Ref: ref, Path: "manifests/" + reference, Header: http.Header{"Accept": {manifestTypes}}, Authorization: authorization,
-		Final429: digest.Digest(reference).Validate() == nil,
+		Ref: ref, Path: "manifests/" + d.String(), Header: http.Header{"Accept": {manifestTypes}}, Authorization: authorization,
+		Final429: true,
 	})
 	if errors.Is(err, origin.ErrThrottled) {
 		// The exchange would try again, while the mirror may have a login that is not limited.
-		return preheat.Document{}, fmt.Errorf("%w: %v", origin.ErrRefused, err)
+		return nil, fmt.Errorf("%w: %v", origin.ErrRefused, err)
 	}
 	if err != nil {
-		return preheat.Document{}, err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxManifest+1))
 	if err != nil {
-		return preheat.Document{}, fmt.Errorf("read manifest %s of %s: %w", reference, ref, err)
-	}
-	d, err := digest.Parse(reference)
-	if err != nil {
-		d = digest.FromBytes(data)
+		return nil, fmt.Errorf("read manifest %s of %s: %w", d, ref, err)
 	}
 	if len(data) > maxManifest || d.Algorithm().FromBytes(data) != d {
-		return preheat.Document{}, fmt.Errorf("manifest %s of %s: %w", reference, ref, origin.ErrInvalid)
+		return nil, fmt.Errorf("manifest %s of %s: %w", d, ref, origin.ErrInvalid)
 	}
-	return preheat.Document{Digest: d, MediaType: mirror.MediaTypeOf(resp.Header, data), Data: data}, nil
+	return data, nil
 }
 
 var _ mirror.Peers = mirrorPeers{}

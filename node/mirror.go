@@ -39,7 +39,7 @@ func (n *node) openMirror() error {
 	n.mirror.UsePrefetcher(mesh)
 	n.onClose(n.mirror.Close)
 	n.mirror.Restore(slices.DeleteFunc(n.savedTags(), isHubTag))
-	n.tags = tags.New(tags.Config{Trusted: n.tagPeers, Lookup: n.lookupTag}, n.host)
+	n.tags = tags.New(n.tagsConfig(), n.host)
 	n.onClose(n.tags.Close)
 	peers := mirrorPeers{n.exchange, n.manifestNames, n.tags, search, n.topology.Connected}
 	n.mirror.UsePeers(peers)

@@ -39,12 +39,13 @@ func (n *node) openPreheat() (err error) {
 	}
 	self := preheat.Member{ID: n.host.ID(), Name: firstIP(n.host.Addrs()), Zone: n.zone.Name, Seed: n.cfg.Seed}
 	n.preheat, err = preheat.New(preheat.Config{
-		Dir:     n.path(PreheatDir),
-		Self:    self,
-		Members: n.preheatMembers,
-		Settled: n.meshSearched,
-		Runtime: runtime,
-		Turn:    func(ctx context.Context, image string) func() { return n.keeper.Turn(ctx, image) },
+		Dir:      n.path(PreheatDir),
+		Self:     self,
+		Members:  n.preheatMembers,
+		Settled:  n.meshSearched,
+		Runtime:  runtime,
+		Fetching: n.learnTag,
+		Turn:     func(ctx context.Context, image string) func() { return n.keeper.Turn(ctx, image) },
 	}, n.host,
 		modelOrigin{preheatOrigin{n.origin, n.cfg.Mirror.DefaultRegistry, n.mirror, n.tags, n.cfg.Mirror.TagShare > 0}, n.hub, n.hubAuthorization, manifests{n.store}},
 		modelBlobs{preheatBlobs{n.exchange, n.store, manifests{n.store}, n.mirror}, n.hub, n.files})
@@ -159,8 +160,8 @@ const maxTagAge = 2 * time.Minute
 // Digest asks a trusted node, so that a registry gets few questions about a public tag, or else the
 // registry.
 func (o preheatOrigin) Digest(ctx context.Context, r preheat.Repository, tag, authorization string) (digest.Digest, error) {
-	if a, err := o.tags.Ask(ctx, tags.Name{Registry: r.Registry, Repository: r.Name, Tag: tag}, maxTagAge); err == nil {
-		return a.Digest, nil
+	if d, err := o.mirror.SharedDigest(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, maxTagAge); err == nil {
+		return d, nil
 	}
 	d, err := o.mirror.Digest(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, authorization)
 	return d, preheatError(err)
@@ -176,16 +177,15 @@ func (o preheatOrigin) DigestNow(ctx context.Context, r preheat.Repository, tag,
 	return d, preheatError(err)
 }
 
-// Manifest reads what a tag names from the registry, and manifests by digest as clients do, from the
-// mesh if somebody has them.
+// Manifest reads a manifest as clients do, but always asks the registry what a tag names.
 func (o preheatOrigin) Manifest(ctx context.Context, r preheat.Repository, reference, authorization string) (preheat.Document, error) {
 	ref := mirror.Ref{Registry: r.Registry, Repository: r.Name}
 	if d, err := digest.Parse(reference); err == nil {
 		mediaType, data, err := o.mirror.Manifest(ctx, ref, d, authorization)
 		return preheat.Document{Digest: d, MediaType: mediaType, Data: data}, preheatError(err)
 	}
-	d, err := fetchManifest(ctx, o.Client, ref, reference, authorization)
-	return d, preheatError(err)
+	d, mediaType, data, err := o.mirror.ManifestNow(ctx, ref, reference, authorization)
+	return preheat.Document{Digest: d, MediaType: mediaType, Data: data}, preheatError(err)
 }
 
 // preheatError wraps an error of the registry client, the mirror or the exchange in the error of

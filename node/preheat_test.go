@@ -28,7 +28,7 @@ func TestPreheatedManifestHasItsOwnType(t *testing.T) {
 	c := testConfig(t, "")
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
-	o := preheatOrigin{Client: n.origin}
+	o := preheatOrigin{Client: n.origin, mirror: n.mirror}
 	d, err := o.Manifest(t.Context(), preheat.Repository{Registry: "good.test", Name: "open/app"}, "v1", "")
 	if err != nil || d.MediaType != string(types.DockerManifestSchema2) {
 		t.Errorf("%q, %v", d.MediaType, err)

@@ -88,6 +88,7 @@ func (n *node) runOnce(ctx context.Context) error {
 	var errs []error
 	if running.Err() == nil {
 		mesh.start(part{"tags file", n.saveTags})
+		mesh.start(part{"tag records", n.announceTags})
 		n.serveClients()
 		addr, err := n.writeAddrFile()
 		if err != nil {

@@ -23,7 +23,6 @@ const login = harness.User + ":" + harness.Password
 // below private/, and has bad days. All nodes trust the first one.
 type site struct {
 	*harness.Mesh
-	gate    string // its URL
 	trouble atomic.Pointer[trouble]
 	images  int64
 }
@@ -53,7 +52,7 @@ func newSite(t *testing.T, flags ...string) *site {
 		}
 	}))
 	t.Cleanup(gate.Close)
-	s.Origin, s.gate = gate.URL, gate.URL
+	s.Origin = gate.URL
 	return s
 }
 
@@ -89,6 +88,26 @@ func pull(t *testing.T, n *harness.Node, img *harness.Image, login string) error
 		args = []string{"--user", login}
 	}
 	return harness.StartContainerd(t).Pull(t, img, n.Mirror(), "", args...)
+}
+
+// run runs a command at a node.
+func run(t *testing.T, n *harness.Node, args ...string) {
+	t.Helper()
+	_, err := n.Run(t, args...)
+	harness.Must(t, err)
+}
+
+func nameOf(img *harness.Image) string { return img.Repo + ":" + img.Tag }
+
+// answers returns a check that a node answers a GET below /v2/ with a status.
+func answers(n *harness.Node, path string, want int) func() error {
+	return func() error {
+		status, _, body, err := harness.RawGet(n.Mirror(), "/v2/"+path)
+		if err == nil && status != want {
+			err = fmt.Errorf("%s, %s: status %d, want %d: %.300s", n.Name, path, status, want, body)
+		}
+		return err
+	}
 }
 
 var seed, host = harness.SeedIn("one"), harness.NodeIn("one")

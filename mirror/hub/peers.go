@@ -94,7 +94,7 @@ func (h *Hub) PublicTag(ctx context.Context, repository, name string, maxAge tim
 // repository whose name everybody may know.
 func (h *Hub) announce(r repository, name string) {
 	if h.peers != nil && !h.access.IsPrivate(r.ref()) {
-		h.peers.UsesTag(r.ref(), name)
+		h.peers.UsesTag(r.ref(), name, "")
 	}
 }
 

@@ -28,14 +28,19 @@ type target struct {
 }
 
 // targets returns the addresses that the values of --bootstrap lead to.
-func (b *Bootstrapper) targets(ctx context.Context) (out []target, errs []error) {
+func (b *Bootstrapper) targets(ctx context.Context) ([]target, []error) {
+	return b.firstTargets(ctx, maxTargets)
+}
+
+// firstTargets is targets with another limit.
+func (b *Bootstrapper) firstTargets(ctx context.Context, limit int) (out []target, errs []error) {
 	seen := make(map[string]bool)
 	add := func(ts []target, err error) {
 		if err != nil {
 			errs = append(errs, err)
 		}
 		for _, t := range ts {
-			if key := t.addr.String() + t.id.String(); !seen[key] && len(out) < maxTargets {
+			if key := t.addr.String() + t.id.String(); !seen[key] && len(out) < limit {
 				seen[key] = true
 				out = append(out, t)
 			}

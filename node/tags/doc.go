@@ -8,6 +8,10 @@
 // the members that its operator has named (Config.Trusted). Of these it asks up to two, chosen by
 // rendezvous hashing, so that all nodes ask the same ones about a tag.
 //
+// That choice moves when nodes come and go. So each node announces a hash of the tags that it knows
+// in the DHT. In an outage Tags.Recall also asks these holders, if the operator has named them. The
+// youngest answer wins. An answer keeps its age when it is passed on.
+//
 // # Who answers
 //
 // Every node answers, from what its registry last told anonymous clients. If that is too old, it asks
@@ -22,7 +26,7 @@
 //
 // One JSON object each way, of at most maxMessage bytes, on a stream of the libp2p host:
 //
-//	/meshd/tag/1    {"registry": HOST, "repository": NAME, "tag": TAG, "max_age": MS}
+//	/meshd/tag/1    {"registry": HOST, "repository": NAME, "tag": TAG, "max_age": MS, "kind": KIND}
 //	                → {"digest": DIGEST, "age": MS}   or {}
 //
 // Age is the time since the registry was asked, so clocks need not agree.

@@ -21,12 +21,13 @@ const (
 	maxName    = 255     // bytes of a registry, a repository or a tag
 )
 
-// question asks which manifest a tag names.
+// question is a Question as it is sent.
 type question struct {
 	Registry   string `json:"registry"`
 	Repository string `json:"repository"`
 	Tag        string `json:"tag"`
 	MaxAge     int64  `json:"max_age"` // ms
+	Kind       Kind   `json:"kind,omitempty"`
 }
 
 // reply is the answer to a question. The zero value means that the node cannot tell.
@@ -38,21 +39,21 @@ type reply struct {
 var errMessage = errors.New("invalid message about a tag")
 
 // readQuestion reads and checks a question. Lookup checks the names further.
-func readQuestion(r io.Reader) (Name, time.Duration, error) {
+func readQuestion(r io.Reader) (Question, error) {
 	var q question
 	if err := json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(&q); err != nil {
-		return Name{}, 0, fmt.Errorf("%w: %w", errMessage, err)
+		return Question{}, fmt.Errorf("%w: %w", errMessage, err)
 	}
 	for _, s := range []string{q.Registry, q.Repository, q.Tag} {
 		if s == "" || len(s) > maxName {
-			return Name{}, 0, errMessage
+			return Question{}, errMessage
 		}
 	}
 	age, ok := duration(q.MaxAge)
 	if !ok {
-		return Name{}, 0, errMessage
+		return Question{}, errMessage
 	}
-	return Name{q.Registry, q.Repository, q.Tag}, age, nil
+	return Question{Name{q.Registry, q.Repository, q.Tag}, age, q.Kind}, nil
 }
 
 // readReply reads the reply to a question that was sent at asked. It fails if the reply is empty, or
@@ -80,13 +81,13 @@ func duration(ms int64) (time.Duration, bool) {
 }
 
 // askPeer sends a question to another node and reads the reply.
-func (t *Tags) askPeer(ctx context.Context, id peer.ID, n Name, maxAge time.Duration) (a Answer, err error) {
+func (t *Tags) askPeer(ctx context.Context, id peer.ID, q Question) (a Answer, err error) {
 	asked := time.Now()
 	err = ask.Peer(ctx, t.host, id, Protocol, func(s io.ReadWriter) error {
-		if err := json.NewEncoder(s).Encode(question{n.Registry, n.Repository, n.Tag, maxAge.Milliseconds()}); err != nil {
+		if err := json.NewEncoder(s).Encode(question{q.Registry, q.Repository, q.Tag, q.MaxAge.Milliseconds(), q.Kind}); err != nil {
 			return err
 		}
-		a, err = readReply(s, asked, maxAge)
+		a, err = readReply(s, asked, q.MaxAge)
 		return err
 	})
 	return a, err
@@ -94,20 +95,21 @@ func (t *Tags) askPeer(ctx context.Context, id peer.ID, n Name, maxAge time.Dura
 
 // answer answers one question of a member.
 func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error {
-	n, maxAge, err := readQuestion(s)
+	q, err := readQuestion(s)
 	if err != nil {
 		return err
 	}
-	release, ok := t.lookups.Try(n.Registry)
+	release, ok := t.lookups.Try(q.Registry)
 	if !ok {
-		return fmt.Errorf("too many questions about %s at once", n.Registry)
+		return fmt.Errorf("too many questions about %s at once", q.Registry)
 	}
 	defer release()
 	var out reply
-	if a, err := t.cfg.Lookup(ctx, n, maxAge); err == nil {
+	if a, err := t.cfg.Lookup(ctx, q); err == nil {
+		t.announce(q.Name)
 		out = reply{Digest: a.Digest, Age: time.Since(a.At).Milliseconds() + 1} // rounded up
 	} else {
-		log.Debugw("cannot tell a peer what a tag names", "ref", n.String(), "peer", from, "err", err)
+		log.Debugw("cannot tell a peer what a tag names", "ref", q.String(), "peer", from, "err", err)
 	}
 	return json.NewEncoder(s).Encode(out)
 }

@@ -42,19 +42,42 @@ type Name struct {
 
 func (n Name) String() string { return n.Registry + "/" + n.Repository + ":" + n.Tag }
 
+// Kind says from what a node may answer a question.
+type Kind string
+
+// The kinds. Nodes of earlier releases take each for Current.
+const (
+	Current    Kind = ""           // from memory, or else by asking the registry
+	Remembered Kind = "remembered" // from memory only
+)
+
+// Question asks which manifest a tag names.
+type Question struct {
+	Name
+	MaxAge time.Duration // of the registry's answer
+	Kind   Kind
+}
+
 // Answer says which manifest a tag names, according to a registry's answer to an anonymous request.
 type Answer struct {
 	Digest digest.Digest
 	At     time.Time // when the registry was asked, or a little earlier
+	From   peer.ID   // who has answered; Lookup need not set it
 }
 
 // Config says whom to ask, and how to answer.
 type Config struct {
-	// Trusted returns the nodes whose answers this node uses. This node may be among them.
+	// Trusted returns a few nodes whose answers this node uses, the same on all nodes. This node may be
+	// among them.
 	Trusted func(ctx context.Context) []peer.ID
-	// Lookup answers from this node's memory, or asks the registry if the last answer is older than
-	// maxAge. It never asks other nodes.
-	Lookup func(ctx context.Context, n Name, maxAge time.Duration) (Answer, error)
+	// Believed returns those of some nodes whose answers this node uses.
+	Believed func(ctx context.Context, nodes []peer.AddrInfo) []peer.ID
+	// Seeds returns the seeds of the mesh.
+	Seeds func() []peer.AddrInfo
+	// Directory finds the nodes that know a tag.
+	Directory Directory
+	// Lookup answers for this node. It never asks other nodes.
+	Lookup func(ctx context.Context, q Question) (Answer, error)
 }
 
 // Tags asks other nodes about tags and answers their questions.
@@ -64,16 +87,25 @@ type Tags struct {
 	life context.Context // ends with Close
 	stop func()
 
-	lookups *share.Slots                // questions of peers, by registry
-	telling *share.Slots                // questions of Use, by registry
-	used    *lru.Cache[Name, time.Time] // when the trusted nodes were last told that a tag is in use
+	lookups *share.Slots          // questions of peers, by registry
+	telling *share.Slots          // questions of Use, by registry
+	used    *lru.Cache[Name, use] // what the trusted nodes were last told
+
+	mu        sync.Mutex         // guards announced, and orders the calls of Provide and Withdraw
+	announced map[Name]time.Time // when each was last announced
+}
+
+// use says when a tag was used, and which manifest it named.
+type use struct {
+	at     time.Time
+	digest digest.Digest
 }
 
 // New returns Tags that answer other nodes from now on.
 func New(cfg Config, h host.Host) *Tags {
 	life, end := context.WithCancel(context.Background())
 	t := &Tags{
-		cfg: cfg, host: h, life: life, used: lrucache.New[Name, time.Time](maxUses),
+		cfg: cfg, host: h, life: life, announced: make(map[Name]time.Time), used: lrucache.New[Name, use](maxUses),
 		lookups: share.New(maxStreams, maxLookups), telling: share.New(maxAllTelling, maxTelling),
 	}
 	stopAnswers := ask.Serve(h, Protocol, maxStreams, askTimeout, t.answer)
@@ -97,8 +129,8 @@ var ErrUnknown = errors.New("no trusted node knows the tag")
 // Ask returns what a trusted node says about a tag, if the registry told that at most maxAge ago.
 func (t *Tags) Ask(ctx context.Context, n Name, maxAge time.Duration) (Answer, error) {
 	errs := []error{ErrUnknown}
-	for _, id := range t.nodesFor(ctx, n) {
-		a, err := t.askOne(ctx, id, n, maxAge)
+	for _, id := range first(askedNodes, n, t.cfg.Trusted(ctx)) {
+		a, err := t.askOne(ctx, id, Question{Name: n, MaxAge: maxAge})
 		if err == nil {
 			return a, nil
 		}
@@ -107,43 +139,51 @@ func (t *Tags) Ask(ctx context.Context, n Name, maxAge time.Duration) (Answer, e
 	return Answer{}, fmt.Errorf("ask about %s: %w", n, errors.Join(errs...))
 }
 
-func (t *Tags) askOne(ctx context.Context, id peer.ID, n Name, maxAge time.Duration) (Answer, error) {
+func (t *Tags) askOne(ctx context.Context, id peer.ID, q Question) (a Answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if id == t.host.ID() {
-		return t.cfg.Lookup(ctx, n, maxAge)
+		a, err = t.cfg.Lookup(ctx, q)
+	} else {
+		a, err = t.askPeer(ctx, id, q)
 	}
-	return t.askPeer(ctx, id, n, maxAge)
+	a.From = id
+	return a, err
 }
 
-// Use tells the trusted nodes that a public tag is in use, unless that was done lately. It does not
-// wait for them.
-func (t *Tags) Use(n Name) {
-	if at, ok := t.used.Get(n); ok && time.Since(at) < useInterval {
+// Use announces a tag, and tells some trusted nodes and trusted seeds that it is in use, unless that
+// was done lately. d is what it names, or "". Use does not wait.
+func (t *Tags) Use(n Name, d digest.Digest, kind Kind) {
+	t.announce(n)
+	if last, ok := t.used.Get(n); ok && time.Since(last.at) < useInterval && (d == "" || d == last.digest) {
 		return
 	}
 	release, ok := t.telling.Try(n.Registry)
 	if !ok {
 		return // the next use tells them
 	}
-	t.used.Add(n, time.Now())
+	t.used.Add(n, use{time.Now(), d})
 	go func() {
 		defer release()
-		for _, id := range t.nodesFor(t.life, n) {
-			if _, err := t.askOne(t.life, id, n, useInterval); err != nil {
+		nodes := append(first(askedNodes, n, t.cfg.Trusted(t.life)), first(askedNodes, n, t.cfg.Believed(t.life, t.cfg.Seeds()))...)
+		for _, id := range first(len(nodes), n, nodes) {
+			switch a, err := t.askOne(t.life, id, Question{n, useInterval, kind}); {
+			case err != nil:
 				log.Debugw("trusted node does not know a tag", "ref", n.String(), "peer", id, "err", err)
+			case d != "" && a.Digest != d: // the tag has moved, so the node has to ask the registry again
+				_, _ = t.askOne(t.life, id, Question{n, 0, kind})
 			}
 		}
 	}()
 }
 
-// nodesFor returns the trusted nodes to ask about a tag, the first in rank first.
-func (t *Tags) nodesFor(ctx context.Context, n Name) []peer.ID {
-	nodes := t.cfg.Trusted(ctx)
+// first returns up to count different nodes, those that rank first for a tag. It changes nodes.
+func first(count int, n Name, nodes []peer.ID) []peer.ID {
 	rank := func(id peer.ID) string {
 		sum := sha256.Sum256([]byte(n.String() + "\x00" + string(id)))
 		return string(sum[:])
 	}
 	slices.SortFunc(nodes, func(a, b peer.ID) int { return cmp.Compare(rank(a), rank(b)) })
-	return nodes[:min(askedNodes, len(nodes))]
+	nodes = slices.Compact(nodes)
+	return nodes[:min(count, len(nodes))]
 }

@@ -40,9 +40,12 @@ type member struct {
 	err     error
 	hang    bool
 	lookups []Name
+
+	directory
 }
 
-func (m *member) lookup(ctx context.Context, n Name, maxAge time.Duration) (Answer, error) {
+func (m *member) lookup(ctx context.Context, q Question) (Answer, error) {
+	n, maxAge := q.Name, q.MaxAge
 	m.mu.Lock()
 	m.lookups = append(m.lookups, n)
 	a, err, hang := m.answer, m.err, m.hang
@@ -78,7 +81,7 @@ func newMember(t *testing.T, trusted ...*member) *member {
 			t.Fatal(err)
 		}
 	}
-	m.Tags = New(Config{Trusted: func(context.Context) []peer.ID { return append([]peer.ID{}, ids...) }, Lookup: m.lookup}, h)
+	m.Tags = New(m.config(Config{Trusted: func(context.Context) []peer.ID { return append([]peer.ID{}, ids...) }, Lookup: m.lookup}), h)
 	t.Cleanup(func() {
 		if err := errors.Join(m.Close(), h.Close()); err != nil {
 			t.Error(err)
@@ -141,10 +144,10 @@ func TestTagUseIsReportedOnce(t *testing.T) {
 	a, b := newMember(t), newMember(t)
 	user := newMember(t, a, b)
 	for range 10 {
-		user.Use(name)
+		user.Use(name, "", Current)
 	}
 	testkit.Eventually(t, "both nodes to hear of the tag", func() bool { return a.asked() == 1 && b.asked() == 1 })
-	user.Use(Name{"registry.example", "team/app", "v2"})
+	user.Use(Name{"registry.example", "team/app", "v2"}, "", Current)
 	testkit.Eventually(t, "both nodes to hear of another tag", func() bool { return a.asked() == 2 && b.asked() == 2 })
 }
 
@@ -153,7 +156,7 @@ func TestCloseEndsQuestions(t *testing.T) {
 	a := newMember(t)
 	a.hang = true
 	user := newMember(t, a)
-	user.Use(name)
+	user.Use(name, "", Current)
 	testkit.Eventually(t, "the question to arrive", func() bool { return a.asked() == 1 })
 	if err := errors.Join(user.Close(), a.Close()); err != nil {
 		t.Error(err)
@@ -167,7 +170,7 @@ func TestInvalidMessages(t *testing.T) {
 		`{"registry":"r","repository":"a","tag":"t","max_age":99999999999999}`,
 		`{"x":"` + strings.Repeat("x", maxMessage) + `","registry":"r","repository":"a","tag":"t"}`,
 	} {
-		if n, _, err := readQuestion(strings.NewReader(text)); err == nil {
+		if n, err := readQuestion(strings.NewReader(text)); err == nil {
 			t.Errorf("question %.60s: %v", text, n)
 		}
 	}
@@ -187,8 +190,8 @@ func FuzzMessages(f *testing.F) {
 	f.Add(`{"registry":"r","repository":"a/b","tag":"t","max_age":1000}`)
 	f.Add(`{"digest":"` + theirs.String() + `","age":5}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		if n, age, err := readQuestion(strings.NewReader(text)); err == nil && (n.Registry == "" || len(n.String()) > 3*maxName+2 || age < 0) {
-			t.Errorf("%q: %v %v", text, n, age)
+		if n, err := readQuestion(strings.NewReader(text)); err == nil && (n.Registry == "" || len(n.String()) > 3*maxName+2 || n.MaxAge < 0) {
+			t.Errorf("%q: %v %v", text, n, n.MaxAge)
 		}
 		now := time.Now()
 		if a, err := readReply(strings.NewReader(text), now, time.Hour); err == nil && (a.Digest.Validate() != nil || a.At.After(now) || now.Sub(a.At) > time.Hour) {
@@ -208,10 +211,10 @@ func TestHangingRegistryLeavesRoomForOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 		var waiting, answered atomic.Int32
-		tags := New(Config{
+		tags := New(new(directory).config(Config{
 			Trusted: func(context.Context) []peer.ID { return []peer.ID{h.ID()} },
-			Lookup: func(ctx context.Context, n Name, _ time.Duration) (Answer, error) {
-				if n == name {
+			Lookup: func(ctx context.Context, q Question) (Answer, error) {
+				if q.Name == name {
 					answered.Add(1)
 				} else {
 					waiting.Add(1)
@@ -219,15 +222,15 @@ func TestHangingRegistryLeavesRoomForOthers(t *testing.T) {
 				}
 				return Answer{}, ctx.Err()
 			},
-		}, h)
+		}), h)
 		defer tags.Close()
 		for i := range maxStreams {
-			tags.Use(Name{"hangs.example", "app", fmt.Sprint(i)})
+			tags.Use(Name{"hangs.example", "app", fmt.Sprint(i)}, "", Current)
 			go func() {
 				_ = tags.answer(t.Context(), "peer", bytes.NewBufferString(`{"registry": "hangs.example", "repository": "app", "tag": "v1"}`))
 			}()
 		}
-		tags.Use(name)
+		tags.Use(name, "", Current)
 		synctest.Wait()
 		if waiting.Load() != maxLookups+maxTelling || answered.Load() != 1 {
 			t.Errorf("%d questions wait, %d are answered", waiting.Load(), answered.Load())

@@ -33,7 +33,7 @@
 // Nodes exchange lines of JSON on a stream of the libp2p host, thus between members only. The node
 // that opens the stream sends one message of at most 48 MiB, with one of two fields. "fetch" is an
 // order to fetch blobs: registry, repository, digests, sizes, the manifests if the image is
-// public, and the tag and digest if it is to be unpacked. The answers are reports on single blobs,
+// public, and its tag and digest. The answers are reports on single blobs,
 // at most four times a second, an empty object at least every 5 s, and at the end "done". "job"
 // gets or cancels a job by its ID. The answer is the job. Unknown fields are ignored, so that
 // fields can be added. A change of meaning needs a new protocol ID.

@@ -22,6 +22,7 @@ const (
 func newOrder(r Request, c Contents) fetchOrder {
 	// Older nodes find small files of a model by name only, as those of private ones.
 	o := fetchOrder{Repository: r.Image.Repository, Private: c.Private || r.Image.Registry == HubRegistry, Layers: c.Layers}
+	o.Tag, o.Root = r.Image.Tag, c.Digest
 	if !c.Private {
 		o.Documents = slices.DeleteFunc(slices.Clone(c.Documents), func(d Document) bool { return !d.valid() })
 	}
@@ -49,6 +50,7 @@ func (m *Manager) fetchHere(ctx context.Context, o fetchOrder, authorization str
 			log.Warnw("manifest not stored", "blob", d.Digest, "err", err)
 		}
 	}
+	defer m.noteImage(ctx, o, authorization)()
 	if o.Unpack != "" && m.cfg.Runtime != nil {
 		note, err = m.unpackHere(ctx, o, authorization, tell)
 	} else {
@@ -67,6 +69,19 @@ func (m *Manager) fetchHere(ctx context.Context, o fetchOrder, authorization str
 		return "", fmt.Errorf("%w: a seed without --runtime-socket only fetches the layers", ErrSkipped)
 	}
 	return "", fmt.Errorf("%w: not allowed on that host: start meshd with --runtime-socket", ErrUnpack)
+}
+
+// noteImage begins to call Config.Fetching for an order.
+func (m *Manager) noteImage(ctx context.Context, o fetchOrder, authorization string) (wait func()) {
+	var call sync.WaitGroup
+	if m.cfg.Fetching != nil && o.Root != "" {
+		call.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, openTimeout)
+			defer cancel()
+			m.cfg.Fetching(ctx, Image{o.Repository, o.Tag, o.Root}, o.Private, authorization)
+		})
+	}
+	return call.Wait
 }
 
 // cacheHere carries out an order as far as this node's cache is concerned.
@@ -147,8 +162,8 @@ func (o fetchOrder) want(l Layer, authorization string) Want {
 	return Want{Repository: o.Repository, Digest: l.Digest, Size: l.Size, Private: o.Private, Authorization: authorization}
 }
 
-// imageKey tells the image of an order from the others of its registry. Orders have no tag, but
-// the last blob is the image's configuration.
+// imageKey tells the image of an order from the others of its registry. Orders may have no tag,
+// but the last blob is the image's configuration.
 func (o fetchOrder) imageKey() string {
 	if len(o.Layers) == 0 {
 		return o.Name

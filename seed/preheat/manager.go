@@ -62,6 +62,9 @@ type Config struct {
 	Runtime Runtime
 	// Turn waits until this node may fetch a kept image, or ctx ends. If it is nil, nobody waits.
 	Turn func(ctx context.Context, image string) (end func())
+	// Fetching is called while this node fetches an image, so that it can find the image by its tag
+	// later. Tag and digest may be another node's claim. It may be nil.
+	Fetching func(ctx context.Context, i Image, private bool, authorization string)
 }
 
 // Manager runs this node's jobs, and this node's part of other nodes' jobs. It is safe for

@@ -32,6 +32,10 @@ type fetchOrder struct {
 	// Unpack is the tag or digest of the image that the runtime of the host pulls afterwards; "": none.
 	Unpack string `json:"unpack,omitempty"`
 
+	// Tag and Root are the tag of the image, if any, and its digest. Older nodes do not know them.
+	Tag  string        `json:"tag,omitempty"`
+	Root digest.Digest `json:"root,omitempty"`
+
 	// The fields below are for images that are unpacked or kept. Older nodes do not know them.
 
 	Digest digest.Digest `json:"digest,omitempty"` // of the image
@@ -143,6 +147,9 @@ func (o fetchOrder) valid() error {
 		}
 	}
 	if (o.Digest != "" || o.Platform != "") && o.Digest.Validate() != nil || len(o.Kept) > maxImage {
+		return ErrInvalid
+	}
+	if len(o.Tag) > maxImage || o.Root != "" && o.Root.Validate() != nil {
 		return ErrInvalid
 	}
 	if o.Unpack == "" {

@@ -1,0 +1,99 @@
+package mirror
+
+import (
+	"context"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// shared returns the manifest that a public tag names. It uses the answer of a trusted node that
+// has asked the registry within Config.TagShare. ok is false if this node has to ask the registry.
+func (m *manifests) shared(ctx context.Context, q manifestQuery) (doc document, ok bool) {
+	if m.tagShare <= 0 || q.now || q.Auth != "" || m.peers == nil || !m.peers.AnyConnected(ctx) {
+		return document{}, false
+	}
+	tag, err := m.peers.Tag(ctx, q.Ref, q.reference, m.tagShare)
+	if err != nil {
+		log.Debugw("no shared answer for a tag, asking the registry", "ref", q.Ref.String()+":"+q.reference, "err", err)
+		return document{}, false
+	}
+	doc, ok = m.content(ctx, q, document{digest: tag.Digest, size: -1, askedAt: tag.At})
+	if !ok || !acceptable(q.accept, doc.mediaType) {
+		return document{}, false
+	}
+	m.access.Allowed(q.caller, doc.outline(), tag.At)
+	m.tags.set(q, doc.digest, tag.At)
+	m.stats.add(&m.stats.TagHits, 1)
+	return doc, true
+}
+
+// SharedDigest returns what a trusted node says about a public tag, and remembers it for an outage.
+func (m *Mirror) SharedDigest(ctx context.Context, ref Ref, name string, maxAge time.Duration) (digest.Digest, error) {
+	if m.manifests.peers == nil || !tagName.MatchString(name) {
+		return "", errTag
+	}
+	t, err := m.manifests.peers.Tag(ctx, ref, name, maxAge)
+	if own, _ := m.manifests.tags.get(ref, name); err == nil && (t.At.After(own.At) || t.Digest == own.Digest && t.At.After(own.publicAt)) {
+		m.manifests.remember(caller{Ref: ref}, name, t.Digest, t.At)
+	}
+	return t.Digest, err
+}
+
+// remember records for an outage what the registry has said about a name.
+func (m *manifests) remember(c caller, name string, d digest.Digest, at time.Time) {
+	m.tags.set(manifestQuery{caller: c, reference: name, accept: acceptAll}, d, at)
+	m.access.AllowedEarlier(c, access.Manifest{Digest: d, Size: -1}, at)
+}
+
+// LearnTag makes this node and the trusted ones know a public tag, which is said to name d. It
+// believes only a trusted node or the registry.
+func (m *Mirror) LearnTag(ctx context.Context, ref Ref, name string, d digest.Digest, maxAge time.Duration) {
+	_, _ = m.SharedDigest(ctx, ref, name, maxAge)
+	if t, err := m.RememberedTag(ref, name, maxAge); err == nil && t.Digest == d && m.manifests.peers != nil {
+		m.manifests.peers.UsesTag(ref, name, d)
+	} else if _, err := m.DigestNow(ctx, ref, name, ""); err != nil {
+		log.Debugw("cannot learn the tag of a preheated image", "ref", ref.String(), "err", err)
+	}
+}
+
+// RememberedTag is PublicTag without a question to the registry.
+func (m *Mirror) RememberedTag(ref Ref, name string, maxAge time.Duration) (Tag, error) {
+	t, ok := m.manifests.tags.get(ref, name)
+	if !ok || !t.general || t.publicAt.IsZero() || time.Since(t.publicAt) > maxAge {
+		return Tag{}, ErrNotFound
+	}
+	t.At = t.publicAt
+	return t, nil
+}
+
+// PublicTag returns the manifest that a tag names for anonymous clients who accept every type of
+// manifest. If the registry's last answer is older than maxAge, the registry is asked, provided
+// that listed is true or anonymous clients of this mirror use that registry. Other nodes are never
+// asked.
+func (m *Mirror) PublicTag(ctx context.Context, ref Ref, name string, maxAge time.Duration, listed bool) (Tag, error) {
+	if !origin.ValidRepository(ref.Repository) || !isTagOrReferrers(name) {
+		return Tag{}, errTag
+	}
+	if t, err := m.RememberedTag(ref, name, maxAge); err == nil {
+		return t, nil
+	}
+	if !listed && !m.manifests.tags.usedRegistries.Contains(ref.Registry) {
+		return Tag{}, ErrNotFound
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.ManifestTimeout)
+	defer cancel()
+	at := time.Now()
+	if subject, ok := subjectOf(name); ok {
+		m.askReferrers(ctx, caller{Ref: ref}, name, subject)
+		return m.RememberedTag(ref, name, maxAge+time.Since(at))
+	}
+	doc, err := m.manifests.ask(ctx, manifestQuery{caller: caller{Ref: ref}, reference: name, accept: acceptAll, head: true})
+	if err != nil {
+		return Tag{}, err
+	}
+	return Tag{Ref: ref, Name: name, Digest: doc.digest, At: at}, nil
+}
