@@ -49,6 +49,9 @@ func (m *manifests) askAndRecord(ctx context.Context, q manifestQuery) (document
 	if q.digest == "" && q.pushes == m.pushes.Load() { // else the tag may have been pushed meanwhile
 		m.tags.set(q, doc.digest, at)
 	}
+	if q.digest != "" || acceptsAll(q.accept) {
+		m.noteSeen(q.Ref, q.reference, doc.digest, at)
+	}
 	m.access.Allowed(q.caller, doc.outline(), at)
 	return doc, nil
 }
@@ -57,13 +60,15 @@ func (m *manifests) askAndRecord(ctx context.Context, q manifestQuery) (document
 // by digest, the caller's grant for it is removed. If a tag does not exist, its last manifest is
 // forgotten. If an anonymous client was refused a tag, the tag counts as private.
 func (m *manifests) recordError(q manifestQuery, err error) {
-	status := access.Status(err)
+	if access.IsGone(err) {
+		m.noteLost(q)
+	}
 	switch {
 	case q.digest != "" && access.IsRefusal(err):
 		m.access.Refused(q.caller, q.digest)
 		m.tags.digestRefused(q.caller, q.digest)
 	case q.digest != "":
-	case status == http.StatusNotFound || status == http.StatusGone:
+	case access.IsGone(err):
 		m.tags.remove(q.Ref, q.reference)
 	case q.Auth == "" && access.IsRefusal(err):
 		m.tags.makePrivate(q.Ref, q.reference)
@@ -179,6 +184,15 @@ func (m *manifests) content(ctx context.Context, q manifestQuery, head document)
 
 // fromMesh gets a manifest that the caller may read from the mesh, and keeps a copy.
 func (m *manifests) fromMesh(ctx context.Context, c caller, head document, want BlobWant) (document, bool) {
+	doc, ok := m.readMesh(ctx, head, want)
+	if ok {
+		m.keep(c, doc)
+	}
+	return doc, ok
+}
+
+// readMesh gets a manifest from the mesh.
+func (m *manifests) readMesh(ctx context.Context, head document, want BlobWant) (document, bool) {
 	ctx, cancel := context.WithTimeout(ctx, maxMeshPatience)
 	defer cancel()
 	data, err := m.peers.Manifest(ctx, want)
@@ -186,12 +200,11 @@ func (m *manifests) fromMesh(ctx context.Context, c caller, head document, want 
 		err = ErrCorrupt
 	}
 	if err != nil {
-		log.Infow("the mesh did not deliver a manifest", "ref", c.Ref.String(), "blob", head.digest, "err", err)
+		log.Infow("the mesh did not deliver a manifest", "ref", want.Ref.String(), "blob", head.digest, "err", err)
 		return document{}, false
 	}
 	asked := http.Header{"Content-Type": {head.mediaType}}
 	doc := document{digest: head.digest, mediaType: MediaTypeOf(asked, data), size: int64(len(data)), data: data}
-	m.keep(c, doc)
 	return doc, true
 }
 

@@ -24,6 +24,9 @@ func (m *manifests) inOutage(ctx context.Context, q manifestQuery, err error) (d
 	if list, ok := m.lastReferrers(ctx, q.caller, "manifests/"+q.reference); ok && list.missing {
 		return list, nil
 	}
+	if doc, ok := m.vouched(ctx, q, err); ok {
+		return doc, nil
+	}
 	return m.staleFromPeers(ctx, q, err)
 }
 

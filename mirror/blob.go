@@ -86,6 +86,9 @@ func (d *delivery) send(w http.ResponseWriter, size int64, open func() (Blob, er
 func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 	ctx, rq, size := d.r.Context(), d.rq, g.SizeHint()
 	d.want = BlobWant{Ref: rq.Ref, Digest: rq.digest, Size: size, Authorization: d.m.access.BlobCredentials(ctx, rq.caller, rq.digest, g)}
+	if g.Word != nil {
+		d.want = vouchedWant(rq.Ref, rq.digest, size, *g.Word)
+	}
 	d.followed.allowed() // only now is it known whether the repository is public
 	d.want.Off, d.want.Len = wantedPart(d.r.Header, rq.digest, size)
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))

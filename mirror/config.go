@@ -57,6 +57,9 @@ type Config struct {
 	// TagShare is how old a trusted node's answer may be when this node asks it, instead of the
 	// registry, which manifest a public tag names. Default 0: this node asks the registry itself.
 	TagShare time.Duration
+	// Vouch has patterns REGISTRY/REPOSITORY, with * for any text in the repository. For these, trusted
+	// nodes answer in the registry's place.
+	Vouch []string
 	// MaxGrants is how many permissions are kept in memory, about 150 bytes each. A new one
 	// replaces the least recently used. Default 65536.
 	MaxGrants int
@@ -97,6 +100,6 @@ func (c Config) Access() access.Config {
 	c = c.withDefaults()
 	return access.Config{
 		GrantTTL: c.GrantTTL, RefusalTTL: c.RefusalTTL, StaleTTL: c.StaleTTL, StalePrivateTTL: c.StalePrivateTTL,
-		Patience: c.ManifestTimeout, MaxGrants: c.MaxGrants,
+		Patience: c.ManifestTimeout, MaxGrants: c.MaxGrants, Vouch: c.Vouch,
 	}
 }

@@ -45,6 +45,7 @@
 //	tag.go          what tags named last, also after a restart
 //	sharedtag.go    what nodes tell each other about tags
 //	away.go         manifests while the registry is away
+//	vouch.go        trusted nodes answer in the registry's place, if the operator says so
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
 //	fallback.go     blobs that the mesh does not deliver, from the registry
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
@@ -100,7 +101,7 @@
 // seconds if there is such an answer; else the client waits minutes for it.
 //
 // With [Mirror.Tags] and [Mirror.Restore], the answers that anonymous clients got, by tag and by
-// digest, survive a restart. Answers to credentials are not written down.
+// digest, survive a restart. Answers to credentials are written down only for Config.Vouch.
 //
 // # Logging in
 //

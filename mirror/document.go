@@ -53,8 +53,9 @@ type document struct {
 	age   time.Duration
 	// In an outage, from is the peer id of the trusted node that has named the manifest, if any, and
 	// until is when the answer stops serving.
-	from  string
-	until time.Time
+	from    string
+	until   time.Time
+	vouched bool // the client gets it only by the word of a trusted node
 	// missing is the registry's last answer if that was a 404. All other fields are empty then.
 	missing bool
 }

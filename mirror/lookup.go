@@ -51,6 +51,7 @@ func (m *Mirror) digest(ctx context.Context, ref Ref, tag, authorization string,
 // lookUp finds a manifest of any type.
 func (m *Mirror) lookUp(ctx context.Context, q manifestQuery) (document, error) {
 	q.accept, q.Ref.Registry = acceptAll, canonicalHost(q.Ref.Registry)
+	q.forNode = true
 	doc, err := m.manifests.find(ctx, q)
 	if err != nil && ctx.Err() != nil {
 		return document{}, ctx.Err()

@@ -37,8 +37,10 @@ type manifests struct {
 	// private holds manifests that were fetched with credentials, by caller and digest. They are
 	// not stored in docs, because a client could read them there with another registry's grant for
 	// the same digest.
-	private *lru.Cache[salted.Hash, document]
-	asks    *origin.Calls[salted.Hash, document]
+	private  *lru.Cache[salted.Hash, document]
+	asks     *origin.Calls[salted.Hash, document]
+	vouchers Vouchers                  // may be nil
+	seen     *lru.Cache[sighting, Tag] // see Mirror.Seen
 	// pushes counts the pushes that went through here. A query that began after a push must
 	// not get the answer to a query that began before it.
 	pushes atomic.Uint64
@@ -54,6 +56,7 @@ type manifestQuery struct {
 	head         bool
 	now          bool   // for a tag: neither tagTTL nor tagShare applies
 	final404     bool   // see origin.Request
+	forNode      bool   // another part of this node asks, not a client
 	loginNext    bool   // see request
 	unchallenged bool   // the client has not been asked for its login yet
 	pushes       uint64 // manifests.pushes when the query was put to the registry
@@ -112,10 +115,21 @@ func (m *manifests) find(ctx context.Context, q manifestQuery) (document, error)
 		find = m.byTag
 	}
 	doc, err := find(ctx, q)
-	if err == nil && q.digest != "" {
+	if access.IsGone(err) {
+		if doc, ok := m.vouched(ctx, q, err); ok {
+			return doc, nil
+		}
+	}
+	if err != nil || doc.vouched {
+		return doc, err
+	}
+	if q.digest != "" {
 		m.tags.setDigest(q.caller, q.digest)
 	}
-	return doc, err
+	if q.Auth != "" && !q.forNode && m.vouches(q.Ref) {
+		m.vouchers.Uses(q.Ref, q.reference, doc.digest)
+	}
+	return doc, nil
 }
 
 // byDigest returns the copy kept here if the caller may read it, else one from the mesh or the registry.
@@ -134,7 +148,10 @@ func (m *manifests) byDigest(ctx context.Context, q manifestQuery) (document, er
 		doc.warnings = answer.warnings
 		return err
 	}, func(err error) error {
-		_, err = m.inOutage(ctx, q, err)
+		stale, err := m.inOutage(ctx, q, err)
+		if err == nil {
+			doc = stale
+		}
 		return err
 	})
 	if err != nil {
@@ -226,6 +243,9 @@ func (m *manifests) privateKey(c caller, d digest.Digest) salted.Hash {
 // with the same credentials.
 func (m *manifests) keep(c caller, doc document) {
 	doc.warnings = nil
+	if c.Auth != "" && m.vouches(c.Ref) {
+		m.vouchers.Hold(c.Ref, doc.digest, doc.mediaType, doc.data)
+	}
 	switch {
 	case isSchema1(doc.mediaType):
 	case c.Auth == "":

@@ -51,6 +51,7 @@ func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
 		manifests: &manifests{
 			hasher: h, maxSize: cfg.ManifestMax, docs: docs, origin: from, stats: stats,
 			tags: newTagTable(h, cfg.MaxTags), tagTTL: cfg.TagTTL, tagShare: cfg.TagShare,
+			seen:    lrucache.New[sighting, Tag](cfg.MaxTags),
 			private: lrucache.New[salted.Hash, document](maxPrivates),
 			asks:    origin.NewCalls[salted.Hash, document](),
 		},
@@ -143,7 +144,7 @@ func (m *Mirror) serveEndpoint(w http.ResponseWriter, r *http.Request, rq reques
 	default:
 		return m.serveBase(w, r, rq)
 	}
-	o.Public = err == nil && rq.Auth == ""
+	o.Public = err == nil && rq.Auth == "" && !m.onlyVouched(rq)
 	return err
 }
 

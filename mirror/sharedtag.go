@@ -39,6 +39,7 @@ func (m *Mirror) SharedDigest(ctx context.Context, ref Ref, name string, maxAge 
 	t, err := m.manifests.peers.Tag(ctx, ref, name, maxAge)
 	if own, _ := m.manifests.tags.get(ref, name); err == nil && (t.At.After(own.At) || t.Digest == own.Digest && t.At.After(own.publicAt)) {
 		m.manifests.remember(caller{Ref: ref}, name, t.Digest, t.At)
+		m.manifests.noteSeen(ref, name, t.Digest, t.At)
 	}
 	return t.Digest, err
 }

@@ -186,8 +186,9 @@ func (m *Mirror) Name(ref Ref, d digest.Digest) {
 
 // Tags returns what Restore needs after a restart: the tags and digests that anonymous clients
 // used to get manifests. They are in no order, and there are at most Config.MaxTags of each.
+// What Seen knows is among them, with VouchPrefix.
 func (m *Mirror) Tags() []Tag {
-	var out []Tag
+	out := m.manifests.seen.Values()
 	for _, t := range m.manifests.tags.all() {
 		if t.publicAt.IsZero() {
 			continue
@@ -210,6 +211,9 @@ func (m *Mirror) Restore(tags []Tag) {
 	// Old enough that neither a tag nor a grant counts as fresh.
 	latest := now.Add(-max(m.cfg.GrantTTL, m.cfg.TagTTL))
 	for _, t := range tags {
+		if m.manifests.restoreSeen(t) {
+			continue
+		}
 		if now.Before(t.At) || t.Name != "" && !isTagOrReferrers(t.Name) || !origin.ValidRepository(t.Repository) {
 			continue
 		}

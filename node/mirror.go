@@ -43,6 +43,7 @@ func (n *node) openMirror() error {
 	n.onClose(n.tags.Close)
 	peers := mirrorPeers{n.exchange, n.manifestNames, n.tags, search, n.topology.Connected}
 	n.mirror.UsePeers(peers)
+	n.mirror.UseVouchers(vouchers{n})
 	n.hub.UsePeers(peers)
 	return nil
 }
@@ -61,8 +62,8 @@ func (n *node) mirrorConfig() mirror.Config {
 	return mirror.Config{
 		DefaultRegistry: c.DefaultRegistry, TokenKey: n.tokenKey(),
 		FirstByteTimeout: c.FirstByteTimeout, ManifestTimeout: c.ManifestTimeout,
-		ManifestMax: maxManifest,
-		GrantTTL:    grant, RefusalTTL: max(c.RefusalTTL, 1),
+		ManifestMax: maxManifest, Vouch: c.Vouch,
+		GrantTTL: grant, RefusalTTL: max(c.RefusalTTL, 1),
 		TagTTL: c.TagTTL, TagShare: c.TagShare, StaleTTL: max(c.Stale, grant), StalePrivateTTL: max(c.StalePrivate, grant),
 	}
 }
@@ -131,7 +132,7 @@ func (b mirrorBlobs) Prefetch(ctx context.Context, w mirror.BlobWant) (wait func
 func wholeBlob(w mirror.BlobWant) exchange.Want {
 	return exchange.Want{
 		Digest: w.Digest, Size: w.Size, Authorization: w.Authorization, Class: swarm.Foreground,
-		Origin: originRef(w.Ref), Granted: true,
+		Origin: originRef(w.Ref), Granted: w.Registry != "" && !w.FromPeers, FromPeers: w.FromPeers,
 	}
 }
 

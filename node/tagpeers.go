@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -91,6 +92,8 @@ func (n *node) lookupTag(ctx context.Context, q tags.Question) (tags.Answer, err
 	switch {
 	case q.Registry == hub.Registry:
 		tag, err = n.hub.PublicTag(ctx, q.Repository, q.Tag, q.MaxAge)
+	case strings.HasPrefix(q.Tag, mirror.VouchPrefix):
+		return n.vouch(ctx, ref, strings.TrimPrefix(q.Tag, mirror.VouchPrefix), q)
 	case q.Kind == tags.Remembered:
 		tag, err = n.mirror.RememberedTag(ref, q.Tag, q.MaxAge)
 	case q.Kind == tags.Current:
@@ -116,7 +119,7 @@ func (n *node) announceTags(ctx context.Context) error {
 // knownTags returns the names about which this node answers in an outage.
 func (n *node) knownTags() (out []tags.Name) {
 	for _, t := range n.mirror.Tags() {
-		if t.Name != "" && time.Since(t.At) < n.cfg.Mirror.Stale {
+		if t.Name != "" && time.Since(t.At) < n.cfg.Mirror.Stale || strings.HasPrefix(t.Name, mirror.VouchPrefix) {
 			out = append(out, tagName(t.Ref, t.Name))
 		}
 	}
@@ -124,8 +127,12 @@ func (n *node) knownTags() (out []tags.Name) {
 }
 
 // learnTag is preheat.Config.Fetching.
-func (n *node) learnTag(ctx context.Context, i preheat.Image, private bool, _ string) {
-	if i.Registry != preheat.HubRegistry && i.Tag != "" && !private {
-		n.mirror.LearnTag(ctx, mirror.Ref{Registry: i.Registry, Repository: i.Name}, i.Tag, i.Digest, maxTagAge)
+func (n *node) learnTag(ctx context.Context, i preheat.Image, private bool, authorization string) {
+	switch ref := (mirror.Ref{Registry: i.Registry, Repository: i.Name}); {
+	case i.Registry == preheat.HubRegistry:
+	case !private && i.Tag != "":
+		n.mirror.LearnTag(ctx, ref, i.Tag, i.Digest, maxTagAge)
+	case n.mirror.Vouches(ref):
+		_ = n.see(ctx, ref, cmp.Or(i.Tag, i.Digest.String()), authorization) // else this node cannot vouch for it
 	}
 }

@@ -23,8 +23,9 @@ const login = harness.User + ":" + harness.Password
 // below private/, and has bad days. All nodes trust the first one.
 type site struct {
 	*harness.Mesh
-	trouble atomic.Pointer[trouble]
-	images  int64
+	registry string // its name in images
+	trouble  atomic.Pointer[trouble]
+	images   int64
 }
 
 // trouble returns the status with which the gate answers a request, or 0 for the usual answer.
@@ -35,7 +36,7 @@ func always(status int) trouble { return func(*http.Request) int { return status
 // newSite returns a site without nodes. flags are for all nodes.
 func newSite(t *testing.T, flags ...string) *site {
 	t.Parallel()
-	s := &site{Mesh: harness.PrepareMesh(t, flags...)}
+	s := &site{Mesh: harness.PrepareMesh(t, flags...), registry: harness.RegistryHost}
 	s.set(always(0))
 	to, err := url.Parse(s.Origin)
 	harness.Must(t, err)
@@ -67,7 +68,7 @@ func (s *site) set(how trouble) { s.trouble.Store(&how) }
 func (s *site) push(t *testing.T, repository string) *harness.Image {
 	s.images++
 	img := s.Registry.PushImage(t, repository, s.images, 100<<10, 10<<10)
-	img.Repo = harness.RegistryHost + "/" + repository
+	img.Repo = s.registry + "/" + repository
 	return img
 }
 

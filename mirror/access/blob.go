@@ -15,13 +15,19 @@ func (a *Rules) AllowBlob(ctx context.Context, c Caller, d digest.Digest) (Grant
 	if via, ok := a.expiredVia(c, d); ok {
 		a.cfg.Renew(ctx, c, via)
 	}
-	return a.allow(ctx, c, d, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, false) }, NothingElse[Grant])
+	vouched := func(err error) (Grant, error) { return a.VouchedBlob(c.Ref, d, err) }
+	g, err := a.allow(ctx, c, d, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, false) }, vouched)
+	if IsGone(err) {
+		return vouched(err)
+	}
+	return g, err
 }
 
 // HeadBlob asks the registry whether the caller may read a blob, also if it has said so before. The old
-// answer serves during an outage.
+// answer serves during an outage. A 404 is final, because a client may be about to push the blob.
 func (a *Rules) HeadBlob(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
-	return a.askAgain(ctx, c, d, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, true) }, NothingElse[Grant])
+	vouched := func(err error) (Grant, error) { return a.VouchedBlob(c.Ref, d, err) }
+	return a.askAgain(ctx, c, d, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, true) }, vouched)
 }
 
 // askBlob asks the registry whether the caller may read a blob, and records the answer. final404 is as in

@@ -25,6 +25,12 @@
 //
 // "other" has another login. "elsewhere" has the same, but names another repository or registry.
 //
+// # Vouching
+//
+// The one exception is for repositories that Config.Vouch names. There the [Word] of a trusted node
+// lets every client read an image: in an outage other than a 429, and after a 404 or 410 if the node
+// has pinned or kept the image. It never counts against a 401 or 403.
+//
 // # More rules
 //
 //   - A grant for a manifest covers the config, the layers and the manifests that it names. When
@@ -55,6 +61,7 @@
 //	ownway.go        sends a client to the registry itself if this node cannot connect
 //	public.go        may anonymous clients read a repository?
 //	limits.go        when a login helps although the registry has not asked for one
+//	vouch.go         when trusted nodes answer in the registry's place
 //	errors.go        tells refusals from outages
 //	logins.go        which registry gets a login that was given for the mirror's name
 //	repositories.go  the same rules for package hub; parts.go for its single files

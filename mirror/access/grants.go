@@ -22,6 +22,7 @@ type Grant struct {
 	via digest.Digest
 
 	// Set when the grant is looked up for an outage, never stored:
+	Word   *Word     // if a trusted node has given it, and not the registry
 	Until  time.Time // when it stops serving
 	stale  bool      // the registry cannot answer, and the grant serves although it may have expired
 	public bool      // it was given to anonymous clients

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"regexp"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,7 @@ type Config struct {
 	StaleTTL, StalePrivateTTL time.Duration
 	Patience                  time.Duration // for one answer of the registry
 	MaxGrants                 int
+	Vouch                     []string
 	// Renew asks the registry about a manifest that the caller could read before, and reports the
 	// answer. That renews the grants for all parts of the manifest with one question.
 	Renew func(ctx context.Context, c Caller, manifest digest.Digest)
@@ -57,6 +59,9 @@ type Rules struct {
 	repositories *lru.Cache[Ref, visibility]
 	// held are the private blobs that a registry has in a repository, as it has said to somebody.
 	held *lru.Cache[salted.Hash, struct{}]
+
+	vouch *regexp.Regexp
+	words *lru.Cache[wordKey, partWord]
 
 	asks *origin.Calls[salted.Hash, Grant]
 	// patience is how long a client with a stale grant waits for the registry's new answer.
@@ -107,8 +112,9 @@ func New(cfg Config, from Registry) *Rules {
 		throttled:    lrucache.New[salted.Hash, denial](maxOutages),
 		limits:       lrucache.New[limitKey, time.Time](maxRepositories),
 		loggedIn:     lrucache.New[Ref, time.Time](maxRepositories),
-		held:         lrucache.New[salted.Hash, struct{}](maxHeld),
-		asks:         origin.NewCalls[salted.Hash, Grant](), patience: StalePatience,
+		vouch:        compileVouch(cfg.Vouch), words: lrucache.New[wordKey, partWord](cfg.MaxGrants),
+		held: lrucache.New[salted.Hash, struct{}](maxHeld),
+		asks: origin.NewCalls[salted.Hash, Grant](), patience: StalePatience,
 	}
 }
 

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/units"
+	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -70,6 +72,11 @@ func (a *API) createPin(w http.ResponseWriter, r *http.Request) error {
 	c, err := a.Preheat.Resolve(ctx, request)
 	if err != nil {
 		return preheatError(err)
+	}
+	if c.Private && a.Mirror.Vouches(mirror.Ref{Registry: request.Image.Registry, Repository: request.Image.Name}) {
+		for i, d := range c.Documents { // the mirror has stored them as private blobs
+			c.Layers = slices.Insert(c.Layers, i, preheat.Layer{Digest: d.Digest})
+		}
 	}
 	if p.Blobs, err = storeNames(request.Image.Registry, c); err != nil {
 		return admin.Errorf(http.StatusBadRequest, "%v", err)

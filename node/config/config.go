@@ -64,6 +64,7 @@ type Mirror struct {
 	RangeRest       bool          `name:"range-rest" env:"MESHD_RANGE_REST" help:"After a Range request (lazy pulling), also fetch the rest of the blob in the background."`
 	Stale           time.Duration `name:"stale" env:"MESHD_STALE" placeholder:"DURATION" help:"How long after a registry's last answer to serve public images, tags included, while the registry is unavailable; 0s for never (default ${default})."`
 	StalePrivate    time.Duration `name:"stale-private" env:"MESHD_STALE_PRIVATE" placeholder:"DURATION" help:"The same for private images, which are served to the same credentials only (default ${default})."`
+	Vouch           []string      `name:"vouch" env:"MESHD_VOUCH" sep:";" placeholder:"PATTERN" help:"Repositories, such as harbor.example/prod/*, for which --tag-peers answer in the registry's place. While it is unavailable, every client gets what they hold, private images too; after a 404, what they have pinned or keep. May be repeated."`
 }
 
 // Proxy configures the forward proxy on the mirror's port.

@@ -51,6 +51,8 @@ func TestValidate(t *testing.T) {
 		{"admin on a socket with a relative path", func(c *Config) { c.Admin.Addr = "unix:admin.sock" }, "absolute"},
 		{"admin without a port", func(c *Config) { c.Admin.Addr = "127.0.0.1" }, "--admin-addr"},
 		{"admin on another loopback address", func(c *Config) { c.Admin.Addr = "127.0.0.9:65002" }, ""},
+		{"vouch for any registry", func(c *Config) { c.Mirror.Vouch = []string{"*/app"} }, "--vouch"},
+		{"vouch for a tag", func(c *Config) { c.Mirror.Vouch = []string{"h.example/app:v1"} }, "--vouch"},
 		{"default registry with a path", func(c *Config) { c.Mirror.DefaultRegistry = "a/b" }, "--default-registry"},
 		{"no p2p address", func(c *Config) { c.P2P.Addrs = nil }, "--p2p-addr"},
 		{"p2p address that is not a multiaddr", func(c *Config) { c.P2P.Addrs = []string{"localhost:1"} }, "--p2p-addr"},

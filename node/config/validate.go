@@ -58,6 +58,12 @@ func (c *Config) Validate() error {
 			report("tag-peers", "%q is neither a peer id nor bootstrap nor none", p)
 		}
 	}
+	for _, p := range c.Mirror.Vouch {
+		registry, repository, _ := strings.Cut(p, "/")
+		if strings.Contains(registry, "*") || origin.CheckHost(registry) != nil || !origin.ValidRepository(strings.ReplaceAll(repository, "*", "x")) {
+			report("vouch", "%q: want REGISTRY/REPOSITORY without a tag, such as harbor.example/prod/*", p)
+		}
+	}
 	c.validateP2P(report)
 	if err := (origin.Config{Registries: c.Origin.Registries}).Validate(); err != nil {
 		report("registry", "%v", err)

@@ -17,7 +17,7 @@
 // Every node answers, from what its registry last told anonymous clients. If that is too old, it asks
 // the registry, without credentials and once for all who wait. It does so only for registries that
 // the operator has configured, or that clients on the same host use. So no peer can make it send a
-// request to another host.
+// request to another host. [Kind] has the other questions.
 //
 // Tags.Use tells the trusted nodes that a tag is in use, with the same question. So they know the
 // tag when the registry is away.
@@ -27,7 +27,7 @@
 // One JSON object each way, of at most maxMessage bytes, on a stream of the libp2p host:
 //
 //	/meshd/tag/1    {"registry": HOST, "repository": NAME, "tag": TAG, "max_age": MS, "kind": KIND}
-//	                → {"digest": DIGEST, "age": MS}   or {}
+//	                → {"digest": DIGEST, "age": MS, "private": BOOL}   or {}
 //
 // Age is the time since the registry was asked, so clocks need not agree.
 //

@@ -32,8 +32,9 @@ type question struct {
 
 // reply is the answer to a question. The zero value means that the node cannot tell.
 type reply struct {
-	Digest digest.Digest `json:"digest,omitempty"`
-	Age    int64         `json:"age,omitempty"` // ms since the registry was asked
+	Digest  digest.Digest `json:"digest,omitempty"`
+	Age     int64         `json:"age,omitempty"` // ms since the registry was asked
+	Private bool          `json:"private,omitempty"`
 }
 
 var errMessage = errors.New("invalid message about a tag")
@@ -70,7 +71,7 @@ func readReply(r io.Reader, asked time.Time, maxAge time.Duration) (Answer, erro
 	if !ok || age > maxAge || a.Digest.Validate() != nil {
 		return Answer{}, errMessage
 	}
-	return Answer{Digest: a.Digest, At: asked.Add(-age)}, nil
+	return Answer{Digest: a.Digest, Private: a.Private, At: asked.Add(-age)}, nil
 }
 
 // duration converts milliseconds of a message. It returns false if they are negative or more than a
@@ -107,7 +108,7 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	var out reply
 	if a, err := t.cfg.Lookup(ctx, q); err == nil {
 		t.announce(q.Name)
-		out = reply{Digest: a.Digest, Age: time.Since(a.At).Milliseconds() + 1} // rounded up
+		out = reply{Digest: a.Digest, Private: a.Private, Age: time.Since(a.At).Milliseconds() + 1} // rounded up
 	} else {
 		log.Debugw("cannot tell a peer what a tag names", "ref", q.String(), "peer", from, "err", err)
 	}

@@ -45,10 +45,16 @@ func (n Name) String() string { return n.Registry + "/" + n.Repository + ":" + n
 // Kind says from what a node may answer a question.
 type Kind string
 
-// The kinds. Nodes of earlier releases take each for Current.
+// The kinds. Nodes of earlier releases take each for Current, and know no names for the last three.
 const (
 	Current    Kind = ""           // from memory, or else by asking the registry
 	Remembered Kind = "remembered" // from memory only
+
+	// For repositories that the operator vouches for, private ones too:
+
+	Learn  Kind = "learn"  // like Current, with the node's own login
+	Held   Kind = "held"   // from the images that the node holds
+	Pinned Kind = "pinned" // from those that it has pinned or keeps
 )
 
 // Question asks which manifest a tag names.
@@ -58,11 +64,12 @@ type Question struct {
 	Kind   Kind
 }
 
-// Answer says which manifest a tag names, according to a registry's answer to an anonymous request.
+// Answer says which manifest a tag names, according to a registry's answer.
 type Answer struct {
-	Digest digest.Digest
-	At     time.Time // when the registry was asked, or a little earlier
-	From   peer.ID   // who has answered; Lookup need not set it
+	Digest  digest.Digest
+	At      time.Time // when the registry was asked, or a little earlier
+	From    peer.ID   // who has answered; Lookup need not set it
+	Private bool      // the mesh has the image under its private names
 }
 
 // Config says whom to ask, and how to answer.

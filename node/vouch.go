@@ -1,0 +1,136 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/node/tags"
+	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/seed/preheat"
+)
+
+// pinAge is the age that a node gives for a pinned image. Every recent answer of the registry is younger.
+const pinAge = 360 * 24 * time.Hour
+
+// vouchers asks trusted nodes about the repositories of --vouch. It implements mirror.Vouchers.
+type vouchers struct{ *node }
+
+func (v vouchers) Vouch(ctx context.Context, ref mirror.Ref, reference string, pinned bool) (digest.Digest, access.Word, error) {
+	if err := v.search.wait(ctx); err != nil {
+		return "", access.Word{}, err
+	}
+	q := tags.Question{Name: tagName(ref, mirror.VouchPrefix+reference), MaxAge: pinAge + time.Hour, Kind: tags.Held}
+	if pinned {
+		q.Kind = tags.Pinned
+	}
+	a, err := v.tags.Recall(ctx, q)
+	return a.Digest, access.Word{From: a.From.String(), At: time.Now(), Private: a.Private, Pinned: pinned}, err
+}
+
+func (v vouchers) Uses(ref mirror.Ref, reference string, d digest.Digest) {
+	v.tags.Use(tagName(ref, mirror.VouchPrefix+reference), d, tags.Learn)
+}
+
+func (v vouchers) Hold(ref mirror.Ref, d digest.Digest, mediaType string, data []byte) {
+	name, err := store.Scoped(ref.Registry, d)
+	if err == nil {
+		err = v.store.Put(name, mediaType, data)
+	}
+	if err != nil {
+		log.Warnw("manifest not stored", "blob", d, "err", err)
+		return
+	}
+	v.dht.Provide(name)
+}
+
+// vouch answers a question about a tag or digest in the registry's place, if --vouch allows that here too.
+func (n *node) vouch(ctx context.Context, ref mirror.Ref, reference string, q tags.Question) (tags.Answer, error) {
+	if !n.awaitComplete(ctx) || !origin.ValidRepository(ref.Repository) || !n.mirror.Vouches(ref) {
+		return tags.Answer{}, tags.ErrUnknown
+	}
+	seen, _ := n.mirror.Seen(ref, reference)
+	switch q.Kind {
+	case tags.Learn:
+		if time.Since(seen.At) > q.MaxAge && n.seeWithOwnLogin(ctx, ref, reference) == nil {
+			seen, _ = n.mirror.Seen(ref, reference)
+		}
+		return n.holding(ref, seen.Digest, seen.At)
+	case tags.Held:
+		if a, err := n.holding(ref, seen.Digest, seen.At); err == nil && time.Since(seen.At) < min(n.cfg.Mirror.Stale, pinAge) {
+			return a, nil
+		}
+		return n.pinnedOrKept(ref, reference)
+	case tags.Pinned:
+		// Some registries answer 404 to everybody who may not read an image.
+		if a, err := n.pinnedOrKept(ref, reference); !a.Private || access.IsGone(n.seeWithOwnLogin(ctx, ref, reference)) {
+			return a, err
+		}
+	}
+	return tags.Answer{}, tags.ErrUnknown
+}
+
+// holding returns the answer that names the manifest d, if that is on this disk.
+func (n *node) holding(ref mirror.Ref, d digest.Digest, at time.Time) (tags.Answer, error) {
+	private, _ := store.Scoped(ref.Registry, d)
+	for _, name := range []digest.Digest{d, private} {
+		if info, err := n.store.Stat(name); err == nil && info.Complete && info.MediaType != "" {
+			return tags.Answer{Digest: d, At: at, Private: name != d}, nil
+		}
+	}
+	return tags.Answer{}, tags.ErrUnknown
+}
+
+// pinnedOrKept answers from the images that this node has pinned or keeps.
+func (n *node) pinnedOrKept(ref mirror.Ref, reference string) (tags.Answer, error) {
+	parse := func(name string) (preheat.Image, bool) {
+		i, err := preheat.ParseImage(name, n.cfg.Mirror.DefaultRegistry)
+		return i, err == nil && i.Registry == ref.Registry && i.Name == ref.Repository
+	}
+	at := time.Now().Add(-pinAge)
+	for _, p := range n.store.Pins() {
+		i, ok := parse(p.Name)
+		if !ok {
+			continue
+		}
+		for position, name := range p.Blobs { // the first is what the image's name stood for
+			if d, _ := store.Content(name); d.String() == reference || position == 0 && i.Tag == reference {
+				return n.holding(ref, d, at)
+			}
+		}
+	}
+	for _, w := range n.keeper.Wishes() {
+		if i, ok := parse(w.Image); ok && n.keeper.Concerns(w) {
+			// Any member can make a wish, so only the registry's answer says what is in the repository.
+			seen, ok := n.mirror.Seen(ref, cmp.Or(i.Digest.String(), i.Tag))
+			if ok && (seen.Digest.String() == reference || i.Digest == "" && i.Tag == reference) {
+				return n.holding(ref, seen.Digest, at)
+			}
+		}
+	}
+	return tags.Answer{}, tags.ErrUnknown
+}
+
+// seeWithOwnLogin is see with the operator's credentials. It fails if there are none.
+func (n *node) seeWithOwnLogin(ctx context.Context, ref mirror.Ref, reference string) error {
+	authorization, err := n.origin.Authorization(ctx, ref.Registry)
+	if err != nil || authorization == "" {
+		return cmp.Or(err, tags.ErrUnknown)
+	}
+	return n.see(ctx, ref, reference, authorization)
+}
+
+// see gets a manifest by tag or digest, so that this node holds it and Mirror.Seen knows it.
+func (n *node) see(ctx context.Context, ref mirror.Ref, reference, authorization string) (err error) {
+	if d, invalid := digest.Parse(reference); invalid == nil {
+		_, _, err = n.mirror.Manifest(ctx, ref, d, authorization)
+	} else {
+		_, _, _, err = n.mirror.ManifestNow(ctx, ref, reference, authorization)
+	}
+	return err
+}
