@@ -28,14 +28,15 @@ func (c *Client) attempt(ctx context.Context, q *query) (*answer, error) {
 	own := *q // the caller may change q afterwards
 	own.header = q.header.Clone()
 	var key getKey
-	if q.blob && q.method == http.MethodGet {
+	if q.blob && q.method == http.MethodGet && !q.unread {
 		key = getKey{q.ep.name, fmt.Sprint(q.url, q.header, q.cred.id)} // Sprint sorts maps
 	}
 	wait, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
 	if q.patience > 0 {
 		defer time.AfterFunc(q.patience, func() { leave(context.DeadlineExceeded) }).Stop()
-	} else {
+	}
+	if q.patience == 0 || q.isPatient() {
 		go c.leaveIfSilent(wait, leave, q.ep)
 	}
 	a, _, err := c.gets.Do(wait, key, func(ctx context.Context) (*answer, error) {

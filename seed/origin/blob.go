@@ -20,7 +20,7 @@ type BlobRequest struct {
 
 	// Authorization is the client's own header; empty is anonymous.
 	Authorization string
-	// Patience is how long to wait for the first byte; 0: as long as the registry answers at /v2/. The
+	// Patience is how long to wait for the first byte while the registry answers at /v2/; 0: no limit. The
 	// request then goes on for a while, and the next one like it gets the answer.
 	Patience time.Duration
 	// Final404 is like Request.Final404.
@@ -58,7 +58,10 @@ func (c *Client) Blob(ctx context.Context, r BlobRequest) (*Body, error) {
 func (c *Client) openRange(ctx context.Context, q *query, r BlobRequest) (*Body, error) {
 	q.header.Set("Range", byterange.Request(r.Offset, r.Length))
 	begun := time.Now()
-	b, err := c.openBlob(ctx, q, r)
+	b, err := c.awaitRange(ctx, q, r)
+	if q.isPatient() && isSilence(err) {
+		return nil, err // a plain GET would wait too
+	}
 	// A 416 is right for a range that begins after the end. Some registries also send it for one
 	// that ends there, instead of cutting it (RFC 9110, 14.1.2).
 	pastEnd := unsatisfiable(err)

@@ -153,7 +153,7 @@ func (c *Client) attemptWithinLimits(ctx context.Context, q *query) (*answer, er
 // of the repository probably limits parallel requests. So download repeats the GET as soon as one
 // of the others has ended, without waiting for Retry-After. Later GETs line up behind it.
 func (c *Client) download(ctx context.Context, q *query) (*answer, error) {
-	key, giveUp := limitKeyOf(q), time.Now().Add(cmp.Or(q.patience, maxLimit))
+	key, giveUp := limitKeyOf(q), time.Now().Add(cmp.Or(min(q.patience, headerTimeout), maxLimit))
 	if c.limits.downloads.isFull(key) {
 		c.limits.downloads.awaitPlace(ctx, key, minPlaceWait)
 	}

@@ -76,6 +76,12 @@ func mayBeAccident(kind requestKind, err error) bool {
 	return errors.As(err, &e) && e.retry || kind == headRequest && errors.Is(err, ErrTimeout)
 }
 
+// workedLately reports whether the last request of this kind has worked, within plainGetTTL.
+func (u *unsupported) workedLately(ep *endpoint, kind requestKind) bool {
+	k, _ := u.known.Get(unsupportedKey{ep.name, kind})
+	return time.Since(k.worked) < plainGetTTL
+}
+
 // works records that a registry supports requests of this kind.
 func (u *unsupported) works(ep *endpoint, kind requestKind) {
 	u.mu.Lock()

@@ -32,6 +32,7 @@ type query struct {
 
 	// patience is how long each attempt waits for the first byte; 0: as long as the registry answers at /v2/.
 	patience time.Duration
+	unread   bool // nobody wants the body, so a slow request ends with its caller
 }
 
 // query checks a reference and returns the query for a path at its registry.

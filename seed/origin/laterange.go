@@ -1,0 +1,64 @@
+package origin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/sleep"
+)
+
+// A request for a range may wait because the registry is slow, or because it never answers ranges. A
+// plain GET beside it tells which.
+const (
+	rangeDoubt = 10 * time.Second // after this the plain GET is sent
+	rangeGrace = 5 * time.Second  // the range may be answered so much later than the plain GET
+)
+
+var errRangeIgnored = fmt.Errorf("%w: only a request without a range is answered", ErrTimeout)
+
+// isPatient reports whether q waits for longer than usual, as long as the registry answers at /v2/.
+func (q *query) isPatient() bool { return q.patience > headerTimeout }
+
+// awaitRange is openBlob for a range. A patient request ends with errRangeIgnored if the registry
+// answers only a plain GET.
+func (c *Client) awaitRange(ctx context.Context, q *query, r BlobRequest) (*Body, error) {
+	if !q.isPatient() || c.unsupported.workedLately(q.ep, rangeRequest) {
+		return c.openBlob(ctx, q, r)
+	}
+	ranged, giveUp := context.WithCancelCause(ctx) // the body needs it, so it ends with ctx
+	testing, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		if sleep.For(testing, rangeDoubt) && c.answersPlainGet(testing, r) && sleep.For(testing, rangeGrace) {
+			giveUp(errRangeIgnored)
+		}
+	}()
+	b, err := c.openBlob(ranged, q, r)
+	if err != nil && errors.Is(context.Cause(ranged), errRangeIgnored) {
+		return nil, q.fail(errRangeIgnored)
+	}
+	return b, err
+}
+
+// answersPlainGet waits for the first byte of the whole blob, and drops the answer.
+func (c *Client) answersPlainGet(ctx context.Context, r BlobRequest) bool {
+	q, err := c.blobQuery(http.MethodGet, r)
+	if err != nil {
+		return false
+	}
+	q.unread = true
+	a, err := c.send(ctx, q)
+	if err == nil {
+		a.abandon()
+	}
+	return err == nil
+}
+
+// isSilence reports whether a request has timed out because the registry answers nothing.
+func isSilence(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && e.Status == 0 && errors.Is(err, ErrTimeout) && !errors.Is(err, errRangeIgnored)
+}
