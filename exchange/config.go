@@ -53,6 +53,9 @@ type Config struct {
 	// Throttled reports whether a registry has lately refused this node's requests for blobs as too
 	// many. It must not wait. Default: none has.
 	Throttled func(registry string) bool
+	// PassedOn returns how many bytes clients have got straight from origins, because the exchange
+	// could not serve them. Status includes them. Default: none.
+	PassedOn func() int64
 
 	// Tunnelled reports whether this node reaches a registry only through a seed. It then reads
 	// nothing from there just to be quicker than peers. It must not wait. Default: none is.
@@ -117,6 +120,9 @@ func (c Config) withDefaults() Config {
 	c.Swarm = cmp.Or(c.Swarm, swarm.DefaultConfig())
 	if c.Admit == nil {
 		c.Admit = func(peer.ID) bool { return true }
+	}
+	if c.PassedOn == nil {
+		c.PassedOn = func() int64 { return 0 }
 	}
 	if c.Throttled == nil {
 		c.Throttled = func(string) bool { return false }

@@ -64,7 +64,8 @@
 //	seeds.go        what seeds do beyond public blobs: their logins, their copies, their tunnels
 //	throttled.go    which registries refuse requests as too many, here or at a seed
 //	origins.go      where a pull's blob can be read, and which origin is to blame
-//	probe.go        measure how far an origin is, and how fast it sends
+//	probe.go        measure how far an origin is
+//	expects.go      whether a client that gets nothing should go on waiting
 //	reasons.go      why bytes were read from an origin
 //	unsized.go      an origin that does not tell a blob's size
 //	partials.go     share incomplete blobs that no client wants

@@ -101,7 +101,11 @@ func (x *Exchange) drainInbox(ctx context.Context) {
 
 // step gives an event to the core and carries out what the core decides.
 func (x *Exchange) step(ctx context.Context, ev swarm.Event) {
-	if e, ok := ev.(inTurn); ok {
+	switch e := ev.(type) {
+	case question:
+		e.ask(x.loop.core)
+		return
+	case inTurn:
 		x.step(ctx, e.Event)
 		ev = e.next
 	}

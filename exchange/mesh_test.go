@@ -54,6 +54,7 @@ type fakeOrigin struct {
 	before  int64         // bytes that a body sends before it blocks at gate
 	auth    string        // the header that clients have to send
 	slow    time.Duration // before each read
+	line    chan struct{} // if set, all requests share one line: a slow read takes its one place, for 32 KiB
 	vanish  bool          // only the first call of Blob finds the blob
 
 	requests atomic.Int64
@@ -139,6 +140,11 @@ func (b *fakeBody) Read(p []byte) (int, error) {
 		case <-b.ctx.Done():
 			return 0, b.ctx.Err()
 		}
+	}
+	if line := b.o.line; line != nil {
+		line <- struct{}{}
+		defer func() { <-line }()
+		p = p[:min(len(p), 32<<10)]
 	}
 	if b.slow > 0 {
 		select {

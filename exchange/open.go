@@ -34,6 +34,8 @@ type Want struct {
 	// NoSeeds keeps seeds from reading the blob: only nodes whose clients want it read it from the
 	// origin. Without Authorization the blob keeps its public name all the same.
 	NoSeeds bool
+	// OriginAway: the origin has just failed to answer, so only peers are worth waiting for.
+	OriginAway bool
 	// Small: the blob has only some kB, as a manifest does, even if Size is unknown.
 	Small bool
 	Class swarm.Class
@@ -239,7 +241,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	p.trace.Follow(w.waiting)
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
-		NoSeeds: !x.asksSeeds(w), Sparse: w.Sparse, Small: w.Small,
+		NoSeeds: !x.asksSeeds(w), Sparse: w.Sparse, Small: w.Small, OriginAway: w.OriginAway,
 	}
 	if w.prefetch {
 		h.placeholder = 0
@@ -265,7 +267,7 @@ func (x *Exchange) finishUnused(p *pull) {
 }
 
 // await returns once the blob's size is known and bytes can be expected. It returns an error when
-// there has been no sign of the blob for openTimeout.
+// there has been no sign of the blob for openTimeout, and the core expects none.
 func (h *Handle) await(ctx context.Context, started time.Time) error {
 	p, most := h.pull, openTimeout
 	patience := time.NewTimer(time.Until(started.Add(most)))
@@ -285,10 +287,10 @@ func (h *Handle) await(ctx context.Context, started time.Time) error {
 		case <-changed:
 		case <-patience.C:
 			left := time.Until(p.unsized.lastSign().Add(most))
-			if left <= 0 {
+			if left <= 0 && !h.x.expects(ctx, p.digest, h.want.OriginAway || h.want.Origin.Zero()) {
 				return fmt.Errorf("%w in %v", ErrNoProvider, most)
 			}
-			patience.Reset(left)
+			patience.Reset(max(left, time.Second))
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/pace"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
 // pauses is a body that sends some bytes after each wait.
@@ -105,13 +107,13 @@ func TestSlowPeerIsReplacedByOrigin(t *testing.T) {
 }
 
 // A seed reads from a registry that needs eight seconds for a piece. Its peers learn that from the
-// bytes that come, and wait for it: each byte is read once, and the pull takes hardly longer than
+// bytes that come, and wait for it: one of them loses a race, and the pull takes hardly longer than
 // the line needs.
 func TestSlowLineCarriesBlobOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		data, d := content(3<<20, 78)
 		o := newOrigin(data)
-		o.slow = 500 * time.Millisecond // for each block of 32 KiB
+		o.slow, o.line = 500*time.Millisecond, make(chan struct{}, 1)
 		hosts, ports := simulated(t, 3)
 		var all []*node
 		for i, h := range hosts {
@@ -120,8 +122,8 @@ func TestSlowLineCarriesBlobOnce(t *testing.T) {
 		mesh(t, all...)
 		began := time.Now()
 		pullAll(all[1:], want(d, int64(len(data))), data)
-		if took := time.Since(began); took > 50*time.Second || o.sent.Load() != int64(len(data)) {
-			t.Errorf("it took %v, the line needs 48 s; the registry sent %s copies", took, copies(o, data))
+		if took := time.Since(began); took > 58*time.Second || o.sent.Load() > int64(len(data))+swarm.MinPieceSize {
+			t.Errorf("it took %v, the line needs 48 s and 8 for a piece; the registry sent %s copies", took, copies(o, data))
 		}
 	})
 }

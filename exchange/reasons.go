@@ -11,23 +11,26 @@ var reasonNames = [...]string{
 	swarm.FirstCopy:     "first_copy",
 	swarm.NoRoom:        "no_room",
 	swarm.PeersLate:     "peers_late",
-	swarm.ReaderWaits:   "client_waits",
+	swarm.TimesOrigin:   "probe",
 	swarm.PeerTrickles:  "peer_trickles",
 	swarm.NothingComes:  "nothing_comes",
 	swarm.PeersSentJunk: "wrong_bytes",
 }
 
-// reasonProbe is the name for the bytes of swarm.ProbeOrigin.
-const reasonProbe = "probe"
+const (
+	// ReasonPassedOn is the reason for the bytes that Config.PassedOn counts.
+	ReasonPassedOn = "passed_on"
+	// retiredReason no longer occurs. Dashboards may still ask for it.
+	retiredReason = "client_waits"
+)
 
 // byReason counts the bytes from origins.
 type byReason struct {
 	fetched [len(reasonNames)]atomic.Int64
-	probed  atomic.Int64
 }
 
-func (c *byReason) counts() map[string]int64 {
-	all := map[string]int64{reasonProbe: c.probed.Load()}
+func (c *byReason) counts(passedOn int64) map[string]int64 {
+	all := map[string]int64{ReasonPassedOn: passedOn, retiredReason: 0}
 	for why, name := range reasonNames {
 		all[name] = c.fetched[why].Load()
 	}

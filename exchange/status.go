@@ -78,18 +78,20 @@ type Quarantined struct {
 
 // Status returns the counters, and the pulls that are under way now.
 func (x *Exchange) Status() Status {
+	passedOn := x.cfg.PassedOn()
 	st := Status{
 		BytesIn:        x.counters.in.sources(),
 		BytesOut:       x.counters.out.sources(),
 		ClientBytes:    x.counters.clients.Load(),
 		OriginRequests: x.counters.originRequests.Load(),
-		OriginBytes:    x.counters.reasons.counts(),
+		OriginBytes:    x.counters.reasons.counts(passedOn),
 		DuplicateBytes: x.counters.duplicate.Load(),
 		StreamedBytes:  x.counters.streamed.Load(),
 		NotKept:        x.disk.shortage(),
 		Pulls:          []Pull{},
 		Quarantined:    x.quarantine.list(),
 	}
+	st.BytesIn.Origin += passedOn
 	st.PrefetchedBytes, st.PrefetchedUnusedBytes = x.prefetches.counts()
 	for _, p := range x.pulls.list() {
 		if shared, _ := p.users.sharing(); !shared {

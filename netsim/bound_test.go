@@ -45,7 +45,7 @@ func TestNobodyBeatsTheBound(t *testing.T) {
 		{"the registry serves one after the other", "zones: [{name: a, hosts: 8}]\nhost: {up: 1MB/s}\narrivals: [{kind: rolling, over: 20s}]"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if r := mustRun(t, "layers: [{size: 64MiB}]\n"+tc.text, Options{}); r.LastOverBound < 1 || r.LastOverBound > 10 {
+			if r := mustRun(t, "layers: [{size: 64MiB}]\n"+tc.text, Options{}); r.LastOverBound < 1 || r.LastS > 10*r.BoundS+2 { // a race begins after 2 s
 				t.Errorf("last host after %.2f s, bound %.2f s by %s", r.LastS, r.BoundS, r.Bound)
 			}
 		})

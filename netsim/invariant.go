@@ -36,12 +36,15 @@ func (e *InvariantError) Error() string {
 //     it has places or room on its lines.
 //   - Requests of a host to the registry for the same blob do not overlap, unless one has been
 //     under way for swarm.CrawlTime: a new connection may replace one that crawls.
+//   - A host begins no race against the registry after lost ones have used up the budget of its
+//     zone: see world.checkBudget.
 //   - Actions only name peers that the driver or a message has named, and blobs that exist.
 //   - A pull succeeds, unless no source was reachable. All pieces are then stored and none is
 //     wrong: see world.checkPullEnd.
 type checker struct {
 	named     map[int32]bool // peers that messages or discovery named and the driver does not know
 	fetches   []originFetch
+	races     raceLog
 	delivered []int // by blob: number of pieces that the local client has read
 	violation *InvariantError
 }
@@ -105,6 +108,7 @@ func (h *host) checkEvent(ev swarm.Event) {
 	case swarm.OriginPiece:
 		h.checkStored(e.Digest, e.Piece)
 		h.advanceFetch(e.Fetch, int64(e.Piece)+1)
+		h.checker.races.notePiece(h.now, e.Fetch, h.pieceSize(h.blobIndex(e.Digest), uint32(e.Piece)))
 	case swarm.OriginSized:
 		h.setFetchSize(e)
 	case swarm.OriginDone:
@@ -183,6 +187,7 @@ func (h *host) checkAction(a swarm.Action) bool {
 	switch a := a.(type) {
 	case swarm.Send:
 		h.checkPeer(a.To)
+		h.checker.races.noteMessage(h.now, a.Msg)
 	case swarm.RequestPiece:
 		if h.checkPeer(a.To) && h.checkBlob(a.Digest) {
 			h.checkRequest(a)
@@ -198,11 +203,10 @@ func (h *host) checkAction(a swarm.Action) bool {
 	case swarm.FetchOrigin:
 		if h.checkBlob(a.Digest) {
 			h.checkFetch(a)
+			h.checker.races.noteFetch(h.now, a)
 		}
 	case swarm.ProbeOrigin:
-		if h.checkBlob(a.Digest) && a.Bytes > h.w.layers.list[h.blobIndex(a.Digest)].layout.Size {
-			h.violate("probes with %d bytes of %s, which is smaller", a.Bytes, short(a.Digest))
-		}
+		h.checkBlob(a.Digest)
 	case swarm.StopOrigin:
 		h.endFetch(a.Fetch)
 	case swarm.FindProviders:
@@ -359,6 +363,7 @@ func (w *world) checkPullEnd(node int32) {
 	if w.Topo.Nodes[node].Lie != vnet.Honest {
 		return
 	}
+	w.checkBudget(h)
 	for b := range h.pulls {
 		p, d := &h.pulls[b], short(w.layers.list[b].digest)
 		switch {

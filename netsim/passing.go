@@ -46,9 +46,11 @@ func (h *host) passOriginPiece(f *fetch, ev *vnet.Event) {
 // can get it.
 func (h *host) beginPiece(b int32, begun begunPiece) {
 	p := &h.pulls[b]
-	if h.arriving(b, begun.piece) == nil {
+	if known := h.arriving(b, begun.piece); known == nil {
 		p.begun = slices.DeleteFunc(p.begun, func(old begunPiece) bool { return old.piece == begun.piece })
 		p.begun = append(p.begun, begun)
+	} else if begun.fetch != 0 {
+		known.fetch = begun.fetch // the piece goes on arriving if the request to the peer ends
 	}
 	if p.wanted && !p.ended && int(begun.piece) == p.prefix {
 		p.gotBytes(h.now)

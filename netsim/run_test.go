@@ -204,7 +204,7 @@ func TestStalledRunNamesWaitingHosts(t *testing.T) {
 func TestImpossibleRunsStop(t *testing.T) {
 	const mesh = "zones: [{name: a, hosts: 3, seeds: 1}, {name: b, hosts: 3}]\nlayers: [{size: 8MiB}]\n"
 	for _, tc := range []struct{ name, text, says string }{
-		{"registry almost without egress", "origin: {egress: 1bit/s}\n", "no piece has moved for 1m0s\n  a-1 has 0 of 16 pieces of layer 0, waits for the origin"},
+		{"registry almost without egress", "origin: {egress: 1bit/s}\n", "has 0 of 16 pieces of layer 0, waits for the origin"},
 		{"hosts almost without a link", "host: {down: 1B/s}\nseed_host: {down: 1B/s}\n", "no piece has moved for 1m0s"},
 		{"failing links", "faults: [{at: 0s, slow: 100%, factor: 1e-9}]\nseed_host: {down: 1B/s}\n", "no piece has moved for 1m0s"},
 		{"TCP window of one byte", "network: {window: 1, initial_window: 1}\n", "no piece has moved for 1m0s"},

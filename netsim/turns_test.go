@@ -10,7 +10,9 @@ import (
 // Two processors that carry 10 MB/s each need 20 s for the 400 MB that a seed and four hosts get.
 func TestNodesShareProcessors(t *testing.T) {
 	r := mustRun(t, "zones: [{name: a, hosts: 4, seeds: 1}]\nlayers: [{size: 80MB}]\nprocessors: {count: 2, rate: 10MB/s}", Options{})
-	checkHealthy(t, r, 4, 0)
+	if r.Completed != 4 || r.OriginCopies > 1.0066 { // one piece for a lost race
+		t.Errorf("%d hosts are done, with %v copies", r.Completed, r.OriginCopies)
+	}
 	if want := 5 * 80.0 / 20; math.Abs(r.LastS-want) > 0.1*want {
 		t.Errorf("the last host took %.1f s, want %.1f s", r.LastS, want)
 	}

@@ -225,7 +225,7 @@ func readByes(st network.Stream, take func(digest.Digest)) (n int, err error) {
 // stream. They would ask for arriving pieces in a way that has gone.
 func TestOldPeersAreSparedNewMessages(t *testing.T) {
 	a, d := startNode(t, 16), digest.FromString("x")
-	for lacks, want := range []int{8, 6, 5, 4, 3} { // by how many of the newest protocols the peer lacks
+	for lacks, want := range []int{10, 8, 6, 5, 4, 3} { // by how many of the newest protocols the peer lacks
 		to := startNode(t, 16)
 		for _, id := range protocols[:lacks] {
 			to.host.RemoveStreamHandler(id)
@@ -236,14 +236,16 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 			return best == protocols[lacks]
 		})
 		refusal := swarm.Refuse{Digest: d, Kind: swarm.OriginRefused}
-		if lacks <= 1 {
+		if lacks <= 2 {
 			refusal.Kind = swarm.OriginNearer
 		}
 		for _, m := range []swarm.Message{
 			swarm.Join{Digest: d},
 			swarm.Arriving{Digest: d, Pieces: []swarm.Units{{First: 1, Count: 1}}},
 			swarm.OriginSpeed{Digest: d, Rate: 1},
-			swarm.Probe{Digest: d},
+			swarm.Insist{Digest: d, Origin: swarm.OriginRef{Registry: "r", Repository: "p"}},
+			swarm.Race{Digest: d},
+			swarm.OriginPauses{Digest: d},
 			swarm.Withdraw{Digest: d},
 			swarm.Throttled{Digest: d},
 			swarm.Bye{Digest: d},

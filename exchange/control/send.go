@@ -18,7 +18,11 @@ import (
 )
 
 // Protocol is the id of the control streams.
-const Protocol protocol.ID = "/meshd/swarm/6"
+const Protocol protocol.ID = "/meshd/swarm/7"
+
+// protocol6 is the id of the control streams with nodes that know neither swarm.Race nor
+// OriginPauses.
+const protocol6 protocol.ID = "/meshd/swarm/6"
 
 // protocol5 is the id of the control streams with nodes that know neither swarm.Withdraw nor
 // Throttled.
@@ -38,7 +42,7 @@ const (
 )
 
 // protocols is all protocols that this node speaks, the best one first.
-var protocols = []protocol.ID{Protocol, protocol5, protocol4, protocol3, protocol2, protocol1}
+var protocols = []protocol.ID{Protocol, protocol6, protocol5, protocol4, protocol3, protocol2, protocol1}
 
 // isAtLeast reports whether a protocol is the given oldest one, or newer.
 func isAtLeast(spoken, oldest protocol.ID) bool {
@@ -117,9 +121,11 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 	switch m.(type) {
 	case swarm.Arriving:
 		oldest = protocol4
-	case swarm.OriginDistance, swarm.Insist, swarm.Probe:
+	case swarm.OriginDistance, swarm.Insist:
 		return p.speaks(id, protocol5)
 	case swarm.Withdraw, swarm.Throttled:
+		return p.speaks(id, protocol6)
+	case swarm.Race, swarm.OriginPauses:
 		return p.speaks(id, Protocol)
 	case swarm.OriginSpeed:
 		oldest = protocol3

@@ -27,8 +27,8 @@ type Reason uint8
 const (
 	FirstCopy     Reason = iota // no node has the bytes, and this one has the lease on them
 	NoRoom                      // the store has no room, and no other node fetches the blob
-	PeersLate                   // peers bring the blob later than the origin would
-	ReaderWaits                 // a client has waited long for one piece
+	PeersLate                   // the origin has won a race against the peers
+	TimesOrigin                 // a step of a race, which shows how fast the origin sends
 	PeerTrickles                // only peers that hardly send have the piece
 	NothingComes                // nothing has come for long
 	PeersSentJunk               // what peers sent did not match the digest
@@ -127,12 +127,11 @@ type (
 		Passable bool
 		Why      Reason
 	}
-	// ProbeOrigin measures the path from an origin. It reads the first Bytes of a blob and drops
-	// them; with 0 it only asks whether the blob is there. Answered by OriginProbed.
+	// ProbeOrigin measures the round trip to an origin, by asking whether a blob is there.
+	// Answered by OriginProbed.
 	ProbeOrigin struct {
 		Digest digest.Digest
 		Origin OriginRef
-		Bytes  int64
 	}
 	// StopOrigin ends a FetchOrigin early. Pieces that were read before may still be reported;
 	// OriginDone does not follow.

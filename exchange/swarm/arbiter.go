@@ -55,7 +55,7 @@ func (ds *discovery) firstOf(n int, ok func(*member) bool) []*member {
 		if !ok(m) || len(set) == n && outranks(ds.b.key, set[n-1], m) || ds.isolated(m) {
 			continue
 		}
-		if slices.Contains(ds.ignored, m.ID) || slices.Contains(ds.b.trust.rejected, m.ID) {
+		if slices.Contains(ds.ignored, m.ID) || slices.Contains(ds.b.trust.rejected, m.ID) || ds.excludes(m) {
 			continue
 		}
 		i := len(set)

@@ -25,7 +25,7 @@ func TestSeedStopsWhenNobodyWantsTheBlob(t *testing.T) {
 			s.step(Member{ID: "second", Zone: "a"})
 			s.ask("layer", from)
 			s.follow(s.step(row.also))
-			s.wait(busySeedWait)
+			s.wait(seedStart)
 			acts := s.step(Received{From: "host", Msg: Withdraw{Digest: d}})
 			if stops := slices.Contains(acts, Action(GiveUp{Digest: d, Reason: GaveUpAbandoned})); stops != row.stops {
 				t.Errorf("the seed stops: %v", stops)

@@ -8,6 +8,8 @@ import (
 // discovery is the search for peers that have a blob or will fetch it.
 type discovery struct {
 	part
+	beganAt     Time          // when the search began
+	inZone      bool          // other zones are left out: see keepinzone.go
 	askedDriver bool          // for providers, in this session
 	insisted    bool          // seeds were asked again, in this session
 	searching   bool          // FindProviders is under way
@@ -30,6 +32,8 @@ type query struct {
 func (ds *discovery) reset() {
 	ds.refused, ds.passed, ds.ignored, ds.left, ds.queries = nil, nil, nil, nil, nil
 	ds.askedDriver, ds.insisted = false, false
+	ds.beganAt, ds.inZone = ds.now, ds.cfg.KeepInZone
+	ds.forgetArbiters()
 }
 
 // end stops waiting for answers.
@@ -244,7 +248,7 @@ func (e *env) answerTimeout(q query) time.Duration {
 // done reports whether the search is over: everybody has answered, or Config.Discover has passed.
 // Only seeds may turn to the origin before that (mayReadOrigin).
 func (ds *discovery) done() bool {
-	if ds.now.Sub(ds.b.wantedAt) >= ds.cfg.Discover {
+	if ds.now.Sub(ds.beganAt) >= ds.cfg.Discover {
 		return true
 	}
 	// All members of a small mesh were greeted. A small blob is not worth waiting for unknown ones.
@@ -260,43 +264,9 @@ func (ds *discovery) mayReadOrigin() bool {
 	if !ds.me.Seed {
 		return ds.done()
 	}
-	if ds.leavesToIdleSeeds() {
-		return false
-	}
 	farSeed := func(q query) bool { return q.seed && ds.zoneOf(q.id) != ds.cfg.Zone }
 	return ds.done() || ds.now.Sub(ds.b.wantedAt) >= ds.cfg.SeedHeadStart && !slices.ContainsFunc(ds.queries, farSeed)
 }
-
-// leavesToIdleSeeds reports whether this seed is about to begin another blob, so that an idle seed,
-// if there is one, begins this one sooner. It waits for that for busySeedWait.
-func (ds *discovery) leavesToIdleSeeds() bool {
-	if ds.b.size >= 0 || ds.b.small || ds.now.Sub(ds.b.wantedAt) >= busySeedWait {
-		return false
-	}
-	return ds.beginsAnother() && ds.awaitsSeeds()
-}
-
-// beginsAnother reports whether this node waits for the first piece of another blob from the
-// origin, or for the lease to read it. A small blob, such as an image's configuration, does not
-// count.
-func (ds *discovery) beginsAnother() bool {
-	return slices.ContainsFunc(ds.scheduled, func(b *blob) bool {
-		return b != ds.b && !b.small && (b.origin.begins() || b.size < 0 && b.claims.stripes[0].state == pending)
-	})
-}
-
-// beginNext is called when another node reads a blob that this one would have begun. This node then
-// looks at once whether it may begin the next one.
-func (ds *discovery) beginNext() {
-	waits := func(b *blob) bool { return b.size < 0 && b.claims.stripes[0].state == unclaimed }
-	if i := slices.IndexFunc(ds.scheduled, waits); i >= 0 {
-		ds.scheduled[i].wake = ds.now
-	}
-}
-
-// busySeedWait is how long a seed that is about to begin another blob leaves a blob to idle seeds.
-// So the layers of an image begin at different seeds, and each comes at the full rate of a link.
-const busySeedWait = 80 * time.Millisecond
 
 // awaitsSeeds reports whether there is a seed, other than this node, that may fetch the blob.
 func (ds *discovery) awaitsSeeds() bool {
@@ -313,7 +283,7 @@ func (ds *discovery) willingSeeds() []*member {
 	var out []*member
 	for _, m := range ds.members.allSeeds() {
 		ok := !slices.Contains(ds.refused, m.ID) && !slices.Contains(ds.ignored, m.ID) && !ds.b.trust.rejects(m)
-		if ok && (m != ds.me || !ds.b.origin.dead) {
+		if ok && !ds.excludes(m) && (m != ds.me || !ds.b.origin.dead) {
 			out = append(out, m)
 		}
 	}

@@ -101,6 +101,8 @@ type (
 		Origin  OriginRef
 		Class   Class
 		NoSeeds bool
+		// OriginAway says that the origin has just failed to answer.
+		OriginAway bool
 		// Small says that the blob has only some kB, as a manifest does, even if Size is unknown.
 		Small bool
 		// Sparse means that only the pieces that local readers need are fetched. It requires Size.
@@ -259,13 +261,11 @@ type (
 		RetryAfter time.Duration
 	}
 
-	// OriginProbed answers ProbeOrigin. RTT and Took are 0 if the probe failed.
+	// OriginProbed answers ProbeOrigin.
 	OriginProbed struct {
 		Digest digest.Digest
 		Origin OriginRef
-		Bytes  int64         // as in ProbeOrigin
-		RTT    time.Duration // from the last request to the start of its answer
-		Took   time.Duration // from then to the last byte
+		RTT    time.Duration // 0 if the probe failed
 	}
 
 	// Verified answers Verify: the whole blob matches its digest and is stored.

@@ -42,7 +42,7 @@ func TestHangingOriginDoesNotStopSeed(t *testing.T) {
 			s := newSeedScript(t)
 			s.ask("hangs", hanging)
 			d, _ := s.ask("comes", row.origin)
-			s.wait(2 * busySeedWait)
+			s.wait(2 * seedStart)
 			first := s.last
 			s.follow(s.step(OriginSized{Digest: d, Fetch: first.Fetch, Size: size, Ranges: true}))
 			s.follow(s.step(Held{Digest: d, Size: size, Have: NewBitmap(LayoutOf(size).Pieces())}))
@@ -72,7 +72,7 @@ func TestSeedHasRoomBesideBrokenImage(t *testing.T) {
 				continue
 			}
 			if fetched++; missing {
-				s.wait(busySeedWait)
+				s.wait(seedStart)
 				s.follow(s.step(OriginFailed{Digest: d, Fetch: s.last.Fetch, Kind: OriginNotFound}))
 			}
 		}

@@ -123,15 +123,6 @@ func (im *imports) warmLinesSuffice(p PieceIndex) bool {
 	})
 }
 
-// needsMorePeers reports whether requests queue on a wide path, and will for so long that a cold
-// start hardly matters. The limit may be the links of the peers that have been asked so far.
-func (im *imports) needsMorePeers(from *source) bool {
-	p := from.path
-	start, ours := importTrips*p.rtt, im.missing/int64(im.importers())
-	queues := im.now.Sub(im.b.wantedAt) > start && p.took > 2*p.rtt
-	return queues && p.rate() > wideRate && ours > p.bytesIn(2*start)
-}
-
 // hasRoom reports whether a line takes one more request.
 func (ls lines) hasRoom(now Time) bool {
 	i, _ := ls.choose(now, 0, true)

@@ -56,11 +56,22 @@ func (b *blob) checkAwaited() {
 	for m := range b.claims.awaited {
 		b.checkPeer(m)
 	}
+	if b.clientsAreLate() {
+		b.liveness.hurry()
+	}
 	if still >= probeTime || still >= checkTime && b.liveness.suspects() {
 		for _, n := range b.neighbours.all {
 			b.checkPeer(n.peer)
 		}
 	}
+}
+
+// clientsAreLate reports whether clients have got nothing for a time in which the origin is known to
+// send many pieces.
+func (b *blob) clientsAreLate() bool {
+	still := b.stillFor()
+	return len(b.readers) > 0 && !b.cfg.WaitForPeers && b.size >= 0 && still > b.stretched(slack) &&
+		b.origin.speed().near > 0 && b.origin.isSooner(still)
 }
 
 // checkPeer asks a peer for a sign of life, unless it was heard a moment ago. m may be nil.
@@ -207,7 +218,7 @@ func (l *liveness) patienceWith(q question) time.Duration {
 	case l.cfg.WaitForPeers || l.fullPieceTime >= PassTime || l.answerTime == 0 && len(l.questions) > 1:
 		return l.cfg.ClaimTimeout
 	default:
-		usual := time.Duration(float64(silenceTime)*l.slowdown()) + trips + l.busyTime()
+		usual := l.stretched(silenceTime) + trips + l.busyTime()
 		return min(max(usual, 2*q.to.signTime), l.cfg.ClaimTimeout)
 	}
 }

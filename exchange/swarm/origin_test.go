@@ -1,7 +1,6 @@
 package swarm
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -39,48 +38,12 @@ func (s *seedScript) follow(acts []Action) {
 	}
 }
 
+// seedStart is enough time for a seed to get a lease and to begin reading.
+const seedStart = 4 * tickInterval
+
 func (s *seedScript) wait(d time.Duration) {
 	for end := s.now.Add(d); s.now < end; {
 		s.follow(s.pass(time.Millisecond))
-	}
-}
-
-// A seed that begins one layer of an image leaves the next one to the other seed for a moment. If the
-// other seed does not take it, this one does.
-func TestBusySeedLeavesNextBlobToOthers(t *testing.T) {
-	s := newSeedScript(t)
-	asked, layers := s.now, []digest.Digest{digest.FromString("1"), digest.FromString("2")}
-	for _, d := range layers {
-		s.follow(s.step(Received{From: "host", Msg: AskSeed{Digest: d, Size: 32 << 20, Origin: OriginRef{Registry: "r", Repository: "x"}}}))
-	}
-	s.wait(time.Second)
-	first, second := s.begun[layers[0]].Sub(asked), s.begun[layers[1]].Sub(asked)
-	if first < 0 || first >= busySeedWait || second < busySeedWait {
-		t.Errorf("the layers begin after %v and %v, want one before and one after %v", first, second, busySeedWait)
-	}
-}
-
-// An image's configuration does not keep a seed from its first layer. When the other seed has that
-// layer, this one begins the next at once.
-func TestSeedsBeginLayersAtOnce(t *testing.T) {
-	s, arbiters := newSeedScript(t), newSeedScript(t)
-	asked, sizes := s.now, []int64{400, 32 << 20, 32 << 20}
-	var blobs []digest.Digest
-	for i := 0; len(blobs) < len(sizes); i++ { // the other seed has to be the arbiter of all
-		d := digest.FromString(fmt.Sprint(i))
-		want := Received{From: "host", Msg: AskSeed{Digest: d, Size: sizes[len(blobs)], Origin: OriginRef{Registry: "r", Repository: "x"}}}
-		if arbiters.step(want); arbiters.c.blobs[d].discovery.arbiterOf(ScopeOrigin, 0) == "other" {
-			s.step(want)
-			blobs = append(blobs, d)
-		}
-	}
-	s.pass(DefaultConfig().SeedHeadStart)
-	s.follow(s.step(Received{From: "other", Msg: Verdict{
-		Digest: blobs[1], Scope: ScopeOrigin, Denied: []Denial{{Units: Units{Count: 1}, Holder: "other"}},
-	}}))
-	s.follow(s.step(Tick{}))
-	if at := s.begun[blobs[2]]; at == 0 || at.Sub(asked) >= busySeedWait {
-		t.Errorf("the second layer begins after %v", at.Sub(asked))
 	}
 }
 
@@ -94,7 +57,7 @@ func TestStartOfBlobComesAlone(t *testing.T) {
 		s.follow(s.step(Received{From: "host", Msg: AskSeed{Digest: d, Size: size, Origin: OriginRef{Registry: "r", Repository: "x"}}}))
 	}
 	want(start)
-	s.wait(busySeedWait)
+	s.wait(seedStart)
 	if s.begun[start] == 0 {
 		t.Fatal("the seed does not read the origin")
 	}

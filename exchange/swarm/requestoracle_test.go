@@ -140,7 +140,7 @@ func (o *picker) idle(t rapid.TB, c *Core, ev Event, acts []Action, cancels bool
 			continue
 		}
 		v := newView(c, b, nil)
-		if !v.room() || b.requests.crowdsOutFirstCopies() {
+		if !v.room() {
 			continue
 		}
 		for _, n := range b.neighbours.all {

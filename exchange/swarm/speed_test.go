@@ -31,19 +31,3 @@ func TestTransferEstimatesWhatRemains(t *testing.T) {
 		})
 	}
 }
-
-// A new connection is slow at first. That must not make a node believe that the origin is slow.
-func TestShortReadingDoesNotLowerEstimate(t *testing.T) {
-	for _, near := range []bool{true, false} {
-		var s originSpeed
-		s.note(near, 100e6, 0)
-		s.note(true, 3e6, firstSpan)
-		if got := s.share(0); got != 100e6 {
-			t.Errorf("after a short reading the estimate is %g, want 1e8 (known from our zone: %v)", got, near)
-		}
-		s.note(true, 3e6, fullSpan)
-		if got := s.share(0); got != 3e6 {
-			t.Errorf("after a long reading the estimate is %g, want 3e6 (known from our zone: %v)", got, near)
-		}
-	}
-}

@@ -33,7 +33,9 @@ func TestParallelLayersShareProviders(t *testing.T) {
 			case GiveUp:
 				t.Errorf("%v: %s given up (reason %d) with %d pieces, although both peers have it all", time.Duration(now), names[a.Digest], a.Reason, got[a.Digest])
 			case FetchOrigin:
-				t.Errorf("%v: %s from the origin", time.Duration(now), names[a.Digest])
+				if a.Why != TimesOrigin || a.Count != 1 {
+					t.Errorf("%v: %s from the origin", time.Duration(now), names[a.Digest])
+				}
 			}
 		}
 	}

@@ -237,7 +237,7 @@ func (st *stream) bringsNow(f *fetch) bool {
 func (st *stream) runLength(first PieceIndex, bytes int64) int {
 	b := st.b
 	a, n := b.avail, 0
-	for limit := max(int(bytes/b.layout.PieceSize), 1); n < limit; n++ {
+	for limit := b.piecesIn(bytes); n < limit; n++ {
 		i := first + PieceIndex(n)
 		other := n > 0 && b.target.Has(i) && !b.target.Has(i-1)
 		if other || !st.needed.Has(i) || b.have.Has(i) || a.busy.Has(i) || a.near.Has(i) || a.far.Has(i) {

@@ -32,7 +32,7 @@ func (rs *requests) failUnanswered() {
 // patience returns how long a request may stay without a byte. A host that waits for a processor
 // answers some requests at once and others a second later.
 func (e *env) patience(to *member) time.Duration {
-	return time.Duration(float64(e.queueTime(to))*e.slowdown()) + e.busyTime()
+	return e.stretched(e.queueTime(to)) + e.busyTime()
 }
 
 // distrustBusy distrusts neighbours that have pieces we miss but refuse all our requests as busy.

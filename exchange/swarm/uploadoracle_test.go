@@ -181,24 +181,9 @@ func (o *slots) may(c *Core, q waiting) bool {
 		under--
 	}
 	if q.far {
-		return (under < c.cfg.FarSlots || o.fits(c, q)) && !o.yields(c, q)
+		return under < c.cfg.FarSlots || o.fits(c, q)
 	}
 	return under < c.cfg.UploadSlots && (!same || o.facts[q.xfer].holders > 0)
-}
-
-// yields reports whether a request of another zone waits for ours: the uplink is full, enough pieces
-// are leaving, one of them for that zone, and a neighbour is getting the first copy of a piece.
-func (o *slots) yields(c *Core, q waiting) bool {
-	far, served, first := 0, false, false
-	for _, a := range o.active {
-		if a.far {
-			far, served = far+1, served || a.zone == q.zone
-			continue
-		}
-		twin := func(t waiting) bool { return !t.far && t.b == a.b && t.piece == a.piece && t.xfer != a.xfer }
-		first = first || o.facts[a.xfer].holders == 0 && !slices.ContainsFunc(o.active, twin)
-	}
-	return c.uploads.sharesFullUplink() && far >= yieldingUploads && served && first
 }
 
 // fits reports whether the path to another zone has room for a request.

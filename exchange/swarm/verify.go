@@ -114,7 +114,9 @@ func (tr *trust) handleVerifyFailed() {
 }
 
 // useless reports whether this node asks a peer for no piece of the blob.
-func (tr *trust) useless(m *member) bool { return tr.originOnly || tr.rejects(m) }
+func (tr *trust) useless(m *member) bool {
+	return tr.originOnly || tr.rejects(m) || tr.b.discovery.excludes(m)
+}
 
 // rejects reports whether this node distrusts a peer, or takes nothing of this blob that the peer has
 // signed.

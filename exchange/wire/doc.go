@@ -2,7 +2,7 @@
 // stream and the headers of the data port. It only encodes and decodes; it does no I/O. All
 // functions may be called from any goroutine.
 //
-// # Control stream, protocols /meshd/swarm/6 to /meshd/swarm/1
+// # Control stream, protocols /meshd/swarm/7 to /meshd/swarm/1
 //
 // A node opens one stream to each peer that it sends messages to. Both ends start with a Card;
 // after that only the opener sends. A stream is a sequence of frames:
@@ -11,10 +11,11 @@
 //	type    = 1 byte                 1 Card, 2 Hello, 3 Have, 4 Bye, 5 Join, 6 Members, 7 AskSeed,
 //	                                 8 Refuse, 9 Claim, 10 Verdict, 11 Arriving,
 //	                                 12 OriginSpeed, 13 OriginDistance, 14 Insist, 15 Probe,
-//	                                 16 Withdraw, 17 Throttled
+//	                                 16 Withdraw, 17 Throttled, 18 Race, 19 OriginPauses
 //
 // A body is its fields in order, without tags. A changed layout needs a new protocol id. Older
-// nodes know only /meshd/swarm/5, which lacks the types from 16 on; or
+// nodes know only /meshd/swarm/6, which lacks the types from 18 on; or
+// /meshd/swarm/5, which lacks the types from 16 on; or
 // /meshd/swarm/4, which has neither the types from 13 on nor kind 8 of Refuse; or
 // /meshd/swarm/3, where Arriving stands for another way to ask for pieces and is neither sent nor
 // heeded; or those before it, which have no OriginSpeed either.
@@ -38,8 +39,9 @@
 //	AskSeed = digest, size, registry string, repository string; the same for Insist
 //	OriginDistance = digest, registry string, repository string, nanoseconds, flags (1 reply)
 //	Probe   = digest, flags (1 begins, 2 gains), number of bytes a second, nanoseconds
-//	          both flags: the sender reads the blob for its zone
-//	          0 nanoseconds: the rate has filled the sender's link
+//	          only older nodes send it
+//	Race    = digest, number (0 no news, 1 runs, 2 lost, 3 won), number of bytes, number of hops
+//	OriginPauses = digest, number of hops
 //	Withdraw = digest; the same for Throttled
 //	Refuse  = digest, kind byte
 //	Claim   = digest, scope byte, state byte, units

@@ -117,7 +117,7 @@ func (c *Codec) Flags(all ...*bool) {
 }
 
 // Number codes a number from 0 to limit.
-func Number[T ~int | ~int64 | ~uint16 | ~uint32 | ~uint64](c *Codec, v *T, limit T) {
+func Number[T ~int | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64](c *Codec, v *T, limit T) {
 	n := uint64(*v)
 	if c.reading {
 		size := 0

@@ -1,8 +1,8 @@
 name: thin-line
 about: >
   A seed and a host share a line of 0.1 MB/s to the registry, so a piece takes five seconds. The line carries the
-  layer once.
+  layer once, and the piece of a lost race.
 origin: {egress: 100kB/s}
 zones: [{name: a, hosts: 1, seeds: 1}]
 layers: [{size: 6.4MB}]
-goals: {last_over_bound: 1.02, origin_copies: 1.000, complete: true}
+goals: {last_over_bound: 1.1, origin_copies: 1.085, complete: true}

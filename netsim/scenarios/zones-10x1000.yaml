@@ -6,4 +6,4 @@ zones:
   - {name: z, count: 9, hosts: 1000}
 layers:
   - {size: 1.28GB}
-goals: {last_over_bound: 1.13, origin_copies: 1.000, zone_copies: 1.01, duplicates: 0.5%, complete: true}
+goals: {last_over_bound: 1.13, origin_copies: 1.05, zone_copies: 1.01, duplicates: 0.5%, complete: true}

@@ -7,4 +7,4 @@ zones:
 wan: {rtt: 60ms, out: 200MB/s, in: 200MB/s}
 layers:
   - {size: 1.28GB}
-goals: {last_over_bound: 1.60, origin_copies: 1.000, zone_copies: 1.03, duplicates: 1%, complete: true}
+goals: {last_over_bound: 1.60, origin_copies: 1.05, zone_copies: 1.03, duplicates: 1%, complete: true}

@@ -240,7 +240,7 @@ func (nd *Node) fetchOrigin(a swarm.FetchOrigin) {
 		n.after(n.LatencyBetweenZones, func() { nd.readUnsized(a, n.Size) })
 		return
 	}
-	n.after(n.LatencyBetweenZones+o.Wait, func() {
+	n.after(max(n.LatencyBetweenZones+o.Wait, o.Resumes-n.Now()), func() {
 		if nd.stoppedFetches[a.Fetch] {
 			return
 		}
@@ -252,14 +252,11 @@ func (nd *Node) fetchOrigin(a swarm.FetchOrigin) {
 // probeOrigin simulates a measurement of the origin.
 func (nd *Node) probeOrigin(a swarm.ProbeOrigin) {
 	n, o := nd.net, &nd.net.Origin
-	result := swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin, Bytes: a.Bytes}
+	result := swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin}
 	if o.Fail == 0 || o.FailFor != nil && !o.FailFor(nd.ID) {
 		result.RTT = cmp.Or(nd.OriginRTT, n.LatencyBetweenZones)
-		result.Took = time.Duration(float64(a.Bytes) / cmp.Or(nd.OriginRate, o.Rate) * float64(time.Second))
-		o.Sent += a.Bytes
-		nd.FromOrigin += a.Bytes
 	}
-	n.after(max(2*nd.OriginRTT, n.LatencyBetweenZones)+result.Took, func() { nd.Step(result) })
+	n.after(max(2*nd.OriginRTT, n.LatencyBetweenZones), func() { nd.Step(result) })
 }
 
 // readUnsized reads a blob of unknown size to its end before it reports anything. left is the
@@ -295,6 +292,10 @@ func (nd *Node) readPieces(a swarm.FetchOrigin, i, last int) {
 	n := nd.net
 	if i >= last {
 		nd.Step(swarm.OriginDone{Digest: a.Digest, Fetch: a.Fetch})
+		return
+	}
+	if n.Now() < n.Origin.Resumes {
+		n.At(n.Origin.Resumes, func() { nd.readPieces(a, i, last) })
 		return
 	}
 	if n.Origin.Stops > 0 && i-int(a.First) >= n.Origin.Stops {

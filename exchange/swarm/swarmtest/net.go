@@ -40,6 +40,7 @@ type Origin struct {
 	NoSize  bool                         // does not tell the size, and ignores ranges
 	Silent  bool                         // with NoSize: sends nothing; readers give up after 30 s
 	Wait    time.Duration                // before each answer
+	Resumes time.Duration                // it begins no answer and no piece before this time
 	Stops   int                          // pieces after which each answer stops for ever; 0: never
 	Corrupt bool                         // its bytes do not match the digest
 	Fail    swarm.OriginErrorKind        // its answer to every request; 0: none

@@ -1,0 +1,42 @@
+package exchange
+
+import (
+	"context"
+	"time"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/opencontainers/go-digest"
+)
+
+// loopPatience is how long the event loop may take to answer before it counts as stuck.
+const loopPatience = 10 * time.Second
+
+// question is an event that the loop answers by a look at the core.
+type question struct {
+	swarm.Event
+	ask func(*swarm.Core)
+}
+
+// Expects reports whether it is worth waiting for more bytes of a blob that is being fetched. They
+// may take minutes if the origin pauses, and reading it a second time would gain nothing then.
+func (x *Exchange) Expects(ctx context.Context, w Want) bool {
+	return x.expects(ctx, w.name(), w.OriginAway)
+}
+
+func (x *Exchange) expects(ctx context.Context, name digest.Digest, peersOnly bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, loopPatience)
+	defer cancel()
+	inbox, answer := x.loop.inbox, make(chan bool, 1)
+	for {
+		select {
+		case inbox <- question{ask: func(c *swarm.Core) { answer <- c.Expects(name, peersOnly) }}:
+			inbox = nil
+		case yes := <-answer:
+			return yes
+		case <-x.loop.ended:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}

@@ -1,0 +1,18 @@
+package swarm
+
+import "time"
+
+// The limits of slowdown and busyTime. Peers may also be slow for another reason.
+const maxSlowdown, maxBusyTime = 4, 4 * time.Second
+
+// slowdown returns how many times as long everything takes because processors are busy. Each piece
+// passes through two hosts, and the other one is probably as busy as this one.
+func (e *env) slowdown() float64 { return min(1+2*e.host.Work.Seconds(), maxSlowdown) }
+
+// stretched makes a time longer on a busy host.
+func (e *env) stretched(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * e.slowdown())
+}
+
+// busyTime is how much longer things may take because this host or its peers are busy.
+func (e *env) busyTime() time.Duration { return min(4*e.answerTime, maxBusyTime) }

@@ -1,0 +1,85 @@
+package swarm
+
+import (
+	"slices"
+	"time"
+)
+
+// An origin that pauses is not a slow peer: a second reader would wait as long, and then take a share
+// of the origin. So a node whose request brings nothing says so (OriginPauses), and the others wait
+// with it. The fault may be that reader's alone, so one host of each zone still tries for itself.
+
+const (
+	// MaxPauseTime is how long nodes wait for an origin that is alive and sends nothing. Some caches
+	// fetch a whole blob before they send its first byte.
+	MaxPauseTime = 10 * time.Minute
+	// noticeInterval is how often a node repeats that it waits for the origin, or races.
+	noticeInterval = time.Second
+	// maxHops is how often such a notice is passed on in a large mesh.
+	maxHops = 4
+)
+
+// originPause is what this node has heard and told of a pause of the blob's origin.
+type originPause struct {
+	part
+	heardAt, toldAt Time
+}
+
+// noticeMemory returns for how long a repeated notice counts.
+func (e *env) noticeMemory() time.Duration { return 3*noticeInterval + e.busyTime() }
+
+// lasts reports whether another node waits for the origin, or did so a moment ago.
+func (p *originPause) lasts() bool { return p.heardAt != 0 && p.now.Sub(p.heardAt) < p.noticeMemory() }
+
+// check tells the neighbours if this node waits for the origin.
+func (p *originPause) check() {
+	if o := &p.b.origin; !o.unreachable && p.now.Sub(p.toldAt) >= noticeInterval && slices.ContainsFunc(o.fetches, p.holdsUp) {
+		p.wait()
+		p.tell(0)
+	}
+}
+
+// holdsUp reports whether a fetch waits for the origin. One that has stood still for StallTime in the
+// middle of an answer would have timed out, so it probably waits for our disk.
+func (p *originPause) holdsUp(f *fetch) bool {
+	still := p.now.Sub(max(f.sentAt, f.speed.updated))
+	return !f.overtakes() && still >= noticeInterval && (!f.flows() || still < StallTime)
+}
+
+// handle notes that a neighbour waits for the origin, or knows of a node that does. While the size
+// is unknown, awaitReader decides how long to wait.
+func (p *originPause) handle(from *member, msg OriginPauses) {
+	b := p.b
+	if !b.state.fetches() || from.in(b) == nil || b.trust.useless(from) {
+		return
+	}
+	if p.heardAt = p.now; !p.triesWithoutRace() {
+		p.wait()
+	}
+	if msg.Hops < maxHops && len(p.members.all) > p.cfg.AskAll && p.now.Sub(max(p.toldAt, b.bytesAt)) >= noticeInterval {
+		p.tell(msg.Hops + 1)
+	}
+}
+
+// triesWithoutRace reports whether this is the host that tries for itself where no race is possible.
+// It does so as a last resort.
+func (p *originPause) triesWithoutRace() bool {
+	b := p.b
+	return !p.cfg.WaitForPeers && (b.origin.noRange || !b.shares()) && b.rankInZone("") == 0
+}
+
+// wait counts the pause as progress, so that the session neither ends nor takes its last resort.
+func (p *originPause) wait() {
+	if p.now.Sub(max(p.b.bytesAt, p.b.wantedAt)) < MaxPauseTime {
+		p.b.progressed()
+	}
+}
+
+func (p *originPause) tell(hops uint8) {
+	p.toldAt = p.now
+	for _, n := range p.b.neighbours.all {
+		if n.count == 0 || n.count < len(p.b.pieces) {
+			p.send(n.peer.ID, OriginPauses{Digest: p.b.digest, Hops: hops})
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package swarm_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/swarm/swarmtest"
+)
+
+func TestHostsWaitTogetherForAnOriginThatPauses(t *testing.T) {
+	for name, row := range map[string]struct {
+		from, until  time.Duration
+		hosts        int
+		waitForPeers bool
+		pieces       float64 // beyond one copy, at most
+	}{
+		"before the first byte":        {until: 25 * time.Second, hosts: 4, pieces: 1},
+		"for minutes":                  {until: 5 * time.Minute, hosts: 4, pieces: 2}, // a second host checks the first
+		"midway":                       {from: time.Second, until: 90 * time.Second, hosts: 4, pieces: 2},
+		"with wait-for-peers":          {until: 5 * time.Minute, hosts: 4, waitForPeers: true},
+		"more hosts than a seed tells": {until: 20 * time.Second, hosts: 90, pieces: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			net, _, hosts := seedAndHosts(12*mib, row.hosts, func(net *swarmtest.Net) {
+				net.Origin.Rate, net.Config.WaitForPeers = 2e6, row.waitForPeers
+			})
+			net.At(row.from, func() { net.Origin.Resumes = row.until })
+			wantAll(net, hosts)
+			net.Run(row.until - time.Second)
+			for _, nd := range hosts {
+				if !nd.Core.Expects(net.Digest, false) {
+					t.Errorf("%s no longer expects the blob", nd.ID)
+				}
+			}
+			net.Run(row.until + 8*time.Second)
+			copies := 1 + (row.pieces+0.01)*onePiece(net)
+			checkPulled(t, net, copies, copies)
+		})
+	}
+}
+
+// Only the seed's request hangs. The host that tries for itself gets the blob for all.
+func TestHostsDoNotWaitWithAReaderThatAloneGetsNothing(t *testing.T) {
+	for name, row := range map[string]struct {
+		size    int64
+		noRange bool
+		limit   time.Duration
+	}{
+		"a layer":      {size: 64 * mib, limit: 4 * time.Second},
+		"a small blob": {size: 1000, limit: 6 * time.Second},
+		"no ranges":    {size: 64 * mib, noRange: true, limit: 20 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			net, _, hosts := seedAndHosts(row.size, 4, func(net *swarmtest.Net) { net.Origin.Wait, net.Origin.NoRange = time.Hour, row.noRange })
+			net.At(time.Second, func() { net.Origin.Wait = 0 })
+			wantAll(net, hosts)
+			net.Run(row.limit)
+			checkPulled(t, net, 1.02, 1.02)
+		})
+	}
+}
+
+func TestSeedStopsWaitingForTheOriginOnceItsHostsHaveLeft(t *testing.T) {
+	net, seed, hosts := seedAndHosts(12*mib, 1, func(net *swarmtest.Net) { net.Origin.Wait = time.Hour })
+	wantAll(net, hosts)
+	net.At(time.Second, hosts[0].Kill)
+	if net.Run(3 * time.Minute); seed.GaveUp != swarm.GaveUpAbandoned {
+		t.Errorf("the seed's session has ended with %v", seed.GaveUp)
+	}
+}

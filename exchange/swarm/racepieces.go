@@ -1,0 +1,88 @@
+package swarm
+
+import "slices"
+
+// blobs yields the blobs of the image that are being fetched, the latest first.
+func (r *race) blobs(yield func(*blob) bool) {
+	for _, b := range slices.Backward(r.scheduled) {
+		if b.state == fetching && b.origin.ref == r.image && !yield(b) {
+			return
+		}
+	}
+}
+
+// countFetches counts this node's requests to the origin for the image.
+func (r *race) countFetches() (n int) {
+	for b := range r.blobs {
+		n += len(b.origin.fetches)
+	}
+	return n
+}
+
+// canRace reports whether single pieces can be read from the origin now.
+func (o *originReads) canRace() bool {
+	return o.b.state == fetching && !o.noRange && o.works() && o.mayRead()
+}
+
+// raceOrder is what a race reads: first what nobody has, and last what a peer is sending.
+var raceOrder = []func(*blob, PieceIndex) bool{
+	(*blob).needsOrigin,
+	func(b *blob, p PieceIndex) bool { return !b.underWay(p) && !b.avail.near.Has(p) },
+	func(b *blob, p PieceIndex) bool { return !b.underWay(p) },
+	func(b *blob, p PieceIndex) bool { return b.pieces[p].fetch == 0 },
+}
+
+// request reads one run of about so many bytes from the origin. The fetch is nil if there is none.
+// Other readers work from the start of a blob, so the run is taken from its end. A step takes a short
+// piece, which shows no rate, only for a client that waits.
+func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
+	for _, fits := range raceOrder {
+		for b := range r.blobs {
+			ok := func(p PieceIndex) bool {
+				_, n := b.layout.Span(p)
+				return b.wants(p) && fits(b, p) && (why != TimesOrigin || n >= MinPieceSize)
+			}
+			if first, n := b.lastRun(b.piecesIn(bytes), ok); n > 0 && b.origin.canRace() {
+				return b, b.origin.fetchRun(first, n, why)
+			}
+		}
+	}
+	return r.requestAwaited(bytes, why)
+}
+
+// requestAwaited is request for a run that begins where a client has waited too long.
+func (r *race) requestAwaited(bytes int64, why Reason) (*blob, *fetch) {
+	for b := range r.blobs {
+		if !b.origin.canRace() || !b.awaited.waitsOver(racePatience) || len(b.origin.fetches) > maxParallelFetches {
+			continue
+		}
+		unread := func(p PieceIndex) bool { return b.wants(p) && b.pieces[p].fetch == 0 }
+		if n := b.runFrom(b.awaited.piece, b.piecesIn(bytes), unread); n > 0 {
+			return b, b.origin.fetchRun(b.awaited.piece, n, why)
+		}
+	}
+	return nil, nil
+}
+
+func (t *pieceTable) piecesIn(bytes int64) int { return max(int(bytes/t.layout.PieceSize), 1) }
+
+// lastRun returns the last run of limit pieces for which ok holds, or else the longest.
+func (t *pieceTable) lastRun(limit int, ok func(PieceIndex) bool) (first PieceIndex, n int) {
+	for p, run := len(t.pieces)-1, 0; p >= 0 && n < limit; p-- {
+		if run++; !ok(PieceIndex(p)) {
+			run = 0
+		} else if run > n {
+			first, n = PieceIndex(p), run
+		}
+	}
+	return first, n
+}
+
+// wantedBytes returns about how many bytes the session has yet to fetch.
+func (t *pieceTable) wantedBytes() int64 {
+	n := t.missing
+	if t.sparse {
+		n = t.target.without(t.have).Count()
+	}
+	return min(int64(n)*t.layout.PieceSize, t.size)
+}

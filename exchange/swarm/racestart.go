@@ -1,0 +1,258 @@
+package swarm
+
+import (
+	"cmp"
+	"math"
+	"time"
+)
+
+// The hosts of a zone take turns to race, and pay for lost races from one budget. They keep the
+// account with the blobs, so that hosts that pull later learn of it. After a lost race the zone waits
+// as long again as the pull has lasted. Once a race is won, every slow host may run its own.
+
+const (
+	// A pull is slow if it has lasted for racePatience and needs over nearlyDone more. The estimate
+	// has to hold for settleTime, because each layer starts slowly.
+	racePatience, nearlyDone, settleTime = 2 * time.Second, 4 * time.Second, time.Second
+	// budgetShare is the share of a pull that lost races may cost a zone.
+	budgetShare = 0.01
+	// threeSteps is what the first three steps of a race read.
+	threeSteps = 7 * MinPieceSize
+	// turnTime is the time between two hosts that would begin a race together.
+	turnTime = 50 * time.Millisecond
+	// MaxHoldTime is the longest wait after a lost race, and the longest time for which the word of
+	// one neighbour keeps a zone from racing.
+	MaxHoldTime = 2 * time.Minute
+)
+
+// RaceBudget returns how many bytes lost races may cost a zone in a pull of size bytes. waited is
+// how long the pull has lasted if the origin may still be faster than the peers, else 0.
+func RaceBudget(size int64, waited time.Duration) int64 {
+	return max(MinPieceSize, int64(budgetShare*float64(size)), int64(threeSteps*waited.Seconds()/racePatience.Seconds()))
+}
+
+// raceStart is what decides when this node begins its next race.
+type raceStart struct {
+	slowSince Time   // 0: the pull is not slow
+	notBefore Time   // this node waits until then for reasons of its own
+	heldUntil Time   // and until then because a neighbour races, or has lost
+	heldBy    PeerID // that neighbour
+	endedAt   Time   // when our last race ended; 0: there was none
+	toldAt    Time   // when we last told the zone that a race is running
+	open      bool   // a race was won in our zone
+}
+
+// noteClient notes that a client waits for the image.
+func (r *race) noteClient() {
+	if r.now.Sub(r.seenAt) > raceRound {
+		r.measureAnew()
+	}
+	r.seenAt = r.now
+}
+
+// measureAnew gives the peers settleTime before a race, because their rate so far says little.
+func (r *race) measureAnew() { r.start.slowSince = 0 }
+
+// delayRaces is called when a peer that has held up pulls is gone, or is back.
+func (e *env) delayRaces() {
+	for _, r := range e.races {
+		r.measureAnew()
+	}
+}
+
+// mayBegin reports whether this node is to begin a race now. A client waits for b.
+func (r *race) mayBegin(b *blob) bool {
+	st := &r.start
+	if !r.isSlow() {
+		r.measureAnew()
+		return false
+	}
+	if st.slowSince == 0 { // a fast start must not hide that the peers are slow now
+		st.slowSince, r.peers = max(r.now, 1), speed{since: r.now, updated: r.now}
+	}
+	due := max(r.since.Add(r.stretched(racePatience)), st.slowSince.Add(r.stretched(settleTime)), st.notBefore)
+	if r.now < due {
+		return false
+	}
+	if r.doubtsNeighbour(b) {
+		return true
+	}
+	if due = max(due, st.heldUntil); r.now < due || r.now < due.Add(r.turn(b)) {
+		return false
+	}
+	if !r.affords(MinPieceSize) {
+		st.notBefore = r.now.Add(racePatience)
+		return false
+	}
+	// A silent peer's work goes to a successor, and distant peers need a while to get up to speed.
+	if r.liveness.suspects() || r.origin().inflow.at(r.now) > raceGain*r.peerRate() {
+		st.notBefore = r.now
+		return false
+	}
+	return true
+}
+
+// isSlow reports whether peers keep a client waiting, or will need long for the rest of the pull.
+// Their rate says nothing while we read the origin too, or if our own limit holds them back.
+func (r *race) isSlow() bool {
+	if r.limited(maxSpeed) <= raceGain*r.peerRate() {
+		return false
+	}
+	var missing int64
+	reads := r.countFetches() > 0
+	for b := range r.blobs {
+		if p := b.awaited.piece; b.awaited.isStuck() && (!reads || !b.needsOrigin(p)) {
+			return true
+		}
+		missing += b.wantedBytes()
+	}
+	return !reads && timeFor(missing, min(r.peerRate(), r.origin().inflow.at(r.now)+1)) > r.stretched(nearlyDone)
+}
+
+// doubtsNeighbour reports whether this node tests the origin whatever a neighbour has said, since
+// that may be a lie. One host of the zone does so after MaxHoldTime.
+func (r *race) doubtsNeighbour(b *blob) bool {
+	st := &r.start
+	waited := r.now.Sub(max(r.since, st.endedAt))
+	return waited >= MaxHoldTime && (st.endedAt == 0 || r.originMayWin()) && b.rankInZone(st.heldBy) == 0
+}
+
+// turn returns how long this node leaves the race to the hosts that rank before it. In a large mesh
+// most of those are not our neighbours, and news of their race needs some hops.
+func (r *race) turn(b *blob) time.Duration {
+	rank := float64(b.rankInZone(""))
+	if r.start.open {
+		return time.Duration(rank) * turnTime
+	}
+	if len(r.members.all) > r.cfg.AskAll {
+		place := 1.0
+		for _, m := range r.members.all {
+			if r.ranksBefore(m) {
+				place++
+			}
+		}
+		rank += math.Log2(place)
+	}
+	return time.Duration(rank * float64(turnTime+2*r.nearAnswerTime))
+}
+
+// ranksBefore reports whether a member is a host of our zone that races before this node.
+func (e *env) ranksBefore(m *member) bool { return m.sharesLine && !m.Seed && m.key > e.me.key }
+
+// rankInZone counts the hosts of our zone, except one, that lack the blob and rank before this node.
+func (b *blob) rankInZone(except PeerID) (rank int) {
+	for _, n := range b.neighbours.all {
+		if b.ranksBefore(n.peer) && n.peer.ID != except && n.wants && n.count < len(b.pieces) {
+			rank++
+		}
+	}
+	return rank
+}
+
+// originMayWin reports whether our last step would be ahead of the peers as they are now. Before
+// the first step, half the rate at which our zone has read counts: two readers may have to share it.
+func (r *race) originMayWin() bool {
+	return r.beats(cmp.Or(r.shown, r.origin().near/2), r.usualRate())
+}
+
+// affords reports whether the zone's budget for the pull covers n more bytes.
+func (r *race) affords(n int64) bool {
+	if r.start.open {
+		return r.start.endedAt == 0 || r.originMayWin()
+	}
+	var size, spent int64
+	for _, b := range r.order {
+		if b.origin.ref == r.image && (b.state.fetches() || b.wantedAt >= r.since.Add(-pullGap)) {
+			size, spent = size+max(b.size, 0), spent+b.spent
+		}
+	}
+	var waited time.Duration
+	if r.originMayWin() {
+		waited = time.Duration(float64(r.now.Sub(r.since)) / r.slowdown())
+	}
+	return spent+n <= RaceBudget(size, waited)
+}
+
+// nextTry returns when the next race may begin, if one ends now.
+func (r *race) nextTry() Time { return r.now.Add(min(r.now.Sub(r.since), MaxHoldTime)) }
+
+func (r *race) backOff() { r.start.endedAt, r.start.notBefore = r.now, r.nextTry() }
+
+// tellRunning keeps the other hosts of the zone from beginning a race while ours is running.
+func (r *race) tellRunning() {
+	if !r.start.open && r.now.Sub(r.start.toldAt) >= noticeInterval {
+		r.start.toldAt = r.now
+		r.tell(RaceRuns)
+	}
+}
+
+func (r *race) tellLost(payer *blob) {
+	if !r.start.open {
+		payer.spent += r.read
+		payer.tellRace(RaceSpent)
+		r.tell(RaceLost)
+	}
+}
+
+func (r *race) tellWon() {
+	r.start.open = true
+	for b := range r.blobs {
+		b.spent = 0
+	}
+	r.tell(RaceWon)
+}
+
+func (r *race) tell(news RaceNews) {
+	for b := range r.blobs {
+		b.tellRace(news)
+	}
+}
+
+// tellRace sends news to the neighbours of our zone, with what lost races for the blob have cost.
+func (b *blob) tellRace(news RaceNews) {
+	b.tellZone(Race{Digest: b.digest, News: news, Spent: b.spent})
+}
+
+func (b *blob) tellZone(msg Race) {
+	for _, n := range b.neighbours.all {
+		if n.peer.sharesLine {
+			b.send(n.peer.ID, msg)
+		}
+	}
+}
+
+// handleRace notes what a host of our zone says of a race, and passes news on in a large mesh.
+func (b *blob) handleRace(from *member, msg Race) {
+	if !from.sharesLine {
+		return
+	}
+	isNew := msg.Spent > b.spent
+	if b.spent = max(b.spent, min(msg.Spent, MaxBlobSize)); msg.News == RaceWon {
+		b.spent = 0
+	}
+	if r := b.race(); r != nil && r.hear(from.ID, msg.News) {
+		isNew = true
+	}
+	if isNew && msg.Hops < maxHops && len(b.members.all) > b.cfg.AskAll {
+		msg.Hops++
+		b.tellZone(msg)
+	}
+}
+
+// hear holds back our own race, and reports whether the news has changed much. What a winner reads
+// may be enough for all, so this node first watches that for a round.
+func (r *race) hear(from PeerID, news RaceNews) bool {
+	st := &r.start
+	before := st.heldUntil
+	switch st.heldBy = from; {
+	case st.open:
+	case news == RaceWon:
+		st.open, st.heldUntil = true, r.now.Add(r.stretched(raceRound))
+		return true
+	case news == RaceRuns:
+		st.heldUntil = max(before, r.now.Add(r.noticeMemory()))
+	case news == RaceLost:
+		st.heldUntil = r.nextTry()
+	}
+	return st.heldUntil.Sub(before) > noticeInterval/2
+}

@@ -1,0 +1,126 @@
+package swarm
+
+import "time"
+
+// lastResortTurn is the time between two nodes that go to the origin as a last resort.
+const lastResortTurn = 500 * time.Millisecond
+
+// checkProgress ends a session that nobody reads or that cannot go on. After long without
+// progress it lets this node read from the origin without a lease: the node that should have read
+// did not.
+func (b *blob) checkProgress() {
+	if !b.state.incomplete() {
+		return
+	}
+	b.shareProgress(b)
+	if b.abandoned() {
+		if !b.origin.awaitedByPeers() {
+			b.giveUp(GaveUpAbandoned)
+			return
+		}
+		b.fetchForPeers(true) // others wait for what we have read
+	}
+	if len(b.origin.fetches) > 0 || b.state == opening {
+		return
+	}
+	if b.hasReadAll() && b.now.Sub(b.active) > b.cfg.Linger {
+		b.giveUp(GaveUpAbandoned) // the store keeps the pieces
+		return
+	}
+	if b.satisfied() || b.hasReadAll() {
+		b.progressed()
+		b.claims.release(ScopeOrigin) // we need no more of them, but others may
+		return
+	}
+	if b.behind {
+		b.progressed() // it may get nothing because this node wants it so
+	}
+	if len(b.requests.all) > 0 {
+		return
+	}
+	still := b.stillFor()
+	noSource := b.origin.dead || b.origin.ref.Zero() && len(b.neighbours.all) == 0
+	failed := noSource && b.discovery.done() && !b.offered() && !b.discovery.awaitsSeeds() || still > StallTime
+	switch {
+	case (failed || still > StallTime/2) && b.neighbours.forgiveSlow():
+		b.progressed()
+		return
+	case failed:
+		b.giveUp(GaveUpOrigin)
+		return
+	}
+	if b.isLastResort(still) && b.now >= b.origin.notBefore && !b.origin.ref.Zero() {
+		b.origin.beginBypass()
+		b.neighbours.distrustBusy()
+	}
+}
+
+// shareProgress counts the bytes of other blobs of the image as progress of this one, because layers
+// take turns on a thin line.
+func (s *session) shareProgress(b *blob) {
+	if s.stillFor() < stillTime/2 {
+		return // without a look at all blobs
+	}
+	for _, other := range s.scheduled {
+		if other.bytesAt > s.imageAt && sameImage(other, b) {
+			s.imageAt = other.bytesAt
+		}
+	}
+}
+
+// stillFor returns for how long neither the session nor its image has made progress.
+func (s *session) stillFor() time.Duration { return s.now.Sub(max(s.progressAt, s.imageAt)) }
+
+// hasReadAll reports whether a seed that only reads for other zones has nothing left to do: all that it
+// lacks is in other zones.
+func (b *blob) hasReadAll() bool {
+	return b.readsOnly && b.state == fetching && len(b.requests.all) == 0 && !b.lacks(atOriginOnly) && !b.lacks(inZone)
+}
+
+// abandoned reports whether the local readers have been gone for so long that the session ends. A
+// seed goes on without them, unless the origin sends nothing and no peer waits any more.
+func (b *blob) abandoned() bool {
+	if b.forPeers && !b.wantedHere {
+		return b.now.Sub(max(b.bytesAt, b.active)) > 2*StallTime && !b.neighbours.anyWants()
+	}
+	if !b.shares() {
+		return len(b.readers) == 0 && b.now.Sub(b.lastRead) > min(b.cfg.Linger, streamLinger)
+	}
+	return b.class == Foreground && !b.forPeers && len(b.readers) == 0 && b.now.Sub(b.lastRead) > b.cfg.Linger
+}
+
+// isLastResort reports whether nothing has come for so long (still) that this node goes to the
+// origin without a lease.
+func (b *blob) isLastResort(still time.Duration) bool {
+	wait := lastResort
+	if b.origin.noRange && len(b.readers) > 0 && !b.cfg.WaitForPeers && !b.pause.lasts() { // no race can help
+		wait = stillTime
+	}
+	patience := min(wait+4*b.answerTime, StallTime/2)
+	if b.size < 0 {
+		patience += lastResort
+	}
+	if still <= patience {
+		return false // without lastResortDelay, which looks at all neighbours
+	}
+	return still > patience+b.lastResortDelay()
+}
+
+// lastResortDelay returns how much longer this node waits than the first in rank before it goes to
+// the origin as a last resort. So the nodes go one by one, and the first to read serves the
+// others.
+func (b *blob) lastResortDelay() time.Duration {
+	return time.Duration(b.rankedBefore()) * lastResortTurn
+}
+
+// rankedBefore counts the neighbours that want the blob and rank before this node. It leaves out
+// the node that, according to an arbiter, is reading the blob from the origin.
+func (b *blob) rankedBefore() int {
+	before := 0
+	for _, n := range b.neighbours.all {
+		if n.wants && n.peer.ID != b.origin.awaited.reader && mix(b.key^n.peer.key) > mix(b.key^b.me.key) {
+			before++
+		}
+	}
+	return before
+}

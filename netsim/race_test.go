@@ -1,0 +1,48 @@
+package netsim
+
+import "testing"
+
+func runFile(t *testing.T, name string) *Result {
+	t.Helper()
+	runs, err := Find(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := runs[0].Run(t.Context(), Options{Workers: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestRegistryStepsInForSlowPeers(t *testing.T) {
+	for file, row := range map[string]struct {
+		zone    string
+		seconds float64
+	}{
+		"testdata/slow-seed.yaml":         {"a", 12},
+		"testdata/head-office-waits.yaml": {"hq", 15},
+		"far-registry":                    {"a", 12},
+	} {
+		if took := slowest(t, runFile(t, file), row.zone); took > row.seconds {
+			t.Errorf("%s: zone %s needs %.1f s, want at most %v", file, row.zone, took, row.seconds)
+		}
+	}
+}
+
+// The first host has 280 Mbit/s and needs 17 s. The second has 10 Gbit/s.
+func TestFastHostDoesNotWaitForSlowHolder(t *testing.T) {
+	if r := runFile(t, "testdata/cliff.yaml"); r.Completed != 2 || r.Curve[0] > 4 {
+		t.Errorf("the hosts need %v s, want at most 4 for the fast one", r.Curve)
+	}
+}
+
+// The layers take turns on a line of 4 Mbit/s, so some get nothing for minutes.
+func TestWaitForPeersWaits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates ten minutes")
+	}
+	if r := runFile(t, "testdata/wait-gives-up.yaml"); r.Failed > 0 || r.OriginCopies != 1 {
+		t.Errorf("%d hosts have failed, and the registry has sent %v copies", r.Failed, r.OriginCopies)
+	}
+}
