@@ -92,14 +92,13 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 	d.followed.allowed() // only now is it known whether the repository is public
 	d.want.Off, d.want.Len = wantedPart(d.r.Header, rq.digest, size)
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
-	opening, cancel := context.WithDeadline(ctx, d.deadline)
-	defer cancel()
-	blob, err := d.m.blobs.Open(opening, d.want)
+	d.want.RegistryAway = d.m.access.Away(rq.Ref)
+	blob, err := d.awaitOpen(ctx)
 	if errors.Is(err, ErrCorrupt) && size >= 0 {
 		// The size was only a hint: the manifest may be wrong.
 		d.m.access.ForgetSize(rq.caller, rq.digest, g)
 		d.want.Size, d.want.Off, d.want.Len = -1, 0, 0
-		blob, err = d.m.blobs.Open(opening, d.want)
+		blob, err = d.awaitOpen(ctx)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open blob %s: %w", rq.digest, err)
@@ -113,7 +112,30 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 	return blob, nil
 }
 
-// clientPatience is how long a client may wait for the mesh before the registry has to send the bytes.
+// awaitOpen opens d.want in the mesh, unless that stalls.
+func (d *delivery) awaitOpen(ctx context.Context) (blob Blob, err error) {
+	err = d.watchdog().watch(ctx, nil, func(ctx context.Context, _ io.Writer) error {
+		blob, err = d.m.blobs.Open(ctx, d.want)
+		return err
+	})
+	return blob, err
+}
+
+// watchdog returns how long the next bytes may take. The mesh gets more time while it expects them:
+// it decides by itself when to read from the registry, and does so once for all hosts.
+func (d *delivery) watchdog() watchdog {
+	next := min(d.m.cfg.StallTimeout, clientPatience(d.r))
+	dog, want := watchdog{first: next, next: next}, d.want
+	if d.sent == 0 {
+		dog.first = max(time.Until(d.deadline), recheckTime)
+	}
+	if !d.direct {
+		dog.expects = func(ctx context.Context) bool { return d.m.blobs.Expects(ctx, want) }
+	}
+	return dog
+}
+
+// clientPatience is how long a client may wait for a mesh that has failed.
 // CRI-O 1.30 to 1.32 cancel a pull after 10 s without any.
 func clientPatience(r *http.Request) time.Duration {
 	if strings.HasPrefix(r.UserAgent(), "cri-o/") {
@@ -141,12 +163,8 @@ func (d *delivery) WriteRange(ctx context.Context, w io.Writer, off, n int64) er
 	if n == 0 {
 		return nil
 	}
-	before, next := d.sent, min(d.m.cfg.StallTimeout, clientPatience(d.r))
-	first := next
-	if d.sent == 0 {
-		first = time.Until(d.deadline)
-	}
-	err := watchStalls(ctx, w, first, next, func(ctx context.Context, w io.Writer) error { return d.Blob.WriteRange(ctx, w, off, n) })
+	before := d.sent
+	err := d.watchdog().watch(ctx, w, func(ctx context.Context, w io.Writer) error { return d.Blob.WriteRange(ctx, w, off, n) })
 	switch sent := d.sent - before; {
 	case d.direct, d.sent == 0, sent == n, !d.m.registryMayHelp(d.r, d.rq.Ref, err):
 		return err

@@ -19,14 +19,14 @@ type Config struct {
 	TokenKey []byte
 
 	// FirstByteTimeout is how long the mesh may take for the first body byte of a blob. After that, the
-	// registry itself is asked for the blob. Default 20 s.
+	// registry itself is asked for the blob, unless the mesh still expects it. Default 20 s.
 	FirstByteTimeout time.Duration
 	// ManifestTimeout is how long the registry may take to answer one question: for a manifest, a
 	// list, or whether a client may read a blob. A client waits for that long only if the registry
 	// answers at /v2/ and nobody else knows the answer. Default 2 min.
 	ManifestTimeout time.Duration
 	// StallTimeout is how long the mesh may deliver no new byte of a blob, after the first one,
-	// before the registry has to send the rest. Default 60 s.
+	// before the same happens for the rest. Default 60 s.
 	StallTimeout time.Duration
 	// WriteTimeout is how long a client may take to accept the next chunk of a body, which is at
 	// most 1 MiB, or to send the next bytes of a push. Default 15 min, because some clients pack or

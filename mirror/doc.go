@@ -142,7 +142,8 @@
 // # Streaming
 //
 // The status line of a blob is written together with its first byte. If the mesh has not delivered
-// that within Config.FirstByteTimeout, the registry is asked for it. Until then every failure is
+// that within Config.FirstByteTimeout and no longer expects it, the registry is asked for it.
+// Until then every failure is
 // an OCI error with a fitting status. If the mesh fails later, the registry sends the rest, unless
 // the client has got wrong bytes ([Unchecked]). If that fails too, the connection is aborted
 // ([http.ErrAbortHandler]), so only an HTTP server may call the handler. Package mirror/send

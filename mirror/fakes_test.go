@@ -47,6 +47,7 @@ type fakeBlob struct {
 	openErr  error         // returned by Open
 	openHang bool          // Open blocks until its context ends
 	hold     chan struct{} // if not nil, Open blocks until it is closed
+	expected time.Time     // Expects is true until then
 	onDisk   bool          // Stat finds the blob
 	cutAt    int64         // offset where WriteRange ends, if cutErr or short is set
 	cutErr   error         // returned by WriteRange at cutAt
@@ -95,6 +96,11 @@ func (f *fakeBlobs) wait(ctx context.Context, hold chan struct{}) error {
 	case <-hold:
 		return nil
 	}
+}
+
+func (f *fakeBlobs) Expects(_ context.Context, w BlobWant) bool {
+	b := f.blobs[w.Digest]
+	return b != nil && time.Now().Before(b.expected)
 }
 
 func (f *fakeBlobs) Stat(d digest.Digest) (int64, bool) {

@@ -18,7 +18,8 @@ import (
 
 // Many clients choose once, at the manifest, whether they pull from the mirror or from the registry
 // (podman, skopeo, CRI-O). For them a blob that the mirror does not deliver is a failed pull. So the
-// mirror reads it from the registry if the mesh fails, also in the middle of a blob.
+// mirror passes it on from the registry if this node's exchange or disk fails, also in the middle of a
+// blob. Slow peers and a slow registry are no such failure: see Blobs.Expects.
 
 // registryPatience is how long the registry may take for the first byte of such a blob, provided that it
 // answers at /v2/. Some caches get the whole blob first. Without the mirror, containerd waits for 5 min
@@ -100,7 +101,7 @@ func (d *delivery) finishFromRegistry(ctx context.Context, w io.Writer, off, n, 
 	if blob.Size() != d.Size() {
 		return fmt.Errorf("blob %s has %d bytes at the registry, and %d in the mesh", d.rq.digest, blob.Size(), d.Size())
 	}
-	return watchStalls(ctx, w, d.m.cfg.StallTimeout, d.m.cfg.StallTimeout, func(ctx context.Context, w io.Writer) error {
+	return watchdog{first: d.m.cfg.StallTimeout, next: d.m.cfg.StallTimeout}.watch(ctx, w, func(ctx context.Context, w io.Writer) error {
 		return blob.WriteRange(ctx, w, from, off+n-from)
 	})
 }
@@ -117,7 +118,7 @@ func (d *delivery) reread(ctx context.Context, w io.Writer, n int64) (int64, err
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
 	first := &firstWriter{Writer: w, left: n, done: enough}
-	err := watchStalls(ctx, first, rereadPatience, rereadPatience, func(ctx context.Context, w io.Writer) error {
+	err := watchdog{first: rereadPatience, next: rereadPatience}.watch(ctx, first, func(ctx context.Context, w io.Writer) error {
 		return d.Blob.WriteRange(ctx, w, 0, d.Size()) // of a shorter range, the last byte would be held back
 	})
 	if first.err != nil || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrWrongBytes) {

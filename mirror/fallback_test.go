@@ -100,3 +100,24 @@ func TestRegistryTakesOverAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// The mirror goes to the registry only once the mesh no longer expects the blob.
+func TestMirrorWaitsWhileTheMeshExpectsBytes(t *testing.T) {
+	for name, hang := range map[string]func(*fakeBlob){
+		"before it is open":     func(b *fakeBlob) { b.openHang = true },
+		"before the first byte": func(b *fakeBlob) { b.hangAt = 0 },
+		"midway":                func(b *fakeBlob) { b.hangAt = 300_000 },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, _, b, target := newBlobWorld(t, Config{}, 1<<20)
+			defer w.Close()
+			w.direct.add(b.data)
+			hang(b)
+			b.expected = time.Now().Add(5 * time.Minute)
+			rec := w.do(http.MethodGet, target, "User-Agent", "cri-o/1.33")
+			if late := time.Since(b.expected); late != 0 || !bytes.Equal(rec.Body.Bytes(), b.data) {
+				t.Errorf("%s: %d bytes, %v after the mesh has given up", name, rec.Body.Len(), late)
+			}
+		})
+	}
+}

@@ -30,6 +30,8 @@ type BlobWant struct {
 	// Off and Len say which bytes the client wants; Len 0 means the whole blob. These bytes are
 	// fetched first. Whether the rest of the blob is fetched too is up to the implementation.
 	Off, Len int64
+	// RegistryAway says that the registry has just failed to answer.
+	RegistryAway bool
 }
 
 // Blobs gives access to the blobs of the mesh. Implementations are safe for concurrent use.
@@ -44,6 +46,9 @@ type Blobs interface {
 	// context.DeadlineExceeded have answers of their own. Any other error means that no source
 	// could be reached.
 	Open(ctx context.Context, want BlobWant) (Blob, error)
+	// Expects reports whether a fetch that has delivered nothing for a while is still worth waiting
+	// for, as when the registry pauses or a line is full.
+	Expects(ctx context.Context, want BlobWant) bool
 	// Stat returns the size of a blob that is complete on the local disk. It costs a map lookup.
 	Stat(d digest.Digest) (size int64, ok bool)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -26,7 +27,14 @@ import (
 type registryBlobs struct {
 	origin *origin.Client
 	limits *pace.Limits
+	read   *atomic.Int64 // counts the bytes from registries
 }
+
+// passedOn is the supplier of what registryBlobs delivers.
+var passedOn = exchange.Supplier{Source: "origin", SecondCopy: exchange.ReasonPassedOn}
+
+// Expects implements mirror.Blobs.
+func (registryBlobs) Expects(context.Context, mirror.BlobWant) bool { return false }
 
 // Stat implements mirror.Blobs.
 func (registryBlobs) Stat(digest.Digest) (int64, bool) { return 0, false }
@@ -43,13 +51,12 @@ func (b registryBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob
 	if w.Size < 0 {
 		return nil, fmt.Errorf("open blob %s of %s: the registry does not tell its size", w.Digest, w.Ref)
 	}
-	return &directBlob{origin: b.origin, limits: b.limits, request: r, size: w.Size}, nil
+	return &directBlob{registryBlobs: b, request: r, size: w.Size}, nil
 }
 
 // directBlob is a blob that is read from its registry for one client. It implements mirror.Blob.
 type directBlob struct {
-	origin  *origin.Client
-	limits  *pace.Limits
+	registryBlobs
 	request origin.BlobRequest
 	size    int64
 }
@@ -64,13 +71,13 @@ func (b *directBlob) WriteRange(ctx context.Context, w io.Writer, off, n int64) 
 	defer cancel() // closes the body
 	begun := time.Now()
 	body, err := b.open(ctx, off, n)
-	exchange.DeliveryOf(ctx).Add(exchange.Supplier{Source: "origin"}, 0, time.Since(begun))
+	exchange.DeliveryOf(ctx).Add(passedOn, 0, time.Since(begun))
 	if err == nil {
 		var d digest.Digest
 		if n == b.size {
 			d = b.request.Digest
 		}
-		err = files.PassOn(ctx, w, &resumed{ctx: ctx, blob: b, body: body, off: off, left: n}, n, d, b.limits)
+		err = files.PassOn(ctx, w, &resumed{ctx: ctx, blob: b, body: body, off: off, left: n}, n, d, b.limits, passedOn)
 	}
 	if err != nil {
 		return fmt.Errorf("read blob %s of %s: %w", b.request.Digest, b.request.Ref, mirrorError(err))
@@ -91,6 +98,7 @@ type resumed struct {
 // Read implements io.Reader.
 func (r *resumed) Read(p []byte) (int, error) {
 	n, err := r.body.Read(p)
+	r.blob.read.Add(int64(n))
 	r.off += int64(n)
 	r.left -= int64(n)
 	r.brought = r.brought || n > 0
@@ -121,7 +129,8 @@ func (b *directBlob) open(ctx context.Context, off, n int64) (io.Reader, error) 
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { _ = body.Close() })
-	if _, err := io.CopyN(io.Discard, body, off-body.Offset); err != nil {
+	skipped, err := io.CopyN(io.Discard, body, off-body.Offset)
+	if b.read.Add(skipped); err != nil {
 		return nil, fmt.Errorf("skip to byte %d: %w", off, err)
 	}
 	return body, nil

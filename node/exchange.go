@@ -25,7 +25,7 @@ func (n *node) openExchange() (err error) {
 	policy := swarm.DefaultConfig()
 	policy.WaitForPeers = n.cfg.Exchange.WaitForPeers
 	n.exchange, err = exchange.New(exchange.Config{
-		Swarm: policy, HeadBlob: registries.headBlob, Throttled: n.origin.LimitsBlobs,
+		Swarm: policy, HeadBlob: registries.headBlob, Throttled: n.origin.LimitsBlobs, PassedOn: n.passedOn.Load,
 		Tunnelled: n.origin.Tunnelled, SeedLogins: n.newSeedLogins(), Used: n.offerBlob,
 		Zone: n.zone.Name, Seed: n.cfg.Seed, Transport: exchange.TCP{Listener: n.dataListener},
 		Plaintext: n.cfg.Exchange.DataPlaintext, Limits: n.limits, Seal: n.files.Seal, MayAdopt: n.mayAdopt,
@@ -48,10 +48,6 @@ type exchangeOrigin struct {
 	manifests       manifestNames
 }
 
-// firstBytePatience is how long the exchange waits for a registry before it may let another node try. The next
-// attempt gets the answer to the first one.
-const firstBytePatience = 15 * time.Second
-
 func (o exchangeOrigin) Blob(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest, off, n int64) (exchange.OriginBody, error) {
 	if files.IsRegistry(ref.Registry) {
 		return o.files.Blob(ctx, ref, d, off, n)
@@ -64,7 +60,7 @@ func (o exchangeOrigin) Blob(ctx context.Context, ref swarm.OriginRef, authoriza
 		return exchange.OriginBody{ReadCloser: io.NopCloser(bytes.NewReader(data)), Size: int64(len(data))}, nil
 	}
 	b, err := o.client.Blob(ctx, origin.BlobRequest{
-		Ref: registryRef(ref), Digest: d, Offset: off, Length: n, Authorization: authorization, Patience: firstBytePatience,
+		Ref: registryRef(ref), Digest: d, Offset: off, Length: n, Authorization: authorization, Patience: swarm.MaxPauseTime,
 	})
 	if err != nil {
 		return exchange.OriginBody{}, err

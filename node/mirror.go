@@ -22,7 +22,7 @@ import (
 
 // openRegistryMirror makes the mirror that serves clients until the node is complete.
 func (n *node) openRegistryMirror() error {
-	registry := registryBlobs{n.origin, n.limits}
+	registry := registryBlobs{n.origin, n.limits, &n.passedOn}
 	n.registryMirror = mirror.New(n.mirrorConfig(), registry, noManifests{}, mirror.Registries{Client: n.origin, Blobs: registry})
 	n.onClose(n.registryMirror.Close)
 	return nil
@@ -31,7 +31,7 @@ func (n *node) openRegistryMirror() error {
 func (n *node) openMirror() error {
 	search := n.search
 	mesh := mirrorBlobs{n.exchange, search, n.cfg.Mirror.RangeRest}
-	registries := mirror.Registries{Client: n.origin, Blobs: registryBlobs{n.origin, n.limits}}
+	registries := mirror.Registries{Client: n.origin, Blobs: registryBlobs{n.origin, n.limits, &n.passedOn}}
 	if n.traces != nil {
 		registries.Trace = n.askRegistry
 	}
@@ -111,6 +111,10 @@ func (b mirrorBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, 
 	return mirrorBlob{h}, nil
 }
 
+func (b mirrorBlobs) Expects(ctx context.Context, w mirror.BlobWant) bool {
+	return b.exchange.Expects(ctx, wholeBlob(w))
+}
+
 func (b mirrorBlobs) Stat(d digest.Digest) (int64, bool) { return b.exchange.Stat(d) }
 
 func (b mirrorBlobs) HasRoom(wants []mirror.BlobWant) bool {
@@ -133,6 +137,7 @@ func wholeBlob(w mirror.BlobWant) exchange.Want {
 	return exchange.Want{
 		Digest: w.Digest, Size: w.Size, Authorization: w.Authorization, Class: swarm.Foreground,
 		Origin: originRef(w.Ref), Granted: w.Registry != "" && !w.FromPeers, FromPeers: w.FromPeers,
+		OriginAway: w.RegistryAway,
 	}
 }
 

@@ -103,6 +103,7 @@ type node struct {
 	settingSelf  sync.Mutex    // keeps an older description of this node from overtaking a newer one
 	meshSearched chan struct{} // closed when the node has found the mesh, or has looked for it long enough
 	search       *searchWait   // for clients
+	passedOn     atomic.Int64  // bytes that clients have got straight from registries
 
 	// Blobs, and where they come from.
 	store   *store.Store

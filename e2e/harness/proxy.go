@@ -35,6 +35,10 @@ type Behaviour struct {
 	Status  int    // answer all requests with this status, unless it is 0
 	Break   bool   // close connections in the middle of blobs
 	Cut     int64  // close the connection after this many bytes of a blob, unless it is 0
+
+	// Once, after PauseAfter bytes of blobs, nobody gets headers or bytes of blobs for Pause.
+	Pause      time.Duration
+	PauseAfter int64
 }
 
 // Proxy forwards requests to a registry, counts the bytes of blobs and disturbs answers as its
@@ -48,6 +52,8 @@ type Proxy struct {
 	sum  Counts
 	how  Behaviour
 	free time.Time // when the next byte may be sent at how.Rate
+
+	resume time.Time // the end of how.Pause; zero until it begins
 }
 
 // StartProxy starts a proxy that listens on addr and forwards requests to the URL upstream.
@@ -87,7 +93,7 @@ func (p *Proxy) Counts() Counts {
 func (p *Proxy) SetBehaviour(how Behaviour) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.how = how
+	p.how, p.resume = how, time.Time{}
 }
 
 // bufferPool implements httputil.BufferPool.
@@ -113,6 +119,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	case r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/blobs/sha"):
 		p.count(func(c *Counts) { c.BlobRequests++ })
+		p.pause()
 		w = &proxyWriter{ResponseWriter: w, proxy: p, digest: path.Base(r.URL.Path)}
 	case r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/manifests/"):
 		p.count(func(c *Counts) { c.Manifests++ })
@@ -132,6 +139,17 @@ func (p *Proxy) count(change func(*Counts)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	change(&p.sum)
+}
+
+// pause begins Behaviour.Pause when it is due, and waits while it lasts.
+func (p *Proxy) pause() {
+	p.mu.Lock()
+	if p.resume.IsZero() && p.sum.BlobBytes >= p.how.PauseAfter {
+		p.resume = time.Now().Add(p.how.Pause)
+	}
+	left := time.Until(p.resume)
+	p.mu.Unlock()
+	time.Sleep(left)
 }
 
 // pace waits until n bytes may be sent without exceeding Behaviour.Rate.
@@ -187,6 +205,7 @@ func (w *proxyWriter) Write(b []byte) (int, error) {
 	if how.Cut > 0 {
 		b = b[:min(int64(len(b)), how.Cut-w.sent)]
 	}
+	w.proxy.pause()
 	w.proxy.pace(len(b))
 	if how.Break {
 		b = b[:len(b)/2]

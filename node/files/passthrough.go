@@ -87,13 +87,13 @@ func (p *passthrough) WriteRange(ctx context.Context, w io.Writer, off, n int64)
 	if whole {
 		d = v.digest
 	}
-	return clientError(PassOn(ctx, w, body, n, d, v.files.cfg.Limits))
+	return clientError(PassOn(ctx, w, body, n, d, v.files.cfg.Limits, exchange.Supplier{Source: "origin"}))
 }
 
 // PassOn copies n bytes from the answer of an origin to the client that waits for them, and stores
 // nothing. A negative n means to the end. Unless d is empty, the last bytes go out only if all of
 // them have the digest d.
-func PassOn(ctx context.Context, w io.Writer, answer io.Reader, n int64, d digest.Digest, limits *pace.Limits) error {
+func PassOn(ctx context.Context, w io.Writer, answer io.Reader, n int64, d digest.Digest, limits *pace.Limits, from exchange.Supplier) error {
 	sum := io.Discard
 	verified := func() bool { return true }
 	if d != "" {
@@ -108,7 +108,7 @@ func PassOn(ctx context.Context, w io.Writer, answer io.Reader, n int64, d diges
 		}
 		begun := time.Now()
 		got, err := io.ReadFull(paced, next)
-		exchange.DeliveryOf(ctx).Add(exchange.Supplier{Source: "origin"}, int64(got), time.Since(begun))
+		exchange.DeliveryOf(ctx).Add(from, int64(got), time.Since(begun))
 		_, _ = sum.Write(next[:got])
 		if n >= 0 {
 			n -= int64(got)
