@@ -116,6 +116,9 @@ func (h *hostMirror) endpoint(c *Client, m hostmirrors.Mirror) (*endpoint, error
 	if h.ep == nil {
 		_, name, _ := strings.Cut(m.URL, "://")
 		h.ep, h.problem = newEndpoint(c.cfg, c.hostMirrors.dial, name, Registry{URL: m.URL, CA: m.CA, Insecure: m.Insecure})
+		if h.ep != nil {
+			h.ep.tunnels = c.tunnels
+		}
 	}
 	if h.ep == nil || time.Now().Before(h.downUntil) {
 		return nil, h.problem
