@@ -3,7 +3,8 @@
 // Each folder tests one subject:
 //
 //	mesh      pulls through many nodes, ranges, restarts, rate limits
-//	networks  NAT, firewalls, new addresses, dead hosts and splits, in network namespaces
+//	networks  NAT, firewalls, new addresses, dead hosts and splits, in network namespaces;
+//	          seeds that stand in for the registry
 //	clients   dockerd, containerd, podman, buildah, skopeo, crane, regctl, oras-go and curl:
 //	          pull, push, login, proxy, `meshd setup`
 //	security  private images, refused requests, change of the mesh key, revoked nodes
