@@ -23,6 +23,9 @@ seeds:
   cacheSize: 200Gi
   storageClassName: fast
   volumeSize: 250Gi
+  private: disk
+  tunnel: true
+  tunnelAllow: ["*.storage.example"]
 metrics:
   enabled: true
   podMonitor: true

@@ -25,6 +25,12 @@ seeds:
     limits: {memory: 1Gi}
   storageClassName: ""   # of a volume for the blobs of each pod; "" is an emptyDir
   volumeSize: 60Gi
+  # Where seeds keep the private images that nodes pull: disk (the default), bucket or none.
+  private: ""
+  # Seeds carry the connections of nodes that have no way to the registries: to docker.io, those in
+  # `registries`, and the hosts in tunnelAllow. docs/seed.md says what that opens.
+  tunnel: false
+  tunnelAllow: []        # such as "*.storage.example"
 
 # Where a node learns its zone. auto: from the node's label topology.kubernetes.io/zone. Others:
 # aws, aws-id, gcp, azure, or rtt to infer it from round-trip times.

@@ -10,6 +10,9 @@
   "cache-size" .Values.cache.size
   "min-free" .Values.cache.minFree }}
 {{- with $registries }}{{ $_ := set $config "registry" . }}{{ end }}
+{{- with .Values.seeds.private }}{{ $_ := set $config "seed-private" . }}{{ end }}
+{{- with .Values.seeds.tunnel }}{{ $_ := set $config "seed-tunnel" . }}{{ end }}
+{{- with .Values.seeds.tunnelAllow }}{{ $_ := set $config "seed-tunnel-allow" . }}{{ end }}
 {{- $zone := include "meshd.zoneFrom" . }}
 {{- if eq $zone "labels" }}{{ $_ := set $config "zone-from" "file:/etc/meshd/pod/labels" }}
 {{- else if ne $zone "rtt" }}{{ $_ := set $config "zone-from" $zone }}
