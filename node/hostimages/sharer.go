@@ -70,13 +70,13 @@ func (s *Sharer) Allows(ref origin.Ref, d digest.Digest, manifest bool, authoriz
 	if name, _ := s.content.find(d); name == "" {
 		return false
 	}
-	if slices.Contains(*s.blobs.Load(), blob{ref, d, manifest}) {
-		return true
+	if !s.cfg.Listed(ref.Registry) && !slices.Contains(*s.blobs.Load(), blob{ref, d, manifest}) {
+		return false
 	}
-	// The client may only have shown a manifest, which some registries accept unchecked.
+	// That a manifest names the blob is not enough: some registries accept manifests unchecked.
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
-	return s.cfg.Listed(ref.Registry) && s.cfg.Head(ctx, ref, d, manifest, authorization) == nil
+	return s.cfg.Head(ctx, ref, d, manifest, authorization) == nil
 }
 
 // Run shares the images that containerd has, and later ones, until ctx is done.

@@ -111,7 +111,9 @@ func TestWhichRegistriesCountForLocalClients(t *testing.T) {
 		answer error
 		want   bool
 	}{
-		"the image's own, in an outage": {"r.example/app", origin.ErrUnreachable, true},
+		"the image's own":               {"r.example/app", nil, true},
+		"the image's own without it":    {"r.example/app", origin.ErrNotFound, false},
+		"the image's own, in an outage": {"r.example/app", origin.ErrUnreachable, false},
 		"another repository":            {"r.example/open", nil, false},
 		"another port":                  {"r.example:81/app", nil, false},
 		"the client's own":              {"mine.example/app", nil, false},
