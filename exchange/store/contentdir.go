@@ -19,11 +19,15 @@ type contentDir struct{ dir string }
 
 // openContentDir returns the contentDir in dir, after it has checked that dir/blobs/sha256 can be
 // read. It also accepts the content store of a containerd that has not pulled anything yet: that
-// one has a directory "ingest" from the start, and blobs/ALG only from its first blob on.
+// one has only a directory "ingest" or, with containerd 2, nothing but its name.
 func openContentDir(dir string) (*contentDir, error) {
 	f, err := os.Open(filepath.Join(dir, "blobs", string(digest.SHA256)))
 	if errors.Is(err, fs.ErrNotExist) {
-		if ingest, statErr := os.Stat(filepath.Join(dir, "ingest")); statErr == nil && ingest.IsDir() {
+		sign := filepath.Join(dir, "ingest")
+		if filepath.Base(dir) == "io.containerd.content.v1.content" {
+			sign = dir
+		}
+		if info, statErr := os.Stat(sign); statErr == nil && info.IsDir() {
 			return &contentDir{dir}, nil
 		}
 	}

@@ -241,3 +241,16 @@ func TestContentDirIsRecognized(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestEmptyContentDirOfContainerd2IsRecognized(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "io.containerd.content.v1.content")
+	if _, err := openContentDir(dir); err == nil {
+		t.Error("a missing directory is accepted")
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := openContentDir(dir); err != nil {
+		t.Error(err)
+	}
+}
