@@ -66,8 +66,6 @@ func (c *contest) run(ctx context.Context) (*Contest, error) {
 
 // start starts the registry, the system, and containerd on each host that pulls.
 func (c *contest) start(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("not ready after %v", startTimeout))
-	defer cancel()
 	c.log("starting a registry, containerd and %s", c.system)
 	if err := c.hosts.startRegistry(); err != nil {
 		return err
@@ -75,6 +73,8 @@ func (c *contest) start(ctx context.Context) (err error) {
 	if c.image, err = c.hosts.push(ctx); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("not ready after %v", startTimeout))
+	defer cancel()
 	for i, h := range c.hosts.all {
 		if h.script.Arrives < 0 {
 			continue
