@@ -287,7 +287,7 @@ func (h *Handle) await(ctx context.Context, started time.Time) error {
 		case <-changed:
 		case <-patience.C:
 			left := time.Until(p.unsized.lastSign().Add(most))
-			if left <= 0 && !h.x.expects(ctx, p.digest, h.want.OriginAway || h.want.Origin.Zero()) {
+			if left <= 0 && !h.x.expects(ctx, p.digest, h.want.Origin.Zero()) {
 				return fmt.Errorf("%w in %v", ErrNoProvider, most)
 			}
 			patience.Reset(max(left, time.Second))

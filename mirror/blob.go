@@ -130,7 +130,11 @@ func (d *delivery) watchdog() watchdog {
 		dog.first = max(time.Until(d.deadline), recheckTime)
 	}
 	if !d.direct {
-		dog.expects = func(ctx context.Context) bool { return d.m.blobs.Expects(ctx, want) }
+		dog.expects = func(ctx context.Context) bool {
+			want := want
+			want.RegistryAway = d.m.access.Away(d.rq.Ref)
+			return d.m.blobs.Expects(ctx, want)
+		}
 	}
 	return dog
 }

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -23,13 +24,22 @@ const (
 type originPause struct {
 	part
 	heardAt, toldAt Time
+	servedAt        Time // when the origin first sent us bytes during the pause; 0: it has not
 }
 
 // noticeMemory returns for how long a repeated notice counts.
 func (e *env) noticeMemory() time.Duration { return 3*noticeInterval + e.busyTime() }
 
-// lasts reports whether another node waits for the origin, or did so a moment ago.
-func (p *originPause) lasts() bool { return p.heardAt != 0 && p.now.Sub(p.heardAt) < p.noticeMemory() }
+func (p *originPause) isRecent(at Time) bool { return at != 0 && p.now.Sub(at) < p.noticeMemory() }
+
+// lasts reports whether another node waits for the origin, or did so a moment ago. A node that still
+// waits well after the origin has served us has a fault of its own, and does not count.
+func (p *originPause) lasts() bool {
+	return p.isRecent(p.heardAt) && (p.servedAt == 0 || p.heardAt.Sub(p.servedAt) < p.noticeMemory())
+}
+
+// noteServed notes that the origin has sent us bytes.
+func (p *originPause) noteServed() { p.servedAt = cmp.Or(p.servedAt, p.now) }
 
 // check tells the neighbours if this node waits for the origin.
 func (p *originPause) check() {
@@ -43,7 +53,8 @@ func (p *originPause) check() {
 // middle of an answer would have timed out, so it probably waits for our disk.
 func (p *originPause) holdsUp(f *fetch) bool {
 	still := p.now.Sub(max(f.sentAt, f.speed.updated))
-	return !f.overtakes() && still >= noticeInterval && (!f.flows() || still < StallTime)
+	long := still >= noticeInterval || f.why == NothingComes && !f.flows() && still >= lastResortTurn/2 // before the next turn
+	return !f.overtakes() && long && (!f.flows() || still < StallTime)
 }
 
 // handle notes that a neighbour waits for the origin, or knows of a node that does. While the size
@@ -53,7 +64,10 @@ func (p *originPause) handle(from *member, msg OriginPauses) {
 	if !b.state.fetches() || from.in(b) == nil || b.trust.useless(from) {
 		return
 	}
-	if p.heardAt = p.now; !p.triesWithoutRace() {
+	if !p.isRecent(p.heardAt) {
+		p.servedAt = 0
+	}
+	if p.heardAt = p.now; p.lasts() && !p.triesWithoutRace() {
 		p.wait()
 	}
 	if msg.Hops < maxHops && len(p.members.all) > p.cfg.AskAll && p.now.Sub(max(p.toldAt, b.bytesAt)) >= noticeInterval {
@@ -65,7 +79,11 @@ func (p *originPause) handle(from *member, msg OriginPauses) {
 // It does so as a last resort.
 func (p *originPause) triesWithoutRace() bool {
 	b := p.b
-	return !p.cfg.WaitForPeers && (b.origin.noRange || !b.shares()) && b.rankInZone("") == 0
+	tries := !b.origin.canRace()
+	if p.cfg.WaitForPeers {
+		tries = p.now.Sub(max(b.bytesAt, b.wantedAt)) > MaxHoldTime
+	}
+	return tries && !b.origin.bypass && b.rankInZone("") == 0
 }
 
 // wait counts the pause as progress, so that the session neither ends nor takes its last resort.

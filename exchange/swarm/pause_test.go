@@ -18,7 +18,7 @@ func TestHostsWaitTogetherForAnOriginThatPauses(t *testing.T) {
 		"before the first byte":        {until: 25 * time.Second, hosts: 4, pieces: 1},
 		"for minutes":                  {until: 5 * time.Minute, hosts: 4, pieces: 2}, // a second host checks the first
 		"midway":                       {from: time.Second, until: 90 * time.Second, hosts: 4, pieces: 2},
-		"with wait-for-peers":          {until: 5 * time.Minute, hosts: 4, waitForPeers: true},
+		"with wait-for-peers":          {until: 2 * time.Minute, hosts: 4, waitForPeers: true},
 		"more hosts than a seed tells": {until: 20 * time.Second, hosts: 90, pieces: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -29,7 +29,7 @@ func TestHostsWaitTogetherForAnOriginThatPauses(t *testing.T) {
 			wantAll(net, hosts)
 			net.Run(row.until - time.Second)
 			for _, nd := range hosts {
-				if !nd.Core.Expects(net.Digest, false) {
+				if !nd.Core.Expects(net.Digest, true) {
 					t.Errorf("%s no longer expects the blob", nd.ID)
 				}
 			}
@@ -43,20 +43,28 @@ func TestHostsWaitTogetherForAnOriginThatPauses(t *testing.T) {
 // Only the seed's request hangs. The host that tries for itself gets the blob for all.
 func TestHostsDoNotWaitWithAReaderThatAloneGetsNothing(t *testing.T) {
 	for name, row := range map[string]struct {
-		size    int64
-		noRange bool
-		limit   time.Duration
+		size                  int64
+		noRange, waitForPeers bool
+		answer, limit         time.Duration
 	}{
-		"a layer":      {size: 64 * mib, limit: 4 * time.Second},
-		"a small blob": {size: 1000, limit: 6 * time.Second},
-		"no ranges":    {size: 64 * mib, noRange: true, limit: 20 * time.Second},
+		"a layer":        {size: 64 * mib, limit: 4 * time.Second},
+		"a small blob":   {size: 1000, limit: 6 * time.Second},
+		"slow answers":   {size: 64 * mib, answer: time.Second, limit: 30 * time.Second},
+		"wait-for-peers": {size: 64 * mib, waitForPeers: true, limit: 4 * time.Minute},
+		"no ranges":      {size: 64 * mib, noRange: true, limit: 20 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			net, _, hosts := seedAndHosts(row.size, 4, func(net *swarmtest.Net) { net.Origin.Wait, net.Origin.NoRange = time.Hour, row.noRange })
-			net.At(time.Second, func() { net.Origin.Wait = 0 })
+			net, _, hosts := seedAndHosts(row.size, 4, func(net *swarmtest.Net) {
+				net.Origin.Wait, net.Origin.NoRange, net.Config.WaitForPeers = time.Hour, row.noRange, row.waitForPeers
+			})
+			net.At(time.Second, func() { net.Origin.Wait = row.answer })
 			wantAll(net, hosts)
 			net.Run(row.limit)
-			checkPulled(t, net, 1.02, 1.02)
+			copies := 1.02
+			if row.answer > 0 {
+				copies = 1.5 // neighbours join while the winner waits for its next answer
+			}
+			checkPulled(t, net, copies, copies)
 		})
 	}
 }

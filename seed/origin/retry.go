@@ -13,7 +13,7 @@ import (
 
 // sendWithRetries sends q to one address of its registry until the answer is 2xx or 304, or the
 // failure is final: the error is an *Error. The last attempt starts at most headerTimeout after
-// the first, so all take less than twice that, unless q has no limit to its patience.
+// the first, so all take less than twice that, unless q is more patient.
 func (c *Client) sendWithRetries(ctx context.Context, q *query) (*answer, error) {
 	start := time.Now()
 	for attempt := 1; ; attempt++ {
