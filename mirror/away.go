@@ -51,7 +51,7 @@ func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, 
 	if q.digest == "" {
 		doc.stale, doc.age = true, time.Since(last.At)
 		m.stats.add(&m.stats.StaleTags, 1)
-		log.Infow("registry unavailable, using the last known manifest of the tag", "ref", q.Ref.String()+":"+q.reference, "blob", d,
+		m.logOutage("registry unavailable, using the last known manifest of the tag", "ref", q.Ref.String()+":"+q.reference, "blob", d,
 			"origin", q.Ref.Registry, "dur", doc.age.Round(time.Second))
 	}
 	return doc, true
@@ -79,7 +79,7 @@ func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err err
 			tag, tagErr = m.peers.Tag(ctx, q.Ref, q.reference, m.access.MaxAge())
 		}
 		if tagErr != nil {
-			log.Infow("registry unavailable, and no other node tells what the tag names", "ref", q.Ref.String()+":"+q.reference, "err", tagErr)
+			m.logOutage("registry unavailable, and no other node tells what the tag names", "ref", q.Ref.String()+":"+q.reference, "err", tagErr)
 			return document{}, notShared(err)
 		}
 		d, at, from = tag.Digest, tag.At, tag.From
@@ -100,7 +100,7 @@ func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err err
 		m.stats.add(&m.stats.StaleTags, 1)
 		doc.stale, doc.age = true, time.Since(at)
 	}
-	log.Infow("registry unavailable, using a manifest from other nodes", "ref", q.Ref.String(), "blob", d, "origin", q.Ref.Registry, "err", err)
+	m.logOutage("registry unavailable, using a manifest from other nodes", "ref", q.Ref.String(), "blob", d, "origin", q.Ref.Registry, "err", err)
 	return doc, nil
 }
 

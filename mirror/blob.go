@@ -85,10 +85,7 @@ func (d *delivery) send(w http.ResponseWriter, size int64, open func() (Blob, er
 // openMesh opens the blob in the mesh. The client may read it by the grant g.
 func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 	ctx, rq, size := d.r.Context(), d.rq, g.SizeHint()
-	d.want = BlobWant{Ref: rq.Ref, Digest: rq.digest, Size: size, Authorization: d.m.access.BlobCredentials(ctx, rq.caller, rq.digest, g)}
-	if g.Word != nil {
-		d.want = vouchedWant(rq.Ref, rq.digest, size, *g.Word)
-	}
+	d.want = d.m.wantFor(ctx, rq.caller, rq.digest, g)
 	d.followed.allowed() // only now is it known whether the repository is public
 	d.want.Off, d.want.Len = wantedPart(d.r.Header, rq.digest, size)
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
@@ -104,10 +101,8 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 		return nil, fmt.Errorf("open blob %s: %w", rq.digest, err)
 	}
 	d.followed.opened()
-	if _, public := d.m.blobs.Stat(rq.digest); d.want.Authorization != "" && !public {
-		if err := d.m.access.ConfirmBlob(ctx, rq.caller, rq.digest, g); err != nil {
-			return nil, errors.Join(err, blob.Close())
-		}
+	if err := d.m.confirm(ctx, rq.caller, d.want, g); err != nil {
+		return nil, errors.Join(err, blob.Close())
 	}
 	return blob, nil
 }
@@ -146,6 +141,22 @@ func clientPatience(r *http.Request) time.Duration {
 		return 6 * time.Second
 	}
 	return time.Hour
+}
+
+// wantFor returns what the mesh is asked for if a caller may read a blob by the grant g.
+func (m *Mirror) wantFor(ctx context.Context, c caller, d digest.Digest, g access.Grant) BlobWant {
+	if g.Word != nil {
+		return vouchedWant(c.Ref, d, g.SizeHint(), *g.Word)
+	}
+	return BlobWant{Ref: c.Ref, Digest: d, Size: g.SizeHint(), Authorization: m.access.BlobCredentials(ctx, c, d, g)}
+}
+
+// confirm makes sure that the caller's repository has the wanted blob, if that is private.
+func (m *Mirror) confirm(ctx context.Context, c caller, want BlobWant, g access.Grant) error {
+	if _, public := m.blobs.Stat(want.Digest); want.Authorization == "" || public {
+		return nil
+	}
+	return m.access.ConfirmBlob(ctx, c, want.Digest, g)
 }
 
 // wantedPart returns offset and length of the first range that a request asks for, or 0, 0 if it

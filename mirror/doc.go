@@ -46,6 +46,7 @@
 //	sharedtag.go    what nodes tell each other about tags
 //	away.go         manifests while the registry is away
 //	vouch.go        trusted nodes answer in the registry's place, if the operator says so
+//	drill.go        what a pull would get in an outage, for meshd doctor --outage
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
 //	fallback.go     blobs that the mesh does not deliver, from the registry
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the

@@ -45,6 +45,8 @@ type manifests struct {
 	// not get the answer to a query that began before it.
 	pushes atomic.Uint64
 	stats  *counters
+	// logOutage logs what happens while the registry is away. A Drill logs nothing.
+	logOutage func(msg string, keysAndValues ...any)
 }
 
 // manifestQuery is one client's request for a manifest.

@@ -49,7 +49,7 @@ func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
 		cfg: cfg, blobs: blobs, origin: from, hasher: h, stats: stats, sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
 		lists: origin.NewCalls[salted.Hash, listing](), requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests),
 		manifests: &manifests{
-			hasher: h, maxSize: cfg.ManifestMax, docs: docs, origin: from, stats: stats,
+			hasher: h, maxSize: cfg.ManifestMax, docs: docs, origin: from, stats: stats, logOutage: log.Infow,
 			tags: newTagTable(h, cfg.MaxTags), tagTTL: cfg.TagTTL, tagShare: cfg.TagShare,
 			seen:    lrucache.New[sighting, Tag](cfg.MaxTags),
 			private: lrucache.New[salted.Hash, document](maxPrivates),

@@ -54,9 +54,9 @@ func (m *manifests) vouched(ctx context.Context, q manifestQuery, err error) (do
 		return document{}, false
 	}
 	m.access.Vouched(q.Ref, doc.outline(), word)
-	doc.vouched, doc.from = true, word.From
+	doc.vouched, doc.from, doc.until = true, word.From, word.Until
 	doc.warnings = []string{`299 - "the registry does not serve this image; a trusted node vouches for it"`}
-	log.Infow("a trusted node vouches for an image", "ref", q.Ref.String(), "blob", d, "peer", word.From, "err", err)
+	m.logOutage("a trusted node vouches for an image", "ref", q.Ref.String(), "blob", d, "peer", word.From, "err", err)
 	return doc, true
 }
 

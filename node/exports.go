@@ -130,6 +130,8 @@ type (
 	FileRequest   = api.FileRequest
 	Check         = doctor.Check
 	Level         = doctor.Level
+	OutageRequest = api.OutageRequest
+	OutageCheck   = api.OutageCheck
 )
 
 // Levels of a Check, from good to bad. Skipped is for what the node cannot find out.

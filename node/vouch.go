@@ -30,7 +30,11 @@ func (v vouchers) Vouch(ctx context.Context, ref mirror.Ref, reference string, p
 		q.Kind = tags.Pinned
 	}
 	a, err := v.tags.Recall(ctx, q)
-	return a.Digest, access.Word{From: a.From.String(), At: time.Now(), Private: a.Private, Pinned: pinned}, err
+	w := access.Word{From: a.From.String(), At: time.Now(), Private: a.Private, Pinned: pinned}
+	if time.Since(a.At) < pinAge-time.Hour {
+		w.Until = a.At.Add(min(v.cfg.Mirror.Stale, pinAge))
+	}
+	return a.Digest, w, err
 }
 
 func (v vouchers) Uses(ref mirror.Ref, reference string, d digest.Digest) {

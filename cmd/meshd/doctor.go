@@ -12,6 +12,7 @@ import (
 
 // doctorCommand is `meshd doctor`, which finds mistakes in the setup of a node.
 type doctorCommand struct {
+	outageFlags
 	adminFlags
 	JSON bool `name:"json" help:"Print the checks as a JSON list."`
 }
@@ -19,12 +20,20 @@ type doctorCommand struct {
 // Run asks the node to check itself and prints the results. It returns an error if a check failed.
 // If the node does not answer, it prints a single failed check with the reason.
 func (d *doctorCommand) Run(ctx context.Context, std cli.Streams) error {
+	if d.Outage {
+		return d.checkOutage(ctx, std)
+	}
 	checks, err := d.checks(ctx)
 	if err != nil {
 		return err
 	}
+	return d.report(std, checks, checks)
+}
+
+// report prints the checks, or asJSON with --json. It returns an error if a check failed.
+func (d *doctorCommand) report(std cli.Streams, checks []node.Check, asJSON any) (err error) {
 	if d.JSON {
-		err = printJSON(std.Out, checks)
+		err = printJSON(std.Out, asJSON)
 	} else {
 		err = aligned(std.Out, func(w io.Writer) { printChecks(w, checks) })
 	}

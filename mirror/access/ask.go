@@ -33,7 +33,7 @@ func (a *Rules) askAgain(ctx context.Context, c Caller, d digest.Digest, ask fun
 			return fallback(err)
 		}
 		a.stats.StaleGrants.Add(1)
-		log.Infow("registry unavailable, using cached authorization", "blob", d, "ref", c.Ref.String(), "origin", c.Ref.Registry, "dur", time.Since(old.At).Round(time.Second))
+		a.logOutage("registry unavailable, using cached authorization", "blob", d, "ref", c.Ref.String(), "origin", c.Ref.Registry, "dur", time.Since(old.At).Round(time.Second))
 		return old, nil
 	})
 	if IsRefusal(err) {

@@ -62,6 +62,7 @@
 //	public.go        may anonymous clients read a repository?
 //	limits.go        when a login helps although the registry has not asked for one
 //	vouch.go         when trusted nodes answer in the registry's place
+//	drill.go         a copy of the rules for which the registry is away
 //	errors.go        tells refusals from outages
 //	logins.go        which registry gets a login that was given for the mirror's name
 //	repositories.go  the same rules for package hub; parts.go for its single files

@@ -66,6 +66,8 @@ type Rules struct {
 	asks *origin.Calls[salted.Hash, Grant]
 	// patience is how long a client with a stale grant waits for the registry's new answer.
 	patience time.Duration
+	// logOutage logs that an answer has served in the registry's place.
+	logOutage func(msg string, keysAndValues ...any)
 }
 
 // The most entries that the caches may have.
@@ -105,7 +107,7 @@ func (c Caller) Anonymous() Caller { return Caller{Ref: c.Ref} }
 // New returns rules that have no answer of a registry yet. It starts no goroutine.
 func New(cfg Config, from Registry) *Rules {
 	return &Rules{
-		grants: newGrants(cfg, salted.New()), cfg: cfg, origin: from,
+		grants: newGrants(cfg, salted.New()), cfg: cfg, origin: from, logOutage: log.Infow,
 		denials:      lrucache.New[salted.Hash, denial](maxDenials),
 		outages:      lrucache.New[Ref, time.Time](maxOutages),
 		repositories: lrucache.New[Ref, visibility](maxRepositories),

@@ -22,8 +22,9 @@ const (
 type Word struct {
 	From    string // the node's peer id
 	At      time.Time
-	Private bool // the mesh has the image under its private names
-	Pinned  bool // it counts after a 404 too
+	Until   time.Time // when the node is expected to stop giving it; zero while the image is pinned or kept
+	Private bool      // the mesh has the image under its private names
+	Pinned  bool      // it counts after a 404 too
 }
 
 type wordKey struct {

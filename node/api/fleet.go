@@ -28,6 +28,11 @@ func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 	if len(q.Blobs) > 0 {
 		out.Image = a.share(q.Blobs)
 	}
+	if q.Which {
+		for _, d := range q.Blobs {
+			out.Image.Which = append(out.Image.Which, a.isComplete(d))
+		}
+	}
 	if q.Traffic {
 		out.Traffic = a.traffic()
 	}

@@ -5,7 +5,7 @@
 //
 // One JSON object each way on a stream of the libp2p host. The mesh key decides who may ask.
 //
-//	/meshd/fleet/1    {"blobs": [DIGEST, …], "traffic": true}, each optional    → Answer
+//	/meshd/fleet/1    {"blobs": [DIGEST, …], "which": true, "traffic": true}, each optional    → Answer
 //
 // Questions name blobs by their names in the store, and answers have numbers and sentences, but no
 // names of images and no secrets. Fields are added, never renamed. A node of an earlier release does
@@ -62,6 +62,8 @@ var errNotAsked = errors.New("not asked: the others took too long")
 type Question struct {
 	// Blobs are those of an image, by their names in the store; empty if the question is about none.
 	Blobs []digest.Digest `json:"blobs,omitempty"`
+	// Which asks for Share.Which.
+	Which bool `json:"which,omitempty"`
 	// Traffic asks for Answer.Traffic.
 	Traffic bool `json:"traffic,omitempty"`
 }
@@ -85,6 +87,8 @@ type Share struct {
 	Blobs int    `json:"blobs"`          // complete ones
 	Bytes int64  `json:"bytes"`          // those of incomplete ones included
 	Free  *int64 `json:"free,omitempty"` // bytes that meshd may still take of the disk; nil from older nodes
+	// Which says for each blob of the question whether it is complete. Older nodes leave it out.
+	Which []bool `json:"which,omitempty"`
 }
 
 // Serve answers the questions of other members until stop is called.

@@ -42,7 +42,7 @@ func (c *Client) Authorization(ctx context.Context, registry string) (string, er
 	}
 	done := make(chan result, 1)
 	go func() { // a credential helper is a program that ignores ctx
-		header, err := readCredentials(ctx, ep.credentials, ep.name)
+		header, err := ReadCredentials(ctx, ep.credentials, ep.name)
 		done <- result{header, err}
 	}()
 	select {
@@ -56,9 +56,9 @@ func (c *Client) Authorization(ctx context.Context, registry string) (string, er
 	}
 }
 
-// readCredentials returns the Authorization header from a file with USER:PASSWORD, a config.json,
+// ReadCredentials returns the Authorization header from a file with USER:PASSWORD, a config.json,
 // or docker's configuration.
-func readCredentials(ctx context.Context, source, registry string) (string, error) {
+func ReadCredentials(ctx context.Context, source, registry string) (string, error) {
 	target, err := name.NewRegistry(registry)
 	if err != nil {
 		return "", fmt.Errorf("%w: registry %q", ErrReference, registry)
@@ -90,11 +90,11 @@ func CheckCredentials(ctx context.Context, r Registry) error {
 	if r.Credentials == DockerCredentials {
 		return nil
 	}
-	data, _ := fileperm.ReadCredentials(r.Credentials, maxCredentials) // readCredentials reports the error
+	data, _ := fileperm.ReadCredentials(r.Credentials, maxCredentials) // ReadCredentials reports the error
 	if file, err := config.LoadFromReader(bytes.NewReader(data)); err == nil && (file.CredentialsStore != "" || len(file.CredentialHelpers) > 0) {
 		return nil
 	}
-	_, err := readCredentials(ctx, r.Credentials, r.Host)
+	_, err := ReadCredentials(ctx, r.Credentials, r.Host)
 	return err
 }
 

@@ -67,7 +67,7 @@ type manifest struct {
 
 // resolver collects the contents of one image.
 type resolver struct {
-	origin        Origin
+	origin        manifestSource
 	repository    Repository
 	authorization string
 	platforms     []platform.Platform    // empty: all
@@ -80,7 +80,7 @@ type resolver struct {
 }
 
 // resolve reads the manifests of an image and returns its contents.
-func resolve(ctx context.Context, o Origin, i Image, platforms []platform.Platform, authorization string) (Contents, error) {
+func resolve(ctx context.Context, o manifestSource, i Image, platforms []platform.Platform, authorization string) (Contents, error) {
 	r := resolver{
 		origin: o, repository: i.Repository, authorization: authorization,
 		platforms: platforms, found: make([]bool, len(platforms)), absent: make([]bool, len(platforms)),

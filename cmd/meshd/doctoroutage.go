@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/seed/preheat"
+)
+
+// outagePatience is how long the node may take to check one image.
+const outagePatience = time.Minute
+
+// outageFlags are those of `meshd doctor --outage IMAGE...`.
+type outageFlags struct {
+	Image       []string `arg:"" optional:"" placeholder:"IMAGE" help:"With --outage: image, as for docker pull."`
+	Outage      bool     `help:"Check whether this host could pull the images if their registry were away now. Asks no registry."`
+	Platform    string   `placeholder:"OS/ARCH" help:"With --outage: platform of a multi-platform image, or all (default: the node's own)."`
+	Credentials string   `placeholder:"FILE|docker" help:"With --outage: the login with which clients pull: a file with USER:PASSWORD, a config.json, or docker for docker's own (default: none)."`
+}
+
+// Validate checks the flags. kong calls it before Run.
+func (d *doctorCommand) Validate() error {
+	switch {
+	case d.Outage && len(d.Image) == 0:
+		return errors.New("--outage: name at least one image")
+	case !d.Outage && (len(d.Image) > 0 || d.Platform+d.Credentials != ""):
+		return errors.New("images, --platform and --credentials work only with --outage")
+	case d.Platform != "":
+		return preheat.CheckPlatforms([]string{d.Platform})
+	}
+	return nil
+}
+
+// checkOutage prints a check for each image. It returns an error unless all could be pulled.
+func (d *doctorCommand) checkOutage(ctx context.Context, std cli.Streams) error {
+	answers := make([]node.OutageCheck, len(d.Image))
+	checks := make([]node.Check, len(d.Image))
+	for i, image := range d.Image {
+		if err := d.askOutage(ctx, image, &answers[i]); err != nil {
+			return fmt.Errorf("check %s: %w", image, err)
+		}
+		checks[i] = answers[i].Check
+	}
+	return d.report(std, checks, answers)
+}
+
+func (d *doctorCommand) askOutage(ctx context.Context, name string, answer *node.OutageCheck) error {
+	ctx, cancel := context.WithTimeout(ctx, outagePatience)
+	defer cancel()
+	image, err := preheat.ParseImage(name, origin.DockerHub)
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	q := node.OutageRequest{Image: name, Platform: d.Platform}
+	if d.Credentials != "" {
+		if q.Authorization, err = origin.ReadCredentials(ctx, d.Credentials, image.Registry); err != nil {
+			return cli.Usagef("--credentials: %w", err)
+		}
+	}
+	return d.do(ctx, http.MethodPost, "/v1/doctor/outage", q, answer)
+}

@@ -1,0 +1,194 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/node/fleet"
+	"github.com/meshd-project/meshd/seed/preheat"
+)
+
+const (
+	outageTimeout = 25 * time.Second // for one image; the server ends a response after 30 s
+	outageWait    = 4 * time.Second  // for an earlier check
+	maxListed     = 3                // hosts or digests in a sentence
+	thisHost      = "this host"
+)
+
+// OutageRequest is the body of POST /v1/doctor/outage.
+type OutageRequest struct {
+	Image         string `json:"image"`
+	Platform      string `json:"platform,omitempty"`      // default: the node's own
+	Authorization string `json:"authorization,omitempty"` // the client's header for the registry
+}
+
+// OutageCheck says whether this host could pull an image if its registry were away now.
+type OutageCheck struct {
+	doctor.Check // What is the image
+
+	Digest  digest.Digest `json:"digest,omitempty"`
+	NamedBy string        `json:"named_by,omitempty"` // the trusted node that answers for the registry
+	From    []string      `json:"from,omitempty"`     // hosts that have blobs of the image
+	Until   time.Time     `json:"until,omitzero"`     // when the registry's last answer stops serving
+	Missing []string      `json:"missing,omitempty"`  // a tag, or digests
+}
+
+func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
+	var q OutageRequest
+	if err := admin.Decode(r, &q); err != nil {
+		return err
+	}
+	if strings.Contains(q.Image, "://") {
+		return admin.Errorf(http.StatusBadRequest, "only images can be checked, not models or files")
+	}
+	image, err := preheat.ParseImage(q.Image, a.Config.Mirror.DefaultRegistry)
+	platforms := []string{cmp.Or(q.Platform, preheat.HostPlatform())}
+	if err = cmp.Or(err, preheat.CheckPlatforms(platforms)); err != nil {
+		return preheatError(err)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), outageTimeout)
+	defer cancel()
+	p := outagePull{api: a, image: image, drill: a.Mirror.NewDrill(mirror.Ref{Registry: image.Registry, Repository: image.Name}, q.Authorization)}
+	defer p.drill.Close()
+	p.run(ctx, platforms)
+	return admin.WriteJSON(w, http.StatusOK, p.OutageCheck)
+}
+
+// outagePull takes the steps of a pull in an outage, but only looks for the layers.
+type outagePull struct {
+	OutageCheck
+	api   *API
+	image preheat.Image
+	drill *mirror.Drill
+}
+
+// The advice of a failed check.
+const (
+	advicePreheat = "while the registry answers: meshd preheat, or meshd pin on a seed"
+	adviceLogin   = "a private image needs --credentials and an earlier pull with them on this host, or the setting vouch"
+)
+
+// run fills in the check.
+func (p *outagePull) run(ctx context.Context, platforms []string) {
+	p.Level, p.What = doctor.Fail, p.image.String()
+	contents, err := preheat.ContentsOf(ctx, p.image, platforms, p.manifest)
+	if err != nil {
+		p.Found = err.Error()
+		if len(p.Missing) > 0 {
+			p.Do = advicePreheat + "; " + adviceLogin
+		}
+		return
+	}
+	p.Digest = contents.Digest
+	elsewhere := p.allowedBlobs(ctx, contents.Layers)
+	if len(p.Missing) > 0 {
+		p.Found, p.Do = "the registry has not let this client read "+listSome(p.Missing), adviceLogin
+		return
+	}
+	untold := p.findHolders(ctx, elsewhere)
+	if len(p.Missing) > 0 {
+		p.Found = fmt.Sprintf("%d of %d blobs are on no host: %s", len(p.Missing), len(contents.Layers), listSome(p.Missing))
+		if untold > 0 {
+			p.Found += fmt.Sprintf(" (hosts that did not tell: %d)", untold)
+		}
+		p.Do = advicePreheat
+		return
+	}
+	p.Level, p.Until = doctor.OK, p.drill.Until().UTC().Truncate(time.Second)
+	p.Found = fmt.Sprintf("%.19s from %s, ", p.Digest, cmp.Or(listSome(p.From), thisHost))
+	if p.Until.IsZero() {
+		p.Found += "while it is pinned or kept"
+	} else {
+		p.Found += "until " + p.Until.Format("2006-01-02 15:04 MST")
+	}
+	if id := p.drill.NamedBy(); id != "" {
+		p.NamedBy = cmp.Or(p.api.hostNames()[id], id)
+		p.Found += ", on the word of " + p.NamedBy
+	}
+}
+
+func (p *outagePull) manifest(ctx context.Context, reference string) (doc preheat.Document, err error) {
+	doc.Digest, doc.MediaType, doc.Data, err = p.drill.Manifest(ctx, reference)
+	if err != nil {
+		p.Missing = append(p.Missing, reference)
+	}
+	return doc, err
+}
+
+// allowedBlobs returns the names under which a pull would look for blobs on other hosts. It adds
+// the blobs that the client would be refused to Missing.
+func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (elsewhere []digest.Digest) {
+	for _, b := range blobs {
+		name := b.Digest
+		private, err := p.drill.Blob(ctx, b.Digest)
+		if err == nil && private {
+			name, err = store.Scoped(p.image.Registry, b.Digest)
+		}
+		switch {
+		case err != nil:
+			p.Missing = append(p.Missing, b.Digest.String())
+		case p.api.isComplete(name):
+			p.From = []string{thisHost}
+		default:
+			elsewhere = append(elsewhere, name)
+		}
+	}
+	return elsewhere
+}
+
+// findHolders adds the holders of blobs to From, and the blobs without one to Missing. It returns
+// how many members have not told what they have.
+func (p *outagePull) findHolders(ctx context.Context, blobs []digest.Digest) int {
+	holders, untold := fleet.Holders(ctx, p.api.Host, fleetMembers(p.api.Topology.Hosts(), false), blobs)
+	names, from := p.api.hostNames(), map[string]bool{}
+	for _, name := range blobs {
+		if d, _ := store.Content(name); len(holders[name]) == 0 {
+			p.Missing = append(p.Missing, d.String())
+		}
+		for _, id := range holders[name] {
+			from[cmp.Or(names[id], id)] = true
+		}
+	}
+	p.From = append(p.From, slices.Sorted(maps.Keys(from))...)
+	return untold
+}
+
+// isComplete reports whether the store has all of a blob.
+func (a *API) isComplete(name digest.Digest) bool {
+	info, err := a.Store.Stat(name)
+	return err == nil && info.Complete
+}
+
+// hostNames returns the name and address of each other host, by peer id.
+func (a *API) hostNames() map[string]string {
+	names := make(map[string]string)
+	for _, h := range a.Topology.Hosts() {
+		name := cmp.Or(h.Agent.Host, h.ID.String())
+		if ip, _, err := net.SplitHostPort(h.DataAddr); err == nil {
+			name += " (" + ip + ")"
+		}
+		names[h.ID.String()] = name
+	}
+	return names
+}
+
+// listSome names the first few of a list.
+func listSome(list []string) string {
+	if len(list) <= maxListed {
+		return strings.Join(list, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(list[:maxListed], ", "), len(list)-maxListed)
+}
