@@ -58,13 +58,18 @@ func TestPrivateImageOnlyWithTheRegistrysYes(t *testing.T) {
 		for _, n := range s.Nodes {
 			checks = slices.Concat(checks,
 				getsNothing(n, img.Repo, img, ""), getsNothing(n, img.Repo, img, "alice:wrong"),
-				getsNothing(n, "other.test/private/app", img, "bob:his"), getsNothing(n, harness.RegistryHost+"/team/app", img, ""))
+				getsNothing(n, harness.RegistryHost+"/team/app", img, ""))
 		}
 		if status != 0 { // the registry has not accepted the login at this host
 			checks = append(checks, getsNothing(s.Nodes[2], img.Repo, img, login)...)
 		}
 		harness.Concurrently(t, checks...)
 	}
+	var checks []func() error
+	for _, n := range s.Nodes {
+		checks = append(checks, getsNothing(n, "other.test/private/app", img, "bob:his")...)
+	}
+	harness.Concurrently(t, checks...)
 	if pull(t, s.Nodes[1], img, "alice:wrong") == nil {
 		t.Error("containerd got the image with a wrong password")
 	}

@@ -43,13 +43,13 @@ func TestTagsSurviveGrowth(t *testing.T) {
 		harness.Must(t, harness.HTTPPull(t.Context(), s.Nodes[1].Mirror(), images[i]))
 	}
 	s.set(always(http.StatusServiceUnavailable))
+	n := s.join(t)
+	s.WaitJoined(t) // first, because nobody answers at most of the new addresses
 	var addresses []byte
 	for i := 2; i < 100; i++ {
 		addresses = fmt.Appendf(addresses, "%s:65003\n", s.Net.Host(i))
 	}
 	harness.Must(t, os.WriteFile(s.BootstrapFile(), addresses, 0o600))
-	n := s.join(t)
-	s.WaitJoined(t)
 	for _, img := range images {
 		n.WaitFor(t, "the tag's record in the DHT", time.Minute, answers(n, img.Repo+"/manifests/"+img.Tag, http.StatusOK))
 	}
