@@ -42,7 +42,7 @@ func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 // traffic returns how fast bytes have come to this node in the last hour.
 func (a *API) traffic() *fleet.Traffic {
 	t, limits, speeds := fleet.NewTraffic(a.History.Steps(time.Now())), a.limits(), a.Exchange.PeerSpeeds()
-	t.Download, t.Upload = int64(limits.Download), int64(limits.Upload)
+	t.Download, t.Upload, t.Origin = int64(limits.Download), int64(limits.Upload), int64(limits.Origin)
 	for _, h := range a.Topology.Hosts() {
 		if h.Zone == a.Zone.Name {
 			t.Near = max(t.Near, speeds[h.ID])
@@ -94,7 +94,7 @@ func (a *API) share(blobs []digest.Digest) *fleet.Share {
 }
 
 // getFleet asks all members how they are, and with ?image=NAME how much of an image they have.
-// With ?traffic=true they add their traffic of the last hour.
+// With ?traffic=true they add their traffic of the last hour, and which of the layers they have.
 func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 	var image *fleet.Image
 	q := fleet.Question{Traffic: r.URL.Query().Get("traffic") == "true"}
@@ -103,6 +103,7 @@ func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 		if image, q.Blobs, err = a.blobsToFind(r, name); err != nil {
 			return err
 		}
+		q.Which = q.Traffic
 	}
 	members := fleetMembers(a.Topology.Hosts(), image == nil)
 	self := fleet.Host{PeerID: a.Host.ID().String(), Answer: a.FleetAnswer(r.Context(), q)}

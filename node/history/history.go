@@ -39,6 +39,14 @@ type Step struct {
 	BytesIn     exchange.Sources `json:"bytes_in"`
 	BytesOut    int64            `json:"bytes_out"`    // sent to peers
 	ClientBytes int64            `json:"client_bytes"` // sent to clients on this host
+	Steady      Steady           `json:"-"`
+}
+
+// Steady is the part of a Step in which the node waited for bytes without a break. Only its rate says
+// how fast bytes can come: the rest of the step may have been idle.
+type Steady struct {
+	Time                    time.Duration
+	Zone, OtherZone, Origin int64
 }
 
 // History has the traffic of the last hour. The zero value is empty. All methods may be called from
@@ -83,16 +91,30 @@ func (h *History) add(now exchange.Status, at time.Time) {
 		BytesOut:    now.BytesOut.Zone + now.BytesOut.OtherZone - h.last.BytesOut.Zone - h.last.BytesOut.OtherZone,
 		ClientBytes: now.ClientBytes - h.last.ClientBytes,
 	}
+	s := sample{at: at, bytes: make(map[digest.Digest]int64, len(now.Pulls))}
+	for _, p := range now.Pulls {
+		s.bytes[p.Name] = received(p)
+	}
+	if n := len(h.samples); n > 0 && s.continues(h.samples[n-1]) {
+		in := traffic.BytesIn
+		traffic.Steady = Steady{at.Sub(h.samples[n-1].at), in.Zone, in.OtherZone, in.Origin}
+	}
 	if traffic != (Step{}) {
 		h.count(traffic, at)
 		h.Totals.add(at, Total{Pulled: traffic.ClientBytes, Origin: traffic.BytesIn.Origin})
 	}
 	h.last = now
-	s := sample{at: at, bytes: make(map[digest.Digest]int64, len(now.Pulls))}
-	for _, p := range now.Pulls {
-		s.bytes[p.Name] = received(p)
-	}
 	h.samples = append(h.samples[max(0, len(h.samples)+1-rateSamples):], s)
+}
+
+// continues reports whether a blob that was arriving at an earlier sample is still arriving.
+func (s sample) continues(earlier sample) bool {
+	for name := range s.bytes {
+		if _, ok := earlier.bytes[name]; ok {
+			return true
+		}
+	}
+	return false
 }
 
 // count adds traffic to the step at a time. mu is held.
@@ -108,6 +130,10 @@ func (h *History) count(traffic Step, at time.Time) {
 	s.BytesIn.Origin += traffic.BytesIn.Origin
 	s.BytesOut += traffic.BytesOut
 	s.ClientBytes += traffic.ClientBytes
+	s.Steady.Time += traffic.Steady.Time
+	s.Steady.Zone += traffic.Steady.Zone
+	s.Steady.OtherZone += traffic.Steady.OtherZone
+	s.Steady.Origin += traffic.Steady.Origin
 }
 
 // Steps returns the steps of the last hour that had traffic, the oldest first.

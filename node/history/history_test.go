@@ -60,3 +60,15 @@ func TestRate(t *testing.T) {
 		t.Errorf("%d samples are kept", len(h.samples))
 	}
 }
+
+func TestOnlyAnUnbrokenTransferIsSteady(t *testing.T) {
+	var h History
+	start := time.Unix(1_000_000*60, 0)
+	for i, blob := range []digest.Digest{"a", "b", "b", "b", "c"} {
+		now := exchange.Status{BytesIn: exchange.Sources{Origin: int64(100 * (i + 1))}, Pulls: []exchange.Pull{{Name: blob}}}
+		h.add(now, start.Add(time.Duration(i)*interval))
+	}
+	if got, want := h.Steps(start)[0].Steady, (Steady{Time: 2 * interval, Origin: 200}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
