@@ -25,6 +25,8 @@ func TestCanServe(t *testing.T) {
 		{"GET", "/v2/a/blobs/uploads/7", false},
 		{"GET", "/v2/_catalog", false},
 		{"GET", "/service/token", false},
+		{"GET", "/v2/token?scope=repository:a:push", false},
+		{"GET", "/v2/token/h.example", false},
 		{"GET", "/v2/a%2Fb/manifests/latest", false},
 	} {
 		if got := CanServe(httptest.NewRequest(row.method, row.url, nil)); got != row.want {

@@ -124,7 +124,11 @@ func basicLogin(auth string) (string, error) {
 // token is of no use, the challenge says so, because containerd would otherwise go on using it.
 func challenge(r *http.Request, rq request, err error) string {
 	realm := here(r, tokenPath)
-	if ns := rq.query.Get("ns"); ns != "" {
+	switch ns := rq.query.Get("ns"); {
+	case ns == "":
+	case ns == headerRegistry(r.Header): // nydusd cuts the values of a challenge at their first "="
+		realm.Path += "/" + ns
+	default:
 		realm.RawQuery = url.Values{"ns": {ns}}.Encode()
 	}
 	c := `Bearer realm="` + realm.String() + `",service="` + service + `"`

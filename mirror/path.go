@@ -46,6 +46,7 @@ type route struct {
 	tag      string        // set if a manifest is named by tag
 	digest   digest.Digest // of a blob, of referrers, or of a manifest named by digest
 	upload   string        // name of an upload; "" begins one
+	registry string        // in the path of a token request, where it stands for the parameter ns
 }
 
 // parsePath parses an escaped request path. Its errors are errRoute, errUpload, errName, errTag
@@ -70,6 +71,8 @@ func parsePath(escaped string) (route, error) {
 		return route{endpoint: endpointBase}, nil
 	case path == tokenPath:
 		return route{endpoint: endpointToken}, nil
+	case strings.HasPrefix(path, tokenPath+"/") && strings.Count(rest, "/") == 2:
+		return route{endpoint: endpointToken, registry: path[len(tokenPath)+1:]}, nil
 	case rest[0] != '/':
 		return route{}, errRoute
 	}
@@ -78,13 +81,13 @@ func parsePath(escaped string) (route, error) {
 
 // CanServe reports whether a mirror can answer a request that a client has sent to a registry
 // through the proxy: a GET or HEAD of a manifest, a blob or a list, with a valid path and without
-// ns. Requests for /v2/ itself are left to the registry.
+// ns. Requests for /v2/ itself and for tokens are left to the registry.
 func CanServe(r *http.Request) bool {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		return false
 	}
 	rt, err := parsePath(r.URL.EscapedPath())
-	if err != nil || rt.endpoint == endpointBase || rt.endpoint == endpointUpload {
+	if err != nil || rt.endpoint == endpointBase || rt.endpoint == endpointToken || rt.endpoint == endpointUpload {
 		return false
 	}
 	q, err := parseQuery(r.URL.RawQuery)

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -95,7 +96,7 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 	if rq.query, err = parseQuery(r.URL.RawQuery); err != nil {
 		return rq, err
 	}
-	if ns := headerRegistry(r.Header); ns != "" && !rq.query.Has("ns") {
+	if ns := cmp.Or(rt.registry, headerRegistry(r.Header)); ns != "" && !rq.query.Has("ns") {
 		rq.query.Set("ns", ns)
 	}
 	rq.Auth = authorization(r.Header)
