@@ -19,6 +19,7 @@ import (
 
 // serveBlob answers GET and HEAD of a blob.
 func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) error {
+	m.restored.cover(m.manifests, rq.Ref)
 	d := &delivery{m: m, r: r, rq: rq}
 	if r.Method == http.MethodHead {
 		g, err := m.access.HeadBlob(r.Context(), rq.caller, rq.digest)
@@ -34,7 +35,7 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 	served := false // stays so if the connection is cut
 	d.followed = m.prefetcher.follow(r, rq)
 	defer func() { d.followed.end(served) }()
-	g, err := m.access.AllowBlob(r.Context(), rq.caller, rq.digest)
+	g, err := m.allowBlob(r, rq)
 	if err != nil {
 		return err
 	}
@@ -44,6 +45,18 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 	}
 	served = err == nil
 	return err
+}
+
+// allowBlob returns the grant by which the client may have what it asks for by a GET.
+func (m *Mirror) allowBlob(r *http.Request, rq request) (access.Grant, error) {
+	if r.Header.Get("Range") == "" {
+		return m.access.AllowBlob(r.Context(), rq.caller, rq.digest)
+	}
+	g, err := m.access.AllowRange(r.Context(), rq.caller, rq.digest)
+	if err == nil && rq.Auth == "" {
+		m.ranged.Add(blobIn{rq.Ref, rq.digest}, struct{}{})
+	}
+	return g, err
 }
 
 // delivery brings a blob to a client: from the mesh, and from the registry what the mesh does not

@@ -43,6 +43,7 @@
 //	askmanifest.go  ask the registry for manifests
 //	lookup.go       manifests for preheats and kept images: calls instead of requests
 //	tag.go          what tags named last, also after a restart
+//	restore.go      public blobs after a restart, for clients that do not ask for the manifest again
 //	sharedtag.go    what nodes tell each other about tags
 //	away.go         manifests while the registry is away
 //	vouch.go        trusted nodes answer in the registry's place, if the operator says so
@@ -63,7 +64,7 @@
 // # Routes
 //
 //	GET, HEAD /v2/                                  200 with a token, else 401
-//	GET, HEAD /v2/token                             a token, for every client
+//	GET, HEAD /v2/token, /v2/token/<registry>       a token, for every client
 //	GET, HEAD /v2/<name>/manifests/<tag or digest>
 //	GET, HEAD /v2/<name>/blobs/<digest>             one or several ranges
 //	GET, HEAD /v2/<name>/tags/list
@@ -102,7 +103,8 @@
 // seconds if there is such an answer; else the client waits minutes for it.
 //
 // With [Mirror.Tags] and [Mirror.Restore], the answers that anonymous clients got, by tag and by
-// digest, survive a restart. Answers to credentials are written down only for Config.Vouch.
+// digest, survive a restart, and cover the blobs of these manifests. So do those about blobs of which
+// they have read ranges ([Mirror.RangeGrants]). Answers to credentials are written down only for Config.Vouch.
 //
 // # Logging in
 //

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
@@ -36,6 +37,8 @@ type Mirror struct {
 	stats     *counters
 	requests  *share.Slots // by registry and repository
 	drain     drain
+	restored  restoredManifests
+	ranged    *lru.Cache[blobIn, struct{}] // see RangeGrants
 
 	prefetcher *prefetcher
 }
@@ -48,6 +51,7 @@ func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
 	m := &Mirror{
 		cfg: cfg, blobs: blobs, origin: from, hasher: h, stats: stats, sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
 		lists: origin.NewCalls[salted.Hash, listing](), requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests),
+		ranged: lrucache.New[blobIn, struct{}](cfg.MaxTags),
 		manifests: &manifests{
 			hasher: h, maxSize: cfg.ManifestMax, docs: docs, origin: from, stats: stats, logOutage: log.Infow,
 			tags: newTagTable(h, cfg.MaxTags), tagTTL: cfg.TagTTL, tagShare: cfg.TagShare,

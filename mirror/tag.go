@@ -30,6 +30,8 @@ type Tag struct {
 	// Prefixed: clients ask for the repository by a name that has the registry in front, see
 	// ambiguous.go.
 	Prefixed bool `json:"prefixed,omitempty"`
+	// Size is that of a blob in bytes, in a result of Mirror.RangeGrants; -1 if it is not known.
+	Size int64 `json:"size,omitempty"`
 	// From is the peer id of the node that has answered, in a result of Peers.
 	From string `json:"-"`
 
@@ -203,15 +205,15 @@ func (m *Mirror) Tags() []Tag {
 	return out
 }
 
-// Restore takes in what Tags returned before a restart. Restored tags and manifests are used only
-// while their registry cannot answer, and until its last answer is Config.StaleTTL old. Invalid
-// entries are skipped.
+// Restore takes in what Tags and RangeGrants returned before a restart. Restored tags, manifests and
+// blobs are used only while their registry cannot answer, and until its last answer is
+// Config.StaleTTL old. Invalid entries are skipped.
 func (m *Mirror) Restore(tags []Tag) {
 	now := time.Now()
 	// Old enough that neither a tag nor a grant counts as fresh.
 	latest := now.Add(-max(m.cfg.GrantTTL, m.cfg.TagTTL))
 	for _, t := range tags {
-		if m.manifests.restoreSeen(t) {
+		if m.manifests.restoreSeen(t) || m.restoreRangeGrant(t) {
 			continue
 		}
 		if now.Before(t.At) || t.Name != "" && !isTagOrReferrers(t.Name) || !origin.ValidRepository(t.Repository) {
@@ -220,6 +222,7 @@ func (m *Mirror) Restore(tags []Tag) {
 		if _, err := parseDigest(t.Digest.String()); err != nil {
 			continue
 		}
+		m.restored.add(t.Ref, t.Digest)
 		if t.Prefixed {
 			m.meanings.restore(t.Ref, t.At)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -25,7 +26,7 @@ const (
 // saveTags keeps the tags file up to date until ctx is done.
 func (n *node) saveTags(ctx context.Context) error {
 	return saveLines(ctx, n.path(TagsFile), saveTagsInterval, &tagLines{current: func() []mirror.Tag {
-		return n.lateClock.toSave(append(n.mirror.Tags(), n.hub.Tags()...))
+		return n.lateClock.toSave(slices.Concat(n.mirror.Tags(), n.mirror.RangeGrants(), n.hub.Tags()))
 	}})
 }
 

@@ -33,13 +33,17 @@ func (a *Rules) askAgain(ctx context.Context, c Caller, d digest.Digest, ask fun
 			return fallback(err)
 		}
 		a.stats.StaleGrants.Add(1)
-		a.logOutage("registry unavailable, using cached authorization", "blob", d, "ref", c.Ref.String(), "origin", c.Ref.Registry, "dur", time.Since(old.At).Round(time.Second))
+		a.logStale(c, d, old)
 		return old, nil
 	})
 	if IsRefusal(err) {
 		a.removeGrant(c, d)
 	}
 	return g, err
+}
+
+func (a *Rules) logStale(c Caller, d digest.Digest, g Grant) {
+	a.logOutage("registry unavailable, using cached authorization", "blob", d, "ref", c.Ref.String(), "origin", c.Ref.Registry, "dur", time.Since(g.At).Round(time.Second))
 }
 
 // AnswerOr returns the registry's answer to a question about a repository, which it gets by calling

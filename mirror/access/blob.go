@@ -88,12 +88,12 @@ func (a *Rules) heldKey(ref Ref, d digest.Digest) salted.Hash {
 // grant g. It is "" if the blob is public, unless anonymous requests are limited.
 func (a *Rules) BlobCredentials(ctx context.Context, c Caller, d digest.Digest, g Grant) string {
 	holder := g.holder(c)
-	public := !a.Limited(c.Ref, Blobs) && a.IsPublic(holder, func() (bool, error) {
-		ctx, cancel := context.WithTimeout(ctx, publicPatience)
-		defer cancel()
-		return a.askPublic(ctx, c.Ref, d)
-	})
-	if public {
+	if holder.Auth == "" || a.Limited(c.Ref, Blobs) || a.refusesAnonymous(c.Ref) {
+		return holder.Auth
+	}
+	ctx, cancel := context.WithTimeout(ctx, publicPatience)
+	defer cancel()
+	if g.forRange && a.publicForRange(ctx, c.Ref, d, g) || !g.forRange && a.PublicBlob(ctx, c.Ref, d) {
 		return ""
 	}
 	return holder.Auth

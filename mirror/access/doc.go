@@ -25,6 +25,14 @@
 //
 // "other" has another login. "elsewhere" has the same, but names another repository or registry.
 //
+// # Ranges
+//
+// The table holds for the ranges that lazy pullers read too. But their grant is renewed in the
+// background before it is stale, and "no answer" takes less time. Ranges wait for the renewal of a
+// stale grant for half a second, or 2 s with a login, where other requests wait for [StalePatience].
+// They do not wait at all if the last renewal has met an outage within Config.GrantTTL. A refusal
+// that comes later counts from then on.
+//
 // # Vouching
 //
 // The one exception is for repositories that Config.Vouch names. There the [Word] of a trusted node
@@ -58,6 +66,7 @@
 //	manifest.go      may a caller read this manifest? Takes the registry's answers about manifests
 //	blob.go          may it read this blob, and with which credentials is the blob fetched?
 //	ask.go           asks the registry once for all who wait, and falls back in an outage
+//	ranges.go        the same for lazy pullers, who cannot wait; renewals.go asks in the background
 //	ownway.go        sends a client to the registry itself if this node cannot connect
 //	public.go        may anonymous clients read a repository?
 //	limits.go        when a login helps although the registry has not asked for one

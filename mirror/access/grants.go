@@ -26,6 +26,8 @@ type Grant struct {
 	Until  time.Time // when it stops serving
 	stale  bool      // the registry cannot answer, and the grant serves although it may have expired
 	public bool      // it was given to anonymous clients
+
+	forRange bool // it is a result of AllowRange
 }
 
 // holder returns the caller that the registry gave g to: c itself, or c without credentials if the

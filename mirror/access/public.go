@@ -18,7 +18,17 @@ type visibility struct {
 // IsPublic reports whether anonymous clients may read what the caller may read. ask puts the
 // question to the registry.
 func (a *Rules) IsPublic(c Caller, ask func() (bool, error)) bool {
-	return c.Auth == "" || a.cachedDenial(a.repositoryKey(c.Anonymous())) == nil && a.public(c.Ref, ask)
+	return c.Auth == "" || !a.refusesAnonymous(c.Ref) && a.public(c.Ref, ask)
+}
+
+// refusesAnonymous reports whether the registry has just answered an anonymous client with a 401.
+// If there is no other answer about the repository, that one stays as the last, for publicForRange.
+func (a *Rules) refusesAnonymous(ref Ref) bool {
+	refused := a.cachedDenial(a.repositoryKey(Caller{Ref: ref})) != nil
+	if refused {
+		a.repositories.ContainsOrAdd(ref, visibility{})
+	}
+	return refused
 }
 
 // public reports whether anonymous clients may read a repository. The registry's answer for one
@@ -32,16 +42,22 @@ func (a *Rules) public(ref Ref, ask func() (bool, error)) bool {
 	if a.Away(ref) {
 		return false
 	}
+	public, _ := a.renewVisibility(ref, ask)
+	return public
+}
+
+// renewVisibility asks whether anonymous clients may read a repository, and records a clear answer.
+func (a *Rules) renewVisibility(ref Ref, ask func() (bool, error)) (bool, error) {
 	public, err := ask()
 	if err != nil {
-		return false
+		return false, err
 	}
 	ttl := PrivateTTL
 	if public {
 		ttl = PublicTTL
 	}
 	a.repositories.Add(ref, visibility{public: public, until: time.Now().Add(ttl)})
-	return public
+	return public, nil
 }
 
 // PublicBlob reports whether anonymous clients may read a blob of a repository.

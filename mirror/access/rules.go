@@ -63,7 +63,8 @@ type Rules struct {
 	vouch *regexp.Regexp
 	words *lru.Cache[wordKey, partWord]
 
-	asks *origin.Calls[salted.Hash, Grant]
+	asks     *origin.Calls[salted.Hash, Grant]
+	renewals *renewals
 	// patience is how long a client with a stale grant waits for the registry's new answer.
 	patience time.Duration
 	// logOutage logs that an answer has served in the registry's place.
@@ -116,12 +117,15 @@ func New(cfg Config, from Registry) *Rules {
 		loggedIn:     lrucache.New[Ref, time.Time](maxRepositories),
 		vouch:        compileVouch(cfg.Vouch), words: lrucache.New[wordKey, partWord](cfg.MaxGrants),
 		held: lrucache.New[salted.Hash, struct{}](maxHeld),
-		asks: origin.NewCalls[salted.Hash, Grant](), patience: StalePatience,
+		asks: origin.NewCalls[salted.Hash, Grant](), patience: StalePatience, renewals: newRenewals(cfg.GrantTTL),
 	}
 }
 
 // Close cancels the questions to registries, and waits until their goroutines have ended.
-func (a *Rules) Close() { a.asks.Close() }
+func (a *Rules) Close() {
+	a.renewals.close()
+	a.asks.Close()
+}
 
 // Stats has the counters of mirror.Stats that concern the rules.
 type Stats struct{ GrantHits, StaleGrants, OriginAsks, Coalesced, Refusals, Grants int64 }

@@ -47,8 +47,12 @@ func (s status) err() error {
 	return s
 }
 
+// allowFunc is AllowBlob or AllowRange.
+type allowFunc func(*Rules, context.Context, Caller, digest.Digest) (Grant, error)
+
 // tries asks for the image as the mirror does, and reports whether the caller gets each part.
-func tries(ctx context.Context, a *Rules, c Caller, says status) (manifest, blob bool) {
+func tries(ctx context.Context, a *Rules, c Caller, says status, allow allowFunc) (manifest, blob bool) {
+	synctest.Wait() // for renewals
 	a.origin = says
 	manifest = a.AllowManifest(ctx, c, image, false, func(context.Context) error {
 		if says == http.StatusOK {
@@ -56,7 +60,7 @@ func tries(ctx context.Context, a *Rules, c Caller, says status) (manifest, blob
 		}
 		return says.err()
 	}, func(err error) error { return err }) == nil
-	g, err := a.AllowBlob(ctx, c, layer)
+	g, err := allow(a, ctx, c, layer)
 	if err == nil && g.holder(c).Auth != "" {
 		err = a.ConfirmBlob(ctx, c, layer, g)
 	}
@@ -77,6 +81,11 @@ func meaning[V any](t *testing.T, cell string, words map[string][]V) (all []V) {
 
 // TestTable tries each row of the table in the package comment.
 func TestTable(t *testing.T) {
+	t.Run("blob", func(t *testing.T) { tryTable(t, (*Rules).AllowBlob) })
+	t.Run("range", func(t *testing.T) { tryTable(t, (*Rules).AllowRange) })
+}
+
+func tryTable(t *testing.T, allow allowFunc) {
 	doc, err := os.ReadFile("doc.go")
 	rows := regexp.MustCompile(`(?m)^//\t\|(.*)\|(.*)\|(.*)\|(.*)\| (yes|no) +\|$`).FindAllStringSubmatch(string(doc), -1)
 	if err != nil || len(rows) != bytes.Count(doc, []byte("//\t|"))-1 {
@@ -102,10 +111,10 @@ func TestTable(t *testing.T) {
 						a := New(usual, nil)
 						defer a.Close()
 						for _, first := range meaning(t, row[1], callers) {
-							tries(t.Context(), a, first, http.StatusOK)
+							tries(t.Context(), a, first, http.StatusOK, allow)
 						}
 						time.Sleep(age)
-						if manifest, blob := tries(t.Context(), a, c, says); manifest != (row[5] == "yes") || blob != manifest {
+						if manifest, blob := tries(t.Context(), a, c, says, allow); manifest != (row[5] == "yes") || blob != manifest {
 							t.Errorf("%s\nafter %v, %v, %v: manifest %t, blob %t", row[0], age, c, says, manifest, blob)
 						}
 					})
