@@ -24,6 +24,7 @@ func (n *node) openExchange() (err error) {
 	}
 	policy := swarm.DefaultConfig()
 	policy.WaitForPeers = n.cfg.Exchange.WaitForPeers
+	policy.KeepInZone = n.cfg.Exchange.KeepInZone
 	n.exchange, err = exchange.New(exchange.Config{
 		Swarm: policy, HeadBlob: registries.headBlob, Throttled: n.origin.LimitsBlobs, PassedOn: n.passedOn.Load,
 		Tunnelled: n.origin.Tunnelled, SeedLogins: n.newSeedLogins(), Used: n.offerBlob,

@@ -108,8 +108,8 @@ type worker struct {
 }
 
 // worker adds a host that has no setting for the cloud, and waits until it is connected to the seed.
-func (c *cloud) worker(i int, seed *host) worker {
-	w := worker{host: c.host(fmt.Sprint("worker", i), fmt.Sprint("10.9.0.", 10+i)).join()}
+func (c *cloud) worker(i int, seed *host, flags ...string) worker {
+	w := worker{host: c.host(fmt.Sprint("worker", i), fmt.Sprint("10.9.0.", 10+i)).join(flags...)}
 	harness.Must(c.t, w.Do(func() error {
 		w.containerd = harness.StartCRI(c.t, "127.0.0.1:65001")
 		return nil

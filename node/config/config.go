@@ -146,6 +146,7 @@ type Exchange struct {
 	DataAddr      string     `name:"data-addr" env:"MESHD_DATA_ADDR" placeholder:"HOST:PORT" help:"Address from which peers fetch pieces (default ${default}; without --mesh-key on loopback only)."`
 	DataPlaintext bool       `name:"data-plaintext" env:"MESHD_DATA_PLAINTEXT" help:"Exchange pieces unencrypted with nodes that also have this flag. Anybody who can read the network traffic can then read all images."`
 	WaitForPeers  bool       `name:"wait-for-peers" env:"MESHD_WAIT_FOR_PEERS" help:"Wait for peers that have a blob, however slowly they send it. Without this flag a node reads from the registry again what peers would bring later than that."`
+	KeepInZone    bool       `name:"keep-in-zone" env:"MESHD_KEEP_IN_ZONE" help:"Take pieces from other zones only while the registry cannot send them, so that each zone reads its own copy. For clouds that charge for bytes between zones; set it on all nodes."`
 	DownloadLimit units.Rate `name:"download-limit" env:"MESHD_DOWNLOAD_LIMIT" placeholder:"RATE" help:"Maximum rate of all incoming data, such as 100MB/s; 0 for no limit."`
 	UploadLimit   units.Rate `name:"upload-limit" env:"MESHD_UPLOAD_LIMIT" placeholder:"RATE" help:"Maximum rate of data sent to peers; 0 for no limit."`
 }
