@@ -167,6 +167,30 @@ func TestRefusalRemovesAStaleGrant(t *testing.T) {
 	})
 }
 
+// TestRefusedTagStaysRefusedInAnOutage: clients pull by tag, so that is where a revoked login gets its
+// refusal. A 401 counts for the whole repository.
+func TestRefusedTagStaysRefusedInAnOutage(t *testing.T) {
+	for refusal, layer := range map[int]int{401: 502, 403: 200} {
+		synctest.Test(t, func(t *testing.T) {
+			w, img := newPrivateWorld(t, Config{})
+			defer w.Close()
+			get := func(down error, target string, want int) {
+				t.Helper()
+				time.Sleep(time.Hour)
+				w.origin.down = down
+				wantStatus(t, w.do("GET", appPath+target, "Authorization", good), want)
+			}
+			get(&fakeError{status: refusal}, "manifests/latest", refusal)
+			get(errNoRoute, "manifests/latest", 502)
+			get(errNoRoute, "manifests/"+img.manifest.String(), 502)
+			get(errNoRoute, "blobs/"+img.layer.String(), layer)
+			get(nil, "manifests/latest", 200)
+			get(errNoRoute, "manifests/latest", 200)
+			get(errNoRoute, "blobs/"+img.layer.String(), 200)
+		})
+	}
+}
+
 // TestSilentRegistry: if the registry does not answer, a client with a stale grant waits for
 // access.StalePatience, and one without gets a 504 in time.
 func TestSilentRegistry(t *testing.T) {

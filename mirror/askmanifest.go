@@ -58,7 +58,8 @@ func (m *manifests) askAndRecord(ctx context.Context, q manifestQuery) (document
 
 // recordError updates grants and tags after a refusal by the registry. If a manifest was asked for
 // by digest, the caller's grant for it is removed. If a tag does not exist, its last manifest is
-// forgotten. If an anonymous client was refused a tag, the tag counts as private.
+// forgotten. If an anonymous client was refused a tag, the tag counts as private. A login that was
+// refused a tag loses its grant for the tag's last manifest.
 func (m *manifests) recordError(q manifestQuery, err error) {
 	if access.IsGone(err) {
 		m.noteLost(q)
@@ -72,6 +73,9 @@ func (m *manifests) recordError(q manifestQuery, err error) {
 		m.tags.remove(q.Ref, q.reference)
 	case q.Auth == "" && access.IsRefusal(err):
 		m.tags.makePrivate(q.Ref, q.reference)
+	case access.IsRefusal(err):
+		last, _ := m.tags.get(q.Ref, q.reference)
+		m.access.Refused(q.caller, last.Digest)
 	}
 }
 

@@ -161,6 +161,9 @@ func AskOnce[V any](ctx context.Context, a *Rules, asks *origin.Calls[salted.Has
 		a.denials.Remove(scopeKey)
 	case Status(err) == http.StatusUnauthorized:
 		a.denials.Add(scopeKey, no)
+		if scope == WholeRepository {
+			a.revoke(c)
+		}
 	case Status(err) == http.StatusForbidden:
 		a.denials.Add(key, no)
 	}
@@ -185,8 +188,8 @@ func (a *Rules) cachedDenial(keys ...salted.Hash) error {
 
 // repositoryKey is the key of a denial that covers the whole repository for the caller's
 // credentials.
-func (a *Rules) repositoryKey(c Caller) salted.Hash {
-	return a.hasher.Sum("everything", c.Auth, c.Ref.Registry, c.Ref.Repository)
+func (gs *grants) repositoryKey(c Caller) salted.Hash {
+	return gs.hasher.Sum("everything", c.Auth, c.Ref.Registry, c.Ref.Repository)
 }
 
 // CheckPage returns err, the registry's answer to a question about d. If something else in front of

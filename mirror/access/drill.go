@@ -15,6 +15,7 @@ func (a *Rules) WithoutRegistry() *Rules {
 	b := New(cfg, awayRegistry{})
 	b.hasher, b.logOutage = a.hasher, func(string, ...any) {}
 	copyCache(b.known, a.known)
+	copyCache(b.revoked, a.revoked)
 	copyCache(b.held, a.held)
 	copyCache(b.limits, a.limits)
 	copyCache(b.repositories, a.repositories)

@@ -58,12 +58,14 @@ type grants struct {
 
 	mu    sync.Mutex // held to merge a grant with an earlier one, and to remove one
 	known *lru.Cache[salted.Hash, Grant]
+	// revoked says when the registry last answered a login with a 401, by repositoryKey.
+	revoked *lru.Cache[salted.Hash, time.Time]
 }
 
 func newGrants(cfg Config, h salted.Hasher) *grants {
 	return &grants{
 		hasher: h, grantTTL: cfg.GrantTTL, staleTTL: cfg.StaleTTL, stalePrivateTTL: cfg.StalePrivateTTL,
-		known: lrucache.New[salted.Hash, Grant](cfg.MaxGrants),
+		known: lrucache.New[salted.Hash, Grant](cfg.MaxGrants), revoked: lrucache.New[salted.Hash, time.Time](cfg.MaxGrants),
 	}
 }
 
@@ -98,7 +100,15 @@ func (gs *grants) OwnGrant(c Caller, d digest.Digest) (Grant, bool) {
 	}
 	g, ok := gs.known.Get(gs.grantKey(c, d))
 	g.Until = g.At.Add(ttl)
-	return g, ok && time.Since(g.At) < ttl
+	revoked, _ := gs.revoked.Get(gs.repositoryKey(c))
+	return g, ok && time.Since(g.At) < ttl && !g.At.Before(revoked)
+}
+
+// revoke keeps all grants so far to a login for a repository from serving in an outage.
+func (gs *grants) revoke(c Caller) {
+	if c.Auth != "" {
+		gs.revoked.Add(gs.repositoryKey(c), time.Now())
+	}
 }
 
 // expiredVia returns the manifest that gave the caller access to a blob, if that permission is too
