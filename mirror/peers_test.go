@@ -299,6 +299,32 @@ func TestPublicImageWhileTheRegistryIsAway(t *testing.T) {
 	}
 }
 
+// TestOlderAnswerOfAPeerDoesNotMoveATagBack: a login has got the new version. In an outage an anonymous
+// client gets the old one from other nodes, and the login keeps its own.
+func TestOlderAnswerOfAPeerDoesNotMoveATagBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, p := withPeers(t, Config{})
+		defer w.Close()
+		repo := w.origin.repo("h.example", "team/app")
+		old := w.addImage(repo, "latest", 1000)
+		p.held[old.manifest], p.tags["h.example/team/app:latest"] = old.data, Tag{Digest: old.manifest, At: time.Now().Add(-day)}
+		current := w.addImage(repo, "latest", 2000)
+		repo.login(good)
+		check := func(authorization string, want image) {
+			t.Helper()
+			rec := w.do("GET", appPath+"manifests/latest", "Authorization", authorization)
+			if got := rec.Header().Get("Docker-Content-Digest"); got != want.manifest.String() {
+				t.Errorf("client %q: status %d, manifest %s, want %s", authorization, rec.Code, got, want.manifest)
+			}
+		}
+		check(good, current)
+		time.Sleep(time.Hour)
+		w.origin.down = errNoRoute
+		check("", old)
+		check(good, current)
+	})
+}
+
 // TestPlatformOfAnIndexWhileTheRegistryIsAway: the manifest of the client's platform comes from other
 // nodes too, and a silent registry delays only the first request of a pull.
 func TestPlatformOfAnIndexWhileTheRegistryIsAway(t *testing.T) {

@@ -75,16 +75,19 @@ func (t *tagTable) key(ref Ref, tag string) salted.Hash {
 // get returns the manifest that a tag named when the registry was last asked.
 func (t *tagTable) get(ref Ref, tag string) (Tag, bool) { return t.byName.Get(t.key(ref, tag)) }
 
-// set records the registry's answer to a query by tag.
+// set records the registry's answer to a query by tag, unless a younger one names another manifest.
 func (t *tagTable) set(q manifestQuery, d digest.Digest, at time.Time) {
 	tag := Tag{Ref: q.Ref, Name: q.reference, Digest: d, At: at, accept: t.hasher.Sum(q.accept), general: acceptsAll(q.accept)}
 	key := t.key(q.Ref, q.reference)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if q.Auth == "" {
+	switch old, _ := t.byName.Peek(key); {
+	case old.At.After(at) && old.Digest != d:
+		return
+	case q.Auth == "":
 		tag.publicAt = at
 		t.usedRegistries.Add(q.Ref.Registry, struct{}{})
-	} else if old, ok := t.byName.Peek(key); ok && old.Digest == d {
+	case old.Digest == d:
 		tag.publicAt = old.publicAt
 	}
 	t.byName.Add(key, tag)
