@@ -73,18 +73,21 @@ func (d *Drill) Manifest(ctx context.Context, reference string) (_ digest.Digest
 	return "", "", nil, fmt.Errorf("neither this host nor a trusted node can resolve the tag %s for this client", reference)
 }
 
-// Blob returns an error if the client would be refused a blob of the manifests so far. Otherwise it
-// reports whether the pull would look for the blob under its private name.
-func (d *Drill) Blob(ctx context.Context, blob digest.Digest) (private bool, err error) {
+// Names says under which names a pull looks for a blob.
+type Names struct{ Public, Private bool }
+
+// Blob returns an error if the client would be refused a blob of the manifests so far.
+func (d *Drill) Blob(ctx context.Context, blob digest.Digest) (Names, error) {
 	rules := d.away.access
 	g, err := rules.HeadBlob(ctx, d.client, blob) // unlike AllowBlob, it tells when the grant ends
 	if err != nil {
-		return false, err
+		return Names{}, err
 	}
 	d.limit(g.Until)
 	want := d.away.wantFor(ctx, d.client, blob, g)
-	_, public := d.away.blobs.Stat(blob)
-	return !public && (want.Authorization != "" || want.FromPeers), d.away.confirm(ctx, d.client, want, g)
+	_, here := d.away.blobs.Stat(blob)
+	names := Names{Public: here || want.Authorization == "", Private: want.FromPeers || want.Authorization != ""}
+	return names, d.away.confirm(ctx, d.client, want, g)
 }
 
 func (d *Drill) limit(until time.Time) {

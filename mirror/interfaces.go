@@ -25,7 +25,8 @@ type BlobWant struct {
 	// it. Implementations may send it to Registry and keep it in memory while this want lives,
 	// but must not use it for anything else.
 	Authorization string
-	// FromPeers: the blob is private, but the registry is not to be asked. Authorization is "".
+	// FromPeers: the blob is private, but the registry is not to be asked. Authorization is "". A
+	// public copy serves too.
 	FromPeers bool
 	// Off and Len say which bytes the client wants; Len 0 means the whole blob. These bytes are
 	// fetched first. Whether the rest of the blob is fetched too is up to the implementation.

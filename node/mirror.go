@@ -104,7 +104,11 @@ func (b mirrorBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, 
 			want.Class = swarm.Background // goes on when the client has left
 		}
 	}
-	h, err := b.exchange.Open(ctx, want)
+	open := b.exchange.Open
+	if w.FromPeers {
+		open = b.openVouched
+	}
+	h, err := open(ctx, want)
 	if err != nil {
 		return nil, mirrorError(err)
 	}

@@ -3,11 +3,15 @@ package node
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/node/tags"
@@ -51,6 +55,39 @@ func (v vouchers) Hold(ref mirror.Ref, d digest.Digest, mediaType string, data [
 		return
 	}
 	v.dht.Provide(name)
+}
+
+// privateHeadStart is how long openVouched looks for a blob under its private name alone.
+const privateHeadStart = 500 * time.Millisecond
+
+// openVouched opens a blob of a private image under its private or its public name, whichever peers
+// deliver first. A host that has the public base of an image never fetches it under the private name.
+func (b mirrorBlobs) openVouched(ctx context.Context, private exchange.Want) (*exchange.Handle, error) {
+	public := private
+	public.FromPeers, public.Origin = false, swarm.OriginRef{}
+	ctx, found := context.WithCancel(ctx)
+	defer found()
+	var other *exchange.Handle
+	var search sync.WaitGroup
+	search.Go(func() {
+		if sleep.For(ctx, privateHeadStart) {
+			if other, _ = b.exchange.Open(ctx, public); other != nil {
+				found()
+			}
+		}
+	})
+	h, err := b.exchange.Open(ctx, private)
+	if err == nil {
+		found()
+	}
+	search.Wait()
+	switch {
+	case other == nil:
+		return h, err
+	case err == nil:
+		_ = h.Close()
+	}
+	return other, nil
 }
 
 // vouch answers a question about a tag or digest in the registry's place, if --vouch allows that here too.

@@ -1,6 +1,7 @@
 package outage
 
 import (
+	"encoding/json"
 	"errors"
 	"net/http"
 	"os"
@@ -64,6 +65,29 @@ func TestVouchedPrivateImageInAnOutage(t *testing.T) {
 	s.set(always(0))
 	n.WaitFor(t, "the registry to decide again", time.Minute, answers(n, preheated.Repo+"/manifests/"+preheated.Tag, http.StatusUnauthorized))
 	harness.Concurrently(t, getsNothing(n, preheated.Repo, preheated, "")...)
+}
+
+// TestVouchedImageOnAPublicBase: the mesh has the base only under its public name, because the seed had
+// it before it pinned the private image.
+func TestVouchedImageOnAPublicBase(t *testing.T) {
+	s := vouchingSite(t)
+	base, app := s.Registry.PushImage(t, "team/base", 1, 100<<10), s.push(t, "private/prod/app")
+	base.Repo = s.registry + "/team/base"
+	if base.Manifest.Layers[0].Digest != app.Manifest.Layers[0].Digest {
+		t.Fatal("the images share no layer")
+	}
+	run(t, s.Nodes[0], "preheat", "--wait", nameOf(base))
+	run(t, s.Nodes[0], "pin", "--wait", nameOf(app))
+	var pins []struct{ Missing int }
+	out, err := s.Nodes[0].Run(t, "pin", "ls", "--json")
+	if err != nil || json.Unmarshal([]byte(out), &pins) != nil || len(pins) != 1 || pins[0].Missing > 0 {
+		t.Errorf("the pin does not hold the whole image: %s, error %v", out, err)
+	}
+	if f := askDoctor(t, s.Nodes[1], nameOf(app), login); f.Level != "ok" {
+		t.Errorf("doctor: %s", f.Found)
+	}
+	s.set(always(http.StatusServiceUnavailable))
+	harness.Must(t, pull(t, s.Nodes[1], app, login))
 }
 
 // TestVouchedImageOutlivesItsDeletion, if it is pinned or kept.

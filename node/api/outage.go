@@ -128,22 +128,25 @@ func (p *outagePull) manifest(ctx context.Context, reference string) (doc prehea
 	return doc, err
 }
 
-// allowedBlobs returns the names under which a pull would look for blobs on other hosts. It adds
-// the blobs that the client would be refused to Missing.
-func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (elsewhere []digest.Digest) {
+// allowedBlobs returns the blobs that a pull would look for on other hosts, each with the names that it
+// may have. It adds the blobs that the client would be refused to Missing.
+func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (elsewhere [][]digest.Digest) {
 	for _, b := range blobs {
-		name := b.Digest
-		private, err := p.drill.Blob(ctx, b.Digest)
-		if err == nil && private {
-			name, err = store.Scoped(p.image.Registry, b.Digest)
+		var names []digest.Digest
+		under, err := p.drill.Blob(ctx, b.Digest)
+		if under.Public {
+			names = append(names, b.Digest)
+		}
+		if name, invalid := store.Scoped(p.image.Registry, b.Digest); under.Private && invalid == nil {
+			names = append(names, name)
 		}
 		switch {
-		case err != nil:
+		case err != nil || len(names) == 0:
 			p.Missing = append(p.Missing, b.Digest.String())
-		case p.api.isComplete(name):
+		case slices.ContainsFunc(names, p.api.isComplete):
 			p.From = []string{thisHost}
 		default:
-			elsewhere = append(elsewhere, name)
+			elsewhere = append(elsewhere, names)
 		}
 	}
 	return elsewhere
@@ -151,15 +154,19 @@ func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (e
 
 // findHolders adds the holders of blobs to From, and the blobs without one to Missing. It returns
 // how many members have not told what they have.
-func (p *outagePull) findHolders(ctx context.Context, blobs []digest.Digest) int {
-	holders, untold := fleet.Holders(ctx, p.api.Host, fleetMembers(p.api.Topology.Hosts(), false), blobs)
-	names, from := p.api.hostNames(), map[string]bool{}
-	for _, name := range blobs {
-		if d, _ := store.Content(name); len(holders[name]) == 0 {
+func (p *outagePull) findHolders(ctx context.Context, blobs [][]digest.Digest) int {
+	holders, untold := fleet.Holders(ctx, p.api.Host, fleetMembers(p.api.Topology.Hosts(), false), slices.Concat(blobs...))
+	hosts, from := p.api.hostNames(), map[string]bool{}
+	for _, names := range blobs {
+		var ids []string
+		for _, name := range names {
+			ids = append(ids, holders[name]...)
+		}
+		if d, _ := store.Content(names[0]); len(ids) == 0 {
 			p.Missing = append(p.Missing, d.String())
 		}
-		for _, id := range holders[name] {
-			from[cmp.Or(names[id], id)] = true
+		for _, id := range ids {
+			from[cmp.Or(hosts[id], id)] = true
 		}
 	}
 	p.From = append(p.From, slices.Sorted(maps.Keys(from))...)

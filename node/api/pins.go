@@ -81,6 +81,11 @@ func (a *API) createPin(w http.ResponseWriter, r *http.Request) error {
 	if p.Blobs, err = storeNames(request.Image.Registry, c); err != nil {
 		return admin.Errorf(http.StatusBadRequest, "%v", err)
 	}
+	for i, name := range p.Blobs { // the exchange fetches no private copy of a public blob that is here
+		if public, _ := store.Content(name); !a.isComplete(name) && a.isComplete(public) {
+			p.Blobs[i] = public
+		}
+	}
 	request.Image.Digest = c.Digest // fetch exactly what is pinned, even if the tag moves
 	if err := a.Store.Pin(p); err != nil {
 		return pinError(err)
