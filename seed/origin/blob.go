@@ -99,7 +99,7 @@ func (c *Client) openBlob(ctx context.Context, q *query, r BlobRequest) (*Body, 
 		a.abandon()
 		return nil, q.fail(err)
 	}
-	c.sent.note(q, r.Digest)
+	c.sent.note(q, r.Digest, a)
 	return b, nil
 }
 

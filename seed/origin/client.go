@@ -26,6 +26,7 @@ type Client struct {
 	tokens            *tokens
 	limits            *limits
 	sent              sent
+	links             links
 	unsupported       unsupported
 	gets              *Calls[getKey, *answer]
 	stalls            stalls
@@ -52,6 +53,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.limits = newLimits()
 	c.tunnels = newTunnels(cfg.Tunnel)
 	c.sent.known = lrucache.New[sentKey, time.Time](maxSent)
+	c.links.known = lrucache.New[linkKey, link](maxLinks)
 	c.unsupported.known = lrucache.New[unsupportedKey, unsupportedKind](maxRegistries)
 	c.tokens = newTokens(c.fetchToken)
 	c.defaultTransports = newTransports(dial, &tls.Config{MinVersion: tls.VersionTLS12})

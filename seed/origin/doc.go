@@ -14,9 +14,11 @@
 //	                              only a few blobs at a time, wait for a place (downloads.go)
 //	        attempt               attempt.go: wait for the first byte; the request may go on (calls.go)
 //	          followRedirects     redirect.go: check redirects, drop credentials at other hosts
+//	            sendToLink        links.go: a range goes straight to where the last one was redirected
 //	            sendToHop         attempt.go: if a token is needed, get it (token.go) and repeat
 //	              roundTrip       attempt.go: one HTTP request, perhaps through a proxy (way.go)
 //
+// Client.Parts (parts.go) asks for several ranges at once, and takes the same path.
 // Client.Push calls sendToHop directly. Tokens come from fetchToken (tokenserver.go), which begins
 // at sendWithRetries. Client.Direct returns a plain transport for callers that pass requests
 // through unchanged.

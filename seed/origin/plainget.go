@@ -69,6 +69,13 @@ func (u *unsupported) add(ep *endpoint, kind requestKind, begun time.Time, err e
 	u.known.Add(key, unsupportedKind{failed: now, until: now.Add(plainGetTTL)})
 }
 
+// pause records that a registry has refused a request of this kind. It gets none for plainGetTTL.
+func (u *unsupported) pause(ep *endpoint, kind requestKind) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.known.Add(unsupportedKey{ep.name, kind}, unsupportedKind{until: time.Now().Add(plainGetTTL)})
+}
+
 // mayBeAccident reports whether the next request of the same kind may succeed, although one failed
 // with err. A request for a range that times out goes on, and its answer is proof enough.
 func mayBeAccident(kind requestKind, err error) bool {

@@ -21,8 +21,11 @@ type hop struct {
 }
 
 // followRedirects sends q to its registry and from there to wherever it is redirected. The answer
-// is 2xx or 304.
+// is 2xx or 304. A range goes straight to the target of an earlier redirect, as long as that works.
 func (c *Client) followRedirects(ctx context.Context, q *query) (*answer, error) {
+	if a := c.sendToLink(ctx, q); a != nil {
+		return a, nil
+	}
 	h := hop{url: q.url, cred: q.cred, allowed: q.ep.ownKinds(), ownKind: q.ownKind}
 	if !sameOrigin(q.url, q.ep.base) {
 		h.allowed = q.ep.otherKinds(q.ownKind)
@@ -34,6 +37,9 @@ func (c *Client) followRedirects(ctx context.Context, q *query) (*answer, error)
 		}
 		switch {
 		case a.StatusCode >= 200 && a.StatusCode < 300, a.StatusCode == http.StatusNotModified:
+			if n > 0 && a.StatusCode == http.StatusPartialContent {
+				c.links.add(q, h)
+			}
 			return a, nil
 		case !isRedirect(a.StatusCode) || !q.replayable():
 			return nil, answerError(q, a)

@@ -25,8 +25,8 @@ type sent struct {
 	known *lru.Cache[sentKey, time.Time]
 }
 
-func (s sent) note(q *query, d digest.Digest) {
-	if q.cred.header != "" {
+func (s sent) note(q *query, d digest.Digest, a *answer) {
+	if q.cred.header != "" && a.dropLink == nil {
 		s.known.Add(sentKey{q.ep.name, q.repository, d, q.cred.id}, time.Now())
 	}
 }

@@ -70,6 +70,9 @@ func (s *stream) explain(err error) error {
 
 // fail makes this and all further Reads return cause.
 func (s *stream) fail(cause error, temporary bool) error {
+	if temporary && s.a.dropLink != nil {
+		s.a.dropLink() // the registry may know a better storage
+	}
 	s.err = &Error{Registry: s.q.ep.name, Op: s.q.op(), Err: cause, Temporary: temporary}
 	return s.err
 }
