@@ -61,6 +61,8 @@
 //
 //	todisk.go       Fetch: onto the disk, without a reader
 //	prefetch.go     Prefetch: onto the disk, for a client that is expected soon
+//	ranges.go       several ranges at once: whether their pieces are worth it, and fetching them together
+//	offers.go       which pieces peers have, for that decision
 //	seeds.go        what seeds do beyond public blobs: their logins, their copies, their tunnels
 //	throttled.go    which registries refuse requests as too many, here or at a seed
 //	origins.go      where a pull's blob can be read, and which origin is to blame

@@ -192,6 +192,7 @@ func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 			p.origins.refusedBy(from, m)
 		}
 	}
+	x.noteOffer(from, m)
 	x.post(swarm.Received{From: swarm.PeerID(from), Msg: m})
 }
 

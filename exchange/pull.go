@@ -39,6 +39,7 @@ type pull struct {
 	runs      originRuns  // what is being read there
 	attesters attesters   // whose signed hashes are accepted
 	unsized   unsizedRead // progress of reading a blob of unknown size
+	offers    offers      // what peers have of the blob
 	transfers pullTransfers
 	bytesIn   account
 	trace     *tracing.Blob // nil without traces

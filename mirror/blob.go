@@ -100,14 +100,16 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 	ctx, rq, size := d.r.Context(), d.rq, g.SizeHint()
 	d.want = d.m.wantFor(ctx, rq.caller, rq.digest, g)
 	d.followed.allowed() // only now is it known whether the repository is public
-	d.want.Off, d.want.Len = wantedPart(d.r.Header, rq.digest, size)
+	if d.want.Ranges = wantedRanges(d.r.Header, rq.digest, size); d.want.Ranges != nil {
+		d.want.Off, d.want.Len = d.want.Ranges[0].Off, d.want.Ranges[0].Len
+	}
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
 	d.want.RegistryAway = d.m.access.Away(rq.Ref)
 	blob, err := d.awaitOpen(ctx)
 	if errors.Is(err, ErrCorrupt) && size >= 0 {
 		// The size was only a hint: the manifest may be wrong.
 		d.m.access.ForgetSize(rq.caller, rq.digest, g)
-		d.want.Size, d.want.Off, d.want.Len = -1, 0, 0
+		d.want.Size, d.want.Off, d.want.Len, d.want.Ranges = -1, 0, 0, nil
 		blob, err = d.awaitOpen(ctx)
 	}
 	if err != nil {
@@ -172,17 +174,14 @@ func (m *Mirror) confirm(ctx context.Context, c caller, want BlobWant, g access.
 	return m.access.ConfirmBlob(ctx, c, want.Digest, g)
 }
 
-// wantedPart returns offset and length of the first range that a request asks for, or 0, 0 if it
-// asks for the whole blob. size is the expected size of the blob, which may be wrong or unknown.
-func wantedPart(h http.Header, d digest.Digest, size int64) (off, n int64) {
-	if size < 0 {
-		return 0, 0
-	}
+// wantedRanges returns the ranges that a request asks for, or nil if it asks for the whole blob. size
+// is the expected size of the blob, which may be wrong or unknown.
+func wantedRanges(h http.Header, d digest.Digest, size int64) []byterange.Span {
 	spans, err := byterange.ParseAll(byterange.Header(h, etag(d)), size)
 	if err != nil || len(spans) == 0 || spans[0].Len == size {
-		return 0, 0
+		return nil
 	}
-	return spans[0].Off, spans[0].Len
+	return spans
 }
 
 // WriteRange implements [send.Content]. If the mesh fails after the first byte, the registry sends

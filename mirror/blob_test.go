@@ -10,6 +10,7 @@ import (
 	"mime/multipart"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -147,7 +148,7 @@ func TestBlobWant(t *testing.T) {
 	w.do("GET", appPath+"manifests/latest", auth...)
 	w.do("GET", appPath+"blobs/"+img.layer.String(), auth...)
 	want := BlobWant{Ref: Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Size: 777, Authorization: "Bearer me"}
-	if len(w.mesh.wants) != 1 || w.mesh.wants[0] != want {
+	if len(w.mesh.wants) != 1 || !reflect.DeepEqual(w.mesh.wants[0], want) {
 		t.Fatalf("%+v", w.mesh.wants)
 	}
 	if s := w.Stats(); s.BlobPulls != 1 || s.BlobBytes != 777 || s.ManifestPulls != 1 || s.Requests != 2 || s.GrantHits != 1 {

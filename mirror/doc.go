@@ -140,7 +140,8 @@
 //
 // For a range of a blob whose size is known, the mesh is asked for that part only ([BlobWant]) and
 // fetches what covers it first. The pieces of a part are verified one by one; only the whole blob
-// is verified against its digest.
+// is verified against its digest. The mesh is told all ranges of a request at once. It fetches them
+// together, or passes them on from the registry if their pieces would cost far more (node/ranges.go).
 //
 // # Streaming
 //

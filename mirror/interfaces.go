@@ -6,6 +6,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/send"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -31,6 +32,9 @@ type BlobWant struct {
 	// Off and Len say which bytes the client wants; Len 0 means the whole blob. These bytes are
 	// fetched first. Whether the rest of the blob is fetched too is up to the implementation.
 	Off, Len int64
+	// Ranges are all ranges of the request, in the order in which they will be read. The first one
+	// is Off and Len.
+	Ranges []byterange.Span
 	// RegistryAway says that the registry has just failed to answer.
 	RegistryAway bool
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"reflect"
 	"slices"
 	"strconv"
 	"sync"
@@ -330,7 +331,7 @@ func TestPrefetchFollowsTheAccessRules(t *testing.T) {
 			w.read("v1", 1, 2, 3)
 			w.getLayers(1, 2, 3)
 			w.wantBegun(3)
-			if got, own := w.ahead.begun[0], w.mesh.wants[3]; got != own || got.Authorization != required {
+			if got, own := w.ahead.begun[0], w.mesh.wants[3]; !reflect.DeepEqual(got, own) || got.Authorization != required {
 				w.t.Errorf("prefetched %+v, and the client's request wants %+v", got, own)
 			}
 		})

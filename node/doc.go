@@ -5,6 +5,7 @@
 // # How the parts are connected
 //
 //	mirror   -> exchange          blobs (mirrorBlobs)
+//	                              several ranges at once, or these from the registry (rangeBlobs)
 //	         -> seed/origin       requests to registries
 //	                              blobs that the mesh does not deliver (directBlob)
 //	         -> exchange/store    public manifests (manifests)

@@ -31,11 +31,14 @@ func (n *node) openRegistryMirror() error {
 func (n *node) openMirror() error {
 	search := n.search
 	mesh := mirrorBlobs{n.exchange, search, n.cfg.Mirror.RangeRest}
-	registries := mirror.Registries{Client: n.origin, Blobs: registryBlobs{n.origin, n.limits, &n.passedOn}}
+	registry := registryBlobs{n.origin, n.limits, &n.passedOn}
+	// With range-rest all pieces follow anyway, and a bucket may have them.
+	blobs := rangeBlobs{mesh, registry, !n.cfg.Mirror.RangeRest && n.storage == nil}
+	registries := mirror.Registries{Client: n.origin, Blobs: registry}
 	if n.traces != nil {
 		registries.Trace = n.askRegistry
 	}
-	n.mirror = mirror.New(n.mirrorConfig(), mesh, offeredManifests{manifests{n.store}, n.copies}, registries)
+	n.mirror = mirror.New(n.mirrorConfig(), blobs, offeredManifests{manifests{n.store}, n.copies}, registries)
 	n.mirror.UsePrefetcher(mesh)
 	n.onClose(n.mirror.Close)
 	n.mirror.Restore(slices.DeleteFunc(n.savedTags(), isHubTag))

@@ -1,0 +1,99 @@
+package exchange
+
+import (
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// offers sums up what peers have said about a blob since its pull began. It forgets no piece, so
+// it may promise too much. It is safe for concurrent use.
+type offers struct {
+	mu       sync.Mutex       // guards the fields below
+	pieces   []bool           // by index: some peer has offered the piece
+	answered map[peer.ID]bool // true if the peer wants the blob or has some of it
+	askedAt  time.Time        // when await was first called
+	changed  chan struct{}    // closed by the next message; nil while nobody waits
+}
+
+// noteOffer adds a peer's message to the offers of the pull that it is about.
+func (x *Exchange) noteOffer(from peer.ID, msg swarm.Message) {
+	switch m := msg.(type) {
+	case swarm.Hello:
+		x.pulls.get(m.Digest).changeOffers(func(o *offers) {
+			o.answered[from] = m.Want || m.Have.Count() > 0
+			for i := range m.Have.Len() {
+				if m.Have.Has(swarm.PieceIndex(i)) {
+					o.add(swarm.Units{First: uint32(i), Count: 1})
+				}
+			}
+		})
+	case swarm.Have:
+		x.pulls.get(m.Digest).changeOffers(func(o *offers) { o.add(m.Pieces...) })
+	case swarm.Bye:
+		x.pulls.get(m.Digest).changeOffers(func(o *offers) { o.answered[from] = o.answered[from] || m.Full })
+	}
+}
+
+// changeOffers calls change and wakes those who wait. p may be nil.
+func (p *pull) changeOffers(change func(*offers)) {
+	if p == nil {
+		return
+	}
+	o := &p.offers
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.answered == nil {
+		o.answered = make(map[peer.ID]bool)
+	}
+	if change(o); o.changed != nil {
+		close(o.changed)
+		o.changed = nil
+	}
+}
+
+// add notes runs of pieces. The caller holds o.mu.
+func (o *offers) add(runs ...swarm.Units) {
+	for _, run := range runs {
+		end := min(int64(run.First)+int64(run.Count), swarm.MaxBlobSize/swarm.MaxPieceSize)
+		o.pieces = append(o.pieces, make([]bool, max(0, end-int64(len(o.pieces))))...)
+		for i := int64(run.First); i < end; i++ {
+			o.pieces[i] = true
+		}
+	}
+}
+
+// await reports whether enough becomes true before all members have answered. enough is told which
+// pieces are offered, and how many peers use the blob. Peers have the time patience from the first
+// call on, so that only the first of many reads waits for them.
+func (o *offers) await(stop <-chan struct{}, members int, patience time.Duration, enough func(offered []bool, users int) bool) bool {
+	for {
+		o.mu.Lock()
+		users := 0
+		for _, uses := range o.answered {
+			if uses {
+				users++
+			}
+		}
+		if o.askedAt.IsZero() {
+			o.askedAt = time.Now()
+		}
+		if o.changed == nil {
+			o.changed = make(chan struct{})
+		}
+		ok, all := enough(o.pieces, users), len(o.answered) >= members
+		changed, left := o.changed, time.Until(o.askedAt.Add(patience))
+		o.mu.Unlock()
+		if ok || all || left <= 0 {
+			return ok
+		}
+		select {
+		case <-changed:
+		case <-time.After(left):
+		case <-stop:
+			return false
+		}
+	}
+}
