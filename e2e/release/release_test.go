@@ -132,7 +132,7 @@ func (p podman) start(name string, args ...string) *harness.Process {
 	return process
 }
 
-// settings are those that docs/mesh.md describes for the service: the admin API on a socket, and a
+// settings are those that docs/install.md describes for the service: the admin API on a socket, and a
 // bucket under /mnt.
 const settings = `
 registry: %s=%s
