@@ -72,9 +72,8 @@ func (h *Handle) awaitPrefetched(ctx context.Context) (err error) {
 func (x *Exchange) HasRoom(wants []Want) bool {
 	var missing int64
 	for _, w := range wants {
-		if _, err := x.store.Stat(w.name()); err != nil {
-			missing += min(w.Size, swarm.MaxBlobSize)
-		}
+		info, _ := x.store.Stat(w.name())
+		missing += max(min(w.Size, swarm.MaxBlobSize)-info.Room, 0)
 	}
 	return missing == 0 || x.store.Fits(missing) == nil
 }

@@ -80,7 +80,7 @@ func (x *Exchange) Copy(ctx context.Context, from peer.ID, u Used) error {
 	if u.Size < 0 || u.Size > swarm.MaxBlobSize {
 		return fmt.Errorf("copy %s: %d bytes: %w", u.Digest, u.Size, ErrTooLarge)
 	}
-	if info, err := x.store.Stat(w.name()); err != nil || info.Size != u.Size {
+	if info, err := x.store.Stat(w.name()); err != nil || info.Room != u.Size {
 		if err := x.store.Fits(2 * u.Size); err != nil {
 			return fmt.Errorf("copy %s: it would take more than half of the cache: %w", u.Digest, err)
 		}

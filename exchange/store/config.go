@@ -19,10 +19,6 @@ const (
 )
 
 const (
-	// partialTTL is how long the pieces of a blob that was not finished are kept, so that a later
-	// Begin can resume it. Open removes older ones, and an eviction takes them before any complete
-	// blob.
-	partialTTL = 24 * time.Hour
 	// recheckAfter is how long a piece counts as verified after this process hashed it. So a blob
 	// that many clients read is hashed about once a minute.
 	recheckAfter = time.Minute
@@ -43,8 +39,7 @@ type Config struct {
 	// PinsCopy is a file outside of Dir with a copy of the pins. Open takes them from there if Dir
 	// has none, because somebody has emptied it. Empty: no copy.
 	PinsCopy string
-	// Capacity limits the bytes of all blobs, arriving ones included. 0: only the disk limits
-	// them.
+	// Capacity limits the room of all blobs, partial ones included. 0: only the disk limits it.
 	Capacity int64
 	// LowWater is how many bytes of blobs are left after an eviction that Capacity made necessary.
 	// A value below Capacity leaves room for the next pulls, so that not each of them has to

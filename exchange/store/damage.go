@@ -29,28 +29,32 @@ func (s *Store) retireDamaged(e *entry, checks *pieceChecks, why error) {
 	}
 	checks.corrupt.Store(true)
 	log.Errorw("blob is damaged, keeping its good pieces", "blob", d, "bytes", checks.layout.size, "err", why)
-	err := s.moveBackToPartial(d, checks)
+	kept, err := s.moveBackToPartial(d, checks)
+	room := kept.bytes
 	if err != nil {
 		log.Warnw("good pieces of damaged blob are lost", "blob", d, "err", err)
+		room = 0
 	}
 	s.removeSidecar(partial)
 	s.remove(s.paths.blob(d)) // if it could not be moved
-	s.partialClosed(partial, err == nil, checks.layout.size)
+	s.partialClosed(partial, kept, room)
 	s.notifyEvicted(&removal{evicted: []digest.Digest{d}})
 }
 
 // moveBackToPartial turns a complete blob into a partial one: it writes a journal that lists all
 // pieces, and moves the data file from blobs/ back to partial/. A crash in between leaves a
 // complete blob, or files that Open removes.
-func (s *Store) moveBackToPartial(d digest.Digest, checks *pieceChecks) error {
+func (s *Store) moveBackToPartial(d digest.Digest, checks *pieceChecks) (kept journaled, err error) {
 	journal := journalHeader(d, checks.layout)
 	for i, sum := range checks.hashes {
-		journal = record{piece: i, hash: sum}.append(journal)
+		r := record{piece: i, hash: sum, at: int64(len(journal))}
+		journal = r.append(journal)
+		kept.add(r, checks.layout)
 	}
 	if err := s.writeFile(s.paths.journal(d), journal, false); err != nil {
-		return err
+		return kept, err
 	}
-	return s.disk.Rename(s.paths.blob(d), s.paths.partial(d))
+	return kept, s.disk.Rename(s.paths.blob(d), s.paths.partial(d))
 }
 
 // dropDamaged removes a complete blob whose file is missing or wrong, even if it is in use.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -38,6 +39,8 @@ type file interface {
 	// Allocate sets the length of the file to size bytes. It returns true if it has also reserved
 	// disk blocks for all of them.
 	Allocate(size int64) (bool, error)
+	// Deallocate gives the disk blocks of a range back. The range then reads as zeros.
+	Deallocate(off, n int64) error
 	// Flush asks the system to start writing the file to disk. Nothing is durable before Sync.
 	Flush()
 	// WriteOut writes a range to disk and waits for that. An error is like one of Sync.
@@ -80,6 +83,14 @@ func (osDisk) Free(name string) (free, total int64, err error) {
 }
 
 type osFile struct{ *os.File }
+
+// bytesOnDisk returns how many bytes of a file have disk blocks.
+func bytesOnDisk(info fs.FileInfo) int64 {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return min(st.Blocks*512, info.Size())
+	}
+	return info.Size()
+}
 
 // noSpace wraps err in ErrNoSpace if it says that the disk or a quota is full, and else returns it
 // unchanged.

@@ -29,6 +29,11 @@ func (f osFile) Allocate(size int64) (bool, error) {
 	}
 }
 
+// Deallocate punches a hole.
+func (f osFile) Deallocate(off, n int64) error {
+	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n)
+}
+
 // hasBlocks reports whether the file has disk blocks for size bytes. On ZFS, fallocate succeeds without
 // reserving any.
 func (f osFile) hasBlocks(size int64) bool {

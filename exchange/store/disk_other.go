@@ -10,6 +10,9 @@ import (
 // Allocate makes a sparse file.
 func (f osFile) Allocate(size int64) (bool, error) { return false, f.Truncate(size) }
 
+// Deallocate does nothing: Allocate has reserved no blocks.
+func (f osFile) Deallocate(int64, int64) error { return nil }
+
 // Flush does nothing: the kernel decides when to write.
 func (f osFile) Flush() {}
 

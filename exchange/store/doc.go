@@ -10,8 +10,11 @@
 //	                    digest of the whole blob from its front. A Step spares it that work
 //	Partial.Verify      waits for that digest and compares it; readers may have the last bytes now
 //	Partial.Commit      syncs the data, reads it back and moves it to blobs/
-//	Partial.Close       lets go of the files; without Commit the pieces stay for the next Begin
+//	Partial.Close       lets go of the files; without Commit the pieces stay, for Store.GetPiece and
+//	                    the next Begin (partial_closed.go)
 //	Store.Get           opens the complete blob until it is evicted or deleted
+//
+// Store.BeginSparse is Begin for a blob of which only some pieces are wanted.
 //
 // After Partial.Postpone nothing forces the blob to the disk, and Run syncs it later (unsynced.go).
 //
@@ -24,8 +27,9 @@
 //
 //	file                     content                                     synced
 //	lock                     flock of the owner, and its pid             -
-//	partial/ALG/HEX          arriving blob, at its full length           by Commit, or later by Run
-//	partial/ALG/HEX.journal  pieces written so far, with hash and proof  never
+//	partial/ALG/HEX          partial blob: full length, with holes       by Commit, or later by Run
+//	partial/ALG/HEX.journal  pieces written so far, with hash and proof; never
+//	                         its mtime is the last use
 //	blobs/ALG/HEX            complete blob, unless it is external        see above; never after Put
 //	blobs/ALG/HEX.meta       sidecar: piece size, piece hashes, media    only when Put adds a media
 //	                         type; its mtime is the last use             type to a stored blob
@@ -50,8 +54,9 @@
 //
 // # What is verified, and when
 //
-//   - Begin hashes the pieces in a journal before Partial.Have reports them. A record whose data
-//     did not reach the disk fails its hash. The journal ends at the first bad checksum.
+//   - Begin hashes the pieces in a journal before Partial.Have reports them. After BeginSparse and
+//     GetPiece, a piece is hashed before its first byte is read. A record whose data did not reach
+//     the disk fails its hash. The journal ends at the first bad checksum.
 //   - The hasher follows the writers, so Verify does not read the blob again. A Summer computes a
 //     piece's hash and its Step, the part of the digest that the piece adds, in any order and on any
 //     core (piecesum.go). The hasher joins the Steps. It reads a piece from the page cache only if
@@ -77,12 +82,12 @@
 //
 // # Room
 //
-// Config.Capacity limits the bytes of all blobs. Arriving ones count in full; sidecars and
-// journals (under 0.02 %) do not count. Begin and Put make room by evicting first the closed
-// partials older than partialTTL, then what was used least recently. Open Blobs, open
-// Partials and pinned blobs are never evicted. If evicting everything else is not enough, Begin
-// and Put evict nothing and return ErrNoSpace. Where the file system can, Begin reserves the disk
-// blocks of the whole blob, so that a disk that fills up later does not fail the pull.
+// Config.Capacity limits the bytes of all blobs. A partial blob counts in full from Begin or Reserve
+// until Close, and else with its pieces; sidecars and journals (under 0.02 %) do not count. The store
+// makes room by evicting what was used least recently, complete or not. Open Blobs, open Partials and
+// pinned blobs are never evicted. If evicting everything else is not enough, it evicts nothing and
+// returns ErrNoSpace. Where the file system can, Begin reserves the disk blocks of the whole blob, so
+// that a disk that fills up later does not fail the pull. Close frees those that were not written.
 //
 // space.go says how much room is needed, lru.go which blobs go first, and evict.go evicts them.
 // Evicted blobs are gone at once. But the call that evicts deletes only as many files as it needs

@@ -35,7 +35,8 @@ type entry struct {
 	stamped     time.Time // the last use that the sidecar's mtime records
 	scrubbed    time.Time // end of the last full check; zero: not known
 	completed   time.Time // zero: before Open
-	journaled   int64     // stateResumable: bytes that the journal lists
+	journaled   journaled // the pieces of a partial, as of its last Close
+	spared      int64     // bytes of a partial for which it takes no room
 	unallocated int64     // bytes without disk blocks, if the file system could not reserve them
 
 	// Guarded by load, which is held while checks is read from disk or computed, and while the
@@ -49,6 +50,10 @@ func (e *entry) content() digest.Digest {
 	d, _ := Content(e.digest)
 	return d
 }
+
+// room returns how many bytes of Config.Capacity the entry takes, unless it is external. Store.mu
+// must be held.
+func (e *entry) room() int64 { return e.layout.size - e.spared }
 
 // idle reports whether nobody uses the entry, so that it may be deleted. Store.mu must be held.
 func (e *entry) idle() bool {

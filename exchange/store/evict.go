@@ -30,8 +30,8 @@ func (s *Store) planEviction(need demand) (plan eviction, err error) {
 	}
 	for e := range s.evictable() {
 		plan.victims = append(plan.victims, e)
-		over -= e.layout.size
-		if above -= e.layout.size; above <= 0 {
+		over -= e.room()
+		if above -= e.room(); above <= 0 {
 			break
 		}
 	}
@@ -46,13 +46,7 @@ func (s *Store) planEviction(need demand) (plan eviction, err error) {
 func (s *Store) evict(plan eviction, out *removal) {
 	now := s.now()
 	for _, e := range plan.victims {
-		if e.state != stateComplete {
-			logEviction(e)
-			s.removeEntry(e, out)
-			plan.urgent -= e.layout.size
-			continue
-		}
-		s.evictions.count(e.layout.size, now.Sub(e.used))
+		s.evictions.count(e.room(), now.Sub(e.used))
 		s.forgetEntry(e, out)
 		s.leftovers.add(e)
 	}
@@ -68,10 +62,10 @@ func (s *Store) evict(plan eviction, out *removal) {
 }
 
 func logEviction(e *entry) {
-	log.Infow("blob evicted", "blob", e.digest, "bytes", e.layout.size, "complete", e.state == stateComplete)
+	log.Infow("blob evicted", "blob", e.digest, "bytes", e.room(), "complete", e.state == stateComplete)
 }
 
-// leftovers has the evicted blobs whose files are still in blobs/. If the store closes first, the
+// leftovers has the evicted blobs whose files are still in place. If the store closes first, the
 // next Open takes them for stored blobs. Store.mu guards it.
 type leftovers struct {
 	entries map[digest.Digest]*entry
@@ -81,7 +75,7 @@ type leftovers struct {
 
 func (l *leftovers) add(e *entry) {
 	l.entries[e.digest] = e
-	l.bytes += e.layout.size
+	l.bytes += e.room()
 }
 
 // any returns one of the entries, nil if there is none.
@@ -96,10 +90,10 @@ func (l *leftovers) any() *entry {
 // held.
 func (s *Store) trashLeftover(e *entry, out *removal) int64 {
 	delete(s.leftovers.entries, e.digest)
-	s.leftovers.bytes -= e.layout.size
+	s.leftovers.bytes -= e.room()
 	logEviction(e)
 	s.removeFiles(e, out)
-	return e.layout.size
+	return e.room()
 }
 
 // deleteLeftovers deletes the files of evicted blobs until ctx is done.
@@ -141,8 +135,8 @@ func (s *Store) deleteLeftover() bool {
 // EvictionAges are the limits by which Evictions counts blobs.
 var EvictionAges = [...]time.Duration{10 * time.Minute, time.Hour, 6 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, 30 * 24 * time.Hour}
 
-// Evictions counts the complete blobs that were evicted since Open. The age of one is the time
-// since its last use.
+// Evictions counts the blobs, complete or not, that were evicted since Open. The age of one
+// is the time since its last use.
 type Evictions struct {
 	Blobs      int64
 	Bytes      int64

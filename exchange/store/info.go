@@ -16,6 +16,7 @@ type Info struct {
 	PieceSize int64 // bytes
 	Complete  bool
 	Have      int64 // bytes stored; in a partial that is not open, the journal's count, unverified
+	Room      int64 // bytes of the cache that it takes, unless it is external
 	MediaType string
 	InUse     bool // being read or written, so neither Delete nor eviction removes it
 	Pinned    bool // held by a pin, so neither Delete nor eviction removes it
@@ -24,7 +25,7 @@ type Info struct {
 
 // Usage says how much room the blobs of a store take, and how many there are.
 type Usage struct {
-	Bytes    int64 // of all blobs, arriving ones at their full size
+	Bytes    int64 // the room that all blobs take
 	Capacity int64 // 0: no limit
 	External int64 // served from Config.ExternalDir; not in Bytes
 	Pinned   int64 // bytes of blobs held by pins; contained in Bytes or External
@@ -66,7 +67,7 @@ func (s *Store) Usage() Usage {
 	u, now := Usage{Bytes: s.bytes, Capacity: s.cfg.Capacity}, s.now()
 	for _, e := range s.entries {
 		if s.pins.holds(e.digest, now) {
-			u.Pinned += e.layout.size
+			u.Pinned += e.room()
 		}
 		if e.external {
 			u.External += e.layout.size
@@ -83,7 +84,7 @@ func (s *Store) Usage() Usage {
 // info describes an entry. Store.mu must be held.
 func (s *Store) info(e *entry) Info {
 	i := Info{
-		Digest: e.digest, Size: e.layout.size, PieceSize: e.layout.pieceSize, MediaType: e.mediaType,
+		Digest: e.digest, Size: e.layout.size, PieceSize: e.layout.pieceSize, Room: e.room(), MediaType: e.mediaType,
 		Complete: e.state == stateComplete, InUse: !e.idle(), Pinned: s.isPinned(e.digest), Used: e.used,
 	}
 	switch {
@@ -92,7 +93,7 @@ func (s *Store) info(e *entry) Info {
 	case e.partial != nil:
 		i.Have = e.partial.Held()
 	default:
-		i.Have = e.journaled
+		i.Have = e.journaled.bytes
 	}
 	return i
 }

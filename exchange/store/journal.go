@@ -2,6 +2,7 @@ package store
 
 import (
 	"bufio"
+	"crypto/sha256"
 	"encoding/binary"
 	"hash/crc32"
 	"io"
@@ -27,6 +28,7 @@ type record struct {
 	piece int
 	hash  Hash
 	proof []byte
+	at    int64 // its offset in the journal, once it is there
 }
 
 // journalHeader returns the encoded header of the journal of d.
@@ -59,28 +61,47 @@ func scanJournal(r io.Reader, d digest.Digest, visit func(record)) (l pieceLayou
 		return l, 0, errHeader
 	}
 	l, good = h.layout, int64(n)
-	pieces := l.pieces()
-	fixed := make([]byte, recordFixed)
 	for {
-		if _, err := io.ReadFull(br, fixed); err != nil {
-			return l, good, ignoreTornTail(err)
+		rec, ok, err := readRecord(br, l)
+		if !ok {
+			return l, good, err
 		}
-		index, n := binary.LittleEndian.Uint32(fixed[4:]), int(binary.LittleEndian.Uint16(fixed[8:]))
-		if int64(index) >= int64(pieces) || n > MaxProof {
-			return l, good, nil
-		}
-		rec := record{piece: int(index), proof: make([]byte, n)}
-		if _, err := io.ReadFull(br, rec.proof); err != nil {
-			return l, good, ignoreTornTail(err)
-		}
-		sum := crc32.Update(crc32.Checksum(fixed[4:], castagnoli), castagnoli, rec.proof)
-		if sum != binary.LittleEndian.Uint32(fixed) {
-			return l, good, nil
-		}
-		copy(rec.hash[:], fixed[10:])
+		rec.at = good
 		visit(rec)
-		good += int64(recordFixed + n)
+		good += int64(recordFixed + len(rec.proof))
 	}
+}
+
+// readRecord reads the next record. ok is false if there is no valid one.
+func readRecord(r io.Reader, l pieceLayout) (rec record, ok bool, err error) {
+	var fixed [recordFixed]byte
+	if _, err := io.ReadFull(r, fixed[:]); err != nil {
+		return rec, false, ignoreTornTail(err)
+	}
+	index, n := binary.LittleEndian.Uint32(fixed[4:]), int(binary.LittleEndian.Uint16(fixed[8:]))
+	if int64(index) >= int64(l.pieces()) || n > MaxProof {
+		return rec, false, nil
+	}
+	rec = record{piece: int(index), hash: Hash(fixed[10:]), proof: make([]byte, n)}
+	if _, err := io.ReadFull(r, rec.proof); err != nil {
+		return rec, false, ignoreTornTail(err)
+	}
+	sum := crc32.Update(crc32.Checksum(fixed[4:], castagnoli), castagnoli, rec.proof)
+	return rec, sum == binary.LittleEndian.Uint32(fixed[:]), nil
+}
+
+// verify hashes the piece of a record in a data file. It returns the checksums of its bytes, or
+// ErrCorrupt if they do not match the record.
+func (r record) verify(data io.ReaderAt, l pieceLayout) (checksums, error) {
+	off, n := l.span(r.piece)
+	sum, written := sha256.New(), checksums{}
+	if err := copyRange(io.MultiWriter(sum, &written), data, off, n); err != nil {
+		return checksums{}, asCorrupt(err)
+	}
+	if Hash(sum.Sum(nil)) != r.hash {
+		return checksums{}, ErrCorrupt
+	}
+	return written, nil
 }
 
 // ignoreTornTail returns nil if err only says that the file ended early, else err itself.
@@ -110,17 +131,19 @@ func newJournal(f file, e *entry) (*journal, error) {
 	return &journal{f: f, head: int64(len(b)), end: int64(len(b))}, nil
 }
 
-// Append adds the record of a piece whose data has been written. If Append fails, it leaves at
-// most a part of the record at the end of the file, which the next Append overwrites.
-func (j *journal) Append(r record) error {
+// Append adds the record of a piece whose data has been written, and returns its offset. If Append
+// fails, it leaves at most a part of the record at the end of the file, which the next Append
+// overwrites.
+func (j *journal) Append(r record) (at int64, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.buf = r.append(j.buf[:0])
 	if _, err := j.f.WriteAt(j.buf, j.end); err != nil {
-		return err
+		return 0, err
 	}
+	at = j.end
 	j.end += int64(len(j.buf))
-	return nil
+	return at, nil
 }
 
 // Clear removes all records.

@@ -17,8 +17,6 @@ type useQueue struct {
 	// every eviction has to pass them.
 	pinned    []*entry
 	firstFree time.Time // when the first of their pins expires; zero: never
-	// partials has the entries that were closed as partial blobs. They are in the queue too.
-	partials map[*entry]struct{}
 }
 
 // queued is an entry with its last use as the queue knows it.
@@ -94,25 +92,11 @@ func (s *Store) setAside(e *entry) {
 	}
 }
 
-// evictable yields the entries that may be evicted, in this order: first closed partials older than
-// partialTTL, then all others, the least recently used first. It changes no entry. Store.mu must be
-// held.
+// evictable yields the entries that may be evicted, the least recently used first. It changes no
+// entry. Store.mu must be held.
 func (s *Store) evictable() iter.Seq[*entry] {
 	return func(yield func(*entry) bool) {
 		q, now := &s.byUse, s.now()
-		stale := func(e *entry) bool { return e.state == stateResumable && now.Sub(e.used) > partialTTL }
-		var first []queued
-		for e := range q.partials {
-			if stale(e) && !s.pins.holds(e.digest, now) {
-				first = append(first, queued{e, e.used})
-			}
-		}
-		slices.SortFunc(first, queued.compare)
-		for _, f := range first {
-			if !yield(f.e) {
-				return
-			}
-		}
 		if !q.firstFree.IsZero() && !now.Before(q.firstFree) {
 			s.requeueUnpinned()
 		}
@@ -128,7 +112,7 @@ func (s *Store) evictable() iter.Seq[*entry] {
 				s.setAside(e)
 			default:
 				passed = append(passed, e)
-				if e.idle() && !stale(e) && !yield(e) {
+				if e.idle() && !yield(e) {
 					return
 				}
 			}

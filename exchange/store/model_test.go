@@ -26,6 +26,7 @@ type modelBlob struct {
 	partial  *Partial
 	readers  []*Blob
 	pinned   bool
+	zeroed   bool // its journal may list pieces that a power cut has taken
 }
 
 const (
@@ -49,16 +50,11 @@ func (b *modelBlob) sourceIsRight() bool { return &b.data[0] == &b.source[0] }
 
 func (b *modelBlob) inUse() bool { return b.partial != nil || len(b.readers) > 0 }
 
-func (b *modelBlob) isKept() bool { return b.inUse() || b.pinned && b.room() > 0 }
+func (b *modelBlob) isKept() bool { return b.inUse() || b.pinned && b.exists() }
 
 func (b *modelBlob) remove() { b.complete, b.held = false, nil }
 
-func (b *modelBlob) room() int64 {
-	if b.complete || b.partial != nil || b.held != nil {
-		return modelSize
-	}
-	return 0
-}
+func (b *modelBlob) exists() bool { return b.complete || b.partial != nil || b.held != nil }
 
 // storeModel applies the same calls to a store and its model and compares them.
 type storeModel struct {
@@ -70,12 +66,13 @@ func (x *storeModel) blob(t *rapid.T) *modelBlob {
 	return x.m.blobs[rapid.IntRange(0, modelBlobs-1).Draw(t, "blob")]
 }
 
-// bytesInUse returns the total size of the blobs that may not be evicted, leaving out one blob
+// bytesInUse returns the room of the blobs that may not be evicted, leaving out one blob
 // (but).
 func (x *storeModel) bytesInUse(but *modelBlob) (n int64) {
 	for _, b := range x.m.blobs {
 		if b != but && b.isKept() {
-			n += modelSize
+			info, _ := x.s.Stat(b.digest()) // Check tests its room
+			n += info.Room
 		}
 	}
 	return n
@@ -85,7 +82,7 @@ func (x *storeModel) bytesInUse(but *modelBlob) (n int64) {
 // or pinned are not looked at: they must still be there, which Check tests.
 func (x *storeModel) forgetEvicted(t *rapid.T) {
 	for i, b := range x.m.blobs {
-		if b.isKept() || b.room() == 0 || x.m.cap == 0 {
+		if b.isKept() || !b.exists() || x.m.cap == 0 {
 			continue
 		}
 		if _, err := x.s.Stat(b.digest()); errors.Is(err, ErrNotFound) {
@@ -98,14 +95,17 @@ func (x *storeModel) forgetEvicted(t *rapid.T) {
 
 func (x *storeModel) Begin(t *rapid.T) {
 	b := x.blob(t)
+	before, _ := x.s.Stat(b.digest())
 	p, err := x.s.Begin(b.digest(), modelSize, smallPieces)
 	switch {
 	case b.complete:
 		want(t, err, ErrComplete)
 	case b.partial != nil:
 		want(t, err, ErrInUse)
-	case x.m.cap > 0 && b.room() == 0 && x.bytesInUse(b)+modelSize > x.m.cap:
-		want(t, err, ErrNoSpace)
+	case x.m.cap > 0 && x.bytesInUse(b)+modelSize > x.m.cap:
+		if want(t, err, ErrNoSpace); before.Room == 0 { // as after a Close without pieces
+			b.remove()
+		}
 	default:
 		want(t, err, nil)
 		if b.held == nil {
@@ -267,7 +267,7 @@ func (x *storeModel) Delete(t *rapid.T) {
 	switch {
 	case b.inUse():
 		want(t, err, ErrInUse)
-	case b.room() == 0:
+	case !b.exists():
 		want(t, err, ErrNotFound)
 	case b.pinned:
 		want(t, err, ErrPinned)
@@ -347,7 +347,7 @@ func (x *storeModel) zeroPiece(t *rapid.T, b *modelBlob, i int) {
 	off, n := pieceLayout{modelSize, smallPieces}.span(i)
 	_, err = f.WriteAt(make([]byte, n), off)
 	want(t, err, nil)
-	b.held[i] = false
+	b.held[i], b.zeroed = false, true
 }
 
 func (x *storeModel) Restart(t *rapid.T) {
@@ -384,9 +384,8 @@ func (x *storeModel) restarted(t *rapid.T) {
 func (x *storeModel) Check(t *rapid.T) {
 	var room int64
 	for i, b := range x.m.blobs {
-		room += b.room()
 		info, err := x.s.Stat(b.digest())
-		if b.room() == 0 {
+		if !b.exists() {
 			want(t, err, ErrNotFound)
 			continue
 		}
@@ -397,6 +396,14 @@ func (x *storeModel) Check(t *rapid.T) {
 				_, n := pieceLayout{modelSize, smallPieces}.span(k)
 				held += n
 			}
+		}
+		switch room += info.Room; {
+		case b.complete || b.partial != nil:
+			if info.Room != modelSize {
+				t.Fatalf("blob %d takes %d bytes", i, info.Room)
+			}
+		case info.Room != info.Have || info.Room < held || info.Room > held && !b.zeroed:
+			t.Fatalf("closed partial %d: %+v, %d bytes held", i, info, held)
 		}
 		if info.Complete != b.complete || info.InUse != b.inUse() || info.Pinned != b.pinned || b.partial != nil && !b.complete && info.Have != held {
 			t.Fatalf("blob %d: %+v, model %+v", i, info, b)

@@ -23,7 +23,16 @@ type piece struct {
 	state   pieceState
 	hash    Hash      // set once the piece is held; it stays if DropDamaged drops the piece
 	proof   []byte    // set and kept together with hash
+	at      int64     // offset of its record in the journal
 	written checksums // of the bytes from the piece's start that are in the file
+}
+
+// unchecked reports whether only the journal says that the piece is held: see BeginSparse.
+func (pc piece) unchecked() bool { return pc.state == pieceHeld && pc.written.n == 0 }
+
+// record returns the record of piece i, which is held.
+func (pc piece) record(i int) record {
+	return record{piece: i, hash: pc.hash, proof: pc.proof, at: pc.at}
 }
 
 // access is what may be done with a Partial.
@@ -56,10 +65,11 @@ type Partial struct {
 	writers  int   // WritePiece calls in progress
 	broken   error // set if the files are in an unknown state: only Close is possible then
 	pieces   []piece
-	held     int   // number of pieces held
-	bytes    int64 // bytes in them
-	prefix   int   // pieces 0 to prefix-1 are held
-	verified bool  // the whole blob matches its digest
+	roomless []bool // the pieces that need room before they are written; nil: none does
+	held     int    // number of pieces held
+	bytes    int64  // bytes in them
+	prefix   int    // pieces 0 to prefix-1 are held
+	verified bool   // the whole blob matches its digest
 }
 
 func newPartial(s *Store, e *entry, data file, j *journal) *Partial {
@@ -101,7 +111,7 @@ func (p *Partial) Held() int64 {
 	return p.bytes
 }
 
-// Have reports whether piece i is held: written, or found on disk by Begin and verified.
+// Have reports whether piece i is held: written, or found on disk by Begin or BeginSparse.
 func (p *Partial) Have(i int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -220,9 +230,9 @@ func (p *Partial) Reset() (err error) {
 	return nil
 }
 
-// Close closes the partial and keeps its pieces for a later Begin; without any piece it removes
-// the files. It waits for writes in progress. After Commit it only closes the descriptor. A
-// second Close does nothing.
+// Close closes the partial. Its pieces stay for GetPiece and a later Begin, and it gives up the room
+// of all others; without any piece it removes the files. It waits for writes in progress. After
+// Commit it only closes the descriptor. A second Close does nothing.
 func (p *Partial) Close() error { return p.close(false) }
 
 // Discard closes the partial and removes its files. After Commit it does the same as Close.
@@ -238,12 +248,16 @@ func (p *Partial) close(discard bool) (err error) {
 	}
 	p.hasher.Stop()
 	p.awaitFlush()
+	var kept journaled
+	var room int64
+	if !discard {
+		kept = p.listHeld()
+	}
+	if kept.bytes > 0 {
+		room = kept.trim(p.data, p.layout)
+	}
 	err = errors.Join(p.data.Close(), p.journal.f.Close())
-	p.mu.Lock()
-	keep := !discard && p.broken == nil && p.held > 0
-	held := p.bytes
-	p.mu.Unlock()
-	p.s.partialClosed(p.e, keep, held)
+	p.s.partialClosed(p.e, kept, room)
 	p.endExclusive(accessClosed)
 	return err
 }
@@ -263,17 +277,14 @@ func (p *Partial) closeCommitted() error {
 	return p.data.Close()
 }
 
-// partialClosed updates the entry of a partial that was closed before Commit. If keep is set, the
-// next Begin can resume it, and held is the number of bytes in its pieces. Otherwise partialClosed
-// removes the entry and its files.
-func (s *Store) partialClosed(e *entry, keep bool, held int64) {
-	s.mu.Lock()
-	e.partial, e.state, e.journaled, e.used = nil, stateResumable, held, s.now()
-	s.byUse.partials[e] = struct{}{}
-	s.unallocated -= e.unallocated
-	e.unallocated = 0
-	s.mu.Unlock()
-	if !keep {
-		s.discardEntry(e)
+// listHeld returns the pieces that are held, or none if the files are in an unknown state.
+func (p *Partial) listHeld() (j journaled) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, pc := range p.pieces {
+		if pc.state == pieceHeld && p.broken == nil {
+			j.add(pc.record(i), p.layout)
+		}
 	}
+	return j
 }

@@ -1,12 +1,12 @@
 package store
 
 import (
-	"crypto/sha256"
 	"errors"
 	"io"
 	"io/fs"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -14,22 +14,36 @@ import (
 )
 
 // Begin opens a blob of size bytes for writing, in pieces of pieceSize bytes; the last piece
-// may be shorter. If an earlier Partial left pieces of the same layout, Begin hashes them
-// (about 0.4 s for each GB on two cores) and keeps those that match the journal. Pieces of
-// another layout are thrown away.
+// may be shorter. It takes the room of the whole blob. If an earlier Partial left pieces of the same
+// layout, Begin hashes them (about 0.4 s for each GB on two cores) and keeps those that match the
+// journal. Pieces of another layout are thrown away.
 //
 // ErrComplete: the store has the blob. ErrInUse: a Partial or Put of it is in progress.
 // ErrNoSpace: the blob does not fit even after evicting everything unused.
-func (s *Store) Begin(d digest.Digest, size, pieceSize int64) (p *Partial, err error) {
+func (s *Store) Begin(d digest.Digest, size, pieceSize int64) (*Partial, error) {
+	return s.begin(d, size, pieceSize, false)
+}
+
+// BeginSparse is Begin for a blob of which only some pieces are wanted. A piece takes its room when
+// it is written, so any write may evict blobs or return ErrNoSpace. A piece of an earlier Partial
+// counts as held at once, and is hashed when it is first read.
+func (s *Store) BeginSparse(d digest.Digest, size, pieceSize int64) (*Partial, error) {
+	return s.begin(d, size, pieceSize, true)
+}
+
+func (s *Store) begin(d digest.Digest, size, pieceSize int64, sparse bool) (p *Partial, err error) {
 	defer describe("begin", d, &err)
 	l, err := s.startWrite(d, size, pieceSize)
 	if err != nil {
 		return nil, err
 	}
 	defer s.ops.Done()
-	if p, err = s.resumePartial(d, l); p == nil && err == nil {
-		e := &entry{digest: d, layout: l}
-		err = s.create(e, newBlob(l.size), func() (err error) { p, err = s.createPartialFiles(e); return err })
+	if p, err = s.resumePartial(d, l, sparse); p == nil && err == nil {
+		e, need := &entry{digest: d, layout: l}, l.size
+		if sparse {
+			e.spared, need = l.size, min(l.size, l.pieceSize)
+		}
+		err = s.create(e, newBlob(need), func() (err error) { p, err = s.createPartialFiles(e, sparse); return err })
 	}
 	if err != nil {
 		return nil, err
@@ -40,9 +54,35 @@ func (s *Store) Begin(d digest.Digest, size, pieceSize int64) (p *Partial, err e
 	return p, nil
 }
 
+// Reserve gives a partial of BeginSparse the room of the whole blob, as Begin does. After ErrNoSpace
+// its pieces still take their room one by one. It waits for writes in progress.
+func (p *Partial) Reserve() (err error) {
+	defer describe("make room for", p.e.digest, &err)
+	if err := p.takeExclusive(); err != nil {
+		return err
+	}
+	defer p.endExclusive(accessOpen)
+	if p.roomless == nil {
+		return nil
+	}
+	if err := p.s.reserveAll(p.e, p.data, p.layout.size-p.Held()); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.roomless = nil
+	return nil
+}
+
+// reserveAll gives a partial the room and the disk blocks of the whole blob. missing is how many
+// bytes are not written yet.
+func (s *Store) reserveAll(e *entry, data file, missing int64) error {
+	return s.grow(e, e.layout.size, func() error { return s.allocate(e, data, missing) })
+}
+
 // resumePartial reopens the files that an earlier Partial of the same blob and layout left. It
 // returns nil if there are none that can be used.
-func (s *Store) resumePartial(d digest.Digest, l pieceLayout) (*Partial, error) {
+func (s *Store) resumePartial(d digest.Digest, l pieceLayout, sparse bool) (*Partial, error) {
 	s.mu.Lock()
 	e := s.entries[d]
 	if e == nil || e.state != stateResumable || e.layout != l {
@@ -50,8 +90,9 @@ func (s *Store) resumePartial(d digest.Digest, l pieceLayout) (*Partial, error) 
 		return nil, nil
 	}
 	e.state = stateBusy
+	kept, room := e.journaled, e.room()
 	s.mu.Unlock()
-	p, err := s.reopenPartialFiles(e)
+	p, err := s.reopenPartialFiles(e, kept, sparse)
 	switch {
 	case err == nil:
 		return p, nil
@@ -60,17 +101,22 @@ func (s *Store) resumePartial(d digest.Digest, l pieceLayout) (*Partial, error) 
 		s.discardEntry(e)
 		return nil, nil
 	}
-	s.partialClosed(e, true, e.journaled)
+	s.partialClosed(e, kept, room)
 	return nil, noSpace(err)
 }
 
-func (s *Store) createPartialFiles(e *entry) (p *Partial, err error) {
+func (s *Store) createPartialFiles(e *entry, sparse bool) (p *Partial, err error) {
 	data, err := s.disk.Open(s.paths.partial(e.digest), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return nil, err
 	}
 	defer closeOnError(data, &err)
-	if err := s.allocate(e, data); err != nil {
+	if sparse {
+		err = data.Truncate(e.layout.size)
+	} else {
+		err = s.allocate(e, data, e.layout.size)
+	}
+	if err != nil {
 		return nil, err
 	}
 	f, err := s.disk.Open(s.paths.journal(e.digest), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
@@ -82,7 +128,10 @@ func (s *Store) createPartialFiles(e *entry) (p *Partial, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return newPartial(s, e, data, j), nil
+	if p = newPartial(s, e, data, j); sparse {
+		p.trustJournaled(nil)
+	}
+	return p, nil
 }
 
 func closeOnError(c io.Closer, err *error) {
@@ -91,9 +140,8 @@ func closeOnError(c io.Closer, err *error) {
 	}
 }
 
-// reopenPartialFiles opens the files of a closed partial and verifies the pieces that its journal
-// lists.
-func (s *Store) reopenPartialFiles(e *entry) (p *Partial, err error) {
+// reopenPartialFiles opens the files of a closed partial with the pieces in kept.
+func (s *Store) reopenPartialFiles(e *entry, kept journaled, sparse bool) (p *Partial, err error) {
 	data, err := s.disk.Open(s.paths.partial(e.digest), os.O_RDWR)
 	if err != nil {
 		return nil, err
@@ -108,8 +156,12 @@ func (s *Store) reopenPartialFiles(e *entry) (p *Partial, err error) {
 	if err != nil {
 		return nil, err
 	}
-	journaled := make(map[int]record)
-	l, good, err := scanJournal(io.NewSectionReader(f, 0, info.Size()), e.digest, func(r record) { journaled[r.piece] = r })
+	var records []record
+	l, good, err := scanJournal(io.NewSectionReader(f, 0, info.Size()), e.digest, func(r record) {
+		if kept.has(r) {
+			records = append(records, r)
+		}
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -119,30 +171,42 @@ func (s *Store) reopenPartialFiles(e *entry) (p *Partial, err error) {
 	if err := f.Truncate(good); err != nil {
 		return nil, err
 	}
-	if err := s.allocate(e, data); err != nil {
-		return nil, err
-	}
 	head := int64(len(journalHeader(e.digest, l)))
 	p = newPartial(s, e, data, &journal{f: f, head: head, end: good})
-	p.verifyJournaled(journaled)
+	if sparse {
+		p.trustJournaled(records)
+		return p, nil
+	}
+	if err := s.reserveAll(e, data, l.size-kept.bytes); err != nil {
+		return nil, err
+	}
+	p.verifyJournaled(records)
 	return p, nil
 }
 
-// verifyJournaled hashes the pieces that a journal lists and keeps those that match. Nobody
-// else uses p yet.
-func (p *Partial) verifyJournaled(journaled map[int]record) {
+// trustJournaled makes the pieces of some records held but unchecked. All others have no room yet.
+// Nobody else uses p yet.
+func (p *Partial) trustJournaled(records []record) {
+	p.roomless = slices.Repeat([]bool{true}, len(p.pieces))
+	for _, r := range records {
+		p.addPiece(r, checksums{})
+		p.roomless[r.piece] = false
+	}
+}
+
+// verifyJournaled hashes the pieces of some records and keeps those that match. Nobody else uses p
+// yet.
+func (p *Partial) verifyJournaled(records []record) {
 	todo := make(chan record)
 	var wg sync.WaitGroup
 	var failed atomic.Int64
-	for range min(runtime.GOMAXPROCS(0), len(journaled)) {
+	for range min(runtime.GOMAXPROCS(0), len(records)) {
 		wg.Go(func() {
 			for r := range todo {
-				off, n := p.layout.span(r.piece)
 				p.s.hashing <- struct{}{}
-				sum, written := sha256.New(), checksums{}
-				err := copyRange(io.MultiWriter(sum, &written), p.data, off, n)
+				written, err := r.verify(p.data, p.layout)
 				<-p.s.hashing
-				if err != nil || Hash(sum.Sum(nil)) != r.hash {
+				if err != nil {
 					failed.Add(1)
 					continue
 				}
@@ -150,12 +214,13 @@ func (p *Partial) verifyJournaled(journaled map[int]record) {
 			}
 		})
 	}
-	for _, r := range journaled {
+	for _, r := range records {
 		todo <- r
 	}
 	close(todo)
 	wg.Wait()
-	if len(journaled) > 0 {
+	p.hashPrefix()
+	if len(records) > 0 {
 		log.Infow("partial blob resumed", "blob", p.e.digest, "bytes", p.bytes, "pieces", p.held, "failed", failed.Load())
 	}
 }

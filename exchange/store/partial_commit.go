@@ -163,8 +163,8 @@ func (s *Store) markComplete(e *entry, checks *pieceChecks, refs int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e.state, e.used, e.stamped, e.scrubbed, e.completed = stateComplete, now, now, now, now
-	delete(s.byUse.partials, e)
-	s.unallocated -= e.unallocated
-	e.unallocated = 0
+	s.setRoom(e, e.layout.size)
+	e.journaled = journaled{}
+	s.setUnallocated(e, 0)
 	e.refs += refs
 }

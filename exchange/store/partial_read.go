@@ -39,14 +39,32 @@ func (p *Partial) readFrom(file io.ReaderAt, b []byte, off int64) (n int, err er
 
 // readPiece fills b from offset at of piece i.
 func (p *Partial) readPiece(file io.ReaderAt, i int, b []byte, at int64) error {
-	p.mu.Lock()
-	written := p.pieces[i].written
-	p.mu.Unlock()
+	written, err := p.checksumsOf(file, i)
+	if err != nil {
+		return err
+	}
 	if at+int64(len(b)) > written.n {
 		return ErrIncomplete
 	}
 	start, _ := p.layout.span(i)
 	return asCorrupt(written.read(file, start, b, at))
+}
+
+// checksumsOf returns the checksums of piece i. If the piece is unchecked, it is hashed first.
+func (p *Partial) checksumsOf(file io.ReaderAt, i int) (checksums, error) {
+	p.mu.Lock()
+	pc := p.pieces[i]
+	p.mu.Unlock()
+	if !pc.unchecked() {
+		return pc.written, nil
+	}
+	written, err := pc.record(i).verify(file, p.layout)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil && p.pieces[i].unchecked() {
+		p.pieces[i].written = written
+	}
+	return written, err
 }
 
 // asCorrupt turns the error of a file that is too short or unreadable into ErrCorrupt.
@@ -106,19 +124,23 @@ func (p *Partial) DropDamaged() (dropped []int, err error) {
 	}
 	defer p.endExclusive(accessOpen)
 	p.mu.Lock()
+	rotten := false // an unchecked piece may only have missed the disk at a power loss
 	for _, i := range dropped {
+		rotten = rotten || !p.pieces[i].unchecked()
 		p.dropPiece(i)
 	}
 	p.mu.Unlock()
 	p.hashFromStart()
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
-	p.s.scrubs.Corrupt++
+	if rotten {
+		p.s.scrubs.Corrupt++
+	}
 	return dropped, nil
 }
 
-// dropPiece makes a held piece missing. Its record stays in the journal, where the next Begin finds
-// that it does not match. The caller holds p.mu.
+// dropPiece makes a held piece missing. Its record stays in the journal; after a restart the
+// store finds again that it does not match. The caller holds p.mu.
 func (p *Partial) dropPiece(i int) {
 	if !p.has(i) {
 		return

@@ -23,6 +23,9 @@ func (p *Partial) verify(ctx context.Context) error {
 	if done, err := p.verifyState(); done || err != nil {
 		return err
 	}
+	if err := p.checkUnchecked(ctx); err != nil {
+		return err
+	}
 	if IsFile(p.e.digest) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -47,6 +50,25 @@ func (p *Partial) verify(ctx context.Context) error {
 		return ErrDigestMismatch
 	}
 	p.verified = true
+	return nil
+}
+
+// checkUnchecked hashes the pieces that nobody has read since BeginSparse.
+func (p *Partial) checkUnchecked(ctx context.Context) error {
+	for i := range p.pieces {
+		p.mu.Lock()
+		unchecked := p.pieces[i].unchecked()
+		p.mu.Unlock()
+		if !unchecked {
+			continue
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if _, err := p.checksumsOf(p.data, i); err != nil {
+			return fmt.Errorf("piece %d: %w", i, err)
+		}
+	}
 	return nil
 }
 
@@ -75,6 +97,7 @@ func (p *Partial) wholeDigest(ctx context.Context) ([]byte, error) {
 		sum := p.Hash(0)
 		return sum[:sha256.Size], nil
 	}
+	p.hashPrefix() // BeginSparse does not
 	return p.hasher.Wait(ctx, p.layout.size)
 }
 
@@ -91,6 +114,11 @@ func (p *Partial) restartHasher() {
 // hashFromStart is restartHasher for a caller that has called takeExclusive.
 func (p *Partial) hashFromStart() {
 	p.hasher.Reset()
+	p.hashPrefix()
+}
+
+// hashPrefix gives the hasher all bytes from the start of the blob that are held without a gap.
+func (p *Partial) hashPrefix() {
 	p.mu.Lock()
 	ready := p.prefixBytes()
 	p.mu.Unlock()

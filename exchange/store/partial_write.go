@@ -55,10 +55,30 @@ func (p *Partial) writeData(i int, at int64, data []byte) (written checksums, er
 	if at != written.n {
 		return written, fmt.Errorf("piece %d has %d bytes, not %d: %w", i, written.n, at, ErrInvalid)
 	}
+	if err := p.makeRoomFor(i); err != nil {
+		return written, err
+	}
 	_, _ = written.Write(data)
 	off, _ := p.layout.span(i)
 	_, err = p.data.WriteAt(data, off+at)
 	return written, err
+}
+
+// makeRoomFor gives a claimed piece its room in the store, unless it has some.
+func (p *Partial) makeRoomFor(i int) error {
+	p.mu.Lock()
+	needs := p.roomless != nil && p.roomless[i]
+	p.mu.Unlock()
+	if !needs {
+		return nil
+	}
+	_, n := p.layout.span(i)
+	return p.s.grow(p.e, n, func() error {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.roomless[i] = false
+		return nil
+	})
 }
 
 // FinishPiece is WritePiece for a piece of which WritePart has stored the bytes before offset at, if
@@ -77,7 +97,7 @@ func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step,
 	r := record{piece: i, hash: sum, proof: append([]byte(nil), proof...)}
 	written, err := p.writeData(i, at, data)
 	if err == nil {
-		err = p.journal.Append(r)
+		r.at, err = p.journal.Append(r)
 	}
 	if err != nil {
 		return noSpace(err)
@@ -86,7 +106,10 @@ func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step,
 	if step.n == n-n%sha256.BlockSize {
 		p.hasher.AddStep(i, step)
 	}
-	p.addPiece(r, written)
+	if prefix, grown := p.addPiece(r, written); grown && !p.needsNoHasher() {
+		p.hasher.Grow(prefix)
+	}
+	p.s.noteAllocated(p.e, n)
 	return nil
 }
 
@@ -127,21 +150,18 @@ func (p *Partial) releasePiece(i int) {
 	p.cond.Broadcast()
 }
 
-// addPiece marks a piece as held. If the blob now has more bytes from its start without a gap, the
-// hasher gets them to hash.
-func (p *Partial) addPiece(r record, written checksums) {
+// addPiece marks a piece as held. It returns how many bytes from the start of the blob are held
+// without a gap, and whether these have become more.
+func (p *Partial) addPiece(r record, written checksums) (prefix int64, grown bool) {
 	_, n := p.layout.span(r.piece)
 	p.mu.Lock()
-	p.pieces[r.piece] = piece{state: pieceHeld, hash: r.hash, proof: r.proof, written: written}
+	defer p.mu.Unlock()
+	p.pieces[r.piece] = piece{state: pieceHeld, hash: r.hash, proof: r.proof, at: r.at, written: written}
 	p.held++
 	p.bytes += n
+	grown = r.piece == p.prefix
 	for p.prefix < len(p.pieces) && p.pieces[p.prefix].state == pieceHeld {
 		p.prefix++
 	}
-	ready := p.prefixBytes()
-	p.mu.Unlock()
-	if !p.needsNoHasher() {
-		p.hasher.Grow(ready)
-	}
-	p.s.noteAllocated(p.e, n)
+	return p.prefixBytes(), grown
 }

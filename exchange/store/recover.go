@@ -165,8 +165,7 @@ func (s *Store) hashFile(e *entry) error {
 }
 
 // recoverPartials adds to s.entries each partial blob that has both a data file and a journal, if
-// the two fit together and the blob is pinned or younger than partialTTL. It removes all
-// other files in the directory of partials.
+// the two fit together. It removes all other files in the directory of partials.
 func (s *Store) recoverPartials(a digest.Algorithm) error {
 	dir := s.paths.partials(a)
 	files, err := regularFiles(dir)
@@ -181,13 +180,12 @@ func (s *Store) recoverPartials(a digest.Algorithm) error {
 			continue
 		}
 		e := &entry{digest: d, state: stateResumable, used: journal.ModTime()}
-		expired := s.now().Sub(e.used) > partialTTL && !s.isPinned(d)
-		if expired || !s.readJournaled(e, info.Size()) {
+		if !s.readJournaled(e, info.Size()) {
 			continue
 		}
+		e.spared = e.layout.size - s.trimRecovered(e, info)
 		s.addEntry(e)
-		s.byUse.partials[e] = struct{}{}
-		s.bytes += e.layout.size
+		s.bytes += e.room()
 		kept[name], kept[name+journalExt] = true, true
 	}
 	for name := range files {
@@ -198,23 +196,36 @@ func (s *Store) recoverPartials(a digest.Algorithm) error {
 	return nil
 }
 
-// readJournaled sets the layout of a partial's entry, and how many bytes it has, from its journal.
-// It returns false if the journal does not fit a data file of size bytes.
+// readJournaled sets the layout and the pieces of a partial's entry from its journal. It returns
+// false if the journal does not fit a data file of size bytes.
 func (s *Store) readJournaled(e *entry, size int64) bool {
 	f, err := os.Open(s.paths.journal(e.digest))
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	seen := make(map[int]bool)
-	l, _, err := scanJournal(f, e.digest, func(r record) { seen[r.piece] = true })
+	var records []record
+	l, _, err := scanJournal(f, e.digest, func(r record) { records = append(records, r) })
 	if err != nil || l.size != size {
 		return false
 	}
 	e.layout = l
-	for i := range seen {
-		_, n := l.span(i)
-		e.journaled += n
+	for _, r := range records {
+		e.journaled.add(r, l)
 	}
 	return true
+}
+
+// trimRecovered returns the room that a partial takes; info describes its data file. After a kill,
+// or from an earlier version, that file still has the disk blocks of the whole blob.
+func (s *Store) trimRecovered(e *entry, info fs.FileInfo) (room int64) {
+	if bytesOnDisk(info) < e.journaled.bytes+e.layout.pieceSize {
+		return e.journaled.bytes
+	}
+	data, err := s.disk.Open(s.paths.partial(e.digest), os.O_RDWR)
+	if err != nil {
+		return bytesOnDisk(info)
+	}
+	defer data.Close()
+	return e.journaled.trim(data, e.layout)
 }

@@ -244,7 +244,7 @@ func TestOpenRemovesLeftovers(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("left %v,\nwant %v", got, want)
 	}
-	if u := s.Usage(); u.Blobs != 1 || u.Partials != 1 || u.Bytes != 8*smallPieces {
+	if u := s.Usage(); u.Blobs != 1 || u.Partials != 1 || u.Bytes != 6*smallPieces {
 		t.Errorf("usage %+v", u)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// OnEvict adds a function to call after a complete blob has left the store, be it evicted,
-// deleted or found damaged. It runs in the goroutine whose call made the blob leave, with no
-// lock held. The blob may be back by then.
+// OnEvict adds a function to call after a blob, complete or not, has left the store, be it
+// evicted, deleted or found damaged. It runs in the goroutine whose call made the blob leave,
+// with no lock held. The blob may be back by then.
 func (s *Store) OnEvict(f func(digest.Digest)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +49,7 @@ func (s *Store) Delete(d digest.Digest) (err error) {
 // it after it has released Store.mu, because it may take long.
 type removal struct {
 	files   []string        // in trash/, to delete; that takes long for large files
-	evicted []digest.Digest // complete blobs, for the OnEvict functions
+	evicted []digest.Digest // for the OnEvict functions
 }
 
 // removeEntry removes an entry from s.entries and moves its data to trash/, so that the same blob
@@ -63,15 +63,13 @@ func (s *Store) removeEntry(e *entry, out *removal) {
 // forgetEntry removes an entry from s.entries, and leaves its files. Store.mu must be held.
 func (s *Store) forgetEntry(e *entry, out *removal) {
 	delete(s.entries, e.digest)
-	delete(s.byUse.partials, e)
 	s.unsynced.remove(e)
-	if e.external || e.state == stateComplete {
+	if e.external || e.state == stateComplete || e.state == stateResumable {
 		out.evicted = append(out.evicted, e.digest)
 	}
 	if !e.external {
-		s.bytes -= e.layout.size
-		s.unallocated -= e.unallocated
-		e.unallocated = 0
+		s.bytes -= e.room()
+		s.setUnallocated(e, 0)
 	}
 }
 
@@ -115,7 +113,7 @@ func (s *Store) deleteFiles(out *removal) {
 	out.files = nil
 }
 
-// notifyEvicted calls the OnEvict functions for each complete blob in out.
+// notifyEvicted calls the OnEvict functions for each blob in out.
 func (s *Store) notifyEvicted(out *removal) {
 	s.mu.Lock()
 	callbacks := slices.Clone(s.onEvict)

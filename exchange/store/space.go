@@ -67,8 +67,52 @@ func (s *Store) reserve(e *entry, need demand, out *removal) error {
 	}
 	s.evict(plan, out)
 	s.addEntry(e)
-	s.bytes += e.layout.size
+	s.bytes += e.room()
 	return nil
+}
+
+// grow gives an open partial room for n more bytes, or for as many as it lacks, and calls then, which
+// may reserve disk blocks for them. Without blocks the store treats that much free space as taken
+// until the bytes are written, so that no other blob gets it.
+func (s *Store) grow(e *entry, n int64, then func() error) error {
+	var out removal
+	defer s.notifyEvicted(&out)
+	s.roomMu.Lock()
+	defer s.roomMu.Unlock()
+	err := s.addRoom(e, n, &out)
+	s.deleteFiles(&out)
+	if err != nil {
+		return err
+	}
+	return noSpace(then())
+}
+
+func (s *Store) addRoom(e *entry, n int64, out *removal) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n = min(n, e.spared); n == 0 {
+		return nil
+	}
+	plan, err := s.planEviction(newBlob(n))
+	if err != nil {
+		return err
+	}
+	s.evict(plan, out)
+	s.setRoom(e, e.room()+n)
+	s.setUnallocated(e, e.unallocated+n)
+	return nil
+}
+
+// setRoom changes how much room an entry of s.entries takes. Store.mu must be held.
+func (s *Store) setRoom(e *entry, room int64) {
+	s.bytes += room - e.room()
+	e.spared = e.layout.size - room
+}
+
+// setUnallocated notes that n bytes of an entry's room have no disk blocks. Store.mu must be held.
+func (s *Store) setUnallocated(e *entry, n int64) {
+	s.unallocated += n - e.unallocated
+	e.unallocated = n
 }
 
 // vacate removes the closed partial or the leftover of d, if there is one. It returns ErrComplete
@@ -90,17 +134,18 @@ func (s *Store) vacate(d digest.Digest, out *removal) error {
 }
 
 // allocate extends the data file to its full length and reserves disk blocks for it, so that a disk
-// that fills up later does not fail the pull. If the file system cannot reserve blocks, the store
-// treats that much free space as taken until the bytes are written, so that no other blob gets it.
-func (s *Store) allocate(e *entry, data file) error {
+// that fills up later does not fail the pull. missing is how many bytes are not written yet.
+func (s *Store) allocate(e *entry, data file, missing int64) error {
 	reserved, err := data.Allocate(e.layout.size)
-	if err != nil || reserved {
+	if err != nil {
 		return err
+	}
+	if reserved {
+		missing = 0
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e.unallocated += e.layout.size
-	s.unallocated += e.layout.size
+	s.setUnallocated(e, missing)
 	return nil
 }
 
@@ -109,9 +154,7 @@ func (s *Store) allocate(e *entry, data file) error {
 func (s *Store) noteAllocated(e *entry, n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n = min(n, e.unallocated)
-	e.unallocated -= n
-	s.unallocated -= n
+	s.setUnallocated(e, max(e.unallocated-n, 0))
 }
 
 // Space returns the free bytes of the disk, and how many of them the store leaves to other programs.

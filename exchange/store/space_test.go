@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"os"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -122,53 +121,6 @@ func TestCommittedBlobStaysWhilePartialIsOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	q.Close()
-}
-
-func TestOldPartialsAreEvictedFirst(t *testing.T) {
-	s := tempStore(t, func(c *Config) { c.Capacity = 40 * kib })
-	c := newClock(s)
-	commitBlob(t, s, sample(1, 10*kib))
-	c.tick()
-	half := func(i uint64) {
-		p := begin(t, s, sample(i, 10*kib))
-		writePieces(t, p, sample(i, 10*kib), 0, 1)
-		p.Close()
-		c.tick()
-	}
-	half(2)
-	c.t = c.t.Add(partialTTL + time.Hour) // 2 is old now
-	half(3)
-	commitBlob(t, s, sample(4, 10*kib))
-	for _, row := range []struct {
-		next uint64
-		want []int
-	}{
-		{5, []int{1, 3, 4, 5}}, // the old partial goes first, though 1 was used earlier
-		{6, []int{3, 4, 5, 6}}, // then the least recently used
-		{7, []int{4, 5, 6, 7}}, // a newer partial counts like any blob
-	} {
-		c.tick()
-		commitBlob(t, s, sample(row.next, 10*kib))
-		if got := present(s, 10*kib, 7); !slices.Equal(got, row.want) {
-			t.Errorf("after %d: kept %v, want %v", row.next, got, row.want)
-		}
-	}
-}
-
-func TestOpenDropsOldPartials(t *testing.T) {
-	s := tempStore(t)
-	p := begin(t, s, sample(1, 10*kib))
-	writePieces(t, p, sample(1, 10*kib), 0)
-	p.Close()
-	s = s.reopened(t)
-	if present(s, 10*kib, 1) == nil {
-		t.Fatal("a fresh partial is gone")
-	}
-	old := time.Now().Add(-partialTTL - time.Minute)
-	if err := os.Chtimes(s.paths.journal(digest.FromBytes(sample(1, 10*kib))), old, old); err != nil {
-		t.Fatal(err)
-	}
-	wantEmpty(t, s.reopened(t))
 }
 
 func TestLRUSurvivesRestart(t *testing.T) {
@@ -317,7 +269,7 @@ func TestDelete(t *testing.T) {
 	if err := s.Delete(d); err != nil {
 		t.Fatal(err)
 	}
-	if evicted != 1 { // not for a partial
+	if evicted != 2 { // for the partial too
 		t.Errorf("OnEvict called %d times", evicted)
 	}
 	wantEmpty(t, s)

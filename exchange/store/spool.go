@@ -86,7 +86,7 @@ func (p *Spool) Keep(d digest.Digest, pieceSize int64) (err error) {
 	if err := p.s.create(e, demand{cache: p.written.n}, func() error { return p.moveTo(e) }); err != nil {
 		return err
 	}
-	p.s.partialClosed(e, true, 0)
+	p.s.partialClosed(e, journaled{}, l.size)
 	return nil
 }
 

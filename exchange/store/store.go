@@ -48,8 +48,8 @@ type Store struct {
 	pinsMu sync.Mutex
 	// adopting lets calls of Adopt for the same blob share the hashing.
 	adopting singleflight.Group
-	// damageMu lets one retireDamaged run at a time, because several readers of a blob may find
-	// the damage at once. Taken before mu.
+	// damageMu lets one retireDamaged or recheckPartial run at a time, because several readers of a
+	// blob may find the damage at once. Taken before mu.
 	damageMu sync.Mutex
 	// indexMu lets one saveIndex run at a time. Taken before mu.
 	indexMu sync.Mutex
@@ -62,7 +62,7 @@ type Store struct {
 	mu          sync.Mutex
 	closed      bool
 	entries     map[digest.Digest]*entry
-	bytes       int64 // sum of the entries' sizes, without external ones
+	bytes       int64 // sum of the entries' room, without external ones
 	unallocated int64 // sum of entry.unallocated over all entries
 	byUse       useQueue
 	leftovers   leftovers
@@ -95,7 +95,6 @@ func open(cfg Config, d disk) (*Store, error) {
 		hashing: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		entries: make(map[digest.Digest]*entry), openedAt: time.Now(),
 		uses:       useLog{path: paths{cfg.Dir}.uses()},
-		byUse:      useQueue{partials: make(map[*entry]struct{})},
 		leftovers:  leftovers{entries: make(map[digest.Digest]*entry)},
 		unsynced:   unsyncedSet{entries: make(map[*entry]int64)},
 		borrowed:   make(map[*entry]*os.File),
