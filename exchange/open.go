@@ -48,7 +48,7 @@ type Want struct {
 	// while other pieces are missing: the attested hash of that piece is proof enough.
 	Off, End int64
 	// Sparse: only pieces that readers want to read are fetched, unless another client wants the
-	// blob without Sparse. Size has to be known.
+	// blob without Sparse, or the parts of all open handles add up to the whole. Size has to be known.
 	Sparse bool
 
 	toDisk   bool       // set by Fetch and Prefetch, which need the blob in the store
@@ -241,7 +241,8 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	p.trace.Follow(w.waiting)
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
-		NoSeeds: !x.asksSeeds(w), Sparse: w.Sparse, Small: w.Small, OriginAway: w.OriginAway,
+		NoSeeds: !x.asksSeeds(w), Sparse: w.Sparse && !p.users.partsCover(w.Size),
+		Small: w.Small, OriginAway: w.OriginAway,
 	}
 	if w.prefetch {
 		h.placeholder = 0

@@ -184,3 +184,22 @@ func TestPartsInMesh(t *testing.T) {
 		})
 	}
 }
+
+// A client that reads all of a blob in several parts at once wants the whole blob: a seed fetches it.
+func TestPartsThatCoverTheBlobAskSeeds(t *testing.T) {
+	data, d := content(4<<20, 6)
+	o := newOrigin(data)
+	n, seed := startNode(t, nodeConfig{zone: "a", origin: o}), startNode(t, nodeConfig{zone: "a", origin: o, seed: true})
+	mesh(t, n, seed)
+	for _, part := range [][2]int64{{3 << 20, 1 << 20}, {0, 1 << 20}, {1 << 20, 2 << 20}} {
+		if _, err := seed.st.Stat(d); err == nil {
+			t.Errorf("the seed has begun before part %v", part)
+		}
+		h, err := n.Open(t.Context(), wantPart(d, len(data), part[0], part[1]))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer h.Close()
+	}
+	testkit.Eventually(t, "the blob at the seed", func() bool { _, ok := seed.Stat(d); return ok })
+}

@@ -1,6 +1,8 @@
 package exchange
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -15,12 +17,16 @@ type users struct {
 	needed     bool       // there is or was a handle other than those
 	forClient  bool       // there is or was a handle of a client, or of a prefetch for one
 	forDisk    bool       // there is or was a handle of Fetch
+	parts      []part     // of the handles that want only these bytes, ordered by offset
 	readers    int
 	lastID     uint64      // the last number given to a reader
 	priority   swarm.Class // the highest that a client asked for
 	shared     bool        // open for peers alone: no client wants the blob (partials.go)
 	closed     bool        // takes no clients any more: those that come now need another pull
 }
+
+// part is the bytes of a blob from off up to end.
+type part struct{ off, end int64 }
 
 // join adds the handle of a client, and returns a number for its made-up reader. ok is false if the
 // pull takes no clients any more.
@@ -46,6 +52,10 @@ func (u *users) join(w Want) (reader uint64, ok bool) {
 	} else {
 		u.forClient = true
 	}
+	if w.Sparse {
+		i, _ := slices.BinarySearchFunc(u.parts, w.Off, func(p part, off int64) int { return cmp.Compare(p.off, off) })
+		u.parts = slices.Insert(u.parts, i, part{w.Off, w.End})
+	}
 	u.priority = max(u.priority, w.Class)
 	return u.lastID, true
 }
@@ -60,6 +70,23 @@ func (u *users) leave(w Want) {
 	if w.prefetch {
 		u.prefetches--
 	}
+	if i := slices.Index(u.parts, part{w.Off, w.End}); w.Sparse && i >= 0 {
+		u.parts = slices.Delete(u.parts, i, i+1)
+	}
+}
+
+// partsCover reports whether the parts that are wanted now add up to a whole blob of size bytes.
+func (u *users) partsCover(size int64) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	var end int64
+	for _, p := range u.parts {
+		if p.off > end {
+			break
+		}
+		end = max(end, p.end)
+	}
+	return size > 0 && end >= size
 }
 
 // onlyPrefetched reports whether prefetches want the blob, and nobody else on this node has.

@@ -103,6 +103,7 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 	if d.want.Ranges = wantedRanges(d.r.Header, rq.digest, size); d.want.Ranges != nil {
 		d.want.Off, d.want.Len = d.want.Ranges[0].Off, d.want.Ranges[0].Len
 	}
+	d.want.ToEnd = d.want.Len > 0 && isOpenRange(d.r.Header.Get("Range"))
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
 	d.want.RegistryAway = d.m.access.Away(rq.Ref)
 	blob, err := d.awaitOpen(ctx)
@@ -182,6 +183,11 @@ func wantedRanges(h http.Header, d digest.Digest, size int64) []byterange.Span {
 		return nil
 	}
 	return spans
+}
+
+// isOpenRange reports whether a valid Range header has a single range without a last byte.
+func isOpenRange(header string) bool {
+	return strings.HasSuffix(header, "-") && !strings.Contains(header, ",")
 }
 
 // WriteRange implements [send.Content]. If the mesh fails after the first byte, the registry sends

@@ -176,8 +176,8 @@ func TestBlobWantHasTheRange(t *testing.T) {
 		w.mesh.mu.Lock()
 		got := w.mesh.wants[len(w.mesh.wants)-1]
 		w.mesh.mu.Unlock()
-		if got.Off != c.off || got.Len != c.n {
-			t.Errorf("%q: offset %d, length %d", c.header, got.Off, got.Len)
+		if got.Off != c.off || got.Len != c.n || got.ToEnd != (c.header == "bytes=99990-") {
+			t.Errorf("%q: offset %d, length %d, to the end %t", c.header, got.Off, got.Len, got.ToEnd)
 		}
 	}
 }

@@ -35,6 +35,8 @@ type BlobWant struct {
 	// Ranges are all ranges of the request, in the order in which they will be read. The first one
 	// is Off and Len.
 	Ranges []byterange.Span
+	// ToEnd says that the range names no last byte, as when a client resumes a download.
+	ToEnd bool
 	// RegistryAway says that the registry has just failed to answer.
 	RegistryAway bool
 }

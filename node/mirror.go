@@ -71,8 +71,8 @@ func (n *node) mirrorConfig() mirror.Config {
 	}
 }
 
-// wholeFrom is the size of a range in bytes from which on its client is believed to want the whole
-// blob, in several ranges at once. Those that want a part of it ask for less.
+// wholeFrom is the size of an open range in bytes from which on its client is believed to want the
+// whole blob: it resumes a download, or reads several parts at once. Lazy pullers name the last byte.
 const wholeFrom = 16 << 20
 
 // originRef returns the name by which nodes tell each other about a repository.
@@ -102,7 +102,7 @@ func (b mirrorBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, 
 	want := wholeBlob(w)
 	if w.Len > 0 {
 		want.Off, want.End = w.Off, w.Off+w.Len
-		want.Sparse = !b.rangeRest && w.Len < wholeFrom
+		want.Sparse = !b.rangeRest && (!w.ToEnd || w.Len < wholeFrom)
 		if b.rangeRest {
 			want.Class = swarm.Background // goes on when the client has left
 		}
