@@ -12,6 +12,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/outcome"
 )
 
 // Media types outside the OCI image specification.
@@ -233,4 +234,15 @@ func printable(s string) bool {
 
 func isSchema1(mediaType string) bool {
 	return strings.HasPrefix(mediaType, typeSchema1) || strings.HasPrefix(mediaType, typeSchema1Signed)
+}
+
+// describe tells the history of pulls which digests belong to the manifest.
+func (doc document) describe(o *outcome.Outcome) {
+	parts := []string{doc.digest.String()}
+	for _, p := range partsOf(doc.data) {
+		parts = append(parts, p.Digest.String())
+	}
+	var m struct{ Subject struct{ Digest string } }
+	_ = json.Unmarshal(doc.data, &m) // a HEAD has no data
+	o.Manifest(parts, m.Subject.Digest)
 }

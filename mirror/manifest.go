@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -82,6 +83,7 @@ func (m *Mirror) serveManifest(w http.ResponseWriter, r *http.Request, rq reques
 	if err != nil {
 		return err
 	}
+	doc.describe(outcome.Of(r.Context()))
 	h := w.Header()
 	h.Set("Docker-Content-Digest", doc.digest.String())
 	h.Set("ETag", etag(doc.digest))

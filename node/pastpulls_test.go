@@ -2,12 +2,15 @@ package node
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-containerregistry/pkg/v1/random"
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/node/history"
@@ -130,5 +133,40 @@ func TestUnavailableRegistryIsNotBlamedOnTheNode(t *testing.T) {
 	eventually(t, "the failed pull in the history", func() bool {
 		p := n.pastPulls(t)
 		return len(p) > 0 && p[0].Status == http.StatusServiceUnavailable && p[0].Cause == "the registry was unavailable"
+	})
+}
+
+// A client gets the manifests of two tags, and then their layers.
+func TestTwoTagsAreTwoPulls(t *testing.T) {
+	reg := origintest.Start(t)
+	c := testConfig(t, "")
+	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
+	n := launch(t, c, nil)
+	var manifests, layers []string
+	want := make(map[string]int64)
+	for tag, size := range map[string]int64{"v1": 100_000, "v2": 200_000} {
+		img, err := random.Image(size, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		reg.PushImage(t, "team/app", tag, img)
+		m, err := img.Manifest()
+		if err != nil {
+			t.Fatal(err)
+		}
+		manifests, layers = append(manifests, "manifests/"+tag), append(layers, "blobs/"+m.Layers[0].Digest.String())
+		want["registry.test/team/app:"+tag] = m.Layers[0].Size
+	}
+	for _, path := range append(manifests, layers...) {
+		if code, body := get(t, n.mirrorURL("/v2/team/app/"+path+"?ns=registry.test")); code != http.StatusOK {
+			t.Fatalf("%s: status %d: %s", path, code, body)
+		}
+	}
+	eventually(t, "a pull of each tag, with the bytes of its layer", func() bool {
+		got := make(map[string]int64)
+		for _, p := range n.pastPulls(t) {
+			got[p.Image] = p.Bytes()
+		}
+		return maps.Equal(got, want)
 	})
 }

@@ -17,13 +17,16 @@ type Outcome struct {
 
 	RegistryDown bool // Status is a 503 of the registry, not of this node
 
+	Parts   []string // of a manifest: its own digest, and the digests that it lists
+	Subject string   // of a manifest such as a signature: the digest of the image that it is about
+
 	named func()
 }
 
 type key struct{}
 
 // Watch returns a context for a request, and the Outcome that its handlers fill in. They call named
-// each time that they know the image.
+// each time that they know the image, or its parts.
 func Watch(ctx context.Context, named func()) (context.Context, *Outcome) {
 	o := &Outcome{named: named}
 	return context.WithValue(ctx, key{}, o), o
@@ -41,6 +44,14 @@ func Of(ctx context.Context) *Outcome {
 func (o *Outcome) Name(image, version, part string) {
 	o.Image, o.Version, o.Part = image, version, part
 	if o.named != nil {
+		o.named()
+	}
+}
+
+// Manifest says what the manifest lists that a request gets, before the client can ask for that.
+func (o *Outcome) Manifest(parts []string, subject string) {
+	o.Parts, o.Subject = parts, subject
+	if o.named != nil && o.Image != "" {
 		o.named()
 	}
 }

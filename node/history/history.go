@@ -5,6 +5,7 @@
 //	limits.go    which rate limits that traffic has reached
 //	totals.go    bytes and pulls of each hour of the last 30 days
 //	pulls.go     the pulls of clients (Pulls), which it learns from their requests
+//	versions.go  which of several pulls from one repository a request belongs to
 //	pull.go      a Pull: where its bytes came from, for whom the client waited, why it failed
 //	pulltext.go  how the node saves them
 //

@@ -114,11 +114,13 @@ type problem struct {
 // current is a pull whose client may send more requests. Pulls.mu guards it.
 type current struct {
 	Pull
-	active   int           // requests that are being answered
-	last     time.Time     // when the last request ended
-	busy     time.Duration // of all requests together
-	served   bool          // a request was answered
-	content  bool          // layers or files were asked for, not only manifests
+	active   int             // requests that are being answered
+	last     time.Time       // when the last request ended
+	busy     time.Duration   // of all requests together
+	served   bool            // a request was answered
+	content  bool            // layers or files were asked for, not only manifests
+	version  string          // as in outcome.Outcome, of the first request that has one
+	parts    map[string]bool // digests of its manifests, and of what they list
 	problems map[string]problem
 	waits    map[exchange.Supplier]time.Duration
 	again    map[string]int64 // bytes of second copies, by reason

@@ -33,7 +33,7 @@ type Pulls struct {
 	totals *Totals
 
 	mu      sync.Mutex
-	current map[clientImage]*current
+	current map[clientImage]versions
 	past    []Pull // those that have ended, the oldest first
 	lastID  int64
 	swept   time.Time // when endIdle last ran
@@ -45,7 +45,7 @@ type clientImage struct{ client, image string }
 // NewPulls returns an empty history, which adds to the totals. name returns the name of a peer, for
 // people.
 func NewPulls(totals *Totals, name func(peer.ID) string) *Pulls {
-	return &Pulls{name: name, totals: totals, current: make(map[clientImage]*current)}
+	return &Pulls{name: name, totals: totals, current: make(map[clientImage]versions)}
 }
 
 // Begin returns the context for a request, whose handler notes there which image it is for and what
@@ -57,11 +57,16 @@ func (p *Pulls) Begin(r *http.Request) (ctx context.Context, end func(complete b
 	}
 	began := time.Now()
 	var of *current // nil until the handler names an image
+	var key clientImage
 	var o *outcome.Outcome
 	ctx, delivery := exchange.WithDelivery(r.Context())
 	ctx, o = outcome.Watch(ctx, func() {
 		if of == nil {
-			of = p.begin(clientImage{clientName(r), clip(o.Image)}, o, began)
+			key = clientImage{clientName(r), clip(o.Image)}
+			of = p.begin(key, o, r.Method == http.MethodHead, began)
+		}
+		if len(o.Parts) > 0 {
+			of = p.addManifest(key, of, o)
 		}
 	})
 	return ctx, func(complete bool) {
@@ -92,29 +97,41 @@ func clip(s string) string {
 }
 
 // begin adds a request to the current pull of an image, and starts one if there is none.
-func (p *Pulls) begin(key clientImage, o *outcome.Outcome, now time.Time) *current {
+func (p *Pulls) begin(key clientImage, o *outcome.Outcome, head bool, now time.Time) *current {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.current[key]; c != nil {
-		p.endIfIdle(key, c, now)
-	}
+	p.endIfIdle(key, now)
 	if now.Sub(p.swept) >= time.Second { // not for each request: there may be thousands of pulls
 		p.endIdle(now)
 	}
-	c := p.current[key]
+	c := p.current[key].find(o, head)
 	if c == nil {
 		p.lastID = max(p.lastID+1, now.UnixMilli())
 		c = &current{
 			Pull:     Pull{ID: p.lastID, Image: key.image, Client: key.client, Started: now.UTC().Truncate(time.Millisecond)},
-			problems: make(map[string]problem), waits: make(map[exchange.Supplier]time.Duration),
+			problems: make(map[string]problem), waits: make(map[exchange.Supplier]time.Duration), parts: make(map[string]bool),
 		}
-		p.current[key] = c
+		p.current[key] = append(p.current[key], c)
 	}
-	if c.Image == key.image {
-		c.Image = clip(key.image + o.Version)
+	if c.version == "" {
+		c.Image, c.version = clip(key.image+o.Version), o.Version
 	}
 	c.active++
 	c.content = c.content || o.Content
+	return c
+}
+
+// addManifest notes what the manifest lists that a request of the pull c gets, and returns the
+// request's pull. A manifest about the image of another pull, such as a signature, is part of that.
+func (p *Pulls) addManifest(key clientImage, c *current, o *outcome.Outcome) *current {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if image := p.current[key].listing(o.Subject); image != nil && !c.content && c.version == "@"+o.Part {
+		c.active--
+		image.active++
+		c = image
+	}
+	c.addParts(o.Parts)
 	return c
 }
 
@@ -128,8 +145,8 @@ func (p *Pulls) end(c *current, o *outcome.Outcome, d *exchange.Delivery, began 
 // held.
 func (p *Pulls) endIdle(now time.Time) {
 	p.swept = now
-	for key, c := range p.current {
-		p.endIfIdle(key, c, now)
+	for key := range p.current {
+		p.endIfIdle(key, now)
 	}
 	p.past = p.past[max(0, len(p.past)-maxPulls):]
 	for len(p.past) > 0 && now.Sub(p.past[0].Started) > Keep {
@@ -137,19 +154,31 @@ func (p *Pulls) endIdle(now time.Time) {
 	}
 }
 
-// endIfIdle does the work of endIdle for one pull. mu is held.
-func (p *Pulls) endIfIdle(key clientImage, c *current, now time.Time) {
-	if c.active > 0 || now.Sub(c.last) < idle {
-		return
+// endIfIdle does the work of endIdle for one client and repository. mu is held.
+func (p *Pulls) endIfIdle(key clientImage, now time.Time) {
+	var left versions
+	for _, c := range p.current[key] {
+		if c.active > 0 || now.Sub(c.last) < idle {
+			left = append(left, c)
+		} else if s := c.summary(now, p.name); c.matters(&s) {
+			p.past = append(p.past, s)
+			p.saved.ended++
+			var n Total
+			n.addPull(&s)
+			p.totals.add(s.End(), n)
+		}
 	}
-	delete(p.current, key)
-	if s := c.summary(now, p.name); c.matters(&s) {
-		p.past = append(p.past, s)
-		p.saved.ended++
-		var n Total
-		n.addPull(&s)
-		p.totals.add(s.End(), n)
+	if p.current[key] = left; left == nil {
+		delete(p.current, key)
 	}
+}
+
+// allCurrent returns the pulls whose clients may send more requests. mu is held.
+func (p *Pulls) allCurrent() (all []*current) {
+	for _, v := range p.current {
+		all = append(all, v...)
+	}
+	return all
 }
 
 // Last returns what happened within d before now. It counts pulls that the Totals lack, because they
@@ -173,7 +202,7 @@ func (p *Pulls) Since(t time.Time) []Pull {
 	now := time.Now()
 	p.endIdle(now)
 	out := []Pull{}
-	for _, c := range p.current {
+	for _, c := range p.allCurrent() {
 		if s := c.summary(now, p.name); c.matters(&s) {
 			out = append(out, s)
 		}

@@ -50,7 +50,7 @@ func TestRequestsBecomePulls(t *testing.T) {
 		d.Add(exchange.Supplier{Source: "origin"}, 6, 0)
 	})
 	p.get(func(o *outcome.Outcome, _ *exchange.Delivery) { // no signature: that is no failure
-		o.Name("r/app", ":v1.sig", "v1.sig")
+		o.Name("r/app", ":sha256-a.sig", "sha256-a.sig")
 		o.Status, o.Problem = http.StatusNotFound, "not found"
 	})
 	p.get(func(o *outcome.Outcome, _ *exchange.Delivery) { // a second try succeeds
@@ -187,7 +187,7 @@ func TestChangesAreOnlyTheNewLines(t *testing.T) {
 		for _, problem := range []string{"registry down", ""} {
 			p.get(func(o *outcome.Outcome, _ *exchange.Delivery) {
 				layer(o, "r/retried")
-				for _, c := range p.current {
+				for _, c := range p.allCurrent() {
 					c.content = c.content && c.Image != "r/retried" // only a manifest
 				}
 				o.Problem = problem

@@ -32,7 +32,7 @@ func (p *Pulls) lines(all bool) (text []byte) {
 	}
 	list := slices.Clone(p.past[max(0, len(p.past)-before.ended):])
 	p.saved = savedPulls{current: make(map[int64]string)}
-	for _, c := range p.current {
+	for _, c := range p.allCurrent() {
 		s := c.summary(now, p.name)
 		if c.active > 0 {
 			s = c.Pull
@@ -86,7 +86,7 @@ func (p *Pulls) Restore(text []byte) {
 	for _, s := range p.past {
 		delete(byID, s.ID)
 	}
-	for _, c := range p.current {
+	for _, c := range p.allCurrent() {
 		delete(byID, c.ID)
 	}
 	for _, s := range byID {
