@@ -28,19 +28,33 @@ func (n *Node) checkPorts(ctx context.Context) []Check {
 	var open []string
 	var failed []Check
 	for _, p := range ports {
-		d := net.Dialer{Timeout: portTimeout}
-		c, err := d.DialContext(ctx, "tcp", p2p.LoopbackOnlyHostPort(p.addr))
+		addr, err := tryOwnPort(ctx, p.addr)
 		if err != nil {
 			failed = append(failed, Check{Fail, "port", fmt.Sprintf("--%s %s: %v", p.flag, p.addr, err), "look for a firewall rule on this host; restart the node"})
 			continue
 		}
-		c.Close()
-		open = append(open, p.addr)
+		if !slices.Contains(open, addr) {
+			open = append(open, addr)
+		}
 	}
 	if len(failed) == 0 {
 		return one(OK, "ports", "listening on "+strings.Join(open, ", "), "")
 	}
 	return failed
+}
+
+// tryOwnPort connects to an address that this node listens on, and returns the address that it has
+// tried. A host with IPv6 switched off still lets programs listen on [::], and IPv4 arrives there.
+func tryOwnPort(ctx context.Context, addr string) (tried string, err error) {
+	d := net.Dialer{Timeout: portTimeout}
+	c, err := d.DialContext(ctx, "tcp", p2p.LoopbackOnlyHostPort(addr))
+	if port, all := strings.CutPrefix(addr, "[::]:"); all && unroutable(err) == "IPv6" {
+		return tryOwnPort(ctx, "0.0.0.0:"+port)
+	}
+	if err == nil {
+		c.Close()
+	}
+	return addr, err
 }
 
 // checkRegistries asks the configured registries and the default one for a manifest that does not
