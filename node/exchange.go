@@ -12,12 +12,16 @@ import (
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
 func (n *node) openExchange() (err error) {
-	registries := exchangeOrigin{n.origin, n.cfg.Mirror.DefaultRegistry, n.files, n.manifestNames}
+	if n.cfg.Seed {
+		n.reads = doctor.NewReads(n.origin.HeadBlob)
+	}
+	registries := exchangeOrigin{n.origin, n.cfg.Mirror.DefaultRegistry, n.files, n.manifestNames, n.reads}
 	var from exchange.Origin = registries
 	if n.storage != nil {
 		from = n.storage.Origin(from) // the bucket first, then the registries
@@ -47,6 +51,7 @@ type exchangeOrigin struct {
 	defaultRegistry string // peers may ask this node to read from it, as from the configured registries
 	files           *files.Files
 	manifests       manifestNames
+	reads           *doctor.Reads
 }
 
 func (o exchangeOrigin) Blob(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest, off, n int64) (exchange.OriginBody, error) {
@@ -60,9 +65,13 @@ func (o exchangeOrigin) Blob(ctx context.Context, ref swarm.OriginRef, authoriza
 		}
 		return exchange.OriginBody{ReadCloser: io.NopCloser(bytes.NewReader(data)), Size: int64(len(data))}, nil
 	}
-	b, err := o.client.Blob(ctx, origin.BlobRequest{
+	q, began := origin.BlobRequest{
 		Ref: registryRef(ref), Digest: d, Offset: off, Length: n, Authorization: authorization, Patience: swarm.MaxPauseTime,
-	})
+	}, time.Now()
+	b, err := o.client.Blob(ctx, q)
+	if o.Listed(ref.Registry) {
+		o.reads.Note(ctx, q, began, err)
+	}
 	if err != nil {
 		return exchange.OriginBody{}, err
 	}

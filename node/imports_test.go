@@ -43,7 +43,7 @@ var allowed = map[string][]string{
 	"node/p2p":                 {"exchange/pace"},
 	"node/reach":               {"node/p2p", "node/topology"},
 	"node/history":             {"exchange"},
-	"node/fleet":               {"node/history", "node/p2p", "node/topology", "seed/keep"},
+	"node/fleet":               {"node/bootstrap", "node/history", "node/p2p", "node/topology", "seed/keep"},
 	"node/hostimages":          {"exchange/store", "seed/origin"},
 	"node/evidence":            {"exchange"},
 	"node/tags":                {},

@@ -32,6 +32,7 @@ import (
 	"github.com/meshd-project/meshd/node/api"
 	"github.com/meshd-project/meshd/node/bootstrap"
 	"github.com/meshd-project/meshd/node/clientmetrics"
+	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/evidence"
 	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/node/history"
@@ -110,6 +111,7 @@ type node struct {
 	storage *storage.Tier  // nil without --seed-storage
 	proxies *route.Proxies // for requests to registries and file servers, never for those to nodes
 	origin  *origin.Client
+	reads   *doctor.Reads // nil unless the node is a seed
 	files   *files.Files
 
 	filesConfig   files.Config

@@ -146,6 +146,8 @@ func (n *node) meshParts() []part {
 		{"own addresses", n.watchAddrs},
 		{"reach", n.reachWatch.Run},
 		{"peers file", n.savePeers},
+		{"lost hosts", n.api.Watch.Run},
+		{"registry check", n.reads.Run},
 		{"preheat", n.preheat.Run},
 		{"kept images", n.keeper.Run},
 		{"mesh search", n.searchMesh},

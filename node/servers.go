@@ -85,6 +85,7 @@ func (n *node) openAPI() error {
 		Node: n.doctor(), MeshKeys: n.meshKeys, Gossip: n.gossip, DHT: n.dht, History: n.history, Pulled: n.pulled, Limits: n.limits,
 		Mirror: n.mirror, Clients: n.clients, Files: n.files, Hub: n.hub, Gateway: n.gateway, Preheat: n.preheat, Keeper: n.keeper, Notifier: n.notifier,
 		Evidence: n.evidence,
+		Watch:    &fleet.Watch{Host: n.host, Zone: n.zone.Name, Seed: n.cfg.Seed, Hosts: n.topology.Hosts, Admits: n.gate.Admits, Memory: n.bootstrap},
 	}
 	stop := fleet.Serve(n.host, n.api.FleetAnswer)
 	n.onClose(func() error { stop(); return nil })
@@ -103,7 +104,7 @@ func (n *node) doctor() *doctor.Node {
 		MirrorAddr:        n.mirrorListener.Addr().String(), DataAddr: n.dataListener.Addr().String(),
 		Host: n.host, Gate: n.gate, Topology: n.topology, Bootstrap: n.bootstrap, Exchange: n.exchange, Origin: n.origin,
 		Pulled: func() bool { return len(n.pulled.Since(time.Time{})) > 0 },
-		Store:  n.store, Storage: n.storage, Own: n.ownAddrs, Reach: n.reach, Strangers: n.meshKeys.Strangers,
+		Store:  n.store, Storage: n.storage, Reads: n.reads, Own: n.ownAddrs, Reach: n.reach, Strangers: n.meshKeys.Strangers,
 	}
 }
 

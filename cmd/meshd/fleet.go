@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -15,13 +16,14 @@ import (
 )
 
 // fleetTimeout is how long the node may take to ask all others.
-const fleetTimeout = 40 * time.Second
+const fleetTimeout = time.Minute
 
 // fleetCommand is `meshd fleet`, which sums up all hosts of the mesh.
 type fleetCommand struct {
 	Image    string   `placeholder:"NAME" help:"Show which hosts have an image or model, named as for docker pull or hf://OWNER/NAME."`
 	Platform []string `placeholder:"OS/ARCH" help:"Platform of the image (default: that of this host)."`
 	All      bool     `help:"List all hosts, not only those in trouble or with a part of the image."`
+	Forget   []string `placeholder:"HOST" help:"Stop missing a lost host that is gone for good: its name, its peer id, or zone=NAME."`
 	JSON     bool     `name:"json" help:"Print the node's response as JSON."`
 	adminFlags
 }
@@ -30,6 +32,9 @@ type fleetCommand struct {
 func (f *fleetCommand) Run(ctx context.Context, std cli.Streams) error {
 	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
 	defer cancel()
+	if len(f.Forget) > 0 {
+		return f.forget(ctx, std)
+	}
 	path := "/v1/fleet"
 	if f.Image != "" {
 		path += "?" + url.Values{"image": {f.Image}, "platform": f.Platform}.Encode()
@@ -39,6 +44,25 @@ func (f *fleetCommand) Run(ctx context.Context, std cli.Streams) error {
 			f.printImage(w, &r)
 		} else {
 			f.printHealth(w, &r)
+		}
+	})
+}
+
+// forget makes all hosts stop missing those of --forget.
+func (f *fleetCommand) forget(ctx context.Context, std cli.Streams) error {
+	if f.Image != "" {
+		return cli.Usagef("--forget and --image cannot be used together")
+	}
+	var hosts []node.FleetHost
+	if err := f.do(ctx, http.MethodPost, "/v1/fleet/forget", map[string]any{"hosts": f.Forget}, &hosts); err != nil {
+		return fmt.Errorf("node at %s: %w", f.AdminAddr, err)
+	}
+	if f.JSON {
+		return printJSON(std.Out, hosts)
+	}
+	return aligned(std.Out, func(w io.Writer) {
+		for i := range hosts {
+			fmt.Fprintf(w, "Forgot %s in zone %s.\n", hostName(&hosts[i]), singleLine(hosts[i].Zone))
 		}
 	})
 }
@@ -73,6 +97,9 @@ func (f *fleetCommand) printHealth(w io.Writer, r *node.Fleet) {
 	}
 	if shown == 0 {
 		fmt.Fprintln(w, "\nNo host reports trouble.")
+	}
+	if r.Lost > 0 {
+		fmt.Fprintln(w, "\nIf a host is gone for good: sudo meshd fleet --forget HOST")
 	}
 	if len(r.Kept) > 0 {
 		fmt.Fprintln(w)

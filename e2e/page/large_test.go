@@ -80,6 +80,7 @@ func largeMesh(t *testing.T) http.Handler {
 			"hosts": []any{
 				map[string]any{"peer_id": "12D3KooW00000041", "host": "node-041", "trouble": []string{"a pull failed 3m ago: " + attack}},
 				map[string]any{"peer_id": "12D3KooW00000042", "host": "node-042", "silent": "too old to be asked (v1.0.0)"},
+				map[string]any{"peer_id": "12D3KooWlost", "host": "shop-9", "zone": "zone-1", "lost": true, "silent": "lost, last seen 3h ago"},
 				map[string]any{"peer_id": "12D3KooW00000043", "host": "node-043", "image": map[string]int{"blobs": 1, "bytes": 40}},
 			},
 		},
@@ -122,15 +123,17 @@ func TestPageOfLargeMesh(t *testing.T) {
 	server := httptest.NewServer(page.Before(largeMesh(t)))
 	defer server.Close()
 	b := open(t, server.URL)
-	b.wait(t, `document.querySelectorAll("#nodes tr").length == 22 && document.querySelectorAll("#cache tr").length == 12 && document.querySelectorAll("#wrong li").length == 5 && document.querySelectorAll("#past tr").length == 3`)
+	b.wait(t, `document.querySelectorAll("#nodes tr").length == 22 && document.querySelectorAll("#cache tr").length == 12 && document.querySelectorAll("#wrong li").length == 6 && document.querySelectorAll("#past tr").length == 3`)
 	for selector, want := range map[string]string{
 		"#wrong li:nth-child(1)":      "pulls: a pull failed 3m ago: the registry did not answer in time",
 		"#wrong li:nth-child(2)":      "disk: 210 MiB free",
-		"#wrong li:nth-child(3)":      "node-041 10.0.0.41 in zone-1: a pull failed 3m ago: <img",
-		"#wrong li:nth-child(4)":      "node-160 10.0.0.160 in zone-0: slow, it sends 1.0 MiB/s. Usual in its zone: 50.0 MiB/s",
-		"#wrong li:nth-child(5)":      "node-700 10.0.2.200 in zone-4: this node asks it for nothing",
+		"#wrong li:nth-child(3)":      "shop-9 in zone-1: lost, last seen 3h ago. If it is gone for good: meshd fleet --forget shop-9",
+		"#wrong li:nth-child(4)":      "node-041 10.0.0.41 in zone-1: a pull failed 3m ago: <img",
+		"#wrong li:nth-child(5)":      "node-160 10.0.0.160 in zone-0: slow, it sends 1.0 MiB/s. Usual in its zone: 50.0 MiB/s",
+		"#wrong li:nth-child(6)":      "node-700 10.0.2.200 in zone-4: this node asks it for nothing",
 		"#nodes tr:nth-child(2)":      "node-003 seed10.0.0.3gone for 2 h",
-		"#nodes tr:nth-child(3)":      "node-04110.0.0.41in trouble",
+		"#nodes tr:nth-child(3)":      "shop-9lost, last seen 3h ago",
+		"#nodes tr:nth-child(4)":      "node-04110.0.0.41in trouble",
 		"#past tr:nth-child(3)":       "node-160: 8 min the registry: 20 s",
 		"#fleet div:nth-child(2)":     "Read from registries 32.0 GiB 800 GiB in 30 days",
 		"#fleet div:nth-child(4)":     "node-042 too old to be asked",
@@ -148,7 +151,7 @@ func TestPageOfLargeMesh(t *testing.T) {
 	b.picture(t, "large")
 
 	b.do(t, chromedp.SendKeys("#find-image", "app-3\r"))
-	b.wait(t, `document.querySelectorAll("#cache tr").length == 2 && document.querySelector("#rollout").textContent.includes("100 of 3 hosts have all of team/app") && document.querySelector("#rollout").textContent.includes("node-043 40 %")`)
+	b.wait(t, `document.querySelectorAll("#cache tr").length == 2 && document.querySelector("#rollout").textContent.includes("100 of 4 hosts have all of team/app") && document.querySelector("#rollout").textContent.includes("node-043 40 %")`)
 	b.picture(t, "images")
 
 	b.do(t, chromedp.SendKeys("#find", "v1.1.0"))

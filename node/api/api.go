@@ -20,6 +20,7 @@ import (
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/evidence"
 	"github.com/meshd-project/meshd/node/files"
+	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/history"
 	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/seed/keep"
@@ -39,6 +40,7 @@ type API struct {
 	History  *history.History
 	Pulled   *history.Pulls
 	Limits   *pace.Limits
+	Watch    *fleet.Watch
 
 	Mirror   *mirror.Mirror
 	Clients  *clientmetrics.Metrics
@@ -67,6 +69,7 @@ func (a *API) Routes() []admin.Route {
 		{Method: http.MethodGet, Path: "/v1/status", Handle: admin.Show(func(context.Context) any { return a.Status() })},
 		{Method: http.MethodGet, Path: "/v1/peers", Handle: a.getPeers},
 		{Method: http.MethodGet, Path: "/v1/fleet", Handle: admin.OneAtATime(fleetWait, a.getFleet)},
+		{Method: http.MethodPost, Path: "/v1/fleet/forget", Handle: admin.OneAtATime(fleetWait, a.postForget)},
 		{Method: http.MethodGet, Path: "/v1/pulls", Handle: a.getPulls},
 		{Method: http.MethodGet, Path: "/v1/pulls/past", Handle: a.getPastPulls},
 		{Method: http.MethodGet, Path: "/v1/evidence", Handle: admin.Show(func(context.Context) any { return a.Evidence.List() })},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/fleet"
-	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -33,6 +31,7 @@ func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 			out.Image.Which = append(out.Image.Which, a.isComplete(d))
 		}
 	}
+	a.Watch.Answer(q, &out)
 	if q.Traffic {
 		out.Traffic = a.traffic()
 	}
@@ -70,7 +69,7 @@ func (a *API) troubles(h History) []string {
 			out = append(out, sentence)
 		}
 	}
-	return out
+	return append(out, a.Reads.Failing()...)
 }
 
 // share returns how much of some blobs is on this host.
@@ -95,9 +94,11 @@ func (a *API) share(blobs []digest.Digest) *fleet.Share {
 
 // getFleet asks all members how they are, and with ?image=NAME how much of an image they have.
 // With ?traffic=true they add their traffic of the last hour, and which of the layers they have.
+// That answer is for plans, and leaves lost hosts out.
 func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 	var image *fleet.Image
 	q := fleet.Question{Traffic: r.URL.Query().Get("traffic") == "true"}
+	q.Lost = !q.Traffic
 	if name := r.URL.Query().Get("image"); name != "" {
 		var err error
 		if image, q.Blobs, err = a.blobsToFind(r, name); err != nil {
@@ -105,31 +106,28 @@ func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 		}
 		q.Which = q.Traffic
 	}
-	members := fleetMembers(a.Topology.Hosts(), image == nil)
-	self := fleet.Host{PeerID: a.Host.ID().String(), Answer: a.FleetAnswer(r.Context(), q)}
-	var own sync.WaitGroup
-	own.Go(func() {
-		if closed := a.ClosedPorts(r.Context()); closed != "" {
-			self.Trouble = append(self.Trouble, closed+" cannot be reached")
-		}
-	})
-	hosts := fleet.Ask(r.Context(), a.Host, members, q, a.Reach.Closed)
-	own.Wait()
-	fleet.NameClosed(&self, hosts)
-	hosts = append(hosts, self)
-	report := fleet.NewReport(hosts, image)
+	report := fleet.NewReport(a.askFleet(r.Context(), q), image)
 	a.addKept(r, report)
 	return admin.WriteJSON(w, http.StatusOK, report)
 }
 
-// fleetMembers returns the members among hosts and, with seeds, also the seeds that are gone: others miss them. A host
-// that is back with another identity is a member.
-func fleetMembers(hosts []topology.Member, seeds bool) []topology.Member {
-	present := make(map[string]bool)
-	for _, h := range hosts {
-		present[h.DataAddr] = present[h.DataAddr] || !h.Gone
+// askFleet returns the answers of all members and of this node, and with q.Lost the lost hosts too.
+func (a *API) askFleet(ctx context.Context, q fleet.Question) []fleet.Host {
+	self := fleet.Host{PeerID: a.Host.ID().String(), Answer: a.FleetAnswer(ctx, q)}
+	var own sync.WaitGroup
+	own.Go(func() {
+		if closed := a.ClosedPorts(ctx); closed != "" {
+			self.Trouble = append(self.Trouble, closed+" cannot be reached")
+		}
+	})
+	hosts := fleet.Ask(ctx, a.Host, a.Topology.Members(), q, a.Reach.Closed)
+	own.Wait()
+	fleet.NameClosed(&self, hosts)
+	hosts = append(hosts, self)
+	if q.Lost {
+		hosts = a.Watch.AddLost(ctx, hosts)
 	}
-	return slices.DeleteFunc(hosts, func(h topology.Member) bool { return h.Gone && !(seeds && h.Seed && !present[h.DataAddr]) })
+	return hosts
 }
 
 // blobsToFind asks the registry which layers an image has, and returns their names in the stores of

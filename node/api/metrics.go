@@ -39,6 +39,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	m.send(prometheus.GaugeValue, "meshd_build_info", "Always 1. The labels are the versions of meshd and of Go.", 1,
 		"version", s.Version, "goversion", runtime.Version())
 	m.mesh(s)
+	m.gauge("meshd_seed_failing_registries", "Registries from which this seed cannot read.", len(c.api.Reads.Failing()))
 	m.bytes(s)
 	m.store(s.Store)
 	m.evictions(c.api.Store.Evictions())
@@ -79,6 +80,7 @@ func (m scrape) bySource(name, help string, s exchange.Sources) {
 func (m scrape) mesh(s Status) {
 	m.gauge("meshd_peers", "Connected members of the mesh.", s.Peers)
 	m.gauge("meshd_members", "Known members of the mesh.", s.Members)
+	m.gauge("meshd_members_lost", "Hosts that this node misses: they went without a goodbye, or were the last seed of a zone.", s.Lost)
 	m.gauge("meshd_dht_peers", "Nodes in the DHT routing table.", s.DHT.Peers)
 	m.gauge("meshd_dht_records", "Provider records stored for other nodes.", s.DHT.Records)
 	m.gauge("meshd_dht_announced", "DHT keys with a provider record of this node.", s.DHT.Announced)

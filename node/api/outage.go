@@ -155,7 +155,7 @@ func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (e
 // findHolders adds the holders of blobs to From, and the blobs without one to Missing. It returns
 // how many members have not told what they have.
 func (p *outagePull) findHolders(ctx context.Context, blobs [][]digest.Digest) int {
-	holders, untold := fleet.Holders(ctx, p.api.Host, fleetMembers(p.api.Topology.Hosts(), false), slices.Concat(blobs...))
+	holders, untold := fleet.Holders(ctx, p.api.Host, p.api.Topology.Members(), slices.Concat(blobs...))
 	hosts, from := p.api.hostNames(), map[string]bool{}
 	for _, names := range blobs {
 		var ids []string

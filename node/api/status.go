@@ -31,6 +31,7 @@ type Status struct {
 	Relay   bool     `json:"relay"`   // this node relays gossip between zones
 	Peers   int      `json:"peers"`   // connected members
 	Members int      `json:"members"` // known members
+	Lost    int      `json:"lost"`    // hosts that this node misses
 	Addrs   []string `json:"addrs"`   // that the node advertises
 	Uptime  float64  `json:"uptime_seconds"`
 
@@ -84,7 +85,7 @@ func (a *API) Status() Status {
 	s := Status{
 		PeerID: a.Host.ID().String(), Host: hostName(), Version: a.Config.Version, Zone: a.Zone.Name, ZoneSource: a.Zone.Source, ZoneProblem: a.Zone.Problem,
 		ZoneNext: a.NextZone(), MeshKeys: a.meshKeys(), Seed: a.Config.Seed, Relay: a.Gossip.Relay(),
-		Peers: a.Topology.Connected(), Members: len(a.Topology.Members()), Addrs: []string{},
+		Peers: a.Topology.Connected(), Members: len(a.Topology.Members()), Lost: len(a.Watch.Lost()), Addrs: []string{},
 		Uptime: time.Since(a.Started).Seconds(), CoordinateError: float64(a.Topology.Coordinate().Error),
 		Status:  a.Exchange.Status(),
 		History: a.history(),

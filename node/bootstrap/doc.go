@@ -8,5 +8,6 @@
 // It also remembers the members that the node has been connected to, for a week and over restarts
 // (saved.go, peersfile.go). It tries those that are lost, with growing pauses, and connects to
 // whichever member answers at their addresses (rejoin.go). So the parts of a mesh find each other
-// again, even if the hosts of --bootstrap are gone.
+// again, even if the hosts of --bootstrap are gone. The same memory tells which members should be
+// there (absent.go).
 package bootstrap

@@ -15,12 +15,17 @@ import (
 // says more about it. Earlier releases skip the comments, and write none.
 //
 //	# member SEEN ZONE ROLE HOST
+//	# expected
 //	# left
+//	# written off TIME
 //
-// SEEN is in Unix seconds, ROLE is seed or node. The second line follows if the member said goodbye.
+// Times are in Unix seconds, ROLE is seed or node. The other lines follow if the field of Saved with
+// their name is set.
 const (
-	memberComment = "# member "
-	leftComment   = "# left\n"
+	memberComment     = "# member "
+	leftComment       = "# left\n"
+	expectedComment   = "# expected\n"
+	writtenOffComment = "# written off "
 )
 
 // seenPrecision is how exact the times of connected members are in the file, so that it is not
@@ -47,6 +52,12 @@ func peersText(members []Saved) []byte {
 		if m.Zone != "" {
 			fmt.Fprintf(&b, "%s%d %s %s %s\n", memberComment, seen.Unix(), m.Zone, role, m.Host)
 		}
+		if m.Expected {
+			b.WriteString(expectedComment)
+		}
+		if !m.WrittenOff.IsZero() {
+			fmt.Fprintf(&b, "%s%d\n", writtenOffComment, m.WrittenOff.Unix())
+		}
 		if m.Left {
 			b.WriteString(leftComment)
 		}
@@ -66,6 +77,10 @@ func parsePeers(text []byte, now time.Time) (members []Saved) {
 			next = parseComment(rest, now)
 			continue
 		}
+		if rest, ok := strings.CutPrefix(line, writtenOffComment); ok {
+			next.WrittenOff = parseTime(strings.TrimSpace(rest), now)
+		}
+		next.Expected = next.Expected || line == expectedComment
 		next.Left = next.Left || line == leftComment
 		full, err := multiaddr.NewMultiaddr(strings.TrimSpace(line))
 		addr, id := peer.SplitAddr(full)
@@ -85,9 +100,13 @@ func parsePeers(text []byte, now time.Time) (members []Saved) {
 
 func parseComment(text string, now time.Time) Saved {
 	words := append(strings.Fields(text), "", "", "", "")
-	m := Saved{Seen: now, Zone: words[1], Seed: words[2] == "seed", Host: words[3]}
-	if seen, err := strconv.ParseInt(words[0], 10, 64); err == nil && seen < now.Unix() {
-		m.Seen = time.Unix(seen, 0)
+	return Saved{Seen: parseTime(words[0], now), Zone: words[1], Seed: words[2] == "seed", Host: words[3]}
+}
+
+// parseTime returns the time in a comment, or now if that is not valid or later.
+func parseTime(text string, now time.Time) time.Time {
+	if t, err := strconv.ParseInt(text, 10, 64); err == nil && t < now.Unix() {
+		return time.Unix(t, 0)
 	}
-	return m
+	return now
 }

@@ -98,6 +98,51 @@ func TestPausesBetweenTriesOfLostMembers(t *testing.T) {
 	}
 }
 
+func TestWhoIsExpectedAfterARestart(t *testing.T) {
+	host := connectedMember(t, "host", "a", false)
+	neighbour := connectedMember(t, "other", "b", false) // the same addresses, in another private network
+	for _, row := range []struct {
+		name     string
+		then     []topology.Member
+		writeOff bool
+		expected bool
+	}{
+		{"lost", nil, false, true},
+		{"another site has its address", []topology.Member{neighbour}, false, true},
+		{"installed anew", []topology.Member{connectedMember(t, "host", "a", false)}, false, false},
+		{"written off", nil, true, false},
+		{"written off, and back", []topology.Member{host}, true, true},
+	} {
+		b := &Bootstrapper{saved: newSavedMembers(nil)}
+		b.saved.update([]topology.Member{host}, noon)
+		b.saved.update(nil, noon)
+		if row.writeOff {
+			b.WriteOff(host.ID, noon)
+		}
+		b.saved.update(row.then, noon)
+		b.saved = newSavedMembers(parsePeers(peersText(b.saved.list()), noon.Add(time.Hour)))
+		if got := b.saved.byID[host.ID]; got.Expected != row.expected || b.IsWrittenOff(host.ID) != (row.writeOff && !row.expected) {
+			t.Errorf("%s: got %+v", row.name, got)
+		}
+	}
+	if old := parsePeers([]byte("# member 1 a node host\n/ip4/10.0.0.1/tcp/1/p2p/"+host.ID.String()), noon); old[0].Expected {
+		t.Error("a member is expected although an earlier release, which noted no goodbyes, has saved it")
+	}
+}
+
+func TestGoodbyesDoNotPushOutALoss(t *testing.T) {
+	s, lost := newSavedMembers(nil), connectedMember(t, "lost", "a", false)
+	s.update([]topology.Member{lost}, noon)
+	for range 2 * maxSaved {
+		m := connectedMember(t, "polite", "b", false)
+		s.update([]topology.Member{m}, noon.Add(time.Minute))
+		s.update([]topology.Member{{Member: m.Member, Gone: true, Left: true}}, noon.Add(time.Minute))
+	}
+	if got := s.byID[lost.ID]; got == nil || !got.Expected {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestGoodbyeCountsUntilTheMemberIsBack(t *testing.T) {
 	there := connectedMember(t, "", "a", false)
 	silent := topology.Member{Member: there.Member, Gone: true}

@@ -65,10 +65,10 @@ func (b *Bootstrapper) trySaved(ctx context.Context, m Saved) {
 }
 
 // Lost returns the members that this node has been connected to within the last days, and cannot
-// reach. It leaves out those that said goodbye.
+// reach. It leaves out those that said goodbye or are not expected.
 func (b *Bootstrapper) Lost() []Saved {
 	b.saved.update(b.cfg.Members(), time.Now())
-	return slices.DeleteFunc(b.saved.list(), func(m Saved) bool { return !m.Lost || m.Left })
+	return slices.DeleteFunc(b.saved.list(), func(m Saved) bool { return !m.Lost || m.Left || !m.Expected })
 }
 
 // TryLostSoon ends the pauses between the tries of lost members. The caller knows that the network

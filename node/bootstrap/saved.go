@@ -42,6 +42,10 @@ type Saved struct {
 	Seen  time.Time
 	Lost  bool // it is no member now, or does not answer
 	Left  bool // it has said goodbye since it was last connected
+	// Expected means that the member should be there, unless it has left. That is not so if it is
+	// replaced or written off, or comes from the file of a release that did not note goodbyes.
+	Expected   bool
+	WrittenOff time.Time // when the operator gave it up; zero if not
 
 	relay bool
 	tried time.Time // when the last try began
@@ -82,12 +86,20 @@ func (s *savedMembers) update(members []topology.Member, now time.Time) {
 		}
 		switch {
 		case m.Connected && m.Via == "":
-			s.byID[m.ID] = &Saved{ID: m.ID, Host: m.Agent.Host, Zone: m.Zone, Seed: m.Seed, Addrs: addrsToSave(m, old), Seen: now, relay: m.Relay}
+			s.byID[m.ID] = &Saved{ID: m.ID, Host: m.Agent.Host, Zone: m.Zone, Seed: m.Seed, Addrs: addrsToSave(m, old), Seen: now, Expected: true, relay: m.Relay}
 		case old == nil:
 		case m.Gone:
 			old.Left = old.Left || m.Left
+			if m.Left && m.LastSeen.After(old.Seen) {
+				old.Seen = m.LastSeen
+			}
 		case m.Connected || m.Failures == 0: // forwarded, not needed, or being dialed
 			old.Lost, old.Left = false, old.Left && !m.Connected
+		}
+	}
+	for _, m := range s.byID {
+		if m.Lost && m.Expected && slices.ContainsFunc(members, m.isReplacedBy) {
+			m.Expected = false
 		}
 	}
 	s.trim(now)
@@ -120,16 +132,21 @@ func (s *savedMembers) trim(now time.Time) {
 }
 
 // sorted returns the members, those most worth keeping first: seeds, then relays, because they
-// keep their addresses longest, and of lost ones those seen last. mu is held.
+// keep their addresses longest. Of lost ones, those that went without a goodbye come first, and
+// then those seen last. mu is held.
 func (s *savedMembers) sorted() []*Saved {
 	rank := func(m *Saved) int {
+		r := 2
 		switch {
 		case m.Seed:
 			return 0
 		case m.Lost && !s.zones[m.Zone], !m.Lost && m.relay:
-			return 1
+			r = 1
 		}
-		return 2
+		if m.Lost && (m.Left || !m.Expected) {
+			r += 2
+		}
+		return r
 	}
 	var list []*Saved
 	for _, m := range s.byID {

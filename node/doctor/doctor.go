@@ -78,6 +78,7 @@ type Node struct {
 	Origin    *origin.Client
 	Store     *store.Store
 	Storage   *storage.Tier // nil without --seed-storage
+	Reads     *Reads        // nil unless the node is a seed
 }
 
 // Examine runs all checks in parallel and returns their results in a fixed order.
@@ -87,7 +88,7 @@ func (n *Node) Examine(ctx context.Context) []Check {
 	checks := []func(context.Context) []Check{
 		n.checkReady, n.checkIdentity, n.checkSettings, n.checkMesh, n.checkSplit, n.checkAddresses, n.checkClocks, n.checkPackets, n.checkPorts,
 		n.checkDisk, n.checkBucket, n.checkClients, n.checkUnpack, n.checkDataDir, n.checkZone, n.checkRegistries,
-		n.checkPulls, n.checkLimits,
+		n.checkReads, n.checkPulls, n.checkLimits,
 	}
 	results := make([][]Check, len(checks))
 	var wg sync.WaitGroup

@@ -5,11 +5,16 @@
 //
 // One JSON object each way on a stream of the libp2p host. The mesh key decides who may ask.
 //
-//	/meshd/fleet/1    {"blobs": [DIGEST, …], "which": true, "traffic": true}, each optional    → Answer
+//	/meshd/fleet/1    Question → Answer
 //
 // Questions name blobs by their names in the store, and answers have numbers and sentences, but no
 // names of images and no secrets. Fields are added, never renamed. A node of an earlier release does
 // not know the protocol, and is listed as such.
+//
+// # Lost hosts
+//
+// Each node misses the neighbours that went without a goodbye, and asks a few members whether they
+// know better (watch.go). A report lists the hosts that any member misses.
 //
 // # Bounds
 //
@@ -66,6 +71,12 @@ type Question struct {
 	Which bool `json:"which,omitempty"`
 	// Traffic asks for Answer.Traffic.
 	Traffic bool `json:"traffic,omitempty"`
+	// Lost asks for Answer.Misses.
+	Lost bool `json:"lost,omitempty"`
+	// About asks for Answer.Fates of the hosts with these peer ids.
+	About []string `json:"about,omitempty"`
+	// Forget has the peer ids of lost hosts that the operator has given up.
+	Forget []string `json:"forget,omitempty"`
 }
 
 // Answer is what a node says about itself.
@@ -80,6 +91,8 @@ type Answer struct {
 	Image   *Share        `json:"image,omitempty"`
 	Kept    []keep.Report `json:"kept,omitempty"` // images that the host is to keep ready
 	Traffic *Traffic      `json:"traffic,omitempty"`
+	Misses  []Lost        `json:"misses,omitempty"`
+	Fates   []Fate        `json:"fates,omitempty"`
 }
 
 // Share is how much of an image is on a host.
@@ -98,8 +111,8 @@ func Serve(h host.Host, answer func(context.Context, Question) Answer) (stop fun
 		if err := json.NewDecoder(io.LimitReader(s, maxQuestion)).Decode(&q); err != nil {
 			return err
 		}
-		if len(q.Blobs) > maxBlobs {
-			return errors.New("too many blobs")
+		if len(q.Blobs) > maxBlobs || len(q.About) > maxAbout || len(q.Forget) > maxAbout {
+			return errors.New("too many blobs or hosts")
 		}
 		return json.NewEncoder(s).Encode(answer(ctx, q))
 	})
@@ -133,6 +146,9 @@ func Ask(ctx context.Context, h host.Host, members []topology.Member, q Question
 	_ = asking.Wait() // none returns an error
 	return out
 }
+
+// noPorts makes Ask try no ports.
+func noPorts(context.Context, topology.Member) string { return "" }
 
 // NameClosed adds the ports that self could not reach to the trouble of their hosts, as Ask returns them.
 // If that is so for all of several hosts, it is self that is not let out.

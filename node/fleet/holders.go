@@ -15,7 +15,6 @@ import (
 // holders of each blob, and how many members have not told.
 func Holders(ctx context.Context, h host.Host, members []topology.Member, blobs []digest.Digest) (holders map[digest.Digest][]string, untold int) {
 	holders = make(map[digest.Digest][]string)
-	noPorts := func(context.Context, topology.Member) string { return "" }
 	for some := range slices.Chunk(blobs, maxBlobs) {
 		hosts := Ask(ctx, h, members, Question{Blobs: some, Which: true}, noPorts)
 		untold = max(untold, addHolders(holders, some, hosts))

@@ -3,7 +3,9 @@ package fleet
 import (
 	"cmp"
 	"slices"
+	"time"
 
+	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node/history"
 	"github.com/meshd-project/meshd/seed/keep"
 )
@@ -13,8 +15,21 @@ type Host struct {
 	PeerID string `json:"peer_id"`
 	Answer
 	Silent string `json:"silent,omitempty"` // why it did not answer; then most of Answer is not known
+	Lost   bool   `json:"lost,omitempty"`   // it should be a member and is none; Silent says since when
 
 	closed string // see Ask
+}
+
+// asHost describes a lost host for a Report.
+func (l Lost) asHost() Host {
+	state := "lost"
+	if l.Stopped {
+		state = "the seed has stopped"
+	}
+	return Host{
+		PeerID: l.PeerID, Answer: Answer{Host: l.Host, Zone: l.Zone, Seed: l.Seed}, Lost: true,
+		Silent: state + ", last seen " + units.DurationText(l.Ago.Duration().Round(time.Second)) + " ago",
+	}
 }
 
 // Troubled reports whether an operator should look at the host.
@@ -25,6 +40,7 @@ type Report struct {
 	Day      history.Total `json:"day"`   // the last 24 hours
 	Month    history.Total `json:"month"` // the last 30 days
 	Answered int           `json:"answered"`
+	Lost     int           `json:"lost"`
 	Zones    []Group       `json:"zones"`
 	Versions []Group       `json:"versions"`
 	Image    *Image        `json:"image,omitempty"` // with ?image=
@@ -104,6 +120,9 @@ func NewReport(hosts []Host, image *Image) *Report {
 		if h.Silent == "" {
 			r.Answered++
 		}
+		if h.Lost {
+			r.Lost++
+		}
 		complete := image != nil && h.Image != nil && h.Image.Blobs >= image.Blobs
 		switch {
 		case complete:
@@ -114,7 +133,9 @@ func NewReport(hosts []Host, image *Image) *Report {
 		r.Day.Add(h.Day)
 		r.Month.Add(h.Month)
 		add(zones, h.Zone, h, complete)
-		add(versions, h.Version, h, complete)
+		if !h.Lost {
+			add(versions, h.Version, h, complete)
+		}
 	}
 	r.Zones, r.Versions = sorted(zones), sorted(versions)
 	slices.SortStableFunc(hosts, func(a, b Host) int {

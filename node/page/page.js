@@ -280,11 +280,13 @@ function drawPast() {
 
 let peers = [], self; // as the API describes them
 let fleet = new Map(); // what each host says about itself, by peer id
+let lost = []; // hosts that should be members and are none
 
 async function refreshFleet() {
   const { day, month, hosts, kept = [] } = await ask("/v1/fleet");
   fleet = new Map(hosts.map((h) => [h.peer_id, h]));
-  const silent = hosts.filter((h) => h.silent);
+  lost = hosts.filter((h) => h.lost);
+  const silent = hosts.filter((h) => h.silent && !h.lost);
   tiles("fleet", [
     ["Pulled in 24 hours", bytes(day.pulled), `${bytes(month.pulled)} in 30 days`],
     ["Read from registries", bytes(day.origin), `${bytes(month.origin)} in 30 days`],
@@ -309,7 +311,9 @@ let avoided = new Map(); // why this node asks a peer for nothing, by peer id
 let order = { column: "state", down: false };
 
 async function refreshNodes() {
+  const missed = self?.lost;
   [self, peers] = await Promise.all([ask("/v1/status"), ask("/v1/peers?gone=true")]);
+  if (missed !== undefined && missed !== self.lost) reloadFleet();
   byId("host").textContent = plain(`meshd on ${self.host || location.host}`);
   document.title = plain(`${self.host || location.host} – meshd`);
   byId("node").textContent = plain(`zone ${self.zone}${self.seed ? ", seed" : ""}, up ${duration(self.uptime_seconds)}`);
@@ -321,16 +325,19 @@ async function refreshNodes() {
   const speeds = Map.groupBy(peers.filter((p) => p.speed && !p.gone), (p) => p.zone);
   const usual = new Map([...speeds].map(([zone, list]) => [zone, median(list.map((p) => p.speed))]));
   nodes = peers.filter((p) => !p.gone || !present.has(p.data_addr)).map((p) => describe(p, usual.get(p.zone)));
+  const listed = new Set(peers.map((p) => p.peer_id)); // a restart empties the list of those that are gone
+  nodes.push(...lost.filter((h) => !listed.has(h.peer_id)).map((h) => describe({ ...h, gone: true })));
   nodes.push({ name: "this node", address: hostOf(self.addrs[0]), zone: self.zone, seed: self.seed, state: "this node", rank: 5, speed: 0, rtt: 0, version: self.version });
 
   const here = nodes.filter((n) => !n.gone), gone = nodes.filter((n) => n.gone), deadSeeds = gone.filter((n) => n.seed);
   const versions = [...Map.groupBy(here, (n) => n.version)].sort((a, b) => b[1].length - a[1].length);
   tiles("mesh-totals", [
     ["Nodes", here.length, `with ${count(here.filter((n) => n.seed).length, "seed")}`],
-    ["Gone within a day", gone.length, deadSeeds.length ? `with ${count(deadSeeds.length, "seed")}` : "", deadSeeds.length ? "bad" : undefined],
+    ["Gone", gone.length, deadSeeds.length ? `with ${count(deadSeeds.length, "seed")}` : "", deadSeeds.length ? "bad" : undefined],
     [versions.length > 1 ? "Versions" : "Version", versions.slice(0, 3).map(([v, list]) => (versions.length > 1 ? `${list.length} × ${v}` : v)).join(", "), versions.length > 3 ? `and ${versions.length - 3} more` : ""],
   ]);
   troubled = [
+    ...about(nodes.filter((n) => n.lost), "bad", "last seen", (n) => `${n.state}. If it is gone for good: meshd fleet --forget ${n.id}`),
     ...about(nodes.filter((n) => n.trouble), "warn", "in trouble", (n) => n.trouble),
     ...about(nodes.filter((n) => n.slow), "warn", "slow", (n) => `slow, it sends ${bytes(n.speed)}/s. Usual in its zone: ${bytes(usual.get(n.zone))}/s.`),
     ...about(nodes.filter((n) => n.why), "warn", "avoided", (n) => `this node asks it for nothing for a while, because of ${n.why}.`),
@@ -347,10 +354,11 @@ const hostOf = (address) => (address || "").replace(/^\/[^/]*\/([^/]*).*/, "$1")
 function describe(p, usual) {
   const why = p.gone ? undefined : avoided.get(p.peer_id), slow = !p.gone && !why && p.speed > 0 && 8 * p.speed < usual;
   const address = hostOf(p.data_addr || (p.addrs || [])[0]), trouble = p.gone ? "" : (fleet.get(p.peer_id)?.trouble || []).join("; ");
-  const state = p.gone ? `gone for ${ago(p.last_seen)}` : trouble ? "in trouble" : why ? "avoided" : slow ? "slow" : p.connected ? "connected" : `known${p.last_seen ? `, seen ${ago(p.last_seen)} ago` : ""}`;
-  const rank = p.gone ? (p.seed ? 0 : 2) : trouble || why || slow ? 1 : p.connected ? 4 : 3;
+  const missing = p.gone && fleet.get(p.peer_id)?.lost ? fleet.get(p.peer_id).silent : "";
+  const state = missing ? missing : p.gone ? `gone for ${ago(p.last_seen)}` : trouble ? "in trouble" : why ? "avoided" : slow ? "slow" : p.connected ? "connected" : `known${p.last_seen ? `, seen ${ago(p.last_seen)} ago` : ""}`;
+  const rank = p.gone ? (p.seed || missing ? 0 : 2) : trouble || why || slow ? 1 : p.connected ? 4 : 3;
   return {
-    name: p.host || address || p.peer_id.slice(-8), address, zone: p.zone, seed: p.seed, state, rank, trouble, why, slow, gone: Boolean(p.gone),
+    name: p.host || address || p.peer_id.slice(-8), address, zone: p.zone, seed: p.seed, state, rank, trouble, why, slow, gone: Boolean(p.gone), lost: Boolean(missing), id: p.host || p.peer_id,
     speed: (!p.gone && p.speed) || 0, rtt: p.rtt_ms, estimated: p.rtt_estimated, version: p.version || "–",
   };
 }
@@ -476,7 +484,7 @@ function useToken(token) {
 every(300, "access", refreshAccess);
 const reloadPast = every(60, "past", refreshPast);
 const reloadNodes = every(5, "nodes", refreshNodes);
-every(300, "fleet", refreshFleet);
+const reloadFleet = every(300, "fleet", refreshFleet);
 const reloadCache = every(20, "cache", refreshCache);
 every(2, "pulls", refreshPulls);
 const reloadPreheats = every(5, "preheats", refreshPreheats);

@@ -16,6 +16,20 @@ groups:
         annotations:
           summary: meshd on {{ $labels.instance }} has no connection to the mesh
           description: Run `meshd doctor` there.
+      - alert: MeshdHostsLost
+        expr: max(meshd_members_lost) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: the mesh has lost hosts
+          description: "`meshd fleet` on any host names them. If one is gone for good, run `meshd fleet --forget HOST`."
+      - alert: MeshdSeedCannotRead
+        expr: meshd_seed_failing_registries > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: the seed {{ $labels.instance }} cannot read from a registry
+          description: Hosts read for themselves meanwhile. `meshd doctor` on the seed names the registry.
       - alert: MeshdKeepsNothing
         expr: meshd_not_kept == 1
         for: 10m

@@ -1,0 +1,259 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/node/bootstrap"
+	"github.com/meshd-project/meshd/node/topology"
+)
+
+const (
+	missFor       = 7 * 24 * time.Hour // how long a host counts as lost
+	watchInterval = 15 * time.Second
+	witnesses     = 3    // members that are asked what became of lost hosts
+	maxAbout      = 2048 // hosts in one question
+	// timeSlack is by how much two nodes may differ about when they last saw a host.
+	timeSlack = 5 * time.Second
+)
+
+// Lost is a host that should be a member and is none.
+type Lost struct {
+	PeerID  string `json:"peer_id"`
+	Host    string `json:"host"`
+	Zone    string `json:"zone"`
+	Seed    bool   `json:"seed,omitempty"`
+	Stopped bool   `json:"stopped,omitempty"` // a seed that said goodbye, and that no other seed stands in for
+	Ago     Age    `json:"ago"`               // of the last contact
+}
+
+// Age is the time since something happened, in seconds. The clocks of hosts may differ.
+type Age float64
+
+func ageOf(t time.Time) Age { return Age(time.Since(t).Round(time.Millisecond).Seconds()) }
+
+// Duration returns the age within the bounds that make sense.
+func (a Age) Duration() time.Duration {
+	return time.Duration(min(max(float64(a), 0), 2*missFor.Seconds()) * float64(time.Second))
+}
+
+// Fate is what a node knows of a host that another node misses.
+type Fate struct {
+	PeerID string `json:"peer_id"`
+	What   string `json:"what"` // isMember, hasLeft or isForgotten
+	Ago    Age    `json:"ago"`
+}
+
+const (
+	isMember    = "member"
+	hasLeft     = "left"
+	isForgotten = "forgotten"
+)
+
+// explains reports whether the fate is newer than the last contact with a lost host. A member may
+// not have noticed a loss yet, so it must have heard of the host clearly later.
+func (f Fate) explains(l Lost) bool {
+	later := l.Ago.Duration() - f.Ago.Duration()
+	switch {
+	case f.PeerID != l.PeerID:
+		return false
+	case f.What == isMember:
+		return later > timeSlack
+	}
+	return later > -timeSlack && (f.What == isForgotten || f.What == hasLeft && !l.Stopped)
+}
+
+// Memory remembers former members over restarts. A bootstrap.Bootstrapper is one.
+type Memory interface {
+	Absent() []bootstrap.Saved
+	NoteGoodbye(peer.ID)
+	WriteOff(peer.ID, time.Time)
+}
+
+// Watch knows which hosts this node misses. Its methods may be called from any goroutine.
+type Watch struct {
+	Host   host.Host
+	Zone   string
+	Seed   bool
+	Hosts  func() []topology.Member // the members, and those that are gone
+	Admits func(peer.ID) bool
+	Memory Memory
+
+	// elsewhere has the peer ids of absent hosts that the last witnesses know as members. In a large
+	// mesh a node knows only some hosts of other zones.
+	elsewhere atomic.Pointer[[]string]
+}
+
+// Lost returns the hosts that this node misses.
+func (w *Watch) Lost() []Lost {
+	elsewhere := cmp.Or(w.elsewhere.Load(), new([]string))
+	return slices.DeleteFunc(w.missed(), func(l Lost) bool { return slices.Contains(*elsewhere, l.PeerID) })
+}
+
+// missed returns the former members that went without a goodbye, and the seeds that are needed.
+func (w *Watch) missed() (out []Lost) {
+	seeded := map[string]bool{w.Zone: w.Seed} // by zone with members
+	anySeed := w.Seed
+	for _, m := range w.members() {
+		seeded[m.Zone], anySeed = seeded[m.Zone] || m.Seed, anySeed || m.Seed
+	}
+	for _, m := range w.Memory.Absent() {
+		hasSeed, hasMembers := seeded[m.Zone]
+		needed := m.Seed && (!anySeed || hasMembers && !hasSeed)
+		if m.Expected && (!m.Left || needed) && time.Since(m.Seen) < missFor && w.Admits(m.ID) {
+			out = append(out, Lost{m.ID.String(), m.Host, m.Zone, m.Seed, m.Left, ageOf(m.Seen)})
+		}
+	}
+	return out
+}
+
+func (w *Watch) members() []topology.Member {
+	return slices.DeleteFunc(w.Hosts(), func(m topology.Member) bool { return m.Gone })
+}
+
+// Answer adds to an answer what a question asks about lost hosts.
+func (w *Watch) Answer(q Question, a *Answer) {
+	if len(q.Forget) > 0 {
+		for _, m := range w.Memory.Absent() {
+			if slices.Contains(q.Forget, m.ID.String()) {
+				w.Memory.WriteOff(m.ID, time.Now())
+			}
+		}
+	}
+	if q.Lost {
+		a.Misses = w.Lost()
+	}
+	if len(q.About) > 0 {
+		a.Fates = w.fates(q.About)
+	}
+}
+
+// fates returns what this node knows of the hosts with some peer ids.
+func (w *Watch) fates(ids []string) (out []Fate) {
+	add := func(id peer.ID, what string, at time.Time) {
+		if text := id.String(); slices.Contains(ids, text) && len(out) < maxFates {
+			out = append(out, Fate{text, what, ageOf(at)})
+		}
+	}
+	for _, m := range w.Memory.Absent() {
+		if !m.WrittenOff.IsZero() {
+			add(m.ID, isForgotten, m.WrittenOff)
+		} else if m.Left {
+			add(m.ID, hasLeft, m.Seen)
+		}
+	}
+	for _, m := range w.Hosts() {
+		if m.Left {
+			add(m.ID, hasLeft, m.LastSeen)
+		} else if !m.Gone {
+			add(m.ID, isMember, m.Heard)
+		}
+	}
+	return out
+}
+
+// maxFates keeps an answer below maxAnswer.
+const maxFates = 400
+
+// Run asks other members what became of the hosts that this node misses, until ctx is done. So a
+// node learns of a goodbye that it did not hear, and of a host that was forgotten while it was away.
+func (w *Watch) Run(ctx context.Context) error {
+	for sleep.For(ctx, watchInterval) {
+		w.settle(ctx, w.missed())
+	}
+	return nil
+}
+
+// settle returns those of some lost hosts whose absence neither this node nor a few witnesses can
+// explain. It remembers the explanations.
+func (w *Watch) settle(ctx context.Context, lost []Lost) []Lost {
+	var elsewhere []string
+	defer func() { w.elsewhere.Store(&elsewhere) }()
+	if len(lost) == 0 {
+		return nil
+	}
+	var q Question
+	for _, l := range lost[:min(len(lost), maxAbout)] {
+		q.About = append(q.About, l.PeerID)
+	}
+	fates := w.fates(q.About)
+	for _, h := range Ask(ctx, w.Host, w.witnesses(lost), q, noPorts) {
+		fates = append(fates, h.Fates...)
+	}
+	return slices.DeleteFunc(lost, func(l Lost) (explained bool) {
+		id, _ := peer.Decode(l.PeerID) // Memory ignores ids that it does not know
+		for _, f := range fates {
+			if !f.explains(l) {
+				continue
+			}
+			switch explained = true; f.What {
+			case isMember:
+				elsewhere = append(elsewhere, l.PeerID)
+			case hasLeft:
+				w.Memory.NoteGoodbye(id)
+			case isForgotten:
+				w.Memory.WriteOff(id, time.Now().Add(-f.Ago.Duration()))
+			}
+		}
+		return explained
+	})
+}
+
+// witnesses draws some connected members. It prefers the zones of the lost hosts, which know most.
+func (w *Watch) witnesses(lost []Lost) []topology.Member {
+	list := slices.DeleteFunc(w.members(), func(m topology.Member) bool { return !m.Connected || m.Silent })
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	var near, others []topology.Member
+	for _, m := range list {
+		if len(near) < witnesses-1 && slices.ContainsFunc(lost, func(l Lost) bool { return l.Zone == m.Zone }) {
+			near = append(near, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	return append(near, others...)[:min(len(list), witnesses)]
+}
+
+// AddLost adds a Host for each host that one of hosts misses. Each node remembers only its
+// neighbours, and a new one remembers nobody, so it takes the answers of all.
+func (w *Watch) AddLost(ctx context.Context, hosts []Host) []Host {
+	byID := make(map[string]Lost)
+	add := func(list []Lost) {
+		for _, l := range list {
+			if other, ok := byID[l.PeerID]; !ok || l.Ago < other.Ago {
+				byID[l.PeerID] = l
+			}
+		}
+	}
+	add(w.missed())
+	for i := range hosts {
+		add(hosts[i].Misses)
+		hosts[i].Misses = nil
+	}
+	for i := range hosts {
+		delete(byID, hosts[i].PeerID)
+	}
+	lost := w.settle(ctx, slices.Collect(maps.Values(byID)))
+	for _, l := range lost {
+		hosts = append(hosts, l.asHost())
+	}
+	return hosts
+}
+
+// Forget makes this node and all members stop missing the hosts with some peer ids.
+func (w *Watch) Forget(ctx context.Context, ids []string) {
+	for some := range slices.Chunk(ids, maxAbout) {
+		q := Question{Forget: some}
+		w.Answer(q, new(Answer))
+		Ask(ctx, w.Host, w.members(), q, noPorts)
+	}
+}
