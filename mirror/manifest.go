@@ -60,6 +60,7 @@ type manifestQuery struct {
 	now          bool   // for a tag: neither tagTTL nor tagShare applies
 	final404     bool   // see origin.Request
 	forNode      bool   // another part of this node asks, not a client
+	hearsay      bool   // see Tag
 	loginNext    bool   // see request
 	unchallenged bool   // the client has not been asked for its login yet
 	pushes       uint64 // manifests.pushes when the query was put to the registry

@@ -447,6 +447,26 @@ func TestPublicTag(t *testing.T) {
 	})
 }
 
+// TestTagOfATrustedNodeOpensNoRegistry: the node passes the tag on, also after a restart. But no peer
+// can make it ask that registry.
+func TestTagOfATrustedNodeOpensNoRegistry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, restarted := newWorld(t, Config{}), newWorld(t, Config{})
+		ref, d := Ref{Registry: "h.example", Repository: "team/app"}, digest.FromString("image")
+		first.TakeTag(ref, "latest", d, time.Now())
+		restarted.Restore(first.Tags())
+		for _, w := range []*world{first, restarted} {
+			if tag, err := w.PublicTag(t.Context(), ref, "latest", time.Hour, false); tag.Digest != d {
+				t.Errorf("the tag names %q: %v", tag.Digest, err)
+			}
+			if _, err := w.PublicTag(t.Context(), ref, "other", time.Hour, false); !errors.Is(err, ErrUnlisted) {
+				t.Errorf("another tag: %v", err)
+			}
+			w.Close()
+		}
+	})
+}
+
 // TestTagsInUseAreReported: the trusted nodes are told which tags anonymous clients pull, and no
 // others.
 func TestTagsInUseAreReported(t *testing.T) {

@@ -73,7 +73,7 @@ func (m *manifests) noteReferrers(c caller, name string, list []byte, err error)
 		d = digest.FromBytes(data)
 		m.keep(c, document{digest: d, mediaType: typeSavedList, size: int64(len(data)), data: data})
 	}
-	m.remember(c, name, d, time.Now())
+	m.remember(manifestQuery{caller: c, reference: name}, d, time.Now())
 	if c.Auth == "" && m.peers != nil {
 		m.peers.UsesTag(c.Ref, name, "")
 	}

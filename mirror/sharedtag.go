@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -37,17 +38,26 @@ func (m *Mirror) SharedDigest(ctx context.Context, ref Ref, name string, maxAge 
 		return "", errTag
 	}
 	t, err := m.manifests.peers.Tag(ctx, ref, name, maxAge)
-	if own, _ := m.manifests.tags.get(ref, name); err == nil && (t.At.After(own.At) || t.Digest == own.Digest && t.At.After(own.publicAt)) {
-		m.manifests.remember(caller{Ref: ref}, name, t.Digest, t.At)
-		m.manifests.noteSeen(ref, name, t.Digest, t.At)
+	if err == nil {
+		m.TakeTag(ref, name, t.Digest, t.At)
 	}
 	return t.Digest, err
 }
 
+// TakeTag remembers for an outage what a trusted node has said about a public tag, unless this node has
+// a younger answer. at is when the registry was asked.
+func (m *Mirror) TakeTag(ref Ref, name string, d digest.Digest, at time.Time) {
+	if own, _ := m.manifests.tags.get(ref, name); at.After(own.At) || d == own.Digest && at.After(own.publicAt) {
+		m.manifests.remember(manifestQuery{caller: caller{Ref: ref}, reference: name, hearsay: true}, d, at)
+		m.manifests.noteSeen(ref, name, d, at)
+	}
+}
+
 // remember records for an outage what the registry has said about a name.
-func (m *manifests) remember(c caller, name string, d digest.Digest, at time.Time) {
-	m.tags.set(manifestQuery{caller: c, reference: name, accept: acceptAll}, d, at)
-	m.access.AllowedEarlier(c, access.Manifest{Digest: d, Size: -1}, at)
+func (m *manifests) remember(q manifestQuery, d digest.Digest, at time.Time) {
+	q.accept = acceptAll
+	m.tags.set(q, d, at)
+	m.access.AllowedEarlier(q.caller, access.Manifest{Digest: d, Size: -1}, at)
 }
 
 // LearnTag makes this node and the trusted ones know a public tag, which is said to name d. It
@@ -71,6 +81,9 @@ func (m *Mirror) RememberedTag(ref Ref, name string, maxAge time.Duration) (Tag,
 	return t, nil
 }
 
+// ErrUnlisted means that other nodes may not make this one ask a registry.
+var ErrUnlisted = errors.New("the registry is neither configured nor used on this host")
+
 // PublicTag returns the manifest that a tag names for anonymous clients who accept every type of
 // manifest. If the registry's last answer is older than maxAge, the registry is asked, provided
 // that listed is true or anonymous clients of this mirror use that registry. Other nodes are never
@@ -83,7 +96,7 @@ func (m *Mirror) PublicTag(ctx context.Context, ref Ref, name string, maxAge tim
 		return t, nil
 	}
 	if !listed && !m.manifests.tags.usedRegistries.Contains(ref.Registry) {
-		return Tag{}, ErrNotFound
+		return Tag{}, ErrUnlisted
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.ManifestTimeout)
 	defer cancel()

@@ -32,6 +32,8 @@ type Tag struct {
 	Prefixed bool `json:"prefixed,omitempty"`
 	// Size is that of a blob in bytes, in a result of Mirror.RangeGrants; -1 if it is not known.
 	Size int64 `json:"size,omitempty"`
+	// Hearsay: a trusted node has told it, and no client of this host need have used the registry.
+	Hearsay bool `json:"hearsay,omitempty"`
 	// From is the peer id of the node that has answered, in a result of Peers.
 	From string `json:"-"`
 
@@ -85,12 +87,19 @@ func (t *tagTable) set(q manifestQuery, d digest.Digest, at time.Time) {
 	case old.At.After(at) && old.Digest != d:
 		return
 	case q.Auth == "":
-		tag.publicAt = at
-		t.usedRegistries.Add(q.Ref.Registry, struct{}{})
+		tag.publicAt, tag.Hearsay = at, q.hearsay
+		t.noteRegistry(tag)
 	case old.Digest == d:
 		tag.publicAt = old.publicAt
 	}
 	t.byName.Add(key, tag)
+}
+
+// noteRegistry records that anonymous clients of this host use the registry of a public tag.
+func (t *tagTable) noteRegistry(tag Tag) {
+	if !tag.Hearsay {
+		t.usedRegistries.Add(tag.Registry, struct{}{})
+	}
 }
 
 // remove makes the next pull of a tag ask the registry.
@@ -198,7 +207,7 @@ func (m *Mirror) Tags() []Tag {
 		if t.publicAt.IsZero() {
 			continue
 		}
-		kept := Tag{Ref: t.Ref, Name: t.Name, Digest: t.Digest, At: t.publicAt, Prefixed: m.meanings.isPrefixed(t.Ref)}
+		kept := Tag{Ref: t.Ref, Name: t.Name, Digest: t.Digest, At: t.publicAt, Prefixed: m.meanings.isPrefixed(t.Ref), Hearsay: t.Hearsay}
 		if t.Name == "" {
 			g, _ := m.access.OwnGrant(caller{Ref: t.Ref}, t.Digest)
 			kept.Granted = g.At
@@ -238,7 +247,7 @@ func (m *Mirror) Restore(tags []Tag) {
 		}
 		t.At = earlier(t.At, latest)
 		t.accept, t.publicAt, t.general = salted.Hash{}, t.At, true
-		m.manifests.tags.usedRegistries.Add(t.Registry, struct{}{})
+		m.manifests.tags.noteRegistry(t)
 		m.manifests.tags.byName.Add(m.manifests.tags.key(t.Ref, t.Name), t)
 		m.access.AllowedEarlier(caller{Ref: t.Ref}, access.Manifest{Digest: t.Digest, Size: -1}, t.At)
 	}

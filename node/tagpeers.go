@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +19,13 @@ import (
 )
 
 func (n *node) tagsConfig() tags.Config {
-	return tags.Config{Trusted: n.tagPeers, Believed: n.believed, Seeds: n.connectedSeeds, Directory: n.dht, Lookup: n.lookupTag}
+	c := tags.Config{Trusted: n.tagPeers, Believed: n.believed, Seeds: n.connectedSeeds, Directory: n.dht, Lookup: n.lookupTag}
+	if n.cfg.Seed {
+		c.Take = func(name tags.Name, a tags.Answer) {
+			n.mirror.TakeTag(mirror.Ref{Registry: name.Registry, Repository: name.Repository}, name.Tag, a.Digest, a.At)
+		}
+	}
+	return c
 }
 
 // Special values of --tag-peers.
@@ -99,6 +106,9 @@ func (n *node) lookupTag(ctx context.Context, q tags.Question) (tags.Answer, err
 	case q.Kind == tags.Current:
 		listed := n.origin.Listed(ref.Registry) || strings.EqualFold(ref.Registry, n.cfg.Mirror.DefaultRegistry)
 		tag, err = n.mirror.PublicTag(ctx, ref, q.Tag, q.MaxAge, listed)
+		if errors.Is(err, mirror.ErrUnlisted) {
+			err = tags.ErrUnlisted
+		}
 	}
 	return tags.Answer{Digest: tag.Digest, At: tag.At}, err
 }

@@ -1,6 +1,7 @@
 package outage
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/meshd-project/meshd/e2e/harness"
 )
@@ -99,6 +101,18 @@ func run(t *testing.T, n *harness.Node, args ...string) {
 }
 
 func nameOf(img *harness.Image) string { return img.Repo + ":" + img.Tag }
+
+// waitUntilListed waits until a node knows an image by its tag.
+func waitUntilListed(t *testing.T, n *harness.Node, img *harness.Image) {
+	t.Helper()
+	n.WaitFor(t, "the tag in its cache", time.Minute, func() error {
+		out, err := n.Run(t, "cache", "ls")
+		if err == nil && !strings.Contains(out, nameOf(img)) {
+			err = errors.New(out)
+		}
+		return err
+	})
+}
 
 // answers returns a check that a node answers a GET below /v2/ with a status.
 func answers(n *harness.Node, path string, want int) func() error {

@@ -56,6 +56,33 @@ func TestTagsSurviveGrowth(t *testing.T) {
 	harness.Must(t, pull(t, n, images[0], ""))
 }
 
+// TestSeedKeepsTheTagOfAnUnlistedRegistry, if it trusts the host that has pulled the image. That host has
+// left before the outage.
+func TestSeedKeepsTheTagOfAnUnlistedRegistry(t *testing.T) {
+	s := newSite(t)
+	s.registry = "other.test"
+	s.FlagsOf = func(n *harness.Node) []string {
+		if n == s.Nodes[0] {
+			return nil
+		}
+		return []string{"--registry", s.registry + "=" + s.Origin}
+	}
+	s.Start(t, seed, host, host)
+	keeper, trusted, untrusted := s.Nodes[0], s.Nodes[1], s.Nodes[2]
+	harness.Must(t, os.WriteFile(s.BootstrapFile(), fmt.Appendf(nil, "%s:65003\n%s:65003\n", keeper.Host, trusted.Host), 0o600))
+	believed, doubted := s.push(t, "team/believed"), s.push(t, "team/doubted")
+	harness.Must(t, pull(t, untrusted, doubted, ""))
+	harness.Must(t, pull(t, trusted, believed, ""))
+	waitUntilListed(t, keeper, believed)
+	for _, n := range s.Nodes[1:] {
+		harness.Must(t, n.Terminate(t, time.Minute))
+	}
+	s.set(always(http.StatusServiceUnavailable))
+	n := s.join(t)
+	harness.Must(t, pull(t, n, believed, ""))
+	harness.Must(t, answers(n, doubted.Repo+"/manifests/"+doubted.Tag, http.StatusServiceUnavailable)())
+}
+
 // TestNoReferrersInAnOutage: this registry has no list of referrers, and the image no tag for them. A
 // host that never asked learns both, but nothing about another image.
 func TestNoReferrersInAnOutage(t *testing.T) {

@@ -2,12 +2,10 @@ package outage
 
 import (
 	"encoding/json"
-	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -44,13 +42,7 @@ func TestVouchedPrivateImageInAnOutage(t *testing.T) {
 	harness.Must(t, pull(t, s.Nodes[1], pulled, login))
 	run(t, s.Nodes[0], "preheat", "--wait", nameOf(preheated))
 	run(t, s.Nodes[0], "pin", "--wait", nameOf(other))
-	s.Nodes[0].WaitFor(t, "the seed to learn the pulled tag", time.Minute, func() error {
-		out, err := s.Nodes[0].Run(t, "cache", "ls")
-		if err == nil && !strings.Contains(out, nameOf(pulled)) {
-			err = errors.New(out)
-		}
-		return err
-	})
+	waitUntilListed(t, s.Nodes[0], pulled)
 	restart(t, s, s.Nodes[0])
 	n := s.Nodes[2]
 	for _, status := range []int{0, http.StatusTooManyRequests} {

@@ -20,7 +20,8 @@
 // request to another host. [Kind] has the other questions.
 //
 // Tags.Use tells the trusted nodes that a tag is in use, with the same question. So they know the
-// tag when the registry is away.
+// tag when the registry is away. A seed that may not ask the registry asks the teller, if it believes
+// that node.
 //
 // # Protocol
 //

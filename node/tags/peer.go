@@ -106,11 +106,28 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	}
 	defer release()
 	var out reply
-	if a, err := t.cfg.Lookup(ctx, q); err == nil {
+	a, err := t.cfg.Lookup(ctx, q)
+	if errors.Is(err, ErrUnlisted) {
+		a, err = t.askBack(ctx, from, q.Name)
+	}
+	if err == nil {
 		t.announce(q.Name)
 		out = reply{Digest: a.Digest, Private: a.Private, Age: time.Since(a.At).Milliseconds() + 1} // rounded up
 	} else {
 		log.Debugw("cannot tell a peer what a tag names", "ref", q.String(), "peer", from, "err", err)
 	}
 	return json.NewEncoder(s).Encode(out)
+}
+
+// askBack learns a tag from the node that uses it, if that node is believed. So a seed that has copied an
+// image of an unlisted registry still knows the tag when the host has left.
+func (t *Tags) askBack(ctx context.Context, from peer.ID, n Name) (Answer, error) {
+	if t.cfg.Take == nil || len(t.cfg.Believed(ctx, []peer.AddrInfo{{ID: from}})) == 0 {
+		return Answer{}, ErrUnlisted
+	}
+	a, err := t.askPeer(ctx, from, Question{n, useInterval, Remembered})
+	if err == nil {
+		t.cfg.Take(n, a)
+	}
+	return a, err
 }

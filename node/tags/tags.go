@@ -85,6 +85,8 @@ type Config struct {
 	Directory Directory
 	// Lookup answers for this node. It never asks other nodes.
 	Lookup func(ctx context.Context, q Question) (Answer, error)
+	// Take remembers what a believed node has said after ErrUnlisted. If it is nil, no node is asked.
+	Take func(Name, Answer)
 }
 
 // Tags asks other nodes about tags and answers their questions.
@@ -132,6 +134,9 @@ func (t *Tags) Close() error {
 
 // ErrUnknown means that no trusted node has told what a tag names.
 var ErrUnknown = errors.New("no trusted node knows the tag")
+
+// ErrUnlisted is the error of Config.Lookup if this node may not ask a registry.
+var ErrUnlisted = errors.New("registry is not listed")
 
 // Ask returns what a trusted node says about a tag, if the registry told that at most maxAge ago.
 func (t *Tags) Ask(ctx context.Context, n Name, maxAge time.Duration) (Answer, error) {
