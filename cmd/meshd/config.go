@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -22,6 +21,7 @@ const maxConfigFile = 1 << 20
 // `meshd run`: its keys are the names of the flags. Errors about keys name the line.
 type fileConfig struct {
 	name   string
+	text   []byte
 	values map[string]*yaml.Node
 	keys   []*yaml.Node // in the order of the file, for errors
 }
@@ -53,7 +53,7 @@ func readConfig(path string) (*fileConfig, error) {
 
 // parseConfig parses a file. Errors mention it by name.
 func parseConfig(name string, data []byte) (*fileConfig, error) {
-	c := &fileConfig{name: name, values: map[string]*yaml.Node{}}
+	c := &fileConfig{name: name, text: data, values: map[string]*yaml.Node{}}
 	var doc, second yaml.Node
 	dec := yaml.NewDecoder(bytes.NewReader(data))
 	if err := dec.Decode(&doc); err != nil && err != io.EOF {
@@ -82,22 +82,12 @@ func parseConfig(name string, data []byte) (*fileConfig, error) {
 	return c, nil
 }
 
-// indentedByTab matches a line that begins with a tab, maybe after spaces.
-var indentedByTab = regexp.MustCompile(`(?m)^ *\t+[^\s#]`)
-
 // explainYAML adds to an error of the YAML parser what its author has to change.
 func explainYAML(name string, data []byte, err error) error {
-	if at := indentedByTab.FindIndex(data); at != nil {
-		return fmt.Errorf("%s:%d: the line begins with a tab: YAML wants spaces there", name, 1+bytes.Count(data[:at[0]], []byte("\n")))
+	if line, problem := textfile.YAMLSlip(data); line > 0 {
+		return fmt.Errorf("%s:%d: %s", name, line, problem)
 	}
-	do := ""
-	switch text := err.Error(); {
-	case strings.Contains(text, "cannot start any token"), strings.Contains(text, "unknown anchor"):
-		do = " (put a value that begins with a special character in quotes)"
-	case strings.Contains(text, "mapping values are not allowed"):
-		do = " (begin all keys in the same column, and put a value with a colon in quotes)"
-	}
-	return fmt.Errorf("%s: %w%s", name, err, do)
+	return fmt.Errorf("%s: %w%s", name, err, textfile.YAMLHint(err))
 }
 
 // Validate implements kong.Resolver. It refuses keys that are not flags of `meshd run`.
@@ -274,5 +264,8 @@ func (c *fileConfig) registryValues(key, value *yaml.Node) ([]string, error) {
 }
 
 func (c *fileConfig) errorf(at *yaml.Node, format string, args ...any) error {
+	if line, problem := textfile.YAMLSlip(c.text); line > 0 && line == at.Line {
+		return fmt.Errorf("%s:%d: %w (%s)", c.name, line, fmt.Errorf(format, args...), problem)
+	}
 	return fmt.Errorf("%s:%d: %w", c.name, at.Line, fmt.Errorf(format, args...))
 }

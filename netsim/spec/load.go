@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/meshd-project/meshd/internal/textfile"
 )
 
 // maxFile is the largest size that a scenario file may have, in bytes.
@@ -28,6 +30,9 @@ func read(file string) ([]byte, error) {
 	if len(text) > maxFile {
 		return nil, &Error{File: file, Problem: fmt.Sprintf("is larger than %d bytes", maxFile)}
 	}
+	if text, err = textfile.Decode(text); err != nil {
+		return nil, &Error{File: file, Problem: err.Error()}
+	}
 	return text, nil
 }
 
@@ -40,6 +45,11 @@ func Parse(file string, text []byte) (*Scenario, error) {
 		return nil, err
 	}
 	s, err := build(file, root)
+	if bad := new(*Error); errors.As(err, bad) {
+		if line, problem := textfile.YAMLSlip(text); line > 0 && line == (*bad).Line {
+			(*bad).Problem += " (" + problem + ")"
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +73,10 @@ func parseYAML(file string, text []byte) (*yaml.Node, error) {
 	if err := dec.Decode(&doc); errors.Is(err, io.EOF) {
 		return nil, &Error{File: file, Problem: "is empty"}
 	} else if err != nil {
-		return nil, &Error{File: file, Problem: strings.TrimPrefix(err.Error(), "yaml: ")}
+		if line, problem := textfile.YAMLSlip(text); line > 0 {
+			return nil, &Error{File: file, Line: line, Problem: problem}
+		}
+		return nil, &Error{File: file, Problem: strings.TrimPrefix(err.Error(), "yaml: ") + textfile.YAMLHint(err)}
 	}
 	if len(doc.Content) != 1 {
 		return nil, &Error{File: file, Problem: "is empty"}
