@@ -17,6 +17,9 @@ type Scenario spec.Scenario
 type (
 	Link       = spec.Link
 	Zone       = spec.Zone
+	Limits     = spec.Limits
+	Guess      = spec.Guess
+	Cached     = spec.Cached
 	WAN        = spec.WAN
 	Pair       = spec.Pair
 	Origin     = spec.Origin
@@ -114,7 +117,8 @@ func (s *Scenario) Nodes() int { return s.spec().Nodes() }
 // Rollout returns the rollout that this run plays, nil if the scenario has none.
 func (s *Scenario) Rollout() *Rollout { return s.spec().Rollout() }
 
-// Lacks returns how many bytes each host of a zone has to get in this run. It ignores Warm.
+// Lacks returns how many bytes each host of a zone has to get in this run. It ignores Warm and
+// Layer.Cached.
 func (s *Scenario) Lacks(zone string) int64 { return s.spec().Lacks(zone) }
 
 // Given reports whether the scenario file sets a field, such as "faults[1].slow".

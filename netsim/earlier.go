@@ -47,7 +47,7 @@ func withoutMishaps(s *spec.Scenario) *spec.Scenario {
 	one.Layers, one.Settle = slices.Clone(s.Layers), quantity.Duration(quietTime)
 	one.Limit += one.Settle
 	for i := range one.Layers {
-		one.Layers[i].PresentIn = nil
+		one.Layers[i].PresentIn, one.Layers[i].Cached = nil, nil
 	}
 	return &one
 }

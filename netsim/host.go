@@ -149,6 +149,9 @@ func (h *host) dispatch(ev *vnet.Event) {
 	switch ev.Kind {
 	case vnet.EventNodeUp:
 		h.startCore()
+		if limit := h.w.Topo.Nodes[h.id].OriginLimit; limit > 0 {
+			h.step(swarm.HostMeasured{Limit: int64(limit)})
+		}
 	case vnet.EventPullStarts:
 		h.startPull()
 	case vnet.EventTagResolved:

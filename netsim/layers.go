@@ -15,6 +15,7 @@ type layer struct {
 	digest    digest.Digest
 	layout    swarm.Layout
 	presentIn []string // zones whose nodes have it at the start
+	cached    []spec.Cached
 }
 
 // layers has the blobs of the image: list in the order of the scenario, and index to find a blob
@@ -30,7 +31,7 @@ func newLayers(s *spec.Scenario) *layers {
 		for k := range spec.Count {
 			d := digest.FromString(fmt.Sprintf("%d %d %d", s.Seed, i, k))
 			l.index[d] = int32(len(l.list))
-			l.list = append(l.list, layer{digest: d, layout: swarm.LayoutOf(int64(spec.Size)), presentIn: spec.PresentIn})
+			l.list = append(l.list, layer{digest: d, layout: swarm.LayoutOf(int64(spec.Size)), presentIn: spec.PresentIn, cached: spec.Cached})
 		}
 	}
 	return l

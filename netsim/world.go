@@ -55,13 +55,17 @@ func newWorld(s *spec.Scenario) (*world, error) {
 	return w, nil
 }
 
-// fillDisks puts the layers of Scenario.Warm on the disks, and those that are present in a zone.
+// fillDisks puts the layers of Scenario.Warm on the disks, and those that are present or cached in a
+// zone.
 func (w *world) fillDisks() {
 	for b, l := range w.layers.list {
 		for _, zone := range l.presentIn {
 			for _, i := range w.Topo.Zones[w.Topo.Scenario.ZoneIndex(zone)] {
 				w.fillDisk(i, int32(b), 1)
 			}
+		}
+		for _, c := range l.cached {
+			w.fillCaches(int32(b), c)
 		}
 	}
 	for k, warm := range w.Topo.Scenario.Warm {
@@ -76,6 +80,16 @@ func (w *world) fillDisks() {
 			for b := range w.layers.list {
 				w.fillDisk(i, int32(b), warm.Part)
 			}
+		}
+	}
+}
+
+// fillCaches puts a layer on the disks of some nodes of a zone, which have announced it.
+func (w *world) fillCaches(b int32, c spec.Cached) {
+	for n, i := range w.Topo.Zones[w.Topo.Scenario.ZoneIndex(c.Zone)] {
+		if seed := w.Topo.Nodes[i].Seed; seed && c.Seeds || !seed && n < c.Hosts {
+			w.fillDisk(i, b, 1)
+			w.discovery.announce(vnet.Update{Kind: updateHoldingGlobal, Node: i, Blob: b})
 		}
 	}
 }

@@ -58,10 +58,20 @@ func Run(ctx context.Context, s *spec.Scenario, system string, workers int, prog
 	if system != "direct" && slices.ContainsFunc(s.Zones, func(z spec.Zone) bool { return s.Lacks(z.Name) < s.ImageSize() }) {
 		return nil, s.FieldError("layers", "%s needs an image that all zones pull and none has a part of", system)
 	}
-	m := newMesh(s, system)
+	m := newMesh(withoutLimits(s), system)
 	m.SetWorkers(workers)
 	err := m.play(ctx, time.Duration(s.Limit), progress)
 	return m.result(system), err
+}
+
+// withoutLimits returns a scenario without the rate limits that are settings of meshd.
+func withoutLimits(s *spec.Scenario) *spec.Scenario {
+	free := *s
+	free.Zones = slices.Clone(s.Zones)
+	for i := range free.Zones {
+		free.Zones[i].Limits, free.Zones[i].SeedLimits = spec.Limits{}, spec.Limits{}
+	}
+	return &free
 }
 
 // checkSupported refuses a scenario with parts that the models leave out.

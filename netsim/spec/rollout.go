@@ -32,7 +32,8 @@ func (s *Scenario) Pulls(zone string) bool {
 	return s.rollout == nil || len(s.rollout.Zones) == 0 || slices.Contains(s.rollout.Zones, zone)
 }
 
-// Lacks returns how many bytes each host of a zone has to get in this run. It ignores Warm.
+// Lacks returns how many bytes each host of a zone has to get in this run. It ignores Warm and
+// Layer.Cached.
 func (s *Scenario) Lacks(zone string) int64 {
 	var n int64
 	for _, l := range s.Layers {
@@ -83,6 +84,11 @@ func (s *Scenario) checkImages() error {
 		}
 		if err := s.checkZoneNames(at+".present_in", l.PresentIn); err != nil {
 			return err
+		}
+		for k, c := range l.Cached {
+			if err := s.checkZoneNames(fmt.Sprintf("%s.cached[%d].zone", at, k), []string{c.Zone}); err != nil {
+				return err
+			}
 		}
 	}
 	for i, image := range s.Images {

@@ -65,8 +65,7 @@ type Scenario struct {
 	lines   map[string]int
 }
 
-// Link is the rate at which a host can send (Up) and receive (Down). It is that of its network
-// card, or a configured limit if that is lower.
+// Link is the rate at which a host can send (Up) and receive (Down).
 type Link struct{ Up, Down quantity.Rate }
 
 // Zone is a data centre: hosts behind a pipe to the other zones.
@@ -84,7 +83,18 @@ type Zone struct {
 	RTT quantity.Duration `yaml:"rtt"`
 	// Unreachable is the share of the hosts that no other node can dial, as behind NAT.
 	Unreachable quantity.Share
+	// Limits and SeedLimits are those of meshd on each host and on each seed. Rivals ignore them.
+	Limits, SeedLimits Limits
+	// Assumed marks rates that nobody knows, for plans. Link is about all rates of Host and SeedHost.
+	Assumed struct{ Link, In, Out Guess }
 }
+
+// Limits are the settings download-limit, upload-limit and origin-limit of a node. 0 is no limit.
+type Limits struct{ Download, Upload, Origin quantity.Rate }
+
+// Guess says that a rate is assumed for as long as it has the value Rate. Seen is the least that
+// the link is known to carry.
+type Guess struct{ Rate, Seen quantity.Rate }
 
 // Closed reports whether no node of the zone can be dialled, not even by the others there.
 func (z *Zone) Closed() bool { return z.Seeds+z.Hosts <= z.UnreachableHosts() }
@@ -121,6 +131,12 @@ type Origin struct {
 	RTT     quantity.Duration `yaml:"rtt"`
 	NoRange bool              // it ignores Range headers
 	Down    bool              // it cannot be reached
+	// Assumed marks values that nobody knows, for plans. Origin.Zone is assumed while it equals
+	// Assumed.Zone.
+	Assumed struct {
+		Egress Guess
+		Zone   string
+	}
 }
 
 // Layer is a blob, or Count blobs of the same size.
@@ -130,6 +146,15 @@ type Layer struct {
 	Name  string // for Image.Layers
 	// PresentIn names the zones whose hosts and seeds have it at the start.
 	PresentIn []string
+	// Cached says where meshd has it at the start. Rivals have to fetch it all the same.
+	Cached []Cached
+}
+
+// Cached says that the first Hosts hosts of a zone have a layer, and whether the zone's seeds have it.
+type Cached struct {
+	Zone  string
+	Hosts int
+	Seeds bool
 }
 
 // Pull is how the local client of a host reads the image.

@@ -22,6 +22,9 @@ func (s *Scenario) Slower(factor float64) *Scenario {
 	for i := range one.Zones {
 		z := &one.Zones[i]
 		slow(&z.Host.Up, &z.Host.Down, &z.SeedHost.Up, &z.SeedHost.Down, &z.Out, &z.In)
+		for _, l := range []*Limits{&z.Limits, &z.SeedLimits} {
+			slow(&l.Download, &l.Upload, &l.Origin)
+		}
 	}
 	one.WAN.Pairs = append([]Pair(nil), s.WAN.Pairs...)
 	for i := range one.WAN.Pairs {

@@ -97,6 +97,8 @@ func (net *Network) linkName(l int32) string {
 		return "origin"
 	case l == net.processors():
 		return "processors"
+	case l >= net.originLimit(0):
+		return "origin limit of " + net.topo.Nodes[l-net.originLimit(0)].Name
 	case l > net.OriginEgress():
 		k := l - net.OriginEgress() - 1
 		return net.topo.Scenario.Zones[k/zones].Name + " to " + net.topo.Scenario.Zones[k%zones].Name

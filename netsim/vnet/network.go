@@ -128,7 +128,7 @@ const Never = swarm.Time(math.MaxInt64)
 func newNetwork(t *Topology, width swarm.Time) *Network {
 	n, z := len(t.Nodes), len(t.Scenario.Zones)
 	net := &Network{
-		topo: t, solver: newSolver(2*n + 2*z + 1 + z*z + 1), cancelled: map[uint64]bool{}, kept: map[pieceAt]int64{}, width: width,
+		topo: t, solver: newSolver(2*n + 2*z + 1 + z*z + n + 1), cancelled: map[uint64]bool{}, kept: map[pieceAt]int64{}, width: width,
 		commands: newCalendar(width, func(c *Command) swarm.Time { return c.At }),
 	}
 	net.solver.tolerance = float64(t.Scenario.Network.Tolerance)
@@ -139,6 +139,9 @@ func newNetwork(t *Topology, width swarm.Time) *Network {
 	}
 	for i, nd := range t.Nodes {
 		net.caps[net.Uplink(int32(i))], net.caps[net.Downlink(int32(i))] = nd.Up, nd.Down
+		if nd.OriginLimit > 0 {
+			net.caps[net.originLimit(int32(i))] = nd.OriginLimit
+		}
 	}
 	for i, zone := range t.Scenario.Zones {
 		net.caps[net.PipeOut(int32(i))], net.caps[net.PipeIn(int32(i))] = float64(zone.Out), float64(zone.In)
@@ -179,6 +182,11 @@ func (net *Network) pairPipe(from, to int32) int32 {
 	return net.OriginEgress() + 1 + from*int32(len(net.topo.Scenario.Zones)) + to
 }
 
+// originLimit returns the index of the link that stands for a node's limit on reads from the registry.
+func (net *Network) originLimit(node int32) int32 {
+	return net.processors() - int32(len(net.topo.Nodes)) + node
+}
+
 // processors returns the index of the link that stands for the processors of all nodes: each byte
 // needs some of their time.
 func (net *Network) processors() int32 { return int32(len(net.caps) - 1) }
@@ -208,6 +216,9 @@ func (net *Network) linksToZone(links []int32, src, dst int32) []int32 {
 	from := net.topo.OriginZone
 	if src == OriginNode {
 		links = append(links, net.OriginEgress())
+		if net.topo.Nodes[dst].OriginLimit > 0 {
+			links = append(links, net.originLimit(dst))
+		}
 	} else {
 		links = append(links, net.Uplink(src))
 		from = net.topo.Nodes[src].Zone

@@ -1,6 +1,7 @@
 package vnet
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -20,6 +21,8 @@ type NodeSpec struct {
 	slow     bool // of a slow class: not judged
 	Lie      Lie
 	Up, Down float64
+	// OriginLimit is the highest rate at which it reads from the registry; 0: any.
+	OriginLimit float64
 
 	Unreachable bool // no other node can dial it
 }
@@ -97,6 +100,7 @@ func NewTopology(s *spec.Scenario) *Topology {
 	}
 	t.setDelays()
 	t.applyClasses()
+	t.applyLimits()
 	t.assignLies()
 	t.drawUnreachable()
 	return t
@@ -144,6 +148,19 @@ func (t *Topology) applyClasses() {
 			}
 			n.slow = c.Slow
 		}
+	}
+}
+
+// applyLimits slows each node down to the limits of its zone.
+func (t *Topology) applyLimits() {
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		l := t.Scenario.Zones[n.Zone].Limits
+		if n.Seed {
+			l = t.Scenario.Zones[n.Zone].SeedLimits
+		}
+		n.Up, n.Down = min(n.Up, cmp.Or(float64(l.Upload), n.Up)), min(n.Down, cmp.Or(float64(l.Download), n.Down))
+		n.OriginLimit = float64(l.Origin)
 	}
 }
 
