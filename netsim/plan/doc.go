@@ -2,10 +2,13 @@
 // between sites without meshd, with the mesh as it is, and with other seeds.
 //
 //	survey.go    asks a node about its mesh
-//	rates.go     derives rates from the traffic that the hosts report
+//	traffic.go   adds up the traffic that the hosts report
+//	rates.go     decides which links were full, and so have a known speed
 //	file.go      writes the survey as a scenario, with each value marked as measured or assumed
 //	plan.go      simulates the rollouts of a scenario and compares placements of seeds
-//	scale.go     makes a large fleet small enough for that
+//	scale.go     makes a large fleet small enough for that, and the figures large again
+//	assumed.go   decides whether a time rests on an assumed value
+//	advice.go    decides which seeds are better, and what to advise
 //	table.go     writes a plan as text
 //	html.go      writes it as one HTML file (report.html)
 //

@@ -13,7 +13,6 @@ import (
 // Marks of the values in a scenario file.
 const (
 	measured = "measured"
-	atLeast  = "measured: at least this"
 	assumed  = "assumed"
 )
 
@@ -35,8 +34,33 @@ func (f *scenarioFile) put(mark, format string, args ...any) {
 	f.WriteString(line + "\n")
 }
 
+// mbits returns a rate as a scenario file has it.
+func mbits(perSecond float64) string {
+	if perSecond == 0 {
+		return "0"
+	}
+	return strconv.FormatFloat(max(perSecond*8/1e6, 0.01), 'f', 2, 64) + "Mbit/s"
+}
+
 func (f *scenarioFile) putRate(field string, r rate) {
-	f.put(r.source, "%s: %sMbit/s", field, strconv.FormatFloat(max(r.perSecond*8/1e6, 0.01), 'f', 2, 64))
+	mark := assumed
+	if r.known {
+		mark = measured + ": it was full"
+	}
+	f.put(mark, "%s: %s", field, mbits(r.perSecond))
+}
+
+// putGuess writes an entry of a mapping "assumed", unless the rate is known.
+func (f *scenarioFile) putGuess(field string, r rate) {
+	if !r.known {
+		f.put("", "%s: {rate: %s, seen: %s}", field, mbits(r.perSecond), mbits(r.seen))
+	}
+}
+
+func (f *scenarioFile) putLimits(field string, l limits) {
+	if l != (limits{}) {
+		f.put(measured, "%s: {download: %s, upload: %s, origin: %s}", field, mbits(l.Download), mbits(l.Upload), mbits(l.Origin))
+	}
 }
 
 func (f *scenarioFile) putRTT(format string, rtt, otherwise time.Duration) {
@@ -53,21 +77,26 @@ func zoneName(name string) string { return strconv.Quote(cmp.Or(name, "(no zone)
 // file returns the survey as a scenario file.
 func (s *survey) file() []byte {
 	f := &scenarioFile{}
-	f.put("", "# A mesh as meshd sim plan found it. Rates are the highest of the last hour, so links may")
-	f.put("", "# carry more: put in what you know.")
+	f.put("", "# A mesh as meshd sim plan found it. Put in the values that you know. A value counts as")
+	f.put("", "# a guess while it equals its entry under \"assumed\". To confirm it, delete that entry.")
 	f.put("", "name: mesh")
 	s.writeZones(f)
 	s.writePairs(f)
 	f.put("", "origin:")
-	f.put(assumed+": it has read most from registries", "  zone: %s", zoneName(s.home()))
-	f.putRate("  egress", s.egress())
+	home, why := s.home()
+	egress := s.egress()
+	f.put(assumed+": "+why, "  zone: %s", zoneName(home))
+	f.putRate("  egress", egress)
 	f.putRTT("  rtt: ", 0, 20*time.Millisecond)
+	f.put("", "  assumed:\n    zone: %s", zoneName(home))
+	f.putGuess("    egress", egress)
 	s.writeRollout(f)
 	return f.Bytes()
 }
 
 func (s *survey) writeZones(f *scenarioFile) {
 	f.put("", "zones:")
+	lines := s.lineInto()
 	for _, z := range s.Zones {
 		hosts := z.Hosts - z.Seeds
 		f.put("", "  - name: %s", zoneName(z.Name))
@@ -77,20 +106,21 @@ func (s *survey) writeZones(f *scenarioFile) {
 			f.put(measured, "    unreachable: %.1f%%", 100*min(float64(n)/float64(hosts), 1))
 		}
 		f.putRTT("    rtt: ", s.rtt(z.Name, z.Name), 500*time.Microsecond)
-		up, down := s.link(z.Name)
+		link, in := s.link(z.Name), lines[z.Name]
+		out := s.lineOut(z.Name, in)
 		for _, kind := range []string{"host", "seed_host"} {
 			f.put("", "    %s:", kind)
-			f.putRate("      up", up)
-			f.putRate("      down", down)
-			up.source, down.source = assumed+": as the hosts", assumed+": as the hosts"
-		}
-		in := s.line(z.Name)
-		out := rate{in.perSecond, assumed + ": as the other direction"}
-		if z.Name == s.home() {
-			in, out = out, in
+			f.putRate("      up", link)
+			f.putRate("      down", link)
 		}
 		f.putRate("    in", in)
 		f.putRate("    out", out)
+		f.putLimits("    limits", s.limits(z.Name, false))
+		f.putLimits("    seed_limits", s.limits(z.Name, true))
+		f.put("", "    assumed:")
+		f.putGuess("      link", link)
+		f.putGuess("      in", in)
+		f.putGuess("      out", out)
 	}
 }
 
@@ -108,7 +138,7 @@ func (s *survey) writePairs(f *scenarioFile) {
 
 // layers returns the name and the layers of the image that is rolled out, and their mark.
 func (s *survey) layers() (name string, layers []layer, mark string) {
-	name, size, n, mark := "an image", int64(assumedImage), assumedLayers, assumed
+	name, size, n, mark := "an assumed image", int64(assumedImage), assumedLayers, assumed
 	switch {
 	case s.Image != nil && len(s.Image.Layers) > 0:
 		return s.Image.Name, s.Image.Layers, measured
@@ -138,6 +168,33 @@ func (s *survey) pullingZones() (names []string, hosts int, mark string) {
 	return names, hosts, assumed
 }
 
+// cached returns the field that says which nodes have layer i of the image, "" if none has.
+func (s *survey) cached(i int) string {
+	if s.Image == nil || len(s.Image.Layers) == 0 {
+		return ""
+	}
+	var entries []string
+	for _, z := range s.Zones {
+		hosts, seeds := 0, false
+		for _, h := range s.Hosts {
+			switch {
+			case h.Zone != z.Name || !h.has(i, s.Image):
+			case h.Seed:
+				seeds = true
+			default:
+				hosts++
+			}
+		}
+		if hosts > 0 || seeds {
+			entries = append(entries, fmt.Sprintf("{zone: %s, hosts: %d, seeds: %t}", zoneName(z.Name), hosts, seeds))
+		}
+	}
+	if entries == nil {
+		return ""
+	}
+	return ", cached: [" + strings.Join(entries, ", ") + "]"
+}
+
 func (s *survey) writeRollout(f *scenarioFile) {
 	name, layers, mark := s.layers()
 	zones, hosts, zonesMark := s.pullingZones()
@@ -152,7 +209,7 @@ func (s *survey) writeRollout(f *scenarioFile) {
 		} else {
 			missing += l.Size
 		}
-		f.put(mark, "  - {name: %s, size: %dB%s}", names[i], max(l.Size, 1), present)
+		f.put(mark, "  - {name: %s, size: %dB%s%s}", names[i], max(l.Size, 1), present, s.cached(i))
 	}
 	f.put("", "images:\n  - {name: %q, layers: [%s]}", name, strings.Join(names, ", "))
 	f.put("", "rollouts:\n  - image: %q", name)

@@ -90,7 +90,11 @@ func (p *Plan) chart() (curves []curve, ticks []tick) {
 		for i, s := range c.result.Curve {
 			fmt.Fprintf(&points, "%g,%d %[1]g,%[3]d ", x(s), chartHeight*(n-i)/n, chartHeight*(n-i-1)/n)
 		}
-		curves = append(curves, curve{c.Name, fmt.Sprintf("0,%d %s%d,0", chartHeight, &points, chartWidth)})
+		name := c.Name
+		if c.TimeAssumed {
+			name += " (assumed)"
+		}
+		curves = append(curves, curve{name, fmt.Sprintf("0,%d %s%d,0", chartHeight, &points, chartWidth)})
 	}
 	return curves, ticks
 }

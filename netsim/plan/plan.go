@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/meshd-project/meshd/netsim"
@@ -35,11 +34,13 @@ type Zone struct {
 
 // Case is one way to roll images out. Its lists are in the order of Plan.Zones.
 type Case struct {
-	Name    string  `json:"name"`
-	Seeds   []int   `json:"seeds"`
-	LastS   float64 `json:"last_s"` // how long the slowest host takes in Plan.Rollout
-	Rollout Traffic `json:"rollout"`
-	Day     Traffic `json:"day"`
+	Name  string  `json:"name"`
+	Seeds []int   `json:"seeds"`
+	LastS float64 `json:"last_s"` // how long the slowest host takes in Plan.Rollout
+	// TimeAssumed says that LastS rests on a value that the scenario marks as assumed.
+	TimeAssumed bool    `json:"time_assumed"`
+	Rollout     Traffic `json:"rollout"`
+	Day         Traffic `json:"day"` // for images of which meshd has cached nothing
 
 	result *netsim.Result // of Plan.Rollout
 }
@@ -88,16 +89,53 @@ func Make(ctx context.Context, rollouts []*netsim.Scenario, run Run) (*Plan, err
 		if err != nil {
 			return nil, err
 		}
-		if c.beats(&p.Best) && c.beats(&p.AsItIs) {
+		if p.beats(&c, &p.Best) && p.beats(&c, &p.AsItIs) {
 			p.Best = c
 		}
 	}
-	p.Best.Name, p.Advice = "best seeds", p.advice()
+	p.Best.Name, p.Advice = "best seeds", p.seedAdvice()
+	if err := p.useCaches(ctx); err != nil {
+		return nil, err
+	}
+	p.Advice = cmp.Or(p.Advice, p.lineAdvice())
+	if registryBytesAssumed(rollouts[p.main], &p.AsItIs) {
+		p.Notes = append(p.Notes, "Peers are slow, so hosts read from the registry too. Those bytes are uncertain, because its speed is assumed.")
+	}
 	return &p.Plan, nil
 }
 
+func isCached(s *netsim.Scenario) bool {
+	return slices.ContainsFunc(s.Layers, func(l netsim.Layer) bool { return len(l.Cached) > 0 })
+}
+
+// useCaches plays Plan.Rollout again with the layers that meshd has cached. The figures of a day and
+// the places of seeds are about images to come, so they count no cache.
+func (p *planner) useCaches(ctx context.Context) error {
+	s := p.rollouts[p.main]
+	if !isCached(s) {
+		return nil
+	}
+	p.Notes = append(p.Notes, "The mesh has layers of this image already. The figures of a day and the best seeds are for new images.")
+	if err := p.play(ctx, &p.AsItIs, s, "meshd"); err != nil {
+		return err
+	}
+	if slices.Equal(p.Best.Seeds, p.AsItIs.Seeds) {
+		name := p.Best.Name
+		p.Best = p.AsItIs
+		p.Best.Name = name
+		return nil
+	}
+	return p.play(ctx, &p.Best, s, "meshd")
+}
+
 // Runs returns how many simulations Make runs at most.
-func Runs(rollouts []*netsim.Scenario) int { return len(rollouts) * (1 + len(placements(rollouts[0]))) }
+func Runs(rollouts []*netsim.Scenario) int {
+	n := len(rollouts) * (1 + len(placements(rollouts[0])))
+	if slices.ContainsFunc(rollouts, isCached) {
+		n += 2
+	}
+	return n
+}
 
 func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
 	s := rollouts[0]
@@ -121,6 +159,12 @@ func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
 	if p.factor > 1 {
 		p.Notes = append(p.Notes, fmt.Sprintf("Scaled down to %d of %d hosts. With meshd, the whole fleet takes somewhat longer.",
 			countHosts(shrink(s, p.factor)), p.Hosts))
+		if slices.ContainsFunc(s.Zones, func(z netsim.Zone) bool { return allBehindNAT(&z) }) {
+			p.Notes = append(p.Notes, "In the whole fleet, more of the hosts behind NAT may turn to the registry. meshd sim run plays all hosts.")
+		}
+	}
+	if s.Origin.Zone != "" && s.Origin.Zone == s.Origin.Assumed.Zone {
+		p.Notes = append(p.Notes, fmt.Sprintf("The registry is assumed to be in %s. If it is not, its bytes cross other lines.", s.Origin.Zone))
 	}
 	if len(s.Faults)+len(s.Liars)+len(s.Warm) > 0 || s.Churn.Rate > 0 {
 		p.Notes = append(p.Notes, "The scenario's faults, liars, warm and churn are left out.")
@@ -173,38 +217,53 @@ const (
 	limit  = 1000 * time.Hour // without meshd, a large fleet behind a thin line takes days
 )
 
-// simulate runs all rollouts with a system and some seeds.
+// simulate runs all rollouts with a system and some seeds, and with nothing cached.
 func (p *planner) simulate(ctx context.Context, name, system string, seeds []int) (Case, error) {
-	c := Case{Name: name, Seeds: seeds, Rollout: newTraffic(len(seeds)), Day: newTraffic(len(seeds))}
-	for i, whole := range p.rollouts {
-		s := shrink(whole, p.factor)
-		s.Name, s.Limit, s.Settle = name, netsim.Duration(limit), max(s.Settle, netsim.Duration(settle))
-		s.Faults, s.Liars, s.Warm, s.Churn = nil, nil, nil, netsim.Churn{}
-		weights := slices.Repeat([]float64{1}, len(seeds))
-		for z := range s.Zones {
-			if system == "meshd" {
-				s.Zones[z].Seeds = seeds[z]
-			} else if few := s.Zones[z].Hosts; few > 0 {
-				weights[z] = float64(whole.Zones[z].Hosts) / float64(few)
-			}
+	var main Case
+	day := newTraffic(len(seeds))
+	for i, s := range p.rollouts {
+		cold := *s
+		cold.Layers = slices.Clone(s.Layers)
+		for k := range cold.Layers {
+			cold.Layers[k].Cached = nil
 		}
-		if system != "meshd" {
-			narrow(s, whole)
-		}
-		r, err := p.run(ctx, s, netsim.Options{System: system})
-		if err != nil {
+		c := Case{Name: name, Seeds: seeds}
+		if err := p.play(ctx, &c, &cold, system); err != nil {
 			return c, err
 		}
-		if r.Failed > 0 {
-			return c, fmt.Errorf("%s: %d hosts did not get the image", name, r.Failed)
-		}
-		c.Day.add(p.Zones, r, weights, timesADay(whole))
+		day.add(p.Zones, c.Rollout.Between, timesADay(s))
 		if i == p.main {
-			c.Rollout.add(p.Zones, r, weights, 1)
-			c.LastS, c.result = r.LastS, r
+			main = c
 		}
 	}
-	return c, nil
+	main.Day = day
+	return main, nil
+}
+
+// play runs one rollout with the seeds of a case, and sets the case's figures for a rollout.
+func (p *planner) play(ctx context.Context, c *Case, whole *netsim.Scenario, system string) error {
+	s, mesh := shrink(whole, p.factor), system == "meshd"
+	s.Name, s.Limit, s.Settle = c.Name, netsim.Duration(limit), max(s.Settle, netsim.Duration(settle))
+	s.Faults, s.Liars, s.Warm, s.Churn = nil, nil, nil, netsim.Churn{}
+	if mesh {
+		for z := range s.Zones {
+			s.Zones[z].Seeds = c.Seeds[z]
+		}
+		narrowForNAT(s, whole)
+	} else {
+		narrow(s, whole)
+	}
+	r, err := p.run(ctx, s, netsim.Options{System: system})
+	if err != nil {
+		return err
+	}
+	if r.Failed > 0 {
+		return fmt.Errorf("%s: %d hosts did not get the image", c.Name, r.Failed)
+	}
+	c.LastS, c.result, c.Rollout = r.LastS, r, newTraffic(len(s.Zones))
+	c.Rollout.add(p.Zones, enlarge(r.Between, s, whole, mesh), 1)
+	c.TimeAssumed = timeAssumed(whole, c, mesh)
+	return nil
 }
 
 func newTraffic(zones int) Traffic {
@@ -215,12 +274,12 @@ func newTraffic(zones int) Traffic {
 	return t
 }
 
-// add adds the bytes of a run some times. Those into each zone are multiplied by its weight.
-func (t *Traffic) add(zones []Zone, r *netsim.Result, weights []float64, times float64) {
+// add adds the bytes between zones some times.
+func (t *Traffic) add(zones []Zone, between [][]int64, times float64) {
 	home := slices.IndexFunc(zones, func(z Zone) bool { return z.Registry })
-	for row := range r.Between {
-		for to, bytes := range r.Between[row] {
-			n, from := int64(float64(bytes)*weights[to]*times), row
+	for row := range between {
+		for to, bytes := range between[row] {
+			n, from := int64(float64(bytes)*times), row
 			t.Between[row][to] += n
 			if row == len(zones) {
 				t.Registry, from = t.Registry+n, home
@@ -241,73 +300,4 @@ func (t *Traffic) crossed() (n int64) {
 		n += in
 	}
 	return n
-}
-
-// A placement of seeds is better if it saves a tenth of one figure, and costs hardly any of the others.
-// Smaller differences are as likely the chance of a single run.
-const (
-	worthwhile = 0.9
-	harmless   = 1.03
-)
-
-func (c *Case) beats(o *Case) bool {
-	better := false
-	for _, f := range [][2]float64{
-		{c.LastS, o.LastS},
-		{float64(c.Day.Registry), float64(o.Day.Registry)},
-		{float64(c.Day.crossed()), float64(o.Day.crossed())},
-	} {
-		if f[0] > harmless*f[1] {
-			return false
-		}
-		better = better || f[0] < worthwhile*f[1]
-	}
-	return better
-}
-
-// unbeatable reports whether a case is so near to the least possible time and bytes that other seeds
-// need not be tried.
-func (p *planner) unbeatable(c *Case) bool {
-	var registry, crossed float64 // the least in a day
-	for _, s := range p.rollouts {
-		for _, l := range s.Layers {
-			if len(l.PresentIn) == 0 {
-				registry += timesADay(s) * float64(l.Size) * float64(l.Count)
-			}
-		}
-		for _, z := range p.Zones {
-			if z.Hosts > 0 && !z.Registry {
-				crossed += timesADay(s) * float64(s.Lacks(z.Name))
-			}
-		}
-	}
-	fast := c.result.Bound != "swarm" && worthwhile*c.LastS <= c.result.BoundS // seeds add to the swarm
-	return fast && worthwhile*float64(c.Day.Registry) <= registry && worthwhile*float64(c.Day.crossed()) <= crossed
-}
-
-// advice returns one sentence about what would help, or "".
-func (p *Plan) advice() string {
-	now, best := &p.AsItIs, &p.Best
-	if !slices.Equal(now.Seeds, best.Seeds) {
-		return fmt.Sprintf("Change the seeds to %s: the last host takes %s instead of %s, and %v a day enter the sites instead of %v.",
-			p.seedsText(best.Seeds), seconds(best.LastS), seconds(now.LastS), netsim.Bytes(best.Day.crossed()), netsim.Bytes(now.Day.crossed()))
-	}
-	if line, ok := strings.CutPrefix(now.result.Bound, "pipe "); ok && now.result.BoundS > now.LastS/2 {
-		return fmt.Sprintf("The line %s sets the time, and other seeds do not help: widen it, or preheat the image.", line)
-	}
-	return ""
-}
-
-// seedsText returns a placement of seeds in words.
-func (p *Plan) seedsText(seeds []int) string {
-	var parts []string
-	for i, n := range seeds {
-		if n > 0 {
-			parts = append(parts, fmt.Sprintf("%d in %s", n, p.Zones[i].Name))
-		}
-	}
-	if len(seeds) > 1 && seeds[0] > 0 && slices.Min(seeds) == slices.Max(seeds) {
-		return fmt.Sprintf("%d in each zone", seeds[0])
-	}
-	return cmp.Or(strings.Join(parts, ", "), "none")
 }

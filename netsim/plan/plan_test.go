@@ -78,3 +78,73 @@ layers: [{size: 1MB}]
 		t.Errorf("notes: %q", p.Notes)
 	}
 }
+
+func TestScaledPlanHasTheBytesOfTheWholeFleet(t *testing.T) {
+	const homes = "{name: homes, hosts: 40, host: {up: 100Mbit/s, down: 100Mbit/s}, in: 400Mbit/s, "
+	for name, zones := range map[string]string{
+		"behind NAT":             "{name: hq, hosts: 1, seeds: 1}, " + homes + "unreachable: 100%}",
+		"behind NAT with a seed": "{name: hq, hosts: 1, seeds: 1}, " + homes + "unreachable: 100%, seeds: 1}",
+		"open":                   "{name: hq, hosts: 1, seeds: 1}, " + homes + "}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := parse(t, "name: x\nlayers: [{size: 4MB}]\nzones: ["+zones+"]")
+			var cases [2]Case
+			for i, factor := range []float64{1, 4} {
+				p, err := newPlanner([]*netsim.Scenario{s}, simulate)
+				if err != nil {
+					t.Fatal(err)
+				}
+				p.factor = factor
+				if cases[i], err = p.simulate(t.Context(), name, "meshd", placements(s)[0]); err != nil {
+					t.Fatal(err)
+				}
+			}
+			whole, scaled := cases[0], cases[1]
+			t.Logf("whole %.2f s %v, scaled %.2f s %v", whole.LastS, whole.Rollout.Between, scaled.LastS, scaled.Rollout.Between)
+			if r := float64(scaled.Rollout.In[1]) / float64(whole.Rollout.In[1]); r < 0.9 || r > 1.1 {
+				t.Errorf("%.2f of the bytes into the zone", r)
+			}
+			if r := scaled.LastS / whole.LastS; r < 0.5 || r > 2 {
+				t.Errorf("%.2f of the time", r)
+			}
+		})
+	}
+}
+
+func TestOneCachedCopyServesALargeFleet(t *testing.T) {
+	p := mustPlan(t, `name: x
+zones: [{name: a, hosts: 500}, {name: b, hosts: 500}]
+layers: [{size: 1MB, cached: [{zone: b, hosts: 1}]}]
+`)
+	if now := p.AsItIs; now.Rollout.Registry != 0 || now.Rollout.In[1] != 0 || !near(now.Day.Registry, 1e6) || !near(p.Without.Rollout.Registry, 1000e6) {
+		t.Errorf("as it is: %+v, without meshd: %+v", now, p.Without)
+	}
+}
+
+func TestNoAdviceRestsOnAnAssumption(t *testing.T) {
+	const guess = "{rate: 8Mbit/s, seen: 8Mbit/s}"
+	for _, tc := range []struct{ name, zones, origin, advice string }{
+		{"known line", "{name: a, seeds: 1}, {name: b, hosts: 2, in: 8Mbit/s}", "{}", "line into b"},
+		{"assumed line", "{name: a, seeds: 1}, {name: b, hosts: 2, in: 8Mbit/s, assumed: {in: " + guess + "}}", "{}", ""},
+		{"corrected line", "{name: a, seeds: 1}, {name: b, hosts: 2, in: 9Mbit/s, assumed: {in: " + guess + "}}", "{}", "line into b"},
+		{"seed far from the registry", "{name: a, hosts: 2}, {name: b, hosts: 1, seeds: 1}, {name: c, hosts: 1}", "{zone: a}", "Change the seeds"},
+		{"seed far from an assumed registry", "{name: a, hosts: 2}, {name: b, hosts: 1, seeds: 1}, {name: c, hosts: 1}", "{zone: a, assumed: {zone: a}}", ""},
+		{"hosts behind NAT, wherever the registry is", "{name: a, seeds: 1}, {name: b, hosts: 8, unreachable: 100%, in: 80Mbit/s}", "{assumed: {zone: a}}", "Change the seeds"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			p := mustPlan(t, "name: x\nlayers: [{size: 20MB}]\nzones: ["+tc.zones+"]\norigin: "+tc.origin)
+			if !strings.Contains(p.Advice, tc.advice) || tc.advice == "" && p.Advice != "" {
+				t.Errorf("advice %q, want %q", p.Advice, tc.advice)
+			}
+		})
+	}
+}
+
+func TestLimitsOfNodesSlowOnlyTheMesh(t *testing.T) {
+	for _, limit := range []string{"download", "origin"} {
+		p := mustPlan(t, "name: x\nlayers: [{size: 10MB}]\nzones: [{name: a, hosts: 1, limits: {"+limit+": 1MB/s}}]")
+		if !near(p.AsItIs.LastS, 10) || p.Without.LastS > 1 {
+			t.Errorf("%s limit: %.1f s with meshd, %.1f s without", limit, p.AsItIs.LastS, p.Without.LastS)
+		}
+	}
+}

@@ -1,139 +1,156 @@
 package plan
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
-// traffic is what a host says about its last hour: see fleet.Traffic.
-type traffic struct {
-	StepS            int64 `json:"step_seconds"`
-	Steps            []step
-	Near, Far        float64
-	Download, Upload float64
-}
+// A rate that a mesh has seen is a lower bound. It is the speed of a link only if that link was
+// full: hosts waited for bytes without a break, no limit of a node held them back, and the links
+// before and behind it are known to carry more.
 
-type step struct {
-	At, Zone, Origin, Out int64
-	OtherZone             int64 `json:"other_zone"`
-}
-
-// Rates that a plan assumes where the mesh has shown none, in bytes a second.
+// Rates that a plan assumes for links that were never full, in bytes a second.
 const (
 	assumedLink   = 250e6
 	assumedLine   = 1.25e9
 	assumedEgress = 500e6
 )
 
-// leastBytes is how many bytes it takes to tell a rate. Fewer tell only the round trip.
-const leastBytes = 2 << 20
+// clearly is the factor by which one rate has to exceed another to count as higher.
+const clearly = 1.4
 
-// speeds returns the rates of the fastest peers in the host's zone and in others, or 0 where too few
-// bytes have come.
-func (t *traffic) speeds() (near, far float64) {
-	for _, s := range t.Steps {
-		if s.Zone >= leastBytes {
-			near = t.Near
-		}
-		if s.OtherZone >= leastBytes {
-			far = t.Far
-		}
-	}
-	return near, far
-}
-
-// rate is a number of bytes a second, and where it comes from.
+// rate is the speed of a link, in bytes a second.
 type rate struct {
 	perSecond float64
-	source    string
+	seen      float64 // the link carries at least this
+	known     bool    // it was full at perSecond
 }
 
-// seenOr returns a rate that the mesh has reached, or an assumed one if seen is 0.
-func seenOr(seen, otherwise float64) rate {
-	if seen > 0 {
-		return rate{seen, atLeast}
+// newRate returns the speed of a link that has carried seen. full is the rate of the fastest unbroken
+// transfer that the link may have slowed down, or 0. alone says that no other link can have done so.
+func newRate(seen, full float64, alone bool, otherwise float64) rate {
+	if full == 0 || seen > 2*full {
+		return rate{perSecond: max(seen, otherwise), seen: seen}
 	}
-	return rate{otherwise, assumed}
+	return rate{perSecond: full, seen: full, known: alone}
 }
 
-// peak returns the highest rate of some bytes on all hosts together. Only steps in the middle of a
-// transfer count, because the others are partly idle. It returns 0 if there is no such step.
-func peak(hosts []host, bytes func(host, step) int64) float64 {
-	sums, length := map[int64]int64{}, int64(1)
-	for _, h := range hosts {
-		length = max(length, h.Traffic.StepS)
-		for _, s := range h.Traffic.Steps {
-			sums[s.At] += bytes(h, s)
+// hostsIn returns the hosts of a zone, and all others. Both include seeds.
+func (s *survey) hostsIn(zone string) (inside, outside hosts) {
+	for _, h := range s.Hosts {
+		if h.Zone == zone {
+			inside = append(inside, h)
+		} else {
+			outside = append(outside, h)
 		}
 	}
-	full := func(at int64) bool { return sums[at-length] > 0 && sums[at] >= leastBytes && sums[at+length] > 0 }
-	var one, two float64 // the mean of two steps is more exact
-	for at, n := range sums {
-		if full(at) {
-			one = max(one, float64(n))
-			if full(at + length) {
-				two = max(two, float64(n+sums[at+length])/2)
+	return inside, outside
+}
+
+// fastestLink returns the highest rate at which one of the hosts has received or sent.
+func (hs hosts) fastestLink() (seen float64) {
+	for _, h := range hs {
+		near, far := h.Traffic.speeds()
+		seen = max(seen, near, far, hosts{h}.seen(flow.all))
+		for _, s := range h.Traffic.Steps {
+			if s.Out >= leastBytes {
+				seen = max(seen, float64(s.Out)/h.Traffic.stepSeconds())
 			}
 		}
 	}
-	return cmp.Or(two, one) / float64(length)
+	return seen
 }
 
-// link returns the rates of a zone's hosts: the best that one of them has reached, or the limit
-// that all of them have.
-func (s *survey) link(zone string) (up, down rate) {
-	var seen float64
-	var ups, downs []float64
-	for _, h := range s.Hosts {
-		if h.Zone != zone {
+// link returns the speed of the links of a zone's hosts. It is never known, because a transfer
+// does not show whether its sender or its receiver was full.
+func (s *survey) link(zone string) rate {
+	inside, _ := s.hostsIn(zone)
+	seen, full := inside.fastestLink(), 0.0
+	for _, h := range inside {
+		full = max(full, hosts{h}.full(flow.all, func(at int64, r float64) bool {
+			imported, _ := inside.carried(at, flow.imported)
+			return r > clearly*imported && !inside.heldBack(at) && !inside.uploadHeldBack(at)
+		}))
+	}
+	if full > 0 { // the fastest host shows best what the links carry
+		full = seen
+	}
+	return newRate(seen, full, false, assumedLink)
+}
+
+// lineInto returns the speed of the line into each zone.
+func (s *survey) lineInto() map[string]rate {
+	home, _ := s.home()
+	senders, _ := s.hostsIn(home)
+	seen, full, fastest := map[string]float64{}, map[string]float64{}, 0.0
+	for _, z := range s.Zones {
+		inside, outside := s.hostsIn(z.Name)
+		if z.Name == home {
+			seen[home] = inside.seen(flow.otherZone)
 			continue
 		}
-		in := peak([]host{h}, func(_ host, s step) int64 { return s.Zone + s.OtherZone + s.Origin })
-		out := peak([]host{h}, func(_ host, s step) int64 { return s.Out })
-		near, far := h.Traffic.speeds()
-		seen = max(seen, in, out, near, far)
-		if !h.Seed {
-			ups, downs = append(ups, h.Traffic.Upload), append(downs, h.Traffic.Download)
+		seen[z.Name] = inside.seen(flow.imported)
+		for _, h := range inside {
+			_, far := h.Traffic.speeds()
+			seen[z.Name] = max(seen[z.Name], far)
 		}
+		full[z.Name] = inside.full(flow.imported, func(at int64, r float64) bool {
+			supply, _ := outside.steady(at, flow.origin)
+			waits := supply > 0 && supply < clearly*r // for the registry
+			return !waits && !inside.heldBack(at) && !outside.uploadHeldBack(at) && !inside.busyWithPeers(at, r)
+		})
+		fastest = max(fastest, cmp.Or(full[z.Name], seen[z.Name]))
 	}
-	r := seenOr(seen, assumedLink)
-	return r.limited(ups), r.limited(downs)
+	lines, sent := map[string]rate{}, senders.fastestLink()
+	for _, z := range s.Zones {
+		inside, _ := s.hostsIn(z.Name)
+		r := full[z.Name]
+		// Zones that are equally slow may all have waited for the line of the zone that sends.
+		alone := min(inside.fastestLink(), sent) > clearly*r && (len(s.Zones) == 2 || fastest > clearly*r)
+		lines[z.Name] = newRate(seen[z.Name], r, alone, assumedLine)
+	}
+	return lines
 }
 
-// limited returns the highest of some limits if that is below r. A limit of 0 is none.
-func (r rate) limited(limits []float64) rate {
-	var highest float64
-	for _, l := range limits {
-		if l == 0 {
-			return r
-		}
-		highest = max(highest, l)
+// lineOut returns the speed of the line out of a zone, which is never known. in is that of the other
+// direction.
+func (s *survey) lineOut(zone string, in rate) rate {
+	if home, _ := s.home(); zone != home {
+		return rate{perSecond: in.perSecond}
 	}
-	if highest > 0 && highest < r.perSecond {
-		return rate{highest, measured + ": the limit of the nodes"}
-	}
-	return r
-}
-
-// line returns the rate of a zone's line to all others. That of the registry's zone is known only by
-// what it has sent to all others.
-func (s *survey) line(zone string) rate {
-	home := s.home()
-	behind := func(h host) bool { return h.Zone != home && (h.Zone == zone || zone == home) }
-	seen := peak(s.Hosts, func(h host, s step) int64 {
-		if !behind(h) {
-			return 0
-		}
-		return s.OtherZone + s.Origin
-	})
-	if seen == 0 { // only short transfers
-		for _, h := range s.Hosts {
-			if _, far := h.Traffic.speeds(); behind(h) && zone != home {
-				seen = max(seen, far)
-			}
-		}
-	}
-	return seenOr(seen, assumedLine)
+	_, outside := s.hostsIn(zone)
+	return newRate(outside.seen(flow.imported), 0, false, assumedLine)
 }
 
 // egress returns the rate at which the registry sends.
 func (s *survey) egress() rate {
-	return seenOr(peak(s.Hosts, func(_ host, s step) int64 { return s.Origin }), assumedEgress)
+	home, _ := s.home()
+	readers, _ := s.hostsIn(home)
+	full := s.Hosts.full(flow.origin, func(at int64, r float64) bool {
+		reading := slices.DeleteFunc(slices.Clone(s.Hosts), func(h host) bool { return h.Traffic.step(at).Steady.Origin == 0 })
+		crossed, _ := reading.steady(at, flow.otherZone)
+		return crossed < r/10 && !reading.heldBack(at) && !reading.busyWithPeers(at, r)
+	})
+	return newRate(s.Hosts.seen(flow.origin), full, readers.fastestLink() > clearly*full, assumedEgress)
+}
+
+// limits returns the rate limits that stand for all seeds, or all other hosts, of a zone. The last
+// host is the one with the lowest download limit. For sending and for reading from the registry, the
+// mesh turns to the nodes with the highest limit, or with none.
+func (s *survey) limits(zone string, seeds bool) (l limits) {
+	var uploads, origins []float64
+	for _, h := range s.Hosts {
+		if t := h.Traffic; h.Zone == zone && h.Seed == seeds {
+			uploads, origins = append(uploads, t.Upload), append(origins, t.Origin)
+			l.Download = min(cmp.Or(l.Download, t.Download), cmp.Or(t.Download, l.Download))
+		}
+	}
+	highest := func(all []float64) float64 {
+		if len(all) == 0 || slices.Contains(all, 0) {
+			return 0
+		}
+		return slices.Max(all)
+	}
+	l.Upload, l.Origin = highest(uploads), highest(origins)
+	return l
 }

@@ -17,7 +17,7 @@ const (
 )
 
 // shrinkFactor returns by how much the number of hosts has to be divided; 1 if the fleet is small
-// enough. With meshd that number changes neither the bytes between zones nor much of the time.
+// enough.
 func shrinkFactor(rollouts []*netsim.Scenario) float64 {
 	hosts, pieces := countHosts(rollouts[0]), 1
 	for _, s := range rollouts {
@@ -41,12 +41,119 @@ func countHosts(s *netsim.Scenario) int {
 // shrink returns a copy of a scenario with fewer hosts. A zone that has several keeps two.
 func shrink(s *netsim.Scenario, factor float64) *netsim.Scenario {
 	small := *s
-	small.Zones = slices.Clone(s.Zones)
+	small.Zones, small.Layers = slices.Clone(s.Zones), slices.Clone(s.Layers)
 	for i := range small.Zones {
-		z := &small.Zones[i]
+		z, whole := &small.Zones[i], &s.Zones[i]
 		z.Hosts = max(int(math.Round(float64(z.Hosts)/factor)), min(z.Hosts, 2))
+		if z.Hosts < whole.Hosts {
+			z.Unreachable = netsim.Share(keep(whole.UnreachableHosts(), whole.Hosts, z.Hosts)) / netsim.Share(z.Hosts)
+		}
+	}
+	for i := range small.Layers {
+		l := &small.Layers[i]
+		l.Cached = slices.Clone(l.Cached)
+		for k, c := range l.Cached {
+			z := slices.IndexFunc(s.Zones, func(z netsim.Zone) bool { return z.Name == c.Zone })
+			l.Cached[k].Hosts = keep(c.Hosts, s.Zones[z].Hosts, small.Zones[z].Hosts)
+		}
 	}
 	return &small
+}
+
+// keep returns how many of few hosts stand for n of all hosts. Some never become none or all, because
+// a single host with a layer, or a single one that can be dialled, changes what enters a zone.
+func keep(n, all, few int) int {
+	if n == 0 || n >= all {
+		return min(n, few)
+	}
+	return min(max(int(math.Round(float64(n*few)/float64(all))), 1), few-1)
+}
+
+// allBehindNAT reports whether no host of a zone can be dialled. Such hosts cannot send to each other,
+// so each copy loads a seed of the zone or the zone's line.
+func allBehindNAT(z *netsim.Zone) bool { return z.Hosts > 0 && z.UnreachableHosts() >= z.Hosts }
+
+// narrowForNAT slows the links down that serve hosts behind NAT one by one, as far as a shrunk
+// scenario has lost such hosts. The times with meshd are then those of the whole fleet.
+func narrowForNAT(small, whole *netsim.Scenario) {
+	var few, all netsim.Rate // copies that go to zones from outside
+	for i := range small.Zones {
+		z, hosts := &small.Zones[i], netsim.Rate(whole.Zones[i].Hosts)
+		switch kept := netsim.Rate(z.Hosts) / max(hosts, 1); {
+		case !allBehindNAT(z):
+			few, all = few+1, all+1
+		case z.Seeds > 0:
+			few, all = few+1, all+1
+			slowDown(&z.SeedHost, &z.SeedLimits, kept)
+		default:
+			few, all = few+netsim.Rate(z.Hosts), all+hosts
+			z.In, z.Out = z.In*kept, z.Out*kept
+		}
+	}
+	for i := range small.Zones {
+		if z := &small.Zones[i]; few < all && !z.Closed() {
+			z.Out *= few / all
+			slowDown(&z.SeedHost, &z.SeedLimits, few/all)
+			// Zones that have lost hosts have lost a part of their uplinks already.
+			slowDown(&z.Host, &z.Limits, min(few/all*netsim.Rate(whole.Zones[i].Hosts)/netsim.Rate(max(z.Hosts, 1)), 1))
+		}
+	}
+}
+
+// slowDown scales the rate at which a node sends.
+func slowDown(link *netsim.Link, limits *netsim.Limits, by netsim.Rate) {
+	if by > 0 {
+		link.Up, limits.Upload = link.Up*by, limits.Upload*by
+	}
+}
+
+// enlarge returns the bytes between zones in the whole fleet, given those of a shrunk one. It adds
+// the bytes for the hosts that were left out.
+func enlarge(between [][]int64, small, whole *netsim.Scenario, mesh bool) [][]int64 {
+	out := newTraffic(len(small.Zones)).Between
+	for from := range between {
+		copy(out[from], between[from])
+	}
+	registry := len(small.Zones)
+	for i := range small.Zones {
+		z := &small.Zones[i]
+		more := hostsLack(whole, &whole.Zones[i]) - hostsLack(small, z)
+		switch {
+		case z.Hosts == whole.Zones[i].Hosts:
+		case !mesh:
+			out[registry][i] += more
+		case allBehindNAT(z):
+			addCopies(out, i, more, lastHostLacks(small, z))
+		default:
+			out[i][i] = max(out[i][i]+more, 0)
+		}
+	}
+	for i := range small.Zones { // what hosts behind NAT send each other leaves their zone and comes back
+		if z := &small.Zones[i]; mesh && z.Closed() {
+			for to := range out[i] {
+				out[i][to] += max(out[i][to]-small.Lacks(z.Name), 0) * int64(whole.Zones[i].Hosts-z.Hosts) / int64(max(z.Hosts, 1))
+			}
+		}
+	}
+	return out
+}
+
+// addCopies adds bytes for a zone. They come from the same sources as those that it got beyond its
+// first copy, which has to come from outside in a fleet of any size.
+func addCopies(between [][]int64, zone int, bytes, firstCopy int64) {
+	shares := make([]int64, len(between))
+	var sum int64
+	for from := range slices.Backward(between) { // the registry is last
+		shares[from] = between[from][zone]
+		if from != zone {
+			first := min(shares[from], firstCopy)
+			shares[from], firstCopy = shares[from]-first, firstCopy-first
+		}
+		sum += shares[from]
+	}
+	for from, share := range shares {
+		between[from][zone] += int64(float64(bytes) * float64(share) / float64(max(sum, 1)))
+	}
 }
 
 // narrow slows the shared links of a shrunk scenario down as far as it has lost hosts. Without meshd

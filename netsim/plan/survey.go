@@ -27,7 +27,7 @@ type survey struct {
 		Hosts, Seeds int // Hosts includes the seeds
 		Day          total
 	}
-	Hosts []host
+	Hosts hosts
 	Image *image
 
 	after  *image
@@ -63,6 +63,15 @@ type host struct {
 	Zone    string
 	Seed    bool
 	Traffic traffic
+	Image   struct {
+		Blobs int
+		Which []bool
+	}
+}
+
+// has reports whether the host has layer i of an image. Older nodes only count their layers.
+func (h *host) has(i int, of *image) bool {
+	return h.Image.Blobs >= len(of.Layers) || i < len(h.Image.Which) && h.Image.Which[i]
 }
 
 // Survey asks a node about its mesh, and returns a scenario file for a rollout there.
@@ -93,16 +102,18 @@ func Survey(ctx context.Context, get Get, q Question) ([]byte, error) {
 	return s.file(), nil
 }
 
-// home returns the zone that has read most from registries. No node knows where the registry is, but
-// the nodes nearest to it read most.
-func (s *survey) home() string {
+// home returns the zone in which the registry is assumed to be, and why. No node knows that.
+func (s *survey) home() (zone, why string) {
 	best := s.Zones[0]
 	for _, z := range s.Zones {
-		if z.Day.Origin > best.Day.Origin {
+		if cmp.Or(cmp.Compare(z.Day.Origin, best.Day.Origin), cmp.Compare(z.Seeds, best.Seeds)) > 0 {
 			best = z
 		}
 	}
-	return best.Name
+	if best.Day.Origin == 0 {
+		return best.Name, "no host has read from a registry yet"
+	}
+	return best.Name, "it has read most from registries"
 }
 
 // rtt returns the round trip between two zones or within one, 0 if it is not known. It prefers the

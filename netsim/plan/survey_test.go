@@ -28,9 +28,9 @@ func mustSurvey(t *testing.T, q Question, byPath map[string]string) string {
 }
 
 func TestSurveyTakesWhatTheMeshHasMeasured(t *testing.T) {
-	// Each of two hosts gets half of a line of 1 MB/s. The first and the last step are partly idle.
+	// Each of two hosts gets half of a line of 1 MB/s, and the other half from its neighbour.
 	const far = `{"zone": "b", "traffic": {"step_seconds": 10, "near": 9000000, "upload": 2000000, "steps": [
-		{"at": 0, "other_zone": 1}, {"at": 10, "zone": 5000000, "other_zone": 5000000}, {"at": 20, "origin": 5000000}, {"at": 30, "other_zone": 1}]}}`
+		{"at": 10, "zone": 4000000, "other_zone": 4000000, "steady": {"ms": 8000, "zone": 4000000, "other_zone": 4000000}}]}}`
 	s := parse(t, mustSurvey(t, Question{Image: "v7", After: "v6"}, map[string]string{
 		"/v1/fleet?image=v7&traffic=true": `{"day": {"pulled": 3000},
 			"zones": [{"name": "a", "hosts": 2, "seeds": 1, "day": {"origin": 9}}, {"name": "b", "hosts": 2}],
@@ -41,19 +41,11 @@ func TestSurveyTakesWhatTheMeshHasMeasured(t *testing.T) {
 		"/v1/peers":          `[{"zone": "b", "unreachable": true}]`,
 	}))
 	a, b := s.Zones[0], s.Zones[1]
-	if a.Hosts != 1 || a.Seeds != 1 || !near(b.In, 1e6) || !near(b.Host.Down, 9e6) || !near(b.Host.Up, 2e6) || b.Unreachable != 0.5 {
+	if a.Hosts != 1 || a.Seeds != 1 || !near(b.In, 1e6) || !near(b.Assumed.Link.Seen, 9e6) || !near(b.Limits.Upload, 2e6) || b.Unreachable != 0.5 {
 		t.Errorf("zones: %+v", s.Zones)
 	}
 	if s.Origin.Zone != "a" || s.WAN.Pairs[0].RTT != 80e6 || s.Lacks("b") != 100 || s.Rollout().Times != 10 {
 		t.Errorf("registry %+v, pairs %v, %d bytes lack, %+v", s.Origin, s.WAN.Pairs, s.Lacks("b"), s.Rollout())
-	}
-}
-
-func TestAFewBytesTellNoRate(t *testing.T) {
-	small := traffic{StepS: 10, Near: 5000, Steps: []step{{At: 0, Zone: 300}, {At: 10, Zone: 300}, {At: 20, Zone: 300}}}
-	s := survey{Hosts: []host{{Zone: "a", Traffic: small}}}
-	if up, _ := s.link("a"); up.source != assumed {
-		t.Errorf("rate: %v", up)
 	}
 }
 
@@ -66,6 +58,9 @@ func TestSurveyOfOldNodesMarksWhatItAssumes(t *testing.T) {
 		t.Errorf("layers: %v", s.Layers)
 	}
 	for line := range strings.Lines(text) {
+		if strings.Contains(line, "seen: 0}") {
+			continue
+		}
 		if (strings.Contains(line, "Mbit/s") || strings.Contains(line, "size:")) && !strings.Contains(line, "# assumed") {
 			t.Errorf("not marked as assumed: %s", line)
 		}

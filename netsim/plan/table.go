@@ -41,10 +41,16 @@ func (p *Plan) rows() []row {
 	add("", func(c *Case) string { return c.Name })
 	add("seeds", func(c *Case) string { return p.seedsText(c.Seeds) })
 	rows = append(rows, row{Label: "One rollout"})
-	add("last host", func(c *Case) string { return seconds(c.LastS) })
 	addTraffic(func(c *Case) *Traffic { return &c.Rollout })
 	rows = append(rows, row{Label: fmt.Sprintf("A day (rollouts: %.4g)", p.DayRollouts)})
 	addTraffic(func(c *Case) *Traffic { return &c.Day })
+	rows = append(rows, row{Label: "Time of one rollout"})
+	add("last host", func(c *Case) string {
+		if c.TimeAssumed {
+			return seconds(c.LastS) + " (assumed)"
+		}
+		return seconds(c.LastS)
+	})
 	return rows
 }
 

@@ -65,7 +65,7 @@ func (c *planCommand) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	if c.File == "" {
-		p.Notes = append(p.Notes, fmt.Sprintf("Rates are the highest of the last hour, and %d values are assumed. meshd sim plan -o FILE shows them all.",
+		p.Notes = append(p.Notes, fmt.Sprintf("%d values are assumed, and a time that is marked so can be far off. To put in the true values: meshd sim plan -o FILE.",
 			bytes.Count(text, []byte("# assumed"))))
 	}
 	if c.JSON {

@@ -1,0 +1,109 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/meshd-project/meshd/netsim"
+)
+
+// load is the bytes that a rollout moves over a link.
+type load struct {
+	bytes int64
+	rate  netsim.Rate // 0: no limit
+	guess netsim.Guess
+}
+
+// isGuess reports whether a rate still has the value that was assumed for it.
+func isGuess(r netsim.Rate, g netsim.Guess) bool { return g.Rate > 0 && r == g.Rate }
+
+// registryGuessed reports whether the zone of the registry is assumed, and could be another one.
+func registryGuessed(s *netsim.Scenario) bool {
+	return len(s.Zones) > 1 && s.Origin.Zone != "" && s.Origin.Zone == s.Origin.Assumed.Zone
+}
+
+// timeAssumed reports whether the time of a case rests on an assumed rate. It does not if a known
+// link alone needs most of that time, and the assumed links have been seen to keep up with it.
+func timeAssumed(s *netsim.Scenario, c *Case, mesh bool) bool {
+	if !mesh && registryGuessed(s) { // then nobody knows which lines the copies cross
+		return true
+	}
+	var known, guessed float64 // seconds that the slowest link of each kind needs
+	for _, l := range loads(s, c, mesh) {
+		switch {
+		case l.bytes == 0 || l.rate == 0:
+		case isGuess(l.rate, l.guess):
+			guessed = max(guessed, float64(l.bytes)/float64(l.guess.Seen))
+		default:
+			known = max(known, float64(l.bytes)/float64(l.rate))
+		}
+	}
+	return guessed > 0 && (clearly*known < c.LastS || guessed > clearly*c.LastS)
+}
+
+// registryBytesAssumed reports whether the bytes that the mesh reads from the registry rest on its
+// assumed speed. They do if hosts read more than one copy, because they find the registry faster than
+// their peers.
+func registryBytesAssumed(s *netsim.Scenario, c *Case) bool {
+	return isGuess(s.Origin.Egress, s.Origin.Assumed.Egress) && worthwhile*float64(c.Rollout.Registry) > float64(c.result.Bytes)
+}
+
+// loads returns what the rollout of a case has to move over each link, and through each limit of meshd.
+func loads(s *netsim.Scenario, c *Case, mesh bool) []load {
+	t := &c.Rollout
+	all := []load{{t.Registry, s.Origin.Egress, s.Origin.Assumed.Egress}}
+	for i, z := range s.Zones {
+		lacks := s.Lacks(z.Name) * int64(min(z.Hosts, 1))
+		if mesh {
+			lacks = lastHostLacks(s, &z)
+		}
+		all = append(all, load{lacks, z.Host.Down, z.Assumed.Link})
+		// The mesh uses the other directions only as far as they help.
+		if z.Name == s.Origin.Zone || t.In[i] == 0 {
+			all = append(all, load{t.Out[i], z.Out, z.Assumed.Out})
+		}
+		if z.Name != s.Origin.Zone || t.Registry == 0 {
+			all = append(all, load{t.In[i], z.In, z.Assumed.In})
+		}
+		if !mesh {
+			continue
+		}
+		readers := z.Limits.Origin * netsim.Rate(z.Hosts)
+		if c.Seeds[i] > 0 {
+			readers = cmp.Or(z.SeedLimits.Origin, z.SeedLimits.Download) * netsim.Rate(c.Seeds[i])
+		}
+		all = append(all, load{bytes: lacks, rate: z.Limits.Download}, load{bytes: t.Between[len(s.Zones)][i], rate: readers})
+	}
+	return all
+}
+
+// lastHostLacks returns the bytes that meshd lacks on the host of a zone that has least.
+func lastHostLacks(s *netsim.Scenario, z *netsim.Zone) int64 {
+	return sumLacking(s, z, func(hosts int) int { return min(hosts, 1) })
+}
+
+// hostsLack returns the bytes that meshd lacks on all hosts of a zone together.
+func hostsLack(s *netsim.Scenario, z *netsim.Zone) int64 {
+	return sumLacking(s, z, func(hosts int) int { return hosts })
+}
+
+// sumLacking adds up the sizes of the layers. times says how often a layer counts that so many hosts
+// of a zone lack.
+func sumLacking(s *netsim.Scenario, z *netsim.Zone, times func(hosts int) int) (n int64) {
+	if s.Lacks(z.Name) == 0 {
+		return 0
+	}
+	for _, l := range s.Layers {
+		if slices.Contains(l.PresentIn, z.Name) {
+			continue
+		}
+		hosts := z.Hosts
+		for _, c := range l.Cached {
+			if c.Zone == z.Name {
+				hosts = min(hosts, max(z.Hosts-c.Hosts, 0))
+			}
+		}
+		n += int64(l.Size) * int64(l.Count) * int64(times(hosts))
+	}
+	return n
+}
