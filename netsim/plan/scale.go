@@ -9,7 +9,7 @@ import (
 )
 
 // Limits of the fleet that a plan simulates, so that it takes less than a minute. Very large
-// images and very thin lines take longer.
+// images, very thin lines and very many zones take longer.
 const (
 	minHosts  = 12
 	maxHosts  = 100
