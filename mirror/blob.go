@@ -39,6 +39,7 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 	if err != nil {
 		return err
 	}
+	m.bypasses.blobAllowed(blobIn{rq.Ref, rq.digest})
 	err = d.send(w, -1, func() (Blob, error) { return d.openMesh(g) })
 	if m.registryMayHelp(r, rq.Ref, err) {
 		err = d.sendFromRegistry(w, err)

@@ -53,6 +53,7 @@
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
 //	                rules for that; layers.go finds them in a manifest, and lookahead.go says how
 //	                many bytes the line has room for
+//	bypass.go       notices that a snapshotter reads layers past this node, for meshd doctor
 //	list.go         tags and referrers; referrers.go has their last answers for an outage
 //	push.go         pushes and deletions
 //	login.go        the token endpoint and challenges; token.go encrypts the tokens

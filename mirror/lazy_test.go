@@ -239,3 +239,39 @@ func TestNydusGetsAToken(t *testing.T) {
 		t.Errorf("for another registry: %d %s", rec.Code, rec.Body)
 	}
 }
+
+func TestBypassedNamesRegistriesWhoseLayersNobodyGets(t *testing.T) {
+	const containerd = "containerd/1.6.20"
+	for name, c := range map[string]struct {
+		client, layerAuth string // "": nobody asks for the layer
+		want              string
+	}{
+		"the layer is not asked for": {containerd, "", "h.example"},
+		"the layer is refused":       {containerd, bad, "h.example"},
+		"the layer is served":        {containerd, good, ""},
+		"another client":             {"crane/0.22", "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, begun := newWorld(t, Config{}), time.Now().Add(-time.Second)
+				defer w.Close()
+				repo := w.origin.repo("h.example", "team/app")
+				repo.login(good)
+				img := w.addImage(repo, "latest", 1000)
+				for _, target := range []string{"manifests/latest", "blobs/" + img.config.String()} {
+					wantStatus(t, w.do("GET", appPath+target, "Authorization", good, "User-Agent", c.client), 200)
+				}
+				if got := w.Bypassed(begun); got != nil {
+					t.Errorf("at once: %v", got)
+				}
+				if c.layerAuth != "" {
+					w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", c.layerAuth, "Range", "bytes=0-1")
+				}
+				time.Sleep(layerDelay)
+				if got := strings.Join(w.Bypassed(begun), " "); got != c.want || w.Bypassed(time.Now()) != nil {
+					t.Errorf("got %q, want %q", got, c.want)
+				}
+			})
+		})
+	}
+}

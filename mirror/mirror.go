@@ -37,6 +37,7 @@ type Mirror struct {
 	stats     *counters
 	requests  *share.Slots // by registry and repository
 	drain     drain
+	bypasses  *bypassWatch
 	restored  restoredManifests
 	ranged    *lru.Cache[blobIn, struct{}] // see RangeGrants
 
@@ -51,7 +52,7 @@ func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
 	m := &Mirror{
 		cfg: cfg, blobs: blobs, origin: from, hasher: h, stats: stats, sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
 		lists: origin.NewCalls[salted.Hash, listing](), requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests),
-		ranged: lrucache.New[blobIn, struct{}](cfg.MaxTags),
+		ranged: lrucache.New[blobIn, struct{}](cfg.MaxTags), bypasses: newBypassWatch(),
 		manifests: &manifests{
 			hasher: h, maxSize: cfg.ManifestMax, docs: docs, origin: from, stats: stats, logOutage: log.Infow,
 			tags: newTagTable(h, cfg.MaxTags), tagTTL: cfg.TagTTL, tagShare: cfg.TagShare,

@@ -96,6 +96,7 @@ func (n *node) doctor() *doctor.Node {
 	return &doctor.Node{
 		Config: &n.cfg, Started: n.started, Ready: n.ready, Zone: n.zone, NextZone: n.newZone, Twin: n.twins.found,
 		FailedPulls: func() string { return n.pulled.Trouble(time.Now()) },
+		Bypassed:    n.mirror.Bypassed,
 		HeldBy: func() string {
 			l := n.limits
 			return n.history.Held(history.Limits{Download: l.Download.Rate(), Upload: l.Upload.Rate(), Origin: l.Origin.Rate()}, time.Now())

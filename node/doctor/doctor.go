@@ -57,6 +57,8 @@ type Node struct {
 	NextZone func() string // the inferred zone that the node will change to, "" if none
 	// FailedPulls says in a sentence which pulls failed lately; "" if none did.
 	FailedPulls func() string
+	// Bypassed returns the registries whose layers containerd has got past this node since some time.
+	Bypassed func(since time.Time) []string
 	// HeldBy says in a sentence which rate limits slow this host; "" if none does.
 	HeldBy func() string
 	Twin   func() string // the address of another host with this node's identity, "" if none is known
@@ -87,7 +89,7 @@ func (n *Node) Examine(ctx context.Context) []Check {
 	defer cancel()
 	checks := []func(context.Context) []Check{
 		n.checkReady, n.checkIdentity, n.checkSettings, n.checkMesh, n.checkSplit, n.checkAddresses, n.checkClocks, n.checkPackets, n.checkPorts,
-		n.checkDisk, n.checkBucket, n.checkClients, n.checkUnpack, n.checkDataDir, n.checkZone, n.checkRegistries,
+		n.checkDisk, n.checkBucket, n.checkClients, n.checkSnapshotter, n.checkUnpack, n.checkDataDir, n.checkZone, n.checkRegistries,
 		n.checkReads, n.checkPulls, n.checkLimits,
 	}
 	results := make([][]Check, len(checks))

@@ -1,0 +1,85 @@
+package mirror
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+)
+
+// A snapshotter such as stargz or SOCI fetches layers in containerd's place, with settings and
+// logins of its own. If those are wrong, it goes to the registry and nothing fails. The only sign is
+// that containerd gets the manifest of a new image here, and nobody gets a layer.
+
+const (
+	maxWatchedLayers       = 4096
+	maxWatchedRepositories = 256
+	layerDelay             = 2 * time.Second // after which a pull has asked for a layer, usually
+	// layerLead is how long before a manifest a layer may have been served in the same pull.
+	// containerd may fetch the manifests of other platforms beside the layers of its own.
+	layerLead = time.Minute
+)
+
+// bypassWatch finds the repositories whose layers containerd does not get here. It is bounded and
+// safe for concurrent use.
+type bypassWatch struct {
+	layers *lru.Cache[blobIn, struct{}] // of the manifests that containerd has got
+
+	mu    sync.Mutex // held to change an entry of pulls
+	pulls *lru.Cache[Ref, watchedPull]
+}
+
+// watchedPull says when a repository last served a manifest to containerd, and one of its layers.
+type watchedPull struct{ manifest, layer time.Time }
+
+func newBypassWatch() *bypassWatch {
+	return &bypassWatch{layers: lrucache.New[blobIn, struct{}](maxWatchedLayers), pulls: lrucache.New[Ref, watchedPull](maxWatchedRepositories)}
+}
+
+// manifestServed is called for each GET of a manifest. containerd sends one only for a new image.
+func (b *bypassWatch) manifestServed(r *http.Request, ref Ref, doc document) {
+	if !strings.HasPrefix(r.UserAgent(), "containerd/") {
+		return
+	}
+	parts, ok := imagePartsOf(doc.data)
+	if !ok || len(parts.layers) == 0 {
+		return
+	}
+	for _, l := range parts.layers {
+		b.layers.Add(blobIn{ref, l.Digest}, struct{}{})
+	}
+	b.change(ref, func(p *watchedPull) { p.manifest = time.Now() })
+}
+
+// blobAllowed is called when a client may have a blob that it has asked for.
+func (b *bypassWatch) blobAllowed(blob blobIn) {
+	if b.layers.Contains(blob) {
+		b.change(blob.ref, func(p *watchedPull) { p.layer = time.Now() })
+	}
+}
+
+func (b *bypassWatch) change(ref Ref, edit func(*watchedPull)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p, _ := b.pulls.Get(ref)
+	edit(&p)
+	b.pulls.Add(ref, p)
+}
+
+// Bypassed returns the registries, sorted, of which containerd has got an image's manifest here
+// since some time, but nobody has got any of its layers.
+func (m *Mirror) Bypassed(since time.Time) (registries []string) {
+	for _, ref := range m.bypasses.pulls.Keys() {
+		p, _ := m.bypasses.pulls.Peek(ref)
+		if p.manifest.After(since) && time.Since(p.manifest) >= layerDelay && p.manifest.Sub(p.layer) > layerLead {
+			registries = append(registries, ref.Registry)
+		}
+	}
+	slices.Sort(registries)
+	return slices.Compact(registries)
+}

@@ -1,0 +1,19 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+	"time"
+)
+
+// checkSnapshotter reports images whose layers pass the node by. It names no image, because that
+// may be private.
+func (n *Node) checkSnapshotter(context.Context) []Check {
+	registries := n.Bypassed(time.Now().Add(-time.Hour))
+	if len(registries) == 0 {
+		return nil
+	}
+	return one(Warn, "layers", "within the last hour containerd got an image of "+strings.Join(registries, ", ")+
+		" here, but none of its layers: it had them all, or a snapshotter reads them past meshd",
+		"if this host runs a snapshotter such as stargz, SOCI or nydus, give it the settings and logins of docs/lazy.md")
+}
