@@ -15,6 +15,7 @@
 //	compare   each pull twice, directly and through meshd, from odd registries and with odd clients
 //	faults    a peer, the registry or a client fails in one known way
 //	outage    containerd pulls while the registry is away, limits requests or has lost an image
+//	lazy      containers run from eStargz images, through stargz-snapshotter
 //	release   the packages and the image of `make release`, an upgrade of a running mesh
 //	chaos     random faults, a mixed day with an operator, and members that lie
 //	          (`make chaos`, docs/dev/testing.md)
