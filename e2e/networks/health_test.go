@@ -47,11 +47,19 @@ func TestFleetMissesALostZoneUntilItIsForgotten(t *testing.T) {
 		h.waitUntilSays("fleet", "5 of 5 hosts answered", allWell)
 	}
 
-	harness.Must(t, polite.process.Terminate(t, patience))
 	for _, h := range west {
 		h.process.Kill()
 	}
+	asker.process.WaitFor(t, "the end of the zone's membership", 3*patience, func() error { // gossip takes up to 105 s
+		var s struct{ Lost int }
+		if err := asker.get("/v1/status", &s); err != nil || s.Lost != 2 {
+			return fmt.Errorf("%d hosts are lost: %v", s.Lost, err)
+		}
+		return nil
+	})
 	lost := []string{"west1 west - 0 B lost, last seen", "west2 west - 0 B lost, last seen"}
+	asker.waitUntilSays("fleet", append(lost, "3 of 5 hosts answered")...)
+	harness.Must(t, polite.process.Terminate(t, patience))
 	asker.waitUntilSays("fleet", append(lost, "2 of 4 hosts answered")...)
 	seed.waitForMetric("meshd_members_lost 2")
 
@@ -66,12 +74,9 @@ func TestFleetMissesALostZoneUntilItIsForgotten(t *testing.T) {
 	seed.waitForMetric("meshd_members_lost 0")
 	asker.start().waitUntilSays("fleet", "3 of 3 hosts answered", allWell)
 	asker.waitForMetric("meshd_members_lost 0")
-
-	harness.Must(t, seed.process.Terminate(t, patience))
-	asker.waitUntilSays("fleet", "the seed has stopped")
 }
 
-func TestFleetNamesASeedThatCannotReachTheRegistry(t *testing.T) {
+func TestFleetNamesASeedThatIsCutOffOrStopped(t *testing.T) {
 	l := newLab(t)
 	seed, a := l.host("seed", "10.9.0.1").start("--seed"), l.host("a", "10.9.0.2").join()
 	waitConnected(seed, a)
@@ -86,4 +91,7 @@ func TestFleetNamesASeedThatCannotReachTheRegistry(t *testing.T) {
 	seed.nft("delete table inet f") // no pull follows
 	a.waitUntilSays("fleet", allWell)
 	seed.waitForMetric("meshd_seed_failing_registries 0")
+
+	harness.Must(t, seed.process.Terminate(t, patience))
+	a.waitUntilSays("fleet", "the seed has stopped")
 }
