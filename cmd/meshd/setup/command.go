@@ -135,7 +135,7 @@ func (c *containerdCommand) setUp(ctx context.Context, std cli.Streams, h host) 
 		fmt.Fprintf(c.notes(std), "note: containerd 1 cannot read the address %s in hosts.toml and ignores the mirror: give it a name or an IPv4 address as --mirror-addr\n", h.addr)
 	}
 	if c.CertsDir != "" {
-		warnOverrides([]string{h.path(c.CertsDir)}, c.notes(std))
+		warnOverrides(h, []string{h.path(c.CertsDir)}, c.notes(std))
 		return c.apply(ctx, std, h, hostsParts(h, []string{c.CertsDir}), nil, &containerdClient)
 	}
 	parts, err := containerd(h, c.Config, c.notes(std))

@@ -44,7 +44,7 @@ func containerd(h host, config string, notes io.Writer) ([]part, error) {
 	for i, dir := range dirs {
 		hostDirs[i] = h.path(dir)
 	}
-	warnOverrides(hostDirs, notes)
+	warnOverrides(h, hostDirs, notes)
 	if len(dirs) > 1 {
 		fmt.Fprintf(notes, "note: config_path has several directories. For pulls by Kubernetes, containerd 2.1 and later read the list as one directory name, "+
 			"unless use_local_image_pull is true: move all files to %s and name only that directory\n", dirs[0])
@@ -241,16 +241,25 @@ func addHost(path string, old []byte, url string, last bool) ([]byte, error) {
 	return out, nil
 }
 
-// warnOverrides warns of registries that have a folder of their own: for them containerd and docker
-// ignore _default, and with it the mirror.
-func warnOverrides(dirs []string, w io.Writer) {
+// warnOverrides warns of registries that have a folder of their own without the mirror: for them
+// containerd and docker ignore _default.
+func warnOverrides(h host, dirs []string, w io.Writer) {
 	for _, dir := range dirs {
 		for _, name := range registryDirs(dir) {
 			file := filepath.Join(dir, name)
 			if hosts := filepath.Join(file, "hosts.toml"); exists(hosts) {
 				file = hosts
 			}
+			text, _ := readTOML(file) // a folder or a broken file names no mirrors
+			list := listInHosts(file, text)
+			if slices.ContainsFunc(list.mirrors, h.isMeshd) {
+				continue
+			}
 			fmt.Fprintf(w, "note: %s overrides _default: pulls from %s do not go through meshd\n", file, name)
+			if at := h.positionIn(list); len(list.mirrors) > 0 && !at.last && at.err == nil {
+				fmt.Fprintf(w, "note: to change that, put [host.%q] with capabilities = [\"pull\", \"resolve\"] before the hosts in that file. "+
+					"meshd then reads through them, without a login\n", h.url())
+			}
 		}
 	}
 }

@@ -47,7 +47,7 @@ func docker(h host, notes io.Writer) ([]part, error) {
 				insecureKey, d.daemon)
 			hosts.add, hosts.note = removeBlock, ""
 		default:
-			warnOverrides([]string{d.certs}, notes)
+			warnOverrides(h, []string{d.certs}, notes)
 		}
 		parts = append(parts, hosts)
 	}

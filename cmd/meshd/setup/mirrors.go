@@ -38,11 +38,15 @@ type position struct {
 	err  error  // it belongs nowhere
 }
 
-func (h host) positionIn(l mirrorList) (p position) {
+func (h host) isMeshd(m hostmirrors.Mirror) bool {
 	_, port, _ := net.SplitHostPort(h.addr) // host checks it
+	return m.HasPort(port)
+}
+
+func (h host) positionIn(l mirrorList) (p position) {
 	var urls []string
 	for _, m := range l.mirrors {
-		if m.HasPort(port) {
+		if h.isMeshd(m) {
 			continue
 		}
 		urls = append(urls, m.URL)

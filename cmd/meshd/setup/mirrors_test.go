@@ -22,8 +22,10 @@ func TestMeshdComesOnlyBeforeMirrorsThatItReadsThrough(t *testing.T) {
 		{"headers", "containerd", hosts, cache + "header.x = 'y'\n", last, "it needs headers"},
 		{"an authority out of sight", "containerd", hosts, cache + "ca = '/pki/ca.pem'\n", last, "does not find /pki/ca.pem"},
 		{"a server", "containerd", hosts, "server = 'cache.test'\nclient = 'c.pem'\n", "cache.test", "would pull past the server"},
+		{"a registry's own folder", "containerd", "etc/containerd/certs.d/docker.io/hosts.toml", cache, "cache.test", `put [host."http://127.0.0.1:65001"]`},
 		{"docker", "docker", "etc/docker/daemon.json", daemon, first, "meshd reads through https://cache.test"},
 		{"docker, not read", "docker --mirrors-from /certs", "etc/docker/daemon.json", daemon, last, "--mirrors-from /etc/docker/daemon.json"},
+		{"podman, by a wildcard", "podman", registriesDir + "/10-cache.conf", "[[registry]]\nprefix = '*.io'\n[[registry.mirror]]\nlocation = 'cache.test'\n", "cache.test", "--registry ghcr.io=URL,mirror=URL"},
 		{"CRI-O", "crio", registriesConf, "[[registry]]\nlocation = 'quay.io'\n[[registry.mirror]]\nlocation = 'cache.test'\n", "cache.test", "--registry quay.io=URL,mirror=URL"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -42,5 +44,13 @@ func TestMeshdComesOnlyBeforeMirrorsThatItReadsThrough(t *testing.T) {
 			}
 			before.check(t, "after undo", root)
 		})
+	}
+}
+
+func TestNoWarningOfAFolderThatNamesMeshd(t *testing.T) {
+	root := t.TempDir()
+	tree{"etc/containerd/certs.d/docker.io/hosts.toml": "[host.'http://localhost:65001']\n[host.'https://cache.test']\n"}.write(t, root)
+	if said, err := setUp(t, root, "containerd"); err != nil || strings.Contains(said, "overrides _default") {
+		t.Errorf("setup says\n%s%v", said, err)
 	}
 }
