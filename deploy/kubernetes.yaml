@@ -23,6 +23,7 @@ data:
     p2p-addr:
     - /ip4/0.0.0.0/tcp/65003
     - /ip6/::/tcp/65003
+    zone-from: kubernetes
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -51,13 +52,13 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         kubectl.kubernetes.io/default-container: meshd
-        meshd.io/config: 62e4d9f7aaa88b75169011fbc474bf19bb1b090e516fc0e3bc1bc623ded3e719
+        meshd.io/config: d183612f687cbe388f0f58f894194a148d64d3c23f73c722bef6322815b22f1c
     spec:
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
       serviceAccountName: meshd
-      automountServiceAccountToken: false
+      automountServiceAccountToken: true
       tolerations:
         - operator: Exists
       nodeSelector:
@@ -90,6 +91,8 @@ spec:
             - --root=/host
             - --certs-dir=/etc/containerd/certs.d
             - --mirror-addr=127.0.0.1:65001
+          env:
+            - {name: MESHD_MIRRORS_FROM, value: /etc/containerd/certs.d}
           resources:
             requests: {cpu: 1m, memory: 16Mi}
             limits: {memory: 128Mi}
@@ -110,6 +113,15 @@ spec:
             - run
             - --config=/etc/meshd/config/meshd.yaml
             - --data-dir=/var/lib/meshd
+          env:
+            - name: MESHD_HOST_RESOLV_CONF
+              value: /etc/meshd/host-resolv.conf
+            - name: MESHD_MIRRORS_FROM
+              value: /etc/containerd/certs.d
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
           ports:
             - {name: control, containerPort: 65003}
             - {name: data, containerPort: 65004}
@@ -147,6 +159,12 @@ spec:
               readOnly: true
             - name: blobs
               mountPath: /var/lib/meshd
+            - mountPath: /etc/meshd/host-resolv.conf
+              name: resolv-conf
+              readOnly: true
+            - mountPath: /etc/containerd/certs.d
+              name: certs
+              readOnly: true
       volumes:
         - name: config
           configMap:
@@ -155,10 +173,16 @@ spec:
           secret:
             secretName: meshd-key
             defaultMode: 0440
+        - hostPath:
+            path: /etc/resolv.conf
+            type: File
+          name: resolv-conf
+        - hostPath:
+            path: /etc/containerd/certs.d
+            type: DirectoryOrCreate
+          name: certs
         - name: blobs
           hostPath: {path: /var/lib/meshd, type: DirectoryOrCreate}
-        - name: certs
-          hostPath: {path: /etc/containerd/certs.d, type: DirectoryOrCreate}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -187,13 +211,13 @@ spec:
         app.kubernetes.io/component: seed
       annotations:
         kubectl.kubernetes.io/default-container: meshd
-        meshd.io/config: 62e4d9f7aaa88b75169011fbc474bf19bb1b090e516fc0e3bc1bc623ded3e719
+        meshd.io/config: d183612f687cbe388f0f58f894194a148d64d3c23f73c722bef6322815b22f1c
     spec:
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
       serviceAccountName: meshd
-      automountServiceAccountToken: false
+      automountServiceAccountToken: true
       tolerations:
         - operator: Exists
       nodeSelector:
@@ -223,6 +247,8 @@ spec:
             - --root=/host
             - --certs-dir=/etc/containerd/certs.d
             - --mirror-addr=127.0.0.1:65001
+          env:
+            - {name: MESHD_MIRRORS_FROM, value: /etc/containerd/certs.d}
           resources:
             requests: {cpu: 1m, memory: 16Mi}
             limits: {memory: 128Mi}
@@ -244,6 +270,15 @@ spec:
             - --config=/etc/meshd/config/meshd.yaml
             - --data-dir=/var/lib/meshd
             - --seed
+          env:
+            - name: MESHD_HOST_RESOLV_CONF
+              value: /etc/meshd/host-resolv.conf
+            - name: MESHD_MIRRORS_FROM
+              value: /etc/containerd/certs.d
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
           ports:
             - {name: control, containerPort: 65003}
             - {name: data, containerPort: 65004}
@@ -281,6 +316,12 @@ spec:
               readOnly: true
             - name: blobs
               mountPath: /var/lib/meshd
+            - mountPath: /etc/meshd/host-resolv.conf
+              name: resolv-conf
+              readOnly: true
+            - mountPath: /etc/containerd/certs.d
+              name: certs
+              readOnly: true
       volumes:
         - name: config
           configMap:
@@ -289,10 +330,16 @@ spec:
           secret:
             secretName: meshd-key
             defaultMode: 0440
+        - hostPath:
+            path: /etc/resolv.conf
+            type: File
+          name: resolv-conf
+        - hostPath:
+            path: /etc/containerd/certs.d
+            type: DirectoryOrCreate
+          name: certs
         - name: blobs
           hostPath: {path: /var/lib/meshd, type: DirectoryOrCreate}
-        - name: certs
-          hostPath: {path: /etc/containerd/certs.d, type: DirectoryOrCreate}
 ---
 # Nodes find each other by the addresses of this name.
 apiVersion: v1
@@ -328,3 +375,36 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: meshd-0.1.0
 automountServiceAccountToken: false
+---
+# Before Kubernetes 1.35, a pod can learn the zone of its node only by reading the node's labels.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: meshd-meshd-zone
+  labels:
+    app.kubernetes.io/name: meshd
+    app.kubernetes.io/instance: meshd
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: meshd-0.1.0
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: meshd-meshd-zone
+  labels:
+    app.kubernetes.io/name: meshd
+    app.kubernetes.io/instance: meshd
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: meshd-0.1.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: meshd-meshd-zone
+subjects:
+  - kind: ServiceAccount
+    name: meshd
+    namespace: meshd

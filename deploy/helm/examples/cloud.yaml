@@ -1,5 +1,6 @@
 # Nodes of a cloud without space on their disks, where only some nodes are to take part.
 zoneFrom: aws-id
+keepInZone: true
 cache:
   hostPath: ""
   size: 20Gi

@@ -1,4 +1,4 @@
 # For deploy/kubernetes.yaml, which has to work in every cluster and cannot make a key.
 meshKey:
   existingSecret: meshd-key
-zoneFrom: rtt
+zoneFrom: kubernetes   # what the chart does before Kubernetes 1.35

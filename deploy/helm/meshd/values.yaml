@@ -35,6 +35,13 @@ seeds:
 # Where a node learns its zone. auto: from the node's label topology.kubernetes.io/zone. Others:
 # aws, aws-id, gcp, azure, or rtt to infer it from round-trip times.
 zoneFrom: auto
+# Each zone reads its own copy of an image from the registry, and asks other zones only in an outage.
+# For clouds that charge for bytes between zones.
+keepInZone: false
+
+# The node's resolv.conf. meshd resolves the names of registries with it, as containerd does, because a new
+# node cannot reach the cluster's name server yet. "" leaves it out.
+hostResolvConf: /etc/resolv.conf
 
 # Registries that are not plain https://HOST, with the keys of docs/registries.md. secret names a
 # Secret whose files are in /etc/meshd/registries/SECRET:
@@ -58,6 +65,7 @@ cache:
   minFree: 20%
 
 # How containerd finds meshd. The pod writes _default/hosts.toml here and removes it when it stops.
+# If that file names mirrors already, meshd reads through them.
 containerd:
   enabled: true
   certsDir: /etc/containerd/certs.d

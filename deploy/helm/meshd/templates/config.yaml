@@ -13,6 +13,7 @@
 {{- with .Values.seeds.private }}{{ $_ := set $config "seed-private" . }}{{ end }}
 {{- with .Values.seeds.tunnel }}{{ $_ := set $config "seed-tunnel" . }}{{ end }}
 {{- with .Values.seeds.tunnelAllow }}{{ $_ := set $config "seed-tunnel-allow" . }}{{ end }}
+{{- with .Values.keepInZone }}{{ $_ := set $config "keep-in-zone" . }}{{ end }}
 {{- $zone := include "meshd.zoneFrom" . }}
 {{- if eq $zone "labels" }}{{ $_ := set $config "zone-from" "file:/etc/meshd/pod/labels" }}
 {{- else if ne $zone "rtt" }}{{ $_ := set $config "zone-from" $zone }}

@@ -68,6 +68,8 @@ spec:
             - --root=/host
             - --certs-dir={{ .Values.containerd.certsDir }}
             - --mirror-addr=127.0.0.1:{{ .Values.ports.mirror }}
+          env:
+            - {name: MESHD_MIRRORS_FROM, value: {{ .Values.containerd.certsDir }}}
           resources:
             requests: {cpu: 1m, memory: 16Mi}
             limits: {memory: 128Mi}
@@ -95,7 +97,7 @@ spec:
             {{- end }}
             {{- with include "meshd.preheatArgs" . | fromYamlArray }}{{ toYaml . | nindent 12 }}{{ end }}
             {{- with .Values.extraArgs }}{{ toYaml . | nindent 12 }}{{ end }}
-          {{- with include "meshd.env" . | fromYamlArray }}
+          {{- with concat (include "meshd.hostEnv" . | fromYamlArray) (include "meshd.env" . | fromYamlArray) }}
           env: {{- toYaml . | nindent 12 }}
           {{- end }}
           ports:
@@ -121,10 +123,12 @@ spec:
             {{- include "meshd.containerSecurity" . | nindent 12 }}
           volumeMounts:
             {{- include "meshd.volumeMounts" . | nindent 12 }}
+            {{- with include "meshd.hostMounts" . | fromYamlArray }}{{ toYaml . | nindent 12 }}{{ end }}
             {{- with include "meshd.contentMounts" . | fromYamlArray }}{{ toYaml . | nindent 12 }}{{ end }}
             {{- with include "meshd.preheatMounts" . | fromYamlArray }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         {{- include "meshd.volumes" . | nindent 8 }}
+        {{- with include "meshd.hostVolumes" . | fromYamlArray }}{{ toYaml . | nindent 8 }}{{ end }}
         {{- with include "meshd.contentVolumes" . | fromYamlArray }}{{ toYaml . | nindent 8 }}{{ end }}
         {{- with include "meshd.preheatVolumes" . | fromYamlArray }}{{ toYaml . | nindent 8 }}{{ end }}
         - name: blobs
@@ -133,10 +137,6 @@ spec:
           {{- else }}
           emptyDir: {}
           {{- end }}
-        {{- if .Values.containerd.enabled }}
-        - name: certs
-          hostPath: {path: {{ .Values.containerd.certsDir }}, type: DirectoryOrCreate}
-        {{- end }}
 {{- end }}
 {{- end }}
 {{- end }}
