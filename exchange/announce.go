@@ -16,12 +16,19 @@ import (
 const provideDelay = 5 * time.Second
 
 // announce tells gossip that this node has a blob, or if holding is false, that it is bringing the
-// blob into the zone. The DHT hears later, and only of complete blobs that are still here.
+// blob into the zone. The DHT hears later, and only of blobs that are still here.
 func (x *Exchange) announce(d digest.Digest, holding bool) {
 	if x.gossip != nil {
 		x.gossip.Announce(d, holding)
 	}
-	if holding && x.providers != nil && x.newBlobs.add(d) {
+	if holding {
+		x.provideLater(d)
+	}
+}
+
+// provideLater calls provide after at most provideDelay.
+func (x *Exchange) provideLater(d digest.Digest) {
+	if x.providers != nil && x.newBlobs.add(d) {
 		time.AfterFunc(provideDelay, func() {
 			for _, d := range x.newBlobs.take() {
 				x.provide(d)
@@ -30,10 +37,14 @@ func (x *Exchange) announce(d digest.Digest, holding bool) {
 	}
 }
 
-// provide tells the DHT of a blob, if it is complete in the store.
+// provide tells the DHT of a blob in the store. Only the zone hears of a partial one.
 func (x *Exchange) provide(d digest.Digest) {
-	if b, err := x.store.Stat(d); err == nil && b.Complete && x.providers != nil {
+	switch b, err := x.store.Stat(d); {
+	case err != nil || x.providers == nil:
+	case b.Complete:
 		x.providers.Provide(d)
+	case b.Have > 0:
+		x.providers.ProvidePart(d)
 	}
 }
 
@@ -83,20 +94,20 @@ func (x *Exchange) reannounceStored(ctx context.Context) {
 	}
 	pauses := []time.Duration{firstAnnounce, nextAnnounce, x.cfg.Reannounce}
 	for i := 0; sleep.For(ctx, min(pauses[min(i, 2)], x.cfg.Reannounce)); i++ {
-		x.announcePartials(ctx)
 		x.announceStored()
 	}
 }
 
-// announceStored tells the DHT of all complete blobs, and gossip of those that were used last.
+// announceStored tells the DHT of all blobs, and gossip of the complete ones that were used last.
 func (x *Exchange) announceStored() {
-	blobs := slices.DeleteFunc(x.store.List(), func(b store.Info) bool { return !b.Complete })
+	blobs := x.store.List()
 	for _, b := range blobs {
 		x.provide(b.Digest)
 	}
 	if x.gossip == nil || x.peers.Count() == 0 {
 		return
 	}
+	blobs = slices.DeleteFunc(blobs, func(b store.Info) bool { return !b.Complete })
 	slices.SortFunc(blobs, func(a, b store.Info) int { return b.Used.Compare(a.Used) })
 	for _, b := range blobs[:min(len(blobs), maxGossiped)] {
 		x.gossip.Announce(b.Digest, true)

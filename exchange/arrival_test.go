@@ -136,7 +136,7 @@ func startReceiver(t *testing.T, data []byte) *receiver {
 	n := startNode(t, nodeConfig{zone: "a", dir: dir})
 	r := &receiver{node: n, d: digest.FromBytes(data), data: data, dir: dir}
 	r.pull = n.pulls.getOrStart(r.d)
-	if _, err := n.openPartial(r.pull, int64(len(data))); err != nil {
+	if _, err := n.openPartial(r.pull, swarm.OpenBlob{Size: int64(len(data))}); err != nil {
 		t.Fatal(err)
 	}
 	return r

@@ -70,7 +70,7 @@
 //	expects.go      whether a client that gets nothing should go on waiting
 //	reasons.go      why bytes were read from an origin
 //	unsized.go      an origin that does not tell a blob's size
-//	partials.go     share incomplete blobs that no client wants
+//	partials.go     peers get the pieces of partial blobs in the store
 //	window.go       the disk refuses a blob: its pieces go through memory to the readers
 //	repair.go       the disk has damaged pieces of an arriving blob: fetch them again
 //	diskhealth.go   whether the disk takes blobs, and what an operator can do about it

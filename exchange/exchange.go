@@ -196,15 +196,18 @@ func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 	x.post(swarm.Received{From: swarm.PeerID(from), Msg: m})
 }
 
-// introduceBlob tells the core that this node has a blob on disk. It is called before the core
-// gets a peer's message about the blob, because the core may have forgotten it.
+// introduceBlob tells the core that this node has a blob on disk, or a part of it. It is called
+// before the core gets a peer's message about the blob, because the core may have forgotten it.
 func (x *Exchange) introduceBlob(d digest.Digest) {
-	if p := x.pulls.get(d); p != nil {
-		x.introducePartial(p)
+	if x.pulls.get(d) != nil {
 		return
 	}
 	info, err := x.store.Stat(d)
-	if err != nil || !info.Complete {
+	if err != nil {
+		return
+	}
+	if !info.Complete {
+		x.introducePartial(d, -1)
 		return
 	}
 	l := swarm.LayoutOf(info.Size)

@@ -164,6 +164,8 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 		x.announce(a.Digest, a.State == swarm.Holding)
 	case swarm.OpenBlob:
 		x.openBlob(a)
+	case swarm.ReserveBlob:
+		x.reserveBlob(a.Digest)
 	case swarm.SetWindow:
 		x.setWindow(a)
 	case swarm.RequestPiece:

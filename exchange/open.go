@@ -239,6 +239,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 		p.origins.add(w.Origin, w.Authorization)
 	}
 	p.trace.Follow(w.waiting)
+	x.introducePartial(w.Digest, w.Size) // so that seeds know these pieces before they read the origin
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
 		NoSeeds: !x.asksSeeds(w), Sparse: w.Sparse && !p.users.partsCover(w.Size),

@@ -1,14 +1,16 @@
 package exchange
 
 import (
-	"context"
 	"crypto/sha256"
-	"fmt"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
 )
@@ -69,81 +71,138 @@ func TestPartialIsSharedAfterRestart(t *testing.T) {
 	}
 }
 
-// If a client wants a blob for which there is no room on disk, a partial blob that is only shared
-// with peers is deleted.
-func TestSharedPartialMakesRoom(t *testing.T) {
-	old, od := content(8<<20, 41)
-	data, d := content(8<<20, 42)
-	o := newOrigin(data)
-	a := startNode(t, nodeConfig{zone: "a", origin: o, capacity: 12 << 20})
-	b := startNode(t, nodeConfig{zone: "a"})
-	leavePartial(t, a, od, old, 10)
+func (n *node) awaitIdle(t *testing.T, d digest.Digest) {
+	t.Helper()
+	testkit.Eventually(t, "the end of the pull", func() bool { info, _ := n.st.Stat(d); return n.pulls.get(d) == nil && !info.InUse })
+}
+
+// A node has read two parts, and its pull has ended. Another node gets both from there, whether it
+// begins later or has been reading all the time. The first node needs no pull for that.
+func TestPartsAreSharedAfterTheirPull(t *testing.T) {
+	data, d := content(8<<20, 41)
+	for name, early := range map[string]bool{"the second comes later": false, "the second was there before": true} {
+		t.Run(name, func(t *testing.T) {
+			o := newOrigin(data)
+			first := startNode(t, nodeConfig{zone: "a", origin: o, edit: shortLinger})
+			second := startNode(t, nodeConfig{zone: "a", origin: o, edit: func(c *Config) { c.Swarm.Discover = time.Minute }})
+			mesh(t, first, second)
+			first.pullPart(t, data, d, 0, 10, true)
+			if early {
+				h, err := second.Open(t.Context(), wantPart(d, len(data), 0, 10))
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer h.Close()
+			}
+			first.pullPart(t, data, d, 5<<20, 10, true)
+			first.awaitIdle(t, d)
+			second.pullPart(t, data, d, 5<<20, 10, true)
+			second.pullPart(t, data, d, 0, 10, true)
+			if sent := o.sent.Load(); sent != 2*swarm.MinPieceSize || len(first.pulls.list()) > 0 {
+				t.Errorf("the origin sent %d bytes; the first node has %d pulls", sent, len(first.pulls.list()))
+			}
+		})
+	}
+}
+
+// However many partial blobs a node has, peers get all of them, and the DHT hears of all.
+func TestAllPartialsAreShared(t *testing.T) {
+	const blobs = 40
+	find := &fakeProviders{table: newTable(), parts: make(chan digest.Digest, blobs)}
+	a, b := startNode(t, nodeConfig{zone: "a", find: find}), startNode(t, nodeConfig{zone: "a"})
 	mesh(t, a, b)
-	info, err := a.st.Stat(od)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if p := a.sharePartial(context.Background(), info); p == nil {
-		t.Fatal("not opened for peers")
-	}
-	a.mustPull(want(d, -1), data)
-	if _, err := a.st.Stat(od); err == nil {
-		t.Error("the partial is still there")
-	}
-}
-
-// A client gets a blob that it asks for just while the blob's shared pull ends.
-func TestWantWhileSharingEnds(t *testing.T) {
-	data, d := content(4<<20, 43)
-	a := startNode(t, nodeConfig{zone: "a", origin: newOrigin(data)})
-	leavePartial(t, a, d, data, 5)
-	info, err := a.st.Stat(d)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := a.sharePartial(context.Background(), info)
-	if p == nil {
-		t.Fatal("not opened for peers")
-	}
-	pulled := make(chan error, 1)
-	go func() {
-		got, err := a.pull(want(d, -1))
-		if err == nil && len(got) != len(data) {
-			err = fmt.Errorf("%d bytes", len(got))
-		}
-		pulled <- err
-	}()
-	a.endSharing(p)
-	if err := <-pulled; err != nil {
-		t.Errorf("pull: %v", err)
-	}
-	if again := a.sharePartial(context.Background(), store.Info{Digest: d, Size: info.Size, PieceSize: info.PieceSize}); again != nil {
-		t.Error("shared twice")
-	}
-}
-
-// A node shares maxShared partial blobs at a time, and the next ones when those have had their turn. It
-// remembers none that has left the disk.
-func TestPartialsAreSharedInTurn(t *testing.T) {
-	a := startNode(t, nodeConfig{zone: "a"})
-	mesh(t, a, startNode(t, nodeConfig{zone: "a"}))
-	for i := range maxShared + 3 {
-		data, d := content(2<<20, byte(i))
+	for i := range blobs {
+		data, d := content(1<<20+1, byte(i))
 		leavePartial(t, a, d, data, 1)
+		b.pullPart(t, data, d, 100, 10, true)
 	}
-	for _, want := range []int{maxShared, 3, 0} {
-		a.announcePartials(t.Context())
-		if got := len(a.pulls.list()); got != want {
-			t.Errorf("%d blobs are shared, want %d", got, want)
+	if a.announceStored(); len(find.parts) != blobs || len(a.pulls.list()) > 0 {
+		t.Errorf("%d blobs are announced, with %d pulls", len(find.parts), len(a.pulls.list()))
+	}
+}
+
+// The parts of a private blob keep its private name.
+func TestPrivatePartsAreNotPublic(t *testing.T) {
+	data, d := content(4<<20, 42)
+	o := newOrigin(data)
+	o.auth = "Bearer secret"
+	a, b := startNode(t, nodeConfig{zone: "a", origin: o, edit: shortLinger}), startNode(t, nodeConfig{zone: "a", origin: o})
+	mesh(t, a, b)
+	public := wantPart(d, len(data), 1<<20, 10)
+	private := public
+	private.Authorization = o.auth
+	read := func(n *node, w Want) error {
+		h, err := n.Open(t.Context(), w)
+		if err != nil {
+			return err
 		}
-		a.closeShared()
+		defer h.Close()
+		return h.WriteRange(t.Context(), io.Discard, w.Off, 10)
 	}
-	for _, b := range a.st.List() {
-		if err := a.st.Delete(b.Digest); err != nil {
-			t.Fatal(err)
+	if err := read(a, private); err != nil {
+		t.Fatal(err)
+	}
+	a.awaitIdle(t, private.name())
+	for _, n := range []*node{a, b} {
+		if err := read(n, public); !errors.Is(err, errDenied) {
+			t.Errorf("without credentials: %v", err)
 		}
 	}
-	if a.announcePartials(t.Context()); len(a.pulls.shared) > 0 {
-		t.Errorf("%d deleted blobs are remembered", len(a.pulls.shared))
+	if err := read(b, private); err != nil || b.Status().BytesIn.Zone != swarm.MinPieceSize {
+		t.Errorf("with credentials: %v, in %+v", err, b.Status().BytesIn)
+	}
+}
+
+// The disk damages one piece of a partial blob. Readers here and elsewhere get the right bytes, the other
+// piece is still shared, and the node is not blamed.
+func TestDamagedPartialIsNotServed(t *testing.T) {
+	data, d := content(4<<20, 43)
+	for name, local := range map[string]bool{"a client finds it": true, "a peer finds it": false} {
+		t.Run(name, func(t *testing.T) {
+			o, dir := newOrigin(data), t.TempDir()
+			a, b := startNode(t, nodeConfig{zone: "a", origin: o, dir: dir}), startNode(t, nodeConfig{zone: "a", origin: o})
+			mesh(t, a, b)
+			leavePartial(t, a, d, data, 2)
+			f, err := os.OpenFile(filepath.Join(dir, "partial", "sha256", d.Encoded()), os.O_WRONLY, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = f.WriteAt([]byte{^data[5]}, 5)
+			if err = errors.Join(err, f.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if local {
+				a.pullPart(t, data, d, 0, 10, true)
+			}
+			b.pullPart(t, data, d, 0, 10, true)
+			b.pullPart(t, data, d, swarm.MinPieceSize, 10, true)
+			if sent := o.sent.Load(); sent != swarm.MinPieceSize || len(b.Status().Quarantined) > 0 {
+				t.Errorf("the origin sent %d bytes; quarantined: %v", sent, b.Status().Quarantined)
+			}
+		})
+	}
+}
+
+// A part of a blob takes the room of its pieces. If then the whole is wanted and cannot fit, the client
+// gets it through memory, and other blobs stay.
+func TestPartsDoNotPushOutTheCache(t *testing.T) {
+	old, od := content(2<<20, 44)
+	data, d := content(8<<20, 45)
+	a := startNode(t, nodeConfig{zone: "a", origin: newOrigin(old, data), capacity: 4 << 20})
+	if err := a.Fetch(t.Context(), want(od, -1), nil); err != nil {
+		t.Fatal(err)
+	}
+	h, err := a.Open(t.Context(), wantPart(d, len(data), 7<<20, 10))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	a.pullPart(t, data, d, 7<<20, 10, true)
+	if u := a.st.Usage(); u.Bytes != 2<<20+swarm.MinPieceSize || a.Status().NotKept != nil {
+		t.Errorf("usage %+v, not kept: %+v", u, a.Status().NotKept)
+	}
+	a.mustPull(want(d, int64(len(data))), data)
+	if _, ok := a.Stat(od); !ok || a.Status().StreamedBytes == 0 {
+		t.Errorf("the other blob is here: %t; %d bytes were streamed", ok, a.Status().StreamedBytes)
 	}
 }

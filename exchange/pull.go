@@ -195,15 +195,12 @@ type pulls struct {
 	mu      sync.Mutex
 	active  map[digest.Digest]*pull
 	closing map[digest.Digest]*pull // ended, and closing their partial blobs
-	shared  map[digest.Digest]bool  // partial blobs that are or were open for peers alone (partials.go)
 	stopped bool
 	traces  *tracing.Tracer
 }
 
 func newPulls() pulls {
-	return pulls{
-		active: make(map[digest.Digest]*pull), closing: make(map[digest.Digest]*pull), shared: make(map[digest.Digest]bool),
-	}
+	return pulls{active: make(map[digest.Digest]*pull), closing: make(map[digest.Digest]*pull)}
 }
 
 // get returns the pull of a digest, nil if there is none.
@@ -229,7 +226,7 @@ func (t *pulls) getOrStart(d digest.Digest) *pull {
 // lasts reports whether a pull is still going on. It returns false if the pull has failed or
 // ended, even if the table still has it.
 func (t *pulls) lasts(p *pull) bool {
-	if _, ended := p.users.sharing(); ended || t.get(p.digest) != p {
+	if t.get(p.digest) != p {
 		return false
 	}
 	p.mu.Lock()
@@ -326,7 +323,7 @@ func (p *pull) giveUpError(r swarm.GiveUpReason) error {
 }
 
 // endPull fails the readers of a pull, cancels its transfers, and closes its partial blob in
-// the background. What is on disk stays for the next pull.
+// the background. What is on disk stays for peers and the next pull.
 func (x *Exchange) endPull(p *pull, err error) {
 	if !x.pulls.beginClosing(p) {
 		return
@@ -342,7 +339,7 @@ func (x *Exchange) endPull(p *pull, err error) {
 	p.origins.dropCredentials()
 	p.disk.tasks.add(x.workers.startCleanup, func() {
 		p.transfers.running.Wait()
-		p.closePartial()
+		x.keepPartial(p)
 		x.finishPull(p)
 	})
 }

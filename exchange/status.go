@@ -94,9 +94,7 @@ func (x *Exchange) Status() Status {
 	st.BytesIn.Origin += passedOn
 	st.PrefetchedBytes, st.PrefetchedUnusedBytes = x.prefetches.counts()
 	for _, p := range x.pulls.list() {
-		if shared, _ := p.users.sharing(); !shared {
-			st.Pulls = append(st.Pulls, p.status())
-		}
+		st.Pulls = append(st.Pulls, p.status())
 	}
 	slices.SortFunc(st.Pulls, func(a, b Pull) int { return a.Started.Compare(b.Started) })
 	slices.SortFunc(st.Quarantined, func(a, b Quarantined) int { return strings.Compare(string(a.Peer), string(b.Peer)) })
@@ -110,8 +108,7 @@ func (x *Exchange) Pull(name digest.Digest) (Pull, bool) {
 	if p == nil {
 		return Pull{}, false
 	}
-	shared, _ := p.users.sharing()
-	return p.status(), !shared
+	return p.status(), true
 }
 
 func (p *pull) status() Pull {

@@ -93,29 +93,55 @@ func (x *Exchange) openBlob(a swarm.OpenBlob) {
 	if p == nil {
 		return
 	}
-	p.users.stopSharing()
-	x.pulls.allowSharing(p.digest)
 	x.storeTask(p, func() {
-		have, err := x.openPartial(p, a.Size)
-		if errors.Is(err, store.ErrNoSpace) {
-			x.closeShared()
-			have, err = x.openPartial(p, a.Size)
-		}
-		if errors.Is(err, store.ErrNoSpace) && !p.users.onlyPrefetched() {
-			x.endPrefetches()
-			have, err = x.openPartial(p, a.Size)
-		}
+		var have swarm.Bitmap
+		err := x.withRoom(p, func() (err error) { have, err = x.openPartial(p, a); return err })
 		if errors.Is(err, store.ErrComplete) && x.useStored(p) {
 			x.post(swarm.Held{Digest: p.digest, Size: p.pieces.size, Have: swarm.FullBitmap(p.pieces.layout.Pieces())})
 			return
 		}
 		if err != nil {
-			x.diskFailed(p, a.Size, a.Size, fmt.Errorf("make room for %s: %w", a.Digest, err))
+			need := a.Size
+			if a.Sparse {
+				need = min(need, swarm.LayoutOf(a.Size).PieceSize)
+			}
+			x.diskFailed(p, a.Size, need, fmt.Errorf("make room for %s: %w", a.Digest, err))
 			return
 		}
 		x.disk.recovered(true)
+		if a.Sparse { // its pull may last for hours
+			x.provideLater(p.digest)
+		}
 		x.tellOpen(p, a.Size, swarm.Held{Digest: p.digest, Size: a.Size, Have: have})
 	})
+}
+
+// reserveBlob makes room for all of a blob that was opened for some of its pieces.
+func (x *Exchange) reserveBlob(d digest.Digest) {
+	p := x.pulls.get(d)
+	if p == nil {
+		return
+	}
+	x.storeTask(p, func() {
+		partial := p.partial()
+		if partial == nil {
+			return
+		}
+		if err := x.withRoom(p, partial.Reserve); err != nil {
+			x.diskFailed(p, partial.Size(), partial.Size()-partial.Held(), err)
+		}
+	})
+}
+
+// withRoom calls take, which takes room in the store for a pull. If there is none, prefetches give
+// way, and withRoom calls it again.
+func (x *Exchange) withRoom(p *pull, take func() error) error {
+	err := take()
+	if errors.Is(err, store.ErrNoSpace) && !p.users.onlyPrefetched() {
+		x.endPrefetches()
+		err = take()
+	}
+	return err
 }
 
 // storeFailed tells the core that the store cannot take a blob, which ends the blob's pull.
@@ -140,18 +166,18 @@ func (x *Exchange) tellOpen(p *pull, size int64, ev swarm.Event) {
 	p.signal()
 }
 
-// openPartial opens the pull's partial blob in the store, for a blob of the given size, and
-// returns which pieces are there already.
-func (x *Exchange) openPartial(p *pull, size int64) (swarm.Bitmap, error) {
+// openPartial opens the pull's partial blob in the store, and returns which pieces are there
+// already.
+func (x *Exchange) openPartial(p *pull, a swarm.OpenBlob) (swarm.Bitmap, error) {
 	if p.previous != nil {
 		<-p.previous.finished
 		p.previous = nil
 	}
-	if err := p.dropOtherSize(size); err != nil {
+	if err := p.dropOtherSize(a.Size); err != nil {
 		return swarm.Bitmap{}, err
 	}
 	if p.partial() == nil {
-		if err := p.beginPartial(x.store, size); err != nil {
+		if err := p.beginPartial(x.store, a.Size, a.Sparse); err != nil {
 			return swarm.Bitmap{}, err
 		}
 	}
@@ -185,9 +211,12 @@ func (p *pull) partial() *store.Partial {
 	return p.disk.partial
 }
 
-func (p *pull) beginPartial(st *store.Store, size int64) error {
-	l := swarm.LayoutOf(size)
-	partial, err := st.Begin(p.digest, size, l.PieceSize)
+func (p *pull) beginPartial(st *store.Store, size int64, sparse bool) error {
+	l, begin := swarm.LayoutOf(size), st.Begin
+	if sparse {
+		begin = st.BeginSparse
+	}
+	partial, err := begin(p.digest, size, l.PieceSize)
 	if err != nil {
 		return err
 	}
@@ -214,7 +243,7 @@ func (p *pull) beginPartial(st *store.Store, size int64) error {
 	return nil
 }
 
-// closePartial closes the pull's partial blob, which stays on disk for the next pull.
+// closePartial closes the pull's partial blob, which stays on disk for peers and the next pull.
 func (p *pull) closePartial() {
 	p.mu.Lock()
 	partial := p.disk.partial

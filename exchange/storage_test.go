@@ -22,7 +22,7 @@ func TestFetchWaitsUntilCoreKnowsBlobIsOpen(t *testing.T) {
 	}
 	defer st.Close()
 	p := newPull(digest.FromString("x"), nil)
-	if err := p.beginPartial(st, 1000); err != nil {
+	if err := p.beginPartial(st, 1000, false); err != nil {
 		t.Fatal(err)
 	}
 	defer p.disk.partial.Close()
@@ -55,12 +55,7 @@ func TestEventsOfEndedPullAreDropped(t *testing.T) {
 	if _, ok := x.refresh(pullEvent{held, before}); ok {
 		t.Error("the event of a replaced pull passes")
 	}
-	now.users.shared = true
-	now.users.close()
-	if _, ok := x.refresh(pullEvent{held, now}); ok {
-		t.Error("the event of a pull that is no longer shared passes")
-	}
-	now.users.shared, now.phase = false, failed
+	now.phase = failed
 	if _, ok := x.refresh(pullEvent{held, now}); ok {
 		t.Error("the event of a failed pull passes")
 	}
@@ -84,7 +79,7 @@ func TestCompleteBlobStaysUntilCoreKnows(t *testing.T) {
 			store: st, pulls: pulls{active: map[digest.Digest]*pull{d: p}},
 			loop: eventLoop{inbox: make(chan swarm.Event)}, disk: diskHealth{store: st},
 		}
-		if err := p.beginPartial(st, int64(len(data))); err != nil {
+		if err := p.beginPartial(st, int64(len(data)), false); err != nil {
 			t.Fatal(err)
 		}
 		if err := p.disk.partial.WritePiece(0, data, sha256.Sum256(data), nil); err != nil {

@@ -589,7 +589,7 @@ func TestStrangersGetNothing(t *testing.T) {
 type fakeProviders struct {
 	self  peer.AddrInfo
 	table *providerTable
-	parts chan digest.Digest // gets each blob of which a part is announced, if not nil
+	parts chan digest.Digest // gets each blob of which a part is announced, while it has room
 }
 
 type providerTable struct {
@@ -617,10 +617,11 @@ func (p *fakeProviders) Provide(d digest.Digest) {
 }
 
 func (p *fakeProviders) ProvidePart(d digest.Digest) {
-	if p.parts != nil {
-		p.parts <- d
-	}
 	p.Provide(d)
+	select {
+	case p.parts <- d:
+	default:
+	}
 }
 
 // A node gets a blob from a peer that it knows from the DHT alone: they exchange cards to learn

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/dataport"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/exchange/wire"
@@ -77,6 +78,12 @@ func (x *Exchange) servePiece(r *dataport.Request) {
 		r.Refuse(d.wait, d.load)
 		return
 	}
+	if piece.check != nil && piece.check() != nil {
+		x.introduceBlob(r.Digest) // first, so that the peer hears what is left
+		x.post(swarm.PieceServed{Xfer: xfer})
+		r.Refuse(0, 0)
+		return
+	}
 	if err = x.sendPiece(r, piece); err == nil {
 		sent = piece.Size
 	}
@@ -139,14 +146,15 @@ func (x *Exchange) sendPiece(r *dataport.Request, piece *localPiece) error {
 	return r.Send(answer, x.counters.out.peer(near))
 }
 
-// localPiece is a checked piece on this node's disk, or one of which the first blocks are there.
+// localPiece is a piece on this node's disk, or one of which the first blocks are there.
 type localPiece struct {
 	dataport.Piece // as it is sent whole, without its Attestation
 	digest         digest.Digest
 	index          swarm.PieceIndex
 	blob           int64 // bytes
 	hash           swarm.Hash
-	proof          []byte // the attestation that came with the piece; nil: this node signs the hash
+	proof          []byte       // the attestation that came with the piece; nil: this node signs the hash
+	check          func() error // hashes a piece of a partial blob in the store; nil for others
 	close          func()
 
 	arriving *arrival // nil: all of the piece is here
@@ -164,7 +172,9 @@ func (x *Exchange) openPiece(d digest.Digest, i swarm.PieceIndex) (*localPiece, 
 		}
 	}
 	b, err := x.store.Get(d)
-	if err != nil {
+	if errors.Is(err, store.ErrNotFound) {
+		return x.openPartialPiece(d, i)
+	} else if err != nil {
 		return nil, err
 	}
 	l := swarm.LayoutOf(b.Size())

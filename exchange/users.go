@@ -21,7 +21,6 @@ type users struct {
 	readers    int
 	lastID     uint64      // the last number given to a reader
 	priority   swarm.Class // the highest that a client asked for
-	shared     bool        // open for peers alone: no client wants the blob (partials.go)
 	closed     bool        // takes no clients any more: those that come now need another pull
 }
 
@@ -36,7 +35,6 @@ func (u *users) join(w Want) (reader uint64, ok bool) {
 	if u.closed || u.refs == 0 {
 		return 0, false
 	}
-	u.shared = false
 	u.refs++
 	u.lastID++
 	if !w.toDisk {
@@ -156,11 +154,6 @@ func (u *users) closeUnread() bool { return u.closeIf(func() bool { return u.cli
 // closeUnused does what close does, unless anybody uses the pull: then it returns false.
 func (u *users) closeUnused() bool { return u.closeIf(func() bool { return u.refs == 1 }) }
 
-// closeShared does what closeUnused does, but only for a shared pull.
-func (u *users) closeShared() bool {
-	return u.closeIf(func() bool { return u.shared && u.refs == 1 })
-}
-
 // closePrefetched does what close does, but only if onlyPrefetched is true.
 func (u *users) closePrefetched() bool {
 	return u.closeIf(func() bool { return u.prefetches > 0 && !u.needed })
@@ -186,18 +179,4 @@ func (u *users) status() (readers int, c swarm.Class) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.readers, u.priority
-}
-
-// sharing reports whether the pull is open for peers alone, and whether closeShared has ended that.
-func (u *users) sharing() (shared, ended bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.shared, u.shared && u.closed
-}
-
-// stopSharing makes a shared pull an ordinary one, unless closeShared has ended it.
-func (u *users) stopSharing() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.shared = u.shared && u.closed
 }

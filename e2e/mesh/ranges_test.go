@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/harness"
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 // A client requests ranges of a blob that the node does not have. The node fetches only the pieces
@@ -62,5 +65,32 @@ func TestPullResumesAtAnotherNode(t *testing.T) {
 	if in := m.Nodes[1].Status(t).BytesIn; in.Zone != size-have/piece*piece || in.Origin+in.OtherZone != 0 {
 		t.Errorf("the last of %d bytes made the node read %+v, want only the pieces that cover them", size-have, in)
 	}
+	m.CheckCopies(t, size, 1)
+}
+
+// However large a range is, it costs only its pieces, and the seed stays out of it. A client that
+// resumes a download by an open range ends with the whole blob in the cache, for one copy in all.
+func TestOnlyAnOpenRangeFetchesTheWholeBlob(t *testing.T) {
+	t.Parallel()
+	m := harness.NewMesh(t, harness.NodeIn("east"), harness.SeedIn("east"))
+	const size, part = 64 * harness.MiB, 20 * harness.MiB
+	n, b := m.Nodes[0], m.Registry.PushBlob(t, "library/large", 4, size)
+	read := func(spec string, want []byte) {
+		t.Helper()
+		status, _, body, err := harness.RawGet(n.Mirror(), "/v2/"+b.Repo+"/blobs/"+b.Hash.String(), "Range: bytes="+spec)
+		if err != nil || status != http.StatusPartialContent || body != string(want) {
+			t.Fatalf("bytes %s: %d with %d bytes, %v", spec, status, len(body), err)
+		}
+	}
+	read(fmt.Sprint("0-", part-1), b.Data[:part])
+	read(fmt.Sprint(-part), b.Data[size-part:])
+	testkit.Eventually(t, "the end of the node's fetch", func() bool { return n.Status(t).Pulls.N == 0 })
+	if sent, atSeed := m.Registry.Proxy.Counts().BlobBytes, m.Nodes[1].Status(t).BytesIn.Network(); sent != 2*part || atSeed != 0 {
+		t.Errorf("two ranges of %d bytes: the registry has sent %d, the seed has fetched %d", part, sent, atSeed)
+	}
+	read(fmt.Sprint(size/2, "-"), b.Data[size/2:])
+	complete := filepath.Join(n.Dir, "blobs", "blobs", "sha256", b.Hash.Hex)
+	testkit.Eventually(t, "the complete blob", func() bool { _, err := os.Stat(complete); return err == nil })
+	harness.Must(t, harness.CheckFile(complete, b.Hash))
 	m.CheckCopies(t, size, 1)
 }

@@ -68,7 +68,10 @@ type (
 	OpenBlob struct {
 		Digest digest.Digest
 		Size   int64
+		Sparse bool // each piece takes its room when it comes
 	}
+	// ReserveBlob asks for the room of the whole, after a sparse OpenBlob. Only a failure is answered.
+	ReserveBlob struct{ Digest digest.Digest }
 
 	// SetWindow says which pieces of a streamed blob (StreamOnly) the driver keeps in memory:
 	// those in Now. The driver forgets all others. A fetch waits before a piece that is in Later
@@ -189,6 +192,7 @@ func (Send) action()          {}
 func (FindProviders) action() {}
 func (Announce) action()      {}
 func (OpenBlob) action()      {}
+func (ReserveBlob) action()   {}
 func (SetWindow) action()     {}
 func (RequestPiece) action()  {}
 func (CancelPiece) action()   {}

@@ -383,3 +383,59 @@ func TestPartialHolderAsksItsNeighboursBeforeTheOrigin(t *testing.T) {
 		t.Error("the neighbour was not told that we want the blob")
 	}
 }
+
+// sentTo returns the messages among some actions that go to a peer.
+func sentTo(id PeerID, acts []Action) (msgs []Message) {
+	for _, a := range acts {
+		if send, ok := a.(Send); ok && send.To == id {
+			msgs = append(msgs, send.Msg)
+		}
+	}
+	return msgs
+}
+
+// A neighbour that still reads keeps getting the pieces of a sparse session that has ended, also while
+// the next session waits for the store.
+func TestPiecesOutlastSparseSession(t *testing.T) {
+	const size = 4 << 20
+	s, have := newScript(t, "p"), BitmapFromBytes(8, []byte{0x05})
+	read := Wanted{Digest: s.d, Size: size, Class: Foreground, Sparse: true, Origin: OriginRef{Registry: "r", Repository: "x"}}
+	serves := func(when string, piece PieceIndex, want bool) {
+		t.Helper()
+		if got := slices.Contains(s.step(PieceRequested{From: "p", Digest: s.d, Piece: piece, Xfer: 1}), Action(ServePiece{Xfer: 1})); got != want {
+			t.Errorf("%s: piece %d served: %t", when, piece, got)
+		}
+		s.step(PieceServed{Xfer: 1, OK: want})
+	}
+	s.step(read)
+	s.step(Held{Digest: s.d, Size: size, Have: have})
+	s.step(Received{From: "p", Msg: Hello{Digest: s.d, Size: size, Want: true, Reply: true, Have: NewBitmap(8)}})
+	msgs := sentTo("p", s.pass(s.c.cfg.Linger+time.Second))
+	if hello, ok := msgs[len(msgs)-1].(Hello); !ok || hello.Want || hello.Have.Count() != 2 {
+		t.Errorf("the session ends with %+v", msgs[len(msgs)-1])
+	}
+	serves("without a session", 2, true)
+
+	if !slices.Contains(s.step(read), Action(OpenBlob{Digest: s.d, Size: size, Sparse: true})) {
+		t.Error("the next session does not open the blob")
+	}
+	s.step(Held{Digest: s.d, Size: size, Have: have, Closed: true})
+	if state := s.c.blobs[s.d].state; state != opening {
+		t.Errorf("state %d after a late report of the closed blob", state)
+	}
+	serves("while the store opens the blob", 2, true)
+	s.step(Held{Digest: s.d, Size: size, Have: BitmapFromBytes(8, []byte{0x01})})
+	serves("after the store has lost it", 2, false)
+	if !slices.Contains(s.want(size), Action(ReserveBlob{Digest: s.d})) {
+		t.Error("the whole blob is wanted without its room")
+	}
+}
+
+// A closed partial blob with all pieces is not verified yet.
+func TestClosedBlobIsNeverHeld(t *testing.T) {
+	s := newScript(t)
+	s.step(Held{Digest: s.d, Size: 4 << 20, Have: FullBitmap(8), Closed: true})
+	if state := s.c.blobs[s.d].state; state != partial {
+		t.Errorf("state %d", state)
+	}
+}

@@ -131,6 +131,7 @@ type (
 		Digest digest.Digest
 		Size   int64
 		Have   Bitmap
+		Closed bool // the blob is partial, and takes no pieces before OpenBlob; a session ignores this
 	}
 	// OpenFailed reports that the store cannot take a blob. It answers OpenBlob if there is no
 	// room, and may come later if a piece or the whole could not be written.

@@ -40,7 +40,7 @@ func (b *blob) becomeSizing() { b.state = sizing }
 // becomeOpening asks the store for room, now that the size is known.
 func (b *blob) becomeOpening() {
 	b.state = opening
-	b.emit(OpenBlob{Digest: b.digest, Size: b.size})
+	b.emit(OpenBlob{Digest: b.digest, Size: b.size, Sparse: b.sparse})
 }
 
 func (b *blob) becomeFetching() { b.state = fetching }

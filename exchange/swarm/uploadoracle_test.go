@@ -49,7 +49,7 @@ func (o *slots) before(c *Core, ev Event) {
 	e, ok := ev.(PieceRequested)
 	if b, m := c.blobs[e.Digest], c.member(e.From); ok && b != nil && m != nil {
 		o.room = b.requests.maxQueue()
-		o.accept = b.state.knowsPieces() && b.shared().Has(e.Piece) && !c.isolated(m)
+		o.accept = b.shared().Has(e.Piece) && !c.isolated(m)
 		q := waiting{xfer: e.Xfer, to: e.From, b: b, piece: e.Piece, zone: m.Zone, far: m.Zone != c.cfg.Zone}
 		_, q.bytes = b.layout.Span(e.Piece)
 		o.queue = append(o.queue, q)
@@ -269,7 +269,7 @@ func (o *slots) bounce(t rapid.TB, c *Core, a RefusePiece) {
 	t.Helper()
 	o.bounces++
 	i := slices.IndexFunc(o.queue, func(q waiting) bool { return q.xfer == a.Xfer })
-	if i >= 0 && a.Wait == 0 && (o.queue[i].gone || !(o.queue[i].b.state.knowsPieces() && o.queue[i].b.shared().Has(o.queue[i].piece))) {
+	if i >= 0 && a.Wait == 0 && (o.queue[i].gone || !o.queue[i].b.shared().Has(o.queue[i].piece)) {
 		o.queue = slices.Delete(o.queue, i, i+1) // its piece is gone
 		return
 	}
