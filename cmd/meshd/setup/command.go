@@ -43,6 +43,7 @@ type host struct {
 	local string // of the mirror, for meshd itself
 
 	mirrorsFrom []string // where the node looks for other mirrors
+	referrers   bool     // the client can ask the mirror for the referrers of an image
 }
 
 func (c common) host() (host, error) {
@@ -85,6 +86,7 @@ func (c *dockerCommand) Run(ctx context.Context, std cli.Streams) error {
 			return err
 		}
 	}
+	h.referrers = h.root == "/" && dockerKnowsReferrers(ctx)
 	parts, err := docker(h, c.notes(std))
 	return c.apply(ctx, std, h, parts, err, &dockerClient)
 }

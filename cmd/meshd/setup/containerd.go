@@ -108,7 +108,7 @@ func hostsPart(h host, path string) part {
 			if at.err != nil {
 				return nil, at.err
 			}
-			return addHost(path, old, h.url(), at.last)
+			return addHost(path, old, h.url(), h.capabilities(), at.last)
 		},
 		remove: removeBlock,
 	}
@@ -210,7 +210,7 @@ func removeConfigBlock(data []byte) ([]byte, error) {
 }
 
 // addHost makes the mirror the first or the last host in hosts.toml.
-func addHost(path string, old []byte, url string, last bool) ([]byte, error) {
+func addHost(path string, old []byte, url string, capabilities []string, last bool) ([]byte, error) {
 	data, _ := cutBlock(old)
 	doc, err := decodeTOML(path, data)
 	if err != nil {
@@ -228,13 +228,14 @@ func addHost(path string, old []byte, url string, last bool) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", path, err, errUnchanged)
 	}
-	out := insert(data, at, at, block("", []string{fmt.Sprintf("[host.%q]", url), `  capabilities = ["pull", "resolve"]`}, ""))
+	line := `  capabilities = ["` + strings.Join(capabilities, `", "`) + `"]`
+	out := insert(data, at, at, block("", []string{fmt.Sprintf("[host.%q]", url), line}, ""))
 	if len(doc) > 0 && strings.Contains(url, "://[") && !bytes.Equal(out, old) {
 		return nil, fmt.Errorf("%s: containerd 1 cannot read a file that has the address %s, and would lose the other settings in it: "+
 			"give a name or an IPv4 address as --mirror-addr: %w", path, url, errUnchanged)
 	}
 	after, err := decodeTOML(path, out)
-	want := map[string]any{"capabilities": []any{"pull", "resolve"}}
+	want, _ := decodeTOML(path, []byte(line))
 	if err != nil || !changesOnly(doc, after, want, "host", url) {
 		return nil, fmt.Errorf("%s: cannot add [host.%q]: write it by hand: %w", path, url, errUnchanged)
 	}

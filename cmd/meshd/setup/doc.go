@@ -11,6 +11,7 @@
 //	docker.go       daemon.json of docker
 //	rootless.go     how a rootless docker reaches the mirror
 //	containerd.go   hosts.toml of containerd, and config_path in config.toml
+//	capabilities.go what hosts.toml lets a client ask the mirror for
 //	imports.go      config.toml with the files that it imports
 //	registries.go   registries.conf.d of podman, buildah, skopeo and CRI-O
 //	signatures.go   policy.json and registries.d: signed images of the same clients

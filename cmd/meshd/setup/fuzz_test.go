@@ -70,8 +70,8 @@ func FuzzTOML(f *testing.F) {
 	f.Fuzz(func(t *testing.T, old []byte) {
 		for name, add := range map[string]func([]byte) ([]byte, error){
 			"config.toml":      func(b []byte) ([]byte, error) { return addConfigPath("f", b, defaultCertsDir) },
-			"hosts.toml":       func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, false) },
-			"hosts.toml, last": func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, true) },
+			"hosts.toml":       func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, host{}.capabilities(), false) },
+			"hosts.toml, last": func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, host{}.capabilities(), true) },
 		} {
 			new, err := add(bytes.Clone(old))
 			if err != nil || bytes.Equal(new, old) {
