@@ -57,7 +57,7 @@ func TestCacheShowsNames(t *testing.T) {
 	m.Flags = []string{"--registry", harness.GuardedHost + "=" + r.StartSecond(t, n, auth.RegistryConfig()).URL(), "--files-allow", files.Addr}
 	m.Start(t, harness.SeedIn("east"), harness.NodeIn("west"))
 	a, b := m.Nodes[0], m.Nodes[1]
-	top, _ := r.PushIndex(t, "library/multi", 70, 100_000, "amd64", "arm64")
+	r.PushIndex(t, "library/multi", 70, 100_000, "amd64", "arm64")
 	if j := a.Preheat(t, "multi", "--platform", "linux/arm64", "--scope", "all"); j.State != "succeeded" {
 		t.Fatalf("%+v", j)
 	}
@@ -86,7 +86,7 @@ func TestCacheShowsNames(t *testing.T) {
 	guarded := `guarded.test/team/app:latest\|linux/amd64` + size + `3\|0\|pull`
 	preheat := `docker.io/library/multi:latest\|linux/arm64` + size + `4\|0\|preheat`
 	checkCache(t, a, "at first", public[0], public[1], preheat, guarded, file)
-	checkCache(t, b, "at first", "docker.io/library/multi@"+short(top)+`\|linux/arm64`+size+`4\|0\|digest`)
+	checkCache(t, b, "at first", `docker.io/library/multi:latest\|linux/arm64`+size+`4\|0\|pull`)
 	var open struct {
 		Images []struct{ Image string }
 		Rest   struct{ Blobs int } `json:"unnamed"`
