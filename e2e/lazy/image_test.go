@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -50,7 +51,11 @@ func (f files) archive(t *testing.T) []byte {
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
 	for _, path := range slices.Sorted(maps.Keys(f)) {
-		harness.Must(t, w.WriteHeader(&tar.Header{Name: path[1:], Size: int64(len(f[path])), Mode: 0o755}))
+		header := &tar.Header{Name: path[1:], Size: int64(len(f[path])), Mode: 0o755}
+		if info, err := os.Stat(path); err == nil {
+			header.ModTime = info.ModTime().Truncate(time.Second) // or Python compiles its modules again
+		}
+		harness.Must(t, w.WriteHeader(header))
 		_, err := w.Write(f[path])
 		harness.Must(t, err)
 	}
