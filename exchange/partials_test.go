@@ -206,3 +206,22 @@ func TestPartsDoNotPushOutTheCache(t *testing.T) {
 		t.Errorf("the other blob is here: %t; %d bytes were streamed", ok, a.Status().StreamedBytes)
 	}
 }
+
+// A node without room reads a part from the origin itself. Only for the whole does it ask the seed.
+func TestPartWithoutRoomLeavesSeedsAlone(t *testing.T) {
+	data, d := content(4<<20, 46)
+	o := newOrigin(data)
+	n, seed := startNode(t, nodeConfig{zone: "a", origin: o, capacity: 1}), startNode(t, nodeConfig{zone: "a", origin: o, seed: true})
+	mesh(t, n, seed)
+	h, err := n.Open(t.Context(), wantPart(d, len(data), 1<<20, 10))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	n.pullPart(t, data, d, 1<<20, 10, true)
+	if _, err := seed.st.Stat(d); err == nil || o.sent.Load() != swarm.MinPieceSize {
+		t.Errorf("the origin sent %d bytes; at the seed: %v", o.sent.Load(), err)
+	}
+	n.mustPull(want(d, int64(len(data))), data)
+	testkit.Eventually(t, "the blob at the seed", func() bool { _, ok := seed.Stat(d); return ok })
+}

@@ -83,7 +83,7 @@ func (as *asks) begin(a ask, forZone bool) bool {
 	}
 	small := a.Size >= 0 && a.Size <= smallPiece
 	s := session{class: Background, forPeers: true, readsOnly: !forZone, requester: a.from.ID, small: small}
-	b.startSession(s, a.Origin, false, -1) // only the origin tells the size: a peer must not reserve room on our disk
+	b.startSession(s, a.Origin, -1) // only the origin tells the size: a peer must not reserve room on our disk
 	return true
 }
 

@@ -439,3 +439,13 @@ func TestClosedBlobIsNeverHeld(t *testing.T) {
 		t.Errorf("state %d", state)
 	}
 }
+
+// A node that comes back may have pieces on its disk that a running container reads later.
+func TestSparseSessionGreetsNewMember(t *testing.T) {
+	s := newScript(t)
+	s.step(Wanted{Digest: s.d, Size: 4 << 20, Class: Foreground, Sparse: true})
+	msgs := sentTo("p", s.step(Member{ID: "p", Zone: "a"}))
+	if !slices.ContainsFunc(msgs, func(m Message) bool { _, ok := m.(Hello); return ok }) {
+		t.Errorf("the new member gets %+v", msgs)
+	}
+}

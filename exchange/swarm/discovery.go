@@ -119,7 +119,7 @@ func (ds *discovery) join(m *member) {
 // needs only parts of the blob.
 func (ds *discovery) askSeed(m *member) {
 	b := ds.b
-	if m == ds.me || b.sparse && b.shares() || b.origin.ref.Zero() || ds.asked(m.ID, true) {
+	if m == ds.me || b.partsOnly || b.origin.ref.Zero() || ds.asked(m.ID, true) {
 		return
 	}
 	ds.queries = append(ds.queries, query{id: m.ID, at: ds.now, seed: true})
@@ -149,6 +149,9 @@ func (ds *discovery) includeMember(m *member) {
 	}
 	if slices.Contains(ds.willingSeeds(), m) {
 		ds.askSeed(m)
+	}
+	if ds.b.sparse && len(ds.members.all) <= ds.cfg.AskAll { // such a session may last for hours
+		ds.b.neighbours.greet(m.ID, byItself)
 	}
 }
 

@@ -65,16 +65,10 @@ func (st *stream) handleStreamOnly(e StreamOnly) {
 	if b.size != e.Size {
 		b.resize(e.Size)
 	}
-	wasSparse := b.sparse
 	b.becomeStreaming(e.Have, e.Suspect)
 	if len(b.readers) == 0 {
 		b.giveUp(GaveUpStore)
 		return
-	}
-	if wasSparse { // seeds were not asked before
-		for _, m := range b.discovery.willingSeeds() {
-			b.discovery.askSeed(m)
-		}
 	}
 	st.leaveToOthers()
 	b.updateTarget()
@@ -97,9 +91,10 @@ func (st *stream) leaveToOthers() {
 	b.neighbours.greetAgain("")
 }
 
-// awaitsOthers reports whether another node is about to fetch the blob and store it.
+// awaitsOthers reports whether another node is about to fetch the blob and store it. None
+// is asked to for the reader of a part.
 func (st *stream) awaitsOthers() bool {
-	return st.b.discovery.awaitsSeeds() || st.b.neighbours.anyWants()
+	return !st.b.partsOnly && (st.b.discovery.awaitsSeeds() || st.b.neighbours.anyWants())
 }
 
 // yields reports whether this node leaves the origin to a node that will store the blob.
