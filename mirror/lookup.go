@@ -59,7 +59,8 @@ func (m *Mirror) lookUp(ctx context.Context, q manifestQuery) (document, error) 
 	return doc, err
 }
 
-// Public reports whether anonymous clients may read a blob of a repository.
+// Public reports whether anonymous clients may read a blob of a repository, or in an outage whether
+// they could.
 func (m *Mirror) Public(ctx context.Context, ref Ref, d digest.Digest) bool {
-	return m.access.PublicBlob(ctx, ref, d)
+	return m.access.PublicAsLastKnown(ctx, ref, d)
 }

@@ -119,3 +119,22 @@ func TestRuntimeGoesItsOwnWayIfMeshdHasNone(t *testing.T) {
 		})
 	}
 }
+
+// A node with a login cannot ask whether an image is public. If it took the image for private, it would
+// not look for its peers' copies, and would read a second one after the outage.
+func TestNewNodeWithALoginPreheatsInAnOutage(t *testing.T) {
+	c := newCloud(newLab(t))
+	seed := c.host("seed", seedIP).start("--seed", c.seedLogin(harness.Password))
+	img := c.push("main.test/open/app")
+	preheat := func(h *host) {
+		if out, err := h.run(exec.Command(harness.Meshd(t), "preheat", "--wait", "--scope=all", img.Repo, "--data-dir", h.dir)); err != nil {
+			t.Fatalf("preheat on %s: %v\n%s", h.name, err, out)
+		}
+	}
+	preheat(seed)
+	c.away.Store(true)
+	late := c.host("late", "10.9.0.2").join(c.seedLogin(harness.Password))
+	waitConnected(seed, late)
+	preheat(late)
+	late.waitUntilSays("cache ls", img.Repo)
+}

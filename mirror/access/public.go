@@ -65,6 +65,17 @@ func (a *Rules) PublicBlob(ctx context.Context, ref Ref, d digest.Digest) bool {
 	return a.public(ref, func() (bool, error) { return a.askPublic(ctx, ref, d) })
 }
 
+// PublicAsLastKnown is like PublicBlob. But if the registry gives no clear answer, a grant to anonymous
+// clients that may serve in an outage counts. It is for callers that have no grant for the blob.
+func (a *Rules) PublicAsLastKnown(ctx context.Context, ref Ref, d digest.Digest) bool {
+	if a.PublicBlob(ctx, ref, d) {
+		return true
+	}
+	known, _ := a.repositories.Get(ref)
+	_, granted := a.OwnGrant(Caller{Ref: ref}, d)
+	return granted && !time.Now().Before(known.until)
+}
+
 // askPublic asks whether anonymous clients may read a blob. An error means that the registry gave no
 // clear answer.
 func (a *Rules) askPublic(ctx context.Context, ref Ref, d digest.Digest) (bool, error) {
