@@ -106,8 +106,7 @@ func withOwnPorts(cfg Config) Config {
 
 // checkAddresses tries to listen on all addresses of a node.
 func checkAddresses(cfg Config) error {
-	n := &node{process: newProcess(cfg)}
-	list := n.addresses()
+	list := addresses(&cfg)
 	multiaddrs, err := parseP2PAddrs(cfg.P2P.Addrs)
 	errs := []error{err}
 	if cfg.P2P.MeshKey == "" {

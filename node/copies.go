@@ -4,86 +4,71 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/seed/copies"
 )
 
-// handOverTime is how long a node that stops waits for seeds that still copy from it.
-const handOverTime = 10 * time.Second
-
 // openCopies makes a host offer its blobs to the seeds of its zone, and a seed take them.
-func (n *node) openCopies() error {
-	n.copies = copies.NewHost(n.host, n.copyingSeeds)
-	n.onClose(n.copies.Close)
-	if n.cfg.Seed {
-		stop := copies.Serve(n.host, copies.Seed{Private: n.cfg.Seeds.Private != config.PrivateNone, InZone: n.mayBeInZone, Copy: n.copyBlob})
-		n.onClose(func() error { stop(); return nil })
+func openCopies(cfg *Config, m *mesh, take copier, c *closers) *copies.Host {
+	offers := copies.NewHost(m.host, m.copyingSeeds)
+	c.add(offers.Close)
+	if cfg.Seed {
+		c.addStop(copies.Serve(m.host, copies.Seed{Private: cfg.Seeds.Private != config.PrivateNone, InZone: m.mayBeInZone, Copy: take.copyBlob}))
 	}
-	return nil
+	return offers
 }
 
 // copyingSeeds returns the seeds to which this node offers blobs by a protocol.
-func (n *node) copyingSeeds(p protocol.ID) (ids []peer.ID) {
-	if n.cfg.Seed || p == copies.PrivateProtocol && n.cfg.Seeds.Private == config.PrivateNone {
+func (m *mesh) copyingSeeds(p protocol.ID) (ids []peer.ID) {
+	if m.cfg.Seed || p == copies.PrivateProtocol && m.cfg.Seeds.Private == config.PrivateNone {
 		return nil
 	}
-	for _, m := range n.seedsWith(p) {
-		if m.Zone == n.zone.Name {
-			ids = append(ids, m.ID)
+	for _, seed := range m.seeds.with(p) {
+		if seed.Zone == m.zone.Name {
+			ids = append(ids, seed.ID)
 		}
 	}
 	return ids
 }
 
-// mayBeInZone is also true of a host that is so new that gossip has not told its zone yet.
-func (n *node) mayBeInZone(id peer.ID) bool {
-	m, known := n.topology.Member(id)
-	return !known || m.Zone == n.zone.Name
+// copier takes the blobs that hosts offer to this seed.
+type copier struct {
+	exchange *exchange.Exchange
+	store    *store.Store
+	mirror   *late[*mirror.Mirror]
 }
 
-func (n *node) offerBlob(u exchange.Used) {
-	n.copies.Offer(copies.Blob{Ref: registryRef(u.Origin), Digest: u.Digest, Size: u.Size, Private: u.Private, Manifest: u.Manifest})
-}
-
-// handOver lets the seeds finish their copies: a short-lived host may have the only one.
-func (n *node) handOver(ctx context.Context) {
-	if n.isComplete() && !n.restarting.Load() {
-		ctx, cancel := context.WithTimeout(ctx, handOverTime)
-		defer cancel()
-		n.copies.Flush(ctx)
-	}
-}
-
-// copyBlob brings a blob that a host has offered onto this seed's disk.
-func (n *node) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error {
-	if !n.awaitComplete(ctx) {
+// copyBlob brings a blob onto this seed's disk. It waits until the node is complete.
+func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error {
+	images, ok := c.mirror.await(ctx)
+	if !ok {
 		return ctx.Err()
 	}
-	err := n.exchange.Copy(ctx, from, exchange.Used{Digest: b.Digest, Size: b.Size, Origin: originRef(b.Ref), Private: b.Private})
+	err := c.exchange.Copy(ctx, from, exchange.Used{Digest: b.Digest, Size: b.Size, Origin: originRef(b.Ref), Private: b.Private})
 	if err != nil || !b.Manifest || b.Private {
 		return err
 	}
-	return n.nameManifest(b)
+	return c.nameManifest(images, b)
 }
 
 // nameManifest notes the media type and repository of a copied manifest, so that the list of the
 // cache shows its image.
-func (n *node) nameManifest(b copies.Blob) error {
-	stored, err := n.store.Get(b.Digest)
+func (c copier) nameManifest(images *mirror.Mirror, b copies.Blob) error {
+	stored, err := c.store.Get(b.Digest)
 	if err != nil {
 		return err
 	}
 	defer stored.Close()
 	if b.Registry != "" {
-		n.mirror.Name(b.Ref, b.Digest)
+		images.Name(b.Ref, b.Digest)
 	}
 	if stored.MediaType() != "" || stored.Size() > maxManifest {
 		return nil
@@ -92,7 +77,7 @@ func (n *node) nameManifest(b copies.Blob) error {
 	if err != nil || !json.Valid(data) {
 		return err
 	}
-	return n.store.Put(b.Digest, mirror.MediaTypeOf(nil, data), data)
+	return c.store.Put(b.Digest, mirror.MediaTypeOf(nil, data), data)
 }
 
 // offeredManifests offers seeds the public manifests that the mirror uses. Those from this disk or

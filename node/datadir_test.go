@@ -248,7 +248,8 @@ func TestDataDirOfAnotherUser(t *testing.T) {
 		for _, dir := range []string{owned, filepath.Join(parent, "new")} {
 			c := config.Default()
 			c.DataDir = dir
-			errs <- (&node{process: newProcess(c)}).openDataDir()
+			_, err := openIdentity(&c, time.Now())
+			errs <- err
 		}
 		close(errs)
 	}()

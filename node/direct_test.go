@@ -85,10 +85,10 @@ func TestPrivateBlobs(t *testing.T) {
 			t.Errorf("%d GETs of the registry for two pulls", n)
 		}
 		eventually(t, "the blob to be stored", func() bool {
-			i, err := n.store.Stat(id)
+			i, err := n.disk.store.Stat(id)
 			return err == nil && i.Complete
 		})
-		if _, err := n.store.Stat(d); err == nil {
+		if _, err := n.disk.store.Stat(d); err == nil {
 			t.Fatal("the store has a private blob under its digest")
 		}
 	})
@@ -142,7 +142,7 @@ func TestPrivateBlobs(t *testing.T) {
 			t.Fatalf("%d GETs of the registry for two pulls", n)
 		}
 		eventually(t, "the blob to be stored", func() bool {
-			i, err := n.store.Stat(d)
+			i, err := n.disk.store.Stat(d)
 			return err == nil && i.Complete && i != (store.Info{})
 		})
 	})
@@ -162,7 +162,7 @@ func TestBlobWithoutRoomIsPassedOn(t *testing.T) {
 	if status != 200 || !bytes.Equal(body, data) {
 		t.Fatalf("%d, %d bytes", status, len(body))
 	}
-	if u := n.store.Usage(); u.Bytes != 0 {
+	if u := n.disk.store.Usage(); u.Bytes != 0 {
 		t.Fatalf("%d bytes stored", u.Bytes)
 	}
 }

@@ -1,8 +1,47 @@
 // Package node is the composition root of meshd: it builds the parts of a node from one Config,
 // connects them, runs them, and stops them in order. Run is all that a program needs. exports.go
-// gathers the types by which programs configure a node and read its admin API.
+// gathers the types by which programs configure a node and read its admin API. CheckConfig
+// (checkconfig.go, checkfiles.go) makes all parts and runs none.
 //
-// # How the parts are connected
+// # The parts
+//
+// Read start.go first, then run.go. One constructor makes each part, and takes the earlier parts
+// that it needs. The first file of a row has the part.
+//
+// The process outlives restarts, with the sockets, rate limits and history (process.go). openBase
+// makes what is quick to make:
+//
+//	identity    keys, and who may be a member      identity.go, trust.go, datadir.go
+//	listeners   the open ports                     listen.go
+//	upstream    the way to registries              upstream.go, direct.go, tunnel.go
+//	front       the port and proxy for clients     front.go, port.go, proxy.go
+//	servers     HTTP servers, and their end        servers.go, admin.go, ready.go, systemd.go
+//
+// openRest makes what may take long, and returns the node:
+//
+//	restarter       the zone, and when to restart    restart.go
+//	disk            the store and the bucket         disk.go, memorylimit.go
+//	mesh            members, and who has what        mesh.go, host.go, seeds.go, findmesh.go,
+//	                                                 addrfile.go
+//	traces          spans for a collector            traces.go
+//	tagsFile        tags from one run to the next    tagsfile.go, lateclock.go
+//	fileService     plain files and models           files.go, hub.go
+//	blobs           the exchange, copies for seeds   blobs.go, exchange.go, copies.go, seedlogins.go
+//	imageService    the mirror, tags among peers     images.go, mirror.go, ranges.go, manifest.go,
+//	                                                 tagpeers.go, vouch.go
+//	preheatService  jobs and kept images             preheat.go, preheatimage.go, preheatmodel.go
+//	twins           hosts with this identity         twins.go
+//	api             the admin API                    admin.go
+//
+// Some parts call a part that is made after them. They hold it as a late, which gives it out only
+// when the node is complete. late.go lists all of these. Callbacks within one part are explained at
+// its constructor.
+//
+// runOnce runs the tasks of the parts in stages, and stops the stages in order. A task returns when
+// its goroutines have ended. Some keep a file up to date (savefile.go, linefile.go). At last, all
+// that the constructors have opened is closed in reverse order (closers.go).
+//
+// # How the packages are connected
 //
 //	mirror   -> exchange          blobs (mirrorBlobs)
 //	                              several ranges at once, or these from the registry (rangeBlobs)
@@ -22,7 +61,7 @@
 //	seed/harbor, seed/notify -> seed/preheat   jobs for Harbor and for pushed images
 //	gossip   -> topology          members, as they describe themselves
 //	topology -> exchange          members that are reachable, with RTT and data address
-//	reach    -> node/p2p, gossip  whether members can dial this node, and where (network.go)
+//	reach    -> node/p2p, gossip  whether members can dial this node, and where (mesh.go)
 //
 // These packages know each other only through interfaces that they declare themselves, which the
 // types in brackets implement. imports_test.go checks the directions of imports.
@@ -39,7 +78,7 @@
 // # Clients of a starting node
 //
 // Clients wait for a starting node for a second at most. If it is not complete by then, the port
-// has them served from the registry, the hub and the file servers themselves (openServers). So
+// has them served from the registry, the hub and the file servers themselves (front.go). So
 // docker and containerd, which systemd starts after meshd, never wait for the disk or the network.
 //
 // # Who is a member
@@ -47,9 +86,4 @@
 // Everybody with the mesh key is a member (package p2p), except for peers that the operator has
 // revoked or that are not on the allow list (trust.go). A node without --mesh-key makes its own
 // key and listens on loopback only.
-//
-// # Concurrency
-//
-// openParts makes all parts in one goroutine. runOnce runs them in groups, by the stage in which
-// they stop; a part's Run returns when its goroutines have ended.
 package node

@@ -79,7 +79,7 @@ func TestDoctorOnHealthyNodes(t *testing.T) {
 	c = config()
 	c.P2P.Bootstrap = []string{a.peerAddr(t)}
 	b := launch(t, c, nil)
-	eventually(t, "both nodes to connect", func() bool { return a.topology.Connected() == 1 && b.topology.Connected() == 1 })
+	eventually(t, "both nodes to connect", func() bool { return a.mesh.topology.Connected() == 1 && b.mesh.topology.Connected() == 1 })
 	expectLevels(t, a.runDoctor(t), map[string]Level{"ports from outside": OK})
 	checks := b.runDoctor(t)
 	expectLevels(t, checks, map[string]Level{
@@ -152,7 +152,7 @@ func TestDoctorFindsClosedPorts(t *testing.T) {
 	nobody.Close()
 	p.sockets["data-addr"] = closedPort{p.sockets["data-addr"], nobody.Addr()}
 	closed := launchProcess(t, p, nil)
-	eventually(t, "both nodes to connect", func() bool { return open.topology.Connected() == 1 && closed.topology.Connected() == 1 })
+	eventually(t, "both nodes to connect", func() bool { return open.mesh.topology.Connected() == 1 && closed.mesh.topology.Connected() == 1 })
 	port := fmt.Sprint("TCP port ", nobody.Addr().(*net.TCPAddr).Port)
 	if got := closed.runDoctor(t)["ports from outside"]; got.Level != Fail || !strings.Contains(got.Found, port+" of this host closed") || !strings.Contains(got.Do, port) {
 		t.Errorf("behind the firewall: %+v", got)
@@ -166,7 +166,7 @@ func TestDoctorFindsClosedPorts(t *testing.T) {
 			t.Fatalf("%d %s", code, body)
 		}
 		// The host in trouble comes first, whoever is asked.
-		if h := r.Hosts[0]; h.PeerID != closed.host.ID().String() || !strings.Contains(strings.Join(h.Trouble, ""), port+" cannot be reached") || len(r.Hosts[1].Trouble) > 0 {
+		if h := r.Hosts[0]; h.PeerID != closed.mesh.host.ID().String() || !strings.Contains(strings.Join(h.Trouble, ""), port+" cannot be reached") || len(r.Hosts[1].Trouble) > 0 {
 			t.Errorf("fleet, %s: %+v", name, r.Hosts)
 		}
 	}

@@ -17,33 +17,6 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-func (n *node) openExchange() (err error) {
-	if n.cfg.Seed {
-		n.reads = doctor.NewReads(n.origin.HeadBlob)
-	}
-	registries := exchangeOrigin{n.origin, n.cfg.Mirror.DefaultRegistry, n.files, n.manifestNames, n.reads}
-	var from exchange.Origin = registries
-	if n.storage != nil {
-		from = n.storage.Origin(from) // the bucket first, then the registries
-	}
-	policy := swarm.DefaultConfig()
-	policy.WaitForPeers = n.cfg.Exchange.WaitForPeers
-	policy.KeepInZone = n.cfg.Exchange.KeepInZone
-	n.exchange, err = exchange.New(exchange.Config{
-		Swarm: policy, HeadBlob: registries.headBlob, Throttled: n.origin.LimitsBlobs, PassedOn: n.passedOn.Load,
-		Tunnelled: n.origin.Tunnelled, SeedLogins: n.newSeedLogins(), Used: n.offerBlob,
-		Zone: n.zone.Name, Seed: n.cfg.Seed, Transport: exchange.TCP{Listener: n.dataListener},
-		Plaintext: n.cfg.Exchange.DataPlaintext, Limits: n.limits, Seal: n.files.Seal, MayAdopt: n.mayAdopt,
-		Admit: n.gate.Admits, Evidence: n.evidence.Save, Traces: n.traces, Network: n.topology,
-	}, n.host, n.store, from, n.dht, n.gossip)
-	if err != nil {
-		return err
-	}
-	n.files.Use(n.exchange)
-	n.store.OnEvict(func(d digest.Digest) { n.dht.Withdraw(d) })
-	return nil
-}
-
 // exchangeOrigin reads blobs from registries and files from their servers. It implements
 // exchange.Origin.
 type exchangeOrigin struct {

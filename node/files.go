@@ -4,51 +4,49 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"github.com/opencontainers/go-digest"
-
 	"github.com/meshd-project/meshd/internal/renewed"
+	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/seed/route"
 )
 
-// openDirectFiles makes the parts that serve files and models until the node is complete. Clients then
-// get what the servers and the hub themselves answer.
-func (n *node) openDirectFiles() (err error) {
-	var authorities *renewed.Value[*x509.CertPool]
-	if ca := n.cfg.Files.CA; ca != "" {
-		if authorities, err = origin.AuthoritiesFrom(ca); err != nil {
-			return fmt.Errorf("--files-ca: %w", err)
-		}
-	}
-	n.filesConfig = files.Config{
-		RootCAs: authorities.Get, Allow: n.cfg.Files.Allow, Gateway: n.cfg.Files.Gateway, Control: origin.GuardClient,
-		Own: n.refuseOwnPorts, Proxies: n.proxies, MeshKey: n.meshKeys.Newest, Limits: n.limits,
-	}
-	if n.filesConfig.Hub, err = n.hubConfig(authorities.Get); err != nil {
-		return err
-	}
-	direct := files.New(n.filesConfig, nil)
-	n.onClose(direct.Close)
-	n.directGateway = gateway.New(gateway.Config{}, direct)
-	h := hub.New(hub.Config{URL: n.filesConfig.Hub.URL, Transport: direct.HubTransport()}, nil)
-	n.onClose(h.Close)
-	n.directHub = h
-	return nil
+// fileService distributes plain files and models.
+type fileService struct {
+	files   *files.Files
+	gateway *gateway.Handler
+	hub     *hub.Hub
 }
 
-// openFiles makes the parts that distribute plain files and models.
-func (n *node) openFiles() error {
-	c := n.filesConfig
-	c.Members, c.Address, c.Settled = n.connectedIDs, n.dataHost, n.search.wait
-	c.Has = func(name digest.Digest) bool {
-		info, err := n.store.Stat(name)
-		return err == nil && info.Complete
+// openFileService makes the service. It has no exchange until openBlobs gives it one, and no peers
+// until openImageService does. Clients reach it only after that.
+func openFileService(configs serviceConfigs, d *disk, m *mesh, search *meshSearch, saved []mirror.Tag, c *closers) *fileService {
+	cfg := configs.files
+	cfg.Members, cfg.Address, cfg.Settled, cfg.Has = m.connectedIDs, m.dataHost, search.wait, d.has
+	f := files.New(cfg, m.host)
+	c.add(f.Close)
+	h := hub.New(hub.Config{URL: cfg.Hub.URL, Transport: f.HubTransport(), Documents: manifests{d.store}, Mirror: configs.mirror}, f)
+	c.add(h.Close)
+	h.Restore(saved)
+	return &fileService{files: f, gateway: gateway.New(gateway.Config{}, f), hub: h}
+}
+
+// filesConfig returns how to reach file servers and the hub.
+func filesConfig(p *process, id *identity, proxies *route.Proxies, own ownPorts) (_ files.Config, err error) {
+	var authorities *renewed.Value[*x509.CertPool]
+	if ca := p.cfg.Files.CA; ca != "" {
+		if authorities, err = origin.AuthoritiesFrom(ca); err != nil {
+			return files.Config{}, fmt.Errorf("--files-ca: %w", err)
+		}
 	}
-	n.files = files.New(c, n.host)
-	n.onClose(n.files.Close)
-	n.gateway = gateway.New(gateway.Config{}, n.files)
-	n.openHub(c.Hub.URL)
-	return nil
+	h, err := hubConfig(hubRegistry(&p.cfg), proxies, authorities.Get)
+	if err != nil {
+		return files.Config{}, err
+	}
+	return files.Config{
+		RootCAs: authorities.Get, Allow: p.cfg.Files.Allow, Gateway: p.cfg.Files.Gateway, Control: origin.GuardClient,
+		Own: own.refuse, Proxies: proxies, MeshKey: id.meshKeys.Newest, Limits: p.limits, Hub: h,
+	}, nil
 }

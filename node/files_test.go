@@ -188,7 +188,7 @@ func TestFilesThroughMesh(t *testing.T) {
 		if n != 1 || tags[0] == "" || tags[0] != tags[1] {
 			t.Errorf("%.4f copies, ETags %q", n, tags)
 		}
-		if got := seed.exchange.Status().BytesIn.Origin; got != size {
+		if got := seed.blobs.exchange.Status().BytesIn.Origin; got != size {
 			t.Errorf("the seed read %d bytes", got)
 		}
 		again := copies(t, func() { must(t, a, s.URL+"/a.tar", gateway.FilterHeader, "token") })
@@ -237,7 +237,7 @@ func TestFilesThroughMesh(t *testing.T) {
 				t.Errorf("%v, %q, %v", resp, body, err)
 			}
 		}
-		if got := seed.exchange.Status().BytesIn.Origin; got != size {
+		if got := seed.blobs.exchange.Status().BytesIn.Origin; got != size {
 			t.Errorf("the seed has read %d bytes, so also the private file", got)
 		}
 	})
@@ -353,7 +353,7 @@ func TestFilesWithoutSeeds(t *testing.T) {
 	if sent := s.sent.Load(); sent != int64(len(s.data)) {
 		t.Errorf("%d bytes from the origin for %d", sent, len(s.data))
 	}
-	if seed.exchange.Status().BytesIn.Origin != 0 {
+	if seed.blobs.exchange.Status().BytesIn.Origin != 0 {
 		t.Error("the seed has read the file")
 	}
 }

@@ -17,37 +17,61 @@ const (
 	searchPoll     = 20 * time.Millisecond
 )
 
-// searchMesh waits until the node has found the mesh, or has looked for it long enough, and then
-// closes meshSearched. A node that does not know its zone restarts in a zone close by if there is
-// one.
-func (n *node) searchMesh(ctx context.Context) error {
-	defer close(n.meshSearched)
-	if !n.canFindMembers() {
+// meshSearch is a starting node's search for the mesh. Clients wait for it, because the node would
+// otherwise read from the registry what members have.
+type meshSearch struct {
+	done chan struct{} // closed when the node has found the mesh, or has looked for it long enough
+	once sync.Once
+	over chan struct{} // closed when the patience of clients has ended
+}
+
+func newMeshSearch() *meshSearch {
+	return &meshSearch{done: make(chan struct{}), over: make(chan struct{})}
+}
+
+// wait makes a client wait for the search. All clients together wait no longer than patience, because
+// the registry would have answered them at once.
+func (s *meshSearch) wait(ctx context.Context) error {
+	s.once.Do(func() { time.AfterFunc(patience, func() { close(s.over) }) })
+	select {
+	case <-s.done:
+	case <-s.over:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return nil
+}
+
+// run waits until the node has found the mesh, or has looked for it long enough. A node that does not
+// know its zone restarts in a zone close by if there is one.
+func (s *meshSearch) run(ctx context.Context, m *mesh, r *restarter) error {
+	defer close(s.done)
+	if !m.canFindMembers() {
 		return nil
 	}
-	if n.zoneKnown() {
-		waitForMembers(ctx, n.topology.Members)
+	if r.zoneKnown() {
+		waitForMembers(ctx, m.topology.Members)
 		return nil
 	}
-	waitForMembers(ctx, func() []topology.Member { return onlyMeasured(n.topology.Members()) })
+	waitForMembers(ctx, func() []topology.Member { return onlyMeasured(m.topology.Members()) })
 	if ctx.Err() != nil {
 		return nil
 	}
-	if name := n.topology.InferZone(); name != "" {
-		n.changeZone(name)
-		n.restartSoon()
+	if name := m.topology.InferZone(); name != "" {
+		r.changeZone(name)
+		r.restartSoon()
 	}
 	return nil
 }
 
 // canFindMembers reports whether the node has a mesh key, and either a --bootstrap or members that it
 // knows from an earlier run.
-func (n *node) canFindMembers() bool {
-	if n.cfg.P2P.MeshKey == "" {
+func (m *mesh) canFindMembers() bool {
+	if m.cfg.P2P.MeshKey == "" {
 		return false
 	}
-	_, err := os.Stat(n.path(PeersFile))
-	return len(n.cfg.P2P.Bootstrap) > 0 || err == nil
+	_, err := os.Stat(inDataDir(m.cfg, PeersFile))
+	return len(m.cfg.P2P.Bootstrap) > 0 || err == nil
 }
 
 // waitForMembers returns when the node is connected to all members that it knows, or has waited
@@ -86,28 +110,4 @@ func onlyMeasured(members []topology.Member) []topology.Member {
 		members[i].Connected = members[i].Connected && members[i].RTT > 0
 	}
 	return members
-}
-
-// searchWait makes clients wait until the node has looked for the mesh. A node that did not wait
-// would read from the registry what members have. All clients together wait no longer than
-// patience, because the registry would have answered them at once.
-type searchWait struct {
-	searched <-chan struct{}
-	once     sync.Once
-	over     chan struct{} // closed when patience has ended
-}
-
-func newSearchWait(searched <-chan struct{}) *searchWait {
-	return &searchWait{searched: searched, over: make(chan struct{})}
-}
-
-func (s *searchWait) wait(ctx context.Context) error {
-	s.once.Do(func() { time.AfterFunc(patience, func() { close(s.over) }) })
-	select {
-	case <-s.searched:
-	case <-s.over:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	return nil
 }

@@ -49,14 +49,13 @@ func TestOnlyMeasured(t *testing.T) {
 
 func TestClientsWaitForTheSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		searched := make(chan struct{})
-		s := newSearchWait(searched)
+		s := newMeshSearch()
 		ctx, cancel := context.WithTimeout(t.Context(), patience/2)
 		defer cancel()
 		if err := s.wait(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("a client did not wait for the search: %v", err)
 		}
-		close(searched)
+		close(s.done)
 		start := time.Now()
 		if err := s.wait(t.Context()); err != nil || time.Since(start) != 0 {
 			t.Fatalf("a client waits after the search ended: %v", err)
@@ -67,7 +66,7 @@ func TestClientsWaitForTheSearch(t *testing.T) {
 // All requests of a pull together wait for the search no longer than patience.
 func TestClientsDoNotWaitForTheWholeSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSearchWait(make(chan struct{}))
+		s := newMeshSearch()
 		start := time.Now()
 		for range 3 {
 			if err := s.wait(t.Context()); err != nil {

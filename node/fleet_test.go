@@ -40,7 +40,7 @@ func TestFleetFromAnyHost(t *testing.T) {
 	if code, body := get(t, a.adminURL("/v1/fleet?image=registry.test/team/other:v1")); code != http.StatusForbidden {
 		t.Errorf("without the token, an image unknown here: status %d: %s", code, body)
 	}
-	c, err := client.New(client.Config{Addr: a.adminListener.Addr().String(), OwnToken: a.path(AdminTokenFile)})
+	c, err := client.New(client.Config{Addr: a.listeners.admin.Addr().String(), OwnToken: a.path(AdminTokenFile)})
 	if err != nil {
 		t.Fatal(err)
 	}

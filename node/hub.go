@@ -12,14 +12,15 @@ import (
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/seed/route"
 )
 
 // hubName is the name of the hub for models and datasets, in --registry too.
 const hubName = "huggingface.co"
 
 // hubRegistry returns what --registry says about the hub.
-func (n *node) hubRegistry() origin.Registry {
-	for _, r := range n.cfg.Origin.Registries {
+func hubRegistry(cfg *Config) origin.Registry {
+	for _, r := range cfg.Origin.Registries {
 		if strings.EqualFold(r.Host, hubName) {
 			return r
 		}
@@ -28,9 +29,8 @@ func (n *node) hubRegistry() origin.Registry {
 }
 
 // hubConfig returns how to reach the hub: as --registry huggingface.co=URL says, or else directly.
-func (n *node) hubConfig(authorities func() *x509.CertPool) (*files.Hub, error) {
-	r := n.hubRegistry()
-	h := &files.Hub{Proxies: n.proxies, RootCAs: authorities}
+func hubConfig(r origin.Registry, proxies *route.Proxies, authorities func() *x509.CertPool) (*files.Hub, error) {
+	h := &files.Hub{Proxies: proxies, RootCAs: authorities}
 	fail := func(err error) (*files.Hub, error) { return nil, fmt.Errorf("--registry %s: %w", hubName, err) }
 	var err error
 	if h.URL, err = url.Parse(strings.TrimRight(cmp.Or(r.URL, "https://"+hubName), "/")); err != nil {
@@ -44,7 +44,7 @@ func (n *node) hubConfig(authorities func() *x509.CertPool) (*files.Hub, error) 
 		h.RootCAs = trusted.Get
 	}
 	if r.Proxy != "" {
-		if h.Proxies, err = n.proxies.Through(r.Proxy); err != nil {
+		if h.Proxies, err = proxies.Through(r.Proxy); err != nil {
 			return fail(err)
 		}
 	}
@@ -59,8 +59,8 @@ const maxHubToken = 4 << 10
 
 // hubAuthorization returns the header with the operator's own token for the hub, "" if there is none. It
 // is for preheats and pins, never for clients.
-func (n *node) hubAuthorization() (string, error) {
-	path := n.hubRegistry().Credentials
+func hubAuthorization(cfg *Config) (string, error) {
+	path := hubRegistry(cfg).Credentials
 	if path == "" {
 		return "", nil
 	}
@@ -69,13 +69,6 @@ func (n *node) hubAuthorization() (string, error) {
 		return "", fmt.Errorf("credentials of %s: %w", hubName, err)
 	}
 	return "Bearer " + strings.TrimSpace(string(token)), nil
-}
-
-// openHub makes the handler for clients of the hub.
-func (n *node) openHub(at *url.URL) {
-	n.hub = hub.New(hub.Config{URL: at, Transport: n.files.HubTransport(), Documents: manifests{n.store}, Mirror: n.mirrorConfig()}, n.files)
-	n.onClose(n.hub.Close)
-	n.hub.Restore(n.savedTags())
 }
 
 // isHubTag reports whether a line of the tags file is about the hub.

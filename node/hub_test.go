@@ -111,7 +111,7 @@ func TestPreheatModel(t *testing.T) {
 	c = hubConfigFor(t, h, c.P2P.MeshKey)
 	c.P2P.Bootstrap = []string{first.peerAddr(t)}
 	second := launch(t, c, nil)
-	eventually(t, "two members", func() bool { return first.topology.Connected() == 1 && second.topology.Connected() == 1 })
+	eventually(t, "two members", func() bool { return first.mesh.topology.Connected() == 1 && second.mesh.topology.Connected() == 1 })
 	run := func(name string, r preheat.Request) preheat.Job {
 		t.Helper()
 		image, err := preheat.ParseImage(name, "")
@@ -119,12 +119,12 @@ func TestPreheatModel(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Image, r.Scope = image, preheat.ScopeAll
-		job, err := first.preheat.Create(r)
+		job, err := first.preheat.jobs.Create(r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "the end of the preheat", func() bool {
-			job, err = first.preheat.Get(t.Context(), job.ID)
+			job, err = first.preheat.jobs.Get(t.Context(), job.ID)
 			return err != nil || job.State.Ended()
 		})
 		if err != nil {
@@ -192,20 +192,20 @@ func TestPreheatFromManyFiles(t *testing.T) {
 	c = hubConfigFor(t, h, c.P2P.MeshKey)
 	c.P2P.Bootstrap = []string{first.peerAddr(t)}
 	second := launch(t, c, nil)
-	eventually(t, "two members", func() bool { return first.topology.Connected() == 1 && second.topology.Connected() == 1 })
+	eventually(t, "two members", func() bool { return first.mesh.topology.Connected() == 1 && second.mesh.topology.Connected() == 1 })
 	image, err := preheat.ParseImage("hf://datasets/org/set", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if all, err := first.preheat.Resolve(t.Context(), preheat.Request{Image: image}); err != nil || len(all.Layers) != len(files) {
+	if all, err := first.preheat.jobs.Resolve(t.Context(), preheat.Request{Image: image}); err != nil || len(all.Layers) != len(files) {
 		t.Errorf("%d files, want %d (%v)", len(all.Layers), len(files), err)
 	}
-	job, err := first.preheat.Create(preheat.Request{Image: image, Scope: preheat.ScopeAll, Files: preheat.Patterns{Include: []string{"*/19999.json"}}})
+	job, err := first.preheat.jobs.Create(preheat.Request{Image: image, Scope: preheat.ScopeAll, Files: preheat.Patterns{Include: []string{"*/19999.json"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the end of the preheat", func() bool {
-		job, err = first.preheat.Get(t.Context(), job.ID)
+		job, err = first.preheat.jobs.Get(t.Context(), job.ID)
 		return err != nil || job.State.Ended()
 	})
 	if err != nil || job.State != preheat.Succeeded {
@@ -224,7 +224,7 @@ func TestModelsAddrHasOnlyModels(t *testing.T) {
 	c := hubConfigFor(t, h, "")
 	c.Mirror.ModelsAddr = "127.0.0.1:0"
 	n := launch(t, c, nil)
-	at := "http://" + n.modelsListener.Addr().String()
+	at := "http://" + n.listeners.models.Addr().String()
 	if status, body := get(t, at+"/hf/Org/Model/resolve/"+commit+"/config.json"); status != http.StatusOK || !bytes.Equal(body, files["config.json"]) {
 		t.Errorf("model: %d %s", status, body)
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -15,58 +14,67 @@ import (
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
-// address is one that the node listens on: HOST:PORT or unix:PATH.
-type address struct {
-	flag, addr string
-	listener   *net.Listener
+// listeners has the open ports of a node, except for those of the libp2p host.
+type listeners struct {
+	mirror, admin, data net.Listener
+
+	preheat, metrics, models net.Listener // nil without their flags
 }
 
+// address is one that the node listens on: HOST:PORT or unix:PATH.
+type address struct{ flag, addr string }
+
 // addresses returns the addresses of the node's servers, without those that are not configured.
-func (n *node) addresses() []address {
-	data := n.cfg.Exchange.DataAddr
-	if n.cfg.P2P.MeshKey == "" {
+func addresses(cfg *Config) []address {
+	data := cfg.Exchange.DataAddr
+	if cfg.P2P.MeshKey == "" {
 		data = p2p.LoopbackOnlyHostPort(data)
 	}
 	return slices.DeleteFunc([]address{
-		{"mirror-addr", n.cfg.Mirror.Addr, &n.mirrorListener},
-		{"models-addr", n.cfg.Mirror.ModelsAddr, &n.modelsListener},
-		{"admin-addr", n.cfg.Admin.Addr, &n.adminListener},
-		{"data-addr", data, &n.dataListener},
-		{"preheat-addr", n.cfg.Preheat.Addr, &n.preheatListener},
-		{"metrics-addr", n.cfg.Admin.MetricsAddr, &n.metricsListener},
+		{"mirror-addr", cfg.Mirror.Addr},
+		{"models-addr", cfg.Mirror.ModelsAddr},
+		{"admin-addr", cfg.Admin.Addr},
+		{"data-addr", data},
+		{"preheat-addr", cfg.Preheat.Addr},
+		{"metrics-addr", cfg.Admin.MetricsAddr},
 	}, func(a address) bool { return a.addr == "" })
 }
 
 // listen opens the TCP ports. It runs early in the start, so that a node whose address is in use
-// fails before it has done anything else. If the node has restarted within this process, it uses
-// the sockets that are still open.
-func (n *node) listen() (err error) {
-	for _, l := range n.addresses() {
-		socket := n.sockets[l.flag]
+// fails before it has done anything else. It adds the sockets to open, by flag. If the node has
+// restarted within this process, it uses the sockets that are there.
+func listen(cfg *Config, open map[string]sockets.Socket, c *closers) (_ *listeners, err error) {
+	lent := make(map[string]net.Listener)
+	for _, a := range addresses(cfg) {
+		socket := open[a.flag]
 		if socket == nil {
-			if socket, err = sockets.Listen(l.flag, l.addr); err != nil {
-				return err
+			if socket, err = sockets.Listen(a.flag, a.addr); err != nil {
+				return nil, err
 			}
-			n.sockets[l.flag] = socket
+			open[a.flag] = socket
 		}
-		if *l.listener, err = sockets.Lend(socket); err != nil {
-			return err
+		if lent[a.flag], err = sockets.Lend(socket); err != nil {
+			return nil, err
 		}
-		n.onClose((*l.listener).Close)
+		c.add(lent[a.flag].Close)
 	}
-	return nil
+	return &listeners{
+		mirror: lent["mirror-addr"], admin: lent["admin-addr"], data: lent["data-addr"],
+		preheat: lent["preheat-addr"], metrics: lent["metrics-addr"], models: lent["models-addr"],
+	}, nil
 }
 
-// closeSockets closes the listening sockets, unless the node is about to restart on them.
-func (n *node) closeSockets() error {
-	if n.restarting.Load() {
-		return nil
+// ports returns the numbers of the TCP ports.
+func (l *listeners) ports() (ports []uint16) {
+	for _, l := range []net.Listener{l.mirror, l.admin, l.data, l.preheat, l.metrics, l.models} {
+		if l == nil {
+			continue
+		}
+		if a, ok := l.Addr().(*net.TCPAddr); ok {
+			ports = append(ports, uint16(a.Port))
+		}
 	}
-	var errs []error
-	for _, s := range n.sockets {
-		errs = append(errs, s.Close())
-	}
-	return errors.Join(errs...)
+	return ports
 }
 
 // listensOnIPv4Only reports whether a port is open on all IPv4 addresses of this host, and on no

@@ -43,7 +43,7 @@ type mirrorPeers struct {
 	exchange  *exchange.Exchange
 	names     manifestNames
 	tags      *tags.Tags
-	search    *searchWait
+	search    *meshSearch
 	connected func() int
 }
 

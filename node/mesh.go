@@ -1,11 +1,11 @@
 package node
 
 import (
-	"fmt"
+	"context"
 	"net"
-	"os"
-	"slices"
+	"sync"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 
@@ -16,152 +16,184 @@ import (
 	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/node/reach"
 	"github.com/meshd-project/meshd/node/topology"
+	"github.com/meshd-project/meshd/node/zonesource"
 )
 
-func (n *node) openHost() (err error) {
-	listen, err := parseP2PAddrs(n.cfg.P2P.Addrs)
-	if err != nil {
-		return err
-	}
-	if listensOnIPv4Only(n.dataListener) {
-		listen = slices.DeleteFunc(listen, isAnyIPv6) // peers that connect there would want pieces there too
-	}
-	if n.cfg.P2P.MeshKey == "" {
-		listen = p2p.LoopbackOnly(listen)
-	}
-	hostname, err := os.Hostname()
-	if err != nil {
-		log.Warnw("cannot read the host name, peers will not see it", "err", err)
-	}
-	advertised, err := p2p.ParseAdvertised(n.cfg.P2P.Advertise)
-	if err != nil {
-		return fmt.Errorf("--advertise-addr: %w", err)
-	}
-	n.addrs = p2p.NewAddrFilter(listen)
-	n.ownAddrs = p2p.NewOwnAddrs(n.addrs, advertised)
-	n.host, err = p2p.NewHost(p2p.HostConfig{
-		Key: n.key, Agent: p2p.Agent{Version: n.cfg.Version, Host: hostname}, MeshKeys: n.meshKeys,
-		Listen: listen, Addrs: n.addrs, Gate: n.gate, MaxPeers: n.cfg.P2P.MaxPeers, Limits: n.limits,
-		Own: n.ownAddrs, Forwarders: n.forwarders, Heard: n.heard, Silent: n.hostSilent,
-	})
-	if err != nil {
-		return fmt.Errorf("start the libp2p host: %w", err)
-	}
-	n.onClose(n.host.Close)
-	return nil
+// mesh finds the members of the mesh and the providers of blobs, and tells the exchange of members.
+type mesh struct {
+	cfg  *Config
+	zone zonesource.Zone
+
+	host       host.Host
+	ownAddrs   *p2p.OwnAddrs
+	topology   *topology.Map
+	seeds      *seedTable
+	gossip     *gossip.Gossip
+	dht        *dht.DHT
+	identifier *p2p.Identifier
+	reach      *reach.Reach
+	reachWatch *reach.Watch
+	bootstrap  *bootstrap.Bootstrapper
+	selfSeen   suspects
+
+	callbacks   meshCallbacks
+	settingSelf sync.Mutex // keeps an older description of this node from overtaking a newer one
 }
 
-func parseP2PAddrs(addrs []string) ([]multiaddr.Multiaddr, error) {
-	var out []multiaddr.Multiaddr
-	for _, s := range addrs {
-		a, err := p2p.ParseAddr(s)
-		if err != nil {
-			return nil, fmt.Errorf("--p2p-addr: %w", err)
-		}
-		out = append(out, a)
-	}
-	return out, nil
-}
-
-// openMesh makes the parts that find the members of the mesh and the providers of blobs.
-func (n *node) openMesh() (err error) {
-	n.topology = topology.New(n.host, topology.Config{
-		Zone: n.zone.Name, Inferred: n.zone.IsInferred(), ZoneWindow: n.cfg.Topology.ZoneWindow, ZoneChanged: n.changeZone,
-		Up:     func(m topology.Member) { n.seeds.up(m); n.setMember(m); n.reachWatch.MembersChanged() },
-		Down:   func(id peer.ID) { n.seeds.down(id); n.exchange.RemoveMember(id) },
-		Before: n.members.Load(),
-	})
-	n.members.Store(n.topology)
-	dataHost, dataPort, err := advertisedDataAddr(n.dataListener, n.cfg.P2P)
+// openMesh starts the libp2p host and makes the parts that use it. The topology calls zoneChanged when
+// it has inferred another zone.
+//
+// Topology, gossip and the watch of the ports call each other through m. They do so only from their
+// Run methods, and so never before m has all its fields.
+func openMesh(p *process, id *identity, data net.Listener, zone zonesource.Zone, zoneChanged func(string), callbacks meshCallbacks, c *closers) (*mesh, error) {
+	cfg := &p.cfg
+	h, addrs, own, err := openHost(p, id, data, callbacks)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	n.gossip, err = gossip.New(n.host, gossip.Config{
-		Zone: n.zone.Name, Inferred: n.zone.IsInferred(), Seed: n.cfg.Seed, DataHost: dataHost, DataPort: dataPort,
-		Interval: n.cfg.Gossip.PresenceInterval, Coordinate: n.topology.Coordinate, AddrFilter: n.addrs.Others,
-		MemberChanged: n.memberChanged, MemberLost: n.topology.RemoveMember, MemberLeft: n.topology.NoteGoodbye,
-		RelayChanged: func(bool) { n.setSelf() },
-		SelfSeen:     func(addrs []multiaddr.Multiaddr) { n.twins.suspect(addrs...) },
+	c.add(h.Close)
+	m := &mesh{
+		cfg: cfg, zone: zone, host: h, ownAddrs: own, seeds: &seedTable{host: h}, selfSeen: make(suspects, maxSuspects), callbacks: callbacks,
+	}
+	m.topology = topology.New(h, topology.Config{
+		Zone: zone.Name, Inferred: zone.IsInferred(), ZoneWindow: cfg.Topology.ZoneWindow, ZoneChanged: zoneChanged,
+		Up: m.memberUp, Down: m.memberDown, Before: p.members.Load(),
 	})
+	p.members.Store(m.topology)
+	dataHost, dataPort, err := advertisedDataAddr(data, cfg.P2P)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	n.onClose(n.gossip.Close)
-	n.dht, err = dht.New(lookupHost{n.host, n.topology.IsDown}, dht.Config{
-		Zone: n.zone.Name, Seed: n.cfg.Seed, Members: n.gossip, RecordTTL: n.cfg.DHT.RecordTTL,
-		AddrFilter: n.addrs.Others, Bootstrap: n.connectedPeers,
+	m.gossip, err = gossip.New(h, gossip.Config{
+		Zone: zone.Name, Inferred: zone.IsInferred(), Seed: cfg.Seed, DataHost: dataHost, DataPort: dataPort,
+		Interval: cfg.Gossip.PresenceInterval, Coordinate: m.topology.Coordinate, AddrFilter: addrs.Others,
+		MemberChanged: func(member gossip.Member) {
+			if id.gate.Admits(member.ID) { // it is not revoked, and on the allow list
+				m.topology.SetMember(member)
+			}
+		},
+		MemberLost: m.topology.RemoveMember, MemberLeft: m.topology.NoteGoodbye,
+		RelayChanged: func(bool) { m.setSelf() },
+		SelfSeen:     func(addrs []multiaddr.Multiaddr) { m.selfSeen.add(addrs...) },
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	n.onClose(n.dht.Close)
-	n.identifier, err = p2p.NewIdentifier(n.key, n.meshKeys)
-	if err != nil {
-		return err
-	}
-	n.reach = reach.New(reach.Config{
-		Host: n.host, Member: n.topology.Member, Identify: n.identifier.PeerID, Serves: n.identifier.Serves, Strangers: n.meshKeys.Strangers,
+	c.add(m.gossip.Close)
+	m.dht, err = dht.New(lookupHost{h, m.topology.IsDown}, dht.Config{
+		Zone: zone.Name, Seed: cfg.Seed, Members: m.gossip, RecordTTL: cfg.DHT.RecordTTL,
+		AddrFilter: addrs.Others, Bootstrap: m.connectedPeers,
 	})
-	n.onClose(n.reach.Close)
-	n.reachWatch = reach.NewWatch(n.reach, reach.WatchConfig{Zone: n.zone.Name, Members: n.topology.Members, Own: n.ownAddrs, Changed: n.reachChanged})
-	known := n.path(PeersFile)
-	if n.cfg.P2P.MeshKey == "" {
+	if err != nil {
+		return nil, err
+	}
+	c.add(m.dht.Close)
+	if m.identifier, err = p2p.NewIdentifier(id.key, id.meshKeys); err != nil {
+		return nil, err
+	}
+	m.reach = reach.New(reach.Config{
+		Host: h, Member: m.topology.Member, Identify: m.identifier.PeerID, Serves: m.identifier.Serves, Strangers: id.meshKeys.Strangers,
+	})
+	c.add(m.reach.Close)
+	m.reachWatch = reach.NewWatch(m.reach, reach.WatchConfig{Zone: zone.Name, Members: m.topology.Members, Own: own, Changed: m.reachChanged})
+	known := inDataDir(cfg, PeersFile)
+	if cfg.P2P.MeshKey == "" {
 		known = "" // they have a mesh key, so this node cannot join them
 	}
-	n.bootstrap, err = bootstrap.New(bootstrap.Config{
-		Host: n.host, Specs: n.cfg.P2P.Bootstrap, PeersFile: known, Interval: n.cfg.P2P.BootstrapInterval,
-		Connected: n.topology.Connected, Members: n.topology.Hosts, Entrances: n.topology.SetEntrances, Identify: n.identifier.PeerID,
-		SelfSeen: func(a multiaddr.Multiaddr) { n.twins.suspect(a) },
+	m.bootstrap, err = bootstrap.New(bootstrap.Config{
+		Host: h, Specs: cfg.P2P.Bootstrap, PeersFile: known, Interval: cfg.P2P.BootstrapInterval,
+		Connected: m.topology.Connected, Members: m.topology.Hosts, Entrances: m.topology.SetEntrances, Identify: m.identifier.PeerID,
+		SelfSeen: func(a multiaddr.Multiaddr) { m.selfSeen.add(a) },
 	})
-	return err
+	if err != nil {
+		return nil, err
+	}
+	return m, nil
 }
 
-// memberChanged tells the topology what gossip has learned about a member, unless the member is
-// revoked or not on the allow list.
-func (n *node) memberChanged(m gossip.Member) {
-	if n.gate.Admits(m.ID) {
-		n.topology.SetMember(m)
-	}
+func (m *mesh) memberUp(v topology.Member) {
+	m.seeds.up(v)
+	m.callbacks.setMember(swarm.Member{
+		ID: swarm.PeerID(v.ID), Zone: v.Zone, Seed: v.Seed, Relay: v.Relay, RTT: v.Distance(), Unreachable: v.Unreachable,
+		Forwarded: v.Unreachable && v.Via != "", Detour: v.Detour,
+	}, v.DataAddr)
+	m.reachWatch.MembersChanged()
+}
+
+func (m *mesh) memberDown(id peer.ID) {
+	m.seeds.down(id)
+	m.callbacks.removeMember(id)
 }
 
 // setSelf tells the exchange the roles of this node.
-func (n *node) setSelf() {
-	n.settingSelf.Lock()
-	defer n.settingSelf.Unlock()
-	n.exchange.SetMember(swarm.Member{
-		ID: swarm.PeerID(n.host.ID()), Zone: n.zone.Name, Seed: n.cfg.Seed, Relay: n.gossip.Relay(),
-		Unreachable: n.ownAddrs.Unreachable(),
+func (m *mesh) setSelf() {
+	m.settingSelf.Lock()
+	defer m.settingSelf.Unlock()
+	m.callbacks.setMember(swarm.Member{
+		ID: swarm.PeerID(m.host.ID()), Zone: m.zone.Name, Seed: m.cfg.Seed, Relay: m.gossip.Relay(),
+		Unreachable: m.ownAddrs.Unreachable(),
 	}, "")
 }
 
-func (n *node) setMember(m topology.Member) {
-	n.exchange.SetMember(swarm.Member{
-		ID: swarm.PeerID(m.ID), Zone: m.Zone, Seed: m.Seed, Relay: m.Relay, RTT: m.Distance(), Unreachable: m.Unreachable,
-		Forwarded: m.Unreachable && m.Via != "", Detour: m.Detour,
-	}, m.DataAddr)
+// watchAddrs follows the addresses of this host until ctx is done. After a change the node tells
+// the mesh, and dials at once whom it has lost.
+func (m *mesh) watchAddrs(ctx context.Context) error {
+	return m.ownAddrs.Run(ctx, m.host.Network(), func() {
+		m.gossip.AddrsChanged()
+		m.topology.Redial()
+		m.bootstrap.TryLostSoon()
+		m.reachWatch.AddrsChanged()
+	})
 }
 
-func (n *node) connectedPeers() []peer.AddrInfo {
+// reachChanged tells the mesh and the exchange what members have found out about this node's
+// ports.
+func (m *mesh) reachChanged() {
+	m.gossip.AddrsChanged()
+	m.setSelf()
+}
+
+// savePeers keeps the peers file up to date until ctx is done.
+func (m *mesh) savePeers(ctx context.Context) error {
+	return saveRegularly(ctx, inDataDir(m.cfg, PeersFile), savePeersInterval, m.bootstrap.PeersFile)
+}
+
+func (m *mesh) connectedPeers() []peer.AddrInfo {
 	var out []peer.AddrInfo
-	for _, m := range n.topology.Members() {
-		if m.Connected {
-			out = append(out, peer.AddrInfo{ID: m.ID, Addrs: m.Addrs})
+	for _, v := range m.topology.Members() {
+		if v.Connected {
+			out = append(out, peer.AddrInfo{ID: v.ID, Addrs: v.Addrs})
 		}
 	}
 	return out
 }
 
-func (n *node) connectedIDs() []peer.ID {
+func (m *mesh) connectedIDs() []peer.ID {
 	var out []peer.ID
-	for _, p := range n.connectedPeers() {
+	for _, p := range m.connectedPeers() {
 		out = append(out, p.ID)
 	}
 	return out
 }
 
 // dataHost returns the IP address of a member's data port, "" if it is not known.
-func (n *node) dataHost(id peer.ID) string {
-	m, _ := n.topology.Member(id)
-	host, _, _ := net.SplitHostPort(m.DataAddr) // "" if DataAddr is
+func (m *mesh) dataHost(id peer.ID) string {
+	v, _ := m.topology.Member(id)
+	host, _, _ := net.SplitHostPort(v.DataAddr) // "" if DataAddr is
 	return host
+}
+
+func (m *mesh) connectedSeeds() (out []peer.AddrInfo) {
+	for _, v := range m.topology.Members() {
+		if v.Seed && v.Connected {
+			out = append(out, peer.AddrInfo{ID: v.ID, Addrs: v.Addrs})
+		}
+	}
+	return out
+}
+
+// mayBeInZone is also true of a host that is so new that gossip has not told its zone yet.
+func (m *mesh) mayBeInZone(id peer.ID) bool {
+	v, known := m.topology.Member(id)
+	return !known || v.Zone == m.zone.Name
 }

@@ -61,7 +61,7 @@ func TestBootstrapKinds(t *testing.T) {
 			c := testConfig(t, key)
 			c.Zone = "other"
 			c.P2P.Bootstrap = []string{row.spec}
-			n := launch(t, c, func(n *node) { n.bootstrap.Resolver = resolver })
+			n := launch(t, c, func(n *node) { n.mesh.bootstrap.Resolver = resolver })
 			eventually(t, "the first node to connect", func() bool { return n.zones() == "map[default:1]" })
 			eventually(t, "the first node to know the new one", func() bool { return strings.Contains(first.zones(), "other:") })
 			n.stop()
@@ -79,7 +79,7 @@ func TestBootstrapFileIsReadAgain(t *testing.T) {
 	if err := os.WriteFile(file, []byte(late.peerAddr(t)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the early node to find the late one", func() bool { return early.topology.Connected() == 1 })
+	eventually(t, "the early node to find the late one", func() bool { return early.mesh.topology.Connected() == 1 })
 }
 
 func TestMDNS(t *testing.T) {
@@ -90,7 +90,7 @@ func TestMDNS(t *testing.T) {
 	c, d := testConfig(t, key), testConfig(t, key)
 	c.P2P.Bootstrap, d.P2P.Bootstrap = []string{"mdns"}, []string{"mdns"}
 	a, b := launch(t, c, nil), launch(t, d, nil)
-	eventually(t, "both nodes to connect", func() bool { return a.topology.Connected() == 1 && b.topology.Connected() == 1 })
+	eventually(t, "both nodes to connect", func() bool { return a.mesh.topology.Connected() == 1 && b.mesh.topology.Connected() == 1 })
 }
 
 // multicastWorks reports whether this machine has an interface that mDNS can use.
@@ -126,9 +126,9 @@ func TestMeshOfZones(t *testing.T) {
 			want = "map[east:3 west:2]"
 		}
 		eventually(t, fmt.Sprintf("node %d to see %s", i, want), func() bool { return n.zones() == want })
-		eventually(t, fmt.Sprintf("node %d to have a routing table", i), func() bool { return n.dht.Stats().Peers == 5 })
+		eventually(t, fmt.Sprintf("node %d to have a routing table", i), func() bool { return n.mesh.dht.Stats().Peers == 5 })
 		seeds := 0
-		for _, m := range n.topology.Members() {
+		for _, m := range n.mesh.topology.Members() {
 			if m.Seed {
 				seeds++
 			}
@@ -137,7 +137,7 @@ func TestMeshOfZones(t *testing.T) {
 			t.Errorf("node %d knows %d seeds, want %d", i, seeds, want)
 		}
 		eventually(t, "all RTTs", func() bool {
-			for _, m := range n.topology.Members() {
+			for _, m := range n.mesh.topology.Members() {
 				if m.RTT <= 0 || m.DataAddr == "" {
 					return false
 				}
@@ -159,14 +159,14 @@ func TestRejoinAfterRestart(t *testing.T) {
 	c.Zone = "west"
 	c.P2P.Bootstrap = []string{a.peerAddr(t)}
 	b := launch(t, c, nil)
-	eventually(t, "both nodes to connect", func() bool { return a.topology.Connected() == 1 && b.topology.Connected() == 1 })
-	id := b.host.ID()
+	eventually(t, "both nodes to connect", func() bool { return a.mesh.topology.Connected() == 1 && b.mesh.topology.Connected() == 1 })
+	id := b.mesh.host.ID()
 	b.stop()
-	eventually(t, "the other node to notice that it is gone", func() bool { return a.topology.Connected() == 0 })
+	eventually(t, "the other node to notice that it is gone", func() bool { return a.mesh.topology.Connected() == 0 })
 	c.P2P.Bootstrap = nil // it finds the mesh by the peers file
 	b = launch(t, c, nil)
-	if b.host.ID() != id {
-		t.Errorf("the identity changed from %s to %s", id, b.host.ID())
+	if b.mesh.host.ID() != id {
+		t.Errorf("the identity changed from %s to %s", id, b.mesh.host.ID())
 	}
 	eventually(t, "both nodes to connect again", func() bool { return a.zones() == "map[west:1]" && b.zones() == "map[default:1]" })
 }
@@ -179,7 +179,7 @@ func TestNodeWithAnotherMeshKeyCannotJoin(t *testing.T) {
 	outside := launch(t, c, nil)
 	expectNoConnection(t, outside, inside)
 	for _, n := range []*testNode{inside, outside} {
-		if got := len(n.topology.Members()); got != 0 {
+		if got := len(n.mesh.topology.Members()); got != 0 {
 			t.Errorf("%d members", got)
 		}
 	}
@@ -192,7 +192,7 @@ func TestNodeWithoutMeshKeyKeepsToItsHost(t *testing.T) {
 		c.P2P.Addrs = c.P2P.Addrs[:1]
 	}
 	a := launch(t, c, nil)
-	for _, l := range a.host.Network().ListenAddresses() {
+	for _, l := range a.mesh.host.Network().ListenAddresses() {
 		if ip, err := l.ValueForProtocol(multiaddr.P_IP4); err == nil && ip != "127.0.0.1" {
 			t.Errorf("listens on %s", l)
 		}
@@ -200,7 +200,7 @@ func TestNodeWithoutMeshKeyKeepsToItsHost(t *testing.T) {
 			t.Errorf("listens on %s", l)
 		}
 	}
-	if host, _, _ := net.SplitHostPort(a.dataListener.Addr().String()); host != "127.0.0.1" {
+	if host, _, _ := net.SplitHostPort(a.listeners.data.Addr().String()); host != "127.0.0.1" {
 		t.Errorf("the data port listens on %s", host)
 	}
 	if _, err := os.Stat(filepath.Join(c.DataDir, MeshKeyFile)); err != nil {
@@ -217,10 +217,10 @@ func expectNoConnection(t *testing.T, from, to *testNode) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if err := from.host.Connect(ctx, peer.AddrInfo{ID: to.host.ID(), Addrs: to.host.Addrs()}); err == nil {
+	if err := from.mesh.host.Connect(ctx, peer.AddrInfo{ID: to.mesh.host.ID(), Addrs: to.mesh.host.Addrs()}); err == nil {
 		t.Error("connected to a node with another mesh key")
 	}
-	for _, a := range from.bootstrap.Check(t.Context(), 8) {
+	for _, a := range from.mesh.bootstrap.Check(t.Context(), 8) {
 		if !errors.Is(a.Err, p2p.ErrOtherKey) {
 			t.Errorf("a node with another mesh key: %+v", a)
 		}
@@ -251,7 +251,7 @@ func TestRegistrySendsABlobOnce(t *testing.T) {
 		nodes = append(nodes, launch(t, c, nil))
 	}
 	for _, n := range nodes {
-		eventually(t, "all nodes to connect", func() bool { return n.topology.Connected() == len(nodes)-1 })
+		eventually(t, "all nodes to connect", func() bool { return n.mesh.topology.Connected() == len(nodes)-1 })
 	}
 	var wg sync.WaitGroup
 	for i, n := range nodes {

@@ -2,12 +2,9 @@ package node
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/opencontainers/go-digest"
 
@@ -16,60 +13,8 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/mirror"
-	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/origin"
 )
-
-// openRegistryMirror makes the mirror that serves clients until the node is complete.
-func (n *node) openRegistryMirror() error {
-	registry := registryBlobs{n.origin, n.limits, &n.passedOn}
-	n.registryMirror = mirror.New(n.mirrorConfig(), registry, noManifests{}, mirror.Registries{Client: n.origin, Blobs: registry})
-	n.onClose(n.registryMirror.Close)
-	return nil
-}
-
-func (n *node) openMirror() error {
-	search := n.search
-	mesh := mirrorBlobs{n.exchange, search, n.cfg.Mirror.RangeRest}
-	registry := registryBlobs{n.origin, n.limits, &n.passedOn}
-	// With range-rest all pieces follow anyway, and a bucket may have them.
-	blobs := rangeBlobs{mesh, registry, !n.cfg.Mirror.RangeRest && n.storage == nil}
-	registries := mirror.Registries{Client: n.origin, Blobs: registry}
-	if n.traces != nil {
-		registries.Trace = n.askRegistry
-	}
-	n.mirror = mirror.New(n.mirrorConfig(), blobs, offeredManifests{manifests{n.store}, n.copies}, registries)
-	n.mirror.UsePrefetcher(mesh)
-	n.onClose(n.mirror.Close)
-	n.mirror.Restore(slices.DeleteFunc(n.savedTags(), isHubTag))
-	n.tags = tags.New(n.tagsConfig(), n.host)
-	n.onClose(n.tags.Close)
-	peers := mirrorPeers{n.exchange, n.manifestNames, n.tags, search, n.topology.Connected}
-	n.mirror.UsePeers(peers)
-	n.mirror.UseVouchers(vouchers{n})
-	n.hub.UsePeers(peers)
-	return nil
-}
-
-// tokenKey returns the key for the tokens of the mirror's clients. It is the same after each start.
-func (n *node) tokenKey() []byte {
-	secret, _ := n.key.Raw() // never fails for ed25519
-	mac := hmac.New(sha256.New, secret)
-	mac.Write([]byte("tokens of the mirror's clients"))
-	return mac.Sum(nil)
-}
-
-func (n *node) mirrorConfig() mirror.Config {
-	c := n.cfg.Mirror
-	grant := max(c.AccessTTL, 1) // 0 would mean the default of the package
-	return mirror.Config{
-		DefaultRegistry: c.DefaultRegistry, TokenKey: n.tokenKey(),
-		FirstByteTimeout: c.FirstByteTimeout, ManifestTimeout: c.ManifestTimeout,
-		ManifestMax: maxManifest, Vouch: c.Vouch,
-		GrantTTL: grant, RefusalTTL: max(c.RefusalTTL, 1),
-		TagTTL: c.TagTTL, TagShare: c.TagShare, StaleTTL: max(c.Stale, grant), StalePrivateTTL: max(c.StalePrivate, grant),
-	}
-}
 
 // wholeFrom is the size of an open range in bytes from which on its client is believed to want the
 // whole blob: it resumes a download, or reads several parts at once. Lazy pullers name the last byte.
@@ -89,7 +34,7 @@ func registryRef(o swarm.OriginRef) origin.Ref {
 // mirror.Prefetcher.
 type mirrorBlobs struct {
 	exchange  *exchange.Exchange
-	search    *searchWait
+	search    *meshSearch
 	rangeRest bool // a request for a range also fetches the rest of the blob
 }
 

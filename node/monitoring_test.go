@@ -16,13 +16,13 @@ func TestDashboardMetricsExist(t *testing.T) {
 	n := launch(t, c, nil)
 	// A pull that fails, because a metric with labels does not exist before its first value.
 	for _, path := range []string{"/v2/app/manifests/x", "/v2/app/blobs/x"} {
-		resp, err := http.Get("http://" + n.mirrorListener.Addr().String() + path)
+		resp, err := http.Get("http://" + n.listeners.mirror.Addr().String() + path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		resp.Body.Close()
 	}
-	resp, err := http.Get("http://" + n.metricsListener.Addr().String() + "/metrics")
+	resp, err := http.Get("http://" + n.listeners.metrics.Addr().String() + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

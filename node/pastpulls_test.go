@@ -51,7 +51,7 @@ func TestPastPullsNameTheirSources(t *testing.T) {
 			t.Fatalf("status %d, %d bytes", code, len(body))
 		}
 		eventually(t, "the layer on disk", func() bool {
-			return slices.ContainsFunc(n.store.List(), func(i store.Info) bool { return i.Complete && i.Size == size })
+			return slices.ContainsFunc(n.disk.store.List(), func(i store.Info) bool { return i.Complete && i.Size == size })
 		})
 	}
 	// A node notes a request after its client has got the last byte.

@@ -48,7 +48,7 @@ func TestPeersHaveHostNameAndVersion(t *testing.T) {
 		t.Fatalf("%d hosts, want the one that is gone", len(list))
 	}
 	p := list[0]
-	if !p.Gone || p.Connected || p.PeerID != b.host.ID().String() || p.Host != hostname || p.Version != "v9.8.7" || p.Zone != "west" {
+	if !p.Gone || p.Connected || p.PeerID != b.mesh.host.ID().String() || p.Host != hostname || p.Version != "v9.8.7" || p.Zone != "west" {
 		t.Errorf("the gone host is %+v", p)
 	}
 	if p.LastSeen.Before(before) || p.LastSeen.After(time.Now()) {

@@ -5,27 +5,11 @@ import (
 	"sync/atomic"
 
 	"github.com/meshd-project/meshd/exchange/tracing"
-	"github.com/meshd-project/meshd/mirror/gateway"
-	"github.com/meshd-project/meshd/mirror/hub"
-	"github.com/meshd-project/meshd/mirror/ollama"
 	"github.com/meshd-project/meshd/mirror/outcome"
-	"github.com/meshd-project/meshd/mirror/proxy"
 	"github.com/meshd-project/meshd/node/clientmetrics"
 	"github.com/meshd-project/meshd/node/history"
 	"github.com/meshd-project/meshd/seed/origin"
 )
-
-// clientKinds lists all kinds of clients on the mirror's port. The first one that matches a request
-// answers it.
-func (n *node) clientKinds(models, files, images http.Handler) []clientKind {
-	return []clientKind{
-		{hub.Match, models},
-		{func(r *http.Request) bool { return len(n.cfg.Files.Gateway) > 0 && gateway.Match(r) }, files},
-		{proxy.Match, n.proxy}, // it sends pulls to the port again
-		{ollama.Match, ollama.Handler(images)},
-		{func(*http.Request) bool { return true }, images},
-	}
-}
 
 type clientKind struct {
 	match  func(*http.Request) bool

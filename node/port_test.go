@@ -27,11 +27,8 @@ func TestClientsGetTheirKindOfAnswer(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			p := newProcess(Default())
-			if row.gateway {
-				p.cfg.Files.Gateway = make([]FileHost, 1)
-			}
 			port := &port{pulled: p.pulled, metrics: p.clients}
-			port.use((&node{process: p}).clientKinds(says("models"), says("files"), says("images")), nil)
+			(&front{port: port, gateway: row.gateway}).use(says("models"), says("files"), says("images"), nil)
 			r := httptest.NewRequest(http.MethodGet, row.path, nil)
 			r.Header.Set("User-Agent", row.agent)
 			w := httptest.NewRecorder()

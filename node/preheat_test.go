@@ -28,7 +28,7 @@ func TestPreheatedManifestHasItsOwnType(t *testing.T) {
 	c := testConfig(t, "")
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
-	o := preheatOrigin{Client: n.origin, mirror: n.mirror}
+	o := preheatOrigin{Client: n.upstream.client, mirror: n.images.mirror}
 	d, err := o.Manifest(t.Context(), preheat.Repository{Registry: "good.test", Name: "open/app"}, "v1", "")
 	if err != nil || d.MediaType != string(types.DockerManifestSchema2) {
 		t.Errorf("%q, %v", d.MediaType, err)
@@ -42,7 +42,7 @@ func TestPreheatLearnsWhyItGetsNoManifest(t *testing.T) {
 	c := testConfig(t, "")
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
-	o := preheatOrigin{Client: n.origin, mirror: n.mirror, tags: n.tags}
+	o := preheatOrigin{Client: n.upstream.client, mirror: n.images.mirror, tags: n.images.tags}
 	calls := map[string]func(context.Context, preheat.Repository) error{
 		"manifest": func(ctx context.Context, r preheat.Repository) error {
 			_, err := o.Manifest(ctx, r, digest.FromString("manifest").String(), "")

@@ -12,6 +12,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshd-project/meshd/internal/sockets"
 	"github.com/meshd-project/meshd/mirror/proxy"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -20,21 +21,27 @@ import (
 // as long as docker and containerd themselves do.
 const proxyDialTimeout = 30 * time.Second
 
-// openProxy makes the forward proxy, which sends requests for images to the port again.
-func (n *node) openProxy() (err error) {
-	c := proxy.Config{Rules: n.cfg.Proxy.Rules, CA: n.ca, DialTimeout: proxyDialTimeout, ConnState: n.mirrorConns.SetState}
-	for _, r := range n.cfg.Origin.Registries {
+// newProxy makes the forward proxy, which sends requests for images to the port again.
+func newProxy(cfg *Config, ca *proxy.CA, port *port, conns *sockets.ConnLimit, client *origin.Client, own ownPorts) (*proxy.Proxy, error) {
+	c := proxy.Config{Rules: cfg.Proxy.Rules, CA: ca, DialTimeout: proxyDialTimeout, ConnState: conns.SetState}
+	for _, r := range cfg.Origin.Registries {
 		c.Registries = append(c.Registries, proxy.Registry{Name: r.Host, URLs: r.OwnURLs()})
 	}
-	n.proxy, err = proxy.New(c, n.port, n.origin, n.dialForClient)
-	return err
+	return proxy.New(c, port, client, own.dialForClient)
+}
+
+// ownPorts keeps clients from making the node connect to itself.
+type ownPorts struct {
+	listeners *listeners
+	p2pAddrs  []string // as configured; they count until the node is complete
+	mesh      *late[*mesh]
 }
 
 // dialForClient implements proxy.Dialer. It refuses the node's own ports, and other addresses of
 // this machine unless the operator named the host in a rule.
-func (n *node) dialForClient(ctx context.Context, address string, named bool) (net.Conn, error) {
+func (o ownPorts) dialForClient(ctx context.Context, address string, named bool) (net.Conn, error) {
 	d := net.Dialer{Timeout: proxyDialTimeout, Control: func(network, address string, c syscall.RawConn) error {
-		if err := n.refuseOwnPorts(network, address, c); err != nil || named {
+		if err := o.refuse(network, address, c); err != nil || named {
 			return err
 		}
 		return origin.GuardClient(network, address, c)
@@ -42,9 +49,9 @@ func (n *node) dialForClient(ctx context.Context, address string, named bool) (n
 	return d.DialContext(ctx, "tcp", address)
 }
 
-// refuseOwnPorts returns an error if this node itself listens at address. It has the signature of
+// refuse returns an error if this node itself listens at address. It has the signature of
 // net.Dialer.Control.
-func (n *node) refuseOwnPorts(_, address string, _ syscall.RawConn) error {
+func (o ownPorts) refuse(_, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return err
@@ -53,24 +60,16 @@ func (n *node) refuseOwnPorts(_, address string, _ syscall.RawConn) error {
 	if err != nil {
 		return err
 	}
-	if slices.Contains(n.ownPorts(), to.Port()) && origin.OwnAddress(to.Addr(), local) {
+	if slices.Contains(o.all(), to.Port()) && origin.OwnAddress(to.Addr(), local) {
 		return fmt.Errorf("%s is this node itself: the proxy does not connect there", address)
 	}
 	return nil
 }
 
-// ownPorts returns the TCP ports that this node listens on.
-func (n *node) ownPorts() []uint16 {
-	var ports []uint16
-	for _, l := range []net.Listener{n.mirrorListener, n.adminListener, n.dataListener, n.preheatListener, n.metricsListener, n.modelsListener} {
-		if l == nil {
-			continue
-		}
-		if a, ok := l.Addr().(*net.TCPAddr); ok {
-			ports = append(ports, uint16(a.Port))
-		}
-	}
-	for _, a := range n.p2pAddrs() {
+// all returns the TCP ports that this node listens on.
+func (o ownPorts) all() []uint16 {
+	ports := o.listeners.ports()
+	for _, a := range o.hostAddrs() {
 		if to, err := manet.ToNetAddr(a); err == nil {
 			ports = append(ports, uint16(to.(*net.TCPAddr).Port))
 		}
@@ -78,12 +77,12 @@ func (n *node) ownPorts() []uint16 {
 	return ports
 }
 
-// p2pAddrs returns the addresses that the libp2p host listens on.
-func (n *node) p2pAddrs() []multiaddr.Multiaddr {
-	if n.isComplete() {
-		return n.host.Network().ListenAddresses()
+// hostAddrs returns the addresses that the libp2p host listens on.
+func (o ownPorts) hostAddrs() []multiaddr.Multiaddr {
+	if m, ok := o.mesh.get(); ok {
+		return m.host.Network().ListenAddresses()
 	}
-	listen, _ := parseP2PAddrs(n.cfg.P2P.Addrs) // openHost reports an error
+	listen, _ := parseP2PAddrs(o.p2pAddrs) // openHost reports an error
 	return listen
 }
 

@@ -30,19 +30,19 @@ func TestProxyRefusesThisMachine(t *testing.T) {
 		c.Proxy.Rules = append(c.Proxy.Rules, r)
 	}
 	n := launch(t, c, nil)
-	proxy, err := url.Parse("http://" + n.mirrorListener.Addr().String())
+	proxy, err := url.Parse("http://" + n.listeners.mirror.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	tr := &http.Transport{Proxy: http.ProxyURL(proxy)}
 	defer tr.CloseIdleConnections()
-	_, p2p, _ := strings.Cut(n.host.Network().ListenAddresses()[0].String(), "/tcp/")
+	_, p2p, _ := strings.Cut(n.mesh.host.Network().ListenAddresses()[0].String(), "/tcp/")
 	for _, row := range []struct{ name, url, want string }{
 		{"host named in a rule", server.URL, "hello"},
 		{"host matched by a pattern", "http://localhost:" + port, "is a loopback address"},
-		{"admin port", "http://" + n.adminListener.Addr().String() + "/v1/status", "is this node itself"},
-		{"mirror port", "http://" + n.mirrorListener.Addr().String(), "is this node itself"},
-		{"data port by host name", "http://localhost:" + n.dataListener.Addr().String()[len("127.0.0.1:"):], "is this node itself"},
+		{"admin port", "http://" + n.listeners.admin.Addr().String() + "/v1/status", "is this node itself"},
+		{"mirror port", "http://" + n.listeners.mirror.Addr().String(), "is this node itself"},
+		{"data port by host name", "http://localhost:" + n.listeners.data.Addr().String()[len("127.0.0.1:"):], "is this node itself"},
 		{"p2p port", "http://127.0.0.1:" + p2p, "is this node itself"},
 	} {
 		resp, err := (&http.Client{Transport: tr}).Get(row.url)

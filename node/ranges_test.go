@@ -91,8 +91,8 @@ func (s *scattered) read(t *testing.T, n *testNode, pieces []int, header ...stri
 // checkRead checks what a node has read from the registry: whole pieces, and ranges that it passed on.
 func checkRead(t *testing.T, n *testNode, pieces, ranges int64) {
 	t.Helper()
-	eventually(t, "the rest of the pieces", func() bool { return n.exchange.Status().OriginBytes["first_copy"] >= pieces*piece })
-	got := n.exchange.Status().OriginBytes
+	eventually(t, "the rest of the pieces", func() bool { return n.blobs.exchange.Status().OriginBytes["first_copy"] >= pieces*piece })
+	got := n.blobs.exchange.Status().OriginBytes
 	if got["first_copy"] != pieces*piece || got[exchange.ReasonPassedOn] != ranges*rangeBytes {
 		t.Errorf("read %v, want %d pieces and %d ranges", got, pieces, ranges)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,19 +57,17 @@ func (h movedHost) Addrs() []multiaddr.Multiaddr { return []multiaddr.Multiaddr{
 // The file with a node's address follows the address, and is gone when the node stops.
 func TestAddrFileFollowsTheAddress(t *testing.T) {
 	n := launch(t, testConfig(t, ""), nil)
-	moved := *n.process
-	moved.cfg.DataDir = t.TempDir()
-	other := &node{process: &moved, host: movedHost{n.host, multiaddr.StringCast("/ip4/10.7.7.7/tcp/7")}}
-	path := other.path(PeerAddrFile)
+	path := filepath.Join(t.TempDir(), PeerAddrFile)
+	file := addrFile{path, movedHost{n.mesh.host, multiaddr.StringCast("/ip4/10.7.7.7/tcp/7")}}
 	if err := os.WriteFile(path, []byte("/ip4/127.0.0.1/tcp/1/p2p/x\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- other.keepAddrFile(ctx, "/ip4/127.0.0.1/tcp/1/p2p/x", time.Millisecond) }()
+	go func() { done <- file.keep(ctx, "/ip4/127.0.0.1/tcp/1/p2p/x", time.Millisecond) }()
 	eventually(t, "the new address", func() bool {
 		text, err := os.ReadFile(path)
-		return err == nil && string(text) == "/ip4/10.7.7.7/tcp/7/p2p/"+n.host.ID().String()+"\n"
+		return err == nil && string(text) == "/ip4/10.7.7.7/tcp/7/p2p/"+n.mesh.host.ID().String()+"\n"
 	})
 	cancel()
 	if err := <-done; err != nil {

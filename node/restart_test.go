@@ -90,7 +90,7 @@ func TestJoinsTheZoneNearby(t *testing.T) {
 		return zone == "fra1" && source == "inferred"
 	})
 	eventually(t, "a to see b in its own zone", func() bool { return a.zones() == "map[fra1:1]" })
-	if m := a.topology.Members()[0]; m.Coord == nil || !m.Inferred {
+	if m := a.mesh.topology.Members()[0]; m.Coord == nil || !m.Inferred {
 		t.Errorf("b does not advertise a coordinate and an inferred zone: %+v", m)
 	}
 	b.stop()
@@ -178,10 +178,10 @@ func TestRestartInNewZoneWaitsForPulls(t *testing.T) {
 		pulled <- got
 	}()
 	eventually(t, "the pull to begin", func() bool { return reg.Sent(origintest.Blobs).Bytes > 0 })
-	n.changeZone("fra9")
+	n.restarter.changeZone("fra9")
 	busy, cancel := context.WithTimeout(t.Context(), 20*n.idlePoll)
 	defer cancel()
-	if n.waitIdle(busy) {
+	if n.restarter.waitIdle(busy, n.blobs.exchange.Status) {
 		t.Error("the node counts as idle during a pull")
 	}
 	if zone, _ := n.zoneNow(t); zone != "default" {

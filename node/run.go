@@ -4,26 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/mirror"
 )
 
-// part is a task of the node, such as gossip or a server, that runs until its context ends. If it
+// task is a job of the node, such as gossip or a server, that runs until its context ends. If it
 // returns an error, the node stops.
-type part struct {
+type task struct {
 	name string // for errors
 	run  func(context.Context) error
 }
 
-// stage is a group of parts that stop together.
+// stage is a group of tasks that stop together.
 type stage struct {
 	ctx    context.Context
 	cancel context.CancelFunc
-	fail   context.CancelCauseFunc // called if a part fails
-	parts  errgroup.Group
+	fail   context.CancelCauseFunc // called if a task fails
+	tasks  errgroup.Group
 }
 
 func newStage(ctx context.Context, fail context.CancelCauseFunc) *stage {
@@ -32,12 +31,12 @@ func newStage(ctx context.Context, fail context.CancelCauseFunc) *stage {
 	return s
 }
 
-func (s *stage) start(parts ...part) {
-	for _, p := range parts {
-		s.parts.Go(func() error {
-			err := p.run(s.ctx)
+func (s *stage) start(tasks ...task) {
+	for _, t := range tasks {
+		s.tasks.Go(func() error {
+			err := t.run(s.ctx)
 			if err != nil {
-				err = fmt.Errorf("%s: %w", p.name, err)
+				err = fmt.Errorf("%s: %w", t.name, err)
 				s.fail(err)
 			}
 			return err
@@ -45,25 +44,24 @@ func (s *stage) start(parts ...part) {
 	}
 }
 
-// stop ends all parts of the stage, waits for them, and returns the first error.
+// stop ends all tasks of the stage, waits for them, and returns the first error.
 func (s *stage) stop() error {
 	s.cancel()
-	return s.parts.Wait()
+	return s.tasks.Wait()
 }
 
-// runOnce serves until ctx is done, a part fails, or the node has to restart in another zone. Then
+// runOnce serves until ctx is done, a task fails, or the node has to restart in another zone. Then
 // it stops in this order:
 //
 //  1. The node reports that it is not ready, to systemd too, and removes peer.addr.
 //  2. Mirror and proxy take no new pulls and finish the running ones, and seeds finish their
 //     copies, within DrainTimeout.
-//  3. The mesh parts end: gossip says goodbye, and the node stops looking for members.
+//  3. The mesh tasks end: gossip says goodbye, and the node stops looking for members.
 //  4. The exchange ends its transfers, then the admin server closes.
 //  5. close closes everything.
 func (n *node) runOnce(ctx context.Context) error {
-	running, stop := context.WithCancel(ctx)
+	running, stop := n.restarter.untilRestart(ctx)
 	defer stop()
-	n.stop = stop
 
 	// The stages do not end with ctx, because they have to outlive the running client requests.
 	background := context.WithoutCancel(ctx)
@@ -72,131 +70,120 @@ func (n *node) runOnce(ctx context.Context) error {
 	context.AfterFunc(failed, stop)
 	exchange, mesh, servers := newStage(background, fail), newStage(background, fail), newStage(background, fail)
 	address := newStage(running, fail) // ends before the clients' requests do
-	exchange.start(n.exchangeParts()...)
-	mesh.start(n.meshParts()...)
-	if n.preheatServer != nil {
-		n.serve("preheat address", n.preheatServer, n.preheatListener)
+	exchange.start(n.exchangeTasks()...)
+	mesh.start(n.meshTasks()...)
+	if n.preheat.server != nil {
+		n.servers.servePreheat(n.preheat.server)
 	}
-	servers.start(part{"server", n.awaitServers})
+	servers.start(task{"server", n.servers.await})
 
-	if !n.zoneKnown() { // clients wait, up to patience, because the search may lead to a restart
+	if !n.restarter.zoneKnown() { // clients wait, up to patience, because the search may lead to a restart
 		select {
-		case <-n.meshSearched:
+		case <-n.search.done:
 		case <-running.Done():
 		}
 	}
 	var errs []error
-	if running.Err() == nil {
-		mesh.start(part{"tags file", n.saveTags})
-		mesh.start(part{"tag records", n.announceTags})
-		n.serveClients()
-		addr, err := n.writeAddrFile()
+	if running.Err() == nil && !n.restarter.begun() {
+		mesh.start(task{"tags file", func(ctx context.Context) error { return n.tagsFile.keep(ctx, n.images.mirror, n.files.hub) }})
+		mesh.start(task{"tag records", n.images.announceTags})
+		n.servers.serveClients()
+		file := addrFile{inDataDir(&n.cfg, PeerAddrFile), n.mesh.host}
+		addr, err := file.write()
 		if err != nil {
 			errs = append(errs, err)
 			stop()
 		}
-		address.start(part{"address file", func(ctx context.Context) error { return n.keepAddrFile(ctx, addr, addrPoll) }})
-		n.notReady("connecting to the mesh")
-		if awaitMesh(running, n.meshSearched, n.topology.Joining) {
+		address.start(task{"address file", func(ctx context.Context) error { return file.keep(ctx, addr, addrPoll) }})
+		n.readiness.setNotReady("connecting to the mesh")
+		if awaitMesh(running, n.search.done, n.mesh.topology.Joining) {
 			n.becomeReady(addr)
 		}
 		<-running.Done()
 	}
 
-	if n.restarting.Load() {
-		n.notReady("restarting")
+	if n.restarter.begun() {
+		n.readiness.setNotReady("restarting")
 	} else {
 		n.stopping()
 	}
-	errs = append(errs, address.stop(), n.drain(failed, n.mirror), mesh.stop(), exchange.stop(), n.closeServers(), servers.stop(), n.close())
-	log.Infow("stopped", "peer", n.host.ID())
+	errs = append(errs, address.stop(), n.drain(failed), mesh.stop(), exchange.stop(), n.servers.close(), servers.stop(), n.close())
+	log.Infow("stopped", "peer", n.mesh.host.ID())
 	return errors.Join(errs...)
 }
 
-// exchangeParts returns the parts that stop last.
-func (n *node) exchangeParts() []part {
-	parts := []part{
-		{"store", n.store.Run},
-		{"exchange", n.exchange.Run},
-		{"history", n.runHistory},
+// exchangeTasks returns the tasks that stop last.
+func (n *node) exchangeTasks() []task {
+	tasks := []task{
+		{"store", n.disk.store.Run},
+		{"exchange", n.blobs.exchange.Run},
+		{"history", func(ctx context.Context) error { return n.runHistory(ctx, n.blobs.exchange.Status) }},
 		{"pulls file", n.savePulls},
 	}
-	if n.storage != nil {
-		parts = append(parts, part{"seed storage", n.storage.Run})
+	if n.disk.bucket != nil {
+		tasks = append(tasks, task{"seed storage", n.disk.bucket.Run})
 	}
-	if n.hostImages != nil {
-		parts = append(parts, part{"containerd's images", n.hostImages.Run})
+	if n.blobs.hostImages != nil {
+		tasks = append(tasks, task{"containerd's images", n.blobs.hostImages.Run})
 	}
-	if n.runtime != nil {
-		parts = append(parts, part{"container runtime", n.runtime.Run})
+	if n.preheat.runtime != nil {
+		tasks = append(tasks, task{"container runtime", n.preheat.runtime.Run})
 	}
-	return parts
+	return tasks
 }
 
-// meshParts returns the parts that stop when all client requests are finished.
-func (n *node) meshParts() []part {
-	return []part{
-		{"mesh key", func(ctx context.Context) error { return n.meshKeys.Run(ctx, n.host) }},
-		{"revocations", func(ctx context.Context) error { return n.gate.Run(ctx, n.host, n.topology.RemoveMember) }},
-		{"allow list", n.watchAllowList},
-		{"topology", n.topology.Run},
-		{"gossip", n.gossip.Run},
-		{"dht", n.dht.Run},
-		{"bootstrap", n.bootstrap.Run},
-		{"own addresses", n.watchAddrs},
-		{"reach", n.reachWatch.Run},
-		{"peers file", n.savePeers},
+// meshTasks returns the tasks that stop when all client requests are finished.
+func (n *node) meshTasks() []task {
+	id, m := n.identity, n.mesh
+	return []task{
+		{"mesh key", func(ctx context.Context) error { return id.meshKeys.Run(ctx, m.host) }},
+		{"revocations", func(ctx context.Context) error { return id.gate.Run(ctx, m.host, m.topology.RemoveMember) }},
+		{"allow list", id.watchAllowList},
+		{"topology", m.topology.Run},
+		{"gossip", m.gossip.Run},
+		{"dht", m.dht.Run},
+		{"bootstrap", m.bootstrap.Run},
+		{"own addresses", m.watchAddrs},
+		{"reach", m.reachWatch.Run},
+		{"peers file", m.savePeers},
 		{"lost hosts", n.api.Watch.Run},
-		{"registry check", n.reads.Run},
-		{"preheat", n.preheat.Run},
-		{"kept images", n.keeper.Run},
-		{"mesh search", n.searchMesh},
-		{"zone source", n.retryZoneSource},
-		{"zone change", n.restartWhenIdle},
-		{"identity check", n.watchTwins},
+		{"registry check", n.blobs.reads.Run},
+		{"preheat", n.preheat.jobs.Run},
+		{"kept images", n.preheat.keeper.Run},
+		{"mesh search", func(ctx context.Context) error { return n.search.run(ctx, m, n.restarter) }},
+		{"zone source", n.restarter.retryZoneSource},
+		{"zone change", func(ctx context.Context) error { return n.restarter.restartWhenIdle(ctx, n.blobs.exchange.Status) }},
+		{"identity check", n.twins.watch},
 	}
 }
 
-// closeServers closes all servers at once, and waits until they have ended.
-func (n *node) closeServers() error {
-	n.clientsServed.Do(func() {}) // those that have not begun never will
-	now, cancel := context.WithCancel(context.Background())
-	cancel()
-	errs := []error{n.mirrorServer.Close(), n.proxy.Shutdown(now), n.adminServer.Close()}
-	for _, s := range []*http.Server{n.preheatServer, n.metricsServer, n.modelsServer} {
-		if s != nil {
-			errs = append(errs, s.Close())
-		}
-	}
-	_ = n.servers.Wait() // awaitServers returns the error
-	return errors.Join(errs...)
+// becomeReady tells the admin API and the log that the node is ready.
+func (n *node) becomeReady(addr string) {
+	n.readiness.setReady()
+	l := n.listeners
+	log.Infow("ready", "peer", n.mesh.host.ID(), "zone", n.mesh.zone.Name, "seed", n.cfg.Seed, "addr", addr,
+		"mirror", l.mirror.Addr().String(), "admin", l.admin.Addr().String(), "data", l.data.Addr().String())
 }
 
 // drain waits until clients have finished the pulls that have begun, and the proxy its requests, for
-// at most DrainTimeout. If a part of the node has failed, it does not wait but closes their
+// at most DrainTimeout. If a task of the node has failed, it does not wait but closes their
 // connections.
 // Before a restart the mirror refuses no request: new connections wait in the listen queue.
-func (n *node) drain(failed context.Context, m *mirror.Mirror) error {
+func (n *node) drain(failed context.Context) error {
 	ctx, cancel := context.WithTimeout(failed, n.cfg.DrainTimeout)
 	defer cancel()
-	if !n.restarting.Load() {
-		m.Drain()
-		m.Finish(ctx)
+	if !n.restarter.begun() {
+		finishPulls(ctx, n.images.mirror)
 	}
-	var tunnels errgroup.Group
-	tunnels.Go(func() error { return n.proxy.Shutdown(ctx) })
-	if n.modelsServer != nil {
-		tunnels.Go(func() error { return shutdown(ctx, n.modelsServer) })
+	err := n.servers.drain(ctx)
+	if !n.restarter.begun() {
+		n.blobs.handOver(ctx)
 	}
-	err := errors.Join(shutdown(ctx, n.mirrorServer), tunnels.Wait())
-	n.handOver(ctx)
 	return err
 }
 
-// shutdown waits until a server has answered its requests. When ctx ends, it closes the connections.
-func shutdown(ctx context.Context, s *http.Server) error {
-	if s.Shutdown(ctx) != nil {
-		return s.Close()
-	}
-	return nil
+// finishPulls makes a mirror refuse new pulls, and waits for those that have begun.
+func finishPulls(ctx context.Context, m *mirror.Mirror) {
+	m.Drain()
+	m.Finish(ctx)
 }

@@ -57,8 +57,8 @@ func TestNodeStopsIfAPartFails(t *testing.T) {
 	}
 	done := make(chan error, 1)
 	go func() { done <- n.runOnce(context.Background()) }()
-	eventually(t, "the node to be ready", func() bool { return n.ready() == nil })
-	n.mirrorListener.Close()
+	eventually(t, "the node to be ready", func() bool { return n.readiness.check() == nil })
+	n.listeners.mirror.Close()
 	select {
 	case err := <-done:
 		if err == nil || !strings.Contains(err.Error(), "mirror") {
@@ -96,7 +96,7 @@ func TestStopFinishesRunningPulls(t *testing.T) {
 	eventually(t, "the pull to start", func() bool { return reg.Sent(origintest.Blobs).Bytes > 0 })
 	stopped := make(chan struct{})
 	go func() { n.stop(); close(stopped) }()
-	eventually(t, "the node to be not ready", func() bool { return n.ready() != nil })
+	eventually(t, "the node to be not ready", func() bool { return n.readiness.check() != nil })
 	if code, body := get(t, n.adminURL("/readyz")); code != 503 || !strings.Contains(string(body), "stopping") {
 		t.Errorf("readyz %d %s", code, body)
 	}

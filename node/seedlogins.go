@@ -31,8 +31,9 @@ func loginProtocol(registry string) protocol.ID {
 
 // seedLogins implements exchange.SeedLogins.
 type seedLogins struct {
-	n   *node
-	own map[protocol.ID]*seedLogin // never changes
+	seeds  *seedTable
+	client *origin.Client
+	own    map[protocol.ID]*seedLogin // never changes
 }
 
 // seedLogin is the last outcome of reading this seed's credentials for one registry.
@@ -45,15 +46,15 @@ type seedLogin struct {
 
 // newSeedLogins tells other nodes for which registries this one reads private blobs. It returns nil
 // if private blobs are to stay away from seeds.
-func (n *node) newSeedLogins() exchange.SeedLogins {
-	if n.cfg.Seeds.Private == config.PrivateNone {
+func newSeedLogins(cfg *Config, m *mesh, client *origin.Client) exchange.SeedLogins {
+	if cfg.Seeds.Private == config.PrivateNone {
 		return nil
 	}
-	l := seedLogins{n, make(map[protocol.ID]*seedLogin)}
-	for _, r := range n.cfg.Origin.Registries {
-		if n.cfg.Seed && r.Credentials != "" && len(l.own) < maxSeedLogins {
+	l := seedLogins{m.seeds, client, make(map[protocol.ID]*seedLogin)}
+	for _, r := range cfg.Origin.Registries {
+		if cfg.Seed && r.Credentials != "" && len(l.own) < maxSeedLogins {
 			l.own[loginProtocol(r.Host)] = new(seedLogin)
-			n.host.SetStreamHandler(loginProtocol(r.Host), func(s network.Stream) { _ = s.Reset() })
+			m.host.SetStreamHandler(loginProtocol(r.Host), func(s network.Stream) { _ = s.Reset() })
 		}
 	}
 	return l
@@ -61,11 +62,11 @@ func (n *node) newSeedLogins() exchange.SeedLogins {
 
 func (l seedLogins) Any(registry string) bool {
 	p := loginProtocol(registry)
-	return l.own[p] != nil || len(l.n.seedsWith(p)) > 0
+	return l.own[p] != nil || len(l.seeds.with(p)) > 0
 }
 
 func (l seedLogins) Has(seed peer.ID, registry string) bool {
-	return l.n.speaks(seed, loginProtocol(registry))
+	return l.seeds.speaks(seed, loginProtocol(registry))
 }
 
 func (l seedLogins) Authorization(ctx context.Context, registry string) (string, error) {
@@ -78,7 +79,7 @@ func (l seedLogins) Authorization(ctx context.Context, registry string) (string,
 	if time.Since(login.at) > loginTime {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loginTime) // others use the outcome too
 		defer cancel()
-		login.header, login.err = l.n.origin.Authorization(ctx, registry)
+		login.header, login.err = l.client.Authorization(ctx, registry)
 		login.at = time.Now()
 	}
 	return login.header, login.err

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
@@ -13,7 +14,10 @@ import (
 
 // seedTable has the other seeds that can be used now. Requests of clients read it, for which the
 // table of all members is too large. It is safe for concurrent use.
-type seedTable struct{ members sync.Map } // topology.Member by peer.ID
+type seedTable struct {
+	host    host.Host
+	members sync.Map // topology.Member by peer.ID
+}
 
 func (t *seedTable) up(m topology.Member) {
 	if m.Seed {
@@ -25,10 +29,10 @@ func (t *seedTable) up(m topology.Member) {
 
 func (t *seedTable) down(id peer.ID) { t.members.Delete(id) }
 
-// seedsWith returns the other seeds that speak a protocol, the nearest first.
-func (n *node) seedsWith(p protocol.ID) (seeds []topology.Member) {
-	for _, v := range n.seeds.members.Range {
-		if m, ok := v.(topology.Member); ok && n.speaks(m.ID, p) {
+// with returns the other seeds that speak a protocol, the nearest first.
+func (t *seedTable) with(p protocol.ID) (seeds []topology.Member) {
+	for _, v := range t.members.Range {
+		if m, ok := v.(topology.Member); ok && t.speaks(m.ID, p) {
 			seeds = append(seeds, m)
 		}
 	}
@@ -38,7 +42,7 @@ func (n *node) seedsWith(p protocol.ID) (seeds []topology.Member) {
 
 // speaks reports whether a peer has listed a protocol in libp2p's identify. In this way seeds tell
 // what they do for others as soon as they are connected.
-func (n *node) speaks(id peer.ID, p protocol.ID) bool {
-	found, _ := n.host.Peerstore().FirstSupportedProtocol(id, p)
+func (t *seedTable) speaks(id peer.ID, p protocol.ID) bool {
+	found, _ := t.host.Peerstore().FirstSupportedProtocol(id, p)
 	return found != ""
 }

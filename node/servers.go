@@ -1,26 +1,25 @@
 package node
 
 import (
+	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/renewed"
 	"github.com/meshd-project/meshd/internal/sockets"
 	"github.com/meshd-project/meshd/internal/textfile"
 	"github.com/meshd-project/meshd/mirror"
-	"github.com/meshd-project/meshd/mirror/hub"
-	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/mirror/proxy"
 	"github.com/meshd-project/meshd/node/api"
-	"github.com/meshd-project/meshd/node/config"
-	"github.com/meshd-project/meshd/node/doctor"
-	"github.com/meshd-project/meshd/node/fleet"
-	"github.com/meshd-project/meshd/node/history"
-	"github.com/meshd-project/meshd/node/page"
-	"github.com/meshd-project/meshd/seed/harbor"
 )
 
 // How many connections clients may have to each server. These limits are higher than those for the
@@ -30,131 +29,123 @@ const (
 	maxAdminConns  = 256 // also for --preheat-addr and --metrics-addr
 )
 
-// openServers makes the servers that clients may use before the node is complete.
-func (n *node) openServers() error {
-	n.port.use(n.clientKinds(n.directHub, n.directGateway, n.registryMirror), nil) // until the node is complete
-	n.mirrorServer = mirror.NewServer(n.port)
-	n.mirrorConns.Apply(n.mirrorServer)
-	if err := n.openAdminServer(); err != nil {
-		return err
+// servers runs the HTTP servers of a node. Those for operators answer from the beginning. Clients
+// wait in the listen queue until the node is complete, but no longer than patience.
+type servers struct {
+	listeners *listeners
+	proxy     *proxy.Proxy
+
+	mirror, admin *http.Server
+	metrics       *http.Server // nil without --metrics-addr
+	models        *http.Server // nil without --models-addr
+	preheat       *http.Server // nil unless servePreheat was called
+
+	running       *errgroup.Group // all that answer requests
+	serving       context.Context // ends when one of them has failed, or all have ended
+	clientsServed sync.Once
+}
+
+func openServers(p *process, l *listeners, f *front, ready *readiness, complete *late[*api.API], c *closers) (*servers, error) {
+	adminServer, metricsServer, err := newAdminServers(p, ready, complete)
+	if err != nil {
+		return nil, err
 	}
-	if n.cfg.Mirror.ModelsAddr != "" {
-		n.modelsServer = mirror.NewServer(http.HandlerFunc(n.serveModels))
-		sockets.NewConnLimit(maxMirrorConns).Apply(n.modelsServer)
+	s := &servers{listeners: l, proxy: f.proxy, mirror: mirror.NewServer(f.port), admin: adminServer, metrics: metricsServer}
+	s.running, s.serving = errgroup.WithContext(context.Background())
+	f.conns.Apply(s.mirror)
+	s.serve("admin", s.admin, l.admin)
+	if s.metrics != nil {
+		s.serve("metrics address", s.metrics, l.metrics)
 	}
-	late := time.AfterFunc(patience, n.serveClients)
-	n.onClose(func() error {
-		late.Stop()
-		return n.closeServers()
+	if l.models != nil {
+		s.models = mirror.NewServer(http.HandlerFunc(f.serveModels))
+		sockets.NewConnLimit(maxMirrorConns).Apply(s.models)
+	}
+	impatient := time.AfterFunc(patience, s.serveClients)
+	c.add(func() error {
+		impatient.Stop()
+		return s.close()
 	})
-	return nil
+	return s, nil
 }
 
-// serveModels answers on --models-addr, where there are models only.
-func (n *node) serveModels(w http.ResponseWriter, r *http.Request) {
-	if !hub.Match(r) {
-		http.NotFound(w, r)
-		return
+// serve answers requests on l until the server is closed. It uses TLS if the server has a certificate. If the
+// server fails, the node stops.
+func (s *servers) serve(name string, server *http.Server, l net.Listener) {
+	if server.TLSConfig != nil {
+		l = tls.NewListener(l, server.TLSConfig)
 	}
-	n.port.ServeHTTP(w, r)
-}
-
-func (n *node) openAdminServer() error {
-	token, err := api.LoadToken(n.cfg.Admin.TokenFile, n.path(AdminTokenFile))
-	if err != nil {
-		return err
-	}
-	n.api = &api.API{Node: &doctor.Node{Config: &n.cfg, Started: n.started, Ready: n.ready}, Clients: n.clients}
-	n.adminServer = admin.NewServer(page.Before(admin.New(adminGuard(n.cfg.Admin, token), n.onceComplete(n.api.Routes()))))
-	sockets.NewConnLimit(maxAdminConns).Apply(n.adminServer)
-	if n.adminServer.TLSConfig, err = loadTLS("admin", n.cfg.Admin.Cert, n.cfg.Admin.Key); err != nil {
-		return err
-	}
-	n.serve("admin", n.adminServer, n.adminListener)
-	if n.cfg.Admin.MetricsAddr != "" {
-		n.metricsServer = admin.NewServer(admin.New(admin.Guard{OpenRead: true, AnyHost: true}, n.onceComplete(n.api.MonitoringRoutes())))
-		sockets.NewConnLimit(maxAdminConns).Apply(n.metricsServer)
-		n.serve("metrics address", n.metricsServer, n.metricsListener)
-	}
-	return nil
-}
-
-// openAPI gives the admin API all parts of the node.
-func (n *node) openAPI() error {
-	*n.api = api.API{
-		Node: n.doctor(), MeshKeys: n.meshKeys, Gossip: n.gossip, DHT: n.dht, History: n.history, Pulled: n.pulled, Limits: n.limits,
-		Mirror: n.mirror, Clients: n.clients, Files: n.files, Hub: n.hub, Gateway: n.gateway, Preheat: n.preheat, Keeper: n.keeper, Notifier: n.notifier,
-		Evidence: n.evidence,
-		Watch:    &fleet.Watch{Host: n.host, Zone: n.zone.Name, Seed: n.cfg.Seed, Hosts: n.topology.Hosts, Admits: n.gate.Admits, Memory: n.bootstrap},
-	}
-	stop := fleet.Serve(n.host, n.api.FleetAnswer)
-	n.onClose(func() error { stop(); return nil })
-	return nil
-}
-
-func (n *node) doctor() *doctor.Node {
-	return &doctor.Node{
-		Config: &n.cfg, Started: n.started, Ready: n.ready, Zone: n.zone, NextZone: n.newZone, Twin: n.twins.found,
-		FailedPulls: func() string { return n.pulled.Trouble(time.Now()) },
-		Bypassed:    n.mirror.Bypassed,
-		HeldBy: func() string {
-			l := n.limits
-			return n.history.Held(history.Limits{Download: l.Download.Rate(), Upload: l.Upload.Rate(), Origin: l.Origin.Rate()}, time.Now())
-		},
-		LosesLargePackets: n.identifier.LosesLargePackets,
-		MirrorAddr:        n.mirrorListener.Addr().String(), DataAddr: n.dataListener.Addr().String(),
-		Host: n.host, Gate: n.gate, Topology: n.topology, Bootstrap: n.bootstrap, Exchange: n.exchange, Origin: n.origin,
-		Pulled: func() bool { return len(n.pulled.Since(time.Time{})) > 0 },
-		Store:  n.store, Storage: n.storage, Reads: n.reads, Own: n.ownAddrs, Reach: n.reach, Strangers: n.meshKeys.Strangers,
-	}
-}
-
-// adminGuard returns the rules for who may use the admin API. On loopback everybody may read, and
-// on a Unix socket everybody may also write. If the operator gave a token, every request needs it.
-func adminGuard(c config.Admin, token string) admin.Guard {
-	_, socket := sockets.UnixPath(c.Addr)
-	local := socket || config.IsLoopback(c.Addr)
-	return admin.Guard{
-		Token:     token,
-		OpenRead:  local && c.TokenFile == "",
-		OpenWrite: socket && c.TokenFile == "",
-		AnyHost:   socket || !local,
-	}
-}
-
-// openPreheatServer makes the server for Harbor and webhooks, if --preheat-addr is given.
-func (n *node) openPreheatServer() error {
-	c := n.cfg.Preheat
-	if c.Addr == "" {
+	s.running.Go(func() error {
+		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			return fmt.Errorf("%s: %w", name, err)
+		}
 		return nil
-	}
-	auth, err := loadPreheatAuth(c.Auth)
-	if err != nil {
-		return fmt.Errorf("--preheat-auth: %w", err)
-	}
-	n.preheatServer = admin.NewServer(harbor.New(harbor.Config{
-		Auth: auth, Platforms: c.Platforms, DefaultRegistry: n.cfg.Mirror.DefaultRegistry, Registry: n.registryAt,
-	}, n.preheat, n.notifier))
-	sockets.NewConnLimit(maxAdminConns).Apply(n.preheatServer)
-	n.preheatServer.TLSConfig, err = loadTLS("preheat", c.Cert, c.Key)
-	return err
+	})
 }
 
-// loadPreheatAuth reads the credentials that the preheat address accepts. Without a file the
-// address accepts everybody, which config.Validate allows on loopback only.
-func loadPreheatAuth(path string) (harbor.Auth, error) {
-	if path == "" {
-		return harbor.ParseAuth([]byte("none"))
+// servePreheat begins to answer on --preheat-addr.
+func (s *servers) servePreheat(server *http.Server) {
+	s.preheat = server
+	s.serve("preheat address", server, s.listeners.preheat)
+}
+
+// serveClients begins to serve clients, unless it has done so or the servers are closed. It tells systemd,
+// which starts docker and containerd then.
+func (s *servers) serveClients() {
+	s.clientsServed.Do(func() {
+		s.serve("mirror", s.mirror, s.listeners.mirror)
+		s.running.Go(s.proxy.Serve)
+		if s.models != nil {
+			s.serve("models address", s.models, s.listeners.models)
+		}
+		notifySystemd(systemdReady)
+	})
+}
+
+// neverServeClients makes later calls of serveClients do nothing.
+func (s *servers) neverServeClients() { s.clientsServed.Do(func() {}) }
+
+// await returns the error of a server that has failed, and nil when close has ended all.
+func (s *servers) await(context.Context) error {
+	<-s.serving.Done()
+	if err := context.Cause(s.serving); !errors.Is(err, context.Canceled) {
+		return err
 	}
-	data, err := fileperm.ReadSecret(path)
-	if err != nil {
-		return harbor.Auth{}, err
+	return nil
+}
+
+// drain waits until the servers for clients have answered their requests. When ctx ends, it closes
+// the connections.
+func (s *servers) drain(ctx context.Context) error {
+	var others errgroup.Group
+	others.Go(func() error { return s.proxy.Shutdown(ctx) })
+	if s.models != nil {
+		others.Go(func() error { return shutdown(ctx, s.models) })
 	}
-	auth, err := harbor.ParseAuth(data)
-	if err != nil {
-		return harbor.Auth{}, fmt.Errorf("%s: %w", path, err)
+	return errors.Join(shutdown(ctx, s.mirror), others.Wait())
+}
+
+// shutdown waits until a server has answered its requests. When ctx ends, it closes the connections.
+func shutdown(ctx context.Context, s *http.Server) error {
+	if s.Shutdown(ctx) != nil {
+		return s.Close()
 	}
-	return auth, nil
+	return nil
+}
+
+// close closes all servers at once, and waits until they have ended.
+func (s *servers) close() error {
+	s.neverServeClients()
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+	errs := []error{s.mirror.Close(), s.proxy.Shutdown(now), s.admin.Close()}
+	for _, server := range []*http.Server{s.preheat, s.metrics, s.models} {
+		if server != nil {
+			errs = append(errs, server.Close())
+		}
+	}
+	_ = s.running.Wait() // await returns the error
+	return errors.Join(errs...)
 }
 
 // loadTLS returns the TLS configuration of a server with the certificate and key of the flags

@@ -102,7 +102,7 @@ func TestAdminOpenToOtherHostsNeedsTokenForAllRoutes(t *testing.T) {
 	c := testConfig(t, "")
 	c.Admin = AdminConfig{Addr: "0.0.0.0:0", TokenFile: tokenFile, Cert: cert, Key: key}
 	n := launch(t, c, nil)
-	_, port, err := net.SplitHostPort(n.adminListener.Addr().String())
+	_, port, err := net.SplitHostPort(n.listeners.admin.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +202,7 @@ func TestAdminOnUnixSocket(t *testing.T) {
 
 func TestProfiles(t *testing.T) {
 	n := launch(t, testConfig(t, ""), nil)
-	c, err := client.New(client.Config{Addr: n.adminListener.Addr().String(), OwnToken: n.path(AdminTokenFile)})
+	c, err := client.New(client.Config{Addr: n.listeners.admin.Addr().String(), OwnToken: n.path(AdminTokenFile)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,7 +257,7 @@ func TestMetricsAddrHasOnlyMetricsAndProbes(t *testing.T) {
 	c.Admin.MetricsAddr = "127.0.0.1:0"
 	n := launch(t, c, nil)
 	for _, r := range append(n.api.Routes(), admin.Route{Method: http.MethodGet, Path: "/"}) {
-		req, err := http.NewRequestWithContext(t.Context(), r.Method, "http://"+n.metricsListener.Addr().String()+fillIn(r.Path), nil)
+		req, err := http.NewRequestWithContext(t.Context(), r.Method, "http://"+n.listeners.metrics.Addr().String()+fillIn(r.Path), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

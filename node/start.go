@@ -1,99 +1,160 @@
 package node
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
-	"fmt"
-	"net"
-	"net/http"
 	"time"
-
-	"github.com/meshd-project/meshd/node/admin"
 )
-
-// A node may take long to start: the disk is slow, or a cloud does not tell the zone. The admin API
-// answers probes from the beginning. Clients of the mirror wait for patience in the listen queue.
-// After that, pulls go to the registry until the node is complete.
 
 // patience is how long clients wait in all because the node has just started: until its parts are
 // made, and until it has found the mesh.
 const patience = time.Second
 
-// maxAdminWait is how long a request to the admin API waits for the parts of the node.
-const maxAdminWait = 20 * time.Second
+// base has the parts that are quick to make. They answer probes, and serve clients from the
+// registries while the rest of the node may take long: the disk is slow, or a cloud does not tell
+// the zone.
+type base struct {
+	*process
 
-// serve answers requests on l until the server is closed. It uses TLS if the server has a certificate. If the
-// server fails, the node stops.
-func (n *node) serve(name string, s *http.Server, l net.Listener) {
-	if s.TLSConfig != nil {
-		l = tls.NewListener(l, s.TLSConfig)
+	closers   *closers
+	later     lateParts
+	readiness *readiness
+	search    *meshSearch
+
+	identity  *identity
+	listeners *listeners
+	upstream  *upstream
+	front     *front
+	servers   *servers
+}
+
+// openParts makes the parts of a node. After an error nothing is left open. If ctx ends before all
+// are made, it lets clients finish their pulls and returns errStopped.
+func openParts(ctx context.Context, p *process) (*node, error) {
+	opened := new(closers)
+	b, err := openBase(p, opened)
+	if err != nil {
+		return nil, errors.Join(err, opened.close(), p.closeSockets())
 	}
-	n.servers.Go(func() error {
-		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			return fmt.Errorf("%s: %w", name, err)
+	type result struct {
+		node *node
+		err  error
+	}
+	rest := make(chan result, 1)
+	go func() {
+		n, err := openRest(b)
+		if err != nil {
+			err = errors.Join(err, b.close())
 		}
-		return nil
-	})
-}
-
-// serveClients begins to serve clients, unless it has done so or the servers are closed. It tells systemd,
-// which starts docker and containerd then.
-func (n *node) serveClients() {
-	n.clientsServed.Do(func() {
-		n.serve("mirror", n.mirrorServer, n.mirrorListener)
-		n.servers.Go(n.proxy.Serve)
-		if n.modelsServer != nil {
-			n.serve("models address", n.modelsServer, n.modelsListener)
+		rest <- result{n, err}
+	}()
+	select {
+	case r := <-rest:
+		if r.err == nil {
+			r.node.takeOver()
 		}
-		notifySystemd(systemdReady)
-	})
-}
-
-// awaitServers returns the error of a server that has failed, and nil when closeServers has ended all.
-func (n *node) awaitServers(context.Context) error {
-	<-n.serving.Done()
-	if err := context.Cause(n.serving); !errors.Is(err, context.Canceled) {
-		return err
-	}
-	return nil
-}
-
-// isComplete reports whether all parts of the node are made. If so, any goroutine may use them.
-func (n *node) isComplete() bool {
-	select {
-	case <-n.complete:
-		return true
-	default:
-		return false
-	}
-}
-
-// awaitComplete waits until the node is complete. It returns false if ctx ends before.
-func (n *node) awaitComplete(ctx context.Context) bool {
-	select {
-	case <-n.complete:
-		return true
+		return r.node, r.err
 	case <-ctx.Done():
-		return n.isComplete()
+		go func() {
+			if r := <-rest; r.err == nil {
+				_ = r.node.close()
+			}
+		}()
+		return nil, cmp.Or(b.abandonStart(context.WithoutCancel(ctx)), errStopped)
 	}
 }
 
-// onceComplete makes routes of the admin API wait until the node is complete. Probes are answered
-// at once.
-func (n *node) onceComplete(routes []admin.Route) []admin.Route {
-	for i, r := range routes {
-		if r.Path == "/healthz" || r.Path == "/readyz" {
-			continue
-		}
-		routes[i].Handle = func(w http.ResponseWriter, req *http.Request) error {
-			ctx, cancel := context.WithTimeout(req.Context(), maxAdminWait)
-			defer cancel()
-			if !n.awaitComplete(ctx) {
-				return admin.Errorf(http.StatusServiceUnavailable, "the node is starting")
-			}
-			return r.Handle(w, req)
-		}
+// openBase makes the parts that are quick to make. The admin API answers probes from then on.
+func openBase(p *process, c *closers) (*base, error) {
+	cfg, later, ready, search := &p.cfg, newLateParts(), newReadiness(), newMeshSearch()
+	id, err := openIdentity(cfg, p.started)
+	if err != nil {
+		return nil, err
 	}
-	return routes
+	l, err := listen(cfg, p.sockets, c)
+	if err != nil {
+		return nil, err
+	}
+	up, err := openUpstream(cfg, p.limits, l.mirror.Addr(), seedTunnel{later.mesh, search}, c)
+	if err != nil {
+		return nil, err
+	}
+	f, err := openFront(p, id, up, ownPorts{l, cfg.P2P.Addrs, later.mesh}, c)
+	if err != nil {
+		return nil, err
+	}
+	s, err := openServers(p, l, f, ready, later.api, c)
+	if err != nil {
+		return nil, err
+	}
+	return &base{
+		process: p, closers: c, later: later, readiness: ready, search: search,
+		identity: id, listeners: l, upstream: up, front: f, servers: s,
+	}, nil
 }
+
+// openRest makes the parts that may take long. The base serves clients meanwhile.
+func openRest(b *base) (*node, error) {
+	p, cfg, c := b.process, &b.cfg, b.closers
+	zone := findZone(cfg, p.inferredZone)
+	restarter := newRestarter(cfg, zone, &p.restartTimes, b.front.conns)
+	disk, err := openDisk(cfg, c)
+	if err != nil {
+		return nil, err
+	}
+	mesh, err := openMesh(p, b.identity, b.listeners.data, zone, restarter.changeZone, meshCallbacks{b.later.mesh, b.later.exchange}, c)
+	if err != nil {
+		return nil, err
+	}
+	traces := openTraces(cfg, mesh, c)
+	tagsFile, savedTags := openTagsFile(cfg)
+	files := openFileService(b.front.configs, disk, mesh, b.search, savedTags, c)
+	blobs, err := openBlobs(p, b.identity, b.listeners.data, b.upstream, disk, mesh, files.files, traces, b.later.mirror, c)
+	if err != nil {
+		return nil, err
+	}
+	serveTunnel(cfg, b.upstream, mesh, c)
+	images := openImageService(cfg, b.front.configs.mirror, b.upstream, disk, mesh, b.search, files.hub, blobs, traces, savedTags, b.later.keeper, c)
+	preheat, err := openPreheatService(cfg, b.listeners.mirror.Addr(), b.upstream, disk, mesh, b.search, files, blobs, images)
+	if err != nil {
+		return nil, err
+	}
+	twins := newTwins(cfg, b.identity, mesh, restarter)
+	api := openAPI(b, restarter, disk, mesh, files, blobs, images, preheat, twins)
+	return &node{
+		base: b, restarter: restarter, disk: disk, mesh: mesh, traces: traces, tagsFile: tagsFile,
+		files: files, blobs: blobs, images: images, preheat: preheat, twins: twins, api: api,
+	}, nil
+}
+
+// takeOver makes the complete node answer clients, and hands its parts to those that were made
+// before them.
+func (n *node) takeOver() {
+	n.front.use(n.files.hub, n.files.gateway, n.images.mirror, n.traces)
+	n.later.mesh.set(n.mesh)
+	n.later.exchange.set(n.blobs.exchange)
+	n.later.mirror.set(n.images.mirror)
+	n.later.keeper.set(n.preheat.keeper)
+	n.later.api.set(n.api)
+}
+
+// abandonStart stops a node that is not complete. Clients have DrainTimeout to finish their pulls.
+func (b *base) abandonStart(ctx context.Context) error {
+	b.stopping()
+	ctx, cancel := context.WithTimeout(ctx, b.cfg.DrainTimeout)
+	defer cancel()
+	finishPulls(ctx, b.front.mirror)
+	return b.servers.drain(ctx)
+}
+
+// stopping tells the admin API and systemd that the node ends. Clients that wait for it are not served
+// any more.
+func (b *base) stopping() {
+	b.servers.neverServeClients()
+	b.readiness.setNotReady("stopping")
+	notifySystemd(systemdStopping)
+}
+
+// close closes all parts that have been made, and then the listening sockets.
+func (b *base) close() error { return errors.Join(b.closers.close(), b.closeSockets()) }

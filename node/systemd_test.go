@@ -52,8 +52,8 @@ func TestSystemdLearnsWhenTheMirrorAnswersAndWhenItStops(t *testing.T) {
 // service that is stopping as gone. It sends READY=1 again, for which docker waits at boot.
 func TestZoneChangeIsNoStopForSystemd(t *testing.T) {
 	next := listenAsSystemd(t)
-	n := launch(t, testConfig(t, ""), func(n *node) { n.nextZone.Store(new("fra2")) })
-	n.restart()
+	n := launch(t, testConfig(t, ""), func(n *node) { n.restarter.nextZone.Store(new("fra2")) })
+	n.restarter.restart()
 	n.stop()
 	launch(t, testConfig(t, ""), nil)
 	for i := range 2 {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,22 +10,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/tags"
-	"github.com/meshd-project/meshd/seed/preheat"
 )
-
-func (n *node) tagsConfig() tags.Config {
-	c := tags.Config{Trusted: n.tagPeers, Believed: n.believed, Seeds: n.connectedSeeds, Directory: n.dht, Lookup: n.lookupTag}
-	if n.cfg.Seed {
-		c.Take = func(name tags.Name, a tags.Answer) {
-			n.mirror.TakeTag(mirror.Ref{Registry: name.Registry, Repository: name.Repository}, name.Tag, a.Digest, a.At)
-		}
-	}
-	return c
-}
 
 // Special values of --tag-peers.
 const (
@@ -34,13 +21,19 @@ const (
 	tagPeersNone      = "none"
 )
 
-// tagPeers returns the nodes that this node trusts with what a tag names.
-func (n *node) tagPeers(ctx context.Context) []peer.ID {
+// tagPeers knows the nodes that this node trusts with what a tag names.
+type tagPeers struct {
+	names []string // from --tag-peers
+	mesh  *mesh
+}
+
+// all returns the trusted nodes.
+func (t tagPeers) all(ctx context.Context) []peer.ID {
 	var out []peer.ID
-	for _, s := range n.cfg.Mirror.TagPeers {
+	for _, s := range t.names {
 		switch id, err := peer.Decode(s); {
 		case s == tagPeersBootstrap:
-			out = append(out, n.bootstrap.Named(ctx)...)
+			out = append(out, t.mesh.bootstrap.Named(ctx)...)
 		case err == nil:
 			out = append(out, id)
 		}
@@ -49,26 +42,17 @@ func (n *node) tagPeers(ctx context.Context) []peer.ID {
 	return slices.Compact(out)
 }
 
-// believed returns those of some nodes that --tag-peers names.
-func (n *node) believed(ctx context.Context, nodes []peer.AddrInfo) (out []peer.ID) {
+// among returns those of some nodes that are trusted.
+func (t tagPeers) among(ctx context.Context, nodes []peer.AddrInfo) (out []peer.ID) {
 	var others []peer.AddrInfo
 	for _, p := range nodes {
-		if slices.Contains(n.cfg.Mirror.TagPeers, p.ID.String()) {
+		if slices.Contains(t.names, p.ID.String()) {
 			out = append(out, p.ID)
-		} else if m, ok := n.topology.Member(p.ID); ok && slices.Contains(n.cfg.Mirror.TagPeers, tagPeersBootstrap) {
+		} else if m, ok := t.mesh.topology.Member(p.ID); ok && slices.Contains(t.names, tagPeersBootstrap) {
 			others = append(others, peer.AddrInfo{ID: p.ID, Addrs: slices.Concat(p.Addrs, m.Addrs)})
 		}
 	}
-	return append(out, n.bootstrap.NamedAmong(ctx, others)...)
-}
-
-func (n *node) connectedSeeds() (out []peer.AddrInfo) {
-	for _, m := range n.topology.Members() {
-		if m.Seed && m.Connected {
-			out = append(out, peer.AddrInfo{ID: m.ID, Addrs: m.Addrs})
-		}
-	}
-	return out
+	return append(out, t.mesh.bootstrap.NamedAmong(ctx, others)...)
 }
 
 func tagName(ref mirror.Ref, name string) tags.Name {
@@ -92,57 +76,35 @@ func (p mirrorPeers) UsesTag(ref mirror.Ref, name string, d digest.Digest) {
 	p.tags.Use(tagName(ref, name), d, tags.Current)
 }
 
-// lookupTag answers other nodes' questions about tags.
-func (n *node) lookupTag(ctx context.Context, q tags.Question) (tags.Answer, error) {
+// tagAnswers answers other nodes' questions about tags.
+type tagAnswers struct {
+	mirror   *mirror.Mirror
+	hub      *hub.Hub
+	upstream *upstream
+	witness  witness
+}
+
+// take is tags.Config.Take.
+func (t tagAnswers) take(name tags.Name, a tags.Answer) {
+	t.mirror.TakeTag(mirror.Ref{Registry: name.Registry, Repository: name.Repository}, name.Tag, a.Digest, a.At)
+}
+
+// lookup is tags.Config.Lookup.
+func (t tagAnswers) lookup(ctx context.Context, q tags.Question) (tags.Answer, error) {
 	ref := mirror.Ref{Registry: q.Registry, Repository: q.Repository}
 	tag, err := mirror.Tag{}, tags.ErrUnknown
 	switch {
 	case q.Registry == hub.Registry:
-		tag, err = n.hub.PublicTag(ctx, q.Repository, q.Tag, q.MaxAge)
+		tag, err = t.hub.PublicTag(ctx, q.Repository, q.Tag, q.MaxAge)
 	case strings.HasPrefix(q.Tag, mirror.VouchPrefix):
-		return n.vouch(ctx, ref, strings.TrimPrefix(q.Tag, mirror.VouchPrefix), q)
+		return t.witness.vouch(ctx, ref, strings.TrimPrefix(q.Tag, mirror.VouchPrefix), q)
 	case q.Kind == tags.Remembered:
-		tag, err = n.mirror.RememberedTag(ref, q.Tag, q.MaxAge)
+		tag, err = t.mirror.RememberedTag(ref, q.Tag, q.MaxAge)
 	case q.Kind == tags.Current:
-		listed := n.origin.Listed(ref.Registry) || strings.EqualFold(ref.Registry, n.cfg.Mirror.DefaultRegistry)
-		tag, err = n.mirror.PublicTag(ctx, ref, q.Tag, q.MaxAge, listed)
+		tag, err = t.mirror.PublicTag(ctx, ref, q.Tag, q.MaxAge, t.upstream.listed(ref.Registry))
 		if errors.Is(err, mirror.ErrUnlisted) {
 			err = tags.ErrUnlisted
 		}
 	}
 	return tags.Answer{Digest: tag.Digest, At: tag.At}, err
-}
-
-// announceTags keeps the DHT's records of this node's tags up to date until ctx is done.
-func (n *node) announceTags(ctx context.Context) error {
-	for ok := true; ok; ok = sleep.For(ctx, saveTagsInterval) {
-		n.tags.Announce(n.knownTags)
-		for _, t := range n.mirror.Tags() { // the exchange is slow to announce manifests that it has not fetched
-			if _, ok := n.exchange.Stat(t.Digest); ok {
-				n.dht.Provide(t.Digest)
-			}
-		}
-	}
-	return nil
-}
-
-// knownTags returns the names about which this node answers in an outage.
-func (n *node) knownTags() (out []tags.Name) {
-	for _, t := range n.mirror.Tags() {
-		if t.Name != "" && time.Since(t.At) < n.cfg.Mirror.Stale || strings.HasPrefix(t.Name, mirror.VouchPrefix) {
-			out = append(out, tagName(t.Ref, t.Name))
-		}
-	}
-	return out
-}
-
-// learnTag is preheat.Config.Fetching.
-func (n *node) learnTag(ctx context.Context, i preheat.Image, private bool, authorization string) {
-	switch ref := (mirror.Ref{Registry: i.Registry, Repository: i.Name}); {
-	case i.Registry == preheat.HubRegistry:
-	case !private && i.Tag != "":
-		n.mirror.LearnTag(ctx, ref, i.Tag, i.Digest, maxTagAge)
-	case n.mirror.Vouches(ref):
-		_ = n.see(ctx, ref, cmp.Or(i.Tag, i.Digest.String()), authorization) // else this node cannot vouch for it
-	}
 }

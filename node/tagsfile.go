@@ -3,6 +3,7 @@ package node
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -13,9 +14,31 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/hub"
 )
 
 const maxTagsFile = 32 << 20 // bytes read of a tags file
+
+// tagsFile keeps the tags of images and models from one run to the next.
+type tagsFile struct {
+	path  string
+	clock *lateClock
+}
+
+// openTagsFile also returns the tags that the last run has saved.
+func openTagsFile(cfg *Config) (*tagsFile, []mirror.Tag) {
+	path := inDataDir(cfg, TagsFile)
+	saved := readTags(path)
+	clock := newLateClock(saved)
+	return &tagsFile{path: path, clock: clock}, clock.restored(saved)
+}
+
+// keep keeps the file up to date until ctx is done.
+func (f *tagsFile) keep(ctx context.Context, images *mirror.Mirror, models *hub.Hub) error {
+	return saveLines(ctx, f.path, saveTagsInterval, &tagLines{current: func() []mirror.Tag {
+		return f.clock.toSave(slices.Concat(images.Tags(), images.RangeGrants(), models.Tags()))
+	}})
+}
 
 // tagLine is a line of a tags file. It replaces earlier lines about the same tag.
 type tagLine struct {

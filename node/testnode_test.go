@@ -94,7 +94,7 @@ func launchProcess(t *testing.T, p *process, before func(*node)) *testNode {
 		http.DefaultClient.CloseIdleConnections()
 	})
 	t.Cleanup(tn.stop)
-	eventually(t, "the node to be ready", func() bool { return n.ready() == nil })
+	eventually(t, "the node to be ready", func() bool { return n.readiness.check() == nil })
 	return tn
 }
 
@@ -111,6 +111,8 @@ func (p *process) listenFor(t *testing.T, flag string) string {
 
 var eventually = testkit.Eventually
 
+func (n *testNode) path(name string) string { return inDataDir(&n.cfg, name) }
+
 func (n *testNode) peerAddr(t *testing.T) string {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(n.cfg.DataDir, PeerAddrFile))
@@ -123,7 +125,7 @@ func (n *testNode) peerAddr(t *testing.T) string {
 // zones returns the number of connected members by zone, as text.
 func (n *testNode) zones() string {
 	count := make(map[string]int)
-	for _, m := range n.topology.Members() {
+	for _, m := range n.mesh.topology.Members() {
 		if m.Connected {
 			count[m.Zone]++
 		}
@@ -132,11 +134,11 @@ func (n *testNode) zones() string {
 }
 
 func (n *testNode) adminURL(path string) string {
-	return "http://" + n.adminListener.Addr().String() + path
+	return "http://" + n.listeners.admin.Addr().String() + path
 }
 
 func (n *testNode) mirrorURL(path string) string {
-	return "http://" + n.mirrorListener.Addr().String() + path
+	return "http://" + n.listeners.mirror.Addr().String() + path
 }
 
 func get(t *testing.T, url string) (int, []byte) {

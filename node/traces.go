@@ -18,15 +18,14 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// openTraces prepares to send traces, if the environment names a collector.
-func (n *node) openTraces() error {
+// openTraces prepares to send traces. It returns nil unless the environment names a collector.
+func openTraces(cfg *Config, m *mesh, c *closers) *tracing.Tracer {
 	host, _ := os.Hostname()
-	t, closeTraces := otlp.Open(otlp.Node{ID: n.host.ID().String(), Host: host, Version: n.cfg.Version, Zone: n.zone.Name, Seed: n.cfg.Seed})
+	t, closeTraces := otlp.Open(otlp.Node{ID: m.host.ID().String(), Host: host, Version: cfg.Version, Zone: m.zone.Name, Seed: cfg.Seed})
 	if t != nil {
-		n.traces = t
-		n.onClose(closeTraces)
+		c.add(closeTraces)
 	}
-	return nil
+	return t
 }
 
 // traceRequest begins the span for a request of a client for a blob or manifest. The caller calls
@@ -84,10 +83,13 @@ func endRequest(span trace.Span, status int) {
 	span.End()
 }
 
-// askRegistry starts the span of a question to a registry, such as whether a client may read a blob.
+// registryTracer traces questions to registries.
+type registryTracer struct{ traces *tracing.Tracer }
+
+// ask starts the span of a question to a registry, such as whether a client may read a blob.
 // The function that it returns ends the span.
-func (n *node) askRegistry(ctx context.Context, method string) (context.Context, func(*http.Response, error)) {
-	ctx, span := n.traces.Start(ctx, "ask registry", trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(requestMethod(cmp.Or(method, http.MethodGet))))
+func (t registryTracer) ask(ctx context.Context, method string) (context.Context, func(*http.Response, error)) {
+	ctx, span := t.traces.Start(ctx, "ask registry", trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(requestMethod(cmp.Or(method, http.MethodGet))))
 	return ctx, func(resp *http.Response, err error) {
 		var e *origin.Error
 		switch {

@@ -126,7 +126,7 @@ func TestPullIsOneTrace(t *testing.T) {
 	pull("manifests/release-7")
 	for _, l := range manifest.Layers {
 		pull("blobs/" + l.Digest.String())
-		if puller.exchange.Status().BytesIn.OtherZone > 0 {
+		if puller.blobs.exchange.Status().BytesIn.OtherZone > 0 {
 			break // else the seed was too busy to answer, and the node read the registry itself
 		}
 	}

@@ -10,13 +10,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
 	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/renewed"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/node/evidence"
 	"github.com/meshd-project/meshd/node/trust"
 )
 
@@ -26,34 +26,37 @@ const (
 	allowListInterval = 2 * time.Second
 )
 
-// openTrust makes the gate that decides which peers may be members: those that the operator has
+// openGate makes the gate that decides which peers may be members: those that the operator has
 // not revoked and that are on the allow list, if there is one.
-func (n *node) openTrust() error {
-	self, err := peer.IDFromPrivateKey(n.key)
+func openGate(cfg *Config, key crypto.PrivKey) (*trust.Gate, error) {
+	self, err := peer.IDFromPrivateKey(key)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var operator ed25519.PublicKey
-	if path := n.cfg.P2P.OperatorPublic; path != "" {
+	if path := cfg.P2P.OperatorPublic; path != "" {
 		raw, err := fileperm.ReadTrusted(path, maxOperatorKey)
 		if err == nil {
 			operator, err = trust.ParsePublic(raw)
 		}
 		if err != nil {
-			return fmt.Errorf("--operator-public: %s: %w", path, err)
+			return nil, fmt.Errorf("--operator-public: %s: %w", path, err)
 		}
 	}
-	revoked, err := os.ReadFile(n.path(RevokedFile))
+	path := inDataDir(cfg, RevokedFile)
+	revoked, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the revocations: %w", err)
+		return nil, fmt.Errorf("read the revocations: %w", err)
 	}
-	n.gate = trust.NewGate(self, operator, revoked, func(raw []byte) error { return atomicfile.Write(n.path(RevokedFile), raw, 0o600) })
-	n.evidence = evidence.In(n.path(EvidenceDir))
-	path := n.cfg.P2P.AllowPeers
+	return trust.NewGate(self, operator, revoked, func(raw []byte) error { return atomicfile.Write(path, raw, 0o600) }), nil
+}
+
+// openAllowList reads the allow list and gives it to the gate. It returns nil if path is "".
+func openAllowList(path string, gate *trust.Gate) (*renewed.Value[[]peer.ID], error) {
 	if path == "" {
-		return nil
+		return nil, nil
 	}
-	n.allowed, err = renewed.New(func() ([]peer.ID, error) {
+	allowed, err := renewed.New(func() ([]peer.ID, error) {
 		text, err := fileperm.ReadTrusted(path, maxAllowList)
 		if err != nil {
 			return nil, err
@@ -65,24 +68,24 @@ func (n *node) openTrust() error {
 		return peers, nil
 	}, path)
 	if err != nil {
-		return fmt.Errorf("--allow-peers: %w", err)
+		return nil, fmt.Errorf("--allow-peers: %w", err)
 	}
-	n.gate.Allow(n.allowed.Get())
-	return nil
+	gate.Allow(allowed.Get())
+	return allowed, nil
 }
 
 // watchAllowList applies changes of the allow list until ctx ends.
-func (n *node) watchAllowList(ctx context.Context) error {
-	if n.allowed == nil {
+func (id *identity) watchAllowList(ctx context.Context) error {
+	if id.allowed == nil {
 		return nil
 	}
-	inForce := n.allowed.Get()
-	n.gate.Allow(inForce)
+	inForce := id.allowed.Get()
+	id.gate.Allow(inForce)
 	for sleep.For(ctx, allowListInterval) {
-		if now := n.allowed.Get(); !slices.Equal(now, inForce) {
+		if now := id.allowed.Get(); !slices.Equal(now, inForce) {
 			inForce = now
 			log.Infow("allow list changed", "count", len(now))
-			n.gate.Allow(now)
+			id.gate.Allow(now)
 		}
 	}
 	return nil

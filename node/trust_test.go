@@ -60,10 +60,10 @@ func requestPiece(t *testing.T, key crypto.PrivKey, to *testNode) int {
 	c := &http.Client{Timeout: time.Minute, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			conf, _ := identity.ConfigForPeer(to.host.ID())
+			conf, _ := identity.ConfigForPeer(to.mesh.host.ID())
 			conf.NextProtos = []string{"http/1.1"}
 			d := tls.Dialer{Config: conf}
-			return d.DialContext(ctx, "tcp", to.dataListener.Addr().String())
+			return d.DialContext(ctx, "tcp", to.listeners.data.Addr().String())
 		},
 	}}
 	resp, err := c.Get("https://node/meshd/1/sha256:" + strings.Repeat("ab", 32) + "/0")
@@ -81,7 +81,7 @@ func requestPiece(t *testing.T, key crypto.PrivKey, to *testNode) int {
 const refused = 0
 
 func connected(a, b *testNode) bool {
-	return a.host.Network().Connectedness(b.host.ID()) == network.Connected
+	return a.mesh.host.Network().Connectedness(b.mesh.host.ID()) == network.Connected
 }
 
 // threeNodes starts a mesh in which each node connects to both others. change is called with the
@@ -109,10 +109,10 @@ func TestRevoke(t *testing.T) {
 	nodes := threeNodes(t, func(_ int, c *Config) { c.P2P.OperatorPublic = public })
 	a, b, bad := nodes[0], nodes[1], nodes[2]
 	eventually(t, "a mesh of three", func() bool { return connected(a, b) && connected(a, bad) && connected(b, bad) })
-	if got := requestPiece(t, bad.key, a); got != http.StatusNotFound {
+	if got := requestPiece(t, bad.identity.key, a); got != http.StatusNotFound {
 		t.Fatalf("a member requests a piece that does not exist: status %d", got)
 	}
-	api, err := client.New(client.Config{Addr: a.adminListener.Addr().String(), OwnToken: a.path(AdminTokenFile)})
+	api, err := client.New(client.Config{Addr: a.listeners.admin.Addr().String(), OwnToken: a.path(AdminTokenFile)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,23 +123,23 @@ func TestRevoke(t *testing.T) {
 		}
 		return api.Do(t.Context(), http.MethodPut, "/v1/revoked", RevokedList{List: string(raw)}, nil)
 	}
-	if err := put(1, bad.host.ID()); err != nil {
+	if err := put(1, bad.mesh.host.ID()); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range []*testNode{a, b} {
-		eventually(t, "the revoked peer to be disconnected", func() bool { return !connected(n, bad) && !n.gate.Admits(bad.host.ID()) })
+		eventually(t, "the revoked peer to be disconnected", func() bool { return !connected(n, bad) && !n.identity.gate.Admits(bad.mesh.host.ID()) })
 		eventually(t, "the revoked peer to be dropped from the members", func() bool {
-			for _, m := range n.topology.Members() {
-				if m.ID == bad.host.ID() {
+			for _, m := range n.mesh.topology.Members() {
+				if m.ID == bad.mesh.host.ID() {
 					return false
 				}
 			}
 			return true
 		})
-		if got := requestPiece(t, bad.key, n); got != refused {
+		if got := requestPiece(t, bad.identity.key, n); got != refused {
 			t.Errorf("a revoked peer requests data: status %d", got)
 		}
-		err := bad.host.Connect(t.Context(), peer.AddrInfo{ID: n.host.ID(), Addrs: n.host.Addrs()})
+		err := bad.mesh.host.Connect(t.Context(), peer.AddrInfo{ID: n.mesh.host.ID(), Addrs: n.mesh.host.Addrs()})
 		if err == nil && connected(n, bad) {
 			t.Error("a revoked peer can connect")
 		}
@@ -150,7 +150,7 @@ func TestRevoke(t *testing.T) {
 	c := b.cfg
 	b.stop()
 	b = launch(t, c, nil)
-	if b.gate.Admits(bad.host.ID()) {
+	if b.identity.gate.Admits(bad.mesh.host.ID()) {
 		t.Error("the node forgets the revocation when it restarts")
 	}
 	if err := put(2); err != nil {
@@ -175,14 +175,14 @@ func TestAllowPeers(t *testing.T) {
 		}
 	})
 	a, b, c := nodes[0], nodes[1], nodes[2]
-	eventually(t, "the first node to refuse the second", func() bool { return b.bootstrap != nil && !connected(a, b) })
-	if got := requestPiece(t, b.key, a); got != refused {
+	eventually(t, "the first node to refuse the second", func() bool { return b.mesh.bootstrap != nil && !connected(a, b) })
+	if got := requestPiece(t, b.identity.key, a); got != refused {
 		t.Errorf("a peer that is not on the list requests data: status %d", got)
 	}
-	write(fmt.Sprintln(b.host.ID()))
+	write(fmt.Sprintln(b.mesh.host.ID()))
 	eventually(t, "the peer on the list to connect", func() bool { return connected(a, b) })
 	write("hello\n")
-	if err := c.host.Connect(t.Context(), peer.AddrInfo{ID: a.host.ID(), Addrs: a.host.Addrs()}); err == nil && connected(a, c) {
+	if err := c.mesh.host.Connect(t.Context(), peer.AddrInfo{ID: a.mesh.host.ID(), Addrs: a.mesh.host.Addrs()}); err == nil && connected(a, c) {
 		t.Error("a peer that is not on the list can connect")
 	}
 	if !connected(a, b) {

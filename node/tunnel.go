@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -10,31 +11,37 @@ import (
 	"github.com/meshd-project/meshd/seed/tunnel"
 )
 
-// openTunnel lets other members connect through this seed, if its operator says so.
-func (n *node) openTunnel() error {
-	if c := n.cfg.Seeds; n.cfg.Seed && c.Tunnel {
-		exit := n.origin.NewExit(n.cfg.Mirror.DefaultRegistry, file.Hosts(c.TunnelAllow).Allow)
-		stop := tunnel.Serve(n.host, exit.Dial)
-		n.onClose(func() error { stop(); return nil })
+// serveTunnel lets other members connect through this seed, if its operator says so.
+func serveTunnel(cfg *Config, up *upstream, m *mesh, c *closers) {
+	if cfg.Seed && cfg.Seeds.Tunnel {
+		exit := up.client.NewExit(cfg.Mirror.DefaultRegistry, file.Hosts(cfg.Seeds.TunnelAllow).Allow)
+		c.addStop(tunnel.Serve(m.host, exit.Dial))
 	}
-	return nil
 }
 
 // seedTunnel implements origin.Tunnel. It knows no seeds until the node is complete.
-type seedTunnel struct{ n *node }
+type seedTunnel struct {
+	mesh   *late[*mesh]
+	search *meshSearch
+}
 
 func (t seedTunnel) Seeds() (ids []string) {
-	if !t.n.isComplete() {
+	m, ok := t.mesh.get()
+	if !ok {
 		return nil
 	}
-	for _, m := range t.n.seedsWith(tunnel.Protocol) {
-		ids = append(ids, string(m.ID))
+	for _, seed := range m.seeds.with(tunnel.Protocol) {
+		ids = append(ids, string(seed.ID))
 	}
 	return ids
 }
 
-func (t seedTunnel) AwaitSeeds(ctx context.Context) { _ = t.n.search.wait(ctx) }
+func (t seedTunnel) AwaitSeeds(ctx context.Context) { _ = t.search.wait(ctx) }
 
 func (t seedTunnel) Dial(ctx context.Context, seed string, to origin.Target) (origin.Carried, error) {
-	return tunnel.Dial(ctx, t.n.host, peer.ID(seed), to)
+	m, ok := t.mesh.get()
+	if !ok { // Seeds has named none
+		return origin.Carried{}, errors.New("the node is starting")
+	}
+	return tunnel.Dial(ctx, m.host, peer.ID(seed), to)
 }

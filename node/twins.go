@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
@@ -29,22 +30,34 @@ const (
 	twinTimeout  = 5 * time.Second
 )
 
-// twins looks for other hosts that have this node's identity.
-type twins struct {
-	suspects chan multiaddr.Multiaddr // addresses at which this node's identity was seen
-	at       atomic.Pointer[string]   // the address of such a host, nil if none is known
-	resolved atomic.Bool              // this node has removed its identity, and restarts with a new one
-}
+// suspects has the addresses at which this node's identity was seen.
+type suspects chan multiaddr.Multiaddr
 
-func newTwins() *twins { return &twins{suspects: make(chan multiaddr.Multiaddr, maxSuspects)} }
-
-// suspect adds addresses to check. It does not block.
-func (t *twins) suspect(addrs ...multiaddr.Multiaddr) {
+// add adds addresses to check. It does not block.
+func (s suspects) add(addrs ...multiaddr.Multiaddr) {
 	for _, a := range addrs {
 		select {
-		case t.suspects <- a:
+		case s <- a:
 		default:
 		}
+	}
+}
+
+// twins looks for other hosts that have this node's identity.
+type twins struct {
+	file       string // has the identity
+	copied     bool   // the identity was made on another machine
+	host       host.Host
+	identifier *p2p.Identifier
+	suspects   suspects
+	restarter  *restarter
+
+	at atomic.Pointer[string] // the address of such a host, nil if none is known
+}
+
+func newTwins(cfg *Config, id *identity, m *mesh, r *restarter) *twins {
+	return &twins{
+		file: inDataDir(cfg, IdentityFile), copied: id.copied, host: m.host, identifier: m.identifier, suspects: m.selfSeen, restarter: r,
 	}
 }
 
@@ -56,15 +69,15 @@ func (t *twins) found() string {
 	return ""
 }
 
-// watchTwins checks suspects until ctx is done, or until the node restarts with a new identity.
-func (n *node) watchTwins(ctx context.Context) error {
+// watch checks suspects until ctx is done, or until the node restarts with a new identity.
+func (t *twins) watch(ctx context.Context) error {
 	checked := make(map[string]time.Time)
 	for {
 		var addr string
 		select {
 		case <-ctx.Done():
 			return nil
-		case a := <-n.twins.suspects:
+		case a := <-t.suspects:
 			var err error
 			if _, addr, err = manet.DialArgs(a); err != nil || time.Since(checked[addr]) < recheckTwins {
 				continue
@@ -74,34 +87,34 @@ func (n *node) watchTwins(ctx context.Context) error {
 			clear(checked)
 		}
 		checked[addr] = time.Now()
-		isTwin := n.isTwin(ctx, addr)
+		isTwin := t.isTwin(ctx, addr)
 		switch {
-		case !isTwin && addr == n.twins.found():
-			n.twins.at.Store(nil)
-		case isTwin && n.copied:
-			if n.replaceIdentity(addr) {
+		case !isTwin && addr == t.found():
+			t.at.Store(nil)
+		case isTwin && t.copied:
+			if t.replaceIdentity(addr) {
 				return nil
 			}
 		case isTwin:
 			log.Errorw("another host has the same identity: on the copy, stop meshd, remove the file and start meshd",
-				"addr", addr, "peer", n.host.ID(), "file", n.path(IdentityFile))
-			n.twins.at.Store(&addr)
+				"addr", addr, "peer", t.host.ID(), "file", t.file)
+			t.at.Store(&addr)
 		}
 	}
 }
 
 // isTwin reports whether another process with this node's identity answers at an address. An address
 // of this node itself is none, even if it leads back here over a router.
-func (n *node) isTwin(ctx context.Context, addr string) bool {
+func (t *twins) isTwin(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, twinTimeout)
 	defer cancel()
-	other, err := n.identifier.Ask(ctx, addr)
-	if err != nil || other.ID != n.host.ID() {
+	other, err := t.identifier.Ask(ctx, addr)
+	if err != nil || other.ID != t.host.ID() {
 		return false
 	}
-	for _, a := range n.host.Network().ListenAddresses() {
+	for _, a := range t.host.Network().ListenAddresses() {
 		if _, own, err := manet.DialArgs(p2p.LoopbackOnly([]multiaddr.Multiaddr{a})[0]); err == nil {
-			if self, err := n.identifier.Ask(ctx, own); err == nil {
+			if self, err := t.identifier.Ask(ctx, own); err == nil {
 				return self.Process != other.Process
 			}
 		}
@@ -111,35 +124,34 @@ func (n *node) isTwin(ctx context.Context, addr string) bool {
 
 // replaceIdentity removes the identity of this node, which is a copy of the one at addr, and restarts
 // the node. It returns false if the file cannot be removed.
-func (n *node) replaceIdentity(addr string) bool {
-	if err := os.Remove(n.path(IdentityFile)); err != nil {
+func (t *twins) replaceIdentity(addr string) bool {
+	if err := os.Remove(t.file); err != nil {
 		log.Errorw("cannot remove the identity, which another host has too", "addr", addr, "err", err)
-		n.twins.at.Store(&addr)
+		t.at.Store(&addr)
 		return false
 	}
-	log.Warnw("this host is a copy of another: it gets an identity of its own", "addr", addr, "peer", n.host.ID())
-	n.twins.at.Store(&addr)
-	n.twins.resolved.Store(true)
-	n.restartSoon()
+	log.Warnw("this host is a copy of another: it gets an identity of its own", "addr", addr, "peer", t.host.ID())
+	t.at.Store(&addr)
+	t.restarter.restartWithNewIdentity()
 	return true
 }
 
-// checkMachine notes for which machine the identity was made, or finds out that it was made for
-// another one. hadIdentity says whether there was an identity before this start.
-func (n *node) checkMachine(hadIdentity bool) {
-	path, here := n.path(MachineFile), machine()
+// checkMachine notes in a file for which machine the identity was made, or finds out that it was made
+// for another one. hadIdentity says whether there was an identity before this start.
+func checkMachine(path string, hadIdentity bool) (copied bool) {
+	here := machine()
 	saved, err := os.ReadFile(path)
 	if hadIdentity && err == nil {
-		n.copied = strings.TrimSpace(string(saved)) != here
-		return
+		return strings.TrimSpace(string(saved)) != here
 	}
 	if hadIdentity && !errors.Is(err, fs.ErrNotExist) {
 		log.Warnw("cannot read for which machine the identity was made", "err", err)
-		return
+		return false
 	}
 	if err := atomicfile.WriteIfRoom(path, []byte(here+"\n"), 0o600); err != nil {
 		log.Warnw("cannot save for which machine the identity was made", "err", err)
 	}
+	return false
 }
 
 // machine returns a text that differs between this host and a copy of it: a hash of the machine id,

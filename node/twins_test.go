@@ -50,7 +50,7 @@ func TestCopiedHostGetsItsOwnIdentity(t *testing.T) {
 	third := testConfig(t, key)
 	third.Zone, third.P2P.Bootstrap = "z1", []string{original.peerAddr(t)}
 	member := launch(t, third, nil)
-	eventually(t, "the member to join", func() bool { return member.topology.Connected() == 1 })
+	eventually(t, "the member to join", func() bool { return member.mesh.topology.Connected() == 1 })
 	for _, row := range []struct{ name, bootstrap string }{
 		{"meets the original", original.peerAddr(t)},
 		{"meets a member that knows the original", member.peerAddr(t)},
@@ -61,7 +61,7 @@ func TestCopiedHostGetsItsOwnIdentity(t *testing.T) {
 			n := launchWithRestarts(t, c)
 			eventually(t, "another identity, and both others", func() bool {
 				s := n.statusNow(t)
-				return s.PeerID != original.host.ID().String() && s.Peers == 2
+				return s.PeerID != original.mesh.host.ID().String() && s.Peers == 2
 			})
 			n.stop()
 			now, err := os.ReadFile(filepath.Join(c.DataDir, MachineFile))
@@ -80,16 +80,16 @@ func TestCopiedHostGetsItsOwnIdentity(t *testing.T) {
 func TestHostKeepsItsIdentity(t *testing.T) {
 	c := testConfig(t, newKey(t))
 	first := launch(t, c, nil)
-	id := first.host.ID()
+	id := first.mesh.host.ID()
 	first.stop()
 	c = copyHost(t, c, false)
 	var own string
-	n := launch(t, c, func(n *node) { own = n.host.Network().ListenAddresses()[0].String() })
-	if n.isTwin(t.Context(), strings.Replace(strings.TrimPrefix(own, "/ip4/"), "/tcp/", ":", 1)) {
+	n := launch(t, c, func(n *node) { own = n.mesh.host.Network().ListenAddresses()[0].String() })
+	if n.twins.isTwin(t.Context(), strings.Replace(strings.TrimPrefix(own, "/ip4/"), "/tcp/", ":", 1)) {
 		t.Error("a node takes itself for its copy")
 	}
-	if got := n.host.ID(); got != id || !n.copied {
-		t.Errorf("identity %s, was %s; copied %t", got, id, n.copied)
+	if got := n.mesh.host.ID(); got != id || !n.identity.copied {
+		t.Errorf("identity %s, was %s; copied %t", got, id, n.identity.copied)
 	}
 }
 
@@ -103,8 +103,8 @@ func TestIdentityOfAnOlderVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := launch(t, c, nil)
-	if n.host.ID() != first.host.ID() || n.copied {
-		t.Errorf("identity %s, was %s; copied %t", n.host.ID(), first.host.ID(), n.copied)
+	if n.mesh.host.ID() != first.mesh.host.ID() || n.identity.copied {
+		t.Errorf("identity %s, was %s; copied %t", n.mesh.host.ID(), first.mesh.host.ID(), n.identity.copied)
 	}
 	if text, err := os.ReadFile(path); err != nil || strings.TrimSpace(string(text)) != machine() {
 		t.Errorf("noted %q, %v", text, err)
@@ -120,8 +120,8 @@ func TestTwoHostsWithOneIdentity(t *testing.T) {
 	original := launch(t, c, nil)
 	twin.P2P.Bootstrap = []string{strings.Split(original.peerAddr(t), "/p2p/")[0]}
 	n := launch(t, twin, nil)
-	eventually(t, "the other host to be found", func() bool { return n.doctor().Twin() != "" })
-	if n.host.ID() != original.host.ID() {
+	eventually(t, "the other host to be found", func() bool { return n.api.Twin() != "" })
+	if n.mesh.host.ID() != original.mesh.host.ID() {
 		t.Error("the identity has changed")
 	}
 }

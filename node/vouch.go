@@ -8,6 +8,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/dht"
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -15,6 +16,7 @@ import (
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/node/tags"
+	"github.com/meshd-project/meshd/seed/keep"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -23,7 +25,13 @@ import (
 const pinAge = 360 * 24 * time.Hour
 
 // vouchers asks trusted nodes about the repositories of --vouch. It implements mirror.Vouchers.
-type vouchers struct{ *node }
+type vouchers struct {
+	search *meshSearch
+	tags   *tags.Tags
+	store  *store.Store
+	dht    *dht.DHT
+	stale  time.Duration // for how long the registry's answer holds in an outage
+}
 
 func (v vouchers) Vouch(ctx context.Context, ref mirror.Ref, reference string, pinned bool) (digest.Digest, access.Word, error) {
 	if err := v.search.wait(ctx); err != nil {
@@ -36,7 +44,7 @@ func (v vouchers) Vouch(ctx context.Context, ref mirror.Ref, reference string, p
 	a, err := v.tags.Recall(ctx, q)
 	w := access.Word{From: a.From.String(), At: time.Now(), Private: a.Private, Pinned: pinned}
 	if time.Since(a.At) < pinAge-time.Hour {
-		w.Until = a.At.Add(min(v.cfg.Mirror.Stale, pinAge))
+		w.Until = a.At.Add(min(v.stale, pinAge))
 	}
 	return a.Digest, w, err
 }
@@ -90,26 +98,37 @@ func (b mirrorBlobs) openVouched(ctx context.Context, private exchange.Want) (*e
 	return other, nil
 }
 
+// witness vouches to other nodes for the images that this node has seen, pinned or keeps.
+type witness struct {
+	mirror   *mirror.Mirror
+	upstream *upstream
+	store    *store.Store
+	keeper   *late[*keep.Keeper]
+	stale    time.Duration // for how long the registry's answer holds in an outage
+}
+
 // vouch answers a question about a tag or digest in the registry's place, if --vouch allows that here too.
-func (n *node) vouch(ctx context.Context, ref mirror.Ref, reference string, q tags.Question) (tags.Answer, error) {
-	if !n.awaitComplete(ctx) || !origin.ValidRepository(ref.Repository) || !n.mirror.Vouches(ref) {
+// It waits until the node is complete.
+func (w witness) vouch(ctx context.Context, ref mirror.Ref, reference string, q tags.Question) (tags.Answer, error) {
+	keeper, ok := w.keeper.await(ctx)
+	if !ok || !origin.ValidRepository(ref.Repository) || !w.mirror.Vouches(ref) {
 		return tags.Answer{}, tags.ErrUnknown
 	}
-	seen, _ := n.mirror.Seen(ref, reference)
+	seen, _ := w.mirror.Seen(ref, reference)
 	switch q.Kind {
 	case tags.Learn:
-		if time.Since(seen.At) > q.MaxAge && n.seeWithOwnLogin(ctx, ref, reference) == nil {
-			seen, _ = n.mirror.Seen(ref, reference)
+		if time.Since(seen.At) > q.MaxAge && w.seeWithOwnLogin(ctx, ref, reference) == nil {
+			seen, _ = w.mirror.Seen(ref, reference)
 		}
-		return n.holding(ref, seen.Digest, seen.At)
+		return w.holding(ref, seen.Digest, seen.At)
 	case tags.Held:
-		if a, err := n.holding(ref, seen.Digest, seen.At); err == nil && time.Since(seen.At) < min(n.cfg.Mirror.Stale, pinAge) {
+		if a, err := w.holding(ref, seen.Digest, seen.At); err == nil && time.Since(seen.At) < min(w.stale, pinAge) {
 			return a, nil
 		}
-		return n.pinnedOrKept(ref, reference)
+		return w.pinnedOrKept(keeper, ref, reference)
 	case tags.Pinned:
 		// Some registries answer 404 to everybody who may not read an image.
-		if a, err := n.pinnedOrKept(ref, reference); !a.Private || access.IsGone(n.seeWithOwnLogin(ctx, ref, reference)) {
+		if a, err := w.pinnedOrKept(keeper, ref, reference); !a.Private || access.IsGone(w.seeWithOwnLogin(ctx, ref, reference)) {
 			return a, err
 		}
 	}
@@ -117,10 +136,10 @@ func (n *node) vouch(ctx context.Context, ref mirror.Ref, reference string, q ta
 }
 
 // holding returns the answer that names the manifest d, if that is on this disk.
-func (n *node) holding(ref mirror.Ref, d digest.Digest, at time.Time) (tags.Answer, error) {
+func (w witness) holding(ref mirror.Ref, d digest.Digest, at time.Time) (tags.Answer, error) {
 	private, _ := store.Scoped(ref.Registry, d)
 	for _, name := range []digest.Digest{d, private} {
-		if info, err := n.store.Stat(name); err == nil && info.Complete && info.MediaType != "" {
+		if info, err := w.store.Stat(name); err == nil && info.Complete && info.MediaType != "" {
 			return tags.Answer{Digest: d, At: at, Private: name != d}, nil
 		}
 	}
@@ -128,29 +147,29 @@ func (n *node) holding(ref mirror.Ref, d digest.Digest, at time.Time) (tags.Answ
 }
 
 // pinnedOrKept answers from the images that this node has pinned or keeps.
-func (n *node) pinnedOrKept(ref mirror.Ref, reference string) (tags.Answer, error) {
+func (w witness) pinnedOrKept(keeper *keep.Keeper, ref mirror.Ref, reference string) (tags.Answer, error) {
 	parse := func(name string) (preheat.Image, bool) {
-		i, err := preheat.ParseImage(name, n.cfg.Mirror.DefaultRegistry)
+		i, err := preheat.ParseImage(name, w.upstream.defaultRegistry)
 		return i, err == nil && i.Registry == ref.Registry && i.Name == ref.Repository
 	}
 	at := time.Now().Add(-pinAge)
-	for _, p := range n.store.Pins() {
+	for _, p := range w.store.Pins() {
 		i, ok := parse(p.Name)
 		if !ok {
 			continue
 		}
 		for position, name := range p.Blobs { // the first is what the image's name stood for
 			if d, _ := store.Content(name); d.String() == reference || position == 0 && i.Tag == reference {
-				return n.holding(ref, d, at)
+				return w.holding(ref, d, at)
 			}
 		}
 	}
-	for _, w := range n.keeper.Wishes() {
-		if i, ok := parse(w.Image); ok && n.keeper.Concerns(w) {
+	for _, wish := range keeper.Wishes() {
+		if i, ok := parse(wish.Image); ok && keeper.Concerns(wish) {
 			// Any member can make a wish, so only the registry's answer says what is in the repository.
-			seen, ok := n.mirror.Seen(ref, cmp.Or(i.Digest.String(), i.Tag))
+			seen, ok := w.mirror.Seen(ref, cmp.Or(i.Digest.String(), i.Tag))
 			if ok && (seen.Digest.String() == reference || i.Digest == "" && i.Tag == reference) {
-				return n.holding(ref, seen.Digest, at)
+				return w.holding(ref, seen.Digest, at)
 			}
 		}
 	}
@@ -158,20 +177,20 @@ func (n *node) pinnedOrKept(ref mirror.Ref, reference string) (tags.Answer, erro
 }
 
 // seeWithOwnLogin is see with the operator's credentials. It fails if there are none.
-func (n *node) seeWithOwnLogin(ctx context.Context, ref mirror.Ref, reference string) error {
-	authorization, err := n.origin.Authorization(ctx, ref.Registry)
+func (w witness) seeWithOwnLogin(ctx context.Context, ref mirror.Ref, reference string) error {
+	authorization, err := w.upstream.client.Authorization(ctx, ref.Registry)
 	if err != nil || authorization == "" {
 		return cmp.Or(err, tags.ErrUnknown)
 	}
-	return n.see(ctx, ref, reference, authorization)
+	return w.see(ctx, ref, reference, authorization)
 }
 
 // see gets a manifest by tag or digest, so that this node holds it and Mirror.Seen knows it.
-func (n *node) see(ctx context.Context, ref mirror.Ref, reference, authorization string) (err error) {
+func (w witness) see(ctx context.Context, ref mirror.Ref, reference, authorization string) (err error) {
 	if d, invalid := digest.Parse(reference); invalid == nil {
-		_, _, err = n.mirror.Manifest(ctx, ref, d, authorization)
+		_, _, err = w.mirror.Manifest(ctx, ref, d, authorization)
 	} else {
-		_, _, _, err = n.mirror.ManifestNow(ctx, ref, reference, authorization)
+		_, _, _, err = w.mirror.ManifestNow(ctx, ref, reference, authorization)
 	}
 	return err
 }

@@ -27,23 +27,47 @@ const maxManifest = 4 << 20
 // request, for example to look for credentials.
 const openBucketTimeout = 10 * time.Second
 
-func (n *node) openStore() (err error) {
-	c := storeConfig(n.cfg.Store, n.path(BlobDir))
-	c.PinsCopy = n.path(config.PinsFile)
+// disk is where the node keeps blobs.
+type disk struct {
+	store  *store.Store
+	bucket *storage.Tier // nil without --seed-storage
+}
+
+func openDisk(cfg *Config, c *closers) (*disk, error) {
+	s, err := openStore(cfg)
+	if err != nil {
+		return nil, err
+	}
+	c.add(s.Close)
+	bucket, err := openBucket(cfg, s, c)
+	if err != nil {
+		return nil, err
+	}
+	return &disk{store: s, bucket: bucket}, nil
+}
+
+// has reports whether all of a blob is in the store.
+func (d *disk) has(name digest.Digest) bool {
+	info, err := d.store.Stat(name)
+	return err == nil && info.Complete
+}
+
+func openStore(cfg *Config) (*store.Store, error) {
+	c := storeConfig(cfg.Store, inDataDir(cfg, BlobDir))
+	c.PinsCopy = inDataDir(cfg, config.PinsFile)
 	c.MaxDirty = memoryLimit(os.DirFS("/")) / 4 // the page cache counts towards the limit
-	if share := n.cfg.Store.MinFreeShare; share > 0 {
+	if share := cfg.Store.MinFreeShare; share > 0 {
 		var disk unix.Statfs_t
-		if err := unix.Statfs(n.cfg.DataDir, &disk); err != nil {
-			return fmt.Errorf("--min-free: %s: %w", n.cfg.DataDir, err)
+		if err := unix.Statfs(cfg.DataDir, &disk); err != nil {
+			return nil, fmt.Errorf("--min-free: %s: %w", cfg.DataDir, err)
 		}
 		leaveShare(&c, share, int64(disk.Blocks)*int64(disk.Bsize))
 	}
-	n.store, err = store.Open(c)
+	s, err := store.Open(c)
 	if err != nil {
-		return fmt.Errorf("open the store (--data-dir, --containerd-content): %w", fileperm.Explain(err))
+		return nil, fmt.Errorf("open the store (--data-dir, --containerd-content): %w", fileperm.Explain(err))
 	}
-	n.onClose(n.store.Close)
-	return nil
+	return s, nil
 }
 
 // leaveShare makes the store leave a share of the disk free.
@@ -71,20 +95,20 @@ func storeConfig(c config.Store, dir string) store.Config {
 
 // openBucket prepares the bucket of a seed that has one. It sends no request to the bucket, which
 // may be unavailable.
-func (n *node) openBucket() error {
-	if n.cfg.Store.SeedStorage == "" {
-		return nil
+func openBucket(cfg *Config, s *store.Store, c *closers) (*storage.Tier, error) {
+	if cfg.Store.SeedStorage == "" {
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), openBucketTimeout)
 	defer cancel()
-	b, err := storage.Open(ctx, n.cfg.Store.SeedStorage)
+	b, err := storage.Open(ctx, cfg.Store.SeedStorage)
 	if err != nil {
-		return fmt.Errorf("--seed-storage: %w", err)
+		return nil, fmt.Errorf("--seed-storage: %w", err)
 	}
-	n.onClose(b.Close)
-	n.storage = storage.New(b, n.store)
-	n.storage.WritePrivate = n.cfg.Seeds.Private == config.PrivateBucket
-	return nil
+	c.add(b.Close)
+	tier := storage.New(b, s)
+	tier.WritePrivate = cfg.Seeds.Private == config.PrivateBucket
+	return tier, nil
 }
 
 // manifests keeps public manifests in the store. It implements mirror.Documents.

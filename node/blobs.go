@@ -1,0 +1,86 @@
+package node
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/tracing"
+	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/node/files"
+	"github.com/meshd-project/meshd/node/hostimages"
+	"github.com/meshd-project/meshd/seed/copies"
+)
+
+// blobs brings blobs onto the disk, from peers, registries and containerd, and to other nodes.
+type blobs struct {
+	exchange      *exchange.Exchange
+	manifestNames manifestNames
+	copies        *copies.Host
+	reads         *doctor.Reads      // nil unless the node is a seed
+	hostImages    *hostimages.Sharer // nil without --containerd-content
+}
+
+// openBlobs makes the exchange, and gives it to the files. The exchange calls offer and mayAdopt only
+// for those who open a blob, and so never before b has all its fields.
+func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *disk, m *mesh, f *files.Files, traces *tracing.Tracer,
+	images *late[*mirror.Mirror], c *closers,
+) (_ *blobs, err error) {
+	cfg := &p.cfg
+	b := &blobs{manifestNames: newManifestNames()}
+	if cfg.Seed {
+		b.reads = doctor.NewReads(up.client.HeadBlob)
+	}
+	registries := exchangeOrigin{up.client, cfg.Mirror.DefaultRegistry, f, b.manifestNames, b.reads}
+	var from exchange.Origin = registries
+	if d.bucket != nil {
+		from = d.bucket.Origin(from) // the bucket first, then the registries
+	}
+	policy := swarm.DefaultConfig()
+	policy.WaitForPeers = cfg.Exchange.WaitForPeers
+	policy.KeepInZone = cfg.Exchange.KeepInZone
+	b.exchange, err = exchange.New(exchange.Config{
+		Swarm: policy, HeadBlob: registries.headBlob, Throttled: up.client.LimitsBlobs, PassedOn: up.blobs.read.Load,
+		Tunnelled: up.client.Tunnelled, SeedLogins: newSeedLogins(cfg, m, up.client), Used: b.offer,
+		Zone: m.zone.Name, Seed: cfg.Seed, Transport: exchange.TCP{Listener: data},
+		Plaintext: cfg.Exchange.DataPlaintext, Limits: p.limits, Seal: f.Seal, MayAdopt: b.mayAdopt,
+		Admit: id.gate.Admits, Evidence: id.evidence.Save, Traces: traces, Network: m.topology,
+	}, m.host, d.store, from, m.dht, m.gossip)
+	if err != nil {
+		return nil, err
+	}
+	f.Use(b.exchange)
+	d.store.OnEvict(func(d digest.Digest) { m.dht.Withdraw(d) })
+	b.copies = openCopies(cfg, m, copier{b.exchange, d.store, images}, c)
+	if dir := cfg.Store.ContainerdContent; dir != "" {
+		b.hostImages = hostimages.New(hostimages.Config{
+			Dir: dir, Head: up.headContent, Listed: up.listed, Has: d.has, Adopt: b.exchange.Adopt, Busy: b.exchange.Busy,
+		})
+	}
+	return b, nil
+}
+
+// mayAdopt is exchange.Config.MayAdopt.
+func (b *blobs) mayAdopt(d digest.Digest, w exchange.Want) bool {
+	return b.hostImages != nil && b.hostImages.Allows(registryRef(w.Origin), d, w.Small, w.Authorization)
+}
+
+// offer offers the seeds a blob that a client has used.
+func (b *blobs) offer(u exchange.Used) {
+	b.copies.Offer(copies.Blob{Ref: registryRef(u.Origin), Digest: u.Digest, Size: u.Size, Private: u.Private, Manifest: u.Manifest})
+}
+
+// handOverTime is how long a node that stops waits for seeds that still copy from it.
+const handOverTime = 10 * time.Second
+
+// handOver lets the seeds finish their copies: a short-lived host may have the only one.
+func (b *blobs) handOver(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, handOverTime)
+	defer cancel()
+	b.copies.Flush(ctx)
+}

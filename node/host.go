@@ -1,0 +1,78 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multiaddr"
+
+	"github.com/meshd-project/meshd/node/p2p"
+)
+
+// openHost starts the libp2p host. It also returns the filter for the addresses of others, and the
+// host's own addresses.
+func openHost(p *process, id *identity, data net.Listener, callbacks meshCallbacks) (host.Host, *p2p.AddrFilter, *p2p.OwnAddrs, error) {
+	cfg := p.cfg.P2P
+	listen, err := parseP2PAddrs(cfg.Addrs)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	if listensOnIPv4Only(data) {
+		listen = slices.DeleteFunc(listen, isAnyIPv6) // peers that connect there would want pieces there too
+	}
+	if cfg.MeshKey == "" {
+		listen = p2p.LoopbackOnly(listen)
+	}
+	hostname, err := os.Hostname()
+	if err != nil {
+		log.Warnw("cannot read the host name, peers will not see it", "err", err)
+	}
+	advertised, err := p2p.ParseAdvertised(cfg.Advertise)
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("--advertise-addr: %w", err)
+	}
+	addrs := p2p.NewAddrFilter(listen)
+	own := p2p.NewOwnAddrs(addrs, advertised)
+	h, err := p2p.NewHost(p2p.HostConfig{
+		Key: id.key, Agent: p2p.Agent{Version: p.cfg.Version, Host: hostname}, MeshKeys: id.meshKeys,
+		Listen: listen, Addrs: addrs, Gate: id.gate, MaxPeers: cfg.MaxPeers, Limits: p.limits,
+		Own: own, Forwarders: callbacks.forwarders, Heard: callbacks.heard, Silent: callbacks.hostSilent,
+	})
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("start the libp2p host: %w", err)
+	}
+	return h, addrs, own, nil
+}
+
+func parseP2PAddrs(addrs []string) ([]multiaddr.Multiaddr, error) {
+	var out []multiaddr.Multiaddr
+	for _, s := range addrs {
+		a, err := p2p.ParseAddr(s)
+		if err != nil {
+			return nil, fmt.Errorf("--p2p-addr: %w", err)
+		}
+		out = append(out, a)
+	}
+	return out, nil
+}
+
+// lookupHost is the host as the DHT sees it. A lookup waits for each node that it dials, and a
+// pull for the lookup. So a dial to a member that is known to be down fails at once.
+type lookupHost struct {
+	host.Host
+	isDown func(peer.ID) bool
+}
+
+// Connect implements host.Host.
+func (h lookupHost) Connect(ctx context.Context, to peer.AddrInfo) error {
+	if h.isDown(to.ID) {
+		return errors.New("the member does not answer")
+	}
+	return h.Host.Connect(ctx, to)
+}

@@ -1,0 +1,165 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/node/tags"
+	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/seed/preheat"
+)
+
+// preheatOrigin reads manifests from registries, with the operator's credentials. It implements
+// preheat.Origin.
+type preheatOrigin struct {
+	*origin.Client
+	defaultRegistry string
+	mirror          *mirror.Mirror
+	tags            *tags.Tags
+	sharesTags      bool // the mirror answers clients with what trusted nodes say
+}
+
+func (o preheatOrigin) Listed(registry string) bool {
+	return o.Client.Listed(registry) || strings.EqualFold(registry, o.defaultRegistry)
+}
+
+func (o preheatOrigin) Has(ctx context.Context, r preheat.Repository, d digest.Digest, authorization string) bool {
+	_, err := o.HeadBlob(ctx, origin.BlobRequest{
+		Ref: origin.Ref{Registry: r.Registry, Repository: r.Name}, Digest: d, Length: -1, Authorization: authorization,
+	})
+	return !errors.Is(err, origin.ErrNotFound)
+}
+
+func (o preheatOrigin) Public(ctx context.Context, r preheat.Repository, d digest.Digest) bool {
+	return o.mirror.Public(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, d)
+}
+
+// maxTagAge is how old a trusted node's answer may be when this node checks whether a tag has moved.
+const maxTagAge = 2 * time.Minute
+
+// Digest asks a trusted node, so that a registry gets few questions about a public tag, or else the
+// registry.
+func (o preheatOrigin) Digest(ctx context.Context, r preheat.Repository, tag, authorization string) (digest.Digest, error) {
+	if d, err := o.mirror.SharedDigest(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, maxTagAge); err == nil {
+		return d, nil
+	}
+	d, err := o.mirror.Digest(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, authorization)
+	return d, preheatError(err)
+}
+
+// DigestNow asks the registry. If the mirror takes the answers of trusted nodes, it first has one
+// of them ask, so that the runtime does not get an older one.
+func (o preheatOrigin) DigestNow(ctx context.Context, r preheat.Repository, tag, authorization string) (digest.Digest, error) {
+	if o.sharesTags {
+		_, _ = o.tags.Ask(ctx, tags.Name{Registry: r.Registry, Repository: r.Name, Tag: tag}, 0)
+	}
+	d, err := o.mirror.DigestNow(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, authorization)
+	return d, preheatError(err)
+}
+
+// Manifest reads a manifest as clients do, but always asks the registry what a tag names.
+func (o preheatOrigin) Manifest(ctx context.Context, r preheat.Repository, reference, authorization string) (preheat.Document, error) {
+	ref := mirror.Ref{Registry: r.Registry, Repository: r.Name}
+	if d, err := digest.Parse(reference); err == nil {
+		mediaType, data, err := o.mirror.Manifest(ctx, ref, d, authorization)
+		return preheat.Document{Digest: d, MediaType: mediaType, Data: data}, preheatError(err)
+	}
+	d, mediaType, data, err := o.mirror.ManifestNow(ctx, ref, reference, authorization)
+	return preheat.Document{Digest: d, MediaType: mediaType, Data: data}, preheatError(err)
+}
+
+// preheatError wraps an error of the registry client, the mirror or the exchange in the error of
+// package preheat that means the same. It returns nil for nil.
+func preheatError(err error) error {
+	var refused *exchange.RefusedError
+	if errors.As(err, &refused) {
+		switch refused.Kind {
+		case swarm.OriginNotFound:
+			return fmt.Errorf("%w: %w", preheat.ErrUnknown, err)
+		case swarm.OriginUnauthorized:
+			return fmt.Errorf("%w: %w", preheat.ErrDenied, err)
+		}
+	}
+	for _, row := range []struct{ from, to error }{
+		{origin.ErrUnauthorized, preheat.ErrDenied},
+		{origin.ErrDenied, preheat.ErrDenied},
+		{origin.ErrNotFound, preheat.ErrUnknown},
+		{origin.ErrReference, preheat.ErrInvalid},
+		{origin.ErrInvalid, preheat.ErrCorrupt},
+		{mirror.ErrCorrupt, preheat.ErrCorrupt},
+		{exchange.ErrCorruptOrigin, preheat.ErrCorrupt},
+		{store.ErrNoSpace, preheat.ErrNoRoom},
+		{store.ErrUnsupported, preheat.ErrInvalid},
+		{exchange.ErrTooLarge, preheat.ErrInvalid},
+		{exchange.ErrInvalidDigest, preheat.ErrInvalid},
+	} {
+		if errors.Is(err, row.from) {
+			return fmt.Errorf("%w: %w", row.to, err)
+		}
+	}
+	return err
+}
+
+// preheatBlobs fetches blobs through the exchange, in the background, and keeps manifests. It
+// implements preheat.Blobs.
+type preheatBlobs struct {
+	exchange  *exchange.Exchange
+	store     *store.Store
+	manifests manifests
+	mirror    *mirror.Mirror
+}
+
+func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(int64)) error {
+	err := b.exchange.Fetch(ctx, exchange.Want{
+		Digest: w.Digest, Size: w.Size, Class: swarm.Background,
+		Origin:        swarm.OriginRef{Registry: w.Repository.Registry, Repository: w.Repository.Name},
+		Authorization: w.Authorization, FromPeers: w.Private && w.Authorization == "",
+	}, progress)
+	return preheatError(err)
+}
+
+func (b preheatBlobs) Has(w preheat.Want) bool {
+	name := w.Digest
+	if w.Private {
+		var err error
+		if name, err = store.Scoped(w.Repository.Registry, w.Digest); err != nil {
+			return false
+		}
+	}
+	_, ok := b.exchange.Stat(name)
+	return ok
+}
+
+// Open takes a public copy of a private blob too, as the exchange does.
+func (b preheatBlobs) Open(w preheat.Want) (preheat.Blob, error) {
+	if name, err := store.Scoped(w.Repository.Registry, w.Digest); w.Private && err == nil {
+		if blob, err := b.store.Get(name); err == nil {
+			return blob, nil
+		}
+	}
+	blob, err := b.store.Get(w.Digest)
+	if err != nil {
+		return nil, err
+	}
+	return blob, nil
+}
+
+func (b preheatBlobs) Keep(r preheat.Repository, d preheat.Document) error {
+	if _, scoped := store.Content(d.Digest); scoped || store.IsFile(d.Digest) {
+		return preheat.ErrInvalid
+	}
+	if err := b.manifests.Put(d.Digest, d.MediaType, d.Data); err != nil {
+		return err
+	}
+	b.mirror.Name(mirror.Ref{Registry: r.Registry, Repository: r.Name}, d.Digest) // for the catalog of the cache
+	return nil
+}

@@ -1,0 +1,82 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/pace"
+	"github.com/meshd-project/meshd/internal/sockets"
+	"github.com/meshd-project/meshd/node/clientmetrics"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/history"
+	"github.com/meshd-project/meshd/node/topology"
+)
+
+// process is what a node keeps when it restarts itself in another zone.
+type process struct {
+	cfg     Config
+	started time.Time
+	limits  *pace.Limits
+	members *atomic.Pointer[topology.Map] // those of the running node
+	history *history.History
+	pulled  *history.Pulls // by clients on this host
+	clients *clientmetrics.Metrics
+	sockets map[string]sockets.Socket // by flag
+	// inferredZone is the zone for which the node restarts, "" before the first restart. The zone
+	// file has it too, unless the disk is full.
+	inferredZone string
+
+	restartTimes
+}
+
+func newProcess(cfg Config) *process {
+	traffic, members := new(history.History), new(atomic.Pointer[topology.Map])
+	hostName := func(id peer.ID) string { return members.Load().Name(id) }
+	return &process{
+		cfg: cfg, started: time.Now(), sockets: make(map[string]sockets.Socket),
+		limits:  pace.NewLimits(int64(cfg.Exchange.DownloadLimit), int64(cfg.Exchange.UploadLimit), int64(cfg.Origin.Limit)),
+		members: members,
+		history: traffic, pulled: history.NewPulls(&traffic.Totals, hostName), clients: clientmetrics.New(),
+		restartTimes: restartTimes{idlePoll: idlePoll, maxRestartDelay: maxRestartDelay, zoneRetry: zoneRetry},
+	}
+}
+
+// closeSockets closes the listening sockets.
+func (p *process) closeSockets() error {
+	var errs []error
+	for _, s := range p.sockets {
+		errs = append(errs, s.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// savePulls reads the pulls of earlier runs, and keeps their file up to date until ctx is done.
+func (p *process) savePulls(ctx context.Context) error {
+	path := inDataDir(&p.cfg, config.PullsFile)
+	if text, err := os.ReadFile(path); err == nil {
+		p.pulled.Restore(text)
+	}
+	return saveLines(ctx, path, savePullsInterval, p.pulled)
+}
+
+// runHistory reads the totals of earlier runs, measures the traffic until ctx is done, and keeps the
+// file of the totals up to date.
+func (p *process) runHistory(ctx context.Context, status func() exchange.Status) error {
+	path := inDataDir(&p.cfg, config.TotalsFile)
+	if text, err := os.ReadFile(path); err == nil {
+		p.history.Totals.Restore(text)
+	}
+	measured, done := context.WithCancel(context.WithoutCancel(ctx))
+	var saving errgroup.Group
+	saving.Go(func() error { return saveRegularly(measured, path, saveTotalsInterval, p.history.Totals.Text) })
+	err := p.history.Run(ctx, status)
+	done()
+	return errors.Join(err, saving.Wait())
+}
