@@ -11,10 +11,11 @@ import (
 )
 
 // A request for a range may wait because the registry is slow, or because it never answers ranges. A
-// plain GET beside it tells which.
+// plain GET beside it tells which, before CRI-O cancels the pull after 10 s.
 const (
-	rangeDoubt = 10 * time.Second // after this the plain GET is sent
-	rangeGrace = 5 * time.Second  // the range may be answered so much later than the plain GET
+	rangeDoubt     = 3 * time.Second  // after this the plain GET is sent
+	lateRangeDoubt = 30 * time.Second // the same if ranges have worked: this blob may be stored elsewhere
+	rangeGrace     = 3 * time.Second  // the range may be answered so much later than the plain GET
 )
 
 var errRangeIgnored = fmt.Errorf("%w: only a request without a range is answered", ErrTimeout)
@@ -25,14 +26,15 @@ func (q *query) isPatient() bool { return q.patience > headerTimeout }
 // awaitRange is openBlob for a range. A patient request ends with errRangeIgnored if the registry
 // answers only a plain GET.
 func (c *Client) awaitRange(ctx context.Context, q *query, r BlobRequest) (*Body, error) {
-	if !q.isPatient() || c.unsupported.workedLately(q.ep, rangeRequest) {
+	if !q.isPatient() {
 		return c.openBlob(ctx, q, r)
 	}
+	ep := q.ep
 	ranged, giveUp := context.WithCancelCause(ctx) // the body needs it, so it ends with ctx
 	testing, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
-		if sleep.For(testing, rangeDoubt) && c.answersPlainGet(testing, r) && sleep.For(testing, rangeGrace) {
+		if c.ignoresRange(testing, ep, r) {
 			giveUp(errRangeIgnored)
 		}
 	}()
@@ -41,6 +43,15 @@ func (c *Client) awaitRange(ctx context.Context, q *query, r BlobRequest) (*Body
 		return nil, q.fail(errRangeIgnored)
 	}
 	return b, err
+}
+
+// ignoresRange reports whether a plain GET is answered long before ctx ends. It sends none to a
+// registry that limits downloads, where requests wait for their turn.
+func (c *Client) ignoresRange(ctx context.Context, ep *endpoint, r BlobRequest) bool {
+	if !sleep.For(ctx, rangeDoubt) || c.unsupported.workedLately(ep, rangeRequest) && !sleep.For(ctx, lateRangeDoubt-rangeDoubt) {
+		return false
+	}
+	return !c.limits.refusedLately(ep.name) && c.answersPlainGet(ctx, r) && sleep.For(ctx, rangeGrace)
 }
 
 // answersPlainGet waits for the first byte of the whole blob, and drops the answer.

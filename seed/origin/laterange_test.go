@@ -15,10 +15,13 @@ func TestPatientRequestForARange(t *testing.T) {
 		ping, ranges, plain time.Duration // until the answer
 		took                time.Duration
 		ranged              bool
+		worked, limited     bool // lately a range has worked, or a download was refused
 		err                 error
 	}{
 		"the registry is slow":     {ranges: 3 * time.Minute, plain: 3 * time.Minute, took: 3 * time.Minute, ranged: true},
 		"it never answers a range": {ranges: never, took: rangeDoubt + rangeGrace},
+		"it answers other ranges":  {ranges: never, worked: true, took: lateRangeDoubt + rangeGrace},
+		"it limits downloads":      {ranges: time.Minute, limited: true, took: time.Minute, ranged: true},
 		"it never sends the blob":  {ranges: never, plain: never, took: 10 * time.Minute, err: ErrTimeout},
 		"it answers nothing":       {ping: never, ranges: never, plain: never, took: headerTimeout, err: ErrTimeout},
 	} {
@@ -43,7 +46,13 @@ func TestPatientRequestForARange(t *testing.T) {
 				})
 				r, begun := wholeBlob(), time.Now()
 				r.Length, r.Patience = 10, 10*time.Minute
-				b, err := f.client(plain()).Blob(t.Context(), r)
+				c := f.client(plain())
+				if ep, _ := c.endpoint(r.Ref.Registry); row.worked {
+					c.unsupported.works(ep, rangeRequest)
+				} else if row.limited {
+					c.limits.refusedAt.Add(ep.name, time.Now())
+				}
+				b, err := c.Blob(t.Context(), r)
 				if !errors.Is(err, row.err) || time.Since(begun) != row.took {
 					t.Fatalf("%v after %v, want %v after %v", err, time.Since(begun), row.err, row.took)
 				}
