@@ -17,12 +17,12 @@ var recorded = []struct {
 }{
 	{
 		"without slow-uplinks", hasUsualUplinks,
-		Score{Fleets: 86, Copies: 1.007, OverDirect: 0.66, Late: 0},
+		Score{Fleets: 86, Copies: 1.011, OverDirect: 0.66, Late: 0},
 		Score{Copies: 0.01, OverDirect: 0.03, Late: 1},
 	},
 	{
 		"slow-uplinks", func(v Verdict) bool { return !hasUsualUplinks(v) },
-		Score{Fleets: 14, Copies: 2.284, OverDirect: 1.97, Late: 1},
+		Score{Fleets: 14, Copies: 2.291, OverDirect: 1.51, Late: 0},
 		Score{Copies: 0.2, OverDirect: 0.15, Late: 1},
 	},
 }
