@@ -5,7 +5,7 @@
 //
 // # The parts
 //
-// Read start.go first, then run.go. One constructor makes each part, and takes the earlier parts
+// Read node.go, start.go and run.go. One constructor makes each part, and takes the earlier parts
 // that it needs. The first file of a row has the part.
 //
 // The process outlives restarts, with the sockets, rate limits and history (process.go). openBase

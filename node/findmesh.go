@@ -10,6 +10,10 @@ import (
 	"github.com/meshd-project/meshd/node/topology"
 )
 
+// patience is how long clients wait in all because the node has just started: until its parts are
+// made, and until it has found the mesh.
+const patience = time.Second
+
 const (
 	searchTimeout  = 3 * time.Second        // since the start, if no member is found
 	membersMinWait = 300 * time.Millisecond // since the first connection, to learn of others

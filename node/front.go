@@ -10,6 +10,7 @@ import (
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/ollama"
 	"github.com/meshd-project/meshd/mirror/proxy"
+	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/node/files"
 )
 
@@ -84,4 +85,15 @@ func (f *front) serveModels(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	f.port.ServeHTTP(w, r)
+}
+
+func mirrorConfig(c config.Mirror, tokenKey []byte) mirror.Config {
+	grant := max(c.AccessTTL, 1) // 0 would mean the default of the package
+	return mirror.Config{
+		DefaultRegistry: c.DefaultRegistry, TokenKey: tokenKey,
+		FirstByteTimeout: c.FirstByteTimeout, ManifestTimeout: c.ManifestTimeout,
+		ManifestMax: maxManifest, Vouch: c.Vouch,
+		GrantTTL: grant, RefusalTTL: max(c.RefusalTTL, 1),
+		TagTTL: c.TagTTL, TagShare: c.TagShare, StaleTTL: max(c.Stale, grant), StalePrivateTTL: max(c.StalePrivate, grant),
+	}
 }

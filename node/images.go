@@ -13,7 +13,6 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub"
-	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/keep"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -60,17 +59,6 @@ func openImageService(cfg *Config, settings mirror.Config, up *upstream, d *disk
 	images.UseVouchers(vouchers{search: search, tags: t, store: d.store, dht: m.dht, stale: cfg.Mirror.Stale})
 	models.UsePeers(peers)
 	return &imageService{mirror: images, tags: t, witness: w, exchange: b.exchange, dht: m.dht, stale: cfg.Mirror.Stale}
-}
-
-func mirrorConfig(c config.Mirror, tokenKey []byte) mirror.Config {
-	grant := max(c.AccessTTL, 1) // 0 would mean the default of the package
-	return mirror.Config{
-		DefaultRegistry: c.DefaultRegistry, TokenKey: tokenKey,
-		FirstByteTimeout: c.FirstByteTimeout, ManifestTimeout: c.ManifestTimeout,
-		ManifestMax: maxManifest, Vouch: c.Vouch,
-		GrantTTL: grant, RefusalTTL: max(c.RefusalTTL, 1),
-		TagTTL: c.TagTTL, TagShare: c.TagShare, StaleTTL: max(c.Stale, grant), StalePrivateTTL: max(c.StalePrivate, grant),
-	}
 }
 
 // announceTags keeps the DHT's records of this node's tags up to date until ctx is done.

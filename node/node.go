@@ -4,13 +4,9 @@ import (
 	"context"
 	"errors"
 
-	logging "github.com/ipfs/go-log/v2"
-
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/node/api"
 )
-
-var log = logging.Logger("meshd/node")
 
 // node is a complete node: its base, and the parts that may take long to make. No field changes
 // after openRest has returned it.

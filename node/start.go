@@ -4,12 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 )
-
-// patience is how long clients wait in all because the node has just started: until its parts are
-// made, and until it has found the mesh.
-const patience = time.Second
 
 // base has the parts that are quick to make. They answer probes, and serve clients from the
 // registries while the rest of the node may take long: the disk is slow, or a cloud does not tell
