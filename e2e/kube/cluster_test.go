@@ -16,10 +16,12 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// The network of the cluster. The registry and the control plane are at hostAddr.
+// The network of the cluster. The registry and the control plane are at hostAddr. The name
+// server is there for nodes, and at clusterDNS for pods.
 const (
 	network      = "10.99.0"
 	hostAddr     = network + ".1"
+	clusterDNS   = network + ".2"
 	serviceRange = "10.96.0.0/16"
 	bridge       = "nodes"
 )
@@ -75,6 +77,7 @@ func newCluster(t *testing.T) *cluster {
 	c.run("ip", "link", "set", "lo", "up")
 	c.run("ip", "link", "add", bridge, "type", "bridge")
 	c.run("ip", "addr", "add", hostAddr+"/24", "dev", bridge)
+	c.run("ip", "addr", "add", clusterDNS+"/24", "dev", bridge)
 	c.run("ip", "link", "set", bridge, "up")
 	c.registry = startRegistry(t)
 	c.registry.pushApp(t, "pause", 0, 512)
@@ -107,24 +110,22 @@ func (c *cluster) startControlPlane() {
 	c.start("coredns", "-conf", corefile)
 }
 
-// startNodes starts a node in each of the zones, besides those that run, and waits until all are ready.
-func (c *cluster) startNodes(zones ...string) {
+// join makes a host a node of the cluster, and waits until that is ready.
+func (c *cluster) join(n *node) {
 	c.t.Helper()
-	for _, zone := range zones {
-		c.nodes = append(c.nodes, c.startNode(11+len(c.nodes), zone))
-	}
-	c.eventually("the nodes", func() error {
-		for _, n := range c.nodes {
-			if _, err := c.try(program(c.t, "kubectl"), "wait", "--for=condition=Ready", "node/"+n.name, "--timeout=5s"); err != nil {
-				return err
-			}
+	n.etc = n.changes(c.t)
+	n.startKubernetes(c.t, c.kubeconfig)
+	c.nodes = append(c.nodes, n)
+	c.eventually(n.name, func() error {
+		if _, err := c.try(program(c.t, "kubectl"), "wait", "--for=condition=Ready", "node/"+n.name, "--timeout=5s"); err != nil {
+			return err
 		}
 		_, err := c.try(program(c.t, "kubectl"), "get", "serviceaccount", "default") // pods need it
 		return err
 	})
 }
 
-// zones are what CoreDNS knows. Pods that are not on the network of their node find the registry there.
+// zones are what CoreDNS knows.
 const zones = `cluster.local {
   errors
   kubernetes {
@@ -233,13 +234,4 @@ func (c *cluster) explain() {
 		out, err := c.try(program(c.t, "kubectl"), strings.Fields(command)...)
 		c.t.Logf("--- kubectl %s\n%s%v", command, out[max(0, len(out)-12000):], err)
 	}
-}
-
-// etc returns what each node has changed in /etc.
-func (c *cluster) etc() (all []map[string]string) {
-	c.t.Helper()
-	for _, n := range c.nodes {
-		all = append(all, n.changes(c.t))
-	}
-	return all
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// Images are kept ready: one on all nodes, a private one in a zone, which alone logs in for it. Their pods
-// start without a pull.
+// Images are kept ready: one on all nodes, a private one in a zone. Their pods start without a pull.
 func (r release) keep() {
 	r.kept, r.private = r.registry.pushApp(r.t, "kept", 7, appSize), r.registry.pushApp(r.t, "private/app", 8, appSize)
 	r.meshd(r.nodes[0], "preheat --unpack --keep --wait "+r.kept.ref)
@@ -20,18 +19,15 @@ func (r release) keep() {
 	r.startKept(r.nodes[1], r.base, r.kept, r.private)
 }
 
-// A node that joins later gets the kept images by itself, and others from its peers.
-func (r release) join() {
-	r.startNodes("west")
-	r.checkMesh()
+// A node that has joined later gets the kept images by itself.
+func (r release) keepOnLateNode() {
 	r.eventually("the kept images", func() error {
 		return r.ready(map[string]int{r.base.ref: 3, r.kept.ref: 3, r.private.ref: 2})
 	})
 	late := r.nodes[2]
 	r.startKept(late, r.base, r.kept, r.private)
-	r.runPod(late, "late", r.rolledOut)
-	r.registry.checkOneCopy(r.t, r.rolledOut)
-	if from := r.registry.logins(); !slices.Equal(from, []string{r.nodes[1].addr, late.addr}) {
+	seed := r.nodes[0] // it has the login too, so it reads the private layers for the zone west
+	if from := r.registry.logins(); !slices.Equal(from, []string{seed.addr, r.nodes[1].addr, late.addr}) {
 		r.t.Errorf("logins for private images came from %v", from)
 	}
 	for _, n := range r.nodes {

@@ -6,7 +6,6 @@ package kube
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,16 +18,13 @@ import (
 // appSize is the size of the images that pods pull.
 const appSize = 20 * harness.MiB
 
-// The chart works in a cluster of two nodes, from its first install to its last trace.
+// The chart works in a cluster that grows to three nodes, from its first install to its last trace.
 func TestKube(t *testing.T) {
 	c := isolatedCluster(t, func() { buildReleased(t) })
 	if c == nil {
 		return
 	}
-	c.startNodes("east", "west")
 	r := release{c}
-	c.nodes[1].write(t, hostsFile, "# The operator's own.\nserver = \"https://"+registryName+"\"\n")
-	before := c.etc()
 	defer func() {
 		if t.Failed() {
 			c.explain()
@@ -38,7 +34,8 @@ func TestKube(t *testing.T) {
 		name string
 		run  func()
 	}{
-		{"install", r.install},
+		{"install without the cluster's name server", r.installWithoutClusterDNS},
+		{"a node that has a cache joins", r.joinWithCache},
 		{"pull through the mesh", r.pull},
 		{"label a seed", r.labelSeed},
 		{"upgrade", r.upgrade},
@@ -48,7 +45,8 @@ func TestKube(t *testing.T) {
 		{"seeds in pods of their own", r.seedPods},
 		{"rollout on busy nodes", r.rollout},
 		{"images that are kept ready", r.keep},
-		{"a node that joins later", r.join},
+		{"a node joins in an outage", r.joinInOutage},
+		{"that node gets the kept images", r.keepOnLateNode},
 		{"uninstall", r.uninstall},
 		{"upgrades from earlier releases", r.upgradeReleased},
 	} {
@@ -59,15 +57,8 @@ func TestKube(t *testing.T) {
 		}
 		t.Logf("passed in %v: %s", time.Since(start).Round(time.Second), stage.name)
 	}
-	for i, after := range c.etc()[:len(before)] { // not those that joined later
-		maps.DeleteFunc(after, func(path, what string) bool {
-			same := before[i][path] == what
-			delete(before[i], path)
-			return same
-		})
-		if len(before[i])+len(after) > 0 {
-			t.Errorf("/etc of %s is not as it was: lost %q, new or changed %q", c.nodes[i].name, before[i], after)
-		}
+	for _, n := range c.nodes {
+		n.checkEtc(t)
 	}
 }
 
@@ -101,7 +92,6 @@ func (r release) install() {
 	r.kubectl("-n meshd create secret generic registry --from-literal=login=" + harness.User + ":" + harness.Password + " --from-file=" + r.registry.ca)
 	r.t.Log(r.helm("install meshd "+chart, "--values="+file))
 	r.checkMesh()
-	r.t.Log(r.meshd(r.nodes[0], "doctor"))
 }
 
 // meshd runs a meshd command on a node. The arguments are separated by spaces.
@@ -261,5 +251,6 @@ func (r release) uninstall() {
 
 const (
 	chart     = "../../deploy/helm/meshd"
-	hostsFile = "/etc/containerd/certs.d/_default/hosts.toml"
+	certsDir  = "/etc/containerd/certs.d"
+	hostsFile = certsDir + "/_default/hosts.toml"
 )

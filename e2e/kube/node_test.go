@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,10 +22,11 @@ import (
 // /var/lib and /var/log are its own.
 type node struct {
 	name, zone string
-	addr       string           // its only one
-	pods       string           // the addresses of its pods
-	dir        string           // etc has what is changed in /etc
-	keeper     *harness.Process // keeps the namespaces
+	addr       string            // its only one
+	pods       string            // the addresses of its pods
+	dir        string            // etc has what is changed in /etc
+	keeper     *harness.Process  // keeps the namespaces
+	etc        map[string]string // the changes in /etc before it joined
 }
 
 // sysctls are what a kubelet wants. With protectKernelDefaults it does not set them, but ends if
@@ -100,11 +102,12 @@ imageGCHighThresholdPercent: 100
 evictionHard: {memory.available: 50Mi, nodefs.available: 1%%, imagefs.available: 1%%}
 `
 
-// startNode starts the node 10.99.0.number and joins it to the cluster. Odd numbers have Debian's
+// bootNode starts the next host, 10.99.0.11 and so on, with its containerd. Odd numbers have Debian's
 // containerd 1.6, even ones containerd 2.
-func (c *cluster) startNode(number int, zone string) *node {
+func (c *cluster) bootNode(zone string) *node {
 	t := c.t
 	t.Helper()
+	number := 11 + len(c.nodes)
 	n := &node{
 		name: fmt.Sprintf("node-%d", number), zone: zone, dir: t.TempDir(),
 		addr: fmt.Sprintf("%s.%d", network, number), pods: fmt.Sprintf("10.244.%d.0/24", number),
@@ -136,20 +139,24 @@ func (c *cluster) startNode(number int, zone string) *node {
 	ca, err := os.ReadFile(c.registry.ca)
 	harness.Must(t, err)
 	n.append(t, "/etc/ssl/certs/ca-certificates.crt", string(ca))
-	n.append(t, "/etc/hosts", fmt.Sprintf("\n%s %s\n%s %s\n", hostAddr, registryName, n.addr, n.name))
+	n.append(t, "/etc/hosts", fmt.Sprintf("\n%s %s\n", n.addr, n.name))
 	n.write(t, "/etc/resolv.conf", "nameserver "+hostAddr+"\n")
-	n.run(t, "mkdir", "/etc/containerd/certs.d")
+	n.run(t, "mkdir", certsDir)
 	n.write(t, "/etc/cni/net.d/10-pods.conflist", fmt.Sprintf(cniConfig, n.pods))
-	n.write(t, "/etc/kubernetes/kubelet.yaml", fmt.Sprintf(kubeletConfig, cgroupRoot()+"/"+n.name, hostAddr))
+	n.write(t, "/etc/kubernetes/kubelet.yaml", fmt.Sprintf(kubeletConfig, cgroupRoot()+"/"+n.name, clusterDNS))
 	makeCgroup(t, cgroupRoot()+"/"+n.name)
 
 	n.startContainerd(t, number%2 == 0)
-	n.start(t, "kubelet", program(t, "kubelet"), "--config", "/etc/kubernetes/kubelet.yaml", "--kubeconfig", c.kubeconfig,
-		"--hostname-override", n.name, "--node-ip", n.addr, "--node-labels", "topology.kubernetes.io/zone="+zone)
-	// 0 leaves the settings of the kernel for connections alone.
-	n.start(t, "kube-proxy", program(t, "kube-proxy"), "--kubeconfig", c.kubeconfig, "--hostname-override", n.name, "--proxy-mode", "iptables",
-		"--conntrack-max-per-core", "0", "--conntrack-min", "0", "--conntrack-tcp-timeout-established", "0", "--conntrack-tcp-timeout-close-wait", "0")
 	return n
+}
+
+func (n *node) startKubernetes(t testing.TB, kubeconfig string) {
+	t.Helper()
+	n.start(t, "kubelet", program(t, "kubelet"), "--config", "/etc/kubernetes/kubelet.yaml", "--kubeconfig", kubeconfig,
+		"--hostname-override", n.name, "--node-ip", n.addr, "--node-labels", "topology.kubernetes.io/zone="+n.zone)
+	// 0 leaves the settings of the kernel for connections alone.
+	n.start(t, "kube-proxy", program(t, "kube-proxy"), "--kubeconfig", kubeconfig, "--hostname-override", n.name, "--proxy-mode", "iptables",
+		"--conntrack-max-per-core", "0", "--conntrack-min", "0", "--conntrack-tcp-timeout-established", "0", "--conntrack-tcp-timeout-close-wait", "0")
 }
 
 func (n *node) startContainerd(t testing.TB, two bool) {
@@ -159,7 +166,9 @@ func (n *node) startContainerd(t testing.TB, two bool) {
 		version, path = 3, filepath.Dir(program(t, "containerd-shim-runc-v2"))+":"+path
 	}
 	n.write(t, "/etc/containerd/config.toml", fmt.Sprintf(containerdConfig, version)+containerdConfigs[version])
-	n.start(t, "containerd", "env", "PATH="+path, "containerd")
+	n.start(t, "containerd", "env", "PATH="+path, "containerd").WaitFor(t, "its socket", patience, func() error {
+		return n.command("ctr", "version").Run()
+	})
 }
 
 // command returns a command that runs on the node.
@@ -213,4 +222,17 @@ func (n *node) changes(t testing.TB) map[string]string {
 		return err
 	}))
 	return all
+}
+
+// checkEtc checks that /etc is as it was before the node joined.
+func (n *node) checkEtc(t testing.TB) {
+	t.Helper()
+	lost, changed := maps.Clone(n.etc), n.changes(t)
+	maps.DeleteFunc(changed, func(path, what string) bool {
+		delete(lost, path)
+		return n.etc[path] == what
+	})
+	if len(lost)+len(changed) > 0 {
+		t.Errorf("/etc of %s is not as it was: lost %q, new or changed %q", n.name, lost, changed)
+	}
 }

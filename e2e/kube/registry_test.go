@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,7 +29,7 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// registryName is the registry's name in references. The nodes know it from /etc/hosts.
+// registryName is the registry's name in references. Only the name server knows it.
 const registryName = "registry.test"
 
 // backend is the address at which images are pushed.
@@ -40,6 +41,7 @@ type registry struct {
 	*harness.Process
 	proxy *harness.Proxy // counts what leaves the registry, to whomever
 	ca    string         // file with the authority's certificate
+	away  atomic.Bool    // it answers 503
 
 	mu   sync.Mutex
 	from map[string]bool // addresses from which a login for private images came
@@ -69,6 +71,10 @@ func startRegistry(t testing.TB) *registry {
 }
 
 func (r *registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	if r.away.Load() {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
 	if strings.HasPrefix(req.URL.Path, "/v2/private/") {
 		if user, password, _ := req.BasicAuth(); user != harness.User || password != harness.Password {
 			w.Header().Set("WWW-Authenticate", `Basic realm="registry"`)

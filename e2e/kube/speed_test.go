@@ -16,7 +16,7 @@ func TestSpeedOnNewNode(t *testing.T) {
 	if c == nil {
 		return
 	}
-	c.startNodes("east")
+	c.join(c.bootNode("east"))
 	r := release{c}
 	r.install()
 	const size = 1e9
@@ -27,7 +27,7 @@ func TestSpeedOnNewNode(t *testing.T) {
 	r.runPod(r.nodes[0], "other", other)
 
 	start := time.Now()
-	r.startNodes("east")
+	c.join(c.bootNode("east"))
 	late := r.nodes[1]
 	t.Logf("the node is ready after %v", time.Since(start))
 	r.eventually("the kept images", func() error { return r.ready(map[string]int{r.base.ref: 2, r.kept.ref: 2}) })
