@@ -73,6 +73,7 @@ type Bootstrapper struct {
 
 	answers    answers
 	named      named
+	firstName  firstName
 	saved      *savedMembers
 	configured atomic.Pointer[[]netip.Addr] // to which --bootstrap has led; nil if to none
 }

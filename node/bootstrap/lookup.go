@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync/atomic"
 	"time"
 
 	madns "github.com/multiformats/go-multiaddr-dns"
@@ -54,3 +55,25 @@ func (r eagerResolver) LookupIPAddr(ctx context.Context, name string) ([]net.IPA
 }
 
 func isLookupError(err error) bool { return errors.As(err, new(*net.DNSError)) }
+
+// firstName knows how long the node has waited for the first name to be resolved.
+type firstName struct {
+	asked    atomic.Pointer[time.Time]
+	answered atomic.Bool
+}
+
+func (f *firstName) noteQuestion() {
+	now := time.Now()
+	f.asked.CompareAndSwap(nil, &now)
+}
+
+func (f *firstName) noteAnswer() { f.answered.Store(true) }
+
+// limit returns a context for look-ups that a pull waits for. Pulls do not wait for a name server that
+// has had time to answer and never did.
+func (f *firstName) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if asked := f.asked.Load(); asked != nil && !f.answered.Load() {
+		return context.WithDeadline(ctx, asked.Add(askAgainAfter))
+	}
+	return context.WithCancel(ctx)
+}

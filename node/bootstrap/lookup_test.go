@@ -47,3 +47,36 @@ func TestNodeDialsWithinASecondOfTheNameServer(t *testing.T) {
 		}
 	}
 }
+
+func TestNamedDoesNotWaitForANameServerThatNeverAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slow = 2 * time.Second
+		up := time.Now().Add(time.Minute)
+		lookup := func(ctx context.Context, _ string) ([]net.IPAddr, error) {
+			if time.Now().Before(up) {
+				<-ctx.Done()
+			} else if sleep.For(ctx, slow) {
+				return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 1)}}, nil
+			}
+			return nil, &net.DNSError{Err: "no answer"}
+		}
+		b, err := New(Config{
+			Host: offlineHost{}, Specs: []string{"dns:mesh.test"},
+			Identify: func(context.Context, string) (peer.ID, error) { return "peer", nil },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Resolver, _ = madns.NewResolver(madns.WithDefaultResolver(eagerResolver{lookup: lookup}))
+		b.targets(t.Context()) // as Run does
+		start := time.Now()
+		if ids := b.Named(t.Context()); len(ids) > 0 || time.Since(start) > 0 {
+			t.Errorf("while it is silent: %v after %v", ids, time.Since(start))
+		}
+		time.Sleep(time.Until(up))
+		b.targets(t.Context())
+		if ids := b.Named(t.Context()); len(ids) != 1 {
+			t.Errorf("once it answers, however slowly: %v", ids)
+		}
+	})
+}

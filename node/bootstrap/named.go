@@ -48,7 +48,9 @@ func (b *Bootstrapper) Named(ctx context.Context) []peer.ID {
 
 // identifyAll returns the peer ids of the nodes at up to maxNamed of the configured addresses.
 func (b *Bootstrapper) identifyAll(ctx context.Context) []peer.ID {
-	targets, _ := b.targets(ctx)
+	lookups, cancel := b.firstName.limit(ctx)
+	defer cancel()
+	targets, _ := b.targets(lookups)
 	weight := func(t target) []byte {
 		sum := sha256.Sum256([]byte(t.addr.String()))
 		return sum[:]

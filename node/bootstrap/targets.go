@@ -64,10 +64,12 @@ func (b *Bootstrapper) resolve(ctx context.Context, t target) ([]target, error) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
+	b.firstName.noteQuestion()
 	addrs, err := b.Resolver.Resolve(ctx, t.addr)
 	if err != nil {
 		return nil, fmt.Errorf("resolve %s: %w", t.addr, err)
 	}
+	b.firstName.noteAnswer()
 	var out []target
 	for _, a := range addrs {
 		transport, id := peer.SplitAddr(a)
