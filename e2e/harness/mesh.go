@@ -71,9 +71,10 @@ func (m *Mesh) Start(t testing.TB, specs ...NodeSpec) {
 		}
 		return
 	}
+	meshd := Meshd(t) // may take minutes to build
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	Must(t, testbed.StartMesh(ctx, Meshd(t), m.Dir, nodes, func(i int) (*testbed.Process, error) {
+	Must(t, testbed.StartMesh(ctx, meshd, m.Dir, nodes, func(i int) (*testbed.Process, error) {
 		m.Nodes[i].launch(t)
 		return m.Nodes[i].Process.Process, nil
 	}))
