@@ -79,12 +79,7 @@ func (ls lines) inUse(now Time, i int) bool {
 
 // isWarm reports whether a connection to a neighbour in another zone is fast now.
 func (e *env) isWarm(n *neighbour) bool {
-	for i := range n.peer.lines {
-		if n.peer.lines[i].warm(e.now) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.peer.lines, func(l line) bool { return l.warm(e.now) })
 }
 
 // inPiecesOfZone converts the wait that lines.choose returns for a neighbour into pieces of the

@@ -104,11 +104,7 @@ func (ps *passing) handleRetracted(n *neighbour) {
 	for _, p := range slices.Clone(n.arriving) {
 		b.neighbours.forgetPiece(n, p)
 	}
-	for _, r := range slices.Clone(b.requests.all) {
-		if r.to == n.peer && r.follows && !n.have.Has(r.piece) {
-			b.requests.cancel(r)
-		}
-	}
+	b.requests.cancelIf(func(r request) bool { return r.to == n.peer && r.follows && !n.have.Has(r.piece) })
 	b.work() // others may send these pieces
 }
 

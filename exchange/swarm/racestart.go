@@ -125,13 +125,7 @@ func (r *race) turn(b *blob) time.Duration {
 		return time.Duration(rank) * turnTime
 	}
 	if len(r.members.all) > r.cfg.AskAll {
-		place := 1.0
-		for _, m := range r.members.all {
-			if r.ranksBefore(m) {
-				place++
-			}
-		}
-		rank += math.Log2(place)
+		rank += math.Log2(float64(1 + countIf(r.members.all, r.ranksBefore)))
 	}
 	return time.Duration(rank * float64(turnTime+2*r.nearAnswerTime))
 }
@@ -140,13 +134,8 @@ func (r *race) turn(b *blob) time.Duration {
 func (e *env) ranksBefore(m *member) bool { return m.sharesLine && !m.Seed && m.key > e.me.key }
 
 // rankInZone counts the hosts of our zone, except one, that lack the blob and rank before this node.
-func (b *blob) rankInZone(except PeerID) (rank int) {
-	for _, n := range b.neighbours.all {
-		if b.ranksBefore(n.peer) && n.peer.ID != except && n.wants && n.count < len(b.pieces) {
-			rank++
-		}
-	}
-	return rank
+func (b *blob) rankInZone(except PeerID) int {
+	return countIf(b.neighbours.all, func(n *neighbour) bool { return b.ranksBefore(n.peer) && n.peer.ID != except && n.lacksPieces() })
 }
 
 // originMayWin reports whether our last step would be ahead of the peers as they are now. Before

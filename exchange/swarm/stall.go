@@ -116,11 +116,7 @@ func (b *blob) lastResortDelay() time.Duration {
 // rankedBefore counts the neighbours that want the blob and rank before this node. It leaves out
 // the node that, according to an arbiter, is reading the blob from the origin.
 func (b *blob) rankedBefore() int {
-	before := 0
-	for _, n := range b.neighbours.all {
-		if n.wants && n.peer.ID != b.origin.awaited.reader && mix(b.key^n.peer.key) > mix(b.key^b.me.key) {
-			before++
-		}
-	}
-	return before
+	return countIf(b.neighbours.all, func(n *neighbour) bool {
+		return n.wants && n.peer.ID != b.origin.awaited.reader && outranks(b.key, n.peer, b.me)
+	})
 }

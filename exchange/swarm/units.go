@@ -30,3 +30,13 @@ func eachUnit(list []Units, f func(uint32)) {
 		left -= n
 	}
 }
+
+// countIf returns how many elements of a list match.
+func countIf[E any](list []E, match func(E) bool) (n int) {
+	for _, e := range list {
+		if match(e) {
+			n++
+		}
+	}
+	return n
+}
