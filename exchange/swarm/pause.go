@@ -67,7 +67,7 @@ func (p *originPause) handle(from *member, msg OriginPauses) {
 	if !p.isRecent(p.heardAt) {
 		p.servedAt = 0
 	}
-	if p.heardAt = p.now; p.lasts() && !p.triesWithoutRace() {
+	if p.heardAt = p.now; p.lasts() && !p.triesWithoutRace(from.ID) {
 		p.wait()
 	}
 	if msg.Hops < maxHops && len(p.members.all) > p.cfg.AskAll && p.now.Sub(max(p.toldAt, b.bytesAt)) >= noticeInterval {
@@ -76,14 +76,14 @@ func (p *originPause) handle(from *member, msg OriginPauses) {
 }
 
 // triesWithoutRace reports whether this is the host that tries for itself where no race is possible.
-// It does so as a last resort.
-func (p *originPause) triesWithoutRace() bool {
+// It does so as a last resort. The node that waits for the origin cannot be that host.
+func (p *originPause) triesWithoutRace(waiting PeerID) bool {
 	b := p.b
 	tries := !b.origin.canRace()
 	if p.cfg.WaitForPeers {
 		tries = p.now.Sub(max(b.bytesAt, b.wantedAt)) > MaxHoldTime
 	}
-	return tries && !b.origin.bypass && b.rankInZone("") == 0
+	return tries && !b.origin.bypass && b.rankInZone(waiting) == 0
 }
 
 // wait counts the pause as progress, so that the session neither ends nor takes its last resort.

@@ -69,6 +69,22 @@ func TestHostsDoNotWaitWithAReaderThatAloneGetsNothing(t *testing.T) {
 	}
 }
 
+// Each host in turn is the reader whose request hangs, so one of them ranks first in the zone.
+func TestAnotherHostTriesIfTheReaderIsAHost(t *testing.T) {
+	for reader := range 3 {
+		net := swarmtest.New(12 * mib)
+		net.Origin.Wait, net.Config.WaitForPeers = time.Hour, true
+		hosts := []*swarmtest.Node{net.Add("a", false), net.Add("a", false), net.Add("a", false)}
+		hosts[reader].Want(net.Size)
+		net.At(time.Second, func() {
+			net.Origin.Wait = 0
+			wantAll(net, hosts)
+		})
+		net.Run(swarm.MaxHoldTime + 30*time.Second)
+		checkPulled(t, net, 1, 1)
+	}
+}
+
 func TestSeedStopsWaitingForTheOriginOnceItsHostsHaveLeft(t *testing.T) {
 	net, seed, hosts := seedAndHosts(12*mib, 1, func(net *swarmtest.Net) { net.Origin.Wait = time.Hour })
 	wantAll(net, hosts)
