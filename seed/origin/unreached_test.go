@@ -36,5 +36,6 @@ func TestOnlyAHostWithoutConnectionsCountsAsUnreached(t *testing.T) {
 			}
 			leave()
 		}
+		time.Sleep(time.Minute) // both ends may write their TLS goodbye into the pipe, until that times out
 	})
 }
