@@ -4,17 +4,18 @@ import "encoding/json"
 
 // Status is the part of a node's /v1/status that labs and tests read.
 type Status struct {
-	PeerID         string `json:"peer_id"`
-	Zone           string `json:"zone"`
-	Seed           bool   `json:"seed"`
-	Peers          Count  `json:"peers"`
-	Pulls          Count  `json:"pulls"`
-	Quarantined    Count  `json:"quarantined"`
-	BytesIn        Source `json:"bytes_in"`  // taken in from each source
-	BytesOut       Source `json:"bytes_out"` // sent to peers in the node's own zone and in other zones
-	OriginRequests int64  `json:"origin_requests"`
-	DuplicateBytes int64  `json:"duplicate_bytes"`
-	StreamedBytes  int64  `json:"streamed_bytes"`
+	PeerID         string           `json:"peer_id"`
+	Zone           string           `json:"zone"`
+	Seed           bool             `json:"seed"`
+	Peers          Count            `json:"peers"`
+	Pulls          Count            `json:"pulls"`
+	Quarantined    Count            `json:"quarantined"`
+	BytesIn        Source           `json:"bytes_in"`  // taken in from each source
+	BytesOut       Source           `json:"bytes_out"` // sent to peers in the node's own zone and in other zones
+	OriginRequests int64            `json:"origin_requests"`
+	OriginBytes    map[string]int64 `json:"origin_bytes"` // by reason
+	DuplicateBytes int64            `json:"duplicate_bytes"`
+	StreamedBytes  int64            `json:"streamed_bytes"`
 	NotKept        *struct {
 		Why string `json:"why"`
 	} `json:"not_kept"`
