@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -64,6 +65,8 @@ func (m *manifests) recordError(q manifestQuery, err error) {
 	if access.IsGone(err) {
 		m.noteLost(q)
 	}
+	last, _ := m.tags.get(q.Ref, q.reference)
+	m.access.NoteError(q.caller, cmp.Or(q.digest, last.Digest), err)
 	switch {
 	case q.digest != "" && access.IsRefusal(err):
 		m.access.Refused(q.caller, q.digest)
@@ -74,7 +77,6 @@ func (m *manifests) recordError(q manifestQuery, err error) {
 	case q.Auth == "" && access.IsRefusal(err):
 		m.tags.makePrivate(q.Ref, q.reference)
 	case access.IsRefusal(err):
-		last, _ := m.tags.get(q.Ref, q.reference)
 		m.access.Refused(q.caller, last.Digest)
 	}
 }

@@ -275,3 +275,38 @@ func TestBypassedNamesRegistriesWhoseLayersNobodyGets(t *testing.T) {
 		})
 	}
 }
+
+// TestRefusalEndsPublicGrants: once the registry has refused anonymous clients what it gave them before,
+// they get nothing else of the repository by being faster than its answer, and nothing after a restart.
+func TestRefusalEndsPublicGrants(t *testing.T) {
+	for name, refused := range map[string]func(lazyReader) (target, auth string){
+		"the tag":        func(lazyReader) (string, string) { return "manifests/latest", "" },
+		"another blob":   func(r lazyReader) (string, string) { return "blobs/" + r.img.config.String(), "" },
+		"a login's blob": func(r lazyReader) (string, string) { return "blobs/" + r.img.config.String(), good },
+	} {
+		for _, restart := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", restart ", restart), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					r := lazyReader{world: newWorld(t, Config{})}
+					defer func() { r.Close() }()
+					r.repo = r.origin.repo("h.example", "team/app")
+					r.img = r.addImage(r.repo, "latest", 1<<20)
+					wantStatus(t, r.do("GET", appPath+"manifests/latest"), 200)
+					r.mustRead(t)
+					r.repo.login(good)
+					time.Sleep(time.Hour)
+					target, auth := refused(r)
+					r.do("GET", appPath+target, "Authorization", auth)
+					time.Sleep(time.Hour)
+					if restart {
+						r = r.restart(t)
+					}
+					r.setRegistry(func(o *registries) { o.until = time.Now().Add(time.Second) })
+					if status, _ := r.read(); status != 401 {
+						t.Errorf("status %d", status)
+					}
+				})
+			})
+		}
+	}
+}

@@ -204,7 +204,7 @@ func (m *Mirror) Name(ref Ref, d digest.Digest) {
 func (m *Mirror) Tags() []Tag {
 	out := m.manifests.seen.Values()
 	for _, t := range m.manifests.tags.all() {
-		if t.publicAt.IsZero() {
+		if t.publicAt.IsZero() || m.access.RevokedSince(caller{Ref: t.Ref}, t.publicAt) {
 			continue
 		}
 		kept := Tag{Ref: t.Ref, Name: t.Name, Digest: t.Digest, At: t.publicAt, Prefixed: m.meanings.isPrefixed(t.Ref), Hearsay: t.Hearsay}

@@ -42,6 +42,7 @@ func (a *Rules) askBlob(ctx context.Context, c Caller, d digest.Digest, final404
 			a.noteGiven(c, d)
 			return a.addGrant(c, d, Grant{At: at, Size: max(size, -1), confirmed: true}), nil
 		}
+		a.NoteError(c, d, err)
 		if IsRefusal(err) {
 			a.removeGrant(c, d) // here, because the clients may have left
 		}

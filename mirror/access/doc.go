@@ -45,7 +45,8 @@
 //     these grants are no longer fresh in the middle of a pull, one question renews all of them.
 //   - A refusal (401, 403, 404, 410) removes the grant. A 401 is cached for the whole repository
 //     with these credentials, a 403 for the one question, both for Config.RefusalTTL. A 401 to
-//     a login also ends its stale grants in that repository.
+//     a login also ends its stale grants in that repository. So does a 401 to anonymous clients for
+//     something that they could read before.
 //   - A refusal in the form of a web page may come from a firewall or a sign-in page. It counts as
 //     an outage if it is a 404 or about content that was public, unless the registry answers at /v2/.
 //   - A blob is public if the registry serves it to anonymous clients. Then it is fetched and

@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"net/http"
 	"sync"
 	"time"
 
@@ -58,7 +59,7 @@ type grants struct {
 
 	mu    sync.Mutex // held to merge a grant with an earlier one, and to remove one
 	known *lru.Cache[salted.Hash, Grant]
-	// revoked says when the registry last answered a login with a 401, by repositoryKey.
+	// revoked says when a 401 last ended all grants for a repository, by repositoryKey.
 	revoked *lru.Cache[salted.Hash, time.Time]
 }
 
@@ -100,8 +101,26 @@ func (gs *grants) OwnGrant(c Caller, d digest.Digest) (Grant, bool) {
 	}
 	g, ok := gs.known.Get(gs.grantKey(c, d))
 	g.Until = g.At.Add(ttl)
+	return g, ok && time.Since(g.At) < ttl && !gs.RevokedSince(c, g.At)
+}
+
+// RevokedSince reports whether the caller has lost its grants for a repository after some time.
+func (gs *grants) RevokedSince(c Caller, at time.Time) bool {
 	revoked, _ := gs.revoked.Get(gs.repositoryKey(c))
-	return g, ok && time.Since(g.At) < ttl && !g.At.Before(revoked)
+	return at.Before(revoked)
+}
+
+// NoteError takes the error with which the registry itself has answered a question about d. Call it
+// before the grant is removed. A 401 for what anonymous clients could read means that the repository
+// has become private, so none of their grants for it serves in an outage any more. Another 401 says
+// less: some registries send one for a tag that does not exist.
+func (gs *grants) NoteError(c Caller, d digest.Digest, err error) {
+	if c.Auth != "" || Status(err) != http.StatusUnauthorized {
+		return
+	}
+	if _, public := gs.OwnGrant(c, d); public {
+		gs.revoked.Add(gs.repositoryKey(c), time.Now())
+	}
 }
 
 // revoke keeps all grants so far to a login for a repository from serving in an outage.

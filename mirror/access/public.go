@@ -81,6 +81,7 @@ func (a *Rules) PublicAsLastKnown(ctx context.Context, ref Ref, d digest.Digest)
 func (a *Rules) askPublic(ctx context.Context, ref Ref, d digest.Digest) (bool, error) {
 	_, err := a.origin.AskBlob(ctx, ref, d, "", false)
 	a.AnonymousFailed(ref, Blobs, err)
+	a.NoteError(Caller{Ref: ref}, d, a.CheckPage(ctx, Caller{Ref: ref}, d, err))
 	if status := Status(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
 		return false, nil
 	}
