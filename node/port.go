@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/meshd-project/meshd/exchange/tracing"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/node/clientmetrics"
 	"github.com/meshd-project/meshd/node/history"
@@ -33,6 +34,7 @@ func (p *port) use(kinds []clientKind, traces *tracing.Tracer) {
 
 // ServeHTTP implements http.Handler.
 func (p *port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	hostmirrors.MarkOwn(w, r)
 	ctx, endPull := p.pulled.Begin(r)
 	ctx, endSpan := traceRequest(ctx, p.traces.Load(), r)
 	w, got := clientmetrics.Watch(w)

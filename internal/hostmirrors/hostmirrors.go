@@ -3,6 +3,8 @@
 // mirrors that the node can use. So a pull asks the same mirrors in the same order as without meshd.
 //
 // Only files count, never what a client says in a request: a mirror decides what a tag names.
+//
+// parse.go reads the files. pulse.go finds out which mirrors are not worth waiting for.
 package hostmirrors
 
 import (

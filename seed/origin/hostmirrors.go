@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -23,6 +24,8 @@ type hostMirrors struct {
 
 // hostMirror is a mirror that this host's runtime would ask if there were no meshd.
 type hostMirror struct {
+	pulse hostmirrors.Pulse
+
 	mu        sync.Mutex // guards what follows
 	ep        *endpoint  // nil until its settings could be read
 	problem   error      // why the last request went past it; nil if it had a proper answer
@@ -102,7 +105,16 @@ func (c *Client) sendToHostMirror(ctx context.Context, q *query, m hostmirrors.M
 	if m.Namespace {
 		there.url.RawQuery = url.Values{"ns": {q.ep.name}}.Encode()
 	}
-	a, err := c.sendWithRetries(ctx, there)
+	var a *answer
+	send := func(ctx context.Context) bool {
+		a, err = c.sendWithRetries(ctx, there)
+		return isSilence(err)
+	}
+	if m.Server { // there is no other way
+		send(ctx)
+	} else if why := h.pulse.Ask(ctx, m.URL, direct{ep}, send); why != nil {
+		a, err = nil, q.fail(fmt.Errorf("%w: %w", ErrUnreachable, why))
+	}
 	if ctx.Err() == nil {
 		h.note(m, err)
 	}

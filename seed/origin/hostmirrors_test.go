@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
@@ -53,4 +54,27 @@ func TestPullsAskTheMirrorsOfTheHost(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPullsDoNotWaitAgainForADeadMirrorOfTheHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newMemNetwork(t)
+		h := newHub(t, f)
+		h.status["m1.test"] = 0
+		mirrors := hostmirrors.ParseHosts("", []byte("[host.'m1.test']\n[host.'m2.test']\n"))
+		for i := range mirrors {
+			mirrors[i].CA = caFile(t)
+		}
+		h.client = f.client(Config{HostMirrors: func(string) []hostmirrors.Mirror { return mirrors }})
+		for _, most := range []time.Duration{headerTimeout / failoverShare, 0, 0} {
+			began := time.Now()
+			if said, _ := h.ask(t.Context(), http.MethodGet, ""); !strings.HasSuffix(said, " of m2.test") || time.Since(began) > most {
+				t.Errorf("after %v, want at most %v: %s", time.Since(began), most, said)
+			}
+			time.Sleep(2 * downTime)
+		}
+		if m := h.client.HostMirrors()[0]; m.Err == nil {
+			t.Errorf("%s has no problem", m.URL)
+		}
+	})
 }
