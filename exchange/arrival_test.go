@@ -161,9 +161,9 @@ func (r *receiver) fetch(ctx context.Context, from *sender) swarm.Failure {
 
 // here returns how many bytes of piece 0 are here while it arrives.
 func (r *receiver) here() int64 {
-	r.pull.mu.Lock()
-	defer r.pull.mu.Unlock()
-	if a := r.pull.arrivals[0]; a != nil {
+	r.pull.state.mu.Lock()
+	defer r.pull.state.mu.Unlock()
+	if a := r.pull.state.arrivals[0]; a != nil {
 		return a.here
 	}
 	return 0
@@ -173,9 +173,9 @@ func (r *receiver) here() int64 {
 // been on their way for proofWait.
 func (r *receiver) reader() *Reader {
 	r.t.Helper()
-	r.pull.mu.Lock()
-	r.pull.arrivals[0].began = time.Time{}
-	r.pull.mu.Unlock()
+	r.pull.state.mu.Lock()
+	r.pull.state.arrivals[0].began = time.Time{}
+	r.pull.state.mu.Unlock()
 	reader, err := (&Handle{x: r.Exchange, pull: r.pull, size: int64(len(r.data))}).Reader(0, -1)
 	if err != nil {
 		r.t.Fatal(err)
@@ -187,9 +187,9 @@ func (r *receiver) reader() *Reader {
 // checkPiece checks that all of piece 0 is on disk.
 func (r *receiver) checkPiece() {
 	r.t.Helper()
-	r.pull.mu.Lock()
-	partial, n := r.pull.disk.partial, r.pull.pieces.layout.PieceSize
-	r.pull.mu.Unlock()
+	r.pull.state.mu.Lock()
+	partial, n := r.pull.state.disk.partial, r.pull.state.pieces.layout.PieceSize
+	r.pull.state.mu.Unlock()
 	got := make([]byte, n)
 	if _, err := partial.ReadAt(got, 0); err != nil || !bytes.Equal(got, r.data[:n]) {
 		r.t.Errorf("the piece on disk: %v", err)
@@ -208,11 +208,11 @@ func TestBlocksArePassedOnAsTheyCome(t *testing.T) {
 	go func() { fetched <- r.fetch(t.Context(), from) }()
 	testkit.Eventually(t, "three blocks", func() bool { return r.here() == 3*testBlock })
 
-	r.pull.mu.Lock()
-	if ready, arriving := r.pull.keeper.readable(0, int64(len(data)), false); ready != 0 || arriving == nil {
+	r.pull.state.mu.Lock()
+	if ready, arriving := r.pull.state.keeper.readable(0, int64(len(data)), false); ready != 0 || arriving == nil {
 		t.Errorf("a local reader gets %d bytes before proofWait", ready)
 	}
-	r.pull.mu.Unlock()
+	r.pull.state.mu.Unlock()
 	reader := r.reader()
 	got := make([]byte, 3*testBlock)
 	if _, err := io.ReadFull(reader, got); err != nil || !bytes.Equal(got, data[:len(got)]) {

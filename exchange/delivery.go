@@ -104,16 +104,18 @@ func (r *Reader) report() {
 		return
 	}
 	defer func() { r.reported, r.waits = r.off, nil }()
-	p := r.prefetched
 	switch {
 	case r.pull != nil:
-		r.pull.mu.Lock()
-		defer r.pull.mu.Unlock()
-		p = &r.pull.pieces
-	case p == nil:
+		r.pull.state.reportReader(r)
+	case r.prefetched != nil:
+		r.reportFrom(r.prefetched)
+	default:
 		r.delivery.Add(Supplier{Source: fromDisk}, r.off-r.reported, 0)
-		return
 	}
+}
+
+// reportFrom does the work of report. p says who has sent the pieces.
+func (r *Reader) reportFrom(p *pieces) {
 	for i := p.layout.Piece(r.reported); r.off > r.reported; i++ {
 		off, n := p.layout.Span(i)
 		if n == 0 || off >= r.off {
@@ -134,12 +136,4 @@ func (r *Reader) supplier(p *pieces, i swarm.PieceIndex) Supplier {
 		return cmp.Or(r.prefetched.supplier(i), Supplier{Source: fromDisk})
 	}
 	return from
-}
-
-// supplier returns who has sent a piece.
-func (p *pieces) supplier(i swarm.PieceIndex) Supplier {
-	if int(i) >= len(p.from) {
-		return Supplier{}
-	}
-	return p.from[i]
 }

@@ -45,9 +45,14 @@
 //	reader.go       Reader
 //	sendfile.go     most of a large stored blob goes out without a copy
 //	receipt.go      which bytes a reader has delivered, and how they are checked afterwards
-//	pull.go         one blob on its way, what its lock promises, and the table of all
+//	pull.go         one blob on its way, and the table of all
+//	state.go        blobState: what is here of that blob, its phases, and what its lock promises.
+//	                Only state*.go take that lock: state_disk.go for the file and its writers,
+//	                state_read.go for readers, uploads and reports, state_keeper.go for the keeper
+//	                of the pieces, state_arrival.go and state_window.go for the files of those names
+//	pieces.go       which pieces are here, and who has sent them
 //	users.go        for whom a pull stays open
-//	storage.go      the keeper of a pull's pieces; on disk: open, write, verify, commit
+//	storage.go      a pull's blob on disk: open, write, verify, commit
 //	frompeer.go     a piece from a peer
 //	arrival.go      pass a piece on while it arrives
 //	fromorigin.go   pieces from the origin

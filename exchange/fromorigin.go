@@ -112,7 +112,7 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 		return err
 	}
 	body.ReadCloser = closeOnce(body.ReadCloser)
-	if size := p.openedSize(); body.Size < 0 && size >= 0 {
+	if size := p.state.openedSize(); body.Size < 0 && size >= 0 {
 		body.ReadCloser, body.Size = &sizedBody{body.ReadCloser, size - body.Offset}, size
 	}
 	if body.Size < 0 {
@@ -153,9 +153,7 @@ func contentAt(d digest.Digest, o swarm.OriginRef) (digest.Digest, error) {
 // originRange returns the range of bytes to ask the origin for: n bytes from off, or all from off
 // if n < 0.
 func (p *pull) originRange(a swarm.FetchOrigin) (off, n int64) {
-	p.mu.Lock()
-	l, known := p.pieces.layout, p.phase != opening
-	p.mu.Unlock()
+	l, known := p.state.openedLayout()
 	if !known {
 		if a.Bytes > 0 {
 			return 0, a.Bytes
@@ -170,31 +168,12 @@ func (p *pull) originRange(a swarm.FetchOrigin) (off, n int64) {
 	return off, n
 }
 
-// openedSize returns the size of the blob that the pull has room for; -1 if there is none yet,
-// as while nobody knows the size. The core may start a fetch before disk.openSize is set.
-func (p *pull) openedSize() int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.phase == opening {
-		return -1
-	}
-	return p.pieces.size
-}
-
 // awaitOpen waits until the blob is open with the given size and the core knows that. It returns
 // the pull's restarts at that time, and how the blob is divided into pieces.
 func (p *pull) awaitOpen(ctx context.Context, size int64) (restarts int, l swarm.Layout, err error) {
 	waiting, cancel := context.WithTimeout(ctx, openWait)
 	defer cancel()
-	ready := p.await(waiting.Done(), func() bool {
-		open := p.pieces.size == size && p.disk.openSize == size
-		if open && !p.flowing {
-			p.flowing = true
-			p.signal()
-		}
-		restarts, l, err = p.restarts, p.pieces.layout, p.err
-		return open || err != nil
-	})
+	restarts, l, ready, err := p.state.awaitWritable(waiting.Done(), size)
 	switch {
 	case ready:
 		return restarts, l, err
@@ -255,7 +234,7 @@ func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.
 	p, buffers := f.pull, f.x.buffers
 	slow := f.Passable
 	for i := f.First; i < end; i++ {
-		if !p.await(ctx.Done(), func() bool { return p.keeper.hasRoom(i) || p.restarts != f.restarts }) {
+		if !p.state.awaitRoom(ctx.Done(), f.restarts, i) {
 			return ctx.Err()
 		}
 		f.progress.begin(0)
@@ -308,7 +287,7 @@ func (f *originFetch) wrongSize(than string) error {
 func (f *originFetch) readPiece(ctx context.Context, i swarm.PieceIndex, slow bool) ([]byte, error) {
 	_, n := f.layout.Span(i)
 	if !f.body.spooled && (slow || !f.x.buffers.hasRoom(n)) {
-		if a := f.pull.originArrival(f, i); a != nil {
+		if a := f.pull.state.originArrival(f, i, f.stateAt(i)); a != nil {
 			defer a.leave()
 			return f.passPiece(ctx, a)
 		}
@@ -404,7 +383,7 @@ func (f *originFetch) hashPieces(read <-chan arrivedPiece, hashed chan<- arrived
 
 // stateAt returns the state of the blob's digest at the start of piece i, if hashPieces can use it.
 func (f *originFetch) stateAt(i swarm.PieceIndex) store.State {
-	if partial := f.pull.partial(); partial != nil && store.StepsAreCheap() {
+	if partial := f.pull.state.partial(); partial != nil && store.StepsAreCheap() {
 		return partial.AwaitState(int(i))
 	}
 	return store.State{}
@@ -426,9 +405,7 @@ func (f *originFetch) storePieces(ctx context.Context, read <-chan arrivedPiece)
 // storePiece hashes a piece unless hashPieces has, attests its hash, stores it, and tells the core.
 func (f *originFetch) storePiece(ctx context.Context, piece arrivedPiece) error {
 	x, p := f.x, f.pull
-	p.mu.Lock()
-	here, current := p.pieces.have.Has(piece.index), p.restarts == f.restarts
-	p.mu.Unlock()
+	here, current, _ := p.state.findPiece(f.restarts, piece.index)
 	if here || !current {
 		x.counters.duplicate.Add(int64(len(piece.data)))
 		if here {
@@ -471,10 +448,7 @@ func (f *originFetch) tell(i swarm.PieceIndex, hash swarm.Hash) {
 // the core does not know, or it would not have asked for it. Or the keeper has no use for it
 // now, and the core has to know that this fetch does not bring it again.
 func (f *originFetch) tellUnneeded(i swarm.PieceIndex, hash swarm.Hash) {
-	p := f.pull
-	p.mu.Lock()
-	current, here, partial := p.restarts == f.restarts, p.pieces.have.Has(i), p.disk.partial
-	p.mu.Unlock()
+	here, current, partial := f.pull.state.findPiece(f.restarts, i)
 	switch {
 	case !current:
 	case here && partial != nil && partial.Have(int(i)):

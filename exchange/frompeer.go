@@ -125,15 +125,11 @@ func (d *download) transfer(ctx context.Context) error {
 	if x.peers.SameZone(d.from.Peer) {
 		d.from.Source = fromZone
 	}
-	p.mu.Lock()
-	d.restarts, d.size = p.restarts, p.pieces.size
-	_, d.n = p.pieces.layout.Span(d.Piece)
-	first, divisible := p.missingBlocks(d.Piece)
-	begun := p.arrivals[d.Piece] != nil
-	p.mu.Unlock()
-	divisible = divisible && !x.sendsWhole(d.from.Peer)
-	if d.inBlocks = divisible && (d.Passable || begun); d.inBlocks {
-		d.first = first
+	plan := p.state.planDownload(d.Piece)
+	d.restarts, d.size, d.n = plan.restarts, plan.size, plan.n
+	divisible := plan.divisible && !x.sendsWhole(d.from.Peer)
+	if d.inBlocks = divisible && (d.Passable || plan.begun); d.inBlocks {
+		d.first = plan.first
 	}
 	if d.n == 0 {
 		return failure(swarm.FailedProtocol, "no piece %d in %d bytes", d.Piece, d.size)
@@ -160,7 +156,7 @@ func (d *download) transfer(ctx context.Context) error {
 		defer func() { x.speeds.end(peer.ID(d.To), d.received, time.Now()) }()
 	}
 	d.inBlocks = d.inBlocks || divisible && !x.buffers.hasRoom(d.n)
-	if a := p.joinArrival(d); a != nil {
+	if a := p.state.joinArrival(d); a != nil {
 		defer a.leave()
 		return d.receiveBlocks(ctx, a)
 	}
@@ -191,7 +187,7 @@ func (d *download) receiveWhole(ctx context.Context) error {
 	}
 	if !kept {
 		d.x.counters.duplicate.Add(d.n)
-		if !d.pull.isCurrent(d.restarts) {
+		if !d.pull.state.isCurrent(d.restarts) {
 			return errCancelled
 		}
 	}

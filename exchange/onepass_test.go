@@ -79,7 +79,7 @@ func TestStatesOfSenderDoNotDecideDigest(t *testing.T) {
 					s.d = d
 					s.edit = func(p *dataport.Piece) { p.State = c.states[p.Off/swarm.MinPieceSize] }
 				})
-				partial := r.pull.partial()
+				partial := r.pull.state.partial()
 				for i := len(c.states) - 1; i >= 0; i-- {
 					a := swarm.RequestPiece{To: from.id, Digest: d, Piece: swarm.PieceIndex(i), Passable: inBlocks}
 					piece := download{RequestPiece: a, x: r.Exchange, pull: r.pull, timeout: newDeadline(0, nil)}

@@ -260,10 +260,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 
 // finishUnused ends a pull that join does not need after all, if nobody else uses it.
 func (x *Exchange) finishUnused(p *pull) {
-	p.mu.Lock()
-	empty := p.phase == opening && p.disk.partial == nil
-	p.mu.Unlock()
-	if empty && p.users.closeUnused() {
+	if p.state.isEmpty() && p.users.closeUnused() {
 		x.finishPull(p)
 	}
 }
@@ -275,10 +272,8 @@ func (h *Handle) await(ctx context.Context, started time.Time) error {
 	patience := time.NewTimer(time.Until(started.Add(most)))
 	defer patience.Stop()
 	for {
-		p.mu.Lock()
-		ready, err, changed := h.ready(), p.err, p.changed
-		h.size = p.pieces.size
-		p.mu.Unlock()
+		size, ready, changed, err := p.state.prospect(h.want.Off, h.want.isPart())
+		h.size = size
 		switch {
 		case err != nil:
 			return err
@@ -297,22 +292,6 @@ func (h *Handle) await(ctx context.Context, started time.Time) error {
 			return context.Cause(ctx)
 		}
 	}
-}
-
-// ready reports whether bytes can be expected. The caller holds pull.mu.
-func (h *Handle) ready() bool {
-	p, off := h.pull, h.want.Off
-	switch {
-	case p.phase != filling:
-		return p.phase == verified
-	case off >= p.pieces.size:
-		return p.flowing
-	case p.pieces.layout.Pieces() == 1: // it is delivered whole or not at all
-		end, _ := p.keeper.readable(off, off+1, false)
-		return end > off
-	}
-	end, _ := p.keeper.readable(off, off+1, true)
-	return p.flowing || h.want.isPart() && end > off
 }
 
 // Size returns the blob's size in bytes.

@@ -3,7 +3,6 @@ package exchange
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/meshd-project/meshd/exchange/store"
@@ -30,7 +29,7 @@ func (x *Exchange) Prefetch(ctx context.Context, w Want) (wait func() error) {
 	w.Off, w.End, w.Sparse, w.Class, w.toDisk, w.prefetch = 0, 0, false, swarm.Background, true, true
 	var before int64
 	if p := x.pulls.get(w.name()); p != nil {
-		before = p.sources().received()
+		before = p.state.sources().received()
 	}
 	h, err := x.open(w)
 	if err != nil {
@@ -90,7 +89,7 @@ func (w Want) name() digest.Digest {
 // endPrefetches ends the pulls that only prefetches want, so that the store may evict their blobs.
 func (x *Exchange) endPrefetches() {
 	for _, p := range x.pulls.list() {
-		if p.partial() != nil && p.users.closePrefetched() {
+		if p.state.partial() != nil && p.users.closePrefetched() {
 			x.storeFailed(p, fmt.Errorf("prefetch gives way to another blob: %w", store.ErrNoSpace))
 			select {
 			case <-p.finished:
@@ -163,7 +162,7 @@ func (t *prefetches) remove(name digest.Digest) (from *pieces, n int64) {
 		return nil, 0
 	}
 	delete(t.unopened, name)
-	from = f.pull.sources()
+	from = f.pull.state.sources()
 	n = max(from.received()-f.before, 0)
 	t.bytes += n
 	return from, n
@@ -173,13 +172,6 @@ func (t *prefetches) counts() (bytes, unused int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.bytes, t.unused
-}
-
-// sources returns a copy of who has sent the pull's pieces.
-func (p *pull) sources() *pieces {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return &pieces{size: p.pieces.size, layout: p.pieces.layout, from: slices.Clone(p.pieces.from)}
 }
 
 // received returns how many bytes the pieces have that came over the network.

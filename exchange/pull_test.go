@@ -413,9 +413,9 @@ func TestStoreFailsDuringPull(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := n.pulls.get(d)
-	p.mu.Lock()
-	_ = p.disk.partial.Close()
-	p.mu.Unlock()
+	p.state.mu.Lock()
+	_ = p.state.disk.partial.Close()
+	p.state.mu.Unlock()
 	close(o.gate)
 	if _, err := io.Copy(io.Discard, r); !errors.Is(err, store.ErrClosed) {
 		t.Errorf("got %v", err)

@@ -47,13 +47,7 @@ func (x *Exchange) WorthPieces(ctx context.Context, w Want, spans []byterange.Sp
 	if p == nil {
 		return true
 	}
-	fills := false
-	p.await(ctx.Done(), func() bool {
-		if fills = p.phase == filling && p.pieces.size == w.Size; fills {
-			missing = slices.DeleteFunc(missing, p.pieces.have.Has)
-		}
-		return p.phase != opening
-	})
+	missing, fills := p.state.awaitMissing(ctx.Done(), w.Size, missing)
 	return !fills || p.offers.await(ctx.Done(), x.peers.Count(), x.cfg.Swarm.Discover, worth)
 }
 

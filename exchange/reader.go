@@ -2,7 +2,6 @@ package exchange
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"sync"
 	"time"
@@ -43,7 +42,7 @@ type Reader struct {
 	keeper          pieceKeeper // of the pull, when ready was set
 	repairs         int         // of the pull, when ready was set
 	pieceSize       int64
-	restarts        int   // pull.restarts when the first bytes were delivered
+	restarts        int   // of the pull, when the first bytes were delivered
 	delivered       bool  // the client has got some bytes
 	proof           proof // of the bytes delivered, if the keeper needs one
 	receipt         receipt
@@ -148,9 +147,9 @@ func (onDisk) read(r *Reader, b []byte) (int, error) {
 }
 
 // readFile fills b from pieces in the pull's file. If the disk has damaged them, it has them fetched
-// again. It returns errMoved if any pieces were dropped since the last update.
+// again. It returns errMoved if any pieces were dropped since the last updateReader.
 func (r *Reader) readFile(b []byte, off int64) (int, error) {
-	file, current := r.file()
+	file, current := r.pull.state.fileSince(r.restarts, r.repairs)
 	n, err := 0, ErrReaderClosed // the last handle was closed
 	if file != nil && current {
 		n, err = file.ReadAt(b, off)
@@ -163,18 +162,10 @@ func (r *Reader) readFile(b []byte, off int64) (int, error) {
 			return 0, ErrReaderClosed
 		}
 	}
-	if _, current = r.file(); !current {
+	if _, current = r.pull.state.fileSince(r.restarts, r.repairs); !current {
 		return 0, errMoved
 	}
 	return n, err
-}
-
-// file returns the pull's file, and whether it has all pieces that it had at the last update.
-func (r *Reader) file() (_ blobFile, current bool) {
-	p := r.pull
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.disk.file, p.restarts == r.restarts && p.disk.repairs == r.repairs
 }
 
 // advance moves the offset by the n bytes that were read. err is the error of that read; advance
@@ -211,7 +202,7 @@ func isClosed(c <-chan struct{}) bool {
 func (r *Reader) await() error {
 	var blocked time.Time
 	for {
-		changed, block, held, err := r.update()
+		changed, block, held, err := r.pull.state.updateReader(r)
 		if changed == nil || err != nil {
 			if !blocked.IsZero() {
 				r.waited(time.Since(blocked))
@@ -234,69 +225,6 @@ func (r *Reader) await() error {
 			return ErrReaderClosed
 		}
 	}
-}
-
-// update sets ready from the pull's state. changed is nil if the byte at the offset may be read.
-// Else changed is closed when the pull changes. If the piece at the offset is arriving, block is
-// closed when its next block is here, or held is for how long its blocks are held back.
-func (r *Reader) update() (changed, block <-chan struct{}, held time.Duration, err error) {
-	p := r.pull
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.phase == failed {
-		return nil, nil, 0, p.err
-	}
-	if p.pieces.size != r.size {
-		return nil, nil, 0, fmt.Errorf("read %s: %d bytes, now %d: %w", p.digest, r.size, p.pieces.size, ErrSize)
-	}
-	if p.restarts != r.restarts || r.receipt.arrival != nil && r.receipt.arrival.dropped {
-		if r.delivered {
-			return nil, nil, 0, fmt.Errorf("read %s: %w", p.digest, ErrRestarted)
-		}
-		r.restarts, r.proof, r.receipt = p.restarts, proof{}, receipt{}
-	}
-	r.keeper, r.pieceSize, r.repairs = p.keeper, p.pieces.layout.PieceSize, p.disk.repairs
-	r.ready, r.arriving = p.keeper.readable(r.off, r.end, r.part)
-	if r.receipt.addPieces(p, r.start, r.ready); r.ready > r.off {
-		return nil, nil, 0, nil
-	}
-	if r.arriving != nil {
-		if held = r.arriving.held(); held == 0 {
-			block = r.arriving.watch()
-		}
-	}
-	return p.changed, block, held, nil
-}
-
-// readable returns how far a local reader at offset off may read (ready). The last piece is held
-// back until the whole blob is verified. The reader of a part gets the last piece earlier, as long
-// as other pieces are missing. If the blob has failed its digest check before, all of it is held
-// back (see maxDoubted): delivered bytes cannot be taken back, and a client that tries again
-// should succeed. If the piece at off is still arriving, readable also returns its arrival. The
-// caller holds p.mu.
-func (p onDisk) readable(off, end int64, part bool) (ready int64, arriving *arrival) {
-	l, have := p.pieces.layout, p.pieces.have
-	last := swarm.PieceIndex(l.Pieces() - 1)
-	switch {
-	case p.phase == verified:
-		return end, nil
-	case p.phase != filling, p.doubted && !part && p.pieces.size <= maxDoubted:
-		return off, nil
-	case part && p.pieces.count < l.Pieces():
-		last++
-	}
-	ready = off
-	// A few pieces ahead are enough: the reader looks again.
-	for i := l.Piece(off); ready < end && i < last && have.Has(i) && ready < off+4*l.PieceSize; i++ {
-		start, n := l.Span(i)
-		ready = start + n
-	}
-	if i := l.Piece(off); ready == off && i < last {
-		if arriving = p.arrivals[i]; arriving != nil {
-			ready = max(off, arriving.readable(end))
-		}
-	}
-	return min(ready, end), arriving
 }
 
 // readArriving fills b from a piece that is still arriving. It returns errMoved if the blocks have just

@@ -29,21 +29,6 @@ type span struct {
 	hash   swarm.Hash
 }
 
-// addPieces notes the complete pieces that have bytes from start up to end. The caller holds p.mu.
-func (rc *receipt) addPieces(p *pull, start, end int64) {
-	l := p.pieces.layout
-	for i := l.Piece(start) + swarm.PieceIndex(len(rc.pieces)); p.pieces.have.Has(i); i++ {
-		off, n := l.Span(i)
-		if off >= end {
-			break
-		}
-		rc.pieces = append(rc.pieces, span{off, n, p.keeper.hash(i)})
-	}
-	if rc.arrival != nil && p.pieces.have.Has(rc.arrival.index) {
-		rc.arrival = nil // its blocks have proved right, or it would have been dropped
-	}
-}
-
 // addBlocks notes bytes at offset off that belong to a piece which is still arriving.
 func (rc *receipt) addBlocks(a *arrival, off int64, data []byte) {
 	if rc.arrival != a {

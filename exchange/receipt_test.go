@@ -44,9 +44,9 @@ func (r *receiver) fourBlocks(t *testing.T, damaged bool) (*sender, *Handle) {
 	go func() { fetched <- r.fetch(t.Context(), from) }()
 	t.Cleanup(func() { <-fetched })
 	testkit.Eventually(t, "four blocks", func() bool { return r.here() == 4*testBlock })
-	r.pull.mu.Lock()
-	r.pull.arrivals[0].began = time.Time{}
-	r.pull.mu.Unlock()
+	r.pull.state.mu.Lock()
+	r.pull.state.arrivals[0].began = time.Time{}
+	r.pull.state.mu.Unlock()
 	h := &Handle{x: r.Exchange, pull: r.pull, size: int64(len(r.data))}
 	t.Cleanup(h.closeLast)
 	return from, h
@@ -109,9 +109,9 @@ func TestUncheckedBytesAreCompared(t *testing.T) {
 // storePieces gives a receiver pieces of data, and signs their hashes whether they are right or not.
 func (r *receiver) storePieces(data []byte, first, end swarm.PieceIndex) {
 	r.t.Helper()
-	_, l := r.pull.layout()
+	l, _ := r.pull.state.openedLayout()
 	f := originFetch{x: r.Exchange, pull: r.pull, layout: l, FetchOrigin: swarm.FetchOrigin{Digest: r.d}}
-	f.restarts = r.pull.restarts
+	f.restarts = r.pull.state.restarts
 	for i := first; i < end; i++ {
 		off, n := l.Span(i)
 		if err := f.storePiece(r.t.Context(), arrivedPiece{index: i, restarts: f.restarts, data: data[off : off+n]}); err != nil {
@@ -149,9 +149,9 @@ func TestRangesOfOneAnswerFailTogether(t *testing.T) {
 	if err := h.WriteRange(t.Context(), io.Discard, 0, 100); err != nil {
 		t.Fatal(err)
 	}
-	r.pull.mu.Lock()
-	r.pull.restart()
-	r.pull.mu.Unlock()
+	r.pull.state.mu.Lock()
+	r.pull.state.restart()
+	r.pull.state.mu.Unlock()
 	if err := h.WriteRange(t.Context(), io.Discard, 200, 100); !errors.Is(err, ErrRestarted) {
 		t.Errorf("the second range of %s: %v", d, err)
 	}

@@ -161,9 +161,9 @@ func TestDamagedBlocksReachNoClient(t *testing.T) {
 	flipByte(t, openToDamage(t, partialPath(dir, d)), testBlock)
 	c, ended := writeRange(t.Context(), h, 0, 2*testBlock)
 	testkit.Eventually(t, "the damage to be found", func() bool {
-		h.pull.mu.Lock()
-		defer h.pull.mu.Unlock()
-		return h.pull.arrivals[0].damaged
+		h.pull.state.mu.Lock()
+		defer h.pull.state.mu.Unlock()
+		return h.pull.state.arrivals[0].damaged
 	})
 	close(o.gate)
 	if err := <-ended; err != nil || !bytes.Equal(c.data.Bytes(), data[:2*testBlock]) {

@@ -57,11 +57,8 @@ func (h *Handle) reportUse() {
 		return
 	}
 	if p := h.pull; p != nil {
-		p.mu.Lock()
-		size = p.pieces.size
-		whole := p.whyNotStored() == nil && p.pieces.bytes() == size
-		p.mu.Unlock()
-		if !whole {
+		stored := p.state.storing()
+		if size = stored.size; stored.err != nil || stored.bytes != size {
 			return
 		}
 	}

@@ -113,19 +113,17 @@ func (x *Exchange) Pull(name digest.Digest) (Pull, bool) {
 
 func (p *pull) status() Pull {
 	readers, class := p.users.status()
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	content, private := store.Content(p.digest)
 	status := Pull{
-		Digest: content, Private: private, Size: p.pieces.size, Have: p.pieces.bytes(), Readers: readers,
-		Class: "background", Started: p.started, BytesIn: p.bytesIn.sources(), Streamed: p.keeper.refusal() != nil,
+		Digest: content, Private: private, Readers: readers,
+		Class: "background", Started: p.started, BytesIn: p.bytesIn.sources(),
 		Name: p.digest, Origin: p.origins.responsible(),
 	}
-	status.Pieces, status.Map = p.pieces.sources()
+	p.state.describe(&status)
 	if class == swarm.Foreground {
 		status.Class = "foreground"
 	}
-	if p.pieces.size < 0 {
+	if status.Size < 0 {
 		status.Reader, status.Spooled = p.unsized.status()
 	}
 	return status

@@ -25,17 +25,17 @@ func TestFetchWaitsUntilCoreKnowsBlobIsOpen(t *testing.T) {
 	if err := p.beginPartial(st, 1000, false); err != nil {
 		t.Fatal(err)
 	}
-	defer p.disk.partial.Close()
-	defer p.disk.closeFile()
+	defer p.state.disk.partial.Close()
+	defer p.state.disk.closeFile()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, _, err := p.awaitOpen(ctx, 1000); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the fetch does not wait: %v", err)
 	}
-	if size := p.openedSize(); size != 1000 {
+	if size := p.state.openedSize(); size != 1000 {
 		t.Errorf("a fetch takes the size to be %d, and would spool an answer without a length", size)
 	}
-	p.disk.openSize = 1000
+	p.state.disk.openSize = 1000
 	if _, l, err := p.awaitOpen(ctx, 1000); err != nil || l.Size != 1000 {
 		t.Fatalf("layout %v, %v", l, err)
 	}
@@ -55,7 +55,7 @@ func TestEventsOfEndedPullAreDropped(t *testing.T) {
 	if _, ok := x.refresh(pullEvent{held, before}); ok {
 		t.Error("the event of a replaced pull passes")
 	}
-	now.phase = failed
+	now.state.phase = failed
 	if _, ok := x.refresh(pullEvent{held, now}); ok {
 		t.Error("the event of a failed pull passes")
 	}
@@ -82,10 +82,10 @@ func TestCompleteBlobStaysUntilCoreKnows(t *testing.T) {
 		if err := p.beginPartial(st, int64(len(data)), false); err != nil {
 			t.Fatal(err)
 		}
-		if err := p.disk.partial.WritePiece(0, data, sha256.Sum256(data), nil); err != nil {
+		if err := p.state.disk.partial.WritePiece(0, data, sha256.Sum256(data), nil); err != nil {
 			t.Fatal(err)
 		}
-		go x.commit(t.Context(), p, p.disk.partial)
+		go x.commit(t.Context(), p, p.state.disk.partial)
 		synctest.Wait() // nobody reads the inbox yet
 		if x.pulls.get(d) != nil {
 			t.Fatal("the pull has not ended")

@@ -302,10 +302,7 @@ func serveSignedBy(t *testing.T, n *node, who func() notary, d digest.Digest, da
 			t.Fatal(err)
 		}
 	}
-	p.mu.Lock()
-	p.disk.partial, p.disk.file, p.phase = partial, f, filling
-	p.pieces = newPieces(size, swarm.FullBitmap(l.Pieces()))
-	p.mu.Unlock()
+	p.state.open(partial, f, newPieces(size, swarm.FullBitmap(l.Pieces())))
 	n.post(swarm.Held{Digest: d, Size: size, Have: swarm.FullBitmap(l.Pieces())})
 }
 
@@ -397,7 +394,7 @@ func (n *node) openUnchecked(w Want, speak chan<- struct{}) (h *Handle, check fu
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	testkit.Eventually(n.t, "room for the blob", func() bool { return h.pull.partial() != nil })
+	testkit.Eventually(n.t, "room for the blob", func() bool { return h.pull.state.partial() != nil })
 	held, check := context.WithCancel(n.t.Context())
 	n.storeTask(h.pull, func() { <-held.Done() }) // the check waits behind this task
 	close(speak)

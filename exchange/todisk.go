@@ -47,15 +47,13 @@ func (x *Exchange) Fetch(ctx context.Context, w Want, progress func(bytes int64)
 func (h *Handle) awaitStored(ctx context.Context, progress func(int64)) error {
 	p := h.pull
 	for {
-		p.mu.Lock()
-		bytes, err, changed := p.pieces.bytes(), p.whyNotStored(), p.changed
-		p.mu.Unlock()
-		if err != nil {
-			return err
+		stored := p.state.storing()
+		if stored.err != nil {
+			return stored.err
 		}
-		progress(bytes)
+		progress(stored.bytes)
 		select {
-		case <-changed:
+		case <-stored.changed:
 		case <-p.finished:
 			return h.storedError()
 		case <-ctx.Done():
@@ -71,11 +69,5 @@ func (h *Handle) storedError() error {
 	if err == nil && info.Complete {
 		return nil
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return cmp.Or(p.whyNotStored(), ErrClosed)
+	return cmp.Or(p.state.storing().err, ErrClosed)
 }
-
-// whyNotStored returns nil as long as the pull may bring the blob onto the disk. The caller
-// holds p.mu.
-func (p *pull) whyNotStored() error { return cmp.Or(p.keeper.refusal(), p.err, p.disk.err) }

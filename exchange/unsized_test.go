@@ -174,7 +174,7 @@ func TestPullNamesReader(t *testing.T) {
 		t.Errorf("while this node reads it: %+v", status)
 	}
 	x.act(t.Context(), swarm.Await{Digest: d, Reader: "peer"})
-	p.pieces.size = 10
+	p.state.pieces.size = 10
 	if status, _ := x.Pull(d); status.Reader != "" || status.Spooled != 0 {
 		t.Errorf("once its size is known: %+v", status)
 	}

@@ -167,7 +167,8 @@ var errNotHere = errors.New("piece is not on disk")
 // openPiece finds a piece in the pull of its blob, or in the store.
 func (x *Exchange) openPiece(d digest.Digest, i swarm.PieceIndex) (*localPiece, error) {
 	if p := x.pulls.get(d); p != nil {
-		if piece := p.openPiece(i); piece != nil {
+		if piece := p.state.openPiece(i); piece != nil {
+			piece.pull, piece.close = p, p.release
 			return piece, nil
 		}
 	}
@@ -197,37 +198,6 @@ func (x *Exchange) openPiece(d digest.Digest, i swarm.PieceIndex) (*localPiece, 
 		}},
 		digest: d, index: i, blob: b.Size(), hash: b.Hash(int(i)), close: func() { _ = b.Close() },
 	}, nil
-}
-
-// openPiece returns a piece that the pull has on disk, or nil if the piece is not there.
-func (p *pull) openPiece(i swarm.PieceIndex) *localPiece {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	d := &p.disk
-	a := p.arrivals[i]
-	if d.file == nil || d.suspect || p.phase == failed || !p.pieces.have.Has(i) && (a == nil || a.here == 0) {
-		return nil
-	}
-	piece := &localPiece{digest: p.digest, index: i, blob: p.pieces.size}
-	piece.Source, piece.pull, piece.repairs = d.file, p, d.repairs
-	piece.Off, piece.Size = p.pieces.layout.Span(i)
-	switch {
-	case a != nil:
-		piece.arriving, piece.Source, piece.Arrived, piece.Attested = a, a, a.await, a.attested
-		piece.State = a.state
-	case d.complete != nil:
-		piece.hash, piece.State = d.complete.Hash(int(i)), d.complete.State(int(i))
-	case d.partial != nil && d.partial.Have(int(i)):
-		piece.hash, piece.proof = d.partial.Hash(int(i)), d.partial.Proof(int(i))
-		piece.State = d.partial.State(int(i))
-	default:
-		return nil
-	}
-	if !p.users.retain() {
-		return nil
-	}
-	piece.close = p.release
-	return piece
 }
 
 // attestation returns the attestation that came with the piece. If there is none, the piece is

@@ -35,9 +35,7 @@ func (x *Exchange) postOfPeer(ev swarm.Event) {
 
 // bookFetch adds to a Delivery that its client has waited for a whole blob, such as a manifest.
 func (x *Exchange) bookFetch(d *Delivery, p *pull, since time.Time) {
-	p.mu.Lock()
-	supplier := p.pieces.supplier(0)
-	p.mu.Unlock()
+	supplier := p.state.firstSupplier()
 	d.Open(since)
 	bookWait(d, pieceWait{since: since, took: time.Since(since)}, supplier, p.originAsked.Load(), x.lost.Load())
 }

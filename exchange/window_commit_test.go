@@ -113,7 +113,7 @@ func TestPiecesLostAfterFailedCommit(t *testing.T) {
 	b := startNode(t, nodeConfig{zone: "a", origin: o})
 	mesh(t, n, b)
 	p := n.pulls.get(d)
-	ps := p.pieces.layout.PieceSize
+	ps := p.state.pieces.layout.PieceSize
 	f, err := os.OpenFile(filepath.Join(dir, "partial", "sha256", d.Encoded()), os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)

@@ -150,10 +150,10 @@ func TestNoRoomWaitsForReaders(t *testing.T) {
 		readers = append(readers, r)
 	}
 	p := n.pulls.get(d)
-	w := p.currentKeeper().(*window)
+	w := p.state.currentKeeper().(*window)
 	held := func() (bytes int64, full bool) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
+		p.state.mu.Lock()
+		defer p.state.mu.Unlock()
 		for _, piece := range w.pieces {
 			bytes += int64(len(piece.data))
 		}
@@ -206,7 +206,7 @@ func TestDiskFailsDuringPull(t *testing.T) {
 	if !full.diskFailed(p, int64(len(data)), 1, broken) {
 		t.Fatal("the blob is not streamed")
 	}
-	onDisk := p.currentKeeper().(*window).streamOnly().Have.Count()
+	onDisk := p.state.currentKeeper().(*window).streamOnly().Have.Count()
 	if onDisk < 10 {
 		t.Fatalf("%d pieces on disk", onDisk)
 	}
@@ -291,12 +291,13 @@ func TestNoRoomDetectsPieceThatChanges(t *testing.T) {
 	if _, err := io.ReadFull(r, make([]byte, 1000)); err != nil {
 		t.Fatal(err)
 	}
-	n.withWindow(d, func(w *window) {
-		piece := w.pieces[0]
-		piece.data = make([]byte, len(piece.data))
-		piece.att.Hash = sha256.Sum256(piece.data)
-		w.pieces[0] = piece
-	})
+	w := h.pull.state.currentKeeper().(*window)
+	w.blob.mu.Lock()
+	piece := w.pieces[0]
+	piece.data = make([]byte, len(piece.data))
+	piece.att.Hash = sha256.Sum256(piece.data)
+	w.pieces[0] = piece
+	w.blob.mu.Unlock()
 	if got, err := io.Copy(io.Discard, r); got > 0 || err == nil {
 		t.Errorf("%d more bytes, %v", got, err)
 	}

@@ -1,0 +1,203 @@
+package exchange
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// What readers, uploads and reports ask a blobState.
+
+// prospect reports whether a client that starts at offset off can expect bytes; part is true if it
+// wants less than the whole blob. size is -1 while unknown. changed is closed at the next change,
+// and err is why the pull has failed.
+func (s *blobState) prospect(off int64, part bool) (size int64, ready bool, changed <-chan struct{}, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pieces.size, s.expectsBytes(off, part), s.changed, s.err
+}
+
+// expectsBytes reports whether bytes can be expected. The caller holds s.mu.
+func (s *blobState) expectsBytes(off int64, part bool) bool {
+	switch {
+	case s.phase != filling:
+		return s.phase == verified
+	case off >= s.pieces.size:
+		return s.flowing
+	case s.pieces.layout.Pieces() == 1: // it is delivered whole or not at all
+		end, _ := s.keeper.readable(off, off+1, false)
+		return end > off
+	}
+	end, _ := s.keeper.readable(off, off+1, true)
+	return s.flowing || part && end > off
+}
+
+// updateReader sets how far r may read, and where. changed is nil if the byte at r's offset may be
+// read. Else changed is closed when the state changes. If the piece at the offset is arriving, block
+// is closed when its next block is here, or held is for how long its blocks are held back.
+func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, held time.Duration, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.phase == failed {
+		return nil, nil, 0, s.err
+	}
+	if s.pieces.size != r.size {
+		return nil, nil, 0, fmt.Errorf("read %s: %d bytes, now %d: %w", s.digest, r.size, s.pieces.size, ErrSize)
+	}
+	if s.restarts != r.restarts || r.receipt.arrival != nil && r.receipt.arrival.dropped {
+		if r.delivered {
+			return nil, nil, 0, fmt.Errorf("read %s: %w", s.digest, ErrRestarted)
+		}
+		r.restarts, r.proof, r.receipt = s.restarts, proof{}, receipt{}
+	}
+	r.keeper, r.pieceSize, r.repairs = s.keeper, s.pieces.layout.PieceSize, s.disk.repairs
+	r.ready, r.arriving = s.keeper.readable(r.off, r.end, r.part)
+	if s.addToReceipt(&r.receipt, r.start, r.ready); r.ready > r.off {
+		return nil, nil, 0, nil
+	}
+	if r.arriving != nil {
+		if held = r.arriving.held(); held == 0 {
+			block = r.arriving.watch()
+		}
+	}
+	return s.changed, block, held, nil
+}
+
+// addToReceipt notes the complete pieces that have bytes from start up to end. The caller holds
+// s.mu.
+func (s *blobState) addToReceipt(rc *receipt, start, end int64) {
+	l := s.pieces.layout
+	for i := l.Piece(start) + swarm.PieceIndex(len(rc.pieces)); s.pieces.have.Has(i); i++ {
+		off, n := l.Span(i)
+		if off >= end {
+			break
+		}
+		rc.pieces = append(rc.pieces, span{off, n, s.keeper.hash(i)})
+	}
+	if rc.arrival != nil && s.pieces.have.Has(rc.arrival.index) {
+		rc.arrival = nil // its blocks have proved right, or it would have been dropped
+	}
+}
+
+// fileSince returns the pull's file, and whether it has lost no piece since the two counters had the
+// given values.
+func (s *blobState) fileSince(restarts, repairs int) (_ blobFile, current bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.disk.file, s.restarts == restarts && s.disk.repairs == repairs
+}
+
+// awaitRestart waits until all pieces were dropped since restarts had the given value. It returns
+// false if stop is closed first.
+func (s *blobState) awaitRestart(stop <-chan struct{}, restarts int) bool {
+	return s.await(stop, func() bool { return s.restarts != restarts })
+}
+
+// openPiece returns a piece that the pull has on disk, or nil if the piece is not there. The
+// pull's files stay open until the caller calls pull.release.
+func (s *blobState) openPiece(i swarm.PieceIndex) *localPiece {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := &s.disk
+	a := s.arrivals[i]
+	if d.file == nil || d.suspect || s.phase == failed || !s.pieces.have.Has(i) && (a == nil || a.here == 0) {
+		return nil
+	}
+	piece := &localPiece{digest: s.digest, index: i, blob: s.pieces.size}
+	piece.Source, piece.repairs = d.file, d.repairs
+	piece.Off, piece.Size = s.pieces.layout.Span(i)
+	switch {
+	case a != nil:
+		piece.arriving, piece.Source, piece.Arrived, piece.Attested = a, a, a.await, a.attested
+		piece.State = a.state
+	case d.complete != nil:
+		piece.hash, piece.State = d.complete.Hash(int(i)), d.complete.State(int(i))
+	case d.partial != nil && d.partial.Have(int(i)):
+		piece.hash, piece.proof = d.partial.Hash(int(i)), d.partial.Proof(int(i))
+		piece.State = d.partial.State(int(i))
+	default:
+		return nil
+	}
+	if !s.users.retain() {
+		return nil
+	}
+	return piece
+}
+
+// held returns which pieces are here.
+func (s *blobState) held() swarm.Bitmap {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pieces.have.Clone()
+}
+
+// missing returns which pieces are not here.
+func (s *blobState) missing() swarm.Bitmap {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	missing := swarm.NewBitmap(s.pieces.layout.Pieces())
+	for i := range swarm.PieceIndex(missing.Len()) {
+		if !s.pieces.have.Has(i) {
+			missing.Set(i)
+		}
+	}
+	return missing
+}
+
+// awaitMissing waits until the blob is open, or stop is closed. If a blob of the given size is
+// being filled then, fills is true, and the pieces that are here are deleted from wanted.
+func (s *blobState) awaitMissing(stop <-chan struct{}, size int64, wanted []swarm.PieceIndex) (_ []swarm.PieceIndex, fills bool) {
+	s.await(stop, func() bool {
+		if fills = s.phase == filling && s.pieces.size == size; fills {
+			wanted = slices.DeleteFunc(wanted, s.pieces.have.Has)
+		}
+		return s.phase != opening
+	})
+	return wanted, fills
+}
+
+// storeProgress is how far a blob is on its way onto the disk.
+type storeProgress struct {
+	size    int64           // of the blob; -1 while unknown
+	bytes   int64           // that are here, as in pieces.bytes
+	err     error           // nil as long as the pull may bring the blob onto the disk
+	changed <-chan struct{} // closed at the next change
+}
+
+func (s *blobState) storing() storeProgress {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return storeProgress{s.pieces.size, s.pieces.bytes(), cmp.Or(s.keeper.refusal(), s.err, s.disk.err), s.changed}
+}
+
+// describe fills in what the status of a pull says about its pieces.
+func (s *blobState) describe(status *Pull) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status.Size, status.Have, status.Streamed = s.pieces.size, s.pieces.bytes(), s.keeper.refusal() != nil
+	status.Pieces, status.Map = s.pieces.sources()
+}
+
+// sources returns a copy of who has sent the pull's pieces.
+func (s *blobState) sources() *pieces {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return &pieces{size: s.pieces.size, layout: s.pieces.layout, from: slices.Clone(s.pieces.from)}
+}
+
+// firstSupplier returns who has sent the first piece.
+func (s *blobState) firstSupplier() Supplier {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pieces.supplier(0)
+}
+
+// reportReader adds to the Delivery of r who has sent its bytes. Unlike sources it copies nothing.
+func (s *blobState) reportReader(r *Reader) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.reportFrom(&s.pieces)
+}
