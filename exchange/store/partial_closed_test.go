@@ -90,6 +90,27 @@ func TestSparsePartialTakesTheRoomOfItsPieces(t *testing.T) {
 	wantRoom(t, s.reopened(t), "after a restart", 12*kib)
 }
 
+func TestBlobLargerThanTheCacheEvictsOnlyHalfOfIt(t *testing.T) {
+	for name, c := range map[string]struct{ pieces, stored int }{"too large": {13, 7}, "it fits": {12, 12}} {
+		t.Run(name, func(t *testing.T) {
+			s := tempStore(t, func(c *Config) { c.Capacity, c.LowWater = 12*kib, 12*kib })
+			for i := range 12 {
+				commitBlob(t, s, sample(uint64(i), kib))
+			}
+			data := sample(99, c.pieces*kib)
+			p := beginSparse(t, s, data)
+			defer p.Close()
+			for i := range c.pieces {
+				b, sum := pieceOf(p.layout, data, i)
+				if err := p.WritePiece(i, b, sum, nil); errors.Is(err, ErrNoSpace) != (i >= c.stored) {
+					t.Errorf("piece %d: %v", i, err)
+				}
+			}
+			wantRoom(t, s, "at the end", 12*kib)
+		})
+	}
+}
+
 func TestSparsePartialBecomesWhole(t *testing.T) {
 	for name, reserve := range map[string]bool{"piece by piece": false, "with room for all": true} {
 		t.Run(name, func(t *testing.T) {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 
@@ -97,10 +98,25 @@ func (s *Store) addRoom(e *entry, n int64, out *removal) error {
 	if err != nil {
 		return err
 	}
+	if len(plan.victims) > 0 && s.crowdsOut(e) {
+		return fmt.Errorf("%w: the blob is larger than the cache, and has half of it already", ErrNoSpace)
+	}
 	s.evict(plan, out)
 	s.setRoom(e, e.room()+n)
 	s.setUnallocated(e, e.unallocated+n)
 	return nil
+}
+
+// crowdsOut reports whether a partial that can never become complete takes more room than all other
+// blobs together. It evicts no more of them then. Otherwise a client that downloads such a blob in
+// ranges would empty the cache for nothing. Store.mu must be held.
+func (s *Store) crowdsOut(e *entry) bool {
+	others := s.bytes - e.room()
+	if e.room() <= others {
+		return false
+	}
+	over, _, err := s.excessBytes(newBlob(e.spared))
+	return err == nil && over > others+s.leftovers.bytes
 }
 
 // setRoom changes how much room an entry of s.entries takes. Store.mu must be held.
