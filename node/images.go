@@ -47,7 +47,7 @@ func openImageService(cfg *Config, settings mirror.Config, up *upstream, d *disk
 
 	w := witness{mirror: images, upstream: up, store: d.store, keeper: keeper, stale: cfg.Mirror.Stale}
 	trusted, answers := tagPeers{cfg.Mirror.TagPeers, m}, tagAnswers{images, models, up, w}
-	tc := tags.Config{Trusted: trusted.all, Believed: trusted.among, Seeds: m.connectedSeeds, Directory: m.dht, Lookup: answers.lookup}
+	tc := tags.Config{Trusted: trusted.all, Believed: trusted.among, Seeds: m.connectedSeeds, Directory: m.dht, Lookup: answers.lookup, Mirrors: answers.mirrors}
 	if cfg.Seed {
 		tc.Take = answers.take
 	}

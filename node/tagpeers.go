@@ -89,6 +89,17 @@ func (t tagAnswers) take(name tags.Name, a tags.Answer) {
 	t.mirror.TakeTag(mirror.Ref{Registry: name.Registry, Repository: name.Repository}, name.Tag, a.Digest, a.At)
 }
 
+// mirrors is tags.Config.Mirrors. Models pass no mirror, and the operator allows vouched images for all.
+func (t tagAnswers) mirrors(name tags.Name) (urls []string) {
+	if name.Registry == hub.Registry || strings.HasPrefix(name.Tag, mirror.VouchPrefix) {
+		return nil
+	}
+	for _, m := range t.upstream.client.HostMirrorsOf(name.Registry) {
+		urls = append(urls, m.URL)
+	}
+	return urls
+}
+
 // lookup is tags.Config.Lookup.
 func (t tagAnswers) lookup(ctx context.Context, q tags.Question) (tags.Answer, error) {
 	ref := mirror.Ref{Registry: q.Registry, Repository: q.Repository}

@@ -19,6 +19,9 @@
 // the operator has configured, or that clients on the same host use. So no peer can make it send a
 // request to another host. [Kind] has the other questions.
 //
+// A mirror of the host may give a private image to all who can reach it, so that it looks public. A
+// node with such mirrors therefore answers only nodes that have them too (mirrors.go).
+//
 // Tags.Use tells the trusted nodes that a tag is in use, with the same question. So they know the
 // tag when the registry is away. A seed that may not ask the registry asks the teller, if it believes
 // that node.
@@ -27,7 +30,8 @@
 //
 // One JSON object each way, of at most maxMessage bytes, on a stream of the libp2p host:
 //
-//	/meshd/tag/1    {"registry": HOST, "repository": NAME, "tag": TAG, "max_age": MS, "kind": KIND}
+//	/meshd/tag/1    {"registry": HOST, "repository": NAME, "tag": TAG, "max_age": MS, "kind": KIND,
+//	                 "mirrors": [HASH, …]}
 //	                → {"digest": DIGEST, "age": MS, "private": BOOL}   or {}
 //
 // Age is the time since the registry was asked, so clocks need not agree.

@@ -28,6 +28,8 @@ type question struct {
 	Tag        string `json:"tag"`
 	MaxAge     int64  `json:"max_age"` // ms
 	Kind       Kind   `json:"kind,omitempty"`
+
+	Mirrors []string `json:"mirrors,omitempty"` // of the node that asks, see Tags.mirrors
 }
 
 // reply is the answer to a question. The zero value means that the node cannot tell.
@@ -37,24 +39,27 @@ type reply struct {
 	Private bool          `json:"private,omitempty"`
 }
 
-var errMessage = errors.New("invalid message about a tag")
+var (
+	errMessage      = errors.New("invalid message about a tag")
+	errOtherMirrors = errors.New("the peer lacks a mirror that this host reads through")
+)
 
 // readQuestion reads and checks a question. Lookup checks the names further.
-func readQuestion(r io.Reader) (Question, error) {
+func readQuestion(r io.Reader) (_ Question, mirrors []string, _ error) {
 	var q question
 	if err := json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(&q); err != nil {
-		return Question{}, fmt.Errorf("%w: %w", errMessage, err)
+		return Question{}, nil, fmt.Errorf("%w: %w", errMessage, err)
 	}
 	for _, s := range []string{q.Registry, q.Repository, q.Tag} {
 		if s == "" || len(s) > maxName {
-			return Question{}, errMessage
+			return Question{}, nil, errMessage
 		}
 	}
 	age, ok := duration(q.MaxAge)
 	if !ok {
-		return Question{}, errMessage
+		return Question{}, nil, errMessage
 	}
-	return Question{Name{q.Registry, q.Repository, q.Tag}, age, q.Kind}, nil
+	return Question{Name{q.Registry, q.Repository, q.Tag}, age, q.Kind}, q.Mirrors, nil
 }
 
 // readReply reads the reply to a question that was sent at asked. It fails if the reply is empty, or
@@ -83,9 +88,10 @@ func duration(ms int64) (time.Duration, bool) {
 
 // askPeer sends a question to another node and reads the reply.
 func (t *Tags) askPeer(ctx context.Context, id peer.ID, q Question) (a Answer, err error) {
-	asked := time.Now()
+	asked, mirrors := time.Now(), t.mirrors(q.Name)
+	mirrors = mirrors[:min(len(mirrors), maxMirrors)]
 	err = ask.Peer(ctx, t.host, id, Protocol, func(s io.ReadWriter) error {
-		if err := json.NewEncoder(s).Encode(question{q.Registry, q.Repository, q.Tag, q.MaxAge.Milliseconds(), q.Kind}); err != nil {
+		if err := json.NewEncoder(s).Encode(question{q.Registry, q.Repository, q.Tag, q.MaxAge.Milliseconds(), q.Kind, mirrors}); err != nil {
 			return err
 		}
 		a, err = readReply(s, asked, q.MaxAge)
@@ -96,7 +102,7 @@ func (t *Tags) askPeer(ctx context.Context, id peer.ID, q Question) (a Answer, e
 
 // answer answers one question of a member.
 func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error {
-	q, err := readQuestion(s)
+	q, mirrors, err := readQuestion(s)
 	if err != nil {
 		return err
 	}
@@ -112,6 +118,11 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	}
 	if err == nil {
 		t.announce(q.Name)
+		if !t.mayTell(q.Name, mirrors) {
+			err = errOtherMirrors
+		}
+	}
+	if err == nil {
 		out = reply{Digest: a.Digest, Private: a.Private, Age: time.Since(a.At).Milliseconds() + 1} // rounded up
 	} else {
 		log.Debugw("cannot tell a peer what a tag names", "ref", q.String(), "peer", from, "err", err)

@@ -87,6 +87,8 @@ type Config struct {
 	Lookup func(ctx context.Context, q Question) (Answer, error)
 	// Take remembers what a believed node has said after ErrUnlisted. If it is nil, no node is asked.
 	Take func(Name, Answer)
+	// Mirrors returns the URLs of the mirrors from which this node may have learned a tag. It may be nil.
+	Mirrors func(Name) []string
 }
 
 // Tags asks other nodes about tags and answers their questions.

@@ -40,6 +40,7 @@ type member struct {
 	err     error
 	hang    bool
 	lookups []Name
+	mirrors []string
 
 	directory
 }
@@ -58,6 +59,18 @@ func (m *member) lookup(ctx context.Context, q Question) (Answer, error) {
 		err = errors.New("too old")
 	}
 	return a, err
+}
+
+func (m *member) ownMirrors(Name) []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mirrors
+}
+
+func (m *member) setMirrors(urls []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mirrors = urls
 }
 
 func (m *member) asked() int {
@@ -81,7 +94,7 @@ func newMember(t *testing.T, trusted ...*member) *member {
 			t.Fatal(err)
 		}
 	}
-	m.Tags = New(m.config(Config{Trusted: func(context.Context) []peer.ID { return append([]peer.ID{}, ids...) }, Lookup: m.lookup}), h)
+	m.Tags = New(m.config(Config{Trusted: func(context.Context) []peer.ID { return append([]peer.ID{}, ids...) }, Lookup: m.lookup, Mirrors: m.ownMirrors}), h)
 	t.Cleanup(func() {
 		if err := errors.Join(m.Close(), h.Close()); err != nil {
 			t.Error(err)
@@ -121,6 +134,28 @@ func TestOnlyTrustedNodesAreAsked(t *testing.T) {
 	}
 	if liar.asked() != 0 {
 		t.Error("a node was asked that is not trusted")
+	}
+}
+
+func TestTagsFromAMirrorStayAmongHostsWithThatMirror(t *testing.T) {
+	const a, b = "https://a.test", "https://b.test"
+	teller := newMember(t)
+	asker := newMember(t, teller)
+	for _, row := range []struct {
+		name          string
+		teller, asker []string
+		want          error
+	}{
+		{"only the asker has one", nil, []string{a}, nil},
+		{"the same in another order", []string{a, b}, []string{b, a}, nil},
+		{"the asker has none", []string{a}, nil, ErrUnknown},
+		{"the asker lacks one", []string{a, b}, []string{a}, ErrUnknown},
+	} {
+		teller.setMirrors(row.teller)
+		asker.setMirrors(row.asker)
+		if _, err := asker.Recall(t.Context(), Question{name, time.Hour, Remembered}); !errors.Is(err, row.want) {
+			t.Errorf("%s: got %v, want %v", row.name, err, row.want)
+		}
 	}
 }
 
@@ -170,7 +205,7 @@ func TestInvalidMessages(t *testing.T) {
 		`{"registry":"r","repository":"a","tag":"t","max_age":99999999999999}`,
 		`{"x":"` + strings.Repeat("x", maxMessage) + `","registry":"r","repository":"a","tag":"t"}`,
 	} {
-		if n, err := readQuestion(strings.NewReader(text)); err == nil {
+		if n, _, err := readQuestion(strings.NewReader(text)); err == nil {
 			t.Errorf("question %.60s: %v", text, n)
 		}
 	}
@@ -190,7 +225,7 @@ func FuzzMessages(f *testing.F) {
 	f.Add(`{"registry":"r","repository":"a/b","tag":"t","max_age":1000}`)
 	f.Add(`{"digest":"` + theirs.String() + `","age":5}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		if n, err := readQuestion(strings.NewReader(text)); err == nil && (n.Registry == "" || len(n.String()) > 3*maxName+2 || n.MaxAge < 0) {
+		if n, _, err := readQuestion(strings.NewReader(text)); err == nil && (n.Registry == "" || len(n.String()) > 3*maxName+2 || n.MaxAge < 0) {
 			t.Errorf("%q: %v %v", text, n, n.MaxAge)
 		}
 		now := time.Now()

@@ -64,24 +64,36 @@ func (c *Client) send(ctx context.Context, q *query) (*answer, error) {
 	return c.sendToAddresses(ctx, q)
 }
 
-// hostMirrorsFor returns the host's mirrors that may answer q. They get pulls only, and none of a
-// registry for which the operator has named addresses or mirrors.
+// hostMirrorsFor returns the host's mirrors that may answer q. They get pulls only.
 func (c *Client) hostMirrorsFor(q *query) []hostmirrors.Mirror {
 	reference, manifest := strings.CutPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository+"/manifests/")
 	beforePush := q.blob && q.final404
-	pull := (manifest || q.blob) && q.replayable() && !beforePush
-	if c.cfg.HostMirrors == nil || !pull || len(q.ep.addresses) > 1 || *q.ep.base != *defaultBase(q.ep.name) {
+	if pull := (manifest || q.blob) && q.replayable() && !beforePush; !pull {
 		return nil
 	}
 	byTag := manifest && !strings.Contains(reference, ":")
-	var out []hostmirrors.Mirror
-	for _, m := range c.cfg.HostMirrors(q.ep.name) {
-		if base, err := ParseAddress(m.URL); err == nil && base.Scheme == "https" && base.Path == apiRoot && Canonical(base.Host) == q.ep.name {
+	return slices.DeleteFunc(c.hostMirrorsAt(q.ep), func(m hostmirrors.Mirror) bool { return byTag && !m.Tags || !byTag && !m.Content })
+}
+
+// HostMirrorsOf returns the host's mirrors through which this node reads from a registry.
+func (c *Client) HostMirrorsOf(registry string) []hostmirrors.Mirror {
+	ep, err := c.endpoint(registry)
+	if err != nil {
+		return nil
+	}
+	return c.hostMirrorsAt(ep)
+}
+
+// hostMirrorsAt returns none for a registry for which the operator has named addresses or mirrors.
+func (c *Client) hostMirrorsAt(ep *endpoint) (out []hostmirrors.Mirror) {
+	if c.cfg.HostMirrors == nil || len(ep.addresses) > 1 || *ep.base != *defaultBase(ep.name) {
+		return nil
+	}
+	for _, m := range c.cfg.HostMirrors(ep.name) {
+		if base, err := ParseAddress(m.URL); err == nil && base.Scheme == "https" && base.Path == apiRoot && Canonical(base.Host) == ep.name {
 			break // the registry itself, which gets the client's login
 		}
-		if byTag && m.Tags || !byTag && m.Content {
-			out = append(out, m)
-		}
+		out = append(out, m)
 	}
 	return out
 }
