@@ -123,6 +123,14 @@ func seedAndHosts(size int64, n int, configure func(*swarmtest.Net)) (net *swarm
 	return net, seed, hosts
 }
 
+// Without ranges a second reader reads the whole blob, so a short wait must not lead to one.
+func TestShortWaitCostsNoCopyOfAnOriginWithoutRanges(t *testing.T) {
+	net, _, hosts := seedAndHosts(2*mib, 4, func(net *swarmtest.Net) { net.Origin.Rate, net.Origin.NoRange = 150e3, true })
+	wantAll(net, hosts)
+	net.Run(time.Minute)
+	checkPulled(t, net, 1, 1)
+}
+
 func TestRacesAgainstAnOriginThatIsNoFaster(t *testing.T) {
 	for name, row := range map[string]struct {
 		hosts  int

@@ -94,7 +94,7 @@ func (b *blob) abandoned() bool {
 func (b *blob) isLastResort(still time.Duration) bool {
 	wait := lastResort
 	if b.origin.noRange && len(b.readers) > 0 && !b.cfg.WaitForPeers && !b.pause.lasts() { // no race can help
-		wait = stillTime
+		wait = min(b.stretched(nearlyDone), lastResort)
 	}
 	patience := min(wait+4*b.answerTime, StallTime/2)
 	if b.size < 0 {
