@@ -5,11 +5,14 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/registry"
+
+	"github.com/meshd-project/meshd/internal/byterange"
 )
 
 // Registry is a registry that keeps everything in memory and counts the blobs that it sends.
@@ -46,9 +49,24 @@ func (r *Registry) Close() { _ = r.server.Close() }
 func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if req.Method == http.MethodGet && strings.Contains(req.URL.Path, "/blobs/sha256:") {
 		r.Requests.Add(1)
+		r.cutRange(req)
 		w = &countingWriter{ResponseWriter: w, bytes: &r.BlobBytes}
 	}
 	r.next.ServeHTTP(w, req)
+}
+
+// cutRange ends the range of a request at the end of its blob, as registries do. The one in memory
+// would refuse a longer or open range, and nodes would conclude that it sends no ranges.
+func (r *Registry) cutRange(req *http.Request) {
+	header := req.Header.Get("Range")
+	if header == "" {
+		return
+	}
+	head := httptest.NewRecorder()
+	r.next.ServeHTTP(head, httptest.NewRequest(http.MethodHead, req.URL.Path, nil))
+	if spans, err := byterange.ParseAll(header, head.Result().ContentLength); err == nil && len(spans) == 1 {
+		req.Header.Set("Range", byterange.Request(spans[0].Off, spans[0].Len))
+	}
 }
 
 // countingWriter counts the bytes of a body that the connection accepted. It hides ReadFrom on
