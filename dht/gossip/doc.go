@@ -76,7 +76,7 @@
 // On each new connection the dialer opens a stream of protocol /meshd/hello/3. Both sides send
 // one frame and close: length, own presence, and up to 256 members with the age of their presence
 // in seconds. So a peer's zone is known after one round trip, and a new node knows the members
-// before its first gossip heartbeat.
+// before its first gossip heartbeat. A node that leaves sends some peers a last hello that says so.
 //
 // # Limits
 //

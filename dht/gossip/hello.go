@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -175,6 +176,32 @@ func (g *Gossip) exchangeHello(ctx context.Context, id peer.ID) error {
 	})
 }
 
+// sayGoodbye tells up to maxGreetings connected peers that this node leaves, and waits for their
+// answers. In a small mesh that is all members. Unlike gossip it also reaches a busy or new peer.
+func (g *Gossip) sayGoodbye() {
+	ctx, cancel := context.WithTimeout(network.WithNoDial(context.Background(), "goodbye"), time.Second)
+	defer cancel()
+	h := hello{self: g.presence()}
+	h.self.Leaving = true
+	peers := g.host.Network().Peers()
+	var greeting sync.WaitGroup
+	for _, id := range peers[:min(len(peers), maxGreetings)] {
+		greeting.Go(func() {
+			err := ask.Peer(ctx, g.host, id, helloProtocol, func(s io.ReadWriter) error {
+				if err := writeFrame(s, h.encode()); err != nil {
+					return err
+				}
+				_, err := s.Read(make([]byte, 1))
+				return err
+			})
+			if err != nil {
+				log.Debugw("goodbye failed", "peer", id, "err", err)
+			}
+		})
+	}
+	greeting.Wait()
+}
+
 // answerHello reads a hello from a peer that dialed this node, and answers it.
 func (g *Gossip) answerHello(_ context.Context, from peer.ID, s io.ReadWriter) error {
 	known := g.known(from)
@@ -204,6 +231,10 @@ func (g *Gossip) writeHello(s io.Writer, to peer.ID, before ...rosterEntry) erro
 		h.roster = h.roster[:len(h.roster)/2]
 		body = h.encode()
 	}
+	return writeFrame(s, body)
+}
+
+func writeFrame(s io.Writer, body []byte) error {
 	_, err := s.Write(append(binary.AppendUvarint(nil, uint64(len(body))), body...))
 	return err
 }
@@ -239,7 +270,10 @@ func (g *Gossip) applyHello(h hello) {
 	now := time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	h.self.Leaving = false
+	if h.self.Leaving { // the member is removed when its connection closes
+		g.notify(h.self.ID, g.table.apply(h.self, false, now, 0))
+		return
+	}
 	h.self.Addrs = g.cfg.AddrFilter(h.self.Addrs)
 	if g.table.members[h.self.ID] == nil {
 		if gone, removed := g.table.makeRoom(); removed {

@@ -326,6 +326,23 @@ func TestDeadRelaysAreReplaced(t *testing.T) {
 	})
 }
 
+// Gossip does not flow yet between nodes that have just met.
+func TestGoodbyeReachesANewPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, quit := mesh(t, Config{Zone: "a"}, Config{Zone: "b"})
+		defer quit()
+		nodes[1].connect(t, nodes[0])
+		for len(nodes[0].Members()) == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		nodes[1].stopNode(t)
+		time.Sleep(time.Second)
+		if len(nodes[0].Members()) != 0 {
+			t.Errorf("still known: %v", nodes[0].zones())
+		}
+	})
+}
+
 func TestLeavingMemberIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, quit := mesh(t, Config{Zone: "a"}, Config{Zone: "a"}, Config{Zone: "a"})
