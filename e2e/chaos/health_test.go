@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/harness"
@@ -223,7 +224,7 @@ func checkFiles(n *chaosNode) error {
 			left = append(left, path)
 		}
 		if info, err := d.Info(); err == nil && strings.Contains(path, "/blobs/") {
-			bytes += info.Size()
+			bytes += min(info.Size(), info.Sys().(*syscall.Stat_t).Blocks*512) // partial blobs have holes
 		}
 		return nil
 	})
