@@ -100,7 +100,9 @@ func TestHostsGoOnWithoutHangingSeed(t *testing.T) {
 	if read := hosts[0].Status(t).BytesIn.Origin + hosts[1].Status(t).BytesIn.Origin; read >= size {
 		t.Errorf("the hosts have read %d bytes of a blob of %d from the registry", read, size)
 	}
-	if logs := hosts[0].Output() + hosts[1].Output(); !strings.Contains(logs, "peer does not answer") {
+	// A host either finds the seed silent or, a moment before that, wins a race against it.
+	raced := hosts[0].Status(t).OriginBytes["probe"]+hosts[1].Status(t).OriginBytes["probe"] > harness.MiB
+	if logs := hosts[0].Output() + hosts[1].Output(); !raced && !strings.Contains(logs, "peer does not answer") {
 		t.Errorf("no host has noticed that the seed hangs:\n%s", logs)
 	}
 }
