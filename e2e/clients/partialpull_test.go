@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/harness"
@@ -66,6 +67,9 @@ func TestPodmanPartialPullCostsLittleMoreThanDirectly(t *testing.T) {
 	}
 }
 
+// podmanFault matches a race in podman 4.3, which also happens without a mirror.
+var podmanFault = regexp.MustCompile(`Failed to retrieve partial blob: .*bad file descriptor`)
+
 // partialPodman returns a function that runs podman with partial pulls and a store of its own.
 func partialPodman(t *testing.T) func(args ...string) {
 	dir, err := os.MkdirTemp("", "meshd-e2e-") // podman refuses a long runroot
@@ -83,8 +87,11 @@ skip_mount_home = "true"
 `, dir), 0o600))
 	return func(args ...string) {
 		t.Helper()
-		args = append([]string{"--cgroup-manager", "cgroupfs", "--events-backend", "none"}, args...)
-		_, err := harness.RunWithEnv([]string{"CONTAINERS_STORAGE_CONF=" + config}, "podman", args...)
+		args = append([]string{"--cgroup-manager", "cgroupfs", "--events-backend", "none", "--log-level", "debug"}, args...)
+		out, err := harness.RunWithEnv([]string{"CONTAINERS_STORAGE_CONF=" + config}, "podman", args...)
 		harness.Must(t, err)
+		if fault := podmanFault.FindString(out); fault != "" {
+			t.Skipf("podman has given up its partial pull, so the counts say nothing: %s", fault)
+		}
 	}
 }
