@@ -123,6 +123,21 @@ func seedAndHosts(size int64, n int, configure func(*swarmtest.Net)) (net *swarm
 	return net, seed, hosts
 }
 
+// The seed's request for an image's config hangs. A win would let the zone read all layers again.
+func TestSmallBlobWinsNoRace(t *testing.T) {
+	net, _, hosts := seedAndHosts(300, 4, func(net *swarmtest.Net) { net.Origin.Wait = time.Hour })
+	net.At(time.Second, func() { net.Origin.Wait = 0 })
+	net.AfterStep = func(nd *swarmtest.Node, ev swarm.Event) {
+		received, _ := ev.(swarm.Received)
+		if race, ok := received.Msg.(swarm.Race); ok && race.News == swarm.RaceWon {
+			t.Errorf("%s hears of a won race", nd.ID)
+		}
+	}
+	wantAll(net, hosts)
+	net.Run(6 * time.Second)
+	checkPulled(t, net, 1.02, 1.02)
+}
+
 // Without ranges a second reader reads the whole blob, so a short wait must not lead to one.
 func TestShortWaitCostsNoCopyOfAnOriginWithoutRanges(t *testing.T) {
 	net, _, hosts := seedAndHosts(2*mib, 4, func(net *swarmtest.Net) { net.Origin.Rate, net.Origin.NoRange = 150e3, true })
