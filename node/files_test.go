@@ -152,16 +152,19 @@ func TestFilesThroughMesh(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three nodes")
 	}
-	const size = 40 << 20
+	const size = 20 << 20
 	s := newFileSite(t, size)
 	s.line = rate.NewLimiter(5<<20, 1<<20)
 	seed, a, b := startFileMesh(t, s, true)
 	copies := func(t *testing.T, f func()) float64 {
 		t.Helper()
-		before := s.sent.Load()
+		before, races := s.sent.Load(), watchRaces(a, b)
 		f()
-		return float64(s.sent.Load()-before) / size
+		// With a piece from a race, the hosts are done before the seed.
+		eventually(t, "the end of the seed's pull", func() bool { return len(seed.blobs.exchange.Status().Pulls) == 0 })
+		return float64(races.without(t, s.sent.Load()-before, size)) / size
 	}
+	seedRead := func() int64 { return seed.blobs.exchange.Status().BytesIn.Origin }
 	must := func(t *testing.T, n *testNode, url string, headers ...string) *http.Response {
 		t.Helper()
 		resp, body, err := n.getFile(t, http.MethodGet, url, headers...)
@@ -188,7 +191,7 @@ func TestFilesThroughMesh(t *testing.T) {
 		if n != 1 || tags[0] == "" || tags[0] != tags[1] {
 			t.Errorf("%.4f copies, ETags %q", n, tags)
 		}
-		if got := seed.blobs.exchange.Status().BytesIn.Origin; got != size {
+		if got := seedRead(); got > size || got < size-readInRaces(a, b) { // a host passes on what it reads
 			t.Errorf("the seed read %d bytes", got)
 		}
 		again := copies(t, func() { must(t, a, s.URL+"/a.tar", gateway.FilterHeader, "token") })
@@ -212,8 +215,8 @@ func TestFilesThroughMesh(t *testing.T) {
 			{"not modified", []string{"If-None-Match", tag}, 304, 0, 0},
 			{"another version", []string{"If-Match", `"x"`}, 412, 0, -1},
 			{"a range", []string{"Range", "bytes=5000000-5000999"}, 206, 5000000, 1000},
-			{"the end", []string{"Range", "bytes=39000000-", "If-Range", tag}, 206, 39000000, size - 39000000},
-			{"the end of another version", []string{"Range", "bytes=39000000-", "If-Range", `"x"`}, 200, 0, size},
+			{"the end", []string{"Range", "bytes=19000000-", "If-Range", tag}, 206, 19000000, size - 19000000},
+			{"the end of another version", []string{"Range", "bytes=19000000-", "If-Range", `"x"`}, 200, 0, size},
 			{"past the end", []string{"Range", "bytes=99999999-"}, 416, 0, -1},
 		} {
 			resp, body, err := a.getFile(t, http.MethodGet, s.URL+"/a.tar", row.headers...)
@@ -224,6 +227,7 @@ func TestFilesThroughMesh(t *testing.T) {
 	})
 
 	t.Run("a private file needs its credentials", func(t *testing.T) {
+		before := seedRead()
 		n := copies(t, func() {
 			must(t, a, s.URL+"/private", "Authorization", "Bearer secret")
 			must(t, b, s.URL+"/private", "Authorization", "Bearer secret")
@@ -237,8 +241,8 @@ func TestFilesThroughMesh(t *testing.T) {
 				t.Errorf("%v, %q, %v", resp, body, err)
 			}
 		}
-		if got := seed.blobs.exchange.Status().BytesIn.Origin; got != size {
-			t.Errorf("the seed has read %d bytes, so also the private file", got)
+		if got := seedRead() - before; got != 0 {
+			t.Errorf("the seed has read %d bytes of the private file", got)
 		}
 	})
 
@@ -339,8 +343,10 @@ func TestFilesWithoutSeeds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three nodes")
 	}
-	s := newFileSite(t, 20<<20)
+	const size = 20 << 20
+	s := newFileSite(t, size)
 	seed, a, b := startFileMesh(t, s, false)
+	races := watchRaces(a, b)
 	var both sync.WaitGroup
 	for _, n := range []*testNode{a, b} {
 		both.Go(func() {
@@ -350,8 +356,8 @@ func TestFilesWithoutSeeds(t *testing.T) {
 		})
 	}
 	both.Wait()
-	if sent := s.sent.Load(); sent != int64(len(s.data)) {
-		t.Errorf("%d bytes from the origin for %d", sent, len(s.data))
+	if sent := races.without(t, s.sent.Load(), size); sent != size {
+		t.Errorf("%d bytes from the origin for %d", sent, size)
 	}
 	if seed.blobs.exchange.Status().BytesIn.Origin != 0 {
 		t.Error("the seed has read the file")
