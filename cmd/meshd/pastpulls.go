@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
 )
@@ -82,7 +83,11 @@ func resultText(p *node.PastPull) string {
 	if p.Slow {
 		text += ", slow"
 	}
-	if p.SecondCopy != "" {
+	switch p.SecondCopy {
+	case "":
+	case exchange.ReasonPassedOn: // no other host need have these bytes
+		text += ", passed on"
+	default:
 		text += ", second copy (" + strings.ReplaceAll(singleLine(p.SecondCopy), "_", " ") + ")"
 	}
 	if cause := cmp.Or(p.Cause, p.Reason()); cause != "" {

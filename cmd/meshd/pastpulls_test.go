@@ -52,3 +52,11 @@ STARTED              IMAGE                       GOT       TOOK   FROM          
 		t.Errorf("got%s\nwant%s", got, want)
 	}
 }
+
+func TestBytesThatWerePassedOnAreNoSecondCopy(t *testing.T) {
+	for reason, want := range map[string]string{"": "ok", "passed_on": "ok, passed on", "peers_late": "ok, second copy (peers late)"} {
+		if got := resultText(&node.PastPull{Result: "ok", SecondCopy: reason}); got != want {
+			t.Errorf("reason %q: got %q, want %q", reason, got, want)
+		}
+	}
+}
