@@ -58,7 +58,7 @@ func (u *users) join(w Want) (reader uint64, ok bool) {
 	return u.lastID, true
 }
 
-// leave is called when a client closes its handle, before Exchange.release.
+// leave is called when a client closes its handle, before pull.release.
 func (u *users) leave(w Want) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -123,7 +123,7 @@ func (u *users) removeReader() {
 	u.readers--
 }
 
-// retain keeps the pull's files open until Exchange.release. It returns false if they are closed.
+// retain keeps the pull's files open until pull.release. It returns false if they are closed.
 func (u *users) retain() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
