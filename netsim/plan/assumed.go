@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/meshd-project/meshd/netsim"
 )
@@ -41,11 +42,23 @@ func timeAssumed(s *netsim.Scenario, c *Case, mesh bool) bool {
 	return guessed > 0 && (clearly*known < c.LastS || guessed > clearly*c.LastS)
 }
 
-// registryBytesAssumed reports whether the bytes that the mesh reads from the registry rest on its
-// assumed speed. They do if hosts read more than one copy, because they find the registry faster than
-// their peers.
-func registryBytesAssumed(s *netsim.Scenario, c *Case) bool {
-	return isGuess(s.Origin.Egress, s.Origin.Assumed.Egress) && worthwhile*float64(c.Rollout.Registry) > float64(c.result.Bytes)
+// overtakesPeers reports whether hosts in a case find the registry faster than their peers, and read
+// further copies from it. Each zone races its peers on its own, so a fraction of a second between
+// two pulls can decide whether one zone reads the registry or both do.
+func overtakesPeers(s *netsim.Scenario, c *Case) bool {
+	var copies int64 // that the mesh reads without races
+	for _, z := range s.Zones {
+		if z.Hosts > 0 && (isSet(s, "keep_in_zone") || copies == 0) {
+			copies++
+		}
+	}
+	return !isSet(s, "wait_for_peers") && worthwhile*float64(c.Rollout.Registry) > float64(copies*c.result.Bytes)
+}
+
+// isSet reports whether a scenario switches a setting of the policy on.
+func isSet(s *netsim.Scenario, name string) bool {
+	on, _ := strconv.ParseBool(s.Swarm[name])
+	return on
 }
 
 // loads returns what the rollout of a case has to move over each link, and through each limit of meshd.

@@ -7,7 +7,7 @@
 //	file.go      writes the survey as a scenario, with each value marked as measured or assumed
 //	plan.go      simulates the rollouts of a scenario and compares placements of seeds
 //	scale.go     makes a large fleet small enough for that, and the figures large again
-//	assumed.go   decides whether a time rests on an assumed value
+//	assumed.go   decides whether a time rests on an assumed value, and whether bytes are uncertain
 //	advice.go    decides which seeds are better, and what to advise
 //	table.go     writes a plan as text
 //	html.go      writes it as one HTML file (report.html)

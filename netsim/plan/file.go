@@ -80,6 +80,7 @@ func (s *survey) file() []byte {
 	f.put("", "# A mesh as meshd sim plan found it. Put in the values that you know. A value counts as")
 	f.put("", "# a guess while it equals its entry under \"assumed\". To confirm it, delete that entry.")
 	f.put("", "name: mesh")
+	s.writeSettings(f)
 	s.writeZones(f)
 	s.writePairs(f)
 	f.put("", "origin:")
@@ -92,6 +93,26 @@ func (s *survey) file() []byte {
 	f.putGuess("    egress", egress)
 	s.writeRollout(f)
 	return f.Bytes()
+}
+
+// writeSettings writes the settings that change where bytes come from. A scenario has the same for
+// all hosts, so it gets those of the majority. Hosts that did not answer do not count.
+func (s *survey) writeSettings(f *scenarioFile) {
+	var answered, keep, wait int
+	for _, h := range s.Hosts {
+		if h.Traffic.StepS > 0 {
+			answered++
+		}
+		if h.Traffic.KeepInZone {
+			keep++
+		}
+		if h.Traffic.WaitForPeers {
+			wait++
+		}
+	}
+	if keeps, waits := 2*keep > answered, 2*wait > answered; keeps || waits {
+		f.put(measured, "swarm: {keep_in_zone: %t, wait_for_peers: %t}", keeps, waits)
+	}
 }
 
 func (s *survey) writeZones(f *scenarioFile) {

@@ -98,8 +98,8 @@ func Make(ctx context.Context, rollouts []*netsim.Scenario, run Run) (*Plan, err
 		return nil, err
 	}
 	p.Advice = cmp.Or(p.Advice, p.lineAdvice())
-	if registryBytesAssumed(rollouts[p.main], &p.AsItIs) {
-		p.Notes = append(p.Notes, "Peers are slow, so hosts read from the registry too. Those bytes are uncertain, because its speed is assumed.")
+	if overtakesPeers(rollouts[p.main], &p.AsItIs) {
+		p.Notes = append(p.Notes, "Peers are slow, so hosts read from the registry too. Those bytes are uncertain: they depend on its speed, and on when each pull begins.")
 	}
 	return &p.Plan, nil
 }

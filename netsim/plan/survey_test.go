@@ -89,3 +89,32 @@ func TestNamesFromTheMeshStayText(t *testing.T) {
 		t.Errorf("table %q, error %v", &table, err)
 	}
 }
+
+// The seed may read only 1 MB/s from the registry, so hosts overtake it unless they wait for peers.
+func TestPlanFollowsTheSettingsOfTheMesh(t *testing.T) {
+	const size = 12_000_000
+	for _, row := range []struct {
+		name, settings, seedLimit string
+		copies                    int64 // 0: uncertain
+	}{
+		{"defaults", "", "0", 1},
+		{"keep-in-zone", `, "keep_in_zone": true`, "0", 2},
+		{"slow seed", "", "1000000", 0},
+		{"slow seed and wait-for-peers", `, "wait_for_peers": true`, "1000000", 1},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			traffic := `"traffic": {"step_seconds": 10` + row.settings
+			text := mustSurvey(t, Question{Image: "v7"}, map[string]string{
+				"/v1/fleet?image=v7&traffic=true": fmt.Sprintf(`{
+					"zones": [{"name": "a", "hosts": 2, "seeds": 1}, {"name": "b", "hosts": 2}],
+					"hosts": [{"zone": "a", "seed": true, %[1]s, "origin": %[2]s}}, {"zone": "a", %[1]s}}, {"zone": "b"}, {"zone": "b"}],
+					"image": {"name": "v7", "layers": [{"size": %[3]d}]}}`, traffic, row.seedLimit, size),
+			})
+			p := mustPlan(t, text)
+			uncertain := strings.Contains(strings.Join(p.Notes, " "), "bytes are uncertain")
+			if got := p.AsItIs.Rollout.Registry; uncertain != (row.copies == 0) || !uncertain && !near(got, row.copies*size) {
+				t.Errorf("%d bytes from the registry, notes %q", got, p.Notes)
+			}
+		})
+	}
+}

@@ -11,6 +11,8 @@ type traffic struct {
 	Steps     []step
 	Near, Far float64
 	limits
+	KeepInZone   bool `json:"keep_in_zone"`
+	WaitForPeers bool `json:"wait_for_peers"`
 }
 
 // limits are the rate limits of a node. 0 is no limit.

@@ -42,6 +42,7 @@ func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 func (a *API) traffic() *fleet.Traffic {
 	t, limits, speeds := fleet.NewTraffic(a.History.Steps(time.Now())), a.limits(), a.Exchange.PeerSpeeds()
 	t.Download, t.Upload, t.Origin = int64(limits.Download), int64(limits.Upload), int64(limits.Origin)
+	t.KeepInZone, t.WaitForPeers = a.Config.Exchange.KeepInZone, a.Config.Exchange.WaitForPeers
 	for _, h := range a.Topology.Hosts() {
 		if h.Zone == a.Zone.Name {
 			t.Near = max(t.Near, speeds[h.ID])

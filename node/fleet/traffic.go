@@ -19,6 +19,9 @@ type Traffic struct {
 	Download    int64  `json:"download"` // the node's limit
 	Upload      int64  `json:"upload"`   // the node's limit
 	Origin      int64  `json:"origin"`   // the node's limit
+	// These settings of the node change where its bytes come from.
+	KeepInZone   bool `json:"keep_in_zone,omitempty"`
+	WaitForPeers bool `json:"wait_for_peers,omitempty"`
 }
 
 // Step is the bytes that a host got from each kind of source in a short time, and sent to peers.
