@@ -138,7 +138,8 @@ func (m *manifests) get(ctx context.Context, q manifestQuery) (document, error) 
 // so. If it still is last, or the registry does not support HEAD, the result has the manifest's
 // bytes. known is false if the answer lacks the headers that identify a manifest.
 func (m *manifests) identify(ctx context.Context, q manifestQuery, last document) (doc document, known bool, err error) {
-	if g, fresh := m.access.FreshGrant(q.caller, q.digest); fresh && q.digest != "" {
+	g, fresh := m.access.FreshGrant(q.caller, q.digest)
+	if fresh && q.digest != "" && m.access.MayFetchManifest(q.caller, q.digest, g) {
 		return document{digest: q.digest, size: g.Size, askedAt: g.At}, true, nil
 	}
 	q.head = true

@@ -40,7 +40,8 @@ func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, 
 		return document{}, false
 	}
 	doc, ok := m.local(q.caller, d)
-	if _, own := m.access.OwnGrant(q.caller, d); !ok && own && q.Auth != "" && m.peers != nil {
+	_, own := m.access.OwnGrant(q.caller, d)
+	if !ok && own && q.Auth != "" && m.peers != nil && m.access.MayFetchManifest(q.caller, d, g) {
 		// Only a few private manifests are in memory, and none for which the client sent just a HEAD.
 		doc, ok = m.fromMesh(ctx, q.caller, document{digest: d}, BlobWant{Ref: q.Ref, Digest: d, Size: -1, FromPeers: true})
 	}

@@ -1,11 +1,14 @@
 package mirror
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
@@ -97,4 +100,54 @@ func TestOutageOpensNoForeignBlob(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestForeignBlobIsNotServedAsAManifest: a manifest names a private blob of another repository, and the
+// client asks for that digest as a manifest. Other nodes have the bytes, but the client gets none.
+func TestForeignBlobIsNotServedAsAManifest(t *testing.T) {
+	for name, down := range map[string]error{
+		"the registry answers": nil,
+		"429":                  &fakeError{status: 429},
+		"503":                  &fakeError{status: 503},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, p := withPeers(t, Config{})
+				defer w.Close()
+				img, token := login(t, w)
+				w.origin.repo("h.example", "team/app").remove("blobs/" + img.config.String())
+				p.held[img.config], p.private = w.mesh.blobs[img.config].data, true
+				wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", token), 200)
+				if w.origin.down = down; down != nil {
+					time.Sleep(time.Hour)
+				}
+				for _, kind := range []string{"manifests/", "blobs/"} {
+					if rec := w.do("GET", appPath+kind+img.config.String(), "Authorization", token, "Accept", "*/*"); rec.Code < 400 {
+						t.Errorf("%s: the client gets %d %s", kind, rec.Code, rec.Body)
+					}
+				}
+			})
+		})
+	}
+}
+
+// TestPrivateIndexIsPulledAgainInAnOutage: the registry confirms the manifest of the platform during
+// the first pull. So peers may deliver it in an outage, when it is no longer in memory.
+func TestPrivateIndexIsPulledAgainInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, p := withPeers(t, Config{})
+		defer w.Close()
+		img, token := login(t, w)
+		index, _ := json.Marshal(v1.Index{Manifests: []v1.Descriptor{{MediaType: v1.MediaTypeImageManifest, Digest: img.manifest, Size: int64(len(img.data))}}})
+		d := w.origin.repo("h.example", "team/app").put("multi", v1.MediaTypeImageIndex, index)
+		p.held[d], p.held[img.manifest], p.private = index, img.data, true
+		for _, down := range []error{nil, errNoRoute} {
+			w.origin.down = down
+			for _, path := range []string{"manifests/multi", "manifests/" + img.manifest.String(), "blobs/" + img.layer.String()} {
+				wantStatus(t, w.do("GET", appPath+path, "Authorization", token), 200)
+			}
+			w.manifests.private.Purge()
+			time.Sleep(time.Hour)
+		}
+	})
 }

@@ -23,8 +23,9 @@ import (
 
 // fakePeers is a mesh that has some manifests and reads others from the fake registry.
 type fakePeers struct {
-	client *origin.Client
-	alone  bool // there are no other nodes
+	client  *origin.Client
+	alone   bool // there are no other nodes
+	private bool // the manifests in held have private names
 
 	mu    sync.Mutex
 	held  map[digest.Digest][]byte // manifests that some node has
@@ -49,7 +50,7 @@ func (p *fakePeers) Manifest(ctx context.Context, w BlobWant) ([]byte, error) {
 	case p.hang:
 		<-ctx.Done()
 		return nil, ctx.Err()
-	case ok:
+	case ok && (!p.private || w.FromPeers || w.Authorization != ""):
 		return data, nil
 	case w.Registry == "":
 		return nil, ErrNotFound

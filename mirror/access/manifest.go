@@ -79,6 +79,13 @@ func (a *Rules) AllowStale(c Caller, m Manifest) bool {
 	return ok
 }
 
+// MayFetchManifest reports whether the caller's grant g is enough to get the manifest d from the
+// mesh. A login's grant that only comes from another manifest is not: d may be private content of
+// another repository.
+func (a *Rules) MayFetchManifest(c Caller, d digest.Digest, g Grant) bool {
+	return c.Auth == "" || a.Confirmed(c, d, g)
+}
+
 // cover grants the parts of a manifest that the caller may read. at is the time of the manifest's own
 // grant, so that all of them expire together.
 func (a *Rules) cover(c Caller, m Manifest, at time.Time) {
