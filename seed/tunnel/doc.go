@@ -13,5 +13,6 @@
 // # Bounds
 //
 // A seed carries maxConns connections, maxHostConns of them for one host. Further ones wait for
-// openTimeout. The seed closes idle connections, and does so early when few places are left.
+// openTimeout. The seed closes a connection after idleTime without traffic. When all places are
+// taken, each further connection replaces the one that has been idle for the longest time.
 package tunnel

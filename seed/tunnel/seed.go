@@ -7,11 +7,11 @@ import (
 	"io"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/internal/sleep"
@@ -22,8 +22,7 @@ const (
 	// The streams count towards libp2p's limits, and have to leave room for those of the mesh.
 	maxConns, maxHostConns = 768, 48
 
-	idleTime        = 5 * time.Minute // a registry may need minutes for an answer
-	crowdedIdleTime = 2 * time.Second // while three quarters of maxConns are open
+	idleTime = 5 * time.Minute // a registry may need minutes for an answer
 )
 
 // Dialer connects to a target, or refuses it.
@@ -33,7 +32,7 @@ type Dialer func(context.Context, origin.Target) (origin.Carried, error)
 type server struct {
 	dial  Dialer
 	conns *share.Slots // by host
-	open  atomic.Int64
+	lines lines
 }
 
 // Serve carries the connections of other members. stop closes them, and waits for that.
@@ -71,7 +70,7 @@ func (srv *server) serve(life context.Context, s network.Stream) error {
 		return err
 	}
 	from := s.Conn().RemotePeer()
-	release, err := srv.conns.Wait(opening, string(from))
+	release, err := srv.takePlace(opening, from)
 	if err != nil {
 		return errors.New("too many connections through this seed")
 	}
@@ -90,44 +89,39 @@ func (srv *server) serve(life context.Context, s network.Stream) error {
 	return nil
 }
 
+// takePlace waits for a place for a host's connection, and frees one if an idle connection has it.
+func (srv *server) takePlace(ctx context.Context, host peer.ID) (release func(), err error) {
+	if release, ok := srv.conns.Try(string(host)); ok {
+		return release, nil
+	}
+	for {
+		srv.lines.makeRoom(host)
+		wait, cancel := context.WithTimeout(ctx, time.Second)
+		release, err = srv.conns.Wait(wait, string(host))
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return release, err
+		}
+	}
+}
+
 // carry copies bytes in both directions until one side closes, both are idle, or ctx ends.
 func (srv *server) carry(ctx context.Context, s network.Stream, c net.Conn) {
-	srv.open.Add(1)
-	defer srv.open.Add(-1)
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	var active atomic.Bool
+	l := srv.lines.add(s.Conn().RemotePeer(), end)
+	defer srv.lines.remove(l)
 	var both sync.WaitGroup
 	pass := func(to io.Writer, from io.Reader) {
 		defer end()
-		_, _ = io.Copy(noting{to, &active}, from)
+		_, _ = io.Copy(noting{to, l}, from)
 	}
 	both.Go(func() { pass(c, s) })
 	both.Go(func() { pass(s, c) })
-	for idle := time.Duration(0); idle < srv.maxIdle() && sleep.For(ctx, time.Second); {
-		if idle += time.Second; active.Swap(false) {
-			idle = 0
-		}
+	for left := idleTime; left > 0 && sleep.For(ctx, left); {
+		left = idleTime - l.idle()
 	}
 	_ = c.Close()
 	_ = s.Close() // not Reset: the host still gets what has been written
 	both.Wait()
-}
-
-func (srv *server) maxIdle() time.Duration {
-	if srv.open.Load() >= maxConns*3/4 {
-		return crowdedIdleTime
-	}
-	return idleTime
-}
-
-// noting is a writer that sets a flag when it is used.
-type noting struct {
-	to   io.Writer
-	used *atomic.Bool
-}
-
-func (n noting) Write(p []byte) (int, error) {
-	n.used.Store(true)
-	return n.to.Write(p)
 }

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/dht/hosttest"
+	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -76,6 +79,38 @@ func TestIdleConnectionsGiveTheirPlacesBack(t *testing.T) {
 		time.Sleep(idleTime)
 		if _, err := dial(echo); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// TestFullSeedClosesOnlyTheIdlestConnection: the others may wait for a slow registry.
+func TestFullSeedClosesOnlyTheIdlestConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		srv := &server{conns: share.New(maxConns, maxHostConns)}
+		var closed []int
+		open := func(i int) (*line, error) {
+			host := peer.ID(strconv.Itoa(i / maxHostConns))
+			ctx, cancel := context.WithTimeout(t.Context(), openTimeout)
+			defer cancel()
+			release, err := srv.takePlace(ctx, host)
+			if err != nil {
+				return nil, err
+			}
+			return srv.lines.add(host, func() { closed = append(closed, i); release() }), nil
+		}
+		oldest, _ := open(0)
+		for i := 1; i < maxConns; i++ {
+			time.Sleep(time.Millisecond)
+			if _, err := open(i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, _ = noting{io.Discard, oldest}.Write([]byte("request"))
+		if _, err := open(maxConns); err != nil || !slices.Equal(closed, []int{1}) {
+			t.Errorf("a new host: closed %v: %v", closed, err)
+		}
+		if _, err := open(maxConns - 1); err == nil || len(closed) != 1 {
+			t.Errorf("a host that has its share: closed %v: %v", closed, err)
 		}
 	})
 }
