@@ -30,8 +30,8 @@ var referrersName = regexp.MustCompile(`^(?:referrers/sha256:([0-9a-f]{64})(?:\?
 // noReferrers stands for a 404.
 var noReferrers = digest.SHA256.FromString("meshd: no referrers")
 
-// savedList is a list of referrers as it is stored. It does not look like an index, which it is not
-// for the cache.
+// savedList is a list of referrers as it is stored. The list is wrapped, so that the cache does not
+// take it for the index of an image.
 type savedList struct {
 	Referrers []byte `json:"referrers"`
 }
@@ -119,7 +119,8 @@ func (m *manifests) lastReferrers(ctx context.Context, c caller, name string) (d
 	return doc, ok
 }
 
-// taggedSince reports whether a trusted node has seen a tag of referrers that was missing at a time.
+// taggedSince reports whether a trusted node has seen a tag of referrers after the registry said that
+// the tag was missing.
 func (m *manifests) taggedSince(ctx context.Context, ref Ref, name string, missing time.Time) bool {
 	tag, ok := strings.CutPrefix(name, "manifests/")
 	if !ok || m.peers == nil {

@@ -21,7 +21,8 @@ import (
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
-// pinAge is the age that a node gives for a pinned image. Every recent answer of the registry is younger.
+// pinAge is the age that a node reports for a pinned image, so that every real answer of the registry
+// is younger and wins.
 const pinAge = 360 * 24 * time.Hour
 
 // vouchers asks trusted nodes about the repositories of --vouch. It implements mirror.Vouchers.

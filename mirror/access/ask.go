@@ -87,7 +87,7 @@ func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.C
 	}
 }
 
-// NothingElse is for questions that only the registry can answer.
+// NothingElse is the fallback of AnswerOr for questions that only the registry can answer.
 func NothingElse[V any](err error) (none V, _ error) { return none, err }
 
 // whyLate returns the error for a question that the registry has not answered in time.

@@ -22,7 +22,7 @@ func (a *Rules) IsPublic(c Caller, ask func() (bool, error)) bool {
 }
 
 // refusesAnonymous reports whether the registry has just answered an anonymous client with a 401.
-// If there is no other answer about the repository, that one stays as the last, for publicForRange.
+// If nothing else is known about the repository, publicForRange takes it as private from then on.
 func (a *Rules) refusesAnonymous(ref Ref) bool {
 	refused := a.cachedDenial(a.repositoryKey(Caller{Ref: ref})) != nil
 	if refused {

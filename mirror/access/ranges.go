@@ -83,9 +83,10 @@ func (a *Rules) renewBlob(ctx context.Context, c Caller, d digest.Digest) error 
 	return err
 }
 
-// publicForRange is public for the read of a range by the grant g. If the registry's last answer
-// is too old, it is renewed in the background. The reader waits for that only if the repository
-// was public and the registry seems to be there: the blob may need the login now.
+// publicForRange reports whether anonymous clients may read a blob of which a caller with the grant
+// g reads a range. If the registry's last answer is too old, it is renewed in the background. The
+// reader waits for that only if the repository was public and the registry seems to be there: the
+// blob may need the login now.
 func (a *Rules) publicForRange(ctx context.Context, ref Ref, d digest.Digest, g Grant) bool {
 	last, known := a.repositories.Get(ref)
 	if !known {

@@ -62,7 +62,7 @@ func (ls *links) current(key linkKey) link {
 	return link{}
 }
 
-// add keeps h, where redirects have led q and a range was sent.
+// add keeps the link h. Redirects have led q there, and it has delivered the range.
 func (ls *links) add(q *query, h hop) {
 	key, ok := linkKeyOf(q)
 	if !ok || len(h.url.String()) > maxLinkBytes {

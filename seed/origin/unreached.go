@@ -22,8 +22,8 @@ const (
 type unreachedKey struct{}
 
 // WhenUnreached returns a context whose requests call notify if this node seems to have no way to
-// the registry or its token server: the last address gives no connection soon, and gave none the last
-// time, if there was one. The request goes on.
+// the registry or its token server. That is so if the connection to its last address is slow, unless
+// the previous request got one. The request goes on.
 func WhenUnreached(ctx context.Context, notify func()) context.Context {
 	return context.WithValue(ctx, unreachedKey{}, notify)
 }
