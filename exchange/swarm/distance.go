@@ -19,10 +19,15 @@ type distances struct {
 	others    []zoneDistance
 }
 
+// zoneDistance is what the seeds of a zone have told, or what its hosts have. If seeds believed hosts,
+// each seed could find another zone nearer than itself, and none would read.
 type zoneDistance struct {
 	zone string
+	seed bool
 	rtt  time.Duration
 }
+
+func (d zoneDistance) holdsFor(m *member) bool { return d.zone == m.Zone && d.seed == m.Seed }
 
 const (
 	// measureTime is how long a node waits for its first measurement.
@@ -31,8 +36,8 @@ const (
 	distanceMemory = 10 * time.Minute
 	// leastGap is the least difference of two round trips that counts.
 	leastGap = 5 * time.Millisecond
-	// maxDistances is of how many zones the distance is kept. The oldest one is forgotten.
-	maxDistances = 64
+	// maxDistances is how many distances of other zones are kept. The oldest one is forgotten.
+	maxDistances = 128
 )
 
 func (e *env) isFar(m *member) bool { return m.Zone != e.cfg.Zone }
@@ -87,8 +92,8 @@ func (e *env) learnDistance(from *member, msg OriginDistance) {
 		return
 	}
 	ds := e.distancesTo(msg.Origin)
-	ds.others = slices.DeleteFunc(ds.others, func(d zoneDistance) bool { return d.zone == from.Zone })
-	ds.others = append(ds.others[max(len(ds.others)+1-maxDistances, 0):], zoneDistance{from.Zone, msg.RTT})
+	ds.others = slices.DeleteFunc(ds.others, func(d zoneDistance) bool { return d.holdsFor(from) })
+	ds.others = append(ds.others[max(len(ds.others)+1-maxDistances, 0):], zoneDistance{from.Zone, from.Seed, msg.RTT})
 	if !msg.Reply && ds.own > 0 {
 		e.send(from.ID, OriginDistance{Digest: msg.Digest, Origin: msg.Origin, RTT: ds.own, Reply: true})
 	}
@@ -100,7 +105,7 @@ func (e *env) distanceOf(m *member, ref OriginRef) time.Duration {
 	if !e.isFar(m) {
 		return ds.own
 	}
-	if i := slices.IndexFunc(ds.others, func(d zoneDistance) bool { return d.zone == m.Zone }); i >= 0 {
+	if i := slices.IndexFunc(ds.others, func(d zoneDistance) bool { return d.holdsFor(m) }); i >= 0 {
 		return ds.others[i].rtt
 	}
 	return 0

@@ -107,3 +107,23 @@ func TestSeedsThatDisagreeReadOneCopy(t *testing.T) {
 		}
 	}
 }
+
+// In each zone a host has measured a shorter round trip than the seed. If the seeds believed these
+// hosts, each would leave the origin to the other.
+func TestSeedsCompareOnlyTheirOwnDistances(t *testing.T) {
+	net := swarmtest.New(1000)
+	seeds := []*swarmtest.Node{net.Add("a", true), net.Add("b", true)}
+	hosts := []*swarmtest.Node{net.Add("a", false), net.Add("b", false)}
+	wantAll(net, hosts) // the seeds measure, and tell each other
+	net.Run(time.Second)
+
+	net.NextBlob()
+	ref := swarm.OriginRef{Registry: "registry.example", Repository: "team/app"}
+	for i, seed := range seeds {
+		seed.Step(swarm.Member{ID: seeds[1-i].ID, Zone: seeds[1-i].Zone, Seed: true, RTT: time.Millisecond})
+		seed.Step(swarm.Received{From: hosts[1-i].ID, Msg: swarm.OriginDistance{Digest: net.Digest, Origin: ref, RTT: time.Millisecond, Reply: true}})
+	}
+	wantAll(net, hosts)
+	net.Run(2 * time.Second)
+	checkPulled(t, net, 1, 1)
+}
