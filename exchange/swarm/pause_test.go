@@ -13,17 +13,19 @@ func TestHostsWaitTogetherForAnOriginThatPauses(t *testing.T) {
 		from, until  time.Duration
 		hosts        int
 		waitForPeers bool
+		noRange      bool
 		pieces       float64 // beyond one copy, at most
 	}{
 		"before the first byte":        {until: 25 * time.Second, hosts: 4, pieces: 1},
 		"for minutes":                  {until: 5 * time.Minute, hosts: 4, pieces: 2}, // a second host checks the first
 		"midway":                       {from: time.Second, until: 90 * time.Second, hosts: 4, pieces: 2},
+		"midway, without ranges":       {from: time.Second, until: 25 * time.Second, hosts: 4, noRange: true, pieces: 2},
 		"with wait-for-peers":          {until: 2 * time.Minute, hosts: 4, waitForPeers: true},
 		"more hosts than a seed tells": {until: 20 * time.Second, hosts: 90, pieces: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			net, _, hosts := seedAndHosts(12*mib, row.hosts, func(net *swarmtest.Net) {
-				net.Origin.Rate, net.Config.WaitForPeers = 2e6, row.waitForPeers
+				net.Origin.Rate, net.Origin.NoRange, net.Config.WaitForPeers = 2e6, row.noRange, row.waitForPeers
 			})
 			net.At(row.from, func() { net.Origin.Resumes = row.until })
 			wantAll(net, hosts)
@@ -64,6 +66,39 @@ func TestHostsDoNotWaitWithAReaderThatAloneGetsNothing(t *testing.T) {
 			if row.answer > 0 {
 				copies = 1.5 // neighbours join while the winner waits for its next answer
 			}
+			checkPulled(t, net, copies, copies)
+		})
+	}
+}
+
+// The seed's answer stops after the fourth piece. Some clients give up after 10 s without a byte.
+func TestClientsSoonGetBytesIfOnlyTheSeedsAnswerStops(t *testing.T) {
+	for name, row := range map[string]struct {
+		noRange bool
+		limit   time.Duration
+	}{
+		"with ranges":    {limit: 4 * time.Second},
+		"without ranges": {noRange: true, limit: 8 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			net, _, hosts := seedAndHosts(24*mib, 4, func(net *swarmtest.Net) {
+				net.Origin.Rate, net.Origin.NoRange, net.Origin.Stops = 1e6, row.noRange, 4
+			})
+			net.At(2500*time.Millisecond, func() { net.Origin.Stops = 0 })
+			readAt := map[swarm.PieceIndex]time.Duration{}
+			net.AfterStep = func(_ *swarmtest.Node, ev swarm.Event) {
+				if e, ok := ev.(swarm.OriginPiece); ok && readAt[e.Piece] == 0 {
+					readAt[e.Piece] = net.Now()
+				}
+			}
+			wantAll(net, hosts)
+			net.Run(time.Minute)
+			for p := range swarm.PieceIndex(len(readAt) - 1) {
+				if gap := readAt[p+1] - readAt[p]; gap > row.limit {
+					t.Errorf("piece %d came %v after the one before", p+1, gap)
+				}
+			}
+			copies := 1 + 4.01*onePiece(net)
 			checkPulled(t, net, copies, copies)
 		})
 	}

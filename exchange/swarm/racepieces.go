@@ -29,13 +29,19 @@ var raceOrder = []func(*blob, PieceIndex) bool{
 	(*blob).needsOrigin,
 	func(b *blob, p PieceIndex) bool { return !b.underWay(p) && !b.avail.near.Has(p) },
 	func(b *blob, p PieceIndex) bool { return !b.underWay(p) },
-	func(b *blob, p PieceIndex) bool { return b.pieces[p].fetch == 0 },
+	(*blob).isUnread,
 }
 
+// isUnread reports whether no request of this node to the origin brings a piece.
+func (b *blob) isUnread(p PieceIndex) bool { return b.pieces[p].fetch == 0 }
+
 // request reads one run of about so many bytes from the origin. The fetch is nil if there is none.
-// Other readers work from the start of a blob, so the run is taken from its end. A step takes a short
-// piece, which shows no rate, only for a client that waits.
+// Other readers work from the start of a blob, so the run is taken from its end, unless a client has
+// waited long. A step takes a short piece, which shows no rate, only for such a client.
 func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
+	if b, f := r.requestAwaited(bytes, why, (*blob).needsOrigin); f != nil {
+		return b, f
+	}
 	for _, fits := range raceOrder {
 		for b := range r.blobs {
 			ok := func(p PieceIndex) bool {
@@ -47,17 +53,17 @@ func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
 			}
 		}
 	}
-	return r.requestAwaited(bytes, why)
+	return r.requestAwaited(bytes, why, (*blob).isUnread)
 }
 
 // requestAwaited is request for a run that begins where a client has waited too long.
-func (r *race) requestAwaited(bytes int64, why Reason) (*blob, *fetch) {
+func (r *race) requestAwaited(bytes int64, why Reason, fits func(*blob, PieceIndex) bool) (*blob, *fetch) {
 	for b := range r.blobs {
 		if !b.origin.canRace() || !b.awaited.waitsOver(racePatience) || len(b.origin.fetches) > maxParallelFetches {
 			continue
 		}
-		unread := func(p PieceIndex) bool { return b.wants(p) && b.pieces[p].fetch == 0 }
-		if n := b.runFrom(b.awaited.piece, b.piecesIn(bytes), unread); n > 0 {
+		ok := func(p PieceIndex) bool { return b.wants(p) && fits(b, p) }
+		if n := b.runFrom(b.awaited.piece, b.piecesIn(bytes), ok); n > 0 {
 			return b, b.origin.fetchRun(b.awaited.piece, n, why)
 		}
 	}

@@ -93,7 +93,7 @@ func (b *blob) abandoned() bool {
 // origin without a lease.
 func (b *blob) isLastResort(still time.Duration) bool {
 	wait := lastResort
-	if b.origin.noRange && len(b.readers) > 0 && !b.cfg.WaitForPeers && !b.pause.lasts() { // no race can help
+	if b.origin.noRange && len(b.readers) > 0 && !b.cfg.WaitForPeers { // no race can help
 		wait = min(b.stretched(nearlyDone), lastResort)
 	}
 	patience := min(wait+4*b.answerTime, StallTime/2)
