@@ -44,6 +44,8 @@ type Result struct {
 	// mesh's maintenance. IntoZone itself counts the TCP payload of data ports and the registry.
 	IntoZoneWire map[string]float64 `json:"into_zone_wire"`
 	Congestion   string             `json:"tcp_congestion_control"`
+	// RaceBytes is what the nodes of each zone have read to test whether the registry beats their peers.
+	RaceBytes map[string]int64 `json:"race_bytes,omitempty"`
 	// CPUS is the CPU time of all nodes (or proxies) during the pulls, in seconds, and CPUPerGiB the
 	// same for each GiB that clients got.
 	CPUS      float64 `json:"cpu_s"`

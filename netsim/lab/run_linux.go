@@ -286,6 +286,7 @@ func (l *labRun) result(ctx context.Context, img *testbed.Image, c *clients, int
 		System: l.opts.system(), Image: img.Size, BySource: map[string]int64{}, Into: make([]int64, len(l.scenario.Zones)),
 		Took: make([]time.Duration, n), First: make([]time.Duration, n), Killed: make([]bool, n),
 	}
+	raced := map[string]int64{}
 	for i, host := range l.hosts.all {
 		m.Took[i], m.First[i], m.Killed[i] = -1, -1, host.killed()
 		if c.done[i] {
@@ -296,7 +297,7 @@ func (l *labRun) result(ctx context.Context, img *testbed.Image, c *clients, int
 			m.WrongBytes += wrong.Bytes
 		}
 		if !m.Killed[i] && m.System == systemMesh {
-			l.addStatus(ctx, host, m)
+			l.addStatus(ctx, host, m, raced)
 		}
 	}
 	m.OriginBytes, m.OriginRequests = l.hosts.registry.BlobBytes.Load(), l.hosts.registry.Requests.Load()
@@ -305,7 +306,7 @@ func (l *labRun) result(ctx context.Context, img *testbed.Image, c *clients, int
 		m.Into[z] = into[z].payload
 		wire[zone.Name] = float64(into[z].packets) / float64(img.Size)
 	}
-	r := &Result{Result: *l.scenario.Result(l.script, m), IntoZoneWire: wire, Congestion: congestion, Errors: map[string]string{}}
+	r := &Result{Result: *l.scenario.Result(l.script, m), IntoZoneWire: wire, Congestion: congestion, RaceBytes: raced, Errors: map[string]string{}}
 	for i, err := range c.errs {
 		if err != nil && !m.Killed[i] {
 			r.Errors[l.script.Nodes[i].Name] = err.Error()
@@ -317,8 +318,8 @@ func (l *labRun) result(ctx context.Context, img *testbed.Image, c *clients, int
 	return r
 }
 
-// addStatus adds a node's own figures to m.
-func (l *labRun) addStatus(ctx context.Context, n *host, m *netsim.Measured) {
+// addStatus adds a node's own figures to m, and the bytes of its races to those of its zone.
+func (l *labRun) addStatus(ctx context.Context, n *host, m *netsim.Measured, raced map[string]int64) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	s, err := n.Status(ctx)
@@ -331,4 +332,5 @@ func (l *labRun) addStatus(ctx context.Context, n *host, m *netsim.Measured) {
 	m.BySource["other_zone"] += s.BytesIn.OtherZone
 	m.Duplicates += s.DuplicateBytes
 	m.Quarantines += int64(s.Quarantined.N)
+	raced[s.Zone] += s.RaceBytes()
 }

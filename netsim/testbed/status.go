@@ -21,6 +21,9 @@ type Status struct {
 	} `json:"not_kept"`
 }
 
+// RaceBytes returns what the node has read from origins to test whether they beat its peers.
+func (s Status) RaceBytes() int64 { return s.OriginBytes["probe"] }
+
 // Source has a number of bytes for each kind of source.
 type Source struct {
 	Disk      int64 `json:"disk"`
