@@ -41,12 +41,7 @@ func TestPullForcesNoLayerToTheDisk(t *testing.T) {
 	named := *img
 	named.Repo = harness.RegistryHost + "/" + img.Repo
 	harness.Must(t, c.Pull(t, &named, n.Mirror(), ""))
-	n.WaitFor(t, "complete blobs", time.Minute, func() error {
-		if missing := n.MissingBlobs(t, img); len(missing) > 0 {
-			return errors.New("it lacks " + strings.Join(missing, ", "))
-		}
-		return nil
-	})
+	n.WaitUntilHas(t, img)
 	for _, layer := range img.Manifest.Layers {
 		if strings.Contains(syncs.Output(), layer.Digest.Hex+">") {
 			t.Errorf("meshd has synced the layer %s:\n%s", layer.Digest, syncs.Output())

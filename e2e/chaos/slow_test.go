@@ -11,7 +11,7 @@ import (
 
 // A node pulls a blob that two peers have. One of them sends correct bytes, but very slowly: at 16
 // KiB/s, or at 2 KiB/s and partly after a minute. The node reads from the other peer instead. It
-// fetches hardly anything twice, and nothing from the registry.
+// fetches hardly anything twice, and nothing from the registry but what a lost race costs.
 func TestSlowProviderHardlyDelaysPulls(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
@@ -32,13 +32,13 @@ func TestSlowProviderHardlyDelaysPulls(t *testing.T) {
 			_, alone := pull()
 			liars := m.join(t, []harness.NodeSpec{harness.NodeIn("east")}, kind)
 			for range liarRounds {
-				before := asking.Status(t)
+				before, races := asking.Status(t), m.Races(t)
 				_, took := pull()
 				after := asking.Status(t)
 				twice := after.DuplicateBytes - before.DuplicateBytes
 				t.Logf("%v with the slow one, %v without; %d bytes fetched twice (%.2f %%), lies told: %d",
 					took.Round(time.Millisecond), alone.Round(time.Millisecond), twice, 100*float64(twice)/size, lies(liars))
-				if after.BytesIn.Origin > before.BytesIn.Origin {
+				if after.BytesIn.Origin-before.BytesIn.Origin > m.Races(t).Since(races).Lost(size) {
 					t.Error("the node read from the registry what peers have")
 				}
 				if twice > 3*harness.MiB {

@@ -51,7 +51,7 @@ func TestHostsWaitForARegistryThatPauses(t *testing.T) {
 
 				m.CheckCopies(t, img.Size, row.copies)
 				for _, n := range m.Nodes[1:] {
-					waitUntilKept(t, n, img)
+					n.WaitUntilHas(t, img)
 				}
 				waitUntilCounted(t, m, img)
 			})
@@ -85,16 +85,6 @@ func pullAs(ctx context.Context, agent string, n *harness.Node, img *harness.Ima
 		}
 	}
 	return nil
-}
-
-func waitUntilKept(t *testing.T, n *harness.Node, img *harness.Image) {
-	t.Helper()
-	n.WaitFor(t, "the image in the cache", time.Minute, func() error {
-		if missing := n.MissingBlobs(t, img); len(missing) > 0 {
-			return fmt.Errorf("missing: %v", missing)
-		}
-		return nil
-	})
 }
 
 // originBytes returns the sum of a node's meshd_origin_bytes_total over all reasons.

@@ -40,6 +40,7 @@ func TestFileLeavesServerOnce(t *testing.T) {
 		{"/secret/a", []string{"-H", "X-Token: secret"}, 1},
 		{"/plain/a", nil, 8},
 	} {
+		size, before := int64(len(s.Data)), m.Races(t)
 		n := s.Copies(func() {
 			var gets []func() error
 			for _, n := range m.Nodes {
@@ -48,7 +49,8 @@ func TestFileLeavesServerOnce(t *testing.T) {
 			harness.Concurrently(t, gets...)
 		})
 		t.Logf("%s: %.4f copies", row.path, n)
-		if n > row.copies*harness.MaxCopies || n < row.copies {
+		lost := float64(m.Races(t).Since(before).Lost(size)) / float64(size)
+		if n > row.copies*harness.MaxCopies+lost || n < row.copies {
 			t.Errorf("%s: %.4f copies left the origin, want %.0f", row.path, n, row.copies)
 		}
 	}

@@ -132,29 +132,16 @@ func (m *Mesh) CheckCopies(t testing.TB, size int64, limit float64) {
 	c := m.Registry.Proxy.Counts()
 	copies := float64(c.BlobBytes) / float64(size)
 	t.Logf("origin copies %.4f (%d bytes in %d requests, content %d)", copies, c.BlobBytes, c.BlobRequests, size)
-	if copies > limit && float64(c.BlobBytes-m.lostInRaces(t, size)) > limit*float64(size) {
-		t.Errorf("the registry sent %.3f copies, want at most %.2f", copies, limit)
+	if copies > limit {
+		races := m.Races(t)
+		t.Logf("bytes read in races, by zone: %v", races)
+		if float64(c.BlobBytes-races.Lost(size)) > limit*float64(size) {
+			t.Errorf("the registry sent %.3f copies, want at most %.2f", copies, limit)
+		}
 	}
 	if copies < 1 {
 		t.Errorf("the registry sent %.3f copies: not all bytes were counted", copies)
 	}
-}
-
-// lostInRaces returns how many bytes the running nodes have read in races against their peers. It
-// counts no more than the budget of each zone: one piece, or 1 % of size.
-func (m *Mesh) lostInRaces(t testing.TB, size int64) (sum int64) {
-	t.Helper()
-	byZone := map[string]int64{}
-	for _, n := range m.Nodes {
-		if n.Running() {
-			byZone[n.Zone] += n.Status(t).OriginBytes["probe"]
-		}
-	}
-	for _, bytes := range byZone {
-		sum += min(bytes, max(MiB/2, size/100))
-	}
-	t.Logf("bytes read in races, by zone: %v", byZone)
-	return sum
 }
 
 // LogZones logs how many bytes entered each zone, from the registry or from another zone, as a

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
@@ -93,6 +94,17 @@ func (n *Node) MissingBlobs(t testing.TB, img *Image) (missing []string) {
 		}
 	}
 	return missing
+}
+
+// WaitUntilHas waits until the node has all blobs of an image. A client gets its last byte earlier.
+func (n *Node) WaitUntilHas(t testing.TB, img *Image) {
+	t.Helper()
+	n.WaitFor(t, "the image in the cache", time.Minute, func() error {
+		if missing := n.MissingBlobs(t, img); len(missing) > 0 {
+			return fmt.Errorf("it lacks %v", missing)
+		}
+		return nil
+	})
 }
 
 // LieVerdicts are the reasons for a quarantine that prove that the peer lied: an honest node never

@@ -26,8 +26,9 @@ func (r release) keepOnLateNode() {
 	})
 	late := r.nodes[2]
 	r.startKept(late, r.base, r.kept, r.private)
-	seed := r.nodes[0] // it has the login too, so it reads the private layers for the zone west
-	if from := r.registry.logins(); !slices.Equal(from, []string{seed.addr, r.nodes[1].addr, late.addr}) {
+	// The first node and the seed pod have the login too. Either may read the layers for the zone west.
+	from := slices.DeleteFunc(r.registry.logins(), func(addr string) bool { return addr == r.nodes[0].addr })
+	if !slices.Equal(from, []string{r.nodes[1].addr, late.addr}) {
 		r.t.Errorf("logins for private images came from %v", from)
 	}
 	for _, n := range r.nodes {
@@ -75,6 +76,6 @@ func (r release) startKept(n *node, images ...app) {
 		if after := r.registry.proxy.Counts(); after.BlobBytes != before.BlobBytes || after.Manifests != before.Manifests {
 			r.t.Errorf("the registry has sent something for %s", a.ref)
 		}
-		r.registry.checkOneCopy(r.t, a)
+		r.checkOneCopy(a)
 	}
 }

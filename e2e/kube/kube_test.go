@@ -139,13 +139,30 @@ func (r release) pod(n *node) string {
 	return strings.TrimSpace(r.kubectl("-n meshd get pods -l app.kubernetes.io/component!=seed-pod -o name --field-selector spec.nodeName=" + n.name))
 }
 
+// checkOneCopy checks that the layer of an image has left the registry once, apart from lost races.
+func (r release) checkOneCopy(a app) {
+	r.t.Helper()
+	sent, races := r.registry.sent(a), harness.Races{}
+	if sent == a.size {
+		return
+	}
+	for _, n := range r.nodes {
+		s, err := r.status(n)
+		harness.Must(r.t, err)
+		races.Add(s)
+	}
+	if sent < a.size || sent > a.size+races.Lost(a.size) {
+		r.t.Errorf("%s: the registry has sent %d bytes of a layer with %d; races: %v", a.ref, sent, a.size, races)
+	}
+}
+
 // An image leaves the registry once, although the kubelets of two nodes pull it.
 func (r release) pull() {
 	app := r.registry.pushApp(r.t, "app", 1, appSize)
 	for _, n := range r.nodes {
 		r.runPod(n, "app", app)
 	}
-	r.registry.checkOneCopy(r.t, app)
+	r.checkOneCopy(app)
 }
 
 func (r release) labelSeed() {
@@ -230,7 +247,7 @@ func (r release) rollout() {
 	app := r.registry.pushApp(r.t, "rollout", 6, 5*appSize)
 	r.deploy("rollout", 20, app)
 	r.kubectl("rollout status deployment/rollout --timeout=10m")
-	r.registry.checkOneCopy(r.t, app)
+	r.checkOneCopy(app)
 	r.kubectl("delete deployment busy rollout")
 	r.rolledOut = app
 }

@@ -49,7 +49,7 @@ func (r release) joinInOutage() {
 	r.join(n)
 	r.checkMesh()
 	r.runPod(n, "late", r.rolledOut)
-	r.registry.checkOneCopy(r.t, r.rolledOut)
+	r.checkOneCopy(r.rolledOut)
 }
 
 // runPodThroughMeshd starts a pod from a new image. meshd has to read that image from the registry:
@@ -59,7 +59,7 @@ func (r release) runPodThroughMeshd(n *node, name string, a app) {
 	before, err := r.status(n)
 	harness.Must(r.t, err)
 	r.t.Logf("pod %s has started in %v", name, r.runPod(n, name, a))
-	r.registry.checkOneCopy(r.t, a)
+	r.checkOneCopy(a)
 	r.eventually("the layer of "+a.ref+" in meshd", func() error {
 		s, err := r.status(n)
 		if read := s.BytesIn.Origin - before.BytesIn.Origin; err == nil && read < a.size {

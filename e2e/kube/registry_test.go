@@ -98,14 +98,6 @@ func (r *registry) logins() []string {
 // sent returns how many bytes of the layer of an image have left the registry.
 func (r *registry) sent(a app) int64 { return r.proxy.Counts().ByDigest[a.layer] }
 
-// checkOneCopy checks that the layer of an image has left the registry once.
-func (r *registry) checkOneCopy(t testing.TB, a app) {
-	t.Helper()
-	if sent := r.sent(a); sent != a.size {
-		t.Errorf("%s: the registry has sent %d bytes of a layer with %d", a.ref, sent, a.size)
-	}
-}
-
 func (r *registry) tag(t testing.TB, repo string) name.Tag {
 	t.Helper()
 	tag, err := name.NewTag(backend+"/"+repo, name.Insecure)

@@ -72,6 +72,6 @@ func (r release) upgradeFrom(released string, seed int64) {
 	}
 	r.checkMesh()
 	r.runPod(r.nodes[1], "stored", stored)
-	r.registry.checkOneCopy(r.t, stored)
+	r.checkOneCopy(stored)
 	r.uninstall()
 }

@@ -77,13 +77,14 @@ func TestRateLimitsHoldForTheHost(t *testing.T) {
 	if got < size {
 		t.Errorf("%d bytes came from the registry", got)
 	}
+	m.Registry.Proxy.SetBehaviour(harness.Behaviour{Rate: harness.MiB}) // so that it wins no race against the seed
 	got = watchRate(t, seed, 8e6, func(s harness.Status) int64 { return s.BytesOut.Zone }, func() error {
 		changed := make(chan struct{})
 		go func() { defer close(changed); other.SetLimits(t, "--download", "100MB") }()
 		defer func() { <-changed }()
 		return pull(other)()
 	})
-	if got < size {
+	if got < size-m.Races(t).Lost(size) {
 		t.Errorf("%d bytes went to the other node", got)
 	}
 }

@@ -53,6 +53,9 @@ func checkPlannedBytes(t *testing.T, m *harness.Mesh, hosts []*harness.Node, img
 		pulls = append(pulls, func() error { return harness.HTTPPull(t.Context(), n.Mirror(), img) })
 	}
 	harness.Concurrently(t, pulls...)
+	for _, n := range hosts { // the next plan counts on their copies
+		n.WaitUntilHas(t, img)
+	}
 	check := func(what string, planned, got int64) {
 		if math.Abs(float64(planned-got)) > float64(img.Size)/10 {
 			t.Errorf("%s, bytes %s: planned %d, got %d, with\n%s", img.Repo, what, planned, got, scenario)

@@ -24,5 +24,5 @@ func TestHubRefusesCluster(t *testing.T) {
 	harness.Must(t, m.Nodes[2].Terminate(t, time.Minute))
 	m.Nodes[2].Start(t)
 	harness.Must(t, clientOf(m.Nodes[2], "").snapshot("org/model", files))
-	checkCopies(t, h, files)
+	checkCopies(t, h, files, m.Races(t))
 }

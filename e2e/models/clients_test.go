@@ -68,8 +68,8 @@ func TestClients(t *testing.T) {
 		harness.Must(t, err)
 		harness.Must(t, checkFile(filepath.Join(dir, "x"), files[large]))
 	})
-	checkCopies(t, h, files)
-	checkCopies(t, h, private)
+	checkCopies(t, h, files, m.Races(t))
+	checkCopies(t, h, private, m.Races(t))
 }
 
 // checkDir returns an error unless a directory has the files of a model.

@@ -25,7 +25,7 @@ func TestGatedModelWithOpenCard(t *testing.T) {
 		harness.Must(t, checkDir(dir, files))
 	}
 	const weights = "model-00001-of-00001.safetensors"
-	checkCopies(t, h, model{weights: files[weights]})
+	checkCopies(t, h, model{weights: files[weights]}, m.Races(t))
 
 	h.SetStatus(http.StatusServiceUnavailable)
 	for _, n := range m.Nodes {

@@ -65,5 +65,5 @@ func TestLlamaCppWhileHubIsAway(t *testing.T) {
 	harness.Must(t, n.Terminate(t, time.Minute))
 	n.Start(t)
 	harness.Must(t, download(n))
-	checkCopies(t, h, files)
+	checkCopies(t, h, files, m.Races(t))
 }

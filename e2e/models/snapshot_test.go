@@ -17,13 +17,21 @@ func eight() (specs []harness.NodeSpec) {
 	return specs
 }
 
-// checkCopies fails the test unless each file has left the hub exactly once.
-func checkCopies(t *testing.T, h *hubtest.Hub, files model) {
+// checkCopies fails the test unless each file has left the hub exactly once, apart from these races.
+func checkCopies(t *testing.T, h *hubtest.Hub, files model, races harness.Races) {
 	t.Helper()
+	var all int64
+	for _, data := range files {
+		all += int64(len(data))
+	}
+	lost := races.Lost(all)
 	for name, data := range files {
-		if sent := h.Sent(data); sent != int64(len(data)) {
-			t.Errorf("%s: the hub sent %d of %d bytes", name, sent, len(data))
+		more := h.Sent(data) - int64(len(data))
+		if more < 0 || more > lost {
+			t.Errorf("%s: the hub sent %d of %d bytes; races: %v", name, h.Sent(data), len(data), races)
+			continue
 		}
+		lost -= more
 	}
 }
 
@@ -50,7 +58,7 @@ func TestModelLeavesHubOnce(t *testing.T) {
 			files, id := newModel(byte(i), 2, 6), fmt.Sprintf("Org/Model-%d", i)
 			h.Add("models/"+id, row.repository)
 			h.Commit("models/"+id, "main", files)
-			before := h.Requests()
+			before, races := h.Requests(), m.Races(t)
 			var gets []func() error
 			for _, n := range m.Nodes {
 				gets = append(gets, func() error { return clientOf(n, row.token).snapshot(id, files) })
@@ -62,7 +70,7 @@ func TestModelLeavesHubOnce(t *testing.T) {
 					harness.Concurrently(t, get)
 				}
 			}
-			checkCopies(t, h, files)
+			checkCopies(t, h, files, m.Races(t).Since(races))
 			after := h.Requests()
 			t.Logf("%d files on 8 nodes: %d questions to the API, %d for files, %d requests to the storage",
 				len(files), after["api"]-before["api"], after["resolve"]-before["resolve"], after["storage"]-before["storage"])
@@ -75,6 +83,7 @@ func TestModelLeavesHubOnce(t *testing.T) {
 	}
 	t.Run("in ranges", func(t *testing.T) {
 		h.SignFor(3)
+		races := m.Races(t)
 		data := newModel(100, 5, 0)["model-00005-of-00005.safetensors"]
 		h.Add("datasets/org/set", hubtest.Repository{})
 		commit := h.Commit("datasets/org/set", "main", model{"data.bin": data})
@@ -84,7 +93,7 @@ func TestModelLeavesHubOnce(t *testing.T) {
 			gets = append(gets, func() error { return c.ranges(c.endpoint+"/datasets/org/set/resolve/"+commit+"/data.bin", data) })
 		}
 		harness.Concurrently(t, gets...)
-		checkCopies(t, h, model{"data.bin": data})
+		checkCopies(t, h, model{"data.bin": data}, m.Races(t).Since(races))
 	})
 	if n := h.Requests()["token"]; n != 0 {
 		t.Errorf("the hub's storage got %d tokens", n)

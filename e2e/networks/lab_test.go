@@ -185,10 +185,15 @@ func (h *host) get(path string, into any) error {
 	return testbed.GetJSON(h.lab.t.Context(), h.http, "http://127.0.0.1:65002"+path, into)
 }
 
+func (h *host) status() (s harness.Status) {
+	h.lab.t.Helper()
+	harness.Must(h.lab.t, h.get("/v1/status", &s))
+	return s
+}
+
 // sent returns how many bytes the host has sent to peers.
 func (h *host) sent() int64 {
-	var s testbed.Status
-	harness.Must(h.lab.t, h.get("/v1/status", &s))
+	s := h.status()
 	return s.BytesOut.Zone + s.BytesOut.OtherZone
 }
 
@@ -277,17 +282,27 @@ func (h *host) pull(img *testbed.Image) {
 func (l *lab) checkOneCopy(hosts ...*host) {
 	l.t.Helper()
 	img := l.newImage()
-	before := l.registry.BlobBytes.Load()
+	before, earlier := l.registry.BlobBytes.Load(), races(hosts...)
 	for _, h := range hosts {
 		h.pull(img)
 	}
-	l.checkSent(img, before)
+	l.checkSent(img, before, races(hosts...).Since(earlier))
 }
 
-// checkSent checks that the registry has sent one copy of an image since it had sent before bytes.
-func (l *lab) checkSent(img *testbed.Image, before int64) {
+// races returns the races that the hosts have run.
+func races(hosts ...*host) harness.Races {
+	r := harness.Races{}
+	for _, h := range hosts {
+		r.Add(h.status())
+	}
+	return r
+}
+
+// checkSent checks that the registry has sent one copy of an image since it had sent before bytes,
+// apart from these races.
+func (l *lab) checkSent(img *testbed.Image, before int64, races harness.Races) {
 	l.t.Helper()
-	if n := l.registry.BlobBytes.Load() - before; n != img.Size {
+	if n := l.registry.BlobBytes.Load() - before; n < img.Size || n > img.Size+races.Lost(img.Size) {
 		l.t.Errorf("the registry has sent %d bytes of an image of %d", n, img.Size)
 	}
 }

@@ -85,6 +85,6 @@ func TestPullAfterAFirewallHasForgottenCostsOneCopy(t *testing.T) {
 	seed.pull(img)
 	a.forgetConnections()
 	a.pull(img)
-	l.checkSent(img, before)
+	l.checkSent(img, before, races(a))
 	checkNobodyGivenUp(a)
 }

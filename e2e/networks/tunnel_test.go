@@ -58,5 +58,5 @@ func TestTunnelLeadsOnlyWhereTheOperatorAllows(t *testing.T) {
 	// The seed has no login, so the layers take the tunnel too.
 	restartSeed("--seed-tunnel-allow=storage.test")
 	w.mustPull(private)
-	c.checkSent(private.Image, 0)
+	c.checkSent(private.Image, 0, nil)
 }

@@ -184,7 +184,7 @@ func TestPrivateImageIsSharedWithReadersOnly(t *testing.T) {
 	c := m.Guarded.Proxy.Counts()
 	t.Logf("four pulls took %v; origin copies %.4f", time.Since(start).Round(time.Millisecond), float64(c.BlobBytes)/float64(img.Size))
 	m.LogZones(t, img.Size)
-	if copies := float64(c.BlobBytes) / float64(img.Size); copies > harness.MaxCopies {
+	if copies := float64(c.BlobBytes-m.Races(t).Lost(img.Size)) / float64(img.Size); copies > harness.MaxCopies {
 		t.Errorf("the registry sent %.3f copies", copies)
 	}
 	sent := c.BlobBytes
