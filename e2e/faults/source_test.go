@@ -81,7 +81,8 @@ func TestHostsGoOnWithoutHangingSeed(t *testing.T) {
 	m := harness.NewMesh(t, harness.SeedIn("east"), harness.NodeIn("east"), harness.NodeIn("east"))
 	seed, hosts := m.Nodes[0], m.Nodes[1:]
 	b := m.Registry.PushBlob(t, "library/source", 1, size)
-	m.Registry.Proxy.SetBehaviour(harness.Behaviour{Rate: 2 * harness.MiB})
+	// Not a low rate: a host would race the seed, and win if the registry became fast just then.
+	m.Registry.Proxy.SetBehaviour(harness.Behaviour{PauseAfter: size / 4, Pause: patience})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var pulls errgroup.Group
@@ -100,9 +101,7 @@ func TestHostsGoOnWithoutHangingSeed(t *testing.T) {
 	if read := hosts[0].Status(t).BytesIn.Origin + hosts[1].Status(t).BytesIn.Origin; read >= size {
 		t.Errorf("the hosts have read %d bytes of a blob of %d from the registry", read, size)
 	}
-	// A host either finds the seed silent or, a moment before that, wins a race against it.
-	raced := hosts[0].Status(t).OriginBytes["probe"]+hosts[1].Status(t).OriginBytes["probe"] > harness.MiB
-	if logs := hosts[0].Output() + hosts[1].Output(); !raced && !strings.Contains(logs, "peer does not answer") {
+	if logs := hosts[0].Output() + hosts[1].Output(); !strings.Contains(logs, "peer does not answer") {
 		t.Errorf("no host has noticed that the seed hangs:\n%s", logs)
 	}
 }

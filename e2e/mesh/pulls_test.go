@@ -16,7 +16,8 @@ func TestArrivingImageIsShown(t *testing.T) {
 	t.Parallel()
 	m := harness.NewMesh(t, harness.SeedIn("east"), harness.NodeIn("east"))
 	img := m.Registry.PushImage(t, "library/slow", 7, 32*harness.MiB)
-	m.Registry.Proxy.SetBehaviour(harness.Behaviour{Rate: harness.MiB / 2})
+	// Not a low rate: the host would soon read a piece from the registry, in a race.
+	m.Registry.Proxy.SetBehaviour(harness.Behaviour{PauseAfter: 2 * harness.MiB, Pause: harness.ClientTimeout})
 	ctx, cancel := context.WithTimeout(context.Background(), harness.ClientTimeout)
 	defer cancel()
 	n := m.Nodes[1]
