@@ -141,7 +141,7 @@ func (c *cluster) bootNode(zone string) *node {
 	n.append(t, "/etc/ssl/certs/ca-certificates.crt", string(ca))
 	n.append(t, "/etc/hosts", fmt.Sprintf("\n%s %s\n", n.addr, n.name))
 	n.write(t, "/etc/resolv.conf", "nameserver "+hostAddr+"\n")
-	n.run(t, "mkdir", certsDir)
+	n.run(t, "mkdir", "-p", certsDir)
 	n.write(t, "/etc/cni/net.d/10-pods.conflist", fmt.Sprintf(cniConfig, n.pods))
 	n.write(t, "/etc/kubernetes/kubelet.yaml", fmt.Sprintf(kubeletConfig, cgroupRoot()+"/"+n.name, clusterDNS))
 	makeCgroup(t, cgroupRoot()+"/"+n.name)

@@ -24,7 +24,9 @@ func open(t *testing.T, url string) browser {
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath("chromium"), chromedp.UserDataDir(t.TempDir()), chromedp.NoSandbox, // the tests may run as root
 		chromedp.WSURLReadTimeout(harness.ClientTimeout))
-	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
+	life, end := context.WithTimeout(context.Background(), 2*harness.ClientTimeout) // actions have no limit of their own
+	t.Cleanup(end)
+	ctx, stop := chromedp.NewExecAllocator(life, options...)
 	t.Cleanup(stop)
 	ctx, closeTab := chromedp.NewContext(ctx)
 	t.Cleanup(closeTab)
@@ -46,7 +48,7 @@ func (b browser) wait(t *testing.T, expression string) {
 	t.Helper()
 	_, err := chromedp.Run(b, chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingInterval(100*time.Millisecond), chromedp.WithPollingTimeout(harness.ClientTimeout)))
 	if err != nil {
-		text, _ := chromedp.Run(b, chromedp.Text("body"))
+		text, _ := chromedp.Run(b, chromedp.Evaluate[string]("document.body.innerText"))
 		b.picture(t, "failed")
 		t.Fatalf("not true in time: %s: %v\n%s", expression, err, text)
 	}
