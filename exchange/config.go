@@ -93,6 +93,9 @@ type Config struct {
 	Evidence func(Evidence)
 	// Traces follows pulls through the mesh. Default nil: there are no traces.
 	Traces *tracing.Tracer
+	// ProcDir is where Linux says how busy the processors are. Default /proc. A test with a virtual
+	// clock names an empty directory, or its result would depend on the speed of the machine.
+	ProcDir string
 }
 
 const (
@@ -116,6 +119,7 @@ func (c Config) withDefaults() Config {
 	c.MaxWaiting = cmp.Or(c.MaxWaiting, 4096)
 	c.StreamBytes = cmp.Or(c.StreamBytes, 128<<20)
 	c.Reannounce = cmp.Or(c.Reannounce, 20*time.Minute)
+	c.ProcDir = cmp.Or(c.ProcDir, "/proc")
 	c.Limits = cmp.Or(c.Limits, new(pace.Limits))
 	c.Swarm = cmp.Or(c.Swarm, swarm.DefaultConfig())
 	if c.Admit == nil {

@@ -44,8 +44,8 @@ func (x *Exchange) measureHost() (ev swarm.HostMeasured, due bool) {
 	if passed < hostInterval {
 		return ev, false
 	}
-	used, waited := processorTime("/proc/self/task")
-	ticks := readMachineTicks("/proc/stat")
+	used, waited := processorTime(filepath.Join(x.cfg.ProcDir, "self", "task"))
+	ticks := readMachineTicks(filepath.Join(x.cfg.ProcDir, "stat"))
 	if passed > 2*hostSpan {
 		m.recent, ev.Work = usage{}, assumedWork
 	} else {

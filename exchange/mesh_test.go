@@ -233,6 +233,9 @@ func startNode(t testing.TB, c nodeConfig) *node {
 	cfg := Config{
 		Zone: c.zone, Seed: c.seed, Transport: c.transport(t), Reannounce: -1, Swarm: swarm.DefaultConfig(),
 	}
+	if c.host != nil {
+		cfg.ProcDir = t.TempDir()
+	}
 	addr := cfg.Transport.Addr().String()
 	if c.edit != nil {
 		c.edit(&cfg)

@@ -83,10 +83,15 @@ type crowdNode struct {
 // parameter seeds says are seeds. Call it within a synctest bubble, and stop before that ends.
 func startCrowd(t *testing.T, n, zones, seeds int, o *pacedRegistry) (nodes []*crowdNode, stop func()) {
 	t.Helper()
+	return startCrowdOn(t, hosttest.NewPorts(), n, zones, seeds, o)
+}
+
+// startCrowdOn is startCrowd with a given network for the data ports, which are node0, node1 and so on.
+func startCrowdOn(t *testing.T, ports *hosttest.Ports, n, zones, seeds int, o *pacedRegistry) (nodes []*crowdNode, stop func()) {
+	t.Helper()
 	hosts, closeNetwork := hosttest.New(t, n, 1000, 2*time.Millisecond)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	ports := hosttest.NewPorts()
 	dataAddrs := make(map[peer.ID]string)
 	for i, h := range hosts {
 		dataAddrs[h.ID()] = fmt.Sprint("node", i)
@@ -155,7 +160,7 @@ func (c *crowdNode) start(t *testing.T, dataAddrs map[peer.ID]string, seed bool,
 	t.Cleanup(func() { _ = client.Close() })
 	from := exchangeOrigin{client: client, defaultRegistry: "registry.test", manifests: newManifestNames()}
 	c.x, err = exchange.New(exchange.Config{
-		Zone: c.zone, Seed: seed, Transport: c.ports.Listen(c.data),
+		Zone: c.zone, Seed: seed, Transport: c.ports.Listen(c.data), ProcDir: t.TempDir(),
 	}, c.host, c.store, from, c.dht, c.gossip)
 	return err
 }
