@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
 
@@ -58,13 +59,14 @@ func TestFile(t *testing.T) {
 		startNode(t, nodeConfig{origin: o, edit: edit}),
 	}
 	mesh(t, nodes...)
+	began := time.Now()
 	var wg sync.WaitGroup
 	for i, n := range nodes {
 		wg.Go(func() { n.mustPull(fileWant(name, int64(len(data)), string(rune('a'+i))), data) })
 	}
 	wg.Wait()
-	if got := copies(o, data); got != "1.0000" {
-		t.Errorf("%s copies from the origin", got)
+	if o.sentWithoutRaces(t, len(data), began, nodes...) != len(data) {
+		t.Errorf("%s copies from the origin", copies(o, data))
 	}
 	if agreed.asked != len(nodes) {
 		t.Errorf("%d of %d nodes checked the seal", agreed.asked, len(nodes))

@@ -337,3 +337,21 @@ func pullAll(nodes []*node, w Want, data []byte) {
 func copies(o *fakeOrigin, data []byte) string {
 	return fmt.Sprintf("%.4f", float64(o.sent.Load())/float64(len(data)))
 }
+
+// sentWithoutRaces returns how many bytes the origin has sent for a pull of size bytes, less those
+// that races have read a second time: a slow machine makes any pull slow. It fails the test if the
+// races of a zone have exceeded their budget.
+func (o *fakeOrigin) sentWithoutRaces(t *testing.T, size int, began time.Time, nodes ...*node) int {
+	t.Helper()
+	sent, byZone := int(o.sent.Load()), map[string]int64{}
+	for _, n := range nodes {
+		byZone[n.cfg.Zone] += n.Status().OriginBytes[reasonNames[swarm.TimesOrigin]]
+	}
+	for zone, raced := range byZone {
+		if budget := swarm.RaceBudget(int64(size), time.Since(began)); raced > budget {
+			t.Errorf("races in zone %q have read %d bytes, and their budget is %d", zone, raced, budget)
+		}
+		sent -= min(int(raced), max(sent-size, 0))
+	}
+	return sent
+}

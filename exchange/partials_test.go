@@ -76,6 +76,13 @@ func (n *node) awaitIdle(t *testing.T, d digest.Digest) {
 	testkit.Eventually(t, "the end of the pull", func() bool { info, _ := n.st.Stat(d); return n.pulls.get(d) == nil && !info.InUse })
 }
 
+// awaitSent waits until the origin has sent n bytes. A client gets a part of a piece before the rest
+// of the piece has come.
+func (o *fakeOrigin) awaitSent(t *testing.T, n int64) {
+	t.Helper()
+	testkit.Eventually(t, "the rest of the pieces", func() bool { return o.sent.Load() >= n })
+}
+
 // A node has read two parts, and its pull has ended. Another node gets both from there, whether it
 // begins later or has been reading all the time. The first node needs no pull for that.
 func TestPartsAreSharedAfterTheirPull(t *testing.T) {
@@ -176,6 +183,7 @@ func TestDamagedPartialIsNotServed(t *testing.T) {
 			}
 			b.pullPart(t, data, d, 0, 10, true)
 			b.pullPart(t, data, d, swarm.MinPieceSize, 10, true)
+			o.awaitSent(t, swarm.MinPieceSize)
 			if sent := o.sent.Load(); sent != swarm.MinPieceSize || len(b.Status().Quarantined) > 0 {
 				t.Errorf("the origin sent %d bytes; quarantined: %v", sent, b.Status().Quarantined)
 			}
@@ -198,6 +206,7 @@ func TestPartsDoNotPushOutTheCache(t *testing.T) {
 	}
 	defer h.Close()
 	a.pullPart(t, data, d, 7<<20, 10, true)
+	testkit.Eventually(t, "the piece on disk", func() bool { info, _ := a.st.Stat(d); return info.Have == swarm.MinPieceSize })
 	if u := a.st.Usage(); u.Bytes != 2<<20+swarm.MinPieceSize || a.Status().NotKept != nil {
 		t.Errorf("usage %+v, not kept: %+v", u, a.Status().NotKept)
 	}
@@ -219,6 +228,7 @@ func TestPartWithoutRoomLeavesSeedsAlone(t *testing.T) {
 	}
 	defer h.Close()
 	n.pullPart(t, data, d, 1<<20, 10, true)
+	o.awaitSent(t, swarm.MinPieceSize)
 	if _, err := seed.st.Stat(d); err == nil || o.sent.Load() != swarm.MinPieceSize {
 		t.Errorf("the origin sent %d bytes; at the seed: %v", o.sent.Load(), err)
 	}

@@ -74,7 +74,7 @@ func TestPartsCostOnlyTheirPieces(t *testing.T) {
 	for i, p := range parts {
 		n.pullPart(t, data, d, p[0], p[1], true)
 		want := covered(size, parts[:i+1]...)
-		testkit.Eventually(t, "the rest of the pieces", func() bool { return o.sent.Load() >= want })
+		o.awaitSent(t, want)
 		if o.sent.Load() != want {
 			t.Fatalf("after %v: the origin sent %d bytes, the pieces have %d", parts[:i+1], o.sent.Load(), want)
 		}

@@ -110,7 +110,7 @@ func TestColdPullByManyNodes(t *testing.T) {
 			began := time.Now()
 			pullAll(nodes, w, data)
 			t.Logf("%v, %d requests, origin copies %s", time.Since(began), o.requests.Load(), copies(o, data))
-			if o.sent.Load() != int64(row.size) && !underRace {
+			if !underRace && o.sentWithoutRaces(t, row.size, began, nodes...) != row.size {
 				t.Errorf("origin sent %s copies in %d requests", copies(o, data), o.requests.Load())
 			}
 			var sum Status

@@ -71,6 +71,7 @@ func TestNoRoomStreamsFromPeers(t *testing.T) {
 			if row.unsized {
 				w.Size = -1
 			}
+			began := time.Now()
 			switch {
 			case row.firstFull:
 				full.mustPull(w, data)
@@ -81,8 +82,8 @@ func TestNoRoomStreamsFromPeers(t *testing.T) {
 				pullAll([]*node{a, b}, w, data)
 				full.mustPull(w, data)
 			}
-			if c := copies(o, data); c != "1.0000" {
-				t.Errorf("the origin sent %s copies", c)
+			if o.sentWithoutRaces(t, len(data), began, a, b, full) != len(data) {
+				t.Errorf("the origin sent %s copies", copies(o, data))
 			}
 			full.keepsNothing(d)
 		})

@@ -60,6 +60,8 @@ func TestFleetFromAnyHost(t *testing.T) {
 		r := ask("")
 		return r.Day.Pulled > 1<<20 && r.Versions[1].Name == "v-west" && r.Hosts[1].Host == hostname && r.Hosts[1].Day.Pulled == r.Day.Pulled
 	})
+	// A client gets the last byte of a blob before the store has committed it.
+	eventually(t, "the end of the pulls", func() bool { return len(b.blobs.exchange.Status().Pulls) == 0 })
 	if r := ask("?image=registry.test/team/app:v1"); r.Image.Complete != 1 || r.Hosts[1].Image.Bytes < 2<<20 || r.Hosts[0].Image.Bytes != 0 {
 		t.Errorf("image: %+v, hosts %+v", r.Image, r.Hosts)
 	}

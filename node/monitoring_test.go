@@ -7,11 +7,16 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
 // Every metric that the dashboard and the alerts use exists.
 func TestDashboardMetricsExist(t *testing.T) {
+	reg := origintest.Start(t)
+	reg.Intercept(origintest.Manifests, origintest.Status(http.StatusForbidden))
 	c := testConfig(t, "")
+	c.Mirror.DefaultRegistry, c.Origin.Registries = "registry.test", []Registry{{Host: "registry.test", URL: reg.URL}}
 	c.Admin.MetricsAddr = "127.0.0.1:0"
 	n := launch(t, c, nil)
 	// A pull that fails, because a metric with labels does not exist before its first value.

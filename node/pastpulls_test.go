@@ -116,8 +116,9 @@ func TestUnavailableRegistryIsNotBlamedOnTheNode(t *testing.T) {
 	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	blob, _ := pushRandom(t, reg, 1000, 1)
-	for kind, path := range map[string]string{"manifest": "/v2/a/b/manifests/v1?ns=registry.test", "blob": blob} {
-		resp, err := http.Get(n.mirrorURL(path))
+	for _, row := range []struct{ kind, path string }{{"manifest", "/v2/a/b/manifests/v1?ns=registry.test"}, {"blob", blob}} {
+		kind := row.kind
+		resp, err := http.Get(n.mirrorURL(row.path))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -108,6 +108,10 @@ func TestOnlyScatteredRangesArePassedOn(t *testing.T) {
 	}
 	s.read(t, n, []int{1})
 	s.read(t, n, []int{3, 5})
+	eventually(t, "the rest of three pieces", func() bool { // a range does not wait for its whole piece
+		pulls := n.blobs.exchange.Status().Pulls
+		return len(pulls) == 1 && pulls[0].Have == 3*piece
+	})
 	s.read(t, n, []int{1, 3, 5, 7}) // most are here
 	checkRead(t, n, 4, 6)
 	s.read(t, n, []int{13, 11, 9}) // a server may sort these
