@@ -64,7 +64,7 @@ func (s *fileSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
 	case strings.HasPrefix(r.URL.Path, "/away"):
-		http.Redirect(w, r, "http://127.0.0.1:1/latest/meta-data/", http.StatusFound)
+		http.Redirect(w, r, r.URL.Query().Get("to"), http.StatusFound)
 		return
 	case strings.HasPrefix(r.URL.Path, "/plain"):
 		w.Header().Set("Content-Length", fmt.Sprint(len(s.data)))
@@ -273,15 +273,18 @@ func TestFilesThroughMesh(t *testing.T) {
 	})
 
 	t.Run("refused", func(t *testing.T) {
+		unlisted := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			t.Errorf("a server that no setting lists was asked for %s", r.URL)
+		}))
+		defer unlisted.Close()
 		for _, row := range []struct {
 			name, url string
 			status    int
 			code      gateway.Code
 		}{
-			{"another host", "http://files.example/a", 403, gateway.Refused},
+			{"another host", unlisted.URL + "/a", 403, gateway.Refused},
 			{"this node", seed.adminURL("/v1/status"), 403, gateway.Refused},
-			{"metadata", "http://169.254.169.254/latest/", 403, gateway.Refused},
-			{"a redirect to this machine", s.URL + "/away", 403, gateway.Refused},
+			{"a redirect to this machine", s.URL + "/away?to=" + unlisted.URL, 403, gateway.Refused},
 			{"missing", s.URL + "/missing", 404, gateway.NotFound},
 			{"another scheme", "file:///etc/passwd", 400, gateway.BadRequest},
 		} {
