@@ -36,11 +36,17 @@ func TestArrivingImageIsShown(t *testing.T) {
 			In testbed.Source `json:"bytes_in"`
 		}
 	}
+	history := func() (sum testbed.Source) {
+		for _, step := range now.History {
+			sum = sum.Plus(step.In)
+		}
+		return sum
+	}
 	n.WaitFor(t, "a part of the layer", time.Minute, func() error {
 		if err := harness.GetJSON("http://"+n.Admin()+"/v1/pulls", &now); err != nil {
 			return err
 		}
-		if len(now.Pulls) != 1 || now.Pulls[0].Pieces.Zone == 0 || len(now.History) == 0 || now.History[len(now.History)-1].In.Zone == 0 {
+		if len(now.Pulls) != 1 || now.Pulls[0].Pieces.Zone == 0 || history().Zone == 0 {
 			return errors.New("nothing has arrived")
 		}
 		return nil
@@ -50,7 +56,7 @@ func TestArrivingImageIsShown(t *testing.T) {
 		len(p.Map) != p.Pieces.Total || strings.Count(p.Map, "z") != p.Pieces.Zone {
 		t.Errorf("%+v", p)
 	}
-	if in := now.History[len(now.History)-1].In; in.Origin > 4<<10 { // a manifest may come from the registry
+	if history().Origin > 4<<10 { // a manifest may come from the registry
 		t.Errorf("history: %+v", now.History)
 	}
 	out, err := n.Run(t, "pulls")

@@ -151,7 +151,7 @@ func checkNoExchange(ctx context.Context, t *testing.T, m *harness.Mesh, seed in
 	t.Helper()
 	theirs := m.Registry.PushImage(t, fmt.Sprint("library/theirs-", seed), seed, 8*harness.MiB, 3*harness.MiB)
 	its := m.Registry.PushImage(t, fmt.Sprint("library/its-", seed), seed+1, 8*harness.MiB, 3*harness.MiB)
-	sent, before := m.Registry.Proxy.Counts().BlobBytes, bad.Status(t)
+	sent, before, races := m.Registry.Proxy.Counts().BlobBytes, bad.Status(t), m.Races(t)
 	honestPull := func(img *harness.Image) {
 		t.Helper()
 		var pulls []func() error
@@ -170,7 +170,8 @@ func checkNoExchange(ctx context.Context, t *testing.T, m *harness.Mesh, seed in
 		t.Errorf("the revoked node took %d bytes from members and gave them %d", in.Zone+in.OtherZone, out.Zone+out.OtherZone)
 	}
 	want := 2 * (theirs.Size + its.Size)
-	if got := m.Registry.Proxy.Counts().BlobBytes - sent; float64(got) > harness.MaxCopies*float64(want) {
+	lost := m.Races(t).Since(races).Lost(theirs.Size)
+	if got := m.Registry.Proxy.Counts().BlobBytes - sent; float64(got-lost) > harness.MaxCopies*float64(want) {
 		t.Errorf("the registry sent %d bytes, want %d: each image once to the mesh and once to the revoked node", got, want)
 	}
 }
