@@ -35,9 +35,6 @@ func (m *manifests) inOutage(ctx context.Context, q manifestQuery, err error) (d
 func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, bool) {
 	last, _ := m.tags.get(q.Ref, q.reference)
 	d := cmp.Or(q.digest, last.Digest)
-	if q.digest != "" || !last.publicAt.IsZero() {
-		m.prolongPinned(q.Ref, d)
-	}
 	g, ok := m.access.StaleGrant(q.caller, d)
 	if !ok {
 		return document{}, false

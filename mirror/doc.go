@@ -46,7 +46,6 @@
 //	restore.go      public blobs after a restart, for clients that do not ask for the manifest again
 //	sharedtag.go    what nodes tell each other about tags
 //	away.go         manifests while the registry is away
-//	pinned.go       answers about pinned images do not expire
 //	vouch.go        trusted nodes answer in the registry's place, if the operator says so
 //	drill.go        what a pull would get in an outage, for meshd doctor --outage
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes

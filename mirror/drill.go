@@ -31,7 +31,7 @@ func (m *Mirror) NewDrill(ref Ref, authorization string) *Drill {
 	live, rules := m.manifests, m.access.WithoutRegistry()
 	d := &Drill{live: m, peers: drillPeers{Peers: live.peers}, client: caller{Ref: ref, Auth: authorization}}
 	d.away = &Mirror{blobs: m.blobs, access: rules, manifests: &manifests{
-		hasher: live.hasher, docs: live.docs, private: live.private, vouchers: live.vouchers, pinned: live.pinned,
+		hasher: live.hasher, docs: live.docs, private: live.private, vouchers: live.vouchers,
 		access: rules, tags: newTagTable(live.hasher, m.cfg.MaxTags), stats: new(counters),
 		logOutage: func(string, ...any) {},
 	}}

@@ -42,7 +42,6 @@ type manifests struct {
 	asks     *origin.Calls[salted.Hash, document]
 	vouchers Vouchers                  // may be nil
 	seen     *lru.Cache[sighting, Tag] // see Mirror.Seen
-	pinned   func(digest.Digest) bool  // see Mirror.UsePins
 	// pushes counts the pushes that went through here. A query that began after a push must
 	// not get the answer to a query that began before it.
 	pushes atomic.Uint64

@@ -10,7 +10,6 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
-	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/salted"
@@ -60,7 +59,6 @@ func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
 			seen:    lrucache.New[sighting, Tag](cfg.MaxTags),
 			private: lrucache.New[salted.Hash, document](maxPrivates),
 			asks:    origin.NewCalls[salted.Hash, document](),
-			pinned:  func(digest.Digest) bool { return false },
 		},
 	}
 	rules := cfg.Access()

@@ -146,9 +146,3 @@ func (noManifests) Get(digest.Digest) (mediaType string, data []byte, ok bool) {
 func (noManifests) Put(digest.Digest, string, []byte) error { return nil }
 
 var _, _ mirror.Documents = manifests{}, noManifests{}
-
-// isPinned reports whether a pin holds a blob of the store.
-func (d *disk) isPinned(name digest.Digest) bool {
-	info, err := d.store.Stat(name)
-	return err == nil && info.Pinned
-}

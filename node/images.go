@@ -26,7 +26,6 @@ type imageService struct {
 
 	exchange *exchange.Exchange
 	dht      *dht.DHT
-	disk     *disk
 	stale    time.Duration // for how long a tag is served in an outage
 }
 
@@ -43,7 +42,6 @@ func openImageService(cfg *Config, settings mirror.Config, up *upstream, d *disk
 	}
 	images := mirror.New(settings, blobs, offeredManifests{manifests{d.store}, b.copies}, registries)
 	images.UsePrefetcher(fromMesh)
-	images.UsePins(d.isPinned)
 	c.add(images.Close)
 	images.Restore(slices.DeleteFunc(slices.Clone(saved), isHubTag))
 
@@ -60,7 +58,7 @@ func openImageService(cfg *Config, settings mirror.Config, up *upstream, d *disk
 	images.UsePeers(peers)
 	images.UseVouchers(vouchers{search: search, tags: t, store: d.store, dht: m.dht, stale: cfg.Mirror.Stale})
 	models.UsePeers(peers)
-	return &imageService{mirror: images, tags: t, witness: w, exchange: b.exchange, dht: m.dht, disk: d, stale: cfg.Mirror.Stale}
+	return &imageService{mirror: images, tags: t, witness: w, exchange: b.exchange, dht: m.dht, stale: cfg.Mirror.Stale}
 }
 
 // announceTags keeps the DHT's records of this node's tags up to date until ctx is done.
@@ -79,8 +77,7 @@ func (s *imageService) announceTags(ctx context.Context) error {
 // knownTags returns the names about which this node answers in an outage.
 func (s *imageService) knownTags() (out []tags.Name) {
 	for _, t := range s.mirror.Tags() {
-		serves := time.Since(t.At) < s.stale || s.stale > 0 && s.disk.isPinned(t.Digest)
-		if t.Name != "" && serves || strings.HasPrefix(t.Name, mirror.VouchPrefix) {
+		if t.Name != "" && time.Since(t.At) < s.stale || strings.HasPrefix(t.Name, mirror.VouchPrefix) {
 			out = append(out, tagName(t.Ref, t.Name))
 		}
 	}

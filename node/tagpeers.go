@@ -110,7 +110,7 @@ func (t tagAnswers) lookup(ctx context.Context, q tags.Question) (tags.Answer, e
 	case strings.HasPrefix(q.Tag, mirror.VouchPrefix):
 		return t.witness.vouch(ctx, ref, strings.TrimPrefix(q.Tag, mirror.VouchPrefix), q)
 	case q.Kind == tags.Remembered:
-		tag, err = t.mirror.LastTag(ref, q.Tag, q.MaxAge)
+		tag, err = t.mirror.RememberedTag(ref, q.Tag, q.MaxAge)
 	case q.Kind == tags.Current:
 		tag, err = t.mirror.PublicTag(ctx, ref, q.Tag, q.MaxAge, t.upstream.listed(ref.Registry))
 		if errors.Is(err, mirror.ErrUnlisted) {

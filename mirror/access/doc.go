@@ -54,7 +54,6 @@
 //     credentials, and the mesh keeps the blobs of each registry apart.
 //   - Registries may accept manifests that name the blobs of other repositories. So the registry
 //     has to confirm a private blob or manifest itself once. That holds in an outage too.
-//   - The grant of anonymous clients for a pinned manifest does not expire (Rules.Prolong).
 //   - A 429 concerns only the credentials that got it. After one to an anonymous request, logins
 //     are used for public content too.
 //   - A blob is prefetched only for a caller with a fresh grant. That gives no access: the request

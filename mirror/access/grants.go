@@ -57,7 +57,7 @@ type grants struct {
 	// grant to credentials until it is stalePrivateTTL old.
 	staleTTL, stalePrivateTTL time.Duration
 
-	mu    sync.Mutex // held to change a grant, and to remove one
+	mu    sync.Mutex // held to merge a grant with an earlier one, and to remove one
 	known *lru.Cache[salted.Hash, Grant]
 	// revoked says when a 401 last ended all grants for a repository, by repositoryKey.
 	revoked *lru.Cache[salted.Hash, time.Time]
@@ -104,33 +104,6 @@ func (gs *grants) OwnGrant(c Caller, d digest.Digest) (Grant, bool) {
 	return g, ok && time.Since(g.At) < ttl && !gs.RevokedSince(c, g.At)
 }
 
-// lastGrant returns a grant of any age to exactly these credentials, unless a refusal has ended it.
-func (gs *grants) lastGrant(c Caller, d digest.Digest) (Grant, bool) {
-	g, ok := gs.known.Get(gs.grantKey(c, d))
-	return g, ok && !gs.RevokedSince(c, g.At)
-}
-
-// prolongation is for how long Prolong lets a grant serve at most: long enough for a pull.
-const prolongation = time.Hour
-
-// Prolong keeps the grant of anonymous clients for a manifest from expiring soon. It returns the
-// date that the grant now has at least, or zero if there is no grant or none serves in an outage.
-func (gs *grants) Prolong(ref Ref, d digest.Digest) time.Time {
-	gs.mu.Lock()
-	defer gs.mu.Unlock()
-	c := Caller{Ref: ref}
-	g, ok := gs.lastGrant(c, d)
-	if !ok || gs.staleTTL <= gs.grantTTL {
-		return time.Time{}
-	}
-	at := time.Now().Add(min(prolongation, (gs.staleTTL-gs.grantTTL)/2) - gs.staleTTL)
-	if at.After(g.At) {
-		g.At = at
-		gs.known.Add(gs.grantKey(c, d), g)
-	}
-	return at
-}
-
 // RevokedSince reports whether the caller has lost its grants for a repository after some time.
 func (gs *grants) RevokedSince(c Caller, at time.Time) bool {
 	revoked, _ := gs.revoked.Get(gs.repositoryKey(c))
@@ -145,12 +118,12 @@ func (gs *grants) NoteError(c Caller, d digest.Digest, err error) {
 	if c.Auth != "" || Status(err) != http.StatusUnauthorized {
 		return
 	}
-	if _, public := gs.lastGrant(c, d); public {
+	if _, public := gs.OwnGrant(c, d); public {
 		gs.revoked.Add(gs.repositoryKey(c), time.Now())
 	}
 }
 
-// revoke ends a login's earlier grants for a repository: they no longer serve in an outage.
+// revoke keeps all grants so far to a login for a repository from serving in an outage.
 func (gs *grants) revoke(c Caller) {
 	if c.Auth != "" {
 		gs.revoked.Add(gs.repositoryKey(c), time.Now())
