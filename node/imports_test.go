@@ -110,7 +110,7 @@ var allowed = map[string][]string{
 	"e2e/compare":              {"seed/origin/origintest"},
 	"e2e/faults":               {},
 	"e2e/files":                {},
-	"e2e/harness":              {"e2e/table", "netsim/testbed"},
+	"e2e/harness":              {"e2e/table", "exchange/swarm", "netsim/testbed"},
 	"e2e/lab":                  {},
 	"e2e/lazy":                 {},
 	"e2e/liar":                 {"dht", "dht/gossip", "e2e/member", "exchange", "exchange/swarm", "exchange/wire"},
