@@ -1,6 +1,7 @@
 package swarm_test
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -100,6 +101,40 @@ func TestClientsSoonGetBytesIfOnlyTheSeedsAnswerStops(t *testing.T) {
 			}
 			copies := 1 + 4.01*onePiece(net)
 			checkPulled(t, net, copies, copies)
+		})
+	}
+}
+
+// Without ranges, the host that tries for itself has to read again what it has. Only the answer to
+// the first reader stalls, for 8 s each time.
+func TestSecondReaderOfAnOriginWithoutRangesWastesLittle(t *testing.T) {
+	for name, row := range map[string]struct {
+		seed   bool
+		stalls func(piece int) bool
+		limit  time.Duration
+		copies float64
+	}{
+		"once":            {true, func(p int) bool { return p == 40 }, 45 * time.Second, 1.2},
+		"once, no seed":   {false, func(p int) bool { return p == 40 }, 45 * time.Second, 1.2},
+		"again and again": {true, func(p int) bool { return p >= 40 }, 90 * time.Second, 1.75},
+	} {
+		t.Run(name, func(t *testing.T) {
+			net := swarmtest.New(64 * mib)
+			net.Origin.Rate, net.Origin.NoRange = 2e6, true
+			var first swarm.PeerID
+			net.Origin.Stall = func(reader swarm.PeerID, piece int) time.Duration {
+				if first = cmp.Or(first, reader); reader == first && row.stalls(piece) {
+					return 8 * time.Second
+				}
+				return 0
+			}
+			net.Add("a", row.seed)
+			wantAll(net, []*swarmtest.Node{net.Add("a", false), net.Add("a", false), net.Add("a", false)})
+			if !row.seed {
+				net.Nodes()[0].Want(net.Size)
+			}
+			net.Run(row.limit)
+			checkPulled(t, net, row.copies, row.copies)
 		})
 	}
 }

@@ -100,10 +100,7 @@ func (b *blob) isLastResort(still time.Duration) bool {
 	if b.size < 0 {
 		patience += lastResort
 	}
-	if still <= patience {
-		return false // without lastResortDelay, which looks at all neighbours
-	}
-	return still > patience+b.lastResortDelay()
+	return still > patience && still > patience+b.lastResortDelay() // that looks at all neighbours
 }
 
 // lastResortDelay returns how much longer this node waits than the first in rank before it goes to

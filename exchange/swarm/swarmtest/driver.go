@@ -326,6 +326,10 @@ func (nd *Node) readPieces(a swarm.FetchOrigin, i, last int) {
 		}
 		nd.storePiece(swarm.PieceIndex(i), nd.ID, liar)
 		nd.Step(swarm.OriginPiece{Digest: a.Digest, Fetch: a.Fetch, Piece: swarm.PieceIndex(i), Hash: n.signedHash(liar)})
+		if stall := n.Origin.Stall; stall != nil && i+1 < last {
+			n.after(stall(nd.ID, i+1), func() { nd.readPieces(a, i+1, last) })
+			return
+		}
 		nd.readPieces(a, i+1, last)
 	})
 }

@@ -35,17 +35,18 @@ type Net struct {
 
 // Origin is the registry.
 type Origin struct {
-	Rate    float64                      // of one request, in bytes per second
-	NoRange bool                         // ignores ranges
-	NoSize  bool                         // does not tell the size, and ignores ranges
-	Silent  bool                         // with NoSize: sends nothing; readers give up after 30 s
-	Wait    time.Duration                // before each answer
-	Resumes time.Duration                // it begins no answer and no piece before this time
-	Stops   int                          // pieces after which each answer stops for ever; 0: never
-	Corrupt bool                         // its bytes do not match the digest
-	Fail    swarm.OriginErrorKind        // its answer to every request; 0: none
-	FailFor func(node swarm.PeerID) bool // the nodes that get Fail; nil: all
-	Sent    int64                        // bytes sent so far
+	Rate    float64                                          // of one request, in bytes per second
+	NoRange bool                                             // ignores ranges
+	NoSize  bool                                             // does not tell the size, and ignores ranges
+	Silent  bool                                             // with NoSize: sends nothing; readers give up after 30 s
+	Wait    time.Duration                                    // before each answer
+	Resumes time.Duration                                    // it begins no answer and no piece before this time
+	Stops   int                                              // pieces after which each answer stops for ever; 0: never
+	Stall   func(node swarm.PeerID, piece int) time.Duration // before a later piece of an answer; nil: none
+	Corrupt bool                                             // its bytes do not match the digest
+	Fail    swarm.OriginErrorKind                            // its answer to every request; 0: none
+	FailFor func(node swarm.PeerID) bool                     // the nodes that get Fail; nil: all
+	Sent    int64                                            // bytes sent so far
 }
 
 // New returns a network for a blob of size bytes, with 100 MB/s for each transfer and latencies
