@@ -3,6 +3,8 @@ package mirror
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -69,6 +71,24 @@ func (m *Mirror) LearnTag(ctx context.Context, ref Ref, name string, d digest.Di
 	} else if _, err := m.DigestNow(ctx, ref, name, ""); err != nil {
 		log.Debugw("cannot learn the tag of a preheated image", "ref", ref.String(), "err", err)
 	}
+}
+
+// RenewTag asks the registry about a public tag, if its last answer is older than maxAge and names
+// one of the manifests. The new answer is recorded only if it is the same. Otherwise the old one
+// expires as it would have.
+func (m *Mirror) RenewTag(ctx context.Context, ref Ref, name string, manifests []digest.Digest, maxAge time.Duration) error {
+	last, err := m.RememberedTag(ref, name, math.MaxInt64)
+	if err != nil || time.Since(last.At) <= maxAge || !slices.Contains(manifests, last.Digest) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.ManifestTimeout)
+	defer cancel()
+	q, at := manifestQuery{caller: caller{Ref: ref}, reference: name, accept: acceptAll, head: true, hearsay: last.Hearsay}, time.Now()
+	doc, err := m.manifests.headOrGet(ctx, q)
+	if err == nil && doc.digest == last.Digest {
+		m.manifests.remember(q, doc.digest, at)
+	}
+	return err
 }
 
 // RememberedTag is PublicTag without a question to the registry.

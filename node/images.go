@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshd-project/meshd/dht"
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror"
@@ -26,6 +27,7 @@ type imageService struct {
 
 	exchange *exchange.Exchange
 	dht      *dht.DHT
+	store    *store.Store
 	stale    time.Duration // for how long a tag is served in an outage
 }
 
@@ -58,7 +60,7 @@ func openImageService(cfg *Config, settings mirror.Config, up *upstream, d *disk
 	images.UsePeers(peers)
 	images.UseVouchers(vouchers{search: search, tags: t, store: d.store, dht: m.dht, stale: cfg.Mirror.Stale})
 	models.UsePeers(peers)
-	return &imageService{mirror: images, tags: t, witness: w, exchange: b.exchange, dht: m.dht, stale: cfg.Mirror.Stale}
+	return &imageService{mirror: images, tags: t, witness: w, exchange: b.exchange, dht: m.dht, store: d.store, stale: cfg.Mirror.Stale}
 }
 
 // announceTags keeps the DHT's records of this node's tags up to date until ctx is done.
@@ -68,6 +70,25 @@ func (s *imageService) announceTags(ctx context.Context) error {
 		for _, t := range s.mirror.Tags() { // the exchange is slow to announce manifests that it has not fetched
 			if _, ok := s.exchange.Stat(t.Digest); ok {
 				s.dht.Provide(t.Digest)
+			}
+		}
+	}
+	return nil
+}
+
+// renewPinnedTags keeps the registry's answers about the public tags of pinned images from expiring
+// while the registry works, until ctx is done. Nobody may pull such an image for weeks.
+func (s *imageService) renewPinnedTags(ctx context.Context) error {
+	interval := max(s.stale/7, time.Minute) // a day by default
+	for ok := s.stale > 0; ok; ok = sleep.For(ctx, interval) {
+		for _, p := range s.store.Pins() {
+			i, err := preheat.ParseImage(p.Name, "")
+			if err != nil || i.Registry == preheat.HubRegistry || i.Tag == "" {
+				continue
+			}
+			ref := mirror.Ref{Registry: i.Registry, Repository: i.Name}
+			if err := s.mirror.RenewTag(ctx, ref, i.Tag, p.Blobs, interval/2); err != nil {
+				log.Debugw("cannot renew the tag of a pinned image", "image", p.Name, "err", err)
 			}
 		}
 	}

@@ -87,6 +87,7 @@ func (n *node) runOnce(ctx context.Context) error {
 	if running.Err() == nil && !n.restarter.begun() {
 		mesh.start(task{"tags file", func(ctx context.Context) error { return n.tagsFile.keep(ctx, n.images.mirror, n.files.hub) }})
 		mesh.start(task{"tag records", n.images.announceTags})
+		mesh.start(task{"pinned tags", n.images.renewPinnedTags})
 		n.servers.serveClients()
 		file := addrFile{inDataDir(&n.cfg, PeerAddrFile), n.mesh.host}
 		addr, err := file.write()
