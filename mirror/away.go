@@ -36,7 +36,10 @@ func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, 
 	last, _ := m.tags.get(q.Ref, q.reference)
 	d := cmp.Or(q.digest, last.Digest)
 	g, ok := m.access.StaleGrant(q.caller, d)
-	if !ok {
+	if ok && q.digest == "" && last.At.Before(g.At) { // the grant may have been renewed without this tag
+		g.Until = last.At.Add(g.Until.Sub(g.At))
+	}
+	if !ok || !time.Now().Before(g.Until) {
 		return document{}, false
 	}
 	doc, ok := m.local(q.caller, d)

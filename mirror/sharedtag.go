@@ -74,8 +74,8 @@ func (m *Mirror) LearnTag(ctx context.Context, ref Ref, name string, d digest.Di
 }
 
 // RenewTag asks the registry about a public tag, if its last answer is older than maxAge and names
-// one of the manifests. The new answer is recorded only if it is the same. Otherwise the old one
-// expires as it would have.
+// one of the manifests. The same answer is renewed, and a refusal counts like one to a client. If
+// the tag has moved, the old answer expires as it would have.
 func (m *Mirror) RenewTag(ctx context.Context, ref Ref, name string, manifests []digest.Digest, maxAge time.Duration) error {
 	last, err := m.RememberedTag(ref, name, math.MaxInt64)
 	if err != nil || time.Since(last.At) <= maxAge || !slices.Contains(manifests, last.Digest) {
@@ -85,7 +85,9 @@ func (m *Mirror) RenewTag(ctx context.Context, ref Ref, name string, manifests [
 	defer cancel()
 	q, at := manifestQuery{caller: caller{Ref: ref}, reference: name, accept: acceptAll, head: true, hearsay: last.Hearsay}, time.Now()
 	doc, err := m.manifests.headOrGet(ctx, q)
-	if err == nil && doc.digest == last.Digest {
+	if err != nil {
+		m.manifests.recordError(q, err)
+	} else if doc.digest == last.Digest {
 		m.manifests.remember(q, doc.digest, at)
 	}
 	return err
