@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 // A snapshotter such as stargz or SOCI fetches layers in containerd's place, with settings and
@@ -72,11 +74,22 @@ func (b *bypassWatch) change(ref Ref, edit func(*watchedPull)) {
 }
 
 // Bypassed returns the registries, sorted, of which containerd has got an image's manifest here
-// since some time, but nobody has got any of its layers.
-func (m *Mirror) Bypassed(since time.Time) (registries []string) {
+// since some time, but nobody has got any of its layers. If such a pull has just begun, Bypassed
+// waits for its layers, for layerDelay at most.
+func (m *Mirror) Bypassed(ctx context.Context, since time.Time) (registries []string) {
+	asked := time.Now()
+	isSuspect := func(p watchedPull) bool {
+		return p.manifest.After(since) && !p.manifest.After(asked) && p.manifest.Sub(p.layer) > layerLead
+	}
 	for _, ref := range m.bypasses.pulls.Keys() {
 		p, _ := m.bypasses.pulls.Peek(ref)
-		if p.manifest.After(since) && time.Since(p.manifest) >= layerDelay && p.manifest.Sub(p.layer) > layerLead {
+		if wait := time.Until(p.manifest.Add(layerDelay)); isSuspect(p) && wait > 0 {
+			if !sleep.For(ctx, wait) {
+				break
+			}
+			p, _ = m.bypasses.pulls.Peek(ref)
+		}
+		if isSuspect(p) {
 			registries = append(registries, ref.Registry)
 		}
 	}

@@ -261,14 +261,16 @@ func TestBypassedNamesRegistriesWhoseLayersNobodyGets(t *testing.T) {
 				for _, target := range []string{"manifests/latest", "blobs/" + img.config.String()} {
 					wantStatus(t, w.do("GET", appPath+target, "Authorization", good, "User-Agent", c.client), 200)
 				}
-				if got := w.Bypassed(begun); got != nil {
-					t.Errorf("at once: %v", got)
-				}
+				atOnce := make(chan []string)
+				go func() { atOnce <- w.Bypassed(t.Context(), begun) }()
+				time.Sleep(layerDelay / 2)
 				if c.layerAuth != "" {
 					w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", c.layerAuth, "Range", "bytes=0-1")
 				}
-				time.Sleep(layerDelay)
-				if got := strings.Join(w.Bypassed(begun), " "); got != c.want || w.Bypassed(time.Now()) != nil {
+				if got := strings.Join(<-atOnce, " "); got != c.want {
+					t.Errorf("asked at once: got %q, want %q", got, c.want)
+				}
+				if got := strings.Join(w.Bypassed(t.Context(), begun), " "); got != c.want || w.Bypassed(t.Context(), time.Now()) != nil {
 					t.Errorf("got %q, want %q", got, c.want)
 				}
 			})

@@ -58,7 +58,7 @@ type Node struct {
 	// FailedPulls says in a sentence which pulls failed lately; "" if none did.
 	FailedPulls func() string
 	// Bypassed returns the registries whose layers containerd has got past this node since some time.
-	Bypassed func(since time.Time) []string
+	Bypassed func(ctx context.Context, since time.Time) []string
 	// HeldBy says in a sentence which rate limits slow this host; "" if none does.
 	HeldBy func() string
 	Twin   func() string // the address of another host with this node's identity, "" if none is known

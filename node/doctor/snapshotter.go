@@ -8,8 +8,8 @@ import (
 
 // checkSnapshotter reports images whose layers pass the node by. It names no image, because that
 // may be private.
-func (n *Node) checkSnapshotter(context.Context) []Check {
-	registries := n.Bypassed(time.Now().Add(-time.Hour))
+func (n *Node) checkSnapshotter(ctx context.Context) []Check {
+	registries := n.Bypassed(ctx, time.Now().Add(-time.Hour))
 	if len(registries) == 0 {
 		return nil
 	}
