@@ -44,7 +44,7 @@
 //	lookup.go       manifests for preheats and kept images: calls instead of requests
 //	tag.go          what tags named last, also after a restart
 //	restore.go      public blobs after a restart, for clients that do not ask for the manifest again
-//	sharedtag.go    what nodes tell each other about tags
+//	sharedtag.go    what nodes tell each other about tags; renewing a pinned tag
 //	away.go         manifests while the registry is away
 //	vouch.go        trusted nodes answer in the registry's place, if the operator says so
 //	drill.go        what a pull would get in an outage, for meshd doctor --outage

@@ -73,9 +73,9 @@ func (m *Mirror) LearnTag(ctx context.Context, ref Ref, name string, d digest.Di
 	}
 }
 
-// RenewTag asks the registry about a public tag, if its last answer is older than maxAge and names
-// one of the manifests. The same answer is renewed, and a refusal counts like one to a client. If
-// the tag has moved, the old answer expires as it would have.
+// RenewTag asks the registry whether a public tag is unchanged, and if so renews the last answer.
+// It asks only if that answer is older than maxAge and names one of the manifests. A refusal has
+// the same effect as one to a client. If the tag has moved, the old answer is left to expire.
 func (m *Mirror) RenewTag(ctx context.Context, ref Ref, name string, manifests []digest.Digest, maxAge time.Duration) error {
 	last, err := m.RememberedTag(ref, name, math.MaxInt64)
 	if err != nil || time.Since(last.At) <= maxAge || !slices.Contains(manifests, last.Digest) {

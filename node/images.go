@@ -76,8 +76,8 @@ func (s *imageService) announceTags(ctx context.Context) error {
 	return nil
 }
 
-// renewPinnedTags keeps the registry's answers about the public tags of pinned images from expiring
-// while the registry works, until ctx is done. Nobody may pull such an image for weeks.
+// renewPinnedTags asks registries about the public tags of pinned images, until ctx is done.
+// Otherwise the tag of an image that nobody pulls would have expired when an outage comes.
 func (s *imageService) renewPinnedTags(ctx context.Context) error {
 	interval := max(s.stale/7, time.Minute) // a day by default
 	for ok := s.stale > 0; ok; ok = sleep.For(ctx, interval) {

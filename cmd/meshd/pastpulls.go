@@ -85,7 +85,7 @@ func resultText(p *node.PastPull) string {
 	}
 	switch p.SecondCopy {
 	case "":
-	case exchange.ReasonPassedOn: // no other host need have these bytes
+	case exchange.ReasonPassedOn: // this may be the only copy
 		text += ", passed on"
 	default:
 		text += ", second copy (" + strings.ReplaceAll(singleLine(p.SecondCopy), "_", " ") + ")"

@@ -26,8 +26,8 @@ func (r Races) Since(earlier Races) Races {
 	return later
 }
 
-// Lost returns how many bytes lost races excuse beyond one copy of size bytes. It counts no more than
-// the budget that a zone has for its first race, which covers three steps if the registry starts ahead.
+// Lost returns how many bytes the registry may send beyond one copy of size bytes because of these
+// races. For each zone that is at most the budget of a first race: three steps, or 1 % of size.
 func (r Races) Lost(size int64) (sum int64) {
 	for _, bytes := range r {
 		sum += min(bytes, swarm.RaceBudget(size, firstRace))

@@ -19,8 +19,8 @@ type distances struct {
 	others    []zoneDistance
 }
 
-// zoneDistance is what the seeds of a zone have told, or what its hosts have. If seeds believed hosts,
-// each seed could find another zone nearer than itself, and none would read.
+// zoneDistance is a round trip that another zone has reported. Those of seeds and hosts are kept
+// apart. Otherwise each seed could find a host nearer than itself, and no seed would read.
 type zoneDistance struct {
 	zone string
 	seed bool

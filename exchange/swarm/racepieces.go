@@ -32,7 +32,7 @@ var raceOrder = []func(*blob, PieceIndex) bool{
 	(*blob).isUnread,
 }
 
-// isUnread reports whether no request of this node to the origin brings a piece.
+// isUnread reports whether this node has not requested a piece from the origin.
 func (b *blob) isUnread(p PieceIndex) bool { return b.pieces[p].fetch == 0 }
 
 // request reads one run of about so many bytes from the origin. The fetch is nil if there is none.

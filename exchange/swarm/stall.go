@@ -100,7 +100,7 @@ func (b *blob) isLastResort(still time.Duration) bool {
 	if b.size < 0 {
 		patience += lastResort
 	}
-	return still > patience && still > patience+b.lastResortDelay() // that looks at all neighbours
+	return still > patience && still > patience+b.lastResortDelay() // the first test avoids a scan of all neighbours
 }
 
 // lastResortDelay returns how much longer this node waits than the first in rank before it goes to

@@ -44,9 +44,8 @@ func (ls *lines) remove(l *line) {
 	ls.all = slices.DeleteFunc(ls.all, func(other *line) bool { return other == l })
 }
 
-// makeRoom closes the connection that has been idle for the longest time, for a host that has found
-// no place. One that waits for a slow registry is seldom the idlest. makeRoom closes none if few
-// are open or the host has used up its own share.
+// makeRoom frees a place for a host by closing the connection that has been idle longest. It closes
+// none if the host has used up its own share, or if under half of the places hold open connections.
 func (ls *lines) makeRoom(host peer.ID) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
