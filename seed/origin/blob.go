@@ -25,6 +25,9 @@ type BlobRequest struct {
 	Patience time.Duration
 	// Final404 is like Request.Final404.
 	Final404 bool
+	// RegistryFirst changes the order of the sources: mirrors are asked only if the registry cannot be
+	// reached or does not send the blob. It is for a blob that a mirror may have sent damaged.
+	RegistryFirst bool
 }
 
 // Blob opens a blob or a part of it. A Length that reaches past the end is cut. If the origin
@@ -105,7 +108,7 @@ func (c *Client) openBlob(ctx context.Context, q *query, r BlobRequest) (*Body, 
 
 // openBody checks that the answer's header fits the request and returns the body.
 func (c *Client) openBody(ctx context.Context, q *query, r BlobRequest, a *answer) (*Body, error) {
-	b := &Body{stream: c.newStream(ctx, q, a), Size: a.ContentLength, left: a.ContentLength}
+	b := &Body{stream: c.newStream(ctx, q, a), Size: a.ContentLength, FromMirror: a.fromMirror, left: a.ContentLength}
 	switch a.StatusCode {
 	case http.StatusOK:
 		if r.Offset > 0 {
@@ -194,6 +197,6 @@ func (c *Client) blobQuery(method string, r BlobRequest) (*query, error) {
 	if err != nil {
 		return nil, err
 	}
-	q.blob, q.patience, q.final404 = true, r.Patience, r.Final404
+	q.blob, q.patience, q.final404, q.registryFirst = true, r.Patience, r.Final404, r.RegistryFirst
 	return q, nil
 }

@@ -21,6 +21,9 @@ type Body struct {
 	// Ranged means that the origin sends a range. Otherwise it sends the whole blob, whatever
 	// Length was requested.
 	Ranged bool
+	// FromMirror means that a mirror sends the bytes, not the registry itself: one of the host's, or
+	// one of Registry.Mirrors.
+	FromMirror bool
 
 	*stream
 	left int64           // announced bytes that are still to come, -1 if unknown

@@ -48,55 +48,89 @@ func (r Registry) addresses(name string) ([]*address, error) {
 	return out, err
 }
 
-// order returns the addresses to try. First come the mirrors that are not down, then the
-// registry's own addresses that are not down, then its own addresses that are down. An address is
-// down for downTime after a request failed there. So the last address is always one of the
-// registry's own.
+// order returns the registry's own addresses: first those that are not down, then the others.
 func (ep *endpoint) order(now time.Time) []*address {
-	var mirrors, up, down []*address
+	var up, down []*address
 	for _, a := range ep.addresses {
-		switch isDown := a.down(now); {
-		case a.mirror && isDown:
+		switch {
 		case a.mirror:
-			mirrors = append(mirrors, a)
-		case isDown:
+		case a.down(now):
 			down = append(down, a)
 		default:
 			up = append(up, a)
 		}
 	}
-	return append(append(mirrors, up...), down...)
+	return append(up, down...)
 }
 
-// sendToAddresses sends q to the addresses of its registry in turn, until one gives a final
-// answer. An answer is final if it is 2xx or 304 from a mirror, or anything but 429 and 5xx from
-// the registry itself. All addresses but the last get one attempt with a shorter time-out. A query
-// that must not be repeated goes to the registry's first own address only.
-func (c *Client) sendToAddresses(ctx context.Context, q *query) (*answer, error) {
+// send sends q to the mirrors of its registry and to the registry itself, until one delivers.
+func (c *Client) send(ctx context.Context, q *query) (*answer, error) {
+	if !q.registryFirst {
+		if a, final, err := c.sendToMirrors(ctx, q); final {
+			return a, err
+		}
+		return c.sendToAddresses(ctx, q)
+	}
+	a, err := c.sendToAddresses(ctx, q)
+	if err != nil && ctx.Err() == nil {
+		if a, _, _ := c.sendToMirrors(ctx, q); a != nil {
+			return a, nil
+		}
+	}
+	return a, err
+}
+
+// sendToMirrors sends q to each mirror in turn. final is false if the registry is to be asked.
+func (c *Client) sendToMirrors(ctx context.Context, q *query) (a *answer, final bool, err error) {
+	for _, m := range c.hostMirrorsFor(q) {
+		if a, err = c.sendToHostMirror(ctx, q, m); err == nil {
+			a.fromMirror = true
+		}
+		if err == nil || m.Server || ctx.Err() != nil {
+			return a, true, err
+		}
+	}
+	for _, at := range q.ep.addresses {
+		if !at.mirror || at.down(time.Now()) || !q.replayable() {
+			continue
+		}
+		if a, err = c.sendToAddress(ctx, q, at, true); err == nil {
+			a.fromMirror = true
+		}
+		if err == nil || ctx.Err() != nil {
+			return a, true, err
+		}
+	}
+	return nil, false, nil
+}
+
+// sendToAddresses sends q to the registry's own addresses in turn, until one responds with anything
+// but 429 and 5xx. All addresses but the last get one attempt with a shorter time-out. A query that
+// must not be repeated goes to the first address only.
+func (c *Client) sendToAddresses(ctx context.Context, q *query) (a *answer, err error) {
 	if len(q.ep.addresses) < 2 || !q.replayable() {
 		return c.sendWithRetries(ctx, q)
 	}
 	order := q.ep.order(time.Now())
 	for i, at := range order {
-		last := i == len(order)-1
-		a, err := c.sendWithRetries(ctx, q.at(at, !last))
-		if err == nil {
-			at.downUntil.Store(0)
-			return a, nil
+		if a, err = c.sendToAddress(ctx, q, at, i < len(order)-1); !addressFailed(err) || ctx.Err() != nil {
+			break
 		}
-		if ctx.Err() != nil {
-			return nil, err
-		}
-		failed := addressFailed(err)
-		if failed && !errors.Is(err, ErrThrottled) { // other repositories may have limits of their own
-			at.downUntil.Store(time.Now().Add(downTime).UnixNano())
-		}
-		if last || !at.mirror && !failed {
-			return nil, err
-		}
-		log.Debugw("address of the registry failed, trying the next one", "origin", q.ep.name, "addr", at.base.Host, "err", err)
 	}
-	return c.sendWithRetries(ctx, q) // unreachable: order is never empty
+	return a, err
+}
+
+// sendToAddress sends q to one address, and notes whether that is down.
+func (c *Client) sendToAddress(ctx context.Context, q *query, at *address, moreAddresses bool) (*answer, error) {
+	a, err := c.sendWithRetries(ctx, q.at(at, moreAddresses))
+	switch {
+	case err == nil:
+		at.downUntil.Store(0)
+	case ctx.Err() == nil && addressFailed(err) && !errors.Is(err, ErrThrottled): // other repositories may have limits of their own
+		at.downUntil.Store(time.Now().Add(downTime).UnixNano())
+		log.Debugw("address of the registry failed", "origin", q.ep.name, "addr", at.base.Host, "err", err)
+	}
+	return a, err
 }
 
 // addressFailed reports whether err is a failure of this address only, so that another address of

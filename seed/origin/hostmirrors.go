@@ -52,18 +52,6 @@ func (c *Client) HostMirrors() (out []HostMirror) {
 	return out
 }
 
-// send sends q to the host's mirrors and, unless one of them delivers or replaces the registry, to
-// the addresses of its registry.
-func (c *Client) send(ctx context.Context, q *query) (*answer, error) {
-	for _, m := range c.hostMirrorsFor(q) {
-		a, err := c.sendToHostMirror(ctx, q, m)
-		if err == nil || m.Server || ctx.Err() != nil {
-			return a, err
-		}
-	}
-	return c.sendToAddresses(ctx, q)
-}
-
 // hostMirrorsFor returns the host's mirrors that may answer q. They get pulls only.
 func (c *Client) hostMirrorsFor(q *query) []hostmirrors.Mirror {
 	reference, manifest := strings.CutPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository+"/manifests/")

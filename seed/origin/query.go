@@ -28,6 +28,7 @@ type query struct {
 	final404      bool         // no GET follows if the answer to a HEAD is 404
 	final429      bool         // no other attempt follows a 429
 	getFollows    bool         // a GET follows if this HEAD fails
+	registryFirst bool         // mirrors are asked after the registry
 	ownKind       addressKinds // kind of the registry's own address; 0 if not known yet
 
 	// patience is how long each attempt waits for the first byte; 0: as long as the registry answers at /v2/.
