@@ -5,7 +5,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 LDFLAGS := -s -w -X main.version=$(VERSION)
 FUZZTIME ?= 20s
 CHAOS_TIME ?= 5m
-CHAOS_SEED ?=
+CHAOS_SEED ?= new
 CHAOS_TESTS ?= TestChaos|TestLiars|TestMixedDay|TestGiantHasLargestPiecesAndItsDigest
 BENCH ?= .
 ARCHS ?= amd64 arm64

@@ -92,7 +92,7 @@ func TestChaos(t *testing.T) {
 	if !harness.Isolated(t, length+20*time.Minute, 0, build) {
 		return
 	}
-	seed := chaosSeed(t)
+	seed := harness.Seed(t)
 	r := &chaosRun{t: t, seed: seed, length: length, dir: t.TempDir(), crane: harness.Crane(t)}
 	r.pulls.byHow, r.pulls.excused = map[string]int{}, map[string]int{}
 	t.Logf("replay with: make chaos CHAOS_SEED=%d CHAOS_TIME=%v", seed, length)

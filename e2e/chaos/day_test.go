@@ -48,7 +48,7 @@ type day struct {
 func TestMixedDay(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	length, seed := chaosTime(t, 0), chaosSeed(t)
+	length, seed := chaosTime(t, 0), harness.Seed(t)
 	t.Logf("replay with: make chaos CHAOS_TESTS=TestMixedDay CHAOS_SEED=%d CHAOS_TIME=%v", seed, length)
 	d := &day{t: t, seed: seed, logs: logReader{}}
 	d.startOrigins()

@@ -1,9 +1,7 @@
 package chaos
 
 import (
-	"math/rand/v2"
 	"os"
-	"strconv"
 	"testing"
 	"time"
 
@@ -20,16 +18,4 @@ func chaosTime(t *testing.T, short time.Duration) time.Duration {
 	length, err := time.ParseDuration(s)
 	harness.Must(t, err)
 	return length
-}
-
-// chaosSeed returns the seed of a run: MESHD_CHAOS_SEED, or a random one if that is not set.
-func chaosSeed(t *testing.T) uint64 {
-	t.Helper()
-	s := os.Getenv("MESHD_CHAOS_SEED")
-	if s == "" {
-		return rand.Uint64() >> 32
-	}
-	seed, err := strconv.ParseUint(s, 10, 64)
-	harness.Must(t, err)
-	return seed
 }

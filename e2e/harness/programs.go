@@ -80,9 +80,13 @@ func build(t testing.TB, module, pkg string) string {
 	return path
 }
 
-// Meshd builds meshd and returns the path of the binary.
+// Meshd returns the path of the program under test: MESHD_BIN or, if that is not set, a meshd that
+// it builds.
 func Meshd(t testing.TB) string {
 	t.Helper()
+	if path := os.Getenv("MESHD_BIN"); path != "" {
+		return path
+	}
 	return Program(t, "github.com/meshd-project/meshd/cmd/meshd")
 }
 
