@@ -27,7 +27,7 @@
 //	  storePiece      fromorigin.go   signs the hash of such a piece; keepPiece
 //	                                  (storage.go) writes it to disk and wakes the readers
 //	Reader.WriteTo    reader.go       waits for bytes (await), reads them from the file and checks them
-//	verify, commit    storage.go      compares the digest, releases the last piece to readers,
+//	verify, commit    verify.go       compares the digest, releases the last piece to readers,
 //	                                  and makes the blob durable
 //
 // If peers have pieces, the core returns RequestPiece instead, and the middle of the path is in
@@ -52,7 +52,8 @@
 //	                of the pieces, state_arrival.go and state_window.go for the files of those names
 //	pieces.go       which pieces are here, and who has sent them
 //	users.go        for whom a pull stays open
-//	storage.go      a pull's blob on disk: open, write, verify, commit
+//	storage.go      a pull's blob on disk: open and write
+//	verify.go       check the whole blob, and commit or discard it
 //	frompeer.go     a piece from a peer
 //	arrival.go      pass a piece on while it arrives
 //	fromorigin.go   pieces from the origin

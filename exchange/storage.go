@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/opencontainers/go-digest"
 )
@@ -211,128 +209,4 @@ func (x *Exchange) checkWrite(p *pull, restarts int, i swarm.PieceIndex, partial
 		return nil
 	}
 	return &storeError{refused}
-}
-
-// verify checks the whole blob against its digest. If it matches, readers may have the last piece,
-// and the blob is committed. If not, the core is told.
-func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
-	p := x.pulls.get(d)
-	if p == nil {
-		if info, err := x.store.Stat(d); err == nil && info.Complete {
-			x.loop.pending = append(x.loop.pending, swarm.Verified{Digest: d})
-		}
-		return
-	}
-	x.storeTask(p, func() {
-		partial := p.state.partial()
-		if partial == nil {
-			return
-		}
-		step := p.trace.Begin(tracing.Verify)
-		err := partial.Verify(ctx)
-		if err == nil {
-			err = x.checkSeal(ctx, partial)
-		}
-		step.End(0, err != nil)
-		switch {
-		case ctx.Err() != nil:
-			return
-		case errors.Is(err, store.ErrDigestMismatch), errors.Is(err, ErrSealed):
-			p.logMismatch()
-			p.attesters.dispute(partial, x.notary.id)
-			x.post(pullEvent{swarm.VerifyFailed{Digest: d}, p})
-			return
-		case errors.Is(err, store.ErrIncomplete): // the core did not know of a repair yet
-			x.tellMissing(p)
-			return
-		case errors.Is(err, store.ErrCorrupt) && x.repair(p):
-			return
-		case err != nil:
-			x.storeFailed(p, fmt.Errorf("verify %s: %w", d, err))
-			return
-		}
-		p.state.becomeVerified()
-		for _, e := range p.attesters.convict(partial) {
-			log.Warnw("peer has signed a wrong hash", "peer", e.Peer, "blob", e.Digest, "piece", e.Piece)
-			x.cfg.Evidence(e)
-		}
-		x.commit(ctx, p, partial)
-	})
-}
-
-// checkSeal checks, with Config.Seal, that other nodes have the same bytes of a file. That
-// replaces the digest check, since a file has no digest. For any other blob it does nothing.
-func (x *Exchange) checkSeal(ctx context.Context, partial *store.Partial) error {
-	if x.cfg.Seal == nil || !store.IsFile(partial.Digest()) {
-		return nil
-	}
-	root, err := partial.Root()
-	if err != nil {
-		return err
-	}
-	return x.cfg.Seal(ctx, partial.Digest(), root)
-}
-
-// commit makes a verified blob a complete one of the store, and ends its pull.
-func (x *Exchange) commit(ctx context.Context, p *pull, partial *store.Partial) {
-	blob, err := partial.Commit(ctx)
-	switch {
-	case err != nil && ctx.Err() != nil: // the node stops; the next pull finds all pieces on disk
-		return
-	case errors.Is(err, store.ErrCorrupt) && x.repair(p):
-		return
-	case err != nil:
-		x.diskFailed(p, partial.Size(), partial.Size(), fmt.Errorf("keep %s: %w", p.digest, err))
-		return
-	}
-	x.disk.recovered(false)
-	p.users.retain()
-	p.state.becomeComplete(blob)
-	_ = partial.Close()
-	log.Infow("blob complete", "blob", p.digest, "image", p.origins.repository(), "bytes", partial.Size(),
-		"from", p.bytesIn.sources(), "dur", time.Since(p.started))
-	x.finishPull(p)
-	x.post(swarm.Verified{Digest: p.digest})
-	// Only now may the blob be evicted, because the core has to learn of an eviction after
-	// Verified.
-	p.release()
-}
-
-func (p *pull) logMismatch() {
-	size, _ := p.state.outcome()
-	log.Warnw("blob digest mismatch", "blob", p.digest, "bytes", size, "origin", p.origins.repository())
-}
-
-// discard drops all pieces of a pull. Readers that were given bytes of these pieces fail.
-// Readers that were given none go on with the pieces that come next. If the core gives the blob up
-// in the same step, all readers get the reason at once.
-func (x *Exchange) discard(d digest.Digest) {
-	p := x.pulls.get(d)
-	if p == nil {
-		return
-	}
-	var end error
-	for _, a := range x.loop.actions {
-		if g, ok := a.(swarm.GiveUp); ok && g.Digest == d {
-			end = p.giveUpError(g.Reason)
-		}
-	}
-	p.state.discard(end)
-	x.storeTask(p, func() {
-		if err := p.resetPartial(); err != nil {
-			x.storeFailed(p, fmt.Errorf("drop pieces of %s: %w", d, err))
-		}
-	})
-}
-
-// resetPartial deletes all pieces of the pull's partial blob in the store. Then new ones may be
-// written.
-func (p *pull) resetPartial() error {
-	p.state.awaitWrites()
-	var err error
-	if partial := p.state.partial(); partial != nil {
-		err = partial.Reset()
-	}
-	p.state.endReset()
-	return err
 }
