@@ -81,10 +81,7 @@ func Doubts(cfg Config) []string {
 		err = unix.Statfs(dir, &disk)
 	}
 	free, total := int64(disk.Bavail)*disk.Bsize, int64(disk.Blocks)*disk.Bsize
-	c := storeConfig(cfg.Store, "")
-	if share := cfg.Store.MinFreeShare; share > 0 {
-		leaveShare(&c, share, total)
-	}
+	c := storeConfig(cfg.Store, "", total)
 	if reserved := c.Reserved(total); err == nil && free <= reserved {
 		out = append(out, fmt.Sprintf("--data-dir %s: %s are free there, and --min-free leaves %s to other programs: blobs are stored only in place of older ones",
 			cfg.DataDir, units.Rounded(free), units.Rounded(reserved)))

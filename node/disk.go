@@ -53,16 +53,13 @@ func (d *disk) has(name digest.Digest) bool {
 }
 
 func openStore(cfg *Config) (*store.Store, error) {
-	c := storeConfig(cfg.Store, inDataDir(cfg, BlobDir))
+	var disk unix.Statfs_t
+	if err := unix.Statfs(cfg.DataDir, &disk); err != nil && cfg.Store.MinFreeShare > 0 {
+		return nil, fmt.Errorf("--min-free: %s: %w", cfg.DataDir, err)
+	}
+	c := storeConfig(cfg.Store, inDataDir(cfg, BlobDir), int64(disk.Blocks)*int64(disk.Bsize))
 	c.PinsCopy = inDataDir(cfg, config.PinsFile)
 	c.MaxDirty = memoryLimit(os.DirFS("/")) / 4 // the page cache counts towards the limit
-	if share := cfg.Store.MinFreeShare; share > 0 {
-		var disk unix.Statfs_t
-		if err := unix.Statfs(cfg.DataDir, &disk); err != nil {
-			return nil, fmt.Errorf("--min-free: %s: %w", cfg.DataDir, err)
-		}
-		leaveShare(&c, share, int64(disk.Blocks)*int64(disk.Bsize))
-	}
 	s, err := store.Open(c)
 	if err != nil {
 		return nil, fmt.Errorf("open the store (--data-dir, --containerd-content): %w", fileperm.Explain(err))
@@ -70,15 +67,8 @@ func openStore(cfg *Config) (*store.Store, error) {
 	return s, nil
 }
 
-// leaveShare makes the store leave a share of the disk free.
-func leaveShare(c *store.Config, share float64, disk int64) {
-	c.MinFree = int64(share * float64(disk))
-	if c.FreeTarget < c.MinFree {
-		c.FreeTarget = c.MinFree + disk/20
-	}
-}
-
-func storeConfig(c config.Store, dir string) store.Config {
+// storeConfig returns the configuration of a store in dir, on a disk of diskSize bytes.
+func storeConfig(c config.Store, dir string, diskSize int64) store.Config {
 	out := store.Config{
 		Dir: dir, ExternalDir: c.ContainerdContent, Capacity: int64(c.CacheSize), LowWater: int64(c.CacheLow), MinFree: int64(c.MinFree),
 		FreeTarget: int64(c.FreeTarget), ScrubRate: int64(c.ScrubRate),
@@ -87,8 +77,13 @@ func storeConfig(c config.Store, dir string) store.Config {
 	if c.CacheLow == 0 {
 		out.LowWater = out.Capacity / 10 * 9
 	}
-	if c.FreeTarget == 0 && c.MinFree > 0 {
-		out.FreeTarget = out.MinFree + out.MinFree/2
+	if c.MinFreeShare > 0 {
+		out.MinFree = int64(c.MinFreeShare * float64(diskSize))
+		if out.FreeTarget < out.MinFree {
+			out.FreeTarget = out.MinFree + diskSize/20
+		}
+	} else if c.FreeTarget == 0 {
+		out.FreeTarget = out.Reserved(diskSize) * 3 / 2
 	}
 	return out
 }

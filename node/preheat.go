@@ -127,12 +127,7 @@ func openRuntime(cfg *Config, mirrorAddr net.Addr, s *store.Store) *unpack.Runti
 	}
 	return unpack.New(unpack.Config{
 		Socket: socket, File: inDataDir(cfg, config.UnpackedFile), Mirror: mirror, CacheDir: inDataDir(cfg, BlobDir), Yield: s.Yield,
-		MinFree: func(total int64) int64 {
-			if share := cfg.Store.MinFreeShare; share > 0 {
-				return int64(share * float64(total))
-			}
-			return store.Config{MinFree: int64(cfg.Store.MinFree)}.Reserved(total)
-		},
+		MinFree: func(total int64) int64 { return storeConfig(cfg.Store, "", total).Reserved(total) },
 	})
 }
 

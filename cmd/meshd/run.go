@@ -22,7 +22,7 @@ import (
 type runCommand struct {
 	Config    configFlag `env:"MESHD_CONFIG" placeholder:"FILE" help:"YAML file with settings; its keys are the names of these flags."`
 	Node      nodeFlags  `embed:""`
-	MinFree   minFree    `env:"MESHD_MIN_FREE" placeholder:"SIZE" help:"Disk space to leave free for other programs, as a size or a share such as 15%; 0 for 1GiB or a twentieth of the disk, whichever is less (default: 1GiB, and 20% on a node of Kubernetes)."`
+	MinFree   minFree    `env:"MESHD_MIN_FREE" placeholder:"SIZE" help:"Disk space to leave free for other programs, as a size or a share such as 15%; 0 for 1GiB or a twentieth of the disk, whichever is less (default: 0, and 20% on a node of Kubernetes)."`
 	LogLevel  string     `env:"MESHD_LOG_LEVEL" type:"lower" default:"info" enum:"debug,info,warn,error" placeholder:"LEVEL" help:"debug, info, warn or error (default ${default})."`
 	LogFormat string     `env:"MESHD_LOG_FORMAT" type:"lower" default:"text" enum:"text,json" placeholder:"FORMAT" help:"text, or json with an object on each line (default ${default})."`
 	Check     bool       `help:"Check the configuration, its files and addresses, and exit: 0 if a node can start with them, 1 if not, 2 if a setting is invalid. Changes nothing, also while a node is running."`

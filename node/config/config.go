@@ -184,7 +184,6 @@ type Store struct {
 
 // Default returns the configuration of `meshd run` without flags.
 func Default() Config {
-	minFree, minFreeShare := leaveFree("/var/lib/kubelet")
 	return Config{
 		DataDir:      defaultDataDir(),
 		DrainTimeout: 20 * time.Second,
@@ -207,16 +206,16 @@ func Default() Config {
 		Gossip:   Gossip{PresenceInterval: 30 * time.Second},
 		Topology: Topology{ZoneWindow: 30 * time.Second},
 		Exchange: Exchange{DataAddr: ":65004"},
-		Store:    Store{CacheSize: 50 << 30, MinFree: minFree, MinFreeShare: minFreeShare, ScrubRate: 8 << 20},
+		Store:    Store{CacheSize: 50 << 30, MinFreeShare: leaveFree("/var/lib/kubelet"), ScrubRate: 8 << 20},
 	}
 }
 
-// leaveFree returns the default of --min-free, as a size or as a share of the disk. kubelet is the
-// directory that a host has if it is a node of Kubernetes. There the kubelet removes images when less than
-// 15 % of the disk is free, and evicts pods below 10 % or 15 %.
-func leaveFree(kubelet string) (size units.Bytes, share float64) {
+// leaveFree returns the default of Store.MinFreeShare. kubelet is the directory that a host has if
+// it is a node of Kubernetes. There the kubelet removes images when less than 15 % of the disk is
+// free, and evicts pods below 10 % or 15 %. On other hosts the store's own default applies.
+func leaveFree(kubelet string) (share float64) {
 	if _, err := os.Stat(kubelet); err == nil {
-		return 0, 0.2
+		return 0.2
 	}
-	return 1 << 30, 0
+	return 0
 }

@@ -17,11 +17,11 @@ func TestDefaultIsValid(t *testing.T) {
 
 // On a node of Kubernetes the kubelet would evict pods because of blobs.
 func TestMoreIsLeftFreeOnKubernetes(t *testing.T) {
-	if size, share := leaveFree(t.TempDir()); size != 0 || share != 0.2 {
-		t.Errorf("with a kubelet: %s, %v", size, share)
+	if share := leaveFree(t.TempDir()); share != 0.2 {
+		t.Errorf("with a kubelet: %v", share)
 	}
-	if size, share := leaveFree(filepath.Join(t.TempDir(), "none")); size != 1<<30 || share != 0 {
-		t.Errorf("without a kubelet: %s, %v", size, share)
+	if share := leaveFree(filepath.Join(t.TempDir(), "none")); share != 0 {
+		t.Errorf("without a kubelet: %v", share)
 	}
 }
 
