@@ -93,6 +93,9 @@ func FuzzJournal(f *testing.F) {
 			}
 			again = r.append(again)
 		}
+		if bytes.HasPrefix(b, []byte(oldJournalMagic)) {
+			copy(again, header{l, string(fuzzDigest)}.append(nil, oldJournalMagic))
+		}
 		if good > int64(len(b)) || !bytes.Equal(again, b[:good]) {
 			t.Fatalf("the %d valid bytes of %d do not match their encoding", good, len(b))
 		}
@@ -119,7 +122,7 @@ func FuzzSidecar(f *testing.F) {
 		if fix {
 			b = fixSidecar(b)
 		}
-		h, n, herr := readHeader(bytes.NewReader(b), sidecarMagic, MaxMediaType)
+		h, n, herr := readHeader(bytes.NewReader(b), MaxMediaType, sidecarMagic)
 		if herr == nil && (n > len(b) || len(h.text) > MaxMediaType || h.layout.pieces() > MaxPieces) {
 			t.Fatalf("header out of bounds: %+v", h)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 )
 
 // Journals and sidecars begin with a header. All numbers are little-endian:
@@ -35,15 +36,15 @@ func (h header) append(b []byte, magic string) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// readHeader reads a header with a text of at most maxText bytes, and returns its length. It fails
-// with errHeader if there is none, or with the error of r.
-func readHeader(r io.Reader, magic string, maxText int) (h header, n int, err error) {
+// readHeader reads a header with one of the magics and a text of at most maxText bytes, and returns
+// its length. It fails with errHeader if there is none, or with the error of r.
+func readHeader(r io.Reader, maxText int, magics ...string) (h header, n int, err error) {
 	b := make([]byte, headerFixed, headerFixed+maxText+4)
 	if _, err := io.ReadFull(r, b); err != nil {
 		return h, 0, headerError(err)
 	}
 	text := int(binary.LittleEndian.Uint16(b[24:]))
-	if string(b[:8]) != magic || text > maxText {
+	if !slices.Contains(magics, string(b[:8])) || text > maxText {
 		return h, 0, errHeader
 	}
 	end := headerFixed + text

@@ -18,8 +18,13 @@ import (
 //
 // A record is appended after the data of its piece was written. If a piece has several records,
 // the last one counts.
+//
+// Journals of earlier releases differ only in their magic. Some of those releases count a partial
+// at the size of the whole blob, and would evict complete blobs for room that nothing takes. They
+// do not know journalMagic, so they delete the partial instead.
 const (
-	journalMagic      = "meshd-j1"
+	journalMagic      = "meshd-j2"
+	oldJournalMagic   = "meshd-j1"
 	recordFixed       = 4 + 4 + 2 + 32
 	maxJournalDigests = 256
 )
@@ -53,7 +58,7 @@ func (r record) append(b []byte) []byte {
 // scanJournal fails only on a bad header (errHeader) and on errors of r.
 func scanJournal(r io.Reader, d digest.Digest, visit func(record)) (l pieceLayout, good int64, err error) {
 	br := bufio.NewReaderSize(r, 64<<10)
-	h, n, err := readHeader(br, journalMagic, maxJournalDigests)
+	h, n, err := readHeader(br, maxJournalDigests, journalMagic, oldJournalMagic)
 	if err != nil {
 		return l, 0, err
 	}

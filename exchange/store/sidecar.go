@@ -57,7 +57,7 @@ func (o Outline) MarshalBinary() ([]byte, error) {
 
 // UnmarshalBinary reads what MarshalBinary returned. It refuses anything else with ErrInvalid.
 func (o *Outline) UnmarshalBinary(b []byte) error {
-	h, n, err := readHeader(bytes.NewReader(b), sidecarMagic, MaxMediaType)
+	h, n, err := readHeader(bytes.NewReader(b), MaxMediaType, sidecarMagic)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -93,7 +93,7 @@ func (s *Store) readSidecarHeader(d digest.Digest) (header, error) {
 		return header{}, err
 	}
 	defer f.Close()
-	h, _, err := readHeader(f, sidecarMagic, MaxMediaType)
+	h, _, err := readHeader(f, MaxMediaType, sidecarMagic)
 	return h, err
 }
 
