@@ -43,6 +43,8 @@ type entry struct {
 	// data file is opened or replaced by another one. Taken before Store.mu.
 	load   sync.Mutex
 	checks *pieceChecks // nil until the first Get, and after forgetChecks
+	// rejected is the version of the external file that has failed verifyExternal.
+	rejected fileVersion
 }
 
 // content returns the digest that the bytes must have.

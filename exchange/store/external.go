@@ -15,8 +15,9 @@ import (
 // may read a blob, and a private one must not be served to all who know its digest. The store
 // therefore serves a blob from there only after Adopt, under the name that the caller has
 // authorized. If the store has its own copy of a blob that is also in the external directory, it
-// deletes its copy. Of an external blob the store has only the sidecar. Such a blob takes no room
-// in the store, and leaves it when the other program deletes the file.
+// verifies the external file and then deletes its copy. Of an external blob the store has only the
+// sidecar. Such a blob takes no room in the store, and leaves it when the other program deletes
+// the file.
 
 // externalMinAge is how old a file in the external directory must be before the store relies on
 // it. Some programs, such as containerd with discard_unpacked_layers, delete layers once they are
@@ -130,7 +131,7 @@ func (s *Store) recoverExternal(d digest.Digest, meta fs.FileInfo) bool {
 
 // syncExternal drops external blobs whose file is gone, and deletes the store's own copies of
 // blobs that the external directory has had for externalMinAge.
-func (s *Store) syncExternal() {
+func (s *Store) syncExternal(ctx context.Context) {
 	if s.external == nil {
 		return
 	}
@@ -152,7 +153,10 @@ func (s *Store) syncExternal() {
 			s.dropExternal(e, err)
 		case external || err != nil || IsFile(e.digest):
 		case s.now().Sub(info.ModTime()) >= externalMinAge:
-			s.dropOwnCopy(e, info.Size(), nil)
+			if f := s.openVerified(ctx, e); f != nil {
+				s.dropOwnCopy(e, nil)
+				_ = f.Close()
+			}
 		}
 	}
 }
@@ -169,17 +173,73 @@ func (s *Store) idleBlobs() (out []*entry) {
 	return out
 }
 
-// dropOwnCopy deletes the store's own copy of a blob that has an external file of size bytes, and
-// reports whether it did. From then on the store serves the external file, each piece of which is
-// hashed when it is read. Open Blobs keep the old file. borrowed may be nil (handover.go).
-func (s *Store) dropOwnCopy(e *entry, size int64, borrowed *os.File) bool {
+// openVerified opens the external file of a blob, if it may replace the store's own copy: the blob
+// is not pinned, and the file has the right bytes. Otherwise it returns nil.
+func (s *Store) openVerified(ctx context.Context, e *entry) *os.File {
+	s.mu.Lock()
+	pinned := s.isPinned(e.digest)
+	s.mu.Unlock()
+	if _, err := s.external.stat(e.digest); err != nil || pinned {
+		return nil
+	}
+	f, err := os.Open(s.external.path(e.digest))
+	if err != nil {
+		return nil
+	}
+	if !s.verifyExternal(ctx, e, f) {
+		_ = f.Close()
+		return nil
+	}
+	return f
+}
+
+// verifyExternal reports whether f matches the piece hashes of a complete blob. It does not read a
+// file again that has failed before, unless the file has changed.
+func (s *Store) verifyExternal(ctx context.Context, e *entry, f *os.File) bool {
+	info, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	e.load.Lock()
+	rejected := e.rejected == versionOf(info)
+	e.load.Unlock()
+	if rejected {
+		return false
+	}
+	side, err := s.readSidecar(e.digest)
+	if err != nil {
+		return false
+	}
+	if info.Size() != side.Size {
+		err = fmt.Errorf("%d bytes instead of %d", info.Size(), side.Size)
+	}
+	checks := newPieceChecks(side)
+	for i := 0; i < len(side.Hashes) && err == nil; i++ {
+		if ctx.Err() != nil {
+			return false
+		}
+		err = checks.hashPiece(f, i)
+	}
+	if err != nil {
+		log.Warnw("file in the external directory is damaged, keeping own copy", "file", f.Name(), "err", err)
+		e.load.Lock()
+		defer e.load.Unlock()
+		e.rejected = versionOf(info)
+	}
+	return err == nil
+}
+
+// dropOwnCopy deletes the store's own copy of a blob after openVerified, and reports whether it did.
+// From then on the store serves the external file, each piece of which is hashed when it is read.
+// Open Blobs keep the old file. borrowed may be nil (handover.go).
+func (s *Store) dropOwnCopy(e *entry, borrowed *os.File) bool {
 	var out removal
 	defer s.deleteFiles(&out)
 	e.load.Lock()
 	defer e.load.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.entries[e.digest] != e || e.external || e.layout.size != size || s.isPinned(e.digest) {
+	if s.entries[e.digest] != e || e.external || s.isPinned(e.digest) {
 		return false
 	}
 	if borrowed != nil {
@@ -191,9 +251,9 @@ func (s *Store) dropOwnCopy(e *entry, size int64, borrowed *os.File) bool {
 		e.scrubbed = time.Time{}
 	}
 	e.external, e.inIndex, e.checks = true, false, nil
-	s.bytes -= size
+	s.bytes -= e.room()
 	s.unsynced.remove(e)
 	s.moveToTrash(s.paths.blob(e.digest), &out)
-	log.Infow("blob is in the external directory, deleting own copy", "blob", e.digest, "bytes", size)
+	log.Infow("blob is in the external directory, deleting own copy", "blob", e.digest, "bytes", e.room())
 	return true
 }

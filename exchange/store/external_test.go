@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -134,7 +135,7 @@ func TestExternalFileGone(t *testing.T) {
 	d := digest.FromBytes(data)
 	for name, row := range map[string]func(t *testing.T, s *Store){
 		"found at get": func(*testing.T, *Store) {},
-		"found by Run": func(_ *testing.T, s *Store) { s.syncExternal() },
+		"found by Run": func(t *testing.T, s *Store) { s.syncExternal(t.Context()) },
 		"found at open": func(t *testing.T, s *Store) {
 			s.Close()
 			again, err := Open(s.cfg)
@@ -212,12 +213,12 @@ func TestOwnCopyOfExternalBlobIsDeleted(t *testing.T) {
 	for _, data := range [][]byte{moved, pinned, used} {
 		writeExternal(t, s, data)
 	}
-	s.syncExternal()
+	s.syncExternal(t.Context())
 	if u := s.Usage(); u.Bytes != 20*kib || u.External != 0 {
 		t.Errorf("at once: %+v", u)
 	}
 	c.t = c.t.Add(externalMinAge + time.Minute)
-	s.syncExternal()
+	s.syncExternal(t.Context())
 	if u := s.Usage(); u.Bytes != 15*kib || u.External != 5*kib {
 		t.Errorf("later: %+v", u)
 	}
@@ -252,5 +253,31 @@ func TestEmptyContentDirOfContainerd2IsRecognized(t *testing.T) {
 	}
 	if _, err := openContentDir(dir); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestOwnCopyOutlastsADamagedExternalFile(t *testing.T) {
+	for name, replace := range map[string]func(*Store, context.Context){
+		"right after the pull": func(s *Store, ctx context.Context) { s.handOver(ctx) },
+		"later":                (*Store).syncExternal,
+	} {
+		t.Run(name, func(t *testing.T) {
+			data := sample(1, 4*kib)
+			s := externalStore(t, nil, data)
+			c, d := newClock(s), mustCache(t, s, data)
+			c.t = c.t.Add(2 * externalMinAge)
+			damageByte(t, s.external.path(d), 3*kib, false)
+			replace(s, t.Context())
+			wantRoom(t, s, "beside the damaged file", 4*kib)
+			mustRead(t, s, data)
+
+			writeExternal(t, s, data)
+			if err := os.Chtimes(s.external.path(d), time.Time{}, time.Unix(1, 0)); err != nil {
+				t.Fatal(err)
+			}
+			replace(s, t.Context())
+			wantRoom(t, s, "beside the repaired file", 0)
+			mustRead(t, s, data)
+		})
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// The store deletes its copy of an unsynced blob as soon as the external directory has the blob too, so
-// that the copy never reaches the disk. But the other program may delete its file right after
-// unpacking it. So the store borrows the file: it keeps it open for externalMinAge, and copies it
-// back if it loses its name.
+// The store deletes its copy of an unsynced blob as soon as the external directory has a verified
+// file of it, so that the copy never reaches the disk. But the other program may delete its file
+// right after unpacking it. So the store borrows the file: it keeps it open for externalMinAge, and
+// copies it back if it loses its name.
 
 const (
 	// The store looks for the external files of unsynced blobs after each pause of handOverPause, and of
@@ -27,13 +27,19 @@ const (
 	maxBorrowed = 1024
 )
 
-// descriptorPath returns a name that opens a file again, also after it was deleted. Only Linux has it.
-func descriptorPath(f *os.File) string { return "/proc/self/fd/" + strconv.Itoa(int(f.Fd())) }
+// descriptorDir has a name for each open file. Only Linux has it.
+const descriptorDir = "/proc/self/fd/"
+
+// descriptorPath returns a name that opens a file again, also after it was deleted.
+func descriptorPath(f *os.File) string { return descriptorDir + strconv.Itoa(int(f.Fd())) }
 
 // runHandOver calls handOver while blobs wait for it, until ctx is done.
 func (s *Store) runHandOver(ctx context.Context) {
+	if _, err := os.Stat(descriptorDir); err != nil {
+		return
+	}
 	for ctx.Err() == nil {
-		if waiting := s.handOver(); waiting > 0 {
+		if waiting := s.handOver(ctx); waiting > 0 {
 			sleep.For(ctx, handOverPause+time.Duration(waiting)*handOverPauseEach)
 			continue
 		}
@@ -45,18 +51,10 @@ func (s *Store) runHandOver(ctx context.Context) {
 }
 
 // handOver replaces unsynced blobs by their external files, and returns how many it has tried.
-func (s *Store) handOver() int {
-	list := s.listUnsynced(func(e *entry) bool { return e.state == stateComplete })
+func (s *Store) handOver(ctx context.Context) int {
+	list := s.listUnsynced(func(e *entry) bool { return e.state == stateComplete && len(s.borrowed) < maxBorrowed })
 	for _, e := range list {
-		if _, err := s.external.stat(e.digest); err != nil {
-			continue
-		}
-		f, err := os.Open(s.external.path(e.digest))
-		if err != nil {
-			continue
-		}
-		info, err := os.Stat(descriptorPath(f))
-		if err != nil || !s.dropOwnCopy(e, info.Size(), f) {
+		if f := s.openVerified(ctx, e); f != nil && !s.dropOwnCopy(e, f) {
 			_ = f.Close()
 		}
 	}

@@ -39,7 +39,7 @@ func (s *Store) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-			s.syncExternal()
+			s.syncExternal(ctx)
 			s.shrink()
 			s.pinsDue.Store(true)
 		case <-saveIndex.C:

@@ -180,14 +180,14 @@ func handedOver(t *testing.T, data []byte) (*Store, digest.Digest) {
 	}
 	s := externalStore(t, func(c *Config) { c.Capacity = int64(len(data)) })
 	disk, d := watchDisk(s), mustCache(t, s, data)
-	s.handOver()
+	s.handOver(t.Context())
 	b, err := s.Get(d)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
 	writeExternal(t, s, data)
-	s.handOver()
+	s.handOver(t.Context())
 	wantContent(t, b, data)
 	if _, err := os.Stat(s.paths.blob(d)); err == nil || s.Usage().Bytes != 0 || disk.calls.Load() != 0 {
 		t.Fatalf("own copy: %v, %+v, %d syncs", err, s.Usage(), disk.calls.Load())
@@ -220,7 +220,7 @@ func TestDiscardedLayerIsCopiedBack(t *testing.T) {
 			if err := os.Remove(s.external.path(d)); err != nil {
 				t.Fatal(err)
 			}
-			s.syncExternal()
+			s.syncExternal(t.Context())
 			if s.reviewBorrowed(t.Context()); len(s.borrowed) != 0 {
 				t.Error("the deleted file stays open")
 			}
