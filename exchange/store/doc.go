@@ -14,7 +14,8 @@
 //	                    the next Begin (partial_closed.go)
 //	Store.Get           opens the complete blob until it is evicted or deleted
 //
-// Store.BeginSparse is Begin for a blob of which only some pieces are wanted.
+// Store.BeginSparse is Begin for a blob of which only some pieces are wanted. Such pieces stay
+// marked until the caller has decided which of them to keep (partial_ranges.go).
 //
 // After Partial.Postpone nothing forces the blob to the disk, and Run syncs it later (unsynced.go).
 //

@@ -11,16 +11,17 @@ import (
 
 // Info describes a blob.
 type Info struct {
-	Digest    digest.Digest
-	Size      int64 // bytes
-	PieceSize int64 // bytes
-	Complete  bool
-	Have      int64 // bytes stored; in a partial that is not open, the journal's count, unverified
-	Room      int64 // bytes of the cache that it takes, unless it is external
-	MediaType string
-	InUse     bool // being read or written, so neither Delete nor eviction removes it
-	Pinned    bool // held by a pin, so neither Delete nor eviction removes it
-	Used      time.Time
+	Digest     digest.Digest
+	Size       int64 // bytes
+	PieceSize  int64 // bytes
+	Complete   bool
+	Have       int64 // bytes stored; in a partial that is not open, the journal's count, unverified
+	Room       int64 // bytes of the cache that it takes, unless it is external
+	MediaType  string
+	InUse      bool // being read or written, so neither Delete nor eviction removes it
+	Pinned     bool // held by a pin, so neither Delete nor eviction removes it
+	Used       time.Time
+	FromRanges bool // of a partial: see Partial.FromRanges
 }
 
 // Usage says how much room the blobs of a store take, and how many there are.
@@ -91,9 +92,9 @@ func (s *Store) info(e *entry) Info {
 	case i.Complete:
 		i.Have = i.Size
 	case e.partial != nil:
-		i.Have = e.partial.Held()
+		i.Have, i.FromRanges = e.partial.Held(), e.partial.FromRanges()
 	default:
-		i.Have = e.journaled.bytes
+		i.Have, i.FromRanges = e.journaled.bytes, e.journaled.fromRanges
 	}
 	return i
 }

@@ -16,6 +16,7 @@ import (
 //
 //	record  crc32c of the rest u32 | index u32 | length of proof u16 | hash [32] | proof
 //
+// The index has fromRangeBit set if the piece was written to a sparse partial.
 // A record is appended after the data of its piece was written. If a piece has several records,
 // the last one counts.
 //
@@ -27,13 +28,15 @@ const (
 	oldJournalMagic   = "meshd-j1"
 	recordFixed       = 4 + 4 + 2 + 32
 	maxJournalDigests = 256
+	fromRangeBit      = 1 << 31
 )
 
 type record struct {
-	piece int
-	hash  Hash
-	proof []byte
-	at    int64 // its offset in the journal, once it is there
+	piece     int
+	hash      Hash
+	proof     []byte
+	at        int64 // its offset in the journal, once it is there
+	fromRange bool  // see Partial.FromRanges
 }
 
 // journalHeader returns the encoded header of the journal of d.
@@ -45,7 +48,11 @@ func journalHeader(d digest.Digest, l pieceLayout) []byte {
 func (r record) append(b []byte) []byte {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0)
-	b = binary.LittleEndian.AppendUint32(b, uint32(r.piece))
+	index := uint32(r.piece)
+	if r.fromRange {
+		index |= fromRangeBit
+	}
+	b = binary.LittleEndian.AppendUint32(b, index)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(r.proof)))
 	b = append(b, r.hash[:]...)
 	b = append(b, r.proof...)
@@ -84,10 +91,11 @@ func readRecord(r io.Reader, l pieceLayout) (rec record, ok bool, err error) {
 		return rec, false, ignoreTornTail(err)
 	}
 	index, n := binary.LittleEndian.Uint32(fixed[4:]), int(binary.LittleEndian.Uint16(fixed[8:]))
-	if int64(index) >= int64(l.pieces()) || n > MaxProof {
+	fromRange := index&fromRangeBit != 0
+	if index &^= fromRangeBit; int64(index) >= int64(l.pieces()) || n > MaxProof {
 		return rec, false, nil
 	}
-	rec = record{piece: int(index), hash: Hash(fixed[10:]), proof: make([]byte, n)}
+	rec = record{piece: int(index), hash: Hash(fixed[10:]), proof: make([]byte, n), fromRange: fromRange}
 	if _, err := io.ReadFull(r, rec.proof); err != nil {
 		return rec, false, ignoreTornTail(err)
 	}

@@ -20,11 +20,12 @@ const (
 
 // piece is what a Partial knows about one of its pieces.
 type piece struct {
-	state   pieceState
-	hash    Hash      // set once the piece is held; it stays if DropDamaged drops the piece
-	proof   []byte    // set and kept together with hash
-	at      int64     // offset of its record in the journal
-	written checksums // of the bytes from the piece's start that are in the file
+	state     pieceState
+	hash      Hash      // set once the piece is held; it stays if DropDamaged drops the piece
+	proof     []byte    // set and kept together with hash
+	at        int64     // offset of its record in the journal
+	written   checksums // of the bytes from the piece's start that are in the file
+	fromRange bool      // see FromRanges
 }
 
 // unchecked reports whether only the journal says that the piece is held: see BeginSparse.
@@ -32,7 +33,7 @@ func (pc piece) unchecked() bool { return pc.state == pieceHeld && pc.written.n 
 
 // record returns the record of piece i, which is held.
 func (pc piece) record(i int) record {
-	return record{piece: i, hash: pc.hash, proof: pc.proof, at: pc.at}
+	return record{piece: i, hash: pc.hash, proof: pc.proof, at: pc.at, fromRange: pc.fromRange}
 }
 
 // access is what may be done with a Partial.

@@ -18,8 +18,9 @@ import (
 
 // journaled lists the pieces of a closed partial. It does not change once an entry has it.
 type journaled struct {
-	at    map[int]int64 // by piece: the offset of its record in the journal
-	bytes int64         // of all pieces
+	at         map[int]int64 // by piece: the offset of its record in the journal
+	bytes      int64         // of all pieces
+	fromRanges bool          // see Partial.FromRanges
 }
 
 // add adds the piece of a record, or replaces its earlier record.
@@ -31,7 +32,7 @@ func (j *journaled) add(r record, l pieceLayout) {
 		_, n := l.span(r.piece)
 		j.bytes += n
 	}
-	j.at[r.piece] = r.at
+	j.at[r.piece], j.fromRanges = r.at, j.fromRanges || r.fromRange
 }
 
 // has reports whether r is the record that counts for its piece.

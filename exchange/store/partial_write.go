@@ -95,6 +95,9 @@ func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step,
 	}
 	defer p.releasePiece(i)
 	r := record{piece: i, hash: sum, proof: append([]byte(nil), proof...)}
+	p.mu.Lock()
+	r.fromRange = p.roomless != nil
+	p.mu.Unlock()
 	written, err := p.writeData(i, at, data)
 	if err == nil {
 		r.at, err = p.journal.Append(r)
@@ -156,7 +159,7 @@ func (p *Partial) addPiece(r record, written checksums) (prefix int64, grown boo
 	_, n := p.layout.span(r.piece)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pieces[r.piece] = piece{state: pieceHeld, hash: r.hash, proof: r.proof, at: r.at, written: written}
+	p.pieces[r.piece] = piece{state: pieceHeld, hash: r.hash, proof: r.proof, at: r.at, written: written, fromRange: r.fromRange}
 	p.held++
 	p.bytes += n
 	grown = r.piece == p.prefix

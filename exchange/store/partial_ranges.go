@@ -1,0 +1,58 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+)
+
+// FromRanges reports whether the partial holds a piece that was written after BeginSparse and before
+// Reserve. No digest check was going to follow such a piece. The mark outlasts Close and a restart,
+// and ends with Forget or Reset.
+func (p *Partial) FromRanges() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.pieces, func(pc piece) bool { return pc.fromRange })
+}
+
+// Forget makes some pieces missing, also for a later Begin. They may be written again with other
+// hashes. The pieces that stay no longer count for FromRanges. Forget waits for writes in progress.
+// If it cannot write the journal, the partial takes no more pieces, and Close removes it.
+func (p *Partial) Forget(pieces []int) (err error) {
+	defer describe("forget pieces of", p.e.digest, &err)
+	if slices.ContainsFunc(pieces, func(i int) bool { return i < 0 || i >= len(p.pieces) }) {
+		return fmt.Errorf("no such piece: %w", ErrInvalid)
+	}
+	if err := p.takeExclusive(); err != nil {
+		return err
+	}
+	defer p.endExclusive(accessOpen)
+	p.mu.Lock()
+	for _, i := range pieces {
+		p.dropPiece(i)
+		p.pieces[i] = piece{}
+	}
+	var stay []record
+	for i := range p.pieces {
+		if p.pieces[i].fromRange = false; p.has(i) {
+			stay = append(stay, p.pieces[i].record(i))
+		}
+	}
+	p.mu.Unlock()
+	if len(pieces) > 0 {
+		p.hashFromStart()
+	}
+	err = p.journal.Clear()
+	for i := 0; i < len(stay) && err == nil; i++ {
+		stay[i].at, err = p.journal.Append(stay[i])
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err != nil {
+		p.broken = err
+		return noSpace(err)
+	}
+	for _, r := range stay {
+		p.pieces[r.piece].at = r.at
+	}
+	return nil
+}
