@@ -6,6 +6,7 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 FUZZTIME ?= 20s
 CHAOS_TIME ?= 5m
 CHAOS_SEED ?= new
+WORLDS ?= 300
 CHAOS_TESTS ?= TestChaos|TestLiars|TestMixedDay|TestGiantHasLargestPiecesAndItsDigest
 BENCH ?= .
 ARCHS ?= amd64 arm64
@@ -21,7 +22,7 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build release demo sim-goals lab quick test unit race fuzz e2e kube chaos bench lint vuln tidy generate check clean
+.PHONY: help build release demo sim-goals lab quick test unit race fuzz e2e kube chaos worlds bench lint vuln tidy generate check clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -78,6 +79,10 @@ kube: ## Run the Helm chart in a real Kubernetes cluster (Linux, root, micromamb
 chaos: ## Random faults and a mixed day for CHAOS_TIME (5m), replayed by CHAOS_SEED; liars of every kind (docs/dev/testing.md)
 	@.ci/install
 	MESHD_CHAOS_TIME=$(CHAOS_TIME) MESHD_CHAOS_SEED=$(CHAOS_SEED) $(GO) test -count=1 -v -timeout 90m -run '^($(CHAOS_TESTS))$$' ./e2e/chaos
+
+worlds: ## Compare pulls with direct ones in WORLDS (300) worlds, from the seed CHAOS_SEED on (docs/dev/testing.md)
+	@.ci/install
+	MESHD_WORLDS=$(WORLDS) MESHD_CHAOS_SEED=$(CHAOS_SEED) $(GO) test -vet=off -count=1 -timeout 3h ./e2e/worlds
 
 bench: ## Measure speed, CPU and memory beside curl, nginx and a Go file server; prints tables (docs/dev/performance.md)
 	@.ci/install bench

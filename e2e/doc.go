@@ -19,6 +19,7 @@
 //	release   the packages and the image of `make release`, an upgrade of a running mesh
 //	chaos     random faults, a mixed day with an operator, and members that lie
 //	          (`make chaos`, docs/dev/testing.md)
+//	worlds    drawn sources, hosts and clients: no pull is worse than without meshd (`make worlds`)
 //	kube      the Helm chart in a Kubernetes cluster (`make kube`)
 //	lab       `meshd sim lab`: real processes on a simulated network
 //	bench     benchmarks (`make bench`, docs/dev/performance.md)

@@ -1,0 +1,293 @@
+package worlds
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/meshd-project/meshd/e2e/harness"
+)
+
+const (
+	maxTries   = 5
+	retryPause = time.Second      // also the Retry-After of the registry
+	giveUp     = 45 * time.Second // without a byte
+	longPause  = time.Second      // shorter pauses do not count as waiting
+)
+
+var (
+	errWrongRange = errors.New("a range ended cleanly with wrong bytes")
+	errWrongWhole = errors.New("a whole blob ended cleanly with wrong bytes")
+	errWrongImage = errors.New("the manifest is not that of the client's source")
+	errGaveUp     = fmt.Errorf("nothing came for %v", giveUp)
+)
+
+// result is how a pull went.
+type result struct {
+	failures []error // one for each try that failed
+	done     bool
+	waited   time.Duration // sum of the long pauses in which no byte came
+}
+
+// span is a range of a blob. end is the first byte behind it.
+type span struct{ start, end int64 }
+
+// spans returns the parts of a layer that the client of a pull reads.
+func (p pull) spans(layer *blob) (spans []span) {
+	d, size := dice{rand.New(rand.NewPCG(p.seed, 0))}, layer.size()
+	split := func(length int64) {
+		for start := int64(0); start < size; start += length {
+			spans = append(spans, span{start, min(start+length, size)})
+		}
+	}
+	pick := func(count int, length int64) {
+		for range count {
+			start := d.Int64N(size)
+			spans = append(spans, span{start, min(start+1+d.Int64N(length), size)})
+		}
+	}
+	switch p.client {
+	case manifestOnly:
+	case inOrder:
+		split(oneOf[int64](d, 700*kib, mib, 4*mib))
+	case parallel:
+		split(size/oneOf[int64](d, 2, 4, 8) + 1)
+	case scattered:
+		pick(16, 16*kib)
+	case lazy:
+		spans = append(spans, span{size - 50*kib, size}) // the table of contents
+		pick(oneOf(d, 2, 6, 20), mib)
+	default:
+		split(size)
+	}
+	return spans
+}
+
+// client runs one pull through a node.
+type client struct {
+	pull
+	t        *testing.T
+	node     *harness.Node
+	registry string
+	image    *image
+	private  bool
+
+	mu       sync.Mutex // guards what follows
+	have     map[*blob]bool
+	lastByte time.Time
+	waited   time.Duration
+	watchdog *time.Timer
+}
+
+// run tries the pull until it works. Like real clients, it keeps the layers of earlier tries.
+func (c *client) run() (r result) {
+	c.have = map[*blob]bool{}
+	for len(r.failures) < maxTries {
+		err := c.try()
+		if r.done, r.waited = err == nil, c.waited; r.done {
+			break
+		}
+		r.failures = append(r.failures, err)
+		if errors.Is(err, errGaveUp) {
+			break
+		}
+		time.Sleep(retryPause)
+	}
+	return r
+}
+
+func (c *client) try() error {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
+	c.lastByte, c.watchdog = time.Now(), time.AfterFunc(giveUp, func() { cancel(errGaveUp) })
+	defer c.watchdog.Stop()
+	name := c.registry + "/" + c.image.Repo + ":latest"
+	switch c.client {
+	case crane:
+		latest := *c.image.Image
+		latest.Tag = "latest"
+		return harness.CranePull(c.t, c.node.Mirror(), &latest)
+	case preheatSeeds:
+		return c.command(ctx, "preheat", "--wait", "--platform", "linux/amd64", name)
+	case preheatAll:
+		return c.command(ctx, "preheat", "--wait", "--platform", "linux/amd64", "--scope", "all", name)
+	case pin:
+		return c.command(ctx, "pin", "--platform", "linux/amd64", name)
+	}
+	err := c.getImage(ctx)
+	c.progress()
+	return errors.Join(context.Cause(ctx), err)
+}
+
+func (c *client) command(ctx context.Context, args ...string) error {
+	out, err := c.node.Command(ctx, c.t, args...).CombinedOutput()
+	if err != nil {
+		return errors.Join(context.Cause(ctx), fmt.Errorf("%w: %s", err, out[max(0, len(out)-300):]))
+	}
+	return nil
+}
+
+func (c *client) getImage(ctx context.Context) error {
+	resp, err := c.get(ctx, "manifests/latest", "")
+	if err != nil {
+		return fmt.Errorf("manifest: %w", err)
+	}
+	manifest, err := io.ReadAll(resp.Body)
+	resp.Body.Close()
+	switch {
+	case err != nil:
+		return fmt.Errorf("manifest: %w", err)
+	case !bytes.Equal(manifest, c.image.manifest):
+		return errWrongImage
+	case c.client == manifestOnly:
+		return nil
+	}
+	if err := c.getWhole(ctx, c.image.config, 0); err != nil {
+		return fmt.Errorf("config: %w", err)
+	}
+	return atOnce(c.image.layers, func(layer *blob) error {
+		c.mu.Lock()
+		have := c.have[layer]
+		c.mu.Unlock()
+		if have {
+			return nil
+		}
+		if err := c.getLayer(ctx, layer); err != nil {
+			return fmt.Errorf("%v: %w", layer, err)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.have[layer] = true
+		return nil
+	})
+}
+
+func atOnce[T any](all []T, f func(T) error) error {
+	var running sync.WaitGroup
+	errs := make([]error, len(all))
+	for i, one := range all {
+		running.Go(func() { errs[i] = f(one) })
+	}
+	running.Wait()
+	return errors.Join(errs...)
+}
+
+func (c *client) getLayer(ctx context.Context, layer *blob) error {
+	half := layer.size() / 2
+	getSpan := func(s span) error { return c.getRange(ctx, layer, s, fmt.Sprintf("bytes=%d-%d", s.start, s.end-1)) }
+	switch c.client {
+	case whole:
+		return c.getWhole(ctx, layer, 0)
+	case leaves:
+		return c.getWhole(ctx, layer, half)
+	case resumed:
+		if err := c.getWhole(ctx, layer, half); err != nil {
+			return err
+		}
+		return c.getRange(ctx, layer, span{half, layer.size()}, fmt.Sprintf("bytes=%d-", half))
+	case parallel:
+		return atOnce(c.spans(layer), getSpan)
+	}
+	var wrong error // a client notices wrong bytes only at the end, by the digest
+	for _, s := range c.spans(layer) {
+		if err := getSpan(s); errors.Is(err, errWrongRange) {
+			wrong = err
+		} else if err != nil {
+			return err
+		}
+	}
+	return wrong
+}
+
+// getWhole requests a whole blob. It leaves after leaveAt bytes, unless that is 0.
+func (c *client) getWhole(ctx context.Context, b *blob, leaveAt int64) error {
+	resp, err := c.get(ctx, "blobs/"+b.digest, "")
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if leaveAt > 0 {
+		return c.compare(io.LimitReader(resp.Body, leaveAt), b.data[:leaveAt], errWrongRange)
+	}
+	return c.compare(resp.Body, b.data, errWrongWhole)
+}
+
+func (c *client) getRange(ctx context.Context, b *blob, s span, header string) error {
+	resp, err := c.get(ctx, "blobs/"+b.digest, header)
+	if err != nil {
+		return fmt.Errorf("%s: %w", header, err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusOK { // the server ignores ranges
+		err = c.compare(io.LimitReader(resp.Body, s.end), b.data[:s.end], errWrongRange)
+	} else {
+		err = c.compare(resp.Body, b.data[s.start:s.end], errWrongRange)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", header, err)
+	}
+	return nil
+}
+
+func (c *client) get(ctx context.Context, path, ranges string) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.node.Mirror()+"/v2/"+c.image.Repo+"/"+path+"?ns="+c.registry, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Accept", string(c.image.Manifest.MediaType))
+	if ranges != "" {
+		req.Header.Set("Range", ranges)
+	}
+	if c.private {
+		req.SetBasicAuth(harness.User, rightPassword)
+	}
+	resp, err := harness.HTTPClient.Do(req)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the URL
+	}
+	if resp.StatusCode >= 300 {
+		defer resp.Body.Close()
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 200))
+		return nil, errors.New(strconv.Itoa(resp.StatusCode) + " " + string(text))
+	}
+	return resp, nil
+}
+
+// compare reads body to its end. It returns wrong if that end is clean and the bytes are not want.
+func (c *client) compare(body io.Reader, want []byte, wrong error) error {
+	buf, same := make([]byte, 64*kib), true
+	for {
+		n, err := body.Read(buf)
+		c.progress()
+		if same = same && bytes.HasPrefix(want, buf[:n]); same {
+			want = want[n:]
+		}
+		switch {
+		case err == io.EOF && same && len(want) == 0:
+			return nil
+		case err == io.EOF:
+			return wrong
+		case err != nil:
+			return err
+		}
+	}
+}
+
+// progress ends a pause in which no byte came.
+func (c *client) progress() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if pause := time.Since(c.lastByte); pause > longPause {
+		c.waited += pause
+	}
+	c.lastByte = time.Now()
+	c.watchdog.Reset(giveUp)
+}

@@ -1,0 +1,287 @@
+package worlds
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// world is one case: sources, hosts, and what happens there. It depends on its seed alone.
+type world struct {
+	seed     uint64
+	registry registryKind
+	mirror   mirrorKind // of the hosts that have one
+	private  []string   // repositories that need credentials
+	hosts    []host
+	steps    []step
+}
+
+type registryKind string
+
+const (
+	healthyRegistry registryKind = "healthy"
+	slowRegistry    registryKind = "slow"
+	noRanges        registryKind = "without ranges"
+	redirects       registryKind = "redirects to a storage"
+	storageOfSeed   registryKind = "redirects to a storage that only the seed reaches"
+)
+
+type mirrorKind string
+
+const (
+	healthyMirror mirrorKind = "healthy"
+	staleMirror   mirrorKind = "stale"   // has an older image under each tag, and nothing else
+	damagedMirror mirrorKind = "damaged" // has a wrong byte in the first layer of each image
+	failingMirror mirrorKind = "failing" // responds with 500
+	hangingMirror mirrorKind = "hanging" // accepts requests and never responds
+	downMirror    mirrorKind = "down"    // refuses connections
+)
+
+type host struct {
+	zone       string
+	seed       bool
+	cache      int64  // cache-size; 0 is the default, which has room for everything
+	diskFull   bool   // less than min-free is free
+	mirror     bool   // its runtime lists the world's mirror
+	password   string // in the node's own credentials; "" if it has none
+	containerd string // a repository whose image is in containerd's content store
+	damaged    bool   // containerd's file of the first layer has a wrong byte
+}
+
+// roomy reports whether the host can keep all images.
+func (h host) roomy() bool { return h.cache == 0 && !h.diskFull }
+
+// step is some pulls that run at the same time. The next step begins when the mesh is idle.
+type step struct {
+	event   event // happens before the pulls
+	eventAt int   // a host
+	bad     badResponse
+	badAt   int // how many GETs of layers the registry answers properly before the bad one
+	pulls   []pull
+}
+
+type event string
+
+const (
+	noEvent event = ""
+	restart event = "restart"
+	kill    event = "kill and restart"
+)
+
+type badResponse string
+
+const (
+	noBadResponse badResponse = ""
+	wrongByte     badResponse = "wrong byte"
+	cutOff        badResponse = "cut off"
+	tooShort      badResponse = "too short" // half of the bytes, with a Content-Length that fits
+	webPage       badResponse = "web page"
+	status500     badResponse = "500"
+	status429     badResponse = "429"
+)
+
+type pull struct {
+	host   int
+	client clientKind
+	repo   string
+	seed   uint64 // for the client's ranges
+}
+
+type clientKind string
+
+const (
+	whole        clientKind = "whole"
+	crane        clientKind = "crane"
+	resumed      clientKind = "resumed" // closes its connection half-way, and asks for the rest
+	inOrder      clientKind = "ranges in order"
+	parallel     clientKind = "parallel ranges"
+	scattered    clientKind = "scattered ranges"
+	lazy         clientKind = "lazy"
+	manifestOnly clientKind = "manifest only"
+	leaves       clientKind = "leaves half-way"
+	preheatSeeds clientKind = "preheat"
+	preheatAll   clientKind = "preheat --scope all"
+	pin          clientKind = "pin"
+)
+
+// isCommand reports whether the client is a command of meshd.
+func (k clientKind) isCommand() bool { return k == preheatSeeds || k == preheatAll || k == pin }
+
+// readsRanges reports whether the client puts its layers together from ranges, or parts of them.
+func (k clientKind) readsRanges() bool {
+	return k == resumed || k == inOrder || k == parallel || k == scattered || k == lazy
+}
+
+// dice draws values. A value that is listed twice is twice as likely.
+type dice struct{ *rand.Rand }
+
+func oneOf[T any](d dice, values ...T) T { return values[d.IntN(len(values))] }
+func (d dice) oneIn(n int) bool          { return d.IntN(n) == 0 }
+
+// draw returns the world of a seed. A world has few repositories, so that its steps meet.
+func draw(seed uint64) world {
+	d := dice{rand.New(rand.NewPCG(seed, 0))}
+	repos := slices.Sorted(maps.Keys(layerSizes))
+	d.Shuffle(len(repos), func(i, j int) { repos[i], repos[j] = repos[j], repos[i] })
+	repos = repos[:oneOf(d, 1, 2, 2, 3)]
+
+	w := world{seed: seed, registry: oneOf(d, healthyRegistry, healthyRegistry, healthyRegistry, slowRegistry, noRanges, redirects)}
+	for _, repo := range repos {
+		if d.oneIn(4) {
+			w.private = append(w.private, repo)
+		}
+	}
+	w.drawHosts(d, repos)
+	if d.oneIn(3) {
+		w.drawMirror(d)
+	} else if h := w.hosts[0]; h.seed && h.roomy() && len(w.private) == 0 && d.oneIn(3) {
+		w.registry = storageOfSeed
+	}
+	for range 3 + d.IntN(4) {
+		w.steps = append(w.steps, w.drawStep(d, repos))
+	}
+	return w
+}
+
+// drawHosts draws up to three hosts, and perhaps a seed, which is the first.
+func (w *world) drawHosts(d dice, repos []string) {
+	count, smallCaches := oneOf(d, 1, 2, 2, 3), d.oneIn(2)
+	seed := d.oneIn(2)
+	if seed {
+		count++
+	}
+	for i := range count {
+		h := host{zone: "east", seed: seed && i == 0, password: oneOf(d, "", "", rightPassword, rightPassword, "wrong")}
+		if i > 0 && d.oneIn(6) {
+			h.zone = "west"
+		}
+		if smallCaches {
+			h.cache = oneOf[int64](d, 0, 5*mib, 10*mib, 16*mib)
+			h.diskFull = h.cache == 0 && d.oneIn(3)
+		}
+		if len(w.private) == 0 {
+			h.password = ""
+		}
+		if !h.seed && d.oneIn(8) {
+			h.containerd, h.damaged = oneOf(d, repos...), d.oneIn(2)
+		}
+		w.hosts = append(w.hosts, h)
+	}
+}
+
+// drawMirror gives a mirror to all hosts, to the first (the seed, if there is one), or to the last.
+func (w *world) drawMirror(d dice) {
+	w.mirror = oneOf(d, healthyMirror, staleMirror, damagedMirror, damagedMirror, failingMirror, hangingMirror, downMirror)
+	having := oneOf(d, w.hosts, w.hosts[:1], w.hosts[len(w.hosts)-1:])
+	for i := range having {
+		having[i].mirror = true
+	}
+}
+
+func (w *world) drawStep(d dice, repos []string) (s step) {
+	if d.oneIn(8) {
+		s.event, s.eventAt = oneOf(d, restart, kill), d.IntN(len(w.hosts))
+	}
+	if d.oneIn(3) {
+		s.bad, s.badAt = oneOf(d, wrongByte, wrongByte, wrongByte, cutOff, tooShort, webPage, status500, status429), oneOf(d, 0, 0, 1, 2)
+	}
+	for count := oneOf(d, 1, 1, 1, 2, 3); len(s.pulls) < count; {
+		p := pull{host: d.IntN(len(w.hosts)), repo: oneOf(d, repos...), seed: d.Uint64()}
+		p.client = oneOf(d, whole, whole, whole, whole, crane, resumed, resumed, inOrder, inOrder, parallel, parallel,
+			scattered, lazy, lazy, manifestOnly, leaves, preheatSeeds, preheatAll, pin)
+		if w.supports(p) {
+			s.pulls = append(s.pulls, p)
+		}
+	}
+	return s
+}
+
+// supports reports whether the manual says that a pull works in this world.
+func (w *world) supports(p pull) bool {
+	h, private := w.hosts[p.host], slices.Contains(w.private, p.repo)
+	switch {
+	case p.client.isCommand():
+		return (!private || h.password == rightPassword) && !slices.ContainsFunc(w.targets(p), func(i int) bool { return !w.hosts[i].roomy() })
+	case p.client == crane:
+		return !private
+	case p.client.readsRanges(): // they do not go through seeds
+		return w.registry != storageOfSeed
+	}
+	return true
+}
+
+// targets returns the hosts onto which a pull brings its image.
+func (w *world) targets(p pull) (hosts []int) {
+	for i := range w.hosts {
+		onSeed := p.client == preheatSeeds && w.hosts[0].seed
+		if p.client == preheatAll || onSeed && i == 0 || !onSeed && i == p.host {
+			hosts = append(hosts, i)
+		}
+	}
+	return hosts
+}
+
+// mirrorOf returns the kind of mirror that a host asks for a repository, or "" if it gets the
+// repository from the registry in any case.
+func (w *world) mirrorOf(host int, repo string) mirrorKind {
+	if !w.hosts[host].mirror || slices.Contains(w.private, repo) {
+		return ""
+	}
+	return w.mirror
+}
+
+// imageOf returns the image that a pull would get without meshd.
+func (w *world) imageOf(p pull, images *catalog) *image {
+	if w.mirrorOf(p.host, p.repo) == staleMirror {
+		return images.old[p.repo]
+	}
+	return images.latest[p.repo]
+}
+
+func (w world) String() string {
+	lines := []string{fmt.Sprintf("world %d: registry %s, private %v", w.seed, w.registry, w.private)}
+	for i, h := range w.hosts {
+		line := fmt.Sprintf("host %d: %s", i+1, h.zone)
+		add := func(applies bool, text string) {
+			if applies {
+				line += ", " + text
+			}
+		}
+		add(h.seed, "seed")
+		add(h.cache > 0, fmt.Sprintf("cache of %d MiB", h.cache/mib))
+		add(h.diskFull, "full disk")
+		add(h.mirror, string(w.mirror)+" mirror")
+		add(h.password == rightPassword, "credentials")
+		add(h.password != rightPassword && h.password != "", "wrong credentials")
+		add(h.containerd != "", "containerd has "+h.containerd)
+		add(h.damaged, "damaged there")
+		lines = append(lines, line)
+	}
+	for i, s := range w.steps {
+		var parts []string
+		if s.event != noEvent {
+			parts = append(parts, fmt.Sprintf("%s of host %d", s.event, s.eventAt+1))
+		}
+		if s.bad != noBadResponse {
+			parts = append(parts, fmt.Sprintf("response %d is bad (%s)", s.badAt+1, s.bad))
+		}
+		for _, p := range s.pulls {
+			parts = append(parts, p.String())
+		}
+		lines = append(lines, fmt.Sprintf("step %d: %s", i+1, strings.Join(parts, "; ")))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (p pull) String() string { return fmt.Sprintf("host %d gets %s (%s)", p.host+1, p.repo, p.client) }
+
+func TestWorldDependsOnSeedOnly(t *testing.T) {
+	for seed := range uint64(1000) {
+		if first, second := draw(seed).String(), draw(seed).String(); first != second {
+			t.Fatalf("one seed gives two worlds:\n%s\n%s", first, second)
+		}
+	}
+}

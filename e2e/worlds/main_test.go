@@ -1,0 +1,9 @@
+package worlds
+
+import (
+	"testing"
+
+	"github.com/meshd-project/meshd/e2e/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }

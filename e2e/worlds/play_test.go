@@ -1,0 +1,202 @@
+package worlds
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/meshd-project/meshd/e2e/harness"
+)
+
+// record is what has happened in a step.
+type record struct {
+	results   []result // of its pulls
+	responses []response
+	before    []hostState // after the step's event
+	after     []hostState
+}
+
+// hostState is what a node says about itself.
+type hostState struct {
+	OriginBytes map[string]int64 `json:"origin_bytes"` // by reason
+	Store       struct{ Bytes int64 }
+	Quarantined []struct {
+		Why   string
+		Until time.Time
+	}
+	at       time.Time
+	stored   map[*blob]int64 // bytes
+	complete map[*blob]bool
+}
+
+// game is a world that is being played.
+type game struct {
+	world
+	t       *testing.T
+	images  *catalog
+	sources *sources
+	mesh    *harness.Mesh
+}
+
+// play starts the sources and nodes of a world, and runs its steps.
+func play(t *testing.T, w world, images *catalog) (records []record) {
+	n := harness.NewNetwork(t)
+	g := &game{world: w, t: t, images: images, sources: startSources(t, n, w, images)}
+	g.mesh = &harness.Mesh{Net: n, Origin: "http://" + g.sources.nowhere, Dir: t.TempDir()}
+	var specs []harness.NodeSpec
+	var flags [][]string
+	for i, h := range w.hosts {
+		specs = append(specs, harness.NodeSpec{Zone: h.zone, Seed: h.seed})
+		flags = append(flags, g.prepareHost(h, filepath.Join(g.mesh.Dir, fmt.Sprint("host-", i+1))))
+	}
+	g.mesh.FlagsOf = func(n *harness.Node) []string { return flags[slices.Index(g.mesh.Nodes, n)] }
+	g.mesh.Start(t, specs...)
+	for _, s := range w.steps {
+		r := g.playStep(s)
+		records = append(records, r)
+		if slices.ContainsFunc(r.results, func(r result) bool { return r.waited >= giveUp }) {
+			break // further steps would take as long
+		}
+	}
+	return records
+}
+
+// prepareHost writes the files that a host has apart from meshd's own, and returns the node's flags.
+func (g *game) prepareHost(h host, dir string) []string {
+	write := func(name string, data []byte) string {
+		name = filepath.Join(dir, name)
+		harness.Must(g.t, os.MkdirAll(filepath.Dir(name), 0o700))
+		harness.Must(g.t, os.WriteFile(name, data, 0o600))
+		return name
+	}
+	s := g.sources
+	registry := s.registry + "=https://" + s.registry + ",ca=" + s.ca
+	if h.password != "" {
+		registry += ",credentials=" + write("credentials", []byte(harness.User+":"+h.password))
+	}
+	if h.seed && g.registry == storageOfSeed {
+		registry += ",cert=" + s.cert + ",key=" + s.key
+	}
+	flags := []string{"--registry", registry, "--default-registry", s.registry, "--mirrors-from", filepath.Join(dir, "certs.d")}
+	if h.mirror {
+		write("certs.d/_default/hosts.toml", fmt.Appendf(nil, "[host.%q]\n[host.%q]\n", "http://127.0.0.1:65001", "http://"+s.mirror))
+	}
+	if h.cache > 0 {
+		flags = append(flags, "--cache-size", fmt.Sprint(h.cache))
+	}
+	if h.diskFull {
+		flags = append(flags, "--min-free", "1000TiB")
+	}
+	if h.containerd != "" {
+		for i, layer := range g.images.latest[h.containerd].layers {
+			data := layer.data
+			if i == 0 && h.damaged {
+				data = bytes.Clone(data)
+				data[len(data)/3] ^= 1
+			}
+			write("content/blobs/"+strings.Replace(layer.digest, ":", "/", 1), data)
+		}
+		flags = append(flags, "--containerd-content", filepath.Join(dir, "content"))
+	}
+	return flags
+}
+
+func (g *game) playStep(s step) record {
+	if s.event != noEvent {
+		n := g.mesh.Nodes[s.eventAt]
+		if s.event == restart {
+			harness.Must(g.t, n.Terminate(g.t, time.Minute))
+		}
+		n.Kill()
+		n.Start(g.t)
+		g.mesh.WaitJoined(g.t)
+	}
+	r := record{before: g.states(), results: make([]result, len(s.pulls))}
+	g.sources.beginStep(s)
+	var clients []func() error
+	for i, p := range s.pulls {
+		c := &client{
+			pull: p, t: g.t, node: g.mesh.Nodes[p.host], registry: g.sources.registry,
+			image: g.imageOf(p, g.images), private: slices.Contains(g.private, p.repo),
+		}
+		clients = append(clients, func() error { r.results[i] = c.run(); return nil })
+	}
+	harness.Concurrently(g.t, clients...)
+	g.waitUntilIdle()
+	r.after, r.responses = g.states(), g.sources.endStep()
+	return r
+}
+
+// waitUntilIdle waits for what goes on after the clients have left, such as the copies of a seed.
+// Those begin a moment later, so the mesh has to be idle twice in a row.
+func (g *game) waitUntilIdle() {
+	deadline := time.Now().Add(time.Minute)
+	for idle := 0; idle < 2 && time.Now().Before(deadline); {
+		time.Sleep(100 * time.Millisecond)
+		idle++
+		if !g.sources.idle() || slices.ContainsFunc(g.mesh.Nodes, func(n *harness.Node) bool { return n.Status(g.t).Pulls.N > 0 }) {
+			idle = 0
+		}
+	}
+}
+
+func (g *game) states() (all []hostState) {
+	for _, n := range g.mesh.Nodes {
+		s := hostState{at: time.Now(), stored: map[*blob]int64{}, complete: map[*blob]bool{}}
+		g.ask(n, "/v1/status", &s)
+		var cache struct {
+			Blobs []struct {
+				Digest   string
+				Bytes    int64
+				Complete bool
+			}
+		}
+		g.ask(n, "/v1/cache", &cache)
+		for _, listed := range cache.Blobs {
+			if b := g.images.blobs[listed.Digest]; b != nil && b != b.of.config {
+				s.stored[b] += listed.Bytes
+				s.complete[b] = s.complete[b] || listed.Complete
+			}
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// ask reads from a node's admin API, with the token that it takes to see private blobs.
+func (g *game) ask(n *harness.Node, path string, into any) {
+	token, err := os.ReadFile(filepath.Join(n.Dir, "admin.token"))
+	harness.Must(g.t, err)
+	req, err := http.NewRequest(http.MethodGet, "http://"+n.Admin()+path, nil)
+	harness.Must(g.t, err)
+	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	resp, err := harness.HTTPClient.Do(req)
+	harness.Must(g.t, err)
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		g.t.Fatalf("%s of %s: %s", path, n.Name, resp.Status)
+	}
+	harness.Must(g.t, json.NewDecoder(resp.Body).Decode(into))
+}
+
+func (r record) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\nstep of %v\n", r.after[0].at.Sub(r.before[0].at).Round(time.Millisecond))
+	for _, p := range r.results {
+		fmt.Fprintf(&b, "  pull: done %v, waited %v, failures %q\n", p.done, p.waited, p.failures)
+	}
+	for _, s := range r.responses {
+		fmt.Fprintf(&b, "  GET %v %s: %d bytes, complete %v, bad %v, from the mirror %v\n", s.layer, s.asked, s.sent, s.complete, s.bad, s.fromMirror)
+	}
+	for i, h := range r.after {
+		fmt.Fprintf(&b, "  host %d has %v, and has read %v\n", i+1, h.stored, h.OriginBytes)
+	}
+	return b.String()
+}
