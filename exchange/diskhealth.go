@@ -62,7 +62,7 @@ func remedy(err error) string {
 // failed notes that the store could not take a blob of need bytes, because of err. It logs the
 // error unless the one before has the same remedy.
 func (h *diskHealth) failed(need int64, err error) {
-	if !isDiskError(err) {
+	if !isDiskError(err) || errors.Is(err, store.ErrNoSpareRoom) {
 		return
 	}
 	h.mu.Lock()

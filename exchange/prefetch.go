@@ -74,7 +74,7 @@ func (x *Exchange) HasRoom(wants []Want) bool {
 		info, _ := x.store.Stat(w.name())
 		missing += max(min(w.Size, swarm.MaxBlobSize)-info.Room, 0)
 	}
-	return missing == 0 || x.store.Fits(missing) == nil
+	return missing == 0 || x.store.FitsForClient(missing) == nil
 }
 
 // name returns the name under which the wanted blob is fetched and stored.

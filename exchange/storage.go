@@ -61,10 +61,10 @@ func (x *Exchange) reserveBlob(d digest.Digest) {
 }
 
 // withRoom calls take, which takes room in the store for a pull. If there is none, prefetches give
-// way, and withRoom calls it again.
+// way unless their blobs rank higher, and withRoom calls it again.
 func (x *Exchange) withRoom(p *pull, take func() error) error {
 	err := take()
-	if errors.Is(err, store.ErrNoSpace) && !p.users.onlyPrefetched() {
+	if errors.Is(err, store.ErrNoSpace) && !errors.Is(err, store.ErrNoSpareRoom) && !p.users.onlyPrefetched() {
 		x.endPrefetches()
 		err = take()
 	}
@@ -116,11 +116,17 @@ func (p *pull) dropOtherSize(size int64) error {
 }
 
 func (p *pull) beginPartial(st *store.Store, size int64, sparse bool) error {
-	l, begin := swarm.LayoutOf(size), st.Begin
-	if sparse {
-		begin = st.BeginSparse
+	l := swarm.LayoutOf(size)
+	var partial *store.Partial
+	var err error
+	switch {
+	case p.users.onlyCached():
+		partial, err = st.BeginForClient(p.digest, size, l.PieceSize, sparse)
+	case sparse:
+		partial, err = st.BeginSparse(p.digest, size, l.PieceSize)
+	default:
+		partial, err = st.Begin(p.digest, size, l.PieceSize)
 	}
-	partial, err := begin(p.digest, size, l.PieceSize)
 	if err != nil {
 		return err
 	}

@@ -52,6 +52,14 @@ func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error
 	if !ok {
 		return ctx.Err()
 	}
+	// A manifest counts as pulled, because layers that were pulled are of no use without it.
+	if !b.Manifest || b.Size > maxManifest {
+		name := b.Digest
+		if b.Private {
+			name, _ = store.Scoped(b.Registry, b.Digest) // without a name, Copy refuses the blob
+		}
+		defer c.store.ExpectCopy(name)()
+	}
 	err := c.exchange.Copy(ctx, from, exchange.Used{Digest: b.Digest, Size: b.Size, Origin: originRef(b.Ref), Private: b.Private})
 	if err != nil || !b.Manifest || b.Private {
 		return err

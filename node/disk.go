@@ -59,6 +59,7 @@ func openStore(cfg *Config) (*store.Store, error) {
 	}
 	c := storeConfig(cfg.Store, inDataDir(cfg, BlobDir), int64(disk.Blocks)*int64(disk.Bsize))
 	c.PinsCopy = inDataDir(cfg, config.PinsFile)
+	c.OwnDisk = hasOwnDisk(os.DirFS("/"), cfg.DataDir)
 	c.MaxDirty = memoryLimit(os.DirFS("/")) / 4 // the page cache counts towards the limit
 	s, err := store.Open(c)
 	if err != nil {

@@ -51,6 +51,8 @@ type Config struct {
 	// FreeTarget is how many bytes of the disk are free after an eviction that MinFree made
 	// necessary. 0: MinFree, which evicts only what is needed.
 	FreeTarget int64
+	// OwnDisk says that no other program writes to the disk, so clients need no room there.
+	OwnDisk bool
 	// MaxDirty limits the bytes of blobs that wait in memory for the disk. Further pieces are written
 	// at once, and their writers wait if the disk is slow. 0: only the kernel limits them.
 	MaxDirty int64

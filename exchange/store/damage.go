@@ -19,7 +19,9 @@ func (s *Store) retireDamaged(e *entry, checks *pieceChecks, why error) {
 	}
 	s.scrubs.Corrupt++
 	if !drop {
+		partial.class = e.class
 		s.unsynced.remove(e)
+		delete(s.forClients, e)
 		s.addEntry(partial)
 	}
 	s.mu.Unlock()

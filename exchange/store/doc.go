@@ -33,7 +33,8 @@
 //	                         its mtime is the last use
 //	blobs/ALG/HEX            complete blob, unless it is external        see above; never after Put
 //	blobs/ALG/HEX.meta       sidecar: piece size, piece hashes, media    only when Put adds a media
-//	                         type; its mtime is the last use             type to a stored blob
+//	                         type; its mtime is the last use, and its    type to a stored blob
+//	                         mode marks copies and unsynced blobs
 //	states/HEX.ALG           of a large blob: the State before each      never
 //	                         piece, for peers (states.go)
 //	pins                     JSON: the blobs that must stay              before Pin or Unpin returns
@@ -84,13 +85,23 @@
 // # Room
 //
 // Config.Capacity limits the bytes of all blobs. A partial blob counts in full from Begin or Reserve
-// until Close, and else with its pieces; sidecars and journals (under 0.02 %) do not count. The store
-// makes room by evicting what was used least recently, complete or not. Open Blobs, open Partials and
-// pinned blobs are never evicted. If evicting everything else is not enough, it evicts nothing and
-// returns ErrNoSpace. Where the file system can, Begin reserves the disk blocks of the whole blob, so
-// that a disk that fills up later does not fail the pull. Close frees those that were not written.
+// until Close, and else with its pieces; sidecars and journals (under 0.02 %) do not count. Where the
+// file system can, Begin reserves the disk blocks of the whole blob, so that a disk that fills up later
+// does not fail the pull. Close frees those that were not written.
 //
-// space.go says how much room is needed, lru.go which blobs go first, and evict.go evicts them.
+// One order says what is evicted first: the last use of a blob, plus the lead of its class.
+//
+//	class       blobs                                     lead     limit for the class
+//	wanted      pulled or preheated                       a week   none
+//	copied      taken by a seed unasked (ExpectCopy)      none     half of the store
+//	oversized   partials that can never be complete here  none     half, or what is unused
+//
+// A new blob evicts only blobs that come before it in this order. Open Blobs, open Partials, and
+// blobs with a Pin or a Hold are never evicted. If evicting the others is not enough, the store
+// evicts nothing and returns ErrNoSpace. The writes of clients come before all blobs (yield.go).
+//
+// space.go says how much room is needed, class.go and lru.go which blobs go first, and evict.go
+// evicts them.
 // Evicted blobs are gone at once. But the call that evicts deletes only as many files as it needs
 // room for, and Run deletes the others.
 //

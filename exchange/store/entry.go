@@ -27,6 +27,8 @@ type entry struct {
 	layout      pieceLayout
 	mediaType   string
 	state       state
+	class       class
+	forClient   bool      // its last Begin was BeginForClient
 	external    bool      // the data is a file in Config.ExternalDir and takes no room here
 	inIndex     bool      // the index file describes the entry as it is
 	refs        int       // open Blobs

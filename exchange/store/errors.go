@@ -22,7 +22,9 @@ var (
 	ErrLocked         = errors.New("store directory is locked by another process")
 	ErrUnsupported    = errors.New("digest algorithm is not supported")
 	ErrInvalid        = errors.New("invalid argument")
-	ErrPinned         = fmt.Errorf("%w: pinned", ErrInUse) // Unpin releases it
+	// ErrNoSpareRoom is the ErrNoSpace of a copy (ExpectCopy). There may be room for other blobs.
+	ErrNoSpareRoom = fmt.Errorf("%w for copies", ErrNoSpace)
+	ErrPinned      = fmt.Errorf("%w: pinned", ErrInUse) // Unpin releases it
 )
 
 // describe puts the operation and the blob in front of an error that is about to be returned.

@@ -15,30 +15,58 @@ type eviction struct {
 }
 
 // planEviction returns the entries that have to be evicted before there is room for need: none if
-// there is already, else enough to reach Config.LowWater and Config.FreeTarget. If evicting
-// everything unused is not enough, it returns ErrNoSpace, and without a need all of that too.
-// Store.mu must be held.
+// there is already, else enough to reach Config.LowWater and Config.FreeTarget. If evicting all that
+// the class of need may evict is not enough, it returns ErrNoSpace, and without a need all of that
+// too. Store.mu must be held.
 func (s *Store) planEviction(need demand) (plan eviction, err error) {
-	over, above, err := s.excessBytes(need)
-	plan.urgent = over
-	over, above = over-s.leftovers.bytes, above-s.leftovers.bytes
-	if err != nil || over <= 0 {
+	disk, err := s.diskSpace()
+	if err != nil {
 		return plan, err
 	}
-	if over > s.bytes && need != (demand{}) {
-		return plan, fmt.Errorf("%w: %d bytes short even after evicting everything", ErrNoSpace, over-s.bytes)
+	refusal := ErrNoSpace
+	if need.class == classCopied {
+		refusal = ErrNoSpareRoom
 	}
-	for e := range s.evictable() {
-		plan.victims = append(plan.victims, e)
-		over -= e.room()
-		if above -= e.room(); above <= 0 {
-			break
+	over, above := s.excessBytes(need, disk)
+	plan.urgent = over
+	freed := s.leftovers.bytes
+	if over-freed > s.bytes && need != (demand{}) {
+		return plan, fmt.Errorf("%w: %d bytes short even after evicting everything", refusal, over-freed-s.bytes)
+	}
+	if excess := s.classExcess(need, disk); excess > 0 {
+		own := s.addVictims(&plan, need.class, excess, func(e *entry) bool { return e.class == need.class })
+		if own < excess {
+			return plan, fmt.Errorf("%w: copies and oversized blobs get only half of the cache", refusal)
 		}
+		freed += own
 	}
-	if over > 0 {
-		return plan, fmt.Errorf("%w: %d bytes short even after evicting everything unused", ErrNoSpace, over)
+	if over > freed {
+		chosen := make(map[*entry]bool)
+		for _, e := range plan.victims {
+			chosen[e] = true
+		}
+		freed += s.addVictims(&plan, need.class, above-freed, func(e *entry) bool { return !chosen[e] })
+	}
+	if over > freed {
+		return plan, fmt.Errorf("%w: %d bytes short even after evicting all that may go for it", refusal, over-freed)
 	}
 	return plan, nil
+}
+
+// addVictims adds to a plan the first entries that match and may be evicted for class c, until they
+// have n bytes. It returns how many bytes they have. Store.mu must be held.
+func (s *Store) addVictims(plan *eviction, c class, n int64, match func(*entry) bool) (room int64) {
+	now := s.now()
+	for e := range s.evictable() {
+		if room >= n || !c.mayEvict(e, now) {
+			break
+		}
+		if match(e) {
+			plan.victims = append(plan.victims, e)
+			room += e.room()
+		}
+	}
+	return room
 }
 
 // evict removes the victims from s.entries. It moves as many files to trash/ as are urgent, and

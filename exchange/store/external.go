@@ -250,8 +250,9 @@ func (s *Store) dropOwnCopy(e *entry, borrowed *os.File) bool {
 	} else { // a borrowed file is new, and a scrub would take it out of the page cache
 		e.scrubbed = time.Time{}
 	}
+	s.setClass(e, classWanted)
 	e.external, e.inIndex, e.checks = true, false, nil
-	s.bytes -= e.room()
+	s.count(e, -e.room())
 	s.unsynced.remove(e)
 	s.moveToTrash(s.paths.blob(e.digest), &out)
 	log.Infow("blob is in the external directory, deleting own copy", "blob", e.digest, "bytes", e.room())

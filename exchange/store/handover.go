@@ -127,7 +127,7 @@ func (s *Store) copyBack(ctx context.Context, e *entry) error {
 	}
 	s.mu.Lock()
 	temp := s.nextTrash()
-	s.bytes += b.Size()
+	s.count(e, b.Size())
 	s.mu.Unlock()
 	defer s.remove(temp)
 	err = s.writeCopy(ctx, temp, b)
@@ -143,7 +143,7 @@ func (s *Store) copyBack(ctx context.Context, e *entry) error {
 		err = s.disk.Rename(temp, s.paths.blob(e.digest))
 	}
 	if err != nil {
-		s.bytes -= b.Size()
+		s.count(e, -b.Size())
 		return err
 	}
 	e.external, e.inIndex, e.checks = false, false, nil

@@ -44,6 +44,7 @@ type indexed struct {
 	PieceSize int64         `json:"piece_size"`
 	MediaType string        `json:"media_type,omitempty"`
 	External  bool          `json:"external,omitempty"`
+	Copied    bool          `json:"copied,omitempty"`
 	Used      time.Time     `json:"used"`
 	Scrubbed  time.Time     `json:"scrubbed,omitzero"`
 }
@@ -189,7 +190,7 @@ func (s *Store) listForIndex() []indexed {
 		if e.inIndex = s.belongsInIndex(e, now); e.inIndex {
 			list = append(list, indexed{
 				Digest: e.digest, Size: e.layout.size, PieceSize: e.layout.pieceSize, MediaType: e.mediaType,
-				External: e.external, Used: e.used.UTC(), Scrubbed: e.scrubbed.UTC().Truncate(time.Second),
+				External: e.external, Copied: e.class == classCopied, Used: e.used.UTC(), Scrubbed: e.scrubbed.UTC().Truncate(time.Second),
 			})
 		}
 	}
@@ -207,12 +208,15 @@ func (s *Store) recoverIndexed(b *indexed) bool {
 		digest: b.Digest, layout: l, mediaType: b.MediaType, state: stateComplete, external: b.External,
 		inIndex: true, used: b.Used, stamped: b.Used,
 	}
+	if b.Copied && !b.External {
+		e.class = classCopied
+	}
 	if !b.Scrubbed.After(s.now()) { // else the clock was wrong
 		e.scrubbed = b.Scrubbed
 	}
 	s.addEntry(e)
 	if !b.External {
-		s.bytes += b.Size
+		s.count(e, b.Size)
 	}
 	return true
 }

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// useQueue has the entries in the order of their last use, so that an eviction costs the same
-// however many blobs there are. Nobody tells it when an entry is used or removed: it notices that
-// when the entry comes first. Store.mu guards it.
+// useQueue has the entries in the order of their rank (class.go), so that an eviction costs the
+// same however many blobs there are. Nobody tells it when an entry is used or removed: it notices
+// that when the entry comes first. Store.mu guards it.
 type useQueue struct {
 	heap useHeap
 	// pinned has the entries that were pinned when they came first. They wait here, so that not
@@ -19,14 +19,14 @@ type useQueue struct {
 	firstFree time.Time // when the first of their pins expires; zero: never
 }
 
-// queued is an entry with its last use as the queue knows it.
+// queued is an entry with its rank as the queue knows it.
 type queued struct {
 	e    *entry
-	used time.Time
+	rank time.Time
 }
 
 func (a queued) compare(b queued) int {
-	return cmp.Or(a.used.Compare(b.used), cmp.Compare(a.e.digest, b.e.digest))
+	return cmp.Or(a.rank.Compare(b.rank), cmp.Compare(a.e.digest, b.e.digest))
 }
 
 // useHeap implements heap.Interface.
@@ -46,7 +46,7 @@ func (h *useHeap) Pop() any {
 
 func (q *useQueue) push(entries ...*entry) {
 	for _, e := range entries {
-		heap.Push(&q.heap, queued{e, e.used})
+		heap.Push(&q.heap, queued{e, e.rank()})
 	}
 }
 
@@ -54,6 +54,14 @@ func (q *useQueue) push(entries ...*entry) {
 func (q *useQueue) requeue(e *entry) {
 	if !slices.Contains(q.pinned, e) && !slices.ContainsFunc(q.heap, func(q queued) bool { return q.e == e }) {
 		q.push(e)
+	}
+}
+
+// moveUp tells the queue that the rank of an entry has become earlier.
+func (q *useQueue) moveUp(e *entry) {
+	if i := slices.IndexFunc(q.heap, func(q queued) bool { return q.e == e }); i >= 0 {
+		q.heap[i].rank = e.rank()
+		heap.Fix(&q.heap, i)
 	}
 }
 
@@ -92,7 +100,7 @@ func (s *Store) setAside(e *entry) {
 	}
 }
 
-// evictable yields the entries that may be evicted, the least recently used first. It changes no
+// evictable yields the entries that may be evicted, in the order of their rank. It changes no
 // entry. Store.mu must be held.
 func (s *Store) evictable() iter.Seq[*entry] {
 	return func(yield func(*entry) bool) {
@@ -106,13 +114,13 @@ func (s *Store) evictable() iter.Seq[*entry] {
 			next := heap.Pop(&q.heap).(queued)
 			switch e := next.e; {
 			case s.entries[e.digest] != e || e.external:
-			case !e.used.Equal(next.used):
+			case !e.rank().Equal(next.rank):
 				q.push(e)
 			case s.pins.holds(e.digest, now):
 				s.setAside(e)
 			default:
 				passed = append(passed, e)
-				if e.idle() && !yield(e) {
+				if e.idle() && s.held[e.digest] == 0 && !yield(e) {
 					return
 				}
 			}

@@ -8,8 +8,8 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// checkRoomEvery is how often Run checks whether other programs have filled the disk.
-const checkRoomEvery = time.Minute
+// syncExternalEvery is how often Run looks for changes of the external directory.
+const syncExternalEvery = time.Minute
 
 // settleEvery is how often Run looks for blobs to sync or to copy.
 const settleEvery = 2 * time.Second
@@ -23,13 +23,14 @@ func (s *Store) Run(ctx context.Context) error {
 	defer work.Wait()
 	work.Go(func() { s.deleteLeftovers(ctx) })
 	work.Go(func() { s.settle(ctx) })
+	work.Go(func() { s.watchDisk(ctx) })
 	if s.external != nil {
 		work.Go(func() { s.runHandOver(ctx) })
 	}
 	if s.cfg.ScrubRate > 0 {
 		work.Go(func() { s.scrub(ctx) })
 	}
-	tick := time.NewTicker(checkRoomEvery)
+	tick := time.NewTicker(syncExternalEvery)
 	defer tick.Stop()
 	saveIndex := time.NewTicker(saveIndexEvery)
 	defer saveIndex.Stop()
@@ -40,7 +41,6 @@ func (s *Store) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 			s.syncExternal(ctx)
-			s.shrink()
 			s.pinsDue.Store(true)
 		case <-saveIndex.C:
 			s.saveIndex(manyChanges)

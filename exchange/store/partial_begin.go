@@ -21,29 +21,43 @@ import (
 // ErrComplete: the store has the blob. ErrInUse: a Partial or Put of it is in progress.
 // ErrNoSpace: the blob does not fit even after evicting everything unused.
 func (s *Store) Begin(d digest.Digest, size, pieceSize int64) (*Partial, error) {
-	return s.begin(d, size, pieceSize, false)
+	return s.begin(d, size, pieceSize, false, false)
 }
 
 // BeginSparse is Begin for a blob of which only some pieces are wanted. A piece takes its room when
 // it is written, so any write may evict blobs or return ErrNoSpace. A piece of an earlier Partial
 // counts as held at once, and is hashed when it is first read.
 func (s *Store) BeginSparse(d digest.Digest, size, pieceSize int64) (*Partial, error) {
-	return s.begin(d, size, pieceSize, true)
+	return s.begin(d, size, pieceSize, true, false)
 }
 
-func (s *Store) begin(d digest.Digest, size, pieceSize int64, sparse bool) (p *Partial, err error) {
+// BeginForClient is Begin, or BeginSparse, for a blob that a client of this host writes to the disk
+// too. The store takes the blob only if the disk has room for both copies (yield.go).
+func (s *Store) BeginForClient(d digest.Digest, size, pieceSize int64, sparse bool) (*Partial, error) {
+	return s.begin(d, size, pieceSize, sparse, true)
+}
+
+func (s *Store) begin(d digest.Digest, size, pieceSize int64, sparse, forClient bool) (p *Partial, err error) {
 	defer describe("begin", d, &err)
 	l, err := s.startWrite(d, size, pieceSize)
 	if err != nil {
 		return nil, err
 	}
 	defer s.ops.Done()
-	if p, err = s.resumePartial(d, l, sparse); p == nil && err == nil {
-		e, need := &entry{digest: d, layout: l}, l.size
+	disk, err := s.diskSpace()
+	if err != nil {
+		return nil, err
+	}
+	e := &entry{digest: d, layout: l, forClient: forClient}
+	s.mu.Lock()
+	e.class = s.classify(e, disk, s.pinnedRoom())
+	s.mu.Unlock()
+	if p, err = s.resumePartial(e, sparse); p == nil && err == nil {
+		n := l.size
 		if sparse {
-			e.spared, need = l.size, min(l.size, l.pieceSize)
+			e.spared, n = l.size, min(l.size, l.pieceSize)
 		}
-		err = s.create(e, newBlob(need), func() (err error) { p, err = s.createPartialFiles(e, sparse); return err })
+		err = s.create(e, func() demand { return s.demandFor(e, n) }, func() (err error) { p, err = s.createPartialFiles(e, sparse); return err })
 	}
 	if err != nil {
 		return nil, err
@@ -51,6 +65,9 @@ func (s *Store) begin(d digest.Digest, size, pieceSize int64, sparse bool) (p *P
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.e.state, p.e.partial, p.e.used = stateOpen, p, s.now()
+	if p.e.class == classCopied && s.copying[d] == 0 { // Want was called meanwhile
+		s.setClass(p.e, classWanted)
+	}
 	return p, nil
 }
 
@@ -80,16 +97,18 @@ func (s *Store) reserveAll(e *entry, data file, missing int64) error {
 	return s.grow(e, e.layout.size, func() error { return s.allocate(e, data, missing) })
 }
 
-// resumePartial reopens the files that an earlier Partial of the same blob and layout left. It
-// returns nil if there are none that can be used.
-func (s *Store) resumePartial(d digest.Digest, l pieceLayout, sparse bool) (*Partial, error) {
+// resumePartial reopens the files that an earlier Partial left, if it had the digest and the
+// layout of like. It returns nil if there are none that can be used.
+func (s *Store) resumePartial(like *entry, sparse bool) (*Partial, error) {
+	d := like.digest
 	s.mu.Lock()
 	e := s.entries[d]
-	if e == nil || e.state != stateResumable || e.layout != l {
+	if e == nil || e.state != stateResumable || e.layout != like.layout {
 		s.mu.Unlock()
 		return nil, nil
 	}
-	e.state = stateBusy
+	e.state, e.forClient = stateBusy, like.forClient
+	s.setClass(e, like.class)
 	kept, room := e.journaled, e.room()
 	s.mu.Unlock()
 	p, err := s.reopenPartialFiles(e, kept, sparse)

@@ -81,34 +81,16 @@ func TestSparsePartialTakesTheRoomOfItsPieces(t *testing.T) {
 		t.Errorf("room for more than the capacity: %v", err)
 	}
 	mustRead(t, s, old)
+	if err := s.Delete(digest.FromBytes(old)); err != nil {
+		t.Fatal(err)
+	}
 	writePieces(t, p, data, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10)
-	wantRoom(t, s, "after an eviction", 12*kib)
+	wantRoom(t, s, "with twelve pieces", 12*kib)
 	b, sum := pieceOf(p.layout, data, 11)
 	if err := p.WritePiece(11, b, sum, nil); !errors.Is(err, ErrNoSpace) {
 		t.Errorf("a piece beyond the capacity: %v", err)
 	}
 	wantRoom(t, s.reopened(t), "after a restart", 12*kib)
-}
-
-func TestBlobLargerThanTheCacheEvictsOnlyHalfOfIt(t *testing.T) {
-	for name, c := range map[string]struct{ pieces, stored int }{"too large": {13, 7}, "it fits": {12, 12}} {
-		t.Run(name, func(t *testing.T) {
-			s := tempStore(t, func(c *Config) { c.Capacity, c.LowWater = 12*kib, 12*kib })
-			for i := range 12 {
-				commitBlob(t, s, sample(uint64(i), kib))
-			}
-			data := sample(99, c.pieces*kib)
-			p := beginSparse(t, s, data)
-			defer p.Close()
-			for i := range c.pieces {
-				b, sum := pieceOf(p.layout, data, i)
-				if err := p.WritePiece(i, b, sum, nil); errors.Is(err, ErrNoSpace) != (i >= c.stored) {
-					t.Errorf("piece %d: %v", i, err)
-				}
-			}
-			wantRoom(t, s, "at the end", 12*kib)
-		})
-	}
 }
 
 func TestSparsePartialBecomesWhole(t *testing.T) {

@@ -164,6 +164,9 @@ func (s *Store) markComplete(e *entry, checks *pieceChecks, refs int) {
 	defer s.mu.Unlock()
 	e.state, e.used, e.stamped, e.scrubbed, e.completed = stateComplete, now, now, now, now
 	s.setRoom(e, e.layout.size)
+	if e.class == classOversized { // the disk has got more room
+		s.setClass(e, classWanted)
+	}
 	e.journaled = journaled{}
 	s.setUnallocated(e, 0)
 	e.refs += refs

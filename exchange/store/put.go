@@ -26,8 +26,9 @@ func (s *Store) Put(d digest.Digest, mediaType string, data []byte) (err error) 
 		return ErrDigestMismatch
 	}
 	e := &entry{digest: d, layout: l, mediaType: mediaType}
-	err = s.create(e, newBlob(l.size), func() error { return s.putFiles(e, data) })
+	err = s.create(e, func() demand { return newBlob(l.size) }, func() error { return s.putFiles(e, data) })
 	if errors.Is(err, ErrComplete) {
+		s.Want(d)
 		return s.setMediaType(d, mediaType)
 	}
 	return err

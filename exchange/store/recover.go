@@ -30,6 +30,7 @@ func (s *Store) recover() error {
 			return err
 		}
 	}
+	s.classifyPartials()
 	s.recoverUses()
 	s.removeOrphanedStates()
 	for _, dir := range s.paths.dirs() {
@@ -39,6 +40,20 @@ func (s *Store) recover() error {
 	}
 	s.shrink()
 	return nil
+}
+
+// classifyPartials finds the oversized partials. That takes the room of all blobs to be known.
+func (s *Store) classifyPartials() {
+	disk, err := s.diskSpace()
+	if err != nil {
+		return
+	}
+	pinned := s.pinnedRoom()
+	for _, e := range s.entries {
+		if e.state == stateResumable {
+			s.setClass(e, s.classify(e, disk, pinned))
+		}
+	}
 }
 
 func (s *Store) emptyTrash() error {
@@ -129,7 +144,7 @@ func (s *Store) recoverBlob(d digest.Digest, info, meta fs.FileInfo) {
 		layout: pieceLayout{size: info.Size(), pieceSize: s.cfg.PieceSize(info.Size())},
 	}
 	if meta != nil {
-		e.used = meta.ModTime()
+		e.used, e.class = meta.ModTime(), classOfSidecar(meta.Mode())
 	}
 	if meta != nil && meta.Mode()&unsyncedMark != 0 {
 		e.doubted.Store(true)
@@ -137,7 +152,7 @@ func (s *Store) recoverBlob(d digest.Digest, info, meta fs.FileInfo) {
 	}
 	e.stamped = e.used
 	s.addEntry(e)
-	s.bytes += e.layout.size
+	s.count(e, e.layout.size)
 	side, err := s.readSidecarHeader(d)
 	switch {
 	case err == nil && side.layout.size != info.Size():
@@ -185,7 +200,7 @@ func (s *Store) recoverPartials(a digest.Algorithm) error {
 		}
 		e.spared = e.layout.size - s.trimRecovered(e, info)
 		s.addEntry(e)
-		s.bytes += e.room()
+		s.count(e, e.room())
 		kept[name], kept[name+journalExt] = true, true
 	}
 	for name := range files {

@@ -64,11 +64,12 @@ func (s *Store) removeEntry(e *entry, out *removal) {
 func (s *Store) forgetEntry(e *entry, out *removal) {
 	delete(s.entries, e.digest)
 	s.unsynced.remove(e)
+	delete(s.forClients, e)
 	if e.external || e.state == stateComplete || e.state == stateResumable {
 		out.evicted = append(out.evicted, e.digest)
 	}
 	if !e.external {
-		s.bytes -= e.room()
+		s.count(e, -e.room())
 		s.setUnallocated(e, 0)
 	}
 }

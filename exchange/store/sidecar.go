@@ -107,6 +107,22 @@ func (s *Store) writeSidecar(d digest.Digest, side Outline, sync bool) error {
 	return s.replaceFile(s.paths.meta(d), b, sync)
 }
 
+// wantedMark is a bit in the mode of a sidecar that only a blob of classCopied lacks.
+const wantedMark os.FileMode = 0o200
+
+// markSidecar records in the mode of a blob's sidecar, if there is one, whether the blob is unsynced
+// and whether it is a copy. Store.mu must be held.
+func (s *Store) markSidecar(e *entry) {
+	mode := os.FileMode(0o400)
+	if e.class != classCopied {
+		mode |= wantedMark
+	}
+	if _, unsynced := s.unsynced.entries[e]; unsynced {
+		mode |= unsyncedMark
+	}
+	_ = os.Chmod(s.paths.meta(e.digest), mode)
+}
+
 // replaceFile replaces the content of a file in one step.
 func (s *Store) replaceFile(name string, data []byte, sync bool) error {
 	if err := s.writeFile(name+tempExt, data, sync); err != nil {

@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 
@@ -13,10 +12,19 @@ import (
 type demand struct {
 	cache int64 // bytes of Config.Capacity; negative: it may be exceeded
 	disk  int64 // bytes that are still to be written to the disk
+	class class
 }
 
 // newBlob returns what a blob of size bytes needs that is not on the disk yet.
 func newBlob(size int64) demand { return demand{cache: size, disk: size} }
+
+// demandFor returns what a partial needs for n more bytes. That includes the room that clients need
+// on the disk. Store.mu must be held.
+func (s *Store) demandFor(e *entry, n int64) demand {
+	need := s.withClient(demand{cache: n, disk: n, class: e.class}, e.forClient)
+	need.disk += s.clientBytes()
+	return need
+}
 
 // startWrite begins a call that stores a blob of size bytes: see startOp.
 func (s *Store) startWrite(d digest.Digest, size, pieceSize int64) (pieceLayout, error) {
@@ -32,8 +40,8 @@ func (s *Store) startWrite(d digest.Digest, size, pieceSize int64) (pieceLayout,
 
 // create reserves room for a new blob, adds its entry, and calls makeFiles, which has the entry and
 // its files to itself. It replaces a closed partial of the same blob. ErrComplete if the store has
-// the blob, ErrInUse if another call is writing it.
-func (s *Store) create(e *entry, need demand, makeFiles func() error) error {
+// the blob, ErrInUse if another call is writing it. need is called with Store.mu held.
+func (s *Store) create(e *entry, need func() demand, makeFiles func() error) error {
 	var out removal
 	defer s.notifyEvicted(&out)
 	s.roomMu.Lock()
@@ -56,19 +64,20 @@ func (s *Store) create(e *entry, need demand, makeFiles func() error) error {
 // reserve makes room for e and adds it to s.entries. Store.roomMu must be held until the files
 // of e have their blocks. The caller deletes the files in out at once, and calls notifyEvicted
 // after it has released roomMu.
-func (s *Store) reserve(e *entry, need demand, out *removal) error {
+func (s *Store) reserve(e *entry, need func() demand, out *removal) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.vacate(e.digest, out); err != nil {
 		return err
 	}
-	plan, err := s.planEviction(need)
+	plan, err := s.planEviction(need())
 	if err != nil {
 		return err
 	}
 	s.evict(plan, out)
 	s.addEntry(e)
-	s.bytes += e.room()
+	s.count(e, e.room())
+	s.noteClient(e)
 	return nil
 }
 
@@ -94,34 +103,26 @@ func (s *Store) addRoom(e *entry, n int64, out *removal) error {
 	if n = min(n, e.spared); n == 0 {
 		return nil
 	}
-	plan, err := s.planEviction(newBlob(n))
+	plan, err := s.planEviction(s.demandFor(e, n))
 	if err != nil {
 		return err
 	}
-	if len(plan.victims) > 0 && s.crowdsOut(e) {
-		return fmt.Errorf("%w: the blob is larger than the cache, and has half of it already", ErrNoSpace)
-	}
 	s.evict(plan, out)
 	s.setRoom(e, e.room()+n)
+	s.noteClient(e)
 	s.setUnallocated(e, e.unallocated+n)
 	return nil
 }
 
-// crowdsOut reports whether a partial that can never become complete takes more room than all other
-// blobs together. It evicts no more of them then. Otherwise a client that downloads such a blob in
-// ranges would empty the cache for nothing. Store.mu must be held.
-func (s *Store) crowdsOut(e *entry) bool {
-	others := s.bytes - e.room()
-	if e.room() <= others {
-		return false
-	}
-	over, _, err := s.excessBytes(newBlob(e.spared))
-	return err == nil && over > others+s.leftovers.bytes
+// count adds n bytes of an entry to the room that is taken. Store.mu must be held.
+func (s *Store) count(e *entry, n int64) {
+	s.bytes += n
+	s.classBytes[e.class] += n
 }
 
 // setRoom changes how much room an entry of s.entries takes. Store.mu must be held.
 func (s *Store) setRoom(e *entry, room int64) {
-	s.bytes += room - e.room()
+	s.count(e, room-e.room())
 	e.spared = e.layout.size - room
 }
 
@@ -187,29 +188,38 @@ func (s *Store) Fits(size int64) error {
 	return err
 }
 
+// diskSpace is the state of the disk, in bytes.
+type diskSpace struct{ free, minFree int64 }
+
+func (s *Store) diskSpace() (diskSpace, error) {
+	free, total, err := s.disk.Free(s.paths.root)
+	if errors.Is(err, fs.ErrNotExist) { // Open had no room for it
+		free, total, err = s.disk.Free(filepath.Dir(s.paths.root))
+	}
+	return diskSpace{free, s.cfg.Reserved(total)}, err
+}
+
+// mostOnDisk returns how many bytes of blobs the disk could take if the store were empty. Store.mu
+// must be held.
+func (s *Store) mostOnDisk(disk diskSpace) int64 {
+	return s.bytes + s.leftovers.bytes - s.unallocated + disk.free - disk.minFree
+}
+
 // excessBytes returns how many bytes have to be evicted before need fits the capacity and the disk
 // (over), and how many to reach Config.LowWater and Config.FreeTarget as well (above).
 // Leftovers count as not evicted yet.
-func (s *Store) excessBytes(need demand) (over, above int64, err error) {
+func (s *Store) excessBytes(need demand, disk diskSpace) (over, above int64) {
 	if s.cfg.Capacity > 0 && need.cache >= 0 {
 		taken := s.bytes + s.leftovers.bytes
 		if over = taken + need.cache - s.cfg.Capacity; over > 0 {
 			above = taken + need.cache - s.cfg.LowWater
 		}
 	}
-	free, total, err := s.disk.Free(s.paths.root)
-	if errors.Is(err, fs.ErrNotExist) { // Open had no room for it
-		free, total, err = s.disk.Free(filepath.Dir(s.paths.root))
-	}
-	if err != nil {
-		return 0, 0, err
-	}
-	minFree := s.cfg.Reserved(total)
-	if short := need.disk + s.unallocated + minFree - free; short > 0 {
+	if short := need.disk + s.unallocated + disk.minFree - disk.free; short > 0 {
 		over = max(over, short)
-		above = max(above, short+max(s.cfg.FreeTarget-minFree, 0))
+		above = max(above, short+max(s.cfg.FreeTarget-disk.minFree, 0))
 	}
-	return over, above, nil
+	return over, above
 }
 
 // makeRoom evicts blobs until there is room for need. If there is not enough to evict, it evicts

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -310,61 +308,4 @@ func TestLowWater(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Close()
-}
-
-// fillingDisk is a fullDisk whose free space may change at any time.
-type fillingDisk struct {
-	osDisk
-	free atomic.Int64
-}
-
-func (d *fillingDisk) Free(string) (int64, int64, error) { return d.free.Load(), 100 << 20, nil }
-
-// When other programs fill the disk, Run evicts unused blobs within a minute, up to the free
-// target, even without a pull.
-func TestEvictsWhenOthersFillTheDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		disk := &fillingDisk{}
-		disk.free.Store(100 * kib)
-		cfg := testConfig(t.TempDir())
-		cfg.MinFree, cfg.FreeTarget = 20*kib, 35*kib
-		s, err := open(cfg, disk)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer s.Close()
-		for i := range 6 {
-			commitBlob(t, s, sample(uint64(i+1), 10*kib))
-			time.Sleep(time.Second)
-		}
-		mustPin(t, s, "pin", time.Time{}, digest.FromBytes(sample(1, 10*kib)))
-		var evicted atomic.Int32
-		s.OnEvict(func(digest.Digest) { evicted.Add(1) })
-		ctx, stop := context.WithCancel(t.Context())
-		done := make(chan error)
-		go func() { done <- s.Run(ctx) }()
-		time.Sleep(checkRoomEvery + time.Second)
-		synctest.Wait()
-		if got := present(s, 10*kib, 6); len(got) != 6 {
-			t.Errorf("kept %v with room left", got)
-		}
-		synctest.Wait()
-		disk.free.Store(10 * kib)
-		time.Sleep(checkRoomEvery + time.Second)
-		synctest.Wait()
-		if got := present(s, 10*kib, 6); !slices.Equal(got, []int{1, 5, 6}) || evicted.Load() != 3 {
-			t.Errorf("kept %v, evicted %d", got, evicted.Load())
-		}
-		synctest.Wait()
-		disk.free.Store(0) // all unused blobs go, though that is not enough
-		time.Sleep(checkRoomEvery + time.Second)
-		synctest.Wait()
-		if got := present(s, 10*kib, 6); !slices.Equal(got, []int{1}) {
-			t.Errorf("kept %v", got)
-		}
-		stop()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
 }

@@ -83,7 +83,7 @@ func (p *Spool) Keep(d digest.Digest, pieceSize int64) (err error) {
 	}
 	defer p.s.ops.Done()
 	e := &entry{digest: d, layout: l}
-	if err := p.s.create(e, demand{cache: p.written.n}, func() error { return p.moveTo(e) }); err != nil {
+	if err := p.s.create(e, func() demand { return demand{cache: l.size} }, func() error { return p.moveTo(e) }); err != nil {
 		return err
 	}
 	p.s.partialClosed(e, journaled{}, l.size)

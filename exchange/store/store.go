@@ -62,9 +62,13 @@ type Store struct {
 	mu          sync.Mutex
 	closed      bool
 	entries     map[digest.Digest]*entry
-	bytes       int64 // sum of the entries' room, without external ones
-	unallocated int64 // sum of entry.unallocated over all entries
+	bytes       int64          // sum of the entries' room, without external ones
+	classBytes  [classes]int64 // the same for each class
+	unallocated int64          // sum of entry.unallocated over all entries
 	byUse       useQueue
+	copying     nameCounts          // calls of ExpectCopy
+	held        nameCounts          // Holds
+	forClients  map[*entry]struct{} // see clientBytes
 	leftovers   leftovers
 	unsynced    unsyncedSet
 	borrowed    map[*entry]*os.File // see handover.go; a change needs entry.load too
@@ -94,9 +98,10 @@ func open(cfg Config, d disk) (*Store, error) {
 		cfg: cfg.withDefaults(), disk: d, paths: paths{cfg.Dir}, now: time.Now,
 		hashing: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		entries: make(map[digest.Digest]*entry), openedAt: time.Now(),
-		uses:       useLog{path: paths{cfg.Dir}.uses()},
-		leftovers:  leftovers{entries: make(map[digest.Digest]*entry)},
-		unsynced:   unsyncedSet{entries: make(map[*entry]int64)},
+		uses:      useLog{path: paths{cfg.Dir}.uses()},
+		leftovers: leftovers{entries: make(map[digest.Digest]*entry)},
+		unsynced:  unsyncedSet{entries: make(map[*entry]int64)},
+		copying:   make(nameCounts), held: make(nameCounts), forClients: make(map[*entry]struct{}),
 		borrowed:   make(map[*entry]*os.File),
 		writingOut: semaphore.NewWeighted(maxWritingOut), committed: make(chan struct{}, 1),
 		scrubs: scrubber{pauseChanged: make(chan struct{})},

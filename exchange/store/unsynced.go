@@ -54,18 +54,15 @@ func (s *Store) allowDirty(e *entry, n int64) bool {
 
 // setUnsynced sets or removes the mark of a blob. If that fails, the piece hashes still protect readers.
 func (s *Store) setUnsynced(e *entry, unsynced bool) {
-	mode := fs.FileMode(0o600)
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if unsynced {
-		mode |= unsyncedMark
 		s.unsynced.add(e, 0)
 	} else {
 		s.unsynced.remove(e)
 	}
-	current := s.entries[e.digest] == e
-	s.mu.Unlock()
-	if current {
-		_ = os.Chmod(s.paths.meta(e.digest), mode)
+	if s.entries[e.digest] == e {
+		s.markSidecar(e)
 	}
 }
 

@@ -85,12 +85,20 @@ func (l *useLog) restart(current func() map[digest.Digest]time.Time) {
 	}
 }
 
-// recoverUses corrects the times of last use that Open has taken from the index file.
+// recoverUses corrects the times of last use and the classes that Open has taken from the index
+// file.
 func (s *Store) recoverUses() {
 	s.uses.needed.Store(s.index.blobs > 0)
 	s.uses.replay(func(d digest.Digest, used time.Time) {
-		if e := s.entries[d]; e != nil && e.state == stateComplete && used.After(e.stamped) {
-			e.used, e.stamped, e.inIndex = used, used, false
+		e := s.entries[d]
+		if e == nil || e.state != stateComplete || !used.After(e.stamped) {
+			return
+		}
+		e.used, e.stamped, e.inIndex = used, used, false
+		if e.class == classCopied {
+			if meta, err := os.Stat(s.paths.meta(d)); err == nil {
+				s.setClass(e, classOfSidecar(meta.Mode()))
+			}
 		}
 	})
 }

@@ -1,5 +1,87 @@
 package store
 
+import (
+	"context"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/sleep"
+)
+
+// The writes of other programs come before the cache. A client writes what it pulls, usually to the
+// same disk, so the store takes a client's blob only if there is room for both copies. Nobody knows
+// what else is written, for example when a runtime unpacks a layer. So Run watches the disk, and
+// evicts blobs as it fills.
+
+const (
+	// fastestWriter is in bytes per second. Run looks at the disk again before such a writer could
+	// have filled it, within minWatchPause and maxWatchPause.
+	fastestWriter = 4 << 30
+	minWatchPause = 10 * time.Millisecond
+	maxWatchPause = 2 * time.Second
+	// freedWithin is how long a file system such as ZFS may take to show the room of deleted files.
+	freedWithin = 10 * time.Second
+)
+
+// withClient adds to a demand the client's own copy of these bytes, if they are for a client.
+func (s *Store) withClient(need demand, forClient bool) demand {
+	if forClient && !s.cfg.OwnDisk {
+		need.disk += need.cache
+	}
+	return need
+}
+
+// noteClient makes clientBytes count an entry that has just taken room. Store.mu must be held.
+func (s *Store) noteClient(e *entry) {
+	if e.forClient && !s.cfg.OwnDisk {
+		s.forClients[e] = struct{}{}
+	}
+}
+
+// clientBytes returns how many bytes clients may still write of the blobs that were begun for them
+// and are in use. Store.mu must be held.
+func (s *Store) clientBytes() (n int64) {
+	for e := range s.forClients {
+		if e.idle() || !e.forClient {
+			delete(s.forClients, e)
+		} else {
+			n += e.room()
+		}
+	}
+	return n
+}
+
+// FitsForClient is Fits for a blob of BeginForClient.
+func (s *Store) FitsForClient(size int64) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, err := s.planEviction(s.withClient(newBlob(size), true))
+	return err
+}
+
+// watchDisk keeps the store within its limits until ctx is done.
+func (s *Store) watchDisk(ctx context.Context) {
+	var freedBy time.Time // until then the disk may show too little free space
+	for {
+		disk, err := s.diskSpace()
+		if !time.Now().Before(freedBy) || disk.free < disk.minFree/2 {
+			evicted := s.Evictions().Blobs
+			s.shrink()
+			if s.Evictions().Blobs > evicted {
+				if after, _ := s.diskSpace(); after.free <= disk.free {
+					freedBy = time.Now().Add(freedWithin)
+				}
+			}
+		}
+		pause := maxWatchPause
+		if err == nil {
+			pause = time.Duration(min(float64(disk.free)/fastestWriter*float64(time.Second), float64(pause)))
+		}
+		if !sleep.For(ctx, max(pause, minWatchPause)) {
+			return
+		}
+	}
+}
+
 // Yield evicts blobs until another program can write n bytes to the disk and still leave
 // Config.MinFree free. If there is not enough to evict, it evicts none and returns ErrNoSpace.
 func (s *Store) Yield(n int64) (err error) {
