@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/opencontainers/go-digest"
 	"go.opentelemetry.io/otel/trace"
 )
 
@@ -18,6 +20,9 @@ import (
 // blob.
 func (x *Exchange) Fetch(ctx context.Context, w Want, progress func(bytes int64)) error {
 	w.Off, w.End, w.Sparse, w.toDisk, w.waiting = 0, 0, false, true, trace.SpanFromContext(ctx)
+	if w.holder == "" { // else it is a copy
+		x.wanted(ctx, w)
+	}
 	h, err := x.open(w)
 	if err != nil {
 		return err
@@ -40,6 +45,52 @@ func (x *Exchange) Fetch(ctx context.Context, w Want, progress func(bytes int64)
 		return fmt.Errorf("fetch %s: %w", w.Digest, err)
 	}
 	return nil
+}
+
+// holdKey is the key of a *store.Hold in a context.
+type holdKey struct{}
+
+// Hold returns a context for the calls of Fetch and Reserve that bring one image. Their blobs, and
+// those named here, are not evicted before release is called.
+func (x *Exchange) Hold(ctx context.Context, names ...digest.Digest) (_ context.Context, release func()) {
+	hold := x.store.NewHold()
+	for _, d := range names {
+		hold.Add(d)
+	}
+	return context.WithValue(ctx, holdKey{}, hold), hold.Release
+}
+
+// Reserve adds blobs to the Hold of ctx. It returns store.ErrNoSpace if the store cannot have all of
+// them at once. It evicts and fetches nothing.
+func (x *Exchange) Reserve(ctx context.Context, wants []Want) error {
+	missing := make(map[digest.Digest]int64)
+	for _, w := range wants {
+		x.wanted(ctx, w)
+		if public, _ := x.store.Stat(w.Digest); !public.Complete {
+			info, _ := x.store.Stat(w.name())
+			missing[w.name()] = max(min(w.Size, swarm.MaxBlobSize)-info.Room, 0)
+		}
+	}
+	var sum int64
+	for _, n := range missing {
+		sum += n
+	}
+	if sum == 0 {
+		return nil
+	}
+	return x.store.Fits(sum)
+}
+
+// wanted tells the store that somebody has asked for a blob, and adds the blob to the Hold of ctx, if
+// there is one. A public copy may serve in place of a private blob, so both names count.
+func (x *Exchange) wanted(ctx context.Context, w Want) {
+	hold, _ := ctx.Value(holdKey{}).(*store.Hold)
+	for _, d := range []digest.Digest{w.Digest, w.name()} {
+		x.store.Want(d)
+		if hold != nil {
+			hold.Add(d)
+		}
+	}
 }
 
 // awaitStored waits until the pull has finished, and calls progress meanwhile. It returns nil

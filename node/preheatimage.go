@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -119,12 +120,33 @@ type preheatBlobs struct {
 }
 
 func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(int64)) error {
-	err := b.exchange.Fetch(ctx, exchange.Want{
+	return preheatError(b.exchange.Fetch(ctx, preheatWant(w), progress))
+}
+
+func preheatWant(w preheat.Want) exchange.Want {
+	return exchange.Want{
 		Digest: w.Digest, Size: w.Size, Class: swarm.Background,
 		Origin:        swarm.OriginRef{Registry: w.Repository.Registry, Repository: w.Repository.Name},
 		Authorization: w.Authorization, FromPeers: w.Private && w.Authorization == "",
-	}, progress)
-	return preheatError(err)
+	}
+}
+
+func (b preheatBlobs) Hold(ctx context.Context, r preheat.Repository, manifests []digest.Digest) (context.Context, func()) {
+	names := slices.Clone(manifests)
+	for _, d := range manifests {
+		if private, err := store.Scoped(r.Registry, d); err == nil {
+			names = append(names, private)
+		}
+	}
+	return b.exchange.Hold(ctx, names...)
+}
+
+func (b preheatBlobs) Reserve(ctx context.Context, wants []preheat.Want) error {
+	all := make([]exchange.Want, len(wants))
+	for i, w := range wants {
+		all[i] = preheatWant(w)
+	}
+	return preheatError(b.exchange.Reserve(ctx, all))
 }
 
 func (b preheatBlobs) Has(w preheat.Want) bool {

@@ -7,7 +7,8 @@
 // it for the job (owner.go).
 //
 // Package exchange transfers the blobs as for a pull: the registry sends each once, and each zone
-// gets each once.
+// gets each once. A node evicts no blob of an image while it fetches the others, so it succeeds only
+// if it has all of them at once.
 //
 // # Unpacked and kept images
 //

@@ -348,3 +348,9 @@ func image(t *testing.T, s string) Image {
 	}
 	return i
 }
+
+func (d *fakeBlobs) Hold(ctx context.Context, _ Repository, _ []digest.Digest) (context.Context, func()) {
+	return ctx, func() {}
+}
+
+func (d *fakeBlobs) Reserve(context.Context, []Want) error { return nil }

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -45,6 +47,8 @@ func newOrder(r Request, c Contents) fetchOrder {
 // progress, it calls tell. Several goroutines call tell. Errors of an order to unpack wrap
 // ErrUnpack or ErrSkipped, or are those of ctx. The note is that of Node.Note.
 func (m *Manager) fetchHere(ctx context.Context, o fetchOrder, authorization string, tell func(report)) (note string, err error) {
+	ctx, release := m.blobs.Hold(ctx, o.Repository, o.manifests())
+	defer release()
 	for _, d := range o.Documents {
 		if err := m.blobs.Keep(o.Repository, d); err != nil {
 			log.Warnw("manifest not stored", "blob", d.Digest, "err", err)
@@ -69,6 +73,17 @@ func (m *Manager) fetchHere(ctx context.Context, o fetchOrder, authorization str
 		return "", fmt.Errorf("%w: a seed without --runtime-socket only fetches the layers", ErrSkipped)
 	}
 	return "", fmt.Errorf("%w: not allowed on that host: start meshd with --runtime-socket", ErrUnpack)
+}
+
+// manifests returns the digests of the manifests that an order names.
+func (o fetchOrder) manifests() (all []digest.Digest) {
+	for _, d := range o.Documents {
+		all = append(all, d.Digest)
+	}
+	if o.Root != "" {
+		all = append(all, o.Root)
+	}
+	return all
 }
 
 // noteImage begins to call Config.Fetching for an order.
@@ -142,8 +157,19 @@ func (o fetchOrder) tellDone(tell func(report)) {
 	}
 }
 
-// fetchAll fetches the blobs of an order. Its error is the reason of the first that failed.
+// fetchAll fetches the blobs of an order. Its error is the reason of the first that failed. If
+// the blobs do not fit the cache together, all fail, and nothing is fetched or evicted.
 func (m *Manager) fetchAll(ctx context.Context, o fetchOrder, authorization string, tell func(report)) error {
+	wants := make([]Want, len(o.Layers))
+	for i, l := range o.Layers {
+		wants[i] = o.want(l, "")
+	}
+	if err := m.blobs.Reserve(ctx, wants); err != nil {
+		for i := range o.Layers {
+			tell(report{Layer: i, State: Failed, Reason: clip(err.Error())})
+		}
+		return err
+	}
 	var reason atomic.Pointer[string]
 	m.fetchBlobs(ctx, o, authorization, func(r report) {
 		if r.State == Failed {

@@ -63,6 +63,11 @@ type Blobs interface {
 	// block. When ctx ends, the fetch stops unless others want the blob too. What has been fetched
 	// stays on disk.
 	Fetch(ctx context.Context, w Want, progress func(bytes int64)) error
+	// Hold returns the context for the calls of Fetch and Reserve that bring one image. Their blobs,
+	// and the manifests with these digests, stay on disk until release is called.
+	Hold(ctx context.Context, r Repository, manifests []digest.Digest) (_ context.Context, release func())
+	// Reserve fails with ErrNoRoom if the cache cannot hold all these blobs at once.
+	Reserve(ctx context.Context, wants []Want) error
 	// Has reports whether a blob is on disk.
 	Has(w Want) bool
 	// Open opens a blob that is on disk.
