@@ -76,7 +76,7 @@ func TestValidate(t *testing.T) {
 		{"low mark above the cache size", func(c *Config) { c.Store.CacheLow = 51 << 30 }, "--cache-low"},
 		{"low mark without a cache size", func(c *Config) { c.Store.CacheSize, c.Store.CacheLow = 0, 1 }, "--cache-low"},
 		{"no cache size", func(c *Config) { c.Store.CacheSize = 0 }, ""},
-		{"free target below the minimum", func(c *Config) { c.Store.FreeTarget = 1 << 20 }, "--free-target"},
+		{"free target below the minimum", func(c *Config) { c.Store.MinFree, c.Store.FreeTarget = 1<<30, 1<<20 }, "--free-target"},
 		{"relative content store", func(c *Config) { c.Store.ContainerdContent = "content" }, "--containerd-content"},
 		{"bucket", func(c *Config) { c.Seed, c.Store.SeedStorage = true, "s3://bucket" }, ""},
 		{"unknown place for private images", func(c *Config) { c.Seeds.Private = "no" }, "--seed-private"},
