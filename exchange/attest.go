@@ -1,9 +1,7 @@
 package exchange
 
 import (
-	"bytes"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -152,37 +150,4 @@ func (t *attesters) convict(right *store.Partial) []Evidence {
 		})
 	}
 	return out
-}
-
-// Evidence proves that a peer lied: it signed a hash for a piece that is not the hash of that
-// piece in the blob that matches the digest. Whoever has the blob can compute the right hash;
-// others have to take this node's word for it.
-type Evidence struct {
-	Time      time.Time     `json:"time"`
-	Peer      peer.ID       `json:"peer"`
-	Digest    digest.Digest `json:"digest"`
-	Size      int64         `json:"size"`        // of the blob, in bytes
-	Piece     int           `json:"piece"`       // from 0
-	PieceSize int64         `json:"piece_size"`  // bytes; the last piece may be shorter
-	Signed    string        `json:"signed_hash"` // SHA-256 in hex, as the peer attested it
-	Proven    string        `json:"proven_hash"` // SHA-256 in hex, of the piece of the right blob
-	Signature []byte        `json:"signature"`   // ed25519, over wire.AttestedText
-}
-
-// Check returns nil if the peer did sign the hash Signed for this piece, and Proven is a different
-// hash. It cannot tell whether Proven is right.
-func (e Evidence) Check() error {
-	signed, err := hex.DecodeString(e.Signed)
-	proven, perr := hex.DecodeString(e.Proven)
-	if err != nil || perr != nil || len(signed) != len(swarm.Hash{}) || len(proven) != len(signed) {
-		return fmt.Errorf("evidence against %s: %q or %q is not a SHA-256", e.Peer, e.Signed, e.Proven)
-	}
-	if bytes.Equal(signed, proven) {
-		return errors.New("evidence against " + e.Peer.String() + ": the hashes are the same")
-	}
-	if err := e.Digest.Validate(); err != nil || e.Size < 0 || e.Piece < 0 {
-		return fmt.Errorf("evidence against %s: invalid digest, size or piece number", e.Peer)
-	}
-	a := wire.Attestation{Hash: swarm.Hash(signed), Attester: swarm.PeerID(e.Peer), Signature: e.Signature}
-	return checkAttestation(a, e.Digest, e.Size, swarm.PieceIndex(e.Piece))
 }

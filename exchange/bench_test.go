@@ -59,13 +59,13 @@ func newHTTPOrigin(b *testing.B, file string) *httpOrigin {
 	return &httpOrigin{url: srv.URL, client: c}
 }
 
-func (o *httpOrigin) Blob(ctx context.Context, _ swarm.OriginRef, _ string, _ digest.Digest, off, n int64) (OriginBody, error) {
+func (o *httpOrigin) Blob(ctx context.Context, q OriginRequest) (OriginBody, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, o.url, nil)
 	if err != nil {
 		return OriginBody{}, err
 	}
-	if n >= 0 {
-		req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", off, off+n-1))
+	if q.N >= 0 {
+		req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", q.Off, q.Off+q.N-1))
 	}
 	resp, err := o.client.Do(req)
 	if err != nil {
@@ -75,7 +75,7 @@ func (o *httpOrigin) Blob(ctx context.Context, _ swarm.OriginRef, _ string, _ di
 	if resp.StatusCode == http.StatusPartialContent {
 		_, total, _ := strings.Cut(resp.Header.Get("Content-Range"), "/")
 		body.Size, _ = strconv.ParseInt(total, 10, 64)
-		body.Offset, body.Ranged = off, true
+		body.Offset, body.Ranged = q.Off, true
 	}
 	return body, nil
 }

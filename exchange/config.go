@@ -61,6 +61,10 @@ type Config struct {
 	// nothing from there just to be quicker than peers. It must not wait. Default: none is.
 	Tunnelled func(registry string) bool
 
+	// HasMirror reports whether this host's container runtime has a mirror of its own for a registry.
+	// It must not wait. Default: it has none.
+	HasMirror func(registry string) bool
+
 	// SeedLogins lets seeds read private blobs for others. Default nil: none does.
 	SeedLogins SeedLogins
 
@@ -88,8 +92,8 @@ type Config struct {
 	// Admit reports whether a peer may be a member and attest pieces. It may be called
 	// concurrently. Default: all may.
 	Admit func(peer.ID) bool
-	// Evidence receives each proof that a peer lied. The blob that proved the lie is not made
-	// durable before Evidence returns. It may be called concurrently. Default: proofs are dropped.
+	// Evidence receives the proofs that a peer has signed wrong hashes, once the peer is quarantined for
+	// that. It may be called concurrently. Default: proofs are dropped.
 	Evidence func(Evidence)
 	// Traces follows pulls through the mesh. Default nil: there are no traces.
 	Traces *tracing.Tracer
@@ -122,6 +126,9 @@ func (c Config) withDefaults() Config {
 	c.ProcDir = cmp.Or(c.ProcDir, "/proc")
 	c.Limits = cmp.Or(c.Limits, new(pace.Limits))
 	c.Swarm = cmp.Or(c.Swarm, swarm.DefaultConfig())
+	if c.HasMirror == nil {
+		c.HasMirror = func(string) bool { return false }
+	}
 	if c.Admit == nil {
 		c.Admit = func(peer.ID) bool { return true }
 	}
@@ -159,15 +166,24 @@ const Protocol = control.Protocol
 // Origin reads blobs from registries. Implementations retry temporary errors, but only before the
 // first byte, and fail when the origin stops sending. All methods may be called concurrently.
 type Origin interface {
-	// Blob starts to read n bytes of a blob at offset off, or all bytes from there if n < 0.
-	// authorization is the header with which a client identified itself, "" for none. Blob must
-	// not keep it after the call.
-	Blob(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest, off, n int64) (OriginBody, error)
+	// Blob starts to read a blob or a range of it.
+	Blob(ctx context.Context, q OriginRequest) (OriginBody, error)
 	// Listed reports whether this node may read from a registry on behalf of peers.
 	Listed(registry string) bool
 	// Classify says what an error of Blob or of its body means, and how long the origin asks not
 	// to be called.
 	Classify(err error) (kind swarm.OriginErrorKind, retryAfter time.Duration)
+}
+
+// OriginRequest says which bytes are read from an origin.
+type OriginRequest struct {
+	Ref    swarm.OriginRef
+	Digest digest.Digest
+	// Authorization is the header with which a client identified itself, "" for none. It must not be
+	// kept after the call.
+	Authorization string
+	Off, N        int64 // N bytes at offset Off, or all bytes from there if N < 0
+	RegistryFirst bool  // mirrors are asked only if the registry fails
 }
 
 // OriginBody is the answer of an origin. A body that ends early fails with io.ErrUnexpectedEOF.
@@ -176,6 +192,8 @@ type OriginBody struct {
 	Size   int64 // of the whole blob in bytes; -1 if the origin does not tell
 	Offset int64 // of the first byte of the body
 	Ranged bool  // the body is only the range that was asked for, not the whole blob
+
+	FromMirror bool // a mirror sends it, not the registry
 
 	spooled bool // the body is a spool file: the origin has sent all of it already
 }

@@ -49,7 +49,8 @@
 //	state.go        blobState: what is here of that blob, its phases, and what its lock promises.
 //	                Only state*.go take that lock: state_disk.go for the file and its writers,
 //	                state_read.go for readers, uploads and reports, state_keeper.go for the keeper
-//	                of the pieces, state_arrival.go and state_window.go for the files of those names
+//	                of the pieces, state_arrival.go, state_leftovers.go and state_window.go for the
+//	                files of those names
 //	pieces.go       which pieces are here, and who has sent them
 //	users.go        for whom a pull stays open
 //	storage.go      a pull's blob on disk: open and write
@@ -59,7 +60,7 @@
 //	fromorigin.go   pieces from the origin
 //	inorder.go      read runs of pieces one after the other while this host is the limit
 //	upload.go       a piece to a peer
-//	attest.go       signed piece hashes, whose are trusted, and the proof that a peer lied
+//	attest.go       signed piece hashes, and whose are trusted; evidence.go: proofs of wrong ones
 //	discover.go     find holders of a blob
 //	announce.go     tell the mesh what is here
 //
@@ -77,6 +78,9 @@
 //	reasons.go      why bytes were read from an origin
 //	unsized.go      an origin that does not tell a blob's size
 //	partials.go     peers get the pieces of partial blobs in the store
+//	leftovers.go    a pull of the whole blob reads again what ranges have left
+//	compare.go      check a partial blob against the verified copy of a peer
+//	mirrors.go      when the registry is asked before the host's mirrors
 //	window.go       the disk refuses a blob: its pieces go through memory to the readers
 //	repair.go       the disk has damaged pieces of an arriving blob: fetch them again
 //	diskhealth.go   whether the disk takes blobs, and what an operator can do about it

@@ -20,6 +20,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sync/semaphore"
@@ -30,6 +31,7 @@ var log = logging.Logger("meshd/exchange")
 // Exchange brings blobs into the store, and serves them to local readers and to peers.
 type Exchange struct {
 	cfg       Config
+	host      host.Host
 	self      peer.ID
 	store     *store.Store
 	origin    Origin    // nil: this node reads no registry
@@ -46,6 +48,7 @@ type Exchange struct {
 	newMember chan struct{}  // signals that there may be another one; capacity 1
 
 	quarantine quarantine          // peers that the core avoids
+	evidence   heldEvidence        // against peers that it does not avoid yet
 	speeds     peerSpeeds          // of peers that send pieces
 	uploads    uploads             // requests of peers that wait for the core's decision
 	searches   *semaphore.Weighted // searches for providers
@@ -55,6 +58,12 @@ type Exchange struct {
 
 	wholeOnly *lru.Cache[peer.ID, time.Time] // peers that sent wrong blocks, and when (arrival.go)
 	throttled *lru.Cache[string, time.Time]  // registries that have refused a seed, and when it said so
+
+	// Blobs that are read from the registry first, and since when (mirrors.go).
+	damagedAtMirror, wantedWithoutMirror *lru.Cache[digest.Digest, time.Time]
+
+	compared    *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
+	comparisons *semaphore.Weighted
 
 	lost atomic.Pointer[lostPeer] // (waits.go)
 
@@ -88,7 +97,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		return nil, err
 	}
 	x = &Exchange{
-		cfg: cfg, self: self, store: st, origin: o, providers: p, gossip: g,
+		cfg: cfg, host: h, self: self, store: st, origin: o, providers: p, gossip: g,
 		notary:    notary{key: key, id: swarm.PeerID(self)},
 		loop:      newEventLoop(swarm.New(cfg.Swarm, rand.Uint64())),
 		pulls:     newPulls(),
@@ -99,6 +108,11 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		throttled: lrucache.New[string, time.Time](maxThrottled),
 		buffers:   &buffers{limit: bufferBytes},
 		windows:   semaphore.NewWeighted(cfg.StreamBytes),
+
+		damagedAtMirror:     lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
+		wantedWithoutMirror: lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
+		compared:            lrucache.New[digest.Digest, int64](maxCompared),
+		comparisons:         semaphore.NewWeighted(maxComparisons),
 	}
 	x.pulls.traces = cfg.Traces
 	x.peers = control.New(control.Config{
@@ -123,6 +137,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 	defer cancel()
 	x.store.OnEvict(func(d digest.Digest) { x.post(swarm.Dropped{Digest: d}) })
 	stopStreams, stopPort := x.peers.Listen(ctx), x.port.Attend()
+	stopHashes := ask.Serve(x.host, hashesProtocol, maxComparisons, compareTimeout, x.sendHashes)
 	x.workers.start(func() { x.reannounceStored(ctx) })
 	x.workers.start(func() { x.keepOpen(ctx) })
 
@@ -136,6 +151,7 @@ func (x *Exchange) Run(ctx context.Context) error {
 
 	stopStreams()
 	stopPort()
+	stopHashes()
 	x.workers.stop()
 	x.peers.Close()
 	for _, p := range x.pulls.stop() {
@@ -176,6 +192,7 @@ func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 	switch m := m.(type) {
 	case swarm.Hello:
 		x.introduceBlob(m.Digest)
+		x.compareWith(ctx, from, m)
 	case swarm.Join:
 		x.introduceBlob(m.Digest)
 	case swarm.Claim:
@@ -193,6 +210,7 @@ func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 		}
 	}
 	x.noteOffer(from, m)
+	x.noteMirrorFlag(m)
 	x.post(swarm.Received{From: swarm.PeerID(from), Msg: m})
 }
 

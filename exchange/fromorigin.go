@@ -107,9 +107,14 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 	}
 	off, n := p.originRange(a)
 	x.counters.originRequests.Add(1)
-	body, err := x.origin.Blob(ctx, a.Origin, authorization, content, off, n)
+	body, err := x.origin.Blob(ctx, OriginRequest{
+		Ref: a.Origin, Digest: content, Authorization: authorization, Off: off, N: n, RegistryFirst: x.avoidsMirrors(a.Digest, a.Origin.Registry),
+	})
 	if err != nil {
 		return err
+	}
+	if body.FromMirror {
+		p.readMirror.Store(true)
 	}
 	body.ReadCloser = closeOnce(body.ReadCloser)
 	if size := p.state.openedSize(); body.Size < 0 && size >= 0 {
@@ -131,6 +136,12 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 	restarts, l, err := p.awaitOpen(ctx, body.Size)
 	if err != nil {
 		return err
+	}
+	if a.Offset > 0 {
+		if a.Offset >= l.Size || a.Offset%l.PieceSize != 0 {
+			return &originError{swarm.OriginInvalid, fmt.Sprintf("no piece begins at byte %d", a.Offset)}
+		}
+		a.First = l.Piece(a.Offset)
 	}
 	f := originFetch{x: x, pull: p, FetchOrigin: a, body: body, restarts: restarts, layout: l}
 	f.progress = progress{Reader: body, report: func(got int64, held bool) {
@@ -154,10 +165,10 @@ func contentAt(d digest.Digest, o swarm.OriginRef) (digest.Digest, error) {
 // if n < 0.
 func (p *pull) originRange(a swarm.FetchOrigin) (off, n int64) {
 	l, known := p.state.openedLayout()
-	if !known {
-		if a.Bytes > 0 {
-			return 0, a.Bytes
-		}
+	switch {
+	case a.Bytes > 0:
+		return a.Offset, a.Bytes
+	case !known:
 		return 0, -1
 	}
 	off, _ = l.Span(a.First)
@@ -191,7 +202,8 @@ type originFetch struct {
 	body     OriginBody
 	progress progress // reads the body
 	layout   swarm.Layout
-	restarts int // of the pull, when the fetch started
+	restarts int          // of the pull, when the fetch started
+	reason   swarm.Reason // for the piece that is being read
 }
 
 // copyPieces reads pieces in order while those before them are hashed and stored, so that network and
@@ -202,8 +214,8 @@ func (f *originFetch) copyPieces(ctx context.Context) error {
 	case !f.body.Ranged: // the whole blob comes
 	case f.Count > 0:
 		end = min(end, f.First+swarm.PieceIndex(f.Count))
-	case f.Bytes > 0 && f.Bytes < f.layout.Size:
-		end = min(end, swarm.PieceIndex(f.Bytes/f.layout.PieceSize))
+	case f.Bytes > 0 && f.Offset+f.Bytes < f.layout.Size:
+		end = min(end, swarm.PieceIndex((f.Offset+f.Bytes)/f.layout.PieceSize))
 	}
 	run, done := f.pull.runs.begin(end)
 	defer done()
@@ -237,6 +249,8 @@ func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.
 		if !p.state.awaitRoom(ctx.Done(), f.restarts, i) {
 			return ctx.Err()
 		}
+		f.x.dropStale(p)
+		f.reason = p.reasonFor(f.Why, i)
 		f.progress.begin(0)
 		began := time.Now()
 		buf, err := f.readPiece(ctx, i, slow)
@@ -252,7 +266,7 @@ func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.
 		if slow = time.Since(began) >= swarm.PassTime; buf == nil {
 			continue
 		}
-		if !run.handOver(ctx, arrivedPiece{index: i, restarts: f.restarts, data: buf, from: originSupplier(f.Why)}, read) {
+		if !run.handOver(ctx, arrivedPiece{index: i, restarts: f.restarts, data: buf, from: originSupplier(f.reason)}, read) {
 			buffers.put(buf)
 			return ctx.Err()
 		}
@@ -301,7 +315,7 @@ func (f *originFetch) readPiece(ctx context.Context, i swarm.PieceIndex, slow bo
 func (f *originFetch) passPiece(ctx context.Context, a *arrival) ([]byte, error) {
 	buf := f.x.buffers.get(a.block)
 	defer f.x.buffers.put(buf)
-	from := originSupplier(f.Why)
+	from := originSupplier(f.reason)
 	attest := func(hash swarm.Hash) (wire.Attestation, error) {
 		return f.x.notary.attest(f.Digest, f.layout.Size, a.index, hash)
 	}
@@ -347,7 +361,7 @@ func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 		n, waited, err := pace.Read(ctx, f.pull.users.class(), &f.progress, buf[got:], limits.Origin, limits.Download)
 		f.progress.waited += waited
 		f.x.counters.in.origin.Add(int64(n))
-		f.x.counters.reasons.fetched[f.Why].Add(int64(n))
+		f.x.counters.reasons.fetched[f.reason].Add(int64(n))
 		f.pull.bytesIn.origin.Add(int64(n))
 		got += n
 		switch {

@@ -155,7 +155,7 @@ func (x *Exchange) refresh(ev swarm.Event) (current swarm.Event, ok bool) {
 func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 	switch a := a.(type) {
 	case swarm.Send:
-		if !x.refusesUnasked(a) && !x.peers.Send(ctx, peer.ID(a.To), a.Msg) {
+		if !x.refusesUnasked(a) && !x.peers.Send(ctx, peer.ID(a.To), x.withMirrorFlag(a.Msg)) {
 			x.loop.pending = append(x.loop.pending, swarm.MemberLost{ID: a.To})
 		}
 	case swarm.FindProviders:
@@ -165,7 +165,7 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 	case swarm.OpenBlob:
 		x.openBlob(a)
 	case swarm.ReserveBlob:
-		x.reserveBlob(a.Digest)
+		x.reserveBlob(a)
 	case swarm.SetWindow:
 		x.setWindow(a)
 	case swarm.RequestPiece:
@@ -198,6 +198,7 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 		x.giveUp(a)
 	case swarm.Quarantine:
 		x.quarantine.set(a, a.Until.Sub(x.now()))
+		x.reportEvidence(a)
 	case swarm.Silent:
 		logSilent(a)
 	default:

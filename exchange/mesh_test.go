@@ -2,6 +2,7 @@ package exchange
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,7 @@ type fakeOrigin struct {
 	slow    time.Duration // before each read
 	line    chan struct{} // if set, all requests share one line: a slow read takes its one place, for 32 KiB
 	vanish  bool          // only the first call of Blob finds the blob
+	badAt   int64         // > 0: the next body that has the byte at this offset has it wrong
 
 	requests atomic.Int64
 	sent     atomic.Int64
@@ -76,33 +78,38 @@ func newOrigin(blobs ...[]byte) *fakeOrigin {
 	return o
 }
 
-func (o *fakeOrigin) Blob(ctx context.Context, ref swarm.OriginRef, auth string, d digest.Digest, off, n int64) (OriginBody, error) {
+func (o *fakeOrigin) Blob(ctx context.Context, q OriginRequest) (OriginBody, error) {
 	first := o.requests.Add(1) == 1
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	b, ok := o.blobs[d]
+	b, ok := o.blobs[q.Digest]
 	size := int64(len(b))
 	switch {
 	case o.fail != nil:
 		return OriginBody{}, o.fail
 	case !ok, o.vanish && !first:
 		return OriginBody{}, errNotFoundAtOrigin
-	case auth != o.auth:
+	case q.Authorization != o.auth:
 		return OriginBody{}, errDenied
-	case off > 0 && o.noRange:
+	case q.Off > 0 && o.noRange:
 		return OriginBody{}, errNoRange
 	}
-	ranged := n >= 0 && !o.noRange
+	ranged := q.N >= 0 && !o.noRange
 	if !ranged {
-		off, n = 0, size
+		q.Off, q.N = 0, size
 	}
-	n = min(n, size-off)
-	body := &fakeBody{o: o, r: bytes.NewReader(b[off : off+n]), ctx: ctx, gate: o.gate, before: o.before, cut: o.cut, slow: o.slow}
+	q.N = min(q.N, size-q.Off)
+	if o.badAt > 0 && q.Off <= o.badAt && o.badAt < q.Off+q.N {
+		b = bytes.Clone(b)
+		b[o.badAt] ^= 1
+		o.badAt = 0
+	}
+	body := &fakeBody{o: o, r: bytes.NewReader(b[q.Off : q.Off+q.N]), ctx: ctx, gate: o.gate, before: o.before, cut: o.cut, slow: o.slow}
 	o.open.Add(1)
 	if o.noSize {
 		size = -1
 	}
-	return OriginBody{ReadCloser: body, Size: size, Offset: off, Ranged: ranged}, nil
+	return OriginBody{ReadCloser: body, Size: size, Offset: q.Off, Ranged: ranged}, nil
 }
 
 func (o *fakeOrigin) Listed(registry string) bool { return registry == testRef.Registry }
@@ -288,6 +295,18 @@ func mesh(t testing.TB, nodes ...*node) {
 			}
 		}
 	}
+}
+
+// simulatedMesh starts a mesh of simulated hosts, for a test with a virtual clock. The default zone is "a".
+func simulatedMesh(t *testing.T, configs ...nodeConfig) (nodes []*node) {
+	t.Helper()
+	hosts, ports := simulated(t, len(configs))
+	for i, c := range configs {
+		c.zone, c.host, c.port = cmp.Or(c.zone, "a"), hosts[i], ports.Listen(fmt.Sprint("host", i))
+		nodes = append(nodes, startNode(t, c))
+	}
+	mesh(t, nodes...)
+	return nodes
 }
 
 func want(d digest.Digest, size int64) Want {

@@ -13,6 +13,7 @@ import (
 type offers struct {
 	mu       sync.Mutex       // guards the fields below
 	pieces   []bool           // by index: some peer has offered the piece
+	leftover swarm.Bitmap     // pieces that this node or a peer had as leftovers
 	answered map[peer.ID]bool // true if the peer wants the blob or has some of it
 	askedAt  time.Time        // when await was first called
 	changed  chan struct{}    // closed by the next message; nil while nobody waits
@@ -24,6 +25,9 @@ func (x *Exchange) noteOffer(from peer.ID, msg swarm.Message) {
 	case swarm.Hello:
 		x.pulls.get(m.Digest).changeOffers(func(o *offers) {
 			o.answered[from] = m.Want || m.Have.Count() > 0
+			if m.Leftovers {
+				o.addLeftovers(m.Have)
+			}
 			for i := range m.Have.Len() {
 				if m.Have.Has(swarm.PieceIndex(i)) {
 					o.add(swarm.Units{First: uint32(i), Count: 1})
@@ -63,6 +67,25 @@ func (o *offers) add(runs ...swarm.Units) {
 			o.pieces[i] = true
 		}
 	}
+}
+
+// addLeftovers notes pieces that have left the origin before, but that nobody has verified. The caller
+// holds o.mu.
+func (o *offers) addLeftovers(pieces swarm.Bitmap) {
+	if o.leftover.Len() < pieces.Len() {
+		o.leftover = swarm.NewBitmap(pieces.Len())
+	}
+	for i := range swarm.PieceIndex(pieces.Len()) {
+		if pieces.Has(i) {
+			o.leftover.Set(i)
+		}
+	}
+}
+
+func (o *offers) isLeftover(i swarm.PieceIndex) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.leftover.Has(i)
 }
 
 // await reports whether enough becomes true before all members have answered. enough is told which

@@ -237,6 +237,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	h.want.Authorization, h.want.waiting = "", nil
 	if !w.Origin.Zero() {
 		p.origins.add(w.Origin, w.Authorization)
+		p.lacksMirror.Store(!x.cfg.HasMirror(w.Origin.Registry))
 	}
 	p.trace.Follow(w.waiting)
 	x.introducePartial(w.Digest, w.Size) // so that seeds know these pieces before they read the origin
@@ -313,7 +314,7 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 	}
 	r := &Reader{
 		x: h.x, pull: h.pull, blob: h.blob, size: h.size, part: h.want.isPart() && n < h.size,
-		start: off, off: off, end: off + n, closed: make(chan struct{}),
+		sparse: h.want.Sparse, start: off, off: off, end: off + n, closed: make(chan struct{}),
 		delivery: h.delivery, prefetched: h.prefetched, reported: off,
 	}
 	if h.prefetched != nil && h.prefetched.size != h.size {
@@ -321,6 +322,7 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 	}
 	if h.pull != nil {
 		r.pieceSize = swarm.LayoutOf(h.size).PieceSize
+		r.cautiousUntil = time.Now().Add(h.caution(r) - h.waited)
 		r.waited(h.waited)
 		h.waited = 0
 		r.register()

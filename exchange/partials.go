@@ -11,7 +11,13 @@ import (
 // when somebody asks for it, and forgets it again.
 
 // keepPartial closes the partial blob of a pull that has ended, and announces what stays of it.
+// Ranges of a blob that has run out of room do not stay: they could never be verified here.
 func (x *Exchange) keepPartial(p *pull) {
+	if partial := p.state.takeUnverifiable(); partial != nil {
+		if err := partial.Discard(); err != nil {
+			log.Warnw("cannot delete partial blob", "blob", p.digest, "err", err)
+		}
+	}
 	p.closePartial()
 	if _, err := x.store.Stat(p.digest); err != nil {
 		x.post(swarm.Dropped{Digest: p.digest})
@@ -34,7 +40,7 @@ func (x *Exchange) introducePartial(d digest.Digest, size int64) {
 	for _, i := range pieces {
 		have.Set(swarm.PieceIndex(i))
 	}
-	x.post(swarm.Held{Digest: d, Size: info.Size, Have: have, Closed: true})
+	x.post(swarm.Held{Digest: d, Size: info.Size, Have: have, Closed: true, FromRanges: info.FromRanges})
 }
 
 // openPartialPiece finds a piece of a partial blob in the store.

@@ -40,9 +40,8 @@ func leavePartial(t *testing.T, a *node, d digest.Digest, data []byte, n int) {
 	}
 }
 
-// If a restarted node has a part of a blob on disk, peers find that part and read it.
-// The origin sends only the missing pieces, once, and a client of the restarted node gets them
-// from the peers.
+// If a restarted node has a part of a blob on disk, peers find that part and read ranges from it. The
+// node's own next pull resumes with it.
 func TestPartialIsSharedAfterRestart(t *testing.T) {
 	data, d := content(8<<20, 40) // 16 pieces
 	o := newOrigin(data)
@@ -60,13 +59,13 @@ func TestPartialIsSharedAfterRestart(t *testing.T) {
 	if st := a.Status(); len(st.Pulls) != 0 {
 		t.Errorf("a shared partial blob is shown as a pull: %+v", st.Pulls)
 	}
-	b.mustPull(want(d, -1), data)
 	const had = 10 * 512 << 10
-	if in := b.Status().BytesIn; in.Zone != had || in.Origin != int64(len(data))-had {
+	b.pullPart(t, data, d, 0, had, true)
+	if in := b.Status().BytesIn; in.Zone != had || in.Origin != 0 {
 		t.Errorf("in %+v, want %d from the partial holder", in, had)
 	}
 	a.mustPull(want(d, -1), data)
-	if in := a.Status().BytesIn; in.Zone != int64(len(data))-had || in.Origin != 0 {
+	if in := a.Status().BytesIn; in.Zone != 0 || in.Origin != int64(len(data))-had {
 		t.Errorf("the partial holder: in %+v", in)
 	}
 }
@@ -214,24 +213,4 @@ func TestPartsDoNotPushOutTheCache(t *testing.T) {
 	if _, ok := a.Stat(od); !ok || a.Status().StreamedBytes == 0 {
 		t.Errorf("the other blob is here: %t; %d bytes were streamed", ok, a.Status().StreamedBytes)
 	}
-}
-
-// A node without room reads a part from the origin itself. Only for the whole does it ask the seed.
-func TestPartWithoutRoomLeavesSeedsAlone(t *testing.T) {
-	data, d := content(4<<20, 46)
-	o := newOrigin(data)
-	n, seed := startNode(t, nodeConfig{zone: "a", origin: o, capacity: 1}), startNode(t, nodeConfig{zone: "a", origin: o, seed: true})
-	mesh(t, n, seed)
-	h, err := n.Open(t.Context(), wantPart(d, len(data), 1<<20, 10))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer h.Close()
-	n.pullPart(t, data, d, 1<<20, 10, true)
-	o.awaitSent(t, swarm.MinPieceSize)
-	if _, err := seed.st.Stat(d); err == nil || o.sent.Load() != swarm.MinPieceSize {
-		t.Errorf("the origin sent %d bytes; at the seed: %v", o.sent.Load(), err)
-	}
-	n.mustPull(want(d, int64(len(data))), data)
-	testkit.Eventually(t, "the blob at the seed", func() bool { _, ok := seed.Stat(d); return ok })
 }

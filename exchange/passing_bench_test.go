@@ -5,16 +5,13 @@ import (
 	"io"
 	"testing"
 	"time"
-
-	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
 )
 
 // slowOrigin sends portions of 64 KiB, one every 10 ms: 6.5 MB/s, as over a link of 50 Mbit/s.
 type slowOrigin struct{ *fakeOrigin }
 
-func (o slowOrigin) Blob(ctx context.Context, ref swarm.OriginRef, auth string, d digest.Digest, off, n int64) (OriginBody, error) {
-	body, err := o.fakeOrigin.Blob(ctx, ref, auth, d, off, n)
+func (o slowOrigin) Blob(ctx context.Context, q OriginRequest) (OriginBody, error) {
+	body, err := o.fakeOrigin.Blob(ctx, q)
 	if err == nil {
 		body.ReadCloser = &slowBody{ReadCloser: body.ReadCloser, next: time.Now()}
 	}

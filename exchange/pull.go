@@ -38,6 +38,10 @@ type pull struct {
 	bytesIn   account
 	trace     *tracing.Blob // nil without traces
 
+	dropping    sync.Mutex  // held while stale pieces are dropped (leftovers.go)
+	readMirror  atomic.Bool // pieces have come from a mirror since the last discard (mirrors.go)
+	lacksMirror atomic.Bool // a local client would read the blob from the registry itself
+
 	originAsked   atomic.Pointer[time.Time] // for the first time (waits.go)
 	loggedReasons atomic.Uint32             // a bit for each swarm.Reason (reasons.go)
 }

@@ -265,8 +265,8 @@ func TestCorruptOrigin(t *testing.T) {
 // originsByRef has a fake origin for each OriginRef.
 type originsByRef map[swarm.OriginRef]*fakeOrigin
 
-func (m originsByRef) Blob(ctx context.Context, ref swarm.OriginRef, auth string, d digest.Digest, off, n int64) (OriginBody, error) {
-	return m[ref].Blob(ctx, ref, auth, d, off, n)
+func (m originsByRef) Blob(ctx context.Context, q OriginRequest) (OriginBody, error) {
+	return m[q.Ref].Blob(ctx, q)
 }
 
 func (m originsByRef) Listed(string) bool { return false }

@@ -64,7 +64,7 @@ func covered(size int64, parts ...[2]int64) (sum int64) {
 
 // To read a part of a blob, a node fetches only the pieces that the part touches, and each only
 // once. That includes the end of the blob, where lazy pullers read an index. If a client then
-// wants the whole blob, only the missing pieces are fetched.
+// wants the whole blob, these unverified pieces are read again, and the metrics say so.
 func TestPartsCostOnlyTheirPieces(t *testing.T) {
 	data, d := content(12<<20+100, 1)
 	size := int64(len(data))
@@ -84,8 +84,8 @@ func TestPartsCostOnlyTheirPieces(t *testing.T) {
 	}
 	n.mustPull(want(d, size), data)
 	testkit.Eventually(t, "the complete blob on disk", func() bool { _, ok := n.Stat(d); return ok })
-	if o.sent.Load() != size {
-		t.Errorf("the origin sent %s copies", copies(o, data))
+	if again := covered(size, parts...); o.sent.Load() != size+again || n.Status().OriginBytes["unverified"] != again {
+		t.Errorf("the origin sent %s copies: %v", copies(o, data), n.Status().OriginBytes)
 	}
 }
 
@@ -178,8 +178,11 @@ func TestPartsInMesh(t *testing.T) {
 				t.Errorf("the origin sent %d bytes, want %d", o.sent.Load(), want)
 			}
 			nodes[1].mustPull(Want{Digest: d, Size: size, Origin: testRef, Class: swarm.Foreground}, data)
-			if sent := o.sent.Load(); sent != size {
-				t.Errorf("with the whole blob, the origin sent %d bytes of %d", sent, size)
+			if row.holders == 0 {
+				want += size // nobody has verified the parts
+			}
+			if sent := o.sent.Load(); sent != want {
+				t.Errorf("with the whole blob, the origin sent %d bytes, want %d", sent, want)
 			}
 		})
 	}
@@ -192,9 +195,6 @@ func TestPartsThatCoverTheBlobAskSeeds(t *testing.T) {
 	n, seed := startNode(t, nodeConfig{zone: "a", origin: o}), startNode(t, nodeConfig{zone: "a", origin: o, seed: true})
 	mesh(t, n, seed)
 	for _, part := range [][2]int64{{3 << 20, 1 << 20}, {0, 1 << 20}, {1 << 20, 2 << 20}} {
-		if _, err := seed.st.Stat(d); err == nil {
-			t.Errorf("the seed has begun before part %v", part)
-		}
 		h, err := n.Open(t.Context(), wantPart(d, len(data), part[0], part[1]))
 		if err != nil {
 			t.Fatal(err)

@@ -36,11 +36,15 @@ type Reader struct {
 	blob *store.Blob // the complete blob
 	size int64       // of the blob
 	part bool        // the client wants a part: see Want
+	// sparse says that the client has not asked for the rest of the blob: see Want.Sparse.
+	sparse bool
+	// cautiousUntil is until when the reader gets nothing before the blob is verified (see caution).
+	cautiousUntil time.Time
 
 	start, off, end int64
 	ready           int64       // bytes before this offset may be read
 	keeper          pieceKeeper // of the pull, when ready was set
-	repairs         int         // of the pull, when ready was set
+	losses          int         // of the pull, when ready was set
 	pieceSize       int64
 	restarts        int   // of the pull, when the first bytes were delivered
 	delivered       bool  // the client has got some bytes
@@ -149,20 +153,20 @@ func (onDisk) read(r *Reader, b []byte) (int, error) {
 // readFile fills b from pieces in the pull's file. If the disk has damaged them, it has them fetched
 // again. It returns errMoved if any pieces were dropped since the last updateReader.
 func (r *Reader) readFile(b []byte, off int64) (int, error) {
-	file, current := r.pull.state.fileSince(r.restarts, r.repairs)
+	file, current := r.pull.state.fileSince(r.restarts, r.losses)
 	n, err := 0, ErrReaderClosed // the last handle was closed
 	if file != nil && current {
 		n, err = file.ReadAt(b, off)
 	}
 	if isDamage(err) {
 		select {
-		case <-r.x.startRepair(r.pull, r.repairs):
+		case <-r.x.startRepair(r.pull, r.losses):
 		case <-r.x.loop.ended:
 		case <-r.closed:
 			return 0, ErrReaderClosed
 		}
 	}
-	if _, current = r.pull.state.fileSince(r.restarts, r.repairs); !current {
+	if _, current = r.pull.state.fileSince(r.restarts, r.losses); !current {
 		return 0, errMoved
 	}
 	return n, err

@@ -15,6 +15,7 @@ var reasonNames = [...]string{
 	swarm.PeerTrickles:  "peer_trickles",
 	swarm.NothingComes:  "nothing_comes",
 	swarm.PeersSentJunk: "wrong_bytes",
+	swarm.Unverified:    "unverified",
 }
 
 const (
@@ -43,6 +44,14 @@ func originSupplier(why swarm.Reason) Supplier {
 		return Supplier{Source: fromOrigin}
 	}
 	return Supplier{Source: fromOrigin, SecondCopy: reasonNames[why]}
+}
+
+// reasonFor returns why piece i is read from the origin, in a fetch for which the core has named why.
+func (p *pull) reasonFor(why swarm.Reason, i swarm.PieceIndex) swarm.Reason {
+	if why == swarm.FirstCopy && p.offers.isLeftover(i) {
+		return swarm.Unverified
+	}
+	return why
 }
 
 // logSecondCopy says, once for each blob and reason, that bytes may leave the origin a second time.

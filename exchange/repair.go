@@ -22,13 +22,13 @@ func isDamage(err error) bool {
 }
 
 // startRepair runs repair in the background, and closes the channel when the repair has ended.
-// repairs is the value of diskBlob.repairs before the caller's read. If the counter has grown
-// since, another repair has run, and startRepair does not repeat it.
-func (x *Exchange) startRepair(p *pull, repairs int) <-chan struct{} {
+// losses is the value of diskBlob.losses before the caller's read. If the counter has grown since,
+// pieces have been dropped, and the caller has to read again first.
+func (x *Exchange) startRepair(p *pull, losses int) <-chan struct{} {
 	done := make(chan struct{})
 	x.storeTask(p, func() {
 		defer close(done)
-		repaired, complete := p.state.repairedSince(repairs)
+		repaired, complete := p.state.repairedSince(losses)
 		switch {
 		case complete != nil: // too late for this pull; the store keeps the good pieces for the next
 			_ = complete.Check(0, complete.Size())

@@ -26,18 +26,25 @@ func (x *Exchange) asksSeeds(w Want) bool {
 	return !w.NoSeeds && (!w.isScoped() || x.cfg.SeedLogins != nil && x.cfg.SeedLogins.Any(w.Origin.Registry))
 }
 
-// refusesUnasked reports whether a message asks a seed for a private blob that the seed cannot
-// read. If so, it gives the core a refusal in the seed's place. The seed must not get the message:
-// it would copy the blob from peers, even if it is set to keep no private blobs.
+// refusesUnasked reports whether a message asks a seed for something that the seed cannot read: a
+// range, if it is of an older release, or a private blob without credentials. If so, it gives the
+// core a refusal in the seed's place. The seed must not get the message: it would copy a private
+// blob from peers, even if it is set to keep none.
 func (x *Exchange) refusesUnasked(a swarm.Send) bool {
 	ask, ok := a.Msg.(swarm.AskSeed)
 	if !ok {
 		return false
 	}
-	if _, private := store.Content(ask.Digest); !private || x.cfg.SeedLogins != nil && x.cfg.SeedLogins.Has(peer.ID(a.To), ask.Origin.Registry) {
+	seed, refusal := peer.ID(a.To), swarm.Refuse{Digest: ask.Digest}
+	switch _, private := store.Content(ask.Digest); {
+	case private && (x.cfg.SeedLogins == nil || !x.cfg.SeedLogins.Has(seed, ask.Origin.Registry)):
+		refusal.Kind = swarm.OriginUnauthorized
+	case ask.End > 0 && !x.peers.ReadsRanges(seed):
+		refusal.Kind = swarm.OriginRefused
+	default:
 		return false
 	}
-	x.loop.pending = append(x.loop.pending, swarm.Received{From: a.To, Msg: swarm.Refuse{Digest: ask.Digest, Kind: swarm.OriginUnauthorized}})
+	x.loop.pending = append(x.loop.pending, swarm.Received{From: a.To, Msg: refusal})
 	return true
 }
 

@@ -36,6 +36,7 @@ type blobState struct {
 	pieces   pieces
 	arrivals map[swarm.PieceIndex]*arrival // pieces of which some blocks are here
 	disk     diskBlob
+	ranges   rangeState
 	keeper   pieceKeeper // takes pieces, and gives them to readers
 }
 
@@ -125,7 +126,7 @@ func (s *blobState) discard(end error) {
 	if s.pieces.size >= 0 {
 		s.pieces = newPieces(s.pieces.size, swarm.NewBitmap(s.pieces.layout.Pieces()))
 	}
-	s.flowing, s.doubted = false, true
+	s.flowing, s.doubted, s.ranges.stale = false, true, swarm.Bitmap{}
 	s.disk.resets++
 	s.signal()
 }

@@ -24,6 +24,7 @@ type diskBlob struct {
 	file     blobFile                           // of either one, for readers and uploads
 	suspect  bool                               // the commit has failed: peers get nothing more
 	repairs  int                                // how often damaged pieces were dropped (repair.go)
+	losses   int                                // how often pieces were dropped, for that or another reason
 	writes   map[swarm.PieceIndex]chan struct{} // pieces being written; closed when written
 	resets   int                                // resets to carry out before another piece is written
 	openSize int64                              // size of the blob that the core believes to be open; -1: none
@@ -214,13 +215,14 @@ func (s *blobState) losePieces(dropped []int) (lost swarm.Bitmap, repairs int) {
 		s.phase = filling
 	}
 	s.disk.repairs++
+	s.disk.losses++
 	return lost, s.disk.repairs
 }
 
-// repairedSince reports whether pieces were lost since diskBlob.repairs had the given value.
+// repairedSince reports whether pieces were lost since diskBlob.losses had the given value.
 // complete is the blob, if it is too late for a repair.
-func (s *blobState) repairedSince(repairs int) (repaired bool, complete *store.Blob) {
+func (s *blobState) repairedSince(losses int) (repaired bool, complete *store.Blob) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.disk.repairs != repairs, s.disk.complete
+	return s.disk.losses != losses, s.disk.complete
 }

@@ -53,7 +53,10 @@ func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, hel
 		}
 		r.restarts, r.proof, r.receipt = s.restarts, proof{}, receipt{}
 	}
-	r.keeper, r.pieceSize, r.repairs = s.keeper, s.pieces.layout.PieceSize, s.disk.repairs
+	if held = s.awaitsVerification(r); held > 0 || s.hidesFrom(r) {
+		return s.changed, nil, held, nil
+	}
+	r.keeper, r.pieceSize, r.losses = s.keeper, s.pieces.layout.PieceSize, s.disk.losses
 	r.ready, r.arriving = s.keeper.readable(r.off, r.end, r.part)
 	if s.addToReceipt(&r.receipt, r.start, r.ready); r.ready > r.off {
 		return nil, nil, 0, nil
@@ -84,10 +87,10 @@ func (s *blobState) addToReceipt(rc *receipt, start, end int64) {
 
 // fileSince returns the pull's file, and whether it has lost no piece since the two counters had the
 // given values.
-func (s *blobState) fileSince(restarts, repairs int) (_ blobFile, current bool) {
+func (s *blobState) fileSince(restarts, losses int) (_ blobFile, current bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.disk.file, s.restarts == restarts && s.disk.repairs == repairs
+	return s.disk.file, s.restarts == restarts && s.disk.losses == losses
 }
 
 // awaitRestart waits until all pieces were dropped since restarts had the given value. It returns
@@ -107,7 +110,7 @@ func (s *blobState) openPiece(i swarm.PieceIndex) *localPiece {
 		return nil
 	}
 	piece := &localPiece{digest: s.digest, index: i, blob: s.pieces.size}
-	piece.Source, piece.repairs = d.file, d.repairs
+	piece.Source, piece.losses = d.file, d.losses
 	piece.Off, piece.Size = s.pieces.layout.Span(i)
 	switch {
 	case a != nil:

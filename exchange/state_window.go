@@ -42,21 +42,25 @@ func (s *blobState) useWindow(w *window, size int64) (keeper *window, opened boo
 		s.pieces = newPieces(size, swarm.NewBitmap(l.Pieces()))
 	}
 	s.phase, s.keeper = filling, w
+	s.removePieces(s.ranges.stale)
 	return w, true
 }
 
 // moveWindow notes which pieces the core wants in memory, and drops all others. Without a window it
 // does nothing.
-func (s *blobState) moveWindow(now, later swarm.Bitmap) {
+func (s *blobState) moveWindow(a swarm.SetWindow) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w, ok := s.keeper.(*window)
 	if !ok {
 		return
 	}
-	w.now, w.later = now, later
+	if s.removePieces(a.Passed); w.now.Equal(a.Now) && w.later.Equal(a.Later) {
+		return // a reader that was woken would report its offset again, and so on for ever
+	}
+	w.now, w.later = a.Now, a.Later
 	for i := range w.pieces {
-		if !now.Has(i) {
+		if !a.Now.Has(i) {
 			delete(w.pieces, i)
 			s.pieces.remove(i)
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/opencontainers/go-digest"
 )
 
 // storeTask runs f in the background, after the pull's earlier store operations.
@@ -39,24 +38,7 @@ func (x *Exchange) openBlob(a swarm.OpenBlob) {
 		if a.Sparse { // its pull may last for hours
 			x.provideLater(p.digest)
 		}
-		x.tellOpen(p, a.Size, swarm.Held{Digest: p.digest, Size: a.Size, Have: have})
-	})
-}
-
-// reserveBlob makes room for all of a blob that was opened for some of its pieces.
-func (x *Exchange) reserveBlob(d digest.Digest) {
-	p := x.pulls.get(d)
-	if p == nil {
-		return
-	}
-	x.storeTask(p, func() {
-		partial := p.state.partial()
-		if partial == nil {
-			return
-		}
-		if err := x.withRoom(p, partial.Reserve); err != nil {
-			x.diskFailed(p, partial.Size(), partial.Size()-partial.Held(), err)
-		}
+		x.tellOpen(p, a.Size, swarm.Held{Digest: p.digest, Size: a.Size, Have: have, FromRanges: p.state.hasRanges()})
 	})
 }
 

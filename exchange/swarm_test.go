@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
@@ -344,35 +345,42 @@ func get(a, b *node, d digest.Digest, i swarm.PieceIndex) (int, error) {
 }
 
 // A peer attests wrong bytes with their right hashes, so that only the digest of the whole blob
-// shows the lie. The peer is quarantined, there is evidence against it, and the blob comes from
-// the origin.
+// shows it. The blob comes from the origin then. The peer is not blamed for one such blob. After a
+// second one it is quarantined, and there is evidence of both.
 func TestPeerAttestsWrongBytes(t *testing.T) {
-	data, d := content(8<<20, 28)
-	wrong := bytes.Clone(data)
-	wrong[5<<20] ^= 1
-	o := newOrigin(data)
-	a := startNode(t, nodeConfig{zone: "a", origin: newOrigin()})
-	evidence := make(chan Evidence, 16)
-	b := startNode(t, nodeConfig{zone: "a", origin: o, edit: func(c *Config) { c.Evidence = func(e Evidence) { evidence <- e } }})
-	serveAs(t, a, d, wrong, func(b []byte) swarm.Hash { return sha256.Sum256(b) })
-	mesh(t, a, b)
-	got, err := b.pull(want(d, int64(len(data))))
-	t.Logf("first: %d bytes, %v: %+v", len(got), err, b.Status().BytesIn)
-	if err == nil && !bytes.Equal(got, data) {
-		t.Fatal("a wrong blob ended cleanly")
-	}
-	if err != nil && !errors.Is(err, ErrRestarted) {
-		t.Errorf("got %v", err)
-	}
-	b.mustPull(want(d, int64(len(data))), data)
-	if in := b.Status().BytesIn; in.Origin != int64(len(data)) || in.Zone != int64(len(data)) {
-		t.Errorf("in %+v", in)
-	}
-	testkit.Eventually(t, "the quarantine of the liar", func() bool {
-		q := b.Status().Quarantined
-		return len(q) == 1 && q[0].Peer == a.host.ID()
+	synctest.Test(t, func(t *testing.T) {
+		var right, wrong [2][]byte
+		for i := range right {
+			right[i], _ = content(4<<20, byte(28+i))
+			wrong[i] = bytes.Clone(right[i])
+			wrong[i][3<<20] ^= 1
+		}
+		evidence := make(chan Evidence, 16)
+		nodes := simulatedMesh(t, nodeConfig{origin: newOrigin()},
+			nodeConfig{origin: newOrigin(right[:]...), edit: func(c *Config) { c.Evidence = func(e Evidence) { evidence <- e } }})
+		a, b := nodes[0], nodes[1]
+		for i, data := range right {
+			d, size := digest.FromBytes(data), int64(len(data))
+			serveAs(t, a, d, wrong[i], func(b []byte) swarm.Hash { return sha256.Sum256(b) })
+			if got, err := b.pull(want(d, size)); err == nil && !bytes.Equal(got, data) {
+				t.Fatal("a wrong blob ended cleanly")
+			} else if err != nil && !errors.Is(err, ErrRestarted) {
+				t.Errorf("got %v", err)
+			}
+			b.mustPull(want(d, size), data)
+			time.Sleep(2 * time.Second)
+			st := b.Status()
+			if total := int64(i+1) * size; st.BytesIn.Origin != total || st.BytesIn.Zone != total {
+				t.Errorf("in %+v", st.BytesIn)
+			}
+			if len(st.Quarantined) != i || len(evidence) != 2*i {
+				t.Fatalf("after %d wrong blobs: %d proofs, quarantined: %v", i+1, len(evidence), st.Quarantined)
+			}
+		}
+		for i := range right {
+			checkEvidence(t, <-evidence, a.host.ID(), right[i], wrong[i])
+		}
 	})
-	checkEvidence(t, evidence, a.host.ID(), data, wrong)
 }
 
 // mute is a connection whose writes wait until speak is closed.
@@ -454,11 +462,10 @@ func TestTwoPeersAttestWrongBytes(t *testing.T) {
 	<-pulled
 }
 
-// checkEvidence checks that there is exactly one proof, that it says that the liar signed the hash
+// checkEvidence checks that a proof says that the liar signed the hash
 // of the wrong piece, and that Evidence.Check rejects forged versions of the proof.
-func checkEvidence(t *testing.T, evidence <-chan Evidence, liar peer.ID, data, wrong []byte) {
+func checkEvidence(t *testing.T, e Evidence, liar peer.ID, data, wrong []byte) {
 	t.Helper()
-	e := <-evidence
 	lo := int64(e.Piece) * e.PieceSize
 	hi := min(lo+e.PieceSize, int64(len(data)))
 	if e.Peer != liar || e.Signed != fmt.Sprintf("%x", sha256.Sum256(wrong[lo:hi])) || e.Proven != fmt.Sprintf("%x", sha256.Sum256(data[lo:hi])) {
@@ -466,9 +473,6 @@ func checkEvidence(t *testing.T, evidence <-chan Evidence, liar peer.ID, data, w
 	}
 	if err := e.Check(); err != nil {
 		t.Error(err)
-	}
-	if len(evidence) > 0 {
-		t.Errorf("more: %+v", <-evidence)
 	}
 	for name, forge := range map[string]func(e *Evidence){
 		"another hash":     func(e *Evidence) { e.Signed = strings.Repeat("ab", 32) },

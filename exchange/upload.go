@@ -89,7 +89,7 @@ func (x *Exchange) servePiece(r *dataport.Request) {
 	}
 	x.post(swarm.PieceServed{Xfer: xfer, OK: err == nil})
 	if isDamage(err) && piece.pull != nil {
-		x.startRepair(piece.pull, piece.repairs)
+		x.startRepair(piece.pull, piece.losses)
 	}
 	if err != nil {
 		log.Debugw("upload failed", "peer", r.Peer, "blob", r.Digest, "piece", r.Piece, "err", err)
@@ -159,7 +159,7 @@ type localPiece struct {
 
 	arriving *arrival // nil: all of the piece is here
 	pull     *pull    // nil: the piece is of a stored blob
-	repairs  int      // of the pull, when the piece was opened
+	losses   int      // of the pull, when the piece was opened
 }
 
 var errNotHere = errors.New("piece is not on disk")

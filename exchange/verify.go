@@ -12,6 +12,21 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
+// maxCaution is how long a client may wait for the digest check of a blob that it could be given.
+const maxCaution = 3 * time.Second
+
+// caution returns for how long after Open a reader gets nothing of a blob that is not verified yet. A
+// client that has got wrong bytes fails, while one that has got none goes on with the right ones. The
+// wait is worth that only if there is a better source to try: the blob may come from a mirror, or has
+// pieces from an earlier pull.
+func (h *Handle) caution(r *Reader) time.Duration {
+	mirrored := !h.want.Origin.Zero() && !h.pull.lacksMirror.Load() || h.pull.readMirror.Load()
+	if r.isWhole() && h.last == nil && h.size <= maxDoubted && (mirrored || h.pull.state.isResumed()) {
+		return maxCaution
+	}
+	return 0
+}
+
 // verify checks the whole blob against its digest. If it matches, readers may have the last piece,
 // and the blob is committed. If not, the core is told.
 func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
@@ -39,7 +54,7 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 		case errors.Is(err, store.ErrDigestMismatch), errors.Is(err, ErrSealed):
 			p.logMismatch()
 			p.attesters.dispute(partial, x.notary.id)
-			x.post(pullEvent{swarm.VerifyFailed{Digest: d}, p})
+			x.post(pullEvent{swarm.VerifyFailed{Digest: d, FromMirror: x.blameMirror(p)}, p})
 			return
 		case errors.Is(err, store.ErrIncomplete): // the core did not know of a repair yet
 			x.tellMissing(p)
@@ -52,8 +67,8 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 		}
 		p.state.becomeVerified()
 		for _, e := range p.attesters.convict(partial) {
-			log.Warnw("peer has signed a wrong hash", "peer", e.Peer, "blob", e.Digest, "piece", e.Piece)
-			x.cfg.Evidence(e)
+			log.Warnw("peer has signed a wrong hash: it lies, or its registry has misled it", "peer", e.Peer, "blob", e.Digest, "piece", e.Piece)
+			x.evidence.add(e)
 		}
 		x.commit(ctx, p, partial)
 	})
@@ -115,6 +130,10 @@ func (x *Exchange) discard(d digest.Digest) {
 		if g, ok := a.(swarm.GiveUp); ok && g.Digest == d {
 			end = p.giveUpError(g.Reason)
 		}
+	}
+	x.blameMirror(p) // the size may have been wrong
+	if p.bytesIn.origin.Load() > 0 {
+		p.changeOffers(func(o *offers) { o.addLeftovers(p.state.held()) })
 	}
 	p.state.discard(end)
 	x.storeTask(p, func() {

@@ -55,7 +55,7 @@ func (x *Exchange) openWindow(p *pull, size int64, err error) *window {
 // setWindow tells the pull of a blob which pieces the core wants in memory.
 func (x *Exchange) setWindow(a swarm.SetWindow) {
 	if p := x.pulls.get(a.Digest); p != nil {
-		p.state.moveWindow(a.Now, a.Later)
+		p.state.moveWindow(a)
 	}
 }
 
@@ -154,7 +154,7 @@ func (w *window) disprove(r *Reader) error {
 	p := w.p
 	if w.noteMismatch(r.restarts) {
 		p.logMismatch()
-		w.x.post(pullEvent{swarm.VerifyFailed{Digest: p.digest}, p})
+		w.x.post(pullEvent{swarm.VerifyFailed{Digest: p.digest, FromMirror: w.x.blameMirror(p)}, p})
 	}
 	if !p.state.awaitRestart(r.closed, r.restarts) {
 		return ErrReaderClosed

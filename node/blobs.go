@@ -46,7 +46,7 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 	policy.KeepInZone = cfg.Exchange.KeepInZone
 	b.exchange, err = exchange.New(exchange.Config{
 		Swarm: policy, HeadBlob: registries.headBlob, Throttled: up.client.LimitsBlobs, PassedOn: up.blobs.read.Load,
-		Tunnelled: up.client.Tunnelled, SeedLogins: newSeedLogins(cfg, m, up.client), Used: b.offer,
+		Tunnelled: up.client.Tunnelled, HasMirror: registries.hasMirror, SeedLogins: newSeedLogins(cfg, m, up.client), Used: b.offer,
 		Zone: m.zone.Name, Seed: cfg.Seed, Transport: exchange.TCP{Listener: data},
 		Plaintext: cfg.Exchange.DataPlaintext, Limits: p.limits, Seal: f.Seal, MayAdopt: b.mayAdopt,
 		Admit: id.gate.Admits, Evidence: id.evidence.Save, Traces: traces, Network: m.topology,

@@ -27,28 +27,34 @@ type exchangeOrigin struct {
 	reads           *doctor.Reads
 }
 
-func (o exchangeOrigin) Blob(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest, off, n int64) (exchange.OriginBody, error) {
-	if files.IsRegistry(ref.Registry) {
-		return o.files.Blob(ctx, ref, d, off, n)
+func (o exchangeOrigin) Blob(ctx context.Context, q exchange.OriginRequest) (exchange.OriginBody, error) {
+	if files.IsRegistry(q.Ref.Registry) {
+		return o.files.Blob(ctx, q.Ref, q.Digest, q.Off, q.N)
 	}
-	if o.manifests.Contains(d) {
-		data, err := fetchManifest(ctx, o.client, registryRef(ref), d, authorization)
+	if o.manifests.Contains(q.Digest) {
+		data, err := fetchManifest(ctx, o.client, registryRef(q.Ref), q.Digest, q.Authorization)
 		if err != nil {
 			return exchange.OriginBody{}, err
 		}
 		return exchange.OriginBody{ReadCloser: io.NopCloser(bytes.NewReader(data)), Size: int64(len(data))}, nil
 	}
-	q, began := origin.BlobRequest{
-		Ref: registryRef(ref), Digest: d, Offset: off, Length: n, Authorization: authorization, Patience: swarm.MaxPauseTime,
+	request, began := origin.BlobRequest{
+		Ref: registryRef(q.Ref), Digest: q.Digest, Offset: q.Off, Length: q.N, Authorization: q.Authorization, Patience: swarm.MaxPauseTime,
+		RegistryFirst: q.RegistryFirst,
 	}, time.Now()
-	b, err := o.client.Blob(ctx, q)
-	if o.Listed(ref.Registry) {
-		o.reads.Note(ctx, q, began, err)
+	b, err := o.client.Blob(ctx, request)
+	if o.Listed(q.Ref.Registry) {
+		o.reads.Note(ctx, request, began, err)
 	}
 	if err != nil {
 		return exchange.OriginBody{}, err
 	}
-	return exchange.OriginBody{ReadCloser: b, Size: b.Size, Offset: b.Offset, Ranged: b.Ranged}, nil
+	return exchange.OriginBody{ReadCloser: b, Size: b.Size, Offset: b.Offset, Ranged: b.Ranged, FromMirror: b.FromMirror}, nil
+}
+
+// hasMirror is exchange.Config.HasMirror.
+func (o exchangeOrigin) hasMirror(registry string) bool {
+	return !files.IsRegistry(registry) && len(o.client.HostMirrorsOf(registry)) > 0
 }
 
 // headBlob asks a registry about a blob. It does nothing for files, whose URLs may be good for one request.

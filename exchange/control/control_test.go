@@ -225,7 +225,7 @@ func readByes(st network.Stream, take func(digest.Digest)) (n int, err error) {
 // stream. They would ask for arriving pieces in a way that has gone.
 func TestOldPeersAreSparedNewMessages(t *testing.T) {
 	a, d := startNode(t, 16), digest.FromString("x")
-	for lacks, want := range []int{10, 8, 6, 5, 4, 3} { // by how many of the newest protocols the peer lacks
+	for lacks, want := range []int{13, 12, 10, 8, 7, 6, 5} { // by how many of the newest protocols the peer lacks
 		to := startNode(t, 16)
 		for _, id := range protocols[:lacks] {
 			to.host.RemoveStreamHandler(id)
@@ -236,7 +236,7 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 			return best == protocols[lacks]
 		})
 		refusal := swarm.Refuse{Digest: d, Kind: swarm.OriginRefused}
-		if lacks <= 2 {
+		if lacks <= 3 {
 			refusal.Kind = swarm.OriginNearer
 		}
 		for _, m := range []swarm.Message{
@@ -248,6 +248,9 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 			swarm.OriginPauses{Digest: d},
 			swarm.Withdraw{Digest: d},
 			swarm.Throttled{Digest: d},
+			swarm.Hello{Digest: d, Size: -1, Want: true, Leftovers: true, NoMirror: true},
+			swarm.AskSeed{Digest: d, Origin: swarm.OriginRef{Registry: "r", Repository: "p"}, NoMirror: true},
+			swarm.AskSeed{Digest: d, Origin: swarm.OriginRef{Registry: "r", Repository: "p"}, Off: 1, End: 2},
 			swarm.Bye{Digest: d},
 			swarm.Refuse{Digest: d, Kind: swarm.OriginNearer},
 		} {

@@ -138,7 +138,7 @@ func (p *Peers) readMessages(ctx context.Context, id peer.ID, in *inStream) erro
 		if err := limit.WaitN(ctx, weight(m, len(frame))); err != nil {
 			return err
 		}
-		if _, arriving := m.(swarm.Arriving); !arriving || isAtLeast(st.Protocol(), protocol4) {
+		if m, ok := fromOlder(st.Protocol(), m); ok {
 			p.cfg.Receive(ctx, id, m)
 		}
 	}

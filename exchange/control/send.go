@@ -18,7 +18,11 @@ import (
 )
 
 // Protocol is the id of the control streams.
-const Protocol protocol.ID = "/meshd/swarm/7"
+const Protocol protocol.ID = "/meshd/swarm/8"
+
+// protocol7 is the id of the control streams with nodes that know neither Hello.Leftovers nor NoMirror,
+// and that cannot be asked for a range.
+const protocol7 protocol.ID = "/meshd/swarm/7"
 
 // protocol6 is the id of the control streams with nodes that know neither swarm.Race nor
 // OriginPauses.
@@ -42,7 +46,7 @@ const (
 )
 
 // protocols is all protocols that this node speaks, the best one first.
-var protocols = []protocol.ID{Protocol, protocol6, protocol5, protocol4, protocol3, protocol2, protocol1}
+var protocols = []protocol.ID{Protocol, protocol7, protocol6, protocol5, protocol4, protocol3, protocol2, protocol1}
 
 // isAtLeast reports whether a protocol is the given oldest one, or newer.
 func isAtLeast(spoken, oldest protocol.ID) bool {
@@ -92,10 +96,7 @@ func (p *Peers) Send(ctx context.Context, to peer.ID, m swarm.Message) bool {
 	if !p.takes(to, m) {
 		return true
 	}
-	if r, ok := m.(swarm.Refuse); ok && r.Kind == swarm.OriginNearer && !p.speaks(to, protocol5) {
-		m = swarm.Refuse{Digest: r.Digest, Kind: swarm.OriginRefused}
-	}
-	frame, err := wire.AppendMessage(nil, m)
+	frame, err := wire.AppendMessage(nil, p.toOlder(to, m))
 	if err != nil {
 		log.Errorw("cannot encode message", "peer", to, "err", err)
 		return true
@@ -118,7 +119,7 @@ func (p *Peers) Send(ctx context.Context, to peer.ID, m swarm.Message) bool {
 // to carry them.
 func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 	var oldest protocol.ID
-	switch m.(type) {
+	switch m := m.(type) {
 	case swarm.Arriving:
 		oldest = protocol4
 	case swarm.OriginDistance, swarm.Insist:
@@ -126,7 +127,9 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 	case swarm.Withdraw, swarm.Throttled:
 		return p.speaks(id, protocol6)
 	case swarm.Race, swarm.OriginPauses:
-		return p.speaks(id, Protocol)
+		return p.speaks(id, protocol7)
+	case swarm.AskSeed:
+		return m.End == 0 || p.ReadsRanges(id)
 	case swarm.OriginSpeed:
 		oldest = protocol3
 	default:

@@ -32,6 +32,8 @@ const (
 	PeerTrickles                // only peers that hardly send have the piece
 	NothingComes                // nothing has come for long
 	PeersSentJunk               // what peers sent did not match the digest
+	// Unverified is FirstCopy for a piece that a node has as a leftover. Only drivers tell the two apart.
+	Unverified
 )
 
 // AnnounceState says, when a node announces a blob, whether the node has the blob yet.
@@ -70,15 +72,21 @@ type (
 		Size   int64
 		Sparse bool // each piece takes its room when it comes
 	}
-	// ReserveBlob asks for the room of the whole, after a sparse OpenBlob. Only a failure is answered.
-	ReserveBlob struct{ Digest digest.Digest }
+	// ReserveBlob says that a blob which was begun for ranges is now fetched whole. It asks for the room
+	// of the whole, and only a failure is answered. The pieces in Stale count as missing. Readers of
+	// ranges may have them until the first other piece comes; then the driver drops them.
+	ReserveBlob struct {
+		Digest digest.Digest
+		Stale  Bitmap
+	}
 
 	// SetWindow says which pieces of a streamed blob (StreamOnly) the driver keeps in memory:
 	// those in Now. The driver forgets all others. A fetch waits before a piece that is in Later
-	// but not in Now, and skips a piece that is in neither.
+	// but not in Now, and skips a piece that is in neither. The pieces in Passed are in the store, but
+	// readers get them no more.
 	SetWindow struct {
-		Digest     digest.Digest
-		Now, Later Bitmap
+		Digest             digest.Digest
+		Now, Later, Passed Bitmap
 	}
 
 	// RequestPiece requests a piece from a peer. It ends in PieceArrived or PieceFailed, unless
@@ -124,7 +132,8 @@ type (
 		Origin OriginRef
 		First  PieceIndex
 		Count  uint32
-		Bytes  int64 // unknown size: read this many bytes from the start; 0: no limit
+		Bytes  int64 // unknown size: read this many bytes; 0: no limit
+		Offset int64 // with Bytes: where they begin. The fetch fails unless a piece begins there
 		// Passable: the first piece is to be passed on while it arrives (OriginStarted). Each further one
 		// is if the piece before it took PassTime.
 		Passable bool

@@ -41,16 +41,18 @@ func (as *asks) handle(a ask) {
 	forZone := a.from.Zone == as.cfg.Zone && !a.from.Seed // another seed may be asking for a third zone
 	switch {
 	case !b.shares():
-		b.neighbours.acceptAskSeed(from) // for the pieces in the store
+		b.neighbours.acceptAskSeed(a) // for the pieces in the store
 		refuse(OriginUnreachable)
 		return
 	case b.state == held:
 		b.origin.learnRef(a.Origin) // to tell how fast it sends
 	case b.state.wanted():
 		b.origin.learnRef(a.Origin)
-		b.wantWhole()
+		if !a.isRange() {
+			b.wantWhole()
+		}
 		b.fetchForPeers(true)
-		b.keepIf(forZone)
+		b.keepIf(forZone || a.isRange())
 	case !as.me.Seed || a.Origin.Zero() || as.now < b.origin.refuseUntil:
 		refuse(OriginRefused)
 		return
@@ -62,13 +64,20 @@ func (as *asks) handle(a ask) {
 			return
 		}
 	}
-	b.neighbours.acceptAskSeed(from)
+	b.neighbours.acceptAskSeed(a)
+	if a.isRange() {
+		b.addPeerRange(a)
+	}
 }
 
 // begin starts a session for a request, and reports whether it did. Otherwise the request is refused or
 // waits.
 func (as *asks) begin(a ask, forZone bool) bool {
 	b := as.b
+	if a.isRange() { // the peer has chosen this seed, and asks no other
+		b.startSession(session{class: Background, forPeers: true, partsOnly: true, requester: a.from.ID}, a.Origin, -1)
+		return true
+	}
 	b.measureDistance(a.Origin, as.members.allSeeds())
 	if a.from.Zone != as.cfg.Zone && !a.insists {
 		if as.awaitsDistances(a.Origin) {
@@ -93,7 +102,7 @@ func (as *asks) begin(a ask, forZone bool) bool {
 func (as *asks) handleWithdraw(from *member) {
 	b := as.b
 	as.waiting = slices.DeleteFunc(as.waiting, func(a ask) bool { return a.from == from })
-	otherHost := func(n *neighbour) bool { return n.wants && n.peer != from && !n.peer.Seed }
+	otherHost := func(n *neighbour) bool { return n.wants() && n.peer != from && !n.peer.Seed }
 	if !b.state.incomplete() || b.wantedHere || slices.ContainsFunc(b.neighbours.all, otherHost) {
 		return
 	}

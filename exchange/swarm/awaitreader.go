@@ -57,7 +57,7 @@ func (o *originReads) mayBeReading(id PeerID) bool {
 		return false
 	}
 	if n := m.in(o.b); n != nil {
-		return n.wants
+		return n.wants()
 	}
 	return !slices.Contains(o.b.discovery.left, id)
 }

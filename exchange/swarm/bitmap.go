@@ -1,6 +1,9 @@
 package swarm
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // Bitmap is a set of pieces of a blob, such as those that a node has. The zero value is empty and
 // of length 0.
@@ -54,6 +57,9 @@ func (b Bitmap) Count() int {
 
 // Full reports whether every piece is in the set.
 func (b Bitmap) Full() bool { return b.Count() == b.n }
+
+// Equal reports whether two sets have the same length and the same pieces.
+func (b Bitmap) Equal(other Bitmap) bool { return b.n == other.n && slices.Equal(b.words, other.words) }
 
 // without returns the pieces that are not in another set of the same blob.
 func (b Bitmap) without(other Bitmap) Bitmap {

@@ -426,7 +426,7 @@ func TestPiecesOutlastSparseSession(t *testing.T) {
 	serves("while the store opens the blob", 2, true)
 	s.step(Held{Digest: s.d, Size: size, Have: BitmapFromBytes(8, []byte{0x01})})
 	serves("after the store has lost it", 2, false)
-	if !slices.Contains(s.want(size), Action(ReserveBlob{Digest: s.d})) {
+	if !slices.ContainsFunc(s.want(size), func(a Action) bool { _, ok := a.(ReserveBlob); return ok }) {
 		t.Error("the whole blob is wanted without its room")
 	}
 }

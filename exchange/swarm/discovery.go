@@ -16,6 +16,7 @@ type discovery struct {
 	queries     []query       // Join or AskSeed without an answer yet
 	ignored     []PeerID      // did not answer in time: not used as arbiters or seeds of this blob
 	refused     []PeerID      // seeds that cannot fetch it
+	refusedAt   Time          // when the last of them said so
 	passed      []PeerID      // those of them that only left it to other seeds
 	left        []PeerID      // said that they do not want it
 	arbiterSets [2]arbiterSet // by Scope
@@ -115,16 +116,33 @@ func (ds *discovery) join(m *member) {
 	ds.send(m.ID, Join{Digest: ds.b.digest, Want: true})
 }
 
-// askSeed asks a seed to bring the whole blob into the mesh. A sparse session does not ask: it
-// needs only parts of the blob.
+// askSeed asks a seed to bring the whole blob into the mesh, unless only ranges of it are wanted.
 func (ds *discovery) askSeed(m *member) {
 	b := ds.b
-	if m == ds.me || b.partsOnly || b.origin.ref.Zero() || ds.asked(m.ID, true) {
-		return
+	if m != ds.me && !b.partsOnly && !b.origin.ref.Zero() && !ds.asked(m.ID, true) {
+		ds.askSeedFor(m, 0, 0)
 	}
-	ds.queries = append(ds.queries, query{id: m.ID, at: ds.now, seed: true})
-	ds.send(m.ID, AskSeed{Digest: b.digest, Size: b.size, Origin: b.origin.ref})
 }
+
+// askSeedFor sends an AskSeed, and waits for the seed's response.
+func (ds *discovery) askSeedFor(m *member, off, end int64) {
+	b := ds.b
+	if !ds.asked(m.ID, true) {
+		ds.queries = append(ds.queries, query{id: m.ID, at: ds.now, seed: true})
+	}
+	ds.send(m.ID, AskSeed{Digest: b.digest, Size: b.size, Origin: b.origin.ref, Off: off, End: end})
+}
+
+// forgetRefusals lets the seeds be asked again that have refused the blob.
+func (ds *discovery) forgetRefusals() { ds.refused, ds.passed = nil, nil }
+
+// forgetSeedQueries stops waiting for the responses of seeds, so that they can be asked again.
+func (ds *discovery) forgetSeedQueries() {
+	ds.queries = slices.DeleteFunc(ds.queries, func(q query) bool { return q.seed })
+}
+
+// awaitGreetings makes the search go on until the neighbours that were just greeted have responded.
+func (ds *discovery) awaitGreetings() { ds.beganAt = ds.now }
 
 // withdraw tells the seeds that they need not fetch the blob for this node any more.
 func (ds *discovery) withdraw() {
@@ -176,6 +194,7 @@ func (ds *discovery) handleMembers(from PeerID, msg Members) {
 // handleRefuse notes that a seed cannot fetch the blob.
 func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 	ds.answered(from)
+	ds.refusedAt = ds.now
 	if !slices.Contains(ds.refused, from) {
 		ds.refused = append(ds.refused, from)
 		if why == OriginNearer && !ds.insisted {
@@ -273,6 +292,9 @@ func (ds *discovery) mayReadOrigin() bool {
 
 // awaitsSeeds reports whether there is a seed, other than this node, that may fetch the blob.
 func (ds *discovery) awaitsSeeds() bool {
+	if ds.b.partsOnly {
+		return ds.b.rangeAsks.seed() != nil
+	}
 	return slices.ContainsFunc(ds.willingSeeds(), func(m *member) bool { return m != ds.me })
 }
 

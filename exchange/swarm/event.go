@@ -132,6 +132,8 @@ type (
 		Size   int64
 		Have   Bitmap
 		Closed bool // the blob is partial, and takes no pieces before OpenBlob; a session ignores this
+		// FromRanges says that some of the pieces were fetched for readers of ranges.
+		FromRanges bool
 	}
 	// OpenFailed reports that the store cannot take a blob. It answers OpenBlob if there is no
 	// room, and may come later if a piece or the whole could not be written.
@@ -272,7 +274,12 @@ type (
 	// Verified answers Verify: the whole blob matches its digest and is stored.
 	Verified struct{ Digest digest.Digest }
 	// VerifyFailed answers Verify: the SHA-256 of the whole does not match.
-	VerifyFailed struct{ Digest digest.Digest }
+	VerifyFailed struct {
+		Digest     digest.Digest
+		FromMirror bool // this node has read pieces from a mirror, and asks the registry first from now on
+	}
+	// Disproved reports that a peer has the verified blob, and that some of our pieces differ from it.
+	Disproved struct{ Digest digest.Digest }
 
 	// HostMeasured reports what this host can do now. The driver repeats it while sessions last.
 	HostMeasured struct {
@@ -319,5 +326,6 @@ func (e OriginFailed) blob() digest.Digest     { return e.Digest }
 func (e OriginProbed) blob() digest.Digest     { return e.Digest }
 func (e Verified) blob() digest.Digest         { return e.Digest }
 func (e VerifyFailed) blob() digest.Digest     { return e.Digest }
+func (e Disproved) blob() digest.Digest        { return e.Digest }
 func (HostMeasured) blob() digest.Digest       { return "" }
 func (Tick) blob() digest.Digest               { return "" }

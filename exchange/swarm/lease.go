@@ -211,7 +211,11 @@ func (ls *leaseBook) holder(k leaseKey, asker PeerID) (holder PeerID, done, ok b
 }
 
 // holdsUnit reports whether this node has all the bytes of a unit and gives them to peers.
+// Leftovers do not count, because peers that want the whole blob have to bring the unit in again.
 func (b *blob) holdsUnit(k leaseKey) bool {
+	if b.hasLeftovers() {
+		return false
+	}
 	if k.scope == ScopeZone {
 		return k.zone == b.cfg.Zone && b.shared().Has(PieceIndex(k.unit))
 	}

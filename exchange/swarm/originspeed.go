@@ -132,7 +132,7 @@ func (o *originReads) tellSpeed(rate float64) {
 	var told []PeerID
 	for _, b := range o.scheduled {
 		for _, n := range b.neighbours.all {
-			if b.origin.ref.Registry == o.ref.Registry && n.wants && !slices.Contains(told, n.peer.ID) {
+			if b.origin.ref.Registry == o.ref.Registry && n.asks && !slices.Contains(told, n.peer.ID) {
 				told = append(told, n.peer.ID)
 				o.send(n.peer.ID, OriginSpeed{Digest: b.digest, Rate: int64(rate)})
 			}

@@ -87,7 +87,7 @@ func (ps *passing) retract() {
 		return
 	}
 	for _, n := range ps.b.neighbours.all {
-		if n.wants {
+		if n.asks {
 			ps.send(n.peer.ID, Arriving{Digest: ps.b.digest, Load: ps.uploads.load()})
 		}
 	}
@@ -122,7 +122,7 @@ func (ps *passing) announce() {
 		if told == maxFollowers && !ps.b.requests.crowd {
 			return
 		}
-		if n.wants && slices.ContainsFunc(list, func(p PieceIndex) bool { return !n.have.Has(p) }) {
+		if n.asks && slices.ContainsFunc(list, func(p PieceIndex) bool { return !n.have.Has(p) }) {
 			ps.send(n.peer.ID, msg)
 			told++
 		}
@@ -131,7 +131,7 @@ func (ps *passing) announce() {
 
 // tell tells a neighbour that has just greeted us which pieces are arriving here. Hello does not.
 func (ps *passing) tell(n *neighbour) {
-	if n.wants && len(ps.begun) > 0 {
+	if n.asks && len(ps.begun) > 0 {
 		ps.send(n.peer.ID, Arriving{Digest: ps.b.digest, Load: ps.uploads.load(), Pieces: runsOf(ps.begun)})
 	}
 }

@@ -12,6 +12,10 @@ type record struct {
 	penalty   float64 // points at penaltyAt, decaying
 	penaltyAt Time
 	strikes   int // quarantines so far, forgotten after an hour without one
+
+	wrongBlobs  int  // blobs for which it has signed wrong hashes, forgotten after an hour without one
+	wrongBlobAt Time // when the last of them was counted
+
 	standing
 }
 
@@ -63,7 +67,7 @@ func (ms *members) penalise(id PeerID, why Failure) {
 	if ms.now.Sub(m.bannedUntil) > time.Hour {
 		m.strikes = 0
 	}
-	d := min(30*time.Second<<min(m.strikes, 10), 30*time.Minute)
+	d := min(firstQuarantine<<min(m.strikes, 10), 30*time.Minute)
 	if why == FailedProtocol {
 		ms.isolate(m, d, why)
 	} else {
@@ -72,6 +76,32 @@ func (ms *members) penalise(id PeerID, why Failure) {
 	m.strikes++
 	m.penalty = 0
 }
+
+// noteWrongBlob handles a peer that has signed a wrong hash for a blob that was wanted at wantedAt. The
+// peer may be a liar, or an honest node that its registry has misled. Only repetition tells the two
+// apart: the first blob earns a pause, the second a short quarantine, and the third isolation for a
+// day. Blobs that were under way together count once, since one fault may have hit them all.
+func (ms *members) noteWrongBlob(m *member, wantedAt Time) {
+	if m.wrongBlobs > 0 && wantedAt <= m.wrongBlobAt || ms.isolated(m) {
+		return
+	}
+	if m.own(); ms.now.Sub(m.wrongBlobAt) > time.Hour {
+		m.wrongBlobs = 0
+	}
+	m.wrongBlobs, m.wrongBlobAt = m.wrongBlobs+1, ms.now
+	switch m.wrongBlobs {
+	case 1:
+		ms.pause(m, time.Second)
+	case 2:
+		ms.distrust(m, max(firstQuarantine, m.bannedUntil.Sub(ms.now)), FailedAttestation)
+	default:
+		ms.isolate(m, 24*time.Hour, FailedAttestation)
+		ms.expel(m.ID)
+	}
+}
+
+// firstQuarantine is how long a peer's first quarantine lasts.
+const firstQuarantine = 30 * time.Second
 
 // maxRecords is how many records of departed peers are kept.
 const maxRecords = 1024
@@ -82,10 +112,11 @@ type pastRecord struct {
 	record
 }
 
-// lapsed reports whether a record can be forgotten: the last quarantine ended more than an hour
-// ago, and the points have decayed.
+// lapsed reports whether a record can be forgotten: the last quarantine and the last wrong blob were
+// more than an hour ago, and the points have decayed.
 func (r record) lapsed(now Time) bool {
 	over := now.Sub(r.bannedUntil) > time.Hour || r.strikes == 0 && r.bannedUntil == 0
+	over = over && (r.wrongBlobs == 0 || now.Sub(r.wrongBlobAt) > time.Hour)
 	return over && (r.penalty == 0 || now.Sub(r.penaltyAt) > 8*penaltyHalfLife)
 }
 

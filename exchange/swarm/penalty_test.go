@@ -140,3 +140,28 @@ func TestRequestsThatFailTogetherCountOnce(t *testing.T) {
 		})
 	}
 }
+
+// A registry may mislead an honest peer, so only repeated wrong blobs earn a long quarantine.
+func TestWrongBlobsEarnMoreEachTime(t *testing.T) {
+	const together = 0 // the blob was already wanted when the one before proved wrong
+	for name, row := range map[string]struct {
+		gaps []time.Duration // before each wrong blob
+		want peerState
+	}{
+		"one":               {[]time.Duration{time.Second}, paused},
+		"two":               {[]time.Duration{time.Second, time.Minute}, distrusted},
+		"three":             {[]time.Duration{time.Second, time.Minute, time.Minute}, isolated},
+		"three of an image": {[]time.Duration{time.Second, together, together}, paused},
+		"one now and then":  {[]time.Duration{time.Second, 2 * time.Hour, 2 * time.Hour}, paused},
+	} {
+		c, step := recordCore()
+		for _, gap := range row.gaps {
+			step(0, MemberLost{ID: "liar"}) // it cannot shed its record in this way
+			step(gap, Member{ID: "liar", Zone: "a"})
+			c.members.noteWrongBlob(c.member("liar"), c.now)
+		}
+		if got := c.state(c.member("liar")); got != row.want {
+			t.Errorf("%s: state %d, want %d", name, got, row.want)
+		}
+	}
+}

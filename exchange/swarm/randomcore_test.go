@@ -540,7 +540,7 @@ func (w *world) honest() {
 func (w *world) hello(d *disk) Hello {
 	return Hello{
 		Digest: d.digest, Size: d.size, Want: w.coin("wants", 2), Reply: w.coin("reply", 2), Load: uint8(w.pick("load", 12)),
-		Have: w.bits("has", LayoutOf(d.size).Pieces()),
+		Have: w.bits("has", LayoutOf(d.size).Pieces()), Leftovers: w.coin("leftovers", 5),
 	}
 }
 

@@ -6,6 +6,11 @@ import "slices"
 // or, if there are none, this node and the neighbours that want it. Of the latter, those that
 // cannot be reached leave it to the others.
 func (o *originReads) candidates() []*member {
+	if o.b.partsOnly {
+		if seed := o.b.rangeAsks.seed(); seed != nil {
+			return []*member{seed}
+		}
+	}
 	if o.b.sparse {
 		return []*member{o.me} // nobody else reads just the pieces that our readers need
 	}
@@ -14,7 +19,7 @@ func (o *originReads) candidates() []*member {
 	}
 	all := []*member{o.me}
 	for _, n := range o.b.neighbours.all {
-		if n.wants && !o.b.discovery.excludes(n.peer) {
+		if n.wants() && !o.b.discovery.excludes(n.peer) {
 			all = append(all, n.peer)
 		}
 	}
@@ -104,7 +109,7 @@ func (o *originReads) standBack() {
 func (o *originReads) hasSeedAtWork() bool {
 	return slices.ContainsFunc(o.b.discovery.willingSeeds(), func(m *member) bool {
 		n := m.in(o.b)
-		return n != nil && n.wants
+		return n != nil && n.wants()
 	})
 }
 

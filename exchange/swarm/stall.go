@@ -38,6 +38,9 @@ func (b *blob) checkProgress() {
 	if len(b.requests.all) > 0 {
 		return
 	}
+	if b.trust.fallBackToLeftovers() {
+		b.progressed()
+	}
 	still := b.stillFor()
 	noSource := b.origin.dead || b.origin.ref.Zero() && len(b.neighbours.all) == 0
 	failed := noSource && b.discovery.done() && !b.offered() && !b.discovery.awaitsSeeds() || still > StallTime
@@ -78,15 +81,18 @@ func (b *blob) hasReadAll() bool {
 }
 
 // abandoned reports whether the local readers have been gone for so long that the session ends. A
-// seed goes on without them, unless the origin sends nothing and no peer waits any more.
+// seed goes on with a whole blob, unless the origin sends nothing and no peer waits any more.
 func (b *blob) abandoned() bool {
-	if b.forPeers && !b.wantedHere {
-		return b.now.Sub(max(b.bytesAt, b.active)) > 2*StallTime && !b.neighbours.anyWants()
+	unreadFor := func(d time.Duration) bool { return len(b.readers) == 0 && b.now.Sub(b.lastRead) > d }
+	switch {
+	case !b.shares():
+		return unreadFor(min(b.cfg.Linger, streamLinger))
+	case b.forPeers && b.partsOnly:
+		return unreadFor(b.cfg.Linger)
+	case b.forPeers:
+		return !b.wantedHere && b.now.Sub(max(b.bytesAt, b.active)) > 2*StallTime && !b.neighbours.anyWants()
 	}
-	if !b.shares() {
-		return len(b.readers) == 0 && b.now.Sub(b.lastRead) > min(b.cfg.Linger, streamLinger)
-	}
-	return b.class == Foreground && !b.forPeers && len(b.readers) == 0 && b.now.Sub(b.lastRead) > b.cfg.Linger
+	return b.class == Foreground && unreadFor(b.cfg.Linger)
 }
 
 // isLastResort reports whether nothing has come for so long (still) that this node goes to the
@@ -114,6 +120,6 @@ func (b *blob) lastResortDelay() time.Duration {
 // the node that, according to an arbiter, is reading the blob from the origin.
 func (b *blob) rankedBefore() int {
 	return countIf(b.neighbours.all, func(n *neighbour) bool {
-		return n.wants && n.peer.ID != b.origin.awaited.reader && outranks(b.key, n.peer, b.me)
+		return n.wants() && n.peer.ID != b.origin.awaited.reader && outranks(b.key, n.peer, b.me)
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 // A blob for which the store has no room goes through memory to the local readers, and to nobody
 // else. StreamOnly begins that, at OpenBlob or at any time later. What the store has by then
-// stays there and is served to peers. Of the other pieces, this node fetches only those in a
+// stays there and is served to peers, unless it came by ranges. Of the other pieces, this node fetches only those in a
 // window ahead of each reader, and forgets them when the readers have passed. Peers do not hear
 // of these pieces, and no lease is taken for them: nodes that store what they fetch go first, so
 // that the origin and the pipes between zones still carry each byte once.
@@ -66,7 +66,7 @@ func (st *stream) handleStreamOnly(e StreamOnly) {
 		b.resize(e.Size)
 	}
 	b.becomeStreaming(e.Have, e.Suspect)
-	if len(b.readers) == 0 {
+	if b.endPeerRanges(""); len(b.readers) == 0 {
 		b.giveUp(GaveUpStore)
 		return
 	}
@@ -91,10 +91,10 @@ func (st *stream) leaveToOthers() {
 	b.neighbours.greetAgain("")
 }
 
-// awaitsOthers reports whether another node is about to fetch the blob and store it. None
-// is asked to for the reader of a part.
+// awaitsOthers reports whether another node is about to fetch the blob and store it. For
+// ranges, only a seed is.
 func (st *stream) awaitsOthers() bool {
-	return !st.b.partsOnly && (st.b.discovery.awaitsSeeds() || st.b.neighbours.anyWants())
+	return st.b.discovery.awaitsSeeds() || !st.b.partsOnly && st.b.neighbours.anyWants()
 }
 
 // yields reports whether this node leaves the origin to a node that will store the blob.
@@ -112,6 +112,11 @@ func (st *stream) chooseTarget(unread Bitmap) {
 		return
 	}
 	st.kept = st.kept.without(st.kept.without(b.have)) // some may have proved wrong, or be lost
+	var passed Bitmap
+	if b.fromRanges { // they can never be verified here, and a client that tries again needs new ones
+		passed = st.kept.without(unread)
+		st.kept = st.kept.without(passed)
+	}
 	st.needed = unread.without(st.kept)
 	st.placeWindows(int(WindowBytes(b.layout) / b.layout.PieceSize))
 	b.setPieces(b.have.without(b.have.without(st.kept).without(b.target)))
@@ -125,7 +130,7 @@ func (st *stream) chooseTarget(unread Bitmap) {
 			b.origin.stop(f)
 		}
 	}
-	st.emit(SetWindow{Digest: b.digest, Now: b.target.Clone(), Later: st.needed.Clone()})
+	st.emit(SetWindow{Digest: b.digest, Now: b.target.Clone(), Later: st.needed.Clone(), Passed: passed})
 }
 
 // placeWindows chooses which pieces to keep in memory: the next ones of each reader, and no more
@@ -254,7 +259,7 @@ func (st *stream) importPieces() {
 		st.searchedAt = st.now
 		b.discovery.searchAgain()
 	}
-	wanted := slices.ContainsFunc(b.neighbours.all, func(n *neighbour) bool { return n.near && n.wants })
+	wanted := slices.ContainsFunc(b.neighbours.all, func(n *neighbour) bool { return n.near && n.wants() })
 	if !b.lacks(inOtherZones) || wanted && still < importIdle || !b.imports.allowed() {
 		return
 	}

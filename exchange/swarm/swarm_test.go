@@ -231,8 +231,8 @@ func TestPeersWithWrongBytes(t *testing.T) {
 		// tell which of the two lied.
 		checkPulled(t, n, 3, 3)
 		for _, nd := range n.Nodes()[1:] {
-			if !slices.Contains(nd.Quarantined, "n0") {
-				t.Errorf("%s does not quarantine the false attester", nd.ID)
+			if len(nd.Quarantined) > 0 {
+				t.Errorf("%s quarantines %v for one wrong blob, which the registry may have sent", nd.ID, nd.Quarantined)
 			}
 		}
 	})

@@ -1,9 +1,6 @@
 package swarm
 
-import (
-	"slices"
-	"time"
-)
+import "slices"
 
 // trust is what this node knows about the nodes whose signed piece hashes it relied on.
 type trust struct {
@@ -12,6 +9,9 @@ type trust struct {
 	suspects   []suspect // the hashes signed for the pieces, each time that the whole was wrong
 	rejected   []PeerID  // nodes that signed such hashes: this session takes nothing that they signed
 	originOnly bool      // take nothing from peers: read all of it from the origin
+
+	takesLeftovers bool // there is no other source (leftovers.go)
+	disproved      bool // a verified copy has disagreed with our leftovers
 }
 
 // suspect is the hash that a node signed for a piece of a blob which, as a whole, did not match
@@ -40,7 +40,9 @@ func (b *blob) handleVerified() {
 		return
 	}
 	b.trust.convict()
+	hadLeftovers := b.hasLeftovers()
 	b.becomeHeld()
+	b.neighbours.tellVerified(hadLeftovers)
 	b.session.end()
 	b.discovery.end()
 	b.active = b.now
@@ -50,14 +52,12 @@ func (b *blob) handleVerified() {
 	b.work()
 }
 
-// convict isolates the nodes whose signed piece hashes differ from the proven ones, for a day: the
-// pair of hashes is the proof. Nodes that signed the right ones are no longer suspected.
+// convict blames the nodes whose signed piece hashes differ from the proven ones. Nodes that signed
+// the right ones are no longer suspected.
 func (tr *trust) convict() {
 	for _, s := range tr.suspects {
-		m := tr.member(s.by)
-		if m != nil && int(s.piece) < len(tr.b.pieces) && tr.b.pieces[s.piece].hash != s.hash && !tr.isolated(m) {
-			tr.members.isolate(m, 24*time.Hour, FailedAttestation)
-			tr.members.expel(m.ID)
+		if m := tr.member(s.by); m != nil && int(s.piece) < len(tr.b.pieces) && tr.b.pieces[s.piece].hash != s.hash {
+			tr.members.noteWrongBlob(m, tr.b.wantedAt)
 		}
 	}
 	tr.suspects, tr.originOnly = nil, false
@@ -68,8 +68,9 @@ func (tr *trust) convict() {
 // again from others. If the same hashes come again, or others lie too, this node reads the whole
 // blob from the origin: if that is wrong too, the origin is corrupt. After the first lie only
 // hashes signed by members are accepted, although a stranger in another zone may have signed
-// honestly.
-func (tr *trust) handleVerifyFailed() {
+// honestly. A node that has read everything itself starts again if the wrong bytes may be from a
+// mirror or from an earlier pull.
+func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	b := tr.b
 	if b.state == verifying {
 		b.becomeFetching()
@@ -79,14 +80,15 @@ func (tr *trust) handleVerifyFailed() {
 	b.stopAll()
 	tr.emit(Discard{Digest: b.digest})
 	attesters := b.otherAttesters(tr.cfg.Self)
-	if len(attesters) == 0 || b.origin.ref.Zero() {
+	mayBeOthers := len(attesters) > 0 || e.FromMirror && tr.repairs <= maxRepairs || b.hasEarlierPieces()
+	if !mayBeOthers || b.origin.ref.Zero() {
 		b.giveUp(GaveUpCorrupt)
 		return
 	}
 	tr.originOnly = tr.repairs >= maxRepairs || tr.sameAgain()
 	tr.repairs++
 	for i := range b.pieces {
-		if by := b.attesterOf(PieceIndex(i)); by != tr.cfg.Self {
+		if by := b.attesterOf(PieceIndex(i)); by != tr.cfg.Self && by != "" {
 			tr.suspects = append(tr.suspects, suspect{piece: PieceIndex(i), hash: b.pieces[i].hash, by: by})
 		}
 	}
@@ -115,7 +117,7 @@ func (tr *trust) handleVerifyFailed() {
 
 // useless reports whether this node asks a peer for no piece of the blob.
 func (tr *trust) useless(m *member) bool {
-	return tr.originOnly || tr.rejects(m) || tr.b.discovery.excludes(m)
+	return tr.originOnly || tr.rejects(m) || tr.b.discovery.excludes(m) || tr.passesOver(m.in(tr.b))
 }
 
 // rejects reports whether this node distrusts a peer, or takes nothing of this blob that the peer has
@@ -134,6 +136,16 @@ func (t *pieceTable) otherAttesters(self PeerID) []PeerID {
 		}
 	}
 	return ids
+}
+
+// hasEarlierPieces reports whether some pieces were in the store before this session.
+func (t *pieceTable) hasEarlierPieces() bool {
+	for i := range PieceIndex(len(t.pieces)) {
+		if t.have.Has(i) && t.attesterOf(i) == "" {
+			return true
+		}
+	}
+	return false
 }
 
 // sameAgain reports whether every suspect piece came again with the same hash.

@@ -2,7 +2,7 @@
 // stream and the headers of the data port. It only encodes and decodes; it does no I/O. All
 // functions may be called from any goroutine.
 //
-// # Control stream, protocols /meshd/swarm/7 to /meshd/swarm/1
+// # Control stream, protocols /meshd/swarm/8 to /meshd/swarm/1
 //
 // A node opens one stream to each peer that it sends messages to. Both ends start with a Card;
 // after that only the opener sends. A stream is a sequence of frames:
@@ -11,10 +11,12 @@
 //	type    = 1 byte                 1 Card, 2 Hello, 3 Have, 4 Bye, 5 Join, 6 Members, 7 AskSeed,
 //	                                 8 Refuse, 9 Claim, 10 Verdict, 11 Arriving,
 //	                                 12 OriginSpeed, 13 OriginDistance, 14 Insist, 15 Probe,
-//	                                 16 Withdraw, 17 Throttled, 18 Race, 19 OriginPauses
+//	                                 16 Withdraw, 17 Throttled, 18 Race, 19 OriginPauses,
+//	                                 20 long AskSeed
 //
 // A body is its fields in order, without tags. A changed layout needs a new protocol id. Older
-// nodes know only /meshd/swarm/6, which lacks the types from 18 on; or
+// nodes know only /meshd/swarm/7, which lacks type 20 and the flags 8 and 16 of Hello; or
+// /meshd/swarm/6, which lacks the types from 18 on; or
 // /meshd/swarm/5, which lacks the types from 16 on; or
 // /meshd/swarm/4, which has neither the types from 13 on nor kind 8 of Refuse; or
 // /meshd/swarm/3, where Arriving stands for another way to ask for pieces and is neither sent nor
@@ -28,7 +30,8 @@
 //	flags   = 1 byte, unknown bits are refused
 //
 //	Card    = zone string, flags (1 seed, 2 relay), data port number
-//	Hello   = digest, size, flags (1 no range, 2 want, 4 reply), load byte, bitmap
+//	Hello   = digest, size, flags (1 no range, 2 want, 4 reply, 8 leftovers, 16 no mirror),
+//	          load byte, bitmap
 //	          bitmap: 1 byte 0 empty, 1 full, 2 followed by ceil(pieces/8) bytes, piece 0 in the
 //	          lowest bit; absent while the size is unknown; its length follows from the size
 //	Have    = digest, load byte, units; the same for Arriving
@@ -37,6 +40,8 @@
 //	Join    = digest, flags (1 want)
 //	Members = digest, number of members, and for each: id string, zone string
 //	AskSeed = digest, size, registry string, repository string; the same for Insist
+//	long AskSeed = AskSeed, flags (1 no mirror), number of the first byte, number of the byte after
+//	          the last; both are 0 for the whole blob, and then the flag is set
 //	OriginDistance = digest, registry string, repository string, nanoseconds, flags (1 reply)
 //	Probe   = digest, flags (1 begins, 2 gains), number of bytes a second, nanoseconds
 //	          only older nodes send it

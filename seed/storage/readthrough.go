@@ -43,22 +43,22 @@ type readThrough struct {
 }
 
 // Blob implements exchange.Origin.
-func (o *readThrough) Blob(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest, off, n int64) (exchange.OriginBody, error) {
-	name := d
-	if authorization != "" {
+func (o *readThrough) Blob(ctx context.Context, q exchange.OriginRequest) (exchange.OriginBody, error) {
+	name := q.Digest
+	if q.Authorization != "" {
 		var err error
-		if name, err = store.Scoped(ref.Registry, d); err != nil {
-			return o.Origin.Blob(ctx, ref, authorization, d, off, n)
+		if name, err = store.Scoped(q.Ref.Registry, q.Digest); err != nil {
+			return o.Origin.Blob(ctx, q)
 		}
 	}
-	body, err := o.fromBucket(ctx, name, off, n)
+	body, err := o.fromBucket(ctx, name, q.Off, q.N)
 	if err == nil {
 		return body, nil
 	}
 	if !errors.Is(err, store.ErrNotFound) {
 		o.tier.countFallback()
 	}
-	return o.Origin.Blob(ctx, ref, authorization, d, off, n)
+	return o.Origin.Blob(ctx, q)
 }
 
 // countFallback adds one to Sums.Instead: a read went to the registry because the bucket failed.

@@ -154,8 +154,8 @@ func newOrigin(t *testing.T, blobs ...[]byte) testOrigin {
 	return testOrigin{registry: reg, client: client}
 }
 
-func (o testOrigin) Blob(ctx context.Context, _ swarm.OriginRef, _ string, d digest.Digest, off, n int64) (exchange.OriginBody, error) {
-	b, err := o.client.Blob(ctx, origin.BlobRequest{Ref: origin.Ref{Registry: "registry.example", Repository: "r"}, Digest: d, Offset: off, Length: n})
+func (o testOrigin) Blob(ctx context.Context, q exchange.OriginRequest) (exchange.OriginBody, error) {
+	b, err := o.client.Blob(ctx, origin.BlobRequest{Ref: origin.Ref{Registry: "registry.example", Repository: "r"}, Digest: q.Digest, Offset: q.Off, Length: q.N})
 	if err != nil {
 		return exchange.OriginBody{}, err
 	}
@@ -366,7 +366,7 @@ func TestReadThrough(t *testing.T) {
 		blobs := map[digest.Digest][]byte{d: data, digest.FromString("x"): []byte("x")}
 		r := newOrigin(t, blobs[row.d])
 		tier := New(m, openStore(t, t.TempDir()))
-		body, err := tier.Origin(r).Blob(t.Context(), row.ref, row.auth, row.d, row.off, row.n)
+		body, err := tier.Origin(r).Blob(t.Context(), exchange.OriginRequest{Ref: row.ref, Authorization: row.auth, Digest: row.d, Off: row.off, N: row.n})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -397,7 +397,7 @@ func TestReadFails(t *testing.T) {
 				o := tier.Origin(r)
 				var got []byte
 				for try := 0; try < 2 && len(got) == 0; try++ { // the swarm retries as well
-					body, err := o.Blob(t.Context(), swarm.OriginRef{}, "", d, 0, -1)
+					body, err := o.Blob(t.Context(), exchange.OriginRequest{Digest: d, N: -1})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -430,7 +430,7 @@ func TestReadsDoNotQueueForHangingBucket(t *testing.T) {
 		var reads sync.WaitGroup
 		for range 4 {
 			reads.Go(func() {
-				if body, err := o.Blob(t.Context(), swarm.OriginRef{}, "", d, 0, pieceSize(size)); err == nil {
+				if body, err := o.Blob(t.Context(), exchange.OriginRequest{Digest: d, N: pieceSize(size)}); err == nil {
 					_, _ = io.Copy(io.Discard, body)
 					body.Close()
 				}
@@ -452,7 +452,7 @@ func TestSlowBucket(t *testing.T) {
 			d := digest.FromBytes(data)
 			keep(t, m, d, data)
 			tier := New(m, openStore(t, t.TempDir()))
-			body, err := tier.Origin(newOrigin(t)).Blob(t.Context(), swarm.OriginRef{}, "", d, 0, -1)
+			body, err := tier.Origin(newOrigin(t)).Blob(t.Context(), exchange.OriginRequest{Digest: d, N: -1})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -486,7 +486,7 @@ func TestCorruptBlobIsReplaced(t *testing.T) {
 		run(t, tier)
 		r := newOrigin(t, data)
 		read := func() error {
-			body, err := tier.Origin(r).Blob(t.Context(), swarm.OriginRef{}, "", d, 0, -1)
+			body, err := tier.Origin(r).Blob(t.Context(), exchange.OriginRequest{Digest: d, N: -1})
 			if err != nil {
 				return err
 			}
@@ -519,7 +519,7 @@ func TestWrongOutline(t *testing.T) {
 	r := newOrigin(t, data)
 	o := New(wrong, openStore(t, t.TempDir())).Origin(r)
 	for range 3 {
-		body, err := o.Blob(t.Context(), swarm.OriginRef{}, "", d, 0, -1)
+		body, err := o.Blob(t.Context(), exchange.OriginRequest{Digest: d, N: -1})
 		if err != nil {
 			t.Fatal(err)
 		}

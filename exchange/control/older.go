@@ -1,0 +1,45 @@
+package control
+
+import (
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// ReadsRanges reports whether a seed can be asked for a range of a blob.
+func (p *Peers) ReadsRanges(seed peer.ID) bool { return p.speaks(seed, Protocol) }
+
+// toOlder returns a message without the values that the peer would refuse.
+func (p *Peers) toOlder(to peer.ID, msg swarm.Message) swarm.Message {
+	switch m := msg.(type) {
+	case swarm.Refuse:
+		if m.Kind == swarm.OriginNearer && !p.speaks(to, protocol5) {
+			m.Kind = swarm.OriginRefused
+		}
+		return m
+	case swarm.Hello:
+		if !p.speaks(to, Protocol) {
+			m.Leftovers, m.NoMirror = false, false
+		}
+		return m
+	case swarm.AskSeed:
+		m.NoMirror = m.NoMirror && p.speaks(to, Protocol)
+		return m
+	}
+	return msg
+}
+
+// fromOlder returns what a message means if it has come by an older protocol. ok is false if it
+// means nothing.
+func fromOlder(spoken protocol.ID, msg swarm.Message) (_ swarm.Message, ok bool) {
+	switch m := msg.(type) {
+	case swarm.Arriving:
+		return m, isAtLeast(spoken, protocol4)
+	case swarm.Hello:
+		if !isAtLeast(spoken, Protocol) {
+			m.Leftovers = !m.Want && !m.Have.Full()
+		}
+		return m, true
+	}
+	return msg, true
+}

@@ -1,0 +1,240 @@
+package exchange
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/opencontainers/go-digest"
+)
+
+const badByte = 1<<20 + 7 // in the third piece
+
+// readRange returns a range of a blob as the node delivers it, right or wrong.
+func (n *node) readRange(d digest.Digest, size int, off, length int64) ([]byte, error) {
+	h, err := n.Open(n.t.Context(), wantPart(d, size, off, length))
+	if err != nil {
+		return nil, err
+	}
+	defer h.Close()
+	var got bytes.Buffer
+	err = h.WriteRange(n.t.Context(), &got, off, length)
+	return got.Bytes(), err
+}
+
+// readBadRange has the origin send one bad range to a node.
+func (n *node) readBadRange(t *testing.T, o *fakeOrigin, data []byte) {
+	t.Helper()
+	o.badAt = badByte
+	if got, err := n.readRange(digest.FromBytes(data), len(data), badByte, 10); err != nil || bytes.Equal(got, data[badByte:][:10]) {
+		t.Fatalf("the bad range did not arrive: %v", err)
+	}
+}
+
+// One bad range fails no later pull of the whole blob, on any host. It costs its piece once more, and
+// it goes when a verified copy exists.
+func TestBadRangeDoesNotStay(t *testing.T) {
+	data, d := content(4<<20, 60)
+	for name, row := range map[string]struct {
+		seed    bool
+		wait    time.Duration // until the whole blob is pulled
+		pullers []int         // host 0 has read the range
+		noRoom  bool          // on host 1
+	}{
+		"another host at once":      {pullers: []int{1}},
+		"another host later":        {pullers: []int{1}, wait: 5 * time.Minute},
+		"the same host at once":     {pullers: []int{0}},
+		"the same host later":       {pullers: []int{0}, wait: 5 * time.Minute},
+		"both hosts":                {pullers: []int{0, 1}},
+		"through a seed at once":    {seed: true, pullers: []int{1}},
+		"through a seed later":      {seed: true, pullers: []int{0, 1}, wait: 5 * time.Minute},
+		"a host without room first": {pullers: []int{1}, noRoom: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				second := nodeConfig{origin: o}
+				if row.noRoom {
+					second.capacity = 1 << 20
+				}
+				nodes := simulatedMesh(t, nodeConfig{origin: o}, second, nodeConfig{origin: o, seed: row.seed})
+				nodes[0].readBadRange(t, o, data)
+				time.Sleep(row.wait)
+				var pullers []*node
+				for _, i := range row.pullers {
+					pullers = append(pullers, nodes[i])
+				}
+				began := time.Now()
+				pullAll(pullers, want(d, int64(len(data))), data)
+				if took := time.Since(began); took > time.Second {
+					t.Errorf("the pull took %v on the virtual clock", took)
+				}
+				time.Sleep(time.Second)
+				if sent := o.sent.Load(); sent != int64(len(data))+swarm.MinPieceSize {
+					t.Errorf("the origin sent %s copies", copies(o, data))
+				}
+				if !row.noRoom {
+					nodes[0].pullPart(t, data, d, badByte, 10, true)
+				}
+				for _, n := range nodes {
+					if q := n.Status().Quarantined; len(q) > 0 {
+						t.Errorf("quarantined: %v", q)
+					}
+				}
+			})
+		})
+	}
+}
+
+// A pull that has ended early leaves a bad piece. Another host does not use it. The host's own next pull
+// resumes with it, and repairs the blob before its client has got a byte.
+func TestInterruptedPullFailsNoLaterOne(t *testing.T) {
+	data, d := content(4<<20, 61)
+	wrong := bytes.Clone(data)
+	wrong[badByte] ^= 1
+	for name, puller := range map[string]int{"the same host": 0, "another host": 1} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o})
+				leavePartial(t, nodes[0], d, wrong, 4)
+				nodes[puller].mustPull(want(d, int64(len(data))), data)
+				if by := nodes[puller].Status().OriginBytes; by["first_copy"] != int64(len(data))/2 {
+					t.Errorf("bytes from the origin: %v", by)
+				}
+			})
+		})
+	}
+}
+
+// While the origin is away, leftovers are better than nothing. And a pull that fails takes no pieces
+// away from a lazy puller.
+func TestLeftoversInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 62)
+		size := int64(len(data))
+		o := newOrigin(data)
+		nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o}, nodeConfig{origin: o})
+		nodes[0].pullPart(t, data, d, 0, size/2, true)
+		o.mu.Lock()
+		o.fail = errors.New("503")
+		o.mu.Unlock()
+		if _, err := nodes[0].pull(want(d, size)); err == nil {
+			t.Fatal("half a blob was delivered as the whole")
+		}
+		nodes[0].pullPart(t, data, d, 0, size/2, true)
+
+		o.mu.Lock()
+		o.fail = nil
+		o.mu.Unlock()
+		nodes[1].pullPart(t, data, d, size/2, size/2, true)
+		o.mu.Lock()
+		o.fail = errors.New("503")
+		o.mu.Unlock()
+		nodes[2].mustPull(want(d, size), data)
+	})
+}
+
+// download reads a blob in ranges of the given length, one after the other.
+func (n *node) download(d digest.Digest, size int, length int64) ([]byte, error) {
+	var all []byte
+	for off := int64(0); off < int64(size); off += length {
+		got, err := n.readRange(d, size, off, min(length, int64(size)-off))
+		if all = append(all, got...); err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// Nobody can verify a blob that is larger than the cache, so a client that tries again gets new bytes.
+func TestBadRangeOfAnOversizedBlobDoesNotStay(t *testing.T) {
+	data, d := content(6<<20, 63)
+	for name, row := range map[string]struct {
+		length int64
+		pause  time.Duration
+	}{"large ranges at once": {2 << 20, 0}, "small ranges at once": {300_000, 0}, "later": {2 << 20, time.Minute}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				o.badAt = badByte
+				n := simulatedMesh(t, nodeConfig{origin: o, capacity: 4 << 20})[0]
+				if got, err := n.download(d, len(data), row.length); err != nil || bytes.Equal(got, data) {
+					t.Fatalf("the bad range did not arrive: %v", err)
+				}
+				time.Sleep(row.pause)
+				if got, err := n.download(d, len(data), row.length); err != nil || !bytes.Equal(got, data) {
+					t.Errorf("the second download is wrong too: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// However a client cuts its download, hosts that cannot keep a blob or reach its origin get it through
+// their seed, which reads it once.
+func TestRangesGoThroughTheSeed(t *testing.T) {
+	data, d := content(6<<20, 64)
+	for name, row := range map[string]struct {
+		length, capacity int64
+		zone             string
+		noEgress         bool
+	}{
+		"large ranges":                 {length: 4 << 20, capacity: 2 << 20},
+		"small ranges":                 {length: 300_000, capacity: 2 << 20},
+		"no room at all":               {length: 1 << 20, capacity: 1},
+		"no egress":                    {length: 1 << 20, noEgress: true},
+		"no egress, and a far seed":    {length: 1 << 20, noEgress: true, zone: "b"},
+		"no room, and the seed is far": {length: 1 << 20, capacity: 1, zone: "b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				atSeed, atHosts := newOrigin(data), newOrigin(data)
+				if row.noEgress {
+					atHosts.fail = io.ErrClosedPipe
+				}
+				host := nodeConfig{origin: atHosts, capacity: row.capacity, zone: row.zone}
+				nodes := simulatedMesh(t, nodeConfig{origin: atSeed, seed: true}, host, host)
+				for _, n := range nodes[1:] {
+					began := time.Now()
+					if got, err := n.download(d, len(data), row.length); err != nil || !bytes.Equal(got, data) {
+						t.Fatalf("%d bytes: %v", len(got), err)
+					}
+					if took := time.Since(began); took > 3*time.Second {
+						t.Errorf("the download took %v on the virtual clock", took)
+					}
+				}
+				if _, verified := nodes[0].Stat(d); atSeed.sent.Load() != int64(len(data)) || atHosts.sent.Load() != 0 || !verified {
+					t.Errorf("the seed has read %s copies, the hosts %s; verified: %t", copies(atSeed, data), copies(atHosts, data), verified)
+				}
+			})
+		})
+	}
+}
+
+// A host reads its ranges itself if its seed cannot.
+func TestRangesDoNotDependOnTheSeed(t *testing.T) {
+	data, d := content(4<<20, 65)
+	for name, seed := range map[string]nodeConfig{
+		"it lacks the blob": {origin: newOrigin()},
+		"it has no room":    {origin: newOrigin(data), capacity: 1},
+		"it has no origin":  {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				seed.seed = true
+				n := simulatedMesh(t, seed, nodeConfig{origin: newOrigin(data)})[1]
+				began := time.Now()
+				n.pullPart(t, data, d, 1<<20, 10, true)
+				n.pullPart(t, data, d, 3<<20, 10, true)
+				if took := time.Since(began); took > time.Second {
+					t.Errorf("two ranges took %v on the virtual clock", took)
+				}
+			})
+		})
+	}
+}

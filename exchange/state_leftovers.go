@@ -1,0 +1,108 @@
+package exchange
+
+import (
+	"errors"
+	"time"
+
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/swarm"
+)
+
+// rangeState says what becomes of the pieces that readers of ranges have brought (leftovers.go). It is
+// a part of blobState.
+type rangeState struct {
+	sorted bool         // the core has said which of them are stale
+	stale  swarm.Bitmap // of length 0 until then, and after takeStale
+}
+
+// hasRanges reports whether pieces in the blob's file were fetched for ranges.
+func (s *blobState) hasRanges() bool {
+	partial := s.partial()
+	return partial != nil && partial.FromRanges()
+}
+
+// isResumed reports whether some pieces are from an earlier pull.
+func (s *blobState) isResumed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, from := range s.pieces.from {
+		if piece := swarm.PieceIndex(i); from.Source == fromDisk && s.pieces.have.Has(piece) && !s.ranges.stale.Has(piece) {
+			return true
+		}
+	}
+	return false
+}
+
+// markStale notes which pieces the core fetches again.
+func (s *blobState) markStale(stale swarm.Bitmap) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ranges = rangeState{sorted: true, stale: stale}
+	if s.keeper.refusal() != nil {
+		s.removePieces(stale)
+	}
+	s.signal()
+}
+
+// takeStale makes the stale pieces missing, and returns them for the caller to drop from the partial
+// blob. That is nil if there is nothing to do.
+func (s *blobState) takeStale() (*store.Partial, []int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stale := s.ranges.stale
+	if stale.Len() == 0 || s.keeper.refusal() != nil {
+		return nil, nil
+	}
+	s.ranges.stale = swarm.Bitmap{}
+	return s.disk.partial, s.removePieces(stale)
+}
+
+// removePieces keeps readers from pieces in the file, and returns those that were here. The caller
+// holds s.mu.
+func (s *blobState) removePieces(set swarm.Bitmap) (removed []int) {
+	for i := range set.Len() {
+		if piece := swarm.PieceIndex(i); set.Has(piece) && s.pieces.remove(piece) {
+			removed = append(removed, i)
+		}
+	}
+	if len(removed) > 0 {
+		s.disk.losses++
+		s.signal()
+	}
+	return removed
+}
+
+// hidesFrom reports whether a reader has to wait, because it might get a stale piece. Only readers of
+// sparse ranges may have those. The caller holds s.mu.
+func (s *blobState) hidesFrom(r *Reader) bool {
+	switch {
+	case r.sparse || s.phase != filling || s.keeper.refusal() != nil:
+		return false
+	case s.ranges.sorted:
+		return s.ranges.stale.Count() > 0
+	}
+	return s.disk.partial != nil && s.disk.partial.FromRanges()
+}
+
+// takeUnverifiable takes the partial blob from the pull if it has pieces of ranges and has run out of
+// room. Otherwise it returns nil.
+func (s *blobState) takeUnverifiable() *store.Partial {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	partial := s.disk.partial
+	full := errors.Is(s.keeper.refusal(), store.ErrNoSpace) || errors.Is(s.disk.err, store.ErrNoSpace)
+	if partial == nil || !full || !partial.FromRanges() {
+		return nil
+	}
+	s.disk.partial = nil
+	return partial
+}
+
+// awaitsVerification returns for how long a reader of the whole blob still waits for its digest check
+// (see Reader.cautiousUntil). The caller holds s.mu.
+func (s *blobState) awaitsVerification(r *Reader) time.Duration {
+	if s.phase != filling || s.keeper.refusal() != nil {
+		return 0
+	}
+	return max(time.Until(r.cautiousUntil), 0)
+}

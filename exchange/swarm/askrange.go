@@ -1,0 +1,108 @@
+package swarm
+
+import "slices"
+
+// A seed reads ranges for its hosts as it reads whole blobs, but only the pieces that cover them. So
+// it does not matter how a client cuts a download into ranges: each piece leaves the origin once, also
+// if the hosts have no room for it or cannot reach the origin.
+
+// maxPeerRanges is how many ranges of one blob a seed reads for peers at a time. A peer asks again for
+// a range that found no place.
+const maxPeerRanges = 256
+
+// rangeAsks is what a session for ranges has asked a seed for.
+type rangeAsks struct {
+	part
+	to      PeerID
+	pieces  Bitmap // asked for since sinceAt
+	sinceAt Time
+}
+
+// seed returns the seed that reads our ranges, nil if this node reads them itself. All hosts of a zone
+// choose the same one. A seed of another zone would delay each read, so it is asked only if this node
+// cannot read the origin or keep the pieces.
+func (ra *rangeAsks) seed() *member {
+	b := ra.b
+	seeds := b.discovery.willingSeeds()
+	if b.origin.ref.Zero() || slices.Contains(seeds, ra.me) {
+		return nil
+	}
+	far := func(m *member) bool { return m.Zone != ra.cfg.Zone }
+	if near := slices.DeleteFunc(slices.Clone(seeds), far); len(near) > 0 || b.origin.works() && b.shares() {
+		seeds = near
+	}
+	return topRanked(b.key, seeds)
+}
+
+// send asks the seed for the pieces that readers need and no neighbour has. It asks again after
+// claimRetry, because the seed may have lost them.
+func (ra *rangeAsks) send() {
+	b := ra.b
+	if !b.partsOnly || !b.discovery.done() {
+		return
+	}
+	if !b.origin.works() && ra.now.Sub(b.discovery.refusedAt) >= refusalMemory {
+		b.discovery.forgetRefusals() // such a session may last for hours
+	}
+	seed := ra.seed()
+	if seed == nil {
+		return
+	}
+	if seed.ID != ra.to || ra.now.Sub(ra.sinceAt) >= claimRetry {
+		ra.to, ra.pieces, ra.sinceAt = seed.ID, NewBitmap(len(b.pieces)), ra.now
+	}
+	for _, r := range b.readers {
+		if off, end := ra.take(r); off < end {
+			b.discovery.askSeedFor(seed, off, end)
+		}
+	}
+}
+
+// take returns the bytes of a reader's range that the seed has to be asked for now, and notes them
+// as asked for.
+func (ra *rangeAsks) take(r reader) (off, end int64) {
+	b := ra.b
+	for i, last := b.ahead(r); i < last; i++ {
+		if ra.pieces.Has(i) || b.have.Has(i) || b.underWay(i) || b.avail.near.Has(i) || b.avail.far.Has(i) {
+			continue
+		}
+		ra.pieces.Set(i)
+		start, n := b.layout.Span(i)
+		if end == 0 {
+			off = start
+		}
+		end = start + n
+	}
+	return off, end
+}
+
+// isRange reports whether a peer asks for a range only.
+func (a ask) isRange() bool { return a.End > 0 }
+
+// addPeerRange makes this seed fetch a range for a peer, as it would for a local reader.
+func (b *blob) addPeerRange(a ask) {
+	covers := func(r reader) bool { return r.peer != nil && r.off <= a.Off && a.End <= r.end }
+	if !b.state.incomplete() || len(b.readers) >= maxPeerRanges || slices.ContainsFunc(b.readers, covers) {
+		return
+	}
+	b.addReader(reader{peer: a.from, start: a.Off, off: a.Off, end: a.End})
+	b.updateTarget()
+	b.endServedRanges()
+	b.work()
+}
+
+// endServedRanges forgets the ranges of peers whose pieces are all here.
+func (b *blob) endServedRanges() {
+	b.removeReaders(func(r reader) bool {
+		if r.peer == nil || b.size < 0 {
+			return false
+		}
+		first, end := b.ahead(r)
+		return b.runFrom(first, int(end-first), b.have.Has) == int(end-first)
+	})
+}
+
+// endPeerRanges forgets the ranges that one peer has asked for or, if id is empty, those of all.
+func (b *blob) endPeerRanges(id PeerID) {
+	b.removeReaders(func(r reader) bool { return r.peer != nil && (id == "" || r.peer.ID == id) })
+}

@@ -1,0 +1,122 @@
+package swarm
+
+import "slices"
+
+// A piece can be checked against the blob's digest only together with all others. Leftovers are pieces
+// that nobody is about to check in that way: clients have read them as ranges, or their pull has ended
+// early. One bad response may be among them, and would fail every later pull that used it.
+//
+// So a session for the whole blob reads these pieces again. It takes a neighbour's leftovers only if
+// there is no other source. Of its own pieces it keeps those of an interrupted pull, as clients do
+// when they resume. Sessions for ranges use all leftovers, since they cannot verify anything anyway.
+
+// hasLeftovers reports whether our pieces are leftovers. All pieces together are not: they have
+// been verified, or soon will be.
+func (b *blob) hasLeftovers() bool {
+	if b.state == partial {
+		return b.missing > 0
+	}
+	return b.state.wanted() && b.partsOnly
+}
+
+// passesOver reports whether this node ignores the pieces of a neighbour because they are leftovers.
+// Nor does it wait for that neighbour to fetch the blob.
+func (tr *trust) passesOver(n *neighbour) bool {
+	if n == nil || !n.leftovers || !tr.b.state.wanted() || tr.takesLeftovers {
+		return false
+	}
+	return !tr.b.partsOnly || tr.disproved
+}
+
+// wants reports whether a neighbour fetches the blob, and this node can use what it fetches.
+func (n *neighbour) wants() bool { return n.asks && !n.b.trust.passesOver(n) }
+
+// forgetLeftovers ignores the pieces that neighbours have announced, if they are now passed over.
+func (ns *neighbourhood) forgetLeftovers() {
+	for _, n := range ns.all {
+		if ns.b.trust.passesOver(n) {
+			ns.forgetHave(n)
+			ns.b.requests.cancelPeer(n.peer)
+		}
+	}
+}
+
+// fallBackToLeftovers lets the session use leftovers if neither the origin nor a peer can supply the
+// rest of the blob. It reports whether it has just done so.
+func (tr *trust) fallBackToLeftovers() bool {
+	b := tr.b
+	hasOrigin := !b.origin.dead && !b.origin.ref.Zero() && b.origin.tries <= tr.cfg.OriginRetries
+	if hasOrigin || !b.discovery.done() || b.offered() || b.discovery.awaitsSeeds() || !slices.ContainsFunc(b.neighbours.all, tr.passesOver) {
+		return false
+	}
+	tr.takesLeftovers = true
+	b.neighbours.greetKnown()
+	b.discovery.awaitGreetings()
+	return true
+}
+
+// staleRanges returns our pieces that a session for the whole blob reads again: those of ranges, except
+// the ones that are being read now.
+func (b *blob) staleRanges() Bitmap {
+	stale := NewBitmap(len(b.pieces))
+	if !b.fromRanges || b.missing == 0 {
+		return stale
+	}
+	for i := range PieceIndex(len(b.pieces)) {
+		if b.have.Has(i) && (b.state != fetching || !b.isInRange(i)) {
+			stale.Set(i)
+		}
+	}
+	return stale
+}
+
+// isInRange reports whether a piece belongs to the range of a reader, who may have passed it.
+func (b *blob) isInRange(p PieceIndex) bool {
+	return slices.ContainsFunc(b.readers, func(r reader) bool {
+		return p >= b.layout.Piece(max(r.start, 0)) && int64(p)*b.layout.PieceSize < r.limit(b.size)
+	})
+}
+
+// forgetStaleRanges makes the pieces of staleRanges missing, and returns them.
+func (b *blob) forgetStaleRanges() Bitmap {
+	stale := b.staleRanges()
+	if stale.Count() > 0 {
+		b.setPieces(b.have.without(stale))
+		b.neighbours.clearNews()
+	}
+	return stale
+}
+
+// reserveWhole makes a blob that is open for ranges take all pieces.
+func (b *blob) reserveWhole() {
+	b.fetchOnly(false)
+	b.emit(ReserveBlob{Digest: b.digest, Stale: b.forgetStaleRanges()})
+}
+
+// tellVerified tells neighbours that the blob is verified here, if they took our pieces for leftovers,
+// or have leftovers that they can now compare with ours.
+func (ns *neighbourhood) tellVerified(hadLeftovers bool) {
+	for _, n := range ns.all {
+		if hadLeftovers || n.leftovers {
+			ns.send(n.peer.ID, ns.b.hello(true))
+		}
+	}
+}
+
+// handleDisproved drops the pieces of a session for ranges, because a verified copy disagrees with
+// them. Other nodes may have the same wrong piece, so the session takes no more leftovers.
+func (tr *trust) handleDisproved() {
+	b := tr.b
+	if !b.state.fetches() || !b.partsOnly {
+		return
+	}
+	tr.disproved = true
+	b.stopAll()
+	tr.emit(Discard{Digest: b.digest})
+	b.clearPieces()
+	b.updateTarget()
+	b.neighbours.forgetLeftovers()
+	b.neighbours.greetAgain("")
+	b.progressed()
+	b.work()
+}
