@@ -39,6 +39,7 @@ type catalog struct {
 
 type image struct {
 	*harness.Image
+	name     string // of its repository in the catalog
 	manifest []byte
 	config   *blob
 	layers   []*blob
@@ -73,7 +74,7 @@ func pushCatalog(t *testing.T) *catalog {
 }
 
 func (c *catalog) push(t *testing.T, repo, tag string, sizes []int64) *image {
-	img := new(image)
+	img := &image{name: repo}
 	add := func(part string, data []byte) *blob {
 		digest, _ := static.NewLayer(data, types.OCILayer).Digest()
 		b := &blob{name: repo + ":" + tag + "/" + part, digest: digest.String(), data: data, of: img}

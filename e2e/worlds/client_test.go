@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -27,6 +28,7 @@ var (
 	errWrongRange = errors.New("a range ended cleanly with wrong bytes")
 	errWrongWhole = errors.New("a whole blob ended cleanly with wrong bytes")
 	errWrongImage = errors.New("the manifest is not that of the client's source")
+	errNoRoom     = errors.New("no room on the disk")
 	errGaveUp     = fmt.Errorf("nothing came for %v", giveUp)
 )
 
@@ -56,6 +58,8 @@ func (p pull) spans(layer *blob) (spans []span) {
 	}
 	switch p.client {
 	case manifestOnly:
+	case restOnly:
+		spans = append(spans, span{size / oneOf[int64](d, 3, 8), size})
 	case inOrder:
 		split(oneOf[int64](d, 700*kib, mib, 4*mib))
 	case parallel:
@@ -96,7 +100,7 @@ func (c *client) run() (r result) {
 			break
 		}
 		r.failures = append(r.failures, err)
-		if errors.Is(err, errGaveUp) {
+		if errors.Is(err, errGaveUp) || errors.Is(err, errNoRoom) {
 			break
 		}
 		time.Sleep(retryPause)
@@ -129,6 +133,9 @@ func (c *client) try() error {
 
 func (c *client) command(ctx context.Context, args ...string) error {
 	out, err := c.node.Command(ctx, c.t, args...).CombinedOutput()
+	if err != nil && bytes.Contains(out, []byte(errNoRoom.Error())) {
+		return errNoRoom
+	}
 	if err != nil {
 		return errors.Join(context.Cause(ctx), fmt.Errorf("%w: %s", err, out[max(0, len(out)-300):]))
 	}
@@ -182,7 +189,7 @@ func atOnce[T any](all []T, f func(T) error) error {
 
 func (c *client) getLayer(ctx context.Context, layer *blob) error {
 	half := layer.size() / 2
-	getSpan := func(s span) error { return c.getRange(ctx, layer, s, fmt.Sprintf("bytes=%d-%d", s.start, s.end-1)) }
+	getSpan := func(s span) error { return c.getRange(ctx, layer, s) }
 	switch c.client {
 	case whole:
 		return c.getWhole(ctx, layer, 0)
@@ -192,7 +199,7 @@ func (c *client) getLayer(ctx context.Context, layer *blob) error {
 		if err := c.getWhole(ctx, layer, half); err != nil {
 			return err
 		}
-		return c.getRange(ctx, layer, span{half, layer.size()}, fmt.Sprintf("bytes=%d-", half))
+		return getSpan(span{half, layer.size()})
 	case parallel:
 		return atOnce(c.spans(layer), getSpan)
 	}
@@ -220,7 +227,11 @@ func (c *client) getWhole(ctx context.Context, b *blob, leaveAt int64) error {
 	return c.compare(resp.Body, b.data, errWrongWhole)
 }
 
-func (c *client) getRange(ctx context.Context, b *blob, s span, header string) error {
+func (c *client) getRange(ctx context.Context, b *blob, s span) error {
+	header := fmt.Sprintf("bytes=%d-%d", s.start, s.end-1)
+	if s.end == b.size() && c.seed%2 == 0 { // clients spell the last range in both ways
+		header = fmt.Sprintf("bytes=%d-", s.start)
+	}
 	resp, err := c.get(ctx, "blobs/"+b.digest, header)
 	if err != nil {
 		return fmt.Errorf("%s: %w", header, err)
@@ -238,7 +249,13 @@ func (c *client) getRange(ctx context.Context, b *blob, s span, header string) e
 }
 
 func (c *client) get(ctx context.Context, path, ranges string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.node.Mirror()+"/v2/"+c.image.Repo+"/"+path+"?ns="+c.registry, nil)
+	path = c.image.Repo + "/" + path
+	if c.byName {
+		path = strings.Replace(c.registry, ":", ".port-", 1) + "/" + path
+	} else {
+		path += "?ns=" + c.registry
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.node.Mirror()+"/v2/"+path, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ type world struct {
 	seed     uint64
 	registry registryKind
 	mirror   mirrorKind // of the hosts that have one
+	mirrorAt int        // the step in which its fault begins
 	private  []string   // repositories that need credentials
 	hosts    []host
 	steps    []step
@@ -32,12 +33,15 @@ const (
 type mirrorKind string
 
 const (
-	healthyMirror mirrorKind = "healthy"
-	staleMirror   mirrorKind = "stale"   // has an older image under each tag, and nothing else
-	damagedMirror mirrorKind = "damaged" // has a wrong byte in the first layer of each image
-	failingMirror mirrorKind = "failing" // responds with 500
-	hangingMirror mirrorKind = "hanging" // accepts requests and never responds
-	downMirror    mirrorKind = "down"    // refuses connections
+	healthyMirror  mirrorKind = "healthy"
+	staleMirror    mirrorKind = "stale"    // has an older image under each tag, and nothing else
+	damagedMirror  mirrorKind = "damaged"  // has a wrong byte in the first layer of each image
+	failingMirror  mirrorKind = "failing"  // responds with 500
+	hangingMirror  mirrorKind = "hanging"  // accepts requests and never responds
+	hangsOnLayers  mirrorKind = "stuck"    // responds to all requests but those for layers
+	stallingMirror mirrorKind = "stalling" // sends half of each response with a layer, and then hangs
+	breakingMirror mirrorKind = "breaking" // sends that half, and closes the connection
+	downMirror     mirrorKind = "down"     // refuses connections
 )
 
 type host struct {
@@ -76,6 +80,7 @@ type badResponse string
 const (
 	noBadResponse badResponse = ""
 	wrongByte     badResponse = "wrong byte"
+	wrongContent  badResponse = "wrong content" // every byte
 	cutOff        badResponse = "cut off"
 	tooShort      badResponse = "too short" // half of the bytes, with a Content-Length that fits
 	webPage       badResponse = "web page"
@@ -88,6 +93,9 @@ type pull struct {
 	client clientKind
 	repo   string
 	seed   uint64 // for the client's ranges
+	// byName is set for a client that has meshd's address in the image's name. Other clients ask as
+	// containerd does, and would use the host's mirror without meshd.
+	byName bool
 }
 
 type clientKind string
@@ -95,7 +103,8 @@ type clientKind string
 const (
 	whole        clientKind = "whole"
 	crane        clientKind = "crane"
-	resumed      clientKind = "resumed" // closes its connection half-way, and asks for the rest
+	resumed      clientKind = "resumed"   // closes its connection half-way, and asks for the rest
+	restOnly     clientKind = "rest only" // has the beginning from an earlier download
 	inOrder      clientKind = "ranges in order"
 	parallel     clientKind = "parallel ranges"
 	scattered    clientKind = "scattered ranges"
@@ -112,8 +121,14 @@ func (k clientKind) isCommand() bool { return k == preheatSeeds || k == preheatA
 
 // readsRanges reports whether the client puts its layers together from ranges, or parts of them.
 func (k clientKind) readsRanges() bool {
-	return k == resumed || k == inOrder || k == parallel || k == scattered || k == lazy
+	return k == resumed || k == restOnly || k == inOrder || k == parallel || k.readsLittle()
 }
+
+// readsLittle reports whether the client picks some ranges out of each layer.
+func (k clientKind) readsLittle() bool { return k == scattered || k == lazy }
+
+// readsWhole reports whether the client gets each layer in one response.
+func (k clientKind) readsWhole() bool { return k == whole || k == crane || k.isCommand() }
 
 // dice draws values. A value that is listed twice is twice as likely.
 type dice struct{ *rand.Rand }
@@ -121,12 +136,18 @@ type dice struct{ *rand.Rand }
 func oneOf[T any](d dice, values ...T) T { return values[d.IntN(len(values))] }
 func (d dice) oneIn(n int) bool          { return d.IntN(n) == 0 }
 
-// draw returns the world of a seed. A world has few repositories, so that its steps meet.
+// draw returns the world of a seed. A world has few repositories, so that its steps meet. It has
+// more of them if they compete for small caches.
 func draw(seed uint64) world {
 	d := dice{rand.New(rand.NewPCG(seed, 0))}
 	repos := slices.Sorted(maps.Keys(layerSizes))
 	d.Shuffle(len(repos), func(i, j int) { repos[i], repos[j] = repos[j], repos[i] })
-	repos = repos[:oneOf(d, 1, 2, 2, 3)]
+	smallCaches := d.oneIn(2)
+	if smallCaches {
+		repos = repos[:oneOf(d, 1, 2, 3, 4)]
+	} else {
+		repos = repos[:oneOf(d, 1, 2)]
+	}
 
 	w := world{seed: seed, registry: oneOf(d, healthyRegistry, healthyRegistry, healthyRegistry, slowRegistry, noRanges, redirects)}
 	for _, repo := range repos {
@@ -134,22 +155,21 @@ func draw(seed uint64) world {
 			w.private = append(w.private, repo)
 		}
 	}
-	w.drawHosts(d, repos)
-	if d.oneIn(3) {
+	w.drawHosts(d, repos, smallCaches)
+	if d.IntN(5) < 2 {
 		w.drawMirror(d)
 	} else if h := w.hosts[0]; h.seed && h.roomy() && len(w.private) == 0 && d.oneIn(3) {
 		w.registry = storageOfSeed
 	}
-	for range 3 + d.IntN(4) {
+	for range 2 + len(repos) + d.IntN(3) {
 		w.steps = append(w.steps, w.drawStep(d, repos))
 	}
 	return w
 }
 
 // drawHosts draws up to three hosts, and perhaps a seed, which is the first.
-func (w *world) drawHosts(d dice, repos []string) {
-	count, smallCaches := oneOf(d, 1, 2, 2, 3), d.oneIn(2)
-	seed := d.oneIn(2)
+func (w *world) drawHosts(d dice, repos []string, smallCaches bool) {
+	count, seed := oneOf(d, 1, 2, 2, 3), d.oneIn(2)
 	if seed {
 		count++
 	}
@@ -158,7 +178,7 @@ func (w *world) drawHosts(d dice, repos []string) {
 		if i > 0 && d.oneIn(6) {
 			h.zone = "west"
 		}
-		if smallCaches {
+		if smallCaches && !(h.seed && d.oneIn(3)) {
 			h.cache = oneOf[int64](d, 0, 5*mib, 10*mib, 16*mib)
 			h.diskFull = h.cache == 0 && d.oneIn(3)
 		}
@@ -174,7 +194,11 @@ func (w *world) drawHosts(d dice, repos []string) {
 
 // drawMirror gives a mirror to all hosts, to the first (the seed, if there is one), or to the last.
 func (w *world) drawMirror(d dice) {
-	w.mirror = oneOf(d, healthyMirror, staleMirror, damagedMirror, damagedMirror, failingMirror, hangingMirror, downMirror)
+	w.mirror = oneOf(d, healthyMirror, staleMirror, staleMirror, damagedMirror, damagedMirror, damagedMirror,
+		failingMirror, hangingMirror, hangsOnLayers, stallingMirror, breakingMirror, downMirror)
+	if w.mirror != staleMirror && w.mirror != downMirror {
+		w.mirrorAt = oneOf(d, 0, 0, 1)
+	}
 	having := oneOf(d, w.hosts, w.hosts[:1], w.hosts[len(w.hosts)-1:])
 	for i := range having {
 		having[i].mirror = true
@@ -186,12 +210,13 @@ func (w *world) drawStep(d dice, repos []string) (s step) {
 		s.event, s.eventAt = oneOf(d, restart, kill), d.IntN(len(w.hosts))
 	}
 	if d.oneIn(3) {
-		s.bad, s.badAt = oneOf(d, wrongByte, wrongByte, wrongByte, cutOff, tooShort, webPage, status500, status429), oneOf(d, 0, 0, 1, 2)
+		s.bad, s.badAt = oneOf(d, wrongByte, wrongByte, wrongContent, wrongContent, cutOff, tooShort, webPage, status500, status429), oneOf(d, 0, 0, 1, 2)
 	}
 	for count := oneOf(d, 1, 1, 1, 2, 3); len(s.pulls) < count; {
 		p := pull{host: d.IntN(len(w.hosts)), repo: oneOf(d, repos...), seed: d.Uint64()}
-		p.client = oneOf(d, whole, whole, whole, whole, crane, resumed, resumed, inOrder, inOrder, parallel, parallel,
+		p.client = oneOf(d, whole, whole, whole, whole, crane, resumed, restOnly, inOrder, inOrder, parallel, parallel,
 			scattered, lazy, lazy, manifestOnly, leaves, preheatSeeds, preheatAll, pin)
+		p.byName = p.client == crane || !p.client.isCommand() && d.oneIn(4)
 		if w.supports(p) {
 			s.pulls = append(s.pulls, p)
 		}
@@ -203,11 +228,13 @@ func (w *world) drawStep(d dice, repos []string) (s step) {
 func (w *world) supports(p pull) bool {
 	h, private := w.hosts[p.host], slices.Contains(w.private, p.repo)
 	switch {
+	case p.client == pin && !h.roomy(): // pins may exceed the cache
+		return false
 	case p.client.isCommand():
-		return (!private || h.password == rightPassword) && !slices.ContainsFunc(w.targets(p), func(i int) bool { return !w.hosts[i].roomy() })
+		return !private || h.password == rightPassword
 	case p.client == crane:
 		return !private
-	case p.client.readsRanges(): // they do not go through seeds
+	case p.client.readsLittle(): // it needs the storage itself
 		return w.registry != storageOfSeed
 	}
 	return true
@@ -224,18 +251,22 @@ func (w *world) targets(p pull) (hosts []int) {
 	return hosts
 }
 
-// mirrorOf returns the kind of mirror that a host asks for a repository, or "" if it gets the
-// repository from the registry in any case.
-func (w *world) mirrorOf(host int, repo string) mirrorKind {
-	if !w.hosts[host].mirror || slices.Contains(w.private, repo) {
-		return ""
+// mirrorIn returns how the mirror behaves in a step.
+func (w *world) mirrorIn(step int) mirrorKind {
+	if step < w.mirrorAt {
+		return healthyMirror
 	}
 	return w.mirror
 }
 
+// usesMirror reports whether a pull would go to the mirror without meshd.
+func (w *world) usesMirror(p pull) bool {
+	return w.hosts[p.host].mirror && !p.byName && !slices.Contains(w.private, p.repo)
+}
+
 // imageOf returns the image that a pull would get without meshd.
 func (w *world) imageOf(p pull, images *catalog) *image {
-	if w.mirrorOf(p.host, p.repo) == staleMirror {
+	if w.usesMirror(p) && w.mirror == staleMirror {
 		return images.old[p.repo]
 	}
 	return images.latest[p.repo]
@@ -253,7 +284,7 @@ func (w world) String() string {
 		add(h.seed, "seed")
 		add(h.cache > 0, fmt.Sprintf("cache of %d MiB", h.cache/mib))
 		add(h.diskFull, "full disk")
-		add(h.mirror, string(w.mirror)+" mirror")
+		add(h.mirror, fmt.Sprintf("%s mirror from step %d on", w.mirror, w.mirrorAt+1))
 		add(h.password == rightPassword, "credentials")
 		add(h.password != rightPassword && h.password != "", "wrong credentials")
 		add(h.containerd != "", "containerd has "+h.containerd)
@@ -276,7 +307,13 @@ func (w world) String() string {
 	return strings.Join(lines, "\n")
 }
 
-func (p pull) String() string { return fmt.Sprintf("host %d gets %s (%s)", p.host+1, p.repo, p.client) }
+func (p pull) String() string {
+	how := string(p.client)
+	if p.byName {
+		how += ", by name"
+	}
+	return fmt.Sprintf("host %d gets %s (%s)", p.host+1, p.repo, how)
+}
 
 func TestWorldDependsOnSeedOnly(t *testing.T) {
 	for seed := range uint64(1000) {

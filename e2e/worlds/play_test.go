@@ -3,6 +3,7 @@ package worlds
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -58,10 +59,10 @@ func play(t *testing.T, w world, images *catalog) (records []record) {
 	}
 	g.mesh.FlagsOf = func(n *harness.Node) []string { return flags[slices.Index(g.mesh.Nodes, n)] }
 	g.mesh.Start(t, specs...)
-	for _, s := range w.steps {
-		r := g.playStep(s)
+	for i := range w.steps {
+		r := g.playStep(i)
 		records = append(records, r)
-		if slices.ContainsFunc(r.results, func(r result) bool { return r.waited >= giveUp }) {
+		if slices.ContainsFunc(r.results, func(r result) bool { return errors.Is(errors.Join(r.failures...), errGaveUp) }) {
 			break // further steps would take as long
 		}
 	}
@@ -108,7 +109,8 @@ func (g *game) prepareHost(h host, dir string) []string {
 	return flags
 }
 
-func (g *game) playStep(s step) record {
+func (g *game) playStep(number int) record {
+	s := g.steps[number]
 	if s.event != noEvent {
 		n := g.mesh.Nodes[s.eventAt]
 		if s.event == restart {
@@ -119,7 +121,7 @@ func (g *game) playStep(s step) record {
 		g.mesh.WaitJoined(g.t)
 	}
 	r := record{before: g.states(), results: make([]result, len(s.pulls))}
-	g.sources.beginStep(s)
+	g.sources.beginStep(number)
 	var clients []func() error
 	for i, p := range s.pulls {
 		c := &client{

@@ -38,6 +38,7 @@ type sources struct {
 	ca, cert, key                      string // files; the seed shows cert to the registry
 
 	mu        sync.Mutex // guards what follows, and the fields of the responses
+	step      int
 	bad       badResponse
 	badIn     int // GETs of layers until the bad response
 	responses []*response
@@ -148,7 +149,9 @@ func (s *sources) serveContent(w http.ResponseWriter, r *http.Request) {
 			body.replace(resp)
 			switch half := resp.ContentLength / 2; bad {
 			case wrongByte:
-				body.wrongAt = half
+				body.wrong = span{half, half + 1}
+			case wrongContent:
+				body.wrong = span{0, resp.ContentLength}
 			case cutOff:
 				body.length = half
 			case tooShort:
@@ -160,7 +163,9 @@ func (s *sources) serveContent(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *sources) serveMirror(w http.ResponseWriter, r *http.Request) {
-	kind, b := s.world.mirror, s.images.blobs[path.Base(r.URL.Path)]
+	var kind mirrorKind
+	s.locked(func() { kind = s.world.mirrorIn(s.step) })
+	b := s.images.blobs[path.Base(r.URL.Path)]
 	if repo, byTag := strings.CutSuffix(r.URL.Path, "/latest"); byTag && kind == staleMirror {
 		r.URL.Path = repo + "/old"
 	}
@@ -173,6 +178,8 @@ func (s *sources) serveMirror(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNotFound)
 	case s.layerOf(r) == nil:
 		s.forward(w, r, nil)
+	case kind == hangsOnLayers:
+		<-r.Context().Done()
 	default:
 		body, _ := s.begin(r, true)
 		defer body.end()
@@ -180,10 +187,18 @@ func (s *sources) serveMirror(w http.ResponseWriter, r *http.Request) {
 			body.replace(resp)
 			var start int64
 			_, _ = fmt.Sscanf(resp.Header.Get("Content-Range"), "bytes %d-", &start)
-			if at := b.size()/2 - start; kind == damagedMirror && b == b.of.layers[0] && at >= 0 && at < resp.ContentLength {
-				body.wrongAt = at
-				s.locked(func() { body.bad = true })
+			at := b.size()/2 - start
+			switch {
+			case kind == damagedMirror && b == b.of.layers[0] && at >= 0 && at < resp.ContentLength:
+				body.wrong = span{at, at + 1}
+			case kind == stallingMirror:
+				body.length, body.hangUntil = resp.ContentLength/2, r.Context().Done()
+			case kind == breakingMirror:
+				body.length = resp.ContentLength / 2
+			default:
+				return
 			}
+			s.locked(func() { body.bad = true })
 		})
 	}
 }
@@ -212,8 +227,10 @@ func (s *sources) locked(f func()) {
 	f()
 }
 
-// beginStep sets which response of the registry will be bad.
-func (s *sources) beginStep(st step) { s.locked(func() { s.bad, s.badIn = st.bad, st.badAt }) }
+// beginStep sets the faults of a step.
+func (s *sources) beginStep(i int) {
+	s.locked(func() { s.step, s.bad, s.badIn = i, s.world.steps[i].bad, s.world.steps[i].badAt })
+}
 
 // endStep returns the responses since it was last called.
 func (s *sources) endStep() (all []response) {
@@ -226,6 +243,7 @@ func (s *sources) endStep() (all []response) {
 	return all
 }
 
+// idle reports whether no layer is being sent.
 func (s *sources) idle() (idle bool) {
 	s.locked(func() { idle = s.open == 0 })
 	return idle
@@ -233,7 +251,7 @@ func (s *sources) idle() (idle bool) {
 
 // begin records a GET of a layer, and returns how its response has to be bad.
 func (s *sources) begin(r *http.Request, fromMirror bool) (b *body, bad badResponse) {
-	b = &body{sources: s, wrongAt: -1, response: &response{layer: s.layerOf(r), fromMirror: fromMirror, asked: r.Header.Get("Range")}}
+	b = &body{sources: s, response: &response{layer: s.layerOf(r), fromMirror: fromMirror, asked: r.Header.Get("Range")}}
 	s.locked(func() {
 		if !fromMirror {
 			if s.badIn--; s.badIn == -1 {
@@ -251,11 +269,12 @@ func (s *sources) begin(r *http.Request, fromMirror bool) (b *body, bad badRespo
 type body struct {
 	io.ReadCloser
 	*response
-	sources *sources
-	length  int64 // after which it ends
-	wrongAt int64 // offset of a wrong byte, or -1
-	rate    int64 // bytes a second; 0 is no limit
-	began   time.Time
+	sources   *sources
+	length    int64           // after which it ends
+	hangUntil <-chan struct{} // delays that end, unless it is nil
+	wrong     span            // bytes that are changed
+	rate      int64           // bytes a second; 0 is no limit
+	began     time.Time
 }
 
 func (b *body) replace(resp *http.Response) {
@@ -267,14 +286,17 @@ func (b *body) end() { b.sources.locked(func() { b.sources.open-- }) }
 
 func (b *body) Read(p []byte) (int, error) {
 	if b.sent == b.length {
+		if b.hangUntil != nil {
+			<-b.hangUntil
+		}
 		return 0, io.EOF
 	}
 	if b.rate > 0 {
 		time.Sleep(time.Until(b.began.Add(time.Duration(b.sent) * time.Second / time.Duration(b.rate))))
 	}
 	n, err := b.ReadCloser.Read(p[:min(int64(len(p)), b.length-b.sent)])
-	if at := b.wrongAt - b.sent; at >= 0 && at < int64(n) {
-		p[at] ^= 1
+	for at := max(b.wrong.start, b.sent); at < min(b.wrong.end, b.sent+int64(n)); at++ {
+		p[at-b.sent] ^= 1
 	}
 	b.sources.locked(func() {
 		b.sent += int64(n)

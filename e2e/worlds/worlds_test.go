@@ -6,7 +6,7 @@
 //	sources_test.go  a world's registry, storage and mirror: proxies that count and make faults
 //	client_test.go   the kinds of clients
 //	play_test.go     starts the nodes, runs the steps and records what happens
-//	oracle_test.go   what must hold
+//	oracle*_test.go  what must hold: for clients and nodes, for bytes from sources, for caches
 package worlds
 
 import (
@@ -50,28 +50,32 @@ func TestWorlds(t *testing.T) {
 	running.Wait()
 }
 
-// testWorld plays a world and reports its faults. With details it also shows the record and the
-// logs of the nodes.
+// testWorld plays a world and reports its faults. With details it plays only once, and also shows
+// the records and the logs of the nodes.
 func testWorld(t *testing.T, w world, images *catalog, details bool) {
 	playOnce := func() (faults []fault) {
 		t.Run("play", func(t *testing.T) { // the nodes end with this test
 			records := play(t, w, images)
+			if t.Failed() {
+				return
+			}
 			faults = judge(w, images, records)
 			if details {
 				t.Logf("\n%v\n%v", w, records)
 			}
-			if details && slices.ContainsFunc(faults, func(f fault) bool { return !f.byClock }) {
+			if details && len(faults) > 0 {
 				t.Fail()
 			}
 		})
 		return faults
 	}
 	faults := playOnce()
-	// A busy machine can cause a long wait too, but hardly at the same step again and again.
+	// A busy machine can cause a wait or a second read too, but hardly at the same step three times.
 	for range 2 {
-		if len(faults) == 0 || slices.ContainsFunc(faults, func(f fault) bool { return !f.byClock }) {
+		if details || len(faults) == 0 || slices.ContainsFunc(faults, func(f fault) bool { return f.proof == certain }) {
 			break
 		}
+		t.Logf("playing again, to see whether this repeats: %v", faults)
 		again := playOnce()
 		faults = slices.DeleteFunc(faults, func(f fault) bool {
 			return !slices.ContainsFunc(again, func(g fault) bool { return g.step == f.step && g.kind == f.kind })
@@ -82,7 +86,7 @@ func testWorld(t *testing.T, w world, images *catalog, details bool) {
 	}
 	var report strings.Builder
 	for _, f := range faults {
-		fmt.Fprintf(&report, "FAULT in step %d, %s: %s\n", f.step+1, f.kind, f.text)
+		fmt.Fprintln(&report, "FAULT in", f)
 	}
 	t.Errorf("\n%v\n%sreplay with: make worlds CHAOS_SEED=%d WORLDS=1", w, &report, w.seed)
 }

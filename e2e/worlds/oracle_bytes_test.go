@@ -1,0 +1,147 @@
+package worlds
+
+import "slices"
+
+const (
+	// piece is the size of a piece of the catalog's layers. A layer of up to 1 MiB is one piece. Each
+	// limit has room for one piece more: two readers may ask for it at the same moment.
+	piece = 512 * kib
+	// inFlight is how many bytes of a layer may be on their way when readers close their responses.
+	inFlight = 4 * mib
+)
+
+// cost returns how many bytes of a layer one try of a pull may take from a source. That is what the
+// client reads, but a range costs the pieces that cover it (docs/lazy.md).
+func (o *oracle) cost(p pull, layer *blob) int64 {
+	if o.imageOf(p, o.images) != layer.of {
+		return 0
+	}
+	var direct int64
+	pieces := map[int64]bool{}
+	for _, s := range p.spans(layer) {
+		if o.registry == noRanges {
+			s = span{0, layer.size()}
+		}
+		direct += s.end - s.start
+		for i := s.start / piece; i*piece < s.end; i++ {
+			pieces[i] = true
+		}
+	}
+	switch {
+	case p.client == resumed && o.registry == noRanges:
+		return direct + layer.size()/2
+	case direct > 0 && (layer.size() <= mib || !p.client.readsLittle()): // the whole layer may follow
+		return max(direct, layer.size())
+	}
+	return max(direct, min(int64(len(pieces))*piece, layer.size()))
+}
+
+// sent returns how many bytes of a layer the sources have sent in a step, without those that may
+// have been in flight. The mirror's count only if withMirror is set.
+func (r record) sent(layer *blob, withMirror bool) int64 {
+	var complete, closed int64
+	for _, resp := range r.responses {
+		switch {
+		case resp.layer != layer || resp.fromMirror && !withMirror:
+		case resp.complete:
+			complete += resp.sent
+		default:
+			closed += resp.sent
+		}
+	}
+	return complete + max(0, closed-inFlight)
+}
+
+// layers returns the layers that the sources were asked for in a step.
+func (r record) layers() (layers []*blob) {
+	for _, resp := range r.responses {
+		if !slices.Contains(layers, resp.layer) {
+			layers = append(layers, resp.layer)
+		}
+	}
+	return layers
+}
+
+// read returns how many bytes the nodes say that they have read in a step for one of the reasons.
+func (r record) read(reasons ...string) (sum int64) {
+	for i := range r.after {
+		for _, reason := range reasons {
+			sum += r.after[i].OriginBytes[reason] - r.before[i].OriginBytes[reason]
+		}
+	}
+	return sum
+}
+
+// races returns the bytes that nodes have read because their peers were slow (docs/mesh.md).
+func (r record) races() int64 { return r.read("probe", "peers_late") }
+
+// checkDirectBytes: the sources send no more than without meshd. If all hosts have a healthy mirror,
+// as the manual advises, the registry sends nothing that the mirror would have sent.
+func (o *oracle) checkDirectBytes(r record, bad int) {
+	for _, layer := range r.layers() {
+		excused := int64(bad)*layer.size() + r.races() + piece
+		direct, ofRegistry := excused, excused
+		for i, p := range o.steps[o.now].pulls {
+			tries := 1 + len(r.results[i].failures) // checkPulls judges their number
+			cost := o.cost(p, layer) * int64(tries*len(o.targets(p)))
+			direct += cost
+			if !o.usesMirror(p) || o.mirrorIn(o.now) != healthyMirror || o.hostsWithMirror() < len(o.hosts) {
+				ofRegistry += cost
+			}
+		}
+		if sent := r.sent(layer, true); sent > direct {
+			o.report(ifRepeated, "more bytes than without meshd", "the sources sent %d bytes of %v (%d bytes), want at most %d", sent, layer, layer.size(), direct)
+		} else if sent := r.sent(layer, false); sent > ofRegistry {
+			o.report(ifRepeated, "mirror passed over", "the registry sent %d bytes of %v, want at most %d", sent, layer, ofRegistry)
+		}
+	}
+}
+
+// checkReasons: every byte beyond one copy has a reason in the metrics, or follows a bad response.
+func (o *oracle) checkReasons(r record, bad int) {
+	var extra, largest int64
+	for _, layer := range r.layers() {
+		needed := layer.size()
+		for i := range o.hosts {
+			if r.before[i].complete[layer] && r.after[i].complete[layer] {
+				needed = 0
+			}
+		}
+		extra += max(0, r.sent(layer, true)-needed-piece)
+		largest = max(largest, layer.size())
+	}
+	explained := r.races() + r.read("peer_trickles", "nothing_comes", "wrong_bytes", "no_room", "passed_on")
+	if extra > explained+int64(bad)*largest {
+		o.report(ifRepeated, "copy without a reason", "the sources sent %d bytes beyond one copy, and the metrics explain %d", extra, explained)
+	}
+}
+
+// checkOneCopy: a layer that the mesh has room for leaves its source once in all steps together.
+// Clients that read little of it may add what they cost.
+func (o *oracle) checkOneCopy(r record) {
+	for _, layer := range r.layers() {
+		if !o.canKeep(layer) {
+			continue
+		}
+		sent, limit := int64(0), layer.size()
+		for i, step := range o.records[:o.now+1] {
+			sent += step.sent(layer, true)
+			limit += int64(o.badResponses(step))*layer.size() + step.races() + piece
+			for j, p := range o.steps[i].pulls {
+				if p.client.readsLittle() {
+					limit += o.cost(p, layer) * int64(1+len(step.results[j].failures))
+				}
+			}
+		}
+		if sent > limit {
+			o.report(ifRepeated, "more than one copy", "the sources have sent %d bytes of %v (%d bytes) so far, want at most %d", sent, layer, layer.size(), limit)
+		}
+	}
+}
+
+// canKeep reports whether all hosts have room for a layer, or a seed that may read it has.
+func (o *oracle) canKeep(layer *blob) bool {
+	first := o.hosts[0]
+	mayRead := !slices.Contains(o.private, layer.of.name) || first.password == rightPassword
+	return first.seed && first.roomy() && mayRead || !slices.ContainsFunc(o.hosts, func(h host) bool { return !h.roomy() })
+}

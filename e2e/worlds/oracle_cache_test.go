@@ -1,0 +1,64 @@
+package worlds
+
+import "slices"
+
+// checkCache: a cache stays within its size. It deletes a layer that was pulled or preheated only
+// when it needs the room for other such layers, and the least recently used first (docs/disk.md).
+func (o *oracle) checkCache(host int, r record) {
+	size := o.hosts[host].cache
+	if used := r.after[host].Store.Bytes; size > 0 && used > size {
+		o.report(certain, "cache too large", "host %d uses %d bytes", host+1, used)
+	}
+	if o.now == 0 {
+		return
+	}
+	for layer, had := range o.records[o.now-1].after[host].complete {
+		if !had || r.after[host].complete[layer] {
+			continue
+		}
+		if size == 0 {
+			o.report(certain, "layer evicted", "host %d has lost %v", host+1, layer)
+		} else if last := o.lastPull(host, layer); last >= 0 && o.roomNeededSince(host, last) < size*9/10 {
+			o.report(certain, "layer evicted", "host %d has lost %v. With all that was used since step %d it takes %d bytes",
+				host+1, layer, last+1, o.roomNeededSince(host, last))
+		}
+	}
+}
+
+// lastPull returns the last step in which a layer that a host has was pulled there, or -1 if it is
+// only a seed's copy.
+func (o *oracle) lastPull(host int, layer *blob) int {
+	for i := o.now - 1; i >= 0 && o.records[i].after[host].complete[layer]; i-- {
+		for j, p := range o.steps[i].pulls {
+			if o.records[i].results[j].done && !p.client.readsLittle() && slices.Contains(o.targets(p), host) && o.cost(p, layer) > 0 {
+				return i
+			}
+		}
+	}
+	return -1
+}
+
+// roomNeededSince returns how much of a host's cache the layers may take that anybody has used from
+// a step on. A seed's copies, and layers that are larger than the cache, get only what is free.
+func (o *oracle) roomNeededSince(host, first int) int64 {
+	h, sum := o.hosts[host], int64(64*kib) // for manifests and configs
+	for _, layer := range o.images.blobs {
+		readsForOthers := h.seed && (!slices.Contains(o.private, layer.of.name) || h.password == rightPassword)
+		var fetched, stored int64
+		for _, s := range o.steps[first : o.now+1] {
+			for _, p := range s.pulls {
+				cost := o.cost(p, layer)
+				if cost > 0 { // a request of a peer is a use too
+					stored = o.records[o.now-1].after[host].stored[layer]
+				}
+				if readsForOthers || slices.Contains(o.targets(p), host) {
+					fetched += cost
+				}
+			}
+		}
+		if layer.size() <= h.cache && layer != layer.of.config {
+			sum += min(fetched+stored, layer.size())
+		}
+	}
+	return sum
+}
