@@ -7,7 +7,7 @@ FUZZTIME ?= 20s
 CHAOS_TIME ?= 5m
 CHAOS_SEED ?= new
 WORLDS ?= 300
-CHAOS_TESTS ?= TestChaos|TestLiars|TestMixedDay|TestGiantHasLargestPiecesAndItsDigest
+CHAOS_TESTS ?= TestChaos|TestWorlds|TestLiars|TestMixedDay|TestGiantHasLargestPiecesAndItsDigest
 BENCH ?= .
 ARCHS ?= amd64 arm64
 RIVALS := github.com/spegel-org/spegel github.com/containerd/containerd/v2/cmd/containerd ./cripull
@@ -76,9 +76,10 @@ kube: ## Run the Helm chart in a real Kubernetes cluster (Linux, root, micromamb
 	@.ci/install kube
 	$(GO) test -vet=off -tags kube -count=1 -v -timeout 1h -run '^TestKube$$' ./e2e/kube
 
-chaos: ## Random faults and a mixed day for CHAOS_TIME (5m), replayed by CHAOS_SEED; liars of every kind (docs/dev/testing.md)
+chaos: ## Random faults and a mixed day for CHAOS_TIME (5m), liars of every kind, new worlds; CHAOS_SEED replays them (docs/dev/testing.md)
 	@.ci/install
-	MESHD_CHAOS_TIME=$(CHAOS_TIME) MESHD_CHAOS_SEED=$(CHAOS_SEED) $(GO) test -count=1 -v -timeout 90m -run '^($(CHAOS_TESTS))$$' ./e2e/chaos
+	MESHD_CHAOS_TIME=$(CHAOS_TIME) MESHD_CHAOS_SEED=$(CHAOS_SEED) MESHD_WORLDS=$(WORLDS) \
+	  $(GO) test -count=1 -v -p 1 -timeout 90m -run '^($(CHAOS_TESTS))$$' ./e2e/chaos ./e2e/worlds
 
 worlds: ## Compare pulls with direct ones in WORLDS (300) worlds, from the seed CHAOS_SEED on (docs/dev/testing.md)
 	@.ci/install

@@ -95,7 +95,7 @@ func TestChaos(t *testing.T) {
 	seed := harness.Seed(t)
 	r := &chaosRun{t: t, seed: seed, length: length, dir: t.TempDir(), crane: harness.Crane(t)}
 	r.pulls.byHow, r.pulls.excused = map[string]int{}, map[string]int{}
-	t.Logf("replay with: make chaos CHAOS_SEED=%d CHAOS_TIME=%v", seed, length)
+	t.Logf("replay with: make chaos CHAOS_TESTS=TestChaos CHAOS_SEED=%d CHAOS_TIME=%v", seed, length)
 	if os.Geteuid() != 0 {
 		t.Log("NOT TESTED: cut networks and full disks, which need root")
 	}

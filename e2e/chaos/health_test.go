@@ -258,7 +258,7 @@ func (r *chaosRun) report() {
 		r.t.Error(what)
 	}
 	if r.t.Failed() {
-		r.t.Logf("replay with: make chaos CHAOS_SEED=%d CHAOS_TIME=%v\n%s", r.seed, r.length, strings.Join(r.story, "\n"))
+		r.t.Logf("replay with: make chaos CHAOS_TESTS=TestChaos CHAOS_SEED=%d CHAOS_TIME=%v\n%s", r.seed, r.length, strings.Join(r.story, "\n"))
 	}
 }
 
