@@ -26,7 +26,7 @@ const (
 // request.
 func (m *manifests) ask(ctx context.Context, q manifestQuery) (document, error) {
 	q.pushes = m.pushes.Load()
-	key := m.hasher.Sum(strconv.FormatUint(q.pushes, 10), strconv.FormatBool(q.loginNext), q.method(), q.Auth, q.Ref.Registry, q.Ref.Repository, q.reference, q.accept)
+	key := m.hasher.Sum(strconv.FormatUint(q.pushes, 10), strconv.FormatBool(q.loginNext), q.method(), q.Auth, q.Ref.Registry, q.Ref.Repository, q.reference, q.accept, string(q.runtime))
 	return access.AskOnce(ctx, m.access, m.asks, q.caller, key, access.WholeRepository, func(ctx context.Context) (document, error) {
 		return m.askAndRecord(ctx, q)
 	})
@@ -65,7 +65,7 @@ func (m *manifests) recordError(q manifestQuery, err error) {
 	if access.IsGone(err) {
 		m.noteLost(q)
 	}
-	last, _ := m.tags.get(q.Ref, q.reference)
+	last, _ := m.tags.get(q.Ref, q.reference, q.runtime)
 	m.access.NoteError(q.caller, cmp.Or(q.digest, last.Digest), err)
 	switch {
 	case q.digest != "" && access.IsRefusal(err):
@@ -73,9 +73,9 @@ func (m *manifests) recordError(q manifestQuery, err error) {
 		m.tags.digestRefused(q.caller, q.digest)
 	case q.digest != "":
 	case access.IsGone(err):
-		m.tags.remove(q.Ref, q.reference)
+		m.tags.remove(q.Ref, q.reference, q.runtime)
 	case q.Auth == "" && access.IsRefusal(err):
-		m.tags.makePrivate(q.Ref, q.reference)
+		m.tags.makePrivate(q.Ref, q.reference, q.runtime)
 	case access.IsRefusal(err):
 		m.access.Refused(q.caller, last.Digest)
 	}
@@ -268,10 +268,11 @@ func (m *manifests) send(ctx context.Context, q manifestQuery, noneMatch digest.
 	m.stats.add(&m.stats.OriginAsks, 1)
 	resp, err := m.origin.do(ctx, origin.Request{
 		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.reference, Header: h, Authorization: q.Auth, Final404: q.final404, Final429: q.loginNext,
+		Runtime: q.runtime,
 	})
 	d := q.digest
 	if d == "" {
-		tag, _ := m.tags.get(q.Ref, q.reference)
+		tag, _ := m.tags.get(q.Ref, q.reference, q.runtime)
 		d = tag.Digest
 	}
 	if err = m.access.CheckPage(ctx, q.caller, d, err); err != nil {

@@ -21,7 +21,7 @@ func (m *manifests) inOutage(ctx context.Context, q manifestQuery, err error) (d
 	if q.loginNext && q.unchallenged && m.access.LoginMayHelp(q.Ref, err) {
 		return document{}, tryLogin(err)
 	}
-	if list, ok := m.lastReferrers(ctx, q.caller, "manifests/"+q.reference); ok && list.missing {
+	if list, ok := m.lastReferrers(ctx, q.caller, "manifests/"+q.reference, q.runtime); ok && list.missing {
 		return list, nil
 	}
 	if doc, ok := m.vouched(ctx, q, err); ok {
@@ -33,7 +33,7 @@ func (m *manifests) inOutage(ctx context.Context, q manifestQuery, err error) (d
 // lastAnswer returns the manifest that the registry has last given to this node for a query, if the
 // caller may read it.
 func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, bool) {
-	last, _ := m.tags.get(q.Ref, q.reference)
+	last, _ := m.tags.get(q.Ref, q.reference, q.runtime)
 	d := cmp.Or(q.digest, last.Digest)
 	g, ok := m.access.StaleGrant(q.caller, d)
 	if ok && q.digest == "" && last.At.Before(g.At) { // the grant may have been renewed without this tag
@@ -78,9 +78,9 @@ func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err err
 	at, ok := m.access.LastAllowed(public, d)
 	switch {
 	case d == "":
-		tag, tagErr := m.peers.LastTag(ctx, q.Ref, q.reference, m.access.MaxAge())
+		tag, tagErr := m.peers.LastTag(ctx, q.Ref, q.reference, q.runtime, m.access.MaxAge())
 		if tagErr != nil { // a trusted node may still reach the registry
-			tag, tagErr = m.peers.Tag(ctx, q.Ref, q.reference, m.access.MaxAge())
+			tag, tagErr = m.peers.Tag(ctx, q.Ref, q.reference, q.runtime, m.access.MaxAge())
 		}
 		if tagErr != nil {
 			m.logOutage("registry unavailable, and no other node tells what the tag names", "ref", q.Ref.String()+":"+q.reference, "err", tagErr)
@@ -100,7 +100,7 @@ func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err err
 	m.access.AllowedEarlier(public, doc.outline(), at)
 	doc.from, doc.until = from, at.Add(m.access.MaxAge())
 	if q.digest == "" {
-		m.tags.set(manifestQuery{caller: public, reference: q.reference, accept: acceptAll}, d, at)
+		m.tags.set(manifestQuery{caller: public, reference: q.reference, runtime: q.runtime, accept: acceptAll}, d, at)
 		m.stats.add(&m.stats.StaleTags, 1)
 		doc.stale, doc.age = true, time.Since(at)
 	}

@@ -76,7 +76,7 @@ func (m *Mirror) serveAnonymously(w http.ResponseWriter, r *http.Request, rq req
 func (m *Mirror) loginWorked(rq request) bool {
 	d := rq.digest
 	if rq.tag != "" {
-		t, _ := m.manifests.tags.get(rq.Ref, rq.tag)
+		t, _ := m.manifests.tags.get(rq.Ref, rq.tag, rq.runtime)
 		subject, _ := subjectOf("manifests/" + rq.tag)
 		d = cmp.Or(t.Digest, subject)
 	}

@@ -96,6 +96,9 @@
 // grant for that manifest get it without a question. Within Config.TagShare, anonymous clients get
 // the manifest that a trusted node names for a public tag.
 //
+// A mirror of the host names tags only for the [Runtime] that lists it. Shared questions, the table of
+// tags and questions to other nodes keep its answers apart. Other clients get what the registry says.
+//
 // During an outage of the registry the last answer serves, with Age and Warning headers and a line
 // in the log, and the registry is not asked about the repository for some seconds. If this node
 // has no answer, that of a trusted node serves for public tags, and any node that has a public

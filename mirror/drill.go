@@ -53,8 +53,8 @@ func (d *Drill) NamedBy() string { return d.namedBy }
 // Manifest returns the manifest that the client would get for a tag or digest. It fetches the
 // manifest from peers if need be. The caller must not change data.
 func (d *Drill) Manifest(ctx context.Context, reference string) (_ digest.Digest, mediaType string, data []byte, err error) {
-	q := manifestQuery{caller: d.client, reference: reference, accept: acceptAll}
-	if last, ok := d.live.manifests.tags.get(q.Ref, reference); ok {
+	q := manifestQuery{caller: d.client, reference: reference, runtime: d.live.origin.HostRuntime(d.client.Ref.Registry), accept: acceptAll}
+	if last, ok := d.live.manifests.tags.get(q.Ref, reference, q.runtime); ok {
 		d.away.manifests.tags.set(q, last.Digest, last.At)
 	}
 	if sum, err := parseDigest(reference); err == nil {
@@ -102,7 +102,7 @@ type drillPeers struct {
 	lacked digest.Digest // the manifest that they did not deliver
 }
 
-func (p *drillPeers) Tag(context.Context, Ref, string, time.Duration) (Tag, error) {
+func (p *drillPeers) Tag(context.Context, Ref, string, Runtime, time.Duration) (Tag, error) {
 	return Tag{}, access.ErrAway
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/send"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -14,6 +15,13 @@ import (
 
 // Ref names a repository in a registry.
 type Ref = origin.Ref
+
+// Runtime is a client for which mirrors of this host name the tags of a registry. What they say is
+// kept apart from what the registry says. It is NoRuntime for all other clients.
+type Runtime = hostmirrors.Runtime
+
+// NoRuntime is the Runtime of clients for which only the registry names tags.
+const NoRuntime = hostmirrors.NoRuntime
 
 // BlobWant asks the mesh for a blob that the client may read.
 type BlobWant struct {
@@ -98,11 +106,11 @@ type Peers interface {
 	Manifest(ctx context.Context, want BlobWant) ([]byte, error)
 	// Tag returns the manifest that a registry named for a public tag at most maxAge ago. The
 	// answer comes from a node that the operator trusts with this.
-	Tag(ctx context.Context, ref Ref, name string, maxAge time.Duration) (Tag, error)
+	Tag(ctx context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error)
 	// LastTag is like Tag, for an outage: it returns the youngest answer that any trusted node
 	// remembers. They ask no registry.
-	LastTag(ctx context.Context, ref Ref, name string, maxAge time.Duration) (Tag, error)
+	LastTag(ctx context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error)
 	// UsesTag tells the trusted nodes that a public tag is in use, so that they know its manifest
 	// while the registry is away. d is that manifest, or "". It does not wait.
-	UsesTag(ref Ref, name string, d digest.Digest)
+	UsesTag(ref Ref, name string, runtime Runtime, d digest.Digest)
 }

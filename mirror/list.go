@@ -37,11 +37,11 @@ func (m *Mirror) serveList(w http.ResponseWriter, r *http.Request, rq request) e
 	}
 	l, _, err := access.AnswerOr(r.Context(), m.access, rq.caller, func(ctx context.Context) (listing, error) {
 		return m.askList(ctx, rq.caller, path, acceptOf(r.Header))
-	}, func(err error) (listing, error) {
+	}, func(ctx context.Context, err error) (listing, error) {
 		if rq.loginNext && access.IsLimit(err) {
 			return listing{}, err
 		}
-		return m.manifests.staleList(r.Context(), rq.caller, path, err)
+		return m.manifests.staleList(ctx, rq.caller, path, err)
 	})
 	if err != nil {
 		return err

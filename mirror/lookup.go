@@ -52,6 +52,9 @@ func (m *Mirror) digest(ctx context.Context, ref Ref, tag, authorization string,
 func (m *Mirror) lookUp(ctx context.Context, q manifestQuery) (document, error) {
 	q.accept, q.Ref.Registry = acceptAll, canonicalHost(q.Ref.Registry)
 	q.forNode = true
+	if q.digest == "" {
+		q.runtime = m.origin.HostRuntime(q.Ref.Registry)
+	}
 	doc, err := m.manifests.find(ctx, q)
 	if err != nil && ctx.Err() != nil {
 		return document{}, ctx.Err()

@@ -10,6 +10,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/outcome"
@@ -55,6 +56,7 @@ type manifestQuery struct {
 	caller
 	reference    string        // tag or digest as in the path
 	digest       digest.Digest // "" if the reference is a tag
+	runtime      Runtime       // whose mirrors name the tag
 	accept       string
 	head         bool
 	now          bool   // for a tag: neither tagTTL nor tagShare applies
@@ -76,7 +78,7 @@ func (q manifestQuery) method() string {
 // serveManifest answers GET and HEAD of a manifest.
 func (m *Mirror) serveManifest(w http.ResponseWriter, r *http.Request, rq request) error {
 	q := manifestQuery{caller: rq.caller, reference: rq.tag, digest: rq.digest, accept: acceptOf(r.Header), head: r.Method == http.MethodHead, final404: r.Method == http.MethodHead}
-	q.loginNext, q.unchallenged = rq.loginNext, !rq.fromToken
+	q.loginNext, q.unchallenged, q.runtime = rq.loginNext, !rq.fromToken, rq.runtime
 	if q.digest != "" {
 		q.reference = q.digest.String()
 	}
@@ -144,7 +146,7 @@ func (m *manifests) byDigest(ctx context.Context, q manifestQuery) (document, er
 	if !ok {
 		doc, _, err := access.AnswerOr(ctx, m.access, q.caller, func(ctx context.Context) (document, error) {
 			return m.ask(ctx, q)
-		}, func(err error) (document, error) { return m.inOutage(ctx, q, err) })
+		}, func(ctx context.Context, err error) (document, error) { return m.inOutage(ctx, q, err) })
 		return doc, err
 	}
 	err := m.access.AllowManifest(ctx, q.caller, doc.outline(), q.head, func(ctx context.Context) error {
@@ -175,7 +177,7 @@ func (m *manifests) renew(ctx context.Context, c caller, d digest.Digest) {
 	at := time.Now()
 	_, stale, err := access.AnswerOr(ctx, m.access, c, func(ctx context.Context) (document, error) {
 		return m.ask(ctx, manifestQuery{caller: c, reference: d.String(), digest: d, accept: acceptAll, head: true})
-	}, func(error) (document, error) { return doc, nil })
+	}, func(context.Context, error) (document, error) { return doc, nil })
 	if err == nil && !stale {
 		m.access.Allowed(c, doc.outline(), at)
 	}
@@ -195,7 +197,7 @@ func (m *manifests) byTag(ctx context.Context, q manifestQuery) (document, error
 	}
 	found, stale, err := access.AnswerOr(ctx, m.access, q.caller, func(ctx context.Context) (document, error) {
 		return m.ask(ctx, q)
-	}, func(err error) (document, error) {
+	}, func(ctx context.Context, err error) (document, error) {
 		return m.inOutage(ctx, q, err)
 	})
 	if err == nil && !stale && q.Auth == "" && m.peers != nil {
@@ -203,7 +205,7 @@ func (m *manifests) byTag(ctx context.Context, q manifestQuery) (document, error
 		if !acceptsAll(q.accept) {
 			named = "" // it may be the manifest of one platform
 		}
-		m.peers.UsesTag(q.Ref, q.reference, named)
+		m.peers.UsesTag(q.Ref, q.reference, q.runtime, named)
 	}
 	if found.missing {
 		return document{}, ErrNotFound
@@ -214,7 +216,7 @@ func (m *manifests) byTag(ctx context.Context, q manifestQuery) (document, error
 // lastOfTag returns the manifest that a tag named when the registry was last asked, if a copy of
 // it is kept here.
 func (m *manifests) lastOfTag(q manifestQuery) (Tag, document, bool) {
-	t, ok := m.tags.get(q.Ref, q.reference)
+	t, ok := m.tags.get(q.Ref, q.reference, q.runtime)
 	if !ok || q.digest != "" {
 		return Tag{}, document{}, false
 	}
@@ -269,7 +271,7 @@ func (m *manifests) pushed(rq request, deleted bool) {
 	m.pushes.Add(1)
 	switch {
 	case rq.tag != "":
-		m.tags.remove(rq.Ref, rq.tag)
+		m.tags.remove(rq.Ref, rq.tag, hostmirrors.Runtimes()...)
 	case deleted:
 		m.access.Refused(rq.caller, rq.digest)
 	}

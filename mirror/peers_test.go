@@ -63,7 +63,7 @@ func (p *fakePeers) Manifest(ctx context.Context, w BlobWant) ([]byte, error) {
 	return p.held[w.Digest], err
 }
 
-func (p *fakePeers) Tag(_ context.Context, ref Ref, name string, maxAge time.Duration) (Tag, error) {
+func (p *fakePeers) Tag(_ context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.asked++
@@ -74,11 +74,11 @@ func (p *fakePeers) Tag(_ context.Context, ref Ref, name string, maxAge time.Dur
 	return t, nil
 }
 
-func (p *fakePeers) LastTag(ctx context.Context, ref Ref, name string, maxAge time.Duration) (Tag, error) {
-	return p.Tag(ctx, ref, name, maxAge)
+func (p *fakePeers) LastTag(ctx context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
+	return p.Tag(ctx, ref, name, runtime, maxAge)
 }
 
-func (p *fakePeers) UsesTag(ref Ref, name string, _ digest.Digest) {
+func (p *fakePeers) UsesTag(ref Ref, name string, runtime Runtime, _ digest.Digest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.used = append(p.used, ref.String()+":"+name)
@@ -427,7 +427,7 @@ func TestPublicTag(t *testing.T) {
 		ask := func(what string, ref Ref, maxAge time.Duration, listed bool, questions int, want digest.Digest) {
 			t.Helper()
 			before, _ := w.origin.asked()
-			tag, err := w.PublicTag(t.Context(), ref, "latest", maxAge, listed)
+			tag, err := w.PublicTag(t.Context(), ref, "latest", NoRuntime, maxAge, listed)
 			after, _ := w.origin.asked()
 			if tag.Digest != want || (err == nil) != (want != "") || after-before != questions {
 				t.Errorf("%s: %s after %d questions: %v", what, tag.Digest, after-before, err)
@@ -454,13 +454,13 @@ func TestTagOfATrustedNodeOpensNoRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first, restarted := newWorld(t, Config{}), newWorld(t, Config{})
 		ref, d := Ref{Registry: "h.example", Repository: "team/app"}, digest.FromString("image")
-		first.TakeTag(ref, "latest", d, time.Now())
+		first.TakeTag(ref, "latest", NoRuntime, d, time.Now())
 		restarted.Restore(first.Tags())
 		for _, w := range []*world{first, restarted} {
-			if tag, err := w.PublicTag(t.Context(), ref, "latest", time.Hour, false); tag.Digest != d {
+			if tag, err := w.PublicTag(t.Context(), ref, "latest", NoRuntime, time.Hour, false); tag.Digest != d {
 				t.Errorf("the tag names %q: %v", tag.Digest, err)
 			}
-			if _, err := w.PublicTag(t.Context(), ref, "other", time.Hour, false); !errors.Is(err, ErrUnlisted) {
+			if _, err := w.PublicTag(t.Context(), ref, "other", NoRuntime, time.Hour, false); !errors.Is(err, ErrUnlisted) {
 				t.Errorf("another tag: %v", err)
 			}
 			w.Close()

@@ -75,17 +75,17 @@ func (m *manifests) noteReferrers(c caller, name string, list []byte, err error)
 	}
 	m.remember(manifestQuery{caller: c, reference: name}, d, time.Now())
 	if c.Auth == "" && m.peers != nil {
-		m.peers.UsesTag(c.Ref, name, "")
+		m.peers.UsesTag(c.Ref, name, NoRuntime, "")
 	}
 }
 
 // askReferrers asks the registry for another node. noteReferrers gets the answer.
-func (m *Mirror) askReferrers(ctx context.Context, c caller, name string, subject digest.Digest) {
+func (m *Mirror) askReferrers(ctx context.Context, c caller, name string, runtime Runtime, subject digest.Digest) {
 	if _, ok := m.access.OwnGrant(c, subject); !ok {
 		_, _ = m.manifests.ask(ctx, manifestQuery{caller: c, reference: subject.String(), digest: subject, accept: acceptAll, head: true})
 	}
 	if tag, ok := strings.CutPrefix(name, "manifests/"); ok {
-		_, _ = m.manifests.ask(ctx, manifestQuery{caller: c, reference: tag, accept: acceptAll, head: true})
+		_, _ = m.manifests.ask(ctx, manifestQuery{caller: c, reference: tag, runtime: runtime, accept: acceptAll, head: true})
 	} else {
 		_, _ = m.askList(ctx, c, name, v1.MediaTypeImageIndex)
 	}
@@ -93,24 +93,24 @@ func (m *Mirror) askReferrers(ctx context.Context, c caller, name string, subjec
 
 // lastReferrers returns the registry's last answer about referrers, to this node or else to a
 // trusted one. The result is a savedList, or missing.
-func (m *manifests) lastReferrers(ctx context.Context, c caller, name string) (doc document, ok bool) {
+func (m *manifests) lastReferrers(ctx context.Context, c caller, name string, runtime Runtime) (doc document, ok bool) {
 	if _, ok := subjectOf(name); !ok {
 		return document{}, false
 	}
-	last, _ := m.tags.get(c.Ref, name)
+	last, _ := m.tags.get(c.Ref, name, NoRuntime)
 	g, ok := m.access.StaleGrant(c, last.Digest)
 	if !ok || time.Since(last.At) >= g.Until.Sub(g.At) { // many names share a digest, and so its grant
 		if m.peers == nil || m.access.MaxAge() == 0 {
 			return document{}, false
 		}
-		theirs, err := m.peers.LastTag(ctx, c.Ref, name, m.access.MaxAge())
+		theirs, err := m.peers.LastTag(ctx, c.Ref, name, runtime, m.access.MaxAge())
 		if err != nil || theirs.At.Before(last.At) {
 			return document{}, false
 		}
 		last = theirs
 	}
 	if last.Digest == noReferrers {
-		return document{missing: true}, !m.taggedSince(ctx, c.Ref, name, last.At)
+		return document{missing: true}, !m.taggedSince(ctx, c.Ref, name, runtime, last.At)
 	}
 	if doc, ok = m.local(c, last.Digest); !ok && m.peers != nil {
 		doc, ok = m.fromMesh(ctx, c.Anonymous(), document{digest: last.Digest, mediaType: typeSavedList}, BlobWant{Digest: last.Digest, Size: -1})
@@ -121,18 +121,18 @@ func (m *manifests) lastReferrers(ctx context.Context, c caller, name string) (d
 
 // taggedSince reports whether a trusted node has seen a tag of referrers after the registry said that
 // the tag was missing.
-func (m *manifests) taggedSince(ctx context.Context, ref Ref, name string, missing time.Time) bool {
+func (m *manifests) taggedSince(ctx context.Context, ref Ref, name string, runtime Runtime, missing time.Time) bool {
 	tag, ok := strings.CutPrefix(name, "manifests/")
 	if !ok || m.peers == nil {
 		return false
 	}
-	_, err := m.peers.LastTag(ctx, ref, tag, time.Since(missing))
+	_, err := m.peers.LastTag(ctx, ref, tag, runtime, time.Since(missing))
 	return err == nil
 }
 
 // staleList answers a request for a list that the registry has failed to answer with err.
 func (m *manifests) staleList(ctx context.Context, c caller, name string, err error) (listing, error) {
-	doc, ok := m.lastReferrers(ctx, c, name)
+	doc, ok := m.lastReferrers(ctx, c, name, NoRuntime)
 	if ok && doc.missing {
 		return listing{}, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/mirror/access"
 )
 
@@ -26,6 +27,8 @@ type request struct {
 	route
 	caller
 	query url.Values
+	// runtime is set for requests by tag.
+	runtime Runtime
 	// whole is the other repository that the name may mean, see ambiguous.go; empty if there is none.
 	whole Ref
 	// fromToken: the client sent a token of this mirror, and auth is the login in it.
@@ -112,10 +115,13 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 	if whole, ok := wholeName(rt.name, rq.Ref); ok && rq.query.Get("ns") != "" {
 		rq.whole = whole
 	}
+	registry, _ := namedRegistry(rt.name, rq.query.Get("ns"), m.origin.Listed)
+	if runtime := hostmirrors.RuntimeOf(r, registry != ""); rt.tag != "" && len(m.origin.TagMirrors(rq.Ref.Registry, runtime)) > 0 {
+		rq.runtime = runtime
+	}
 	if rq, err = m.openToken(rq); err != nil || rq.Auth == "" {
 		return rq, err
 	}
-	registry, _ := namedRegistry(rt.name, rq.query.Get("ns"), m.origin.Listed)
 	if registry == "" && !m.logins.IsForDefault(rq.caller, r.UserAgent()) {
 		rq.Auth, rq.withheld = "", true
 	}

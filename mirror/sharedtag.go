@@ -19,7 +19,7 @@ func (m *manifests) shared(ctx context.Context, q manifestQuery) (doc document, 
 	if m.tagShare <= 0 || q.now || q.Auth != "" || m.peers == nil || !m.peers.AnyConnected(ctx) {
 		return document{}, false
 	}
-	tag, err := m.peers.Tag(ctx, q.Ref, q.reference, m.tagShare)
+	tag, err := m.peers.Tag(ctx, q.Ref, q.reference, q.runtime, m.tagShare)
 	if err != nil {
 		log.Debugw("no shared answer for a tag, asking the registry", "ref", q.Ref.String()+":"+q.reference, "err", err)
 		return document{}, false
@@ -39,18 +39,19 @@ func (m *Mirror) SharedDigest(ctx context.Context, ref Ref, name string, maxAge 
 	if m.manifests.peers == nil || !tagName.MatchString(name) {
 		return "", errTag
 	}
-	t, err := m.manifests.peers.Tag(ctx, ref, name, maxAge)
+	runtime := m.origin.HostRuntime(ref.Registry)
+	t, err := m.manifests.peers.Tag(ctx, ref, name, runtime, maxAge)
 	if err == nil {
-		m.TakeTag(ref, name, t.Digest, t.At)
+		m.TakeTag(ref, name, runtime, t.Digest, t.At)
 	}
 	return t.Digest, err
 }
 
 // TakeTag remembers for an outage what a trusted node has said about a public tag, unless this node has
 // a younger answer. at is when the registry was asked.
-func (m *Mirror) TakeTag(ref Ref, name string, d digest.Digest, at time.Time) {
-	if own, _ := m.manifests.tags.get(ref, name); at.After(own.At) || d == own.Digest && at.After(own.publicAt) {
-		m.manifests.remember(manifestQuery{caller: caller{Ref: ref}, reference: name, hearsay: true}, d, at)
+func (m *Mirror) TakeTag(ref Ref, name string, runtime Runtime, d digest.Digest, at time.Time) {
+	if own, _ := m.manifests.tags.get(ref, name, runtime); at.After(own.At) || d == own.Digest && at.After(own.publicAt) {
+		m.manifests.remember(manifestQuery{caller: caller{Ref: ref}, reference: name, runtime: runtime, hearsay: true}, d, at)
 		m.manifests.noteSeen(ref, name, d, at)
 	}
 }
@@ -66,8 +67,9 @@ func (m *manifests) remember(q manifestQuery, d digest.Digest, at time.Time) {
 // believes only a trusted node or the registry.
 func (m *Mirror) LearnTag(ctx context.Context, ref Ref, name string, d digest.Digest, maxAge time.Duration) {
 	_, _ = m.SharedDigest(ctx, ref, name, maxAge)
-	if t, err := m.RememberedTag(ref, name, maxAge); err == nil && t.Digest == d && m.manifests.peers != nil {
-		m.manifests.peers.UsesTag(ref, name, d)
+	runtime := m.origin.HostRuntime(ref.Registry)
+	if t, err := m.RememberedTag(ref, name, runtime, maxAge); err == nil && t.Digest == d && m.manifests.peers != nil {
+		m.manifests.peers.UsesTag(ref, name, runtime, d)
 	} else if _, err := m.DigestNow(ctx, ref, name, ""); err != nil {
 		log.Debugw("cannot learn the tag of a preheated image", "ref", ref.String(), "err", err)
 	}
@@ -77,13 +79,14 @@ func (m *Mirror) LearnTag(ctx context.Context, ref Ref, name string, d digest.Di
 // It asks only if that answer is older than maxAge and names one of the manifests. A refusal has
 // the same effect as one to a client. If the tag has moved, the old answer is left to expire.
 func (m *Mirror) RenewTag(ctx context.Context, ref Ref, name string, manifests []digest.Digest, maxAge time.Duration) error {
-	last, err := m.RememberedTag(ref, name, math.MaxInt64)
+	runtime := m.origin.HostRuntime(ref.Registry)
+	last, err := m.RememberedTag(ref, name, runtime, math.MaxInt64)
 	if err != nil || time.Since(last.At) <= maxAge || !slices.Contains(manifests, last.Digest) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.ManifestTimeout)
 	defer cancel()
-	q, at := manifestQuery{caller: caller{Ref: ref}, reference: name, accept: acceptAll, head: true, hearsay: last.Hearsay}, time.Now()
+	q, at := manifestQuery{caller: caller{Ref: ref}, reference: name, runtime: runtime, accept: acceptAll, head: true, hearsay: last.Hearsay}, time.Now()
 	doc, err := m.manifests.headOrGet(ctx, q)
 	if err != nil {
 		m.manifests.recordError(q, err)
@@ -94,8 +97,8 @@ func (m *Mirror) RenewTag(ctx context.Context, ref Ref, name string, manifests [
 }
 
 // RememberedTag is PublicTag without a question to the registry.
-func (m *Mirror) RememberedTag(ref Ref, name string, maxAge time.Duration) (Tag, error) {
-	t, ok := m.manifests.tags.get(ref, name)
+func (m *Mirror) RememberedTag(ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
+	t, ok := m.manifests.tags.get(ref, name, runtime)
 	if !ok || !t.general || t.publicAt.IsZero() || time.Since(t.publicAt) > maxAge {
 		return Tag{}, ErrNotFound
 	}
@@ -110,11 +113,11 @@ var ErrUnlisted = errors.New("the registry is neither configured nor used on thi
 // manifest. If the registry's last answer is older than maxAge, the registry is asked, provided
 // that listed is true or anonymous clients of this mirror use that registry. Other nodes are never
 // asked.
-func (m *Mirror) PublicTag(ctx context.Context, ref Ref, name string, maxAge time.Duration, listed bool) (Tag, error) {
+func (m *Mirror) PublicTag(ctx context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration, listed bool) (Tag, error) {
 	if !origin.ValidRepository(ref.Repository) || !isTagOrReferrers(name) {
 		return Tag{}, errTag
 	}
-	if t, err := m.RememberedTag(ref, name, maxAge); err == nil {
+	if t, err := m.RememberedTag(ref, name, runtime, maxAge); err == nil {
 		return t, nil
 	}
 	if !listed && !m.manifests.tags.usedRegistries.Contains(ref.Registry) {
@@ -124,10 +127,10 @@ func (m *Mirror) PublicTag(ctx context.Context, ref Ref, name string, maxAge tim
 	defer cancel()
 	at := time.Now()
 	if subject, ok := subjectOf(name); ok {
-		m.askReferrers(ctx, caller{Ref: ref}, name, subject)
-		return m.RememberedTag(ref, name, maxAge+time.Since(at))
+		m.askReferrers(ctx, caller{Ref: ref}, name, runtime, subject)
+		return m.RememberedTag(ref, name, runtime, maxAge+time.Since(at))
 	}
-	doc, err := m.manifests.ask(ctx, manifestQuery{caller: caller{Ref: ref}, reference: name, accept: acceptAll, head: true})
+	doc, err := m.manifests.ask(ctx, manifestQuery{caller: caller{Ref: ref}, reference: name, runtime: runtime, accept: acceptAll, head: true})
 	if err != nil {
 		return Tag{}, err
 	}

@@ -34,6 +34,8 @@ type Tag struct {
 	Size int64 `json:"size,omitempty"`
 	// Hearsay: a trusted node has told it, and no client of this host need have used the registry.
 	Hearsay bool `json:"hearsay,omitempty"`
+	// Runtime is the only client that gets this answer, because one of its mirrors may have given it.
+	Runtime Runtime `json:"runtime,omitempty"`
 	// From is the peer id of the node that has answered, in a result of Peers.
 	From string `json:"-"`
 
@@ -70,17 +72,27 @@ func newTagTable(h salted.Hasher, size int) *tagTable {
 	return &tagTable{hasher: h, byName: lrucache.New[salted.Hash, Tag](size), byDigest: lrucache.New[digest.Digest, Tag](size), usedRegistries: lrucache.New[string, struct{}](maxUsedRegistries)}
 }
 
-func (t *tagTable) key(ref Ref, tag string) salted.Hash {
-	return t.hasher.Sum("tag", ref.Registry, ref.Repository, tag)
+func (t *tagTable) key(ref Ref, tag string, runtime Runtime) salted.Hash {
+	return t.hasher.Sum("tag", ref.Registry, ref.Repository, tag, string(runtime))
 }
 
-// get returns the manifest that a tag named when the registry was last asked.
-func (t *tagTable) get(ref Ref, tag string) (Tag, bool) { return t.byName.Get(t.key(ref, tag)) }
+// get returns the manifest that a tag named when the registry, or a mirror of the runtime, was last
+// asked.
+func (t *tagTable) get(ref Ref, tag string, runtime Runtime) (Tag, bool) {
+	last, ok := t.byName.Get(t.key(ref, tag, NoRuntime))
+	if runtime == NoRuntime {
+		return last, ok
+	}
+	if own, found := t.byName.Get(t.key(ref, tag, runtime)); found && !own.At.Before(last.At) {
+		return own, true
+	}
+	return last, ok
+}
 
 // set records the registry's answer to a query by tag, unless a younger one names another manifest.
 func (t *tagTable) set(q manifestQuery, d digest.Digest, at time.Time) {
-	tag := Tag{Ref: q.Ref, Name: q.reference, Digest: d, At: at, accept: t.hasher.Sum(q.accept), general: acceptsAll(q.accept)}
-	key := t.key(q.Ref, q.reference)
+	tag := Tag{Ref: q.Ref, Name: q.reference, Digest: d, At: at, Runtime: q.runtime, accept: t.hasher.Sum(q.accept), general: acceptsAll(q.accept)}
+	key := t.key(q.Ref, q.reference, q.runtime)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch old, _ := t.byName.Peek(key); {
@@ -102,25 +114,27 @@ func (t *tagTable) noteRegistry(tag Tag) {
 	}
 }
 
-// remove makes the next pull of a tag ask the registry.
-func (t *tagTable) remove(ref Ref, tag string) {
+// remove makes the next pull of a tag ask the registry, also for these runtimes.
+func (t *tagTable) remove(ref Ref, tag string, runtimes ...Runtime) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.byName.Remove(t.key(ref, tag))
+	for _, runtime := range append(runtimes, NoRuntime) {
+		t.byName.Remove(t.key(ref, tag, runtime))
+	}
 }
 
-// makePrivate records that the registry no longer gives a tag to anonymous clients.
-func (t *tagTable) makePrivate(ref Ref, name string) {
-	key := t.key(ref, name)
+// makePrivate records that neither the registry nor the mirrors of a runtime give a tag to anonymous
+// clients any longer.
+func (t *tagTable) makePrivate(ref Ref, name string, runtime Runtime) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	tag, ok := t.byName.Get(key)
-	if !ok {
-		return
+	for _, key := range []salted.Hash{t.key(ref, name, runtime), t.key(ref, name, NoRuntime)} {
+		if tag, ok := t.byName.Get(key); ok {
+			tag.publicAt = time.Time{}
+			t.byName.Add(key, tag)
+			t.removePublicDigest(ref, tag.Digest)
+		}
 	}
-	tag.publicAt = time.Time{}
-	t.byName.Add(key, tag)
-	t.removePublicDigest(ref, tag.Digest)
 }
 
 // setDigest records in which repository a caller has got a manifest that it asked for by digest.
@@ -177,10 +191,13 @@ func (m *Mirror) Known() []Known {
 		documents[doc.digest] = doc.data
 	}
 	var out []Known
+	listed := make(map[Tag]bool) // several runtimes may have the same answer
 	for _, t := range m.manifests.tags.all() {
-		if _, ok := subjectOf(t.Name); ok {
+		answer := Tag{Ref: t.Ref, Name: t.Name, Digest: t.Digest}
+		if _, ok := subjectOf(t.Name); ok || listed[answer] {
 			continue
 		}
+		listed[answer] = true
 		k := Known{Tag: t, Private: t.publicAt.IsZero()}
 		if k.Private {
 			k.Document = documents[t.Digest]
@@ -207,7 +224,7 @@ func (m *Mirror) Tags() []Tag {
 		if t.publicAt.IsZero() || m.access.RevokedSince(caller{Ref: t.Ref}, t.publicAt) {
 			continue
 		}
-		kept := Tag{Ref: t.Ref, Name: t.Name, Digest: t.Digest, At: t.publicAt, Prefixed: m.meanings.isPrefixed(t.Ref), Hearsay: t.Hearsay}
+		kept := Tag{Ref: t.Ref, Name: t.Name, Digest: t.Digest, At: t.publicAt, Prefixed: m.meanings.isPrefixed(t.Ref), Hearsay: t.Hearsay, Runtime: t.Runtime}
 		if t.Name == "" {
 			g, _ := m.access.OwnGrant(caller{Ref: t.Ref}, t.Digest)
 			kept.Granted = g.At
@@ -248,7 +265,7 @@ func (m *Mirror) Restore(tags []Tag) {
 		t.At = earlier(t.At, latest)
 		t.accept, t.publicAt, t.general = salted.Hash{}, t.At, true
 		m.manifests.tags.noteRegistry(t)
-		m.manifests.tags.byName.Add(m.manifests.tags.key(t.Ref, t.Name), t)
+		m.manifests.tags.byName.Add(m.manifests.tags.key(t.Ref, t.Name, t.Runtime), t)
 		m.access.AllowedEarlier(caller{Ref: t.Ref}, access.Manifest{Digest: t.Digest, Size: -1}, t.At)
 	}
 }

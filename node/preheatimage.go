@@ -61,7 +61,7 @@ func (o preheatOrigin) Digest(ctx context.Context, r preheat.Repository, tag, au
 // of them ask, so that the runtime does not get an older one.
 func (o preheatOrigin) DigestNow(ctx context.Context, r preheat.Repository, tag, authorization string) (digest.Digest, error) {
 	if o.sharesTags {
-		_, _ = o.tags.Ask(ctx, tags.Name{Registry: r.Registry, Repository: r.Name, Tag: tag}, 0)
+		_, _ = o.tags.Ask(ctx, tags.Name{Registry: r.Registry, Repository: r.Name, Tag: tag, Runtime: o.HostRuntime(r.Registry)}, 0)
 	}
 	d, err := o.mirror.DigestNow(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, authorization)
 	return d, preheatError(err)

@@ -60,20 +60,20 @@ func tagName(ref mirror.Ref, name string) tags.Name {
 }
 
 // Tag implements mirror.Peers.
-func (p mirrorPeers) Tag(ctx context.Context, ref mirror.Ref, name string, maxAge time.Duration) (mirror.Tag, error) {
-	a, err := p.tags.Ask(ctx, tagName(ref, name), maxAge)
+func (p mirrorPeers) Tag(ctx context.Context, ref mirror.Ref, name string, runtime mirror.Runtime, maxAge time.Duration) (mirror.Tag, error) {
+	a, err := p.tags.Ask(ctx, tagName(ref, name).For(runtime), maxAge)
 	return mirror.Tag{Ref: ref, Name: name, Digest: a.Digest, At: a.At, From: a.From.String()}, err
 }
 
 // LastTag implements mirror.Peers.
-func (p mirrorPeers) LastTag(ctx context.Context, ref mirror.Ref, name string, maxAge time.Duration) (mirror.Tag, error) {
-	a, err := p.tags.Recall(ctx, tags.Question{Name: tagName(ref, name), MaxAge: maxAge, Kind: tags.Remembered})
+func (p mirrorPeers) LastTag(ctx context.Context, ref mirror.Ref, name string, runtime mirror.Runtime, maxAge time.Duration) (mirror.Tag, error) {
+	a, err := p.tags.Recall(ctx, tags.Question{Name: tagName(ref, name).For(runtime), MaxAge: maxAge, Kind: tags.Remembered})
 	return mirror.Tag{Ref: ref, Name: name, Digest: a.Digest, At: a.At, From: a.From.String()}, err
 }
 
 // UsesTag implements mirror.Peers.
-func (p mirrorPeers) UsesTag(ref mirror.Ref, name string, d digest.Digest) {
-	p.tags.Use(tagName(ref, name), d, tags.Current)
+func (p mirrorPeers) UsesTag(ref mirror.Ref, name string, runtime mirror.Runtime, d digest.Digest) {
+	p.tags.Use(tagName(ref, name).For(runtime), d, tags.Current)
 }
 
 // tagAnswers answers other nodes' questions about tags.
@@ -86,7 +86,7 @@ type tagAnswers struct {
 
 // take is tags.Config.Take.
 func (t tagAnswers) take(name tags.Name, a tags.Answer) {
-	t.mirror.TakeTag(mirror.Ref{Registry: name.Registry, Repository: name.Repository}, name.Tag, a.Digest, a.At)
+	t.mirror.TakeTag(mirror.Ref{Registry: name.Registry, Repository: name.Repository}, name.Tag, name.Runtime, a.Digest, a.At)
 }
 
 // mirrors is tags.Config.Mirrors. Models pass no mirror, and the operator allows vouched images for all.
@@ -94,7 +94,7 @@ func (t tagAnswers) mirrors(name tags.Name) (urls []string) {
 	if name.Registry == hub.Registry || strings.HasPrefix(name.Tag, mirror.VouchPrefix) {
 		return nil
 	}
-	for _, m := range t.upstream.client.HostMirrorsOf(name.Registry) {
+	for _, m := range t.upstream.client.TagMirrors(name.Registry, name.Runtime) {
 		urls = append(urls, m.URL)
 	}
 	return urls
@@ -110,9 +110,9 @@ func (t tagAnswers) lookup(ctx context.Context, q tags.Question) (tags.Answer, e
 	case strings.HasPrefix(q.Tag, mirror.VouchPrefix):
 		return t.witness.vouch(ctx, ref, strings.TrimPrefix(q.Tag, mirror.VouchPrefix), q)
 	case q.Kind == tags.Remembered:
-		tag, err = t.mirror.RememberedTag(ref, q.Tag, q.MaxAge)
+		tag, err = t.mirror.RememberedTag(ref, q.Tag, q.Runtime, q.MaxAge)
 	case q.Kind == tags.Current:
-		tag, err = t.mirror.PublicTag(ctx, ref, q.Tag, q.MaxAge, t.upstream.listed(ref.Registry))
+		tag, err = t.mirror.PublicTag(ctx, ref, q.Tag, q.Runtime, q.MaxAge, t.upstream.listed(ref.Registry))
 		if errors.Is(err, mirror.ErrUnlisted) {
 			err = tags.ErrUnlisted
 		}

@@ -31,11 +31,16 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	names := route.HostNames(cfg.Origin.HostResolvConf)
 	_, port, _ := net.SplitHostPort(mirrorAddr.String())
 	mirrors := hostmirrors.Files{Paths: cfg.Origin.MirrorsFrom, Port: port}
+	for _, err := range mirrors.Unreadable() {
+		log.Warnw("cannot read which mirrors this host has", "err", err)
+	}
 	proxies, err := route.FromEnvironment(func(proxy *url.URL) bool { return isOwnProxy(proxy, mirrorAddr) }, names)
 	if err != nil {
 		log.Warnw("proxy of the environment ignored", "err", err)
 	}
-	client, err := origin.New(origin.Config{Registries: cfg.Origin.Registries, Proxies: proxies, Names: names, HostMirrors: mirrors.For, Tunnel: tunnel})
+	client, err := origin.New(origin.Config{
+		Registries: cfg.Origin.Registries, DefaultRegistry: cfg.Mirror.DefaultRegistry, Proxies: proxies, Names: names, HostMirrors: mirrors.For, Tunnel: tunnel,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("--registry: %w", err)
 	}

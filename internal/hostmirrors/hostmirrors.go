@@ -2,12 +2,16 @@
 // reads through the mirrors that they list after meshd, and `meshd setup` puts meshd before the
 // mirrors that the node can use. So a pull asks the same mirrors in the same order as without meshd.
 //
-// Only files count, never what a client says in a request: a mirror decides what a tag names.
+// Only files name mirrors, never a request: a mirror decides what a tag names. A request only shows
+// which runtime has sent it (runtime.go).
 //
 // parse.go reads the files. pulse.go finds out which mirrors are not worth waiting for.
 package hostmirrors
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -17,7 +21,11 @@ import (
 	"github.com/meshd-project/meshd/internal/fileperm"
 )
 
-const maxFile = 1 << 20 // bytes
+const (
+	maxFile       = 1 << 20 // bytes
+	defaultFolder = "_default"
+	hostsFile     = "hosts.toml"
+)
 
 // DefaultPaths returns the default of --mirrors-from.
 func DefaultPaths() []string {
@@ -36,6 +44,7 @@ type Mirror struct {
 	Tags      bool // it is asked what a tag names
 	Namespace bool // it is told the registry in the parameter ns
 	Server    bool // it replaces the registry, which the client never asks
+	Default   bool // the list is that of _default, for all registries
 
 	// Obstacle says why meshd cannot read through the mirror, "" if it can.
 	Obstacle string
@@ -54,37 +63,68 @@ type Files struct {
 	Port  string   // of meshd's mirror
 }
 
-// For returns the usable mirrors of a registry that follow meshd in the first list that has any. It
-// reads the files at each call, as containerd does, and skips those that it cannot read. registry has
-// to be a valid host name.
-func (f Files) For(registry string) []Mirror {
-	for _, path := range f.Paths {
+// For returns the usable mirrors of a registry that follow meshd in a runtime's list. It reads the
+// files at each call, as containerd does, and skips those that it cannot read. registry has to be a
+// valid host name.
+func (f Files) For(registry string, runtime Runtime) []Mirror {
+	for _, path := range runtime.places(f.Paths) {
 		list := read(path, registry)
 		own := slices.IndexFunc(list, func(m Mirror) bool { return m.HasPort(f.Port) })
 		list = slices.DeleteFunc(list[own+1:], func(m Mirror) bool { return m.Obstacle != "" || m.HasPort(f.Port) })
-		if own >= 0 && len(list) > 0 {
+		// containerd uses one list. Which one docker uses depends on its image store.
+		if own >= 0 && (len(list) > 0 || runtime == Containerd) {
 			return list
 		}
 	}
 	return nil
 }
 
+// Unreadable returns an error for each of Paths in which this process may not read a list.
+func (f Files) Unreadable() (errs []error) {
+	for _, path := range f.Paths {
+		if err := tryToRead(path); err != nil {
+			errs = append(errs, err)
+		}
+	}
+	return errs
+}
+
+// tryToRead returns the first error that denies access to the lists at path.
+func tryToRead(path string) error {
+	files := []string{path}
+	if !isDaemonFile(path) {
+		folders, _ := os.ReadDir(path) // For need not list the folder
+		files = []string{filepath.Join(path, defaultFolder, hostsFile)}
+		for _, folder := range folders {
+			files = append(files, filepath.Join(path, folder.Name(), hostsFile))
+		}
+	}
+	for _, file := range files {
+		if _, err := fileperm.ReadText(file, maxFile); errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("%s: %w", file, fs.ErrPermission) // err advises chown, which is wrong for another program's file
+		}
+	}
+	return nil
+}
+
+func isDaemonFile(path string) bool { return filepath.Ext(path) == ".json" }
+
 func read(path, registry string) []Mirror {
-	if filepath.Ext(path) == ".json" {
+	if isDaemonFile(path) {
 		if registry != "docker.io" {
 			return nil
 		}
 		text, _ := fileperm.ReadText(path, maxFile)
 		return ParseDaemon(filepath.Dir(path), text)
 	}
-	folders := []string{registry, "_default"}
+	folders := []string{registry, defaultFolder}
 	if i := strings.LastIndex(registry, ":"); i > 0 {
 		folders = slices.Insert(folders, 0, registry[:i]+"_"+registry[i+1:]+"_")
 	}
 	for _, folder := range folders {
 		dir := filepath.Join(path, folder)
 		if _, err := os.Stat(dir); err == nil {
-			text, _ := fileperm.ReadText(filepath.Join(dir, "hosts.toml"), maxFile)
+			text, _ := fileperm.ReadText(filepath.Join(dir, hostsFile), maxFile)
 			return ParseHosts(dir, text)
 		}
 	}

@@ -2,39 +2,21 @@ package hostmirrors
 
 import (
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
 
 func TestMirrorsAfterMeshdCount(t *testing.T) {
 	const own = "[host.'http://localhost:65001']\n"
-	dir := t.TempDir()
-	for name, text := range map[string]string{
+	dir := writeFiles(t, map[string]string{
 		"_default/hosts.toml":     "server = 's'\n[host.before]\n" + own + "[host.z]\n[host.h.header]\nx = 'y'\n[host.p]\ncapabilities = ['push']\n[host.a]\n",
 		"port.test_1_/hosts.toml": own + "[host.port]\n",
 		"past.test/hosts.toml":    "[host.past]\n",
 		"broken.test/hosts.toml":  own + "[host.a]\n[",
-		"docker.io/hosts.toml":    own,
-		"daemon.json":             `{"registry-mirrors": ["http://127.0.0.1:65001/", "https://hub"]}`,
-	} {
-		path := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	files := Files{Paths: []string{dir + "/missing", dir, dir + "/daemon.json"}, Port: "65001"}
-	for registry, want := range map[string]string{"any.test": "z a s", "port.test:1": "port", "past.test": "", "broken.test": "", "docker.io": "https://hub"} {
-		var got []string
-		for _, m := range files.For(registry) {
-			got = append(got, m.Key)
-		}
-		if strings.Join(got, " ") != want {
+	})
+	files := Files{Paths: []string{dir + "/missing", dir}, Port: "65001"}
+	for registry, want := range map[string]string{"any.test": "z a s", "port.test:1": "port", "past.test": "", "broken.test": ""} {
+		if got := keysOf(files.For(registry, Containerd)); got != want {
 			t.Errorf("%s: got %q, want %q", registry, got, want)
 		}
 	}

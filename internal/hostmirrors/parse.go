@@ -64,6 +64,7 @@ func hostKeys(text []byte) (keys []string) {
 
 func (t hostTable) mirror(dir, key string) Mirror {
 	m, u := mirrorAt(key)
+	m.Default = filepath.Base(dir) == defaultFolder
 	m.Insecure, m.Namespace, m.Content, m.Tags = t.SkipVerify, true, t.can("pull"), t.can("resolve")
 	if list, ok := t.CA.([]any); ok && len(list) == 1 {
 		t.CA = list[0]

@@ -7,19 +7,21 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 const (
-	doubtTime     = time.Second      // a request waits this long before the mirror is probed
-	probePatience = 2 * time.Second  // and this long for the probe; one lost packet takes a second
-	probeTimeout  = 15 * time.Second // the probe goes on, because the mirror may only be far away
-	probeInterval = 30 * time.Second
+	doubtTime     = 500 * time.Millisecond // a request waits this long before the mirror is probed
+	probePatience = time.Second            // a mirror that needs longer for the probe is silent
+	probeTimeout  = 15 * time.Second       // the probe goes on, because the mirror may only be far away
+	probeInterval = 5 * time.Second        // from the end of one probe to the next, at least
 )
 
-// Why a request goes past a mirror.
+// What a Pulse finds wrong with a mirror.
 var (
-	errSilent = errors.New("the mirror does not answer")
-	errSelf   = errors.New("the mirror leads back to this node")
+	ErrSilent = errors.New("the mirror does not respond")
+	ErrSelf   = errors.New("the mirror leads back to this node")
 )
 
 // processHeader has the value process in the answers of this process at /v2/.
@@ -34,100 +36,74 @@ func MarkOwn(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Pulse keeps pulls from waiting for a mirror that is dead, or is this node behind another port. A
-// cache may need long for its content, so Pulse judges it by a probe of /v2/. The zero value is
-// ready, and safe for concurrent use.
+// Pulse finds out whether a mirror is down, or is this node behind another port. A cache may need
+// long for its content, so Pulse judges it by a probe of /v2/. It is safe for concurrent use.
 type Pulse struct {
+	url string
+	via http.RoundTripper
+
 	mu      sync.Mutex // guards what follows
-	works   bool       // the last request had an answer, so requests wait without a probe
-	skipped error      // why requests go past the mirror until a probe succeeds; nil if they do not
-	last    *probe
+	err     error      // result of the last probe that has ended
+	ended   time.Time  // when it did
+	running *probe     // nil if none does
 }
 
 type probe struct {
 	began time.Time
 	done  chan struct{}
-	err   error // set before done is closed
 }
 
-// Ask calls send, which asks the mirror at url and reports whether that timed out. If the mirror is of
-// no use, Ask cancels send or does not call it, and returns why. via carries the probes.
-func (p *Pulse) Ask(ctx context.Context, url string, via http.RoundTripper, send func(context.Context) (timedOut bool)) error {
+// NewPulse returns the pulse of the mirror at url. via carries the probes.
+func NewPulse(url string, via http.RoundTripper) *Pulse { return &Pulse{url: url, via: via} }
+
+// Err returns ErrSilent, ErrSelf or nil. It does not wait. While the result is an error, calls of
+// Err start new probes, to notice when the mirror is back.
+func (p *Pulse) Err() error {
 	p.mu.Lock()
-	works, skipped := p.works, p.skipped
+	defer p.mu.Unlock()
+	switch {
+	case p.err != nil:
+		p.probe()
+	case p.running != nil && time.Since(p.running.began) > probePatience:
+		return ErrSilent
+	}
+	return p.err
+}
+
+// Watch accompanies a request to the mirror, and probes the mirror unless ctx ends soon. It returns
+// what Err says after the probe, or nil if ctx ends first.
+func (p *Pulse) Watch(ctx context.Context) error {
+	if !sleep.For(ctx, doubtTime) {
+		return nil
+	}
+	p.mu.Lock()
+	running := p.probe()
 	p.mu.Unlock()
-	if skipped != nil {
-		p.probe(url, via)
-		return skipped
-	}
-	sending, leave := context.WithCancelCause(ctx) // the body needs it, so it ends with ctx
-	sent, verdict := make(chan struct{}), make(chan error, 1)
-	go func() {
-		var err error
-		if !works {
-			err = p.judge(sent, url, via)
+	if running != nil {
+		select {
+		case <-running.done:
+		case <-ctx.Done():
+			return nil
 		}
-		if err != nil {
-			leave(err)
-		}
-		verdict <- err
-	}()
-	timedOut := send(sending)
-	close(sent)
-	err := <-verdict
-	if ctx.Err() == nil {
-		p.mu.Lock()
-		p.works = err == nil && !timedOut
-		p.mu.Unlock()
 	}
-	return err
+	return p.Err()
 }
 
-// judge returns why a request should stop waiting, or nil. It returns when sent is closed, at the latest.
-func (p *Pulse) judge(sent <-chan struct{}, url string, via http.RoundTripper) error {
-	select {
-	case <-sent:
-		return nil
-	case <-time.After(doubtTime):
+// probe starts a probe unless one is running or has just ended, and returns the running one. p.mu is
+// held.
+func (p *Pulse) probe() *probe {
+	if p.running != nil || time.Since(p.ended) < probeInterval {
+		return p.running
 	}
-	pr := p.probe(url, via)
-	select {
-	case <-sent:
-		return nil
-	case <-pr.done:
-	case <-time.After(time.Until(pr.began.Add(probePatience))):
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	select {
-	case <-pr.done:
-		p.skipped = pr.err
-	default:
-		p.skipped = errSilent
-	}
-	return p.skipped
-}
-
-// probe returns the last probe, and begins a new one if that is old.
-func (p *Pulse) probe(url string, via http.RoundTripper) *probe {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.last != nil && time.Since(p.last.began) < probeInterval {
-		return p.last
-	}
-	pr := &probe{began: time.Now(), done: make(chan struct{})}
-	p.last = pr
+	p.running = &probe{began: time.Now(), done: make(chan struct{})}
 	go func() {
-		err := ping(url, via)
+		err := ping(p.url, p.via)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		pr.err = err
-		close(pr.done)
-		if err == nil {
-			p.skipped = nil
-		}
+		close(p.running.done)
+		p.err, p.ended, p.running = err, time.Now(), nil
 	}()
-	return pr
+	return p.running
 }
 
 // ping returns nil if another server than this node answers at /v2/ of the host of url, with any status.
@@ -141,11 +117,11 @@ func ping(url string, via http.RoundTripper) error {
 	req.URL.Path, req.URL.RawPath = "/v2/", ""
 	resp, err := via.RoundTrip(req)
 	if err != nil {
-		return errSilent
+		return ErrSilent
 	}
 	defer resp.Body.Close()
 	if resp.Header.Get(processHeader) == process {
-		return errSelf
+		return ErrSelf
 	}
 	return nil
 }

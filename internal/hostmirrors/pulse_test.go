@@ -1,10 +1,10 @@
 package hostmirrors
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,74 +12,60 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-const never = time.Hour
-
-// fakeMirror answers probes after one time, and requests for content after another.
+// fakeMirror responds to probes after some time, unless it is down.
 type fakeMirror struct {
-	probe, content time.Duration
-	self           bool
+	after      time.Duration
+	down, self atomic.Bool
 }
 
-func (m fakeMirror) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !sleep.For(r.Context(), m.probe) {
+func (m *fakeMirror) RoundTrip(r *http.Request) (*http.Response, error) {
+	wait := m.after
+	if m.down.Load() {
+		wait = time.Hour
+	}
+	if !sleep.For(r.Context(), wait) {
 		return nil, r.Context().Err()
 	}
 	w := httptest.NewRecorder()
-	if m.self {
+	if m.self.Load() {
 		MarkOwn(w, r)
 	}
 	w.WriteHeader(http.StatusNotFound)
 	return w.Result(), nil
 }
 
-// want asks the mirror once, and checks how long that takes and how it ends.
-func (m fakeMirror) want(t *testing.T, p *Pulse, took time.Duration, result error) {
-	t.Helper()
-	began := time.Now()
-	err := p.Ask(t.Context(), "https://m.test/cache", m, func(ctx context.Context) bool {
-		return sleep.For(ctx, m.content) && m.content == never
-	})
-	if got := time.Since(began); got != took || !errors.Is(err, result) {
-		t.Errorf("got %v after %v, want %v after %v", err, got, result, took)
-	}
-}
-
-func TestPullsWaitOnlyOnceForAMirrorOfNoUse(t *testing.T) {
+func TestPulseFindsMirrorsOfNoUseAndNoticesTheirReturn(t *testing.T) {
 	for _, row := range []struct {
-		name   string
-		mirror fakeMirror
-		first  time.Duration
-		why    error
+		name         string
+		after        time.Duration
+		down, self   bool
+		early, final error
 	}{
-		{"dead", fakeMirror{probe: never, content: never}, doubtTime + probePatience, errSilent},
-		{"this node", fakeMirror{content: never, self: true}, doubtTime, errSelf},
+		{name: "well"},
+		{name: "far away", after: 5 * time.Second, early: ErrSilent},
+		{name: "down", down: true, early: ErrSilent, final: ErrSilent},
+		{name: "this node", self: true, early: ErrSelf, final: ErrSelf},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p := new(Pulse)
-				row.mirror.want(t, p, row.first, row.why)
-				for range 3 {
-					row.mirror.want(t, p, 0, row.why)
-					time.Sleep(probeInterval)
+				m := &fakeMirror{after: row.after}
+				m.down.Store(row.down)
+				m.self.Store(row.self)
+				p, watched := NewPulse("https://m.test/cache", m), make(chan error)
+				go func() { watched <- p.Watch(t.Context()) }()
+				time.Sleep(2 * time.Second)
+				if early, final := p.Err(), <-watched; !errors.Is(early, row.early) || !errors.Is(final, row.final) {
+					t.Errorf("got %v, then %v; want %v, then %v", early, final, row.early, row.final)
 				}
-				fakeMirror{}.want(t, p, 0, row.why) // it is back, which only the probe finds out
+				m.down.Store(false)
+				m.self.Store(false)
+				time.Sleep(probeInterval)
+				_ = p.Err() // starts a probe
 				synctest.Wait()
-				fakeMirror{}.want(t, p, 0, nil)
+				if err := p.Err(); err != nil {
+					t.Errorf("the mirror is back, but: %v", err)
+				}
 			})
 		})
 	}
-}
-
-func TestPullsWaitForASlowMirror(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := new(Pulse)
-		fakeMirror{content: time.Minute}.want(t, p, time.Minute, nil) // it fetches the content first
-		time.Sleep(probeInterval)
-		fakeMirror{probe: never, content: time.Minute}.want(t, p, time.Minute, nil) // its line is full
-
-		dead := fakeMirror{probe: never, content: never}
-		dead.want(t, p, never, nil)
-		dead.want(t, p, doubtTime+probePatience, errSilent)
-		time.Sleep(probeTimeout)
-	})
 }

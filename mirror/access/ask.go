@@ -28,7 +28,7 @@ func (a *Rules) allow(ctx context.Context, c Caller, d digest.Digest, ask func(c
 // askAgain does what allow does, without regard to a fresh grant.
 func (a *Rules) askAgain(ctx context.Context, c Caller, d digest.Digest, ask func(context.Context) (Grant, error), fallback func(error) (Grant, error)) (Grant, error) {
 	old, usable := a.StaleGrant(c, d)
-	g, _, err := AnswerOr(ctx, a, c, ask, func(err error) (Grant, error) {
+	g, _, err := AnswerOr(ctx, a, c, ask, func(_ context.Context, err error) (Grant, error) {
 		if !usable {
 			return fallback(err)
 		}
@@ -53,17 +53,20 @@ func (a *Rules) logStale(c Caller, d digest.Digest, g Grant) {
 //
 // If fallback has no answer either, the client waits as it would without the mirror: some registries
 // need minutes, for example a cache that has to get the image first. ErrTryLogin from fallback
-// ends the wait, and so may a registry without a connection (ownway.go).
-func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.Context) (V, error), fallback func(error) (V, error)) (value V, stale bool, err error) {
+// ends the wait, and so may a registry without a connection (ownway.go). If that connection comes while
+// fallback is searching, the context of fallback ends.
+func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.Context) (V, error), fallback func(context.Context, error) (V, error)) (value V, stale bool, err error) {
 	if cause := a.lastFailure(c); cause != nil {
-		if value, err = fallback(cause); err == nil || errors.Is(err, ErrTryLogin) {
+		if value, err = fallback(ctx, cause); err == nil || errors.Is(err, ErrTryLogin) {
 			return value, true, err
 		}
 	}
 	wait, cancel := context.WithTimeout(ctx, a.patience)
 	defer cancel()
-	if value, err = askIfReached(wait, ask); errors.Is(err, errUnreached) {
-		if value, err = fallback(err); err != nil {
+	unreached, reached := context.WithCancel(ctx) // ends if a slow connection comes after all
+	defer reached()
+	if value, err = askIfReached(origin.WhenReached(wait, reached), ask); errors.Is(err, errUnreached) {
+		if value, err = fallback(unreached, err); err != nil && unreached.Err() == nil {
 			return value, false, err
 		}
 		value, err = ask(wait) // it is too early to serve an old answer
@@ -76,7 +79,7 @@ func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.C
 			err = a.whyLate(c.Ref)
 		}
 		cause := err
-		if value, err = fallback(cause); err == nil || errors.Is(err, ErrTryLogin) && !IsLimit(cause) {
+		if value, err = fallback(ctx, cause); err == nil || errors.Is(err, ErrTryLogin) && !IsLimit(cause) {
 			a.noteFailure(c, cause)
 			return value, true, err
 		}
@@ -88,7 +91,7 @@ func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.C
 }
 
 // NothingElse is the fallback of AnswerOr for questions that only the registry can answer.
-func NothingElse[V any](err error) (none V, _ error) { return none, err }
+func NothingElse[V any](_ context.Context, err error) (none V, _ error) { return none, err }
 
 // whyLate returns the error for a question that the registry has not answered in time.
 func (a *Rules) whyLate(ref Ref) error {

@@ -161,7 +161,7 @@ func Answer[V any](ctx context.Context, r *Repositories, q Question, known func(
 			return value, nil
 		}
 	}
-	value, _, err := AnswerOr(ctx, r.rules, Caller{q.Ref, q.Authorization}, ask, func(err error) (V, error) {
+	value, _, err := AnswerOr(ctx, r.rules, Caller{q.Ref, q.Authorization}, ask, func(_ context.Context, err error) (V, error) {
 		if !errors.Is(err, ErrAway) && r.rules.staleTTL > r.rules.grantTTL {
 			restore(ctx, r.rules.staleTTL)
 		}

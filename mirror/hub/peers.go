@@ -94,7 +94,7 @@ func (h *Hub) PublicTag(ctx context.Context, repository, name string, maxAge tim
 // repository whose name everybody may know.
 func (h *Hub) announce(r repository, name string) {
 	if h.peers != nil && !h.access.IsPrivate(r.ref()) {
-		h.peers.UsesTag(r.ref(), name, "")
+		h.peers.UsesTag(r.ref(), name, mirror.NoRuntime, "")
 	}
 }
 
@@ -174,7 +174,7 @@ func (h *Hub) askPeers(ctx context.Context, r repository, name string, maxAge ti
 	if h.peers == nil {
 		return errors.New("no peers")
 	}
-	known, err := h.peers.Tag(ctx, r.ref(), name, maxAge)
+	known, err := h.peers.Tag(ctx, r.ref(), name, mirror.NoRuntime, maxAge)
 	if err != nil {
 		return err
 	}

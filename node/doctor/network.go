@@ -12,6 +12,7 @@ import (
 
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -72,6 +73,7 @@ func (n *Node) checkRegistries(ctx context.Context) []Check {
 		wg.Go(func() {
 			resp, err := n.Origin.Do(ctx, origin.Request{
 				Ref: origin.Ref{Registry: name, Repository: "meshd/doctor"}, Method: http.MethodHead, Path: "manifests/doctor",
+				Runtime: n.Origin.HostRuntime(name),
 			})
 			if err == nil {
 				resp.Body.Close()
@@ -85,6 +87,12 @@ func (n *Node) checkRegistries(ctx context.Context) []Check {
 	}
 	for _, m := range n.Origin.HostMirrors() {
 		out = append(out, mirrorCheck(m))
+	}
+	for _, err := range (hostmirrors.Files{Paths: n.Config.Origin.MirrorsFrom}).Unreadable() {
+		out = append(out, Check{
+			Warn, "host mirror", "cannot read which mirrors this host has, so pulls through meshd go past them: " + firstLine(err),
+			"let the node's user read that file and enter its folders (chmod o+r, o+x), or leave the place out of --mirrors-from",
+		})
 	}
 	return out
 }

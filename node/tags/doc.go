@@ -19,8 +19,8 @@
 // the operator has configured, or that clients on the same host use. So no peer can make it send a
 // request to another host. [Kind] has the other questions.
 //
-// A mirror of the host may give a private image to all who can reach it, so that it looks public. A
-// node with such mirrors therefore answers only nodes that have them too (mirrors.go).
+// A mirror of the host may have an old tag, or give a private image to all who can reach it. So what a
+// mirror has said goes only to nodes that ask for a client with the same mirrors (mirrors.go).
 //
 // Tags.Use tells the trusted nodes that a tag is in use, with the same question. So they know the
 // tag when the registry is away. A seed that may not ask the registry asks the teller, if it believes

@@ -9,6 +9,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
 
 const (
@@ -33,6 +35,7 @@ func (n Name) key() digest.Digest {
 
 // announce tells the Directory that this node knows a tag.
 func (t *Tags) announce(n Name) {
+	n = n.For(hostmirrors.NoRuntime) // all runtimes have the same key
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, ok := t.announced[n]; !ok {

@@ -4,12 +4,14 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
 
 // maxMirrors keeps a question below maxMessage.
 const maxMirrors = 32
 
-// mirrors returns a short hash for each mirror from which this node may have learned a tag.
+// mirrors returns a short hash for each mirror that names a tag for its Runtime.
 func (t *Tags) mirrors(n Name) (hashes []string) {
 	if t.cfg.Mirrors == nil {
 		return nil
@@ -21,7 +23,14 @@ func (t *Tags) mirrors(n Name) (hashes []string) {
 	return hashes
 }
 
-// mayTell reports whether a node with some mirrors has all that this node has.
-func (t *Tags) mayTell(n Name, theirs []string) bool {
-	return !slices.ContainsFunc(t.mirrors(n), func(own string) bool { return !slices.Contains(theirs, own) })
+// runtimeLike returns the runtime whose answers a peer with some mirrors may get: the first that has
+// mirrors, all of which the peer has too. If there is none, the peer gets only what the registry says.
+func (t *Tags) runtimeLike(n Name, theirs []string) hostmirrors.Runtime {
+	for _, runtime := range hostmirrors.Runtimes() {
+		own := t.mirrors(n.For(runtime))
+		if len(own) > 0 && !slices.ContainsFunc(own, func(m string) bool { return !slices.Contains(theirs, m) }) {
+			return runtime
+		}
+	}
+	return hostmirrors.NoRuntime
 }

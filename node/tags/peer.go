@@ -39,10 +39,7 @@ type reply struct {
 	Private bool          `json:"private,omitempty"`
 }
 
-var (
-	errMessage      = errors.New("invalid message about a tag")
-	errOtherMirrors = errors.New("the peer lacks a mirror that this host reads through")
-)
+var errMessage = errors.New("invalid message about a tag")
 
 // readQuestion reads and checks a question. Lookup checks the names further.
 func readQuestion(r io.Reader) (_ Question, mirrors []string, _ error) {
@@ -59,7 +56,7 @@ func readQuestion(r io.Reader) (_ Question, mirrors []string, _ error) {
 	if !ok {
 		return Question{}, nil, errMessage
 	}
-	return Question{Name{q.Registry, q.Repository, q.Tag}, age, q.Kind}, q.Mirrors, nil
+	return Question{Name{Registry: q.Registry, Repository: q.Repository, Tag: q.Tag}, age, q.Kind}, q.Mirrors, nil
 }
 
 // readReply reads the reply to a question that was sent at asked. It fails if the reply is empty, or
@@ -112,17 +109,13 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	}
 	defer release()
 	var out reply
+	q.Runtime = t.runtimeLike(q.Name, mirrors)
 	a, err := t.cfg.Lookup(ctx, q)
 	if errors.Is(err, ErrUnlisted) {
 		a, err = t.askBack(ctx, from, q.Name)
 	}
 	if err == nil {
 		t.announce(q.Name)
-		if !t.mayTell(q.Name, mirrors) {
-			err = errOtherMirrors
-		}
-	}
-	if err == nil {
 		out = reply{Digest: a.Digest, Private: a.Private, Age: time.Since(a.At).Milliseconds() + 1} // rounded up
 	} else {
 		log.Debugw("cannot tell a peer what a tag names", "ref", q.String(), "peer", from, "err", err)

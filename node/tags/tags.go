@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/share"
 	"github.com/opencontainers/go-digest"
@@ -38,6 +39,15 @@ const (
 // Name is a tag of a repository.
 type Name struct {
 	Registry, Repository, Tag string
+	// Runtime is the client on this host whose mirrors may name the tag. It is not sent: the hashes of
+	// the mirrors are.
+	Runtime hostmirrors.Runtime
+}
+
+// For returns n with this Runtime.
+func (n Name) For(runtime hostmirrors.Runtime) Name {
+	n.Runtime = runtime
+	return n
 }
 
 func (n Name) String() string { return n.Registry + "/" + n.Repository + ":" + n.Tag }
@@ -87,7 +97,7 @@ type Config struct {
 	Lookup func(ctx context.Context, q Question) (Answer, error)
 	// Take remembers what a believed node has said after ErrUnlisted. If it is nil, no node is asked.
 	Take func(Name, Answer)
-	// Mirrors returns the URLs of the mirrors from which this node may have learned a tag. It may be nil.
+	// Mirrors returns the URLs of the mirrors that name a tag for its Runtime. It may be nil.
 	Mirrors func(Name) []string
 }
 

@@ -18,6 +18,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"go.uber.org/goleak"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
@@ -26,7 +28,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var (
-	name   = Name{"registry.example", "team/app", "v1"}
+	name   = Name{Registry: "registry.example", Repository: "team/app", Tag: "v1"}
 	theirs = digest.FromString("theirs")
 )
 
@@ -61,7 +63,10 @@ func (m *member) lookup(ctx context.Context, q Question) (Answer, error) {
 	return a, err
 }
 
-func (m *member) ownMirrors(Name) []string {
+func (m *member) ownMirrors(n Name) []string {
+	if n.Runtime != hostmirrors.Containerd {
+		return nil
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.mirrors
@@ -139,23 +144,30 @@ func TestOnlyTrustedNodesAreAsked(t *testing.T) {
 
 func TestTagsFromAMirrorStayAmongHostsWithThatMirror(t *testing.T) {
 	const a, b = "https://a.test", "https://b.test"
+	const containerd, none = hostmirrors.Containerd, hostmirrors.NoRuntime
 	teller := newMember(t)
 	asker := newMember(t, teller)
 	for _, row := range []struct {
 		name          string
 		teller, asker []string
-		want          error
+		runtime, want hostmirrors.Runtime // of the asker's client; for which the teller looks the tag up
 	}{
-		{"only the asker has one", nil, []string{a}, nil},
-		{"the same in another order", []string{a, b}, []string{b, a}, nil},
-		{"the asker has none", []string{a}, nil, ErrUnknown},
-		{"the asker lacks one", []string{a, b}, []string{a}, ErrUnknown},
+		{"only the asker has one", nil, []string{a}, containerd, none},
+		{"the same in another order", []string{a, b}, []string{b, a}, containerd, containerd},
+		{"the asker's client does not use them", []string{a}, []string{a}, none, none},
+		{"the asker has none", []string{a}, nil, containerd, none},
+		{"the asker lacks one", []string{a, b}, []string{a}, containerd, none},
 	} {
 		teller.setMirrors(row.teller)
 		asker.setMirrors(row.asker)
-		if _, err := asker.Recall(t.Context(), Question{name, time.Hour, Remembered}); !errors.Is(err, row.want) {
-			t.Errorf("%s: got %v, want %v", row.name, err, row.want)
+		if _, err := asker.Recall(t.Context(), Question{name.For(row.runtime), time.Hour, Remembered}); err != nil {
+			t.Fatalf("%s: %v", row.name, err)
 		}
+		teller.mu.Lock()
+		if got := teller.lookups[len(teller.lookups)-1].Runtime; got != row.want {
+			t.Errorf("%s: got the answer for %q, want that for %q", row.name, got, row.want)
+		}
+		teller.mu.Unlock()
 	}
 }
 
@@ -182,7 +194,7 @@ func TestTagUseIsReportedOnce(t *testing.T) {
 		user.Use(name, "", Current)
 	}
 	testkit.Eventually(t, "both nodes to hear of the tag", func() bool { return a.asked() == 1 && b.asked() == 1 })
-	user.Use(Name{"registry.example", "team/app", "v2"}, "", Current)
+	user.Use(Name{Registry: "registry.example", Repository: "team/app", Tag: "v2"}, "", Current)
 	testkit.Eventually(t, "both nodes to hear of another tag", func() bool { return a.asked() == 2 && b.asked() == 2 })
 }
 
@@ -260,7 +272,7 @@ func TestHangingRegistryLeavesRoomForOthers(t *testing.T) {
 		}), h)
 		defer tags.Close()
 		for i := range maxStreams {
-			tags.Use(Name{"hangs.example", "app", fmt.Sprint(i)}, "", Current)
+			tags.Use(Name{Registry: "hangs.example", Repository: "app", Tag: fmt.Sprint(i)}, "", Current)
 			go func() {
 				_ = tags.answer(t.Context(), "peer", bytes.NewBufferString(`{"registry": "hangs.example", "repository": "app", "tag": "v1"}`))
 			}()

@@ -57,7 +57,7 @@ func TestDialerRefusesAddresses(t *testing.T) {
 	defer l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	for _, host := range []string{"127.0.0.1", "localhost", "0.0.0.0"} {
-		conn, err := Config{}.dial(context.Background(), "tcp", net.JoinHostPort(host, port), public|private)
+		conn, err := newAddressBook(Config{}).dial(context.Background(), "tcp", net.JoinHostPort(host, port), public|private)
 		if !errors.Is(err, ErrRefused) {
 			t.Errorf("%s: %v, want ErrRefused", host, err)
 		}
@@ -65,7 +65,7 @@ func TestDialerRefusesAddresses(t *testing.T) {
 			conn.Close()
 		}
 	}
-	conn, err := Config{}.dial(context.Background(), "tcp", l.Addr().String(), loopback)
+	conn, err := newAddressBook(Config{}).dial(context.Background(), "tcp", l.Addr().String(), loopback)
 	if err != nil {
 		t.Fatal(err)
 	}

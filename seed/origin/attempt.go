@@ -17,7 +17,7 @@ type answer struct {
 	cancel     context.CancelCauseFunc // ends the request; call it when done with the body
 	kind       addressKinds            // of the address that answered, not that of a proxy
 	redirected bool                    // a redirect led to another host, which sent this answer
-	fromMirror bool                    // the request went to a mirror, not to the registry
+	mirror     *mirror                 // that the request went to; nil for the registry
 	dropLink   func()                  // set if the answer came by a kept link, so that the registry was not asked
 }
 

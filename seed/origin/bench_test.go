@@ -98,7 +98,7 @@ func BenchmarkBlobProtocol(b *testing.B) {
 				b.Fatal(err)
 			}
 			defer c.Close()
-			n := newTransports(Config{}.dial, &tls.Config{RootCAs: srv.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs})
+			n := newTransports(newAddressBook(Config{}).dial, &tls.Config{RootCAs: srv.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs})
 			pool := route.NewPool(func(to transportKey) *http.Transport {
 				t := n.Get(to)
 				t.Protocols.SetHTTP1(protocol == "HTTP1")

@@ -17,6 +17,8 @@ type BlobRequest struct {
 	Digest digest.Digest
 	Offset int64 // first byte
 	Length int64 // bytes; negative: to the end. 0 is not allowed
+	// Size is that of the whole blob, 0 if it is not known. A mirror that states another size is passed over.
+	Size int64
 
 	// Authorization is the client's own header; empty is anonymous.
 	Authorization string
@@ -93,22 +95,40 @@ func (c *Client) openRange(ctx context.Context, q *query, r BlobRequest) (*Body,
 
 // openBlob sends q, the query for r, and returns the body of the answer.
 func (c *Client) openBlob(ctx context.Context, q *query, r BlobRequest) (*Body, error) {
+	q.checkBlob = r.checkMirrored
 	a, err := c.send(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	b, err := c.openBody(ctx, q, r, a)
+	b, err := r.describe(a)
 	if err != nil {
 		a.abandon()
 		return nil, q.fail(err)
 	}
+	b.stream = c.newStream(ctx, q, a)
 	c.sent.note(q, r.Digest, a)
 	return b, nil
 }
 
-// openBody checks that the answer's header fits the request and returns the body.
-func (c *Client) openBody(ctx context.Context, q *query, r BlobRequest, a *answer) (*Body, error) {
-	b := &Body{stream: c.newStream(ctx, q, a), Size: a.ContentLength, FromMirror: a.fromMirror, left: a.ContentLength}
+// checkMirrored returns an error if the header of a mirror's response does not fit the request. A
+// mirror need not support ranges.
+func (r BlobRequest) checkMirrored(a *answer) error {
+	size := a.ContentLength
+	switch b, err := r.describe(a); {
+	case err == nil:
+		size = b.Size
+	case !errors.Is(err, ErrNoRange):
+		return err
+	}
+	if size == 0 && !r.empty() || size > 0 && r.Size > 0 && size != r.Size {
+		return fmt.Errorf("%w: wrong size of the blob: %d bytes", ErrInvalid, size)
+	}
+	return nil
+}
+
+// describe checks that the answer's header fits the request, and returns a Body without a stream.
+func (r BlobRequest) describe(a *answer) (*Body, error) {
+	b := &Body{Size: a.ContentLength, FromMirror: a.mirror != nil, left: a.ContentLength}
 	switch a.StatusCode {
 	case http.StatusOK:
 		if r.Offset > 0 {

@@ -37,7 +37,7 @@ type Client struct {
 
 // New returns a client. It fails if Validate refuses cfg or a certificate file cannot be read.
 func New(cfg Config) (*Client, error) {
-	return newClient(cfg, cfg.dial)
+	return newClient(cfg, newAddressBook(cfg).dial)
 }
 
 func newClient(cfg Config, dial dialer) (*Client, error) {
@@ -65,7 +65,13 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 		if c.configured[name], err = newEndpoint(cfg, dial, name, r); err != nil {
 			return nil, fmt.Errorf("origin: registry %s: %w", name, err)
 		}
-		c.configured[name].tunnels = c.tunnels
+		ep := c.configured[name]
+		ep.tunnels = c.tunnels
+		for _, a := range ep.addresses {
+			if a.mirror {
+				a.state = newMirror(a.base.String(), ep.at(a))
+			}
+		}
 	}
 	return c, nil
 }

@@ -51,8 +51,11 @@ type Config struct {
 	Proxies *route.Proxies
 	// Names says how host names are resolved. Default: as usual.
 	Names route.HostNames
-	// HostMirrors returns the mirrors that this host's runtime has for a registry. Default nil: none.
-	HostMirrors func(registry string) []hostmirrors.Mirror
+	// HostMirrors returns the mirrors that a runtime of this host has for a registry. Default nil: none.
+	HostMirrors func(registry string, runtime hostmirrors.Runtime) []hostmirrors.Mirror
+	// DefaultRegistry is the registry of names without one. Like those in Registries, it is never taken
+	// for a mirror of all others.
+	DefaultRegistry string
 
 	// Transport, for tests, answers all requests in place of the network.
 	Transport http.RoundTripper

@@ -8,7 +8,7 @@
 // # The path of a request
 //
 //	Client.Blob, HeadBlob, Do     check the reference and build a query
-//	  send                        hostmirrors.go, failover.go: mirrors, then the registry's addresses
+//	  send                        sources.go: mirrors (mirror.go), then the registry's addresses (failover.go)
 //	    sendWithRetries           retry.go: repeat after a lost connection or a 5xx
 //	      attemptWithinLimits     limits.go: while a 429 holds, return it again; if the registry takes
 //	                              only a few blobs at a time, wait for a place (downloads.go)
@@ -50,13 +50,25 @@
 // for seconds. The error of a refused request has the registry's own challenge (Error.Challenge),
 // to be passed on to the client.
 //
-// # Several addresses
+// # Sources
 //
-// A registry may have mirrors and several addresses. A request that can be repeated goes to the
-// mirrors first, without credentials, then to the registry's own addresses, until one delivers. A
-// refusal by the registry itself is final. An address that did not answer, or answered 5xx, is tried
-// last for the next half a minute, and a mirror not at all. A registry without such settings has the
-// mirrors of the host's runtime. [WhenUnreached] tells a caller early that the last address is silent.
+// A registry may have mirrors and several addresses. One without such settings has the mirrors of the
+// host's runtimes (hostmirrors.go). Those name tags only for their own runtime (Request.Runtime).
+//
+// A request that can be repeated goes to the mirrors first, without credentials, and then to the
+// registry. The next source is asked when the one before has failed, or has not responded for 2 s. The
+// earlier request goes on, because a cache may have to fetch the content first. The first response
+// that delivers wins, and if none does, the error is the registry's.
+//
+// A mirror also fails if its response does not fit the request, or if its manifest has the wrong digest
+// (mirrorcheck.go). A body has one source. If a mirror stalls or drips in the middle of a body while
+// another source has the content, Read fails, and the caller asks again. For half a minute after a
+// mirror was too slow or broke off, it is asked after the registry.
+//
+// The registry's own addresses are tried in turn. A refusal by one of them is final. An address that did
+// not respond, or responded with 5xx, is tried last for half a minute. [WhenUnreached] tells a caller
+// early that the last address is silent and no mirror may deliver. If the name server is slow, a
+// connection goes to the IP address of the one before (addressbook.go).
 //
 // # Through a seed
 //

@@ -11,8 +11,7 @@ import (
 )
 
 const (
-	// For downTime after a failure, an address of the registry is tried last, and a mirror not
-	// at all.
+	// For downTime after a failure, an address of the registry or a mirror is tried last.
 	downTime = 30 * time.Second
 	// If a request can be followed by one to another address, its time-out is headerTimeout divided
 	// by failoverShare. If a GET can follow a HEAD, it is divided by headShare.
@@ -25,7 +24,8 @@ type address struct {
 	base      *url.URL
 	allowHTTP bool         // may refer to http URLs
 	mirror    bool         // gets no credentials; if it refuses a request, the registry gets it
-	downUntil atomic.Int64 // Unix nanoseconds
+	state     *mirror      // of a mirror; set by newClient
+	downUntil atomic.Int64 // of the registry's own address, in Unix nanoseconds
 }
 
 func (a *address) down(now time.Time) bool { return a.downUntil.Load() > now.UnixNano() }
@@ -61,47 +61,6 @@ func (ep *endpoint) order(now time.Time) []*address {
 		}
 	}
 	return append(up, down...)
-}
-
-// send sends q to the mirrors of its registry and to the registry itself, until one delivers.
-func (c *Client) send(ctx context.Context, q *query) (*answer, error) {
-	if !q.registryFirst {
-		if a, final, err := c.sendToMirrors(ctx, q); final {
-			return a, err
-		}
-		return c.sendToAddresses(ctx, q)
-	}
-	a, err := c.sendToAddresses(ctx, q)
-	if err != nil && ctx.Err() == nil {
-		if a, _, _ := c.sendToMirrors(ctx, q); a != nil {
-			return a, nil
-		}
-	}
-	return a, err
-}
-
-// sendToMirrors sends q to each mirror in turn. final is false if the registry is to be asked.
-func (c *Client) sendToMirrors(ctx context.Context, q *query) (a *answer, final bool, err error) {
-	for _, m := range c.hostMirrorsFor(q) {
-		if a, err = c.sendToHostMirror(ctx, q, m); err == nil {
-			a.fromMirror = true
-		}
-		if err == nil || m.Server || ctx.Err() != nil {
-			return a, true, err
-		}
-	}
-	for _, at := range q.ep.addresses {
-		if !at.mirror || at.down(time.Now()) || !q.replayable() {
-			continue
-		}
-		if a, err = c.sendToAddress(ctx, q, at, true); err == nil {
-			a.fromMirror = true
-		}
-		if err == nil || ctx.Err() != nil {
-			return a, true, err
-		}
-	}
-	return nil, false, nil
 }
 
 // sendToAddresses sends q to the registry's own addresses in turn, until one responds with anything
@@ -143,25 +102,48 @@ func addressFailed(err error) bool {
 	return e.Status == 0 || e.Status >= 500 || e.Status == http.StatusTooManyRequests
 }
 
-// at returns a copy of q for one address of its registry. A mirror gets no credentials, and its
-// tokens are cached separately. moreAddresses says whether another address can be tried if this
-// one fails.
+// configuredSources returns the mirrors in Registry.Mirrors as sources for q.
+func configuredSources(q *query) (out []*source) {
+	for _, a := range q.ep.addresses {
+		if a.mirror && q.replayable() {
+			out = append(out, &source{q: q.atMirror(a), mirror: a.state})
+		}
+	}
+	return out
+}
+
+// at returns the endpoint for one address of a registry. A mirror's tokens are cached separately.
+func (ep *endpoint) at(a *address) *endpoint {
+	there := *ep
+	there.base, there.allowHTTP = a.base, a.allowHTTP
+	if a.mirror {
+		there.name = a.base.Host
+		there.connections = func() connections { return connections{all: ep.connections().all} } // without the client certificate
+	}
+	return &there
+}
+
+// at returns a copy of q for one address of its registry. moreAddresses says whether another address
+// can be tried if this one fails.
 func (q *query) at(a *address, moreAddresses bool) *query {
-	ep := *q.ep
-	ep.base, ep.allowHTTP = a.base, a.allowHTTP
 	out := *q
-	out.ep, out.moreAddresses, out.header = &ep, moreAddresses, q.header.Clone()
+	out.ep, out.moreAddresses, out.header = q.ep.at(a), moreAddresses, q.header.Clone()
 	if moreAddresses {
 		out.patience = headerTimeout / failoverShare
-	}
-	if a.mirror {
-		ep.name = a.base.Host
-		ep.connections = func() connections { return connections{all: q.ep.connections().all} } // without the client certificate
-		out.cred = credential{}
 	}
 	u := *q.url
 	u.Scheme, u.Host = a.base.Scheme, a.base.Host
 	u.Path = a.base.Path + strings.TrimPrefix(u.Path, q.ep.base.Path)
 	out.url = &u
 	return &out
+}
+
+// atMirror returns a copy of q for a mirror, which gets one attempt and no credentials.
+func (q *query) atMirror(a *address) *query {
+	out := q.at(a, false)
+	out.cred, out.moreAddresses = credential{}, true
+	if q.getFollows {
+		out.patience = 0
+	}
+	return out
 }

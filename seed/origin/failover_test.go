@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
 
 // hub is a registry with two mirrors and two addresses of its own, all of which record their
@@ -31,14 +33,16 @@ func newHub(t *testing.T, f *memNetwork) *hub {
 		f.serve("https://"+host, fmt.Sprintf("10.0.0.%d", i+1), func(w http.ResponseWriter, r *http.Request) {
 			h.mu.Lock()
 			status := h.status[host]
-			h.asked = append(h.asked, strings.TrimSpace(host+" "+r.Header.Get("Authorization")))
+			if r.URL.Path != "/v2/" {
+				h.asked = append(h.asked, strings.TrimSpace(host+" "+r.Header.Get("Authorization")))
+			}
 			h.mu.Unlock()
 			if status == 0 {
 				<-r.Context().Done()
 				return
 			}
 			w.WriteHeader(status)
-			fmt.Fprintf(w, "%s of %s", r.URL.Path, host)
+			fmt.Fprintf(w, `{"path": "%s of %s"}`, r.URL.Path, host)
 		})
 	}
 	h.client = f.client(Config{Registries: []Registry{{
@@ -55,7 +59,7 @@ func (h *hub) ask(ctx context.Context, method, authorization string) (string, []
 	if method != http.MethodGet {
 		body = strings.NewReader("{}")
 	}
-	resp, err := h.client.Do(ctx, Request{Ref: Ref{Registry: "hub.test", Repository: "x"}, Method: method, Path: "manifests/v1", Authorization: authorization, Body: body})
+	resp, err := h.client.Do(ctx, Request{Ref: Ref{Registry: "hub.test", Repository: "x"}, Method: method, Path: "manifests/v1", Authorization: authorization, Body: body, Runtime: hostmirrors.Containerd})
 	said := ""
 	if err != nil {
 		said = err.Error()
@@ -100,7 +104,7 @@ func TestFailover(t *testing.T) {
 }
 
 // An address that does not answer delays only one request. For half a minute after that it is
-// tried last, or not at all if it is a mirror.
+// tried last.
 func TestFailoverAvoidsFailedAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHub(t, newMemNetwork(t))
@@ -110,14 +114,16 @@ func TestFailoverAvoidsFailedAddresses(t *testing.T) {
 		if want := []string{"m1.test", "m2.test", "a.test", "b.test"}; !reflect.DeepEqual(asked, want) || !strings.Contains(said, "of b.test") {
 			t.Errorf("%q from %q", said, asked)
 		}
-		if took := time.Since(start); took != 10*time.Second {
-			t.Errorf("two addresses that hang cost %v, want 5 s each", took)
+		if took := time.Since(start); took != sourceHeadStart+headerTimeout/failoverShare {
+			t.Errorf("a mirror and an address that hang cost %v", took)
 		}
 		if said, asked := h.ask(t.Context(), "GET", ""); !reflect.DeepEqual(asked, []string{"m2.test", "b.test"}) {
 			t.Errorf("right after: %q from %q", said, asked)
 		}
 		h.status["m1.test"] = http.StatusOK
 		time.Sleep(downTime)
+		h.ask(t.Context(), "GET", "") // starts the probe that finds the mirror again
+		synctest.Wait()
 		if said, asked := h.ask(t.Context(), "GET", ""); !reflect.DeepEqual(asked, []string{"m1.test"}) {
 			t.Errorf("half a minute later: %q from %q", said, asked)
 		}
@@ -149,11 +155,12 @@ func TestFailoverIgnoresCancelledRequests(t *testing.T) {
 		if _, asked := h.ask(ctx, "GET", ""); !reflect.DeepEqual(asked, []string{"m1.test"}) {
 			t.Errorf("asked %q", asked)
 		}
-		if h.client.configured["hub.test"].addresses[0].down(time.Now()) {
+		if h.client.configured["hub.test"].addresses[0].state.lastProblem() != nil {
 			t.Error("the mirror counts as down")
 		}
 		if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			t.Error("the context has not ended")
 		}
+		time.Sleep(time.Minute) // the probe ends
 	})
 }

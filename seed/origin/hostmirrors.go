@@ -2,14 +2,10 @@ package origin
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -22,15 +18,12 @@ type hostMirrors struct {
 	known *lru.Cache[hostmirrors.Mirror, *hostMirror]
 }
 
-// hostMirror is a mirror that this host's runtime would ask if there were no meshd.
+// hostMirror is a mirror that a runtime of this host would ask if there were no meshd.
 type hostMirror struct {
-	pulse hostmirrors.Pulse
-
-	mu        sync.Mutex // guards what follows
-	ep        *endpoint  // nil until its settings could be read
-	problem   error      // why the last request went past it; nil if it had a proper answer
-	delivered bool       // it needs no login, so a 401 is about one repository
-	downUntil time.Time
+	mu    sync.Mutex // guards what follows
+	ep    *endpoint  // nil until its settings could be read
+	err   error      // why they could not
+	state *mirror    // set together with ep
 }
 
 // HostMirror is the state of one of the host's mirrors.
@@ -43,118 +36,141 @@ type HostMirror struct {
 func (c *Client) HostMirrors() (out []HostMirror) {
 	for _, m := range c.hostMirrors.known.Keys() {
 		if h, ok := c.hostMirrors.known.Peek(m); ok {
-			h.mu.Lock()
-			out = append(out, HostMirror{m.URL, h.problem})
-			h.mu.Unlock()
+			out = append(out, HostMirror{m.URL, h.problem()})
 		}
 	}
 	slices.SortFunc(out, func(a, b HostMirror) int { return cmp.Compare(a.URL, b.URL) })
 	return out
 }
 
-// hostMirrorsFor returns the host's mirrors that may answer q. They get pulls only.
-func (c *Client) hostMirrorsFor(q *query) []hostmirrors.Mirror {
-	reference, manifest := strings.CutPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository+"/manifests/")
-	beforePush := q.blob && q.final404
-	if pull := (manifest || q.blob) && q.replayable() && !beforePush; !pull {
-		return nil
-	}
-	byTag := manifest && !strings.Contains(reference, ":")
-	return slices.DeleteFunc(c.hostMirrorsAt(q.ep), func(m hostmirrors.Mirror) bool { return byTag && !m.Tags || !byTag && !m.Content })
-}
-
-// HostMirrorsOf returns the host's mirrors through which this node reads from a registry.
-func (c *Client) HostMirrorsOf(registry string) []hostmirrors.Mirror {
+// TagMirrors returns the host's mirrors that name the tags of a registry for a runtime.
+func (c *Client) TagMirrors(registry string, runtime hostmirrors.Runtime) []hostmirrors.Mirror {
 	ep, err := c.endpoint(registry)
 	if err != nil {
 		return nil
 	}
-	return c.hostMirrorsAt(ep)
+	return slices.DeleteFunc(c.hostMirrorsAt(ep, runtime), func(m hostmirrors.Mirror) bool { return !m.Tags })
+}
+
+// HostRuntime returns the first runtime that has TagMirrors for a registry, or NoRuntime. The node
+// resolves tags as that runtime does when it prepares images for this host.
+func (c *Client) HostRuntime(registry string) hostmirrors.Runtime {
+	for _, runtime := range hostmirrors.Runtimes() {
+		if len(c.TagMirrors(registry, runtime)) > 0 {
+			return runtime
+		}
+	}
+	return hostmirrors.NoRuntime
+}
+
+// hostMirrorsFor returns the host's mirrors that may answer q. They get pulls only. Content has a
+// digest, so the mirrors of all runtimes may send it. A tag has none, so only the mirrors of the
+// client's own runtime may name it.
+func (c *Client) hostMirrorsFor(q *query) []hostmirrors.Mirror {
+	reference, manifest := q.manifestReference()
+	beforePush := q.blob && q.final404
+	if pull := (manifest || q.blob) && q.replayable() && !beforePush; !pull {
+		return nil
+	}
+	if manifest && !strings.Contains(reference, ":") {
+		return c.TagMirrors(q.ep.name, q.runtime)
+	}
+	return c.HostMirrorsOf(q.ep.name)
+}
+
+// HostMirrorsOf returns the host's mirrors from which this node reads the content of a registry.
+func (c *Client) HostMirrorsOf(registry string) (out []hostmirrors.Mirror) {
+	ep, err := c.endpoint(registry)
+	if err != nil {
+		return nil
+	}
+	for _, runtime := range hostmirrors.Runtimes() {
+		for _, m := range c.hostMirrorsAt(ep, runtime) {
+			if m.Content && !slices.ContainsFunc(out, func(other hostmirrors.Mirror) bool { return other.URL == m.URL }) {
+				out = append(out, m)
+			}
+		}
+	}
+	return out
 }
 
 // hostMirrorsAt returns none for a registry for which the operator has named addresses or mirrors.
-func (c *Client) hostMirrorsAt(ep *endpoint) (out []hostmirrors.Mirror) {
-	if c.cfg.HostMirrors == nil || len(ep.addresses) > 1 || *ep.base != *defaultBase(ep.name) {
+func (c *Client) hostMirrorsAt(ep *endpoint, runtime hostmirrors.Runtime) (out []hostmirrors.Mirror) {
+	if c.cfg.HostMirrors == nil || runtime == hostmirrors.NoRuntime || len(ep.addresses) > 1 || *ep.base != *defaultBase(ep.name) {
 		return nil
 	}
-	for _, m := range c.cfg.HostMirrors(ep.name) {
-		if base, err := ParseAddress(m.URL); err == nil && base.Scheme == "https" && base.Path == apiRoot && Canonical(base.Host) == ep.name {
-			break // the registry itself, which gets the client's login
+	for _, m := range c.cfg.HostMirrors(ep.name, runtime) {
+		base, err := ParseAddress(m.URL)
+		if err == nil && base.Path == apiRoot {
+			name := Canonical(base.Host)
+			if name == ep.name && base.Scheme == "https" {
+				break // the registry itself, which gets the client's login
+			}
+			if name != ep.name && m.Server && m.Default && c.isRegistry(name) {
+				break // its repositories are not those of this registry
+			}
 		}
 		out = append(out, m)
 	}
 	return out
 }
 
-// sendToHostMirror sends q without credentials. It waits as long as for a registry, because a cache
-// may have to fetch the content first.
-func (c *Client) sendToHostMirror(ctx context.Context, q *query, m hostmirrors.Mirror) (*answer, error) {
-	h := new(hostMirror)
-	if known, ok, _ := c.hostMirrors.known.PeekOrAdd(m, h); ok {
-		h = known
-	}
-	ep, err := h.endpoint(c, m)
-	if err != nil {
-		return nil, q.fail(errors.Join(ErrUnreachable, err))
-	}
-	there := q.at(ep.addresses[0], false)
-	there.ep, there.cred, there.moreAddresses = ep, credential{}, !m.Server
-	if q.getFollows {
-		there.patience = 0
-	}
-	if m.Namespace {
-		there.url.RawQuery = url.Values{"ns": {q.ep.name}}.Encode()
-	}
-	var a *answer
-	send := func(ctx context.Context) bool {
-		a, err = c.sendWithRetries(ctx, there)
-		return isSilence(err)
-	}
-	if m.Server { // there is no other way
-		send(ctx)
-	} else if why := h.pulse.Ask(ctx, m.URL, direct{ep}, send); why != nil {
-		a, err = nil, q.fail(fmt.Errorf("%w: %w", ErrUnreachable, why))
-	}
-	if ctx.Err() == nil {
-		h.note(m, err)
-	}
-	return a, err
+// isRegistry reports whether we know a host as a registry in its own right.
+func (c *Client) isRegistry(name string) bool {
+	return name == DockerHub || name == Canonical(c.cfg.DefaultRegistry) || c.configured[name] != nil
 }
 
-// endpoint returns how to reach the mirror, or why it is not asked now.
-func (h *hostMirror) endpoint(c *Client, m hostmirrors.Mirror) (*endpoint, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.ep == nil {
-		_, name, _ := strings.Cut(m.URL, "://")
-		h.ep, h.problem = newEndpoint(c.cfg, c.hostMirrors.dial, name, Registry{URL: m.URL, CA: m.CA, Insecure: m.Insecure})
-		if h.ep != nil {
-			h.ep.tunnels = c.tunnels
+// hostSources returns the host's mirrors as sources for q.
+func (c *Client) hostSources(q *query) (out []*source) {
+	reference, manifest := q.manifestReference()
+	for _, m := range c.hostMirrorsFor(q) {
+		h := new(hostMirror)
+		if known, ok, _ := c.hostMirrors.known.PeekOrAdd(m, h); ok {
+			h = known
 		}
+		ep, state := h.open(c, m)
+		if ep == nil {
+			continue
+		}
+		there := q.atMirror(ep.addresses[0])
+		there.ep = ep
+		if m.Namespace {
+			there.url.RawQuery = url.Values{"ns": {q.ep.name}}.Encode()
+		}
+		if m.Server && !m.Default && manifest && !strings.Contains(reference, ":") {
+			there.replacesRegistry, there.moreAddresses = true, false
+		}
+		out = append(out, &source{q: there, mirror: state})
 	}
-	if h.ep == nil || time.Now().Before(h.downUntil) {
-		return nil, h.problem
-	}
-	return h.ep, nil
+	return out
 }
 
-// note takes the result of a request. Only a time-out makes a mirror down: caches answer 5xx for
-// single images that they cannot get.
-func (h *hostMirror) note(m hostmirrors.Mirror, err error) {
+// open returns how to reach the mirror, and its state. Both are nil if its settings cannot be read.
+func (h *hostMirror) open(c *Client, m hostmirrors.Mirror) (*endpoint, *mirror) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.delivered = h.delivered || err == nil
-	wantsLogin := !h.delivered && errors.Is(err, ErrUnauthorized)
-	if !addressFailed(err) && !wantsLogin && !errors.Is(err, ErrRefused) {
-		err = nil
+	if h.ep != nil {
+		return h.ep, h.state
 	}
-	if err != nil && h.problem == nil {
+	_, name, _ := strings.Cut(m.URL, "://")
+	ep, err := newEndpoint(c.cfg, c.hostMirrors.dial, name, Registry{URL: m.URL, CA: m.CA, Insecure: m.Insecure})
+	if err != nil && h.err == nil {
 		log.Warnw("cannot read through a mirror of this host", "addr", m.URL, "err", err)
 	}
-	h.problem, h.downUntil = err, time.Time{}
-	if errors.Is(err, ErrTimeout) && !m.Server {
-		h.downUntil = time.Now().Add(downTime)
+	if h.err = err; err == nil {
+		ep.tunnels = c.tunnels
+		h.ep, h.state = ep, newMirror(m.URL, ep)
 	}
+	return h.ep, h.state
+}
+
+func (h *hostMirror) problem() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.state == nil {
+		return h.err
+	}
+	return h.state.lastProblem()
 }
 
 func (hs *hostMirrors) closeIdle() {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
 
 // query is one request to a registry, before redirects and authentication.
@@ -21,15 +23,19 @@ type query struct {
 	newBody    func() io.Reader // returns body from its beginning; nil if that is impossible
 	cred       credential
 
-	blob          bool         // asks for a blob, whose digest is checked later
-	push          bool         // part of a push, which needs other rights than a pull
-	tokenRequest  bool         // goes to a token server: cred is sent as it is, and a 401 is final
-	moreAddresses bool         // another address can be tried: one attempt
-	final404      bool         // no GET follows if the answer to a HEAD is 404
-	final429      bool         // no other attempt follows a 429
-	getFollows    bool         // a GET follows if this HEAD fails
-	registryFirst bool         // mirrors are asked after the registry
-	ownKind       addressKinds // kind of the registry's own address; 0 if not known yet
+	blob             bool         // asks for a blob, whose digest is checked later
+	push             bool         // part of a push, which needs other rights than a pull
+	tokenRequest     bool         // goes to a token server: cred is sent as it is, and a 401 is final
+	moreAddresses    bool         // another address can be tried: one attempt
+	final404         bool         // no GET follows if the answer to a HEAD is 404
+	final429         bool         // no other attempt follows a 429
+	getFollows       bool         // a GET follows if this HEAD fails
+	registryFirst    bool         // mirrors are asked after the registry
+	replacesRegistry bool         // goes to a mirror that has the last word, see hostmirrors.Mirror.Server
+	ownKind          addressKinds // kind of the registry's own address; 0 if not known yet
+
+	runtime   hostmirrors.Runtime // whose mirrors may name a tag
+	checkBlob func(*answer) error // refuses a mirror's response that does not fit; may be nil
 
 	// patience is how long each attempt waits for the first byte; 0: as long as the registry answers at /v2/.
 	patience time.Duration
@@ -62,6 +68,11 @@ func (c *Client) query(method string, ref Ref, path, authorization string) (*que
 
 // op describes the query in errors and logs.
 func (q *query) op() string { return q.method + " " + redact(q.url) }
+
+// manifestReference returns the tag or digest that q asks for. ok is false unless q is about a manifest.
+func (q *query) manifestReference() (reference string, ok bool) {
+	return strings.CutPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository+"/manifests/")
+}
 
 // replayable reports whether the query may be repeated after any failure: only a GET or HEAD may.
 func (q *query) replayable() bool {

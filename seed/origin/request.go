@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
 
 // Request is a request about anything in a repository but the content of a blob: manifests, tags,
@@ -24,6 +26,9 @@ type Request struct {
 	Final404 bool
 	// Final429: a 429 is not tried again, because the caller has another way.
 	Final429 bool
+	// Runtime is the client, if it is a container runtime of this host. Only its own mirrors, and
+	// those of Registry.Mirrors, are asked what a tag names.
+	Runtime hostmirrors.Runtime
 	// Body is sent once: a request with a body is not repeated after a failure, a redirect or a
 	// challenge.
 	Body io.Reader
@@ -80,6 +85,6 @@ func (c *Client) requestQuery(r Request) (*query, error) {
 			q.header[http.CanonicalHeaderKey(name)] = v
 		}
 	}
-	q.body, q.final404, q.final429 = r.Body, r.Final404, r.Final429
+	q.body, q.final404, q.final429, q.runtime = r.Body, r.Final404, r.Final429, r.Runtime
 	return q, nil
 }

@@ -1,14 +1,22 @@
 package origin
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"net/http"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 // mirrored is the registry reg.test with the mirrors m1.test and m2.test.
@@ -33,10 +41,11 @@ func withBothKindsOfMirrors(t *testing.T, handlers map[string]http.HandlerFunc, 
 				if kind == "of the host" {
 					mirrors := hostmirrors.ParseHosts("", []byte("[host.'m1.test']\n[host.'m2.test']\n"))
 					mirrors[0].CA, mirrors[1].CA = caFile(t), caFile(t)
-					cfg = Config{Registries: named("reg.test", Registry{}), HostMirrors: func(string) []hostmirrors.Mirror { return mirrors }}
+					cfg = Config{Registries: named("reg.test", Registry{}), HostMirrors: func(string, hostmirrors.Runtime) []hostmirrors.Mirror { return mirrors }}
 				}
 				w.client = f.client(cfg)
 				test(t, w)
+				time.Sleep(2 * lateTTL) // probes and late requests end
 			})
 		})
 	}
@@ -62,7 +71,7 @@ func (w *mirrored) record(name string, h http.HandlerFunc) http.HandlerFunc {
 func (w *mirrored) takeAsked() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	asked := strings.Join(w.asked, " ")
+	asked := strings.Join(slices.Compact(w.asked), " ") // a slow request is sent again
 	w.asked = nil
 	return asked
 }
@@ -99,4 +108,168 @@ func TestBlobSaysWhetherAMirrorSendsIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+func respond(contentType, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", contentType)
+		_, _ = io.WriteString(w, body)
+	}
+}
+
+func refuse(status int) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+}
+
+// sendSlowly sends ourBlob in parts of 100 bytes, and waits after each.
+func sendSlowly(pause time.Duration) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", strconv.Itoa(len(content)))
+		for part := range slices.Chunk(content, 100) {
+			_, _ = w.Write(part)
+			if http.NewResponseController(w).Flush() != nil || !sleep.For(r.Context(), pause) {
+				return
+			}
+		}
+	}
+}
+
+func breakOff(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Length", strconv.Itoa(len(content)))
+	_, _ = w.Write(content[:100])
+}
+
+// fetchTime is longer than a request usually waits.
+const fetchTime = headerTimeout + 3*time.Second
+
+// fetchFirst is a cache that needs fetchTime before it can send ourBlob.
+func fetchFirst(w http.ResponseWriter, r *http.Request) {
+	if sleep.For(r.Context(), fetchTime) {
+		serveBlob(w, r)
+	}
+}
+
+// readBlob reads ourBlob as the exchange does: it asks again if a body breaks off.
+func (w *mirrored) readBlob(t *testing.T) (took time.Duration) {
+	t.Helper()
+	began, r := time.Now(), wholeBlob()
+	r.Patience, r.Size = time.Hour, int64(len(content))
+	for range 3 {
+		b, err := w.client.Blob(t.Context(), r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		data, err := io.ReadAll(b)
+		_ = b.Close()
+		if err == nil && bytes.Equal(data, content) {
+			return time.Since(began)
+		}
+		if !errors.Is(err, ErrUnreachable) {
+			t.Fatalf("%d bytes: %v", len(data), err)
+		}
+	}
+	t.Fatal("no end after three requests")
+	return 0
+}
+
+func TestBlobGoesOnAtTheNextSource(t *testing.T) {
+	const once, twice = sourceHeadStart, 2 * sourceHeadStart
+	wrongRange := func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Range", "bytes 5-9/1000")
+		w.WriteHeader(http.StatusPartialContent)
+	}
+	for _, row := range []struct {
+		name        string
+		m1, m2, reg http.HandlerFunc
+		took        time.Duration
+		asked, then string // for the first blob, and for the next
+	}{
+		{"down", nil, http.NotFound, serveBlob, once, "m1 m2 reg", "m2 reg"},
+		{"hangs", hang, serveBlob, serveBlob, once, "m1 m2", "m2"},
+		{"both hang", hang, hang, serveBlob, twice, "m1 m2 reg", "reg"},
+		{"5xx", refuse(500), refuse(503), serveBlob, 0, "m1 m2 reg", "m1 m2 reg"},
+		{"wrong length", respond("", "short"), respond("", ""), serveBlob, 0, "m1 m2 reg", "m1 m2 reg"},
+		{"a web page, a wrong range", respond("text/html", string(content)), wrongRange, serveBlob, 0, "m1 m2 reg", "m1 m2 reg"},
+		{"both break off", breakOff, breakOff, serveBlob, 0, "m1 m2 reg", "reg"},
+		{"stalls", sendSlowly(time.Hour), http.NotFound, serveBlob, once, "m1 m2 reg m2 reg", "m2 reg"},
+		{"drips", sendSlowly(300 * time.Millisecond), http.NotFound, serveBlob, once, "m1 m2 reg m2 reg", "m2 reg"},
+		{"drips, and nobody else has it", sendSlowly(time.Second), http.NotFound, http.NotFound, 9 * time.Second, "m1 m2 reg", "m1 m2 reg"},
+		{"a slow cache, and no registry", fetchFirst, http.NotFound, nil, fetchTime, "m1 m2 reg", "m1 m2 reg"},
+		{"a slow cache, and a registry that refuses", fetchFirst, http.NotFound, refuse(403), fetchTime, "m1 m2 reg", "m1 m2 reg"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": row.m1, "m2": row.m2, "reg": row.reg}, func(t *testing.T, w *mirrored) {
+				if took, asked := w.readBlob(t), w.takeAsked(); took != row.took || asked != row.asked {
+					t.Errorf("asked %q in %v, want %q in %v", asked, took, row.asked, row.took)
+				}
+				if _, asked := w.readBlob(t), w.takeAsked(); asked != row.then {
+					t.Errorf("then asked %q, want %q", asked, row.then)
+				}
+			})
+		})
+	}
+}
+
+func TestManifestGoesOnAtTheNextSource(t *testing.T) {
+	const manifest, mediaType = `{"schemaVersion":2}`, "application/json"
+	d := digest.FromString(manifest)
+	misnamed := func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Docker-Content-Digest", d.String())
+		respond(mediaType, "{}")(w, r)
+	}
+	for _, row := range []struct {
+		name, reference string
+		mirror          http.HandlerFunc
+	}{
+		{"another manifest", d.String(), respond(mediaType, "{}")},
+		{"not the stated digest", "v1", misnamed},
+		{"no JSON", "v1", respond(mediaType, manifest[:9])},
+		{"a web page", "v1", respond("text/html", manifest)},
+		{"breaks off", "v1", breakOff},
+		{"stalls", "v1", sendSlowly(time.Hour)},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": row.mirror, "m2": http.NotFound, "reg": respond(mediaType, manifest)}, func(t *testing.T, w *mirrored) {
+				began := time.Now()
+				resp, err := w.client.Do(t.Context(), Request{Ref: testRef, Path: "manifests/" + row.reference, Runtime: hostmirrors.Containerd})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer resp.Body.Close()
+				data, _ := io.ReadAll(resp.Body)
+				if asked := w.takeAsked(); string(data) != manifest || asked != "m1 m2 reg" || time.Since(began) > sourceHeadStart {
+					t.Errorf("got %q from %q after %v", data, asked, time.Since(began))
+				}
+			})
+		})
+	}
+}
+
+// A client sends its login only after a 401.
+func TestRefusalDoesNotWaitLongForAMirror(t *testing.T) {
+	withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": hang, "m2": http.NotFound, "reg": refuse(401)}, func(t *testing.T, w *mirrored) {
+		began := time.Now()
+		_, err := w.client.Do(t.Context(), Request{Ref: testRef, Path: "manifests/v1", Runtime: hostmirrors.Containerd})
+		if took := time.Since(began); !errors.Is(err, ErrUnauthorized) || took != sourceHeadStart+refusalPatience {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
+
+func TestMirrorThatLeadsBackToThisNodeIsLeftOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, w := newMemNetwork(t), new(mirrored)
+		f.serve("https://reg.test", "10.0.0.3", w.record("reg", serveBlob))
+		f.serve("https://m1.test", "10.0.0.1", func(rw http.ResponseWriter, r *http.Request) {
+			hostmirrors.MarkOwn(rw, r)
+			w.record("m1", hang)(rw, r)
+		})
+		w.client = f.client(Config{Registries: named("reg.test", Registry{Mirrors: []string{"https://m1.test"}})})
+		for _, want := range []string{"m1 reg", "reg"} {
+			if took, asked := w.readBlob(t), w.takeAsked(); took >= sourceHeadStart || asked != want {
+				t.Errorf("asked %q in %v, want %q", asked, took, want)
+			}
+			time.Sleep(2 * downTime)
+		}
+	})
 }

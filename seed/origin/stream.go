@@ -74,6 +74,9 @@ func (s *stream) fail(cause error, temporary bool) error {
 		s.a.dropLink() // the registry may know a better storage
 	}
 	s.err = &Error{Registry: s.q.ep.name, Op: s.q.op(), Err: cause, Temporary: temporary}
+	if s.a.mirror != nil && !s.closed.Load() {
+		s.a.mirror.fail(s.q, s.err)
+	}
 	return s.err
 }
 

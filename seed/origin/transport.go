@@ -38,8 +38,3 @@ func newTransports(dial dialer, trust *tls.Config) *transports {
 
 // dialer opens a connection to an address of an allowed kind. Tests have their own.
 type dialer func(ctx context.Context, network, address string, allowed addressKinds) (net.Conn, error)
-
-func (c Config) dial(ctx context.Context, network, address string, allowed addressKinds) (net.Conn, error) {
-	d := net.Dialer{Timeout: dialTimeout, Control: allowed.control}
-	return c.Names.Dial(ctx, d, network, address)
-}

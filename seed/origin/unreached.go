@@ -19,13 +19,22 @@ const (
 	leastPatience   = 25 * time.Millisecond  // of each request
 )
 
-type unreachedKey struct{}
+type (
+	unreachedKey struct{}
+	reachedKey   struct{}
+)
 
 // WhenUnreached returns a context whose requests call notify if this node seems to have no way to
 // the registry or its token server. That is so if the connection to its last address is slow, unless
 // the previous request got one. The request goes on.
 func WhenUnreached(ctx context.Context, notify func()) context.Context {
 	return context.WithValue(ctx, unreachedKey{}, notify)
+}
+
+// WhenReached returns a context whose requests take back what they have told WhenUnreached: they call
+// notify if the connection comes after all, even if the request has been cancelled since.
+func WhenReached(ctx context.Context, notify func()) context.Context {
+	return context.WithValue(ctx, reachedKey{}, notify)
 }
 
 // contacts remembers which hosts gave a connection.
@@ -59,13 +68,14 @@ func (cs *contacts) begin(host string) contact {
 
 // watch returns the context for one HTTP request to u, and a function to call when it has returned.
 func (cs *contacts) watch(ctx context.Context, u *url.URL) (_ context.Context, end func()) {
-	var resolving, connected atomic.Bool
+	var resolving, doubted, connected atomic.Bool
 	var timers []*time.Timer
 	began, before := time.Now(), cs.begin(u.Host)
 	if notify, ok := ctx.Value(unreachedKey{}).(func()); ok && !before.reached {
 		after := func(patience time.Duration, applies func() bool) {
 			timers = append(timers, time.AfterFunc(max(patience-began.Sub(before.since), leastPatience), func() {
 				if applies() && !connected.Load() {
+					doubted.Store(true)
 					notify()
 				}
 			}))
@@ -77,6 +87,9 @@ func (cs *contacts) watch(ctx context.Context, u *url.URL) (_ context.Context, e
 	reached := func() {
 		connected.Store(true)
 		cs.set(u.Host, contact{reached: true})
+		if notify, ok := ctx.Value(reachedKey{}).(func()); ok && doubted.Load() {
+			notify()
+		}
 	}
 	trace := &httptrace.ClientTrace{
 		DNSStart: func(httptrace.DNSStartInfo) { resolving.Store(true) },

@@ -1,0 +1,85 @@
+package origin
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+)
+
+const (
+	// lookupHeadStart is how long a dial waits for the name server before it tries the last address.
+	lookupHeadStart = 100 * time.Millisecond
+	// addressTTL is how long after its look-up an address is tried: as long as an idle connection to it
+	// would be kept.
+	addressTTL = time.Minute
+)
+
+// addressBook remembers at which IP address each host was reached. A pull opens several connections,
+// one after the other, and a slow name server would delay each. It is safe for concurrent use.
+type addressBook struct {
+	// connect is route.HostNames.Dial.
+	connect func(ctx context.Context, d net.Dialer, network, address string) (net.Conn, error)
+	known   *lru.Cache[string, knownAddress] // by HOST:PORT
+}
+
+type knownAddress struct {
+	address  string // IP:PORT
+	lookedUp time.Time
+}
+
+func newAddressBook(cfg Config) *addressBook {
+	return &addressBook{connect: cfg.Names.Dial, known: lrucache.New[string, knownAddress](maxRegistries)}
+}
+
+// dial implements dialer. It always looks the name up, so a quick name server has the last word.
+func (b *addressBook) dial(ctx context.Context, network, address string, allowed addressKinds) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan dialed)
+	report := func(conn net.Conn, err error) {
+		select {
+		case results <- dialed{conn: conn, err: err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = conn.Close()
+			}
+		}
+	}
+	var resolved atomic.Bool
+	go func() {
+		report(b.dialName(ctx, network, address, func(network, ip string, c syscall.RawConn) error {
+			resolved.Store(true)
+			return allowed.control(network, ip, c)
+		}))
+	}()
+	defer time.AfterFunc(lookupHeadStart, func() {
+		last, ok := b.known.Get(address)
+		if !ok || time.Since(last.lookedUp) > addressTTL || resolved.Load() {
+			return
+		}
+		if conn, err := b.connect(ctx, net.Dialer{Control: allowed.control}, network, last.address); err == nil {
+			report(conn, nil)
+		}
+	}).Stop()
+	select {
+	case d := <-results:
+		return d.conn, d.err
+	case <-ctx.Done():
+		return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
+	}
+}
+
+// dialName looks a name up, connects, and remembers the address.
+func (b *addressBook) dialName(ctx context.Context, network, address string, control func(_, _ string, _ syscall.RawConn) error) (net.Conn, error) {
+	conn, err := b.connect(ctx, net.Dialer{Timeout: dialTimeout, Control: control}, network, address)
+	if err == nil {
+		b.known.Add(address, knownAddress{conn.RemoteAddr().String(), time.Now()})
+	}
+	return conn, err
+}

@@ -1,0 +1,232 @@
+package origin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+)
+
+const (
+	// sourceHeadStart is how long a source may keep a request waiting before the next source is asked
+	// too. The first request goes on: a cache may have to fetch the content first, and the other
+	// sources may be out of reach.
+	sourceHeadStart = 2 * time.Second
+	// refusalPatience is how long a request that the registry has refused waits for mirrors, which may
+	// have content or credentials of their own. A patient request waits as long as its caller.
+	refusalPatience = 3 * time.Second
+)
+
+// source is the registry or one of its mirrors, for one request.
+type source struct {
+	q      *query  // as this source gets it
+	mirror *mirror // nil for the registry
+	behind bool    // it is a mirror that is asked after the registry
+
+	cancel context.CancelFunc // ends the request; nil unless that is running
+}
+
+// send sends q to the sources of its registry, and returns the first response that delivers.
+func (c *Client) send(ctx context.Context, q *query) (*answer, error) {
+	sources := c.sourcesOf(q)
+	if len(sources) == 1 && sources[0].mirror == nil {
+		return c.sendToAddresses(ctx, q)
+	}
+	won, a, err := c.race(ctx, q, sources)
+	if err == nil && won.mirror != nil && !won.behind {
+		c.watchBody(ctx, q, a)
+	}
+	return a, err
+}
+
+// sourcesOf returns the sources for q in the order in which they are asked: the mirrors, the
+// registry, and then the mirrors that have failed lately.
+func (c *Client) sourcesOf(q *query) []*source {
+	var first, last []*source
+	for _, s := range slices.Concat(c.hostSources(q), configuredSources(q)) {
+		switch {
+		case s.mirror.isSelf():
+		case s.q.replacesRegistry:
+			return slices.Concat(first, []*source{s}, last)
+		case q.registryFirst || s.mirror.isFailing(q):
+			s.behind, last = true, append(last, s)
+		default:
+			first = append(first, s)
+		}
+	}
+	slices.SortStableFunc(last, func(a, b *source) int { return a.mirror.failedAt(q).Compare(b.mirror.failedAt(q)) })
+	own := *q // the caller may change q while a request that has lost is still ending
+	own.header = q.header.Clone()
+	return slices.Concat(first, []*source{{q: &own}}, last)
+}
+
+// isRegistry reports whether s is the registry, or stands in for it.
+func (s *source) isRegistry() bool { return s.mirror == nil || s.q.replacesRegistry }
+
+// sourceRace is one request to several sources. Only the goroutine of Client.race uses it.
+type sourceRace struct {
+	c       *Client
+	q       *query
+	sources []*source
+	started int // so many of sources have got the request
+
+	results   chan sourceResult
+	over      chan struct{} // closed when nobody reads results any more
+	unreached chan struct{} // the registry gives no connection, see WhenUnreached
+	next      *time.Ticker  // ticks when the head start of the latest source is over
+
+	err         error            // of the registry
+	giveUp      <-chan time.Time // set after a refusal by the registry
+	noRoute     bool             // unreached has had a value
+	tellNoRoute func()           // the caller's function for WhenUnreached; may be nil
+}
+
+type sourceResult struct {
+	from *source
+	result
+}
+
+// race asks one source after the other, each when the one before has failed or has used up its head
+// start. The first response that delivers wins. If none does, the error is the registry's.
+func (c *Client) race(ctx context.Context, q *query, sources []*source) (*source, *answer, error) {
+	r := &sourceRace{
+		c: c, q: q, sources: sources, next: time.NewTicker(sourceHeadStart),
+		results: make(chan sourceResult), over: make(chan struct{}), unreached: make(chan struct{}, 1),
+	}
+	r.tellNoRoute, _ = ctx.Value(unreachedKey{}).(func())
+	defer r.end()
+	for r.askNext(ctx); slices.ContainsFunc(sources, (*source).running); r.reportNoRoute() {
+		select {
+		case got := <-r.results:
+			if got.err == nil {
+				r.win(got)
+				return got.from, got.a, nil
+			}
+			if ctx.Err() != nil {
+				return nil, nil, networkError(ctx.Err(), q, nil, got.err)
+			}
+			r.fail(ctx, got)
+		case <-r.next.C:
+			if !q.registryFirst || r.started > 1 {
+				r.askNext(ctx)
+			}
+		case <-r.unreached:
+			r.noRoute = true
+			if r.sources[r.started-1].isRegistry() {
+				r.askNext(ctx)
+			}
+		case <-r.giveUp:
+			r.blameRunning(r.sources)
+			return nil, nil, r.err
+		}
+	}
+	return nil, nil, r.err
+}
+
+func (s *source) running() bool { return s.cancel != nil }
+
+// askNext sends the request to the next source, if there is one.
+func (r *sourceRace) askNext(ctx context.Context) {
+	if r.started == len(r.sources) {
+		return
+	}
+	s := r.sources[r.started]
+	r.started++
+	if r.giveUp != nil && s.mirror.pulse.Err() != nil { // a refusal does not wait for a mirror that is down
+		r.askNext(ctx)
+		return
+	}
+	r.next.Reset(sourceHeadStart)
+	ctx, s.cancel = context.WithCancel(WhenUnreached(ctx, func() {
+		if s.isRegistry() {
+			r.noteUnreached()
+		}
+	}))
+	go func() {
+		got := sourceResult{from: s}
+		if s.mirror == nil {
+			got.a, got.err = r.c.sendToAddresses(ctx, s.q)
+		} else {
+			got.a, got.err = r.c.sendToMirror(ctx, s.q, s.mirror)
+		}
+		select {
+		case r.results <- got:
+		case <-r.over:
+			if got.err == nil {
+				got.a.abandon()
+			}
+		}
+	}()
+}
+
+// noteUnreached may be called from any goroutine.
+func (r *sourceRace) noteUnreached() {
+	select {
+	case r.unreached <- struct{}{}:
+	default:
+	}
+}
+
+// win hands the request of the winner over to its response.
+func (r *sourceRace) win(got sourceResult) {
+	s := got.from
+	r.blameRunning(r.sources[:slices.Index(r.sources, s)])
+	if s.behind && !r.q.registryFirst {
+		s.mirror.forgive(r.q) // the sources before it are worse
+	}
+	endBody, endRequest := got.a.cancel, s.cancel
+	got.a.cancel, s.cancel = func(cause error) {
+		endBody(cause)
+		endRequest()
+	}, nil
+}
+
+// fail takes the error of a source.
+func (r *sourceRace) fail(ctx context.Context, got sourceResult) {
+	s := got.from
+	s.cancel()
+	s.cancel = nil
+	if s.isRegistry() {
+		r.err = got.err
+		if deniesContent(got.err) && !r.q.isPatient() && !r.q.registryFirst {
+			r.giveUp = time.After(refusalPatience)
+		}
+	}
+	if s == r.sources[r.started-1] {
+		r.askNext(ctx)
+	}
+}
+
+// deniesContent reports whether a registry has responded that it does not give the content.
+func deniesContent(err error) bool {
+	return errors.Is(err, ErrUnauthorized) || errors.Is(err, ErrDenied) || errors.Is(err, ErrNotFound)
+}
+
+// blameRunning notes which mirrors among sources have not responded in time.
+func (r *sourceRace) blameRunning(sources []*source) {
+	for _, s := range sources {
+		if s.running() && s.mirror != nil {
+			s.mirror.fail(r.q, s.q.fail(ErrTimeout))
+		}
+	}
+}
+
+// reportNoRoute tells the caller that the registry gives no connection, unless a mirror may deliver.
+func (r *sourceRace) reportNoRoute() {
+	mayDeliver := func(s *source) bool { return s.running() && !s.isRegistry() && s.mirror.pulse.Err() == nil }
+	if r.noRoute && r.tellNoRoute != nil && r.started == len(r.sources) && !slices.ContainsFunc(r.sources, mayDeliver) {
+		r.tellNoRoute()
+		r.tellNoRoute = nil
+	}
+}
+
+// end cancels the requests that have lost.
+func (r *sourceRace) end() {
+	close(r.over)
+	r.next.Stop()
+	for _, s := range r.sources {
+		if s.running() {
+			s.cancel()
+		}
+	}
+}
