@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -60,6 +61,9 @@ func (h host) positionIn(l mirrorList) (p position) {
 	}
 	if !p.last && len(urls) > 0 {
 		p.note = fmt.Sprintf("meshd reads through %s, as %s says, without a login. Seeds need the same setup", strings.Join(urls, ", then "), l.file)
+		if last := l.mirrors[len(l.mirrors)-1]; last.Server && last.Default {
+			p.note += ". If that server is Docker Hub or a registry in the node's settings, it gets only its own pulls"
+		}
 	}
 	return p
 }
@@ -69,15 +73,33 @@ func (h host) obstacle(l mirrorList, m hostmirrors.Mirror) string {
 	if m.CA != "" && !exists(h.path(m.CA)) && !(strings.HasPrefix(m.CA, h.path("/")) && exists(m.CA)) {
 		m.Obstacle = cmp.Or(m.Obstacle, "meshd does not find "+m.CA)
 	}
-	info, err := os.Stat(l.file)
 	switch {
 	case m.Obstacle != "":
 		return m.Obstacle + ". If `meshd run --registry REGISTRY=" + m.URL + "` and its options can reach it, set that and put meshd first by hand"
 	case !slices.ContainsFunc(h.mirrorsFrom, func(p string) bool { return h.path(p) == l.source }):
 		path, _ := filepath.Rel(h.root, l.source)
 		return "give both `meshd run` and `meshd setup` --mirrors-from /" + path
-	case h.root == "/" && os.Geteuid() == 0 && err == nil && info.Mode().Perm()&0o004 == 0:
-		return "the user meshd may not read that file. Allow it (chmod o+r), and run setup again"
+	case h.root == "/" && os.Geteuid() == 0:
+		return cmp.Or(closedToService(l.file, filepath.Dir(l.source)), closedToService(m.CA, filepath.Dir(m.CA)))
+	}
+	return ""
+}
+
+// closedToService says why a user without rights of its own cannot read a file, and what to do. It
+// checks the folders from that of the file up to top. It is "" if the user can, or there is no file.
+func closedToService(file, top string) string {
+	for path, need := file, fs.FileMode(0o004); file != ""; path, need = filepath.Dir(path), 0o001 {
+		info, err := os.Stat(path)
+		switch {
+		case err != nil || info.Mode().Perm()&need != 0:
+		case info.IsDir():
+			return "the user meshd may not enter " + path + ". Allow it (chmod o+x), and run setup again"
+		default:
+			return "the user meshd may not read " + path + ". Allow it (chmod o+r), and run setup again"
+		}
+		if path == top || path == filepath.Dir(path) {
+			break
+		}
 	}
 	return ""
 }

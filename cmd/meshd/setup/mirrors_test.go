@@ -54,3 +54,26 @@ func TestNoWarningOfAFolderThatNamesMeshd(t *testing.T) {
 		t.Errorf("setup says\n%s%v", said, err)
 	}
 }
+
+func TestServiceHasToEnterTheFoldersOfAList(t *testing.T) {
+	for closed, want := range map[string]string{
+		"": "", "containerd": "may not enter", "containerd/certs.d": "may not enter",
+		"containerd/certs.d/_default": "may not enter", "containerd/certs.d/_default/hosts.toml": "may not read",
+	} {
+		root := t.TempDir()
+		file := filepath.Join(root, "containerd/certs.d/_default/hosts.toml")
+		tree{"containerd/certs.d/_default/hosts.toml": ""}.write(t, root)
+		for path := file; path != filepath.Dir(root); path = filepath.Dir(path) {
+			mode := os.FileMode(0o755)
+			if path == filepath.Join(root, closed) {
+				mode = 0o750
+			}
+			if err := os.Chmod(path, mode); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := closedToService(file, filepath.Join(root, "containerd")); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%q is closed: got %q, want %q", closed, got, want)
+		}
+	}
+}
