@@ -3,7 +3,9 @@ package origin
 import (
 	"context"
 	"errors"
+	"net/http/httptrace"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -63,17 +65,19 @@ func (c *Client) sourcesOf(q *query) []*source {
 // isRegistry reports whether s is the registry, or stands in for it.
 func (s *source) isRegistry() bool { return s.mirror == nil || s.q.replacesRegistry }
 
-// sourceRace is one request to several sources. Only the goroutine of Client.race uses it.
+// sourceRace is one request to several sources. Other goroutines than that of Client.race use only its
+// channels and connecting.
 type sourceRace struct {
 	c       *Client
 	q       *query
 	sources []*source
 	started int // so many of sources have got the request
 
-	results   chan sourceResult
-	over      chan struct{} // closed when nobody reads results any more
-	unreached chan struct{} // the registry gives no connection, see WhenUnreached
-	next      *time.Ticker  // ticks when the head start of the latest source is over
+	results    chan sourceResult
+	over       chan struct{} // closed when nobody reads results any more
+	unreached  chan struct{} // the registry gives no connection, see WhenUnreached
+	connecting atomic.Bool   // the request to the registry waits for a connection
+	next       *time.Ticker  // ticks when the head start of the latest source is over
 
 	err         error            // of the registry
 	giveUp      <-chan time.Time // set after a refusal by the registry
@@ -87,7 +91,8 @@ type sourceResult struct {
 }
 
 // race asks one source after the other, each when the one before has failed or has used up its head
-// start. The first response that delivers wins. If none does, the error is the registry's.
+// start. The first response that delivers wins. If none does, the error is the registry's. With
+// query.registryFirst, the registry's head start lasts as long as it has a connection.
 func (c *Client) race(ctx context.Context, q *query, sources []*source) (*source, *answer, error) {
 	r := &sourceRace{
 		c: c, q: q, sources: sources, next: time.NewTicker(sourceHeadStart),
@@ -107,12 +112,12 @@ func (c *Client) race(ctx context.Context, q *query, sources []*source) (*source
 			}
 			r.fail(ctx, got)
 		case <-r.next.C:
-			if !q.registryFirst || r.started > 1 {
+			if !q.registryFirst || r.started > 1 || r.connecting.Load() {
 				r.askNext(ctx)
 			}
 		case <-r.unreached:
 			r.noRoute = true
-			if r.sources[r.started-1].isRegistry() {
+			if !q.registryFirst && r.sources[r.started-1].isRegistry() {
 				r.askNext(ctx)
 			}
 		case <-r.giveUp:
@@ -145,7 +150,10 @@ func (r *sourceRace) askNext(ctx context.Context) {
 	go func() {
 		got := sourceResult{from: s}
 		if s.mirror == nil {
-			got.a, got.err = r.c.sendToAddresses(ctx, s.q)
+			got.a, got.err = r.c.sendToAddresses(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+				GetConn: func(string) { r.connecting.Store(true) },
+				GotConn: func(httptrace.GotConnInfo) { r.connecting.Store(false) },
+			}), s.q)
 		} else {
 			got.a, got.err = r.c.sendToMirror(ctx, s.q, s.mirror)
 		}

@@ -273,3 +273,34 @@ func TestMirrorThatLeadsBackToThisNodeIsLeftOut(t *testing.T) {
 		}
 	})
 }
+
+func TestRegistryFirstWaitsOnlyForARegistryThatIsReached(t *testing.T) {
+	for _, row := range []struct {
+		name         string
+		lookup, took time.Duration
+		fromMirror   bool
+	}{
+		{"it is slow", 0, fetchTime, false},
+		{"it gives no connection", time.Hour, sourceHeadStart, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, w := newMemNetwork(t), new(mirrored)
+			f.serve("https://reg.test", "10.0.0.3", w.record("reg", fetchFirst))
+			f.serve("https://m1.test", "10.0.0.1", serveBlob)
+			w.client = f.client(Config{Registries: named("reg.test", Registry{Mirrors: []string{"https://m1.test"}})})
+			w.readBlob(t) // leaves a connection to the mirror
+			f.lookup = row.lookup
+			began, r := time.Now(), wholeBlob()
+			r.RegistryFirst, r.Patience = true, time.Hour
+			b, err := w.client.Blob(t.Context(), r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = b.Close()
+			if took := time.Since(began); took != row.took || b.FromMirror != row.fromMirror {
+				t.Errorf("%s: after %v, from a mirror: %v", row.name, took, b.FromMirror)
+			}
+			time.Sleep(2 * lateTTL) // the dial ends
+		})
+	}
+}
