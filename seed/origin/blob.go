@@ -17,8 +17,6 @@ type BlobRequest struct {
 	Digest digest.Digest
 	Offset int64 // first byte
 	Length int64 // bytes; negative: to the end. 0 is not allowed
-	// Size is that of the whole blob, 0 if it is not known. A mirror that states another size is passed over.
-	Size int64
 
 	// Authorization is the client's own header; empty is anonymous.
 	Authorization string
@@ -28,7 +26,8 @@ type BlobRequest struct {
 	// Final404 is like Request.Final404.
 	Final404 bool
 	// RegistryFirst changes the order of the sources: mirrors are asked only if the registry cannot be
-	// reached or does not send the blob. It is for a blob that a mirror may have sent damaged.
+	// reached or does not send the blob, and then the last one first. It is for a blob that a mirror
+	// may have sent damaged.
 	RegistryFirst bool
 }
 
@@ -113,15 +112,12 @@ func (c *Client) openBlob(ctx context.Context, q *query, r BlobRequest) (*Body, 
 // checkMirrored returns an error if the header of a mirror's response does not fit the request. A
 // mirror need not support ranges.
 func (r BlobRequest) checkMirrored(a *answer) error {
-	size := a.ContentLength
 	switch b, err := r.describe(a); {
-	case err == nil:
-		size = b.Size
-	case !errors.Is(err, ErrNoRange):
+	case errors.Is(err, ErrNoRange):
+	case err != nil:
 		return err
-	}
-	if size == 0 && !r.empty() || size > 0 && r.Size > 0 && size != r.Size {
-		return fmt.Errorf("%w: wrong size of the blob: %d bytes", ErrInvalid, size)
+	case b.Size == 0 && !r.empty():
+		return fmt.Errorf("%w: an empty blob", ErrInvalid)
 	}
 	return nil
 }

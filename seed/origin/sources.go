@@ -56,6 +56,9 @@ func (c *Client) sourcesOf(q *query) []*source {
 			first = append(first, s)
 		}
 	}
+	if q.registryFirst {
+		slices.Reverse(last) // the first mirror that has the blob may have a damaged copy
+	}
 	slices.SortStableFunc(last, func(a, b *source) int { return a.mirror.failedAt(q).Compare(b.mirror.failedAt(q)) })
 	own := *q // the caller may change q while a request that has lost is still ending
 	own.header = q.header.Clone()

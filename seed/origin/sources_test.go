@@ -87,8 +87,8 @@ func TestBlobSaysWhetherAMirrorSendsIt(t *testing.T) {
 		{"a mirror has it", serveBlob, serveBlob, false, "m1", true},
 		{"no mirror has it", http.NotFound, serveBlob, false, "m1 m2 reg", false},
 		{"the registry first", serveBlob, serveBlob, true, "reg", false},
-		{"the registry first, which lacks it", serveBlob, http.NotFound, true, "reg m1", true},
-		{"the registry first, which is down", serveBlob, nil, true, "reg m1", true},
+		{"the registry first, which lacks it", serveBlob, http.NotFound, true, "reg m2 m1", true},
+		{"the registry first, which is down", serveBlob, nil, true, "reg m2 m1", true},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": row.m1, "m2": http.NotFound, "reg": row.reg}, func(t *testing.T, w *mirrored) {
@@ -153,7 +153,7 @@ func fetchFirst(w http.ResponseWriter, r *http.Request) {
 func (w *mirrored) readBlob(t *testing.T) (took time.Duration) {
 	t.Helper()
 	began, r := time.Now(), wholeBlob()
-	r.Patience, r.Size = time.Hour, int64(len(content))
+	r.Patience = time.Hour
 	for range 3 {
 		b, err := w.client.Blob(t.Context(), r)
 		if err != nil {
@@ -188,7 +188,7 @@ func TestBlobGoesOnAtTheNextSource(t *testing.T) {
 		{"hangs", hang, serveBlob, serveBlob, once, "m1 m2", "m2"},
 		{"both hang", hang, hang, serveBlob, twice, "m1 m2 reg", "reg"},
 		{"5xx", refuse(500), refuse(503), serveBlob, 0, "m1 m2 reg", "m1 m2 reg"},
-		{"wrong length", respond("", "short"), respond("", ""), serveBlob, 0, "m1 m2 reg", "m1 m2 reg"},
+		{"no bytes", refuse(204), respond("", ""), serveBlob, 0, "m1 m2 reg", "m1 m2 reg"},
 		{"a web page, a wrong range", respond("text/html", string(content)), wrongRange, serveBlob, 0, "m1 m2 reg", "m1 m2 reg"},
 		{"both break off", breakOff, breakOff, serveBlob, 0, "m1 m2 reg", "reg"},
 		{"stalls", sendSlowly(time.Hour), http.NotFound, serveBlob, once, "m1 m2 reg m2 reg", "m2 reg"},
