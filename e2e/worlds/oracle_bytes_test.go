@@ -110,14 +110,15 @@ func (o *oracle) checkReasons(r record, bad int) {
 		extra += max(0, r.sent(layer, true)-needed-piece)
 		largest = max(largest, layer.size())
 	}
-	explained := r.races() + r.read("peer_trickles", "nothing_comes", "wrong_bytes", "no_room", "passed_on")
+	explained := r.races() + r.read("peer_trickles", "nothing_comes", "wrong_bytes", "unverified", "no_room", "passed_on")
 	if extra > explained+int64(bad)*largest {
 		o.report(ifRepeated, "copy without a reason", "the sources sent %d bytes beyond one copy, and the metrics explain %d", extra, explained)
 	}
 }
 
 // checkOneCopy: a layer that the mesh has room for leaves its source once in all steps together.
-// Clients that read little of it may add what they cost.
+// Clients that read little of it may add what they cost, and a pull of the whole layer reads again
+// what range clients have left unverified.
 func (o *oracle) checkOneCopy(r record) {
 	for _, layer := range r.layers() {
 		if !o.canKeep(layer) {
@@ -126,7 +127,7 @@ func (o *oracle) checkOneCopy(r record) {
 		sent, limit := int64(0), layer.size()
 		for i, step := range o.records[:o.now+1] {
 			sent += step.sent(layer, true)
-			limit += int64(o.badResponses(step))*layer.size() + step.races() + piece
+			limit += int64(o.badResponses(step))*layer.size() + step.races() + step.read("unverified") + piece
 			for j, p := range o.steps[i].pulls {
 				if p.client.readsLittle() {
 					limit += o.cost(p, layer) * int64(1+len(step.results[j].failures))

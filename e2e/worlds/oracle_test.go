@@ -110,7 +110,7 @@ func (o *oracle) checkPulls(r record, bad int) {
 		case errors.Is(all, errGaveUp):
 			o.report(ifRepeated, "pull hangs", "%v: %v", p, all)
 		case errors.Is(all, errNoRoom) && slices.ContainsFunc(o.targets(p), func(i int) bool { return !o.hosts[i].roomy() }):
-		case o.readsDamageUnchecked(p):
+		case o.readsDamageUnchecked(p), errors.Is(all, errWrongRange) && o.readsUnverifiedPieces(p):
 		case !got.done:
 			o.report(certain, "pull fails", "%v, %d times: %v", p, len(got.failures), got.failures[len(got.failures)-1])
 		case len(got.failures) > allowed:
@@ -128,6 +128,20 @@ func (o *oracle) checkPulls(r record, bad int) {
 // that no digest covers, with or without meshd.
 func (o *oracle) readsDamageUnchecked(p pull) bool {
 	return p.client.readsRanges() && o.usesMirror(p) && o.mirrorIn(o.now) == damagedMirror
+}
+
+// readsUnverifiedPieces reports whether a lazy client reads a layer of which a source has sent a bad
+// response, and which no node has verified since. It may get the bad piece again (docs/lazy.md).
+func (o *oracle) readsUnverifiedPieces(p pull) bool {
+	for _, r := range o.records[:o.now+1] {
+		for _, resp := range r.responses {
+			verified := slices.ContainsFunc(o.records[o.now].before, func(h hostState) bool { return h.complete[resp.layer] })
+			if resp.bad && !verified && p.client.readsLittle() && o.cost(p, resp.layer) > 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // checkArrived: after a preheat or pin that has succeeded, its hosts have the image.
