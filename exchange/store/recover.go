@@ -30,7 +30,6 @@ func (s *Store) recover() error {
 			return err
 		}
 	}
-	s.classifyPartials()
 	s.recoverUses()
 	s.removeOrphanedStates()
 	for _, dir := range s.paths.dirs() {
@@ -38,6 +37,7 @@ func (s *Store) recover() error {
 			return err
 		}
 	}
+	s.classifyPartials()
 	s.shrink()
 	return nil
 }
