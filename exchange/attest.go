@@ -88,7 +88,7 @@ func (t *attesters) distrust(a swarm.Distrust) {
 	if t.distrusted == nil {
 		t.distrusted = make(map[swarm.PeerID]bool)
 	}
-	t.distrusted[a.Attester] = true
+	t.distrusted[a.Attester] = !a.Ends
 }
 
 // distrusts reports whether a pull rejects the attestations of a node. It does if the core

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
 )
@@ -233,6 +234,60 @@ func TestRangesDoNotDependOnTheSeed(t *testing.T) {
 				n.pullPart(t, data, d, 3<<20, 10, true)
 				if took := time.Since(began); took > time.Second {
 					t.Errorf("two ranges took %v on the virtual clock", took)
+				}
+			})
+		})
+	}
+}
+
+// A range that cannot be kept, and that no other node supplies, is left to the caller: its pieces would
+// cost the origin more. One that a peer has comes from there.
+func TestRangeWithoutRoomIsPassedOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 67)
+		o := newOrigin(data)
+		nodes := simulatedMesh(t, nodeConfig{origin: o, capacity: 1}, nodeConfig{origin: o})
+		nodes[1].pullPart(t, data, d, 0, 10, true)
+		read := func(off, n int64) (got int, err error) {
+			w := wantPart(d, len(data), off, n)
+			w.MayPassOn = true
+			h, err := nodes[0].Open(t.Context(), w)
+			if err != nil {
+				return 0, err
+			}
+			defer h.Close()
+			var b bytes.Buffer
+			err = h.WriteRange(t.Context(), &b, off, n)
+			return b.Len(), err
+		}
+		if got, err := read(3<<20, 10); got != 0 || !errors.Is(err, store.ErrNoSpace) {
+			t.Errorf("a range that nobody has: %d bytes, %v", got, err)
+		}
+		if got, err := read(0, 1<<20); got != swarm.MinPieceSize || !errors.Is(err, store.ErrNoSpace) {
+			t.Errorf("a range of which a peer has the first piece: %d bytes, %v", got, err)
+		}
+		if sent := o.sent.Load(); sent != swarm.MinPieceSize {
+			t.Errorf("the origin sent %d bytes", sent)
+		}
+	})
+}
+
+// One bad response to the seed costs one try, also for a host that cannot read the origin itself.
+func TestHostWithoutEgressReturnsToItsSeed(t *testing.T) {
+	data, d := content(4<<20, 68)
+	for name, pause := range map[string]time.Duration{"the host lags behind": 0, "it keeps up": 10 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				atSeed, atHost := newOrigin(data), newOrigin()
+				atSeed.badAt, atSeed.slow, atHost.fail = 1, pause, io.ErrClosedPipe
+				n := simulatedMesh(t, nodeConfig{origin: atSeed, seed: true}, nodeConfig{origin: atHost})[1]
+				began := time.Now()
+				if got, err := n.pull(want(d, int64(len(data)))); err == nil && !bytes.Equal(got, data) {
+					t.Fatal("a wrong blob ended cleanly")
+				}
+				n.mustPull(want(d, int64(len(data))), data)
+				if took := time.Since(began); took > 10*time.Second || atSeed.sent.Load() != 2*int64(len(data)) {
+					t.Errorf("%v on the virtual clock, %s copies", took, copies(atSeed, data))
 				}
 			})
 		})

@@ -168,6 +168,8 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 		x.reserveBlob(a)
 	case swarm.SetWindow:
 		x.setWindow(a)
+	case swarm.PassOn:
+		x.passOn(a)
 	case swarm.RequestPiece:
 		x.requestPiece(ctx, a)
 	case swarm.CancelPiece:

@@ -50,6 +50,9 @@ type Want struct {
 	// Sparse: only pieces that readers want to read are fetched, unless another client wants the
 	// blob without Sparse, or the parts of all open handles add up to the whole. Size has to be known.
 	Sparse bool
+	// MayPassOn: the caller can read the part from the origin itself. If the store has no room and no
+	// other node supplies the part, Open or the reader fails with the store's error.
+	MayPassOn bool
 
 	toDisk   bool       // set by Fetch and Prefetch, which need the blob in the store
 	prefetch bool       // set by Prefetch
@@ -252,7 +255,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 		return h, nil
 	}
 	// If the store has no room, the core hears of it at once, and gives up a blob without readers.
-	x.post(inTurn{wanted, swarm.Reading{Digest: w.Digest, Reader: h.placeholder, Off: w.Off, End: w.end()}})
+	x.post(inTurn{wanted, swarm.Reading{Digest: w.Digest, Reader: h.placeholder, Off: w.Off, End: w.end(), MayPassOn: w.MayPassOn}})
 	if w.holder != "" { // in a large mesh, a search may not find it yet
 		x.post(swarm.ProvidersFound{Digest: w.Digest, Peers: []swarm.MemberRef{{ID: swarm.PeerID(w.holder), Zone: x.cfg.Zone}}})
 	}
@@ -273,7 +276,7 @@ func (h *Handle) await(ctx context.Context, started time.Time) error {
 	patience := time.NewTimer(time.Until(started.Add(most)))
 	defer patience.Stop()
 	for {
-		size, ready, changed, err := p.state.prospect(h.want.Off, h.want.isPart())
+		size, ready, changed, err := p.state.prospect(h.placeholder, h.want.Off, h.want.isPart())
 		h.size = size
 		switch {
 		case err != nil:
@@ -314,7 +317,7 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 	}
 	r := &Reader{
 		x: h.x, pull: h.pull, blob: h.blob, size: h.size, part: h.want.isPart() && n < h.size,
-		sparse: h.want.Sparse, start: off, off: off, end: off + n, closed: make(chan struct{}),
+		sparse: h.want.Sparse, mayPassOn: h.want.MayPassOn, start: off, off: off, end: off + n, closed: make(chan struct{}),
 		delivery: h.delivery, prefetched: h.prefetched, reported: off,
 	}
 	if h.prefetched != nil && h.prefetched.size != h.size {

@@ -37,7 +37,8 @@ type Reader struct {
 	size int64       // of the blob
 	part bool        // the client wants a part: see Want
 	// sparse says that the client has not asked for the rest of the blob: see Want.Sparse.
-	sparse bool
+	sparse    bool
+	mayPassOn bool // as in Want
 	// cautiousUntil is until when the reader gets nothing before the blob is verified (see caution).
 	cautiousUntil time.Time
 
@@ -71,7 +72,12 @@ func (r *Reader) isWhole() bool { return r.end-r.start == r.size }
 // register gives a new reader its number and tells the core of it.
 func (r *Reader) register() {
 	r.id, r.toldOff = r.pull.users.addReader(), r.off
-	r.x.post(swarm.Reading{Digest: r.pull.digest, Reader: r.id, Off: r.off, End: r.end})
+	r.x.post(r.reading())
+}
+
+// reading returns the event that tells the core where the reader is.
+func (r *Reader) reading() swarm.Reading {
+	return swarm.Reading{Digest: r.pull.digest, Reader: r.id, Off: r.off, End: r.end, MayPassOn: r.mayPassOn}
 }
 
 // Read waits for bytes and returns what is there, up to len(p).
@@ -249,7 +255,7 @@ func (r *Reader) tellOffset(blocked bool) {
 	if r.off/r.pieceSize == r.toldOff/r.pieceSize && r.delivered {
 		return
 	}
-	ev := swarm.Reading{Digest: r.pull.digest, Reader: r.id, Off: r.off, End: r.end}
+	ev := r.reading()
 	if blocked {
 		r.x.post(ev)
 	} else if !r.x.tryPost(ev) {

@@ -11,13 +11,13 @@ import (
 
 // What readers, uploads and reports ask a blobState.
 
-// prospect reports whether a client that starts at offset off can expect bytes; part is true if it
+// prospect reports whether a reader that starts at offset off can expect bytes; part is true if it
 // wants less than the whole blob. size is -1 while unknown. changed is closed at the next change,
 // and err is why the pull has failed.
-func (s *blobState) prospect(off int64, part bool) (size int64, ready bool, changed <-chan struct{}, err error) {
+func (s *blobState) prospect(reader uint64, off int64, part bool) (size int64, ready bool, changed <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.pieces.size, s.expectsBytes(off, part), s.changed, s.err
+	return s.pieces.size, s.expectsBytes(off, part), s.changed, s.errorFor(reader)
 }
 
 // expectsBytes reports whether bytes can be expected. The caller holds s.mu.
@@ -41,8 +41,8 @@ func (s *blobState) expectsBytes(off int64, part bool) bool {
 func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, held time.Duration, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.phase == failed {
-		return nil, nil, 0, s.err
+	if err := s.errorFor(r.id); err != nil {
+		return nil, nil, 0, err
 	}
 	if s.pieces.size != r.size {
 		return nil, nil, 0, fmt.Errorf("read %s: %d bytes, now %d: %w", s.digest, r.size, s.pieces.size, ErrSize)

@@ -14,6 +14,7 @@ type windowState struct {
 	reserved   int64                             // bytes of Exchange.windows
 	pieces     map[swarm.PieceIndex]arrivedPiece // their bytes never change
 	now, later swarm.Bitmap                      // as in swarm.SetWindow; empty until the first one
+	passedOn   map[uint64]bool                   // readers that have yet to hear of their swarm.PassOn
 	disproved  int                               // 1 + blob.restarts at the last digest mismatch
 }
 
@@ -27,7 +28,7 @@ func (s *blobState) useWindow(w *window, size int64) (keeper *window, opened boo
 	}
 	defer s.signal()
 	l := swarm.LayoutOf(size)
-	w.windowState = windowState{blob: s, reserved: swarm.WindowBytes(l), pieces: make(map[swarm.PieceIndex]arrivedPiece)}
+	w.windowState = windowState{blob: s, reserved: swarm.WindowBytes(l), pieces: make(map[swarm.PieceIndex]arrivedPiece), passedOn: make(map[uint64]bool)}
 	if s.phase == verified && s.disk.partial != nil {
 		s.disk.suspect = true
 		for i := range l.Pieces() {
@@ -66,6 +67,25 @@ func (s *blobState) moveWindow(a swarm.SetWindow) {
 		}
 	}
 	s.signal()
+}
+
+// passOn makes a reader fail, if the keeper is a window.
+func (s *blobState) passOn(reader uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w, ok := s.keeper.(*window); ok {
+		w.passedOn[reader] = true
+		s.signal()
+	}
+}
+
+// errorFor returns why a reader cannot go on, or nil. The caller holds s.mu.
+func (s *blobState) errorFor(reader uint64) error {
+	if w, ok := s.keeper.(*window); ok && s.err == nil && w.passedOn[reader] {
+		delete(w.passedOn, reader)
+		return w.err
+	}
+	return s.err
 }
 
 // showPiece gives readers piece i, if a window has it with that hash. It reports whether the piece

@@ -59,6 +59,13 @@ func (x *Exchange) setWindow(a swarm.SetWindow) {
 	}
 }
 
+// passOn fails a reader with the disk's error, so that its caller reads the rest from the origin.
+func (x *Exchange) passOn(a swarm.PassOn) {
+	if p := x.pulls.get(a.Digest); p != nil {
+		p.state.passOn(a.Reader)
+	}
+}
+
 // reported is called when the core learns of a piece. Only now do readers get a piece in memory:
 // when one of them finds the digest wrong, the core has to know who attested each piece. consumed
 // is true if the piece is not here: the window never took it, or it has been dropped since.

@@ -203,7 +203,7 @@ func (d *delivery) WriteRange(ctx context.Context, w io.Writer, off, n int64) er
 	case d.direct, d.sent == 0, sent == n, !d.m.registryMayHelp(d.r, d.rq.Ref, err):
 		return err
 	default:
-		log.Warnw("blob failed midway, reading the rest from the registry", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "origin", d.rq.Ref.Registry, "bytes", sent, "err", err)
+		d.logFallback(err)("blob failed midway, reading the rest from the registry", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "origin", d.rq.Ref.Registry, "bytes", sent, "err", err)
 		return d.finishFromRegistry(ctx, w, off, n, sent)
 	}
 }

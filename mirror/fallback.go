@@ -47,7 +47,7 @@ func (d *delivery) sendFromRegistry(w http.ResponseWriter, cause error) error {
 		d.direct, d.deadline = true, time.Now().Add(registryPatience)
 		blob, err := d.openRegistry(d.r.Context())
 		if err == nil {
-			log.Warnw("the mesh does not deliver a blob, reading it from the registry", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "origin", d.rq.Ref.Registry, "err", cause)
+			d.logFallback(cause)("the mesh does not deliver a blob, reading it from the registry", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "origin", d.rq.Ref.Registry, "err", cause)
 		}
 		return blob, err
 	})
@@ -55,6 +55,15 @@ func (d *delivery) sendFromRegistry(w http.ResponseWriter, cause error) error {
 		return err
 	}
 	return cause
+}
+
+// logFallback returns the function that logs a turn to the registry. For ranges that find no room
+// in the cache that is the usual way, and happens with each request.
+func (d *delivery) logFallback(cause error) func(msg string, keysAndValues ...any) {
+	if d.want.Len > 0 && errors.Is(cause, ErrNoSpace) {
+		return log.Debugw
+	}
+	return log.Warnw
 }
 
 func (d *delivery) openRegistry(ctx context.Context) (Blob, error) {

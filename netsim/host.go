@@ -242,7 +242,7 @@ func (h *host) execute(a swarm.Action) {
 		if h.distrust == nil {
 			h.distrust = map[distrusted]bool{}
 		}
-		h.distrust[distrusted{h.blobIndex(a.Digest), h.w.Topo.IndexOf(a.Attester)}] = true
+		h.distrust[distrusted{h.blobIndex(a.Digest), h.w.Topo.IndexOf(a.Attester)}] = !a.Ends
 	case swarm.GiveUp:
 		h.handleGiveUp(h.blobIndex(a.Digest), a.Reason)
 	case swarm.Quarantine:

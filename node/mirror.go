@@ -36,6 +36,7 @@ type mirrorBlobs struct {
 	exchange  *exchange.Exchange
 	search    *meshSearch
 	rangeRest bool // a request for a range also fetches the rest of the blob
+	passOn    bool // ranges may be read from the registry without their pieces
 }
 
 func (b mirrorBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, error) {
@@ -48,6 +49,7 @@ func (b mirrorBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, 
 	if w.Len > 0 {
 		want.Off, want.End = w.Off, w.Off+w.Len
 		want.Sparse = !b.rangeRest && (!w.ToEnd || w.Len < wholeFrom)
+		want.MayPassOn = want.Sparse && len(w.Ranges) == 1 && b.mayPassOn(w)
 		if b.rangeRest {
 			want.Class = swarm.Background // goes on when the client has left
 		}
@@ -61,6 +63,11 @@ func (b mirrorBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, 
 		return nil, mirrorError(err)
 	}
 	return mirrorBlob{h}, nil
+}
+
+// mayPassOn reports whether the wanted ranges may be read straight from the registry.
+func (b mirrorBlobs) mayPassOn(w mirror.BlobWant) bool {
+	return b.passOn && !w.FromPeers && !w.RegistryAway
 }
 
 func (b mirrorBlobs) Expects(ctx context.Context, w mirror.BlobWant) bool {

@@ -22,7 +22,6 @@ const partsPatience = 5 * time.Second
 type rangeBlobs struct {
 	mirrorBlobs
 	registry registryBlobs
-	passOn   bool // ranges may be read from the registry without their pieces
 }
 
 // Open implements mirror.Blobs.
@@ -43,7 +42,7 @@ func (b rangeBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, e
 
 // passesOn reports whether the registry is asked for just the wanted bytes.
 func (b rangeBlobs) passesOn(ctx context.Context, w mirror.BlobWant) bool {
-	if !b.passOn || w.FromPeers || w.RegistryAway || !inOrder(w.Ranges) || !b.registry.origin.SendsParts(w.Registry) {
+	if !b.mayPassOn(w) || !inOrder(w.Ranges) || !b.registry.origin.SendsParts(w.Registry) {
 		return false
 	}
 	if _, onDisk := b.Stat(w.Digest); onDisk || b.search.wait(ctx) != nil {

@@ -89,6 +89,13 @@ type (
 		Now, Later, Passed Bitmap
 	}
 
+	// PassOn ends a reader with Reading.MayPassOn. Its next piece cannot be kept, and only the origin has
+	// it. Whole pieces would cost the origin more than the range does.
+	PassOn struct {
+		Digest digest.Digest
+		Reader uint64
+	}
+
 	// RequestPiece requests a piece from a peer. It ends in PieceArrived or PieceFailed, unless
 	// cancelled.
 	RequestPiece struct {
@@ -169,11 +176,12 @@ type (
 	// Distrust tells the driver to refuse the pieces of a blob whose hashes were signed by
 	// Attester or, with Strangers, by anybody who is not a known member. Requests for such pieces
 	// end in PieceFailed with FailedDistrusted, and nothing is stored. This lasts until the
-	// session ends.
+	// session ends, or until a Distrust of the same Attester with Ends.
 	Distrust struct {
 		Digest    digest.Digest
 		Attester  PeerID
 		Strangers bool
+		Ends      bool
 	}
 	// GiveUp ends a session. Its readers fail with the reason; verified pieces stay on disk.
 	GiveUp struct {
@@ -203,6 +211,7 @@ func (Announce) action()      {}
 func (OpenBlob) action()      {}
 func (ReserveBlob) action()   {}
 func (SetWindow) action()     {}
+func (PassOn) action()        {}
 func (RequestPiece) action()  {}
 func (CancelPiece) action()   {}
 func (ServePiece) action()    {}

@@ -41,9 +41,6 @@ func (ra *rangeAsks) send() {
 	if !b.partsOnly || !b.discovery.done() {
 		return
 	}
-	if !b.origin.works() && ra.now.Sub(b.discovery.refusedAt) >= refusalMemory {
-		b.discovery.forgetRefusals() // such a session may last for hours
-	}
 	seed := ra.seed()
 	if seed == nil {
 		return

@@ -16,7 +16,8 @@ type discovery struct {
 	queries     []query       // Join or AskSeed without an answer yet
 	ignored     []PeerID      // did not answer in time: not used as arbiters or seeds of this blob
 	refused     []PeerID      // seeds that cannot fetch it
-	refusedAt   Time          // when the last of them said so
+	retryAt     Time          // when they may be asked again, if the origin fails us too
+	wrongReads  int           // refusals of seeds that had read wrong bytes
 	passed      []PeerID      // those of them that only left it to other seeds
 	left        []PeerID      // said that they do not want it
 	arbiterSets [2]arbiterSet // by Scope
@@ -32,7 +33,7 @@ type query struct {
 // reset forgets what earlier sessions found out about peers.
 func (ds *discovery) reset() {
 	ds.refused, ds.passed, ds.ignored, ds.left, ds.queries = nil, nil, nil, nil, nil
-	ds.askedDriver, ds.insisted = false, false
+	ds.askedDriver, ds.insisted, ds.wrongReads = false, false, 0
 	ds.beganAt, ds.inZone = ds.now, ds.cfg.KeepInZone
 	ds.forgetArbiters()
 }
@@ -136,6 +137,25 @@ func (ds *discovery) askSeedFor(m *member, off, end int64) {
 // forgetRefusals lets the seeds be asked again that have refused the blob.
 func (ds *discovery) forgetRefusals() { ds.refused, ds.passed = nil, nil }
 
+// returnToSeeds asks the seeds again that have refused the blob or sent wrong bytes, if this node cannot
+// read the origin itself. A firewall may let only seeds reach it.
+func (ds *discovery) returnToSeeds() {
+	b := ds.b
+	if b.origin.tries == 0 && !b.origin.dead || ds.me.Seed || ds.wrongReads > maxWrongReads || ds.now < ds.retryAt || b.offered() {
+		return
+	}
+	if forgiven := b.trust.forgiveSeeds(); !forgiven && len(ds.refused) == len(ds.passed) {
+		return
+	}
+	ds.forgetRefusals()
+	for _, m := range ds.willingSeeds() {
+		ds.askSeed(m)
+	}
+}
+
+// maxWrongReads is how often a session has seeds read a blob again that they have got wrong.
+const maxWrongReads = 1
+
 // forgetSeedQueries stops waiting for the responses of seeds, so that they can be asked again.
 func (ds *discovery) forgetSeedQueries() {
 	ds.queries = slices.DeleteFunc(ds.queries, func(q query) bool { return q.seed })
@@ -194,7 +214,9 @@ func (ds *discovery) handleMembers(from PeerID, msg Members) {
 // handleRefuse notes that a seed cannot fetch the blob.
 func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 	ds.answered(from)
-	ds.refusedAt = ds.now
+	if ds.retryAt = ds.now.Add(refusalMemory); why == OriginInvalid {
+		ds.retryAt, ds.wrongReads = ds.now, ds.wrongReads+1 // the next response may be right
+	}
 	if !slices.Contains(ds.refused, from) {
 		ds.refused = append(ds.refused, from)
 		if why == OriginNearer && !ds.insisted {

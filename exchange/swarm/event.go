@@ -116,6 +116,8 @@ type (
 		Digest   digest.Digest
 		Reader   uint64
 		Off, End int64
+		// MayPassOn says that the driver can read this range from the origin without the core (see PassOn).
+		MayPassOn bool
 	}
 	// ReadClosed reports that a local reader is gone.
 	ReadClosed struct {

@@ -186,7 +186,23 @@ func (st *stream) fetch() {
 	}
 	st.importPieces()
 	if o := &st.b.origin; o.mayRead() && !st.b.yields() {
+		st.passOn()
 		st.readOrigin()
+	}
+}
+
+// passOn hands the readers of ranges back to the driver if their next piece has to come from the origin.
+func (st *stream) passOn() {
+	b := st.b
+	before := len(b.readers)
+	for _, r := range slices.Clone(b.readers) {
+		if p, end := b.ahead(r); p < end && r.mayPassOn && b.needsOrigin(p) {
+			st.emit(PassOn{Digest: b.digest, Reader: r.id})
+			b.removeReaders(func(o reader) bool { return o == r })
+		}
+	}
+	if len(b.readers) < before {
+		b.updateTarget()
 	}
 }
 
@@ -194,7 +210,11 @@ func (st *stream) fetch() {
 // fetches. It requests far ahead: the driver takes as much as the window has room for.
 func (st *stream) readOrigin() {
 	b := st.b
-	for p := range b.nextForReaders {
+	for _, r := range b.readers {
+		p, missing := b.firstMissing(r)
+		if !missing || r.mayPassOn {
+			continue
+		}
 		limit := max(parallelFetches, len(b.readers))
 		if b.origin.noRange {
 			limit = 1

@@ -115,6 +115,29 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	b.work()
 }
 
+// forgiveSeeds takes the signed hashes of rejected seeds again, and reports whether there were any. It
+// does so only after the first wrong blob, which may have been the fault of a single response.
+func (tr *trust) forgiveSeeds() (forgiven bool) {
+	if tr.repairs != 1 {
+		return false
+	}
+	tr.rejected = slices.DeleteFunc(tr.rejected, func(id PeerID) bool {
+		m := tr.member(id)
+		if m == nil || !m.Seed {
+			return false
+		}
+		tr.emit(Distrust{Digest: tr.b.digest, Attester: id, Ends: true})
+		tr.b.neighbours.remove(id) // it is greeted anew, and tells its pieces
+		tr.b.neighbours.greet(id, byItself)
+		forgiven = true
+		return true
+	})
+	if forgiven {
+		tr.b.discovery.forgetArbiters()
+	}
+	return forgiven
+}
+
 // useless reports whether this node asks a peer for no piece of the blob.
 func (tr *trust) useless(m *member) bool {
 	return tr.originOnly || tr.rejects(m) || tr.b.discovery.excludes(m) || tr.passesOver(m.in(tr.b))

@@ -52,7 +52,7 @@ func (nd *Node) act(a swarm.Action) {
 	case swarm.Discard:
 		nd.reset()
 	case swarm.Distrust:
-		nd.distrust[a.Attester] = true // all attesters are members here
+		nd.distrust[a.Attester] = !a.Ends // all attesters are members here
 	case swarm.GiveUp:
 		nd.GaveUp, nd.GaveUpAt = a.Reason, nd.net.now
 	case swarm.Quarantine:
