@@ -116,6 +116,7 @@ func (x *Exchange) Open(ctx context.Context, w Want) (*Handle, error) {
 			return nil, err
 		}
 		h.delivery, h.prefetched = delivery, x.prefetches.opened(w.name())
+		x.store.Want(h.want.Digest)
 		if h.pull == nil {
 			return h, nil
 		}
@@ -350,6 +351,9 @@ func (h *Handle) WriteRange(ctx context.Context, w io.Writer, off, n int64) erro
 	defer context.AfterFunc(ctx, func() { _ = r.Close() })()
 	if _, err = r.WriteTo(w); errors.Is(err, ErrReaderClosed) && r.off == r.end {
 		return nil // the client has hung up after its last byte
+	}
+	if errors.Is(err, ErrGaveWay) {
+		_ = h.Close()
 	}
 	return err
 }

@@ -196,6 +196,9 @@ func (r *Reader) advance(n int64, err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}
+	if err == nil {
+		return r.giveWay()
+	}
 	return err
 }
 

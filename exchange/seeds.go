@@ -74,8 +74,7 @@ func (h *Handle) reportUse() {
 }
 
 // Copy brings a blob that a peer has used onto the disk, from peers only. It works like Fetch. Only
-// the peer says how large the blob is, so a copy may take at most half of the room that the store
-// could make.
+// the peer says how large the blob is, so the caller limits its room with store.ExpectCopy.
 func (x *Exchange) Copy(ctx context.Context, from peer.ID, u Used) error {
 	w := Want{Digest: u.Digest, Size: u.Size, NoSeeds: true, FromPeers: u.Private, Class: swarm.Background, holder: from}
 	if u.Private {
@@ -83,11 +82,6 @@ func (x *Exchange) Copy(ctx context.Context, from peer.ID, u Used) error {
 	}
 	if u.Size < 0 || u.Size > swarm.MaxBlobSize {
 		return fmt.Errorf("copy %s: %d bytes: %w", u.Digest, u.Size, ErrTooLarge)
-	}
-	if info, err := x.store.Stat(w.name()); err != nil || info.Room != u.Size {
-		if err := x.store.Fits(2 * u.Size); err != nil {
-			return fmt.Errorf("copy %s: it would take more than half of the cache: %w", u.Digest, err)
-		}
 	}
 	return x.Fetch(ctx, w, nil)
 }

@@ -64,6 +64,7 @@ func TestSeedCopiesWhatAHostHasUsed(t *testing.T) {
 			host.mustPull(w, data)
 			mesh(t, host, seed)
 
+			defer seed.st.ExpectCopy(w.name())()
 			if err := seed.Copy(t.Context(), host.host.ID(), <-used); !errors.Is(err, row.want) {
 				t.Fatalf("got %v, want %v", err, row.want)
 			}

@@ -244,8 +244,7 @@ func (s *Store) makeRoom(need demand) error {
 // capacity was lowered or because other programs have filled the disk.
 func (s *Store) shrink() {
 	err := s.makeRoom(demand{})
-	if err != nil && !s.exceeds {
+	if before := s.exceeds.Swap(err != nil); err != nil && !before {
 		log.Warnw("store exceeds its limits: the disk has no room for blobs, or all that remain are in use or pinned", "err", err)
 	}
-	s.exceeds = err != nil
 }

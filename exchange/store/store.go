@@ -43,7 +43,7 @@ type Store struct {
 	// roomMu is held from the check of the free space until disk blocks are reserved for the new
 	// blob, so that the same space is not given out twice. Taken before mu.
 	roomMu  sync.Mutex
-	exceeds bool // over the limits when shrink last looked, which it has logged; for Open and then Run
+	exceeds atomic.Bool // over the limits when shrink last looked, which it has logged
 	// pinsMu is held while the pins change, in memory and on disk. Taken before mu.
 	pinsMu sync.Mutex
 	// adopting lets calls of Adopt for the same blob share the hashing.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -56,6 +58,23 @@ func (s *Store) FitsForClient(size int64) error {
 	defer s.mu.Unlock()
 	_, err := s.planEviction(s.withClient(newBlob(size), true))
 	return err
+}
+
+// IsInTheWay reports whether only blobs in use keep the disk from having Config.MinFree free, d is
+// one of them, and a client cannot write n more bytes beside it. It costs next to nothing while the
+// store is within its limits.
+func (s *Store) IsInTheWay(d digest.Digest, n int64) bool {
+	if !s.exceeds.Load() || s.cfg.OwnDisk {
+		return false
+	}
+	disk, err := s.diskSpace()
+	if err != nil || disk.free >= min(disk.minFree, n) {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.entries[d]
+	return e != nil && !e.external && e.room() > 0 && s.held[d] == 0 && !s.isPinned(d)
 }
 
 // watchDisk keeps the store within its limits until ctx is done.

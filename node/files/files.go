@@ -342,16 +342,45 @@ func (s *sharedContent) WriteRange(ctx context.Context, w io.Writer, off, n int6
 	v := s.version
 	if whole := off == 0 && (n < 0 || n == s.Size()); whole && v.source.git != "" {
 		checked := &checkedWriter{to: w, hash: newGitHash(v.info.Size)}
-		if err = s.Handle.WriteRange(ctx, checked, off, n); err == nil {
+		if err = s.writeRange(ctx, checked, off, n); err == nil {
 			err = checked.finish(v.source.git)
 		}
 	} else {
-		err = s.Handle.WriteRange(ctx, w, off, n)
+		err = s.writeRange(ctx, w, off, n)
 	}
 	if err != nil {
 		return v.files.transferError(v.name, err)
 	}
 	return nil
+}
+
+// writeRange writes a range from the mesh. If the cache has to give way to the client's own copy,
+// the origin sends the rest.
+func (s *sharedContent) writeRange(ctx context.Context, w io.Writer, off, n int64) error {
+	err := s.Handle.WriteRange(ctx, w, off, n)
+	if !errors.Is(err, exchange.ErrGaveWay) {
+		return err
+	}
+	end := s.Size()
+	if n >= 0 {
+		end = off + n
+	}
+	again, check := s.Unchecked() // bytes of peers are read again and compared
+	from, rest := s.Offset()-again, passthrough{version: s.version, size: s.Size()}
+	return rest.WriteRange(ctx, io.MultiWriter(check, &skipWriter{w, again}), from, end-from)
+}
+
+// skipWriter drops the first bytes that it gets, and passes on the others.
+type skipWriter struct {
+	to   io.Writer
+	skip int64
+}
+
+func (w *skipWriter) Write(p []byte) (int, error) {
+	skipped := int(min(w.skip, int64(len(p))))
+	w.skip -= int64(skipped)
+	n, err := w.to.Write(p[skipped:])
+	return skipped + n, err
 }
 
 // Close implements send.Content.

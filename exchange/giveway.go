@@ -1,0 +1,40 @@
+package exchange
+
+import (
+	"fmt"
+
+	"github.com/meshd-project/meshd/exchange/store"
+)
+
+// The store evicts no blob that is being read. But a client that writes what it reads to the same disk
+// may need the room of that very blob, for example of a preheated model. The read then ends, so that
+// the store can evict the blob, and the caller gets the rest from the origin.
+
+// ErrGaveWay ends a read whose blob takes the disk space that the client needs. Handle.WriteRange has
+// closed the handle by then.
+var ErrGaveWay = fmt.Errorf("the cache gives way to the client: %w", store.ErrNoSpace)
+
+// parallelDownloads is how many blobs a client usually writes at a time. A blob that is still arriving
+// leaves room for all of them. A stored one may be the only copy, so it stays while its own rest fits.
+const parallelDownloads = 8
+
+// giveWay returns ErrGaveWay if the client cannot write the rest of its range while the blob is on the
+// disk. It also ends the blob's pull.
+func (r *Reader) giveWay() error {
+	switch rest := r.end - r.off; {
+	case r.blob != nil && r.x.store.IsInTheWay(r.blob.Digest(), rest):
+	case r.pull != nil && r.x.store.IsInTheWay(r.pull.digest, rest*parallelDownloads):
+		r.x.storeFailed(r.pull, ErrGaveWay)
+	default:
+		return nil
+	}
+	return ErrGaveWay
+}
+
+// Offset returns the offset in the blob up to which the last WriteRange has written.
+func (h *Handle) Offset() int64 {
+	if h.last == nil {
+		return 0
+	}
+	return h.last.off
+}
