@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -292,4 +293,38 @@ func TestHostWithoutEgressReturnsToItsSeed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A seed without room says so at once, also to a host that has no room either.
+func TestHostAndSeedWithoutRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(2<<20, 69)
+		o := newOrigin(data)
+		n := simulatedMesh(t, nodeConfig{origin: o, seed: true, capacity: 1}, nodeConfig{origin: o, capacity: 1})[1]
+		began := time.Now()
+		if n.mustPull(want(d, int64(len(data))), data); time.Since(began) > time.Second {
+			t.Errorf("the pull took %v on the virtual clock", time.Since(began))
+		}
+	})
+}
+
+// A node has read wrong bytes and passed them on. Its next try does not take them back from that peer.
+func TestWrongPiecesDoNotComeBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 70)
+		w := want(d, int64(len(data)))
+		o, away := newOrigin(data), newOrigin()
+		o.badAt, o.slow, away.fail = 1, 10*time.Millisecond, io.ErrClosedPipe
+		nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: away})
+		var peer sync.WaitGroup
+		defer peer.Wait()
+		peer.Go(func() {
+			time.Sleep(100 * time.Millisecond)
+			_, _ = nodes[1].pull(w)
+		})
+		if _, err := nodes[0].pull(w); err == nil {
+			t.Fatal("a wrong blob ended cleanly")
+		}
+		nodes[0].mustPull(w, data)
+	})
 }

@@ -70,6 +70,7 @@ func (st *stream) handleStreamOnly(e StreamOnly) {
 		b.giveUp(GaveUpStore)
 		return
 	}
+	b.trust.refuseOwnPieces()
 	st.leaveToOthers()
 	b.updateTarget()
 	b.work()

@@ -82,6 +82,7 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	attesters := b.otherAttesters(tr.cfg.Self)
 	mayBeOthers := len(attesters) > 0 || e.FromMirror && tr.repairs <= maxRepairs || b.hasEarlierPieces()
 	if !mayBeOthers || b.origin.ref.Zero() {
+		b.misread = true
 		b.giveUp(GaveUpCorrupt)
 		return
 	}
@@ -113,6 +114,14 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	b.claims.renewNow()
 	b.origin.revive()
 	b.work()
+}
+
+// refuseOwnPieces keeps the pieces of this node's last session from coming back through peers, if that
+// session has read wrong bytes.
+func (tr *trust) refuseOwnPieces() {
+	if tr.b.misread {
+		tr.emit(Distrust{Digest: tr.b.digest, Attester: tr.cfg.Self})
+	}
 }
 
 // forgiveSeeds takes the signed hashes of rejected seeds again, and reports whether there were any. It
