@@ -82,6 +82,7 @@
 //	compare.go      check a partial blob against the verified copy of a peer
 //	mirrors.go      when the registry is asked before the host's mirrors
 //	window.go       the disk refuses a blob: its pieces go through memory to the readers
+//	giveway.go      a blob leaves the disk while it is read, because its client needs the room
 //	repair.go       the disk has damaged pieces of an arriving blob: fetch them again
 //	diskhealth.go   whether the disk takes blobs, and what an operator can do about it
 //	progress.go     deadlines, and reports of how far a piece has come
@@ -134,6 +135,9 @@
 // one piece is delivered whole or not at all. The reader of a part (Want.Off, Want.End) may get the
 // last piece on its attested hash alone, since a part proves nothing about the whole. Lazy pullers
 // need that: the index that they read first is at the end of the blob.
+//
+// Pieces that nobody is about to verify are leftovers. Only readers of ranges get those of other
+// pulls (leftovers.go).
 //
 // A file has no digest. Its pieces are trusted on their attested hashes, and Config.Seal finds out
 // whether nodes have different bytes under one name. That is treated like a digest mismatch.
