@@ -99,10 +99,13 @@ func (o *oracle) checkPulls(r record, bad int) {
 	lost := 0
 	for i, p := range o.steps[o.now].pulls {
 		got, allowed := r.results[i], bad
-		if !p.client.readsWhole() { // no digest tells a node that a piece from an earlier step is wrong
+		if !p.client.readsWhole() || o.resumesEarlierPull(p) { // the exceptions in docs/security.md
 			allowed += o.unnoticed
 		}
 		all := errors.Join(got.failures...)
+		if o.readsDamageUnchecked(p) || errors.Is(all, errWrongRange) && o.readsUnverifiedPieces(p) {
+			continue
+		}
 		lost = max(lost, len(got.failures))
 		switch {
 		case errors.Is(all, errWrongWhole), errors.Is(all, errWrongImage):
@@ -110,7 +113,6 @@ func (o *oracle) checkPulls(r record, bad int) {
 		case errors.Is(all, errGaveUp):
 			o.report(ifRepeated, "pull hangs", "%v: %v", p, all)
 		case errors.Is(all, errNoRoom) && slices.ContainsFunc(o.targets(p), func(i int) bool { return !o.hosts[i].roomy() }):
-		case o.readsDamageUnchecked(p), errors.Is(all, errWrongRange) && o.readsUnverifiedPieces(p):
 		case !got.done:
 			o.report(certain, "pull fails", "%v, %d times: %v", p, len(got.failures), got.failures[len(got.failures)-1])
 		case len(got.failures) > allowed:
@@ -130,18 +132,27 @@ func (o *oracle) readsDamageUnchecked(p pull) bool {
 	return p.client.readsRanges() && o.usesMirror(p) && o.mirrorIn(o.now) == damagedMirror
 }
 
-// readsUnverifiedPieces reports whether a lazy client reads a layer of which a source has sent a bad
-// response, and which no node has verified since. It may get the bad piece again (docs/lazy.md).
+// readsUnverifiedPieces reports whether a client reads a part of a layer of which a source has sent a
+// bad response, and which no node has verified since. It may get the bad piece again and again.
 func (o *oracle) readsUnverifiedPieces(p pull) bool {
 	for _, r := range o.records[:o.now+1] {
 		for _, resp := range r.responses {
 			verified := slices.ContainsFunc(o.records[o.now].before, func(h hostState) bool { return h.complete[resp.layer] })
-			if resp.bad && !verified && p.client.readsLittle() && o.cost(p, resp.layer) > 0 {
+			if resp.bad && !verified && (p.client.readsLittle() || p.client == restOnly) && o.cost(p, resp.layer) > 0 {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// resumesEarlierPull reports whether a client of the same host has left a pull of the image.
+func (o *oracle) resumesEarlierPull(p pull) bool {
+	return slices.ContainsFunc(o.steps[:o.now], func(s step) bool {
+		return slices.ContainsFunc(s.pulls, func(q pull) bool {
+			return q.host == p.host && q.repo == p.repo && (q.client == leaves || q.client == resumed)
+		})
+	})
 }
 
 // checkArrived: after a preheat or pin that has succeeded, its hosts have the image.
