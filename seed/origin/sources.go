@@ -15,7 +15,8 @@ const (
 	// sources may be out of reach.
 	sourceHeadStart = 2 * time.Second
 	// refusalPatience is how long a request that the registry has refused waits for mirrors, which may
-	// have content or credentials of their own. A patient request waits as long as its caller.
+	// have content or credentials of their own. A patient request waits as long as its caller, unless it
+	// asks the registry first.
 	refusalPatience = 3 * time.Second
 )
 
@@ -199,7 +200,7 @@ func (r *sourceRace) fail(ctx context.Context, got sourceResult) {
 	s.cancel = nil
 	if s.isRegistry() {
 		r.err = got.err
-		if deniesContent(got.err) && !r.q.isPatient() && !r.q.registryFirst {
+		if deniesContent(got.err) && (!r.q.isPatient() || r.q.registryFirst) {
 			r.giveUp = time.After(refusalPatience)
 		}
 	}
