@@ -27,13 +27,16 @@ func (o *oracle) cost(p pull, layer *blob) int64 {
 			pieces[i] = true
 		}
 	}
+	covering, cache := min(int64(len(pieces))*piece, layer.size()), o.hosts[p.host].cache
 	switch {
+	case p.client.readsLittle() && cache > 0 && layer.size() > cache: // pieces until the room runs out
+		return direct + min(covering, cache)
 	case p.client == resumed && o.registry == noRanges:
 		return direct + layer.size()/2
 	case direct > 0 && (layer.size() <= mib || !p.client.readsLittle()): // the whole layer may follow
 		return max(direct, layer.size())
 	}
-	return max(direct, min(int64(len(pieces))*piece, layer.size()))
+	return max(direct, covering)
 }
 
 // sent returns how many bytes of a layer the sources have sent in a step, without those that may

@@ -117,6 +117,7 @@ func (o *oracle) checkPulls(r record, bad int) {
 			o.report(certain, "pull fails", "%v, %d times: %v", p, len(got.failures), got.failures[len(got.failures)-1])
 		case len(got.failures) > allowed:
 			o.report(certain, "too many tries", "%v failed %d times after %d bad responses: %v", p, len(got.failures), allowed, all)
+		case o.registry == noRanges && p.client.readsRanges(): // a direct client waits for the layer's start too
 		case got.waited > maxWait:
 			o.report(ifRepeated, "long wait", "%v waited for %v", p, got.waited.Round(time.Second))
 		case p.client.isCommand() && len(r.results) == 1:
