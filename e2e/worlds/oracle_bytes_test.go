@@ -8,6 +8,8 @@ const (
 	piece = 512 * kib
 	// inFlight is how many bytes of a layer may be on their way when readers close their responses.
 	inFlight = 4 * mib
+	// window is how far a node reads ahead of its client in a layer that it cannot store.
+	window = 8 * mib
 )
 
 // cost returns how many bytes of a layer one try of a pull may take from a source. That is what the
@@ -31,8 +33,10 @@ func (o *oracle) cost(p pull, layer *blob) int64 {
 	switch {
 	case p.client.readsLittle() && cache > 0 && layer.size() > cache: // pieces until the room runs out
 		return direct + min(covering, cache)
-	case p.client == resumed && o.registry == noRanges:
-		return direct + layer.size()/2
+	case p.client == resumed && o.registry == noRanges: // both requests begin at the layer's start
+		return 2 * direct
+	case direct > 0 && p.client == resumed && !o.hosts[p.host].roomy():
+		return direct + min(layer.size()/2, window)
 	case direct > 0 && (layer.size() <= mib || !p.client.readsLittle()): // the whole layer may follow
 		return max(direct, layer.size())
 	}
