@@ -60,7 +60,7 @@ type Exchange struct {
 	throttled *lru.Cache[string, time.Time]  // registries that have refused a seed, and when it said so
 
 	// Blobs that are read from the registry first, and since when (mirrors.go).
-	damagedAtMirror, wantedWithoutMirror *lru.Cache[digest.Digest, time.Time]
+	provedWrong, wantedWithoutMirror *lru.Cache[digest.Digest, time.Time]
 
 	compared    *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
 	comparisons *semaphore.Weighted
@@ -109,7 +109,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		buffers:   &buffers{limit: bufferBytes},
 		windows:   semaphore.NewWeighted(cfg.StreamBytes),
 
-		damagedAtMirror:     lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
+		provedWrong:         lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
 		wantedWithoutMirror: lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
 		compared:            lrucache.New[digest.Digest, int64](maxCompared),
 		comparisons:         semaphore.NewWeighted(maxComparisons),

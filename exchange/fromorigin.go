@@ -107,14 +107,13 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 	}
 	off, n := p.originRange(a)
 	x.counters.originRequests.Add(1)
-	body, err := x.origin.Blob(ctx, OriginRequest{
-		Ref: a.Origin, Digest: content, Authorization: authorization, Off: off, N: n, RegistryFirst: x.avoidsMirrors(a.Digest, a.Origin.Registry),
-	})
+	q := OriginRequest{Ref: a.Origin, Digest: content, Authorization: authorization, Off: off, N: n, RegistryFirst: x.avoidsMirrors(p, a.Origin.Registry)}
+	body, err := x.origin.Blob(ctx, q)
 	if err != nil {
 		return err
 	}
 	if body.FromMirror {
-		p.readMirror.Store(true)
+		p.noteMirror(q)
 	}
 	body.ReadCloser = closeOnce(body.ReadCloser)
 	if size := p.state.openedSize(); body.Size < 0 && size >= 0 {

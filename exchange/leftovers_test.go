@@ -120,7 +120,7 @@ func TestLeftoversInAnOutage(t *testing.T) {
 		data, d := content(4<<20, 62)
 		size := int64(len(data))
 		o := newOrigin(data)
-		nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o}, nodeConfig{origin: o})
+		nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o})
 		nodes[0].pullPart(t, data, d, 0, size/2, true)
 		o.mu.Lock()
 		o.fail = errors.New("503")
@@ -137,7 +137,7 @@ func TestLeftoversInAnOutage(t *testing.T) {
 		o.mu.Lock()
 		o.fail = errors.New("503")
 		o.mu.Unlock()
-		nodes[2].mustPull(want(d, size), data)
+		nodes[0].mustPull(want(d, size), data)
 	})
 }
 
@@ -326,5 +326,38 @@ func TestWrongPiecesDoNotComeBack(t *testing.T) {
 			t.Fatal("a wrong blob ended cleanly")
 		}
 		nodes[0].mustPull(w, data)
+	})
+}
+
+// A download that begins with a closed range and ends with an open one costs one copy.
+func TestOpenRangeContinuesClosedOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 71)
+		o := newOrigin(data)
+		n := simulatedMesh(t, nodeConfig{origin: o})[0]
+		n.pullPart(t, data, d, 0, 1<<20, true)
+		n.pullPart(t, data, d, 1<<20, 3<<20, false)
+		time.Sleep(time.Second)
+		if _, verified := n.Stat(d); !verified || o.sent.Load() != int64(len(data)) {
+			t.Errorf("%s copies; verified: %t", copies(o, data), verified)
+		}
+	})
+}
+
+// A lazy puller waits for a slow seed once, not for each of its reads.
+func TestSmallRangesLeaveASlowSeed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 72)
+		slow := newOrigin(data)
+		slow.slow = 200 * time.Millisecond
+		n := simulatedMesh(t, nodeConfig{origin: slow, seed: true}, nodeConfig{origin: newOrigin(data)})[1]
+		n.pullPart(t, data, d, 0, 10, true)
+		began := time.Now()
+		for off := int64(1 << 20); off < 4<<20; off += 1 << 20 {
+			n.pullPart(t, data, d, off, 10, true)
+		}
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("three more reads took %v on the virtual clock", took)
+		}
 	})
 }

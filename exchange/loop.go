@@ -166,6 +166,8 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 		x.openBlob(a)
 	case swarm.ReserveBlob:
 		x.reserveBlob(a)
+	case swarm.ReuseStale:
+		x.reuseStale(a.Digest)
 	case swarm.SetWindow:
 		x.setWindow(a)
 	case swarm.PassOn:

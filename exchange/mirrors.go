@@ -8,7 +8,7 @@ import (
 )
 
 // A mirror may have a damaged layer, and that shows only when the last byte has come. So a node reads a
-// blob from the registry instead of its mirrors in two cases: a mirror has sent that blob wrong before,
+// blob from the registry instead of its mirrors in two cases: that blob has proved wrong before,
 // or a host that has no mirror waits for the same pieces.
 
 const (
@@ -16,21 +16,32 @@ const (
 	maxMirrorNotes = 4096      // blobs that are remembered for each
 )
 
-// avoidsMirrors reports whether a blob is read from the registry first.
-func (x *Exchange) avoidsMirrors(d digest.Digest, registry string) bool {
-	return isRecent(x.damagedAtMirror.Get(d)) || isRecent(x.wantedWithoutMirror.Get(d)) && x.cfg.HasMirror(registry)
+// avoidsMirrors reports whether a pull asks the registry first. For the sake of other hosts it tries
+// that only until the registry has failed it.
+func (x *Exchange) avoidsMirrors(p *pull, registry string) bool {
+	forOthers := isRecent(x.wantedWithoutMirror.Get(p.digest)) && !p.needsMirror.Load() && x.cfg.HasMirror(registry)
+	return forOthers || isRecent(x.provedWrong.Get(p.digest))
+}
+
+// noteMirror notes that a mirror has responded to a request of a pull.
+func (p *pull) noteMirror(q OriginRequest) {
+	p.readMirror.Store(true)
+	if q.RegistryFirst {
+		p.needsMirror.Store(true)
+	}
 }
 
 func isRecent(at time.Time, noted bool) bool { return noted && time.Since(at) < mirrorNoteTime }
 
-// blameMirror is called when a pull's blob has proved wrong. It reports whether the next try has another
-// source, because this one has read from a mirror.
+// blameMirror is called when a pull's blob has proved wrong. A peer may have read it from a mirror that
+// this host has too. blameMirror reports whether the next try has another source than this one, which
+// has read from a mirror.
 func (x *Exchange) blameMirror(p *pull) bool {
-	before := isRecent(x.damagedAtMirror.Get(p.digest))
+	before := isRecent(x.provedWrong.Get(p.digest))
+	x.provedWrong.Add(p.digest, time.Now())
 	read := p.readMirror.Swap(false)
 	if read {
 		log.Warnw("a mirror may have sent wrong bytes, asking the registry first", "blob", p.digest, "origin", p.origins.repository())
-		x.damagedAtMirror.Add(p.digest, time.Now())
 	}
 	return read && !before
 }

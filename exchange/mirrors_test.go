@@ -56,3 +56,16 @@ func TestMirrorIsOneSourceAmongSeveral(t *testing.T) {
 		})
 	}
 }
+
+// A seed without a mirror would read from the registry what the host gets from its mirror.
+func TestRangesComeFromTheHostsMirror(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 73)
+		o := mirroredOrigin{newOrigin(data), newOrigin(data)}
+		host := nodeConfig{origin: o, edit: func(c *Config) { c.HasMirror = func(string) bool { return true } }}
+		simulatedMesh(t, host, nodeConfig{origin: o.fakeOrigin, seed: true})[0].pullPart(t, data, d, 0, 1<<20, true)
+		if o.mirror.sent.Load() != 1<<20 || o.sent.Load() != 0 {
+			t.Errorf("%d bytes from the mirror, %d from the registry", o.mirror.sent.Load(), o.sent.Load())
+		}
+	})
+}

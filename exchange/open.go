@@ -232,6 +232,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 		x.finishUnused(p)
 		return h, nil
 	}
+	w.Sparse = w.Sparse || x.continuesRanges(w)
 	reader, ok := p.users.join(w)
 	if !ok { // the pull is about to end
 		<-p.left
@@ -245,9 +246,11 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	}
 	p.trace.Follow(w.waiting)
 	x.introducePartial(w.Digest, w.Size) // so that seeds know these pieces before they read the origin
+	sparse := w.Sparse && !p.users.partsCover(w.Size)
+	ownMirror := sparse && !w.Origin.Zero() && !p.lacksMirror.Load() // the seed may have none
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
-		NoSeeds: !x.asksSeeds(w), Sparse: w.Sparse && !p.users.partsCover(w.Size),
+		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse,
 		Small: w.Small, OriginAway: w.OriginAway,
 	}
 	if w.prefetch {

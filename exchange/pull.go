@@ -40,6 +40,7 @@ type pull struct {
 
 	dropping    sync.Mutex  // held while stale pieces are dropped (leftovers.go)
 	readMirror  atomic.Bool // pieces have come from a mirror since the last discard (mirrors.go)
+	needsMirror atomic.Bool // the registry was asked first, and has failed
 	lacksMirror atomic.Bool // a local client would read the blob from the registry itself
 
 	originAsked   atomic.Pointer[time.Time] // for the first time (waits.go)

@@ -72,16 +72,41 @@ func (s *blobState) removePieces(set swarm.Bitmap) (removed []int) {
 	return removed
 }
 
-// hidesFrom reports whether a reader has to wait, because it might get a stale piece. Only readers of
-// sparse ranges may have those. The caller holds s.mu.
-func (s *blobState) hidesFrom(r *Reader) bool {
+func (s *blobState) isStale(i swarm.PieceIndex) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ranges.stale.Has(i)
+}
+
+// reuseStale makes the stale pieces ordinary ones, and returns all pieces that are here. ok is false if
+// there are no stale pieces on disk.
+func (s *blobState) reuseStale() (size int64, have swarm.Bitmap, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ranges.stale.Count() == 0 || s.keeper.refusal() != nil {
+		return 0, have, false
+	}
+	s.ranges.stale = swarm.Bitmap{}
+	s.signal()
+	return s.pieces.size, s.pieces.have.Clone(), true
+}
+
+// beforeStale returns how far a reader may read of the bytes before offset ready without getting a stale
+// piece. Only readers of sparse ranges may have those. The caller holds s.mu.
+func (s *blobState) beforeStale(r *Reader, ready int64) int64 {
 	switch {
 	case r.sparse || s.phase != filling || s.keeper.refusal() != nil:
-		return false
-	case s.ranges.sorted:
-		return s.ranges.stale.Count() > 0
+		return ready
+	case !s.ranges.sorted && s.disk.partial != nil && s.disk.partial.FromRanges():
+		return r.off // any piece may turn out to be stale
 	}
-	return s.disk.partial != nil && s.disk.partial.FromRanges()
+	l := s.pieces.layout
+	for i := l.Piece(r.off); int64(i)*l.PieceSize < ready; i++ {
+		if s.ranges.stale.Has(i) {
+			return max(r.off, int64(i)*l.PieceSize)
+		}
+	}
+	return ready
 }
 
 // takeUnverifiable takes the partial blob from the pull if it has pieces of ranges and has run out of

@@ -53,11 +53,12 @@ func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, hel
 		}
 		r.restarts, r.proof, r.receipt = s.restarts, proof{}, receipt{}
 	}
-	if held = s.awaitsVerification(r); held > 0 || s.hidesFrom(r) {
+	if held = s.awaitsVerification(r); held > 0 {
 		return s.changed, nil, held, nil
 	}
 	r.keeper, r.pieceSize, r.losses = s.keeper, s.pieces.layout.PieceSize, s.disk.losses
 	r.ready, r.arriving = s.keeper.readable(r.off, r.end, r.part)
+	r.ready = s.beforeStale(r, r.ready)
 	if s.addToReceipt(&r.receipt, r.start, r.ready); r.ready > r.off {
 		return nil, nil, 0, nil
 	}

@@ -123,6 +123,7 @@ var allowed = map[string][]string{
 	"e2e/release":              {},
 	"e2e/security":             {},
 	"e2e/seeds":                {},
+	"e2e/worlds":               {},
 	"e2e/table":                {},
 	"e2e/testkit":              {},
 	"e2e/testlog":              {},

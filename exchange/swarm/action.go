@@ -74,11 +74,14 @@ type (
 	}
 	// ReserveBlob says that a blob which was begun for ranges is now fetched whole. It asks for the room
 	// of the whole, and only a failure is answered. The pieces in Stale count as missing. Readers of
-	// ranges may have them until the first other piece comes; then the driver drops them.
+	// ranges may have them until the origin or a peer begins to replace them; then the driver drops them.
 	ReserveBlob struct {
 		Digest digest.Digest
 		Stale  Bitmap
 	}
+
+	// ReuseStale takes back the Stale of ReserveBlob. Answered by Held, if the blob is still open.
+	ReuseStale struct{ Digest digest.Digest }
 
 	// SetWindow says which pieces of a streamed blob (StreamOnly) the driver keeps in memory:
 	// those in Now. The driver forgets all others. A fetch waits before a piece that is in Later
@@ -211,6 +214,7 @@ func (Announce) action()      {}
 func (OpenBlob) action()      {}
 func (ReserveBlob) action()   {}
 func (SetWindow) action()     {}
+func (ReuseStale) action()    {}
 func (PassOn) action()        {}
 func (RequestPiece) action()  {}
 func (CancelPiece) action()   {}

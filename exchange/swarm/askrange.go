@@ -1,6 +1,10 @@
 package swarm
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
 // A seed reads ranges for its hosts as it reads whole blobs, but only the pieces that cover them. So
 // it does not matter how a client cuts a download into ranges: each piece leaves the origin once, also
@@ -16,7 +20,11 @@ type rangeAsks struct {
 	to      PeerID
 	pieces  Bitmap // asked for since sinceAt
 	sinceAt Time
+	waitsAt Time // since when readers have waited for the seed without a piece; 0: they do not
 }
+
+// lateSeedTime is how long this node reads small ranges itself after its seed was late with one.
+const lateSeedTime = time.Minute
 
 // seed returns the seed that reads our ranges, nil if this node reads them itself. All hosts of a zone
 // choose the same one. A seed of another zone would delay each read, so it is asked only if this node
@@ -31,8 +39,18 @@ func (ra *rangeAsks) seed() *member {
 	if near := slices.DeleteFunc(slices.Clone(seeds), far); len(near) > 0 || b.origin.works() && b.shares() {
 		seeds = near
 	}
-	return topRanked(b.key, seeds)
+	seed := topRanked(b.key, seeds)
+	if seed != nil && ra.now < seed.lateUntil && b.origin.works() && b.shares() && !slices.ContainsFunc(b.readers, b.isLarge) {
+		return nil // no race can help with a piece or two, and a lazy puller waits for each of them
+	}
+	return seed
 }
+
+// isLarge reports whether the range of a reader has more than a few pieces.
+func (b *blob) isLarge(r reader) bool { return r.limit(b.size)-r.start > fewPieces*b.layout.PieceSize }
+
+// notePiece ends the wait for the seed.
+func (ra *rangeAsks) notePiece() { ra.waitsAt = 0 }
 
 // send asks the seed for the pieces that readers need and no neighbour has. It asks again after
 // claimRetry, because the seed may have lost them.
@@ -42,8 +60,12 @@ func (ra *rangeAsks) send() {
 		return
 	}
 	seed := ra.seed()
-	if seed == nil {
+	if seed == nil || b.satisfied() {
+		ra.waitsAt = 0
 		return
+	}
+	if ra.waitsAt != 0 && ra.now.Sub(ra.waitsAt) > ra.stretched(slack) {
+		seed.own().lateUntil = ra.now.Add(lateSeedTime)
 	}
 	if seed.ID != ra.to || ra.now.Sub(ra.sinceAt) >= claimRetry {
 		ra.to, ra.pieces, ra.sinceAt = seed.ID, NewBitmap(len(b.pieces)), ra.now
@@ -51,6 +73,7 @@ func (ra *rangeAsks) send() {
 	for _, r := range b.readers {
 		if off, end := ra.take(r); off < end {
 			b.discovery.askSeedFor(seed, off, end)
+			ra.waitsAt = cmp.Or(ra.waitsAt, ra.now)
 		}
 	}
 }

@@ -6,8 +6,8 @@ import "slices"
 // that nobody is about to check in that way: clients have read them as ranges, or their pull has ended
 // early. One bad response may be among them, and would fail every later pull that used it.
 //
-// So a session for the whole blob reads these pieces again. It takes a neighbour's leftovers only if
-// there is no other source. Of its own pieces it keeps those of an interrupted pull, as clients do
+// So a session for the whole blob reads these pieces again. It takes leftovers only if there is no
+// other source. Of its own pieces it keeps those of an interrupted pull, as clients do
 // when they resume. Sessions for ranges use all leftovers, since they cannot verify anything anyway.
 
 // hasLeftovers reports whether our pieces are leftovers. All pieces together are not: they have
@@ -41,7 +41,7 @@ func (ns *neighbourhood) forgetLeftovers() {
 	}
 }
 
-// fallBackToLeftovers lets the session use leftovers if neither the origin nor a peer can supply the
+// fallBackToLeftovers lets the session use all leftovers, our own too, if neither the origin nor a peer can supply the
 // rest of the blob. It reports whether it has just done so.
 func (tr *trust) fallBackToLeftovers() bool {
 	b := tr.b
@@ -50,6 +50,9 @@ func (tr *trust) fallBackToLeftovers() bool {
 		return false
 	}
 	tr.takesLeftovers = true
+	if b.fromRanges && b.shares() {
+		tr.emit(ReuseStale{Digest: b.digest})
+	}
 	b.neighbours.greetKnown()
 	b.discovery.awaitGreetings()
 	return true

@@ -74,6 +74,7 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	b := tr.b
 	if b.state == verifying {
 		b.becomeFetching()
+		b.scheduleTicks() // it counts among the sessions that share Config.Outstanding
 	} else if b.shares() { // a blob that is not shared is checked while it comes
 		return
 	}
