@@ -61,6 +61,7 @@ type Exchange struct {
 
 	// Blobs that are read from the registry first, and since when (mirrors.go).
 	provedWrong, wantedWithoutMirror *lru.Cache[digest.Digest, time.Time]
+	mirrorFaults                     *lru.Cache[string, mirrorFaults] // by registry
 
 	compared    *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
 	comparisons *semaphore.Weighted
@@ -111,6 +112,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 
 		provedWrong:         lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
 		wantedWithoutMirror: lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
+		mirrorFaults:        lrucache.New[string, mirrorFaults](maxMirrorNotes),
 		compared:            lrucache.New[digest.Digest, int64](maxCompared),
 		comparisons:         semaphore.NewWeighted(maxComparisons),
 	}

@@ -9,18 +9,29 @@ import (
 
 // A mirror may have a damaged layer, and that shows only when the last byte has come. So a node reads a
 // blob from the registry instead of its mirrors in two cases: that blob has proved wrong before,
-// or a host that has no mirror waits for the same pieces.
+// or a host that has no mirror waits for the same pieces. A seed does so for all blobs of a registry whose
+// mirrors keep sending wrong ones.
 
 const (
-	mirrorNoteTime = time.Hour // how long either case counts
+	mirrorNoteTime = time.Hour // how long each case counts
 	maxMirrorNotes = 4096      // blobs that are remembered for each
 )
 
 // avoidsMirrors reports whether a pull asks the registry first. For the sake of other hosts it tries
 // that only until the registry has failed it.
 func (x *Exchange) avoidsMirrors(p *pull, registry string) bool {
-	forOthers := isRecent(x.wantedWithoutMirror.Get(p.digest)) && !p.needsMirror.Load() && x.cfg.HasMirror(registry)
-	return forOthers || isRecent(x.provedWrong.Get(p.digest))
+	faults, _ := x.mirrorFaults.Get(registry)
+	forOthers := isRecent(x.wantedWithoutMirror.Get(p.digest)) && x.cfg.HasMirror(registry) || x.cfg.Seed && faults.repeated()
+	return forOthers && !p.needsMirror.Load() || isRecent(x.provedWrong.Get(p.digest))
+}
+
+// mirrorFaults is when the mirrors of a registry have sent the last two wrong blobs.
+type mirrorFaults struct{ last, before time.Time }
+
+// repeated reports whether a seed has to stop using these mirrors. Its hosts cannot tell it from a liar,
+// and a third wrong blob would make them refuse it for a day.
+func (f mirrorFaults) repeated() bool {
+	return time.Since(f.last) < mirrorNoteTime && f.last.Sub(f.before) < mirrorNoteTime
 }
 
 // noteMirror notes that a mirror has responded to a request of a pull.
@@ -42,6 +53,11 @@ func (x *Exchange) blameMirror(p *pull) bool {
 	read := p.readMirror.Swap(false)
 	if read {
 		log.Warnw("a mirror may have sent wrong bytes, asking the registry first", "blob", p.digest, "origin", p.origins.repository())
+	}
+	if read && !before {
+		registry := p.origins.responsible().Registry
+		faults, _ := x.mirrorFaults.Get(registry)
+		x.mirrorFaults.Add(registry, mirrorFaults{last: time.Now(), before: faults.last})
 	}
 	return read && !before
 }

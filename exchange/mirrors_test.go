@@ -5,6 +5,9 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/opencontainers/go-digest"
 )
 
 // mirroredOrigin is a registry with a mirror in front of it.
@@ -66,6 +69,31 @@ func TestRangesComeFromTheHostsMirror(t *testing.T) {
 		simulatedMesh(t, host, nodeConfig{origin: o.fakeOrigin, seed: true})[0].pullPart(t, data, d, 0, 1<<20, true)
 		if o.mirror.sent.Load() != 1<<20 || o.sent.Load() != 0 {
 			t.Errorf("%d bytes from the mirror, %d from the registry", o.mirror.sent.Load(), o.sent.Load())
+		}
+	})
+}
+
+// However many layers are damaged at the mirror, its seed is not taken for a liar.
+func TestSeedLeavesAMirrorThatKeepsSendingWrongBlobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var blobs [][]byte
+		for i := range byte(4) {
+			data, _ := content(2<<20, 74+i)
+			blobs = append(blobs, data)
+		}
+		o := mirroredOrigin{newOrigin(blobs...), newOrigin(blobs...)}
+		for d, data := range o.mirror.blobs {
+			o.mirror.blobs[d] = append([]byte{^data[0]}, data[1:]...)
+		}
+		hasMirror := func(c *Config) { c.HasMirror = func(string) bool { return true } }
+		o.mirror.slow = 10 * time.Millisecond // so that the host gets the wrong pieces
+		host := simulatedMesh(t, nodeConfig{origin: o, edit: hasMirror}, nodeConfig{origin: o, edit: hasMirror, seed: true})[0]
+		for _, data := range blobs {
+			host.mustPull(want(digest.FromBytes(data), int64(len(data))), data)
+			time.Sleep(time.Minute)
+		}
+		if q := host.Status().Quarantined; len(q) > 0 || o.mirror.sent.Load() != 2*2<<20 {
+			t.Errorf("%d bytes from the mirror; quarantined: %v", o.mirror.sent.Load(), q)
 		}
 	})
 }

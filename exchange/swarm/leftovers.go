@@ -46,11 +46,15 @@ func (ns *neighbourhood) forgetLeftovers() {
 func (tr *trust) fallBackToLeftovers() bool {
 	b := tr.b
 	hasOrigin := !b.origin.dead && !b.origin.ref.Zero() && b.origin.tries <= tr.cfg.OriginRetries
-	if hasOrigin || !b.discovery.done() || b.offered() || b.discovery.awaitsSeeds() || !slices.ContainsFunc(b.neighbours.all, tr.passesOver) {
+	if hasOrigin || tr.takesLeftovers || !b.discovery.done() || b.offered() || b.discovery.awaitsSeeds() {
+		return false
+	}
+	hasOwn := b.fromRanges && !b.partsOnly && b.shares()
+	if !hasOwn && !slices.ContainsFunc(b.neighbours.all, tr.passesOver) {
 		return false
 	}
 	tr.takesLeftovers = true
-	if b.fromRanges && b.shares() {
+	if hasOwn {
 		tr.emit(ReuseStale{Digest: b.digest})
 	}
 	b.neighbours.greetKnown()

@@ -40,6 +40,7 @@ func (b *blob) checkProgress() {
 	}
 	if b.trust.fallBackToLeftovers() {
 		b.progressed()
+		return
 	}
 	still := b.stillFor()
 	noSource := b.origin.dead || b.origin.ref.Zero() && len(b.neighbours.all) == 0

@@ -41,6 +41,7 @@ func (b *blob) handleVerified() {
 	}
 	b.trust.convict()
 	hadLeftovers := b.hasLeftovers()
+	b.misread = false
 	b.becomeHeld()
 	b.neighbours.tellVerified(hadLeftovers)
 	b.session.end()
@@ -83,7 +84,7 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	attesters := b.otherAttesters(tr.cfg.Self)
 	mayBeOthers := len(attesters) > 0 || e.FromMirror && tr.repairs <= maxRepairs || b.hasEarlierPieces()
 	if !mayBeOthers || b.origin.ref.Zero() {
-		b.misread = true
+		b.noteMisread()
 		b.giveUp(GaveUpCorrupt)
 		return
 	}
@@ -116,6 +117,8 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	b.origin.revive()
 	b.work()
 }
+
+func (b *blob) noteMisread() { b.misread = true }
 
 // refuseOwnPieces keeps the pieces of this node's last session from coming back through peers, if that
 // session has read wrong bytes.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/meshd-project/meshd/internal/byterange"
@@ -69,7 +70,7 @@ func (c *Client) openRange(ctx context.Context, q *query, r BlobRequest) (*Body,
 	// A 416 is right for a range that begins after the end. Some registries also send it for one
 	// that ends there, instead of cutting it (RFC 9110, 14.1.2).
 	pastEnd := unsatisfiable(err)
-	if err == nil || errors.Is(err, ErrNoRange) || errors.Is(err, ErrThrottled) || pastEnd && (r.Offset > 0 || r.Length == 1) || !plainGetMayHelp(ctx, err) {
+	if err == nil || errors.Is(err, ErrNoRange) || errors.Is(err, errNotTheBlob) || errors.Is(err, ErrThrottled) || pastEnd && (r.Offset > 0 || r.Length == 1) || !plainGetMayHelp(ctx, err) {
 		return b, err
 	}
 	q.header.Del("Range")
@@ -128,7 +129,7 @@ func (r BlobRequest) describe(a *answer) (*Body, error) {
 	switch a.StatusCode {
 	case http.StatusOK:
 		if r.Offset > 0 {
-			return nil, ErrNoRange
+			return nil, r.whyNoRange(a)
 		}
 		if b.left < 0 {
 			b.sum = r.Digest.Verifier()
@@ -155,6 +156,22 @@ func (r BlobRequest) describe(a *answer) (*Body, error) {
 		b.left = want
 	}
 	return b, nil
+}
+
+// errNotTheBlob is a response with status 200 that cannot be the whole blob, such as an error page. It
+// says nothing about ranges.
+var errNotTheBlob = fmt.Errorf("%w: the response is not the blob", ErrInvalid)
+
+// whyNoRange returns the error for a response with status 200 to a request for a later part of a blob.
+func (r BlobRequest) whyNoRange(a *answer) error {
+	if a.ContentLength >= 0 && a.ContentLength <= r.Offset || a.ContentLength < 0 && a.isWebPage() {
+		return errNotTheBlob
+	}
+	return ErrNoRange
+}
+
+func (a *answer) isWebPage() bool {
+	return strings.HasPrefix(a.Header.Get("Content-Type"), "text/html")
 }
 
 // expected returns how many bytes the range has in a blob of that size, 0 if the size is unknown.

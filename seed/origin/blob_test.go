@@ -73,6 +73,7 @@ func TestBlob(t *testing.T) {
 		{name: "negative offset", handler: serveBlob, offset: -1, length: 1, open: ErrReference},
 
 		{name: "no ranges, from the start", handler: raw("200 OK\r\nContent-Length: 10", ten), length: 5, wantRange: "bytes=0-4", want: ten, size: 10},
+		{name: "an error page, later", handler: raw("200 OK\r\nContent-Length: 4", "oops"), offset: 5, length: 5, wantRange: "bytes=5-9", open: errNotTheBlob},
 		{name: "no ranges, later", handler: raw("200 OK\r\nContent-Length: 10", ten), offset: 5, length: 5, wantRange: "bytes=5-9", open: ErrNoRange},
 		{name: "no length", handler: raw("200 OK\r\nConnection: close", ten), digest: digest.FromString(ten), length: -1, want: ten, size: -1},
 		{name: "chunked", handler: raw("200 OK\r\nTransfer-Encoding: chunked", "a\r\n0123456789\r\n0\r\n\r\n"), digest: digest.FromString(ten), length: -1, want: ten, size: -1},

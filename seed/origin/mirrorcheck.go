@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -29,7 +28,7 @@ func checkMirrored(q *query, a *answer) (err error) {
 	reference, manifest := q.manifestReference()
 	switch {
 	case a.StatusCode == http.StatusNotModified:
-	case (manifest || q.blob) && strings.HasPrefix(a.Header.Get("Content-Type"), "text/html"):
+	case (manifest || q.blob) && a.isWebPage():
 		err = fmt.Errorf("%w: a web page", ErrInvalid)
 	case manifest:
 		err = checkManifest(q, a, reference)

@@ -211,14 +211,14 @@ func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization st
 		want := o.want(l, authorization)
 		all.Go(func() {
 			defer release()
-			m.fetchBlob(ctx, want, func(r report) { r.Layer = i; tell(r) })
+			m.fetchBlob(ctx, want, o.fromOwner, func(r report) { r.Layer = i; tell(r) })
 		})
 	}
 }
 
 // fetchBlob fetches one blob, with retries. Credentials that have expired are replaced by the
-// operator's.
-func (m *Manager) fetchBlob(ctx context.Context, w Want, tell func(report)) {
+// operator's. With fromOwner, a node whose credentials are refused goes on as one that has none.
+func (m *Manager) fetchBlob(ctx context.Context, w Want, fromOwner bool, tell func(report)) {
 	var fetched int64
 	for attempt := 1; ; attempt++ {
 		tell(report{State: Running, Bytes: fetched})
@@ -235,6 +235,11 @@ func (m *Manager) fetchBlob(ctx context.Context, w Want, tell func(report)) {
 		case errors.Is(err, ErrDenied) && w.Authorization != "":
 			if own, ok := m.operatorLogin(ctx, w.Repository.Registry, w.Authorization); ok && own != "" {
 				w.Authorization = own
+				continue
+			}
+			if fromOwner {
+				log.Warnw("credentials of the operator refused, getting the blob from peers", "blob", w.Digest, "origin", w.Repository.Registry)
+				w.Authorization = ""
 				continue
 			}
 		}

@@ -43,6 +43,8 @@ type fetchOrder struct {
 	// Platform is the one that Layers are for, if the request has named none. A node of another
 	// platform fetches the layers for its own instead.
 	Platform string `json:"platform,omitempty"`
+
+	fromOwner bool // another node has sent the order, and supplies the blobs if this one cannot read them
 }
 
 // jobQuery requests a job from its owner, or cancels it.

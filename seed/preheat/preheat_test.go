@@ -276,6 +276,23 @@ func TestOperatorCredentials(t *testing.T) {
 	})
 }
 
+// A node whose own credentials are refused gets the image from the owner, as one without any does.
+func TestRefusedCredentialsOfAnotherNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newOrigin(t)
+		r.pushImage("app", "1", "one")
+		r.makePrivate("app", "Bearer good")
+		r.own = "Basic wrong"
+		ns := startNodes(t, r, twoZones...)
+		for _, n := range ns {
+			n.blobs.fail = func(w Want, _ int) error { return map[string]error{r.own: ErrDenied}[w.Authorization] }
+		}
+		if j := ns[1].await(t, ns[1].create(t, Request{Image: image(t, "app:1"), Authorization: "Bearer good"}).ID); j.State != Succeeded {
+			t.Errorf("%+v", j)
+		}
+	})
+}
+
 // A token of the request may expire before the job reads the manifest, or between two blobs. Then
 // the operator's credentials take its place, or none if the image is public.
 func TestExpiredToken(t *testing.T) {

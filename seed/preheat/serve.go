@@ -97,6 +97,7 @@ func (m *Manager) serveFetch(ctx context.Context, o fetchOrder, out *answerWrite
 		return
 	}
 	defer release()
+	o.fromOwner = true
 	authorization := ""
 	if o.Private {
 		var err error
