@@ -127,7 +127,6 @@ var allowed = map[string][]string{
 	"e2e/table":                {},
 	"e2e/testkit":              {},
 	"e2e/testlog":              {},
-	"e2e/worlds":               {},
 }
 
 // isHelper reports whether every package of this module may import a package. Helpers import nothing but

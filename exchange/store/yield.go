@@ -20,8 +20,9 @@ const (
 	fastestWriter = 4 << 30
 	minWatchPause = 10 * time.Millisecond
 	maxWatchPause = 2 * time.Second
-	// freedWithin is how long a file system such as ZFS may take to show the room of deleted files.
-	freedWithin = 10 * time.Second
+	// shrinkEvery is how often Run evicts blobs while there is no hurry. That is also time enough for a
+	// file system such as ZFS to show the room of deleted files.
+	shrinkEvery = time.Minute
 )
 
 // withClient adds to a demand the client's own copy of these bytes, if they are for a client.
@@ -77,19 +78,16 @@ func (s *Store) IsInTheWay(d digest.Digest, n int64) bool {
 	return e != nil && !e.external && e.room() > 0 && s.held[d] == 0 && !s.isPinned(d)
 }
 
-// watchDisk keeps the store within its limits until ctx is done.
+// watchDisk keeps the store within its limits until ctx is done. It evicts at once only when half of
+// Config.MinFree is gone. A full cache leaves just that much free, so the first layer that a client
+// writes would otherwise evict the layers that it is about to read.
 func (s *Store) watchDisk(ctx context.Context) {
-	var freedBy time.Time // until then the disk may show too little free space
+	due := time.Now().Add(shrinkEvery)
 	for {
 		disk, err := s.diskSpace()
-		if !time.Now().Before(freedBy) || disk.free < disk.minFree/2 {
-			evicted := s.Evictions().Blobs
+		if !time.Now().Before(due) || disk.free < disk.minFree/2 || s.exceeds.Load() {
 			s.shrink()
-			if s.Evictions().Blobs > evicted {
-				if after, _ := s.diskSpace(); after.free <= disk.free {
-					freedBy = time.Now().Add(freedWithin)
-				}
-			}
+			due = time.Now().Add(shrinkEvery)
 		}
 		pause := maxWatchPause
 		if err == nil {

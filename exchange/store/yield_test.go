@@ -99,12 +99,15 @@ func TestEvictsAsOthersFillTheDisk(t *testing.T) {
 	}{
 		"up to the free target": {true, []step{
 			{20, time.Second, []int{1, 2, 3, 4, 5, 6}},
-			{19, minWatchPause, []int{1, 4, 5, 6}},
-			{19, minWatchPause, []int{1, 6}},
+			{19, shrinkEvery / 2, []int{1, 2, 3, 4, 5, 6}}, // a client may be about to read them
+			{19, shrinkEvery / 2, []int{1, 4, 5, 6}},
+		}},
+		"at once if half of min-free is gone": {true, []step{
+			{9, minWatchPause, []int{1, 5, 6}},
 			{0, minWatchPause, []int{1}},
 		}},
 		"only once if the room shows late": {false, []step{
-			{19, freedWithin / 2, []int{1, 4, 5, 6}}, {39, freedWithin, []int{1, 4, 5, 6}},
+			{19, shrinkEvery + 10*time.Second, []int{1, 4, 5, 6}}, {39, shrinkEvery, []int{1, 4, 5, 6}},
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
