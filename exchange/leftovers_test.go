@@ -361,3 +361,18 @@ func TestSmallRangesLeaveASlowSeed(t *testing.T) {
 		}
 	})
 }
+
+// Without ranges at the origin, the reader of a late part needs the lease on the first stripe.
+func TestLateRangeAtAnOriginWithoutRanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(5<<20, 78)
+		o := newOrigin(data)
+		o.noRange = true
+		stripes := func(c *Config) { c.Swarm.StripeBytes = 2 << 20 }
+		n := simulatedMesh(t, nodeConfig{seed: true, edit: stripes}, nodeConfig{origin: o, edit: stripes})[1]
+		began := time.Now()
+		if n.pullPart(t, data, d, 4<<20, 10, true); time.Since(began) > time.Second {
+			t.Errorf("the range took %v on the virtual clock", time.Since(began))
+		}
+	})
+}

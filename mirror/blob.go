@@ -106,13 +106,14 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 	}
 	d.want.ToEnd = d.want.Len > 0 && isOpenRange(d.r.Header.Get("Range"))
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
-	d.want.RegistryAway = d.m.access.Away(rq.Ref)
+	d.want.RegistryAway, d.want.ListsMirrors = d.m.access.Away(rq.Ref), rq.listsMirrors
 	blob, err := d.awaitOpen(ctx)
 	if errors.Is(err, ErrCorrupt) && size >= 0 {
-		// The size was only a hint: the manifest may be wrong.
-		d.m.access.ForgetSize(rq.caller, rq.digest, g)
+		// The size was only a hint. The manifest may be wrong, or just that one response.
 		d.want.Size, d.want.Off, d.want.Len, d.want.Ranges = -1, 0, 0, nil
-		blob, err = d.awaitOpen(ctx)
+		if blob, err = d.awaitOpen(ctx); err != nil || blob.Size() != size {
+			d.m.access.ForgetSize(rq.caller, rq.digest, g)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open blob %s: %w", rq.digest, err)

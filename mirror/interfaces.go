@@ -47,6 +47,8 @@ type BlobWant struct {
 	ToEnd bool
 	// RegistryAway says that the registry has just failed to answer.
 	RegistryAway bool
+	// ListsMirrors says that the client would ask the mirrors of this host by itself.
+	ListsMirrors bool
 }
 
 // Blobs gives access to the blobs of the mesh. Implementations are safe for concurrent use.

@@ -29,6 +29,8 @@ type request struct {
 	query url.Values
 	// runtime is set for requests by tag.
 	runtime Runtime
+	// listsMirrors: the client is a runtime that would ask the mirrors of this host by itself.
+	listsMirrors bool
 	// whole is the other repository that the name may mean, see ambiguous.go; empty if there is none.
 	whole Ref
 	// fromToken: the client sent a token of this mirror, and auth is the login in it.
@@ -116,7 +118,8 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 		rq.whole = whole
 	}
 	registry, _ := namedRegistry(rt.name, rq.query.Get("ns"), m.origin.Listed)
-	if runtime := hostmirrors.RuntimeOf(r, registry != ""); rt.tag != "" && len(m.origin.TagMirrors(rq.Ref.Registry, runtime)) > 0 {
+	runtime := hostmirrors.RuntimeOf(r, registry != "")
+	if rq.listsMirrors = runtime != NoRuntime; rt.tag != "" && len(m.origin.TagMirrors(rq.Ref.Registry, runtime)) > 0 {
 		rq.runtime = runtime
 	}
 	if rq, err = m.openToken(rq); err != nil || rq.Auth == "" {

@@ -41,7 +41,7 @@ func (registryBlobs) Stat(digest.Digest) (int64, bool) { return 0, false }
 
 // Open implements mirror.Blobs.
 func (b registryBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, error) {
-	r := origin.BlobRequest{Ref: w.Ref, Digest: w.Digest, Length: -1, Authorization: w.Authorization}
+	r := origin.BlobRequest{Ref: w.Ref, Digest: w.Digest, Length: -1, Authorization: w.Authorization, RegistryFirst: b.avoidsMirrors(w)}
 	if w.Size < 0 {
 		var err error
 		if w.Size, err = b.origin.HeadBlob(ctx, r); err != nil {
@@ -52,6 +52,12 @@ func (b registryBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob
 		return nil, fmt.Errorf("open blob %s of %s: the registry does not tell its size", w.Digest, w.Ref)
 	}
 	return &directBlob{registryBlobs: b, request: r, size: w.Size}, nil
+}
+
+// avoidsMirrors reports whether the registry is asked before the host's mirrors. Nobody ever verifies
+// a range that is passed on, so a damaged mirror would fail every try of a client that does not use it.
+func (b registryBlobs) avoidsMirrors(w mirror.BlobWant) bool {
+	return w.Len > 0 && !w.ListsMirrors && len(b.origin.HostMirrorsOf(w.Registry)) > 0
 }
 
 // directBlob is a blob that is read from its registry for one client. It implements mirror.Blob.
@@ -116,7 +122,7 @@ func (r *resumed) Read(p []byte) (int, error) {
 // ends.
 func (b *directBlob) open(ctx context.Context, off, n int64) (io.Reader, error) {
 	q := b.request
-	q.Offset = off
+	q.Offset, q.OrWhole = off, true
 	if off+n < b.size {
 		q.Length = n
 	}

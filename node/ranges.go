@@ -82,6 +82,7 @@ func (b *rangesBlob) openRegistry(ctx context.Context) (err error) {
 	defer context.AfterFunc(ctx, stop)()
 	w, begun := b.want, time.Now()
 	request := origin.BlobRequest{Ref: w.Ref, Digest: w.Digest, Authorization: w.Authorization, Patience: partsPatience}
+	request.RegistryFirst = b.blobs.registry.avoidsMirrors(w)
 	if b.answer, err = b.blobs.registry.origin.Parts(life, request, w.Size, w.Ranges); err != nil {
 		stop()
 		log.Debugw("cannot pass ranges on, fetching their pieces", "blob", w.Digest, "origin", w.Registry, "err", err)

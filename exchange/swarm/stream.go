@@ -157,7 +157,7 @@ func (st *stream) placeWindows(room int) {
 func (st *stream) shorten(f *fetch) {
 	b := st.b
 	gap := false
-	for i := range f.count {
+	for i := int(f.next - f.first); i < f.count; i++ {
 		switch p := f.first + PieceIndex(i); {
 		case b.origin.noRange || b.have.Has(p):
 		case !b.target.Has(p):

@@ -30,6 +30,8 @@ type BlobRequest struct {
 	// reached or does not send the blob, and then the last one first. It is for a blob that a mirror
 	// may have sent damaged.
 	RegistryFirst bool
+	// OrWhole takes the whole blob if a registry sends it in place of a later part.
+	OrWhole bool
 }
 
 // Blob opens a blob or a part of it. A Length that reaches past the end is cut. If the origin
@@ -128,8 +130,11 @@ func (r BlobRequest) describe(a *answer) (*Body, error) {
 	b := &Body{Size: a.ContentLength, FromMirror: a.mirror != nil, left: a.ContentLength}
 	switch a.StatusCode {
 	case http.StatusOK:
-		if r.Offset > 0 {
-			return nil, r.whyNoRange(a)
+		switch {
+		case r.cannotBeWhole(a):
+			return nil, errNotTheBlob
+		case r.Offset > 0 && !r.OrWhole:
+			return nil, ErrNoRange
 		}
 		if b.left < 0 {
 			b.sum = r.Digest.Verifier()
@@ -162,12 +167,11 @@ func (r BlobRequest) describe(a *answer) (*Body, error) {
 // says nothing about ranges.
 var errNotTheBlob = fmt.Errorf("%w: the response is not the blob", ErrInvalid)
 
-// whyNoRange returns the error for a response with status 200 to a request for a later part of a blob.
-func (r BlobRequest) whyNoRange(a *answer) error {
-	if a.ContentLength >= 0 && a.ContentLength <= r.Offset || a.ContentLength < 0 && a.isWebPage() {
-		return errNotTheBlob
-	}
-	return ErrNoRange
+// cannotBeWhole reports whether a response with status 200 to a request for a range is something else
+// than the whole blob: it is too short for that, or a web page.
+func (r BlobRequest) cannotBeWhole(a *answer) bool {
+	tooShort := r.Offset > 0 && a.ContentLength >= 0 && a.ContentLength <= r.Offset
+	return tooShort || (r.Offset > 0 || r.Length > 0) && a.isWebPage()
 }
 
 func (a *answer) isWebPage() bool {
