@@ -179,8 +179,8 @@ func (e *episode) passBy() {
 			// They have stocks of their own, because they draw at the same time.
 			fresh, begun := e.clear.fork(), e.clear.fork()
 			bystanders.Go(func() {
-				e.checkSeedReads("a new layer", fresh.image(g, fresh.size()))
-				e.checkSeedReads("a layer that the seed has in part", e.beginAtSeed(begun.image(g, begun.size())))
+				e.checkSeedReads("a new layer", fresh.image(g, fresh.size()), 0)
+				e.checkSeedReads("a layer that the seed has in part", e.beginAtSeed(begun.image(g, begun.size())), firstPiece)
 			})
 		}
 	}
@@ -196,20 +196,26 @@ func (e *episode) pullUnharmed(n *harness.Node, o order) bool {
 	return err == nil
 }
 
+// firstPiece is what the range of beginAtSeed costs, in a layer of several pieces.
+const firstPiece = 512 << 10
+
 // beginAtSeed reads the first bytes of an image's layer through the seed. The seed then needs a
-// second request for the rest, as it does for a layer of more than 64 MiB, which would take long.
+// second request for the whole, as it does for a layer of more than 64 MiB, which would take long.
 func (e *episode) beginAtSeed(img *image) *image {
 	e.pullUnharmed(e.seedNode, rangeOrder(img, span{0, 1000}))
 	return img
 }
 
 // checkSeedReads checks that the victims' host still gets layers through the seed, which reads
-// them once. A host that reads from the registry itself has waited in vain for the seed.
-func (e *episode) checkSeedReads(what string, img *image) {
+// them once. A host that reads from the registry itself has waited in vain for the seed. The seed
+// reads the unverified bytes of an earlier range again, unless these were still arriving.
+func (e *episode) checkSeedReads(what string, img *image, unverified int64) {
 	if !e.pullUnharmed(e.host, imageOrder(img)) {
 		return
 	}
-	if l := img.layers[0]; !maps.Equal(l.readers(), map[string]int64{e.seedNode.Name: l.size}) {
+	l := img.layers[0]
+	seedRead := func(n int64) bool { return maps.Equal(l.readers(), map[string]int64{e.seedNode.Name: n}) }
+	if !seedRead(l.size) && !seedRead(l.size+unverified) {
 		e.errorf("%s pulled %s, which has nothing to do with the fault, and the seed (%s) did not read its %d bytes alone and once: %v",
 			e.host.Name, what, e.seedNode.Name, l.size, l.readers())
 	}
