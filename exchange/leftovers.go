@@ -12,7 +12,7 @@ import (
 // responds or a peer sends one of them, so that a pull that fails in an outage takes nothing away from lazy pullers.
 
 // continuesRanges reports whether a client wants the end of a blob of which this node has ranges. It has
-// probably read those itself, and fetching the whole blob would read them again.
+// probably read those itself, and a pull of the whole blob would read them again.
 func (x *Exchange) continuesRanges(w Want) bool {
 	if w.Off == 0 || w.End != w.Size || w.Class != swarm.Foreground {
 		return false

@@ -329,14 +329,14 @@ func TestWrongPiecesDoNotComeBack(t *testing.T) {
 	})
 }
 
-// A download that begins with a closed range and ends with an open one costs one copy.
+// A download that begins with a closed range and ends with an open one brings the whole blob for one copy.
 func TestOpenRangeContinuesClosedOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		data, d := content(4<<20, 71)
 		o := newOrigin(data)
 		n := simulatedMesh(t, nodeConfig{origin: o})[0]
 		n.pullPart(t, data, d, 0, 1<<20, true)
-		n.pullPart(t, data, d, 1<<20, 3<<20, false)
+		n.pullPart(t, data, d, 2<<20, 2<<20, false)
 		time.Sleep(time.Second)
 		if _, verified := n.Stat(d); !verified || o.sent.Load() != int64(len(data)) {
 			t.Errorf("%s copies; verified: %t", copies(o, data), verified)

@@ -232,7 +232,8 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 		x.finishUnused(p)
 		return h, nil
 	}
-	w.Sparse = w.Sparse || x.continuesRanges(w)
+	rest := !w.Sparse && x.continuesRanges(w)
+	w.Sparse = w.Sparse || rest
 	reader, ok := p.users.join(w)
 	if !ok { // the pull is about to end
 		<-p.left
@@ -250,7 +251,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	ownMirror := sparse && !w.Origin.Zero() && !p.lacksMirror.Load() // the seed may have none
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
-		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse,
+		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse, Rest: rest && x.store.Fits(w.Size) == nil,
 		Small: w.Small, OriginAway: w.OriginAway,
 	}
 	if w.prefetch {

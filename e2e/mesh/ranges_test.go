@@ -14,7 +14,7 @@ import (
 )
 
 // A client requests ranges of a blob that the node does not have. The node fetches only the pieces
-// that cover the ranges.
+// that cover the ranges. A pull of the whole blob reads these unverified pieces again.
 func TestColdRangesCostTheirPieces(t *testing.T) {
 	t.Parallel()
 	m := harness.NewMesh(t, harness.SeedIn("east"))
@@ -44,7 +44,9 @@ func TestColdRangesCostTheirPieces(t *testing.T) {
 	}
 	_, err := harness.Fetch(context.Background(), "http://"+m.Nodes[0].Mirror()+path, b.Hash)
 	harness.Must(t, err)
-	m.CheckCopies(t, size, 1)
+	if sent, again := m.Registry.Proxy.Counts().BlobBytes, m.Nodes[0].Status(t).OriginBytes["unverified"]; sent != size+want || again != want {
+		t.Errorf("the registry has sent %d bytes, %d of them as unverified; want %d and %d", sent, again, size+want, want)
+	}
 }
 
 // A client got the first part of a blob from one node and requests the rest from another. That
@@ -68,7 +70,7 @@ func TestPullResumesAtAnotherNode(t *testing.T) {
 	m.CheckCopies(t, size, 1)
 }
 
-// However large a range is, it costs only its pieces, and the seed stays out of it. A client that
+// However large a range is, it costs only its pieces, which the seed reads. A client that
 // resumes a download by an open range ends with the whole blob in the cache, for one copy in all.
 func TestOnlyAnOpenRangeFetchesTheWholeBlob(t *testing.T) {
 	t.Parallel()
@@ -85,7 +87,7 @@ func TestOnlyAnOpenRangeFetchesTheWholeBlob(t *testing.T) {
 	read(fmt.Sprint("0-", part-1), b.Data[:part])
 	read(fmt.Sprint(-part), b.Data[size-part:])
 	testkit.Eventually(t, "the end of the node's fetch", func() bool { return n.Status(t).Pulls.N == 0 })
-	if sent, atSeed := m.Registry.Proxy.Counts().BlobBytes, m.Nodes[1].Status(t).BytesIn.Network(); sent != 2*part || atSeed != 0 {
+	if sent, atSeed := m.Registry.Proxy.Counts().BlobBytes, m.Nodes[1].Status(t).BytesIn.Network(); sent != 2*part || atSeed != 2*part {
 		t.Errorf("two ranges of %d bytes: the registry has sent %d, the seed has fetched %d", part, sent, atSeed)
 	}
 	read(fmt.Sprint(size/2, "-"), b.Data[size/2:])

@@ -111,6 +111,13 @@ func (b *blob) addPeerRange(a ask) {
 	b.work()
 }
 
+// addRest makes a session for ranges fetch all pieces, for as long as it lasts.
+func (b *blob) addRest() {
+	if b.partsOnly && b.shares() {
+		b.addPeerRange(ask{from: b.me, AskSeed: AskSeed{End: b.size}})
+	}
+}
+
 // endServedRanges forgets the ranges of peers whose pieces are all here.
 func (b *blob) endServedRanges() {
 	b.removeReaders(func(r reader) bool {

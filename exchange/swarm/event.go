@@ -108,6 +108,9 @@ type (
 		// Sparse means that only the pieces that local readers need are fetched. It requires Size.
 		// If Wanted comes again without Sparse, the session fetches the whole blob.
 		Sparse bool
+		// Rest, with Sparse, has all other pieces fetched as one more range. Unlike a session for the whole
+		// blob, that keeps the leftovers of earlier ranges.
+		Rest bool
 	}
 	// Reading reports that local reader Reader (unique in the blob) waits at byte Off and will
 	// read up to End (exclusive; -1: to the end). It is repeated each time the reader has moved

@@ -77,10 +77,10 @@ func (b *blob) staleRanges() Bitmap {
 	return stale
 }
 
-// isInRange reports whether a piece belongs to the range of a reader, who may have passed it.
+// isInRange reports whether a piece belongs to the range of a client, which may have passed it.
 func (b *blob) isInRange(p PieceIndex) bool {
 	return slices.ContainsFunc(b.readers, func(r reader) bool {
-		return p >= b.layout.Piece(max(r.start, 0)) && int64(p)*b.layout.PieceSize < r.limit(b.size)
+		return r.peer != b.me && p >= b.layout.Piece(max(r.start, 0)) && int64(p)*b.layout.PieceSize < r.limit(b.size)
 	})
 }
 

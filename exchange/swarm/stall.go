@@ -1,6 +1,9 @@
 package swarm
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // lastResortTurn is the time between two nodes that go to the origin as a last resort.
 const lastResortTurn = 500 * time.Millisecond
@@ -84,7 +87,8 @@ func (b *blob) hasReadAll() bool {
 // abandoned reports whether the local readers have been gone for so long that the session ends. A
 // seed goes on with a whole blob, unless the origin sends nothing and no peer waits any more.
 func (b *blob) abandoned() bool {
-	unreadFor := func(d time.Duration) bool { return len(b.readers) == 0 && b.now.Sub(b.lastRead) > d }
+	read := slices.ContainsFunc(b.readers, func(r reader) bool { return r.peer != b.me })
+	unreadFor := func(d time.Duration) bool { return !read && b.now.Sub(b.lastRead) > d }
 	switch {
 	case !b.shares():
 		return unreadFor(min(b.cfg.Linger, streamLinger))
