@@ -249,7 +249,7 @@ func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.
 			return ctx.Err()
 		}
 		f.x.dropStale(p)
-		f.reason = p.reasonFor(f.Why, i)
+		f.reason = f.x.reasonFor(p, f.Why, i)
 		f.progress.begin(0)
 		began := time.Now()
 		buf, err := f.readPiece(ctx, i, slow)

@@ -376,3 +376,19 @@ func TestLateRangeAtAnOriginWithoutRanges(t *testing.T) {
 		}
 	})
 }
+
+// A host that has only some of a seed's wrong pieces cannot notice that by itself. The seed tells it.
+func TestSeedTakesWrongPiecesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 79)
+		o := newOrigin(data)
+		nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o, seed: true})
+		nodes[0].readBadRange(t, o, data)
+		_, _ = nodes[0].readRange(d, len(data), 2<<20, 10)
+		if _, err := nodes[1].download(d, len(data), 1<<20); err == nil {
+			t.Fatal("the seed has not noticed the bad range")
+		}
+		time.Sleep(time.Second)
+		nodes[0].pullPart(t, data, d, badByte, 10, true)
+	})
+}

@@ -47,8 +47,12 @@ func originSupplier(why swarm.Reason) Supplier {
 }
 
 // reasonFor returns why piece i is read from the origin, in a fetch for which the core has named why.
-func (p *pull) reasonFor(why swarm.Reason, i swarm.PieceIndex) swarm.Reason {
-	if why == swarm.FirstCopy && p.offers.isLeftover(i) {
+func (x *Exchange) reasonFor(p *pull, why swarm.Reason, i swarm.PieceIndex) swarm.Reason {
+	switch {
+	case why != swarm.FirstCopy:
+	case isRecent(x.provedWrong.Get(p.digest)):
+		return swarm.PeersSentJunk
+	case p.offers.isLeftover(i):
 		return swarm.Unverified
 	}
 	return why

@@ -132,9 +132,6 @@ func (x *Exchange) discard(d digest.Digest) {
 		}
 	}
 	x.blameMirror(p) // the size may have been wrong
-	if p.bytesIn.origin.Load() > 0 {
-		p.changeOffers(func(o *offers) { o.addLeftovers(p.state.held()) })
-	}
 	p.state.discard(end)
 	x.storeTask(p, func() {
 		if err := p.resetPartial(); err != nil {

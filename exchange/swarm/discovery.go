@@ -211,12 +211,18 @@ func (ds *discovery) handleMembers(from PeerID, msg Members) {
 	ds.b.work()
 }
 
-// handleRefuse notes that a seed cannot fetch the blob.
+// handleRefuse notes that a seed cannot fetch the blob. With OriginInvalid, it has read wrong bytes.
 func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 	ds.answered(from)
-	if ds.retryAt = ds.now.Add(refusalMemory); why == OriginInvalid {
-		ds.retryAt, ds.wrongReads = ds.now, ds.wrongReads+1 // the next response may be right
+	if why == OriginInvalid && ds.b.state.incomplete() {
+		ds.b.trust.dropPiecesOf(from)
+		if ds.wrongReads++; ds.wrongReads <= maxWrongReads { // the origin's next response may be right
+			ds.askSeed(ds.member(from))
+			ds.b.work()
+			return
+		}
 	}
+	ds.retryAt = ds.now.Add(refusalMemory)
 	if !slices.Contains(ds.refused, from) {
 		ds.refused = append(ds.refused, from)
 		if why == OriginNearer && !ds.insisted {

@@ -118,12 +118,6 @@ func (tr *trust) handleDisproved() {
 		return
 	}
 	tr.disproved = true
-	b.stopAll()
-	tr.emit(Discard{Digest: b.digest})
-	b.clearPieces()
-	b.updateTarget()
-	b.neighbours.forgetLeftovers()
-	b.neighbours.greetAgain("")
-	b.progressed()
+	b.startOver()
 	b.work()
 }

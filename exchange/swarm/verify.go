@@ -85,6 +85,7 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	mayBeOthers := len(attesters) > 0 || e.FromMirror && tr.repairs <= maxRepairs || b.hasEarlierPieces()
 	if !mayBeOthers || b.origin.ref.Zero() {
 		b.noteMisread()
+		b.leases.dropAllOf(tr.cfg.Self) // others have to read these units again
 		b.giveUp(GaveUpCorrupt)
 		return
 	}
@@ -116,6 +117,27 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	b.claims.renewNow()
 	b.origin.revive()
 	b.work()
+}
+
+// dropPiecesOf starts over if this node has pieces that a peer has signed, because that peer has found
+// its own bytes wrong. Nobody is blamed.
+func (tr *trust) dropPiecesOf(id PeerID) {
+	if b := tr.b; b.state.fetches() && slices.Contains(b.otherAttesters(tr.cfg.Self), id) {
+		b.startOver()
+	}
+}
+
+// startOver drops all pieces. The neighbours may be dropping theirs too, so they are asked again.
+func (b *blob) startOver() {
+	b.stopAll()
+	b.emit(Discard{Digest: b.digest})
+	b.clearPieces()
+	b.updateTarget()
+	for _, n := range b.neighbours.all {
+		b.neighbours.forgetHave(n)
+	}
+	b.neighbours.greetAgain("")
+	b.progressed()
 }
 
 func (b *blob) noteMisread() { b.misread = true }
