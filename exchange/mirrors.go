@@ -7,10 +7,11 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// A mirror may have a damaged layer, and that shows only when the last byte has come. So a node reads a
-// blob from the registry instead of its mirrors in two cases: that blob has proved wrong before,
-// or a host that has no mirror waits for the same pieces. A seed does so for all blobs of a registry whose
-// mirrors keep sending wrong ones.
+// A mirror may have a damaged layer, and that shows only when the last byte has come. So a node asks
+// the registry before its mirrors
+//   - for a blob that has proved wrong before,
+//   - for a blob that a host without a mirror wants too,
+//   - as a seed, for all blobs of a registry whose mirrors keep sending wrong ones.
 
 const (
 	mirrorNoteTime = time.Hour // how long each case counts
