@@ -112,7 +112,7 @@ func (o *oracle) checkPulls(r record, bad int) {
 			o.report(certain, "wrong bytes", "%v: %v", p, all)
 		case errors.Is(all, errGaveUp):
 			o.report(ifRepeated, "pull hangs", "%v: %v", p, all)
-		case errors.Is(all, errNoRoom) && slices.ContainsFunc(o.targets(p), func(i int) bool { return !o.hosts[i].roomy() }):
+		case errors.Is(all, errNoRoom) && o.mayLackRoom(p):
 		case !got.done:
 			o.report(certain, "pull fails", "%v, %d times: %v", p, len(got.failures), got.failures[len(got.failures)-1])
 		case len(got.failures) > allowed:
@@ -188,4 +188,11 @@ func (o *oracle) checkNode(host int, r record) {
 			o.report(proof, "honest host blamed", "host %d avoids a peer for %v: %s", host+1, left.Round(time.Second), q.Why)
 		}
 	}
+}
+
+// mayLackRoom reports whether a preheat needs a host whose cache may be too small. A private image also
+// passes through the cache of the host that was asked, because that host has the credentials.
+func (o *oracle) mayLackRoom(p pull) bool {
+	lacksRoom := func(i int) bool { return !o.hosts[i].roomy() }
+	return slices.ContainsFunc(o.targets(p), lacksRoom) || slices.Contains(o.private, p.repo) && lacksRoom(p.host)
 }
