@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -39,7 +40,7 @@ func launchWithRestarts(t *testing.T, c Config) *testNode {
 		stopped = true
 		select {
 		case err := <-done:
-			if err != nil {
+			if err != nil && !errors.Is(err, errStopped) { // it may be in the middle of a restart
 				t.Errorf("the node ended with %v", err)
 			}
 		case <-time.After(time.Minute):

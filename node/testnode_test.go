@@ -113,12 +113,15 @@ var eventually = testkit.Eventually
 
 func (n *testNode) path(name string) string { return inDataDir(&n.cfg, name) }
 
+// peerAddr waits for the node's address. The file is missing while the node restarts in a new zone.
 func (n *testNode) peerAddr(t *testing.T) string {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(n.cfg.DataDir, PeerAddrFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	var raw []byte
+	eventually(t, PeerAddrFile, func() bool {
+		var err error
+		raw, err = os.ReadFile(filepath.Join(n.cfg.DataDir, PeerAddrFile))
+		return err == nil
+	})
 	return strings.TrimSpace(string(raw))
 }
 
