@@ -63,4 +63,5 @@ var kindTexts = map[swarm.OriginErrorKind]string{
 	swarm.OriginRefused:      "registry not listed",
 	swarm.OriginNoRange:      "origin ignores ranges",
 	swarm.OriginInvalid:      "origin's answer is invalid",
+	swarm.OriginWrongBytes:   "origin sent wrong bytes",
 }

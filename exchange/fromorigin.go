@@ -113,7 +113,7 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 		return err
 	}
 	if body.FromMirror {
-		p.noteMirror(q)
+		p.mirrors.noteResponse(q)
 	}
 	body.ReadCloser = closeOnce(body.ReadCloser)
 	if size := p.state.openedSize(); body.Size < 0 && size >= 0 {

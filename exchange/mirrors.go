@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -23,7 +24,7 @@ const (
 func (x *Exchange) avoidsMirrors(p *pull, registry string) bool {
 	faults, _ := x.mirrorFaults.Get(registry)
 	forOthers := isRecent(x.wantedWithoutMirror.Get(p.digest)) && x.cfg.HasMirror(registry) || x.cfg.Seed && faults.repeated()
-	return forOthers && !p.needsMirror.Load() || isRecent(x.provedWrong.Get(p.digest))
+	return forOthers && !p.mirrors.areNeeded() || isRecent(x.provedWrong.Get(p.digest))
 }
 
 // mirrorFaults is when the mirrors of a registry have sent the last two wrong blobs.
@@ -35,13 +36,34 @@ func (f mirrorFaults) repeated() bool {
 	return time.Since(f.last) < mirrorNoteTime && f.last.Sub(f.before) < mirrorNoteTime
 }
 
-// noteMirror notes that a mirror has responded to a request of a pull.
-func (p *pull) noteMirror(q OriginRequest) {
-	p.readMirror.Store(true)
+// mirrorUse is what a pull knows about the host's mirrors. It is safe for concurrent use.
+type mirrorUse struct {
+	absent  atomic.Bool // a local client wants the blob from a registry for which the host has no mirror
+	needed  atomic.Bool // the registry was asked first, and only a mirror has delivered
+	suspect atomic.Bool // pieces have come from a mirror since the last discard
+}
+
+// noteClient notes whether the host has a mirror for the registry that a local client has named.
+func (m *mirrorUse) noteClient(hasMirror bool) { m.absent.Store(!hasMirror) }
+
+// noteResponse notes that a mirror has responded to q.
+func (m *mirrorUse) noteResponse(q OriginRequest) {
+	m.suspect.Store(true)
 	if q.RegistryFirst {
-		p.needsMirror.Store(true)
+		m.needed.Store(true)
 	}
 }
+
+func (m *mirrorUse) areAbsent() bool { return m.absent.Load() }
+func (m *mirrorUse) areNeeded() bool { return m.needed.Load() }
+
+// maySupply reports whether the bytes for a client may come from a mirror.
+func (m *mirrorUse) maySupply(w Want) bool {
+	return !w.Origin.Zero() && !m.absent.Load() || m.suspect.Load()
+}
+
+// noteDiscard notes that all pieces are dropped, and reports whether some were from a mirror.
+func (m *mirrorUse) noteDiscard() bool { return m.suspect.Swap(false) }
 
 func isRecent(at time.Time, noted bool) bool { return noted && time.Since(at) < mirrorNoteTime }
 
@@ -51,7 +73,7 @@ func isRecent(at time.Time, noted bool) bool { return noted && time.Since(at) < 
 func (x *Exchange) blameMirror(p *pull) bool {
 	before := isRecent(x.provedWrong.Get(p.digest))
 	x.provedWrong.Add(p.digest, time.Now())
-	read := p.readMirror.Swap(false)
+	read := p.mirrors.noteDiscard()
 	if read {
 		log.Warnw("a mirror may have sent wrong bytes, asking the registry first", "blob", p.digest, "origin", p.origins.repository())
 	}
@@ -80,7 +102,7 @@ func (x *Exchange) withMirrorFlag(msg swarm.Message) swarm.Message {
 // mirror.
 func (x *Exchange) lacksMirror(d digest.Digest) bool {
 	p := x.pulls.get(d)
-	return p != nil && p.lacksMirror.Load()
+	return p != nil && p.mirrors.areAbsent()
 }
 
 // noteMirrorFlag remembers the blobs that hosts without a mirror want.

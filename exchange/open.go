@@ -243,12 +243,12 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	h.want.Authorization, h.want.waiting = "", nil
 	if !w.Origin.Zero() {
 		p.origins.add(w.Origin, w.Authorization)
-		p.lacksMirror.Store(!x.cfg.HasMirror(w.Origin.Registry))
+		p.mirrors.noteClient(x.cfg.HasMirror(w.Origin.Registry))
 	}
 	p.trace.Follow(w.waiting)
 	x.introducePartial(w.Digest, w.Size) // so that seeds know these pieces before they read the origin
 	sparse := w.Sparse && !p.users.partsCover(w.Size)
-	ownMirror := sparse && !w.Origin.Zero() && !p.lacksMirror.Load() // the seed may have none
+	ownMirror := sparse && !w.Origin.Zero() && !p.mirrors.areAbsent() // the seed may have none
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
 		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse, Rest: rest && x.store.Fits(w.Size) == nil,

@@ -30,6 +30,7 @@ type pull struct {
 	tasks     taskQueue   // opens, verifies, resets and closes the blob in the order the core asked for
 	users     users       // for whom the pull stays open
 	origins   origins     // where the blob can be read
+	mirrors   mirrorUse   // whether it is read through the host's mirrors
 	runs      originRuns  // what is being read there
 	attesters attesters   // whose signed hashes are accepted
 	unsized   unsizedRead // progress of reading a blob of unknown size
@@ -38,10 +39,7 @@ type pull struct {
 	bytesIn   account
 	trace     *tracing.Blob // nil without traces
 
-	dropping    sync.Mutex  // held while stale pieces are dropped (leftovers.go)
-	readMirror  atomic.Bool // pieces have come from a mirror since the last discard (mirrors.go)
-	needsMirror atomic.Bool // the registry was asked first, and has failed
-	lacksMirror atomic.Bool // a local client would read the blob from the registry itself
+	dropping sync.Mutex // held while stale pieces are dropped (leftovers.go)
 
 	originAsked   atomic.Pointer[time.Time] // for the first time (waits.go)
 	loggedReasons atomic.Uint32             // a bit for each swarm.Reason (reasons.go)

@@ -239,6 +239,10 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 		if lacks <= 3 {
 			refusal.Kind = swarm.OriginNearer
 		}
+		wrongBytes := swarm.Refuse{Digest: d, Kind: swarm.OriginWrongBytes}
+		if got := a.toOlder(to.host.ID(), wrongBytes).(swarm.Refuse); (got.Kind == swarm.OriginInvalid) != (lacks > 0) {
+			t.Errorf("a peer that lacks %d protocols gets %+v", lacks, got)
+		}
 		for _, m := range []swarm.Message{
 			swarm.Join{Digest: d},
 			swarm.Arriving{Digest: d, Pieces: []swarm.Units{{First: 1, Count: 1}}},

@@ -13,8 +13,11 @@ func (p *Peers) ReadsRanges(seed peer.ID) bool { return p.speaks(seed, Protocol)
 func (p *Peers) toOlder(to peer.ID, msg swarm.Message) swarm.Message {
 	switch m := msg.(type) {
 	case swarm.Refuse:
-		if m.Kind == swarm.OriginNearer && !p.speaks(to, protocol5) {
+		switch {
+		case m.Kind == swarm.OriginNearer && !p.speaks(to, protocol5):
 			m.Kind = swarm.OriginRefused
+		case m.Kind == swarm.OriginWrongBytes && !p.speaks(to, Protocol):
+			m.Kind = swarm.OriginInvalid
 		}
 		return m
 	case swarm.Hello:

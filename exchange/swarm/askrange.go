@@ -101,11 +101,16 @@ func (a ask) isRange() bool { return a.End > 0 }
 
 // addPeerRange makes this seed fetch a range for a peer, as it would for a local reader.
 func (b *blob) addPeerRange(a ask) {
-	covers := func(r reader) bool { return r.peer != nil && r.off <= a.Off && a.End <= r.end }
+	b.addRange(reader{kind: peerRange, peer: a.from.ID, start: a.Off, off: a.Off, end: a.End})
+}
+
+// addRange adds a range that no local client reads. It lasts until its pieces are here.
+func (b *blob) addRange(r reader) {
+	covers := func(o reader) bool { return o.kind != localReader && o.off <= r.off && r.end <= o.end }
 	if !b.state.incomplete() || len(b.readers) >= maxPeerRanges || slices.ContainsFunc(b.readers, covers) {
 		return
 	}
-	b.addReader(reader{peer: a.from, start: a.Off, off: a.Off, end: a.End})
+	b.addReader(r)
 	b.updateTarget()
 	b.endServedRanges()
 	b.work()
@@ -114,14 +119,14 @@ func (b *blob) addPeerRange(a ask) {
 // addRest makes a session for ranges fetch all pieces, for as long as it lasts.
 func (b *blob) addRest() {
 	if b.partsOnly && b.shares() {
-		b.addPeerRange(ask{from: b.me, AskSeed: AskSeed{End: b.size}})
+		b.addRange(reader{kind: restOfBlob, end: b.size})
 	}
 }
 
-// endServedRanges forgets the ranges of peers whose pieces are all here.
+// endServedRanges forgets the ranges of addRange whose pieces are all here.
 func (b *blob) endServedRanges() {
 	b.removeReaders(func(r reader) bool {
-		if r.peer == nil || b.size < 0 {
+		if r.kind == localReader || b.size < 0 {
 			return false
 		}
 		first, end := b.ahead(r)
@@ -129,7 +134,7 @@ func (b *blob) endServedRanges() {
 	})
 }
 
-// endPeerRanges forgets the ranges that one peer has asked for or, if id is empty, those of all.
+// endPeerRanges forgets the ranges that one peer has asked for or, if id is empty, all of addRange.
 func (b *blob) endPeerRanges(id PeerID) {
-	b.removeReaders(func(r reader) bool { return r.peer != nil && (id == "" || r.peer.ID == id) })
+	b.removeReaders(func(r reader) bool { return r.kind != localReader && (id == "" || r.peer == id) })
 }

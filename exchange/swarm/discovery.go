@@ -211,10 +211,10 @@ func (ds *discovery) handleMembers(from PeerID, msg Members) {
 	ds.b.work()
 }
 
-// handleRefuse notes that a seed cannot fetch the blob. With OriginInvalid, it has read wrong bytes.
+// handleRefuse notes that a seed cannot fetch the blob.
 func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 	ds.answered(from)
-	if why == OriginInvalid && ds.b.state.incomplete() {
+	if why == OriginWrongBytes && ds.b.state.incomplete() {
 		ds.b.trust.dropPiecesOf(from)
 		if ds.wrongReads++; ds.wrongReads <= maxWrongReads { // the origin's next response may be right
 			ds.askSeed(ds.member(from))

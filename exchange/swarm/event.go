@@ -33,6 +33,7 @@ const (
 	OriginNoRange      OriginErrorKind = 6 // the whole blob came, not the range
 	OriginInvalid      OriginErrorKind = 7 // contradicting sizes, or a body that is too short
 	OriginNearer       OriginErrorKind = 8 // only in Refuse: other seeds are better placed
+	OriginWrongBytes   OriginErrorKind = 9 // only in Refuse: the pieces that the seed has read fail the digest check
 )
 
 // Failure says why a piece did not come from a peer, or why a peer is in quarantine.

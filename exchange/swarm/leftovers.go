@@ -80,7 +80,7 @@ func (b *blob) staleRanges() Bitmap {
 // isInRange reports whether a piece belongs to the range of a client, which may have passed it.
 func (b *blob) isInRange(p PieceIndex) bool {
 	return slices.ContainsFunc(b.readers, func(r reader) bool {
-		return r.peer != b.me && p >= b.layout.Piece(max(r.start, 0)) && int64(p)*b.layout.PieceSize < r.limit(b.size)
+		return r.kind != restOfBlob && p >= b.layout.Piece(max(r.start, 0)) && int64(p)*b.layout.PieceSize < r.limit(b.size)
 	})
 }
 

@@ -567,7 +567,7 @@ func (w *world) rumour() {
 	case 4, 5:
 		w.say(AskSeed{Digest: d.digest, Size: d.size, Origin: OriginRef{Registry: "r", Repository: "x"}})
 	case 6:
-		w.say(Refuse{Digest: d.digest, Kind: OriginErrorKind(w.pick("kind", 9))})
+		w.say(Refuse{Digest: d.digest, Kind: OriginErrorKind(w.pick("kind", 10))})
 	case 7, 8:
 		w.say(Claim{Digest: d.digest, Scope: Scope(w.pick("scope", 4)), State: ClaimState(w.pick("state", 6)), Units: units})
 	case 9:

@@ -87,7 +87,7 @@ func (b *blob) hasReadAll() bool {
 // abandoned reports whether the local readers have been gone for so long that the session ends. A
 // seed goes on with a whole blob, unless the origin sends nothing and no peer waits any more.
 func (b *blob) abandoned() bool {
-	read := slices.ContainsFunc(b.readers, func(r reader) bool { return r.peer != b.me })
+	read := slices.ContainsFunc(b.readers, func(r reader) bool { return r.kind != restOfBlob })
 	unreadFor := func(d time.Duration) bool { return !read && b.now.Sub(b.lastRead) > d }
 	switch {
 	case !b.shares():

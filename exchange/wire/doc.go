@@ -15,7 +15,7 @@
 //	                                 20 long AskSeed
 //
 // A body is its fields in order, without tags. A changed layout needs a new protocol id. Older
-// nodes know only /meshd/swarm/7, which lacks type 20 and the flags 8 and 16 of Hello; or
+// nodes know only /meshd/swarm/7, which lacks type 20, kind 9 of Refuse and the flags 8 and 16 of Hello; or
 // /meshd/swarm/6, which lacks the types from 18 on; or
 // /meshd/swarm/5, which lacks the types from 16 on; or
 // /meshd/swarm/4, which has neither the types from 13 on nor kind 8 of Refuse; or
