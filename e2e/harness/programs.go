@@ -95,12 +95,12 @@ const buildTime = 20 * time.Minute // at most, on a busy machine that has compil
 // The commits of the first and the last release, which tests of upgrades start from.
 const (
 	FirstRelease = "2e9296e"
-	LastRelease  = "8fc99abc"
+	LastRelease  = "18e2bda5"
 )
 
 // Releases are the commits of all releases, the oldest first. Their nodes have to work in one mesh
 // with today's, and today's program has to go on with their data.
-var Releases = []string{FirstRelease, "c41e586", "41850642", "2eb28981", LastRelease}
+var Releases = []string{FirstRelease, "c41e586", "41850642", "2eb28981", "8fc99abc", LastRelease}
 
 // ReleasedMeshd builds the first release and returns the path of the binary.
 func ReleasedMeshd(t testing.TB) string {
