@@ -95,7 +95,7 @@ func TestScrubRemembersOverRestart(t *testing.T) {
 		for i := range 2 { // the time of the files is not that of the bubble
 			mustRead(t, s, sample(uint64(i), 10*smallPieces))
 		}
-		s.endScrub(s.beginScrub(s.dueForScrub()[0]), true)
+		s.noteScrubbed(s.entries[s.dueForScrub()[0]])
 		s = s.reopened(t)
 		s.startRun(t)
 		time.Sleep(keepHashesFor + time.Hour)

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"slices"
 	"time"
@@ -36,7 +37,7 @@ type scrubber struct {
 }
 
 // PauseScrub(true) pauses the scrubber as soon as it has finished its current piece.
-// PauseScrub(false) lets it continue.
+// PauseScrub(false) lets it continue, and the blob that it was reading is due again.
 func (s *Store) PauseScrub(paused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,9 +83,12 @@ func (s *Store) scrub(ctx context.Context) {
 				continue
 			}
 			err := s.scrubBlob(ctx, pace, e)
-			s.endScrub(e, err == nil || ctx.Err() == nil)
+			stopped := err != nil && ctx.Err() != nil || errors.Is(err, errScrubStopped)
+			if !stopped {
+				s.noteScrubbed(e)
+			}
 			s.forgetChecks(e)
-			if err != nil && ctx.Err() == nil {
+			if err != nil && !stopped {
 				log.Warnw("scrubbing blob failed", "blob", d, "err", err)
 			}
 		}
@@ -146,28 +150,35 @@ func (s *Store) beginScrub(d digest.Digest) *entry {
 	return e
 }
 
-// endScrub ends what beginScrub began. A check counts if it is finished, even with an error.
-func (s *Store) endScrub(e *entry, finished bool) {
+// noteScrubbed notes that a check is finished, even if with an error.
+func (s *Store) noteScrubbed(e *entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e.refs--
-	if finished {
-		e.scrubbed, e.inIndex = s.now(), false
-	}
+	e.scrubbed, e.inIndex = s.now(), false
 }
 
-// scrubBlob hashes all pieces of a blob and takes the blob out of use if one is wrong. The caller
-// has added 1 to e.refs.
+var errScrubStopped = errors.New("the scrubber is paused, or the blob is gone")
+
+// stopsScrub reports whether the scrubber has to close the file of an entry.
+func (s *Store) stopsScrub(e *entry) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.scrubs.Paused || s.entries[e.digest] != e
+}
+
+// scrubBlob hashes all pieces of a blob and takes the blob out of use if one is wrong. It gives back
+// the reference of beginScrub as soon as the file is open: the check of a large blob takes many
+// minutes, and other blobs would be evicted in its place meanwhile.
 func (s *Store) scrubBlob(ctx context.Context, pace *rate.Limiter, e *entry) error {
 	b, err := s.openBlob(e)
-	if err != nil {
+	if s.unref(e); err != nil {
 		return err
 	}
 	defer b.f.Close()
 	r := &pacedReader{ctx: ctx, s: s, f: b.f, pace: pace}
 	for i := range b.checks.hashes {
-		if !s.waitWhilePaused(ctx) {
-			return ctx.Err()
+		if s.stopsScrub(e) {
+			return errScrubStopped
 		}
 		if err := b.checks.hashPiece(r, i); err != nil {
 			if ctx.Err() != nil {

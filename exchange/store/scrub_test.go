@@ -94,6 +94,30 @@ func TestScrubPaused(t *testing.T) {
 	})
 }
 
+func TestScrubbedBlobIsEvictedInItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openScrubbed(t, 1)
+		s.startRun(t)
+		time.Sleep(2 * time.Second)
+		if got := s.Scrub(); got.Bytes == 0 || got.Blobs != 0 {
+			t.Fatalf("the scrubber is not in the middle of the blob: %+v", got)
+		}
+		s.mu.Lock()
+		candidates := slices.Collect(s.evictable())
+		s.mu.Unlock()
+		if len(candidates) != 1 {
+			t.Fatalf("%d blobs may be evicted, want 1", len(candidates))
+		}
+		if err := s.Delete(candidates[0].digest); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Hour)
+		if got := s.Scrub(); got.Bytes >= 10*smallPieces || got.Blobs != 0 || got.Corrupt != 0 {
+			t.Errorf("the scrubber went on with a deleted blob: %+v", got)
+		}
+	})
+}
+
 // The scrubber skips blobs that are being read, but not pinned ones.
 func TestScrubSkipsBlobsInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
