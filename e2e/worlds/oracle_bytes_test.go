@@ -108,13 +108,7 @@ func (o *oracle) checkDirectBytes(r record, bad int) {
 func (o *oracle) checkReasons(r record, bad int) {
 	var extra, largest int64
 	for _, layer := range r.layers() {
-		needed := layer.size()
-		for i := range o.hosts {
-			if r.before[i].complete[layer] && r.after[i].complete[layer] {
-				needed = 0
-			}
-		}
-		extra += max(0, r.sent(layer, true)-needed-piece)
+		extra += max(0, r.sent(layer, true)-r.firstCopy(layer)-piece)
 		largest = max(largest, layer.size())
 	}
 	explained := r.races() + r.read("peer_trickles", "nothing_comes", "wrong_bytes", "unverified", "no_room", "passed_on")
@@ -123,9 +117,25 @@ func (o *oracle) checkReasons(r record, bad int) {
 	}
 }
 
+// firstCopy returns how many bytes of a layer may be read in a step because no host has them. That is
+// nothing if a host keeps the layer. It is more than the layer if a cache evicts it and needs it again.
+func (r record) firstCopy(layer *blob) int64 {
+	most := layer.size()
+	for i, after := range r.after {
+		before := r.before[i]
+		evicted := after.evicted[layer] - before.evicted[layer]
+		if before.complete[layer] && after.complete[layer] && evicted == 0 {
+			return 0
+		}
+		most = max(most, after.stored[layer]+evicted-before.stored[layer])
+	}
+	return most
+}
+
 // checkOneCopy: a layer that the mesh has room for leaves its source once in all steps together.
 // Clients that read little of it may add what they cost, and a pull of the whole layer reads again
-// what range clients have left unverified.
+// what range clients have left unverified. A bad response costs one copy, or one try of each pull that
+// it has spoiled: those hosts no longer trust each other with the layer.
 func (o *oracle) checkOneCopy(r record) {
 	for _, layer := range r.layers() {
 		if !o.canKeep(layer) {
@@ -134,7 +144,9 @@ func (o *oracle) checkOneCopy(r record) {
 		sent, limit := int64(0), layer.size()
 		for i, step := range o.records[:o.now+1] {
 			sent += step.sent(layer, true)
-			limit += int64(o.badResponses(step))*layer.size() + step.races() + step.read("unverified") + piece
+			spoiled := int64(o.badResponses(step)) * layer.size()
+			spoiled = max(spoiled, min(step.read("wrong_bytes"), spoiled*int64(o.hostsThatPull(i, layer))))
+			limit += spoiled + step.races() + step.read("unverified") + piece
 			for j, p := range o.steps[i].pulls {
 				if p.client.readsLittle() {
 					limit += o.cost(p, layer) * int64(1+len(step.results[j].failures))
@@ -145,6 +157,19 @@ func (o *oracle) checkOneCopy(r record) {
 			o.report(ifRepeated, "more than one copy", "the sources have sent %d bytes of %v (%d bytes) so far, want at most %d", sent, layer, layer.size(), limit)
 		}
 	}
+}
+
+// hostsThatPull counts the hosts that read a layer in a step.
+func (o *oracle) hostsThatPull(step int, layer *blob) int {
+	hosts := map[int]bool{}
+	for _, p := range o.steps[step].pulls {
+		for _, host := range o.targets(p) {
+			if o.cost(p, layer) > 0 {
+				hosts[host] = true
+			}
+		}
+	}
+	return len(hosts)
 }
 
 // canKeep reports whether all hosts have room for a layer, or a seed that may read it has.

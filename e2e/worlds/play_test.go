@@ -8,12 +8,17 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/e2e/harness"
+	"github.com/meshd-project/meshd/exchange/store"
 )
 
 // record is what has happened in a step.
@@ -35,6 +40,7 @@ type hostState struct {
 	at       time.Time
 	stored   map[*blob]int64 // bytes
 	complete map[*blob]bool
+	evicted  map[*blob]int64 // bytes, since the node's start
 }
 
 // game is a world that is being played.
@@ -151,7 +157,7 @@ func (g *game) waitUntilIdle() {
 
 func (g *game) states() (all []hostState) {
 	for _, n := range g.mesh.Nodes {
-		s := hostState{at: time.Now(), stored: map[*blob]int64{}, complete: map[*blob]bool{}}
+		s := hostState{at: time.Now(), stored: map[*blob]int64{}, complete: map[*blob]bool{}, evicted: g.evictions(n)}
 		g.ask(n, "/v1/status", &s)
 		var cache struct {
 			Blobs []struct {
@@ -170,6 +176,22 @@ func (g *game) states() (all []hostState) {
 		all = append(all, s)
 	}
 	return all
+}
+
+var evictionLine = regexp.MustCompile(`blob evicted\s+\{"blob": "([^"]+)", "bytes": (\d+)`)
+
+// evictions returns how many bytes of each layer a node has evicted. Only its log names the layers.
+func (g *game) evictions(n *harness.Node) map[*blob]int64 {
+	evicted := map[*blob]int64{}
+	for _, line := range evictionLine.FindAllStringSubmatch(n.Output(), -1) {
+		content, _ := store.Content(digest.Digest(line[1]))
+		size, err := strconv.ParseInt(line[2], 10, 64)
+		harness.Must(g.t, err)
+		if b := g.images.blobs[content.String()]; b != nil && b != b.of.config {
+			evicted[b] += size
+		}
+	}
+	return evicted
 }
 
 // ask reads from a node's admin API, with the token that it takes to see private blobs.
@@ -198,7 +220,7 @@ func (r record) String() string {
 		fmt.Fprintf(&b, "  GET %v %s: %d bytes, complete %v, bad %v, from the mirror %v\n", s.layer, s.asked, s.sent, s.complete, s.bad, s.fromMirror)
 	}
 	for i, h := range r.after {
-		fmt.Fprintf(&b, "  host %d has %v, and has read %v\n", i+1, h.stored, h.OriginBytes)
+		fmt.Fprintf(&b, "  host %d has %v, has evicted %v, and has read %v\n", i+1, h.stored, h.evicted, h.OriginBytes)
 	}
 	return b.String()
 }
