@@ -112,9 +112,12 @@ func (c *Client) openBlob(ctx context.Context, q *query, r BlobRequest) (*Body, 
 	return b, nil
 }
 
-// checkMirrored returns an error if the header of a mirror's response does not fit the request. A
+// checkMirrored returns an error if a mirror's response does not fit the request. A
 // mirror need not support ranges.
 func (r BlobRequest) checkMirrored(a *answer) error {
+	if r.isWebPage(a) {
+		return errNotTheBlob
+	}
 	switch b, err := r.describe(a); {
 	case errors.Is(err, ErrNoRange):
 	case err != nil:
@@ -171,10 +174,23 @@ var errNotTheBlob = fmt.Errorf("%w: the response is not the blob", ErrInvalid)
 // than the whole blob: it is too short for that, or a web page.
 func (r BlobRequest) cannotBeWhole(a *answer) bool {
 	tooShort := r.Offset > 0 && a.ContentLength >= 0 && a.ContentLength <= r.Offset
-	return tooShort || (r.Offset > 0 || r.Length > 0) && a.isWebPage()
+	return tooShort || (r.Offset > 0 || r.Length > 0) && r.isWebPage(a)
 }
 
-func (a *answer) isWebPage() bool {
+// maxWebPage is the size of the largest response that can be a page in place of a blob.
+const maxWebPage = 1 << 20
+
+// isWebPage reports whether the response to a GET is a web page in place of the blob. The type alone
+// does not tell: some servers call all files HTML, and a blob may be a web page.
+func (r BlobRequest) isWebPage(a *answer) bool {
+	if !a.isHTML() || a.StatusCode != http.StatusOK || a.ContentLength > maxWebPage {
+		return false
+	}
+	data, err := a.peek(maxWebPage + 1)
+	return err != nil || len(data) <= maxWebPage && r.Digest.Algorithm().FromBytes(data) != r.Digest
+}
+
+func (a *answer) isHTML() bool {
 	return strings.HasPrefix(a.Header.Get("Content-Type"), "text/html")
 }
 

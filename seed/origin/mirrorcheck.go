@@ -28,12 +28,12 @@ func checkMirrored(q *query, a *answer) (err error) {
 	reference, manifest := q.manifestReference()
 	switch {
 	case a.StatusCode == http.StatusNotModified:
-	case (manifest || q.blob) && a.isWebPage():
+	case q.checkBlob != nil:
+		err = q.checkBlob(a)
+	case (manifest || q.blob) && a.isHTML():
 		err = fmt.Errorf("%w: a web page", ErrInvalid)
 	case manifest:
 		err = checkManifest(q, a, reference)
-	case q.checkBlob != nil:
-		err = q.checkBlob(a)
 	}
 	if err == nil {
 		return nil
