@@ -14,16 +14,13 @@ import (
 // closed the handle by then.
 var ErrGaveWay = fmt.Errorf("the cache gives way to the client: %w", store.ErrNoSpace)
 
-// parallelDownloads is how many blobs a client usually writes at a time. A blob that is still arriving
-// leaves room for all of them. A stored one may be the only copy, so it stays while its own rest fits.
-const parallelDownloads = 8
-
 // giveWay returns ErrGaveWay if the client cannot write the rest of its range while the blob is on the
-// disk. It also ends the blob's pull.
+// disk. It also ends the blob's pull. A blob that is still arriving leaves as much room for each other
+// download under way. A stored one may be the only copy, so it stays while its own rest fits.
 func (r *Reader) giveWay() error {
 	switch rest := r.end - r.off; {
 	case r.blob != nil && r.x.store.IsInTheWay(r.blob.Digest(), rest):
-	case r.pull != nil && r.x.store.IsInTheWay(r.pull.digest, rest*parallelDownloads):
+	case r.pull != nil && r.x.store.IsInTheWay(r.pull.digest, rest*r.x.waiting.Load()):
 		r.x.storeFailed(r.pull, ErrGaveWay)
 	default:
 		return nil
