@@ -124,7 +124,7 @@ func (c *client) try() error {
 	case preheatAll:
 		return c.command(ctx, "preheat", "--wait", "--platform", "linux/amd64", "--scope", "all", name)
 	case pin:
-		return c.command(ctx, "pin", "--platform", "linux/amd64", name)
+		return c.command(ctx, "pin", "--wait", "--platform", "linux/amd64", name)
 	}
 	err := c.getImage(ctx)
 	c.progress()
