@@ -66,6 +66,8 @@ type Exchange struct {
 	compared    *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
 	comparisons *semaphore.Weighted
 
+	readInRanges *lru.Cache[digest.Digest, int64] // bytes that clients have asked for (leftovers.go)
+
 	lost atomic.Pointer[lostPeer] // (waits.go)
 
 	buffers  *buffers            // memory for pieces on their way from the network to the disk
@@ -114,6 +116,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		wantedWithoutMirror: lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
 		mirrorFaults:        lrucache.New[string, mirrorFaults](maxMirrorNotes),
 		compared:            lrucache.New[digest.Digest, int64](maxCompared),
+		readInRanges:        lrucache.New[digest.Digest, int64](maxRangeCounts),
 		comparisons:         semaphore.NewWeighted(maxComparisons),
 	}
 	x.pulls.traces = cfg.Traces

@@ -36,6 +36,12 @@ type originError struct {
 
 func (e *originError) Error() string { return e.text }
 
+// peersReadError is the error of a read for a peer. A local client that has come meanwhile has other
+// credentials, or may read a registry that is not listed.
+type peersReadError struct{ error }
+
+func (e peersReadError) Unwrap() error { return e.error }
+
 // storeError marks an error of the store, as opposed to the origin's.
 type storeError struct{ err error }
 
@@ -59,6 +65,7 @@ func (x *Exchange) readAndReport(ctx context.Context, p *pull, a swarm.FetchOrig
 	p.logSecondCopy(a)
 	p.originAsked.CompareAndSwap(nil, &started)
 	a.Origin = p.origins.choose(a.Origin)
+	_, local := p.origins.use(a.Origin)
 	step := p.trace.Begin(tracing.ReadRegistry)
 	err := x.readOrigin(ctx, p, a)
 	step.End(0, err != nil && ctx.Err() == nil)
@@ -72,6 +79,9 @@ func (x *Exchange) readAndReport(ctx context.Context, p *pull, a swarm.FetchOrig
 		x.storeFailed(p, st.err)
 	default:
 		kind, after := x.classify(err)
+		if !local {
+			err = peersReadError{err}
+		}
 		if p.origins.failed(p.digest, a.Origin, kind, err) {
 			kind, after = swarm.OriginUnreachable, 0 // the core tries again, and the next fetch reads the better origin
 		}
@@ -107,13 +117,9 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 	}
 	off, n := p.originRange(a)
 	x.counters.originRequests.Add(1)
-	q := OriginRequest{Ref: a.Origin, Digest: content, Authorization: authorization, Off: off, N: n, RegistryFirst: x.avoidsMirrors(p, a.Origin.Registry)}
-	body, err := x.origin.Blob(ctx, q)
+	body, err := x.openOrigin(ctx, p, OriginRequest{Ref: a.Origin, Digest: content, Authorization: authorization, Off: off, N: n}, a.ForRanges)
 	if err != nil {
 		return err
-	}
-	if body.FromMirror {
-		p.mirrors.noteResponse(q)
 	}
 	body.ReadCloser = closeOnce(body.ReadCloser)
 	if size := p.state.openedSize(); body.Size < 0 && size >= 0 {
@@ -248,7 +254,6 @@ func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.
 		if !p.state.awaitRoom(ctx.Done(), f.restarts, i) {
 			return ctx.Err()
 		}
-		f.x.dropStale(p)
 		f.reason = f.x.reasonFor(p, f.Why, i)
 		f.progress.begin(0)
 		began := time.Now()

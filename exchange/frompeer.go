@@ -142,7 +142,6 @@ func (d *download) transfer(ctx context.Context) error {
 	if err := d.checkHeader(resp); err != nil {
 		return err
 	}
-	x.dropIfStale(p, d.Piece)
 	d.state = wire.ParseState(resp.Header)
 	x.post(swarm.PieceStarted{Digest: d.Digest, Piece: d.Piece, From: d.To})
 	if !d.Follows {

@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -8,8 +9,8 @@ import (
 )
 
 // A pull of the whole blob reads the pieces again that range clients have left, because nobody has
-// verified them (swarm/leftovers.go). They are stale from then on. They stay on disk until the origin
-// responds or a peer sends one of them, so that a pull that fails in an outage takes nothing away from lazy pullers.
+// verified them (swarm/leftovers.go). They are stale until they have come again. They stay on disk unless
+// one comes with other bytes, so that a pull that fails in an outage takes nothing away from lazy pullers.
 
 // continuesRanges reports whether a client wants the end of a blob of which this node has ranges. It has
 // probably read those itself, and a pull of the whole blob would read them again.
@@ -21,14 +22,27 @@ func (x *Exchange) continuesRanges(w Want) bool {
 	return err == nil && info.FromRanges
 }
 
+// maxRangeCounts is for how many blobs a node remembers how much clients have read in ranges.
+const maxRangeCounts = 4096
+
+// downloadsOversized counts a range, and reports whether clients have read more than half of a blob in
+// ranges that this node can never verify. They download it then, and a bad leftover would fail each try.
+func (x *Exchange) downloadsOversized(w Want) bool {
+	read, _ := x.readInRanges.Get(w.Digest)
+	read += cmp.Or(w.End, w.Size) - w.Off
+	x.readInRanges.Add(w.Digest, read)
+	return read > w.Size/2 && x.store.FitsForClient(w.Size) != nil
+}
+
 // reserveBlob turns a blob that was begun for ranges into one that is fetched whole.
 func (x *Exchange) reserveBlob(a swarm.ReserveBlob) {
 	p := x.pulls.get(a.Digest)
 	if p == nil {
 		return
 	}
-	p.state.markStale(a.Stale)
 	p.changeOffers(func(o *offers) { o.addLeftovers(a.Stale) })
+	none := a.Stale.Count() == 0
+	p.state.markStale(a.Stale)
 	x.storeTask(p, func() {
 		partial := p.state.partial()
 		if partial == nil {
@@ -36,6 +50,10 @@ func (x *Exchange) reserveBlob(a swarm.ReserveBlob) {
 		}
 		if err := x.withRoom(p, partial.Reserve); err != nil {
 			x.diskFailed(p, partial.Size(), partial.Size()-partial.Held(), err)
+		} else if none {
+			p.dropping.Lock()
+			defer p.dropping.Unlock()
+			x.forgetStale(p)
 		}
 	})
 }
@@ -49,24 +67,20 @@ func (x *Exchange) reuseStale(d digest.Digest) {
 	}
 }
 
-// dropStale drops the pull's stale pieces, if there are any. It is called before they are replaced.
-func (x *Exchange) dropStale(p *pull) {
+// confirmsStale reports whether a piece that has come is on disk already, as a stale one. If the stale
+// one has other bytes, it drops all stale pieces.
+func (x *Exchange) confirmsStale(p *pull, piece arrivedPiece) bool {
 	p.dropping.Lock()
 	defer p.dropping.Unlock()
-	x.forgetStale(p)
-}
-
-// dropIfStale is dropStale for a piece that a peer begins to send. If that piece is not stale, it only
-// waits for a drop that is under way.
-func (x *Exchange) dropIfStale(p *pull, i swarm.PieceIndex) {
-	p.dropping.Lock()
-	defer p.dropping.Unlock()
-	if p.state.isStale(i) {
+	verdict := p.state.compareStale(piece)
+	if verdict == unlikeStale || verdict == lastOfStale {
 		x.forgetStale(p)
 	}
+	return verdict == sameAsStale || verdict == lastOfStale
 }
 
-// forgetStale drops the stale pieces from the pull and the store. The caller holds p.dropping.
+// forgetStale drops the stale pieces from the pull and the store. The others no longer count as pieces of
+// ranges. The caller holds p.dropping.
 func (x *Exchange) forgetStale(p *pull) {
 	partial, stale := p.state.takeStale()
 	if partial == nil {

@@ -141,6 +141,48 @@ func TestLeftoversInAnOutage(t *testing.T) {
 	})
 }
 
+// A silent origin is as good as one that is away.
+func TestLeftoversIfTheOriginIsSilent(t *testing.T) {
+	data, d := content(4<<20, 83)
+	size := int64(len(data))
+	for name, puller := range map[string]int{"a host that has one half": 0, "a third host": 2} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o}, nodeConfig{origin: o})
+				nodes[0].pullPart(t, data, d, 0, size/2, true)
+				nodes[1].pullPart(t, data, d, size/2, size/2, true)
+				time.Sleep(time.Minute)
+				o.mu.Lock()
+				o.gate = make(chan struct{})
+				o.mu.Unlock()
+				began := time.Now()
+				if nodes[puller].mustPull(want(d, size), data); time.Since(began) > 6*time.Second {
+					t.Errorf("the pull took %v on the virtual clock", time.Since(began))
+				}
+			})
+		})
+	}
+}
+
+// Ranges stay while a pull of the whole blob reads them again, so it survives an outage half-way.
+func TestRangesStayUntilTheyHaveComeAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 84)
+		o := newOrigin(data)
+		n := simulatedMesh(t, nodeConfig{origin: o})[0]
+		n.pullPart(t, data, d, 1<<20, 3<<20, true)
+		time.Sleep(time.Minute)
+		o.mu.Lock()
+		o.gate, o.before = make(chan struct{}), 2<<20
+		o.mu.Unlock()
+		n.mustPull(want(d, int64(len(data))), data)
+		if sent := o.sent.Load(); sent != 5<<20 {
+			t.Errorf("the origin sent %d bytes", sent)
+		}
+	})
+}
+
 // download reads a blob in ranges of the given length, one after the other.
 func (n *node) download(d digest.Digest, size int, length int64) ([]byte, error) {
 	var all []byte
@@ -175,6 +217,20 @@ func TestBadRangeOfAnOversizedBlobDoesNotStay(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Nor does the bad range of another host fail each try of such a download.
+func TestOversizedDownloadLeavesTheRangesOfPeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(6<<20, 85)
+		o := newOrigin(data)
+		nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o, capacity: 4 << 20})
+		nodes[0].readBadRange(t, o, data)
+		_, _ = nodes[1].download(d, len(data), 1<<20)
+		if got, err := nodes[1].download(d, len(data), 1<<20); err != nil || !bytes.Equal(got, data) {
+			t.Errorf("the second download is wrong too: %v", err)
+		}
+	})
 }
 
 // However a client cuts its download, hosts that cannot keep a blob or reach its origin get it through

@@ -1,31 +1,57 @@
 package exchange
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
 )
 
 // A mirror may have a damaged layer, and that shows only when the last byte has come. So a node asks
 // the registry before its mirrors
 //   - for a blob that has proved wrong before,
-//   - for a blob that a host without a mirror wants too,
+//   - as a seed, for a blob that only hosts without a mirror wait for,
 //   - as a seed, for all blobs of a registry whose mirrors keep sending wrong ones.
+//
+// A node that does read from a mirror tells its neighbours, so that their clients wait for the digest check.
 
 const (
 	mirrorNoteTime = time.Hour // how long each case counts
 	maxMirrorNotes = 4096      // blobs that are remembered for each
 )
 
-// avoidsMirrors reports whether a pull asks the registry first. For the sake of other hosts it tries
-// that only until the registry has failed it.
-func (x *Exchange) avoidsMirrors(p *pull, registry string) bool {
-	faults, _ := x.mirrorFaults.Get(registry)
-	forOthers := isRecent(x.wantedWithoutMirror.Get(p.digest)) && x.cfg.HasMirror(registry) || x.cfg.Seed && faults.repeated()
-	return forOthers && !p.mirrors.areNeeded() || isRecent(x.provedWrong.Get(p.digest))
+// openOrigin sends the request of a fetch to the registry and its mirrors, in the right order.
+func (x *Exchange) openOrigin(ctx context.Context, p *pull, q OriginRequest, forRanges bool) (OriginBody, error) {
+	faults, _ := x.mirrorFaults.Get(q.Ref.Registry)
+	mirrorless := x.readsForMirrorless(p, q.Ref.Registry)
+	q.RegistryFirst = isRecent(x.provedWrong.Get(p.digest)) || x.cfg.Seed && faults.repeated() && !p.mirrors.areNeeded()
+	switch {
+	case q.RegistryFirst || !mirrorless:
+	case forRanges:
+		q.RegistryFirst = true
+	case !p.mirrors.areNeeded() && p.mirrors.unwanted.Err() == nil:
+		q.RegistryFirst, ctx = true, p.mirrors.untilWanted(ctx)
+	}
+	body, err := x.origin.Blob(ctx, q)
+	if err != nil || !body.FromMirror {
+		return body, err
+	}
+	if mirrorless && forRanges {
+		_ = body.Close()
+		return OriginBody{}, errRangeFromMirror
+	}
+	p.mirrors.noteResponse(q)
+	return body, nil
 }
+
+// readsForMirrorless reports whether this seed has a mirror, but reads a blob for a host that has none.
+func (x *Exchange) readsForMirrorless(p *pull, registry string) bool {
+	return p.mirrors.ofClient() != hasMirror && isRecent(x.wantedWithoutMirror.Get(p.digest)) && x.cfg.HasMirror(registry)
+}
+
+// errRangeFromMirror ends such a read if only the mirror responds. Nobody would notice a damaged range.
+var errRangeFromMirror = &originError{swarm.OriginRefused, "only a mirror sends the range, and the host that wants it does not use mirrors"}
 
 // mirrorFaults is when the mirrors of a registry have sent the last two wrong blobs.
 type mirrorFaults struct{ last, before time.Time }
@@ -36,15 +62,51 @@ func (f mirrorFaults) repeated() bool {
 	return time.Since(f.last) < mirrorNoteTime && f.last.Sub(f.before) < mirrorNoteTime
 }
 
-// mirrorUse is what a pull knows about the host's mirrors. It is safe for concurrent use.
+// clientMirror says whether the host has a mirror for the registry that a local client has named.
+type clientMirror int32
+
+const (
+	noClient clientMirror = iota
+	hasMirror
+	lacksMirror
+)
+
+// mirrorUse is what a pull knows about mirrors. It is safe for concurrent use.
 type mirrorUse struct {
-	absent  atomic.Bool // a local client wants the blob from a registry for which the host has no mirror
-	needed  atomic.Bool // the registry was asked first, and only a mirror has delivered
-	suspect atomic.Bool // pieces have come from a mirror since the last discard
+	client  atomic.Int32 // a clientMirror
+	needed  atomic.Bool  // the registry was asked first, and only a mirror has delivered
+	suspect atomic.Bool  // pieces have come from a mirror of this host since the last discard
+	atPeer  atomic.Bool  // a neighbour reads from its mirror
+
+	// unwanted ends when a host with a mirror wants the whole blob. It must not wait for a slow registry.
+	unwanted context.Context
+	want     context.CancelFunc
 }
 
-// noteClient notes whether the host has a mirror for the registry that a local client has named.
-func (m *mirrorUse) noteClient(hasMirror bool) { m.absent.Store(!hasMirror) }
+func newMirrorUse() *mirrorUse {
+	m := &mirrorUse{}
+	m.unwanted, m.want = context.WithCancel(context.Background())
+	return m
+}
+
+// untilWanted returns a context that ends with ctx or with m.unwanted.
+func (m *mirrorUse) untilWanted(ctx context.Context) context.Context {
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(m.unwanted, cancel)
+	context.AfterFunc(ctx, func() { stop() })
+	return ctx
+}
+
+func (m *mirrorUse) noteClient(has bool) {
+	if has {
+		m.client.Store(int32(hasMirror))
+		m.want()
+	} else {
+		m.client.Store(int32(lacksMirror))
+	}
+}
+
+func (m *mirrorUse) ofClient() clientMirror { return clientMirror(m.client.Load()) }
 
 // noteResponse notes that a mirror has responded to q.
 func (m *mirrorUse) noteResponse(q OriginRequest) {
@@ -54,15 +116,22 @@ func (m *mirrorUse) noteResponse(q OriginRequest) {
 	}
 }
 
-func (m *mirrorUse) areAbsent() bool { return m.absent.Load() }
-func (m *mirrorUse) areNeeded() bool { return m.needed.Load() }
-
-// maySupply reports whether the bytes for a client may come from a mirror.
-func (m *mirrorUse) maySupply(w Want) bool {
-	return !w.Origin.Zero() && !m.absent.Load() || m.suspect.Load()
+// notePeer notes that a neighbour reads from its mirror, and whether it waits for the whole blob.
+func (m *mirrorUse) notePeer(wantsWhole bool) {
+	if m.atPeer.Store(true); wantsWhole {
+		m.want()
+	}
 }
 
-// noteDiscard notes that all pieces are dropped, and reports whether some were from a mirror.
+func (m *mirrorUse) areNeeded() bool { return m.needed.Load() }
+
+// areRead reports whether this node reads the blob from a mirror, or is about to.
+func (m *mirrorUse) areRead() bool { return m.ofClient() == hasMirror || m.suspect.Load() }
+
+// maySupply reports whether pieces may come from a mirror, of this host or of another.
+func (m *mirrorUse) maySupply() bool { return m.areRead() || m.atPeer.Load() }
+
+// noteDiscard notes that all pieces are dropped, and reports whether some were from a mirror of this host.
 func (m *mirrorUse) noteDiscard() bool { return m.suspect.Swap(false) }
 
 func isRecent(at time.Time, noted bool) bool { return noted && time.Since(at) < mirrorNoteTime }
@@ -85,32 +154,30 @@ func (x *Exchange) blameMirror(p *pull) bool {
 	return read && !before
 }
 
-// withMirrorFlag sets NoMirror in a message that says that this node wants a blob.
+// withMirrorFlag returns a message with what it has to say about mirrors.
 func (x *Exchange) withMirrorFlag(msg swarm.Message) swarm.Message {
 	switch m := msg.(type) {
 	case swarm.Hello:
-		m.NoMirror = m.Want && x.lacksMirror(m.Digest)
+		p := x.pulls.get(m.Digest)
+		m.Mirrored = p != nil && p.mirrors.areRead()
 		return m
-	case swarm.AskSeed: // a seed passes the flag of its hosts on to other seeds
-		m.NoMirror = x.lacksMirror(m.Digest) || x.cfg.Seed && isRecent(x.wantedWithoutMirror.Get(m.Digest))
+	case swarm.AskSeed:
+		if p := x.pulls.get(m.Digest); p != nil && p.mirrors.ofClient() != noClient {
+			m.NoMirror = p.mirrors.ofClient() == lacksMirror
+		} else { // a seed passes the flag of its hosts on to other seeds
+			m.NoMirror = isRecent(x.wantedWithoutMirror.Get(m.Digest))
+		}
 		return m
 	}
 	return msg
 }
 
-// lacksMirror reports whether a local client wants a blob from a registry for which this host has no
-// mirror.
-func (x *Exchange) lacksMirror(d digest.Digest) bool {
-	p := x.pulls.get(d)
-	return p != nil && p.mirrors.areAbsent()
-}
-
-// noteMirrorFlag remembers the blobs that hosts without a mirror want.
+// noteMirrorFlag remembers what a peer's message says about mirrors.
 func (x *Exchange) noteMirrorFlag(msg swarm.Message) {
 	switch m := msg.(type) {
 	case swarm.Hello:
-		if m.NoMirror {
-			x.wantedWithoutMirror.Add(m.Digest, time.Now())
+		if p := x.pulls.get(m.Digest); p != nil && m.Mirrored {
+			p.mirrors.notePeer(m.Want && !m.Leftovers)
 		}
 	case swarm.AskSeed:
 		if m.NoMirror {

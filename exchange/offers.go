@@ -15,6 +15,7 @@ type offers struct {
 	pieces   []bool           // by index: some peer has offered the piece
 	leftover swarm.Bitmap     // pieces that this node or a peer had as leftovers
 	answered map[peer.ID]bool // true if the peer wants the blob or has some of it
+	ranging  map[peer.ID]bool // true if the pieces of the peer are leftovers
 	askedAt  time.Time        // when await was first called
 	changed  chan struct{}    // closed by the next message; nil while nobody waits
 }
@@ -25,7 +26,8 @@ func (x *Exchange) noteOffer(from peer.ID, msg swarm.Message) {
 	case swarm.Hello:
 		x.pulls.get(m.Digest).changeOffers(func(o *offers) {
 			o.answered[from] = m.Want || m.Have.Count() > 0
-			if m.Leftovers {
+			if o.ranging[from] = m.Leftovers; m.Leftovers {
+				o.addLeftovers(swarm.NewBitmap(swarm.LayoutOf(min(max(m.Size, 0), swarm.MaxBlobSize)).Pieces())) // Have may still be empty
 				o.addLeftovers(m.Have)
 			}
 			for i := range m.Have.Len() {
@@ -35,7 +37,11 @@ func (x *Exchange) noteOffer(from peer.ID, msg swarm.Message) {
 			}
 		})
 	case swarm.Have:
-		x.pulls.get(m.Digest).changeOffers(func(o *offers) { o.add(m.Pieces...) })
+		x.pulls.get(m.Digest).changeOffers(func(o *offers) {
+			if o.add(m.Pieces...); o.ranging[from] {
+				o.addLeftoverRuns(m.Pieces)
+			}
+		})
 	case swarm.Bye:
 		x.pulls.get(m.Digest).changeOffers(func(o *offers) { o.answered[from] = o.answered[from] || m.Full })
 	}
@@ -50,7 +56,7 @@ func (p *pull) changeOffers(change func(*offers)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.answered == nil {
-		o.answered = make(map[peer.ID]bool)
+		o.answered, o.ranging = make(map[peer.ID]bool), make(map[peer.ID]bool)
 	}
 	if change(o); o.changed != nil {
 		close(o.changed)
@@ -78,6 +84,15 @@ func (o *offers) addLeftovers(pieces swarm.Bitmap) {
 	for i := range swarm.PieceIndex(pieces.Len()) {
 		if pieces.Has(i) {
 			o.leftover.Set(i)
+		}
+	}
+}
+
+// addLeftoverRuns is addLeftovers for the pieces of a Have. The caller holds o.mu.
+func (o *offers) addLeftoverRuns(runs []swarm.Units) {
+	for _, run := range runs {
+		for i := int64(run.First); i < min(int64(run.First)+int64(run.Count), int64(o.leftover.Len())); i++ {
+			o.leftover.Set(swarm.PieceIndex(i))
 		}
 	}
 }

@@ -130,7 +130,7 @@ func (x *Exchange) Open(ctx context.Context, w Want) (*Handle, error) {
 		delivery.Add(Supplier{}, 0, time.Since(started))
 		_ = h.Close()
 		// The core may have given up the pull just before it heard of this client.
-		if !retry || !errors.Is(err, ErrAbandoned) {
+		if !retry || !errors.Is(err, ErrAbandoned) && !errors.As(err, &peersReadError{}) {
 			return nil, fmt.Errorf("open %s: %w", w.Digest, err)
 		}
 	}
@@ -248,11 +248,11 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	p.trace.Follow(w.waiting)
 	x.introducePartial(w.Digest, w.Size) // so that seeds know these pieces before they read the origin
 	sparse := w.Sparse && !p.users.partsCover(w.Size)
-	ownMirror := sparse && !w.Origin.Zero() && !p.mirrors.areAbsent() // the seed may have none
+	ownMirror := sparse && !rest && p.mirrors.ofClient() == hasMirror // the seed may have none
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
 		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse, Rest: rest && x.store.Fits(w.Size) == nil,
-		Small: w.Small, OriginAway: w.OriginAway,
+		Oversized: sparse && x.downloadsOversized(w), Small: w.Small, OriginAway: w.OriginAway,
 	}
 	if w.prefetch {
 		h.placeholder = 0

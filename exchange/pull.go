@@ -30,7 +30,7 @@ type pull struct {
 	tasks     taskQueue   // opens, verifies, resets and closes the blob in the order the core asked for
 	users     users       // for whom the pull stays open
 	origins   origins     // where the blob can be read
-	mirrors   mirrorUse   // whether it is read through the host's mirrors
+	mirrors   *mirrorUse  // whether it is read through the host's mirrors
 	runs      originRuns  // what is being read there
 	attesters attesters   // whose signed hashes are accepted
 	unsized   unsizedRead // progress of reading a blob of unknown size
@@ -48,7 +48,7 @@ type pull struct {
 func newPull(d digest.Digest, previous *pull) *pull {
 	p := &pull{
 		digest: d, previous: previous, left: make(chan struct{}), finished: make(chan struct{}), started: time.Now(),
-		users: users{refs: 1}, origins: origins{firstFailure: make(chan struct{})},
+		users: users{refs: 1}, mirrors: newMirrorUse(), origins: origins{firstFailure: make(chan struct{})},
 	}
 	p.state = newBlobState(d, &p.users, p.left)
 	return p

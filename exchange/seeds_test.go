@@ -3,8 +3,11 @@ package exchange
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -41,6 +44,32 @@ func TestSeedUsesItsLoginForPrivateNamesOnly(t *testing.T) {
 	if err := host.Fetch(t.Context(), want(d, int64(len(data))), nil); err == nil {
 		t.Error("the blob came under its public name")
 	}
+}
+
+// lateOrigin responds after a second.
+type lateOrigin struct{ *fakeOrigin }
+
+func (o lateOrigin) Blob(ctx context.Context, q OriginRequest) (OriginBody, error) {
+	time.Sleep(time.Second)
+	return o.fakeOrigin.Blob(ctx, q)
+}
+
+// A client of the seed comes while the seed reads for a host, with a login that has expired.
+func TestSeedsExpiredLoginFailsNoClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(3<<20, 34)
+		o, logins := lateOrigin{newOrigin(data)}, new(oneLogin)
+		private := want(d, int64(len(data)))
+		o.auth, private.Authorization = "Basic client", "Basic client"
+		use := func(c *Config) { c.SeedLogins = logins }
+		nodes := simulatedMesh(t, nodeConfig{origin: o, seed: true, edit: use}, nodeConfig{origin: o, edit: use})
+		logins.seed.Store(nodes[0].host.ID())
+		var host sync.WaitGroup
+		defer host.Wait()
+		host.Go(func() { nodes[1].mustPull(private, data) })
+		time.Sleep(500 * time.Millisecond)
+		nodes[0].mustPull(private, data)
+	})
 }
 
 func TestSeedCopiesWhatAHostHasUsed(t *testing.T) {

@@ -129,12 +129,12 @@ func (s *blobState) awaitWritable(stop <-chan struct{}, size int64) (restarts in
 	return restarts, l, ok, err
 }
 
-// findPiece reports whether piece i is here, and whether restarts is still current. partial is the
-// partial blob of that moment, or nil.
+// findPiece reports whether piece i is here and not stale, and whether restarts is still current.
+// partial is the partial blob of that moment, or nil.
 func (s *blobState) findPiece(restarts int, i swarm.PieceIndex) (here, current bool, partial *store.Partial) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.pieces.have.Has(i), s.restarts == restarts, s.disk.partial
+	return s.pieces.have.Has(i) && !s.ranges.stale.Has(i), s.restarts == restarts, s.disk.partial
 }
 
 // mayWrite reports whether piece i is missing and can go into the blob's file. The caller holds

@@ -12,7 +12,7 @@ import (
 // a part of blobState.
 type rangeState struct {
 	sorted bool         // the core has said which of them are stale
-	stale  swarm.Bitmap // of length 0 until then, and after takeStale
+	stale  swarm.Bitmap // of length 0 until then, after takeStale, and with a window
 }
 
 // hasRanges reports whether pieces in the blob's file were fetched for ranges.
@@ -39,9 +39,38 @@ func (s *blobState) markStale(stale swarm.Bitmap) {
 	defer s.mu.Unlock()
 	s.ranges = rangeState{sorted: true, stale: stale}
 	if s.keeper.refusal() != nil {
-		s.removePieces(stale)
+		s.removeStale()
 	}
 	s.signal()
+}
+
+// staleVerdict is what a piece that has come again says about the stale ones.
+type staleVerdict uint8
+
+const (
+	notStale    staleVerdict = iota
+	sameAsStale              // the stale piece is an ordinary one from now on
+	lastOfStale              // the same, and no other piece is stale
+	unlikeStale              // one of the two is wrong
+)
+
+// compareStale compares a piece that has come with the stale one in its place, if there is one.
+func (s *blobState) compareStale(piece arrivedPiece) staleVerdict {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := piece.index
+	switch {
+	case !s.ranges.stale.Has(i) || s.restarts != piece.restarts || s.disk.partial == nil:
+		return notStale
+	case !s.pieces.have.Has(i) || s.disk.partial.Hash(int(i)) != store.Hash(piece.att.Hash):
+		return unlikeStale
+	}
+	s.ranges.stale.Clear(i)
+	s.pieces.from[i], s.flowing = piece.from, true
+	if s.signal(); s.ranges.stale.Count() == 0 {
+		return lastOfStale
+	}
+	return sameAsStale
 }
 
 // takeStale makes the stale pieces missing, and returns them for the caller to drop from the partial
@@ -49,12 +78,17 @@ func (s *blobState) markStale(stale swarm.Bitmap) {
 func (s *blobState) takeStale() (*store.Partial, []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stale := s.ranges.stale
-	if stale.Len() == 0 || s.keeper.refusal() != nil {
+	if s.ranges.stale.Len() == 0 {
 		return nil, nil
 	}
+	return s.disk.partial, s.removeStale()
+}
+
+// removeStale makes the stale pieces missing, and returns them. The caller holds s.mu.
+func (s *blobState) removeStale() []int {
+	stale := s.ranges.stale
 	s.ranges.stale = swarm.Bitmap{}
-	return s.disk.partial, s.removePieces(stale)
+	return s.removePieces(stale)
 }
 
 // removePieces keeps readers from pieces in the file, and returns those that were here. The caller
@@ -72,18 +106,12 @@ func (s *blobState) removePieces(set swarm.Bitmap) (removed []int) {
 	return removed
 }
 
-func (s *blobState) isStale(i swarm.PieceIndex) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.ranges.stale.Has(i)
-}
-
 // reuseStale makes the stale pieces ordinary ones, and returns all pieces that are here. ok is false if
 // there are no stale pieces on disk.
 func (s *blobState) reuseStale() (size int64, have swarm.Bitmap, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.ranges.stale.Count() == 0 || s.keeper.refusal() != nil {
+	if s.ranges.stale.Count() == 0 {
 		return 0, have, false
 	}
 	s.ranges.stale = swarm.Bitmap{}

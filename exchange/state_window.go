@@ -43,7 +43,7 @@ func (s *blobState) useWindow(w *window, size int64) (keeper *window, opened boo
 		s.pieces = newPieces(size, swarm.NewBitmap(l.Pieces()))
 	}
 	s.phase, s.keeper = filling, w
-	s.removePieces(s.ranges.stale)
+	s.removeStale()
 	return w, true
 }
 

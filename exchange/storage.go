@@ -176,6 +176,9 @@ func (x *Exchange) keepPiece(ctx context.Context, p *pull, piece arrivedPiece) (
 }
 
 func (onDisk) keep(_ context.Context, x *Exchange, p *pull, piece arrivedPiece) (kept bool, err error) {
+	if x.confirmsStale(p, piece) {
+		return true, nil
+	}
 	partial := p.state.claimWrite(piece.restarts, piece.index)
 	if partial == nil {
 		return false, nil

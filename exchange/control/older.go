@@ -22,7 +22,7 @@ func (p *Peers) toOlder(to peer.ID, msg swarm.Message) swarm.Message {
 		return m
 	case swarm.Hello:
 		if !p.speaks(to, Protocol) {
-			m.Leftovers, m.NoMirror = false, false
+			m.Leftovers, m.Mirrored = false, false
 		}
 		return m
 	case swarm.AskSeed:

@@ -20,7 +20,7 @@ import (
 // Protocol is the id of the control streams.
 const Protocol protocol.ID = "/meshd/swarm/8"
 
-// protocol7 is the id of the control streams with nodes that know neither Hello.Leftovers nor NoMirror,
+// protocol7 is the id of the control streams with nodes that know neither Hello.Leftovers nor Mirrored,
 // and that cannot be asked for a range.
 const protocol7 protocol.ID = "/meshd/swarm/7"
 

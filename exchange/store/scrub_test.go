@@ -96,7 +96,12 @@ func TestScrubPaused(t *testing.T) {
 
 func TestScrubbedBlobIsEvictedInItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openScrubbed(t, 1)
+		cfg := testConfig(t.TempDir())
+		s := openStore(t, cfg)
+		commitBlob(t, s, sample(1, 2*bufSize)) // more than the scrubber reads at once
+		s.Close()
+		cfg.ScrubRate = smallPieces
+		s = openStore(t, cfg)
 		s.startRun(t)
 		time.Sleep(2 * time.Second)
 		if got := s.Scrub(); got.Bytes == 0 || got.Blobs != 0 {
@@ -112,7 +117,7 @@ func TestScrubbedBlobIsEvictedInItsTurn(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Hour)
-		if got := s.Scrub(); got.Bytes >= 10*smallPieces || got.Blobs != 0 || got.Corrupt != 0 {
+		if got := s.Scrub(); got.Bytes >= 2*bufSize || got.Blobs != 0 || got.Corrupt != 0 {
 			t.Errorf("the scrubber went on with a deleted blob: %+v", got)
 		}
 	})

@@ -147,7 +147,9 @@ type (
 		// Passable: the first piece is to be passed on while it arrives (OriginStarted). Each further one
 		// is if the piece before it took PassTime.
 		Passable bool
-		Why      Reason
+		// ForRanges: nobody is about to verify the whole blob.
+		ForRanges bool
+		Why       Reason
 	}
 	// ProbeOrigin measures the round trip to an origin, by asking whether a blob is there.
 	// Answered by OriginProbed.

@@ -21,6 +21,7 @@ type rangeAsks struct {
 	pieces  Bitmap // asked for since sinceAt
 	sinceAt Time
 	waitsAt Time // since when readers have waited for the seed without a piece; 0: they do not
+	whole   bool // the seed is asked for the whole blob instead: see noteRefusal
 }
 
 // lateSeedTime is how long this node reads small ranges itself after its seed was late with one.
@@ -72,10 +73,24 @@ func (ra *rangeAsks) send() {
 	}
 	for _, r := range b.readers {
 		if off, end := ra.take(r); off < end {
+			if ra.whole {
+				off, end = 0, 0
+			}
 			b.discovery.askSeedFor(seed, off, end)
 			ra.waitsAt = cmp.Or(ra.waitsAt, ra.now)
 		}
 	}
+}
+
+// noteRefusal reports whether the seed that has just refused is asked again at once, for the whole blob.
+// Old seeds read no ranges, and no seed reads them from a mirror that this host lacks.
+func (ra *rangeAsks) noteRefusal(why OriginErrorKind) bool {
+	isRest := func(r reader) bool { return r.kind == restOfBlob }
+	if ra.whole || why != OriginRefused || !slices.ContainsFunc(ra.b.readers, isRest) {
+		return false
+	}
+	ra.whole, ra.to = true, ""
+	return true
 }
 
 // take returns the bytes of a reader's range that the seed has to be asked for now, and notes them
@@ -119,6 +134,7 @@ func (b *blob) addRange(r reader) {
 // addRest makes a session for ranges fetch all pieces, for as long as it lasts.
 func (b *blob) addRest() {
 	if b.partsOnly && b.shares() {
+		b.discovery.forgetRefusals() // see noteRefusal
 		b.addRange(reader{kind: restOfBlob, end: b.size})
 	}
 }

@@ -191,7 +191,7 @@ func (a *auditor) session(b *blob) {
 		a.rule(b.state != streaming || b.target.Has(f.piece), "piece %d is requested outside the window", f.piece)
 	}
 	for i, r := range b.readers {
-		a.rule(!slices.ContainsFunc(b.readers[:i], func(o reader) bool { return o.peer == nil && r.peer == nil && o.id == r.id }), "reader %d is there twice", r.id)
+		a.rule(!slices.ContainsFunc(b.readers[:i], func(o reader) bool { return o.kind == localReader && r.kind == localReader && o.id == r.id }), "reader %d is there twice", r.id)
 	}
 }
 

@@ -214,6 +214,10 @@ func (ds *discovery) handleMembers(from PeerID, msg Members) {
 // handleRefuse notes that a seed cannot fetch the blob.
 func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 	ds.answered(from)
+	if ds.b.rangeAsks.noteRefusal(why) {
+		ds.b.work()
+		return
+	}
 	if why == OriginWrongBytes && ds.b.state.incomplete() {
 		ds.b.trust.dropPiecesOf(from)
 		if ds.wrongReads++; ds.wrongReads <= maxWrongReads { // the origin's next response may be right

@@ -8,7 +8,8 @@ import "slices"
 //
 // So a session for the whole blob reads these pieces again. It takes leftovers only if there is no
 // other source. Of its own pieces it keeps those of an interrupted pull, as clients do
-// when they resume. Sessions for ranges use all leftovers, since they cannot verify anything anyway.
+// when they resume. Sessions for ranges use all leftovers: a bad one shows when the last range has come.
+// But it never shows in a download that this node has no room for (Wanted.Oversized).
 
 // hasLeftovers reports whether our pieces are leftovers. All pieces together are not: they have
 // been verified, or soon will be.
@@ -25,7 +26,7 @@ func (tr *trust) passesOver(n *neighbour) bool {
 	if n == nil || !n.leftovers || !tr.b.state.wanted() || tr.takesLeftovers {
 		return false
 	}
-	return !tr.b.partsOnly || tr.disproved
+	return !tr.b.partsOnly || tr.disproved || tr.b.oversized && !n.peer.Seed // a seed may verify it
 }
 
 // wants reports whether a neighbour fetches the blob, and this node can use what it fetches.
@@ -41,12 +42,14 @@ func (ns *neighbourhood) forgetLeftovers() {
 	}
 }
 
-// fallBackToLeftovers lets the session use all leftovers, our own too, if neither the origin nor a peer can supply the
-// rest of the blob. It reports whether it has just done so.
+// fallBackToLeftovers lets the session use all leftovers, our own too, if neither the origin nor a peer
+// supplies the rest of the blob. It reports whether it has just done so.
 func (tr *trust) fallBackToLeftovers() bool {
 	b := tr.b
-	hasOrigin := !b.origin.dead && !b.origin.ref.Zero() && b.origin.tries <= tr.cfg.OriginRetries
-	if hasOrigin || tr.takesLeftovers || !b.discovery.done() || b.offered() || b.discovery.awaitsSeeds() {
+	if tr.takesLeftovers || b.state == opening || len(b.requests.all) > 0 || b.behind || !b.origin.failsAll() {
+		return false
+	}
+	if !b.discovery.done() || b.offered() || b.satisfied() || b.hasReadAll() {
 		return false
 	}
 	hasOwn := b.fromRanges && !b.partsOnly && b.shares()
@@ -54,12 +57,24 @@ func (tr *trust) fallBackToLeftovers() bool {
 		return false
 	}
 	tr.takesLeftovers = true
+	if !b.origin.noRange { // else a new request would read all bytes again
+		b.origin.stopFetches()
+		b.claims.release(ScopeOrigin)
+	}
 	if hasOwn {
 		tr.emit(ReuseStale{Digest: b.digest})
 	}
 	b.neighbours.greetKnown()
 	b.discovery.awaitGreetings()
 	return true
+}
+
+// failsAll reports whether the origin has failed this node and the seeds, or has sent none of them
+// anything for some seconds.
+func (o *originReads) failsAll() bool {
+	failed := o.dead || o.ref.Zero() || o.tries > o.cfg.OriginRetries
+	silent := o.b.stillFor() > o.stretched(nearlyDone) || o.b.pause.isLong()
+	return failed && len(o.fetches) == 0 && !o.b.discovery.awaitsSeeds() || silent
 }
 
 // staleRanges returns our pieces that a session for the whole blob reads again: those of ranges, except

@@ -23,8 +23,9 @@ const (
 // originPause is what this node has heard and told of a pause of the blob's origin.
 type originPause struct {
 	part
-	heardAt, toldAt Time
-	servedAt        Time // when the origin first sent us bytes during the pause; 0: it has not
+	heardAt, toldAt   Time
+	servedAt          Time // when the origin first sent us bytes during the pause; 0: it has not
+	beganAt, waitedAt Time // the first and the latest call of wait in this pause
 }
 
 // noticeMemory returns for how long a repeated notice counts.
@@ -88,9 +89,21 @@ func (p *originPause) triesWithoutRace(waiting PeerID) bool {
 
 // wait counts the pause as progress, so that the session neither ends nor takes its last resort.
 func (p *originPause) wait() {
+	if !p.goesOn() {
+		p.beganAt = p.now
+	}
+	p.waitedAt = p.now
 	if p.now.Sub(max(p.b.bytesAt, p.b.wantedAt)) < MaxPauseTime {
 		p.b.progressed()
 	}
+}
+
+// goesOn reports whether this node waits for a pause, and has got no byte since that began.
+func (p *originPause) goesOn() bool { return p.isRecent(p.waitedAt) && p.b.bytesAt < p.beganAt }
+
+// isLong reports whether the pause has lasted for some seconds.
+func (p *originPause) isLong() bool {
+	return p.goesOn() && p.now.Sub(p.beganAt) > p.stretched(probeTime)
 }
 
 func (p *originPause) tell(hops uint8) {

@@ -23,6 +23,10 @@ func (b *blob) checkProgress() {
 		}
 		b.fetchForPeers(true) // others wait for what we have read
 	}
+	if b.trust.fallBackToLeftovers() {
+		b.progressed()
+		return
+	}
 	if len(b.origin.fetches) > 0 || b.state == opening {
 		return
 	}
@@ -39,10 +43,6 @@ func (b *blob) checkProgress() {
 		b.progressed() // it may get nothing because this node wants it so
 	}
 	if len(b.requests.all) > 0 {
-		return
-	}
-	if b.trust.fallBackToLeftovers() {
-		b.progressed()
 		return
 	}
 	still := b.stillFor()

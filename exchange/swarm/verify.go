@@ -89,6 +89,9 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 		b.giveUp(GaveUpCorrupt)
 		return
 	}
+	if e.FromMirror && len(attesters) == 0 {
+		tr.takeBackPieces()
+	}
 	tr.originOnly = tr.repairs >= maxRepairs || tr.sameAgain()
 	tr.repairs++
 	for i := range b.pieces {
@@ -140,10 +143,19 @@ func (b *blob) startOver() {
 	b.progressed()
 }
 
+// takeBackPieces is called when this node has read wrong bytes and reads again. It keeps those bytes from
+// coming back through peers, and a seed has its hosts drop them.
+func (tr *trust) takeBackPieces() {
+	tr.b.noteMisread()
+	if tr.refuseOwnPieces(); tr.me.Seed && tr.b.forPeers {
+		tr.b.neighbours.refuseFetch(OriginWrongBytes)
+	}
+}
+
 func (b *blob) noteMisread() { b.misread = true }
 
-// refuseOwnPieces keeps the pieces of this node's last session from coming back through peers, if that
-// session has read wrong bytes.
+// refuseOwnPieces keeps the pieces that this node has signed from coming back through peers, if it has
+// read wrong bytes.
 func (tr *trust) refuseOwnPieces() {
 	if tr.b.misread {
 		tr.emit(Distrust{Digest: tr.b.digest, Attester: tr.cfg.Self})
