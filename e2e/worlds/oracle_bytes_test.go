@@ -33,6 +33,8 @@ func (o *oracle) cost(p pull, layer *blob) int64 {
 	switch {
 	case p.client.readsLittle() && cache > 0 && layer.size() > cache: // pieces until the room runs out
 		return direct + min(covering, cache)
+	case p.client == parallel && o.registry != noRanges && cache > 0 && direct > 0: // two ranges may each cost the piece between them
+		return direct + int64(len(p.spans(layer))-1)*piece
 	case p.client == resumed && o.registry == noRanges: // both requests begin at the layer's start
 		return 2 * direct
 	case direct > 0 && p.client == resumed && !o.hosts[p.host].roomy():

@@ -26,16 +26,18 @@ func (o *oracle) checkCache(host int, r record) {
 }
 
 // lastPull returns the last step in which a layer that a host has was pulled there, or -1 if it is
-// only a seed's copy.
+// only a seed's copy. A node that is killed forgets the uses of the last minute, so then it is the first.
 func (o *oracle) lastPull(host int, layer *blob) int {
-	for i := o.now - 1; i >= 0 && o.records[i].after[host].complete[layer]; i-- {
+	last, killed := -1, false
+	for i := o.now - 1; i >= 0 && o.records[i].after[host].complete[layer] && (last < 0 || killed); i-- {
+		killed = killed || o.steps[i+1].event == kill && o.steps[i+1].eventAt == host
 		for j, p := range o.steps[i].pulls {
 			if o.records[i].results[j].done && !p.client.readsLittle() && slices.Contains(o.targets(p), host) && o.cost(p, layer) > 0 {
-				return i
+				last = i
 			}
 		}
 	}
-	return -1
+	return last
 }
 
 // roomNeededSince returns how much of a host's cache the layers may take that anybody has used from
