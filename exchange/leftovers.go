@@ -25,13 +25,21 @@ func (x *Exchange) continuesRanges(w Want) bool {
 // maxRangeCounts is for how many blobs a node remembers how much clients have read in ranges.
 const maxRangeCounts = 4096
 
-// downloadsOversized counts a range, and reports whether clients have read more than half of a blob in
-// ranges that this node can never verify. They download it then, and a bad leftover would fail each try.
-func (x *Exchange) downloadsOversized(w Want) bool {
+// countRange counts a range, and reports whether clients have asked for over half of its blob in ranges.
+func (x *Exchange) countRange(w Want) (most bool) {
 	read, _ := x.readInRanges.Get(w.Digest)
 	read += cmp.Or(w.End, w.Size) - w.Off
 	x.readInRanges.Add(w.Digest, read)
-	return read > w.Size/2 && x.store.FitsForClient(w.Size) != nil
+	return read > w.Size/2
+}
+
+// isOversized reports whether the store had no room for the whole blob when the pull's first range came.
+func (x *Exchange) isOversized(p *pull, size int64) bool {
+	p.sizedUp.Do(func() {
+		info, _ := x.store.Stat(p.digest)
+		p.oversized = x.store.FitsForClient(max(size-info.Room, 0)) != nil
+	})
+	return p.oversized
 }
 
 // reserveBlob turns a blob that was begun for ranges into one that is fetched whole.

@@ -248,6 +248,7 @@ func TestRangesGoThroughTheSeed(t *testing.T) {
 		"no egress":                    {length: 1 << 20, noEgress: true},
 		"no egress, and a far seed":    {length: 1 << 20, noEgress: true, zone: "b"},
 		"no room, and the seed is far": {length: 1 << 20, capacity: 1, zone: "b"},
+		"little room, and a far seed":  {length: 1 << 20, capacity: 4 << 20, zone: "b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

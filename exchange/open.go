@@ -251,8 +251,11 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	ownMirror := sparse && !rest && p.mirrors.ofClient() == hasMirror // the seed may have none
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
-		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse, Rest: rest && x.store.Fits(w.Size) == nil,
-		Oversized: sparse && x.downloadsOversized(w), Small: w.Small, OriginAway: w.OriginAway,
+		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse, Small: w.Small, OriginAway: w.OriginAway,
+	}
+	if sparse {
+		wanted.Oversized, wanted.Most = x.isOversized(p, w.Size), x.countRange(w)
+		wanted.Rest = rest && !wanted.Oversized
 	}
 	if w.prefetch {
 		h.placeholder = 0

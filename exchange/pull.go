@@ -39,7 +39,10 @@ type pull struct {
 	bytesIn   account
 	trace     *tracing.Blob // nil without traces
 
-	dropping sync.Mutex // held while stale pieces are dropped (leftovers.go)
+	// For leftovers.go.
+	dropping  sync.Mutex // held while stale pieces are dropped
+	sizedUp   sync.Once  // sets oversized
+	oversized bool
 
 	originAsked   atomic.Pointer[time.Time] // for the first time (waits.go)
 	loggedReasons atomic.Uint32             // a bit for each swarm.Reason (reasons.go)

@@ -29,7 +29,7 @@ const lateSeedTime = time.Minute
 
 // seed returns the seed that reads our ranges, nil if this node reads them itself. All hosts of a zone
 // choose the same one. A seed of another zone would delay each read, so it is asked only if this node
-// cannot read the origin or keep the pieces.
+// cannot read the origin or keep the whole blob.
 func (ra *rangeAsks) seed() *member {
 	b := ra.b
 	seeds := b.discovery.willingSeeds()
@@ -37,7 +37,7 @@ func (ra *rangeAsks) seed() *member {
 		return nil
 	}
 	far := func(m *member) bool { return m.Zone != ra.cfg.Zone }
-	if near := slices.DeleteFunc(slices.Clone(seeds), far); len(near) > 0 || b.origin.works() && b.shares() {
+	if near := slices.DeleteFunc(slices.Clone(seeds), far); len(near) > 0 || b.origin.works() && b.shares() && !b.oversized {
 		seeds = near
 	}
 	seed := topRanked(b.key, seeds)

@@ -112,8 +112,9 @@ type (
 		// Rest, with Sparse, has all other pieces fetched as one more range. Unlike a session for the whole
 		// blob, that keeps the leftovers of earlier ranges.
 		Rest bool
-		// Oversized, with Sparse, says that clients read most of a blob that the store has no room for.
-		Oversized bool
+		// Oversized, with Sparse, says that the store has no room for the whole blob. Most says that clients
+		// have asked for over half of it.
+		Oversized, Most bool
 	}
 	// Reading reports that local reader Reader (unique in the blob) waits at byte Off and will
 	// read up to End (exclusive; -1: to the end). It is repeated each time the reader has moved

@@ -9,7 +9,7 @@ import "slices"
 // So a session for the whole blob reads these pieces again. It takes leftovers only if there is no
 // other source. Of its own pieces it keeps those of an interrupted pull, as clients do
 // when they resume. Sessions for ranges use all leftovers: a bad one shows when the last range has come.
-// But it never shows in a download that this node has no room for (Wanted.Oversized).
+// But it never shows in a download that this node has no room for.
 
 // hasLeftovers reports whether our pieces are leftovers. All pieces together are not: they have
 // been verified, or soon will be.
@@ -26,7 +26,7 @@ func (tr *trust) passesOver(n *neighbour) bool {
 	if n == nil || !n.leftovers || !tr.b.state.wanted() || tr.takesLeftovers {
 		return false
 	}
-	return !tr.b.partsOnly || tr.disproved || tr.b.oversized && !n.peer.Seed // a seed may verify it
+	return !tr.b.partsOnly || tr.disproved || tr.b.oversized && tr.b.most && !n.peer.Seed // a seed may verify it
 }
 
 // wants reports whether a neighbour fetches the blob, and this node can use what it fetches.
