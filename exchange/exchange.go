@@ -66,7 +66,7 @@ type Exchange struct {
 	compared    *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
 	comparisons *semaphore.Weighted
 
-	readInRanges *lru.Cache[digest.Digest, int64] // bytes that clients have asked for (leftovers.go)
+	readInRanges *lru.Cache[digest.Digest, swarm.Bitmap] // pieces that clients have asked for (leftovers.go)
 
 	lost atomic.Pointer[lostPeer] // (waits.go)
 
@@ -116,7 +116,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		wantedWithoutMirror: lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
 		mirrorFaults:        lrucache.New[string, mirrorFaults](maxMirrorNotes),
 		compared:            lrucache.New[digest.Digest, int64](maxCompared),
-		readInRanges:        lrucache.New[digest.Digest, int64](maxRangeCounts),
+		readInRanges:        lrucache.New[digest.Digest, swarm.Bitmap](maxRangeCounts),
 		comparisons:         semaphore.NewWeighted(maxComparisons),
 	}
 	x.pulls.traces = cfg.Traces

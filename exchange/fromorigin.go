@@ -307,6 +307,7 @@ func (f *originFetch) readPiece(ctx context.Context, i swarm.PieceIndex, slow bo
 	if !f.body.spooled && (slow || !f.x.buffers.hasRoom(n)) {
 		if a := f.pull.state.originArrival(f, i, f.stateAt(i)); a != nil {
 			defer a.leave()
+			f.pull.awaitDrop()
 			return f.passPiece(ctx, a)
 		}
 	}

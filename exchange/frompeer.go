@@ -158,6 +158,7 @@ func (d *download) transfer(ctx context.Context) error {
 	d.inBlocks = d.inBlocks || divisible && !x.buffers.hasRoom(d.n)
 	if a := p.state.joinArrival(d); a != nil {
 		defer a.leave()
+		p.awaitDrop()
 		return d.receiveBlocks(ctx, a)
 	}
 	if d.start > 0 {

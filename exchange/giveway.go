@@ -1,7 +1,10 @@
 package exchange
 
 import (
+	"context"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/meshd-project/meshd/exchange/store"
 )
@@ -14,13 +17,34 @@ import (
 // closed the handle by then.
 var ErrGaveWay = fmt.Errorf("the cache gives way to the client: %w", store.ErrNoSpace)
 
+// probePatience is how long the origin may take to prove that it would send the rest.
+const probePatience = 3 * time.Second
+
+// MayGiveWay lets WriteRange end with ErrGaveWay. Before that it calls probe, which reads a byte of the
+// blob from the origin. If that fails, the range goes on from the cache.
+func (h *Handle) MayGiveWay(probe func(context.Context) error) { h.probe = probe }
+
+// originHasRest returns the function by which a reader of the handle finds out whether it may give way.
+func (h *Handle) originHasRest(ctx context.Context) func() bool {
+	if h.probe == nil {
+		return nil
+	}
+	return sync.OnceValue(func() bool {
+		ctx, cancel := context.WithTimeout(ctx, probePatience)
+		defer cancel()
+		return h.probe(ctx) == nil
+	})
+}
+
 // giveWay returns ErrGaveWay if the client cannot write the rest of its range while the blob is on the
 // disk. It also ends the blob's pull. A blob that is still arriving leaves as much room for each other
 // download under way. A stored one may be the only copy, so it stays while its own rest fits.
 func (r *Reader) giveWay() error {
 	switch rest := r.end - r.off; {
-	case r.blob != nil && r.x.store.IsInTheWay(r.blob.Digest(), rest):
-	case r.pull != nil && r.x.store.IsInTheWay(r.pull.digest, rest*r.x.waiting.Load()):
+	case r.originHasRest == nil:
+		return nil
+	case r.blob != nil && r.x.store.IsInTheWay(r.blob.Digest(), rest) && r.originHasRest():
+	case r.pull != nil && r.x.store.IsInTheWay(r.pull.digest, rest*r.x.waiting.Load()) && r.originHasRest():
 		r.x.storeFailed(r.pull, ErrGaveWay)
 	default:
 		return nil

@@ -22,15 +22,21 @@ func (x *Exchange) continuesRanges(w Want) bool {
 	return err == nil && info.FromRanges
 }
 
-// maxRangeCounts is for how many blobs a node remembers how much clients have read in ranges.
-const maxRangeCounts = 4096
+// maxRangeCounts is for how many oversized blobs a node remembers what clients have read in ranges.
+const maxRangeCounts = 1024
 
-// countRange counts a range, and reports whether clients have asked for over half of its blob in ranges.
+// countRange notes a range, and reports whether clients have asked for over half of its blob's pieces.
 func (x *Exchange) countRange(w Want) (most bool) {
-	read, _ := x.readInRanges.Get(w.Digest)
-	read += cmp.Or(w.End, w.Size) - w.Off
+	l := swarm.LayoutOf(w.Size)
+	read := swarm.NewBitmap(l.Pieces())
+	if before, _ := x.readInRanges.Get(w.Digest); before.Len() == read.Len() {
+		read = before.Clone()
+	}
+	for off := w.Off - w.Off%l.PieceSize; off < min(cmp.Or(w.End, w.Size), w.Size); off += l.PieceSize {
+		read.Set(l.Piece(off))
+	}
 	x.readInRanges.Add(w.Digest, read)
-	return read > w.Size/2
+	return read.Count() > read.Len()/2
 }
 
 // isOversized reports whether the store had no room for the whole blob when the pull's first range came.
@@ -97,4 +103,11 @@ func (x *Exchange) forgetStale(p *pull) {
 	if err := partial.Forget(stale); err != nil {
 		x.diskFailed(p, partial.Size(), partial.PieceSize(), fmt.Errorf("drop unverified pieces of %s: %w", p.digest, err))
 	}
+}
+
+// awaitDrop waits until the store has dropped the stale pieces that the pull has just made missing. The
+// blocks of such a piece cannot be written before.
+func (p *pull) awaitDrop() {
+	p.dropping.Lock()
+	defer p.dropping.Unlock()
 }

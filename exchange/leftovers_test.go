@@ -233,6 +233,41 @@ func TestOversizedDownloadLeavesTheRangesOfPeers(t *testing.T) {
 	})
 }
 
+// In an outage, such a download still gets the ranges of other hosts.
+func TestOversizedDownloadInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(6<<20, 87)
+		away := newOrigin()
+		away.fail = io.ErrClosedPipe
+		nodes := simulatedMesh(t, nodeConfig{origin: newOrigin(data)}, nodeConfig{origin: away, capacity: 2 << 20})
+		nodes[0].pullPart(t, data, d, 0, 5<<20, true)
+		for off := int64(0); off < 5<<20; off += 1 << 20 {
+			w := wantPart(d, len(data), off, 1<<20)
+			w.MayPassOn = true
+			h, err := nodes[1].Open(t.Context(), w)
+			if err == nil {
+				err = errors.Join(h.WriteRange(t.Context(), io.Discard, off, 1<<20), h.Close())
+			}
+			if err != nil {
+				t.Fatalf("from byte %d: %v", off, err)
+			}
+		}
+	})
+}
+
+// A response that pauses is not given up for leftovers that cannot replace it. Its link may have expired.
+func TestPausingResponseOutlastsUselessLeftovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 88)
+		o := newOrigin(data)
+		nodes := simulatedMesh(t, nodeConfig{origin: newOrigin(data)}, nodeConfig{origin: o})
+		nodes[0].pullPart(t, data, d, 0, 10, true)
+		o.gate, o.before, o.vanish = make(chan struct{}), 2<<20, true
+		time.AfterFunc(7*time.Second, func() { close(o.gate) })
+		nodes[1].mustPull(want(d, int64(len(data))), data)
+	})
+}
+
 // However a client cuts its download, hosts that cannot keep a blob or reach its origin get it through
 // their seed, which reads it once.
 func TestRangesGoThroughTheSeed(t *testing.T) {

@@ -26,14 +26,19 @@ func (x *Exchange) openOrigin(ctx context.Context, p *pull, q OriginRequest, for
 	faults, _ := x.mirrorFaults.Get(q.Ref.Registry)
 	mirrorless := x.readsForMirrorless(p, q.Ref.Registry)
 	q.RegistryFirst = isRecent(x.provedWrong.Get(p.digest)) || x.cfg.Seed && faults.repeated() && !p.mirrors.areNeeded()
+	var spare func() bool
 	switch {
 	case q.RegistryFirst || !mirrorless:
 	case forRanges:
 		q.RegistryFirst = true
 	case !p.mirrors.areNeeded() && p.mirrors.unwanted.Err() == nil:
-		q.RegistryFirst, ctx = true, p.mirrors.untilWanted(ctx)
+		q.RegistryFirst = true
+		ctx, spare = p.mirrors.untilWanted(ctx)
 	}
 	body, err := x.origin.Blob(ctx, q)
+	if spare != nil && (!body.Ranged || body.FromMirror) { // another request would gain nothing, or begin again
+		spare()
+	}
 	if err != nil || !body.FromMirror {
 		return body, err
 	}
@@ -89,12 +94,12 @@ func newMirrorUse() *mirrorUse {
 	return m
 }
 
-// untilWanted returns a context that ends with ctx or with m.unwanted.
-func (m *mirrorUse) untilWanted(ctx context.Context) context.Context {
+// untilWanted returns a context that ends with ctx or, unless spare has been called, with m.unwanted.
+func (m *mirrorUse) untilWanted(ctx context.Context) (_ context.Context, spare func() bool) {
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(m.unwanted, cancel)
-	context.AfterFunc(ctx, func() { stop() })
-	return ctx
+	spare = context.AfterFunc(m.unwanted, cancel)
+	context.AfterFunc(ctx, func() { spare() })
+	return ctx, spare
 }
 
 func (m *mirrorUse) noteClient(has bool) {

@@ -87,7 +87,8 @@ type Handle struct {
 	prefetched *pieces       // who sent the pieces that Prefetch has brought, or nil
 	waited     time.Duration // until bytes could be expected; the first reader reports it
 
-	last *Reader // of WriteRange
+	last  *Reader                     // of WriteRange
+	probe func(context.Context) error // of MayGiveWay; nil: the blob never gives way
 
 	mu          sync.Mutex
 	placeholder uint64 // id of a made-up reader, for the core, until there is a real one; 0: none
@@ -253,9 +254,10 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
 		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse, Small: w.Small, OriginAway: w.OriginAway,
 	}
-	if sparse {
-		wanted.Oversized, wanted.Most = x.isOversized(p, w.Size), x.countRange(w)
-		wanted.Rest = rest && !wanted.Oversized
+	if sparse && w.Size > 0 && x.isOversized(p, w.Size) {
+		wanted.Oversized, wanted.Most = true, x.countRange(w)
+	} else {
+		wanted.Rest = rest
 	}
 	if w.prefetch {
 		h.placeholder = 0
@@ -354,7 +356,7 @@ func (h *Handle) WriteRange(ctx context.Context, w io.Writer, off, n int64) erro
 	if h.closeLast(); h.last != nil {
 		r.restarts, r.delivered = h.last.restarts, h.last.delivered
 	}
-	h.last = r
+	h.last, r.originHasRest = r, h.originHasRest(ctx)
 	defer context.AfterFunc(ctx, func() { _ = r.Close() })()
 	if _, err = r.WriteTo(w); errors.Is(err, ErrReaderClosed) && r.off == r.end {
 		return nil // the client has hung up after its last byte

@@ -41,6 +41,7 @@ type Reader struct {
 	mayPassOn bool // as in Want
 	// cautiousUntil is until when the reader gets nothing before the blob is verified (see caution).
 	cautiousUntil time.Time
+	originHasRest func() bool // nil if the reader never gives way (giveway.go)
 
 	start, off, end int64
 	ready           int64       // bytes before this offset may be read

@@ -54,6 +54,18 @@ func (b registryBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob
 	return &directBlob{registryBlobs: b, request: r, size: w.Size}, nil
 }
 
+// probe returns an error unless the registry sends the first byte of a blob.
+func (b registryBlobs) probe(ctx context.Context, w mirror.BlobWant) error {
+	body, err := b.origin.Blob(ctx, origin.BlobRequest{Ref: w.Ref, Digest: w.Digest, Length: 1, Authorization: w.Authorization})
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	n, err := io.CopyN(io.Discard, body, 1)
+	b.read.Add(n)
+	return err
+}
+
 // avoidsMirrors reports whether the registry is asked before the host's mirrors. Nobody ever verifies
 // a range that is passed on, so a damaged mirror would fail every try of a client that does not use it.
 func (b registryBlobs) avoidsMirrors(w mirror.BlobWant) bool {

@@ -35,9 +35,9 @@ type imageService struct {
 func openImageService(cfg *Config, settings mirror.Config, up *upstream, d *disk, m *mesh, search *meshSearch, models *hub.Hub, b *blobs,
 	traces *tracing.Tracer, saved []mirror.Tag, keeper *late[*keep.Keeper], c *closers,
 ) *imageService {
-	fromMesh := mirrorBlobs{b.exchange, search, cfg.Mirror.RangeRest, !cfg.Mirror.RangeRest && d.bucket == nil}
+	fromMesh := mirrorBlobs{b.exchange, up.blobs, search, cfg.Mirror.RangeRest, !cfg.Mirror.RangeRest && d.bucket == nil}
 	// With range-rest all pieces follow anyway, and a bucket may have them.
-	blobs := rangeBlobs{fromMesh, up.blobs}
+	blobs := rangeBlobs{fromMesh}
 	registries := mirror.Registries{Client: up.client, Blobs: up.blobs}
 	if traces != nil {
 		registries.Trace = registryTracer{traces}.ask

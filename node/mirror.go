@@ -34,6 +34,7 @@ func registryRef(o swarm.OriginRef) origin.Ref {
 // mirror.Prefetcher.
 type mirrorBlobs struct {
 	exchange  *exchange.Exchange
+	registry  registryBlobs
 	search    *meshSearch
 	rangeRest bool // a request for a range also fetches the rest of the blob
 	passOn    bool // ranges may be read from the registry without their pieces
@@ -61,6 +62,9 @@ func (b mirrorBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, 
 	h, err := open(ctx, want)
 	if err != nil {
 		return nil, mirrorError(err)
+	}
+	if !w.FromPeers && !w.RegistryAway {
+		h.MayGiveWay(func(ctx context.Context) error { return b.registry.probe(ctx, w) })
 	}
 	return mirrorBlob{h}, nil
 }

@@ -19,10 +19,7 @@ const partsPatience = 5 * time.Second
 
 // rangeBlobs is mirrorBlobs that also knows requests for several ranges, as podman's partial pulls
 // send them. It implements mirror.Blobs.
-type rangeBlobs struct {
-	mirrorBlobs
-	registry registryBlobs
-}
+type rangeBlobs struct{ mirrorBlobs }
 
 // Open implements mirror.Blobs.
 func (b rangeBlobs) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, error) {

@@ -71,7 +71,7 @@ func TestBlobGivesWayToItsClient(t *testing.T) {
 			})
 			before := files.Sent.Load() + m.Registry.Proxy.Counts().BlobBytes
 			harness.Must(t, harness.CheckBytes(node.Name, body, want))
-			if sent := files.Sent.Load() + m.Registry.Proxy.Counts().BlobBytes - before; sent == 0 || sent > int64(len(want)) {
+			if sent := files.Sent.Load() + m.Registry.Proxy.Counts().BlobBytes - before; sent <= 1 || sent > int64(len(want))+1 { // one byte proves that it would
 				t.Errorf("the origin has sent %d bytes, want the rest of %d", sent, len(want))
 			}
 		})

@@ -57,10 +57,6 @@ func (tr *trust) fallBackToLeftovers() bool {
 		return false
 	}
 	tr.takesLeftovers = true
-	if !b.origin.noRange { // else a new request would read all bytes again
-		b.origin.stopFetches()
-		b.claims.release(ScopeOrigin)
-	}
 	if hasOwn {
 		tr.emit(ReuseStale{Digest: b.digest})
 	}

@@ -122,9 +122,10 @@ func (o *originReads) isLong(f *fetch) bool {
 }
 
 // stopNeedless stops a request once neighbours have all the pieces that it would bring. It does so if
-// the request is long, if no local reader waits for it, or if it was made before the size was known
-// and has no answer yet: an origin that does not tell the size may take long. A seed also
-// stops a request whose next pieces its zone has read meanwhile, and then requests the rest.
+// the request is long, if no local reader waits for it, if the origin has been silent for so long that the
+// session takes leftovers, or if it was made before the size was known and has no answer yet: an origin
+// that does not tell the size may take long. A seed also stops a request whose next pieces its zone has
+// read meanwhile, and then requests the rest.
 func (o *originReads) stopNeedless() {
 	unread := o.b.forPeers && len(o.b.readers) == 0
 	i := slices.IndexFunc(o.fetches, func(f *fetch) bool {
@@ -132,7 +133,7 @@ func (o *originReads) stopNeedless() {
 			return true
 		}
 		worthStopping := unread && f.left() > fewPieces || !o.noRange && o.isLong(f)
-		return (f.unanswered || f.leased() && worthStopping) && o.b.othersHave(f)
+		return (f.unanswered || o.b.trust.takesLeftovers || f.leased() && worthStopping) && o.b.othersHave(f)
 	})
 	if i < 0 {
 		return

@@ -266,6 +266,9 @@ func (v *fileVersion) Open(ctx context.Context, off, n int64) (send.Content, err
 		f.release(v.name)
 		return nil, f.transferError(v.name, err)
 	}
+	h.MayGiveWay(func(ctx context.Context) error {
+		return (&passthrough{version: v, size: h.Size()}).WriteRange(ctx, io.Discard, h.Size()-1, 1)
+	})
 	return &sharedContent{Handle: h, version: v}, nil
 }
 
