@@ -1,6 +1,9 @@
 package worlds
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 const (
 	// piece is the size of a piece of the catalog's layers. A layer of up to 1 MiB is one piece. Each
@@ -32,6 +35,9 @@ func (o *oracle) cost(p pull, layer *blob) int64 {
 	covering, cache := min(int64(len(pieces))*piece, layer.size()), o.hosts[p.host].cache
 	switch {
 	case p.client.readsLittle() && cache > 0 && layer.size() > cache: // pieces until the room runs out
+		if seed := o.hosts[0]; seed.seed { // or that of the seed
+			cache = max(cache, cmp.Or(seed.cache, covering))
+		}
 		return direct + min(covering, cache)
 	case p.client == parallel && o.registry != noRanges && cache > 0 && direct > 0: // two ranges may each cost the piece between them
 		return direct + int64(len(p.spans(layer))-1)*piece
