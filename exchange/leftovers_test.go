@@ -242,15 +242,7 @@ func TestOversizedDownloadInAnOutage(t *testing.T) {
 		nodes := simulatedMesh(t, nodeConfig{origin: newOrigin(data)}, nodeConfig{origin: away, capacity: 2 << 20})
 		nodes[0].pullPart(t, data, d, 0, 5<<20, true)
 		for off := int64(0); off < 5<<20; off += 1 << 20 {
-			w := wantPart(d, len(data), off, 1<<20)
-			w.MayPassOn = true
-			h, err := nodes[1].Open(t.Context(), w)
-			if err == nil {
-				err = errors.Join(h.WriteRange(t.Context(), io.Discard, off, 1<<20), h.Close())
-			}
-			if err != nil {
-				t.Fatalf("from byte %d: %v", off, err)
-			}
+			nodes[1].pullPart(t, data, d, off, 1<<20, true)
 		}
 	})
 }
@@ -418,6 +410,23 @@ func TestWrongPiecesDoNotComeBack(t *testing.T) {
 			t.Fatal("a wrong blob ended cleanly")
 		}
 		nodes[0].mustPull(w, data)
+	})
+}
+
+// Nor does a download in ranges take back the bad range that a peer has got from this node.
+func TestWrongRangeDoesNotComeBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 89)
+		o := newOrigin(data)
+		nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o})
+		nodes[0].readBadRange(t, o, data)
+		_, _ = nodes[1].readRange(d, len(data), badByte, 10)
+		time.Sleep(time.Minute)
+		_, _ = nodes[0].download(d, len(data), 1<<20)
+		time.Sleep(time.Second)
+		if got, err := nodes[0].download(d, len(data), 1<<20); err != nil || !bytes.Equal(got, data) {
+			t.Errorf("the second download is wrong too: %v", err)
+		}
 	})
 }
 

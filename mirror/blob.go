@@ -42,7 +42,11 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 	m.bypasses.blobAllowed(blobIn{rq.Ref, rq.digest})
 	err = d.send(w, -1, func() (Blob, error) { return d.openMesh(g) })
 	if m.registryMayHelp(r, rq.Ref, err) {
-		err = d.sendFromRegistry(w, err)
+		passedOn := d.isPassedOn(err)
+		if err = d.sendFromRegistry(w, err); passedOn && d.meshMayHelp(err) {
+			d.direct, d.registryFailed = false, true
+			err = d.send(w, -1, func() (Blob, error) { return d.openMesh(g) })
+		}
 	}
 	served = err == nil
 	return err
@@ -73,6 +77,8 @@ type delivery struct {
 	direct   bool      // Blob is read from the registry
 	deadline time.Time // for the first byte
 	sent     int64     // bytes that the client has got
+
+	registryFailed bool // to send a range that was passed on
 }
 
 // send answers with the blob that open returns.
@@ -106,7 +112,7 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 	}
 	d.want.ToEnd = d.want.Len > 0 && isOpenRange(d.r.Header.Get("Range"))
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
-	d.want.RegistryAway, d.want.ListsMirrors = d.m.access.Away(rq.Ref), rq.listsMirrors
+	d.want.RegistryAway, d.want.ListsMirrors = d.registryFailed || d.m.access.Away(rq.Ref), rq.listsMirrors
 	blob, err := d.awaitOpen(ctx)
 	if errors.Is(err, ErrCorrupt) && size >= 0 {
 		// The size was only a hint. The manifest may be wrong, or just that one response.

@@ -57,10 +57,22 @@ func (d *delivery) sendFromRegistry(w http.ResponseWriter, cause error) error {
 	return cause
 }
 
+// isPassedOn reports whether the mesh has failed with cause only to leave a range to the registry,
+// because it has no room for its pieces.
+func (d *delivery) isPassedOn(cause error) bool {
+	return d.want.Len > 0 && errors.Is(cause, ErrNoSpace)
+}
+
+// meshMayHelp reports whether the mesh may still deliver such a range after the registry has failed with
+// err. It tries the registry again, and then takes unverified pieces of peers.
+func (d *delivery) meshMayHelp(err error) bool {
+	return err != nil && d.sent == 0 && d.r.Context().Err() == nil && !access.IsRefusal(err) && !errors.Is(err, errRange) && !d.want.RegistryAway
+}
+
 // logFallback returns the function that logs a turn to the registry. For ranges that find no room
 // in the cache that is the usual way, and happens with each request.
 func (d *delivery) logFallback(cause error) func(msg string, keysAndValues ...any) {
-	if d.want.Len > 0 && errors.Is(cause, ErrNoSpace) {
+	if d.isPassedOn(cause) {
 		return log.Debugw
 	}
 	return log.Warnw

@@ -121,3 +121,27 @@ func TestMirrorWaitsWhileTheMeshExpectsBytes(t *testing.T) {
 		})
 	}
 }
+
+// passingBlobs is a mesh without room. It leaves ranges to the registry unless that is away.
+type passingBlobs struct{ Blobs }
+
+func (m passingBlobs) Open(ctx context.Context, want BlobWant) (Blob, error) {
+	if !want.RegistryAway {
+		return nil, ErrNoSpace
+	}
+	return m.Blobs.Open(ctx, want)
+}
+
+// downBlobs is a registry that sends no blobs.
+type downBlobs struct{ Blobs }
+
+func (downBlobs) Open(context.Context, BlobWant) (Blob, error) { return nil, errors.New("503") }
+
+func TestMeshSendsARangeThatCannotBePassedOn(t *testing.T) {
+	w, _, b, target := newBlobWorld(t, Config{}, 1<<20)
+	w.Mirror.blobs, w.Mirror.origin.Blobs = passingBlobs{w.Mirror.blobs}, downBlobs{w.Mirror.origin.Blobs}
+	rec := w.do(http.MethodGet, target, "Range", "bytes=1000-1999")
+	if rec.Code != http.StatusPartialContent || !bytes.Equal(rec.Body.Bytes(), b.data[1000:2000]) {
+		t.Errorf("status %d, %d bytes", rec.Code, rec.Body.Len())
+	}
+}

@@ -197,7 +197,7 @@ func (st *stream) passOn() {
 	b := st.b
 	before := len(b.readers)
 	for _, r := range slices.Clone(b.readers) {
-		if p, end := b.ahead(r); p < end && st.mayPassOn(r) && b.needsOrigin(p) {
+		if p, end := b.ahead(r); p < end && r.mayPassOn && b.needsOrigin(p) {
 			st.emit(PassOn{Digest: b.digest, Reader: r.id})
 			b.removeReaders(func(o reader) bool { return o == r })
 		}
@@ -207,19 +207,13 @@ func (st *stream) passOn() {
 	}
 }
 
-// mayPassOn reports whether the driver may read the rest of a range. It may not while leftovers are
-// passed over, because only this session falls back to them.
-func (st *stream) mayPassOn(r reader) bool {
-	return r.mayPassOn && !slices.ContainsFunc(st.b.neighbours.all, st.b.trust.passesOver)
-}
-
 // readOrigin reads, without a lease, what the readers need next and no other node has or
 // fetches. It requests far ahead: the driver takes as much as the window has room for.
 func (st *stream) readOrigin() {
 	b := st.b
 	for _, r := range b.readers {
 		p, missing := b.firstMissing(r)
-		if !missing || st.mayPassOn(r) {
+		if !missing || r.mayPassOn {
 			continue
 		}
 		limit := max(parallelFetches, len(b.readers))

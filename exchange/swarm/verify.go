@@ -89,7 +89,7 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 		b.giveUp(GaveUpCorrupt)
 		return
 	}
-	if e.FromMirror && len(attesters) == 0 {
+	if len(attesters) == 0 {
 		tr.takeBackPieces()
 	}
 	tr.originOnly = tr.repairs >= maxRepairs || tr.sameAgain()
