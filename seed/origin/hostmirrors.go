@@ -106,18 +106,13 @@ func (c *Client) hostMirrorsAt(ep *endpoint, runtime hostmirrors.Runtime) (out [
 			if name == ep.name && base.Scheme == "https" {
 				break // the registry itself, which gets the client's login
 			}
-			if name != ep.name && m.Server && m.Default && c.isRegistry(name) {
-				break // its repositories are not those of this registry
+			if name != ep.name && m.Server && m.Default && name == DockerHub {
+				break // unlike a company's registry, it is never a cache for others
 			}
 		}
 		out = append(out, m)
 	}
 	return out
-}
-
-// isRegistry reports whether we know a host as a registry in its own right.
-func (c *Client) isRegistry(name string) bool {
-	return name == DockerHub || name == Canonical(c.cfg.DefaultRegistry) || c.configured[name] != nil
 }
 
 // hostSources returns the host's mirrors as sources for q.
