@@ -38,9 +38,7 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	if err != nil {
 		log.Warnw("proxy of the environment ignored", "err", err)
 	}
-	client, err := origin.New(origin.Config{
-		Registries: cfg.Origin.Registries, DefaultRegistry: cfg.Mirror.DefaultRegistry, Proxies: proxies, Names: names, HostMirrors: mirrors.For, Tunnel: tunnel,
-	})
+	client, err := origin.New(origin.Config{Registries: cfg.Origin.Registries, Proxies: proxies, Names: names, HostMirrors: mirrors.For, Tunnel: tunnel})
 	if err != nil {
 		return nil, fmt.Errorf("--registry: %w", err)
 	}

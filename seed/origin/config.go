@@ -53,9 +53,6 @@ type Config struct {
 	Names route.HostNames
 	// HostMirrors returns the mirrors that a runtime of this host has for a registry. Default nil: none.
 	HostMirrors func(registry string, runtime hostmirrors.Runtime) []hostmirrors.Mirror
-	// DefaultRegistry is the registry of names without one. Like those in Registries, it is never taken
-	// for a mirror of all others.
-	DefaultRegistry string
 
 	// Transport, for tests, answers all requests in place of the network.
 	Transport http.RoundTripper

@@ -28,7 +28,7 @@ func TestPullsAskTheMirrorsOfTheHost(t *testing.T) {
 		{name: "not trusted with tags", hosts: "[host.'m1.test']\ncapabilities = ['pull']", status: 200, asked: "hub.test Bearer x"},
 		{name: "a server replaces the registry", hosts: "server = 'm1.test'", status: 403, asked: "m1.test"},
 		{name: "the server of all registries lacks it", hosts: "server = 'm1.test'", folder: "_default", status: 404, asked: "m1.test, hub.test Bearer x"},
-		{name: "that server is the default registry", hosts: "server = 'm2.test'", folder: "_default", status: 200, asked: "m2.test"},
+		{name: "that server has it", hosts: "server = 'm2.test'", folder: "_default", status: 200, asked: "m2.test"},
 		{name: "that server is Docker Hub", hosts: "server = 'https://registry-1.docker.io'", folder: "_default", asked: "hub.test Bearer x"},
 		{name: "the registry as server", hosts: "server = 'hub.test'", asked: "hub.test Bearer x"},
 		{name: "a push", hosts: two, status: 200, method: http.MethodPut, asked: "hub.test Bearer x"},
@@ -47,7 +47,7 @@ func TestPullsAskTheMirrorsOfTheHost(t *testing.T) {
 			for i := range mirrors {
 				mirrors[i].CA = caFile(t)
 			}
-			h.client = f.client(Config{Registries: named("hub.test", row.registry), DefaultRegistry: "m2.test", HostMirrors: func(string, hostmirrors.Runtime) []hostmirrors.Mirror { return mirrors }})
+			h.client = f.client(Config{Registries: named("hub.test", row.registry), HostMirrors: func(string, hostmirrors.Runtime) []hostmirrors.Mirror { return mirrors }})
 			if said, asked := h.ask(t.Context(), cmp.Or(row.method, http.MethodGet), "Bearer x"); strings.Join(asked, ", ") != row.asked {
 				t.Errorf("%s: asked %q, want %q: %s", row.name, asked, row.asked, said)
 			}
