@@ -24,7 +24,8 @@ const probePatience = 3 * time.Second
 // blob from the origin. If that fails, the range goes on from the cache.
 func (h *Handle) MayGiveWay(probe func(context.Context) error) { h.probe = probe }
 
-// originHasRest returns the function by which a reader of the handle finds out whether it may give way.
+// originHasRest returns a function that runs the probe once and reports whether it succeeded. It returns
+// nil if the handle has no probe.
 func (h *Handle) originHasRest(ctx context.Context) func() bool {
 	if h.probe == nil {
 		return nil

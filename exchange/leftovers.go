@@ -22,7 +22,7 @@ func (x *Exchange) continuesRanges(w Want) bool {
 	return err == nil && info.FromRanges
 }
 
-// maxRangeCounts is for how many oversized blobs a node remembers what clients have read in ranges.
+// maxRangeCounts limits the number of oversized blobs in Exchange.readInRanges.
 const maxRangeCounts = 1024
 
 // countRange notes a range, and reports whether clients have asked for over half of its blob's pieces.

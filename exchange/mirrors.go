@@ -26,18 +26,19 @@ func (x *Exchange) openOrigin(ctx context.Context, p *pull, q OriginRequest, for
 	faults, _ := x.mirrorFaults.Get(q.Ref.Registry)
 	mirrorless := x.readsForMirrorless(p, q.Ref.Registry)
 	q.RegistryFirst = isRecent(x.provedWrong.Get(p.digest)) || x.cfg.Seed && faults.repeated() && !p.mirrors.areNeeded()
-	var spare func() bool
+	var keepRunning func() bool
 	switch {
 	case q.RegistryFirst || !mirrorless:
 	case forRanges:
 		q.RegistryFirst = true
-	case !p.mirrors.areNeeded() && p.mirrors.unwanted.Err() == nil:
+	case !p.mirrors.areNeeded() && p.mirrors.registryFirst.Err() == nil:
 		q.RegistryFirst = true
-		ctx, spare = p.mirrors.untilWanted(ctx)
+		ctx, keepRunning = p.mirrors.whileRegistryFirst(ctx)
 	}
 	body, err := x.origin.Blob(ctx, q)
-	if spare != nil && (!body.Ranged || body.FromMirror) { // another request would gain nothing, or begin again
-		spare()
+	// A response without a range cannot be resumed, and one from the mirror is what a new request would get.
+	if keepRunning != nil && (!body.Ranged || body.FromMirror) {
+		keepRunning()
 	}
 	if err != nil || !body.FromMirror {
 		return body, err
@@ -55,7 +56,8 @@ func (x *Exchange) readsForMirrorless(p *pull, registry string) bool {
 	return p.mirrors.ofClient() != hasMirror && isRecent(x.wantedWithoutMirror.Get(p.digest)) && x.cfg.HasMirror(registry)
 }
 
-// errRangeFromMirror ends such a read if only the mirror responds. Nobody would notice a damaged range.
+// errRangeFromMirror ends a seed's read of a range for a host without a mirror, if only the seed's mirror
+// responds. Nobody would notice a damaged range.
 var errRangeFromMirror = &originError{swarm.OriginRefused, "only a mirror sends the range, and the host that wants it does not use mirrors"}
 
 // mirrorFaults is when the mirrors of a registry have sent the last two wrong blobs.
@@ -83,29 +85,31 @@ type mirrorUse struct {
 	suspect atomic.Bool  // pieces have come from a mirror of this host since the last discard
 	atPeer  atomic.Bool  // a neighbour reads from its mirror
 
-	// unwanted ends when a host with a mirror wants the whole blob. It must not wait for a slow registry.
-	unwanted context.Context
-	want     context.CancelFunc
+	// registryFirst ends when a host with a mirror wants the whole blob. That host must not wait for a
+	// slow registry, so the seed turns to its own mirror.
+	registryFirst    context.Context
+	endRegistryFirst context.CancelFunc
 }
 
 func newMirrorUse() *mirrorUse {
 	m := &mirrorUse{}
-	m.unwanted, m.want = context.WithCancel(context.Background())
+	m.registryFirst, m.endRegistryFirst = context.WithCancel(context.Background())
 	return m
 }
 
-// untilWanted returns a context that ends with ctx or, unless spare has been called, with m.unwanted.
-func (m *mirrorUse) untilWanted(ctx context.Context) (_ context.Context, spare func() bool) {
+// whileRegistryFirst returns a context for a request that is cancelled when m.registryFirst ends. After
+// a call of keepRunning, the request ends only with ctx.
+func (m *mirrorUse) whileRegistryFirst(ctx context.Context) (_ context.Context, keepRunning func() bool) {
 	ctx, cancel := context.WithCancel(ctx)
-	spare = context.AfterFunc(m.unwanted, cancel)
-	context.AfterFunc(ctx, func() { spare() })
-	return ctx, spare
+	keepRunning = context.AfterFunc(m.registryFirst, cancel)
+	context.AfterFunc(ctx, func() { keepRunning() })
+	return ctx, keepRunning
 }
 
 func (m *mirrorUse) noteClient(has bool) {
 	if has {
 		m.client.Store(int32(hasMirror))
-		m.want()
+		m.endRegistryFirst()
 	} else {
 		m.client.Store(int32(lacksMirror))
 	}
@@ -124,7 +128,7 @@ func (m *mirrorUse) noteResponse(q OriginRequest) {
 // notePeer notes that a neighbour reads from its mirror, and whether it waits for the whole blob.
 func (m *mirrorUse) notePeer(wantsWhole bool) {
 	if m.atPeer.Store(true); wantsWhole {
-		m.want()
+		m.endRegistryFirst()
 	}
 }
 
@@ -159,7 +163,7 @@ func (x *Exchange) blameMirror(p *pull) bool {
 	return read && !before
 }
 
-// withMirrorFlag returns a message with what it has to say about mirrors.
+// withMirrorFlag sets Hello.Mirrored or AskSeed.NoMirror in a message to a peer.
 func (x *Exchange) withMirrorFlag(msg swarm.Message) swarm.Message {
 	switch m := msg.(type) {
 	case swarm.Hello:

@@ -78,7 +78,7 @@ type delivery struct {
 	deadline time.Time // for the first byte
 	sent     int64     // bytes that the client has got
 
-	registryFailed bool // to send a range that was passed on
+	registryFailed bool // the range was left to the registry, which did not send it
 }
 
 // send answers with the blob that open returns.

@@ -64,7 +64,7 @@ func (d *delivery) isPassedOn(cause error) bool {
 }
 
 // meshMayHelp reports whether the mesh may still deliver such a range after the registry has failed with
-// err. It tries the registry again, and then takes unverified pieces of peers.
+// err. The mesh tries the registry again, and then takes unverified pieces of peers.
 func (d *delivery) meshMayHelp(err error) bool {
 	return err != nil && d.sent == 0 && d.r.Context().Err() == nil && !access.IsRefusal(err) && !errors.Is(err, errRange) && !d.want.RegistryAway
 }

@@ -147,7 +147,7 @@ type (
 		// Passable: the first piece is to be passed on while it arrives (OriginStarted). Each further one
 		// is if the piece before it took PassTime.
 		Passable bool
-		// ForRanges: nobody is about to verify the whole blob.
+		// ForRanges says that the session fetches only ranges, so no digest check will follow.
 		ForRanges bool
 		Why       Reason
 	}

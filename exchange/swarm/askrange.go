@@ -139,7 +139,7 @@ func (b *blob) addRest() {
 	}
 }
 
-// endServedRanges forgets the ranges of addRange whose pieces are all here.
+// endServedRanges forgets each range that no local client reads, once all its pieces are here.
 func (b *blob) endServedRanges() {
 	b.removeReaders(func(r reader) bool {
 		if r.kind == localReader || b.size < 0 {
@@ -150,7 +150,8 @@ func (b *blob) endServedRanges() {
 	})
 }
 
-// endPeerRanges forgets the ranges that one peer has asked for or, if id is empty, all of addRange.
+// endPeerRanges forgets the ranges that one peer has asked for. If id is empty, it forgets all ranges
+// that no local client reads.
 func (b *blob) endPeerRanges(id PeerID) {
 	b.removeReaders(func(r reader) bool { return r.kind != localReader && (id == "" || r.peer == id) })
 }

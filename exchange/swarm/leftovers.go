@@ -8,8 +8,9 @@ import "slices"
 //
 // So a session for the whole blob reads these pieces again. It takes leftovers only if there is no
 // other source. Of its own pieces it keeps those of an interrupted pull, as clients do
-// when they resume. Sessions for ranges use all leftovers: a bad one shows when the last range has come.
-// But it never shows in a download that this node has no room for.
+// when they resume. Sessions for ranges use leftovers, because the node checks the digest once it has
+// all pieces. A node that has no room for the whole blob can never do that. So once its clients have
+// asked for most of such a blob, it takes leftovers only from seeds.
 
 // hasLeftovers reports whether our pieces are leftovers. All pieces together are not: they have
 // been verified, or soon will be.
