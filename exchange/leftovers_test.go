@@ -18,13 +18,17 @@ const badByte = 1<<20 + 7 // in the third piece
 
 // readRange returns a range of a blob as the node delivers it, right or wrong.
 func (n *node) readRange(d digest.Digest, size int, off, length int64) ([]byte, error) {
-	h, err := n.Open(n.t.Context(), wantPart(d, size, off, length))
+	return n.readPart(wantPart(d, size, off, length))
+}
+
+func (n *node) readPart(w Want) ([]byte, error) {
+	h, err := n.Open(n.t.Context(), w)
 	if err != nil {
 		return nil, err
 	}
 	defer h.Close()
 	var got bytes.Buffer
-	err = h.WriteRange(n.t.Context(), &got, off, length)
+	err = h.WriteRange(n.t.Context(), &got, w.Off, w.End-w.Off)
 	return got.Bytes(), err
 }
 

@@ -175,11 +175,7 @@ func TestStreamMoves(t *testing.T) {
 		for j := range each {
 			d := digest.FromString(fmt.Sprint(i, j))
 			want = append(want, d)
-			frame, err := wire.AppendMessage(nil, swarm.Bye{Digest: d})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !o.put(frame) {
+			if !o.put(swarm.Bye{Digest: d}) {
 				t.Fatal("the stream has closed")
 			}
 		}
@@ -225,7 +221,7 @@ func readByes(st network.Stream, take func(digest.Digest)) (n int, err error) {
 // stream. They would ask for arriving pieces in a way that has gone.
 func TestOldPeersAreSparedNewMessages(t *testing.T) {
 	a, d := startNode(t, 16), digest.FromString("x")
-	for lacks, want := range []int{13, 12, 10, 8, 7, 6, 5} { // by how many of the newest protocols the peer lacks
+	for lacks, want := range []int{14, 12, 10, 8, 7, 6, 5} { // by how many of the newest protocols the peer lacks
 		to := startNode(t, 16)
 		for _, id := range protocols[:lacks] {
 			to.host.RemoveStreamHandler(id)
@@ -240,7 +236,7 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 			refusal.Kind = swarm.OriginNearer
 		}
 		wrongBytes := swarm.Refuse{Digest: d, Kind: swarm.OriginWrongBytes}
-		if got := a.toOlder(to.host.ID(), wrongBytes).(swarm.Refuse); (got.Kind == swarm.OriginInvalid) != (lacks > 0) {
+		if got := toOlder(protocols[lacks], wrongBytes).(swarm.Refuse); (got.Kind == swarm.OriginInvalid) != (lacks > 0) {
 			t.Errorf("a peer that lacks %d protocols gets %+v", lacks, got)
 		}
 		for _, m := range []swarm.Message{
@@ -252,7 +248,8 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 			swarm.OriginPauses{Digest: d},
 			swarm.Withdraw{Digest: d},
 			swarm.Throttled{Digest: d},
-			swarm.Hello{Digest: d, Size: -1, Want: true, Leftovers: true, Mirrored: true},
+			swarm.Hello{Digest: d, Size: -1, Want: true, Leftovers: true, Mirrored: true, Repairing: true},
+			swarm.Retract{Digest: d},
 			swarm.AskSeed{Digest: d, Origin: swarm.OriginRef{Registry: "r", Repository: "p"}, NoMirror: true},
 			swarm.AskSeed{Digest: d, Origin: swarm.OriginRef{Registry: "r", Repository: "p"}, Off: 1, End: 2},
 			swarm.Bye{Digest: d},
@@ -275,5 +272,27 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 		if to.received != want {
 			t.Errorf("%d messages came, want %d", to.received, want)
 		}
+	}
+}
+
+// In a large mesh, the first message to a peer comes before the connection that tells its protocol.
+func TestFirstMessageKeepsWhatThePeerUnderstands(t *testing.T) {
+	plain := swarm.AskSeed{Digest: digest.FromString("x"), Origin: swarm.OriginRef{Registry: "r", Repository: "p"}}
+	flagged := plain
+	flagged.NoMirror = true
+	for lacks, want := range []swarm.Message{flagged, plain} {
+		a, to := startNode(t, 16), startNode(t, 16)
+		for _, id := range protocols[:lacks] {
+			to.host.RemoveStreamHandler(id)
+		}
+		a.host.Peerstore().AddAddrs(to.host.ID(), to.host.Addrs(), time.Hour)
+		if !a.Send(t.Context(), to.host.ID(), flagged) {
+			t.Fatal("message lost")
+		}
+		testkit.Eventually(t, "the message", func() bool {
+			to.mu.Lock()
+			defer to.mu.Unlock()
+			return to.last == want
+		})
 	}
 }

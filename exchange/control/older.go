@@ -9,24 +9,24 @@ import (
 // ReadsRanges reports whether a seed can be asked for a range of a blob.
 func (p *Peers) ReadsRanges(seed peer.ID) bool { return p.speaks(seed, Protocol) }
 
-// toOlder returns a message without the values that the peer would refuse.
-func (p *Peers) toOlder(to peer.ID, msg swarm.Message) swarm.Message {
+// toOlder returns a message without the values that a peer would refuse in the protocol that it speaks.
+func toOlder(spoken protocol.ID, msg swarm.Message) swarm.Message {
 	switch m := msg.(type) {
 	case swarm.Refuse:
 		switch {
-		case m.Kind == swarm.OriginNearer && !p.speaks(to, protocol5):
+		case m.Kind == swarm.OriginNearer && !isAtLeast(spoken, protocol5):
 			m.Kind = swarm.OriginRefused
-		case m.Kind == swarm.OriginWrongBytes && !p.speaks(to, Protocol):
+		case m.Kind == swarm.OriginWrongBytes && !isAtLeast(spoken, Protocol):
 			m.Kind = swarm.OriginInvalid
 		}
 		return m
 	case swarm.Hello:
-		if !p.speaks(to, Protocol) {
-			m.Leftovers, m.Mirrored = false, false
+		if !isAtLeast(spoken, Protocol) {
+			m.Leftovers, m.Mirrored, m.Repairing = false, false, false
 		}
 		return m
 	case swarm.AskSeed:
-		m.NoMirror = m.NoMirror && p.speaks(to, Protocol)
+		m.NoMirror = m.NoMirror && isAtLeast(spoken, Protocol)
 		return m
 	}
 	return msg

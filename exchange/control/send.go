@@ -20,8 +20,8 @@ import (
 // Protocol is the id of the control streams.
 const Protocol protocol.ID = "/meshd/swarm/8"
 
-// protocol7 is the id of the control streams with nodes that know neither Hello.Leftovers nor Mirrored,
-// and that cannot be asked for a range.
+// protocol7 is the id of the control streams with nodes that know neither swarm.Retract nor Hello.Leftovers,
+// Mirrored and Repairing, and that cannot be asked for a range.
 const protocol7 protocol.ID = "/meshd/swarm/7"
 
 // protocol6 is the id of the control streams with nodes that know neither swarm.Race nor
@@ -80,8 +80,9 @@ type outStream struct {
 	conn  network.Conn  // of the stream; nil until it is open. Only the writer uses it
 
 	mu       sync.Mutex
-	queue    []byte // frames
-	closed   bool   // takes no more messages
+	queue    []byte          // frames
+	early    []swarm.Message // the messages in queue, while the protocol is unknown
+	closed   bool            // takes no more messages
 	moving   bool
 	err      error       // why the stream is to be reset
 	protocol protocol.ID // of the stream; "" until it is open
@@ -96,11 +97,6 @@ func (p *Peers) Send(ctx context.Context, to peer.ID, m swarm.Message) bool {
 	if !p.takes(to, m) {
 		return true
 	}
-	frame, err := wire.AppendMessage(nil, p.toOlder(to, m))
-	if err != nil {
-		log.Errorw("cannot encode message", "peer", to, "err", err)
-		return true
-	}
 	for range 2 { // an idle stream may close between look-up and use
 		p.mu.Lock()
 		var out *outStream
@@ -108,7 +104,7 @@ func (p *Peers) Send(ctx context.Context, to peer.ID, m swarm.Message) bool {
 			out = p.outStream(ctx, p.remote(to))
 		}
 		p.mu.Unlock()
-		if out == nil || out.put(frame) {
+		if out == nil || out.put(m) {
 			return true
 		}
 	}
@@ -128,6 +124,8 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 		return p.speaks(id, protocol6)
 	case swarm.Race, swarm.OriginPauses:
 		return p.speaks(id, protocol7)
+	case swarm.Retract:
+		return p.speaks(id, Protocol)
 	case swarm.AskSeed:
 		return m.End == 0 || p.ReadsRanges(id)
 	case swarm.OriginSpeed:
@@ -174,21 +172,47 @@ func (p *Peers) outStream(ctx context.Context, r *remote) *outStream {
 	return r.out
 }
 
-// put queues a frame. It returns false if the stream is closed already. If the queue is full, the
+// put queues a message. It returns false if the stream is closed already. If the queue is full, the
 // stream is reset, and all that is queued is lost.
-func (o *outStream) put(frame []byte) bool {
+func (o *outStream) put(m swarm.Message) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed {
 		return false
 	}
-	if len(o.queue)+len(frame) > maxQueued {
-		o.closed, o.err = true, errQueueFull
-	} else {
-		o.queue = append(o.queue, frame...)
+	if o.protocol == "" {
+		o.early = append(o.early, m)
 	}
+	o.encode(m)
 	o.wakeWriter()
 	return true
+}
+
+// encode adds the frame of a message to the queue. The caller holds o.mu.
+func (o *outStream) encode(m swarm.Message) {
+	switch frame, err := wire.AppendMessage(nil, toOlder(o.protocol, m)); {
+	case err != nil:
+		log.Errorw("cannot encode message", "peer", o.id, "err", err)
+	case len(o.queue)+len(frame) > maxQueued:
+		o.closed, o.err = true, errQueueFull
+	default:
+		o.queue = append(o.queue, frame...)
+	}
+}
+
+// setProtocol notes the protocol of a stream that has just opened. Messages from before that were
+// encoded for the oldest protocol, so it encodes them again.
+func (o *outStream) setProtocol(spoken protocol.ID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.protocol == "" {
+		o.queue = nil
+	}
+	o.protocol = spoken
+	for _, m := range o.early {
+		o.encode(m)
+	}
+	o.early = nil
 }
 
 func (o *outStream) wakeWriter() {
@@ -253,9 +277,7 @@ func (o *outStream) serve(ctx context.Context) error {
 		return fmt.Errorf("open stream: %w", err)
 	}
 	o.conn = st.Conn()
-	o.mu.Lock()
-	o.protocol = st.Protocol()
-	o.mu.Unlock()
+	o.setProtocol(st.Protocol())
 	if err := writeCard(st, o.peers.cfg.Card); err != nil {
 		_ = st.Reset()
 		return err

@@ -219,7 +219,6 @@ func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 		return
 	}
 	if why == OriginWrongBytes && ds.b.state.incomplete() {
-		ds.b.trust.dropPiecesOf(from)
 		if ds.wrongReads++; ds.wrongReads <= maxWrongReads { // the origin's next response may be right
 			ds.askSeed(ds.member(from))
 			ds.b.work()

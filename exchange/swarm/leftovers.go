@@ -21,20 +21,25 @@ func (b *blob) hasLeftovers() bool {
 	return b.state.wanted() && b.partsOnly
 }
 
-// passesOver reports whether this node ignores the pieces of a neighbour because they are leftovers.
-// Nor does it wait for that neighbour to fetch the blob.
+// passesOver reports whether this node ignores the pieces of a neighbour for as long as there is another
+// source: they are leftovers, or from before a repair. Nor does it wait for that neighbour to fetch the blob.
 func (tr *trust) passesOver(n *neighbour) bool {
+	if tr.mayHaveWrongPiece(n) {
+		return true
+	}
 	if n == nil || !n.leftovers || !tr.b.state.wanted() || tr.takesLeftovers {
 		return false
 	}
-	return !tr.b.partsOnly || tr.disproved || tr.b.oversized && tr.b.most && !n.peer.Seed // a seed may verify it
+	return !tr.b.partsOnly || tr.b.oversized && tr.b.most && !n.peer.Seed // a seed may verify it
 }
 
 // wants reports whether a neighbour fetches the blob, and this node can use what it fetches.
-func (n *neighbour) wants() bool { return n.asks && !n.b.trust.passesOver(n) }
+func (n *neighbour) wants() bool {
+	return n.asks && !n.b.trust.passesOver(n) && !n.b.trust.rejects(n.peer)
+}
 
-// forgetLeftovers ignores the pieces that neighbours have announced, if they are now passed over.
-func (ns *neighbourhood) forgetLeftovers() {
+// forgetPassedOver ignores the pieces that neighbours have announced, if they are now passed over.
+func (ns *neighbourhood) forgetPassedOver() {
 	for _, n := range ns.all {
 		if ns.b.trust.passesOver(n) {
 			ns.forgetHave(n)
@@ -112,24 +117,12 @@ func (b *blob) reserveWhole() {
 	b.emit(ReserveBlob{Digest: b.digest, Stale: b.forgetStaleRanges()})
 }
 
-// tellVerified tells neighbours that the blob is verified here, if they took our pieces for leftovers,
+// tellVerified tells neighbours that the blob is verified here, if they may have passed our pieces over,
 // or have leftovers that they can now compare with ours.
 func (ns *neighbourhood) tellVerified(hadLeftovers bool) {
 	for _, n := range ns.all {
-		if hadLeftovers || n.leftovers {
+		if hadLeftovers || n.leftovers || n.repairing {
 			ns.send(n.peer.ID, ns.b.hello(true))
 		}
 	}
-}
-
-// handleDisproved drops the pieces of a session for ranges, because a verified copy disagrees with
-// them. Other nodes may have the same wrong piece, so the session takes no more leftovers.
-func (tr *trust) handleDisproved() {
-	b := tr.b
-	if !b.state.fetches() || !b.partsOnly {
-		return
-	}
-	tr.disproved = true
-	b.startOver()
-	b.work()
 }

@@ -23,6 +23,9 @@ func (o *originReads) candidates() []*member {
 			all = append(all, n.peer)
 		}
 	}
+	if !o.stepsIn && len(all) > 1 && o.b.trust.rejects(o.me) {
+		all = all[1:]
+	}
 	if !o.stepsIn && slices.ContainsFunc(all, func(m *member) bool { return !m.Unreachable }) {
 		return slices.DeleteFunc(all, func(m *member) bool { return m.Unreachable })
 	}

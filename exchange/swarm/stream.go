@@ -70,7 +70,6 @@ func (st *stream) handleStreamOnly(e StreamOnly) {
 		b.giveUp(GaveUpStore)
 		return
 	}
-	b.trust.refuseOwnPieces()
 	st.leaveToOthers()
 	b.updateTarget()
 	b.work()

@@ -8,10 +8,10 @@ type trust struct {
 	repairs    int       // how often all pieces were fetched again because the whole was wrong
 	suspects   []suspect // the hashes signed for the pieces, each time that the whole was wrong
 	rejected   []PeerID  // nodes that signed such hashes: this session takes nothing that they signed
+	retracted  []PeerID  // nodes that have taken their hashes back (repair.go)
 	originOnly bool      // take nothing from peers: read all of it from the origin
 
 	takesLeftovers bool // there is no other source (leftovers.go)
-	disproved      bool // a verified copy has disagreed with our leftovers
 }
 
 // suspect is the hash that a node signed for a piece of a blob which, as a whole, did not match
@@ -41,7 +41,7 @@ func (b *blob) handleVerified() {
 	}
 	b.trust.convict()
 	hadLeftovers := b.hasLeftovers()
-	b.misread = false
+	b.repairing = false
 	b.becomeHeld()
 	b.neighbours.tellVerified(hadLeftovers)
 	b.session.end()
@@ -79,18 +79,13 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	} else if b.shares() { // a blob that is not shared is checked while it comes
 		return
 	}
-	b.stopAll()
-	tr.emit(Discard{Digest: b.digest})
+	b.retract()
 	attesters := b.otherAttesters(tr.cfg.Self)
 	mayBeOthers := len(attesters) > 0 || e.FromMirror && tr.repairs <= maxRepairs || b.hasEarlierPieces()
 	if !mayBeOthers || b.origin.ref.Zero() {
-		b.noteMisread()
-		b.leases.dropAllOf(tr.cfg.Self) // others have to read these units again
+		b.dropPieces()
 		b.giveUp(GaveUpCorrupt)
 		return
-	}
-	if len(attesters) == 0 {
-		tr.takeBackPieces()
 	}
 	tr.originOnly = tr.repairs >= maxRepairs || tr.sameAgain()
 	tr.repairs++
@@ -99,88 +94,49 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 			tr.suspects = append(tr.suspects, suspect{piece: PieceIndex(i), hash: b.pieces[i].hash, by: by})
 		}
 	}
-	b.clearPieces()
-	b.updateTarget()
-	for _, id := range attesters {
-		tr.emit(Distrust{Digest: b.digest, Attester: id})
-		tr.rejected = append(tr.rejected, id)
-		b.neighbours.remove(id)
+	if !b.repairing { // our pieces may be from before a retraction
+		attesters = tr.withoutRetracted(attesters)
 	}
-	b.discovery.forgetArbiters()
-	if tr.originOnly {
-		for _, n := range b.neighbours.all {
-			b.neighbours.forgetHave(n)
-		}
-	} else {
-		b.neighbours.greetAgain("")
-	}
+	tr.startOverWithout(attesters)
 	// New keys are cheap: a liar could come back as a stranger.
 	tr.emit(Distrust{Digest: b.digest, Strangers: true})
-	b.progressed()
-	b.claims.renewNow()
 	b.origin.revive()
 	b.work()
 }
 
-// dropPiecesOf starts over if this node has pieces that a peer has signed, because that peer has found
-// its own bytes wrong. Nobody is blamed.
-func (tr *trust) dropPiecesOf(id PeerID) {
-	if b := tr.b; b.state.fetches() && slices.Contains(b.otherAttesters(tr.cfg.Self), id) {
-		b.startOver()
+// reject makes this session take nothing that a node has signed.
+func (tr *trust) reject(id PeerID) {
+	if !slices.Contains(tr.rejected, id) {
+		tr.rejected = append(tr.rejected, id)
+		tr.emit(Distrust{Digest: tr.b.digest, Attester: id})
+		tr.b.discovery.forgetArbiters()
 	}
 }
 
-// startOver drops all pieces. The neighbours may be dropping theirs too, so they are asked again.
-func (b *blob) startOver() {
-	b.stopAll()
-	b.emit(Discard{Digest: b.digest})
-	b.clearPieces()
-	b.updateTarget()
-	for _, n := range b.neighbours.all {
-		b.neighbours.forgetHave(n)
+// forgive undoes reject, and reports whether the node was rejected.
+func (tr *trust) forgive(id PeerID) bool {
+	i := slices.Index(tr.rejected, id)
+	if i < 0 {
+		return false
 	}
-	b.neighbours.greetAgain("")
-	b.progressed()
-}
-
-// takeBackPieces is called when this node has read wrong bytes and reads again. It keeps those bytes from
-// coming back through peers, and a seed has its hosts drop them.
-func (tr *trust) takeBackPieces() {
-	tr.b.noteMisread()
-	if tr.refuseOwnPieces(); tr.me.Seed && tr.b.forPeers {
-		tr.b.neighbours.refuseFetch(OriginWrongBytes)
-	}
-}
-
-func (b *blob) noteMisread() { b.misread = true }
-
-// refuseOwnPieces keeps the pieces that this node has signed from coming back through peers, if it has
-// read wrong bytes.
-func (tr *trust) refuseOwnPieces() {
-	if tr.b.misread {
-		tr.emit(Distrust{Digest: tr.b.digest, Attester: tr.cfg.Self})
-	}
+	tr.rejected = slices.Delete(tr.rejected, i, i+1)
+	tr.emit(Distrust{Digest: tr.b.digest, Attester: id, Ends: true})
+	tr.b.discovery.forgetArbiters()
+	return true
 }
 
 // forgiveSeeds takes the signed hashes of rejected seeds again, and reports whether there were any. It
 // does so only after the first wrong blob, which may have been the fault of a single response.
 func (tr *trust) forgiveSeeds() (forgiven bool) {
-	if tr.repairs != 1 {
+	if tr.repairs > 1 {
 		return false
 	}
-	tr.rejected = slices.DeleteFunc(tr.rejected, func(id PeerID) bool {
-		m := tr.member(id)
-		if m == nil || !m.Seed {
-			return false
+	for _, m := range tr.members.allSeeds() {
+		if tr.forgive(m.ID) {
+			tr.b.neighbours.remove(m.ID) // it is greeted anew, and tells its pieces
+			tr.b.neighbours.greet(m.ID, byItself)
+			forgiven = true
 		}
-		tr.emit(Distrust{Digest: tr.b.digest, Attester: id, Ends: true})
-		tr.b.neighbours.remove(id) // it is greeted anew, and tells its pieces
-		tr.b.neighbours.greet(id, byItself)
-		forgiven = true
-		return true
-	})
-	if forgiven {
-		tr.b.discovery.forgetArbiters()
 	}
 	return forgiven
 }
@@ -190,10 +146,9 @@ func (tr *trust) useless(m *member) bool {
 	return tr.originOnly || tr.rejects(m) || tr.b.discovery.excludes(m) || tr.passesOver(m.in(tr.b))
 }
 
-// rejects reports whether this node distrusts a peer, or takes nothing of this blob that the peer has
-// signed.
+// rejects reports whether this node distrusts a peer, in general or with this blob.
 func (tr *trust) rejects(m *member) bool {
-	return tr.distrusted(m) || m != nil && slices.Contains(tr.rejected, m.ID)
+	return tr.distrusted(m) || m != nil && slices.Contains(tr.rejected, m.ID) || tr.b.repairing && tr.mayHaveWrongPiece(m.in(tr.b))
 }
 
 // otherAttesters returns the nodes, other than this one, whose signed hashes the blob's pieces
@@ -207,6 +162,9 @@ func (t *pieceTable) otherAttesters(self PeerID) []PeerID {
 	}
 	return ids
 }
+
+// reliesOn reports whether a node has signed the hash of a piece that has come in this session.
+func (t *pieceTable) reliesOn(id PeerID) bool { return slices.Contains(t.otherAttesters(""), id) }
 
 // hasEarlierPieces reports whether some pieces were in the store before this session.
 func (t *pieceTable) hasEarlierPieces() bool {

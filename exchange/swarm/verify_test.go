@@ -9,7 +9,7 @@ import (
 )
 
 // A liar has signed wrong hashes, and the arbiter says that the liar has the blob already. After the
-// failed verification this node has to read the origin at once, and to ask the liar for nothing.
+// failed verification this node has to read the origin after the handover, and to ask the liar for nothing.
 func TestFailedVerificationDoesNotWaitForLiar(t *testing.T) {
 	const size = 1 << 20
 	s := newSeedScript(t)
@@ -29,6 +29,7 @@ func TestFailedVerificationDoesNotWaitForLiar(t *testing.T) {
 	s.pass(DefaultConfig().SeedHeadStart)
 	acts := s.step(VerifyFailed{Digest: s.d})
 	acts = append(acts, s.step(Received{From: "host", Msg: full})...)
+	acts = append(acts, s.pass(handover+tickInterval)...)
 	again := s.step(Received{From: "other", Msg: Verdict{
 		Digest: s.d, Scope: ScopeOrigin, Denied: []Denial{{Units: Units{Count: 1}, Holder: "host", Done: true}},
 	}})

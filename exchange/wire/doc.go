@@ -12,10 +12,11 @@
 //	                                 8 Refuse, 9 Claim, 10 Verdict, 11 Arriving,
 //	                                 12 OriginSpeed, 13 OriginDistance, 14 Insist, 15 Probe,
 //	                                 16 Withdraw, 17 Throttled, 18 Race, 19 OriginPauses,
-//	                                 20 long AskSeed
+//	                                 20 long AskSeed, 21 Retract
 //
 // A body is its fields in order, without tags. A changed layout needs a new protocol id. Older
-// nodes know only /meshd/swarm/7, which lacks type 20, kind 9 of Refuse and the flags 8 and 16 of Hello; or
+// nodes know only /meshd/swarm/7, which lacks the types from 20 on, kind 9 of Refuse and the flags of
+// Hello from 8 on; or
 // /meshd/swarm/6, which lacks the types from 18 on; or
 // /meshd/swarm/5, which lacks the types from 16 on; or
 // /meshd/swarm/4, which has neither the types from 13 on nor kind 8 of Refuse; or
@@ -30,8 +31,8 @@
 //	flags   = 1 byte, unknown bits are refused
 //
 //	Card    = zone string, flags (1 seed, 2 relay), data port number
-//	Hello   = digest, size, flags (1 no range, 2 want, 4 reply, 8 leftovers, 16 mirrored),
-//	          load byte, bitmap
+//	Hello   = digest, size, flags (1 no range, 2 want, 4 reply, 8 leftovers, 16 mirrored,
+//	          32 repairing), load byte, bitmap
 //	          bitmap: 1 byte 0 empty, 1 full, 2 followed by ceil(pieces/8) bytes, piece 0 in the
 //	          lowest bit; absent while the size is unknown; its length follows from the size
 //	Have    = digest, load byte, units; the same for Arriving
@@ -47,7 +48,7 @@
 //	          only older nodes send it
 //	Race    = digest, number (0 no news, 1 runs, 2 lost, 3 won), number of bytes, number of hops
 //	OriginPauses = digest, number of hops
-//	Withdraw = digest; the same for Throttled
+//	Withdraw = digest; the same for Throttled and Retract
 //	Refuse  = digest, kind byte
 //	Claim   = digest, scope byte, state byte, units
 //	Verdict = digest, scope byte, granted units, number of denials, and for each: first, count,

@@ -106,6 +106,7 @@ func (nd *Node) requestPiece(a swarm.RequestPiece) {
 			return
 		}
 		_, size := swarm.LayoutOf(n.Size).Span(a.Piece)
+		piece := sentPiece{size, from.attester[a.Piece], from.corrupt[a.Piece]}
 		rate := n.Rate / from.SlowFactor
 		if from.TrickleRate > 0 {
 			rate = from.TrickleRate
@@ -128,7 +129,7 @@ func (nd *Node) requestPiece(a swarm.RequestPiece) {
 			if from.Dead || nd.cutOff[from.ID] {
 				fail(swarm.FailedReset, 0, 0)
 			} else if !from.Stopped && !nd.cancelled[key(a.To, a.Piece)] {
-				nd.receive(a, from, size, n.now.Sub(start), end)
+				nd.receive(a, from, piece, n.now.Sub(start), end)
 			}
 		})
 	}
@@ -170,10 +171,16 @@ func (n *Net) progress(wait time.Duration, size int64, rate float64, report func
 	next(wait + swarm.ProgressInterval)
 }
 
+// sentPiece is a piece as it was when its upload began. The sender may drop it meanwhile.
+type sentPiece struct {
+	size           int64
+	attester, liar swarm.PeerID // as in storePiece
+}
+
 // receive checks and stores a piece that came from another node, as the real driver does.
-func (nd *Node) receive(a swarm.RequestPiece, from *Node, size int64, took time.Duration, end func(swarm.Event)) {
+func (nd *Node) receive(a swarm.RequestPiece, from *Node, piece sentPiece, took time.Duration, end func(swarm.Event)) {
 	failed := swarm.PieceFailed{Digest: a.Digest, Piece: a.Piece, From: a.To}
-	by := from.attester[a.Piece]
+	by, size := piece.attester, piece.size
 	switch {
 	case from.SendsCorrupt:
 		failed.Why = swarm.FailedHash
@@ -192,8 +199,8 @@ func (nd *Node) receive(a swarm.RequestPiece, from *Node, size int64, took time.
 	} else {
 		nd.FromOtherZones += size
 	}
-	nd.storePiece(a.Piece, by, from.corrupt[a.Piece])
-	end(swarm.PieceArrived{Digest: a.Digest, Piece: a.Piece, From: a.To, Hash: nd.net.signedHash(from.corrupt[a.Piece]), Attester: by, Took: took})
+	nd.storePiece(a.Piece, by, piece.liar)
+	end(swarm.PieceArrived{Digest: a.Digest, Piece: a.Piece, From: a.To, Hash: nd.net.signedHash(piece.liar), Attester: by, Took: took})
 }
 
 // signedHash returns the hash that is signed for a piece: the right one if liar is empty, else
