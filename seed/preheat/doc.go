@@ -2,7 +2,7 @@
 //
 // A job consists of an image, the wanted platforms, and a scope: the nodes that are to fetch it.
 // The node that creates a job owns it. The owner reads the image's manifests (resolve.go), has
-// every node in the scope fetch the blobs (run.go), collects their progress (blobstates.go), and
+// every node in the scope fetch the blobs (run.go, supply.go), collects their progress (blobstates.go), and
 // stores the result on disk (jobfile.go). The job's ID identifies the owner, so that any node can ask
 // it for the job (owner.go).
 //

@@ -243,7 +243,7 @@ func (m *Manager) fetchBlob(ctx context.Context, w Want, fromOwner bool, tell fu
 				continue
 			}
 		}
-		if attempt == maxAttempts || permanent(err) {
+		if attempt >= attemptsAfter(err) {
 			log.Warnw("blob not preheated", "blob", w.Digest, "origin", w.Repository.Registry, "err", err)
 			tell(report{State: Failed, Bytes: fetched, Reason: clip(err.Error())})
 			return
@@ -254,12 +254,15 @@ func (m *Manager) fetchBlob(ctx context.Context, w Want, fromOwner bool, tell fu
 	}
 }
 
-// permanent reports whether err is an error that a retry cannot help with.
-func permanent(err error) bool {
-	for _, e := range []error{ErrUnknown, ErrDenied, ErrNoRoom, ErrCorrupt, ErrInvalid, ErrUnlisted} {
-		if errors.Is(err, e) {
-			return true
+// attemptsAfter returns how often a blob is tried in all if its fetch fails with err.
+func attemptsAfter(err error) int {
+	for _, permanent := range []error{ErrUnknown, ErrDenied, ErrNoRoom, ErrInvalid, ErrUnlisted} {
+		if errors.Is(err, permanent) {
+			return 1
 		}
 	}
-	return false
+	if errors.Is(err, ErrCorrupt) {
+		return 2 // a single response may have been bad, but each attempt costs the whole blob
+	}
+	return maxAttempts
 }

@@ -158,6 +158,7 @@ type job struct {
 	Job                          // without the sums, and without the blobs of its nodes
 	states          []blobStates // of each of Nodes
 	request         Request      // Authorization is cleared when the job ends
+	reported        time.Time    // when a node last reported on a blob
 	cancelRequested bool
 	cancel          context.CancelFunc // nil unless running
 }

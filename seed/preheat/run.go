@@ -99,6 +99,7 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 	m.assign(j, c, nodes)
 	o := newOrder(r, c)
 	slots := make(chan struct{}, maxActive)
+	ownerFailed := make(chan struct{})
 	var all sync.WaitGroup
 	for i, n := range nodes {
 		select {
@@ -113,7 +114,16 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 			if !inScope(n) {
 				o.Unpack = ""
 			}
+			ctx, stop := m.whileSupplied(ctx, j, i, ownerFailed)
+			defer stop()
 			note, err := m.fetchOn(ctx, n, o, authorization, func(r report) { m.record(j, i, r) })
+			switch {
+			case err == nil:
+			case errors.Is(context.Cause(ctx), errNotSupplied):
+				err = errNotSupplied
+			case c.Private && n.ID == m.cfg.Self.ID && m.hasBlobIn(Failed, j, i):
+				close(ownerFailed)
+			}
 			m.finishNode(j, i, note, err)
 		})
 	}
@@ -199,7 +209,7 @@ func (m *Manager) fetchOn(ctx context.Context, n Member, o fetchOrder, authoriza
 func (m *Manager) record(j *job, node int, r report) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	j.Updated = time.Now().UTC()
+	j.Updated, j.reported = time.Now().UTC(), time.Now()
 	n := &j.Nodes[node]
 	if n.State == Queued {
 		n.State = Running

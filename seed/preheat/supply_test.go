@@ -1,0 +1,60 @@
+package preheat
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestPrivateImageWhoseOwnerHasNoRoom(t *testing.T) {
+	for name, row := range map[string]struct {
+		hangs  bool
+		others State
+	}{
+		"nobody else has credentials": {true, Failed},
+		"others get it slowly":        {false, Succeeded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newOrigin(t)
+				r.pushImage("app", "1", "one")
+				r.makePrivate("app", "Bearer good")
+				ns := startNodes(t, r, twoZones...)
+				for _, n := range ns {
+					n.blobs.step, n.blobs.hangs = supplyTimeout*2/3, func(Want) bool { return row.hangs }
+				}
+				ns[1].blobs.fail = func(Want, int) error { return ErrNoRoom }
+				began := time.Now()
+				j := ns[1].await(t, ns[1].create(t, Request{Image: image(t, "app:1"), Authorization: "Bearer good"}).ID)
+				if took := time.Since(began); j.State != Failed || !strings.Contains(j.Reason, ErrNoRoom.Error()) || took > 2*supplyTimeout {
+					t.Errorf("%s after %v: %s", j.State, took, j.Reason)
+				}
+				for _, n := range j.Nodes[1:] {
+					if n.State != row.others {
+						t.Errorf("another node is %s: %s", n.State, n.Reason)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestWrongBlobIsTriedOnceMore(t *testing.T) {
+	for wrong, want := range map[int]State{1: Succeeded, 2: Failed} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newOrigin(t)
+			r.pushImage("app", "1", "one")
+			n := startNodes(t, r, nodeSpec{"east", true})[0]
+			n.blobs.fail = func(_ Want, attempt int) error {
+				if attempt <= wrong {
+					return ErrCorrupt
+				}
+				return nil
+			}
+			if j := n.await(t, n.create(t, Request{Image: image(t, "app:1")}).ID); j.State != want {
+				t.Errorf("%s after %d wrong responses: %s", j.State, wrong, j.Reason)
+			}
+		})
+	}
+}
