@@ -16,7 +16,7 @@ const (
 	sourceHeadStart = 2 * time.Second
 	// refusalPatience is how long a request that the registry has refused waits for mirrors, which may
 	// have content or credentials of their own. A patient request waits as long as its caller, unless it
-	// asks the registry first.
+	// asks the registry first or is for private content, which mirrors get no credentials for.
 	refusalPatience = 3 * time.Second
 )
 
@@ -200,7 +200,7 @@ func (r *sourceRace) fail(ctx context.Context, got sourceResult) {
 	s.cancel = nil
 	if s.isRegistry() {
 		r.err = got.err
-		if deniesContent(got.err) && (!r.q.isPatient() || r.q.registryFirst) {
+		if deniesContent(got.err) && (!r.q.isPatient() || r.q.registryFirst || r.q.cred.header != "") {
 			r.giveUp = time.After(refusalPatience)
 		}
 	}

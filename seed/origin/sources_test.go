@@ -307,12 +307,23 @@ func TestRegistryFirstWaitsOnlyForARegistryThatIsReached(t *testing.T) {
 }
 
 // Hosts without a mirror wait for this request. They do better to hear of the refusal and go on alone.
-func TestRegistryFirstDoesNotWaitLongAfterARefusal(t *testing.T) {
-	withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": hang, "m2": http.NotFound, "reg": refuse(403)}, func(t *testing.T, w *mirrored) {
-		began, r := time.Now(), wholeBlob()
-		r.RegistryFirst, r.Patience = true, time.Hour
-		if _, err := w.client.Blob(t.Context(), r); !errors.Is(err, ErrDenied) || time.Since(began) != refusalPatience {
-			t.Errorf("after %v: %v", time.Since(began), err)
-		}
-	})
+func TestBlobDoesNotWaitLongAfterARefusal(t *testing.T) {
+	for name, row := range map[string]struct {
+		registryFirst bool
+		authorization string
+		took          time.Duration
+	}{
+		"the registry first": {registryFirst: true, took: refusalPatience},
+		"with credentials":   {authorization: "Bearer expired", took: sourceHeadStart + refusalPatience},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": hang, "m2": http.NotFound, "reg": refuse(403)}, func(t *testing.T, w *mirrored) {
+				began, r := time.Now(), wholeBlob()
+				r.RegistryFirst, r.Authorization, r.Patience = row.registryFirst, row.authorization, time.Hour
+				if _, err := w.client.Blob(t.Context(), r); !errors.Is(err, ErrDenied) || time.Since(began) != row.took {
+					t.Errorf("after %v: %v", time.Since(began), err)
+				}
+			})
+		})
+	}
 }
