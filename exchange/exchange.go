@@ -214,19 +214,20 @@ func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 			p.origins.refusedBy(from, m)
 		}
 	}
-	x.noteOffer(from, m)
 	x.noteMirrorFlag(m)
 	x.post(swarm.Received{From: swarm.PeerID(from), Msg: m})
 }
 
-// introduceBlob tells the core that this node has a blob on disk, or a part of it. It is called
-// before the core gets a peer's message about the blob, because the core may have forgotten it.
+// introduceBlob tells the core what the store has of a blob: all, a part or nothing. It is called before
+// the core gets a peer's message about the blob. The core may have forgotten the blob, and it hears of an
+// eviction only when the files are deleted.
 func (x *Exchange) introduceBlob(d digest.Digest) {
 	if x.pulls.get(d) != nil {
 		return
 	}
 	info, err := x.store.Stat(d)
 	if err != nil {
+		x.post(swarm.Dropped{Digest: d})
 		return
 	}
 	if !info.Complete {

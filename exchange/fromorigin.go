@@ -115,6 +115,9 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 	if err != nil {
 		return err
 	}
+	if err := x.reserveForPeers(p, a); err != nil {
+		return err
+	}
 	off, n := p.originRange(a)
 	x.counters.originRequests.Add(1)
 	body, err := x.openOrigin(ctx, p, OriginRequest{Ref: a.Origin, Digest: content, Authorization: authorization, Off: off, N: n}, a.ForRanges)
@@ -254,7 +257,7 @@ func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.
 		if !p.state.awaitRoom(ctx.Done(), f.restarts, i) {
 			return ctx.Err()
 		}
-		f.reason = f.x.reasonFor(p, f.Why, i)
+		f.reason = f.reasonFor(i)
 		f.progress.begin(0)
 		began := time.Now()
 		buf, err := f.readPiece(ctx, i, slow)

@@ -119,6 +119,9 @@ func (x *Exchange) step(ctx context.Context, ev swarm.Event) {
 		x.act(ctx, a)
 		l.actions[i] = nil
 	}
+	if e, ok := ev.(swarm.Received); ok { // only now, because the message may have made a seed begin its pull
+		x.noteOffer(peer.ID(e.From), e.Msg)
+	}
 }
 
 // inTurn is two events. The core gets no other event between them.

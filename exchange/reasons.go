@@ -46,16 +46,18 @@ func originSupplier(why swarm.Reason) Supplier {
 	return Supplier{Source: fromOrigin, SecondCopy: reasonNames[why]}
 }
 
-// reasonFor returns why piece i is read from the origin, in a fetch for which the core has named why.
-func (x *Exchange) reasonFor(p *pull, why swarm.Reason, i swarm.PieceIndex) swarm.Reason {
-	switch {
-	case why != swarm.FirstCopy:
+// reasonFor returns why piece i is read from the origin. The driver may know more than the core.
+func (f *originFetch) reasonFor(i swarm.PieceIndex) swarm.Reason {
+	switch x, p := f.x, f.pull; {
+	case f.Why != swarm.FirstCopy:
 	case isRecent(x.provedWrong.Get(p.digest)):
 		return swarm.PeersSentJunk
 	case p.offers.isLeftover(i):
 		return swarm.Unverified
+	case f.ForRanges && x.isOversized(p, f.layout.Size):
+		return swarm.NoRoom
 	}
-	return why
+	return f.Why
 }
 
 // logSecondCopy says, once for each blob and reason, that bytes may leave the origin a second time.

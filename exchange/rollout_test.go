@@ -79,7 +79,7 @@ func drawRollout(seed uint64) rollout {
 }
 
 // TestRollouts draws rollouts from seeds, most of them with one bad response of the origin. That response
-// costs each client at most one try, and the mesh one copy. It keeps nobody waiting, and nobody is blamed.
+// costs each client at most one try, keeps nobody waiting, and gets nobody blamed.
 // Unlike e2e/worlds the test has a virtual clock and no processes, so it tries many more orders of events.
 func TestRollouts(t *testing.T) {
 	data, d := content(rolloutSize, 90)
@@ -127,12 +127,10 @@ func (ro rollout) play(t *testing.T, data []byte, d digest.Digest) {
 
 func (ro rollout) badResponses() int { return int(min(ro.BadAt, 1)) }
 
-// checkCopies allows one copy, one more for a bad response, and the exceptions in docs/mesh.md.
+// checkCopies allows one copy, and the exceptions in docs/mesh.md. A bad response costs one copy more, and
+// a second if the hosts that notice it suspect an honest one.
 func (ro rollout) checkCopies(t *testing.T, sent int64, nodes []*node) {
-	most := int64(1+ro.badResponses())*rolloutSize + swarm.MinPieceSize
-	if slices.ContainsFunc(ro.Hosts, func(h rolloutHost) bool { return h.Client == inOrderClient }) {
-		most += int64(ro.badResponses()) * rolloutSize // its host may be the only one that has the wrong piece, and suspect the others
-	}
+	most := int64(1+2*ro.badResponses())*rolloutSize + swarm.MinPieceSize
 	for _, n := range nodes {
 		read := n.Status().OriginBytes
 		most += read["unverified"] + read["no_room"] + read["probe"] + read["peers_late"]

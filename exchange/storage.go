@@ -53,6 +53,19 @@ func (x *Exchange) withRoom(p *pull, take func() error) error {
 	return err
 }
 
+// reserveForPeers makes room for a range before this seed requests it from the origin. Peers get only
+// pieces that are stored, so without room they would have to read the range a second time.
+func (x *Exchange) reserveForPeers(p *pull, a swarm.FetchOrigin) error {
+	partial := p.state.partial()
+	if !a.ForRanges || !x.cfg.Seed || partial == nil || !p.users.noneLeft() {
+		return nil
+	}
+	if err := partial.ReservePieces(int(a.First), int(a.Count)); err != nil && !x.diskFailed(p, partial.Size(), partial.PieceSize(), err) {
+		return &storeError{err}
+	}
+	return nil
+}
+
 // storeFailed tells the core that the store cannot take a blob, which ends the blob's pull.
 func (x *Exchange) storeFailed(p *pull, err error) {
 	if p.state.noteStoreFailure(err) {

@@ -248,7 +248,7 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 			swarm.OriginPauses{Digest: d},
 			swarm.Withdraw{Digest: d},
 			swarm.Throttled{Digest: d},
-			swarm.Hello{Digest: d, Size: -1, Want: true, Leftovers: true, Mirrored: true, Repairing: true},
+			swarm.Hello{Digest: d, Size: -1, Want: true, Leftovers: true, Mirrored: true, Repairing: true, PeersOnly: true},
 			swarm.Retract{Digest: d},
 			swarm.AskSeed{Digest: d, Origin: swarm.OriginRef{Registry: "r", Repository: "p"}, NoMirror: true},
 			swarm.AskSeed{Digest: d, Origin: swarm.OriginRef{Registry: "r", Repository: "p"}, Off: 1, End: 2},

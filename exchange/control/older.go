@@ -22,7 +22,7 @@ func toOlder(spoken protocol.ID, msg swarm.Message) swarm.Message {
 		return m
 	case swarm.Hello:
 		if !isAtLeast(spoken, Protocol) {
-			m.Leftovers, m.Mirrored, m.Repairing = false, false, false
+			m.Leftovers, m.Mirrored, m.Repairing, m.PeersOnly = false, false, false, false
 		}
 		return m
 	case swarm.AskSeed:

@@ -20,8 +20,8 @@ import (
 // Protocol is the id of the control streams.
 const Protocol protocol.ID = "/meshd/swarm/8"
 
-// protocol7 is the id of the control streams with nodes that know neither swarm.Retract nor Hello.Leftovers,
-// Mirrored and Repairing, and that cannot be asked for a range.
+// protocol7 is the id of the control streams with nodes that know neither swarm.Retract nor the flags of
+// Hello from Leftovers on, and that cannot be asked for a range.
 const protocol7 protocol.ID = "/meshd/swarm/7"
 
 // protocol6 is the id of the control streams with nodes that know neither swarm.Race nor

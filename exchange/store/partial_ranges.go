@@ -14,6 +14,19 @@ func (p *Partial) FromRanges() bool {
 	return slices.ContainsFunc(p.pieces, func(pc piece) bool { return pc.fromRange })
 }
 
+// ReservePieces gives count pieces from first on their room, so that writing them does not fail for lack
+// of it. Close gives back the room of those that were not written.
+func (p *Partial) ReservePieces(first, count int) (err error) {
+	defer describe("make room for pieces of", p.e.digest, &err)
+	for i := max(first, 0); i < min(first+count, len(p.pieces)) && err == nil; i++ {
+		if mine, _ := p.claimPiece(i, Hash{}); mine { // else it is stored, or its write reports the error
+			err = p.makeRoomFor(i)
+			p.releasePiece(i)
+		}
+	}
+	return err
+}
+
 // Forget makes some pieces missing, also for a later Begin. They may be written again with other
 // hashes. The pieces that stay no longer count for FromRanges. Forget waits for writes in progress.
 // If it cannot write the journal, the partial takes no more pieces, and Close removes it.

@@ -310,11 +310,11 @@ func (ds *discovery) done() bool {
 		!slices.ContainsFunc(ds.b.neighbours.all, func(n *neighbour) bool { return !n.replied })
 }
 
-// mayReadOrigin reports whether the search has gone far enough to read from the origin. A seed
-// waits for SeedHeadStart only, and may read one stripe while the search goes on. But it waits for the
-// seeds of other zones, which may have read the blob.
+// mayReadOrigin reports whether the search has gone far enough to read from the origin. A seed that peers
+// have asked waits for SeedHeadStart only, and may read one stripe while the search goes on. But it waits
+// for the seeds of other zones, which may have read the blob.
 func (ds *discovery) mayReadOrigin() bool {
-	if !ds.me.Seed {
+	if !ds.me.Seed || !ds.b.forPeers {
 		return ds.done()
 	}
 	farSeed := func(q query) bool { return q.seed && ds.zoneOf(q.id) != ds.cfg.Zone }

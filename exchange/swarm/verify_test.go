@@ -26,7 +26,7 @@ func TestFailedVerificationDoesNotWaitForLiar(t *testing.T) {
 	for p := range PieceIndex(2) {
 		s.step(PieceArrived{Digest: s.d, Piece: p, From: "host", Attester: "host", Hash: Hash{1}, Took: 1})
 	}
-	s.pass(DefaultConfig().SeedHeadStart)
+	s.pass(DefaultConfig().Discover)
 	acts := s.step(VerifyFailed{Digest: s.d})
 	acts = append(acts, s.step(Received{From: "host", Msg: full})...)
 	acts = append(acts, s.pass(handover+tickInterval)...)

@@ -32,7 +32,7 @@
 //
 //	Card    = zone string, flags (1 seed, 2 relay), data port number
 //	Hello   = digest, size, flags (1 no range, 2 want, 4 reply, 8 leftovers, 16 mirrored,
-//	          32 repairing), load byte, bitmap
+//	          32 repairing, 64 peers only), load byte, bitmap
 //	          bitmap: 1 byte 0 empty, 1 full, 2 followed by ceil(pieces/8) bytes, piece 0 in the
 //	          lowest bit; absent while the size is unknown; its length follows from the size
 //	Have    = digest, load byte, units; the same for Arriving
