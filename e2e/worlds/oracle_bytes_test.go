@@ -142,8 +142,8 @@ func (r record) firstCopy(layer *blob) int64 {
 
 // checkOneCopy: a layer that the mesh has room for leaves its source once in all steps together.
 // Clients that read little of it may add what they cost, and a pull of the whole layer reads again
-// what range clients have left unverified. A bad response costs one copy, or one try of each pull that
-// it has spoiled: those hosts no longer trust each other with the layer.
+// what range clients have left unverified. A bad response costs one copy, and a second if a host
+// suspects another that pulls the layer too.
 func (o *oracle) checkOneCopy(r record) {
 	for _, layer := range r.layers() {
 		if !o.canKeep(layer) {
@@ -153,7 +153,7 @@ func (o *oracle) checkOneCopy(r record) {
 		for i, step := range o.records[:o.now+1] {
 			sent += step.sent(layer, true)
 			spoiled := int64(o.badResponses(step)) * layer.size()
-			spoiled = max(spoiled, min(step.read("wrong_bytes"), spoiled*int64(o.hostsThatPull(i, layer))))
+			spoiled = max(spoiled, min(step.read("wrong_bytes"), spoiled*int64(min(2, o.hostsThatPull(i, layer)))))
 			limit += spoiled + step.races() + step.read("unverified") + piece
 			for j, p := range o.steps[i].pulls {
 				if p.client.readsLittle() {
