@@ -115,7 +115,7 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin)
 	if err != nil {
 		return err
 	}
-	if err := x.reserveForPeers(p, a); err != nil {
+	if err := x.reserveForPeers(p, a.First, a.First+swarm.PieceIndex(a.Count)); err != nil {
 		return err
 	}
 	off, n := p.originRange(a)
@@ -224,6 +224,9 @@ func (f *originFetch) copyPieces(ctx context.Context) error {
 		end = min(end, f.First+swarm.PieceIndex(f.Count))
 	case f.Bytes > 0 && f.Offset+f.Bytes < f.layout.Size:
 		end = min(end, swarm.PieceIndex((f.Offset+f.Bytes)/f.layout.PieceSize))
+	}
+	if err := f.x.reserveForPeers(f.pull, f.First, end); err != nil { // the response may have told the size, or ignore the range
+		return err
 	}
 	run, done := f.pull.runs.begin(end)
 	defer done()

@@ -26,13 +26,52 @@ func TestSeedTakesABlobFromAHostOfAnotherZone(t *testing.T) {
 }
 
 func TestSeedReadsNoRangeThatItCannotStore(t *testing.T) {
+	data, d := content(6<<20, 92)
+	for name, noRange := range map[string]bool{"an origin with ranges": false, "an origin without ranges": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				o.noRange = noRange
+				host := simulatedMesh(t, nodeConfig{origin: o, seed: true, capacity: 5 * swarm.MinPieceSize}, nodeConfig{origin: o})[1]
+				time.Sleep(time.Second) // the host learns that the seed reads ranges
+				if _, err := host.download(d, len(data), 2<<20); err != nil || o.sent.Load() != int64(len(data)) {
+					t.Errorf("the origin sent %s copies: %v", copies(o, data), err)
+				}
+			})
+		})
+	}
+}
+
+func TestHostsWithAMirrorAndNoRoomShareTheirSeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		data, d := content(6<<20, 92)
+		data, d := content(4<<20, 97)
 		o := newOrigin(data)
-		host := simulatedMesh(t, nodeConfig{origin: o, seed: true, capacity: 5 * swarm.MinPieceSize}, nodeConfig{origin: o})[1]
-		time.Sleep(time.Second) // the host learns that the seed reads ranges
-		if _, err := host.download(d, len(data), 2<<20); err != nil || o.sent.Load() != int64(len(data)) {
-			t.Errorf("the origin sent %s copies: %v", copies(o, data), err)
+		small := nodeConfig{origin: o, capacity: 1, edit: func(c *Config) { c.HasMirror = func(string) bool { return true } }}
+		for _, host := range simulatedMesh(t, nodeConfig{origin: o, seed: true}, small, small)[1:] {
+			time.Sleep(time.Second)
+			if _, err := host.download(d, len(data), 1<<20); err != nil || o.sent.Load() != int64(len(data)) {
+				t.Errorf("the origin sent %s copies: %v", copies(o, data), err)
+			}
+		}
+	})
+}
+
+func TestSeedEvictsNothingForABlobThatItCannotRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(2<<20, 98)
+		next, nextDigest := content(2<<20, 99)
+		ofSeed, w := newOrigin(data, next), want(d, int64(len(data)))
+		nodes := simulatedMesh(t, nodeConfig{origin: ofSeed, seed: true, capacity: 3 << 20}, nodeConfig{origin: newOrigin(data)})
+		nodes[0].mustPull(w, data)
+		time.Sleep(time.Second)
+		nodes[0].mustPull(want(nextDigest, w.Size), next)
+		time.Sleep(time.Second)
+		ofSeed.mu.Lock()
+		ofSeed.fail = errDenied
+		ofSeed.mu.Unlock()
+		nodes[1].mustPull(w, data)
+		if _, stays := nodes[0].Stat(nextDigest); !stays {
+			t.Error("the seed has evicted its blob")
 		}
 	})
 }

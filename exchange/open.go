@@ -249,12 +249,13 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 	p.trace.Follow(w.waiting)
 	x.introducePartial(w.Digest, w.Size) // so that seeds know these pieces before they read the origin
 	sparse := w.Sparse && !p.users.partsCover(w.Size)
-	ownMirror := sparse && !rest && p.mirrors.ofClient() == hasMirror // the seed may have none
+	oversized := sparse && w.Size > 0 && x.isOversized(p, w.Size)
+	ownMirror := sparse && !rest && !oversized && p.mirrors.ofClient() == hasMirror // the seed may have none
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
 		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse, Small: w.Small, OriginAway: w.OriginAway,
 	}
-	if sparse && w.Size > 0 && x.isOversized(p, w.Size) {
+	if oversized {
 		wanted.Oversized, wanted.Most = true, x.countRange(w)
 	} else {
 		wanted.Rest = rest

@@ -50,10 +50,10 @@ func originSupplier(why swarm.Reason) Supplier {
 func (f *originFetch) reasonFor(i swarm.PieceIndex) swarm.Reason {
 	switch x, p := f.x, f.pull; {
 	case f.Why != swarm.FirstCopy:
-	case isRecent(x.provedWrong.Get(p.digest)):
-		return swarm.PeersSentJunk
 	case p.offers.isLeftover(i):
 		return swarm.Unverified
+	case isRecent(x.provedWrong.Get(p.digest)):
+		return swarm.PeersSentJunk
 	case f.ForRanges && x.isOversized(p, f.layout.Size):
 		return swarm.NoRoom
 	}

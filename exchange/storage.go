@@ -53,14 +53,14 @@ func (x *Exchange) withRoom(p *pull, take func() error) error {
 	return err
 }
 
-// reserveForPeers makes room for a range before this seed requests it from the origin. Peers get only
-// pieces that are stored, so without room they would have to read the range a second time.
-func (x *Exchange) reserveForPeers(p *pull, a swarm.FetchOrigin) error {
+// reserveForPeers makes room for the pieces from first up to end before this seed reads them. Peers get
+// only pieces that are stored, so without room they would have to read their range a second time.
+func (x *Exchange) reserveForPeers(p *pull, first, end swarm.PieceIndex) error {
 	partial := p.state.partial()
-	if !a.ForRanges || !x.cfg.Seed || partial == nil || !p.users.noneLeft() {
+	if !x.cfg.Seed || partial == nil || !p.users.noneLeft() {
 		return nil
 	}
-	if err := partial.ReservePieces(int(a.First), int(a.Count)); err != nil && !x.diskFailed(p, partial.Size(), partial.PieceSize(), err) {
+	if err := partial.ReservePieces(int(first), int(end-first)); err != nil && !x.diskFailed(p, partial.Size(), partial.PieceSize(), err) {
 		return &storeError{err}
 	}
 	return nil

@@ -18,7 +18,7 @@ func (o *oracle) checkCache(host int, r record) {
 		}
 		if size == 0 {
 			o.report(certain, "layer evicted", "host %d has lost %v", host+1, layer)
-		} else if last := o.lastPull(host, layer); last >= 0 && o.roomNeededSince(host, last) < size*9/10 {
+		} else if last := o.lastPull(host, layer); last >= 0 && o.roomNeededSince(host, last)+o.roomInUse(host, r) < size*9/10 {
 			o.report(certain, "layer evicted", "host %d has lost %v. With all that was used since step %d it takes %d bytes",
 				host+1, layer, last+1, o.roomNeededSince(host, last))
 		}
@@ -63,4 +63,26 @@ func (o *oracle) roomNeededSince(host, first int) int64 {
 		}
 	}
 	return sum
+}
+
+// roomInUse returns how much of a host's cache may be taken by oversized layers that clients read in
+// ranges during this step. Blobs in use stay. That counts only if another layer has needed room meanwhile.
+func (o *oracle) roomInUse(host int, r record) int64 {
+	h, before, after := o.hosts[host], r.before[host], r.after[host]
+	var inUse, added int64
+	for _, layer := range o.images.blobs {
+		if layer.size() <= h.cache {
+			added += after.stored[layer] - before.stored[layer] + after.evicted[layer] - before.evicted[layer]
+			continue
+		}
+		for _, p := range o.steps[o.now].pulls {
+			if p.client.readsRanges() && (p.host == host || h.seed) {
+				inUse += o.cost(p, layer)
+			}
+		}
+	}
+	if added <= 0 {
+		return 0
+	}
+	return inUse
 }

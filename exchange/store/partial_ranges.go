@@ -19,6 +19,9 @@ func (p *Partial) FromRanges() bool {
 func (p *Partial) ReservePieces(first, count int) (err error) {
 	defer describe("make room for pieces of", p.e.digest, &err)
 	for i := max(first, 0); i < min(first+count, len(p.pieces)) && err == nil; i++ {
+		if !p.lacksRoom(i) {
+			continue
+		}
 		if mine, _ := p.claimPiece(i, Hash{}); mine { // else it is stored, or its write reports the error
 			err = p.makeRoomFor(i)
 			p.releasePiece(i)

@@ -64,12 +64,15 @@ func (p *Partial) writeData(i int, at int64, data []byte) (written checksums, er
 	return written, err
 }
 
+func (p *Partial) lacksRoom(i int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.roomless != nil && p.roomless[i]
+}
+
 // makeRoomFor gives a claimed piece its room in the store, unless it has some.
 func (p *Partial) makeRoomFor(i int) error {
-	p.mu.Lock()
-	needs := p.roomless != nil && p.roomless[i]
-	p.mu.Unlock()
-	if !needs {
+	if !p.lacksRoom(i) {
 		return nil
 	}
 	_, n := p.layout.span(i)

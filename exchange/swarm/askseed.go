@@ -90,6 +90,9 @@ func (as *asks) begin(a ask, forZone bool) bool {
 			return false
 		}
 	}
+	if b.state == idle {
+		b.forgetSize() // nothing is evicted for a blob that the origin may now refuse
+	}
 	small := a.Size >= 0 && a.Size <= smallPiece
 	s := session{class: Background, forPeers: true, readsOnly: !forZone, requester: a.from.ID, small: small}
 	b.startSession(s, a.Origin, -1) // only the origin tells the size: a peer must not reserve room on our disk
