@@ -33,6 +33,16 @@ func (b *blobStates) get(blob int, size int64) report {
 	return b.rest
 }
 
+// anyBegun reports whether a blob matches that the node has begun and that has not arrived.
+func (b *blobStates) anyBegun(match func(report) bool) bool {
+	for _, r := range b.begun {
+		if match(r) {
+			return true
+		}
+	}
+	return false
+}
+
 // end ends the job on the node: what has not ended gets the state s with this reason.
 func (b *blobStates) end(s State, reason string) {
 	for i, r := range b.begun {

@@ -220,12 +220,13 @@ func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization st
 // operator's. With fromOwner, a node whose credentials are refused goes on as one that has none.
 func (m *Manager) fetchBlob(ctx context.Context, w Want, fromOwner bool, tell func(report)) {
 	var fetched int64
+	progress := func(n int64) {
+		fetched = n
+		tell(report{State: Running, Bytes: n, FromPeers: w.Private && w.Authorization == ""})
+	}
 	for attempt := 1; ; attempt++ {
-		tell(report{State: Running, Bytes: fetched})
-		err := m.blobs.Fetch(ctx, w, func(n int64) {
-			fetched = n
-			tell(report{State: Running, Bytes: n})
-		})
+		progress(fetched)
+		err := m.blobs.Fetch(ctx, w, progress)
 		switch {
 		case err == nil:
 			tell(report{State: Succeeded, Bytes: max(w.Size, fetched)})

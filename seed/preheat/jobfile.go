@@ -139,7 +139,7 @@ func parseJob(data []byte, id ID) (*job, error) {
 			return nil, fmt.Errorf("%w: %d layers of %d", ErrInvalid, len(n.Layers), len(r.Layers))
 		}
 		for k, l := range n.Layers {
-			j.states[i].set(report{k, l.State, l.Bytes, l.Reason}, r.Layers[k].Size)
+			j.states[i].set(report{Layer: k, State: l.State, Bytes: l.Bytes, Reason: l.Reason}, r.Layers[k].Size)
 		}
 		j.Nodes[i].Layers = nil
 	}

@@ -72,6 +72,8 @@ type report struct {
 	State  State  `json:"state"`
 	Bytes  int64  `json:"bytes"`
 	Reason string `json:"reason,omitempty"`
+	// FromPeers says that the node waits for peers, because it has no credentials for the private blob.
+	FromPeers bool `json:"from_peers,omitempty"`
 }
 
 // Codes for answer.Refuse.

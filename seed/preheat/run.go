@@ -99,7 +99,6 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 	m.assign(j, c, nodes)
 	o := newOrder(r, c)
 	slots := make(chan struct{}, maxActive)
-	ownerFailed := make(chan struct{})
 	var all sync.WaitGroup
 	for i, n := range nodes {
 		select {
@@ -114,15 +113,11 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 			if !inScope(n) {
 				o.Unpack = ""
 			}
-			ctx, stop := m.whileSupplied(ctx, j, i, ownerFailed)
+			ctx, stop := m.whileSupplied(ctx, j, i)
 			defer stop()
 			note, err := m.fetchOn(ctx, n, o, authorization, func(r report) { m.record(j, i, r) })
-			switch {
-			case err == nil:
-			case errors.Is(context.Cause(ctx), errNotSupplied):
+			if err != nil && errors.Is(context.Cause(ctx), errNotSupplied) {
 				err = errNotSupplied
-			case c.Private && n.ID == m.cfg.Self.ID && m.hasBlobIn(Failed, j, i):
-				close(ownerFailed)
 			}
 			m.finishNode(j, i, note, err)
 		})

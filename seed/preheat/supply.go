@@ -9,26 +9,21 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
-// Nodes without credentials get a private image from the job's owner. If the owner fails to fetch it, they
-// would wait for minutes. But some node may have credentials of its own, so they go on as long as any node
-// makes progress.
+// Nodes without credentials get a private image from the job's owner, or from another node that has
+// credentials. If all of these have failed, the others would wait for minutes.
 
-// supplyTimeout is how long a job may make no progress after its owner has failed.
+// supplyTimeout is how long such nodes still look for a peer that has the image.
 const supplyTimeout = 15 * time.Second
 
 var errNotSupplied = errors.New("no node with credentials supplies the private image")
 
-// whileSupplied returns a context for the work of one node. It ends with errNotSupplied if that node waits
-// for blobs in vain after ownerFailed was closed.
-func (m *Manager) whileSupplied(ctx context.Context, j *job, node int, ownerFailed <-chan struct{}) (_ context.Context, stop func()) {
+// whileSupplied returns a context for the work of one node, which ends with errNotSupplied if that node
+// waits in vain.
+func (m *Manager) whileSupplied(ctx context.Context, j *job, node int) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		select {
-		case <-ownerFailed:
-		case <-ctx.Done():
-		}
 		for sleep.For(ctx, time.Second) {
-			if m.sinceReport(j) >= supplyTimeout && m.hasBlobIn(Running, j, node) {
+			if m.waitsInVain(j, node) {
 				cancel(errNotSupplied)
 			}
 		}
@@ -36,15 +31,17 @@ func (m *Manager) whileSupplied(ctx context.Context, j *job, node int, ownerFail
 	return ctx, func() { cancel(nil) }
 }
 
-func (m *Manager) sinceReport(j *job) time.Duration {
+// waitsInVain reports whether a node waits for peers although the owner has failed, no other node reads
+// the registry, and nothing has arrived anywhere for supplyTimeout.
+func (m *Manager) waitsInVain(j *job, node int) bool {
+	const owner = 0 // the first node of each job for a private image
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return time.Since(j.reported)
-}
-
-// hasBlobIn reports whether some blob of a job is in state s on a node.
-func (m *Manager) hasBlobIn(s State, j *job, node int) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.ContainsFunc(j.states[node].all(j.Layers), func(l NodeLayer) bool { return l.State == s })
+	failed := func(r report) bool { return r.State == Failed }
+	fromPeers := func(r report) bool { return r.FromPeers }
+	fromRegistry := func(r report) bool { return r.State == Running && !r.FromPeers }
+	if time.Since(j.reported) < supplyTimeout || !j.states[node].anyBegun(fromPeers) || !j.states[owner].anyBegun(failed) {
+		return false
+	}
+	return !slices.ContainsFunc(j.states, func(b blobStates) bool { return b.anyBegun(fromRegistry) })
 }

@@ -9,25 +9,28 @@ import (
 
 func TestPrivateImageWhoseOwnerHasNoRoom(t *testing.T) {
 	for name, row := range map[string]struct {
-		hangs  bool
-		others State
+		credentials string        // of the other nodes
+		step        time.Duration // as in fakeBlobs
+		others      State
 	}{
-		"nobody else has credentials": {true, Failed},
-		"others get it slowly":        {false, Succeeded},
+		"nobody has the image":            {"", time.Hour, Failed},
+		"a slow peer has it":              {"", supplyTimeout * 2 / 3, Succeeded},
+		"others wait for a slow registry": {"Basic own", supplyTimeout * 3 / 2, Succeeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newOrigin(t)
 				r.pushImage("app", "1", "one")
 				r.makePrivate("app", "Bearer good")
+				r.own = row.credentials
 				ns := startNodes(t, r, twoZones...)
 				for _, n := range ns {
-					n.blobs.step, n.blobs.hangs = supplyTimeout*2/3, func(Want) bool { return row.hangs }
+					n.blobs.step = row.step
 				}
 				ns[1].blobs.fail = func(Want, int) error { return ErrNoRoom }
 				began := time.Now()
 				j := ns[1].await(t, ns[1].create(t, Request{Image: image(t, "app:1"), Authorization: "Bearer good"}).ID)
-				if took := time.Since(began); j.State != Failed || !strings.Contains(j.Reason, ErrNoRoom.Error()) || took > 2*supplyTimeout {
+				if took := time.Since(began); j.State != Failed || !strings.Contains(j.Reason, ErrNoRoom.Error()) || took > time.Minute {
 					t.Errorf("%s after %v: %s", j.State, took, j.Reason)
 				}
 				for _, n := range j.Nodes[1:] {
