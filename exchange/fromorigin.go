@@ -67,7 +67,10 @@ func (x *Exchange) readAndReport(ctx context.Context, p *pull, a swarm.FetchOrig
 	a.Origin = p.origins.choose(a.Origin)
 	_, local := p.origins.use(a.Origin)
 	step := p.trace.Begin(tracing.ReadRegistry)
-	err := x.readOrigin(ctx, p, a)
+	authorization, err := x.mayRead(ctx, p, a.Origin)
+	if err == nil {
+		err = x.readOrigin(ctx, p, a, authorization)
+	}
 	step.End(0, err != nil && ctx.Err() == nil)
 	stopped := x.transfers.done(ctx, a.Fetch) != nil
 	var st *storeError
@@ -82,8 +85,8 @@ func (x *Exchange) readAndReport(ctx context.Context, p *pull, a swarm.FetchOrig
 		if !local {
 			err = peersReadError{err}
 		}
-		if p.origins.failed(p.digest, a.Origin, kind, err) {
-			kind, after = swarm.OriginUnreachable, 0 // the core tries again, and the next fetch reads the better origin
+		if p.origins.failed(p.digest, a.Origin, kind, err) || dependsOnCredentials(kind) && p.origins.replaceRefused(a.Origin, authorization) {
+			kind, after = swarm.OriginUnreachable, 0 // the core tries again, and the next fetch has another origin or other credentials
 		}
 		log.Infow("origin failed", "blob", a.Digest, "origin", a.Origin.Registry, "dur", time.Since(started), "err", err)
 		x.post(swarm.OriginFailed{Digest: a.Digest, Fetch: a.Fetch, Kind: kind, RetryAfter: after})
@@ -103,13 +106,9 @@ func (x *Exchange) classify(err error) (swarm.OriginErrorKind, time.Duration) {
 }
 
 // readOrigin opens the range that the core wants and streams its pieces into the store.
-func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin) error {
+func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin, authorization string) error {
 	if !isNeeded(a.Why) && x.cfg.Tunnelled(a.Origin.Registry) {
 		return errTunnelled
-	}
-	authorization, err := x.mayRead(ctx, p, a.Origin)
-	if err != nil {
-		return err
 	}
 	content, err := contentAt(a.Digest, a.Origin)
 	if err != nil {

@@ -131,10 +131,22 @@ func (x *Exchange) Open(ctx context.Context, w Want) (*Handle, error) {
 		delivery.Add(Supplier{}, 0, time.Since(started))
 		_ = h.Close()
 		// The core may have given up the pull just before it heard of this client.
-		if !retry || !errors.Is(err, ErrAbandoned) && !errors.As(err, &peersReadError{}) {
+		if !retry || !x.mayConcernOthers(h.pull, err) {
 			return nil, fmt.Errorf("open %s: %w", w.Digest, err)
 		}
 	}
+}
+
+// mayConcernOthers reports whether a pull has failed for a reason that need not hold for its latest client.
+func (x *Exchange) mayConcernOthers(p *pull, err error) bool {
+	if errors.Is(err, ErrAbandoned) || errors.As(err, &peersReadError{}) {
+		return true
+	}
+	if x.origin == nil || !p.origins.areMixed() {
+		return false
+	}
+	kind, _ := x.classify(err)
+	return dependsOnCredentials(kind)
 }
 
 // open finds a blob on disk, or joins or starts its pull.

@@ -17,8 +17,9 @@ type origins struct {
 	firstFailure chan struct{} // closed when failures gets its first entry
 
 	mu          sync.Mutex
-	named       swarm.OriginRef            // by the last client, or by the core
-	credentials map[swarm.OriginRef]string // of local clients; "" for anonymous ones
+	named       swarm.OriginRef              // by the last client, or by the core
+	credentials map[swarm.OriginRef][]string // of local clients, the latest first; "" for anonymous ones
+	mixed       bool                         // clients have named different credentials for one origin
 	failures    map[swarm.OriginRef]int
 	sources     []swarm.OriginRef // that have sent pieces, in the order in which they began to
 	err         error             // of the last fetch that failed
@@ -31,9 +32,43 @@ func (o *origins) add(ref swarm.OriginRef, authorization string) {
 	defer o.mu.Unlock()
 	o.named = ref
 	if o.credentials == nil {
-		o.credentials = make(map[swarm.OriginRef]string)
+		o.credentials = make(map[swarm.OriginRef][]string)
 	}
-	o.credentials[ref] = authorization
+	others := o.otherCredentials(ref, authorization)
+	o.mixed = o.mixed || len(others) > 0
+	o.credentials[ref] = slices.Insert(others[:min(len(others), maxCredentials-1)], 0, authorization)
+}
+
+// maxCredentials is how many credentials a pull keeps for one origin.
+const maxCredentials = 4
+
+// otherCredentials returns a copy of the credentials for an origin, except one. The caller holds o.mu.
+func (o *origins) otherCredentials(ref swarm.OriginRef, except string) []string {
+	return slices.DeleteFunc(slices.Clone(o.credentials[ref]), func(c string) bool { return c == except })
+}
+
+// dependsOnCredentials reports whether other credentials may help. Some registries hide a refusal in a 404.
+func dependsOnCredentials(kind swarm.OriginErrorKind) bool {
+	return kind == swarm.OriginUnauthorized || kind == swarm.OriginNotFound
+}
+
+// replaceRefused forgets credentials that an origin has refused, if a local client has named others. It
+// reports whether one has. So an expired password of a preheat does not fail the pull of a client.
+func (o *origins) replaceRefused(ref swarm.OriginRef, refused string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	others := o.otherCredentials(ref, refused)
+	if len(others) > 0 {
+		o.credentials[ref] = others
+	}
+	return len(others) > 0
+}
+
+// areMixed reports whether the error of the pull may be about the credentials of another client.
+func (o *origins) areMixed() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.mixed
 }
 
 // use returns the credentials to read an origin with. local is false if no local client has named
@@ -44,8 +79,10 @@ func (o *origins) use(ref swarm.OriginRef) (authorization string, local bool) {
 	if o.named.Zero() {
 		o.named = ref
 	}
-	authorization, local = o.credentials[ref]
-	return authorization, local
+	if all := o.credentials[ref]; len(all) > 0 {
+		return all[0], true
+	}
+	return "", false
 }
 
 func (o *origins) dropCredentials() {

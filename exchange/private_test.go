@@ -3,7 +3,9 @@ package exchange
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
@@ -100,4 +102,20 @@ func TestContentAt(t *testing.T) {
 			t.Errorf("%s: %s, %v", c.name, got, err)
 		}
 	}
+}
+
+func TestExpiredCredentialsOfAPreheatFailNoClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(3<<20, 102)
+		o := newOrigin(data)
+		o.auth, o.slow, o.cut = "Basic valid", 10*time.Millisecond, 2<<20 // the pull needs a second request
+		n := simulatedMesh(t, nodeConfig{origin: o})[0]
+		client, preheat := want(d, int64(len(data))), want(d, int64(len(data)))
+		client.Authorization, preheat.Authorization = o.auth, "Basic expired"
+		var pull sync.WaitGroup
+		defer pull.Wait()
+		pull.Go(func() { n.mustPull(client, data) })
+		time.Sleep(100 * time.Millisecond)
+		_ = n.Fetch(t.Context(), preheat, nil)
+	})
 }

@@ -125,7 +125,7 @@ func TestTunnelCarriesOnlyWhatPeersDoNotBring(t *testing.T) {
 	data, d := content(1<<20, 34)
 	n := startNode(t, nodeConfig{origin: newOrigin(data), edit: func(c *Config) { c.Tunnelled = func(string) bool { return true } }})
 	n.mustPull(want(d, int64(len(data))), data)
-	err := n.readOrigin(t.Context(), newPull(d, nil), swarm.FetchOrigin{Digest: d, Origin: testRef, Why: swarm.PeersLate})
+	err := n.readOrigin(t.Context(), newPull(d, nil), swarm.FetchOrigin{Digest: d, Origin: testRef, Why: swarm.PeersLate}, "")
 	if !errors.Is(err, errTunnelled) {
 		t.Errorf("a second copy: %v", err)
 	}
