@@ -497,3 +497,17 @@ func TestSeedTakesWrongPiecesBack(t *testing.T) {
 		nodes[0].pullPart(t, data, d, badByte, 10, true)
 	})
 }
+
+func TestHostWithoutEgressOutlastsTwoBadResponses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(4<<20, 101)
+		atSeed, atHost := newOrigin(data), newOrigin()
+		atSeed.badAt, atSeed.thenBadAt, atSeed.slow, atHost.fail = 1, 1, time.Millisecond, io.ErrClosedPipe
+		n := simulatedMesh(t, nodeConfig{origin: atSeed, seed: true}, nodeConfig{origin: atHost})[1]
+		if _, err := n.pull(want(d, int64(len(data)))); err == nil {
+			t.Fatal("a wrong blob ended cleanly")
+		}
+		time.Sleep(time.Second)
+		n.mustPull(want(d, int64(len(data))), data)
+	})
+}

@@ -59,6 +59,8 @@ type fakeOrigin struct {
 	vanish  bool          // only the first call of Blob finds the blob
 	badAt   int64         // > 0: the next body that has the byte at this offset has it wrong
 
+	thenBadAt int64 // takes the place of badAt after that body
+
 	requests atomic.Int64
 	sent     atomic.Int64
 	open     atomic.Int64
@@ -102,7 +104,7 @@ func (o *fakeOrigin) Blob(ctx context.Context, q OriginRequest) (OriginBody, err
 	if o.badAt > 0 && q.Off <= o.badAt && o.badAt < q.Off+q.N {
 		b = bytes.Clone(b)
 		b[o.badAt] ^= 1
-		o.badAt = 0
+		o.badAt, o.thenBadAt = o.thenBadAt, 0
 	}
 	body := &fakeBody{o: o, r: bytes.NewReader(b[q.Off : q.Off+q.N]), ctx: ctx, gate: o.gate, before: o.before, cut: o.cut, slow: o.slow}
 	o.open.Add(1)

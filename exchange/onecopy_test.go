@@ -137,3 +137,29 @@ func TestBadResponseCostsARolloutOneCopy(t *testing.T) {
 		})
 	}
 }
+
+// A kubelet tries again after ten seconds. The wrong pieces are long gone by then.
+func TestLateRetryJoinsAHealthyPull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(rolloutSize, 100)
+		o, w := newOrigin(data), want(d, rolloutSize)
+		o.badAt, o.slow = badByte, 10*time.Millisecond
+		host := nodeConfig{origin: o, edit: func(c *Config) { c.Swarm.StripeBytes = 4 * swarm.MinPieceSize }}
+		nodes := simulatedMesh(t, host, host)
+		if _, err := nodes[0].pull(w); err == nil {
+			t.Fatal("a wrong blob ended cleanly")
+		}
+		time.Sleep(10 * time.Second)
+		var healthy sync.WaitGroup
+		healthy.Go(func() { nodes[1].mustPull(w, data) })
+		time.Sleep(400 * time.Millisecond)
+		began := time.Now()
+		if nodes[0].pullPart(t, data, d, 0, 10, false); time.Since(began) > 100*time.Millisecond {
+			t.Errorf("the first piece took %v on the virtual clock, although the peer had it", time.Since(began))
+		}
+		nodes[0].mustPull(w, data)
+		if healthy.Wait(); o.sent.Load() != 2*rolloutSize {
+			t.Errorf("the origin sent %s copies", copies(o, data))
+		}
+	})
+}

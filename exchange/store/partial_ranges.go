@@ -14,8 +14,8 @@ func (p *Partial) FromRanges() bool {
 	return slices.ContainsFunc(p.pieces, func(pc piece) bool { return pc.fromRange })
 }
 
-// ReservePieces gives count pieces from first on their room, so that writing them does not fail for lack
-// of it. Close gives back the room of those that were not written.
+// ReservePieces makes room for a run of pieces before they are written. Close gives back the room of
+// pieces that were never written.
 func (p *Partial) ReservePieces(first, count int) (err error) {
 	defer describe("make room for pieces of", p.e.digest, &err)
 	for i := max(first, 0); i < min(first+count, len(p.pieces)) && err == nil; i++ {

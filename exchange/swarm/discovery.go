@@ -156,6 +156,10 @@ func (ds *discovery) returnToSeeds() {
 // maxWrongReads is how often a session has seeds read a blob again that they have got wrong.
 const maxWrongReads = 1
 
+// allowAnotherRead is called for each new try of a client. Without meshd that try would reach the origin,
+// so the seeds may be asked once more.
+func (ds *discovery) allowAnotherRead() { ds.wrongReads = min(ds.wrongReads, maxWrongReads) }
+
 // forgetSeedQueries stops waiting for the responses of seeds, so that they can be asked again.
 func (ds *discovery) forgetSeedQueries() {
 	ds.queries = slices.DeleteFunc(ds.queries, func(q query) bool { return q.seed })

@@ -19,7 +19,7 @@ func (o *originReads) candidates() []*member {
 	}
 	all := []*member{o.me}
 	for _, n := range o.b.neighbours.all {
-		if n.mayReadOrigin() && !o.b.discovery.excludes(n.peer) {
+		if n.mayFetch() && !o.b.discovery.excludes(n.peer) {
 			all = append(all, n.peer)
 		}
 	}

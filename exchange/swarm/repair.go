@@ -12,11 +12,11 @@ import "slices"
 //   - A node that has no pieces yet joins the repair.
 //
 // A node that retracts its hashes has shown that it checks what it signs, and is trusted once more. All
-// other signers of the dropped pieces are rejected. If this node is one of them, it rejects itself too, so
-// that it agrees with its neighbours on who reads the origin.
+// other signers of the dropped pieces are rejected. A signer that drops its pieces on a neighbour's word
+// does not retract. It rejects itself too, so that it agrees with the others on who reads the origin.
 
 // startOverWithout drops all pieces, because one of them is wrong, and fetches them again without the
-// suspected signers. A node that has only its peers cannot afford to suspect them.
+// suspected signers. A node that cannot read the origin rejects nobody, because it has no other source.
 func (tr *trust) startOverWithout(suspected []PeerID) {
 	b := tr.b
 	b.dropPieces()
@@ -65,6 +65,12 @@ func (b *blob) joinRepair() {
 	b.neighbours.greetAgain("")
 }
 
+// endOldRepair is called before a session for the whole blob. Some seconds after the last one, the wrong
+// piece remains only among leftovers, which such a session passes over anyway.
+func (b *blob) endOldRepair() {
+	b.repairing = b.repairing && b.now.Sub(b.progressAt) < probeTime
+}
+
 // handleRetract drops our pieces if the peer has signed any of them. The first retraction clears the peer
 // of suspicion. The second rejects it, so that no peer can make this node start over for ever.
 func (tr *trust) handleRetract(from PeerID) {
@@ -80,9 +86,10 @@ func (tr *trust) handleRetract(from PeerID) {
 	}
 	m := tr.member(from)
 	b.neighbours.noteRetraction(m.in(b))
-	firstIsComing := b.have.Count() == 0 && len(b.requests.all) > 0 // it may be on disk by now
+	// The driver may have stored a wrong piece without telling us yet. With no other piece, dropping it costs nothing.
+	firstIsComing := b.have.Count() == 0 && len(b.requests.all) > 0
 	if b.state.fetches() && (b.reliesOn(from) || firstIsComing && !b.repairing) {
-		tr.startOverWithout(tr.withoutRetracted(b.otherAttesters(from)))
+		tr.startOverWithout(tr.withoutRetracted(b.signers()))
 	}
 	b.requests.cancelPeer(m)
 	b.joinRepair()

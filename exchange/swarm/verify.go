@@ -80,7 +80,7 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 		return
 	}
 	b.retract()
-	attesters := b.otherAttesters(tr.cfg.Self)
+	attesters := slices.DeleteFunc(b.signers(), func(id PeerID) bool { return id == tr.cfg.Self })
 	mayBeOthers := len(attesters) > 0 || e.FromMirror && tr.repairs <= maxRepairs || b.hasEarlierPieces()
 	if !mayBeOthers || b.origin.ref.Zero() {
 		b.dropPieces()
@@ -113,16 +113,15 @@ func (tr *trust) reject(id PeerID) {
 	}
 }
 
-// forgive undoes reject, and reports whether the node was rejected.
-func (tr *trust) forgive(id PeerID) bool {
+// forgive undoes reject.
+func (tr *trust) forgive(id PeerID) {
 	i := slices.Index(tr.rejected, id)
 	if i < 0 {
-		return false
+		return
 	}
 	tr.rejected = slices.Delete(tr.rejected, i, i+1)
 	tr.emit(Distrust{Digest: tr.b.digest, Attester: id, Ends: true})
 	tr.b.discovery.forgetArbiters()
-	return true
 }
 
 // forgiveSeeds takes the signed hashes of rejected seeds again, and reports whether there were any. It
@@ -132,7 +131,8 @@ func (tr *trust) forgiveSeeds() (forgiven bool) {
 		return false
 	}
 	for _, m := range tr.members.allSeeds() {
-		if tr.forgive(m.ID) {
+		if slices.Contains(tr.rejected, m.ID) {
+			tr.forgive(m.ID)
 			tr.b.neighbours.remove(m.ID) // it is greeted anew, and tells its pieces
 			tr.b.neighbours.greet(m.ID, byItself)
 			forgiven = true
@@ -151,12 +151,11 @@ func (tr *trust) rejects(m *member) bool {
 	return tr.distrusted(m) || m != nil && slices.Contains(tr.rejected, m.ID) || tr.b.repairing && tr.mayHaveWrongPiece(m.in(tr.b))
 }
 
-// otherAttesters returns the nodes, other than this one, whose signed hashes the blob's pieces
-// rely on.
-func (t *pieceTable) otherAttesters(self PeerID) []PeerID {
+// signers returns the nodes whose signed hashes the pieces of this session rely on.
+func (t *pieceTable) signers() []PeerID {
 	var ids []PeerID
 	for i := range t.pieces {
-		if by := t.attesterOf(PieceIndex(i)); by != self && by != "" && !slices.Contains(ids, by) {
+		if by := t.attesterOf(PieceIndex(i)); by != "" && !slices.Contains(ids, by) {
 			ids = append(ids, by)
 		}
 	}
@@ -164,7 +163,7 @@ func (t *pieceTable) otherAttesters(self PeerID) []PeerID {
 }
 
 // reliesOn reports whether a node has signed the hash of a piece that has come in this session.
-func (t *pieceTable) reliesOn(id PeerID) bool { return slices.Contains(t.otherAttesters(""), id) }
+func (t *pieceTable) reliesOn(id PeerID) bool { return slices.Contains(t.signers(), id) }
 
 // hasEarlierPieces reports whether some pieces were in the store before this session.
 func (t *pieceTable) hasEarlierPieces() bool {

@@ -15,8 +15,8 @@ const (
 	// sources may be out of reach.
 	sourceHeadStart = 2 * time.Second
 	// refusalPatience is how long a request that the registry has refused waits for mirrors, which may
-	// have content or credentials of their own. A patient request waits as long as its caller, unless it
-	// asks the registry first or is for private content, which mirrors get no credentials for.
+	// have the content all the same. A patient request waits as long as its caller, unless it asks the
+	// registry first or has credentials. What a mirror has counts as public, and is requested without any.
 	refusalPatience = 3 * time.Second
 )
 
