@@ -55,9 +55,11 @@ unit: ## Run only the unit tests. `make lint` has vetted them
 	@.ci/install
 	$(GO) test -vet=off -timeout 30m $$($(GO) list ./... | grep -v /e2e)
 
+# exchange/swarm starts no goroutine, and all simulations use the same ones. `make unit` runs the rest of their tests.
 race: export CGO_ENABLED = 1
 race: ## Run the tests with the race detector, without the long ones
-	GO=$(GO) .ci/race $$($(GO) list ./... | grep -v /e2e)
+	GO=$(GO) .ci/race $$($(GO) list ./... | grep -Ev '/e2e|/exchange/swarm$$|/netsim$$')
+	GO=$(GO) GOFLAGS='$(GOFLAGS) -run=^(TestSameSeedSameResult|TestRecord)$$' .ci/race ./netsim
 
 fuzz: ## Fuzz every fuzz target for FUZZTIME (20s) each
 	@set -e; for p in $$($(GO) list ./...); do \

@@ -83,7 +83,11 @@ func drawRollout(seed uint64) rollout {
 // Unlike e2e/worlds the test has a virtual clock and no processes, so it tries many more orders of events.
 func TestRollouts(t *testing.T) {
 	data, d := content(rolloutSize, 90)
-	for seed := *firstRollout; seed < *firstRollout+*rolloutCount; seed++ {
+	count := *rolloutCount
+	if testing.Short() {
+		count = min(count, 10)
+	}
+	for seed := *firstRollout; seed < *firstRollout+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			ro := drawRollout(seed)
 			t.Logf("%+v", ro)
