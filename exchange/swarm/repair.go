@@ -35,7 +35,7 @@ func (tr *trust) startOverWithout(suspected []PeerID) {
 	b.origin.delay(handover) // until all retractions have come, nodes disagree about the arbiters
 }
 
-// dropPieces drops all pieces, and takes back what this node has told others about them.
+// dropPieces drops all pieces, gives back their leases, and begins the repair.
 func (b *blob) dropPieces() {
 	b.stopAll()
 	b.emit(Discard{Digest: b.digest})
