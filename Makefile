@@ -55,7 +55,7 @@ unit: ## Run only the unit tests. `make lint` has vetted them
 	@.ci/install
 	$(GO) test -vet=off -timeout 30m $$($(GO) list ./... | grep -v /e2e)
 
-# exchange/swarm starts no goroutine, and all simulations use the same ones. `make unit` runs the rest of their tests.
+# exchange/swarm has no goroutines, and two tests cover those of netsim. `make unit` runs all tests of both.
 race: export CGO_ENABLED = 1
 race: ## Run the tests with the race detector, without the long ones
 	GO=$(GO) .ci/race $$($(GO) list ./... | grep -Ev '/e2e|/exchange/swarm$$|/netsim$$')

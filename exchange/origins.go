@@ -52,8 +52,8 @@ func dependsOnCredentials(kind swarm.OriginErrorKind) bool {
 	return kind == swarm.OriginUnauthorized || kind == swarm.OriginNotFound
 }
 
-// replaceRefused forgets credentials that an origin has refused, if a local client has named others. It
-// reports whether one has. So an expired password of a preheat does not fail the pull of a client.
+// replaceRefused switches to the credentials of another local client after a refusal. It returns false
+// if there are none. So the expired password of a preheat does not fail the pull of a client.
 func (o *origins) replaceRefused(ref swarm.OriginRef, refused string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -91,7 +91,7 @@ func (as *asks) begin(a ask, forZone bool) bool {
 		}
 	}
 	if b.state == idle {
-		b.forgetSize() // nothing is evicted for a blob that the origin may now refuse
+		b.forgetSize() // so that the store makes room only after the origin has responded
 	}
 	small := a.Size >= 0 && a.Size <= smallPiece
 	s := session{class: Background, forPeers: true, readsOnly: !forZone, requester: a.from.ID, small: small}

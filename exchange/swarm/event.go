@@ -164,7 +164,7 @@ type (
 		Digest digest.Digest
 		Pieces Bitmap
 	}
-	// Dropped reports that the local store no longer has a blob.
+	// Dropped reports that the local store does not have a blob, for example after an eviction.
 	Dropped struct{ Digest digest.Digest }
 	// ProvidersFound answers FindProviders with peers that have the blob or fetch it. It may come
 	// several times; the last one has Done set.

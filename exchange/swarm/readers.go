@@ -24,7 +24,7 @@ func (o *originReads) candidates() []*member {
 		}
 	}
 	if !o.stepsIn && len(all) > 1 && o.b.trust.rejects(o.me) {
-		all = all[1:]
+		all = all[1:] // the neighbours would refuse what this node signs
 	}
 	if !o.stepsIn && slices.ContainsFunc(all, func(m *member) bool { return !m.Unreachable }) {
 		return slices.DeleteFunc(all, func(m *member) bool { return m.Unreachable })

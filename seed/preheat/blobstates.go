@@ -33,7 +33,7 @@ func (b *blobStates) get(blob int, size int64) report {
 	return b.rest
 }
 
-// anyBegun reports whether a blob matches that the node has begun and that has not arrived.
+// anyBegun reports whether any running or failed blob matches.
 func (b *blobStates) anyBegun(match func(report) bool) bool {
 	for _, r := range b.begun {
 		if match(r) {
