@@ -15,6 +15,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
@@ -548,7 +549,7 @@ func TestPrivateLayerTakesOneAnswer(t *testing.T) {
 	for _, login := range []string{good, "Basic b3RoZXI="} {
 		repo.login(login)
 		if login == good { // the mesh reads the blob from the registry
-			body, err := w.client.Blob(t.Context(), origin.BlobRequest{Ref: Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Length: -1, Authorization: login})
+			body, err := w.client.Blob(t.Context(), origin.BlobRequest{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Length: -1, Authorization: login})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -8,7 +8,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -32,33 +32,33 @@ type meaning struct {
 
 // meanings remembers which repository each ambiguous name means. The key is the repository with
 // the whole name.
-type meanings struct{ known *lru.Cache[Ref, meaning] }
+type meanings struct{ known *lru.Cache[oci.Ref, meaning] }
 
-func newMeanings() meanings { return meanings{lrucache.New[Ref, meaning](maxReadings)} }
+func newMeanings() meanings { return meanings{lrucache.New[oci.Ref, meaning](maxReadings)} }
 
 // wholeName returns the repository that has exactly this name, with the registry in front:
 // lab.test/app in the example above. ref is the repository that resolve has found for the name.
 // The result is false if that is the same one, or if the registry cannot have a repository with
 // such a name. Docker Hub has no names that repeat the registry.
-func wholeName(name string, ref Ref) (Ref, bool) {
-	whole := Ref{Registry: ref.Registry, Repository: name}
-	return whole, name != ref.Repository && ref.Registry != origin.DockerHub && origin.ValidRepository(name)
+func wholeName(name string, ref oci.Ref) (oci.Ref, bool) {
+	whole := oci.Ref{Registry: ref.Registry, Repository: name}
+	return whole, name != ref.Repository && ref.Registry != oci.DockerHub && oci.ValidRepository(name)
 }
 
 // prefixed returns ref with the registry in front of the repository's name.
-func prefixed(ref Ref) Ref {
-	return Ref{Registry: ref.Registry, Repository: ref.Registry + "/" + ref.Repository}
+func prefixed(ref oci.Ref) oci.Ref {
+	return oci.Ref{Registry: ref.Registry, Repository: ref.Registry + "/" + ref.Repository}
 }
 
 // isPrefixed reports whether clients ask for ref by a name that has the registry in front.
-func (s meanings) isPrefixed(ref Ref) bool {
+func (s meanings) isPrefixed(ref oci.Ref) bool {
 	r, ok := s.known.Peek(prefixed(ref))
 	return ok && r.short
 }
 
 // restore records a ref for which isPrefixed was true before a restart. at is when the registry
 // last answered.
-func (s meanings) restore(ref Ref, at time.Time) {
+func (s meanings) restore(ref oci.Ref, at time.Time) {
 	s.known.ContainsOrAdd(prefixed(ref), meaning{short: true, at: at})
 }
 
@@ -80,7 +80,7 @@ func (m *Mirror) serveAmbiguous(w http.ResponseWriter, r *http.Request, rq reque
 		m.meanings.found(rq, false)
 		return nil
 	}
-	if !access.IsRefusal(err) && !(ok && access.IsOutage(err)) {
+	if !oci.IsRefusal(err) && !(ok && oci.IsOutage(err)) {
 		return err
 	}
 	shortErr := m.serveRepository(w, r, short)
@@ -88,7 +88,7 @@ func (m *Mirror) serveAmbiguous(w http.ResponseWriter, r *http.Request, rq reque
 		m.meanings.found(rq, true)
 		return nil
 	}
-	if access.IsRefusal(shortErr) && access.Status(shortErr) != http.StatusUnauthorized {
+	if oci.IsRefusal(shortErr) && oci.Status(shortErr) != http.StatusUnauthorized {
 		return err // about the name that the client sent
 	}
 	return shortErr

@@ -11,6 +11,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -41,7 +42,7 @@ func (m *manifests) askAndRecord(ctx context.Context, q manifestQuery) (document
 		m.recordError(q, err)
 		return document{}, err
 	}
-	if isSchema1(doc.mediaType) {
+	if oci.IsSchema1(doc.mediaType) {
 		return doc, nil
 	}
 	if !doc.askedAt.IsZero() {
@@ -50,7 +51,7 @@ func (m *manifests) askAndRecord(ctx context.Context, q manifestQuery) (document
 	if q.digest == "" && q.pushes == m.pushes.Load() { // else the tag may have been pushed meanwhile
 		m.tags.set(q, doc.digest, at)
 	}
-	if q.digest != "" || acceptsAll(q.accept) {
+	if q.digest != "" || oci.AcceptsAll(q.accept) {
 		m.noteSeen(q.Ref, q.reference, doc.digest, at)
 	}
 	m.access.Allowed(q.caller, doc.outline(), at)
@@ -62,21 +63,21 @@ func (m *manifests) askAndRecord(ctx context.Context, q manifestQuery) (document
 // forgotten. If an anonymous client was refused a tag, the tag counts as private. A login that was
 // refused a tag loses its grant for the tag's last manifest.
 func (m *manifests) recordError(q manifestQuery, err error) {
-	if access.IsGone(err) {
+	if oci.IsGone(err) {
 		m.noteLost(q)
 	}
 	last, _ := m.tags.get(q.Ref, q.reference, q.runtime)
 	m.access.NoteError(q.caller, cmp.Or(q.digest, last.Digest), err)
 	switch {
-	case q.digest != "" && access.IsRefusal(err):
+	case q.digest != "" && oci.IsRefusal(err):
 		m.access.Refused(q.caller, q.digest)
 		m.tags.digestRefused(q.caller, q.digest)
 	case q.digest != "":
-	case access.IsGone(err):
+	case oci.IsGone(err):
 		m.tags.remove(q.Ref, q.reference, q.runtime)
-	case q.Auth == "" && access.IsRefusal(err):
+	case q.Auth == "" && oci.IsRefusal(err):
 		m.tags.makePrivate(q.Ref, q.reference, q.runtime)
-	case access.IsRefusal(err):
+	case oci.IsRefusal(err):
 		m.access.Refused(q.caller, last.Digest)
 	}
 }
@@ -169,7 +170,7 @@ func (m *manifests) readHead(q manifestQuery, resp *http.Response) (doc document
 // content finds the bytes of a manifest that the caller may read: on this disk or in the mesh. The
 // result is false if they are in neither.
 func (m *manifests) content(ctx context.Context, q manifestQuery, head document) (document, bool) {
-	if isSchema1(head.mediaType) || head.size > m.maxSize { // the bytes do not match the digest, or are refused
+	if oci.IsSchema1(head.mediaType) || head.size > m.maxSize { // the bytes do not match the digest, or are refused
 		return document{}, false
 	}
 	doc, ok := m.local(q.caller, head.digest)
@@ -203,15 +204,15 @@ func (m *manifests) readMesh(ctx context.Context, head document, want BlobWant) 
 	ctx, cancel := context.WithTimeout(ctx, maxMeshPatience)
 	defer cancel()
 	data, err := m.peers.Manifest(ctx, want)
-	if err == nil && !matches(head.digest, data) {
-		err = ErrCorrupt
+	if err == nil && !oci.Matches(head.digest, data) {
+		err = oci.ErrCorrupt
 	}
 	if err != nil {
 		log.Infow("the mesh did not deliver a manifest", "ref", want.Ref.String(), "blob", head.digest, "err", err)
 		return document{}, false
 	}
 	asked := http.Header{"Content-Type": {head.mediaType}}
-	doc := document{digest: head.digest, mediaType: MediaTypeOf(asked, data), size: int64(len(data)), data: data}
+	doc := document{digest: head.digest, mediaType: oci.MediaTypeOf(asked.Get("Content-Type"), data), size: int64(len(data)), data: data}
 	return doc, true
 }
 
@@ -220,7 +221,7 @@ func (m *manifests) isPublic(ctx context.Context, q manifestQuery, d digest.Dige
 	return m.access.IsPublic(q.caller, func() (bool, error) {
 		q.Auth, q.head, q.loginNext, q.digest, q.reference = "", true, true, d, d.String()
 		resp, err := m.send(ctx, q, "")
-		switch status := access.Status(err); {
+		switch status := oci.Status(err); {
 		case err == nil:
 			return true, resp.Body.Close()
 		case status == http.StatusUnauthorized, status == http.StatusForbidden:
@@ -240,7 +241,7 @@ func (m *manifests) download(ctx context.Context, q manifestQuery, last document
 	if resp.StatusCode == http.StatusNotModified {
 		resp.Body.Close()
 		if last.digest == "" {
-			return document{}, fmt.Errorf("get manifest %s of %s: 304 to a request without condition: %w", q.reference, q.Ref, ErrCorrupt)
+			return document{}, fmt.Errorf("get manifest %s of %s: 304 to a request without condition: %w", q.reference, q.Ref, oci.ErrCorrupt)
 		}
 		last.warnings = warningsOf(resp.Header)
 		return last, nil

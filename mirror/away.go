@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // inOutage answers a query that the registry has failed to answer with err.
 func (m *manifests) inOutage(ctx context.Context, q manifestQuery, err error) (document, error) {
-	if q.loginNext && access.IsLimit(err) {
+	if q.loginNext && oci.IsLimit(err) {
 		return document{}, err // the login gets a current answer
 	}
 	if doc, ok := m.lastAnswer(ctx, q); ok {
@@ -48,7 +48,7 @@ func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, 
 		// Only a few private manifests are in memory, and none for which the client sent just a HEAD.
 		doc, ok = m.fromMesh(ctx, q.caller, document{digest: d}, BlobWant{Ref: q.Ref, Digest: d, Size: -1, FromPeers: true})
 	}
-	if !ok || !acceptable(q.accept, doc.mediaType) || !m.access.AllowStale(q.caller, doc.outline()) {
+	if !ok || !oci.Accepts(q.accept, doc.mediaType) || !m.access.AllowStale(q.caller, doc.outline()) {
 		return document{}, false
 	}
 	doc.until = g.Until
@@ -70,7 +70,7 @@ func (m *manifests) lastAnswer(ctx context.Context, q manifestQuery) (document, 
 // query with err. If there is none, or this node has served the manifest for as long as
 // Config.StaleTTL allows, staleFromPeers returns err.
 func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err error) (document, error) {
-	if m.peers == nil || !access.IsOutage(err) || m.access.MaxAge() == 0 || !m.peers.AnyConnected(ctx) {
+	if m.peers == nil || !oci.IsOutage(err) || m.access.MaxAge() == 0 || !m.peers.AnyConnected(ctx) {
 		return document{}, err
 	}
 	public := q.caller.Anonymous()
@@ -94,13 +94,13 @@ func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err err
 	if !ok {
 		doc, ok = m.fromMesh(ctx, public, document{digest: d}, BlobWant{Digest: d, Size: -1})
 	}
-	if !ok || !acceptable(q.accept, doc.mediaType) {
+	if !ok || !oci.Accepts(q.accept, doc.mediaType) {
 		return document{}, notShared(err)
 	}
 	m.access.AllowedEarlier(public, doc.outline(), at)
 	doc.from, doc.until = from, at.Add(m.access.MaxAge())
 	if q.digest == "" {
-		m.tags.set(manifestQuery{caller: public, reference: q.reference, runtime: q.runtime, accept: acceptAll}, d, at)
+		m.tags.set(manifestQuery{caller: public, reference: q.reference, runtime: q.runtime, accept: oci.AcceptAll}, d, at)
 		m.stats.add(&m.stats.StaleTags, 1)
 		doc.stale, doc.age = true, time.Since(at)
 	}
@@ -111,7 +111,7 @@ func (m *manifests) staleFromPeers(ctx context.Context, q manifestQuery, err err
 // notShared adds to the error of an outage that other nodes cannot serve the image either. It does
 // not change a 429: the client has to read first that it sends the registry too many requests.
 func notShared(err error) error {
-	if access.Status(err) == http.StatusTooManyRequests {
+	if oci.Status(err) == http.StatusTooManyRequests {
 		return err
 	}
 	return fmt.Errorf("%w: %w", err, errNotShared)

@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/mirror/send"
@@ -85,7 +86,7 @@ type delivery struct {
 func (d *delivery) send(w http.ResponseWriter, size int64, open func() (Blob, error)) error {
 	err := send.Answer{
 		Tag: d.rq.digest.String(), Size: size, Parts: true, WriteTimeout: d.m.cfg.WriteTimeout,
-		Header: http.Header{"Content-Type": {typeUnknown}, "Docker-Content-Digest": {d.rq.digest.String()}},
+		Header: http.Header{"Content-Type": {oci.TypeUnknown}, "Docker-Content-Digest": {d.rq.digest.String()}},
 		Open: func(int64, int64) (_ send.Content, err error) {
 			d.Blob, err = open()
 			return d, err
@@ -114,7 +115,7 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
 	d.want.RegistryAway, d.want.ListsMirrors = d.registryFailed || d.m.access.Away(rq.Ref), rq.listsMirrors
 	blob, err := d.awaitOpen(ctx)
-	if errors.Is(err, ErrCorrupt) && size >= 0 {
+	if errors.Is(err, oci.ErrCorrupt) && size >= 0 {
 		// The size was only a hint. The manifest may be wrong, or just that one response.
 		d.want.Size, d.want.Off, d.want.Len, d.want.Ranges = -1, 0, 0, nil
 		if blob, err = d.awaitOpen(ctx); err != nil || blob.Size() != size {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -101,7 +102,7 @@ func TestSeveralRanges(t *testing.T) {
 			r := httptest.NewRequest(http.MethodGet, "/", nil)
 			r.Header.Set("Range", header)
 			want := httptest.NewRecorder()
-			want.Header().Set("Content-Type", typeUnknown)
+			want.Header().Set("Content-Type", oci.TypeUnknown)
 			http.ServeContent(want, r, "", time.Time{}, bytes.NewReader(b.data))
 			if got, want := readParts(t, rec), readParts(t, want); !slices.Equal(got, want) || len(got) < 2 {
 				t.Errorf("%d parts, want %d with the same ranges and bytes", len(got), len(want))
@@ -147,7 +148,7 @@ func TestBlobWant(t *testing.T) {
 	auth := []string{"Authorization", "Bearer me"}
 	w.do("GET", appPath+"manifests/latest", auth...)
 	w.do("GET", appPath+"blobs/"+img.layer.String(), auth...)
-	want := BlobWant{Ref: Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Size: 777, Authorization: "Bearer me"}
+	want := BlobWant{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Size: 777, Authorization: "Bearer me"}
 	if len(w.mesh.wants) != 1 || !reflect.DeepEqual(w.mesh.wants[0], want) {
 		t.Fatalf("%+v", w.mesh.wants)
 	}
@@ -258,10 +259,10 @@ func TestBlobErrors(t *testing.T) {
 		status int
 		code   string
 	}{
-		{"not found", func(b *fakeBlob) { b.openErr = ErrNotFound }, 404, codeBlobUnknown},
+		{"not found", func(b *fakeBlob) { b.openErr = oci.ErrNotFound }, 404, codeBlobUnknown},
 		{"busy", func(b *fakeBlob) { b.openErr = fmt.Errorf("open: %w", ErrBusy) }, 429, codeTooMany},
 		{"draining", func(b *fakeBlob) { b.openErr = ErrDraining }, 503, codeUnavailable},
-		{"corrupt", func(b *fakeBlob) { b.openErr = ErrCorrupt }, 502, codeManifestInvalid},
+		{"corrupt", func(b *fakeBlob) { b.openErr = oci.ErrCorrupt }, 502, codeManifestInvalid},
 		{"unreachable", func(b *fakeBlob) { b.openErr = errors.New("no route to host") }, 502, codeUnavailable},
 		{"time-out", func(b *fakeBlob) { b.openErr = context.DeadlineExceeded }, 504, codeUnavailable},
 		{"origin's 404", func(b *fakeBlob) { b.openErr = fmt.Errorf("give up: %w", &fakeError{status: 404}) }, 404, codeBlobUnknown},
@@ -269,7 +270,7 @@ func TestBlobErrors(t *testing.T) {
 		{"origin's 429", func(b *fakeBlob) { b.openErr = &fakeError{status: 429} }, 429, codeTooMany},
 		{"origin's 500", func(b *fakeBlob) { b.openErr = &fakeError{status: 500} }, 502, codeUnavailable},
 		{"fails before the first byte", func(b *fakeBlob) { b.cutErr = errors.New("gone") }, 502, codeUnavailable},
-		{"corrupt before the first byte", func(b *fakeBlob) { b.cutErr = ErrCorrupt }, 502, codeManifestInvalid},
+		{"corrupt before the first byte", func(b *fakeBlob) { b.cutErr = oci.ErrCorrupt }, 502, codeManifestInvalid},
 		{"ends before the first byte", func(b *fakeBlob) { b.short = true }, 502, codeUnavailable},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -352,7 +353,7 @@ func TestBlobStallsMidway(t *testing.T) {
 
 func TestBlobFailsMidway(t *testing.T) {
 	for name, fault := range map[string]func(*fakeBlob){
-		"error":             func(b *fakeBlob) { b.cutErr = ErrCorrupt },
+		"error":             func(b *fakeBlob) { b.cutErr = oci.ErrCorrupt },
 		"wrong bytes":       func(b *fakeBlob) { b.cutErr = ErrWrongBytes },
 		"early end":         func(b *fakeBlob) { b.short = true },
 		"one byte too many": func(b *fakeBlob) { b.long = true },
@@ -412,7 +413,7 @@ func TestBlobFromRegistry(t *testing.T) {
 		opened int // blobs opened at the registry
 	}{
 		{"no peer", func(b *fakeBlob) { b.openErr = errors.New("no peer and no origin has the blob") }, false, 1},
-		{"a seed's 404", func(b *fakeBlob) { b.openErr = ErrNotFound }, false, 1},
+		{"a seed's 404", func(b *fakeBlob) { b.openErr = oci.ErrNotFound }, false, 1},
 		{"busy", func(b *fakeBlob) { b.openErr = ErrBusy }, false, 1},
 		{"draining", func(b *fakeBlob) { b.openErr = ErrDraining }, true, 1},
 		{"open hangs", func(b *fakeBlob) { b.openHang = true }, false, 1},

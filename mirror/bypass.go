@@ -11,6 +11,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -33,18 +34,18 @@ type bypassWatch struct {
 	layers *lru.Cache[blobIn, struct{}] // of the manifests that containerd has got
 
 	mu    sync.Mutex // held to change an entry of pulls
-	pulls *lru.Cache[Ref, watchedPull]
+	pulls *lru.Cache[oci.Ref, watchedPull]
 }
 
 // watchedPull says when a repository last served a manifest to containerd, and one of its layers.
 type watchedPull struct{ manifest, layer time.Time }
 
 func newBypassWatch() *bypassWatch {
-	return &bypassWatch{layers: lrucache.New[blobIn, struct{}](maxWatchedLayers), pulls: lrucache.New[Ref, watchedPull](maxWatchedRepositories)}
+	return &bypassWatch{layers: lrucache.New[blobIn, struct{}](maxWatchedLayers), pulls: lrucache.New[oci.Ref, watchedPull](maxWatchedRepositories)}
 }
 
 // manifestServed is called for each GET of a manifest. containerd sends one only for a new image.
-func (b *bypassWatch) manifestServed(r *http.Request, ref Ref, doc document) {
+func (b *bypassWatch) manifestServed(r *http.Request, ref oci.Ref, doc document) {
 	if !strings.HasPrefix(r.UserAgent(), "containerd/") {
 		return
 	}
@@ -65,7 +66,7 @@ func (b *bypassWatch) blobAllowed(blob blobIn) {
 	}
 }
 
-func (b *bypassWatch) change(ref Ref, edit func(*watchedPull)) {
+func (b *bypassWatch) change(ref oci.Ref, edit func(*watchedPull)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	p, _ := b.pulls.Get(ref)

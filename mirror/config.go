@@ -5,8 +5,8 @@ import (
 	"crypto/rand"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // Config holds what an operator may tune. A zero field means its default.
@@ -74,7 +74,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.DefaultRegistry = cmp.Or(c.DefaultRegistry, origin.DockerHub)
+	c.DefaultRegistry = cmp.Or(c.DefaultRegistry, oci.DockerHub)
 	if c.TokenKey == nil {
 		c.TokenKey = make([]byte, 32)
 		_, _ = rand.Read(c.TokenKey) // never fails since Go 1.24

@@ -6,13 +6,14 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 )
 
 // serveRepository answers a pull from the repository rq.Ref, and chooses the credentials for it.
 func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq request) error {
 	switch {
-	case rq.Ref == Ref{}:
+	case rq.Ref == oci.Ref{}:
 	case rq.fromToken && rq.Auth != "":
 		return m.serveWithLogin(w, r, rq)
 	case r.Header.Get("Authorization") == "" && !strings.HasPrefix(r.UserAgent(), "ollama"): // Ollama has no logins
@@ -46,7 +47,7 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 		first := rq
 		first.loginNext = true
 		err = m.serveAnonymously(w, r, first)
-		if limited = access.IsLimit(err); !limited && !access.IsRefusal(err) {
+		if limited = oci.IsLimit(err); !limited && !oci.IsRefusal(err) {
 			return err
 		}
 	}
@@ -54,7 +55,7 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 		if err = m.serveEndpoint(w, r, rq); err == nil {
 			m.logins.Accepted(rq.caller)
 		}
-		if status := access.Status(err); status != http.StatusUnauthorized && status != http.StatusForbidden {
+		if status := oci.Status(err); status != http.StatusUnauthorized && status != http.StatusForbidden {
 			return err
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // A stopping mirror finishes the pulls and pushes that it has begun. Many clients would not go
@@ -46,7 +48,7 @@ func (d *drain) served(rq request) {
 
 // expect records that a client gets a manifest, and will request its parts.
 func (d *drain) expect(doc document) {
-	parts := partsOf(doc.data)
+	parts := oci.Parts(doc.data)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.expected == nil || time.Since(d.pulled) > requestGap || len(d.expected) > maxExpected {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 )
 
@@ -26,7 +27,7 @@ type Drill struct {
 
 // NewDrill begins a drill for a repository. authorization is the client's header for the registry,
 // "" for none. Close the drill after use.
-func (m *Mirror) NewDrill(ref Ref, authorization string) *Drill {
+func (m *Mirror) NewDrill(ref oci.Ref, authorization string) *Drill {
 	ref.Registry = canonicalHost(ref.Registry)
 	live, rules := m.manifests, m.access.WithoutRegistry()
 	d := &Drill{live: m, peers: drillPeers{Peers: live.peers}, client: caller{Ref: ref, Auth: authorization}}
@@ -53,11 +54,11 @@ func (d *Drill) NamedBy() string { return d.namedBy }
 // Manifest returns the manifest that the client would get for a tag or digest. It fetches the
 // manifest from peers if need be. The caller must not change data.
 func (d *Drill) Manifest(ctx context.Context, reference string) (_ digest.Digest, mediaType string, data []byte, err error) {
-	q := manifestQuery{caller: d.client, reference: reference, runtime: d.live.origin.HostRuntime(d.client.Ref.Registry), accept: acceptAll}
+	q := manifestQuery{caller: d.client, reference: reference, runtime: d.live.origin.HostRuntime(d.client.Ref.Registry), accept: oci.AcceptAll}
 	if last, ok := d.live.manifests.tags.get(q.Ref, reference, q.runtime); ok {
 		d.away.manifests.tags.set(q, last.Digest, last.At)
 	}
-	if sum, err := parseDigest(reference); err == nil {
+	if sum, err := oci.ParseDigest(reference); err == nil {
 		q.digest = sum
 	}
 	d.peers.lacked = ""
@@ -102,7 +103,7 @@ type drillPeers struct {
 	lacked digest.Digest // the manifest that they did not deliver
 }
 
-func (p *drillPeers) Tag(context.Context, Ref, string, Runtime, time.Duration) (Tag, error) {
+func (p *drillPeers) Tag(context.Context, oci.Ref, string, Runtime, time.Duration) (Tag, error) {
 	return Tag{}, access.ErrAway
 }
 

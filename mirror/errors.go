@@ -5,29 +5,25 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"strconv"
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // Errors of [Blobs].
 var (
-	// ErrNotFound: neither a peer nor the registry has the digest.
-	ErrNotFound = errors.New("not found")
 	// ErrBusy: a local limit is reached. The client should try again.
 	ErrBusy = errors.New("too many requests")
 	// ErrDraining: the node is stopping.
-	ErrDraining error = access.NoOutage("draining")
+	ErrDraining error = oci.NoOutage("draining")
 	// ErrNoSpace: the blob does not fit on this node.
 	ErrNoSpace = errors.New("no room on disk")
-	// ErrCorrupt: the registry's bytes do not match the digest.
-	ErrCorrupt error = access.NoOutage("digest mismatch in data from the registry")
 	// ErrWrongBytes: the client has got bytes that have proved wrong, so the answer cannot go on.
 	ErrWrongBytes = errors.New("bytes that the client has got have failed their check")
 )
@@ -39,8 +35,6 @@ var (
 	errUpload = errors.New("no such upload")
 	errLarge  = errors.New("manifest too large")
 	errName   = errors.New("invalid repository name")
-	errTag    = errors.New("invalid tag")
-	errDigest = errors.New("invalid digest")
 	errQuery  = errors.New("invalid query")
 	errRange  = byterange.ErrPastEnd
 	errBody   = errors.New("request body on a pull")
@@ -54,22 +48,10 @@ var (
 
 // errNoReferrers: the registry answered a request for referrers with a web page. On a 404, clients
 // read the tag that lists the referrers.
-var errNoReferrers error = access.NoOutage("the registry does not list referrers")
+var errNoReferrers error = oci.NoOutage("the registry does not list referrers")
 
 // errNotShared: the registry cannot answer, and neither can other nodes in its place.
 var errNotShared = errors.New("not known as a public image to other nodes")
-
-// tooLargeError is an answer of the registry with more than limit bytes.
-type tooLargeError struct{ limit int64 }
-
-func (e tooLargeError) Error() string {
-	if e.limit%(1<<20) == 0 {
-		return fmt.Sprintf("the registry's answer is too large: the limit is %d MiB", e.limit>>20)
-	}
-	return fmt.Sprintf("the registry's answer is too large: the limit is %d bytes", e.limit)
-}
-
-func (e tooLargeError) Unwrap() error { return access.NoOutage(e.Error()) }
 
 // Error codes of the specification, and the common UNAVAILABLE.
 const (
@@ -110,8 +92,8 @@ var rows = []row{
 	{errLarge, http.StatusRequestEntityTooLarge, codeManifestInvalid, "the manifest is too large"},
 	{errName, http.StatusBadRequest, codeNameInvalid, "invalid registry or repository name"},
 	{errQuery, http.StatusBadRequest, codeNameInvalid, "invalid query"},
-	{errTag, http.StatusNotFound, codeManifestUnknown, "invalid tag"},
-	{errDigest, http.StatusBadRequest, codeDigestInvalid, "invalid or unsupported digest"},
+	{oci.ErrTag, http.StatusNotFound, codeManifestUnknown, "invalid tag"},
+	{oci.ErrDigest, http.StatusBadRequest, codeDigestInvalid, "invalid or unsupported digest"},
 	{errRange, http.StatusRequestedRangeNotSatisfiable, codeRangeInvalid, "the range lies past the end of the blob"},
 	{errBody, http.StatusBadRequest, codeUnsupported, "unexpected request body, or it did not arrive in time"},
 	{errScope, http.StatusBadRequest, codeNameInvalid, "a token is valid for one registry: ask for one token per registry"},
@@ -119,16 +101,16 @@ var rows = []row{
 	{errToken, http.StatusUnauthorized, codeUnauthorized, "the token has expired or is another node's: ask for a new one"},
 	{errNoToken, http.StatusUnauthorized, codeUnauthorized, "ask for a token first; no password is needed for one"},
 	{access.ErrTryLogin, http.StatusUnauthorized, codeUnauthorized, "the registry limits requests or does not answer: ask for a token, with your login if you have one"},
-	{ErrNotFound, http.StatusNotFound, codeUnknown, "neither the registry nor a peer has this"},
+	{oci.ErrNotFound, http.StatusNotFound, codeUnknown, "neither the registry nor a peer has this"},
 	{errNoReferrers, http.StatusNotFound, codeUnknown, "the registry does not list referrers: read the referrers tag"},
 	{ErrBusy, http.StatusTooManyRequests, codeTooMany, "this node serves too many requests: try again"},
 	{ErrNoSpace, http.StatusServiceUnavailable, codeUnavailable, "this node has no room for the blob: free disk space or raise --cache-size"},
 	{origin.ErrClosed, http.StatusServiceUnavailable, codeUnavailable, "this node is stopping: try again"},
 	{ErrDraining, http.StatusServiceUnavailable, codeUnavailable, "this node is stopping: try again"},
-	{ErrCorrupt, http.StatusBadGateway, codeManifestInvalid, "the registry sent data that does not match the digest, and no peer has the right data: push the image again"},
+	{oci.ErrCorrupt, http.StatusBadGateway, codeManifestInvalid, "the registry sent data that does not match the digest, and no peer has the right data: push the image again"},
 	{ErrWrongBytes, http.StatusBadGateway, codeManifestInvalid, "bytes that were already sent have failed their check: pull again"},
 	{errNotShared, http.StatusBadGateway, codeUnavailable, "the registry does not answer, and no other node may serve this in its place: private images need the registry or --vouch; for tags, the operator has to trust a node that knows them (--tag-peers)"},
-	{access.ErrPage, http.StatusBadGateway, codeUnavailable, "a web page came instead of the registry's answer: look for a network that wants a sign-in, or a proxy or ingress in front of the registry"},
+	{oci.ErrPage, http.StatusBadGateway, codeUnavailable, "a web page came instead of the registry's answer: look for a network that wants a sign-in, or a proxy or ingress in front of the registry"},
 	{errStall, http.StatusGatewayTimeout, codeUnavailable, "neither peers nor the registry sent data in time: try again; the log of meshd has the reason"},
 	{context.DeadlineExceeded, http.StatusGatewayTimeout, codeUnavailable, "the registry did not answer in time: run `meshd doctor` to test it"},
 }
@@ -155,7 +137,7 @@ type problem struct {
 // problemOf returns the answer to a request that failed with err.
 func problemOf(err error, rq request) problem {
 	cause := err
-	var oe OriginError
+	var oe oci.OriginError
 	if errors.As(err, &oe) {
 		cause = oe
 		if status, _, body := oe.HTTP(); status >= 400 && status <= 599 && !errors.Is(err, errNotShared) {
@@ -164,7 +146,7 @@ func problemOf(err error, rq request) problem {
 	}
 	r := rowOf(err)
 	p := newProblem(r.status)
-	if errors.Is(r.cause, errNotShared) && access.Status(err) == http.StatusServiceUnavailable {
+	if errors.Is(r.cause, errNotShared) && oci.Status(err) == http.StatusServiceUnavailable {
 		p = registryProblem(oe)
 	}
 	code := r.code
@@ -190,7 +172,7 @@ func newProblem(status int) problem {
 // registryProblem returns status and header for an answer of the registry. Any 5xx except 503 and
 // 504 becomes 502. A 503 keeps its Retry-After, because this node passes each new try on to the
 // registry.
-func registryProblem(err OriginError) problem {
+func registryProblem(err oci.OriginError) problem {
 	status, header, _ := err.HTTP()
 	p := newProblem(status)
 	switch {
@@ -224,7 +206,7 @@ func rowOf(err error) row {
 			return r
 		}
 	}
-	var large tooLargeError
+	var large oci.TooLargeError
 	if errors.As(err, &large) {
 		return row{large, http.StatusBadGateway, codeManifestInvalid, large.Error()}
 	}
@@ -237,12 +219,12 @@ func rowOf(err error) row {
 
 // passOn returns the registry's own refusal for the client: its status, and its body if that is an
 // OCI error, but never its challenge.
-func passOn(err OriginError, status int, body []byte, rq request) problem {
+func passOn(err oci.OriginError, status int, body []byte, rq request) problem {
 	p := registryProblem(err)
 	p.body = body
 	code, message := explain(status, rq.endpoint)
 	switch {
-	case rq.withheld && access.IsRefusal(err):
+	case rq.withheld && oci.IsRefusal(err):
 		message = "not visible without a login, and yours may be for another registry: name the registry in the image (MIRROR/REGISTRY/REPOSITORY) or in the request"
 	case isErrorBody(body):
 		return p

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -32,24 +33,24 @@ func TestErrorTable(t *testing.T) {
 		errLarge:                 same(413, "MANIFEST_INVALID"),
 		errName:                  same(400, "NAME_INVALID"),
 		errQuery:                 same(400, "NAME_INVALID"),
-		errTag:                   same(404, "MANIFEST_UNKNOWN"),
-		errDigest:                same(400, "DIGEST_INVALID"),
+		oci.ErrTag:               same(404, "MANIFEST_UNKNOWN"),
+		oci.ErrDigest:            same(400, "DIGEST_INVALID"),
 		errRange:                 same(416, "RANGE_INVALID"),
 		errBody:                  same(400, "UNSUPPORTED"),
 		errScope:                 same(400, "NAME_INVALID"),
 		errLogin:                 same(401, "UNAUTHORIZED"),
 		errToken:                 same(401, "UNAUTHORIZED"),
 		errNoToken:               same(401, "UNAUTHORIZED"),
-		ErrNotFound:              {404, "MANIFEST_UNKNOWN", "BLOB_UNKNOWN", "NAME_UNKNOWN", false},
+		oci.ErrNotFound:          {404, "MANIFEST_UNKNOWN", "BLOB_UNKNOWN", "NAME_UNKNOWN", false},
 		errNoReferrers:           {404, "MANIFEST_UNKNOWN", "BLOB_UNKNOWN", "NAME_UNKNOWN", false},
 		ErrBusy:                  {429, "TOOMANYREQUESTS", "TOOMANYREQUESTS", "TOOMANYREQUESTS", true},
 		origin.ErrClosed:         {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
 		ErrDraining:              {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
 		ErrNoSpace:               {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
-		ErrCorrupt:               same(502, "MANIFEST_INVALID"),
+		oci.ErrCorrupt:           same(502, "MANIFEST_INVALID"),
 		ErrWrongBytes:            same(502, "MANIFEST_INVALID"),
 		errNotShared:             same(502, "UNAVAILABLE"),
-		access.ErrPage:           same(502, "UNAVAILABLE"),
+		oci.ErrPage:              same(502, "UNAVAILABLE"),
 		access.ErrTryLogin:       same(401, "UNAUTHORIZED"),
 		errStall:                 same(504, "UNAVAILABLE"),
 		context.DeadlineExceeded: same(504, "UNAVAILABLE"),

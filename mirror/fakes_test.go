@@ -23,6 +23,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -73,7 +74,7 @@ func (f *fakeBlobs) Open(ctx context.Context, want BlobWant) (Blob, error) {
 	b, ok := f.blobs[want.Digest]
 	switch {
 	case !ok:
-		return nil, fmt.Errorf("open %s: %w", want.Digest, ErrNotFound)
+		return nil, fmt.Errorf("open %s: %w", want.Digest, oci.ErrNotFound)
 	case b.openErr != nil:
 		return nil, b.openErr
 	case b.openHang || b.hold != nil:
@@ -295,7 +296,7 @@ var inRepository = regexp.MustCompile("/v2/(.+?)/((manifests|blobs|tags|referrer
 // readRequest returns what a request asks for. Path is "" for /v2/.
 func readRequest(h *http.Request) (q origin.Request, body []byte, err error) {
 	host := strings.Replace(h.URL.Host, "registry-1.docker.io", "docker.io", 1)
-	q = origin.Request{Ref: Ref{Registry: host}, Method: h.Method, RawQuery: h.URL.RawQuery, Header: h.Header, Authorization: h.Header.Get("Authorization")}
+	q = origin.Request{Ref: oci.Ref{Registry: host}, Method: h.Method, RawQuery: h.URL.RawQuery, Header: h.Header, Authorization: h.Header.Get("Authorization")}
 	if m := inRepository.FindStringSubmatch(h.URL.Path); m != nil {
 		q.Repository, q.Path = m[1], m[2]
 	} else if h.URL.Path != "/v2/" {
@@ -325,7 +326,7 @@ func (r repository) remove(path string) { r.Put(r.name+"/"+path, "", nil) }
 
 // add adds a blob, which other repositories do not have.
 func (r repository) add(data []byte) {
-	r.Put(r.name+"/blobs/"+digest.FromBytes(data).String(), typeUnknown, data)
+	r.Put(r.name+"/blobs/"+digest.FromBytes(data).String(), oci.TypeUnknown, data)
 }
 
 // put adds a manifest under its digest and, if it is not "", a tag.

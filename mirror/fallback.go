@@ -12,7 +12,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/send"
 )
 
@@ -28,16 +28,16 @@ const registryPatience = 10 * time.Minute
 
 // registryMayHelp reports whether the registry may still deliver a blob that the mesh has failed to
 // deliver with err.
-func (m *Mirror) registryMayHelp(r *http.Request, ref Ref, err error) bool {
+func (m *Mirror) registryMayHelp(r *http.Request, ref oci.Ref, err error) bool {
 	switch {
 	case err == nil, r.Context().Err() != nil, m.access.Away(ref):
 		return false
-	case errors.Is(err, errRange), errors.Is(err, ErrCorrupt): // the registry's own answers
+	case errors.Is(err, errRange), errors.Is(err, oci.ErrCorrupt): // the registry's own answers
 		return false
 	case errors.Is(err, send.ErrClient), errors.Is(err, ErrWrongBytes):
 		return false
 	}
-	return !access.IsRefusal(err)
+	return !oci.IsRefusal(err)
 }
 
 // sendFromRegistry sends the blob after the mesh has failed with cause and before the client has
@@ -51,7 +51,7 @@ func (d *delivery) sendFromRegistry(w http.ResponseWriter, cause error) error {
 		}
 		return blob, err
 	})
-	if err == nil || access.IsRefusal(err) || errors.Is(err, errRange) || access.Status(err) == http.StatusServiceUnavailable {
+	if err == nil || oci.IsRefusal(err) || errors.Is(err, errRange) || oci.Status(err) == http.StatusServiceUnavailable {
 		return err
 	}
 	return cause
@@ -66,7 +66,7 @@ func (d *delivery) isPassedOn(cause error) bool {
 // meshMayHelp reports whether the mesh may still deliver such a range after the registry has failed with
 // err. The mesh tries the registry again, and then takes unverified pieces of peers.
 func (d *delivery) meshMayHelp(err error) bool {
-	return err != nil && d.sent == 0 && d.r.Context().Err() == nil && !access.IsRefusal(err) && !errors.Is(err, errRange) && !d.want.RegistryAway
+	return err != nil && d.sent == 0 && d.r.Context().Err() == nil && !oci.IsRefusal(err) && !errors.Is(err, errRange) && !d.want.RegistryAway
 }
 
 // logFallback returns the function that logs a turn to the registry. For ranges that find no room
@@ -142,7 +142,7 @@ func (d *delivery) reread(ctx context.Context, w io.Writer, n int64) (int64, err
 	err := watchdog{first: rereadPatience, next: rereadPatience}.watch(ctx, first, func(ctx context.Context, w io.Writer) error {
 		return d.Blob.WriteRange(ctx, w, 0, d.Size()) // of a shorter range, the last byte would be held back
 	})
-	if first.err != nil || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrWrongBytes) {
+	if first.err != nil || errors.Is(err, oci.ErrCorrupt) || errors.Is(err, ErrWrongBytes) {
 		return 0, cmp.Or(first.err, err)
 	}
 	return n - first.left, nil

@@ -8,13 +8,9 @@ import (
 
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/send"
-	"github.com/meshd-project/meshd/seed/origin"
 )
-
-// Ref names a repository in a registry.
-type Ref = origin.Ref
 
 // Runtime is a client for which mirrors of this host name the tags of a registry. What they say is
 // kept apart from what the registry says. It is NoRuntime for all other clients.
@@ -25,7 +21,7 @@ const NoRuntime = hostmirrors.NoRuntime
 
 // BlobWant asks the mesh for a blob that the client may read.
 type BlobWant struct {
-	Ref
+	oci.Ref
 	Digest digest.Digest
 	// Size is the blob's size in bytes if the registry or a manifest of this repository has told
 	// it, else -1. A manifest may lie: the size is a hint until the digest is verified.
@@ -58,8 +54,8 @@ type Blobs interface {
 	// one fetch, and a caller that leaves does not end it for the others. The implementation
 	// retries and replaces sources that fail.
 	//
-	// An [OriginError] in the error's chain is the registry's own answer and goes to the client.
-	// [ErrNotFound], [ErrBusy], [ErrNoSpace], [ErrDraining], [ErrCorrupt] and
+	// An [oci.OriginError] in the error's chain is the registry's own answer and goes to the client.
+	// [oci.ErrNotFound], [ErrBusy], [ErrNoSpace], [ErrDraining], [oci.ErrCorrupt] and
 	// context.DeadlineExceeded have answers of their own. Any other error means that no source
 	// could be reached.
 	Open(ctx context.Context, want BlobWant) (Blob, error)
@@ -84,9 +80,6 @@ type Prefetcher interface {
 // Blob is an open blob, complete or still arriving. Its size is known.
 type Blob = send.Content
 
-// OriginError is an answer of the registry that the client should get as it is.
-type OriginError = access.OriginError
-
 // Documents keeps manifests on disk. Implementations are safe for concurrent use.
 type Documents interface {
 	// Get returns a manifest and the media type that it was stored with. The mirror verifies the
@@ -108,11 +101,11 @@ type Peers interface {
 	Manifest(ctx context.Context, want BlobWant) ([]byte, error)
 	// Tag returns the manifest that a registry named for a public tag at most maxAge ago. The
 	// answer comes from a node that the operator trusts with this.
-	Tag(ctx context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error)
+	Tag(ctx context.Context, ref oci.Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error)
 	// LastTag is like Tag, for an outage: it returns the youngest answer that any trusted node
 	// remembers. They ask no registry.
-	LastTag(ctx context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error)
+	LastTag(ctx context.Context, ref oci.Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error)
 	// UsesTag tells the trusted nodes that a public tag is in use, so that they know its manifest
 	// while the registry is away. d is that manifest, or "". It does not wait.
-	UsesTag(ref Ref, name string, runtime Runtime, d digest.Digest)
+	UsesTag(ref oci.Ref, name string, runtime Runtime, d digest.Digest)
 }

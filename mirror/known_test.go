@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // TestKnown: Known lists a manifest that was pulled by digest, with its repository. Public entries
@@ -40,7 +42,7 @@ func TestKnown(t *testing.T) {
 	if got := names(next.Known()); !slices.Equal(got, want[:1]) {
 		t.Errorf("after a restart: %q", got)
 	}
-	if _, fresh := next.access.FreshGrant(caller{Ref: Ref{Registry: "h.example", Repository: "team/app"}}, img.manifest); fresh || next.Stats().Grants != 1 {
+	if _, fresh := next.access.FreshGrant(caller{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}}, img.manifest); fresh || next.Stats().Grants != 1 {
 		t.Errorf("%d grants restored, fresh: %t", next.Stats().Grants, fresh)
 	}
 	w.Close()
@@ -55,7 +57,7 @@ func TestName(t *testing.T) {
 	img := w.addImage(repo, "latest", 1000)
 	target := appPath + "manifests/" + img.manifest.String()
 	wantStatus(t, w.do("GET", target), 200)
-	w.Name(Ref{Registry: "h.example", Repository: "other"}, img.manifest)
+	w.Name(oci.Ref{Registry: "h.example", Repository: "other"}, img.manifest)
 	if known := w.Known(); len(known) != 1 || known[0].Repository != "team/app" {
 		t.Errorf("%+v", known)
 	}
@@ -66,7 +68,7 @@ func TestName(t *testing.T) {
 		t.Errorf("after the refusal: %+v", known)
 	}
 	for i := range 100 {
-		w.Name(Ref{Registry: "h.example", Repository: "a"}, digest.FromString(fmt.Sprint(i)))
+		w.Name(oci.Ref{Registry: "h.example", Repository: "a"}, digest.FromString(fmt.Sprint(i)))
 	}
 	if n := len(w.Known()); n != 10 {
 		t.Errorf("%d names", n)

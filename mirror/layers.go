@@ -1,12 +1,13 @@
 package mirror
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Media types of Docker's images.
@@ -22,24 +23,24 @@ const maxLayers = 256
 // imageParts are the blobs of a container image that its registry holds.
 type imageParts struct {
 	config digest.Digest
-	layers []part // the lowest first, each once, with known sizes
+	layers []oci.Part // the lowest first, each once, with known sizes
 }
 
 // imagePartsOf returns the parts of an image. ok is false if the manifest is not that of an image
 // whose layers are unpacked one upon the other. Clients pick single layers of artifacts, signatures
 // and nydus images.
 func imagePartsOf(data []byte) (parts imageParts, ok bool) {
-	var m v1.Manifest
-	if json.Unmarshal(data, &m) != nil || m.ArtifactType != "" {
+	m, _ := oci.ParseManifest(data)
+	if m.Config == nil || m.ArtifactType != "" {
 		return imageParts{}, false
 	}
-	config, ok := checkedPart(m.Config)
+	config, ok := oci.PartOf(*m.Config)
 	if t := m.Config.MediaType; !ok || t != v1.MediaTypeImageConfig && t != typeDockerConfig {
 		return imageParts{}, false
 	}
 	parts.config = config.Digest
 	for _, desc := range m.Layers[:min(len(m.Layers), maxLayers)] {
-		layer, held := checkedPart(desc)
+		layer, held := oci.PartOf(desc)
 		isTar := strings.HasPrefix(desc.MediaType, v1.MediaTypeImageLayer) || strings.HasPrefix(desc.MediaType, typeDockerLayer)
 		switch {
 		case !held, parts.hasLayer(layer.Digest):
@@ -53,5 +54,5 @@ func imagePartsOf(data []byte) (parts imageParts, ok bool) {
 }
 
 func (p imageParts) hasLayer(d digest.Digest) bool {
-	return slices.ContainsFunc(p.layers, func(l part) bool { return l.Digest == d })
+	return slices.ContainsFunc(p.layers, func(l oci.Part) bool { return l.Digest == d })
 }

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -38,7 +39,7 @@ func (m *Mirror) serveList(w http.ResponseWriter, r *http.Request, rq request) e
 	l, _, err := access.AnswerOr(r.Context(), m.access, rq.caller, func(ctx context.Context) (listing, error) {
 		return m.askList(ctx, rq.caller, path, acceptOf(r.Header))
 	}, func(ctx context.Context, err error) (listing, error) {
-		if rq.loginNext && access.IsLimit(err) {
+		if rq.loginNext && oci.IsLimit(err) {
 			return listing{}, err
 		}
 		return m.manifests.staleList(ctx, rq.caller, path, err)
@@ -92,11 +93,11 @@ func (m *Mirror) fetchList(ctx context.Context, req origin.Request) (listing, er
 	}
 	defer resp.Body.Close()
 	switch {
-	case access.IsHTML(resp.Header) && strings.HasPrefix(req.Path, "referrers/"):
+	case oci.IsHTML(resp.Header) && strings.HasPrefix(req.Path, "referrers/"):
 		// Registries without this API lead to a sign-in page.
 		return listing{}, fmt.Errorf("get %s of %s: %w", req.Path, req.Ref, errNoReferrers)
-	case access.IsHTML(resp.Header):
-		return listing{}, fmt.Errorf("get %s of %s: %w", req.Path, req.Ref, access.ErrPage)
+	case oci.IsHTML(resp.Header):
+		return listing{}, fmt.Errorf("get %s of %s: %w", req.Path, req.Ref, oci.ErrPage)
 	}
 	data, err := readAll(resp, listMax)
 	if err != nil {

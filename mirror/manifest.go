@@ -11,6 +11,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/outcome"
@@ -113,7 +114,7 @@ func acceptOf(h http.Header) string {
 	if accept := strings.Join(h.Values("Accept"), ", "); accept != "" {
 		return accept
 	}
-	return acceptAll
+	return oci.AcceptAll
 }
 
 // find returns the manifest that a client asked for. It has data unless the client sent a HEAD.
@@ -123,7 +124,7 @@ func (m *manifests) find(ctx context.Context, q manifestQuery) (document, error)
 		find = m.byTag
 	}
 	doc, err := find(ctx, q)
-	if access.IsGone(err) {
+	if oci.IsGone(err) {
 		if doc, ok := m.vouched(ctx, q, err); ok {
 			return doc, nil
 		}
@@ -176,7 +177,7 @@ func (m *manifests) renew(ctx context.Context, c caller, d digest.Digest) {
 	}
 	at := time.Now()
 	_, stale, err := access.AnswerOr(ctx, m.access, c, func(ctx context.Context) (document, error) {
-		return m.ask(ctx, manifestQuery{caller: c, reference: d.String(), digest: d, accept: acceptAll, head: true})
+		return m.ask(ctx, manifestQuery{caller: c, reference: d.String(), digest: d, accept: oci.AcceptAll, head: true})
 	}, func(context.Context, error) (document, error) { return doc, nil })
 	if err == nil && !stale {
 		m.access.Allowed(c, doc.outline(), at)
@@ -202,13 +203,13 @@ func (m *manifests) byTag(ctx context.Context, q manifestQuery) (document, error
 	})
 	if err == nil && !stale && q.Auth == "" && m.peers != nil {
 		named := found.digest
-		if !acceptsAll(q.accept) {
+		if !oci.AcceptsAll(q.accept) {
 			named = "" // it may be the manifest of one platform
 		}
 		m.peers.UsesTag(q.Ref, q.reference, q.runtime, named)
 	}
 	if found.missing {
-		return document{}, ErrNotFound
+		return document{}, oci.ErrNotFound
 	}
 	return found, err
 }
@@ -235,12 +236,12 @@ func (m *manifests) local(c caller, d digest.Digest) (document, bool) {
 	if !ok {
 		return document{}, false
 	}
-	if !matches(d, data) {
+	if !oci.Matches(d, data) {
 		log.Warnw("manifest on disk is damaged, asking the registry", "blob", d)
 		return document{}, false
 	}
 	stored := http.Header{"Content-Type": {mediaType}}
-	return document{digest: d, mediaType: MediaTypeOf(stored, data), size: int64(len(data)), data: data}, true
+	return document{digest: d, mediaType: oci.MediaTypeOf(stored.Get("Content-Type"), data), size: int64(len(data)), data: data}, true
 }
 
 func (m *manifests) privateKey(c caller, d digest.Digest) salted.Hash {
@@ -255,7 +256,7 @@ func (m *manifests) keep(c caller, doc document) {
 		m.vouchers.Hold(c.Ref, doc.digest, doc.mediaType, doc.data)
 	}
 	switch {
-	case isSchema1(doc.mediaType):
+	case oci.IsSchema1(doc.mediaType):
 	case c.Auth == "":
 		if err := m.docs.Put(doc.digest, doc.mediaType, doc.data); err != nil {
 			log.Warnw("manifest not stored", "blob", doc.digest, "err", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -231,7 +232,7 @@ func TestManifestSchema1(t *testing.T) {
 	w := newWorld(t, Config{})
 	repo := w.origin.repo("h.example", "team/app")
 	data := []byte(`{"schemaVersion":1,"signatures":[]}`)
-	repo.put("old", typeSchema1Signed, data)
+	repo.put("old", oci.TypeSchema1Signed, data)
 	w.origin.Intercept(origintest.Manifests, origintest.EditHeader(func(h http.Header) { h.Set("Docker-Content-Digest", digest.FromString("its payload").String()) }))
 	rec := w.do("GET", appPath+"manifests/old")
 	wantStatus(t, rec, 200)
@@ -252,7 +253,7 @@ func TestManifestDamagedOnDisk(t *testing.T) {
 	bad.data[3] ^= 1
 	w.docs.docs[img.manifest] = bad
 	rec := w.do("GET", appPath+"manifests/"+img.manifest.String())
-	if rec.Body.String() != string(img.data) || !matches(img.manifest, w.docs.docs[img.manifest].data) {
+	if rec.Body.String() != string(img.data) || !oci.Matches(img.manifest, w.docs.docs[img.manifest].data) {
 		t.Fatalf("the damaged manifest was served or left on disk: %s", rec.Body)
 	}
 }
@@ -268,7 +269,7 @@ func TestManifestDefaultAccept(t *testing.T) {
 	w := newWorld(t, Config{})
 	w.addImage(w.origin.repo("h.example", "team/app"), "latest", 100)
 	w.do("GET", appPath+"manifests/latest")
-	for _, mediaType := range []string{v1.MediaTypeImageIndex, v1.MediaTypeImageManifest, typeDockerList, typeDockerManifest, "*/*"} {
+	for _, mediaType := range []string{v1.MediaTypeImageIndex, v1.MediaTypeImageManifest, oci.TypeDockerList, oci.TypeDockerManifest, "*/*"} {
 		if !strings.Contains(w.origin.last().Header.Get("Accept"), mediaType) {
 			t.Errorf("Accept lacks %s", mediaType)
 		}

@@ -1,25 +1,23 @@
 package mirror
 
 import (
+	_ "crypto/sha256" // digest.Parse knows only linked algorithms
+	_ "crypto/sha512"
 	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
 
-	_ "crypto/sha256" // digest.Parse knows only linked algorithms
-	_ "crypto/sha512"
-
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // maxPath is the maximum length of a request path in bytes: 255 each for registry and repository,
 // a digest, and room for escapes.
 const maxPath = 1024
 
-var (
-	tagName    = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}$`)
-	uploadName = regexp.MustCompile(`^([a-zA-Z0-9_=+-][a-zA-Z0-9._=+-]{0,399})?$`) // "" begins an upload
-)
+var uploadName = regexp.MustCompile(`^([a-zA-Z0-9_=+-][a-zA-Z0-9._=+-]{0,399})?$`) // "" begins an upload
 
 // endpoint is the kind of thing that a path asks for: a manifest, a blob, a list of tags and so
 // on.
@@ -49,8 +47,8 @@ type route struct {
 	registry string        // in the path of a token request, where it stands for the parameter ns
 }
 
-// parsePath parses an escaped request path. Its errors are errRoute, errUpload, errName, errTag
-// and errDigest.
+// parsePath parses an escaped request path. Its errors are errRoute, errUpload, errName, oci.ErrTag
+// and oci.ErrDigest.
 func parsePath(escaped string) (route, error) {
 	if len(escaped) > maxPath {
 		return route{}, errName
@@ -122,30 +120,15 @@ func parseEndpoint(path string) (rt route, err error) {
 		case e.endpoint == endpointUpload:
 			rt.upload = ref
 		case e.endpoint == endpointManifest && !strings.Contains(ref, ":"):
-			if rt.tag = ref; !tagName.MatchString(ref) {
-				return route{}, errTag
+			if rt.tag = ref; !oci.ValidTag(ref) {
+				return route{}, oci.ErrTag
 			}
 		default:
-			if rt.digest, err = parseDigest(ref); err != nil {
+			if rt.digest, err = oci.ParseDigest(ref); err != nil {
 				return route{}, err
 			}
 		}
 		return rt, nil
 	}
 	return route{}, errRoute
-}
-
-// parseDigest accepts the digests that the store supports: sha256 and sha512 in lower case.
-func parseDigest(s string) (digest.Digest, error) {
-	if len(s) > len("sha512:")+128 {
-		return "", errDigest
-	}
-	d := digest.Digest(s)
-	if d.Validate() != nil {
-		return "", errDigest
-	}
-	if a := d.Algorithm(); a != digest.SHA256 && a != digest.SHA512 {
-		return "", errDigest
-	}
-	return d, nil
 }

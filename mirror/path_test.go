@@ -8,7 +8,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 const (
@@ -55,20 +55,20 @@ func TestParsePath(t *testing.T) {
 		{"escaped slash in lower case", "/v2/..%2f..%2fetc/manifests/latest", route{}, errName},
 		{"broken escape", "/v2/a%zz/manifests/latest", route{}, errName},
 		{"10k path", "/v2/" + strings.Repeat("a", 10_000) + "/manifests/latest", route{}, errName},
-		{"tag starts with a dot", "/v2/a/manifests/.latest", route{}, errTag},
-		{"tag is empty", "/v2/a/manifests/", route{}, errTag},
-		{"tag of 129 bytes", "/v2/a/manifests/" + strings.Repeat("t", 129), route{}, errTag},
-		{"tag with a NUL", "/v2/a/manifests/a%00", route{}, errTag},
-		{"tag is dots", "/v2/a/manifests/..", route{}, errTag},
-		{"digest in upper case", "/v2/a/blobs/" + strings.ToUpper(someSHA256), route{}, errDigest},
-		{"digest with upper case hex", "/v2/a/blobs/sha256:" + strings.ToUpper(someSHA256[7:]), route{}, errDigest},
-		{"short digest", "/v2/a/blobs/sha256:abc", route{}, errDigest},
-		{"long digest", "/v2/a/blobs/" + someSHA256 + "00", route{}, errDigest},
-		{"unknown algorithm", "/v2/a/blobs/md5:d41d8cd98f00b204e9800998ecf8427e", route{}, errDigest},
-		{"algorithm that is not stored", "/v2/a/blobs/sha384:" + strings.Repeat("0", 96), route{}, errDigest},
-		{"blob by tag", "/v2/a/blobs/latest", route{}, errDigest},
-		{"manifest by bad digest", "/v2/a/manifests/sha256:xyz", route{}, errDigest},
-		{"referrers of a tag", "/v2/a/referrers/latest", route{}, errDigest},
+		{"tag starts with a dot", "/v2/a/manifests/.latest", route{}, oci.ErrTag},
+		{"tag is empty", "/v2/a/manifests/", route{}, oci.ErrTag},
+		{"tag of 129 bytes", "/v2/a/manifests/" + strings.Repeat("t", 129), route{}, oci.ErrTag},
+		{"tag with a NUL", "/v2/a/manifests/a%00", route{}, oci.ErrTag},
+		{"tag is dots", "/v2/a/manifests/..", route{}, oci.ErrTag},
+		{"digest in upper case", "/v2/a/blobs/" + strings.ToUpper(someSHA256), route{}, oci.ErrDigest},
+		{"digest with upper case hex", "/v2/a/blobs/sha256:" + strings.ToUpper(someSHA256[7:]), route{}, oci.ErrDigest},
+		{"short digest", "/v2/a/blobs/sha256:abc", route{}, oci.ErrDigest},
+		{"long digest", "/v2/a/blobs/" + someSHA256 + "00", route{}, oci.ErrDigest},
+		{"unknown algorithm", "/v2/a/blobs/md5:d41d8cd98f00b204e9800998ecf8427e", route{}, oci.ErrDigest},
+		{"algorithm that is not stored", "/v2/a/blobs/sha384:" + strings.Repeat("0", 96), route{}, oci.ErrDigest},
+		{"blob by tag", "/v2/a/blobs/latest", route{}, oci.ErrDigest},
+		{"manifest by bad digest", "/v2/a/manifests/sha256:xyz", route{}, oci.ErrDigest},
+		{"referrers of a tag", "/v2/a/referrers/latest", route{}, oci.ErrDigest},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, err := parsePath(c.path)
@@ -101,21 +101,21 @@ func FuzzPath(f *testing.F) {
 		if strings.ContainsAny(rt.upload, "/?#%") || rt.upload == ".." {
 			t.Fatalf("upload %q", rt.upload)
 		}
-		if rt.endpoint == endpointManifest && (rt.tag == "") == (rt.digest == "") || rt.tag != "" && !tagName.MatchString(rt.tag) {
+		if rt.endpoint == endpointManifest && (rt.tag == "") == (rt.digest == "") || rt.tag != "" && !oci.ValidTag(rt.tag) {
 			t.Fatalf("route %+v", rt)
 		}
-		ref, err := resolve(rt.name, ns, origin.DockerHub, func(string) bool { return false })
+		ref, err := resolve(rt.name, ns, oci.DockerHub, func(string) bool { return false })
 		if err != nil {
 			wantKnownCause(t, err)
 			return
 		}
-		if !origin.ValidRepository(ref.Repository) {
+		if !oci.ValidRepository(ref.Repository) {
 			t.Fatalf("repository %q", ref.Repository)
 		}
 		if u, err := url.Parse("https://" + ref.Registry + "/v2/"); err != nil || u.Host != ref.Registry || u.User != nil {
 			t.Fatalf("registry %q: %v", ref.Registry, err)
 		}
-		again, err := resolve(ref.Repository, ref.Registry, origin.DockerHub, func(string) bool { return false })
+		again, err := resolve(ref.Repository, ref.Registry, oci.DockerHub, func(string) bool { return false })
 		if first, _, _ := strings.Cut(ref.Repository, "/"); first == ref.Registry {
 			return // resolve drops a first element that repeats the registry
 		}
@@ -128,7 +128,7 @@ func FuzzPath(f *testing.F) {
 // wantKnownCause fails the test if err is none of the errors of parsePath and resolve.
 func wantKnownCause(t *testing.T, err error) {
 	t.Helper()
-	for _, cause := range []error{errRoute, errUpload, errName, errTag, errDigest} {
+	for _, cause := range []error{errRoute, errUpload, errName, oci.ErrTag, oci.ErrDigest} {
 		if errors.Is(err, cause) {
 			return
 		}

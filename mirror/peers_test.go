@@ -16,6 +16,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
@@ -53,7 +54,7 @@ func (p *fakePeers) Manifest(ctx context.Context, w BlobWant) ([]byte, error) {
 	case ok && (!p.private || w.FromPeers || w.Authorization != ""):
 		return data, nil
 	case w.Registry == "":
-		return nil, ErrNotFound
+		return nil, oci.ErrNotFound
 	}
 	resp, err := p.client.Do(ctx, origin.Request{Ref: w.Ref, Method: http.MethodGet, Path: "manifests/" + w.Digest.String(), Authorization: w.Authorization})
 	if err != nil {
@@ -63,22 +64,22 @@ func (p *fakePeers) Manifest(ctx context.Context, w BlobWant) ([]byte, error) {
 	return p.held[w.Digest], err
 }
 
-func (p *fakePeers) Tag(_ context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
+func (p *fakePeers) Tag(_ context.Context, ref oci.Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.asked++
 	t, ok := p.tags[ref.String()+":"+name]
 	if !ok || time.Since(t.At) > maxAge {
-		return Tag{}, ErrNotFound
+		return Tag{}, oci.ErrNotFound
 	}
 	return t, nil
 }
 
-func (p *fakePeers) LastTag(ctx context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
+func (p *fakePeers) LastTag(ctx context.Context, ref oci.Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
 	return p.Tag(ctx, ref, name, runtime, maxAge)
 }
 
-func (p *fakePeers) UsesTag(ref Ref, name string, runtime Runtime, _ digest.Digest) {
+func (p *fakePeers) UsesTag(ref oci.Ref, name string, runtime Runtime, _ digest.Digest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.used = append(p.used, ref.String()+":"+name)
@@ -384,7 +385,7 @@ func TestSharedTag(t *testing.T) {
 		"old answer":                  {age: share + time.Second, asked: 1},
 		"with credentials":            {auth: good, asked: 2},
 		"the mesh has no manifest":    {fails: errors.New("no provider"), asked: 2},
-		"index":                       {index: true, accept: acceptAll},
+		"index":                       {index: true, accept: oci.AcceptAll},
 		"index, for manifests only":   {index: true, accept: v1.MediaTypeImageManifest, asked: 1},
 		"manifest, for manifest only": {accept: v1.MediaTypeImageManifest},
 	} {
@@ -418,13 +419,13 @@ func TestPublicTag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := withPeers(t, Config{})
 		defer w.Close()
-		ref := Ref{Registry: "h.example", Repository: "team/app"}
+		ref := oci.Ref{Registry: "h.example", Repository: "team/app"}
 		repo := w.origin.repo(ref.Registry, ref.Repository)
 		img := w.addImage(repo, "latest", 1000)
 		private := w.origin.repo("h.example", "team/private")
 		private.login(good)
 		w.addImage(private, "latest", 2000)
-		ask := func(what string, ref Ref, maxAge time.Duration, listed bool, questions int, want digest.Digest) {
+		ask := func(what string, ref oci.Ref, maxAge time.Duration, listed bool, questions int, want digest.Digest) {
 			t.Helper()
 			before, _ := w.origin.asked()
 			tag, err := w.PublicTag(t.Context(), ref, "latest", NoRuntime, maxAge, listed)
@@ -441,10 +442,10 @@ func TestPublicTag(t *testing.T) {
 		ask("old answer is enough", ref, time.Hour, false, 0, img.manifest)
 		ask("old answer is too old", ref, time.Second, false, 1, moved.manifest)
 		wantStatus(t, w.do("GET", "/v2/h.example/team/private/manifests/latest", "Authorization", good), 200)
-		ask("private", Ref{Registry: "h.example", Repository: "team/private"}, time.Hour, true, 2, "")
+		ask("private", oci.Ref{Registry: "h.example", Repository: "team/private"}, time.Hour, true, 2, "")
 		w.do("GET", appPath+"manifests/latest", "Accept", v1.MediaTypeImageManifest)
 		ask("answer to a client with a narrow Accept", ref, time.Hour, true, 1, moved.manifest)
-		ask("invalid repository", Ref{Registry: "h.example", Repository: "../x"}, time.Hour, true, 0, "")
+		ask("invalid repository", oci.Ref{Registry: "h.example", Repository: "../x"}, time.Hour, true, 0, "")
 	})
 }
 
@@ -453,7 +454,7 @@ func TestPublicTag(t *testing.T) {
 func TestTagOfATrustedNodeOpensNoRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first, restarted := newWorld(t, Config{}), newWorld(t, Config{})
-		ref, d := Ref{Registry: "h.example", Repository: "team/app"}, digest.FromString("image")
+		ref, d := oci.Ref{Registry: "h.example", Repository: "team/app"}, digest.FromString("image")
 		first.TakeTag(ref, "latest", NoRuntime, d, time.Now())
 		restarted.Restore(first.Tags())
 		for _, w := range []*world{first, restarted} {

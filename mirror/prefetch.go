@@ -10,6 +10,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/mirror/access"
 )
@@ -68,7 +69,7 @@ type imagePull struct {
 	hasConfig bool                   // the client has requested the config
 	active    int                    // requests that are being answered
 	last      time.Time              // when the last request ended
-	plan      []part                 // layers to prefetch, the lowest first
+	plan      []oci.Part             // layers to prefetch, the lowest first
 	begun     map[digest.Digest]bool // prefetches; nil until prefetcher.run is started
 	lookahead lookahead
 }
@@ -264,7 +265,7 @@ func (pull *imagePull) makePlan(all []*imagePull) {
 	pull.plan = slices.Clone(pull.layers[above:])
 	for _, other := range all {
 		if other != pull && pull.mayBeFor(other) {
-			pull.plan = slices.DeleteFunc(pull.plan, func(l part) bool { return !other.hasLayer(l.Digest) })
+			pull.plan = slices.DeleteFunc(pull.plan, func(l oci.Part) bool { return !other.hasLayer(l.Digest) })
 		}
 	}
 }
@@ -341,7 +342,7 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 
 // next returns the layer to prefetch next, and all layers that the cache has to hold for the
 // client. ok is false if there is none.
-func (p *prefetcher) next(pull *imagePull) (layer digest.Digest, needed []part, ok bool) {
+func (p *prefetcher) next(pull *imagePull) (layer digest.Digest, needed []oci.Part, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	room := pull.lookahead.bytes()
@@ -350,10 +351,10 @@ func (p *prefetcher) next(pull *imagePull) (layer digest.Digest, needed []part, 
 			room -= l.Size
 		}
 	}
-	i := slices.IndexFunc(pull.plan, func(l part) bool { return !pull.begun[l.Digest] && l.Size <= room })
+	i := slices.IndexFunc(pull.plan, func(l oci.Part) bool { return !pull.begun[l.Digest] && l.Size <= room })
 	if i < 0 || pull.ctx.Err() != nil {
 		return "", nil, false
 	}
-	lowest := slices.IndexFunc(pull.layers, func(l part) bool { return pull.requested[l.Digest] })
+	lowest := slices.IndexFunc(pull.layers, func(l oci.Part) bool { return pull.requested[l.Digest] })
 	return pull.plan[i].Digest, pull.layers[lowest:], true
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // fakePrefetcher notes prefetches. Each one runs until the test or its context ends it.
@@ -226,7 +228,7 @@ func TestPrefetchFetchesTheLayersAbove(t *testing.T) {
 	runPrefetchTest(t, "each once, and no foreign ones", func(w *prefetchWorld) {
 		w.push("v1", []int{1, 2, 3, 4, 1, 5, 5, 6}, func(m *v1.Manifest) {
 			m.Layers[2].URLs = []string{"https://elsewhere.test/layer"}
-			m.Layers[3].MediaType = typeDockerForeign
+			m.Layers[3].MediaType = "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip"
 		})
 		w.begin("v1")
 		w.getLayers(1, 2, 5)
@@ -296,7 +298,7 @@ func TestPrefetchStopsWhenTheClientLeaves(t *testing.T) {
 	for name, leave := range map[string]func(*prefetchWorld){
 		"it aborts": func(w *prefetchWorld) { w.hang(3)() },
 		"its request fails": func(w *prefetchWorld) {
-			w.mesh.blobs[w.layerDigest(3)].openErr = ErrCorrupt
+			w.mesh.blobs[w.layerDigest(3)].openErr = oci.ErrCorrupt
 			w.request(http.MethodGet, w.layerPath(3))
 		},
 		"it asks for nothing more": func(w *prefetchWorld) {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -175,7 +176,7 @@ func (m *Mirror) relocate(location string, r *http.Request, rq request) string {
 }
 
 // atOrigin returns path and query of a Location if it is at the registry's own address.
-func (m *Mirror) atOrigin(location string, ref Ref) (path string, query url.Values, ok bool) {
+func (m *Mirror) atOrigin(location string, ref oci.Ref) (path string, query url.Values, ok bool) {
 	base, _, err := m.origin.Direct(ref.Registry)
 	if err != nil {
 		return "", nil, false

@@ -17,6 +17,7 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -74,7 +75,7 @@ func TestPushIsForwarded(t *testing.T) {
 				t.Errorf("answer %v", h)
 			}
 			got := w.origin.pushes[0]
-			if got.Ref != (Ref{Registry: "h.example", Repository: "team/app"}) || got.Method != c.method || got.Path != c.wantPath || got.RawQuery != c.wantQuery ||
+			if got.Ref != (oci.Ref{Registry: "h.example", Repository: "team/app"}) || got.Method != c.method || got.Path != c.wantPath || got.RawQuery != c.wantQuery ||
 				got.body != "bytes" || got.Authorization != "Bearer theirs" || got.Header.Get("Content-Type") != "a/b" ||
 				got.Header.Get("Content-Range") != "0-4" || got.Header.Get("Cookie") != "" {
 				t.Errorf("asked %+v", got)

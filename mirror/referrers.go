@@ -12,7 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Some clients ask for the referrers of a manifest during a pull, and fail on any error but a 404.
@@ -48,7 +48,7 @@ func subjectOf(name string) (subject digest.Digest, ok bool) {
 }
 
 func isTagOrReferrers(name string) bool {
-	return tagName.MatchString(name) || referrersName.MatchString(name)
+	return oci.ValidTag(name) || referrersName.MatchString(name)
 }
 
 // noteReferrers records the registry's answer to a request, if that was for referrers. list is nil
@@ -62,7 +62,7 @@ func (m *manifests) noteReferrers(c caller, name string, list []byte, err error)
 	switch {
 	case err != nil:
 		// Some registries answer 404 to everybody who may not read the repository.
-		if _, reader := m.access.OwnGrant(c, subject); !reader || access.Status(err) != http.StatusNotFound && !errors.Is(err, errNoReferrers) {
+		if _, reader := m.access.OwnGrant(c, subject); !reader || oci.Status(err) != http.StatusNotFound && !errors.Is(err, errNoReferrers) {
 			return
 		}
 	case len(list) == 0 || len(list) > maxPrivateSize:
@@ -82,10 +82,10 @@ func (m *manifests) noteReferrers(c caller, name string, list []byte, err error)
 // askReferrers asks the registry for another node. noteReferrers gets the answer.
 func (m *Mirror) askReferrers(ctx context.Context, c caller, name string, runtime Runtime, subject digest.Digest) {
 	if _, ok := m.access.OwnGrant(c, subject); !ok {
-		_, _ = m.manifests.ask(ctx, manifestQuery{caller: c, reference: subject.String(), digest: subject, accept: acceptAll, head: true})
+		_, _ = m.manifests.ask(ctx, manifestQuery{caller: c, reference: subject.String(), digest: subject, accept: oci.AcceptAll, head: true})
 	}
 	if tag, ok := strings.CutPrefix(name, "manifests/"); ok {
-		_, _ = m.manifests.ask(ctx, manifestQuery{caller: c, reference: tag, runtime: runtime, accept: acceptAll, head: true})
+		_, _ = m.manifests.ask(ctx, manifestQuery{caller: c, reference: tag, runtime: runtime, accept: oci.AcceptAll, head: true})
 	} else {
 		_, _ = m.askList(ctx, c, name, v1.MediaTypeImageIndex)
 	}
@@ -121,7 +121,7 @@ func (m *manifests) lastReferrers(ctx context.Context, c caller, name string, ru
 
 // taggedSince reports whether a trusted node has seen a tag of referrers after the registry said that
 // the tag was missing.
-func (m *manifests) taggedSince(ctx context.Context, ref Ref, name string, runtime Runtime, missing time.Time) bool {
+func (m *manifests) taggedSince(ctx context.Context, ref oci.Ref, name string, runtime Runtime, missing time.Time) bool {
 	tag, ok := strings.CutPrefix(name, "manifests/")
 	if !ok || m.peers == nil {
 		return false

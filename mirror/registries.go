@@ -6,6 +6,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -29,7 +30,7 @@ func (r Registries) do(ctx context.Context, q origin.Request) (*http.Response, e
 
 // AskBlob asks whether the credentials may read a blob. size is -1 if the registry does not tell it.
 // final404 is as in origin.Request.
-func (r Registries) AskBlob(ctx context.Context, ref Ref, d digest.Digest, authorization string, final404 bool) (size int64, err error) {
+func (r Registries) AskBlob(ctx context.Context, ref oci.Ref, d digest.Digest, authorization string, final404 bool) (size int64, err error) {
 	ctx, end := r.begin(ctx, http.MethodHead)
 	size, err = r.HeadBlob(ctx, origin.BlobRequest{Ref: ref, Digest: d, Length: -1, Authorization: authorization, Final404: final404})
 	end(nil, err)

@@ -7,11 +7,13 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // A tag is pulled once and then renewed daily for a month. Then the registry is away.
 func TestRenewedTagServesOnlyIfTheRegistryConfirmedIt(t *testing.T) {
-	ref := Ref{Registry: "h.example", Repository: "team/app"}
+	ref := oci.Ref{Registry: "h.example", Repository: "team/app"}
 	for name, row := range map[string]struct {
 		refusal       int
 		moved, served bool
@@ -64,7 +66,7 @@ func TestOtherTagOfARenewedImageExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, Config{})
 		defer w.Close()
-		ref := Ref{Registry: "h.example", Repository: "team/app"}
+		ref := oci.Ref{Registry: "h.example", Repository: "team/app"}
 		repo := w.origin.repo(ref.Registry, ref.Repository)
 		img := w.addImage(repo, "v1", 1000)
 		repo.put("latest", v1.MediaTypeImageManifest, img.data)
@@ -87,7 +89,7 @@ func TestRefusedRenewalEndsTheTagAtOnce(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, Config{})
 			defer w.Close()
-			ref := Ref{Registry: "h.example", Repository: "team/app"}
+			ref := oci.Ref{Registry: "h.example", Repository: "team/app"}
 			img := w.addImage(w.origin.repo(ref.Registry, ref.Repository), "v1", 1000)
 			wantStatus(t, w.do("GET", appPath+"manifests/v1"), 200)
 			time.Sleep(day)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 )
 
@@ -32,7 +33,7 @@ type request struct {
 	// listsMirrors: the client is a runtime that would ask the mirrors of this host by itself.
 	listsMirrors bool
 	// whole is the other repository that the name may mean, see ambiguous.go; empty if there is none.
-	whole Ref
+	whole oci.Ref
 	// fromToken: the client sent a token of this mirror, and auth is the login in it.
 	fromToken bool
 	// withheld: the client sent a login that may be for another registry, so that auth is "".

@@ -8,6 +8,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 )
 
@@ -20,7 +21,7 @@ const blobPrefix = "blob/"
 
 // blobIn is a blob in a repository.
 type blobIn struct {
-	ref    Ref
+	ref    oci.Ref
 	digest digest.Digest
 }
 
@@ -50,14 +51,14 @@ func (m *Mirror) restoreRangeGrant(t Tag) bool {
 // first asks for a blob of its repository. It is safe for concurrent use.
 type restoredManifests struct {
 	mu     sync.Mutex // guards unread, and is held until the manifests of a repository are covered
-	unread map[Ref][]digest.Digest
+	unread map[oci.Ref][]digest.Digest
 }
 
-func (r *restoredManifests) add(ref Ref, d digest.Digest) {
+func (r *restoredManifests) add(ref oci.Ref, d digest.Digest) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.unread == nil {
-		r.unread = make(map[Ref][]digest.Digest)
+		r.unread = make(map[oci.Ref][]digest.Digest)
 	}
 	if !slices.Contains(r.unread[ref], d) {
 		r.unread[ref] = append(r.unread[ref], d)
@@ -65,7 +66,7 @@ func (r *restoredManifests) add(ref Ref, d digest.Digest) {
 }
 
 // cover extends the grants for the manifests of a repository to their blobs.
-func (r *restoredManifests) cover(m *manifests, ref Ref) {
+func (r *restoredManifests) cover(m *manifests, ref oci.Ref) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, d := range r.unread[ref] {

@@ -12,6 +12,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
@@ -77,7 +78,7 @@ func TestMirrorOfTheHostNamesTagsOnlyForItsRuntime(t *testing.T) {
 	}
 	w.restartWith(t, cfg, way)
 	check("at first")
-	if _, err := w.DigestNow(t.Context(), Ref{Registry: "h.example", Repository: "app"}, "v1", ""); err != nil { // the mirror's answer is the youngest
+	if _, err := w.DigestNow(t.Context(), oci.Ref{Registry: "h.example", Repository: "app"}, "v1", ""); err != nil { // the mirror's answer is the youngest
 		t.Fatal(err)
 	}
 	check("within the tag's TTL")

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // patience is how long a test waits for something that must happen.
@@ -118,7 +120,7 @@ func TestServerNeverEndsAFailedBlobCleanly(t *testing.T) {
 	for _, at := range []int64{1, 100, 2047, 2048, 4096, 65536, size / 2, size - 1} {
 		t.Run(fmt.Sprint("at ", at), func(t *testing.T) {
 			w, _, b, target := newBlobWorld(t, Config{}, size)
-			b.cutErr, b.cutAt = ErrCorrupt, at
+			b.cutErr, b.cutAt = oci.ErrCorrupt, at
 			srv := w.serve(t, nil)
 			for _, rng := range []string{"", "bytes=0-", fmt.Sprintf("bytes=%d-", at/2), fmt.Sprintf("bytes=-%d", size-at/2)} {
 				req, _ := http.NewRequest("GET", srv.URL+target, nil)

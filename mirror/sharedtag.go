@@ -9,8 +9,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // shared returns the manifest that a public tag names. It uses the answer of a trusted node that
@@ -25,7 +25,7 @@ func (m *manifests) shared(ctx context.Context, q manifestQuery) (doc document, 
 		return document{}, false
 	}
 	doc, ok = m.content(ctx, q, document{digest: tag.Digest, size: -1, askedAt: tag.At})
-	if !ok || !acceptable(q.accept, doc.mediaType) {
+	if !ok || !oci.Accepts(q.accept, doc.mediaType) {
 		return document{}, false
 	}
 	m.access.Allowed(q.caller, doc.outline(), tag.At)
@@ -35,9 +35,9 @@ func (m *manifests) shared(ctx context.Context, q manifestQuery) (doc document, 
 }
 
 // SharedDigest returns what a trusted node says about a public tag, and remembers it for an outage.
-func (m *Mirror) SharedDigest(ctx context.Context, ref Ref, name string, maxAge time.Duration) (digest.Digest, error) {
-	if m.manifests.peers == nil || !tagName.MatchString(name) {
-		return "", errTag
+func (m *Mirror) SharedDigest(ctx context.Context, ref oci.Ref, name string, maxAge time.Duration) (digest.Digest, error) {
+	if m.manifests.peers == nil || !oci.ValidTag(name) {
+		return "", oci.ErrTag
 	}
 	runtime := m.origin.HostRuntime(ref.Registry)
 	t, err := m.manifests.peers.Tag(ctx, ref, name, runtime, maxAge)
@@ -49,7 +49,7 @@ func (m *Mirror) SharedDigest(ctx context.Context, ref Ref, name string, maxAge 
 
 // TakeTag remembers for an outage what a trusted node has said about a public tag, unless this node has
 // a younger answer. at is when the registry was asked.
-func (m *Mirror) TakeTag(ref Ref, name string, runtime Runtime, d digest.Digest, at time.Time) {
+func (m *Mirror) TakeTag(ref oci.Ref, name string, runtime Runtime, d digest.Digest, at time.Time) {
 	if own, _ := m.manifests.tags.get(ref, name, runtime); at.After(own.At) || d == own.Digest && at.After(own.publicAt) {
 		m.manifests.remember(manifestQuery{caller: caller{Ref: ref}, reference: name, runtime: runtime, hearsay: true}, d, at)
 		m.manifests.noteSeen(ref, name, d, at)
@@ -58,14 +58,14 @@ func (m *Mirror) TakeTag(ref Ref, name string, runtime Runtime, d digest.Digest,
 
 // remember records for an outage what the registry has said about a name.
 func (m *manifests) remember(q manifestQuery, d digest.Digest, at time.Time) {
-	q.accept = acceptAll
+	q.accept = oci.AcceptAll
 	m.tags.set(q, d, at)
 	m.access.AllowedEarlier(q.caller, access.Manifest{Digest: d, Size: -1}, at)
 }
 
 // LearnTag makes this node and the trusted ones know a public tag, which is said to name d. It
 // believes only a trusted node or the registry.
-func (m *Mirror) LearnTag(ctx context.Context, ref Ref, name string, d digest.Digest, maxAge time.Duration) {
+func (m *Mirror) LearnTag(ctx context.Context, ref oci.Ref, name string, d digest.Digest, maxAge time.Duration) {
 	_, _ = m.SharedDigest(ctx, ref, name, maxAge)
 	runtime := m.origin.HostRuntime(ref.Registry)
 	if t, err := m.RememberedTag(ref, name, runtime, maxAge); err == nil && t.Digest == d && m.manifests.peers != nil {
@@ -78,7 +78,7 @@ func (m *Mirror) LearnTag(ctx context.Context, ref Ref, name string, d digest.Di
 // RenewTag asks the registry whether a public tag is unchanged, and if so renews the last answer.
 // It asks only if that answer is older than maxAge and names one of the manifests. A refusal has
 // the same effect as one to a client. If the tag has moved, the old answer is left to expire.
-func (m *Mirror) RenewTag(ctx context.Context, ref Ref, name string, manifests []digest.Digest, maxAge time.Duration) error {
+func (m *Mirror) RenewTag(ctx context.Context, ref oci.Ref, name string, manifests []digest.Digest, maxAge time.Duration) error {
 	runtime := m.origin.HostRuntime(ref.Registry)
 	last, err := m.RememberedTag(ref, name, runtime, math.MaxInt64)
 	if err != nil || time.Since(last.At) <= maxAge || !slices.Contains(manifests, last.Digest) {
@@ -86,7 +86,7 @@ func (m *Mirror) RenewTag(ctx context.Context, ref Ref, name string, manifests [
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.ManifestTimeout)
 	defer cancel()
-	q, at := manifestQuery{caller: caller{Ref: ref}, reference: name, runtime: runtime, accept: acceptAll, head: true, hearsay: last.Hearsay}, time.Now()
+	q, at := manifestQuery{caller: caller{Ref: ref}, reference: name, runtime: runtime, accept: oci.AcceptAll, head: true, hearsay: last.Hearsay}, time.Now()
 	doc, err := m.manifests.headOrGet(ctx, q)
 	if err != nil {
 		m.manifests.recordError(q, err)
@@ -97,10 +97,10 @@ func (m *Mirror) RenewTag(ctx context.Context, ref Ref, name string, manifests [
 }
 
 // RememberedTag is PublicTag without a question to the registry.
-func (m *Mirror) RememberedTag(ref Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
+func (m *Mirror) RememberedTag(ref oci.Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
 	t, ok := m.manifests.tags.get(ref, name, runtime)
 	if !ok || !t.general || t.publicAt.IsZero() || time.Since(t.publicAt) > maxAge {
-		return Tag{}, ErrNotFound
+		return Tag{}, oci.ErrNotFound
 	}
 	t.At = t.publicAt
 	return t, nil
@@ -113,9 +113,9 @@ var ErrUnlisted = errors.New("the registry is neither configured nor used on thi
 // manifest. If the registry's last answer is older than maxAge, the registry is asked, provided
 // that listed is true or anonymous clients of this mirror use that registry. Other nodes are never
 // asked.
-func (m *Mirror) PublicTag(ctx context.Context, ref Ref, name string, runtime Runtime, maxAge time.Duration, listed bool) (Tag, error) {
-	if !origin.ValidRepository(ref.Repository) || !isTagOrReferrers(name) {
-		return Tag{}, errTag
+func (m *Mirror) PublicTag(ctx context.Context, ref oci.Ref, name string, runtime Runtime, maxAge time.Duration, listed bool) (Tag, error) {
+	if !oci.ValidRepository(ref.Repository) || !isTagOrReferrers(name) {
+		return Tag{}, oci.ErrTag
 	}
 	if t, err := m.RememberedTag(ref, name, runtime, maxAge); err == nil {
 		return t, nil
@@ -130,7 +130,7 @@ func (m *Mirror) PublicTag(ctx context.Context, ref Ref, name string, runtime Ru
 		m.askReferrers(ctx, caller{Ref: ref}, name, runtime, subject)
 		return m.RememberedTag(ref, name, runtime, maxAge+time.Since(at))
 	}
-	doc, err := m.manifests.ask(ctx, manifestQuery{caller: caller{Ref: ref}, reference: name, runtime: runtime, accept: acceptAll, head: true})
+	doc, err := m.manifests.ask(ctx, manifestQuery{caller: caller{Ref: ref}, reference: name, runtime: runtime, accept: oci.AcceptAll, head: true})
 	if err != nil {
 		return Tag{}, err
 	}

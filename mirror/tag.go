@@ -1,9 +1,7 @@
 package mirror
 
 import (
-	"mime"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -12,15 +10,15 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/mirror/access"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // Tag is the manifest that a tag named when the registry was asked last, or a manifest that a
 // client asked for by its digest. Its JSON is a line of the node's tags file.
 type Tag struct {
-	Ref
+	oci.Ref
 	Name   string        `json:"tag"` // "" if the manifest was asked for by digest
 	Digest digest.Digest `json:"digest"`
 	At     time.Time     `json:"at"` // when the registry was asked
@@ -72,13 +70,13 @@ func newTagTable(h salted.Hasher, size int) *tagTable {
 	return &tagTable{hasher: h, byName: lrucache.New[salted.Hash, Tag](size), byDigest: lrucache.New[digest.Digest, Tag](size), usedRegistries: lrucache.New[string, struct{}](maxUsedRegistries)}
 }
 
-func (t *tagTable) key(ref Ref, tag string, runtime Runtime) salted.Hash {
+func (t *tagTable) key(ref oci.Ref, tag string, runtime Runtime) salted.Hash {
 	return t.hasher.Sum("tag", ref.Registry, ref.Repository, tag, string(runtime))
 }
 
 // get returns the manifest that a tag named when the registry, or a mirror of the runtime, was last
 // asked.
-func (t *tagTable) get(ref Ref, tag string, runtime Runtime) (Tag, bool) {
+func (t *tagTable) get(ref oci.Ref, tag string, runtime Runtime) (Tag, bool) {
 	last, ok := t.byName.Get(t.key(ref, tag, NoRuntime))
 	if runtime == NoRuntime {
 		return last, ok
@@ -91,7 +89,7 @@ func (t *tagTable) get(ref Ref, tag string, runtime Runtime) (Tag, bool) {
 
 // set records the registry's answer to a query by tag, unless a younger one names another manifest.
 func (t *tagTable) set(q manifestQuery, d digest.Digest, at time.Time) {
-	tag := Tag{Ref: q.Ref, Name: q.reference, Digest: d, At: at, Runtime: q.runtime, accept: t.hasher.Sum(q.accept), general: acceptsAll(q.accept)}
+	tag := Tag{Ref: q.Ref, Name: q.reference, Digest: d, At: at, Runtime: q.runtime, accept: t.hasher.Sum(q.accept), general: oci.AcceptsAll(q.accept)}
 	key := t.key(q.Ref, q.reference, q.runtime)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -115,7 +113,7 @@ func (t *tagTable) noteRegistry(tag Tag) {
 }
 
 // remove makes the next pull of a tag ask the registry, also for these runtimes.
-func (t *tagTable) remove(ref Ref, tag string, runtimes ...Runtime) {
+func (t *tagTable) remove(ref oci.Ref, tag string, runtimes ...Runtime) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, runtime := range append(runtimes, NoRuntime) {
@@ -125,7 +123,7 @@ func (t *tagTable) remove(ref Ref, tag string, runtimes ...Runtime) {
 
 // makePrivate records that neither the registry nor the mirrors of a runtime give a tag to anonymous
 // clients any longer.
-func (t *tagTable) makePrivate(ref Ref, name string, runtime Runtime) {
+func (t *tagTable) makePrivate(ref oci.Ref, name string, runtime Runtime) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, key := range []salted.Hash{t.key(ref, name, runtime), t.key(ref, name, NoRuntime)} {
@@ -167,7 +165,7 @@ func (t *tagTable) digestRefused(c caller, d digest.Digest) {
 
 // removePublicDigest forgets that the manifest d is in the repository ref. If another repository
 // is recorded for d, that stays. t.mu is held.
-func (t *tagTable) removePublicDigest(ref Ref, d digest.Digest) {
+func (t *tagTable) removePublicDigest(ref oci.Ref, d digest.Digest) {
 	if tag, ok := t.byDigest.Get(d); ok && tag.Ref == ref {
 		t.byDigest.Remove(d)
 	}
@@ -209,7 +207,7 @@ func (m *Mirror) Known() []Known {
 
 // Name records that a manifest is in a repository and that anybody may know this. It does nothing
 // if the mirror already knows a repository of the manifest.
-func (m *Mirror) Name(ref Ref, d digest.Digest) {
+func (m *Mirror) Name(ref oci.Ref, d digest.Digest) {
 	if _, ok := m.manifests.tags.byDigest.Get(d); !ok {
 		m.manifests.tags.setDigest(caller{Ref: ref}, d)
 	}
@@ -245,10 +243,10 @@ func (m *Mirror) Restore(tags []Tag) {
 		if m.manifests.restoreSeen(t) || m.restoreRangeGrant(t) {
 			continue
 		}
-		if now.Before(t.At) || t.Name != "" && !isTagOrReferrers(t.Name) || !origin.ValidRepository(t.Repository) {
+		if now.Before(t.At) || t.Name != "" && !isTagOrReferrers(t.Name) || !oci.ValidRepository(t.Repository) {
 			continue
 		}
-		if _, err := parseDigest(t.Digest.String()); err != nil {
+		if _, err := oci.ParseDigest(t.Digest.String()); err != nil {
 			continue
 		}
 		m.restored.add(t.Ref, t.Digest)
@@ -281,32 +279,6 @@ func earlier(a, b time.Time) time.Time {
 // would if q has the same Accept header as the request that got doc, because registries choose a
 // manifest by that header. It also would if doc is an index and q accepts indexes.
 func (t *tagTable) sameAnswer(q manifestQuery, tag Tag, doc document) bool {
-	index := doc.mediaType == v1.MediaTypeImageIndex || doc.mediaType == typeDockerList
-	return tag.accept == t.hasher.Sum(q.accept) || index && acceptable(q.accept, doc.mediaType)
-}
-
-// acceptsAll reports whether an Accept header allows indexes and manifests, so that the registry
-// answers with what the tag names, and not with the manifest of some platform.
-func acceptsAll(accept string) bool {
-	return (acceptable(accept, v1.MediaTypeImageIndex) || acceptable(accept, typeDockerList)) &&
-		(acceptable(accept, v1.MediaTypeImageManifest) || acceptable(accept, typeDockerManifest))
-}
-
-// acceptable reports whether an Accept header allows a media type.
-func acceptable(accept, mediaType string) bool {
-	if t, _, err := mime.ParseMediaType(mediaType); err == nil {
-		mediaType = t
-	}
-	for part := range strings.SplitSeq(accept, ",") {
-		part, _, _ = strings.Cut(part, ";")
-		switch part = strings.TrimSpace(part); part {
-		case "*/*", "application/*":
-			return true
-		default:
-			if strings.EqualFold(part, mediaType) {
-				return true
-			}
-		}
-	}
-	return false
+	index := doc.mediaType == v1.MediaTypeImageIndex || doc.mediaType == oci.TypeDockerList
+	return tag.accept == t.hasher.Sum(q.accept) || index && oci.Accepts(q.accept, doc.mediaType)
 }

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -180,7 +181,7 @@ func TestTagTTL(t *testing.T) {
 		asked("other credentials", 1, "manifests/latest", "Authorization", good)
 		time.Sleep(time.Minute)
 		asked("later", 1, "manifests/multi")
-		if _, doc, ok := w.manifests.lastOfTag(manifestQuery{caller: caller{Ref: Ref{Registry: "h.example", Repository: "team/app"}}, reference: "multi"}); !ok || doc.digest != index || img.manifest == index {
+		if _, doc, ok := w.manifests.lastOfTag(manifestQuery{caller: caller{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}}, reference: "multi"}); !ok || doc.digest != index || img.manifest == index {
 			t.Fatal("the tag is not cached")
 		}
 	})
@@ -205,7 +206,7 @@ func TestTagsRestored(t *testing.T) {
 		w.Close()
 		future := kept[0]
 		future.Name, future.At = "future", time.Now().Add(time.Hour)
-		wrong := []Tag{future, {Ref: kept[0].Ref, Name: "../x", Digest: img.manifest}, {Ref: Ref{Registry: "h.example", Repository: "Team"}, Name: "x", Digest: img.manifest}, {Ref: kept[0].Ref, Name: "x", Digest: "sha256:1"}}
+		wrong := []Tag{future, {Ref: kept[0].Ref, Name: "../x", Digest: img.manifest}, {Ref: oci.Ref{Registry: "h.example", Repository: "Team"}, Name: "x", Digest: img.manifest}, {Ref: kept[0].Ref, Name: "x", Digest: "sha256:1"}}
 
 		next := newWorld(t, Config{TagTTL: time.Minute})
 		defer next.Close()
@@ -244,7 +245,7 @@ func TestAcceptable(t *testing.T) {
 		{v1.MediaTypeImageIndex, v1.MediaTypeImageManifest, false},
 		{"", v1.MediaTypeImageManifest, false},
 	} {
-		if got := acceptable(c.accept, c.mediaType); got != c.want {
+		if got := oci.Accepts(c.accept, c.mediaType); got != c.want {
 			t.Errorf("%q for %q: %v", c.mediaType, c.accept, got)
 		}
 	}
@@ -361,13 +362,13 @@ func TestClientThatAcceptsOnlyManifests(t *testing.T) {
 		platform := w.addImage(repo, "", 1000)
 		index := repo.put("latest", v1.MediaTypeImageIndex, []byte(`{"manifests":[]}`))
 		w.origin.Intercept(origintest.Manifests, func(rw http.ResponseWriter, r *http.Request, next http.Handler) {
-			if !acceptable(r.Header.Get("Accept"), v1.MediaTypeImageIndex) && r.Header.Get("If-None-Match") != etag(index) {
+			if !oci.Accepts(r.Header.Get("Accept"), v1.MediaTypeImageIndex) && r.Header.Get("If-None-Match") != etag(index) {
 				r.URL.Path = strings.Replace(r.URL.Path, "latest", platform.manifest.String(), 1)
 			}
 			next.ServeHTTP(rw, r)
 		})
 		for i := range 4 {
-			accept, want := acceptAll, index
+			accept, want := oci.AcceptAll, index
 			if i%2 == 1 {
 				accept, want = v1.MediaTypeImageManifest, platform.manifest
 			}

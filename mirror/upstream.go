@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -25,22 +26,22 @@ func parseQuery(raw string) (url.Values, error) {
 
 // resolve finds registry and repository for the name in a path and the query parameter ns, which
 // is "" if absent. configured reports whether a name is a configured registry.
-func resolve(name, ns, defaultRegistry string, configured func(string) bool) (Ref, error) {
+func resolve(name, ns, defaultRegistry string, configured func(string) bool) (oci.Ref, error) {
 	registry, repository := namedRegistry(name, ns, configured)
 	if registry == "" {
 		registry = defaultRegistry
 	}
 	registry = canonicalHost(registry)
-	if registry == origin.DockerHub && !strings.Contains(repository, "/") {
+	if registry == oci.DockerHub && !strings.Contains(repository, "/") {
 		repository = "library/" + repository
 	}
 	switch {
 	case !configured(registry) && origin.CheckHost(registry) != nil:
-		return Ref{}, errName
-	case !origin.ValidRepository(repository), registry == origin.DockerHub && repository != strings.ToLower(repository):
-		return Ref{}, errName
+		return oci.Ref{}, errName
+	case !oci.ValidRepository(repository), registry == oci.DockerHub && repository != strings.ToLower(repository):
+		return oci.Ref{}, errName
 	}
-	return Ref{Registry: registry, Repository: repository}, nil
+	return oci.Ref{Registry: registry, Repository: repository}, nil
 }
 
 // namedRegistry splits the name in a path into registry and repository. The registry is that of the
@@ -85,5 +86,5 @@ const portLabel = ".port-"
 
 // canonicalHost returns the canonical name of a registry, which may have portLabel in place of a colon.
 func canonicalHost(s string) string {
-	return origin.Canonical(strings.Replace(strings.ToLower(s), portLabel, ":", 1))
+	return oci.Canonical(strings.Replace(strings.ToLower(s), portLabel, ":", 1))
 }

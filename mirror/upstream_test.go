@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 func TestResolve(t *testing.T) {
@@ -66,7 +68,7 @@ func TestResolve(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, err := resolve(c.path, c.ns, "docker.io", known)
-			want := Ref{Registry: c.registry, Repository: c.repository}
+			want := oci.Ref{Registry: c.registry, Repository: c.repository}
 			if !errors.Is(err, c.err) || got != want {
 				t.Fatalf("resolve(%.60q, %.60q) = %+v, %v; want %+v, %v", c.path, c.ns, got, err, want, c.err)
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/access"
 )
 
@@ -21,20 +22,20 @@ const VouchPrefix = "vouch/"
 type Vouchers interface {
 	// Vouch asks which manifest a reference names, among the images that they hold, or have pinned
 	// or kept.
-	Vouch(ctx context.Context, ref Ref, reference string, pinned bool) (digest.Digest, access.Word, error)
+	Vouch(ctx context.Context, ref oci.Ref, reference string, pinned bool) (digest.Digest, access.Word, error)
 	// Uses tells them that a client with a login has got d for a reference. It does not wait.
-	Uses(ref Ref, reference string, d digest.Digest)
+	Uses(ref oci.Ref, reference string, d digest.Digest)
 	// Hold stores a private manifest under its private name, where other nodes find it.
-	Hold(ref Ref, d digest.Digest, mediaType string, data []byte)
+	Hold(ref oci.Ref, d digest.Digest, mediaType string, data []byte)
 }
 
 // UseVouchers makes Config.Vouch work. Call it after UsePeers and before the mirror serves clients.
 func (m *Mirror) UseVouchers(v Vouchers) { m.manifests.vouchers = v }
 
 // Vouches reports whether Config.Vouch names a repository.
-func (m *Mirror) Vouches(ref Ref) bool { return m.manifests.vouches(ref) }
+func (m *Mirror) Vouches(ref oci.Ref) bool { return m.manifests.vouches(ref) }
 
-func (m *manifests) vouches(ref Ref) bool { return m.vouchers != nil && m.access.Vouches(ref) }
+func (m *manifests) vouches(ref oci.Ref) bool { return m.vouchers != nil && m.access.Vouches(ref) }
 
 // vouched answers a client's query by the word of a trusted node, after the registry's err.
 func (m *manifests) vouched(ctx context.Context, q manifestQuery, err error) (document, bool) {
@@ -45,12 +46,12 @@ func (m *manifests) vouched(ctx context.Context, q manifestQuery, err error) (do
 	word, ok := m.access.VouchedManifest(q.Ref, d, err)
 	if !ok {
 		var unknown error
-		if d, word, unknown = m.vouchers.Vouch(ctx, q.Ref, q.reference, access.IsGone(err)); unknown != nil || q.digest != "" && d != q.digest {
+		if d, word, unknown = m.vouchers.Vouch(ctx, q.Ref, q.reference, oci.IsGone(err)); unknown != nil || q.digest != "" && d != q.digest {
 			return document{}, false
 		}
 	}
 	doc, ok := m.readMesh(ctx, document{digest: d}, vouchedWant(q.Ref, d, -1, word))
-	if !ok || !acceptable(q.accept, doc.mediaType) {
+	if !ok || !oci.Accepts(q.accept, doc.mediaType) {
 		return document{}, false
 	}
 	m.access.Vouched(q.Ref, doc.outline(), word)
@@ -61,7 +62,7 @@ func (m *manifests) vouched(ctx context.Context, q manifestQuery, err error) (do
 }
 
 // vouchedWant asks the mesh, and not the registry, for a part of an image.
-func vouchedWant(ref Ref, d digest.Digest, size int64, w access.Word) BlobWant {
+func vouchedWant(ref oci.Ref, d digest.Digest, size int64, w access.Word) BlobWant {
 	if w.Private {
 		return BlobWant{Ref: ref, Digest: d, Size: size, FromPeers: true}
 	}
@@ -70,18 +71,18 @@ func vouchedWant(ref Ref, d digest.Digest, size int64, w access.Word) BlobWant {
 
 // sighting is a key of manifests.seen.
 type sighting struct {
-	ref       Ref
+	ref       oci.Ref
 	reference string
 }
 
 // Seen returns the manifest that the registry has last named for a reference, to any credentials,
 // if Config.Vouch names the repository. At is zero if the registry has lost it since.
-func (m *Mirror) Seen(ref Ref, reference string) (Tag, bool) {
+func (m *Mirror) Seen(ref oci.Ref, reference string) (Tag, bool) {
 	return m.manifests.seen.Get(sighting{ref, reference})
 }
 
 // noteSeen records an answer of the registry for Seen.
-func (m *manifests) noteSeen(ref Ref, reference string, d digest.Digest, at time.Time) {
+func (m *manifests) noteSeen(ref oci.Ref, reference string, d digest.Digest, at time.Time) {
 	if m.access.Vouches(ref) {
 		for _, r := range []string{reference, d.String()} {
 			m.seen.Add(sighting{ref, r}, Tag{Ref: ref, Name: VouchPrefix + r, Digest: d, At: at})

@@ -10,6 +10,7 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
+	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/files"
@@ -67,12 +68,12 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 
 // mayAdopt is exchange.Config.MayAdopt.
 func (b *blobs) mayAdopt(d digest.Digest, w exchange.Want) bool {
-	return b.hostImages != nil && b.hostImages.Allows(registryRef(w.Origin), d, w.Small, w.Authorization)
+	return b.hostImages != nil && b.hostImages.Allows(wire.RefOf(w.Origin), d, w.Small, w.Authorization)
 }
 
 // offer offers the seeds a blob that a client has used.
 func (b *blobs) offer(u exchange.Used) {
-	b.copies.Offer(copies.Blob{Ref: registryRef(u.Origin), Digest: u.Digest, Size: u.Size, Private: u.Private, Manifest: u.Manifest})
+	b.copies.Offer(copies.Blob{Ref: wire.RefOf(u.Origin), Digest: u.Digest, Size: u.Size, Private: u.Private, Manifest: u.Manifest})
 }
 
 // handOverTime is how long a node that stops waits for seeds that still copy from it.

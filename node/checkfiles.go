@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node/bootstrap"
 	"github.com/meshd-project/meshd/node/trust"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -38,7 +39,7 @@ func checkCredentials(r origin.Registry) error {
 	if r.Credentials == "" {
 		return nil
 	}
-	if !strings.EqualFold(r.Host, hubName) {
+	if !strings.EqualFold(r.Host, oci.ModelHub) {
 		return origin.CheckCredentials(context.Background(), r)
 	}
 	token, err := fileperm.ReadCredentials(r.Credentials, maxHubToken)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -14,7 +15,7 @@ func TestUnusableFilesAreNamed(t *testing.T) {
 	login := func(host string) func(*Config, string) {
 		return func(c *Config, path string) { c.Origin.Registries = []origin.Registry{{Host: host, Credentials: path}} }
 	}
-	registry, hub := login("registry.test"), login(hubName)
+	registry, hub := login("registry.test"), login(oci.ModelHub)
 	members := func(c *Config, path string) { c.P2P.Bootstrap = []string{"127.0.0.1:1", "file:" + path} }
 	allowed := func(c *Config, path string) { c.P2P.AllowPeers = path }
 	for _, row := range []struct {

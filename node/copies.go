@@ -11,6 +11,8 @@ import (
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/seed/copies"
@@ -60,7 +62,7 @@ func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error
 		}
 		defer c.store.ExpectCopy(name)()
 	}
-	err := c.exchange.Copy(ctx, from, exchange.Used{Digest: b.Digest, Size: b.Size, Origin: originRef(b.Ref), Private: b.Private})
+	err := c.exchange.Copy(ctx, from, exchange.Used{Digest: b.Digest, Size: b.Size, Origin: wire.OriginOf(b.Ref), Private: b.Private})
 	if err != nil || !b.Manifest || b.Private {
 		return err
 	}
@@ -85,7 +87,7 @@ func (c copier) nameManifest(images *mirror.Mirror, b copies.Blob) error {
 	if err != nil || !json.Valid(data) {
 		return err
 	}
-	return c.store.Put(b.Digest, mirror.MediaTypeOf(nil, data), data)
+	return c.store.Put(b.Digest, oci.MediaTypeOf("", data), data)
 }
 
 // offeredManifests offers seeds the public manifests that the mirror uses. Those from this disk or

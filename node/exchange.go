@@ -12,6 +12,8 @@ import (
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -32,14 +34,14 @@ func (o exchangeOrigin) Blob(ctx context.Context, q exchange.OriginRequest) (exc
 		return o.files.Blob(ctx, q.Ref, q.Digest, q.Off, q.N)
 	}
 	if o.manifests.Contains(q.Digest) {
-		data, err := fetchManifest(ctx, o.client, registryRef(q.Ref), q.Digest, q.Authorization)
+		data, err := fetchManifest(ctx, o.client, wire.RefOf(q.Ref), q.Digest, q.Authorization)
 		if err != nil {
 			return exchange.OriginBody{}, err
 		}
 		return exchange.OriginBody{ReadCloser: io.NopCloser(bytes.NewReader(data)), Size: int64(len(data))}, nil
 	}
 	request, began := origin.BlobRequest{
-		Ref: registryRef(q.Ref), Digest: q.Digest, Offset: q.Off, Length: q.N, Authorization: q.Authorization, Patience: swarm.MaxPauseTime,
+		Ref: wire.RefOf(q.Ref), Digest: q.Digest, Offset: q.Off, Length: q.N, Authorization: q.Authorization, Patience: swarm.MaxPauseTime,
 		RegistryFirst: q.RegistryFirst,
 	}, time.Now()
 	b, err := o.client.Blob(ctx, request)
@@ -62,7 +64,7 @@ func (o exchangeOrigin) headBlob(ctx context.Context, ref swarm.OriginRef, autho
 	if files.IsRegistry(ref.Registry) {
 		return nil
 	}
-	_, err := o.client.HeadBlob(ctx, origin.BlobRequest{Ref: registryRef(ref), Digest: d, Authorization: authorization})
+	_, err := o.client.HeadBlob(ctx, origin.BlobRequest{Ref: wire.RefOf(ref), Digest: d, Authorization: authorization})
 	return err
 }
 
@@ -97,10 +99,10 @@ var originErrorKinds = []struct {
 	kind swarm.OriginErrorKind
 }{
 	{origin.ErrNoRange, swarm.OriginNoRange},
-	{origin.ErrUnauthorized, swarm.OriginUnauthorized},
-	{origin.ErrDenied, swarm.OriginUnauthorized},
-	{origin.ErrNotFound, swarm.OriginNotFound},
-	{origin.ErrThrottled, swarm.OriginThrottled},
+	{oci.ErrUnauthorized, swarm.OriginUnauthorized},
+	{oci.ErrDenied, swarm.OriginUnauthorized},
+	{oci.ErrNotFound, swarm.OriginNotFound},
+	{oci.ErrThrottled, swarm.OriginThrottled},
 	{origin.ErrUnreachable, swarm.OriginUnreachable},
 	{origin.ErrRefused, swarm.OriginRefused},
 	{origin.ErrReference, swarm.OriginRefused},

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/files"
@@ -15,13 +16,10 @@ import (
 	"github.com/meshd-project/meshd/seed/route"
 )
 
-// hubName is the name of the hub for models and datasets, in --registry too.
-const hubName = "huggingface.co"
-
 // hubRegistry returns what --registry says about the hub.
 func hubRegistry(cfg *Config) origin.Registry {
 	for _, r := range cfg.Origin.Registries {
-		if strings.EqualFold(r.Host, hubName) {
+		if strings.EqualFold(r.Host, oci.ModelHub) {
 			return r
 		}
 	}
@@ -31,9 +29,9 @@ func hubRegistry(cfg *Config) origin.Registry {
 // hubConfig returns how to reach the hub: as --registry huggingface.co=URL says, or else directly.
 func hubConfig(r origin.Registry, proxies *route.Proxies, authorities func() *x509.CertPool) (*files.Hub, error) {
 	h := &files.Hub{Proxies: proxies, RootCAs: authorities}
-	fail := func(err error) (*files.Hub, error) { return nil, fmt.Errorf("--registry %s: %w", hubName, err) }
+	fail := func(err error) (*files.Hub, error) { return nil, fmt.Errorf("--registry %s: %w", oci.ModelHub, err) }
 	var err error
-	if h.URL, err = url.Parse(strings.TrimRight(cmp.Or(r.URL, "https://"+hubName), "/")); err != nil {
+	if h.URL, err = url.Parse(strings.TrimRight(cmp.Or(r.URL, "https://"+oci.ModelHub), "/")); err != nil {
 		return fail(err)
 	}
 	if r.CA != "" {
@@ -49,7 +47,7 @@ func hubConfig(r origin.Registry, proxies *route.Proxies, authorities func() *x5
 		}
 	}
 	if len(r.URLs)+len(r.Mirrors) > 0 || r.Cert != "" || r.HTTPStorage || r.Insecure {
-		log.Warnw("only the options ca, proxy and credentials of --registry apply to models", "registry", hubName)
+		log.Warnw("only the options ca, proxy and credentials of --registry apply to models", "registry", oci.ModelHub)
 	}
 	return h, nil
 }
@@ -66,7 +64,7 @@ func hubAuthorization(cfg *Config) (string, error) {
 	}
 	token, err := fileperm.ReadCredentials(path, maxHubToken)
 	if err != nil {
-		return "", fmt.Errorf("credentials of %s: %w", hubName, err)
+		return "", fmt.Errorf("credentials of %s: %w", oci.ModelHub, err)
 	}
 	return "Bearer " + strings.TrimSpace(string(token)), nil
 }

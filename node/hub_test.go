@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -35,7 +36,7 @@ func newHub(t *testing.T) (h *hubtest.Hub, commit string, files map[string][]byt
 // hubConfigFor returns the configuration of a node that uses the hub h.
 func hubConfigFor(t *testing.T, h *hubtest.Hub, key string) Config {
 	c := testConfig(t, key)
-	c.Origin.Registries = []Registry{{Host: hubName, URL: h.URL}}
+	c.Origin.Registries = []Registry{{Host: oci.ModelHub, URL: h.URL}}
 	return c
 }
 

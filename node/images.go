@@ -83,10 +83,10 @@ func (s *imageService) renewPinnedTags(ctx context.Context) error {
 	for ok := s.stale > 0; ok; ok = sleep.For(ctx, interval) {
 		for _, p := range s.store.Pins() {
 			i, err := preheat.ParseImage(p.Name, "")
-			if err != nil || i.Registry == preheat.HubRegistry || i.Tag == "" {
+			if err != nil || i.Model || i.Tag == "" {
 				continue
 			}
-			ref := mirror.Ref{Registry: i.Registry, Repository: i.Name}
+			ref := i.Ref
 			if err := s.mirror.RenewTag(ctx, ref, i.Tag, p.Blobs, interval/2); err != nil {
 				log.Debugw("cannot renew the tag of a pinned image", "image", p.Name, "err", err)
 			}
@@ -107,8 +107,8 @@ func (s *imageService) knownTags() (out []tags.Name) {
 
 // learnTag is preheat.Config.Fetching.
 func (s *imageService) learnTag(ctx context.Context, i preheat.Image, private bool, authorization string) {
-	switch ref := (mirror.Ref{Registry: i.Registry, Repository: i.Name}); {
-	case i.Registry == preheat.HubRegistry:
+	switch ref := i.Ref; {
+	case i.Model:
 	case !private && i.Tag != "":
 		s.mirror.LearnTag(ctx, ref, i.Tag, i.Digest, maxTagAge)
 	case s.mirror.Vouches(ref):

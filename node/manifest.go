@@ -6,16 +6,16 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
-	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/tags"
@@ -58,7 +58,7 @@ func (p mirrorPeers) Manifest(ctx context.Context, w mirror.BlobWant) ([]byte, e
 		Digest: w.Digest, Size: w.Size, Authorization: w.Authorization, NoSeeds: true, Small: true, Class: swarm.Foreground,
 	}
 	if w.Registry != "" {
-		want.Origin = originRef(w.Ref)
+		want.Origin = wire.OriginOf(w.Ref)
 		want.Granted, want.FromPeers = !w.FromPeers, w.FromPeers
 	}
 	p.names.Add(w.Digest, struct{}{})
@@ -83,19 +83,15 @@ func (p mirrorPeers) Manifest(ctx context.Context, w mirror.BlobWant) ([]byte, e
 	return io.ReadAll(r)
 }
 
-// manifestTypes are the media types of the manifests that clients and package preheat read.
-var manifestTypes = strings.Join([]string{
-	v1.MediaTypeImageIndex, v1.MediaTypeImageManifest,
-	"application/vnd.docker.distribution.manifest.list.v2+json", "application/vnd.docker.distribution.manifest.v2+json", "*/*",
-}, ", ")
+var _ mirror.Peers = mirrorPeers{}
 
 // fetchManifest reads a manifest from its registry for the exchange.
-func fetchManifest(ctx context.Context, c *origin.Client, ref origin.Ref, d digest.Digest, authorization string) ([]byte, error) {
+func fetchManifest(ctx context.Context, c *origin.Client, ref oci.Ref, d digest.Digest, authorization string) ([]byte, error) {
 	resp, err := c.Do(ctx, origin.Request{
-		Ref: ref, Path: "manifests/" + d.String(), Header: http.Header{"Accept": {manifestTypes}}, Authorization: authorization,
+		Ref: ref, Path: "manifests/" + d.String(), Header: http.Header{"Accept": {oci.AcceptAll}}, Authorization: authorization,
 		Final429: true,
 	})
-	if errors.Is(err, origin.ErrThrottled) {
+	if errors.Is(err, oci.ErrThrottled) {
 		// The exchange would try again, while the mirror may have a login that is not limited.
 		return nil, fmt.Errorf("%w: %v", origin.ErrRefused, err)
 	}
@@ -112,5 +108,3 @@ func fetchManifest(ctx context.Context, c *origin.Client, ref origin.Ref, d dige
 	}
 	return data, nil
 }
-
-var _ mirror.Peers = mirrorPeers{}

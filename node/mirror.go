@@ -12,6 +12,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -19,16 +20,6 @@ import (
 // wholeFrom is the size of an open range in bytes from which on its client is believed to want the
 // whole blob: it resumes a download, or reads several parts at once. Lazy pullers name the last byte.
 const wholeFrom = 16 << 20
-
-// originRef returns the name by which nodes tell each other about a repository.
-func originRef(r mirror.Ref) swarm.OriginRef {
-	return swarm.OriginRef{Registry: r.Registry, Repository: wire.LowerCase(r.Repository)}
-}
-
-// registryRef is the inverse of originRef.
-func registryRef(o swarm.OriginRef) origin.Ref {
-	return origin.Ref{Registry: o.Registry, Repository: wire.WithCapitals(o.Repository)}
-}
 
 // mirrorBlobs fetches blobs through the exchange. It implements mirror.Blobs and
 // mirror.Prefetcher.
@@ -99,7 +90,7 @@ func (b mirrorBlobs) Prefetch(ctx context.Context, w mirror.BlobWant) (wait func
 func wholeBlob(w mirror.BlobWant) exchange.Want {
 	return exchange.Want{
 		Digest: w.Digest, Size: w.Size, Authorization: w.Authorization, Class: swarm.Foreground,
-		Origin: originRef(w.Ref), Granted: w.Registry != "" && !w.FromPeers, FromPeers: w.FromPeers,
+		Origin: wire.OriginOf(w.Ref), Granted: w.Registry != "" && !w.FromPeers, FromPeers: w.FromPeers,
 		OriginAway: w.RegistryAway,
 	}
 }
@@ -121,17 +112,17 @@ func mirrorError(err error) error {
 	case errors.Is(err, exchange.ErrRestarted):
 		return fmt.Errorf("%w: %w", mirror.ErrWrongBytes, err)
 	case errors.Is(err, exchange.ErrCorruptOrigin):
-		return fmt.Errorf("%w: %w", mirror.ErrCorrupt, err)
+		return fmt.Errorf("%w: %w", oci.ErrCorrupt, err)
 	case errors.Is(err, store.ErrNoSpace):
 		return fmt.Errorf("%w: %w", mirror.ErrNoSpace, err)
 	case errors.Is(err, exchange.ErrClosed):
 		return fmt.Errorf("%w: %w", mirror.ErrDraining, err)
 	case errors.Is(err, exchange.ErrInvalidDigest), errors.As(err, &refused) && refused.Kind == swarm.OriginNotFound:
-		return fmt.Errorf("%w: %w", mirror.ErrNotFound, err)
+		return fmt.Errorf("%w: %w", oci.ErrNotFound, err)
 	case errors.Is(err, exchange.ErrBusy), errors.As(err, &refused) && refused.Kind == swarm.OriginThrottled:
 		return fmt.Errorf("%w: %w", mirror.ErrBusy, err)
 	}
 	return err
 }
 
-var _ mirror.OriginError = (*origin.Error)(nil)
+var _ oci.OriginError = (*origin.Error)(nil)

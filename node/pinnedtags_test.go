@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -25,7 +26,7 @@ func TestPinnedTagOutlivesStale(t *testing.T) {
 	}
 	manifest, _ := img.RawManifest()
 	mediaType, _ := img.MediaType()
-	d, ref := digest.FromBytes(manifest), mirror.Ref{Registry: "good.test", Repository: "open/app"}
+	d, ref := digest.FromBytes(manifest), oci.Ref{Registry: "good.test", Repository: "open/app"}
 	reg := origintest.Start(t)
 	reg.Intercept(origintest.Manifests, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
 		w.Header().Set("Content-Type", string(mediaType))

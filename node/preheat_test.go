@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -29,7 +29,7 @@ func TestPreheatedManifestHasItsOwnType(t *testing.T) {
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	o := preheatOrigin{Client: n.upstream.client, mirror: n.images.mirror}
-	d, err := o.Manifest(t.Context(), preheat.Repository{Registry: "good.test", Name: "open/app"}, "v1", "")
+	d, err := o.Manifest(t.Context(), oci.Ref{Registry: "good.test", Repository: "open/app"}, "v1", "")
 	if err != nil || d.MediaType != string(types.DockerManifestSchema2) {
 		t.Errorf("%q, %v", d.MediaType, err)
 	}
@@ -43,12 +43,12 @@ func TestPreheatLearnsWhyItGetsNoManifest(t *testing.T) {
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
 	o := preheatOrigin{Client: n.upstream.client, mirror: n.images.mirror, tags: n.images.tags}
-	calls := map[string]func(context.Context, preheat.Repository) error{
-		"manifest": func(ctx context.Context, r preheat.Repository) error {
+	calls := map[string]func(context.Context, oci.Ref) error{
+		"manifest": func(ctx context.Context, r oci.Ref) error {
 			_, err := o.Manifest(ctx, r, digest.FromString("manifest").String(), "")
 			return err
 		},
-		"digest": func(ctx context.Context, r preheat.Repository) error {
+		"digest": func(ctx context.Context, r oci.Ref) error {
 			_, err := o.Digest(ctx, r, "v1", "")
 			return err
 		},
@@ -58,8 +58,8 @@ func TestPreheatLearnsWhyItGetsNoManifest(t *testing.T) {
 		want   []error
 	}{
 		"cancelled": {0, []error{context.Canceled}},
-		"unknown":   {http.StatusNotFound, []error{preheat.ErrUnknown, origin.ErrNotFound}},
-		"denied":    {http.StatusForbidden, []error{preheat.ErrDenied, origin.ErrDenied}},
+		"unknown":   {http.StatusNotFound, []error{preheat.ErrUnknown, oci.ErrNotFound}},
+		"denied":    {http.StatusForbidden, []error{preheat.ErrDenied, oci.ErrDenied}},
 	} {
 		for kind, call := range calls {
 			t.Run(name+" "+kind, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestPreheatLearnsWhyItGetsNoManifest(t *testing.T) {
 					}
 					w.WriteHeader(row.status)
 				})
-				err := call(ctx, preheat.Repository{Registry: "good.test", Name: name + "/" + kind})
+				err := call(ctx, oci.Ref{Registry: "good.test", Repository: name + "/" + kind})
 				for _, want := range row.want {
 					if !errors.Is(err, want) {
 						t.Errorf("got %v, want %v", err, want)

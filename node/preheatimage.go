@@ -13,6 +13,8 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -29,19 +31,23 @@ type preheatOrigin struct {
 	sharesTags      bool // the mirror answers clients with what trusted nodes say
 }
 
-func (o preheatOrigin) Listed(registry string) bool {
-	return o.Client.Listed(registry) || strings.EqualFold(registry, o.defaultRegistry)
+func (o preheatOrigin) Listed(r oci.Ref) bool {
+	return o.Client.Listed(r.Registry) || strings.EqualFold(r.Registry, o.defaultRegistry)
 }
 
-func (o preheatOrigin) Has(ctx context.Context, r preheat.Repository, d digest.Digest, authorization string) bool {
+func (o preheatOrigin) Authorization(ctx context.Context, r oci.Ref) (string, error) {
+	return o.Client.Authorization(ctx, r.Registry)
+}
+
+func (o preheatOrigin) Has(ctx context.Context, r oci.Ref, d digest.Digest, authorization string) bool {
 	_, err := o.HeadBlob(ctx, origin.BlobRequest{
-		Ref: origin.Ref{Registry: r.Registry, Repository: r.Name}, Digest: d, Length: -1, Authorization: authorization,
+		Ref: r, Digest: d, Length: -1, Authorization: authorization,
 	})
-	return !errors.Is(err, origin.ErrNotFound)
+	return !errors.Is(err, oci.ErrNotFound)
 }
 
-func (o preheatOrigin) Public(ctx context.Context, r preheat.Repository, d digest.Digest) bool {
-	return o.mirror.Public(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, d)
+func (o preheatOrigin) Public(ctx context.Context, r oci.Ref, d digest.Digest) bool {
+	return o.mirror.Public(ctx, r, d)
 }
 
 // maxTagAge is how old a trusted node's answer may be when this node checks whether a tag has moved.
@@ -49,27 +55,27 @@ const maxTagAge = 2 * time.Minute
 
 // Digest asks a trusted node, so that a registry gets few questions about a public tag, or else the
 // registry.
-func (o preheatOrigin) Digest(ctx context.Context, r preheat.Repository, tag, authorization string) (digest.Digest, error) {
-	if d, err := o.mirror.SharedDigest(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, maxTagAge); err == nil {
+func (o preheatOrigin) Digest(ctx context.Context, r oci.Ref, tag, authorization string) (digest.Digest, error) {
+	if d, err := o.mirror.SharedDigest(ctx, r, tag, maxTagAge); err == nil {
 		return d, nil
 	}
-	d, err := o.mirror.Digest(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, authorization)
+	d, err := o.mirror.Digest(ctx, r, tag, authorization)
 	return d, preheatError(err)
 }
 
 // DigestNow asks the registry. If the mirror takes the answers of trusted nodes, it first has one
 // of them ask, so that the runtime does not get an older one.
-func (o preheatOrigin) DigestNow(ctx context.Context, r preheat.Repository, tag, authorization string) (digest.Digest, error) {
+func (o preheatOrigin) DigestNow(ctx context.Context, r oci.Ref, tag, authorization string) (digest.Digest, error) {
 	if o.sharesTags {
-		_, _ = o.tags.Ask(ctx, tags.Name{Registry: r.Registry, Repository: r.Name, Tag: tag, Runtime: o.HostRuntime(r.Registry)}, 0)
+		_, _ = o.tags.Ask(ctx, tags.Name{Registry: r.Registry, Repository: r.Repository, Tag: tag, Runtime: o.HostRuntime(r.Registry)}, 0)
 	}
-	d, err := o.mirror.DigestNow(ctx, mirror.Ref{Registry: r.Registry, Repository: r.Name}, tag, authorization)
+	d, err := o.mirror.DigestNow(ctx, r, tag, authorization)
 	return d, preheatError(err)
 }
 
 // Manifest reads a manifest as clients do, but always asks the registry what a tag names.
-func (o preheatOrigin) Manifest(ctx context.Context, r preheat.Repository, reference, authorization string) (preheat.Document, error) {
-	ref := mirror.Ref{Registry: r.Registry, Repository: r.Name}
+func (o preheatOrigin) Manifest(ctx context.Context, r oci.Ref, reference, authorization string) (preheat.Document, error) {
+	ref := r
 	if d, err := digest.Parse(reference); err == nil {
 		mediaType, data, err := o.mirror.Manifest(ctx, ref, d, authorization)
 		return preheat.Document{Digest: d, MediaType: mediaType, Data: data}, preheatError(err)
@@ -91,12 +97,12 @@ func preheatError(err error) error {
 		}
 	}
 	for _, row := range []struct{ from, to error }{
-		{origin.ErrUnauthorized, preheat.ErrDenied},
-		{origin.ErrDenied, preheat.ErrDenied},
-		{origin.ErrNotFound, preheat.ErrUnknown},
+		{oci.ErrUnauthorized, preheat.ErrDenied},
+		{oci.ErrDenied, preheat.ErrDenied},
+		{oci.ErrNotFound, preheat.ErrUnknown},
 		{origin.ErrReference, preheat.ErrInvalid},
 		{origin.ErrInvalid, preheat.ErrCorrupt},
-		{mirror.ErrCorrupt, preheat.ErrCorrupt},
+		{oci.ErrCorrupt, preheat.ErrCorrupt},
 		{exchange.ErrCorruptOrigin, preheat.ErrCorrupt},
 		{store.ErrNoSpace, preheat.ErrNoRoom},
 		{store.ErrUnsupported, preheat.ErrInvalid},
@@ -126,12 +132,12 @@ func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(i
 func preheatWant(w preheat.Want) exchange.Want {
 	return exchange.Want{
 		Digest: w.Digest, Size: w.Size, Class: swarm.Background,
-		Origin:        swarm.OriginRef{Registry: w.Repository.Registry, Repository: w.Repository.Name},
+		Origin:        wire.OriginOf(w.Ref),
 		Authorization: w.Authorization, FromPeers: w.Private && w.Authorization == "",
 	}
 }
 
-func (b preheatBlobs) Hold(ctx context.Context, r preheat.Repository, manifests []digest.Digest) (context.Context, func()) {
+func (b preheatBlobs) Hold(ctx context.Context, r oci.Ref, manifests []digest.Digest) (context.Context, func()) {
 	names := slices.Clone(manifests)
 	for _, d := range manifests {
 		if private, err := store.Scoped(r.Registry, d); err == nil {
@@ -153,7 +159,7 @@ func (b preheatBlobs) Has(w preheat.Want) bool {
 	name := w.Digest
 	if w.Private {
 		var err error
-		if name, err = store.Scoped(w.Repository.Registry, w.Digest); err != nil {
+		if name, err = store.Scoped(w.Ref.Registry, w.Digest); err != nil {
 			return false
 		}
 	}
@@ -163,7 +169,7 @@ func (b preheatBlobs) Has(w preheat.Want) bool {
 
 // Open takes a public copy of a private blob too, as the exchange does.
 func (b preheatBlobs) Open(w preheat.Want) (preheat.Blob, error) {
-	if name, err := store.Scoped(w.Repository.Registry, w.Digest); w.Private && err == nil {
+	if name, err := store.Scoped(w.Ref.Registry, w.Digest); w.Private && err == nil {
 		if blob, err := b.store.Get(name); err == nil {
 			return blob, nil
 		}
@@ -175,13 +181,13 @@ func (b preheatBlobs) Open(w preheat.Want) (preheat.Blob, error) {
 	return blob, nil
 }
 
-func (b preheatBlobs) Keep(r preheat.Repository, d preheat.Document) error {
+func (b preheatBlobs) Keep(r oci.Ref, d preheat.Document) error {
 	if _, scoped := store.Content(d.Digest); scoped || store.IsFile(d.Digest) {
 		return preheat.ErrInvalid
 	}
 	if err := b.manifests.Put(d.Digest, d.MediaType, d.Data); err != nil {
 		return err
 	}
-	b.mirror.Name(mirror.Ref{Registry: r.Registry, Repository: r.Name}, d.Digest) // for the catalog of the cache
+	b.mirror.Name(r, d.Digest) // for the catalog of the cache
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -25,27 +26,27 @@ type modelOrigin struct {
 	manifests manifests
 }
 
-func (o modelOrigin) Listed(registry string) bool {
-	return registry == preheat.HubRegistry || o.Origin.Listed(registry)
+func (o modelOrigin) Listed(r oci.Ref) bool {
+	return r.Model || o.Origin.Listed(r)
 }
 
-func (o modelOrigin) Authorization(ctx context.Context, registry string) (string, error) {
-	if registry == preheat.HubRegistry {
+func (o modelOrigin) Authorization(ctx context.Context, r oci.Ref) (string, error) {
+	if r.Model {
 		return o.token()
 	}
-	return o.Origin.Authorization(ctx, registry)
+	return o.Origin.Authorization(ctx, r)
 }
 
-func (o modelOrigin) Public(ctx context.Context, r preheat.Repository, d digest.Digest) bool {
-	if r.Registry == preheat.HubRegistry {
-		return o.hub.PublicLayer(r.ModelRepository(), d)
+func (o modelOrigin) Public(ctx context.Context, r oci.Ref, d digest.Digest) bool {
+	if r.Model {
+		return o.hub.PublicLayer(r.Repository, d)
 	}
 	return o.Origin.Public(ctx, r, d)
 }
 
 // Manifest implements preheat.Origin. The reference of a model is REVISION or REVISION@DIGEST.
-func (o modelOrigin) Manifest(ctx context.Context, r preheat.Repository, reference, authorization string) (preheat.Document, error) {
-	if r.Registry != preheat.HubRegistry {
+func (o modelOrigin) Manifest(ctx context.Context, r oci.Ref, reference, authorization string) (preheat.Document, error) {
+	if !r.Model {
 		return o.Origin.Manifest(ctx, r, reference, authorization)
 	}
 	revision, sum, _ := strings.Cut(reference, "@")
@@ -53,7 +54,7 @@ func (o modelOrigin) Manifest(ctx context.Context, r preheat.Repository, referen
 	if mediaType, data, ok := o.manifests.Get(wanted); ok && wanted != "" {
 		return preheat.Document{Digest: wanted, MediaType: mediaType, Data: data}, nil
 	}
-	data, err := o.hub.Manifest(ctx, r.ModelRepository(), revision, authorization)
+	data, err := o.hub.Manifest(ctx, r.Repository, revision, authorization)
 	if errors.Is(err, hub.ErrRefused) {
 		return preheat.Document{}, fmt.Errorf("%w: %w", preheat.ErrDenied, err)
 	}
@@ -62,14 +63,14 @@ func (o modelOrigin) Manifest(ctx context.Context, r preheat.Repository, referen
 	}
 	d := digest.FromBytes(data)
 	if wanted != "" && d != wanted {
-		return preheat.Document{}, fmt.Errorf("%w: %s of %s has moved", preheat.ErrUnknown, revision, r.ModelRepository())
+		return preheat.Document{}, fmt.Errorf("%w: %s of %s has moved", preheat.ErrUnknown, revision, r.Repository)
 	}
 	return preheat.Document{Digest: d, MediaType: hub.ManifestType, Data: data}, nil
 }
 
 // Digest implements preheat.Origin. It reads the manifest, because the hub knows no digests of them.
-func (o modelOrigin) Digest(ctx context.Context, r preheat.Repository, tag, authorization string) (digest.Digest, error) {
-	if r.Registry != preheat.HubRegistry {
+func (o modelOrigin) Digest(ctx context.Context, r oci.Ref, tag, authorization string) (digest.Digest, error) {
+	if !r.Model {
 		return o.Origin.Digest(ctx, r, tag, authorization)
 	}
 	d, err := o.Manifest(ctx, r, tag, authorization)
@@ -85,10 +86,10 @@ type modelBlobs struct {
 }
 
 func (b modelBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(int64)) error {
-	if w.Repository.Registry != preheat.HubRegistry {
+	if !w.Ref.Model {
 		return b.Blobs.Fetch(ctx, w, progress)
 	}
-	layer, err := b.hub.Layer(w.Repository.ModelRepository(), w.Digest, w.Authorization)
+	layer, err := b.hub.Layer(w.Ref.Repository, w.Digest, w.Authorization)
 	switch {
 	case err == nil:
 		err = b.files.FetchHub(ctx, layer, progress)
@@ -100,9 +101,9 @@ func (b modelBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(int
 	return preheatError(err)
 }
 
-func (b modelBlobs) Keep(r preheat.Repository, d preheat.Document) error {
-	if r.Registry != preheat.HubRegistry {
+func (b modelBlobs) Keep(r oci.Ref, d preheat.Document) error {
+	if !r.Model {
 		return b.Blobs.Keep(r, d)
 	}
-	return b.hub.Keep(r.ModelRepository(), d.Digest, d.Data)
+	return b.hub.Keep(r.Repository, d.Digest, d.Data)
 }

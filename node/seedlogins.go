@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -26,7 +27,7 @@ const (
 // loginProtocol returns the protocol that a seed lists if it has credentials for a registry. It has
 // no messages.
 func loginProtocol(registry string) protocol.ID {
-	return protocol.ID("/meshd/login/1/" + origin.Canonical(registry))
+	return protocol.ID("/meshd/login/1/" + oci.Canonical(registry))
 }
 
 // seedLogins implements exchange.SeedLogins.

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -44,7 +45,7 @@ func TestSlowStartPassesPullsToTheRegistry(t *testing.T) {
 	c := testConfig(t, "")
 	h, commit, files := newHub(t)
 	site := newFileSite(t, 1<<20)
-	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}, {Host: hubName, URL: h.URL}}
+	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}, {Host: oci.ModelHub, URL: h.URL}}
 	c.Files.Gateway = []FileHost{site.host(t)}
 	finishStore := blockStore(t, c)
 	p := newProcess(c)

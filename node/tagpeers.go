@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/tags"
@@ -55,24 +56,24 @@ func (t tagPeers) among(ctx context.Context, nodes []peer.AddrInfo) (out []peer.
 	return append(out, t.mesh.bootstrap.NamedAmong(ctx, others)...)
 }
 
-func tagName(ref mirror.Ref, name string) tags.Name {
+func tagName(ref oci.Ref, name string) tags.Name {
 	return tags.Name{Registry: ref.Registry, Repository: ref.Repository, Tag: name}
 }
 
 // Tag implements mirror.Peers.
-func (p mirrorPeers) Tag(ctx context.Context, ref mirror.Ref, name string, runtime mirror.Runtime, maxAge time.Duration) (mirror.Tag, error) {
+func (p mirrorPeers) Tag(ctx context.Context, ref oci.Ref, name string, runtime mirror.Runtime, maxAge time.Duration) (mirror.Tag, error) {
 	a, err := p.tags.Ask(ctx, tagName(ref, name).For(runtime), maxAge)
 	return mirror.Tag{Ref: ref, Name: name, Digest: a.Digest, At: a.At, From: a.From.String()}, err
 }
 
 // LastTag implements mirror.Peers.
-func (p mirrorPeers) LastTag(ctx context.Context, ref mirror.Ref, name string, runtime mirror.Runtime, maxAge time.Duration) (mirror.Tag, error) {
+func (p mirrorPeers) LastTag(ctx context.Context, ref oci.Ref, name string, runtime mirror.Runtime, maxAge time.Duration) (mirror.Tag, error) {
 	a, err := p.tags.Recall(ctx, tags.Question{Name: tagName(ref, name).For(runtime), MaxAge: maxAge, Kind: tags.Remembered})
 	return mirror.Tag{Ref: ref, Name: name, Digest: a.Digest, At: a.At, From: a.From.String()}, err
 }
 
 // UsesTag implements mirror.Peers.
-func (p mirrorPeers) UsesTag(ref mirror.Ref, name string, runtime mirror.Runtime, d digest.Digest) {
+func (p mirrorPeers) UsesTag(ref oci.Ref, name string, runtime mirror.Runtime, d digest.Digest) {
 	p.tags.Use(tagName(ref, name).For(runtime), d, tags.Current)
 }
 
@@ -86,7 +87,7 @@ type tagAnswers struct {
 
 // take is tags.Config.Take.
 func (t tagAnswers) take(name tags.Name, a tags.Answer) {
-	t.mirror.TakeTag(mirror.Ref{Registry: name.Registry, Repository: name.Repository}, name.Tag, name.Runtime, a.Digest, a.At)
+	t.mirror.TakeTag(oci.Ref{Registry: name.Registry, Repository: name.Repository}, name.Tag, name.Runtime, a.Digest, a.At)
 }
 
 // mirrors is tags.Config.Mirrors. Models pass no mirror, and the operator allows vouched images for all.
@@ -102,7 +103,7 @@ func (t tagAnswers) mirrors(name tags.Name) (urls []string) {
 
 // lookup is tags.Config.Lookup.
 func (t tagAnswers) lookup(ctx context.Context, q tags.Question) (tags.Answer, error) {
-	ref := mirror.Ref{Registry: q.Registry, Repository: q.Repository}
+	ref := oci.Ref{Registry: q.Registry, Repository: q.Repository}
 	tag, err := mirror.Tag{}, tags.ErrUnknown
 	switch {
 	case q.Registry == hub.Registry:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub"
 )
@@ -48,7 +49,7 @@ type tagLine struct {
 
 // tagKey says which tag a line is about.
 type tagKey struct {
-	ref    mirror.Ref
+	ref    oci.Ref
 	name   string
 	digest digest.Digest // only if there is no name
 }

@@ -12,11 +12,12 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 )
 
 func tag(name string, at time.Time) mirror.Tag {
-	return mirror.Tag{Ref: mirror.Ref{Registry: "h.example:5000", Repository: "team/app"}, Name: name, Digest: digest.FromString(name), At: at.UTC()}
+	return mirror.Tag{Ref: oci.Ref{Registry: "h.example:5000", Repository: "team/app"}, Name: name, Digest: digest.FromString(name), At: at.UTC()}
 }
 
 func TestSavedTagsAreReadAgain(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/route"
 )
@@ -54,10 +55,10 @@ func (u *upstream) listed(registry string) bool {
 }
 
 // headContent asks a registry for a blob or a manifest.
-func (u *upstream) headContent(ctx context.Context, ref origin.Ref, d digest.Digest, manifest bool, authorization string) error {
+func (u *upstream) headContent(ctx context.Context, ref oci.Ref, d digest.Digest, manifest bool, authorization string) error {
 	q := origin.Request{Ref: ref, Method: http.MethodHead, Path: "blobs/" + d.String(), Authorization: authorization}
 	if manifest {
-		q.Path, q.Header = "manifests/"+d.String(), http.Header{"Accept": {manifestTypes}}
+		q.Path, q.Header = "manifests/"+d.String(), http.Header{"Accept": {oci.AcceptAll}}
 	}
 	resp, err := u.client.Do(ctx, q)
 	if err != nil {

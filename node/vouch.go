@@ -12,12 +12,12 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/keep"
-	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -34,7 +34,7 @@ type vouchers struct {
 	stale  time.Duration // for how long the registry's answer holds in an outage
 }
 
-func (v vouchers) Vouch(ctx context.Context, ref mirror.Ref, reference string, pinned bool) (digest.Digest, access.Word, error) {
+func (v vouchers) Vouch(ctx context.Context, ref oci.Ref, reference string, pinned bool) (digest.Digest, access.Word, error) {
 	if err := v.search.wait(ctx); err != nil {
 		return "", access.Word{}, err
 	}
@@ -50,11 +50,11 @@ func (v vouchers) Vouch(ctx context.Context, ref mirror.Ref, reference string, p
 	return a.Digest, w, err
 }
 
-func (v vouchers) Uses(ref mirror.Ref, reference string, d digest.Digest) {
+func (v vouchers) Uses(ref oci.Ref, reference string, d digest.Digest) {
 	v.tags.Use(tagName(ref, mirror.VouchPrefix+reference), d, tags.Learn)
 }
 
-func (v vouchers) Hold(ref mirror.Ref, d digest.Digest, mediaType string, data []byte) {
+func (v vouchers) Hold(ref oci.Ref, d digest.Digest, mediaType string, data []byte) {
 	name, err := store.Scoped(ref.Registry, d)
 	if err == nil {
 		err = v.store.Put(name, mediaType, data)
@@ -110,9 +110,9 @@ type witness struct {
 
 // vouch answers a question about a tag or digest in the registry's place, if --vouch allows that here too.
 // It waits until the node is complete.
-func (w witness) vouch(ctx context.Context, ref mirror.Ref, reference string, q tags.Question) (tags.Answer, error) {
+func (w witness) vouch(ctx context.Context, ref oci.Ref, reference string, q tags.Question) (tags.Answer, error) {
 	keeper, ok := w.keeper.await(ctx)
-	if !ok || !origin.ValidRepository(ref.Repository) || !w.mirror.Vouches(ref) {
+	if !ok || !oci.ValidRepository(ref.Repository) || !w.mirror.Vouches(ref) {
 		return tags.Answer{}, tags.ErrUnknown
 	}
 	seen, _ := w.mirror.Seen(ref, reference)
@@ -129,7 +129,7 @@ func (w witness) vouch(ctx context.Context, ref mirror.Ref, reference string, q 
 		return w.pinnedOrKept(keeper, ref, reference)
 	case tags.Pinned:
 		// Some registries answer 404 to everybody who may not read an image.
-		if a, err := w.pinnedOrKept(keeper, ref, reference); !a.Private || access.IsGone(w.seeWithOwnLogin(ctx, ref, reference)) {
+		if a, err := w.pinnedOrKept(keeper, ref, reference); !a.Private || oci.IsGone(w.seeWithOwnLogin(ctx, ref, reference)) {
 			return a, err
 		}
 	}
@@ -137,7 +137,7 @@ func (w witness) vouch(ctx context.Context, ref mirror.Ref, reference string, q 
 }
 
 // holding returns the answer that names the manifest d, if that is on this disk.
-func (w witness) holding(ref mirror.Ref, d digest.Digest, at time.Time) (tags.Answer, error) {
+func (w witness) holding(ref oci.Ref, d digest.Digest, at time.Time) (tags.Answer, error) {
 	private, _ := store.Scoped(ref.Registry, d)
 	for _, name := range []digest.Digest{d, private} {
 		if info, err := w.store.Stat(name); err == nil && info.Complete && info.MediaType != "" {
@@ -148,10 +148,10 @@ func (w witness) holding(ref mirror.Ref, d digest.Digest, at time.Time) (tags.An
 }
 
 // pinnedOrKept answers from the images that this node has pinned or keeps.
-func (w witness) pinnedOrKept(keeper *keep.Keeper, ref mirror.Ref, reference string) (tags.Answer, error) {
+func (w witness) pinnedOrKept(keeper *keep.Keeper, ref oci.Ref, reference string) (tags.Answer, error) {
 	parse := func(name string) (preheat.Image, bool) {
 		i, err := preheat.ParseImage(name, w.upstream.defaultRegistry)
-		return i, err == nil && i.Registry == ref.Registry && i.Name == ref.Repository
+		return i, err == nil && i.Registry == ref.Registry && i.Repository == ref.Repository
 	}
 	at := time.Now().Add(-pinAge)
 	for _, p := range w.store.Pins() {
@@ -178,7 +178,7 @@ func (w witness) pinnedOrKept(keeper *keep.Keeper, ref mirror.Ref, reference str
 }
 
 // seeWithOwnLogin is see with the operator's credentials. It fails if there are none.
-func (w witness) seeWithOwnLogin(ctx context.Context, ref mirror.Ref, reference string) error {
+func (w witness) seeWithOwnLogin(ctx context.Context, ref oci.Ref, reference string) error {
 	authorization, err := w.upstream.client.Authorization(ctx, ref.Registry)
 	if err != nil || authorization == "" {
 		return cmp.Or(err, tags.ErrUnknown)
@@ -187,7 +187,7 @@ func (w witness) seeWithOwnLogin(ctx context.Context, ref mirror.Ref, reference 
 }
 
 // see gets a manifest by tag or digest, so that this node holds it and Mirror.Seen knows it.
-func (w witness) see(ctx context.Context, ref mirror.Ref, reference, authorization string) (err error) {
+func (w witness) see(ctx context.Context, ref oci.Ref, reference, authorization string) (err error) {
 	if d, invalid := digest.Parse(reference); invalid == nil {
 		_, _, err = w.mirror.Manifest(ctx, ref, d, authorization)
 	} else {

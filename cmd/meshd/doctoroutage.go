@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -53,7 +54,7 @@ func (d *doctorCommand) checkOutage(ctx context.Context, std cli.Streams) error 
 func (d *doctorCommand) askOutage(ctx context.Context, name string, answer *node.OutageCheck) error {
 	ctx, cancel := context.WithTimeout(ctx, outagePatience)
 	defer cancel()
-	image, err := preheat.ParseImage(name, origin.DockerHub)
+	image, err := preheat.ParseImage(name, oci.DockerHub)
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}

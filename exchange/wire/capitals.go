@@ -3,6 +3,9 @@ package wire
 import (
 	"encoding/hex"
 	"strings"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Messages take only lower case in the names of repositories. Registries and hubs of AI models have
@@ -43,4 +46,14 @@ func WithCapitals(name string) string {
 		return name
 	}
 	return string(out)
+}
+
+// OriginOf returns the name by which nodes tell each other about a repository.
+func OriginOf(r oci.Ref) swarm.OriginRef {
+	return swarm.OriginRef{Registry: r.Encoded().Registry, Repository: LowerCase(r.Repository)}
+}
+
+// RefOf is the inverse of OriginOf.
+func RefOf(o swarm.OriginRef) oci.Ref {
+	return oci.Ref{Registry: o.Registry, Repository: WithCapitals(o.Repository)}.Decoded()
 }

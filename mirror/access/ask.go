@@ -10,6 +10,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -36,7 +37,7 @@ func (a *Rules) askAgain(ctx context.Context, c Caller, d digest.Digest, ask fun
 		a.logStale(c, d, old)
 		return old, nil
 	})
-	if IsRefusal(err) {
+	if oci.IsRefusal(err) {
 		a.removeGrant(c, d)
 	}
 	return g, err
@@ -72,14 +73,14 @@ func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.C
 		value, err = ask(wait) // it is too early to serve an old answer
 	}
 	for late := wait.Err() != nil; ; late = false {
-		if err == nil || ctx.Err() != nil || !IsOutage(err) {
+		if err == nil || ctx.Err() != nil || !oci.IsOutage(err) {
 			return value, false, err
 		}
 		if late {
 			err = a.whyLate(c.Ref)
 		}
 		cause := err
-		if value, err = fallback(ctx, cause); err == nil || errors.Is(err, ErrTryLogin) && !IsLimit(cause) {
+		if value, err = fallback(ctx, cause); err == nil || errors.Is(err, ErrTryLogin) && !oci.IsLimit(cause) {
 			a.noteFailure(c, cause)
 			return value, true, err
 		}
@@ -94,7 +95,7 @@ func AnswerOr[V any](ctx context.Context, a *Rules, c Caller, ask func(context.C
 func NothingElse[V any](_ context.Context, err error) (none V, _ error) { return none, err }
 
 // whyLate returns the error for a question that the registry has not answered in time.
-func (a *Rules) whyLate(ref Ref) error {
+func (a *Rules) whyLate(ref oci.Ref) error {
 	if a.origin == nil { // Repositories
 		return ErrAway
 	}
@@ -105,7 +106,7 @@ func (a *Rules) whyLate(ref Ref) error {
 // credentials.
 func (a *Rules) noteFailure(c Caller, cause error) {
 	until := time.Now().Add(OutageTTL)
-	if IsLimit(cause) {
+	if oci.IsLimit(cause) {
 		a.throttled.Add(a.repositoryKey(c), denial{cause, until})
 	} else {
 		a.outages.Add(c.Ref, until)
@@ -124,7 +125,7 @@ func (a *Rules) lastFailure(c Caller) error {
 }
 
 // Away reports whether the registry has just failed to answer a question about a repository.
-func (a *Rules) Away(ref Ref) bool {
+func (a *Rules) Away(ref oci.Ref) bool {
 	until, ok := a.outages.Get(ref)
 	return ok && time.Now().Before(until)
 }
@@ -162,12 +163,12 @@ func AskOnce[V any](ctx context.Context, a *Rules, asks *origin.Calls[salted.Has
 	switch {
 	case err == nil:
 		a.denials.Remove(scopeKey)
-	case Status(err) == http.StatusUnauthorized:
+	case oci.Status(err) == http.StatusUnauthorized:
 		a.denials.Add(scopeKey, no)
 		if scope == WholeRepository {
 			a.revoke(c)
 		}
-	case Status(err) == http.StatusForbidden:
+	case oci.Status(err) == http.StatusForbidden:
 		a.denials.Add(key, no)
 	}
 	return value, err
@@ -196,14 +197,14 @@ func (gs *grants) repositoryKey(c Caller) salted.Hash {
 }
 
 // CheckPage returns err, the registry's answer to a question about d. If something else in front of
-// the registry may have sent it, the result is an ErrPage, which does not count as a refusal.
+// the registry may have sent it, the result is an oci.ErrPage, which does not count as a refusal.
 func (a *Rules) CheckPage(ctx context.Context, c Caller, d digest.Digest, err error) error {
-	if !isPage(err) {
+	if !oci.IsPage(err) {
 		return err
 	}
 	_, public := a.OwnGrant(c.Anonymous(), d)
-	if !public && Status(err) != http.StatusNotFound || a.origin.Answers(ctx, c.Ref.Registry) {
+	if !public && oci.Status(err) != http.StatusNotFound || a.origin.Answers(ctx, c.Ref.Registry) {
 		return err
 	}
-	return fmt.Errorf("%w: %v", ErrPage, err) // without the page's status
+	return fmt.Errorf("%w: %v", oci.ErrPage, err) // without the page's status
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 )
 
@@ -17,7 +18,7 @@ func (a *Rules) AllowBlob(ctx context.Context, c Caller, d digest.Digest) (Grant
 	}
 	vouched := func(err error) (Grant, error) { return a.VouchedBlob(c.Ref, d, err) }
 	g, err := a.allow(ctx, c, d, func(ctx context.Context) (Grant, error) { return a.askBlob(ctx, c, d, false) }, vouched)
-	if IsGone(err) {
+	if oci.IsGone(err) {
 		return vouched(err)
 	}
 	return g, err
@@ -43,7 +44,7 @@ func (a *Rules) askBlob(ctx context.Context, c Caller, d digest.Digest, final404
 			return a.addGrant(c, d, Grant{At: at, Size: max(size, -1), confirmed: true}), nil
 		}
 		a.NoteError(c, d, err)
-		if IsRefusal(err) {
+		if oci.IsRefusal(err) {
 			a.removeGrant(c, d) // here, because the clients may have left
 		}
 		return Grant{}, fmt.Errorf("head blob %s of %s: %w", d, c.Ref, err)
@@ -81,7 +82,7 @@ func (a *Rules) givenKey(c Caller, d digest.Digest) salted.Hash {
 	return a.hasher.Sum("given", c.Auth, c.Ref.Registry, d.String())
 }
 
-func (a *Rules) heldKey(ref Ref, d digest.Digest) salted.Hash {
+func (a *Rules) heldKey(ref oci.Ref, d digest.Digest) salted.Hash {
 	return a.hasher.Sum("held", ref.Registry, ref.Repository, d.String())
 }
 

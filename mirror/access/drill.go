@@ -5,6 +5,8 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // WithoutRegistry returns a copy of the rules for which every registry is away. The copy starts
@@ -33,10 +35,10 @@ func copyCache[K comparable, V any](to, from *lru.Cache[K, V]) {
 // awayRegistry is a Registry that never answers.
 type awayRegistry struct{}
 
-func (awayRegistry) AskBlob(context.Context, Ref, digest.Digest, string, bool) (int64, error) {
+func (awayRegistry) AskBlob(context.Context, oci.Ref, digest.Digest, string, bool) (int64, error) {
 	return 0, ErrAway
 }
 
-func (awayRegistry) Sent(Ref, digest.Digest, string) bool { return false }
-func (awayRegistry) Waiting(string) error                 { return nil }
-func (awayRegistry) Answers(context.Context, string) bool { return false }
+func (awayRegistry) Sent(oci.Ref, digest.Digest, string) bool { return false }
+func (awayRegistry) Waiting(string) error                     { return nil }
+func (awayRegistry) Answers(context.Context, string) bool     { return false }

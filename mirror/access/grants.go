@@ -10,6 +10,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 )
 
@@ -115,7 +116,7 @@ func (gs *grants) RevokedSince(c Caller, at time.Time) bool {
 // has become private, so none of their grants for it serves in an outage any more. Another 401 says
 // less: some registries send one for a tag that does not exist.
 func (gs *grants) NoteError(c Caller, d digest.Digest, err error) {
-	if c.Auth != "" || Status(err) != http.StatusUnauthorized {
+	if c.Auth != "" || oci.Status(err) != http.StatusUnauthorized {
 		return
 	}
 	if _, public := gs.OwnGrant(c, d); public {

@@ -5,12 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 )
 
 func TestAddGrantMerges(t *testing.T) {
 	a := New(usual, nil)
-	c := Caller{Ref: Ref{Registry: "h.example", Repository: "a"}}
+	c := Caller{Ref: oci.Ref{Registry: "h.example", Repository: "a"}}
 	now := time.Now()
 	get := func() Grant { g, _ := a.known.Get(a.grantKey(c, layer)); return g }
 	a.addGrant(c, layer, Grant{At: now, Size: 10, confirmed: true})
@@ -35,7 +36,7 @@ func TestAddGrantMerges(t *testing.T) {
 // BenchmarkFreshGrant looks up a grant in a full cache.
 func BenchmarkFreshGrant(b *testing.B) {
 	a := New(usual, nil)
-	c := Caller{Ref: Ref{Registry: "harbor.example", Repository: "team/app"}, Auth: "Bearer " + string(make([]byte, 2000))}
+	c := Caller{Ref: oci.Ref{Registry: "harbor.example", Repository: "team/app"}, Auth: "Bearer " + string(make([]byte, 2000))}
 	for i := range usual.MaxGrants {
 		a.known.Add(salted.Hash{byte(i), byte(i >> 8), byte(i >> 16)}, Grant{})
 	}

@@ -1,8 +1,9 @@
 package access
 
 import (
-	"net/http"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // limitTTL is how long logins are used at once after a 429 to an anonymous request.
@@ -19,22 +20,19 @@ const (
 )
 
 type limitKey struct {
-	ref  Ref
+	ref  oci.Ref
 	kind Kind
 }
 
-// IsLimit reports whether err is a 429 of the registry.
-func IsLimit(err error) bool { return Status(err) == http.StatusTooManyRequests }
-
 // AnonymousFailed takes the error of a request without credentials, and remembers a 429.
-func (a *Rules) AnonymousFailed(ref Ref, kind Kind, err error) {
-	if IsLimit(err) {
+func (a *Rules) AnonymousFailed(ref oci.Ref, kind Kind, err error) {
+	if oci.IsLimit(err) {
 		a.limits.Add(limitKey{ref, kind}, time.Now())
 	}
 }
 
 // Limited reports whether the registry has just refused anonymous requests as too many.
-func (a *Rules) Limited(ref Ref, kind Kind) bool {
+func (a *Rules) Limited(ref oci.Ref, kind Kind) bool {
 	at, ok := a.limits.Get(limitKey{ref, kind})
 	return ok && time.Since(at) < limitTTL
 }
@@ -42,7 +40,7 @@ func (a *Rules) Limited(ref Ref, kind Kind) bool {
 // LoginMayHelp reports whether a request that has failed with err without credentials may succeed
 // with them, although the registry has not asked for any. A login has a limit of its own, and in an
 // outage it has its earlier grants.
-func (a *Rules) LoginMayHelp(ref Ref, err error) bool {
+func (a *Rules) LoginMayHelp(ref oci.Ref, err error) bool {
 	at, ok := a.loggedIn.Get(ref)
-	return IsLimit(err) || err != nil && IsOutage(err) && ok && time.Since(at) < a.stalePrivateTTL
+	return oci.IsLimit(err) || err != nil && oci.IsOutage(err) && ok && time.Since(at) < a.stalePrivateTTL
 }

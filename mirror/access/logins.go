@@ -7,8 +7,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 const maxLogins = 4096
@@ -59,7 +59,7 @@ func (l *Logins) MayUse(c Caller) bool {
 // Docker Hub gets the login only if it has accepted it before, or from a dockerd that uses this mirror
 // for Docker Hub.
 func (l *Logins) IsForDefault(c Caller, userAgent string) bool {
-	if c.Ref.Registry != origin.DockerHub {
+	if c.Ref.Registry != oci.DockerHub {
 		return true
 	}
 	if first, known := l.first.Get(l.key(c.Auth)); known {

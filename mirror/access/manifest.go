@@ -5,19 +5,15 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
-)
 
-// Part is a blob or manifest that a manifest refers to and that the registry holds.
-type Part struct {
-	Digest digest.Digest
-	Size   int64 // bytes as the manifest claims, -1 if unknown
-}
+	"github.com/meshd-project/meshd/internal/oci"
+)
 
 // Manifest is what the rules need to know of a manifest.
 type Manifest struct {
 	Digest digest.Digest
-	Size   int64  // bytes, -1 if unknown
-	Parts  []Part // none if its bytes are not here
+	Size   int64      // bytes, -1 if unknown
+	Parts  []oci.Part // none if its bytes are not here
 }
 
 // Allowed takes the registry's answer that the caller may read a manifest. at is when it was asked.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // visibility is the registry's answer to whether anonymous clients may read a repository, and how
@@ -23,7 +25,7 @@ func (a *Rules) IsPublic(c Caller, ask func() (bool, error)) bool {
 
 // refusesAnonymous reports whether the registry has just answered an anonymous client with a 401.
 // If nothing else is known about the repository, publicForRange takes it as private from then on.
-func (a *Rules) refusesAnonymous(ref Ref) bool {
+func (a *Rules) refusesAnonymous(ref oci.Ref) bool {
 	refused := a.cachedDenial(a.repositoryKey(Caller{Ref: ref})) != nil
 	if refused {
 		a.repositories.ContainsOrAdd(ref, visibility{})
@@ -35,7 +37,7 @@ func (a *Rules) refusesAnonymous(ref Ref) bool {
 // blob or manifest counts for the whole repository for a while. Without a clear answer the
 // repository is treated as private, and the next call asks again. While the registry is away, clients do
 // not wait for it.
-func (a *Rules) public(ref Ref, ask func() (bool, error)) bool {
+func (a *Rules) public(ref oci.Ref, ask func() (bool, error)) bool {
 	if known, ok := a.repositories.Get(ref); ok && time.Now().Before(known.until) {
 		return known.public
 	}
@@ -47,7 +49,7 @@ func (a *Rules) public(ref Ref, ask func() (bool, error)) bool {
 }
 
 // renewVisibility asks whether anonymous clients may read a repository, and records a clear answer.
-func (a *Rules) renewVisibility(ref Ref, ask func() (bool, error)) (bool, error) {
+func (a *Rules) renewVisibility(ref oci.Ref, ask func() (bool, error)) (bool, error) {
 	public, err := ask()
 	if err != nil {
 		return false, err
@@ -61,13 +63,13 @@ func (a *Rules) renewVisibility(ref Ref, ask func() (bool, error)) (bool, error)
 }
 
 // PublicBlob reports whether anonymous clients may read a blob of a repository.
-func (a *Rules) PublicBlob(ctx context.Context, ref Ref, d digest.Digest) bool {
+func (a *Rules) PublicBlob(ctx context.Context, ref oci.Ref, d digest.Digest) bool {
 	return a.public(ref, func() (bool, error) { return a.askPublic(ctx, ref, d) })
 }
 
 // PublicAsLastKnown is like PublicBlob. But if the registry gives no clear answer, a grant to anonymous
 // clients that may serve in an outage counts. It is for callers that have no grant for the blob.
-func (a *Rules) PublicAsLastKnown(ctx context.Context, ref Ref, d digest.Digest) bool {
+func (a *Rules) PublicAsLastKnown(ctx context.Context, ref oci.Ref, d digest.Digest) bool {
 	if a.PublicBlob(ctx, ref, d) {
 		return true
 	}
@@ -78,11 +80,11 @@ func (a *Rules) PublicAsLastKnown(ctx context.Context, ref Ref, d digest.Digest)
 
 // askPublic asks whether anonymous clients may read a blob. An error means that the registry gave no
 // clear answer.
-func (a *Rules) askPublic(ctx context.Context, ref Ref, d digest.Digest) (bool, error) {
+func (a *Rules) askPublic(ctx context.Context, ref oci.Ref, d digest.Digest) (bool, error) {
 	_, err := a.origin.AskBlob(ctx, ref, d, "", false)
 	a.AnonymousFailed(ref, Blobs, err)
 	a.NoteError(Caller{Ref: ref}, d, a.CheckPage(ctx, Caller{Ref: ref}, d, err))
-	if status := Status(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
+	if status := oci.Status(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
 		return false, nil
 	}
 	return err == nil, err

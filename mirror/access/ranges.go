@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // For a lazy puller, a range of a blob is a read from a running container's disk. SOCI gives such a
@@ -57,7 +59,7 @@ func (a *Rules) startRenewal(c Caller, d digest.Digest) *renewal {
 			a.noteFailure(c, err)
 			a.logStale(c, d, g)
 		}
-		if _, public := a.OwnGrant(c.Anonymous(), d); public && c.Auth != "" && IsRefusal(err) {
+		if _, public := a.OwnGrant(c.Anonymous(), d); public && c.Auth != "" && oci.IsRefusal(err) {
 			a.startRenewal(c.Anonymous(), d) // that grant serves every login, and may be outdated too
 		}
 		return err
@@ -77,7 +79,7 @@ func (a *Rules) renewBlob(ctx context.Context, c Caller, d digest.Digest) error 
 		}
 	}
 	_, err := a.askBlob(ctx, c, d, false)
-	if IsRefusal(err) {
+	if oci.IsRefusal(err) {
 		a.removeGrant(c, d)
 	}
 	return err
@@ -87,7 +89,7 @@ func (a *Rules) renewBlob(ctx context.Context, c Caller, d digest.Digest) error 
 // g reads a range. If the registry's last answer is too old, it is renewed in the background. The
 // reader waits for that only if the repository was public and the registry seems to be there: the
 // blob may need the login now.
-func (a *Rules) publicForRange(ctx context.Context, ref Ref, d digest.Digest, g Grant) bool {
+func (a *Rules) publicForRange(ctx context.Context, ref oci.Ref, d digest.Digest, g Grant) bool {
 	last, known := a.repositories.Get(ref)
 	if !known {
 		return !g.stale && a.PublicBlob(ctx, ref, d)

@@ -8,6 +8,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 )
 
@@ -113,4 +114,4 @@ func (r *renewal) silent(ctx context.Context, patience time.Duration) bool {
 	return ctx.Err() == nil && (r.previous == nil || isSilence(r.previous))
 }
 
-func isSilence(err error) bool { return err != nil && IsOutage(err) }
+func isSilence(err error) bool { return err != nil && oci.IsOutage(err) }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -39,7 +40,7 @@ func (r *Repositories) Close() error {
 }
 
 // Allow records when the source allowed these credentials a whole repository; "": everybody.
-func (r *Repositories) Allow(ref Ref, authorization string, at time.Time) {
+func (r *Repositories) Allow(ref oci.Ref, authorization string, at time.Time) {
 	r.rules.addGrant(Caller{ref, authorization}, "", Grant{At: at})
 	if authorization == "" {
 		r.rules.repositories.Remove(ref)
@@ -47,18 +48,18 @@ func (r *Repositories) Allow(ref Ref, authorization string, at time.Time) {
 }
 
 // AllowPart records when the source gave one part of a repository for these credentials.
-func (r *Repositories) AllowPart(ref Ref, part, authorization string, at time.Time) {
+func (r *Repositories) AllowPart(ref oci.Ref, part, authorization string, at time.Time) {
 	r.parts.add(Caller{ref, authorization}, part, partGrant{At: at})
 }
 
 // AllowInOutage is AllowPart for a permission that counts only while the source does not answer.
 // The part "" stands for all parts.
-func (r *Repositories) AllowInOutage(ref Ref, part, authorization string, at time.Time) {
+func (r *Repositories) AllowInOutage(ref oci.Ref, part, authorization string, at time.Time) {
 	r.parts.add(Caller{ref, authorization}, part, partGrant{At: at, outageOnly: true})
 }
 
 // Refuse records that the source does not give a repository for these credentials.
-func (r *Repositories) Refuse(ref Ref, authorization string) {
+func (r *Repositories) Refuse(ref oci.Ref, authorization string) {
 	r.parts.removeAll(Caller{ref, authorization})
 	r.refuseWhole(Caller{ref, authorization})
 }
@@ -66,7 +67,7 @@ func (r *Repositories) Refuse(ref Ref, authorization string) {
 // RefusePart records that the source does not give a part for these credentials; "": not all
 // parts. Permissions for other parts stay, unless the source had allowed this one: then its rules
 // have changed.
-func (r *Repositories) RefusePart(ref Ref, part, authorization string) {
+func (r *Repositories) RefusePart(ref oci.Ref, part, authorization string) {
 	c := Caller{ref, authorization}
 	if !r.allowedAt(c, part, true).IsZero() {
 		r.parts.removeAll(c)
@@ -82,14 +83,14 @@ func (r *Repositories) refuseWhole(c Caller) {
 }
 
 // IsPrivate reports whether the source has just refused some of a repository without credentials.
-func (r *Repositories) IsPrivate(ref Ref) bool {
+func (r *Repositories) IsPrivate(ref oci.Ref) bool {
 	known, ok := r.rules.repositories.Get(ref)
 	return ok && time.Now().Before(known.until)
 }
 
 // IsPublic reports whether everybody may read all of a repository, if only while the source is
 // away.
-func (r *Repositories) IsPublic(ref Ref) bool {
+func (r *Repositories) IsPublic(ref oci.Ref) bool {
 	_, ok := r.rules.OwnGrant(Caller{Ref: ref}, "")
 	g, _ := r.rules.known.Get(r.rules.grantKey(Caller{Ref: ref}, ""))
 	return ok || time.Since(g.At) < PublicTTL
@@ -110,7 +111,7 @@ func (r *Repositories) allowedAt(c Caller, part string, outage bool) time.Time {
 
 // Question is a client's question about a repository.
 type Question struct {
-	Ref
+	oci.Ref
 	Part          string // of the repository, as for AllowPart
 	Authorization string
 	// Tagged is when the source last said what the tag names that the question is about. It is zero if the
@@ -177,7 +178,7 @@ func Answer[V any](ctx context.Context, r *Repositories, q Question, known func(
 
 // Ask calls ask, which puts a question about a repository to the source. Clients with the same question and
 // credentials at the same time share one request.
-func Ask[V any](ctx context.Context, r *Repositories, ref Ref, authorization, question string, ask func(context.Context) (V, error)) (V, error) {
+func Ask[V any](ctx context.Context, r *Repositories, ref oci.Ref, authorization, question string, ask func(context.Context) (V, error)) (V, error) {
 	key := r.rules.hasher.Sum(authorization, ref.Registry, ref.Repository, question)
 	value, _, err := r.asks.Do(ctx, key, func(ctx context.Context) (any, error) { return ask(ctx) })
 	answer, _ := value.(V)

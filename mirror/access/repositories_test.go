@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // TestRepositories: an earlier answer serves only clients that the source has allowed the repository, and
@@ -39,7 +41,7 @@ func TestRepositories(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := NewRepositories(usual, 0)
 				defer r.Close()
-				ref := Ref{Registry: "h.example", Repository: "models/org/m"}
+				ref := oci.Ref{Registry: "h.example", Repository: "models/org/m"}
 				r.Allow(ref, c.allowed, time.Now())
 				time.Sleep(c.age)
 				got, err := Answer(t.Context(), r, Question{Ref: ref, Authorization: c.asks}, func(bool, bool) (string, bool) {
@@ -61,7 +63,7 @@ func TestSlowRepository(t *testing.T) {
 		defer r.Close()
 		start := time.Now()
 		got, err := Answer(t.Context(), r, Question{}, func(bool, bool) (string, bool) { return "", false }, func(ctx context.Context) (string, error) {
-			return Ask(ctx, r, Ref{}, "", "what is main?", func(context.Context) (string, error) {
+			return Ask(ctx, r, oci.Ref{}, "", "what is main?", func(context.Context) (string, error) {
 				time.Sleep(7 * time.Second)
 				return "new", nil
 			})
@@ -83,7 +85,7 @@ func TestRepositoryQuestionIsShared(t *testing.T) {
 		var clients sync.WaitGroup
 		for _, auth := range []string{"", good, "", good, ""} {
 			clients.Go(func() {
-				got, err := Ask(t.Context(), r, Ref{}, auth, "what is main?", func(context.Context) (string, error) {
+				got, err := Ask(t.Context(), r, oci.Ref{}, auth, "what is main?", func(context.Context) (string, error) {
 					time.Sleep(time.Second)
 					mu.Lock()
 					defer mu.Unlock()

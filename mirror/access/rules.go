@@ -11,6 +11,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -32,17 +33,14 @@ type Config struct {
 // Registry is the way to the registries. Implementations are safe for concurrent use.
 type Registry interface {
 	// AskBlob asks whether the credentials may read a blob. final404 is as in origin.Request.
-	AskBlob(ctx context.Context, ref Ref, d digest.Digest, authorization string, final404 bool) (size int64, err error)
+	AskBlob(ctx context.Context, ref oci.Ref, d digest.Digest, authorization string, final404 bool) (size int64, err error)
 	// Sent reports whether the registry has just sent a blob for these credentials.
-	Sent(ref Ref, d digest.Digest, authorization string) bool
+	Sent(ref oci.Ref, d digest.Digest, authorization string) bool
 	// Waiting returns a 429 if that is why a registry seems to be silent, else nil.
 	Waiting(registry string) error
 	// Answers reports whether a registry answers at /v2/.
 	Answers(ctx context.Context, registry string) bool
 }
-
-// Ref names a repository in a registry.
-type Ref = origin.Ref
 
 // Rules decides which client may read which manifest or blob. It is safe for concurrent use.
 type Rules struct {
@@ -52,11 +50,11 @@ type Rules struct {
 	stats  struct{ GrantHits, StaleGrants, OriginAsks, Coalesced, Refusals atomic.Int64 }
 
 	denials      *lru.Cache[salted.Hash, denial]
-	outages      *lru.Cache[Ref, time.Time]      // when each repository may be asked about again
+	outages      *lru.Cache[oci.Ref, time.Time]  // when each repository may be asked about again
 	throttled    *lru.Cache[salted.Hash, denial] // the same for a 429, which concerns one caller
 	limits       *lru.Cache[limitKey, time.Time] // the last 429 to an anonymous request
-	loggedIn     *lru.Cache[Ref, time.Time]      // the last grant of a manifest to a login
-	repositories *lru.Cache[Ref, visibility]
+	loggedIn     *lru.Cache[oci.Ref, time.Time]  // the last grant of a manifest to a login
+	repositories *lru.Cache[oci.Ref, visibility]
 	// held are the private blobs that a registry has in a repository, as it has said to somebody.
 	held *lru.Cache[salted.Hash, struct{}]
 
@@ -98,7 +96,7 @@ const (
 
 // Caller is a client's credentials together with the repository that it wants to read.
 type Caller struct {
-	Ref  Ref
+	Ref  oci.Ref
 	Auth string // the client's Authorization, "" if anonymous
 }
 
@@ -110,11 +108,11 @@ func New(cfg Config, from Registry) *Rules {
 	return &Rules{
 		grants: newGrants(cfg, salted.New()), cfg: cfg, origin: from, logOutage: log.Infow,
 		denials:      lrucache.New[salted.Hash, denial](maxDenials),
-		outages:      lrucache.New[Ref, time.Time](maxOutages),
-		repositories: lrucache.New[Ref, visibility](maxRepositories),
+		outages:      lrucache.New[oci.Ref, time.Time](maxOutages),
+		repositories: lrucache.New[oci.Ref, visibility](maxRepositories),
 		throttled:    lrucache.New[salted.Hash, denial](maxOutages),
 		limits:       lrucache.New[limitKey, time.Time](maxRepositories),
-		loggedIn:     lrucache.New[Ref, time.Time](maxRepositories),
+		loggedIn:     lrucache.New[oci.Ref, time.Time](maxRepositories),
 		vouch:        compileVouch(cfg.Vouch), words: lrucache.New[wordKey, partWord](cfg.MaxGrants),
 		held: lrucache.New[salted.Hash, struct{}](maxHeld),
 		asks: origin.NewCalls[salted.Hash, Grant](), patience: StalePatience, renewals: newRenewals(cfg.GrantTTL),

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 const good, bad = "Basic Z29vZDp4", "Basic YmFkOng="
@@ -22,21 +24,21 @@ var (
 		GrantTTL: time.Minute, RefusalTTL: 10 * time.Second, StaleTTL: 7 * 24 * time.Hour, StalePrivateTTL: 24 * time.Hour,
 		Patience: time.Minute, MaxGrants: 1 << 16, Renew: func(context.Context, Caller, digest.Digest) {},
 	}
-	app   = Ref{Registry: "h.example", Repository: "team/app"}
+	app   = oci.Ref{Registry: "h.example", Repository: "team/app"}
 	layer = digest.FromString("layer")
-	image = Manifest{Digest: digest.FromString("manifest"), Size: 8, Parts: []Part{{layer, 5}}}
+	image = Manifest{Digest: digest.FromString("manifest"), Size: 8, Parts: []oci.Part{{Digest: layer, Size: 5}}}
 )
 
 // status is a registry that gives this answer to everything, and the error for it. 0 is no answer.
 type status int
 
-func (s status) Error() string                        { return fmt.Sprint("status ", int(s)) }
-func (s status) HTTP() (int, http.Header, []byte)     { return int(s), nil, nil }
-func (s status) Sent(Ref, digest.Digest, string) bool { return false }
-func (s status) Waiting(string) error                 { return nil }
-func (s status) Answers(context.Context, string) bool { return s != 0 }
+func (s status) Error() string                            { return fmt.Sprint("status ", int(s)) }
+func (s status) HTTP() (int, http.Header, []byte)         { return int(s), nil, nil }
+func (s status) Sent(oci.Ref, digest.Digest, string) bool { return false }
+func (s status) Waiting(string) error                     { return nil }
+func (s status) Answers(context.Context, string) bool     { return s != 0 }
 
-func (s status) AskBlob(context.Context, Ref, digest.Digest, string, bool) (int64, error) {
+func (s status) AskBlob(context.Context, oci.Ref, digest.Digest, string, bool) (int64, error) {
 	return 5, s.err()
 }
 
@@ -93,7 +95,7 @@ func tryTable(t *testing.T, allow allowFunc) {
 	}
 	callers := map[string][]Caller{
 		"nobody": nil, "login": {{app, good}}, "other": {{app, bad}}, "anonymous": {{app, ""}},
-		"elsewhere": {{Ref{Registry: app.Registry, Repository: "other"}, good}, {Ref{Registry: "other.example", Repository: app.Repository}, good}},
+		"elsewhere": {{oci.Ref{Registry: app.Registry, Repository: "other"}, good}, {oci.Ref{Registry: "other.example", Repository: app.Repository}, good}},
 	}
 	answers := map[string][]status{"200": {200}, "refusal": {401, 403, 404, 410}, "outage": {0, 429, 500, 503}}
 	for _, row := range rows {

@@ -1,14 +1,13 @@
 package access
 
 import (
-	"net/http"
 	"regexp"
 	"strings"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 const (
@@ -28,7 +27,7 @@ type Word struct {
 }
 
 type wordKey struct {
-	ref    Ref
+	ref    oci.Ref
 	digest digest.Digest
 }
 
@@ -43,29 +42,24 @@ func compileVouch(patterns []string) *regexp.Regexp {
 	var all []string
 	for _, p := range patterns {
 		registry, repository, _ := strings.Cut(p, "/")
-		all = append(all, regexp.QuoteMeta(origin.Canonical(registry))+"/"+strings.ReplaceAll(regexp.QuoteMeta(repository), `\*`, ".*"))
+		all = append(all, regexp.QuoteMeta(oci.Canonical(registry))+"/"+strings.ReplaceAll(regexp.QuoteMeta(repository), `\*`, ".*"))
 	}
 	return regexp.MustCompile("^(?:" + strings.Join(all, "|") + ")$")
 }
 
 // Vouches reports whether the operator vouches for a repository.
-func (a *Rules) Vouches(ref Ref) bool {
+func (a *Rules) Vouches(ref oci.Ref) bool {
 	return a.vouch.MatchString(ref.Registry + "/" + ref.Repository)
-}
-
-// IsGone reports whether err is a 404 or 410 of the registry.
-func IsGone(err error) bool {
-	return Status(err) == http.StatusNotFound || Status(err) == http.StatusGone
 }
 
 // MayVouch reports whether trusted nodes may answer a question that the registry has answered with
 // err. A 429 does not count, because clients can provoke it.
-func (a *Rules) MayVouch(ref Ref, err error) bool {
-	return err != nil && a.Vouches(ref) && (IsGone(err) || IsOutage(err) && !IsLimit(err))
+func (a *Rules) MayVouch(ref oci.Ref, err error) bool {
+	return err != nil && a.Vouches(ref) && (oci.IsGone(err) || oci.IsOutage(err) && !oci.IsLimit(err))
 }
 
 // Vouched takes a trusted node's word that a manifest is in a repository.
-func (a *Rules) Vouched(ref Ref, m Manifest, w Word) {
+func (a *Rules) Vouched(ref oci.Ref, m Manifest, w Word) {
 	a.words.Add(wordKey{ref, m.Digest}, partWord{w, m.Size})
 	for _, p := range m.Parts {
 		a.words.Add(wordKey{ref, p.Digest}, partWord{w, p.Size})
@@ -73,13 +67,13 @@ func (a *Rules) Vouched(ref Ref, m Manifest, w Word) {
 }
 
 // VouchedManifest returns the word by which everybody may read a manifest after the registry's err.
-func (a *Rules) VouchedManifest(ref Ref, d digest.Digest, err error) (Word, bool) {
+func (a *Rules) VouchedManifest(ref oci.Ref, d digest.Digest, err error) (Word, bool) {
 	w, ok := a.word(ref, d, err, manifestWordTTL)
 	return w.Word, ok
 }
 
 // VouchedBlob returns a grant if everybody may read a blob after the registry's err, else err.
-func (a *Rules) VouchedBlob(ref Ref, d digest.Digest, err error) (Grant, error) {
+func (a *Rules) VouchedBlob(ref oci.Ref, d digest.Digest, err error) (Grant, error) {
 	w, ok := a.word(ref, d, err, blobWordTTL)
 	if !ok {
 		return Grant{}, err
@@ -87,7 +81,7 @@ func (a *Rules) VouchedBlob(ref Ref, d digest.Digest, err error) (Grant, error) 
 	return Grant{At: w.At, Size: w.size, Word: &w.Word, public: true}, nil
 }
 
-func (a *Rules) word(ref Ref, d digest.Digest, err error, ttl time.Duration) (partWord, bool) {
+func (a *Rules) word(ref oci.Ref, d digest.Digest, err error, ttl time.Duration) (partWord, bool) {
 	w, ok := a.words.Get(wordKey{ref, d})
-	return w, ok && a.MayVouch(ref, err) && (w.Pinned || !IsGone(err)) && time.Since(w.At) < ttl
+	return w, ok && a.MayVouch(ref, err) && (w.Pinned || !oci.IsGone(err)) && time.Since(w.At) < ttl
 }

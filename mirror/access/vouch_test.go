@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 func TestWordOfATrustedNode(t *testing.T) {
@@ -30,10 +32,10 @@ func TestWordOfATrustedNode(t *testing.T) {
 			if _, err := a.AllowBlob(t.Context(), Caller{app, bad}, layer); (err == nil) != want {
 				t.Errorf("%s, %v: GET: %v", name, says, err)
 			}
-			if _, err := a.HeadBlob(t.Context(), Caller{app, bad}, layer); (err == nil) != (want && !IsGone(says)) {
+			if _, err := a.HeadBlob(t.Context(), Caller{app, bad}, layer); (err == nil) != (want && !oci.IsGone(says)) {
 				t.Errorf("%s, %v: HEAD: %v", name, says, err)
 			}
-			if _, err := a.AllowBlob(t.Context(), Caller{Ref: Ref{Registry: app.Registry, Repository: "team/other"}}, layer); err == nil {
+			if _, err := a.AllowBlob(t.Context(), Caller{Ref: oci.Ref{Registry: app.Registry, Repository: "team/other"}}, layer); err == nil {
 				t.Errorf("%s, %v: the word counts for another repository", name, says)
 			}
 			a.Close()

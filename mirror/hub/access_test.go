@@ -13,6 +13,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 )
@@ -134,17 +135,17 @@ func TestGatedModelIsNotShared(t *testing.T) {
 // onePeer answers for all other nodes. It implements mirror.Peers.
 type onePeer struct{ manifest []byte }
 
-func (onePeer) AnyConnected(context.Context) bool                         { return true }
-func (onePeer) UsesTag(mirror.Ref, string, mirror.Runtime, digest.Digest) {}
+func (onePeer) AnyConnected(context.Context) bool                      { return true }
+func (onePeer) UsesTag(oci.Ref, string, mirror.Runtime, digest.Digest) {}
 func (p onePeer) Manifest(context.Context, mirror.BlobWant) ([]byte, error) {
 	return p.manifest, nil
 }
 
-func (onePeer) LastTag(context.Context, mirror.Ref, string, mirror.Runtime, time.Duration) (mirror.Tag, error) {
-	return mirror.Tag{}, mirror.ErrNotFound
+func (onePeer) LastTag(context.Context, oci.Ref, string, mirror.Runtime, time.Duration) (mirror.Tag, error) {
+	return mirror.Tag{}, oci.ErrNotFound
 }
 
-func (p onePeer) Tag(_ context.Context, ref mirror.Ref, name string, _ mirror.Runtime, _ time.Duration) (mirror.Tag, error) {
+func (p onePeer) Tag(_ context.Context, ref oci.Ref, name string, _ mirror.Runtime, _ time.Duration) (mirror.Tag, error) {
 	return mirror.Tag{Ref: ref, Name: name, Digest: digest.FromBytes(p.manifest), At: time.Now()}, nil
 }
 

@@ -110,7 +110,7 @@ func readRefusal(resp *http.Response) *answer {
 	return &answer{status: resp.StatusCode, header: kept(resp.Header), body: bytes.Clone(body)}
 }
 
-// HTTP implements mirror.OriginError.
+// HTTP implements oci.OriginError.
 func (a *answer) HTTP() (status int, header http.Header, body []byte) {
 	return a.status, a.header, a.body
 }

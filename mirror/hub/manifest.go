@@ -6,6 +6,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // The files of a commit can be written as an OCI manifest, which has a layer for each of them. All
@@ -26,18 +28,9 @@ const (
 	filesAnnotation = "meshd.files"
 )
 
-// manifest is an OCI manifest without a configuration.
-type manifest struct {
-	SchemaVersion int               `json:"schemaVersion"`
-	MediaType     string            `json:"mediaType"`
-	ArtifactType  string            `json:"artifactType"`
-	Layers        []v1.Descriptor   `json:"layers"`
-	Annotations   map[string]string `json:"annotations"`
-}
-
 // manifest returns the snapshot as a manifest. name returns the name of a file in the mesh.
 func (s *snapshot) manifest(r repository, name func(File) digest.Digest) ([]byte, error) {
-	m := manifest{SchemaVersion: 2, MediaType: ManifestType, ArtifactType: partialType, Annotations: map[string]string{v1.AnnotationRevision: s.commit}}
+	m := oci.Manifest{SchemaVersion: 2, MediaType: ManifestType, ArtifactType: partialType, Annotations: map[string]string{v1.AnnotationRevision: s.commit}}
 	if s.complete {
 		m.ArtifactType, m.Annotations[completeAnnotation] = artifactType, "true"
 	}
@@ -64,8 +57,8 @@ type layer struct {
 
 // parseManifest reads a manifest that another node or an earlier run has written.
 func parseManifest(data []byte) (*snapshot, []layer, error) {
-	var m manifest
-	if err := json.Unmarshal(data, &m); err != nil || m.ArtifactType != artifactType && m.ArtifactType != partialType || !IsCommit(m.Annotations[v1.AnnotationRevision]) {
+	m, err := oci.ParseManifest(data)
+	if err != nil || m.ArtifactType != artifactType && m.ArtifactType != partialType || !IsCommit(m.Annotations[v1.AnnotationRevision]) {
 		return nil, nil, fmt.Errorf("%w: not the manifest of a snapshot", errAnswer)
 	}
 	s := &snapshot{commit: m.Annotations[v1.AnnotationRevision], complete: m.Annotations[completeAnnotation] != ""}

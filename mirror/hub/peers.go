@@ -9,6 +9,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/access"
 )
@@ -20,7 +21,7 @@ import (
 // (package node/files).
 const Registry = "hub.file.invalid"
 
-func (r repository) ref() mirror.Ref { return mirror.Ref{Registry: Registry, Repository: r.path()} }
+func (r repository) ref() oci.Ref { return oci.Ref{Registry: Registry, Repository: r.path()} }
 
 // MaxManifest is the maximum size of a manifest in bytes, enough for 65,536 files. Larger
 // snapshots are not shared.

@@ -74,18 +74,18 @@ func (a *API) names(trusted bool) catalog.Names {
 		add(catalog.Root{Name: p.Name, Source: "pin", Until: p.Until, Blobs: p.Blobs, Only: true})
 	}
 	for _, h := range a.Preheat.Holdings() {
-		blobs, err := storeNames(h.Registry, preheat.Contents{Layers: h.Layers, Private: h.Private})
+		blobs, err := storeNames(h.Ref, preheat.Contents{Layers: h.Layers, Private: h.Private})
 		if err != nil || !trusted && h.Private {
 			continue
 		}
 		root := catalog.Root{Name: withoutDigest(h.Image), Source: "preheat", Blobs: blobs, Digest: h.Digest}
 		if h.Private {
-			root.Registry, root.Documents = h.Registry, private
+			root.Registry, root.Documents = h.Ref.Registry, private
 		}
 		add(root)
 	}
 	for _, r := range a.Hub.Tags() {
-		root := catalog.Root{Name: preheat.ModelImage(r.Repository, r.Name).String(), Source: "pull", Digest: r.Digest}
+		root := catalog.Root{Name: preheat.Image{Ref: r.Decoded(), Tag: r.Name}.String(), Source: "pull", Digest: r.Digest}
 		if hub.IsCommit(r.Name) {
 			names.Spare = append(names.Spare, root) // unless a branch has it too
 			continue

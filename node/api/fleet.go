@@ -152,6 +152,6 @@ func (a *API) blobsToFind(r *http.Request, name string) (*fleet.Image, []digest.
 		image.Bytes += max(0, l.Size)
 		image.Layers = append(image.Layers, fleet.Layer{Digest: l.Digest.String(), Size: max(0, l.Size)})
 	}
-	blobs, err := storeNames(request.Image.Registry, preheat.Contents{Layers: c.Layers, Private: c.Private})
+	blobs, err := storeNames(request.Image.Ref, preheat.Contents{Layers: c.Layers, Private: c.Private})
 	return image, blobs, err
 }

@@ -61,7 +61,7 @@ func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), outageTimeout)
 	defer cancel()
-	p := outagePull{api: a, image: image, drill: a.Mirror.NewDrill(mirror.Ref{Registry: image.Registry, Repository: image.Name}, q.Authorization)}
+	p := outagePull{api: a, image: image, drill: a.Mirror.NewDrill(image.Ref, q.Authorization)}
 	defer p.drill.Close()
 	p.run(ctx, platforms)
 	return admin.WriteJSON(w, http.StatusOK, p.OutageCheck)

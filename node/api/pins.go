@@ -10,8 +10,8 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/units"
-	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -73,12 +73,12 @@ func (a *API) createPin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return preheatError(err)
 	}
-	if c.Private && a.Mirror.Vouches(mirror.Ref{Registry: request.Image.Registry, Repository: request.Image.Name}) {
+	if c.Private && a.Mirror.Vouches(request.Image.Ref) {
 		for i, d := range c.Documents { // the mirror has stored them as private blobs
 			c.Layers = slices.Insert(c.Layers, i, preheat.Layer{Digest: d.Digest})
 		}
 	}
-	if p.Blobs, err = storeNames(request.Image.Registry, c); err != nil {
+	if p.Blobs, err = storeNames(request.Image.Ref, c); err != nil {
 		return admin.Errorf(http.StatusBadRequest, "%v", err)
 	}
 	for i, name := range p.Blobs { // the exchange fetches no private copy of a public blob that is here
@@ -101,7 +101,7 @@ func (a *API) createPin(w http.ResponseWriter, r *http.Request) error {
 
 // storeNames returns the names of an image's blobs in the store. Private images are stored without
 // their manifests. Those of private models have the names in the store.
-func storeNames(registry string, c preheat.Contents) ([]digest.Digest, error) {
+func storeNames(ref oci.Ref, c preheat.Contents) ([]digest.Digest, error) {
 	var out []digest.Digest
 	for _, d := range c.Documents {
 		if !c.Private {
@@ -110,9 +110,9 @@ func storeNames(registry string, c preheat.Contents) ([]digest.Digest, error) {
 	}
 	for _, l := range c.Layers {
 		name := l.Digest
-		if c.Private && registry != preheat.HubRegistry {
+		if c.Private && !ref.Model {
 			var err error
-			if name, err = store.Scoped(registry, name); err != nil {
+			if name, err = store.Scoped(ref.Registry, name); err != nil {
 				return nil, err
 			}
 		}

@@ -39,7 +39,7 @@ func (a *API) preheatRequest(b preheatBody) (preheat.Request, error) {
 	}
 	r := preheat.Request{Image: image, Files: b.Patterns, Platforms: b.Platforms, Scope: preheat.Scope(b.Scope), Unpack: b.Unpack}
 	if b.Token != "" {
-		if image.Registry != preheat.HubRegistry {
+		if !image.Model {
 			return r, fmt.Errorf("%w: a token is for models only", preheat.ErrInvalid)
 		}
 		r.Authorization = "Bearer " + b.Token

@@ -6,6 +6,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // maxText is the maximum length of a platform in bytes.
@@ -31,13 +33,8 @@ func (m *manifest) digestCount() int { return len(m.children) + len(m.layers) + 
 // parseManifest parses a manifest or an index, and returns nil for anything else. It omits blobs
 // that the registry does not have: empty ones, and layers that are downloaded from elsewhere.
 func parseManifest(data []byte) *manifest {
-	var doc struct {
-		Manifests []v1.Descriptor `json:"manifests"`
-		Config    *v1.Descriptor  `json:"config"`
-		Layers    []v1.Descriptor `json:"layers"`
-		Blobs     []v1.Descriptor `json:"blobs"` // artifact manifests of OCI 1.1 drafts
-	}
-	if json.Unmarshal(data, &doc) != nil {
+	doc, err := oci.ParseManifest(data)
+	if err != nil {
 		return nil
 	}
 	m := &manifest{}
@@ -63,8 +60,8 @@ func parseManifest(data []byte) *manifest {
 // isDownloadable reports whether the registry serves the descriptor's blob. It does not if the
 // blob is empty or is downloaded from elsewhere.
 func isDownloadable(desc v1.Descriptor) bool {
-	elsewhere := len(desc.URLs) > 0 || strings.Contains(desc.MediaType, ".foreign.") || strings.Contains(desc.MediaType, ".nondistributable.")
-	return !elsewhere && desc.Digest.Validate() == nil && desc.Digest != desc.Digest.Algorithm().FromBytes(nil)
+	p, ok := oci.PartOf(desc)
+	return ok && !oci.Matches(p.Digest, nil)
 }
 
 // platformOf returns OS/ARCH[/VARIANT], or "" for entries without a real platform, such as

@@ -13,6 +13,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshd-project/meshd/dht/gossip"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sockets"
 	"github.com/meshd-project/meshd/node/bootstrap"
 	"github.com/meshd-project/meshd/node/p2p"
@@ -60,7 +61,7 @@ func (c *Config) Validate() error {
 	}
 	for _, p := range c.Mirror.Vouch {
 		registry, repository, _ := strings.Cut(p, "/")
-		if strings.Contains(registry, "*") || origin.CheckHost(registry) != nil || !origin.ValidRepository(strings.ReplaceAll(repository, "*", "x")) {
+		if strings.Contains(registry, "*") || origin.CheckHost(registry) != nil || !oci.ValidRepository(strings.ReplaceAll(repository, "*", "x")) {
 			report("vouch", "%q: want REGISTRY/REPOSITORY without a tag, such as harbor.example/prod/*", p)
 		}
 	}

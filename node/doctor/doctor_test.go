@@ -12,6 +12,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/node/zonesource"
@@ -161,10 +162,10 @@ func TestRegistryCheck(t *testing.T) {
 		do   string // in the remedy
 	}{
 		{nil, OK, ""},
-		{&origin.Error{Err: origin.ErrUnauthorized}, OK, ""},
-		{&origin.Error{Err: origin.ErrDenied}, OK, ""},
-		{&origin.Error{Err: origin.ErrNotFound}, OK, ""},
-		{&origin.Error{Err: origin.ErrThrottled}, Warn, "quota"},
+		{&origin.Error{Err: oci.ErrUnauthorized}, OK, ""},
+		{&origin.Error{Err: oci.ErrDenied}, OK, ""},
+		{&origin.Error{Err: oci.ErrNotFound}, OK, ""},
+		{&origin.Error{Err: oci.ErrThrottled}, Warn, "quota"},
 		{&origin.Error{Err: origin.ErrTimeout}, Fail, "DNS"},
 		{unreachable("tls: failed to verify certificate: x509: certificate signed by unknown authority"), Fail, "ca="},
 		{unreachable("remote error: tls: certificate required"), Fail, "cert="},

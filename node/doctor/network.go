@@ -13,6 +13,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -72,7 +73,7 @@ func (n *Node) checkRegistries(ctx context.Context) []Check {
 	for i, name := range names {
 		wg.Go(func() {
 			resp, err := n.Origin.Do(ctx, origin.Request{
-				Ref: origin.Ref{Registry: name, Repository: "meshd/doctor"}, Method: http.MethodHead, Path: "manifests/doctor",
+				Ref: oci.Ref{Registry: name, Repository: "meshd/doctor"}, Method: http.MethodHead, Path: "manifests/doctor",
 				Runtime: n.Origin.HostRuntime(name),
 			})
 			if err == nil {
@@ -126,9 +127,9 @@ func excuseDefault(checks []Check, pulled bool) {
 // to it.
 func registryCheck(name string, err error) Check {
 	switch {
-	case err == nil, errors.Is(err, origin.ErrUnauthorized), errors.Is(err, origin.ErrDenied), errors.Is(err, origin.ErrNotFound):
+	case err == nil, errors.Is(err, oci.ErrUnauthorized), errors.Is(err, oci.ErrDenied), errors.Is(err, oci.ErrNotFound):
 		return Check{OK, "registry " + name, "answers", ""}
-	case errors.Is(err, origin.ErrThrottled):
+	case errors.Is(err, oci.ErrThrottled):
 		return Check{Warn, "registry " + name, firstLine(err), "wait, or pull with credentials: this host has used up its quota"}
 	case strings.Contains(err.Error(), "tls: "):
 		return Check{Fail, "registry " + name, firstLine(err), "compare the certificates of the registry with ca=, cert= and key= of --registry, and the clock of this host"}

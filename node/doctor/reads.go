@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -57,8 +58,8 @@ const noAnswer = "no answer"
 func whyFailed(err error, loggedIn bool) string {
 	var e *origin.Error
 	switch {
-	case err == nil, errors.Is(err, origin.ErrNotFound), errors.Is(err, origin.ErrRange), errors.Is(err, origin.ErrNoRange),
-		errors.Is(err, origin.ErrReference), errors.Is(err, origin.ErrUnauthorized) && !loggedIn:
+	case err == nil, errors.Is(err, oci.ErrNotFound), errors.Is(err, origin.ErrRange), errors.Is(err, origin.ErrNoRange),
+		errors.Is(err, origin.ErrReference), errors.Is(err, oci.ErrUnauthorized) && !loggedIn:
 		return ""
 	case errors.As(err, &e) && e.Status >= 400:
 		return fmt.Sprint("status ", e.Status)
@@ -124,7 +125,7 @@ func (r *Reads) recheck(ctx context.Context, q origin.BlobRequest) {
 	defer r.mu.Unlock()
 	switch s, why := r.suspects[q.Registry], whyFailed(err, false); {
 	case s == nil: // a read has succeeded meanwhile
-	case why != "" && !(s.loggedIn && errors.Is(err, origin.ErrDenied)):
+	case why != "" && !(s.loggedIn && errors.Is(err, oci.ErrDenied)):
 		s.headFails, s.why = true, why
 	case s.headFails || s.why == noAnswer || s.failures < failuresInARow:
 		delete(r.suspects, q.Registry)

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -48,7 +49,7 @@ func TestWhenASeedCannotRead(t *testing.T) {
 					return 0, err
 				})
 				for _, err := range row.reads {
-					r.Note(t.Context(), origin.BlobRequest{Ref: origin.Ref{Registry: "r.test"}, Authorization: row.login}, time.Now(), err)
+					r.Note(t.Context(), origin.BlobRequest{Ref: oci.Ref{Registry: "r.test"}, Authorization: row.login}, time.Now(), err)
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), row.after)
 				defer cancel()

@@ -1,7 +1,6 @@
 package hostimages
 
 import (
-	"encoding/json"
 	"errors"
 	"io"
 	"os"
@@ -11,8 +10,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
-	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -25,14 +24,14 @@ const (
 
 // image is one of containerd's records of an image.
 type image struct {
-	ref     origin.Ref
+	ref     oci.Ref
 	target  digest.Digest // its manifest or index
 	updated time.Time
 }
 
 // blob is a file of the content store, with a repository from which containerd has it.
 type blob struct {
-	ref      origin.Ref
+	ref      oci.Ref
 	digest   digest.Digest
 	manifest bool
 }
@@ -77,11 +76,11 @@ func readImages(file io.ReaderAt) (list []image, err error) {
 }
 
 // repositoryOf reads HOST[:PORT]/REPOSITORY[:TAG][@DIGEST].
-func repositoryOf(name string) (ref origin.Ref, ok bool) {
+func repositoryOf(name string) (ref oci.Ref, ok bool) {
 	name, _, _ = strings.Cut(name, "@")
 	host, path, _ := strings.Cut(name, "/")
 	path, _, _ = strings.Cut(path, ":")
-	return origin.Ref{Registry: origin.Canonical(host), Repository: path}, origin.CheckHost(host) == nil && origin.ValidRepository(path)
+	return oci.Ref{Registry: oci.Canonical(host), Repository: path}, origin.CheckHost(host) == nil && oci.ValidRepository(path)
 }
 
 // find returns the name and size of a blob's file, or "" if there is none.
@@ -125,19 +124,12 @@ func (c contentStore) blobs(images []image) (list []blob) {
 
 // readParts returns what a manifest or an index names, or nothing if its file is damaged.
 func readParts(name string, of blob) (parts []blob) {
-	var m struct {
-		Config            v1.Descriptor
-		Layers, Manifests []v1.Descriptor
-	}
 	data, err := os.ReadFile(name)
-	if err != nil || of.digest.Algorithm().FromBytes(data) != of.digest || json.Unmarshal(data, &m) != nil {
+	if err != nil || !oci.Matches(of.digest, data) {
 		return nil
 	}
-	for _, d := range m.Manifests {
-		parts = append(parts, blob{of.ref, d.Digest, true})
-	}
-	for _, d := range append(m.Layers, m.Config) {
-		parts = append(parts, blob{of.ref, d.Digest, false})
+	for _, p := range oci.Parts(data) {
+		parts = append(parts, blob{of.ref, p.Digest, p.Manifest})
 	}
 	return parts
 }

@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // database returns a meta.db of containerd 1.6. Its namespace k8s.io has r.example:8443/team/app:v1, a name
@@ -36,7 +36,7 @@ func TestImagesOfRealDatabase(t *testing.T) {
 	if err != nil || len(list) != 151 {
 		t.Fatalf("%d images: %v", len(list), err)
 	}
-	if want := (origin.Ref{Registry: "r.example:8443", Repository: "team/app"}); list[150].ref != want {
+	if want := (oci.Ref{Registry: "r.example:8443", Repository: "team/app"}); list[150].ref != want {
 		t.Errorf("the oldest is %v, want %v", list[150].ref, want)
 	}
 }
@@ -67,7 +67,7 @@ func FuzzDamagedDatabase(f *testing.F) {
 		copy(data[at%uint(len(data)):], damage)
 		list, err := readImages(bytes.NewReader(data))
 		for _, i := range list {
-			if err != nil || i.target.Validate() != nil || !origin.ValidRepository(i.ref.Repository) {
+			if err != nil || i.target.Validate() != nil || !oci.ValidRepository(i.ref.Repository) {
 				t.Fatalf("%+v, %v", i, err)
 			}
 		}

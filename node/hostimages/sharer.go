@@ -11,8 +11,8 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 var log = logging.Logger("meshd/hostimages")
@@ -29,7 +29,7 @@ const (
 type Config struct {
 	Dir string // containerd's content store
 	// Head asks a registry for a blob or a manifest. It returns the errors of package origin.
-	Head func(ctx context.Context, ref origin.Ref, d digest.Digest, manifest bool, authorization string) error
+	Head func(ctx context.Context, ref oci.Ref, d digest.Digest, manifest bool, authorization string) error
 	// Listed reports whether a registry is in the node's configuration.
 	Listed func(registry string) bool
 	// Has reports whether the store has a complete blob of that name.
@@ -48,7 +48,7 @@ type Sharer struct {
 
 	// Used by Run alone.
 	done    map[blob]bool
-	retries map[origin.Ref]retry
+	retries map[oci.Ref]retry
 }
 
 // retry says when a repository that gave no answer is asked again.
@@ -66,7 +66,7 @@ func New(cfg Config) *Sharer {
 
 // Allows reports whether containerd's file of d may be served to a client that ref has let in. Without
 // an authorization that makes the blob public.
-func (s *Sharer) Allows(ref origin.Ref, d digest.Digest, manifest bool, authorization string) bool {
+func (s *Sharer) Allows(ref oci.Ref, d digest.Digest, manifest bool, authorization string) bool {
 	if name, _ := s.content.find(d); name == "" {
 		return false
 	}
@@ -97,8 +97,8 @@ func (s *Sharer) Run(ctx context.Context) error {
 // shareAll shares the blobs that are not shared yet, and forgets all that are not in the list.
 func (s *Sharer) shareAll(ctx context.Context, blobs []blob) {
 	s.blobs.Store(&blobs)
-	done, retries := make(map[blob]bool), make(map[origin.Ref]retry)
-	public, away := make(map[origin.Ref]bool), make(map[string]bool)
+	done, retries := make(map[blob]bool), make(map[oci.Ref]retry)
+	public, away := make(map[oci.Ref]bool), make(map[string]bool)
 	for _, b := range blobs {
 		if _, ok := retries[b.ref]; !ok {
 			retries[b.ref] = s.retries[b.ref]
@@ -112,7 +112,7 @@ func (s *Sharer) shareAll(ctx context.Context, blobs []blob) {
 			log.Infow("registry gave no answer, containerd's image is not shared yet", "ref", b.ref.String(), "err", err)
 			pause := min(2*retries[b.ref].pause+lookEvery, maxRetryPause)
 			retries[b.ref] = retry{time.Now().Add(pause), pause}
-			away[b.ref.Registry] = errors.Is(err, context.DeadlineExceeded) || errors.Is(err, origin.ErrThrottled)
+			away[b.ref.Registry] = errors.Is(err, context.DeadlineExceeded) || errors.Is(err, oci.ErrThrottled)
 			continue
 		}
 		done[b] = name == "" || s.cfg.Has(name) || s.adopt(ctx, name)
@@ -123,7 +123,7 @@ func (s *Sharer) shareAll(ctx context.Context, blobs []blob) {
 // name returns the name under which a blob may be shared, or "" if there is none. public has the
 // repositories that have answered, and gets this one's answer. No blob becomes public unless the registry
 // says so of that very blob.
-func (s *Sharer) name(ctx context.Context, b blob, public map[origin.Ref]bool) (digest.Digest, error) {
+func (s *Sharer) name(ctx context.Context, b blob, public map[oci.Ref]bool) (digest.Digest, error) {
 	private, _ := store.Scoped(b.ref.Registry, b.digest)
 	switch isPublic, answered := public[b.ref]; {
 	case answered && !isPublic:
@@ -137,10 +137,10 @@ func (s *Sharer) name(ctx context.Context, b blob, public map[origin.Ref]bool) (
 	case err == nil:
 		public[b.ref] = true
 		return b.digest, nil
-	case errors.Is(err, origin.ErrUnauthorized), errors.Is(err, origin.ErrDenied):
+	case errors.Is(err, oci.ErrUnauthorized), errors.Is(err, oci.ErrDenied):
 		public[b.ref] = false
 		return private, nil
-	case errors.Is(err, origin.ErrNotFound): // some registries hide private repositories
+	case errors.Is(err, oci.ErrNotFound): // some registries hide private repositories
 		return private, nil
 	default:
 		return "", errors.Join(err, ctx.Err())

@@ -13,10 +13,11 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-var app = origin.Ref{Registry: "r.example", Repository: "app"}
+var app = oci.Ref{Registry: "r.example", Repository: "app"}
 
 // host has one image of app: an index, a manifest and a layer.
 type host struct {
@@ -46,7 +47,7 @@ func newHost(t *testing.T) *host {
 	h.index = write(fmt.Sprintf(`{"manifests":[{"digest":%q},{"digest":%q}]}`, h.manifest, digest.FromString("absent")))
 	h.Sharer = New(Config{
 		Dir: dir,
-		Head: func(_ context.Context, _ origin.Ref, d digest.Digest, _ bool, _ string) error {
+		Head: func(_ context.Context, _ oci.Ref, d digest.Digest, _ bool, _ string) error {
 			h.asked++
 			return h.answers[d]
 		},
@@ -68,9 +69,9 @@ func TestOnlyWhatTheRegistryGivesToAnybodyBecomesPublic(t *testing.T) {
 		public, asked int
 	}{
 		"public":                     {nil, nil, 3, 3},
-		"login needed":               {origin.ErrUnauthorized, nil, 0, 1},
-		"denied":                     {origin.ErrDenied, nil, 0, 1},
-		"names a layer of elsewhere": {nil, origin.ErrNotFound, 2, 3},
+		"login needed":               {oci.ErrUnauthorized, nil, 0, 1},
+		"denied":                     {oci.ErrDenied, nil, 0, 1},
+		"names a layer of elsewhere": {nil, oci.ErrNotFound, 2, 3},
 	} {
 		h := newHost(t)
 		h.answers[h.index], h.answers[h.layer] = row.index, row.layer
@@ -112,13 +113,13 @@ func TestWhichRegistriesCountForLocalClients(t *testing.T) {
 		want   bool
 	}{
 		"the image's own":               {"r.example/app", nil, true},
-		"the image's own without it":    {"r.example/app", origin.ErrNotFound, false},
+		"the image's own without it":    {"r.example/app", oci.ErrNotFound, false},
 		"the image's own, in an outage": {"r.example/app", origin.ErrUnreachable, false},
 		"another repository":            {"r.example/open", nil, false},
 		"another port":                  {"r.example:81/app", nil, false},
 		"the client's own":              {"mine.example/app", nil, false},
 		"a configured one":              {"listed.example/x", nil, true},
-		"a configured one without it":   {"listed.example/x", origin.ErrNotFound, false},
+		"a configured one without it":   {"listed.example/x", oci.ErrNotFound, false},
 	} {
 		h := newHost(t)
 		h.look(t.Context())

@@ -16,11 +16,11 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/dht/hosttest"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 func layer(i int) Blob {
-	return Blob{Ref: origin.Ref{Registry: "registry.example", Repository: "team/app"}, Digest: digest.FromString(fmt.Sprint(i)), Size: 1}
+	return Blob{Ref: oci.Ref{Registry: "registry.example", Repository: "team/app"}, Digest: digest.FromString(fmt.Sprint(i)), Size: 1}
 }
 
 // testSeed counts the copies that it begins.

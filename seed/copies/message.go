@@ -10,6 +10,7 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -29,16 +30,16 @@ const (
 
 // Blob is a part of an image.
 type Blob struct {
-	origin.Ref               // may be zero for a public manifest
-	Digest     digest.Digest `json:"digest"` // of the content, also if the blob is private
-	Size       int64         `json:"size"`
-	Private    bool          `json:"private,omitempty"`
-	Manifest   bool          `json:"manifest,omitempty"`
+	oci.Ref                // may be zero for a public manifest
+	Digest   digest.Digest `json:"digest"` // of the content, also if the blob is private
+	Size     int64         `json:"size"`
+	Private  bool          `json:"private,omitempty"`
+	Manifest bool          `json:"manifest,omitempty"`
 }
 
 func (b Blob) valid() bool {
-	named := origin.CheckHost(b.Registry) == nil && origin.ValidRepository(b.Repository)
-	return b.Digest.Validate() == nil && b.Size > 0 && (named || b.Ref == origin.Ref{} && !b.Private)
+	named := origin.CheckHost(b.Registry) == nil && oci.ValidRepository(b.Repository)
+	return b.Digest.Validate() == nil && b.Size > 0 && (named || b.Ref == oci.Ref{} && !b.Private)
 }
 
 var errMessage = errors.New("invalid offer of blobs")

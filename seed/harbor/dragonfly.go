@@ -128,7 +128,7 @@ func answer(j preheat.Job) jobAnswer {
 func result(j preheat.Job) *jobResult {
 	base := ""
 	if i, err := preheat.ParseImage(j.Image, ""); err == nil {
-		base = "https://" + i.Registry + "/v2/" + i.Name + "/blobs/"
+		base = "https://" + i.Registry + "/v2/" + i.Repository + "/blobs/"
 	}
 	c := clusterResult{Cluster: 1, Success: []task{}, Failure: []task{}}
 	for _, n := range j.Nodes {

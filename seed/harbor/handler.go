@@ -197,7 +197,7 @@ func (s *server) image(text string, d digest.Digest) (preheat.Image, error) {
 		sep = "@"
 	}
 	image, err := preheat.ParseImage(registry+"/"+name+sep+reference, registry)
-	if err != nil || image.Name != name {
+	if err != nil || image.Repository != name {
 		return preheat.Image{}, fmt.Errorf("%w: url: invalid image", preheat.ErrInvalid)
 	}
 	if d != "" && image.Digest == "" {

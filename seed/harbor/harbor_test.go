@@ -348,7 +348,7 @@ func FuzzImage(f *testing.F) {
 	s := &server{cfg: Config{Registry: func(string) (string, bool) { return "harbor.example", true }}}
 	f.Fuzz(func(t *testing.T, text string) {
 		i, err := s.image(text, "")
-		if err == nil && (i.Registry != "harbor.example" || strings.Contains(i.Name, "..") || (i.Tag == "") == (i.Digest == "")) {
+		if err == nil && (i.Registry != "harbor.example" || strings.Contains(i.Repository, "..") || (i.Tag == "") == (i.Digest == "")) {
 			t.Fatalf("%q: %+v", text, i)
 		}
 	})

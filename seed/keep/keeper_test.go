@@ -102,7 +102,7 @@ func (i *images) fetch(ctx context.Context, r preheat.Request, d digest.Digest) 
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.here[r.Image.String()] = d
-	i.fetched = append(i.fetched, r.Image.Name)
+	i.fetched = append(i.fetched, r.Image.Repository)
 	return nil
 }
 

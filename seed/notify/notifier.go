@@ -107,7 +107,7 @@ func (n *Notifier) image(e Event) (preheat.Image, error) {
 		text += "@" + e.Digest.String()
 	}
 	i, err := preheat.ParseImage(text, registry)
-	if err == nil && i.Name != e.Repository {
+	if err == nil && i.Repository != e.Repository {
 		err = fmt.Errorf("%w: repository %.100q", preheat.ErrInvalid, e.Repository)
 	}
 	return i, err

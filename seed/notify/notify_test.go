@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -86,7 +87,7 @@ func TestParseHarbor(t *testing.T) {
 }
 
 func TestRules(t *testing.T) {
-	image := preheat.Image{Repository: preheat.Repository{Registry: "hub.example", Name: "prod/app"}, Tag: "v1"}
+	image := preheat.Image{Ref: oci.Ref{Registry: "hub.example", Repository: "prod/app"}, Tag: "v1"}
 	for _, row := range []struct {
 		pattern string
 		want    bool
@@ -208,7 +209,7 @@ func FuzzParse(f *testing.F) {
 				t.Fatal(len(events), err)
 			}
 			for _, e := range events {
-				if i, err := n.image(e); err == nil && (i.Registry != "hub.example" || i.Name != e.Repository || i.Tag != e.Tag) {
+				if i, err := n.image(e); err == nil && (i.Registry != "hub.example" || i.Repository != e.Repository || i.Tag != e.Tag) {
 					t.Fatalf("%+v became %+v", e, i)
 				}
 			}

@@ -64,7 +64,7 @@ func (r Rule) Fits(i preheat.Image) bool { return r.Matches(i) }
 
 // Matches reports whether the rule applies to an image.
 func (r Rule) Matches(i preheat.Image) bool {
-	name := i.Name + ":" + i.Tag
+	name := i.Repository + ":" + i.Tag
 	return r.regexp != nil && (r.regexp.MatchString(i.Registry+"/"+name) || r.regexp.MatchString(name))
 }
 

@@ -8,13 +8,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // BlobRequest names a blob, or a part of it.
 type BlobRequest struct {
-	Ref
+	oci.Ref
 	Digest digest.Digest
 	Offset int64 // first byte
 	Length int64 // bytes; negative: to the end. 0 is not allowed
@@ -72,7 +74,7 @@ func (c *Client) openRange(ctx context.Context, q *query, r BlobRequest) (*Body,
 	// A 416 is right for a range that begins after the end. Some registries also send it for one
 	// that ends there, instead of cutting it (RFC 9110, 14.1.2).
 	pastEnd := unsatisfiable(err)
-	if err == nil || errors.Is(err, ErrNoRange) || errors.Is(err, errNotTheBlob) || errors.Is(err, ErrThrottled) || pastEnd && (r.Offset > 0 || r.Length == 1) || !plainGetMayHelp(ctx, err) {
+	if err == nil || errors.Is(err, ErrNoRange) || errors.Is(err, errNotTheBlob) || errors.Is(err, oci.ErrThrottled) || pastEnd && (r.Offset > 0 || r.Length == 1) || !plainGetMayHelp(ctx, err) {
 		return b, err
 	}
 	q.header.Del("Range")

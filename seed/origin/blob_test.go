@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // raw returns a handler that sends a status line, headers and a body exactly as given, and closes
@@ -210,9 +212,9 @@ func TestHeadBlob(t *testing.T) {
 		{name: "HEAD of the empty blob", handler: raw("200 OK\r\nContent-Length: 0", ""), digest: empty, size: 0, asked: "HEAD"},
 		{name: "no HEAD, no Range", handler: only("HEAD", status(405), raw("200 OK\r\nContent-Length: 1000", string(content))), size: 1000, asked: "HEAD GET"},
 		{name: "no HEAD, no length", handler: only("HEAD", status(405), raw("200 OK\r\nTransfer-Encoding: chunked", "1\r\nx\r\n0\r\n\r\n")), size: -1, asked: "HEAD GET"},
-		{name: "missing", handler: status(404), err: ErrNotFound, asked: "HEAD GET"},
-		{name: "denied", handler: status(403), err: ErrDenied, asked: "HEAD GET"},
-		{name: "unauthorized", handler: status(401), err: ErrUnauthorized, asked: "HEAD GET"},
+		{name: "missing", handler: status(404), err: oci.ErrNotFound, asked: "HEAD GET"},
+		{name: "denied", handler: status(403), err: oci.ErrDenied, asked: "HEAD GET"},
+		{name: "unauthorized", handler: status(401), err: oci.ErrUnauthorized, asked: "HEAD GET"},
 		{name: "broken", handler: status(500), err: ErrUnreachable, asked: "HEAD GET"},
 		{name: "empty blob without HEAD", handler: only("HEAD", status(405), raw("200 OK\r\nContent-Length: 0", "")), digest: empty, size: 0, asked: "HEAD GET"},
 		{name: "overloaded", handler: status(503), err: ErrUnreachable, asked: "HEAD"},
@@ -261,7 +263,7 @@ func TestConnectionIsReused(t *testing.T) {
 		if _, err := c.HeadBlob(context.Background(), wholeBlob()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Blob(context.Background(), missing); !errors.Is(err, ErrNotFound) {
+		if _, err := c.Blob(context.Background(), missing); !errors.Is(err, oci.ErrNotFound) {
 			t.Fatal(err)
 		}
 		b, err := c.Blob(context.Background(), wholeBlob())

@@ -12,23 +12,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/retryafter"
 	"github.com/meshd-project/meshd/seed/route"
 )
 
-// Kinds of failure, for errors.Is. An *Error matches those that apply to it.
+// Kinds of failure, for errors.Is. An *Error matches those that apply to it, and those of package oci.
 var (
-	ErrUnauthorized = errors.New("unauthorized by the origin") // 401: Error.Challenge says what credentials it needs
-	ErrDenied       = errors.New("denied by the origin")       // 403
-	ErrNotFound     = errors.New("not found at the origin")    // 404
-	ErrThrottled    = errors.New("throttled by the origin")    // 429: Error.RetryAfter
-	ErrRange        = errors.New("range not satisfiable")      // 416
-	ErrUnreachable  = errors.New("origin unreachable")         // no connection, 5xx, cut off
-	ErrNoRange      = errors.New("origin ignores ranges")      // it sent the whole blob, which was not read
-	ErrInvalid      = errors.New("invalid answer from the origin")
-	ErrRefused      = errors.New("destination not allowed") // a redirect, token realm or address that meshd does not follow
-	ErrReference    = errors.New("malformed reference")     // by the caller; nothing was sent
-	ErrClosed       = errors.New("origin client closed")
+	ErrRange       = errors.New("range not satisfiable") // 416
+	ErrUnreachable = errors.New("origin unreachable")    // no connection, 5xx, cut off
+	ErrNoRange     = errors.New("origin ignores ranges") // it sent the whole blob, which was not read
+	ErrInvalid     = errors.New("invalid answer from the origin")
+	ErrRefused     = errors.New("destination not allowed") // a redirect, token realm or address that meshd does not follow
+	ErrReference   = errors.New("malformed reference")     // by the caller; nothing was sent
+	ErrClosed      = errors.New("origin client closed")
 
 	// ErrTimeout means that the origin did not answer in time. It wraps ErrUnreachable.
 	ErrTimeout = fmt.Errorf("%w: time-out", ErrUnreachable)
@@ -112,17 +109,17 @@ func clip(s string) string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Is reports whether target is the error for e.Status, like ErrNotFound for a 404. All other
+// Is reports whether target is the error for e.Status, like oci.ErrNotFound for a 404. All other
 // errors that e wraps are found by Unwrap.
 func (e *Error) Is(target error) bool {
 	switch target {
-	case ErrUnauthorized:
+	case oci.ErrUnauthorized:
 		return e.Status == http.StatusUnauthorized && !e.redirected
-	case ErrDenied:
+	case oci.ErrDenied:
 		return e.Status == http.StatusForbidden && !e.redirected
-	case ErrNotFound:
+	case oci.ErrNotFound:
 		return e.Status == http.StatusNotFound
-	case ErrThrottled:
+	case oci.ErrThrottled:
 		return e.Status == http.StatusTooManyRequests
 	case ErrRange:
 		return e.Status == http.StatusRequestedRangeNotSatisfiable

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/route"
 )
 
@@ -51,7 +52,7 @@ func (c *Client) NewExit(defaultRegistry string, listed func(*url.URL) bool) *Ex
 		add(ep)
 	}
 	for _, r := range c.cfg.Registries {
-		ep := c.configured[Canonical(r.Host)]
+		ep := c.configured[oci.Canonical(r.Host)]
 		for _, a := range ep.addresses {
 			add((&query{ep: ep, url: ep.base}).at(a, false).ep)
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 const (
@@ -85,7 +87,7 @@ func (c *Client) sendToAddress(ctx context.Context, q *query, at *address, moreA
 	switch {
 	case err == nil:
 		at.downUntil.Store(0)
-	case ctx.Err() == nil && addressFailed(err) && !errors.Is(err, ErrThrottled): // other repositories may have limits of their own
+	case ctx.Err() == nil && addressFailed(err) && !errors.Is(err, oci.ErrThrottled): // other repositories may have limits of their own
 		at.downUntil.Store(time.Now().Add(downTime).UnixNano())
 		log.Debugw("address of the registry failed", "origin", q.ep.name, "addr", at.base.Host, "err", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // hub is a registry with two mirrors and two addresses of its own, all of which record their
@@ -59,7 +60,7 @@ func (h *hub) ask(ctx context.Context, method, authorization string) (string, []
 	if method != http.MethodGet {
 		body = strings.NewReader("{}")
 	}
-	resp, err := h.client.Do(ctx, Request{Ref: Ref{Registry: "hub.test", Repository: "x"}, Method: method, Path: "manifests/v1", Authorization: authorization, Body: body, Runtime: hostmirrors.Containerd})
+	resp, err := h.client.Do(ctx, Request{Ref: oci.Ref{Registry: "hub.test", Repository: "x"}, Method: method, Path: "manifests/v1", Authorization: authorization, Body: body, Runtime: hostmirrors.Containerd})
 	said := ""
 	if err != nil {
 		said = err.Error()

@@ -10,6 +10,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // hostMirrors has the mirrors from Config.HostMirrors that requests have used.
@@ -102,11 +103,11 @@ func (c *Client) hostMirrorsAt(ep *endpoint, runtime hostmirrors.Runtime) (out [
 	for _, m := range c.cfg.HostMirrors(ep.name, runtime) {
 		base, err := ParseAddress(m.URL)
 		if err == nil && base.Path == apiRoot {
-			name := Canonical(base.Host)
+			name := oci.Canonical(base.Host)
 			if name == ep.name && base.Scheme == "https" {
 				break // the registry itself, which gets the client's login
 			}
-			if name != ep.name && m.Server && m.Default && name == DockerHub {
+			if name != ep.name && m.Server && m.Default && name == oci.DockerHub {
 				break // unlike a company's registry, it is never a cache for others
 			}
 		}

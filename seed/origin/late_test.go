@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // A registry that needs longer for the first byte than an attempt may take is asked once. Later
@@ -88,7 +89,7 @@ func TestVeryLateAnswer(t *testing.T) {
 			}
 			return err
 		}, took: 5 * time.Minute},
-		"refused blob":          {ask: headBlob, err: ErrDenied, took: 5*time.Minute + headerTimeout/headShare},
+		"refused blob":          {ask: headBlob, err: oci.ErrDenied, took: 5*time.Minute + headerTimeout/headShare},
 		"blob, silent registry": {ask: headBlob, silent: true, err: ErrTimeout, took: headerTimeout/headShare + headerTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // After two 429s in a row, a registry gets no more such requests for as long as it asked for. Requests
@@ -32,7 +34,7 @@ func TestLimitedRequestsAreNotSent(t *testing.T) {
 			c := f.client(cfg)
 			defer c.Close()
 			ask := func(repository, method, path, auth string) error {
-				resp, err := c.Do(t.Context(), Request{Ref: Ref{testRef.Registry, repository}, Method: method, Path: path, Authorization: auth})
+				resp, err := c.Do(t.Context(), Request{Ref: oci.Ref{Registry: testRef.Registry, Repository: repository}, Method: method, Path: path, Authorization: auth})
 				if err == nil {
 					resp.Body.Close()
 				}
@@ -44,7 +46,7 @@ func TestLimitedRequestsAreNotSent(t *testing.T) {
 				}
 				err := ask("team/app", "GET", fmt.Sprint("manifests/v", i), "")
 				var e *Error
-				if !errors.Is(err, ErrThrottled) || !errors.As(err, &e) || len(e.Codes) != 1 || i > 1 && (e.RetryAfter <= 0 || e.RetryAfter > left) {
+				if !errors.Is(err, oci.ErrThrottled) || !errors.As(err, &e) || len(e.Codes) != 1 || i > 1 && (e.RetryAfter <= 0 || e.RetryAfter > left) {
 					t.Fatalf("%v", err)
 				}
 			}
@@ -192,7 +194,7 @@ func TestRefusedDownloadsFreeNoPlace(t *testing.T) {
 		var wg sync.WaitGroup
 		for range downloads {
 			wg.Go(func() {
-				if _, err := c.Blob(t.Context(), wholeBlob()); !errors.Is(err, ErrThrottled) {
+				if _, err := c.Blob(t.Context(), wholeBlob()); !errors.Is(err, oci.ErrThrottled) {
 					t.Error(err)
 				}
 			})
@@ -224,7 +226,7 @@ func TestRefusedDownloadBacksOff(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer long.Close()
-		if _, err := c.Blob(t.Context(), wholeBlob()); !errors.Is(err, ErrThrottled) {
+		if _, err := c.Blob(t.Context(), wholeBlob()); !errors.Is(err, oci.ErrThrottled) {
 			t.Error(err)
 		}
 		// The first refusal, and one more after each pause of 0.2, 2, 4 and 8 s. Then the patience ends.
@@ -265,7 +267,7 @@ func testSingle429(t *testing.T, method, where, after string) {
 	defer c.Close()
 	for i := range 12 {
 		begun := time.Now()
-		ref := Ref{testRef.Registry, fmt.Sprint("team/app", i)}
+		ref := oci.Ref{Registry: testRef.Registry, Repository: fmt.Sprint("team/app", i)}
 		resp, err := c.Do(t.Context(), Request{Ref: ref, Method: method, Path: "manifests/v1"})
 		if err == nil {
 			resp.Body.Close()

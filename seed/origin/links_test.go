@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // linkingRegistry redirects requests for blobs to a storage, by links with rising numbers.
@@ -148,7 +150,7 @@ func TestLinkIsNoPermission(t *testing.T) {
 		} {
 			r := annsRange()
 			change(&r)
-			if _, err := reg.Blob(t.Context(), r); !errors.Is(err, ErrDenied) {
+			if _, err := reg.Blob(t.Context(), r); !errors.Is(err, oci.ErrDenied) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // A client's login goes to the token server if the registry names one. Otherwise it goes to the
@@ -66,7 +68,7 @@ func TestWhereTheLoginGoes(t *testing.T) {
 		{"403 without a login", func(*tokenRegistry) http.HandlerFunc { return basicOnly(403) }, basicAuth, nil, "- Basic Basic"},
 		{"404 without a login", func(*tokenRegistry) http.HandlerFunc { return basicOnly(404) }, basicAuth, nil, "- Basic Basic"},
 		{"410 without a login", func(*tokenRegistry) http.HandlerFunc { return basicOnly(410) }, basicAuth, nil, "- Basic Basic"},
-		{"wrong login", func(*tokenRegistry) http.HandlerFunc { return basicOnly(401) }, "Basic d3Jvbmc6eA==", ErrUnauthorized, "- Basic - Basic - Basic - Basic"},
+		{"wrong login", func(*tokenRegistry) http.HandlerFunc { return basicOnly(401) }, "Basic d3Jvbmc6eA==", oci.ErrUnauthorized, "- Basic - Basic - Basic - Basic"},
 		{"token server gone", both(404, bearer, basic), basicAuth, nil, "- Basic Basic"},
 		{"token server gone, login named first", both(404, basic, bearer), basicAuth, nil, "- Basic Basic"},
 		{"token server gone, both in one line", both(404, basic+", "+bearer), basicAuth, nil, "- Basic Basic"},
@@ -74,8 +76,8 @@ func TestWhereTheLoginGoes(t *testing.T) {
 		{"token server does not know the login", both(401, bearer, basic), basicAuth, nil, "- Basic Basic"},
 		{"token server unreachable", both(0, `Bearer realm="http://gone.test/token"`, basic), basicAuth, nil, "- Basic Basic"},
 		{"token server refused", both(0, `Bearer realm="ftp://auth.test/token"`, basic), basicAuth, nil, "- Basic Basic"},
-		{"token server gone, registry does not ask for a login", both(404, bearer), basicAuth, ErrUnauthorized, "- - - -"},
-		{"token server gone, wrong login", both(404, bearer, basic), "Basic d3Jvbmc6eA==", ErrUnauthorized, "- Basic - Basic - Basic - Basic"},
+		{"token server gone, registry does not ask for a login", both(404, bearer), basicAuth, oci.ErrUnauthorized, "- - - -"},
+		{"token server gone, wrong login", both(404, bearer, basic), "Basic d3Jvbmc6eA==", oci.ErrUnauthorized, "- Basic - Basic - Basic - Basic"},
 		{"public", func(*tokenRegistry) http.HandlerFunc { return serveBlob }, basicAuth, nil, "- -"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -27,6 +27,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -253,7 +254,7 @@ func plain() Config {
 var (
 	content  = bytes.Repeat([]byte("0123456789"), 100)
 	ourBlob  = digest.FromBytes(content)
-	testRef  = Ref{Registry: "reg.test", Repository: "team/app"}
+	testRef  = oci.Ref{Registry: "reg.test", Repository: "team/app"}
 	blobPath = "/v2/team/app/blobs/" + ourBlob.String()
 )
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // mirror is what we know about a mirror of the host, or one of Registry.Mirrors. It is safe for
@@ -98,7 +99,7 @@ func (m *mirror) note(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.delivered = m.delivered || err == nil
-	wantsLogin := !m.delivered && errors.Is(err, ErrUnauthorized)
+	wantsLogin := !m.delivered && errors.Is(err, oci.ErrUnauthorized)
 	switch {
 	case addressFailed(err) || wantsLogin || errors.Is(err, ErrRefused):
 		m.setProblem(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -37,7 +38,7 @@ func TestPartsAreRightOrFail(t *testing.T) {
 		{name: "whole blob", ranges: 3, step: 7, size: 1000, hook: origintest.NoRanges, want: ErrNoParts, gets: 1},
 		{name: "400", ranges: 3, step: 7, size: 1000, hook: origintest.Status(400), want: ErrNoParts, gets: 1},
 		{name: "416", ranges: 3, step: 7, size: 1000, hook: origintest.Status(416), want: ErrNoParts, gets: 1},
-		{name: "404", ranges: 3, step: 7, size: 1000, hook: origintest.Status(404), want: ErrNotFound, gets: 1},
+		{name: "404", ranges: 3, step: 7, size: 1000, hook: origintest.Status(404), want: oci.ErrNotFound, gets: 1},
 		{name: "only the first", ranges: 3, step: 7, size: 1000, hook: editRanges(func(l []string) []string { return l[:1] }), want: ErrNoParts, gets: 1},
 		{name: "only two", ranges: 3, step: 7, size: 1000, hook: editRanges(func(l []string) []string { return l[:2] }), want: ErrNoParts, gets: 1},
 		{name: "one for all", ranges: 3, step: 7, size: 1000, hook: editRanges(func([]string) []string { return []string{"0-15"} }), want: ErrNoParts, gets: 1},

@@ -11,6 +11,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/route"
 )
 
@@ -136,7 +137,7 @@ func (c *Client) headOrGet(ctx context.Context, q *query, check func(*answer) er
 	if refusal == nil {
 		c.unsupported.works(q.ep, headRequest)
 	}
-	if refusal == nil || !plainGetMayHelp(ctx, refusal) || q.final404 && errors.Is(refusal, ErrNotFound) {
+	if refusal == nil || !plainGetMayHelp(ctx, refusal) || q.final404 && errors.Is(refusal, oci.ErrNotFound) {
 		return a, refusal
 	}
 	*q = get

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // dropConnection closes the connection without an answer.
@@ -231,7 +233,7 @@ func TestFinal404(t *testing.T) {
 	r.Final404 = true
 	_, blobErr := c.HeadBlob(t.Context(), r)
 	_, manifestErr := c.Do(t.Context(), Request{Ref: testRef, Method: http.MethodHead, Path: "manifests/v1", Final404: true})
-	if !errors.Is(blobErr, ErrNotFound) || !errors.Is(manifestErr, ErrNotFound) || asked.String() != "HH" {
+	if !errors.Is(blobErr, oci.ErrNotFound) || !errors.Is(manifestErr, oci.ErrNotFound) || asked.String() != "HH" {
 		t.Errorf("%v, %v, asked %s", blobErr, manifestErr, asked.String())
 	}
 }
@@ -308,10 +310,10 @@ func TestRangeFailsForAnotherReason(t *testing.T) {
 		want    error
 		asked   string
 	}{
-		{"missing blob", status(404), ErrNotFound, "RGRG"},
-		{"no access", status(401), ErrUnauthorized, "RGRG"},
+		{"missing blob", status(404), oci.ErrNotFound, "RGRG"},
+		{"no access", status(401), oci.ErrUnauthorized, "RGRG"},
 		{"overloaded", status(503), ErrUnreachable, "RR"},
-		{"limited", status(429), ErrThrottled, "RR"},
+		{"limited", status(429), oci.ErrThrottled, "RR"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			f := newMemNetwork(t)

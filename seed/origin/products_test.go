@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // product is a registry as its documentation and its users describe it.
@@ -188,7 +190,7 @@ func TestProducts(t *testing.T) {
 				t.Errorf("%d bytes, %v", len(got), err)
 			}
 			r.Authorization = ""
-			if _, err := c.HeadBlob(context.Background(), r); !errors.Is(err, ErrUnauthorized) {
+			if _, err := c.HeadBlob(context.Background(), r); !errors.Is(err, oci.ErrUnauthorized) {
 				t.Errorf("without a login: %v", err)
 			}
 			s.mu.Lock()

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // sendPush sends one request of a push to reg.test.
@@ -93,7 +95,7 @@ func TestPushOnce(t *testing.T) {
 		}
 	})
 	c := f.client(plain())
-	for state, want := range map[string]error{"away": nil, "busy": ErrThrottled, "": ErrUnauthorized} {
+	for state, want := range map[string]error{"away": nil, "busy": oci.ErrThrottled, "": oci.ErrUnauthorized} {
 		asked = 0
 		resp, err := c.Push(context.Background(), Request{
 			Ref: testRef, Method: "PATCH", Path: "blobs/uploads/u", RawQuery: "_state=" + state, Authorization: "Basic dTpw", Body: io.LimitReader(strings.NewReader("x"), 1),

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // query is one request to a registry, before redirects and authentication.
@@ -43,12 +44,12 @@ type query struct {
 }
 
 // query checks a reference and returns the query for a path at its registry.
-func (c *Client) query(method string, ref Ref, path, authorization string) (*query, error) {
+func (c *Client) query(method string, ref oci.Ref, path, authorization string) (*query, error) {
 	ep, err := c.endpoint(ref.Registry)
 	if err != nil {
 		return nil, badReference(method, ref, err)
 	}
-	if !ValidRepository(ref.Repository) {
+	if !oci.ValidRepository(ref.Repository) {
 		return nil, badReference(method, ref, fmt.Errorf("%w: repository %.300q", ErrReference, ref.Repository))
 	}
 	if strings.ContainsFunc(authorization, unicode.IsControl) {
@@ -98,6 +99,6 @@ func (q *query) fail(err error) *Error {
 }
 
 // badReference returns the error of a request with a malformed reference.
-func badReference(method string, ref Ref, err error) *Error {
+func badReference(method string, ref oci.Ref, err error) *Error {
 	return &Error{Registry: clip(ref.Registry), Op: method + " " + clip(ref.Repository), Err: err}
 }

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 const basicAuth = "Basic dXNlcjpnZWhlaW0=" // user:geheim
@@ -174,11 +176,11 @@ func TestErrorsAfterRedirect(t *testing.T) {
 		temporary  bool
 		challenged bool
 	}{
-		{status: 403, is: ErrUnreachable, isNot: ErrDenied, toClient: 502, temporary: true},
-		{status: 401, is: ErrUnreachable, isNot: ErrUnauthorized, toClient: 502, temporary: true},
-		{status: 404, is: ErrNotFound, isNot: ErrUnreachable, toClient: 404},
-		{status: 503, is: ErrUnreachable, isNot: ErrNotFound, toClient: 503, temporary: true},
-		{status: 429, is: ErrThrottled, isNot: ErrUnreachable, toClient: 429, temporary: true},
+		{status: 403, is: ErrUnreachable, isNot: oci.ErrDenied, toClient: 502, temporary: true},
+		{status: 401, is: ErrUnreachable, isNot: oci.ErrUnauthorized, toClient: 502, temporary: true},
+		{status: 404, is: oci.ErrNotFound, isNot: ErrUnreachable, toClient: 404},
+		{status: 503, is: ErrUnreachable, isNot: oci.ErrNotFound, toClient: 503, temporary: true},
+		{status: 429, is: oci.ErrThrottled, isNot: ErrUnreachable, toClient: 429, temporary: true},
 	} {
 		t.Run(fmt.Sprint(tt.status), func(t *testing.T) {
 			f := newMemNetwork(t)

@@ -6,33 +6,17 @@ import (
 	"net/url"
 	"regexp"
 	"strconv"
-	"strings"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Maximum lengths in bytes.
 const (
-	maxRegistry   = 255
-	maxRepository = 255
-	maxPath       = 512
+	maxRegistry = 255
+	maxPath     = 512
 )
 
-const (
-	DockerHub    = "docker.io" // the canonical name of Docker Hub
-	dockerHubAPI = "registry-1.docker.io"
-)
-
-// Ref names a repository in a registry.
-type Ref struct {
-	Registry   string `json:"registry"`   // as in an image reference: "docker.io", "harbor.example:8443"
-	Repository string `json:"repository"` // as in the API's paths: "library/alpine"
-}
-
-// String returns REGISTRY/REPOSITORY.
-func (r Ref) String() string { return r.Registry + "/" + r.Repository }
-
-// repositoryName is the grammar of distribution-spec 1.1, with capitals besides: registries of AI
-// models have them in their names.
-var repositoryName = regexp.MustCompile(`^[a-zA-Z0-9]+((\.|_|__|-+)[a-zA-Z0-9]+)*(/[a-zA-Z0-9]+((\.|_|__|-+)[a-zA-Z0-9]+)*)*$`)
+const dockerHubAPI = "registry-1.docker.io"
 
 // requestPath is the grammar of paths after a repository: "manifests/TAG", "blobs/DIGEST",
 // "tags/list", "blobs/uploads/".
@@ -40,16 +24,7 @@ var requestPath = regexp.MustCompile(`^[a-z]+(/[A-Za-z0-9_][A-Za-z0-9._:+=-]*)*/
 
 // canonicalRegistry checks the name of a registry and returns its Canonical form.
 func canonicalRegistry(registry string) (string, error) {
-	return Canonical(registry), CheckHost(registry)
-}
-
-// Canonical returns the name of a registry in lower case, and docker.io for all names of Docker Hub.
-func Canonical(registry string) string {
-	switch registry = strings.ToLower(registry); registry {
-	case "index.docker.io", dockerHubAPI, "registry.hub.docker.com":
-		return DockerHub
-	}
-	return registry
+	return oci.Canonical(registry), CheckHost(registry)
 }
 
 // hostName is a host name, or an IPv6 address in brackets, with an optional port.
@@ -75,15 +50,10 @@ func CheckHost(host string) error {
 
 // defaultBase returns the address of a registry without configuration.
 func defaultBase(registry string) *url.URL {
-	if registry == DockerHub {
+	if registry == oci.DockerHub {
 		registry = dockerHubAPI
 	}
 	return &url.URL{Scheme: "https", Host: registry, Path: apiRoot}
-}
-
-// ValidRepository reports whether a name is within the grammar and not too long.
-func ValidRepository(name string) bool {
-	return len(name) <= maxRepository && repositoryName.MatchString(name)
 }
 
 func checkPath(path string) error {

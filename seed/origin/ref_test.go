@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 func TestCanonicalRegistry(t *testing.T) {
@@ -71,7 +73,7 @@ func TestCheckRepository(t *testing.T) {
 		{"a?b", false},
 		{"ä", false},
 	} {
-		if ok := ValidRepository(tt.in); ok != tt.ok {
+		if ok := oci.ValidRepository(tt.in); ok != tt.ok {
 			t.Errorf("%q: %t", tt.in, ok)
 		}
 	}

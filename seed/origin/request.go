@@ -8,12 +8,13 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Request is a request about anything in a repository but the content of a blob: manifests, tags,
 // referrers.
 type Request struct {
-	Ref
+	oci.Ref
 	Method   string      // empty: GET
 	Path     string      // after the repository: "manifests/latest", "tags/list", "referrers/sha256:…"
 	RawQuery string      // sent as it is

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 func TestDoForwards(t *testing.T) {
@@ -98,7 +100,7 @@ func TestDoBody(t *testing.T) {
 
 // All answers but 2xx and 304 are errors, with what the registry answered.
 func TestDoStatuses(t *testing.T) {
-	sentinels := []error{ErrUnauthorized, ErrDenied, ErrNotFound, ErrThrottled, ErrRange, ErrUnreachable, ErrTimeout, ErrInvalid, ErrRefused, ErrReference, ErrNoRange}
+	sentinels := []error{oci.ErrUnauthorized, oci.ErrDenied, oci.ErrNotFound, oci.ErrThrottled, ErrRange, ErrUnreachable, ErrTimeout, ErrInvalid, ErrRefused, ErrReference, ErrNoRange}
 	for _, tt := range []struct {
 		status   int
 		is       []error
@@ -110,14 +112,14 @@ func TestDoStatuses(t *testing.T) {
 		{304, nil, 0},
 		{300, nil, 502},
 		{400, nil, 400},
-		{401, []error{ErrUnauthorized}, 401},
+		{401, []error{oci.ErrUnauthorized}, 401},
 		{402, nil, 402},
-		{403, []error{ErrDenied}, 403},
-		{404, []error{ErrNotFound}, 404},
+		{403, []error{oci.ErrDenied}, 403},
+		{404, []error{oci.ErrNotFound}, 404},
 		{405, nil, 405},
 		{408, []error{ErrTimeout, ErrUnreachable}, 504},
 		{416, []error{ErrRange}, 416},
-		{429, []error{ErrThrottled}, 429},
+		{429, []error{oci.ErrThrottled}, 429},
 		{451, nil, 451},
 		{500, []error{ErrUnreachable}, 502},
 		{501, []error{ErrUnreachable}, 501},

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 func TestRetries(t *testing.T) {
@@ -50,9 +52,9 @@ func TestRetries(t *testing.T) {
 		{name: "429 without Retry-After", answers: answers{status(429, ""), serveOK}, tries: 2, min: 100 * time.Millisecond, max: 300 * time.Millisecond},
 		{name: "429 with a Retry-After", answers: answers{status(429, "3600"), serveOK}, tries: 2, min: 100 * time.Millisecond, max: 300 * time.Millisecond},
 		{name: "429 twice with a short Retry-After", answers: answers{status(429, "1"), status(429, "1"), serveOK}, tries: 3, min: 1100 * time.Millisecond, max: 1300 * time.Millisecond},
-		{name: "429 twice with a long Retry-After", answers: answers{status(429, "3600"), status(429, "3600"), serveOK}, want: ErrThrottled, tries: 2, min: 100 * time.Millisecond, max: 300 * time.Millisecond},
+		{name: "429 twice with a long Retry-After", answers: answers{status(429, "3600"), status(429, "3600"), serveOK}, want: oci.ErrThrottled, tries: 2, min: 100 * time.Millisecond, max: 300 * time.Millisecond},
 		{name: "501", answers: answers{status(501, ""), serveOK}, want: ErrUnreachable, tries: 1},
-		{name: "404", answers: answers{status(404, ""), serveOK}, want: ErrNotFound, tries: 1},
+		{name: "404", answers: answers{status(404, ""), serveOK}, want: oci.ErrNotFound, tries: 1},
 		{name: "hangs", answers: answers{hang, serveOK}, tries: 2, min: resendTime, max: resendTime},
 		{name: "slow failures", answers: answers{late(14*time.Second, status(500, ""))}, want: ErrUnreachable, tries: 2, min: 28 * time.Second, max: 29 * time.Second},
 		{name: "caller's deadline", answers: answers{hang}, deadline: time.Second, want: context.DeadlineExceeded, tries: 1, min: time.Second, max: time.Second},

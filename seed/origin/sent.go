@@ -5,6 +5,8 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 const (
@@ -33,7 +35,7 @@ func (s sent) note(q *query, d digest.Digest, a *answer) {
 
 // Sent reports whether the registry has answered a GET for a blob with these credentials within the last
 // minute.
-func (c *Client) Sent(ref Ref, d digest.Digest, authorization string) bool {
-	at, ok := c.sent.known.Get(sentKey{Canonical(ref.Registry), ref.Repository, d, newCredential(authorization).id})
+func (c *Client) Sent(ref oci.Ref, d digest.Digest, authorization string) bool {
+	at, ok := c.sent.known.Get(sentKey{oci.Canonical(ref.Registry), ref.Repository, d, newCredential(authorization).id})
 	return ok && time.Since(at) < sentTTL
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 const (
@@ -211,7 +213,7 @@ func (r *sourceRace) fail(ctx context.Context, got sourceResult) {
 
 // deniesContent reports whether a registry has responded that it does not give the content.
 func deniesContent(err error) bool {
-	return errors.Is(err, ErrUnauthorized) || errors.Is(err, ErrDenied) || errors.Is(err, ErrNotFound)
+	return errors.Is(err, oci.ErrUnauthorized) || errors.Is(err, oci.ErrDenied) || errors.Is(err, oci.ErrNotFound)
 }
 
 // blameRunning notes which mirrors among sources have not responded in time.

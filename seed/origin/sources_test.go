@@ -16,6 +16,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -251,7 +252,7 @@ func TestRefusalDoesNotWaitLongForAMirror(t *testing.T) {
 	withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": hang, "m2": http.NotFound, "reg": refuse(401)}, func(t *testing.T, w *mirrored) {
 		began := time.Now()
 		_, err := w.client.Do(t.Context(), Request{Ref: testRef, Path: "manifests/v1", Runtime: hostmirrors.Containerd})
-		if took := time.Since(began); !errors.Is(err, ErrUnauthorized) || took != sourceHeadStart+refusalPatience {
+		if took := time.Since(began); !errors.Is(err, oci.ErrUnauthorized) || took != sourceHeadStart+refusalPatience {
 			t.Errorf("after %v: %v", took, err)
 		}
 	})
@@ -320,7 +321,7 @@ func TestBlobDoesNotWaitLongAfterARefusal(t *testing.T) {
 			withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": hang, "m2": http.NotFound, "reg": refuse(403)}, func(t *testing.T, w *mirrored) {
 				began, r := time.Now(), wholeBlob()
 				r.RegistryFirst, r.Authorization, r.Patience = row.registryFirst, row.authorization, time.Hour
-				if _, err := w.client.Blob(t.Context(), r); !errors.Is(err, ErrDenied) || time.Since(began) != row.took {
+				if _, err := w.client.Blob(t.Context(), r); !errors.Is(err, oci.ErrDenied) || time.Since(began) != row.took {
 					t.Errorf("after %v: %v", time.Since(began), err)
 				}
 			})

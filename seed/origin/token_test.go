@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // tokenRegistry is a registry that needs tokens, and its token server at auth.test.
@@ -112,8 +114,8 @@ func TestTokens(t *testing.T) {
 		{"basic", basicAuth, nil, scope + " " + basicAuth},
 		{"scheme in lower case", "basic dXNlcjpnZWhlaW0=", nil, scope + " basic dXNlcjpnZWhlaW0="},
 		{"empty basic is anonymous", "Basic Og==", nil, scope},
-		{"own token", "Bearer mine", ErrUnauthorized, ""},
-		{"own scheme", "Negotiate abc", ErrUnauthorized, ""},
+		{"own token", "Bearer mine", oci.ErrUnauthorized, ""},
+		{"own scheme", "Negotiate abc", oci.ErrUnauthorized, ""},
 		{"header injection", "Basic x\r\nX: y", ErrReference, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -162,13 +164,13 @@ func TestTokenServerFails(t *testing.T) {
 		isNot  error
 		status int // to the client
 	}{
-		{name: "token server says 401", answer: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(401) }, is: ErrUnauthorized, status: 401},
-		{name: "token server says 403", answer: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(403) }, is: ErrUnauthorized, status: 401},
-		{name: "token server says 400", answer: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(400) }, is: ErrUnauthorized, status: 401},
-		{name: "registry rejects the token", answer: func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"token":"bad"}`) }, is: ErrUnauthorized, status: 401},
-		{name: "token server broken", answer: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) }, is: ErrUnreachable, isNot: ErrUnauthorized, status: 502},
-		{name: "token server throttles", answer: func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Retry-After", "60"); w.WriteHeader(429) }, is: ErrThrottled, isNot: ErrUnauthorized, status: 429},
-		{name: "no JSON", answer: func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `<html>geheim`) }, is: ErrInvalid, isNot: ErrUnauthorized, status: 502},
+		{name: "token server says 401", answer: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(401) }, is: oci.ErrUnauthorized, status: 401},
+		{name: "token server says 403", answer: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(403) }, is: oci.ErrUnauthorized, status: 401},
+		{name: "token server says 400", answer: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(400) }, is: oci.ErrUnauthorized, status: 401},
+		{name: "registry rejects the token", answer: func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"token":"bad"}`) }, is: oci.ErrUnauthorized, status: 401},
+		{name: "token server broken", answer: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) }, is: ErrUnreachable, isNot: oci.ErrUnauthorized, status: 502},
+		{name: "token server throttles", answer: func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Retry-After", "60"); w.WriteHeader(429) }, is: oci.ErrThrottled, isNot: oci.ErrUnauthorized, status: 429},
+		{name: "no JSON", answer: func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `<html>geheim`) }, is: ErrInvalid, isNot: oci.ErrUnauthorized, status: 502},
 		{name: "no token", answer: func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"geheim":1}`) }, is: ErrInvalid, status: 502},
 		{name: "token with a line feed", answer: func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"token":"geheim\r\nX: y"}`) }, is: ErrInvalid, status: 502},
 		{name: "endless token", answer: func(w http.ResponseWriter, _ *http.Request) {
@@ -178,7 +180,7 @@ func TestTokenServerFails(t *testing.T) {
 		{name: "realm on loopback", realm: "https://127.0.0.1/token", is: ErrRefused, status: 502},
 		{name: "realm with password", realm: "https://u:geheim@auth.test/token", is: ErrRefused, status: 502},
 		{name: "realm is not a URL", realm: "https://%zz/geheim", is: ErrRefused, status: 502},
-		{name: "realm at an unknown host", realm: "https://nowhere.test/token", is: ErrUnreachable, isNot: ErrUnauthorized, status: 502},
+		{name: "realm at an unknown host", realm: "https://nowhere.test/token", is: ErrUnreachable, isNot: oci.ErrUnauthorized, status: 502},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			f := newMemNetwork(t)
@@ -422,7 +424,7 @@ func TestRefusedTokenIsNotFetchedAgain(t *testing.T) {
 					var wg sync.WaitGroup
 					for range 100 {
 						wg.Go(func() {
-							if err := pull(c, row.authorization); !errors.Is(err, ErrUnauthorized) {
+							if err := pull(c, row.authorization); !errors.Is(err, oci.ErrUnauthorized) {
 								t.Errorf("got %v", err)
 							}
 						})

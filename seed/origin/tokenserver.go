@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 const (
@@ -54,7 +56,7 @@ func (c *Client) fetchToken(ctx context.Context, ep *endpoint, ownKind addressKi
 		return token, ttl, err
 	case cred.header == "":
 		return c.askTokenServer(ctx, q)
-	case errors.Is(err, ErrUnauthorized), errors.Is(err, ErrDenied):
+	case errors.Is(err, oci.ErrUnauthorized), errors.Is(err, oci.ErrDenied):
 		return "", 0, err
 	}
 	log.Warnw("token server does not support https, and a login is never sent in clear text", "origin", ep.name, "addr", u.Host, "err", err)

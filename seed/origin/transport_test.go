@@ -22,6 +22,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // A certificate that the client does not trust is a permanent error. With the right CA file, or
@@ -150,7 +152,7 @@ func TestClientCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	resp, err := c.Do(t.Context(), Request{Ref: Ref{Registry: "harbor.test", Repository: "a"}, Path: "manifests/v1"})
+	resp, err := c.Do(t.Context(), Request{Ref: oci.Ref{Registry: "harbor.test", Repository: "a"}, Path: "manifests/v1"})
 	if err != nil {
 		t.Fatal(err)
 	}

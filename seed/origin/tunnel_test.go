@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // testTunnel has seeds that behave as their names say. All others lead to exit.
@@ -56,7 +58,7 @@ func newWalledHost(t *testing.T, registries []Registry, seeds ...string) *walled
 
 func (h *walledHost) ask(t *testing.T, tag string) (time.Duration, error) {
 	began := time.Now()
-	resp, err := h.Do(t.Context(), Request{Ref: Ref{"reg.test", "app"}, Path: "manifests/" + tag})
+	resp, err := h.Do(t.Context(), Request{Ref: oci.Ref{Registry: "reg.test", Repository: "app"}, Path: "manifests/" + tag})
 	if err == nil {
 		_, _ = io.Copy(io.Discard, resp.Body)
 		err = resp.Body.Close()
@@ -171,7 +173,7 @@ func TestExitLeadsOnlyToWhatTheOperatorAllows(t *testing.T) {
 				f.serve("https://"+row.address, row.ip, answerOK)
 				exit := f.client(Config{Registries: []Registry{
 					{Host: "reg.test", Mirrors: []string{"https://mirror.test:8443"}}, {Host: "plain.test", URL: "http://plain.test"},
-				}}).NewExit(DockerHub, func(u *url.URL) bool { return u.Host == "listed.test:443" })
+				}}).NewExit(oci.DockerHub, func(u *url.URL) bool { return u.Host == "listed.test:443" })
 				c, err := exit.Dial(t.Context(), Target{Address: row.address, Registry: row.registry})
 				if err == nil {
 					_ = c.Close()

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 func TestOnlyAHostWithoutConnectionsCountsAsUnreached(t *testing.T) {
@@ -27,7 +29,7 @@ func TestOnlyAHostWithoutConnectionsCountsAsUnreached(t *testing.T) {
 			time.Sleep(step.pause)
 			began := time.Now()
 			ctx, leave := context.WithCancel(t.Context())
-			resp, err := c.Do(WhenUnreached(ctx, leave), Request{Ref: Ref{Registry: "hub.test", Repository: "x"}, Path: "manifests/v1"})
+			resp, err := c.Do(WhenUnreached(ctx, leave), Request{Ref: oci.Ref{Registry: "hub.test", Repository: "x"}, Path: "manifests/v1"})
 			if err == nil {
 				resp.Body.Close()
 			}

@@ -54,3 +54,14 @@ func (p Platform) Choose(index []v1.Descriptor) []int {
 func spec(p v1.Platform) specs.Platform {
 	return platforms.Normalize(specs.Platform{OS: p.OS, Architecture: p.Architecture, Variant: p.Variant})
 }
+
+// Entries returns the platforms of an index in the form that Choose takes.
+func Entries(index []specs.Descriptor) []v1.Descriptor {
+	entries := make([]v1.Descriptor, len(index))
+	for i, e := range index {
+		if p := e.Platform; p != nil {
+			entries[i].Platform = &v1.Platform{OS: p.OS, Architecture: p.Architecture, Variant: p.Variant, OSVersion: p.OSVersion}
+		}
+	}
+	return entries
+}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // largeJob returns a job for a dataset with as many files as possible on 20 nodes, which lack one each.
@@ -21,7 +23,7 @@ func largeJob() (*Manager, *job) {
 	for i := range 20 {
 		members = append(members, Member{ID: peer.ID(fmt.Sprint(i)), Zone: "east"})
 	}
-	j := newJob(newID(1, 1), Request{Image: Image{Repository: Repository{Registry: "r.example", Name: "a"}, Tag: "b"}}, time.Now())
+	j := newJob(newID(1, 1), Request{Image: Image{Ref: oci.Ref{Registry: "r.example", Repository: "a"}, Tag: "b"}}, time.Now())
 	m := &Manager{jobs: map[ID]*job{j.ID: j}, byAge: []*job{j}}
 	m.assign(j, c, members)
 	for node := range members {

@@ -19,6 +19,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/dht/hosttest"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
@@ -43,19 +44,19 @@ func newOrigin(t *testing.T) *testOrigin {
 	return &testOrigin{Registry: reg, client: client}
 }
 
-func (r *testOrigin) Listed(registry string) bool {
-	return registry == "r.example" || registry == "hangs.example"
+func (r *testOrigin) Listed(ref oci.Ref) bool {
+	return ref.Registry == "r.example" || ref.Registry == "hangs.example"
 }
 
-func (r *testOrigin) Authorization(context.Context, string) (string, error) { return r.own, nil }
+func (r *testOrigin) Authorization(context.Context, oci.Ref) (string, error) { return r.own, nil }
 
-func (r *testOrigin) Manifest(ctx context.Context, repo Repository, reference, authorization string) (Document, error) {
-	ref := origin.Ref{Registry: repo.Registry, Repository: repo.Name}
+func (r *testOrigin) Manifest(ctx context.Context, repo oci.Ref, reference, authorization string) (Document, error) {
+	ref := oci.Ref{Registry: repo.Registry, Repository: repo.Repository}
 	resp, err := r.client.Do(ctx, origin.Request{Ref: ref, Path: "manifests/" + reference, Authorization: authorization})
 	switch {
-	case errors.Is(err, origin.ErrUnauthorized), errors.Is(err, origin.ErrDenied):
+	case errors.Is(err, oci.ErrUnauthorized), errors.Is(err, oci.ErrDenied):
 		return Document{}, fmt.Errorf("%w: %w", ErrDenied, err)
-	case errors.Is(err, origin.ErrNotFound):
+	case errors.Is(err, oci.ErrNotFound):
 		return Document{}, fmt.Errorf("%w: %w", ErrUnknown, err)
 	case err != nil:
 		return Document{}, err
@@ -65,25 +66,25 @@ func (r *testOrigin) Manifest(ctx context.Context, repo Repository, reference, a
 	return Document{Digest: digest.FromBytes(data), MediaType: resp.Header.Get("Content-Type"), Data: data}, err
 }
 
-func (r *testOrigin) Digest(ctx context.Context, repo Repository, tag, authorization string) (digest.Digest, error) {
+func (r *testOrigin) Digest(ctx context.Context, repo oci.Ref, tag, authorization string) (digest.Digest, error) {
 	d, err := r.Manifest(ctx, repo, tag, authorization)
 	return d.Digest, err
 }
 
-func (r *testOrigin) DigestNow(ctx context.Context, repo Repository, tag, authorization string) (digest.Digest, error) {
+func (r *testOrigin) DigestNow(ctx context.Context, repo oci.Ref, tag, authorization string) (digest.Digest, error) {
 	return r.Digest(ctx, repo, tag, authorization)
 }
 
-func (r *testOrigin) Has(ctx context.Context, repo Repository, d digest.Digest, authorization string) bool {
-	return !errors.Is(r.head(ctx, repo, d, authorization), origin.ErrNotFound)
+func (r *testOrigin) Has(ctx context.Context, repo oci.Ref, d digest.Digest, authorization string) bool {
+	return !errors.Is(r.head(ctx, repo, d, authorization), oci.ErrNotFound)
 }
 
-func (r *testOrigin) Public(ctx context.Context, repo Repository, d digest.Digest) bool {
-	return !errors.Is(r.head(ctx, repo, d, ""), origin.ErrUnauthorized)
+func (r *testOrigin) Public(ctx context.Context, repo oci.Ref, d digest.Digest) bool {
+	return !errors.Is(r.head(ctx, repo, d, ""), oci.ErrUnauthorized)
 }
 
-func (r *testOrigin) head(ctx context.Context, repo Repository, d digest.Digest, authorization string) error {
-	ref := origin.Ref{Registry: repo.Registry, Repository: repo.Name}
+func (r *testOrigin) head(ctx context.Context, repo oci.Ref, d digest.Digest, authorization string) error {
+	ref := oci.Ref{Registry: repo.Registry, Repository: repo.Repository}
 	_, err := r.client.HeadBlob(ctx, origin.BlobRequest{Ref: ref, Digest: d, Length: -1, Authorization: authorization})
 	return err
 }
@@ -148,7 +149,7 @@ type fakeBlobs struct {
 	step          time.Duration   // 0: half a second
 }
 
-func (d *fakeBlobs) Keep(_ Repository, doc Document) error {
+func (d *fakeBlobs) Keep(_ oci.Ref, doc Document) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.kept = append(d.kept, doc.Digest)
@@ -349,7 +350,7 @@ func image(t *testing.T, s string) Image {
 	return i
 }
 
-func (d *fakeBlobs) Hold(ctx context.Context, _ Repository, _ []digest.Digest) (context.Context, func()) {
+func (d *fakeBlobs) Hold(ctx context.Context, _ oci.Ref, _ []digest.Digest) (context.Context, func()) {
 	return ctx, func() {}
 }
 

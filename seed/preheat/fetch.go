@@ -23,7 +23,7 @@ const (
 // newOrder returns the order for an image with these contents.
 func newOrder(r Request, c Contents) fetchOrder {
 	// Older nodes find small files of a model by name only, as those of private ones.
-	o := fetchOrder{Repository: r.Image.Repository, Private: c.Private || r.Image.Registry == HubRegistry, Layers: c.Layers}
+	o := fetchOrder{Ref: r.Image.Ref, Private: c.Private || r.Image.Model, Layers: c.Layers}
 	o.Tag, o.Root = r.Image.Tag, c.Digest
 	if !c.Private {
 		o.Documents = slices.DeleteFunc(slices.Clone(c.Documents), func(d Document) bool { return !d.valid() })
@@ -47,10 +47,10 @@ func newOrder(r Request, c Contents) fetchOrder {
 // progress, it calls tell. Several goroutines call tell. Errors of an order to unpack wrap
 // ErrUnpack or ErrSkipped, or are those of ctx. The note is that of Node.Note.
 func (m *Manager) fetchHere(ctx context.Context, o fetchOrder, authorization string, tell func(report)) (note string, err error) {
-	ctx, release := m.blobs.Hold(ctx, o.Repository, o.manifests())
+	ctx, release := m.blobs.Hold(ctx, o.Ref, o.manifests())
 	defer release()
 	for _, d := range o.Documents {
-		if err := m.blobs.Keep(o.Repository, d); err != nil {
+		if err := m.blobs.Keep(o.Ref, d); err != nil {
 			log.Warnw("manifest not stored", "blob", d.Digest, "err", err)
 		}
 	}
@@ -93,7 +93,7 @@ func (m *Manager) noteImage(ctx context.Context, o fetchOrder, authorization str
 		call.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, openTimeout)
 			defer cancel()
-			m.cfg.Fetching(ctx, Image{o.Repository, o.Tag, o.Root}, o.Private, authorization)
+			m.cfg.Fetching(ctx, Image{o.Ref, o.Tag, o.Root}, o.Private, authorization)
 		})
 	}
 	return call.Wait
@@ -109,7 +109,7 @@ func (m *Manager) cacheHere(ctx context.Context, o fetchOrder, authorization str
 	if err != nil {
 		return err
 	}
-	return m.fetchOwn(ctx, o, newOrder(Request{Image: Image{Repository: o.Repository}}, own), authorization, tell)
+	return m.fetchOwn(ctx, o, newOrder(Request{Image: Image{Ref: o.Ref}}, own), authorization, tell)
 }
 
 // takeTurn waits until this node may work on a kept image. For other orders it returns at once.
@@ -127,7 +127,7 @@ func (o fetchOrder) forOtherPlatform() bool { return o.Platform != "" && o.Platf
 // resolveOwn returns the contents that the image of an order has for this node's platform, and the
 // Authorization header for them. It fails with ErrSkipped if there are none.
 func (m *Manager) resolveOwn(ctx context.Context, o fetchOrder, authorization string) (Contents, string, error) {
-	r := Request{Image: Image{Repository: o.Repository, Digest: o.Digest}, Platforms: []string{HostPlatform()}, Authorization: authorization}
+	r := Request{Image: Image{Ref: o.Ref, Digest: o.Digest}, Platforms: []string{HostPlatform()}, Authorization: authorization}
 	c, authorization, err := m.resolve(ctx, r)
 	if errors.Is(err, ErrPlatform) {
 		err = skipped(err)
@@ -185,16 +185,16 @@ func (m *Manager) fetchAll(ctx context.Context, o fetchOrder, authorization stri
 
 // want returns a blob of the order in the form in which Blobs gets it.
 func (o fetchOrder) want(l Layer, authorization string) Want {
-	return Want{Repository: o.Repository, Digest: l.Digest, Size: l.Size, Private: o.Private, Authorization: authorization}
+	return Want{Ref: o.Ref, Digest: l.Digest, Size: l.Size, Private: o.Private, Authorization: authorization}
 }
 
 // imageKey tells the image of an order from the others of its registry. Orders may have no tag,
 // but the last blob is the image's configuration.
 func (o fetchOrder) imageKey() string {
 	if len(o.Layers) == 0 {
-		return o.Name
+		return o.Repository
 	}
-	return o.Name + "@" + o.Layers[len(o.Layers)-1].Digest.String()
+	return o.Repository + "@" + o.Layers[len(o.Layers)-1].Digest.String()
 }
 
 func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization string, tell func(report)) {
@@ -234,18 +234,18 @@ func (m *Manager) fetchBlob(ctx context.Context, w Want, fromOwner bool, tell fu
 		case ctx.Err() != nil:
 			return
 		case errors.Is(err, ErrDenied) && w.Authorization != "":
-			if own, ok := m.operatorLogin(ctx, w.Repository.Registry, w.Authorization); ok && own != "" {
+			if own, ok := m.operatorLogin(ctx, w.Ref, w.Authorization); ok && own != "" {
 				w.Authorization = own
 				continue
 			}
 			if fromOwner {
-				log.Warnw("credentials of the operator refused, getting the blob from peers", "blob", w.Digest, "origin", w.Repository.Registry)
+				log.Warnw("credentials of the operator refused, getting the blob from peers", "blob", w.Digest, "origin", w.Ref.Registry)
 				w.Authorization = ""
 				continue
 			}
 		}
 		if attempt >= attemptsAfter(err) {
-			log.Warnw("blob not preheated", "blob", w.Digest, "origin", w.Repository.Registry, "err", err)
+			log.Warnw("blob not preheated", "blob", w.Digest, "origin", w.Ref.Registry, "err", err)
 			tell(report{State: Failed, Bytes: fetched, Reason: clip(err.Error())})
 			return
 		}

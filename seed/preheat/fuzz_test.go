@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 func FuzzParseImage(f *testing.F) {
@@ -48,7 +50,7 @@ func FuzzReadOpening(f *testing.F) {
 		if o.Fetch == nil {
 			return
 		}
-		if len(o.Fetch.Layers) > maxLayers || strings.ContainsAny(o.Fetch.Registry, "/?#@ ") || strings.Contains(o.Fetch.Name, "..") {
+		if len(o.Fetch.Layers) > maxLayers || strings.ContainsAny(o.Fetch.Registry, "/?#@ ") || strings.Contains(o.Fetch.Repository, "..") {
 			t.Fatalf("%q", s)
 		}
 		for _, l := range o.Fetch.Layers {
@@ -112,7 +114,7 @@ func FuzzResolve(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, err := resolve(t.Context(), echo(s), Image{Repository: Repository{Registry: "r.example", Name: "a/b"}, Tag: "t"}, platforms, "")
+		c, err := resolve(t.Context(), echo(s), Image{Ref: oci.Ref{Registry: "r.example", Repository: "a/b"}, Tag: "t"}, platforms, "")
 		if err != nil {
 			return
 		}
@@ -135,22 +137,22 @@ func FuzzResolve(f *testing.F) {
 // echo is a registry that returns the same manifest for every request.
 type echo string
 
-func (echo) Listed(string) bool { return true }
+func (echo) Listed(oci.Ref) bool { return true }
 
-func (echo) Authorization(context.Context, string) (string, error) { return "", nil }
+func (echo) Authorization(context.Context, oci.Ref) (string, error) { return "", nil }
 
-func (e echo) Manifest(context.Context, Repository, string, string) (Document, error) {
+func (e echo) Manifest(context.Context, oci.Ref, string, string) (Document, error) {
 	return Document{Data: []byte(e)}, nil
 }
 
-func (echo) Digest(context.Context, Repository, string, string) (digest.Digest, error) {
+func (echo) Digest(context.Context, oci.Ref, string, string) (digest.Digest, error) {
 	return "", ErrUnknown
 }
 
-func (echo) DigestNow(context.Context, Repository, string, string) (digest.Digest, error) {
+func (echo) DigestNow(context.Context, oci.Ref, string, string) (digest.Digest, error) {
 	return "", ErrUnknown
 }
 
-func (echo) Has(context.Context, Repository, digest.Digest, string) bool { return false }
+func (echo) Has(context.Context, oci.Ref, digest.Digest, string) bool { return false }
 
-func (echo) Public(context.Context, Repository, digest.Digest) bool { return true }
+func (echo) Public(context.Context, oci.Ref, digest.Digest) bool { return true }

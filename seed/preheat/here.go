@@ -16,14 +16,14 @@ func (m *Manager) Digest(ctx context.Context, i Image, now bool) (digest.Digest,
 	if _, err := m.validate(Request{Image: i}); err != nil || i.Digest != "" {
 		return i.Digest, err
 	}
-	authorization, err := m.origin.Authorization(ctx, i.Registry)
+	authorization, err := m.origin.Authorization(ctx, i.Ref)
 	if err != nil {
 		return "", err
 	}
 	if now {
-		return m.origin.DigestNow(ctx, i.Repository, i.Tag, authorization)
+		return m.origin.DigestNow(ctx, i.Ref, i.Tag, authorization)
 	}
-	return m.origin.Digest(ctx, i.Repository, i.Tag, authorization)
+	return m.origin.Digest(ctx, i.Ref, i.Tag, authorization)
 }
 
 // Has reports whether the image of a request is on this node with the digest d: unpacked if the

@@ -9,23 +9,14 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/platform"
 )
 
-// Repository names a repository in a registry.
-type Repository struct {
-	Registry string `json:"registry"` // HOST[:PORT]; docker.io is Docker Hub
-	Name     string `json:"repository"`
-}
-
-// String returns REGISTRY/REPOSITORY.
-func (r Repository) String() string { return r.Registry + "/" + r.Name }
-
-// valid checks the syntax, and that the registry has its canonical name, as in the configuration.
-func (r Repository) valid() error {
-	ok := wire.ValidOrigin(swarm.OriginRef{Registry: r.Registry, Repository: r.Name})
+// checkRef checks the syntax, and that the registry has its canonical name, as in the configuration.
+func checkRef(r oci.Ref) error {
+	ok := wire.ValidOrigin(wire.OriginOf(r)) && (r.Model || r.Repository == strings.ToLower(r.Repository))
 	if !ok || r.Registry != strings.ToLower(r.Registry) || r.Registry == name.DefaultRegistry {
 		return fmt.Errorf("%w: repository %.300q", ErrInvalid, r.String())
 	}
@@ -34,16 +25,13 @@ func (r Repository) valid() error {
 
 // Image names an image by tag, digest or both. With both, the digest counts.
 type Image struct {
-	Repository
+	oci.Ref
 	Tag    string
 	Digest digest.Digest
 }
 
 // maxImage is the maximum length of an image reference in bytes.
 const maxImage = 1024
-
-// dockerHub is the canonical name of Docker Hub.
-const dockerHub = "docker.io"
 
 // ParseImage reads an image reference as docker does: [HOST[:PORT]/]NAME[:TAG][@DIGEST]. The
 // default host is defaultRegistry, the default tag latest. It also reads the names of models
@@ -68,14 +56,14 @@ func ParseImage(s, defaultRegistry string) (Image, error) {
 	if err != nil {
 		return Image{}, fmt.Errorf("%w: image %q: want [HOST/]NAME[:TAG][@DIGEST]", ErrInvalid, s)
 	}
-	i := Image{Repository: Repository{Registry: strings.ToLower(repo.RegistryStr()), Name: repo.RepositoryStr()}, Tag: tag}
-	if i.Registry == name.DefaultRegistry || i.Registry == dockerHub {
-		i.Registry = dockerHub
-		if !strings.Contains(i.Name, "/") {
-			i.Name = "library/" + i.Name
+	i := Image{Ref: oci.Ref{Registry: strings.ToLower(repo.RegistryStr()), Repository: repo.RepositoryStr()}, Tag: tag}
+	if i.Registry == name.DefaultRegistry || i.Registry == oci.DockerHub {
+		i.Registry = oci.DockerHub
+		if !strings.Contains(i.Repository, "/") {
+			i.Repository = "library/" + i.Repository
 		}
 	}
-	if err := i.Repository.valid(); err != nil {
+	if err := checkRef(i.Ref); err != nil {
 		return Image{}, err
 	}
 	if hasDigest {
@@ -90,10 +78,10 @@ func ParseImage(s, defaultRegistry string) (Image, error) {
 
 // String returns the full reference, with its registry.
 func (i Image) String() string {
-	if i.Registry == HubRegistry {
+	if i.Model {
 		return i.modelName()
 	}
-	s := i.Repository.String()
+	s := i.Ref.String()
 	if i.Tag != "" {
 		s += ":" + i.Tag
 	}
@@ -115,7 +103,7 @@ func (i Image) runtimeName() string {
 // reference returns the digest or tag to request from the registry. The hub knows no digests of
 // manifests, so it gets both.
 func (i Image) reference() string {
-	if i.Digest != "" && i.Registry == HubRegistry {
+	if i.Digest != "" && i.Model {
 		return i.Tag + "@" + i.Digest.String()
 	}
 	if i.Digest != "" {

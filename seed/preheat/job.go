@@ -70,10 +70,10 @@ func (r Request) withDefaults() (Request, error) {
 	if len(r.Authorization) > maxAuthorization {
 		return r, fmt.Errorf("%w: authorization of %d bytes", ErrInvalid, len(r.Authorization))
 	}
-	if !r.Files.empty() && r.Image.Registry != HubRegistry {
+	if !r.Files.empty() && !r.Image.Model {
 		return r, fmt.Errorf("%w: only files of models can be selected", ErrInvalid)
 	}
-	if r.Unpack && r.Image.Registry == HubRegistry {
+	if r.Unpack && r.Image.Model {
 		return r, fmt.Errorf("%w: runtimes unpack images, not models", ErrInvalid)
 	}
 	_, err := parsePlatforms(r.Platforms)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // maxRecord is the maximum size of a job's file in bytes.
@@ -109,7 +110,7 @@ func parseJob(data []byte, id ID) (*job, error) {
 	if err := json.Unmarshal(data, &r); err != nil {
 		return nil, err
 	}
-	image, err := ParseImage(r.Image, dockerHub)
+	image, err := ParseImage(r.Image, oci.DockerHub)
 	if err != nil {
 		return nil, err
 	}

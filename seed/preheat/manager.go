@@ -17,6 +17,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/crashes"
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/share"
 )
 
@@ -162,7 +163,7 @@ func (m *Manager) Create(r Request) (Job, error) {
 // validate sets the defaults of a request and checks it.
 func (m *Manager) validate(r Request) (Request, error) {
 	r, err := r.withDefaults()
-	if name := r.Image.Registry; err == nil && !m.origin.Listed(name) {
+	if name := r.Image.Registry; err == nil && !m.origin.Listed(r.Image.Ref) {
 		err = fmt.Errorf("%w: %s is not in this node's configuration: start it with --registry %s=https://%s", ErrUnlisted, name, name, name)
 	}
 	return r, err
@@ -246,11 +247,11 @@ func (m *Manager) List() []Job {
 
 // Holding is an image that a job of this node has fetched to this node.
 type Holding struct {
-	Image    string
-	Registry string
-	Digest   digest.Digest
-	Layers   []Layer
-	Private  bool
+	Image   string
+	Ref     oci.Ref
+	Digest  digest.Digest
+	Layers  []Layer
+	Private bool
 }
 
 // Holdings returns the images that this node's own jobs have fetched to this node, the newest
@@ -262,7 +263,7 @@ func (m *Manager) Holdings() []Holding {
 	for _, j := range slices.Backward(m.byAge) {
 		fetched := slices.ContainsFunc(j.Nodes, func(n Node) bool { return n.PeerID == m.cfg.Self.ID.String() && n.State == Succeeded })
 		if fetched {
-			out = append(out, Holding{j.Image, j.request.Image.Registry, j.Digest, j.Layers, j.Private})
+			out = append(out, Holding{j.Image, j.request.Image.Ref, j.Digest, j.Layers, j.Private})
 		}
 	}
 	return out

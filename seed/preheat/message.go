@@ -7,6 +7,10 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Maximum sizes of messages in bytes.
@@ -25,7 +29,7 @@ type opening struct {
 
 // fetchOrder tells a node which blobs to fetch.
 type fetchOrder struct {
-	Repository
+	oci.Ref
 	Private   bool       `json:"private"`
 	Layers    []Layer    `json:"layers"`
 	Documents []Document `json:"documents,omitempty"` // manifests to store; public images only
@@ -87,6 +91,15 @@ const (
 	refusedFailed   = "failed"  // the node did not get the image for its own platform
 )
 
+// encoded returns the opening as it is sent.
+func (o opening) encoded() opening {
+	if o.Fetch != nil {
+		order, sent := *o.Fetch, wire.OriginOf(o.Fetch.Ref)
+		order.Ref, o.Fetch = oci.Ref{Registry: sent.Registry, Repository: sent.Repository}, &order
+	}
+	return o
+}
+
 // readOpening reads and validates the first message. Errors wrap ErrInvalid.
 func readOpening(r io.Reader) (opening, error) {
 	limited := &io.LimitedReader{R: r, N: maxOpening}
@@ -101,6 +114,7 @@ func readOpening(r io.Reader) (opening, error) {
 		return opening{}, fmt.Errorf("%w: want fetch or job", ErrInvalid)
 	}
 	if o.Fetch != nil {
+		o.Fetch.Ref = wire.RefOf(swarm.OriginRef{Registry: o.Fetch.Registry, Repository: o.Fetch.Repository})
 		return o, o.Fetch.valid()
 	}
 	return o, nil
@@ -134,7 +148,7 @@ func (d Document) valid() bool {
 
 // valid checks an order from another node.
 func (o fetchOrder) valid() error {
-	if err := o.Repository.valid(); err != nil {
+	if err := checkRef(o.Ref); err != nil {
 		return err
 	}
 	if len(o.Layers) > maxLayers || len(o.Documents) > maxManifests {

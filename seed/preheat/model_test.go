@@ -27,7 +27,7 @@ func TestParseModel(t *testing.T) {
 			}
 			continue
 		}
-		if err != nil || i.String() != want || i.Registry != HubRegistry {
+		if err != nil || i.String() != want || !i.Model {
 			t.Errorf("%s: %s, %v", text, i, err)
 		}
 		if again, err := ParseImage(i.String(), ""); err != nil || again != i {

@@ -5,6 +5,8 @@ import (
 	"io"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Document is a manifest or index. If it was requested by digest, its content has been checked
@@ -19,29 +21,29 @@ type Document struct {
 // are safe for concurrent use, end with ctx, and retry by themselves. Errors contain no secret.
 type Origin interface {
 	// Listed reports whether the operator has configured a registry. Jobs may only use those.
-	Listed(registry string) bool
+	Listed(r oci.Ref) bool
 	// Authorization returns the header with the operator's own credentials for a registry, "" if
 	// there are none.
-	Authorization(ctx context.Context, registry string) (string, error)
+	Authorization(ctx context.Context, r oci.Ref) (string, error)
 	// Manifest returns the manifest with a tag or digest. It fails with ErrUnknown if there is
 	// none, and with ErrDenied if the credentials are not sufficient.
-	Manifest(ctx context.Context, r Repository, reference, authorization string) (Document, error)
+	Manifest(ctx context.Context, r oci.Ref, reference, authorization string) (Document, error)
 	// Digest returns the digest of the manifest that a tag names now. Many nodes may ask for the same
 	// tag at the same time. Errors are those of Manifest.
-	Digest(ctx context.Context, r Repository, tag, authorization string) (digest.Digest, error)
+	Digest(ctx context.Context, r oci.Ref, tag, authorization string) (digest.Digest, error)
 	// DigestNow is like Digest, but takes an earlier answer only while the registry is away.
-	DigestNow(ctx context.Context, r Repository, tag, authorization string) (digest.Digest, error)
+	DigestNow(ctx context.Context, r oci.Ref, tag, authorization string) (digest.Digest, error)
 	// Has reports whether the registry has a blob. If it does not tell, the result is true.
-	Has(ctx context.Context, r Repository, d digest.Digest, authorization string) bool
+	Has(ctx context.Context, r oci.Ref, d digest.Digest, authorization string) bool
 	// Public reports whether a blob can be read without credentials.
-	Public(ctx context.Context, r Repository, d digest.Digest) bool
+	Public(ctx context.Context, r oci.Ref, d digest.Digest) bool
 }
 
 // Want is a blob to fetch.
 type Want struct {
-	Repository Repository
-	Digest     digest.Digest
-	Size       int64 // bytes, from the manifest; -1 if unknown
+	Ref    oci.Ref
+	Digest digest.Digest
+	Size   int64 // bytes, from the manifest; -1 if unknown
 	// Private means that the registry requires credentials for the blob, so it has its private
 	// name in the mesh. Without Authorization it is fetched from peers only.
 	Private       bool
@@ -65,7 +67,7 @@ type Blobs interface {
 	Fetch(ctx context.Context, w Want, progress func(bytes int64)) error
 	// Hold returns the context for the calls of Fetch and Reserve that bring one image. Their blobs,
 	// and the manifests with these digests, stay on disk until release is called.
-	Hold(ctx context.Context, r Repository, manifests []digest.Digest) (_ context.Context, release func())
+	Hold(ctx context.Context, r oci.Ref, manifests []digest.Digest) (_ context.Context, release func())
 	// Reserve fails with ErrNoRoom if the cache cannot hold all these blobs at once.
 	Reserve(ctx context.Context, wants []Want) error
 	// Has reports whether a blob is on disk.
@@ -73,5 +75,5 @@ type Blobs interface {
 	// Open opens a blob that is on disk.
 	Open(w Want) (Blob, error)
 	// Keep stores a public manifest on disk.
-	Keep(r Repository, d Document) error
+	Keep(r oci.Ref, d Document) error
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 const (
@@ -78,7 +80,7 @@ func (m *Manager) askOwner(ctx context.Context, q jobQuery) (Job, error) {
 func (m *Manager) askMember(ctx context.Context, n Member, q jobQuery) (Job, error) {
 	release, ok := m.queries.Try(string(n.ID))
 	if !ok {
-		return Job{}, refusal(answer{Refuse: refusedBusy}, "")
+		return Job{}, refusal(answer{Refuse: refusedBusy}, oci.Ref{})
 	}
 	defer release()
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
@@ -94,7 +96,7 @@ func (m *Manager) askMember(ctx context.Context, n Member, q jobQuery) (Job, err
 	}
 	switch {
 	case a.Refuse != "":
-		return Job{}, refusal(a, "")
+		return Job{}, refusal(a, oci.Ref{})
 	case a.Found == nil || a.Found.ID != q.ID:
 		return Job{}, fmt.Errorf("%w: answer for another job", ErrInvalid)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Patterns select files of a model by their paths, as --include and --exclude of huggingface's own
@@ -62,13 +64,8 @@ func (p Patterns) choose(c *Contents) error {
 	if p.empty() {
 		return nil
 	}
-	var m struct {
-		Layers []struct {
-			Digest      digest.Digest     `json:"digest"`
-			Annotations map[string]string `json:"annotations"`
-		} `json:"layers"`
-	}
-	if err := json.Unmarshal(c.Documents[0].Data, &m); err != nil {
+	m, err := oci.ParseManifest(c.Documents[0].Data)
+	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	wanted := make(map[digest.Digest]bool)

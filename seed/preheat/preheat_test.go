@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -149,7 +150,7 @@ func TestFailuresHaveReasons(t *testing.T) {
 // unlisted is an Origin without configured registries.
 type unlisted struct{ *testOrigin }
 
-func (unlisted) Listed(string) bool { return false }
+func (unlisted) Listed(oci.Ref) bool { return false }
 
 func TestRefusedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -269,7 +270,7 @@ func TestOperatorCredentials(t *testing.T) {
 			}
 		}
 		for _, w := range append(ns[0].blobs.wants, ns[2].blobs.wants...) {
-			if want := map[bool]string{true: "Basic own"}[w.Repository.Name == "app"]; w.Authorization != want || w.Private != (want != "") {
+			if want := map[bool]string{true: "Basic own"}[w.Ref.Repository == "app"]; w.Authorization != want || w.Private != (want != "") {
 				t.Errorf("%+v", w)
 			}
 		}

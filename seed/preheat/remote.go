@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -62,7 +63,7 @@ func (m *Manager) fetchAtOnce(ctx context.Context, to Member, o fetchOrder, tell
 		case err != nil:
 			return "", fmt.Errorf("invalid answer: %w", err)
 		case a.Refuse != "":
-			return "", refusal(a, o.Registry)
+			return "", refusal(a, o.Ref)
 		case a.Report != nil:
 			if a.Report.Bytes > 0 {
 				m.progressed.Add(to.ID.String(), time.Now())
@@ -76,17 +77,17 @@ func (m *Manager) fetchAtOnce(ctx context.Context, to Member, o fetchOrder, tell
 	}
 }
 
-// refusal converts the refusal in another node's answer to an error. registry is the one that the
+// refusal converts the refusal in another node's answer to an error. ref is the repository that the
 // request was about.
-func refusal(a answer, registry string) error {
+func refusal(a answer, ref oci.Ref) error {
 	switch a.Refuse {
 	case refusedBusy:
 		return fmt.Errorf("%w on that node", ErrBusy)
 	case refusedUnlisted:
-		if registry == HubRegistry {
+		if ref.Model {
 			return fmt.Errorf("%w on that node: its version of meshd knows no models", ErrUnlisted)
 		}
-		return fmt.Errorf("%w on that node: start it with --registry %s=https://%s", ErrUnlisted, registry, registry)
+		return fmt.Errorf("%w on that node: start it with --registry %s=https://%s", ErrUnlisted, ref.Registry, ref.Registry)
 	case refusedUnknown:
 		return ErrNotFound
 	case refusedSkipped:
@@ -116,7 +117,7 @@ func (m *Manager) open(ctx context.Context, to Member, o opening) (s network.Str
 	}
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	end = func() { stop(); _ = s.Reset() }
-	data, err := json.Marshal(o)
+	data, err := json.Marshal(o.encoded())
 	if err == nil {
 		_ = s.SetWriteDeadline(time.Now().Add(openTimeout))
 		_, err = s.Write(data)

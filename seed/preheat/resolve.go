@@ -3,16 +3,15 @@ package preheat
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/platform"
 )
 
@@ -57,18 +56,10 @@ type LeftOut struct {
 	Reason string        `json:"reason"`
 }
 
-// manifest has the fields of manifests and indexes that matter here.
-type manifest struct {
-	Manifests []v1.Descriptor `json:"manifests"`
-	Config    *v1.Descriptor  `json:"config"`
-	Layers    []v1.Descriptor `json:"layers"`
-	Blobs     []v1.Descriptor `json:"blobs"` // of artifact manifests
-}
-
 // resolver collects the contents of one image.
 type resolver struct {
 	origin        manifestSource
-	repository    Repository
+	repository    oci.Ref
 	authorization string
 	platforms     []platform.Platform    // empty: all
 	found         []bool                 // for each of platforms: an image for it was read
@@ -82,7 +73,7 @@ type resolver struct {
 // resolve reads the manifests of an image and returns its contents.
 func resolve(ctx context.Context, o manifestSource, i Image, platforms []platform.Platform, authorization string) (Contents, error) {
 	r := resolver{
-		origin: o, repository: i.Repository, authorization: authorization,
+		origin: o, repository: i.Ref, authorization: authorization,
 		platforms: platforms, found: make([]bool, len(platforms)), absent: make([]bool, len(platforms)),
 	}
 	top, err := r.fetch(ctx, i.reference())
@@ -98,7 +89,7 @@ func resolve(ctx context.Context, o manifestSource, i Image, platforms []platfor
 		return Contents{}, err
 	}
 	if authorization != "" && len(r.Layers) > 0 {
-		r.Private = !o.Public(ctx, i.Repository, r.Layers[0].Digest)
+		r.Private = !o.Public(ctx, i.Ref, r.Layers[0].Digest)
 	}
 	return r.Contents, nil
 }
@@ -119,11 +110,11 @@ func (r *resolver) fetch(ctx context.Context, reference string) (Document, error
 // addManifest adds the blobs of a manifest to the contents, or the images of an index. depth says
 // how many indexes it is nested in. The result isIndex reports whether the manifest is an index.
 func (r *resolver) addManifest(ctx context.Context, d Document, depth int) (isIndex bool, err error) {
-	var m manifest
-	if strings.HasPrefix(d.MediaType, string(types.DockerManifestSchema1)) || strings.HasPrefix(d.MediaType, string(types.DockerManifestSchema1Signed)) {
+	if oci.IsSchema1(d.MediaType) {
 		return false, fmt.Errorf("%w: %s has only a schema 1 manifest, which is obsolete and not supported: push the image again", ErrInvalid, r.repository)
 	}
-	if err := json.Unmarshal(d.Data, &m); err != nil {
+	m, err := oci.ParseManifest(d.Data)
+	if err != nil {
 		return false, fmt.Errorf("%w: manifest %s of %s is not valid JSON", ErrInvalid, d.Digest, r.repository)
 	}
 	if len(m.Manifests) > 0 {
@@ -131,9 +122,8 @@ func (r *resolver) addManifest(ctx context.Context, d Document, depth int) (isIn
 	}
 	if m.Config != nil {
 		r.images = append(r.images, partsOf(m))
-		m.Layers = append(m.Layers, *m.Config)
 	}
-	for _, desc := range append(m.Layers, m.Blobs...) {
+	for _, desc := range m.AllBlobs() {
 		if err := r.addBlob(ctx, desc); err != nil {
 			return false, err
 		}
@@ -142,17 +132,17 @@ func (r *resolver) addManifest(ctx context.Context, d Document, depth int) (isIn
 }
 
 // partsOf returns the parts of a manifest that has a configuration.
-func partsOf(m manifest) imageParts {
-	p := imageParts{config: Layer{digest.Digest(m.Config.Digest.String()), cmp.Or(max(m.Config.Size, 0), -1)}}
+func partsOf(m oci.Manifest) imageParts {
+	p := imageParts{config: Layer{m.Config.Digest, cmp.Or(max(m.Config.Size, 0), -1)}}
 	for _, l := range m.Layers {
-		p.layers = append(p.layers, Layer{digest.Digest(l.Digest.String()), l.Size})
+		p.layers = append(p.layers, Layer{l.Digest, l.Size})
 	}
 	return p
 }
 
 // addBlob adds a blob, unless it is a duplicate, empty, or not stored in the registry.
 func (r *resolver) addBlob(ctx context.Context, desc v1.Descriptor) error {
-	d := digest.Digest(desc.Digest.String())
+	d := desc.Digest
 	if err := d.Validate(); err != nil {
 		return fmt.Errorf("%w: a manifest of %s has the invalid digest %.100q", ErrInvalid, r.repository, d)
 	}
@@ -168,7 +158,7 @@ func (r *resolver) addBlob(ctx context.Context, desc v1.Descriptor) error {
 	}
 	inline := len(desc.Data) > 0 && d.Algorithm().FromBytes(desc.Data) == d
 	switch {
-	case len(desc.URLs) > 0 || !desc.MediaType.IsDistributable():
+	case oci.IsForeign(desc):
 		r.leaveOut(d, "foreign layer, which clients get from its own server")
 		return nil
 	case inline && !r.origin.Has(ctx, r.repository, d, r.authorization):
@@ -196,13 +186,16 @@ func (r *resolver) addIndex(ctx context.Context, list []v1.Descriptor, depth int
 		return fmt.Errorf("%w: %s: too many nested indexes", ErrInvalid, r.repository)
 	}
 	wanted := make([][]int, len(list)) // for each entry the positions in r.platforms
+	entries := platform.Entries(list)
 	for i, p := range r.platforms {
-		for _, entry := range p.Choose(list) {
+		for _, entry := range p.Choose(entries) {
 			wanted[entry] = append(wanted[entry], i)
 		}
 	}
 	for i, desc := range list {
-		r.offer(desc.Platform)
+		if p := entries[i].Platform; p != nil && p.OS != "unknown" {
+			r.offer(p.String())
+		}
 		if len(r.platforms) > 0 && len(wanted[i]) == 0 {
 			continue
 		}
@@ -217,13 +210,13 @@ func (r *resolver) addIndex(ctx context.Context, list []v1.Descriptor, depth int
 // that BuildKit writes for the cache of a build. wanted has the positions in r.platforms that the
 // entry is for.
 func (r *resolver) addEntry(ctx context.Context, desc v1.Descriptor, wanted []int, depth int) error {
-	if !isManifest(desc.MediaType) {
+	if !oci.IsManifest(desc.MediaType) || desc.Digest.Validate() != nil { // addBlob refuses an invalid digest
 		set(r.found, wanted)
 		return r.addBlob(ctx, desc)
 	}
 	d, err := r.fetch(ctx, desc.Digest.String())
 	if errors.Is(err, ErrUnknown) {
-		r.leaveOut(digest.Digest(desc.Digest.String()), "the registry lacks this manifest, which the index names")
+		r.leaveOut(desc.Digest, "the registry lacks this manifest, which the index names")
 		set(r.absent, wanted)
 		return nil
 	}
@@ -240,15 +233,6 @@ func (r *resolver) addEntry(ctx context.Context, desc v1.Descriptor, wanted []in
 	}
 	return err
 }
-
-// isManifest reports whether registries serve a media type as a manifest. All other types are blobs.
-func isManifest(t types.MediaType) bool {
-	return t == "" || t.IsIndex() || t.IsImage() || t.IsSchema1() || t == ociArtifactManifest
-}
-
-// ociArtifactManifest is the type of manifests that release candidates of OCI 1.1 had for what is no
-// image.
-const ociArtifactManifest = "application/vnd.oci.artifact.manifest.v1+json"
 
 func set(flags []bool, positions []int) {
 	for _, i := range positions {
@@ -275,9 +259,9 @@ func (r *resolver) checkPlatforms() error {
 }
 
 // offer records a platform that an index has, for error messages.
-func (r *resolver) offer(p *v1.Platform) {
-	if p != nil && p.OS != "unknown" && len(r.offered) < maxPlatforms && len(p.String()) <= 128 {
-		r.offered = append(r.offered, p.String())
+func (r *resolver) offer(platform string) {
+	if len(r.offered) < maxPlatforms && len(platform) <= 128 {
+		r.offered = append(r.offered, platform)
 	}
 }
 

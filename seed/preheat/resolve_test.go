@@ -9,6 +9,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Datasets have thousands of files, and each is a blob. One that is named twice counts once.
@@ -26,11 +28,11 @@ func TestManyFiles(t *testing.T) {
 	m.Config = m.Layers[0]
 	r := newOrigin(t)
 	r.push("a/b", "t", types.OCIManifestSchema1, m)
-	c, err := resolve(t.Context(), r, Image{Repository: Repository{Registry: "r.example", Name: "a/b"}, Tag: "t"}, nil, "")
+	c, err := resolve(t.Context(), r, Image{Ref: oci.Ref{Registry: "r.example", Repository: "a/b"}, Tag: "t"}, nil, "")
 	if err != nil || len(c.Layers) != files {
 		t.Fatalf("%d blobs, want %d (%v)", len(c.Layers), files, err)
 	}
-	o := newOrder(Request{Image: Image{Repository: Repository{Registry: HubRegistry, Name: "models/a"}}}, c)
+	o := newOrder(Request{Image: Image{Ref: oci.Ref{Registry: oci.ModelHub, Model: true, Repository: "models/a"}}}, c)
 	text, err := json.Marshal(opening{Fetch: &o})
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 var errTimeout = errors.New("job took longer than its time-out")
@@ -150,7 +152,7 @@ func (m *Manager) resolve(ctx context.Context, r Request) (c Contents, authoriza
 	}
 	c, err = resolve(ctx, m.origin, r.Image, platforms, authorization)
 	if errors.Is(err, ErrDenied) {
-		if own, ok := m.operatorLogin(ctx, r.Image.Registry, authorization); ok {
+		if own, ok := m.operatorLogin(ctx, r.Image.Ref, authorization); ok {
 			authorization = own
 			c, err = resolve(ctx, m.origin, r.Image, platforms, authorization)
 		}
@@ -167,15 +169,15 @@ func (m *Manager) authorization(ctx context.Context, r Request) (string, error) 
 	if r.Authorization != "" {
 		return r.Authorization, nil
 	}
-	return m.origin.Authorization(ctx, r.Image.Registry)
+	return m.origin.Authorization(ctx, r.Image.Ref)
 }
 
 // operatorLogin returns the operator's Authorization header after the registry has refused another
 // one. ok is false if the refused header was the operator's own.
-func (m *Manager) operatorLogin(ctx context.Context, registry, refused string) (header string, ok bool) {
-	own, err := m.origin.Authorization(ctx, registry)
+func (m *Manager) operatorLogin(ctx context.Context, ref oci.Ref, refused string) (header string, ok bool) {
+	own, err := m.origin.Authorization(ctx, ref)
 	if err != nil {
-		log.Warnw("credentials of the operator not readable", "origin", registry, "err", err)
+		log.Warnw("credentials of the operator not readable", "origin", ref.Registry, "err", err)
 		return "", false
 	}
 	return own, own != refused

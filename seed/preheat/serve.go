@@ -64,7 +64,7 @@ func (m *Manager) serve(ctx context.Context, s network.Stream) {
 		out.write(answer{Refuse: refusedInvalid, Reason: clip(err.Error())})
 	case o.Job != nil:
 		m.serveQuery(*o.Job, out)
-	case !m.origin.Listed(o.Fetch.Registry):
+	case !m.origin.Listed(o.Fetch.Ref):
 		out.write(answer{Refuse: refusedUnlisted})
 	default:
 		release() // orders take long, and have slots of their own
@@ -101,7 +101,7 @@ func (m *Manager) serveFetch(ctx context.Context, o fetchOrder, out *answerWrite
 	authorization := ""
 	if o.Private {
 		var err error
-		if authorization, err = m.origin.Authorization(ctx, o.Registry); err != nil {
+		if authorization, err = m.origin.Authorization(ctx, o.Ref); err != nil {
 			log.Warnw("credentials of the operator not readable", "origin", o.Registry, "err", err)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // pushHanging stores an image with many layers that all have the size hangingSize.
@@ -21,7 +23,7 @@ func (r *testOrigin) pushHanging(t *testing.T, name string) Image {
 	for n := range 2 * maxFetches {
 		layers = append(layers, descriptor{"mediaType": types.OCILayer, "digest": digest.FromString(fmt.Sprint(name, n)), "size": hangingSize})
 	}
-	r.PushManifest(i.Repository.String(), i.Tag, string(types.OCIManifestSchema1), r.push("other", "", types.OCIManifestSchema1, descriptor{"layers": layers}).Data)
+	r.PushManifest(i.Ref.String(), i.Tag, string(types.OCIManifestSchema1), r.push("other", "", types.OCIManifestSchema1, descriptor{"layers": layers}).Data)
 	return i
 }
 
@@ -72,7 +74,7 @@ func TestHangingOrdersLeaveRoomForOthers(t *testing.T) {
 		ns := startNodes(t, newOrigin(t), nodeSpec{"east", false}, nodeSpec{"east", true})
 		ns[1].blobs.hangs = hasHangingSize
 		for i := range maxAllOrders {
-			o := fetchOrder{Repository: Repository{Registry: "hangs.example", Name: "app"}, Layers: []Layer{{digest.FromString(fmt.Sprint(i)), hangingSize}}}
+			o := fetchOrder{Ref: oci.Ref{Registry: "hangs.example", Repository: "app"}, Layers: []Layer{{digest.FromString(fmt.Sprint(i)), hangingSize}}}
 			go func() { _, _ = ns[0].fetchAtOnce(t.Context(), ns[1].member, o, func(report) {}) }()
 			time.Sleep(100 * time.Millisecond)
 		}

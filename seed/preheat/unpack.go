@@ -11,6 +11,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/seed/platform"
 	"github.com/meshd-project/meshd/seed/unpack"
@@ -35,8 +36,8 @@ func (o fetchOrder) unpackImage() (Image, error) {
 	if digest.Digest(o.Unpack).Validate() == nil {
 		separator = "@"
 	}
-	i, err := ParseImage(o.Repository.String()+separator+o.Unpack, dockerHub)
-	if err == nil && (i.Repository != o.Repository || i.Registry == HubRegistry || i.reference() != o.Unpack) {
+	i, err := ParseImage(o.Ref.String()+separator+o.Unpack, oci.DockerHub)
+	if err == nil && (i.Ref != o.Ref || i.Model || i.reference() != o.Unpack) {
 		err = fmt.Errorf("%w: image %.300q", ErrInvalid, i)
 	}
 	return i, err
@@ -79,7 +80,7 @@ func (m *Manager) unpackHere(ctx context.Context, o fetchOrder, authorization st
 	if err := m.fetchOwn(ctx, o, ownOrder, authorization, tell); err != nil || has {
 		return "", err
 	}
-	i := unpack.Image{Repository: o.Repository.String(), Tag: named.Tag, Digest: o.Digest}
+	i := unpack.Image{Repository: o.Ref.String(), Tag: named.Tag, Digest: o.Digest}
 	if own.Private {
 		i.Authorization = authorization
 	}
@@ -101,7 +102,7 @@ func (m *Manager) chooseImage(ctx context.Context, o fetchOrder, images []imageP
 	if err != nil {
 		return imageParts{}, err
 	}
-	err = fmt.Errorf("%w: %s is no container image", ErrInvalid, o.Repository)
+	err = fmt.Errorf("%w: %s is no container image", ErrInvalid, o.Ref)
 	for _, image := range images {
 		config, failure := m.readConfig(ctx, o, image.config, authorization)
 		if failure != nil {
@@ -188,7 +189,7 @@ func (m *Manager) confirmTag(ctx context.Context, named Image, d digest.Digest, 
 	if named.Tag == "" {
 		return nil
 	}
-	now, err := m.origin.DigestNow(ctx, named.Repository, named.Tag, authorization)
+	now, err := m.origin.DigestNow(ctx, named.Ref, named.Tag, authorization)
 	if err == nil && now != d {
 		err = fmt.Errorf("the tag has moved meanwhile: it names %s", now)
 	}

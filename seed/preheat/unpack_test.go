@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/seed/unpack"
 )
@@ -111,7 +112,7 @@ func TestPreheatUnpacks(t *testing.T) {
 // A peer names an image by its tag or digest, and nothing else.
 func TestOrderNamesOneImage(t *testing.T) {
 	for _, bad := range []string{"v7@sha256:0", "../v7", "v7 ", "v7/x", "x:v7", "@v7", "sha256:0"} {
-		o := fetchOrder{Repository: Repository{"r.example", "app"}, Unpack: bad}
+		o := fetchOrder{Ref: oci.Ref{Registry: "r.example", Repository: "app"}, Unpack: bad}
 		if o.valid() == nil {
 			t.Errorf("%q is accepted", bad)
 		}
@@ -234,7 +235,7 @@ func TestHostDoesNotBelieveWhatPeersSayOfATag(t *testing.T) {
 		old := r.pushImage("app", "v7", "old")
 		r.pushImage("app", "v7", "new")
 		nodes, runtimes := withRuntimes(t, r, 2)
-		o := fetchOrder{Repository: Repository{"r.example", "app"}, Unpack: "v7", Digest: old.Digest}
+		o := fetchOrder{Ref: oci.Ref{Registry: "r.example", Repository: "app"}, Unpack: "v7", Digest: old.Digest}
 		if _, err := nodes[0].fetchAt(t.Context(), nodes[1].member, o, func(report) {}); !errors.Is(err, ErrUnpack) || len(runtimes[1].pulled) > 0 {
 			t.Errorf("%v, pulled %v", err, runtimes[1].pulled)
 		}

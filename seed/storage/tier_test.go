@@ -19,6 +19,7 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -155,7 +156,7 @@ func newOrigin(t *testing.T, blobs ...[]byte) testOrigin {
 }
 
 func (o testOrigin) Blob(ctx context.Context, q exchange.OriginRequest) (exchange.OriginBody, error) {
-	b, err := o.client.Blob(ctx, origin.BlobRequest{Ref: origin.Ref{Registry: "registry.example", Repository: "r"}, Digest: q.Digest, Offset: q.Off, Length: q.N})
+	b, err := o.client.Blob(ctx, origin.BlobRequest{Ref: oci.Ref{Registry: "registry.example", Repository: "r"}, Digest: q.Digest, Offset: q.Off, Length: q.N})
 	if err != nil {
 		return exchange.OriginBody{}, err
 	}

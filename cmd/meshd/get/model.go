@@ -51,7 +51,7 @@ func (m *Model) run(ctx context.Context) error {
 	if err := m.Files.Validate(); err != nil {
 		return &Error{Code: 2, Err: err}
 	}
-	repository := name.ModelRepository()
+	repository := name.Repository
 	base, commit, files, err := m.list(ctx, repository, name.Tag)
 	if err != nil {
 		return err

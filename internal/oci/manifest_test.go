@@ -1,9 +1,8 @@
-package mirror
+package oci
 
 import (
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"testing"
 
 	"github.com/opencontainers/go-digest"
@@ -18,19 +17,19 @@ func TestPartsOf(t *testing.T) {
 	nondist := desc("nondist", 5)
 	nondist.MediaType = "application/vnd.oci.image.layer.nondistributable.v1.tar+gzip"
 	dockerForeign := desc("docker foreign", 5)
-	dockerForeign.MediaType = typeDockerForeign
+	dockerForeign.MediaType = "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip"
 	subject := desc("subject", 5)
 
 	for _, c := range []struct {
 		name string
 		doc  any
-		want []part
+		want []Part
 	}{
-		{"image", v1.Manifest{Config: desc("c", 2), Layers: []v1.Descriptor{desc("l1", 10), desc("l2", 20)}}, []part{{Digest: d("l1"), Size: 10}, {Digest: d("l2"), Size: 20}, {Digest: d("c"), Size: 2}}},
-		{"index", v1.Index{Manifests: []v1.Descriptor{desc("m", 7)}}, []part{{Digest: d("m"), Size: 7}}},
-		{"artifact", map[string]any{"blobs": []v1.Descriptor{desc("b", 3)}}, []part{{Digest: d("b"), Size: 3}}},
-		{"parts that registries do not check", v1.Manifest{Config: desc("c", 2), Layers: []v1.Descriptor{foreign, nondist, dockerForeign}, Subject: &subject}, []part{{Digest: d("c"), Size: 2}}},
-		{"impossible sizes", v1.Manifest{Config: desc("c", -5), Layers: []v1.Descriptor{desc("l", 0), desc("", 0)}}, []part{{Digest: d("l"), Size: -1}, {Digest: d(""), Size: 0}, {Digest: d("c"), Size: -1}}},
+		{"image", v1.Manifest{Config: desc("c", 2), Layers: []v1.Descriptor{desc("l1", 10), desc("l2", 20)}}, []Part{{Digest: d("l1"), Size: 10}, {Digest: d("l2"), Size: 20}, {Digest: d("c"), Size: 2}}},
+		{"index", v1.Index{Manifests: []v1.Descriptor{desc("m", 7)}}, []Part{{Digest: d("m"), Size: 7, Manifest: true}}},
+		{"artifact", map[string]any{"blobs": []v1.Descriptor{desc("b", 3)}}, []Part{{Digest: d("b"), Size: 3}}},
+		{"parts that registries do not check", v1.Manifest{Config: desc("c", 2), Layers: []v1.Descriptor{foreign, nondist, dockerForeign}, Subject: &subject}, []Part{{Digest: d("c"), Size: 2}}},
+		{"impossible sizes", v1.Manifest{Config: desc("c", -5), Layers: []v1.Descriptor{desc("l", 0), desc("", 0)}}, []Part{{Digest: d("l"), Size: -1}, {Digest: d(""), Size: 0}, {Digest: d("c"), Size: -1}}},
 		{"bad digests", map[string]any{"layers": []any{map[string]any{"digest": "sha256:12"}, map[string]any{"digest": "md5:x"}}}, nil},
 		{"no object", []int{1}, nil},
 		{"wrong types", map[string]any{"layers": "x"}, nil},
@@ -40,7 +39,7 @@ func TestPartsOf(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := partsOf(data); fmt.Sprint(got) != fmt.Sprint(c.want) {
+			if got := Parts(data); fmt.Sprint(got) != fmt.Sprint(c.want) {
 				t.Fatalf("got %v, want %v", got, c.want)
 			}
 		})
@@ -49,11 +48,11 @@ func TestPartsOf(t *testing.T) {
 
 func TestPartsAreBounded(t *testing.T) {
 	var index v1.Index
-	for i := range maxParts + 1000 {
+	for i := range MaxParts + 1000 {
 		index.Manifests = append(index.Manifests, v1.Descriptor{Digest: digest.FromString(fmt.Sprint(i)), Size: 1})
 	}
 	data, _ := json.Marshal(index)
-	if n := len(partsOf(data)); n != maxParts {
+	if n := len(Parts(data)); n != MaxParts {
 		t.Fatalf("%d parts", n)
 	}
 }
@@ -64,31 +63,27 @@ func TestMediaTypeOf(t *testing.T) {
 		{"no header", "", `{"mediaType":"x/y"}`, "x/y"},
 		{"index without the field", "application/json", `{"manifests":[]}`, v1.MediaTypeImageIndex},
 		{"manifest without the field", "application/json", `{"config":{},"layers":[]}`, v1.MediaTypeImageManifest},
-		{"header", typeSchema1Signed, `{"schemaVersion":1,"fsLayers":[]}`, typeSchema1Signed},
-		{"header without meaning", "text/plain; charset=utf-8", `{}`, typeUnknown},
-		{"neither", "", `{}`, typeUnknown},
-		{"no JSON", "", `x`, typeUnknown},
-		{"header splitting", "", `{"mediaType":"x/y\r\nX: y"}`, typeUnknown},
+		{"header", TypeSchema1Signed, `{"schemaVersion":1,"fsLayers":[]}`, TypeSchema1Signed},
+		{"header without meaning", "text/plain; charset=utf-8", `{}`, TypeUnknown},
+		{"neither", "", `{}`, TypeUnknown},
+		{"no JSON", "", `x`, TypeUnknown},
+		{"header splitting", "", `{"mediaType":"x/y\r\nX: y"}`, TypeUnknown},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			h := http.Header{}
-			if c.header != "" {
-				h.Set("Content-Type", c.header)
-			}
-			if got := MediaTypeOf(h, []byte(c.body)); got != c.want {
+			if got := MediaTypeOf(c.header, []byte(c.body)); got != c.want {
 				t.Fatalf("got %q", got)
 			}
 		})
 	}
 }
 
-// FuzzParts checks that partsOf returns only valid digests, and not too many, whatever a manifest
+// FuzzParts checks that Parts returns only valid digests, and not too many, whatever a manifest
 // contains.
 func FuzzParts(f *testing.F) {
-	f.Add([]byte(`{"config":{"digest":"` + someSHA256 + `","size":1},"layers":[{"digest":"` + someSHA512 + `","urls":["x"]}]}`))
+	f.Add([]byte(`{"config":{"digest":"` + digest.FromString("").String() + `","size":1},"layers":[{"digest":"` + digest.SHA512.FromString("").String() + `","urls":["x"]}]}`))
 	f.Add([]byte(`{"manifests":[null,{}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, p := range partsOf(data) {
+		for _, p := range Parts(data) {
 			if p.Digest.Validate() != nil || p.Size < -1 {
 				t.Fatalf("part %+v", p)
 			}
