@@ -26,6 +26,7 @@ func layer(i int) Blob {
 // testSeed counts the copies that it begins.
 type testSeed struct {
 	private, far, hangs bool
+	from                time.Time // before that, no offer reaches it
 	err                 error
 	copies              atomic.Int64
 }
@@ -42,7 +43,7 @@ func start(t *testing.T, seeds ...*testSeed) *Host {
 	var ids []peer.ID
 	for i, s := range seeds {
 		h := hosts[1+i]
-		t.Cleanup(Serve(h, Seed{Private: s.private, InZone: func(peer.ID) bool { return !s.far }, Copy: func(ctx context.Context, _ peer.ID, _ Blob) error {
+		t.Cleanup(Serve(h, Seed{Private: s.private, InZone: func(peer.ID) bool { return !s.far && time.Now().After(s.from) }, Copy: func(ctx context.Context, _ peer.ID, _ Blob) error {
 			if s.copies.Add(1); s.hangs {
 				<-ctx.Done()
 			}
@@ -132,4 +133,16 @@ func FuzzOffer(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestMissedOfferIsRepeated(t *testing.T) {
+	for want, seed := range map[int64]*testSeed{1: {}, maxDeclines: {err: errors.New("full")}} {
+		synctest.Test(t, func(t *testing.T) {
+			seed.from = time.Now().Add(time.Minute)
+			start(t, seed).Offer(layer(0))
+			if time.Sleep(5 * time.Minute); seed.copies.Load() != want {
+				t.Errorf("%d copies, want %d", seed.copies.Load(), want)
+			}
+		})
+	}
 }

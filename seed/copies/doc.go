@@ -18,6 +18,7 @@
 //
 // # Failures
 //
-// A blob that a seed has not taken is offered again at its next use. Queues are bounded, and drop
-// what does not fit.
+// An offer that has found no seed, or has not reached it, is repeated until it does. One that the seed
+// declines is repeated twice, and at the next use of the blob. Queues are bounded, and drop what does
+// not fit.
 package copies

@@ -28,6 +28,10 @@ const (
 	repeatTime = time.Minute
 	// maxQueued is how many blobs may wait for one seed, and how many offers are remembered.
 	maxQueued = 4096
+	// retryTime is how long a host waits before it repeats offers that no seed has taken. It gives a blob
+	// up when seeds have declined it maxDeclines times.
+	retryTime   = 10 * time.Second
+	maxDeclines = 3
 )
 
 // Host offers blobs to the seeds of its zone. It is safe for concurrent use.
@@ -37,6 +41,8 @@ type Host struct {
 	life    context.Context // ends with Close
 	end     context.CancelFunc
 	offered *lru.Cache[offer, time.Time]
+	missed  *lru.Cache[Blob, int] // how often each was declined
+	retries sync.WaitGroup
 
 	mu     sync.Mutex         // guards queues and their blobs
 	queues map[peer.ID]*queue // each has a goroutine, which removes it when it is empty
@@ -56,16 +62,47 @@ type queue struct {
 // NewHost returns a Host. seeds returns the seeds of its zone that speak a protocol, without waiting.
 func NewHost(h host.Host, seeds func(protocol.ID) []peer.ID) *Host {
 	life, end := context.WithCancel(context.Background())
-	return &Host{
-		host: h, seeds: seeds, life: life, end: end,
+	offers := &Host{
+		missed: lrucache.New[Blob, int](maxQueued),
+		host:   h, seeds: seeds, life: life, end: end,
 		offered: lrucache.New[offer, time.Time](maxQueued), queues: make(map[peer.ID]*queue),
 	}
+	offers.retries.Go(offers.retry)
+	return offers
 }
 
 // Offer asks a seed to keep a blob that is whole on this host. It does not wait.
 func (h *Host) Offer(b Blob) {
-	for _, seed := range h.seedsFor(b) {
+	seeds := h.seedsFor(b)
+	if len(seeds) == 0 {
+		h.missed.ContainsOrAdd(b, 0)
+	}
+	for _, seed := range seeds {
 		h.enqueue(offer{seed, b})
+	}
+}
+
+// retry repeats the offers that have not reached a seed, or that it has declined, until Close.
+func (h *Host) retry() {
+	for sleep.For(h.life, retryTime) {
+		taken := map[bool]bool{false: len(h.seeds(Protocol)) > 0, true: len(h.seeds(PrivateProtocol)) > 0}
+		for _, b := range h.missed.Keys() {
+			if taken[b.Private] {
+				h.Offer(b)
+			}
+		}
+	}
+}
+
+// noteMiss notes that a seed has not taken a blob. declined is false if the offer has not reached it.
+func (h *Host) noteMiss(o offer, declined bool) {
+	h.offered.Remove(o)
+	declines, _ := h.missed.Peek(o.blob)
+	if declined {
+		declines++
+	}
+	if h.missed.Add(o.blob, declines); declines >= maxDeclines {
+		h.missed.Remove(o.blob)
 	}
 }
 
@@ -117,7 +154,9 @@ func (h *Host) sendAll(seed peer.ID) {
 		}
 		for i, b := range blobs {
 			if i >= len(kept) || !kept[i] {
-				h.offered.Remove(offer{seed, b})
+				h.noteMiss(offer{seed, b}, err == nil)
+			} else {
+				h.missed.Remove(b)
 			}
 		}
 	}
@@ -169,6 +208,7 @@ func (h *Host) Flush(ctx context.Context) {
 // Close drops all offers, and waits until their goroutines have ended.
 func (h *Host) Close() error {
 	h.end()
+	h.retries.Wait()
 	h.Flush(context.Background())
 	return nil
 }
