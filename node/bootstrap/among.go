@@ -21,7 +21,7 @@ func (b *Bootstrapper) NamedAmong(ctx context.Context, nodes []peer.AddrInfo) []
 	}
 	ctx, cancel := context.WithTimeout(ctx, identifyLimit)
 	defer cancel()
-	targets, _ := b.firstTargets(ctx, maxCompared)
+	targets, _ := b.firstTargets(ctx, maxCompared, b.resolveOrRecall)
 	found := make([]peer.ID, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {

@@ -73,6 +73,7 @@ type Bootstrapper struct {
 
 	answers    answers
 	named      named
+	lastNames  lastNames
 	firstName  firstName
 	saved      *savedMembers
 	configured atomic.Pointer[[]netip.Addr] // to which --bootstrap has led; nil if to none
@@ -98,6 +99,7 @@ func New(c Config) (*Bootstrapper, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		log.Warnw("cannot read the members of the last run", "err", err)
 	}
+	b.lastNames.parse(text)
 	b.saved = newSavedMembers(parsePeers(text, time.Now()))
 	for _, s := range c.Specs {
 		spec, err := Parse(s)

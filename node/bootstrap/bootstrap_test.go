@@ -95,7 +95,7 @@ func TestPipeAsPeersFile(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	done := make(chan error, 1)
-	go func() { _, err := new(Bootstrapper).readFile(ctx, pipe); done <- err }()
+	go func() { _, err := readFile(ctx, pipe, new(Bootstrapper).resolve); done <- err }()
 	select {
 	case err := <-done:
 		if err == nil || !strings.Contains(err.Error(), pipe+" is not a file") {

@@ -50,7 +50,7 @@ func (b *Bootstrapper) Named(ctx context.Context) []peer.ID {
 func (b *Bootstrapper) identifyAll(ctx context.Context) []peer.ID {
 	lookups, cancel := b.firstName.limit(ctx)
 	defer cancel()
-	targets, _ := b.targets(lookups)
+	targets, _ := b.firstTargets(lookups, maxTargets, b.resolveOrRecall)
 	weight := func(t target) []byte {
 		sum := sha256.Sum256([]byte(t.addr.String()))
 		return sum[:]

@@ -20,7 +20,7 @@ import (
 //	# written off TIME
 //
 // Times are in Unix seconds, ROLE is seed or node. The other lines follow if the field of Saved with
-// their name is set.
+// their name is set. The file ends with a line "# name NAME ADDRESS" for each entry of lastNames.
 const (
 	memberComment     = "# member "
 	leftComment       = "# left\n"
@@ -36,7 +36,11 @@ const seenPrecision = time.Hour
 // restart. It is nil while no member is known, so that the caller keeps the previous file.
 func (b *Bootstrapper) PeersFile() []byte {
 	b.saved.update(b.cfg.Members(), time.Now())
-	return peersText(b.saved.list())
+	text := peersText(b.saved.list())
+	if text == nil {
+		return nil
+	}
+	return append(text, b.lastNamesText()...)
 }
 
 func peersText(members []Saved) []byte {

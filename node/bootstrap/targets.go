@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,11 +30,13 @@ type target struct {
 
 // targets returns the addresses that the values of --bootstrap lead to.
 func (b *Bootstrapper) targets(ctx context.Context) ([]target, []error) {
-	return b.firstTargets(ctx, maxTargets)
+	return b.firstTargets(ctx, maxTargets, b.resolve)
 }
 
-// firstTargets is targets with another limit.
-func (b *Bootstrapper) firstTargets(ctx context.Context, limit int) (out []target, errs []error) {
+type resolveFunc func(context.Context, target) ([]target, error)
+
+// firstTargets is targets with another limit, and another way to resolve names.
+func (b *Bootstrapper) firstTargets(ctx context.Context, limit int, resolve resolveFunc) (out []target, errs []error) {
 	seen := make(map[string]bool)
 	add := func(ts []target, err error) {
 		if err != nil {
@@ -49,9 +52,9 @@ func (b *Bootstrapper) firstTargets(ctx context.Context, limit int) (out []targe
 	for _, s := range b.specs {
 		switch s.kind {
 		case kindAddr:
-			add(b.resolve(ctx, s.target))
+			add(resolve(ctx, s.target))
 		case kindFile:
-			add(b.readFile(ctx, s.path))
+			add(readFile(ctx, s.path, resolve))
 		}
 	}
 	return out, errs
@@ -77,12 +80,13 @@ func (b *Bootstrapper) resolve(ctx context.Context, t target) ([]target, error) 
 			out = append(out, target{transport, cmp.Or(t.id, id)})
 		}
 	}
+	b.lastNames.set(t.addr.String(), slices.SortedFunc(slices.Values(out), func(a, b target) int { return a.addr.Compare(b.addr) }))
 	return out, nil
 }
 
 // readFile reads one multiaddr a line. It skips empty lines and those that start with #, and
 // returns an error for each bad line beside the good ones.
-func (b *Bootstrapper) readFile(ctx context.Context, path string) ([]target, error) {
+func readFile(ctx context.Context, path string, resolve resolveFunc) ([]target, error) {
 	text, err := fileperm.ReadText(path, maxFile)
 	if err != nil {
 		return nil, err
@@ -100,7 +104,7 @@ func (b *Bootstrapper) readFile(ctx context.Context, path string) ([]target, err
 			errs = append(errs, fmt.Errorf("%s line %d: %w", path, n, err))
 			continue
 		}
-		ts, err := b.resolve(ctx, spec.target)
+		ts, err := resolve(ctx, spec.target)
 		if err != nil {
 			errs = append(errs, err)
 		}
