@@ -22,10 +22,17 @@ type agentKey struct{}
 
 // WithUserAgent returns a context for requests on behalf of a client that has this User-Agent.
 func WithUserAgent(ctx context.Context, agent string) context.Context {
-	if agent == "" || len(agent) > maxAgent {
-		return ctx
+	if len(agent) > maxAgent {
+		agent = ""
 	}
 	return context.WithValue(ctx, agentKey{}, agent)
+}
+
+func isForClient(ctx context.Context) bool { return ctx.Value(agentKey{}) != nil }
+
+func agentOf(ctx context.Context) string {
+	agent, _ := ctx.Value(agentKey{}).(string)
+	return agent
 }
 
 // agents remembers the User-Agent of a client that a registry has admitted, by the registry's name.
@@ -42,7 +49,7 @@ func (a agents) choose(ctx context.Context, registry string) string {
 	if agent, ok := a.admitted.Get(registry); ok {
 		return agent
 	}
-	if agent, ok := ctx.Value(agentKey{}).(string); ok {
+	if agent := agentOf(ctx); agent != "" {
 		return agent
 	}
 	return userAgent
@@ -53,7 +60,7 @@ func (a agents) note(ctx context.Context, registry, agent string, status int) {
 	switch {
 	case status == http.StatusForbidden:
 		a.admitted.Remove(registry)
-	case status < http.StatusBadRequest && ctx.Value(agentKey{}) != nil:
+	case status < http.StatusBadRequest && agentOf(ctx) != "":
 		a.admitted.ContainsOrAdd(registry, agent)
 	}
 }

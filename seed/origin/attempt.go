@@ -219,8 +219,8 @@ func (c *Client) tokenFor(ctx context.Context, q *query, h hop, ch map[string]st
 	return key, token, err
 }
 
-// roundTrip sends one HTTP request. The answer's body can be read until its cancel is called.
-func (c *Client) roundTrip(ctx context.Context, q *query, h hop, authorization string) (*answer, error) {
+// sendOnce sends one HTTP request. The answer's body can be read until its cancel is called.
+func (c *Client) sendOnce(ctx context.Context, q *query, h hop, authorization string) (*answer, error) {
 	w, err := q.ep.wayTo(ctx, h.url, h.allowed, q.blob)
 	if err != nil {
 		return nil, q.ep.explainAddress(h.url, err)

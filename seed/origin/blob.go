@@ -26,8 +26,8 @@ type BlobRequest struct {
 	// Patience is how long to wait for the first byte while the registry answers at /v2/; 0: no limit. The
 	// request then goes on for a while, and the next one like it gets the answer.
 	Patience time.Duration
-	// Final404 is like Request.Final404.
-	Final404 bool
+	// Final404 and Final429 are as in Request.
+	Final404, Final429 bool
 	// RegistryFirst changes the order of the sources: mirrors are asked only if the registry cannot be
 	// reached or does not send the blob, and then the last one first. It is for a blob that a mirror
 	// may have sent damaged.
@@ -252,6 +252,7 @@ func (c *Client) blobQuery(method string, r BlobRequest) (*query, error) {
 	if err != nil {
 		return nil, err
 	}
+	q.final429 = r.Final429
 	q.blob, q.patience, q.final404, q.registryFirst = true, r.Patience, r.Final404, r.RegistryFirst
 	return q, nil
 }

@@ -3,6 +3,7 @@ package origin
 import (
 	"crypto/tls"
 	"fmt"
+	"sync"
 	"time"
 
 	logging "github.com/ipfs/go-log/v2"
@@ -33,6 +34,7 @@ type Client struct {
 	contacts          contacts
 	hostMirrors       hostMirrors
 	agents            agents
+	lockouts          sync.Map // *lockout by the name of the registry
 }
 
 // New returns a client. It fails if Validate refuses cfg or a certificate file cannot be read.

@@ -61,6 +61,8 @@ type Error struct {
 	host       string // that sent the answer, if redirected
 	// retry means that the request may succeed if it is repeated at once.
 	retry bool
+	// badCredentials means that the token server has responded with a 401.
+	badCredentials bool
 }
 
 // Code is one error of an OCI error body.
@@ -115,6 +117,8 @@ func (e *Error) Is(target error) bool {
 	switch target {
 	case oci.ErrUnauthorized:
 		return e.Status == http.StatusUnauthorized && !e.redirected
+	case oci.ErrBadCredentials:
+		return e.badCredentials
 	case oci.ErrDenied:
 		return e.Status == http.StatusForbidden && !e.redirected
 	case oci.ErrNotFound:

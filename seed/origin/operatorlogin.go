@@ -13,6 +13,7 @@ import (
 	"github.com/docker/cli/cli/config/types"
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
+
 	"github.com/meshd-project/meshd/internal/fileperm"
 )
 
@@ -50,6 +51,7 @@ func (c *Client) Authorization(ctx context.Context, registry string) (string, er
 		if r.err != nil {
 			return "", fmt.Errorf("credentials of %s: %w", ep.name, r.err)
 		}
+		c.guardCredentials(ep.name, r.header)
 		return r.header, nil
 	case <-ctx.Done():
 		return "", fmt.Errorf("credentials of %s: %w", ep.name, ctx.Err())
@@ -82,6 +84,18 @@ func ReadCredentials(ctx context.Context, source, registry string) (string, erro
 		return fromLine(source, string(data))
 	}
 	return fromDockerConfig(source, data, target)
+}
+
+// maxToken is the maximum size of a file with a token in bytes.
+const maxToken = 4 << 10
+
+// ReadToken returns the Authorization header from a file with a token, as the hub for models takes it.
+func ReadToken(path string) (string, error) {
+	token, err := fileperm.ReadCredentials(path, maxToken)
+	if err != nil {
+		return "", err
+	}
+	return "Bearer " + strings.TrimSpace(string(token)), nil
 }
 
 // CheckCredentials returns the error that Authorization would return for the file with the

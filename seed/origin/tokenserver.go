@@ -37,6 +37,7 @@ func (c *Client) fetchToken(ctx context.Context, ep *endpoint, ownKind addressKi
 		header:       http.Header{"Accept": {"application/json"}},
 		cred:         cred,
 		tokenRequest: true,
+		final429:     true, // the request that needs the token decides about another try
 		patience:     tokenTimeout,
 		ownKind:      ownKind,
 	}
@@ -136,6 +137,7 @@ func isToken(s string) bool {
 // returns err, the failure of the token server.
 func tokenError(refusal *Error, err error) error {
 	if isRefusal(err) {
+		refusal.badCredentials = errors.Is(err, oci.ErrUnauthorized)
 		return refusal
 	}
 	if errors.Is(err, ErrRefused) {

@@ -1,0 +1,132 @@
+package origin
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+)
+
+// Some registries lock an account after a few wrong passwords. A seed would send an expired one for
+// every layer that any host wants.
+const (
+	maxRefusals  = 3           // in a row, after which the operator's credentials are held back
+	firstLockout = time.Minute // for so long; it doubles with each further refusal
+	maxLockout   = time.Hour
+	// Unless the credentials have worked within provenFor, requests take turns. One that gets no
+	// response holds up the next for maxTurn.
+	provenFor = 10 * time.Second
+	maxTurn   = 2 * time.Second
+)
+
+// lockout holds back the operator's credentials for one registry while it refuses them. Requests of
+// clients are never held back, even if they have the same ones. It is safe for concurrent use.
+type lockout struct {
+	header string // the credentials
+
+	mu       sync.Mutex // guards the fields below
+	accepted time.Time
+	refused  *lru.Cache[limitKey, time.Time] // the credentials may only lack the right to these
+	refusals int                             // since they were last accepted
+	until    time.Time                       // before that, nothing is sent
+	turn     context.Context                 // ends when the next request may be sent; may be nil
+}
+
+// guardCredentials notes the operator's credentials for a registry. New ones start afresh.
+func (c *Client) guardCredentials(registry, header string) {
+	if header != "" && c.lockoutOf(registry, header) == nil {
+		c.lockouts.Store(registry, &lockout{header: header, refused: lrucache.New[limitKey, time.Time](maxLimits)})
+	}
+}
+
+// lockoutOf returns nil unless header has the operator's credentials.
+func (c *Client) lockoutOf(registry, header string) *lockout {
+	stored, _ := c.lockouts.Load(registry)
+	if l, ok := stored.(*lockout); ok && l.header == header {
+		return l
+	}
+	return nil
+}
+
+// RetryCredentials lets the operator's credentials for a registry be sent once more. It is for
+// commands of the operator, who may just have mended the account.
+func (c *Client) RetryCredentials(registry string) {
+	stored, _ := c.lockouts.Load(registry)
+	if l, ok := stored.(*lockout); ok {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.until = time.Time{}
+		l.refused.Purge()
+	}
+}
+
+// roundTrip sends one HTTP request, unless its credentials are held back.
+func (c *Client) roundTrip(ctx context.Context, q *query, h hop, authorization string) (*answer, error) {
+	l := c.lockoutOf(q.ep.name, authorization)
+	if l == nil {
+		return c.sendOnce(ctx, q, h, authorization)
+	}
+	if !isForClient(ctx) {
+		end, ok := l.await(ctx, limitKeyOf(q))
+		if !ok {
+			held := Code{Code: "UNAUTHORIZED", Message: "not sent again yet, because the registry has refused this node's credentials"}
+			return nil, &Error{Registry: q.ep.name, Op: q.op(), Status: http.StatusUnauthorized, Codes: []Code{held}}
+		}
+		defer end()
+	}
+	a, err := c.sendOnce(ctx, q, h, authorization)
+	if err == nil {
+		l.note(limitKeyOf(q), a.StatusCode)
+	}
+	return a, err
+}
+
+// await waits for a request's turn. ok is false if it must not be sent.
+func (l *lockout) await(ctx context.Context, key limitKey) (end func(), ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for {
+		switch refused, _ := l.refused.Get(key); {
+		case time.Now().Before(l.until), time.Since(refused) < firstLockout:
+			return nil, false
+		case l.refusals == 0 && time.Since(l.accepted) < provenFor, ctx.Err() != nil:
+			return func() {}, true
+		case l.turn == nil || l.turn.Err() != nil:
+			turn, end := context.WithTimeout(ctx, maxTurn)
+			l.turn = turn
+			return end, true
+		}
+		turn := l.turn
+		l.mu.Unlock()
+		<-turn.Done()
+		l.mu.Lock()
+	}
+}
+
+// note takes the status of a response to the credentials.
+func (l *lockout) note(key limitKey, status int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case status == http.StatusUnauthorized:
+		last, _ := l.refused.Get(key)
+		l.refused.Add(key, time.Now())
+		if time.Now().Before(l.until) || time.Since(last) < firstLockout {
+			return // it was sent together with others
+		}
+		if l.refusals++; l.refusals >= maxRefusals {
+			l.until = time.Now().Add(min(firstLockout<<min(l.refusals-maxRefusals, 10), maxLockout))
+		}
+	case status < http.StatusBadRequest:
+		l.accepted, l.refusals, l.until = time.Now(), 0, time.Time{}
+		for _, other := range l.refused.Keys() {
+			if other.repository == key.repository {
+				l.refused.Remove(other)
+			}
+		}
+	}
+}
