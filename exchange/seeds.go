@@ -5,9 +5,10 @@ import (
 	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
 )
 
 // SeedLogins knows which seeds read private blobs for others, with credentials of their own. Only
@@ -59,26 +60,31 @@ type Used struct {
 
 // reportUse calls Config.Used if all pieces of the handle's blob are on disk.
 func (h *Handle) reportUse() {
-	w, size := h.want, h.size
+	w := h.want
 	if h.x.cfg.Used == nil || w.File || w.FromPeers || w.Origin.Zero() {
 		return
 	}
-	if p := h.pull; p != nil {
-		stored := p.state.storing()
-		if size = stored.size; stored.err != nil || stored.bytes != size {
-			return
-		}
+	if size, whole := h.Stored(); whole {
+		content, private := store.Content(w.Digest)
+		h.x.cfg.Used(Used{Digest: content, Size: size, Origin: w.Origin, Private: private, Manifest: w.Small})
 	}
-	content, private := store.Content(w.Digest)
-	h.x.cfg.Used(Used{Digest: content, Size: size, Origin: w.Origin, Private: private, Manifest: w.Small})
+}
+
+// Stored returns the size of the blob, and whether all its pieces are on disk.
+func (h *Handle) Stored() (size int64, whole bool) {
+	if h.pull == nil {
+		return h.size, true
+	}
+	stored := h.pull.state.storing()
+	return stored.size, stored.err == nil && stored.bytes == stored.size
 }
 
 // Copy brings a blob that a peer has used onto the disk, from peers only. It works like Fetch. Only
 // the peer says how large the blob is, so the caller limits its room with store.ExpectCopy.
 func (x *Exchange) Copy(ctx context.Context, from peer.ID, u Used) error {
-	w := Want{Digest: u.Digest, Size: u.Size, NoSeeds: true, FromPeers: u.Private, Class: swarm.Background, holder: from}
-	if u.Private {
-		w.Origin = u.Origin // for the blob's name
+	w := Want{Digest: u.Digest, Size: u.Size, NoSeeds: true, File: store.IsFile(u.Digest), Class: swarm.Background, holder: from}
+	if u.Private && !w.File { // the name of a file says by itself whether it is private
+		w.FromPeers, w.Origin = true, u.Origin
 	}
 	if u.Size < 0 || u.Size > swarm.MaxBlobSize {
 		return fmt.Errorf("copy %s: %d bytes: %w", u.Digest, u.Size, ErrTooLarge)

@@ -16,7 +16,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -169,9 +169,9 @@ func TestRefusalRemovesAStaleGrant(t *testing.T) {
 }
 
 // TestRefusedTagStaysRefusedInAnOutage: clients pull by tag, so that is where a revoked login gets its
-// refusal. A 401 counts for the whole repository.
+// refusal. A 401 or 403 counts for the whole repository.
 func TestRefusedTagStaysRefusedInAnOutage(t *testing.T) {
-	for refusal, layer := range map[int]int{401: 502, 403: 200} {
+	for _, refusal := range []int{401, 403} {
 		synctest.Test(t, func(t *testing.T) {
 			w, img := newPrivateWorld(t, Config{})
 			defer w.Close()
@@ -184,7 +184,7 @@ func TestRefusedTagStaysRefusedInAnOutage(t *testing.T) {
 			get(&fakeError{status: refusal}, "manifests/latest", refusal)
 			get(errNoRoute, "manifests/latest", 502)
 			get(errNoRoute, "manifests/"+img.manifest.String(), 502)
-			get(errNoRoute, "blobs/"+img.layer.String(), layer)
+			get(errNoRoute, "blobs/"+img.layer.String(), 502)
 			get(nil, "manifests/latest", 200)
 			get(errNoRoute, "manifests/latest", 200)
 			get(errNoRoute, "blobs/"+img.layer.String(), 200)
@@ -193,7 +193,7 @@ func TestRefusedTagStaysRefusedInAnOutage(t *testing.T) {
 }
 
 // TestSilentRegistry: if the registry does not answer, a client with a stale grant waits for
-// access.StalePatience, and one without gets a 504 in time.
+// names.StalePatience, and one without gets a 504 in time.
 func TestSilentRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, img := newPrivateWorld(t, Config{})
@@ -202,7 +202,7 @@ func TestSilentRegistry(t *testing.T) {
 		w.origin.silent = true
 		start := time.Now()
 		wantStatus(t, w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", good), 200)
-		if d := time.Since(start); d != access.StalePatience {
+		if d := time.Since(start); d != names.StalePatience {
 			t.Fatalf("waited %v", d)
 		}
 		start = time.Now()
@@ -355,7 +355,7 @@ func TestCachesAreBounded(t *testing.T) {
 		w.do("GET", appPath+fmt.Sprint("manifests/t", i), "Authorization", fmt.Sprint("Bearer ", i))
 		w.do("HEAD", appPath+"blobs/"+img.layer.String(), "Authorization", fmt.Sprint("Bearer x", i))
 	}
-	if g, n := w.Stats().Grants, w.manifests.tags.byName.Len(); g != 100 || n != 50 {
+	if g, n := w.Stats().Grants, len(w.Saved().Records); g != 100 || n != 50 {
 		t.Fatalf("%d grants and %d tags", g, n)
 	}
 }
@@ -380,8 +380,8 @@ func TestPublicBlobNeedsNoCredentials(t *testing.T) {
 		sent   string // Authorization that the mesh gets
 		ttl    time.Duration
 	}{
-		{"public", "", "", access.PublicTTL},
-		{"private", good, good, access.PrivateTTL},
+		{"public", "", "", names.PublicTTL},
+		{"private", good, good, names.PrivateTTL},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

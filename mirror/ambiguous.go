@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -50,16 +51,24 @@ func prefixed(ref oci.Ref) oci.Ref {
 	return oci.Ref{Registry: ref.Registry, Repository: ref.Registry + "/" + ref.Repository}
 }
 
-// isPrefixed reports whether clients ask for ref by a name that has the registry in front.
-func (s meanings) isPrefixed(ref oci.Ref) bool {
-	r, ok := s.known.Peek(prefixed(ref))
-	return ok && r.short
+// Saved returns what the resolver saves, and which repositories clients name with the registry in front.
+func (m *Mirror) Saved() names.Saved {
+	s := m.names.Saved()
+	for i, rec := range s.Records {
+		known, _ := m.meanings.known.Peek(prefixed(rec.Name.Ref))
+		s.Records[i].Prefixed = known.short
+	}
+	return s
 }
 
-// restore records a ref for which isPrefixed was true before a restart. at is when the registry
-// last answered.
-func (s meanings) restore(ref oci.Ref, at time.Time) {
-	s.known.ContainsOrAdd(prefixed(ref), meaning{short: true, at: at})
+// Restore takes in what Saved has returned before a restart.
+func (m *Mirror) Restore(s names.Saved) {
+	m.names.Restore(s)
+	for _, rec := range s.Records {
+		if rec.Prefixed {
+			m.meanings.known.ContainsOrAdd(prefixed(rec.Name.Ref), meaning{short: true, at: rec.At})
+		}
+	}
 }
 
 // serveAmbiguous answers a pull whose name can mean two repositories. The first request of a pull
@@ -118,7 +127,7 @@ func (m *Mirror) choosePushed(ctx context.Context, rq request) request {
 func (m *Mirror) exists(ctx context.Context, c caller) bool {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.ManifestTimeout)
 	defer cancel()
-	resp, err := m.origin.do(ctx, origin.Request{
+	resp, err := m.origin.Do(ctx, origin.Request{
 		Ref: c.Ref, Method: http.MethodGet, Path: "tags/list", RawQuery: "n=1", Header: http.Header{}, Authorization: c.Auth,
 	})
 	if err != nil {

@@ -122,8 +122,8 @@ func TestMeaningSurvivesARestart(t *testing.T) {
 		time.Sleep(time.Hour)
 		next := newWorld(t, Config{})
 		defer next.Close()
-		next.docs, next.manifests.docs, next.mesh, next.blobs = w.docs, w.docs, w.mesh, w.mesh
-		next.Restore(w.Tags())
+		next.succeed(w)
+		next.Restore(w.Saved())
 		next.origin.down = &fakeError{status: 503}
 		for _, reference := range []string{"1", short.manifest.String()} {
 			if rec := next.do("GET", "/v2/lab.test/app/manifests/"+reference+"?ns=lab.test"); rec.Body.String() != string(short.data) {

@@ -13,23 +13,22 @@ import (
 
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/mirror/send"
 )
 
 // serveBlob answers GET and HEAD of a blob.
 func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) error {
-	m.restored.cover(m.manifests, rq.Ref)
 	d := &delivery{m: m, r: r, rq: rq}
 	if r.Method == http.MethodHead {
-		g, err := m.access.HeadBlob(r.Context(), rq.caller, rq.digest)
+		g, err := m.names.HeadBlob(r.Context(), rq.caller, rq.digest)
 		if err != nil {
 			return err
 		}
-		size, ok := m.blobs.Stat(rq.digest)
+		size, ok := m.blobs().Stat(rq.digest)
 		if !ok {
-			size = g.Size // as the registry told it
+			size = g.Size() // as the registry told it
 		}
 		return d.send(w, size, nil)
 	}
@@ -42,6 +41,12 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 	}
 	m.bypasses.blobAllowed(blobIn{rq.Ref, rq.digest})
 	err = d.send(w, -1, func() (Blob, error) { return d.openMesh(g) })
+	if oci.IsRefusal(err) && d.sent == 0 {
+		m.names.FetchRefused(r.Context(), d.want.Want)
+		if rq.Auth != "" && !d.want.IsPrivate() { // the blob may have turned private
+			err = d.send(w, -1, func() (Blob, error) { return d.openMesh(g) })
+		}
+	}
 	if m.registryMayHelp(r, rq.Ref, err) {
 		passedOn := d.isPassedOn(err)
 		if err = d.sendFromRegistry(w, err); passedOn && d.meshMayHelp(err) {
@@ -54,15 +59,11 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 }
 
 // allowBlob returns the grant by which the client may have what it asks for by a GET.
-func (m *Mirror) allowBlob(r *http.Request, rq request) (access.Grant, error) {
+func (m *Mirror) allowBlob(r *http.Request, rq request) (names.Grant, error) {
 	if r.Header.Get("Range") == "" {
-		return m.access.AllowBlob(r.Context(), rq.caller, rq.digest)
+		return m.names.AllowBlob(r.Context(), rq.caller, rq.digest)
 	}
-	g, err := m.access.AllowRange(r.Context(), rq.caller, rq.digest)
-	if err == nil && rq.Auth == "" {
-		m.ranged.Add(blobIn{rq.Ref, rq.digest}, struct{}{})
-	}
-	return g, err
+	return m.names.AllowRange(r.Context(), rq.caller, rq.digest)
 }
 
 // delivery brings a blob to a client: from the mesh, and from the registry what the mesh does not
@@ -104,22 +105,23 @@ func (d *delivery) send(w http.ResponseWriter, size int64, open func() (Blob, er
 }
 
 // openMesh opens the blob in the mesh. The client may read it by the grant g.
-func (d *delivery) openMesh(g access.Grant) (Blob, error) {
-	ctx, rq, size := d.r.Context(), d.rq, g.SizeHint()
-	d.want = d.m.wantFor(ctx, rq.caller, rq.digest, g)
+func (d *delivery) openMesh(g names.Grant) (Blob, error) {
+	ctx, rq := d.r.Context(), d.rq
+	d.want = BlobWant{Want: d.m.names.WantFor(ctx, rq.Ref, rq.digest, g)}
+	size := d.want.Size
 	d.followed.allowed() // only now is it known whether the repository is public
 	if d.want.Ranges = wantedRanges(d.r.Header, rq.digest, size); d.want.Ranges != nil {
 		d.want.Off, d.want.Len = d.want.Ranges[0].Off, d.want.Ranges[0].Len
 	}
 	d.want.ToEnd = d.want.Len > 0 && isOpenRange(d.r.Header.Get("Range"))
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
-	d.want.RegistryAway, d.want.ListsMirrors = d.registryFailed || d.m.access.Away(rq.Ref), rq.listsMirrors
+	d.want.RegistryAway, d.want.ListsMirrors = d.registryFailed || d.m.names.Away(rq.Ref), rq.listsMirrors
 	blob, err := d.awaitOpen(ctx)
 	if errors.Is(err, oci.ErrCorrupt) && size >= 0 {
 		// The size was only a hint. The manifest may be wrong, or just that one response.
 		d.want.Size, d.want.Off, d.want.Len, d.want.Ranges = -1, 0, 0, nil
 		if blob, err = d.awaitOpen(ctx); err != nil || blob.Size() != size {
-			d.m.access.ForgetSize(rq.caller, rq.digest, g)
+			d.m.names.ForgetSize(rq.asked(), g)
 		}
 	}
 	if err != nil {
@@ -135,7 +137,7 @@ func (d *delivery) openMesh(g access.Grant) (Blob, error) {
 // awaitOpen opens d.want in the mesh, unless that stalls.
 func (d *delivery) awaitOpen(ctx context.Context) (blob Blob, err error) {
 	err = d.watchdog().watch(ctx, nil, func(ctx context.Context, _ io.Writer) error {
-		blob, err = d.m.blobs.Open(ctx, d.want)
+		blob, err = d.m.blobs().Open(ctx, d.want)
 		return err
 	})
 	return blob, err
@@ -152,8 +154,8 @@ func (d *delivery) watchdog() watchdog {
 	if !d.direct {
 		dog.expects = func(ctx context.Context) bool {
 			want := want
-			want.RegistryAway = d.m.access.Away(d.rq.Ref)
-			return d.m.blobs.Expects(ctx, want)
+			want.RegistryAway = d.m.names.Away(d.rq.Ref)
+			return d.m.blobs().Expects(ctx, want)
 		}
 	}
 	return dog
@@ -168,20 +170,12 @@ func clientPatience(r *http.Request) time.Duration {
 	return time.Hour
 }
 
-// wantFor returns what the mesh is asked for if a caller may read a blob by the grant g.
-func (m *Mirror) wantFor(ctx context.Context, c caller, d digest.Digest, g access.Grant) BlobWant {
-	if g.Word != nil {
-		return vouchedWant(c.Ref, d, g.SizeHint(), *g.Word)
-	}
-	return BlobWant{Ref: c.Ref, Digest: d, Size: g.SizeHint(), Authorization: m.access.BlobCredentials(ctx, c, d, g)}
-}
-
 // confirm makes sure that the caller's repository has the wanted blob, if that is private.
-func (m *Mirror) confirm(ctx context.Context, c caller, want BlobWant, g access.Grant) error {
-	if _, public := m.blobs.Stat(want.Digest); want.Authorization == "" || public {
+func (m *Mirror) confirm(ctx context.Context, c caller, want BlobWant, g names.Grant) error {
+	if _, public := m.blobs().Stat(want.Digest); want.Authorization == "" || public {
 		return nil
 	}
-	return m.access.ConfirmBlob(ctx, c, want.Digest, g)
+	return m.names.ConfirmBlob(ctx, c, want.Digest, g)
 }
 
 // wantedRanges returns the ranges that a request asks for, or nil if it asks for the whole blob. size

@@ -19,6 +19,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -148,7 +149,7 @@ func TestBlobWant(t *testing.T) {
 	auth := []string{"Authorization", "Bearer me"}
 	w.do("GET", appPath+"manifests/latest", auth...)
 	w.do("GET", appPath+"blobs/"+img.layer.String(), auth...)
-	want := BlobWant{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Size: 777, Authorization: "Bearer me"}
+	want := BlobWant{Want: names.Want{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Size: 777, Authorization: "Bearer me"}}
 	if len(w.mesh.wants) != 1 || !reflect.DeepEqual(w.mesh.wants[0], want) {
 		t.Fatalf("%+v", w.mesh.wants)
 	}

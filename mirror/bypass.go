@@ -9,10 +9,12 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // A snapshotter such as stargz or SOCI fetches layers in containerd's place, with settings and
@@ -27,6 +29,12 @@ const (
 	// containerd may fetch the manifests of other platforms beside the layers of its own.
 	layerLead = time.Minute
 )
+
+// blobIn is a blob in a repository.
+type blobIn struct {
+	ref    oci.Ref
+	digest digest.Digest
+}
 
 // bypassWatch finds the repositories whose layers containerd does not get here. It is bounded and
 // safe for concurrent use.
@@ -45,11 +53,11 @@ func newBypassWatch() *bypassWatch {
 }
 
 // manifestServed is called for each GET of a manifest. containerd sends one only for a new image.
-func (b *bypassWatch) manifestServed(r *http.Request, ref oci.Ref, doc document) {
+func (b *bypassWatch) manifestServed(r *http.Request, ref oci.Ref, doc names.Document) {
 	if !strings.HasPrefix(r.UserAgent(), "containerd/") {
 		return
 	}
-	parts, ok := imagePartsOf(doc.data)
+	parts, ok := imagePartsOf(doc.Data)
 	if !ok || len(parts.layers) == 0 {
 		return
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // Config holds what an operator may tune. A zero field means its default.
@@ -60,8 +60,8 @@ type Config struct {
 	// Vouch has patterns REGISTRY/REPOSITORY, with * for any text in the repository. For these, trusted
 	// nodes answer in the registry's place.
 	Vouch []string
-	// MaxGrants is how many permissions are kept in memory, about 150 bytes each. A new one
-	// replaces the least recently used. Default 65536.
+	// MaxGrants is how many permissions and refusals are kept in memory, about 300 bytes each. A new
+	// one replaces the least recently used. Default 65536.
 	MaxGrants int
 	// MaxTags is for how many tags the mirror remembers the manifest, and for how many manifests
 	// the repository. Default 4096.
@@ -95,11 +95,10 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Access returns the part of the configuration that package access needs, with its defaults.
-func (c Config) Access() access.Config {
-	c = c.withDefaults()
-	return access.Config{
-		GrantTTL: c.GrantTTL, RefusalTTL: c.RefusalTTL, StaleTTL: c.StaleTTL, StalePrivateTTL: c.StalePrivateTTL,
-		Patience: c.ManifestTimeout, MaxGrants: c.MaxGrants, Vouch: c.Vouch,
+// forNames returns the part of the configuration that the resolver needs.
+func (c Config) forNames() names.Config {
+	return names.Config{
+		GrantTTL: c.GrantTTL, RefusalTTL: c.RefusalTTL, StaleTTL: c.StaleTTL, StalePrivateTTL: c.StalePrivateTTL, TagTTL: c.TagTTL, TagShare: c.TagShare,
+		Timeout: c.ManifestTimeout, ManifestMax: c.ManifestMax, MaxGrants: c.MaxGrants, MaxTags: c.MaxTags, Vouch: c.Vouch, DefaultRegistry: c.DefaultRegistry,
 	}
 }

@@ -1,13 +1,11 @@
 package mirror
 
 import (
-	"cmp"
-	"fmt"
 	"net/http"
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // serveRepository answers a pull from the repository rq.Ref, and chooses the credentials for it.
@@ -28,8 +26,8 @@ func (m *Mirror) serveOrChallenge(w http.ResponseWriter, r *http.Request, rq req
 	// Other clients, such as curl, may not answer a challenge. They get one only in place of an error.
 	rq.loginNext = strings.Contains(r.UserAgent(), "containerd") || strings.HasPrefix(r.UserAgent(), "buildkit/")
 	err := m.serveAnonymously(w, r, rq)
-	if m.access.LoginMayHelp(rq.Ref, err) && problemOf(err, rq).status >= http.StatusTooManyRequests {
-		return tryLogin(err)
+	if m.names.LoginMayHelp(rq.Ref, err) && problemOf(err, rq).status >= http.StatusTooManyRequests {
+		return names.TryLogin(err)
 	}
 	return err
 }
@@ -38,29 +36,34 @@ func (m *Mirror) serveOrChallenge(w http.ResponseWriter, r *http.Request, rq req
 // used only if the registry refuses or limits anonymous access, or has granted the same content to
 // this login before.
 func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq request) error {
-	if m.loginWorked(rq) {
-		return m.serveEndpoint(w, r, rq)
-	}
-	limited := m.access.Limited(rq.Ref, rq.kind())
+	worked := m.names.LoginWorked(rq.Auth, rq.asked())
+	anonymousLast := worked || m.names.Limited(rq.asked())
 	var err error
-	if !limited {
+	if !anonymousLast {
 		first := rq
-		first.loginNext = true
-		err = m.serveAnonymously(w, r, first)
-		if limited = oci.IsLimit(err); !limited && !oci.IsRefusal(err) {
+		first.loginNext, first.nextLogin = true, rq.Auth
+		if err = m.serveAnonymously(w, r, first); !oci.IsLimit(err) && !oci.IsRefusal(err) {
 			return err
 		}
+		anonymousLast = oci.IsLimit(err) || oci.IsGone(err) && m.names.Vouches(rq.Ref)
 	}
-	if m.logins.MayUse(rq.caller) {
-		if err = m.serveEndpoint(w, r, rq); err == nil {
+	if worked || m.logins.MayUse(rq.caller) {
+		if err = m.serveEndpoint(w, r, rq); err == nil && !worked {
 			m.logins.Accepted(rq.caller)
 		}
-		if status := oci.Status(err); status != http.StatusUnauthorized && status != http.StatusForbidden {
+		if !oci.IsRefusal(err) || oci.IsGone(err) && !m.names.IsPublic(rq.asked()) {
 			return err
 		}
 	}
-	if limited { // a useless login must not be worse than none
-		return m.serveAnonymously(w, r, rq)
+	if !anonymousLast {
+		return err
+	}
+	// A useless login must not be worse than none. And if the image is gone, anonymous clients lose it too.
+	if oci.IsGone(err) {
+		rq.loginNext, rq.nextLogin = true, rq.Auth // no earlier response may overrule the 404
+	}
+	if last := m.serveAnonymously(w, r, rq); last == nil || !worked && !oci.IsGone(err) {
+		return last
 	}
 	return err
 }
@@ -68,33 +71,9 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 func (m *Mirror) serveAnonymously(w http.ResponseWriter, r *http.Request, rq request) error {
 	rq.Auth = ""
 	err := m.serveEndpoint(w, r, rq)
-	m.access.AnonymousFailed(rq.Ref, rq.kind(), err)
+	m.names.NoteLimit(rq.asked(), err)
 	return err
 }
-
-// loginWorked reports whether the registry has given this login the same content before. For a
-// tag, that is the last manifest that it named.
-func (m *Mirror) loginWorked(rq request) bool {
-	d := rq.digest
-	if rq.tag != "" {
-		t, _ := m.manifests.tags.get(rq.Ref, rq.tag, rq.runtime)
-		subject, _ := subjectOf("manifests/" + rq.tag)
-		d = cmp.Or(t.Digest, subject)
-	}
-	_, ok := m.access.OwnGrant(rq.caller, d)
-	return ok
-}
-
-// kind returns towards which limit of the registry a request counts.
-func (rq request) kind() access.Kind {
-	if rq.endpoint == endpointBlob {
-		return access.Blobs
-	}
-	return access.Manifests
-}
-
-// tryLogin returns the error that challenges a client because of cause.
-func tryLogin(cause error) error { return fmt.Errorf("%w: %w", access.ErrTryLogin, cause) }
 
 // Unchallenged marks a request whose client cannot get tokens of the mirror. It gets a 401 only if
 // the registry has sent one.

@@ -10,7 +10,7 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -76,7 +76,7 @@ func TestChallengeWhileTheRegistryIsSilent(t *testing.T) {
 		w.origin.silent = true
 		start := time.Now()
 		wantStatus(t, w.asContainerd(t, "HEAD", "manifests/latest", basic("me:secret")), 200)
-		if took := time.Since(start); took != access.StalePatience {
+		if took := time.Since(start); took != names.StalePatience {
 			t.Errorf("took %v", took)
 		}
 		wantStatus(t, w.asContainerd(t, "HEAD", "manifests/latest", basic("me:wrong")), 502)
@@ -146,7 +146,10 @@ func TestPrivateIndexIsPulledAgainInAnOutage(t *testing.T) {
 			for _, path := range []string{"manifests/multi", "manifests/" + img.manifest.String(), "blobs/" + img.layer.String()} {
 				wantStatus(t, w.do("GET", appPath+path, "Authorization", token), 200)
 			}
-			w.manifests.private.Purge()
+			for i := 0; i < 200 && down == nil; i++ { // these push the manifests out of memory
+				other := w.addImage(w.origin.repo("h.example", "team/app"), "other", 2000+i)
+				wantStatus(t, w.do("GET", appPath+"manifests/"+other.manifest.String(), "Authorization", token), 200)
+			}
 			time.Sleep(time.Hour)
 		}
 	})

@@ -9,52 +9,38 @@
 //	serve             mirror.go    bounds the requests of each repository, chooses pull or push
 //	serveRepository credentials.go a pull: tries without the client's login first, then with it
 //
-//	serveManifest     manifest.go  calls manifests.find:
-//	  byTag                        asks the registry what the tag names
-//	  byDigest                     serves the copy kept here if package access permits it
-//	  ask           askmanifest.go asks the registry, and records what it answers
-//	    identify                   which manifest may the client read? (HEAD)
-//	    content                    its bytes, from disk or the mesh (Peers.Manifest)
-//	    download                   or from the registry (GET)
-//	  inOutage        away.go      what this or other nodes know, if the registry does not answer
+//	serveManifest     manifest.go
+//	  Manifest       mirror/names  what does the name mean, and may this client have it?
 //	serveBlob         blob.go
-//	  AllowBlob     mirror/access  may this client read the blob? The registry decides
+//	  AllowBlob      mirror/names  may this client read the blob? The registry decides
 //	  Answer.Send     mirror/send  answers with the blob, or with ranges of it, while it arrives:
 //	    openMesh      blob.go
-//	      BlobCredentials          with which credentials does the mesh get it?
+//	      WantFor                  with which credentials does the mesh get it?
 //	      allowed     prefetch.go  from the second layer on, the layers above are prefetched
-//	      Blobs.Open               finds it on disk, at peers or at the registry (node/mirror.go)
+//	      Blobs.Open               finds it on disk, at peers or at the registry (node/content)
 //	      ConfirmBlob              has the registry confirmed that the repository has a private blob?
 //	    WriteRange    blob.go      writes it, and watches for stalls
 //	  sendFromRegistry fallback.go sends it from the registry, if the mesh does not deliver it
-//	serveList         list.go      tags and referrers, from the registry
+//	serveList         list.go      tags and referrers, by package names
 //
 //	servePush         push.go      forwards a push to the registry
 //
 // # Files in reading order
 //
-//	interfaces.go   what the mirror needs: Blobs (the mesh), Documents (manifests on disk), Peers
-//	                (manifests in the mesh), Prefetcher; package node implements them
+//	interfaces.go   what the mirror needs of the mesh; package node/content implements it
 //	registries.go   questions to registries, by the client in seed/origin
 //	mirror.go       Mirror, and the path of a request
 //	request.go      parse and check a request; path.go and upstream.go have the grammar
 //	credentials.go  when a client's login is used, and when it is asked for one
-//	manifest.go     answer for manifests; document.go parses them
-//	askmanifest.go  ask the registry for manifests
-//	lookup.go       manifests for preheats and kept images: calls instead of requests
-//	tag.go          what tags named last, also after a restart
-//	restore.go      public blobs after a restart, for clients that do not ask for the manifest again
-//	sharedtag.go    what nodes tell each other about tags; renewing a pinned tag
-//	away.go         manifests while the registry is away
-//	vouch.go        trusted nodes answer in the registry's place, if the operator says so
-//	drill.go        what a pull would get in an outage, for meshd doctor --outage
+//	logins.go       which registry gets a login that was given for the mirror's name
+//	manifest.go     bring manifests to the client
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
 //	fallback.go     blobs that the mesh does not deliver, from the registry
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
 //	                rules for that; layers.go finds them in a manifest, and lookahead.go says how
 //	                many bytes the line has room for
 //	bypass.go       notices that a snapshotter reads layers past this node, for meshd doctor
-//	list.go         tags and referrers; referrers.go has their last answers for an outage
+//	list.go         tags and referrers
 //	push.go         pushes and deletions
 //	login.go        the token endpoint and challenges; token.go encrypts the tokens
 //	ambiguous.go    names that may mean two repositories
@@ -84,8 +70,8 @@
 //
 // # Access
 //
-// A client gets only what the registry lets it read. Package mirror/access states the rules
-// and decides: grants and their age, cached refusals, outages, private blobs, logins.
+// A client gets only what the registry lets it read. Package mirror/names states the rules and
+// decides, also during an outage.
 //
 // # Tags
 //
@@ -96,19 +82,8 @@
 // grant for that manifest get it without a question. Within Config.TagShare, anonymous clients get
 // the manifest that a trusted node names for a public tag.
 //
-// A mirror of the host names tags only for the [Runtime] that lists it. Shared questions, the table of
+// A mirror of the host names tags only for the runtime that lists it. Shared questions, the table of
 // tags and questions to other nodes keep its answers apart. Other clients get what the registry says.
-//
-// During an outage of the registry the last answer serves, with Age and Warning headers and a line
-// in the log, and the registry is not asked about the repository for some seconds. If this node
-// has no answer, that of a trusted node serves for public tags, and any node that has a public
-// manifest serves it by digest. A web page in place of the registry's answer counts as an outage,
-// unless it may be a refusal of the registry. A slow registry counts as away after some
-// seconds if there is such an answer; else the client waits minutes for it.
-//
-// With [Mirror.Tags] and [Mirror.Restore], the answers that anonymous clients got, by tag and by
-// digest, survive a restart, and cover the blobs of these manifests. So do those about blobs of which
-// they have read ranges ([Mirror.RangeGrants]). Answers to credentials are written down only for Config.Vouch.
 //
 // # Logging in
 //
@@ -145,7 +120,7 @@
 // For a range of a blob whose size is known, the mesh is asked for that part only ([BlobWant]) and
 // fetches what covers it first. The pieces of a part are verified one by one; only the whole blob
 // is verified against its digest. The mesh is told all ranges of a request at once. It fetches them
-// together, or passes them on from the registry if their pieces would cost far more (node/ranges.go).
+// together, or passes them on from the registry if their pieces would cost far more (node/content).
 //
 // # Streaming
 //

@@ -8,6 +8,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // A stopping mirror finishes the pulls and pushes that it has begun. Many clients would not go
@@ -47,8 +48,8 @@ func (d *drain) served(rq request) {
 }
 
 // expect records that a client gets a manifest, and will request its parts.
-func (d *drain) expect(doc document) {
-	parts := oci.Parts(doc.data)
+func (d *drain) expect(doc names.Document) {
+	parts := oci.Parts(doc.Data)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.expected == nil || time.Since(d.pulled) > requestGap || len(d.expected) > maxExpected {
@@ -80,8 +81,11 @@ func (m *Mirror) refusesNew(rq request) bool {
 	case rq.digest == "":
 		return true
 	}
-	g, ok := m.access.StaleGrant(rq.caller, rq.digest)
-	return !ok || time.Since(g.At) > pullTTL
+	n := rq.asked()
+	if subject, ok := n.Subject(); ok {
+		n = subject
+	}
+	return !m.names.GrantedWithin(rq.Auth, n, pullTTL)
 }
 
 // Drain makes the mirror refuse new pulls and pushes with a 503. Those that have begun go on.

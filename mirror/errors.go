@@ -12,7 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -45,13 +45,6 @@ var (
 	// errNoToken: /v2/ was asked without credentials.
 	errNoToken = errors.New("no token")
 )
-
-// errNoReferrers: the registry answered a request for referrers with a web page. On a 404, clients
-// read the tag that lists the referrers.
-var errNoReferrers error = oci.NoOutage("the registry does not list referrers")
-
-// errNotShared: the registry cannot answer, and neither can other nodes in its place.
-var errNotShared = errors.New("not known as a public image to other nodes")
 
 // Error codes of the specification, and the common UNAVAILABLE.
 const (
@@ -100,16 +93,16 @@ var rows = []row{
 	{errLogin, http.StatusUnauthorized, codeUnauthorized, "tokens need Basic credentials of at most 12 KiB, or none"},
 	{errToken, http.StatusUnauthorized, codeUnauthorized, "the token has expired or is another node's: ask for a new one"},
 	{errNoToken, http.StatusUnauthorized, codeUnauthorized, "ask for a token first; no password is needed for one"},
-	{access.ErrTryLogin, http.StatusUnauthorized, codeUnauthorized, "the registry limits requests or does not answer: ask for a token, with your login if you have one"},
+	{names.ErrTryLogin, http.StatusUnauthorized, codeUnauthorized, "the registry limits requests or does not answer: ask for a token, with your login if you have one"},
 	{oci.ErrNotFound, http.StatusNotFound, codeUnknown, "neither the registry nor a peer has this"},
-	{errNoReferrers, http.StatusNotFound, codeUnknown, "the registry does not list referrers: read the referrers tag"},
+	{names.ErrNoReferrers, http.StatusNotFound, codeUnknown, "the registry does not list referrers: read the referrers tag"},
 	{ErrBusy, http.StatusTooManyRequests, codeTooMany, "this node serves too many requests: try again"},
 	{ErrNoSpace, http.StatusServiceUnavailable, codeUnavailable, "this node has no room for the blob: free disk space or raise --cache-size"},
 	{origin.ErrClosed, http.StatusServiceUnavailable, codeUnavailable, "this node is stopping: try again"},
 	{ErrDraining, http.StatusServiceUnavailable, codeUnavailable, "this node is stopping: try again"},
 	{oci.ErrCorrupt, http.StatusBadGateway, codeManifestInvalid, "the registry sent data that does not match the digest, and no peer has the right data: push the image again"},
 	{ErrWrongBytes, http.StatusBadGateway, codeManifestInvalid, "bytes that were already sent have failed their check: pull again"},
-	{errNotShared, http.StatusBadGateway, codeUnavailable, "the registry does not answer, and no other node may serve this in its place: private images need the registry or --vouch; for tags, the operator has to trust a node that knows them (--tag-peers)"},
+	{names.ErrNotShared, http.StatusBadGateway, codeUnavailable, "the registry does not answer, and no other node may serve this in its place: private images need the registry or --vouch; for tags, the operator has to trust a node that knows them (--tag-peers)"},
 	{oci.ErrPage, http.StatusBadGateway, codeUnavailable, "a web page came instead of the registry's answer: look for a network that wants a sign-in, or a proxy or ingress in front of the registry"},
 	{errStall, http.StatusGatewayTimeout, codeUnavailable, "neither peers nor the registry sent data in time: try again; the log of meshd has the reason"},
 	{context.DeadlineExceeded, http.StatusGatewayTimeout, codeUnavailable, "the registry did not answer in time: run `meshd doctor` to test it"},
@@ -140,13 +133,13 @@ func problemOf(err error, rq request) problem {
 	var oe oci.OriginError
 	if errors.As(err, &oe) {
 		cause = oe
-		if status, _, body := oe.HTTP(); status >= 400 && status <= 599 && !errors.Is(err, errNotShared) {
+		if status, _, body := oe.HTTP(); status >= 400 && status <= 599 && !errors.Is(err, names.ErrNotShared) {
 			return passOn(oe, status, body, rq)
 		}
 	}
 	r := rowOf(err)
 	p := newProblem(r.status)
-	if errors.Is(r.cause, errNotShared) && oci.Status(err) == http.StatusServiceUnavailable {
+	if errors.Is(r.cause, names.ErrNotShared) && oci.Status(err) == http.StatusServiceUnavailable {
 		p = registryProblem(oe)
 	}
 	code := r.code
@@ -154,7 +147,7 @@ func problemOf(err error, rq request) problem {
 		code = notFoundCode(rq.endpoint)
 	}
 	message := rq.target() + r.message
-	if r.cause == nil || errors.Is(r.cause, errNotShared) { // the reason lies at the registry
+	if r.cause == nil || errors.Is(r.cause, names.ErrNotShared) { // the reason lies at the registry
 		message += ": " + reason(cause)
 	}
 	p.body = errorBody(code, message)

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -42,16 +42,16 @@ func TestErrorTable(t *testing.T) {
 		errToken:                 same(401, "UNAUTHORIZED"),
 		errNoToken:               same(401, "UNAUTHORIZED"),
 		oci.ErrNotFound:          {404, "MANIFEST_UNKNOWN", "BLOB_UNKNOWN", "NAME_UNKNOWN", false},
-		errNoReferrers:           {404, "MANIFEST_UNKNOWN", "BLOB_UNKNOWN", "NAME_UNKNOWN", false},
+		names.ErrNoReferrers:     {404, "MANIFEST_UNKNOWN", "BLOB_UNKNOWN", "NAME_UNKNOWN", false},
 		ErrBusy:                  {429, "TOOMANYREQUESTS", "TOOMANYREQUESTS", "TOOMANYREQUESTS", true},
 		origin.ErrClosed:         {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
 		ErrDraining:              {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
 		ErrNoSpace:               {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
 		oci.ErrCorrupt:           same(502, "MANIFEST_INVALID"),
 		ErrWrongBytes:            same(502, "MANIFEST_INVALID"),
-		errNotShared:             same(502, "UNAVAILABLE"),
+		names.ErrNotShared:       same(502, "UNAVAILABLE"),
 		oci.ErrPage:              same(502, "UNAVAILABLE"),
-		access.ErrTryLogin:       same(401, "UNAUTHORIZED"),
+		names.ErrTryLogin:        same(401, "UNAUTHORIZED"),
 		errStall:                 same(504, "UNAVAILABLE"),
 		context.DeadlineExceeded: same(504, "UNAVAILABLE"),
 	}

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,7 +26,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -196,6 +197,13 @@ func (b *fakeBlob) writeData(ctx context.Context, w io.Writer, off, end int64) e
 	return nil
 }
 
+type document struct {
+	digest    digest.Digest
+	mediaType string
+	size      int64
+	data      []byte
+}
+
 // fakeDocs keeps manifests in memory.
 type fakeDocs struct {
 	mu     sync.Mutex
@@ -223,6 +231,8 @@ func (f *fakeDocs) Put(d digest.Digest, mediaType string, data []byte) error {
 	f.docs[d] = document{digest: d, mediaType: mediaType, data: data, size: int64(len(data))}
 	return nil
 }
+
+func (*fakeDocs) PutPrivate(oci.Ref, digest.Digest, string, []byte) error { return nil }
 
 // registries are all registries. They note the requests of the real registry client.
 type registries struct {
@@ -407,6 +417,33 @@ type world struct {
 	origin *registries
 	direct *fakeBlobs // blobs past the mesh
 	client *origin.Client
+	peers  *fakePeers // may be nil
+}
+
+// start gives the world a new mirror.
+func (w *world) start(cfg Config) {
+	w.Mirror = New(cfg, Registries{Client: w.client, Blobs: w.direct})
+	w.join(nil)
+}
+
+func (w *world) join(pins names.Pins) {
+	m := names.Mesh{Disk: w.docs, Pins: pins}
+	if w.peers != nil {
+		m.Content, m.Witnesses = w.peers, w.peers
+	}
+	w.names.Join(m)
+	w.Join(w.mesh)
+}
+
+// succeed gives w the disk of an earlier run.
+func (w *world) succeed(old *world) {
+	w.docs, w.mesh = old.docs, old.mesh
+	w.join(nil)
+}
+
+// publicRecords returns the saved records that have their names.
+func (w *world) publicRecords() []names.Record {
+	return slices.DeleteFunc(w.Saved().Records, func(r names.Record) bool { return r.Name == names.Name{} })
 }
 
 func newWorld(t testing.TB, cfg Config, configured ...origin.Registry) *world {
@@ -416,7 +453,7 @@ func newWorld(t testing.TB, cfg Config, configured ...origin.Registry) *world {
 	if w.client, err = origin.New(origin.Config{Transport: w.origin, Registries: configured}); err != nil {
 		t.Fatal(err)
 	}
-	w.Mirror = New(cfg, w.mesh, w.docs, Registries{Client: w.client, Blobs: w.direct})
+	w.start(cfg)
 	t.Cleanup(func() {
 		w.Close()
 		if n := w.mesh.unclosed(); n != 0 {
@@ -434,13 +471,12 @@ func (w *world) Close() error {
 	return errors.Join(w.Mirror.Close(), w.client.Close())
 }
 
-// forgetAnswers replaces the mirror's rules by new ones, which know no grant and no refusal.
+// forgetAnswers replaces the mirror by one that knows no grant and no refusal.
 func (w *world) forgetAnswers() {
-	w.access.Close()
-	cfg := w.cfg.Access()
-	cfg.Renew = w.manifests.renew
-	w.access = access.New(cfg, w.Mirror.origin)
-	w.manifests.access, w.prefetcher.access = w.access, w.access
+	old := w.Mirror
+	_ = old.Close()
+	w.start(old.cfg)
+	w.logins = old.logins
 }
 
 // do serves one request without a network. headers are pairs of name and value.
@@ -536,3 +572,5 @@ func wantStatus(t *testing.T, rec *httptest.ResponseRecorder, status int) {
 }
 
 func itoa(n int) string { return strconv.Itoa(n) }
+
+var appRef = oci.Ref{Registry: "h.example", Repository: "team/app"}

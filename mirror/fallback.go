@@ -30,7 +30,7 @@ const registryPatience = 10 * time.Minute
 // deliver with err.
 func (m *Mirror) registryMayHelp(r *http.Request, ref oci.Ref, err error) bool {
 	switch {
-	case err == nil, r.Context().Err() != nil, m.access.Away(ref):
+	case err == nil, r.Context().Err() != nil, m.names.Away(ref):
 		return false
 	case errors.Is(err, errRange), errors.Is(err, oci.ErrCorrupt): // the registry's own answers
 		return false

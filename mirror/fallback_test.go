@@ -68,7 +68,7 @@ func TestRegistryFinishesOnlyRightBytes(t *testing.T) {
 			w, _, b, target := newBlobWorld(t, Config{}, size)
 			right := bytes.Clone(b.data)
 			w.direct.add(right)
-			w.Mirror.blobs = hastyBlobs{w.Mirror.blobs, row.from}
+			w.Join(hastyBlobs{w.blobs(), row.from})
 			b.cutAt, b.cutErr, b.lost = cutAt, errors.New("gone"), row.lost
 			if row.wrongByte {
 				b.data[cutAt-1] ^= 1
@@ -139,7 +139,8 @@ func (downBlobs) Open(context.Context, BlobWant) (Blob, error) { return nil, err
 
 func TestMeshSendsARangeThatCannotBePassedOn(t *testing.T) {
 	w, _, b, target := newBlobWorld(t, Config{}, 1<<20)
-	w.Mirror.blobs, w.Mirror.origin.Blobs = passingBlobs{w.Mirror.blobs}, downBlobs{w.Mirror.origin.Blobs}
+	w.Join(passingBlobs{w.blobs()})
+	w.Mirror.origin.Blobs = downBlobs{w.Mirror.origin.Blobs}
 	rec := w.do(http.MethodGet, target, "Range", "bytes=1000-1999")
 	if rec.Code != http.StatusPartialContent || !bytes.Equal(rec.Body.Bytes(), b.data[1000:2000]) {
 		t.Errorf("status %d, %d bytes", rec.Code, rec.Body.Len())

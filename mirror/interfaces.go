@@ -2,37 +2,17 @@ package mirror
 
 import (
 	"context"
-	"time"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/byterange"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
-	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/send"
 )
 
-// Runtime is a client for which mirrors of this host name the tags of a registry. What they say is
-// kept apart from what the registry says. It is NoRuntime for all other clients.
-type Runtime = hostmirrors.Runtime
-
-// NoRuntime is the Runtime of clients for which only the registry names tags.
-const NoRuntime = hostmirrors.NoRuntime
-
 // BlobWant asks the mesh for a blob that the client may read.
 type BlobWant struct {
-	oci.Ref
-	Digest digest.Digest
-	// Size is the blob's size in bytes if the registry or a manifest of this repository has told
-	// it, else -1. A manifest may lie: the size is a hint until the digest is verified.
-	Size int64
-	// Authorization is the client's own header if the blob is private, "" if anybody may read
-	// it. Implementations may send it to Registry and keep it in memory while this want lives,
-	// but must not use it for anything else.
-	Authorization string
-	// FromPeers: the blob is private, but the registry is not to be asked. Authorization is "". A
-	// public copy serves too.
-	FromPeers bool
+	names.Want
 	// Off and Len say which bytes the client wants; Len 0 means the whole blob. These bytes are
 	// fetched first. Whether the rest of the blob is fetched too is up to the implementation.
 	Off, Len int64
@@ -79,33 +59,3 @@ type Prefetcher interface {
 
 // Blob is an open blob, complete or still arriving. Its size is known.
 type Blob = send.Content
-
-// Documents keeps manifests on disk. Implementations are safe for concurrent use.
-type Documents interface {
-	// Get returns a manifest and the media type that it was stored with. The mirror verifies the
-	// bytes again and treats a damaged manifest as missing.
-	Get(d digest.Digest) (mediaType string, data []byte, ok bool)
-	// Put stores a manifest that matches d, in place of an earlier one. If it fails, the mirror
-	// asks the registry again later.
-	Put(d digest.Digest, mediaType string, data []byte) error
-}
-
-// Peers gets manifests from other nodes, so that the registry sends each manifest once.
-// Implementations are safe for concurrent use.
-type Peers interface {
-	// AnyConnected waits until this node has looked for other nodes, and reports whether there are any.
-	AnyConnected(ctx context.Context) bool
-	// Manifest returns a manifest that the client may read: from this node's disk or from a peer,
-	// else from the registry, which one node asks for all. If want has no Registry, only nodes
-	// that have got the manifest without credentials are asked. The mirror verifies the digest.
-	Manifest(ctx context.Context, want BlobWant) ([]byte, error)
-	// Tag returns the manifest that a registry named for a public tag at most maxAge ago. The
-	// answer comes from a node that the operator trusts with this.
-	Tag(ctx context.Context, ref oci.Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error)
-	// LastTag is like Tag, for an outage: it returns the youngest answer that any trusted node
-	// remembers. They ask no registry.
-	LastTag(ctx context.Context, ref oci.Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error)
-	// UsesTag tells the trusted nodes that a public tag is in use, so that they know its manifest
-	// while the registry is away. d is that manifest, or "". It does not wait.
-	UsesTag(ref oci.Ref, name string, runtime Runtime, d digest.Digest)
-}

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -10,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // lazyReader reads ranges of a layer, as a running container does.
@@ -80,13 +79,9 @@ func (r lazyReader) setRegistry(change func(*registries)) {
 
 // restart returns the reader of a new mirror, which has the disk of the old one.
 func (r lazyReader) restart(t *testing.T) lazyReader {
-	text, err := json.Marshal(append(r.Tags(), r.RangeGrants()...))
-	var saved []Tag
-	if err != nil || json.Unmarshal(text, &saved) != nil {
-		t.Fatal(err)
-	}
+	saved := r.Saved()
 	r.Mirror.Close()
-	r.Mirror = New(Config{}, r.mesh, r.docs, Registries{Client: r.client, Blobs: r.direct})
+	r.start(Config{})
 	r.Restore(saved)
 	return r
 }
@@ -116,7 +111,7 @@ func TestRangesWaitOnceForASilentRegistry(t *testing.T) {
 
 func TestSteadyReaderNeverWaitsForItsGrant(t *testing.T) {
 	forLazyKinds(t, func(t *testing.T, r lazyReader, _ lazyKind) {
-		const seconds = int(access.PublicTTL/time.Second) - 1
+		const seconds = int(names.PublicTTL/time.Second) - 1
 		for i := range seconds {
 			r.setRegistry(func(o *registries) { o.until, o.silent = time.Now().Add(900*time.Millisecond), i > 150 })
 			if waited := r.mustRead(t); waited > 0 {

@@ -6,6 +6,7 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -44,7 +45,7 @@ func TestTags(t *testing.T) {
 
 func TestTagsTooMany(t *testing.T) {
 	w := newWorld(t, Config{})
-	w.origin.Put("h.example/team/app/tags/list", "application/json", make([]byte, listMax+1))
+	w.origin.Put("h.example/team/app/tags/list", "application/json", make([]byte, names.ListMax+1))
 	wantStatus(t, w.do("GET", appPath+"tags/list"), 502)
 }
 

@@ -6,17 +6,14 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
 
-	"github.com/meshd-project/meshd/internal/lrucache"
-	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/internal/share"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/outcome"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 var log = logging.Logger("meshd/mirror")
@@ -24,64 +21,51 @@ var log = logging.Logger("meshd/mirror")
 // Mirror is the handler that serves pulls and forwards pushes. See the package comment for its
 // rules.
 type Mirror struct {
-	cfg       Config
-	blobs     Blobs
-	origin    Registries
-	hasher    salted.Hasher
-	access    *access.Rules
-	logins    *access.Logins
-	manifests *manifests
-	lists     *origin.Calls[salted.Hash, listing]
-	meanings  meanings
-	sealer    sealer
-	stats     *counters
-	requests  *share.Slots // by registry and repository
-	drain     drain
-	bypasses  *bypassWatch
-	restored  restoredManifests
-	ranged    *lru.Cache[blobIn, struct{}] // see RangeGrants
+	cfg      Config
+	names    *names.Resolver
+	mesh     atomic.Pointer[Blobs]
+	origin   Registries
+	logins   *logins
+	meanings meanings
+	sealer   sealer
+	stats    *counters
+	requests *share.Slots // by registry and repository
+	drain    drain
+	bypasses *bypassWatch
 
 	prefetcher *prefetcher
 }
 
-// New returns a mirror that uses the given mesh, manifests on disk and registries. New starts
-// no goroutine.
-func New(cfg Config, blobs Blobs, docs Documents, from Registries) *Mirror {
+// New returns a mirror that passes everything on from the registries, until Join. It starts no
+// goroutine.
+func New(cfg Config, from Registries) *Mirror {
 	cfg = cfg.withDefaults()
-	h, stats := salted.New(), new(counters)
+	resolver := names.New(cfg.forNames(), from)
 	m := &Mirror{
-		cfg: cfg, blobs: blobs, origin: from, hasher: h, stats: stats, sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
-		lists: origin.NewCalls[salted.Hash, listing](), requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests),
-		ranged: lrucache.New[blobIn, struct{}](cfg.MaxTags), bypasses: newBypassWatch(),
-		manifests: &manifests{
-			hasher: h, maxSize: cfg.ManifestMax, docs: docs, origin: from, stats: stats, logOutage: log.Infow,
-			tags: newTagTable(h, cfg.MaxTags), tagTTL: cfg.TagTTL, tagShare: cfg.TagShare,
-			seen:    lrucache.New[sighting, Tag](cfg.MaxTags),
-			private: lrucache.New[salted.Hash, document](maxPrivates),
-			asks:    origin.NewCalls[salted.Hash, document](),
-		},
+		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
+		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(), prefetcher: newPrefetcher(resolver),
 	}
-	rules := cfg.Access()
-	rules.Renew = m.manifests.renew
-	m.access = access.New(rules, from)
-	m.manifests.access, m.prefetcher = m.access, newPrefetcher(m.access)
-	m.logins = access.NewLogins(func(registry string) bool {
+	m.logins = newLogins(func(registry string) bool {
 		return registry == canonicalHost(cfg.DefaultRegistry) || from.Listed(registry)
 	})
+	m.mesh.Store(&from.Blobs)
 	return m
 }
 
-// UsePeers makes the mirror get manifests from other nodes. Call it before the mirror serves clients.
-func (m *Mirror) UsePeers(p Peers) { m.manifests.peers = p }
+// Join makes the mirror get blobs from the mesh. Clients may be using it already.
+func (m *Mirror) Join(mesh Blobs) { m.mesh.Store(&mesh) }
+
+func (m *Mirror) blobs() Blobs { return *m.mesh.Load() }
+
+// Names returns the resolver, which the other parts of the node share with the mirror.
+func (m *Mirror) Names() *names.Resolver { return m.names }
 
 // Close cancels the prefetches and the questions to registries, and waits until their goroutines
 // have ended. Call it after the server has stopped.
 func (m *Mirror) Close() error {
 	m.Drain()
 	m.prefetcher.close()
-	m.access.Close()
-	m.manifests.asks.Close()
-	m.lists.Close()
+	m.names.Close()
 	return nil
 }
 
@@ -116,7 +100,7 @@ func (m *Mirror) serve(w http.ResponseWriter, r *http.Request, rq request) error
 	defer release()
 	defer m.drain.served(rq)
 	if strings.Contains(r.RequestURI, "ns=") { // containerd asks a mirror; the proxy adds ns to r.URL only
-		r = r.WithContext(access.WithOwnWay(r.Context()))
+		r = r.WithContext(names.WithOwnWay(r.Context()))
 	}
 	switch {
 	case rq.push:
@@ -149,7 +133,7 @@ func (m *Mirror) serveEndpoint(w http.ResponseWriter, r *http.Request, rq reques
 	default:
 		return m.serveBase(w, r, rq)
 	}
-	o.Public = err == nil && rq.Auth == "" && !m.onlyVouched(rq)
+	o.Public = err == nil && rq.Auth == "" && (!m.names.Vouches(rq.Ref) || m.names.IsPublic(rq.asked()))
 	return err
 }
 
@@ -163,16 +147,16 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 	if rq.endpoint == endpointBlob { // it may have taken longer than the deadline that ServeHTTP has set
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(m.cfg.WriteTimeout))
 	}
-	if errors.Is(err, access.ErrTryLogin) {
+	if errors.Is(err, names.ErrTryLogin) {
 		log.Debugw("asking the client for its login", "ref", rq.Ref.String(), "err", err)
-		err = access.ErrTryLogin
+		err = names.ErrTryLogin
 	}
 	p := problemOf(err, rq)
 	o.Status, o.Problem, o.RegistryDown = p.status, p.text(rq), p.registryDown
 	if p.status == http.StatusUnauthorized {
 		p.header["Www-Authenticate"] = []string{challenge(r, rq, err)}
 	}
-	if errors.Is(err, errNoToken) || errors.Is(err, access.ErrTryLogin) { // the pull goes on, so it is no failure
+	if errors.Is(err, errNoToken) || errors.Is(err, names.ErrTryLogin) { // the pull goes on, so it is no failure
 		p.write(w, r.Method)
 		return
 	}

@@ -17,7 +17,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -28,19 +28,19 @@ type fakePeers struct {
 	alone   bool // there are no other nodes
 	private bool // the manifests in held have private names
 
-	mu    sync.Mutex
-	held  map[digest.Digest][]byte // manifests that some node has
-	wants []BlobWant
-	err   error          // if set, Manifest fails with it
-	hang  bool           // Manifest waits until its context ends
-	tags  map[string]Tag // what a trusted node knows, by name
-	asked int            // calls of Tag
-	used  []string       // tags that UsesTag was called with
+	mu      sync.Mutex
+	held    map[digest.Digest][]byte // manifests that some node has
+	wants   []names.Want
+	err     error              // if set, Manifest fails with it
+	hang    bool               // Manifest waits until its context ends
+	tags    map[string]toldTag // what a trusted node knows, by name
+	witness *names.Resolver    // if set, it answers in place of tags
+	used    []string           // tags that Tell was called with
 }
 
 func (p *fakePeers) AnyConnected(context.Context) bool { return !p.alone }
 
-func (p *fakePeers) Manifest(ctx context.Context, w BlobWant) ([]byte, error) {
+func (p *fakePeers) Manifest(ctx context.Context, w names.Want) ([]byte, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.wants = append(p.wants, w)
@@ -64,32 +64,39 @@ func (p *fakePeers) Manifest(ctx context.Context, w BlobWant) ([]byte, error) {
 	return p.held[w.Digest], err
 }
 
-func (p *fakePeers) Tag(_ context.Context, ref oci.Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
+// toldTag is what the registry has told a trusted node about a public tag.
+type toldTag struct {
+	Digest digest.Digest
+	At     time.Time
+}
+
+func (*fakePeers) Publish(context.Context, oci.Ref, digest.Digest) error { return nil }
+
+func (p *fakePeers) Ask(_ context.Context, q names.Question) []names.Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.asked++
-	t, ok := p.tags[ref.String()+":"+name]
-	if !ok || time.Since(t.At) > maxAge {
-		return Tag{}, oci.ErrNotFound
+	if p.witness != nil {
+		return []names.Report{p.witness.Report(q.Name)}
 	}
-	return t, nil
+	t, ok := p.tags[q.String()]
+	if !ok || q.Mode == names.Current && time.Since(t.At) > q.MaxAge {
+		return nil
+	}
+	return []names.Report{{Meaning: names.Means(names.Target{Digest: t.Digest}, t.At, true)}}
 }
 
-func (p *fakePeers) LastTag(ctx context.Context, ref oci.Ref, name string, runtime Runtime, maxAge time.Duration) (Tag, error) {
-	return p.Tag(ctx, ref, name, runtime, maxAge)
-}
-
-func (p *fakePeers) UsesTag(ref oci.Ref, name string, runtime Runtime, _ digest.Digest) {
+func (p *fakePeers) Tell(n names.Name) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.used = append(p.used, ref.String()+":"+name)
+	p.used = append(p.used, n.String())
 }
 
 // withPeers returns a mirror with other nodes.
 func withPeers(t *testing.T, cfg Config) (*world, *fakePeers) {
 	w := newWorld(t, cfg)
-	p := &fakePeers{client: w.client, held: map[digest.Digest][]byte{}, tags: map[string]Tag{}}
-	w.UsePeers(p)
+	p := &fakePeers{client: w.client, held: map[digest.Digest][]byte{}, tags: map[string]toldTag{}}
+	w.peers = p
+	w.join(nil)
 	return w, p
 }
 
@@ -169,7 +176,7 @@ func TestManifestWhilePeersHang(t *testing.T) {
 		peers.hang = true
 		start := time.Now()
 		rec := w.do("GET", appPath+"manifests/latest")
-		if rec.Code != 200 || rec.Body.String() != string(img.data) || time.Since(start) != meshPatience {
+		if rec.Code != 200 || rec.Body.String() != string(img.data) || time.Since(start) != 2*time.Second {
 			t.Errorf("%d after %v", rec.Code, time.Since(start))
 		}
 	})
@@ -224,13 +231,13 @@ func TestPeersAnswerForASilentRegistry(t *testing.T) {
 			defer w.Close()
 			img := w.addImage(w.origin.repo("h.example", "team/app"), "latest", 1000)
 			p.held[img.manifest] = img.data
-			p.tags["h.example/team/app:latest"] = Tag{Digest: img.manifest, At: time.Now()}
+			p.tags["h.example/team/app:latest"] = toldTag{Digest: img.manifest, At: time.Now()}
 			w.origin.silent = true
 			target := appPath + "manifests/latest"
 			if byDigest {
 				target = appPath + "manifests/" + img.manifest.String()
 			}
-			for _, want := range []time.Duration{access.StalePatience, 0} {
+			for _, want := range []time.Duration{names.StalePatience, 0} {
 				start := time.Now()
 				wantStatus(t, w.do("GET", target), 200)
 				if took := time.Since(start); took != want {
@@ -271,7 +278,7 @@ func TestPublicImageWhileTheRegistryIsAway(t *testing.T) {
 					}
 					named := time.Now().Add(-c.tag)
 					if c.tag > 0 {
-						p.tags["h.example/team/app:latest"] = Tag{Digest: img.manifest, At: named}
+						p.tags["h.example/team/app:latest"] = toldTag{Digest: img.manifest, At: named}
 					}
 					w.origin.down = c.down
 					target := appPath + "manifests/latest"
@@ -302,14 +309,14 @@ func TestPublicImageWhileTheRegistryIsAway(t *testing.T) {
 }
 
 // TestOlderAnswerOfAPeerDoesNotMoveATagBack: a login has got the new version. In an outage an anonymous
-// client gets the old one from other nodes, and the login keeps its own.
+// client does not get the old one from other nodes, and the login keeps its own.
 func TestOlderAnswerOfAPeerDoesNotMoveATagBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, p := withPeers(t, Config{})
 		defer w.Close()
 		repo := w.origin.repo("h.example", "team/app")
 		old := w.addImage(repo, "latest", 1000)
-		p.held[old.manifest], p.tags["h.example/team/app:latest"] = old.data, Tag{Digest: old.manifest, At: time.Now().Add(-day)}
+		p.held[old.manifest], p.tags["h.example/team/app:latest"] = old.data, toldTag{Digest: old.manifest, At: time.Now().Add(-day)}
 		current := w.addImage(repo, "latest", 2000)
 		repo.login(good)
 		check := func(authorization string, want image) {
@@ -322,7 +329,7 @@ func TestOlderAnswerOfAPeerDoesNotMoveATagBack(t *testing.T) {
 		check(good, current)
 		time.Sleep(time.Hour)
 		w.origin.down = errNoRoute
-		check("", old)
+		check("", image{})
 		check(good, current)
 	})
 }
@@ -337,7 +344,7 @@ func TestPlatformOfAnIndexWhileTheRegistryIsAway(t *testing.T) {
 		index, _ := json.Marshal(v1.Index{Manifests: []v1.Descriptor{{MediaType: v1.MediaTypeImageManifest, Digest: img.manifest, Size: int64(len(img.data))}}})
 		d := digest.FromBytes(index)
 		p.held[d], p.held[img.manifest] = index, img.data
-		p.tags["h.example/team/app:latest"] = Tag{Digest: d, At: time.Now().Add(-day)}
+		p.tags["h.example/team/app:latest"] = toldTag{Digest: d, At: time.Now().Add(-day)}
 		w.origin.silent = true
 		for i, path := range []string{"manifests/latest", "manifests/" + img.manifest.String(), "blobs/" + img.config.String(), "blobs/" + img.layer.String()} {
 			start := time.Now()
@@ -400,7 +407,7 @@ func TestSharedTag(t *testing.T) {
 					d, data = repo.put("latest", v1.MediaTypeImageIndex, index), index
 				}
 				p.held[d], p.err = data, c.fails
-				p.tags["h.example/team/app:latest"] = Tag{Digest: d, At: time.Now().Add(-c.age)}
+				p.tags["h.example/team/app:latest"] = toldTag{Digest: d, At: time.Now().Add(-c.age)}
 				rec := w.do("GET", appPath+"manifests/latest", "Authorization", c.auth, "Accept", c.accept)
 				if rec.Body.String() != string(data) {
 					t.Fatalf("%d %s", rec.Code, rec.Body)
@@ -425,27 +432,30 @@ func TestPublicTag(t *testing.T) {
 		private := w.origin.repo("h.example", "team/private")
 		private.login(good)
 		w.addImage(private, "latest", 2000)
-		ask := func(what string, ref oci.Ref, maxAge time.Duration, listed bool, questions int, want digest.Digest) {
+		ask := func(what string, ref oci.Ref, maxAge time.Duration, questions int, want digest.Digest) {
 			t.Helper()
 			before, _ := w.origin.asked()
-			tag, err := w.PublicTag(t.Context(), ref, "latest", NoRuntime, maxAge, listed)
+			tag, err := w.names.Answer(t.Context(), current(ref, "latest", maxAge))
 			after, _ := w.origin.asked()
-			if tag.Digest != want || (err == nil) != (want != "") || after-before != questions {
+			if tag.Digest != want || after-before != questions {
 				t.Errorf("%s: %s after %d questions: %v", what, tag.Digest, after-before, err)
 			}
 		}
-		ask("unknown registry", ref, time.Hour, false, 0, "")
-		ask("configured registry", ref, time.Hour, true, 1, img.manifest)
-		ask("known answer", ref, time.Hour, false, 0, img.manifest)
+		ask("unknown registry", ref, time.Hour, 0, "")
+		w.restartWith(t, Config{DefaultRegistry: ref.Registry}, origin.Config{Transport: w.origin})
+		ask("configured registry", ref, time.Hour, 1, img.manifest)
+		ask("known answer", ref, time.Hour, 0, img.manifest)
 		time.Sleep(time.Minute)
 		moved := w.addImage(repo, "latest", 3000)
-		ask("old answer is enough", ref, time.Hour, false, 0, img.manifest)
-		ask("old answer is too old", ref, time.Second, false, 1, moved.manifest)
+		ask("old answer is enough", ref, time.Hour, 0, img.manifest)
+		ask("old answer is too old", ref, time.Second, 1, moved.manifest)
 		wantStatus(t, w.do("GET", "/v2/h.example/team/private/manifests/latest", "Authorization", good), 200)
-		ask("private", oci.Ref{Registry: "h.example", Repository: "team/private"}, time.Hour, true, 2, "")
+		time.Sleep(time.Minute) // the refusal is no longer cached
+		ask("private", oci.Ref{Registry: "h.example", Repository: "team/private"}, time.Hour, 2, "")
+		moved = w.addImage(repo, "latest", 4000)
 		w.do("GET", appPath+"manifests/latest", "Accept", v1.MediaTypeImageManifest)
-		ask("answer to a client with a narrow Accept", ref, time.Hour, true, 1, moved.manifest)
-		ask("invalid repository", oci.Ref{Registry: "h.example", Repository: "../x"}, time.Hour, true, 0, "")
+		ask("answer to a client with a narrow Accept", ref, time.Hour, 1, moved.manifest)
+		ask("invalid repository", oci.Ref{Registry: "h.example", Repository: "../x"}, time.Hour, 0, "")
 	})
 }
 
@@ -455,13 +465,13 @@ func TestTagOfATrustedNodeOpensNoRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first, restarted := newWorld(t, Config{}), newWorld(t, Config{})
 		ref, d := oci.Ref{Registry: "h.example", Repository: "team/app"}, digest.FromString("image")
-		first.TakeTag(ref, "latest", NoRuntime, d, time.Now())
-		restarted.Restore(first.Tags())
+		first.names.Adopt(names.TagName(ref, "latest"), names.Report{Meaning: names.Means(names.Target{Digest: d}, time.Now(), true)})
+		restarted.Restore(first.Saved())
 		for _, w := range []*world{first, restarted} {
-			if tag, err := w.PublicTag(t.Context(), ref, "latest", NoRuntime, time.Hour, false); tag.Digest != d {
+			if tag, err := w.names.Answer(t.Context(), current(ref, "latest", time.Hour)); tag.Digest != d {
 				t.Errorf("the tag names %q: %v", tag.Digest, err)
 			}
-			if _, err := w.PublicTag(t.Context(), ref, "other", NoRuntime, time.Hour, false); !errors.Is(err, ErrUnlisted) {
+			if _, err := w.names.Answer(t.Context(), current(ref, "other", time.Hour)); !errors.Is(err, names.ErrUnlisted) {
 				t.Errorf("another tag: %v", err)
 			}
 			w.Close()
@@ -469,19 +479,25 @@ func TestTagOfATrustedNodeOpensNoRegistry(t *testing.T) {
 	})
 }
 
-// TestTagsInUseAreReported: the trusted nodes are told which tags anonymous clients pull, and no
-// others.
-func TestTagsInUseAreReported(t *testing.T) {
+func current(ref oci.Ref, tag string, maxAge time.Duration) names.Question {
+	return names.Question{Name: names.TagName(ref, tag), Mode: names.Current, MaxAge: maxAge}
+}
+
+// Trusted nodes are told of each response about a tag, but not what a private tag names.
+func TestResponsesAboutTagsAreReported(t *testing.T) {
 	w, p := withPeers(t, Config{})
-	w.addImage(w.origin.repo("h.example", "team/app"), "latest", 1000)
-	private := w.origin.repo("h.example", "team/private")
-	private.login(good)
-	w.addImage(private, "latest", 2000)
-	wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
-	wantStatus(t, w.do("GET", appPath+"manifests/missing"), 404)
-	wantStatus(t, w.do("GET", "/v2/h.example/team/private/manifests/latest", "Authorization", good), 200)
-	if got := fmt.Sprint(p.used); got != "[h.example/team/app:latest]" {
+	repo := w.origin.repo("h.example", "team/app")
+	w.addImage(repo, "latest", 1000)
+	wantStatus(t, w.do("HEAD", appPath+"manifests/latest"), 200)
+	wantStatus(t, w.do("HEAD", appPath+"manifests/missing"), 404)
+	repo.login(good)
+	w.addImage(repo, "private", 2000)
+	wantStatus(t, w.do("HEAD", appPath+"manifests/private", "Authorization", good), 200)
+	if got := fmt.Sprint(p.used); got != "[h.example/team/app:latest h.example/team/app:missing h.example/team/app:private]" {
 		t.Errorf("told of %s", got)
+	}
+	if rep := w.names.Report(names.TagName(appRef, "private")); rep.Digest != "" || rep.At.IsZero() {
+		t.Errorf("report on the private tag: %+v", rep)
 	}
 }
 

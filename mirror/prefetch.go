@@ -6,13 +6,14 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 const (
@@ -37,15 +38,15 @@ const (
 //   - Together they have no more bytes than its lookahead allows. Larger layers are left out.
 //   - While its requests also fit another image whose manifest it has read, only the layers of
 //     both are fetched.
-//   - A layer is fetched only with a fresh grant (access.Rules.MayPrefetch), and only if the cache can
+//   - A layer is fetched only with a fresh grant (names.Resolver.MayPrefetch), and only if the cache can
 //     hold the rest of the image.
 //   - All prefetches end when a request of the client fails or is aborted, when it requests a
 //     range, as lazy pullers do, or after prefetchIdle without a request.
 //
 // It is safe for concurrent use.
 type prefetcher struct {
-	mesh    Prefetcher // nil: nothing is prefetched
-	access  *access.Rules
+	mesh    atomic.Pointer[Prefetcher] // nil: nothing is prefetched
+	names   *names.Resolver
 	hasher  salted.Hasher
 	slots   chan struct{} // one element for each running prefetch
 	workers sync.WaitGroup
@@ -74,13 +75,12 @@ type imagePull struct {
 	lookahead lookahead
 }
 
-func newPrefetcher(a *access.Rules) *prefetcher {
-	return &prefetcher{access: a, hasher: salted.New(), slots: make(chan struct{}, maxPrefetches)}
+func newPrefetcher(r *names.Resolver) *prefetcher {
+	return &prefetcher{names: r, hasher: salted.New(), slots: make(chan struct{}, maxPrefetches)}
 }
 
-// UsePrefetcher makes the mirror fetch layers before clients request them. Call it before the
-// mirror serves clients.
-func (m *Mirror) UsePrefetcher(mesh Prefetcher) { m.prefetcher.mesh = mesh }
+// UsePrefetcher makes the mirror fetch layers before clients request them.
+func (m *Mirror) UsePrefetcher(mesh Prefetcher) { m.prefetcher.mesh.Store(&mesh) }
 
 // clientOf returns who has sent a request.
 func (p *prefetcher) clientOf(r *http.Request, c caller) salted.Hash {
@@ -89,11 +89,11 @@ func (p *prefetcher) clientOf(r *http.Request, c caller) salted.Hash {
 }
 
 // remember notes that a client has got a manifest.
-func (p *prefetcher) remember(r *http.Request, c caller, doc document) {
-	if p.mesh == nil {
+func (p *prefetcher) remember(r *http.Request, c caller, doc names.Document) {
+	if p.mesh.Load() == nil {
 		return
 	}
-	parts, ok := imagePartsOf(doc.data)
+	parts, ok := imagePartsOf(doc.Data)
 	if !ok || len(parts.layers) < prefetchFrom {
 		return
 	}
@@ -104,7 +104,7 @@ func (p *prefetcher) remember(r *http.Request, c caller, doc document) {
 		return
 	}
 	for _, pull := range p.pulls {
-		if pull.client == client && pull.manifest == doc.digest {
+		if pull.client == client && pull.manifest == doc.Digest {
 			pull.touch()
 			return
 		}
@@ -113,7 +113,7 @@ func (p *prefetcher) remember(r *http.Request, c caller, doc document) {
 		p.forgetClient(p.pulls[0].client)
 	}
 	pull := &imagePull{
-		imageParts: parts, client: client, manifest: doc.digest, last: time.Now(),
+		imageParts: parts, client: client, manifest: doc.Digest, last: time.Now(),
 		planned: make(chan struct{}, 1), requested: make(map[digest.Digest]bool),
 	}
 	pull.ctx, pull.cancel = context.WithCancel(context.Background())
@@ -311,22 +311,22 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 	if !ok {
 		return false
 	}
-	size, authorization, ok := p.access.MayPrefetch(c, layer)
+	allowed, ok := p.names.MayPrefetch(c, layer)
 	if !ok {
 		return false
 	}
-	want := BlobWant{Ref: c.Ref, Digest: layer, Size: size, Authorization: authorization}
+	want, mesh := BlobWant{Want: allowed}, *p.mesh.Load()
 	wants := make([]BlobWant, len(needed))
 	for i, l := range needed {
-		wants[i] = BlobWant{Ref: c.Ref, Digest: l.Digest, Size: l.Size, Authorization: want.Authorization}
+		wants[i].Want = names.Want{Ref: c.Ref, Digest: l.Digest, Size: l.Size, Authorization: want.Authorization}
 	}
-	if !p.mesh.HasRoom(wants) {
+	if !mesh.HasRoom(wants) {
 		return false
 	}
 	p.mu.Lock()
 	pull.begun[layer] = true
 	p.mu.Unlock()
-	begun, wait := time.Now(), p.mesh.Prefetch(pull.ctx, want)
+	begun, wait := time.Now(), mesh.Prefetch(pull.ctx, want)
 	p.workers.Go(func() {
 		defer func() { <-p.slots }()
 		err := wait()

@@ -12,7 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -66,7 +68,12 @@ func (m *Mirror) servePush(w http.ResponseWriter, r *http.Request, rq request) e
 		m.logins.Accepted(rq.caller)
 	}
 	if resp.StatusCode < http.StatusMultipleChoices && rq.endpoint != endpointUpload {
-		m.manifests.pushed(rq, r.Method == http.MethodDelete)
+		if r.Method == http.MethodDelete {
+			m.names.Deleted(rq.Auth, rq.asked().For(hostmirrors.NoRuntime))
+		} else {
+			d, _ := oci.ParseDigest(resp.Header.Get("Docker-Content-Digest"))
+			m.names.Pushed(rq.asked().For(hostmirrors.NoRuntime), d)
+		}
 	}
 	return m.answerPush(w, r, rq, resp)
 }
@@ -133,13 +140,13 @@ func (m *Mirror) answerPush(w http.ResponseWriter, r *http.Request, rq request, 
 			h.Set(name, v)
 		}
 	}
-	setWarnings(h, warningsOf(resp.Header))
+	setWarnings(h, names.WarningsOf(resp.Header))
 	if location := resp.Header.Get("Location"); location != "" {
 		h.Set("Location", m.relocate(location, r, rq))
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(m.cfg.WriteTimeout))
 	w.WriteHeader(resp.StatusCode)
-	if _, err := io.Copy(w, io.LimitReader(resp.Body, listMax)); err != nil {
+	if _, err := io.Copy(w, io.LimitReader(resp.Body, names.ListMax)); err != nil {
 		panic(http.ErrAbortHandler)
 	}
 	return nil

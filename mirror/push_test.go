@@ -83,7 +83,7 @@ func TestPushIsForwarded(t *testing.T) {
 			if got.length != 5 {
 				t.Error("the registry does not get the length")
 			}
-			if len(w.docs.docs)+int(w.Stats().Grants)+w.manifests.tags.byName.Len() != 0 {
+			if len(w.docs.docs)+len(w.publicRecords()) != 0 {
 				t.Error("something was stored")
 			}
 		})

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,11 +53,12 @@ func TestReferrersInAnOutage(t *testing.T) {
 				next, p := withPeers(t, Config{})
 				switch {
 				case c.restart:
-					next.manifests.docs = w.docs
-					next.Restore(w.Tags())
+					next.succeed(w)
+					next.Restore(w.Saved())
 				case c.peer:
-					for _, tag := range w.Tags() {
-						p.tags[tag.String()+":"+tag.Name], p.held[tag.Digest] = tag, w.docs.docs[tag.Digest].data
+					p.witness = w.names
+					for d, doc := range w.docs.docs {
+						p.held[d] = doc.data
 					}
 				default:
 					next = w
@@ -71,15 +71,4 @@ func TestReferrersInAnOutage(t *testing.T) {
 			})
 		})
 	}
-}
-
-// FuzzSubjectOf: a name that a peer sends leads to no other path at the registry.
-func FuzzSubjectOf(f *testing.F) {
-	f.Add("referrers/" + someSHA256 + "?artifactType=a%2Fb")
-	f.Add("manifests/" + strings.Replace(someSHA256, ":", "-", 1) + ".sig")
-	f.Fuzz(func(t *testing.T, name string) {
-		if d, ok := subjectOf(name); ok && (d.Validate() != nil || strings.Count(name, "/") != 1 || strings.ContainsAny(name, "# \r\n")) {
-			t.Errorf("%q: %s", name, d)
-		}
-	})
 }

@@ -4,9 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/opencontainers/go-digest"
-
-	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -20,19 +17,18 @@ type Registries struct {
 	Trace func(ctx context.Context, method string) (context.Context, func(*http.Response, error))
 }
 
-// do is Client.Do with a span.
-func (r Registries) do(ctx context.Context, q origin.Request) (*http.Response, error) {
+// Do is Client.Do with a span.
+func (r Registries) Do(ctx context.Context, q origin.Request) (*http.Response, error) {
 	ctx, end := r.begin(ctx, q.Method)
-	resp, err := r.Do(ctx, q)
+	resp, err := r.Client.Do(ctx, q)
 	end(resp, err)
 	return resp, err
 }
 
-// AskBlob asks whether the credentials may read a blob. size is -1 if the registry does not tell it.
-// final404 is as in origin.Request.
-func (r Registries) AskBlob(ctx context.Context, ref oci.Ref, d digest.Digest, authorization string, final404 bool) (size int64, err error) {
+// HeadBlob is Client.HeadBlob with a span.
+func (r Registries) HeadBlob(ctx context.Context, q origin.BlobRequest) (size int64, err error) {
 	ctx, end := r.begin(ctx, http.MethodHead)
-	size, err = r.HeadBlob(ctx, origin.BlobRequest{Ref: ref, Digest: d, Length: -1, Authorization: authorization, Final404: final404})
+	size, err = r.Client.HeadBlob(ctx, q)
 	end(nil, err)
 	return size, err
 }

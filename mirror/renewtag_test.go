@@ -1,30 +1,43 @@
 package mirror
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// A tag is pulled once and then renewed daily for a month. Then the registry is away.
+// onePin is a pin of an earlier release, whose note cannot be saved. It implements names.Pins.
+type onePin oci.Image
+
+func (p onePin) List() []names.Pin    { return []names.Pin{{Image: oci.Image(p)}} }
+func (onePin) Save([]names.Pin) error { return nil }
+
+// pinFor pins a tag, and lets the resolver run for some time.
+func (w *world) pinFor(t *testing.T, ref oci.Ref, tag string, d time.Duration) {
+	w.join(onePin{Ref: ref, Tag: tag})
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	defer cancel()
+	_ = w.names.Run(ctx)
+}
+
+// A tag is pulled once and then renewed daily for eight days. Then the registry is away.
 func TestRenewedTagServesOnlyIfTheRegistryConfirmedIt(t *testing.T) {
 	ref := oci.Ref{Registry: "h.example", Repository: "team/app"}
 	for name, row := range map[string]struct {
 		refusal       int
 		moved, served bool
-		otherManifest bool
 	}{
-		"unchanged":               {served: true},
-		"another image is pinned": {otherManifest: true},
-		"moved":                   {moved: true},
-		"turned private":          {refusal: 401},
-		"forbidden":               {refusal: 403},
-		"deleted":                 {refusal: 404},
+		"unchanged":      {served: true},
+		"moved":          {moved: true},
+		"turned private": {refusal: 401},
+		"forbidden":      {refusal: 403},
+		"deleted":        {refusal: 404},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -33,20 +46,16 @@ func TestRenewedTagServesOnlyIfTheRegistryConfirmedIt(t *testing.T) {
 				repo := w.origin.repo(ref.Registry, ref.Repository)
 				img := w.addImage(repo, "latest", 1000)
 				wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
-				pinned := []digest.Digest{img.manifest}
 				switch {
-				case row.otherManifest:
-					pinned[0] = digest.FromString("other")
 				case row.moved:
 					w.addImage(repo, "latest", 2000)
 				case row.refusal != 0:
 					w.origin.down = &fakeError{status: row.refusal}
 				}
-				for i := range 30 {
-					time.Sleep(day)
-					if err := w.RenewTag(t.Context(), ref, "latest", pinned, day/2); (err != nil) != (row.refusal != 0 && i == 0) {
-						t.Fatalf("RenewTag: %v", err)
-					}
+				before := w.origin.sent("HEAD")
+				w.pinFor(t, ref, "latest", 8*day+time.Hour)
+				if n := w.origin.sent("HEAD") - before; n != 8 {
+					t.Errorf("%d questions in 8 days", n)
 				}
 				time.Sleep(day)
 				w.origin.down = errNoRoute
@@ -73,9 +82,7 @@ func TestOtherTagOfARenewedImageExpires(t *testing.T) {
 		wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
 		wantStatus(t, w.do("GET", appPath+"manifests/v1"), 200)
 		time.Sleep(30 * day)
-		if err := w.RenewTag(t.Context(), ref, "v1", []digest.Digest{img.manifest}, day); err != nil {
-			t.Fatal(err)
-		}
+		w.pinFor(t, ref, "v1", time.Minute)
 		time.Sleep(day)
 		w.origin.down = errNoRoute
 		wantStatus(t, w.do("GET", appPath+"manifests/v1"), 200)
@@ -90,13 +97,11 @@ func TestRefusedRenewalEndsTheTagAtOnce(t *testing.T) {
 			w := newWorld(t, Config{})
 			defer w.Close()
 			ref := oci.Ref{Registry: "h.example", Repository: "team/app"}
-			img := w.addImage(w.origin.repo(ref.Registry, ref.Repository), "v1", 1000)
+			w.addImage(w.origin.repo(ref.Registry, ref.Repository), "v1", 1000)
 			wantStatus(t, w.do("GET", appPath+"manifests/v1"), 200)
 			time.Sleep(day)
 			w.origin.down = &fakeError{status: status}
-			if err := w.RenewTag(t.Context(), ref, "v1", []digest.Digest{img.manifest}, day/2); err == nil {
-				t.Errorf("%d: the tag was renewed", status)
-			}
+			w.pinFor(t, ref, "v1", time.Minute)
 			time.Sleep(day)
 			w.origin.down = errNoRoute
 			wantStatus(t, w.do("GET", appPath+"manifests/v1"), 502)

@@ -13,14 +13,14 @@ import (
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // maxBody is how many bytes of a pull's request body are read and ignored, so that the connection
 // can serve the next request.
 const maxBody = 64 << 10
 
-type caller = access.Caller
+type caller = names.Caller
 
 // request is a client's request, parsed: what it asks for, of which registry, with which
 // credentials.
@@ -29,7 +29,7 @@ type request struct {
 	caller
 	query url.Values
 	// runtime is set for requests by tag.
-	runtime Runtime
+	runtime names.Runtime
 	// listsMirrors: the client is a runtime that would ask the mirrors of this host by itself.
 	listsMirrors bool
 	// whole is the other repository that the name may mean, see ambiguous.go; empty if there is none.
@@ -40,6 +40,7 @@ type request struct {
 	withheld bool
 	// loginNext: if this anonymous request fails, one with the client's login may follow.
 	loginNext bool
+	nextLogin string // that login, if the client has sent it
 	// push: the request goes to the registry as it is.
 	push bool
 }
@@ -120,7 +121,7 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 	}
 	registry, _ := namedRegistry(rt.name, rq.query.Get("ns"), m.origin.Listed)
 	runtime := hostmirrors.RuntimeOf(r, registry != "")
-	if rq.listsMirrors = runtime != NoRuntime; rt.tag != "" && len(m.origin.TagMirrors(rq.Ref.Registry, runtime)) > 0 {
+	if rq.listsMirrors = runtime != hostmirrors.NoRuntime; rt.tag != "" && len(m.origin.TagMirrors(rq.Ref.Registry, runtime)) > 0 {
 		rq.runtime = runtime
 	}
 	if rq, err = m.openToken(rq); err != nil || rq.Auth == "" {
@@ -192,4 +193,23 @@ func (rt route) subject() string {
 		return rt.digest.String()
 	}
 	return rt.tag
+}
+
+// asked returns the name that a request is about.
+func (rq request) asked() names.Name {
+	switch {
+	case rq.endpoint == endpointBlob:
+		return names.BlobName(rq.Ref, rq.digest)
+	case rq.endpoint == endpointReferrers:
+		return names.Name{Ref: rq.Ref, Kind: names.Referrers, Digest: rq.digest, Filter: originQuery(rq.query)}
+	case rq.tag != "":
+		return names.TagName(rq.Ref, rq.tag).For(rq.runtime)
+	}
+	return names.ManifestName(rq.Ref, rq.digest)
+}
+
+// forNames returns a request for a manifest or for referrers as the resolver takes it.
+func (rq request) forNames(r *http.Request) names.Query {
+	head := r.Method == http.MethodHead
+	return names.Query{Name: rq.asked(), Auth: rq.Auth, Accept: acceptOf(r.Header), Head: head, Final404: head, LoginNext: rq.loginNext, Login: rq.nextLogin}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -26,13 +27,13 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 // restartWith replaces the mirror by one that has the same disk and another way to the registries.
 func (w *world) restartWith(t *testing.T, cfg Config, way origin.Config) {
 	t.Helper()
-	saved := w.Tags()
+	saved := w.Saved()
 	_ = w.Close()
 	var err error
 	if w.client, err = origin.New(way); err != nil {
 		t.Fatal(err)
 	}
-	w.Mirror = New(cfg, w.mesh, w.docs, Registries{Client: w.client, Blobs: w.direct})
+	w.start(cfg)
 	w.Restore(saved)
 }
 
@@ -43,7 +44,7 @@ func TestMirrorOfTheHostNamesTagsOnlyForItsRuntime(t *testing.T) {
 	moved := w.origin.repo("h.example", "app").put("v1", v1.MediaTypeImageManifest, []byte(`{"schemaVersion":2,"n":2}`))
 	var away atomic.Bool
 	way := origin.Config{
-		HostMirrors: func(_ string, runtime Runtime) []hostmirrors.Mirror {
+		HostMirrors: func(_ string, runtime names.Runtime) []hostmirrors.Mirror {
 			if runtime != hostmirrors.Containerd {
 				return nil
 			}
@@ -78,7 +79,7 @@ func TestMirrorOfTheHostNamesTagsOnlyForItsRuntime(t *testing.T) {
 	}
 	w.restartWith(t, cfg, way)
 	check("at first")
-	if _, err := w.DigestNow(t.Context(), oci.Ref{Registry: "h.example", Repository: "app"}, "v1", ""); err != nil { // the mirror's answer is the youngest
+	if _, err := w.names.Digest(t.Context(), oci.Image{Ref: oci.Ref{Registry: "h.example", Repository: "app"}, Tag: "v1"}, "", true); err != nil { // the mirror's answer is the youngest
 		t.Fatal(err)
 	}
 	check("within the tag's TTL")
@@ -93,7 +94,7 @@ func TestSlowLookupIsNoOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, peers := withPeers(t, Config{})
 		img := w.addImage(w.origin.repo("h.example", "app"), "v1", 10)
-		peers.hang, peers.tags["h.example/app:v1"] = true, Tag{Digest: img.manifest, At: time.Now()}
+		peers.hang, peers.tags["h.example/app:v1"] = true, toldTag{Digest: img.manifest, At: time.Now()}
 		connected := time.Now().Add(lookup)
 		w.restartWith(t, Config{}, origin.Config{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
 			trace := httptrace.ContextClientTrace(r.Context())
@@ -104,7 +105,8 @@ func TestSlowLookupIsNoOutage(t *testing.T) {
 			}
 			return w.origin.RoundTrip(r)
 		})})
-		w.UsePeers(peers)
+		w.peers = peers
+		w.join(nil)
 		wantStatus(t, w.do(http.MethodHead, "/v2/app/manifests/v1?ns=h.example"), http.StatusOK)
 		if late := time.Since(connected); late != 0 {
 			t.Errorf("the response came %v after the connection", late)

@@ -196,7 +196,7 @@ func (f truncatedBlobs) Open(ctx context.Context, want BlobWant) (Blob, error) {
 func TestServerFileEndsEarly(t *testing.T) {
 	w, _, b, target := newBlobWorld(t, Config{}, 3<<20)
 	b.file = tempFile(t, b.data)
-	w.blobs = truncatedBlobs{w.mesh}
+	w.Join(truncatedBlobs{w.mesh})
 	srv := w.serve(t, nil)
 	resp, err := srv.Client().Get(srv.URL + target)
 	if err != nil {

@@ -42,8 +42,8 @@ func (m *Mirror) Stats() Stats {
 	m.stats.mu.Lock()
 	defer m.stats.mu.Unlock()
 	s := m.stats.Stats
-	a := m.access.Stats()
+	a := m.names.Stats()
 	s.GrantHits, s.StaleGrants, s.Coalesced, s.Refusals, s.Grants = a.GrantHits, a.StaleGrants, a.Coalesced, a.Refusals, a.Grants
-	s.OriginAsks += a.OriginAsks
+	s.OriginAsks, s.StaleTags, s.TagHits = a.OriginAsks, a.StaleTags, a.TagHits
 	return s
 }

@@ -10,7 +10,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -91,7 +91,7 @@ func TestTagAfterAnOutage(t *testing.T) {
 		wantStatus(t, rec, 200)
 		moved := w.addImage(repo, "latest", 2000)
 		w.origin.down = nil
-		time.Sleep(access.OutageTTL)
+		time.Sleep(names.OutageTTL)
 		rec = w.do("GET", appPath+"manifests/latest")
 		if rec.Body.String() != string(moved.data) || rec.Header().Get("Age") != "" || rec.Header().Get("Warning") != "" {
 			t.Fatalf("%d %v", rec.Code, rec.Header())
@@ -100,7 +100,7 @@ func TestTagAfterAnOutage(t *testing.T) {
 }
 
 // TestTagWithSilentRegistry: if the registry does not answer, all clients get the tag's last
-// manifest. The first one waits for access.StalePatience, the next ones do not wait.
+// manifest. The first one waits for names.StalePatience, the next ones do not wait.
 func TestTagWithSilentRegistry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, Config{})
@@ -108,7 +108,7 @@ func TestTagWithSilentRegistry(t *testing.T) {
 		w.addImage(w.origin.repo("h.example", "team/app"), "latest", 1000)
 		wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
 		w.origin.silent = true
-		for _, want := range []time.Duration{access.StalePatience, 0, 0} {
+		for _, want := range []time.Duration{names.StalePatience, 0, 0} {
 			start := time.Now()
 			wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
 			if d := time.Since(start); d != want {
@@ -181,7 +181,7 @@ func TestTagTTL(t *testing.T) {
 		asked("other credentials", 1, "manifests/latest", "Authorization", good)
 		time.Sleep(time.Minute)
 		asked("later", 1, "manifests/multi")
-		if _, doc, ok := w.manifests.lastOfTag(manifestQuery{caller: caller{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}}, reference: "multi"}); !ok || doc.digest != index || img.manifest == index {
+		if w.names.Report(names.TagName(appRef, "multi")).Digest != index || img.manifest == index {
 			t.Fatal("the tag is not cached")
 		}
 	})
@@ -199,21 +199,21 @@ func TestTagsRestored(t *testing.T) {
 		w.addImage(private, "latest", 2000)
 		wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
 		wantStatus(t, w.do("GET", "/v2/h.example/team/private/manifests/latest", "Authorization", good), 200)
-		kept := w.Tags()
-		if len(kept) != 1 || kept[0].Repository != "team/app" || kept[0].Name != "latest" || kept[0].Digest != img.manifest {
+		kept := w.publicRecords()
+		if len(kept) != 1 || kept[0].Name != names.TagName(appRef, "latest") || kept[0].Digest != img.manifest {
 			t.Fatalf("%+v", kept)
 		}
 		w.Close()
 		future := kept[0]
-		future.Name, future.At = "future", time.Now().Add(time.Hour)
-		wrong := []Tag{future, {Ref: kept[0].Ref, Name: "../x", Digest: img.manifest}, {Ref: oci.Ref{Registry: "h.example", Repository: "Team"}, Name: "x", Digest: img.manifest}, {Ref: kept[0].Ref, Name: "x", Digest: "sha256:1"}}
+		future.Name.Tag, future.At = "future", time.Now().Add(time.Hour)
+		badTag, badDigest := kept[0], kept[0]
+		badTag.Name.Tag, badDigest.Name.Tag, badDigest.Digest = "../x", "x", "sha256:1"
 
 		next := newWorld(t, Config{TagTTL: time.Minute})
 		defer next.Close()
-		next.docs, next.mesh = w.docs, w.mesh
-		next.manifests.docs, next.blobs = w.docs, w.mesh
-		next.Restore(append(wrong, kept...))
-		if n := len(next.Tags()); n != 1 {
+		next.succeed(w)
+		next.Restore(names.Saved{Records: append(kept, future, badTag, badDigest)})
+		if n := len(next.publicRecords()); n != 1 {
 			t.Fatalf("%d tags restored", n)
 		}
 		next.origin.down = errNoRoute
@@ -225,9 +225,9 @@ func TestTagsRestored(t *testing.T) {
 			t.Fatalf("a restored tag or grant counted as fresh: %+v", next.Stats())
 		}
 		next.origin.down = &fakeError{status: 401}
-		time.Sleep(access.OutageTTL)
+		time.Sleep(names.OutageTTL)
 		wantStatus(t, next.do("GET", appPath+"manifests/latest"), 401)
-		if n := len(next.Tags()); n != 0 {
+		if n := len(next.publicRecords()); n != 0 {
 			t.Fatal("a tag that the registry refuses is still public")
 		}
 	})
@@ -251,7 +251,7 @@ func TestAcceptable(t *testing.T) {
 	}
 }
 
-// TestTagOfASlowRegistry: if the registry takes longer than access.StalePatience, the client gets the
+// TestTagOfASlowRegistry: if the registry takes longer than names.StalePatience, the client gets the
 // tag's last manifest. The registry's late answer is recorded, and the next client gets the new
 // manifest.
 func TestTagOfASlowRegistry(t *testing.T) {
@@ -267,7 +267,7 @@ func TestTagOfASlowRegistry(t *testing.T) {
 			if rec := w.do("GET", appPath+"manifests/latest"); rec.Body.String() != string(old.data) {
 				t.Fatalf("first pull: %d", rec.Code)
 			}
-			time.Sleep(2*delay - access.StalePatience)
+			time.Sleep(2*delay - names.StalePatience)
 			synctest.Wait()
 			if rec := w.do("GET", appPath+"manifests/latest"); rec.Body.String() != string(moved.data) {
 				t.Fatalf("%v: the tag still has its old image", delay)
@@ -293,9 +293,9 @@ func TestDigestsRestored(t *testing.T) {
 		w.origin.down = errNoRoute
 		for _, age := range []time.Duration{0, 3 * day, 6 * day, 9 * day} {
 			next := newWorld(t, Config{})
-			next.docs, next.manifests.docs, next.mesh, next.blobs = w.docs, w.docs, w.mesh, w.mesh
+			next.succeed(w)
 			next.origin.down = w.origin.down
-			next.Restore(w.Tags())
+			next.Restore(w.Saved())
 			w.Close()
 			w = next
 			status := 200

@@ -17,7 +17,7 @@ func TestWarningsReachTheClient(t *testing.T) {
 	img := w.addImage(w.origin.repo("h.example", "team/app"), "latest", 1000)
 	warnings := []string{`299 - "moves to new.example"`, `299 - "your token expires in 3 days"`}
 	warn := func(h http.Header) {
-		h["Warning"] = append([]string{`110 proxy "stale"`, `299 - "` + strings.Repeat("x", maxWarning) + `"`}, warnings...)
+		h["Warning"] = append([]string{`110 proxy "stale"`, `299 - "` + strings.Repeat("x", 1024) + `"`}, warnings...)
 	}
 	w.origin.Put("h.example/team/app/tags/list", "application/json", []byte(`{"tags":["latest"]}`))
 	w.origin.Intercept(origintest.Manifests, origintest.EditHeader(warn))

@@ -84,12 +84,12 @@ func adminGuard(c config.Admin, token string) admin.Guard {
 
 // openAPI makes the admin API of the complete node, and answers other nodes' questions for
 // `meshd fleet`.
-func openAPI(b *base, r *restarter, d *disk, m *mesh, files *fileService, blobs *blobs, images *imageService, preheat *preheatService, t *twins) *api.API {
+func openAPI(b *base, r *restarter, d *disk, m *mesh, blobs *blobs, preheat *preheatService, t *twins) *api.API {
 	id := b.identity
 	checks := &doctor.Node{
 		Config: &b.cfg, Started: b.started, Ready: b.readiness.check, Zone: m.zone, NextZone: r.newZone, Twin: t.found,
 		FailedPulls: func() string { return b.pulled.Trouble(time.Now()) },
-		Bypassed:    images.mirror.Bypassed,
+		Bypassed:    b.front.mirror.Bypassed,
 		HeldBy: func() string {
 			l := b.limits
 			return b.history.Held(history.Limits{Download: l.Download.Rate(), Upload: l.Upload.Rate(), Origin: l.Origin.Rate()}, time.Now())
@@ -102,7 +102,7 @@ func openAPI(b *base, r *restarter, d *disk, m *mesh, files *fileService, blobs 
 	}
 	a := &api.API{
 		Node: checks, MeshKeys: id.meshKeys, Gossip: m.gossip, DHT: m.dht, History: b.history, Pulled: b.pulled, Limits: b.limits,
-		Mirror: images.mirror, Clients: b.clients, Files: files.files, Hub: files.hub, Gateway: files.gateway,
+		Mirror: b.front.mirror, Clients: b.clients, Files: b.front.files, Content: blobs.content, Gateway: b.front.gateway,
 		Preheat: preheat.jobs, Keeper: preheat.keeper, Notifier: preheat.notifier, Evidence: id.evidence,
 		Watch: &fleet.Watch{Host: m.host, Zone: m.zone.Name, Seed: b.cfg.Seed, Hosts: m.topology.Hosts, Admits: id.gate.Admits, Memory: m.bootstrap},
 	}

@@ -11,33 +11,32 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/doctor"
-	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/node/hostimages"
 	"github.com/meshd-project/meshd/seed/copies"
 )
 
 // blobs brings blobs onto the disk, from peers, registries and containerd, and to other nodes.
 type blobs struct {
-	exchange      *exchange.Exchange
-	manifestNames manifestNames
-	copies        *copies.Host
-	reads         *doctor.Reads      // nil unless the node is a seed
-	hostImages    *hostimages.Sharer // nil without --containerd-content
+	exchange   *exchange.Exchange
+	content    *content.Mesh
+	copies     *copies.Host
+	reads      *doctor.Reads      // nil unless the node is a seed
+	hostImages *hostimages.Sharer // nil without --containerd-content
 }
 
-// openBlobs makes the exchange, and gives it to the files. The exchange calls offer and mayAdopt only
+// openBlobs makes the exchange. The exchange calls offer and mayAdopt only
 // for those who open a blob, and so never before b has all its fields.
-func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *disk, m *mesh, f *files.Files, traces *tracing.Tracer,
-	images *late[*mirror.Mirror], c *closers,
+func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *disk, m *mesh, f *front, traces *tracing.Tracer,
+	search *meshSearch, c *closers,
 ) (_ *blobs, err error) {
 	cfg := &p.cfg
-	b := &blobs{manifestNames: newManifestNames()}
+	b := new(blobs)
 	if cfg.Seed {
 		b.reads = doctor.NewReads(up.client.HeadBlob)
 	}
-	registries := exchangeOrigin{up.client, cfg.Mirror.DefaultRegistry, f, b.manifestNames, b.reads}
+	registries := content.NewOrigin(up.client, cfg.Mirror.DefaultRegistry, f.files, b.reads)
 	var from exchange.Origin = registries
 	if d.bucket != nil {
 		from = d.bucket.Origin(from) // the bucket first, then the registries
@@ -46,18 +45,21 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 	policy.WaitForPeers = cfg.Exchange.WaitForPeers
 	policy.KeepInZone = cfg.Exchange.KeepInZone
 	b.exchange, err = exchange.New(exchange.Config{
-		Swarm: policy, HeadBlob: registries.headBlob, Throttled: up.client.LimitsBlobs, PassedOn: up.blobs.read.Load,
-		Tunnelled: up.client.Tunnelled, HasMirror: registries.hasMirror, SeedLogins: newSeedLogins(cfg, m, up.client), Used: b.offer,
+		Swarm: policy, HeadBlob: registries.HeadBlob, Throttled: up.client.LimitsBlobs, PassedOn: up.blobs.BytesRead,
+		Tunnelled: up.client.Tunnelled, HasMirror: registries.HasMirror, SeedLogins: newSeedLogins(cfg, m, up.client), Used: b.offer,
 		Zone: m.zone.Name, Seed: cfg.Seed, Transport: exchange.TCP{Listener: data},
-		Plaintext: cfg.Exchange.DataPlaintext, Limits: p.limits, Seal: f.Seal, MayAdopt: b.mayAdopt,
+		Plaintext: cfg.Exchange.DataPlaintext, Limits: p.limits, Seal: f.files.Seal, MayAdopt: b.mayAdopt,
 		Admit: id.gate.Admits, Evidence: id.evidence.Save, Traces: traces, Network: m.topology,
 	}, m.host, d.store, from, m.dht, m.gossip)
 	if err != nil {
 		return nil, err
 	}
-	f.Use(b.exchange)
+	b.content = &content.Mesh{
+		Exchange: b.exchange, Store: d.store, Origin: registries, Direct: up.blobs, Settled: search.wait, Connected: m.topology.Connected,
+		Offer: b.offer, Provide: m.dht.Provide, RangeRest: cfg.Mirror.RangeRest, Bucket: d.bucket != nil,
+	}
 	d.store.OnEvict(func(d digest.Digest) { m.dht.Withdraw(d) })
-	b.copies = openCopies(cfg, m, copier{b.exchange, d.store, images}, c)
+	b.copies = openCopies(cfg, m, copier{b.exchange, d.store, f.mirror.Names()}, c)
 	if dir := cfg.Store.ContainerdContent; dir != "" {
 		b.hostImages = hostimages.New(hostimages.Config{
 			Dir: dir, Head: up.headContent, Listed: up.listed, Has: d.has, Adopt: b.exchange.Adopt, Busy: b.exchange.Busy,
@@ -73,7 +75,7 @@ func (b *blobs) mayAdopt(d digest.Digest, w exchange.Want) bool {
 
 // offer offers the seeds a blob that a client has used.
 func (b *blobs) offer(u exchange.Used) {
-	b.copies.Offer(copies.Blob{Ref: wire.RefOf(u.Origin), Digest: u.Digest, Size: u.Size, Private: u.Private, Manifest: u.Manifest})
+	b.copies.Offer(copies.Blob{Ref: wire.RefOf(u.Origin).Encoded(), Digest: u.Digest, Size: u.Size, Private: u.Private, Manifest: u.Manifest})
 }
 
 // handOverTime is how long a node that stops waits for seeds that still copy from it.

@@ -42,8 +42,8 @@ func checkCredentials(r origin.Registry) error {
 	if !strings.EqualFold(r.Host, oci.ModelHub) {
 		return origin.CheckCredentials(context.Background(), r)
 	}
-	token, err := fileperm.ReadCredentials(r.Credentials, maxHubToken)
-	if err == nil && len(strings.Fields(string(token))) != 1 {
+	header, err := origin.ReadToken(r.Credentials)
+	if err == nil && len(strings.Fields(header)) != 2 { // the scheme and the token
 		return fmt.Errorf("%s: want one line with a token", r.Credentials)
 	}
 	return err

@@ -7,14 +7,14 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/seed/copies"
 )
 
@@ -45,19 +45,15 @@ func (m *mesh) copyingSeeds(p protocol.ID) (ids []peer.ID) {
 type copier struct {
 	exchange *exchange.Exchange
 	store    *store.Store
-	mirror   *late[*mirror.Mirror]
+	names    *names.Resolver
 }
 
-// copyBlob brings a blob onto this seed's disk. It waits until the node is complete.
+// copyBlob brings a blob onto this seed's disk.
 func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error {
-	images, ok := c.mirror.await(ctx)
-	if !ok {
-		return ctx.Err()
-	}
 	// A manifest counts as pulled, because layers that were pulled are of no use without it.
-	if !b.Manifest || b.Size > maxManifest {
+	if !b.Manifest || b.Size > content.MaxManifest {
 		name := b.Digest
-		if b.Private {
+		if b.Private && !store.IsFile(name) {
 			name, _ = store.Scoped(b.Registry, b.Digest) // without a name, Copy refuses the blob
 		}
 		defer c.store.ExpectCopy(name)()
@@ -66,21 +62,21 @@ func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error
 	if err != nil || !b.Manifest || b.Private {
 		return err
 	}
-	return c.nameManifest(images, b)
+	return c.nameManifest(b)
 }
 
 // nameManifest notes the media type and repository of a copied manifest, so that the list of the
 // cache shows its image.
-func (c copier) nameManifest(images *mirror.Mirror, b copies.Blob) error {
+func (c copier) nameManifest(b copies.Blob) error {
 	stored, err := c.store.Get(b.Digest)
 	if err != nil {
 		return err
 	}
 	defer stored.Close()
 	if b.Registry != "" {
-		images.Name(b.Ref, b.Digest)
+		c.names.Label(b.Ref, b.Digest)
 	}
-	if stored.MediaType() != "" || stored.Size() > maxManifest {
+	if stored.MediaType() != "" || stored.Size() > content.MaxManifest {
 		return nil
 	}
 	data, err := io.ReadAll(io.NewSectionReader(stored, 0, stored.Size()))
@@ -88,26 +84,4 @@ func (c copier) nameManifest(images *mirror.Mirror, b copies.Blob) error {
 		return err
 	}
 	return c.store.Put(b.Digest, oci.MediaTypeOf("", data), data)
-}
-
-// offeredManifests offers seeds the public manifests that the mirror uses. Those from this disk or
-// straight from a registry do not pass the exchange. It implements mirror.Documents.
-type offeredManifests struct {
-	manifests
-	copies *copies.Host
-}
-
-func (m offeredManifests) Get(d digest.Digest) (mediaType string, data []byte, ok bool) {
-	if mediaType, data, ok = m.manifests.Get(d); ok {
-		m.copies.Offer(copies.Blob{Digest: d, Size: int64(len(data)), Manifest: true})
-	}
-	return mediaType, data, ok
-}
-
-func (m offeredManifests) Put(d digest.Digest, mediaType string, data []byte) error {
-	err := m.manifests.Put(d, mediaType, data)
-	if err == nil {
-		m.copies.Offer(copies.Blob{Digest: d, Size: int64(len(data)), Manifest: true})
-	}
-	return err
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -158,7 +159,7 @@ func (c *crowdNode) start(t *testing.T, dataAddrs map[peer.ID]string, seed bool,
 		return err
 	}
 	t.Cleanup(func() { _ = client.Close() })
-	from := exchangeOrigin{client: client, defaultRegistry: "registry.test", manifests: newManifestNames()}
+	from := content.NewOrigin(client, "registry.test", nil, nil)
 	c.x, err = exchange.New(exchange.Config{
 		Zone: c.zone, Seed: seed, Transport: c.ports.Listen(c.data), ProcDir: t.TempDir(),
 	}, c.host, c.store, from, c.dht, c.gossip)

@@ -2,9 +2,7 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"time"
 
@@ -14,14 +12,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/fileperm"
-	"github.com/meshd-project/meshd/mirror"
-	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/seed/storage"
 )
-
-// maxManifest is the maximum size of an image's manifest in bytes.
-const maxManifest = 4 << 20
 
 // openBucketTimeout is how long a cloud provider's SDK may take to get ready before the first
 // request, for example to look for credentials.
@@ -106,39 +99,3 @@ func openBucket(cfg *Config, s *store.Store, c *closers) (*storage.Tier, error) 
 	tier.WritePrivate = cfg.Seeds.Private == config.PrivateBucket
 	return tier, nil
 }
-
-// manifests keeps public manifests in the store. It implements mirror.Documents.
-type manifests struct{ store *store.Store }
-
-func (m manifests) Get(d digest.Digest) (mediaType string, data []byte, ok bool) {
-	if _, scoped := store.Content(d); scoped {
-		return "", nil, false
-	}
-	b, err := m.store.Get(d)
-	if err != nil {
-		return "", nil, false
-	}
-	defer b.Close()
-	if b.MediaType() == "" || b.Size() > hub.MaxManifest {
-		return "", nil, false
-	}
-	data = make([]byte, b.Size())
-	if _, err := b.ReadAt(data, 0); err != nil && !errors.Is(err, io.EOF) {
-		log.Warnw("cannot read manifest from disk", "blob", d, "err", err)
-		return "", nil, false
-	}
-	return b.MediaType(), data, true
-}
-
-func (m manifests) Put(d digest.Digest, mediaType string, data []byte) error {
-	return m.store.Put(d, mediaType, data)
-}
-
-// noManifests is a mirror.Documents that keeps nothing.
-type noManifests struct{}
-
-func (noManifests) Get(digest.Digest) (mediaType string, data []byte, ok bool) { return "", nil, false }
-
-func (noManifests) Put(digest.Digest, string, []byte) error { return nil }
-
-var _, _ mirror.Documents = manifests{}, noManifests{}

@@ -13,8 +13,8 @@
 //
 //	identity    keys, and who may be a member      identity.go, trust.go, datadir.go
 //	listeners   the open ports                     listen.go
-//	upstream    the way to registries              upstream.go, direct.go, tunnel.go
-//	front       the port and proxy for clients     front.go, port.go, proxy.go
+//	upstream    the way to registries              upstream.go, tunnel.go
+//	front       mirror, hub, gateway and proxy     front.go, port.go, proxy.go, files.go, hub.go
 //	servers     HTTP servers, and their end        servers.go, admin.go, ready.go, systemd.go
 //
 // openRest makes what may take long, and returns the node:
@@ -24,12 +24,9 @@
 //	mesh            members, and who has what        mesh.go, host.go, seeds.go, findmesh.go,
 //	                                                 addrfile.go
 //	traces          spans for a collector            traces.go
-//	tagsFile        tags from one run to the next    tagsfile.go, lateclock.go
-//	fileService     plain files and models           files.go, hub.go
-//	blobs           the exchange, copies for seeds   blobs.go, exchange.go, copies.go, seedlogins.go
-//	imageService    the mirror, tags among peers     images.go, mirror.go, ranges.go, manifest.go,
-//	                                                 tagpeers.go, vouch.go
-//	preheatService  jobs and kept images             preheat.go, preheatimage.go, preheatmodel.go
+//	blobs           the exchange, copies for seeds   blobs.go, copies.go, seedlogins.go
+//	nameService     names among peers, and on disk   names.go, tagpeers.go, tagsfile.go
+//	preheatService  jobs and kept images             preheat.go
 //	twins           hosts with this identity         twins.go
 //	api             the admin API                    admin.go
 //
@@ -43,21 +40,19 @@
 //
 // # How the packages are connected
 //
-//	mirror   -> exchange          blobs (mirrorBlobs)
-//	                              several ranges at once, or these from the registry (rangeBlobs)
-//	         -> seed/origin       requests to registries
-//	                              blobs that the mesh does not deliver (directBlob)
-//	         -> exchange/store    public manifests (manifests)
+//	mirror, mirror/hub, seed/preheat -> mirror/names   what a name means, and who may have it
+//	         -> node/content, node/files   its bytes, from the exchange or the registry
+//	mirror/names -> seed/origin   requests to registries
+//	         -> node/tags         what trusted nodes know
+//	         -> node/content      manifests and pins
 //	port     -> mirror, mirror/hub, mirror/gateway, mirror/ollama, mirror/proxy
 //	                              each request of a client, to the first kind that it matches (clientKinds)
 //	mirror/proxy -> port          pulls, as requests to the mirror
 //	         -> seed/origin       all other requests to registries
-//	exchange -> seed/origin       ranges of blobs (exchangeOrigin)
+//	exchange -> seed/origin       ranges of blobs (content.Origin)
 //	         -> dht, dht/gossip   providers of a digest
 //	         -> seed/copies       blobs for the zone's seed to keep (copies.go)
 //	seed/origin -> seed/tunnel    connections through a seed (seedTunnel)
-//	seed/preheat -> exchange      blobs, after those that clients want (preheatBlobs)
-//	         -> mirror, seed/origin   manifests, with the operator's credentials (preheatOrigin)
 //	seed/harbor, seed/notify -> seed/preheat   jobs for Harbor and for pushed images
 //	gossip   -> topology          members, as they describe themselves
 //	topology -> exchange          members that are reachable, with RTT and data address

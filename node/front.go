@@ -11,67 +11,56 @@ import (
 	"github.com/meshd-project/meshd/mirror/ollama"
 	"github.com/meshd-project/meshd/mirror/proxy"
 	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/files"
 )
 
-// front is what clients talk to: the port, and the proxy on it. Until the node is complete, the port
-// has clients served by the registries, the hub and the file servers themselves.
+// front is what clients talk to. Until the node is complete, its parts have clients served by the
+// registries, the hub and the file servers themselves.
 type front struct {
 	port    *port
 	conns   *sockets.ConnLimit // to the port
 	proxy   *proxy.Proxy
-	mirror  *mirror.Mirror // serves images until the node is complete
-	gateway bool           // the operator has allowed some file servers
-	configs serviceConfigs
+	mirror  *mirror.Mirror
+	hub     *hub.Hub
+	files   *files.Files
+	gateway *gateway.Handler
 }
 
-// serviceConfigs has the settings that the services of the complete node share with those that
-// stand in for them during the start.
-type serviceConfigs struct {
-	mirror mirror.Config
-	files  files.Config
-}
-
-func openFront(p *process, id *identity, up *upstream, own ownPorts, c *closers) (*front, error) {
+func openFront(p *process, id *identity, up *upstream, own ownPorts, traces *late[*tracing.Tracer], c *closers) (_ *front, err error) {
 	cfg := &p.cfg
-	forImages := mirrorConfig(cfg.Mirror, id.tokenKey())
-	images := mirror.New(forImages, up.blobs, noManifests{}, mirror.Registries{Client: up.client, Blobs: up.blobs})
-	c.add(images.Close)
-
-	port, conns := &port{pulled: p.pulled, metrics: p.clients}, sockets.NewConnLimit(maxMirrorConns)
-	proxy, err := newProxy(cfg, id.ca, port, conns, up.client, own)
-	if err != nil {
+	f := &front{port: &port{pulled: p.pulled, metrics: p.clients, traces: traces}, conns: sockets.NewConnLimit(maxMirrorConns)}
+	f.mirror = mirror.New(mirrorConfig(cfg.Mirror, id.tokenKey()), mirror.Registries{Client: up.client, Blobs: up.blobs, Trace: registryTracer{traces}.ask})
+	c.add(f.mirror.Close)
+	if f.proxy, err = newProxy(cfg, id.ca, f.port, f.conns, up.client, own); err != nil {
 		return nil, err
 	}
-
 	forFiles, err := filesConfig(p, id, up.proxies, own)
 	if err != nil {
 		return nil, err
 	}
-	plain := files.New(forFiles, nil)
-	c.add(plain.Close)
-	models := hub.New(hub.Config{URL: forFiles.Hub.URL, Transport: plain.HubTransport()}, nil)
-	c.add(models.Close)
-
-	f := &front{
-		port: port, conns: conns, proxy: proxy, mirror: images, gateway: len(cfg.Files.Gateway) > 0,
-		configs: serviceConfigs{mirror: forImages, files: forFiles},
-	}
-	f.use(models, gateway.New(gateway.Config{}, plain), images, nil)
+	f.files = files.New(forFiles)
+	c.add(f.files.Close)
+	token := func() (string, error) { return hubAuthorization(cfg) }
+	f.hub = hub.New(hub.Config{URL: forFiles.Hub.URL, Transport: f.files.HubTransport(), Token: token}, f.mirror.Names(), f.files)
+	f.gateway = gateway.New(gateway.Config{}, f.files)
+	f.port.kinds = f.clientKinds(f.hub, f.gateway, f.mirror, len(cfg.Files.Gateway) > 0)
 	return f, nil
 }
 
-// use sets who answers clients from now on. traces may be nil.
-func (f *front) use(models, files, images http.Handler, traces *tracing.Tracer) {
-	f.port.use(f.clientKinds(models, files, images), traces)
+// join makes clients get their content from the mesh.
+func (f *front) join(d *disk, m *mesh, b *blobs, search *meshSearch) {
+	f.mirror.Join(b.content)
+	f.mirror.UsePrefetcher(b.content)
+	f.files.Join(files.Mesh{Host: m.host, Exchange: b.exchange, Members: m.connectedIDs, Address: m.dataHost, Has: d.has, Settled: search.wait, Used: b.offer})
 }
 
 // clientKinds lists all kinds of clients on the mirror's port. The first one that matches a request
-// answers it.
-func (f *front) clientKinds(models, files, images http.Handler) []clientKind {
+// answers it. withGateway says whether the operator has allowed some file servers.
+func (f *front) clientKinds(models, files, images http.Handler, withGateway bool) []clientKind {
 	return []clientKind{
 		{hub.Match, models},
-		{func(r *http.Request) bool { return f.gateway && gateway.Match(r) }, files},
+		{func(r *http.Request) bool { return withGateway && gateway.Match(r) }, files},
 		{proxy.Match, f.proxy}, // it sends pulls to the port again
 		{ollama.Match, ollama.Handler(images)},
 		{func(*http.Request) bool { return true }, images},
@@ -92,7 +81,7 @@ func mirrorConfig(c config.Mirror, tokenKey []byte) mirror.Config {
 	return mirror.Config{
 		DefaultRegistry: c.DefaultRegistry, TokenKey: tokenKey,
 		FirstByteTimeout: c.FirstByteTimeout, ManifestTimeout: c.ManifestTimeout,
-		ManifestMax: maxManifest, Vouch: c.Vouch,
+		ManifestMax: content.MaxManifest, Vouch: c.Vouch,
 		GrantTTL: grant, RefusalTTL: max(c.RefusalTTL, 1),
 		TagTTL: c.TagTTL, TagShare: c.TagShare, StaleTTL: max(c.Stale, grant), StalePrivateTTL: max(c.StalePrivate, grant),
 	}

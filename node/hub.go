@@ -7,10 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror"
-	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/route"
@@ -52,9 +49,6 @@ func hubConfig(r origin.Registry, proxies *route.Proxies, authorities func() *x5
 	return h, nil
 }
 
-// maxHubToken is the maximum size of a file with a token in bytes.
-const maxHubToken = 4 << 10
-
 // hubAuthorization returns the header with the operator's own token for the hub, "" if there is none. It
 // is for preheats and pins, never for clients.
 func hubAuthorization(cfg *Config) (string, error) {
@@ -62,12 +56,9 @@ func hubAuthorization(cfg *Config) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	token, err := fileperm.ReadCredentials(path, maxHubToken)
+	header, err := origin.ReadToken(path)
 	if err != nil {
 		return "", fmt.Errorf("credentials of %s: %w", oci.ModelHub, err)
 	}
-	return "Bearer " + strings.TrimSpace(string(token)), nil
+	return header, nil
 }
-
-// isHubTag reports whether a line of the tags file is about the hub.
-func isHubTag(t mirror.Tag) bool { return t.Registry == hub.Registry }

@@ -9,9 +9,8 @@ import (
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/node/api"
-	"github.com/meshd-project/meshd/seed/keep"
 )
 
 // lateParts lists all that a part needs of a part that is made after it. takeOver sets them when the
@@ -19,15 +18,13 @@ import (
 type lateParts struct {
 	mesh     *late[*mesh]              // for seedTunnel, ownPorts and meshCallbacks
 	exchange *late[*exchange.Exchange] // for meshCallbacks
-	mirror   *late[*mirror.Mirror]     // for copier
-	keeper   *late[*keep.Keeper]       // for witness
+	traces   *late[*tracing.Tracer]    // for the port and the mirror; nil without a collector
 	api      *late[*api.API]           // for the admin and metrics servers
 }
 
 func newLateParts() lateParts {
 	return lateParts{
-		mesh: newLate[*mesh](), exchange: newLate[*exchange.Exchange](), mirror: newLate[*mirror.Mirror](),
-		keeper: newLate[*keep.Keeper](), api: newLate[*api.API](),
+		mesh: newLate[*mesh](), exchange: newLate[*exchange.Exchange](), traces: newLate[*tracing.Tracer](), api: newLate[*api.API](),
 	}
 }
 

@@ -14,6 +14,9 @@ import (
 // minOutdated is how many bytes a lineFile may always grow before it is written whole.
 const minOutdated = 64 << 10
 
+// urgentShare bounds the work for urgent changes: they take one part of the time in so many.
+const urgentShare = 50
+
 // lines is the content of a file in which later lines replace earlier ones.
 type lines interface {
 	// Text returns all lines that count.
@@ -27,21 +30,34 @@ type lines interface {
 type lineFile struct {
 	path     string
 	content  lines
-	whole    int  // bytes when it was last written whole
-	appended int  // bytes since then
+	whole    int // bytes when it was last written whole
+	appended int // bytes since then
+	unsynced bool
 	stale    bool // it may lack changes, or end in the middle of a line
 }
 
 // saveLines keeps a file up to date until ctx is done. It leaves a file without outdated lines. A
-// failed write is logged and made up for after the next interval.
-func saveLines(ctx context.Context, path string, interval time.Duration, content lines) error {
+// failed write is logged and made up for after the next interval. When urgent gets a value, the
+// changes are written at once, so that they outlast the process, and synced after the interval.
+func saveLines(ctx context.Context, path string, interval time.Duration, content lines, urgent <-chan struct{}) error {
 	text := content.Text()
 	f := lineFile{path: path, content: content, whole: len(text)}
 	if old, _ := os.ReadFile(path); !bytes.Equal(old, text) {
 		f.rewrite()
 	}
-	for sleep.For(ctx, interval) {
-		f.update()
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+			f.update(true)
+		case <-urgent:
+			if begun := time.Now(); !f.stale {
+				f.update(false)
+				sleep.For(ctx, min(urgentShare*time.Since(begun), interval))
+			}
+		}
 	}
 	if f.stale || f.appended > 0 || len(content.Changes()) > 0 {
 		f.rewrite()
@@ -49,13 +65,13 @@ func saveLines(ctx context.Context, path string, interval time.Duration, content
 	return nil
 }
 
-func (f *lineFile) update() {
+func (f *lineFile) update(sync bool) {
 	changes := f.content.Changes()
-	if len(changes) == 0 && !f.stale {
+	if len(changes) == 0 && !f.stale && !f.unsynced {
 		return
 	}
-	f.appended += len(changes)
-	if f.stale || f.appended > max(f.whole, minOutdated) || appendFile(f.path, changes) != nil {
+	f.appended, f.unsynced = f.appended+len(changes), !sync
+	if f.stale || f.appended > max(f.whole, minOutdated) || appendFile(f.path, changes, sync) != nil {
 		f.rewrite()
 	}
 }
@@ -69,12 +85,14 @@ func (f *lineFile) rewrite() {
 	f.whole, f.appended, f.stale = len(text), 0, err != nil
 }
 
-// appendFile appends to a file that exists, and waits for the disk.
-func appendFile(path string, data []byte) error {
+// appendFile appends to a file that exists. With sync it waits for the disk.
+func appendFile(path string, data []byte, sync bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
-	return errors.Join(err, f.Sync(), f.Close())
+	if _, err = f.Write(data); err == nil && sync {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
 }

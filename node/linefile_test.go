@@ -1,29 +1,43 @@
 package node
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/mirror"
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/node/tags"
 )
 
 // However many tags a file has, a change writes about two lines: its own, and its share of writing
 // the file whole. The file always reads as the current tags, also after it was deleted.
 func TestLineFileWritesLittleForAChange(t *testing.T) {
 	const count, rounds, each = 1000, 30, 100
-	var tags []mirror.Tag
+	var all []names.Record
 	next := func(n int) {
 		for range n {
-			tags = append(tags, tag(fmt.Sprintf("%06d", len(tags)), time.Unix(int64(len(tags)), 0)))
+			name := names.TagName(oci.Ref{Registry: "h.example", Repository: "app"}, fmt.Sprintf("%06d", len(all)))
+			m := names.Means(names.Target{Digest: digest.FromString(name.Tag)}, time.Unix(int64(len(all)), 0).UTC(), true)
+			all = append(all, names.Record{Name: name, Key: name.Key(), Meaning: m})
 		}
 	}
 	next(count)
-	current := func() []mirror.Tag { return slices.Clone(tags[len(tags)-count:]) }
-	f := lineFile{path: filepath.Join(t.TempDir(), TagsFile), content: &tagLines{current: current}}
+	current := func() []names.Record { return slices.Clone(all[len(all)-count:]) }
+	readTags := func(path string) []names.Record {
+		text, _ := os.ReadFile(path)
+		_, saved, _ := tags.ReadFile(bytes.NewReader(text), nil)
+		return saved.Records
+	}
+	file, _, _ := tags.ReadFile(strings.NewReader(""), func() names.Saved { return names.Saved{Records: current()} })
+	f := lineFile{path: filepath.Join(t.TempDir(), TagsFile), content: file}
 	f.rewrite()
 	whole, rewrites := f.whole, 0
 	for i := range rounds {
@@ -31,7 +45,7 @@ func TestLineFileWritesLittleForAChange(t *testing.T) {
 			_ = os.Remove(f.path)
 		}
 		next(each) // and as many are forgotten
-		if f.update(); f.appended == 0 {
+		if f.update(true); f.appended == 0 {
 			rewrites++
 		}
 		if info, err := os.Stat(f.path); err != nil || info.Size() > int64(2*whole) {

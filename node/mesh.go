@@ -183,15 +183,6 @@ func (m *mesh) dataHost(id peer.ID) string {
 	return host
 }
 
-func (m *mesh) connectedSeeds() (out []peer.AddrInfo) {
-	for _, v := range m.topology.Members() {
-		if v.Seed && v.Connected {
-			out = append(out, peer.AddrInfo{ID: v.ID, Addrs: v.Addrs})
-		}
-	}
-	return out
-}
-
 // mayBeInZone is also true of a host that is so new that gossip has not told its zone yet.
 func (m *mesh) mayBeInZone(id peer.ID) bool {
 	v, known := m.topology.Member(id)

@@ -17,10 +17,8 @@ type node struct {
 	disk      *disk
 	mesh      *mesh
 	traces    *tracing.Tracer // nil without a collector
-	tagsFile  *tagsFile
-	files     *fileService
 	blobs     *blobs
-	images    *imageService
+	names     *nameService
 	preheat   *preheatService
 	twins     *twins
 	api       *api.API

@@ -3,21 +3,18 @@ package node
 import (
 	"bytes"
 	"net/http"
-	"os"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/google/go-containerregistry/pkg/v1/random"
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
-// A node has pinned an image a month ago, and nobody has pulled it since. The node asks the registry
+// An earlier release has pinned an image, and its tag is lost or has expired. The node asks the registry
 // about the tag again, so that other nodes find the tag in a later outage.
 func TestPinnedTagOutlivesStale(t *testing.T) {
 	img, err := random.Image(100, 1)
@@ -36,10 +33,6 @@ func TestPinnedTagOutlivesStale(t *testing.T) {
 	key := newKey(t)
 	c := testConfig(t, key)
 	c.Origin.Registries = []Registry{{Host: ref.Registry, URL: reg.URL}}
-	saved := []mirror.Tag{{Ref: ref, Name: "v1", Digest: d, At: time.Now().Add(-30 * 24 * time.Hour)}}
-	if err := os.WriteFile(inDataDir(&c, TagsFile), tagsText(saved), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	holder := launch(t, c, nil)
 	if err := holder.disk.store.Put(d, string(mediaType), manifest); err != nil {
 		t.Fatal(err)
@@ -49,7 +42,7 @@ func TestPinnedTagOutlivesStale(t *testing.T) {
 	}
 	holder.stop()
 	holder = launch(t, c, nil) // it looks at its pins when it starts
-	eventually(t, "a renewed tag", func() bool { return len(holder.images.knownTags()) == 1 })
+	eventually(t, "a renewed tag", func() bool { return len(holder.names.resolver.Witnessed()) == 1 })
 
 	reg.Intercept(origintest.Manifests, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
 		w.WriteHeader(http.StatusNotImplemented) // an outage that is not tried again

@@ -2,7 +2,6 @@ package node
 
 import (
 	"net/http"
-	"sync/atomic"
 
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
@@ -22,21 +21,16 @@ type clientKind struct {
 type port struct {
 	pulled  *history.Pulls
 	metrics *clientmetrics.Metrics
-	kinds   atomic.Pointer[[]clientKind]
-	traces  atomic.Pointer[tracing.Tracer] // nil without a collector
-}
-
-// use sets who answers from now on.
-func (p *port) use(kinds []clientKind, traces *tracing.Tracer) {
-	p.traces.Store(traces)
-	p.kinds.Store(&kinds)
+	kinds   []clientKind
+	traces  *late[*tracing.Tracer]
 }
 
 // ServeHTTP implements http.Handler.
 func (p *port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	hostmirrors.MarkOwn(w, r)
 	ctx, endPull := p.pulled.Begin(r)
-	ctx, endSpan := traceRequest(ctx, p.traces.Load(), r)
+	traces, _ := p.traces.get()
+	ctx, endSpan := traceRequest(ctx, traces, r)
 	w, got := clientmetrics.Watch(w)
 	defer func() { // also if the handler panics, which cuts the answer off
 		o, model := outcome.Of(ctx), ""
@@ -49,7 +43,7 @@ func (p *port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		endPull(got.Complete)
 	}()
 	r = r.WithContext(origin.WithUserAgent(ctx, r.UserAgent())) // the registry sees the client's
-	for _, k := range *p.kinds.Load() {
+	for _, k := range p.kinds {
 		if k.match(r) {
 			k.answer.ServeHTTP(w, r)
 			break

@@ -27,8 +27,8 @@ func TestClientsGetTheirKindOfAnswer(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			p := newProcess(Default())
-			port := &port{pulled: p.pulled, metrics: p.clients}
-			(&front{port: port, gateway: row.gateway}).use(says("models"), says("files"), says("images"), nil)
+			port := &port{pulled: p.pulled, metrics: p.clients, traces: newLateParts().traces}
+			port.kinds = new(front).clientKinds(says("models"), says("files"), says("images"), row.gateway)
 			r := httptest.NewRequest(http.MethodGet, row.path, nil)
 			r.Header.Set("User-Agent", row.agent)
 			w := httptest.NewRecorder()

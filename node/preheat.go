@@ -18,6 +18,7 @@ import (
 	"github.com/meshd-project/meshd/internal/sockets"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/harbor"
 	"github.com/meshd-project/meshd/seed/keep"
@@ -37,9 +38,7 @@ type preheatService struct {
 
 // openPreheatService makes the service. The keeper starts jobs, and jobs ask the keeper for their turn.
 // They do so only from their Run methods, and so never before s has all its fields.
-func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk, m *mesh, search *meshSearch, f *fileService, b *blobs,
-	images *imageService,
-) (_ *preheatService, err error) {
+func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk, m *mesh, search *meshSearch, f *front, b *blobs) (_ *preheatService, err error) {
 	c, s := cfg.Preheat, new(preheatService)
 	var runtime preheat.Runtime
 	if c.RuntimeSocket != "" {
@@ -47,19 +46,16 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 		runtime = s.runtime
 	}
 	self := preheat.Member{ID: m.host.ID(), Name: firstIP(m.host.Addrs()), Zone: m.zone.Name, Seed: cfg.Seed}
-	registries := preheatOrigin{up.client, cfg.Mirror.DefaultRegistry, images.mirror, images.tags, cfg.Mirror.TagShare > 0}
-	hubToken := func() (string, error) { return hubAuthorization(cfg) }
+	resolver := f.mirror.Names()
 	s.jobs, err = preheat.New(preheat.Config{
 		Dir:      inDataDir(cfg, PreheatDir),
 		Self:     self,
 		Members:  m.preheatMembers,
 		Settled:  search.done,
 		Runtime:  runtime,
-		Fetching: images.learnTag,
+		Fetching: resolver.Fetching,
 		Turn:     func(ctx context.Context, image string) func() { return s.keeper.Turn(ctx, image) },
-	}, m.host,
-		modelOrigin{registries, f.hub, hubToken, manifests{d.store}},
-		modelBlobs{preheatBlobs{b.exchange, d.store, manifests{d.store}, images.mirror}, f.hub, f.files})
+	}, m.host, content.PreheatOrigin{Resolver: resolver, Client: up.client}, b.content.PreheatBlobs(resolver, f.hub))
 	if err != nil {
 		return nil, err
 	}

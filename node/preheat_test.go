@@ -11,6 +11,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -28,8 +29,8 @@ func TestPreheatedManifestHasItsOwnType(t *testing.T) {
 	c := testConfig(t, "")
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
-	o := preheatOrigin{Client: n.upstream.client, mirror: n.images.mirror}
-	d, err := o.Manifest(t.Context(), oci.Ref{Registry: "good.test", Repository: "open/app"}, "v1", "")
+	o := content.PreheatOrigin{Client: n.upstream.client, Resolver: n.names.resolver}
+	d, err := o.Manifest(t.Context(), oci.Image{Ref: oci.Ref{Registry: "good.test", Repository: "open/app"}, Tag: "v1"}, "")
 	if err != nil || d.MediaType != string(types.DockerManifestSchema2) {
 		t.Errorf("%q, %v", d.MediaType, err)
 	}
@@ -42,14 +43,14 @@ func TestPreheatLearnsWhyItGetsNoManifest(t *testing.T) {
 	c := testConfig(t, "")
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
-	o := preheatOrigin{Client: n.upstream.client, mirror: n.images.mirror, tags: n.images.tags}
+	o := content.PreheatOrigin{Client: n.upstream.client, Resolver: n.names.resolver}
 	calls := map[string]func(context.Context, oci.Ref) error{
 		"manifest": func(ctx context.Context, r oci.Ref) error {
-			_, err := o.Manifest(ctx, r, digest.FromString("manifest").String(), "")
+			_, err := o.Manifest(ctx, oci.Image{Ref: r, Digest: digest.FromString("manifest")}, "")
 			return err
 		},
 		"digest": func(ctx context.Context, r oci.Ref) error {
-			_, err := o.Digest(ctx, r, "v1", "")
+			_, err := o.Digest(ctx, oci.Image{Ref: r, Tag: "v1"}, "", false)
 			return err
 		},
 	}

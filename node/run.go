@@ -85,9 +85,7 @@ func (n *node) runOnce(ctx context.Context) error {
 	}
 	var errs []error
 	if running.Err() == nil && !n.restarter.begun() {
-		mesh.start(task{"tags file", func(ctx context.Context) error { return n.tagsFile.keep(ctx, n.images.mirror, n.files.hub) }})
-		mesh.start(task{"tag records", n.images.announceTags})
-		mesh.start(task{"pinned tags", n.images.renewPinnedTags})
+		mesh.start(task{"manifest records", n.names.announceManifests}, task{"pinned tags", n.names.resolver.Run})
 		n.servers.serveClients()
 		file := addrFile{inDataDir(&n.cfg, PeerAddrFile), n.mesh.host}
 		addr, err := file.write()
@@ -119,6 +117,7 @@ func (n *node) exchangeTasks() []task {
 		{"store", n.disk.store.Run},
 		{"exchange", n.blobs.exchange.Run},
 		{"history", func(ctx context.Context) error { return n.runHistory(ctx, n.blobs.exchange.Status) }},
+		{"tags file", n.names.keepFile},
 		{"pulls file", n.savePulls},
 	}
 	if n.disk.bucket != nil {
@@ -149,6 +148,7 @@ func (n *node) meshTasks() []task {
 		{"peers file", m.savePeers},
 		{"lost hosts", n.api.Watch.Run},
 		{"registry check", n.blobs.reads.Run},
+		{"tags", n.names.tags.Run},
 		{"preheat", n.preheat.jobs.Run},
 		{"kept images", n.preheat.keeper.Run},
 		{"mesh search", func(ctx context.Context) error { return n.search.run(ctx, m, n.restarter) }},
@@ -174,7 +174,7 @@ func (n *node) drain(failed context.Context) error {
 	ctx, cancel := context.WithTimeout(failed, n.cfg.DrainTimeout)
 	defer cancel()
 	if !n.restarter.begun() {
-		finishPulls(ctx, n.images.mirror)
+		finishPulls(ctx, n.front.mirror)
 	}
 	err := n.servers.drain(ctx)
 	if !n.restarter.begun() {

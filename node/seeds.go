@@ -29,6 +29,15 @@ func (t *seedTable) up(m topology.Member) {
 
 func (t *seedTable) down(id peer.ID) { t.members.Delete(id) }
 
+func (t *seedTable) all() (seeds []peer.AddrInfo) {
+	for _, v := range t.members.Range {
+		if m, ok := v.(topology.Member); ok {
+			seeds = append(seeds, peer.AddrInfo{ID: m.ID, Addrs: m.Addrs})
+		}
+	}
+	return seeds
+}
+
 // with returns the other seeds that speak a protocol, the nearest first.
 func (t *seedTable) with(p protocol.ID) (seeds []topology.Member) {
 	for _, v := range t.members.Range {

@@ -75,7 +75,7 @@ func openBase(p *process, c *closers) (*base, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := openFront(p, id, up, ownPorts{l, cfg.P2P.Addrs, later.mesh}, c)
+	f, err := openFront(p, id, up, ownPorts{l, cfg.P2P.Addrs, later.mesh}, later.traces, c)
 	if err != nil {
 		return nil, err
 	}
@@ -103,34 +103,33 @@ func openRest(b *base) (*node, error) {
 		return nil, err
 	}
 	traces := openTraces(cfg, mesh, c)
-	tagsFile, savedTags := openTagsFile(cfg)
-	files := openFileService(b.front.configs, disk, mesh, b.search, savedTags, c)
-	blobs, err := openBlobs(p, b.identity, b.listeners.data, b.upstream, disk, mesh, files.files, traces, b.later.mirror, c)
+	blobs, err := openBlobs(p, b.identity, b.listeners.data, b.upstream, disk, mesh, b.front, traces, b.search, c)
 	if err != nil {
 		return nil, err
 	}
 	serveTunnel(cfg, b.upstream, mesh, c)
-	images := openImageService(cfg, b.front.configs.mirror, b.upstream, disk, mesh, b.search, files.hub, blobs, traces, savedTags, b.later.keeper, c)
-	preheat, err := openPreheatService(cfg, b.listeners.mirror.Addr(), b.upstream, disk, mesh, b.search, files, blobs, images)
+	c.add(b.front.mirror.Close) // its questions and prefetches end before the parts that they use
+	names := openNameService(cfg, b.front, b.upstream, mesh, blobs)
+	preheat, err := openPreheatService(cfg, b.listeners.mirror.Addr(), b.upstream, disk, mesh, b.search, b.front, blobs)
 	if err != nil {
 		return nil, err
 	}
 	twins := newTwins(cfg, b.identity, mesh, restarter)
-	api := openAPI(b, restarter, disk, mesh, files, blobs, images, preheat, twins)
+	api := openAPI(b, restarter, disk, mesh, blobs, preheat, twins)
 	return &node{
-		base: b, restarter: restarter, disk: disk, mesh: mesh, traces: traces, tagsFile: tagsFile,
-		files: files, blobs: blobs, images: images, preheat: preheat, twins: twins, api: api,
+		base: b, restarter: restarter, disk: disk, mesh: mesh, traces: traces,
+		blobs: blobs, names: names, preheat: preheat, twins: twins, api: api,
 	}, nil
 }
 
 // takeOver makes the complete node answer clients, and hands its parts to those that were made
 // before them.
 func (n *node) takeOver() {
-	n.front.use(n.files.hub, n.files.gateway, n.images.mirror, n.traces)
+	n.names.join(n.preheat.keeper)
+	n.front.join(n.disk, n.mesh, n.blobs, n.search)
 	n.later.mesh.set(n.mesh)
 	n.later.exchange.set(n.blobs.exchange)
-	n.later.mirror.set(n.images.mirror)
-	n.later.keeper.set(n.preheat.keeper)
+	n.later.traces.set(n.traces)
 	n.later.api.set(n.api)
 }
 

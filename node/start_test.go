@@ -3,18 +3,23 @@ package node
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/node/catalog"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -89,8 +94,10 @@ func TestSlowStartPassesPullsToTheRegistry(t *testing.T) {
 		t.Errorf("pull of the complete node: %d, %d bytes", code, len(got))
 	}
 	eventually(t, "the complete node to store the blob", func() bool {
-		code, body := get(t, admin+"/v1/status")
-		return code == http.StatusOK && strings.Contains(string(body), `"blobs": 1`)
+		code, body := get(t, admin+"/v1/cache")
+		var c catalog.Catalog
+		return code == http.StatusOK && json.Unmarshal(body, &c) == nil &&
+			slices.ContainsFunc(c.Blobs, func(b catalog.Blob) bool { return b.Digest == digest.FromBytes(data) && b.Complete })
 	})
 	stop()
 	if err := <-done; err != nil {

@@ -84,12 +84,16 @@ func endRequest(span trace.Span, status int) {
 }
 
 // registryTracer traces questions to registries.
-type registryTracer struct{ traces *tracing.Tracer }
+type registryTracer struct{ traces *late[*tracing.Tracer] }
 
 // ask starts the span of a question to a registry, such as whether a client may read a blob.
 // The function that it returns ends the span.
 func (t registryTracer) ask(ctx context.Context, method string) (context.Context, func(*http.Response, error)) {
-	ctx, span := t.traces.Start(ctx, "ask registry", trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(requestMethod(cmp.Or(method, http.MethodGet))))
+	traces, _ := t.traces.get()
+	if traces == nil {
+		return ctx, func(*http.Response, error) {}
+	}
+	ctx, span := traces.Start(ctx, "ask registry", trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(requestMethod(cmp.Or(method, http.MethodGet))))
 	return ctx, func(resp *http.Response, err error) {
 		var e *origin.Error
 		switch {

@@ -8,13 +8,13 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
-	"sync/atomic"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/route"
 )
@@ -23,7 +23,7 @@ import (
 type upstream struct {
 	client          *origin.Client
 	proxies         *route.Proxies // for requests to registries and file servers, never for those to nodes
-	blobs           registryBlobs  // passed on to clients, past the mesh and the disk
+	blobs           content.Direct // passed on to clients, past the mesh and the disk
 	defaultRegistry string
 }
 
@@ -45,7 +45,7 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	}
 	c.add(client.Close)
 	return &upstream{
-		client: client, proxies: proxies, blobs: registryBlobs{client, limits, new(atomic.Int64)}, defaultRegistry: cfg.Mirror.DefaultRegistry,
+		client: client, proxies: proxies, blobs: content.NewDirect(client, limits), defaultRegistry: cfg.Mirror.DefaultRegistry,
 	}, nil
 }
 

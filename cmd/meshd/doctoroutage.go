@@ -19,10 +19,10 @@ const outagePatience = time.Minute
 
 // outageFlags are those of `meshd doctor --outage IMAGE...`.
 type outageFlags struct {
-	Image       []string `arg:"" optional:"" placeholder:"IMAGE" help:"With --outage: image, as for docker pull."`
+	Image       []string `arg:"" optional:"" placeholder:"IMAGE" help:"With --outage: image, as for docker pull, or hf://OWNER/MODEL."`
 	Outage      bool     `help:"Check whether this host could pull the images if their registry were away now. Asks no registry."`
 	Platform    string   `placeholder:"OS/ARCH" help:"With --outage: platform of a multi-platform image, or all (default: the node's own)."`
-	Credentials string   `placeholder:"FILE|docker" help:"With --outage: the login with which clients pull: a file with USER:PASSWORD, a config.json, or docker for docker's own (default: none)."`
+	Credentials string   `placeholder:"FILE|docker" help:"With --outage: the login with which clients pull: a file with USER:PASSWORD, a config.json, or docker for docker's own; for a model, a file with the token (default: none)."`
 }
 
 // Validate checks the flags. kong calls it before Run.
@@ -59,10 +59,15 @@ func (d *doctorCommand) askOutage(ctx context.Context, name string, answer *node
 		return cli.Usagef("%w", err)
 	}
 	q := node.OutageRequest{Image: name, Platform: d.Platform}
-	if d.Credentials != "" {
-		if q.Authorization, err = origin.ReadCredentials(ctx, d.Credentials, image.Registry); err != nil {
-			return cli.Usagef("--credentials: %w", err)
-		}
+	switch {
+	case d.Credentials == "":
+	case image.Model:
+		q.Authorization, err = origin.ReadToken(d.Credentials)
+	default:
+		q.Authorization, err = origin.ReadCredentials(ctx, d.Credentials, image.Registry)
+	}
+	if err != nil {
+		return cli.Usagef("--credentials: %w", err)
 	}
 	return d.do(ctx, http.MethodPost, "/v1/doctor/outage", q, answer)
 }

@@ -20,6 +20,9 @@ import (
 // keep has hosts keep the images ready (--keep), and returns those for which that has worked. The
 // node asks the registry about each, so registries are not asked one after the other.
 func (p *preheatRunCommand) keep(ctx context.Context, std cli.Streams) (kept []string, err error) {
+	if p.TokenFile != "" || len(p.Include)+len(p.Exclude) > 0 {
+		return nil, errors.New("--keep: hosts keep whole models and read them with their own tokens, so leave out --include, --exclude and --token-file")
+	}
 	c, err := p.client()
 	if err != nil {
 		return nil, err

@@ -36,6 +36,8 @@ type Pin struct {
 	Blobs []digest.Digest `json:"blobs"`
 	// Until is when the pin expires; zero: never.
 	Until time.Time `json:"until,omitzero"`
+	// Note is what the caller needs to know about the pin. It is as durable as the pin.
+	Note json.RawMessage `json:"note,omitempty"`
 }
 
 func (p Pin) expired(now time.Time) bool { return !p.Until.IsZero() && !p.Until.After(now) }
@@ -75,6 +77,18 @@ func (s *Store) Pin(p Pin) error {
 		return fmt.Errorf("store: pin %.80q: %w", p.Name, err)
 	}
 	return nil
+}
+
+// EditPins replaces each pin by the result of edit, which must keep its Name. Like Pin it is durable
+// when it returns nil.
+func (s *Store) EditPins(edit func(Pin) Pin) error {
+	return s.changePins(func(pins map[string]Pin) error {
+		for name, p := range pins {
+			p.Blobs = slices.Clone(p.Blobs)
+			pins[name] = edit(p)
+		}
+		return checkPins(pins)
+	})
 }
 
 // Unpin removes a pin. Like Pin it is durable when it returns nil. ErrNotFound if no pin has

@@ -4,6 +4,7 @@
 package oci
 
 import (
+	"cmp"
 	_ "crypto/sha256" // for digests
 	_ "crypto/sha512"
 	"regexp"
@@ -99,3 +100,36 @@ func ParseDigest(s string) (digest.Digest, error) {
 	}
 	return d, nil
 }
+
+// IsCommit reports whether the revision of a model is the name of a commit.
+func IsCommit(revision string) bool {
+	return len(revision) == 40 && strings.Trim(revision, "0123456789abcdef") == ""
+}
+
+// Image names an image by tag, digest or both. With both, the digest counts. The Tag of a model is
+// its revision.
+type Image struct {
+	Ref
+	Tag    string
+	Digest digest.Digest
+}
+
+// ModelScheme begins the name of a model or dataset: hf://OWNER/NAME[@REVISION], hf://datasets/OWNER/NAME.
+const ModelScheme = "hf://"
+
+// String returns the full name, with its registry.
+func (i Image) String() string {
+	s := i.Ref.String()
+	if i.Model {
+		s = ModelScheme + strings.TrimPrefix(i.Repository, "models/") + "@" + i.Tag
+	} else if i.Tag != "" {
+		s += ":" + i.Tag
+	}
+	if i.Digest != "" {
+		s += "@" + i.Digest.String()
+	}
+	return s
+}
+
+// Reference returns the digest, or else the tag.
+func (i Image) Reference() string { return cmp.Or(i.Digest.String(), i.Tag) }

@@ -8,58 +8,41 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// This file turns the hub's answers into permissions. The package's documentation has the rules.
+// This file tells the resolver what the hub's responses mean for access.
 
-// filePart names a file among the parts of a repository that the hub allows one by one.
-func filePart(commit, path string) string { return commit + "/" + path }
-
-// listsPart does the same for all answers about a repository: its branches, revisions and lists of
-// files.
-const listsPart = "lists"
-
-// about returns what a question is about, for the rules of access.
-func (h *Hub) about(rt route, auth string) access.Question {
-	q := access.Question{Ref: rt.ref(), Part: listsPart, Authorization: auth}
+// query returns a request as the resolver takes it.
+func (rt route) query(auth string) names.ModelQuery {
+	q := names.ModelQuery{Caller: names.Caller{Ref: rt.ref(), Auth: auth}, Revision: rt.revision}
 	if rt.question == resolve {
-		q.Part = filePart(h.commitOf(rt), rt.path)
-	}
-	if !IsCommit(rt.revision) {
-		is, _ := h.memory.revision(rt.repository, rt.revision)
-		q.Tagged = is.at
+		q.Path = rt.path
 	}
 	return q
 }
 
-// allowFile records that the hub has given a file for these credentials.
-func (h *Hub) allowFile(rt route, commit, auth string, at time.Time) {
-	h.access.AllowPart(rt.ref(), filePart(commit, rt.path), auth, at)
-	if is, _ := h.memory.revision(rt.repository, commit); is.membersOnly && auth != "" {
-		h.access.AllowInOutage(rt.ref(), "", auth, at)
-	}
-}
-
-// learnRefusal records what an error of the hub says of access.
+// learnRefusal reports an error of the hub to the resolver.
 func (h *Hub) learnRefusal(rt route, auth string, err error, at time.Time) {
 	var no *answer
 	if !errors.As(err, &no) {
 		return
 	}
-	switch code := no.header.Get("X-Error-Code"); {
+	switch q, code := rt.query(auth), no.header.Get("X-Error-Code"); {
 	case code == "EntryNotFound": // the client may hear that again while the hub is away
 		commit := no.header.Get("X-Repo-Commit")
 		if _, _, absent := h.memory.find(rt.repository, commit, rt.path); absent {
-			h.access.AllowPart(rt.ref(), filePart(commit, rt.path), auth, at)
+			h.names.HubAllowed(q, names.HubResponse{At: at, Commit: commit})
 		}
+	case code == "RevisionNotFound":
+		h.names.HubRefused(q, names.NoRevision, err)
 	case code == "GatedRepo" && auth == "": // other files may be for everybody
-		h.access.RefusePart(rt.ref(), h.about(rt, "").Part, "")
-	case no.denies():
-		h.access.Refuse(rt.ref(), auth)
-	}
-	if auth == "" && isDenial(err) {
-		h.unsave(rt.repository)
+		h.names.HubRefused(q, names.NotPublic, err)
+	case no.denies() && (isDenial(err) || !oci.IsPage(err)):
+		h.names.HubRefused(q, names.NoAccess, err)
+	case auth == "":
+		h.names.NoteLimit(names.TagName(q.Ref, q.Revision), err)
 	}
 }
 
@@ -70,24 +53,9 @@ func isDenial(err error) bool {
 	return errors.As(err, &no) && no.denies() && (no.status == http.StatusUnauthorized || no.header.Get("X-Error-Code") != "")
 }
 
-// learnVisibility records what the hub has said about a whole repository.
-func (h *Hub) learnVisibility(r repository, info repositoryInfo, at time.Time) {
-	h.described.Add(r, at)
-	switch {
-	case info.public():
-		h.access.Allow(r.ref(), "", at)
-		return
-	case info.Private:
-		h.access.Refuse(r.ref(), "")
-	default:
-		h.access.RefusePart(r.ref(), "", "")
-	}
-	h.unsave(r)
-}
-
 const (
 	// describeInterval is the least time between two questions of askVisibility about a
-	// repository.
+	// commit.
 	describeInterval = 4 * time.Minute
 	// describePatience is how long a client waits for the answer. A later one counts too.
 	describePatience = 2 * time.Second
@@ -97,12 +65,12 @@ const (
 // given one of them without credentials. If they are, the other files in the commit's list need no
 // question of their own, and other nodes may have the list.
 func (h *Hub) askVisibility(ctx context.Context, r repository, commit string) {
-	if at, _ := h.described.Get(r); time.Since(at) < describeInterval || !h.memory.listed(r, commit) {
+	if at, _ := h.described.Get(revisionKey{r, commit}); time.Since(at) < describeInterval || !h.memory.listed(r, commit) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, describePatience)
 	defer cancel()
-	_, err := access.Ask(ctx, h.access, r.ref(), "", "visibility", func(ctx context.Context) (any, error) {
+	_, err := names.Share(ctx, h.names, names.Caller{Ref: r.ref()}, "visibility "+commit, func(ctx context.Context) (any, error) {
 		return nil, h.fetchVisibility(ctx, r, commit)
 	})
 	if err != nil {
@@ -113,8 +81,8 @@ func (h *Hub) askVisibility(ctx context.Context, r repository, commit string) {
 func (h *Hub) fetchVisibility(ctx context.Context, r repository, commit string) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	at := time.Now()
-	defer h.described.Add(r, at) // also after a failure
+	at := h.names.Now()
+	defer h.described.Add(revisionKey{r, commit}, at) // also after a failure
 	resp, err := h.client.ask(ctx, http.MethodGet, r.api()+"/revision/"+commit+"?expand=sha&expand=private&expand=gated", "")
 	if err != nil {
 		return err
@@ -124,11 +92,6 @@ func (h *Hub) fetchVisibility(ctx context.Context, r repository, commit string) 
 	if json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&info) != nil || info.SHA != commit {
 		return errAnswer
 	}
-	h.learnVisibility(r, info, at)
-	for name, is := range h.memory.branches(r) {
-		if is == commit && info.public() {
-			h.announce(r, name)
-		}
-	}
+	h.allowed(route{repository: r, revision: commit}, "", names.HubResponse{At: at, Commit: commit, Audience: info.audience()})
 	return nil
 }

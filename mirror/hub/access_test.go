@@ -16,6 +16,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 const (
@@ -35,7 +36,7 @@ type modelSite struct {
 
 func newModelSite(t *testing.T, r hubtest.Repository) modelSite {
 	t.Helper()
-	s := newSite(t, Config{Mirror: mirror.Config{GrantTTL: time.Hour}})
+	s := newSite(t, mirror.Config{GrantTTL: time.Hour})
 	s.Distance = 0
 	s.Add(model, r)
 	return modelSite{s, s.Commit(model, "main", map[string][]byte{card: small, weights: large, "config": []byte("{}")})}
@@ -118,48 +119,43 @@ func TestAnswerAboutFileHoldsForThatFile(t *testing.T) {
 func TestGatedModelIsNotShared(t *testing.T) {
 	s := newModelSite(t, hubtest.Repository{})
 	s.wantLists(200, "")
-	if tags := s.handler().Tags(); len(tags) == 0 {
+	if tags := s.handler().names.Known(); len(tags) == 0 {
 		t.Fatal("the public model is not saved")
 	}
 	s.SetAccess(model, gated)
 	s.want(200, http.MethodGet, "/api/models/org/m/revision/main", "member")
 	s.wantFile(200, card, "")
-	if tags := s.handler().Tags(); len(tags) > 0 {
+	if tags := s.handler().names.Known(); len(tags) > 0 {
 		t.Errorf("saved: %v", tags)
 	}
-	if tag, err := s.handler().PublicTag(t.Context(), model, "main", time.Hour); err == nil {
+	if tag, _ := s.handler().names.Answer(t.Context(), names.Question{Name: mainOfModel, Mode: names.Current, MaxAge: time.Hour}); tag.Target != (names.Target{}) {
 		t.Errorf("told to other nodes: %v", tag)
 	}
 }
 
-// onePeer answers for all other nodes. It implements mirror.Peers.
+// onePeer is a trusted node of an earlier release that names a list of files. It implements
+// names.Witnesses and names.Content.
 type onePeer struct{ manifest []byte }
 
 func (onePeer) AnyConnected(context.Context) bool                      { return true }
-func (onePeer) UsesTag(oci.Ref, string, mirror.Runtime, digest.Digest) {}
-func (p onePeer) Manifest(context.Context, mirror.BlobWant) ([]byte, error) {
-	return p.manifest, nil
-}
+func (onePeer) Tell(names.Name)                                        {}
+func (onePeer) Publish(context.Context, oci.Ref, digest.Digest) error  { return nil }
+func (p onePeer) Manifest(context.Context, names.Want) ([]byte, error) { return p.manifest, nil }
 
-func (onePeer) LastTag(context.Context, oci.Ref, string, mirror.Runtime, time.Duration) (mirror.Tag, error) {
-	return mirror.Tag{}, oci.ErrNotFound
-}
-
-func (p onePeer) Tag(_ context.Context, ref oci.Ref, name string, _ mirror.Runtime, _ time.Duration) (mirror.Tag, error) {
-	return mirror.Tag{Ref: ref, Name: name, Digest: digest.FromBytes(p.manifest), At: time.Now()}, nil
+func (p onePeer) Ask(context.Context, names.Question) []names.Report {
+	return []names.Report{{Meaning: names.Means(names.Target{Digest: digest.FromBytes(p.manifest)}, time.Now(), true)}}
 }
 
 // An older node may call a gated model public. A member's token is used all the same.
 func TestWrongPeerDoesNotCostTheToken(t *testing.T) {
 	s := newModelSite(t, gated)
 	h := s.handler()
-	other := New(Config{URL: h.client.base, Transport: http.DefaultTransport}, s.files)
-	defer other.Close()
-	manifest, err := other.Manifest(t.Context(), model, "main", bearer+"member")
+	other := New(Config{URL: h.client.base, Transport: http.DefaultTransport}, newResolver(t, mirror.Config{}, documents{}), s.files)
+	manifest, err := lookUp(t, other, bearer+"member")
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.UsePeers(onePeer{manifest})
+	h.names.Join(names.Mesh{Content: onePeer{manifest}, Witnesses: onePeer{manifest}})
 	s.Fail(1, http.StatusServiceUnavailable)
 	s.wantFile(200, card, "") // the peer is asked
 	s.want(200, http.MethodGet, "/org/m/resolve/"+s.commit+"/config", "member")
@@ -204,8 +200,8 @@ func TestPrivateModelInOutage(t *testing.T) {
 
 func TestPreheatOfGatedModelNeedsAccess(t *testing.T) {
 	s := newModelSite(t, gated)
-	for token, want := range map[string]error{"": ErrRefused, bearer + "guest": ErrRefused, bearer + "member": nil} {
-		if _, err := s.handler().Manifest(t.Context(), model, "main", token); !errors.Is(err, want) {
+	for token, want := range map[string]error{"": oci.ErrDenied, bearer + "guest": oci.ErrDenied, bearer + "member": nil} {
+		if _, err := lookUp(t, s.handler(), token); !errors.Is(err, want) {
 			t.Errorf("with %q: %v, want %v", token, err, want)
 		}
 	}
@@ -224,7 +220,7 @@ func TestListWithHiddenDigestsIsIncomplete(t *testing.T) {
 		_, _ = w.Write(regexp.MustCompile(`[0-9a-f]{64}`).ReplaceAll(whole.Body.Bytes(), bytes.Repeat([]byte("*"), 64)))
 	}
 	s.wantLists(200, "guest")
-	manifest, err := s.handler().Manifest(t.Context(), model, "main", bearer+"member")
+	manifest, err := lookUp(t, s.handler(), bearer+"member")
 	if err != nil || !strings.Contains(string(manifest), weights) {
 		t.Errorf("%s, %v", manifest, err)
 	}
@@ -246,7 +242,7 @@ func TestListedPublicFilesNeedNoQuestion(t *testing.T) {
 // waitUntilPublic waits for the answer of askVisibility, which may come after the file.
 func (s modelSite) waitUntilPublic() {
 	s.t.Helper()
-	for limit := time.Now().Add(time.Minute); !s.handler().access.IsPublic(repository{models, "org/m"}.ref()); time.Sleep(10 * time.Millisecond) {
+	for limit := time.Now().Add(time.Minute); !s.handler().names.IsPublicModel(mainOfModel.Ref, s.commit); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(limit) {
 			s.t.Fatal("the model is not known to be public")
 		}

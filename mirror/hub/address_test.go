@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 )
 
@@ -48,7 +49,7 @@ func TestOnlyRequestsForTheHubMatch(t *testing.T) {
 
 // A client whose endpoint has no path gets redirects and links without one.
 func TestLinksHaveTheClientsPrefix(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	s.prefix, s.PageSize = "", 2
 	s.Add("models/org/m", hubtest.Repository{})
 	commit := s.Commit("models/org/m", "main", many(3))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // many returns n small files, 00.json and so on, and a large one in a directory.
@@ -49,7 +50,7 @@ func (s *site) list(path string) (paths []string) {
 func TestAnswerNamesSomeFiles(t *testing.T) {
 	for _, named := range []int{0, 20} {
 		t.Run(fmt.Sprint(named), func(t *testing.T) {
-			s := newSite(t, Config{})
+			s := newSite(t, mirror.Config{})
 			s.Siblings, s.PageSize = named, 10
 			s.Add("models/org/m", hubtest.Repository{})
 			commit := s.Commit("models/org/m", "main", many(25))
@@ -80,7 +81,7 @@ func TestAnswerNamesSomeFiles(t *testing.T) {
 
 // TestListOfDirectory: a directory is listed from the complete list as by the hub.
 func TestListOfDirectory(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	s.Add("models/org/m", hubtest.Repository{})
 	commit := s.Commit("models/org/m", "main", map[string][]byte{"a/b/c": small, "a/d": small, "e": large})
 	s.do(http.MethodGet, "/api/models/org/m", "") // tells that the repository is public
@@ -104,7 +105,7 @@ func TestListOfDirectory(t *testing.T) {
 // TestFileDoesNotWaitForRevision: the hub takes for ever to say what a revision contains, and gives its files
 // at once.
 func TestFileDoesNotWaitForRevision(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	s.Slow = func(r *http.Request) {
 		if strings.Contains(r.URL.Path, "/revision/") {
 			<-t.Context().Done()
@@ -125,7 +126,7 @@ func TestFileDoesNotWaitForRevision(t *testing.T) {
 // TestRedirectDescribesFile: some clients take ETag, size and commit from the answer for a branch, and follow
 // no redirect.
 func TestRedirectDescribesFile(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	s.Add("models/org/m", hubtest.Repository{})
 	commit := s.Commit("models/org/m", "main", many(1))
 	for name, data := range many(1) {
@@ -139,7 +140,7 @@ func TestRedirectDescribesFile(t *testing.T) {
 
 // TestSquashedHistory: a commit that was known a moment ago is gone.
 func TestSquashedHistory(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	s.Add("models/org/m", hubtest.Repository{})
 	old := s.Commit("models/org/m", "main", many(1))
 	s.do(http.MethodGet, "/api/models/org/m/revision/main", "")
@@ -157,7 +158,7 @@ func TestSquashedHistory(t *testing.T) {
 // TestTagTTL: within Config.TagTTL the hub is not asked again what a branch is, unless its commit
 // is gone.
 func TestTagTTL(t *testing.T) {
-	s := newSite(t, Config{Mirror: mirror.Config{TagTTL: time.Hour}})
+	s := newSite(t, mirror.Config{TagTTL: time.Hour})
 	s.Add("models/org/m", hubtest.Repository{})
 	old := s.Commit("models/org/m", "main", many(1))
 	for range 3 {
@@ -183,16 +184,16 @@ func TestTagTTL(t *testing.T) {
 
 // TestMovedBranchIsSaved: other nodes and the next run hear of the new commit, also if it has as many files.
 func TestMovedBranchIsSaved(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	h := s.handler()
 	s.Add("models/org/m", hubtest.Repository{})
 	for _, text := range []string{"old", "new"} {
 		commit := s.Commit("models/org/m", "main", map[string][]byte{"x": []byte(text)})
-		tag, err := h.PublicTag(t.Context(), "models/org/m", "main", 0)
+		tag, err := h.names.Answer(t.Context(), names.Question{Name: mainOfModel, Mode: names.Current})
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, data, _ := h.docs.Get(tag.Digest)
+		_, data, _ := s.docs.Get(tag.Digest)
 		if saved, _, err := parseManifest(data); err != nil || saved.commit != commit {
 			t.Errorf("%s: the manifest is of %+v, want %s (%v)", text, saved, commit, err)
 		}
@@ -201,7 +202,7 @@ func TestMovedBranchIsSaved(t *testing.T) {
 
 // TestNamesWithoutOwner: what is below an old name reaches the hub, though it looks like another name.
 func TestNamesWithoutOwner(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	for _, id := range []string{"glue", "org/glue"} {
 		s.Add("datasets/"+id, hubtest.Repository{})
 		commit := s.Commit("datasets/"+id, "main", many(1))
@@ -219,7 +220,7 @@ func TestNamesWithoutOwner(t *testing.T) {
 func TestHubIsAway(t *testing.T) {
 	for _, status := range []int{429, 503} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
-			s := newSite(t, Config{Mirror: mirror.Config{StaleTTL: time.Hour}})
+			s := newSite(t, mirror.Config{StaleTTL: time.Hour})
 			s.Add("models/org/m", hubtest.Repository{})
 			commit := s.Commit("models/org/m", "main", many(30))
 			s.do(http.MethodGet, "/api/models/org/m/revision/main", "")
@@ -278,8 +279,9 @@ func TestBranchesWhileHubIsAway(t *testing.T) {
 				return
 			}
 			old := s.handler()
-			next := New(Config{URL: old.client.base, Transport: http.DefaultTransport, Documents: old.docs}, s.files)
-			next.Restore(old.Tags())
+			next := New(Config{URL: old.client.base, Transport: http.DefaultTransport}, newResolver(t, mirror.Config{}, s.docs), s.files)
+			old.SaveLists()
+			next.names.Restore(old.names.Saved())
 			s.front = httptest.NewServer(next)
 			defer s.front.Close()
 			if _, body := s.do(http.MethodGet, "/api/models/org/m/refs", ""); !strings.Contains(body, `"refs/heads/main","targetCommit":"`+s.commit) {
@@ -292,7 +294,7 @@ func TestBranchesWhileHubIsAway(t *testing.T) {
 
 // TestMeshFails: a file that the mesh does not deliver comes from the hub itself.
 func TestMeshFails(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	s.files.fails = errors.New("no room")
 	s.Add("models/org/m", hubtest.Repository{})
 	commit := s.Commit("models/org/m", "main", many(1))
@@ -308,7 +310,7 @@ func TestMeshFails(t *testing.T) {
 
 // TestClientsTryAgain: a failure that may pass has a status after which the client tries again.
 func TestClientsTryAgain(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	const (
 		v0 = "unknown/None; hf_hub/0.36.0; python/3.12.1"
 		v1 = "unknown/None; hf_hub/1.32.0; python/3.12.1"

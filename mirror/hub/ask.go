@@ -12,6 +12,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 const (
@@ -126,12 +129,17 @@ func kept(from http.Header) http.Header {
 	return h
 }
 
-// ErrRefused is the kind of errors that say that the hub refuses a request: what is asked for is not
-// there, or not for this client.
-var ErrRefused = errors.New("refused by the hub")
-
-// Is implements the method for errors.Is.
-func (a *answer) Is(target error) bool { return target == ErrRefused && !a.temporary() }
+// Is implements the method for errors.Is. For a preheat, each lasting refusal is oci.ErrDenied: the
+// hub does not say whether a repository is missing or private.
+func (a *answer) Is(target error) bool {
+	switch target {
+	case names.ErrNoFile:
+		return a.header.Get("X-Error-Code") == "EntryNotFound"
+	case oci.ErrBadCredentials:
+		return a.status == http.StatusUnauthorized && a.header.Get("X-Error-Message") == invalidToken
+	}
+	return target == oci.ErrDenied && !a.temporary()
+}
 
 func (a *answer) Error() string {
 	return fmt.Sprintf("the hub refuses: %d %s", a.status, cmp.Or(a.header.Get("X-Error-Code"), http.StatusText(a.status)))

@@ -30,11 +30,10 @@
 // ask.go has the requests to the hub and its refusals, load.go reads the list of all files for preheats,
 // pins and `meshd get`.
 //
-// # As in package mirror
+// # As for images
 //
-// A revision is a tag, and the list of its files a manifest (manifest.go). On disk and to other nodes it is
-// nothing else (peers.go). [access.Repositories] says who may read what, and [access.Answer] whether a client gets
-// an earlier answer, the hub's, or during an outage that of another node.
+// A revision is a tag, and the list of its files a manifest (manifest.go, lists.go). This package reports each
+// response of the hub to package names, which decides which commit a client gets, also during an outage.
 //
 // Clients are not answered from manifests, because they want a file before anybody knows all others: the hub's
 // answer about a revision names only some files of a large repository, or none, and may take long. So the hub
@@ -53,12 +52,11 @@
 //
 // Only the hub's answer about a repository tells that all its files are public. Only then do lists
 // and files come from memory without a question of their own, and only then is a list saved or
-// given to other nodes. A list proves nothing about files: the hub lists those of a gated
-// repository for everybody.
+// given to other nodes, unless it is pinned or vouched for. A list proves nothing about files: the
+// hub lists those of a gated repository for everybody.
 //
 // While the hub is away, clients that it has given a list get lists, and a client that it has
-// given one file of a private repository that is not gated gets all of them. access.go has these
-// rules.
+// given one file of a private repository that is not gated gets all of them.
 //
 // A refusal goes to the client as it is. Only the status may differ, because each version of the Python client
 // tries again after others (repeatable).
@@ -73,6 +71,6 @@
 // # Concurrency
 //
 // A [Hub] is safe for concurrent use. Questions to the hub run in goroutines of their own, because several
-// clients share them. Close ends them. Each repository has a share of the requests that are
+// clients share them. They end with the resolver. Each repository has a share of the requests that are
 // answered at once.
 package hub

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // entry is a file of a commit.
@@ -46,8 +49,16 @@ type repositoryInfo struct {
 	Files   []sibling       `json:"siblings"`
 }
 
-// public reports whether everybody may read the files.
-func (i repositoryInfo) public() bool { return !i.Private && !i.gated() }
+// audience returns who may read the files.
+func (i repositoryInfo) audience() names.Audience {
+	switch {
+	case i.Private:
+		return names.Members
+	case i.gated():
+		return names.Gated
+	}
+	return names.Everybody
+}
 
 // gated reports whether the hub gives most files only to those who have accepted some terms.
 func (i repositoryInfo) gated() bool {
@@ -136,7 +147,7 @@ func (e entry) listed() treeEntry {
 
 // valid reports whether the hub has told size and name of a file whose path stays within the commit.
 func (e entry) valid() bool {
-	return fs.ValidPath(e.path) && e.path != "." && e.size >= 0 && (IsCommit(e.tag) || isSHA256(e.tag)) && (e.git == "" || IsCommit(e.git))
+	return fs.ValidPath(e.path) && e.path != "." && e.size >= 0 && (oci.IsCommit(e.tag) || isSHA256(e.tag)) && (e.git == "" || oci.IsCommit(e.git))
 }
 
 func isSHA256(s string) bool {

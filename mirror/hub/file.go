@@ -10,17 +10,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/gateway"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/outcome"
 )
 
 // found is a file that a client may read.
 type found struct {
 	entry
-	commit string
-	public bool  // everybody may read it
-	err    error // the answer if there is no such file, or if only the hub can send it
+	names.View
+	err error // the answer if there is no such file, or if only the hub can send it
 }
 
 // serveFile answers GET and HEAD of a file.
@@ -32,8 +32,8 @@ func (h *Hub) serveFile(w http.ResponseWriter, r *http.Request, rt route) error 
 	return err
 }
 
-// errNotPublic means that the hub has refused a file that was taken for public, and that the
-// client has credentials.
+// errNotPublic means that the hub has refused or limited an anonymous request for a file, and
+// that the client has credentials.
 var errNotPublic = fmt.Errorf("the file is not public any more: %w", errForward)
 
 // sendFile is one attempt of serveFile.
@@ -46,15 +46,15 @@ func (h *Hub) sendFile(w http.ResponseWriter, r *http.Request, rt route) error {
 	if err != nil {
 		return err
 	}
-	o.Public = f.public
+	o.Public = !f.Private && !f.Vouched
 	hd := w.Header()
-	hd.Set("X-Repo-Commit", f.commit)
+	hd.Set("X-Repo-Commit", f.Commit)
 	hd.Set("X-Linked-Etag", `"`+f.tag+`"`)
 	hd.Set("X-Linked-Size", strconv.FormatInt(f.size, 10))
-	if rt.revision != f.commit {
+	if rt.revision != f.Commit {
 		// The branch may move before the client asks for the content. This path names the commit.
 		// It is relative, because clients drop their token if the host changes.
-		hd.Set("Location", localPath(prefixOf(r), rt.file(f.commit, rt.path)))
+		hd.Set("Location", localPath(prefixOf(r), rt.file(f.Commit, rt.path)))
 		hd.Set("ETag", `"`+f.tag+`"`)
 		w.WriteHeader(http.StatusTemporaryRedirect)
 		return nil
@@ -70,19 +70,20 @@ func (h *Hub) sendFile(w http.ResponseWriter, r *http.Request, rt route) error {
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(nil))
 		return nil
 	}
-	if f.public {
-		auth = "" // what everybody may read is shared with everybody
-	}
-	content, err := h.files.HubFile(f.locate(rt.repository, f.commit), auth)
+	content, err := h.files.HubFile(f.locate(rt.repository, f.Commit), Access{
+		Authorization: auth, Limited: h.names.Limited(names.TagName(rt.ref(), "")), Private: f.Private, OrPublic: f.Stale, FromPeers: f.Vouched,
+	})
 	if err == nil {
 		err = h.gateway.ServeFile(w, r, content)
 	}
-	err = h.explain(r, rt, err)
-	if isDenial(err) {
-		h.learnRefusal(rt, auth, err, time.Now())
-		if auth != authorization(r) {
-			return errNotPublic
-		}
+	if !f.Private {
+		auth = "" // the mesh has asked without the token
+	}
+	if err = h.explain(r, rt, err); isDenial(err) || oci.IsGone(err) || oci.IsLimit(err) {
+		h.learnRefusal(rt, auth, err, h.names.Now())
+	}
+	if auth != authorization(r) && (isDenial(err) || oci.IsLimit(err)) {
+		return errNotPublic
 	}
 	return err
 }
@@ -107,9 +108,9 @@ func (h *Hub) explain(r *http.Request, rt route, err error) error {
 // find returns the file that a client asks for. If this node does not know it, it asks the hub about this
 // one file, as the client would.
 func (h *Hub) find(ctx context.Context, rt route, auth string) (found, error) {
-	f, err := access.Answer(ctx, h.access, h.about(rt, auth), func(public, _ bool) (found, bool) {
-		return h.recall(rt, public)
-	}, func(ctx context.Context) (found, error) { return h.ask(ctx, rt, auth) }, h.restorer(rt))
+	f, err := names.Model(ctx, h.names, rt.query(auth), func(v names.View) (found, bool) {
+		return h.recall(rt, v)
+	}, func(ctx context.Context) (found, error) { return h.ask(ctx, rt, auth) })
 	if err == nil {
 		err = f.err
 	}
@@ -117,11 +118,11 @@ func (h *Hub) find(ctx context.Context, rt route, auth string) (found, error) {
 }
 
 // recall returns what is known about a file.
-func (h *Hub) recall(rt route, public bool) (f found, known bool) {
-	f = found{commit: h.commitOf(rt), public: public}
-	e, known, absent := h.memory.find(rt.repository, f.commit, rt.path)
+func (h *Hub) recall(rt route, v names.View) (f found, known bool) {
+	f = found{View: v}
+	e, known, absent := h.memory.find(rt.repository, f.Commit, rt.path)
 	if f.entry = e; absent {
-		f.err = notFound(f.commit)
+		f.err = notFound(f.Commit)
 	}
 	return f, known || absent
 }
@@ -129,7 +130,7 @@ func (h *Hub) recall(rt route, public bool) (f found, known bool) {
 // ask asks the hub about a file: without credentials first, unless the repository is known to need them,
 // because what everybody may read is shared with everybody.
 func (h *Hub) ask(ctx context.Context, rt route, auth string) (found, error) {
-	if auth != "" && !h.access.IsPrivate(rt.ref()) {
+	if auth != "" && !h.names.NeedsToken(rt.ref(), rt.revision) {
 		f, err := h.askOnce(ctx, rt, "")
 		var no *answer
 		if !errors.As(err, &no) || no.lacks() {
@@ -140,37 +141,38 @@ func (h *Hub) ask(ctx context.Context, rt route, auth string) (found, error) {
 }
 
 func (h *Hub) askOnce(ctx context.Context, rt route, auth string) (found, error) {
-	f, err := access.Ask(ctx, h.access, rt.ref(), auth, rt.revision+"\n"+rt.path, func(ctx context.Context) (found, error) {
+	f, err := names.Share(ctx, h.names, rt.query(auth).Caller, rt.revision+"\n"+rt.path, func(ctx context.Context) (found, error) {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
 		defer cancel()
 		return h.head(ctx, rt, auth)
 	})
-	if err == nil && f.err == nil && f.public {
-		h.announce(rt.repository, rt.revision)
-		h.askVisibility(ctx, rt.repository, f.commit)
+	if err == nil && f.err == nil && auth == "" {
+		h.askVisibility(ctx, rt.repository, f.Commit)
 	}
 	return f, err
 }
 
 // head asks the hub about a file, and remembers the answer.
 func (h *Hub) head(ctx context.Context, rt route, auth string) (found, error) {
-	at := time.Now()
+	at := h.names.Now()
 	resp, err := h.client.ask(ctx, http.MethodHead, rt.file(rt.revision, rt.path), auth)
 	if err != nil {
 		h.learnRefusal(rt, auth, err, at)
 		return found{}, err
 	}
 	_ = resp.Body.Close()
-	f := found{entry: entryOf(rt.path, resp), commit: header(resp, "X-Repo-Commit"), public: auth == ""}
-	if f.commit == "" {
-		f.commit = rt.revision
+	f := found{entry: entryOf(rt.path, resp), View: names.View{Commit: header(resp, "X-Repo-Commit")}}
+	if f.Commit == "" {
+		f.Commit = rt.revision
 	}
-	if !IsCommit(f.commit) || !f.valid() {
+	if !oci.IsCommit(f.Commit) || !f.valid() {
 		return found{err: errForward}, nil
 	}
 	f.at = h.client.redirected(resp)
-	h.allowFile(rt, f.commit, auth, at)
-	h.remember(rt, revision{commit: f.commit, at: at}, []entry{f.entry})
+	f.Private = auth != "" && !h.names.IsPublicModel(rt.ref(), f.Commit)
+	h.memory.add(rt.repository, f.Commit, []entry{f.entry})
+	is, _ := h.memory.revision(rt.repository, f.Commit)
+	h.names.HubAllowed(rt.query(auth), names.HubResponse{At: at, Commit: f.Commit, AllFiles: is.membersOnly})
 	return f, nil
 }
 
@@ -185,7 +187,7 @@ func entryOf(path string, resp *http.Response) entry {
 		}
 		return entry{path: path, tag: linked, size: size, proven: true}
 	}
-	if resp.StatusCode != http.StatusOK || !IsCommit(e.tag) {
+	if resp.StatusCode != http.StatusOK || !oci.IsCommit(e.tag) {
 		e.size = -1
 	}
 	return e

@@ -22,7 +22,9 @@ func (h *Hub) forward(w http.ResponseWriter, r *http.Request, rt route) {
 		ModifyResponse: func(resp *http.Response) error {
 			h.linker(r).rewrite(resp.Header)
 			if resp.StatusCode >= 400 && rt.question != other {
-				return readRefusal(resp)
+				no := readRefusal(resp)
+				h.learnRefusal(rt, authorization(r), no, h.names.Now())
+				return no
 			}
 			return nil
 		},

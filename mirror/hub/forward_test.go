@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 )
 
@@ -25,7 +26,7 @@ func TestOtherAnswersPassUnchanged(t *testing.T) {
 		{"git without a login", "GET", "/org/m/info/refs", 401},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			s := newSite(t, Config{})
+			s := newSite(t, mirror.Config{})
 			const text = `[{"type":"file","xetHash":"abc"}]`
 			sent := http.Header{
 				"X-Xet-Cas-Url": {"https://cas.example"}, "X-Xet-Access-Token": {"short-lived"}, "X-Xet-Hash": {"abc"},
@@ -54,7 +55,7 @@ func TestOtherAnswersPassUnchanged(t *testing.T) {
 
 // If the mesh does not deliver a file, the client gets the hub's headers, and no others.
 func TestUndeliveredFileKeepsOfferOfXet(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	s.files.fails = errors.New("no room")
 	s.Add("models/org/m", hubtest.Repository{})
 	commit := s.Commit("models/org/m", "main", map[string][]byte{"x": large})

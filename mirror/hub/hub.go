@@ -12,31 +12,42 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/share"
-	"github.com/meshd-project/meshd/mirror"
-	"github.com/meshd-project/meshd/mirror/access"
 	"github.com/meshd-project/meshd/mirror/gateway"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/outcome"
 )
 
 var log = logging.Logger("meshd/hub")
 
-// Config says where the hub is, and how long its answers count.
+// Config says where the hub is.
 type Config struct {
 	URL       *url.URL          // of the hub
 	Transport http.RoundTripper // for requests to the hub; it follows no redirects
-	Documents mirror.Documents  // for the lists of files of public repositories
-	// Mirror says how long the hub's answers and permissions count: its TTLs apply as to a registry's.
-	Mirror mirror.Config
+	// Token returns the Authorization header with the operator's own token, "" if there is none. It is
+	// for preheats and pins, never for clients.
+	Token func() (string, error)
 }
 
 // Files gives access to the hub's files through the mesh. Implementations are safe for concurrent
 // use.
 type Files interface {
-	// HubFile returns a file of the hub. authorization is the client's own header if not everybody may
-	// read it, else "". It goes to the hub only.
-	HubFile(f File, authorization string) (gateway.File, error)
+	// Joined reports whether there is a mesh yet.
+	Joined() bool
+	// HubFile returns a file of the hub.
+	HubFile(f File, a Access) (gateway.File, error)
 	// HubName returns the name in the mesh of what HubFile returns.
 	HubName(f File, private bool) digest.Digest
+}
+
+// Access says how the mesh gets a file that a client may read.
+type Access struct {
+	// Authorization is the client's own header, which goes to the hub only. A public file is read with
+	// it only if the hub limits anonymous requests.
+	Authorization string
+	Limited       bool // the hub has just done so
+	Private       bool // the file goes by its private name
+	OrPublic      bool // peers may have it only under its public name
+	FromPeers     bool // the hub is not to be asked
 }
 
 // File names a file at the hub. The hub itself has told its size and digest.
@@ -56,25 +67,31 @@ type Hub struct {
 	gateway   *gateway.Handler
 	requests  *share.Slots // by repository
 	memory    *memory
-	access    *access.Repositories
-	described *lru.Cache[repository, time.Time] // when the hub was last asked whether each is public
+	names     *names.Resolver
+	token     func() (string, error)
+	described *lru.Cache[revisionKey, time.Time] // when the hub was last asked whether each commit is public
+	saved     *lru.Cache[revisionKey, listState] // what the resolver has stored of each commit
 	layers    *lru.Cache[layerKey, locatedLayer]
 	maxPlain  int64 // size from which on clients insist on the hub's own transfer
-
-	docs  mirror.Documents
-	saved *lru.Cache[revisionKey, savedTag] // public revisions whose manifests are in docs
-	peers mirror.Peers                      // nil if there is no mesh
 }
 
-// New returns a handler that serves the hub's files from the mesh. If files is nil, they come from the hub.
-func New(cfg Config, files Files) *Hub {
-	return &Hub{
-		client: newClient(cfg.URL, cfg.Transport), files: files, memory: newMemory(), access: access.NewRepositories(cfg.Mirror.Access(), cfg.Mirror.TagTTL), maxPlain: maxPlain,
+// New returns a handler that serves the hub's files from the mesh, and makes the resolver know models.
+func New(cfg Config, resolver *names.Resolver, files Files) *Hub {
+	h := &Hub{
+		client: newClient(cfg.URL, cfg.Transport), files: files, memory: newMemory(), names: resolver, token: cfg.Token, maxPlain: maxPlain,
 		gateway: gateway.New(gateway.Config{HeaderTimeout: headerTimeout}, nil), requests: share.New(maxRequests, maxRepositoryRequests),
-		layers: lrucache.New[layerKey, locatedLayer](maxLayers), docs: cfg.Documents, saved: lrucache.New[revisionKey, savedTag](maxRevisions),
-		described: lrucache.New[repository, time.Time](maxRevisions),
+		layers: lrucache.New[layerKey, locatedLayer](maxLayers), saved: lrucache.New[revisionKey, listState](maxRevisions),
+		described: lrucache.New[revisionKey, time.Time](maxRevisions),
 	}
+	resolver.UseHub(h)
+	return h
 }
+
+// Authorization implements names.Hub.
+func (h *Hub) Authorization() (string, error) { return h.token() }
+
+// hasMesh reports whether files come from the mesh, and not straight from the hub.
+func (h *Hub) hasMesh() bool { return h.files != nil && h.files.Joined() }
 
 const (
 	// maxPlain is the size in bytes above which the Python client refuses a file over plain HTTP.
@@ -89,9 +106,6 @@ const (
 	headerTimeout = 5 * time.Second
 )
 
-// Close ends the questions to the hub. Call it after the server has stopped.
-func (h *Hub) Close() error { return h.access.Close() }
-
 // ServeHTTP implements http.Handler for requests that Match.
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	rt := parsePath(hubPath(r))
@@ -103,7 +117,7 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer release()
 	err := errForward
 	switch reads := r.Method == http.MethodGet || r.Method == http.MethodHead; {
-	case rt.question == resolve && reads && h.files != nil:
+	case rt.question == resolve && reads && h.hasMesh():
 		err = h.serveFile(w, r, rt)
 	case rt.question == pathsInfo && r.Method == http.MethodPost, (rt.question == info || rt.question == tree || rt.question == refs) && reads:
 		err = h.serveQuestion(w, r, rt)
@@ -133,9 +147,6 @@ func (h *Hub) fail(w http.ResponseWriter, r *http.Request, err error) {
 	var no *answer
 	if errors.As(err, &no) {
 		o.Status, o.Problem = no.status, no.Error()
-		if rt := parsePath(hubPath(r)); no.header.Get("X-Error-Code") == "RevisionNotFound" {
-			h.memory.forget(rt.repository, rt.revision) // its history may be squashed: ask again what the branches are
-		}
 		log.Debugw("request refused by the hub", "path", r.URL.Path, "err", err)
 		no.write(w, r)
 		return

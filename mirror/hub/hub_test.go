@@ -17,10 +17,13 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/send"
+	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // direct gets files from the hub without a mesh. It implements Files.
@@ -33,7 +36,13 @@ type direct struct {
 	fails error // of HubFile
 }
 
-func (d *direct) HubFile(f File, authorization string) (gateway.File, error) {
+func (*direct) Joined() bool { return true }
+
+func (d *direct) HubFile(f File, a Access) (gateway.File, error) {
+	authorization := ""
+	if a.Private {
+		authorization = a.Authorization
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.asked, d.auths = append(d.asked, f), append(d.auths, authorization)
@@ -101,7 +110,7 @@ func (d *direct) get(path, authorization string) ([]byte, error) {
 	return data, err
 }
 
-// documents implements Documents for one goroutine at a time.
+// documents implements names.Disk for one goroutine at a time.
 type documents map[digest.Digest][]byte
 
 func (d documents) Get(name digest.Digest) (string, []byte, bool) {
@@ -114,17 +123,41 @@ func (d documents) Put(name digest.Digest, _ string, data []byte) error {
 	return nil
 }
 
+func (documents) PutPrivate(oci.Ref, digest.Digest, string, []byte) error { return nil }
+
+// newResolver returns a resolver with the mirror's defaults.
+func newResolver(t *testing.T, cfg mirror.Config, disk documents) *names.Resolver {
+	client, err := origin.New(origin.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := mirror.New(cfg, mirror.Registries{Client: client}).Names()
+	t.Cleanup(r.Close)
+	r.Join(names.Mesh{Disk: disk})
+	return r
+}
+
+// mainOfModel is the branch that most tests use.
+var mainOfModel = names.TagName(oci.ModelRef(model), "main")
+
+// lookUp returns its list of files, as a preheat gets it.
+func lookUp(t *testing.T, h *Hub, authorization string) ([]byte, error) {
+	doc, err := h.names.Lookup(t.Context(), oci.Image{Ref: mainOfModel.Ref, Tag: "main"}, authorization)
+	return doc.Data, err
+}
+
 // site is a hub with a handler in front of it.
 type site struct {
 	*hubtest.Hub
 	t     *testing.T
 	files *direct
+	docs  documents
 	front *httptest.Server
 
 	prefix string // of all requests
 }
 
-func newSite(t *testing.T, cfg Config) *site {
+func newSite(t *testing.T, cfg mirror.Config) *site {
 	t.Helper()
 	t.Parallel()
 	h, err := hubtest.New()
@@ -132,12 +165,12 @@ func newSite(t *testing.T, cfg Config) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(h.Close)
-	if cfg.URL, err = url.Parse(h.URL); err != nil {
+	at, err := url.Parse(h.URL)
+	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Transport, cfg.Documents = http.DefaultTransport, make(documents)
-	s := &site{Hub: h, t: t, files: &direct{base: h.URL}, prefix: Prefix}
-	s.front = httptest.NewServer(New(cfg, s.files))
+	s := &site{Hub: h, t: t, files: &direct{base: h.URL}, prefix: Prefix, docs: documents{}}
+	s.front = httptest.NewServer(New(Config{URL: at, Transport: http.DefaultTransport}, newResolver(t, cfg, s.docs), s.files))
 	t.Cleanup(s.front.Close)
 	return s
 }
@@ -174,7 +207,7 @@ var (
 // TestPrivateRepositoryNeedsItsToken: private and gated files go only to clients that the hub has
 // allowed, and the token goes to the hub only.
 func TestPrivateRepositoryNeedsItsToken(t *testing.T) {
-	s := newSite(t, Config{Mirror: mirror.Config{GrantTTL: time.Hour}})
+	s := newSite(t, mirror.Config{GrantTTL: time.Hour})
 	s.Add("models/org/private", hubtest.Repository{Private: true, Tokens: []string{"good", "better"}})
 	s.Add("models/org/gated", hubtest.Repository{Gated: true, Tokens: []string{"good"}})
 	for _, tc := range []struct {
@@ -217,7 +250,7 @@ func TestPrivateRepositoryNeedsItsToken(t *testing.T) {
 
 // TestBranchMoves: a client that began with one commit gets its files from that one.
 func TestBranchMoves(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	s.Add("datasets/org/set", hubtest.Repository{})
 	old := s.Commit("datasets/org/set", "main", map[string][]byte{"x": []byte("old")})
 	resp, _ := s.do(http.MethodHead, "/datasets/org/set/resolve/main/x", "")
@@ -234,7 +267,7 @@ func TestBranchMoves(t *testing.T) {
 // TestVeryLargeFile: a client that takes such a file only by the hub's own transfer is told of it. All
 // others get the file from the mesh.
 func TestVeryLargeFile(t *testing.T) {
-	s := newSite(t, Config{})
+	s := newSite(t, mirror.Config{})
 	h := s.handler()
 	h.maxPlain = 3000
 	s.Add("models/org/m", hubtest.Repository{})

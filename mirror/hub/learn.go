@@ -6,66 +6,79 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// learn remembers what the hub has said, and returns it for the client.
-func (h *Hub) learn(rt route, query url.Values, header http.Header, data []byte, at time.Time) []byte {
+// learn remembers what the hub has said to some credentials, and returns it for the client.
+func (h *Hub) learn(rt route, auth string, query url.Values, header http.Header, data []byte, at time.Time) []byte {
+	resp := names.HubResponse{At: at}
 	switch rt.question {
 	case info:
-		h.learnRevision(rt, query, data, at)
+		resp.Commit, resp.Audience = h.learnRevision(rt, query, data, at)
 	case refs:
-		h.learnBranches(rt, data, at)
+		rt.revision, resp.Commit = mainBranch(data)
 	case tree, pathsInfo:
-		return h.learnFiles(rt, query, data, nextPage(header), header.Get("X-Repo-Commit"))
+		if resp.Commit = header.Get("X-Repo-Commit"); oci.IsCommit(rt.revision) {
+			resp.Commit = rt.revision
+		}
+		data = h.learnFiles(rt, query, data, nextPage(header), resp.Commit)
+	}
+	if rt.valid() && oci.IsCommit(resp.Commit) {
+		h.allowed(rt, auth, resp)
 	}
 	return data
 }
 
-// learnRevision remembers what the hub's answer about a revision says. Its list of files may lack some, or
-// all.
-func (h *Hub) learnRevision(rt route, query url.Values, data []byte, at time.Time) {
-	if !isPlain(query) {
-		return // the answer may lack what tells whether the repository is public
+// allowed reports a response about a revision to the resolver. A complete list of files is stored
+// at once, and others by SaveLists, because more of them may follow.
+func (h *Hub) allowed(rt route, auth string, resp names.HubResponse) {
+	h.names.HubAllowed(rt.query(auth), resp)
+	if h.memory.complete(rt.repository, resp.Commit) {
+		h.saveList(revisionKey{rt.repository, resp.Commit})
 	}
+}
+
+// learnRevision remembers what the hub's response about a revision says. Its list of files may lack
+// some, or all.
+func (h *Hub) learnRevision(rt route, query url.Values, data []byte, at time.Time) (commit string, _ names.Audience) {
 	var info repositoryInfo
-	if json.Unmarshal(data, &info) != nil || !IsCommit(info.SHA) {
-		return // not an answer about a repository, as for /api/datasets/glue/parquet
+	if json.Unmarshal(data, &info) != nil || !oci.IsCommit(info.SHA) {
+		return "", names.Untold // not a response about a repository, as for /api/datasets/glue/parquet
+	}
+	if !isPlain(query) {
+		return info.SHA, names.Untold // the response may lack what tells whether the repository is public
 	}
 	var about map[string]json.RawMessage
 	_ = json.Unmarshal(data, &about) // as above
 	delete(about, "siblings")
-	is := revision{commit: info.SHA, told: true, at: at, membersOnly: info.Private && !info.gated()}
+	is := revision{told: true, membersOnly: info.Private && !info.gated()}
 	is.about, _ = json.Marshal(about) // cannot fail: it was JSON
-	h.learnVisibility(rt.repository, info, at)
 	var files []entry
 	for _, f := range info.Files {
 		if e, ok := f.entry(); ok {
 			files = append(files, e)
 		}
 	}
-	h.remember(rt, is, files)
+	h.memory.add(rt.repository, info.SHA, files)
+	h.memory.revisions.Add(revisionKey{rt.repository, info.SHA}, is)
+	h.described.Add(revisionKey{rt.repository, info.SHA}, at)
+	return info.SHA, info.audience()
 }
 
-// learnBranches remembers the commit of the branch that llama.cpp takes from the hub's list of
-// branches: main, or else the first one. It asks for no revision by name.
-func (h *Hub) learnBranches(rt route, data []byte, at time.Time) {
+// mainBranch returns the branch that llama.cpp takes from the hub's list of branches: main, or else
+// the first one. It asks for no revision by name.
+func mainBranch(data []byte) (name, commit string) {
 	var list branchList
 	if json.Unmarshal(data, &list) != nil || len(list.Branches) == 0 {
-		return
+		return "", ""
 	}
 	b := list.Branches[max(0, slices.IndexFunc(list.Branches, func(b branch) bool { return b.Name == "main" }))]
-	if rt.revision = b.Name; rt.valid() && IsCommit(b.Commit) && !IsCommit(b.Name) {
-		h.remember(rt, revision{commit: b.Commit, at: at}, nil)
+	if oci.IsCommit(b.Name) {
+		return "", ""
 	}
-}
-
-// remember keeps what the hub has said about a revision and some of its files.
-func (h *Hub) remember(rt route, is revision, files []entry) {
-	h.memory.add(rt.repository, is.commit, files)
-	h.memory.setRevision(rt.repository, rt.revision, is)
-	if h.access.IsPublic(rt.ref()) {
-		h.announce(rt.repository, rt.revision)
-	}
+	return b.Name, b.Commit
 }
 
 // isPlain reports whether a question about a revision asks for no special answer.
@@ -98,10 +111,7 @@ func (h *Hub) learnFiles(rt route, query url.Values, data []byte, next url.Value
 	if clean, err := json.Marshal(list); err == nil {
 		data = clean
 	}
-	if IsCommit(rt.revision) {
-		commit = rt.revision
-	}
-	if !IsCommit(commit) {
+	if !oci.IsCommit(commit) {
 		return data
 	}
 	var found []entry

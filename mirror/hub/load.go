@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/retryafter"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // Listed is a file in the list that List returns.
@@ -25,7 +26,9 @@ func List(ctx context.Context, at *url.URL, transport http.RoundTripper, reposit
 	if !ok {
 		return "", nil, errors.New("invalid name of a repository")
 	}
-	s, err := New(Config{URL: at, Transport: transport}, nil).load(ctx, r, revision, authorization)
+	resolver := names.New(names.Config{MaxGrants: maxRevisions, MaxTags: maxRevisions}, nil)
+	defer resolver.Close()
+	s, err := New(Config{URL: at, Transport: transport}, resolver, nil).load(ctx, r, revision, authorization)
 	if err != nil {
 		return "", nil, err
 	}
@@ -61,18 +64,18 @@ func (h *Hub) load(ctx context.Context, r repository, name, auth string) (*snaps
 	if _, err := h.get(ctx, r.api()+"/revision/"+url.PathEscape(name)+"?blobs=true", auth); err != nil {
 		return nil, fmt.Errorf("ask about %s at %s: %w", r, name, err)
 	}
-	is, ok := h.memory.revision(r, name)
-	if !ok {
+	commit := h.names.CommitOf(r.ref(), name)
+	if commit == "" {
 		return nil, fmt.Errorf("%w: no commit for %s at %s", errAnswer, r, name)
 	}
 	query := url.Values{"recursive": {"true"}, "expand": {"false"}}
-	for query != nil && !h.memory.snapshot(r, is.commit).complete {
+	for query != nil && !h.memory.complete(r, commit) {
 		var err error
-		if query, err = h.get(ctx, r.api()+"/tree/"+is.commit+"?"+query.Encode(), auth); err != nil {
+		if query, err = h.get(ctx, r.api()+"/tree/"+commit+"?"+query.Encode(), auth); err != nil {
 			return nil, fmt.Errorf("list the files of %s at %s: %w", r, name, err)
 		}
 	}
-	s := h.memory.snapshot(r, is.commit)
+	s := h.memory.snapshot(r, commit)
 	if !s.complete {
 		return nil, fmt.Errorf("%w: the list of files of %s lacks some; if the repository is gated, give a token with access", errAnswer, r)
 	}

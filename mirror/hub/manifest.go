@@ -58,7 +58,7 @@ type layer struct {
 // parseManifest reads a manifest that another node or an earlier run has written.
 func parseManifest(data []byte) (*snapshot, []layer, error) {
 	m, err := oci.ParseManifest(data)
-	if err != nil || m.ArtifactType != artifactType && m.ArtifactType != partialType || !IsCommit(m.Annotations[v1.AnnotationRevision]) {
+	if err != nil || m.ArtifactType != artifactType && m.ArtifactType != partialType || !oci.IsCommit(m.Annotations[v1.AnnotationRevision]) {
 		return nil, nil, fmt.Errorf("%w: not the manifest of a snapshot", errAnswer)
 	}
 	s := &snapshot{commit: m.Annotations[v1.AnnotationRevision], complete: m.Annotations[completeAnnotation] != ""}

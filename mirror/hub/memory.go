@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -18,8 +17,8 @@ const (
 	maxFiles     = 500_000 // of all commits together
 )
 
-// memory has what the hub has said: which commit a revision is, and which files a commit has. The
-// files of a commit never change, so answers of all kinds add to it. access.Repositories says who may know them.
+// memory has what the hub has said about commits. Their files never change, so responses of all
+// kinds add to it. Package names knows which commit a branch is, and who may read it.
 type memory struct {
 	mu        sync.Mutex
 	revisions *lru.Cache[revisionKey, revision]
@@ -27,18 +26,16 @@ type memory struct {
 	files     int // in commits
 }
 
-// revisionKey names a branch, a tag or a commit.
+// revisionKey names a commit.
 type revisionKey struct {
 	repository
 	name string
 }
 
-// revision is the hub's last answer about a branch, a tag or a commit.
+// revision is the hub's last answer about a commit.
 type revision struct {
-	commit string
-	told   bool   // the hub was asked for the revision, and has named some or all of its files
-	about  []byte // its answer without the files; nil if it is not known
-	at     time.Time
+	told  bool   // the hub was asked for the revision, and has named some or all of its files
+	about []byte // its answer without the files; nil if it is not known
 	// membersOnly: the repository is private and not gated, so who may read one file may read all.
 	membersOnly bool
 }
@@ -56,44 +53,9 @@ func newMemory() *memory {
 	return m
 }
 
-// setRevision remembers the hub's answer about a revision.
-func (m *memory) setRevision(r repository, name string, is revision) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, name := range []string{is.commit, name} {
-		if old, ok := m.revisions.Peek(revisionKey{r, name}); ok && !is.told && old.commit == is.commit {
-			is.told, is.about, is.membersOnly = old.told, old.about, old.membersOnly
-		}
-		m.revisions.Add(revisionKey{r, name}, is)
-	}
-}
-
 // revision returns the hub's last answer about a revision.
 func (m *memory) revision(r repository, name string) (revision, bool) {
 	return m.revisions.Get(revisionKey{r, name})
-}
-
-// forget forgets a commit, and which revisions were that commit.
-func (m *memory) forget(r repository, name string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.commits.Remove(revisionKey{r, name})
-	for _, k := range m.revisions.Keys() {
-		if is, _ := m.revisions.Peek(k); k.repository == r && (k.name == name || is.commit == name) {
-			m.revisions.Remove(k)
-		}
-	}
-}
-
-// branches returns the commits of the branches and tags that are known of a repository.
-func (m *memory) branches(r repository) map[string]string {
-	found := make(map[string]string)
-	for _, k := range m.revisions.Keys() {
-		if is, ok := m.revisions.Peek(k); ok && k.repository == r && !IsCommit(k.name) {
-			found[k.name] = is.commit
-		}
-	}
-	return found
 }
 
 // add adds files to those of a commit.
@@ -180,4 +142,15 @@ func (m *memory) addSnapshot(r repository, s *snapshot) {
 	defer m.mu.Unlock()
 	c := m.addLocked(r, s.commit, s.files)
 	c.complete = c.complete || s.complete
+	m.revisions.ContainsOrAdd(revisionKey{r, s.commit}, revision{told: true})
+}
+
+// count returns how many files of a commit are known, and whether these are all.
+func (m *memory) count(k revisionKey) (files int, complete bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c, ok := m.commits.Peek(k); ok {
+		return len(c.files), c.complete
+	}
+	return 0, false
 }

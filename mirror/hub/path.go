@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // maxPath is the maximum length of an escaped request path in bytes.
@@ -112,11 +114,6 @@ func (r route) valid() bool {
 	return true
 }
 
-// IsCommit reports whether a revision is the name of a commit.
-func IsCommit(revision string) bool {
-	return len(revision) == 40 && strings.Trim(revision, "0123456789abcdef") == ""
-}
-
 // file returns the escaped path of a file at a revision.
 func (r repository) file(revision, path string) string {
 	return r.page() + "/resolve/" + url.PathEscape(revision) + "/" + escape(path)
@@ -134,5 +131,14 @@ func escape(path string) string {
 // IsFile reports whether an escaped path is that of a file at a commit, whose content never changes.
 func IsFile(escaped string) bool {
 	r := parsePath(escaped)
-	return r.question == resolve && IsCommit(r.revision)
+	return r.question == resolve && oci.IsCommit(r.revision)
+}
+
+func (r repository) ref() oci.Ref { return oci.ModelRef(r.path()) }
+
+// parseRepository is the inverse of repository.path.
+func parseRepository(path string) (repository, bool) {
+	kind, id, _ := strings.Cut(path, "/")
+	r := repository{kind, id}
+	return r, (kind == models || kind == datasets || kind == spaces) && route{repository: r, revision: "main"}.valid()
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 func TestPaths(t *testing.T) {
@@ -70,7 +72,7 @@ func FuzzAnswers(f *testing.F) {
 	f.Add([]byte(`{"sha":"` + commit + `","siblings":[{"rfilename":"/a"}]}`))
 	f.Add([]byte(`[{"type":"file","path":"a","size":1,"oid":"` + commit + `"},{"type":"directory","path":"b"}]`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		h := New(Config{URL: &url.URL{Scheme: "http", Host: "hub.test"}}, nil)
+		h := New(Config{URL: &url.URL{Scheme: "http", Host: "hub.test"}}, names.New(names.Config{MaxGrants: 16, MaxTags: 16}, nil), nil)
 		rt := route{tree, repository{models, "org/m"}, commit, ""}
 		h.learnRevision(rt, nil, data, time.Now())
 		h.learnFiles(rt, url.Values{"recursive": {"true"}}, data, nil, "")

@@ -10,9 +10,8 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"time"
 
-	"github.com/meshd-project/meshd/mirror/access"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // maxPathsInfo is the maximum size in bytes of a question about some files that may be answered here.
@@ -50,30 +49,27 @@ func (h *Hub) answer(w http.ResponseWriter, r *http.Request, rt route) (*answer,
 	}
 	auth := authorization(r)
 	key := fmt.Sprintf("%s %s %s %q %q", r.Method, h.linker(r).here, r.URL.RequestURI(), r.Header["Accept"], body)
-	return access.Answer(r.Context(), h.access, h.about(rt, auth), func(_, stale bool) (*answer, bool) {
-		a := h.known(r, rt, body, stale)
+	q := rt.query(auth)
+	if rt.question == refs {
+		if known := h.names.Branches(q.Ref); len(known) > 0 && known[q.Revision] == "" {
+			q.Revision = slices.Min(slices.Collect(maps.Keys(known))) // the repository may have no main
+		}
+	}
+	return names.Model(r.Context(), h.names, q, func(v names.View) (*answer, bool) {
+		a := h.known(r, rt, body, v.Commit, v.Stale)
 		return a, a != nil
 	}, func(ctx context.Context) (*answer, error) {
-		return access.Ask(ctx, h.access, rt.ref(), auth, key, func(ctx context.Context) (*answer, error) {
+		return names.Share(ctx, h.names, q.Caller, key, func(ctx context.Context) (*answer, error) {
 			return h.fetch(ctx, r, rt, bytes.NewReader(body))
 		})
-	}, h.restorer(rt))
-}
-
-// commitOf returns the last known commit of a revision.
-func (h *Hub) commitOf(rt route) string {
-	if IsCommit(rt.revision) {
-		return rt.revision
-	}
-	is, _ := h.memory.revision(rt.repository, rt.revision)
-	return is.commit
+	})
 }
 
 // known answers a question from what the hub has said, as the hub would. A stale answer may have less: it is
 // for when the hub does not answer. The result is nil if too little is known.
-func (h *Hub) known(r *http.Request, rt route, body []byte, stale bool) *answer {
-	is, _ := h.memory.revision(rt.repository, rt.revision)
-	s := h.memory.snapshot(rt.repository, h.commitOf(rt))
+func (h *Hub) known(r *http.Request, rt route, body []byte, commit string, stale bool) *answer {
+	is, _ := h.memory.revision(rt.repository, commit)
+	s := h.memory.snapshot(rt.repository, commit)
 	switch {
 	case rt.question == info && (s.complete || is.told && len(s.files) > 0) && (stale || isPlain(r.URL.Query())):
 		return jsonAnswer(s.commit, is.describe(rt.repository, s))
@@ -92,7 +88,7 @@ func (is revision) describe(r repository, s *snapshot) any {
 	var about map[string]any
 	if json.Unmarshal(is.about, &about) != nil || about == nil {
 		about = map[string]any{
-			"id": r.id, "modelId": r.id, "sha": is.commit, "private": false, "gated": false, "disabled": false,
+			"id": r.id, "modelId": r.id, "sha": s.commit, "private": false, "gated": false, "disabled": false,
 			"downloads": 0, "likes": 0, "tags": []string{},
 		}
 	}
@@ -106,7 +102,7 @@ func (is revision) describe(r repository, s *snapshot) any {
 
 // answerRefs lists the branches that are known of a repository. The result is nil if none is.
 func (h *Hub) answerRefs(r repository) *answer {
-	commits := h.memory.branches(r)
+	commits := h.names.Branches(r.ref())
 	if len(commits) == 0 {
 		return nil
 	}
@@ -128,7 +124,7 @@ func jsonAnswer(commit string, v any) *answer {
 // fetch puts a question to the hub, and remembers what it says. The result is nil if the answer about a
 // revision is too large to be read here.
 func (h *Hub) fetch(ctx context.Context, r *http.Request, rt route, body io.Reader) (*answer, error) {
-	at, query := time.Now(), r.URL.RawQuery
+	at, query := h.names.Now(), r.URL.RawQuery
 	if rt.question == info && query == "" {
 		query = "blobs=true" // with the sizes and names of all files
 	}
@@ -142,10 +138,8 @@ func (h *Hub) fetch(ctx context.Context, r *http.Request, rt route, body io.Read
 		}
 	}
 	resp, err := h.client.do(req)
-	if isDenial(err) {
-		h.learnRefusal(rt, authorization(r), err, at)
-	}
 	if err != nil {
+		h.learnRefusal(rt, authorization(r), err, at)
 		return nil, err
 	}
 	defer resp.Body.Close()
@@ -159,8 +153,7 @@ func (h *Hub) fetch(ctx context.Context, r *http.Request, rt route, body io.Read
 		return nil, fmt.Errorf("%w: more than %d bytes", errAnswer, maxAnswer)
 	}
 	if resp.StatusCode == http.StatusOK {
-		data = h.learn(rt, r.URL.Query(), resp.Header, data, at)
-		h.access.AllowInOutage(rt.ref(), listsPart, authorization(r), at)
+		data = h.learn(rt, authorization(r), r.URL.Query(), resp.Header, data, at)
 	}
 	h.linker(r).rewrite(resp.Header)
 	for _, name := range []string{"Connection", "Content-Length", "Keep-Alive", "Set-Cookie"} {

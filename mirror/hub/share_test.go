@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+
+	"github.com/meshd-project/meshd/mirror"
 )
 
 // hangingHub never answers about repositories that have the word hangs. It implements
@@ -32,8 +34,7 @@ func TestHangingRepositoryLeavesRoomForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		far := &hangingHub{end: make(chan struct{})}
 		defer close(far.end)
-		h := New(Config{URL: &url.URL{Scheme: "https", Host: "hub.example"}, Transport: far}, nil)
-		defer h.Close()
+		h := New(Config{URL: &url.URL{Scheme: "https", Host: "hub.example"}, Transport: far}, newResolver(t, mirror.Config{}, nil), nil)
 		get := func(repository string) int {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, Prefix+"/"+repository+"/resolve/main/file", nil))

@@ -14,9 +14,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/gateway"
-	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/clientmetrics"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/evidence"
 	"github.com/meshd-project/meshd/node/files"
@@ -45,7 +45,7 @@ type API struct {
 	Mirror   *mirror.Mirror
 	Clients  *clientmetrics.Metrics
 	Files    *files.Files
-	Hub      *hub.Hub
+	Content  *content.Mesh
 	Gateway  *gateway.Handler
 	Preheat  *preheat.Manager
 	Keeper   *keep.Keeper

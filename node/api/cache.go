@@ -15,10 +15,11 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
-	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/catalog"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -74,7 +75,7 @@ func (a *API) names(trusted bool) catalog.Names {
 		add(catalog.Root{Name: p.Name, Source: "pin", Until: p.Until, Blobs: p.Blobs, Only: true})
 	}
 	for _, h := range a.Preheat.Holdings() {
-		blobs, err := storeNames(h.Ref, preheat.Contents{Layers: h.Layers, Private: h.Private})
+		blobs, err := content.StoreNames(h.Ref, preheat.Contents{Layers: h.Layers, Private: h.Private})
 		if err != nil || !trusted && h.Private {
 			continue
 		}
@@ -84,16 +85,8 @@ func (a *API) names(trusted bool) catalog.Names {
 		}
 		add(root)
 	}
-	for _, r := range a.Hub.Tags() {
-		root := catalog.Root{Name: preheat.Image{Ref: r.Decoded(), Tag: r.Name}.String(), Source: "pull", Digest: r.Digest}
-		if hub.IsCommit(r.Name) {
-			names.Spare = append(names.Spare, root) // unless a branch has it too
-			continue
-		}
-		add(root)
-	}
-	for _, k := range a.Mirror.Known() {
-		root := catalog.Root{Name: k.String() + ":" + k.Name, Source: "pull", Digest: k.Digest}
+	for _, k := range a.Mirror.Names().Known() {
+		root := catalog.Root{Name: oci.Image{Ref: k.Ref, Tag: k.Tag}.String(), Source: "pull", Digest: k.Digest}
 		if k.Private {
 			if !trusted {
 				continue
@@ -104,13 +97,15 @@ func (a *API) names(trusted bool) catalog.Names {
 			root.Registry, root.Documents = k.Registry, private
 		}
 		switch {
-		case k.Name != "":
+		case k.Model && oci.IsCommit(k.Tag):
+			names.Spare = append(names.Spare, root) // unless a branch has it too
+		case k.Tag != "":
 			add(root)
 		case k.Private:
-			root.Name, root.Source = k.String()+"@"+k.Digest.String(), "digest"
+			root.Name, root.Source = k.Image.String(), "digest"
 			names.Spare = append(names.Spare, root)
 		default:
-			names.Repositories[k.Digest] = k.String()
+			names.Repositories[k.Digest] = k.Ref.String()
 		}
 	}
 	if trusted {

@@ -14,8 +14,10 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
-	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -51,8 +53,8 @@ func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
 	if err := admin.Decode(r, &q); err != nil {
 		return err
 	}
-	if strings.Contains(q.Image, "://") {
-		return admin.Errorf(http.StatusBadRequest, "only images can be checked, not models or files")
+	if strings.Contains(q.Image, "://") && !strings.HasPrefix(q.Image, oci.ModelScheme) {
+		return admin.Errorf(http.StatusBadRequest, "only images and models can be checked, not files")
 	}
 	image, err := preheat.ParseImage(q.Image, a.Config.Mirror.DefaultRegistry)
 	platforms := []string{cmp.Or(q.Platform, preheat.HostPlatform())}
@@ -61,7 +63,7 @@ func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), outageTimeout)
 	defer cancel()
-	p := outagePull{api: a, image: image, drill: a.Mirror.NewDrill(image.Ref, q.Authorization)}
+	p := outagePull{api: a, image: image, drill: a.Mirror.Names().NewDrill(names.Caller{Ref: image.Ref, Auth: q.Authorization})}
 	defer p.drill.Close()
 	p.run(ctx, platforms)
 	return admin.WriteJSON(w, http.StatusOK, p.OutageCheck)
@@ -72,7 +74,7 @@ type outagePull struct {
 	OutageCheck
 	api   *API
 	image preheat.Image
-	drill *mirror.Drill
+	drill *names.Drill
 }
 
 // The advice of a failed check.
@@ -107,41 +109,34 @@ func (p *outagePull) run(ctx context.Context, platforms []string) {
 		p.Do = advicePreheat
 		return
 	}
-	p.Level, p.Until = doctor.OK, p.drill.Until().UTC().Truncate(time.Second)
+	p.Level, p.Until = doctor.OK, p.drill.Until.UTC().Truncate(time.Second)
 	p.Found = fmt.Sprintf("%.19s from %s, ", p.Digest, cmp.Or(listSome(p.From), thisHost))
 	if p.Until.IsZero() {
 		p.Found += "while it is pinned or kept"
 	} else {
 		p.Found += "until " + p.Until.Format("2006-01-02 15:04 MST")
 	}
-	if id := p.drill.NamedBy(); id != "" {
+	if id := p.drill.From; id != "" {
 		p.NamedBy = cmp.Or(p.api.hostNames()[id], id)
 		p.Found += ", on the word of " + p.NamedBy
 	}
 }
 
-func (p *outagePull) manifest(ctx context.Context, reference string) (doc preheat.Document, err error) {
-	doc.Digest, doc.MediaType, doc.Data, err = p.drill.Manifest(ctx, reference)
+func (p *outagePull) manifest(ctx context.Context, i oci.Image) (preheat.Document, error) {
+	doc, err := p.drill.Manifest(ctx, i)
 	if err != nil {
-		p.Missing = append(p.Missing, reference)
+		p.Missing = append(p.Missing, i.Reference())
 	}
-	return doc, err
+	return preheat.Document{Digest: doc.Digest, MediaType: doc.MediaType, Data: doc.Data}, err
 }
 
 // allowedBlobs returns the blobs that a pull would look for on other hosts, each with the names that it
 // may have. It adds the blobs that the client would be refused to Missing.
 func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (elsewhere [][]digest.Digest) {
 	for _, b := range blobs {
-		var names []digest.Digest
-		under, err := p.drill.Blob(ctx, b.Digest)
-		if under.Public {
-			names = append(names, b.Digest)
-		}
-		if name, invalid := store.Scoped(p.image.Registry, b.Digest); under.Private && invalid == nil {
-			names = append(names, name)
-		}
-		switch {
-		case err != nil || len(names) == 0:
+		private, _ := content.PrivateName(p.image.Ref, b.Digest)
+		switch names := p.drill.Blob(ctx, b.Digest, cmp.Or(private, b.Digest), p.api.isComplete(b.Digest)); {
+		case len(names) == 0:
 			p.Missing = append(p.Missing, b.Digest.String())
 		case slices.ContainsFunc(names, p.api.isComplete):
 			p.From = []string{thisHost}

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/store"
-	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -73,23 +71,12 @@ func (a *API) createPin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return preheatError(err)
 	}
-	if c.Private && a.Mirror.Vouches(request.Image.Ref) {
-		for i, d := range c.Documents { // the mirror has stored them as private blobs
-			c.Layers = slices.Insert(c.Layers, i, preheat.Layer{Digest: d.Digest})
-		}
-	}
-	if p.Blobs, err = storeNames(request.Image.Ref, c); err != nil {
-		return admin.Errorf(http.StatusBadRequest, "%v", err)
-	}
-	for i, name := range p.Blobs { // the exchange fetches no private copy of a public blob that is here
-		if public, _ := store.Content(name); !a.isComplete(name) && a.isComplete(public) {
-			p.Blobs[i] = public
-		}
-	}
-	request.Image.Digest = c.Digest // fetch exactly what is pinned, even if the tag moves
-	if err := a.Store.Pin(p); err != nil {
+	resolver := a.Mirror.Names()
+	if err := a.Content.Pin(&p, request.Image.Ref, c, resolver.NoteFor(request.Image, c.Digest)); err != nil {
 		return pinError(err)
 	}
+	resolver.PinsChanged()
+	request.Image.Digest = c.Digest // fetch exactly what is pinned, even if the tag moves
 	job, err := a.Preheat.Create(request)
 	if err != nil {
 		return preheatError(errors.Join(err, a.Store.Unpin(p.Name)))
@@ -97,28 +84,6 @@ func (a *API) createPin(w http.ResponseWriter, r *http.Request) error {
 	out := a.pin(p)
 	out.Job, out.LeftOut = job.ID, c.LeftOut
 	return admin.WriteJSON(w, http.StatusCreated, out)
-}
-
-// storeNames returns the names of an image's blobs in the store. Private images are stored without
-// their manifests. Those of private models have the names in the store.
-func storeNames(ref oci.Ref, c preheat.Contents) ([]digest.Digest, error) {
-	var out []digest.Digest
-	for _, d := range c.Documents {
-		if !c.Private {
-			out = append(out, d.Digest)
-		}
-	}
-	for _, l := range c.Layers {
-		name := l.Digest
-		if c.Private && !ref.Model {
-			var err error
-			if name, err = store.Scoped(ref.Registry, name); err != nil {
-				return nil, err
-			}
-		}
-		out = append(out, name)
-	}
-	return out, nil
 }
 
 // pinError takes an error of the store about a pin, and returns an error with the HTTP status that

@@ -37,6 +37,7 @@ func (a *API) preheatRequest(b preheatBody) (preheat.Request, error) {
 	if err != nil {
 		return preheat.Request{}, err
 	}
+	a.Origin.RetryCredentials(image.Registry)
 	r := preheat.Request{Image: image, Files: b.Patterns, Platforms: b.Platforms, Scope: preheat.Scope(b.Scope), Unpack: b.Unpack}
 	if b.Token != "" {
 		if !image.Model {

@@ -12,12 +12,12 @@ import (
 // hiddenName stands in place of the name of a private image, for clients that may only read.
 const hiddenName = "(shown with the admin token)"
 
-// isPrivate reports whether a pin is for a private image. Only public ones have a manifest in the store,
-// whose name is its digest.
+// isPrivate reports whether a pin is for a private image. The first blob of a public one is its
+// manifest, whose name is its digest.
 func isPrivate(p store.Pin) bool {
-	return !slices.ContainsFunc(p.Blobs, func(d digest.Digest) bool {
+	return len(p.Blobs) == 0 || store.IsFile(p.Blobs[0]) || slices.ContainsFunc(p.Blobs, func(d digest.Digest) bool {
 		_, scoped := store.Content(d)
-		return !scoped && !store.IsFile(d)
+		return scoped
 	})
 }
 

@@ -78,6 +78,6 @@
 //
 // # Lifecycle and concurrency
 //
-// New starts to answer streams. Close stops that and waits for running answers. All methods may
+// Join starts to answer streams. Close stops that and waits for running answers. All methods may
 // be called from any goroutine.
 package files

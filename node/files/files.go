@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -25,6 +26,7 @@ import (
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/mirror/gateway"
+	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/send"
 	"github.com/meshd-project/meshd/seed/file"
 	"github.com/meshd-project/meshd/seed/route"
@@ -56,29 +58,45 @@ type Config struct {
 	MeshKey func() []byte
 	// Limits are the node's rate limits. They apply to files that are not shared.
 	Limits *pace.Limits
+	// Hub is the hub for models and datasets, nil if there is none.
+	Hub *Hub
+}
+
+// Exchange transfers the files. exchange.Exchange implements it.
+type Exchange interface {
+	Open(context.Context, exchange.Want) (*exchange.Handle, error)
+	OpenEither(context.Context, exchange.Want, digest.Digest) (*exchange.Handle, error)
+	Fetch(ctx context.Context, w exchange.Want, progress func(int64)) error
+	Pull(name digest.Digest) (exchange.Pull, bool)
+}
+
+// Mesh is what Files needs of a complete node.
+type Mesh struct {
+	Host     host.Host
+	Exchange Exchange
 	// Members returns the connected members.
 	Members func() []peer.ID
 	// Address returns a member's address to show to users, "" if unknown.
 	Address func(peer.ID) string
-	// Hub is the hub for models and datasets, nil if there is none.
-	Hub *Hub
 	// Has reports whether a file is complete on disk. nil: none is.
 	Has func(name digest.Digest) bool
 	// Settled returns when the node has found the mesh, or has given up waiting for it. nil: do not
 	// wait.
 	Settled func(ctx context.Context) error
+	// Used is told of each file of the hub that a client has read and that is whole here. It may be nil.
+	Used func(exchange.Used)
 }
 
 // Files distributes plain files through the mesh. It implements gateway.Files.
 type Files struct {
 	cfg           Config
-	host          host.Host
-	openBlob      func(ctx context.Context, w exchange.Want) (*exchange.Handle, error)
-	fetch         func(ctx context.Context, w exchange.Want, progress func(int64)) error
-	pullStatus    func(name digest.Digest) (exchange.Pull, bool)
+	mesh          Mesh // may be read once joined is set
+	joined        atomic.Bool
 	client        *file.Client // for all requests but those of the gateway
 	gatewayClient *file.Client // for the gateway, on connections of its own
 	hubClient     *file.Client // for the hub; nil if there is none
+
+	hubLimited atomic.Int64 // when the hub last limited an anonymous request, in Unix seconds
 
 	stop func() // stops answering peers
 
@@ -100,16 +118,12 @@ const (
 	maxStreams  = 64 // streams of peers served at the same time
 )
 
-// New returns Files that answer the questions of peers from now on. Call Use before files are
-// opened. If h is nil, there is no mesh: each client gets the file from its server.
-func New(cfg Config, h host.Host) *Files {
+// New returns Files that give each client the file from its server, until Join.
+func New(cfg Config) *Files {
 	f := &Files{
-		cfg: cfg, host: h, refs: make(map[digest.Digest]int), sources: lrucache.New[digest.Digest, source](maxSources),
+		cfg: cfg, refs: make(map[digest.Digest]int), sources: lrucache.New[digest.Digest, source](maxSources),
 		seals: lrucache.New[digest.Digest, sealedRoot](maxSeals), conflicts: lrucache.New[digest.Digest, time.Time](maxSources),
 		inParts: lrucache.New[digest.Digest, time.Time](maxSources),
-	}
-	if cfg.Settled == nil {
-		f.cfg.Settled = func(context.Context) error { return nil }
 	}
 	f.client = file.New(file.Config{Control: f.control(cfg.Allow.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
 	f.gatewayClient = file.New(file.Config{Control: f.control(cfg.Gateway.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
@@ -117,17 +131,22 @@ func New(cfg Config, h host.Host) *Files {
 		f.hubClient = file.New(file.Config{Control: f.control(h.mayBeAt), Proxies: h.Proxies, RootCAs: h.RootCAs})
 	}
 	f.stop = func() {}
-	if h != nil {
-		f.stop = ask.Serve(h, Protocol, maxStreams, askTimeout, f.serve)
-	}
 	return f
 }
 
-// Use sets the exchange that transfers the files. It is not in Config, because the exchange is
-// made later: it needs Files to read from origins.
-func (f *Files) Use(x *exchange.Exchange) {
-	f.openBlob, f.fetch, f.pullStatus = x.Open, x.Fetch, x.Pull
+// Join makes files come from the mesh, and answers the questions of peers from now on. Clients may be
+// using f already.
+func (f *Files) Join(m Mesh) {
+	if m.Settled == nil {
+		m.Settled = func(context.Context) error { return nil }
+	}
+	f.mesh = m
+	f.stop = ask.Serve(m.Host, Protocol, maxStreams, askTimeout, f.serve)
+	f.joined.Store(true)
 }
+
+// Joined implements hub.Files.
+func (f *Files) Joined() bool { return f.joined.Load() }
 
 // Close stops answering peers and waits for running answers.
 func (f *Files) Close() error {
@@ -185,6 +204,10 @@ type fileVersion struct {
 	etag   string          // as the hub names the content; "" for a file of another server
 	name   digest.Digest   // name in the mesh, "" if it is not shared
 	origin swarm.OriginRef // tells peers which node knows the source
+
+	// For files of the hub:
+	access     hub.Access
+	publicName digest.Digest
 }
 
 // setName sets the name and origin under which the mesh shares the version. given is the digest
@@ -197,7 +220,7 @@ func (v *fileVersion) setName(given string) error {
 		return &gateway.Error{Code: gateway.BadRequest, Status: http.StatusBadRequest, Err: fmt.Errorf("%.80q is not sha256:HEX", given)}
 	}
 	v.digest = d
-	if f.host == nil {
+	if !f.Joined() {
 		return nil
 	}
 	v.origin = f.originRef()
@@ -248,15 +271,15 @@ func (v *fileVersion) Open(ctx context.Context, off, n int64) (send.Content, err
 	switch {
 	case v.name == "", v.info.Size == 0, v.info.Size > swarm.MaxBlobSize:
 		return v.openPassthrough(ctx)
-	case part && v.source.early != nil && (f.cfg.Has == nil || !f.cfg.Has(v.name)):
+	case part && v.source.early != nil && (f.mesh.Has == nil || !f.mesh.Has(v.name)):
 		// The mesh would ask for the part in several requests, and the URL may expire before the last one.
 		return v.openPassthrough(ctx)
 	}
-	if err := f.cfg.Settled(ctx); err != nil {
+	if err := f.mesh.Settled(ctx); err != nil {
 		return nil, err
 	}
 	f.retain(v.name, v.source)
-	h, err := f.openBlob(ctx, v.want(off, n))
+	h, err := v.openInMesh(ctx, v.want(off, n))
 	switch {
 	case errors.Is(err, store.ErrNoSpace):
 		f.release(v.name)
@@ -278,7 +301,7 @@ func (v *fileVersion) Waiting() gateway.Waiting {
 	if v.name == "" {
 		return w
 	}
-	p, ok := v.files.pullStatus(v.name)
+	p, ok := v.files.mesh.Exchange.Pull(v.name)
 	if !ok {
 		return w
 	}
@@ -287,8 +310,8 @@ func (v *fileVersion) Waiting() gateway.Waiting {
 		w.Read = p.BytesIn.Zone + p.BytesIn.OtherZone + p.BytesIn.Origin
 	case p.Reader != "":
 		w.Reader = p.Reader.String()
-		if v.files.cfg.Address != nil {
-			w.Address = v.files.cfg.Address(p.Reader)
+		if v.files.mesh.Address != nil {
+			w.Address = v.files.mesh.Address(p.Reader)
 		}
 	case p.Spooled > 0:
 		w.Read, w.Reader = p.Spooled, gateway.Here
@@ -306,6 +329,7 @@ func (v *fileVersion) want(off, n int64) exchange.Want {
 	if content, private := store.Content(v.name); private {
 		w.Digest, w.Authorization = content, inSource
 	}
+	v.applyAccess(&w)
 	if n >= 0 && n < w.Size {
 		w.Off, w.End, w.Sparse = off, off+n, n < wholeFrom && !v.files.wantsWhole(v.name, off, n)
 	}
@@ -389,5 +413,6 @@ func (w *skipWriter) Write(p []byte) (int, error) {
 // Close implements send.Content.
 func (s *sharedContent) Close() error {
 	defer s.version.files.release(s.version.name)
+	s.offer()
 	return s.Handle.Close()
 }

@@ -40,13 +40,14 @@ func newFiles(t testing.TB, allow string, members ...*Files) *Files {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := Config{MeshKey: func() []byte { return []byte("key") }, Limits: new(pace.Limits), Members: func() []peer.ID {
+	c := Config{MeshKey: func() []byte { return []byte("key") }, Limits: new(pace.Limits)}
+	connected := func() []peer.ID {
 		var ids []peer.ID
 		for _, m := range members {
-			ids = append(ids, m.host.ID())
+			ids = append(ids, m.mesh.Host.ID())
 		}
 		return ids
-	}}
+	}
 	if allow != "" {
 		host, err := file.ParseHost(allow)
 		if err != nil {
@@ -54,15 +55,15 @@ func newFiles(t testing.TB, allow string, members ...*Files) *Files {
 		}
 		c.Allow = file.Hosts{host}
 	}
-	f := New(c, h)
-	f.openBlob = func(context.Context, exchange.Want) (*exchange.Handle, error) { return nil, exchange.ErrClosed }
+	f := New(c)
+	f.Join(Mesh{Host: h, Members: connected, Exchange: closedExchange{}})
 	t.Cleanup(func() {
 		if err := errors.Join(f.Close(), h.Close()); err != nil {
 			t.Error(err)
 		}
 	})
 	for _, m := range members {
-		if err := h.Connect(t.Context(), peer.AddrInfo{ID: m.host.ID(), Addrs: m.host.Addrs()}); err != nil {
+		if err := h.Connect(t.Context(), peer.AddrInfo{ID: m.mesh.Host.ID(), Addrs: m.mesh.Host.Addrs()}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -173,7 +174,7 @@ func TestConflictingContentsAreDetected(t *testing.T) {
 	if err := b.transferError(name, fmt.Errorf("x: %w", exchange.ErrSealed)); !b.conflicts.Contains(name) {
 		t.Errorf("conflict not remembered: %v", err)
 	}
-	_ = a.host.Network().ClosePeer(b.host.ID())
+	_ = a.mesh.Host.Network().ClosePeer(b.mesh.Host.ID())
 	if err := b.Seal(t.Context(), store.File([]byte("y")), store.Hash{1}); err != nil {
 		t.Errorf("disconnected witness: %v", err)
 	}
@@ -280,7 +281,8 @@ func TestConfiguredCAIsTrusted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer h.Close()
-	f := New(Config{RootCAs: func() *x509.CertPool { return roots }, Gateway: file.Hosts{listed}, MeshKey: func() []byte { return nil }}, h)
+	f := New(Config{RootCAs: func() *x509.CertPool { return roots }, Gateway: file.Hosts{listed}, MeshKey: func() []byte { return nil }})
+	f.Join(Mesh{Host: h})
 	defer f.Close()
 	for _, fromGateway := range []bool{false, true} {
 		if _, err := f.Stat(t.Context(), gateway.Request{URL: s.URL, Listed: fromGateway}); err != nil {
@@ -376,7 +378,7 @@ func TestNamesShowOnlySharedURLs(t *testing.T) {
 // been read.
 func TestWaitingShowsWhoReads(t *testing.T) {
 	f := newFiles(t, "")
-	f.cfg.Address = func(id peer.ID) string { return "of " + string(id) }
+	f.mesh.Address = func(id peer.ID) string { return "of " + string(id) }
 	v := &fileVersion{files: f, name: digest.FromString("f")}
 	for _, row := range []struct {
 		name string
@@ -389,14 +391,26 @@ func TestWaitingShowsWhoReads(t *testing.T) {
 		{"another node, after this one", &exchange.Pull{Size: -1, Reader: "x", Spooled: 7}, gateway.Waiting{Reader: peer.ID("x").String(), Address: "of x"}},
 		{"known size", &exchange.Pull{Size: 10, BytesIn: exchange.Sources{Disk: 1, Zone: 2, OtherZone: 3, Origin: 4}}, gateway.Waiting{Read: 9}},
 	} {
-		f.pullStatus = func(name digest.Digest) (exchange.Pull, bool) {
+		f.mesh.Exchange = closedExchange{pull: func(name digest.Digest) (exchange.Pull, bool) {
 			if name != v.name || row.pull == nil {
 				return exchange.Pull{}, false
 			}
 			return *row.pull, true
-		}
+		}}
 		if got := v.Waiting(); got != row.want {
 			t.Errorf("%s: %+v", row.name, got)
 		}
 	}
+}
+
+// closedExchange opens nothing.
+type closedExchange struct {
+	Exchange
+	pull func(digest.Digest) (exchange.Pull, bool)
+}
+
+func (x closedExchange) Pull(d digest.Digest) (exchange.Pull, bool) { return x.pull(d) }
+
+func (closedExchange) Open(context.Context, exchange.Want) (*exchange.Handle, error) {
+	return nil, exchange.ErrClosed
 }

@@ -9,12 +9,14 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/seed/file"
@@ -22,8 +24,8 @@ import (
 )
 
 const (
-	// privateHub stands for hub.Registry in messages about files that the hub gives only to some clients.
-	privateHub = "private." + hub.Registry
+	// privateHub stands for oci.EncodedModelHub in messages about files that the hub gives only to some clients.
+	privateHub = "private." + oci.EncodedModelHub
 )
 
 // Hub says how to reach the hub for models and datasets.
@@ -56,10 +58,10 @@ func (h *Hub) has(r file.Request) bool {
 func (f *Files) HubTransport() http.RoundTripper { return f.hubClient }
 
 // HubFile implements hub.Files.
-func (f *Files) HubFile(h hub.File, authorization string) (gateway.File, error) {
-	header, private := http.Header{}, authorization != ""
-	if private {
-		header.Set("Authorization", authorization)
+func (f *Files) HubFile(h hub.File, a hub.Access) (gateway.File, error) {
+	header, private := http.Header{}, a.Private
+	if private && a.Authorization != "" {
+		header.Set("Authorization", a.Authorization)
 	}
 	base := f.cfg.Hub.URL.String()
 	r, err := file.Parse(base+h.Path, header, nil)
@@ -67,12 +69,23 @@ func (f *Files) HubFile(h hub.File, authorization string) (gateway.File, error) 
 		return nil, clientError(err)
 	}
 	src := source{client: f.hubClient, request: r, version: file.Version{Size: h.Size}, hub: true, begun: new(atomic.Bool)}
+	if !private && a.Authorization != "" {
+		withToken, err := file.Parse(base+h.Path, http.Header{"Authorization": {a.Authorization}}, nil)
+		if err != nil {
+			return nil, clientError(err)
+		}
+		src.spare = &spareRequest{withToken, &f.hubLimited}
+		if a.Limited {
+			src.spare.noteLimit()
+		}
+	}
 	if at, err := file.Parse(base+h.At, header, nil); err == nil && h.At != "" {
 		src.at = at.URL
 	}
 	v := &fileVersion{
 		files: f, info: file.Info{Version: src.version}, etag: h.SHA256, name: f.HubName(h, private),
-		origin: swarm.OriginRef{Registry: hub.Registry, Repository: f.originRef().Repository},
+		access: a, publicName: f.HubName(h, false),
+		origin: swarm.OriginRef{Registry: oci.EncodedModelHub, Repository: f.originRef().Repository},
 	}
 	if h.SHA256 == "" {
 		v.etag = h.Git
@@ -90,6 +103,54 @@ func (f *Files) HubFile(h hub.File, authorization string) (gateway.File, error) 
 		return nil, err
 	}
 	return v, nil
+}
+
+// limitTTL is how long a client's token is used at once after a 429 to an anonymous request.
+const limitTTL = time.Minute
+
+// spareRequest asks for a public file with a client's token, which has a rate limit of its own.
+type spareRequest struct {
+	file.Request
+	limited *atomic.Int64 // Files.hubLimited
+}
+
+func (s *spareRequest) noteLimit() { s.limited.Store(time.Now().Unix()) }
+
+// isNeeded reports whether the hub has just limited an anonymous request. s may be nil.
+func (s *spareRequest) isNeeded() bool {
+	return s != nil && time.Since(time.Unix(s.limited.Load(), 0)) < limitTTL
+}
+
+// applyAccess says in a want who may read a file from the hub.
+func (v *fileVersion) applyAccess(w *exchange.Want) {
+	w.NoSeeds = w.NoSeeds || v.source.spare.isNeeded() // they have no token
+	switch {
+	case !v.access.FromPeers:
+	case w.Authorization != "":
+		w.FromPeers, w.Authorization = true, ""
+	default:
+		w.Origin = swarm.OriginRef{}
+	}
+}
+
+func (v *fileVersion) openInMesh(ctx context.Context, w exchange.Want) (*exchange.Handle, error) {
+	if v.access.Private && v.access.OrPublic {
+		return v.files.mesh.Exchange.OpenEither(ctx, w, v.publicName)
+	}
+	return v.files.mesh.Exchange.Open(ctx, w)
+}
+
+// offer lets a seed copy a file of the hub. Seeds read only large public files themselves.
+func (s *sharedContent) offer() {
+	v := s.version
+	size, whole := s.Stored()
+	if !v.source.hub || !whole || v.files.mesh.Used == nil || v.access.OrPublic {
+		return
+	}
+	content, _ := store.Content(v.name)
+	// The repository only chooses the seed, which has to be the same for all hosts.
+	at := swarm.OriginRef{Registry: v.origin.Registry, Repository: content.Encoded()}
+	v.files.mesh.Used(exchange.Used{Digest: content, Size: size, Origin: at, Private: v.access.Private})
 }
 
 // HubName implements hub.Files. A public file is shared with all other blobs of the same content. A
@@ -135,7 +196,7 @@ func (f *Files) fetchHubFile(ctx context.Context, v *fileVersion, progress func(
 	defer f.release(v.name)
 	w := v.want(0, -1)
 	w.Class = swarm.Background
-	return f.fetch(ctx, w, progress)
+	return f.mesh.Exchange.Fetch(ctx, w, progress)
 }
 
 // FetchPrivateHub does the same for a private file that another node reads from the hub. name is the one
@@ -146,5 +207,5 @@ func (f *Files) FetchPrivateHub(ctx context.Context, name digest.Digest, size in
 	if scoped {
 		w.Origin.Registry = privateHub // a part of the name
 	}
-	return f.fetch(ctx, w, progress)
+	return f.mesh.Exchange.Fetch(ctx, w, progress)
 }

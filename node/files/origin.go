@@ -17,7 +17,7 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/mirror/hub"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/file"
 )
 
@@ -34,7 +34,7 @@ func IsRegistry(registry string) bool {
 // originRef returns what peers are told about the origin of a file: the id of this node, which
 // knows the URL.
 func (f *Files) originRef() swarm.OriginRef {
-	return swarm.OriginRef{Registry: Registry, Repository: hex.EncodeToString([]byte(f.host.ID()))}
+	return swarm.OriginRef{Registry: Registry, Repository: hex.EncodeToString([]byte(f.mesh.Host.ID()))}
 }
 
 // sourceNode returns the id of the node that made an originRef, which knows the URL.
@@ -53,7 +53,7 @@ func sourceNode(o swarm.OriginRef) (peer.ID, error) {
 // Listed reports whether this node reads files for peers: those of the hub, and others if
 // Config.Allow lists at least one host. registry is the one that IsRegistry accepted.
 func (f *Files) Listed(registry string) bool {
-	if registry == hub.Registry {
+	if registry == oci.EncodedModelHub {
 		return f.cfg.Hub != nil
 	}
 	return len(f.cfg.Allow) > 0
@@ -63,7 +63,7 @@ func (f *Files) Listed(registry string) bool {
 // IsRegistry accepts. content is the file's name, or its digest.
 func (f *Files) Blob(ctx context.Context, o swarm.OriginRef, content digest.Digest, off, n int64) (exchange.OriginBody, error) {
 	name := content
-	if o.Registry != Registry && o.Registry != hub.Registry {
+	if o.Registry != Registry && o.Registry != oci.EncodedModelHub {
 		scoped, err := store.Scoped(o.Registry, content)
 		if err != nil {
 			return exchange.OriginBody{}, fmt.Errorf("%w: %w", errUnknownFile, err)

@@ -73,7 +73,7 @@ func (p *passthrough) WriteRange(ctx context.Context, w io.Writer, off, n int64)
 	body, v := p.body, p.version
 	switch {
 	case body == nil:
-		if body, err = v.source.client.Read(ctx, v.source.request, v.source.version, off, n); err != nil {
+		if body, err = v.source.send(ctx, off, n); err != nil {
 			return clientError(err)
 		}
 		defer body.Close()

@@ -62,7 +62,7 @@ func readMessage(r io.Reader, v any) error {
 func (f *Files) ask(ctx context.Context, to peer.ID, q question, answer any) error {
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "files"), askTimeout)
 	defer cancel()
-	return ask.Peer(ctx, f.host, to, Protocol, func(s io.ReadWriter) error {
+	return ask.Peer(ctx, f.mesh.Host, to, Protocol, func(s io.ReadWriter) error {
 		if err := json.NewEncoder(s).Encode(q); err != nil {
 			return err
 		}

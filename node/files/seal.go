@@ -71,7 +71,7 @@ func (f *Files) Seal(ctx context.Context, name digest.Digest, root store.Hash) e
 // askWitness tells a witness, which may be this node, the root of a file. It returns the first
 // root that the witness was told.
 func (f *Files) askWitness(ctx context.Context, id peer.ID, name digest.Digest, root store.Hash) (store.Hash, error) {
-	if id == f.host.ID() {
+	if id == f.mesh.Host.ID() {
 		return f.firstRoot(name, root), nil
 	}
 	var a sealAnswer
@@ -88,9 +88,9 @@ func (f *Files) askWitness(ctx context.Context, id peer.ID, name digest.Digest, 
 // witnesses returns the nodes that remember the root of a file. These are the highest ranked by
 // rendezvous hash, among this node and the connected members.
 func (f *Files) witnesses(name digest.Digest) []peer.ID {
-	all := []peer.ID{f.host.ID()}
-	if f.cfg.Members != nil {
-		all = append(all, f.cfg.Members()...)
+	all := []peer.ID{f.mesh.Host.ID()}
+	if f.mesh.Members != nil {
+		all = append(all, f.mesh.Members()...)
 	}
 	weight := func(id peer.ID) []byte {
 		sum := sha256.Sum256([]byte(name.String() + "\x00" + string(id)))

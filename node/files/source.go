@@ -21,11 +21,12 @@ type source struct {
 	client  *file.Client // enforces the rules that apply to the request
 	request file.Request
 	version file.Version
-	early   *earlyBody   // the answer to a signed URL, which may expire; nil for other URLs
-	hub     bool         // the file is at the hub: its URL names one content for ever
-	at      *url.URL     // where the hub has redirected to; nil if that is unknown
-	git     string       // name of the content in git, by which it is checked; "" if it has another digest
-	begun   *atomic.Bool // the hub has sent a part of the file, or no client waits for it
+	early   *earlyBody    // the answer to a signed URL, which may expire; nil for other URLs
+	hub     bool          // the file is at the hub: its URL names one content for ever
+	at      *url.URL      // where the hub has redirected to; nil if that is unknown
+	spare   *spareRequest // nil unless a client with a token is reading a public file of the hub
+	git     string        // name of the content in git, by which it is checked; "" if it has another digest
+	begun   *atomic.Bool  // the hub has sent a part of the file, or no client waits for it
 }
 
 // read reads n bytes of the file from its server, starting at off. A negative n means to the end.
@@ -36,13 +37,13 @@ func (s source) read(ctx context.Context, off, n int64) (exchange.OriginBody, er
 	}
 	body := s.early.take()
 	var err error
-	if body == nil && s.at != nil && whole {
+	if body == nil && s.at != nil && whole && !s.spare.isNeeded() {
 		redirected := s.request
 		redirected.URL = s.at
 		body, _ = s.client.Read(ctx, redirected, s.version, off, n) // else from the file's own URL
 	}
 	if body == nil {
-		body, err = s.client.Read(ctx, s.request, s.version, off, n)
+		body, err = s.send(ctx, off, n)
 	}
 	if err != nil {
 		return exchange.OriginBody{}, s.final(err)
@@ -55,6 +56,22 @@ func (s source) read(ctx context.Context, off, n int64) (exchange.OriginBody, er
 		out.ReadCloser = &checkedBody{ReadCloser: body, hash: newGitHash(s.version.Size), name: s.git, left: s.version.Size}
 	}
 	return out, nil
+}
+
+// send requests n bytes of the file from its own URL.
+func (s source) send(ctx context.Context, off, n int64) (*file.Body, error) {
+	if s.spare.isNeeded() {
+		if body, err := s.client.Read(ctx, s.spare.Request, s.version, off, n); !errors.Is(err, file.ErrUnauthorized) {
+			return body, err
+		}
+		s.spare = nil // a useless token must not be worse than none
+	}
+	body, err := s.client.Read(ctx, s.request, s.version, off, n)
+	if s.spare != nil && errors.Is(err, file.ErrThrottled) {
+		s.spare.noteLimit()
+		return s.send(ctx, off, n)
+	}
+	return body, err
 }
 
 // final marks an error as one that the exchange does not try again after: the hub has refused the first
@@ -95,6 +112,9 @@ func (f *Files) release(name digest.Digest) {
 	src.early.close()
 	if !f.isShared(name, src) {
 		f.sources.Remove(name)
+	} else if src.spare != nil {
+		src.spare = nil
+		f.sources.Add(name, src)
 	}
 }
 
@@ -114,7 +134,8 @@ func (f *Files) Names() map[digest.Digest]string {
 // files of the hub are read by the nodes that want them.
 func (f *Files) isShared(name digest.Digest, src source) bool {
 	if src.hub {
-		return !src.request.Private() && !store.IsFile(name)
+		_, private := store.Content(name)
+		return !private && !store.IsFile(name)
 	}
 	return !src.request.Private() && f.cfg.Allow.Allow(src.request.URL)
 }
@@ -129,7 +150,7 @@ func (f *Files) findSource(ctx context.Context, o swarm.OriginRef, name digest.D
 		return source{}, errUnknownFile
 	}
 	id, err := sourceNode(o)
-	if err != nil || id == f.host.ID() {
+	if err != nil || id == f.mesh.Host.ID() {
 		return source{}, errors.Join(errUnknownFile, err)
 	}
 	loc, err := f.askLocation(ctx, id, name)

@@ -1,43 +1,34 @@
-// Package tags lets nodes ask each other which manifest a public tag names. That saves the registry
-// questions during a rollout, and replaces its answer while it is away.
+// Package tags carries what the resolver (package names) knows to other nodes, and to the next run.
 //
 // # Who is asked
 //
 // Everything else in the mesh is checked against a digest, whoever sent it. A tag cannot be checked:
 // a member that lies about one could make other hosts run its own image. So a node believes only
-// the members that its operator has named (Config.Trusted). Of these it asks up to two, chosen by
-// rendezvous hashing, so that all nodes ask the same ones about a tag.
+// the members that its operator has named (Config.Trusted).
 //
-// That choice moves when nodes come and go. So each node announces a hash of the tags that it knows
-// in the DHT. In an outage Tags.Recall also asks these holders, if the operator has named them. The
-// youngest answer wins. An answer keeps its age when it is passed on.
+// In an outage it asks those, the trusted seeds, and the trusted nodes that have announced a hash of
+// the name in the DHT (holders.go). A response keeps its age when it is passed on.
 //
-// # Who answers
+// # Who is told
 //
-// Every node answers, from what its registry last told anonymous clients. If that is too old, it asks
-// the registry, without credentials and once for all who wait. It does so only for registries that
-// the operator has configured, or that clients on the same host use. So no peer can make it send a
-// request to another host. [Kind] has the other questions.
+// Each name has up to four witnesses, chosen by rendezvous hashing: two trusted nodes and two trusted
+// seeds. A host tells them what the registry has said (news.go), and repeats that until they have
+// taken it in (outbox.go). A witness that is new, or has been away, is told all its names.
+//
+// A witness that knows less asks the registry itself. It does so only for registries that the
+// operator has configured, or that clients on the same host use. So no peer can make it send a request
+// to another host. If it cannot ask, it takes the word of a host that it trusts.
 //
 // A mirror of the host may have an old tag, or give a private image to all who can reach it. So what a
 // mirror has said goes only to nodes that ask for a client with the same mirrors (mirrors.go).
 //
-// Tags.Use tells the trusted nodes that a tag is in use, with the same question. So they know the
-// tag when the registry is away. A seed that may not ask the registry asks the teller, if it believes
-// that node.
-//
 // # Protocol
 //
-// One JSON object each way, of at most maxMessage bytes, on a stream of the libp2p host:
+// One JSON object each way, on a stream of /meshd/tag/1: a question and a reply (message.go, peer.go).
+// Earlier releases skip the fields "news" and "report", and send neither (oldpeer.go).
 //
-//	/meshd/tag/1    {"registry": HOST, "repository": NAME, "tag": TAG, "max_age": MS, "kind": KIND,
-//	                 "mirrors": [HASH, …]}
-//	                → {"digest": DIGEST, "age": MS, "private": BOOL}   or {}
+// # The tags file
 //
-// Age is the time since the registry was asked, so clocks need not agree.
-//
-// # Lifecycle and concurrency
-//
-// New starts to answer streams. Close stops that and waits for all questions under way. All methods
-// may be called from any goroutine.
+// One JSON object a line (file.go). Earlier releases read the public and vouched names in it, and skip
+// the rest. encoding.go has their forms of names, for the file and the protocol.
 package tags

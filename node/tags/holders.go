@@ -2,21 +2,22 @@ package tags
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 const (
-	maxRecalled = 16 // of the trusted nodes, how many Recall asks besides the holders
-	// youngerWait is how long Recall waits for a younger answer after the first one.
+	maxRecalled = 16 // of the trusted nodes, how many recall asks besides the holders
+	// youngerWait is how long recall waits for a younger answer after the first one.
 	youngerWait = time.Second
+
+	announceInterval = 30 * time.Second
 )
 
 // Directory says which nodes hold what. The DHT implements it.
@@ -27,85 +28,93 @@ type Directory interface {
 	Find(ctx context.Context, key digest.Digest, found func([]peer.AddrInfo)) error
 }
 
-// key returns the key of a tag in the Directory.
-func (n Name) key() digest.Digest {
-	sum := sha256.Sum256([]byte("meshd tag\x00" + n.String()))
-	return digest.NewDigestFromBytes(digest.SHA256, sum[:])
+// keys returns the keys of a name in the Directory. Earlier releases have one for each form. Nobody
+// is needed to say what a digest means, so a manifest has a key only if it is vouched for.
+func (t *Tags) keys(n names.Name) (keys []digest.Digest) {
+	for _, f := range t.formsOf(n) {
+		if f != plainForm || n.Kind != names.Manifest {
+			keys = append(keys, digest.FromString("meshd tag\x00"+encodeName(n).in(f).String()))
+		}
+	}
+	return keys
 }
 
-// announce tells the Directory that this node knows a tag.
-func (t *Tags) announce(n Name) {
-	n = n.For(hostmirrors.NoRuntime) // all runtimes have the same key
+// announce tells the Directory that this node knows a name.
+func (t *Tags) announce(n names.Name) {
+	keys := t.keys(n)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if _, ok := t.announced[n]; !ok {
-		t.cfg.Directory.Provide(n.key())
+	for _, key := range keys {
+		if _, ok := t.announced[key]; !ok {
+			t.cfg.Directory.Provide(key)
+		}
+		t.announced[key] = time.Now()
 	}
-	t.announced[n] = time.Now()
 }
 
-// Announce tells the Directory all tags that this node knows, and withdraws the others. Call it at
-// the start and from time to time.
-func (t *Tags) Announce(known func() []Name) {
+// announceAll tells the Directory all names that this node knows, and withdraws the others.
+func (t *Tags) announceAll() {
 	begun := time.Now()
-	for _, n := range known() {
-		t.announce(n)
+	for _, rec := range t.cfg.Resolver.Witnessed() {
+		t.announce(rec.Name)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for n, at := range t.announced {
+	for key, at := range t.announced {
 		if at.Before(begun) {
-			t.cfg.Directory.Withdraw(n.key())
-			delete(t.announced, n)
+			t.cfg.Directory.Withdraw(key)
+			delete(t.announced, key)
 		}
 	}
 }
 
-// Recall puts a question to the trusted nodes and to the believed holders of the tag, all at once. It
-// returns the youngest answer.
-func (t *Tags) Recall(ctx context.Context, q Question) (Answer, error) {
+// recall puts a question to the trusted nodes, and to the believed seeds and holders of the name, all
+// at once. Once the client could be served, the others have youngerWait.
+func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan Answer)
-	go func() {
-		defer close(answers)
-		t.askHolders(ctx, q, answers)
-	}()
-	youngest, ok := <-answers
-	if !ok {
-		return Answer{}, fmt.Errorf("ask about %s: %w", q.Name, ErrUnknown)
+	trusted := first(maxRecalled, q.Name, t.cfg.Trusted(ctx))
+	hurry := sync.OnceFunc(func() { time.AfterFunc(youngerWait, cancel) })
+	if q.Optional {
+		hurry()
 	}
-	defer time.AfterFunc(youngerWait, cancel).Stop()
-	for a := range answers {
-		if a.At.After(youngest.At) {
-			youngest = a
-		}
-	}
-	return youngest, nil
-}
-
-// askHolders asks for Recall, and returns when all questions have ended.
-func (t *Tags) askHolders(ctx context.Context, q Question, answers chan<- Answer) {
-	var questions sync.WaitGroup
-	defer questions.Wait()
-	asked := make(map[peer.ID]bool)
+	var (
+		running sync.WaitGroup
+		asked   sync.Map
+		mu      sync.Mutex // guards all
+	)
 	ask := func(nodes []peer.ID) {
 		for _, id := range nodes {
-			if asked[id] {
+			if _, twice := asked.LoadOrStore(id, nil); twice {
 				continue
 			}
-			asked[id] = true
-			questions.Go(func() {
-				if a, err := t.askOne(ctx, id, q); err == nil {
-					answers <- a
+			running.Go(func() {
+				reports := t.askOne(ctx, id, q)
+				if slices.ContainsFunc(reports, func(r names.Report) bool { return mayServe(q, r) }) {
+					hurry()
 				}
+				mu.Lock()
+				defer mu.Unlock()
+				all = append(all, reports...)
 			})
 		}
 	}
-	ask(first(maxRecalled, q.Name, t.cfg.Trusted(ctx)))
-	search, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	_ = t.cfg.Directory.Find(search, q.key(), func(holders []peer.AddrInfo) { // it fails only by its context
-		ask(t.cfg.Believed(search, holders))
-	})
+	ask(trusted)
+	search, stop := context.WithTimeout(ctx, askTimeout)
+	defer stop()
+	askIfBelieved := func(nodes []peer.AddrInfo) {
+		nodes = slices.DeleteFunc(slices.Clone(nodes), func(p peer.AddrInfo) bool { return slices.Contains(trusted, p.ID) })
+		ask(first(maxRecalled, q.Name, t.cfg.Believed(search, nodes)))
+	}
+	running.Go(func() { askIfBelieved(t.cfg.Seeds()) })
+	for _, key := range t.keys(q.Name) {
+		running.Go(func() { _ = t.cfg.Directory.Find(search, key, askIfBelieved) }) // it fails only by its context
+	}
+	running.Wait()
+	return all
+}
+
+// mayServe reports whether a report alone would be enough for a client.
+func mayServe(q names.Question, r names.Report) bool {
+	return r.Pinned || q.Mode == names.Remembered && r.Target != names.Target{} && time.Since(r.At) < q.MaxAge
 }

@@ -6,18 +6,19 @@ import (
 	"slices"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // maxMirrors keeps a question below maxMessage.
 const maxMirrors = 32
 
 // mirrors returns a short hash for each mirror that names a tag for its Runtime.
-func (t *Tags) mirrors(n Name) (hashes []string) {
-	if t.cfg.Mirrors == nil {
+func (t *Tags) mirrors(n names.Name) (hashes []string) {
+	if t.cfg.Mirrors == nil || n.Model || n.Kind != names.Tag {
 		return nil
 	}
-	for _, url := range t.cfg.Mirrors(n) {
-		sum := sha256.Sum256([]byte(url))
+	for _, m := range t.cfg.Mirrors(n.Registry, n.Runtime) {
+		sum := sha256.Sum256([]byte(m.URL))
 		hashes = append(hashes, hex.EncodeToString(sum[:8]))
 	}
 	return hashes
@@ -25,7 +26,7 @@ func (t *Tags) mirrors(n Name) (hashes []string) {
 
 // runtimeLike returns the runtime whose answers a peer with some mirrors may get: the first that has
 // mirrors, all of which the peer has too. If there is none, the peer gets only what the registry says.
-func (t *Tags) runtimeLike(n Name, theirs []string) hostmirrors.Runtime {
+func (t *Tags) runtimeLike(n names.Name, theirs []string) hostmirrors.Runtime {
 	for _, runtime := range hostmirrors.Runtimes() {
 		own := t.mirrors(n.For(runtime))
 		if len(own) > 0 && !slices.ContainsFunc(own, func(m string) bool { return !slices.Contains(theirs, m) }) {

@@ -9,97 +9,76 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/meshd-project/meshd/internal/ask"
-	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// Protocol is the libp2p protocol of the questions, which the package comment describes.
-const Protocol = "/meshd/tag/1"
-
-const (
-	maxMessage = 2 << 10 // bytes
-	maxName    = 255     // bytes of a registry, a repository or a tag
-)
-
-// question is a Question as it is sent.
-type question struct {
-	Registry   string `json:"registry"`
-	Repository string `json:"repository"`
-	Tag        string `json:"tag"`
-	MaxAge     int64  `json:"max_age"` // ms
-	Kind       Kind   `json:"kind,omitempty"`
-
-	Mirrors []string `json:"mirrors,omitempty"` // of the node that asks, see Tags.mirrors
+// newQuestion returns a question about a name.
+func (t *Tags) newQuestion(n names.Name, f form, k kind, maxAge time.Duration) question {
+	mirrors := t.mirrors(n)
+	return question{encodedName: encodeName(n).in(f), MaxAge: max(min(maxAge, longestAge), 0).Milliseconds(), Kind: k, Mirrors: mirrors[:min(len(mirrors), maxMirrors)]}
 }
 
-// reply is the answer to a question. The zero value means that the node cannot tell.
-type reply struct {
-	Digest  digest.Digest `json:"digest,omitempty"`
-	Age     int64         `json:"age,omitempty"` // ms since the registry was asked
-	Private bool          `json:"private,omitempty"`
-}
-
-var errMessage = errors.New("invalid message about a tag")
-
-// readQuestion reads and checks a question. Lookup checks the names further.
-func readQuestion(r io.Reader) (_ Question, mirrors []string, _ error) {
-	var q question
-	if err := json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(&q); err != nil {
-		return Question{}, nil, fmt.Errorf("%w: %w", errMessage, err)
-	}
-	for _, s := range []string{q.Registry, q.Repository, q.Tag} {
-		if s == "" || len(s) > maxName {
-			return Question{}, nil, errMessage
-		}
-	}
-	age, ok := duration(q.MaxAge)
-	if !ok {
-		return Question{}, nil, errMessage
-	}
-	return Question{Name{Registry: q.Registry, Repository: q.Repository, Tag: q.Tag}, age, q.Kind}, q.Mirrors, nil
-}
-
-// readReply reads the reply to a question that was sent at asked. It fails if the reply is empty, or
-// older than maxAge.
-func readReply(r io.Reader, asked time.Time, maxAge time.Duration) (Answer, error) {
-	var a reply
-	if err := json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(&a); err != nil {
-		return Answer{}, fmt.Errorf("%w: %w", errMessage, err)
-	}
-	if a.Digest == "" {
-		return Answer{}, ErrUnknown
-	}
-	age, ok := duration(a.Age)
-	if !ok || age > maxAge || a.Digest.Validate() != nil {
-		return Answer{}, errMessage
-	}
-	return Answer{Digest: a.Digest, Private: a.Private, At: asked.Add(-age)}, nil
-}
-
-// duration converts milliseconds of a message. It returns false if they are negative or more than a
-// year.
-func duration(ms int64) (time.Duration, bool) {
-	const year = 365 * 24 * time.Hour
-	return time.Duration(ms) * time.Millisecond, ms >= 0 && ms <= year.Milliseconds()
-}
-
-// askPeer sends a question to another node and reads the reply.
-func (t *Tags) askPeer(ctx context.Context, id peer.ID, q Question) (a Answer, err error) {
-	asked, mirrors := time.Now(), t.mirrors(q.Name)
-	mirrors = mirrors[:min(len(mirrors), maxMirrors)]
-	err = ask.Peer(ctx, t.host, id, Protocol, func(s io.ReadWriter) error {
-		if err := json.NewEncoder(s).Encode(question{q.Registry, q.Repository, q.Tag, q.MaxAge.Milliseconds(), q.Kind, mirrors}); err != nil {
+// send sends a question to another node and reads the reply.
+func (t *Tags) send(ctx context.Context, to peer.ID, q question) (r reply, err error) {
+	err = t.network.Ask(ctx, to, func(s io.ReadWriter) error {
+		r.asked = time.Now()
+		if err := json.NewEncoder(s).Encode(q); err != nil {
 			return err
 		}
-		a, err = readReply(s, asked, q.MaxAge)
-		return err
+		return readMessage(s, &r)
 	})
-	return a, err
+	if err == nil && r.Failed {
+		err = errNotAsked
+	}
+	if err != nil {
+		log.Debugw("trusted node does not answer about a tag", "ref", q.String(), "peer", to, "err", err)
+	}
+	return r, err
+}
+
+var errNotAsked = errors.New("the node could not ask the registry")
+
+// askPeer returns the report of another node. One of an earlier release may give several.
+func (t *Tags) askPeer(ctx context.Context, id peer.ID, q names.Question) []names.Report {
+	r, err := t.send(ctx, id, t.newQuestion(q.Name, plainForm, kinds[q.Mode], q.MaxAge))
+	switch {
+	case err != nil:
+		return nil
+	case r.Report == nil:
+		return t.askOldPeer(ctx, id, q, r)
+	}
+	rep, err := r.Report.decode(q.Name, r.asked)
+	if err != nil {
+		return nil
+	}
+	return []names.Report{rep}
+}
+
+// tellPeer tells a node, which may be this one, what this node knows about a name now.
+func (t *Tags) tellPeer(ctx context.Context, id peer.ID, n names.Name) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	own := t.cfg.Resolver.Report(n)
+	if id == t.network.ID() {
+		return t.hear(ctx, id, n, own)
+	}
+	q := t.newsForOldPeer(n, own)
+	q.News = encodeReport(own)
+	r, err := t.send(ctx, id, q)
+	if err == nil && r.Report == nil {
+		t.tellOldPeer(ctx, id, n, own, r)
+	}
+	return err
 }
 
 // answer answers one question of a member.
 func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error {
-	q, mirrors, err := readQuestion(s)
+	var sent question
+	if err := readMessage(s, &sent); err != nil {
+		return err
+	}
+	q, f, err := sent.decode()
 	if err != nil {
 		return err
 	}
@@ -108,30 +87,54 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 		return fmt.Errorf("too many questions about %s at once", q.Registry)
 	}
 	defer release()
-	var out reply
-	q.Runtime = t.runtimeLike(q.Name, mirrors)
-	a, err := t.cfg.Lookup(ctx, q)
-	if errors.Is(err, ErrUnlisted) {
-		a, err = t.askBack(ctx, from, q.Name)
-	}
-	if err == nil {
-		t.announce(q.Name)
-		out = reply{Digest: a.Digest, Private: a.Private, Age: time.Since(a.At).Milliseconds() + 1} // rounded up
-	} else {
+	q.Runtime = t.runtimeLike(q.Name, sent.Mirrors)
+	rep, err := t.reportFor(ctx, from, q, sent)
+	if err != nil {
 		log.Debugw("cannot tell a peer what a tag names", "ref", q.String(), "peer", from, "err", err)
+	} else if !rep.At.IsZero() {
+		t.announce(q.Name)
 	}
+	out := t.replyForOldPeer(q, f, rep)
+	out.Report, out.Failed = encodeReport(rep), err != nil
 	return json.NewEncoder(s).Encode(out)
 }
 
-// askBack learns a tag from the node that uses it, if that node is believed. So a seed that has copied an
-// image of an unlisted registry still knows the tag when the host has left.
-func (t *Tags) askBack(ctx context.Context, from peer.ID, n Name) (Answer, error) {
-	if t.cfg.Take == nil || len(t.cfg.Believed(ctx, []peer.AddrInfo{{ID: from}})) == 0 {
-		return Answer{}, ErrUnlisted
+func (t *Tags) reportFor(ctx context.Context, from peer.ID, q names.Question, sent question) (names.Report, error) {
+	switch {
+	case sent.News != nil:
+		theirs, err := sent.News.decode(q.Name, time.Now())
+		if err == nil {
+			err = t.hear(ctx, from, q.Name, theirs)
+		}
+		return t.cfg.Resolver.Report(q.Name), err
+	case sent.Kind == learn:
+		_ = t.cfg.Resolver.Hear(ctx, q.Name, names.Report{Meaning: names.Meaning{At: time.Now().Add(-q.MaxAge)}})
 	}
-	a, err := t.askPeer(ctx, from, Question{n, useInterval, Remembered})
-	if err == nil {
-		t.cfg.Take(n, a)
+	rep, err := t.cfg.Resolver.Answer(ctx, q)
+	if errors.Is(err, names.ErrUnlisted) {
+		t.askBack(ctx, from, q.Name) // earlier releases tell their news by this question
 	}
-	return a, err
+	return rep, err
+}
+
+// hear takes the news of a member. An error means that the member should tell it again later.
+func (t *Tags) hear(ctx context.Context, from peer.ID, n names.Name, theirs names.Report) error {
+	err := t.cfg.Resolver.Hear(ctx, n, theirs)
+	if err == nil || t.askBack(ctx, from, n) && !n.Model || errors.Is(err, names.ErrUnlisted) {
+		return nil
+	}
+	return err
+}
+
+// askBack learns a name from a member if that is believed, because this node cannot ask the registry.
+// So a seed that has copied an image of an unlisted registry still knows the tag when the host has left.
+func (t *Tags) askBack(ctx context.Context, from peer.ID, n names.Name) (learnt bool) {
+	if len(t.cfg.Believed(ctx, []peer.AddrInfo{{ID: from}})) == 0 {
+		return false
+	}
+	for _, rep := range t.askOne(ctx, from, names.Question{Name: n, MaxAge: names.NewsInterval}) {
+		t.cfg.Resolver.Adopt(n, rep)
+		learnt = true
+	}
+	return learnt
 }

@@ -2,285 +2,281 @@ package tags
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
 	"github.com/opencontainers/go-digest"
-
-	"github.com/meshd-project/meshd/internal/hostmirrors"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"go.uber.org/goleak"
 
-	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/meshd-project/meshd/dht/hosttest"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var (
-	name   = Name{Registry: "registry.example", Repository: "team/app", Tag: "v1"}
-	theirs = digest.FromString("theirs")
+	app  = oci.Ref{Registry: "h.example", Repository: "team/app"}
+	name = names.TagName(app, "v1")
 )
 
-// member is a node with its own idea of what tags name.
+// site is a registry and three nodes on a simulated network.
+type site struct {
+	*origintest.Registry
+	t       *testing.T
+	members []*member
+	running sync.WaitGroup
+	ctx     context.Context
+}
+
+// member is a node, and its view of the Directory.
 type member struct {
 	*Tags
-	host host.Host
-
-	mu      sync.Mutex
-	answer  Answer
-	err     error
-	hang    bool
-	lookups []Name
-	mirrors []string
-
-	directory
+	*names.Resolver
+	site     *site
+	host     host.Host
+	provided sync.Map
 }
 
-func (m *member) lookup(ctx context.Context, q Question) (Answer, error) {
-	n, maxAge := q.Name, q.MaxAge
-	m.mu.Lock()
-	m.lookups = append(m.lookups, n)
-	a, err, hang := m.answer, m.err, m.hang
-	m.mu.Unlock()
-	if hang {
-		<-ctx.Done()
-		return Answer{}, ctx.Err()
-	}
-	if err == nil && time.Since(a.At) > maxAge {
-		err = errors.New("too old")
-	}
-	return a, err
-}
+func (m *member) Provide(key digest.Digest)  { m.provided.Store(key, nil) }
+func (m *member) Withdraw(key digest.Digest) { m.provided.Delete(key) }
 
-func (m *member) ownMirrors(n Name) []string {
-	if n.Runtime != hostmirrors.Containerd {
-		return nil
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.mirrors
-}
-
-func (m *member) setMirrors(urls []string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.mirrors = urls
-}
-
-func (m *member) asked() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return len(m.lookups)
-}
-
-// newMember starts a node that trusts the given members.
-func newMember(t *testing.T, trusted ...*member) *member {
-	t.Helper()
-	h, err := libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.ResourceManager(&network.NullResourceManager{}), libp2p.DisableRelay(), libp2p.DisableMetrics())
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := &member{host: h, answer: Answer{Digest: theirs, At: time.Now().Add(-time.Minute)}}
-	var ids []peer.ID
-	for _, o := range trusted {
-		ids = append(ids, o.host.ID())
-		if err := h.Connect(t.Context(), peer.AddrInfo{ID: o.host.ID(), Addrs: o.host.Addrs()}); err != nil {
-			t.Fatal(err)
+func (m *member) Find(_ context.Context, key digest.Digest, found func([]peer.AddrInfo)) error {
+	for _, other := range m.site.members {
+		if _, ok := other.provided.Load(key); ok {
+			found([]peer.AddrInfo{{ID: other.host.ID()}})
 		}
 	}
-	m.Tags = New(m.config(Config{Trusted: func(context.Context) []peer.ID { return append([]peer.ID{}, ids...) }, Lookup: m.lookup, Mirrors: m.ownMirrors}), h)
-	t.Cleanup(func() {
-		if err := errors.Join(m.Close(), h.Close()); err != nil {
-			t.Error(err)
+	return nil
+}
+
+func newResolver(from names.Registries) *names.Resolver {
+	return names.New(names.Config{
+		GrantTTL: time.Minute, StaleTTL: time.Hour, Timeout: time.Minute, ManifestMax: 1 << 20, MaxGrants: 1000, MaxTags: 1000,
+		DefaultRegistry: app.Registry, Vouch: []string{"h.example/vouched"},
+	}, from)
+}
+
+// inSite runs a test with nodes that trust nobody yet.
+func inSite(t *testing.T, test func(s *site, a, b, c *member)) {
+	synctest.Test(t, func(t *testing.T) {
+		hosts, stop := hosttest.New(t, 3, 1000, time.Millisecond)
+		defer stop()
+		ctx, cancel := context.WithCancel(t.Context())
+		s := &site{Registry: origintest.New(), t: t, ctx: ctx}
+		for _, h := range hosts {
+			defer h.Close()
+			for _, other := range hosts {
+				h.Peerstore().AddAddrs(other.ID(), other.Addrs(), 24*time.Hour)
+			}
+			client, _ := origin.New(origin.Config{Transport: s, Registries: []origin.Registry{{Host: "hangs.example"}}})
+			defer client.Close()
+			m := &member{Resolver: newResolver(client), site: s, host: h}
+			defer m.Close()
+			m.Tags = New(Config{Resolver: m.Resolver, Directory: m, Seeds: func() []peer.AddrInfo { return nil }}, Libp2p{h})
+			m.trust()
+			m.Join(names.Mesh{Witnesses: m.Tags})
+			s.members = append(s.members, m)
+		}
+		defer s.running.Wait()
+		defer cancel()
+		test(s, s.members[0], s.members[1], s.members[2])
+	})
+}
+
+func (m *member) trust(others ...*member) {
+	var ids []peer.ID
+	for _, o := range others {
+		ids = append(ids, o.host.ID())
+	}
+	m.cfg.Trusted = func(context.Context) []peer.ID { return ids }
+	m.cfg.Believed = func(_ context.Context, nodes []peer.AddrInfo) []peer.ID {
+		return slices.DeleteFunc(peer.AddrInfosToIDs(nodes), func(id peer.ID) bool { return !slices.Contains(ids, id) })
+	}
+}
+
+func (s *site) run(members ...*member) {
+	for _, m := range members {
+		s.running.Go(func() { _ = m.Tags.Run(s.ctx) })
+	}
+	synctest.Wait()
+}
+
+func (s *site) push(n names.Name) digest.Digest {
+	return s.PushManifest(n.Ref.String(), n.Tag, v1.MediaTypeImageManifest, fmt.Appendf(nil, `{"schemaVersion":2,"at":"%v"}`, time.Now()))
+}
+
+func (m *member) pull(n names.Name) {
+	_, _ = m.Manifest(m.site.ctx, names.Query{Name: n, Head: true, Final404: true, Accept: oci.AcceptAll})
+}
+
+// knows makes a node remember a public tag.
+func (m *member) knows(n names.Name, image string) {
+	m.Adopt(n, names.Report{Meaning: names.Means(names.Target{Digest: digest.FromString(image)}, time.Now(), true)})
+}
+
+func TestOnlyBelievedHoldersAreAsked(t *testing.T) {
+	inSite(t, func(s *site, asker, holder, liar *member) {
+		asker.trust(holder)
+		asker.cfg.Trusted = func(context.Context) []peer.ID { return nil }
+		holder.knows(name, "image")
+		liar.knows(name, "a lie")
+		s.run(holder, liar)
+		if got := asker.Ask(s.ctx, names.Question{Name: name}); len(got) != 1 || got[0].Digest != digest.FromString("image") || got[0].From != holder.host.ID().String() {
+			t.Errorf("%+v", got)
+		}
+		time.Sleep(time.Hour + time.Minute)
+		if got := asker.Ask(s.ctx, names.Question{Name: name}); len(got) > 0 {
+			t.Errorf("an expired tag is still announced: %+v", got)
 		}
 	})
-	return m
 }
 
-// TestOnlyTrustedNodesAreAsked: an answer comes from a trusted node, or there is none. A node that
-// cannot answer is replaced by the next one.
-func TestOnlyTrustedNodesAreAsked(t *testing.T) {
-	a, b, liar := newMember(t), newMember(t), newMember(t)
-	liar.answer = Answer{Digest: digest.FromString("a lie"), At: time.Now()}
-	asker := newMember(t, a, b)
-	if err := asker.host.Connect(t.Context(), peer.AddrInfo{ID: liar.host.ID(), Addrs: liar.host.Addrs()}); err != nil {
-		t.Fatal(err)
-	}
-	for _, failing := range []*member{nil, a, b} {
-		for _, m := range []*member{a, b} {
-			m.mu.Lock()
-			m.err = nil
-			if m == failing {
-				m.err = errors.New("unknown")
+func TestAllAskTheSameNodeUnlessItFails(t *testing.T) {
+	for running := 1; running <= 2; running++ {
+		inSite(t, func(s *site, asker, a, b *member) {
+			if first(1, name, []peer.ID{a.host.ID(), b.host.ID()})[0] == a.host.ID() {
+				a, b = b, a
 			}
-			m.mu.Unlock()
+			d := s.push(name)
+			s.run([]*member{a, b}[:running]...)
+			for _, order := range [][]*member{{a, b}, {b, a}} {
+				asker.trust(order...)
+				if got := asker.Ask(s.ctx, names.Question{Name: name, Mode: names.Current, MaxAge: time.Hour}); len(got) != 1 || got[0].Digest != d {
+					t.Errorf("%+v", got)
+				}
+			}
+			if n := s.Sent(origintest.Manifests).Heads; n != 1 {
+				t.Errorf("%d questions to the registry", n)
+			}
+		})
+	}
+}
+
+// A witness that was not running hears of all tags later. It asks the registry once for each response
+// that is news to it.
+func TestMissedNewsIsToldLater(t *testing.T) {
+	const count = 3 * maxTelling
+	inSite(t, func(s *site, host, witness, _ *member) {
+		host.trust(witness)
+		s.run(host)
+		for i := range count {
+			s.push(names.TagName(app, fmt.Sprint("v", i)))
+			host.pull(names.TagName(app, fmt.Sprint("v", i)))
 		}
-		got, err := asker.Ask(t.Context(), name, time.Hour)
-		if err != nil || got.Digest != theirs || time.Since(got.At) < time.Minute {
-			t.Errorf("%+v, %v", got, err)
+		time.Sleep(time.Minute)
+		s.run(witness)
+		check := func(what string, heads int) {
+			time.Sleep(2 * time.Minute)
+			if got := s.Sent(origintest.Manifests).Heads; got != heads || witness.Report(name).Target != host.Report(name).Target {
+				t.Errorf("%s: %d questions, want %d; the witness knows %+v", what, got, heads, witness.Report(name))
+			}
 		}
-	}
-	if _, err := asker.Ask(t.Context(), name, time.Second); !errors.Is(err, ErrUnknown) {
-		t.Errorf("old answers: %v", err)
-	}
-	if _, err := newMember(t).Ask(t.Context(), name, time.Hour); !errors.Is(err, ErrUnknown) {
-		t.Errorf("without trusted nodes: %v", err)
-	}
-	if liar.asked() != 0 {
-		t.Error("a node was asked that is not trusted")
-	}
+		check("at first", 2*count)
+		host.pull(name)
+		check("unchanged", 2*count+1)
+		s.push(name)
+		host.pull(name)
+		check("moved", 2*count+3)
+		s.Put(app.String()+"/manifests/v1", "", nil)
+		host.pull(name)
+		check("deleted", 2*count+5)
+	})
+}
+
+func TestHangingRegistryHoldsUpNoOtherNews(t *testing.T) {
+	inSite(t, func(s *site, host, witness, _ *member) {
+		s.Intercept(origintest.Manifests, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if strings.Contains(r.URL.Path, "hangs") {
+				<-r.Context().Done()
+			}
+			next.ServeHTTP(w, r)
+		})
+		for i := range 100 {
+			host.knows(names.TagName(oci.Ref{Registry: "hangs.example", Repository: "app"}, fmt.Sprint(i)), "image")
+		}
+		host.trust(witness)
+		s.run(witness, host)
+		time.Sleep(time.Second)
+		d := s.push(name)
+		host.pull(name)
+		if time.Sleep(time.Second); witness.Report(name).Digest != d {
+			t.Error("the witness has not heard of the tag")
+		}
+	})
 }
 
 func TestTagsFromAMirrorStayAmongHostsWithThatMirror(t *testing.T) {
-	const a, b = "https://a.test", "https://b.test"
-	const containerd, none = hostmirrors.Containerd, hostmirrors.NoRuntime
-	teller := newMember(t)
-	asker := newMember(t, teller)
-	for _, row := range []struct {
-		name          string
-		teller, asker []string
-		runtime, want hostmirrors.Runtime // of the asker's client; for which the teller looks the tag up
-	}{
-		{"only the asker has one", nil, []string{a}, containerd, none},
-		{"the same in another order", []string{a, b}, []string{b, a}, containerd, containerd},
-		{"the asker's client does not use them", []string{a}, []string{a}, none, none},
-		{"the asker has none", []string{a}, nil, containerd, none},
-		{"the asker lacks one", []string{a, b}, []string{a}, containerd, none},
-	} {
-		teller.setMirrors(row.teller)
-		asker.setMirrors(row.asker)
-		if _, err := asker.Recall(t.Context(), Question{name.For(row.runtime), time.Hour, Remembered}); err != nil {
-			t.Fatalf("%s: %v", row.name, err)
-		}
-		teller.mu.Lock()
-		if got := teller.lookups[len(teller.lookups)-1].Runtime; got != row.want {
-			t.Errorf("%s: got the answer for %q, want that for %q", row.name, got, row.want)
-		}
-		teller.mu.Unlock()
-	}
-}
-
-// TestAllAskTheSameNode: nodes that trust the same members ask the same one first.
-func TestAllAskTheSameNode(t *testing.T) {
-	a, b := newMember(t), newMember(t)
-	for _, trusted := range [][]*member{{a, b}, {b, a}} {
-		for range 2 {
-			if _, err := newMember(t, trusted...).Ask(t.Context(), name, time.Hour); err != nil {
-				t.Error(err)
+	const containerd = hostmirrors.Containerd
+	with := func(urls string) func(string, names.Runtime) []hostmirrors.Mirror {
+		return func(_ string, runtime names.Runtime) (all []hostmirrors.Mirror) {
+			for _, url := range strings.Fields(urls) {
+				if runtime == containerd {
+					all = append(all, hostmirrors.Mirror{URL: url})
+				}
 			}
+			return all
 		}
 	}
-	if x, y := a.asked(), b.asked(); x+y != 4 || x != 0 && y != 0 {
-		t.Errorf("%d and %d questions, want all at one node", x, y)
-	}
-}
-
-// TestTagUseIsReportedOnce: the trusted nodes hear of a tag in use once, however often it is used.
-func TestTagUseIsReportedOnce(t *testing.T) {
-	a, b := newMember(t), newMember(t)
-	user := newMember(t, a, b)
-	for range 10 {
-		user.Use(name, "", Current)
-	}
-	testkit.Eventually(t, "both nodes to hear of the tag", func() bool { return a.asked() == 1 && b.asked() == 1 })
-	user.Use(Name{Registry: "registry.example", Repository: "team/app", Tag: "v2"}, "", Current)
-	testkit.Eventually(t, "both nodes to hear of another tag", func() bool { return a.asked() == 2 && b.asked() == 2 })
-}
-
-// TestCloseEndsQuestions: Close does not wait for a registry that does not answer.
-func TestCloseEndsQuestions(t *testing.T) {
-	a := newMember(t)
-	a.hang = true
-	user := newMember(t, a)
-	user.Use(name, "", Current)
-	testkit.Eventually(t, "the question to arrive", func() bool { return a.asked() == 1 })
-	if err := errors.Join(user.Close(), a.Close()); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestInvalidMessages(t *testing.T) {
-	for _, text := range []string{
-		"", "{}", "[]", `{"registry":"r","repository":"a"}`, `{"registry":"r","repository":"a","tag":"t","max_age":-1}`,
-		`{"registry":"r","repository":"a","tag":"` + strings.Repeat("t", maxName+1) + `"}`,
-		`{"registry":"r","repository":"a","tag":"t","max_age":99999999999999}`,
-		`{"x":"` + strings.Repeat("x", maxMessage) + `","registry":"r","repository":"a","tag":"t"}`,
+	for _, row := range []struct {
+		name, teller, asker string
+		runtime             names.Runtime // of the asker's client
+		told                bool
+	}{
+		{"only the asker has one", "", "a", containerd, false},
+		{"the same in another order", "a b", "b a", containerd, true},
+		{"the asker's client does not use them", "a", "a", hostmirrors.NoRuntime, false},
+		{"the asker has none", "a", "", containerd, false},
+		{"the asker lacks one", "a b", "a", containerd, false},
 	} {
-		if n, _, err := readQuestion(strings.NewReader(text)); err == nil {
-			t.Errorf("question %.60s: %v", text, n)
-		}
-	}
-	good := `{"digest":"` + theirs.String() + `","age":1000}`
-	if a, err := readReply(strings.NewReader(good), time.Now(), time.Second); err != nil || a.Digest != theirs {
-		t.Errorf("%+v, %v", a, err)
-	}
-	for _, text := range []string{"", "{}", `{"digest":"sha256:1"}`, `{"digest":"` + theirs.String() + `","age":1001}`, `{"digest":"` + theirs.String() + `","age":-1}`} {
-		if a, err := readReply(strings.NewReader(text), time.Now(), time.Second); err == nil {
-			t.Errorf("reply %s: %+v", text, a)
-		}
+		inSite(t, func(s *site, asker, teller, _ *member) {
+			asker.trust(teller)
+			teller.cfg.Mirrors, asker.cfg.Mirrors = with(row.teller), with(row.asker)
+			teller.knows(name.For(containerd), "image")
+			s.run(teller)
+			if got := asker.Ask(s.ctx, names.Question{Name: name.For(row.runtime)}); len(got) != 1 || (got[0].Digest != "") != row.told {
+				t.Errorf("%s: %+v", row.name, got)
+			}
+		})
 	}
 }
 
-// FuzzMessages checks that accepted questions and replies are within their bounds.
+// FuzzMessages: a name that a peer sends leads to no other path at the registry, and no report gives a
+// digest another meaning or lies in the future.
 func FuzzMessages(f *testing.F) {
-	f.Add(`{"registry":"r","repository":"a/b","tag":"t","max_age":1000}`)
-	f.Add(`{"digest":"` + theirs.String() + `","age":5}`)
-	f.Fuzz(func(t *testing.T, text string) {
-		if n, _, err := readQuestion(strings.NewReader(text)); err == nil && (n.Registry == "" || len(n.String()) > 3*maxName+2 || n.MaxAge < 0) {
-			t.Errorf("%q: %v %v", text, n, n.MaxAge)
+	d, other := digest.FromString("image"), names.Target{Digest: digest.FromString("other")}
+	for _, tag := range []string{"v1", "../x", d.String(), "vouch/v1", "referrers/" + d.String() + "?artifactType=a%2Fb", "referrers/" + d.String() + "?x=#", "manifests/a/b"} {
+		text, _ := json.Marshal(question{encodedName: encodedName{app, tag}, News: &report{Target: other, Version: other.Version(), Ages: map[string]int64{"asked": -1}}})
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		var sent question
+		_ = readMessage(bytes.NewReader(text), &sent)
+		q, _, err := sent.decode()
+		if err != nil {
+			return
+		}
+		if !q.Model && strings.ContainsAny(q.Reference()+q.Filter, "/?# \r\n") || q.MaxAge < 0 {
+			t.Errorf("%+v", q)
 		}
 		now := time.Now()
-		if a, err := readReply(strings.NewReader(text), now, time.Hour); err == nil && (a.Digest.Validate() != nil || a.At.After(now) || now.Sub(a.At) > time.Hour) {
-			t.Errorf("%q: %+v", text, a)
-		}
-	})
-}
-
-// Questions about a registry that hangs leave room for those about others: the questions of peers,
-// and those of Use.
-func TestHangingRegistryLeavesRoomForOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		net := mocknet.New()
-		defer net.Close()
-		h, err := net.GenPeer()
-		if err != nil {
-			t.Fatal(err)
-		}
-		var waiting, answered atomic.Int32
-		tags := New(new(directory).config(Config{
-			Trusted: func(context.Context) []peer.ID { return []peer.ID{h.ID()} },
-			Lookup: func(ctx context.Context, q Question) (Answer, error) {
-				if q.Name == name {
-					answered.Add(1)
-				} else {
-					waiting.Add(1)
-					<-ctx.Done()
-				}
-				return Answer{}, ctx.Err()
-			},
-		}), h)
-		defer tags.Close()
-		for i := range maxStreams {
-			tags.Use(Name{Registry: "hangs.example", Repository: "app", Tag: fmt.Sprint(i)}, "", Current)
-			go func() {
-				_ = tags.answer(t.Context(), "peer", bytes.NewBufferString(`{"registry": "hangs.example", "repository": "app", "tag": "v1"}`))
-			}()
-		}
-		tags.Use(name, "", Current)
-		synctest.Wait()
-		if waiting.Load() != maxLookups+maxTelling || answered.Load() != 1 {
-			t.Errorf("%d questions wait, %d are answered", waiting.Load(), answered.Load())
+		if rep, _ := cmp.Or(sent.News, &report{}).decode(q.Name, now); rep.At.After(now) || q.Kind == names.Manifest && cmp.Or(rep.Digest, q.Digest) != q.Digest {
+			t.Errorf("%+v about %v", rep, q.Name)
 		}
 	})
 }

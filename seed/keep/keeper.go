@@ -79,7 +79,7 @@ func New(cfg Config, h host.Host, i Images) (*Keeper, error) {
 	}
 	for _, name := range cfg.Own {
 		image, err := preheat.ParseImage(name, cfg.DefaultRegistry)
-		w := Wish{Image: image.String(), Scope: preheat.ScopeAll, Unpack: cfg.Unpack}
+		w := Wish{Image: image.String(), Scope: preheat.ScopeAll, Unpack: cfg.Unpack && !image.Model}
 		if err == nil {
 			_, err = w.request()
 		}
@@ -121,6 +121,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 // scope. Errors wrap preheat.ErrInvalid or preheat.ErrBusy.
 func (k *Keeper) Keep(r preheat.Request) (Wish, error) {
 	w := Wish{Image: r.Image.String(), Platforms: r.Platforms, Scope: cmp.Or(r.Scope, preheat.ScopeAll), Unpack: r.Unpack}
+	if r.Authorization != "" || len(r.Files.Include)+len(r.Files.Exclude) > 0 {
+		return w, fmt.Errorf("%w: hosts keep whole models, and read them with their own tokens", preheat.ErrInvalid)
+	}
 	if _, err := w.request(); err != nil {
 		return w, err
 	}

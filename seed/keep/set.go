@@ -69,9 +69,6 @@ func (w Wish) request() (preheat.Request, error) {
 		return preheat.Request{}, fmt.Errorf("%w: scope %s: want seeds, zone=NAME or all", preheat.ErrInvalid, w.Scope)
 	}
 	r := preheat.Request{Image: image, Platforms: w.Platforms, Scope: cmp.Or(w.Scope, preheat.ScopeAll), Unpack: w.Unpack}
-	if image.Model {
-		return r, fmt.Errorf("%w: hosts keep images, not models", preheat.ErrInvalid)
-	}
 	return r, r.Validate()
 }
 

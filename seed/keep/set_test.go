@@ -84,7 +84,7 @@ func TestInvalidWishesAreLeftOut(t *testing.T) {
 		"URL":            {Image: "https://r.example/app:v7", Version: 1, Scope: "all"},
 		"short name":     {Image: "app:v7", Version: 1, Scope: "all"},
 		"no tag":         {Image: "r.example/app", Version: 1, Scope: "all"},
-		"model":          {Image: "hf://owner/model@main", Version: 1, Scope: "all"},
+		"unpacked model": {Image: "hf://owner/model@main", Version: 1, Scope: "all", Unpack: true},
 		"this node only": {Image: "r.example/app:v7", Version: 1, Scope: preheat.ScopeHere},
 		"unknown scope":  {Image: "r.example/app:v7", Version: 1, Scope: "moon"},
 		"platform":       {Image: "r.example/app:v7", Version: 1, Scope: "all", Platforms: []string{"amd64"}},

@@ -50,9 +50,8 @@ func (r *testOrigin) Listed(ref oci.Ref) bool {
 
 func (r *testOrigin) Authorization(context.Context, oci.Ref) (string, error) { return r.own, nil }
 
-func (r *testOrigin) Manifest(ctx context.Context, repo oci.Ref, reference, authorization string) (Document, error) {
-	ref := oci.Ref{Registry: repo.Registry, Repository: repo.Repository}
-	resp, err := r.client.Do(ctx, origin.Request{Ref: ref, Path: "manifests/" + reference, Authorization: authorization})
+func (r *testOrigin) Manifest(ctx context.Context, i Image, authorization string) (Document, error) {
+	resp, err := r.client.Do(ctx, origin.Request{Ref: i.Ref, Path: "manifests/" + i.Reference(), Authorization: authorization})
 	switch {
 	case errors.Is(err, oci.ErrUnauthorized), errors.Is(err, oci.ErrDenied):
 		return Document{}, fmt.Errorf("%w: %w", ErrDenied, err)
@@ -66,21 +65,17 @@ func (r *testOrigin) Manifest(ctx context.Context, repo oci.Ref, reference, auth
 	return Document{Digest: digest.FromBytes(data), MediaType: resp.Header.Get("Content-Type"), Data: data}, err
 }
 
-func (r *testOrigin) Digest(ctx context.Context, repo oci.Ref, tag, authorization string) (digest.Digest, error) {
-	d, err := r.Manifest(ctx, repo, tag, authorization)
+func (r *testOrigin) Digest(ctx context.Context, i Image, authorization string, _ bool) (digest.Digest, error) {
+	d, err := r.Manifest(ctx, i, authorization)
 	return d.Digest, err
-}
-
-func (r *testOrigin) DigestNow(ctx context.Context, repo oci.Ref, tag, authorization string) (digest.Digest, error) {
-	return r.Digest(ctx, repo, tag, authorization)
 }
 
 func (r *testOrigin) Has(ctx context.Context, repo oci.Ref, d digest.Digest, authorization string) bool {
 	return !errors.Is(r.head(ctx, repo, d, authorization), oci.ErrNotFound)
 }
 
-func (r *testOrigin) Public(ctx context.Context, repo oci.Ref, d digest.Digest) bool {
-	return !errors.Is(r.head(ctx, repo, d, ""), oci.ErrUnauthorized)
+func (r *testOrigin) Public(ctx context.Context, i Image, _ string, _, d digest.Digest) bool {
+	return !errors.Is(r.head(ctx, i.Ref, d, ""), oci.ErrUnauthorized)
 }
 
 func (r *testOrigin) head(ctx context.Context, repo oci.Ref, d digest.Digest, authorization string) error {

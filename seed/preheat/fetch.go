@@ -29,7 +29,7 @@ func newOrder(r Request, c Contents) fetchOrder {
 		o.Documents = slices.DeleteFunc(slices.Clone(c.Documents), func(d Document) bool { return !d.valid() })
 	}
 	if r.Unpack {
-		o.Unpack = r.Image.reference()
+		o.Unpack = r.Image.Reference()
 	}
 	if r.Kept {
 		o.Kept = r.Image.String()
@@ -93,7 +93,7 @@ func (m *Manager) noteImage(ctx context.Context, o fetchOrder, authorization str
 		call.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, openTimeout)
 			defer cancel()
-			m.cfg.Fetching(ctx, Image{o.Ref, o.Tag, o.Root}, o.Private, authorization)
+			m.cfg.Fetching(ctx, Image{Ref: o.Ref, Tag: o.Tag, Digest: o.Root}, o.Private && len(o.Documents) == 0, authorization)
 		})
 	}
 	return call.Wait

@@ -141,7 +141,7 @@ func (echo) Listed(oci.Ref) bool { return true }
 
 func (echo) Authorization(context.Context, oci.Ref) (string, error) { return "", nil }
 
-func (e echo) Manifest(context.Context, oci.Ref, string, string) (Document, error) {
+func (e echo) Manifest(context.Context, Image, string) (Document, error) {
 	return Document{Data: []byte(e)}, nil
 }
 
@@ -155,4 +155,4 @@ func (echo) DigestNow(context.Context, oci.Ref, string, string) (digest.Digest, 
 
 func (echo) Has(context.Context, oci.Ref, digest.Digest, string) bool { return false }
 
-func (echo) Public(context.Context, oci.Ref, digest.Digest) bool { return true }
+func (echo) Public(context.Context, Image, string, digest.Digest, digest.Digest) bool { return true }

@@ -20,17 +20,14 @@ func (m *Manager) Digest(ctx context.Context, i Image, now bool) (digest.Digest,
 	if err != nil {
 		return "", err
 	}
-	if now {
-		return m.origin.DigestNow(ctx, i.Ref, i.Tag, authorization)
-	}
-	return m.origin.Digest(ctx, i.Ref, i.Tag, authorization)
+	return m.origin.Digest(ctx, i, authorization, now)
 }
 
 // Has reports whether the image of a request is on this node with the digest d: unpacked if the
 // request says so. It fails like FetchHere.
 func (m *Manager) Has(ctx context.Context, r Request, d digest.Digest) (bool, error) {
 	if r.Unpack && m.cfg.Runtime != nil {
-		return m.cfg.Runtime.Has(ctx, r.Image.runtimeName(), d)
+		return m.cfg.Runtime.Has(ctx, runtimeName(r.Image), d)
 	}
 	o, _, err := m.orderFor(ctx, r, d)
 	return err == nil && !slices.ContainsFunc(o.Layers, func(l Layer) bool { return !m.blobs.Has(o.want(l, "")) }), err
@@ -71,14 +68,14 @@ func (m *Manager) Hold(ctx context.Context, images map[Image]digest.Digest) (gon
 	}
 	names := make(map[string]digest.Digest)
 	for i, d := range images {
-		names[i.runtimeName()] = d
+		names[runtimeName(i)] = d
 		if i.Digest != "" { // several images may have this name
-			names[i.runtimeName()] = i.Digest
+			names[runtimeName(i)] = i.Digest
 		}
 	}
 	lacking, err := m.cfg.Runtime.Hold(ctx, names)
 	for i := range images {
-		if slices.Contains(lacking, i.runtimeName()) {
+		if slices.Contains(lacking, runtimeName(i)) {
 			gone = append(gone, i)
 		}
 	}

@@ -23,12 +23,8 @@ func checkRef(r oci.Ref) error {
 	return nil
 }
 
-// Image names an image by tag, digest or both. With both, the digest counts.
-type Image struct {
-	oci.Ref
-	Tag    string
-	Digest digest.Digest
-}
+// Image names an image or a model.
+type Image = oci.Image
 
 // maxImage is the maximum length of an image reference in bytes.
 const maxImage = 1024
@@ -40,7 +36,7 @@ func ParseImage(s, defaultRegistry string) (Image, error) {
 	if len(s) > maxImage {
 		return Image{}, fmt.Errorf("%w: image of %d bytes", ErrInvalid, len(s))
 	}
-	if strings.HasPrefix(s, hubScheme) {
+	if strings.HasPrefix(s, oci.ModelScheme) {
 		return parseModel(s)
 	}
 	tagged, sum, hasDigest := strings.Cut(s, "@")
@@ -76,40 +72,13 @@ func ParseImage(s, defaultRegistry string) (Image, error) {
 	return i, nil
 }
 
-// String returns the full reference, with its registry.
-func (i Image) String() string {
-	if i.Model {
-		return i.modelName()
-	}
-	s := i.Ref.String()
-	if i.Tag != "" {
-		s += ":" + i.Tag
-	}
-	if i.Digest != "" {
-		s += "@" + i.Digest.String()
-	}
-	return s
-}
-
 // runtimeName returns the name that runtimes know an image by. They drop the tag of a name with a
 // digest.
-func (i Image) runtimeName() string {
+func runtimeName(i Image) string {
 	if i.Digest != "" {
 		i.Tag = ""
 	}
 	return i.String()
-}
-
-// reference returns the digest or tag to request from the registry. The hub knows no digests of
-// manifests, so it gets both.
-func (i Image) reference() string {
-	if i.Digest != "" && i.Model {
-		return i.Tag + "@" + i.Digest.String()
-	}
-	if i.Digest != "" {
-		return i.Digest.String()
-	}
-	return i.Tag
 }
 
 // AllPlatforms selects every platform of an index.

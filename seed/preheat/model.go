@@ -9,13 +9,9 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// hubScheme begins the name of a model or dataset: hf://OWNER/NAME[@REVISION],
-// hf://datasets/OWNER/NAME.
-const hubScheme = "hf://"
-
 // parseModel reads the name of a model or dataset, with a digest at its end if one is known.
 func parseModel(s string) (Image, error) {
-	id, revision, _ := strings.Cut(strings.TrimPrefix(s, hubScheme), "@")
+	id, revision, _ := strings.Cut(strings.TrimPrefix(s, oci.ModelScheme), "@")
 	revision, sum, hasDigest := strings.Cut(revision, "@")
 	kind := "models/"
 	if strings.HasPrefix(id, "datasets/") || strings.HasPrefix(id, "spaces/") {
@@ -34,13 +30,4 @@ func parseModel(s string) (Image, error) {
 		return Image{}, fmt.Errorf("%w: %q: want hf://[datasets/]OWNER/NAME[@REVISION]", ErrInvalid, s)
 	}
 	return i, nil
-}
-
-// modelName is the inverse of parseModel.
-func (i Image) modelName() string {
-	s := hubScheme + strings.TrimPrefix(i.Repository, "models/") + "@" + i.Tag
-	if i.Digest != "" {
-		s += "@" + i.Digest.String()
-	}
-	return s
 }

@@ -27,16 +27,16 @@ type Origin interface {
 	Authorization(ctx context.Context, r oci.Ref) (string, error)
 	// Manifest returns the manifest with a tag or digest. It fails with ErrUnknown if there is
 	// none, and with ErrDenied if the credentials are not sufficient.
-	Manifest(ctx context.Context, r oci.Ref, reference, authorization string) (Document, error)
-	// Digest returns the digest of the manifest that a tag names now. Many nodes may ask for the same
-	// tag at the same time. Errors are those of Manifest.
-	Digest(ctx context.Context, r oci.Ref, tag, authorization string) (digest.Digest, error)
-	// DigestNow is like Digest, but takes an earlier answer only while the registry is away.
-	DigestNow(ctx context.Context, r oci.Ref, tag, authorization string) (digest.Digest, error)
+	Manifest(ctx context.Context, i Image, authorization string) (Document, error)
+	// Digest returns the digest of the manifest that a tag names. Unless now is true, that may be another
+	// node's response and some minutes old. Errors are those of Manifest.
+	Digest(ctx context.Context, i Image, authorization string, now bool) (digest.Digest, error)
+
 	// Has reports whether the registry has a blob. If it does not tell, the result is true.
 	Has(ctx context.Context, r oci.Ref, d digest.Digest, authorization string) bool
-	// Public reports whether a blob can be read without credentials.
-	Public(ctx context.Context, r oci.Ref, d digest.Digest) bool
+	// Public reports whether an image that was read with credentials can be read without them.
+	// manifest is its digest, and blob that of one of its blobs.
+	Public(ctx context.Context, i Image, authorization string, manifest, blob digest.Digest) bool
 }
 
 // Want is a blob to fetch.

@@ -62,6 +62,7 @@ type resolver struct {
 	repository    oci.Ref
 	authorization string
 	platforms     []platform.Platform    // empty: all
+	firstOnly     bool                   // of several images for a platform, only the first counts, as for containerd
 	found         []bool                 // for each of platforms: an image for it was read
 	absent        []bool                 // for each of platforms: an index names an image for it that the registry lacks
 	offered       []string               // platforms that the indexes name
@@ -72,11 +73,13 @@ type resolver struct {
 
 // resolve reads the manifests of an image and returns its contents.
 func resolve(ctx context.Context, o manifestSource, i Image, platforms []platform.Platform, authorization string) (Contents, error) {
-	r := resolver{
-		origin: o, repository: i.Ref, authorization: authorization,
-		platforms: platforms, found: make([]bool, len(platforms)), absent: make([]bool, len(platforms)),
-	}
-	top, err := r.fetch(ctx, i.reference())
+	r := resolver{origin: o, authorization: authorization, platforms: platforms}
+	return r.resolve(ctx, i)
+}
+
+func (r *resolver) resolve(ctx context.Context, i Image) (Contents, error) {
+	r.repository, r.found, r.absent = i.Ref, make([]bool, len(r.platforms)), make([]bool, len(r.platforms))
+	top, err := r.fetch(ctx, i)
 	if err != nil {
 		return Contents{}, err
 	}
@@ -88,15 +91,15 @@ func resolve(ctx context.Context, o manifestSource, i Image, platforms []platfor
 	if err != nil {
 		return Contents{}, err
 	}
-	if authorization != "" && len(r.Layers) > 0 {
-		r.Private = !o.Public(ctx, i.Ref, r.Layers[0].Digest)
+	if r.authorization != "" && len(r.Layers) > 0 {
+		r.Private = !r.origin.Public(ctx, i, r.authorization, r.Digest, r.Layers[0].Digest)
 	}
 	return r.Contents, nil
 }
 
 // fetch reads a manifest and adds it to the contents.
-func (r *resolver) fetch(ctx context.Context, reference string) (Document, error) {
-	d, err := r.origin.Manifest(ctx, r.repository, reference, r.authorization)
+func (r *resolver) fetch(ctx context.Context, i Image) (Document, error) {
+	d, err := r.origin.Manifest(ctx, i, r.authorization)
 	if err != nil {
 		return d, err
 	}
@@ -190,6 +193,9 @@ func (r *resolver) addIndex(ctx context.Context, list []v1.Descriptor, depth int
 	for i, p := range r.platforms {
 		for _, entry := range p.Choose(entries) {
 			wanted[entry] = append(wanted[entry], i)
+			if r.firstOnly && list[entry].Platform != nil {
+				break
+			}
 		}
 	}
 	for i, desc := range list {
@@ -214,7 +220,7 @@ func (r *resolver) addEntry(ctx context.Context, desc v1.Descriptor, wanted []in
 		set(r.found, wanted)
 		return r.addBlob(ctx, desc)
 	}
-	d, err := r.fetch(ctx, desc.Digest.String())
+	d, err := r.fetch(ctx, Image{Ref: r.repository, Digest: desc.Digest})
 	if errors.Is(err, ErrUnknown) {
 		r.leaveOut(desc.Digest, "the registry lacks this manifest, which the index names")
 		set(r.absent, wanted)

@@ -33,11 +33,11 @@ func TestManyFiles(t *testing.T) {
 		t.Fatalf("%d blobs, want %d (%v)", len(c.Layers), files, err)
 	}
 	o := newOrder(Request{Image: Image{Ref: oci.Ref{Registry: oci.ModelHub, Model: true, Repository: "models/a"}}}, c)
-	text, err := json.Marshal(opening{Fetch: &o})
+	text, err := json.Marshal(opening{Fetch: &o}.encoded())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := readOpening(bytes.NewReader(text)); err != nil || len(got.Fetch.Layers) != files || len(got.Fetch.Documents) != 1 {
+	if got, err := readOpening(bytes.NewReader(text)); err != nil || got.Fetch.Ref != o.Ref || len(got.Fetch.Layers) != files || len(got.Fetch.Documents) != 1 {
 		t.Errorf("an order of %d bytes: %v", len(text), err)
 	}
 }

@@ -84,7 +84,7 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 	if err != nil {
 		return err
 	}
-	if !c.Private {
+	if !c.Private && !r.Image.Model { // the hub gets the token for public files only if it limits anonymous requests
 		authorization = ""
 	}
 	nodes, err := r.Scope.choose(m.cfg.Self, m.cfg.Members())

@@ -37,7 +37,7 @@ func (o fetchOrder) unpackImage() (Image, error) {
 		separator = "@"
 	}
 	i, err := ParseImage(o.Ref.String()+separator+o.Unpack, oci.DockerHub)
-	if err == nil && (i.Ref != o.Ref || i.Model || i.reference() != o.Unpack) {
+	if err == nil && (i.Ref != o.Ref || i.Model || i.Reference() != o.Unpack) {
 		err = fmt.Errorf("%w: image %.300q", ErrInvalid, i)
 	}
 	return i, err
@@ -189,7 +189,7 @@ func (m *Manager) confirmTag(ctx context.Context, named Image, d digest.Digest, 
 	if named.Tag == "" {
 		return nil
 	}
-	now, err := m.origin.DigestNow(ctx, named.Ref, named.Tag, authorization)
+	now, err := m.origin.Digest(ctx, Image{Ref: named.Ref, Tag: named.Tag}, authorization, true)
 	if err == nil && now != d {
 		err = fmt.Errorf("the tag has moved meanwhile: it names %s", now)
 	}

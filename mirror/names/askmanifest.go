@@ -1,0 +1,203 @@
+package names
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// meshPatience is how long the mesh may take for a manifest, in addition to a multiple of the time
+// that the registry needs for an answer. A peer may hang.
+const (
+	meshPatience    = 2 * time.Second
+	maxMeshPatience = 15 * time.Second // in all
+)
+
+// ask puts a query to the registry. Clients with the same query at the same time share one
+// request.
+func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
+	question := fmt.Sprintln(r.pushes.Load(), q.LoginNext, q.method(), q.Reference(), q.Runtime, q.Accept)
+	_, known := r.ledger.fresh(q.Auth, q.Name)
+	doc, err := askOnce(ctx, r, q.caller(), question, wholeRepository, func(ctx context.Context) (Document, error) {
+		at := r.clock.now()
+		doc, err := r.headOrGet(ctx, q)
+		switch _, aboutReferrers := q.Subject(); {
+		case err == nil && !oci.IsSchema1(doc.MediaType):
+			r.allowed(q, doc, cmp.Or(doc.askedAt, at))
+		case aboutReferrers && oci.IsGone(err):
+			r.referrersRefused(ctx, q, err)
+		default:
+			r.refused(q.Auth, q.Name, err)
+		}
+		return doc, err
+	})
+	if !known || err != nil || r.Vouches(q.Ref) {
+		r.passOn(q, err)
+	}
+	return doc, err
+}
+
+// headOrGet sends a GET to the registry, or a HEAD if the client sent one. If the registry's answer
+// to a HEAD is incomplete, a GET follows.
+func (r *Resolver) headOrGet(ctx context.Context, q Query) (Document, error) {
+	if !q.Head {
+		return r.get(ctx, q)
+	}
+	resp, err := r.send(ctx, q, "")
+	if err != nil {
+		return Document{}, err
+	}
+	doc, known, err := r.readHead(q, resp)
+	if err != nil {
+		return Document{}, err
+	}
+	if !known {
+		q.Head = false
+		return r.download(ctx, q, Document{})
+	}
+	if kept, ok := r.local(q.caller(), doc.Digest); ok { // its length and type are right
+		kept.Warnings = doc.Warnings
+		return kept, nil
+	}
+	return doc, nil
+}
+
+// get returns a manifest with its bytes. If the bytes may be here or at a peer, get first asks the
+// registry by HEAD which manifest the caller may read, because registries that limit pulls do not
+// count a HEAD. It downloads the manifest from the registry only if nobody else has it.
+func (r *Resolver) get(ctx context.Context, q Query) (Document, error) {
+	tag := r.records.get(q.Name)
+	last, ok := r.local(q.caller(), tag.Digest)
+	if ok || r.mesh().Content.AnyConnected(ctx) {
+		// The registry may compare If-None-Match with the tag before it looks at Accept.
+		if !ok || !sameResponse(q, tag, last) {
+			last = Document{}
+		}
+		asked := time.Now()
+		switch doc, known, err := r.identify(ctx, q, last); {
+		case err != nil:
+			return Document{}, err
+		case doc.Data != nil:
+			return doc, nil
+		case known:
+			// The registry sends the manifest about as fast as it has answered the HEAD.
+			wait, cancel := context.WithTimeout(ctx, meshPatience+5*time.Since(asked))
+			defer cancel()
+			if doc, ok := r.content(wait, q, doc); ok {
+				return doc, nil
+			}
+		}
+	}
+	return r.download(ctx, q, last)
+}
+
+// identify asks the registry by HEAD which manifest the caller may read, unless it has just said
+// so. If it still is last, or the registry does not support HEAD, the result has the manifest's
+// bytes. known is false if the answer lacks the headers that identify a manifest.
+func (r *Resolver) identify(ctx context.Context, q Query, last Document) (doc Document, known bool, err error) {
+	if g, fresh := r.ledger.fresh(q.Auth, q.Name); fresh && q.Kind == Manifest && r.mayFetch(q.Name, g) {
+		return Document{Digest: q.Digest, Size: g.size, askedAt: g.asked}, true, nil
+	}
+	q.Head = true
+	resp, err := r.send(ctx, q, last.Digest)
+	if err != nil {
+		return Document{}, false, err
+	}
+	if last.Digest != "" && (resp.StatusCode == http.StatusNotModified || resp.Header.Get("Docker-Content-Digest") == last.Digest.String()) {
+		resp.Body.Close()
+		last.Warnings = WarningsOf(resp.Header)
+		return last, true, nil
+	}
+	return r.readHead(q, resp)
+}
+
+// readHead returns what the answer to a HEAD says about a manifest, with its bytes if the registry
+// does not support HEAD and Origin has sent a GET. known is false if the answer lacks headers that
+// the client needs.
+func (r *Resolver) readHead(q Query, resp *http.Response) (doc Document, known bool, err error) {
+	if resp.Request != nil && resp.Request.Method == http.MethodGet {
+		doc, err = r.read(q, resp)
+		return doc, err == nil, err
+	}
+	return headDocument(resp, q.Digest)
+}
+
+// content finds the bytes of a manifest that the caller may read: on this disk or in the mesh. The
+// result is false if they are in neither.
+func (r *Resolver) content(ctx context.Context, q Query, head Document) (Document, bool) {
+	if oci.IsSchema1(head.MediaType) || head.Size > r.cfg.ManifestMax { // the bytes do not match the digest, or are refused
+		return Document{}, false
+	}
+	doc, ok := r.local(q.caller(), head.Digest)
+	if !ok {
+		c := q.caller()
+		if c.Auth != anonymous && r.askPublic(ctx, ManifestName(q.Ref, head.Digest)) {
+			c = c.Anonymous()
+		}
+		// Without the size, which is wrong in some responses to a HEAD.
+		want := Want{Ref: c.Ref, Digest: head.Digest, Size: -1, Authorization: c.Auth}
+		if r.Limited(q.Name) {
+			want.Authorization = q.Auth
+		}
+		if doc, ok = r.fromMesh(ctx, want, head.MediaType); ok {
+			r.keep(c, doc)
+		}
+	}
+	doc.askedAt, doc.Warnings = head.askedAt, head.Warnings
+	return doc, ok
+}
+
+// download gets a manifest from the registry and keeps a copy. last is the tag's last manifest, if
+// it is here.
+func (r *Resolver) download(ctx context.Context, q Query, last Document) (Document, error) {
+	resp, err := r.send(ctx, q, last.Digest)
+	if err != nil {
+		return Document{}, err
+	}
+	if resp.StatusCode == http.StatusNotModified {
+		resp.Body.Close()
+		if last.Digest == "" {
+			return Document{}, fmt.Errorf("get manifest %s of %s: 304 to a request without condition: %w", q.Reference(), q.Ref, oci.ErrCorrupt)
+		}
+		last.Warnings = WarningsOf(resp.Header)
+		return last, nil
+	}
+	return r.read(q, resp)
+}
+
+// read reads a manifest that the registry sends, and keeps a copy.
+func (r *Resolver) read(q Query, resp *http.Response) (Document, error) {
+	doc, err := readDocument(resp, q.Digest, r.cfg.ManifestMax)
+	if err != nil {
+		log.Warnw("invalid manifest from the registry", "ref", q.Ref.String(), "blob", q.Reference(), "origin", q.Ref.Registry, "err", err)
+		return Document{}, err
+	}
+	r.keep(q.caller(), doc)
+	return doc, nil
+}
+
+// send sends one request for a manifest, with noneMatch in If-None-Match unless it is "".
+func (r *Resolver) send(ctx context.Context, q Query, noneMatch digest.Digest) (*http.Response, error) {
+	h := http.Header{"Accept": {q.Accept}}
+	if noneMatch != "" {
+		h.Set("If-None-Match", strconv.Quote(noneMatch.String()))
+	}
+	r.stats.originAsks.Add(1)
+	resp, err := r.registries.Do(ctx, origin.Request{
+		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.Reference(), Header: h, Authorization: q.Auth, Final404: q.Final404, Final429: q.LoginNext,
+		Runtime: q.Runtime,
+	})
+	if err = r.classify(ctx, q.Auth, q.Name, err); err != nil {
+		return nil, fmt.Errorf("%s manifest %s of %s: %w", strings.ToLower(q.method()), q.Reference(), q.Ref, err)
+	}
+	return resp, nil
+}

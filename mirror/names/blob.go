@@ -1,0 +1,192 @@
+package names
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// AllowBlob returns a grant if the caller may read a blob, or the reason why not.
+func (r *Resolver) AllowBlob(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
+	n := BlobName(c.Ref, d)
+	r.coverRestored(c.Ref)
+	g, fresh := r.ledger.fresh(c.Auth, n)
+	if !fresh && g.via != "" {
+		r.renewManifest(ctx, c, g.via)
+		g, fresh = r.ledger.fresh(c.Auth, n)
+	}
+	if fresh {
+		r.stats.grantHits.Add(1)
+		return g, nil
+	}
+	g, err := r.askBlobOrStale(ctx, c, d, false)
+	if oci.IsGone(err) {
+		return r.vouchedBlob(ctx, c.Auth, n, err)
+	}
+	return g, err
+}
+
+// HeadBlob asks the registry whether the caller may read a blob, also if it has said so before. The
+// old response serves in an outage. A 404 is final, because a client may be about to push the blob.
+func (r *Resolver) HeadBlob(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
+	r.coverRestored(c.Ref)
+	return r.askBlobOrStale(ctx, c, d, true)
+}
+
+func (r *Resolver) askBlobOrStale(ctx context.Context, c Caller, d digest.Digest, final404 bool) (Grant, error) {
+	n := BlobName(c.Ref, d)
+	g, _, err := answerOr(ctx, r, c, func(ctx context.Context) (Grant, error) {
+		return r.askBlob(ctx, c, d, final404)
+	}, func(ctx context.Context, cause error) (Grant, error) {
+		g, ok := r.ledger.stale(c.Auth, n)
+		if !ok || g.holder == anonymous {
+			// The trusted node may have the blob only under its private name.
+			if vouched, err := r.vouchedBlob(ctx, c.Auth, n, cause); !ok || err == nil && vouched.word.private {
+				return vouched, err
+			}
+		}
+		r.noteStale(n, g)
+		return g, nil
+	})
+	return g, err
+}
+
+// vouchedBlob returns a grant if everybody may read a blob after an error of the registry, else that
+// error.
+func (r *Resolver) vouchedBlob(ctx context.Context, auth string, n Name, cause error) (Grant, error) {
+	w, ok := r.wordFor(ctx, auth, n, cause)
+	if !ok {
+		return Grant{}, cause
+	}
+	return Grant{entry: entry{size: w.size}, until: w.Until, word: &w}, nil
+}
+
+// renewManifest asks the registry about a manifest that the caller could read before. That renews
+// the grants for all its parts with one question.
+func (r *Resolver) renewManifest(ctx context.Context, c Caller, d digest.Digest) {
+	if _, ok := r.local(c, d); ok {
+		_, _, _ = answerOr(ctx, r, c, func(ctx context.Context) (Document, error) {
+			return r.ask(ctx, headOf(c.Auth, ManifestName(c.Ref, d), client))
+		}, func(context.Context, error) (Document, error) { return Document{}, nil })
+	}
+}
+
+// askBlob asks the registry whether the caller may read a blob, and records the response. final404 is
+// as in origin.Request.
+func (r *Resolver) askBlob(ctx context.Context, c Caller, d digest.Digest, final404 bool) (Grant, error) {
+	return askOnce(ctx, r, c, "blob "+d.String(), wholeRepository, func(ctx context.Context) (Grant, error) {
+		r.stats.originAsks.Add(1)
+		return r.headBlob(ctx, origin.BlobRequest{Ref: c.Ref, Digest: d, Authorization: c.Auth, Final404: final404})
+	})
+}
+
+func (r *Resolver) headBlob(ctx context.Context, q origin.BlobRequest) (Grant, error) {
+	n, at := BlobName(q.Ref, q.Digest), r.clock.now()
+	size, err := r.registries.HeadBlob(ctx, q)
+	if err = r.classify(ctx, q.Authorization, n, err); err != nil {
+		r.refused(q.Authorization, n, err)
+		return Grant{}, fmt.Errorf("head blob %s of %s: %w", q.Digest, q.Ref, err)
+	}
+	r.noteGiven(q.Authorization, n)
+	return r.ledger.allow(q.Authorization, n, entry{permission: askedAt(at), size: max(size, -1), confirmed: true}), nil
+}
+
+// FetchRefused is called when the registry has refused a blob that the mesh was fetching. The fetch
+// may have had other credentials, so the registry is asked about those of the want.
+func (r *Resolver) FetchRefused(ctx context.Context, w Want) {
+	if w.Registry != "" && !w.FromPeers {
+		_, _ = r.askBlob(ctx, Caller{w.Ref, w.Authorization}, w.Digest, false)
+	}
+}
+
+// WantFor returns what the mesh is asked for if a caller may read a blob by the grant g. A public
+// blob is fetched without credentials, unless anonymous requests are limited.
+func (r *Resolver) WantFor(ctx context.Context, ref oci.Ref, d digest.Digest, g Grant) Want {
+	if g.word != nil {
+		return fromPeers(ref, d, g.size, g.word.private)
+	}
+	w, n := Want{Ref: ref, Digest: d, Size: g.sizeHint()}, BlobName(ref, d)
+	g.stale = g.stale || r.lastFailure(Caller{ref, g.holder}) != nil
+	if g.holder == anonymous || r.isPublicBlob(ctx, n, g) {
+		return w
+	}
+	w.Authorization, w.OrPublic = g.holder, g.stale
+	return w
+}
+
+// ConfirmBlob makes sure that the registry has a private blob in the caller's repository, if g, the
+// caller's grant, only comes from a manifest. Call it when the mesh has begun to deliver the blob: if
+// that comes from the registry, the registry has confirmed it.
+func (r *Resolver) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g Grant) error {
+	n := BlobName(c.Ref, d)
+	if r.confirmed(n, g) {
+		return nil
+	}
+	if r.registries.Sent(c.Ref, d, c.Auth) {
+		r.noteGiven(c.Auth, n)
+		return nil
+	}
+	_, _, err := answerOr(ctx, r, c, func(ctx context.Context) (Grant, error) {
+		return r.askBlob(ctx, c, d, false)
+	}, func(ctx context.Context, cause error) (Grant, error) {
+		if g.stale = true; r.confirmed(n, g) {
+			return g, nil
+		}
+		return r.vouchedBlob(ctx, c.Auth, n, cause)
+	})
+	if oci.IsGone(err) {
+		_, err = r.vouchedBlob(ctx, c.Auth, n, err)
+	}
+	return err
+}
+
+// confirmed reports whether ConfirmBlob has nothing to ask the registry.
+func (r *Resolver) confirmed(n Name, g Grant) bool {
+	return g.confirmed || r.held.Contains(r.heldKey(n)) || g.stale && r.held.Contains(r.givenKey(g.holder, n))
+}
+
+// noteGiven records that the registry has given the caller a blob. So the repository has it, and the
+// credentials may read it, whichever repository's manifest names it.
+func (r *Resolver) noteGiven(auth string, n Name) {
+	r.held.Add(r.heldKey(n), struct{}{})
+	r.held.Add(r.givenKey(auth, n), struct{}{})
+}
+
+func (r *Resolver) givenKey(auth string, n Name) salted.Hash {
+	return r.hasher.Sum("given", auth, n.Registry, n.Digest.String())
+}
+
+func (r *Resolver) heldKey(n Name) salted.Hash {
+	return r.hasher.Sum("held", n.Registry, n.Repository, n.Digest.String())
+}
+
+// ForgetSize removes the size from a grant for a blob, because it has turned out to be wrong.
+func (r *Resolver) ForgetSize(n Name, g Grant) {
+	r.ledger.change(r.ledger.key(g.holder, n), func(e *entry) { e.size, e.confirmed = -1, false })
+	r.ledger.refusedAt(g.holder, n) // keeps the order of eviction
+}
+
+// MayPrefetch returns what the caller's request for a blob would fetch. ok is false if that takes a
+// question to the registry. A prefetch asks none, because a refusal or an outage would be cached and
+// then hit the caller's own requests.
+func (r *Resolver) MayPrefetch(c Caller, d digest.Digest) (w Want, ok bool) {
+	n := BlobName(c.Ref, d)
+	g, ok := r.ledger.fresh(c.Auth, n)
+	public, current := r.lastVisibility(n, g)
+	if w = (Want{Ref: c.Ref, Digest: d, Size: g.sizeHint()}); !public {
+		w.Authorization = c.Auth
+	}
+	return w, ok && r.lastFailure(c) == nil && (current || c.Auth == anonymous)
+}
+
+// GrantedWithin reports whether the caller has got a grant for a manifest or blob lately.
+func (r *Resolver) GrantedWithin(auth string, n Name, d time.Duration) bool {
+	g, ok := r.ledger.stale(auth, n)
+	return ok && age(later(g.at, g.assumed)) <= d
+}

@@ -1,0 +1,99 @@
+package names
+
+import (
+	"context"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Limits for the manifests of private images, which are kept in memory.
+const (
+	maxPrivateSize = 128 << 10 // bytes of one manifest
+	maxPrivates    = 128
+)
+
+// local returns a verified copy of a manifest that is kept here. It does not check access.
+func (r *Resolver) local(c Caller, d digest.Digest) (Document, bool) {
+	if d == "" {
+		return Document{}, false
+	}
+	if doc, ok := r.private.Get(ManifestName(c.Ref, d)); ok && c.Auth != anonymous {
+		return doc, true
+	}
+	mediaType, data, ok := r.mesh().Disk.Get(d)
+	if !ok {
+		return Document{}, false
+	}
+	if !oci.Matches(d, data) {
+		log.Warnw("manifest on disk is damaged, asking the registry", "blob", d)
+		return Document{}, false
+	}
+	return newDocument(d, mediaType, data), true
+}
+
+// keep stores a copy of a manifest: on disk if anybody may read it, else in memory for its
+// repository. Otherwise a client could read it with another registry's grant for the same digest.
+func (r *Resolver) keep(c Caller, doc Document) {
+	var err error
+	switch doc.Warnings = nil; {
+	case oci.IsSchema1(doc.MediaType):
+		return
+	case c.Auth == anonymous:
+		err = r.mesh().Disk.Put(doc.Digest, doc.MediaType, doc.Data)
+	case r.Vouches(c.Ref):
+		err = r.mesh().Disk.PutPrivate(c.Ref, doc.Digest, doc.MediaType, doc.Data)
+	}
+	if err != nil {
+		log.Warnw("manifest not stored", "blob", doc.Digest, "err", err)
+	}
+	if c.Auth != anonymous && len(doc.Data) <= maxPrivateSize {
+		r.private.Add(ManifestName(c.Ref, doc.Digest), doc)
+	}
+}
+
+// fromMesh gets a manifest from the mesh. mediaType is what the registry has said, or "".
+func (r *Resolver) fromMesh(ctx context.Context, want Want, mediaType string) (Document, bool) {
+	ctx, cancel := context.WithTimeout(ctx, maxMeshPatience)
+	defer cancel()
+	data, err := r.mesh().Content.Manifest(ctx, want)
+	if err == nil && !oci.Matches(want.Digest, data) {
+		err = oci.ErrCorrupt
+	}
+	if err != nil {
+		log.Infow("the mesh did not deliver a manifest", "ref", want.String(), "blob", want.Digest, "err", err)
+		return Document{}, false
+	}
+	return newDocument(want.Digest, mediaType, data), true
+}
+
+// fromPeers returns what the mesh is asked for if the registry is not to be asked.
+func fromPeers(ref oci.Ref, d digest.Digest, size int64, private bool) Want {
+	if private {
+		return Want{Ref: ref, Digest: d, Size: size, FromPeers: true, OrPublic: true}
+	}
+	return Want{Digest: d, Size: size}
+}
+
+// copyOf finds a manifest here or at peers, without the registry. Only with private may it be a
+// private copy.
+func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, bool) {
+	if doc, ok := r.private.Get(n); ok && private {
+		return doc, true
+	}
+	doc, ok := r.local(Caller{Ref: n.Ref}, n.Digest)
+	if ok || !private && !r.mesh().Content.AnyConnected(ctx) {
+		return doc, ok
+	}
+	if doc, ok = r.fromMesh(ctx, fromPeers(n.Ref, n.Digest, -1, private), ""); ok && !private {
+		r.keep(Caller{Ref: n.Ref}, doc)
+	}
+	return doc, ok
+}
+
+// mayFetch reports whether a grant is enough to get a manifest from the mesh. One to credentials
+// that only comes from an index is not: the index may name private content of another repository.
+func (r *Resolver) mayFetch(n Name, g Grant) bool {
+	return g.holder == anonymous || r.confirmed(n, g) || r.private.Contains(n)
+}

@@ -1,0 +1,101 @@
+// Package names decides what a name means, and whether a client may have it. It does so for pulls,
+// preheats, pins, kept images and meshd doctor --outage, and for images, referrers and models. A copy
+// on this disk or in the mesh is never a reason to serve it: the registry decides, and the [Resolver]
+// remembers its responses. e2e/histories/spec_test.go is the specification.
+//
+// # What it remembers
+//
+// A [Record] says what a [Name] meant when the registry last responded, to anybody. There is one for
+// each name, so an older version never comes back.
+//
+// The ledger says what the registry has allowed and refused to each caller. The newer of a permission
+// and a refusal counts. A 404 counts for one name, a 401 or 403 for the repository, and a refusal of
+// credentials as such for the registry. Each counts only for the credentials that got it.
+//
+// Records, and what anonymous clients were told, are saved and shared with other nodes. The rest is in
+// memory only, with credentials as salted hashes.
+//
+// # The order of sources
+//
+//  1. A recent response: within Config.GrantTTL, TagTTL or TagShare.
+//  2. The registry. The next sources count only in an outage: no response, a 5xx or a 429.
+//  3. The newest response that this node or a trusted one remembers.
+//  4. For Config.Vouch, the word of a trusted node. It does not count after a 429. For a pinned or kept
+//     image it also counts after a 404.
+//  5. A trusted node that still reaches the registry; for a digest, a public copy in the mesh.
+//
+// # Who gets what
+//
+// A grant is a permission that no refusal has ended. It is fresh for Config.GrantTTL. Then it is stale,
+// until it has expired after Config.StaleTTL (anonymous) or Config.StalePrivateTTL (login). TestTable in
+// package mirror reads this table, and tries each row on a node without peers:
+//
+//	| granted to | grant is | who asks         | registry says   | gets it |
+//	| nobody     | -        | login, anonymous | 200             | yes     |
+//	| nobody     | -        | login, anonymous | refusal, outage | no      |
+//	| login      | fresh    | login            | refusal, outage | yes     |
+//	| login      | stale    | login            | 200, outage     | yes     |
+//	| login      | stale    | login            | refusal         | no      |
+//	| login      | expired  | login            | refusal, outage | no      |
+//	| login      | any      | other, anonymous | refusal, outage | no      |
+//	| login      | any      | elsewhere        | refusal, outage | no      |
+//	| anonymous  | fresh    | anonymous        | refusal, outage | yes     |
+//	| anonymous  | stale    | login, anonymous | 200, outage     | yes     |
+//	| anonymous  | stale    | login, anonymous | refusal         | no      |
+//	| anonymous  | expired  | login, anonymous | refusal, outage | no      |
+//	| anonymous  | any      | elsewhere        | refusal, outage | no      |
+//
+// "other" has another login. "elsewhere" has the same, but names another repository or registry.
+//
+// # Ranges
+//
+// The table holds for the ranges that lazy pullers read too. But their grant is renewed in the
+// background before it is stale, and "no answer" takes less time. Ranges wait for the renewal of a
+// stale grant for half a second, or 2 s with a login, where other requests wait for [StalePatience].
+// They do not wait at all if the last renewal has met an outage within Config.GrantTTL. A refusal
+// that comes later counts from then on.
+//
+// # More rules
+//
+//   - A grant for a manifest covers the config, the layers and the manifests that it names. When
+//     these grants are no longer fresh in the middle of a pull, one question renews all of them.
+//   - For Config.RefusalTTL, a 401 answers all questions about the repository with these credentials,
+//     and a 403 the same question.
+//   - A refusal in the form of a web page may come from a firewall or a sign-in page. It counts as
+//     an outage if it is a 404 or about content that was public, unless the registry answers at /v2/.
+//   - A blob is public if the registry serves it to anonymous clients. Then it is fetched and
+//     shared without credentials, whoever asks. A private blob is fetched with the client's
+//     credentials, and the mesh keeps the blobs of each registry apart.
+//   - Registries may accept manifests that name the blobs of other repositories. So the registry
+//     has to confirm a private blob or manifest itself once. That holds in an outage too.
+//   - A 429 concerns only the credentials that got it. After one to an anonymous request, logins
+//     are used for public content too.
+//   - A blob is prefetched only for a caller with a fresh grant. That gives no access: the request
+//     is checked when it comes.
+//
+// # Files in reading order
+//
+//	name.go         Name and Caller
+//	resolver.go     Resolver; interfaces.go has what it needs
+//	records.go      what each name means
+//	ledger.go       who may have what; clock.go dates the entries
+//	learn.go        turns the registry's responses into both
+//	manifest.go     the order of sources, for a tag or digest
+//	askmanifest.go  asks the registry; document.go reads its response, copies.go keeps the bytes
+//	ask.go          asks once for all who wait, and decides when an outage has begun
+//	outage.go       sources 3 to 5; vouch.go has source 4
+//	witness.go      asks trusted nodes, and answers other nodes
+//	news.go         what makes a trusted node ask the registry
+//	blob.go         may a caller read this blob, and with which credentials is it fetched?
+//	ranges.go       the same for lazy pullers, who cannot wait; renewals.go asks in the background
+//	public.go       is it public, although it was read with credentials?
+//	limits.go       when credentials help although the registry has not asked for any
+//	ownway.go       sends a client to the registry itself if this node cannot connect
+//	referrers.go    lists of referrers and of tags
+//	model.go        the order of sources, for models; hubresponse.go is their learn.go
+//	lookup.go       for preheats and kept images
+//	pins.go         what is stored with a pin; upkeep.go keeps it from expiring
+//	saved.go        for the next run
+//	known.go        for the list of the cache
+//	drill.go        for meshd doctor --outage
+package names

@@ -1,0 +1,152 @@
+package names
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// Drill answers the requests of one pull as the resolver would if the registry were away now. It
+// runs the same code on a copy of all that the resolver knows, with no way to a registry. Only one
+// goroutine may use it.
+type Drill struct {
+	Basis // of all responses so far: the first Until, and the first From
+
+	away   *Resolver
+	client Caller
+	model  ModelQuery
+	files  map[digest.Digest]ModelFile // of the model, by their public names
+}
+
+// NewDrill begins a drill for a client. Close it after use.
+func (r *Resolver) NewDrill(c Caller) *Drill {
+	c.Ref.Registry = oci.Canonical(c.Ref.Registry)
+	away, mesh := New(r.cfg, awayRegistries{r.registries}), *r.mesh()
+	away.hub, away.hasher, away.ledger.hasher, away.logOutage = r.hub, r.hasher, r.ledger.hasher, func(string, ...any) {}
+	mesh.Witnesses = awayWitnesses{mesh.Witnesses}
+	away.Join(mesh)
+	copyCache(away.ledger.entries, r.ledger.entries)
+	copyCache(away.ledger.refusals, r.ledger.refusals)
+	copyCache(away.private, r.private)
+	copyCache(away.held, r.held)
+	copyCache(away.visible, r.visible)
+	for _, rec := range r.records.all() {
+		away.records.pinned[rec.Key] = rec
+	}
+	return &Drill{away: away, client: c}
+}
+
+func copyCache[K comparable, V any](to, from *lru.Cache[K, V]) {
+	for _, key := range from.Keys() {
+		if value, ok := from.Peek(key); ok {
+			to.Add(key, value)
+		}
+	}
+}
+
+// Close ends the drill.
+func (d *Drill) Close() { d.away.Close() }
+
+// Manifest returns the manifest that the client would get. It fetches it from peers if need be.
+func (d *Drill) Manifest(ctx context.Context, i oci.Image) (Document, error) {
+	if i.Model {
+		return d.modelManifest(ctx, i.Tag)
+	}
+	n := d.away.nameOf(i)
+	doc, err := d.away.inOutage(ctx, Query{Name: n, Auth: d.client.Auth, Accept: oci.AcceptAll}, ErrAway)
+	if err == nil && !doc.missing {
+		if d.add(doc.Basis); n.Kind == Tag { // clients then ask for its digest
+			return d.Manifest(ctx, oci.Image{Ref: i.Ref, Digest: doc.Digest})
+		}
+		return doc, nil
+	}
+	if _, named := d.away.lastGrant(d.client.Auth, n); err != nil && (named || n.Kind == Manifest) {
+		return Document{}, fmt.Errorf("no host has the manifest %s for this client", d.away.contentOf(n).Digest)
+	}
+	return Document{}, fmt.Errorf("neither this host nor a trusted node can resolve the tag %s for this client", i.Tag)
+}
+
+func (d *Drill) modelManifest(ctx context.Context, revision string) (Document, error) {
+	v, ok := d.away.viewInOutage(ctx, ModelQuery{Caller: d.client, Revision: revision}, ErrAway)
+	files, complete := d.away.hub.Files(d.client.Ref, v.Commit)
+	if !ok || !complete {
+		return Document{}, fmt.Errorf("neither this host nor a trusted node can list the files of the revision %s for this client", revision)
+	}
+	d.add(v.Basis)
+	d.model, d.files = ModelQuery{Caller: d.client, Revision: v.Commit}, make(map[digest.Digest]ModelFile)
+	for _, f := range files {
+		d.files[f.Public] = f
+	}
+	data, err := d.away.hub.List(d.client.Ref, v.Commit, false)
+	return newDocument(digest.FromBytes(data), "", data), err
+}
+
+// Blob returns the names in the mesh under which the pull would find a blob of the manifests so far.
+// It returns none if the client would be refused. private is the blob's private name, and here says
+// whether this node has its public copy.
+func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest, here bool) []digest.Digest {
+	if f, ok := d.files[blob]; ok {
+		return d.file(ctx, f)
+	}
+	g, err := d.away.HeadBlob(ctx, d.client, blob) // unlike AllowBlob, it takes no fresh grant
+	if err != nil {
+		return nil
+	}
+	d.add(Basis{Until: g.until})
+	switch w := d.away.WantFor(ctx, d.client.Ref, blob, g); {
+	case here, !w.IsPrivate():
+		return []digest.Digest{blob}
+	case !w.FromPeers && d.away.ConfirmBlob(ctx, d.client, blob, g) != nil:
+		return nil
+	}
+	return []digest.Digest{blob, private}
+}
+
+func (d *Drill) file(ctx context.Context, f ModelFile) []digest.Digest {
+	d.model.Path = f.Path
+	v, ok := d.away.viewInOutage(ctx, d.model, ErrAway)
+	switch d.add(v.Basis); {
+	case !ok:
+		return nil
+	case v.Private:
+		return []digest.Digest{f.Public, f.Private}
+	}
+	return []digest.Digest{f.Public}
+}
+
+func (d *Drill) add(b Basis) {
+	d.From = cmp.Or(d.From, b.From)
+	if !b.Until.IsZero() {
+		d.Until = earlier(cmp.Or(d.Until, b.Until), b.Until)
+	}
+}
+
+// awayRegistries are registries that never respond.
+type awayRegistries struct{ Registries }
+
+func (awayRegistries) Do(context.Context, origin.Request) (*http.Response, error) {
+	return nil, ErrAway
+}
+
+func (awayRegistries) HeadBlob(context.Context, origin.BlobRequest) (int64, error) { return 0, ErrAway }
+func (awayRegistries) Sent(oci.Ref, digest.Digest, string) bool                    { return false }
+func (awayRegistries) Waiting(string) error                                        { return nil }
+
+// awayWitnesses are the trusted nodes as they would be if they could not reach the registry either.
+type awayWitnesses struct{ Witnesses }
+
+func (awayWitnesses) Tell(Name) {}
+
+func (w awayWitnesses) Ask(ctx context.Context, q Question) []Report {
+	if q.Mode != Remembered {
+		return nil
+	}
+	return w.Witnesses.Ask(ctx, q)
+}

@@ -1,0 +1,165 @@
+package names
+
+import (
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Audience says who may read the files of a model.
+type Audience uint8
+
+// The audiences.
+const (
+	Untold    Audience = iota
+	Everybody          // all files
+	Gated              // everybody gets the lists, and perhaps some files
+	Members            // nobody else gets anything
+)
+
+// HubResponse is what the hub has said in a response to a ModelQuery.
+type HubResponse struct {
+	At       time.Time // the result of Now before the request
+	Commit   string
+	Audience Audience
+	AllFiles bool // whoever may read this file may read all
+}
+
+// Now returns the time for a request that is about to be sent.
+func (r *Resolver) Now() time.Time { return r.clock.now() }
+
+// HubAllowed records a response of the hub. Only one about a file spares later questions: the hub
+// lists the files of a gated model for everybody.
+func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
+	n, whole := q.name(), TagName(q.Ref, resp.Commit)
+	switch resp.Audience {
+	case Everybody:
+		r.ledger.allow(anonymous, whole, entry{permission: askedAt(resp.At)})
+	case Gated:
+		r.closeGate(n, false)
+		resp.At = r.clock.now() // so that the list itself stays allowed
+	case Members:
+		r.refuse(anonymous, n.scope(repository))
+	}
+	p := permission{at: resp.At}
+	if resp.AllFiles && q.Auth != anonymous {
+		r.ledger.allow(q.Auth, whole, entry{permission: p})
+	}
+	if n != whole {
+		r.ledger.liftRefusal(q.Auth, n, resp.At)
+	}
+	if q.Path != "" {
+		p.asked = resp.At
+	}
+	r.ledger.allow(q.Auth, fileName(q.Ref, resp.Commit, q.Path), entry{permission: p})
+
+	m, known := Means(Target{Commit: resp.Commit}, resp.At, resp.Audience == Everybody), r.meaning(whole)
+	m.Digest, m.PublicAt = known.Digest, later(m.PublicAt, known.PublicAt)
+	r.learn(n, m, func(rec *Record) { rec.asked = resp.At })
+	if n == whole && resp.Audience == Everybody {
+		r.eachRevision(whole, func(branch Name, m Meaning) {
+			m.PublicAt = m.At
+			r.learn(branch, m, nil)
+		})
+	}
+	r.tell(n)
+}
+
+// eachRevision calls f for a commit and for the branches that are at this commit.
+func (r *Resolver) eachRevision(commit Name, f func(Name, Meaning)) {
+	for _, rec := range r.records.all() {
+		if rec.Name.Ref == commit.Ref && rec.Commit == commit.Tag {
+			f(rec.Name, rec.Meaning)
+		}
+	}
+}
+
+// Refusal says how far a refusal of the hub reaches.
+type Refusal uint8
+
+// The refusals.
+const (
+	NoRevision Refusal = iota
+	NoAccess           // to the repository; for some clients the hub says so with a 404
+	NotPublic          // this file of a gated model is not for anonymous clients
+)
+
+// HubRefused records a refusal of the hub, which came as err.
+func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
+	n, part := q.name(), fileName(q.Ref, r.CommitOf(q.Ref, q.Revision), q.Path)
+	switch {
+	case kind == NotPublic:
+		_, wasOpen := r.ledger.own(anonymous, part)
+		r.closeGate(n, wasOpen)
+	case !oci.IsGone(err):
+		r.refused(q.Auth, part, err)
+	case kind == NoAccess:
+		r.noteLost(q.Auth, n)
+		r.refuse(q.Auth, n.scope(repository))
+	default:
+		r.refused(q.Auth, n, err)
+		r.refuse(anonymous, n)                           // the hub says so only to those who may read the repository
+		r.eachRevision(n, func(branch Name, m Meaning) { // its history may be squashed
+			r.learn(branch, m, func(rec *Record) { rec.asked = time.Time{} })
+		})
+	}
+	r.tell(n)
+}
+
+// closeGate records that not all files of a model are for everybody. If they were, or if the
+// refused file was, the rules have changed, and no earlier permission to anonymous clients counts.
+func (r *Resolver) closeGate(n Name, wasOpen bool) {
+	if wasOpen || r.isOpen(n.Ref) {
+		r.refuse(anonymous, n.scope(repository))
+	}
+	r.refuse(anonymous, n.scope(gate))
+}
+
+// NeedsToken reports whether the hub has just refused or limited anonymous requests for a revision.
+func (r *Resolver) NeedsToken(ref oci.Ref, revision string) bool {
+	n := TagName(ref, revision)
+	return r.Limited(n) || age(r.ledger.refusedAt(anonymous, n)) < PublicTTL && r.meaning(n).PublicAt.IsZero()
+}
+
+// IsPublicModel reports whether everybody may read all files of a commit, as the hub has said last.
+func (r *Resolver) IsPublicModel(ref oci.Ref, commit string) bool {
+	return age(r.meaning(TagName(ref, commit)).PublicAt) < max(r.cfg.StaleTTL, PublicTTL)
+}
+
+// MaxList is the maximum size in bytes of a list of files that is stored: enough for 65,536 files.
+const MaxList = 24 << 20
+
+// SaveList stores the list of a commit's files, if it is public or vouched for. The next run and
+// other nodes then find it by the commit and its branches.
+func (r *Resolver) SaveList(ref oci.Ref, commit string) {
+	whole, public := TagName(ref, commit), r.IsPublicModel(ref, commit)
+	if !public && !r.Vouches(ref) {
+		return
+	}
+	if old, ok := r.local(Caller{Ref: ref}, r.records.get(whole).Digest); ok && !r.hub.Complete(ref, commit) {
+		_, _ = r.hub.AddList(ref, old.Data) // an earlier run may have known more files
+	}
+	data, err := r.hub.List(ref, commit, !public)
+	doc := newDocument(digest.FromBytes(data), "", data)
+	switch {
+	case err != nil, len(data) > MaxList, !public && !r.hub.Complete(ref, commit) && r.records.get(whole).Digest != "":
+		return
+	case public:
+		err = r.mesh().Disk.Put(doc.Digest, doc.MediaType, data)
+	default:
+		err = r.mesh().Disk.PutPrivate(ref, doc.Digest, doc.MediaType, data)
+	}
+	if err != nil {
+		log.Warnw("list of files not stored", "ref", ref.String(), "revision", commit, "err", err)
+		return
+	}
+	r.eachRevision(whole, func(n Name, m Meaning) { r.learn(n, m, func(rec *Record) { rec.Digest = doc.Digest }) })
+}
+
+func (r *Resolver) saveLists() {
+	if r.hub != nil {
+		r.hub.SaveLists()
+	}
+}

@@ -1,0 +1,96 @@
+package names
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// Registries is the way to the registries. Like all interfaces of this package, it has to be safe
+// for concurrent use. origin.Client describes the methods.
+type Registries interface {
+	Do(context.Context, origin.Request) (*http.Response, error)
+	HeadBlob(context.Context, origin.BlobRequest) (size int64, err error)
+	Sent(ref oci.Ref, d digest.Digest, authorization string) bool
+	Waiting(registry string) error
+	Answers(ctx context.Context, registry string) bool
+	Listed(registry string) bool
+	HostRuntime(registry string) Runtime
+	Authorization(ctx context.Context, registry string) (string, error)
+}
+
+// Mesh is what a complete node adds to the registries. Each field may be nil.
+type Mesh struct {
+	Disk      Disk
+	Content   Content
+	Witnesses Witnesses
+	Pins      Pins
+}
+
+// Disk keeps manifests where other nodes find them.
+type Disk interface {
+	// Get returns a public manifest, which may be damaged, and the media type that it was stored with.
+	Get(d digest.Digest) (mediaType string, data []byte, ok bool)
+	// Put stores a public manifest.
+	Put(d digest.Digest, mediaType string, data []byte) error
+	// PutPrivate stores a manifest under its private name.
+	PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data []byte) error
+}
+
+// Want says under which names, and with which credentials, the mesh looks for a blob or manifest
+// that a client may read.
+type Want struct {
+	oci.Ref // empty: only peers are asked, for a public copy
+	Digest  digest.Digest
+	// Size is in bytes, or -1. A manifest may lie: the size is a hint until the digest is verified.
+	Size int64
+	// Authorization is the client's own header if the content is private. Implementations may send it
+	// to the registry and keep it in memory while this want lives, but must not use it otherwise.
+	Authorization string
+	// FromPeers means that the content is private, but the registry is not to be asked.
+	FromPeers bool
+	// OrPublic means that peers may have private content only under its public name.
+	OrPublic bool
+}
+
+// IsPrivate reports whether the content goes by its private name.
+func (w Want) IsPrivate() bool { return w.FromPeers || w.Authorization != anonymous }
+
+// Content is what this node and its peers have.
+type Content interface {
+	// AnyConnected waits until this node has looked for other nodes, and reports whether there are any.
+	AnyConnected(ctx context.Context) bool
+	// Manifest returns a manifest from this disk or a peer, else from the registry, which one node
+	// asks for all. The resolver verifies the digest.
+	Manifest(ctx context.Context, w Want) ([]byte, error)
+	// Publish gives a private blob on this disk its public name, if the registry gives it to
+	// anonymous requests. It does nothing if the blob is not here.
+	Publish(ctx context.Context, ref oci.Ref, d digest.Digest) error
+}
+
+// Witnesses are the nodes that the operator trusts with what a registry has said. This node may be
+// among them.
+type Witnesses interface {
+	// Ask puts a question for Resolver.Answer to them, and returns the reports of those that respond.
+	Ask(ctx context.Context, q Question) []Report
+	// Tell has some of them call Resolver.Hear for a name, now or when they can. It does not wait.
+	Tell(n Name)
+}
+
+// alone stands in for the parts of a Mesh that a node does not have.
+type alone struct{}
+
+func (alone) Get(digest.Digest) (string, []byte, bool)                { return "", nil, false }
+func (alone) Put(digest.Digest, string, []byte) error                 { return nil }
+func (alone) PutPrivate(oci.Ref, digest.Digest, string, []byte) error { return nil }
+func (alone) AnyConnected(context.Context) bool                       { return false }
+func (alone) Manifest(context.Context, Want) ([]byte, error)          { return nil, ErrNotShared }
+func (alone) Publish(context.Context, oci.Ref, digest.Digest) error   { return nil }
+func (alone) Ask(context.Context, Question) []Report                  { return nil }
+func (alone) Tell(Name)                                               {}
+func (alone) List() []Pin                                             { return nil }
+func (alone) Save([]Pin) error                                        { return nil }

@@ -1,0 +1,62 @@
+package names
+
+import (
+	"slices"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Known is a manifest with the name that clients used for it.
+type Known struct {
+	oci.Image // Tag is "" if it was asked for by digest
+	// Private means that the name must not be shown to people without credentials.
+	Private bool
+	// Document is the manifest if it is private and in memory. Callers must not change it.
+	Document []byte
+}
+
+// Known returns the last manifest of each tag and revision, and the manifests that were asked for by
+// digest, for the list of the cache.
+func (r *Resolver) Known() (out []Known) {
+	r.saveLists()
+	all := r.records.all()
+	pulled := make(map[digest.Digest]bool) // a label does not rename what anonymous clients have got
+	for _, rec := range all {
+		if rec.Name.Kind == Manifest && !r.standing(rec).PublicAt.IsZero() {
+			pulled[rec.Digest] = true
+		}
+	}
+	listed := make(map[oci.Image]bool) // several runtimes may have the same response
+	for _, rec := range all {
+		n := rec.Name
+		k := Known{Image: oci.Image{Ref: n.Ref, Tag: n.Tag, Digest: rec.Digest}, Private: r.standing(rec).PublicAt.IsZero()}
+		if n.Kind != Tag && n.Kind != Manifest || rec.Digest == "" || rec.isLost() || listed[k.Image] {
+			continue
+		}
+		if k.Private && (n.Model || n.Kind == Manifest && pulled[rec.Digest]) {
+			continue
+		}
+		if _, assumed := r.ledger.own(anonymous, n); n.Kind == Manifest && (assumed || r.isLabelled(rec)) {
+			k.Private = false
+		}
+		if doc, ok := r.private.Peek(ManifestName(n.Ref, rec.Digest)); ok && k.Private {
+			k.Document = doc.Data
+		}
+		out, listed[k.Image] = append(out, k), true
+	}
+	return out
+}
+
+func (r *Resolver) isLabelled(rec Record) bool {
+	return !rec.Labelled.IsZero() && rec.Labelled.After(r.ledger.refusedAt(anonymous, rec.Name))
+}
+
+// Witnessed returns the records about which other nodes may want to ask this one in an outage.
+func (r *Resolver) Witnessed() []Record {
+	return slices.DeleteFunc(r.records.all(), func(rec Record) bool {
+		n := rec.Name
+		return n == Name{} || n.Kind == Blob || !r.Vouches(n.Ref) && age(r.standing(rec).At) >= r.cfg.maxAge()
+	})
+}

@@ -1,0 +1,175 @@
+package names
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// learn merges a response into the record of a name. If the response is the newest version, also
+// may change the rest of the record.
+func (r *Resolver) learn(n Name, m Meaning, also func(*Record)) {
+	r.records.change(n, n.Key(), func(rec *Record) {
+		before := rec.Meaning
+		if rec.Meaning = rec.merge(m); rec.Version != before.Version {
+			rec.asked = time.Time{}
+		}
+		if also != nil && rec.Version == m.Version {
+			also(rec)
+		}
+		if rec.Direct {
+			r.usedRegistries.Add(n.Registry, struct{}{})
+		}
+		if rec.Meaning != before {
+			r.noteChange()
+		}
+	})
+	if n.Model && m.Commit != "" && n.Tag != m.Commit {
+		m.LostAt = time.Time{} // the commit may outlive a branch
+		r.learn(TagName(n.Ref, m.Commit), m, nil)
+	}
+	if last, _ := r.opened.Peek(n.Ref); m.PublicAt.After(last) {
+		r.opened.Add(n.Ref, m.PublicAt)
+	}
+}
+
+// allowed records the registry's response to a query that was sent at some time.
+func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
+	public, own := q.Auth == anonymous, ManifestName(q.Ref, doc.Digest)
+	m := Means(Target{Digest: doc.Digest}, at, public)
+	r.ledger.allow(q.Auth, own, entry{permission: askedAt(at), size: doc.Size, confirmed: true})
+	r.ledger.cover(q.Auth, q.Ref, doc, askedAt(at))
+	if !public {
+		r.loggedIn.Add(q.Ref, at)
+	}
+	if q.Kind == Manifest || q.Kind == Tag && r.Vouches(q.Ref) {
+		r.learn(own, m, nil)
+	}
+	if q.Kind == Manifest {
+		return
+	}
+	m.Narrow = q.Kind == Tag && !oci.AcceptsAll(q.Accept)
+	r.ledger.liftRefusal(q.Auth, q.Name, at)
+	r.learn(q.Name, m, func(rec *Record) {
+		rec.asked, rec.accept, rec.Direct = at, hashOf(q.Accept), rec.Direct || public
+		if m.Narrow {
+			rec.platform = doc.Digest
+		}
+	})
+}
+
+// refused records an error of the registry, if that is a refusal. It counts only for the
+// credentials that got it: a 404 for the name, a 401 or 403 for the repository, and a refusal of
+// the credentials as such for the whole registry.
+func (r *Resolver) refused(auth string, n Name, err error) {
+	if !oci.IsRefusal(err) {
+		return
+	}
+	scope := n.scope(repository)
+	switch {
+	case oci.IsGone(err):
+		r.noteLost(auth, n)
+		scope = n
+	case auth == anonymous:
+	case errors.Is(err, oci.ErrBadCredentials), oci.Status(err) == http.StatusUnauthorized && r.couldRead(auth, n):
+		scope = n.scope(registry)
+	}
+	r.refuse(auth, scope)
+}
+
+func (r *Resolver) refuse(auth string, scope Name) {
+	r.ledger.refuse(auth, scope, r.clock.now())
+	r.outages.Remove(scope.Ref) // the registry is there
+	if auth == anonymous {
+		r.noteChange()
+	}
+}
+
+// couldRead reports whether the registry has ever given a name to these credentials.
+func (r *Resolver) couldRead(auth string, n Name) bool {
+	return !r.ledger.raw(auth, n).at.IsZero() || !r.ledger.raw(auth, r.contentOf(n)).at.IsZero()
+}
+
+// contentOf returns the name for which a caller needs a grant to get what n meant last.
+func (r *Resolver) contentOf(n Name) Name {
+	if n.Kind != Tag && n.Kind != Referrers {
+		return n
+	}
+	rec := r.records.get(n)
+	if n.Model {
+		return fileName(n.Ref, rec.Commit, "")
+	}
+	if subject, ok := n.Subject(); ok && rec.Digest == "" {
+		return subject
+	}
+	return ManifestName(n.Ref, rec.Digest)
+}
+
+// noteLost records that a name is deleted, unless the registry may only hide it from this caller.
+func (r *Resolver) noteLost(auth string, n Name) {
+	m := r.records.get(n).Meaning
+	_, reader := r.ledger.own(auth, r.contentOf(n))
+	if auth == anonymous {
+		reader = m.PublicAt.Equal(m.At)
+	}
+	if reader && !m.At.IsZero() {
+		m.LostAt = r.clock.now()
+		r.learn(n, m, nil)
+	}
+}
+
+// Pushed records that a tag was pushed through this node, so that nobody gets its former image. d
+// is the new one, or "" if the registry does not tell.
+func (r *Resolver) Pushed(tag Name, d digest.Digest) {
+	if r.pushes.Add(1); tag.Kind != Tag {
+		return
+	}
+	m := Meaning{Version: Target{Digest: cmp.Or(d, "unknown")}.Version(), At: r.clock.now()}
+	r.learn(tag, m, func(rec *Record) { rec.asked = time.Time{} })
+	r.tell(tag)
+}
+
+// Deleted records that a caller has deleted a tag, manifest or blob through this node.
+func (r *Resolver) Deleted(auth string, n Name) {
+	r.pushes.Add(1)
+	if m := r.records.get(n).Meaning; !m.At.IsZero() {
+		m.LostAt = r.clock.now()
+		r.learn(n, m, nil)
+	}
+	r.refuse(auth, n)
+	r.refuse(anonymous, n)
+	r.tell(n)
+}
+
+// Label records that a public manifest is in a repository, for the list of the cache.
+func (r *Resolver) Label(ref oci.Ref, d digest.Digest) {
+	r.learn(ManifestName(ref, d), Means(Target{Digest: d}, time.Time{}, false), func(rec *Record) { rec.Labelled = r.clock.now() })
+}
+
+// meaning returns what a name means. PublicAt is zero if a refusal has come since.
+func (r *Resolver) meaning(n Name) Meaning { return r.standing(r.records.get(n)) }
+
+// standing is meaning for a record that is at hand.
+func (r *Resolver) standing(rec Record) Meaning {
+	m, n := rec.Meaning, rec.Name
+	if n.Kind == Manifest || n.Kind == Blob {
+		if at := r.ledger.raw(anonymous, n).at; !at.IsZero() {
+			m = m.merge(Means(Target{Digest: n.Digest}, at, true))
+		}
+	}
+	if !m.PublicAt.After(r.ledger.refusedAt(anonymous, n)) {
+		m.PublicAt = time.Time{}
+	}
+	return m
+}
+
+// isOpen reports whether anonymous clients may have something of a repository in an outage.
+func (r *Resolver) isOpen(ref oci.Ref) bool {
+	at, _ := r.opened.Get(ref)
+	return at.After(r.ledger.refusalOf(anonymous, Name{Ref: ref, Kind: repository}))
+}

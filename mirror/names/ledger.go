@@ -1,0 +1,217 @@
+package names
+
+import (
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/salted"
+)
+
+// permission says when a caller was last allowed to read something.
+type permission struct {
+	at      time.Time // by the registry, as this node or a trusted one has heard
+	asked   time.Time // the same, if it may spare a question while the registry responds
+	assumed time.Time // by nobody: the registry was away, and the mesh had a public copy
+}
+
+// askedAt returns the permission in the response to a request that was sent at some time.
+func askedAt(at time.Time) permission { return permission{at: at, asked: at} }
+
+// entry is what the registry has said to one caller about one name.
+type entry struct {
+	permission
+	refused time.Time
+	size    int64 // bytes, as the registry or a manifest told; -1 if unknown
+	// confirmed means that the registry was asked for this very name, and not only for via.
+	confirmed bool
+	via       digest.Digest // the manifest that names the content, if any
+}
+
+// Grant is a permission that no refusal has ended.
+type Grant struct {
+	entry
+	holder   string    // the credentials that have it
+	until    time.Time // when it stops serving in an outage; zero for a pinned image
+	stale    bool      // it serves because the registry does not respond
+	forRange bool      // it is a result of AllowRange
+	word     *word     // set if a trusted node has given it, and not the registry
+}
+
+// Size returns the size of the content in bytes, or -1.
+func (g Grant) Size() int64 { return g.size }
+
+// maxPage is the length up to which the response to a HEAD of a blob may be that of an error page.
+const maxPage = 64 << 10
+
+// sizeHint returns the size to tell the mesh, or -1.
+func (g Grant) sizeHint() int64 {
+	if g.confirmed && g.size <= maxPage {
+		return -1 // the mesh finds out
+	}
+	return g.size
+}
+
+// ledger remembers the permissions and refusals of each caller. Of the two, the newer one counts.
+// It is bounded and safe for concurrent use.
+//
+// Each use of an entry also uses the refusals for its repository and registry. So the cache never
+// evicts such a refusal before the permissions that it has ended.
+type ledger struct {
+	cfg    *Config
+	hasher salted.Hasher
+
+	mu      sync.Mutex // held to change an entry
+	entries *lru.Cache[Hash, entry]
+	// refusals has the refusals to anonymous clients again, for the next run.
+	refusals *lru.Cache[Hash, time.Time]
+}
+
+func newLedger(cfg *Config) *ledger {
+	return &ledger{cfg: cfg, hasher: salted.New(), entries: lrucache.New[Hash, entry](cfg.MaxGrants), refusals: lrucache.New[Hash, time.Time](cfg.MaxTags)}
+}
+
+func (l *ledger) key(auth string, n Name) Hash {
+	key := n.For(hostmirrors.NoRuntime).Key()
+	if auth == anonymous {
+		return key
+	}
+	return Hash(l.hasher.Sum(auth, string(key[:])))
+}
+
+// refusalOf returns when exactly this name or scope was last refused.
+func (l *ledger) refusalOf(auth string, n Name) time.Time {
+	return later(l.raw(auth, n).refused, l.savedRefusal(l.key(auth, n)))
+}
+
+// use is refusalOf that also keeps the entry from being evicted.
+func (l *ledger) use(auth string, n Name) time.Time {
+	key := l.key(auth, n)
+	e, _ := l.entries.Get(key)
+	return later(e.refused, l.savedRefusal(key))
+}
+
+func (l *ledger) savedRefusal(key Hash) time.Time {
+	saved, _ := l.refusals.Get(key)
+	return saved
+}
+
+// refusedAt returns the time of the last refusal that counts for a name.
+func (l *ledger) refusedAt(auth string, n Name) time.Time {
+	at := later(l.use(auth, n), l.use(auth, n.scope(repository)))
+	switch {
+	case auth != anonymous:
+		return later(at, l.use(auth, n.scope(registry)))
+	case n.Model && n.Kind == Tag:
+		return later(at, l.use(auth, n.scope(gate)))
+	}
+	return at
+}
+
+// raw returns an entry without regard to refusals.
+func (l *ledger) raw(auth string, n Name) entry {
+	e, _ := l.entries.Peek(l.key(auth, n))
+	return e
+}
+
+// isUnknownTo reports whether the registry's last response to a caller about a name was a 404.
+func (l *ledger) isUnknownTo(auth string, n Name) bool {
+	return l.refusalOf(auth, n).After(l.raw(auth, n).at)
+}
+
+// own returns the grant of exactly these credentials. ok reports whether it may serve in an outage.
+func (l *ledger) own(auth string, n Name) (g Grant, ok bool) {
+	g = Grant{entry: l.raw(auth, n), holder: auth}
+	if refused := l.refusedAt(auth, n); !refused.IsZero() {
+		if !g.at.After(refused) {
+			return Grant{}, false
+		}
+		if g.assumed = (time.Time{}); !g.asked.After(refused) {
+			g.asked = time.Time{}
+		}
+	}
+	g.until = later(g.at, g.assumed).Add(l.cfg.staleFor(auth))
+	return g, age(g.until) < 0
+}
+
+// fresh returns a grant that is new enough to be used without asking the registry.
+func (l *ledger) fresh(auth string, n Name) (Grant, bool) {
+	g, _ := l.own(auth, n)
+	return g, age(g.asked) < l.cfg.GrantTTL
+}
+
+// stale returns a grant that may serve in an outage: the caller's own, or that of anonymous clients.
+func (l *ledger) stale(auth string, n Name) (Grant, bool) {
+	g, ok := l.own(auth, n)
+	if !ok && auth != anonymous {
+		g, ok = l.own(anonymous, n)
+		ok = ok && !l.refusalOf(auth, n).After(g.at)
+	}
+	g.stale = true
+	return g, ok
+}
+
+// allow records a permission. A size that came with the registry's own response counts more than
+// one that a manifest claims.
+func (l *ledger) allow(auth string, n Name, add entry) Grant {
+	g := Grant{holder: auth, entry: l.change(l.key(auth, n), func(e *entry) {
+		newer := !add.at.Before(e.at)
+		if add.size >= 0 && (e.size < 0 || add.confirmed || newer && !e.confirmed) {
+			e.size = add.size
+		}
+		if add.via != "" && (newer || e.via == "") {
+			e.via = add.via
+		}
+		e.permission = permission{later(e.at, add.at), later(e.asked, add.asked), later(e.assumed, add.assumed)}
+		e.confirmed = e.confirmed || add.confirmed
+	})}
+	l.refusedAt(auth, n) // keeps the order of eviction
+	return g
+}
+
+// liftRefusal records a permission for a name that needs no entry unless it was refused before.
+func (l *ledger) liftRefusal(auth string, n Name, at time.Time) {
+	if l.isUnknownTo(auth, n) {
+		l.allow(auth, n, entry{permission: permission{at: at}, size: -1})
+	}
+}
+
+// cover extends the permission for a manifest to its parts, so that all of them expire together.
+func (l *ledger) cover(auth string, ref oci.Ref, doc Document, p permission) {
+	for _, part := range oci.Parts(doc.Data) {
+		l.allow(auth, partName(ref, part), entry{permission: p, size: part.Size, via: doc.Digest})
+	}
+}
+
+// refuse records a refusal for a name or a scope. It does nothing if at is zero.
+func (l *ledger) refuse(auth string, n Name, at time.Time) {
+	if !at.IsZero() {
+		l.refuseKey(l.key(auth, n), at, auth == anonymous)
+	}
+}
+
+func (l *ledger) refuseKey(key Hash, at time.Time, save bool) {
+	l.change(key, func(e *entry) {
+		e.refused, e.confirmed = later(e.refused, at), e.confirmed && e.at.After(at)
+		if save {
+			l.refusals.Add(key, e.refused)
+		}
+	})
+}
+
+func (l *ledger) change(key Hash, edit func(*entry)) entry {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e, ok := l.entries.Peek(key)
+	if !ok {
+		e.size = -1
+	}
+	edit(&e)
+	l.entries.Add(key, e)
+	return e
+}

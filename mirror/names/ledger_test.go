@@ -1,0 +1,87 @@
+package names
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+	"pgregory.net/rapid"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+var app = oci.Ref{Registry: "h.example", Repository: "team/app"}
+
+// However the entries of a full ledger are evicted, a refused permission does not come back.
+func TestEvictionRevivesNoGrant(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var c clock
+		l := newLedger(&Config{MaxGrants: 6, MaxTags: 1, StalePrivateTTL: time.Hour})
+		refused := make(map[Name]bool)
+		draw := func(t *rapid.T) Name {
+			ref := oci.Ref{Repository: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "repository")}
+			return BlobName(ref, digest.Digest(fmt.Sprint(rapid.IntRange(0, 5).Draw(t, "blob"))))
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"allow": func(t *rapid.T) {
+				n := draw(t)
+				l.allow("login", n, entry{permission: askedAt(c.now())})
+				refused[n] = false
+			},
+			"refuse": func(t *rapid.T) {
+				scope := draw(t).scope(rapid.SampledFrom([]Kind{repository, registry}).Draw(t, "scope"))
+				l.refuse("login", scope, c.now())
+				for n := range refused {
+					refused[n] = refused[n] || n.scope(scope.Kind) == scope
+				}
+			},
+			"ask": func(t *rapid.T) {
+				n := draw(t)
+				if _, ok := l.own("login", n); ok && refused[n] {
+					t.Fatalf("%v is allowed again", n)
+				}
+			},
+			"look at": func(t *rapid.T) { l.isUnknownTo("login", draw(t)) },
+		})
+	})
+}
+
+func TestSizeFromTheRegistryCountsMoreThanThatOfAManifest(t *testing.T) {
+	var c clock
+	l, n := newLedger(&Config{MaxGrants: 6, MaxTags: 1}), BlobName(app, digest.FromString("layer"))
+	l.allow(anonymous, n, entry{permission: askedAt(c.now()), size: 5, confirmed: true})
+	if g := l.allow(anonymous, n, entry{permission: askedAt(c.now()), size: 7, via: "manifest"}); g.size != 5 || !g.confirmed || g.via != "manifest" {
+		t.Errorf("%+v", g)
+	}
+}
+
+func TestPinnedRecordIsNotEvicted(t *testing.T) {
+	r, pinned := New(Config{MaxGrants: 4, MaxTags: 4}, nil), TagName(app, "0")
+	defer r.Close()
+	r.records.pin([]Name{pinned})
+	for i := range 10 {
+		r.learn(TagName(app, fmt.Sprint(i)), Means(Target{Digest: "image"}, time.Now(), true), nil)
+	}
+	if n := len(r.records.all()); n != 5 || r.meaning(pinned).Digest != "image" {
+		t.Errorf("%d records, the pinned one: %+v", n, r.meaning(pinned))
+	}
+}
+
+func TestVouchPatterns(t *testing.T) {
+	r := New(Config{MaxGrants: 1, MaxTags: 1, Vouch: []string{"h.example/team/*", "index.docker.io/library/a.b", "huggingface.co/org/*"}}, nil)
+	defer r.Close()
+	for ref, want := range map[oci.Ref]bool{
+		app: true,
+		{Registry: "h.example", Repository: "teams/app"}:   false,
+		{Registry: "hxexample", Repository: "team/app"}:    false,
+		{Registry: "docker.io", Repository: "library/a.b"}: true,
+		{Registry: "docker.io", Repository: "library/a-b"}: false,
+		oci.ModelRef("models/org/m"):                       true,
+		oci.ModelRef("datasets/org/m"):                     false,
+	} {
+		if r.Vouches(ref) != want {
+			t.Errorf("%v: want %t", ref, want)
+		}
+	}
+}

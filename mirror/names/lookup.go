@@ -1,0 +1,116 @@
+package names
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// Preheats, pins and kept images resolve names by the calls in this file. The rules are those for
+// clients, and the registry is asked as little as for pulls.
+
+// maxTagAge is how old a trusted node's response may be when this node checks whether a tag has moved.
+const maxTagAge = 2 * time.Minute
+
+// Listed reports whether the operator has configured the registry of a repository.
+func (r *Resolver) Listed(ref oci.Ref) bool {
+	return ref.Model && r.hub != nil || r.registries.Listed(ref.Registry) || strings.EqualFold(ref.Registry, r.cfg.DefaultRegistry)
+}
+
+// Authorization returns the header with the operator's own credentials, "" if there are none.
+func (r *Resolver) Authorization(ctx context.Context, ref oci.Ref) (string, error) {
+	if ref.Model && r.hub != nil {
+		return r.hub.Authorization()
+	}
+	return r.registries.Authorization(ctx, ref.Registry)
+}
+
+// nameOf returns the name by which this node itself asks for an image. With both a tag and a
+// digest, the digest counts. Only the hub knows no digests.
+func (r *Resolver) nameOf(i oci.Image) Name {
+	i.Registry = oci.Canonical(i.Registry)
+	switch {
+	case i.Model:
+		return TagName(i.Ref, i.Tag)
+	case i.Digest != "":
+		return ManifestName(i.Ref, i.Digest)
+	}
+	return TagName(i.Ref, i.Tag).For(r.registries.HostRuntime(i.Registry))
+}
+
+// Lookup returns the manifest of an image, or the list of a model's files, if these credentials may
+// read it. What a tag names is taken from memory only in an outage.
+func (r *Resolver) Lookup(ctx context.Context, i oci.Image, auth string) (Document, error) {
+	return r.lookUp(ctx, i, Query{Auth: auth, by: ownNode, now: i.Digest == ""})
+}
+
+// Digest returns the digest that a tag names. Unless now is true, that may be a trusted node's
+// response and some minutes old, so that a registry gets few questions about a kept image.
+func (r *Resolver) Digest(ctx context.Context, i oci.Image, auth string, now bool) (digest.Digest, error) {
+	switch n := r.nameOf(i); {
+	case !now:
+		if m, ok := r.askWitness(ctx, n, maxTagAge); ok {
+			return m.Digest, nil
+		}
+	case r.cfg.TagShare > 0:
+		r.askWitness(ctx, n, 0) // or the runtime might get an older response from that node
+	}
+	doc, err := r.lookUp(ctx, i, Query{Auth: auth, Head: true, Final404: true, by: ownNode, now: now})
+	return doc.Digest, err
+}
+
+func (r *Resolver) lookUp(ctx context.Context, i oci.Image, q Query) (doc Document, err error) {
+	switch q.Name, q.Accept = r.nameOf(i), oci.AcceptAll; {
+	case !q.Valid():
+		err = fmt.Errorf("%w: %.300q", origin.ErrReference, i)
+	case q.Model:
+		doc, err = r.modelManifest(ctx, q, i.Digest)
+	default:
+		doc, err = r.Manifest(ctx, q)
+	}
+	if err != nil && ctx.Err() != nil {
+		return Document{}, ctx.Err()
+	}
+	return doc, err
+}
+
+// Public reports whether anonymous clients may read an image that Lookup has returned for some
+// credentials. manifest is its digest, and blob that of one of its blobs.
+func (r *Resolver) Public(ctx context.Context, i oci.Image, auth string, manifest, blob digest.Digest) bool {
+	n := r.nameOf(i)
+	if i.Model {
+		return r.hub.IsPublicLayer(i.Ref, blob)
+	}
+	if !r.askPublic(ctx, n) || r.meaning(n).Digest != manifest {
+		return false
+	}
+	g, fresh := r.ledger.fresh(auth, BlobName(n.Ref, blob))
+	return !fresh || r.lastFailure(Caller{n.Ref, auth}) != nil || r.isPublicBlob(ctx, BlobName(n.Ref, blob), g)
+}
+
+// Fetching makes this node and the trusted ones know an image that another node has it fetch. It
+// believes only a trusted node or the registry.
+func (r *Resolver) Fetching(ctx context.Context, i oci.Image, private bool, auth string) {
+	fetched := i.Digest
+	if i.Tag != "" {
+		i.Digest = ""
+	}
+	n := r.nameOf(i)
+	switch m := r.meaning(n); {
+	case !n.Valid(), m.Digest == fetched && age(m.At) < maxTagAge && (private || !m.PublicAt.IsZero()):
+	case !private && i.Tag != "":
+		if m, ok := r.askWitness(ctx, n, maxTagAge); ok && m.Digest == fetched {
+			r.tell(n)
+		} else {
+			_ = r.refresh(ctx, headOf(anonymous, n, ownNode))
+		}
+	case r.Vouches(i.Ref):
+		_, _ = r.Lookup(ctx, i, auth) // else this node cannot vouch for it
+	}
+}

@@ -1,0 +1,143 @@
+package names
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Query is one client's request for a manifest or a list.
+type Query struct {
+	Name
+	Auth     string // is sent to the registry
+	Accept   string
+	Head     bool
+	Final404 bool // see origin.Request
+
+	// LoginNext means that the client's credentials may follow if this anonymous request fails. Login
+	// has them, unless the client has not been challenged yet.
+	LoginNext bool
+	Login     string
+
+	by  asker
+	now bool // neither Config.TagTTL nor Config.TagShare applies
+}
+
+// asker says on whose behalf a query is made.
+type asker uint8
+
+const (
+	client  asker = iota
+	ownNode       // a preheat, a pin or a kept image; no trusted node vouches to it
+	peer          // another node, which needs no news of the response
+)
+
+func (q Query) caller() Caller { return Caller{q.Ref, q.Auth} }
+
+func (q Query) method() string {
+	if q.Head {
+		return http.MethodHead
+	}
+	return http.MethodGet
+}
+
+// Manifest returns the manifest with a tag or digest, if the client may have it. It has Data
+// unless the client sent a HEAD.
+func (r *Resolver) Manifest(ctx context.Context, q Query) (Document, error) {
+	if doc, ok := r.recent(ctx, q); ok {
+		return doc, nil
+	}
+	doc, _, err := answerOr(ctx, r, q.caller(), func(ctx context.Context) (Document, error) {
+		return r.fromRegistry(ctx, q)
+	}, func(ctx context.Context, cause error) (Document, error) { return r.inOutage(ctx, q, cause) })
+	if oci.IsGone(err) && q.Login == "" { // the registry may only hide the image from strangers
+		if vouched, ok := r.vouched(ctx, q, err); ok {
+			doc, err = vouched, nil
+		}
+	}
+	if doc.missing {
+		return Document{}, oci.ErrNotFound
+	}
+	return doc, err
+}
+
+// recent answers a query from a response that is so new that the registry need not be asked.
+func (r *Resolver) recent(ctx context.Context, q Query) (Document, bool) {
+	switch {
+	case q.now, q.Kind == Manifest && q.Head:
+		return Document{}, false
+	case q.Kind == Manifest:
+		doc, ok := r.freshCopy(q.caller(), q.Digest)
+		if ok {
+			r.stats.grantHits.Add(1)
+			r.learn(q.Name, Means(Target{Digest: q.Digest}, time.Time{}, false), nil) // for Known and Saved
+		}
+		return doc, ok
+	}
+	if rec := r.records.get(q.Name); age(rec.asked) < r.cfg.TagTTL && !rec.isLost() && !r.ledger.isUnknownTo(q.Auth, q.Name) {
+		if doc, ok := r.freshCopy(q.caller(), rec.Digest); ok && sameResponse(q, rec, doc) {
+			r.stats.tagHits.Add(1)
+			return doc, true
+		}
+	}
+	return r.shared(ctx, q)
+}
+
+// freshCopy returns a manifest that is here, if the caller has a fresh grant for it.
+func (r *Resolver) freshCopy(c Caller, d digest.Digest) (doc Document, ok bool) {
+	if g, fresh := r.ledger.fresh(c.Auth, ManifestName(c.Ref, d)); fresh {
+		if doc, ok = r.local(c, d); ok {
+			r.ledger.cover(c.Auth, c.Ref, doc, g.permission)
+		}
+	}
+	return doc, ok
+}
+
+// sameResponse reports whether the registry would respond to q with doc, its last response for the
+// tag. Registries choose a manifest by the Accept header, and prefer an index.
+func sameResponse(q Query, tag Record, doc Document) bool {
+	return tag.accept == hashOf(q.Accept) || oci.IsIndex(doc.MediaType) && oci.Accepts(q.Accept, doc.MediaType)
+}
+
+// shared answers a query for a public tag by a trusted node that has asked the registry within
+// Config.TagShare.
+func (r *Resolver) shared(ctx context.Context, q Query) (Document, bool) {
+	if r.cfg.TagShare <= 0 || q.Auth != anonymous || !r.mesh().Content.AnyConnected(ctx) {
+		return Document{}, false
+	}
+	m, ok := r.askWitness(ctx, q.Name, r.cfg.TagShare)
+	if !ok {
+		return Document{}, false
+	}
+	doc, ok := r.content(ctx, q, Document{Digest: m.Digest, Size: -1})
+	if !ok || !oci.Accepts(q.Accept, doc.MediaType) {
+		return Document{}, false
+	}
+	r.allowed(q, doc, m.PublicAt)
+	r.stats.tagHits.Add(1)
+	return doc, true
+}
+
+// fromRegistry asks the registry. For a manifest that is here, it only asks for the permission.
+func (r *Resolver) fromRegistry(ctx context.Context, q Query) (Document, error) {
+	doc, here := r.local(q.caller(), q.Digest)
+	if !here {
+		return r.ask(ctx, q)
+	}
+	q.Head = true
+	head, err := r.ask(ctx, q)
+	if err != nil {
+		return Document{}, err
+	}
+	doc.Warnings = head.Warnings
+	return doc, nil
+}
+
+// headOf returns the query with which this node itself asks what a name means.
+func headOf(auth string, n Name, by asker) Query {
+	return Query{Name: n, Auth: auth, Accept: oci.AcceptAll, Head: true, by: by, now: true}
+}

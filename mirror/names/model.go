@@ -1,0 +1,265 @@
+package names
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// A revision of a model is a tag, and the list of its files is a manifest. But the hub allows files
+// one by one, and clients want a file before anybody knows all others. So package hub talks to the
+// hub and remembers the files of each commit. It reports each response here (hubresponse.go), and
+// asks here which commit a client gets.
+
+// Hub knows the files of commits. Package hub implements it.
+type Hub interface {
+	// Load asks the hub for all files of a revision, and makes sure that the caller may read them.
+	Load(ctx context.Context, c Caller, revision string) (commit string, err error)
+	// Files returns the known files of a commit, and whether these are all.
+	Files(ref oci.Ref, commit string) (files []ModelFile, complete bool)
+	// Complete reports whether all files of a commit are known.
+	Complete(ref oci.Ref, commit string) bool
+	// List returns the manifest of the known files of a commit, with their public or private names.
+	List(ref oci.Ref, commit string, private bool) ([]byte, error)
+	// AddList takes in such a manifest from a trusted node or an earlier run.
+	AddList(ref oci.Ref, manifest []byte) (commit string, err error)
+	// IsPublicLayer reports whether a layer of a result of List has its public name.
+	IsPublicLayer(ref oci.Ref, d digest.Digest) bool
+	// SaveLists calls Resolver.SaveList for the commits of which it knows more files than before.
+	SaveLists()
+	// Authorization returns the header with the operator's own token, "" if there is none.
+	Authorization() (string, error)
+}
+
+// ModelFile is a file of a commit, with its two names in the mesh.
+type ModelFile struct {
+	Path            string
+	Public, Private digest.Digest
+}
+
+// UseHub makes the resolver know models. Call it before the first request.
+func (r *Resolver) UseHub(h Hub) { r.hub = h }
+
+// ModelQuery is a client's request about a model.
+type ModelQuery struct {
+	Caller
+	Revision string
+	Path     string // of a file; "" for what describes the revision
+
+	by asker
+}
+
+func (q ModelQuery) name() Name { return TagName(q.Ref, q.Revision) }
+
+// fileName returns the name of a file of a commit, or of its lists if path is "".
+func fileName(ref oci.Ref, commit, path string) Name {
+	if path == "" {
+		return Name{Ref: ref, Kind: fileList, Tag: commit}
+	}
+	return Name{Ref: ref, Kind: file, Tag: commit, path: path}
+}
+
+// View is the commit from which a client may have what it asks for.
+type View struct {
+	Commit  string
+	Private bool // the mesh has it under its private name
+	Stale   bool // the hub does not give it now, so the mesh may have it under either name
+	Basis
+}
+
+// ErrNoFile is the kind of a 404 that only says that a commit lacks a file.
+var ErrNoFile = errors.New("no such file")
+
+// Model answers a query about a model. ask puts it to the hub. known answers from the files of a
+// commit that are in memory, and returns false if too few are.
+func Model[V any](ctx context.Context, r *Resolver, q ModelQuery, known func(View) (V, bool), ask func(context.Context) (V, error)) (V, error) {
+	if view, ok := r.recentView(q); ok {
+		if value, ok := known(view); ok {
+			return value, nil
+		}
+	}
+	fallback := func(ctx context.Context, cause error) (none V, _ error) {
+		if view, ok := r.viewInOutage(ctx, q, cause); ok {
+			if value, ok := known(view); ok {
+				r.logOutage("hub unavailable, using its last answer", "ref", q.Ref.String(), "err", cause)
+				return value, nil
+			}
+		}
+		return none, cause
+	}
+	value, _, err := answerOr(ctx, r, q.Caller, ask, fallback)
+	if oci.IsGone(err) && !errors.Is(err, ErrNoFile) {
+		return fallback(ctx, err)
+	}
+	return value, err
+}
+
+// CommitOf returns the newest commit of a revision, "" if that is not known.
+func (r *Resolver) CommitOf(ref oci.Ref, revision string) string {
+	if oci.IsCommit(revision) {
+		return revision
+	}
+	return r.records.get(TagName(ref, revision)).Commit
+}
+
+// Branches returns the commits of the branches and tags that are known of a model.
+func (r *Resolver) Branches(ref oci.Ref) map[string]string {
+	found := make(map[string]string)
+	for _, rec := range r.records.all() {
+		if rec.Name.Ref == ref && rec.Commit != "" && rec.Commit != rec.Name.Tag && !rec.isLost() {
+			found[rec.Name.Tag] = rec.Commit
+		}
+	}
+	return found
+}
+
+// recentView answers a query from responses that are so new that the hub need not be asked.
+func (r *Resolver) recentView(q ModelQuery) (View, bool) {
+	v, ttl := View{Commit: r.CommitOf(q.Ref, q.Revision)}, PublicTTL
+	if v.Commit != q.Revision {
+		if age(r.records.get(q.name()).asked) >= r.cfg.TagTTL || r.ledger.isUnknownTo(q.Auth, q.name()) {
+			return View{}, false
+		}
+		ttl = max(ttl, r.cfg.TagTTL)
+	}
+	part := fileName(q.Ref, v.Commit, q.Path)
+	all, _ := r.ledger.own(anonymous, TagName(q.Ref, v.Commit))
+	one, _ := r.ledger.own(anonymous, part)
+	_, own := r.ledger.fresh(q.Auth, part)
+	v.Private = age(later(all.asked, one.asked)) >= ttl
+	return v, q.by == client && (!v.Private || own && q.Auth != anonymous)
+}
+
+// viewInOutage answers a query that has failed at the hub with cause. It has the sources of
+// inOutage, in their order.
+func (r *Resolver) viewInOutage(ctx context.Context, q ModelQuery, cause error) (v View, ok bool) {
+	n, outage := q.name(), oci.IsOutage(cause)
+	if outage {
+		_, known := r.lastView(q)
+		reports := r.recall(ctx, Question{Name: n, Optional: known}, known)
+		r.loadPublicLists(ctx, n, reports)
+		if v, ok = r.lastView(q); !known {
+			v.From = r.namedBy(n, reports)
+		}
+	}
+	// A client that needs no word may still need the trusted node's list, or its private copies.
+	if q.by == client {
+		if w, vouched := r.wordFor(ctx, q.Auth, n, cause); vouched {
+			if commit := r.loadList(ctx, q.Ref, w.Target, w.private); !ok || w.private && !v.Private {
+				return View{Commit: commit, Private: w.private, Stale: true, Basis: w.Basis}, commit != ""
+			}
+		}
+	}
+	if !ok && outage && r.learnAnyway(ctx, n) {
+		r.loadPublicLists(ctx, n, nil)
+		return r.lastView(q)
+	}
+	return v, ok
+}
+
+// lastView is lastGrant for models. What the hub has given to the client's token counts as private,
+// because the mesh has got it under its private name.
+func (r *Resolver) lastView(q ModelQuery) (View, bool) {
+	n, m := q.name(), r.meaning(q.name())
+	v := View{Commit: r.CommitOf(q.Ref, q.Revision), Stale: true}
+	whole, part := TagName(q.Ref, v.Commit), fileName(q.Ref, v.Commit, q.Path)
+	for _, holder := range []string{q.Auth, anonymous} {
+		all, _ := r.ledger.own(holder, whole)
+		one, _ := r.ledger.own(holder, part)
+		at := later(all.at, one.at)
+		if holder == anonymous {
+			at = later(at, r.meaning(whole).PublicAt)
+		}
+		if n != whole {
+			at = earlier(at, m.At)
+		}
+		v.Private, v.Until = holder != anonymous, at.Add(r.cfg.staleFor(holder))
+		unknown := r.ledger.isUnknownTo(holder, n) || r.ledger.isUnknownTo(q.Auth, n)
+		if unknown && !m.PublicAt.After(r.ledger.refusalOf(q.Auth, n)) {
+			continue
+		}
+		if v.Commit != "" && age(v.Until) < 0 {
+			return v, true
+		}
+	}
+	return View{}, false
+}
+
+// loadPublicLists makes the files of a public revision known, from this disk or from peers.
+func (r *Resolver) loadPublicLists(ctx context.Context, n Name, reports []Report) {
+	m := r.meaning(n)
+	whole := r.meaning(TagName(n.Ref, m.Commit))
+	for _, rep := range append([]Report{{Meaning: m}, {Meaning: whole}}, reports...) {
+		if rep.Version != m.Version || age(rep.PublicAt) >= r.cfg.maxAge() {
+			continue
+		}
+		if commit := r.loadList(ctx, n.Ref, rep.Target, false); m.Commit == "" && commit != "" {
+			// Earlier releases name only the list.
+			r.learn(n, Means(Target{Digest: rep.Digest, Commit: commit}, m.At.Add(time.Nanosecond), true), nil)
+			return
+		}
+	}
+}
+
+// loadList takes in the list of a commit's files, unless all are known. It returns the commit.
+func (r *Resolver) loadList(ctx context.Context, ref oci.Ref, t Target, private bool) string {
+	if t.Digest == "" || r.hub.Complete(ref, t.Commit) {
+		return t.Commit
+	}
+	doc, ok := r.copyOf(ctx, ManifestName(ref, t.Digest), private)
+	if !ok {
+		return t.Commit
+	}
+	commit, _ := r.hub.AddList(ref, doc.Data) // "" for an invalid list
+	return cmp.Or(t.Commit, commit)
+}
+
+// modelManifest returns the list of all files of a revision. want is its digest, or "" for the newest.
+func (r *Resolver) modelManifest(ctx context.Context, q Query, want digest.Digest) (Document, error) {
+	list := func(commit string, private bool) (Document, error) {
+		data, err := r.hub.List(q.Ref, commit, private)
+		return newDocument(digest.FromBytes(data), "", data), err
+	}
+	if m := r.meaning(q.Name); want != "" && m.Digest == want && !m.PublicAt.IsZero() {
+		if doc, err := list(r.loadList(ctx, q.Ref, m.Target, false), false); err == nil && doc.Digest == want {
+			return doc, nil
+		}
+	}
+	doc, err := Model(ctx, r, ModelQuery{Caller: q.caller(), Revision: q.Tag, by: ownNode}, func(v View) (Document, bool) {
+		_, member := r.ledger.own(q.Auth, TagName(q.Ref, v.Commit))
+		public := r.IsPublicModel(q.Ref, v.Commit)
+		doc, err := list(v.Commit, !public)
+		return doc, err == nil && (public || member) && r.hub.Complete(q.Ref, v.Commit)
+	}, func(ctx context.Context) (Document, error) {
+		commit, err := r.askHub(ctx, q.caller(), q.Tag)
+		if err != nil {
+			return Document{}, err
+		}
+		return list(commit, !r.IsPublicModel(q.Ref, commit))
+	})
+	if err == nil && want != "" && doc.Digest != want {
+		return Document{}, fmt.Errorf("%w: %s of %s has moved", oci.ErrNotFound, q.Tag, q.Repository)
+	}
+	return doc, err
+}
+
+// askHub asks the hub for all files of a revision.
+func (r *Resolver) askHub(ctx context.Context, c Caller, revision string) (commit string, err error) {
+	if r.hub == nil {
+		return "", ErrUnlisted
+	}
+	return Share(ctx, r, c, "load "+revision, func(ctx context.Context) (string, error) {
+		at := r.clock.now()
+		commit, err := r.hub.Load(ctx, c, revision)
+		if err == nil && c.Auth != anonymous && !r.IsPublicModel(c.Ref, commit) {
+			r.ledger.allow(c.Auth, TagName(c.Ref, commit), entry{permission: permission{at: at}})
+		}
+		return commit, err
+	})
+}

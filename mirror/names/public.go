@@ -1,0 +1,148 @@
+package names
+
+import (
+	"context"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// What was only read with credentials is private, until the registry gives it to an anonymous
+// request. This file sends those requests.
+
+const (
+	// After the registry has said that something is public, it is not asked again for PublicTTL;
+	// after it has said private, for PrivateTTL.
+	PublicTTL  = 5 * time.Minute
+	PrivateTTL = time.Minute
+	// publicPatience is how long a client waits to hear whether something is public.
+	publicPatience = 15 * time.Second
+)
+
+// IsPublic reports whether anonymous clients could read a name when the registry was last asked.
+func (r *Resolver) IsPublic(n Name) bool {
+	_, ok := r.lastGrant(anonymous, n)
+	if n.Kind == Blob {
+		_, ok = r.ledger.own(anonymous, n)
+	}
+	return ok
+}
+
+// askPublic reports whether anonymous clients may read a tag or manifest. If the registry does not
+// tell, its last response counts, and it is asked again later.
+func (r *Resolver) askPublic(ctx context.Context, n Name) bool {
+	switch {
+	case age(r.meaning(n).PublicAt) < r.cfg.GrantTTL:
+		return true
+	case age(r.ledger.refusedAt(anonymous, n)) < r.cfg.RefusalTTL, r.Away(n.Ref):
+	default:
+		ctx, cancel := context.WithTimeout(ctx, StalePatience)
+		defer cancel()
+		q := headOf(anonymous, n, ownNode)
+		q.LoginNext = true
+		if _, err := r.ask(ctx, q); isSilence(err) {
+			r.doubts.Add(n, struct{}{})
+		}
+	}
+	return !r.meaning(n).PublicAt.IsZero()
+}
+
+// visibility is the registry's response to an anonymous request for one blob of an image. It counts
+// for the other blobs too.
+type visibility struct {
+	public bool
+	at     time.Time
+}
+
+// imageOf returns the name under which the visibility of a blob is recorded.
+func imageOf(blob Name, g Grant) Name {
+	if g.via == "" {
+		return blob.scope(repository)
+	}
+	return ManifestName(blob.Ref, g.via)
+}
+
+// lastVisibility reports whether a blob could be fetched without credentials when the registry was
+// last asked. current is false if it is time to ask again.
+func (r *Resolver) lastVisibility(n Name, g Grant) (public, current bool) {
+	if r.Limited(n) && !g.stale {
+		return false, true
+	}
+	v, _ := r.visible.Get(imageOf(n, g))
+	if refused := r.ledger.refusedAt(anonymous, n); refused.After(v.at) {
+		v = visibility{at: refused}
+	}
+	if everybody, ok := r.ledger.own(anonymous, n); ok && !everybody.at.Before(v.at) && !v.public {
+		return true, false
+	}
+	if v.public {
+		return true, age(v.at) < PublicTTL
+	}
+	opened, _ := r.opened.Get(n.Ref)
+	return false, age(v.at) < PrivateTTL && v.at.After(opened)
+}
+
+// isPublicBlob reports whether a blob for which credentials have the grant g is fetched without them.
+func (r *Resolver) isPublicBlob(ctx context.Context, n Name, g Grant) bool {
+	ctx, cancel := context.WithTimeout(ctx, publicPatience)
+	defer cancel()
+	public, current := r.lastVisibility(n, g)
+	switch {
+	case g.stale && !g.forRange:
+		return public && !r.confirmed(n, g) // a confirmed blob is looked for under both names
+	case current:
+		return public
+	case g.forRange && (g.stale || r.visible.Contains(imageOf(n, g)) || !r.ledger.refusedAt(anonymous, n).IsZero()):
+		// The reader waits only if the blob may need the credentials now.
+		renewal := r.renewals.start(imageOf(n, g).Key(), func(ctx context.Context) error { return r.askVisibility(ctx, n, g) })
+		if !public || g.stale || renewal == nil || renewal.silent(ctx, loginRangePatience) {
+			return public
+		}
+	default:
+		_ = r.askVisibility(ctx, n, g)
+	}
+	public, current = r.lastVisibility(n, g)
+	return public && current
+}
+
+// askVisibility asks the registry for a blob without credentials, and records a clear response.
+func (r *Resolver) askVisibility(ctx context.Context, n Name, g Grant) error {
+	limited := r.Limited(n.scope(Manifest)) // then a single 429 is proof enough
+	_, err := r.headBlob(ctx, origin.BlobRequest{Ref: n.Ref, Digest: n.Digest, Final429: limited})
+	if err == nil || oci.IsRefusal(err) && !oci.IsGone(err) {
+		r.visible.Add(imageOf(n, g), visibility{err == nil, r.clock.now()})
+	}
+	if oci.IsLimit(err) && g.via != "" {
+		r.doubts.Add(imageOf(n, g), struct{}{})
+	}
+	return err
+}
+
+// publish gives the parts of a manifest that were stored as private ones their public names. The
+// registry has to give each of them to an anonymous request.
+func (r *Resolver) publish(ctx context.Context, n Name, depth int) error {
+	if !r.ledger.raw(anonymous, n).confirmed {
+		if _, err := r.ask(ctx, headOf(anonymous, n, ownNode)); err != nil {
+			return err
+		}
+	}
+	doc, ok := r.copyOf(ctx, n, true)
+	if !ok {
+		return nil
+	}
+	r.keep(Caller{Ref: n.Ref}, doc)
+	for _, p := range oci.Parts(doc.Data) {
+		var err error
+		switch part := partName(n.Ref, p); {
+		case !p.Manifest:
+			err = r.mesh().Content.Publish(ctx, n.Ref, p.Digest)
+		case depth < maxNesting && (r.records.get(part).Digest != "" || r.isPinned(part)):
+			err = r.publish(ctx, part, depth+1)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return r.mesh().Content.Publish(ctx, n.Ref, n.Digest)
+}

@@ -1,0 +1,174 @@
+package names
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/lrucache"
+)
+
+// Target is what a name stands for.
+type Target struct {
+	// Digest is that of a manifest, of a stored list of referrers, or of a model's list of files.
+	Digest  digest.Digest `json:"digest,omitempty"`
+	Commit  string        `json:"commit,omitempty"`  // of a model
+	Missing bool          `json:"missing,omitempty"` // there are no referrers: readers get a 404
+}
+
+// Version returns a hash that tells the target from others without giving it away.
+func (t Target) Version() Hash {
+	return hashOf("version", cmp.Or(t.Commit, t.Digest.String()))
+}
+
+// Meaning is the newest response of the registry about a name, to any credentials.
+type Meaning struct {
+	Target             // empty if this node may not know it
+	Version  Hash      `json:"version,omitzero"` // of the Target
+	At       time.Time `json:"at,omitzero"`      // when the registry was last asked
+	PublicAt time.Time `json:"public,omitzero"`  // when it last gave this version to an anonymous request
+	LostAt   time.Time `json:"lost,omitzero"`    // when a caller that could read it got a 404
+	// Narrow means that the client took no index, so the registry may have chosen a platform for it.
+	Narrow bool `json:"narrow,omitempty"`
+}
+
+// Means returns the meaning in a response to a request that was sent at some time.
+func Means(t Target, at time.Time, public bool) Meaning {
+	m := Meaning{Target: t, Version: t.Version(), At: at}
+	if public {
+		m.PublicAt = at
+	}
+	return m
+}
+
+// merge returns what follows from two responses about a name. Of two versions, the newer one stays.
+func (m Meaning) merge(other Meaning) Meaning {
+	if other.Version != m.Version {
+		if other.At.After(m.At) || m.Version == (Hash{}) {
+			return other
+		}
+		return m
+	}
+	m.Target = Target{cmp.Or(m.Digest, other.Digest), cmp.Or(m.Commit, other.Commit), m.Missing || other.Missing}
+	m.At, m.PublicAt, m.LostAt = later(m.At, other.At), later(m.PublicAt, other.PublicAt), later(m.LostAt, other.LostAt)
+	m.Narrow = m.Narrow && other.Narrow
+	return m
+}
+
+func (m Meaning) isLost() bool { return m.LostAt.After(m.At) }
+
+// Record is what this node knows about a name.
+type Record struct {
+	Name Name // empty if an earlier run has saved only the Key of a private name
+	Key  Hash
+	Meaning
+	// Direct means that anonymous requests of this node have reached the registry for the name.
+	Direct bool
+	// Labelled is when a peer said that a public manifest is in this repository. That gives no access.
+	Labelled time.Time
+
+	// Saved sets these for the next run:
+	Assumed  time.Time // see permission
+	Size     int64     // of a blob in bytes, or -1
+	Prefixed bool      // clients put the registry in front of the repository's name; see package mirror
+
+	asked    time.Time     // when this run has asked the registry
+	accept   Hash          // the Accept header of that request
+	platform digest.Digest // the last Narrow response
+}
+
+// records has the Record of each name. It is bounded and safe for concurrent use.
+type records struct {
+	mu                     sync.Mutex // guards the fields below
+	tags, manifests, blobs *lru.Cache[Hash, Record]
+	pinned                 map[Hash]Record // these are in none of the caches
+}
+
+func newRecords(size int) *records {
+	return &records{
+		tags: lrucache.New[Hash, Record](size), manifests: lrucache.New[Hash, Record](size), blobs: lrucache.New[Hash, Record](size),
+		pinned: make(map[Hash]Record),
+	}
+}
+
+func (t *records) cacheOf(n Name) *lru.Cache[Hash, Record] {
+	switch n.Kind {
+	case Manifest:
+		return t.manifests
+	case Blob:
+		return t.blobs
+	}
+	return t.tags
+}
+
+// lookUp returns the record with a key, or an empty one. The caller holds t.mu.
+func (t *records) lookUp(n Name, key Hash) Record {
+	rec, ok := t.pinned[key]
+	if !ok {
+		rec, _ = t.cacheOf(n).Get(key)
+	}
+	rec.Name, rec.Key = cmp.Or(n, rec.Name), key
+	return rec
+}
+
+// get returns the record of a name. What the registry itself has said counts for every runtime.
+func (t *records) get(n Name) Record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	rec := t.lookUp(n, n.Key())
+	if n.Runtime != hostmirrors.NoRuntime {
+		plain := t.lookUp(n, n.For(hostmirrors.NoRuntime).Key())
+		merged := rec.merge(plain.Meaning)
+		if plain.At.After(rec.At) {
+			rec = plain
+		}
+		rec.Meaning = merged
+	}
+	return rec
+}
+
+// change edits a record, which is empty at first.
+func (t *records) change(n Name, key Hash, edit func(*Record)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	rec := t.lookUp(n, key)
+	edit(&rec)
+	if _, ok := t.pinned[key]; ok {
+		t.pinned[key] = rec
+	} else {
+		t.cacheOf(n).Add(key, rec)
+	}
+}
+
+// pin keeps the records of exactly these names from being evicted.
+func (t *records) pin(names []Name) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	pinned := make(map[Hash]Record, len(names))
+	for _, n := range names {
+		pinned[n.Key()] = t.lookUp(n, n.Key())
+	}
+	for key, rec := range pinned {
+		t.cacheOf(rec.Name).Remove(key)
+		delete(t.pinned, key)
+	}
+	for key, rec := range t.pinned {
+		t.cacheOf(rec.Name).Add(key, rec)
+	}
+	t.pinned = pinned
+}
+
+// all returns the pinned records, and then the others of each kind, the most recently used first.
+func (t *records) all() []Record {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := slices.Concat(t.blobs.Values(), t.manifests.Values(), t.tags.Values(), slices.Collect(maps.Values(t.pinned)))
+	slices.Reverse(all)
+	return slices.DeleteFunc(all, func(rec Record) bool { return rec.Version == Hash{} })
+}

@@ -1,0 +1,166 @@
+package names
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// Some clients ask for the referrers of a manifest during a pull, and fail on any error but a 404.
+// So the registry's last response serves in an outage, as that for a tag does. No response is ever
+// made up: an empty list or a 404 would hide signatures.
+
+// ListMax is the maximum size of a list of tags or referrers, in bytes.
+const ListMax = 16 << 20
+
+// ErrNoReferrers means that the registry has no API for referrers. On a 404, clients read the tag
+// that lists them.
+var ErrNoReferrers error = oci.NoOutage("the registry does not list referrers")
+
+// List is a registry's list. Callers share it and do not change it.
+type List struct {
+	Data   []byte
+	Header http.Header // listHeaders and Warning
+	Basis
+}
+
+var listHeaders = []string{"Content-Type", "Link", "OCI-Filters-Applied"}
+
+// savedList is a list of referrers as it is stored. The list is wrapped, so that the cache does not
+// take it for the index of an image. Referrers is nil if the list is too long to be stored.
+type savedList struct {
+	Referrers []byte `json:"referrers"`
+}
+
+const typeSavedList = "application/vnd.meshd.referrers.v1+json"
+
+// Tags returns a page of a repository's list of tags. Only the registry can give that. Some
+// registries refuse it to clients that may pull, so a refusal counts for the list only.
+func (r *Resolver) Tags(ctx context.Context, c Caller, query, accept string) (List, error) {
+	return askOnce(ctx, r, c, fmt.Sprintln("tags", query, accept), oneQuestion, func(ctx context.Context) (List, error) {
+		return r.fetchList(ctx, c, "tags/list", query, accept)
+	})
+}
+
+// Referrers returns the list of referrers, if the client may have it.
+func (r *Resolver) Referrers(ctx context.Context, q Query) (List, error) {
+	l, _, err := answerOr(ctx, r, q.caller(), func(ctx context.Context) (List, error) {
+		return r.askList(ctx, q)
+	}, func(ctx context.Context, cause error) (List, error) {
+		if !q.Valid() { // a later page
+			return List{}, cause
+		}
+		var saved savedList
+		switch doc, err := r.inOutage(ctx, q, cause); {
+		case err != nil || doc.missing:
+			return List{}, err
+		case json.Unmarshal(doc.Data, &saved) != nil || saved.Referrers == nil:
+			return List{}, cause
+		default:
+			return List{saved.Referrers, http.Header{"Content-Type": {v1.MediaTypeImageIndex}, "Warning": doc.Warnings}, doc.Basis}, nil
+		}
+	})
+	if err == nil && l.Header == nil {
+		err = ErrNoReferrers
+	}
+	return l, err
+}
+
+// askList asks the registry for referrers, and records its response.
+func (r *Resolver) askList(ctx context.Context, q Query) (List, error) {
+	l, err := askOnce(ctx, r, q.caller(), fmt.Sprintln(q.Kind, q.Digest, q.Filter, q.Accept), oneQuestion, func(ctx context.Context) (List, error) {
+		at := r.clock.now()
+		l, err := r.fetchList(ctx, q.caller(), "referrers/"+q.Digest.String(), q.Filter, q.Accept)
+		switch err = r.classify(ctx, q.Auth, q.Name, err); {
+		case !q.Valid():
+		case err == nil:
+			r.noteList(q, l, at)
+		case oci.IsRefusal(err), errors.Is(err, ErrNoReferrers):
+			r.referrersRefused(ctx, q, err)
+		}
+		return l, err
+	})
+	if q.Valid() {
+		r.passOn(q, err)
+	}
+	return l, err
+}
+
+// noteList records a list of referrers. If it has changed, the lists with other filters may have
+// too, so the registry is asked for those that this node remembers.
+func (r *Resolver) noteList(q Query, l List, at time.Time) {
+	if len(l.Data) == 0 || len(l.Data) > maxPrivateSize || l.Header.Get("Link") != "" {
+		l.Data = nil
+	}
+	data, _ := json.Marshal(savedList{l.Data}) // bytes always marshal
+	doc, before := newDocument(digest.FromBytes(data), typeSavedList, data), r.records.get(q.Name).Digest
+	r.keep(q.caller(), doc)
+	r.allowed(q, doc, at)
+	if doc.Digest == before || before == "" && l.Data != nil && len(oci.Parts(l.Data)) == 0 {
+		return
+	}
+	for _, rec := range r.records.all() {
+		other := q
+		if other.Filter = rec.Name.Filter; other.Name == rec.Name && at.Sub(rec.At) > time.Second {
+			r.renewals.start(r.ledger.key(q.Auth, rec.Name), func(ctx context.Context) error { return r.refresh(ctx, other) })
+		}
+	}
+}
+
+// referrersRefused records a refusal of referrers. If the caller may still read their subject, a
+// 404 means that there are none, and a 401 or 403 only that the registry does not list them.
+func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
+	subject, _ := q.Subject()
+	missing := oci.IsGone(err) || errors.Is(err, ErrNoReferrers)
+	_, reader := r.ledger.own(q.Auth, subject)
+	if _, fresh := r.ledger.fresh(q.Auth, subject); reader && (!fresh || !missing || r.records.get(q.Name).Digest != "") {
+		_, unreadable := r.ask(ctx, headOf(q.Auth, subject, q.by))
+		reader = unreadable == nil
+	}
+	switch at := r.clock.now(); {
+	case !reader:
+		r.refused(q.Auth, q.Name, err)
+	case missing:
+		r.ledger.liftRefusal(q.Auth, q.Name, at)
+		r.learn(q.For(hostmirrors.NoRuntime), Means(Target{Missing: true}, at, q.Auth == anonymous), nil)
+	default:
+		r.refuse(q.Auth, q.Name)
+	}
+}
+
+func (r *Resolver) fetchList(ctx context.Context, c Caller, path, query, accept string) (List, error) {
+	r.stats.originAsks.Add(1)
+	resp, err := r.registries.Do(ctx, origin.Request{
+		Ref: c.Ref, Method: http.MethodGet, Path: path, RawQuery: query, Header: http.Header{"Accept": {accept}}, Authorization: c.Auth,
+	})
+	if err != nil {
+		return List{}, fmt.Errorf("get %s of %s: %w", path, c.Ref, err)
+	}
+	defer resp.Body.Close()
+	switch {
+	case oci.IsHTML(resp.Header) && strings.HasPrefix(path, "referrers/"):
+		// Registries without this API lead to a sign-in page.
+		return List{}, fmt.Errorf("get %s of %s: %w", path, c.Ref, ErrNoReferrers)
+	case oci.IsHTML(resp.Header):
+		return List{}, fmt.Errorf("get %s of %s: %w", path, c.Ref, oci.ErrPage)
+	}
+	l := List{Header: http.Header{"Content-Type": {"application/json"}, "Warning": WarningsOf(resp.Header)}}
+	for _, name := range listHeaders {
+		if v := resp.Header.Get(name); v != "" {
+			l.Header.Set(name, v)
+		}
+	}
+	l.Data, err = readAll(resp, ListMax)
+	return l, err
+}

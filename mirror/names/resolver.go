@@ -1,0 +1,139 @@
+package names
+
+import (
+	"cmp"
+	"regexp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	logging "github.com/ipfs/go-log/v2"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/salted"
+)
+
+var log = logging.Logger("meshd/mirror")
+
+// Config has the times and limits, as mirror.Config describes them. It has no defaults.
+type Config struct {
+	GrantTTL, RefusalTTL      time.Duration
+	StaleTTL, StalePrivateTTL time.Duration
+	TagTTL, TagShare          time.Duration
+	Timeout                   time.Duration // for one response of the registry
+	ManifestMax               int64
+	MaxGrants, MaxTags        int
+	Vouch                     []string
+	DefaultRegistry           string
+}
+
+// staleFor returns for how long a permission to these credentials serves in an outage.
+func (c *Config) staleFor(auth string) time.Duration {
+	if auth == anonymous {
+		return c.StaleTTL
+	}
+	return c.StalePrivateTTL
+}
+
+// maxAge returns how old another node's word may be in an outage. It is 0 if that does not count.
+func (c *Config) maxAge() time.Duration {
+	if c.StaleTTL <= c.GrantTTL {
+		return 0
+	}
+	return c.StaleTTL
+}
+
+// The most entries that the caches may have.
+const (
+	maxDenials      = 4096
+	maxOutages      = 1024
+	maxRepositories = 4096
+	maxHeld         = 1 << 16
+)
+
+// Resolver decides what a name means, and whether a client may have it. It is safe for concurrent
+// use.
+type Resolver struct {
+	cfg        Config
+	registries Registries
+	hub        Hub // nil without models
+	joined     atomic.Pointer[Mesh]
+	vouch      *regexp.Regexp
+	hasher     salted.Hasher
+	stats      counters
+	logOutage  func(msg string, keysAndValues ...any) // a Drill logs nothing
+
+	knowledge
+	failures
+	calls
+
+	clock      clock
+	pushes     atomic.Uint64 // through this node; a later query does not join an earlier one
+	changed    chan struct{}
+	words      *lru.Cache[Name, word]
+	recalls    *lru.Cache[Question, recollection]
+	doubts     *lru.Cache[Name, struct{}] // asked for with credentials while anonymous requests were limited
+	uncovered  uncovered
+	pinChanges sync.Mutex // held from reading the list of pins until the records follow it
+}
+
+// knowledge is what the registries have said. A Drill works on a copy.
+type knowledge struct {
+	ledger  *ledger
+	records *records
+	private *lru.Cache[Name, Document] // manifests that were read with credentials
+	// held are the private blobs that a registry has in a repository, as it has said to somebody.
+	held           *lru.Cache[salted.Hash, struct{}]
+	visible        *lru.Cache[Name, visibility]   // whether the blobs of a manifest are public
+	opened         *lru.Cache[oci.Ref, time.Time] // the last permission to anonymous clients
+	loggedIn       *lru.Cache[oci.Ref, time.Time] // the last permission to credentials
+	usedRegistries *lru.Cache[string, struct{}]   // see Record.Direct
+}
+
+// New returns a resolver that asks only the registries, until Join. It starts no goroutine.
+func New(cfg Config, from Registries) *Resolver {
+	r := &Resolver{
+		cfg: cfg, registries: from, vouch: compileVouch(cfg.Vouch), hasher: salted.New(), logOutage: log.Infow,
+		failures: newFailures(), calls: newCalls(cfg.GrantTTL), changed: make(chan struct{}, 1),
+		words: lrucache.New[Name, word](cfg.MaxGrants), recalls: lrucache.New[Question, recollection](maxOutages),
+		doubts: lrucache.New[Name, struct{}](cfg.MaxTags),
+	}
+	r.knowledge = knowledge{
+		ledger: newLedger(&r.cfg), records: newRecords(cfg.MaxTags), private: lrucache.New[Name, Document](maxPrivates),
+		held: lrucache.New[salted.Hash, struct{}](maxHeld), visible: lrucache.New[Name, visibility](maxRepositories),
+		opened: lrucache.New[oci.Ref, time.Time](cfg.MaxGrants), loggedIn: lrucache.New[oci.Ref, time.Time](maxRepositories),
+		usedRegistries: lrucache.New[string, struct{}](maxRepositories),
+	}
+	r.Join(Mesh{})
+	return r
+}
+
+// Join gives the resolver its disk and its peers. Clients may be using it already.
+func (r *Resolver) Join(m Mesh) {
+	m = Mesh{cmp.Or[Disk](m.Disk, alone{}), cmp.Or[Content](m.Content, alone{}), cmp.Or[Witnesses](m.Witnesses, alone{}), cmp.Or[Pins](m.Pins, alone{})}
+	r.joined.Store(&m)
+}
+
+func (r *Resolver) mesh() *Mesh { return r.joined.Load() }
+
+// Close cancels the questions to registries, and waits until their goroutines have ended.
+func (r *Resolver) Close() {
+	r.renewals.close()
+	r.asks.Close()
+}
+
+type counters struct{ grantHits, staleGrants, staleTags, tagHits, originAsks, coalesced, refusals atomic.Int64 }
+
+// Stats has those counters of mirror.Stats that concern the resolver.
+type Stats struct{ GrantHits, StaleGrants, StaleTags, TagHits, OriginAsks, Coalesced, Refusals, Grants int64 }
+
+// Stats returns the counters.
+func (r *Resolver) Stats() Stats {
+	s := &r.stats
+	return Stats{
+		s.grantHits.Load(), s.staleGrants.Load(), s.staleTags.Load(), s.tagHits.Load(), s.originAsks.Load(), s.coalesced.Load(), s.refusals.Load(),
+		int64(r.ledger.entries.Len()),
+	}
+}

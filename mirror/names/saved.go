@@ -1,0 +1,125 @@
+package names
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Saved is what the next run needs in an outage. It has nothing of credentials, and of private
+// names only hashes, unless they are vouched for.
+type Saved struct {
+	Records  []Record
+	Refusals map[Hash]time.Time // to anonymous clients
+}
+
+// Changed gets a value when Saved has changed.
+func (r *Resolver) Changed() <-chan struct{} { return r.changed }
+
+func (r *Resolver) noteChange() {
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Saved returns what Restore needs after a restart.
+func (r *Resolver) Saved() Saved {
+	s := Saved{Refusals: make(map[Hash]time.Time)}
+	for _, rec := range r.records.all() {
+		n := rec.Name
+		out := Record{Name: n, Key: rec.Key, Meaning: r.standing(rec), Direct: rec.Direct}
+		byDigest := n.Kind == Manifest || n.Kind == Blob
+		if g, _ := r.ledger.own(anonymous, n); byDigest {
+			out.Assumed, out.Size = g.assumed, g.size
+		}
+		if r.isLabelled(rec) {
+			out.Labelled = rec.Labelled
+		}
+		switch {
+		case !out.PublicAt.IsZero(), !out.Assumed.IsZero(), !out.Labelled.IsZero():
+		case r.Vouches(n.Ref) && n.Kind != Blob && !out.At.IsZero():
+		case byDigest:
+			continue
+		default:
+			out.Name, out.Target, out.Direct = Name{}, Target{}, false
+		}
+		s.Records = append(s.Records, out)
+	}
+	for _, key := range r.ledger.refusals.Keys() {
+		s.Refusals[key], _ = r.ledger.refusals.Peek(key)
+	}
+	return s
+}
+
+// Restore takes in what Saved returned before a restart, the oldest record first. It counts only in
+// an outage. Invalid records are skipped.
+func (r *Resolver) Restore(s Saved) {
+	for key, at := range s.Refusals {
+		r.ledger.refuseKey(key, at, true)
+	}
+	for _, rec := range s.Records {
+		if age(later(rec.At, rec.PublicAt)) >= 0 {
+			r.restore(rec)
+		}
+	}
+}
+
+func (r *Resolver) restore(saved Record) {
+	n := saved.Name
+	if n == (Name{}) {
+		r.records.change(n, saved.Key, func(rec *Record) { rec.Meaning = rec.merge(saved.Meaning) })
+		return
+	}
+	if _, err := oci.ParseDigest(saved.Digest.String()); !n.Valid() || err != nil && saved.Digest != "" {
+		return
+	}
+	r.learn(n, saved.Meaning, func(rec *Record) {
+		rec.Direct, rec.Labelled = rec.Direct || saved.Direct, later(rec.Labelled, saved.Labelled)
+	})
+	switch p := (permission{at: saved.PublicAt, assumed: saved.Assumed}); {
+	case n.Model, saved.Digest == "", p == permission{}:
+	case n.Kind == Blob:
+		r.ledger.allow(anonymous, n, entry{permission: p, size: saved.Size})
+	default:
+		r.ledger.allow(anonymous, ManifestName(n.Ref, saved.Digest), entry{permission: p, size: -1})
+		r.uncovered.add(n.Ref, saved.Digest)
+	}
+}
+
+// uncovered are the public manifests of an earlier run whose grants do not cover their blobs yet.
+// Reading thousands of manifests would delay the start, so each is read when a client first asks
+// for a blob of its repository.
+type uncovered struct {
+	mu     sync.Mutex // guards unread, and is held until the manifests of a repository are covered
+	unread map[oci.Ref][]digest.Digest
+}
+
+func (u *uncovered) add(ref oci.Ref, d digest.Digest) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.unread == nil {
+		u.unread = make(map[oci.Ref][]digest.Digest)
+	}
+	if !slices.Contains(u.unread[ref], d) {
+		u.unread[ref] = append(u.unread[ref], d)
+	}
+}
+
+// coverRestored extends the restored grants for the manifests of a repository to their blobs.
+func (r *Resolver) coverRestored(ref oci.Ref) {
+	u := &r.uncovered
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, d := range u.unread[ref] {
+		if g, ok := r.ledger.own(anonymous, ManifestName(ref, d)); ok {
+			doc, _ := r.local(Caller{Ref: ref}, d)
+			r.ledger.cover(anonymous, ref, doc, g.permission)
+		}
+	}
+	delete(u.unread, ref)
+}

@@ -1,0 +1,164 @@
+package names
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+const (
+	// A trusted node's word counts for manifestWordTTL for the manifests of an image, and for
+	// blobWordTTL for its blobs, which a pull may request much later.
+	manifestWordTTL = time.Minute
+	blobWordTTL     = time.Hour
+
+	maxNesting = 4 // of indexes
+)
+
+// word is what a trusted node has said about a name in the registry's place.
+type word struct {
+	Target
+	Basis
+	at      time.Time
+	size    int64 // bytes, or -1
+	private bool  // the mesh has the content under its private names
+	deleted bool  // it counts after a 404 too
+}
+
+// compileVouch returns an expression for Config.Vouch. Without patterns it matches no repository.
+func compileVouch(patterns []string) *regexp.Regexp {
+	var all []string
+	for _, p := range patterns {
+		registry, repository, _ := strings.Cut(p, "/")
+		all = append(all, regexp.QuoteMeta(oci.Canonical(registry))+"/"+strings.ReplaceAll(regexp.QuoteMeta(repository), `\*`, ".*"))
+	}
+	return regexp.MustCompile("^(?:" + strings.Join(all, "|") + ")$")
+}
+
+// Vouches reports whether the operator vouches for a repository.
+func (r *Resolver) Vouches(ref oci.Ref) bool { return r.vouch.MatchString(ref.String()) }
+
+// mayVouch reports whether trusted nodes may answer after an error of the registry. A 429 does not
+// count, because clients can provoke it.
+func (r *Resolver) mayVouch(ref oci.Ref, cause error) bool {
+	return r.Vouches(ref) && (oci.IsGone(cause) || isSilence(cause) && !oci.IsLimit(cause))
+}
+
+// vouched answers a client's query by the word of a trusted node, after an error of the registry.
+func (r *Resolver) vouched(ctx context.Context, q Query, cause error) (Document, bool) {
+	if q.by != client {
+		return Document{}, false
+	}
+	w, ok := r.wordFor(ctx, q.Auth, q.Name, cause)
+	if !ok || w.Missing {
+		return Document{missing: true}, ok
+	}
+	content := ManifestName(q.Ref, w.Digest)
+	doc, ok := r.copyOf(ctx, content, w.private)
+	if !ok || !q.accepts(doc) {
+		return Document{}, false
+	}
+	r.words.Add(content, w)
+	for _, p := range oci.Parts(doc.Data) {
+		w.Digest, w.size = p.Digest, p.Size
+		r.words.Add(partName(q.Ref, p), w)
+	}
+	doc.Basis, doc.Warnings = w.Basis, []string{`299 - "the registry does not serve this image; a trusted node vouches for it"`}
+	r.logOutage("a trusted node vouches for an image", "ref", q.Ref.String(), "blob", doc.Digest, "peer", w.From, "err", cause)
+	return doc, true
+}
+
+// wordFor returns the word by which everybody may have a name after an error of the registry. The
+// word for a manifest that a client has read counts for its parts.
+func (r *Resolver) wordFor(ctx context.Context, auth string, n Name, cause error) (w word, ok bool) {
+	if !r.mayVouch(n.Ref, cause) {
+		return word{}, false
+	}
+	w, ok = r.askWord(ctx, n, oci.IsGone(cause))
+	for part, depth := n, 0; !ok && depth <= maxNesting; depth++ {
+		via := cmp.Or(r.ledger.raw(auth, part).via, r.ledger.raw(anonymous, part).via)
+		if via == "" {
+			break
+		}
+		part = ManifestName(n.Ref, via)
+		w, ok = r.askWord(ctx, part, oci.IsGone(cause))
+		w.Digest, w.size = n.Digest, -1
+	}
+	return w, ok
+}
+
+// askWord returns a recent word for exactly this name, or asks the trusted nodes for one. They can
+// vouch only for the newest version.
+func (r *Resolver) askWord(ctx context.Context, n Name, deleted bool) (best word, ok bool) {
+	w, _ := r.words.Get(n)
+	if n.Kind == Blob {
+		return w, age(w.at) < blobWordTTL && (w.deleted || !deleted)
+	}
+	if age(w.at) < manifestWordTTL && (w.deleted || !deleted) {
+		return w, true
+	}
+	q := Question{Name: n}
+	if deleted {
+		q.Mode = Deleted
+	}
+	reports := r.recall(ctx, q, true)
+	newest := r.meaning(n)
+	for _, rep := range reports {
+		if !rep.Vouched || rep.Target == (Target{}) || !newest.At.IsZero() && rep.Version != newest.Version {
+			continue
+		}
+		w := word{Target: rep.Target, Basis: Basis{From: rep.From, Vouched: true}, at: time.Now(), size: -1, private: rep.Private, deleted: deleted}
+		if rep.Pinned {
+			return w, true
+		}
+		if w.Until = rep.At.Add(r.cfg.maxAge()); !ok && !deleted && !newest.isLost() && r.StillCounts(rep.Meaning) {
+			best, ok = w, true
+		}
+	}
+	return best, ok
+}
+
+// StillCounts reports whether trusted nodes may vouch for a response although nobody has pinned it.
+func (r *Resolver) StillCounts(m Meaning) bool { return !m.isLost() && age(m.At) < r.cfg.maxAge() }
+
+// vouchFor adds this node's word to its report about a name.
+func (r *Resolver) vouchFor(n Name, rep *Report) {
+	rep.Vouched = true
+	for _, p := range r.mesh().Pins.List() {
+		if t, ok := r.pinnedAs(p, n); ok && (rep.At.IsZero() || rep.Version == t.Version() || rep.Digest == t.Digest) {
+			t.Commit = cmp.Or(t.Commit, rep.Commit)
+			rep.Target, rep.Version, rep.Pinned = t, t.Version(), true
+			rep.Private = p.Private
+			break
+		}
+	}
+	if _, here := r.local(Caller{Ref: n.Ref}, rep.Digest); !here && rep.PublicAt.IsZero() {
+		rep.Private = true
+	}
+}
+
+// isDeleted reports whether this node agrees that a pinned image is deleted. Some registries
+// respond with a 404 to everybody who may not read an image, so the node's own credentials decide.
+func (r *Resolver) isDeleted(ctx context.Context, n Name, private bool) bool {
+	err := r.askAsOperator(ctx, n)
+	return oci.IsGone(err) || err != nil && !private
+}
+
+var errNoCredentials = errors.New("this node has no credentials for the registry")
+
+// askAsOperator asks the registry about a name with the node's own credentials, and keeps the
+// manifest.
+func (r *Resolver) askAsOperator(ctx context.Context, n Name) error {
+	auth, err := r.Authorization(ctx, n.Ref)
+	if err != nil || auth == anonymous {
+		return cmp.Or(err, errNoCredentials)
+	}
+	q := headOf(auth, n, peer)
+	q.Head = false
+	return r.refresh(ctx, q)
+}

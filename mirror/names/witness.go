@@ -1,0 +1,176 @@
+package names
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+)
+
+// Report is what a node tells others about a name. Its Target is empty unless the name is public
+// or vouched for. Of refusals it has only those to anonymous clients.
+type Report struct {
+	Meaning
+	Refused time.Time // the last 404 for the name
+	Gated   time.Time // when a model was last found not to be for everybody as a whole
+	Closed  time.Time // the last 401 or 403 in the repository
+
+	Vouched bool // the node vouches for the repository; only then do the next fields count
+	Pinned  bool // it has pinned or keeps the Target
+	Private bool // the mesh has the Target under its private names
+
+	From string // the node's peer id, in a result of Witnesses
+}
+
+func (rep Report) refusedAt() time.Time { return later(rep.Refused, later(rep.Gated, rep.Closed)) }
+
+// Mode says from what a node answers a Question.
+type Mode uint8
+
+// The modes.
+const (
+	Remembered Mode = iota // from memory; all trusted nodes are asked
+	Deleted                // the same, but the node checks that a pinned image is deleted
+	Current                // from the registry, if memory is older than MaxAge; one node is enough
+)
+
+// Question asks trusted nodes about a name.
+type Question struct {
+	Name
+	Mode   Mode
+	MaxAge time.Duration // of a public response
+	// Optional means that the client can do without a report, so it waits only briefly for one.
+	Optional bool
+}
+
+// recollection is the result of a question to the trusted nodes.
+type recollection struct {
+	at      time.Time
+	reports []Report
+}
+
+// recall asks the trusted nodes what they remember, adopts that, and returns their reports, the
+// newest first. With reuse, the reports of the last few seconds will do.
+func (r *Resolver) recall(ctx context.Context, q Question, reuse bool) []Report {
+	key := Question{Name: q.Name, Mode: q.Mode}
+	if last, _ := r.recalls.Get(key); reuse && age(last.at) < OutageTTL {
+		return last.reports
+	}
+	if !r.mesh().Content.AnyConnected(ctx) && !r.Vouches(q.Ref) {
+		return nil
+	}
+	q.MaxAge = r.cfg.maxAge()
+	reports := r.mesh().Witnesses.Ask(ctx, q)
+	slices.SortStableFunc(reports, func(a, b Report) int { return b.At.Compare(a.At) })
+	for _, rep := range reports {
+		r.Adopt(q.Name, rep)
+	}
+	if ctx.Err() == nil {
+		r.recalls.Add(key, recollection{time.Now(), reports})
+	}
+	return reports
+}
+
+// askWitness returns what a public name meant at most maxAge ago. A trusted node asks the registry
+// if need be. ok is false if none tells, or if this node knows better.
+func (r *Resolver) askWitness(ctx context.Context, n Name, maxAge time.Duration) (m Meaning, ok bool) {
+	for _, rep := range r.mesh().Witnesses.Ask(ctx, Question{Name: n, Mode: Current, MaxAge: max(maxAge, 0)}) {
+		r.Adopt(n, rep)
+		m = r.meaning(n)
+		ok = !rep.PublicAt.IsZero() && !m.PublicAt.IsZero() && m.Version == rep.Version && m.Digest != ""
+	}
+	return m, ok
+}
+
+// namedBy returns the first node that has reported the newest version of a tag.
+func (r *Resolver) namedBy(n Name, reports []Report) string {
+	for _, rep := range reports {
+		if n.Kind == Tag && rep.Version == r.meaning(n).Version {
+			return rep.From
+		}
+	}
+	return ""
+}
+
+// Adopt takes the report of a trusted node as if the registry had said all that to this node. It
+// counts only in an outage.
+func (r *Resolver) Adopt(n Name, rep Report) {
+	if rep.refusedAt().After(r.ledger.refusedAt(anonymous, n)) {
+		defer r.noteChange()
+	}
+	r.ledger.refuse(anonymous, n, rep.Refused)
+	r.ledger.refuse(anonymous, n.scope(gate), rep.Gated)
+	r.ledger.refuse(anonymous, n.scope(repository), rep.Closed)
+	if !rep.At.IsZero() && !rep.Narrow {
+		r.learn(n, rep.Meaning, nil)
+	}
+}
+
+// Report returns what this node remembers about a name.
+func (r *Resolver) Report(n Name) Report {
+	rep := Report{
+		Meaning: r.meaning(n), Refused: r.ledger.refusalOf(anonymous, n),
+		Gated: r.ledger.refusalOf(anonymous, n.scope(gate)), Closed: r.ledger.refusalOf(anonymous, n.scope(repository)),
+	}
+	if rep.At.IsZero() || rep.Narrow || rep.PublicAt.IsZero() && !r.Vouches(n.Ref) {
+		rep.Target = Target{}
+	}
+	return rep
+}
+
+// ErrUnlisted means that other nodes may not make this one ask a registry.
+var ErrUnlisted = errors.New("the registry is neither configured nor used on this host")
+
+// Answer answers another node's question about a valid name. It never asks other nodes.
+func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
+	if q.Model {
+		r.saveLists()
+	}
+	rep := r.Report(q.Name)
+	if q.Mode == Current && (age(rep.PublicAt) > q.MaxAge || rep.Digest == "" && !rep.Missing) {
+		if err := r.askForPeer(ctx, q.Name); err != nil {
+			return Report{}, err
+		}
+		rep = r.Report(q.Name)
+	}
+	if q.Mode != Current && r.Vouches(q.Ref) {
+		r.vouchFor(q.Name, &rep)
+	}
+	if q.Mode == Deleted && rep.Pinned && !r.isDeleted(ctx, q.Name, rep.Private) {
+		return r.Report(q.Name), nil
+	}
+	return rep, nil
+}
+
+// askForPeer asks the registry without credentials, if that is configured or used on this host. A
+// refusal is no error.
+func (r *Resolver) askForPeer(ctx context.Context, n Name) error {
+	if !r.Listed(n.Ref) && !r.usedRegistries.Contains(n.Registry) {
+		return ErrUnlisted
+	}
+	if err := r.refresh(ctx, headOf(anonymous, n, peer)); isSilence(err) || ctx.Err() != nil {
+		return err
+	}
+	return nil
+}
+
+// refresh asks the registry about a name of any kind, so that its response is recorded.
+func (r *Resolver) refresh(ctx context.Context, q Query) (err error) {
+	if subject, ok := q.Subject(); ok {
+		if _, reader := r.ledger.own(q.Auth, subject); !reader {
+			_, _ = r.ask(ctx, headOf(q.Auth, subject, q.by)) // tells what a 404 means
+		}
+	}
+	switch {
+	case q.Model:
+		_, err = r.askHub(ctx, q.caller(), q.Tag)
+	case q.Kind == Referrers:
+		q.Accept = v1.MediaTypeImageIndex
+		_, err = r.askList(ctx, q)
+	default:
+		_, err = r.fromRegistry(ctx, q)
+	}
+	return err
+}

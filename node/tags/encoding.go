@@ -1,0 +1,115 @@
+package tags
+
+import (
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
+)
+
+// Earlier releases know only tags. So in messages and in the tags file, every name has the shape of a
+// tag. Only this package knows how.
+
+// encodedName is a name in that shape.
+type encodedName struct {
+	oci.Ref
+	Tag string `json:"tag"`
+}
+
+func (e encodedName) String() string { return e.Registry + "/" + e.Repository + ":" + e.Tag }
+
+// form is a prefix by which earlier releases tell several questions about one name apart.
+type form string
+
+const (
+	plainForm   form = ""
+	vouchedForm form = "vouch/"     // what is it, whether public or private?
+	missingForm form = "manifests/" // is this tag of referrers missing?
+)
+
+const (
+	referrersPrefix = "referrers/"
+	blobPrefix      = "blob/"
+	// pinAge is the age that stands for a pin.
+	pinAge = 360 * 24 * time.Hour
+)
+
+// missingDigest stands for names.Target.Missing.
+var missingDigest = digest.FromString("meshd: no referrers")
+
+func encodeName(n names.Name) encodedName {
+	e := encodedName{n.Encoded(), n.Reference()}
+	switch n.Kind {
+	case names.Blob:
+		e.Tag = blobPrefix + e.Tag
+	case names.Referrers:
+		e.Tag = strings.TrimSuffix(referrersPrefix+e.Tag+"?"+n.Filter, "?")
+	}
+	return e
+}
+
+func (e encodedName) in(f form) encodedName {
+	e.Tag = string(f) + e.Tag
+	return e
+}
+
+// decode returns the name, which may be invalid, and its form.
+func (e encodedName) decode() (n names.Name, f form) {
+	ref, text := e.Decoded(), e.Tag
+	if ref.Model {
+		return names.TagName(ref, text), plainForm
+	}
+	for _, prefix := range []form{vouchedForm, missingForm} {
+		if rest, ok := strings.CutPrefix(e.Tag, string(prefix)); ok {
+			text, f = rest, prefix
+		}
+	}
+	if rest, ok := strings.CutPrefix(text, referrersPrefix); ok {
+		subject, filter, _ := strings.Cut(rest, "?")
+		return names.Name{Ref: ref, Kind: names.Referrers, Digest: digest.Digest(subject), Filter: filter}, f
+	}
+	if rest, ok := strings.CutPrefix(text, blobPrefix); ok {
+		return names.BlobName(ref, digest.Digest(rest)), f
+	}
+	if strings.Contains(text, ":") {
+		return names.ManifestName(ref, digest.Digest(text)), f
+	}
+	return names.TagName(ref, text), f
+}
+
+// formsOf returns the forms in which earlier releases may know a name, plainForm first.
+func (t *Tags) formsOf(n names.Name) []form {
+	forms := []form{plainForm}
+	if _, ok := n.Subject(); ok && n.Kind == names.Tag {
+		forms = append(forms, missingForm)
+	}
+	if t.cfg.Resolver.Vouches(n.Ref) && !n.Model && n.Kind != names.Referrers {
+		forms = append(forms, vouchedForm)
+	}
+	return forms
+}
+
+// publicForm returns the form and the digest by which earlier releases know a public target.
+func publicForm(n names.Name, t names.Target) (form, digest.Digest) {
+	switch {
+	case !t.Missing:
+		return plainForm, t.Digest
+	case n.Kind == names.Tag:
+		return missingForm, missingDigest
+	}
+	return plainForm, missingDigest
+}
+
+// decodeTarget returns what a digest of an earlier release stands for.
+func decodeTarget(n names.Name, d digest.Digest) names.Target {
+	switch {
+	case d == missingDigest:
+		return names.Target{Missing: true}
+	case n.Model && oci.IsCommit(n.Tag):
+		return names.Target{Digest: d, Commit: n.Tag}
+	}
+	return names.Target{Digest: d}
+}

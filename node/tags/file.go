@@ -1,0 +1,209 @@
+package tags
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/mirror/names"
+)
+
+// line is a line of the tags file. It replaces earlier lines with the same Key or, if it has none,
+// with the same name.
+type line struct {
+	oldLine
+	Gone    bool        `json:"gone,omitempty"` // the node has forgotten it
+	Key     names.Hash  `json:"key,omitzero"`
+	Record  savedRecord `json:"record,omitzero"`
+	Refusal names.Hash  `json:"refusal,omitzero"` // the name or scope that anonymous clients were refused at At
+}
+
+// oldLine is what earlier releases write and read. They skip a line without a repository.
+type oldLine struct {
+	encodedName               // Tag is "" for a manifest
+	Digest      digest.Digest `json:"digest,omitempty"`
+	At          time.Time     `json:"at,omitzero"`
+	Granted     time.Time     `json:"granted,omitzero"` // for a manifest, in place of At
+	Prefixed    bool          `json:"prefixed,omitempty"`
+	Size        int64         `json:"size,omitempty"`
+	Hearsay     bool          `json:"hearsay,omitempty"`
+	Runtime     names.Runtime `json:"runtime,omitempty"`
+}
+
+// savedRecord has the rest of a names.Record.
+type savedRecord struct {
+	Name encodedName `json:"name,omitzero"`
+	names.Meaning
+	Labelled time.Time `json:"labelled,omitzero"`
+	Assumed  time.Time `json:"assumed,omitzero"`
+}
+
+// lineKey says which lines replace each other.
+type lineKey struct {
+	key, refusal names.Hash
+	old          oldLine // only what names it
+}
+
+func (l line) key() lineKey {
+	k := lineKey{key: l.Key, refusal: l.Refusal}
+	if k == (lineKey{}) {
+		k.old = l.named()
+	}
+	return k
+}
+
+// named returns the fields by which earlier releases tell lines apart.
+func (l oldLine) named() oldLine {
+	if l.Tag == "" {
+		return oldLine{encodedName: l.encodedName, Digest: l.Digest}
+	}
+	return oldLine{encodedName: l.encodedName}
+}
+
+func encodeRecord(rec names.Record) line {
+	n := rec.Name
+	l := line{
+		oldLine: oldLine{Prefixed: rec.Prefixed, Size: rec.Size, Hearsay: !rec.Direct, Runtime: n.Runtime},
+		Key:     rec.Key, Record: savedRecord{encodeName(n), rec.Meaning, rec.Labelled, rec.Assumed},
+	}
+	granted := cmp.Or(rec.PublicAt, rec.Assumed)
+	switch f, d := publicForm(n, rec.Target); {
+	case d == "":
+	case n.Kind == names.Manifest && !cmp.Or(granted, rec.Labelled).IsZero():
+		l.Ref, l.Digest, l.At, l.Granted = n.Ref, d, cmp.Or(granted, rec.Labelled), granted
+	case !granted.IsZero():
+		l.encodedName, l.Digest, l.At = encodeName(n).in(f), d, granted
+	case !n.Model && n.Kind != names.Referrers && !rec.Missing && !rec.LostAt.After(rec.At):
+		l.encodedName, l.Digest, l.At = encodeName(n).in(vouchedForm), d, rec.At
+	}
+	return l
+}
+
+func (l line) decodeRecord() names.Record {
+	rec := names.Record{Key: l.Key, Meaning: l.Record.Meaning, Labelled: l.Record.Labelled, Assumed: l.Record.Assumed}
+	switch {
+	case l.Record.Name != encodedName{}:
+		rec.Name, _ = l.Record.Name.decode()
+	case l.Key != names.Hash{}:
+		return rec
+	case l.Tag == "":
+		rec.Name, rec.Labelled = names.ManifestName(l.Ref, l.Digest), l.At
+		rec.Meaning = names.Means(names.Target{Digest: l.Digest}, l.Granted, true)
+	default:
+		var f form
+		rec.Name, f = l.decode()
+		rec.Meaning = names.Means(decodeTarget(rec.Name, l.Digest), l.At, f != vouchedForm)
+		if f == vouchedForm && l.At.IsZero() { // the registry has lost it
+			rec.At, rec.LostAt = time.Unix(0, 0), time.Unix(1, 0)
+		}
+		l.Hearsay = l.Hearsay || f == vouchedForm
+	}
+	rec.Name.Runtime, rec.Prefixed, rec.Size = l.Runtime, l.Prefixed, l.Size
+	rec.Direct = !l.Hearsay && rec.Name.Kind == names.Tag && !rec.Name.Model
+	return rec
+}
+
+// File is the content of the tags file, which keeps what the resolver knows from one run to the next.
+// One goroutine uses it.
+type File struct {
+	current func() names.Saved
+	clock   lateClock
+	written map[lineKey]line
+}
+
+// ReadFile returns what a tags file has, also with an error. It skips invalid lines. current returns
+// what the file is to have from now on.
+func ReadFile(r io.Reader, current func() names.Saved) (*File, names.Saved, error) {
+	byKey := make(map[lineKey]line)
+	lines := bufio.NewScanner(r)
+	for lines.Scan() {
+		var l line
+		switch err := json.Unmarshal(lines.Bytes(), &l); {
+		case err != nil:
+		case l.Gone:
+			delete(byKey, l.key())
+		default:
+			byKey[l.key()] = l
+		}
+	}
+	s := names.Saved{Refusals: make(map[names.Hash]time.Time)}
+	for _, l := range sorted(slices.Collect(maps.Values(byKey))) {
+		if l.Refusal != (names.Hash{}) {
+			s.Refusals[l.Refusal] = l.At
+		} else if l.Key != (names.Hash{}) || l.Digest != "" {
+			s.Records = append(s.Records, l.decodeRecord())
+		}
+	}
+	addCommits(s.Records)
+	f := &File{current: current, clock: newLateClock(s)}
+	changeTimes(s, f.clock.restored)
+	return f, s, lines.Err()
+}
+
+// addCommits gives the branches of models their commits. Earlier releases saved only the list of
+// files, for the branch and for the commit.
+func addCommits(records []names.Record) {
+	commits := make(map[digest.Digest]string)
+	for _, rec := range records {
+		if rec.Commit != "" && rec.Digest != "" {
+			commits[rec.Digest] = rec.Commit
+		}
+	}
+	for i := range records {
+		if rec := &records[i]; rec.Name.Model && rec.Commit == "" && commits[rec.Digest] != "" {
+			rec.Commit = commits[rec.Digest]
+			rec.Version = rec.Target.Version()
+		}
+	}
+}
+
+// Text returns all lines.
+func (f *File) Text() []byte {
+	f.written = nil
+	return f.Changes()
+}
+
+// Changes returns the lines to append to what Text and Changes have returned so far.
+func (f *File) Changes() (text []byte) {
+	s, before := f.current(), f.written
+	changeTimes(s, f.clock.toSave)
+	f.written = make(map[lineKey]line, len(before))
+	var gone, changed []line
+	write := func(l line) {
+		if f.written[l.key()] = l; before[l.key()] != l {
+			changed = append(changed, l)
+		}
+	}
+	for _, rec := range s.Records {
+		write(encodeRecord(rec))
+	}
+	for key, at := range s.Refusals {
+		write(line{oldLine: oldLine{At: at}, Refusal: key})
+	}
+	for key, old := range before {
+		if now, ok := f.written[key]; !ok || now.named() != old.named() {
+			gone = append(gone, line{oldLine: old.named(), Gone: true, Key: old.Key, Refusal: old.Refusal})
+		}
+	}
+	for _, l := range append(gone, sorted(changed)...) {
+		data, _ := json.Marshal(l) // strings and times always marshal
+		text = append(append(text, data...), '\n')
+	}
+	return text
+}
+
+// sorted puts the oldest lines first, because the resolver forgets records in the order in which it
+// has got them.
+func sorted(lines []line) []line {
+	slices.SortFunc(lines, func(a, b line) int {
+		return cmp.Or(cmp.Or(a.Record.At, a.At).Compare(cmp.Or(b.Record.At, b.At)), bytes.Compare(a.Key[:], b.Key[:]), cmp.Compare(a.Tag, b.Tag))
+	})
+	return lines
+}

@@ -1,0 +1,135 @@
+package tags
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
+)
+
+// Protocol is the libp2p protocol of the questions, which the package comment describes.
+const Protocol = "/meshd/tag/1"
+
+const (
+	maxMessage = 4 << 10 // bytes
+	longestAge = 365 * 24 * time.Hour
+)
+
+// kind says from what a node answers a question. The first releases take each for current.
+type kind string
+
+const (
+	current    kind = ""           // from memory, or else by asking the registry
+	remembered kind = "remembered" // from memory only
+	pinned     kind = "pinned"     // from the pins, after a 404
+	// Only earlier releases are asked these, in vouchedForm:
+	learn kind = "learn" // like current, with the node's own credentials
+	held  kind = "held"  // like remembered
+)
+
+var kinds = map[names.Mode]kind{names.Current: current, names.Remembered: remembered, names.Deleted: pinned}
+
+// question opens a stream.
+type question struct {
+	encodedName
+	MaxAge  int64    `json:"max_age"` // ms
+	Kind    kind     `json:"kind,omitempty"`
+	Mirrors []string `json:"mirrors,omitempty"` // of the node that asks, see Tags.mirrors
+	News    *report  `json:"news,omitempty"`    // if set, the node only tells what it knows
+}
+
+// reply ends a stream.
+type reply struct {
+	// For earlier releases; empty if the node cannot tell:
+	Digest  digest.Digest `json:"digest,omitempty"`
+	Age     int64         `json:"age,omitempty"` // ms since the registry was asked
+	Private bool          `json:"private,omitempty"`
+
+	Report *report `json:"report,omitempty"` // nil only from earlier releases
+	Failed bool    `json:"failed,omitempty"` // the node had to ask the registry, and could not
+
+	asked time.Time // when the question was sent
+}
+
+// report is a names.Report with ages in place of times, so that clocks need not agree.
+type report struct {
+	names.Target
+	Version names.Hash       `json:"version,omitzero"`
+	Ages    map[string]int64 `json:"ages,omitempty"` // in ns, by the keys of timesOf
+	Narrow  bool             `json:"narrow,omitempty"`
+	Vouched bool             `json:"vouched,omitempty"`
+	Pinned  bool             `json:"pinned,omitempty"`
+	Private bool             `json:"private,omitempty"`
+}
+
+func timesOf(r *names.Report) map[string]*time.Time {
+	return map[string]*time.Time{"asked": &r.At, "public": &r.PublicAt, "lost": &r.LostAt, "refused": &r.Refused, "gated": &r.Gated, "closed": &r.Closed}
+}
+
+func encodeReport(r names.Report) *report {
+	out, now := &report{r.Target, r.Version, make(map[string]int64), r.Narrow, r.Vouched, r.Pinned, r.Private}, time.Now()
+	for key, at := range timesOf(&r) {
+		if !at.IsZero() {
+			out.Ages[key] = int64(max(now.Sub(*at), 0))
+		}
+	}
+	return out
+}
+
+var errMessage = errors.New("invalid message about a tag")
+
+// decode checks a report about a name, which was made at about some time.
+func (r *report) decode(n names.Name, made time.Time) (names.Report, error) {
+	out := names.Report{Meaning: names.Meaning{Target: r.Target, Version: r.Version, Narrow: r.Narrow}, Vouched: r.Vouched, Pinned: r.Pinned, Private: r.Private}
+	for key, at := range timesOf(&out) {
+		if age, ok := r.Ages[key]; ok {
+			*at = made.Add(-time.Duration(max(age, 0)))
+		}
+	}
+	if r.Target != (names.Target{}) && (!fits(n, r.Target) || r.Version != r.Target.Version()) {
+		return names.Report{}, errMessage
+	}
+	return out, nil
+}
+
+// fits reports whether a name can have a target. Not even a trusted node chooses what a digest or a
+// commit means.
+func fits(n names.Name, t names.Target) bool {
+	_, invalid := oci.ParseDigest(t.Digest.String())
+	_, aboutReferrers := n.Subject()
+	switch {
+	case t.Missing:
+		return aboutReferrers && t == names.Target{Missing: true}
+	case n.Model:
+		return (t.Digest == "" || invalid == nil) && (t.Commit == "" || oci.IsCommit(t.Commit)) && (t.Commit == n.Tag || !oci.IsCommit(n.Tag))
+	}
+	return invalid == nil && t.Commit == "" && (n.Kind != names.Manifest || t.Digest == n.Digest)
+}
+
+func readMessage(r io.Reader, into any) error {
+	if err := json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(into); err != nil {
+		return fmt.Errorf("%w: %w", errMessage, err)
+	}
+	return nil
+}
+
+// decode checks a question.
+func (q question) decode() (_ names.Question, f form, err error) {
+	out := names.Question{MaxAge: time.Duration(q.MaxAge) * time.Millisecond}
+	if out.Name, f = q.encodedName.decode(); !out.Valid() || out.Kind == names.Blob || q.MaxAge < 0 || q.MaxAge > longestAge.Milliseconds() {
+		return out, f, errMessage
+	}
+	switch {
+	case q.Kind == pinned:
+		out.Mode = names.Deleted
+	case q.Kind == current && f != vouchedForm:
+		out.Mode = names.Current
+	}
+	return out, f, nil
+}

@@ -1,0 +1,166 @@
+package tags
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/mirror/names"
+)
+
+const (
+	pollInterval = 5 * time.Second  // between two looks at the seeds
+	repeatPause  = 10 * time.Second // before the same news is told again
+	maxNews      = 1 << 14          // names that wait, in the inbox and for each node and registry
+	maxOutboxes  = 1024
+)
+
+// news tells the witnesses of each name what this node has heard from the registry, until they have
+// taken it in. A node that becomes a witness is told all names for which it is one.
+type news struct {
+	tags  *Tags
+	woken chan struct{}
+	told  *lru.Cache[names.Name, telling]
+
+	mu       sync.Mutex               // guards inbox, outboxes, and the letters of each outbox
+	inbox    map[names.Name]time.Time // when each name is to be handed to its witnesses
+	outboxes map[address]*outbox      // each has a goroutine, which removes it when it is empty
+	senders  sync.WaitGroup
+}
+
+// telling is the last news about a name.
+type telling struct {
+	gist gist
+	at   time.Time
+}
+
+// gist is what matters of a report.
+type gist struct {
+	version      names.Hash
+	public, lost bool
+}
+
+// witnesses are the nodes among which those of each name are chosen.
+type witnesses struct {
+	trusted, seeds []peer.ID
+	allSeeds       []peer.ID // also those that are not believed
+	at             time.Time
+}
+
+// of returns the witnesses of a name that were none before. A seed that has been away is new.
+func (w witnesses) of(n names.Name, before witnesses) []peer.ID {
+	added := func(now, before []peer.ID) []peer.ID {
+		old := first(askedNodes, n, before)
+		return slices.DeleteFunc(first(askedNodes, n, now), func(id peer.ID) bool { return slices.Contains(old, id) })
+	}
+	return slices.Compact(slices.Sorted(slices.Values(append(added(w.trusted, before.trusted), added(w.seeds, before.seeds)...))))
+}
+
+func newNews(t *Tags) *news {
+	return &news{
+		tags: t, woken: make(chan struct{}, 1), told: lrucache.New[names.Name, telling](maxNews / 4),
+		inbox: make(map[names.Name]time.Time), outboxes: make(map[address]*outbox),
+	}
+}
+
+// Tell implements names.Witnesses.
+func (t *Tags) Tell(n names.Name) {
+	s, rep := t.news, t.cfg.Resolver.Report(n)
+	if !rep.At.IsZero() {
+		t.announce(n)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := telling{gist{rep.Version, !rep.PublicAt.IsZero(), rep.LostAt.After(rep.At)}, time.Now()}
+	last, _ := s.told.Get(n)
+	if _, waits := s.inbox[n]; waits && last.gist == now.gist || !waits && len(s.inbox) >= maxNews {
+		return
+	}
+	if next := last.at.Add(repeatPause); last.gist == now.gist && next.After(now.at) {
+		now.at = next
+	}
+	s.told.Add(n, now)
+	s.inbox[n] = now.at
+	wake(s.woken)
+}
+
+func wake(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// run hands the news to the outboxes of its witnesses, until ctx is done.
+func (s *news) run(ctx context.Context) {
+	defer s.senders.Wait()
+	poll := time.NewTicker(pollInterval)
+	defer poll.Stop()
+	var w witnesses
+	for ctx.Err() == nil {
+		before := w
+		if w = s.lookForWitnesses(ctx, before); !slices.Equal(w.trusted, before.trusted) || !slices.Equal(w.seeds, before.seeds) {
+			s.reconcile(ctx, w, before)
+		}
+		s.mu.Lock()
+		for n, due := range s.inbox {
+			if len(w.trusted)+len(w.seeds) == 0 {
+				break
+			}
+			if time.Until(due) <= 0 {
+				delete(s.inbox, n)
+				s.post(ctx, n, due, w.of(n, witnesses{}))
+			}
+		}
+		s.mu.Unlock()
+		select {
+		case <-ctx.Done():
+		case <-s.woken:
+		case <-poll.C:
+		}
+	}
+}
+
+// lookForWitnesses returns who is trusted now. That may take a look-up in the DNS, so it is done only
+// if the seeds have changed, if there is news, and from time to time.
+func (s *news) lookForWitnesses(ctx context.Context, last witnesses) witnesses {
+	cfg, w := s.tags.cfg, witnesses{at: time.Now()}
+	seeds := cfg.Seeds()
+	for _, p := range seeds {
+		w.allSeeds = append(w.allSeeds, p.ID)
+	}
+	slices.Sort(w.allSeeds)
+	s.mu.Lock()
+	idle := len(s.inbox) == 0
+	s.mu.Unlock()
+	if age := time.Since(last.at); slices.Equal(w.allSeeds, last.allSeeds) && (age < pollInterval || idle && age < names.NewsInterval) {
+		return last
+	}
+	w.trusted, w.seeds = slices.Sorted(slices.Values(cfg.Trusted(ctx))), slices.Sorted(slices.Values(cfg.Believed(ctx, seeds)))
+	return w
+}
+
+// reconcile tells new witnesses what they have missed. News that has not arrived is posted anew.
+func (s *news) reconcile(ctx context.Context, w, before witnesses) {
+	s.mu.Lock()
+	for _, o := range s.outboxes {
+		for n := range o.letters {
+			s.inbox[n] = time.Now()
+		}
+		clear(o.letters)
+	}
+	s.mu.Unlock()
+	for _, rec := range s.tags.cfg.Resolver.Witnessed() {
+		if n := rec.Name; n.Kind != names.Manifest || !rec.At.IsZero() {
+			to := w.of(n, before)
+			s.mu.Lock()
+			s.post(ctx, n, rec.At, to)
+			s.mu.Unlock()
+		}
+	}
+}

@@ -1,0 +1,122 @@
+package tags
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/mirror/names"
+)
+
+const (
+	maxTelling = 16              // names that an outbox tells at the same time
+	firstRetry = 2 * time.Second // doubles each time, up to names.NewsInterval
+)
+
+// address says whom an outbox tells about which registry. So neither a node nor a registry that hangs
+// holds up other news.
+type address struct {
+	to       peer.ID
+	registry string
+}
+
+// outbox has the names that a witness has yet to take in.
+type outbox struct {
+	address
+	letters map[names.Name]*letter
+	woken   chan struct{}
+}
+
+type letter struct {
+	name     names.Name
+	at, due  time.Time // of the news; of the next try
+	failures int
+}
+
+// post puts a name into the outboxes of some nodes. The caller holds s.mu.
+func (s *news) post(ctx context.Context, n names.Name, at time.Time, to []peer.ID) {
+	for _, id := range to {
+		o := s.outboxes[address{id, n.Registry}]
+		if o == nil && len(s.outboxes) < maxOutboxes {
+			o = &outbox{address{id, n.Registry}, make(map[names.Name]*letter), make(chan struct{}, 1)}
+			s.outboxes[o.address] = o
+			s.senders.Go(func() { s.sendAll(ctx, o) })
+		}
+		if o != nil && len(o.letters) < maxNews {
+			o.letters[n] = &letter{name: n, at: at}
+			wake(o.woken)
+		}
+	}
+}
+
+// sendAll sends the letters of an outbox, the newest first, until it is empty. If a whole round fails,
+// the other letters wait as long as the failed ones, unless there is more news.
+func (s *news) sendAll(ctx context.Context, o *outbox) {
+	for failedRounds := 0; ctx.Err() == nil; {
+		round, wait, ok := s.nextRound(o)
+		switch {
+		case !ok:
+			return
+		case len(round) == 0:
+		case s.send(ctx, o, round):
+			failedRounds, wait = 0, 0
+		default:
+			failedRounds++
+			wait = retryPause(failedRounds)
+		}
+		select {
+		case <-ctx.Done():
+		case <-o.woken:
+		case <-time.After(wait):
+		}
+	}
+}
+
+func retryPause(failures int) time.Duration {
+	return min(firstRetry<<min(failures-1, 10), names.NewsInterval)
+}
+
+// nextRound returns the letters to send now, or how long to wait for one. If the outbox is empty, it
+// is removed and ok is false.
+func (s *news) nextRound(o *outbox) (round []*letter, wait time.Duration, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(o.letters) == 0 {
+		delete(s.outboxes, o.address)
+		return nil, 0, false
+	}
+	wait = names.NewsInterval
+	for _, l := range o.letters {
+		if left := time.Until(l.due); left > 0 {
+			wait = min(wait, left)
+		} else {
+			round = append(round, l)
+		}
+	}
+	slices.SortFunc(round, func(a, b *letter) int { return cmp.Or(cmp.Compare(a.failures, b.failures), b.at.Compare(a.at)) })
+	return round[:min(len(round), maxTelling)], wait, true
+}
+
+// send sends some letters at once, and reports whether any has arrived.
+func (s *news) send(ctx context.Context, o *outbox, round []*letter) (arrived bool) {
+	var all sync.WaitGroup
+	for _, l := range round {
+		all.Go(func() {
+			err := s.tags.tellPeer(ctx, o.to, l.name)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if err != nil {
+				l.failures++
+				l.due = time.Now().Add(retryPause(l.failures))
+			} else if arrived = true; o.letters[l.name] == l { // else there is newer news
+				delete(o.letters, l.name)
+			}
+		})
+	}
+	all.Wait()
+	return arrived
+}
