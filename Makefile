@@ -6,6 +6,7 @@ LDFLAGS := -s -w -X main.version=$(VERSION)
 FUZZTIME ?= 20s
 CHAOS_TIME ?= 5m
 CHAOS_SEED ?= new
+HISTORIES ?= 10000
 WORLDS ?= 300
 CHAOS_TESTS ?= TestChaos|TestWorlds|TestLiars|TestMixedDay|TestGiantHasLargestPiecesAndItsDigest
 BENCH ?= .
@@ -22,7 +23,7 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build release demo sim-goals lab quick test unit race fuzz e2e kube chaos worlds bench lint vuln tidy generate check clean
+.PHONY: help build release demo sim-goals lab quick test unit race fuzz e2e kube chaos worlds histories bench lint vuln tidy generate check clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -86,6 +87,9 @@ chaos: ## Random faults and a mixed day for CHAOS_TIME (5m), liars of every kind
 worlds: ## Compare pulls with direct ones in WORLDS (300) worlds, from the seed CHAOS_SEED on (docs/dev/testing.md)
 	@.ci/install
 	MESHD_WORLDS=$(WORLDS) MESHD_CHAOS_SEED=$(CHAOS_SEED) $(GO) test -vet=off -count=1 -timeout 3h ./e2e/worlds
+
+histories: ## Check who gets what in HISTORIES (10000) histories, from the seed CHAOS_SEED on (docs/dev/testing.md)
+	$(GO) test -vet=off -count=1 -timeout 3h -run '^TestHistories$$' ./e2e/histories -rapid.checks $(HISTORIES) -rapid.seed $(CHAOS_SEED:new=0)
 
 bench: ## Measure speed, CPU and memory beside curl, nginx and a Go file server; prints tables (docs/dev/performance.md)
 	@.ci/install bench

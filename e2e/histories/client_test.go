@@ -1,0 +1,123 @@
+package histories
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// client pulls through a node, and never turns to the registry.
+type client struct {
+	request
+	via http.RoundTripper
+	// eager means that it gets a token first, as docker does. containerd waits for a challenge.
+	eager bool
+	token string
+}
+
+func basic(password string) string {
+	if password == "" {
+		return ""
+	}
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte("user:"+password))
+}
+
+// authorization returns the header with which the registry or the hub takes a password.
+func authorization(repository, password string) string {
+	if repository == model && password != "" {
+		return "Bearer " + password
+	}
+	return basic(password)
+}
+
+func (c *client) send(method, path, authorization string) (*http.Response, []byte, error) {
+	q, _ := http.NewRequest(method, "http://node"+path, nil)
+	q.Header.Set("User-Agent", map[bool]string{true: "docker/29", false: "containerd/2"}[c.eager])
+	if authorization != "" {
+		q.Header.Set("Authorization", authorization)
+	}
+	resp, err := c.via.RoundTrip(q)
+	if err != nil {
+		return &http.Response{}, nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s %s: %d %.200s", method, path, resp.StatusCode, body)
+	}
+	return resp, body, err
+}
+
+func (c *client) ask(method, path string) (*http.Response, []byte, error) {
+	path = "/v2/" + c.repository + "/" + path + "?ns=" + registryHost
+	if c.token == "" && !c.eager {
+		if resp, body, err := c.send(method, path, ""); resp.StatusCode != http.StatusUnauthorized {
+			return resp, body, err
+		}
+	}
+	if c.token == "" {
+		var got struct{ Token string }
+		_, body, _ := c.send(http.MethodGet, "/v2/token?ns="+registryHost+"&scope=repository:"+c.repository+":pull", basic(c.password))
+		_ = json.Unmarshal(body, &got) // without a token, the next request fails
+		c.token = "Bearer " + got.Token
+	}
+	return c.send(method, path, c.token)
+}
+
+// pull returns the version that the node has named, and an error unless the client has got all that it
+// wanted of it.
+func (c *client) pull(whole bool) (version string, err error) {
+	switch {
+	case c.repository == model:
+		return c.pullModel(whole)
+	case strings.HasPrefix(c.reference, "referrers/"):
+		_, list, err := c.ask(http.MethodGet, c.reference)
+		if err != nil {
+			return "", err
+		}
+		return digest.FromBytes(list).String(), nil
+	}
+	resp, _, err := c.ask(http.MethodHead, "manifests/"+c.reference)
+	if err != nil {
+		return "", err
+	}
+	version = resp.Header.Get("Docker-Content-Digest")
+	return version, c.get(oci.Part{Digest: digest.Digest(version), Manifest: true}, whole)
+}
+
+func (c *client) get(p oci.Part, whole bool) error {
+	_, data, err := c.ask(http.MethodGet, map[bool]string{true: "manifests/", false: "blobs/"}[p.Manifest]+p.Digest.String())
+	if err == nil && !oci.Matches(p.Digest, data) {
+		panic("wrong bytes for " + p.Digest)
+	}
+	for _, part := range oci.Parts(data) {
+		if err == nil && whole {
+			err = c.get(part, whole)
+		}
+	}
+	return err
+}
+
+func (c *client) pullModel(whole bool) (commit string, err error) {
+	var info struct{ SHA string }
+	auth := authorization(model, c.password)
+	_, body, err := c.send(http.MethodGet, "/api/models/"+model+"/revision/"+c.reference, auth)
+	if err = cmp.Or(err, json.Unmarshal(body, &info)); err != nil || !whole {
+		return info.SHA, err
+	}
+	if _, _, err = c.send(http.MethodGet, "/api/models/"+model+"/tree/"+info.SHA+"?recursive=true", auth); err != nil {
+		return info.SHA, err
+	}
+	if _, body, err = c.send(http.MethodGet, "/"+model+"/resolve/"+info.SHA+"/"+modelFile, auth); err == nil && string(body) != info.SHA {
+		panic("wrong bytes for " + info.SHA)
+	}
+	return info.SHA, err
+}

@@ -1,0 +1,257 @@
+package histories
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/gateway"
+	"github.com/meshd-project/meshd/mirror/hub"
+	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/send"
+	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/seed/preheat"
+)
+
+// In memory, a process stands in for the store and the exchange: it finds a name on the disk of any
+// running node, or else reads it from the registry.
+
+var errNowhere = errors.New("no node has it")
+
+func privateName(d digest.Digest) digest.Digest { return digest.FromString("private " + d.String()) }
+
+func (d *disk) read(name digest.Digest) ([]byte, bool) {
+	stored, _ := d.blobs.Load(name)
+	data, ok := stored.([]byte)
+	return data, ok
+}
+
+func (c *inMemory) read(name digest.Digest) ([]byte, bool) {
+	for p := range c.processes {
+		if data, ok := p.read(name); ok {
+			return data, true
+		}
+	}
+	return nil, false
+}
+
+// find gets what a want names. fromOrigin reads it from the registry.
+func (p *process) find(w names.Want, fromOrigin func() (*http.Response, error)) ([]byte, error) {
+	candidates := []digest.Digest{w.Digest}
+	if _, here := p.read(w.Digest); !here && w.IsPrivate() {
+		if candidates[0] = privateName(w.Digest); w.OrPublic {
+			candidates = append(candidates, w.Digest)
+		}
+	}
+	for _, name := range candidates {
+		if data, ok := p.cluster.read(name); ok {
+			p.blobs.Store(name, data)
+			return data, nil
+		}
+	}
+	if w.Registry == "" || w.FromPeers {
+		return nil, errNowhere
+	}
+	resp, err := fromOrigin()
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	data, err := io.ReadAll(resp.Body)
+	p.blobs.Store(candidates[0], data)
+	return data, err
+}
+
+func (p *process) findPart(ctx context.Context, w names.Want, kind string) ([]byte, error) {
+	return p.find(w, func() (*http.Response, error) {
+		return p.client.Do(ctx, origin.Request{Ref: w.Ref, Path: kind + w.Digest.String(), Authorization: w.Authorization})
+	})
+}
+
+// names.Disk and names.Content:
+
+func (p *process) Get(d digest.Digest) (string, []byte, bool) {
+	data, ok := p.read(d)
+	return "", data, ok
+}
+
+func (p *process) Put(d digest.Digest, _ string, data []byte) error {
+	p.blobs.Store(d, data)
+	return nil
+}
+
+func (p *process) PutPrivate(_ oci.Ref, d digest.Digest, _ string, data []byte) error {
+	return p.Put(privateName(d), "", data)
+}
+
+func (p *process) AnyConnected(context.Context) bool {
+	return len(slices.Collect(p.cluster.processes)) > 1
+}
+
+func (p *process) Manifest(ctx context.Context, w names.Want) ([]byte, error) {
+	return p.findPart(ctx, w, "manifests/")
+}
+
+func (p *process) Publish(ctx context.Context, ref oci.Ref, d digest.Digest) (err error) {
+	if _, ok := p.read(privateName(d)); ok {
+		if _, err = p.findPart(ctx, names.Want{Ref: ref, Digest: d}, "blobs/"); err == nil {
+			p.blobs.Delete(privateName(d))
+		}
+	}
+	return err
+}
+
+// mirror.Blobs and hub.Files:
+
+type blob []byte
+
+func (b blob) Size() int64 { return int64(len(b)) }
+func (blob) Close() error  { return nil }
+
+func (b blob) WriteRange(_ context.Context, w io.Writer, _, _ int64) error {
+	_, err := w.Write(b)
+	return err
+}
+
+func (p *process) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, error) {
+	data, err := p.findPart(ctx, w.Want, "blobs/")
+	return blob(data), err
+}
+
+func (p *process) Stat(d digest.Digest) (int64, bool) {
+	data, ok := p.read(d)
+	return int64(len(data)), ok
+}
+
+func (*process) Expects(context.Context, mirror.BlobWant) bool { return false }
+func (*process) Joined() bool                                  { return true }
+
+func (*process) HubName(f hub.File, private bool) digest.Digest {
+	if private {
+		return privateName(digest.FromString(f.Git))
+	}
+	return digest.FromString(f.Git)
+}
+
+func (p *process) HubFile(f hub.File, a hub.Access) (gateway.File, error) {
+	return hubFile{p, f, a}, nil
+}
+
+type hubFile struct {
+	at *process
+	hub.File
+	hub.Access
+}
+
+func (f hubFile) Info() gateway.Info     { return gateway.Info{Tag: f.Git, Size: f.Size} }
+func (hubFile) Waiting() gateway.Waiting { return gateway.Waiting{} }
+
+func (f hubFile) Open(context.Context, int64, int64) (send.Content, error) {
+	w := names.Want{Ref: oci.ModelRef(model), Digest: f.at.HubName(f.File, false), OrPublic: f.OrPublic}
+	if f.Private {
+		w.Authorization, w.FromPeers = f.Authorization, f.FromPeers
+	}
+	data, err := f.at.find(w, func() (*http.Response, error) {
+		q := httptest.NewRequest(http.MethodGet, f.Path, nil)
+		q.Header.Set("Authorization", w.Authorization)
+		resp, _ := f.at.transport.RoundTrip(q)
+		if resp.StatusCode == http.StatusTooManyRequests {
+			q.Header.Set("Authorization", f.Authorization)
+			resp, _ = f.at.transport.RoundTrip(q)
+		}
+		if resp.StatusCode != http.StatusOK {
+			return nil, &gateway.Error{Status: resp.StatusCode, Err: errNowhere, Origin: &gateway.Answer{Status: resp.StatusCode, Header: resp.Header}}
+		}
+		return resp, nil
+	})
+	return blob(data), err
+}
+
+// names.Pins:
+
+func (p *process) List() (all []names.Pin) {
+	for _, pin := range p.pins.Range {
+		all = append(all, pin.(names.Pin))
+	}
+	return all
+}
+
+func (p *process) Save(pins []names.Pin) error {
+	for _, pin := range pins {
+		p.pins.Store(pin.Image, pin)
+	}
+	return nil
+}
+
+// contentsOf lists the parts of an image, whose manifests lookUp returns.
+func contentsOf(i oci.Image, lookUp func(context.Context, oci.Image) (names.Document, error)) (preheat.Contents, error) {
+	return preheat.ContentsOf(context.Background(), i, []string{preheat.HostPlatform()}, func(ctx context.Context, i oci.Image) (preheat.Document, error) {
+		doc, err := lookUp(ctx, i)
+		return preheat.Document{Digest: doc.Digest, MediaType: doc.MediaType, Data: doc.Data}, err
+	})
+}
+
+// fetch makes the calls of a preheat or a pin.
+func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
+	p, ctx := c.running[node].Load(), context.Background()
+	r := p.mirror.Names()
+	auth, _ := r.Authorization(ctx, i.Ref)
+	parts, err := contentsOf(i, func(ctx context.Context, i oci.Image) (names.Document, error) { return r.Lookup(ctx, i, auth) })
+	if err != nil {
+		return err
+	}
+	made := names.Pin{Image: i, Private: !r.Public(ctx, i, auth, parts.Digest, parts.Layers[0].Digest), PinNote: r.NoteFor(i, parts.Digest)}
+	for _, d := range parts.Documents {
+		if made.Parts = append(made.Parts, d.Digest); !made.Private {
+			p.blobs.Store(d.Digest, d.Data)
+		} else if pin {
+			p.blobs.Store(privateName(d.Digest), d.Data)
+		}
+	}
+	if pin {
+		p.pins.Store(i, made)
+		r.PinsChanged()
+	}
+	if !made.Private && !i.Model {
+		auth = ""
+	}
+	for _, l := range parts.Layers {
+		if files, _ := p.hub.Layer(i.Repository, l.Digest, auth); i.Model {
+			_, err = files[0].Open(ctx, 0, -1)
+		} else {
+			_, err = p.findPart(ctx, names.Want{Ref: i.Ref, Digest: l.Digest, Authorization: auth}, "blobs/")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	i.Digest = parts.Digest
+	r.Fetching(ctx, i, made.Private, auth)
+	return nil
+}
+
+// doctor makes the calls of meshd doctor --outage.
+func (c *inMemory) doctor(node int, i oci.Image, password string) bool {
+	p := c.running[node].Load()
+	drill := p.mirror.Names().NewDrill(names.Caller{Ref: i.Ref, Auth: authorization(strings.TrimPrefix(i.Repository, "models/"), password)})
+	defer drill.Close()
+	parts, err := contentsOf(i, drill.Manifest)
+	for _, l := range parts.Layers {
+		_, here := p.read(l.Digest)
+		if !slices.ContainsFunc(drill.Blob(context.Background(), l.Digest, privateName(l.Digest), here), func(name digest.Digest) bool {
+			_, ok := c.read(name)
+			return ok
+		}) {
+			return false
+		}
+	}
+	return err == nil
+}

@@ -1,0 +1,301 @@
+package histories
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+	"pgregory.net/rapid"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+const (
+	nodes = 3
+	seed  = 0 // the node that all trust
+
+	operatorPassword = "operator" // of all nodes
+)
+
+var repositories = []string{"app", "lib", model}
+
+// cluster is the nodes under test.
+type cluster interface {
+	start(node int)
+	stop(node int, kill bool)
+	wipe(node int) // replaces a stopped node by one with an empty disk
+	setDNS(works bool)
+	via(node int) http.RoundTripper
+	fetch(node int, i oci.Image, pin bool) error // a preheat on this node
+	doctor(node int, i oci.Image, password string) bool
+	// settle lets the nodes finish what they are doing, and their short-lived caches expire.
+	settle()
+	// wait lets time pass, and returns false if it cannot.
+	wait(time.Duration) bool
+}
+
+// step is an event of a history. Each action uses the fields that it needs.
+type step struct {
+	Action     string
+	Node       int
+	Repository string
+	Choice     int // among tags, versions, and so on
+	Password   int // none, the current one, the one before
+	Eager      bool
+	Killed     bool // the node is killed at once afterwards, and starts again
+}
+
+// actions has each action as often as it should be drawn.
+var actions = strings.Fields(`pull pull pull pull pull outage outage outage digest digest manifest referrers referrers push push sign
+	rollback delete private private revoke health recover recover restart stop replace dns pin pin preheat wait`)
+
+// steps draws the steps of a history, most of which are about one repository. rapid prefers small
+// numbers, so they only seed the choices.
+func steps(favourite string) *rapid.Generator[step] {
+	return rapid.Map(rapid.Uint64(), func(n uint64) step {
+		r := rand.New(rand.NewPCG(n, 0))
+		where := append([]string{favourite, favourite, favourite, favourite}, repositories...)
+		return step{actions[r.IntN(len(actions))], r.IntN(nodes), where[r.IntN(len(where))], r.IntN(12), r.IntN(5) / 2, r.IntN(2) == 0, r.IntN(10) == 0}
+	})
+}
+
+// history plays steps, and checks each outcome. It holds registry.mu except while nodes are at work.
+type history struct {
+	t rapid.TB
+	*registry
+	cluster    cluster
+	generation int // of the clients' password
+}
+
+func newHistory(t rapid.TB, r *registry, c cluster) *history {
+	h := &history{t: t, registry: r, cluster: c, generation: 1}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.passwords[operatorPassword], h.passwords[h.password(1)] = true, true
+	for _, repository := range repositories {
+		h.push(name{repository, "main"})
+	}
+	for node := range nodes {
+		h.start(node)
+	}
+	return h
+}
+
+func (h *history) password(choice int) string {
+	if choice == 0 {
+		return ""
+	}
+	return fmt.Sprint("secret", h.generation+1-choice)
+}
+
+// atWork calls f while the registry can respond.
+func (h *history) atWork(f func()) {
+	h.mu.Unlock()
+	defer h.mu.Lock()
+	f()
+}
+
+func (h *history) start(node int) {
+	if !h.spec.running[node] {
+		h.spec.running[node], h.spec.started[node] = true, len(h.spec.responses)
+		h.atWork(func() { h.cluster.start(node) })
+	}
+}
+
+func (h *history) stop(node int, kill bool) {
+	if h.spec.running[node] {
+		h.atWork(func() { h.cluster.stop(node, kill) })
+		h.spec.running[node] = false
+	}
+}
+
+func (h *history) play(s step) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	repo, tag := h.repositories[s.Repository], name{s.Repository, []string{"main", "main", "main", "other"}[s.Choice%4]}
+	version := name{s.Repository, repo.pushed[max(0, len(repo.pushed)-1-s.Choice/8)]}
+	list := name{s.Repository, "referrers/" + version.reference}
+	byDigest := version
+	if s.Repository == model {
+		byDigest, list = tag, tag
+	}
+	switch s.Action {
+	case "pull", "manifest":
+		h.pull(s, tag)
+	case "digest":
+		h.pull(s, byDigest)
+	case "referrers":
+		h.pull(s, list)
+	case "outage": // a short one
+		before := h.health
+		h.health = []health{broken, broken, limitsEverything}[s.Choice%3]
+		for _, n := range slices.Compact([]name{tag, byDigest, list}) {
+			h.pull(s, n)
+		}
+		h.health = before
+	case "pin", "preheat":
+		h.fetch(s.Node*(s.Choice%2), tag, s.Action == "pin", s.Killed)
+	case "push":
+		h.push(tag)
+	case "sign":
+		h.sign(version)
+	case "rollback":
+		repo.versions[tag.reference], repo.versions[version.reference] = version.reference, version.reference
+	case "delete":
+		gone := repo.versions[tag.reference]
+		maps.DeleteFunc(repo.versions, func(reference, v string) bool { return reference == tag.reference || s.Eager && v == gone })
+	case "private":
+		repo.private = !repo.private
+	case "revoke":
+		delete(h.passwords, h.password(1))
+		h.generation++
+		h.passwords[h.password(1)] = true
+	default:
+		h.disturb(s)
+	}
+	h.atWork(h.cluster.settle)
+}
+
+// disturb plays the steps that are about no repository.
+func (h *history) disturb(s step) {
+	switch s.Action {
+	case "health":
+		h.health = []health{limitsAnonymous, limitsAnonymous, limitsEverything, broken}[s.Choice%4]
+	case "recover":
+		h.health = well
+		h.start(seed)
+	case "stop":
+		h.stop(s.Node, s.Eager)
+	case "restart":
+		h.stop(s.Node, s.Eager)
+		h.start(s.Node)
+	case "replace":
+		h.stop(s.Node, true)
+		h.cluster.setDNS(true) // or the nodes could not know whom to trust
+		h.cluster.wipe(s.Node)
+		h.spec.born[s.Node] = len(h.spec.responses)
+		h.spec.held = slices.DeleteFunc(h.spec.held, func(x held) bool { return x.node == s.Node })
+		for node := range nodes {
+			h.start(node)
+		}
+	case "dns":
+		h.cluster.setDNS(false)
+	case "wait":
+		waited := false
+		h.atWork(func() {
+			waited = h.cluster.wait([]time.Duration{stalePrivate, stalePrivate, stalePrivate, stale}[s.Choice%4])
+		})
+		if missed := h.spec.overdue(); waited && h.health == well && missed != "" {
+			h.fail("%s", missed)
+		}
+	}
+}
+
+func (n name) image() oci.Image {
+	switch ref := (oci.Ref{Registry: registryHost, Repository: n.repository}); {
+	case n.repository == model:
+		return oci.Image{Ref: oci.ModelRef("models/" + model), Tag: n.reference}
+	case n.isDigest():
+		return oci.Image{Ref: ref, Digest: digest.Digest(n.reference)}
+	default:
+		return oci.Image{Ref: ref, Tag: n.reference}
+	}
+}
+
+// fetch pins or preheats a tag, if the registry responds.
+func (h *history) fetch(node int, n name, pin, killed bool) {
+	status, version := h.decide(operatorPassword, n)
+	if isOutage(status) {
+		return
+	}
+	h.start(node)
+	var err error
+	if h.atWork(func() { err = h.cluster.fetch(node, n.image(), pin) }); (err == nil) != (version != "") {
+		h.fail("node %d fetches %v: %v, but the registry says %d", node, n, err, status)
+	}
+	if err == nil {
+		q := request{node, operatorPassword, n}
+		for i := range h.spec.held {
+			h.spec.held[i].pinned = h.spec.held[i].pinned && (!pin || h.spec.held[i].request != q)
+		}
+		anonymous, _ := h.decide("", n)
+		h.spec.held = append(h.spec.held, held{q, version, anonymous == http.StatusOK, false, pin, len(h.spec.responses)})
+	}
+	if killed {
+		h.stop(node, true)
+		h.start(node)
+	}
+}
+
+// direct returns the registry's response to a client.
+func (h *history) direct(c client) (status int, version string) {
+	status, version = h.decide("", c.name)
+	switch withPassword, v := h.decide(c.password, c.name); {
+	case c.repository == model:
+		return withPassword, v
+	case status == http.StatusOK, isOutage(status) && withPassword == http.StatusUnauthorized:
+		return status, version // a useless password is no worse than none
+	case c.eager, status == http.StatusUnauthorized, status == http.StatusTooManyRequests:
+		return withPassword, v
+	}
+	return status, version
+}
+
+func (h *history) pull(s step, n name) {
+	h.start(s.Node)
+	c := client{request: request{s.Node, h.password(s.Password), n}, via: h.cluster.via(s.Node), eager: s.Eager}
+	status, want := h.direct(c)
+	whole, limited := s.Action != "manifest", h.health != broken
+	asksDoctor := whole && !limited && !strings.HasPrefix(n.reference, "referrers/")
+	var promised bool
+	var got string
+	var err error
+	h.atWork(func() {
+		promised = asksDoctor && h.cluster.doctor(s.Node, n.image(), c.password)
+		got, err = c.pull(whole)
+	})
+	if h.health != well {
+		h.lastFailure = time.Now()
+	}
+	what := fmt.Sprintf("%+v gets %.15q (%v) while the registry is %s", c.request, got, err, h.health)
+	switch {
+	case isOutage(status):
+		if why := h.spec.mustNotGet(c.request, got, limited); got != "" && why != "" {
+			h.fail("%s: %s", what, why)
+		}
+		if want := h.spec.mustGet(c.request, limited); want != "" && (got != want || err != nil) {
+			h.fail("%s, but must get %.15s", what, want)
+		}
+		if asksDoctor && promised != (err == nil) {
+			h.fail("%s, but doctor has said %t", what, promised)
+		}
+	case got != "" && status != http.StatusOK && h.mayOutliveDeletion(n, got):
+	case got != want || want != "" && err != nil:
+		h.fail("%s, which says %d %.15s", what, status, want)
+	case err == nil && whole:
+		h.spec.held = append(h.spec.held, held{c.request, got, c.password == "", h.repositories[n.repository].private, false, len(h.spec.responses)})
+	}
+	if s.Killed {
+		h.stop(s.Node, true)
+		h.start(s.Node)
+	}
+}
+
+// mayOutliveDeletion reports whether vouch lets clients have a version that the registry does not give.
+func (h *history) mayOutliveDeletion(n name, version string) bool {
+	status, _ := h.decide(operatorPassword, n)
+	return h.spec.vouch && status == http.StatusNotFound && h.spec.isPinned(n, version)
+}
+
+func (h *history) fail(format string, args ...any) {
+	h.t.Helper()
+	for _, r := range h.spec.responses {
+		h.t.Logf("%s node %d %q %s %.20s: %d %.15s", r.at.Format(time.TimeOnly), r.node, r.password, r.repository, r.reference, r.status, r.version)
+	}
+	h.t.Fatalf(format, args...)
+}

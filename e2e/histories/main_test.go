@@ -1,0 +1,34 @@
+package histories
+
+import (
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"testing"
+
+	logging "github.com/ipfs/go-log/v2"
+
+	"github.com/meshd-project/meshd/e2e/harness"
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+var vouchForAll = []string{registryHost + "/*", oci.ModelHub + "/*"}
+
+// TestMain makes rapid play the same histories each time, unless its flags say otherwise.
+func TestMain(m *testing.M) {
+	if err := errors.Join(flag.Set("rapid.seed", "1"), flag.Set("rapid.checks", "500"), flag.Set("rapid.nofailfile", "true")); err != nil {
+		panic(err)
+	}
+	logging.SetAllLoggers(logging.LevelFatal)
+	debug.SetGCPercent(1000) // the heap is tiny
+	harness.Main(m)
+}
+
+// secretFile returns the path of a new file with a secret.
+func secretFile(t *testing.T, secret string) string {
+	path := filepath.Join(t.TempDir(), "secret")
+	harness.Must(t, os.WriteFile(path, []byte(secret), 0o600))
+	return path
+}

@@ -1,0 +1,128 @@
+package histories
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/meshd-project/meshd/e2e/harness"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/node/config"
+)
+
+// TestHistoriesOfProcesses plays a few histories with the real program, so that its wiring is covered.
+// It leaves out the steps that need a fake clock or a name server.
+func TestHistoriesOfProcesses(t *testing.T) {
+	harness.SkipIfShort(t)
+	first := int(harness.Seed(t) % (1 << 30))
+	for n := first; n < first+4; n++ {
+		t.Run(fmt.Sprint("seed ", n), func(t *testing.T) {
+			t.Parallel()
+			r := newRegistry([]int{401, 403, 404}[n%3])
+			r.spec.vouch = n%2 == 0
+			h, next := newHistory(t, r, startProcesses(t, r)), steps([]string{"app", "app", model, model}[n%4])
+			for i := range 20 {
+				s := next.Example(n*100 + i)
+				t.Logf("%+v", s)
+				h.play(s)
+			}
+		})
+	}
+}
+
+// processes implements cluster.
+type processes struct {
+	*harness.Mesh
+	t        *testing.T
+	registry *registry
+}
+
+func startProcesses(t *testing.T, r *registry) *processes {
+	c := &processes{harness.PrepareMesh(t, "--access-ttl", "100ms", "--refusal-ttl", "0s"), t, r}
+	if r.spec.vouch {
+		c.Flags = append(c.Flags, "--vouch", vouchForAll[0], "--vouch", vouchForAll[1])
+	}
+	credentials, token, urls := secretFile(t, "user:"+operatorPassword), secretFile(t, operatorPassword), []string{}
+	for node := range nodes {
+		s := httptest.NewServer(r.handlerFor(node, "http"))
+		t.Cleanup(s.Close)
+		urls = append(urls, s.URL)
+	}
+	c.FlagsOf = func(n *harness.Node) []string {
+		at := "=" + urls[slices.Index(c.Nodes, n)] + ",credentials="
+		return []string{"--registry", registryHost + at + credentials, "--registry", oci.ModelHub + at + token}
+	}
+	c.Start(t, harness.SeedIn("one"), harness.NodeIn("one"), harness.NodeIn("one"))
+	return c
+}
+
+func (c *processes) start(node int) {
+	if n := c.Nodes[node]; !n.Running() {
+		n.Start(c.t)
+	}
+	running := harness.Mesh{Nodes: slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return !n.Running() })}
+	if c.Nodes[seed].Running() {
+		running.WaitJoined(c.t)
+	}
+}
+
+func (c *processes) stop(node int, kill bool) {
+	if c.settle(); kill {
+		c.Nodes[node].Kill()
+	} else {
+		harness.Must(c.t, c.Nodes[node].Terminate(c.t, time.Minute))
+	}
+}
+
+// wipe keeps the identity, by which the other nodes name their seed.
+func (c *processes) wipe(node int) {
+	for _, name := range []string{config.BlobDir, config.TagsFile, config.PinsFile, config.PreheatDir} {
+		harness.Must(c.t, os.RemoveAll(filepath.Join(c.Nodes[node].Dir, name)))
+	}
+}
+
+func (*processes) setDNS(bool)             {}
+func (*processes) wait(time.Duration) bool { return false }
+
+// settle waits until the nodes have stopped asking the registry, and would ask it again after an outage.
+func (c *processes) settle() {
+	r := c.registry
+	for quiet := false; !quiet; <-time.After(50 * time.Millisecond) {
+		r.mu.Lock()
+		quiet = time.Since(r.lastRequest) > 500*time.Millisecond && time.Since(r.lastFailure) > names.OutageTTL
+		r.mu.Unlock()
+	}
+}
+
+func (c *processes) via(node int) http.RoundTripper {
+	return &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, c.Nodes[node].Mirror())
+	}}
+}
+
+func (c *processes) fetch(node int, i oci.Image, pin bool) error {
+	if pin {
+		if _, err := c.Nodes[node].Run(c.t, "pin", i.String()); err != nil {
+			return err
+		}
+	}
+	_, err := c.Nodes[node].Run(c.t, "preheat", i.String(), "--scope", "here", "--wait")
+	return err
+}
+
+func (c *processes) doctor(node int, i oci.Image, password string) bool {
+	args := []string{"doctor", "--outage", i.String()}
+	if password != "" {
+		args = append(args, "--credentials", secretFile(c.t, map[bool]string{false: "user:"}[i.Model]+password))
+	}
+	_, err := c.Nodes[node].Run(c.t, args...)
+	return err == nil
+}

@@ -1,0 +1,202 @@
+package histories
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/hub"
+)
+
+const (
+	registryHost = "lab.test"
+	model        = "org/model" // the only repository at the hub
+	modelFile    = "weights"
+)
+
+// health says how the registry and the hub are.
+type health string
+
+const (
+	well             health = "well"
+	limitsAnonymous  health = "limits anonymous requests"
+	limitsEverything health = "limits all requests"
+	broken           health = "broken"
+)
+
+// repository is one of the registry or the hub.
+type repository struct {
+	private  bool
+	versions map[string]string // by reference
+	pushed   []string          // all versions so far, the deleted ones too
+}
+
+// registry is a registry with a token server, and a hub. It notes its responses in a spec.
+type registry struct {
+	mu           sync.Mutex // guards all fields
+	spec         spec
+	health       health
+	refusal      int // the status for strangers
+	passwords    map[string]bool
+	repositories map[string]*repository
+	content      map[string][]byte // by digest or commit
+	lastRequest  time.Time
+	lastFailure  time.Time // the end of the last pull that has met an outage or a limit
+}
+
+func newRegistry(refusal int) *registry {
+	r := &registry{health: well, refusal: refusal, passwords: map[string]bool{}, repositories: map[string]*repository{}, content: map[string][]byte{}}
+	for _, name := range repositories {
+		r.repositories[name] = &repository{versions: map[string]string{}}
+	}
+	return r
+}
+
+func (r *registry) add(mediaType string, v any) v1.Descriptor {
+	data, _ := json.Marshal(v)
+	d := digest.FromBytes(data)
+	r.content[d.String()] = data
+	return v1.Descriptor{MediaType: mediaType, Digest: d, Size: int64(len(data))}
+}
+
+// push moves a tag to a new version. All images have the same base layer, and every other one has an
+// index.
+func (r *registry) push(n name) {
+	repo, unique := r.repositories[n.repository], len(r.content)
+	var version string
+	if n.repository == model {
+		version = hub.GitName(fmt.Append(nil, unique))
+		r.content[version] = []byte(version)
+	} else {
+		config := r.add(v1.MediaTypeImageConfig, map[string]int{"n": unique})
+		image := r.add(v1.MediaTypeImageManifest, oci.Manifest{
+			SchemaVersion: 2, MediaType: v1.MediaTypeImageManifest, Config: &config, Layers: []v1.Descriptor{r.add(v1.MediaTypeImageLayer, "base")},
+		})
+		if len(repo.pushed)%2 == 1 {
+			repo.versions[image.Digest.String()] = image.Digest.String()
+			image.Platform = &v1.Platform{OS: "linux", Architecture: runtime.GOARCH}
+			image = r.add(v1.MediaTypeImageIndex, oci.Manifest{SchemaVersion: 2, MediaType: v1.MediaTypeImageIndex, Manifests: []v1.Descriptor{image}})
+		}
+		version = image.Digest.String()
+		r.sign(name{n.repository, version})
+	}
+	repo.versions[n.reference], repo.versions[version], repo.pushed = version, version, append(repo.pushed, version)
+}
+
+// sign gives an image a new list of referrers.
+func (r *registry) sign(n name) {
+	list := oci.Manifest{MediaType: v1.MediaTypeImageIndex, Manifests: []v1.Descriptor{r.add(v1.MediaTypeImageManifest, len(r.content))}}
+	r.repositories[n.repository].versions["referrers/"+n.reference] = r.add(list.MediaType, list).Digest.String()
+}
+
+// decide returns the response to a request.
+func (r *registry) decide(password string, n name) (status int, version string) {
+	switch repo := r.repositories[n.repository]; {
+	case r.health == broken:
+		return http.StatusNotImplemented, "" // nodes do not try again after this one
+	case r.health == limitsEverything, r.health == limitsAnonymous && password == "":
+		return http.StatusTooManyRequests, ""
+	case password != "" && !r.passwords[password]:
+		return http.StatusUnauthorized, ""
+	case repo == nil:
+		return http.StatusOK, ""
+	case repo.private && password == "" && n.repository == model:
+		return http.StatusUnauthorized, ""
+	case repo.private && password == "":
+		return r.refusal, ""
+	case strings.HasPrefix(n.reference, "blobs/"):
+		return http.StatusOK, strings.TrimPrefix(n.reference, "blobs/")
+	case repo.versions[n.reference] == "":
+		return http.StatusNotFound, ""
+	default:
+		return http.StatusOK, repo.versions[n.reference]
+	}
+}
+
+func isOutage(status int) bool { return status == http.StatusTooManyRequests || status >= 500 }
+
+func (r *registry) note(node int, password string, n name, status int, version string) {
+	if !isOutage(status) {
+		r.spec.responses = append(r.spec.responses, response{len(r.spec.responses) + 1, time.Now(), node, password, n, status, version})
+	}
+}
+
+// handlerFor returns the registry and the hub as a node reaches them.
+func (r *registry) handlerFor(node int, scheme string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.lastRequest = time.Now()
+		token, hasToken := strings.CutPrefix(q.Header.Get("Authorization"), "Bearer ")
+		password := strings.TrimPrefix(token, "for:")
+		switch path, isImage := strings.CutPrefix(q.URL.Path, "/v2/"); {
+		case path == "/token":
+			_, password, _ = q.BasicAuth()
+			status, _ := r.decide(password, name{})
+			if w.WriteHeader(status); status != http.StatusOK {
+				r.note(node, password, name{}, status, "")
+			}
+			fmt.Fprintf(w, `{"token":"for:%s","expires_in":86400}`, password)
+		case !isImage:
+			r.serveModel(w, q, node, password)
+		case r.health != broken && (!hasToken || password != "" && !r.passwords[password]):
+			w.Header().Set("Www-Authenticate", `Bearer realm="`+scheme+"://"+cmp.Or(q.Host, q.URL.Host)+`/token"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		default:
+			repository, reference, _ := strings.Cut(path, "/")
+			n := name{repository, strings.TrimPrefix(reference, "manifests/")}
+			status, version := r.decide(password, n)
+			r.note(node, password, n, status, version)
+			w.Header().Set("Docker-Content-Digest", version)
+			w.Header().Set("Content-Type", oci.MediaTypeOf("", r.content[version]))
+			w.Header().Set("Content-Length", strconv.Itoa(len(r.content[version])))
+			w.WriteHeader(status)
+			_, _ = w.Write(r.content[version])
+		}
+	})
+}
+
+var hubPath = regexp.MustCompile(`/(revision|tree|resolve)/([^/]+)`)
+
+func (r *registry) serveModel(w http.ResponseWriter, q *http.Request, node int, password string) {
+	m := hubPath.FindStringSubmatch(q.URL.Path)
+	n := name{model, m[2]}
+	status, commit := r.decide(password, n)
+	r.note(node, password, n, status, commit)
+	private := r.repositories[model].private
+	if password != "" && (status == http.StatusNotFound || status == http.StatusOK && m[1] == "revision") {
+		// Such a response also says what anonymous clients would get.
+		if private && status == http.StatusOK {
+			r.note(node, "", n, http.StatusUnauthorized, "")
+		} else {
+			r.note(node, "", n, status, commit)
+		}
+	}
+	git := hub.GitName([]byte(commit))
+	w.Header().Set("X-Repo-Commit", commit)
+	switch {
+	case status == http.StatusNotFound:
+		w.Header().Set("X-Error-Code", "RevisionNotFound")
+		w.WriteHeader(status)
+	case status != http.StatusOK:
+		w.WriteHeader(status)
+	case m[1] == "revision":
+		fmt.Fprintf(w, `{"sha":%q,"private":%t}`, commit, private)
+	case m[1] == "tree":
+		fmt.Fprintf(w, `[{"type":"file","path":%q,"oid":%q,"size":%d}]`, modelFile, git, len(commit))
+	default:
+		w.Header().Set("Etag", `"`+git+`"`)
+		http.ServeContent(w, q, "", time.Time{}, strings.NewReader(commit))
+	}
+}
