@@ -129,7 +129,23 @@ func (d *delivery) openMesh(g names.Grant) (Blob, error) {
 	}
 	d.followed.opened()
 	if err := d.m.confirm(ctx, rq.caller, d.want, g); err != nil {
-		return nil, errors.Join(err, blob.Close())
+		return d.openPublicCopy(ctx, errors.Join(err, blob.Close()))
+	}
+	return blob, nil
+}
+
+// openPublicCopy is called if the registry has not confirmed a private blob, because of cause. In an
+// outage, a public copy at peers needs no confirmation.
+func (d *delivery) openPublicCopy(ctx context.Context, cause error) (Blob, error) {
+	if !d.want.OrPublic || !oci.IsOutage(cause) {
+		return nil, cause
+	}
+	private := d.want
+	d.want.Want = names.Want{Digest: private.Digest, Size: private.Size}
+	blob, err := d.awaitOpen(ctx)
+	if err != nil {
+		d.want = private
+		return nil, cause
 	}
 	return blob, nil
 }

@@ -74,7 +74,7 @@ func (f *fakeBlobs) Open(ctx context.Context, want BlobWant) (Blob, error) {
 	f.wants = append(f.wants, want)
 	b, ok := f.blobs[want.Digest]
 	switch {
-	case !ok:
+	case !ok, want.Registry == "": // the blobs have no public copies besides
 		return nil, fmt.Errorf("open %s: %w", want.Digest, oci.ErrNotFound)
 	case b.openErr != nil:
 		return nil, b.openErr

@@ -245,8 +245,7 @@ func (c *inMemory) doctor(node int, i oci.Image, password string) bool {
 	defer drill.Close()
 	parts, err := contentsOf(i, drill.Manifest)
 	for _, l := range parts.Layers {
-		_, here := p.read(l.Digest)
-		if !slices.ContainsFunc(drill.Blob(context.Background(), l.Digest, privateName(l.Digest), here), func(name digest.Digest) bool {
+		if !slices.ContainsFunc(drill.Blob(context.Background(), l.Digest, privateName(l.Digest)), func(name digest.Digest) bool {
 			_, ok := c.read(name)
 			return ok
 		}) {

@@ -56,9 +56,9 @@ var actions = strings.Fields(`pull pull pull pull pull outage outage outage dige
 
 // steps draws the steps of a history, most of which are about one repository. rapid prefers small
 // numbers, so they only seed the choices.
-func steps(favourite string) *rapid.Generator[step] {
+func steps(favourite string, salt uint64) *rapid.Generator[step] {
 	return rapid.Map(rapid.Uint64(), func(n uint64) step {
-		r := rand.New(rand.NewPCG(n, 0))
+		r := rand.New(rand.NewPCG(n, salt))
 		where := append([]string{favourite, favourite, favourite, favourite}, repositories...)
 		return step{actions[r.IntN(len(actions))], r.IntN(nodes), where[r.IntN(len(where))], r.IntN(12), r.IntN(5) / 2, r.IntN(2) == 0, r.IntN(10) == 0}
 	})

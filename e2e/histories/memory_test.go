@@ -50,7 +50,7 @@ func TestHistories(t *testing.T) {
 				c.wipe(node)
 			}
 			defer c.close()
-			h, next := newHistory(t, r, c), steps(rapid.SampledFrom(repositories).Draw(t, "repository"))
+			h, next := newHistory(t, r, c), steps(rapid.SampledFrom(repositories).Draw(t, "repository"), rapid.Uint64().Draw(t, "salt"))
 			t.Repeat(map[string]func(*rapid.T){"step": func(t *rapid.T) { h.play(next.Draw(t, "step")) }})
 		})
 	})

@@ -28,7 +28,7 @@ func TestHistoriesOfProcesses(t *testing.T) {
 			t.Parallel()
 			r := newRegistry([]int{401, 403, 404}[n%3])
 			r.spec.vouch = n%2 == 0
-			h, next := newHistory(t, r, startProcesses(t, r)), steps([]string{"app", "app", model, model}[n%4])
+			h, next := newHistory(t, r, startProcesses(t, r)), steps([]string{"app", "app", model, model}[n%4], uint64(n))
 			for i := range 20 {
 				s := next.Example(n*100 + i)
 				t.Logf("%+v", s)

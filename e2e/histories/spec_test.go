@@ -168,13 +168,13 @@ func (s *spec) overdue() string {
 	}
 	for _, h := range s.held {
 		host, atSeed := anonymousAt(h.node, h.name), anonymousAt(seed, h.name)
-		newest := s.last(func(r response) bool { return r.node == h.node && r.name == h.name && r.version != "" })
+		outdated := s.last(func(r response) bool { return (r.name == h.name || r.ends(h.name)) && r.version != host.version }).order > host.order
 		switch {
 		case !s.running[h.node]:
 		case h.pinned && time.Since(host.at) > stale/7+margin:
 			return fmt.Sprintf("node %d has not renewed its pin of %v", h.node, h.name)
 		case !s.running[seed], h.isDigest(), atSeed.order > host.order, atSeed.version == host.version, time.Since(host.at) > stale/2:
-		case host.version == newest.version && host.name == h.name, host.version == "" && host.order > s.started[h.node]:
+		case !outdated && (host.version != "" || host.order > s.started[h.node]):
 			return fmt.Sprintf("the seed has missed %+v", host)
 		}
 	}

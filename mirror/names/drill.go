@@ -35,6 +35,7 @@ func (r *Resolver) NewDrill(c Caller) *Drill {
 	copyCache(away.ledger.entries, r.ledger.entries)
 	copyCache(away.ledger.refusals, r.ledger.refusals)
 	copyCache(away.private, r.private)
+	copyCache(away.words, r.words)
 	copyCache(away.held, r.held)
 	copyCache(away.visible, r.visible)
 	for _, rec := range r.records.all() {
@@ -89,9 +90,8 @@ func (d *Drill) modelManifest(ctx context.Context, revision string) (Document, e
 }
 
 // Blob returns the names in the mesh under which the pull would find a blob of the manifests so far.
-// It returns none if the client would be refused. private is the blob's private name, and here says
-// whether this node has its public copy.
-func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest, here bool) []digest.Digest {
+// It returns none if the client would be refused. private is the blob's private name.
+func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest) []digest.Digest {
 	if f, ok := d.files[blob]; ok {
 		return d.file(ctx, f)
 	}
@@ -100,11 +100,8 @@ func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest, here bool
 		return nil
 	}
 	d.add(Basis{Until: g.until})
-	switch w := d.away.WantFor(ctx, d.client.Ref, blob, g); {
-	case here, !w.IsPrivate():
+	if w := d.away.WantFor(ctx, d.client.Ref, blob, g); !w.IsPrivate() || !w.FromPeers && d.away.ConfirmBlob(ctx, d.client, blob, g) != nil {
 		return []digest.Digest{blob}
-	case !w.FromPeers && d.away.ConfirmBlob(ctx, d.client, blob, g) != nil:
-		return nil
 	}
 	return []digest.Digest{blob, private}
 }

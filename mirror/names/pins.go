@@ -89,7 +89,7 @@ func (r *Resolver) savePins(pins []Pin) {
 	var changed []Pin
 	for _, p := range pins {
 		m := r.meaning(r.nameOf(p.Image))
-		if !p.Kept && (m.Version != p.Last.Version || m.PublicAt.Sub(p.Last.PublicAt).Abs() > r.renewInterval()/2) {
+		if !p.Kept && !m.At.IsZero() && (m.Version != p.Last.Version || m.PublicAt.Sub(p.Last.PublicAt).Abs() > r.renewInterval()/2) {
 			p.Last = m
 			changed = append(changed, p)
 		}

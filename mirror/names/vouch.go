@@ -131,7 +131,9 @@ func (r *Resolver) vouchFor(n Name, rep *Report) {
 	rep.Vouched = true
 	for _, p := range r.mesh().Pins.List() {
 		if t, ok := r.pinnedAs(p, n); ok && (rep.At.IsZero() || rep.Version == t.Version() || rep.Digest == t.Digest) {
-			t.Commit = cmp.Or(t.Commit, rep.Commit)
+			if t.Commit = cmp.Or(t.Commit, rep.Commit); p.Private && !rep.PublicAt.IsZero() {
+				t.Digest = cmp.Or(rep.Digest, t.Digest) // a model that has turned public has another list
+			}
 			rep.Target, rep.Version, rep.Pinned = t, t.Version(), true
 			rep.Private = p.Private
 			break

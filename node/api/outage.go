@@ -135,7 +135,7 @@ func (p *outagePull) manifest(ctx context.Context, i oci.Image) (preheat.Documen
 func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (elsewhere [][]digest.Digest) {
 	for _, b := range blobs {
 		private, _ := content.PrivateName(p.image.Ref, b.Digest)
-		switch names := p.drill.Blob(ctx, b.Digest, cmp.Or(private, b.Digest), p.api.isComplete(b.Digest)); {
+		switch names := p.drill.Blob(ctx, b.Digest, cmp.Or(private, b.Digest)); {
 		case len(names) == 0:
 			p.Missing = append(p.Missing, b.Digest.String())
 		case slices.ContainsFunc(names, p.api.isComplete):
