@@ -2,6 +2,7 @@ package origin
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"sync"
 	"time"
@@ -23,6 +24,12 @@ const (
 	maxTurn   = 2 * time.Second
 )
 
+var (
+	// ErrHeldBack comes with a 401 for a request that was not sent, and that the registry might allow.
+	ErrHeldBack    = errors.New("not sent yet, because the registry keeps refusing this node's credentials")
+	errJustRefused = errors.New("not sent again yet, because the registry has refused this node's credentials")
+)
+
 // lockout holds back the operator's credentials for one registry while it refuses them. Requests of
 // clients are never held back, even if they have the same ones. It is safe for concurrent use.
 type lockout struct {
@@ -33,6 +40,7 @@ type lockout struct {
 	refused  *lru.Cache[limitKey, time.Time] // the credentials may only lack the right to these
 	refusals int                             // since they were last accepted
 	until    time.Time                       // before that, nothing is sent
+	only     string                          // unless all those refusals were for this repository: then others may be tried
 	turn     context.Context                 // ends when the next request may be sent; may be nil
 }
 
@@ -71,10 +79,9 @@ func (c *Client) roundTrip(ctx context.Context, q *query, h hop, authorization s
 		return c.sendOnce(ctx, q, h, authorization)
 	}
 	if !isForClient(ctx) {
-		end, ok := l.await(ctx, limitKeyOf(q))
-		if !ok {
-			held := Code{Code: "UNAUTHORIZED", Message: "not sent again yet, because the registry has refused this node's credentials"}
-			return nil, &Error{Registry: q.ep.name, Op: q.op(), Status: http.StatusUnauthorized, Codes: []Code{held}}
+		end, err := l.await(ctx, limitKeyOf(q))
+		if err != nil {
+			return nil, &Error{Registry: q.ep.name, Op: q.op(), Status: http.StatusUnauthorized, Err: err}
 		}
 		defer end()
 	}
@@ -85,26 +92,33 @@ func (c *Client) roundTrip(ctx context.Context, q *query, h hop, authorization s
 	return a, err
 }
 
-// await waits for a request's turn. ok is false if it must not be sent.
-func (l *lockout) await(ctx context.Context, key limitKey) (end func(), ok bool) {
+// await waits for a request's turn. An error says why it must not be sent.
+func (l *lockout) await(ctx context.Context, key limitKey) (end func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
 		switch refused, _ := l.refused.Get(key); {
-		case time.Now().Before(l.until), time.Since(refused) < firstLockout:
-			return nil, false
+		case time.Since(refused) < firstLockout:
+			return nil, errJustRefused
+		case l.holds(key):
+			return nil, ErrHeldBack
 		case l.refusals == 0 && time.Since(l.accepted) < provenFor, ctx.Err() != nil:
-			return func() {}, true
+			return func() {}, nil
 		case l.turn == nil || l.turn.Err() != nil:
 			turn, end := context.WithTimeout(ctx, maxTurn)
 			l.turn = turn
-			return end, true
+			return end, nil
 		}
 		turn := l.turn
 		l.mu.Unlock()
 		<-turn.Done()
 		l.mu.Lock()
 	}
+}
+
+// holds reports whether a request has to wait for the end of the lockout. The caller holds l.mu.
+func (l *lockout) holds(key limitKey) bool {
+	return time.Now().Before(l.until) && (l.only == "" || l.only == key.repository)
 }
 
 // note takes the status of a response to the credentials.
@@ -115,8 +129,16 @@ func (l *lockout) note(key limitKey, status int) {
 	case status == http.StatusUnauthorized:
 		last, _ := l.refused.Get(key)
 		l.refused.Add(key, time.Now())
-		if time.Now().Before(l.until) || time.Since(last) < firstLockout {
+		if l.holds(key) || time.Since(last) < firstLockout {
 			return // it was sent together with others
+		}
+		if !last.IsZero() && last.Before(l.accepted) {
+			return // the credentials have worked elsewhere since, so they only lack the right to this
+		}
+		if l.refusals == 0 {
+			l.only = key.repository
+		} else if l.only != key.repository {
+			l.only = ""
 		}
 		if l.refusals++; l.refusals >= maxRefusals {
 			l.until = time.Now().Add(min(firstLockout<<min(l.refusals-maxRefusals, 10), maxLockout))

@@ -68,6 +68,10 @@ func TestRefusedCredentialsOfTheOperatorAreHeldBack(t *testing.T) {
 		check(t.Context(), "mended", many, 8)
 		time.Sleep(provenFor)
 		check(t.Context(), "one repository is not for this account", "foreign foreign foreign foreign", 1)
+		for range maxRefusals - 1 {
+			time.Sleep(firstLockout)
+			check(t.Context(), "it still is not", "foreign", 1)
+		}
 		check(t.Context(), "the others still are", many, 8)
 	})
 }
