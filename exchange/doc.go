@@ -42,6 +42,7 @@
 //	loop.go         the core's event loop; act maps every action to a function
 //	hostmeter.go    tell the core how busy this host is, and which limits it has
 //	open.go         Open, Stat and Handle
+//	either.go       OpenEither: a blob that peers may have under one of two names
 //	reader.go       Reader
 //	sendfile.go     most of a large stored blob goes out without a copy
 //	receipt.go      which bytes a reader has delivered, and how they are checked afterwards

@@ -210,7 +210,7 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 	}
 	made := names.Pin{Image: i, Private: !r.Public(ctx, i, auth, parts.Digest, parts.Layers[0].Digest), PinNote: r.NoteFor(i, parts.Digest)}
 	for _, d := range parts.Documents {
-		if made.Parts = append(made.Parts, d.Digest); !made.Private {
+		if made.Manifests = append(made.Manifests, d.Digest); !made.Private {
 			p.blobs.Store(d.Digest, d.Data)
 		} else if pin {
 			p.blobs.Store(privateName(d.Digest), d.Data)

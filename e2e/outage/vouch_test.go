@@ -100,6 +100,8 @@ func TestVouchedImageOutlivesItsDeletion(t *testing.T) {
 		return 0
 	})
 	harness.Concurrently(t, getsNothing(n, private.Repo, private, "")...)
+	// The registry has no such manifest for the seed either, but that is no sign of a deletion.
+	harness.Must(t, answers(n, private.Repo+"/manifests/"+private.Manifest.Config.Digest.String(), http.StatusNotFound)())
 
 	s.set(always(http.StatusNotFound))
 	restart(t, s, s.Nodes[0])

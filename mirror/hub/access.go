@@ -61,10 +61,16 @@ const (
 	describePatience = 2 * time.Second
 )
 
+// openHub needs no token for what it calls public. Other hubs have to show that with a file.
+const openHub = "huggingface.co"
+
 // askVisibility asks the hub whether all files of a repository are for everybody, after it has
 // given one of them without credentials. If they are, the other files in the commit's list need no
 // question of their own, and other nodes may have the list.
 func (h *Hub) askVisibility(ctx context.Context, r repository, commit string) {
+	if is, _ := h.memory.revision(r, commit); time.Since(is.calledPublic) < describeInterval { // it has told a token
+		h.allowed(route{repository: r, revision: commit}, "", names.HubResponse{At: is.calledPublic, Commit: commit, Audience: names.Everybody})
+	}
 	if at, _ := h.described.Get(revisionKey{r, commit}); time.Since(at) < describeInterval || !h.memory.listed(r, commit) {
 		return
 	}

@@ -248,3 +248,19 @@ func (s modelSite) waitUntilPublic() {
 		}
 	}
 }
+
+// A company's hub wants a token for everything, and calls its models public all the same.
+func TestPublicModelBehindALogin(t *testing.T) {
+	s := newModelSite(t, hubtest.Repository{})
+	s.Front = func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Header.Get("Authorization") == "" {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		next.ServeHTTP(w, r)
+	}
+	s.wantLists(200, "member")
+	s.wantFile(401, weights, "")
+	s.wantFile(200, weights, "member")
+	s.wantFetchedWith(bearer + "member")
+}

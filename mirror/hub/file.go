@@ -130,7 +130,8 @@ func (h *Hub) recall(rt route, v names.View) (f found, known bool) {
 // ask asks the hub about a file: without credentials first, unless the repository is known to need them,
 // because what everybody may read is shared with everybody.
 func (h *Hub) ask(ctx context.Context, rt route, auth string) (found, error) {
-	if auth != "" && !h.names.NeedsToken(rt.ref(), rt.revision) {
+	commit := h.names.CommitOf(rt.ref(), rt.revision)
+	if is, _ := h.memory.revision(rt.repository, commit); auth != "" && !h.names.NeedsToken(rt.ref(), rt.revision, is.calledPublic) {
 		f, err := h.askOnce(ctx, rt, "")
 		var no *answer
 		if !errors.As(err, &no) || no.lacks() {

@@ -26,6 +26,9 @@ func (h *Hub) learn(rt route, auth string, query url.Values, header http.Header,
 		data = h.learnFiles(rt, query, data, nextPage(header), resp.Commit)
 	}
 	if rt.valid() && oci.IsCommit(resp.Commit) {
+		if h.client.base.Host == openHub && resp.Audience == names.Everybody && auth != "" {
+			h.allowed(rt, "", resp)
+		}
 		h.allowed(rt, auth, resp)
 	}
 	return data
@@ -54,6 +57,9 @@ func (h *Hub) learnRevision(rt route, query url.Values, data []byte, at time.Tim
 	_ = json.Unmarshal(data, &about) // as above
 	delete(about, "siblings")
 	is := revision{told: true, membersOnly: info.Private && !info.gated()}
+	if info.audience() == names.Everybody {
+		is.calledPublic = at
+	}
 	is.about, _ = json.Marshal(about) // cannot fail: it was JSON
 	var files []entry
 	for _, f := range info.Files {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -38,6 +39,8 @@ type revision struct {
 	about []byte // its answer without the files; nil if it is not known
 	// membersOnly: the repository is private and not gated, so who may read one file may read all.
 	membersOnly bool
+	// calledPublic is when the hub said that the repository is public, perhaps to a token.
+	calledPublic time.Time
 }
 
 // commit has the files of a commit that the hub has named.

@@ -178,6 +178,7 @@ func askOnce[V any](ctx context.Context, r *Resolver, c Caller, question string,
 	switch {
 	case err == nil:
 		r.denials.Remove(scopeKey)
+	case errors.Is(err, origin.ErrHeldBack):
 	case oci.Status(err) == http.StatusUnauthorized:
 		r.denials.Add(scopeKey, no)
 	case oci.Status(err) == http.StatusForbidden:

@@ -33,8 +33,13 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 		switch _, aboutReferrers := q.Subject(); {
 		case err == nil && !oci.IsSchema1(doc.MediaType):
 			r.allowed(q, doc, cmp.Or(doc.askedAt, at))
-		case aboutReferrers && oci.IsGone(err):
+		case aboutReferrers && isRefusal(err):
 			r.referrersRefused(ctx, q, err)
+		case q.Kind == Tag && oci.IsGone(err) && !oci.AcceptsAll(q.Accept):
+			// Registries also say so if they have the tag only in a format that the client does not take.
+			q := q
+			q.Accept, q.Head, q.Final404 = oci.AcceptAll, true, true
+			_, _ = r.ask(ctx, q)
 		default:
 			r.refused(q.Auth, q.Name, err)
 		}

@@ -86,7 +86,8 @@ func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, 
 	if ok || !private && !r.mesh().Content.AnyConnected(ctx) {
 		return doc, ok
 	}
-	if doc, ok = r.fromMesh(ctx, fromPeers(n.Ref, n.Digest, -1, private), ""); ok && !private {
+	doc, ok = r.fromMesh(ctx, fromPeers(n.Ref, n.Digest, -1, private), "")
+	if ok = ok && (n.Model || doc.Size <= r.cfg.ManifestMax); ok && !private {
 		r.keep(Caller{Ref: n.Ref}, doc)
 	}
 	return doc, ok

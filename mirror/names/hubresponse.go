@@ -36,7 +36,11 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 	n, whole := q.name(), TagName(q.Ref, resp.Commit)
 	switch resp.Audience {
 	case Everybody:
-		r.ledger.allow(anonymous, whole, entry{permission: askedAt(resp.At)})
+		if q.Auth == anonymous {
+			r.ledger.allow(anonymous, whole, entry{permission: askedAt(resp.At)})
+		} else { // a company's hub may mean everybody who has a token
+			resp.Audience, resp.AllFiles = Untold, true
+		}
 	case Gated:
 		r.closeGate(n, false)
 		resp.At = r.clock.now() // so that the list itself stays allowed
@@ -64,7 +68,20 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 			r.learn(branch, m, nil)
 		})
 	}
-	r.tell(n)
+	r.tell(r.BranchOf(n))
+}
+
+// BranchOf returns the branch by which a client has just found a commit, or else n. News of both
+// would make a trusted node ask the hub twice.
+func (r *Resolver) BranchOf(n Name) Name {
+	if commit := n; n.Model && oci.IsCommit(n.Tag) {
+		r.eachRevision(commit, func(branch Name, m Meaning) {
+			if branch != commit && age(m.At) < r.cfg.GrantTTL {
+				n = branch
+			}
+		})
+	}
+	return n
 }
 
 // eachRevision calls f for a commit and for the branches that are at this commit.
@@ -117,10 +134,12 @@ func (r *Resolver) closeGate(n Name, wasOpen bool) {
 	r.refuse(anonymous, n.scope(gate))
 }
 
-// NeedsToken reports whether the hub has just refused or limited anonymous requests for a revision.
-func (r *Resolver) NeedsToken(ref oci.Ref, revision string) bool {
+// NeedsToken reports whether the hub has just limited anonymous requests, or has refused them a revision
+// since it last called that public.
+func (r *Resolver) NeedsToken(ref oci.Ref, revision string, calledPublic time.Time) bool {
 	n := TagName(ref, revision)
-	return r.Limited(n) || age(r.ledger.refusedAt(anonymous, n)) < PublicTTL && r.meaning(n).PublicAt.IsZero()
+	refused := r.ledger.refusedAt(anonymous, n)
+	return r.Limited(n) || age(refused) < PublicTTL && refused.After(calledPublic) && r.meaning(n).PublicAt.IsZero()
 }
 
 // IsPublicModel reports whether everybody may read all files of a commit, as the hub has said last.

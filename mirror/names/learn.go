@@ -9,6 +9,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // learn merges a response into the record of a name. If the response is the newest version, also
@@ -67,7 +68,7 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 // credentials that got it: a 404 for the name, a 401 or 403 for the repository, and a refusal of
 // the credentials as such for the whole registry.
 func (r *Resolver) refused(auth string, n Name, err error) {
-	if !oci.IsRefusal(err) {
+	if !isRefusal(err) {
 		return
 	}
 	scope := n.scope(repository)
@@ -82,7 +83,13 @@ func (r *Resolver) refused(auth string, n Name, err error) {
 	r.refuse(auth, scope)
 }
 
+// isRefusal reports whether the registry itself has refused a request.
+func isRefusal(err error) bool { return oci.IsRefusal(err) && !errors.Is(err, origin.ErrHeldBack) }
+
 func (r *Resolver) refuse(auth string, scope Name) {
+	if auth == anonymous && scope.Kind == repository && r.isOpen(scope.Ref) {
+		defer signal(r.closed)
+	}
 	r.ledger.refuse(auth, scope, r.clock.now())
 	r.outages.Remove(scope.Ref) // the registry is there
 	if auth == anonymous {

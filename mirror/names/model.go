@@ -174,7 +174,7 @@ func (r *Resolver) lastView(q ModelQuery) (View, bool) {
 		all, _ := r.ledger.own(holder, whole)
 		one, _ := r.ledger.own(holder, part)
 		at := later(all.at, one.at)
-		if holder == anonymous {
+		if holder == anonymous && r.cfg.maxAge() > 0 {
 			at = later(at, r.meaning(whole).PublicAt)
 		}
 		if n != whole {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // NewsInterval is how much older than a host's response that of a trusted node may be, while both
@@ -36,14 +37,20 @@ func (r *Resolver) tell(n Name) {
 // the member seems to know better, Hear asks the registry. An error means that it could not.
 func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
 	if r.missesPublicNews(n, theirs) {
+		if r.Limited(n) {
+			return oci.ErrThrottled
+		}
 		if err := r.askForPeer(ctx, n); err != nil {
 			return err
 		}
 	}
 	own := r.meaning(n)
+	if n.Model && theirs.Commit != "" && theirs.Commit != own.Commit && theirs.Commit != n.Tag {
+		_ = r.Hear(ctx, TagName(n.Ref, theirs.Commit), theirs) // the branch has moved on from what the member uses
+	}
 	lost := later(own.LostAt, theirs.LostAt).After(own.At) && !own.At.IsZero()
 	if r.Vouches(n.Ref) && (lost || theirs.PublicAt.IsZero() && isBehind(own, own.At, theirs.Meaning, theirs.At)) {
-		if err := r.askAsOperator(ctx, n); isSilence(err) && !errors.Is(err, errNoCredentials) {
+		if err := r.askAsOperator(ctx, n); isSilence(err) && !errors.Is(err, errNoCredentials) || errors.Is(err, origin.ErrHeldBack) {
 			return err
 		}
 	}

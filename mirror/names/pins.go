@@ -12,9 +12,9 @@ import (
 type Pin struct {
 	Image oci.Image // as the operator has named it
 	// Kept means that the node follows the tag. The fields below are empty then.
-	Kept    bool
-	Parts   []digest.Digest // the manifests and blobs
-	Private bool            // some of them have their private names
+	Kept      bool
+	Manifests []digest.Digest
+	Private   bool // some of its parts have their private names
 	PinNote
 }
 
@@ -69,10 +69,10 @@ func (r *Resolver) pinnedAs(p Pin, n Name) (_ Target, ok bool) {
 		if m.At.IsZero() || p.Image.Digest != "" && n.Kind == Tag {
 			return Target{}, false
 		}
-		p.Pinned, p.Parts = m.Target, []digest.Digest{m.Digest}
+		p.Pinned, p.Manifests = m.Target, []digest.Digest{m.Digest}
 	}
 	if n.Kind == Manifest {
-		return Target{Digest: n.Digest}, slices.Contains(p.Parts, n.Digest)
+		return Target{Digest: n.Digest}, slices.Contains(p.Manifests, n.Digest)
 	}
 	return p.Pinned, n.Kind == Tag && p.Pinned.Digest != "" && (n.Tag == p.Image.Tag || n.Tag == p.Pinned.Commit)
 }

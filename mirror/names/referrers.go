@@ -86,7 +86,7 @@ func (r *Resolver) askList(ctx context.Context, q Query) (List, error) {
 		case !q.Valid():
 		case err == nil:
 			r.noteList(q, l, at)
-		case oci.IsRefusal(err), errors.Is(err, ErrNoReferrers):
+		case isRefusal(err), errors.Is(err, ErrNoReferrers):
 			r.referrersRefused(ctx, q, err)
 		}
 		return l, err
@@ -124,7 +124,8 @@ func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
 	subject, _ := q.Subject()
 	missing := oci.IsGone(err) || errors.Is(err, ErrNoReferrers)
 	_, reader := r.ledger.own(q.Auth, subject)
-	if _, fresh := r.ledger.fresh(q.Auth, subject); reader && (!fresh || !missing || r.records.get(q.Name).Digest != "") {
+	_, fresh := r.ledger.fresh(q.Auth, subject)
+	if !missing && (reader || r.isOpen(q.Ref)) || reader && (!fresh || r.records.get(q.Name).Digest != "") {
 		_, unreadable := r.ask(ctx, headOf(q.Auth, subject, q.by))
 		reader = unreadable == nil
 	}

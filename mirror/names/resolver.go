@@ -72,6 +72,7 @@ type Resolver struct {
 	clock      clock
 	pushes     atomic.Uint64 // through this node; a later query does not join an earlier one
 	changed    chan struct{}
+	closed     chan struct{} // gets a value when a public repository has refused an anonymous request
 	words      *lru.Cache[Name, word]
 	recalls    *lru.Cache[Question, recollection]
 	doubts     *lru.Cache[Name, struct{}] // asked for with credentials while anonymous requests were limited
@@ -96,7 +97,7 @@ type knowledge struct {
 func New(cfg Config, from Registries) *Resolver {
 	r := &Resolver{
 		cfg: cfg, registries: from, vouch: compileVouch(cfg.Vouch), hasher: salted.New(), logOutage: log.Infow,
-		failures: newFailures(), calls: newCalls(cfg.GrantTTL), changed: make(chan struct{}, 1),
+		failures: newFailures(), calls: newCalls(cfg.GrantTTL), changed: make(chan struct{}, 1), closed: make(chan struct{}, 1),
 		words: lrucache.New[Name, word](cfg.MaxGrants), recalls: lrucache.New[Question, recollection](maxOutages),
 		doubts: lrucache.New[Name, struct{}](cfg.MaxTags),
 	}

@@ -20,9 +20,11 @@ type Saved struct {
 // Changed gets a value when Saved has changed.
 func (r *Resolver) Changed() <-chan struct{} { return r.changed }
 
-func (r *Resolver) noteChange() {
+func (r *Resolver) noteChange() { signal(r.changed) }
+
+func signal(c chan<- struct{}) {
 	select {
-	case r.changed <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -82,7 +84,7 @@ func (r *Resolver) restore(saved Record) {
 		rec.Direct, rec.Labelled = rec.Direct || saved.Direct, later(rec.Labelled, saved.Labelled)
 	})
 	switch p := (permission{at: saved.PublicAt, assumed: saved.Assumed}); {
-	case n.Model, saved.Digest == "", p == permission{}:
+	case n.Model, saved.Digest == "", p == permission{}, r.cfg.maxAge() == 0:
 	case n.Kind == Blob:
 		r.ledger.allow(anonymous, n, entry{permission: p, size: saved.Size})
 	default:

@@ -4,8 +4,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
-
-	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 // upkeepInterval is how often the resolver looks for questions that are due.
@@ -15,16 +13,27 @@ const upkeepInterval = 30 * time.Second
 // same, and whether what was read during a rate limit is public. Otherwise these names would not
 // serve when an outage comes.
 func (r *Resolver) Run(ctx context.Context) error {
-	for ok := true; ok; ok = sleep.For(ctx, upkeepInterval) {
+	var refused retries
+	for ctx.Err() == nil {
 		r.saveLists()
 		pins := r.PinsChanged()
 		failed := make(map[string]bool) // registries
-		for _, n := range r.due(pins) {
+		refused = r.refusedPins(pins, refused)
+		for _, n := range r.due(pins, refused) {
 			if !failed[n.Registry] && ctx.Err() == nil {
-				failed[n.Registry] = isSilence(r.askAgain(ctx, n, pins))
+				err := r.askAgain(ctx, n, pins)
+				failed[n.Registry] = isSilence(err)
+				if !isSilence(err) {
+					refused.note(n, !r.meaning(n).PublicAt.IsZero())
+				}
 			}
 		}
 		r.savePins(pins)
+		select {
+		case <-ctx.Done():
+		case <-r.closed:
+		case <-time.After(upkeepInterval):
+		}
 	}
 	r.saveLists() // for the next run
 	return nil
@@ -33,16 +42,51 @@ func (r *Resolver) Run(ctx context.Context) error {
 // renewInterval returns how often the registry is asked about a pin: daily by default.
 func (r *Resolver) renewInterval() time.Duration { return max(r.cfg.StaleTTL/7, time.Minute) }
 
+// retries has the pins of public images that a refusal has ended. That may have been brief, or meant
+// for another tag. So the registry is asked about the pin at once. If it refuses that too, but then
+// allows something else in the repository, it is asked again after ever longer pauses.
+type retries map[Name]retry
+
+type retry struct {
+	last  time.Time
+	pause time.Duration
+}
+
+// note takes the outcome of a question about a name.
+func (all retries) note(n Name, public bool) {
+	if public {
+		delete(all, n)
+	} else {
+		all[n] = retry{time.Now(), max(upkeepInterval, 2*all[n].pause)}
+	}
+}
+
+func (r *Resolver) refusedPins(pins []Pin, before retries) retries {
+	now := make(retries)
+	for _, p := range pins {
+		if n := r.nameOf(p.Image); !p.Private && r.meaning(n).PublicAt.IsZero() {
+			now[n] = retry{before[n].last, min(before[n].pause, r.renewInterval()-upkeepInterval)}
+		}
+	}
+	return now
+}
+
 // due returns the names to ask about. Their order is random, so that a broken repository does not
 // hold up the others for ever.
-func (r *Resolver) due(pins []Pin) (due []Name) {
+func (r *Resolver) due(pins []Pin, refused retries) (due []Name) {
 	if r.cfg.maxAge() == 0 {
 		return nil
 	}
 	for _, p := range pins {
 		n := r.nameOf(p.Image)
-		asked := later(r.meaning(n).PublicAt, r.ledger.refusedAt(anonymous, n))
-		if !p.Kept && age(asked) > r.renewInterval()-upkeepInterval && !r.doubts.Contains(n) {
+		next, ok := refused[n]
+		if !ok {
+			next.last = later(r.meaning(n).PublicAt, r.ledger.refusedAt(anonymous, n))
+		}
+		if opened, _ := r.opened.Peek(n.Ref); !ok || opened.Before(next.last) {
+			next.pause = r.renewInterval() - upkeepInterval
+		}
+		if !p.Kept && age(next.last) >= next.pause && !r.doubts.Contains(n) {
 			due = append(due, n)
 		}
 	}

@@ -60,6 +60,9 @@ func (r *Resolver) vouched(ctx context.Context, q Query, cause error) (Document,
 	}
 	content := ManifestName(q.Ref, w.Digest)
 	doc, ok := r.copyOf(ctx, content, w.private)
+	if !ok && !w.private && r.words.Remove(q.Name) {
+		return r.vouched(ctx, q, cause) // that word was for a public index, whose part may still be private
+	}
 	if !ok || !q.accepts(doc) {
 		return Document{}, false
 	}
@@ -106,7 +109,7 @@ func (r *Resolver) askWord(ctx context.Context, n Name, deleted bool) (best word
 	if deleted {
 		q.Mode = Deleted
 	}
-	reports := r.recall(ctx, q, true)
+	reports := r.recall(ctx, q, !deleted)
 	newest := r.meaning(n)
 	for _, rep := range reports {
 		if !rep.Vouched || rep.Target == (Target{}) || !newest.At.IsZero() && rep.Version != newest.Version {
@@ -139,7 +142,9 @@ func (r *Resolver) vouchFor(n Name, rep *Report) {
 			break
 		}
 	}
-	if _, here := r.local(Caller{Ref: n.Ref}, rep.Digest); !here && rep.PublicAt.IsZero() {
+	rec := r.records.get(n)
+	onlyToLogins := !rec.At.IsZero() && rec.PublicAt.IsZero() // although a public index may name it
+	if _, here := r.local(Caller{Ref: n.Ref}, rep.Digest); !here && (rep.PublicAt.IsZero() || onlyToLogins) {
 		rep.Private = true
 	}
 }
@@ -148,7 +153,7 @@ func (r *Resolver) vouchFor(n Name, rep *Report) {
 // respond with a 404 to everybody who may not read an image, so the node's own credentials decide.
 func (r *Resolver) isDeleted(ctx context.Context, n Name, private bool) bool {
 	err := r.askAsOperator(ctx, n)
-	return oci.IsGone(err) || err != nil && !private
+	return oci.IsGone(err) || !private && (errors.Is(err, errNoCredentials) || isRefusal(err))
 }
 
 var errNoCredentials = errors.New("this node has no credentials for the registry")

@@ -103,7 +103,7 @@ func (r *Resolver) Adopt(n Name, rep Report) {
 	r.ledger.refuse(anonymous, n, rep.Refused)
 	r.ledger.refuse(anonymous, n.scope(gate), rep.Gated)
 	r.ledger.refuse(anonymous, n.scope(repository), rep.Closed)
-	if !rep.At.IsZero() && !rep.Narrow {
+	if own := r.meaning(n); !rep.At.IsZero() && !rep.Narrow && own.merge(rep.Meaning) != own {
 		r.learn(n, rep.Meaning, nil)
 	}
 }

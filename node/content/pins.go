@@ -3,6 +3,7 @@ package content
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/opencontainers/go-digest"
 
@@ -39,18 +40,35 @@ func (s Pins) decode(stored store.Pin) (p names.Pin, ok bool) {
 	if p.Image, err = preheat.ParseImage(stored.Name, oci.DockerHub); err != nil || len(stored.Blobs) == 0 {
 		return p, false
 	}
-	for _, name := range stored.Blobs {
-		d, private := store.Content(name)
-		p.Parts, p.Private = append(p.Parts, d), p.Private || private
-	}
+	p.Manifests = s.manifestsOf(stored)
+	p.Private = slices.ContainsFunc(stored.Blobs, func(name digest.Digest) bool {
+		_, private := store.Content(name)
+		return private
+	})
 	if json.Unmarshal(stored.Note, &p.PinNote) != nil || p.Pinned.Digest.Validate() != nil {
 		// Earlier releases wrote no note. If they stored the manifest, it is the first blob.
 		p.Pinned = names.Target{}
-		if info, err := s.Store.Stat(stored.Blobs[0]); err == nil && info.MediaType != "" {
-			p.Pinned.Digest = p.Parts[0]
+		if first, _ := store.Content(stored.Blobs[0]); slices.Contains(p.Manifests, first) {
+			p.Pinned.Digest = first
 		}
 	}
 	return p, true
+}
+
+// manifestsOf returns the manifests of a pin that are here. A pin lists them before its blobs.
+func (s Pins) manifestsOf(stored store.Pin) (manifests []digest.Digest) {
+	for _, name := range stored.Blobs {
+		info, err := s.Store.Stat(name)
+		if err != nil {
+			continue
+		}
+		if info.MediaType == "" {
+			break
+		}
+		d, _ := store.Content(name)
+		manifests = append(manifests, d)
+	}
+	return manifests
 }
 
 // Save implements names.Pins.

@@ -156,7 +156,7 @@ func (s *news) reconcile(ctx context.Context, w, before witnesses) {
 	}
 	s.mu.Unlock()
 	for _, rec := range s.tags.cfg.Resolver.Witnessed() {
-		if n := rec.Name; n.Kind != names.Manifest || !rec.At.IsZero() {
+		if n := s.tags.cfg.Resolver.BranchOf(rec.Name); n.Kind != names.Manifest || !rec.At.IsZero() {
 			to := w.of(n, before)
 			s.mu.Lock()
 			s.post(ctx, n, rec.At, to)
