@@ -136,11 +136,13 @@ func (s *spec) mustGet(q request, limited bool) string {
 	}
 	public := s.last(func(r response) bool { return r.password == "" && gives(r) && s.knownAt(q.node, r) })
 	own := s.last(func(r response) bool { return s.isOwn(q, r) && gives(r) })
+	// No digest proves which files a commit has, so the list of just any host does not count.
+	listed := q.repository != model || s.last(func(r response) bool { return r.reference == version && r.version != "" && s.knownAt(q.node, r) }).order > 0
 
 	for _, h := range s.held {
 		switch {
 		case h.repository != q.repository || h.version != version || !s.running[h.node]:
-		case h.public && public.order > undone("") && time.Since(public.at) < stale-margin:
+		case h.public && listed && public.order > undone("") && time.Since(public.at) < stale-margin:
 			return version
 		case h.request == q && h.private && h.order >= own.order && own.order > undone(q.password) && time.Since(own.at) < stalePrivate-margin:
 			return version

@@ -93,6 +93,7 @@
 //	ownway.go       sends a client to the registry itself if this node cannot connect
 //	referrers.go    lists of referrers and of tags
 //	model.go        the order of sources, for models; hubresponse.go is their learn.go
+//	modellists.go   stores and finds the lists of their files
 //	lookup.go       for preheats and kept images
 //	pins.go         what is stored with a pin; upkeep.go keeps it from expiring
 //	saved.go        for the next run

@@ -3,8 +3,6 @@ package names
 import (
 	"time"
 
-	"github.com/opencontainers/go-digest"
-
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
@@ -38,6 +36,7 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 	case Everybody:
 		if q.Auth == anonymous {
 			r.ledger.allow(anonymous, whole, entry{permission: askedAt(resp.At)})
+			r.forgetPrivateList(whole)
 		} else { // a company's hub may mean everybody who has a token
 			resp.Audience, resp.AllFiles = Untold, true
 		}
@@ -145,40 +144,4 @@ func (r *Resolver) NeedsToken(ref oci.Ref, revision string, calledPublic time.Ti
 // IsPublicModel reports whether everybody may read all files of a commit, as the hub has said last.
 func (r *Resolver) IsPublicModel(ref oci.Ref, commit string) bool {
 	return age(r.meaning(TagName(ref, commit)).PublicAt) < max(r.cfg.StaleTTL, PublicTTL)
-}
-
-// MaxList is the maximum size in bytes of a list of files that is stored: enough for 65,536 files.
-const MaxList = 24 << 20
-
-// SaveList stores the list of a commit's files, if it is public or vouched for. The next run and
-// other nodes then find it by the commit and its branches.
-func (r *Resolver) SaveList(ref oci.Ref, commit string) {
-	whole, public := TagName(ref, commit), r.IsPublicModel(ref, commit)
-	if !public && !r.Vouches(ref) {
-		return
-	}
-	if old, ok := r.local(Caller{Ref: ref}, r.records.get(whole).Digest); ok && !r.hub.Complete(ref, commit) {
-		_, _ = r.hub.AddList(ref, old.Data) // an earlier run may have known more files
-	}
-	data, err := r.hub.List(ref, commit, !public)
-	doc := newDocument(digest.FromBytes(data), "", data)
-	switch {
-	case err != nil, len(data) > MaxList, !public && !r.hub.Complete(ref, commit) && r.records.get(whole).Digest != "":
-		return
-	case public:
-		err = r.mesh().Disk.Put(doc.Digest, doc.MediaType, data)
-	default:
-		err = r.mesh().Disk.PutPrivate(ref, doc.Digest, doc.MediaType, data)
-	}
-	if err != nil {
-		log.Warnw("list of files not stored", "ref", ref.String(), "revision", commit, "err", err)
-		return
-	}
-	r.eachRevision(whole, func(n Name, m Meaning) { r.learn(n, m, func(rec *Record) { rec.Digest = doc.Digest }) })
-}
-
-func (r *Resolver) saveLists() {
-	if r.hub != nil {
-		r.hub.SaveLists()
-	}
 }

@@ -39,6 +39,11 @@ func (r *Resolver) learn(n Name, m Meaning, also func(*Record)) {
 	}
 }
 
+// remember makes a manifest appear in Known and Saved, with the permission that the ledger has for it.
+func (r *Resolver) remember(n Name) {
+	r.learn(n, Means(Target{Digest: n.Digest}, time.Time{}, false), nil)
+}
+
 // allowed records the registry's response to a query that was sent at some time.
 func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	public, own := q.Auth == anonymous, ManifestName(q.Ref, doc.Digest)
@@ -50,6 +55,8 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	}
 	if q.Kind == Manifest || q.Kind == Tag && r.Vouches(q.Ref) {
 		r.learn(own, m, nil)
+	} else if public && q.Kind == Tag && !r.ledger.refusedAt(anonymous, own).IsZero() {
+		r.remember(own) // the refusal is saved, so this has to be too, whatever becomes of the tag
 	}
 	if q.Kind == Manifest {
 		return

@@ -3,7 +3,6 @@ package names
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -74,7 +73,7 @@ func (r *Resolver) recent(ctx context.Context, q Query) (Document, bool) {
 		doc, ok := r.freshCopy(q.caller(), q.Digest)
 		if ok {
 			r.stats.grantHits.Add(1)
-			r.learn(q.Name, Means(Target{Digest: q.Digest}, time.Time{}, false), nil) // for Known and Saved
+			r.remember(q.Name)
 		}
 		return doc, ok
 	}

@@ -1,11 +1,9 @@
 package names
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -190,35 +188,6 @@ func (r *Resolver) lastView(q ModelQuery) (View, bool) {
 		}
 	}
 	return View{}, false
-}
-
-// loadPublicLists makes the files of a public revision known, from this disk or from peers.
-func (r *Resolver) loadPublicLists(ctx context.Context, n Name, reports []Report) {
-	m := r.meaning(n)
-	whole := r.meaning(TagName(n.Ref, m.Commit))
-	for _, rep := range append([]Report{{Meaning: m}, {Meaning: whole}}, reports...) {
-		if rep.Version != m.Version || age(rep.PublicAt) >= r.cfg.maxAge() {
-			continue
-		}
-		if commit := r.loadList(ctx, n.Ref, rep.Target, false); m.Commit == "" && commit != "" {
-			// Earlier releases name only the list.
-			r.learn(n, Means(Target{Digest: rep.Digest, Commit: commit}, m.At.Add(time.Nanosecond), true), nil)
-			return
-		}
-	}
-}
-
-// loadList takes in the list of a commit's files, unless all are known. It returns the commit.
-func (r *Resolver) loadList(ctx context.Context, ref oci.Ref, t Target, private bool) string {
-	if t.Digest == "" || r.hub.Complete(ref, t.Commit) {
-		return t.Commit
-	}
-	doc, ok := r.copyOf(ctx, ManifestName(ref, t.Digest), private)
-	if !ok {
-		return t.Commit
-	}
-	commit, _ := r.hub.AddList(ref, doc.Data) // "" for an invalid list
-	return cmp.Or(t.Commit, commit)
 }
 
 // modelManifest returns the list of all files of a revision. want is its digest, or "" for the newest.

@@ -94,7 +94,7 @@ func (r *Resolver) lastResponse(ctx context.Context, q Query) (Document, bool) {
 	}
 	doc.Until = g.until
 	if q.Kind == Manifest {
-		r.learn(q.Name, Means(Target{Digest: q.Digest}, time.Time{}, false), nil) // for Known and Saved
+		r.remember(q.Name)
 		r.noteStale(q.Name, g)
 		return doc, true
 	}

@@ -1,0 +1,87 @@
+package names
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// MaxList is the maximum size in bytes of a list of files that is stored: enough for 65,536 files.
+const MaxList = 24 << 20
+
+// SaveList stores the list of a commit's files, if it is public or vouched for. The next run and
+// other nodes then find it by the commit and its branches.
+func (r *Resolver) SaveList(ref oci.Ref, commit string) {
+	whole, public := TagName(ref, commit), r.IsPublicModel(ref, commit)
+	if !public && !r.Vouches(ref) {
+		return
+	}
+	if old, ok := r.local(Caller{Ref: ref}, r.records.get(whole).Digest); ok && !r.hub.Complete(ref, commit) {
+		_, _ = r.hub.AddList(ref, old.Data) // an earlier run may have known more files
+	}
+	data, err := r.hub.List(ref, commit, !public)
+	doc := newDocument(digest.FromBytes(data), "", data)
+	switch {
+	case err != nil, len(data) > MaxList, !public && !r.hub.Complete(ref, commit) && r.records.get(whole).Digest != "":
+		return
+	case public:
+		err = r.mesh().Disk.Put(doc.Digest, doc.MediaType, data)
+	default:
+		err = r.mesh().Disk.PutPrivate(ref, doc.Digest, doc.MediaType, data)
+	}
+	if err != nil {
+		log.Warnw("list of files not stored", "ref", ref.String(), "revision", commit, "err", err)
+		return
+	}
+	r.setList(whole, doc.Digest)
+}
+
+func (r *Resolver) saveLists() {
+	if r.hub != nil {
+		r.hub.SaveLists()
+	}
+}
+
+// forgetPrivateList is for a commit that is turning public, and so needs a list with other names.
+func (r *Resolver) forgetPrivateList(commit Name) {
+	if m := r.meaning(commit); m.Digest != "" && m.PublicAt.IsZero() && !r.hasPublicCopy(ManifestName(commit.Ref, m.Digest)) {
+		r.setList(commit, "")
+	}
+}
+
+func (r *Resolver) setList(commit Name, list digest.Digest) {
+	r.eachRevision(commit, func(n Name, m Meaning) { r.learn(n, m, func(rec *Record) { rec.Digest = list }) })
+}
+
+// loadPublicLists makes the files of a public revision known, from this disk or from peers.
+func (r *Resolver) loadPublicLists(ctx context.Context, n Name, reports []Report) {
+	m := r.meaning(n)
+	whole := r.meaning(TagName(n.Ref, m.Commit))
+	for _, rep := range append([]Report{{Meaning: m}, {Meaning: whole}}, reports...) {
+		if rep.Version != m.Version || age(rep.PublicAt) >= r.cfg.maxAge() {
+			continue
+		}
+		if commit := r.loadList(ctx, n.Ref, rep.Target, false); m.Commit == "" && commit != "" {
+			// Earlier releases name only the list.
+			r.learn(n, Means(Target{Digest: rep.Digest, Commit: commit}, m.At.Add(time.Nanosecond), true), nil)
+			return
+		}
+	}
+}
+
+// loadList takes in the list of a commit's files, unless all are known. It returns the commit.
+func (r *Resolver) loadList(ctx context.Context, ref oci.Ref, t Target, private bool) string {
+	if t.Digest == "" || r.hub.Complete(ref, t.Commit) {
+		return t.Commit
+	}
+	doc, ok := r.copyOf(ctx, ManifestName(ref, t.Digest), private)
+	if !ok {
+		return t.Commit
+	}
+	commit, _ := r.hub.AddList(ref, doc.Data) // "" for an invalid list
+	return cmp.Or(t.Commit, commit)
+}
