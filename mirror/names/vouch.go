@@ -144,7 +144,7 @@ func (r *Resolver) vouchFor(n Name, rep *Report) {
 	}
 	rec := r.records.get(n)
 	onlyToLogins := !rec.At.IsZero() && rec.PublicAt.IsZero() // although a public index may name it
-	if _, here := r.local(Caller{Ref: n.Ref}, rep.Digest); !here && (rep.PublicAt.IsZero() || onlyToLogins) {
+	if (rep.PublicAt.IsZero() || onlyToLogins) && !(rep.Pinned && r.hasPublicCopy(ManifestName(n.Ref, rep.Digest))) {
 		rep.Private = true
 	}
 }
