@@ -52,7 +52,7 @@ type step struct {
 
 // actions has each action as often as it should be drawn.
 var actions = strings.Fields(`pull pull pull pull pull outage outage outage digest digest manifest referrers referrers push push sign
-	rollback delete private private revoke health recover recover restart stop replace dns pin pin preheat wait`)
+	rollback delete private private revoke expire health recover recover restart stop replace dns pin pin preheat wait`)
 
 // steps draws the steps of a history, most of which are about one repository. rapid prefers small
 // numbers, so they only seed the choices.
@@ -114,7 +114,26 @@ func (h *history) stop(node int, kill bool) {
 	}
 }
 
+// expire plays steps that chance alone hardly brings together: a password is revoked while a client
+// uses it for two private images.
+func (h *history) expire(s step) {
+	h.mu.Lock()
+	h.repositories["app"].private, h.repositories["lib"].private = true, true
+	h.mu.Unlock()
+	for _, next := range []struct {
+		action, repository string
+		password           int
+	}{{"pull", "app", 1}, {"pull", "lib", 1}, {"revoke", "app", 1}, {"pull", s.Repository, 2}, {"outage", "lib", 2}} {
+		s.Action, s.Repository, s.Password = next.action, next.repository, next.password
+		h.play(s)
+	}
+}
+
 func (h *history) play(s step) {
+	if s.Action == "expire" {
+		h.expire(s)
+		return
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	repo, tag := h.repositories[s.Repository], name{s.Repository, []string{"main", "main", "main", "other"}[s.Choice%4]}
