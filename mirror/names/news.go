@@ -36,13 +36,17 @@ func (r *Resolver) tell(n Name) {
 // Hear compares the report of any member with what this node knows. It believes nothing of it. If
 // the member seems to know better, Hear asks the registry. An error means that it could not.
 func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
-	if r.missesPublicNews(n, theirs) {
-		if r.Limited(n) {
-			return oci.ErrThrottled
-		}
-		if err := r.askForPeer(ctx, n); err != nil {
+	var limited error // the node's own credentials have another limit
+	switch {
+	case !r.missesPublicNews(n, theirs):
+	case r.Limited(n):
+		limited = oci.ErrThrottled
+	default:
+		err := r.askForPeer(ctx, n)
+		if err != nil && !r.Limited(n) {
 			return err
 		}
+		limited = err
 	}
 	own := r.meaning(n)
 	if n.Model && theirs.Commit != "" && theirs.Commit != own.Commit && theirs.Commit != n.Tag {
@@ -54,7 +58,7 @@ func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
 			return err
 		}
 	}
-	return nil
+	return limited
 }
 
 // missesPublicNews reports whether another node's report, if true, would change what anonymous
