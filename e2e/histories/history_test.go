@@ -269,6 +269,10 @@ func (h *history) pull(s step, n name) {
 	h.start(s.Node)
 	c := client{request: request{s.Node, h.password(s.Password), n}, via: h.cluster.via(s.Node), eager: s.Eager}
 	status, want := h.direct(c)
+	refused := h.spec.last(func(r response) bool { return r.node == s.Node && r.ends(n) })
+	if isOutage(status) && time.Since(refused.at) <= refusalTTL {
+		h.atWork(h.cluster.settle) // the node has just asked by itself, and would not notice the outage
+	}
 	whole, limited := s.Action != "manifest", h.health != broken
 	asksDoctor := whole && !limited && !strings.HasPrefix(n.reference, "referrers/")
 	var promised bool

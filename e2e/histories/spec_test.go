@@ -15,6 +15,7 @@ import (
 const (
 	stale        = time.Hour
 	stalePrivate = 12 * time.Minute
+	refusalTTL   = 10 * time.Second
 	margin       = time.Minute // around the end of these, a pull may work or not
 )
 
@@ -171,11 +172,15 @@ func (s *spec) overdue() string {
 	for _, h := range s.held {
 		host, atSeed := anonymousAt(h.node, h.name), anonymousAt(seed, h.name)
 		outdated := s.last(func(r response) bool { return (r.name == h.name || r.ends(h.name)) && r.version != host.version }).order > host.order
+		newest := s.last(func(r response) bool {
+			return r.node == seed && r.name == h.name && r.order > atSeed.order && r.version != "" && r.version != atSeed.version
+		})
 		switch {
 		case !s.running[h.node]:
 		case h.pinned && time.Since(host.at) > stale/7+margin:
 			return fmt.Sprintf("node %d has not renewed its pin of %v", h.node, h.name)
 		case !s.running[seed], h.isDigest(), atSeed.order > host.order, atSeed.version == host.version, time.Since(host.at) > stale/2:
+		case host.version == "" && newest.order > 0: // the seed has seen a private version, and gives strangers none
 		case !outdated && (host.version != "" || host.order > s.started[h.node]):
 			return fmt.Sprintf("the seed has missed %+v", host)
 		}
