@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 
@@ -26,8 +27,9 @@ const (
 
 var (
 	// ErrHeldBack comes with a 401 for a request that was not sent, and that the registry might allow.
-	ErrHeldBack    = errors.New("not sent yet, because the registry keeps refusing this node's credentials")
-	errJustRefused = errors.New("not sent again yet, because the registry has refused this node's credentials")
+	ErrHeldBack     = errors.New("not sent yet, because the registry keeps refusing this node's credentials")
+	errJustRefused  = errors.New("not sent again yet, because the registry has refused this node's credentials")
+	errLoginRefused = errors.New("the registry refuses a login with this node's credentials")
 )
 
 // lockout holds back the operator's credentials for one registry while it refuses them. Requests of
@@ -84,12 +86,49 @@ func (c *Client) roundTrip(ctx context.Context, q *query, h hop, authorization s
 			return nil, &Error{Registry: q.ep.name, Op: q.op(), Status: http.StatusUnauthorized, Err: err}
 		}
 		defer end()
+		// Some registries respond with 401 if an account only lacks the right to a repository. So the
+		// last try is a login, which tells that from a wrong password.
+		if l.isLastTry() && !q.tokenRequest {
+			switch c.logIn(ctx, q.ep, authorization) {
+			case http.StatusOK:
+				l.note(limitKey{}, http.StatusOK)
+			case http.StatusUnauthorized:
+				l.note(limitKeyOf(q), http.StatusUnauthorized)
+				return nil, &Error{Registry: q.ep.name, Op: q.op(), Status: http.StatusUnauthorized, Err: errLoginRefused}
+			}
+		}
 	}
 	a, err := c.sendOnce(ctx, q, h, authorization)
 	if err == nil {
 		l.note(limitKeyOf(q), a.StatusCode)
 	}
 	return a, err
+}
+
+// logIn sends credentials to /v2/, as "docker login" does, and returns the status. It returns 0 if the
+// registry does not respond, or does not check passwords there.
+func (c *Client) logIn(ctx context.Context, ep *endpoint, authorization string) int {
+	u := &url.URL{Scheme: ep.base.Scheme, Host: ep.base.Host, Path: ep.realPath(apiRoot + "/")}
+	q, h := &query{ep: ep, method: http.MethodGet, url: u}, hop{url: u, allowed: ep.ownKinds()}
+	a, err := c.sendOnce(ctx, q, h, "")
+	if err != nil {
+		return 0
+	}
+	if a.drain(); a.StatusCode != http.StatusUnauthorized || tokenServerOf(a.Header) != "" {
+		return 0
+	}
+	if a, err = c.sendOnce(ctx, q, h, authorization); err != nil {
+		return 0
+	}
+	a.drain()
+	return a.StatusCode
+}
+
+// isLastTry reports whether one more refusal begins the lockout.
+func (l *lockout) isLastTry() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.refusals == maxRefusals-1
 }
 
 // await waits for a request's turn. An error says why it must not be sent.

@@ -18,8 +18,9 @@ import (
 
 // passwordCounter is a registry that wants a password, and counts how often it gets one.
 type passwordCounter struct {
-	accepts atomic.Bool
-	got     atomic.Int64
+	accepts  atomic.Bool
+	openRoot atomic.Bool // /v2/ is for everybody
+	got      atomic.Int64
 }
 
 func (p *passwordCounter) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -27,6 +28,9 @@ func (p *passwordCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 	sent := r.Header.Get("Authorization") != ""
 	if time.Sleep(10 * time.Millisecond); sent {
 		p.got.Add(1)
+	}
+	if p.openRoot.Load() && r.URL.Path == "/v2/" {
+		return w.Result(), nil
 	}
 	if !sent || !p.accepts.Load() || strings.Contains(r.URL.Path, "foreign") {
 		w.WriteHeader(http.StatusUnauthorized)
@@ -68,10 +72,17 @@ func TestRefusedCredentialsOfTheOperatorAreHeldBack(t *testing.T) {
 		check(t.Context(), "mended", many, 8)
 		time.Sleep(provenFor)
 		check(t.Context(), "one repository is not for this account", "foreign foreign foreign foreign", 1)
-		for range maxRefusals - 1 {
-			time.Sleep(firstLockout)
-			check(t.Context(), "it still is not", "foreign", 1)
-		}
+		check(t.Context(), "nor is a second", "foreign2", 1)
+		check(t.Context(), "a login comes before the third", "foreign3", 2)
 		check(t.Context(), "the others still are", many, 8)
+		registry.openRoot.Store(true)
+		for range maxRefusals {
+			time.Sleep(firstLockout)
+			check(t.Context(), "one repository, and a login would prove nothing", "foreign4", 1)
+		}
+		check(t.Context(), "only that one waits", many, 8)
+		registry.accepts.Store(false)
+		time.Sleep(provenFor)
+		check(t.Context(), "expired, and a login would prove nothing", many, maxRefusals)
 	})
 }
