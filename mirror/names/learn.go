@@ -56,7 +56,8 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	if q.Kind == Manifest || q.Kind == Tag && r.Vouches(q.Ref) {
 		r.learn(own, m, nil)
 	} else if public && q.Kind == Tag && !r.ledger.refusedAt(anonymous, own).IsZero() {
-		r.remember(own) // the refusal is saved, so this has to be too, whatever becomes of the tag
+		// The earlier refusal survives a restart. So must this permission, even if the tag moves.
+		r.remember(own)
 	}
 	if q.Kind == Manifest {
 		return
@@ -137,13 +138,16 @@ func (r *Resolver) noteLost(auth string, n Name) {
 	}
 }
 
+// unknownDigest differs from every real digest, so that no image matches its version.
+const unknownDigest digest.Digest = "unknown"
+
 // Pushed records that a tag was pushed through this node, so that nobody gets its former image. d
 // is the new one, or "" if the registry does not tell.
 func (r *Resolver) Pushed(tag Name, d digest.Digest) {
 	if r.pushes.Add(1); tag.Kind != Tag {
 		return
 	}
-	m := Meaning{Version: Target{Digest: cmp.Or(d, "unknown")}.Version(), At: r.clock.now()}
+	m := Meaning{Version: Target{Digest: cmp.Or(d, unknownDigest)}.Version(), At: r.clock.now()}
 	r.learn(tag, m, func(rec *Record) { rec.asked = time.Time{} })
 	r.tell(tag)
 }

@@ -46,7 +46,8 @@ func (r *Resolver) saveLists() {
 	}
 }
 
-// forgetPrivateList is for a commit that is turning public, and so needs a list with other names.
+// forgetPrivateList drops the list of a commit that is turning public, because it has the private
+// names of the files.
 func (r *Resolver) forgetPrivateList(commit Name) {
 	if m := r.meaning(commit); m.Digest != "" && m.PublicAt.IsZero() && !r.hasPublicCopy(ManifestName(commit.Ref, m.Digest)) {
 		r.setList(commit, "")

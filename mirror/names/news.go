@@ -36,7 +36,7 @@ func (r *Resolver) tell(n Name) {
 // Hear compares the report of any member with what this node knows. It believes nothing of it. If
 // the member seems to know better, Hear asks the registry. An error means that it could not.
 func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
-	var limited error // the node's own credentials have another limit
+	var limited error // is returned last, because a request with the node's credentials may still work
 	switch {
 	case !r.missesPublicNews(n, theirs):
 	case r.Limited(n):
