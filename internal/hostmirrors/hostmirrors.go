@@ -42,6 +42,7 @@ type Mirror struct {
 
 	Content   bool // it is asked for blobs and manifests by digest
 	Tags      bool // it is asked what a tag names
+	Referrers bool // it is asked for the referrers of a manifest
 	Namespace bool // it is told the registry in the parameter ns
 	Server    bool // it replaces the registry, which the client never asks
 	Default   bool // the list is that of _default, for all registries

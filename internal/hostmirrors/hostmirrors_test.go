@@ -28,8 +28,8 @@ func TestSettingsOfAMirror(t *testing.T) {
 		ParseDaemon(t.TempDir(), []byte(`{"registry-mirrors": ["https://u:p@10.0.0.1"], "insecure-registries": ["10.0.0.0/8"]}`)))
 	want := []Mirror{
 		{Key: "a/v2/hub/", URL: "https://a/v2/hub", CA: "/d/ca.pem", Content: true, Namespace: true},
-		{Key: "s", URL: "https://s", Insecure: true, Content: true, Tags: true, Namespace: true, Server: true},
-		{Key: "https://u:p@10.0.0.1", URL: "https://10.0.0.1", Insecure: true, Content: true, Tags: true, Obstacle: "it needs a login"},
+		{Key: "s", URL: "https://s", Insecure: true, Content: true, Tags: true, Referrers: true, Namespace: true, Server: true},
+		{Key: "https://u:p@10.0.0.1", URL: "https://10.0.0.1", Insecure: true, Content: true, Tags: true, Referrers: true, Obstacle: "it needs a login"},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)

@@ -66,6 +66,7 @@ func (t hostTable) mirror(dir, key string) Mirror {
 	m, u := mirrorAt(key)
 	m.Default = filepath.Base(dir) == defaultFolder
 	m.Insecure, m.Namespace, m.Content, m.Tags = t.SkipVerify, true, t.can("pull"), t.can("resolve")
+	m.Referrers = t.can("referrers")
 	if list, ok := t.CA.([]any); ok && len(list) == 1 {
 		t.CA = list[0]
 	}
@@ -91,20 +92,27 @@ func (t hostTable) can(capability string) bool {
 	return len(t.Capabilities) == 0 || slices.ContainsFunc(t.Capabilities, func(c string) bool { return strings.EqualFold(c, capability) })
 }
 
+// Daemon has docker's own settings for registries, as daemon.json names them.
+type Daemon struct {
+	Mirrors  []string `json:"registry-mirrors"`
+	Insecure []string `json:"insecure-registries"`
+}
+
 // ParseDaemon returns the mirrors of docker.io in the daemon.json in dir.
 func ParseDaemon(dir string, text []byte) []Mirror {
-	var file struct {
-		Mirrors  []string `json:"registry-mirrors"`
-		Insecure []string `json:"insecure-registries"`
-	}
-	if json.Unmarshal(text, &file) != nil {
+	var d Daemon
+	if json.Unmarshal(text, &d) != nil {
 		return nil
 	}
-	var list []Mirror
-	for _, key := range file.Mirrors {
+	return d.List(dir)
+}
+
+// List returns the mirrors of docker.io. dir contains docker's certs.d.
+func (d Daemon) List(dir string) (list []Mirror) {
+	for _, key := range d.Mirrors {
 		m, u := mirrorAt(key)
 		ip, _ := netip.ParseAddr(u.Hostname())
-		m.Insecure = slices.ContainsFunc(file.Insecure, func(s string) bool {
+		m.Insecure = slices.ContainsFunc(d.Insecure, func(s string) bool {
 			network, _ := netip.ParsePrefix(s)
 			return strings.TrimPrefix(s, "https://") == u.Host || network.Contains(ip)
 		})
@@ -125,7 +133,7 @@ func ParseDaemon(dir string, text []byte) []Mirror {
 
 // mirrorAt returns the mirror that a file names by key, without further settings, and its URL.
 func mirrorAt(key string) (Mirror, url.URL) {
-	m := Mirror{Key: key, Content: true, Tags: true}
+	m := Mirror{Key: key, Content: true, Tags: true, Referrers: true}
 	if !strings.Contains(key, "://") {
 		key = "https://" + key
 	}

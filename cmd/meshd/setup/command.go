@@ -10,11 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
-	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/internal/unpack"
 )
 
@@ -86,9 +85,11 @@ func (c *dockerCommand) Run(ctx context.Context, std cli.Streams) error {
 			return err
 		}
 	}
-	h.referrers = h.root == "/" && dockerKnowsReferrers(ctx)
-	parts, err := docker(h, c.notes(std))
-	return c.apply(ctx, std, h, parts, err, &dockerClient)
+	var daemon daemons.Docker
+	if h.root == "/" {
+		daemon = daemons.AskDocker(ctx)
+	}
+	return c.apply(ctx, std, h, docker(h, daemon, c.notes(std)), nil, &dockerClient)
 }
 
 type containerdCommand struct {
@@ -104,44 +105,33 @@ func (c *containerdCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	if err := c.setUp(ctx, std, h); err != nil || !c.UntilStopped || c.DryRun || c.Undo {
-		return err
+	if c.UntilStopped && !c.DryRun && !c.Undo {
+		return c.keepUntilStopped(ctx, std, h)
 	}
-	for sleep.For(ctx, keepInterval) {
-		if !c.isLost(h) {
-			continue
-		}
-		if err := c.setUp(ctx, std, h); err != nil {
-			fmt.Fprintf(std.Err, "cannot set containerd up again: %v\n", err)
-		}
-	}
-	c.Undo = true
-	return c.setUp(context.WithoutCancel(ctx), std, h)
+	return c.setUp(ctx, std, h)
 }
-
-// isLost reports whether somebody has removed what setup wrote to CertsDir. Talos removes all that is not
-// its own there when its registry settings change.
-func (c *containerdCommand) isLost(h host) bool {
-	if c.CertsDir == "" {
-		return false
-	}
-	edits, err := c.edits(hostsParts(h, []string{c.CertsDir}))
-	return err == nil && slices.ContainsFunc(edits, edit.changes)
-}
-
-// keepInterval is the time after which setup looks again whether its file is still there.
-const keepInterval = 30 * time.Second
 
 func (c *containerdCommand) setUp(ctx context.Context, std cli.Streams, h host) error {
 	if h.isIPv6() {
 		fmt.Fprintf(c.notes(std), "note: containerd 1 cannot read the address %s in hosts.toml and ignores the mirror: give it a name or an IPv4 address as --mirror-addr\n", h.addr)
 	}
+	config := c.Config
+	if h.root == "/" {
+		config = configInUse(daemons.Running("containerd"), c.Config)
+	}
+	cl := containerdClient
+	if config != defaultContainerdConfig {
+		cl.command = []string{"containerd", "--config", config, "config", "dump"}
+	}
 	if c.CertsDir != "" {
 		warnOverrides(h, []string{h.path(c.CertsDir)}, c.notes(std))
-		return c.apply(ctx, std, h, hostsParts(h, []string{c.CertsDir}), nil, &containerdClient)
+		return c.apply(ctx, std, h, hostsParts(h, []string{c.CertsDir}), nil, &cl)
+	}
+	if config != c.Config {
+		fmt.Fprintf(c.notes(std), "note: the running containerd reads %[1]s, not %[2]s. Unless a program generates that file, run setup with --config %[1]s\n", config, c.Config)
 	}
 	parts, err := containerd(h, c.Config, c.notes(std))
-	return c.apply(ctx, std, h, parts, err, &containerdClient)
+	return c.apply(ctx, std, h, parts, err, &cl)
 }
 
 type registriesFlags struct {
@@ -257,7 +247,7 @@ func (c common) edits(parts []part) ([]edit, error) {
 	var errs []error
 	for _, p := range parts {
 		compute := p.install
-		if c.Undo {
+		if c.Undo || p.unwanted {
 			compute = p.undo
 		}
 		e, err := compute()

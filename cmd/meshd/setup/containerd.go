@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/pelletier/go-toml/v2/unstable"
+
+	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 )
 
 // Directories for hosts.toml. containerd 2.2 and later read both if config_path is not set.
@@ -17,6 +19,25 @@ const (
 	defaultCertsDir = "/etc/containerd/certs.d"
 	dockerCertsDir  = "/etc/docker/certs.d"
 )
+
+const defaultContainerdConfig = "/etc/containerd/config.toml"
+
+// configInUse returns the configuration file of the running containerd. If none runs, or one of
+// several reads the expected file, it returns that file. A containerd that dockerd has started for
+// itself does not count.
+func configInUse(running []daemons.Args, expected string) string {
+	var files []string
+	for _, args := range running {
+		file := append(args.Values("--config", "-config", "-c"), defaultContainerdConfig)[0]
+		if !strings.HasSuffix(file, "/containerd/containerd.toml") {
+			files = append(files, file)
+		}
+	}
+	if len(files) == 0 || hasPath(files, expected) {
+		return expected
+	}
+	return files[0]
+}
 
 // containerd adds the mirror to the hosts.toml for all registries, and sets config_path if
 // containerd would not read hosts.toml otherwise.
@@ -70,78 +91,6 @@ func containerd(h host, config string, notes io.Writer) ([]part, error) {
 		parts = append(parts, p)
 	}
 	return parts, nil
-}
-
-// hostsParts returns a part that adds the mirror to _default/hosts.toml in one of the directories.
-// Further parts remove it from the other directories, if an earlier setup has added it there.
-// containerd uses the first directory that has a folder for the registry or a _default. So the
-// mirror is added to a _default that the user has, or else to the last directory, where it hides
-// nothing.
-func hostsParts(h host, dirs []string) []part {
-	dir := dirs[len(dirs)-1]
-	if i := slices.IndexFunc(dirs, func(d string) bool { return hasDefault(h, d) }); i >= 0 {
-		dir = dirs[i]
-	}
-	file := func(dir string) string { return h.path(filepath.Join(dir, "_default", "hosts.toml")) }
-	parts := []part{hostsPart(h, file(dir))}
-	for _, other := range append(slices.Clone(dirs), defaultCertsDir) {
-		data, err := readTOML(file(other))
-		if _, found := cutBlock(data); err == nil && found && !slices.ContainsFunc(parts, func(p part) bool { return p.path == file(other) }) {
-			parts = append(parts, part{path: file(other), add: removeBlock, remove: removeBlock})
-		}
-	}
-	return parts
-}
-
-// hostsPart returns the part that adds the mirror to a hosts.toml.
-func hostsPart(h host, path string) part {
-	var at position
-	text, _ := readTOML(path) // the edit reports errors
-	text, _ = cutBlock(text)
-	if doc, _ := decodeTOML(path, text); lookup(doc, "host", h.url()) == nil { // else the user has chosen
-		at = h.positionIn(listInHosts(path, text))
-	}
-	return part{
-		path: path,
-		note: at.note,
-		add: func(old []byte) ([]byte, error) {
-			if at.err != nil {
-				return nil, at.err
-			}
-			return addHost(path, old, h.url(), h.capabilities(), at.last)
-		},
-		remove: removeBlock,
-	}
-}
-
-// hasDefault reports whether a directory has a _default that is not only setup's own work: it is
-// empty, or a file in it has more than setup's block.
-func hasDefault(h host, dir string) bool {
-	dir = h.path(filepath.Join(dir, "_default"))
-	files, err := os.ReadDir(dir)
-	if err != nil {
-		return false
-	}
-	for _, f := range files {
-		data, err := readTOML(filepath.Join(dir, f.Name()))
-		rest, found := cutBlock(data)
-		if own := err == nil && found && len(bytes.TrimSpace(rest)) == 0; !own {
-			return true
-		}
-	}
-	return len(files) == 0
-}
-
-// registryDirs returns the names of the registries that have a folder of their own in dir.
-func registryDirs(dir string) []string {
-	files, _ := os.ReadDir(dir)
-	var names []string
-	for _, f := range files {
-		if f.Name() != "_default" && !strings.HasPrefix(f.Name(), ".") {
-			names = append(names, f.Name())
-		}
-	}
-	return names
 }
 
 // addConfigPath sets config_path to value. It replaces the line that sets it, extends the table if
@@ -207,62 +156,6 @@ func removeConfigBlock(data []byte) ([]byte, error) {
 		return rest, nil
 	}
 	return removeBlock(data)
-}
-
-// addHost makes the mirror the first or the last host in hosts.toml.
-func addHost(path string, old []byte, url string, capabilities []string, last bool) ([]byte, error) {
-	data, _ := cutBlock(old)
-	doc, err := decodeTOML(path, data)
-	if err != nil {
-		return nil, err
-	}
-	if lookup(doc, "host", url) != nil { // somebody else has added it
-		return old, nil
-	}
-	at := len(data)
-	err = expressions(data, func(kind unstable.Kind, _, _ []string, p place) {
-		if kind != unstable.KeyValue && !last {
-			at = min(at, p.start)
-		}
-	})
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w: %w", path, err, errUnchanged)
-	}
-	line := `  capabilities = ["` + strings.Join(capabilities, `", "`) + `"]`
-	out := insert(data, at, at, block("", []string{fmt.Sprintf("[host.%q]", url), line}, ""))
-	if len(doc) > 0 && strings.Contains(url, "://[") && !bytes.Equal(out, old) {
-		return nil, fmt.Errorf("%s: containerd 1 cannot read a file that has the address %s, and would lose the other settings in it: "+
-			"give a name or an IPv4 address as --mirror-addr: %w", path, url, errUnchanged)
-	}
-	after, err := decodeTOML(path, out)
-	want, _ := decodeTOML(path, []byte(line))
-	if err != nil || !changesOnly(doc, after, want, "host", url) {
-		return nil, fmt.Errorf("%s: cannot add [host.%q]: write it by hand: %w", path, url, errUnchanged)
-	}
-	return out, nil
-}
-
-// warnOverrides warns of registries that have a folder of their own without the mirror: for them
-// containerd and docker ignore _default.
-func warnOverrides(h host, dirs []string, w io.Writer) {
-	for _, dir := range dirs {
-		for _, name := range registryDirs(dir) {
-			file := filepath.Join(dir, name)
-			if hosts := filepath.Join(file, "hosts.toml"); exists(hosts) {
-				file = hosts
-			}
-			text, _ := readTOML(file) // a folder or a broken file names no mirrors
-			list := listInHosts(file, text)
-			if slices.ContainsFunc(list.mirrors, h.isMeshd) {
-				continue
-			}
-			fmt.Fprintf(w, "note: %s overrides _default: pulls from %s do not go through meshd\n", file, name)
-			if at := h.positionIn(list); len(list.mirrors) > 0 && !at.last && at.err == nil {
-				fmt.Fprintf(w, "note: to change that, put [host.%q] with capabilities = [\"pull\", \"resolve\"] before the hosts in that file. "+
-					"meshd then reads through them, without a login\n", h.url())
-			}
-		}
-	}
 }
 
 // warnUnread warns of registries that have settings only in dockerCertsDir. containerd stops

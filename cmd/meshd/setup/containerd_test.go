@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 )
 
 const (
@@ -219,7 +220,7 @@ func TestContainerdWithSeveralDirectories(t *testing.T) {
 			}
 			for _, dir := range []string{"a", "b", "etc/containerd/certs.d", "etc/docker/certs.d"} {
 				data, _ := os.ReadFile(filepath.Join(root, dir, "_default/hosts.toml"))
-				if strings.Contains(string(data), hostsBlock) != (dir == c.mirror) {
+				if strings.Contains(string(data), strings.TrimPrefix(hostsBlock, blockBegin)) != (dir == c.mirror) {
 					t.Errorf("%s/_default/hosts.toml is %q", dir, data)
 				}
 				if dir != c.mirror && exists(filepath.Join(root, dir, "_default")) {
@@ -289,4 +290,16 @@ func TestContainerdSetupComesBack(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestConfigOfTheRunningContainerd(t *testing.T) {
+	for line, want := range map[string]string{
+		"containerd":                    defaultContainerdConfig,
+		"containerd -c /etc/other.toml": "/etc/other.toml",
+		"containerd --config /var/run/docker/containerd/containerd.toml": defaultContainerdConfig,
+	} {
+		if got := configInUse([]daemons.Args{strings.Fields(line)}, defaultContainerdConfig); got != want {
+			t.Errorf("%s: got %s, want %s", line, got, want)
+		}
+	}
 }

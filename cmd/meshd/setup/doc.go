@@ -8,10 +8,13 @@
 //	file.go         reading, replacing and backing up files
 //	encoding.go     edits of files with a byte-order mark
 //	mirrors.go      where meshd belongs among the mirrors that a client has
-//	docker.go       daemon.json of docker
+//	docker.go       the installations of docker, and their settings
+//	daemonjson.go   edits of its daemon.json
+//	dockerhosts.go  its certs.d, which must not switch other settings off
 //	rootless.go     how a rootless docker reaches the mirror
-//	containerd.go   hosts.toml of containerd, and config_path in config.toml
-//	capabilities.go what hosts.toml lets a client ask the mirror for
+//	hosts.go        hosts.toml, which containerd and docker read
+//	containerd.go   config_path in containerd's config.toml
+//	untilstopped.go keeping the setup of a pod in place
 //	imports.go      config.toml with the files that it imports
 //	registries.go   registries.conf.d of podman, buildah, skopeo and CRI-O
 //	signatures.go   policy.json and registries.d: signed images of the same clients

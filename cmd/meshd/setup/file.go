@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
 )
@@ -110,4 +111,9 @@ func backUp(path string) error {
 		return err
 	}
 	return writeLike(path+backupSuffix, data, target(path))
+}
+
+// hasPath reports whether one of paths leads to the same file as path.
+func hasPath(paths []string, path string) bool {
+	return slices.ContainsFunc(paths, func(p string) bool { return target(filepath.Clean(p)) == target(path) })
 }

@@ -117,11 +117,16 @@ func (c containerdConfig) check() error {
 }
 
 // configPathKeys returns the keys that lead to config_path in a file. An imported file may have no
-// version.
+// version. A file of version 2 may have the new table for registries, as on AKS: containerd 2 reads
+// that table unless the file has the old one too.
 func configPathKeys(doc map[string]any) []string {
+	has := func(keys ...string) bool { return lookup(doc, append([]string{"plugins"}, keys...)...) != nil }
 	plugin := criPlugin
-	version, _ := doc["version"].(int64)
-	if version > 2 || version == 0 && lookup(doc, "plugins", imagesPlugin) != nil {
+	switch version, _ := doc["version"].(int64); {
+	case version > 2:
+		plugin = imagesPlugin
+	case has(criPlugin, "registry"):
+	case has(imagesPlugin, "registry"), version == 0 && has(imagesPlugin):
 		plugin = imagesPlugin
 	}
 	return []string{"plugins", plugin, "registry", "config_path"}

@@ -2,14 +2,16 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 
-	"github.com/meshd-project/meshd/internal/textfile"
 	"github.com/rogpeppe/go-internal/diff"
+
+	"github.com/meshd-project/meshd/internal/textfile"
 )
 
 // backupSuffix is added to the name of a changed file for the backup beside it.
@@ -26,6 +28,9 @@ type part struct {
 	reload string // the command that makes the client read the file again; "" if it does so by itself
 	note   string // what the user should know when the part is added
 
+	reloadAfterUndo string // replaces reload after --undo, if it is set
+
+	unwanted bool // setup does not add the part, and undoes it if an earlier setup has
 	noBackup bool // the client might read a backup beside the file too
 
 	// unmarked means that no marks in the file show what setup has added. The backup shows it
@@ -61,7 +66,7 @@ func (p part) install() (edit, error) {
 // removed.
 func (p part) undo() (edit, error) {
 	p.add, p.remove = keepMark(p.add), keepMark(p.remove)
-	e := edit{path: p.path, reload: p.reload, dropBackup: true}
+	e := edit{path: p.path, reload: cmp.Or(p.reloadAfterUndo, p.reload), dropBackup: true}
 	var err error
 	if e.old, err = readFile(p.path); err != nil || e.old == nil {
 		return e, err
@@ -147,8 +152,8 @@ func (e edit) write() error {
 	if err == nil && e.dropBackup {
 		err = removeFile(e.path + backupSuffix)
 	}
-	if dir := filepath.Dir(e.path); e.changes() && e.new == nil && filepath.Base(dir) == "_default" {
-		_ = os.Remove(dir) // if it is empty, because containerd would still use it for all registries
+	if name := filepath.Base(e.path); e.changes() && e.new == nil && (name == hostsFile || name == placeholderFile) {
+		_ = os.Remove(filepath.Dir(e.path)) // if it is empty, because clients would still prefer it to other folders
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", e.path, err)

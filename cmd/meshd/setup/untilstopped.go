@@ -1,0 +1,65 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/sleep"
+)
+
+// keepInterval is the time after which setup looks again whether its file is still there.
+const keepInterval = 30 * time.Second
+
+// keepUntilStopped sets containerd up, repairs the setup until ctx ends, and then undoes it.
+//
+// A pod reaches CertsDir through a mount, which stays with the old folder if the host replaces that,
+// as Bottlerocket does. Then this function fails, so that the kubelet restarts the container with a
+// new mount.
+func (c *containerdCommand) keepUntilStopped(ctx context.Context, std cli.Streams, h host) error {
+	mounted := mountSource(h.path(c.CertsDir))
+	if err := c.setUp(ctx, std, h); err != nil {
+		return err
+	}
+	for sleep.For(ctx, keepInterval) {
+		if now := mountSource(h.path(c.CertsDir)); now != mounted {
+			return fmt.Errorf("the host has replaced %s: exiting, so that a restart mounts the new folder", c.CertsDir)
+		}
+		if !c.isLost(h) {
+			continue
+		}
+		if err := c.setUp(ctx, std, h); err != nil {
+			fmt.Fprintf(std.Err, "cannot set containerd up again: %v\n", err)
+		}
+	}
+	c.Undo = true
+	return c.setUp(context.WithoutCancel(ctx), std, h)
+}
+
+// isLost reports whether somebody has removed what setup wrote to CertsDir. Talos removes all that is not
+// its own there when its registry settings change.
+func (c *containerdCommand) isLost(h host) bool {
+	if c.CertsDir == "" {
+		return false
+	}
+	edits, err := c.edits(hostsParts(h, []string{c.CertsDir}))
+	return err == nil && slices.ContainsFunc(edits, edit.changes)
+}
+
+// mountSource returns the original path of the folder that is mounted at or above dir. The kernel
+// changes that path when the folder is renamed or deleted.
+func mountSource(dir string) (source string) {
+	mounts, _ := procfs.GetMounts() // without /proc, no change is noticed
+	dir, longest := target(dir), 0
+	for _, m := range mounts {
+		if strings.HasPrefix(dir+"/", m.MountPoint+"/") && len(m.MountPoint) >= longest {
+			source, longest = m.Root, len(m.MountPoint)
+		}
+	}
+	return source
+}
