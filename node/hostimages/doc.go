@@ -8,6 +8,9 @@
 // name. Otherwise it gets the registry's private name (store.Scoped). From then on it is like a blob
 // that was pulled through meshd. No message of a peer starts any of this.
 //
+// Images that were built, loaded or renamed on this host are left out, unless they were pushed. No
+// registry is asked about them.
+//
 //	sharer.go  Run shares all images in the background; Allows decides for a local client
 //	images.go  containerd's images and their blobs
 //	bolt.go    the format of containerd's database

@@ -3,6 +3,7 @@ package hostimages
 import (
 	"errors"
 	"io"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,8 +19,9 @@ import (
 const (
 	// databaseFile is containerd's database, seen from its content store.
 	databaseFile = "../io.containerd.metadata.v1.bolt/meta.db"
-	maxAttempts  = 10      // to read the database between two of containerd's changes
-	maxManifest  = 4 << 20 // bytes
+	sourceLabel  = "containerd.io/distribution.source." // followed by the registry
+	maxAttempts  = 10                                   // to read the database between two of containerd's changes
+	maxManifest  = 4 << 20                              // bytes
 )
 
 // image is one of containerd's records of an image.
@@ -39,7 +41,7 @@ type blob struct {
 // contentStore is the directory of containerd's content store.
 type contentStore string
 
-// images returns the images of all namespaces that are named after a registry, the newest first.
+// images returns the images of all namespaces that come from a registry, the newest first.
 func (c contentStore) images() (list []image, err error) {
 	f, err := os.Open(filepath.Join(string(c), databaseFile))
 	if err != nil {
@@ -54,16 +56,17 @@ func (c contentStore) images() (list []image, err error) {
 	return list, err
 }
 
-// readImages reads v1/NAMESPACE/images/NAME of a database.
+// readImages reads v1/NAMESPACE/images/NAME and v1/NAMESPACE/content/blob/DIGEST of a database.
 func readImages(file io.ReaderAt) (list []image, err error) {
 	s := newSnapshot(file)
 	for _, namespace := range s.list(s.list(s.top)["v1"]) {
+		content := s.list(s.list(s.list(namespace)["content"])["blob"])
 		for name, record := range s.list(s.list(namespace)["images"]) {
 			fields := s.list(record)
 			ref, ok := repositoryOf(name)
 			i := image{ref: ref, target: digest.Digest(s.list(fields["target"])["digest"].value)}
 			_ = i.updated.UnmarshalBinary(fields["updatedat"].value) // only for the order
-			if ok && i.target.Validate() == nil {
+			if ok && i.target.Validate() == nil && isSource(ref, s.list(s.list(content[i.target.String()])["labels"])) {
 				list = append(list, i)
 			}
 		}
@@ -73,6 +76,19 @@ func readImages(file io.ReaderAt) (list []image, err error) {
 	}
 	slices.SortFunc(list, func(a, b image) int { return b.updated.Compare(a.updated) })
 	return list, nil
+}
+
+// isSource reports whether the labels of a manifest say that it was pulled from a repository, or
+// pushed to it. An image's name does not show that: docker names a local build docker.io/library/NAME.
+func isSource(ref oci.Ref, labels map[string]item) bool {
+	registry := (&url.URL{Host: ref.Registry}).Hostname() // the label has no port
+	for key, repositories := range labels {
+		host, ok := strings.CutPrefix(key, sourceLabel)
+		if ok && oci.Canonical(host) == registry && slices.Contains(strings.Split(string(repositories.value), ","), ref.Repository) {
+			return true
+		}
+	}
+	return false
 }
 
 // repositoryOf reads HOST[:PORT]/REPOSITORY[:TAG][@DIGEST].

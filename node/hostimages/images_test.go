@@ -12,7 +12,8 @@ import (
 )
 
 // database returns a meta.db of containerd 1.6. Its namespace k8s.io has r.example:8443/team/app:v1, a name
-// without a registry, and then 150 tags of docker.io/library/many.
+// without a registry, and then 150 tags of docker.io/library/many. Its last image,
+// docker.io/library/local:dev, was never pulled from that repository.
 func database(t testing.TB) []byte {
 	t.Helper()
 	f, err := os.Open("testdata/meta.db.gz")
