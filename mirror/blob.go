@@ -12,6 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/outcome"
@@ -30,9 +31,9 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 		if !ok {
 			size = g.Size() // as the registry told it
 		}
-		return d.send(w, size, nil)
+		return d.answer(size).Send(w, r)
 	}
-	served := false // stays so if the connection is cut
+	began, served := time.Now(), false // served stays false if the connection is cut
 	d.followed = m.prefetcher.follow(r, rq)
 	defer func() { d.followed.end(served) }()
 	g, err := m.allowBlob(r, rq)
@@ -40,21 +41,33 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 		return err
 	}
 	m.bypasses.blobAllowed(blobIn{rq.Ref, rq.digest})
-	err = d.send(w, -1, func() (Blob, error) { return d.openMesh(g) })
+	d.response = d.answer(-1).Prepare(w, r)
+	if err = d.sendHeaderInTime(began, g); err == nil {
+		err = d.response.End(d.trySources(g))
+	}
+	if served = err == nil; served && d.Blob != nil {
+		m.stats.add(&m.stats.BlobPulls, 1)
+	}
+	return err
+}
+
+// trySources sends the blob from the mesh or, if that delivers no byte, from the registry.
+func (d *delivery) trySources(g names.Grant) error {
+	fromMesh := func() (Blob, error) { return d.openMesh(g) }
+	err := d.send(fromMesh)
 	if oci.IsRefusal(err) && d.sent == 0 {
-		m.names.FetchRefused(r.Context(), d.want.Want)
-		if rq.Auth != "" && !d.want.IsPrivate() { // the blob may have turned private
-			err = d.send(w, -1, func() (Blob, error) { return d.openMesh(g) })
+		d.m.names.FetchRefused(d.r.Context(), d.want.Want)
+		if d.rq.Auth != "" && !d.want.IsPrivate() { // the blob may have turned private
+			err = d.send(fromMesh)
 		}
 	}
-	if m.registryMayHelp(r, rq.Ref, err) {
+	if d.sent == 0 && d.m.registryMayHelp(d.r, d.rq.Ref, err) {
 		passedOn := d.isPassedOn(err)
-		if err = d.sendFromRegistry(w, err); passedOn && d.meshMayHelp(err) {
+		if err = d.sendFromRegistry(err); passedOn && d.meshMayHelp(err) {
 			d.direct, d.registryFailed = false, true
-			err = d.send(w, -1, func() (Blob, error) { return d.openMesh(g) })
+			err = d.send(fromMesh)
 		}
 	}
-	served = err == nil
 	return err
 }
 
@@ -73,6 +86,7 @@ type delivery struct {
 	r  *http.Request
 	rq request
 
+	response *send.Response
 	followed partRequest
 	want     BlobWant
 	Blob               // nil until it is open
@@ -84,24 +98,24 @@ type delivery struct {
 }
 
 // send answers with the blob that open returns.
-func (d *delivery) send(w http.ResponseWriter, size int64, open func() (Blob, error)) error {
-	err := send.Answer{
+func (d *delivery) send(open func() (Blob, error)) error {
+	return d.response.Try(func(int64, int64) (_ send.Content, err error) {
+		d.Blob, err = open()
+		return d, err
+	})
+}
+
+// answer describes the response for a blob of some size, which may be -1.
+func (d *delivery) answer(size int64) send.Answer {
+	return send.Answer{
 		Tag: d.rq.digest.String(), Size: size, Parts: true, WriteTimeout: d.m.cfg.WriteTimeout,
 		Header: http.Header{"Content-Type": {oci.TypeUnknown}, "Docker-Content-Digest": {d.rq.digest.String()}},
-		Open: func(int64, int64) (_ send.Content, err error) {
-			d.Blob, err = open()
-			return d, err
-		},
 		Sent: func(n int64) {
 			d.sent += n
 			d.m.stats.add(&d.m.stats.BlobBytes, n)
 		},
 		Cut: d.cut,
-	}.Send(w, d.r)
-	if err == nil && d.Blob != nil {
-		d.m.stats.add(&d.m.stats.BlobPulls, 1)
 	}
-	return err
 }
 
 // openMesh opens the blob in the mesh. The client may read it by the grant g.
@@ -115,7 +129,7 @@ func (d *delivery) openMesh(g names.Grant) (Blob, error) {
 	}
 	d.want.ToEnd = d.want.Len > 0 && isOpenRange(d.r.Header.Get("Range"))
 	d.deadline = time.Now().Add(min(d.m.cfg.FirstByteTimeout, clientPatience(d.r)))
-	d.want.RegistryAway, d.want.ListsMirrors = d.registryFailed || d.m.names.Away(rq.Ref), rq.listsMirrors
+	d.want.RegistryAway, d.want.ListsMirrors = d.registryFailed || d.m.names.Away(rq.Ref), rq.client != hostmirrors.NoRuntime
 	blob, err := d.awaitOpen(ctx)
 	if errors.Is(err, oci.ErrCorrupt) && size >= 0 {
 		// The size was only a hint. The manifest may be wrong, or just that one response.
@@ -235,5 +249,6 @@ func (d *delivery) cut(err error) {
 		log.Debugw("client left during a blob", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "bytes", d.sent, "err", err)
 		return
 	}
+	d.keepUntoldError(err)
 	log.Warnw("blob aborted", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "origin", d.rq.Ref.Registry, "bytes", d.sent, "err", err)
 }

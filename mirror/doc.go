@@ -35,6 +35,7 @@
 //	logins.go       which registry gets a login that was given for the mirror's name
 //	manifest.go     bring manifests to the client
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
+//	earlyheader.go  the header of a late blob, before containerd gives up
 //	fallback.go     blobs that the mesh does not deliver, from the registry
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
 //	                rules for that; layers.go finds them in a manifest, and lookahead.go says how

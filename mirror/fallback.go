@@ -42,8 +42,8 @@ func (m *Mirror) registryMayHelp(r *http.Request, ref oci.Ref, err error) bool {
 
 // sendFromRegistry sends the blob after the mesh has failed with cause and before the client has
 // got anything.
-func (d *delivery) sendFromRegistry(w http.ResponseWriter, cause error) error {
-	err := d.send(w, -1, func() (Blob, error) {
+func (d *delivery) sendFromRegistry(cause error) error {
+	err := d.send(func() (Blob, error) {
 		d.direct, d.deadline = true, time.Now().Add(registryPatience)
 		blob, err := d.openRegistry(d.r.Context())
 		if err == nil {
@@ -51,7 +51,7 @@ func (d *delivery) sendFromRegistry(w http.ResponseWriter, cause error) error {
 		}
 		return blob, err
 	})
-	if err == nil || oci.IsRefusal(err) || errors.Is(err, errRange) || oci.Status(err) == http.StatusServiceUnavailable {
+	if err == nil || d.sent > 0 || oci.IsRefusal(err) || errors.Is(err, errRange) || oci.Status(err) == http.StatusServiceUnavailable {
 		return err
 	}
 	return cause

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
@@ -15,10 +16,13 @@ import (
 func (m *Mirror) serveList(w http.ResponseWriter, r *http.Request, rq request) error {
 	var l names.List
 	var err error
-	if rq.endpoint == endpointReferrers {
-		l, err = m.names.Referrers(r.Context(), rq.forNames(r))
-	} else {
+	switch {
+	case rq.endpoint != endpointReferrers:
 		l, err = m.names.Tags(r.Context(), rq.caller, originQuery(rq.query), acceptOf(r.Header))
+	case rq.client == hostmirrors.Docker:
+		l, err = m.names.ReferrersForDocker(r.Context(), rq.forNames(r))
+	default:
+		l, err = m.names.Referrers(r.Context(), rq.forNames(r))
 	}
 	if err != nil {
 		return err

@@ -32,6 +32,7 @@ type Mirror struct {
 	requests *share.Slots // by registry and repository
 	drain    drain
 	bypasses *bypassWatch
+	untold   untoldErrors
 
 	prefetcher *prefetcher
 }
@@ -44,6 +45,7 @@ func New(cfg Config, from Registries) *Mirror {
 	m := &Mirror{
 		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
 		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(), prefetcher: newPrefetcher(resolver),
+		untold: newUntoldErrors(),
 	}
 	m.logins = newLogins(func(registry string) bool {
 		return registry == canonicalHost(cfg.DefaultRegistry) || from.Listed(registry)

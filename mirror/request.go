@@ -28,10 +28,10 @@ type request struct {
 	route
 	caller
 	query url.Values
-	// runtime is set for requests by tag.
+	// runtime is set for requests by tag and for referrers, if the client has mirrors after meshd.
 	runtime names.Runtime
-	// listsMirrors: the client is a runtime that would ask the mirrors of this host by itself.
-	listsMirrors bool
+	// client is set if it is a runtime that would ask the mirrors of this host by itself.
+	client names.Runtime
 	// whole is the other repository that the name may mean, see ambiguous.go; empty if there is none.
 	whole oci.Ref
 	// fromToken: the client sent a token of this mirror, and auth is the login in it.
@@ -120,9 +120,9 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 		rq.whole = whole
 	}
 	registry, _ := namedRegistry(rt.name, rq.query.Get("ns"), m.origin.Listed)
-	runtime := hostmirrors.RuntimeOf(r, registry != "")
-	if rq.listsMirrors = runtime != hostmirrors.NoRuntime; rt.tag != "" && len(m.origin.TagMirrors(rq.Ref.Registry, runtime)) > 0 {
-		rq.runtime = runtime
+	rq.client = hostmirrors.RuntimeOf(r, registry != "")
+	if (rt.tag != "" || rt.endpoint == endpointReferrers) && len(m.origin.TagMirrors(rq.Ref.Registry, rq.client)) > 0 {
+		rq.runtime = rq.client
 	}
 	if rq, err = m.openToken(rq); err != nil || rq.Auth == "" {
 		return rq, err
@@ -201,7 +201,7 @@ func (rq request) asked() names.Name {
 	case rq.endpoint == endpointBlob:
 		return names.BlobName(rq.Ref, rq.digest)
 	case rq.endpoint == endpointReferrers:
-		return names.Name{Ref: rq.Ref, Kind: names.Referrers, Digest: rq.digest, Filter: originQuery(rq.query)}
+		return names.Name{Ref: rq.Ref, Kind: names.Referrers, Digest: rq.digest, Filter: originQuery(rq.query), Runtime: rq.runtime}
 	case rq.tag != "":
 		return names.TagName(rq.Ref, rq.tag).For(rq.runtime)
 	}

@@ -19,11 +19,12 @@ import (
 
 // blobs brings blobs onto the disk, from peers, registries and containerd, and to other nodes.
 type blobs struct {
-	exchange   *exchange.Exchange
-	content    *content.Mesh
-	copies     *copies.Host
-	reads      *doctor.Reads      // nil unless the node is a seed
-	hostImages *hostimages.Sharer // nil without --containerd-content
+	exchange     *exchange.Exchange
+	content      *content.Mesh
+	copies       *copies.Host
+	attestations *copies.Attestations // nil unless the node is a seed
+	reads        *doctor.Reads        // nil unless the node is a seed
+	hostImages   *hostimages.Sharer   // nil without --containerd-content
 }
 
 // openBlobs makes the exchange. The exchange calls offer and mayAdopt only
@@ -34,6 +35,7 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 	cfg := &p.cfg
 	b := new(blobs)
 	if cfg.Seed {
+		b.attestations = copies.NewAttestations()
 		b.reads = doctor.NewReads(up.client.HeadBlob)
 	}
 	registries := content.NewOrigin(up.client, cfg.Mirror.DefaultRegistry, f.files, b.reads)
@@ -59,7 +61,7 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 		Offer: b.offer, Provide: m.dht.Provide, RangeRest: cfg.Mirror.RangeRest, Bucket: d.bucket != nil,
 	}
 	d.store.OnEvict(func(d digest.Digest) { m.dht.Withdraw(d) })
-	b.copies = openCopies(cfg, m, copier{b.exchange, d.store, f.mirror.Names()}, c)
+	b.copies = openCopies(cfg, m, copier{b.exchange, d.store, f.mirror.Names(), b.attestations}, c)
 	if dir := cfg.Store.ContainerdContent; dir != "" {
 		b.hostImages = hostimages.New(hostimages.Config{
 			Dir: dir, Head: up.headContent, Listed: up.listed, Has: d.has, Adopt: b.exchange.Adopt, Busy: b.exchange.Busy,

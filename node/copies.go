@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
@@ -43,45 +44,52 @@ func (m *mesh) copyingSeeds(p protocol.ID) (ids []peer.ID) {
 
 // copier takes the blobs that hosts offer to this seed.
 type copier struct {
-	exchange *exchange.Exchange
-	store    *store.Store
-	names    *names.Resolver
+	exchange     *exchange.Exchange
+	store        *store.Store
+	names        *names.Resolver
+	attestations *copies.Attestations
 }
 
 // copyBlob brings a blob onto this seed's disk.
 func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error {
+	name := b.Digest
+	if b.Private && !store.IsFile(name) {
+		name, _ = store.Scoped(b.Registry, b.Digest) // without a name, Copy refuses the blob
+	}
 	// A manifest counts as pulled, because layers that were pulled are of no use without it.
 	if !b.Manifest || b.Size > content.MaxManifest {
-		name := b.Digest
-		if b.Private && !store.IsFile(name) {
-			name, _ = store.Scoped(b.Registry, b.Digest) // without a name, Copy refuses the blob
-		}
 		defer c.store.ExpectCopy(name)()
 	}
 	err := c.exchange.Copy(ctx, from, exchange.Used{Digest: b.Digest, Size: b.Size, Origin: wire.OriginOf(b.Ref), Private: b.Private})
-	if err != nil || !b.Manifest || b.Private {
+	if err != nil || !b.Manifest || b.Private && !c.names.Vouches(b.Ref) {
 		return err
 	}
-	return c.nameManifest(b)
+	return c.noteManifest(b, name)
 }
 
-// nameManifest notes the media type and repository of a copied manifest, so that the list of the
-// cache shows its image.
-func (c copier) nameManifest(b copies.Blob) error {
-	stored, err := c.store.Get(b.Digest)
+// noteManifest has the attestations of a copied manifest fetched. For a public one it also notes the
+// media type and repository, so that the list of the cache shows its image.
+func (c copier) noteManifest(b copies.Blob, name digest.Digest) error {
+	stored, err := c.store.Get(name)
 	if err != nil {
 		return err
 	}
 	defer stored.Close()
-	if b.Registry != "" {
+	if b.Registry != "" && !b.Private {
 		c.names.Label(b.Ref, b.Digest)
 	}
-	if stored.MediaType() != "" || stored.Size() > content.MaxManifest {
+	if stored.Size() > content.MaxManifest {
 		return nil
 	}
 	data, err := io.ReadAll(io.NewSectionReader(stored, 0, stored.Size()))
 	if err != nil || !json.Valid(data) {
 		return err
+	}
+	if b.Registry == "" || c.names.Listed(b.Ref) {
+		c.attestations.Copied(b, data)
+	}
+	if b.Private || stored.MediaType() != "" {
+		return nil
 	}
 	return c.store.Put(b.Digest, oci.MediaTypeOf("", data), data)
 }

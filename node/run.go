@@ -123,6 +123,9 @@ func (n *node) exchangeTasks() []task {
 	if n.disk.bucket != nil {
 		tasks = append(tasks, task{"seed storage", n.disk.bucket.Run})
 	}
+	if a := n.blobs.attestations; a != nil {
+		tasks = append(tasks, task{"attestations of copies", func(ctx context.Context) error { return a.Run(ctx, n.preheat.jobs.FetchAttestation) }})
+	}
 	if n.blobs.hostImages != nil {
 		tasks = append(tasks, task{"containerd's images", n.blobs.hostImages.Run})
 	}

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -42,9 +44,13 @@ func (d *doctorCommand) Validate() error {
 func (d *doctorCommand) checkOutage(ctx context.Context, std cli.Streams) error {
 	answers := make([]node.OutageCheck, len(d.Image))
 	checks := make([]node.Check, len(d.Image))
+	needsAttestations := sync.OnceValue(func() bool { return daemons.AskDocker(ctx).NeedsAttestations() })
 	for i, image := range d.Image {
 		if err := d.askOutage(ctx, image, &answers[i]); err != nil {
 			return fmt.Errorf("check %s: %w", image, err)
+		}
+		if answers[i].AttestationsMissing && needsAttestations() {
+			answers[i].Level = node.Fail
 		}
 		checks[i] = answers[i].Check
 	}

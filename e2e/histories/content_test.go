@@ -192,11 +192,20 @@ func (p *process) Save(pins []names.Pin) error {
 }
 
 // contentsOf lists the parts of an image, whose manifests lookUp returns.
-func contentsOf(i oci.Image, lookUp func(context.Context, oci.Image) (names.Document, error)) (preheat.Contents, error) {
-	return preheat.ContentsOf(context.Background(), i, []string{preheat.HostPlatform()}, func(ctx context.Context, i oci.Image) (preheat.Document, error) {
-		doc, err := lookUp(ctx, i)
-		return preheat.Document{Digest: doc.Digest, MediaType: doc.MediaType, Data: doc.Data}, err
-	})
+func contentsOf(i oci.Image, lookUp manifests) (preheat.Contents, error) {
+	return preheat.ContentsOf(context.Background(), i, []string{preheat.HostPlatform()}, lookUp)
+}
+
+// manifests is a preheat.Reader for images without attestations.
+type manifests func(context.Context, oci.Image) (names.Document, error)
+
+func (lookUp manifests) Manifest(ctx context.Context, i oci.Image, _ string) (preheat.Document, error) {
+	doc, err := lookUp(ctx, i)
+	return preheat.Document{Digest: doc.Digest, MediaType: doc.MediaType, Data: doc.Data}, err
+}
+
+func (manifests) Referrers(context.Context, oci.Image, string) (preheat.Referrers, error) {
+	return preheat.Referrers{}, errors.ErrUnsupported
 }
 
 // fetch makes the calls of a preheat or a pin.
@@ -208,7 +217,7 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 	if err != nil {
 		return err
 	}
-	made := names.Pin{Image: i, Private: !r.Public(ctx, i, auth, parts.Digest, parts.Layers[0].Digest), PinNote: r.NoteFor(i, parts.Digest)}
+	made := names.Pin{Image: i, Private: !r.Public(ctx, i, auth, parts.Digest, parts.Layers[0].Digest), PinNote: r.NoteFor(i, parts.Digest, nil, nil)}
 	for _, d := range parts.Documents {
 		if made.Manifests = append(made.Manifests, d.Digest); !made.Private {
 			p.blobs.Store(d.Digest, d.Data)
@@ -234,7 +243,7 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 		}
 	}
 	i.Digest = parts.Digest
-	r.Fetching(ctx, i, made.Private, auth)
+	r.Fetching(ctx, i, nil, made.Private, auth)
 	return nil
 }
 

@@ -26,7 +26,7 @@ const (
 
 // cloud is a lab whose registry is also at https://main.test and https://other.test. There it wants
 // tokens of auth.test, for repositories below private/ those of a user. It redirects requests for the
-// blobs of repositories named */stored to storage.test.
+// blobs of repositories named */stored to storage.test, and for */moved also those for manifests.
 type cloud struct {
 	*lab
 	away atomic.Bool // it answers 503
@@ -68,7 +68,7 @@ func (c *cloud) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !hasToken, user == "anonymous" && strings.HasPrefix(r.URL.Path, "/v2/private/"):
 		w.Header().Set("WWW-Authenticate", `Bearer realm="https://auth.test/token",service="cloud"`)
 		w.WriteHeader(http.StatusUnauthorized)
-	case strings.Contains(r.URL.Path, "/stored/blobs/"):
+	case strings.Contains(r.URL.Path, "/stored/blobs/"), strings.Contains(r.URL.Path, "/moved/"):
 		http.Redirect(w, r, "https://storage.test"+r.URL.Path, http.StatusTemporaryRedirect)
 	default:
 		if ip, _, _ := net.SplitHostPort(r.RemoteAddr); r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/blobs/") {

@@ -1,6 +1,7 @@
 package networks
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -59,4 +60,14 @@ func TestTunnelLeadsOnlyWhereTheOperatorAllows(t *testing.T) {
 	restartSeed("--seed-tunnel-allow=storage.test")
 	w.mustPull(private)
 	c.checkSent(private.Image, 0, nil)
+}
+
+// registry.k8s.io redirects the requests for manifests too.
+func TestSeedReadsManifestsThatTheTunnelRefuses(t *testing.T) {
+	c := newCloud(newLab(t))
+	w := c.worker(0, c.host("seed", seedIP).start("--seed", "--seed-tunnel", listMain)).wallIn("drop")
+	w.mustPull(c.push("main.test/open/moved"))
+	if !regexp.MustCompile(`add it to --seed-tunnel-allow.*storage.test`).MatchString(w.process.Output()) {
+		t.Error("the host's log does not say what to allow")
+	}
 }

@@ -92,6 +92,7 @@
 //	limits.go       when credentials help although the registry has not asked for any
 //	ownway.go       sends a client to the registry itself if this node cannot connect
 //	referrers.go    lists of referrers and of tags
+//	attestations.go the two ways in which Docker asks for referrers
 //	model.go        the order of sources, for models; hubresponse.go is their learn.go
 //	modellists.go   stores and finds the lists of their files
 //	lookup.go       for preheats and kept images

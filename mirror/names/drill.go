@@ -74,6 +74,16 @@ func (d *Drill) Manifest(ctx context.Context, i oci.Image) (Document, error) {
 	return Document{}, fmt.Errorf("neither this host nor a trusted node can resolve the tag %s for this client", i.Tag)
 }
 
+// Referrers returns the referrers that Docker would get for an attestation.
+func (d *Drill) Referrers(ctx context.Context, attestation oci.Image) (Listing, error) {
+	l, err := d.away.listing(ctx, attestation, Query{Auth: d.client.Auth, now: true})
+	if err != nil {
+		return l, fmt.Errorf("neither this host nor a trusted node can list the referrers of %s for this client", attestation.Digest)
+	}
+	d.add(l.Basis)
+	return l, nil
+}
+
 func (d *Drill) modelManifest(ctx context.Context, revision string) (Document, error) {
 	v, ok := d.away.viewInOutage(ctx, ModelQuery{Caller: d.client, Revision: revision}, ErrAway)
 	files, complete := d.away.hub.Files(d.client.Ref, v.Commit)

@@ -96,7 +96,7 @@ func (r *Resolver) Public(ctx context.Context, i oci.Image, auth string, manifes
 
 // Fetching makes this node and the trusted ones know an image that another node has it fetch. It
 // believes only a trusted node or the registry.
-func (r *Resolver) Fetching(ctx context.Context, i oci.Image, private bool, auth string) {
+func (r *Resolver) Fetching(ctx context.Context, i oci.Image, attestations []digest.Digest, private bool, auth string) {
 	fetched := i.Digest
 	if i.Tag != "" {
 		i.Digest = ""
@@ -112,5 +112,8 @@ func (r *Resolver) Fetching(ctx context.Context, i oci.Image, private bool, auth
 		}
 	case r.Vouches(i.Ref):
 		_, _ = r.Lookup(ctx, i, auth) // else this node cannot vouch for it
+	}
+	for _, d := range attestations {
+		r.learnReferrers(ctx, oci.Image{Ref: i.Ref, Digest: d}, private, auth)
 	}
 }

@@ -2,11 +2,13 @@ package names
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // Query is one client's request for a manifest or a list.
@@ -51,7 +53,13 @@ func (r *Resolver) Manifest(ctx context.Context, q Query) (Document, error) {
 		return doc, nil
 	}
 	doc, _, err := answerOr(ctx, r, q.caller(), func(ctx context.Context) (Document, error) {
-		return r.fromRegistry(ctx, q)
+		doc, err := r.fromRegistry(ctx, q)
+		if errors.Is(err, origin.ErrNotCarried) {
+			if relayed, ok := r.relayed(ctx, q); ok {
+				return relayed, nil
+			}
+		}
+		return doc, err
 	}, func(ctx context.Context, cause error) (Document, error) { return r.inOutage(ctx, q, cause) })
 	if oci.IsGone(err) && q.Login == "" { // the registry may only hide the image from strangers
 		if vouched, ok := r.vouched(ctx, q, err); ok {
@@ -119,6 +127,25 @@ func (r *Resolver) shared(ctx context.Context, q Query) (Document, bool) {
 	r.allowed(q, doc, m.PublicAt)
 	r.stats.tagHits.Add(1)
 	return doc, true
+}
+
+// relayed has a trusted node read a public manifest from the registry. It is for a host without
+// egress, if the registry redirects to an address that the seeds' tunnel refuses.
+func (r *Resolver) relayed(ctx context.Context, q Query) (Document, bool) {
+	m, ok := r.askWitness(ctx, q.Name, r.cfg.TagShare)
+	if !ok {
+		return Document{}, false
+	}
+	content := ManifestName(q.Ref, m.Digest)
+	if q.Kind == Tag && !r.hasPublicCopy(content) {
+		r.askWitness(ctx, content, r.cfg.GrantTTL) // that node downloads only what is asked for by digest
+	}
+	doc, ok := r.copyOf(ctx, content, false)
+	if ok = ok && q.accepts(doc); ok {
+		q.Auth = anonymous
+		r.allowed(q, doc, m.PublicAt)
+	}
+	return doc, ok
 }
 
 // fromRegistry asks the registry. For a manifest that is here, it only asks for the permission.

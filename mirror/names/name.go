@@ -43,7 +43,7 @@ type Name struct {
 	Tag     string        // for a model: a branch, tag or commit
 	Digest  digest.Digest // of a manifest, a blob, or the subject of referrers
 	Filter  string        // the query of a request for referrers
-	Runtime Runtime       // set if mirrors of this host may name the tag
+	Runtime Runtime       // set if mirrors of this host may name the tag, or list the referrers
 	path    string        // of a file
 }
 

@@ -42,7 +42,7 @@ func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
 	case r.Limited(n):
 		limited = oci.ErrThrottled
 	default:
-		err := r.askForPeer(ctx, n)
+		err := r.askForPeer(ctx, headOf(anonymous, n, peer))
 		if err != nil && !r.Limited(n) {
 			return err
 		}

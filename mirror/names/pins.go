@@ -20,22 +20,89 @@ type Pin struct {
 
 // PinNote is what a pin needs in an outage besides its blobs. It is stored with the pin.
 type PinNote struct {
+	NameNote // for the pin's own name
+	// Attested has the further names that Docker asks for: referrers and signatures.
+	Attested []AttestedNote `json:"attested,omitempty"`
+}
+
+// SamePin reports whether two notes are for the same content.
+func (p PinNote) SamePin(other PinNote) bool {
+	return p.Pinned == other.Pinned && slices.EqualFunc(p.Attested, other.Attested, func(a, b AttestedNote) bool {
+		return a.Digest == b.Digest && a.Pinned == b.Pinned
+	})
+}
+
+// NameNote says what a name meant when it was pinned, and what it means now.
+type NameNote struct {
 	Pinned Target  `json:"pinned"`
-	Last   Meaning `json:"last"` // of the pin's name; empty in the pins of earlier releases
+	Last   Meaning `json:"last"` // empty in the pins of earlier releases
+}
+
+// AttestedNote is the note for the Manifest of a signature, or for the Referrers of an attestation,
+// or for the Tag that lists them.
+type AttestedNote struct {
+	Kind   Kind          `json:"kind"`
+	Digest digest.Digest `json:"digest"` // of the signature or the attestation
+	NameNote
+}
+
+// pinnedName is one of the names that a pin holds.
+type pinnedName struct {
+	Name
+	*NameNote // in pin
+	pin       *Pin
+}
+
+// namesOf returns the names that pins hold.
+func (r *Resolver) namesOf(pins []Pin) (all []pinnedName) {
+	for i := range pins {
+		p := &pins[i]
+		all = append(all, pinnedName{r.nameOf(p.Image), &p.NameNote, p})
+		for j, note := range p.Attested {
+			if note.Digest.Validate() == nil {
+				all = append(all, pinnedName{r.attestedName(p.Image.Ref, note), &p.Attested[j].NameNote, p})
+			}
+		}
+	}
+	return all
+}
+
+func (r *Resolver) attestedName(ref oci.Ref, note AttestedNote) Name {
+	switch api, tag := r.referrersOf(ref, note.Digest); note.Kind {
+	case Referrers:
+		return api
+	case Tag:
+		return tag
+	default:
+		return ManifestName(api.Ref, note.Digest)
+	}
 }
 
 // Pins stores the pins of this node.
 type Pins interface {
 	List() []Pin
-	// Save stores the notes of those pins that still have the same Pinned.
+	// Save stores the notes of those pins that have not been replaced meanwhile (see SamePin).
 	Save([]Pin) error
 }
 
 // NoteFor returns the note for a new pin of an image, for which Lookup has returned a digest. Call
 // PinsChanged when the pin is stored.
-func (r *Resolver) NoteFor(i oci.Image, d digest.Digest) PinNote {
+func (r *Resolver) NoteFor(i oci.Image, d digest.Digest, attestations, signatures []digest.Digest) PinNote {
 	m := r.meaning(r.nameOf(i))
-	return PinNote{Target{Digest: d, Commit: m.Commit}, m}
+	out := PinNote{NameNote: NameNote{Target{Digest: d, Commit: m.Commit}, m}}
+	add := func(kind Kind, digests []digest.Digest) {
+		for _, d := range digests {
+			note := AttestedNote{Kind: kind, Digest: d}
+			if m := r.meaning(r.attestedName(i.Ref, note)); !m.At.IsZero() {
+				note.NameNote = NameNote{m.Target, m}
+				out.Attested = append(out.Attested, note)
+			}
+		}
+	}
+	add(Referrers, attestations)
+	add(Tag, attestations)
+	add(Manifest, signatures)
+	return out
 }
 
 // PinsChanged keeps the names of the pins in memory, and takes in their notes. It returns the pins.
@@ -43,17 +110,18 @@ func (r *Resolver) PinsChanged() []Pin {
 	r.pinChanges.Lock()
 	defer r.pinChanges.Unlock()
 	pins := r.mesh().Pins.List()
+	pinned := r.namesOf(pins)
 	var held []Name
-	for _, p := range pins {
-		held = append(held, r.nameOf(p.Image))
-		if p.Pinned.Commit != "" {
-			held = append(held, TagName(p.Image.Ref, p.Pinned.Commit))
+	for _, n := range pinned {
+		held = append(held, n.Name)
+		if n.Pinned.Commit != "" {
+			held = append(held, TagName(n.pin.Image.Ref, n.Pinned.Commit))
 		}
 	}
 	r.records.pin(held)
-	for _, p := range pins {
-		if n := r.nameOf(p.Image); p.Last.At.After(r.records.get(n).At) && age(p.Last.At) >= 0 {
-			r.restore(Record{Name: n, Meaning: p.Last, Size: -1})
+	for _, n := range pinned {
+		if n.Last.At.After(r.records.get(n.Name).At) && age(n.Last.At) >= 0 {
+			r.restore(Record{Name: n.Name, Meaning: n.Last, Size: -1})
 		}
 	}
 	return pins
@@ -74,6 +142,13 @@ func (r *Resolver) pinnedAs(p Pin, n Name) (_ Target, ok bool) {
 	if n.Kind == Manifest {
 		return Target{Digest: n.Digest}, slices.Contains(p.Manifests, n.Digest)
 	}
+	if subject, ok := n.Subject(); ok {
+		for _, note := range p.Attested {
+			if note.Digest == subject.Digest && r.attestedName(n.Ref, note).For(n.Runtime) == n {
+				return note.Pinned, true
+			}
+		}
+	}
 	return p.Pinned, n.Kind == Tag && p.Pinned.Digest != "" && (n.Tag == p.Image.Tag || n.Tag == p.Pinned.Commit)
 }
 
@@ -87,11 +162,16 @@ func (r *Resolver) isPinned(n Name) bool {
 // savePins stores the notes that have become outdated.
 func (r *Resolver) savePins(pins []Pin) {
 	var changed []Pin
-	for _, p := range pins {
-		m := r.meaning(r.nameOf(p.Image))
-		if !p.Kept && !m.At.IsZero() && (m.Version != p.Last.Version || m.PublicAt.Sub(p.Last.PublicAt).Abs() > r.renewInterval()/2) {
-			p.Last = m
-			changed = append(changed, p)
+	for i := range pins {
+		outdated := false
+		for _, n := range r.namesOf(pins[i : i+1]) {
+			m := r.meaning(n.Name)
+			if !m.At.IsZero() && (m.Version != n.Last.Version || m.PublicAt.Sub(n.Last.PublicAt).Abs() > r.renewInterval()/2) {
+				n.Last, outdated = m, true
+			}
+		}
+		if outdated && !pins[i].Kept {
+			changed = append(changed, pins[i])
 		}
 	}
 	if len(changed) == 0 {

@@ -45,11 +45,24 @@ type savedList struct {
 
 const typeSavedList = "application/vnd.meshd.referrers.v1+json"
 
+func (l List) isStorable() bool {
+	return len(l.Data) > 0 && len(l.Data) <= maxPrivateSize && l.Header.Get("Link") == ""
+}
+
+// saved returns a list of referrers as it is stored.
+func (l List) saved() Document {
+	if !l.isStorable() {
+		l.Data = nil
+	}
+	data, _ := json.Marshal(savedList{l.Data}) // bytes always marshal
+	return newDocument(digest.FromBytes(data), typeSavedList, data)
+}
+
 // Tags returns a page of a repository's list of tags. Only the registry can give that. Some
 // registries refuse it to clients that may pull, so a refusal counts for the list only.
 func (r *Resolver) Tags(ctx context.Context, c Caller, query, accept string) (List, error) {
 	return askOnce(ctx, r, c, fmt.Sprintln("tags", query, accept), oneQuestion, func(ctx context.Context) (List, error) {
-		return r.fetchList(ctx, c, "tags/list", query, accept)
+		return r.fetchList(ctx, Query{Name: Name{Ref: c.Ref, Filter: query}, Auth: c.Auth, Accept: accept}, "tags/list")
 	})
 }
 
@@ -79,9 +92,9 @@ func (r *Resolver) Referrers(ctx context.Context, q Query) (List, error) {
 
 // askList asks the registry for referrers, and records its response.
 func (r *Resolver) askList(ctx context.Context, q Query) (List, error) {
-	l, err := askOnce(ctx, r, q.caller(), fmt.Sprintln(q.Kind, q.Digest, q.Filter, q.Accept), oneQuestion, func(ctx context.Context) (List, error) {
+	l, err := askOnce(ctx, r, q.caller(), fmt.Sprintln(q.Kind, q.Digest, q.Filter, q.Runtime, q.Accept), oneQuestion, func(ctx context.Context) (List, error) {
 		at := r.clock.now()
-		l, err := r.fetchList(ctx, q.caller(), "referrers/"+q.Digest.String(), q.Filter, q.Accept)
+		l, err := r.fetchList(ctx, q, "referrers/"+q.Digest.String())
 		switch err = r.classify(ctx, q.Auth, q.Name, err); {
 		case !q.Valid():
 		case err == nil:
@@ -100,14 +113,10 @@ func (r *Resolver) askList(ctx context.Context, q Query) (List, error) {
 // noteList records a list of referrers. If it has changed, the lists with other filters may have
 // too, so the registry is asked for those that this node remembers.
 func (r *Resolver) noteList(q Query, l List, at time.Time) {
-	if len(l.Data) == 0 || len(l.Data) > maxPrivateSize || l.Header.Get("Link") != "" {
-		l.Data = nil
-	}
-	data, _ := json.Marshal(savedList{l.Data}) // bytes always marshal
-	doc, before := newDocument(digest.FromBytes(data), typeSavedList, data), r.records.get(q.Name).Digest
+	doc, before := l.saved(), r.records.get(q.Name).Digest
 	r.keep(q.caller(), doc)
 	r.allowed(q, doc, at)
-	if doc.Digest == before || before == "" && l.Data != nil && len(oci.Parts(l.Data)) == 0 {
+	if doc.Digest == before || before == "" && l.isStorable() && len(oci.Parts(l.Data)) == 0 {
 		return
 	}
 	for _, rec := range r.records.all() {
@@ -140,21 +149,22 @@ func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
 	}
 }
 
-func (r *Resolver) fetchList(ctx context.Context, c Caller, path, query, accept string) (List, error) {
+func (r *Resolver) fetchList(ctx context.Context, q Query, path string) (List, error) {
 	r.stats.originAsks.Add(1)
 	resp, err := r.registries.Do(ctx, origin.Request{
-		Ref: c.Ref, Method: http.MethodGet, Path: path, RawQuery: query, Header: http.Header{"Accept": {accept}}, Authorization: c.Auth,
+		Ref: q.Ref, Method: http.MethodGet, Path: path, RawQuery: q.Filter, Header: http.Header{"Accept": {q.Accept}}, Authorization: q.Auth,
+		Runtime: q.Runtime,
 	})
 	if err != nil {
-		return List{}, fmt.Errorf("get %s of %s: %w", path, c.Ref, err)
+		return List{}, fmt.Errorf("get %s of %s: %w", path, q.Ref, err)
 	}
 	defer resp.Body.Close()
 	switch {
 	case oci.IsHTML(resp.Header) && strings.HasPrefix(path, "referrers/"):
 		// Registries without this API lead to a sign-in page.
-		return List{}, fmt.Errorf("get %s of %s: %w", path, c.Ref, ErrNoReferrers)
+		return List{}, fmt.Errorf("get %s of %s: %w", path, q.Ref, ErrNoReferrers)
 	case oci.IsHTML(resp.Header):
-		return List{}, fmt.Errorf("get %s of %s: %w", path, c.Ref, oci.ErrPage)
+		return List{}, fmt.Errorf("get %s of %s: %w", path, q.Ref, oci.ErrPage)
 	}
 	l := List{Header: http.Header{"Content-Type": {"application/json"}, "Warning": WarningsOf(resp.Header)}}
 	for _, name := range listHeaders {

@@ -17,11 +17,12 @@ func (r *Resolver) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		r.saveLists()
 		pins := r.PinsChanged()
+		pinned := r.namesOf(pins)
 		failed := make(map[string]bool) // registries
-		refused = r.refusedPins(pins, refused)
-		for _, n := range r.due(pins, refused) {
+		refused = r.refusedPins(pinned, refused)
+		for _, n := range r.due(pinned, refused) {
 			if !failed[n.Registry] && ctx.Err() == nil {
-				err := r.askAgain(ctx, n, pins)
+				err := r.askAgain(ctx, n, pinned)
 				failed[n.Registry] = isSilence(err)
 				if !isSilence(err) {
 					refused.note(n, !r.meaning(n).PublicAt.IsZero())
@@ -61,10 +62,10 @@ func (all retries) note(n Name, public bool) {
 	}
 }
 
-func (r *Resolver) refusedPins(pins []Pin, before retries) retries {
+func (r *Resolver) refusedPins(pinned []pinnedName, before retries) retries {
 	now := make(retries)
-	for _, p := range pins {
-		if n := r.nameOf(p.Image); !p.Private && r.meaning(n).PublicAt.IsZero() {
+	for _, p := range pinned {
+		if n := p.Name; !p.pin.Private && r.meaning(n).PublicAt.IsZero() {
 			now[n] = retry{before[n].last, min(before[n].pause, r.renewInterval()-upkeepInterval)}
 		}
 	}
@@ -73,12 +74,12 @@ func (r *Resolver) refusedPins(pins []Pin, before retries) retries {
 
 // due returns the names to ask about. Their order is random, so that a broken repository does not
 // hold up the others for ever.
-func (r *Resolver) due(pins []Pin, refused retries) (due []Name) {
+func (r *Resolver) due(pinned []pinnedName, refused retries) (due []Name) {
 	if r.cfg.maxAge() == 0 {
 		return nil
 	}
-	for _, p := range pins {
-		n := r.nameOf(p.Image)
+	for _, p := range pinned {
+		n := p.Name
 		next, ok := refused[n]
 		if !ok {
 			next.last = later(r.meaning(n).PublicAt, r.ledger.refusedAt(anonymous, n))
@@ -86,7 +87,7 @@ func (r *Resolver) due(pins []Pin, refused retries) (due []Name) {
 		if opened, _ := r.opened.Peek(n.Ref); !ok || opened.Before(next.last) {
 			next.pause = r.renewInterval() - upkeepInterval
 		}
-		if !p.Kept && age(next.last) >= next.pause && !r.doubts.Contains(n) {
+		if !p.pin.Kept && age(next.last) >= next.pause && !r.doubts.Contains(n) {
 			due = append(due, n)
 		}
 	}
@@ -96,19 +97,21 @@ func (r *Resolver) due(pins []Pin, refused retries) (due []Name) {
 }
 
 // askAgain asks the registry about a name without credentials.
-func (r *Resolver) askAgain(ctx context.Context, n Name, pins []Pin) error {
+func (r *Resolver) askAgain(ctx context.Context, n Name, pinned []pinnedName) error {
 	q := headOf(anonymous, n, ownNode)
 	q.LoginNext = true // the next round is the next try
 	err := r.refresh(ctx, q)
 	m, wasPrivate := r.meaning(n), r.doubts.Contains(n)
-	for _, p := range pins {
-		if err != nil || p.Kept || p.Image.Ref != n.Ref || r.nameOf(p.Image) != n || p.Pinned.Digest == "" {
+	for _, p := range pinned {
+		if err != nil || p.pin.Kept || p.Name != n || p.Pinned == (Target{}) {
 			continue
 		}
 		if p.Pinned.Digest == m.Digest || p.Pinned.Version() == m.Version {
-			wasPrivate = wasPrivate || p.Private
+			wasPrivate = wasPrivate || p.pin.Private
+		} else if _, ok := n.Subject(); ok {
+			log.Warnw("the signatures of a pinned image have changed: pin it again, or Docker may not get it in an outage", "image", p.pin.Image.String())
 		} else {
-			log.Warnw("the tag of a pinned image has moved: pin it again, or an outage serves it only by digest", "image", p.Image.String())
+			log.Warnw("the tag of a pinned image has moved: pin it again, or an outage serves it only by digest", "image", p.pin.Image.String())
 		}
 	}
 	if err == nil && wasPrivate && !n.Model && n.Kind != Referrers && m.Digest != "" {

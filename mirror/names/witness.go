@@ -129,8 +129,10 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 		r.saveLists()
 	}
 	rep := r.Report(q.Name)
-	if q.Mode == Current && (age(rep.PublicAt) > q.MaxAge || rep.Digest == "" && !rep.Missing) {
-		if err := r.askForPeer(ctx, q.Name); err != nil {
+	query := headOf(anonymous, q.Name, peer)
+	query.Head = q.Mode != Current || q.Kind != Manifest || r.hasPublicCopy(q.Name) // see relayed
+	if q.Mode == Current && (age(rep.PublicAt) > q.MaxAge || rep.Digest == "" && !rep.Missing || !query.Head) {
+		if err := r.askForPeer(ctx, query); err != nil {
 			return Report{}, err
 		}
 		rep = r.Report(q.Name)
@@ -144,13 +146,13 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 	return rep, nil
 }
 
-// askForPeer asks the registry without credentials, if that is configured or used on this host. A
+// askForPeer puts an anonymous query to the registry, if that is configured or used on this host. A
 // refusal is no error.
-func (r *Resolver) askForPeer(ctx context.Context, n Name) error {
-	if !r.Listed(n.Ref) && !r.usedRegistries.Contains(n.Registry) {
+func (r *Resolver) askForPeer(ctx context.Context, q Query) error {
+	if !r.Listed(q.Ref) && !r.usedRegistries.Contains(q.Registry) {
 		return ErrUnlisted
 	}
-	if err := r.refresh(ctx, headOf(anonymous, n, peer)); isSilence(err) || ctx.Err() != nil {
+	if err := r.refresh(ctx, q); isSilence(err) || ctx.Err() != nil {
 		return err
 	}
 	return nil

@@ -29,14 +29,16 @@ var (
 // body writes an answer to the client. One goroutine uses it; another one may call startEarly.
 type body struct {
 	Answer
-	w       http.ResponseWriter
-	request *http.Request
-	control *http.ResponseController
-	wanted  string // the Range header; "" for all
+	w          http.ResponseWriter
+	request    *http.Request
+	control    *http.ResponseController
+	wanted     string // the Range header; "" for all
+	headerOnly bool   // the answer has no body
 
 	mu      sync.Mutex // guards the next fields until the headers are sent
 	started bool       // the headers are sent
 	failed  bool       // the caller answers
+	opened  bool       // Size is that of the open content
 	status  int
 	parts   []byterange.Span
 	frame   byterange.Multipart // empty unless there are several parts
@@ -79,11 +81,14 @@ func (b *body) start() {
 }
 
 // startEarly sends the headers before the first byte is there.
-func (b *body) startEarly() {
+func (b *body) startEarly(expectedSize int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.started || b.failed {
 		return
+	}
+	if !b.opened && b.choose(expectedSize) != nil {
+		return // the range may not exist
 	}
 	b.start()
 	b.extend()
@@ -95,12 +100,16 @@ func (b *body) resize(size int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
-	case size == b.Size:
-		return nil
-	case b.started:
+	case !b.started:
+		err := b.choose(size)
+		b.opened = err == nil
+		return err
+	case b.Size < 0: // the header has named no size
+		b.parts = []byterange.Span{{Len: size}}
+	case size != b.Size:
 		return errResized
 	}
-	return b.choose(size)
+	return nil
 }
 
 // end returns err if the caller can still answer with it. Otherwise it cuts the connection.

@@ -62,36 +62,67 @@ var ErrClient = errors.New("the client does not take the bytes")
 // Send answers a GET or HEAD. If it returns an error, nothing was sent, and the caller has to
 // answer. It returns byterange.ErrPastEnd for a range that does not exist.
 func (a Answer) Send(w http.ResponseWriter, r *http.Request) error {
+	resp := a.Prepare(w, r)
+	if a.HeaderTimeout > 0 && a.Size >= 0 {
+		resp.SendHeaderAfter(a.HeaderTimeout, a.Size)
+	}
+	return resp.End(resp.Try(a.Open))
+}
+
+// Response is an answer whose content may come from one of several sources. The caller calls Try for
+// each until one has sent a byte, and then End.
+type Response struct {
+	body  *body
+	early *time.Timer // nil without SendHeaderAfter
+}
+
+// Prepare returns the response to a GET or HEAD. It does not use Open and HeaderTimeout.
+func (a Answer) Prepare(w http.ResponseWriter, r *http.Request) *Response {
 	b := &body{Answer: a, w: w, request: r, control: http.NewResponseController(w), status: http.StatusOK}
 	switch {
 	case Names(r.Header.Values("If-None-Match"), a.Tag):
-		b.status, b.Size = http.StatusNotModified, -1
-		b.start()
-		return nil
+		b.status, b.Size, b.headerOnly = http.StatusNotModified, -1, true
 	case r.Method == http.MethodHead:
-		b.start()
-		return nil
-	}
-	if a.Tag != "" {
+		b.headerOnly = true
+	case a.Tag != "":
 		b.wanted = byterange.Header(r.Header, ETag(a.Tag))
 	}
-	err := b.choose(a.Size)
-	if err == nil {
-		if a.HeaderTimeout > 0 && a.Size >= 0 {
-			defer time.AfterFunc(a.HeaderTimeout, b.startEarly).Stop()
-		}
-		err = b.send(r.Context())
+	return &Response{body: b}
+}
+
+// SendHeaderAfter makes the header go out alone if the first byte takes longer than wait. size is the
+// expected size of the whole. If it is -1, the client then gets the whole, without a Content-Length.
+func (r *Response) SendHeaderAfter(wait time.Duration, size int64) {
+	if !r.body.headerOnly {
+		r.early = time.AfterFunc(wait, func() { r.body.startEarly(size) })
 	}
-	return b.end(err)
+}
+
+// Try sends the content that open returns. See Answer.Open.
+func (r *Response) Try(open func(off, n int64) (Content, error)) error {
+	if r.body.headerOnly {
+		r.body.start()
+		return nil
+	}
+	return r.body.send(r.body.request.Context(), open)
+}
+
+// End takes the last result of Try. It returns that error if the caller can still answer with it.
+// Otherwise it cuts the connection.
+func (r *Response) End(err error) error {
+	if r.early != nil {
+		r.early.Stop()
+	}
+	return r.body.end(err)
 }
 
 // send opens the content and writes the parts that the client wants.
-func (b *body) send(ctx context.Context) error {
-	off, n := int64(0), int64(-1)
-	if first := b.parts[0]; first.Partial {
-		off, n = first.Off, first.Len
+func (b *body) send(ctx context.Context, open func(off, n int64) (Content, error)) error {
+	off, n, err := b.firstPart()
+	if err != nil {
+		return err
 	}
-	c, err := b.Open(off, n)
+	c, err := open(off, n)
 	if err != nil {
 		return err
 	}
@@ -112,6 +143,19 @@ func (b *body) send(ctx context.Context) error {
 	}
 	b.head = b.frame.Tail
 	return b.begin() // an empty file has sent nothing yet
+}
+
+// firstPart returns the arguments for Answer.Open.
+func (b *body) firstPart() (off, n int64, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.opened = false; !b.started {
+		err = b.choose(b.Size)
+	}
+	if err != nil || !b.parts[0].Partial {
+		return 0, -1, err
+	}
+	return b.parts[0].Off, b.parts[0].Len, nil
 }
 
 // leftWithAll reports whether the client has left after the last byte of the answer. Many close

@@ -46,6 +46,9 @@ type OutageCheck struct {
 	From    []string      `json:"from,omitempty"`     // hosts that have blobs of the image
 	Until   time.Time     `json:"until,omitzero"`     // when the registry's last answer stops serving
 	Missing []string      `json:"missing,omitempty"`  // a tag, or digests
+	// AttestationsMissing means that only clients which pull no attestations would get the image.
+	// The level is a warning then, because the node does not know which clients the host has.
+	AttestationsMissing bool `json:"attestations_missing,omitempty"`
 }
 
 func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
@@ -86,7 +89,7 @@ const (
 // run fills in the check.
 func (p *outagePull) run(ctx context.Context, platforms []string) {
 	p.Level, p.What = doctor.Fail, p.image.String()
-	contents, err := preheat.ContentsOf(ctx, p.image, platforms, p.manifest)
+	contents, err := preheat.ContentsOf(ctx, p.image, platforms, p)
 	if err != nil {
 		p.Found = err.Error()
 		if len(p.Missing) > 0 {
@@ -94,21 +97,48 @@ func (p *outagePull) run(ctx context.Context, platforms []string) {
 		}
 		return
 	}
-	p.Digest = contents.Digest
-	elsewhere := p.allowedBlobs(ctx, contents.Layers)
-	if len(p.Missing) > 0 {
-		p.Found, p.Do = "the registry has not let this client read "+listSome(p.Missing), adviceLogin
+	p.Digest, p.Missing = contents.Digest, nil
+	layers := contents.ImageLayers()
+	if p.Found, p.Do = p.findBlobs(ctx, layers); p.Found != "" {
 		return
+	}
+	var problem string
+	if err := contents.Attested.Err; err != nil {
+		problem = err.Error()
+	} else if contents.Attested.Blobs > 0 {
+		problem, _ = p.findBlobs(ctx, contents.Layers[len(layers):])
+	}
+	p.describeSuccess()
+	if problem != "" {
+		p.Level, p.AttestationsMissing, p.Do = doctor.Warn, true, advicePreheat
+		p.Found += "; but not for Docker 29, which pulls attestations too: " + problem
+	}
+}
+
+// findBlobs says why the client would not get some blobs, and what to do. Both are "" if it would.
+func (p *outagePull) findBlobs(ctx context.Context, blobs []preheat.Layer) (problem, advice string) {
+	elsewhere := p.allowedBlobs(ctx, blobs)
+	if len(p.Missing) > 0 {
+		return "the registry has not let this client read " + listSome(p.Missing), adviceLogin
 	}
 	untold := p.findHolders(ctx, elsewhere)
-	if len(p.Missing) > 0 {
-		p.Found = fmt.Sprintf("%d of %d blobs are on no host: %s", len(p.Missing), len(contents.Layers), listSome(p.Missing))
-		if untold > 0 {
-			p.Found += fmt.Sprintf(" (hosts that did not tell: %d)", untold)
-		}
-		p.Do = advicePreheat
-		return
+	if len(p.Missing) == 0 {
+		return "", ""
 	}
+	problem = fmt.Sprintf("%d of %d blobs are on no host: %s", len(p.Missing), len(blobs), listSome(p.Missing))
+	if untold > 0 {
+		problem += fmt.Sprintf(" (hosts that did not tell: %d)", untold)
+	}
+	return problem, advicePreheat
+}
+
+// addHolders adds those hosts to From that are not there yet.
+func (p *outagePull) addHolders(hosts ...string) {
+	p.From = append(p.From, slices.DeleteFunc(hosts, func(h string) bool { return slices.Contains(p.From, h) })...)
+}
+
+// describeSuccess says from where and until when the image would come.
+func (p *outagePull) describeSuccess() {
 	p.Level, p.Until = doctor.OK, p.drill.Until.UTC().Truncate(time.Second)
 	p.Found = fmt.Sprintf("%.19s from %s, ", p.Digest, cmp.Or(listSome(p.From), thisHost))
 	if p.Until.IsZero() {
@@ -122,12 +152,19 @@ func (p *outagePull) run(ctx context.Context, platforms []string) {
 	}
 }
 
-func (p *outagePull) manifest(ctx context.Context, i oci.Image) (preheat.Document, error) {
+// Manifest implements preheat.Reader.
+func (p *outagePull) Manifest(ctx context.Context, i oci.Image, _ string) (preheat.Document, error) {
 	doc, err := p.drill.Manifest(ctx, i)
 	if err != nil {
 		p.Missing = append(p.Missing, i.Reference())
 	}
-	return preheat.Document{Digest: doc.Digest, MediaType: doc.MediaType, Data: doc.Data}, err
+	return content.PreheatDocument(doc), err
+}
+
+// Referrers implements preheat.Reader.
+func (p *outagePull) Referrers(ctx context.Context, attestation oci.Image, _ string) (preheat.Referrers, error) {
+	l, err := p.drill.Referrers(ctx, attestation)
+	return preheat.Referrers{Index: l.Data}, err
 }
 
 // allowedBlobs returns the blobs that a pull would look for on other hosts, each with the names that it
@@ -139,7 +176,7 @@ func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (e
 		case len(names) == 0:
 			p.Missing = append(p.Missing, b.Digest.String())
 		case slices.ContainsFunc(names, p.api.isComplete):
-			p.From = []string{thisHost}
+			p.addHolders(thisHost)
 		default:
 			elsewhere = append(elsewhere, names)
 		}
@@ -164,7 +201,7 @@ func (p *outagePull) findHolders(ctx context.Context, blobs [][]digest.Digest) i
 			from[cmp.Or(hosts[id], id)] = true
 		}
 	}
-	p.From = append(p.From, slices.Sorted(maps.Keys(from))...)
+	p.addHolders(slices.Sorted(maps.Keys(from))...)
 	return untold
 }
 

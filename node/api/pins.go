@@ -72,7 +72,8 @@ func (a *API) createPin(w http.ResponseWriter, r *http.Request) error {
 		return preheatError(err)
 	}
 	resolver := a.Mirror.Names()
-	if err := a.Content.Pin(&p, request.Image.Ref, c, resolver.NoteFor(request.Image, c.Digest)); err != nil {
+	note := resolver.NoteFor(request.Image, c.Digest, c.Attested.Attestations, c.Attested.Signatures)
+	if err := a.Content.Pin(&p, request.Image.Ref, c, note); err != nil {
 		return pinError(err)
 	}
 	resolver.PinsChanged()

@@ -79,7 +79,7 @@ func (s Pins) Save(pins []names.Pin) error {
 	}
 	return s.Store.EditPins(func(stored store.Pin) store.Pin {
 		if note, ok := notes[stored.Name]; ok {
-			if now, _ := s.decode(stored); now.Pinned == note.Pinned {
+			if now, _ := s.decode(stored); now.SamePin(note) {
 				stored.Note, _ = json.Marshal(note) // strings and times always marshal
 			}
 		}

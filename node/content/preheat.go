@@ -40,7 +40,18 @@ func (o PreheatOrigin) Digest(ctx context.Context, i oci.Image, authorization st
 // Manifest implements preheat.Origin.
 func (o PreheatOrigin) Manifest(ctx context.Context, i oci.Image, authorization string) (preheat.Document, error) {
 	doc, err := o.Lookup(ctx, i, authorization)
-	return preheat.Document{Digest: doc.Digest, MediaType: doc.MediaType, Data: doc.Data}, preheatError(err)
+	return PreheatDocument(doc), preheatError(err)
+}
+
+// Referrers implements preheat.Origin.
+func (o PreheatOrigin) Referrers(ctx context.Context, attestation oci.Image, authorization string) (preheat.Referrers, error) {
+	l, err := o.LookupReferrers(ctx, attestation, authorization)
+	return preheat.Referrers{Index: l.Data, Stored: PreheatDocument(l.Stored)}, preheatError(err)
+}
+
+// PreheatDocument returns a manifest in the form of package preheat.
+func PreheatDocument(doc names.Document) preheat.Document {
+	return preheat.Document{Digest: doc.Digest, MediaType: doc.MediaType, Data: doc.Data}
 }
 
 // preheatError wraps an error of the registry client, the mirror or the exchange in the error of

@@ -14,7 +14,7 @@ const maxMirrors = 32
 
 // mirrors returns a short hash for each mirror that names a tag for its Runtime.
 func (t *Tags) mirrors(n names.Name) (hashes []string) {
-	if t.cfg.Mirrors == nil || n.Model || n.Kind != names.Tag {
+	if t.cfg.Mirrors == nil || n.Model || n.Kind != names.Tag && n.Kind != names.Referrers {
 		return nil
 	}
 	for _, m := range t.cfg.Mirrors(n.Registry, n.Runtime) {

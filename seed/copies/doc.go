@@ -9,6 +9,8 @@
 // All layers of a repository go to the same seed. Manifests go to all seeds of the zone, since each
 // of them has the layers that seeds read themselves.
 //
+// The seed itself reads the attestations of copied images from the registry ([Attestations]).
+//
 // # Protocol
 //
 // The host opens a stream and writes a JSON array of up to maxBatch blobs. When the seed has dealt

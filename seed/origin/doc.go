@@ -54,7 +54,8 @@
 // # Sources
 //
 // A registry may have mirrors and several addresses. One without such settings has the mirrors of the
-// host's runtimes (hostmirrors.go). Those name tags only for their own runtime (Request.Runtime).
+// host's runtimes (hostmirrors.go). Those name tags and list referrers only for their own runtime
+// (Request.Runtime).
 //
 // A request that can be repeated goes to the mirrors first, without credentials, and then to the
 // registry. The next source is asked when the one before has failed, or has not responded for 2 s. The

@@ -2,7 +2,6 @@ package origin
 
 import (
 	"cmp"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -65,9 +64,12 @@ func (c *Client) HostRuntime(registry string) hostmirrors.Runtime {
 }
 
 // hostMirrorsFor returns the host's mirrors that may answer q. They get pulls only. Content has a
-// digest, so the mirrors of all runtimes may send it. A tag has none, so only the mirrors of the
-// client's own runtime may name it.
+// digest, so the mirrors of all runtimes may send it. A tag or a list of referrers has none, so only
+// the mirrors of the client's own runtime may say what it is.
 func (c *Client) hostMirrorsFor(q *query) []hostmirrors.Mirror {
+	if q.asksForReferrers() {
+		return slices.DeleteFunc(c.TagMirrors(q.ep.name, q.runtime), func(m hostmirrors.Mirror) bool { return !m.Referrers })
+	}
 	reference, manifest := q.manifestReference()
 	beforePush := q.blob && q.final404
 	if pull := (manifest || q.blob) && q.replayable() && !beforePush; !pull {
@@ -131,7 +133,9 @@ func (c *Client) hostSources(q *query) (out []*source) {
 		there := q.atMirror(ep.addresses[0])
 		there.ep = ep
 		if m.Namespace {
-			there.url.RawQuery = url.Values{"ns": {q.ep.name}}.Encode()
+			values := there.url.Query()
+			values.Set("ns", q.ep.name)
+			there.url.RawQuery = values.Encode()
 		}
 		if m.Server && !m.Default && manifest && !strings.Contains(reference, ":") {
 			there.replacesRegistry, there.moreAddresses = true, false

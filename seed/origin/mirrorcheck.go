@@ -30,10 +30,12 @@ func checkMirrored(q *query, a *answer) (err error) {
 	case a.StatusCode == http.StatusNotModified:
 	case q.checkBlob != nil:
 		err = q.checkBlob(a)
-	case (manifest || q.blob) && a.isHTML():
+	case (manifest || q.blob || q.asksForReferrers()) && a.isHTML():
 		err = fmt.Errorf("%w: a web page", ErrInvalid)
 	case manifest:
 		err = checkManifest(q, a, reference)
+	case q.asksForReferrers():
+		err = checkManifest(q, a, "") // the list is an index
 	}
 	if err == nil {
 		return nil

@@ -75,6 +75,11 @@ func (q *query) manifestReference() (reference string, ok bool) {
 	return strings.CutPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository+"/manifests/")
 }
 
+// asksForReferrers reports whether q goes to the referrers API.
+func (q *query) asksForReferrers() bool {
+	return strings.HasPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository+"/referrers/")
+}
+
 // replayable reports whether the query may be repeated after any failure: only a GET or HEAD may.
 func (q *query) replayable() bool {
 	return q.body == nil && (q.method == http.MethodGet || q.method == http.MethodHead)

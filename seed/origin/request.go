@@ -28,7 +28,7 @@ type Request struct {
 	// Final429: a 429 is not tried again, because the caller has another way.
 	Final429 bool
 	// Runtime is the client, if it is a container runtime of this host. Only its own mirrors, and
-	// those of Registry.Mirrors, are asked what a tag names.
+	// those of Registry.Mirrors, are asked what a tag names, and for referrers.
 	Runtime hostmirrors.Runtime
 	// Body is sent once: a request with a body is not repeated after a failure, a redirect or a
 	// challenge.

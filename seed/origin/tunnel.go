@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -56,13 +57,14 @@ func (addressKinds) Network() string { return "tunnel" }
 type egress uint8
 
 const (
-	usual    egress = iota // directly, or not yet
-	blocked                // through a seed
-	reopened               // directly, after it was blocked. It may only be slow
+	usual       egress = iota // directly, or not yet
+	blocked                   // through a seed
+	reopened                  // directly, after it was blocked. It may only be slow
+	unreachable               // neither directly nor through a seed, because the seeds do not allow it
 )
 
 // headStart is how long a direct connection may take before a seed is asked too.
-var headStart = [...]time.Duration{usual: 300 * time.Millisecond, blocked: 0, reopened: 3 * time.Second}
+var headStart = [...]time.Duration{usual: 300 * time.Millisecond, blocked: 0, reopened: 3 * time.Second, unreachable: 0}
 
 const (
 	// nextSeedTime is how long one seed may take before the next is asked too.
@@ -165,11 +167,29 @@ func (r *dialRace) run(ctx context.Context) (net.Conn, error) {
 			}
 		}
 		r.askNextSeed(ctx)
-		hopeless := r.directErr != nil || before == blocked && len(r.asked) > 0 && time.Since(began) > blockedPatience
-		if hopeless && len(r.seedErrs) == len(r.asked) {
+		if len(r.seedErrs) == len(r.asked) && r.isDirectHopeless(before, time.Since(began)) {
+			r.noteRefusal()
 			return nil, r.failure()
 		}
 	}
+}
+
+// isDirectHopeless reports whether the race should stop waiting for the direct connection, after all
+// seeds have failed. If that connection comes later, the next dial waits for one again.
+func (r *dialRace) isDirectHopeless(before egress, waited time.Duration) bool {
+	switch {
+	case r.directErr != nil:
+		return true
+	case before == unreachable:
+		return r.isRefusedRedirect()
+	}
+	return waited > blockedPatience && (before == blocked && len(r.asked) > 0 || before == usual && r.isRefusedRedirect())
+}
+
+// isRefusedRedirect reports whether the seeds carry this host's connections to the registry, but do
+// not allow the address to which it has referred.
+func (r *dialRace) isRefusedRedirect() bool {
+	return errors.Is(errors.Join(r.seedErrs...), ErrNotCarried) && r.to.Address != r.to.Registry && r.egressTo(r.to.Registry) == blocked
 }
 
 func (r *dialRace) dialDirect(ctx context.Context) {
@@ -240,7 +260,7 @@ func noteWay(ctx context.Context) {
 // remember notes which way has worked.
 func (r *dialRace) remember(d dialed) {
 	switch was := r.egressTo(r.to.Address); {
-	case d.direct && was == blocked:
+	case d.direct && (was == blocked || was == unreachable):
 		r.last.Add(r.to.Address, reopened)
 		log.Infow("connecting directly again", "addr", r.to.Address)
 	case !d.direct && was != blocked:
@@ -249,13 +269,29 @@ func (r *dialRace) remember(d dialed) {
 	}
 }
 
+// noteRefusal is called when all ways have failed. If a seed does not allow the address, it tells the
+// operator, and keeps later dials from waiting for a direct connection.
+func (r *dialRace) noteRefusal() {
+	if r.isRefusedRedirect() && r.egressTo(r.to.Address) == usual {
+		r.last.Add(r.to.Address, unreachable)
+		log.Warnw("the registry redirects to an address that the tunnel refuses: add it to --seed-tunnel-allow on the seeds",
+			"origin", r.to.Registry, "addr", r.to.Address)
+	}
+}
+
 // failure returns the error of a race that no way has won. The direct way decides its kind.
 func (r *dialRace) failure() error {
-	switch {
-	case len(r.seedErrs) == 0:
+	if len(r.seedErrs) == 0 {
 		return r.directErr
-	case r.directErr == nil:
-		return fmt.Errorf("through a seed: %s", r.seedErrs[0].Error())
 	}
-	return fmt.Errorf("through a seed: %s; directly: %w", r.seedErrs[0].Error(), r.directErr)
+	seedErr := r.seedErrs[0]
+	if !errors.Is(seedErr, ErrNotCarried) {
+		seedErr = errors.New(seedErr.Error())
+	} else if r.directErr == nil {
+		r.directErr = os.ErrDeadlineExceeded // another attempt would only wait again
+	}
+	if r.directErr == nil {
+		return fmt.Errorf("through a seed: %w", seedErr)
+	}
+	return fmt.Errorf("through a seed: %w; directly: %w", seedErr, r.directErr)
 }

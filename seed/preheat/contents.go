@@ -8,32 +8,34 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
+// Reader is the part of Origin that reads manifests and lists.
+type Reader interface {
+	Manifest(ctx context.Context, i Image, authorization string) (Document, error)
+	Referrers(ctx context.Context, attestation Image, authorization string) (Referrers, error)
+}
+
 // manifestSource is the part of Origin that resolve needs.
 type manifestSource interface {
-	Manifest(ctx context.Context, i Image, authorization string) (Document, error)
+	Reader
 	Has(ctx context.Context, r oci.Ref, d digest.Digest, authorization string) bool
 	Public(ctx context.Context, i Image, authorization string, manifest, blob digest.Digest) bool
 }
 
-// ContentsOf lists the manifests and blobs that a pull of an image needs for some platforms. It asks no
-// registry: manifest returns the manifest with a tag or digest. Contents.Private is not set.
-func ContentsOf(ctx context.Context, i Image, platforms []string, manifest func(ctx context.Context, i Image) (Document, error)) (Contents, error) {
+// ContentsOf lists the manifests and blobs that a pull of an image needs for some platforms. It asks
+// only from, and passes it no authorization. Contents.Private is not set.
+func ContentsOf(ctx context.Context, i Image, platforms []string, from Reader) (Contents, error) {
 	wanted, err := parsePlatforms(platforms)
 	if err != nil {
 		return Contents{}, err
 	}
-	r := resolver{origin: manifestFunc(manifest), platforms: wanted, firstOnly: true}
+	r := resolver{origin: onlyReader{from}, platforms: wanted, firstOnly: true}
 	return r.resolve(ctx, i)
 }
 
-// manifestFunc is a manifestSource that knows only manifests.
-type manifestFunc func(ctx context.Context, i Image) (Document, error)
+// onlyReader is a manifestSource that knows nothing about blobs.
+type onlyReader struct{ Reader }
 
-func (f manifestFunc) Manifest(ctx context.Context, i Image, _ string) (Document, error) {
-	return f(ctx, i)
-}
-
-func (manifestFunc) Has(context.Context, oci.Ref, digest.Digest, string) bool { return true }
-func (manifestFunc) Public(context.Context, Image, string, digest.Digest, digest.Digest) bool {
+func (onlyReader) Has(context.Context, oci.Ref, digest.Digest, string) bool { return true }
+func (onlyReader) Public(context.Context, Image, string, digest.Digest, digest.Digest) bool {
 	return true
 }

@@ -10,6 +10,11 @@
 // gets each once. A node evicts no blob of an image while it fetches the others, so it succeeds only
 // if it has all of them at once.
 //
+// # What belongs to an image
+//
+// resolve.go lists all that clients fetch for an image, and attestations.go adds what only Docker
+// fetches. Jobs, pins, kept images, a seed's copies and meshd doctor --outage all use that list.
+//
 // # Unpacked and kept images
 //
 // Jobs and package keep (here.go) bring an image to a host in the same way: fetchHere in fetch.go,

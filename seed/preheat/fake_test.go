@@ -65,6 +65,15 @@ func (r *testOrigin) Manifest(ctx context.Context, i Image, authorization string
 	return Document{Digest: digest.FromBytes(data), MediaType: resp.Header.Get("Content-Type"), Data: data}, err
 }
 
+// Referrers reads the tag that lists them.
+func (r *testOrigin) Referrers(ctx context.Context, i Image, authorization string) (Referrers, error) {
+	d, err := r.Manifest(ctx, Image{Ref: i.Ref, Tag: oci.ReferrersTag(i.Digest)}, authorization)
+	if errors.Is(err, ErrUnknown) {
+		err = nil
+	}
+	return Referrers{d.Data, d}, err
+}
+
 func (r *testOrigin) Digest(ctx context.Context, i Image, authorization string, _ bool) (digest.Digest, error) {
 	d, err := r.Manifest(ctx, i, authorization)
 	return d.Digest, err

@@ -24,7 +24,7 @@ const (
 func newOrder(r Request, c Contents) fetchOrder {
 	// Older nodes find small files of a model by name only, as those of private ones.
 	o := fetchOrder{Ref: r.Image.Ref, Private: c.Private || r.Image.Model, Layers: c.Layers}
-	o.Tag, o.Root = r.Image.Tag, c.Digest
+	o.Tag, o.Root, o.Attestations = r.Image.Tag, c.Digest, c.Attested.Attestations
 	if !c.Private {
 		o.Documents = slices.DeleteFunc(slices.Clone(c.Documents), func(d Document) bool { return !d.valid() })
 	}
@@ -93,7 +93,7 @@ func (m *Manager) noteImage(ctx context.Context, o fetchOrder, authorization str
 		call.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, openTimeout)
 			defer cancel()
-			m.cfg.Fetching(ctx, Image{Ref: o.Ref, Tag: o.Tag, Digest: o.Root}, o.Private && len(o.Documents) == 0, authorization)
+			m.cfg.Fetching(ctx, Image{Ref: o.Ref, Tag: o.Tag, Digest: o.Root}, o.Attestations, o.Private && len(o.Documents) == 0, authorization)
 		})
 	}
 	return call.Wait

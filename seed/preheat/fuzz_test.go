@@ -156,3 +156,7 @@ func (echo) DigestNow(context.Context, oci.Ref, string, string) (digest.Digest, 
 func (echo) Has(context.Context, oci.Ref, digest.Digest, string) bool { return false }
 
 func (echo) Public(context.Context, Image, string, digest.Digest, digest.Digest) bool { return true }
+
+func (e echo) Referrers(context.Context, Image, string) (Referrers, error) {
+	return Referrers{Index: []byte(e)}, nil
+}

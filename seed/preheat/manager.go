@@ -65,7 +65,7 @@ type Config struct {
 	Turn func(ctx context.Context, image string) (end func())
 	// Fetching is called while this node fetches an image, so that it can find the image by its tag
 	// later. Tag and digest may be another node's claim. It may be nil.
-	Fetching func(ctx context.Context, i Image, private bool, authorization string)
+	Fetching func(ctx context.Context, i Image, attestations []digest.Digest, private bool, authorization string)
 }
 
 // Manager runs this node's jobs, and this node's part of other nodes' jobs. It is safe for

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
@@ -39,6 +40,8 @@ type fetchOrder struct {
 	// Tag and Root are the tag of the image, if any, and its digest. Older nodes do not know them.
 	Tag  string        `json:"tag,omitempty"`
 	Root digest.Digest `json:"root,omitempty"`
+	// Attestations are those whose referrers the node should know. Older nodes ignore them.
+	Attestations []digest.Digest `json:"attestations,omitempty"`
 
 	// The fields below are for images that are unpacked or kept. Older nodes do not know them.
 
@@ -168,6 +171,9 @@ func (o fetchOrder) valid() error {
 		return ErrInvalid
 	}
 	if len(o.Tag) > maxImage || o.Root != "" && o.Root.Validate() != nil {
+		return ErrInvalid
+	}
+	if len(o.Attestations) > maxManifests || slices.ContainsFunc(o.Attestations, func(d digest.Digest) bool { return d.Validate() != nil }) {
 		return ErrInvalid
 	}
 	if o.Unpack == "" {

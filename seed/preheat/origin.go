@@ -31,6 +31,8 @@ type Origin interface {
 	// Digest returns the digest of the manifest that a tag names. Unless now is true, that may be another
 	// node's response and some minutes old. Errors are those of Manifest.
 	Digest(ctx context.Context, i Image, authorization string, now bool) (digest.Digest, error)
+	// Referrers lists the referrers of an attestation. Errors are those of Manifest.
+	Referrers(ctx context.Context, attestation Image, authorization string) (Referrers, error)
 
 	// Has reports whether the registry has a blob. If it does not tell, the result is true.
 	Has(ctx context.Context, r oci.Ref, d digest.Digest, authorization string) bool

@@ -37,6 +37,7 @@ type Contents struct {
 	Layers    []Layer       // in the order of the manifests, without duplicates
 	LeftOut   []LeftOut     // parts that the manifests name and that cannot be fetched
 	Private   bool          // reading the image needs credentials
+	Attested  Attested
 
 	images []imageParts // among Documents
 }
@@ -68,6 +69,7 @@ type resolver struct {
 	offered       []string               // platforms that the indexes name
 	bytes         int                    // of the manifests so far
 	seen          map[digest.Digest]bool // the blobs so far
+	attestations  []digest.Digest        // of the images so far; they are added last
 	Contents
 }
 
@@ -94,6 +96,7 @@ func (r *resolver) resolve(ctx context.Context, i Image) (Contents, error) {
 	if r.authorization != "" && len(r.Layers) > 0 {
 		r.Private = !r.origin.Public(ctx, i, r.authorization, r.Digest, r.Layers[0].Digest)
 	}
+	r.addAttestations(ctx, r.attestations)
 	return r.Contents, nil
 }
 
@@ -103,11 +106,15 @@ func (r *resolver) fetch(ctx context.Context, i Image) (Document, error) {
 	if err != nil {
 		return d, err
 	}
+	return d, r.addDocument(d)
+}
+
+func (r *resolver) addDocument(d Document) error {
 	if r.bytes += len(d.Data); r.bytes > maxDocuments || len(r.Documents) == maxManifests {
-		return d, fmt.Errorf("%w: %s: more than %d manifests or %d bytes of them", ErrInvalid, r.repository, maxManifests, maxDocuments)
+		return fmt.Errorf("%w: %s: more than %d manifests or %d bytes of them", ErrInvalid, r.repository, maxManifests, maxDocuments)
 	}
 	r.Documents = append(r.Documents, d)
-	return d, nil
+	return nil
 }
 
 // addManifest adds the blobs of a manifest to the contents, or the images of an index. depth says
@@ -202,11 +209,18 @@ func (r *resolver) addIndex(ctx context.Context, list []v1.Descriptor, depth int
 		if p := entries[i].Platform; p != nil && p.OS != "unknown" {
 			r.offer(p.String())
 		}
-		if len(r.platforms) > 0 && len(wanted[i]) == 0 {
+		if len(r.platforms) > 0 && len(wanted[i]) == 0 || oci.AttestedImage(desc) != "" {
 			continue
 		}
 		if err := r.addEntry(ctx, desc, wanted[i], depth); err != nil {
 			return err
+		}
+	}
+	for _, desc := range list {
+		image := oci.AttestedImage(desc)
+		needed := r.hasDocument(image) || image != "" && len(r.platforms) == 0
+		if needed && len(r.attestations) < maxManifests && !slices.Contains(r.attestations, desc.Digest) {
+			r.attestations = append(r.attestations, desc.Digest)
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -25,7 +26,11 @@ func Dial(ctx context.Context, h host.Host, seed peer.ID, to origin.Target) (ori
 	if err = writeMessage(s, to); err == nil {
 		err = readMessage(s, &r)
 	}
-	if err == nil && r.Error != "" {
+	switch {
+	case err != nil, r.Error == "":
+	case strings.HasSuffix(r.Error, origin.ErrNotCarried.Error()): // the reply has only text
+		err = fmt.Errorf("%s: %w", to.Address, origin.ErrNotCarried)
+	default:
 		err = fmt.Errorf("%q", r.Error)
 	}
 	if err != nil {

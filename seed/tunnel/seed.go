@@ -77,7 +77,7 @@ func (srv *server) serve(life context.Context, s network.Stream) error {
 	defer release()
 	c, err := srv.dial(opening, to)
 	if err != nil {
-		log.Infow("tunnel refused", "peer", from, "err", err)
+		log.Infow("tunnel refused", "peer", from, "origin", to.Registry, "err", err)
 		return err
 	}
 	defer c.Close()
