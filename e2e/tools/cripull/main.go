@@ -47,6 +47,9 @@ func run(ctx context.Context, args []string) error {
 	}
 	defer conn.Close()
 	images := cri.NewImageServiceClient(conn)
+	if err := awaitRuntime(ctx, images); err != nil {
+		return fmt.Errorf("wait for the runtime: %w", err)
+	}
 	spec := &cri.ImageSpec{Image: args[1]}
 	if _, err := images.PullImage(ctx, &cri.PullImageRequest{Image: spec, Auth: auth}); err != nil {
 		return fmt.Errorf("pull %s: %w", args[1], err)
@@ -60,4 +63,15 @@ func run(ctx context.Context, args []string) error {
 	}
 	fmt.Println(got.Image.Id, strings.Join(got.Image.RepoDigests, " "))
 	return nil
+}
+
+// awaitRuntime waits until the runtime is ready, as a kubelet does. containerd opens its socket
+// before its CRI plugin accepts requests.
+func awaitRuntime(ctx context.Context, images cri.ImageServiceClient) error {
+	for tick := time.Tick(20 * time.Millisecond); ; <-tick {
+		_, err := images.ListImages(ctx, &cri.ListImagesRequest{})
+		if err == nil || !strings.Contains(err.Error(), "not initialized yet") {
+			return err
+		}
+	}
 }
