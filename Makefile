@@ -73,6 +73,7 @@ e2e: ## Run only the end-to-end tests: registry, dockerd, containerd, podman, bu
 	$(GO) build -ldflags '-s -w' -o bin/e2e/ ./cmd/meshd ./e2e/liar github.com/google/go-containerregistry/cmd/crane
 	$(GO) build -C e2e/tools -ldflags '-s -w' -o ../../bin/e2e/ ./cripull ./containerdpull ./stargzd ./estargz \
 	  github.com/regclient/regclient/cmd/regctl github.com/versity/versitygw/cmd/versitygw
+	GO=$(GO) .ci/runtimes
 	MESHD_E2E_BUILT=1 $(GO) test -vet=off -count=1 -p 1 -timeout 30m ./e2e/...
 
 kube: ## Run the Helm chart in a real Kubernetes cluster (Linux, root, micromamba; takes some minutes)

@@ -14,7 +14,11 @@ import (
 // still does, but the cache sends one copy for two hosts.
 func TestSetupKeepsTheCacheOfTheCompany(t *testing.T) {
 	t.Parallel()
-	harness.NeedPrograms(t, "containerd", "ctr")
+	harness.EachGeneration(t, testSetupKeepsTheCacheOfTheCompany)
+}
+
+func testSetupKeepsTheCacheOfTheCompany(t *testing.T, g harness.Generation) {
+	g.Program(t, "containerd") // installing it needs the network
 	if !harness.Offline(t) {
 		return
 	}
@@ -30,7 +34,7 @@ func TestSetupKeepsTheCacheOfTheCompany(t *testing.T) {
 		harness.Must(t, os.Chmod(file, 0o644))
 		_, err := harness.Run(harness.Meshd(t), "setup", "containerd", "--mirror-addr", n.Mirror(), "--certs-dir", certs(n), "--mirrors-from", certs(n))
 		harness.Must(t, err)
-		_, err = harness.Run("ctr", "-a", harness.StartContainerd(t).Socket(), "content", "fetch", "--hosts-dir", certs(n), "registry.test/team/cached:latest")
+		_, err = g.StartContainerd(t).Run("content", "fetch", "--hosts-dir", certs(n), "registry.test/team/cached:latest")
 		harness.Must(t, err)
 		if got := n.Status(t).BytesIn.Network(); got < img.Size {
 			t.Errorf("%d bytes came through %s, the image has %d", got, n.Name, img.Size)

@@ -54,38 +54,41 @@ type matrixClient struct {
 func TestEveryClientPullsEveryImage(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	harness.NeedPrograms(t, "skopeo", "podman", "buildah", "ctr", "containerd", "curl")
+	harness.NeedPrograms(t, "skopeo", "buildah", "curl")
 	m, shapes := matrixMesh(t)
 	mirror := m.Nodes[0].Mirror()
-	var docker sync.Mutex // held while dockerd is used: its images have the same name in all tests
-	d := harness.StartDocker(t, mirror)
-	clients := matrixClients(t, mirror, &docker, d, harness.StartContainerd(t))
-	t.Run("clients", func(t *testing.T) {
-		for _, c := range clients {
-			for _, host := range []string{harness.OpenHost, harness.BasicHost, harness.GuardedHost} {
-				if slices.Contains(c.not, host) {
-					continue
-				}
-				t.Run(c.name+"/"+host, func(t *testing.T) {
-					t.Parallel()
-					who, secret := harness.User, harness.Password
-					if host == harness.OpenHost {
-						who, secret = "", ""
-					} else if err := c.pull(t, shapes[0].at(host), "", ""); err == nil {
-						t.Error("pulled without a login")
-					}
-					for _, s := range shapes {
-						if slices.Contains(c.not, s.name) || c.unpack && (!s.runnable || s.name == "many" && host != harness.OpenHost) {
-							continue
-						}
-						if err := c.pull(t, s.at(host), who, secret); err != nil {
-							t.Errorf("%s: %v", s.name, err)
-						}
-					}
-				})
-			}
-		}
+	t.Run("tools", func(t *testing.T) { pullMatrix(t, matrixTools(mirror), shapes) })
+	harness.EachGeneration(t, func(t *testing.T, g harness.Generation) {
+		pullMatrix(t, matrixRuntimes(t, g, mirror), shapes)
 	})
+}
+
+// pullMatrix runs a parallel subtest for each client and registry.
+func pullMatrix(t *testing.T, clients []matrixClient, shapes []shape) {
+	for _, c := range clients {
+		for _, host := range []string{harness.OpenHost, harness.BasicHost, harness.GuardedHost} {
+			if slices.Contains(c.not, host) {
+				continue
+			}
+			t.Run(c.name+"/"+host, func(t *testing.T) {
+				t.Parallel()
+				who, secret := harness.User, harness.Password
+				if host == harness.OpenHost {
+					who, secret = "", ""
+				} else if err := c.pull(t, shapes[0].at(host), "", ""); err == nil {
+					t.Error("pulled without a login")
+				}
+				for _, s := range shapes {
+					if slices.Contains(c.not, s.name) || c.unpack && (!s.runnable || s.name == "many" && host != harness.OpenHost) {
+						continue
+					}
+					if err := c.pull(t, s.at(host), who, secret); err != nil {
+						t.Errorf("%s: %v", s.name, err)
+					}
+				}
+			})
+		}
+	}
 }
 
 // at returns the shape under the name HOST/REPOSITORY, by which clients pull it through a mirror.
@@ -97,16 +100,25 @@ func (s shape) at(host string) shape {
 	return s
 }
 
-func matrixClients(t *testing.T, mirror string, dockers *sync.Mutex, d *harness.Docker, c *harness.Containerd) []matrixClient {
-	creds := func(flag, user, password string) []string {
-		if user == "" {
-			return nil
-		}
-		return []string{flag, user + ":" + password}
+// creds returns the flag with a login as its value, or nothing if user is "".
+func creds(flag, user, password string) []string {
+	if user == "" {
+		return nil
+	}
+	return []string{flag, user + ":" + password}
+}
+
+// matrixRuntimes starts the daemons of a generation and returns its clients.
+func matrixRuntimes(t *testing.T, g harness.Generation, mirror string) []matrixClient {
+	d, c := g.StartDocker(t, mirror), g.StartContainerd(t)
+	var dockers sync.Mutex // held while dockerd is used: its images have the same name in all tests
+	var dockerLacks []string
+	if g == harness.Debian {
+		dockerLacks = []string{"zstd"} // supported from version 23 on
 	}
 	var runtimes runtimes
 	return []matrixClient{
-		{"dockerd", true, []string{"zstd"} /* not supported by dockerd before version 23 */, func(t *testing.T, s shape, user, password string) error {
+		{"dockerd", true, dockerLacks, func(t *testing.T, s shape, user, password string) error {
 			dockers.Lock()
 			defer dockers.Unlock()
 			d.Config = t.TempDir()
@@ -126,11 +138,17 @@ func matrixClients(t *testing.T, mirror string, dockers *sync.Mutex, d *harness.
 			if user != "" {
 				login = []string{user, password}
 			}
-			return criPull(t, runtimes.of(t, mirror), s.img, login...)
+			return criPull(t, runtimes.of(t, g, mirror), s.img, login...)
 		}},
 		{"podman", true, nil, func(t *testing.T, s shape, user, password string) error {
-			return harness.PodmanPull(t, mirror, s.img, user, password)
+			return g.PodmanPull(t, mirror, s.img, user, password)
 		}},
+	}
+}
+
+// matrixTools returns the clients that are tested in one version.
+func matrixTools(mirror string) []matrixClient {
+	return []matrixClient{
 		{"buildah", true, []string{"many"} /* left out, because podman pulls it with the same library */, func(t *testing.T, s shape, user, password string) error {
 			return buildahPull(t, mirror, s.img, user, password)
 		}},
@@ -163,7 +181,7 @@ type runtimes struct {
 	by map[string]*harness.Containerd
 }
 
-func (r *runtimes) of(t *testing.T, mirror string) *harness.Containerd {
+func (r *runtimes) of(t *testing.T, g harness.Generation, mirror string) *harness.Containerd {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -171,7 +189,7 @@ func (r *runtimes) of(t *testing.T, mirror string) *harness.Containerd {
 		r.by = map[string]*harness.Containerd{}
 	}
 	if r.by[t.Name()] == nil {
-		r.by[t.Name()] = harness.StartCRI(t, mirror)
+		r.by[t.Name()] = g.StartCRI(t, mirror)
 	}
 	return r.by[t.Name()]
 }

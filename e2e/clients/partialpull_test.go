@@ -18,13 +18,16 @@ import (
 func TestPodmanPartialPullCostsLittleMoreThanDirectly(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	harness.NeedPrograms(t, "podman")
+	harness.EachGeneration(t, testPodmanPartialPullCostsLittleMoreThanDirectly)
+}
+
+func testPodmanPartialPullCostsLittleMoreThanDirectly(t *testing.T, g harness.Generation) {
 	if os.Geteuid() != 0 {
 		harness.SkipOrFail(t, "podman's overlay driver needs root")
 	}
 	m := harness.NewMesh(t, harness.NodeIn("east"), harness.NodeIn("east"))
 	const repo, files, changed, fileBytes = "/library/chunked:", 400, 40, 30_000
-	builder, content, random := partialPodman(t), make([]byte, files*fileBytes), rand.NewChaCha8([32]byte{})
+	builder, content, random := partialPodman(t, g), make([]byte, files*fileBytes), rand.NewChaCha8([32]byte{})
 	_, _ = random.Read(content)
 	for _, tag := range []string{"v1", "v2"} {
 		var archive bytes.Buffer
@@ -44,7 +47,7 @@ func TestPodmanPartialPullCostsLittleMoreThanDirectly(t *testing.T) {
 		builder("push", "--tls-verify=false", "--compression-format", "zstd:chunked", m.Registry.Addr+repo+tag)
 	}
 	update := func(from string) (bytes, requests int64) {
-		podman := partialPodman(t)
+		podman := partialPodman(t, g)
 		podman("pull", "--tls-verify=false", from+repo+"v1")
 		before := m.Registry.Proxy.Counts()
 		podman("pull", "--tls-verify=false", from+repo+"v2")
@@ -71,7 +74,7 @@ func TestPodmanPartialPullCostsLittleMoreThanDirectly(t *testing.T) {
 var podmanFault = regexp.MustCompile(`Failed to retrieve partial blob: .*bad file descriptor`)
 
 // partialPodman returns a function that runs podman with partial pulls and a store of its own.
-func partialPodman(t *testing.T) func(args ...string) {
+func partialPodman(t *testing.T, g harness.Generation) func(args ...string) {
 	dir, err := os.MkdirTemp("", "meshd-e2e-") // podman refuses a long runroot
 	harness.Must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
@@ -88,7 +91,7 @@ skip_mount_home = "true"
 	return func(args ...string) {
 		t.Helper()
 		args = append([]string{"--cgroup-manager", "cgroupfs", "--events-backend", "none", "--log-level", "debug"}, args...)
-		out, err := harness.RunWithEnv([]string{"CONTAINERS_STORAGE_CONF=" + config}, "podman", args...)
+		out, err := harness.RunWithEnv([]string{"CONTAINERS_STORAGE_CONF=" + config}, g.Program(t, "podman"), args...)
 		harness.Must(t, err)
 		if fault := podmanFault.FindString(out); fault != "" {
 			t.Skipf("podman has given up its partial pull, so the counts say nothing: %s", fault)

@@ -86,6 +86,9 @@ func startFarRegistry(t *testing.T, registry string, held []v1.Descriptor, place
 }
 
 // pullBehind lets dockerd pull in the background. finish releases the registry and waits for the pull.
+//
+// Callers use only Debian's dockerd, which requests the lowest layers first. Docker 29 requests
+// layers in any order, so a test cannot know which of them are left to prefetch.
 func pullBehind(t *testing.T, docker *harness.Docker, img *harness.Image, far *farRegistry) (finish func() error) {
 	done := make(chan error, 1)
 	go func() { done <- docker.Pull(img) }()

@@ -49,6 +49,10 @@ func trustProxyCA(t testing.TB, n *harness.Node, hosts ...string) {
 // for private ones, and its pushes reach the registry.
 func TestDockerThroughTheProxy(t *testing.T) {
 	t.Parallel()
+	harness.EachGeneration(t, testDockerThroughTheProxy)
+}
+
+func testDockerThroughTheProxy(t *testing.T, g harness.Generation) {
 	n := harness.NewNetwork(t)
 	suffix := strings.ReplaceAll(n.Prefix, ".", "-") + ".e2e.invalid:5443"
 	open := harness.StartTLSRegistry(t, n, 210, "open-"+suffix, false)
@@ -56,7 +60,7 @@ func TestDockerThroughTheProxy(t *testing.T) {
 	img := pushTLS(t, open, "team/app", 2*harness.MiB, harness.MiB)
 	node := harness.StartProxyNode(t, n, "--registry", open.Flag(), "--registry", private.Flag())
 	trustProxyCA(t, node, open.Name, private.Name)
-	d := harness.StartDocker(t, n.Host(200)+":1", "HTTP_PROXY=http://"+node.Mirror(), "HTTPS_PROXY=http://"+node.Mirror())
+	d := g.StartDocker(t, n.Host(200)+":1", "HTTP_PROXY=http://"+node.Mirror(), "HTTPS_PROXY=http://"+node.Mirror())
 	d.Config = t.TempDir()
 
 	_, err := d.Run("pull", open.Name+"/team/app:latest")

@@ -12,11 +12,14 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// A node is killed and starts again between two layers of a private image. containerd 1.6 goes on with the
-// token that it has.
+// A node is killed and starts again between two layers of a private image. containerd goes on with
+// the token that it has.
 func TestPrivatePullSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	harness.NeedPrograms(t, "ctr", "containerd")
+	harness.EachGeneration(t, testPrivatePullSurvivesRestart)
+}
+
+func testPrivatePullSurvivesRestart(t *testing.T, g harness.Generation) {
 	m, _ := harness.NewGuardedMesh(t, map[string]string{harness.User: harness.Password}, []string{"team/app"}, harness.SeedIn("east"))
 	node := m.Nodes[0]
 	img := m.Registry.PushImage(t, "team/app", 1, 100_000, 100_000, 100_000)
@@ -34,7 +37,7 @@ func TestPrivatePullSurvivesRestart(t *testing.T) {
 		mirror.ServeHTTP(w, r)
 	}))
 	defer front.Close()
-	err := harness.StartContainerd(t).Pull(t, harness.WithGuardedHost(img), front.Listener.Addr().String(), "",
+	err := g.StartContainerd(t).Pull(t, harness.WithGuardedHost(img), front.Listener.Addr().String(), "",
 		"--user", harness.User+":"+harness.Password)
 	if err != nil || !restarted {
 		t.Errorf("%v, restarted: %v", err, restarted)

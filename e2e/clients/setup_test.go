@@ -3,7 +3,6 @@ package clients
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -31,6 +30,10 @@ func setupNode(t *testing.T) (*harness.Registry, *harness.Node, func(args ...str
 // restores the old file.
 func TestSetupDocker(t *testing.T) {
 	t.Parallel()
+	harness.EachGeneration(t, testSetupDocker)
+}
+
+func testSetupDocker(t *testing.T, g harness.Generation) {
 	r, node, setup := setupNode(t)
 	img := r.PushImage(t, "library/setup", 11, harness.MiB)
 	root := t.TempDir()
@@ -42,7 +45,7 @@ func TestSetupDocker(t *testing.T) {
 	if !strings.Contains(said, "a pull of docker.io/library/setup:latest passes through it") {
 		t.Errorf("setup prints\n%s", said)
 	}
-	d := harness.StartDockerWith(t, file)
+	d := g.StartDockerWith(t, file)
 	before := node.Status(t).BytesIn.Network()
 	harness.Must(t, d.Pull(img))
 	if after := node.Status(t).BytesIn.Network(); after == before {
@@ -90,39 +93,30 @@ func moveToUser(t *testing.T, home string) {
 // hosts.toml with which ctr pulls through the node. --undo restores the old config.toml.
 func TestSetupContainerd(t *testing.T) {
 	t.Parallel()
-	harness.NeedPrograms(t, "containerd", "ctr")
-	if os.Getuid() != 0 {
-		harness.SkipOrFail(t, "containerd needs root")
-	}
+	harness.EachGeneration(t, testSetupContainerd)
+}
+
+func testSetupContainerd(t *testing.T, g harness.Generation) {
 	r, node, setup := setupNode(t)
 	img := r.PushImage(t, "team/setup", 13, harness.MiB)
-	dir, err := os.MkdirTemp("", "meshd-e2e-containerd-") // the path of a socket must be short
-	harness.Must(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := t.TempDir()
 	config := filepath.Join(dir, "etc/containerd/config.toml")
 	harness.Must(t, os.MkdirAll(filepath.Dir(config), 0o755))
-	before, err := harness.Run("containerd", "config", "default")
+	before, err := harness.Run(g.Program(t, "containerd"), "config", "default")
 	harness.Must(t, err)
 	harness.Must(t, os.WriteFile(config, []byte(before), 0o600))
 	setup("containerd", "--root", dir)
-	dump, err := harness.Run("containerd", "-c", config, "config", "dump")
+	dump, err := harness.Run(g.Program(t, "containerd"), "-c", config, "config", "dump")
 	harness.Must(t, err)
-	if !strings.Contains(dump, `config_path = "/etc/containerd/certs.d"`) {
+	if !strings.Contains(strings.ReplaceAll(dump, "'", `"`), `config_path = "/etc/containerd/certs.d"`) {
 		t.Errorf("containerd's configuration is\n%s", dump)
 	}
 
-	socket := filepath.Join(dir, "sock")
-	plain := filepath.Join(dir, "plain.toml") // for the containerd of this test, without the CRI plugin
-	harness.Must(t, os.WriteFile(plain, []byte("version = 2\ndisabled_plugins = [\"io.containerd.grpc.v1.cri\"]\n"), 0o600))
-	c := harness.StartProcess(t, "containerd", exec.Command("containerd", "-c", plain, "-a", socket, "--root", dir+"/root", "--state", dir+"/state"))
-	c.WaitFor(t, "answer", time.Minute, func() error {
-		_, err := harness.Run("ctr", "-a", socket, "version")
-		return err
-	})
-	_, err = harness.Run("ctr", "-a", socket, "content", "fetch", "--hosts-dir", filepath.Join(dir, "etc/containerd/certs.d"), "quay.io/team/setup:latest")
+	c := g.StartContainerd(t)
+	_, err = c.Run("content", "fetch", "--hosts-dir", filepath.Join(dir, "etc/containerd/certs.d"), "quay.io/team/setup:latest")
 	harness.Must(t, err)
 	for _, b := range img.Blobs() {
-		harness.Must(t, harness.CheckFile(filepath.Join(dir, "root/io.containerd.content.v1.content/blobs/sha256", b.Digest.Hex), b.Digest))
+		harness.Must(t, harness.CheckFile(filepath.Join(c.Dir, "root/io.containerd.content.v1.content/blobs/sha256", b.Digest.Hex), b.Digest))
 	}
 	if got := node.Status(t).BytesIn.Origin; got < img.Size {
 		t.Errorf("%d bytes came through the node, the image has %d", got, img.Size)

@@ -53,7 +53,7 @@ func SkopeoPull(t testing.TB, mirror string, img *Image, args ...string) error {
 
 // PodmanPull pulls an image with podman into an empty storage and checks the digest of its
 // configuration. podman logs in with user and password, unless user is "".
-func PodmanPull(t testing.TB, mirror string, img *Image, user, password string) error {
+func (g Generation) PodmanPull(t testing.TB, mirror string, img *Image, user, password string) error {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "meshd-e2e-podman-")
 	Must(t, err)
@@ -62,7 +62,7 @@ func PodmanPull(t testing.TB, mirror string, img *Image, user, password string) 
 	if user != "" {
 		args = append(args, "--creds", user+":"+password)
 	}
-	out, err := Run("podman", append(args, mirror+"/"+img.Repo+":"+img.Tag)...)
+	out, err := Run(g.Program(t, "podman"), append(args, mirror+"/"+img.Repo+":"+img.Tag)...)
 	if err == nil && !strings.Contains(out, img.Manifest.Config.Digest.Hex) {
 		err = fmt.Errorf("podman has %s, want %v", out, img.Manifest.Config.Digest)
 	}

@@ -8,9 +8,9 @@ import (
 
 // StartCRI starts a containerd with the CRI plugin, through which a kubelet pulls images. It pulls
 // from all registries through the mirror only.
-func StartCRI(t testing.TB, mirror string) *Containerd {
+func (g Generation) StartCRI(t testing.TB, mirror string) *Containerd {
 	t.Helper()
-	return StartContainerdWith(t, func(string) string { return CRIConfig(HostsDir(t, mirror)) })
+	return g.StartContainerdWith(t, func(string) string { return CRIConfig(HostsDir(t, mirror)) })
 }
 
 // CRIConfig returns a config.toml with the CRI plugin, which reads hosts.toml files in hosts.
@@ -28,7 +28,7 @@ func CRIConfig(hosts string) string {
 // Unpacked returns nil if Kubernetes can start containers from an image, named as in a pod, without
 // pulling or unpacking anything.
 func (c *Containerd) Unpacked(image string) error {
-	out, err := Run("ctr", "-a", c.Socket(), "-n", "k8s.io", "images", "check", "--snapshotter", "native", "name=="+image)
+	out, err := c.Run("-n", "k8s.io", "images", "check", "--snapshotter", "native", "name=="+image)
 	if err == nil && (!strings.Contains(out, image+" ") || !strings.HasSuffix(strings.TrimSpace(out), "true")) {
 		err = fmt.Errorf("containerd has %q", out)
 	}

@@ -19,41 +19,43 @@ import (
 // Docker is a dockerd that belongs to one test, and the docker command that talks to it.
 type Docker struct {
 	*Process
-	host   string // DOCKER_HOST
-	Config string // configuration directory of the client, with logins; "" is the default one
+	generation Generation
+	client     string // the docker command
+	host       string // DOCKER_HOST
+	Config     string // configuration directory of the client, with logins; "" is the default one
 }
 
 // StartDocker starts a dockerd that pulls images of Docker Hub from the address mirror. env are
 // more environment variables for it.
-func StartDocker(t testing.TB, mirror string, env ...string) *Docker {
+func (g Generation) StartDocker(t testing.TB, mirror string, env ...string) *Docker {
 	t.Helper()
 	config := filepath.Join(t.TempDir(), "daemon.json")
 	Must(t, os.WriteFile(config, fmt.Appendf(nil, `{"registry-mirrors": ["http://%s"]}`, mirror), 0o600))
-	return StartDockerWith(t, config, env...)
+	return g.StartDockerWith(t, config, env...)
 }
 
 // StartDockerWith starts a dockerd that reads the file config as its daemon.json. The dockerd
 // changes nothing outside a directory of its own.
-func StartDockerWith(t testing.TB, config string, env ...string) *Docker {
+func (g Generation) StartDockerWith(t testing.TB, config string, env ...string) *Docker {
 	t.Helper()
-	NeedPrograms(t, "dockerd", "docker", "containerd")
+	g.Program(t, "containerd") // dockerd starts it
 	if os.Getuid() != 0 {
 		SkipOrFail(t, "dockerd needs root")
 	}
 	dir, err := os.MkdirTemp("", "meshd-e2e-docker-") // the path of a socket must be short
 	Must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	d := &Docker{host: "unix://" + dir + "/docker.sock"}
+	d := &Docker{generation: g, client: g.Program(t, "docker"), host: "unix://" + dir + "/docker.sock"}
 	// If the mirror fails, dockerd tries Docker Hub itself. This proxy refuses that at once.
 	refuse := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(refuse.Close)
-	cmd := exec.Command("dockerd", "--config-file", config, "--data-root", dir+"/root", "--exec-root", dir+"/exec",
+	cmd := exec.Command(g.Program(t, "dockerd"), "--config-file", config, "--data-root", dir+"/root", "--exec-root", dir+"/exec",
 		"--pidfile", dir+"/pid", "-H", d.host, "--bridge", "none", "--iptables=false", "--ip6tables=false",
-		"--ip-forward=false", "--ip-masq=false")
-	cmd.Env = append(append(os.Environ(), "HTTPS_PROXY="+refuse.URL), env...)
+		"--ip-forward=false", "--ip-masq=false", "--userland-proxy=false")
+	cmd.Env = append(append(os.Environ(), "PATH="+g.SearchPath(t), "HTTPS_PROXY="+refuse.URL), env...)
 	d.Process = StartProcess(t, "dockerd", cmd)
 	t.Cleanup(func() { d.Terminate(t, time.Minute) }) // SIGKILL would leave its containerd running
-	d.WaitFor(t, "a socket", time.Minute, func() error { return dialSocket(dir + "/docker.sock") })
+	d.WaitForSocket(t, d.Socket())
 	_, err = d.Run("version") // is answered once dockerd is ready
 	Must(t, err)
 	return d
@@ -64,7 +66,7 @@ func (d *Docker) Run(args ...string) (string, error) {
 	if d.Config != "" {
 		args = append([]string{"--config", d.Config}, args...)
 	}
-	return Run("docker", append([]string{"-H", d.host}, args...)...)
+	return Run(d.client, append([]string{"-H", d.host}, args...)...)
 }
 
 // Pull pulls an image and checks that dockerd has the configuration, layers and digest that were
@@ -87,14 +89,23 @@ func (d *Docker) Pull(img *Image) error {
 		return fmt.Errorf("docker image inspect: %w: %s", err, out)
 	}
 	switch {
-	case got[0].ID != img.Manifest.Config.Digest.String():
-		return fmt.Errorf("docker has config %s, want %v", got[0].ID, img.Manifest.Config.Digest)
+	case got[0].ID != d.ImageID(img).String():
+		return fmt.Errorf("docker has the id %s, want %v", got[0].ID, d.ImageID(img))
 	case !slices.Equal(got[0].RootFS.Layers, img.DiffIDs):
 		return fmt.Errorf("docker has layers %v, want %v", got[0].RootFS.Layers, img.DiffIDs)
 	case len(got[0].RepoDigests) != 1 || !strings.HasSuffix(got[0].RepoDigests[0], "@"+img.Digest.String()):
 		return fmt.Errorf("docker has digests %v, want %v", got[0].RepoDigests, img.Digest)
 	}
 	return nil
+}
+
+// ImageID returns the id that dockerd gives an image. That is the digest of the configuration, but
+// with containerd's image store it is the digest that the tag names.
+func (d *Docker) ImageID(img *Image) v1.Hash {
+	if d.generation == Debian {
+		return img.Manifest.Config.Digest
+	}
+	return img.Digest
 }
 
 // Remove deletes an image from dockerd.

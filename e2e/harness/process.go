@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -73,4 +74,16 @@ func (p *Process) WaitFor(t testing.TB, what string, limit time.Duration, done f
 	if err := p.Wait(ctx, func(context.Context) error { return done() }); err != nil {
 		t.Fatalf("while the test waited for %s: %v", what, err)
 	}
+}
+
+// WaitForSocket waits until the process listens on a Unix socket.
+func (p *Process) WaitForSocket(t testing.TB, path string) {
+	t.Helper()
+	p.WaitFor(t, "a socket", time.Minute, func() error {
+		conn, err := net.Dial("unix", path)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
 }

@@ -40,7 +40,7 @@ const LDFlags = "-ldflags=-s -w"
 const builtEnv = "MESHD_E2E_BUILT"
 
 // builds remembers which programs this process has built, so that it builds each only once. errs
-// has the error of each build, or nil, by package path.
+// has the error of each build, or nil, by name.
 var builds struct {
 	sync.Mutex
 	errs map[string]error
@@ -64,20 +64,24 @@ func build(t testing.TB, module, pkg string) string {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join(binDir, filepath.Base(pkg)))
 	Must(t, err)
+	buildOnce(t, pkg, "go", "build", "-C", module, LDFlags, "-o", path, pkg)
+	return path
+}
+
+// buildOnce runs the command that builds name, unless this process or `make test` has done so.
+func buildOnce(t testing.TB, name string, command ...string) {
+	t.Helper()
 	builds.Lock()
 	defer builds.Unlock()
-	err, tried := builds.errs[pkg]
+	err, tried := builds.errs[name]
 	if !tried && os.Getenv(builtEnv) == "" {
-		if out, failed := exec.Command("go", "build", "-C", module, LDFlags, "-o", path, pkg).CombinedOutput(); failed != nil {
-			err = fmt.Errorf("go build %s: %w\n%s", pkg, failed, out)
-		}
+		_, err = RunWithin(buildTime, nil, command[0], command[1:]...)
 		if builds.errs == nil {
 			builds.errs = map[string]error{}
 		}
-		builds.errs[pkg] = err
+		builds.errs[name] = err
 	}
 	Must(t, err)
-	return path
 }
 
 // Meshd returns the path of the program under test: MESHD_BIN or, if that is not set, a meshd that

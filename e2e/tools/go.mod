@@ -6,6 +6,7 @@ go 1.26.6
 
 tool (
 	github.com/containerd/containerd/v2/cmd/containerd
+	github.com/containerd/containerd/v2/cmd/ctr
 	github.com/moby/moby/v2/cmd/dockerd
 	github.com/regclient/regclient/cmd/regctl
 	github.com/spegel-org/spegel
