@@ -7,6 +7,8 @@
 //	          seeds that stand in for the registry
 //	clients   dockerd, containerd, podman, buildah, skopeo, crane, regctl, oras-go and curl:
 //	          pull, push, login, proxy, `meshd setup`
+//	runtimes  Docker, containerd and podman with their default paths, in namespaces:
+//	          plain `meshd setup`, its undo, attested images in an outage
 //	security  private images, refused requests, change of the mesh key, revoked nodes
 //	cache     what is on a node's disk: names, pins, containerd's content, full disks
 //	seeds     preheat, Harbor, notifications of pushes, storage in a bucket
