@@ -11,7 +11,8 @@
 //	logs.go, signals.go    logging, and stopping on SIGINT and SIGTERM
 //
 // `meshd demo` is in package demo, `meshd sim` in package sim, and `meshd setup` and `meshd ca`
-// are in package setup. Package cli has what all of them share.
+// are in package setup. Package cli has what all of them share. Package daemons asks dockerd and
+// containerd how they run.
 //
 // A setting is taken from its flag, else from its environment variable (MESHD_*), else from the
 // file, else from node.Default. The program exits with 0 on success, 1 if the work failed, and 2
