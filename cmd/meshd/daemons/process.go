@@ -74,3 +74,9 @@ func output(ctx context.Context, program string, args ...string) string {
 	}
 	return string(out)
 }
+
+// HasContainerd1 reports whether the installed containerd has version 1.
+func HasContainerd1(ctx context.Context) bool {
+	words := strings.Fields(output(ctx, "containerd", "--version")) // name, module, version, commit
+	return len(words) > 2 && strings.HasPrefix(strings.TrimPrefix(words[2], "v"), "1.")
+}

@@ -43,6 +43,7 @@ type host struct {
 
 	mirrorsFrom []string // where the node looks for other mirrors
 	referrers   bool     // the client can ask the mirror for the referrers of an image
+	containerd1 bool     // the installed containerd has version 1
 }
 
 func (c common) host() (host, error) {
@@ -89,7 +90,11 @@ func (c *dockerCommand) Run(ctx context.Context, std cli.Streams) error {
 	if h.root == "/" {
 		daemon = daemons.AskDocker(ctx)
 	}
-	return c.apply(ctx, std, h, docker(h, daemon, c.notes(std)), nil, &dockerClient)
+	parts, cl := docker(h, daemon, c.notes(std)), &dockerClient
+	if parts[0].unwanted && !daemon.ClassicStore {
+		cl = nil // meshd is not in daemon.json, and docker info does not show hosts.toml
+	}
+	return c.apply(ctx, std, h, parts, nil, cl)
 }
 
 type containerdCommand struct {
@@ -118,6 +123,7 @@ func (c *containerdCommand) setUp(ctx context.Context, std cli.Streams, h host) 
 	config := c.Config
 	if h.root == "/" {
 		config = configInUse(daemons.Running("containerd"), c.Config)
+		h.containerd1 = daemons.HasContainerd1(ctx)
 	}
 	cl := containerdClient
 	if config != defaultContainerdConfig {

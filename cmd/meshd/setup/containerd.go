@@ -83,7 +83,7 @@ func containerd(h host, config string, notes io.Writer) ([]part, error) {
 				if err := c.check(); err != nil {
 					return nil, err
 				}
-				return addConfigPath(f.path, old, value)
+				return addConfigPath(f.path, old, f.configPathKeys(), value)
 			}
 		case !f.block:
 			continue
@@ -93,10 +93,10 @@ func containerd(h host, config string, notes io.Writer) ([]part, error) {
 	return parts, nil
 }
 
-// addConfigPath sets config_path to value. It replaces the line that sets it, extends the table if
-// there is one, or adds the table at the end.
-func addConfigPath(path string, old []byte, value string) ([]byte, error) {
-	if doc, err := decodeTOML(path, old); err == nil && lookup(doc, configPathKeys(doc)...) == value {
+// addConfigPath sets config_path, to which keys lead. It replaces the line that sets it, extends the
+// table if there is one, or adds the table at the end.
+func addConfigPath(path string, old []byte, keys []string, value string) ([]byte, error) {
+	if doc, err := decodeTOML(path, old); err == nil && lookup(doc, keys...) == value {
 		return old, nil // also if the user has added lines since
 	}
 	data := cutConfigBlock(old)
@@ -104,7 +104,6 @@ func addConfigPath(path string, old []byte, value string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys := configPathKeys(doc)
 	line := fmt.Sprintf("config_path = %q", value)
 	at, replaced, found := place{start: len(data), end: len(data)}, "", false
 	err = expressions(data, func(kind unstable.Kind, in, key []string, p place) {

@@ -168,7 +168,7 @@ func TestContainerdDropIns(t *testing.T) {
 				}
 				if path == "etc/containerd/"+c.path {
 					doc, err := decodeTOML(path, data)
-					if err != nil || lookup(doc, configPathKeys(doc)...) != c.value {
+					if err != nil || lookup(doc, containerdFile{doc: doc}.configPathKeys()...) != c.value {
 						t.Errorf("%s lacks %s: %v\n%s", path, c.value, err, data)
 					}
 				} else if string(data) != before {

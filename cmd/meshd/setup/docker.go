@@ -31,7 +31,7 @@ func docker(h host, daemon daemons.Docker, notes io.Writer) (parts []part) {
 		if s.elsewhere != "" {
 			p.unwanted, at = true, position{}
 			if !slices.ContainsFunc(s.mirrors(d), h.isMeshd) {
-				fmt.Fprintf(notes, "note: dockerd has %s, so setup cannot add meshd to %s. Put %s before the other mirrors there by hand\n", s.elsewhere, d.daemon, h.url())
+				fmt.Fprintf(notes, "note: dockerd has %s, so setup leaves %s alone. Make %s the first mirror where dockerd gets its mirrors from\n", s.elsewhere, d.daemon, h.url())
 			}
 		}
 		parts = append(append(parts, p), dockerHostsParts(h, d, s, at, notes)...)

@@ -1,8 +1,10 @@
 package setup
 
 import (
+	"bytes"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,7 +29,8 @@ func dockerHostsParts(h host, d dockerInstall, s dockerSettings, at position, no
 	placeholder := blockPart(filepath.Join(hubDir, placeholderFile), []string{"# With this folder, docker uses its registry-mirrors instead of _default."})
 	hub := hubPart(h, filepath.Join(hubDir, hostsFile), others)
 
-	// Docker Hub needs a folder to keep its mirrors. That would hide a _default of the user.
+	// Docker keeps using its mirrors only if docker.io has a folder. Setup makes none if the user has
+	// settings in _default, because these would no longer apply to docker.io.
 	needsFolder := len(others) > 0 && !isUsersFolder(hubDir) && !namesOtherHosts(h, all.path)
 	switch {
 	case at.last: // a hosts.toml would come before the mirrors of daemon.json
@@ -52,8 +55,11 @@ func hubPart(h host, path string, mirrors []hostmirrors.Mirror) part {
 	var others []string
 	for _, m := range mirrors {
 		others = append(others, hostLines(m.URL, h.capabilities())...)
-		if m.Insecure && strings.HasPrefix(m.URL, "https:") {
+		if address, ok := strings.CutPrefix(m.URL, "https:"); ok && m.Insecure {
 			others = append(others, "  skip_verify = true")
+			if plain := "http:" + address; !slices.ContainsFunc(mirrors, func(m hostmirrors.Mirror) bool { return m.URL == plain }) {
+				others = append(others, hostLines(plain, h.capabilities())...) // docker tries that next
+			}
 		}
 	}
 	at, own := h.positionIn(listInHosts(path, block("", others, ""))), hostLines(h.url(), h.capabilities())
@@ -75,4 +81,17 @@ func blockPart(path string, lines []string) part {
 func namesOtherHosts(h host, path string) bool {
 	text, _ := readTOML(path) // the edit reports errors
 	return slices.ContainsFunc(listInHosts(path, text).mirrors, func(m hostmirrors.Mirror) bool { return !m.Server && !h.isMeshd(m) })
+}
+
+// DockerLacksReferrers reports whether docker pulls from a registry by a hosts.toml that setup has
+// written for a version which did not know referrers.
+func DockerLacksReferrers(registry string) bool {
+	certs := dockerInstalls(host{root: "/"}, os.Geteuid())[0].certs
+	if !exists(filepath.Join(certs, registry)) {
+		registry = defaultFolder
+	}
+	text, _ := readTOML(filepath.Join(certs, registry, hostsFile))
+	rest, found := cutBlock(text)
+	capability := []byte(`"referrers"`)
+	return found && bytes.Count(text, capability) == bytes.Count(rest, capability)
 }

@@ -36,7 +36,7 @@ func TestDockerKeepsItsOwnSettings(t *testing.T) {
 			out: tree{defaultFile: hostsBlock, hubFile: withCache("")},
 		},
 		"an insecure mirror as a flag": {
-			daemon: flags("--registry-mirror https://cache --insecure-registry cache"), out: tree{hubFile: withCache("  skip_verify = true\n")},
+			daemon: flags("--registry-mirror https://cache --insecure-registry cache"), out: tree{hubFile: withCache("  skip_verify = true\n[host.\"http://cache\"]\n  capabilities = [\"pull\", \"resolve\"]\n")},
 		},
 		"another file": {
 			daemon: daemons.Docker{Args: daemons.Args{"--config-file=/other.json"}, Mirrors: []string{"https://cache/"}},

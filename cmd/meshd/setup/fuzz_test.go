@@ -69,7 +69,10 @@ func FuzzTOML(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, old []byte) {
 		for name, add := range map[string]func([]byte) ([]byte, error){
-			"config.toml":      func(b []byte) ([]byte, error) { return addConfigPath("f", b, defaultCertsDir) },
+			"config.toml": func(b []byte) ([]byte, error) {
+				doc, _ := decodeTOML("f", cutConfigBlock(b))
+				return addConfigPath("f", b, containerdFile{doc: doc}.configPathKeys(), defaultCertsDir)
+			},
 			"hosts.toml":       func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, host{}.capabilities(), false) },
 			"hosts.toml, last": func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, host{}.capabilities(), true) },
 		} {

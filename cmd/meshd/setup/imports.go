@@ -15,9 +15,10 @@ const (
 
 // containerdFile is config.toml, or a file that it imports, without setup's block.
 type containerdFile struct {
-	path  string
-	doc   map[string]any
-	block bool // the file has a block
+	path        string
+	doc         map[string]any
+	block       bool // the file has a block
+	containerd1 bool // see host
 }
 
 // containerdConfig has all files in the order in which containerd reads them, config.toml first.
@@ -42,7 +43,7 @@ func readContainerd(h host, config string) (containerdConfig, error) {
 		if err != nil {
 			return nil, err
 		}
-		c = append(c, containerdFile{path: path, doc: doc, block: found})
+		c = append(c, containerdFile{path: path, doc: doc, block: found, containerd1: h.containerd1})
 		imports, _ := doc["imports"].([]any)
 		for _, v := range imports {
 			pattern, _ := v.(string)
@@ -63,7 +64,7 @@ func readContainerd(h host, config string) (containerdConfig, error) {
 func (c containerdConfig) target() containerdFile {
 	target := c[0]
 	for _, f := range c[1:] {
-		if lookup(f.doc, configPathKeys(f.doc)[:2]...) != nil {
+		if lookup(f.doc, f.configPathKeys()[:2]...) != nil {
 			target = f
 		}
 	}
@@ -81,7 +82,7 @@ func (c containerdConfig) configPath() string {
 }
 
 func (f containerdFile) configPath() string {
-	dirs, _ := lookup(f.doc, configPathKeys(f.doc)...).(string)
+	dirs, _ := lookup(f.doc, f.configPathKeys()...).(string)
 	return dirs
 }
 
@@ -99,7 +100,7 @@ func (c containerdConfig) check() error {
 		return fmt.Errorf("%s: version %d of the file: want 2 to 4 (`containerd config migrate` converts it): %w", c[0].path, version, errUnchanged)
 	}
 	for _, f := range c {
-		keys := configPathKeys(f.doc)[:3]
+		keys := f.configPathKeys()[:3]
 		registry, _ := lookup(f.doc, keys...).(map[string]any)
 		if m, _ := registry["mirrors"].(map[string]any); len(m) > 0 {
 			return fmt.Errorf("%s: it has %s.mirrors, which containerd does not allow with config_path: move them to %s/HOST/hosts.toml: %w",
@@ -119,13 +120,13 @@ func (c containerdConfig) check() error {
 // configPathKeys returns the keys that lead to config_path in a file. An imported file may have no
 // version. A file of version 2 may have the new table for registries, as on AKS: containerd 2 reads
 // that table unless the file has the old one too.
-func configPathKeys(doc map[string]any) []string {
-	has := func(keys ...string) bool { return lookup(doc, append([]string{"plugins"}, keys...)...) != nil }
+func (f containerdFile) configPathKeys() []string {
+	has := func(keys ...string) bool { return lookup(f.doc, append([]string{"plugins"}, keys...)...) != nil }
 	plugin := criPlugin
-	switch version, _ := doc["version"].(int64); {
+	switch version, _ := f.doc["version"].(int64); {
 	case version > 2:
 		plugin = imagesPlugin
-	case has(criPlugin, "registry"):
+	case has(criPlugin, "registry"), f.containerd1 && version == 2:
 	case has(imagesPlugin, "registry"), version == 0 && has(imagesPlugin):
 		plugin = imagesPlugin
 	}
