@@ -78,7 +78,7 @@ func TestPinKeepsTheReferrersOfAnAttestation(t *testing.T) {
 					repo.put(oci.ReferrersTag(i.Digest), v1.MediaTypeImageIndex, []byte(signedList))
 				}
 				_, manifestErr := w.names.Lookup(t.Context(), i, "")
-				want, listErr := w.names.LookupReferrers(t.Context(), i, "")
+				want, listErr := w.names.LookupReferrers(t.Context(), i, "", true)
 				pins := new(storedPins)
 				note := w.names.NoteFor(i, i.Digest, []digest.Digest{i.Digest}, nil)
 				if err := errors.Join(manifestErr, listErr, pins.Save([]names.Pin{{Image: i, PinNote: note}})); err != nil {
@@ -100,4 +100,19 @@ func TestPinKeepsTheReferrersOfAnAttestation(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRefusedAttestationLeavesTheImage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, Config{})
+		w.addImage(w.origin.repo("h.example", "team/app"), "latest", 100)
+		wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
+		w.origin.down = &fakeError{status: 403}
+		i := oci.Image{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Digest: digest.FromString("attestation")}
+		if _, err := w.names.LookupArtifact(t.Context(), i, ""); oci.Status(err) != 403 {
+			t.Errorf("got %v", err)
+		}
+		w.origin.down = errNoRoute
+		wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
+	})
 }

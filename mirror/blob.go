@@ -41,10 +41,12 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 		return err
 	}
 	m.bypasses.blobAllowed(blobIn{rq.Ref, rq.digest})
-	d.response = d.answer(-1).Prepare(w, r)
-	if err = d.sendHeaderInTime(began, g); err == nil {
-		err = d.response.End(d.trySources(g))
+	if err := d.lateError(); err != nil {
+		return err
 	}
+	d.response = d.answer(-1).Prepare(w, r)
+	d.scheduleHeader(began, g)
+	err = d.response.End(d.trySources(g))
 	if served = err == nil; served && d.Blob != nil {
 		m.stats.add(&m.stats.BlobPulls, 1)
 	}
@@ -249,6 +251,6 @@ func (d *delivery) cut(err error) {
 		log.Debugw("client left during a blob", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "bytes", d.sent, "err", err)
 		return
 	}
-	d.keepUntoldError(err)
+	d.keepLateError(err)
 	log.Warnw("blob aborted", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "origin", d.rq.Ref.Registry, "bytes", d.sent, "err", err)
 }

@@ -21,27 +21,27 @@ import (
 
 const (
 	headerTimeout = 25 * time.Second
-	// untoldTTL is how long an error waits for the repeated request.
-	untoldTTL = 5 * time.Second
-	maxUntold = 1024
+	// lateErrorTTL is how long an error waits for the repeated request.
+	lateErrorTTL  = 5 * time.Second
+	maxLateErrors = 1024
 )
 
-// untoldErrors has the errors of blobs that failed between the header and the first byte.
-type untoldErrors struct {
+// lateErrors has the errors of blobs that failed between the header and the first byte.
+type lateErrors struct {
 	hasher salted.Hasher
-	errs   *lru.Cache[salted.Hash, untoldError]
+	errs   *lru.Cache[salted.Hash, lateError]
 }
 
-type untoldError struct {
+type lateError struct {
 	err error
 	at  time.Time
 }
 
-func newUntoldErrors() untoldErrors {
-	return untoldErrors{salted.New(), lrucache.New[salted.Hash, untoldError](maxUntold)}
+func newLateErrors() lateErrors {
+	return lateErrors{salted.New(), lrucache.New[salted.Hash, lateError](maxLateErrors)}
 }
 
-func (u untoldErrors) key(rq request) salted.Hash {
+func (u lateErrors) key(rq request) salted.Hash {
 	return u.hasher.Sum(rq.Auth, rq.Ref.String(), rq.digest.String())
 }
 
@@ -51,26 +51,29 @@ func usesContainerd(r *http.Request) bool {
 	return strings.Contains(agent, "containerd") || strings.HasPrefix(agent, "buildkit/") || strings.Contains(r.RequestURI, "ns=")
 }
 
-// sendHeaderInTime has the header sent before the client gives up. If the client is repeating a
-// request that has just failed, it returns that error instead.
-func (d *delivery) sendHeaderInTime(began time.Time, g names.Grant) error {
-	if !usesContainerd(d.r) {
+// lateError returns the error of the request that the client is repeating, or nil.
+func (d *delivery) lateError() error {
+	last, _ := d.m.lateErrors.errs.Get(d.m.lateErrors.key(d.rq))
+	if time.Since(last.at) >= lateErrorTTL || !usesContainerd(d.r) {
 		return nil
 	}
-	if last, ok := d.m.untold.errs.Get(d.m.untold.key(d.rq)); ok && time.Since(last.at) < untoldTTL {
-		return last.err
-	}
+	return last.err
+}
+
+// scheduleHeader makes sure that the header is sent before the client gives up.
+func (d *delivery) scheduleHeader(began time.Time, g names.Grant) {
 	size := int64(-1) // the size in a manifest may be wrong, and only a range needs one
 	if d.r.Header.Get("Range") != "" {
 		size = g.Size()
 	}
-	d.response.SendHeaderAfter(headerTimeout-time.Since(began), size)
-	return nil
+	if usesContainerd(d.r) {
+		d.response.SendHeaderAfter(headerTimeout-time.Since(began), size)
+	}
 }
 
-// keepUntoldError is called when the connection is cut because of err.
-func (d *delivery) keepUntoldError(err error) {
+// keepLateError is called when the connection is cut because of err.
+func (d *delivery) keepLateError(err error) {
 	if d.sent == 0 {
-		d.m.untold.errs.Add(d.m.untold.key(d.rq), untoldError{err, time.Now()})
+		d.m.lateErrors.errs.Add(d.m.lateErrors.key(d.rq), lateError{err, time.Now()})
 	}
 }

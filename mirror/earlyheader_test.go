@@ -70,7 +70,7 @@ func TestRepeatedRequestGetsTheErrorThatCameAfterTheHeader(t *testing.T) {
 		}()
 		b.openHang = false
 		wantStatus(t, w.do("GET", target, "User-Agent", "containerd/2.4"), http.StatusGatewayTimeout)
-		time.Sleep(untoldTTL)
+		time.Sleep(lateErrorTTL)
 		wantStatus(t, w.do("GET", target, "User-Agent", "containerd/2.4"), http.StatusOK)
 	})
 }

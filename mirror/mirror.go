@@ -21,18 +21,18 @@ var log = logging.Logger("meshd/mirror")
 // Mirror is the handler that serves pulls and forwards pushes. See the package comment for its
 // rules.
 type Mirror struct {
-	cfg      Config
-	names    *names.Resolver
-	mesh     atomic.Pointer[Blobs]
-	origin   Registries
-	logins   *logins
-	meanings meanings
-	sealer   sealer
-	stats    *counters
-	requests *share.Slots // by registry and repository
-	drain    drain
-	bypasses *bypassWatch
-	untold   untoldErrors
+	cfg        Config
+	names      *names.Resolver
+	mesh       atomic.Pointer[Blobs]
+	origin     Registries
+	logins     *logins
+	meanings   meanings
+	sealer     sealer
+	stats      *counters
+	requests   *share.Slots // by registry and repository
+	drain      drain
+	bypasses   *bypassWatch
+	lateErrors lateErrors
 
 	prefetcher *prefetcher
 }
@@ -45,7 +45,7 @@ func New(cfg Config, from Registries) *Mirror {
 	m := &Mirror{
 		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
 		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(), prefetcher: newPrefetcher(resolver),
-		untold: newUntoldErrors(),
+		lateErrors: newLateErrors(),
 	}
 	m.logins = newLogins(func(registry string) bool {
 		return registry == canonicalHost(cfg.DefaultRegistry) || from.Listed(registry)

@@ -67,7 +67,7 @@ func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error
 	return c.noteManifest(b, name)
 }
 
-// noteManifest has the attestations of a copied manifest fetched. For a public one it also notes the
+// noteManifest queues the attestations of a copied manifest. For a public manifest it also notes the
 // media type and repository, so that the list of the cache shows its image.
 func (c copier) noteManifest(b copies.Blob, name digest.Digest) error {
 	stored, err := c.store.Get(name)

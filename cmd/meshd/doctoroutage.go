@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
+	"github.com/meshd-project/meshd/cmd/meshd/setup"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -49,12 +51,22 @@ func (d *doctorCommand) checkOutage(ctx context.Context, std cli.Streams) error 
 		if err := d.askOutage(ctx, image, &answers[i]); err != nil {
 			return fmt.Errorf("check %s: %w", image, err)
 		}
-		if answers[i].AttestationsMissing && needsAttestations() {
-			answers[i].Level = node.Fail
+		if answers[i].Attested && answers[i].Level != node.Fail && needsAttestations() {
+			judgeForDocker(&answers[i])
 		}
 		checks[i] = answers[i].Check
 	}
 	return d.report(std, checks, answers)
+}
+
+// judgeForDocker fails the check of an image if this host's docker would not get its attestations.
+func judgeForDocker(c *node.OutageCheck) {
+	switch registry, _, _ := strings.Cut(c.What, "/"); {
+	case c.AttestationsMissing:
+		c.Level = node.Fail
+	case setup.DockerLacksReferrers(registry):
+		c.Level, c.Found, c.Do = node.Fail, "docker's hosts.toml does not let it ask meshd for referrers", "meshd setup docker"
+	}
 }
 
 func (d *doctorCommand) askOutage(ctx context.Context, name string, answer *node.OutageCheck) error {

@@ -204,7 +204,7 @@ func (lookUp manifests) Manifest(ctx context.Context, i oci.Image, _ string) (pr
 	return preheat.Document{Digest: doc.Digest, MediaType: doc.MediaType, Data: doc.Data}, err
 }
 
-func (manifests) Referrers(context.Context, oci.Image, string) (preheat.Referrers, error) {
+func (manifests) Referrers(context.Context, oci.Image, string, bool) (preheat.Referrers, error) {
 	return preheat.Referrers{}, errors.ErrUnsupported
 }
 

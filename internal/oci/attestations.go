@@ -2,6 +2,7 @@ package oci
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
@@ -41,4 +42,10 @@ func Signatures(list []byte) (signatures []digest.Digest) {
 // for them.
 func ReferrersTag(subject digest.Digest) string {
 	return fmt.Sprintf("%s-%.64s", subject.Algorithm(), subject.Encoded())
+}
+
+// IsReferrersTag reports whether a tag is a result of ReferrersTag.
+func IsReferrersTag(tag string) bool {
+	hex, ok := strings.CutPrefix(tag, "sha256-")
+	return ok && digest.SHA256.Validate(hex) == nil
 }

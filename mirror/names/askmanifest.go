@@ -25,9 +25,13 @@ const (
 // ask puts a query to the registry. Clients with the same query at the same time share one
 // request.
 func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
-	question := fmt.Sprintln(r.pushes.Load(), q.LoginNext, q.method(), q.Reference(), q.Runtime, q.Accept)
+	question := fmt.Sprintln(r.pushes.Load(), q.LoginNext, q.optional, q.method(), q.Reference(), q.Runtime, q.Accept)
 	_, known := r.ledger.fresh(q.Auth, q.Name)
-	doc, err := askOnce(ctx, r, q.caller(), question, wholeRepository, func(ctx context.Context) (Document, error) {
+	scope := wholeRepository
+	if q.optional {
+		scope = oneQuestion
+	}
+	doc, err := askOnce(ctx, r, q.caller(), question, scope, func(ctx context.Context) (Document, error) {
 		at := r.clock.now()
 		doc, err := r.headOrGet(ctx, q)
 		switch _, aboutReferrers := q.Subject(); {
@@ -35,6 +39,8 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 			r.allowed(q, doc, cmp.Or(doc.askedAt, at))
 		case aboutReferrers && isRefusal(err):
 			r.referrersRefused(ctx, q, err)
+		case q.optional && isRefusal(err):
+			r.refuse(q.Auth, q.Name)
 		case q.Kind == Tag && oci.IsGone(err) && !oci.AcceptsAll(q.Accept):
 			// Registries also say so if they have the tag only in a format that the client does not take.
 			q := q

@@ -2,6 +2,7 @@ package names
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -35,7 +36,9 @@ func (r *Resolver) referrersOf(ref oci.Ref, subject digest.Digest) (api, tag Nam
 // without egress. Other clients need the error: it makes them update the tag when they push.
 func (r *Resolver) ReferrersForDocker(ctx context.Context, q Query) (List, error) {
 	l, err := r.Referrers(ctx, q)
-	if !lacksAPI(err) || !q.Valid() {
+	// After a refusal, Docker may get the list with credentials of its own, but only if it has egress.
+	final := lacksAPI(err) || oci.IsRefusal(err) && r.registries.Tunnelled(q.Registry)
+	if !final || !q.Valid() {
 		return l, err
 	}
 	subject := q
@@ -71,9 +74,21 @@ func (r *Resolver) listingByTag(ctx context.Context, q Query) (Listing, error) {
 	return Listing{l, doc}, err
 }
 
-// LookupReferrers returns the referrers of an attestation that Lookup has returned.
-func (r *Resolver) LookupReferrers(ctx context.Context, attestation oci.Image, auth string) (Listing, error) {
-	return r.listing(ctx, attestation, Query{Auth: auth, by: ownNode, now: true})
+// LookupArtifact is like Lookup, for an attestation or a signature. Most clients can do without
+// these, so it does not wait for a registry that is away, and a refusal counts only for this manifest.
+func (r *Resolver) LookupArtifact(ctx context.Context, i oci.Image, auth string) (Document, error) {
+	return r.lookUp(WithOwnWay(ctx), i, Query{Auth: auth, by: ownNode, optional: true})
+}
+
+// LookupReferrers returns the referrers of an attestation that LookupArtifact has returned. Unless
+// now is true, a public list may be a trusted node's response and some minutes old.
+func (r *Resolver) LookupReferrers(ctx context.Context, attestation oci.Image, auth string, now bool) (Listing, error) {
+	if !now && auth == anonymous {
+		if l, ok := r.recentListing(ctx, attestation); ok {
+			return l, nil
+		}
+	}
+	return r.listing(WithOwnWay(ctx), attestation, Query{Auth: auth, by: ownNode, now: true})
 }
 
 func (r *Resolver) listing(ctx context.Context, attestation oci.Image, q Query) (Listing, error) {
@@ -81,7 +96,11 @@ func (r *Resolver) listing(ctx context.Context, attestation oci.Image, q Query) 
 	q.Accept = v1.MediaTypeImageIndex
 	switch l, err := r.Referrers(ctx, q); {
 	case err != nil:
-		return r.listingByTag(ctx, q)
+		byTag, tagErr := r.listingByTag(ctx, q)
+		if q.by == ownNode && byTag.Stored.Digest == "" && oci.IsOutage(err) {
+			return Listing{}, err // Docker would go on, but the API may have signatures to preheat
+		}
+		return byTag, tagErr
 	case !l.isStorable():
 		return Listing{}, fmt.Errorf("the list of referrers has several pages, or more than %d bytes", maxPrivateSize)
 	default:
@@ -91,31 +110,43 @@ func (r *Resolver) listing(ctx context.Context, attestation oci.Image, q Query) 
 
 // learnReferrers does the work of Fetching for one attestation.
 func (r *Resolver) learnReferrers(ctx context.Context, attestation oci.Image, private bool, auth string) {
-	switch api, tag := r.referrersOf(attestation.Ref, attestation.Digest); {
-	case !api.Valid(), private && !r.Vouches(attestation.Ref):
-		return
-	case !private && r.learnFromWitness(ctx, api) && (!r.meaning(api).Missing || r.learnFromWitness(ctx, tag)):
-		return
-	case !private:
+	if !private {
+		if _, ok := r.recentListing(ctx, attestation); ok {
+			return
+		}
 		auth = anonymous
+	} else if !r.Vouches(attestation.Ref) {
+		return
 	}
-	if _, err := r.Lookup(ctx, attestation, auth); err == nil {
-		_, _ = r.LookupReferrers(ctx, attestation, auth)
+	if _, err := r.LookupArtifact(ctx, attestation, auth); err == nil {
+		_, _ = r.LookupReferrers(ctx, attestation, auth, true)
 	}
 }
 
-// learnFromWitness reports whether this node has the registry's recent response for a public list.
-// It asks a trusted node if need be.
-func (r *Resolver) learnFromWitness(ctx context.Context, n Name) bool {
+// recentListing returns the public list that this node or a trusted one has got within maxTagAge.
+// Of its List, only Data is set.
+func (r *Resolver) recentListing(ctx context.Context, attestation oci.Image) (l Listing, ok bool) {
+	api, tag := r.referrersOf(attestation.Ref, attestation.Digest)
+	if l.Stored, ok = r.recentResponse(ctx, api); ok && l.Stored.missing {
+		l.Stored, ok = r.recentResponse(ctx, tag)
+		l.Data = l.Stored.Data
+		return l, ok
+	}
+	var saved savedList
+	_ = json.Unmarshal(l.Stored.Data, &saved)
+	l.Data = saved.Referrers
+	return l, l.Data != nil
+}
+
+func (r *Resolver) recentResponse(ctx context.Context, n Name) (Document, bool) {
 	if age(r.meaning(n).PublicAt) > maxTagAge {
 		r.askWitness(ctx, n, maxTagAge)
 	}
 	switch m := r.meaning(n); {
 	case age(m.PublicAt) > maxTagAge:
-		return false
+		return Document{}, false
 	case m.Missing:
-		return true
+		return Document{missing: true}, true
 	}
-	_, here := r.copyOf(ctx, r.contentOf(n), false)
-	return here
+	return r.copyOf(ctx, r.contentOf(n), false)
 }

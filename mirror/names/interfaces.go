@@ -18,6 +18,7 @@ type Registries interface {
 	Sent(ref oci.Ref, d digest.Digest, authorization string) bool
 	Waiting(registry string) error
 	Answers(ctx context.Context, registry string) bool
+	Tunnelled(registry string) bool
 	Listed(registry string) bool
 	HostRuntime(registry string) Runtime
 	Authorization(ctx context.Context, registry string) (string, error)

@@ -24,8 +24,9 @@ type Query struct {
 	LoginNext bool
 	Login     string
 
-	by  asker
-	now bool // neither Config.TagTTL nor Config.TagShare applies
+	by       asker
+	now      bool // neither Config.TagTTL nor Config.TagShare applies
+	optional bool // see LookupArtifact
 }
 
 // asker says on whose behalf a query is made.
@@ -51,6 +52,9 @@ func (q Query) method() string {
 func (r *Resolver) Manifest(ctx context.Context, q Query) (Document, error) {
 	if doc, ok := r.recent(ctx, q); ok {
 		return doc, nil
+	}
+	if q.optional && r.Away(q.Ref) {
+		return r.inOutage(ctx, q, ErrAway)
 	}
 	doc, _, err := answerOr(ctx, r, q.caller(), func(ctx context.Context) (Document, error) {
 		doc, err := r.fromRegistry(ctx, q)

@@ -14,7 +14,8 @@ var errUnreached = fmt.Errorf("%w: meshd gets no connection to it", ErrAway)
 
 type ownWayKey struct{}
 
-// WithOwnWay marks the request of a client that asks the registry itself if the mirror fails.
+// WithOwnWay marks the request of a client that asks the registry itself if the mirror fails, and
+// any other request that should not wait for a registry without a connection.
 func WithOwnWay(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ownWayKey{}, true)
 }

@@ -143,7 +143,10 @@ func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
 		r.refused(q.Auth, q.Name, err)
 	case missing:
 		r.ledger.liftRefusal(q.Auth, q.Name, at)
-		r.learn(q.For(hostmirrors.NoRuntime), Means(Target{Missing: true}, at, q.Auth == anonymous), nil)
+		if !errors.Is(err, origin.ErrFromMirror) {
+			q.Runtime = hostmirrors.NoRuntime // the word of the registry counts for all clients
+		}
+		r.learn(q.Name, Means(Target{Missing: true}, at, q.Auth == anonymous), nil)
 	default:
 		r.refuse(q.Auth, q.Name)
 	}

@@ -129,9 +129,11 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 		r.saveLists()
 	}
 	rep := r.Report(q.Name)
-	query := headOf(anonymous, q.Name, peer)
-	query.Head = q.Mode != Current || q.Kind != Manifest || r.hasPublicCopy(q.Name) // see relayed
-	if q.Mode == Current && (age(rep.PublicAt) > q.MaxAge || rep.Digest == "" && !rep.Missing || !query.Head) {
+	// A node asks for a Current manifest only if it cannot download that manifest itself.
+	download := q.Mode == Current && q.Kind == Manifest && !r.hasPublicCopy(q.Name)
+	if download || q.Mode == Current && (age(rep.PublicAt) > q.MaxAge || rep.Digest == "" && !rep.Missing) {
+		query := headOf(anonymous, q.Name, peer)
+		query.Head = !download
 		if err := r.askForPeer(ctx, query); err != nil {
 			return Report{}, err
 		}
@@ -146,7 +148,7 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 	return rep, nil
 }
 
-// askForPeer puts an anonymous query to the registry, if that is configured or used on this host. A
+// askForPeer puts an anonymous query to a registry that this host has configured or uses. A
 // refusal is no error.
 func (r *Resolver) askForPeer(ctx context.Context, q Query) error {
 	if !r.Listed(q.Ref) && !r.usedRegistries.Contains(q.Registry) {

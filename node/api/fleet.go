@@ -144,16 +144,15 @@ func (a *API) blobsToFind(r *http.Request, name string) (*fleet.Image, []digest.
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
-	c, err := a.Preheat.Resolve(ctx, request)
+	c, err := a.Preheat.ResolveImage(ctx, request) // most hosts that run an image lack its attestations
 	if err != nil {
 		return nil, nil, preheatError(err)
 	}
-	layers := c.ImageLayers() // a host that runs the image may never have pulled its attestations
-	image := &fleet.Image{Name: request.Image.String(), Blobs: len(layers)}
-	for _, l := range layers {
+	image := &fleet.Image{Name: request.Image.String(), Blobs: len(c.Layers)}
+	for _, l := range c.Layers {
 		image.Bytes += max(0, l.Size)
 		image.Layers = append(image.Layers, fleet.Layer{Digest: l.Digest.String(), Size: max(0, l.Size)})
 	}
-	blobs, err := content.StoreNames(request.Image.Ref, preheat.Contents{Layers: layers, Private: c.Private})
+	blobs, err := content.StoreNames(request.Image.Ref, preheat.Contents{Layers: c.Layers, Private: c.Private})
 	return image, blobs, err
 }

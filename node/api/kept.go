@@ -89,7 +89,7 @@ func (a *API) keepImage(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
-	if _, err := a.Preheat.Resolve(ctx, request); err != nil {
+	if _, err := a.Preheat.ResolveImage(ctx, request); err != nil {
 		return preheatError(err)
 	}
 	wish, err := a.Keeper.Keep(request)

@@ -41,11 +41,12 @@ type OutageRequest struct {
 type OutageCheck struct {
 	doctor.Check // What is the image
 
-	Digest  digest.Digest `json:"digest,omitempty"`
-	NamedBy string        `json:"named_by,omitempty"` // the trusted node that answers for the registry
-	From    []string      `json:"from,omitempty"`     // hosts that have blobs of the image
-	Until   time.Time     `json:"until,omitzero"`     // when the registry's last answer stops serving
-	Missing []string      `json:"missing,omitempty"`  // a tag, or digests
+	Digest   digest.Digest `json:"digest,omitempty"`
+	NamedBy  string        `json:"named_by,omitempty"` // the trusted node that answers for the registry
+	From     []string      `json:"from,omitempty"`     // hosts that have blobs of the image
+	Until    time.Time     `json:"until,omitzero"`     // when the registry's last answer stops serving
+	Missing  []string      `json:"missing,omitempty"`  // a tag, or digests
+	Attested bool          `json:"attested,omitempty"` // the image has attestations
 	// AttestationsMissing means that only clients which pull no attestations would get the image.
 	// The level is a warning then, because the node does not know which clients the host has.
 	AttestationsMissing bool `json:"attestations_missing,omitempty"`
@@ -98,6 +99,7 @@ func (p *outagePull) run(ctx context.Context, platforms []string) {
 		return
 	}
 	p.Digest, p.Missing = contents.Digest, nil
+	p.Attested = len(contents.Attested.Attestations) > 0 || contents.Attested.Err != nil
 	layers := contents.ImageLayers()
 	if p.Found, p.Do = p.findBlobs(ctx, layers); p.Found != "" {
 		return
@@ -105,7 +107,7 @@ func (p *outagePull) run(ctx context.Context, platforms []string) {
 	var problem string
 	if err := contents.Attested.Err; err != nil {
 		problem = err.Error()
-	} else if contents.Attested.Blobs > 0 {
+	} else if len(contents.Layers) > len(layers) {
 		problem, _ = p.findBlobs(ctx, contents.Layers[len(layers):])
 	}
 	p.describeSuccess()
@@ -162,7 +164,7 @@ func (p *outagePull) Manifest(ctx context.Context, i oci.Image, _ string) (prehe
 }
 
 // Referrers implements preheat.Reader.
-func (p *outagePull) Referrers(ctx context.Context, attestation oci.Image, _ string) (preheat.Referrers, error) {
+func (p *outagePull) Referrers(ctx context.Context, attestation oci.Image, _ string, _ bool) (preheat.Referrers, error) {
 	l, err := p.drill.Referrers(ctx, attestation)
 	return preheat.Referrers{Index: l.Data}, err
 }

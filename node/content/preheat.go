@@ -43,9 +43,15 @@ func (o PreheatOrigin) Manifest(ctx context.Context, i oci.Image, authorization 
 	return PreheatDocument(doc), preheatError(err)
 }
 
+// Artifact implements preheat.Origin.
+func (o PreheatOrigin) Artifact(ctx context.Context, i oci.Image, authorization string) (preheat.Document, error) {
+	doc, err := o.LookupArtifact(ctx, i, authorization)
+	return PreheatDocument(doc), preheatError(err)
+}
+
 // Referrers implements preheat.Origin.
-func (o PreheatOrigin) Referrers(ctx context.Context, attestation oci.Image, authorization string) (preheat.Referrers, error) {
-	l, err := o.LookupReferrers(ctx, attestation, authorization)
+func (o PreheatOrigin) Referrers(ctx context.Context, attestation oci.Image, authorization string, now bool) (preheat.Referrers, error) {
+	l, err := o.LookupReferrers(ctx, attestation, authorization, now)
 	return preheat.Referrers{Index: l.Data, Stored: PreheatDocument(l.Stored)}, preheatError(err)
 }
 

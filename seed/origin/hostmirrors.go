@@ -140,7 +140,7 @@ func (c *Client) hostSources(q *query) (out []*source) {
 		if m.Server && !m.Default && manifest && !strings.Contains(reference, ":") {
 			there.replacesRegistry, there.moreAddresses = true, false
 		}
-		out = append(out, &source{q: there, mirror: state})
+		out = append(out, &source{q: there, mirror: state, final404: q.runtime == hostmirrors.Docker && m.Referrers && oci.IsReferrersTag(reference)})
 	}
 	return out
 }

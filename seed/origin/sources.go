@@ -3,6 +3,7 @@ package origin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http/httptrace"
 	"slices"
 	"sync/atomic"
@@ -22,11 +23,17 @@ const (
 	refusalPatience = 3 * time.Second
 )
 
+// ErrFromMirror marks the response of a mirror that counts only for Request.Runtime.
+var ErrFromMirror = errors.New("from a mirror of this host")
+
 // source is the registry or one of its mirrors, for one request.
 type source struct {
 	q      *query  // as this source gets it
 	mirror *mirror // nil for the registry
 	behind bool    // it is a mirror that is asked after the registry
+	// final404 means that its 404 ends the request. Docker believes a mirror that an image has no
+	// tag for referrers, and the registry may be out of reach.
+	final404 bool
 
 	cancel context.CancelFunc // ends the request; nil unless that is running
 }
@@ -115,6 +122,9 @@ func (c *Client) race(ctx context.Context, q *query, sources []*source) (*source
 			}
 			if ctx.Err() != nil {
 				return nil, nil, networkError(ctx.Err(), q, nil, got.err)
+			}
+			if got.from.final404 && errors.Is(got.err, oci.ErrNotFound) {
+				return nil, nil, fmt.Errorf("%w: %w", ErrFromMirror, got.err)
 			}
 			r.fail(ctx, got)
 		case <-r.next.C:

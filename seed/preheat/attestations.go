@@ -12,21 +12,36 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// attestationTimeout is how long the registry may take for the manifests and referrers of one
-// attestation. Docker waits as long for each response.
-const attestationTimeout = 30 * time.Second
+const (
+	// attestationTimeout is how long the registry may take for the manifests and referrers of one
+	// attestation. Docker waits as long for each response.
+	attestationTimeout = 30 * time.Second
+	// resolvePatience is the time after which Manager.Resolve leaves out the remaining attestations.
+	// The command that waits for it gives up after 15 s.
+	resolvePatience = 12 * time.Second
+
+	incompleteAttestation = "an attestation that Docker 29 needs is incomplete"
+)
+
+// attestationPolicy says how much effort goes into the attestations of an image.
+type attestationPolicy struct {
+	skip     bool
+	deadline time.Time // zero for none
+	recent   bool      // a trusted node's list of referrers will do, so that not every host asks the registry
+}
 
 // Attested describes the parts of an image that only Docker pulls (see oci.AttestedImage). They are
 // among the Documents and Layers of its Contents too.
 type Attested struct {
 	Attestations []digest.Digest
 	Signatures   []digest.Digest // of the attestations
-	Blobs        int             // so many of the last Layers belong to these
 	Err          error           // why some are in LeftOut, or nil
 }
 
-// ImageLayers returns the blobs that every client pulls.
-func (c Contents) ImageLayers() []Layer { return c.Layers[:len(c.Layers)-c.Attested.Blobs] }
+// ImageLayers returns the blobs that every client pulls. They come first in Layers.
+func (c Contents) ImageLayers() []Layer {
+	return slices.DeleteFunc(slices.Clone(c.Layers), func(l Layer) bool { return l.Attestation })
+}
 
 // Referrers is the list of an attestation's referrers.
 type Referrers struct {
@@ -37,6 +52,14 @@ type Referrers struct {
 // addAttestations adds attestations with their referrers and signatures. Most clients can do without
 // them, so it leaves out those that it cannot read.
 func (r *resolver) addAttestations(ctx context.Context, attestations []digest.Digest) {
+	if r.policy.skip {
+		return
+	}
+	if !r.policy.deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, r.policy.deadline)
+		defer cancel()
+	}
 	images, layers := r.images, len(r.Layers)
 	var err error
 	for _, d := range attestations {
@@ -45,10 +68,13 @@ func (r *resolver) addAttestations(ctx context.Context, attestations []digest.Di
 		}
 		if err != nil {
 			r.Attested.Err = cmp.Or(r.Attested.Err, err)
-			r.leaveOut(d, clip("an attestation that Docker 29 needs is incomplete: "+err.Error()))
+			r.leaveOut(d, clip(incompleteAttestation+": "+err.Error()))
 		}
 	}
-	r.images, r.Attested.Blobs = images, len(r.Layers)-layers // no runtime unpacks these
+	r.images = images // no runtime unpacks an attestation
+	for i := layers; i < len(r.Layers); i++ {
+		r.Layers[i].Attestation = true
+	}
 }
 
 func (r *resolver) addAttestation(ctx context.Context, attestation Image) error {
@@ -78,11 +104,11 @@ func (r *resolver) addAttestation(ctx context.Context, attestation Image) error 
 // a list serves every client in an outage.
 func (r *resolver) referrers(ctx context.Context, attestation Image) (Referrers, error) {
 	if !r.Private && r.authorization != "" {
-		if list, err := r.origin.Referrers(ctx, attestation, ""); err == nil {
+		if list, err := r.origin.Referrers(ctx, attestation, "", !r.policy.recent); err == nil {
 			return list, nil
 		}
 	}
-	return r.origin.Referrers(ctx, attestation, r.authorization)
+	return r.origin.Referrers(ctx, attestation, r.authorization, !r.policy.recent)
 }
 
 // addArtifact adds a manifest and its blobs.
@@ -90,7 +116,10 @@ func (r *resolver) addArtifact(ctx context.Context, manifest digest.Digest) erro
 	if r.hasDocument(manifest) {
 		return nil
 	}
-	d, err := r.fetch(ctx, Image{Ref: r.repository, Digest: manifest})
+	d, err := r.origin.Artifact(ctx, Image{Ref: r.repository, Digest: manifest}, r.authorization)
+	if err == nil {
+		err = r.addDocument(d)
+	}
 	if err == nil {
 		_, err = r.addManifest(ctx, d, maxDepth)
 	}

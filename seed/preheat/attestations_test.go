@@ -3,6 +3,7 @@ package preheat
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
@@ -45,4 +46,26 @@ func TestContentsHaveWhatDockerPulls(t *testing.T) {
 			t.Errorf("%s: %d documents, %+v, left out %v: %v", platform, len(c.Documents), c.Attested, c.LeftOut, err)
 		}
 	}
+}
+
+func TestJobLeavesOutAMissingBlobOfAnAttestation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, missing := newOrigin(t), digest.FromString("provenance")
+		app := r.pushImage("app", "", "layer").Digest
+		r.push("app", "1", types.OCIImageIndex, descriptor{"manifests": []descriptor{{"digest": app}, {
+			"digest":      r.pushImage("app", "", "provenance").Digest,
+			"annotations": descriptor{"vnd.docker.reference.type": "attestation-manifest", "vnd.docker.reference.digest": app},
+		}}})
+		n := startNodes(t, r, nodeSpec{"east", true})[0]
+		n.blobs.fail = func(w Want, _ int) error {
+			if w.Digest == missing {
+				return ErrUnknown
+			}
+			return nil
+		}
+		j := n.await(t, n.create(t, Request{Image: image(t, "app:1")}).ID)
+		if j.State != Succeeded || len(j.LeftOut) != 1 || j.LeftOut[0].Digest != missing {
+			t.Errorf("%s: %s; left out %v", j.State, j.Reason, j.LeftOut)
+		}
+	})
 }

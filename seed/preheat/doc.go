@@ -13,7 +13,8 @@
 // # What belongs to an image
 //
 // resolve.go lists all that clients fetch for an image, and attestations.go adds what only Docker
-// fetches. Jobs, pins, kept images, a seed's copies and meshd doctor --outage all use that list.
+// fetches. Jobs, pins, kept images and meshd doctor --outage use that list. A seed that copies an
+// image from hosts needs only the second part (FetchAttestation).
 //
 // # Unpacked and kept images
 //

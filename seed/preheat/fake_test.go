@@ -66,7 +66,7 @@ func (r *testOrigin) Manifest(ctx context.Context, i Image, authorization string
 }
 
 // Referrers reads the tag that lists them.
-func (r *testOrigin) Referrers(ctx context.Context, i Image, authorization string) (Referrers, error) {
+func (r *testOrigin) Referrers(ctx context.Context, i Image, authorization string, _ bool) (Referrers, error) {
 	d, err := r.Manifest(ctx, Image{Ref: i.Ref, Tag: oci.ReferrersTag(i.Digest)}, authorization)
 	if errors.Is(err, ErrUnknown) {
 		err = nil
@@ -359,3 +359,7 @@ func (d *fakeBlobs) Hold(ctx context.Context, _ oci.Ref, _ []digest.Digest) (con
 }
 
 func (d *fakeBlobs) Reserve(context.Context, []Want) error { return nil }
+
+func (r *testOrigin) Artifact(ctx context.Context, i Image, authorization string) (Document, error) {
+	return r.Manifest(ctx, i, authorization)
+}

@@ -25,6 +25,7 @@ func newOrder(r Request, c Contents) fetchOrder {
 	// Older nodes find small files of a model by name only, as those of private ones.
 	o := fetchOrder{Ref: r.Image.Ref, Private: c.Private || r.Image.Model, Layers: c.Layers}
 	o.Tag, o.Root, o.Attestations = r.Image.Tag, c.Digest, c.Attested.Attestations
+	o.incomplete = c.Attested.Err != nil
 	if !c.Private {
 		o.Documents = slices.DeleteFunc(slices.Clone(c.Documents), func(d Document) bool { return !d.valid() })
 	}
@@ -128,6 +129,7 @@ func (o fetchOrder) forOtherPlatform() bool { return o.Platform != "" && o.Platf
 // Authorization header for them. It fails with ErrSkipped if there are none.
 func (m *Manager) resolveOwn(ctx context.Context, o fetchOrder, authorization string) (Contents, string, error) {
 	r := Request{Image: Image{Ref: o.Ref, Digest: o.Digest}, Platforms: []string{HostPlatform()}, Authorization: authorization}
+	r.attestations.recent = true
 	c, authorization, err := m.resolve(ctx, r)
 	if errors.Is(err, ErrPlatform) {
 		err = skipped(err)
@@ -172,7 +174,7 @@ func (m *Manager) fetchAll(ctx context.Context, o fetchOrder, authorization stri
 	}
 	var reason atomic.Pointer[string]
 	m.fetchBlobs(ctx, o, authorization, func(r report) {
-		if r.State == Failed {
+		if r.State == Failed && !o.Layers[r.Layer].Attestation {
 			reason.CompareAndSwap(nil, &r.Reason)
 		}
 		tell(r)
@@ -189,7 +191,7 @@ func (o fetchOrder) want(l Layer, authorization string) Want {
 }
 
 // imageKey tells the image of an order from the others of its registry. Orders may have no tag,
-// but the last blob is the image's configuration.
+// but the last blob is usually a configuration, which no other image has.
 func (o fetchOrder) imageKey() string {
 	if len(o.Layers) == 0 {
 		return o.Repository
@@ -208,17 +210,20 @@ func (m *Manager) fetchBlobs(ctx context.Context, o fetchOrder, authorization st
 		if err != nil {
 			return
 		}
-		want := o.want(l, authorization)
+		want, attempts := o.want(l, authorization), maxAttempts
+		if l.Attestation {
+			attempts = 1 // the exchange has retries too, and the image should not wait for more
+		}
 		all.Go(func() {
 			defer release()
-			m.fetchBlob(ctx, want, o.fromOwner, func(r report) { r.Layer = i; tell(r) })
+			m.fetchBlob(ctx, want, attempts, o.fromOwner, func(r report) { r.Layer = i; tell(r) })
 		})
 	}
 }
 
 // fetchBlob fetches one blob, with retries. Credentials that have expired are replaced by the
 // operator's. With fromOwner, a node whose credentials are refused goes on as one that has none.
-func (m *Manager) fetchBlob(ctx context.Context, w Want, fromOwner bool, tell func(report)) {
+func (m *Manager) fetchBlob(ctx context.Context, w Want, attempts int, fromOwner bool, tell func(report)) {
 	var fetched int64
 	progress := func(n int64) {
 		fetched = n
@@ -244,7 +249,7 @@ func (m *Manager) fetchBlob(ctx context.Context, w Want, fromOwner bool, tell fu
 				continue
 			}
 		}
-		if attempt >= attemptsAfter(err) {
+		if attempt >= min(attempts, attemptsAfter(err)) {
 			log.Warnw("blob not preheated", "blob", w.Digest, "origin", w.Ref.Registry, "err", err)
 			tell(report{State: Failed, Bytes: fetched, Reason: clip(err.Error())})
 			return

@@ -114,7 +114,7 @@ func FuzzResolve(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, err := resolve(t.Context(), echo(s), Image{Ref: oci.Ref{Registry: "r.example", Repository: "a/b"}, Tag: "t"}, platforms, "")
+		c, err := resolve(t.Context(), echo(s), Image{Ref: oci.Ref{Registry: "r.example", Repository: "a/b"}, Tag: "t"}, platforms, "", attestationPolicy{})
 		if err != nil {
 			return
 		}
@@ -157,6 +157,10 @@ func (echo) Has(context.Context, oci.Ref, digest.Digest, string) bool { return f
 
 func (echo) Public(context.Context, Image, string, digest.Digest, digest.Digest) bool { return true }
 
-func (e echo) Referrers(context.Context, Image, string) (Referrers, error) {
+func (e echo) Referrers(context.Context, Image, string, bool) (Referrers, error) {
 	return Referrers{Index: []byte(e)}, nil
+}
+
+func (e echo) Artifact(ctx context.Context, i Image, authorization string) (Document, error) {
+	return e.Manifest(ctx, i, authorization)
 }

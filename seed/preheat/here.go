@@ -30,7 +30,11 @@ func (m *Manager) Has(ctx context.Context, r Request, d digest.Digest) (bool, er
 		return m.cfg.Runtime.Has(ctx, runtimeName(r.Image), d)
 	}
 	o, _, err := m.orderFor(ctx, r, d)
-	return err == nil && !slices.ContainsFunc(o.Layers, func(l Layer) bool { return !m.blobs.Has(o.want(l, "")) }), err
+	return err == nil && m.hasAll(o), err
+}
+
+func (m *Manager) hasAll(o fetchOrder) bool {
+	return !o.incomplete && !slices.ContainsFunc(o.Layers, func(l Layer) bool { return !m.blobs.Has(o.want(l, "")) })
 }
 
 // FetchHere does on this node what a job for the request would, if its image had the digest d. The
@@ -41,7 +45,12 @@ func (m *Manager) FetchHere(ctx context.Context, r Request, d digest.Digest) (no
 	if err != nil {
 		return "", err
 	}
-	return m.fetchHere(ctx, o, authorization, func(report) {})
+	note, err = m.fetchHere(ctx, o, authorization, func(report) {})
+	o.Layers = slices.DeleteFunc(slices.Clone(o.Layers), func(l Layer) bool { return !l.Attestation })
+	if err == nil && !r.Unpack && !m.hasAll(o) {
+		note = incompleteAttestation
+	}
+	return note, err
 }
 
 // orderFor returns the order for a request whose image has the digest d, and the Authorization
@@ -52,7 +61,7 @@ func (m *Manager) orderFor(ctx context.Context, r Request, d digest.Digest) (fet
 		return fetchOrder{}, "", err
 	}
 	exact := r
-	exact.Image.Digest = d
+	exact.Image.Digest, exact.attestations.recent = d, true
 	c, authorization, err := m.resolve(ctx, exact)
 	if errors.Is(err, ErrPlatform) && r.ownPlatform {
 		err = skipped(err)

@@ -41,7 +41,8 @@ type Request struct {
 	// and the job ends with the wish.
 	Kept bool
 
-	ownPlatform bool // Platforms was empty
+	ownPlatform  bool // Platforms was empty
+	attestations attestationPolicy
 }
 
 // Limits for Request.Timeout.

@@ -51,7 +51,8 @@ type fetchOrder struct {
 	// platform fetches the layers for its own instead.
 	Platform string `json:"platform,omitempty"`
 
-	fromOwner bool // another node has sent the order, and supplies the blobs if this one cannot read them
+	incomplete bool // an attestation could not be read
+	fromOwner  bool // another node has sent the order, and supplies the blobs if this one cannot read them
 }
 
 // jobQuery requests a job from its owner, or cancels it.

@@ -31,8 +31,11 @@ type Origin interface {
 	// Digest returns the digest of the manifest that a tag names. Unless now is true, that may be another
 	// node's response and some minutes old. Errors are those of Manifest.
 	Digest(ctx context.Context, i Image, authorization string, now bool) (digest.Digest, error)
-	// Referrers lists the referrers of an attestation. Errors are those of Manifest.
-	Referrers(ctx context.Context, attestation Image, authorization string) (Referrers, error)
+	// Artifact is like Manifest, for an attestation or a signature. A refusal of it does not count
+	// for the image.
+	Artifact(ctx context.Context, i Image, authorization string) (Document, error)
+	// Referrers lists the referrers of an attestation. For now and the errors, see Digest.
+	Referrers(ctx context.Context, attestation Image, authorization string, now bool) (Referrers, error)
 
 	// Has reports whether the registry has a blob. If it does not tell, the result is true.
 	Has(ctx context.Context, r oci.Ref, d digest.Digest, authorization string) bool

@@ -28,6 +28,8 @@ const (
 type Layer struct {
 	Digest digest.Digest `json:"digest"`
 	Size   int64         `json:"size"` // bytes, from the manifest; -1 if unknown
+	// Attestation marks a blob that only Docker pulls. A job leaves it out if it cannot be fetched.
+	Attestation bool `json:"attestation,omitempty"`
 }
 
 // Contents lists the manifests and blobs of an image, for the requested platforms.
@@ -70,12 +72,13 @@ type resolver struct {
 	bytes         int                    // of the manifests so far
 	seen          map[digest.Digest]bool // the blobs so far
 	attestations  []digest.Digest        // of the images so far; they are added last
+	policy        attestationPolicy
 	Contents
 }
 
 // resolve reads the manifests of an image and returns its contents.
-func resolve(ctx context.Context, o manifestSource, i Image, platforms []platform.Platform, authorization string) (Contents, error) {
-	r := resolver{origin: o, authorization: authorization, platforms: platforms}
+func resolve(ctx context.Context, o manifestSource, i Image, platforms []platform.Platform, authorization string, policy attestationPolicy) (Contents, error) {
+	r := resolver{policy: policy, origin: o, authorization: authorization, platforms: platforms}
 	return r.resolve(ctx, i)
 }
 
@@ -143,9 +146,9 @@ func (r *resolver) addManifest(ctx context.Context, d Document, depth int) (isIn
 
 // partsOf returns the parts of a manifest that has a configuration.
 func partsOf(m oci.Manifest) imageParts {
-	p := imageParts{config: Layer{m.Config.Digest, cmp.Or(max(m.Config.Size, 0), -1)}}
+	p := imageParts{config: Layer{Digest: m.Config.Digest, Size: cmp.Or(max(m.Config.Size, 0), -1)}}
 	for _, l := range m.Layers {
-		p.layers = append(p.layers, Layer{l.Digest, l.Size})
+		p.layers = append(p.layers, Layer{Digest: l.Digest, Size: l.Size})
 	}
 	return p
 }
@@ -178,7 +181,7 @@ func (r *resolver) addBlob(ctx context.Context, desc v1.Descriptor) error {
 	if desc.Size <= 0 {
 		desc.Size = -1
 	}
-	r.Layers = append(r.Layers, Layer{d, desc.Size})
+	r.Layers = append(r.Layers, Layer{Digest: d, Size: desc.Size})
 	return nil
 }
 

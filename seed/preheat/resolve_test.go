@@ -28,7 +28,7 @@ func TestManyFiles(t *testing.T) {
 	m.Config = m.Layers[0]
 	r := newOrigin(t)
 	r.push("a/b", "t", types.OCIManifestSchema1, m)
-	c, err := resolve(t.Context(), r, Image{Ref: oci.Ref{Registry: "r.example", Repository: "a/b"}, Tag: "t"}, nil, "")
+	c, err := resolve(t.Context(), r, Image{Ref: oci.Ref{Registry: "r.example", Repository: "a/b"}, Tag: "t"}, nil, "", attestationPolicy{})
 	if err != nil || len(c.Layers) != files {
 		t.Fatalf("%d blobs, want %d (%v)", len(c.Layers), files, err)
 	}

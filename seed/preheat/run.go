@@ -135,8 +135,15 @@ func (m *Manager) Resolve(ctx context.Context, r Request) (Contents, error) {
 	if err != nil {
 		return Contents{}, err
 	}
+	r.attestations.deadline = time.Now().Add(resolvePatience)
 	c, _, err := m.resolve(ctx, r)
 	return c, err
+}
+
+// ResolveImage is like Resolve, but leaves out what only Docker pulls.
+func (m *Manager) ResolveImage(ctx context.Context, r Request) (Contents, error) {
+	r.attestations.skip = true
+	return m.Resolve(ctx, r)
 }
 
 // resolve does what Resolve does, and also returns the Authorization header that it used. If the
@@ -150,11 +157,11 @@ func (m *Manager) resolve(ctx context.Context, r Request) (c Contents, authoriza
 	if authorization, err = m.authorization(ctx, r); err != nil {
 		return c, "", err
 	}
-	c, err = resolve(ctx, m.origin, r.Image, platforms, authorization)
+	c, err = resolve(ctx, m.origin, r.Image, platforms, authorization, r.attestations)
 	if errors.Is(err, ErrDenied) {
 		if own, ok := m.operatorLogin(ctx, r.Image.Ref, authorization); ok {
 			authorization = own
-			c, err = resolve(ctx, m.origin, r.Image, platforms, authorization)
+			c, err = resolve(ctx, m.origin, r.Image, platforms, authorization, r.attestations)
 		}
 	}
 	if err == nil {
@@ -225,6 +232,7 @@ func (m *Manager) finishNode(j *job, node int, note string, err error) {
 	}
 	n := &j.Nodes[node]
 	blobs := j.states[node].all(j.Layers)
+	blobs = j.leaveOutAttestations(blobs)
 	missing := slices.IndexFunc(blobs, func(l NodeLayer) bool { return l.State != Succeeded })
 	failed := slices.IndexFunc(blobs, func(l NodeLayer) bool { return l.State == Failed })
 	switch {
@@ -238,4 +246,18 @@ func (m *Manager) finishNode(j *job, node int, note string, err error) {
 		n.State, n.Reason = Failed, clip(err.Error())
 	}
 	// In all other cases the job was interrupted, and runJob sets state and reason.
+}
+
+// leaveOutAttestations takes the states of the job's blobs at a node. It adds the failed blobs of
+// attestations to LeftOut, and returns the other states. The caller holds Manager.mu.
+func (j *job) leaveOutAttestations(blobs []NodeLayer) (rest []NodeLayer) {
+	for i, b := range blobs {
+		switch {
+		case b.State != Failed || !j.Layers[i].Attestation:
+			rest = append(rest, b)
+		case !slices.ContainsFunc(j.LeftOut, func(l LeftOut) bool { return l.Digest == b.Digest }):
+			j.LeftOut = append(slices.Clip(j.LeftOut), LeftOut{b.Digest, clip(incompleteAttestation + ": " + b.Reason)})
+		}
+	}
+	return rest
 }

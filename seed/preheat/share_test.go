@@ -74,7 +74,7 @@ func TestHangingOrdersLeaveRoomForOthers(t *testing.T) {
 		ns := startNodes(t, newOrigin(t), nodeSpec{"east", false}, nodeSpec{"east", true})
 		ns[1].blobs.hangs = hasHangingSize
 		for i := range maxAllOrders {
-			o := fetchOrder{Ref: oci.Ref{Registry: "hangs.example", Repository: "app"}, Layers: []Layer{{digest.FromString(fmt.Sprint(i)), hangingSize}}}
+			o := fetchOrder{Ref: oci.Ref{Registry: "hangs.example", Repository: "app"}, Layers: []Layer{{Digest: digest.FromString(fmt.Sprint(i)), Size: hangingSize}}}
 			go func() { _, _ = ns[0].fetchAtOnce(t.Context(), ns[1].member, o, func(report) {}) }()
 			time.Sleep(100 * time.Millisecond)
 		}
