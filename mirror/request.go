@@ -30,7 +30,7 @@ type request struct {
 	query url.Values
 	// runtime is set for requests by tag and for referrers, if the client has mirrors after meshd.
 	runtime names.Runtime
-	// client is set if it is a runtime that would ask the mirrors of this host by itself.
+	// client is the runtime that has sent the request, or NoRuntime for any other client.
 	client names.Runtime
 	// whole is the other repository that the name may mean, see ambiguous.go; empty if there is none.
 	whole oci.Ref

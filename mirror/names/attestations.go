@@ -52,8 +52,7 @@ func (r *Resolver) ReferrersForDocker(ctx context.Context, q Query) (List, error
 	return l, err
 }
 
-// lacksAPI reports whether an error is one with which registries respond to a route that they do
-// not know.
+// lacksAPI reports whether an error means that the registry has no referrers API.
 func lacksAPI(err error) bool {
 	switch oci.Status(err) {
 	case http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotAcceptable:

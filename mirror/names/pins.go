@@ -49,7 +49,7 @@ type AttestedNote struct {
 // pinnedName is one of the names that a pin holds.
 type pinnedName struct {
 	Name
-	*NameNote // in pin
+	*NameNote // points into pin, so that savePins can update it
 	pin       *Pin
 }
 

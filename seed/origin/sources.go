@@ -31,8 +31,8 @@ type source struct {
 	q      *query  // as this source gets it
 	mirror *mirror // nil for the registry
 	behind bool    // it is a mirror that is asked after the registry
-	// final404 means that its 404 ends the request. Docker believes a mirror that an image has no
-	// tag for referrers, and the registry may be out of reach.
+	// final404 means that its 404 ends the request. If a mirror lacks the tag that lists referrers,
+	// Docker does not ask the registry either.
 	final404 bool
 
 	cancel context.CancelFunc // ends the request; nil unless that is running

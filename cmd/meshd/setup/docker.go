@@ -42,8 +42,8 @@ func docker(h host, daemon daemons.Docker, notes io.Writer) (parts []part) {
 // dockerSettings are the settings of a docker that a hosts.toml would switch off.
 type dockerSettings struct {
 	hostmirrors.Daemon
-	// elsewhere is the flag of dockerd because of which daemon.json cannot name mirrors, or "".
-	// dockerd does not start if both its flags and its file do.
+	// elsewhere names the flag that gives dockerd its mirrors, or is "" if daemon.json does.
+	// dockerd does not start if both a flag and the file name mirrors.
 	elsewhere string
 }
 
@@ -87,7 +87,7 @@ type dockerInstall struct {
 	daemon string // daemon.json
 	certs  string // the directory that has a folder for each registry
 	reload string // the command that makes docker read daemon.json again
-	// restart is needed after an undo: at a reload, docker keeps the settings that the file has lost.
+	// restart is needed after an undo: a reload does not drop a setting that was removed.
 	restart string
 }
 

@@ -18,7 +18,7 @@ type containerdFile struct {
 	path        string
 	doc         map[string]any
 	block       bool // the file has a block
-	containerd1 bool // see host
+	containerd1 bool // the installed containerd has version 1
 }
 
 // containerdConfig has all files in the order in which containerd reads them, config.toml first.

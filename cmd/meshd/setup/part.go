@@ -30,7 +30,7 @@ type part struct {
 
 	reloadAfterUndo string // replaces reload after --undo, if it is set
 
-	unwanted bool // setup does not add the part, and undoes it if an earlier setup has
+	unwanted bool // setup removes the part instead of adding it
 	noBackup bool // the client might read a backup beside the file too
 
 	// unmarked means that no marks in the file show what setup has added. The backup shows it
