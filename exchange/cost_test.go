@@ -1,9 +1,7 @@
 package exchange
 
 import (
-	"io"
 	"net"
-	"os"
 	"sync/atomic"
 	"testing"
 
@@ -14,13 +12,11 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// sendCount is a listener that counts the writes on its connections, and the bytes that are sent
-// by write and by sendfile.
+// sendCount is a listener that counts the writes on its connections, and their bytes.
 type sendCount struct {
 	net.Listener
-	writes   atomic.Int64
-	copied   atomic.Int64 // bytes through writes
-	sendfile atomic.Int64 // bytes by sendfile
+	writes atomic.Int64
+	copied atomic.Int64
 }
 
 func (l *sendCount) Accept() (net.Conn, error) {
@@ -42,18 +38,7 @@ func (c sendCountConn) Write(p []byte) (int, error) {
 	return c.TCPConn.Write(p)
 }
 
-// ReadFrom counts what package net sends by sendfile.
-func (c sendCountConn) ReadFrom(src io.Reader) (int64, error) {
-	if limited, ok := src.(*io.LimitedReader); ok {
-		if _, ok := limited.R.(*os.File); ok {
-			c.l.sendfile.Add(limited.N)
-			return c.TCPConn.ReadFrom(src)
-		}
-	}
-	return io.Copy(struct{ io.Writer }{c}, src)
-}
-
-// Encrypted pieces are sent in few large writes, plaintext ones by sendfile.
+// Pieces are sent in few large writes.
 func TestPiecesAreSentInFewCalls(t *testing.T) {
 	const size = 8 << 20
 	data, d := content(size, 1)
@@ -75,22 +60,17 @@ func TestPiecesAreSentInFewCalls(t *testing.T) {
 		}
 		return sent
 	}
-	t.Run("encrypted", func(t *testing.T) {
-		sent := pull(t, nil)
-		// 4 writes for each piece are enough: a piece takes 2, and handshakes take some. With one
-		// write for each TLS record, a piece would take 32.
-		if n, most := sent.writes.Load(), int64(4*l.Pieces()); n > most {
-			t.Errorf("%d writes for %d pieces of %d bytes, want %d at most", n, l.Pieces(), l.PieceSize, most)
-		}
-		if n := sent.copied.Load(); n > size*101/100 {
-			t.Errorf("%d bytes for %d", n, size)
-		}
-	})
-	t.Run("plaintext", func(t *testing.T) {
-		sent := pull(t, plaintext)
-		const sniffed = 512 // net/http copies the start of an answer, to detect its type
-		if byFile, copied := sent.sendfile.Load(), sent.copied.Load(); byFile < int64(size-sniffed*l.Pieces()) || copied > int64(2<<10*l.Pieces()) {
-			t.Errorf("%d bytes by sendfile, %d copied, of %d in %d pieces", byFile, copied, size, l.Pieces())
-		}
-	})
+	for name, edit := range map[string]func(*Config){"encrypted": nil, "plaintext": plaintext} {
+		t.Run(name, func(t *testing.T) {
+			sent := pull(t, edit)
+			// 4 writes for each piece are enough: a piece takes 2, and handshakes take some. With one
+			// write for each TLS record, a piece would take 32.
+			if n, most := sent.writes.Load(), int64(4*l.Pieces()); n > most {
+				t.Errorf("%d writes for %d pieces of %d bytes, want %d at most", n, l.Pieces(), l.PieceSize, most)
+			}
+			if n := sent.copied.Load(); n > size*101/100 {
+				t.Errorf("%d bytes for %d", n, size)
+			}
+		})
+	}
 }

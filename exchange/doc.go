@@ -44,7 +44,6 @@
 //	open.go         Open, Stat and Handle
 //	either.go       OpenEither: a blob that peers may have under one of two names
 //	reader.go       Reader
-//	sendfile.go     most of a large stored blob goes out without a copy
 //	receipt.go      which bytes a reader has delivered, and how they are checked afterwards
 //	pull.go         one blob on its way, and the table of all
 //	state.go        blobState: what is here of that blob, its phases, and what its lock promises.

@@ -8,10 +8,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
 )
 
 const testPiece = swarm.MinPieceSize
@@ -231,9 +232,7 @@ func (c *changingClient) Write(p []byte) (int, error) {
 
 // An answer from a stored blob ends cleanly only with the right bytes, even if the file changes meanwhile.
 func TestStoredBlobChangesDuringAnswer(t *testing.T) {
-	data, d := content(copiedTail+4*sendSize, 72)
-	o, dir := newOrigin(data), t.TempDir()
-	n, w := startNode(t, nodeConfig{zone: "a", origin: o, dir: dir}), want(d, int64(len(data)))
+	data, d := content(16*copySize, 72)
 	flip := func(at int64) func(*testing.T, *os.File) {
 		return func(t *testing.T, f *os.File) { flipByte(t, f, at) }
 	}
@@ -241,13 +240,15 @@ func TestStoredBlobChangesDuringAnswer(t *testing.T) {
 		change func(*testing.T, *os.File) // when the client has 64 KiB
 		want   error
 	}{
-		"in what sendfile is sending": {flip(sendSize - 1), ErrRestarted},
-		"ahead of sendfile":           {flip(2 * sendSize), store.ErrCorrupt},
-		"in the last byte":            {flip(int64(len(data) - 1)), store.ErrCorrupt},
-		"cut short":                   {func(t *testing.T, f *os.File) { must(t, f.Truncate(3*sendSize)) }, store.ErrCorrupt},
-		"only its permissions":        {func(t *testing.T, f *os.File) { must(t, f.Chmod(0o700)) }, nil},
+		"in what is being sent": {flip(copySize - 1), nil},
+		"further ahead":         {flip(2 * copySize), store.ErrCorrupt},
+		"in the last byte":      {flip(int64(len(data) - 1)), store.ErrCorrupt},
+		"cut short":             {func(t *testing.T, f *os.File) { must(t, f.Truncate(3*copySize)) }, store.ErrCorrupt},
+		"only its permissions":  {func(t *testing.T, f *os.File) { must(t, f.Chmod(0o700)) }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			n, w := startNode(t, nodeConfig{zone: "a", origin: newOrigin(data), dir: dir}), want(d, int64(len(data)))
 			must(t, n.Fetch(t.Context(), w, nil))
 			n.mustPull(w, data) // all pieces have just been checked
 			h, err := n.Open(t.Context(), w)
@@ -259,16 +260,12 @@ func TestStoredBlobChangesDuringAnswer(t *testing.T) {
 			if !errors.Is(err, row.want) || (len(c.got) == len(data)) != (err == nil) {
 				t.Errorf("%d bytes, %v; want %v", len(c.got), err, row.want)
 			}
-			if !errors.Is(err, ErrRestarted) && !bytes.HasPrefix(data, c.got) {
-				t.Error("the client has wrong bytes, and the error does not say so")
+			if !bytes.HasPrefix(data, c.got) {
+				t.Error("the client has wrong bytes")
 			}
-			if errors.Is(err, ErrRestarted) {
-				again, check := h.Unchecked()
-				if _, err := check.Write(data[len(c.got)-int(again):]); !errors.Is(err, ErrRestarted) {
-					t.Errorf("another source may finish the answer: %v", err)
-				}
+			if err != nil {
+				n.mustPull(w, data)
 			}
-			n.mustPull(w, data)
 		})
 	}
 }

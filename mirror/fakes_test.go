@@ -161,7 +161,7 @@ func (b *openBlob) WriteRange(ctx context.Context, w io.Writer, off, n int64) er
 	if _, err := f.Seek(off, io.SeekStart); err != nil {
 		return err
 	}
-	_, err = w.(io.ReaderFrom).ReadFrom(&io.LimitedReader{R: f, N: n})
+	_, err = io.CopyN(w, f, n)
 	return err
 }
 

@@ -141,7 +141,7 @@ func TestServerNeverEndsAFailedBlobCleanly(t *testing.T) {
 	}
 }
 
-// TestServerSendsFiles sends a file larger than one chunk by the kernel, whole and in ranges.
+// TestServerSendsFiles sends a file larger than one chunk, whole and in ranges.
 func TestServerSendsFiles(t *testing.T) {
 	w, _, b, target := newBlobWorld(t, Config{}, 5<<20+123)
 	b.file = tempFile(t, b.data)

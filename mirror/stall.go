@@ -82,10 +82,3 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 	defer w.resume()
 	return w.to.Write(p)
 }
-
-// ReadFrom implements [io.ReaderFrom], so that the kernel can send files.
-func (w *watchedWriter) ReadFrom(src io.Reader) (int64, error) {
-	w.pause()
-	defer w.resume()
-	return io.Copy(w.to, src)
-}

@@ -3,7 +3,7 @@
 // not delayed.
 //
 // Pieces go over TLS with the libp2p identities of both nodes. Two nodes that both set
-// Config.Plaintext send them unencrypted, by sendfile, on the same port: the asker then proves who
+// Config.Plaintext send them unencrypted on the same port: the asker then proves who
 // it is with a ticket that the other node gave it over their libp2p connection, and the answer is
 // signed with the same ticket.
 //
@@ -22,7 +22,7 @@
 //	conn.go       tell TLS from plaintext by the first byte; send large portions
 //	limits.go     how many connections there may be: in all, of one peer, and of strangers
 //	server.go     authenticate the peer, parse the request, call the Handler
-//	send.go       Request.Send: the piece's bytes, through TLS or by sendfile
+//	send.go       Request.Send: the piece's bytes, at the allowed rate
 //
 // # Peers that cannot be dialed
 //

@@ -171,7 +171,7 @@ func BenchmarkRead(b *testing.B) {
 			for b.Loop() {
 				k := i % blob.Pieces()
 				if i++; !verified {
-					blob.checks.checked[k] = time.Time{}
+					s.sums.forget(blob.e)
 				}
 				if _, err := blob.ReadAt(buf, int64(k)*r.layout.pieceSize); err != nil {
 					b.Fatal(err)

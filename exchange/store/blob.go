@@ -158,82 +158,42 @@ func (b *Blob) Outline() (Outline, error) {
 	}, nil
 }
 
-// Check verifies the n bytes at off. It hashes the pieces that this process has not hashed within
-// recheckAfter, or since the file last changed (about 0.65 ms for each MiB). On ErrCorrupt the blob
-// leaves the store; its good pieces stay for the next Begin.
-func (b *Blob) Check(off, n int64) (err error) {
-	defer describe("check", b.e.digest, &err)
-	size := b.Size()
-	if off < 0 || n < 0 || off > size {
-		return fmt.Errorf("%d bytes at %d: %w", n, off, ErrInvalid)
+// Check reads the n bytes at off, or as many as the blob has, and returns the error of ReadAt.
+func (b *Blob) Check(off, n int64) error {
+	if off < 0 || n < 0 || off > b.Size() {
+		return fmt.Errorf("store: check %s: %d bytes at %d: %w", b.e.digest, n, off, ErrInvalid)
 	}
-	if b.closed.Load() {
-		return ErrClosed
-	}
-	err = b.checks.verify(b.f, off, min(n, size-off), b.s.now())
-	if err == nil || errors.Is(err, os.ErrClosed) {
-		return err
-	}
-	_, _ = b.checks.observe(b.f) // for BlobFile.Confirm
-	err = asCorrupt(err)
-	b.s.retireDamaged(b.e, b.checks, err)
-	return err
+	return copyRange(io.Discard, b, off, min(n, b.Size()-off))
 }
 
-// ReadAt implements io.ReaderAt. It returns only bytes that passed Check. It reads first and checks
-// afterwards, so that no change of the file can slip in between the check and the read.
+// ReadAt implements io.ReaderAt. It returns only bytes that match their checksums. On ErrCorrupt the
+// blob leaves the store; its good pieces stay for the next Begin.
 func (b *Blob) ReadAt(p []byte, off int64) (int, error) {
-	n, err := b.f.ReadAt(p, off)
-	if err := b.Check(min(off, b.Size()), int64(len(p))); err != nil {
-		return 0, err
+	n, err := readChecked(b.f, b.checks.layout, b.checksumsOf, p, off)
+	switch {
+	case errors.Is(err, os.ErrClosed):
+		err = ErrClosed
+	case errors.Is(err, ErrCorrupt):
+		b.s.retireDamaged(b.e, b.checks, err)
+	case b.e.retired.Load(): // the bytes may be from a peer by now, and a peer can forge a CRC
+		n, err = 0, ErrCorrupt
 	}
-	if errors.Is(err, os.ErrClosed) {
-		err = fmt.Errorf("store: read %s: %w", b.e.digest, ErrClosed)
+	if err != io.EOF {
+		describe("read", b.e.digest, &err)
 	}
 	return n, err
 }
 
-// BlobFile is a descriptor of a complete blob, for sendfile. Call Blob.Check before a range is sent,
-// and Confirm before the receiver may rely on it.
-type BlobFile struct {
-	*os.File
-	b      *Blob
-	opened fileVersion
-}
-
-// OpenFile returns a new descriptor at offset 0. The caller closes it, and may do so after the Blob is
-// closed.
-func (b *Blob) OpenFile() (_ *BlobFile, err error) {
-	defer describe("open", b.e.digest, &err)
-	if b.closed.Load() {
-		return nil, ErrClosed
+// checksumsOf returns the checksums of piece i. If they are not in memory, it hashes the piece.
+func (b *Blob) checksumsOf(file io.ReaderAt, i int) (checksums, error) {
+	if sums, ok := b.s.sums.get(b.e, i); ok {
+		return sums, nil
 	}
-	opened, err := b.checks.observe(b.f)
-	if err != nil {
-		return nil, err
+	sums, err := b.checks.hashPiece(file, i)
+	if err == nil {
+		b.s.sums.add(b.e, i, sums)
 	}
-	names := []string{b.s.paths.blob(b.e.digest)}
-	if b.s.external != nil { // the blob may have changed its place since it was opened
-		names = append(names, b.s.external.path(b.e.digest), descriptorPath(b.f))
-	}
-	f, err := reopen(b.f, names...)
-	if err != nil {
-		return nil, err
-	}
-	if b.checks.corrupt.Load() {
-		_ = f.Close()
-		return nil, ErrNotFound
-	}
-	return &BlobFile{f, b, opened}, nil
-}
-
-// Confirm checks the n bytes at off again if the file has changed since it was opened. sendfile gives
-// the socket the file's own pages, so a change after Check still reaches the receiver.
-func (f *BlobFile) Confirm(off, n int64) error {
-	if now, err := f.b.checks.observe(f.b.f); err == nil && now == f.opened {
-		return nil
-	}
-	return f.b.Check(off, n)
+	return sums, err
 }
 
 // Close closes the Blob. Once all Blobs of the same digest are closed, the store may evict or

@@ -80,9 +80,6 @@ func TestBlobRanges(t *testing.T) {
 	if _, err := b.ReadAt(buf, 0); !errors.Is(err, ErrClosed) {
 		t.Errorf("read after close: %v", err)
 	}
-	if _, err := b.OpenFile(); !errors.Is(err, ErrClosed) {
-		t.Errorf("open after close: %v", err)
-	}
 }
 
 // Data returns the content of a blob after verifying it, and does not change the time of its last

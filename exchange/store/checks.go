@@ -7,107 +7,23 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"sync"
-	"sync/atomic"
-	"time"
 )
 
-// fileVersion changes whenever a program changes or replaces a file. It stays the same if the disk
-// loses bits.
-type fileVersion struct{ size, mtime, ctime int64 }
-
-func versionOf(info fs.FileInfo) fileVersion {
-	return fileVersion{info.Size(), info.ModTime().UnixNano(), changeTime(info)}
-}
-
-// pieceChecks holds the piece hashes of a complete blob and remembers when this process has hashed
-// each piece. Such a check holds for recheckAfter, and only while the file has the same version.
+// pieceChecks holds the piece hashes of a complete blob.
 type pieceChecks struct {
 	layout pieceLayout
 	hashes []Hash
 	states []State // at the start of each piece; nil if they are not known
-
-	corrupt atomic.Bool // the blob is damaged and its file may be rewritten: every check fails
-
-	mu      sync.Mutex // guards the fields below
-	version fileVersion
-	checked []time.Time // when each piece of that version was right; zero: not known
 }
 
 func newPieceChecks(o Outline) *pieceChecks {
-	return &pieceChecks{layout: o.layout(), hashes: o.Hashes, checked: make([]time.Time, len(o.Hashes))}
+	return &pieceChecks{layout: o.layout(), hashes: o.Hashes}
 }
 
-// observe returns the version of the file, and forgets the checks of earlier versions. For a
-// corrupt blob it keeps returning the version in which the damage was found.
-func (c *pieceChecks) observe(f *os.File) (fileVersion, error) {
-	info, err := f.Stat()
-	if err != nil {
-		return fileVersion{}, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if v := versionOf(info); v != c.version && !c.corrupt.Load() {
-		c.version = v
-		clear(c.checked)
-	}
-	return c.version, nil
-}
-
-// holds reports whether a check of piece i holds for a version of the file.
-func (c *pieceChecks) holds(i int, v fileVersion, now time.Time) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return v == c.version && now.Sub(c.checked[i]) < recheckAfter
-}
-
-// note records that piece i was right in a version of the file.
-func (c *pieceChecks) note(i int, v fileVersion, when time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if v == c.version {
-		c.checked[i] = when
-	}
-}
-
-// verify hashes the pieces that overlap the n bytes at off, except those whose check still holds. It
-// returns ErrCorrupt for a wrong hash, and the error of f if a piece cannot be read.
-func (c *pieceChecks) verify(f *os.File, off, n int64, now time.Time) error {
-	v, err := c.observe(f)
-	if err != nil {
-		return err
-	}
-	if c.corrupt.Load() {
-		return ErrCorrupt
-	}
-	first, end := c.layout.cover(off, n)
-	for i := first; i < end; i++ {
-		if c.holds(i, v, now) {
-			continue
-		}
-		if err := c.hashPiece(f, i); err != nil {
-			return err
-		}
-		c.note(i, v, now)
-	}
-	return nil
-}
-
-// hashPiece compares piece i with its hash. The errors are those of verify. After an error, no
-// earlier check holds.
-func (c *pieceChecks) hashPiece(r io.ReaderAt, i int) error {
-	off, n := c.layout.span(i)
-	sum, err := hashRange(r, off, n)
-	if err == nil && sum != c.hashes[i] {
-		err = ErrCorrupt
-	}
-	if err == nil {
-		return nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	clear(c.checked)
-	return fmt.Errorf("piece %d: %w", i, err)
+// hashPiece compares piece i with its hash, and returns the checksums of the bytes that it has hashed.
+// It returns ErrCorrupt if the piece is wrong or cannot be read.
+func (c *pieceChecks) hashPiece(file io.ReaderAt, i int) (checksums, error) {
+	return record{piece: i, hash: c.hashes[i]}.verify(file, c.layout)
 }
 
 // loadChecks returns the piece checks of an entry, whose data file is f. It takes them from memory
@@ -150,8 +66,8 @@ func (s *Store) loadChecks(e *entry, f *os.File) (*pieceChecks, error) {
 	return e.checks, nil
 }
 
-// forgetChecks frees the piece hashes of a blob that nobody has used for keepHashesFor, or since
-// Open. Else those of all blobs would end up in memory.
+// forgetChecks frees the piece hashes and checksums of a blob that nobody has used for keepHashesFor,
+// or since Open. Else the hashes of all blobs would end up in memory.
 func (s *Store) forgetChecks(e *entry) {
 	if !e.load.TryLock() {
 		return // in use
@@ -161,6 +77,7 @@ func (s *Store) forgetChecks(e *entry) {
 	defer s.mu.Unlock()
 	if e.idle() && (e.used.Before(s.openedAt) || s.now().Sub(e.used) >= keepHashesFor) {
 		e.checks = nil
+		s.sums.forget(e)
 	}
 }
 

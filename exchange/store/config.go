@@ -19,9 +19,6 @@ const (
 )
 
 const (
-	// recheckAfter is how long a piece counts as verified after this process hashed it. So a blob
-	// that many clients read is hashed about once a minute.
-	recheckAfter = time.Minute
 	// keepHashesFor is how long the piece hashes of an unused blob stay in memory.
 	keepHashesFor = 24 * time.Hour
 	// scrubEvery is the time between two full checks of a blob for damage.

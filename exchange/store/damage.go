@@ -29,7 +29,8 @@ func (s *Store) retireDamaged(e *entry, checks *pieceChecks, why error) {
 		s.dropDamaged(e, why)
 		return
 	}
-	checks.corrupt.Store(true)
+	e.retired.Store(true)
+	s.sums.forget(e)
 	log.Errorw("blob is damaged, keeping its good pieces", "blob", d, "bytes", checks.layout.size, "err", why)
 	kept, err := s.moveBackToPartial(d, checks)
 	room := kept.bytes

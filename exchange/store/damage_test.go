@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/e2e/testlog"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/e2e/testlog"
 )
 
 // damageByte flips one bit of a file, in the byte whose offset is at. If quiet is set, the file
@@ -57,14 +58,8 @@ func TestDamagedPieceIsNotServed(t *testing.T) {
 			damageByte(t, s.paths.blob(d), 3*smallPieces+1, false)
 			return s
 		}},
-		{"without a trace, recheckAfter after the last check", func(t *testing.T, s *Store) *Store {
+		{"without a trace, just after a read", func(t *testing.T, s *Store) *Store {
 			damageByte(t, s.paths.blob(d), 3*smallPieces+1, true)
-			info, err := os.Stat(s.paths.blob(d))
-			if err != nil {
-				t.Fatal(err)
-			}
-			s.entries[d].checks.version = versionOf(info)
-			newClock(s).t = time.Now().Add(recheckAfter)
 			return s
 		}},
 	} {
@@ -98,8 +93,8 @@ func TestDamagedPieceIsNotServed(t *testing.T) {
 			}
 			commitBlob(t, s, data) // while the damaged one is still open
 			mustRead(t, s, data)
-			if _, err := b.OpenFile(); !errors.Is(err, ErrNotFound) {
-				t.Errorf("descriptor of a dropped blob: %v", err)
+			if _, err := b.ReadAt(buf, 0); !errors.Is(err, ErrCorrupt) {
+				t.Errorf("read of a file that another pull has written to: %v", err)
 			}
 		})
 	}

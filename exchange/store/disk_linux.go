@@ -2,9 +2,7 @@ package store
 
 import (
 	"errors"
-	"io/fs"
 	"os"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -59,12 +57,4 @@ func (f osFile) WriteOut(off, n int64) error {
 // forgetPages drops the clean pages of a range from the page cache.
 func forgetPages(f *os.File, off, n int64) {
 	_ = unix.Fadvise(int(f.Fd()), off, n, unix.FADV_DONTNEED)
-}
-
-// changeTime returns the ctime of a file in nanoseconds. Unlike the mtime, no program can set it.
-func changeTime(info fs.FileInfo) int64 {
-	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		return st.Ctim.Nano()
-	}
-	return 0
 }

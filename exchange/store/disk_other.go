@@ -3,7 +3,6 @@
 package store
 
 import (
-	"io/fs"
 	"os"
 )
 
@@ -21,6 +20,3 @@ func (f osFile) WriteOut(int64, int64) error { return f.Sync() }
 
 // forgetPages does nothing.
 func forgetPages(*os.File, int64, int64) {}
-
-// changeTime returns 0: only size and mtime tell that a file has changed.
-func changeTime(fs.FileInfo) int64 { return 0 }

@@ -66,9 +66,9 @@
 //   - A hash proves what came, not what is stored. So every read of a Partial, also the hasher's, is
 //     compared with checksums of the bytes that were written (checksums.go), and Commit reads the
 //     whole file. DropDamaged makes the pieces that fail missing again.
-//   - A complete blob is checked against the piece hashes in its sidecar (checks.go). Blob.ReadAt hashes
-//     a piece unless this process has done so within recheckAfter and the file is unchanged since.
-//     Users of sendfile have to ask for that (BlobFile). A file of the wrong size is dropped.
+//   - Every read of a complete blob is compared with the same checksums. They are kept in a bounded
+//     amount of memory (sumcache.go). If they are not there, Blob.ReadAt computes them while it compares
+//     the piece with its hash in the sidecar (checks.go). A file of the wrong size is dropped.
 //   - A damaged blob is no longer served. Its good pieces stay as a partial blob, so that only the
 //     others are fetched again.
 //   - Run scrubs: it hashes every unused blob once in scrubEvery, slowly, and from the disk

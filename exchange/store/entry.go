@@ -22,6 +22,7 @@ const (
 type entry struct {
 	digest  digest.Digest
 	doubted atomic.Bool // Open has found it unsynced, and it has not been checked since
+	retired atomic.Bool // it was found damaged, and a new pull may write to its file
 
 	// Guarded by Store.mu.
 	layout      pieceLayout
@@ -45,8 +46,8 @@ type entry struct {
 	// data file is opened or replaced by another one. Taken before Store.mu.
 	load   sync.Mutex
 	checks *pieceChecks // nil until the first Get, and after forgetChecks
-	// rejected is the version of the external file that has failed verifyExternal.
-	rejected fileVersion
+	// rejected is the mtime of the external file that has failed verifyExternal.
+	rejected time.Time
 }
 
 // content returns the digest that the bytes must have.

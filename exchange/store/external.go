@@ -201,7 +201,7 @@ func (s *Store) verifyExternal(ctx context.Context, e *entry, f *os.File) bool {
 		return false
 	}
 	e.load.Lock()
-	rejected := e.rejected == versionOf(info)
+	rejected := e.rejected.Equal(info.ModTime())
 	e.load.Unlock()
 	if rejected {
 		return false
@@ -218,19 +218,19 @@ func (s *Store) verifyExternal(ctx context.Context, e *entry, f *os.File) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		err = checks.hashPiece(f, i)
+		_, err = checks.hashPiece(f, i)
 	}
 	if err != nil {
 		log.Warnw("file in the external directory is damaged, keeping own copy", "file", f.Name(), "err", err)
 		e.load.Lock()
 		defer e.load.Unlock()
-		e.rejected = versionOf(info)
+		e.rejected = info.ModTime()
 	}
 	return err == nil
 }
 
 // dropOwnCopy deletes the store's own copy of a blob after openVerified, and reports whether it did.
-// From then on the store serves the external file, each piece of which is hashed when it is read.
+// From then on the store serves the external file, and compares it with the same checksums.
 // Open Blobs keep the old file. borrowed may be nil (handover.go).
 func (s *Store) dropOwnCopy(e *entry, borrowed *os.File) bool {
 	var out removal
@@ -251,7 +251,7 @@ func (s *Store) dropOwnCopy(e *entry, borrowed *os.File) bool {
 		e.scrubbed = time.Time{}
 	}
 	s.setClass(e, classWanted)
-	e.external, e.inIndex, e.checks = true, false, nil
+	e.external, e.inIndex = true, false
 	s.count(e, -e.room())
 	s.unsynced.remove(e)
 	s.moveToTrash(s.paths.blob(e.digest), &out)

@@ -146,7 +146,7 @@ func (s *Store) copyBack(ctx context.Context, e *entry) error {
 		s.count(e, -b.Size())
 		return err
 	}
-	e.external, e.inIndex, e.checks = false, false, nil
+	e.external, e.inIndex = false, false
 	s.byUse.requeue(e)
 	return nil
 }

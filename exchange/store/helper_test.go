@@ -11,9 +11,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/meshd-project/meshd/e2e/testlog"
 	"github.com/opencontainers/go-digest"
 	"go.uber.org/goleak"
+
+	"github.com/meshd-project/meshd/e2e/testlog"
 )
 
 func TestMain(m *testing.M) {
@@ -150,21 +151,12 @@ func mustRead(t testing.TB, s *Store, data []byte) {
 	wantContent(t, b, data)
 }
 
-// wantContent reads a blob by ReadAt and by descriptor and compares it with data.
+// wantContent reads a blob and compares it with data.
 func wantContent(t testing.TB, b *Blob, data []byte) {
 	t.Helper()
 	got, err := io.ReadAll(io.NewSectionReader(b, 0, b.Size()))
 	if err != nil || !bytes.Equal(got, data) {
 		t.Fatalf("ReadAt: %d bytes, equal %v, err %v", len(got), bytes.Equal(got, data), err)
-	}
-	f, err := b.OpenFile()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	got, err = io.ReadAll(f)
-	if err != nil || !bytes.Equal(got, data) {
-		t.Fatalf("OpenFile: %d bytes, equal %v, err %v", len(got), bytes.Equal(got, data), err)
 	}
 	for i := range b.Pieces() {
 		if _, sum := pieceOf(b.checks.layout, data, i); b.Hash(i) != sum {

@@ -36,15 +36,6 @@ func (l pieceLayout) span(i int) (off, n int64) {
 	return off, min(l.pieceSize, l.size-off)
 }
 
-// cover returns which pieces overlap the n bytes at off: from first up to, but not including, end.
-// The range must lie in the blob.
-func (l pieceLayout) cover(off, n int64) (first, end int) {
-	if n <= 0 {
-		return 0, 0
-	}
-	return int(off / l.pieceSize), int((off+n-1)/l.pieceSize) + 1
-}
-
 // bufSize is the size of one read when hashing: small enough to stay in the processor's cache.
 const bufSize = 256 << 10
 
@@ -67,14 +58,4 @@ func copyRange(w io.Writer, r io.ReaderAt, off, n int64) error {
 		off, n = off+int64(got), n-int64(got)
 	}
 	return nil
-}
-
-// hashRange returns the SHA-256 of the n bytes of r at off.
-func hashRange(r io.ReaderAt, off, n int64) (sum Hash, err error) {
-	h := sha256.New()
-	if err := copyRange(h, r, off, n); err != nil {
-		return sum, err
-	}
-	h.Sum(sum[:0])
-	return sum, nil
 }

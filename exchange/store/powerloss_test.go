@@ -14,8 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/e2e/testlog"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/e2e/testlog"
 )
 
 // powerDisk records all calls to the disk, so that a test can simulate a power loss after any of
@@ -445,8 +446,8 @@ func TestRestartReadsOnlyUnverifiedPieces(t *testing.T) {
 	if _, err := b.ReadAt(make([]byte, 10), 5*smallPieces); err != nil {
 		t.Fatal(err)
 	}
-	for i, when := range b.checks.checked {
-		if verified := !when.IsZero(); verified != (i == 5) {
+	for i := range b.Pieces() {
+		if _, verified := s.sums.get(b.e, i); verified != (i == 5) {
 			t.Errorf("piece %d hashed: %v", i, verified)
 		}
 	}

@@ -56,6 +56,7 @@ type removal struct {
 // can be begun again at once. It cannot fail: a file that cannot be moved is found by the next
 // Open, or overwritten by the next blob of that digest. Store.mu must be held.
 func (s *Store) removeEntry(e *entry, out *removal) {
+	s.sums.forget(e)
 	s.forgetEntry(e, out)
 	s.removeFiles(e, out)
 }

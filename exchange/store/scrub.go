@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -180,12 +181,11 @@ func (s *Store) scrubBlob(ctx context.Context, pace *rate.Limiter, e *entry) err
 		if s.stopsScrub(e) {
 			return errScrubStopped
 		}
-		if err := b.checks.hashPiece(r, i); err != nil {
+		if _, err := b.checks.hashPiece(r, i); err != nil {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			_, _ = b.checks.observe(b.f) // for BlobFile.Confirm
-			s.retireDamaged(e, b.checks, asCorrupt(err))
+			s.retireDamaged(e, b.checks, fmt.Errorf("piece %d: %w", i, err))
 			return err
 		}
 	}

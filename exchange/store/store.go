@@ -31,6 +31,7 @@ type Store struct {
 	openedAt time.Time
 	lock     io.Closer
 	external *contentDir // Config.ExternalDir; nil: none
+	sums     *sumCache
 	// hashing limits how many goroutines hash at once, over all blobs.
 	hashing    chan struct{}
 	writingOut *semaphore.Weighted // bytes of maxWritingOut
@@ -96,6 +97,7 @@ func open(cfg Config, d disk) (*Store, error) {
 	}
 	s := &Store{
 		cfg: cfg.withDefaults(), disk: d, paths: paths{cfg.Dir}, now: time.Now,
+		sums:    newSumCache(maxSumBytes),
 		hashing: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		entries: make(map[digest.Digest]*entry), openedAt: time.Now(),
 		uses:      useLog{path: paths{cfg.Dir}.uses()},

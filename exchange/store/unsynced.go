@@ -125,11 +125,11 @@ func (s *Store) syncBlob(ctx context.Context, e *entry) {
 
 // checkDoubted checks all of a blob that Open has found marked, unless that has been done.
 func (b *Blob) checkDoubted(ctx context.Context) error {
-	for off := int64(0); off < b.Size() && b.e.doubted.Load(); off += readBackStep {
+	for off := int64(0); off < b.Size() && b.e.doubted.Load(); off += b.PieceSize() {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := b.Check(off, readBackStep); err != nil {
+		if err := b.Check(off, 1); err != nil { // the first read of a piece hashes all of it
 			return fmt.Errorf("%w: %w", ErrNotFound, err)
 		}
 	}

@@ -3,10 +3,8 @@ package send
 import (
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
-	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -14,12 +12,8 @@ import (
 	"github.com/meshd-project/meshd/internal/byterange"
 )
 
-// chunk is how many bytes a client has to accept before one write deadline. Longer sendfile calls
-// would not cost less per byte.
+// chunk is how many bytes a client has to accept before one write deadline.
 const chunk = 1 << 20
-
-// copyBuffers are for sources other than files.
-var copyBuffers = sync.Pool{New: func() any { b := make([]byte, 128<<10); return &b }}
 
 var (
 	errOverrun = errors.New("more bytes than the size")
@@ -158,56 +152,24 @@ func (b *body) Write(p []byte) (done int, err error) {
 		return 0, errOverrun
 	}
 	for done < len(p) && err == nil {
-		var n int64
-		n, err = b.writeChunk(func() (int64, error) {
-			n, err := b.w.Write(p[done:min(len(p), done+chunk)])
-			return int64(n), err
-		})
-		done += int(n)
-	}
-	return done, err
-}
-
-// ReadFrom implements [io.ReaderFrom]. It passes a file to the response writer's own ReadFrom,
-// chunk by chunk, so that the kernel sends it. Other sources may block or fail before their first
-// byte, and nothing may be sent until then.
-func (b *body) ReadFrom(src io.Reader) (done int64, err error) {
-	l, ok := src.(*io.LimitedReader)
-	if ok {
-		_, ok = l.R.(*os.File)
-	}
-	if !ok {
-		buf := copyBuffers.Get().(*[]byte)
-		defer copyBuffers.Put(buf)
-		return io.CopyBuffer(struct{ io.Writer }{b}, struct{ io.Reader }{src}, *buf)
-	}
-	if b.left >= 0 && l.N > b.left {
-		return 0, errOverrun
-	}
-	for l.N > 0 && err == nil {
-		want := min(l.N, chunk)
-		var n int64
-		n, err = b.writeChunk(func() (int64, error) { return io.Copy(b.w, &io.LimitedReader{R: l.R, N: want}) })
+		var n int
+		n, err = b.writeChunk(p[done:min(len(p), done+chunk)])
 		done += n
-		l.N -= n // as a read from l would
-		if n < want {
-			break // end of the file
-		}
 	}
 	return done, err
 }
 
-// writeChunk calls write, which sends one chunk.
-func (b *body) writeChunk(write func() (int64, error)) (int64, error) {
+// writeChunk sends at most chunk bytes.
+func (b *body) writeChunk(p []byte) (int, error) {
 	if err := b.begin(); err != nil {
 		return 0, err
 	}
 	present := b.request.Context().Err() == nil
-	n, err := write()
-	b.left -= n
+	n, err := b.w.Write(p)
+	b.left -= int64(n)
 	b.sentAll = present && err == nil && b.left == 0 && len(b.frame.Tail) == 0
 	if b.Sent != nil {
-		b.Sent(n)
+		b.Sent(int64(n))
 	}
 	return n, clientError(err)
 }

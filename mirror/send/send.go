@@ -5,8 +5,7 @@
 // answer in another way. A later one cuts the connection: a body never ends cleanly short of its
 // Content-Length. A client that leaves after its last byte has got a complete answer.
 //
-// Files on disk are sent by the kernel, in chunks with a write deadline each: a client has to make
-// progress, not to be fast.
+// Content is sent in chunks with a write deadline each: a client has to make progress, not to be fast.
 //
 // Conditions and ranges follow RFC 9110, sections 13 and 14.
 package send
@@ -28,9 +27,8 @@ type Content interface {
 	// Size returns the size in bytes; -1 if it is unknown until the content ends.
 	Size() int64
 	// WriteRange writes n bytes to w, starting at off; a negative n means to the end. It passes
-	// verified bytes on as they arrive. Where it can, it passes an *io.LimitedReader around an
-	// *os.File to w's ReadFrom, so that the kernel sends the file. It returns nil only after all
-	// bytes, and stops waiting for them when ctx ends.
+	// verified bytes on as they arrive. It returns nil only after all bytes, and stops waiting for
+	// them when ctx ends.
 	WriteRange(ctx context.Context, w io.Writer, off, n int64) error
 	// Close says that the caller no longer needs the content.
 	Close() error

@@ -1,15 +1,11 @@
 package send
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,57 +46,15 @@ func answer(a Answer, w http.ResponseWriter, r *http.Request, c content) (cut, e
 	return nil, a.Send(w, r)
 }
 
-// fileWriter is a response writer with ReadFrom, like that of the server.
-type fileWriter struct {
-	*httptest.ResponseRecorder
-	files []int64 // lengths of the reads from files
-}
-
-func (w *fileWriter) ReadFrom(src io.Reader) (int64, error) {
-	if l, ok := src.(*io.LimitedReader); ok {
-		if _, ok := l.R.(*os.File); ok {
-			w.files = append(w.files, l.N)
-		}
-	}
-	return io.Copy(w.ResponseRecorder, src)
-}
-
-// A file reaches the server's ReadFrom as an io.LimitedReader around an os.File, which the kernel
-// can send.
-func TestFilesAreSentInChunks(t *testing.T) {
-	data := bytes.Repeat([]byte("0123456789"), 2*chunk/10+1)
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	w := &fileWriter{ResponseRecorder: httptest.NewRecorder()}
-	size := int64(len(data))
-	cut, err := get(Answer{Size: size}, w, content{size, func(_ context.Context, w io.Writer, _, n int64) error {
-		_, err := io.CopyN(w, f, n)
-		return err
-	}})
-	if cut != nil || err != nil || !bytes.Equal(w.Body.Bytes(), data) {
-		t.Fatalf("%d bytes, %v, %v", w.Body.Len(), cut, err)
-	}
-	if want := []int64{chunk, chunk, size - 2*chunk}; !slices.Equal(w.files, want) {
-		t.Errorf("reads of %d bytes, want %d", w.files, want)
-	}
-}
-
 // Until a source gives its first byte, the caller can still answer.
 func TestFailureBeforeTheFirstByteIsReturned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &fileWriter{ResponseRecorder: httptest.NewRecorder()}
+		w := httptest.NewRecorder()
 		gone := errors.New("gone")
 		src, dst := io.Pipe()
 		time.AfterFunc(time.Second, func() { dst.CloseWithError(gone) })
 		_, err := get(Answer{Size: 10}, w, content{10, func(_ context.Context, w io.Writer, _, _ int64) error {
-			_, err := w.(io.ReaderFrom).ReadFrom(src)
+			_, err := io.Copy(w, src)
 			return err
 		}})
 		if !errors.Is(err, gone) || len(w.Header()) > 0 {

@@ -99,8 +99,7 @@ type Answer struct {
 	firstByte time.Duration // 0 until then
 }
 
-// Watch returns a writer that notes in an Answer what goes to w. It offers what w offers, so that
-// the kernel can still send files.
+// Watch returns a writer that notes in an Answer what goes to w. It has the same methods as w.
 func Watch(w http.ResponseWriter) (http.ResponseWriter, *Answer) {
 	a := &Answer{begun: time.Now(), Status: http.StatusOK}
 	wrote := func() {
