@@ -10,22 +10,25 @@ import (
 // requests of a step one by one, the last first, and checks each against the state in which it
 // was made.
 type picker struct {
-	due       []*blob    // blobs that a tick works on in this step
-	neighbour [][]PeerID // of each blob in order, before the step
-	behind    []bool     // the same
-	spared    []*member  // the bottlenecks before the step
-	under     bool       // the failed request was under way
-	again     bool       // the piece that came was here already: then its sender is not preferred
-	picks     int        // requests in our zone
-	hedges    int        // second requests
-	imports   int        // requests in other zones
+	due       []*blob       // blobs that a tick works on in this step
+	neighbour [][]PeerID    // of each blob in order, before the step
+	behind    []bool        // the same
+	spared    []*member     // the bottlenecks before the step
+	passed    map[*blob]int // how many pieces others had requested since each blob's last request
+	under     bool          // the failed request was under way
+	again     bool          // the piece that came was here already: then its sender is not preferred
+	picks     int           // requests in our zone
+	hedges    int           // second requests
+	imports   int           // requests in other zones
 }
 
 // before notes the state before a step.
 func (o *picker) before(c *Core, now Time, ev Event) {
 	o.due, o.neighbour, o.under, o.again = nil, nil, false, false
 	o.behind, o.spared = behind(c), bottlenecks(c, now)
+	o.passed = map[*blob]int{}
 	for _, b := range c.order {
+		o.passed[b] = c.turns - b.requests.lastTurn
 		if _, tick := ev.(Tick); tick && b.isScheduled && c.driverTime(b.wake) <= max(now, c.driverTime(c.now)) {
 			o.due = append(o.due, b)
 		}
@@ -101,12 +104,27 @@ func (o *picker) after(t rapid.TB, c *Core, ev Event, acts []Action) {
 		case RequestPiece:
 			v, m := of(c.blobs[a.Digest]), c.member(a.To)
 			v.unask(a.Piece, m)
+			v.overdue = o.passedOver(v.b, acts[:i]) > maxPassedOver
 			o.judge(t, v, a.Piece, m)
 		}
 	}
 	for _, v := range views {
 		v.restore()
 	}
+}
+
+// passedOver returns how many pieces others have requested since a blob's last request, after the
+// first actions of a step.
+func (o *picker) passedOver(b *blob, acts []Action) int {
+	n := o.passed[b]
+	for _, a := range acts {
+		if r, ok := a.(RequestPiece); ok && r.Digest == b.digest {
+			n = 0
+		} else if ok {
+			n++
+		}
+	}
+	return n
 }
 
 // idle checks, after a step in which the core requests as many pieces as it may, that there is no
@@ -180,6 +198,7 @@ type view struct {
 	fetch     []uint32 // the origin fetch that brings each piece
 	fetches   int
 	overtakes bool
+	overdue   bool
 	delivered PeerID // sent the piece that is being handled
 	taken     []*member
 }
@@ -233,7 +252,7 @@ func (v *view) usable(n *neighbour) bool {
 	if !n.near {
 		limit = MaxLines * MaxQueued // the audit checks each line
 	}
-	if n.peer.slow || v.b.requests.spread && n.near || v.overtakes {
+	if n.peer.slow || v.b.requests.spread && n.near || v.overtakes && !v.overdue {
 		limit = 1 // it is slow, or there are enough others
 	}
 	return int(n.peer.requests) < limit && v.c.now >= n.peer.pausedUntil && v.c.now >= n.peer.bannedUntil
@@ -332,11 +351,29 @@ func (v *view) pick(t rapid.TB, p PieceIndex, n *neighbour) {
 			t.Fatalf("%s is asked at a cost of %v, %s has missing pieces at %v", n.peer.ID, v.cost(n), o.peer.ID, v.cost(o))
 		}
 	}
+	trades := func(o *neighbour) bool { return o.lacksPieces() && (v.c.cfg.Seed || !o.peer.Seed) }
+	inOrder := !n.peer.slow && n.peer.slowness < 2 && !slices.ContainsFunc(v.b.neighbours.all, trades)
 	for i := range v.b.pieces {
-		if q := PieceIndex(i); n.have.Has(q) && v.lacking(q) && !v.spared(n, q) && v.near(q) < v.near(p) {
+		switch q := PieceIndex(i); {
+		case !n.have.Has(q) || !v.lacking(q) || v.spared(n, q):
+		case inOrder && v.lead(q) < v.lead(p):
+			t.Fatalf("piece %d is requested from %s by a host that pulls alone; piece %d is needed sooner", p, n.peer.ID, q)
+		case !inOrder && v.near(q) < v.near(p):
 			t.Fatalf("piece %d is requested from %s, and %d have it; piece %d is rarer with %d", p, n.peer.ID, v.near(p), q, v.near(q))
 		}
 	}
+}
+
+// lead returns by how many pieces p is ahead of the nearest local reader. Pieces that nobody reads
+// come after all others.
+func (v *view) lead(p PieceIndex) int {
+	lead := len(v.b.pieces) + int(p)
+	for _, r := range v.b.readers {
+		if first, end := v.b.ahead(r); first <= p && p < end {
+			lead = min(lead, int(p-first))
+		}
+	}
+	return lead
 }
 
 // blocked returns the first piece that a local reader waits for and a peer in our zone can

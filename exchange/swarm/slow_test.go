@@ -63,6 +63,9 @@ func TestReaderDoesNotWaitForSlowProvider(t *testing.T) {
 	if again == 0 {
 		t.Fatal("nothing was requested again")
 	}
+	if read := int(LayoutOf(size).Piece(off)); read != have.Count() {
+		t.Errorf("the reader has got %d of the %d pieces that have come", read, have.Count())
+	}
 	for _, w := range waits {
 		if w > 8*time.Second {
 			t.Errorf("a reader waits %v for a piece that others send in a second", w)
