@@ -36,7 +36,12 @@ func serveLayer(b *testing.B) layer {
 // startNodes starts nodes of a program, today's meshd if that is "", with more environment variables.
 // They read the registry that serveStamped has started in n.
 func startNodes(b *testing.B, n harness.Network, count int, program string, env ...string) (nodes []*harness.Node, stop func()) {
-	m := &harness.Mesh{Net: n, Origin: "http://" + n.Host(200) + ":5000", Dir: b.TempDir(), Env: env}
+	return startMesh(b, &harness.Mesh{Net: n, Env: env}, count, program)
+}
+
+// startMesh is startNodes for a mesh with other settings.
+func startMesh(b testing.TB, m *harness.Mesh, count int, program string) (nodes []*harness.Node, stop func()) {
+	m.Origin, m.Dir = "http://"+m.Net.Host(200)+":5000", b.TempDir()
 	m.Start(b, slices.Repeat([]harness.NodeSpec{{Zone: "bench", Binary: program}}, count)...)
 	return m.Nodes, func() {
 		for _, node := range m.Nodes {
@@ -101,6 +106,7 @@ func BenchmarkPasses(b *testing.B) {
 		coldCPU    = table.Row{What: "cold pull, CPU of the node", Unit: passes, Goal: table.Goal{AtMost: 2.2}}
 		coldSpeed  = table.Row{What: "cold pull, speed", Unit: "MB/s"}
 		peerCPU    = table.Row{What: "pull from a peer, CPU of both nodes", Unit: passes, Goal: table.Goal{AtMost: 4}}
+		senderCPU  = table.Row{What: "pull from a peer, CPU of the sender", Unit: passes}
 		peerSpeed  = table.Row{What: "pull from a peer, speed", Unit: "MB/s"}
 		diskCPU    = table.Row{What: "first pull from disk, CPU", Unit: passes}
 		diskSpeed  = table.Row{What: "first pull from disk, speed", Unit: "MB/s"}
@@ -109,7 +115,7 @@ func BenchmarkPasses(b *testing.B) {
 	)
 	l := serveLayer(b)
 	size := float64(l.size)
-	inTurns(b, []table.Row{pass, coldCPU, coldSpeed, peerCPU, peerSpeed, diskCPU, diskSpeed, againCPU, againSpeed}, func(program string, f figures) {
+	inTurns(b, []table.Row{pass, coldCPU, coldSpeed, peerCPU, senderCPU, peerSpeed, diskCPU, diskSpeed, againCPU, againSpeed}, func(program string, f figures) {
 		nodes, stop := startNodes(b, l.net, 2, program)
 		defer stop()
 		one := passSeconds(b, l.size)
@@ -117,11 +123,13 @@ func BenchmarkPasses(b *testing.B) {
 		seconds, cpu := l.pull(b, nodes[0])
 		f.note(coldCPU.What, cpu/one)
 		f.note(coldSpeed.What, size/1e6/seconds)
+		sender := nodeSeconds(b, nodes[:1])
 		if seconds, cpu = l.pull(b, nodes[1], nodes[0]); usedPeerOnly(b, nodes[1]) {
 			f.note(peerCPU.What, cpu/one)
+			f.note(senderCPU.What, (nodeSeconds(b, nodes[:1])-sender)/one)
 			f.note(peerSpeed.What, size/1e6/seconds)
 		}
-		for _, rows := range [][2]table.Row{{diskCPU, diskSpeed}, {againCPU, againSpeed}} { // the first one hashes
+		for _, rows := range [][2]table.Row{{diskCPU, diskSpeed}, {againCPU, againSpeed}} {
 			seconds, cpu = l.pull(b, nodes[1])
 			f.note(rows[0].What, cpu/one)
 			f.note(rows[1].What, size/1e6/seconds)

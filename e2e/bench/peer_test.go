@@ -83,7 +83,7 @@ func serveStamped(b *testing.B, addr string, s *stamped) (path string) {
 }
 
 // serveAllStamped is serveStamped for several blobs.
-func serveAllStamped(b *testing.B, addr string, blobs []*stamped) (paths []string) {
+func serveAllStamped(b testing.TB, addr string, blobs []*stamped) (paths []string) {
 	b.Helper()
 	for _, s := range blobs {
 		h := sha256.New()
