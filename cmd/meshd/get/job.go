@@ -23,7 +23,6 @@ import (
 const (
 	maxFailures = 6 // failed attempts in a row that received no byte
 	maxVersions = 4 // versions of a file that changes during the download
-	copyBuffer  = 256 << 10
 )
 
 // Job downloads one file.
@@ -189,7 +188,6 @@ func (j *Job) attempt(ctx context.Context, s sink, h hash.Hash) (restarted bool,
 		return false, err
 	}
 	defer a.Body.Close()
-	defer context.AfterFunc(ctx, func() { _ = a.Body.Close() })()
 	if a.Off != off || a.Tag != tag || tag == "" {
 		if a.Off != 0 {
 			return false, &Error{Code: 1, Err: errors.New("the response does not start at the beginning of the file")}
@@ -236,40 +234,6 @@ func (j *Job) open(ctx context.Context, off int64, tag string) (src Source, a *A
 		return nil, nil, "", err
 	}
 	return nil, nil, "", &Error{Code: ExitDenied, Err: errors.New(strings.Join(reasons, "; "))}
-}
-
-// copyBody copies the body of a response to the sink and to the hash, no faster than Job.Limit
-// allows. It returns the number of bytes.
-func (j *Job) copyBody(ctx context.Context, s sink, h hash.Hash, body io.Reader) (total int64, err error) {
-	buf := make([]byte, copyBuffer)
-	if j.Limit != nil {
-		buf = buf[:min(len(buf), j.Limit.Burst())]
-	}
-	for {
-		n, err := body.Read(buf)
-		if n > 0 {
-			if j.Limit != nil {
-				if err := j.Limit.WaitN(ctx, n); err != nil {
-					<-ctx.Done() // its deadline is too early for this wait
-					return total, ctx.Err()
-				}
-			}
-			if _, err := s.Write(buf[:n]); err != nil {
-				return total, err
-			}
-			if h != nil {
-				h.Write(buf[:n])
-			}
-			total += int64(n)
-			j.Progress.Add(n)
-		}
-		if err == io.EOF {
-			return total, nil
-		}
-		if err != nil {
-			return total, err
-		}
-	}
 }
 
 // verify returns an error if the digest of the whole file is not the expected one. h is nil if no

@@ -267,8 +267,8 @@ func TestUnwritableStateFile(t *testing.T) {
 	if _, err := p.Write(sample(1, 10)); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.sync(); err == nil || p.synced != 0 {
-		t.Errorf("synced %d bytes, %v", p.synced, err)
+	if err := p.sync(); err == nil {
+		t.Error("no error")
 	}
 	if left, err := filepath.Glob(filepath.Join(filepath.Dir(p.stateName()), ".*")); err != nil || len(left) != 0 {
 		t.Errorf("temporary files are left: %v, %v", left, err)

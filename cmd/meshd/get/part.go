@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncEvery is the number of bytes after which a part is synced. A power cut or a killed process
-// costs no more than that.
-const syncEvery = 64 << 20
+// syncEvery is the number of bytes after which a part is synced in the background. The disk thus
+// works during the download, and little is left to wait for at its end or to lose in a crash.
+const syncEvery = 16 << 20
 
 // part is an incomplete file beside its target. A state file has its version and how many of its
 // bytes are known to be on disk. A later run continues from there, if the version is still the
@@ -23,7 +23,10 @@ type part struct {
 	f      *os.File
 	tag    string // version of the bytes; "" if the download cannot be resumed
 	off    int64  // where the next byte goes
-	synced int64
+	synced int64  // off when the last sync began
+
+	syncing chan error // gets the result of the sync in the background; nil if there is none
+	syncErr error      // the result of the last sync
 }
 
 // partState is the content of the state file.
@@ -89,6 +92,9 @@ func (p *part) resume() error {
 // restart discards all bytes of the part. The bytes that are written from now on belong to the
 // version tag.
 func (p *part) restart(tag string) error {
+	if err := p.awaitSync(); err != nil {
+		return err
+	}
 	p.tag, p.off, p.synced = tag, 0, 0
 	if err := os.Remove(p.stateName()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -100,29 +106,51 @@ func (p *part) restart(tag string) error {
 func (p *part) Write(b []byte) (int, error) {
 	n, err := p.f.WriteAt(b, p.off)
 	p.off += int64(n)
-	if err == nil && p.off-p.synced >= syncEvery {
-		err = p.sync()
+	busy := p.syncing != nil && len(p.syncing) == 0
+	if err == nil && !busy && p.off-p.synced >= syncEvery {
+		err = p.startSync()
 	}
 	return n, err
 }
 
-// sync makes all bytes durable and then records them in the state file.
-func (p *part) sync() error {
-	if p.tag == "" || p.off == p.synced {
-		return nil
-	}
-	if err := p.f.Sync(); err != nil {
+// startSync starts to sync all bytes in the background, unless the sync before has failed.
+func (p *part) startSync() error {
+	if err := p.awaitSync(); err != nil {
 		return err
 	}
-	raw, err := json.Marshal(partState{Tag: p.tag, Synced: p.off})
+	state, result := partState{Tag: p.tag, Synced: p.off}, make(chan error, 1)
+	p.synced, p.syncing = p.off, result
+	go func() { result <- p.save(state) }()
+	return nil
+}
+
+// awaitSync waits for the sync in the background, if there is one. After a failure it keeps
+// returning the error, because the kernel reports lost bytes only once.
+func (p *part) awaitSync() error {
+	if p.syncing != nil {
+		p.syncErr, p.syncing = <-p.syncing, nil
+	}
+	return p.syncErr
+}
+
+// sync syncs all bytes and waits for the result.
+func (p *part) sync() error {
+	if err := p.startSync(); err != nil {
+		return err
+	}
+	return p.awaitSync()
+}
+
+// save makes the bytes durable and then records them in the state file, if they can be resumed.
+func (p *part) save(s partState) error {
+	if err := p.f.Sync(); err != nil || s.Tag == "" {
+		return err
+	}
+	raw, err := json.Marshal(s)
 	if err != nil {
 		return err
 	}
-	if err := atomicfile.WriteUnsynced(p.stateName(), raw); err != nil {
-		return err
-	}
-	p.synced = p.off
-	return nil
+	return atomicfile.WriteUnsynced(p.stateName(), raw)
 }
 
 // replay writes all bytes of the part to w, such as a hash that has not seen them.
@@ -133,7 +161,7 @@ func (p *part) replay(w io.Writer) error {
 
 // finish moves the complete file to its target. If that fails, the part is kept.
 func (p *part) finish() error {
-	if err := p.f.Sync(); err != nil {
+	if err := errors.Join(p.f.Sync(), p.awaitSync()); err != nil {
 		return errors.Join(err, p.f.Close())
 	}
 	if err := os.Rename(p.name(), p.target); err != nil {
@@ -154,6 +182,7 @@ func (p *part) keep() error {
 
 // drop deletes the part.
 func (p *part) drop() error {
+	_ = p.awaitSync()
 	_ = os.Remove(p.stateName())
 	return errors.Join(os.Remove(p.name()), p.f.Close())
 }
