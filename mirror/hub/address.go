@@ -12,6 +12,21 @@ import (
 // or http://HOST:PORT/hf. All that is below Prefix is for the hub.
 const Prefix = "/hf"
 
+// URLHeader in a request asks the node which hub it uses. The same header in the response has the
+// hub's URL. `meshd get` continues there if the node stops.
+const URLHeader = "Meshd-Hub"
+
+// tellURL sets URLHeader in the response if the request asks for it.
+func (h *Hub) tellURL(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get(URLHeader) == "" {
+		return
+	}
+	r.Header.Del(URLHeader)
+	at := *h.client.base
+	at.User = nil
+	w.Header().Set(URLHeader, at.String())
+}
+
 // Match reports whether a request is for the hub. The port is that of images and plain files too,
 // whose credentials must not reach the hub. So a request without Prefix has to have one of the
 // hub's paths, or come from one of its clients.

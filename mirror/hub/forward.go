@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"maps"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -10,7 +11,8 @@ import (
 // forward passes a request on to the hub: searches, uploads and all else that this package does
 // not answer itself. The client gets the hub's answer, in which only links to the hub differ.
 func (h *Hub) forward(w http.ResponseWriter, r *http.Request, rt route) {
-	clear(w.Header()) // of an attempt to answer from the mesh
+	// Drop the headers of an attempt to answer from the mesh.
+	maps.DeleteFunc(w.Header(), func(name string, _ []string) bool { return name != URLHeader })
 	proxy := httputil.ReverseProxy{
 		Transport: h.client.http.Transport,
 		Rewrite: func(p *httputil.ProxyRequest) {

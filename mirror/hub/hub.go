@@ -108,6 +108,7 @@ const (
 
 // ServeHTTP implements http.Handler for requests that Match.
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h.tellURL(w, r)
 	rt := parsePath(hubPath(r))
 	release, ok := h.requests.Try(rt.repository.path())
 	if !ok {

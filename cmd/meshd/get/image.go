@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,10 +55,19 @@ func (m *Image) run(ctx context.Context) error {
 	if err := checkTarget(m.Target); err != nil {
 		return err
 	}
-	from, err := m.mirrorRef(ctx, ref)
-	if err != nil {
-		return err
+	if m.Mirror != "" {
+		if err := m.pullFromNode(ctx, ref); !errors.Is(err, ErrUnavailable) || ctx.Err() != nil {
+			return err
+		}
+		if m.Note != nil {
+			m.Note(fmt.Sprintf("using the registry: no node answers at %s", m.Mirror))
+		}
 	}
+	return m.pull(ctx, ref, ref, m.Progress.Add)
+}
+
+// pull downloads the image ref under the name from, and reports the bytes of blobs to count.
+func (m *Image) pull(ctx context.Context, ref, from name.Reference, count func(int)) error {
 	auth, err := authn.DefaultKeychain.Resolve(ref.Context())
 	if err != nil {
 		return fmt.Errorf("credentials for %s: %w", ref.Context().RegistryStr(), err)
@@ -67,7 +77,7 @@ func (m *Image) run(ctx context.Context) error {
 		base = http.DefaultTransport
 	}
 	desc, err := remote.Get(from, remote.WithContext(ctx), remote.WithAuth(auth),
-		remote.WithTransport(&countingTransport{base: base, seen: m.Progress}))
+		remote.WithTransport(&countingTransport{base: base, count: count}))
 	if err != nil {
 		return registryError(m.Ref, err)
 	}
@@ -78,25 +88,30 @@ func (m *Image) run(ctx context.Context) error {
 	return m.moveToTarget(dir)
 }
 
-// mirrorRef returns the reference for a pull through the node's mirror. If no mirror answers, it
-// returns ref.
-func (m *Image) mirrorRef(ctx context.Context, ref name.Reference) (name.Reference, error) {
-	if m.Mirror == "" {
-		return ref, nil
+// pullFromNode pulls the image through the node's mirror. It returns ErrUnavailable if no node
+// runs, or if the node stops or hangs during the pull.
+func (m *Image) pullFromNode(ctx context.Context, ref name.Reference) error {
+	if _, err := url.Parse("http://" + m.Mirror); err != nil {
+		return &Error{Code: 2, Err: errors.New("--mirror-addr is not HOST:PORT")}
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.Mirror+"/v2/", nil)
+	dog := &watchdog{ping: PingMirror(m.Mirror)}
+	ctx, stop := dog.guard(ctx)
+	defer stop()
+	if dog.ping(ctx) != nil {
+		return ErrUnavailable
+	}
+	from, err := cli.ThroughMirror(m.Mirror, ref)
 	if err != nil {
-		return nil, &Error{Code: 2, Err: errors.New("--mirror-addr is not HOST:PORT")}
+		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		if m.Note != nil {
-			m.Note(fmt.Sprintf("using the registry: no node answers at %s", m.Mirror))
-		}
-		return ref, ctx.Err()
+	err = m.pull(ctx, ref, from, func(n int) {
+		dog.received.Store(true)
+		m.Progress.Add(n)
+	})
+	if err != nil && (errors.Is(err, io.ErrUnexpectedEOF) || dog.ping(ctx) != nil) {
+		return ErrUnavailable
 	}
-	_ = resp.Body.Close()
-	return cli.ThroughMirror(m.Mirror, ref)
+	return err
 }
 
 // writeLayout writes the image for the platform, or the images for all platforms, to an OCI
@@ -220,11 +235,11 @@ func registryError(ref string, err error) error {
 	return e
 }
 
-// countingTransport tells a Progress how many bytes of blobs arrive.
+// countingTransport reports how many bytes of blobs arrive.
 type countingTransport struct {
-	base http.RoundTripper
-	seen Progress
-	mu   sync.Mutex // layers are fetched in parallel
+	base  http.RoundTripper
+	count func(int)
+	mu    sync.Mutex // layers are fetched in parallel
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -245,6 +260,6 @@ func (b *countingBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	b.c.mu.Lock()
 	defer b.c.mu.Unlock()
-	b.c.seen.Add(n)
+	b.c.count(n)
 	return n, err
 }

@@ -1,10 +1,12 @@
 package get
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -182,5 +184,33 @@ func TestImageWithOddLayers(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestImageComesFromRegistryIfNodeDies(t *testing.T) {
+	r := startRegistry(t)
+	r.image("amd64")
+	node := httptest.NewUnstartedServer(nil)
+	node.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if req.URL.Path != "/v2/" {
+			_ = node.Listener.Close()
+			w.Header().Set("Content-Length", "100") // the body is cut off
+		}
+	})
+	node.Start()
+	defer node.Close()
+	// A name without a port, which the mirror needs, leads to the registry.
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, network, addr string) (net.Conn, error) {
+		if addr != node.Listener.Addr().String() {
+			addr = strings.TrimPrefix(r.URL, "http://")
+		}
+		return net.Dial(network, addr)
+	}}
+	m := Image{
+		Ref: "127.0.0.1/app:amd64", transport: transport, Platform: "linux/amd64", Mirror: node.Listener.Addr().String(),
+		Target: filepath.Join(t.TempDir(), "image"), Progress: &silent{out: io.Discard},
+	}
+	if err := m.Run(t.Context()); err != nil {
+		t.Error(err)
 	}
 }

@@ -36,7 +36,16 @@ type Job struct {
 	Progress Progress       // shows the progress
 	Note     func(s string) // shows a message to the user; may be nil
 
-	began time.Time
+	began    time.Time
+	lastNote string
+}
+
+// note shows a message to the user, unless it repeats the last one.
+func (j *Job) note(s string) {
+	if j.Note != nil && s != j.lastNote {
+		j.Note(s)
+	}
+	j.lastNote = s
 }
 
 // Progress shows how far a download is. Its methods are never called concurrently.
@@ -181,8 +190,8 @@ func (j *Job) download(ctx context.Context, s sink) error {
 func (j *Job) attempt(ctx context.Context, s sink, h hash.Hash) (restarted bool, err error) {
 	off, tag := s.position()
 	src, a, note, err := j.open(ctx, off, tag)
-	if note != "" && j.Note != nil {
-		j.Note(note)
+	if note != "" {
+		j.note(note)
 	}
 	if err != nil {
 		return false, err
@@ -208,9 +217,9 @@ func (j *Job) attempt(ctx context.Context, s sink, h hash.Hash) (restarted bool,
 	return restarted, err
 }
 
-// open requests the file from the first available source. Later attempts do not return to the
-// sources before it, because each source has its own version tags. note tells the user which
-// source is used if it is not the preferred one.
+// open requests the file from the first available source. Once a source has sent the file, later
+// attempts do not return to the sources before it, because each source has its own version tags.
+// note tells the user which source is used if it is not the preferred one.
 func (j *Job) open(ctx context.Context, off int64, tag string) (src Source, a *Answer, note string, err error) {
 	w := &waitReporter{began: j.began, from: j.Sources[0]}
 	defer w.start(j.Progress)()
@@ -227,7 +236,9 @@ func (j *Job) open(ctx context.Context, off int64, tag string) (src Source, a *A
 		if len(reasons) > 0 {
 			note = fmt.Sprintf("from %s (%s)", src, strings.Join(reasons, "; "))
 		}
-		j.Sources = j.Sources[i:]
+		if err == nil { // otherwise the node may be back for the next attempt
+			j.Sources = j.Sources[i:]
+		}
 		return src, a, note, err
 	}
 	if err := ctx.Err(); err != nil {
