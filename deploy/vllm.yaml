@@ -15,7 +15,15 @@ spec:
       containers:
         - name: vllm
           image: vllm/vllm-openai:latest
-          args: [--model=Qwen/Qwen2.5-7B-Instruct]
+          # A URL needs brackets around an IPv6 address, and allows none around an IPv4 address.
+          command:
+            - sh
+            - -c
+            - |
+              case "$NODE" in *:*) export HF_ENDPOINT="http://[$NODE]:65007" ;; esac
+              exec vllm serve "$@"
+            - sh
+          args: [Qwen/Qwen2.5-7B-Instruct]
           env:
             - name: NODE
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}

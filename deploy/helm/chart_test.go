@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -267,14 +268,29 @@ func TestPlainManifests(t *testing.T) {
 	}
 }
 
-// The example for models is a valid object, and names the port that the chart opens.
+// The example for models is a valid object, and gives vLLM a valid URL with the port that the chart
+// opens.
 func TestVLLMExample(t *testing.T) {
 	data, err := os.ReadFile("../vllm.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(objects(t, data)) != 1 || !bytes.Contains(data, []byte("http://$(NODE):65007\n")) {
-		t.Error("no deployment with the port of the node")
+	c, bin := objects(t, data)[0].(*appsv1.Deployment).Spec.Template.Spec.Containers[0], t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "vllm"), []byte("#!/bin/sh\necho $HF_ENDPOINT $*"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for ip, url := range map[string]string{"10.0.0.1": "http://10.0.0.1:65007", "fd00::1": "http://[fd00::1]:65007"} {
+		cmd := exec.Command(c.Command[0], slices.Concat(c.Command[1:], c.Args)...)
+		cmd.Env = []string{"PATH=" + bin}
+		for _, e := range c.Env {
+			if e.ValueFrom != nil {
+				e.Value = ip
+			}
+			cmd.Env = append(cmd.Env, e.Name+"="+strings.ReplaceAll(e.Value, "$(NODE)", ip))
+		}
+		if out, err := cmd.CombinedOutput(); err != nil || string(out) != url+" serve "+c.Args[0]+"\n" {
+			t.Errorf("on node %s: %q, %v", ip, out, err)
+		}
 	}
 	if all := render(t, "examples/cloud.yaml", "v1.35.0"); !bytes.Contains(all, []byte("models-addr: :65007")) {
 		t.Error("models.enabled does not open the port")
