@@ -10,6 +10,18 @@
 // version is still the same, and otherwise starts again. It never mixes bytes of two versions. At
 // the end it checks length and digest and renames the file.
 //
+// A download reads, writes and hashes in parallel (copy.go). If the node hangs, a watchdog ends the
+// request (watchdog.go), and the next source takes over as it does if the node dies.
+//
+// # Models
+//
+// A [Model] runs a Job for each file that its directory lacks.
+//
+//	modelsource.go  sends each request to the node, or else to the node's hub
+//	stage.go        keeps new files out of sight until all are complete
+//	folder.go       records which files came from the hub, and finds those of other revisions
+//	install.go      moves the files from the stage to the directory
+//
 // # Images
 //
 // An [Image] is pulled through the node's mirror, or from the registry if no mirror answers. It is
@@ -21,6 +33,6 @@
 //
 // # Concurrency
 //
-// A Job is for one goroutine. Several jobs may run at once, but not for the same target: its part
-// is locked.
+// A Job or Model is for one goroutine. Those with the same target take turns, also across
+// processes, because they lock its part or stage (lock.go).
 package get

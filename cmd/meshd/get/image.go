@@ -81,7 +81,7 @@ func (m *Image) pull(ctx context.Context, ref, from name.Reference, count func(i
 	if err != nil {
 		return registryError(m.Ref, err)
 	}
-	dir := m.Target + ".meshd-part"
+	dir := m.Target + partSuffix
 	if err := m.writeLayout(ref, desc, dir); err != nil {
 		return registryError(m.Ref, err)
 	}

@@ -70,6 +70,20 @@ func CheckDigest(s string) (string, error) {
 	return s, nil
 }
 
+// hasDigest reports whether the file at path has a digest that CheckDigest has accepted.
+func hasDigest(ctx context.Context, path, digest string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	defer context.AfterFunc(ctx, func() { _ = f.Close() })()
+	name, want, _ := strings.Cut(digest, ":")
+	h := algorithms[name]()
+	_, err = io.Copy(h, f)
+	return err == nil && hex.EncodeToString(h.Sum(nil)) == want
+}
+
 // sink is what a download writes to: a part (a file that can be started again) or a pipe (an
 // output that cannot).
 type sink interface {
@@ -119,9 +133,14 @@ func (j *Job) Run(ctx context.Context) (err error) {
 	case err == nil && !info.Mode().IsRegular():
 		return withExitCode(ctx, j.writeDevice(ctx, j.Target))
 	}
-	p, err := openPart(j.Target)
+	p, waited, err := waitFor(ctx, openPart, j.Target, j.note)
 	if err != nil {
 		return withExitCode(ctx, err)
+	}
+	// Only a digest proves that the other process has written the file that this one wants.
+	if info, err := os.Stat(j.Target); err == nil && waited && j.Digest != "" && hasDigest(ctx, j.Target, j.Digest) {
+		j.Progress.Start("another process", info.Size(), info.Size())
+		return withExitCode(ctx, p.drop())
 	}
 	err = withExitCode(ctx, j.download(ctx, p))
 	var e *Error

@@ -282,7 +282,7 @@ func TestTargetIsLocked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := j.Run(t.Context()); code(err) != ExitDisk {
+	if _, err := openPart(j.Target); !errors.Is(err, errLocked) {
 		t.Errorf("%v", err)
 	}
 	// Another process opens the part before this one finishes it, and locks it afterwards. The
@@ -295,7 +295,7 @@ func TestTargetIsLocked(t *testing.T) {
 	if err := p.finish(); err != nil {
 		t.Fatal(err)
 	}
-	if err := late.lock(); code(err) != ExitDisk {
+	if err := lock(late.f); !errors.Is(err, errLocked) {
 		t.Errorf("the finished file is locked as a part: %v", err)
 	}
 	j.Target = filepath.Join(j.Target, "below", "a", "file")

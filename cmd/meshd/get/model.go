@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/time/rate"
@@ -34,8 +33,8 @@ type Model struct {
 	hub string // for tests
 }
 
-// Run downloads the files one after the other, and leaves out those that are there already. Errors
-// are of type *Error.
+// Run downloads the files that the target lacks, one after the other, and moves them there when all
+// are complete. Errors are of type *Error.
 func (m *Model) Run(ctx context.Context) error { return withExitCode(ctx, m.run(ctx)) }
 
 func (m *Model) run(ctx context.Context) error {
@@ -46,31 +45,89 @@ func (m *Model) run(ctx context.Context) error {
 	if err := m.Files.Validate(); err != nil {
 		return &Error{Code: 2, Err: err}
 	}
-	repository := name.Repository
-	src := m.newSource()
-	commit, files, err := src.list(ctx, repository, name.Tag, m.header().Get("Authorization"))
-	if err != nil {
+	r := revision{repository: name.Repository, source: m.newSource()}
+	if r.commit, r.all, err = r.source.list(ctx, r.repository, name.Tag, m.header().Get("Authorization")); err != nil {
 		return err
 	}
-	page := "/" + strings.TrimPrefix(repository, "models/")
-	found := false
-	for _, f := range files {
-		if !m.Files.Match(f.Path) {
+	if r.wanted, err = m.selectFiles(r.all); err != nil {
+		return err
+	}
+	dir := filepath.Clean(m.Target)
+	s, waited, err := waitFor(ctx, openStage, dir, m.Note)
+	if err != nil {
+		lacks := func(f hub.Listed) bool { return ctx.Err() != nil || !isAt(ctx, f, filepath.Join(dir, f.Path)) }
+		if slices.ContainsFunc(r.wanted, lacks) {
+			return err
+		}
+		return nil // a complete model may be read-only
+	}
+	defer s.close()
+	return m.fill(ctx, r, readFolder(dir, r.repository), s, waited)
+}
+
+// revision is a commit of a repository, and where its files come from.
+type revision struct {
+	repository, commit string
+	all, wanted        []hub.Listed
+	source             *modelSource
+}
+
+// selectFiles returns the files that the user wants.
+func (m *Model) selectFiles(all []hub.Listed) (wanted []hub.Listed, err error) {
+	for _, f := range all {
+		// Somebody may have uploaded a directory with our record in it.
+		if !m.Files.Match(f.Path) || strings.HasPrefix(filepath.Clean(f.Path), ownDir+"/") {
 			continue
 		}
-		found = true
 		if !filepath.IsLocal(f.Path) {
-			return fmt.Errorf("the hub names a file %q outside of the model", f.Path)
+			return nil, fmt.Errorf("the hub names a file %q outside of the model", f.Path)
 		}
-		at := page + "/resolve/" + commit + "/" + (&url.URL{Path: f.Path}).EscapedPath()
-		if err := m.getFile(ctx, src, at, f); err != nil {
+		wanted = append(wanted, f)
+	}
+	if len(wanted) == 0 {
+		return nil, &Error{Code: ExitNotFound, Err: errors.New("no file of this name")}
+	}
+	return wanted, nil
+}
+
+// fill brings a folder to a revision. A process that has waited for another one trusts the record,
+// because otherwise all ranks of a job would hash the whole model in turn.
+func (m *Model) fill(ctx context.Context, r revision, d *folder, s *stage, waited bool) error {
+	if err := s.keepOnly(r.all); err != nil {
+		return err
+	}
+	var staged, present []hub.Listed
+	for _, f := range r.wanted {
+		dropPart(d.path(f.Path)) // older releases download into the folder itself
+		if waited && d.untouched(f) || isAt(ctx, f, d.path(f.Path)) {
+			present = append(present, f)
+			continue
+		}
+		if err := m.getFile(ctx, r, f, s.path(f)); err != nil {
 			return fmt.Errorf("%s: %w", f.Path, err)
 		}
+		staged = append(staged, f)
 	}
-	if !found {
-		return &Error{Code: ExitNotFound, Err: errors.New("no file of this name")}
+	stale, doubtful := d.leftovers(ctx, r.all, m.Files.Match)
+	if err := ctx.Err(); err != nil {
+		return err
 	}
-	return nil
+	if err := d.install(s, staged, present, stale); err != nil {
+		return err
+	}
+	m.noteFiles("deleted files of another revision", stale)
+	m.noteFiles("kept files that are not part of this revision", doubtful)
+	return s.keepOnly(nil)
+}
+
+// noteFiles shows a message with the first few of names, unless there are none.
+func (m *Model) noteFiles(what string, names []string) {
+	const most = 10
+	if len(names) > most {
+		m.Note(fmt.Sprintf("%s: %q and %d more", what, names[:most], len(names)-most))
+	} else if len(names) > 0 {
+		m.Note(fmt.Sprintf("%s: %q", what, names))
+	}
 }
 
 func (m *Model) header() http.Header {
@@ -82,40 +139,17 @@ func (m *Model) header() http.Header {
 }
 
 // getFile downloads one file, unless it is there already.
-func (m *Model) getFile(ctx context.Context, src Source, at string, f hub.Listed) error {
-	target := filepath.Join(m.Target, filepath.FromSlash(f.Path))
-	if isAt(f, target) {
+func (m *Model) getFile(ctx context.Context, r revision, f hub.Listed, target string) error {
+	if isAt(ctx, f, target) {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
-		return &Error{Code: ExitDisk, Err: err}
-	}
+	at := "/" + strings.TrimPrefix(r.repository, "models/") + "/resolve/" + r.commit + "/" + (&url.URL{Path: f.Path}).EscapedPath()
 	j := &Job{
-		File: File{URL: at, Header: m.header(), version: f.SHA256}, Sources: []Source{src}, Target: target,
-		Limit: m.Limit, Progress: m.Progress(target), Note: m.Note,
+		File: File{URL: at, Header: m.header(), version: f.SHA256}, Sources: []Source{r.source}, Target: target,
+		Limit: m.Limit, Progress: m.Progress(filepath.Join(m.Target, f.Path)), Note: m.Note,
 	}
 	if f.SHA256 != "" {
 		j.Digest = "sha256:" + f.SHA256
 	}
 	return j.Run(ctx)
-}
-
-// isAt reports whether a path has the content of a file.
-func isAt(f hub.Listed, path string) bool {
-	info, err := os.Stat(path)
-	if err != nil || !info.Mode().IsRegular() || info.Size() != f.Size {
-		return false
-	}
-	if f.SHA256 == "" {
-		data, err := os.ReadFile(path)
-		return err == nil && hub.GitName(data) == f.Git
-	}
-	opened, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer opened.Close()
-	h := algorithms["sha256"]()
-	_, err = io.Copy(h, opened)
-	return err == nil && fmt.Sprintf("%x", h.Sum(nil)) == f.SHA256
 }

@@ -3,17 +3,18 @@ package get
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
-	"golang.org/x/sys/unix"
 )
 
 // syncEvery is the number of bytes after which a part is synced in the background. The disk thus
 // works during the download, and little is left to wait for at its end or to lose in a crash.
 const syncEvery = 16 << 20
+
+// partSuffix ends the name of an incomplete file or directory.
+const partSuffix = ".meshd-part"
 
 // part is an incomplete file beside its target. A state file has its version and how many of its
 // bytes are known to be on disk. A later run continues from there, if the version is still the
@@ -35,15 +36,12 @@ type partState struct {
 	Synced int64  `json:"synced"` // bytes
 }
 
-// openPart opens the part for a target. If an earlier run has left one, it continues that part.
+// openPart opens the part for a target, or returns errLocked. If an earlier run has left a part, it
+// continues that part.
 func openPart(target string) (*part, error) {
 	p := &part{target: target}
 	var err error
-	if p.f, err = os.OpenFile(p.name(), os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o666); err != nil {
-		return nil, err
-	}
-	if err := p.lock(); err != nil {
-		_ = p.f.Close()
+	if p.f, err = openLocked(p.name()); err != nil {
 		return nil, err
 	}
 	if err := p.resume(); err != nil {
@@ -53,24 +51,17 @@ func openPart(target string) (*part, error) {
 	return p, nil
 }
 
-// lock locks the part for this process. If the file was removed or replaced between open and lock,
-// another process has finished or restarted it, and lock fails.
-func (p *part) lock() error {
-	busy := &Error{Code: ExitDisk, Err: fmt.Errorf("%s is being written by another process", p.name())}
-	if err := unix.Flock(int(p.f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return busy
+// dropPart deletes the part for a target, if there is one that no process is writing.
+func dropPart(target string) {
+	if !exists(target + partSuffix) {
+		return
 	}
-	opened, err := p.f.Stat()
-	if err != nil {
-		return err
+	if p, err := openPart(target); err == nil {
+		_ = p.drop()
 	}
-	if now, err := os.Lstat(p.name()); err != nil || !os.SameFile(opened, now) {
-		return busy
-	}
-	return nil
 }
 
-func (p *part) name() string      { return p.target + ".meshd-part" }
+func (p *part) name() string      { return p.target + partSuffix }
 func (p *part) stateName() string { return p.name() + ".json" }
 
 // resume continues the part of an earlier run after the synced bytes. Without a valid state file

@@ -1,0 +1,133 @@
+package get
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+
+	"github.com/meshd-project/meshd/mirror/hub"
+)
+
+// configFile is the file by which programs recognize a model.
+const configFile = "config.json"
+
+// install moves the staged files into the folder and deletes the stale ones. present are the files
+// of the model that the folder has already.
+func (d *folder) install(s *stage, staged, present []hub.Listed, stale []string) error {
+	for _, f := range staged {
+		d.remember(f, s.path(f))
+	}
+	for _, f := range present {
+		d.remember(f, d.path(f.Path))
+	}
+	for _, name := range stale {
+		delete(d.record, name)
+	}
+	if len(staged)+len(stale) == 0 {
+		_ = d.writeRecord(d.dir) // the model is complete, even if the disk is full
+		return nil
+	}
+	if err := os.Mkdir(s.tmp(), 0o755); err != nil {
+		return err
+	}
+	if !exists(d.dir) && len(present) == 0 {
+		return d.create(s, staged)
+	}
+	if i := slices.IndexFunc(present, isConfig); i >= 0 {
+		if err := move(d.path(configFile), s.path(present[i])); err != nil {
+			return err
+		}
+		staged = append(staged, present[i])
+	}
+	return d.update(s, staged, stale)
+}
+
+func isConfig(f hub.Listed) bool { return f.Path == configFile }
+
+// create makes a new folder appear in one step.
+func (d *folder) create(s *stage, staged []hub.Listed) error {
+	if err := d.writeRecord(s.tmp()); err != nil {
+		return err
+	}
+	for _, f := range staged {
+		if err := move(s.path(f), filepath.Join(s.tmp(), f.Path)); err != nil {
+			return err
+		}
+	}
+	return os.Rename(s.tmp(), d.dir)
+}
+
+// update changes an existing folder, which takes several renames. All old files leave before a new
+// one arrives, and configFile is the first to leave and the last to arrive. A process that is killed
+// in between thus leaves neither a mix of revisions nor something that looks like a model.
+func (d *folder) update(s *stage, staged []hub.Listed, stale []string) error {
+	if i := slices.IndexFunc(staged, isConfig); i >= 0 {
+		staged[0], staged[i] = staged[i], staged[0]
+	}
+	var old []string
+	for _, f := range staged {
+		old = append(old, f.Path)
+	}
+	for i, name := range append(old, stale...) {
+		if err := discard(d.path(name), filepath.Join(s.tmp(), strconv.Itoa(i))); err != nil {
+			return err
+		}
+	}
+	for _, name := range stale { // remove the directories that are empty now
+		for dir := path.Dir(name); dir != "." && syscall.Rmdir(d.path(dir)) == nil; {
+			dir = path.Dir(dir)
+		}
+	}
+	if err := d.writeRecord(d.dir); err != nil {
+		return err
+	}
+	for _, f := range slices.Backward(staged) {
+		if err := move(s.path(f), d.path(f.Path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// discard takes a file away, but never a directory. It renames the file to trash if it can, because
+// deleting a large file takes long.
+func discard(file, trash string) error {
+	if info, err := os.Lstat(file); err != nil || info.IsDir() || os.Rename(file, trash) == nil {
+		return nil
+	}
+	return os.Remove(file)
+}
+
+// move renames a file and creates the directories for it. Between file systems it copies the file.
+func move(from, to string) error {
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+		return err
+	}
+	if err := os.Rename(from, to); !errors.Is(err, syscall.EXDEV) {
+		return err
+	}
+	f, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	p, err := openPart(to)
+	if err != nil {
+		return err
+	}
+	if err = p.restart(""); err == nil {
+		_, err = io.Copy(p, f)
+	}
+	if err != nil {
+		return errors.Join(err, p.drop())
+	}
+	if err := p.finish(); err != nil {
+		return err
+	}
+	return os.Remove(from)
+}
