@@ -24,6 +24,8 @@
 //
 // # Answers
 //
+// The client gets the origin's bytes with the origin's headers about them, such as Content-Encoding.
+//
 // A file version that can be shared has a strong ETag, the same on every node of the mesh.
 // If-None-Match, If-Match, If-Range and Range work with it; several ranges are answered with the
 // whole file. The status line goes out with the first byte, or after Config.HeaderTimeout, so that until

@@ -41,10 +41,15 @@ type File interface {
 
 // Info describes a version.
 type Info struct {
-	Tag         string // strong ETag without quotes; "" if the origin does not distinguish versions
-	Size        int64  // bytes; -1 if unknown
-	ContentType string
-	Modified    string // Last-Modified
+	Tag    string      // strong ETag without quotes; "" if the origin does not distinguish versions
+	Size   int64       // bytes; -1 if unknown
+	Header http.Header // describes the content: its type, its encoding and so on
+}
+
+// Described is a send.Content that may know its headers better than Info did before File.Open.
+type Described interface {
+	// Header returns the headers that replace Info.Header, or nil if those are right.
+	Header() http.Header
 }
 
 // Code tells programs what went wrong.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -210,16 +211,22 @@ func (h *Handler) serveVersion(ctx context.Context, w http.ResponseWriter, r *ht
 	stop := h.reportWaiting(w, r, f)
 	defer stop()
 	var sent int64
+	header := http.Header{}
+	describe(header, info.Header)
 	answer := send.Answer{
-		Tag: info.Tag, Size: info.Size, Header: http.Header{"Content-Type": {cmp.Or(info.ContentType, "application/octet-stream")}},
-		Open:         func(off, n int64) (send.Content, error) { return f.Open(ctx, off, n) },
+		Tag: info.Tag, Size: info.Size, Header: header,
+		Open: func(off, n int64) (send.Content, error) {
+			c, err := f.Open(ctx, off, n)
+			// With a HeaderTimeout, the header may be on its way already.
+			if d, ok := c.(Described); ok && err == nil && h.cfg.HeaderTimeout == 0 && d.Header() != nil {
+				describe(header, d.Header())
+			}
+			return c, err
+		},
 		WriteTimeout: h.cfg.WriteTimeout, HeaderTimeout: h.cfg.HeaderTimeout,
 		Begin: stop,
 		Sent:  func(n int64) { sent += n },
 		Cut:   func(err error) { log.Infow("file aborted", "bytes", sent, "err", err) },
-	}
-	if info.Modified != "" {
-		answer.Header.Set("Last-Modified", info.Modified)
 	}
 	err := answer.Send(w, r)
 	var e *Error
@@ -230,6 +237,13 @@ func (h *Handler) serveVersion(ctx context.Context, w http.ResponseWriter, r *ht
 		return fmt.Errorf("%w: %w", errChangedEarly, err)
 	}
 	return err
+}
+
+// describe replaces the headers in response with those of a file.
+func describe(response, file http.Header) {
+	clear(response)
+	maps.Copy(response, file)
+	response.Set("Content-Type", cmp.Or(file.Get("Content-Type"), "application/octet-stream"))
 }
 
 func problem(c Code, status int, text string) *Error {

@@ -72,7 +72,7 @@ func (f *fakeFile) WriteRange(_ context.Context, w io.Writer, off, n int64) erro
 
 func newFakeFile() *fakeFile {
 	data := bytes.Repeat([]byte("0123456789"), 10)
-	return &fakeFile{data: data, info: Info{Tag: "t", Size: int64(len(data)), ContentType: "text/x"}}
+	return &fakeFile{data: data, info: Info{Tag: "t", Size: int64(len(data)), Header: http.Header{"Content-Type": {"text/x"}}}}
 }
 
 // do sends one request with header name, value pairs to a server around h.

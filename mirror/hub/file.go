@@ -2,6 +2,7 @@ package hub
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -188,7 +189,9 @@ func entryOf(path string, resp *http.Response) entry {
 		}
 		return entry{path: path, tag: linked, size: size, proven: true}
 	}
-	if resp.StatusCode != http.StatusOK || !oci.IsCommit(e.tag) {
+	// The length of a compressed response is not the size of the file.
+	encoded := cmp.Or(resp.Header.Get("Content-Encoding"), "identity") != "identity"
+	if resp.StatusCode != http.StatusOK || !oci.IsCommit(e.tag) || encoded {
 		e.size = -1
 	}
 	return e

@@ -248,7 +248,7 @@ func (f *Files) privateKey() []byte {
 
 // Info implements gateway.File.
 func (v *fileVersion) Info() gateway.Info {
-	return gateway.Info{Tag: v.tag(), Size: v.info.Size, ContentType: v.info.ContentType, Modified: v.info.Modified}
+	return gateway.Info{Tag: v.tag(), Size: v.info.Size, Header: v.info.Header}
 }
 
 // tag returns the version's ETag, which is the same on every node. It is not the name in the mesh,
@@ -362,6 +362,18 @@ const inSource = "in source"
 type sharedContent struct {
 	*exchange.Handle
 	version *fileVersion
+}
+
+// Header implements gateway.Described. A digest may name the unpacked bytes of a file that its origin
+// sends compressed, and the mesh may have these from another URL.
+func (s *sharedContent) Header() http.Header {
+	info := s.version.info
+	if info.Size < 0 || info.Size == s.Size() {
+		return nil
+	}
+	h := info.Header.Clone()
+	h.Del("Content-Encoding")
+	return h
 }
 
 // WriteRange implements send.Content.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -53,6 +54,15 @@ func (v *fileVersion) openPassthrough(ctx context.Context) (*passthrough, error)
 
 // Size implements send.Content.
 func (p *passthrough) Size() int64 { return p.size }
+
+// Header implements gateway.Described. Without a strong validator, the response may be about another
+// version than the one that Stat saw.
+func (p *passthrough) Header() http.Header {
+	if p.body == nil {
+		return nil
+	}
+	return p.body.Header
+}
 
 // Close implements send.Content.
 func (p *passthrough) Close() error {

@@ -90,7 +90,8 @@ func (c *Client) Close() error {
 // Info describes a file at its origin.
 type Info struct {
 	Version
-	ContentType string
+	// Header has the headers that describe the content, such as its type and its encoding.
+	Header http.Header
 	// Name is the last element of the URL's path after all redirects, "" if it has none.
 	Name string
 }
@@ -163,12 +164,9 @@ func (c *Client) probeByte(ctx context.Context, r Request) (Info, error) {
 // infoOf returns what an answer from the URL at says about a file. If the file comes by http although
 // its own URL says https, its validators prove nothing, and it is not shared.
 func infoOf(r Request, at *url.URL, resp *http.Response, size int64) Info {
-	i := Info{Version: versionOf(resp.Header, size), ContentType: resp.Header.Get("Content-Type"), Name: BaseName(at)}
+	i := Info{Version: versionOf(resp.Header, size), Header: contentHeader(r, resp), Name: BaseName(at)}
 	if downgraded(r, at) {
 		i.Version = Version{Size: size}
-	}
-	if len(i.ContentType) > maxValidator {
-		i.ContentType = ""
 	}
 	return i
 }

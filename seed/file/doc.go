@@ -38,6 +38,10 @@
 // # What it refuses
 //
 // Schemes other than http and https, hosts that are not allowed, more than 50 redirects, and
-// answers with several ranges. A file that a server with TLS redirects to http counts as not strong. It never decompresses: the content of a file is the bytes that the
-// server sends.
+// answers with several ranges. A file that a server with TLS redirects to http counts as not strong.
+//
+// # Encodings
+//
+// A Client asks for no compression, and never decompresses: the content of a file is the bytes that
+// the server sends. If they are compressed all the same, [Info].Header says so.
 package file

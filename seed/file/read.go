@@ -19,9 +19,10 @@ import (
 // Body is the content of a file, or a range of it. Read returns io.EOF only after all bytes that
 // the answer's header announced.
 type Body struct {
-	Size   int64 // of the whole file in bytes; -1 if unknown
-	Offset int64 // of the first byte
-	Ranged bool  // the origin sends the requested range; otherwise the whole file
+	Size   int64       // of the whole file in bytes; -1 if unknown
+	Offset int64       // of the first byte
+	Ranged bool        // the origin sends the requested range; otherwise the whole file
+	Header http.Header // as in Info
 
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -118,6 +119,7 @@ func (b *Body) checkHeader(r Request, resp *http.Response, v Version, off, n int
 	if v.Strong() && (downgraded(r, b.at) || !v.same(versionOf(resp.Header, b.Size))) {
 		return fail(ErrChanged)
 	}
+	b.Header = contentHeader(r, resp)
 	if b.Size < 0 && v.Strong() {
 		b.Size = v.Size
 	}
