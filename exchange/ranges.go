@@ -51,6 +51,25 @@ func (x *Exchange) WorthPieces(ctx context.Context, w Want, spans []byterange.Sp
 	return !fills || p.offers.await(ctx.Done(), x.peers.Count(), x.cfg.Swarm.Discover, worth)
 }
 
+// Offered reports whether this node and its peers have all pieces from w.Off to w.End, so that the
+// origin is not needed. Like WorthPieces, it needs w.Size, fetches nothing, and waits briefly for peers.
+func (x *Exchange) Offered(ctx context.Context, w Want) bool {
+	missing := coveringPieces(swarm.LayoutOf(w.Size), []byterange.Span{{Off: w.Off, Len: w.End - w.Off}})
+	w.Sparse, w.Off, w.End = true, w.Size, w.Size // no piece, but the core greets the peers
+	h, err := x.open(w)
+	if err != nil {
+		return false
+	}
+	defer h.Close()
+	if h.pull == nil {
+		return true
+	}
+	missing, _ = h.pull.state.awaitMissing(ctx.Done(), w.Size, missing)
+	return h.pull.offers.await(ctx.Done(), x.peers.Count(), x.cfg.Swarm.Discover, func(offered []bool, _ int) bool {
+		return !slices.ContainsFunc(missing, func(i swarm.PieceIndex) bool { return int(i) >= len(offered) || !offered[i] })
+	})
+}
+
 // coveringPieces returns the pieces that cover ranges, in the order of the ranges.
 func coveringPieces(l swarm.Layout, spans []byterange.Span) (pieces []swarm.PieceIndex) {
 	for _, s := range spans {

@@ -17,13 +17,24 @@ type Request struct {
 	Filter []string    // query parameters that do not change which file the URL means
 	Digest string      // of the file, ALGORITHM:HEX; "" if the client knows none
 	Listed bool        // allow only hosts that the node's configuration lists for the gateway
+	Extent Extent      // set by Handler.Serve
 }
+
+// Extent says how much of a file a client asks for.
+type Extent int
+
+// Extents of requests.
+const (
+	Whole      Extent = iota
+	Part              // a range
+	HeaderOnly        // a HEAD
+)
 
 // Files gives access to files at their origins. Implementations are safe for concurrent use. An
 // error that a client can do something about is an *Error.
 type Files interface {
 	// Stat asks the origin, with the client's headers, for the file's current version. Without the
-	// origin's answer no file is served.
+	// origin's answer no file is served. The caller ends ctx when it no longer needs the file.
 	Stat(ctx context.Context, q Request) (File, error)
 }
 

@@ -152,10 +152,22 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, q Request) {
 		return
 	}
 	defer release()
+	q.Extent = extentOf(r)
 	err := h.serve(w, r, func(ctx context.Context) (File, error) { return h.files.Stat(ctx, q) })
 	if err != nil {
 		h.fail(w, r, err)
 	}
+}
+
+// extentOf returns how much of a file r asks for.
+func extentOf(r *http.Request) Extent {
+	switch wanted := r.Header.Get("Range"); {
+	case r.Method == http.MethodHead:
+		return HeaderOnly
+	case wanted == "", wanted == "bytes=0-":
+		return Whole
+	}
+	return Part
 }
 
 // serverAndPath returns the keys of a file's slots. Files.Stat refuses invalid URLs.

@@ -37,9 +37,13 @@
 //
 // # Signed URLs
 //
-// A signed URL may expire during a download. So it is requested once, for the whole file, before anything
-// else: the answer goes on for as long as it takes. Each node keeps its own answer open, unread, until one of
-// them has read the file for all.
+// A signed URL may expire during a download. So if a client wants the whole file, it is requested once,
+// before anything else: the response goes on for as long as it takes. Each node keeps its own response
+// open, unread, until one of them has read the file for all.
+//
+// If a client wants a range, a request for one byte checks the URL (signedrange.go). The mesh fetches
+// only the pieces of that range. If nobody has them and the URL may expire before they are read, the
+// range is passed through.
 //
 // # Ranges
 //

@@ -17,9 +17,11 @@ type earlyBody struct {
 	mu     sync.Mutex
 	body   *file.Body // nil: taken or closed
 	expiry *time.Timer
+	detach func() bool // from the context of openEarly
 }
 
-// openEarly requests a file, and returns its version and content.
+// openEarly requests a file, and returns its version and content. The content is closed when ctx
+// ends, unless take or keep was called.
 func openEarly(ctx context.Context, c *file.Client, r file.Request) (file.Info, *earlyBody, error) {
 	info, body, err := c.Open(ctx, r)
 	if err != nil {
@@ -27,7 +29,15 @@ func openEarly(ctx context.Context, c *file.Client, r file.Request) (file.Info, 
 	}
 	e := &earlyBody{body: body}
 	e.expiry = time.AfterFunc(earlyTTL, e.close)
+	e.detach = context.AfterFunc(ctx, e.close)
 	return info, e, nil
+}
+
+// keep lets the content outlive the request that has opened it. The caller closes it.
+func (e *earlyBody) keep() {
+	if e != nil {
+		e.detach()
+	}
 }
 
 // take returns the content, or nil if somebody has taken it. The caller closes it.

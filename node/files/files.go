@@ -67,6 +67,7 @@ type Exchange interface {
 	Open(context.Context, exchange.Want) (*exchange.Handle, error)
 	OpenEither(context.Context, exchange.Want, digest.Digest) (*exchange.Handle, error)
 	Fetch(ctx context.Context, w exchange.Want, progress func(int64)) error
+	Offered(context.Context, exchange.Want) bool
 	Pull(name digest.Digest) (exchange.Pull, bool)
 }
 
@@ -104,6 +105,7 @@ type Files struct {
 	seals     *lru.Cache[digest.Digest, sealedRoot] // first root seen for each file
 	conflicts *lru.Cache[digest.Digest, time.Time]  // files with two contents: refused until then
 	inParts   *lru.Cache[digest.Digest, time.Time]  // when a client began to get a file in many parts
+	shareFrom *lru.Cache[digest.Digest, time.Time]  // from when on the mesh may read ranges of a signed URL
 
 	mu   sync.Mutex
 	refs map[digest.Digest]int // how many open contents need the source of each file
@@ -123,7 +125,7 @@ func New(cfg Config) *Files {
 	f := &Files{
 		cfg: cfg, refs: make(map[digest.Digest]int), sources: lrucache.New[digest.Digest, source](maxSources),
 		seals: lrucache.New[digest.Digest, sealedRoot](maxSeals), conflicts: lrucache.New[digest.Digest, time.Time](maxSources),
-		inParts: lrucache.New[digest.Digest, time.Time](maxSources),
+		inParts: lrucache.New[digest.Digest, time.Time](maxSources), shareFrom: lrucache.New[digest.Digest, time.Time](maxSources),
 	}
 	f.client = file.New(file.Config{Control: f.control(cfg.Allow.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
 	f.gatewayClient = file.New(file.Config{Control: f.control(cfg.Gateway.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
@@ -169,10 +171,13 @@ func (f *Files) Stat(ctx context.Context, a gateway.Request) (gateway.File, erro
 		r.Hosts, client = f.cfg.Gateway, f.gatewayClient
 	}
 	v := &fileVersion{files: f, source: source{client: client, request: r}}
-	if r.Signed() {
-		v.info, v.source.early, err = openEarly(ctx, client, r)
-	} else {
+	switch {
+	case !r.Signed(), a.Extent == gateway.HeaderOnly:
 		v.info, err = client.Probe(ctx, r)
+	case a.Extent == gateway.Part:
+		v.info, err = client.ProbeByte(ctx, r)
+	default:
+		v.info, v.source.early, err = openEarly(ctx, client, r)
 	}
 	if err != nil {
 		return nil, clientError(err)
@@ -267,27 +272,37 @@ func (v *fileVersion) tag() string {
 // Open implements gateway.File.
 func (v *fileVersion) Open(ctx context.Context, off, n int64) (send.Content, error) {
 	f := v.files
-	part := n >= 0 && (off > 0 || n < v.info.Size)
-	switch {
-	case v.name == "", v.info.Size == 0, v.info.Size > swarm.MaxBlobSize:
-		return v.openPassthrough(ctx)
-	case part && v.source.early != nil && (f.mesh.Has == nil || !f.mesh.Has(v.name)):
-		// The mesh would ask for the part in several requests, and the URL may expire before the last one.
+	if v.name == "" || v.info.Size == 0 || v.info.Size > swarm.MaxBlobSize {
 		return v.openPassthrough(ctx)
 	}
 	if err := f.mesh.Settled(ctx); err != nil {
 		return nil, err
 	}
-	f.retain(v.name, v.source)
-	h, err := v.openInMesh(ctx, v.want(off, n))
+	switch part := n >= 0 && (off > 0 || n < v.info.Size); {
+	case !v.source.request.Signed():
+	case f.mesh.Has != nil && f.mesh.Has(v.name):
+		v.source.early.close()
+	case part:
+		return v.openSignedRange(ctx, off, n)
+	}
+	c, err := v.openShared(ctx, v.want(off, n))
 	switch {
 	case errors.Is(err, store.ErrNoSpace):
-		f.release(v.name)
 		log.Warnw("store is full, file is streamed from its origin and not stored", "origin", v.source.request.URL.Host, "err", err)
 		return v.openPassthrough(ctx)
 	case err != nil:
-		f.release(v.name)
 		return nil, f.transferError(v.name, err)
+	}
+	return c, nil
+}
+
+// openShared opens the file in the mesh, and keeps its source until the content is closed.
+func (v *fileVersion) openShared(ctx context.Context, w exchange.Want) (*sharedContent, error) {
+	v.files.retain(v.name, v.source)
+	h, err := v.openInMesh(ctx, w)
+	if err != nil {
+		v.files.release(v.name)
+		return nil, err
 	}
 	h.MayGiveWay(func(ctx context.Context) error {
 		return (&passthrough{version: v, size: h.Size()}).WriteRange(ctx, io.Discard, h.Size()-1, 1)
@@ -394,10 +409,10 @@ func (s *sharedContent) WriteRange(ctx context.Context, w io.Writer, off, n int6
 }
 
 // writeRange writes a range from the mesh. If the cache has to give way to the client's own copy,
-// the origin sends the rest.
+// or the mesh has read with another client's expired URL, the origin sends the rest.
 func (s *sharedContent) writeRange(ctx context.Context, w io.Writer, off, n int64) error {
 	err := s.Handle.WriteRange(ctx, w, off, n)
-	if !errors.Is(err, exchange.ErrGaveWay) {
+	if !errors.Is(err, exchange.ErrGaveWay) && !(s.version.source.ranges && lacksValidURL(err)) {
 		return err
 	}
 	end := s.Size()

@@ -29,11 +29,11 @@ type passthrough struct {
 // to be empty, it requests the file at once, because only the answer to a GET tells the real size.
 func (v *fileVersion) openPassthrough(ctx context.Context) (*passthrough, error) {
 	p := &passthrough{version: v, size: v.info.Size}
-	if (v.source.version.Strong() || v.source.hub) && v.info.Size != 0 {
-		return p, nil
-	}
 	if p.body = v.source.early.take(); p.body != nil {
 		p.size, p.cancel = p.body.Size, func() {}
+		return p, nil
+	}
+	if (v.source.version.Strong() || v.source.hub) && v.info.Size != 0 {
 		return p, nil
 	}
 	var reading context.Context

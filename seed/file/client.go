@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -18,8 +19,9 @@ import (
 )
 
 const (
-	maxRedirects = 50               // of one request, as many as curl follows
-	probeTimeout = 15 * time.Second // for the answer to a HEAD; a GET follows
+	maxRedirects = 50                     // of one request, as many as curl follows
+	probeTimeout = 15 * time.Second       // for the answer to a HEAD; a GET follows
+	byteTimeout  = 100 * time.Millisecond // for the one byte of a probe, which nobody needs
 )
 
 // Config sets the limits of a Client. Zero fields take their defaults.
@@ -105,10 +107,21 @@ type Info struct {
 // validators.
 func (c *Client) Probe(ctx context.Context, r Request) (Info, error) {
 	info, err := c.probe(ctx, r)
-	if err == nil && info.Strong() && c.observed.add(r, info.Version) {
+	return c.observe(r, info), err
+}
+
+// ProbeByte is Probe without the HEAD, which a URL that is signed for GET would refuse.
+func (c *Client) ProbeByte(ctx context.Context, r Request) (Info, error) {
+	info, err := c.probeByte(ctx, r)
+	return c.observe(r, info), err
+}
+
+// observe records the version in info. It drops the validators if they mean nothing at this server.
+func (c *Client) observe(r Request, info Info) Info {
+	if info.Strong() && c.observed.add(r, info.Version) {
 		info.Version = Version{Size: info.Size}
 	}
-	return info, err
+	return info
 }
 
 func (c *Client) probe(ctx context.Context, r Request) (Info, error) {
@@ -152,6 +165,8 @@ func (c *Client) probeByte(ctx context.Context, r Request) (Info, error) {
 		if err != nil {
 			return Info{}, &Error{At: show(at), Status: resp.StatusCode, Err: fmt.Errorf("%w: %w", ErrInvalid, err)}
 		}
+		defer time.AfterFunc(byteTimeout, cancel).Stop()
+		_, _ = io.CopyN(io.Discard, resp.Body, 2) // up to the end, so that the connection can be reused
 		return infoOf(r, at, resp, part.Size), nil
 	case http.StatusRequestedRangeNotSatisfiable: // an empty file has no first byte
 		if part, err := byterange.ParseContent(resp.Header); err != nil || part.Size == 0 {

@@ -91,11 +91,7 @@ func (c *Client) Open(ctx context.Context, r Request) (Info, *Body, error) {
 		_ = b.Close()
 		return Info{}, nil, err
 	}
-	info := infoOf(r, at, resp, b.Size)
-	if info.Strong() && c.observed.add(r, info.Version) {
-		info.Version = Version{Size: info.Size}
-	}
-	return info, b, nil
+	return c.observe(r, infoOf(r, at, resp, b.Size)), b, nil
 }
 
 // checkHeader checks that the answer is for the requested version and range.

@@ -107,18 +107,6 @@ func defaultPort(scheme string) string {
 	return "443"
 }
 
-// Signed reports whether the URL seems to be valid for a short time only, by the names that storage servers
-// use for that in its query.
-func (r Request) Signed() bool {
-	for name := range r.URL.Query() {
-		name = strings.ToLower(name)
-		if strings.Contains(name, "signature") || strings.Contains(name, "expires") || name == "sig" {
-			return true
-		}
-	}
-	return false
-}
-
 // filters reports whether a query parameter does not change which file the URL means.
 func (r Request) filters(name string) bool {
 	return slices.ContainsFunc(r.Filter, func(f string) bool { return strings.TrimSpace(f) == name })

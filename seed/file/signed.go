@@ -1,0 +1,36 @@
+package file
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Signed reports whether the URL seems to be valid for a short time only, by the names that storage servers
+// use for that in its query.
+func (r Request) Signed() bool {
+	for name := range r.URL.Query() {
+		name = strings.ToLower(name)
+		if strings.Contains(name, "signature") || strings.Contains(name, "expires") || name == "sig" {
+			return true
+		}
+	}
+	return false
+}
+
+// Expires returns when a signed URL stops being valid. ok is false unless its query says so in the
+// way of S3, CloudFront, Google Cloud Storage or Azure.
+func (r Request) Expires() (at time.Time, ok bool) {
+	q := r.URL.Query()
+	for _, prefix := range []string{"X-Amz-", "X-Goog-"} {
+		if signed, err := time.Parse("20060102T150405Z", q.Get(prefix+"Date")); err == nil {
+			seconds, err := strconv.ParseInt(q.Get(prefix+"Expires"), 10, 32)
+			return signed.Add(time.Duration(seconds) * time.Second), err == nil
+		}
+	}
+	if unix, err := strconv.ParseInt(q.Get("Expires"), 10, 64); err == nil {
+		return time.Unix(unix, 0), true
+	}
+	at, err := time.Parse(time.RFC3339, q.Get("se"))
+	return at, err == nil
+}
