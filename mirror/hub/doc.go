@@ -16,6 +16,7 @@
 //
 //	Match             address.go   tells requests for the hub from others on the port
 //	ServeHTTP         hub.go       chooses by the path (parsePath, path.go)
+//	postpone          drain.go     while the node stops: makes a client wait with its next file
 //	serveFile         file.go      sends a file
 //	  find                         what is known about it, or else the hub's answer about this one file
 //	    askVisibility access.go    after an open file: are all files of the repository public?

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -73,6 +74,7 @@ type Hub struct {
 	saved     *lru.Cache[revisionKey, listState] // what the resolver has stored of each commit
 	layers    *lru.Cache[layerKey, locatedLayer]
 	maxPlain  int64 // size from which on clients insist on the hub's own transfer
+	draining  atomic.Bool
 }
 
 // New returns a handler that serves the hub's files from the mesh, and makes the resolver know models.
@@ -110,6 +112,9 @@ const (
 func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.tellURL(w, r)
 	rt := parsePath(hubPath(r))
+	if h.postpone(w, r, rt) {
+		return
+	}
 	release, ok := h.requests.Try(rt.repository.path())
 	if !ok {
 		h.fail(w, r, gateway.ErrBusy)
@@ -159,6 +164,11 @@ func (h *Hub) fail(w http.ResponseWriter, r *http.Request, err error) {
 		status, text = problem.Status, problem.Err.Error()
 	}
 	o.Status, o.Problem = status, text
+	writeError(w, r, status, text)
+}
+
+// writeError responds with an error of this node.
+func writeError(w http.ResponseWriter, r *http.Request, status int, text string) {
 	w.Header().Set("X-Error-Message", text)
 	w.Header().Set("Cache-Control", "no-store")
 	http.Error(w, "meshd: "+text, repeatable(r, status))
