@@ -10,6 +10,7 @@ type Outcome struct {
 	Version string // :TAG, @DIGEST or @REVISION, if the request tells
 	Part    string // what was asked for, to recognise a second try
 	Content bool   // a layer or a file was asked for, not only a manifest
+	Size    int64  // of the whole part in bytes, also if a range was sent; 0 if unknown
 	Public  bool   // everybody may read the image
 	Status  int    // of the response if the request failed, else 0
 	Problem string // why it failed, in words for the client

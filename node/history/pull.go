@@ -44,6 +44,8 @@ type Pull struct {
 	Started time.Time        `json:"started"`
 	Seconds float64          `json:"seconds"`
 	BytesIn exchange.Sources `json:"bytes_in"` // what the client got, by where it came from
+	// Size is how many bytes of layers or files the client got. One that it got again counts once.
+	Size int64 `json:"size,omitempty"`
 	// SecondCopy says why this node has read bytes from the registry that may have left it before. Of
 	// several reasons it is the one for most bytes.
 	SecondCopy string `json:"second_copy,omitempty"`
@@ -124,6 +126,7 @@ type current struct {
 	problems map[string]problem
 	waits    map[exchange.Supplier]time.Duration
 	again    map[string]int64 // bytes of second copies, by reason
+	counted  map[string]int64 // bytes of each layer or file that are in Size
 }
 
 // end adds a request that has ended to the pull.
@@ -145,6 +148,7 @@ func (c *current) end(o *outcome.Outcome, d *exchange.Delivery, began, now time.
 	}
 	c.waits[exchange.Supplier{Source: "origin"}] += opened.Sub(began) // the registry was asked until then
 	for s, n := range from {
+		c.addSize(o, n.Bytes)
 		c.addSecondCopy(s.SecondCopy, n.Bytes)
 		s.SecondCopy = ""
 		c.waits[s] += n.Waited
