@@ -99,7 +99,7 @@ func (h *Hub) explain(r *http.Request, rt route, err error) error {
 	case !errors.As(err, &problem):
 	case problem.Origin != nil:
 		return &answer{status: problem.Origin.Status, header: kept(problem.Origin.Header)}
-	case problem.Code == gateway.Throttled, problem.Code == gateway.BadRequest, problem.Code == gateway.Changed:
+	case problem.Code == gateway.Throttled, problem.Code == gateway.BadRequest, problem.Status == http.StatusPreconditionFailed:
 		return err // this node is busy, or the client's own conditions do not hold
 	}
 	log.Warnw("the mesh did not deliver a file, asking the hub", "ref", rt.String(), "path", rt.path, "err", err)
