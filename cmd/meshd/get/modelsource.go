@@ -30,7 +30,7 @@ type modelSource struct {
 	dog  *watchdog
 	note func(string)
 
-	hub      atomic.Value // URL, a string
+	hub      atomic.Value // URL, a string; "" if the node has responded without naming its hub
 	nodeGone bool         // the node did not respond to the last request
 	lastRead filePosition // where the node's last response began
 }
@@ -67,8 +67,8 @@ func (s *modelSource) list(ctx context.Context, repository, revision, auth strin
 			stop()
 			s.setNodeGone(err != nil && ctx.Err() == nil && hub.StatusOf(err) == 0)
 		}
-		if s.node == "" || s.nodeGone {
-			ask(ctx, s.hub.Load().(string), s.Client)
+		if at := s.hub.Load().(string); at != "" && (s.node == "" || s.nodeGone) {
+			ask(ctx, at, s.Client)
 		}
 		wait, again := hub.TryAgain(err)
 		if s.nodeGone && err != nil && hub.StatusOf(err) == 0 {
@@ -82,12 +82,12 @@ func (s *modelSource) list(ctx context.Context, repository, revision, auth strin
 }
 
 // RoundTrip sends a request to the node and learns which hub the node uses. The user's token is for
-// that hub, and must not go to another if the node stops.
+// that hub, and must not go to another if the node stops. Older nodes do not name their hub.
 func (s *modelSource) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set(hub.URLHeader, "1")
 	resp, err := s.Client.RoundTrip(r)
-	if err == nil && resp.Header.Get(hub.URLHeader) != "" {
+	if err == nil {
 		s.hub.Store(resp.Header.Get(hub.URLHeader))
 	}
 	return resp, err
@@ -95,6 +95,10 @@ func (s *modelSource) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // Open implements Source.
 func (s *modelSource) Open(ctx context.Context, f File, off int64, tag string) (*Answer, error) {
+	at := s.hub.Load().(string)
+	if at == "" {
+		return s.openAtNode(ctx, f, off, tag)
+	}
 	// If the node's last response broke off before its first byte, the hub gets this attempt.
 	stuck := s.lastRead == filePosition{f.URL, off}
 	s.lastRead = filePosition{}
@@ -107,7 +111,7 @@ func (s *modelSource) Open(ctx context.Context, f File, off int64, tag string) (
 			return a, err
 		}
 	}
-	f.URL = s.hub.Load().(string) + f.URL
+	f.URL = at + f.URL
 	return s.Direct.Open(ctx, f, off, tag)
 }
 
@@ -123,7 +127,7 @@ func (s *modelSource) openAtNode(ctx context.Context, f File, off int64, tag str
 }
 
 func (s *modelSource) setNodeGone(gone bool) {
-	if gone && !s.nodeGone {
+	if gone && !s.nodeGone && s.hub.Load() != "" {
 		s.note("from the hub: the node does not answer")
 	}
 	s.nodeGone = gone

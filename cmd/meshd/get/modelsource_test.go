@@ -69,3 +69,24 @@ func TestModelOutlivesNode(t *testing.T) {
 		})
 	}
 }
+
+func TestTokenStaysWithNodeThatNamesNoHub(t *testing.T) {
+	m := newTestModel(t, "a.bin=0123456789")
+	at, err := url.Parse(m.server.URL)
+	must(t, err)
+	node := httptest.NewServer(http.StripPrefix(hub.Prefix, httputil.NewSingleHostReverseProxy(at)))
+	defer node.Close()
+	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("a request went to a hub that the node does not use")
+	}))
+	defer other.Close()
+	m.Node, m.hub = node.Listener.Addr().String(), other.URL
+	s := m.newSource()
+	if _, _, err := s.list(t.Context(), "models/org/missing", "main", "Bearer secret"); err == nil {
+		t.Fatal("a missing repository was listed")
+	}
+	node.Close()
+	if _, err := s.Open(t.Context(), File{URL: "/org/missing/resolve/main/a.bin"}, 0, ""); !noResponse(err) {
+		t.Errorf("a file without the node: %v", err)
+	}
+}
