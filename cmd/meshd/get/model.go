@@ -1,17 +1,21 @@
 package get
 
 import (
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/time/rate"
 
+	"github.com/meshd-project/meshd/internal/atomicfile"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/seed/file"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -144,12 +148,45 @@ func (m *Model) getFile(ctx context.Context, r revision, f hub.Listed, target st
 		return nil
 	}
 	at := "/" + strings.TrimPrefix(r.repository, "models/") + "/resolve/" + r.commit + "/" + (&url.URL{Path: f.Path}).EscapedPath()
+	progress := m.Progress(filepath.Join(m.Target, f.Path))
 	j := &Job{
 		File: File{URL: at, Header: m.header(), version: f.SHA256}, Sources: []Source{r.source}, Target: target,
-		Limit: m.Limit, Progress: m.Progress(filepath.Join(m.Target, f.Path)), Note: m.Note,
+		Limit: m.Limit, Progress: withoutDone{progress}, Note: m.Note,
 	}
 	if f.SHA256 != "" {
 		j.Digest = "sha256:" + f.SHA256
 	}
-	return j.Run(ctx)
+	err := j.Run(ctx)
+	if err == nil && f.SHA256 == "" {
+		err = withExitCode(ctx, verifySmall(ctx, f, target))
+	}
+	progress.Done(err)
+	return err
+}
+
+// verifySmall checks a file that has only a name in git, and deletes it if it is wrong. A hub may
+// compress such a file without being asked, so verifySmall unpacks gzip.
+func verifySmall(ctx context.Context, f hub.Listed, path string) error {
+	if isAt(ctx, f, path) {
+		return nil
+	}
+	if data, err := gunzip(path, f.Size+1); err == nil && hub.GitName(data) == f.Git {
+		return atomicfile.Write(path, data, 0o644)
+	}
+	_ = os.Remove(path)
+	return &Error{Code: ExitDigest, Err: fmt.Errorf("digest mismatch: want git object %s of %d bytes", f.Git, f.Size)}
+}
+
+// gunzip returns up to limit bytes of the content of a gzip file.
+func gunzip(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	r, err := gzip.NewReader(f)
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.LimitReader(r, limit))
 }

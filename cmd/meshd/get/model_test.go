@@ -2,12 +2,14 @@ package get
 
 import (
 	"bytes"
+	"compress/gzip"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 	"github.com/meshd-project/meshd/seed/file"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -59,6 +61,23 @@ func TestGetModel(t *testing.T) {
 			if sent := h.Sent(want); sent != int64(len(want)) {
 				t.Errorf("%s: the hub sent %d of %d bytes", name, sent, len(want))
 			}
+		}
+	}
+}
+
+func TestSmallFileIsVerified(t *testing.T) {
+	pack := func(s string) string {
+		var b bytes.Buffer
+		w := gzip.NewWriter(&b)
+		_, _ = io.WriteString(w, s)
+		must(t, w.Close())
+		return b.String()
+	}
+	f, at := hub.Listed{Size: 2, Git: hub.GitName([]byte("{}"))}, filepath.Join(t.TempDir(), "f")
+	for sent, right := range map[string]bool{"{}": true, pack("{}"): true, "[]": false, pack("{}x"): false} {
+		must(t, os.WriteFile(at, []byte(sent), 0o644))
+		if err := verifySmall(t.Context(), f, at); (err == nil) != right || isAt(t.Context(), f, at) != right {
+			t.Errorf("%q: %v", sent, err)
 		}
 	}
 }

@@ -51,6 +51,11 @@ func (*silent) Start(string, int64, int64) {}
 func (*silent) Add(int)                    {}
 func (*silent) Done(error)                 {}
 
+// withoutDone is the Progress of a Job whose caller reports the end itself.
+type withoutDone struct{ Progress }
+
+func (withoutDone) Done(error) {}
+
 // bar draws a progress bar on a terminal.
 type bar struct {
 	name string
