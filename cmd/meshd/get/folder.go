@@ -52,7 +52,7 @@ func readFolder(dir, repository string) *folder {
 
 func (d *folder) path(name string) string { return filepath.Join(d.dir, name) }
 
-// remember adds f, whose verified content is at the path at, to the record.
+// remember records f with the modification time of the file at, which the caller has verified.
 func (d *folder) remember(f hub.Listed, at string) {
 	if info, err := os.Stat(at); err == nil {
 		d.record[f.Path] = recorded{d.repository, f.SHA256, f.Git, f.Size, info.ModTime().UnixNano()}

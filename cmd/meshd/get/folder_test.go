@@ -146,9 +146,10 @@ func TestUpdateOfModel(t *testing.T) {
 		}, two, ""},
 		{"after a failure between two renames", func(m *testModel) {
 			m.write("z.bin/x=mine")
-			if err := m.Run(m.t.Context()); code(err) != ExitDisk || exists(m.Target+configFile) || !exists(m.Target+"z.bin/x") {
-				m.t.Errorf("the target looks like a model, or the user's file is gone: %v", err)
+			if err := m.Run(m.t.Context()); code(err) != ExitDisk {
+				m.t.Error(err)
 			}
+			m.expect(one + " z.bin/x=mine")
 			must(m.t, os.RemoveAll(m.Target+"z.bin"))
 		}, two, ""},
 	} {
@@ -174,4 +175,15 @@ func TestCompleteModelNeedsNoStage(t *testing.T) {
 	if err := m.Run(t.Context()); code(err) != ExitDisk {
 		t.Error(err)
 	}
+}
+
+func TestFailedUpdateKeepsOldModel(t *testing.T) {
+	m := newTestModel(t, "config.json=1 x/a=a1 z=z1")
+	must(t, m.Run(t.Context()))
+	m.write("onnx=mine")
+	m.push("config.json=2 onnx/a=a2 x=x2 z/y/x=z2")
+	if err := m.Run(t.Context()); code(err) != ExitDisk {
+		t.Error(err)
+	}
+	m.expect("config.json=1 onnx=mine x/a=a1 z=z1")
 }

@@ -38,13 +38,17 @@ func (d *folder) install(s *stage, staged, present []hub.Listed, stale []string)
 	if !exists(d.dir) && len(present) == 0 {
 		return d.create(s, staged)
 	}
-	if i := slices.IndexFunc(present, isConfig); i >= 0 {
-		if err := move(d.path(configFile), s.path(present[i])); err != nil {
-			return err
-		}
+	var done renames
+	// An up-to-date configFile leaves too, if it can. It may be a mount point.
+	if i := slices.IndexFunc(present, isConfig); i >= 0 && done.rename(d.path(configFile), s.path(present[i])) == nil {
 		staged = append(staged, present[i])
 	}
-	return d.update(s, staged, stale)
+	if err := d.update(s, staged, stale, &done); err != nil {
+		return errors.Join(err, done.undo())
+	}
+	done.deleteOld()
+	_ = d.writeRecord(d.dir) // the model is complete, even if the record belongs to another user
+	return nil
 }
 
 func isConfig(f hub.Listed) bool { return f.Path == configFile }
@@ -65,7 +69,7 @@ func (d *folder) create(s *stage, staged []hub.Listed) error {
 // update changes an existing folder, which takes several renames. All old files leave before a new
 // one arrives, and configFile is the first to leave and the last to arrive. A process that is killed
 // in between thus leaves neither a mix of revisions nor something that looks like a model.
-func (d *folder) update(s *stage, staged []hub.Listed, stale []string) error {
+func (d *folder) update(s *stage, staged []hub.Listed, stale []string, done *renames) error {
 	if i := slices.IndexFunc(staged, isConfig); i >= 0 {
 		staged[0], staged[i] = staged[i], staged[0]
 	}
@@ -74,7 +78,7 @@ func (d *folder) update(s *stage, staged []hub.Listed, stale []string) error {
 		old = append(old, f.Path)
 	}
 	for i, name := range append(old, stale...) {
-		if err := discard(d.path(name), filepath.Join(s.tmp(), strconv.Itoa(i))); err != nil {
+		if err := done.discard(d.path(name), filepath.Join(s.tmp(), strconv.Itoa(i))); err != nil {
 			return err
 		}
 	}
@@ -83,24 +87,68 @@ func (d *folder) update(s *stage, staged []hub.Listed, stale []string) error {
 			dir = path.Dir(dir)
 		}
 	}
-	if err := d.writeRecord(d.dir); err != nil {
-		return err
-	}
 	for _, f := range slices.Backward(staged) {
 		if err := move(s.path(f), d.path(f.Path)); err != nil {
+			return err
+		}
+		*done = append(*done, renamed{s.path(f), d.path(f.Path)})
+	}
+	return nil
+}
+
+// oldSuffix ends the name of a replaced file that cannot move to the stage's file system.
+const oldSuffix = ".meshd-old"
+
+// renames lists the steps of an update, so that they can be undone.
+type renames []renamed
+
+type renamed struct{ from, to string }
+
+func (r *renames) rename(from, to string) error {
+	err := os.Rename(from, to)
+	if err == nil {
+		*r = append(*r, renamed{from, to})
+	}
+	return err
+}
+
+// discard renames a file to trash, or else within its directory. It ignores directories.
+func (r *renames) discard(file, trash string) error {
+	if info, err := os.Lstat(file); err != nil || info.IsDir() || r.rename(file, trash) == nil {
+		return nil
+	}
+	return r.rename(file, file+oldSuffix)
+}
+
+// deleteOld deletes the discarded files that are outside the stage.
+func (r *renames) deleteOld() {
+	for _, step := range *r {
+		if step.to == step.from+oldSuffix {
+			_ = os.Remove(step.to)
+		}
+	}
+}
+
+// undo moves all files back. It stops at an error, so that an incomplete model has no configFile.
+func (r *renames) undo() error {
+	for _, step := range slices.Backward(*r) {
+		removeEmptyTree(step.from) // the update may have replaced the file with a directory
+		if err := move(step.to, step.from); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// discard takes a file away, but never a directory. It renames the file to trash if it can, because
-// deleting a large file takes long.
-func discard(file, trash string) error {
-	if info, err := os.Lstat(file); err != nil || info.IsDir() || os.Rename(file, trash) == nil {
-		return nil
+// removeEmptyTree removes a directory that contains only directories.
+func removeEmptyTree(dir string) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if e.IsDir() {
+			removeEmptyTree(filepath.Join(dir, e.Name()))
+		}
 	}
-	return os.Remove(file)
+	_ = syscall.Rmdir(dir)
 }
 
 // move renames a file and creates the directories for it. Between file systems it copies the file.

@@ -18,7 +18,7 @@ import (
 //
 //	lock    the file that this process has locked
 //	files/  complete files and parts, each named by a hash of its path and digest
-//	tmp/    what folder.install needs for a moment
+//	tmp/    during folder.install, the new folder or the old files of an existing one
 type stage struct {
 	dir  string
 	lock *os.File
