@@ -20,6 +20,7 @@
 //	modelsource.go  sends each request to the node, or else to the node's hub
 //	stage.go        keeps new files out of sight until all are complete
 //	folder.go       records which files came from the hub, and finds those of other revisions
+//	room.go         checks that the new files fit on the disk
 //	install.go      moves the files from the stage to the directory
 //
 // # Images

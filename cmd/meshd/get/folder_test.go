@@ -187,3 +187,21 @@ func TestFailedUpdateKeepsOldModel(t *testing.T) {
 	}
 	m.expect("config.json=1 onnx=mine x/a=a1 z=z1")
 }
+
+func TestUpdateOnFullDisk(t *testing.T) {
+	const one, two = "a.bin=a1 config.json=1 old.bin=o1", "a.bin=a2 config.json=1 z.bin=z2"
+	m := newTestModel(t, one)
+	must(t, m.Run(t.Context()))
+	m.free = func() int64 { return 0 }
+	m.push(two + " more.bin=m2")
+	if err := m.Run(t.Context()); code(err) != ExitDisk {
+		t.Error(err)
+	}
+	m.expect(one)
+	m.push(two)
+	m.interruptAt("z.bin")
+	m.expect("")
+	m.free = nil
+	must(t, m.Run(t.Context()))
+	m.expect(two)
+}

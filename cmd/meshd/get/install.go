@@ -53,6 +53,18 @@ func (d *folder) install(s *stage, staged, present []hub.Listed, stale []string)
 
 func isConfig(f hub.Listed) bool { return f.Path == configFile }
 
+// replaced returns the paths that an update clears, with configFile first.
+func replaced(files []hub.Listed, stale []string) []string {
+	names := slices.Clone(stale)
+	for _, f := range files {
+		names = append(names, f.Path)
+	}
+	if i := slices.Index(names, configFile); i >= 0 {
+		names[0], names[i] = names[i], names[0]
+	}
+	return names
+}
+
 // create makes a new folder appear in one step.
 func (d *folder) create(s *stage, staged []hub.Listed) error {
 	if err := d.writeRecord(s.tmp()); err != nil {
@@ -73,11 +85,7 @@ func (d *folder) update(s *stage, staged []hub.Listed, stale []string, done *ren
 	if i := slices.IndexFunc(staged, isConfig); i >= 0 {
 		staged[0], staged[i] = staged[i], staged[0]
 	}
-	var old []string
-	for _, f := range staged {
-		old = append(old, f.Path)
-	}
-	for i, name := range append(old, stale...) {
+	for i, name := range replaced(staged, stale) {
 		if err := done.discard(d.path(name), filepath.Join(s.tmp(), strconv.Itoa(i))); err != nil {
 			return err
 		}

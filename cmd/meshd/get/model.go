@@ -34,7 +34,9 @@ type Model struct {
 	Progress func(name string) Progress
 	Note     func(s string)
 
-	hub string // for tests
+	// For tests.
+	hub  string
+	free func() int64
 }
 
 // Run downloads the files that the target lacks, one after the other, and moves them there when all
@@ -100,23 +102,42 @@ func (m *Model) fill(ctx context.Context, r revision, d *folder, s *stage, waite
 	if err := s.keepOnly(r.all); err != nil {
 		return err
 	}
-	var staged, present []hub.Listed
+	var missing, present []hub.Listed
 	for _, f := range r.wanted {
 		dropPart(d.path(f.Path)) // older releases download into the folder itself
 		if waited && d.untouched(f) || isAt(ctx, f, d.path(f.Path)) {
 			present = append(present, f)
-			continue
+		} else {
+			missing = append(missing, f)
 		}
+	}
+	stale, doubtful := d.leftovers(ctx, r.all, m.Files.Match)
+	tight, err := m.checkRoom(d, s, missing, stale)
+	if err != nil {
+		return err
+	}
+	if tight {
+		if err := r.source.probe(ctx, m.request(r, missing[0])); err != nil {
+			return err
+		}
+		m.Note("no room for both revisions: deleting the old files first; the model is incomplete until the download ends")
+		if i := slices.IndexFunc(present, isConfig); i >= 0 && os.Rename(d.path(configFile), s.path(present[i])) == nil {
+			missing = append(missing, present[i])
+			present = slices.Delete(present, i, i+1)
+		}
+		if err := d.deleteFiles(replaced(missing, stale)); err != nil {
+			return err
+		}
+	}
+	for _, f := range missing {
 		if err := m.getFile(ctx, r, f, s.path(f)); err != nil {
 			return fmt.Errorf("%s: %w", f.Path, err)
 		}
-		staged = append(staged, f)
 	}
-	stale, doubtful := d.leftovers(ctx, r.all, m.Files.Match)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := d.install(s, staged, present, stale); err != nil {
+	if err := d.install(s, missing, present, stale); err != nil {
 		return err
 	}
 	m.noteFiles("deleted files of another revision", stale)
@@ -142,15 +163,20 @@ func (m *Model) header() http.Header {
 	return h
 }
 
+// request returns what a modelSource needs to find f.
+func (m *Model) request(r revision, f hub.Listed) File {
+	at := "/" + strings.TrimPrefix(r.repository, "models/") + "/resolve/" + r.commit + "/" + (&url.URL{Path: f.Path}).EscapedPath()
+	return File{URL: at, Header: m.header(), version: f.SHA256}
+}
+
 // getFile downloads one file, unless it is there already.
 func (m *Model) getFile(ctx context.Context, r revision, f hub.Listed, target string) error {
 	if isAt(ctx, f, target) {
 		return nil
 	}
-	at := "/" + strings.TrimPrefix(r.repository, "models/") + "/resolve/" + r.commit + "/" + (&url.URL{Path: f.Path}).EscapedPath()
 	progress := m.Progress(filepath.Join(m.Target, f.Path))
 	j := &Job{
-		File: File{URL: at, Header: m.header(), version: f.SHA256}, Sources: []Source{r.source}, Target: target,
+		File: m.request(r, f), Sources: []Source{r.source}, Target: target,
 		Limit: m.Limit, Progress: withoutDone{progress}, Note: m.Note,
 	}
 	if f.SHA256 != "" {

@@ -115,6 +115,16 @@ func (s *modelSource) Open(ctx context.Context, f File, off int64, tag string) (
 	return s.Direct.Open(ctx, f, off, tag)
 }
 
+// probe returns an error if f cannot be read. The hub lists a gated model even without a token.
+func (s *modelSource) probe(ctx context.Context, f File) error {
+	a, err := s.Open(ctx, f, 0, "")
+	if err != nil {
+		return err
+	}
+	s.lastRead = filePosition{}
+	return a.Body.Close()
+}
+
 // openAtNode requests a file from the node. If the node has just gone, it gets time to restart.
 func (s *modelSource) openAtNode(ctx context.Context, f File, off int64, tag string) (*Answer, error) {
 	f.URL = s.node + f.URL
