@@ -11,7 +11,8 @@
 // the end it checks length and digest and renames the file.
 //
 // A download reads, writes and hashes in parallel (copy.go). If the node hangs, a watchdog ends the
-// request (watchdog.go), and the next source takes over as it does if the node dies.
+// request (watchdog.go), and the next source takes over as it does if the node dies. If no other
+// source can continue, the download waits for the node.
 //
 // # Models
 //

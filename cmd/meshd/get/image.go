@@ -55,15 +55,30 @@ func (m *Image) run(ctx context.Context) error {
 	if err := checkTarget(m.Target); err != nil {
 		return err
 	}
-	if m.Mirror != "" {
-		if err := m.pullFromNode(ctx, ref); !errors.Is(err, ErrUnavailable) || ctx.Err() != nil {
-			return err
-		}
-		if m.Note != nil {
-			m.Note(fmt.Sprintf("using the registry: no node answers at %s", m.Mirror))
-		}
+	if m.Mirror == "" {
+		return m.pull(ctx, ref, ref, m.Progress.Add)
 	}
-	return m.pull(ctx, ref, ref, m.Progress.Add)
+	nodeErr := m.pullFromNode(ctx, ref)
+	if !errors.Is(nodeErr, ErrUnavailable) || ctx.Err() != nil {
+		return nodeErr
+	}
+	m.note("using the registry: no node answers at " + m.Mirror)
+	err = withExitCode(ctx, m.pull(ctx, ref, ref, m.Progress.Add))
+	if !errors.Is(nodeErr, errNodeHangs) || !needsNode(err) {
+		return err
+	}
+	m.note(awaitNode(err).Error())
+	from, err := cli.ThroughMirror(m.Mirror, ref)
+	if err != nil {
+		return err
+	}
+	return m.pull(ctx, ref, from, m.Progress.Add)
+}
+
+func (m *Image) note(s string) {
+	if m.Note != nil {
+		m.Note(s)
+	}
 }
 
 // pull downloads the image ref under the name from, and reports the bytes of blobs to count.
@@ -89,7 +104,7 @@ func (m *Image) pull(ctx context.Context, ref, from name.Reference, count func(i
 }
 
 // pullFromNode pulls the image through the node's mirror. It returns ErrUnavailable if no node
-// runs, or if the node stops or hangs during the pull.
+// runs, or if the node stops or hangs during the pull. A hang also matches errNodeHangs.
 func (m *Image) pullFromNode(ctx context.Context, ref name.Reference) error {
 	if _, err := url.Parse("http://" + m.Mirror); err != nil {
 		return &Error{Code: 2, Err: errors.New("--mirror-addr is not HOST:PORT")}
@@ -98,7 +113,7 @@ func (m *Image) pullFromNode(ctx context.Context, ref name.Reference) error {
 	ctx, stop := dog.guard(ctx)
 	defer stop()
 	if dog.ping(ctx) != nil {
-		return ErrUnavailable
+		return errors.Join(ErrUnavailable, context.Cause(ctx))
 	}
 	from, err := cli.ThroughMirror(m.Mirror, ref)
 	if err != nil {
@@ -109,7 +124,7 @@ func (m *Image) pullFromNode(ctx context.Context, ref name.Reference) error {
 		m.Progress.Add(n)
 	})
 	if err != nil && (errors.Is(err, io.ErrUnexpectedEOF) || dog.ping(ctx) != nil) {
-		return ErrUnavailable
+		return errors.Join(ErrUnavailable, context.Cause(ctx))
 	}
 	return err
 }

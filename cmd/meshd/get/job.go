@@ -168,6 +168,7 @@ func (j *Job) writeDevice(ctx context.Context, path string) (err error) {
 // download writes the whole file to a sink. It repeats failed attempts and continues where they
 // ended.
 func (j *Job) download(ctx context.Context, s sink) error {
+	_, j.File.piped = s.(*pipe)
 	var h hash.Hash
 	failures, versions := 0, 0
 	if name, _, ok := strings.Cut(j.Digest, ":"); ok {
@@ -187,7 +188,7 @@ func (j *Job) download(ctx context.Context, s sink) error {
 		if err == nil {
 			return j.verify(h)
 		}
-		if now, _ := s.position(); now != before {
+		if now, _ := s.position(); now != before || errors.Is(err, errAwaitNode) {
 			failures = 0
 		}
 		var e *Error
@@ -209,6 +210,9 @@ func (j *Job) download(ctx context.Context, s sink) error {
 func (j *Job) attempt(ctx context.Context, s sink, h hash.Hash) (restarted bool, err error) {
 	off, tag := s.position()
 	src, a, note, err := j.open(ctx, off, tag)
+	if errors.Is(err, errAwaitNode) {
+		note = errAwaitNode.Error()
+	}
 	if note != "" {
 		j.note(note)
 	}
@@ -245,12 +249,17 @@ func (j *Job) open(ctx context.Context, off int64, tag string) (src Source, a *A
 	f := j.File
 	f.Waiting = w.setNode
 	var reasons []string
+	hangs := false
 	for i, src := range j.Sources {
 		w.setSource(src)
 		a, err := src.Open(ctx, f, off, tag)
 		if errors.Is(err, ErrUnavailable) && ctx.Err() == nil {
 			reasons = append(reasons, fmt.Sprintf("%s: %v", src, err))
+			hangs = hangs || errors.Is(err, errNodeHangs)
 			continue
+		}
+		if hangs {
+			err = awaitNode(err)
 		}
 		if len(reasons) > 0 {
 			note = fmt.Sprintf("from %s (%s)", src, strings.Join(reasons, "; "))
@@ -262,6 +271,9 @@ func (j *Job) open(ctx context.Context, off int64, tag string) (src Source, a *A
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, nil, "", err
+	}
+	if hangs {
+		return nil, nil, "", awaitNode(nodeLost(errNodeHangs))
 	}
 	return nil, nil, "", &Error{Code: ExitDenied, Err: errors.New(strings.Join(reasons, "; "))}
 }

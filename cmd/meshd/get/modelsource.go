@@ -102,6 +102,7 @@ func (s *modelSource) Open(ctx context.Context, f File, off int64, tag string) (
 	// If the node's last response broke off before its first byte, the hub gets this attempt.
 	stuck := s.lastRead == filePosition{f.URL, off}
 	s.lastRead = filePosition{}
+	hangs := false
 	if s.node != "" && !stuck {
 		a, err := s.openAtNode(ctx, f, off, tag)
 		if err == nil {
@@ -110,9 +111,14 @@ func (s *modelSource) Open(ctx context.Context, f File, off int64, tag string) (
 		if s.setNodeGone(noResponse(err) && ctx.Err() == nil); !s.nodeGone {
 			return a, err
 		}
+		hangs = errors.Is(err, errNodeHangs)
 	}
 	f.URL = at + f.URL
-	return s.Direct.Open(ctx, f, off, tag)
+	a, err := s.Direct.Open(ctx, f, off, tag)
+	if hangs {
+		err = awaitNode(err)
+	}
+	return a, err
 }
 
 // probe returns an error if f cannot be read. The hub lists a gated model even without a token.

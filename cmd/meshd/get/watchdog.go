@@ -19,7 +19,10 @@ const (
 	recheckTimeout = 200 * time.Millisecond // for a node that was found hanging
 )
 
-var errNodeHangs = errors.New("node stopped responding")
+var (
+	errNodeHangs = errors.New("node stopped responding")
+	errAwaitNode = errors.New("waiting for the node, which stopped responding: no other source has worked")
+)
 
 // A Ping sends the node a request to which it responds at once.
 type Ping func(context.Context) error
@@ -43,6 +46,7 @@ func PingMirror(addr string) Ping {
 type watchdog struct {
 	ping     Ping
 	received atomic.Bool               // bytes have arrived since the last check
+	paused   atomic.Bool               // the current response must not be ended
 	hungAt   atomic.Pointer[time.Time] // when the last ping timed out; nil if it did not
 }
 
@@ -55,7 +59,7 @@ func (w *watchdog) guard(ctx context.Context) (_ context.Context, stop func()) {
 	}
 	go func() {
 		for sleep.For(ctx, pingEvery) {
-			if !w.received.Swap(false) && w.hangs(ctx, pingTimeout) {
+			if !w.received.Swap(false) && w.hangs(ctx, pingTimeout) && !w.paused.Load() {
 				cancel(errNodeHangs)
 			}
 		}
@@ -77,6 +81,23 @@ func (w *watchdog) hangs(ctx context.Context, timeout time.Duration) bool {
 	return true
 }
 
+// needsNode reports whether the node might succeed where another source has failed with err, as it
+// does on a host without egress.
+func needsNode(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && e.Code == 1
+}
+
+// awaitNode converts the error of a source that stood in for a hanging node. If the download needs
+// the node, the result makes a Job try again for as long as the node hangs.
+func awaitNode(err error) error {
+	var e *Error
+	if !needsNode(err) || !errors.As(err, &e) {
+		return err
+	}
+	return &Error{Code: 1, Err: fmt.Errorf("%w: %w", errAwaitNode, err), retryAfter: max(e.retryAfter, pingEvery)}
+}
+
 // Watch returns a Source that reads from node, and is unavailable while the node hangs.
 func Watch(node Source, ping Ping) Source { return watched{node, &watchdog{ping: ping}} }
 
@@ -87,6 +108,10 @@ type watched struct {
 
 // Open implements Source.
 func (w watched) Open(ctx context.Context, f File, off int64, tag string) (*Answer, error) {
+	if f.piped && off > 0 {
+		return w.Source.Open(ctx, f, off, tag)
+	}
+	w.dog.paused.Store(false)
 	ctx, stop := w.dog.guard(ctx)
 	a, err := w.Source.Open(ctx, f, off, tag)
 	if err != nil {
@@ -96,6 +121,7 @@ func (w watched) Open(ctx context.Context, f File, off int64, tag string) (*Answ
 		}
 		return nil, err
 	}
+	w.dog.paused.Store(f.piped)
 	a.Body = watchedBody{a.Body, w.dog, ctx, stop}
 	return a, nil
 }

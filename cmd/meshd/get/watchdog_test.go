@@ -65,3 +65,49 @@ func TestHostWithoutEgressReturnsToRestartedNode(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// pausedNode is a Source that sends one byte at once, and the other when it wakes up.
+type pausedNode struct {
+	silentNode
+	wakes time.Time
+}
+
+func (p pausedNode) ping(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(time.Until(p.wakes)):
+	}
+	return ctx.Err()
+}
+
+func (p pausedNode) Open(ctx context.Context, _ File, _ int64, _ string) (*Answer, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	r, w := io.Pipe()
+	go func() {
+		_, _ = io.WriteString(w, "a")
+		err := p.ping(ctx)
+		if err == nil {
+			_, _ = io.WriteString(w, "b")
+		}
+		w.CloseWithError(err)
+	}()
+	return &Answer{Body: r, Size: 2}, nil
+}
+
+func TestPausedNodeIsAwaitedIfNoOtherSourceCanContinue(t *testing.T) {
+	for name, piped := range map[string]bool{"pipe": true, "no egress": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				j, server := newJob(t, fails(1, minRetryDelay))
+				if piped {
+					j.Target, j.Out, server.next[0] = "", io.Discard, gives([]byte("ab"), "v1", 0)
+				}
+				node := pausedNode{wakes: time.Now().Add(5 * time.Minute)}
+				j.Sources = []Source{Watch(node, node.ping), server}
+				must(t, j.Run(t.Context()))
+			})
+		})
+	}
+}
