@@ -169,7 +169,7 @@ func TestUpdateOfModel(t *testing.T) {
 
 func TestCompleteModelNeedsNoStage(t *testing.T) {
 	m := newTestModel(t, "a.bin=a1")
-	m.write("a.bin=a1 .cache=in-the-way")
+	m.write("a.bin=a1 " + ownDir + "/part/lock/x=in-the-way")
 	must(t, m.Run(t.Context()))
 	m.push("a.bin=a2")
 	if err := m.Run(t.Context()); code(err) != ExitDisk {
@@ -204,4 +204,29 @@ func TestUpdateOnFullDisk(t *testing.T) {
 	m.free = nil
 	must(t, m.Run(t.Context()))
 	m.expect(two)
+}
+
+func TestOtherRepositoryKeepsInterruptedDownload(t *testing.T) {
+	m := newTestModel(t, "a.bin=a1 z.bin=z1")
+	m.interruptAt("z.bin")
+	other := newTestModel(t, "")
+	other.Name, other.Target = "org/other", m.Target
+	other.server.Add("models/org/other", hubtest.Repository{})
+	other.push("b.bin=b1")
+	must(t, other.Run(t.Context()))
+	must(t, m.Run(t.Context()))
+	m.expect("a.bin=a1 b.bin=b1 z.bin=z1")
+	if m.server.Sent([]byte("a1")) != 2 {
+		t.Error("a file came twice")
+	}
+}
+
+func TestModelArrivesIfUsualStageIsTaken(t *testing.T) {
+	for _, taken := range []string{".cache", "../model" + partSuffix} {
+		m := newTestModel(t, "a.bin=a1")
+		m.write(taken + "=mine")
+		if err := m.Run(t.Context()); err != nil || !exists(m.Target+"a.bin") {
+			t.Errorf("%s: %v", taken, err)
+		}
+	}
 }

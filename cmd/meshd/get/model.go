@@ -59,7 +59,8 @@ func (m *Model) run(ctx context.Context) error {
 		return err
 	}
 	dir := filepath.Clean(m.Target)
-	s, waited, err := waitFor(ctx, openStage, dir, m.Note)
+	open := func(dir string) (*stage, error) { return openStage(dir, r.repository) }
+	s, waited, err := waitFor(ctx, open, dir, m.Note)
 	if err != nil {
 		lacks := func(f hub.Listed) bool { return ctx.Err() != nil || !isAt(ctx, f, filepath.Join(dir, f.Path)) }
 		if slices.ContainsFunc(r.wanted, lacks) {
