@@ -230,3 +230,16 @@ func TestModelArrivesIfUsualStageIsTaken(t *testing.T) {
 		}
 	}
 }
+
+func TestFileIsDoneOnlyWhenInPlace(t *testing.T) {
+	m := newTestModel(t, "a.bin=a1 z.bin=z1")
+	var events strings.Builder
+	m.Progress = func(name string) Progress { return NewProgress(&events, true, name) }
+	done := func() int { return strings.Count(events.String(), `"event":"done"`) }
+	m.interruptAt("z.bin")
+	early := done()
+	must(t, m.Run(t.Context()))
+	if early != 0 || done() != 2 {
+		t.Error(events.String())
+	}
+}

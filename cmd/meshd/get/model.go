@@ -130,15 +130,8 @@ func (m *Model) fill(ctx context.Context, r revision, d *folder, s *stage, waite
 			return err
 		}
 	}
-	for _, f := range missing {
-		if err := m.getFile(ctx, r, f, s.path(f)); err != nil {
-			return fmt.Errorf("%s: %w", f.Path, err)
-		}
-	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	if err := d.install(s, missing, present, stale); err != nil {
+	install := func() error { return d.install(s, missing, present, stale) }
+	if err := m.getFiles(ctx, r, s, missing, install); err != nil {
 		return err
 	}
 	m.noteFiles("deleted files of another revision", stale)
@@ -170,12 +163,39 @@ func (m *Model) request(r revision, f hub.Listed) File {
 	return File{URL: at, Header: m.header(), version: f.SHA256}
 }
 
+// getFiles downloads files to the stage and then calls install. The event "done" tells a program
+// that it can open the file, so it comes after install. A progress bar ends with its download.
+func (m *Model) getFiles(ctx context.Context, r revision, s *stage, files []hub.Listed, install func() error) (err error) {
+	var pending []Progress
+	defer func() {
+		for _, p := range pending {
+			p.Done(withExitCode(ctx, err))
+		}
+	}()
+	for _, f := range files {
+		p := m.Progress(filepath.Join(m.Target, f.Path))
+		err := m.getFile(ctx, r, f, s.path(f), p)
+		if _, events := p.(*eventLines); events && err == nil {
+			pending = append(pending, p)
+		} else {
+			p.Done(err)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.Path, err)
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return install()
+}
+
 // getFile downloads one file, unless it is there already.
-func (m *Model) getFile(ctx context.Context, r revision, f hub.Listed, target string) error {
+func (m *Model) getFile(ctx context.Context, r revision, f hub.Listed, target string, progress Progress) error {
 	if isAt(ctx, f, target) {
+		progress.Start("an earlier run", f.Size, f.Size)
 		return nil
 	}
-	progress := m.Progress(filepath.Join(m.Target, f.Path))
 	j := &Job{
 		File: m.request(r, f), Sources: []Source{r.source}, Target: target,
 		Limit: m.Limit, Progress: withoutDone{progress}, Note: m.Note,
@@ -187,7 +207,6 @@ func (m *Model) getFile(ctx context.Context, r revision, f hub.Listed, target st
 	if err == nil && f.SHA256 == "" {
 		err = withExitCode(ctx, verifySmall(ctx, f, target))
 	}
-	progress.Done(err)
 	return err
 }
 
