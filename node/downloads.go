@@ -7,39 +7,64 @@ import (
 	"time"
 )
 
-// downloadGap is how long a client may need between two requests of one download.
-const downloadGap = 250 * time.Millisecond
+const (
+	// downloadGap is how long a client may need between two requests of one download.
+	downloadGap = 250 * time.Millisecond
+	// maxGapWait is how long a stopping node waits for such a gap. Some clients never pause.
+	maxGapWait = 2 * time.Second
+)
 
 // downloads knows whether clients are getting models or files. It is safe for concurrent use.
 type downloads struct {
-	mu      sync.Mutex // guards all fields
-	active  int        // requests that are being served
-	changed time.Time  // when a request last began or ended
+	mu            sync.Mutex // guards all fields
+	stopping      bool
+	before, after activity // of the requests that began before the stop, and of later ones
 }
+
+// activity counts requests.
+type activity struct {
+	running int
+	ended   time.Time // when the last one ended
+}
+
+func (a *activity) within(d time.Duration) bool { return a.running > 0 || time.Since(a.ended) < d }
 
 // watch returns a handler whose requests count as downloads.
 func (d *downloads) watch(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		d.add(1)
-		defer d.add(-1)
+		defer d.end(d.begin())
 		next.ServeHTTP(w, r)
 	})
 }
 
-func (d *downloads) add(n int) {
+func (d *downloads) begin() *activity {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.active, d.changed = d.active+n, time.Now()
+	a := &d.before
+	if d.stopping {
+		a = &d.after
+	}
+	a.running++
+	return a
+}
+
+func (d *downloads) end(a *activity) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	a.running, a.ended = a.running-1, time.Now()
 }
 
 func (d *downloads) underWay() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.active > 0 || time.Since(d.changed) < downloadGap
+	return d.before.within(downloadGap) || d.before.within(maxGapWait) && d.after.within(downloadGap)
 }
 
-// finish waits until no request is being served or likely to follow, or until ctx ends.
+// finish waits for the requests that have begun, and briefly for those that follow, or until ctx ends.
 func (d *downloads) finish(ctx context.Context) {
+	d.mu.Lock()
+	d.stopping = true
+	d.mu.Unlock()
 	poll := time.NewTicker(downloadGap / 5)
 	defer poll.Stop()
 	for d.underWay() {
