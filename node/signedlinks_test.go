@@ -2,8 +2,10 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -34,7 +36,7 @@ func TestRangesOfSignedLinks(t *testing.T) {
 	}{
 		{"only the range is read", "/f", a, time.Hour, "sig,Expires", part, part, part},
 		{"another host", "/f", b, time.Hour, "sig,Expires", part, part, 0},
-		{"short-lived link, stored range", "/f", b, time.Second, "sig,Expires", part, 10, 0},
+		{"short-lived link, stored range", "/f", b, time.Second, "sig,Expires", part, 10, 10},
 		{"short-lived link, new range", "/f", a, time.Second, "sig,Expires", 5, 10, 10},
 		{"signature is part of the name", "/g", a, time.Hour, "", 5, 10, 10},
 		{"the mesh is refused", "/refused", a, time.Hour, "sig,Expires", part, part, part},
@@ -72,5 +74,34 @@ func TestSignedLinkLeavesNoResponseOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 		eventually(t, "the response to end after "+name, func() bool { return open.Load() == 0 })
+	}
+}
+
+func TestSignedRangeDoesNotWaitForWholeDownload(t *testing.T) {
+	const size = 8 << 20
+	s := newFileSite(t, size)
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	s.serveWith(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"v1"`)
+		if r.Header.Get("Range") != "" {
+			http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(s.data))
+			return
+		}
+		w.Header().Set("Content-Length", strconv.Itoa(size))
+		_, _ = w.Write(s.data[:size/2])
+		<-ctx.Done()
+	})
+	_, a, _ := startFileMesh(t, s, false)
+	link := s.URL + "/f?sig=1"
+	whole, err := http.Get(a.mirrorURL("/mesh/" + link))
+	if err != nil || whole.StatusCode != http.StatusOK {
+		t.Fatal(whole, err)
+	}
+	defer whole.Body.Close()
+	for range 2 { // the second request shows that the client reuses its link
+		if _, body, err := a.getFile(t, "GET", link, "Range", "bytes=-10"); err != nil || !bytes.Equal(body, s.data[size-10:]) {
+			t.Fatalf("%d bytes, %v", len(body), err)
+		}
 	}
 }

@@ -26,7 +26,8 @@ type Extent int
 // Extents of requests.
 const (
 	Whole      Extent = iota
-	Part              // a range
+	FirstPart         // a range from the first byte on
+	Part              // any other range
 	HeaderOnly        // a HEAD
 )
 

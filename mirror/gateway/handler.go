@@ -166,6 +166,8 @@ func extentOf(r *http.Request) Extent {
 		return HeaderOnly
 	case wanted == "", wanted == "bytes=0-":
 		return Whole
+	case strings.HasPrefix(wanted, "bytes=0-") && wanted != "bytes=0-0":
+		return FirstPart
 	}
 	return Part
 }

@@ -67,6 +67,7 @@ type Exchange interface {
 	Open(context.Context, exchange.Want) (*exchange.Handle, error)
 	OpenEither(context.Context, exchange.Want, digest.Digest) (*exchange.Handle, error)
 	Fetch(ctx context.Context, w exchange.Want, progress func(int64)) error
+	HasRoom([]exchange.Want) bool
 	Offered(context.Context, exchange.Want) bool
 	Pull(name digest.Digest) (exchange.Pull, bool)
 }
@@ -171,10 +172,13 @@ func (f *Files) Stat(ctx context.Context, a gateway.Request) (gateway.File, erro
 		r.Hosts, client = f.cfg.Gateway, f.gatewayClient
 	}
 	v := &fileVersion{files: f, source: source{client: client, request: r}}
+	// A URL without an expiry may be valid for one request only, and its first part may be all of it.
+	_, expires := r.Expires()
+	reusable := expires || len(r.Filter) > 0
 	switch {
 	case !r.Signed(), a.Extent == gateway.HeaderOnly:
 		v.info, err = client.Probe(ctx, r)
-	case a.Extent == gateway.Part:
+	case a.Extent == gateway.Part, a.Extent == gateway.FirstPart && reusable:
 		v.info, err = client.ProbeByte(ctx, r)
 	default:
 		v.info, v.source.early, err = openEarly(ctx, client, r)
@@ -408,11 +412,12 @@ func (s *sharedContent) WriteRange(ctx context.Context, w io.Writer, off, n int6
 	return nil
 }
 
-// writeRange writes a range from the mesh. If the cache has to give way to the client's own copy,
-// or the mesh has read with another client's expired URL, the origin sends the rest.
+// writeRange writes a range from the mesh. If the cache has no room for it, or the mesh has read
+// with another client's expired URL, the origin sends the rest.
 func (s *sharedContent) writeRange(ctx context.Context, w io.Writer, off, n int64) error {
 	err := s.Handle.WriteRange(ctx, w, off, n)
-	if !errors.Is(err, exchange.ErrGaveWay) && !(s.version.source.ranges && lacksValidURL(err)) {
+	noRoom := errors.Is(err, exchange.ErrGaveWay) || errors.Is(err, store.ErrNoSpace) && n >= 0 && n < s.Size()
+	if !noRoom && !(s.version.source.ranges && lacksValidURL(err)) {
 		return err
 	}
 	end := s.Size()

@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// rangeTimeout is how long a range of a signed URL waits for its first byte from the mesh. A node
-	// that reads the whole file in one response may take long to get that far.
+	// rangeTimeout is how long the mesh may take to open a range of a signed URL. A peer that reads
+	// the whole file in one response may take long to get that far.
 	rangeTimeout = 5 * time.Second
 	// bypassTime is how long the mesh reads no ranges of a file after it has failed to deliver one.
 	bypassTime = time.Minute
 	// assumedLifetime is how long a signed URL counts as valid if it does not tell.
-	assumedLifetime = 30 * time.Second
+	assumedLifetime = 15 * time.Second
 	// slowRate is the speed, in bytes a second, at which a range has to end before its URL expires.
 	slowRate = 1 << 20
 )
@@ -27,7 +27,14 @@ const (
 func (v *fileVersion) openSignedRange(ctx context.Context, off, n int64) (send.Content, error) {
 	f, w := v.files, v.want(off, n)
 	w.Sparse, w.NoSeeds = true, true // a seed would read the whole file
-	if !v.meshMayRead(n) && !f.mesh.Exchange.Offered(ctx, w) {
+	v.source.early.close()
+	v.source.early = nil
+	seen, _ := f.shareFrom.ContainsOrAdd(v.name, time.Time{})
+	// Without a filter or a digest, the signature is part of the file's name. If the client signs each
+	// range anew, nobody would ask for the pieces again. A repeated URL shows that it does not.
+	reusable := seen || len(v.source.request.Filter) > 0 || v.digest != ""
+	mayRead := reusable && v.lastsFor(n) && v.meshCanRead(w)
+	if !mayRead && !(v.lastsFor(0) && f.mesh.Exchange.Offered(ctx, w)) {
 		return v.openPassthrough(ctx)
 	}
 	v.source.ranges = true
@@ -45,23 +52,26 @@ func (v *fileVersion) openSignedRange(ctx context.Context, off, n int64) (send.C
 	return v.openPassthrough(ctx)
 }
 
-// meshMayRead reports whether the mesh may read a range of n bytes from a signed URL. The mesh reads
-// whole pieces, and in several requests.
-func (v *fileVersion) meshMayRead(n int64) bool {
-	r, now := v.source.request, time.Now()
-	from, seen, _ := v.files.shareFrom.PeekOrAdd(v.name, time.Time{})
-	// If the signature is a part of the name, each range may have another name. Pieces are then of
-	// use only once a name has come twice.
-	reusable := seen || len(r.Filter) > 0 || v.digest != ""
-	expires, ok := r.Expires()
-	if !ok {
-		expires = now.Add(assumedLifetime)
+// lastsFor reports whether the URL stays valid while the mesh tries its peers and then reads n bytes
+// from the origin, in several requests.
+func (v *fileVersion) lastsFor(n int64) bool {
+	left := assumedLifetime
+	if expires, ok := v.source.request.Expires(); ok {
+		left = time.Until(expires)
 	}
-	return reusable && now.After(from) && expires.Sub(now) > 2*rangeTimeout+time.Duration(n/slowRate)*time.Second
+	return left > 2*rangeTimeout+time.Duration(n/slowRate)*time.Second
+}
+
+// meshCanRead reports whether the mesh can read ranges of the file now. It cannot while it reads the
+// whole file in one response, shortly after a failure, or if the file does not fit into the cache.
+func (v *fileVersion) meshCanRead(w exchange.Want) bool {
+	current, _ := v.files.sources.Peek(v.name)
+	from, _ := v.files.shareFrom.Peek(v.name)
+	return current.early == nil && time.Now().After(from) && v.files.mesh.Exchange.HasRoom([]exchange.Want{w})
 }
 
 // lacksValidURL reports whether the mesh may have failed because its URL for a file has expired, or
-// has gone with its client. Some servers refuse an expired URL with a 400.
+// was forgotten when its client left. Some servers refuse an expired URL with a 400.
 func lacksValidURL(err error) bool {
 	return errors.Is(err, file.ErrUnauthorized) || errors.Is(err, file.ErrInvalid) || errors.Is(err, errUnknownFile)
 }
