@@ -276,7 +276,7 @@ func BenchmarkSeedOf500(b *testing.B) {
 	path := serveStamped(b, n.Host(200)+":5000", newStamped(256*harness.MiB))
 	d := digest.Digest(path[strings.LastIndexByte(path, '/')+1:])
 	m := &harness.Mesh{Net: n, Origin: "http://" + n.Host(200) + ":5000", Dir: b.TempDir()}
-	m.Start(b, harness.SeedIn("bench"))
+	m.Start(b, harness.SeedIn("bench"), harness.NodeIn("bench")) // a single node would get no mesh key
 	seed := m.Nodes[0]
 	curl(b, "http://"+seed.Mirror()+path)
 	f, err := os.Open(filepath.Join(m.Dir, "mesh.key"))
