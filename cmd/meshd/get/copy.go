@@ -9,8 +9,8 @@ import (
 
 // A download has at most copyBuffers buffers of copyBuffer bytes between reading and hashing.
 const (
-	copyBuffer  = 512 << 10
-	copyBuffers = 8
+	copyBuffer  = 256 << 10
+	copyBuffers = 64
 )
 
 // copyBody copies the body of a response to w and to h, which may be nil. It reads, writes and
