@@ -303,7 +303,12 @@ func BenchmarkSeedOf500(b *testing.B) {
 	var connect errgroup.Group
 	connect.SetLimit(16)
 	for i := range crowd {
-		connect.Go(func() (err error) { crowd[i], err = newCrowdPeer(ctx, psk, *to, seed.Host); return err })
+		connect.Go(func() (err error) {
+			if crowd[i], err = newCrowdPeer(ctx, psk, *to, seed.Host); err != nil {
+				return err
+			}
+			return crowd[i].fetch(ctx, d, 0) // connects to the data port, which limits handshakes at a time
+		})
 	}
 	harness.Must(b, connect.Wait())
 	var seconds []float64
