@@ -41,9 +41,9 @@
 // before anything else: the response goes on for as long as it takes. Each node keeps its own response
 // open, unread, until one of them has read the file for all.
 //
-// If a client wants a range, a request for one byte checks the URL (signedrange.go). The mesh fetches
-// only the pieces of that range. If nobody has them and the URL may expire before they are read, the
-// range is passed through.
+// If a client wants a range, a first request checks the URL, usually for one byte. The mesh fetches
+// only the pieces of that range. The range is passed through if the URL is about to expire, or if nobody
+// has the pieces and the mesh cannot read them in time or has no room (signedrange.go).
 //
 // # Ranges
 //

@@ -172,7 +172,8 @@ func (f *Files) Stat(ctx context.Context, a gateway.Request) (gateway.File, erro
 		r.Hosts, client = f.cfg.Gateway, f.gatewayClient
 	}
 	v := &fileVersion{files: f, source: source{client: client, request: r}}
-	// A URL without an expiry may be valid for one request only, and its first part may be all of it.
+	// A URL without an expiry may be valid for one request only. A range from the first byte may
+	// cover the whole file, so such a URL must not be used up by a probe.
 	_, expires := r.Expires()
 	reusable := expires || len(r.Filter) > 0
 	switch {

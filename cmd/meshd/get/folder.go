@@ -52,7 +52,7 @@ func readFolder(dir, repository string) *folder {
 
 func (d *folder) path(name string) string { return filepath.Join(d.dir, name) }
 
-// remember records f with the modification time of the file at, which the caller has verified.
+// remember adds f to the record. The caller has verified its content at the given path.
 func (d *folder) remember(f hub.Listed, at string) {
 	if info, err := os.Stat(at); err == nil {
 		d.record[f.Path] = recorded{d.repository, f.SHA256, f.Git, f.Size, info.ModTime().UnixNano()}

@@ -210,7 +210,7 @@ func (m *Model) getFile(ctx context.Context, r revision, f hub.Listed, target st
 	return err
 }
 
-// verifySmall checks a file that has only a name in git, and deletes it if it is wrong. A hub may
+// verifySmall checks a file against its git object ID, and deletes it if it is wrong. A hub may
 // compress such a file without being asked, so verifySmall unpacks gzip.
 func verifySmall(ctx context.Context, f hub.Listed, path string) error {
 	if isAt(ctx, f, path) {
