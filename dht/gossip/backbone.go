@@ -25,12 +25,13 @@ type backboneSub struct {
 // one, and leaves it relayLinger after another node has taken over. Seeds always stay on it.
 func (b *backboneSub) elect(ctx context.Context, eg *errgroup.Group) error {
 	b.g.mu.Lock()
-	relay := b.g.table.isRelay(b.g.cfg.Zone, b.g.cfg.Relays, time.Now())
+	relay, watched := b.g.table.isRelay(b.g.cfg.Zone, b.g.cfg.Relays, time.Now())
 	changed := relay != b.g.relay
 	b.g.relay = relay
 	if changed {
 		b.g.emit(func() { b.g.cfg.RelayChanged(relay) })
 	}
+	b.g.emit(func() { b.g.cfg.Elected(relay || b.g.cfg.Seed, watched) })
 	b.g.mu.Unlock()
 	if changed {
 		wake(b.g.wakePresence)

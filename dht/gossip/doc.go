@@ -23,7 +23,7 @@
 //	pubsub.go      topics and validation (limits.go: what a neighbour may forward)
 //	presence.go    describe this node, keep track of the others
 //	members.go     the table of members
-//	hello.go       exchange members with a new peer
+//	hello.go       exchange members with a new peer (roster.go: which ones)
 //	replaced.go    go on when a peer's connection is replaced
 //	announce.go    announce blobs (schedule.go: at the right time)
 //	holdings.go    who holds which blob
@@ -43,8 +43,9 @@
 //
 // Relays are the Config.Relays members of a zone that rank highest by rendezvous hash of zone and
 // peer id. Each node computes this for itself; if views differ, that costs a few messages but
-// loses none. A relay that is not connected for 20 s is replaced until it is back. About 8 % of
-// the traffic crosses zones; with one flat topic it would be a third.
+// loses none. A relay that is not connected for 20 s is replaced until it is back. Each node
+// watches only the members just above it in rank, so a relay needs no connection to its whole zone.
+// About 8 % of the traffic crosses zones; with one flat topic it would be a third.
 //
 // # Messages
 //
@@ -77,6 +78,9 @@
 // one frame and close: length, own presence, and up to 256 members with the age of their presence
 // in seconds. So a peer's zone is known after one round trip, and a new node knows the members
 // before its first gossip heartbeat. A node that leaves sends some peers a last hello that says so.
+//
+// From LargeMesh members on, the dialer lists only 16 members, and it greets few of the peers that it
+// has dialed only for a request (needsHello).
 //
 // # Limits
 //

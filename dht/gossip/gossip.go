@@ -15,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
 
 	"github.com/meshd-project/meshd/internal/ask"
 )
@@ -55,6 +56,9 @@ type Config struct {
 	// RelayChanged is called when this node becomes a relay of its zone, and when it stops being
 	// one.
 	RelayChanged func(relay bool)
+	// Elected is called after each election of relays. backbone says whether this node is a relay or a
+	// seed. The node has to stay connected to the watched members, or they count as dead.
+	Elected func(backbone bool, watched []peer.ID)
 }
 
 func (c Config) withDefaults() Config {
@@ -74,6 +78,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.SelfSeen == nil {
 		c.SelfSeen = func([]ma.Multiaddr) {}
+	}
+	if c.Elected == nil {
+		c.Elected = func(bool, []peer.ID) {}
 	}
 	if c.RelayChanged == nil {
 		c.RelayChanged = func(bool) {}
@@ -95,6 +102,7 @@ type Gossip struct {
 	traffic  traffic
 
 	helloQueue chan network.Conn // dialed connections that need a hello
+	helloLimit *rate.Limiter     // see needsHello
 	stopHellos func()            // ends the answers to hellos of others
 
 	wakeCallbacks chan struct{} // signals new callbacks; capacity 1, as the next two
@@ -125,8 +133,8 @@ func New(h host.Host, cfg Config) (*Gossip, error) {
 		return nil, fmt.Errorf("gossip: bad zone %q", cfg.Zone)
 	}
 	g := &Gossip{
-		cfg: cfg, host: h, self: h.ID(), holdings: newHoldings(),
-		helloQueue: make(chan network.Conn, 1024), wakeAddrs: make(chan struct{}, 1),
+		cfg: cfg, host: h, self: h.ID(), holdings: newHoldings(), helloLimit: rate.NewLimiter(rate.Every(helloInterval), helloBurst),
+		helloQueue: make(chan network.Conn, maxMembers), wakeAddrs: make(chan struct{}, 1),
 		wakeCallbacks: make(chan struct{}, 1), wakeFlush: make(chan struct{}, 1), wakePresence: make(chan struct{}, 1),
 		limits: neighbourLimits{peers: make(map[peer.ID]*peerLimits)},
 		table:  table{self: h.ID(), members: make(map[peer.ID]*member)},

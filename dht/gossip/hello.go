@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,9 +27,12 @@ const (
 	maxAnswers    = 1024     // the same for answers
 	maxRosterAge  = 4 * 3600 // seconds since a roster member's last presence: more than any timeout
 	maxHello      = 64 << 10
-	maxRoster     = 256
 	promptMembers = 20 // largest mesh in which members send a presence as soon as they meet a new one
-	remoteRoster  = 48 // places in a roster that are reserved for members of other zones
+
+	// A node of a large mesh greets the first helloBurst peers that it dials for a request, and then
+	// one in each helloInterval. That many rosters name nearly all members of a zone of 5,000.
+	helloBurst    = 128
+	helloInterval = 30 * time.Second
 )
 
 // hello is what two nodes send each other on a new connection: a description of the sender, and a
@@ -36,11 +40,6 @@ const (
 type hello struct {
 	self   presence
 	roster []rosterEntry
-}
-
-type rosterEntry struct {
-	presence
-	age time.Duration // whole seconds since its last presence
 }
 
 func (h *hello) fields(c *codec.Codec) {
@@ -86,8 +85,29 @@ func decodeHello(b []byte) (h hello, err error) {
 // connected queues a hello for a new connection if this node has dialed it. If the peer has dialed
 // it, the peer sends the first hello.
 func (g *Gossip) connected(_ network.Network, c network.Conn) {
-	if c.Stat().Direction == network.DirOutbound {
+	if c.Stat().Direction == network.DirOutbound && g.needsHello(c.RemotePeer()) {
 		g.queueHello(c)
+	}
+}
+
+// needsHello reports whether to greet a peer that this node has just dialed. In a large mesh most
+// connections carry one request and close again, and a hello would cost more than that request.
+func (g *Gossip) needsHello(id peer.ID) bool {
+	return !g.IsLarge() || g.host.ConnManager().IsProtected(id, "") || g.helloLimit.Allow()
+}
+
+// greetLastingPeers greets the members whose connection began without a hello and is now meant to last.
+func (g *Gossip) greetLastingPeers() {
+	conns := slices.DeleteFunc(g.host.Network().Conns(), func(c network.Conn) bool {
+		return time.Since(c.Stat().Opened) < housekeeping || !g.host.ConnManager().IsProtected(c.RemotePeer(), "")
+	})
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, c := range conns {
+		if m := g.table.members[c.RemotePeer()]; m != nil && !m.Direct && time.Since(m.greeted) >= helloInterval {
+			m.greeted = time.Now()
+			g.queueHello(c)
+		}
 	}
 }
 
@@ -169,7 +189,11 @@ func (g *Gossip) exchangeHello(ctx context.Context, id peer.ID) error {
 	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "hello"), helloTimeout)
 	defer cancel()
 	return ask.Peer(ctx, g.host, id, helloProtocol, func(s io.ReadWriter) error {
-		if err := g.writeHello(s, id); err != nil {
+		roster := g.roster(id)
+		if g.IsLarge() { // the peer learns enough from its own dials
+			roster = roster[:min(len(roster), shortRoster)]
+		}
+		if err := g.writeHello(s, roster); err != nil {
 			return err
 		}
 		return g.readHello(s, id)
@@ -202,13 +226,14 @@ func (g *Gossip) sayGoodbye() {
 	greeting.Wait()
 }
 
-// answerHello reads a hello from a peer that dialed this node, and answers it.
+// answerHello reads a hello from a peer that dialed this node, and answers it. The peer also gets the
+// entry that there was under its id before: if another host has its key, it finds out.
 func (g *Gossip) answerHello(_ context.Context, from peer.ID, s io.ReadWriter) error {
 	known := g.known(from)
 	if err := g.readHello(s, from); err != nil {
 		return err
 	}
-	return g.writeHello(s, from, known...)
+	return g.writeHello(s, append(known, g.roster(from)...))
 }
 
 // known returns what this node knows about a member, if it does.
@@ -221,11 +246,8 @@ func (g *Gossip) known(id peer.ID) []rosterEntry {
 	return nil
 }
 
-// writeHello sends a hello. A peer that dials this node also gets the entry that there was under its
-// id before: if another host has its key, it learns of that host in this way.
-func (g *Gossip) writeHello(s io.Writer, to peer.ID, before ...rosterEntry) error {
-	roster := g.roster(to)
-	h := hello{self: g.presence(), roster: append(before, roster[:min(len(roster), maxRoster-len(before))]...)}
+func (g *Gossip) writeHello(s io.Writer, roster []rosterEntry) error {
+	h := hello{self: g.presence(), roster: roster[:min(len(roster), maxRoster)]}
 	body := h.encode()
 	for len(body) > maxHello { // only with unusually long addresses
 		h.roster = h.roster[:len(h.roster)/2]
@@ -294,35 +316,4 @@ func (g *Gossip) applyHello(h hello) {
 		g.noticeSelf(e.presence)
 		g.notify(e.ID, g.table.apply(e.presence, false, now, age))
 	}
-}
-
-func (m *member) rosterEntry(now time.Time) rosterEntry {
-	e := rosterEntry{presence: m.presence, age: min(now.Sub(m.Heard).Truncate(time.Second), maxRosterAge*time.Second)}
-	if m.Direct {
-		e.age = 0
-	}
-	return e
-}
-
-// roster returns the members that this node tells a new peer about, at most maxRoster: members of
-// this zone, and members of other zones. If this node knows more than maxRoster members, it takes
-// from other zones only the seeds and the few others that isContact selects.
-func (g *Gossip) roster(to peer.ID) []rosterEntry {
-	now := time.Now()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	var near, far []rosterEntry
-	for id, m := range g.table.members { // the order of the map makes the choice random
-		e := m.rosterEntry(now)
-		switch {
-		case id == to:
-		case m.Zone == g.cfg.Zone && len(near) < maxRoster:
-			near = append(near, e)
-		case m.Zone != g.cfg.Zone && len(far) < maxRoster && (len(g.table.members) <= maxRoster || g.table.isContact(id)):
-			far = append(far, e)
-		}
-	}
-	keep := maxRoster - min(len(far), max(remoteRoster, maxRoster-len(near)))
-	near = near[:min(len(near), keep)]
-	return append(near, far[:min(len(far), maxRoster-len(near))]...)
 }

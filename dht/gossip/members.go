@@ -32,7 +32,8 @@ type Member struct {
 type member struct {
 	presence
 	rank         uint64    // rendezvous rank within its zone
-	missingSince time.Time // since when this member, which ranks as a relay, is not connected
+	greeted      time.Time // by greetLastingPeers
+	missingSince time.Time // since when this watched member is not connected
 }
 
 // table holds the known members without this node. It is not safe for concurrent use.

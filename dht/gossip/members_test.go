@@ -115,7 +115,7 @@ func TestNodesAgreeOnRelays(t *testing.T) {
 			tab.apply(presence{Member: Member{ID: id, Zone: "a"}, Seq: 1}, false, time.Time{}, 0)
 		}
 		tab.apply(presence{Member: Member{ID: testID(999), Zone: "b"}, Seq: 1}, false, time.Time{}, 0)
-		if tab.isRelay("a", relays, time.Time{}) {
+		if relay, _ := tab.isRelay("a", relays, time.Time{}); relay {
 			chosen++
 		}
 	}
@@ -139,10 +139,10 @@ func TestMissingRelayIsReplaced(t *testing.T) {
 			tab.apply(presence{Member: Member{ID: id, Zone: "a", Relay: true}, Seq: 1, Every: time.Hour}, true, now, 0)
 		}
 	}
-	slices.SortFunc(higher, func(a, b peer.ID) int { return cmp.Compare(rank("a", b), rank("a", a)) })
+	slices.SortFunc(higher, func(a, b peer.ID) int { return cmp.Compare(rank("a", a), rank("a", b)) })
 	check := func(after time.Duration, want bool) {
 		t.Helper()
-		if got := tab.isRelay("a", relays, now.Add(after)); got != want {
+		if got, _ := tab.isRelay("a", relays, now.Add(after)); got != want {
 			t.Errorf("after %v: relay %t, want %t", after, got, want)
 		}
 	}

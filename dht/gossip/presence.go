@@ -68,6 +68,7 @@ func (g *Gossip) heartbeat(ctx context.Context) error {
 			wake(g.wakePresence)
 		}
 		g.expire()
+		g.greetLastingPeers()
 		if err := bb.elect(ctx, &eg); err != nil {
 			return err
 		}
@@ -131,7 +132,8 @@ func (g *Gossip) nextSeq() uint64 {
 
 // handlePresence applies a presence from a topic to the table of members. A relay also queues
 // presences from the backbone for its own zone: from members of other zones, if they are leaving
-// or isContact selects them.
+// or isContact selects them. It queues the goodbyes of its own zone for the backbone, because a host
+// of a large mesh may have no neighbour there.
 func (g *Gossip) handlePresence(p presence, data []byte, backbone bool) {
 	p.Addrs = g.cfg.AddrFilter(p.Addrs)
 	now := time.Now()
@@ -140,8 +142,12 @@ func (g *Gossip) handlePresence(p presence, data []byte, backbone bool) {
 	g.noticeSelf(p)
 	v := g.table.apply(p, false, now, 0)
 	g.notify(p.ID, v)
-	if v != ignored && backbone && p.Zone != g.cfg.Zone && (v == departed || v == departing || g.table.isContact(p.ID)) {
+	leaves, near := v == departed || v == departing, p.Zone == g.cfg.Zone
+	switch {
+	case backbone && !near && (leaves || v != ignored && g.table.isContact(p.ID)):
 		g.enqueueForward(forward{data: data}, p.ID)
+	case !backbone && near && leaves && g.relay:
+		g.enqueueForward(forward{backbone: true, data: data}, p.ID)
 	}
 }
 

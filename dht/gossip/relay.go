@@ -10,54 +10,48 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// relayTimeout is how long a relay may be unconnected before another node takes over. All nodes
-// connect to the relays that they know, so a relay without a connection is dead or was never real.
-// Waiting for it to expire would take too long: half an hour in a zone of a thousand.
+// relayTimeout is how long a watched member may be unconnected before it counts as dead. Waiting for
+// it to expire would take too long: half an hour in a zone of a thousand.
 const relayTimeout = 20 * time.Second
 
-// isRelay reports whether this node should be a relay of its zone: whether it is among the n
-// highest ranked members, not counting those that have been unconnected for relayTimeout.
-func (t *table) isRelay(zone string, n int, now time.Time) bool {
-	mine := rank(zone, t.self)
+// isRelay reports whether this node should be a relay of its zone: whether fewer than n living
+// members rank above it. To know that, the node has to stay connected to the watched members. These
+// are the next ones above it, until 2n are alive: the successors of the relays then see them all.
+// About 2n nodes watch each member, in a zone of any size.
+func (t *table) isRelay(zone string, n int, now time.Time) (relay bool, watched []peer.ID) {
+	self := &member{rank: rank(zone, t.self)}
+	self.ID = t.self
 	var above []*member
 	for _, m := range t.members {
-		if m.Zone == zone && (m.rank > mine || m.rank == mine && m.ID < t.self) {
+		if m.Zone == zone && byRank(m, self) < 0 {
 			above = append(above, m)
 		}
 	}
-	slices.SortFunc(above, func(a, b *member) int { return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(a.ID, b.ID)) })
-	there := 0
-	for _, m := range above {
+	slices.SortFunc(above, byRank)
+	alive := 0
+	for _, m := range slices.Backward(above) {
+		if alive < 2*n {
+			watched = append(watched, m.ID)
+		}
 		switch {
-		case m.Direct || there >= n:
+		case m.Direct || alive >= 2*n:
 			m.missingSince = time.Time{}
 		case m.missingSince.IsZero():
 			m.missingSince = now
 		case now.Sub(m.missingSince) >= relayTimeout:
 			continue
 		}
-		there++
+		alive++
 	}
-	return there < n
+	return alive < n, watched
 }
 
-// isContact reports whether this zone's relays tell its members about a member of another zone.
-// They do so for the seeds and the contactsPerZone highest ranked other members of each zone.
-func (t *table) isContact(id peer.ID) bool {
-	m := t.members[id]
-	if m == nil {
-		return false
+// byRank orders the members of a zone, the highest ranked first.
+func byRank(a, b *member) int {
+	if a.rank != b.rank {
+		return cmp.Compare(b.rank, a.rank)
 	}
-	if m.Seed {
-		return true
-	}
-	above := 0
-	for _, o := range t.members {
-		if o.Zone == m.Zone && !o.Seed && (o.rank > m.rank || o.rank == m.rank && o.ID < m.ID) {
-			above++
-		}
-	}
-	return above < contactsPerZone
+	return cmp.Compare(a.ID, b.ID)
 }
 
 // rank returns the rendezvous hash of a peer in a zone, a number that every node computes alike.

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
 
 	"github.com/meshd-project/meshd/internal/share"
 )
@@ -18,10 +19,15 @@ const (
 	spreadInterval  = time.Minute     // between two exchanges with a random peer
 	maxQueued       = 1024            // peers waiting for an exchange
 	exchangesAtOnce = 8
+
+	// A node of a large mesh dials many peers for one request each. The first newPeerBurst of them get
+	// an exchange, and then one in each newPeerInterval.
+	newPeerBurst    = 64
+	newPeerInterval = 10 * time.Second
 )
 
 // Spread keeps a list that all nodes share up to date, until ctx is done. It calls exchange, which sends
-// this node's list to a peer and takes the peer's, for each peer that this node connects to, for all
+// this node's list to a peer and takes the peer's, for peers that this node connects to, for all
 // connected peers when changed gets a value, and for a random one every minute. So a change reaches
 // all nodes within seconds, and those that were away when they return.
 func Spread(ctx context.Context, h host.Host, changed <-chan struct{}, exchange func(context.Context, peer.ID) error) {
@@ -32,8 +38,9 @@ func Spread(ctx context.Context, h host.Host, changed <-chan struct{}, exchange 
 		default: // a later exchange with a random peer makes up for it
 		}
 	}
+	newPeers := rate.NewLimiter(rate.Every(newPeerInterval), newPeerBurst)
 	notifiee := &network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
-		if c.Stat().Direction == network.DirOutbound {
+		if c.Stat().Direction == network.DirOutbound && (h.ConnManager().IsProtected(c.RemotePeer(), "") || newPeers.Allow()) {
 			offer(c.RemotePeer())
 		}
 	}}
