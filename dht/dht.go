@@ -146,6 +146,7 @@ func (d *DHT) Run(ctx context.Context) error {
 	wg.Go(func() { d.announce(ctx) })
 	for sleep.For(ctx, time.Minute) {
 		d.leases.expire()
+		d.keepTableAddrs()
 	}
 	return nil
 }

@@ -14,6 +14,9 @@
 //	DHT.Find, lookup        find.go        a third node looks a key up, with kad-dht
 //	datastore.Query         datastore.go   at the keeper: gives kad-dht the providers
 //
+// In a large mesh, sparseRound (sparse.go) and findKeepers (keyspace.go) replace the steps from explore
+// to repair. Locate (locate.go) finds the addresses of a node.
+//
 // key.go computes keys, table.go owns the kad-dht and its bucket size, members.go has the interface
 // to package gossip, records.go the records of old nodes, and stats.go the counters.
 //
@@ -51,13 +54,29 @@
 //
 // # Nodes that come and go
 //
-// A node learns of these changes from its connections, so an idle mesh sends no messages for them.
+// In a small mesh a node learns of these changes from its connections, and sends no messages for them.
 //
 //	a holder stops or dies   keepers name connected holders first
 //	a keeper restarts        its connection closes, and within 30 s it gets the checksum
 //	keepers stay away        a round starts when a record has lost a third of them
 //	keepers join             a round starts when a quarter of the node's neighbours in the key
 //	                         space are new, or the number of members has changed by a quarter
+//
+// # Large meshes
+//
+// With a whole bucket of keepers for each record, a few hundred blobs would connect a node to all
+// others. So from 200 known members on, a node cuts the key space into regions of at most ten nodes, and
+// gives all its records in a region to three of them. A search asks the ten or twenty nodes closest to
+// its key, so it meets these three, in every release. A round dials at most six keepers for each blob,
+// and fewer than half of all nodes.
+//
+// These connections close again (package topology), so they tell nothing of restarts. Instead the node
+// checks two random keepers every 15 s, and more if one has failed. A round starts when an eighth of the
+// sample are gone, have lost records, or have been displaced by newcomers. Keepers cannot tell dead
+// holders either, so a search dials the holders that they name.
+//
+// Holders of a popular blob could leave its announcement to a few others. They do not, because the
+// blob could not be found after those few had evicted it.
 //
 // # Updates
 //
@@ -77,8 +96,8 @@
 //
 // # Bucket size
 //
-// The bucket size is also the number of copies of a record: 10 below 200 members, and 20 from
-// there on. kad-dht cannot change it, so it is restarted on the same records when the mesh has
+// The bucket size is 10 below 200 members, where it is also the number of copies of a record, and 20
+// from there on. kad-dht cannot change it, so it is restarted on the same records when the mesh has
 // grown.
 //
 // # Lifecycle

@@ -2,36 +2,35 @@ package dht
 
 import (
 	"context"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
+	"golang.org/x/sync/semaphore"
 )
 
 // Find looks up holders of blob and calls found with them as they arrive, one call at a time. It
-// looks up the zone key first. If that finds fewer than three connected holders within
-// Config.Stagger, Find looks up the global key too. It returns when all lookups have ended, with
-// ctx's error or nil, even if nobody was found. A holder may be reported several times, may be
-// down, and may have only a part of the blob; this node is never reported.
+// looks up the zone key first. If that finds fewer than three holders within Config.Stagger, Find
+// looks up the global key too. It returns when all lookups have ended, with ctx's error or nil, even
+// if nobody was found. Each holder is connected when it is reported, but may have only a part of the
+// blob. This node is never reported.
 func (d *DHT) Find(ctx context.Context, blob digest.Digest, found func([]peer.AddrInfo)) error {
-	var (
-		mu      sync.Mutex
-		holders []peer.AddrInfo
-	)
+	d.lookups.Add(1)
+	var mu sync.Mutex
+	var count atomic.Int64
 	tell := func(peers []peer.AddrInfo) {
+		count.Add(int64(len(peers)))
 		mu.Lock()
 		defer mu.Unlock()
-		holders = append(holders, peers...)
 		found(peers)
 	}
-	d.lookups.Add(1)
 	zoneDone := make(chan struct{})
 	go func() {
 		defer close(zoneDone)
-		d.lookup(ctx, zoneKey(d.cfg.Zone, blob), d.cfg.ZoneAnnouncers, tell)
+		d.findLiving(ctx, zoneKey(d.cfg.Zone, blob), tell)
 	}()
 	stagger := time.NewTimer(d.cfg.Stagger)
 	defer stagger.Stop()
@@ -40,14 +39,62 @@ func (d *DHT) Find(ctx context.Context, blob digest.Digest, found func([]peer.Ad
 	case <-stagger.C:
 	case <-ctx.Done():
 	}
-	mu.Lock()
-	enough := len(slices.DeleteFunc(slices.Clone(holders), func(p peer.AddrInfo) bool { return !d.isConnected(p.ID) })) >= 3
-	mu.Unlock()
-	if !enough && ctx.Err() == nil {
-		d.lookup(ctx, globalKey(blob), d.cfg.ZoneAnnouncers, tell)
+	if count.Load() < 3 && ctx.Err() == nil {
+		d.findLiving(ctx, globalKey(blob), tell)
 	}
 	<-zoneDone
 	return ctx.Err()
+}
+
+// A search dials holdersAtOnce holders at a time. A dial that takes longer than slowDial goes on for up
+// to holderTimeout, but no longer counts.
+const (
+	holdersAtOnce = 16
+	slowDial      = 400 * time.Millisecond
+	holderTimeout = 3 * time.Second
+	maxNamed      = 1024 // holders that a search takes from keepers
+)
+
+// findLiving calls tell with the providers of a key that are connected or take a connection, until it
+// has found Config.ZoneAnnouncers. The keepers of a large mesh cannot tell which providers are dead.
+func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.AddrInfo)) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var living atomic.Int64
+	found := func(peers ...peer.AddrInfo) {
+		if tell(peers); living.Add(int64(len(peers))) >= int64(d.cfg.ZoneAnnouncers) {
+			cancel()
+		}
+	}
+	var dials sync.WaitGroup
+	defer dials.Wait()
+	slots := semaphore.NewWeighted(holdersAtOnce)
+	dial := func(p peer.AddrInfo) {
+		if slots.Acquire(ctx, 1) != nil {
+			return
+		}
+		release := sync.OnceFunc(func() { slots.Release(1) })
+		defer release()
+		defer time.AfterFunc(slowDial, release).Stop()
+		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
+		defer cancel()
+		if d.host.Connect(ctx, p) == nil {
+			found(p)
+		}
+	}
+	d.lookup(ctx, key, maxNamed, func(named []peer.AddrInfo) {
+		var connected []peer.AddrInfo
+		for _, p := range named {
+			if d.isConnected(p.ID) {
+				connected = append(connected, p)
+			} else {
+				dials.Go(func() { dial(p) })
+			}
+		}
+		if len(connected) > 0 {
+			found(connected...)
+		}
+	})
 }
 
 // lookup searches for providers of a key and calls tell with them as they arrive. It stops when it

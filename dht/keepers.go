@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math/bits"
 	"slices"
+	"sort"
 	"time"
 
 	kb "github.com/libp2p/go-libp2p-kbucket"
@@ -31,6 +32,12 @@ type region struct {
 }
 
 func (r region) contains(at position) bool { return commonBits(r.at, at) >= r.bits }
+
+// cut splits sorted records, whose first is in the region, into those inside it and the rest.
+func (r region) cut(records []record) (inside, rest []record) {
+	n := sort.Search(len(records), func(i int) bool { return !r.contains(records[i].at) })
+	return records[:n], records[n:]
+}
 
 func commonBits(a, b position) int { return bits.LeadingZeros64(uint64(a ^ b)) }
 

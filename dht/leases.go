@@ -79,7 +79,7 @@ func (s *leases) apply(from peer.ID, u update) (differs bool) {
 		s.drop(l)
 	}
 	if l == nil || u.kind == replace {
-		l = &lease{keeper: keeper{positionOf([]byte(from)), from}}
+		l = &lease{keeper: keeperOf(from)}
 	}
 	l.zone, l.seed, l.renewed = u.zone, u.seed, time.Now()
 	for _, at := range u.remove {
@@ -131,8 +131,9 @@ func (s *leases) count(without peer.ID) int {
 // Config.ZoneAnnouncers others, or Config.GlobalAnnouncers for a global key.
 //
 // Connected providers come first, the closest to the key, so that all keepers name the same ones.
-// The others may be dead. They only fill an answer up to Config.ZoneAnnouncers, where a search
-// ends, and are drawn at random, so that the living among them are named by some keeper.
+// The others may be dead. They only fill an answer up to Config.ZoneAnnouncers, and are drawn at
+// random, so that the living among them are named by some keeper. If there is still room, a zone
+// without a connected provider gets more of them.
 func (s *leases) providers(key []byte, connected func(peer.ID) bool) []peer.ID {
 	at, now := positionOf(key), time.Now()
 	s.mu.Lock()
@@ -158,8 +159,8 @@ func (s *leases) providers(key []byte, connected func(peer.ID) bool) []peer.ID {
 	}
 	slices.SortFunc(alive, func(a, b *lease) int { return cmp.Compare(a.at^at, b.at^at) })
 	rand.Shuffle(len(unknown), func(i, j int) { unknown[i], unknown[j] = unknown[j], unknown[i] })
-	var out []peer.ID
-	named := make(map[string]int) // by zone
+	var out, spare []peer.ID
+	named, hasLiving := make(map[string]int), make(map[string]bool) // by zone
 	for i, l := range slices.Concat(alive, unknown) {
 		if i >= len(alive) && len(out) >= s.cfg.ZoneAnnouncers {
 			break
@@ -167,9 +168,13 @@ func (s *leases) providers(key []byte, connected func(peer.ID) bool) []peer.ID {
 		if !l.seed {
 			named[l.zone]++
 		}
+		hasLiving[l.zone] = hasLiving[l.zone] || i < len(alive)
 		if l.seed || named[l.zone] <= perZone {
 			out = append(out, l.id)
+		} else if !hasLiving[l.zone] {
+			spare = append(spare, l.id)
 		}
 	}
-	return out
+	room := max(s.cfg.ZoneAnnouncers-len(out), 0)
+	return append(out, spare[:min(len(spare), room)]...)
 }

@@ -22,8 +22,20 @@ const (
 
 var errNoKeeper = errors.New("no node has taken some of the records")
 
+// denseRound is a round in a small mesh. Each record goes to a whole bucket of keepers, and the node
+// stays connected to them.
+type denseRound struct {
+	*DHT
+	keepers *keeperMap
+}
+
+func (d denseRound) check(ctx context.Context) (needsRound bool) {
+	return d.repair(ctx, d.keepers) || d.hasManyNewcomers(d.keepers)
+}
+
 // renewAll finds the keepers of all records of this node, and renews their shares.
-func (d *DHT) renewAll(ctx context.Context, m *keeperMap) error {
+func (d denseRound) renewAll(ctx context.Context) error {
+	m := d.keepers
 	records := d.own.takeAll()
 	if err := d.explore(ctx, m, records); err != nil {
 		return err
@@ -47,7 +59,8 @@ func (d *DHT) renew(ctx context.Context, id peer.ID, share []position) (differs 
 
 // sendChanges tells the keepers of the records that are new or gone. A keeper that misses this is
 // corrected by repair.
-func (d *DHT) sendChanges(ctx context.Context, m *keeperMap) error {
+func (d denseRound) sendChanges(ctx context.Context) error {
+	m := d.keepers
 	add, remove := d.own.takeChanges()
 	if err := d.explore(ctx, m, add); err != nil {
 		return err

@@ -56,6 +56,8 @@ type keeper struct {
 	id peer.ID
 }
 
+func keeperOf(id peer.ID) keeper { return keeper{positionOf([]byte(id)), id} }
+
 // span is the records from one index of a list up to, but without, another.
 type span struct{ from, to int }
 

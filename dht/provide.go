@@ -44,9 +44,11 @@ type rounds struct {
 }
 
 // due reports whether it is time for a round. That is early if the mesh has grown or shrunk by a
-// quarter, because then many records belong to other keepers.
+// quarter, because then many records belong to other keepers, or if it has become large. A node of a
+// large mesh knows too few of the members to tell its size, and relies on round.check.
 func (r *rounds) due(now time.Time, members int) bool {
-	moved := 4*max(members, r.members) >= 5*min(members, r.members) && now.Sub(r.last) >= settleTime
+	fewer, more := min(members, r.members), max(members, r.members)
+	moved := fewer < largeMesh && (4*more >= 5*fewer || members >= largeMesh) && now.Sub(r.last) >= settleTime
 	return !r.last.IsZero() && (moved || !now.Before(r.next))
 }
 
@@ -71,10 +73,29 @@ func (r *rounds) failed(now time.Time) {
 	}
 }
 
+// round places this node's records, from one renewal of all of them to the next. Its methods are called
+// one at a time.
+type round interface {
+	// renewAll gives all records to their keepers. It is called first.
+	renewAll(context.Context) error
+	// sendChanges tells the keepers of the records that are new or gone.
+	sendChanges(context.Context) error
+	// check looks for keepers that have lost records, and reports whether a new round is needed.
+	check(context.Context) (needsRound bool)
+}
+
+func (d *DHT) newRound(members int) round {
+	d.doubts.reset()
+	if members >= largeMesh {
+		return d.newSparseRound()
+	}
+	return denseRound{d, newKeeperMap(d.host.ID(), d.host.Network().Peers())}
+}
+
 // announce sends the changes of this node's records, renews all of them and repairs keepers, each
 // when it is due, until ctx is done. The first change starts the first round.
 func (d *DHT) announce(ctx context.Context) {
-	var keepers *keeperMap
+	var current round
 	var repaired time.Time
 	r := rounds{ttl: d.cfg.RecordTTL}
 	for sleep.For(ctx, gatherDelay) {
@@ -82,23 +103,22 @@ func (d *DHT) announce(ctx context.Context) {
 		changes := d.own.changesDue(now)
 		var err error
 		switch {
-		case r.due(now, members) || changes && keepers == nil:
+		case r.due(now, members) || changes && (current == nil || r.members < largeMesh && members >= largeMesh):
 			r.begin(now, members)
-			d.doubts.reset()
-			keepers = newKeeperMap(d.host.ID(), d.host.Network().Peers())
-			if err = d.renewAll(ctx, keepers); err == nil {
+			current = d.newRound(members)
+			if err = current.renewAll(ctx); err == nil {
 				r.retry = 0
 			}
 		case changes:
-			err = d.sendChanges(ctx, keepers)
+			err = current.sendChanges(ctx)
 		}
 		if err != nil && ctx.Err() == nil {
 			log.Debugw("cannot place provider records", "err", err)
 			d.failed.Add(1)
 			r.failed(time.Now())
 		}
-		if keepers != nil && time.Since(repaired) >= repairInterval {
-			if d.repair(ctx, keepers) || d.hasManyNewcomers(keepers) {
+		if current != nil && time.Since(repaired) >= repairInterval {
+			if current.check(ctx) {
 				r.hurry()
 			}
 			repaired = time.Now()

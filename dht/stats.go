@@ -12,7 +12,7 @@ import (
 // answer of the admin API.
 type Stats struct {
 	Peers      int   `json:"peers"`       // in the routing table
-	BucketSize int   `json:"bucket_size"` // Kademlia's k: copies of each record
+	BucketSize int   `json:"bucket_size"` // Kademlia's k: nodes around a key that a search asks
 	Records    int   `json:"records"`     // stored for other nodes
 	Announced  int   `json:"announced"`   // records that this node has placed and renews
 	Left       int   `json:"left"`        // records that it has yet to place

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	kad "github.com/libp2p/go-libp2p-kad-dht"
+	"github.com/libp2p/go-libp2p/core/peerstore"
 
 	"github.com/meshd-project/meshd/internal/sleep"
 )
@@ -14,7 +15,7 @@ import (
 const (
 	smallBucket    = 10
 	largeBucket    = 20
-	largeMesh      = 200 // from this many members on, buckets are large
+	largeMesh      = 200 // from this many members on, buckets are large and rounds sparse; as gossip.LargeMesh
 	smallMesh      = 150 // below this many members, buckets are small again
 	resizeInterval = time.Minute
 	closeDelay     = time.Minute // longer than any search or placement
@@ -22,7 +23,7 @@ const (
 
 // bucketFor returns the bucket size for a mesh of the given number of members; k is the current
 // bucket size, or 0 at the start. In a small mesh, 20 copies of a record would put it on nearly
-// every node. In a large mesh, records with only 10 copies would be lost when nodes restart.
+// every node. In a large mesh, searches ask more nodes, so that they reach keepers despite newcomers.
 // Between smallMesh and largeMesh members the size stays as it is.
 func bucketFor(members, k int) int {
 	switch {
@@ -94,5 +95,14 @@ func (d *DHT) followMeshSize(ctx context.Context) {
 		if err := d.table.resize(ctx, want); err != nil {
 			log.Warnw("cannot restart the DHT, keeping the old one", "err", err)
 		}
+	}
+}
+
+// keepTableAddrs keeps the addresses of the nodes in the routing table. libp2p forgets them some time
+// after a connection has closed, and kad-dht names no node without addresses.
+func (d *DHT) keepTableAddrs() {
+	k, _ := d.table.current()
+	for _, id := range k.RoutingTable().ListPeers() {
+		d.host.Peerstore().UpdateAddrs(id, peerstore.RecentlyConnectedAddrTTL, peerstore.RecentlyConnectedAddrTTL)
 	}
 }

@@ -1,0 +1,146 @@
+package dht
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+)
+
+const (
+	requestTimeout = 5 * time.Second // for the dial to a node and its response
+	// regionSize is the most nodes that a region has. A search asks at least as many of the nodes that
+	// are closest to its key, so any node of the key's region may keep the record.
+	regionSize = smallBucket
+)
+
+// keySpace has the nodes of a large mesh that this node has heard of in one round. It is safe for
+// concurrent use.
+type keySpace struct {
+	self keeper
+
+	mu     sync.Mutex // guards the fields below
+	nodes  []contact  // sorted by position, without this node and the failed ones
+	failed map[peer.ID]bool
+}
+
+// contact is a node with its addresses. They are not in the peerstore, because few nodes are dialed.
+type contact struct {
+	keeper
+	addrs []ma.Multiaddr
+}
+
+func newKeySpace(self peer.ID) *keySpace {
+	return &keySpace{self: keeperOf(self), failed: make(map[peer.ID]bool)}
+}
+
+// search returns the index of the first node at or after a position.
+func search(nodes []contact, at position) (i int, found bool) {
+	return slices.BinarySearchFunc(nodes, at, func(c contact, at position) int { return cmp.Compare(c.at, at) })
+}
+
+// add adds the nodes that are new.
+func (s *keySpace) add(nodes ...contact) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range nodes {
+		if i, known := search(s.nodes, c.at); known && len(c.addrs) > 0 {
+			s.nodes[i] = c
+		} else if !known && c.id != s.self.id && !s.failed[c.id] && len(s.nodes) < maxProviders {
+			s.nodes = slices.Insert(s.nodes, i, c)
+		}
+	}
+}
+
+// drop removes a node that has not responded, for the rest of the round.
+func (s *keySpace) drop(c contact) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.failed[c.id] = true
+	if i, known := search(s.nodes, c.at); known {
+		s.nodes = slices.Delete(s.nodes, i, i+1)
+	}
+}
+
+// around returns the largest region around a position that has at most regionSize known nodes, and
+// minCopies keepers for its records. Each provider prefers other nodes of a region, which spreads the
+// load of popular keys. If the region has too few, the closest others fill up.
+func (s *keySpace) around(at position) (region, []contact) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, inside, outside := region{at: at}, s.nodes, []contact(nil)
+	for ; len(inside) > regionSize; r.bits++ {
+		bit := position(1) << (63 - r.bits)
+		i, _ := search(inside, at&^(bit-1)|bit)
+		if inside, outside = inside[:i], inside[i:]; at&bit != 0 {
+			inside, outside = outside, inside
+		}
+	}
+	// The low halves of positions are independent of the region.
+	keepers := sortedBy(inside, func(c contact) position { return (c.at ^ s.self.at) << 32 })
+	if len(keepers) < minCopies {
+		keepers = append(keepers, sortedBy(outside, func(c contact) position { return c.at ^ at })...)
+	}
+	return r, keepers[:min(len(keepers), minCopies)]
+}
+
+func sortedBy(nodes []contact, key func(contact) position) []contact {
+	return slices.SortedFunc(slices.Values(nodes), func(a, b contact) int { return cmp.Compare(key(a), key(b)) })
+}
+
+// closerThan returns how many known nodes are closer to a position than a keeper is.
+func (s *keySpace) closerThan(k keeper, at position) (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.nodes {
+		if c.at^at < k.at^at {
+			n++
+		}
+	}
+	return n
+}
+
+// findKeepers returns the region of a record, and keepers for it that have just responded. It asks the
+// keepers that it would choose now for closer nodes, until the choice stays the same. Unlike a search of
+// kad-dht, it dials hardly any node that gets no records.
+func (d *DHT) findKeepers(ctx context.Context, s *keySpace, r record) (region, []contact) {
+	const maxRequests = 64
+	asked := make(map[peer.ID]bool)
+	for {
+		found, keepers := s.around(r.at)
+		i := slices.IndexFunc(keepers, func(c contact) bool { return !asked[c.id] })
+		if i < 0 {
+			return found, keepers
+		}
+		if len(asked) == maxRequests || ctx.Err() != nil {
+			return found, nil
+		}
+		asked[keepers[i].id] = true
+		if closer, err := d.askForCloser(ctx, keepers[i], r.key(d.cfg.Zone)); err != nil {
+			s.drop(keepers[i])
+		} else {
+			s.add(closer...)
+		}
+	}
+}
+
+// askForCloser asks one node which nodes it knows around a key.
+func (d *DHT) askForCloser(ctx context.Context, c contact, key []byte) (closer []contact, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := d.host.Connect(ctx, peer.AddrInfo{ID: c.id, Addrs: c.addrs}); err != nil {
+		return nil, err
+	}
+	k, _ := d.table.current()
+	response, err := k.MessageSender().SendRequest(ctx, c.id, pb.NewMessage(pb.Message_FIND_NODE, key, 0))
+	named := response.GetCloserPeers()
+	for _, p := range pb.PBPeersToPeerInfos(named[:min(len(named), 2*largeBucket)]) {
+		closer = append(closer, contact{keeperOf(p.ID), d.usableAddrs(p.Addrs)})
+	}
+	return closer, err
+}
