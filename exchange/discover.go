@@ -2,9 +2,13 @@ package exchange
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
+	"slices"
+	"sync"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
@@ -14,10 +18,11 @@ import (
 
 // How long a search for holders of a blob may take, and how much it may do.
 const (
-	findTimeout      = 10 * time.Second
-	introduceTimeout = 3 * time.Second
-	maxStrangers     = 32 // peers of unknown zone that one search asks for their zone
-	maxSearches      = 16 // searches of the DHT at a time
+	findTimeout       = 10 * time.Second
+	introduceTimeout  = 3 * time.Second
+	holderDialTimeout = time.Second
+	maxStrangers      = 32 // peers of unknown zone that one search asks for their zone
+	maxSearches       = 16 // searches of the DHT at a time
 )
 
 // A search asks gossip first: twice if need be, with a short wait in between. It asks the DHT only
@@ -75,15 +80,35 @@ func (x *Exchange) askGossip(life context.Context, d digest.Digest) (enough bool
 		return false
 	}
 	var holders []peer.AddrInfo
-	near := 0
+	var near []peer.ID
 	for _, id := range x.gossip.Holders(d) {
 		holders = append(holders, peer.AddrInfo{ID: id})
 		if x.peers.SameZone(id) {
-			near++
+			near = append(near, id)
 		}
 	}
 	x.tellProviders(life, d, holders)
-	return near >= enoughNear
+	return len(near) >= enoughNear && x.reachesAny(life, near)
+}
+
+// reachesAny reports whether one of some holders is connected, or takes a connection. In a large mesh
+// gossip goes on naming holders that have died, because this node had no connection that could break.
+func (x *Exchange) reachesAny(life context.Context, holders []peer.ID) bool {
+	if slices.ContainsFunc(holders, func(id peer.ID) bool { return x.host.Network().Connectedness(id) == network.Connected }) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(life, holderDialTimeout)
+	defer cancel()
+	var dials sync.WaitGroup
+	for _, id := range holders[:enoughNear] {
+		dials.Go(func() {
+			if x.host.Connect(ctx, peer.AddrInfo{ID: id}) == nil {
+				cancel()
+			}
+		})
+	}
+	dials.Wait()
+	return errors.Is(ctx.Err(), context.Canceled)
 }
 
 // gossipWait returns how long a search waits for announcements that are under way: next to nothing

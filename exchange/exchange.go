@@ -121,12 +121,13 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 	}
 	x.pulls.traces = cfg.Traces
 	x.peers = control.New(control.Config{
-		Host: h, Card: card, MaxStreams: maxStreams, IdleTimeout: idleTimeout, ProgressTimeout: progressTimeout,
+		Host: h, Card: card, MaxStreams: 2 * cfg.MaxPeers, IdleTimeout: idleTimeout, ProgressTimeout: progressTimeout,
 		Post: x.postOfPeer, Receive: x.receive, Go: x.workers.start, Unanswered: x.unanswered,
+		Fetching: func(d digest.Digest) bool { return x.pulls.get(d) != nil },
 	})
 	x.port, err = dataport.New(dataport.Config{
 		Host: h, Key: key, Transport: cfg.Transport, Plaintext: cfg.Plaintext,
-		MaxConns: maxConns, MaxUploads: cfg.MaxUploads, Upload: cfg.Limits.Upload, ProgressTimeout: progressTimeout,
+		MaxConns: cfg.MaxPeers, MaxUploads: cfg.MaxUploads, Upload: cfg.Limits.Upload, ProgressTimeout: progressTimeout,
 		Allowed: x.allowed, Addr: x.peers.DataAddr, Routes: cfg.Network, Download: cfg.Limits.Download,
 	}, x.servePiece)
 	if err != nil {

@@ -39,11 +39,10 @@ func (x *Exchange) keepOpen(ctx context.Context) {
 // useConnections sends a small request to each peer that is not in the set used, and adds those that
 // answer.
 func (x *Exchange) useConnections(ctx context.Context, used map[peer.ID]bool) {
-	peers := x.peers.Connected()
-	if len(peers) >= x.cfg.Swarm.AskAll {
+	if x.peers.Count() >= x.cfg.Swarm.AskAll {
 		return
 	}
-	peers = slices.DeleteFunc(peers, func(id peer.ID) bool { return used[id] })
+	peers := slices.DeleteFunc(x.peers.Connected(), func(id peer.ID) bool { return used[id] })
 	errs := make([]error, len(peers))
 	var g errgroup.Group
 	g.SetLimit(openAtOnce)

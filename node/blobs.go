@@ -49,7 +49,7 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 	b.exchange, err = exchange.New(exchange.Config{
 		Swarm: policy, HeadBlob: registries.HeadBlob, Throttled: up.client.LimitsBlobs, PassedOn: up.blobs.BytesRead,
 		Tunnelled: up.client.Tunnelled, HasMirror: registries.HasMirror, SeedLogins: newSeedLogins(cfg, m, up.client), Used: b.offer,
-		Zone: m.zone.Name, Seed: cfg.Seed, Transport: exchange.TCP{Listener: data},
+		Zone: m.zone.Name, Seed: cfg.Seed, MaxPeers: maxPeers(cfg), Transport: exchange.TCP{Listener: data},
 		Plaintext: cfg.Exchange.DataPlaintext, Limits: p.limits, Seal: f.files.Seal, MayAdopt: b.mayAdopt,
 		Admit: id.gate.Admits, Evidence: id.evidence.Save, Traces: traces, Network: m.topology,
 	}, m.host, d.store, from, m.dht, m.gossip)

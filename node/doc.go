@@ -22,7 +22,7 @@
 //	restarter       the zone, and when to restart    restart.go
 //	disk            the store and the bucket         disk.go, memorylimit.go
 //	mesh            members, and who has what        mesh.go, host.go, seeds.go, findmesh.go,
-//	                                                 addrfile.go
+//	                                                 addrfile.go, capacity.go
 //	traces          spans for a collector            traces.go
 //	blobs           the exchange, copies for seeds   blobs.go, copies.go, seedlogins.go
 //	nameService     names among peers, and on disk   names.go, tagpeers.go, tagsfile.go

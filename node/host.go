@@ -8,11 +8,13 @@ import (
 	"os"
 	"slices"
 
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/topology"
 )
 
 // openHost starts the libp2p host. It also returns the filter for the addresses of others, and the
@@ -41,7 +43,7 @@ func openHost(p *process, id *identity, data net.Listener, callbacks meshCallbac
 	own := p2p.NewOwnAddrs(addrs, advertised)
 	h, err := p2p.NewHost(p2p.HostConfig{
 		Key: id.key, Agent: p2p.Agent{Version: p.cfg.Version, Host: hostname}, MeshKeys: id.meshKeys,
-		Listen: listen, Addrs: addrs, Gate: id.gate, MaxPeers: cfg.MaxPeers, Limits: p.limits,
+		Listen: listen, Addrs: addrs, Gate: id.gate, MaxPeers: maxPeers(&p.cfg), Limits: p.limits,
 		Own: own, Forwarders: callbacks.forwarders, Heard: callbacks.heard, Silent: callbacks.hostSilent,
 	})
 	if err != nil {
@@ -62,17 +64,21 @@ func parseP2PAddrs(addrs []string) ([]multiaddr.Multiaddr, error) {
 	return out, nil
 }
 
-// lookupHost is the host as the DHT sees it. A lookup waits for each node that it dials, and a
-// pull for the lookup. So a dial to a member that is known to be down fails at once.
+// lookupHost is the host as the DHT sees it.
 type lookupHost struct {
 	host.Host
-	isDown func(peer.ID) bool
+	members *topology.Map
 }
 
-// Connect implements host.Host.
+// Connect implements host.Host. A lookup waits for each node that it dials, and a pull for the lookup.
+// So a dial to a member that is known to be down fails at once.
 func (h lookupHost) Connect(ctx context.Context, to peer.AddrInfo) error {
-	if h.isDown(to.ID) {
+	if h.members.IsDown(to.ID) {
 		return errors.New("the member does not answer")
 	}
-	return h.Host.Connect(ctx, to)
+	return h.members.Host().Connect(ctx, to)
 }
+
+// ConnManager implements host.Host. The DHT may not keep connections open, because the oldest members
+// are in nearly all routing tables.
+func (lookupHost) ConnManager() connmgr.ConnManager { return connmgr.NullConnMgr{} }

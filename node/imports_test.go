@@ -110,6 +110,7 @@ var allowed = map[string][]string{
 	"e2e/chaos":                {},
 	"e2e/clients":              {},
 	"e2e/compare":              {"seed/origin/origintest"},
+	"e2e/crowd":                {"exchange/control", "exchange/swarm", "exchange/wire", "node/p2p"},
 	"e2e/faults":               {},
 	"e2e/files":                {},
 	"e2e/harness":              {"e2e/table", "exchange/swarm", "netsim/testbed"},

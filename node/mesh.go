@@ -53,12 +53,16 @@ func openMesh(p *process, id *identity, data net.Listener, zone zonesource.Zone,
 	}
 	c.add(h.Close)
 	m := &mesh{
-		cfg: cfg, zone: zone, host: h, ownAddrs: own, seeds: &seedTable{host: h}, selfSeen: make(suspects, maxSuspects), callbacks: callbacks,
+		cfg: cfg, zone: zone, ownAddrs: own, seeds: &seedTable{host: h}, selfSeen: make(suspects, maxSuspects), callbacks: callbacks,
 	}
 	m.topology = topology.New(h, topology.Config{
 		Zone: zone.Name, Inferred: zone.IsInferred(), ZoneWindow: cfg.Topology.ZoneWindow, ZoneChanged: zoneChanged,
 		Up: m.memberUp, Down: m.memberDown, Before: p.members.Load(),
+		Locate: func(ctx context.Context, id peer.ID, first []peer.ID) []multiaddr.Multiaddr {
+			return m.dht.Locate(ctx, id, first)
+		},
 	})
+	m.host = m.topology.Host()
 	p.members.Store(m.topology)
 	dataHost, dataPort, err := advertisedDataAddr(data, cfg.P2P)
 	if err != nil {
@@ -73,14 +77,14 @@ func openMesh(p *process, id *identity, data net.Listener, zone zonesource.Zone,
 			}
 		},
 		MemberLost: m.topology.RemoveMember, MemberLeft: m.topology.NoteGoodbye,
-		RelayChanged: func(bool) { m.setSelf() },
-		SelfSeen:     func(addrs []multiaddr.Multiaddr) { m.selfSeen.add(addrs...) },
+		RelayChanged: func(bool) { m.setSelf() }, Elected: m.topology.SetElection,
+		SelfSeen: func(addrs []multiaddr.Multiaddr) { m.selfSeen.add(addrs...) },
 	})
 	if err != nil {
 		return nil, err
 	}
 	c.add(m.gossip.Close)
-	m.dht, err = dht.New(lookupHost{h, m.topology.IsDown}, dht.Config{
+	m.dht, err = dht.New(lookupHost{h, m.topology}, dht.Config{
 		Zone: zone.Name, Seed: cfg.Seed, Members: m.gossip, RecordTTL: cfg.DHT.RecordTTL,
 		AddrFilter: addrs.Others, Bootstrap: m.connectedPeers,
 	})
@@ -117,7 +121,9 @@ func (m *mesh) memberUp(v topology.Member) {
 		ID: swarm.PeerID(v.ID), Zone: v.Zone, Seed: v.Seed, Relay: v.Relay, RTT: v.Distance(), Unreachable: v.Unreachable,
 		Forwarded: v.Unreachable && v.Via != "", Detour: v.Detour,
 	}, v.DataAddr)
-	m.reachWatch.MembersChanged()
+	if v.Connected {
+		m.reachWatch.MembersChanged()
+	}
 }
 
 func (m *mesh) memberDown(id peer.ID) {
@@ -150,6 +156,7 @@ func (m *mesh) watchAddrs(ctx context.Context) error {
 // ports.
 func (m *mesh) reachChanged() {
 	m.gossip.AddrsChanged()
+	m.topology.SetUnreachable(m.ownAddrs.Unreachable())
 	m.setSelf()
 }
 

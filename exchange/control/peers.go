@@ -18,11 +18,13 @@ import (
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+	"github.com/opencontainers/go-digest"
 )
 
 var log = logging.Logger("meshd/exchange")
 
-// Config connects Peers with the rest of the node. All fields but Unanswered are required.
+// Config connects Peers with the rest of the node. All fields but Unanswered and Fetching are
+// required.
 type Config struct {
 	Host host.Host
 	Card wire.Card // introduces this node
@@ -41,6 +43,9 @@ type Config struct {
 	// Unanswered is told of a peer that has sent no message for answerTime after it was sent one.
 	// Not every message has an answer, so the peer may be well. It must not wait.
 	Unanswered func(peer.ID)
+	// Fetching reports whether this node still fetches a blob. The streams to its peers for that blob
+	// stay open, however idle they are, and keep their connections open.
+	Fetching func(digest.Digest) bool
 }
 
 // Peers has what this node knows of the other nodes, and the control streams with them.
@@ -327,7 +332,8 @@ func (p *Peers) connected(n network.Network, c network.Conn) {
 }
 
 // disconnected is called when a connection has ended. If it was the last one with the peer, the
-// core learns at once, rather than after a time-out, that the peer is gone.
+// core learns at once, rather than after a time-out, that the peer is gone. A connection that has
+// carried no control stream does not concern the core: in a large mesh most are only for the DHT.
 func (p *Peers) disconnected(_ network.Network, c network.Conn) {
 	id := c.RemotePeer()
 	if p.isConnected(id) {
@@ -335,6 +341,7 @@ func (p *Peers) disconnected(_ network.Network, c network.Conn) {
 	}
 	p.mu.Lock()
 	r := p.byID[id]
+	talked := r != nil && (r.card != nil || r.in != nil || r.out != nil)
 	if r != nil {
 		if r.card != nil {
 			r.card = nil // the peer may come back at another address
@@ -343,7 +350,7 @@ func (p *Peers) disconnected(_ network.Network, c network.Conn) {
 		p.dropUnused(r)
 	}
 	p.mu.Unlock()
-	if r != nil {
+	if talked {
 		p.cfg.Post(swarm.MemberLost{ID: swarm.PeerID(id)})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/opencontainers/go-digest"
 )
 
 // Protocol is the id of the control streams.
@@ -80,9 +82,10 @@ type outStream struct {
 	conn  network.Conn  // of the stream; nil until it is open. Only the writer uses it
 
 	mu       sync.Mutex
-	queue    []byte          // frames
-	early    []swarm.Message // the messages in queue, while the protocol is unknown
-	closed   bool            // takes no more messages
+	queue    []byte                 // frames
+	early    []swarm.Message        // the messages in queue, while the protocol is unknown
+	blobs    map[digest.Digest]bool // for which this node has asked the peer, see Config.Fetching
+	closed   bool                   // takes no more messages
 	moving   bool
 	err      error       // why the stream is to be reset
 	protocol protocol.ID // of the stream; "" until it is open
@@ -163,7 +166,7 @@ func (p *Peers) speaks(id peer.ID, oldest protocol.ID) bool {
 // stopping. The caller holds p.mu.
 func (p *Peers) outStream(ctx context.Context, r *remote) *outStream {
 	if r.out == nil {
-		o := &outStream{peers: p, id: r.id, done: make(chan struct{}), wake: make(chan struct{}, 1)}
+		o := &outStream{peers: p, id: r.id, done: make(chan struct{}), wake: make(chan struct{}, 1), blobs: make(map[digest.Digest]bool)}
 		if !p.cfg.Go(func() { o.run(ctx) }) {
 			return nil
 		}
@@ -182,6 +185,12 @@ func (o *outStream) put(m swarm.Message) bool {
 	}
 	if o.protocol == "" {
 		o.early = append(o.early, m)
+	}
+	switch m := m.(type) {
+	case swarm.Hello:
+		o.blobs[m.Digest] = true
+	case swarm.Join:
+		o.blobs[m.Digest] = true
 	}
 	o.encode(m)
 	o.wakeWriter()
@@ -324,13 +333,14 @@ func (o *outStream) writeQueue(ctx context.Context, st network.Stream, ended <-c
 		case <-o.wake:
 		case <-answerDue:
 			o.peers.checkAnswered(o.id, sent)
+			o.forgetFinishedBlobs()
 			answerDue = nil
 		case err := <-ended:
 			return err
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-idle.C:
-			if o.closeIfEmpty() {
+			if o.forgetFinishedBlobs(); o.closeIfEmpty() {
 				return nil
 			}
 			idle.Reset(o.peers.cfg.IdleTimeout)
@@ -379,10 +389,18 @@ func (o *outStream) take() ([]byte, error) {
 	return frames, err
 }
 
+// forgetFinishedBlobs forgets the blobs that this node does not fetch any more.
+func (o *outStream) forgetFinishedBlobs() {
+	fetching := o.peers.cfg.Fetching
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	maps.DeleteFunc(o.blobs, func(d digest.Digest, _ bool) bool { return fetching == nil || !fetching(d) })
+}
+
 func (o *outStream) closeIfEmpty() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.closed = len(o.queue) == 0
+	o.closed = len(o.queue) == 0 && len(o.blobs) == 0
 	return o.closed
 }
 

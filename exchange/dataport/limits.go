@@ -12,7 +12,8 @@ import (
 
 const (
 	// maxStrangers is how many connections there may be whose other end has not proved yet that it
-	// is a member. The other end has headerTimeout to prove it.
+	// is a member, or a quarter of all connections if that is more. The other end has headerTimeout to
+	// prove it.
 	maxStrangers = 256
 	// maxConnsOfPeer is how many connections one peer may have to this node. It is twice what a
 	// node opens, because connections from before the peer's restart may still be open.
@@ -36,7 +37,7 @@ type connLimits struct {
 }
 
 func newConnLimits(most int) *connLimits {
-	l := &connLimits{most: most, mostStrangers: min(maxStrangers, most), ofPeer: make(map[peer.ID]int), fromAddr: make(map[netip.Addr]int)}
+	l := &connLimits{most: most, mostStrangers: min(max(maxStrangers, most/4), most), ofPeer: make(map[peer.ID]int), fromAddr: make(map[netip.Addr]int)}
 	l.changed.L = &l.mu
 	return l
 }

@@ -116,7 +116,7 @@ type P2P struct {
 	// BootstrapInterval is the time between two looks at the Bootstrap addresses, with jitter. While no
 	// member is connected, the first interval is a thirtieth of it, and doubles after each attempt.
 	BootstrapInterval time.Duration `kong:"-"`
-	// MaxPeers is how many peers may be connected at the same time.
+	// MaxPeers is how many peers may be connected at the same time. A seed takes eight times as many.
 	MaxPeers int `kong:"-"`
 }
 

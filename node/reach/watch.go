@@ -119,7 +119,7 @@ func (w *Watch) nextTesters(now time.Time) []peer.ID {
 	}
 	members := slices.DeleteFunc(w.cfg.Members(), func(m topology.Member) bool {
 		_, asked := w.results[m.ID]
-		return asked || !m.Connected || m.Via != ""
+		return asked || !m.Connected || m.OnDemand || m.Via != ""
 	})
 	rank := func(m topology.Member) int {
 		switch {

@@ -39,7 +39,7 @@ func (m *Map) SetEntrances(ips []netip.Addr) {
 	}
 	m.entrances = ips
 	for _, e := range m.peers {
-		e.dirty = true
+		m.touch(e)
 	}
 	m.wake()
 }

@@ -66,7 +66,7 @@ func (m *Map) prepareDial(ctx context.Context, e *entry) func() {
 
 func (m *Map) dial(ctx context.Context, info peer.AddrInfo) {
 	p2p.ClearBackoff(m.host, info.ID)
-	err := m.host.Connect(ctx, info)
+	err := m.connect(ctx, info)
 	m.update(info.ID, func(e *entry) {
 		e.stopDial = nil
 		if errors.Is(ctx.Err(), context.Canceled) || e.isDirect() || err == nil && !e.connected {
@@ -100,6 +100,7 @@ func (m *Map) Redial() {
 	for _, e := range m.peers {
 		e.dialSoon()
 	}
+	m.chooseAgain = true
 	m.wake()
 }
 
@@ -110,6 +111,7 @@ func (m *Map) onConnected(n network.Network, c network.Conn) {
 			e.nextPing = time.Now()
 		}
 		e.connected, e.missed, e.path = true, 0, pathOf(n.ConnsToPeer(id))
+		e.used, e.downUntil = time.Now(), time.Time{}
 		if e.isDirect() {
 			e.failures = 0
 		}
@@ -136,7 +138,10 @@ func (m *Map) onDisconnected(n network.Network, c network.Conn) {
 		e.connected, e.path = n.Connectedness(id) == network.Connected, pathOf(n.ConnsToPeer(id))
 		if !e.connected {
 			e.seen, e.missed, e.failures = time.Now(), 0, min(e.failures, 1)
-			e.rtts, e.wasConnected = rttSamples{}, true
+			e.rtts, e.wasConnected = rttSamples{}, e.protected
+			if !e.protected {
+				e.repeatUp = time.Now().Add(repeatUpAfter)
+			}
 			m.coords.forget(id)
 			e.nextDial = time.Now().Add(time.Duration((0.5 + rand.Float64()) * float64(dialDelay)))
 		}

@@ -27,6 +27,12 @@
 // often. Few dials run at once, and if two nodes find each other at the same time, one of them
 // waits.
 //
+// From gossip.LargeMesh members on, the connections of an ordinary host do not grow with the mesh. Only
+// seeds, relays and hosts that cannot be dialed stay connected to the relays. Other packages make their
+// requests through Map.Host, which dials members on demand (ondemand.go), and the dialer closes such a
+// connection when it is idle (idle.go). review looks only at the peers that are connected, wanted or
+// have changed.
+//
 // If a member says that it cannot be dialed, or a dial has failed, other members are asked to
 // forward a connection (Forwarders). The node goes on dialing, and replaces that connection by a
 // direct one.
@@ -39,8 +45,8 @@
 //
 // A member is up while gossip knows it and it is connected, or does not need a connection.
 // Config.Up is called when it comes up, and again when its zone, flags or data address have
-// changed, or its RTT by a fifth. Config.Down is called when its connection breaks or gossip has
-// lost it.
+// changed, or its RTT by a fifth. Config.Down is called when a needed connection breaks or gossip has
+// lost the member. After a dial on demand has failed, the member is down for downTime.
 //
 // # RTT
 //

@@ -68,7 +68,7 @@ func (m *Map) Connected() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := 0
-	for _, e := range m.peers {
+	for _, e := range m.active {
 		if e.known && e.connected {
 			n++
 		}
@@ -106,7 +106,7 @@ func (m *Map) describe(e *entry) Member {
 		e.seen = e.member.Heard
 	}
 	v := Member{
-		Member: e.member, Connected: e.connected, DataAddr: e.dataAddr(m.entrances), Agent: e.agent, LastSeen: e.seen,
+		Member: e.member, Connected: e.connected, OnDemand: m.isOnDemand(e), DataAddr: e.dataAddr(m.entrances), Agent: e.agent, LastSeen: e.seen,
 		RTT: e.rtts.least(), Rounds: e.rtts.count, Measured: e.rtts.last, Distrust: e.strikes >= distrustAt,
 		Unreachable: saysUnreachable(e.member), Via: e.path.via, From: e.path.remote, Silent: e.isSilent(), Failures: e.failures,
 	}

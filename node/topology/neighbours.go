@@ -3,45 +3,103 @@ package topology
 import (
 	"cmp"
 	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/dht/gossip"
 )
 
 // smallMesh is the largest mesh, including this node, in which all nodes connect to each other.
 const smallMesh = 64
 
+// role is what this node is in the mesh, as far as that decides whom it connects to.
+type role struct {
+	backbone    bool      // it is a seed or a relay
+	watched     []peer.ID // the election of relays has to know whether these members are alive
+	unreachable bool      // members cannot dial it
+}
+
+// SetElection takes the result of an election of relays. See gossip.Config.Elected.
+func (m *Map) SetElection(backbone bool, watched []peer.ID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.role.backbone != backbone || !slices.Equal(m.role.watched, watched) {
+		m.role.backbone, m.role.watched, m.chooseAgain = backbone, watched, true
+		m.wake()
+	}
+}
+
+// SetUnreachable says whether members have found that they cannot dial this node.
+func (m *Map) SetUnreachable(unreachable bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.role.unreachable, m.chooseAgain = unreachable, true
+	m.wake()
+}
+
+// chooseNeighbours marks the members that this node should be connected to, and protects their
+// connections. mu is held.
+func (m *Map) chooseNeighbours() {
+	wanted, members := m.wanted(), 1
+	for id, e := range m.peers {
+		if e.known {
+			members++
+		}
+		if wanted(e) == e.protected {
+			continue
+		}
+		if e.protected = !e.protected; e.protected {
+			m.host.ConnManager().Protect(id, protectTag)
+		} else {
+			m.host.ConnManager().Unprotect(id, protectTag)
+		}
+		m.touch(e)
+	}
+	m.large, m.chooseAgain = members >= gossip.LargeMesh, false
+}
+
 // wanted returns a function that reports whether this node should be connected to a peer. mu is
 // held, and must stay so while the function is used.
 func (m *Map) wanted() func(*entry) bool {
-	total := 1
-	var near, far []*entry
+	all := make([]*entry, 0, len(m.peers))
 	for _, e := range m.peers {
-		if !e.known {
-			continue
-		}
-		total++
-		if e.member.Zone == m.cfg.Zone {
-			near = append(near, e)
-		} else if e.member.Seed || e.member.Relay {
-			far = append(far, e)
+		if e.known {
+			all = append(all, e)
 		}
 	}
-	if total <= smallMesh {
+	if len(all) < smallMesh {
 		return func(e *entry) bool { return e.known }
 	}
+	// Relays are ordinary hosts, so in a large mesh only those connect to them that need them.
+	withRelays := len(all)+1 < gossip.LargeMesh || m.role.backbone || m.role.unreachable
 	chosen := make(map[*entry]bool)
-	if len(near) < smallMesh {
-		for _, e := range near {
+	choose := func(list ...*entry) {
+		for _, e := range list {
 			chosen[e] = true
-		}
-	} else {
-		for _, e := range firstReachable(m.byWeight(near), zoneNeighbours) {
-			chosen[e] = true
-		}
-		for _, e := range near {
-			chosen[e] = chosen[e] || e.member.Seed || e.member.Relay
 		}
 	}
-	for _, e := range firstReachable(m.byWeight(far), maxRemote) {
-		chosen[e] = true
+	var near, farSeeds, farRelays []*entry
+	for _, e := range m.byWeight(all) {
+		switch relay := e.member.Relay && withRelays; {
+		case e.member.Zone == m.cfg.Zone:
+			near = append(near, e)
+			if relay || e.member.Seed || slices.Contains(m.role.watched, e.id) {
+				choose(e)
+			}
+		case e.member.Seed:
+			farSeeds = append(farSeeds, e)
+		case relay || e.member.Relay && m.cfg.Inferred && m.cfg.Zone == Undecided: // any zone may be ours
+			farRelays = append(farRelays, e)
+		}
+	}
+	if len(near) >= smallMesh {
+		near = firstReachable(near, zoneNeighbours)
+	}
+	choose(near...)
+	choose(firstReachable(slices.Concat(farSeeds, farRelays), maxRemote)...)
+	if !withRelays && (len(farSeeds) == 0 || m.cfg.Inferred) {
+		// Coordinates, the choice of the zone and the test of our ports need peers in other zones.
+		choose(firstReachable(all, zoneNeighbours)...)
 	}
 	return func(e *entry) bool { return chosen[e] }
 }
@@ -52,7 +110,7 @@ func (m *Map) wanted() func(*entry) bool {
 // time, and many may have died together.
 func firstReachable(list []*entry, n int) []*entry {
 	for i, e := range list {
-		if e.connected || e.failures < unreachableAfter {
+		if e.isReachable() {
 			if n--; n == 0 {
 				return list[:i+1]
 			}
@@ -60,6 +118,8 @@ func firstReachable(list []*entry, n int) []*entry {
 	}
 	return list
 }
+
+func (e *entry) isReachable() bool { return e.connected || e.failures < unreachableAfter }
 
 // byWeight sorts entries by their rendezvous weight for this node.
 func (m *Map) byWeight(list []*entry) []*entry {

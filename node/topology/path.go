@@ -48,8 +48,8 @@ func saysUnreachable(g gossip.Member) bool { return slices.ContainsFunc(g.Addrs,
 // openZones returns the zones that have a member which could forward for this node. mu is held.
 func (m *Map) openZones() map[string]bool {
 	open := map[string]bool{}
-	for _, e := range m.peers {
-		if e.known && e.isDirect() && !saysUnreachable(e.member) {
+	for _, e := range m.active {
+		if e.known && e.isDirect() && !open[e.member.Zone] && !saysUnreachable(e.member) {
 			open[e.member.Zone] = true
 		}
 	}

@@ -68,7 +68,9 @@ func (m *Map) ping(ctx context.Context, id peer.ID) {
 		default:
 			e.missed = 0
 			e.rtts.add(least, time.Now())
-			wait = intervalAfter(e.rtts.count)
+			if wait = intervalAfter(e.rtts.count); m.isOnDemand(e) {
+				wait = max(wait, 2*idleTime) // most such connections have closed by then
+			}
 			m.coords.sample(id, e.member.Coord, e.rtts.least(), &e.strikes)
 		}
 		e.nextPing = time.Now().Add(time.Duration((0.75 + 0.5*rand.Float64()) * float64(wait)))

@@ -7,6 +7,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/dht/gossip"
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 // Run keeps connections and measures RTTs until ctx is done. It returns nil when its goroutines
@@ -20,6 +23,7 @@ func (m *Map) Run(ctx context.Context) error {
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	wg.Go(func() { m.closeIdleConns(ctx) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -45,6 +49,7 @@ func (m *Map) Run(ctx context.Context) error {
 			wg.Go(func() { m.ping(ctx, id) })
 		}
 		timer.Reset(min(w.wait, m.inferZone(time.Now())))
+		sleep.For(ctx, w.pause)
 	}
 }
 
@@ -55,6 +60,7 @@ type work struct {
 	dials []func()
 	pings []peer.ID
 	wait  time.Duration // until there may be more
+	pause time.Duration // before the next review, at least
 }
 
 // isDue reports whether a time has come. If not, it makes sure that Run wakes up then.
@@ -65,23 +71,33 @@ func (w *work) isDue(at, now time.Time) bool {
 	return !at.After(now)
 }
 
-// review goes through all peers and returns what has to be done now.
+// pausePerPeer is how long Run pauses in a large mesh for each peer that a review has looked at.
+// Changes then share a review, and reviews take a bounded part of the time.
+const pausePerPeer = 50 * time.Microsecond
+
+// review goes through the active peers and returns what has to be done now.
 func (m *Map) review(ctx context.Context, now time.Time) work {
 	w := work{wait: time.Minute}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	wanted, open := m.wanted(), m.openZones()
+	looked := len(m.active)
+	if m.chooseAgain {
+		looked = len(m.peers)
+		m.chooseNeighbours()
+	}
+	if m.large {
+		w.pause = time.Duration(looked) * pausePerPeer
+	}
+	open := m.openZones()
 	var due []*entry // to be dialed
 	dialing := 0
-	for id, e := range m.peers {
-		want := wanted(e)
-		if want != e.protected {
-			e.protected, e.dirty = want, true // a member that needs no connection is up anyway
-			if want {
-				m.host.ConnManager().Protect(id, protectTag)
-			} else {
-				m.host.ConnManager().Unprotect(id, protectTag)
-			}
+	for id, e := range m.active {
+		want := e.protected
+		if !e.downUntil.IsZero() && w.isDue(e.downUntil, now) {
+			e.downUntil, e.dirty = time.Time{}, true
+		}
+		if !e.repeatUp.IsZero() && w.isDue(e.repeatUp, now) {
+			e.repeatUp, e.reported, e.dirty = time.Time{}, summary{}, true
 		}
 		if e.dirty || e.path.via != "" {
 			m.report(e, want, open, &w)
@@ -99,7 +115,10 @@ func (m *Map) review(ctx context.Context, now time.Time) work {
 			}
 		case !e.known && !e.connected:
 			delete(m.peers, id)
+			delete(m.active, id)
 			m.coords.forget(id)
+		case !e.connected && e.downUntil.IsZero() && e.repeatUp.IsZero():
+			delete(m.active, id)
 		}
 	}
 	for _, e := range m.nearest(due, max(maxDials-dialing, 0)) { // the end of a dial wakes the loop for the rest
@@ -114,10 +133,10 @@ func (m *Map) report(e *entry, want bool, open map[string]bool, w *work) {
 	e.dirty = false
 	v := m.describe(e)
 	v.Detour = v.Via != "" && !open[v.Zone] && !open[m.cfg.Zone]
-	up := e.known && (e.connected || !want)
+	up := e.known && (e.connected || !want && e.downUntil.IsZero())
 	switch {
-	case up && (!e.isUp || hasChanged(e.reported, v)):
-		e.isUp, e.reported = true, v
+	case up && (!e.isUp || e.reported.differsFrom(v)):
+		e.isUp, e.reported = true, summaryOf(v)
 		w.ups = append(w.ups, v)
 	case !up && e.isUp:
 		e.isUp = false
@@ -125,11 +144,33 @@ func (m *Map) report(e *entry, want bool, open map[string]bool, w *work) {
 	}
 }
 
-// hasChanged reports whether a member differs so much from what Up was last told that Up has to be
-// called again.
-func hasChanged(old, now Member) bool {
-	d := now.Distance() - old.Distance()
-	return old.Zone != now.Zone || old.Seed != now.Seed || old.Relay != now.Relay || old.DataAddr != now.DataAddr ||
-		old.Unreachable != now.Unreachable || old.Via != now.Via || old.Detour != now.Detour || old.Connected != now.Connected ||
-		(old.RTT == 0) != (now.RTT == 0) || 5*max(d, -d) > old.Distance()
+// roles is what a member is in the mesh.
+type roles struct {
+	zone        string
+	seed, relay bool
+}
+
+func rolesOf(g gossip.Member) roles { return roles{g.Zone, g.Seed, g.Relay} }
+
+// summary has those fields of a Member whose changes Config.Up is told of.
+type summary struct {
+	roles
+	dataAddr string
+	via      peer.ID
+	distance time.Duration
+
+	unreachable, detour, connected, measured bool
+}
+
+func summaryOf(v Member) summary {
+	return summary{rolesOf(v.Member), v.DataAddr, v.Via, v.Distance(), v.Unreachable, v.Detour, v.Connected, v.RTT != 0}
+}
+
+// differsFrom reports whether a member has changed so much that Config.Up has to be called again.
+func (s summary) differsFrom(v Member) bool {
+	now := summaryOf(v)
+	if 5*(now.distance-s.distance).Abs() <= s.distance {
+		now.distance = s.distance
+	}
+	return now != s
 }

@@ -39,6 +39,9 @@ type Config struct {
 	Up func(Member)
 	// Down is called when a member that was up can no longer be used.
 	Down func(peer.ID)
+	// Locate searches for the addresses of a peer that is no known member. The members in first are
+	// likely to know them. Default: there are none.
+	Locate func(ctx context.Context, id peer.ID, first []peer.ID) []ma.Multiaddr
 }
 
 func (c Config) withDefaults() Config {
@@ -47,6 +50,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.ZoneChanged == nil {
 		c.ZoneChanged = func(string) {}
+	}
+	if c.Locate == nil {
+		c.Locate = func(context.Context, peer.ID, []peer.ID) []ma.Multiaddr { return nil }
 	}
 	if c.Up == nil {
 		c.Up = func(Member) {}
@@ -61,6 +67,7 @@ func (c Config) withDefaults() Config {
 type Member struct {
 	gossip.Member
 	Connected     bool
+	OnDemand      bool          // the mesh is large, and this node connects to the member only for requests
 	RTT           time.Duration // measured; 0 = not yet
 	Rounds        int           // rounds of pings on this connection
 	Measured      time.Time     // end of the last round
@@ -102,9 +109,14 @@ type Map struct {
 	// mu guards everything below and the entries.
 	mu       sync.Mutex
 	peers    map[peer.ID]*entry
+	active   map[peer.ID]*entry // those of peers for which review may have work
 	past     map[peer.ID]Member // former members
 	coords   *coordinates
 	inferrer zoneInferrer
+
+	role        role
+	large       bool // there are at least gossip.LargeMesh members
+	chooseAgain bool // wanted may have another result than when chooseNeighbours last ran
 
 	entrances []netip.Addr // at which the mesh was found
 
@@ -122,11 +134,15 @@ type entry struct {
 	agent     p2p.Agent // what it has said about itself
 	path      path
 
-	wasConnected bool               // a connection has ended
+	wasConnected bool               // a connection that this node wanted has ended
 	stopDial     context.CancelFunc // nil unless it is being dialed
 	failures     int
 	nextDial     time.Time
-	protected    bool
+	protected    bool // this node wants to stay connected to it
+
+	used      time.Time // when its connection was last opened, or seen to carry a request
+	downUntil time.Time // set for a while after a dial for a request has failed
+	repeatUp  time.Time // if set: when to call Config.Up again, although nothing has changed
 
 	pingedAt time.Time // when the running round of pings began; zero if none runs
 	missed   int       // rounds in a row without an answer
@@ -134,9 +150,9 @@ type entry struct {
 	rtts     rttSamples
 	strikes  int // measurements that contradicted its coordinate
 
-	dirty    bool   // report has to look at it
-	reported Member // last argument of Config.Up
-	isUp     bool   // Config.Up was called, Config.Down was not
+	dirty    bool    // report has to look at it
+	reported summary // of the last argument of Config.Up
+	isUp     bool    // Config.Up was called, Config.Down was not
 }
 
 // newEntry returns an entry for the peer id. Its rendezvous weight depends on id and self, so that
@@ -153,7 +169,7 @@ func New(h host.Host, cfg Config) *Map {
 	m := &Map{
 		cfg: cfg.withDefaults(), host: h, self: h.ID(), said: h.Peerstore(),
 		wakeups: make(chan struct{}, 1), peers: make(map[peer.ID]*entry), past: make(map[peer.ID]Member),
-		coords: newCoordinates(h.ID()), inferrer: zoneInferrer{self: h.ID()},
+		coords: newCoordinates(h.ID()), inferrer: zoneInferrer{self: h.ID()}, active: make(map[peer.ID]*entry),
 	}
 	if cfg.Zone != Undecided {
 		m.inferrer.name = cfg.Zone
@@ -179,6 +195,9 @@ func (m *Map) SetMember(g gossip.Member) {
 		if e.known && !sameAddrs(e.member, g) {
 			e.dialSoon()
 		}
+		if g.Heard.Add(downTime).After(e.downUntil) { // it has spoken since the dial failed
+			e.downUntil = time.Time{}
+		}
 		e.member, e.known = g, true
 	})
 }
@@ -189,11 +208,11 @@ func (m *Map) refresh(g gossip.Member) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e := m.peers[g.ID]
-	if e == nil || !e.known || !e.isUp || !sameAddrs(e.member, g) {
+	if e == nil || !e.known || !e.isUp || !sameAddrs(e.member, g) || rolesOf(e.member) != rolesOf(g) {
 		return false
 	}
 	e.member = g
-	return !hasChanged(e.reported, m.describe(e))
+	return !e.reported.differsFrom(m.describe(e))
 }
 
 func sameAddrs(a, b gossip.Member) bool {
@@ -235,11 +254,18 @@ func (m *Map) update(id peer.ID, change func(*entry)) {
 		}
 		m.peers[id] = e
 	}
+	known, roles, reachable := e.known, rolesOf(e.member), e.isReachable()
 	change(e)
-	e.dirty = true
+	if known != e.known || roles != rolesOf(e.member) || reachable != e.isReachable() {
+		m.chooseAgain = true
+	}
+	m.touch(e)
 	m.mu.Unlock()
 	m.wake()
 }
+
+// touch makes the next review look at an entry that has changed. mu is held.
+func (m *Map) touch(e *entry) { e.dirty, m.active[e.id] = true, e }
 
 func (m *Map) wake() {
 	select {

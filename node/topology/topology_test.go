@@ -182,6 +182,7 @@ func idleMap(cfg Config) *Map {
 	return &Map{
 		cfg: cfg.withDefaults(), self: "self", said: pstoremem.NewPeerMetadata(), wakeups: make(chan struct{}, 1),
 		peers: make(map[peer.ID]*entry), past: make(map[peer.ID]Member), coords: newCoordinates("self"),
+		active: make(map[peer.ID]*entry),
 	}
 }
 
@@ -308,6 +309,7 @@ func TestWhichChangesAreReported(t *testing.T) {
 	old := Member{RTT: 100, Connected: true}
 	same, slower, faster, moved := old, old, old, old
 	same.RTT, slower.RTT, faster.RTT, moved.Zone = 110, 130, 70, "b"
+	hasChanged := func(old, now Member) bool { return summaryOf(old).differsFrom(now) }
 	got := []bool{hasChanged(old, old), hasChanged(old, same), hasChanged(old, slower), hasChanged(old, faster), hasChanged(old, moved), hasChanged(Member{}, Member{})}
 	if want := []bool{false, false, true, true, true, false}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
