@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
@@ -122,4 +124,12 @@ func CheckBytes(name string, body io.Reader, want []byte) error {
 		return fmt.Errorf("%s: %d bytes of %d, all of them correct: %v: %w", name, len(got), len(want), bytes.HasPrefix(want, got), err)
 	}
 	return nil
+}
+
+// Peer returns the id and the address of a running node.
+func (n *Node) Peer(t testing.TB) peer.AddrInfo {
+	t.Helper()
+	p, err := peer.AddrInfoFromString("/ip4/" + n.Host + "/tcp/65003/p2p/" + n.Status(t).PeerID)
+	Must(t, err)
+	return *p
 }
