@@ -2,18 +2,24 @@ package bootstrap
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/meshd-project/meshd/node/p2p"
 )
 
-// maxCompared is how many configured addresses NamedAmong looks at.
-const maxCompared = 1 << 14
+const (
+	// minLookupPause is the least time between two look-ups of a name for questions of trust.
+	minLookupPause = time.Second
+	maxRemembered  = 1024 // nodes in Bootstrapper.foundAt, and in Bootstrapper.unnamedSince
+)
 
-// NamedAmong returns those of some nodes that are at any of the configured addresses now. The
+// NamedAmong returns those of some nodes that are at any of the configured addresses. The
 // addresses that a node claims only say where to look: it has to answer there.
 func (b *Bootstrapper) NamedAmong(ctx context.Context, nodes []peer.AddrInfo) []peer.ID {
 	if len(nodes) == 0 {
@@ -21,12 +27,13 @@ func (b *Bootstrapper) NamedAmong(ctx context.Context, nodes []peer.AddrInfo) []
 	}
 	ctx, cancel := context.WithTimeout(ctx, identifyLimit)
 	defer cancel()
-	targets, _ := b.firstTargets(ctx, maxCompared, b.resolveOrRecall)
+	targets := b.targetsFor(ctx, nodes)
 	found := make([]peer.ID, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {
 		wg.Go(func() {
-			if slices.ContainsFunc(targets, func(t target) bool { return b.isAt(ctx, n, t) }) {
+			if at := slices.IndexFunc(targets, func(t target) bool { return b.isAt(ctx, n, t) }); at >= 0 {
+				b.foundAt.Add(n.ID, targets[at].addr)
 				found[i] = n.ID
 			}
 		})
@@ -35,18 +42,46 @@ func (b *Bootstrapper) NamedAmong(ctx context.Context, nodes []peer.AddrInfo) []
 	return slices.DeleteFunc(found, func(id peer.ID) bool { return id == "" })
 }
 
-// isAt reports whether a configured address leads to a node.
-func (b *Bootstrapper) isAt(ctx context.Context, n peer.AddrInfo, t target) bool {
+// targetsFor returns configured addresses, among them all at which some nodes may be. A look-up
+// counts for namedTTL. But a node that it lacks may be new, so the names are then looked up again:
+// at once, and less often the longer that node has been lacking.
+func (b *Bootstrapper) targetsFor(ctx context.Context, nodes []peer.AddrInfo) []target {
+	ips := make(map[netip.Addr]bool)
+	for _, n := range nodes {
+		for _, a := range slices.Concat(n.Addrs, b.AddrsOf(n.ID)) {
+			ips[p2p.IPOf(a)] = true
+		}
+	}
+	wanted := func(e endpoint) bool { return e.id != "" || ips[e.addr.Addr()] }
+	targets, maxAge := b.trustedTargets(ctx, namedTTL, wanted), namedTTL
+	for _, n := range nodes {
+		if slices.ContainsFunc(targets, func(t target) bool { return mayBeAt(n, t) }) {
+			b.unnamedSince.Remove(n.ID)
+		} else if since, known, _ := b.unnamedSince.PeekOrAdd(n.ID, time.Now()); known {
+			maxAge = min(maxAge, time.Since(since)/4)
+		} else {
+			maxAge = 0
+		}
+	}
+	if maxAge == namedTTL {
+		return targets
+	}
+	return b.trustedTargets(ctx, max(maxAge, minLookupPause), wanted)
+}
+
+// mayBeAt reports whether a target has the id of a node, or an IP address that the node claims.
+func mayBeAt(n peer.AddrInfo, t target) bool {
 	if t.id != "" {
 		return t.id == n.ID
 	}
-	ip, err := manet.ToIP(t.addr)
-	if err != nil || !slices.ContainsFunc(n.Addrs, func(a multiaddr.Multiaddr) bool {
-		claimed, _ := manet.ToIP(a)
-		return ip.Equal(claimed)
-	}) {
-		return false
+	ip := p2p.IPOf(t.addr)
+	return ip.IsValid() && slices.ContainsFunc(n.Addrs, func(a multiaddr.Multiaddr) bool { return p2p.IPOf(a) == ip })
+}
+
+// isAt reports whether a configured address leads to a node.
+func (b *Bootstrapper) isAt(ctx context.Context, n peer.AddrInfo, t target) bool {
+	if t.id == "" && mayBeAt(n, t) {
+		t.id, _ = b.peerAt(ctx, t.addr)
 	}
-	id, _ := b.peerAt(ctx, t.addr)
-	return id == n.ID
+	return t.id == n.ID
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -24,6 +25,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
+	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/node/topology"
@@ -76,7 +78,11 @@ type Bootstrapper struct {
 	lastNames  lastNames
 	firstName  firstName
 	saved      *savedMembers
+	saving     throttle                     // of PeersFile
 	configured atomic.Pointer[[]netip.Addr] // to which --bootstrap has led; nil if to none
+
+	foundAt      *lru.Cache[peer.ID, multiaddr.Multiaddr] // see AddrsOf
+	unnamedSince *lru.Cache[peer.ID, time.Time]           // since when a node is at no configured address
 }
 
 // New returns a Bootstrapper for the --bootstrap values in c. It connects to nobody before Run.
@@ -85,7 +91,11 @@ func New(c Config) (*Bootstrapper, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Bootstrapper{Resolver: resolver, cfg: c}
+	b := &Bootstrapper{
+		Resolver: resolver, cfg: c,
+		foundAt:      lrucache.New[peer.ID, multiaddr.Multiaddr](maxRemembered),
+		unnamedSince: lrucache.New[peer.ID, time.Time](maxRemembered),
+	}
 	if b.cfg.SelfSeen == nil {
 		b.cfg.SelfSeen = func(multiaddr.Multiaddr) {}
 	}

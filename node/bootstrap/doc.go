@@ -6,9 +6,13 @@
 // name server does not answer, it asks more than once a second (lookup.go), and goes by the last
 // answers, also those of an earlier run (lastnames.go).
 //
+// The nodes at these addresses are the ones that a node trusts by default: named.go chooses a few of
+// them, and among.go tells whether a node is one. All callers share the look-ups of a name. If a
+// name has more addresses than fit in a DNS response, several responses are merged (hostname.go).
+//
 // It also remembers the members that the node has been connected to, for a week and over restarts
 // (saved.go, peersfile.go). It tries those that are lost, with growing pauses, and connects to
 // whichever member answers at their addresses (rejoin.go). So the parts of a mesh find each other
 // again, even if the hosts of --bootstrap are gone. The same memory tells which members should be
-// there (absent.go).
+// there (absent.go). In a large mesh it is brought up to date less often (throttle.go).
 package bootstrap

@@ -7,9 +7,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
+	madns "github.com/multiformats/go-multiaddr-dns"
 )
 
 // nameComment begins a line of the peers file that says where a name has led.
@@ -20,33 +21,36 @@ const nameComment = "# name "
 // its registry. The zero value is empty. It may be used concurrently.
 type lastNames struct {
 	mu     sync.Mutex // guards byName
-	byName map[string][]target
+	byName map[string]*hostName
 }
 
-func (l *lastNames) set(name string, targets []target) {
+// of returns the entry of a name, which it makes if there is none.
+func (l *lastNames) of(name string) *hostName {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.byName == nil {
-		l.byName = make(map[string][]target)
+		l.byName = make(map[string]*hostName)
 	}
-	l.byName[name] = targets
+	if l.byName[name] == nil {
+		l.byName[name] = newHostName()
+	}
+	return l.byName[name]
 }
 
-func (l *lastNames) all() map[string][]target {
+func (l *lastNames) all() map[string]*hostName {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return maps.Clone(l.byName)
 }
 
-// parse takes in the lines of a peers file.
+// parse takes in the lines of a peers file. It is called before all other methods.
 func (l *lastNames) parse(text []byte) {
-	l.byName = make(map[string][]target)
 	for line := range strings.Lines(string(text)) {
 		if rest, ok := strings.CutPrefix(line, nameComment); ok {
 			name, at, _ := strings.Cut(strings.TrimSpace(rest), " ")
 			full, err := multiaddr.NewMultiaddr(at)
-			if addr, id := peer.SplitAddr(full); err == nil && len(addr) == 2 {
-				l.byName[name] = append(l.byName[name], target{addr, id})
+			if e, ok := endpointOf(full); err == nil && ok {
+				l.of(name).seen[e] = time.Time{}
 			}
 		}
 	}
@@ -64,8 +68,8 @@ func (b *Bootstrapper) withIDs(targets []target) (out []target) {
 // lastNamesText returns the lines for the peers file.
 func (b *Bootstrapper) lastNamesText() string {
 	var lines []string
-	for name, targets := range b.lastNames.all() {
-		for _, t := range b.withIDs(targets[:min(len(targets), maxTargets)]) {
+	for name, n := range b.lastNames.all() {
+		for _, t := range b.withIDs(n.targets(anyEndpoint)) {
 			line := nameComment + name + " " + t.addr.String()
 			if t.id != "" {
 				line += "/p2p/" + t.id.String()
@@ -77,17 +81,24 @@ func (b *Bootstrapper) lastNamesText() string {
 	return strings.Join(lines, "")
 }
 
-// resolveOrRecall is resolve for questions of trust. If the name server fails or is slow, the last
-// result counts.
-func (b *Bootstrapper) resolveOrRecall(ctx context.Context, t target) ([]target, error) {
-	last := b.lastNames.all()[t.addr.String()]
-	if len(last) == 0 {
-		return b.resolve(ctx, t)
-	}
-	ctx, cancel := context.WithTimeout(ctx, askAgainAfter)
-	defer cancel()
-	if now, err := b.resolve(ctx, t); err == nil {
-		return now, nil
-	}
-	return b.withIDs(last), nil
+// trustedTargets is targets for questions of trust. It returns only the wanted addresses of a name,
+// and looks the name up only if the last result is older than maxAge. If the name server fails or is
+// slow, the last result counts at any age.
+func (b *Bootstrapper) trustedTargets(ctx context.Context, maxAge time.Duration, wanted func(endpoint) bool) []target {
+	targets, _ := b.targetsBy(ctx, func(ctx context.Context, t target) ([]target, error) {
+		if !madns.Matches(t.addr) {
+			return []target{t}, nil
+		}
+		name, timeout := b.lastNames.of(t.addr.String()), askAgainAfter
+		if name.isEmpty() {
+			timeout = resolveTimeout
+		}
+		err := b.refresh(ctx, t.addr, maxAge, timeout)
+		found := name.targets(func(e endpoint) bool { return t.id != "" || wanted(e) })
+		if found = onlyNode(t.id, found); err != nil {
+			found = b.withIDs(found)
+		}
+		return found, nil
+	})
+	return targets
 }

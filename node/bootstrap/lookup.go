@@ -2,11 +2,14 @@ package bootstrap
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
+	"github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 )
 
@@ -52,6 +55,42 @@ func (r eagerResolver) LookupIPAddr(ctx context.Context, name string) ([]net.IPA
 		case <-time.After(askAgainAfter):
 		}
 	}
+}
+
+// refresh looks up an address with a DNS name, unless its entry in lastNames is younger than maxAge.
+func (b *Bootstrapper) refresh(ctx context.Context, name multiaddr.Multiaddr, maxAge, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return b.lastNames.of(name.String()).refresh(ctx, maxAge, func(ctx context.Context) ([]endpoint, error) {
+		b.firstName.noteQuestion()
+		response, err := b.query(ctx, name)
+		if err == nil {
+			b.firstName.noteAnswer()
+		}
+		return response, err
+	})
+}
+
+// query asks the name server once. Resolver.Resolve returns at most 100 addresses, so query uses it
+// only for /dnsaddr.
+func (b *Bootstrapper) query(ctx context.Context, name multiaddr.Multiaddr) (out []endpoint, err error) {
+	if name[0].Code() == multiaddr.P_DNSADDR {
+		addrs, err := b.Resolver.Resolve(ctx, name)
+		for _, a := range addrs {
+			if e, ok := endpointOf(a); ok {
+				out = append(out, e)
+			}
+		}
+		return out, err
+	}
+	port := binary.BigEndian.Uint16(name[1].RawValue())
+	addrs, err := b.Resolver.LookupIPAddr(ctx, name[0].Value())
+	for _, a := range addrs {
+		if ip, ok := netip.AddrFromSlice(a.IP); ok {
+			out = append(out, endpoint{addr: netip.AddrPortFrom(ip.Unmap(), port)})
+		}
+	}
+	return out, err
 }
 
 func isLookupError(err error) bool { return errors.As(err, new(*net.DNSError)) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multiaddr"
 )
 
 const (
@@ -50,13 +51,7 @@ func (b *Bootstrapper) Named(ctx context.Context) []peer.ID {
 func (b *Bootstrapper) identifyAll(ctx context.Context) []peer.ID {
 	lookups, cancel := b.firstName.limit(ctx)
 	defer cancel()
-	targets, _ := b.firstTargets(lookups, maxTargets, b.resolveOrRecall)
-	weight := func(t target) []byte {
-		sum := sha256.Sum256([]byte(t.addr.String()))
-		return sum[:]
-	}
-	slices.SortFunc(targets, func(a, b target) int { return bytes.Compare(weight(a), weight(b)) })
-	targets = targets[:min(len(targets), maxNamed)]
+	targets := firstByHash(maxNamed, b.trustedTargets(lookups, minLookupPause, anyEndpoint))
 	found := make([]peer.ID, len(targets))
 	var wg sync.WaitGroup
 	for i, t := range targets {
@@ -64,9 +59,38 @@ func (b *Bootstrapper) identifyAll(ctx context.Context) []peer.ID {
 			if found[i] = t.id; t.id == "" {
 				found[i], _ = b.peerAt(ctx, t.addr)
 			}
+			if found[i] != "" {
+				b.foundAt.Add(found[i], t.addr)
+			}
 		})
 	}
 	wg.Wait()
 	slices.Sort(found)
 	return slices.DeleteFunc(slices.Compact(found), func(id peer.ID) bool { return id == "" })
+}
+
+// firstByHash returns the n targets whose addresses have the lowest hashes.
+func firstByHash(n int, targets []target) (out []target) {
+	type hashed struct {
+		target
+		sum [sha256.Size]byte
+	}
+	all := make([]hashed, len(targets))
+	for i, t := range targets {
+		all[i] = hashed{t, sha256.Sum256([]byte(t.addr.String()))}
+	}
+	slices.SortFunc(all, func(a, b hashed) int { return bytes.Compare(a.sum[:], b.sum[:]) })
+	for _, h := range all[:min(len(all), n)] {
+		out = append(out, h.target)
+	}
+	return out
+}
+
+// AddrsOf returns the address at which Named or NamedAmong has lately found a node, if any. In a large
+// mesh that node may be no known member.
+func (b *Bootstrapper) AddrsOf(id peer.ID) []multiaddr.Multiaddr {
+	if addr, ok := b.foundAt.Get(id); ok {
+		return []multiaddr.Multiaddr{addr}
+	}
+	return nil
 }

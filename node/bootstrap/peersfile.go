@@ -33,14 +33,21 @@ const (
 const seenPrecision = time.Hour
 
 // PeersFile returns the content of the peers file, which the node uses to find the mesh after a
-// restart. It is nil while no member is known, so that the caller keeps the previous file.
+// restart. It is nil while no member is known, so that the caller keeps the previous file. In a large
+// mesh it is also nil for a while after each result.
 func (b *Bootstrapper) PeersFile() []byte {
-	b.saved.update(b.cfg.Members(), time.Now())
+	if !b.saving.isDue() {
+		return nil
+	}
+	members := b.cfg.Members()
+	b.saved.update(members, time.Now())
 	text := peersText(b.saved.list())
 	if text == nil {
 		return nil
 	}
-	return append(text, b.lastNamesText()...)
+	names := b.lastNamesText()
+	b.saving.done(max(len(members), strings.Count(names, "\n")))
+	return append(text, names...)
 }
 
 func peersText(members []Saved) []byte {

@@ -26,8 +26,13 @@ const (
 func (b *Bootstrapper) rejoin(ctx context.Context) {
 	var tries sync.WaitGroup
 	defer tries.Wait()
+	var updates throttle
 	for n := triesAlone; ; {
-		b.saved.update(b.cfg.Members(), time.Now())
+		if n == triesAlone || updates.isDue() {
+			members := b.cfg.Members()
+			b.saved.update(members, time.Now())
+			updates.done(len(members))
+		}
 		for _, m := range b.saved.due(n, time.Now()) {
 			tries.Go(func() { b.trySaved(ctx, m) })
 		}

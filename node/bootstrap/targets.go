@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +16,7 @@ import (
 )
 
 const (
-	maxTargets     = 256     // addresses looked at in one round
+	maxTargets     = 1 << 14 // addresses of --bootstrap that count
 	maxFile        = 4 << 20 // bytes
 	resolveTimeout = 5 * time.Second
 )
@@ -30,20 +29,20 @@ type target struct {
 
 // targets returns the addresses that the values of --bootstrap lead to.
 func (b *Bootstrapper) targets(ctx context.Context) ([]target, []error) {
-	return b.firstTargets(ctx, maxTargets, b.resolve)
+	return b.targetsBy(ctx, b.resolve)
 }
 
 type resolveFunc func(context.Context, target) ([]target, error)
 
-// firstTargets is targets with another limit, and another way to resolve names.
-func (b *Bootstrapper) firstTargets(ctx context.Context, limit int, resolve resolveFunc) (out []target, errs []error) {
+// targetsBy is targets with another way to resolve names.
+func (b *Bootstrapper) targetsBy(ctx context.Context, resolve resolveFunc) (out []target, errs []error) {
 	seen := make(map[string]bool)
 	add := func(ts []target, err error) {
 		if err != nil {
 			errs = append(errs, err)
 		}
 		for _, t := range ts {
-			if key := t.addr.String() + t.id.String(); !seen[key] && len(out) < limit {
+			if key := t.addr.String() + t.id.String(); !seen[key] && len(out) < maxTargets {
 				seen[key] = true
 				out = append(out, t)
 			}
@@ -65,23 +64,20 @@ func (b *Bootstrapper) resolve(ctx context.Context, t target) ([]target, error) 
 	if !madns.Matches(t.addr) {
 		return []target{t}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
-	defer cancel()
-	b.firstName.noteQuestion()
-	addrs, err := b.Resolver.Resolve(ctx, t.addr)
-	if err != nil {
+	if err := b.refresh(ctx, t.addr, 0, resolveTimeout); err != nil {
 		return nil, fmt.Errorf("resolve %s: %w", t.addr, err)
 	}
-	b.firstName.noteAnswer()
-	var out []target
-	for _, a := range addrs {
-		transport, id := peer.SplitAddr(a)
-		if len(transport) == 2 && !madns.Matches(transport) && (t.id == "" || id == "" || t.id == id) {
-			out = append(out, target{transport, cmp.Or(t.id, id)})
+	return onlyNode(t.id, b.lastNames.of(t.addr.String()).targets(anyEndpoint)), nil
+}
+
+// onlyNode returns the targets at which a node may be, each with its id. If id is "", it returns all.
+func onlyNode(id peer.ID, targets []target) (out []target) {
+	for _, t := range targets {
+		if id == "" || t.id == "" || t.id == id {
+			out = append(out, target{t.addr, cmp.Or(id, t.id)})
 		}
 	}
-	b.lastNames.set(t.addr.String(), slices.SortedFunc(slices.Values(out), func(a, b target) int { return a.addr.Compare(b.addr) }))
-	return out, nil
+	return out
 }
 
 // readFile reads one multiaddr a line. It skips empty lines and those that start with #, and

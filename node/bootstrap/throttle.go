@@ -1,0 +1,25 @@
+package bootstrap
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	freeItems = 256                   // members and addresses that work may go through as often as it likes
+	itemPause = 10 * time.Millisecond // for each further one
+)
+
+// throttle makes regular work that goes through all members or addresses rarer as their number
+// grows, so that its share of the CPU stays the same. The zero value is due.
+type throttle struct{ next atomic.Pointer[time.Time] }
+
+func (t *throttle) isDue() bool {
+	next := t.next.Load()
+	return next == nil || time.Now().After(*next)
+}
+
+// done notes that the work has gone through a number of items.
+func (t *throttle) done(items int) {
+	t.next.Store(new(time.Now().Add(time.Duration(items-freeItems) * itemPause)))
+}
