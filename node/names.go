@@ -24,7 +24,8 @@ func openNameService(cfg *Config, f *front, up *upstream, m *mesh, b *blobs) *na
 	trusted := tagPeers{cfg.Mirror.TagPeers, m}
 	s.tags = tags.New(tags.Config{
 		Resolver: s.resolver, Trusted: trusted.all, Believed: trusted.among, Seeds: m.seeds.all, Directory: m.dht, Mirrors: up.client.TagMirrors,
-	}, tags.Libp2p{Host: m.host})
+		Members: m.gossip.Count,
+	}, tags.Libp2p{Host: m.host, Addrs: trusted.addrs})
 	s.file = openTagsFile(s.path, f.mirror)
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multiaddr"
 )
 
 // Special values of --tag-peers.
@@ -34,15 +35,29 @@ func (t tagPeers) all(ctx context.Context) []peer.ID {
 	return slices.Compact(out)
 }
 
-// among returns those of some nodes that are trusted.
+// among returns those of some nodes that are trusted. They need not be known members, because a node
+// of a large mesh knows few members of other zones.
 func (t tagPeers) among(ctx context.Context, nodes []peer.AddrInfo) (out []peer.ID) {
 	var others []peer.AddrInfo
 	for _, p := range nodes {
 		if slices.Contains(t.names, p.ID.String()) {
 			out = append(out, p.ID)
-		} else if m, ok := t.mesh.topology.Member(p.ID); ok && slices.Contains(t.names, tagPeersBootstrap) {
-			others = append(others, peer.AddrInfo{ID: p.ID, Addrs: slices.Concat(p.Addrs, m.Addrs)})
+		} else if slices.Contains(t.names, tagPeersBootstrap) && !t.isLost(p.ID) {
+			addrs := slices.Concat(p.Addrs, t.addrs(p.ID), t.mesh.host.Peerstore().Addrs(p.ID))
+			others = append(others, peer.AddrInfo{ID: p.ID, Addrs: addrs})
 		}
 	}
 	return append(out, t.mesh.bootstrap.NamedAmong(ctx, others)...)
+}
+
+// addrs returns the addresses at which a trusted node can be dialed.
+func (t tagPeers) addrs(id peer.ID) []multiaddr.Multiaddr {
+	m, _ := t.mesh.topology.Member(id)
+	return slices.Concat(m.Addrs, t.mesh.bootstrap.AddrsOf(id))
+}
+
+// isLost reports whether a node has stopped answering, and is a member no more.
+func (t tagPeers) isLost(id peer.ID) bool {
+	_, isMember := t.mesh.topology.Member(id)
+	return !isMember && t.mesh.topology.IsDown(id)
 }

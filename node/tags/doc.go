@@ -13,7 +13,8 @@
 //
 // Each name has up to four witnesses, chosen by rendezvous hashing: two trusted nodes and two trusted
 // seeds. A host tells them what the registry has said (news.go), and repeats that until they have
-// taken it in (outbox.go). A witness that is new, or has been away, is told all its names.
+// taken it in (outbox.go). A witness that is new, or has been away, is told all its names. The hosts
+// of a large mesh spread that over up to two minutes for 5,000 members, but tell news at once.
 //
 // A witness that knows less asks the registry itself. It does so only for registries that the
 // operator has configured, or that clients on the same host use. So no peer can make it send a request

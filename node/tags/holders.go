@@ -107,8 +107,14 @@ func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report
 		ask(first(maxRecalled, q.Name, t.cfg.Believed(search, nodes)))
 	}
 	running.Go(func() { askIfBelieved(t.cfg.Seeds()) })
+	// Each holder is checked by itself, so that a dead one holds up neither the others nor the search.
+	askHolders := func(holders []peer.AddrInfo) {
+		for _, p := range holders {
+			running.Go(func() { askIfBelieved([]peer.AddrInfo{p}) })
+		}
+	}
 	for _, key := range t.keys(q.Name) {
-		running.Go(func() { _ = t.cfg.Directory.Find(search, key, askIfBelieved) }) // it fails only by its context
+		running.Go(func() { _ = t.cfg.Directory.Find(search, key, askHolders) }) // it fails only by its context
 	}
 	running.Wait()
 	return all

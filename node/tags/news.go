@@ -2,6 +2,7 @@ package tags
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -18,6 +19,9 @@ const (
 	repeatPause  = 10 * time.Second // before the same news is told again
 	maxNews      = 1 << 14          // names that wait, in the inbox and for each node and registry
 	maxOutboxes  = 1024
+
+	retellAtOnce = 64                    // hosts that may tell a new witness their names at the same time
+	retellPause  = 25 * time.Millisecond // between two further hosts, on average
 )
 
 // news tells the witnesses of each name what this node has heard from the registry, until they have
@@ -114,7 +118,7 @@ func (s *news) run(ctx context.Context) {
 			}
 			if time.Until(due) <= 0 {
 				delete(s.inbox, n)
-				s.post(ctx, n, due, w.of(n, witnesses{}))
+				s.post(ctx, letter{name: n, at: due}, w.of(n, witnesses{}))
 			}
 		}
 		s.mu.Unlock()
@@ -149,18 +153,36 @@ func (s *news) lookForWitnesses(ctx context.Context, last witnesses) witnesses {
 func (s *news) reconcile(ctx context.Context, w, before witnesses) {
 	s.mu.Lock()
 	for _, o := range s.outboxes {
-		for n := range o.letters {
-			s.inbox[n] = time.Now()
+		for n, l := range o.letters {
+			due := time.Now()
+			if l.failures == 0 && l.due.After(due) {
+				due = l.due // it waits for retellDelay
+			}
+			if other, ok := s.inbox[n]; !ok || due.Before(other) {
+				s.inbox[n] = due
+			}
 		}
 		clear(o.letters)
 	}
 	s.mu.Unlock()
+	due := time.Now().Add(s.retellDelay())
 	for _, rec := range s.tags.cfg.Resolver.Witnessed() {
 		if n := s.tags.cfg.Resolver.BranchOf(rec.Name); n.Kind != names.Manifest || !rec.At.IsZero() {
 			to := w.of(n, before)
 			s.mu.Lock()
-			s.post(ctx, n, rec.At, to)
+			s.post(ctx, letter{name: n, at: rec.At, due: due}, to)
 			s.mu.Unlock()
 		}
 	}
+}
+
+// retellDelay returns how long this node waits before it tells a new witness its old names. All hosts
+// notice a new witness at the same time, so those of a large mesh spread out.
+func (s *news) retellDelay() time.Duration {
+	if members := s.tags.cfg.Members; members != nil {
+		if waiting := members() - retellAtOnce; waiting > 0 {
+			return rand.N(time.Duration(waiting) * retellPause)
+		}
+	}
+	return 0
 }

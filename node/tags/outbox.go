@@ -37,8 +37,9 @@ type letter struct {
 	failures int
 }
 
-// post puts a name into the outboxes of some nodes. The caller holds s.mu.
-func (s *news) post(ctx context.Context, n names.Name, at time.Time, to []peer.ID) {
+// post puts a letter into the outboxes of some nodes. The caller holds s.mu.
+func (s *news) post(ctx context.Context, l letter, to []peer.ID) {
+	n := l.name
 	for _, id := range to {
 		o := s.outboxes[address{id, n.Registry}]
 		if o == nil && len(s.outboxes) < maxOutboxes {
@@ -47,7 +48,7 @@ func (s *news) post(ctx context.Context, n names.Name, at time.Time, to []peer.I
 			s.senders.Go(func() { s.sendAll(ctx, o) })
 		}
 		if o != nil && len(o.letters) < maxNews {
-			o.letters[n] = &letter{name: n, at: at}
+			o.letters[n] = new(l)
 			wake(o.woken)
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
+	"github.com/multiformats/go-multiaddr"
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/ask"
@@ -41,6 +43,8 @@ type Config struct {
 	Believed func(ctx context.Context, nodes []peer.AddrInfo) []peer.ID
 	// Seeds returns the other seeds that can be used now. It does not wait.
 	Seeds func() []peer.AddrInfo
+	// Members returns how many members this node knows. It may be nil.
+	Members func() int
 	// Directory finds the nodes that know a name.
 	Directory Directory
 	// Mirrors returns the mirrors that name the tags of a registry for a runtime. It may be nil.
@@ -58,10 +62,17 @@ type Network interface {
 }
 
 // Libp2p is the Network of a running node.
-type Libp2p struct{ host.Host }
+type Libp2p struct {
+	host.Host
+	// Addrs returns addresses of a node that the host may not know. It may be nil.
+	Addrs func(peer.ID) []multiaddr.Multiaddr
+}
 
 // Ask implements Network.
 func (n Libp2p) Ask(ctx context.Context, to peer.ID, talk func(io.ReadWriter) error) error {
+	if n.Addrs != nil {
+		n.Peerstore().AddAddrs(to, n.Addrs(to), peerstore.TempAddrTTL)
+	}
 	return ask.Peer(ctx, n.Host, to, Protocol, talk)
 }
 

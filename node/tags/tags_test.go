@@ -88,7 +88,7 @@ func inSite(t *testing.T, test func(s *site, a, b, c *member)) {
 			defer client.Close()
 			m := &member{Resolver: newResolver(client), site: s, host: h}
 			defer m.Close()
-			m.Tags = New(Config{Resolver: m.Resolver, Directory: m, Seeds: func() []peer.AddrInfo { return nil }}, Libp2p{h})
+			m.Tags = New(Config{Resolver: m.Resolver, Directory: m, Seeds: func() []peer.AddrInfo { return nil }}, Libp2p{Host: h})
 			m.trust()
 			m.Join(names.Mesh{Witnesses: m.Tags})
 			s.members = append(s.members, m)
