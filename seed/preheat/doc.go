@@ -4,7 +4,8 @@
 // The node that creates a job owns it. The owner reads the image's manifests (resolve.go), has
 // every node in the scope fetch the blobs (run.go, supply.go), collects their progress (blobstates.go), and
 // stores the result on disk (jobfile.go). The job's ID identifies the owner, so that any node can ask
-// it for the job (owner.go).
+// it for the job (owner.go). In a large mesh a node knows few nodes of other zones, and finds the
+// rest by Config.Census (scope.go).
 //
 // Package exchange transfers the blobs as for a pull: the registry sends each once, and each zone
 // gets each once. A node evicts no blob of an image while it fetches the others, so it succeeds only
@@ -64,9 +65,9 @@
 //
 // # Limits
 //
-// A job has at most 65,536 blobs and 24 MiB of manifests, and 256 nodes working at once. A node
-// remembers 1000 jobs that have ended. What jobs share has a limit for each party, so that one
-// that hangs leaves room for the others:
+// A job has at most 65,536 blobs and 24 MiB of manifests, and 256 nodes working at once. All jobs
+// of a node together have 768 (peerlimit.go). A node remembers 1000 jobs that have ended. What jobs
+// share has a limit for each party, so that one that hangs leaves room for the others:
 //
 //	                              in all   registry   image
 //	own jobs that wait                         1024

@@ -265,13 +265,14 @@ type testNode struct {
 	blobs    *fakeBlobs
 	registry *testOrigin
 	others   func() []Member
+	census   func(context.Context) ([]Member, []string)
 	stop     func()
 }
 
 // start runs the node. After stop it may be called again.
 func (s *testNode) start(t *testing.T) {
 	t.Helper()
-	m, err := New(Config{Dir: s.dir, Self: s.member, Members: s.others}, s.host, s.registry, s.blobs)
+	m, err := New(Config{Dir: s.dir, Self: s.member, Members: s.others, Census: s.census}, s.host, s.registry, s.blobs)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -122,6 +122,8 @@ type Job struct {
 	LeftOut   []LeftOut `json:"left_out,omitempty"`
 	Zones     []Zone    `json:"zones,omitempty"`
 	Nodes     []Node    `json:"nodes,omitempty"`
+	// IncompleteZones may have nodes that the job has missed, because none of theirs has listed them.
+	IncompleteZones []string `json:"incomplete_zones,omitempty"`
 }
 
 // Zone is the progress of a job in one zone.

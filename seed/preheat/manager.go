@@ -14,6 +14,7 @@ import (
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/opencontainers/go-digest"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meshd-project/meshd/internal/crashes"
 	"github.com/meshd-project/meshd/internal/lrucache"
@@ -56,6 +57,9 @@ type Config struct {
 	Self Member
 	// Members returns the other known nodes, the nearest first.
 	Members func() []Member
+	// Census is like Members, but also finds the nodes that this node does not know. It names the zones
+	// that may have further ones. If it is nil, Members has all nodes.
+	Census func(context.Context) (members []Member, incompleteZones []string)
 	// Settled is closed when the node has joined the mesh, or has stopped waiting for that.
 	// Only then do jobs start. If it is nil, they start at once.
 	Settled <-chan struct{}
@@ -84,10 +88,13 @@ type Manager struct {
 	orders  *share.Slots   // orders of other nodes, by registry and image
 	fetches *share.Slots   // blobs, by registry and image
 	queries *share.Slots   // questions about jobs of other nodes, by owner
+	peers   peerLimit      // nodes that work for own jobs
 	woken   chan struct{}  // capacity 1: a queued job may be able to start
 	serving sync.WaitGroup // requests of other nodes
 
 	progressed *lru.Cache[string, time.Time] // by peer ID: when a node last reported progress of a job
+	farOwners  *lru.Cache[uint32, Member]    // by tag: owners of jobs that only a census has found
+	searches   *semaphore.Weighted           // for such owners
 
 	mu     sync.Mutex // guards the fields below and all jobs
 	closed bool
@@ -100,6 +107,9 @@ type Manager struct {
 // New reads the jobs of an earlier run. Run continues those that have not ended. h may be nil. The
 // caller must not close h before Run has returned.
 func New(cfg Config, h host.Host, o Origin, b Blobs) (*Manager, error) {
+	if cfg.Census == nil {
+		cfg.Census = func(context.Context) ([]Member, []string) { return cfg.Members(), nil }
+	}
 	m := &Manager{
 		cfg: cfg, tag: tagOf(cfg.Self.ID), host: h, origin: o, blobs: b,
 		running:    share.New(maxAllRunning, maxRunning, maxImageRunning),
@@ -109,6 +119,8 @@ func New(cfg Config, h host.Host, o Origin, b Blobs) (*Manager, error) {
 		queries:    share.New(maxQueries, maxPeerInbound),
 		woken:      make(chan struct{}, 1),
 		progressed: lrucache.New[string, time.Time](maxProgressed),
+		farOwners:  lrucache.New[uint32, Member](maxQueries),
+		searches:   semaphore.NewWeighted(maxSearches),
 		jobs:       make(map[ID]*job),
 		owners:     make(map[uint32]time.Time),
 		files:      jobDir{cfg.Dir},

@@ -15,6 +15,7 @@ const (
 	ownerTTL      = 30 * time.Minute // how long a node that has left is remembered as a possible owner of jobs
 	ownerInterval = 30 * time.Second // how often the members are recorded
 	maxQueries    = 256              // questions to all owners at once
+	maxSearches   = 4                // censuses at once that look for an owner
 )
 
 // watchOwners records the members as possible owners of jobs, until ctx ends.
@@ -49,20 +50,19 @@ func (m *Manager) recordOwners(members []Member) {
 // ErrAway if the owner does not answer or has left a short time ago, and with ErrNotFound if there
 // is no such job.
 func (m *Manager) askOwner(ctx context.Context, q jobQuery) (Job, error) {
-	members := m.cfg.Members()
-	m.recordOwners(members)
-	away, present := false, false
-	for _, n := range members {
-		if tagOf(n.ID) != q.ID.tag() {
-			continue
-		}
-		present = true
+	owners, err := m.findOwners(ctx, q.ID.tag())
+	if err != nil {
+		return Job{}, fmt.Errorf("%w: job %s", err, q.ID)
+	}
+	away, present := false, len(owners) > 0
+	for _, n := range owners {
 		job, err := m.askMember(ctx, n, q)
 		if err == nil {
 			return job, nil
 		}
 		if !errors.Is(err, ErrNotFound) {
 			log.Infow("owner of a preheat job not reachable", "job", q.ID, "peer", n.ID, "err", err)
+			m.farOwners.Remove(q.ID.tag())
 			away = true
 		}
 	}
@@ -73,6 +73,35 @@ func (m *Manager) askOwner(ctx context.Context, q jobQuery) (Job, error) {
 		return Job{}, fmt.Errorf("%w: job %s", ErrAway, q.ID)
 	}
 	return Job{}, fmt.Errorf("%w: %s", ErrNotFound, q.ID)
+}
+
+// findOwners returns the members with a tag. Clients ask about a job again and again, so it remembers
+// an owner for which it needed a census. It fails with ErrAway if too many censuses are running.
+func (m *Manager) findOwners(ctx context.Context, tag uint32) (owners []Member, err error) {
+	find := func(members []Member) bool {
+		for _, n := range members {
+			if tagOf(n.ID) == tag {
+				owners = append(owners, n)
+			}
+		}
+		return len(owners) > 0
+	}
+	known := m.cfg.Members()
+	if m.recordOwners(known); find(known) || tag == m.tag {
+		return owners, nil
+	}
+	if n, ok := m.farOwners.Get(tag); ok {
+		return []Member{n}, nil
+	}
+	if !m.searches.TryAcquire(1) {
+		return nil, ErrAway
+	}
+	defer m.searches.Release(1)
+	if all, _ := m.cfg.Census(ctx); find(all) {
+		m.recordOwners(owners)
+		m.farOwners.Add(tag, owners[0])
+	}
+	return owners, nil
 }
 
 // askMember sends a query for a job to one member. If that has too many open ones, it fails at

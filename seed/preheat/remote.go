@@ -46,6 +46,10 @@ func (m *Manager) fetchAt(ctx context.Context, to Member, o fetchOrder, tell fun
 }
 
 func (m *Manager) fetchAtOnce(ctx context.Context, to Member, o fetchOrder, tell func(report)) (note string, err error) {
+	if err := m.peers.wait(ctx, to.ID); err != nil {
+		return "", err
+	}
+	defer m.peers.release(to.ID)
 	s, end, err := m.open(ctx, to, opening{Fetch: &o})
 	if err != nil {
 		return "", err

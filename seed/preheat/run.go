@@ -87,7 +87,11 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 	if !c.Private && !r.Image.Model { // the hub gets the token for public files only if it limits anonymous requests
 		authorization = ""
 	}
-	nodes, err := r.Scope.choose(m.cfg.Self, m.cfg.Members())
+	others, incomplete := m.candidates(ctx, r.Scope)
+	if len(incomplete) > 0 {
+		log.Warnw("preheat may miss hosts: no node of their zone has listed its members", "job", j.ID, "zones", incomplete)
+	}
+	nodes, err := r.Scope.choose(m.cfg.Self, others)
 	if err != nil {
 		return err
 	}
@@ -98,7 +102,7 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 		nodes = slices.Insert(nodes, 0, m.cfg.Self)
 		inScope = func(n Member) bool { return n.ID != m.cfg.Self.ID }
 	}
-	m.assign(j, c, nodes)
+	m.assign(j, c, nodes, incomplete)
 	o := newOrder(r, c)
 	slots := make(chan struct{}, maxActive)
 	var all sync.WaitGroup
@@ -191,10 +195,11 @@ func (m *Manager) operatorLogin(ctx context.Context, ref oci.Ref, refused string
 }
 
 // assign records what a job has to fetch, and on which nodes.
-func (m *Manager) assign(j *job, c Contents, nodes []Member) {
+func (m *Manager) assign(j *job, c Contents, nodes []Member, incompleteZones []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	j.Digest, j.Layers, j.LeftOut, j.Private = c.Digest, c.Layers, c.LeftOut, c.Private
+	j.IncompleteZones = incompleteZones
 	for _, n := range nodes {
 		j.Nodes = append(j.Nodes, Node{PeerID: n.ID.String(), Name: n.Name, Zone: n.Zone, State: Queued})
 		j.states = append(j.states, newBlobStates(len(c.Layers)))

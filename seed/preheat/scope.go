@@ -1,7 +1,9 @@
 package preheat
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -50,6 +52,17 @@ type Member struct {
 func (m *Manager) CheckScope(s Scope) error {
 	_, err := s.choose(m.cfg.Self, m.cfg.Members())
 	return err
+}
+
+// candidates returns the other nodes from which a scope chooses, and the zones in the scope that may
+// have further ones. Every node knows all seeds, so those need no census.
+func (m *Manager) candidates(ctx context.Context, s Scope) (others []Member, incomplete []string) {
+	zone, inZone := s.Zone()
+	if !inZone && s != ScopeAll {
+		return m.cfg.Members(), nil
+	}
+	others, incomplete = m.cfg.Census(ctx)
+	return others, slices.DeleteFunc(incomplete, func(z string) bool { return inZone && z != zone })
 }
 
 // choose returns the members in the scope: self first if it is one of them, then the others from
