@@ -26,6 +26,7 @@
 //	traces          spans for a collector            traces.go
 //	blobs           the exchange, copies for seeds   blobs.go, copies.go, seedlogins.go
 //	nameService     names among peers, and on disk   names.go, tagpeers.go, tagsfile.go
+//	census          the members of all zones         census.go
 //	preheatService  jobs and kept images             preheat.go
 //	twins           hosts with this identity         twins.go
 //	api             the admin API                    admin.go

@@ -4,11 +4,13 @@ import (
 	"encoding/json"
 	"net/http"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/google/go-containerregistry/pkg/v1/random"
 
 	"github.com/meshd-project/meshd/node/admin/client"
+	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -69,4 +71,30 @@ func TestFleetFromAnyHost(t *testing.T) {
 	if tr := r.Hosts[1].Traffic; tr == nil || len(tr.Steps) == 0 || r.Image.Layers[0].Size != m.Layers[0].Size {
 		t.Errorf("for a plan: image %+v, traffic %+v", r.Image, tr)
 	}
+}
+
+func TestFleetAsksHostsThatOnlyTheirZoneKnows(t *testing.T) {
+	key := newKey(t)
+	var west []*testNode
+	start := func(zone string, before func(*node)) *testNode {
+		c := testConfig(t, key)
+		c.Zone = zone
+		for _, n := range west {
+			c.P2P.Bootstrap = append(c.P2P.Bootstrap, n.peerAddr(t))
+		}
+		return launch(t, c, before)
+	}
+	for range 5 {
+		west = append(west, start("west", nil))
+	}
+	east := start("east", func(n *node) {
+		n.api.Census.Hosts = func() []topology.Member {
+			return slices.DeleteFunc(n.mesh.topology.Hosts(), func(m topology.Member) bool { return m.ID == west[0].mesh.host.ID() })
+		}
+	})
+	eventually(t, "six hosts without trouble", func() bool {
+		var r Fleet
+		_, body := get(t, east.adminURL("/v1/fleet"))
+		return json.Unmarshal(body, &r) == nil && r.Answered == 6 && len(r.IncompleteZones) == 0 && !r.Hosts[0].Troubled()
+	})
 }

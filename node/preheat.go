@@ -19,6 +19,7 @@ import (
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/config"
 	"github.com/meshd-project/meshd/node/content"
+	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/harbor"
 	"github.com/meshd-project/meshd/seed/keep"
@@ -38,7 +39,7 @@ type preheatService struct {
 
 // openPreheatService makes the service. The keeper starts jobs, and jobs ask the keeper for their turn.
 // They do so only from their Run methods, and so never before s has all its fields.
-func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk, m *mesh, search *meshSearch, f *front, b *blobs) (_ *preheatService, err error) {
+func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk, m *mesh, census *fleet.Census, search *meshSearch, f *front, b *blobs) (_ *preheatService, err error) {
 	c, s := cfg.Preheat, new(preheatService)
 	var runtime preheat.Runtime
 	if c.RuntimeSocket != "" {
@@ -55,6 +56,10 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 		Runtime:  runtime,
 		Fetching: resolver.Fetching,
 		Turn:     func(ctx context.Context, image string) func() { return s.keeper.Turn(ctx, image) },
+		Census: func(ctx context.Context) ([]preheat.Member, []string) {
+			members, incomplete := census.Take(ctx)
+			return m.nearestFirst(members), incomplete
+		},
 	}, m.host, content.PreheatOrigin{Resolver: resolver, Client: up.client}, b.content.PreheatBlobs(resolver, f.hub))
 	if err != nil {
 		return nil, err
@@ -127,10 +132,12 @@ func openRuntime(cfg *Config, mirrorAddr net.Addr, s *store.Store) *unpack.Runti
 	})
 }
 
-// preheatMembers returns the other nodes: first those in this node's zone, then those with a known
+// preheatMembers returns the other known nodes.
+func (m *mesh) preheatMembers() []preheat.Member { return m.nearestFirst(m.topology.Members()) }
+
+// nearestFirst orders members: first those in this node's zone, then those with a known
 // distance, then all others. Each group is sorted by distance.
-func (m *mesh) preheatMembers() []preheat.Member {
-	members := m.topology.Members()
+func (m *mesh) nearestFirst(members []topology.Member) []preheat.Member {
 	rank := func(v topology.Member) (group int, distance time.Duration) {
 		switch d := v.Distance(); {
 		case v.Zone == m.zone.Name:

@@ -16,7 +16,7 @@ import (
 )
 
 // fleetTimeout is how long the node may take to ask all others.
-const fleetTimeout = time.Minute
+const fleetTimeout = 2 * time.Minute
 
 // fleetCommand is `meshd fleet`, which sums up all hosts of the mesh.
 type fleetCommand struct {
@@ -45,6 +45,7 @@ func (f *fleetCommand) Run(ctx context.Context, std cli.Streams) error {
 		} else {
 			f.printHealth(w, &r)
 		}
+		writeIncomplete(w, "", r.IncompleteZones)
 	})
 }
 
@@ -128,6 +129,13 @@ func (f *fleetCommand) printImage(w io.Writer, r *node.Fleet) {
 		if f.All || here != "nothing" {
 			fmt.Fprintf(w, "%s\t%s\t%s\n", hostName(h), singleLine(h.Zone), here)
 		}
+	}
+}
+
+// writeIncomplete prints a line for each zone whose hosts the node could not find out.
+func writeIncomplete(w io.Writer, indent string, zones []string) {
+	for _, zone := range zones {
+		fmt.Fprintf(w, "%swarning: hosts of zone %s may be missing: its known nodes do not answer, or are too old to list the others\n", indent, singleLine(zone))
 	}
 }
 

@@ -191,6 +191,7 @@ func writeOutcome(w io.Writer, j node.PreheatJob) {
 		}
 		fmt.Fprintln(w)
 	}
+	writeIncomplete(w, "  ", j.IncompleteZones)
 	for _, n := range j.Nodes {
 		if n.State != "failed" && n.State != "skipped" && n.Note == "" {
 			continue

@@ -106,6 +106,7 @@ func (p *preheatLsCommand) listKept(ctx context.Context, std cli.Streams) error 
 	}
 	return aligned(std.Out, func(w io.Writer) {
 		printKept(w, &report)
+		writeIncomplete(w, "", report.IncompleteZones)
 		fmt.Fprintln(w)
 	})
 }
@@ -170,6 +171,12 @@ func (p *preheatRunCommand) printCost(w io.Writer, r *node.Fleet) {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", hostName(h), singleLine(h.Zone), units.Rounded(need), free)
 	}
 	fmt.Fprintf(w, "\n%d of %d hosts lack %s in all.\n", lacking, hosts, units.Rounded(missing))
+	for _, zone := range r.IncompleteZones {
+		var unknown node.FleetHost
+		if unknown.Zone = zone; p.concerns(&unknown) {
+			writeIncomplete(w, "", []string{zone})
+		}
+	}
 	if p.Unpack {
 		fmt.Fprintf(w, "The container runtime of each host needs room for the image a second time, and for its files, which take two to three times as much.\n")
 	}

@@ -41,6 +41,7 @@ type API struct {
 	Pulled   *history.Pulls
 	Limits   *pace.Limits
 	Watch    *fleet.Watch
+	Census   *fleet.Census
 
 	Mirror   *mirror.Mirror
 	Clients  *clientmetrics.Metrics

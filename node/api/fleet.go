@@ -12,11 +12,20 @@ import (
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/fleet"
+	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
 // fleetWait is how long a request for the fleet waits for an earlier one.
 const fleetWait = 10 * time.Second
+
+// fleetTimeout is the time for a response for which all members are asked, even twice.
+const fleetTimeout = 2 * time.Minute
+
+// allowFleetTimeout gives a response more time than the server does.
+func allowFleetTimeout(w http.ResponseWriter) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(fleetTimeout)) // else the server's stays
+}
 
 // FleetAnswer says how this node is, for other members and for the report of this node itself.
 func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
@@ -98,6 +107,7 @@ func (a *API) share(blobs []digest.Digest) *fleet.Share {
 // With ?traffic=true they add their traffic of the last hour, and which of the layers they have.
 // That answer is for plans, and leaves lost hosts out.
 func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
+	allowFleetTimeout(w)
 	var image *fleet.Image
 	q := fleet.Question{Traffic: r.URL.Query().Get("traffic") == "true"}
 	q.Lost = !q.Traffic
@@ -108,13 +118,15 @@ func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 		}
 		q.Which = q.Traffic
 	}
-	report := fleet.NewReport(a.askFleet(r.Context(), q), image)
+	members, incomplete := a.Census.Take(r.Context())
+	report := fleet.NewReport(a.askFleet(r.Context(), members, q), image)
+	report.IncompleteZones = incomplete
 	a.addKept(r, report)
 	return admin.WriteJSON(w, http.StatusOK, report)
 }
 
 // askFleet returns the answers of all members and of this node, and with q.Lost the lost hosts too.
-func (a *API) askFleet(ctx context.Context, q fleet.Question) []fleet.Host {
+func (a *API) askFleet(ctx context.Context, members []topology.Member, q fleet.Question) []fleet.Host {
 	self := fleet.Host{PeerID: a.Host.ID().String(), Answer: a.FleetAnswer(ctx, q)}
 	var own sync.WaitGroup
 	own.Go(func() {
@@ -122,7 +134,7 @@ func (a *API) askFleet(ctx context.Context, q fleet.Question) []fleet.Host {
 			self.Trouble = append(self.Trouble, closed+" cannot be reached")
 		}
 	})
-	hosts := fleet.Ask(ctx, a.Host, a.Topology.Members(), q, a.Reach.Closed)
+	hosts := fleet.Ask(ctx, a.Host, members, q, a.Reach.Closed)
 	own.Wait()
 	fleet.NameClosed(&self, hosts)
 	hosts = append(hosts, self)

@@ -20,7 +20,9 @@ func (a *API) postForget(w http.ResponseWriter, r *http.Request) error {
 	if len(body.Hosts) == 0 {
 		return admin.Errorf(http.StatusBadRequest, "hosts: want names, peer ids or zone=NAME")
 	}
-	lost := slices.DeleteFunc(a.askFleet(r.Context(), fleet.Question{Lost: true}), func(h fleet.Host) bool { return !h.Lost })
+	allowFleetTimeout(w)
+	members, _ := a.Census.Take(r.Context()) // hosts that are left out hear of it from their witnesses
+	lost := slices.DeleteFunc(a.askFleet(r.Context(), members, fleet.Question{Lost: true}), func(h fleet.Host) bool { return !h.Lost })
 	for _, name := range body.Hosts {
 		if !slices.ContainsFunc(lost, func(h fleet.Host) bool { return isNamed(h, name) }) {
 			return admin.Errorf(http.StatusNotFound, "%.100q names no lost host: meshd fleet lists them", name)
@@ -33,7 +35,7 @@ func (a *API) postForget(w http.ResponseWriter, r *http.Request) error {
 			ids, named = append(ids, h.PeerID), append(named, h)
 		}
 	}
-	a.Watch.Forget(r.Context(), ids)
+	a.Watch.Forget(r.Context(), members, ids)
 	return admin.WriteJSON(w, http.StatusOK, named)
 }
 

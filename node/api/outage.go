@@ -20,6 +20,7 @@ import (
 	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/fleet"
+	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -123,13 +124,20 @@ func (p *outagePull) findBlobs(ctx context.Context, blobs []preheat.Layer) (prob
 	if len(p.Missing) > 0 {
 		return "the registry has not let this client read " + listSome(p.Missing), adviceLogin
 	}
-	untold := p.findHolders(ctx, elsewhere)
+	if len(elsewhere) == 0 {
+		return "", ""
+	}
+	members, incomplete := p.api.Census.Take(ctx)
+	untold := p.findHolders(ctx, members, elsewhere)
 	if len(p.Missing) == 0 {
 		return "", ""
 	}
 	problem = fmt.Sprintf("%d of %d blobs are on no host: %s", len(p.Missing), len(blobs), listSome(p.Missing))
 	if untold > 0 {
 		problem += fmt.Sprintf(" (hosts that did not tell: %d)", untold)
+	}
+	if len(incomplete) > 0 {
+		problem += " (zones that may have further hosts: " + listSome(incomplete) + ")"
 	}
 	return problem, advicePreheat
 }
@@ -188,8 +196,8 @@ func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (e
 
 // findHolders adds the holders of blobs to From, and the blobs without one to Missing. It returns
 // how many members have not told what they have.
-func (p *outagePull) findHolders(ctx context.Context, blobs [][]digest.Digest) int {
-	holders, untold := fleet.Holders(ctx, p.api.Host, p.api.Topology.Members(), slices.Concat(blobs...))
+func (p *outagePull) findHolders(ctx context.Context, members []topology.Member, blobs [][]digest.Digest) int {
+	holders, untold := fleet.Holders(ctx, p.api.Host, members, slices.Concat(blobs...))
 	hosts, from := p.api.hostNames(), map[string]bool{}
 	for _, names := range blobs {
 		var ids []string

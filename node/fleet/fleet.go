@@ -11,6 +11,14 @@
 // names of images and no secrets. Fields are added, never renamed. A node of an earlier release does
 // not know the protocol, and is listed as such.
 //
+// # Who is asked
+//
+// In a large mesh a node knows few members of other zones. It asks those for the members of their
+// zones (census.go), and names the zones from which it gets no list. The request is an empty stream,
+// and the response has a line of JSON for each member (list.go).
+//
+//	/meshd/members/1
+//
 // # Lost hosts
 //
 // Each node misses the neighbours that went without a goodbye, and asks a few members whether they
@@ -20,6 +28,7 @@
 //
 // Ask talks to atOnce members at a time, waits for patience for each and for maxTime for all, and reads
 // at most maxAnswer bytes of each. It closes the connections that it has opened and no pull uses.
+// Silent members of one zone do not hold up the other zones (queue.go).
 package fleet
 
 import (
@@ -38,7 +47,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multistream"
 	"github.com/opencontainers/go-digest"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/node/history"
@@ -53,9 +61,10 @@ const Protocol protocol.ID = "/meshd/fleet/1"
 const exchangeProtocols = "/meshd/swarm/"
 
 const (
-	atOnce      = 64 // members asked at a time, and questions answered at a time
+	atOnce      = 128 // members asked at a time; libp2p dials at most 160 addresses at once
+	maxServed   = 64  // questions answered at a time
 	patience    = 4 * time.Second
-	maxTime     = 20 * time.Second
+	maxTime     = 45 * time.Second
 	maxQuestion = 512 << 10 // bytes
 	maxAnswer   = 64 << 10  // bytes
 	maxBlobs    = 4096
@@ -106,7 +115,7 @@ type Share struct {
 
 // Serve answers the questions of other members until stop is called.
 func Serve(h host.Host, answer func(context.Context, Question) Answer) (stop func()) {
-	return ask.Serve(h, Protocol, atOnce, patience, func(ctx context.Context, _ peer.ID, s io.ReadWriter) error {
+	return ask.Serve(h, Protocol, maxServed, patience, func(ctx context.Context, _ peer.ID, s io.ReadWriter) error {
 		var q Question
 		if err := json.NewDecoder(io.LimitReader(s, maxQuestion)).Decode(&q); err != nil {
 			return err
@@ -125,25 +134,30 @@ func Ask(ctx context.Context, h host.Host, members []topology.Member, q Question
 	ctx, cancel := context.WithTimeout(ctx, maxTime)
 	defer cancel()
 	out := make([]Host, len(members))
-	var asking errgroup.Group
-	asking.SetLimit(atOnce)
-	for i, m := range members {
-		asking.Go(func() error {
-			if ctx.Err() != nil {
-				out[i] = newHost(m, Answer{}, errNotAsked)
-				return nil
+	askOne := func(i int) {
+		m := members[i]
+		if ctx.Err() != nil {
+			out[i] = newHost(m, Answer{}, errNotAsked)
+			return
+		}
+		var ports string
+		var trying sync.WaitGroup
+		trying.Go(func() { ports = closed(ctx, m) })
+		a, err := askMember(ctx, h, m, q)
+		if trying.Wait(); ctx.Err() != nil { // the member has not had its time
+			if ports = ""; err != nil {
+				err = errNotAsked
 			}
-			var ports string
-			var trying sync.WaitGroup
-			trying.Go(func() { ports = closed(ctx, m) })
-			a, err := askMember(ctx, h, m, q)
-			trying.Wait()
-			out[i] = newHost(m, a, err)
-			out[i].closed = ports
-			return nil
-		})
+		}
+		out[i] = newHost(m, a, err)
+		out[i].closed = ports
 	}
-	_ = asking.Wait() // none returns an error
+	waiting := newQueue(members)
+	var workers sync.WaitGroup
+	for range min(len(members), atOnce) {
+		workers.Go(func() { waiting.work(askOne) })
+	}
+	workers.Wait()
 	return out
 }
 
@@ -173,21 +187,26 @@ func NameClosed(self *Host, hosts []Host) {
 }
 
 func askMember(ctx context.Context, h host.Host, m topology.Member, q Question) (a Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if h.Network().Connectedness(m.ID) != network.Connected {
-		if err := h.Connect(ctx, peer.AddrInfo{ID: m.ID, Addrs: m.Addrs}); err != nil {
-			return a, err
-		}
-		defer disconnect(h, m.ID)
-	}
-	err = ask.Peer(ctx, h, m.ID, Protocol, func(s io.ReadWriter) error {
+	err = talkTo(ctx, h, m, Protocol, func(s io.ReadWriter) error {
 		if err := json.NewEncoder(s).Encode(q); err != nil {
 			return err
 		}
 		return json.NewDecoder(io.LimitReader(s, maxAnswer)).Decode(&a)
 	})
 	return a, err
+}
+
+// talkTo is ask.Peer for a member that may not be connected.
+func talkTo(ctx context.Context, h host.Host, m topology.Member, p protocol.ID, talk func(io.ReadWriter) error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if h.Network().Connectedness(m.ID) != network.Connected {
+		if err := h.Connect(ctx, peer.AddrInfo{ID: m.ID, Addrs: m.Addrs}); err != nil {
+			return err
+		}
+		defer disconnect(h, m.ID)
+	}
+	return ask.Peer(ctx, h, m.ID, p, talk)
 }
 
 // disconnect closes the connections to a member, unless a pull has begun to use one meanwhile.
@@ -204,7 +223,7 @@ func disconnect(h host.Host, id peer.ID) {
 
 // newHost describes a member by its answer, or by what this node knows of it if err is not nil.
 func newHost(m topology.Member, a Answer, err error) Host {
-	h := Host{PeerID: m.ID.String(), Answer: a}
+	h := Host{PeerID: m.ID.String(), Answer: a, Unreachable: m.Unreachable}
 	if err == nil {
 		return h
 	}

@@ -16,6 +16,8 @@ type Host struct {
 	Answer
 	Silent string `json:"silent,omitempty"` // why it did not answer; then most of Answer is not known
 	Lost   bool   `json:"lost,omitempty"`   // it should be a member and is none; Silent says since when
+	// Unreachable means that the host says that other members cannot dial it.
+	Unreachable bool `json:"unreachable,omitempty"`
 
 	closed string // see Ask
 }
@@ -46,6 +48,8 @@ type Report struct {
 	Image    *Image        `json:"image,omitempty"` // with ?image=
 	Kept     []Kept        `json:"kept,omitempty"`
 	Hosts    []Host        `json:"hosts"` // those in trouble first, then by zone and name
+	// IncompleteZones may have further hosts, because none of their nodes has listed them.
+	IncompleteZones []string `json:"incomplete_zones,omitempty"`
 }
 
 // Group sums up hosts with the same zone or version.

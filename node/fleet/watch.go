@@ -249,11 +249,11 @@ func (w *Watch) AddLost(ctx context.Context, hosts []Host) []Host {
 	return hosts
 }
 
-// Forget makes this node and all members stop missing the hosts with some peer ids.
-func (w *Watch) Forget(ctx context.Context, ids []string) {
+// Forget makes this node and the members stop missing the hosts with some peer ids.
+func (w *Watch) Forget(ctx context.Context, members []topology.Member, ids []string) {
 	for some := range slices.Chunk(ids, maxAbout) {
 		q := Question{Forget: some}
 		w.Answer(q, new(Answer))
-		Ask(ctx, w.Host, w.members(), q, noPorts)
+		Ask(ctx, w.Host, members, q, noPorts)
 	}
 }

@@ -283,7 +283,7 @@ let fleet = new Map(); // what each host says about itself, by peer id
 let lost = []; // hosts that should be members and are none
 
 async function refreshFleet() {
-  const { day, month, hosts, kept = [] } = await ask("/v1/fleet");
+  const { day, month, hosts, kept = [], incomplete_zones: incomplete } = await ask("/v1/fleet");
   fleet = new Map(hosts.map((h) => [h.peer_id, h]));
   lost = hosts.filter((h) => h.lost);
   const silent = hosts.filter((h) => h.silent && !h.lost);
@@ -292,6 +292,7 @@ async function refreshFleet() {
     ["Read from registries", bytes(day.origin), `${bytes(month.origin)} in 30 days`],
     ["Failed pulls in 24 hours", day.failed, `of ${day.pulls}, ${day.slow} slow`, day.failed ? "warn" : undefined],
     ...(silent.length ? [["Did not tell", silent.length, silent.slice(0, 3).map((h) => `${h.host || h.peer_id.slice(-8)} ${h.silent}`).join(", ")]] : []),
+    ...(incomplete ? [["Zones that may have more hosts", incomplete.length, incomplete.slice(0, 3).join(", "), "warn"]] : []),
   ]);
   drawKept(kept, hosts);
   reloadNodes();
