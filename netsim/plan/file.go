@@ -22,6 +22,19 @@ const (
 	assumedLayers = 4
 )
 
+// warningPrefix begins a line of a scenario file that says what the survey has missed.
+const warningPrefix = "    # Warning: "
+
+// Warnings returns sentences about what the survey that wrote a scenario file has missed.
+func Warnings(file []byte) (out []string) {
+	for line := range strings.Lines(string(file)) {
+		if text, ok := strings.CutPrefix(line, warningPrefix); ok {
+			out = append(out, strings.TrimSpace(text))
+		}
+	}
+	return out
+}
+
 // scenarioFile is a scenario file while it is written.
 type scenarioFile struct{ bytes.Buffer }
 
@@ -121,7 +134,12 @@ func (s *survey) writeZones(f *scenarioFile) {
 	for _, z := range s.Zones {
 		hosts := z.Hosts - z.Seeds
 		f.put("", "  - name: %s", zoneName(z.Name))
-		f.put(measured, "    hosts: %d", hosts)
+		mark := measured
+		if slices.Contains(s.Incomplete, z.Name) {
+			mark = assumed
+			f.put("", "%sZone %s may have more hosts: its known nodes do not answer, or are too old to list the others.", warningPrefix, zoneName(z.Name))
+		}
+		f.put(mark, "    hosts: %d", hosts)
 		f.put(measured, "    seeds: %d", z.Seeds)
 		if n := s.unreachable(z.Name); n > 0 && hosts > 0 {
 			f.put(measured, "    unreachable: %.1f%%", 100*min(float64(n)/float64(hosts), 1))

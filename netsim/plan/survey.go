@@ -29,6 +29,8 @@ type survey struct {
 	}
 	Hosts hosts
 	Image *image
+	// Incomplete has the zones that may have further hosts.
+	Incomplete []string `json:"incomplete_zones"`
 
 	after  *image
 	status struct {
@@ -39,10 +41,7 @@ type survey struct {
 			ZoneRTTs map[string]float64 `json:"zone_rtt_ms"`
 		}
 	}
-	peers []struct {
-		Zone              string
-		Seed, Unreachable bool
-	}
+	peers []host
 }
 
 type total struct{ Pulled, Origin, Pulls int64 }
@@ -60,10 +59,11 @@ type layer struct {
 }
 
 type host struct {
-	Zone    string
-	Seed    bool
-	Traffic traffic
-	Image   struct {
+	Zone        string
+	Seed        bool
+	Unreachable bool
+	Traffic     traffic
+	Image       struct {
 		Blobs int
 		Which []bool
 	}
@@ -131,13 +131,16 @@ func (s *survey) rtt(a, b string) time.Duration {
 	return time.Duration(cmp.Or(pinged, estimated) * float64(time.Millisecond)).Round(10 * time.Microsecond)
 }
 
-// unreachable returns how many hosts of a zone say that they cannot be dialled.
+// unreachable returns how many hosts of a zone say that they cannot be dialled. An older node tells
+// that only of its peers.
 func (s *survey) unreachable(zone string) int {
-	n := 0
-	for _, p := range s.peers {
-		if p.Zone == zone && p.Unreachable && !p.Seed {
-			n++
+	count := func(all []host) (n int) {
+		for _, h := range all {
+			if h.Zone == zone && h.Unreachable && !h.Seed {
+				n++
+			}
 		}
+		return n
 	}
-	return n
+	return max(count(s.Hosts), count(s.peers))
 }

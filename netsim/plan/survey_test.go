@@ -118,3 +118,16 @@ func TestPlanFollowsTheSettingsOfTheMesh(t *testing.T) {
 		})
 	}
 }
+
+func TestSurveyOfALargeMeshSaysWhatItHasMissed(t *testing.T) {
+	text := mustSurvey(t, Question{}, map[string]string{
+		"/v1/fleet?image=&traffic=true": `{"zones": [{"name": "a", "hosts": 2}, {"name": "b", "hosts": 4}],
+			"hosts": [{"zone": "a", "unreachable": true}], "incomplete_zones": ["b"]}`,
+	})
+	if got := Warnings([]byte(text)); len(got) != 1 || !strings.HasPrefix(got[0], `Zone "b" may have more hosts`) {
+		t.Errorf("warnings: %q", got)
+	}
+	if a := parse(t, text).Zones[0]; a.Unreachable != 0.5 {
+		t.Errorf("a host that is no peer of the node does not count as unreachable: %+v", a)
+	}
+}

@@ -18,7 +18,7 @@ import (
 )
 
 // askTimeout is how long the node may take to ask all others.
-const askTimeout = 40 * time.Second
+const askTimeout = 2 * time.Minute
 
 // planCommand is `meshd sim plan`, which predicts rollouts in a running mesh or in a scenario.
 type planCommand struct {
@@ -65,6 +65,7 @@ func (c *planCommand) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	if c.File == "" {
+		p.Notes = append(p.Notes, plan.Warnings(text)...)
 		p.Notes = append(p.Notes, fmt.Sprintf("%d values are assumed, and a time that is marked so can be far off. To put in the true values: meshd sim plan -o FILE.",
 			bytes.Count(text, []byte("# assumed"))))
 	}
