@@ -27,7 +27,7 @@
 // # Bounds
 //
 // Ask talks to atOnce members at a time, waits for patience for each and for maxTime for all, and reads
-// at most maxAnswer bytes of each. It closes the connections that it has opened and no pull uses.
+// at most maxAnswer bytes of each. It closes the connections that it has opened and nothing else uses.
 // Silent members of one zone do not hold up the other zones (queue.go).
 package fleet
 
@@ -37,6 +37,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -56,9 +57,6 @@ import (
 
 // Protocol is the libp2p protocol of the questions.
 const Protocol protocol.ID = "/meshd/fleet/1"
-
-// exchangeProtocols begins the protocols by which nodes arrange pulls (package exchange/control).
-const exchangeProtocols = "/meshd/swarm/"
 
 const (
 	atOnce      = 128 // members asked at a time; libp2p dials at most 160 addresses at once
@@ -209,16 +207,23 @@ func talkTo(ctx context.Context, h host.Host, m topology.Member, p protocol.ID, 
 	return ask.Peer(ctx, h, m.ID, p, talk)
 }
 
-// disconnect closes the connections to a member, unless a pull has begun to use one meanwhile.
+// disconnect closes the connections that this node has dialed to a member, unless something else has
+// begun to use them. Ask dials hundreds of members a second, too many to leave idle for a while.
 func disconnect(h host.Host, id peer.ID) {
+	if h.ConnManager().IsProtected(id, "") {
+		return
+	}
 	for _, c := range h.Network().ConnsToPeer(id) {
-		for _, s := range c.GetStreams() {
-			if strings.HasPrefix(string(s.Protocol()), exchangeProtocols) {
-				return
-			}
+		if c.Stat().Direction == network.DirOutbound && !slices.ContainsFunc(c.GetStreams(), isRequest) {
+			_ = c.CloseWithError(network.ConnGarbageCollected)
 		}
 	}
-	_ = h.Network().ClosePeer(id)
+}
+
+// isRequest reports whether a stream is other than those that come with every new connection.
+func isRequest(s network.Stream) bool {
+	name, ours := strings.CutPrefix(string(s.Protocol()), "/meshd/")
+	return ours && !strings.HasPrefix(name, "hello/") && !strings.HasPrefix(name, "kad/")
 }
 
 // newHost describes a member by its answer, or by what this node knows of it if err is not nil.

@@ -128,9 +128,9 @@ func TestAskLeavesPullsAlone(t *testing.T) {
 	defer net.Close()
 	h := net.Hosts()
 	begun := make(chan struct{})
-	h[0].SetStreamHandler(exchangeProtocols+"3", func(network.Stream) { close(begun) })
+	h[0].SetStreamHandler("/meshd/swarm/3", func(network.Stream) { close(begun) })
 	defer Serve(h[1], func(ctx context.Context, _ Question) Answer {
-		s, err := h[1].NewStream(ctx, h[0].ID(), exchangeProtocols+"3")
+		s, err := h[1].NewStream(ctx, h[0].ID(), "/meshd/swarm/3")
 		if err == nil {
 			_, err = s.Write([]byte("x")) // the other host learns of the stream by this
 		}
