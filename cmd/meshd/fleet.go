@@ -16,7 +16,7 @@ import (
 )
 
 // fleetTimeout is how long the node may take to ask all others.
-const fleetTimeout = 2 * time.Minute
+const fleetTimeout = 4 * time.Minute
 
 // fleetCommand is `meshd fleet`, which sums up all hosts of the mesh.
 type fleetCommand struct {

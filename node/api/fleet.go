@@ -20,7 +20,7 @@ import (
 const fleetWait = 10 * time.Second
 
 // fleetTimeout is the time for a response for which all members are asked, even twice.
-const fleetTimeout = 2 * time.Minute
+const fleetTimeout = 4 * time.Minute
 
 // allowFleetTimeout gives a response more time than the server does.
 func allowFleetTimeout(w http.ResponseWriter) {

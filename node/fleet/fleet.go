@@ -62,7 +62,7 @@ const (
 	atOnce      = 128 // members asked at a time; libp2p dials at most 160 addresses at once
 	maxServed   = 64  // questions answered at a time
 	patience    = 4 * time.Second
-	maxTime     = 45 * time.Second
+	maxTime     = 90 * time.Second
 	maxQuestion = 512 << 10 // bytes
 	maxAnswer   = 64 << 10  // bytes
 	maxBlobs    = 4096

@@ -48,8 +48,8 @@ func TestSilentMembersLeaveTimeForTheOthers(t *testing.T) {
 	}{
 		{"hundreds in all zones", 320, "", 0},
 		{"a fifth of all zones", 1000, "", 0},
-		{"a whole zone", 2500, "dark", 0},
-		{"half, and their dials have failed", 2500, "", 1},
+		{"a whole zone", 4000, "dark", 0},
+		{"most, and their dials have failed", 4000, "", 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h, members := new(dialCounter), make([]topology.Member, all)
