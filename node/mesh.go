@@ -25,6 +25,7 @@ type mesh struct {
 	zone zonesource.Zone
 
 	host       host.Host
+	addrFilter *p2p.AddrFilter
 	ownAddrs   *p2p.OwnAddrs
 	topology   *topology.Map
 	seeds      *seedTable
@@ -53,7 +54,7 @@ func openMesh(p *process, id *identity, data net.Listener, zone zonesource.Zone,
 	}
 	c.add(h.Close)
 	m := &mesh{
-		cfg: cfg, zone: zone, ownAddrs: own, seeds: &seedTable{host: h}, selfSeen: make(suspects, maxSuspects), callbacks: callbacks,
+		cfg: cfg, zone: zone, addrFilter: addrs, ownAddrs: own, seeds: &seedTable{host: h}, selfSeen: make(suspects, maxSuspects), callbacks: callbacks,
 	}
 	m.topology = topology.New(h, topology.Config{
 		Zone: zone.Name, Inferred: zone.IsInferred(), ZoneWindow: cfg.Topology.ZoneWindow, ZoneChanged: zoneChanged,
@@ -99,7 +100,7 @@ func openMesh(p *process, id *identity, data net.Listener, zone zonesource.Zone,
 		Host: h, Member: m.topology.Member, Identify: m.identifier.PeerID, Serves: m.identifier.Serves, Strangers: id.meshKeys.Strangers,
 	})
 	c.add(m.reach.Close)
-	m.reachWatch = reach.NewWatch(m.reach, reach.WatchConfig{Zone: zone.Name, Members: m.topology.Members, Own: own, Changed: m.reachChanged})
+	m.reachWatch = reach.NewWatch(m.reach, reach.WatchConfig{Zone: zone.Name, Members: m.topology.ConnectedMembers, Own: own, Changed: m.reachChanged})
 	known := inDataDir(cfg, PeersFile)
 	if cfg.P2P.MeshKey == "" {
 		known = "" // they have a mesh key, so this node cannot join them
@@ -167,10 +168,8 @@ func (m *mesh) savePeers(ctx context.Context) error {
 
 func (m *mesh) connectedPeers() []peer.AddrInfo {
 	var out []peer.AddrInfo
-	for _, v := range m.topology.Members() {
-		if v.Connected {
-			out = append(out, peer.AddrInfo{ID: v.ID, Addrs: v.Addrs})
-		}
+	for _, v := range m.topology.ConnectedMembers() {
+		out = append(out, peer.AddrInfo{ID: v.ID, Addrs: v.Addrs})
 	}
 	return out
 }

@@ -141,6 +141,7 @@ func (g *Gossip) disconnected(n network.Network, c network.Conn) {
 	}
 	g.limits.forget(id)
 	g.subscriptions.forget(id)
+	lasting := !g.IsLarge() || g.cfg.Seed || g.host.ConnManager().IsProtected(id, "")
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	m := g.table.members[id]
@@ -150,8 +151,10 @@ func (g *Gossip) disconnected(n network.Network, c network.Conn) {
 		delete(g.table.members, id)
 		g.notify(id, departed)
 	default:
-		m.Direct = false
-		m.expireAfter(lostPresences, time.Now())
+		m.Direct, m.Heard = false, time.Now()
+		if lasting { // otherwise the connection has probably been closed as idle
+			m.expireAfter(lostPresences, m.Heard)
+		}
 		g.notify(id, updated)
 	}
 }

@@ -85,6 +85,8 @@ func (s *savedMembers) update(members []topology.Member, now time.Time) {
 			s.zones[m.Zone] = true
 		}
 		switch {
+		case m.OnDemand && !m.Gone && m.Failures == 0: // its own neighbours notice if it is lost
+			delete(s.byID, m.ID)
 		case m.Connected && m.Via == "":
 			s.byID[m.ID] = &Saved{ID: m.ID, Host: m.Agent.Host, Zone: m.Zone, Seed: m.Seed, Addrs: addrsToSave(m, old), Seen: now, Expected: true, relay: m.Relay}
 		case old == nil:

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -27,18 +28,38 @@ func (m *Map) Members() []Member {
 func (m *Map) Hosts() []Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := make([]Member, 0, len(m.peers)+len(m.past))
-	for _, e := range m.peers {
+	ids := make([]peer.ID, 0, len(m.peers)+len(m.past)) // a Member is too large to sort thousands
+	for id, e := range m.peers {
 		if e.known {
+			ids = append(ids, id)
+		}
+	}
+	for id, v := range m.past {
+		if time.Since(v.LastSeen) < keepPast {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	out := make([]Member, len(ids))
+	for i, id := range ids {
+		if e := m.peers[id]; e != nil && e.known {
+			out[i] = m.describe(e)
+		} else {
+			out[i] = m.past[id]
+		}
+	}
+	return out
+}
+
+// ConnectedMembers returns the connected members, ordered by id.
+func (m *Map) ConnectedMembers() (out []Member) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(m.active)) {
+		if e := m.active[id]; e.known && e.connected {
 			out = append(out, m.describe(e))
 		}
 	}
-	for _, v := range m.past {
-		if time.Since(v.LastSeen) < keepPast {
-			out = append(out, v)
-		}
-	}
-	slices.SortFunc(out, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 	return out
 }
 
@@ -99,7 +120,9 @@ func (m *Map) Coordinate() gossip.Coordinate {
 
 // describe returns the entry as a Member. mu is held.
 func (m *Map) describe(e *entry) Member {
-	e.agent = cmp.Or(p2p.AgentOf(m.said, e.id), e.agent)
+	if m.active[e.id] != nil {
+		e.agent = cmp.Or(p2p.AgentOf(m.said, e.id), e.agent)
+	}
 	if e.connected {
 		e.seen = time.Now()
 	} else if e.member.Heard.After(e.seen) {

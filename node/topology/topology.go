@@ -222,7 +222,8 @@ func sameAddrs(a, b gossip.Member) bool {
 // RemoveMember removes a member that left or stopped responding.
 func (m *Map) RemoveMember(id peer.ID) {
 	m.update(id, func(e *entry) {
-		if e.known {
+		// In a large mesh a node hears of most members of other zones by chance, and forgets them again.
+		if e.known && (e.member.Zone == m.cfg.Zone || !m.isOnDemand(e)) {
 			m.remember(m.describe(e))
 		}
 		e.known = false
