@@ -182,6 +182,23 @@ func (m *mesh) connectedIDs() []peer.ID {
 	return out
 }
 
+// knownToAll returns the seeds of a large mesh or, if it has none, its relays.
+func (m *mesh) knownToAll() (ids []peer.ID) {
+	if !m.gossip.IsLarge() {
+		return nil
+	}
+	for _, seed := range m.seeds.all() {
+		ids = append(ids, seed.ID)
+	}
+	if m.cfg.Seed {
+		ids = append(ids, m.host.ID())
+	}
+	if len(ids) > 0 {
+		return ids
+	}
+	return m.topology.Relays()
+}
+
 // dataHost returns the IP address of a member's data port, "" if it is not known.
 func (m *mesh) dataHost(id peer.ID) string {
 	v, _ := m.topology.Member(id)

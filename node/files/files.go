@@ -78,6 +78,9 @@ type Mesh struct {
 	Exchange Exchange
 	// Members returns the connected members.
 	Members func() []peer.ID
+	// KnownToAll returns the nodes that all members of a large mesh know, which may include this one. It
+	// returns none in a small mesh, and may be nil.
+	KnownToAll func() []peer.ID
 	// Address returns a member's address to show to users, "" if unknown.
 	Address func(peer.ID) string
 	// Has reports whether a file is complete on disk. nil: none is.

@@ -180,6 +180,19 @@ func TestConflictingContentsAreDetected(t *testing.T) {
 	}
 }
 
+// In a large mesh two nodes may have hardly any connected member in common.
+func TestNodesOfALargeMeshAskTheSameWitness(t *testing.T) {
+	seed := newFiles(t, "")
+	for i, want := range []error{nil, exchange.ErrSealed} {
+		f := newFiles(t, "", seed)
+		f.mesh.Members = nil
+		f.mesh.KnownToAll = func() []peer.ID { return []peer.ID{seed.mesh.Host.ID()} }
+		if err := f.Seal(t.Context(), store.File([]byte("x")), store.Hash{byte(i)}); !errors.Is(err, want) {
+			t.Errorf("node %d: got %v, want %v", i, err, want)
+		}
+	}
+}
+
 // A file that is not shared arrives whole or ends with an error, whatever length HEAD reports. A
 // requested digest is verified before the last bytes are sent.
 func TestPassthroughIsWholeOrFails(t *testing.T) {

@@ -86,11 +86,17 @@ func (f *Files) askWitness(ctx context.Context, id peer.ID, name digest.Digest, 
 }
 
 // witnesses returns the nodes that remember the root of a file. These are the highest ranked by
-// rendezvous hash, among this node and the connected members.
+// rendezvous hash, among this node and the connected members. In a large mesh each node is connected
+// to other members, so only those count that all know.
 func (f *Files) witnesses(name digest.Digest) []peer.ID {
 	all := []peer.ID{f.mesh.Host.ID()}
 	if f.mesh.Members != nil {
 		all = append(all, f.mesh.Members()...)
+	}
+	if f.mesh.KnownToAll != nil {
+		if common := f.mesh.KnownToAll(); len(common) > 0 {
+			all = common
+		}
 	}
 	weight := func(id peer.ID) []byte {
 		sum := sha256.Sum256([]byte(name.String() + "\x00" + string(id)))

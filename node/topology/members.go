@@ -63,6 +63,21 @@ func (m *Map) ConnectedMembers() (out []Member) {
 	return out
 }
 
+// Relays returns the members of the backbone that are up, and this node if it is one of them.
+func (m *Map) Relays() (ids []peer.ID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, e := range m.peers {
+		if e.isUp && e.member.Relay {
+			ids = append(ids, id)
+		}
+	}
+	if m.role.backbone {
+		ids = append(ids, m.self)
+	}
+	return ids
+}
+
 // Member returns the member with an id. ok is false if there is none.
 func (m *Map) Member(id peer.ID) (v Member, ok bool) {
 	m.mu.Lock()
