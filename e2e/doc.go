@@ -41,6 +41,7 @@
 // The other folders are shared by the tests:
 //
 //	harness   starts processes, nodes, registries, file servers and clients
+//	crowd     thousands of light members, among which real nodes run
 //	member    connects to nodes as if it were a node
 //	liar      a program: the member that lies
 //	tools     programs that need libraries of clients; a module of its own

@@ -3,6 +3,8 @@ package node
 import (
 	"testing"
 	"time"
+
+	"github.com/meshd-project/meshd/node/config"
 )
 
 func TestWarningComesBeforeTheLimit(t *testing.T) {
@@ -20,7 +22,7 @@ func TestWarningComesBeforeTheLimit(t *testing.T) {
 }
 
 func TestSeedTakesTheLargestClusterWithoutAWarning(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := config.Default()
 	cfg.Seed = true
 	c := capacity{limit: int64(maxPeers(&cfg)), used: func() int64 { return 5000 }}
 	if c.check(time.Now()) {

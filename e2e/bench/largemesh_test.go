@@ -2,6 +2,7 @@ package bench
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -65,7 +66,9 @@ func (l largeMesh) join() {
 func (l largeMesh) startHost() {
 	const blobs = 250
 	b, most := l.b, 0
-	plantBlobs(b, l.host, blobs-pullsFromSeed)
+	harness.Must(b, os.RemoveAll(filepath.Join(l.host.Dir, "blobs"))) // reading them would count as traffic
+	harness.Must(b, os.MkdirAll(filepath.Join(l.host.Dir, "blobs", "blobs", "sha256"), 0o700))
+	plantBlobs(b, l.host, blobs)
 	l.host.Start(b)
 	id := l.host.Peer(b).ID
 	l.host.WaitFor(b, "records", 10*time.Minute, func() error {

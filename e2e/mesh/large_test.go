@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -46,6 +47,11 @@ func TestBlobsAreFoundInALargeMesh(t *testing.T) {
 		}
 		return nil
 	})
+
+	// Light members do not list their zone, as the nodes of the releases do not.
+	if out, _ := holder.Run(t, "fleet", "--json"); !regexp.MustCompile(`"incomplete_zones":\s*\[\s*"west"`).MatchString(out) {
+		t.Errorf("fleet does not say that it may have missed hosts of west: %.300s", out)
+	}
 
 	m.Registry.Proxy.SetBehaviour(harness.Behaviour{Cut: 1})
 	for i, n := range m.Nodes[1:] {

@@ -296,3 +296,17 @@ func TestFirstMessageKeepsWhatThePeerUnderstands(t *testing.T) {
 		})
 	}
 }
+
+// Without its stream, the connection to a quiet peer of a long pull would be closed as idle.
+func TestIdleStreamStaysOpenWhileItsBlobIsFetched(t *testing.T) {
+	for _, fetching := range []bool{true, false} {
+		o := &outStream{peers: New(Config{Fetching: func(digest.Digest) bool { return fetching }}), blobs: make(map[digest.Digest]bool)}
+		o.put(swarm.Join{Digest: digest.FromString("x")})
+		if _, err := o.take(); err != nil {
+			t.Fatal(err)
+		}
+		if o.forgetFinishedBlobs(); o.closeIfEmpty() == fetching {
+			t.Errorf("fetching: %t, closed: %t", fetching, o.closed)
+		}
+	}
+}

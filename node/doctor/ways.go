@@ -120,7 +120,11 @@ func splitChecks(ownZone string, members []topology.Member, lost []bootstrap.Sav
 	}
 	var zones, hosts []string
 	for _, m := range lost {
-		if away := now.Sub(m.Seen); !there[m.Zone] && away < reportZoneFor {
+		// In a large mesh the lost host may have been this node's only connection to its zone.
+		outlives := func(o topology.Member) bool {
+			return o.OnDemand && o.Zone == m.Zone && o.LastSeen.Sub(m.Seen) > time.Minute
+		}
+		if away := now.Sub(m.Seen); !there[m.Zone] && !slices.ContainsFunc(members, outlives) && away < reportZoneFor {
 			zones = append(zones, m.Zone)
 		} else if m.Host != "" && away < reportHostsFor {
 			hosts = append(hosts, m.Host)

@@ -16,7 +16,7 @@ import (
 // In a large mesh a node closes a connection that it has dialed for requests when none has come for
 // idleTime. If there are more than maxIdle such connections, the oldest get only minIdleTime.
 const (
-	idleTime    = 10 * time.Second
+	idleTime    = 3 * time.Second
 	minIdleTime = 500 * time.Millisecond
 	maxIdle     = 32
 	idleRTTs    = 4 // added to both times, for a request of the DHT that is still under way

@@ -30,6 +30,11 @@ const (
 	answerTime     = 5 * time.Second // for a node that counts
 	maxCounters    = 8               // nodes to ask before beginning without an answer
 	maxTurnStreams = 1024            // a whole zone may ask at the same time
+
+	// Each question needs a connection to the node that counts. So for each member of the zone beyond
+	// promptZone, a node waits up to spreadPerMember before it asks.
+	promptZone      = 200
+	spreadPerMember = 25 * time.Millisecond
 )
 
 var errBusy = errors.New("enough nodes of the zone are at work")
@@ -96,7 +101,11 @@ func (k *Keeper) takeTurn(ctx context.Context, about subject) (end func()) {
 
 // askForTurn asks once. The only error is errBusy.
 func (k *Keeper) askForTurn(ctx context.Context, about subject) (end func(), err error) {
-	for _, m := range k.counters() {
+	counters, zoneSize := k.counters()
+	if zoneSize > promptZone {
+		sleep.For(ctx, rand.N(time.Duration(zoneSize-promptZone)*spreadPerMember))
+	}
+	for _, m := range counters {
 		if m.ID == k.cfg.Self.ID {
 			end, err = k.grantTurn(about)
 		} else {
@@ -111,19 +120,20 @@ func (k *Keeper) askForTurn(ctx context.Context, about subject) (end func(), err
 }
 
 // counters returns the nodes of this zone that may count, in the order in which they do.
-func (k *Keeper) counters() []preheat.Member {
+func (k *Keeper) counters() (first []preheat.Member, zoneSize int) {
 	nodes := []preheat.Member{k.cfg.Self}
 	for _, m := range k.cfg.Members() {
 		if m.Zone == k.cfg.Self.Zone {
 			nodes = append(nodes, m)
 		}
 	}
-	rank := func(m preheat.Member) string {
+	rank := make(map[peer.ID]string, len(nodes))
+	for _, m := range nodes {
 		sum := sha256.Sum256([]byte(oldTurnProtocol + m.ID)) // the same order in all releases
-		return string(sum[:])
+		rank[m.ID] = string(sum[:])
 	}
-	slices.SortFunc(nodes, func(a, b preheat.Member) int { return cmp.Compare(rank(a), rank(b)) })
-	return nodes[:min(len(nodes), maxCounters)]
+	slices.SortFunc(nodes, func(a, b preheat.Member) int { return cmp.Compare(rank[a.ID], rank[b.ID]) })
+	return nodes[:min(len(nodes), maxCounters)], len(nodes)
 }
 
 // grantTurn counts a node, until end is called.
