@@ -33,6 +33,10 @@ type Config struct {
 	AddrFilter func([]ma.Multiaddr) []ma.Multiaddr
 	// Members tells which nodes are in the mesh, and in which zone. Default: this node is alone.
 	Members Members
+	// InZone reports whether a node is known to be in this zone. Default: none is.
+	InZone func(peer.ID) bool
+	// Neighbours returns the members that this node stays connected to. Default: none.
+	Neighbours func() []peer.ID
 	// RecordTTL is how long the records of a node are valid after it has last renewed them.
 	// Default 45 min.
 	RecordTTL time.Duration
@@ -52,6 +56,12 @@ func (c Config) withDefaults() Config {
 	}
 	if c.AddrFilter == nil {
 		c.AddrFilter = func(a []ma.Multiaddr) []ma.Multiaddr { return a }
+	}
+	if c.InZone == nil {
+		c.InZone = func(peer.ID) bool { return false }
+	}
+	if c.Neighbours == nil {
+		c.Neighbours = func() []peer.ID { return nil }
 	}
 	if c.Members == nil {
 		c.Members = noMembers{}

@@ -14,8 +14,8 @@
 //	DHT.Find, lookup        find.go        a third node looks a key up, with kad-dht
 //	datastore.Query         datastore.go   at the keeper: gives kad-dht the providers
 //
-// In a large mesh, sparseRound (sparse.go) and findKeepers (keyspace.go) replace the steps from explore
-// to repair. Locate (locate.go) finds the addresses of a node.
+// In a large mesh, sparseRound (sparse.go), findKeepers (keyspace.go) and check (sample.go) replace the
+// steps from explore to repair. Locate (locate.go) finds the addresses of a node.
 //
 // key.go computes keys, table.go owns the kad-dht and its bucket size, members.go has the interface
 // to package gossip, records.go the records of old nodes, and stats.go the counters.
@@ -71,9 +71,11 @@
 // and fewer than half of all nodes.
 //
 // These connections close again (package topology), so they tell nothing of restarts. Instead the node
-// checks two random keepers every 15 s, and more if one has failed. A round starts when an eighth of the
+// checks two random keepers every 15 s, and more if one of them or a neighbour has failed.
+// A round starts when an eighth of the
 // sample are gone, have lost records, or have been displaced by newcomers. Keepers cannot tell dead
-// holders either, so a search dials the holders that they name.
+// holders either, so a search dials the holders that they name. If it finds none soon, it also asks
+// the neighbours in its zone.
 //
 // Holders of a popular blob could leave its announcement to a few others. They do not, because the
 // blob could not be found after those few had evicted it.

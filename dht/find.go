@@ -2,11 +2,13 @@ package dht
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/ipfs/go-cid"
+	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sync/semaphore"
@@ -40,7 +42,12 @@ func (d *DHT) Find(ctx context.Context, blob digest.Digest, found func([]peer.Ad
 	case <-ctx.Done():
 	}
 	if count.Load() < 3 && ctx.Err() == nil {
+		var asking sync.WaitGroup
+		if count.Load() == 0 && d.cfg.Members.Count() >= largeMesh {
+			asking.Go(func() { d.askNeighbours(ctx, blob, tell) })
+		}
 		d.findLiving(ctx, globalKey(blob), tell)
+		asking.Wait()
 	}
 	<-zoneDone
 	return ctx.Err()
@@ -95,6 +102,29 @@ func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.Addr
 			found(connected...)
 		}
 	})
+}
+
+// askNeighbours calls tell with the neighbours in this zone that hold a blob themselves. A small zone of a
+// large mesh has hardly any keepers, so searches are slow, and fail if the zone is cut off. But all its
+// members are neighbours.
+func (d *DHT) askNeighbours(ctx context.Context, blob digest.Digest, tell func([]peer.AddrInfo)) {
+	ctx, cancel := context.WithTimeout(ctx, holderTimeout)
+	defer cancel()
+	k, _ := d.table.current()
+	key := zoneKey(d.cfg.Zone, blob).Hash()
+	var requests sync.WaitGroup
+	for _, id := range d.cfg.Neighbours() {
+		if !d.cfg.InZone(id) || !d.isConnected(id) {
+			continue
+		}
+		requests.Go(func() {
+			response, _ := k.MessageSender().SendRequest(ctx, id, pb.NewMessage(pb.Message_GET_PROVIDERS, key, 0))
+			if slices.ContainsFunc(response.GetProviderPeers(), func(p *pb.Message_Peer) bool { return peer.ID(p.Id) == id }) {
+				tell([]peer.AddrInfo{{ID: id, Addrs: d.usableAddrs(d.host.Peerstore().Addrs(id))}})
+			}
+		})
+	}
+	requests.Wait()
 }
 
 // lookup searches for providers of a key and calls tell with them as they arrive. It stops when it

@@ -3,6 +3,7 @@ package dht
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -22,11 +23,12 @@ const (
 // keySpace has the nodes of a large mesh that this node has heard of in one round. It is safe for
 // concurrent use.
 type keySpace struct {
-	self keeper
+	self   keeper
+	inZone func(peer.ID) bool
 
 	mu     sync.Mutex // guards the fields below
 	nodes  []contact  // sorted by position, without this node and the failed ones
-	failed map[peer.ID]bool
+	failed map[peer.ID]contact
 }
 
 // contact is a node with its addresses. They are not in the peerstore, because few nodes are dialed.
@@ -35,8 +37,8 @@ type contact struct {
 	addrs []ma.Multiaddr
 }
 
-func newKeySpace(self peer.ID) *keySpace {
-	return &keySpace{self: keeperOf(self), failed: make(map[peer.ID]bool)}
+func newKeySpace(self peer.ID, inZone func(peer.ID) bool) *keySpace {
+	return &keySpace{self: keeperOf(self), inZone: inZone, failed: make(map[peer.ID]contact)}
 }
 
 // search returns the index of the first node at or after a position.
@@ -44,14 +46,14 @@ func search(nodes []contact, at position) (i int, found bool) {
 	return slices.BinarySearchFunc(nodes, at, func(c contact, at position) int { return cmp.Compare(c.at, at) })
 }
 
-// add adds the nodes that are new.
+// add adds new nodes, and updates the addresses of known ones.
 func (s *keySpace) add(nodes ...contact) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range nodes {
 		if i, known := search(s.nodes, c.at); known && len(c.addrs) > 0 {
 			s.nodes[i] = c
-		} else if !known && c.id != s.self.id && !s.failed[c.id] && len(s.nodes) < maxProviders {
+		} else if !known && c.id != s.self.id && s.failed[c.id].id == "" && len(s.nodes) < maxProviders {
 			s.nodes = slices.Insert(s.nodes, i, c)
 		}
 	}
@@ -61,15 +63,23 @@ func (s *keySpace) add(nodes ...contact) {
 func (s *keySpace) drop(c contact) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.failed[c.id] = true
+	s.failed[c.id] = c
 	if i, known := search(s.nodes, c.at); known {
 		s.nodes = slices.Delete(s.nodes, i, i+1)
 	}
 }
 
+// dropped returns the nodes that have not responded, in no order.
+func (s *keySpace) dropped() []contact {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.failed))
+}
+
 // around returns the largest region around a position that has at most regionSize known nodes, and
 // minCopies keepers for its records. Each provider prefers other nodes of a region, which spreads the
-// load of popular keys. If the region has too few, the closest others fill up.
+// load of popular keys. One is in our zone if possible, in case the zone is cut off. If the region has too
+// few nodes, the closest others fill up.
 func (s *keySpace) around(at position) (region, []contact) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,6 +93,9 @@ func (s *keySpace) around(at position) (region, []contact) {
 	}
 	// The low halves of positions are independent of the region.
 	keepers := sortedBy(inside, func(c contact) position { return (c.at ^ s.self.at) << 32 })
+	if i := slices.IndexFunc(keepers, func(c contact) bool { return s.inZone(c.id) }); i >= minCopies {
+		keepers[minCopies-1] = keepers[i]
+	}
 	if len(keepers) < minCopies {
 		keepers = append(keepers, sortedBy(outside, func(c contact) position { return c.at ^ at })...)
 	}

@@ -105,6 +105,8 @@ func positions(records []record, spans []span) []position {
 	return out[:min(n, maxPerProvider)]
 }
 
+func allPositions(records []record) []position { return positions(records, []span{{0, len(records)}}) }
+
 // checksum returns the sum of some positions. They are hashes, so other ones have another sum.
 func checksum(list []position) (sum position) {
 	for _, at := range list {

@@ -45,6 +45,13 @@ func (s *doubts) reset() {
 	s.nodes = make(map[peer.ID]doubt)
 }
 
+// hasAny reports whether one of some nodes is in doubt.
+func (s *doubts) hasAny(ids []peer.ID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(ids, func(id peer.ID) bool { return !s.nodes[id].since.IsZero() })
+}
+
 // takeDue returns the keepers to ask now, and forgets the nodes that are no keepers.
 func (s *doubts) takeDue(m *keeperMap, connected func(peer.ID) bool) (due []keeper) {
 	s.mu.Lock()

@@ -3,9 +3,6 @@ package dht
 import (
 	"cmp"
 	"context"
-	"maps"
-	"math/rand/v2"
-	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -16,18 +13,15 @@ import (
 const (
 	sectorBits       = 4  // the key space is cut into 1<<sectorBits sectors, which are served in parallel
 	regionsPerSecond = 20 // bounds the connections that are open at a time
-
-	// Each check asks smallSample keepers. If one of them has lost its records, it asks largeSample.
-	smallSample = 2
-	largeSample = 16
 )
 
 // sparseRound is a round in a large mesh. Each record gets minCopies keepers, and the node does not
-// stay connected to them.
+// stay connected to them. It also keeps all its records itself, for the neighbours that ask it (find.go).
 type sparseRound struct {
 	*DHT
-	space *keySpace
-	pace  *rate.Limiter
+	space      *keySpace
+	pace       *rate.Limiter
+	neighbours []peer.ID // at the last check
 
 	mu     sync.Mutex // guards shares
 	shares map[peer.ID]*share
@@ -43,13 +37,21 @@ type share struct {
 }
 
 func (d *DHT) newSparseRound() *sparseRound {
-	return &sparseRound{DHT: d, space: newKeySpace(d.host.ID()), pace: rate.NewLimiter(regionsPerSecond, regionsPerSecond), shares: make(map[peer.ID]*share)}
+	return &sparseRound{
+		DHT: d, space: newKeySpace(d.host.ID(), d.cfg.InZone), neighbours: d.cfg.Neighbours(),
+		pace: rate.NewLimiter(regionsPerSecond, regionsPerSecond), shares: make(map[peer.ID]*share),
+	}
 }
 
-func (r *sparseRound) renewAll(ctx context.Context) error { return r.add(ctx, r.own.takeAll()) }
+func (r *sparseRound) renewAll(ctx context.Context) error {
+	records := r.own.takeAll()
+	_, _ = r.send(ctx, r.host.ID(), update{kind: replace, add: allPositions(records)}) // cannot fail
+	return r.add(ctx, records)
+}
 
 func (r *sparseRound) sendChanges(ctx context.Context) error {
 	add, remove := r.own.takeChanges()
+	_, _ = r.send(ctx, r.host.ID(), update{kind: change, add: allPositions(add), remove: allPositions(remove)})
 	err := r.add(ctx, add)
 	_ = r.eachRegion(ctx, remove, r.removeFrom) // the next round makes up for a failure
 	return err
@@ -117,14 +119,13 @@ func (r *sparseRound) shareOf(c contact) *share {
 }
 
 func (r *sparseRound) addTo(ctx context.Context, s *share, records []record) error {
-	all := []span{{0, len(records)}}
-	u := update{kind: replace, add: positions(records, all)}
+	u := update{kind: replace, add: allPositions(records)}
 	if s.sent != nil {
 		u.kind = change
 	}
 	_, err := r.send(ctx, s.id, u)
 	if isOldNode(err) {
-		return r.putSingly(ctx, s.id, records, all)
+		return r.putSingly(ctx, s.id, records, []span{{0, len(records)}})
 	}
 	if err != nil {
 		return err
@@ -143,38 +144,6 @@ func (r *sparseRound) removeFrom(ctx context.Context, s *share, records []record
 	for _, gone := range records {
 		s.sent.remove(gone.at)
 	}
-	_, err := r.send(ctx, s.id, update{kind: change, remove: positions(records, []span{{0, len(records)}})})
-	return err
-}
-
-// check asks a random sample of the keepers, and reports whether an eighth of them are of no use any
-// more. Until then, about one record in 500 has lost all its keepers.
-func (r *sparseRound) check(ctx context.Context) (needsRound bool) {
-	all := slices.DeleteFunc(slices.Collect(maps.Values(r.shares)), func(s *share) bool { return s.sent == nil })
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	countLost := func(sample []*share) int {
-		var keepers []keeper
-		for _, s := range sample {
-			keepers = append(keepers, s.keeper)
-		}
-		return len(forEach(keepers, func(id peer.ID) error { return r.checkKeeper(ctx, r.shares[id]) }))
-	}
-	small, large := min(len(all), smallSample), min(len(all), largeSample)
-	lost := countLost(all[:small])
-	return lost > 0 && 8*countLost(all[small:large]) >= large-small
-}
-
-// checkKeeper fails if a keeper is gone, has restarted, or is no longer among the nodes that a search
-// for its records asks.
-func (r *sparseRound) checkKeeper(ctx context.Context, s *share) error {
-	closer, err := r.askForCloser(ctx, s.contact, s.example.key(r.cfg.Zone))
-	if err != nil {
-		return err
-	}
-	r.space.add(closer...)
-	differs, err := r.send(ctx, s.id, update{kind: compare, sum: s.sent.sum})
-	if err == nil && (differs || r.space.closerThan(s.keeper, s.example.at) >= regionSize) {
-		return errNoKeeper
-	}
+	_, err := r.send(ctx, s.id, update{kind: change, remove: allPositions(records)})
 	return err
 }

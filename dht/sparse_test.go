@@ -99,6 +99,32 @@ func TestSearchFindsTheLivingAmongUnconnectedHolders(t *testing.T) {
 	})
 }
 
+// Node 2 neither has records nor anybody in its routing table, as when its zone is cut off.
+func TestNeighbourIsFoundWithoutKeepers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startChangingMesh(t, 3, 0, nil)
+		holder := []peer.ID{m.hosts[1].ID()}
+		m.config = func(int) Config {
+			c := onlyOneIsLarge(1)
+			c.InZone, c.Neighbours = func(peer.ID) bool { return true }, func() []peer.ID { return holder }
+			return c
+		}
+		for i := range m.hosts {
+			m.start(i)
+		}
+		m.connect(2, 1)
+		provide(t, m.nodes[1], numbered(0))
+		m.nodes[2].leases.apply(holder[0], update{kind: replace})
+		k, _ := m.nodes[2].table.current()
+		for _, id := range k.RoutingTable().ListPeers() {
+			k.RoutingTable().RemovePeer(id)
+		}
+		if got := findAll(t, m.nodes[2], numbered(0)); !slices.Equal(got, holder) {
+			t.Errorf("found %v", got)
+		}
+	})
+}
+
 func TestLocate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startChangingMesh(t, 4, 3, inOneZone)
@@ -122,12 +148,16 @@ func TestLocate(t *testing.T) {
 func TestKeepersAreCloseToTheirKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name, size := rapid.String().Draw(t, "name"), rapid.IntRange(0, 5000).Draw(t, "size")
-		s := newKeySpace("self")
+		s := newKeySpace("self", func(id peer.ID) bool { return id[len(id)-1] == '0' })
 		for i := range size {
 			s.add(contact{keeper: keeperOf(peer.ID(fmt.Sprint(name, i)))})
 		}
 		at := position(rapid.Uint64().Draw(t, "key"))
-		_, keepers := s.around(at)
+		found, keepers := s.around(at)
+		near := func(c contact) bool { return s.inZone(c.id) && found.contains(c.at) }
+		if slices.ContainsFunc(s.nodes, near) && !slices.ContainsFunc(keepers, near) {
+			t.Fatal("no keeper is in our zone")
+		}
 		if len(keepers) != min(size, minCopies) {
 			t.Fatalf("%d keepers", len(keepers))
 		}

@@ -87,7 +87,7 @@ func openMesh(p *process, id *identity, data net.Listener, zone zonesource.Zone,
 	c.add(m.gossip.Close)
 	m.dht, err = dht.New(lookupHost{h, m.topology}, dht.Config{
 		Zone: zone.Name, Seed: cfg.Seed, Members: m.gossip, RecordTTL: cfg.DHT.RecordTTL,
-		AddrFilter: addrs.Others, Bootstrap: m.connectedPeers,
+		AddrFilter: addrs.Others, Bootstrap: m.connectedPeers, InZone: m.gossip.InZone, Neighbours: m.topology.Neighbours,
 	})
 	if err != nil {
 		return nil, err

@@ -39,7 +39,14 @@ func (g *Gossip) Holders(d digest.Digest) []peer.ID {
 	})
 }
 
-// inZone reports whether a peer is a known member of this node's zone. mu is held.
+// InZone reports whether a peer is a known member of this node's zone.
+func (g *Gossip) InZone(id peer.ID) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.inZone(id)
+}
+
+// inZone does the work of InZone. mu is held.
 func (g *Gossip) inZone(id peer.ID) bool {
 	m := g.table.members[id]
 	return m != nil && m.Zone == g.cfg.Zone

@@ -37,6 +37,18 @@ func (m *Map) SetUnreachable(unreachable bool) {
 	m.wake()
 }
 
+// Neighbours returns the members that this node wants to stay connected to, in no order.
+func (m *Map) Neighbours() (ids []peer.ID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, e := range m.active {
+		if e.protected {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // chooseNeighbours marks the members that this node should be connected to, and protects their
 // connections. mu is held.
 func (m *Map) chooseNeighbours() {
