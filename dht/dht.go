@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshd-project/meshd/internal/ask"
@@ -156,9 +157,18 @@ func (d *DHT) Run(ctx context.Context) error {
 	wg.Go(func() { d.announce(ctx) })
 	for sleep.For(ctx, time.Minute) {
 		d.leases.expire()
-		d.keepTableAddrs()
+		d.keepAddrs()
 	}
 	return nil
+}
+
+// keepAddrs keeps the addresses of the nodes that responses name: providers, and those in the routing
+// table. libp2p would forget them 15 minutes after a connection has closed.
+func (d *DHT) keepAddrs() {
+	k, _ := d.table.current()
+	for _, id := range append(k.RoutingTable().ListPeers(), d.leases.allProviders()...) {
+		d.host.Peerstore().UpdateAddrs(id, peerstore.RecentlyConnectedAddrTTL, peerstore.RecentlyConnectedAddrTTL)
+	}
 }
 
 // Close leaves the DHT. Run must have returned.

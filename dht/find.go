@@ -58,7 +58,7 @@ func (d *DHT) Find(ctx context.Context, blob digest.Digest, found func([]peer.Ad
 const (
 	holdersAtOnce = 16
 	slowDial      = 400 * time.Millisecond
-	holderTimeout = 3 * time.Second
+	holderTimeout = 5 * time.Second
 	maxNamed      = 1024 // holders that a search takes from keepers
 )
 
@@ -85,7 +85,12 @@ func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.Addr
 		defer time.AfterFunc(slowDial, release).Stop()
 		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 		defer cancel()
-		if d.host.Connect(ctx, p) == nil {
+		err := d.host.Connect(ctx, p)
+		if err != nil && len(p.Addrs) == 0 && d.cfg.Members.Count() >= largeMesh { // old keepers lack keepAddrs
+			p.Addrs = d.Locate(ctx, p.ID, nil)
+			err = d.host.Connect(ctx, p)
+		}
+		if err == nil {
 			found(p)
 		}
 	}

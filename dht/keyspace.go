@@ -11,6 +11,7 @@ import (
 	pb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -77,7 +78,9 @@ func (s *keySpace) dropped() []contact {
 }
 
 // around returns the largest region around a position that has at most regionSize known nodes, and
-// minCopies keepers for its records. Each provider prefers other nodes of a region, which spreads the
+// the candidates to keep its records, the best first.
+//
+// Each provider prefers other nodes of a region, which spreads the
 // load of popular keys. One is in our zone if possible, in case the zone is cut off. If the region has too
 // few nodes, the closest others fill up.
 func (s *keySpace) around(at position) (region, []contact) {
@@ -94,12 +97,12 @@ func (s *keySpace) around(at position) (region, []contact) {
 	// The low halves of positions are independent of the region.
 	keepers := sortedBy(inside, func(c contact) position { return (c.at ^ s.self.at) << 32 })
 	if i := slices.IndexFunc(keepers, func(c contact) bool { return s.inZone(c.id) }); i >= minCopies {
-		keepers[minCopies-1] = keepers[i]
+		keepers[minCopies-1], keepers[i] = keepers[i], keepers[minCopies-1]
 	}
 	if len(keepers) < minCopies {
 		keepers = append(keepers, sortedBy(outside, func(c contact) position { return c.at ^ at })...)
 	}
-	return r, keepers[:min(len(keepers), minCopies)]
+	return r, keepers[:min(len(keepers), regionSize)]
 }
 
 func sortedBy(nodes []contact, key func(contact) position) []contact {
@@ -122,22 +125,32 @@ func (s *keySpace) closerThan(k keeper, at position) (n int) {
 // keepers that it would choose now for closer nodes, until the choice stays the same. Unlike a search of
 // kad-dht, it dials hardly any node that gets no records.
 func (d *DHT) findKeepers(ctx context.Context, s *keySpace, r record) (region, []contact) {
-	const maxRequests = 64
+	const maxRequests = 256
 	asked := make(map[peer.ID]bool)
-	for {
-		found, keepers := s.around(r.at)
-		i := slices.IndexFunc(keepers, func(c contact) bool { return !asked[c.id] })
-		if i < 0 {
+	isAsked := func(c contact) bool { return asked[c.id] }
+	for atOnce := 1; ; {
+		found, candidates := s.around(r.at)
+		keepers := candidates[:min(len(candidates), minCopies)]
+		if !slices.ContainsFunc(keepers, func(c contact) bool { return !isAsked(c) }) {
 			return found, keepers
 		}
-		if len(asked) == maxRequests || ctx.Err() != nil {
+		if len(asked) >= maxRequests || ctx.Err() != nil {
 			return found, nil
 		}
-		asked[keepers[i].id] = true
-		if closer, err := d.askForCloser(ctx, keepers[i], r.key(d.cfg.Zone)); err != nil {
-			s.drop(keepers[i])
-		} else {
-			s.add(closer...)
+		candidates = slices.DeleteFunc(candidates, isAsked)
+		var requests errgroup.Group
+		for _, c := range candidates[:min(len(candidates), atOnce)] {
+			asked[c.id] = true
+			requests.Go(func() error {
+				closer, err := d.askForCloser(ctx, c, r.key(d.cfg.Zone))
+				if s.add(closer...); err != nil {
+					s.drop(c)
+				}
+				return err
+			})
+		}
+		if requests.Wait() != nil {
+			atOnce = regionSize // more may be dead, and each would take requestTimeout
 		}
 	}
 }

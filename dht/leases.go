@@ -2,6 +2,7 @@ package dht
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -115,6 +116,12 @@ func (s *leases) expire() {
 			s.drop(l)
 		}
 	}
+}
+
+func (s *leases) allProviders() []peer.ID {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.byProvider))
 }
 
 // count returns the number of records, without those of one provider.

@@ -125,6 +125,19 @@ func TestNeighbourIsFoundWithoutKeepers(t *testing.T) {
 	})
 }
 
+func TestKeeperKnowsTheAddressOfAHolderAsLongAsItsRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startChangingMesh(t, 2, 2, onlyOneIsLarge)
+		provide(t, m.nodes[1], numbered(0))
+		m.remove(1)
+		k, _ := m.nodes[0].table.current()
+		k.RoutingTable().RemovePeer(m.hosts[1].ID())
+		if time.Sleep(40 * time.Minute); len(m.hosts[0].Peerstore().Addrs(m.hosts[1].ID())) == 0 {
+			t.Error("the address is forgotten")
+		}
+	})
+}
+
 func TestLocate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startChangingMesh(t, 4, 3, inOneZone)
@@ -154,6 +167,7 @@ func TestKeepersAreCloseToTheirKey(t *testing.T) {
 		}
 		at := position(rapid.Uint64().Draw(t, "key"))
 		found, keepers := s.around(at)
+		keepers = keepers[:min(len(keepers), minCopies)]
 		near := func(c contact) bool { return s.inZone(c.id) && found.contains(c.at) }
 		if slices.ContainsFunc(s.nodes, near) && !slices.ContainsFunc(keepers, near) {
 			t.Fatal("no keeper is in our zone")

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	kad "github.com/libp2p/go-libp2p-kad-dht"
-	"github.com/libp2p/go-libp2p/core/peerstore"
 
 	"github.com/meshd-project/meshd/internal/sleep"
 )
@@ -95,14 +94,5 @@ func (d *DHT) followMeshSize(ctx context.Context) {
 		if err := d.table.resize(ctx, want); err != nil {
 			log.Warnw("cannot restart the DHT, keeping the old one", "err", err)
 		}
-	}
-}
-
-// keepTableAddrs keeps the addresses of the nodes in the routing table. libp2p forgets them some time
-// after a connection has closed, and kad-dht names no node without addresses.
-func (d *DHT) keepTableAddrs() {
-	k, _ := d.table.current()
-	for _, id := range k.RoutingTable().ListPeers() {
-		d.host.Peerstore().UpdateAddrs(id, peerstore.RecentlyConnectedAddrTTL, peerstore.RecentlyConnectedAddrTTL)
 	}
 }

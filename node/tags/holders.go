@@ -104,7 +104,9 @@ func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report
 	defer stop()
 	askIfBelieved := func(nodes []peer.AddrInfo) {
 		nodes = slices.DeleteFunc(slices.Clone(nodes), func(p peer.AddrInfo) bool { return slices.Contains(trusted, p.ID) })
-		ask(first(maxRecalled, q.Name, t.cfg.Believed(search, nodes)))
+		check, stop := context.WithTimeout(ctx, askTimeout)
+		defer stop()
+		ask(first(maxRecalled, q.Name, t.cfg.Believed(check, nodes)))
 	}
 	running.Go(func() { askIfBelieved(t.cfg.Seeds()) })
 	// Each holder is checked by itself, so that a dead one holds up neither the others nor the search.
