@@ -10,7 +10,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/meshd-project/meshd/node/p2p"
@@ -77,6 +79,15 @@ func (h lookupHost) Connect(ctx context.Context, to peer.AddrInfo) error {
 		return errors.New("the member does not answer")
 	}
 	return h.members.Host().Connect(ctx, to)
+}
+
+// NewStream implements host.Host.
+func (h lookupHost) NewStream(ctx context.Context, id peer.ID, protocols ...protocol.ID) (network.Stream, error) {
+	s, err := h.Host.NewStream(ctx, id, protocols...)
+	if err != nil {
+		return nil, err
+	}
+	return h.members.WatchRequests(s), nil
 }
 
 // ConnManager implements host.Host. The DHT may not keep connections open, because the oldest members

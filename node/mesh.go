@@ -58,7 +58,7 @@ func openMesh(p *process, id *identity, data net.Listener, zone zonesource.Zone,
 	}
 	m.topology = topology.New(h, topology.Config{
 		Zone: zone.Name, Inferred: zone.IsInferred(), ZoneWindow: cfg.Topology.ZoneWindow, ZoneChanged: zoneChanged,
-		Up: m.memberUp, Down: m.memberDown, Before: p.members.Load(),
+		Seed: cfg.Seed, Up: m.memberUp, Down: m.memberDown, Before: p.members.Load(),
 		Locate: func(ctx context.Context, id peer.ID, first []peer.ID) []multiaddr.Multiaddr {
 			return m.dht.Locate(ctx, id, first)
 		},
@@ -163,7 +163,12 @@ func (m *mesh) reachChanged() {
 
 // savePeers keeps the peers file up to date until ctx is done.
 func (m *mesh) savePeers(ctx context.Context) error {
-	return saveRegularly(ctx, inDataDir(m.cfg, PeersFile), savePeersInterval, m.bootstrap.PeersFile)
+	return saveRegularly(ctx, inDataDir(m.cfg, PeersFile), savePeersInterval, func() []byte {
+		if ctx.Err() != nil {
+			return m.bootstrap.LastPeersFile()
+		}
+		return m.bootstrap.PeersFile()
+	})
 }
 
 func (m *mesh) connectedPeers() []peer.AddrInfo {

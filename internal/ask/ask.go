@@ -3,6 +3,7 @@ package ask
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -20,8 +21,16 @@ import (
 var log = logging.Logger("meshd/ask")
 
 // Peer opens a stream to a node, on which talk writes the question and reads the answer. When ctx ends,
-// talk fails.
+// talk fails. If either node closes the connection as idle just then, Peer asks again on a new one.
 func Peer(ctx context.Context, h host.Host, id peer.ID, p protocol.ID, talk func(io.ReadWriter) error) error {
+	err := askOnce(ctx, h, id, p, talk)
+	if closed, ok := errors.AsType[*network.ConnError](err); ok && closed.ErrorCode == network.ConnGarbageCollected {
+		return askOnce(ctx, h, id, p, talk)
+	}
+	return err
+}
+
+func askOnce(ctx context.Context, h host.Host, id peer.ID, p protocol.ID, talk func(io.ReadWriter) error) error {
 	s, err := h.NewStream(ctx, id, p)
 	if err != nil {
 		return fmt.Errorf("ask %s: %w", id, err)

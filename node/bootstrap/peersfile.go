@@ -50,6 +50,12 @@ func (b *Bootstrapper) PeersFile() []byte {
 	return append(text, names...)
 }
 
+// LastPeersFile is PeersFile for a node that stops, and so cannot wait.
+func (b *Bootstrapper) LastPeersFile() []byte {
+	b.saving.done(0)
+	return b.PeersFile()
+}
+
 func peersText(members []Saved) []byte {
 	var b bytes.Buffer
 	for _, m := range members {

@@ -106,7 +106,8 @@ func (n *Node) look(ctx context.Context) survey {
 }
 
 // otherHosts returns the hosts to try: seeds first, then members, then hosts that are gone. It leaves
-// out those that may not be members, are written off, or are back with another identity.
+// out those that may not be members, are written off, or are back with another identity. In a large
+// mesh it takes only the neighbours: without a connection, closed ports look like a NAT or a dead host.
 func (n *Node) otherHosts() []topology.Member {
 	list := n.Topology.Hosts()
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
@@ -115,7 +116,7 @@ func (n *Node) otherHosts() []topology.Member {
 		present[h.DataAddr] = present[h.DataAddr] || !h.Gone
 	}
 	list = slices.DeleteFunc(list, func(h topology.Member) bool {
-		return !n.Gate.Admits(h.ID) || h.Gone && (present[h.DataAddr] || n.Bootstrap.IsWrittenOff(h.ID))
+		return h.OnDemand || !n.Gate.Admits(h.ID) || h.Gone && (present[h.DataAddr] || n.Bootstrap.IsWrittenOff(h.ID))
 	})
 	rank := func(h topology.Member) int {
 		switch {

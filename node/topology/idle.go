@@ -1,9 +1,11 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -19,16 +21,17 @@ const (
 	idleTime    = 3 * time.Second
 	minIdleTime = 500 * time.Millisecond
 	maxIdle     = 32
-	idleRTTs    = 4 // added to both times, for a request of the DHT that is still under way
 )
 
 // closeIdleConns closes idle connections until ctx is done. Only the node that has dialed a connection
 // closes it, because the other one cannot know whether it is meant to last.
 func (m *Map) closeIdleConns(ctx context.Context) {
 	for sleep.For(ctx, minIdleTime) {
+		var closing sync.WaitGroup // all at once, before new requests come
 		for _, c := range m.idleConns(time.Now()) {
-			_ = c.CloseWithError(network.ConnGarbageCollected)
+			closing.Go(func() { _ = c.CloseWithError(network.ConnGarbageCollected) })
 		}
+		closing.Wait()
 	}
 }
 
@@ -42,7 +45,7 @@ func (m *Map) idleConns(now time.Time) (out []network.Conn) {
 			continue
 		}
 		// Gossip protects the connections to its neighbours.
-		if m.host.ConnManager().IsProtected(e.id, "") || slices.ContainsFunc(m.host.Network().ConnsToPeer(e.id), carriesRequest) {
+		if e.awaited > 0 || m.host.ConnManager().IsProtected(e.id, "") || slices.ContainsFunc(m.host.Network().ConnsToPeer(e.id), carriesRequest) {
 			e.used = now
 		} else {
 			idle = append(idle, e)
@@ -50,7 +53,7 @@ func (m *Map) idleConns(now time.Time) (out []network.Conn) {
 	}
 	slices.SortFunc(idle, func(a, b *entry) int { return b.used.Compare(a.used) })
 	for i, e := range idle {
-		if unused := now.Sub(e.used) - idleRTTs*e.rtts.least(); unused >= idleTime || i >= maxIdle && unused >= minIdleTime {
+		if unused := now.Sub(e.used); unused >= idleTime || i >= maxIdle && unused >= minIdleTime {
 			out = append(out, m.host.Network().ConnsToPeer(e.id)...)
 		}
 	}
@@ -73,4 +76,26 @@ func (m *Map) noteUse(id peer.ID) {
 	if e := m.peers[id]; e != nil {
 		e.used = time.Now()
 	}
+}
+
+// WatchRequests wraps a stream that this node leaves open between its requests. The connection is in use
+// while the node waits for a response on it.
+func (m *Map) WatchRequests(s network.Stream) network.Stream { return requestStream{s, m} }
+
+type requestStream struct {
+	network.Stream
+	members *Map
+}
+
+func (s requestStream) Read(p []byte) (int, error) {
+	m := s.members
+	m.mu.Lock()
+	e := cmp.Or(m.peers[s.Conn().RemotePeer()], new(entry))
+	e.awaited++
+	m.mu.Unlock()
+	n, err := s.Stream.Read(p)
+	m.mu.Lock()
+	e.awaited, e.used = e.awaited-1, time.Now()
+	m.mu.Unlock()
+	return n, err
 }

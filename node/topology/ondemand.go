@@ -83,7 +83,7 @@ func (h onDemandHost) connectForRequest(ctx context.Context, id peer.ID) error {
 }
 
 // isOnDemand reports whether this node connects to a peer only for requests. mu is held.
-func (m *Map) isOnDemand(e *entry) bool { return m.large && !e.protected }
+func (m *Map) isOnDemand(e *entry) bool { return m.large && !e.protected && !m.cfg.Seed }
 
 // connect dials a peer. If a member may have to forward the connection, it first connects to some that
 // can: a peer that cannot be dialed stays connected to the seeds and relays.

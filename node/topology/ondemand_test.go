@@ -130,3 +130,27 @@ func TestWhoConnectsToTheRelaysOfOtherZones(t *testing.T) {
 		}
 	}
 }
+
+func TestStreamOfTheDHTIsInUseOnlyWhileAResponseIsAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const kad = "/meshd/kad/1.0.0"
+		ps := startNodes(t, 2, Config{})
+		a, b := ps[0], ps[1]
+		b.host.SetStreamHandler(kad, func(s network.Stream) {
+			time.Sleep(3 * idleTime)
+			_, _ = s.Write([]byte{0})
+		})
+		a.joinMesh(300)
+		a.SetMember(b.member("b"))
+		s, err := a.Host().NewStream(t.Context(), b.host.ID(), kad)
+		if err == nil {
+			_, err = a.WatchRequests(s).Read(make([]byte, 1))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if time.Sleep(2 * idleTime); !s.Conn().IsClosed() {
+			t.Error("the connection stays open")
+		}
+	})
+}

@@ -27,6 +27,8 @@ type Config struct {
 	// Inferred makes the Map find out the node's zone, because none was configured. Zone is then
 	// Undecided or the name found earlier, which is kept unless measurements contradict it.
 	Inferred bool
+	// Seed says that this node is a seed, to which all members stay connected.
+	Seed bool
 	// ZoneWindow is the time between two evaluations of the zone, jittered by a tenth.
 	// Default 30 s.
 	ZoneWindow time.Duration
@@ -141,6 +143,7 @@ type entry struct {
 	protected    bool // this node wants to stay connected to it
 
 	used      time.Time // when its connection was last opened, or seen to carry a request
+	awaited   int       // responses, see WatchRequests
 	downUntil time.Time // set for a while after a dial for a request has failed
 	repeatUp  time.Time // if set: when to call Config.Up again, although nothing has changed
 
