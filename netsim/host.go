@@ -27,7 +27,7 @@ type host struct {
 	known       vnet.NodeSet         // nodes that the core was told about
 	links       map[linkKey]*link    // connections to other nodes
 	lastArrival map[int32]swarm.Time // arrival of the last message to each peer, if packets get lost
-	frame       []byte               // the last message as encoded
+	encoder     encoder
 
 	requests    []request  // for pieces, to peers
 	nextTimeout swarm.Time // no request times out before this

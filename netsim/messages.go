@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -72,7 +73,7 @@ func (h *host) send(to swarm.PeerID, m swarm.Message) {
 		m = boast(m)
 	}
 	h.counts.Messages++
-	h.counts.MessageBytes += h.encodedSize(m)
+	h.counts.MessageBytes += h.encoder.size(m)
 	var wait time.Duration
 	if !h.knows(i) {
 		wait = 2 * h.w.Topo.RTT(h.id, i)
@@ -88,11 +89,29 @@ func (h *host) send(to swarm.PeerID, m swarm.Message) {
 // trips. Then it closes the connection.
 const ackTimeout = time.Second
 
-// encodedSize returns the number of bytes that a message has on the wire. It is 0 for a list of
+// encoder measures messages. Most of them announce the same pieces to one neighbour after the
+// other, so it remembers the last one.
+type encoder struct {
+	last  swarm.Message
+	frame []byte // last, as encoded
+}
+
+// size returns the number of bytes that a message has on the wire. It is 0 for a list of
 // members whose zones have names that only a scenario can have, such as "HQ".
-func (h *host) encodedSize(m swarm.Message) int64 {
-	h.frame, _ = wire.AppendMessage(h.frame[:0], m)
-	return int64(len(h.frame))
+func (e *encoder) size(m swarm.Message) int64 {
+	if !sameAnnouncement[swarm.Have](m, e.last) && !sameAnnouncement[swarm.Arriving](m, e.last) {
+		e.last = m
+		e.frame, _ = wire.AppendMessage(e.frame[:0], m)
+	}
+	return int64(len(e.frame))
+}
+
+// sameAnnouncement reports whether two messages are both of type T, and equal.
+func sameAnnouncement[T swarm.Have | swarm.Arriving](a, b swarm.Message) bool {
+	first, ok := a.(T)
+	second, alsoOK := b.(T)
+	x, y := swarm.Have(first), swarm.Have(second)
+	return ok && alsoOK && x.Digest == y.Digest && x.Load == y.Load && slices.Equal(x.Pieces, y.Pieces)
 }
 
 // sendEvent sends an event to another node, like a message that leaves after the time wait. If the

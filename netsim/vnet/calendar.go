@@ -2,6 +2,7 @@ package vnet
 
 import (
 	"container/heap"
+	"math/bits"
 	"sort"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -16,7 +17,9 @@ type calendar[T any] struct {
 	base    int64         // number of the first window that is not over
 	items   map[int64][]T // by window
 	windows numbers       // the keys of items
-	spare   [][]T         // emptied lists, for reuse
+	// spare has emptied lists for reuse, by the logarithm of their capacity. Most windows in the
+	// future hold only a few timers, and must not keep the long list of a busy window.
+	spare [bits.UintSize][][]T
 }
 
 func newCalendar[T any](width swarm.Time, at func(*T) swarm.Time) *calendar[T] {
@@ -29,11 +32,25 @@ func (c *calendar[T]) Put(x T) {
 	list := c.items[w]
 	if list == nil {
 		heap.Push(&c.windows, int(w))
-		if last := len(c.spare) - 1; last >= 0 {
-			list, c.spare = c.spare[last], c.spare[:last]
-		}
+	}
+	if len(list) == cap(list) {
+		list = c.grow(list)
 	}
 	c.items[w] = append(list, x)
+}
+
+// grow moves the items of a full list to a list of four times its capacity.
+func (c *calendar[T]) grow(full []T) []T {
+	class := bits.Len(uint(cap(full))) + 1
+	var list []T
+	if last := len(c.spare[class]) - 1; last >= 0 {
+		list, c.spare[class] = c.spare[class][last], c.spare[class][:last]
+	} else {
+		list = make([]T, 0, 1<<class)
+	}
+	list = append(list, full...)
+	c.release(full)
+	return list
 }
 
 // next returns the number of the first window that has an item, or false if the calendar is empty.
@@ -60,7 +77,8 @@ func (c *calendar[T]) take(w int64) []T {
 func (c *calendar[T]) release(list []T) {
 	if list != nil {
 		clear(list)
-		c.spare = append(c.spare, list[:0])
+		class := bits.Len(uint(cap(list))) - 1
+		c.spare[class] = append(c.spare[class], list[:0])
 	}
 }
 

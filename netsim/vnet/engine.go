@@ -65,9 +65,9 @@ type Engine struct {
 	operations []operation  // sorted by time
 	wakes      []swarm.Time // by node: time of its EventWake in Events; Never if there is none
 
-	sorted []*Event   // of the current window
-	active [][]*Event // the same, with a list for each node that has any
-	chunks []Outbox   // effects of the nodes, for each chunkNodes of them
+	inboxes [][]*Event // by node: its events in the current window
+	active  []int32    // the nodes that have any, in order
+	chunks  []Outbox   // effects of the nodes, for each chunkNodes of them
 }
 
 // operation is a function that the engine calls at a given time, between two windows, such as the
@@ -87,6 +87,7 @@ func NewEngine(t *Topology) *Engine {
 	e := &Engine{
 		Topo: t, Window: width, Net: newNetwork(t, width), Agents: make([]Agent, n), wakes: make([]swarm.Time, n),
 		workers: runtime.GOMAXPROCS(0), Events: newCalendar(width, func(ev *Event) swarm.Time { return ev.At }),
+		inboxes: make([][]*Event, n),
 	}
 	for i := range e.wakes {
 		e.wakes[i] = Never
@@ -164,29 +165,26 @@ func (e *Engine) runNext() bool {
 	}
 	events := e.Events.take(w)
 	e.groupByNode(events)
-	e.runWindow(w, end)
-	e.merge()
+	e.merge(e.runWindow(w, end, len(events)))
 	e.Events.release(events)
 	e.Now = end
 	return true
 }
 
-// groupByNode sorts the events by node and time, and lists those of each node.
+// groupByNode puts the events of a window into the inboxes of their nodes.
 func (e *Engine) groupByNode(events []Event) {
-	e.sorted = sortInto(e.sorted, events, func(a, b *Event) int {
-		if a.Node != b.Node {
-			return int(a.Node - b.Node)
-		}
-		return cmp.Compare(a.At, b.At)
-	})
-	e.active = e.active[:0]
-	for rest := e.sorted; len(rest) > 0; {
-		n := slices.IndexFunc(rest, func(ev *Event) bool { return ev.Node != rest[0].Node })
-		if n < 0 {
-			n = len(rest)
-		}
-		e.active, rest = append(e.active, rest[:n]), rest[n:]
+	for _, n := range e.active {
+		e.inboxes[n] = e.inboxes[n][:0]
 	}
+	e.active = e.active[:0]
+	for i := range events {
+		n := events[i].Node
+		if len(e.inboxes[n]) == 0 {
+			e.active = append(e.active, n)
+		}
+		e.inboxes[n] = append(e.inboxes[n], &events[i])
+	}
+	slices.Sort(e.active)
 }
 
 // sortInto returns pointers to the items in order. Equal items keep their order. The list replaces the
@@ -200,8 +198,8 @@ func sortInto[T any](buffer []*T, items []T, compare func(a, b *T) int) []*T {
 	return buffer
 }
 
-// runWindow runs the network and the agents that have events.
-func (e *Engine) runWindow(w int64, end swarm.Time) {
+// runWindow runs the network and the agents that have events. It returns the agents' effects.
+func (e *Engine) runWindow(w int64, end swarm.Time, events int) []Outbox {
 	n := (len(e.active) + chunkNodes - 1) / chunkNodes
 	for len(e.chunks) < n {
 		e.chunks = append(e.chunks, Outbox{})
@@ -214,12 +212,12 @@ func (e *Engine) runWindow(w int64, end swarm.Time) {
 				return
 			}
 			lo := i * chunkNodes
-			for _, events := range e.active[lo:min(lo+chunkNodes, len(e.active))] {
-				e.runAgent(events, end, &e.chunks[i])
+			for _, node := range e.active[lo:min(lo+chunkNodes, len(e.active))] {
+				e.runAgent(e.inboxes[node], end, &e.chunks[i])
 			}
 		}
 	}
-	if e.workers < 2 || len(e.sorted) < 256 {
+	if e.workers < 2 || events < 256 {
 		e.Net.run(w)
 		work()
 	} else {
@@ -231,11 +229,12 @@ func (e *Engine) runWindow(w int64, end swarm.Time) {
 		work()
 		wg.Wait()
 	}
-	e.chunks = e.chunks[:max(n, 0)]
+	return e.chunks[:n]
 }
 
 // runAgent hands an agent its events of a window and calls Tick at its deadlines.
 func (e *Engine) runAgent(evs []*Event, end swarm.Time, out *Outbox) {
+	slices.SortStableFunc(evs, func(a, b *Event) int { return cmp.Compare(a.At, b.At) })
 	n, now := evs[0].Node, evs[0].At
 	a := e.Agents[n]
 	at, ok := a.Deadline()
@@ -264,9 +263,9 @@ func (e *Engine) runAgent(evs []*Event, end swarm.Time, out *Outbox) {
 
 // merge applies the effects of the agents and puts their events and those of the network into the
 // calendar.
-func (e *Engine) merge() {
-	for i := range e.chunks {
-		c := &e.chunks[i]
+func (e *Engine) merge(chunks []Outbox) {
+	for i := range chunks {
+		c := &chunks[i]
 		for _, s := range c.Updates {
 			e.Apply(s)
 		}
