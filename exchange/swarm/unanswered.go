@@ -17,16 +17,20 @@ import (
 // passed by now. They count as timed out. After this host has waited for a processor, the answers may
 // be among the events that it has not seen yet.
 func (rs *requests) failUnanswered() {
-	if rs.now.Sub(rs.wokeAt) < tickInterval {
+	if rs.now.Sub(rs.wokeAt) < tickInterval || !slices.ContainsFunc(rs.all, rs.isUnanswered) {
 		return
 	}
 	for _, r := range slices.Clone(rs.all) {
-		if !r.flows() && rs.now.Sub(r.waitsSince()) >= rs.patience(r.to) && rs.find(r.piece, r.to) >= 0 {
+		if rs.isUnanswered(r) && rs.find(r.piece, r.to) >= 0 {
 			rs.emit(CancelPiece{To: r.to.ID, Digest: rs.b.digest, Piece: r.piece})
 			r.to.own().becomeSlow()
 			rs.handleFailed(PieceFailed{Digest: rs.b.digest, Piece: r.piece, From: r.to.ID, Why: FailedTimeout})
 		}
 	}
+}
+
+func (rs *requests) isUnanswered(r request) bool {
+	return !r.flows() && rs.now.Sub(r.waitsSince()) >= rs.patience(r.to)
 }
 
 // patience returns how long a request may stay without a byte. A host that waits for a processor
