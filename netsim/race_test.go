@@ -46,3 +46,21 @@ func TestWaitForPeersWaits(t *testing.T) {
 		t.Errorf("%d hosts have failed, and the registry has sent %v copies", r.Failed, r.OriginCopies)
 	}
 }
+
+// Which host races first, and how its race ends, depends on the seed. A direct pull takes 15 s.
+func TestRaceLostInSlowStartIsTriedAgain(t *testing.T) {
+	runs, err := Find("early-race")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range uint64(16) {
+		seed := runs[0].Seed + i
+		r, err := runs[0].Run(t.Context(), Options{Workers: 1, Seed: seed})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if took := slowest(t, r, "c"); took > 30 {
+			t.Errorf("seed %d: zone c needs %.1f s, want at most 30", seed, took)
+		}
+	}
+}

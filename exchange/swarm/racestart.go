@@ -40,6 +40,9 @@ type raceStart struct {
 	endedAt   Time   // when our last race ended; 0: there was none
 	toldAt    Time   // when we last told the zone that a race is running
 	open      bool   // a race was won in our zone
+
+	lostAt     Time  // when a race was last lost in our zone
+	beforeLoss int64 // bytes that peers had sent to this node by then
 }
 
 // noteClient notes that a client waits for the image.
@@ -140,8 +143,21 @@ func (b *blob) rankInZone(except PeerID) int {
 
 // originMayWin reports whether our last step would be ahead of the peers as they are now. Before
 // the first step, half the rate at which our zone has read counts: two readers may have to share it.
+// The origin also gets another chance if the peers have slowed down.
 func (r *race) originMayWin() bool {
-	return r.beats(cmp.Or(r.shown, r.origin().near/2), r.usualRate())
+	return r.beats(cmp.Or(r.shown, r.origin().near/2), r.usualRate()) || r.peersHaveSlowed()
+}
+
+func (r *race) noteLoss() { r.start.lostAt, r.start.beforeLoss = r.now, r.fromPeers }
+
+// peersHaveSlowed reports whether the peers were clearly faster before the last lost race than they
+// have been since. That race then says little, because fast peers end a race before TCP is up to
+// speed. Mean rates are compared, since pieces come in bursts behind a slow link.
+func (r *race) peersHaveSlowed() bool {
+	st := &r.start
+	before := meanRate(st.beforeLoss, st.lostAt.Sub(r.since))
+	after := meanRate(r.fromPeers-st.beforeLoss, r.now.Sub(st.lostAt))
+	return r.beats(before, max(after, r.usualRate()))
 }
 
 // affords reports whether the zone's budget for the pull covers n more bytes.
@@ -242,6 +258,7 @@ func (r *race) hear(from PeerID, news RaceNews) bool {
 		st.heldUntil = max(before, r.now.Add(r.noticeMemory()))
 	case news == RaceLost:
 		st.heldUntil = r.nextTry()
+		r.noteLoss() // the host that lost may be done before the peers slow down
 	}
 	return st.heldUntil.Sub(before) > noticeInterval/2
 }
