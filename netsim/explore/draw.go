@@ -28,23 +28,30 @@ var families = []family{
 // slowUplinks is the family of a second fleet that the last seed of each turn gives.
 var slowUplinks = family{"slow-uplinks", 1, 3, (*drawer).limitUplinks}
 
+// manySites has a fleet for every seed. Its fleets take several times the CPU time of the others, so
+// they are drawn only if the family is asked for by name.
+var manySites = family{"many-sites", 1, 1, (*drawer).addSites}
+
 // Families returns the names of the kinds of fleets.
 func Families() []string {
 	var names []string
 	for _, f := range families {
 		names = append(names, f.name)
 	}
-	return append(names, slowUplinks.name)
+	return append(names, slowUplinks.name, manySites.name)
 }
 
 // Fleets returns count fleets, from the seed first on. If family is not empty, it skips the fleets
-// of other families.
+// of other families. An empty family stands for all but many-sites.
 func Fleets(first uint64, count int, family string) ([]Fleet, error) {
 	if family != "" && !slices.Contains(Families(), family) {
 		return nil, fmt.Errorf("there is no family %q: %v", family, Families())
 	}
 	var all []Fleet
 	for seed := first; len(all) < count; seed++ {
+		if family == manySites.name {
+			all = append(all, draw(manySites, seed))
+		}
 		for _, f := range familiesOf(seed) {
 			if family == "" || f.name == family {
 				all = append(all, draw(f, seed))
@@ -193,10 +200,12 @@ func (d *drawer) trim() {
 		if most.hosts > 2 && d.pieces() > maxPieces && d.chance(70) {
 			d.zones[slices.Index(d.zones, most)].hosts--
 		} else {
-			d.layers[slices.Index(d.layers, slices.Max(d.layers))] /= 2
+			d.halveLargestLayer()
 		}
 	}
 }
+
+func (d *drawer) halveLargestLayer() { d.layers[slices.Index(d.layers, slices.Max(d.layers))] /= 2 }
 
 // rollOut lets the hosts pull one after the other, zone by zone or in any order.
 func (d *drawer) rollOut() {
@@ -213,6 +222,28 @@ func (d *drawer) thinLines() {
 		z.link, z.seedLink = 1000, 1000
 		z.in = oneOf[mbit](d, 20, 50, 100, 200)
 		z.out = z.in / oneOf[mbit](d, 1, 1, 5)
+	}
+	d.trim()
+}
+
+// addSites makes the only zone a head office, and adds many small sites behind thin links. The link
+// of the head office carries between a fifth and all of what the sites can receive together.
+func (d *drawer) addSites() {
+	sites, in := d.between(10, 40), oneOf[mbit](d, 50, 100, 100, 200)
+	out := in / oneOf[mbit](d, 1, 2, 5, 5)
+	office := &d.zones[0]
+	office.hosts = min(office.hosts, 4)
+	office.out = in * mbit(sites) / oneOf[mbit](d, 1, 2, 5)
+	office.in = office.out
+	for i := range sites {
+		d.zones = append(d.zones, zone{
+			name: fmt.Sprintf("site%d", i+1), hosts: d.between(1, 3), link: 1000, seedLink: 1000,
+			in: in, out: out, x: d.between(0, 30), y: d.between(0, 30),
+		})
+	}
+	// Smaller layers keep the fleet cheap. trim would take the hosts away first.
+	for d.pieces() > maxPieces/2 {
+		d.halveLargestLayer()
 	}
 	d.trim()
 }

@@ -37,7 +37,11 @@ func TestEverySeedGivesValidSmallFleets(t *testing.T) {
 	if err != nil || len(fleets) != 1000 {
 		t.Fatalf("%d fleets, error %v", len(fleets), err)
 	}
-	for _, f := range fleets {
+	sites, err := Fleets(0, 30, manySites.name)
+	if err != nil || slices.ContainsFunc(sites, func(f Fleet) bool { return len(f.zones) <= 10 }) {
+		t.Fatalf("a fleet of many-sites has few sites, or error %v", err)
+	}
+	for _, f := range append(fleets, sites...) {
 		if _, err := f.Scenario(); err != nil {
 			t.Fatalf("%v in\n%s", err, f.File())
 		}

@@ -28,10 +28,25 @@ var recorded = []struct {
 }
 
 func TestFixedFleetsHoldTheirScore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes about a minute of CPU time")
+	verdicts := judgeFirst(t, 100, "")
+	for _, r := range recorded {
+		checkScore(t, r.name, ScoreOf(only(verdicts, r.has)), r.score, r.margin)
 	}
-	fleets, err := Fleets(1, 100, "")
+}
+
+// The score is that of `meshd sim explore --family many-sites --count 6`.
+func TestManySitesHoldTheirScore(t *testing.T) {
+	got := ScoreOf(judgeFirst(t, 6, manySites.name))
+	checkScore(t, manySites.name, got, Score{Fleets: 6, Copies: 1.642, OverDirect: 0.69}, Score{Copies: 0.2, OverDirect: 0.06})
+}
+
+// judgeFirst plays the first fleets of a family, and checks that all their hosts get the image.
+func judgeFirst(t *testing.T, count int, family string) []Verdict {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes about half a minute of CPU time")
+	}
+	fleets, err := Fleets(1, count, family)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,15 +64,17 @@ func TestFixedFleetsHoldTheirScore(t *testing.T) {
 			t.Errorf("%s: %v", v.Scenario, v)
 		}
 	}
-	for _, r := range recorded {
-		got := ScoreOf(only(verdicts, r.has))
-		held := got.Fleets == r.score.Fleets &&
-			got.Copies <= r.score.Copies+r.margin.Copies &&
-			got.OverDirect <= r.score.OverDirect+r.margin.OverDirect &&
-			got.Late <= r.score.Late+r.margin.Late
-		if !held {
-			t.Errorf("%s: the score got worse\n     got: %v\nrecorded: %v", r.name, got, r.score)
-		}
+	return verdicts
+}
+
+func checkScore(t *testing.T, name string, got, want, margin Score) {
+	t.Helper()
+	held := got.Fleets == want.Fleets &&
+		got.Copies <= want.Copies+margin.Copies &&
+		got.OverDirect <= want.OverDirect+margin.OverDirect &&
+		got.Late <= want.Late+margin.Late
+	if !held {
+		t.Errorf("%s: the score got worse\n     got: %v\nrecorded: %v", name, got, want)
 	}
 }
 

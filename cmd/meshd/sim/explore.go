@@ -22,7 +22,7 @@ type exploreCommand struct {
 	Files        []string `arg:"" optional:"" name:"file" help:"Judge these scenario files or ready-made scenarios instead of random fleets."`
 	First        uint64   `default:"1" placeholder:"SEED" help:"Seed of the first fleet (default ${default}). A seed always gives the same fleet."`
 	Count        int      `default:"100" placeholder:"N" help:"Number of fleets (default ${default})."`
-	Family       string   `placeholder:"NAME" help:"Take only the fleets of this family: one-zone, many-zones, rolling, thin-sites, busy, faults or slow-uplinks."`
+	Family       string   `placeholder:"NAME" help:"Take only the fleets of this family: one-zone, many-zones, rolling, thin-sites, busy, faults, slow-uplinks or many-sites. Fleets of many-sites are drawn only if it is named."`
 	EarlierPulls int      `placeholder:"N" help:"Let the hosts of each fleet pull this many other images first, so that the nodes are not new."`
 	Manifest     bool     `help:"Let the clients of each fleet ask for the manifest before the layers."`
 	Write        string   `placeholder:"DIR" help:"Write the scenario file of each fleet to this directory."`
