@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// TestGoals runs the scenarios of up to goalNodes nodes. `meshd sim goals` runs all.
-const goalNodes = 50
+// TestGoals runs the scenarios of up to goalNodes nodes, and with -short those of up to
+// shortGoalNodes. `meshd sim goals` runs all.
+const goalNodes, shortGoalNodes = 300, 50
 
 // Every run of a ready-made scenario reaches its goals.
 func TestGoals(t *testing.T) {
@@ -20,6 +21,9 @@ func TestGoals(t *testing.T) {
 				continue
 			}
 			t.Run(s.Name, func(t *testing.T) {
+				if testing.Short() && s.Nodes() > shortGoalNodes {
+					t.Skipf("simulates %d nodes", s.Nodes())
+				}
 				t.Parallel()
 				testGoals(t, s)
 			})

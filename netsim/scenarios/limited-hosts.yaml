@@ -7,4 +7,4 @@ origin: {egress: 100MB/s}
 zones: [{name: a, hosts: 4}]
 arrivals: [{kind: rolling, over: 60s}]
 layers: [{size: 300MB}, {size: 100MB, count: 2}]
-goals: {last_over_bound: 1.5, complete: true}
+goals: {last_over_bound: 1.48, complete: true}

@@ -8,4 +8,4 @@ zones: [{name: a, hosts: 3}]
 arrivals: [{kind: rolling, over: 40s}]
 layers: [{size: 800MB}, {size: 3MB, count: 40}]
 pull: {parallel: 6}
-goals: {last_over_bound: 1.37, complete: true}
+goals: {last_over_bound: 1.28, complete: true}

@@ -9,4 +9,4 @@ sweep:
   - field: "layers[0].size"
     values: [1.28GB, 3.48GB]
     with: [{field: goals.last_over_bound, values: [1.09, 1.04]}]
-goals: {origin_copies: 1.002, duplicates: 0.5%, complete: true}
+goals: {origin_copies: 1.002, duplicates: 0.2%, complete: true}

@@ -6,4 +6,4 @@ zones:
   - {name: z, count: 4, hosts: 200}
 layers:
   - {size: 1.28GB}
-goals: {last_over_bound: 1.11, origin_copies: 1.05, zone_copies: 1.01, duplicates: 0.5%, complete: true}
+goals: {last_over_bound: 1.11, origin_copies: 1.03, zone_copies: 1.01, duplicates: 0.2%, complete: true}

@@ -16,7 +16,7 @@ const quickNodes = 300
 type goalsCommand struct {
 	Names []string `arg:"" optional:"" name:"name" help:"Scenario files, or names of ready-made ones (default: all ready-made ones that have goals)."`
 	engineFlags
-	Quick    bool `help:"Skip scenarios with more than 300 nodes. Takes seconds instead of minutes."`
+	Quick    bool `help:"Skip scenarios with more than 300 nodes. Takes minutes instead of hours."`
 	Baseline bool `help:"Simulate other systems too, and add two columns for each: its time divided by the bound, and how many copies of the image left the registry."`
 }
 
