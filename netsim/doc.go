@@ -1,4 +1,4 @@
-// Package netsim simulates image pulls by meshd on up to tens of thousands of nodes, in one
+// Package netsim simulates image pulls by meshd on up to a few thousand nodes, in one
 // process and in virtual time. Each node runs the unmodified policy core of the daemon
 // (exchange/swarm); netsim replaces everything around it. For comparison, rival systems can run on
 // the same network.
