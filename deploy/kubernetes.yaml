@@ -138,10 +138,10 @@ spec:
             failureThreshold: 6
           resources:
             limits:
-              memory: 1Gi
+              memory: 2Gi
             requests:
               cpu: 100m
-              memory: 128Mi
+              memory: 160Mi
           securityContext:
             runAsUser: 0   # root owns the directory on the host; the pod has no other rights of root
             allowPrivilegeEscalation: false
@@ -295,10 +295,10 @@ spec:
             failureThreshold: 6
           resources:
             limits:
-              memory: 1Gi
+              memory: 2Gi
             requests:
               cpu: 100m
-              memory: 128Mi
+              memory: 160Mi
           securityContext:
             runAsUser: 0   # root owns the directory on the host; the pod has no other rights of root
             allowPrivilegeEscalation: false

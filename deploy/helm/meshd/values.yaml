@@ -20,9 +20,9 @@ seeds:
   # Or pods of their own, spread over the zones. They store blobs, but serve no clients.
   replicas: 0
   cacheSize: 50Gi
-  resources:
-    requests: {cpu: 100m, memory: 128Mi}
-    limits: {memory: 1Gi}
+  resources:   # request more above 1,000 nodes: see "Large meshes" in docs/limits.md
+    requests: {cpu: 100m, memory: 320Mi}
+    limits: {memory: 2Gi}
   storageClassName: ""   # of a volume for the blobs of each pod; "" is an emptyDir
   volumeSize: 60Gi
   # Where seeds keep the private images that nodes pull: disk (the default), bucket or none.
@@ -114,10 +114,11 @@ networkPolicy:
 # OpenShift, super_t on Bottlerocket.
 seLinuxType: ""
 
-# Enough for 20,000 blobs in a mesh of 30 nodes: see "What a host needs" in docs/mesh.md.
+# Enough for a mesh of 5,000 nodes: see "Large meshes" in docs/limits.md. The limit leaves room
+# for the nodes that are seeds.
 resources:
-  requests: {cpu: 100m, memory: 128Mi}
-  limits: {memory: 1Gi}
+  requests: {cpu: 100m, memory: 160Mi}
+  limits: {memory: 2Gi}
 nodeSelector: {kubernetes.io/os: linux}
 # Of the pods on all nodes. By default there are none on virtual nodes, which cannot run them.
 affinity:
