@@ -89,3 +89,17 @@ arrivals: [{kind: rolling, over: 30s}]`, Options{})
 		t.Errorf("%s is %s after %.2f s, want b-2 done within 6 s", last.Name, last.State, last.Took)
 	}
 }
+
+// Some clients give up after 10 s without a byte.
+func TestClientsOfManyThinSitesKeepGettingBytes(t *testing.T) {
+	r := mustRun(t, `
+zones:
+  - {name: hq, hosts: 2, seeds: 2, in: 20Mbit/s, out: 20Mbit/s}
+  - {name: s, count: 6, hosts: 2, in: 5Mbit/s, out: 5Mbit/s}
+host: {up: 1Gbit/s, down: 1Gbit/s}
+origin: {zone: hq, egress: 10Gbit/s, rtt: 1ms}
+layers: [{size: 30MB}]`, Options{})
+	if r.LongestWaitS >= 10 {
+		t.Errorf("a client waits %.1f s for a byte", r.LongestWaitS)
+	}
+}

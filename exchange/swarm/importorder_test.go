@@ -13,6 +13,8 @@ func TestSmallZonesBeginWithDifferentPieces(t *testing.T) {
 		cfg.Self, cfg.Zone = "me", zone
 		s.c = New(cfg, 1)
 		s.importFrom(size, Member{ID: "office", Zone: "hq", Seed: true, RTT: rtt}, Member{ID: "site", Zone: other, RTT: rtt})
+		b := s.c.blobs[s.d]
+		b.origin.speed().inflow.add(b.now, 10*turnRate)
 		all := Hello{Digest: s.d, Size: size, Have: FullBitmap(LayoutOf(size).Pieces())}
 		return requestedFrom("office", s.step(Received{From: "office", Msg: all}))
 	}

@@ -13,7 +13,7 @@ import (
 // connections that have proved quicker.
 func (im *imports) moveSlow() {
 	rs := &im.b.requests
-	if rs.far == 0 || !slices.ContainsFunc(rs.all, im.isSlow) {
+	if rs.far == 0 || !im.hasManySources() || !slices.ContainsFunc(rs.all, im.isSlow) {
 		return
 	}
 	for _, r := range slices.Clone(rs.all) {

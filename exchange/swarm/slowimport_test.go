@@ -6,8 +6,10 @@ import (
 	"time"
 )
 
-// importFrom makes the node an importer of a blob of which its far peers have nothing yet.
+// importFrom makes the node an importer of a blob of which its far peers have nothing yet. It adds
+// a peer in a third zone.
 func (s *script) importFrom(size int64, peers ...Member) {
+	peers = append(peers, Member{ID: "third", Zone: "north", RTT: peers[0].RTT})
 	none := NewBitmap(LayoutOf(size).Pieces())
 	for _, m := range peers {
 		s.step(m)
@@ -47,6 +49,7 @@ func TestSlowImportMovesToAQuickerPeer(t *testing.T) {
 				acts := s.step(Received{From: from, Msg: Have{Digest: s.d, Pieces: []Units{{First: p, Count: 1}}}})
 				return append(acts, s.pass(tickInterval)...)
 			}
+			offer("third", 9)
 			if row.tried {
 				offer("office", 0)
 				s.step(PieceArrived{Digest: s.d, Piece: 0, From: "office", Took: tickInterval})
