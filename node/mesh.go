@@ -13,6 +13,7 @@ import (
 	"github.com/meshd-project/meshd/dht/gossip"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/node/bootstrap"
+	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/node/reach"
 	"github.com/meshd-project/meshd/node/topology"
@@ -187,7 +188,7 @@ func (m *mesh) connectedIDs() []peer.ID {
 	return out
 }
 
-// knownToAll returns the seeds of a large mesh or, if it has none, its relays.
+// knownToAll returns the seeds of a large mesh. If they are too few to witness a file, it adds the relays.
 func (m *mesh) knownToAll() (ids []peer.ID) {
 	if !m.gossip.IsLarge() {
 		return nil
@@ -198,7 +199,7 @@ func (m *mesh) knownToAll() (ids []peer.ID) {
 	if m.cfg.Seed {
 		ids = append(ids, m.host.ID())
 	}
-	if len(ids) > 0 {
+	if len(ids) >= files.Witnesses {
 		return ids
 	}
 	return m.topology.Relays()

@@ -3,9 +3,9 @@ package ask
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,11 +20,16 @@ import (
 
 var log = logging.Logger("meshd/ask")
 
+// closeWindow is more than a round trip, and less than it takes to give up on a dead host.
+const closeWindow = time.Second
+
 // Peer opens a stream to a node, on which talk writes the question and reads the answer. When ctx ends,
-// talk fails. If either node closes the connection as idle just then, Peer asks again on a new one.
+// talk fails. Either node may close the connection as idle just when the question sets out. So if an open
+// connection closes within closeWindow, Peer asks once more.
 func Peer(ctx context.Context, h host.Host, id peer.ID, p protocol.ID, talk func(io.ReadWriter) error) error {
+	conns, began := h.Network().ConnsToPeer(id), time.Now()
 	err := askOnce(ctx, h, id, p, talk)
-	if closed, ok := errors.AsType[*network.ConnError](err); ok && closed.ErrorCode == network.ConnGarbageCollected {
+	if err != nil && ctx.Err() == nil && time.Since(began) < closeWindow && slices.ContainsFunc(conns, network.Conn.IsClosed) {
 		return askOnce(ctx, h, id, p, talk)
 	}
 	return err

@@ -121,7 +121,7 @@ const (
 	maxSeals    = 8192
 	sealTTL     = time.Hour
 	conflictTTL = time.Minute
-	maxStreams  = 64 // streams of peers served at the same time
+	maxStreams  = 1024 // streams of peers served at the same time; a whole mesh may ask one witness
 )
 
 // New returns Files that give each client the file from its server, until Join.

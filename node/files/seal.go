@@ -16,9 +16,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 )
 
-// witnesses is the number of nodes that remember the root of a file, which is a hash over all its
+// Witnesses is the number of nodes that remember the root of a file, which is a hash over all its
 // pieces.
-const witnesses = 3
+const Witnesses = 3
 
 // sealedRoot is the first root that this node was told for a file.
 type sealedRoot struct {
@@ -103,5 +103,5 @@ func (f *Files) witnesses(name digest.Digest) []peer.ID {
 		return sum[:]
 	}
 	slices.SortFunc(all, func(a, b peer.ID) int { return bytes.Compare(weight(a), weight(b)) })
-	return all[:min(witnesses, len(all))]
+	return all[:min(Witnesses, len(all))]
 }
