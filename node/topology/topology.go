@@ -230,6 +230,9 @@ func (m *Map) RemoveMember(id peer.ID) {
 			m.remember(m.describe(e))
 		}
 		e.known = false
+		if e.stopDial != nil {
+			e.stopDial()
+		}
 	})
 }
 
