@@ -72,10 +72,9 @@
 //
 // These connections close again (package topology), so they tell nothing of restarts. Instead the node
 // checks two random keepers every 15 s, and more if one of them or a neighbour has failed.
-// A round starts when an eighth of the
-// sample are gone, have lost records, or have been displaced by newcomers. Keepers cannot tell dead
-// holders either, so a search dials the holders that they name. If it finds none soon, it also asks
-// the neighbours in its zone.
+// A round starts when an eighth of the sample are gone, have lost records, or have been displaced by
+// newcomers. Keepers do not know which holders are dead, so a search dials the holders that they name.
+// If it finds none soon, it also asks the neighbours in its zone.
 //
 // Holders of a popular blob could leave its announcement to a few others. They do not, because the
 // blob could not be found after those few had evicted it.

@@ -53,8 +53,8 @@ func (r *sparseRound) checkKeeper(ctx context.Context, s *share) error {
 	return err
 }
 
-// manyAreBack reports whether this round has gone without many nodes, and a random one of them responds
-// now. Searches then end at those nodes, and not at the keepers that have taken their place.
+// manyAreBack reports whether many nodes failed in this round, and a random one of them responds again.
+// Searches then end at those nodes, and miss the keepers that have taken their place.
 func (r *sparseRound) manyAreBack(ctx context.Context) bool {
 	dropped := r.space.dropped()
 	if 4*len(dropped) <= len(r.shares) {

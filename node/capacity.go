@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// seedPeersFactor is how many times as many peers a seed takes as a host. All hosts connect to it.
+	// seedPeersFactor multiplies the limit of peers for a seed, because all hosts connect to it.
 	seedPeersFactor = 8
 
 	capacityInterval = 5 * time.Second  // between two looks at the limits

@@ -230,7 +230,7 @@ func (g *Gossip) sayGoodbye() {
 }
 
 // answerHello reads a hello from a peer that dialed this node, and answers it. The peer also gets the
-// entry that there was under its id before: if another host has its key, it finds out.
+// previous entry for its own id, which shows it whether another host uses its key.
 func (g *Gossip) answerHello(_ context.Context, from peer.ID, s io.ReadWriter) error {
 	known := g.known(from)
 	if err := g.readHello(s, from); err != nil {

@@ -27,7 +27,7 @@
 // often. Few dials run at once, and if two nodes find each other at the same time, one of them
 // waits.
 //
-// From gossip.LargeMesh members on, the connections of an ordinary host do not grow with the mesh. Only
+// From gossip.LargeMesh members on, the connections of an idle host do not grow with the mesh. Only
 // seeds, relays and hosts that cannot be dialed stay connected to the relays. Other packages make their
 // requests through Map.Host, which dials members on demand (ondemand.go), and the dialer closes such a
 // connection when it is idle (idle.go). review looks only at the peers that are connected, wanted or

@@ -82,7 +82,7 @@ func (m *Map) wanted() func(*entry) bool {
 	if len(all) < smallMesh {
 		return func(e *entry) bool { return e.known }
 	}
-	// Relays are ordinary hosts, so in a large mesh only those connect to them that need them.
+	// Relays are ordinary hosts, so a node of a large mesh connects to them only if it needs them.
 	withRelays := len(all)+1 < gossip.LargeMesh || m.role.backbone || m.role.unreachable
 	chosen := make(map[*entry]bool)
 	choose := func(list ...*entry) {
