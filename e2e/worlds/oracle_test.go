@@ -99,7 +99,7 @@ func (o *oracle) checkPulls(r record, bad int) {
 	lost := 0
 	for i, p := range o.steps[o.now].pulls {
 		got, allowed := r.results[i], bad
-		if !p.client.readsWhole() || o.resumesEarlierPull(p) { // the exceptions in docs/security.md
+		if !p.client.readsWhole() || o.resumesEarlierPull(p) { // the exceptions in docs/promises.md
 			allowed += o.unnoticed
 		}
 		all := errors.Join(got.failures...)
