@@ -25,7 +25,7 @@ type cacheCommands struct {
 
 // cacheLsCommand is `meshd cache ls`, which lists what the node has on its disk.
 type cacheLsCommand struct {
-	Blobs bool `help:"List blobs, and the image each belongs to."`
+	Blobs bool `help:"List blobs, and the image that each belongs to."`
 	JSON  bool `name:"json" help:"Print everything as JSON."`
 	adminFlags
 }
@@ -122,7 +122,7 @@ func platformsText(list []string) string {
 // cacheRmCommand is `meshd cache rm IMAGE|DIGEST...`, which removes images and blobs from the node's
 // disk.
 type cacheRmCommand struct {
-	What []string `arg:"" name:"image" help:"Images, as for docker pull, or digests of blobs, as in meshd cache ls --blobs."`
+	What []string `arg:"" name:"image" help:"Images, named as for docker pull, or blob digests from 'meshd cache ls --blobs'."`
 	adminFlags
 }
 

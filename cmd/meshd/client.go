@@ -18,8 +18,8 @@ import (
 type adminFlags struct {
 	AdminAddr      string `env:"MESHD_ADMIN_ADDR" default:"${admin_addr}" placeholder:"ADDR" help:"Admin address of the node: HOST:PORT, https://HOST:PORT or unix:PATH (default ${default})."`
 	AdminTokenFile string `env:"MESHD_ADMIN_TOKEN_FILE" placeholder:"FILE" help:"File with the admin token (default: admin.token in --data-dir, if it is readable)."`
-	AdminCA        string `name:"admin-ca" env:"MESHD_ADMIN_CA" placeholder:"FILE" help:"Certificate authorities to trust for the admin address, PEM (default: the system's)."`
-	DataDir        string `env:"MESHD_DATA_DIR" default:"${data_dir}" placeholder:"DIR" help:"Data directory of the node, where its admin token is."`
+	AdminCA        string `name:"admin-ca" env:"MESHD_ADMIN_CA" placeholder:"FILE" help:"CA certificates (PEM) to trust for the admin address (default: the system's)."`
+	DataDir        string `env:"MESHD_DATA_DIR" default:"${data_dir}" placeholder:"DIR" help:"Data directory of the node, which contains its admin token."`
 
 	made *client.Client // by client
 }

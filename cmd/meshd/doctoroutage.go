@@ -23,10 +23,10 @@ const outagePatience = time.Minute
 
 // outageFlags are those of `meshd doctor --outage IMAGE...`.
 type outageFlags struct {
-	Image       []string `arg:"" optional:"" placeholder:"IMAGE" help:"With --outage: image, as for docker pull, or hf://OWNER/MODEL."`
-	Outage      bool     `help:"Check whether this host could pull the images if their registry were away now. Asks no registry."`
-	Platform    string   `placeholder:"OS/ARCH" help:"With --outage: platform of a multi-platform image, or all (default: the node's own)."`
-	Credentials string   `placeholder:"FILE|docker" help:"With --outage: the login with which clients pull: a file with USER:PASSWORD, a config.json, or docker for docker's own; for a model, a file with the token (default: none)."`
+	Image       []string `arg:"" optional:"" placeholder:"IMAGE" help:"Images to check with --outage, named as for docker pull, or hf://OWNER/MODEL."`
+	Outage      bool     `help:"Check whether this host could pull the images if their registry were unavailable now. The check does not contact any registry."`
+	Platform    string   `placeholder:"OS/ARCH" help:"Platform of a multi-platform image to check with --outage, or 'all' (default: the node's own)."`
+	Credentials string   `placeholder:"FILE|docker" help:"Client credentials to check with --outage: a file with USER:PASSWORD, a config.json, or 'docker' for those that docker has stored. For a model, give a file with the token (default: none)."`
 }
 
 // Validate checks the flags. kong calls it before Run.

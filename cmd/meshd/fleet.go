@@ -20,10 +20,10 @@ const fleetTimeout = 4 * time.Minute
 
 // fleetCommand is `meshd fleet`, which sums up all hosts of the mesh.
 type fleetCommand struct {
-	Image    string   `placeholder:"NAME" help:"Show which hosts have an image or model, named as for docker pull or hf://OWNER/NAME."`
-	Platform []string `placeholder:"OS/ARCH" help:"Platform of the image (default: that of this host)."`
-	All      bool     `help:"List all hosts, not only those in trouble or with a part of the image."`
-	Forget   []string `placeholder:"HOST" help:"Stop missing a lost host that is gone for good: its name, its peer id, or zone=NAME."`
+	Image    string   `placeholder:"NAME" help:"Show which nodes have this image (named as for docker pull) or model (hf://OWNER/MODEL)."`
+	Platform []string `placeholder:"OS/ARCH" help:"Platform of the image in --image (default: the node's own)."`
+	All      bool     `help:"List all nodes, not only those that have a problem or a part of the image."`
+	Forget   []string `placeholder:"HOST" help:"Stop reporting a permanently removed node as lost. Give its host name, its peer id, or zone=NAME."`
 	JSON     bool     `name:"json" help:"Print the node's response as JSON."`
 	adminFlags
 }

@@ -21,8 +21,8 @@ func isModel(url string) bool { return strings.HasPrefix(url, modelScheme) }
 
 // modelFlags are the flags of commands that get models from the hub.
 type modelFlags struct {
-	Include   []string `placeholder:"PATTERN" help:"Files of a model to get, such as *.safetensors; may be repeated (default: all)."`
-	Exclude   []string `placeholder:"PATTERN" help:"Files of a model to leave out; may be repeated."`
+	Include   []string `placeholder:"PATTERN" help:"Download only the files of a model that match this pattern, such as *.safetensors. May be repeated (default: all files)."`
+	Exclude   []string `placeholder:"PATTERN" help:"Skip the files of a model that match this pattern. May be repeated."`
 	TokenFile string   `placeholder:"FILE" help:"File with a token for private and gated models."`
 }
 

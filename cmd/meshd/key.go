@@ -14,9 +14,9 @@ import (
 type keyCommands struct {
 	New      keyNewCommand      `cmd:"" name:"new" help:"Print a new mesh key. Nodes with the same key form a mesh."`
 	Operator keyOperatorCommand `cmd:"" help:"Print a new operator key, which is needed to revoke peers."`
-	Public   keyPublicCommand   `cmd:"" help:"Print the public half of an operator key, for --operator-public of the nodes."`
+	Public   keyPublicCommand   `cmd:"" help:"Print the public key of an operator key, for 'meshd run --operator-public'."`
 	Rotate   keyRotateCommand   `cmd:"" help:"Add a new key to a mesh key file. Nodes then use the new key and accept both."`
-	Retire   keyRetireCommand   `cmd:"" help:"Remove the old key from a mesh key file, when every node has the new one."`
+	Retire   keyRetireCommand   `cmd:"" help:"Remove the old key from a mesh key file. Do this once every node has the new key."`
 	Show     keyShowCommand     `cmd:"" help:"Print the ids of the keys in a mesh key file. The ids are not secret."`
 }
 

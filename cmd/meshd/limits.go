@@ -13,9 +13,9 @@ import (
 // limitsCommand is `meshd limits`, which shows and changes the rate limits of a node.
 type limitsCommand struct {
 	adminFlags
-	Download *node.Rate `placeholder:"RATE" help:"Maximum rate of all incoming data, such as 100MB/s; 0 for no limit."`
-	Upload   *node.Rate `placeholder:"RATE" help:"Maximum rate of data sent to peers; 0 for no limit."`
-	Origin   *node.Rate `placeholder:"RATE" help:"Maximum rate of data from all registries together; 0 for no limit."`
+	Download *node.Rate `placeholder:"RATE" help:"Set the maximum download rate from peers and registries together, such as 100MB/s. 0 means no limit."`
+	Upload   *node.Rate `placeholder:"RATE" help:"Set the maximum upload rate to peers. 0 means no limit."`
+	Origin   *node.Rate `placeholder:"RATE" help:"Set the maximum download rate from all registries together. 0 means no limit."`
 	JSON     bool       `name:"json" help:"Print the limits as JSON."`
 }
 

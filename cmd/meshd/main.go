@@ -23,20 +23,20 @@ const (
 
 // commands has a field for each command of the program. kong parses the command line from it.
 type commands struct {
-	Run      runCommand      `cmd:"" help:"Run a node: the mirror from which this host pulls. Works without any flag."`
-	Demo     demo.Command    `cmd:"" help:"Run a whole mesh and a registry on this machine, pull an image through every node, and print where the bytes came from."`
+	Run      runCommand      `cmd:"" help:"Run a node: the registry mirror from which this host pulls. All flags are optional."`
+	Demo     demo.Command    `cmd:"" help:"Run a whole mesh and a registry on this host, pull an image through every node, and print where the bytes came from."`
 	Status   statusCommand   `cmd:"" help:"Show what the node on this host is doing."`
-	Peers    peersCommand    `cmd:"" help:"List the other hosts of the mesh."`
-	Pulls    pullsCommand    `cmd:"" help:"Show which images are arriving at the node on this host, or what was pulled before, and from where."`
-	Fleet    fleetCommand    `cmd:"" help:"Show how all hosts of the mesh are, what meshd saves, and which hosts have an image."`
+	Peers    peersCommand    `cmd:"" help:"List this node's peers: the other nodes of the mesh."`
+	Pulls    pullsCommand    `cmd:"" help:"Show this node's current or past pulls, and where their data came from."`
+	Fleet    fleetCommand    `cmd:"" help:"Show the health of all nodes, the registry traffic that they save, or which nodes have an image."`
 	Preheat  preheatCommands `cmd:"" help:"Make nodes fetch images before anybody pulls them."`
-	Pin      pinCommands     `cmd:"" help:"Keep images on this node's disk."`
+	Pin      pinCommands     `cmd:"" help:"Protect images on this node's disk from eviction."`
 	Unpin    unpinCommand    `cmd:"" help:"Allow a pinned image to be evicted again."`
 	Cache    cacheCommands   `cmd:"" help:"List or remove what this node has on disk."`
-	Doctor   doctorCommand   `cmd:"" help:"Check the node on this host and suggest fixes; exit code 1 if a check fails."`
+	Doctor   doctorCommand   `cmd:"" help:"Check the node on this host and suggest fixes. The exit code is 1 if a check fails."`
 	Limits   limitsCommand   `cmd:"" help:"Show the rate limits of the node on this host, or change them until it restarts."`
-	Get      getCommand      `cmd:"" help:"Download files by URL, or images, through the mesh."`
-	CA       setup.CACommand `cmd:"" name:"ca" help:"Print the certificate authority of the node's proxy, or make clients trust it."`
+	Get      getCommand      `cmd:"" help:"Download files, images or models through the mesh."`
+	CA       setup.CACommand `cmd:"" name:"ca" help:"Print the CA certificate of the node's proxy, or make clients trust it."`
 	Setup    setup.Command   `cmd:"" help:"Configure a container client on this host to pull through meshd, or undo that."`
 	Evidence evidenceCommand `cmd:"" help:"Show and verify the proofs that peers signed wrong data."`
 	Revoke   revokeCommand   `cmd:"" help:"Revoke peers: sign a new revocation list and publish it in the mesh."`
@@ -110,7 +110,7 @@ func newParser(cmds *commands, std cli.Streams, exit func(int)) (*kong.Kong, err
 	cmds.Run.Node, cmds.Run.MinFree = nodeFlags(defaults), minFree{defaults.Store.MinFree, defaults.Store.MinFreeShare}
 	return kong.New(cmds, append(valueMappers(),
 		kong.Name("meshd"),
-		kong.Description("A mesh that distributes container images: every host pulls through its own meshd, and the registry sends each byte once."),
+		kong.Description("A peer-to-peer mirror for container images: every host pulls through its own node, and the nodes share layers, so that the registry sends each layer about once."),
 		kong.UsageOnError(),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 120}),
 		kong.Writers(std.Out, std.Err),

@@ -13,16 +13,16 @@ import (
 )
 
 type pinCommands struct {
-	Add pinAddCommand `cmd:"" default:"withargs" help:"Keep an image on this node's disk, and fetch what is missing."`
+	Add pinAddCommand `cmd:"" default:"withargs" help:"Fetch an image to this node's disk and protect it from eviction."`
 	Ls  pinLsCommand  `cmd:"" name:"ls" help:"List the pinned images of this node."`
 }
 
 // pinAddCommand is `meshd pin IMAGE`, which keeps an image on the node's disk.
 type pinAddCommand struct {
-	Image    string   `arg:"" help:"Image, as for docker pull. If its tag moves later, the present image stays pinned."`
-	For      lifetime `placeholder:"TIME" help:"Unpin it after this time, such as 30d or 12h (default: never)."`
-	Platform []string `sep:"," placeholder:"OS/ARCH" help:"Platforms of a multi-platform image, or all (default: the node's own)."`
-	Wait     bool     `help:"Wait until the image is complete."`
+	Image    string   `arg:"" help:"Image, named as for docker pull. If the tag moves later, the pin stays on the current digest."`
+	For      lifetime `placeholder:"TIME" help:"Unpin the image after this time, such as 30d or 12h (default: never)."`
+	Platform []string `sep:"," placeholder:"OS/ARCH" help:"Platforms of a multi-platform image, or 'all' (default: the node's own)."`
+	Wait     bool     `help:"Wait until the node has the whole image."`
 	JSON     bool     `name:"json" help:"Print the node's response as JSON."`
 	adminFlags
 }

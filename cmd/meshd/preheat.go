@@ -30,25 +30,25 @@ const preheatPatience = 30 * time.Second
 
 type preheatCommands struct {
 	Run    preheatRunCommand    `cmd:"" default:"withargs" help:"Make nodes fetch images before anybody pulls them."`
-	Ls     preheatLsCommand     `cmd:"" name:"ls" help:"List the preheats of this node, and the images that hosts keep ready."`
-	Get    preheatGetCommand    `cmd:"" name:"get" help:"Show a preheat, started at any node: its progress in each zone, and errors."`
-	Cancel preheatCancelCommand `cmd:"" name:"cancel" help:"Cancel a preheat. Blobs that were fetched stay."`
-	Unkeep unkeepCommand        `cmd:"" name:"unkeep" help:"End what --keep began, on all hosts. They fetch the image no more. What they have stays."`
+	Ls     preheatLsCommand     `cmd:"" name:"ls" help:"List this node's preheats, and the kept images of the mesh."`
+	Get    preheatGetCommand    `cmd:"" name:"get" help:"Show a preheat's progress in each zone, and its errors. Any node may have started it."`
+	Cancel preheatCancelCommand `cmd:"" name:"cancel" help:"Cancel a preheat. Blobs that were already fetched stay in the cache."`
+	Unkeep unkeepCommand        `cmd:"" name:"unkeep" help:"Undo 'meshd preheat --keep' on all nodes. They stop fetching the image, but delete nothing."`
 }
 
 // preheatRunCommand is `meshd preheat IMAGE...`, which makes nodes fetch images before anybody
 // pulls them.
 type preheatRunCommand struct {
-	Image []string `arg:"" placeholder:"IMAGE" help:"Image, as for docker pull, or a model: hf://OWNER/MODEL[@REVISION]."`
+	Image []string `arg:"" placeholder:"IMAGE" help:"Images, named as for docker pull, or models: hf://OWNER/MODEL[@REVISION]."`
 	modelFlags
-	Platform []string      `sep:"," placeholder:"OS/ARCH" help:"Platforms of a multi-platform image, or all (default: the node's own)."`
-	Scope    string        `placeholder:"seed|seeds|zone=NAME|all" help:"Which nodes: the nearest seed, every seed, a zone, or all (default: seeds; with --unpack or --keep all)."`
-	Unpack   bool          `help:"Also have the container runtime of each host pull the image, so that it is unpacked when a container starts. Hosts allow it with --runtime-socket of meshd run."`
-	Keep     bool          `help:"Keep the image on these hosts: those that join later fetch it as they start, and all fetch it again when the tag moves, until meshd preheat unkeep."`
-	Check    bool          `help:"Only show how much disk space it would take on which hosts."`
+	Platform []string      `sep:"," placeholder:"OS/ARCH" help:"Platforms of a multi-platform image, or 'all' (default: the node's own)."`
+	Scope    string        `placeholder:"seed|seeds|zone=NAME|all" help:"Which nodes fetch the image: the nearest seed, every seed, the nodes of a zone, or all nodes (default: seeds, but all with --unpack or --keep)."`
+	Unpack   bool          `help:"Also make each host's container runtime pull the image, so that it is already unpacked when a container starts. The nodes need 'meshd run --runtime-socket'."`
+	Keep     bool          `help:"Keep the image on the nodes in --scope until 'meshd preheat unkeep'. Nodes that join later fetch it at startup, and all nodes fetch it again when its tag moves."`
+	Check    bool          `help:"Show how much disk space the preheat would take on which nodes, without starting it."`
 	Timeout  time.Duration `placeholder:"DURATION" help:"Give up after this time (default: 1h)."`
-	Wait     bool          `help:"Wait for the end and show the progress of each layer in each zone; exit code 1 unless all succeeded. With --unpack, success means that each runtime has the image as it is now."`
-	JSON     bool          `name:"json" help:"Print the jobs as JSON, one a line, and no progress."`
+	Wait     bool          `help:"Wait until the preheats end, and show the progress of each layer in each zone. The exit code is 1 unless all succeed. With --unpack, success means that each runtime has the image's current digest."`
+	JSON     bool          `name:"json" help:"Print the preheats as JSON, one per line, and show no progress."`
 	adminFlags
 }
 

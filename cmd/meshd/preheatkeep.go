@@ -184,8 +184,8 @@ func (p *preheatRunCommand) printCost(w io.Writer, r *node.Fleet) {
 
 // unkeepCommand is `meshd preheat unkeep IMAGE...`.
 type unkeepCommand struct {
-	Image []string `arg:"" placeholder:"IMAGE" help:"Image, as it was given with --keep."`
-	Scope string   `placeholder:"seeds|zone=NAME|all" help:"End only what --keep began with this scope (default: with any)."`
+	Image []string `arg:"" placeholder:"IMAGE" help:"Images, named as they were for --keep."`
+	Scope string   `placeholder:"seeds|zone=NAME|all" help:"Stop keeping the image only in this scope (default: in every scope)."`
 	adminFlags
 }
 

@@ -17,9 +17,9 @@ import (
 // pullsCommand is `meshd pulls`, which shows what is arriving at a node, and earlier pulls.
 type pullsCommand struct {
 	adminFlags
-	Since  string `xor:"watch" placeholder:"TIME" help:"List the pulls since then, up to 30 days back: yesterday, 2h, 14:30 or 2026-01-31."`
-	Failed bool   `xor:"watch-failed" help:"List only pulls that failed (default of --since: 24h)."`
-	Watch  bool   `xor:"form,watch,watch-failed" help:"Show what is arriving again every second, until Ctrl-C."`
+	Since  string `xor:"watch" placeholder:"TIME" help:"List the pulls since this time, such as yesterday, 2h, 14:30 or 2026-01-31. The history covers up to 30 days."`
+	Failed bool   `xor:"watch-failed" help:"List only failed pulls. Without --since, the list covers the last 24 hours."`
+	Watch  bool   `xor:"form,watch,watch-failed" help:"Refresh the list of current pulls every second, until Ctrl-C."`
 	JSON   bool   `name:"json" xor:"form" help:"Print the node's response as JSON."`
 }
 

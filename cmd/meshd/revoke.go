@@ -18,8 +18,8 @@ import (
 
 // revokeCommand is `meshd revoke`, which excludes peers from the mesh or reinstates them.
 type revokeCommand struct {
-	Peers       []string `arg:"" name:"peer" help:"Peer ids, as in meshd status and meshd peers --json."`
-	OperatorKey string   `required:"" env:"MESHD_OPERATOR_KEY" placeholder:"FILE" help:"Operator key file (meshd key operator)."`
+	Peers       []string `arg:"" name:"peer" help:"Peer ids, as 'meshd status' and 'meshd peers --json' show them."`
+	OperatorKey string   `required:"" env:"MESHD_OPERATOR_KEY" placeholder:"FILE" help:"File with the operator key from 'meshd key operator'."`
 	Undo        bool     `help:"Remove the peers from the revocation list."`
 	adminFlags
 }

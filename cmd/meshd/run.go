@@ -20,12 +20,12 @@ import (
 // runCommand is `meshd run`. The flags of a node are described at node.Config; the keys of the YAML file
 // are the names of the flags.
 type runCommand struct {
-	Config    configFlag `env:"MESHD_CONFIG" placeholder:"FILE" help:"YAML file with settings; its keys are the names of these flags."`
+	Config    configFlag `env:"MESHD_CONFIG" placeholder:"FILE" help:"YAML file with settings. Its keys are the names of the other settings, without the leading dashes."`
 	Node      nodeFlags  `embed:""`
-	MinFree   minFree    `env:"MESHD_MIN_FREE" placeholder:"SIZE" help:"Disk space to leave free for other programs, as a size or a share such as 15%; 0 for 1GiB or a twentieth of the disk, whichever is less (default: 0, and 20% on a node of Kubernetes)."`
-	LogLevel  string     `env:"MESHD_LOG_LEVEL" type:"lower" default:"info" enum:"debug,info,warn,error" placeholder:"LEVEL" help:"debug, info, warn or error (default ${default})."`
-	LogFormat string     `env:"MESHD_LOG_FORMAT" type:"lower" default:"text" enum:"text,json" placeholder:"FORMAT" help:"text, or json with an object on each line (default ${default})."`
-	Check     bool       `help:"Check the configuration, its files and addresses, and exit: 0 if a node can start with them, 1 if not, 2 if a setting is invalid. Changes nothing, also while a node is running."`
+	MinFree   minFree    `env:"MESHD_MIN_FREE" placeholder:"SIZE" help:"Disk space to leave free for other programs, as a size or as a percentage of the disk, such as 15%. The node evicts blobs when less is free. 0 stands for 1GiB or 5% of the disk, whichever is less. Default: 0, but 20% on a Kubernetes host (if /var/lib/kubelet exists)."`
+	LogLevel  string     `env:"MESHD_LOG_LEVEL" type:"lower" default:"info" enum:"debug,info,warn,error" placeholder:"LEVEL" help:"Lowest level of the messages to log: 'debug', 'info', 'warn' or 'error'. Default: ${default}."`
+	LogFormat string     `env:"MESHD_LOG_FORMAT" type:"lower" default:"text" enum:"text,json" placeholder:"FORMAT" help:"Format of the log: 'text', or 'json' for one object per line. Default: ${default}."`
+	Check     bool       `help:"Check the settings, and the files and addresses that they name, then exit. The exit code is 0 if a node can start, 1 if it cannot, and 2 if a setting is invalid. The check changes nothing and is safe while a node is running."`
 }
 
 // nodeFlags is a node.Config without its methods, because kong would call Validate too early.

@@ -20,12 +20,12 @@ import (
 // in bytes a second, 0 for no limit.
 type Config struct {
 	// The node creates DataDir with mode 0700.
-	DataDir string `name:"data-dir" env:"MESHD_DATA_DIR" placeholder:"DIR" help:"Directory for identity, keys and blobs (default /var/lib/meshd for root, else ~/.local/share/meshd)."`
+	DataDir string `name:"data-dir" env:"MESHD_DATA_DIR" placeholder:"DIR" help:"Directory for the node's identity, keys and cached blobs. Default: /var/lib/meshd for root, otherwise ~/.local/share/meshd (or meshd in XDG_DATA_HOME, if that is set)."`
 	// Zone has lower-case letters, digits, '.', '-' and '_', at most 63 bytes.
-	Zone string `name:"zone" env:"MESHD_ZONE" placeholder:"NAME" help:"Name of the data centre (IDC) of this node (default: inferred from round-trip times)."`
+	Zone string `name:"zone" env:"MESHD_ZONE" placeholder:"NAME" help:"Name of this node's zone: its data centre or availability zone. Nodes prefer peers in their own zone. Default: read from --zone-from, otherwise inferred from round-trip times."`
 	// ZoneFrom may take 6 s at the start. After that the node infers its zone and asks again every 5 s.
-	ZoneFrom string `name:"zone-from" env:"MESHD_ZONE_FROM" placeholder:"WHERE" help:"Where to get the zone if --zone is not given: aws, aws-id, gcp, azure, kubernetes (for pods), or file:PATH (a name, or labels with topology.kubernetes.io/zone)."`
-	Seed     bool   `name:"seed" env:"MESHD_SEED" help:"Fetch blobs from registries on behalf of the other nodes."`
+	ZoneFrom string `name:"zone-from" env:"MESHD_ZONE_FROM" placeholder:"SOURCE" help:"Where to read the zone if --zone is not set. 'aws', 'aws-id' (the zone's id), 'gcp' and 'azure' query the cloud's metadata service. In a pod, 'kubernetes' reads the labels of the Kubernetes node. file:PATH reads a file with the zone's name or with the label topology.kubernetes.io/zone."`
+	Seed     bool   `name:"seed" env:"MESHD_SEED" help:"Make this node a seed. A seed downloads blobs from registries for its peers, and keeps copies of what its zone pulls."`
 	// DrainTimeout is how long the node goes on with running pulls after the stop signal.
 	DrainTimeout time.Duration `kong:"-"`
 	// Version is the version of the program, which status, metrics and other nodes show.
@@ -48,71 +48,71 @@ type Config struct {
 
 // Mirror configures the pull API for clients such as docker.
 type Mirror struct {
-	Addr            string `name:"mirror-addr" env:"MESHD_MIRROR_ADDR" placeholder:"HOST:PORT" help:"Address of the mirror, from which clients pull (default ${default})."`
-	ModelsAddr      string `name:"models-addr" env:"MESHD_MODELS_ADDR" placeholder:"HOST:PORT" help:"Address of a server with only models and datasets, for containers and others that do not reach --mirror-addr (default: none)."`
-	DefaultRegistry string `name:"default-registry" env:"MESHD_DEFAULT_REGISTRY" placeholder:"HOST" help:"Registry for requests that name none (default ${default})."`
+	Addr            string `name:"mirror-addr" env:"MESHD_MIRROR_ADDR" placeholder:"HOST:PORT" help:"Listen address of the registry mirror, from which clients such as docker and containerd pull. The same port is a forward proxy. Default: ${default}."`
+	ModelsAddr      string `name:"models-addr" env:"MESHD_MODELS_ADDR" placeholder:"HOST:PORT" help:"Additional listen address that serves only models and datasets, for containers and other clients that cannot reach --mirror-addr."`
+	DefaultRegistry string `name:"default-registry" env:"MESHD_DEFAULT_REGISTRY" placeholder:"HOST" help:"Registry to use when a request does not name one, as in a pull of 'alpine'. Default: ${default}."`
 	// FirstByteTimeout is how long the mesh may take for the first byte of a blob.
 	FirstByteTimeout time.Duration `kong:"-"`
 	// ManifestTimeout is how long a registry may take for one answer, if it answers at /v2/ and nobody
 	// else knows the answer.
 	ManifestTimeout time.Duration `kong:"-"`
-	TagTTL          time.Duration `name:"tag-ttl" env:"MESHD_TAG_TTL" placeholder:"DURATION" help:"How long to reuse the digest of a tag without asking the registry (default ${default}: ask on each pull)."`
-	TagShare        time.Duration `name:"tag-share" env:"MESHD_TAG_SHARE" placeholder:"DURATION" help:"How old a registry's answer to a trusted node may be when this node uses it for a public tag instead of asking the registry. A rollout then asks the registry only a few times in all (default ${default}: ask on each pull)."`
-	TagPeers        []string      `name:"tag-peers" env:"MESHD_TAG_PEERS" sep:";" placeholder:"WHO" help:"Nodes to trust when they say what a public tag names, within --tag-share and while the registry is unavailable: a peer id, bootstrap (the nodes at the --bootstrap addresses) or none; may be repeated (default ${default})."`
-	AccessTTL       time.Duration `name:"access-ttl" env:"MESHD_ACCESS_TTL" placeholder:"DURATION" help:"How long a registry's permission for a client counts without asking again (default ${default})."`
-	RefusalTTL      time.Duration `name:"refusal-ttl" env:"MESHD_REFUSAL_TTL" placeholder:"DURATION" help:"How long a registry's refusal of a client counts without asking again (default ${default})."`
-	RangeRest       bool          `name:"range-rest" env:"MESHD_RANGE_REST" help:"After a Range request (lazy pulling), also fetch the rest of the blob in the background."`
-	Stale           time.Duration `name:"stale" env:"MESHD_STALE" placeholder:"DURATION" help:"How long after a registry's last answer to serve public images, tags included, while the registry is unavailable; 0s for never (default ${default})."`
-	StalePrivate    time.Duration `name:"stale-private" env:"MESHD_STALE_PRIVATE" placeholder:"DURATION" help:"The same for private images, which are served to the same credentials only (default ${default})."`
-	Vouch           []string      `name:"vouch" env:"MESHD_VOUCH" sep:";" placeholder:"PATTERN" help:"Repositories, such as harbor.example/prod/*, for which --tag-peers answer in the registry's place. While it is unavailable, every client gets what they hold, private images too; after a 404, what they have pinned or keep. May be repeated."`
+	TagTTL          time.Duration `name:"tag-ttl" env:"MESHD_TAG_TTL" placeholder:"DURATION" help:"How long this node caches the digest of a tag. Pulls may miss a moved tag for this long. With 0s the node looks the tag up on every pull. Default: ${default}."`
+	TagShare        time.Duration `name:"tag-share" env:"MESHD_TAG_SHARE" placeholder:"DURATION" help:"Resolve public tags through trusted nodes (--tag-peers), and accept their result up to this age. A rollout then sends only a few requests for the tag to the registry. With 0s each node queries the registry itself. Default: ${default}."`
+	TagPeers        []string      `name:"tag-peers" env:"MESHD_TAG_PEERS" sep:";" placeholder:"PEER" help:"Nodes that this node trusts to resolve tags: during a registry outage, and for --tag-share and --vouch. A value is a peer id, 'bootstrap' (the nodes at the --bootstrap addresses) or 'none'. May be repeated. Default: ${default}."`
+	AccessTTL       time.Duration `name:"access-ttl" env:"MESHD_ACCESS_TTL" placeholder:"DURATION" help:"How long the node caches a registry's decision to grant a client access. Revoked credentials may keep working for this long. Default: ${default}."`
+	RefusalTTL      time.Duration `name:"refusal-ttl" env:"MESHD_REFUSAL_TTL" placeholder:"DURATION" help:"How long the node caches a registry's decision to deny a client access (401 or 403). Default: ${default}."`
+	RangeRest       bool          `name:"range-rest" env:"MESHD_RANGE_REST" help:"When a client requests a range of a blob (lazy pulling), also fetch the rest of the blob in the background."`
+	Stale           time.Duration `name:"stale" env:"MESHD_STALE" placeholder:"DURATION" help:"How long the node serves public images and their tags while the registry is unavailable, counted from the registry's last response for the image. 0s turns this off. Default: ${default}."`
+	StalePrivate    time.Duration `name:"stale-private" env:"MESHD_STALE_PRIVATE" placeholder:"DURATION" help:"How long the node serves private images while the registry is unavailable, counted from the registry's last response for the image. The client needs credentials that have pulled the image through this node since it started. 0s turns this off. Default: ${default}."`
+	Vouch           []string      `name:"vouch" env:"MESHD_VOUCH" sep:";" placeholder:"PATTERN" help:"Repositories, such as harbor.example/prod/*, for which trusted nodes (--tag-peers) stand in for the registry. During an outage, every client can pull these images without credentials, even private ones. Images that a trusted node has pinned or keeps also stay available after the registry has deleted them. Set it on the trusted nodes too. May be repeated."`
 }
 
 // Proxy configures the forward proxy on the mirror's port.
 type Proxy struct {
-	Rules []proxy.Rule `name:"proxy-rule" env:"MESHD_PROXY_RULE" sep:";" placeholder:"HOST[:PORT]|/REGEXP/=ACTION" help:"What the proxy on the mirror's port does with requests to a host: mesh, direct or refuse; may be repeated, the first match counts (default: mesh for registries, direct for others)."`
+	Rules []proxy.Rule `name:"proxy-rule" env:"MESHD_PROXY_RULE" sep:";" placeholder:"PATTERN=ACTION" help:"How the forward proxy at --mirror-addr handles requests to a server. PATTERN is HOST[:PORT] or /REGEXP/. ACTION is 'mesh' (pull through the mesh), 'direct' (pass the connection through) or 'refuse'. The first matching rule applies. Without a match, the registries in --registry get 'mesh'. Other servers get 'direct' for clients on this host, and 'refuse' for all other clients. May be repeated."`
 }
 
 // Admin configures the admin HTTP server.
 type Admin struct {
-	Addr string `name:"admin-addr" env:"MESHD_ADMIN_ADDR" placeholder:"HOST:PORT" help:"Address of the admin API with status, health and metrics: HOST:PORT or unix:PATH (default ${default})."`
+	Addr string `name:"admin-addr" env:"MESHD_ADMIN_ADDR" placeholder:"HOST:PORT" help:"Listen address of the admin API, which serves meshd's commands, the web page, health checks and metrics: HOST:PORT or unix:PATH. Unless it is loopback or a Unix socket, it requires --admin-token-file, --admin-cert and --admin-key. Default: ${default}."`
 	// Other users must not be able to read or write TokenFile.
-	TokenFile   string `name:"admin-token-file" env:"MESHD_ADMIN_TOKEN_FILE" placeholder:"FILE" help:"File with the token that every admin request must carry. Without it, only requests that change something need a token, the one in DATA-DIR/admin.token."`
-	Cert        string `name:"admin-cert" env:"MESHD_ADMIN_CERT" placeholder:"FILE" help:"TLS certificate for the admin address, PEM. Required, with --admin-token-file, unless the address is loopback or a socket."`
-	Key         string `name:"admin-key" env:"MESHD_ADMIN_KEY" placeholder:"FILE" help:"Private key of --admin-cert, PEM, mode 0600."`
-	MetricsAddr string `name:"metrics-addr" env:"MESHD_METRICS_ADDR" placeholder:"HOST:PORT" help:"Address of a server with only /metrics, /healthz and /readyz, without a token or TLS (default: none)."`
+	TokenFile   string `name:"admin-token-file" env:"MESHD_ADMIN_TOKEN_FILE" placeholder:"FILE" help:"File with a token that every request to the admin API must carry. Without this setting, the node creates DATA-DIR/admin.token and requires that token only for changes and for private data, such as the names of private images."`
+	Cert        string `name:"admin-cert" env:"MESHD_ADMIN_CERT" placeholder:"FILE" help:"TLS certificate (PEM) for --admin-addr."`
+	Key         string `name:"admin-key" env:"MESHD_ADMIN_KEY" placeholder:"FILE" help:"Private key (PEM, mode 0600) of --admin-cert."`
+	MetricsAddr string `name:"metrics-addr" env:"MESHD_METRICS_ADDR" placeholder:"HOST:PORT" help:"Additional listen address that serves only /metrics, /healthz and /readyz, without a token or TLS."`
 }
 
 // Preheat configures the address for Harbor and for registry webhooks, and what to do about pushed
 // images.
 type Preheat struct {
-	Addr string `name:"preheat-addr" env:"MESHD_PREHEAT_ADDR" placeholder:"HOST:PORT" help:"Address for Harbor's preheat requests and for push notifications of registries (default: none)."`
+	Addr string `name:"preheat-addr" env:"MESHD_PREHEAT_ADDR" placeholder:"HOST:PORT" help:"Listen address for Harbor's preheat requests and for push notifications (webhooks) from registries."`
 	// Auth has mode 0600.
-	Auth      string   `name:"preheat-auth" env:"MESHD_PREHEAT_AUTH" placeholder:"FILE" help:"File with the credentials that the preheat address accepts: lines of none, basic USER:PASSWORD, bearer TOKEN, header NAME: VALUE, url TOKEN or hmac KEY. Required unless the address is loopback."`
-	Cert      string   `name:"preheat-cert" env:"MESHD_PREHEAT_CERT" placeholder:"FILE" help:"TLS certificate for the preheat address, PEM."`
-	Key       string   `name:"preheat-key" env:"MESHD_PREHEAT_KEY" placeholder:"FILE" help:"Private key of --preheat-cert, PEM."`
-	Platforms []string `name:"preheat-platform" env:"MESHD_PREHEAT_PLATFORM" type:"commas" sep:";" placeholder:"OS/ARCH" help:"Platform to preheat when Harbor or a registry names a multi-platform image, or all; may be repeated (default: the node's own platform)."`
-	Images    []string `name:"preheat-image" env:"MESHD_PREHEAT_IMAGE" sep:";" placeholder:"IMAGE" help:"Image that this node fetches as it starts, and again when the tag moves, as after meshd preheat --keep; unpacked if there is a --runtime-socket. May be repeated."`
+	Auth      string   `name:"preheat-auth" env:"MESHD_PREHEAT_AUTH" placeholder:"FILE" help:"File (mode 0600) with the credentials that --preheat-addr accepts. Each line is 'basic USER:PASSWORD', 'bearer TOKEN', 'header NAME: VALUE', 'url TOKEN', 'hmac KEY', or 'none' to accept every request. The file is required unless the address is loopback."`
+	Cert      string   `name:"preheat-cert" env:"MESHD_PREHEAT_CERT" placeholder:"FILE" help:"TLS certificate (PEM) for --preheat-addr. Without it, that address serves plain HTTP."`
+	Key       string   `name:"preheat-key" env:"MESHD_PREHEAT_KEY" placeholder:"FILE" help:"Private key (PEM, mode 0600) of --preheat-cert."`
+	Platforms []string `name:"preheat-platform" env:"MESHD_PREHEAT_PLATFORM" type:"commas" sep:";" placeholder:"OS/ARCH" help:"Platform to preheat when Harbor or a push notification names a multi-platform image, or 'all'. May be repeated. Default: the node's own platform."`
+	Images    []string `name:"preheat-image" env:"MESHD_PREHEAT_IMAGE" sep:";" placeholder:"IMAGE" help:"Image to keep on this node. The node fetches it at startup, and again when its tag moves. With --runtime-socket the image is also unpacked. May be repeated."`
 	// RuntimeSocket is a path. Whoever may write to it is root on this host.
-	RuntimeSocket string        `name:"runtime-socket" env:"MESHD_RUNTIME_SOCKET" placeholder:"PATH" help:"Socket of this host's container runtime, such as /run/containerd/containerd.sock, /run/crio/crio.sock or /run/docker.sock. Allows preheats with --unpack to have it pull images of configured registries (default: none, they are refused)."`
-	Rules         []notify.Rule `name:"preheat-rule" env:"MESHD_PREHEAT_RULE" sep:";" placeholder:"[HOST/]NAME[:TAG]=SCOPE[,platform=OS/ARCH]" help:"Where to preheat a pushed image: seed (one seed), seeds (every seed), zone=NAME, all (every node) or none. * in the image name matches any text. May be repeated, the first match counts (default: every push on all seeds)."`
+	RuntimeSocket string        `name:"runtime-socket" env:"MESHD_RUNTIME_SOCKET" placeholder:"PATH" help:"Socket of this host's container runtime, such as /run/containerd/containerd.sock, /run/crio/crio.sock or /run/docker.sock. 'meshd preheat --unpack' needs it to make the runtime pull images from the configured registries. Access to the socket amounts to root on the host."`
+	Rules         []notify.Rule `name:"preheat-rule" env:"MESHD_PREHEAT_RULE" sep:";" placeholder:"PATTERN=SCOPE" help:"Where to preheat an image after a push notification. PATTERN is [HOST/]NAME[:TAG], in which * matches any text. SCOPE is 'seed' (one seed), 'seeds' (every seed), zone=NAME, 'all' (every node) or 'none', optionally followed by ',platform=OS/ARCH'. The first matching rule applies, and an image that matches no rule is ignored. May be repeated. Default: every pushed image goes to all seeds."`
 }
 
 // P2P configures the libp2p host for control messages, and who may join.
 type P2P struct {
 	// Without MeshKey the node listens on loopback instead of unspecified addresses. An unspecified IPv6
 	// address is left out if the host has no IPv6, or the data port is open for IPv4 only.
-	Addrs []string `name:"p2p-addr" env:"MESHD_P2P_ADDR" type:"commas" sep:";" placeholder:"MULTIADDR" help:"Address for control connections of peers, as a multiaddr or IP:PORT; may be repeated (default ${default}; without --mesh-key on loopback only)."`
+	Addrs []string `name:"p2p-addr" env:"MESHD_P2P_ADDR" type:"commas" sep:";" placeholder:"MULTIADDR" help:"Listen address for control connections from peers, as IP:PORT or a multiaddr. Without --mesh-key the node listens on loopback only. May be repeated. Default: ${default}."`
 	// Advertise is for both ports. Its own port is that for control connections.
-	Advertise         string `name:"advertise-addr" env:"MESHD_ADVERTISE_ADDR" placeholder:"IP[:PORT]" help:"Address at which other hosts reach this one, and its port for control connections if that differs from --p2p-addr (default: the addresses of this host, and those at which members reach it from outside)."`
-	AdvertiseDataPort uint16 `name:"advertise-data-port" env:"MESHD_ADVERTISE_DATA_PORT" placeholder:"PORT" help:"Port at which other hosts reach the port of --data-addr, if it is published under another number."`
+	Advertise         string `name:"advertise-addr" env:"MESHD_ADVERTISE_ADDR" placeholder:"IP[:PORT]" help:"Address at which peers reach this node, for example behind NAT. Add the port if peers reach --p2p-addr under another port number. Default: the host's addresses, and those at which peers reach it from outside."`
+	AdvertiseDataPort uint16 `name:"advertise-data-port" env:"MESHD_ADVERTISE_DATA_PORT" placeholder:"PORT" help:"Port at which peers reach --data-addr, if it is published or forwarded under another number. Default: the port of --data-addr."`
 	// A file in Bootstrap is read again for every attempt.
-	Bootstrap []string `name:"bootstrap" env:"MESHD_BOOTSTRAP" type:"commas" sep:";" placeholder:"WHERE" help:"Where to find members of the mesh: HOST:PORT, MULTIADDR, dns:NAME, file:PATH or mdns; may be repeated."`
+	Bootstrap []string `name:"bootstrap" env:"MESHD_BOOTSTRAP" type:"commas" sep:";" placeholder:"SOURCE" help:"Where to find the first peers: HOST:PORT or a multiaddr (the --p2p-addr of another node), dns:NAME (all addresses of the name), file:PATH (one address per line) or 'mdns' (the local network). One reachable peer is enough to join the mesh. May be repeated."`
 	// MeshKey is in libp2p's pnet format. Without it the node makes its own key in DataDir.
-	MeshKey string `name:"mesh-key" env:"MESHD_MESH_KEY" placeholder:"FILE" help:"Key file that all nodes of a mesh share (meshd key new). Without it the node does not connect to other hosts."`
+	MeshKey string `name:"mesh-key" env:"MESHD_MESH_KEY" placeholder:"FILE" help:"File with the secret key that all nodes of a mesh share. 'meshd key new' creates a key. Without one, the node runs alone and does not connect to peers."`
 	// Other users must not be able to change OperatorPublic and AllowPeers. The node reads AllowPeers
 	// again when it changes.
-	OperatorPublic string `name:"operator-public" env:"MESHD_OPERATOR_PUBLIC" placeholder:"FILE" help:"Public key of the operator who may revoke peers (meshd key public). Without it nobody can."`
-	AllowPeers     string `name:"allow-peers" env:"MESHD_ALLOW_PEERS" placeholder:"FILE" help:"File with the peer ids that may join, one a line. Without it every node with the mesh key may."`
+	OperatorPublic string `name:"operator-public" env:"MESHD_OPERATOR_PUBLIC" placeholder:"FILE" help:"File with the public key of the operator who may revoke peers, as 'meshd key public' prints it. Without it, this node accepts no revocations."`
+	AllowPeers     string `name:"allow-peers" env:"MESHD_ALLOW_PEERS" placeholder:"FILE" help:"File with the ids of the peers that this node accepts, one per line. Without it, the node accepts every peer that has the mesh key."`
 	// BootstrapInterval is the time between two looks at the Bootstrap addresses, with jitter. While no
 	// member is connected, the first interval is a thirtieth of it, and doubles after each attempt.
 	BootstrapInterval time.Duration `kong:"-"`
@@ -143,43 +143,43 @@ type Topology struct {
 // Exchange configures the transfer of pieces between nodes.
 type Exchange struct {
 	// DataAddr without a host is open for IPv4 and IPv6.
-	DataAddr      string     `name:"data-addr" env:"MESHD_DATA_ADDR" placeholder:"HOST:PORT" help:"Address from which peers fetch pieces (default ${default}; without --mesh-key on loopback only)."`
-	DataPlaintext bool       `name:"data-plaintext" env:"MESHD_DATA_PLAINTEXT" help:"Exchange pieces unencrypted with nodes that also have this flag. Anybody who can read the network traffic can then read all images."`
-	WaitForPeers  bool       `name:"wait-for-peers" env:"MESHD_WAIT_FOR_PEERS" help:"Wait for peers that have a blob, however slowly they send it. Without this flag a node reads from the registry again what peers would bring later than that."`
-	KeepInZone    bool       `name:"keep-in-zone" env:"MESHD_KEEP_IN_ZONE" help:"Take pieces from other zones only while the registry cannot send them, so that each zone reads its own copy. For clouds that charge for bytes between zones; set it on all nodes."`
-	DownloadLimit units.Rate `name:"download-limit" env:"MESHD_DOWNLOAD_LIMIT" placeholder:"RATE" help:"Maximum rate of all incoming data, such as 100MB/s; 0 for no limit."`
-	UploadLimit   units.Rate `name:"upload-limit" env:"MESHD_UPLOAD_LIMIT" placeholder:"RATE" help:"Maximum rate of data sent to peers; 0 for no limit."`
+	DataAddr      string     `name:"data-addr" env:"MESHD_DATA_ADDR" placeholder:"HOST:PORT" help:"Listen address from which peers download pieces of blobs. Without --mesh-key the node listens on loopback only. Default: ${default}."`
+	DataPlaintext bool       `name:"data-plaintext" env:"MESHD_DATA_PLAINTEXT" help:"Exchange pieces unencrypted with peers that also have this setting, which saves CPU time. Anybody who can read the network traffic can then read all images."`
+	WaitForPeers  bool       `name:"wait-for-peers" env:"MESHD_WAIT_FOR_PEERS" help:"Wait for slow peers even if the registry would be faster. The node still falls back to the registry if its peers stall. Use it for registries that charge for traffic."`
+	KeepInZone    bool       `name:"keep-in-zone" env:"MESHD_KEEP_IN_ZONE" help:"Make each zone download its own copy from the registry. The node takes pieces from other zones only if the registry cannot send them. Use it in clouds that charge for traffic between zones, and set it on all nodes."`
+	DownloadLimit units.Rate `name:"download-limit" env:"MESHD_DOWNLOAD_LIMIT" placeholder:"RATE" help:"Maximum rate at which the node downloads from peers and registries together, such as 100MB/s. Default: 0 (no limit)."`
+	UploadLimit   units.Rate `name:"upload-limit" env:"MESHD_UPLOAD_LIMIT" placeholder:"RATE" help:"Maximum rate at which the node uploads to peers. Default: 0 (no limit)."`
 }
 
 // Origin configures the access to registries.
 type Origin struct {
-	Registries []origin.Registry `name:"registry" env:"MESHD_REGISTRY" sep:";" placeholder:"HOST=URL[,ca=FILE][,insecure][,OPTION]" help:"How to reach a registry that is not plain https://HOST; may be repeated. More options: cert=FILE,key=FILE for a client certificate; url=URL for another address; mirror=URL for a mirror to try first; proxy=URL for a proxy in place of HTTPS_PROXY; http-storage if it keeps blobs on servers without TLS behind a proxy; credentials=FILE or credentials=docker for requests of the node itself."`
-	Limit      units.Rate        `name:"origin-limit" env:"MESHD_ORIGIN_LIMIT" placeholder:"RATE" help:"Maximum rate of data from all registries together; 0 for no limit."`
+	Registries []origin.Registry `name:"registry" env:"MESHD_REGISTRY" sep:";" placeholder:"HOST=URL[,OPTION]" help:"A registry and how to reach it. List a registry if it is not plain https://HOST, or if seeds and preheats should download from it. Options are separated by commas. ca=FILE trusts your own CA. credentials=FILE or credentials=docker gives the node its own credentials, for preheats, pins and its work as a seed. cert=FILE and key=FILE set a client certificate. url=URL adds a fallback address. mirror=URL adds a mirror to try first. proxy=URL overrides HTTPS_PROXY and HTTP_PROXY. 'http-storage' allows redirects to blob storage without TLS through a proxy. 'insecure' skips certificate verification and allows all HTTP URLs. May be repeated."`
+	Limit      units.Rate        `name:"origin-limit" env:"MESHD_ORIGIN_LIMIT" placeholder:"RATE" help:"Maximum rate at which the node downloads from all registries together. Default: 0 (no limit)."`
 
 	// The node reads MirrorsFrom and HostResolvConf again whenever it needs them.
-	MirrorsFrom    []string `name:"mirrors-from" env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"A certs.d of containerd or a daemon.json of docker. The node reads through the mirrors that are listed there after meshd; may be repeated (default ${default})."`
-	HostResolvConf string   `name:"host-resolv-conf" env:"MESHD_HOST_RESOLV_CONF" placeholder:"FILE" help:"For pods: the resolv.conf of the host, whose name servers are asked first for the names of registries."`
+	MirrorsFrom    []string `name:"mirrors-from" env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"Where to find the registry mirrors that this host already uses: a 'certs.d' directory of containerd or docker, or docker's 'daemon.json'. The node pulls through the mirrors that are listed there after meshd. May be repeated. Default: ${default}."`
+	HostResolvConf string   `name:"host-resolv-conf" env:"MESHD_HOST_RESOLV_CONF" placeholder:"FILE" help:"Path of the host's 'resolv.conf', for a node that runs in a pod. The node tries these name servers first when it resolves the name of a registry."`
 }
 
 // Files configures the distribution of plain files by URL.
 type Files struct {
-	Allow   []file.Host `name:"files-allow" env:"MESHD_FILES_ALLOW" type:"commas" sep:";" placeholder:"HOST[:PORT]" help:"Host whose files (meshd get) seeds read for other nodes; give it on seeds and on the nodes that want the files. *.DOMAIN matches all hosts below, * all hosts; may be repeated."`
-	Gateway []file.Host `name:"gateway-allow" env:"MESHD_GATEWAY_ALLOW" type:"commas" sep:";" placeholder:"HOST[:PORT]" help:"Host whose files anybody on this host can get at /mesh/URL on the mirror address; may be repeated (default: none, the path does not exist)."`
-	CA      string      `name:"files-ca" env:"MESHD_FILES_CA" placeholder:"FILE" help:"Certificate authorities to trust for file servers besides the system's, PEM."`
+	Allow   []file.Host `name:"files-allow" env:"MESHD_FILES_ALLOW" type:"commas" sep:";" placeholder:"HOST[:PORT]" help:"Server from which seeds download files ('meshd get') for their peers. Set it on the seeds and on the nodes that request the files. *.DOMAIN matches all subdomains, and * matches every server. May be repeated."`
+	Gateway []file.Host `name:"gateway-allow" env:"MESHD_GATEWAY_ALLOW" type:"commas" sep:";" placeholder:"HOST[:PORT]" help:"Server whose files every client of --mirror-addr may download through the gateway at /mesh/URL. *.DOMAIN matches all subdomains, and * matches every server. Without this setting the gateway is off. May be repeated."`
+	CA      string      `name:"files-ca" env:"MESHD_FILES_CA" placeholder:"FILE" help:"CA certificates (PEM) to trust for file servers, in addition to the system's."`
 }
 
 // Store configures the blobs on disk.
 type Store struct {
-	CacheSize units.Bytes `name:"cache-size" env:"MESHD_CACHE_SIZE" placeholder:"SIZE" help:"Disk space for blobs, 0 for no limit (default ${default}). Larger blobs are passed on without being stored."`
-	CacheLow  units.Bytes `name:"cache-low" env:"MESHD_CACHE_LOW" placeholder:"SIZE" help:"Size to which a full cache shrinks when blobs are evicted (default: nine tenths of --cache-size)."`
+	CacheSize units.Bytes `name:"cache-size" env:"MESHD_CACHE_SIZE" placeholder:"SIZE" help:"Maximum disk space for cached blobs, or 0 for no limit. When the cache is full, the node evicts the least recently used blobs. Clients can still pull a blob that is larger than the cache. Default: ${default}."`
+	CacheLow  units.Bytes `name:"cache-low" env:"MESHD_CACHE_LOW" placeholder:"SIZE" help:"When the cache is full, the node evicts blobs until the cache has shrunk to this size. Default: 90% of --cache-size."`
 	// If MinFreeShare, a part of the disk from 0 to 1, is not 0, it replaces MinFree. The flag --min-free
 	// sets one of them.
 	MinFree           units.Bytes `name:"min-free" kong:"-"`
 	MinFreeShare      float64     `kong:"-"`
-	FreeTarget        units.Bytes `name:"free-target" env:"MESHD_FREE_TARGET" placeholder:"SIZE" help:"Free disk space to restore, by evicting blobs, when less than --min-free is left (default: one and a half times --min-free, or a twentieth of the disk more than a share)."`
-	ScrubRate         units.Rate  `name:"scrub-rate" env:"MESHD_SCRUB_RATE" placeholder:"RATE" help:"Rate of the search for corrupt blobs on disk, which reads every blob once a week; 0 for never (default ${default})."`
-	SeedStorage       string      `name:"seed-storage" env:"MESHD_SEED_STORAGE" placeholder:"URL" help:"Bucket in which this seed keeps its blobs. Several seeds can share one: s3://BUCKET, gs://BUCKET, azblob://CONTAINER or file:///DIR (options in docs/seed.md)."`
-	ContainerdContent string      `name:"containerd-content" env:"MESHD_CONTAINERD_CONTENT" placeholder:"DIR" help:"containerd's content store (/var/lib/containerd/io.containerd.content.v1.content). The node serves the layers in it from there instead of storing them again."`
+	FreeTarget        units.Bytes `name:"free-target" env:"MESHD_FREE_TARGET" placeholder:"SIZE" help:"When less than --min-free is free on the disk, the node evicts blobs until this much is free. Default: 1.5 times --min-free, or 5% of the disk more than --min-free if that is a percentage."`
+	ScrubRate         units.Rate  `name:"scrub-rate" env:"MESHD_SCRUB_RATE" placeholder:"RATE" help:"Maximum disk read rate of the background check for corrupt blobs, which verifies unused blobs once a week. 0 turns the check off. Default: ${default}."`
+	SeedStorage       string      `name:"seed-storage" env:"MESHD_SEED_STORAGE" placeholder:"URL" help:"Bucket in which this seed stores blobs in addition to its disk: s3://BUCKET, gs://BUCKET, azblob://CONTAINER or file:///DIR. Several seeds can share a bucket. This setting requires --seed."`
+	ContainerdContent string      `name:"containerd-content" env:"MESHD_CONTAINERD_CONTENT" placeholder:"DIR" help:"Directory of containerd's content store, usually 'io.containerd.content.v1.content' in /var/lib/containerd. The node serves containerd's layers from there instead of storing a second copy."`
 }
 
 // Default returns the configuration of `meshd run` without flags.

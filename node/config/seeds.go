@@ -13,9 +13,9 @@ const (
 // these settings too, so that all can share one file.
 type Seeds struct {
 	// An empty Private means PrivateDisk.
-	Private     string      `name:"seed-private" env:"MESHD_SEED_PRIVATE" placeholder:"WHERE" help:"Where a seed keeps the private images that other hosts pull: disk, bucket (also in --seed-storage) or none. A host with none gives seeds no private images (default ${default})."`
-	Tunnel      bool        `name:"seed-tunnel" env:"MESHD_SEED_TUNNEL" help:"On a seed: carry the TLS connections of members that have no way out, to the default registry, those in --registry, and their token servers."`
-	TunnelAllow []file.Host `name:"seed-tunnel-allow" env:"MESHD_SEED_TUNNEL_ALLOW" type:"commas" sep:";" placeholder:"HOST[:PORT]" help:"Another host that --seed-tunnel leads to, such as the storage of a registry. *.DOMAIN matches all hosts below; may be repeated."`
+	Private     string      `name:"seed-private" env:"MESHD_SEED_PRIVATE" placeholder:"STORAGE" help:"Where a seed stores the private images that its peers pull: 'disk', 'bucket' (on disk and in --seed-storage) or 'none'. On any node, 'none' also stops that node from offering private images to seeds. Default: ${default}."`
+	Tunnel      bool        `name:"seed-tunnel" env:"MESHD_SEED_TUNNEL" help:"Let this seed tunnel TLS connections for peers that have no egress. The tunnel reaches the default registry, the registries in --registry, and their token servers."`
+	TunnelAllow []file.Host `name:"seed-tunnel-allow" env:"MESHD_SEED_TUNNEL_ALLOW" type:"commas" sep:";" placeholder:"HOST[:PORT]" help:"Additional server that peers may reach through --seed-tunnel, such as a registry's blob storage. *.DOMAIN matches all subdomains. May be repeated."`
 }
 
 func (c Seeds) validate(report reportFunc) {

@@ -19,12 +19,12 @@ type Command struct {
 	Zones        int           `default:"2" help:"Number of zones."`
 	SeedsPerZone int           `default:"1" help:"Number of seeds in each zone."`
 	Size         node.Bytes    `default:"256MiB" placeholder:"SIZE" help:"Size of the image (default ${default})."`
-	Layers       int           `default:"5" help:"Number of layers, or of files."`
-	Model        bool          `help:"Get an AI model from a hub in place of an image from a registry."`
-	ImageSeed    uint64        `placeholder:"N" help:"Seed for the random content of the image; 0 for a new image each time."`
+	Layers       int           `default:"5" help:"Number of layers in the image, or of files with --model."`
+	Model        bool          `help:"Download an AI model from a hub instead of an image from a registry."`
+	ImageSeed    uint64        `placeholder:"N" help:"Random seed for the content of the image. With 0, each run has a new image."`
 	Timeout      time.Duration `default:"5m" placeholder:"TIME" help:"Give up after this time (default ${default})."`
 	Keep         bool          `help:"Leave the mesh running until Ctrl-C and print commands to pull from it."`
-	Open         bool          `help:"Show the mesh in the browser while the image is pulled; implies --keep."`
+	Open         bool          `help:"Show the mesh in the browser while the image is pulled. This implies --keep."`
 }
 
 // Limits for a mesh on one machine.

@@ -25,8 +25,8 @@ const updateTimeout = 2 * time.Minute
 
 // CACommand is `meshd ca`.
 type CACommand struct {
-	Show    caShow    `cmd:"" default:"withargs" help:"Print the certificate to stdout and its path to stderr (the default)."`
-	Install caInstall `cmd:"" help:"Make clients on this host trust the certificate."`
+	Show    caShow    `cmd:"" default:"withargs" help:"Print the CA certificate of the node's proxy to stdout, and its path to stderr. Plain 'meshd ca' does the same."`
+	Install caInstall `cmd:"" help:"Make clients on this host trust the CA of the node's proxy."`
 }
 
 type caDir struct {
@@ -73,10 +73,10 @@ func (c *caShow) Run(std cli.Streams) error {
 
 type caInstall struct {
 	caDir
-	Docker []string `placeholder:"HOST[:PORT]" sep:"none" help:"Make docker trust it for this registry; may be repeated."`
-	System bool     `help:"Make every program on this host trust it. docker needs this to pull from Docker Hub through the proxy."`
+	Docker []string `placeholder:"HOST[:PORT]" sep:"none" help:"Make docker trust the CA for this registry. May be repeated."`
+	System bool     `help:"Add the CA to the system's trust store. docker needs this to pull from Docker Hub through the proxy."`
 	Undo   bool     `help:"Remove the certificate."`
-	Root   string   `default:"/" placeholder:"DIR" help:"Directory to treat as the host's root, to prepare a disk image or chroot. If it is not /, no program is run."`
+	Root   string   `default:"/" placeholder:"DIR" help:"Directory to treat as the host's root, to prepare a disk image or chroot. Unless it is /, meshd only changes files and runs no other program."`
 }
 
 // Run installs or removes the certificate.

@@ -28,11 +28,11 @@ type Command struct {
 // common has the flags that all subcommands of `meshd setup` share, whichever client they set up.
 type common struct {
 	MirrorAddr  string   `env:"MESHD_MIRROR_ADDR" default:"${mirror_addr}" placeholder:"HOST:PORT" help:"Mirror address of the node (default ${default})."`
-	MirrorsFrom []string `env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"The --mirrors-from of the node, if it has one."`
-	Undo        bool     `help:"Remove what setup added. Later changes by others stay."`
+	MirrorsFrom []string `env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"The node's --mirrors-from setting, if you have changed it."`
+	Undo        bool     `help:"Remove what setup added, and preserve changes that others have made since."`
 	DryRun      bool     `help:"Show the changes without making them."`
-	Check       string   `placeholder:"IMAGE" help:"Test the setup: get the manifest and config of this image through the node."`
-	Root        string   `default:"/" placeholder:"DIR" help:"Root directory of the host, for images and chroots. If it is not /, the node is not checked."`
+	Check       string   `placeholder:"IMAGE" help:"Test the setup by fetching the manifest and config of this public image through the node."`
+	Root        string   `default:"/" placeholder:"DIR" help:"Directory to treat as the host's root, to prepare a disk image or chroot. Unless it is /, setup does not check that the node is running."`
 }
 
 // host is the machine whose clients are set up, and the node on it.
@@ -99,9 +99,9 @@ func (c *dockerCommand) Run(ctx context.Context, std cli.Streams) error {
 
 type containerdCommand struct {
 	common
-	Config       string `default:"/etc/containerd/config.toml" placeholder:"FILE" help:"containerd's configuration (default ${default})."`
-	CertsDir     string `placeholder:"DIR" help:"Write hosts.toml in this directory. containerd's configuration is not changed: it has to name the directory as config_path."`
-	UntilStopped bool   `help:"Keep running, and undo the setup when stopped. For pods."`
+	Config       string `default:"/etc/containerd/config.toml" placeholder:"FILE" help:"containerd's configuration file. If the running containerd reads another file, setup uses that file (default ${default})."`
+	CertsDir     string `placeholder:"DIR" help:"Write hosts.toml in this directory and leave containerd's configuration unchanged. Its config_path must already name the directory."`
+	UntilStopped bool   `help:"Keep running, and undo the setup when stopped. This is meant for pods."`
 }
 
 // Run sets containerd up.
@@ -141,7 +141,7 @@ func (c *containerdCommand) setUp(ctx context.Context, std cli.Streams, h host) 
 }
 
 type registriesFlags struct {
-	Registry []string `sep:"," default:"docker.io,ghcr.io,quay.io,registry.k8s.io" placeholder:"HOST" help:"Registries to pull from through meshd; may be repeated (default ${default})."`
+	Registry []string `sep:"," default:"docker.io,ghcr.io,quay.io,registry.k8s.io" placeholder:"HOST" help:"Registries to pull from through meshd. May be repeated (default ${default})."`
 }
 
 type podmanCommand struct {

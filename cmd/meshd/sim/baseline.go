@@ -9,10 +9,10 @@ import (
 
 // baselineCommand is `meshd sim baseline`, which compares meshd with the rival systems.
 type baselineCommand struct {
-	Files []string `arg:"" name:"file" help:"Scenario file, or the name of a ready-made one (meshd sim list)."`
+	Files []string `arg:"" name:"file" help:"Scenario files, or names of ready-made scenarios from 'meshd sim list'."`
 	engineFlags
 	JSON bool   `name:"json" help:"Print each result as a JSON object."`
-	Plot string `placeholder:"DIR" help:"Write plots to this directory: one that compares how the systems complete, and for each system its sources and links."`
+	Plot string `placeholder:"DIR" help:"Write plots to this directory. One compares the completion times, and the others show each system's sources and links."`
 }
 
 // Run runs every scenario with every system. For a rival that cannot run a scenario it reports the

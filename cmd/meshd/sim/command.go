@@ -19,11 +19,11 @@ import (
 // Command is the command line of `meshd sim`.
 type Command struct {
 	Run      runCommand      `cmd:"" help:"Simulate scenarios and print the results."`
-	Plan     planCommand     `cmd:"" help:"Predict rollouts in this mesh or in a scenario: without meshd, as it is, and with other seeds."`
+	Plan     planCommand     `cmd:"" help:"Predict a rollout in this mesh or in a scenario: without meshd, with the current seeds, and with other seeds."`
 	Baseline baselineCommand `cmd:"" help:"Simulate scenarios with meshd and with rival systems, to compare them."`
 	Lab      labCommand      `cmd:"" help:"Run scenarios with real nodes in network namespaces, to compare them with the simulation (Linux, root)."`
 	Goals    goalsCommand    `cmd:"" help:"Simulate the ready-made scenarios that have goals, and check the goals."`
-	Explore  exploreCommand  `cmd:"" help:"Simulate fleets drawn at random, and print a score: copies, time and late zones."`
+	Explore  exploreCommand  `cmd:"" help:"Simulate random fleets, and score them by registry copies, time and late zones."`
 	List     listCommand     `cmd:"" help:"List the ready-made scenarios."`
 	Proxy    proxyCommand    `cmd:"" hidden:"" help:"Run a caching proxy of the lab's chain."`
 	Busy     busyCommand     `cmd:"" hidden:"" help:"Keep a processor busy."`
@@ -31,8 +31,8 @@ type Command struct {
 
 // engineFlags are the flags of all commands that run scenarios.
 type engineFlags struct {
-	Seed    uint64 `placeholder:"N" help:"Seed for all random choices; overrides the one in the scenario."`
-	Workers int    `placeholder:"N" help:"Number of goroutines; 0 is one per processor. It does not change the results."`
+	Seed    uint64 `placeholder:"N" help:"Random seed of the simulation. It overrides the random seed in the scenario."`
+	Workers int    `placeholder:"N" help:"Number of worker goroutines, or 0 for one per CPU. It does not affect the results."`
 }
 
 // Validate checks the flags. kong calls it before Run.

@@ -19,16 +19,16 @@ const maxFleets = 1_000_000
 
 // exploreCommand is `meshd sim explore`, which scores meshd in random fleets.
 type exploreCommand struct {
-	Files        []string `arg:"" optional:"" name:"file" help:"Judge these scenario files or ready-made scenarios instead of random fleets."`
-	First        uint64   `default:"1" placeholder:"SEED" help:"Seed of the first fleet (default ${default}). A seed always gives the same fleet."`
+	Files        []string `arg:"" optional:"" name:"file" help:"Scenario files or ready-made scenarios to score instead of random fleets."`
+	First        uint64   `default:"1" placeholder:"SEED" help:"Random seed of the first fleet (default ${default}). The same number always gives the same fleet."`
 	Count        int      `default:"100" placeholder:"N" help:"Number of fleets (default ${default})."`
-	Family       string   `placeholder:"NAME" help:"Take only the fleets of this family: one-zone, many-zones, rolling, thin-sites, busy, faults, slow-uplinks or many-sites. Fleets of many-sites are drawn only if it is named."`
-	EarlierPulls int      `placeholder:"N" help:"Let the hosts of each fleet pull this many other images first, so that the nodes are not new."`
-	Manifest     bool     `help:"Let the clients of each fleet ask for the manifest before the layers."`
+	Family       string   `placeholder:"NAME" help:"Simulate only the fleets of this family: one-zone, many-zones, rolling, thin-sites, busy, faults, slow-uplinks or many-sites. The family many-sites runs only if you name it."`
+	EarlierPulls int      `placeholder:"N" help:"Warm up the nodes of each fleet by pulling this many other images first."`
+	Manifest     bool     `help:"Make the clients of each fleet request the manifest before the layers."`
 	Write        string   `placeholder:"DIR" help:"Write the scenario file of each fleet to this directory."`
-	Shrink       string   `placeholder:"DIR" help:"Make each fleet that breaks a promise as small as possible, and write its scenario file to this directory. Takes some seconds for each."`
+	Shrink       string   `placeholder:"DIR" help:"Minimize each fleet that breaks a promise, and write its scenario file to this directory. This takes a few seconds per fleet."`
 	JSON         bool     `name:"json" help:"Print the verdict on each fleet as a JSON object."`
-	Workers      int      `placeholder:"N" help:"Number of goroutines; 0 is one per processor. It does not change the results."`
+	Workers      int      `placeholder:"N" help:"Number of worker goroutines, or 0 for one per CPU. It does not affect the results."`
 }
 
 // Validate checks the flags. kong calls it before Run.

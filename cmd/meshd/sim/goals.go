@@ -14,10 +14,10 @@ const quickNodes = 300
 
 // goalsCommand is `meshd sim goals`, which checks whether scenarios reach their goals.
 type goalsCommand struct {
-	Names []string `arg:"" optional:"" name:"name" help:"Scenario files, or names of ready-made ones (default: all ready-made ones that have goals)."`
+	Names []string `arg:"" optional:"" name:"name" help:"Scenario files, or names of ready-made scenarios (default: all ready-made scenarios that have goals)."`
 	engineFlags
-	Quick    bool `help:"Skip scenarios with more than 300 nodes. Takes minutes instead of hours."`
-	Baseline bool `help:"Simulate other systems too, and add two columns for each: its time divided by the bound, and how many copies of the image left the registry."`
+	Quick    bool `help:"Skip scenarios with more than 300 nodes. The run then takes minutes instead of hours."`
+	Baseline bool `help:"Simulate other systems too, and add two columns for each: its time divided by the lower bound, and how many copies of the image the registry sent."`
 }
 
 // Run runs the scenarios that have goals and prints one table. It fails if a goal is missed.

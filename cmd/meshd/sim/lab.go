@@ -19,18 +19,18 @@ const maxSlower = 1000
 
 // labCommand is `meshd sim lab`, which compares the simulator with real processes.
 type labCommand struct {
-	Files []string `arg:"" optional:"" name:"file" help:"Scenario file, or the name of a ready-made one (default: all ready-made ones whose names begin with lab-)."`
+	Files []string `arg:"" optional:"" name:"file" help:"Scenario files, or names of ready-made scenarios (default: all whose names begin with lab-)."`
 	engineFlags
 	Runs   int     `default:"1" help:"Run each scenario this many times in the lab and print the medians."`
-	Chain  bool    `default:"true" negatable:"" help:"Also run each scenario without faults with a chain of plain caching proxies, as a baseline (default: on)."`
-	Direct bool    `help:"Also run each scenario without faults with no mirror: all hosts pull from the registry."`
-	Sims   int     `default:"9" help:"Simulate each scenario with this many seeds and take the run with the median time (default ${default})."`
-	Slower float64 `default:"1" placeholder:"FACTOR" help:"Divide all rates of the scenario by this factor and stretch its times, for a slow or busy machine. Ratios to the bound hardly change."`
-	Rival  string  `enum:",spegel" default:"" placeholder:"spegel" help:"Compare meshd with this system, a caching proxy for each zone, and no mirror. containerd pulls the image, on all hosts but one, and then on that one."`
-	Plan   bool    `help:"Check meshd sim plan: after the rollout of the scenario, plan another one from the running mesh, and compare the plan with that rollout."`
-	Logs   string  `placeholder:"DIR" help:"Keep the nodes' logs, with debug messages, in a directory below this one for each run."`
+	Chain  bool    `default:"true" negatable:"" help:"Also run each scenario through a chain of plain caching proxies, as a baseline, unless the scenario has faults (default: on)."`
+	Direct bool    `help:"Also run each scenario with all hosts pulling directly from the registry, unless the scenario has faults."`
+	Sims   int     `default:"9" help:"Simulate each scenario with this many random seeds, and take the run with the median time (default ${default})."`
+	Slower float64 `default:"1" placeholder:"FACTOR" help:"Divide all rates of the scenario by this factor and stretch its times, for a slow or busy machine. Ratios to the lower bound hardly change."`
+	Rival  string  `enum:",spegel" default:"" placeholder:"spegel" help:"Compare meshd with this system, with a caching proxy in each zone, and with no mirror. containerd first pulls the image on all hosts but one, and then on the last host."`
+	Plan   bool    `help:"Test 'meshd sim plan'. After the scenario's rollout, predict a second rollout from the running mesh, run it, and compare the results."`
+	Logs   string  `placeholder:"DIR" help:"Save the nodes' debug logs in this directory, with a subdirectory for each run."`
 	JSON   bool    `name:"json" help:"Print the simulator's and the lab's result of each scenario as a JSON object."`
-	Strict bool    `help:"Fail if simulator and lab differ too much."`
+	Strict bool    `help:"Fail if the results of the simulator and the lab differ too much."`
 
 	run func(context.Context, *netsim.Scenario, lab.Options) (*lab.Result, error) // lab.Run unless a test sets it
 }

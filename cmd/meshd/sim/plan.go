@@ -22,18 +22,18 @@ const askTimeout = 2 * time.Minute
 
 // planCommand is `meshd sim plan`, which predicts rollouts in a running mesh or in a scenario.
 type planCommand struct {
-	File   string `arg:"" optional:"" help:"Scenario file, or the name of a ready-made one (default: the mesh of the node on this host)."`
+	File   string `arg:"" optional:"" help:"Scenario file, or the name of a ready-made scenario (default: the mesh of the node on this host)."`
 	Image  string `placeholder:"NAME" help:"Plan the rollout of this image (default: the average pull of the last day)."`
-	After  string `placeholder:"NAME" help:"The layers of this image are on the hosts already."`
-	Output string `short:"o" placeholder:"FILE" help:"Write the scenario of the mesh to this file, to edit and run."`
+	After  string `placeholder:"NAME" help:"Assume that the hosts already have the layers of this image."`
+	Output string `short:"o" placeholder:"FILE" help:"Write the mesh to this file as a scenario that you can edit and run."`
 	HTML   string `name:"html" placeholder:"FILE" help:"Write a report with the table, completion curves and the traffic between zones to this file."`
 	JSON   bool   `name:"json" help:"Print the plan as a JSON object."`
 	engineFlags
 
 	AdminAddr      string `env:"MESHD_ADMIN_ADDR" default:"${admin_addr}" placeholder:"ADDR" help:"Admin address of the node: HOST:PORT, https://HOST:PORT or unix:PATH (default ${default})."`
 	AdminTokenFile string `env:"MESHD_ADMIN_TOKEN_FILE" placeholder:"FILE" help:"File with the admin token (default: admin.token in --data-dir, if it is readable)."`
-	AdminCA        string `name:"admin-ca" env:"MESHD_ADMIN_CA" placeholder:"FILE" help:"Certificate authorities to trust for the admin address, PEM (default: the system's)."`
-	DataDir        string `env:"MESHD_DATA_DIR" default:"${data_dir}" placeholder:"DIR" help:"Data directory of the node, where its admin token is."`
+	AdminCA        string `name:"admin-ca" env:"MESHD_ADMIN_CA" placeholder:"FILE" help:"CA certificates (PEM) to trust for the admin address (default: the system's)."`
+	DataDir        string `env:"MESHD_DATA_DIR" default:"${data_dir}" placeholder:"DIR" help:"Data directory of the node, which contains its admin token."`
 }
 
 // Validate checks the flags. kong calls it before Run.

@@ -11,7 +11,7 @@ import (
 type proxyCommand struct {
 	Addr string `required:"" help:"Listen address."`
 	Next string `required:"" help:"URL of the server behind this proxy."`
-	Dir  string `required:"" help:"Directory for what it keeps."`
+	Dir  string `required:"" help:"Directory for the proxy's cache."`
 }
 
 // Run serves until ctx ends or stdin is closed.

@@ -18,16 +18,16 @@ import (
 
 // runCommand is `meshd sim run`, which simulates scenarios.
 type runCommand struct {
-	Files []string `arg:"" name:"file" help:"Scenario file, or the name of a ready-made one (meshd sim list)."`
+	Files []string `arg:"" name:"file" help:"Scenario files, or names of ready-made scenarios from 'meshd sim list'."`
 	engineFlags
 	System string `default:"meshd" placeholder:"NAME" help:"System to simulate: meshd, or a rival (direct, cdn, random-swarm, tree)."`
 	JSON   bool   `name:"json" help:"Print each result as a JSON object."`
-	Plot   string `placeholder:"DIR" help:"Draw pictures of completion, sources and links into this directory, as SVG and PNG."`
-	Seeds  int    `default:"1" placeholder:"N" help:"Run each scenario with this many seeds, from the first one on, and print medians with the lowest and highest figure."`
-	CSV    string `name:"csv" placeholder:"FILE" help:"Write the time of each host to this file."`
+	Plot   string `placeholder:"DIR" help:"Write plots of completion times, sources and links to this directory, as SVG and PNG."`
+	Seeds  int    `default:"1" placeholder:"N" help:"Run each scenario with this many consecutive random seeds, and print the median, minimum and maximum."`
+	CSV    string `name:"csv" placeholder:"FILE" help:"Write each host's completion time to this CSV file."`
 
-	Record      string   `placeholder:"FILE" help:"Write the events and actions of all nodes to this file, as JSON lines; for a single run."`
-	RecordNodes []string `placeholder:"NODE" help:"Record only these nodes: a-1,b-seed-2."`
+	Record      string   `placeholder:"FILE" help:"Write the events and actions of all nodes to this file, as JSON lines. This works only for a single run."`
+	RecordNodes []string `placeholder:"NODE" help:"Limit --record to these nodes, such as a-1,b-seed-2."`
 }
 
 // Validate checks the flags. kong calls it before Run.
