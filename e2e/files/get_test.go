@@ -310,3 +310,26 @@ func TestGetImage(t *testing.T) {
 		}
 	}
 }
+
+// The name of the registry becomes a part of the path at the mirror, even if it has a port.
+func TestGetImageFromRegistryWithPort(t *testing.T) {
+	t.Parallel()
+	harness.SkipIfShort(t)
+	m := harness.PrepareMesh(t)
+	registry := m.Registry.Proxy.Addr
+	m.Flags = []string{"--registry", registry + "=" + m.Registry.URL()}
+	m.Start(t, harness.SeedIn("east"))
+	img := m.Registry.PushImage(t, "team/app", 62, 2*harness.MiB)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.ClientTimeout)
+	defer cancel()
+	for _, version := range []string{":" + img.Tag, "@" + img.Digest.String()} {
+		out := filepath.Join(t.TempDir(), "layout")
+		if text, err := m.Nodes[0].GetCommand(ctx, t, "-o", out, "docker://"+registry+"/"+img.Repo+version).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", version, err, text)
+		}
+		for _, b := range img.Blobs() {
+			harness.Must(t, harness.CheckFile(filepath.Join(out, "blobs", "sha256", b.Digest.Hex), b.Digest))
+		}
+	}
+	m.CheckCopies(t, img.Size, harness.MaxCopies) // the second download came from the node's cache
+}

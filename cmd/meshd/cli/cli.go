@@ -34,9 +34,14 @@ func ThroughMirror(addr string, ref name.Reference) (name.Reference, error) {
 	if registry == name.DefaultRegistry {
 		registry = "docker.io"
 	}
-	sep := ":"
-	if _, ok := ref.(name.Digest); ok {
-		sep = "@"
+	mirror, err := name.NewRegistry(addr, name.Insecure)
+	if err != nil {
+		return nil, err
 	}
-	return name.ParseReference(addr+"/"+registry+"/"+ref.Context().RepositoryStr()+sep+ref.Identifier(), name.Insecure)
+	// The mirror accepts a registry's port in the path, but name.ParseReference would reject it.
+	repository := mirror.Repo(registry, ref.Context().RepositoryStr())
+	if _, ok := ref.(name.Digest); ok {
+		return repository.Digest(ref.Identifier()), nil
+	}
+	return repository.Tag(ref.Identifier()), nil
 }
