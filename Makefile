@@ -114,7 +114,8 @@ vuln: ## Look the dependencies up in the Go vulnerability database (needs the ne
 tidy: ## Tidy go.mod
 	$(GO) mod tidy
 
-generate: ## Rewrite what is generated: deploy/kubernetes.yaml
+generate: ## Rewrite what is generated: deploy/kubernetes.yaml and the reference in docs/configuration.md
+	$(GO) test ./cmd/meshd -run TestReferenceOfSettingsIsCurrent -update
 	$(GO) test -C deploy/helm -run TestPlainManifests -update
 
 check: lint race test kube ## What CI runs

@@ -5,6 +5,7 @@
 //
 //	main.go                all commands, exit codes
 //	run.go, config.go      meshd run: flags, environment and YAML file become a node.Config
+//	topics.go              the groups of its settings, for --help and docs/configuration.md
 //	client.go              querying the admin API of a node, for most other commands
 //	get.go                 meshd get, with package get
 //	preheat.go, pin.go...  each has the command of its name

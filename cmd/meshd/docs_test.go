@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -63,21 +65,44 @@ func TestLinksOfManualWork(t *testing.T) {
 	}
 }
 
-// The settings that docs/configuration.md explains exist.
-func TestSettingsInManualExist(t *testing.T) {
-	known := map[string]bool{}
-	for _, f := range settings(t) {
-		known[f.Name] = true
-	}
-	page := pages(t)[filepath.Join(moduleRoot, "docs/configuration.md")]
-	named := regexp.MustCompile("(?m)^([a-z0-9-]+):|^\\| `([a-z0-9-]+)").FindAllStringSubmatch(page, -1)
-	if len(named) < 20 {
-		t.Errorf("only %d settings found", len(named))
-	}
-	for _, name := range named {
-		if !known[name[1]+name[2]] {
-			t.Errorf("meshd run has no setting %q", name[1]+name[2])
+func TestReadmeLinksEveryPage(t *testing.T) {
+	texts := pages(t)
+	readme := texts[filepath.Join(moduleRoot, "README.md")]
+	for page := range texts {
+		name := "docs/" + filepath.Base(page)
+		if page == filepath.Join(moduleRoot, name) && !strings.Contains(readme, "]("+name) {
+			t.Errorf("README.md has no link to %s", name)
 		}
+	}
+}
+
+// Messages and comments in Go files and in deploy/ name only pages that exist.
+func TestPagesNamedInSourcesExist(t *testing.T) {
+	texts, root := pages(t), os.DirFS(moduleRoot)
+	// After a directory other than "..", the path belongs to another project.
+	named := regexp.MustCompile(`(?:[^\w/]|\.\./)(docs/[\w/-]+\.md)`)
+	err := fs.WalkDir(root, ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && path != "." && (path[0] == '.' || path == "bin" || path == "dist"):
+			return fs.SkipDir
+		case !d.Type().IsRegular() || !strings.HasSuffix(path, ".go") && !strings.HasPrefix(path, "deploy/"):
+			return nil
+		}
+		source, err := fs.ReadFile(root, path)
+		if err != nil || !bytes.Contains(source, []byte("docs/")) {
+			return err
+		}
+		for _, page := range named.FindAllStringSubmatch(string(source), -1) {
+			if _, ok := texts[filepath.Join(moduleRoot, page[1])]; !ok {
+				t.Errorf("%s names %s, which does not exist", path, page[1])
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

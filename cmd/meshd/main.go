@@ -116,6 +116,7 @@ func newParser(cmds *commands, std cli.Streams, exit func(int)) (*kong.Kong, err
 		kong.Writers(std.Out, std.Err),
 		kong.Exit(exit),
 		kong.PostBuild(useAsDefaults),
+		kong.PostBuild(groupByTopic),
 		kong.Vars{
 			"version": versionLine(), "mirror_addr": defaults.Mirror.Addr, "admin_addr": defaults.Admin.Addr, "data_dir": defaults.DataDir,
 		},

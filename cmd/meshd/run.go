@@ -22,7 +22,7 @@ import (
 type runCommand struct {
 	Config    configFlag `env:"MESHD_CONFIG" placeholder:"FILE" help:"YAML file with settings. Its keys are the names of the other settings, without the leading dashes."`
 	Node      nodeFlags  `embed:""`
-	MinFree   minFree    `env:"MESHD_MIN_FREE" placeholder:"SIZE" help:"Disk space to leave free for other programs, as a size or as a percentage of the disk, such as 15%. The node evicts blobs when less is free. 0 stands for 1GiB or 5% of the disk, whichever is less. Default: 0, but 20% on a Kubernetes host (if /var/lib/kubelet exists)."`
+	MinFree   minFree    `env:"MESHD_MIN_FREE" placeholder:"SIZE" help:"Disk space to leave free for other programs, as a size or as a percentage of the disk, such as 15%. The node evicts blobs when less is free. 0 selects the smaller of 1GiB and 5%. Default: 20% on a Kubernetes host (if /var/lib/kubelet exists), otherwise the smaller of 1GiB and 5%."`
 	LogLevel  string     `env:"MESHD_LOG_LEVEL" type:"lower" default:"info" enum:"debug,info,warn,error" placeholder:"LEVEL" help:"Lowest level of the messages to log: 'debug', 'info', 'warn' or 'error'. Default: ${default}."`
 	LogFormat string     `env:"MESHD_LOG_FORMAT" type:"lower" default:"text" enum:"text,json" placeholder:"FORMAT" help:"Format of the log: 'text', or 'json' for one object per line. Default: ${default}."`
 	Check     bool       `help:"Check the settings, and the files and addresses that they name, then exit. The exit code is 0 if a node can start, 1 if it cannot, and 2 if a setting is invalid. The check changes nothing and is safe while a node is running."`

@@ -18,9 +18,12 @@ import (
 // The tags describe the flags, environment variables and keys of the file from which `meshd run`
 // makes a Config (package kong reads them). Comments say what else a program has to know. A rate is
 // in bytes a second, 0 for no limit.
+//
+// `make generate` copies the help texts to docs/configuration.md. If a setting has a default, its
+// text ends with the sentence "Default: VALUE."
 type Config struct {
 	// The node creates DataDir with mode 0700.
-	DataDir string `name:"data-dir" env:"MESHD_DATA_DIR" placeholder:"DIR" help:"Directory for the node's identity, keys and cached blobs. Default: /var/lib/meshd for root, otherwise ~/.local/share/meshd (or meshd in XDG_DATA_HOME, if that is set)."`
+	DataDir string `name:"data-dir" env:"MESHD_DATA_DIR" placeholder:"DIR" help:"Directory for the node's identity, keys and cached blobs. Default: /var/lib/meshd for root, otherwise $XDG_DATA_HOME/meshd or ~/.local/share/meshd."`
 	// Zone has lower-case letters, digits, '.', '-' and '_', at most 63 bytes.
 	Zone string `name:"zone" env:"MESHD_ZONE" placeholder:"NAME" help:"Name of this node's zone: its data centre or availability zone. Nodes prefer peers in their own zone. Default: read from --zone-from, otherwise inferred from round-trip times."`
 	// ZoneFrom may take 6 s at the start. After that the node infers its zone and asks again every 5 s.
@@ -103,7 +106,7 @@ type P2P struct {
 	// address is left out if the host has no IPv6, or the data port is open for IPv4 only.
 	Addrs []string `name:"p2p-addr" env:"MESHD_P2P_ADDR" type:"commas" sep:";" placeholder:"MULTIADDR" help:"Listen address for control connections from peers, as IP:PORT or a multiaddr. Without --mesh-key the node listens on loopback only. May be repeated. Default: ${default}."`
 	// Advertise is for both ports. Its own port is that for control connections.
-	Advertise         string `name:"advertise-addr" env:"MESHD_ADVERTISE_ADDR" placeholder:"IP[:PORT]" help:"Address at which peers reach this node, for example behind NAT. Add the port if peers reach --p2p-addr under another port number. Default: the host's addresses, and those at which peers reach it from outside."`
+	Advertise         string `name:"advertise-addr" env:"MESHD_ADVERTISE_ADDR" placeholder:"IP[:PORT]" help:"Address at which peers reach this node, for example behind NAT. Add the port if peers reach --p2p-addr under another port number. Default: the host's addresses, and the external addresses at which peers reach the host."`
 	AdvertiseDataPort uint16 `name:"advertise-data-port" env:"MESHD_ADVERTISE_DATA_PORT" placeholder:"PORT" help:"Port at which peers reach --data-addr, if it is published or forwarded under another number. Default: the port of --data-addr."`
 	// A file in Bootstrap is read again for every attempt.
 	Bootstrap []string `name:"bootstrap" env:"MESHD_BOOTSTRAP" type:"commas" sep:";" placeholder:"SOURCE" help:"Where to find the first peers: HOST:PORT or a multiaddr (the --p2p-addr of another node), dns:NAME (all addresses of the name), file:PATH (one address per line) or 'mdns' (the local network). One reachable peer is enough to join the mesh. May be repeated."`
@@ -176,8 +179,8 @@ type Store struct {
 	// sets one of them.
 	MinFree           units.Bytes `name:"min-free" kong:"-"`
 	MinFreeShare      float64     `kong:"-"`
-	FreeTarget        units.Bytes `name:"free-target" env:"MESHD_FREE_TARGET" placeholder:"SIZE" help:"When less than --min-free is free on the disk, the node evicts blobs until this much is free. Default: 1.5 times --min-free, or 5% of the disk more than --min-free if that is a percentage."`
-	ScrubRate         units.Rate  `name:"scrub-rate" env:"MESHD_SCRUB_RATE" placeholder:"RATE" help:"Maximum disk read rate of the background check for corrupt blobs, which verifies unused blobs once a week. 0 turns the check off. Default: ${default}."`
+	FreeTarget        units.Bytes `name:"free-target" env:"MESHD_FREE_TARGET" placeholder:"SIZE" help:"When less than --min-free is free on the disk, the node evicts blobs until this much is free. Default: 1.5 times --min-free; if --min-free is a percentage, 5 points more."`
+	ScrubRate         units.Rate  `name:"scrub-rate" env:"MESHD_SCRUB_RATE" placeholder:"RATE" help:"Maximum disk read rate of the background check for corrupt blobs, which verifies each blob once a week. 0 turns the check off. Default: ${default}."`
 	SeedStorage       string      `name:"seed-storage" env:"MESHD_SEED_STORAGE" placeholder:"URL" help:"Bucket in which this seed stores blobs in addition to its disk: s3://BUCKET, gs://BUCKET, azblob://CONTAINER or file:///DIR. Several seeds can share a bucket. This setting requires --seed."`
 	ContainerdContent string      `name:"containerd-content" env:"MESHD_CONTAINERD_CONTENT" placeholder:"DIR" help:"Directory of containerd's content store, usually 'io.containerd.content.v1.content' in /var/lib/containerd. The node serves containerd's layers from there instead of storing a second copy."`
 }
