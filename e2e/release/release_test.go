@@ -202,7 +202,9 @@ func testDeb(t *testing.T, dist, registry string, pull func(*testing.T, *harness
 	// Afterwards no client is left with a mirror whose port anybody could take.
 	inside("meshd", "setup", "docker")
 	inside("meshd", "setup", "podman")
-	inside("dpkg", "--purge", "meshd")
+	if out := inside("dpkg", "--purge", "meshd"); !strings.Contains(out, "restart docker") {
+		t.Errorf("the package does not say that docker keeps its mirror until a restart:\n%s", out)
+	}
 	for _, left := range []string{"etc/meshd", "var/lib/meshd", "usr/bin/meshd", "etc/docker/daemon.json", "etc/containers/registries.conf.d/meshd.conf"} {
 		if _, err := os.Lstat(filepath.Join(root, left)); err == nil {
 			t.Errorf("the package leaves /%s", left)
