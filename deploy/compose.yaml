@@ -1,7 +1,9 @@
-# meshd on a Docker host. See docs/install.md. The same file serves every host of a mesh:
+# meshd on a Docker host. The same file serves every host of a mesh.
+# The image is not published. docs/install.md#docker-compose says how to load it and how to make
+# mesh.key. Then run this as root:
 #
-#   meshd key new > mesh.key         # once, then copy the file to every host
-#   BOOTSTRAP=/ip4/10.0.0.1/tcp/65003 docker compose up -d
+#   chown 65532 mesh.key; chmod 600 mesh.key
+#   BOOTSTRAP=10.0.0.1:65003 docker compose up -d
 #   docker compose run --rm --user 0 --volume /etc/docker:/host/etc/docker meshd setup docker --root /host
 #   systemctl reload docker
 services:
@@ -20,6 +22,6 @@ services:
       MESHD_ADVERTISE_ADDR: ${ADVERTISE_ADDR:-}   # only if other hosts are to use one certain address of this one
     volumes:
       - blobs:/var/lib/meshd
-      - ./mesh.key:/run/secrets/mesh.key:ro   # chown 65532 mesh.key; chmod 600 mesh.key
+      - ./mesh.key:/run/secrets/mesh.key:ro
 volumes:
   blobs:
