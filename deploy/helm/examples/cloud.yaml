@@ -1,4 +1,4 @@
-# Nodes of a cloud without space on their disks, where only some nodes are to take part.
+# Cloud hosts with little disk space. Only the hosts of one pool run meshd.
 zoneFrom: aws-id
 keepInZone: true
 cache:
