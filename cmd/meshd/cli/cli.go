@@ -5,6 +5,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
 )
@@ -34,14 +35,11 @@ func ThroughMirror(addr string, ref name.Reference) (name.Reference, error) {
 	if registry == name.DefaultRegistry {
 		registry = "docker.io"
 	}
-	mirror, err := name.NewRegistry(addr, name.Insecure)
-	if err != nil {
-		return nil, err
-	}
-	// The mirror accepts a registry's port in the path, but name.ParseReference would reject it.
-	repository := mirror.Repo(registry, ref.Context().RepositoryStr())
+	// The name of a repository cannot have a colon, so the mirror reads HOST.port-5000 as HOST:5000.
+	registry = strings.Replace(registry, ":", ".port-", 1)
+	sep := ":"
 	if _, ok := ref.(name.Digest); ok {
-		return repository.Digest(ref.Identifier()), nil
+		sep = "@"
 	}
-	return repository.Tag(ref.Identifier()), nil
+	return name.ParseReference(addr+"/"+registry+"/"+ref.Context().RepositoryStr()+sep+ref.Identifier(), name.Insecure)
 }
