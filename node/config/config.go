@@ -67,7 +67,7 @@ type Mirror struct {
 	RangeRest       bool          `name:"range-rest" env:"MESHD_RANGE_REST" help:"When a client requests a range of a blob (lazy pulling), also fetch the rest of the blob in the background."`
 	Stale           time.Duration `name:"stale" env:"MESHD_STALE" placeholder:"DURATION" help:"How long the node serves public images and their tags while the registry is unavailable, counted from the registry's last response for the image. 0s turns this off. Default: ${default}."`
 	StalePrivate    time.Duration `name:"stale-private" env:"MESHD_STALE_PRIVATE" placeholder:"DURATION" help:"How long the node serves private images while the registry is unavailable, counted from the registry's last response for the image. The client needs credentials that have pulled the image through this node since it started. 0s turns this off. Default: ${default}."`
-	Vouch           []string      `name:"vouch" env:"MESHD_VOUCH" sep:";" placeholder:"PATTERN" help:"Repositories, such as harbor.example/prod/*, for which trusted nodes (--tag-peers) stand in for the registry. During an outage, every client can pull these images without credentials, even private ones. Images that a trusted node has pinned or keeps also stay available after the registry has deleted them. Set it on the trusted nodes too. May be repeated."`
+	Vouch           []string      `name:"vouch" env:"MESHD_VOUCH" sep:";" placeholder:"PATTERN" help:"Repositories, such as harbor.example/prod/*, for which trusted nodes (--tag-peers) stand in for the registry. During an outage, every client can pull these images without credentials, even private ones. If a trusted node pins or keeps an image, the image stays available even after the registry deletes it. Use this setting on the trusted nodes too. May be repeated."`
 }
 
 // Proxy configures the forward proxy on the mirror's port.
@@ -93,7 +93,7 @@ type Preheat struct {
 	Auth      string   `name:"preheat-auth" env:"MESHD_PREHEAT_AUTH" placeholder:"FILE" help:"File (mode 0600) with the credentials that --preheat-addr accepts. Each line is 'basic USER:PASSWORD', 'bearer TOKEN', 'header NAME: VALUE', 'url TOKEN', 'hmac KEY', or 'none' to accept every request. The file is required unless the address is loopback."`
 	Cert      string   `name:"preheat-cert" env:"MESHD_PREHEAT_CERT" placeholder:"FILE" help:"TLS certificate (PEM) for --preheat-addr. Without it, that address serves plain HTTP."`
 	Key       string   `name:"preheat-key" env:"MESHD_PREHEAT_KEY" placeholder:"FILE" help:"Private key (PEM, mode 0600) of --preheat-cert."`
-	Platforms []string `name:"preheat-platform" env:"MESHD_PREHEAT_PLATFORM" type:"commas" sep:";" placeholder:"OS/ARCH" help:"Platform to preheat when Harbor or a push notification names a multi-platform image, or 'all'. May be repeated. Default: the node's own platform."`
+	Platforms []string `name:"preheat-platform" env:"MESHD_PREHEAT_PLATFORM" type:"commas" sep:";" placeholder:"OS/ARCH" help:"Which platform of a multi-platform image to preheat for Harbor and push notifications. 'all' selects every platform. May be repeated. Default: the node's own platform."`
 	Images    []string `name:"preheat-image" env:"MESHD_PREHEAT_IMAGE" sep:";" placeholder:"IMAGE" help:"Image to keep on this node. The node fetches it at startup, and again when its tag moves. With --runtime-socket the image is also unpacked. May be repeated."`
 	// RuntimeSocket is a path. Whoever may write to it is root on this host.
 	RuntimeSocket string        `name:"runtime-socket" env:"MESHD_RUNTIME_SOCKET" placeholder:"PATH" help:"Socket of this host's container runtime, such as /run/containerd/containerd.sock, /run/crio/crio.sock or /run/docker.sock. 'meshd preheat --unpack' needs it to make the runtime pull images from the configured registries. Access to the socket amounts to root on the host."`
@@ -160,14 +160,14 @@ type Origin struct {
 	Limit      units.Rate        `name:"origin-limit" env:"MESHD_ORIGIN_LIMIT" placeholder:"RATE" help:"Maximum rate at which the node downloads from all registries together. Default: 0 (no limit)."`
 
 	// The node reads MirrorsFrom and HostResolvConf again whenever it needs them.
-	MirrorsFrom    []string `name:"mirrors-from" env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"Where to find the registry mirrors that this host already uses: a 'certs.d' directory of containerd or docker, or docker's 'daemon.json'. The node pulls through the mirrors that are listed there after meshd. May be repeated. Default: ${default}."`
+	MirrorsFrom    []string `name:"mirrors-from" env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"Where to find the registry mirrors that this host already uses: a 'certs.d' directory of containerd or docker, or docker's 'daemon.json'. If these files list further mirrors below meshd's entry, the node pulls through them. May be repeated. Default: ${default}."`
 	HostResolvConf string   `name:"host-resolv-conf" env:"MESHD_HOST_RESOLV_CONF" placeholder:"FILE" help:"Path of the host's 'resolv.conf', for a node that runs in a pod. The node tries these name servers first when it resolves the name of a registry."`
 }
 
 // Files configures the distribution of plain files by URL.
 type Files struct {
 	Allow   []file.Host `name:"files-allow" env:"MESHD_FILES_ALLOW" type:"commas" sep:";" placeholder:"HOST[:PORT]" help:"Server from which seeds download files ('meshd get') for their peers. Set it on the seeds and on the nodes that request the files. *.DOMAIN matches all subdomains, and * matches every server. May be repeated."`
-	Gateway []file.Host `name:"gateway-allow" env:"MESHD_GATEWAY_ALLOW" type:"commas" sep:";" placeholder:"HOST[:PORT]" help:"Server whose files every client of --mirror-addr may download through the gateway at /mesh/URL. *.DOMAIN matches all subdomains, and * matches every server. Without this setting the gateway is off. May be repeated."`
+	Gateway []file.Host `name:"gateway-allow" env:"MESHD_GATEWAY_ALLOW" type:"commas" sep:";" placeholder:"HOST[:PORT]" help:"Let all clients of --mirror-addr download this server's files through the gateway at /mesh/URL. *.DOMAIN matches all subdomains, and * matches every server. Without this setting the gateway is off. May be repeated."`
 	CA      string      `name:"files-ca" env:"MESHD_FILES_CA" placeholder:"FILE" help:"CA certificates (PEM) to trust for file servers, in addition to the system's."`
 }
 
