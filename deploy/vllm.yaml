@@ -1,5 +1,5 @@
-# vLLM, whose pods get their model from the meshd of their node. Install meshd with
-#   helm install meshd deploy/helm/meshd --namespace meshd --create-namespace --set models.enabled=true --set cache.size=500Gi
+# vLLM, whose pods get their model from the meshd on their host. First set up the chart as
+# "Models for pods" in docs/models.md describes.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -228,7 +228,7 @@ func (w *world) drawStep(d dice, repos []string) (s step) {
 func (w *world) supports(p pull) bool {
 	h, private := w.hosts[p.host], slices.Contains(w.private, p.repo)
 	switch {
-	case p.client == pin && !h.roomy(): // pins may exceed the cache
+	case p.client == pin && !h.roomy(): // a pin would fill the cache for good
 		return false
 	case p.client.isCommand():
 		return !private || h.password == rightPassword
