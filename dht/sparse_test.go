@@ -150,6 +150,7 @@ func TestLocate(t *testing.T) {
 			if got := m.nodes[1].Locate(t.Context(), target, first); len(got) == 0 {
 				t.Errorf("no addresses after asking %v first", first)
 			}
+			time.Sleep(10 * time.Second) // the routing table refills itself, and may dial the target
 		}
 		if got := m.nodes[1].Locate(t.Context(), m.hosts[3].ID(), nil); got != nil {
 			t.Errorf("a host outside of the mesh is at %v", got)
