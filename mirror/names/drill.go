@@ -38,9 +38,7 @@ func (r *Resolver) NewDrill(c Caller) *Drill {
 	copyCache(away.words, r.words)
 	copyCache(away.held, r.held)
 	copyCache(away.visible, r.visible)
-	for _, rec := range r.records.all() {
-		away.records.pinned[rec.Key] = rec
-	}
+	away.records.copyFrom(r.records)
 	return &Drill{away: away, client: c}
 }
 

@@ -85,8 +85,8 @@ func (r *Resolver) BranchOf(n Name) Name {
 
 // eachRevision calls f for a commit and for the branches that are at this commit.
 func (r *Resolver) eachRevision(commit Name, f func(Name, Meaning)) {
-	for _, rec := range r.records.all() {
-		if rec.Name.Ref == commit.Ref && rec.Commit == commit.Tag {
+	for _, rec := range r.records.in(commit.Ref) {
+		if rec.Commit == commit.Tag {
 			f(rec.Name, rec.Meaning)
 		}
 	}

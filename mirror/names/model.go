@@ -110,8 +110,8 @@ func (r *Resolver) CommitOf(ref oci.Ref, revision string) string {
 // Branches returns the commits of the branches and tags that are known of a model.
 func (r *Resolver) Branches(ref oci.Ref) map[string]string {
 	found := make(map[string]string)
-	for _, rec := range r.records.all() {
-		if rec.Name.Ref == ref && rec.Commit != "" && rec.Commit != rec.Name.Tag && !rec.isLost() {
+	for _, rec := range r.records.in(ref) {
+		if rec.Commit != "" && rec.Commit != rec.Name.Tag && !rec.isLost() {
 			found[rec.Name.Tag] = rec.Commit
 		}
 	}

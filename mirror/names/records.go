@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Target is what a name stands for.
@@ -88,12 +89,36 @@ type records struct {
 	mu                     sync.Mutex // guards the fields below
 	tags, manifests, blobs *lru.Cache[Hash, Record]
 	pinned                 map[Hash]Record // these are in none of the caches
+	// byRepository has the names of all records above, by their keys.
+	byRepository map[oci.Ref]map[Hash]Name
 }
 
 func newRecords(size int) *records {
-	return &records{
-		tags: lrucache.New[Hash, Record](size), manifests: lrucache.New[Hash, Record](size), blobs: lrucache.New[Hash, Record](size),
-		pinned: make(map[Hash]Record),
+	t := &records{pinned: make(map[Hash]Record), byRepository: make(map[oci.Ref]map[Hash]Name)}
+	t.tags = lrucache.WithEvict(size, t.unindex)
+	t.manifests = lrucache.WithEvict(size, t.unindex)
+	t.blobs = lrucache.WithEvict(size, t.unindex)
+	return t
+}
+
+// index adds a record to t.byRepository, unless its name is unknown. The caller holds t.mu.
+func (t *records) index(key Hash, rec Record) {
+	if rec.Name == (Name{}) {
+		return
+	}
+	ref := rec.Name.Ref
+	if t.byRepository[ref] == nil {
+		t.byRepository[ref] = make(map[Hash]Name)
+	}
+	t.byRepository[ref][key] = rec.Name
+}
+
+// unindex removes a record from t.byRepository. The caller holds t.mu.
+func (t *records) unindex(key Hash, rec Record) {
+	ref := rec.Name.Ref
+	delete(t.byRepository[ref], key)
+	if len(t.byRepository[ref]) == 0 {
+		delete(t.byRepository, ref)
 	}
 }
 
@@ -139,6 +164,7 @@ func (t *records) change(n Name, key Hash, edit func(*Record)) {
 	defer t.mu.Unlock()
 	rec := t.lookUp(n, key)
 	edit(&rec)
+	t.index(key, rec)
 	if _, ok := t.pinned[key]; ok {
 		t.pinned[key] = rec
 	} else {
@@ -156,6 +182,7 @@ func (t *records) pin(names []Name) {
 	}
 	for key, rec := range pinned {
 		t.cacheOf(rec.Name).Remove(key)
+		t.index(key, rec)
 		delete(t.pinned, key)
 	}
 	for key, rec := range t.pinned {
@@ -171,4 +198,31 @@ func (t *records) all() []Record {
 	all := slices.Concat(t.blobs.Values(), t.manifests.Values(), t.tags.Values(), slices.Collect(maps.Values(t.pinned)))
 	slices.Reverse(all)
 	return slices.DeleteFunc(all, func(rec Record) bool { return rec.Version == Hash{} })
+}
+
+// in returns the records of one repository, the newest response first.
+func (t *records) in(ref oci.Ref) (found []Record) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key, n := range t.byRepository[ref] {
+		rec, ok := t.pinned[key]
+		if !ok {
+			rec, _ = t.cacheOf(n).Peek(key)
+		}
+		if rec.Version != (Hash{}) {
+			found = append(found, rec)
+		}
+	}
+	slices.SortFunc(found, func(a, b Record) int { return b.At.Compare(a.At) })
+	return found
+}
+
+// copyFrom takes in all records of another table, and never evicts them.
+func (t *records) copyFrom(other *records) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, rec := range other.all() {
+		t.pinned[rec.Key] = rec
+		t.index(rec.Key, rec)
+	}
 }

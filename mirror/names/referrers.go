@@ -119,7 +119,7 @@ func (r *Resolver) noteList(q Query, l List, at time.Time) {
 	if doc.Digest == before || before == "" && l.isStorable() && len(oci.Parts(l.Data)) == 0 {
 		return
 	}
-	for _, rec := range r.records.all() {
+	for _, rec := range r.records.in(q.Ref) {
 		other := q
 		if other.Filter = rec.Name.Filter; other.Name == rec.Name && at.Sub(rec.At) > time.Second {
 			r.renewals.start(r.ledger.key(q.Auth, rec.Name), func(ctx context.Context) error { return r.refresh(ctx, other) })
