@@ -32,11 +32,12 @@ func TestRenewedTagServesOnlyIfTheRegistryConfirmedIt(t *testing.T) {
 	for name, row := range map[string]struct {
 		refusal       int
 		moved, served bool
+		probes        int // whether a 403 is about the image too
 	}{
 		"unchanged":      {served: true},
 		"moved":          {moved: true},
 		"turned private": {refusal: 401},
-		"forbidden":      {refusal: 403},
+		"forbidden":      {refusal: 403, probes: 1},
 		"deleted":        {refusal: 404},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -54,7 +55,7 @@ func TestRenewedTagServesOnlyIfTheRegistryConfirmedIt(t *testing.T) {
 				}
 				before := w.origin.sent("HEAD")
 				w.pinFor(t, ref, "latest", 8*day+time.Hour)
-				if n := w.origin.sent("HEAD") - before; n != 8 {
+				if n := w.origin.sent("HEAD") - before; n != 8+row.probes {
 					t.Errorf("%d questions in 8 days", n)
 				}
 				time.Sleep(day)

@@ -70,13 +70,15 @@ func IsHTML(h http.Header) bool {
 	return strings.HasPrefix(strings.ToLower(h.Get("Content-Type")), "text/html")
 }
 
-// IsRefusal reports whether err is a refusal by the registry: 401, 403, 404 or 410.
+// IsRefusal reports whether err is a refusal by the registry: 401, 403, 404, 410 or 412.
 func IsRefusal(err error) bool {
-	switch Status(err) {
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone:
-		return true
-	}
-	return false
+	return Status(err) == http.StatusUnauthorized || IsForbidden(err) || IsGone(err)
+}
+
+// IsForbidden reports whether err is a 403 or 412 of the registry. Vulnerability scanners block
+// single images with these: Harbor with a 412, most others with a 403.
+func IsForbidden(err error) bool {
+	return Status(err) == http.StatusForbidden || Status(err) == http.StatusPreconditionFailed
 }
 
 // Status returns the registry's status in err's chain, 0 if there is none.

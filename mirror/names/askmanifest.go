@@ -25,7 +25,7 @@ const (
 // ask puts a query to the registry. Clients with the same query at the same time share one
 // request.
 func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
-	question := fmt.Sprintln(r.pushes.Load(), q.LoginNext, q.optional, q.method(), q.Reference(), q.Runtime, q.Accept)
+	question := fmt.Sprintln(r.pushes.Load(), q.final429(), q.optional, q.method(), q.Reference(), q.Runtime, q.Accept)
 	_, known := r.ledger.fresh(q.Auth, q.Name)
 	scope := wholeRepository
 	if q.optional {
@@ -47,7 +47,8 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 			q.Accept, q.Head, q.Final404 = oci.AcceptAll, true, true
 			_, _ = r.ask(ctx, q)
 		default:
-			r.refused(q.Auth, q.Name, err)
+			r.refused(ctx, q.Auth, q.Name, err)
+			r.recheckPublic(ctx, q, err)
 		}
 		return doc, err
 	})
@@ -55,6 +56,36 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 		r.passOn(q, err)
 	}
 	return doc, err
+}
+
+// recheckPublic repeats a query without credentials, if the registry has said that a public name is
+// deleted or blocked. That refusal counts only for the credentials, but is probably meant for all.
+func (r *Resolver) recheckPublic(ctx context.Context, q Query, err error) {
+	aboutName := oci.IsGone(err) || oci.IsForbidden(err)
+	if q.Auth == anonymous || !aboutName || r.meaning(q.Name).PublicAt.IsZero() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	again := headOf(anonymous, q.Name, q.by)
+	again.Final404, again.background = q.Final404, true
+	if _, err := r.ask(ctx, again); isSilence(err) {
+		r.doubts.Add(q.Name, struct{}{})
+	}
+}
+
+// sendHead sends a single HEAD for a manifest by its digest, and records no grant or refusal.
+func (r *Resolver) sendHead(ctx context.Context, q Query) (Document, error) {
+	q.background = true
+	resp, err := r.send(ctx, q, "")
+	if err != nil {
+		return Document{}, err
+	}
+	resp.Body.Close()
+	if oci.IsHTML(resp.Header) {
+		return Document{}, oci.ErrPage
+	}
+	return Document{Digest: q.Digest, Size: -1}, nil
 }
 
 // headOrGet sends a GET to the registry, or a HEAD if the client sent one. If the registry's answer
@@ -204,11 +235,14 @@ func (r *Resolver) send(ctx context.Context, q Query, noneMatch digest.Digest) (
 	}
 	r.stats.originAsks.Add(1)
 	resp, err := r.registries.Do(ctx, origin.Request{
-		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.Reference(), Header: h, Authorization: q.Auth, Final404: q.Final404, Final429: q.LoginNext,
+		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.Reference(), Header: h, Authorization: q.Auth, Final404: q.Final404, Final429: q.final429(),
 		Runtime: q.Runtime,
 	})
 	if err = r.classify(ctx, q.Auth, q.Name, err); err != nil {
 		return nil, fmt.Errorf("%s manifest %s of %s: %w", strings.ToLower(q.method()), q.Reference(), q.Ref, err)
+	}
+	if !oci.IsHTML(resp.Header) {
+		r.noteReadable(q.Ref)
 	}
 	return resp, nil
 }

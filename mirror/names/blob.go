@@ -90,9 +90,10 @@ func (r *Resolver) headBlob(ctx context.Context, q origin.BlobRequest) (Grant, e
 	n, at := BlobName(q.Ref, q.Digest), r.clock.now()
 	size, err := r.registries.HeadBlob(ctx, q)
 	if err = r.classify(ctx, q.Authorization, n, err); err != nil {
-		r.refused(q.Authorization, n, err)
+		r.refused(ctx, q.Authorization, n, err)
 		return Grant{}, fmt.Errorf("head blob %s of %s: %w", q.Digest, q.Ref, err)
 	}
+	r.noteReadable(q.Ref)
 	r.noteGiven(q.Authorization, n)
 	return r.ledger.allow(q.Authorization, n, entry{permission: askedAt(at), size: max(size, -1), confirmed: true}), nil
 }

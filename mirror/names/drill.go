@@ -38,6 +38,7 @@ func (r *Resolver) NewDrill(c Caller) *Drill {
 	copyCache(away.words, r.words)
 	copyCache(away.held, r.held)
 	copyCache(away.visible, r.visible)
+	copyCache(away.opened, r.opened)
 	away.records.copyFrom(r.records)
 	return &Drill{away: away, client: c}
 }

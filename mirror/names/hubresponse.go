@@ -32,6 +32,7 @@ func (r *Resolver) Now() time.Time { return r.clock.now() }
 // lists the files of a gated model for everybody.
 func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 	n, whole := q.name(), TagName(q.Ref, resp.Commit)
+	r.noteReadable(q.Ref)
 	switch resp.Audience {
 	case Everybody:
 		if q.Auth == anonymous {
@@ -107,16 +108,18 @@ func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
 	n, part := q.name(), fileName(q.Ref, r.CommitOf(q.Ref, q.Revision), q.Path)
 	switch {
 	case kind == NotPublic:
+		r.noteReadable(q.Ref) // the hub has not refused the node as such
 		_, wasOpen := r.ledger.own(anonymous, part)
 		r.closeGate(n, wasOpen)
 	case !oci.IsGone(err):
-		r.refused(q.Auth, part, err)
+		r.refusedOutright(q.Auth, part, err)
 	case kind == NoAccess:
 		r.noteLost(q.Auth, n)
 		r.refuse(q.Auth, n.scope(repository))
 	default:
-		r.refused(q.Auth, n, err)
-		r.refuse(anonymous, n)                           // the hub says so only to those who may read the repository
+		r.noteReadable(q.Ref) // the hub says so only to those who may read the repository
+		r.refusedOutright(q.Auth, n, err)
+		r.refuse(anonymous, n)
 		r.eachRevision(n, func(branch Name, m Meaning) { // its history may be squashed
 			r.learn(branch, m, func(rec *Record) { rec.asked = time.Time{} })
 		})

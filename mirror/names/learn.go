@@ -2,14 +2,11 @@ package names
 
 import (
 	"cmp"
-	"errors"
-	"net/http"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // learn merges a response into the record of a name. If the response is the newest version, also
@@ -34,8 +31,19 @@ func (r *Resolver) learn(n Name, m Meaning, also func(*Record)) {
 		m.LostAt = time.Time{} // the commit may outlive a branch
 		r.learn(TagName(n.Ref, m.Commit), m, nil)
 	}
-	if last, _ := r.opened.Peek(n.Ref); m.PublicAt.After(last) {
-		r.opened.Add(n.Ref, m.PublicAt)
+	r.noteOpen(n.Ref, m.PublicAt)
+}
+
+// noteOpen records that the registry has given something of a repository to an anonymous request.
+func (r *Resolver) noteOpen(ref oci.Ref, at time.Time) {
+	if at.IsZero() {
+		return
+	}
+	if last, _ := r.opened.Peek(ref); at.After(last) {
+		r.opened.Add(ref, at)
+	}
+	if r.ledger.dropUnchecked(anonymous, ref, at) {
+		r.noteChange()
 	}
 }
 
@@ -52,6 +60,7 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	r.ledger.cover(q.Auth, q.Ref, doc, askedAt(at))
 	if !public {
 		r.loggedIn.Add(q.Ref, at)
+		r.ledger.dropUnchecked(q.Auth, q.Ref, at)
 	}
 	if q.Kind == Manifest || q.Kind == Tag && r.Vouches(q.Ref) {
 		r.learn(own, m, nil)
@@ -72,44 +81,6 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	})
 }
 
-// refused records an error of the registry, if that is a refusal. It counts only for the
-// credentials that got it: a 404 for the name, a 401 or 403 for the repository, and a refusal of
-// the credentials as such for the whole registry.
-func (r *Resolver) refused(auth string, n Name, err error) {
-	if !isRefusal(err) {
-		return
-	}
-	scope := n.scope(repository)
-	switch {
-	case oci.IsGone(err):
-		r.noteLost(auth, n)
-		scope = n
-	case auth == anonymous:
-	case errors.Is(err, oci.ErrBadCredentials), oci.Status(err) == http.StatusUnauthorized && r.couldRead(auth, n):
-		scope = n.scope(registry)
-	}
-	r.refuse(auth, scope)
-}
-
-// isRefusal reports whether the registry itself has refused a request.
-func isRefusal(err error) bool { return oci.IsRefusal(err) && !errors.Is(err, origin.ErrHeldBack) }
-
-func (r *Resolver) refuse(auth string, scope Name) {
-	if auth == anonymous && scope.Kind == repository && r.isOpen(scope.Ref) {
-		defer signal(r.closed)
-	}
-	r.ledger.refuse(auth, scope, r.clock.now())
-	r.outages.Remove(scope.Ref) // the registry is there
-	if auth == anonymous {
-		r.noteChange()
-	}
-}
-
-// couldRead reports whether the registry has ever given a name to these credentials.
-func (r *Resolver) couldRead(auth string, n Name) bool {
-	return !r.ledger.raw(auth, n).at.IsZero() || !r.ledger.raw(auth, r.contentOf(n)).at.IsZero()
-}
-
 // contentOf returns the name for which a caller needs a grant to get what n meant last.
 func (r *Resolver) contentOf(n Name) Name {
 	if n.Kind != Tag && n.Kind != Referrers {
@@ -123,19 +94,6 @@ func (r *Resolver) contentOf(n Name) Name {
 		return subject
 	}
 	return ManifestName(n.Ref, rec.Digest)
-}
-
-// noteLost records that a name is deleted, unless the registry may only hide it from this caller.
-func (r *Resolver) noteLost(auth string, n Name) {
-	m := r.records.get(n).Meaning
-	_, reader := r.ledger.own(auth, r.contentOf(n))
-	if auth == anonymous {
-		reader = m.PublicAt.Equal(m.At)
-	}
-	if reader && !m.At.IsZero() {
-		m.LostAt = r.clock.now()
-		r.learn(n, m, nil)
-	}
 }
 
 // unknownDigest differs from every real digest, so that no image matches its version.
@@ -155,6 +113,7 @@ func (r *Resolver) Pushed(tag Name, d digest.Digest) {
 // Deleted records that a caller has deleted a tag, manifest or blob through this node.
 func (r *Resolver) Deleted(auth string, n Name) {
 	r.pushes.Add(1)
+	r.noteReadable(n.Ref)
 	if m := r.records.get(n).Meaning; !m.At.IsZero() {
 		m.LostAt = r.clock.now()
 		r.learn(n, m, nil)
@@ -189,5 +148,5 @@ func (r *Resolver) standing(rec Record) Meaning {
 // isOpen reports whether anonymous clients may have something of a repository in an outage.
 func (r *Resolver) isOpen(ref oci.Ref) bool {
 	at, _ := r.opened.Get(ref)
-	return at.After(r.ledger.refusalOf(anonymous, Name{Ref: ref, Kind: repository}))
+	return at.After(r.ledger.refusedAt(anonymous, Name{Ref: ref, Kind: repository}))
 }

@@ -27,7 +27,9 @@ func askedAt(at time.Time) permission { return permission{at: at, asked: at} }
 type entry struct {
 	permission
 	refused time.Time
-	size    int64 // bytes, as the registry or a manifest told; -1 if unknown
+	shared  time.Time // the last refusal that counts for other hosts too
+	blocked bool      // the last response has refused this content, but not its repository
+	size    int64     // bytes, as the registry or a manifest told; -1 if unknown
 	// confirmed means that the registry was asked for this very name, and not only for via.
 	confirmed bool
 	via       digest.Digest // the manifest that names the content, if any
@@ -69,11 +71,17 @@ type ledger struct {
 	mu      sync.Mutex // held to change an entry
 	entries *lru.Cache[Hash, entry]
 	// refusals has the refusals to anonymous clients again, for the next run.
-	refusals *lru.Cache[Hash, time.Time]
+	refusals *lru.Cache[RefusalKey, time.Time]
+}
+
+// RefusalKey identifies a refusal to anonymous clients.
+type RefusalKey struct {
+	Key   Hash // of the name or scope
+	Local bool // it does not count for other hosts, see Resolver.refuse
 }
 
 func newLedger(cfg *Config) *ledger {
-	return &ledger{cfg: cfg, hasher: salted.New(), entries: lrucache.New[Hash, entry](cfg.MaxGrants), refusals: lrucache.New[Hash, time.Time](cfg.MaxTags)}
+	return &ledger{cfg: cfg, hasher: salted.New(), entries: lrucache.New[Hash, entry](cfg.MaxGrants), refusals: lrucache.New[RefusalKey, time.Time](cfg.MaxTags)}
 }
 
 func (l *ledger) key(auth string, n Name) Hash {
@@ -97,12 +105,24 @@ func (l *ledger) use(auth string, n Name) time.Time {
 }
 
 func (l *ledger) savedRefusal(key Hash) time.Time {
-	saved, _ := l.refusals.Get(key)
-	return saved
+	shared, _ := l.refusals.Get(RefusalKey{Key: key})
+	local, _ := l.refusals.Get(RefusalKey{Key: key, Local: true})
+	return later(shared, local)
+}
+
+// sharedRefusal is refusalOf for those refusals to anonymous clients that count for other hosts.
+func (l *ledger) sharedRefusal(n Name) time.Time {
+	saved, _ := l.refusals.Get(RefusalKey{Key: l.key(anonymous, n)})
+	return later(saved, l.raw(anonymous, n).shared)
 }
 
 // refusedAt returns the time of the last refusal that counts for a name.
 func (l *ledger) refusedAt(auth string, n Name) time.Time {
+	return later(l.surelyRefusedAt(auth, n), l.use(auth, n.scope(unchecked)))
+}
+
+// surelyRefusedAt is refusedAt without the refusals that may have been about another image.
+func (l *ledger) surelyRefusedAt(auth string, n Name) time.Time {
 	at := later(l.use(auth, n), l.use(auth, n.scope(repository)))
 	switch {
 	case auth != anonymous:
@@ -119,7 +139,8 @@ func (l *ledger) raw(auth string, n Name) entry {
 	return e
 }
 
-// isUnknownTo reports whether the registry's last response to a caller about a name was a 404.
+// isUnknownTo reports whether the registry's last response to a caller about a name was a
+// refusal of that very name.
 func (l *ledger) isUnknownTo(auth string, n Name) bool {
 	return l.refusalOf(auth, n).After(l.raw(auth, n).at)
 }
@@ -160,6 +181,10 @@ func (l *ledger) stale(auth string, n Name) (Grant, bool) {
 // one that a manifest claims.
 func (l *ledger) allow(auth string, n Name, add entry) Grant {
 	g := Grant{holder: auth, entry: l.change(l.key(auth, n), func(e *entry) {
+		if e.blocked && add.via != "" {
+			return // a scanner may block one platform, and allow the index that names it
+		}
+		e.blocked = e.blocked && !add.at.After(e.refused)
 		newer := !add.at.Before(e.at)
 		if add.size >= 0 && (e.size < 0 || add.confirmed || newer && !e.confirmed) {
 			e.size = add.size
@@ -190,18 +215,50 @@ func (l *ledger) cover(auth string, ref oci.Ref, doc Document, p permission) {
 
 // refuse records a refusal for a name or a scope. It does nothing if at is zero.
 func (l *ledger) refuse(auth string, n Name, at time.Time) {
-	if !at.IsZero() {
-		l.refuseKey(l.key(auth, n), at, auth == anonymous)
+	switch key := l.key(auth, n); {
+	case at.IsZero():
+	case auth == anonymous:
+		l.refuseAnonymous(RefusalKey{Key: key}, at)
+	default:
+		l.change(key, func(e *entry) { e.refuse(at) })
 	}
 }
 
-func (l *ledger) refuseKey(key Hash, at time.Time, save bool) {
-	l.change(key, func(e *entry) {
-		e.refused, e.confirmed = later(e.refused, at), e.confirmed && e.at.After(at)
-		if save {
-			l.refusals.Add(key, e.refused)
+func (l *ledger) refuseAnonymous(key RefusalKey, at time.Time) {
+	l.change(key.Key, func(e *entry) {
+		e.refuse(at)
+		if !key.Local {
+			e.shared = later(e.shared, at)
 		}
+		saved, _ := l.refusals.Peek(key)
+		l.refusals.Add(key, later(saved, at))
 	})
+}
+
+func (e *entry) refuse(at time.Time) {
+	e.refused = later(e.refused, at)
+	e.confirmed = e.confirmed && e.at.After(at)
+}
+
+// block makes the refusal of a name last until the registry allows that very name.
+func (l *ledger) block(auth string, n Name) {
+	l.change(l.key(auth, n), func(e *entry) { e.blocked = e.refused.After(e.at) })
+}
+
+// dropUnchecked takes back the unchecked refusal of a repository, if the registry has allowed an
+// image there at a later time. It reports whether it did.
+func (l *ledger) dropUnchecked(auth string, ref oci.Ref, allowed time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	scope := Name{Ref: ref, Kind: unchecked}
+	if refused := l.refusalOf(auth, scope); refused.IsZero() || !allowed.After(refused) {
+		return false
+	}
+	key := l.key(auth, scope)
+	l.entries.Remove(key)
+	l.refusals.Remove(RefusalKey{Key: key})
+	l.refusals.Remove(RefusalKey{Key: key, Local: true})
+	return true
 }
 
 func (l *ledger) change(key Hash, edit func(*entry)) entry {

@@ -58,11 +58,27 @@ func (r *Resolver) Digest(ctx context.Context, i oci.Image, auth string, now boo
 		if m, ok := r.askWitness(ctx, n, maxTagAge); ok {
 			return m.Digest, nil
 		}
+		if _, known := r.lastGrant(auth, n); known && !n.Model {
+			return r.recheckTag(ctx, auth, n)
+		}
 	case r.cfg.TagShare > 0:
 		r.askWitness(ctx, n, 0) // or the runtime might get an older response from that node
 	}
 	doc, err := r.lookUp(ctx, i, Query{Auth: auth, Head: true, Final404: true, by: ownNode, now: now})
 	return doc.Digest, err
+}
+
+// recheckTag returns the digest of a tag that the caller could read before. If the budget is used
+// up or the registry fails, that is the last known digest.
+func (r *Resolver) recheckTag(ctx context.Context, auth string, n Name) (digest.Digest, error) {
+	ctx, cancel := context.WithTimeout(ctx, StalePatience)
+	defer cancel()
+	q := headOf(auth, n, ownNode)
+	q.Final404 = true
+	if err := r.check(ctx, q, timely); err != nil && !isSilence(err) {
+		return "", err
+	}
+	return r.meaning(n).Digest, nil
 }
 
 func (r *Resolver) lookUp(ctx context.Context, i oci.Image, q Query) (doc Document, err error) {

@@ -27,6 +27,8 @@ type Query struct {
 	by       asker
 	now      bool // neither Config.TagTTL nor Config.TagShare applies
 	optional bool // see LookupArtifact
+	// background means that no client needs the response, so the request is not repeated after a 429.
+	background bool
 }
 
 // asker says on whose behalf a query is made.
@@ -39,6 +41,8 @@ const (
 )
 
 func (q Query) caller() Caller { return Caller{q.Ref, q.Auth} }
+
+func (q Query) final429() bool { return q.LoginNext || q.background }
 
 func (q Query) method() string {
 	if q.Head {

@@ -30,6 +30,8 @@ const (
 	gate       Kind = "gate" // a model as a whole, although single files may be for everybody
 	repository Kind = "repository"
 	registry   Kind = "registry"
+	// unchecked is the repository after a 403 or 412, until the registry allows an image in it.
+	unchecked Kind = "unchecked"
 )
 
 // Runtime is a client for which mirrors of this host name the tags of a registry. What they say is

@@ -1,8 +1,10 @@
 package names
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
@@ -33,47 +35,128 @@ func (r *Resolver) tell(n Name) {
 	}
 }
 
-// Hear compares the report of any member with what this node knows. It believes nothing of it. If
-// the member seems to know better, Hear asks the registry. An error means that it could not.
+// Hear compares the report of any member with what this node knows. If the member seems to know
+// better, Hear asks the registry. An error means that it could not, or not yet.
 func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
-	var limited error // is returned last, because a request with the node's credentials may still work
-	switch {
-	case !r.missesPublicNews(n, theirs):
-	case r.Limited(n):
-		limited = oci.ErrThrottled
-	default:
-		err := r.askForPeer(ctx, headOf(anonymous, n, peer))
-		if err != nil && !r.Limited(n) {
-			return err
-		}
-		limited = err
+	anonymousErr := r.hearPublicNews(ctx, n, theirs)
+	if anonymousErr != nil && !r.Limited(n) && !errors.Is(anonymousErr, errNoBudget) {
+		return anonymousErr // a request with the node's credentials would fail too
 	}
 	own := r.meaning(n)
 	if n.Model && theirs.Commit != "" && theirs.Commit != own.Commit && theirs.Commit != n.Tag {
-		_ = r.Hear(ctx, TagName(n.Ref, theirs.Commit), theirs) // the branch has moved on from what the member uses
+		// The branch has moved on from what the member uses.
+		anonymousErr = cmp.Or(anonymousErr, r.Hear(ctx, TagName(n.Ref, theirs.Commit), theirs))
 	}
 	lost := later(own.LostAt, theirs.LostAt).After(own.At) && !own.At.IsZero()
-	if r.Vouches(n.Ref) && (lost || theirs.PublicAt.IsZero() && isBehind(own, own.At, theirs.Meaning, theirs.At)) {
-		if err := r.askAsOperator(ctx, n); isSilence(err) && !errors.Is(err, errNoCredentials) || errors.Is(err, origin.ErrHeldBack) {
-			return err
-		}
+	behind := theirs.PublicAt.IsZero() && isBehind(own, own.At, theirs.Meaning, theirs.At)
+	if !r.Vouches(n.Ref) || !lost && !behind {
+		return anonymousErr
 	}
-	return limited
+	p := r.priorityOf(own, theirs.Meaning)
+	if lost && !own.isLost() {
+		p = urgent
+	}
+	q, err := r.operatorQuery(ctx, n)
+	if err == nil {
+		err = r.check(ctx, q, p)
+	}
+	if isSilence(err) && !errors.Is(err, errNoCredentials) || errors.Is(err, origin.ErrHeldBack) {
+		return err
+	}
+	return anonymousErr
 }
 
-// missesPublicNews reports whether another node's report, if true, would change what anonymous
-// clients get by this node's word.
-func (r *Resolver) missesPublicNews(n Name, theirs Report) bool {
-	own := r.Report(n)
-	isPublic, asked := !own.PublicAt.IsZero(), later(own.PublicAt, own.refusedAt())
-	switch refused := theirs.refusedAt(); {
-	case theirs.Closed.After(asked) && r.isOpen(n.Ref) && theirs.PublicAt.IsZero():
+// hearPublicNews is the part of Hear that concerns anonymous clients.
+func (r *Resolver) hearPublicNews(ctx context.Context, n Name, theirs Report) (err error) {
+	own, q := r.Report(n), headOf(anonymous, n, peer)
+	refusal, version := r.missesRefusal(n, own, theirs), r.missesVersion(n, own, theirs)
+	untried := n.Kind == Manifest && !theirs.PublicAt.IsZero() && !r.isReadable(n.Ref)
+	switch {
+	case !refusal && !version && !untried:
+		return nil
+	case !r.mayAskForPeer(n.Ref):
+		return ErrUnlisted
+	case r.Limited(n):
+		return oci.ErrThrottled
+	case refusal:
+		err = r.check(ctx, q, urgent)
+		if isRefusal(err) && r.needsSecondNode(n, theirs) {
+			r.adoptRefusals(n, theirs.Refusals)
+		}
+	case version:
+		err = r.check(ctx, q, r.priorityOf(own.Meaning, theirs.Meaning))
+	default:
+		err = r.checkBy(ctx, q, r.priorityOf(Meaning{}, theirs.Meaning), func(ctx context.Context) error { return r.tryRepository(ctx, q) })
+	}
+	if isSilence(err) || ctx.Err() != nil {
+		return err
+	}
+	return nil
+}
+
+// priorityOf returns how soon this node should check a version that another node reports.
+func (r *Resolver) priorityOf(own, theirs Meaning) priority {
+	renewal := own.Version == theirs.Version && age(own.At) < r.renewInterval()
+	if renewal && own.PublicAt.IsZero() == theirs.PublicAt.IsZero() || theirs.At.Before(r.started) {
+		return routine
+	}
+	return timely
+}
+
+// tryRepository finds out whether this node can read a repository that hosts use only by digest.
+// Nobody needs its word for a digest, but its refusals would not count otherwise.
+func (r *Resolver) tryRepository(ctx context.Context, q Query) error {
+	_, err := r.sendHead(ctx, q)
+	if err == nil {
+		r.Label(q.Ref, q.Digest)
+	}
+	return err
+}
+
+// missesRefusal reports whether another node tells of a refusal that this node should know too.
+func (r *Resolver) missesRefusal(n Name, own, theirs Report) bool {
+	asked := later(own.PublicAt, own.refusedAt())
+	switch {
+	case !theirs.PublicAt.IsZero():
+		return false
+	case r.needsSecondNode(n, theirs):
 		return true
-	case refused.After(asked) && theirs.PublicAt.IsZero():
-		return isPublic || n.Kind == Manifest && r.hasPublicCopy(n) && own.refusedAt().IsZero()
+	case theirs.ClosedAt().After(asked) && r.hasPublicNames(n.Ref):
+		return true
+	case !theirs.refusedAt().After(asked):
+		return false
+	}
+	copied := n.Kind == Manifest && r.hasPublicCopy(n) && own.refusedAt().IsZero()
+	return !own.PublicAt.IsZero() || copied
+}
+
+// needsSecondNode reports whether another node says that a public repository has begun to refuse a
+// name, while this node has never read that repository. Neither node's refusal counts for other hosts
+// by itself, but both together do.
+func (r *Resolver) needsSecondNode(n Name, theirs Report) bool {
+	if theirs.Opened.IsZero() || r.isReadable(n.Ref) {
+		return false
+	}
+	refused := theirs.ClosedAt()
+	if !theirs.At.IsZero() {
+		refused = theirs.refusedAt()
+	}
+	return refused.After(theirs.Opened) && refusalsOf(n, r.ledger.sharedRefusal).refusedAt().Before(theirs.Opened)
+}
+
+// hasPublicNames reports whether this node takes anything in a repository for public.
+func (r *Resolver) hasPublicNames(ref oci.Ref) bool {
+	return r.isOpen(ref) || slices.ContainsFunc(r.records.in(ref), r.isLabelled)
+}
+
+// missesVersion reports whether another node tells of a response that would change which version
+// anonymous clients get by this node's word, or for how long.
+func (r *Resolver) missesVersion(n Name, own, theirs Report) bool {
+	isPublic, asked := !own.PublicAt.IsZero(), later(own.PublicAt, own.refusedAt())
+	switch {
 	case n.Model && !isPublic && theirs.PublicAt.IsZero():
 		// A host that gets single files does not know whether the model is public.
-		return refused.IsZero() && age(asked) > NewsInterval
+		return theirs.refusedAt().IsZero() && age(asked) > NewsInterval
 	case theirs.PublicAt.IsZero():
 		return isPublic && (n.Model || theirs.Version != own.Version) && isBehind(own.Meaning, asked, theirs.Meaning, theirs.At)
 	case n.Kind == Manifest && !r.Vouches(n.Ref):
@@ -82,6 +165,16 @@ func (r *Resolver) missesPublicNews(n Name, theirs Report) bool {
 		return theirs.PublicAt.After(asked)
 	}
 	return own.Digest == "" && !own.Missing || isBehind(own.Meaning, asked, theirs.Meaning, theirs.PublicAt)
+}
+
+// HearReply takes a trusted node's reply to news. If the registry has refused that node what it has
+// just given to this one, this node asks once more. The registry may have begun to refuse only the
+// other node's address, and then the newer permission keeps the name working here.
+func (r *Resolver) HearReply(ctx context.Context, n Name, theirs Report) {
+	allowed := r.meaning(n).PublicAt
+	if !allowed.IsZero() && theirs.PublicAt.IsZero() && theirs.refusedAt().After(allowed) {
+		_ = r.check(ctx, headOf(anonymous, n, peer), routine)
+	}
 }
 
 // isBehind reports whether another node has a newer version, or a much newer response.

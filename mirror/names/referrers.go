@@ -92,7 +92,7 @@ func (r *Resolver) Referrers(ctx context.Context, q Query) (List, error) {
 
 // askList asks the registry for referrers, and records its response.
 func (r *Resolver) askList(ctx context.Context, q Query) (List, error) {
-	l, err := askOnce(ctx, r, q.caller(), fmt.Sprintln(q.Kind, q.Digest, q.Filter, q.Runtime, q.Accept), oneQuestion, func(ctx context.Context) (List, error) {
+	l, err := askOnce(ctx, r, q.caller(), fmt.Sprintln(q.Kind, q.background, q.Digest, q.Filter, q.Runtime, q.Accept), oneQuestion, func(ctx context.Context) (List, error) {
 		at := r.clock.now()
 		l, err := r.fetchList(ctx, q, "referrers/"+q.Digest.String())
 		switch err = r.classify(ctx, q.Auth, q.Name, err); {
@@ -114,6 +114,7 @@ func (r *Resolver) askList(ctx context.Context, q Query) (List, error) {
 // too, so the registry is asked for those that this node remembers.
 func (r *Resolver) noteList(q Query, l List, at time.Time) {
 	doc, before := l.saved(), r.records.get(q.Name).Digest
+	r.noteReadable(q.Ref)
 	r.keep(q.caller(), doc)
 	r.allowed(q, doc, at)
 	if doc.Digest == before || before == "" && l.isStorable() && len(oci.Parts(l.Data)) == 0 {
@@ -122,7 +123,7 @@ func (r *Resolver) noteList(q Query, l List, at time.Time) {
 	for _, rec := range r.records.in(q.Ref) {
 		other := q
 		if other.Filter = rec.Name.Filter; other.Name == rec.Name && at.Sub(rec.At) > time.Second {
-			r.renewals.start(r.ledger.key(q.Auth, rec.Name), func(ctx context.Context) error { return r.refresh(ctx, other) })
+			r.renewals.start(r.ledger.key(q.Auth, rec.Name), func(ctx context.Context) error { return r.check(ctx, other, urgent) })
 		}
 	}
 }
@@ -140,7 +141,7 @@ func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
 	}
 	switch at := r.clock.now(); {
 	case !reader:
-		r.refused(q.Auth, q.Name, err)
+		r.refused(ctx, q.Auth, q.Name, err)
 	case missing:
 		r.ledger.liftRefusal(q.Auth, q.Name, at)
 		if !errors.Is(err, origin.ErrFromMirror) {
@@ -156,7 +157,7 @@ func (r *Resolver) fetchList(ctx context.Context, q Query, path string) (List, e
 	r.stats.originAsks.Add(1)
 	resp, err := r.registries.Do(ctx, origin.Request{
 		Ref: q.Ref, Method: http.MethodGet, Path: path, RawQuery: q.Filter, Header: http.Header{"Accept": {q.Accept}}, Authorization: q.Auth,
-		Runtime: q.Runtime,
+		Runtime: q.Runtime, Final429: q.background,
 	})
 	if err != nil {
 		return List{}, fmt.Errorf("get %s of %s: %w", path, q.Ref, err)

@@ -69,10 +69,12 @@ type Resolver struct {
 	failures
 	calls
 
+	started    time.Time
 	clock      clock
 	pushes     atomic.Uint64 // through this node; a later query does not join an earlier one
 	changed    chan struct{}
-	closed     chan struct{} // gets a value when a public repository has refused an anonymous request
+	upkeepDue  chan struct{} // gets a value when Run should not wait for its next round
+	budgets    *budgets
 	words      *lru.Cache[Name, word]
 	recalls    *lru.Cache[Question, recollection]
 	doubts     *lru.Cache[Name, struct{}] // asked for with credentials while anonymous requests were limited
@@ -91,21 +93,22 @@ type knowledge struct {
 	opened         *lru.Cache[oci.Ref, time.Time] // the last permission to anonymous clients
 	loggedIn       *lru.Cache[oci.Ref, time.Time] // the last permission to credentials
 	usedRegistries *lru.Cache[string, struct{}]   // see Record.Direct
+	readable       *lru.Cache[Hash, struct{}]     // the repositories that this node itself has read
 }
 
 // New returns a resolver that asks only the registries, until Join. It starts no goroutine.
 func New(cfg Config, from Registries) *Resolver {
 	r := &Resolver{
 		cfg: cfg, registries: from, vouch: compileVouch(cfg.Vouch), hasher: salted.New(), logOutage: log.Infow,
-		failures: newFailures(), calls: newCalls(cfg.GrantTTL), changed: make(chan struct{}, 1), closed: make(chan struct{}, 1),
+		failures: newFailures(), calls: newCalls(cfg.GrantTTL), changed: make(chan struct{}, 1), upkeepDue: make(chan struct{}, 1),
 		words: lrucache.New[Name, word](cfg.MaxGrants), recalls: lrucache.New[Question, recollection](maxOutages),
-		doubts: lrucache.New[Name, struct{}](cfg.MaxTags),
+		doubts: lrucache.New[Name, struct{}](cfg.MaxTags), budgets: newBudgets(), started: time.Now(),
 	}
 	r.knowledge = knowledge{
 		ledger: newLedger(&r.cfg), records: newRecords(cfg.MaxTags), private: lrucache.New[Name, Document](maxPrivates),
 		held: lrucache.New[salted.Hash, struct{}](maxHeld), visible: lrucache.New[Name, visibility](maxRepositories),
 		opened: lrucache.New[oci.Ref, time.Time](cfg.MaxGrants), loggedIn: lrucache.New[oci.Ref, time.Time](maxRepositories),
-		usedRegistries: lrucache.New[string, struct{}](maxRepositories),
+		usedRegistries: lrucache.New[string, struct{}](maxRepositories), readable: lrucache.New[Hash, struct{}](2 * cfg.MaxTags),
 	}
 	r.Join(Mesh{})
 	return r

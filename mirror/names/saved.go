@@ -14,7 +14,8 @@ import (
 // names only hashes, unless they are vouched for.
 type Saved struct {
 	Records  []Record
-	Refusals map[Hash]time.Time // to anonymous clients
+	Refusals map[RefusalKey]time.Time
+	Readable []Hash // the RepositoryKey of each repository that the node has read
 }
 
 // Changed gets a value when Saved has changed.
@@ -31,7 +32,7 @@ func signal(c chan<- struct{}) {
 
 // Saved returns what Restore needs after a restart.
 func (r *Resolver) Saved() Saved {
-	s := Saved{Refusals: make(map[Hash]time.Time)}
+	s := Saved{Refusals: make(map[RefusalKey]time.Time), Readable: r.readable.Keys()}
 	for _, rec := range r.records.all() {
 		n := rec.Name
 		out := Record{Name: n, Key: rec.Key, Meaning: r.standing(rec), Direct: rec.Direct}
@@ -62,7 +63,10 @@ func (r *Resolver) Saved() Saved {
 // an outage. Invalid records are skipped.
 func (r *Resolver) Restore(s Saved) {
 	for key, at := range s.Refusals {
-		r.ledger.refuseKey(key, at, true)
+		r.ledger.refuseAnonymous(key, at)
+	}
+	for _, key := range s.Readable {
+		r.readable.Add(key, struct{}{})
 	}
 	for _, rec := range s.Records {
 		if age(later(rec.At, rec.PublicAt)) >= 0 {

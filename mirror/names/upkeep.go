@@ -32,7 +32,7 @@ func (r *Resolver) Run(ctx context.Context) error {
 		r.savePins(pins)
 		select {
 		case <-ctx.Done():
-		case <-r.closed:
+		case <-r.upkeepDue:
 		case <-time.After(upkeepInterval):
 		}
 	}
@@ -98,9 +98,7 @@ func (r *Resolver) due(pinned []pinnedName, refused retries) (due []Name) {
 
 // askAgain asks the registry about a name without credentials.
 func (r *Resolver) askAgain(ctx context.Context, n Name, pinned []pinnedName) error {
-	q := headOf(anonymous, n, ownNode)
-	q.LoginNext = true // the next round is the next try
-	err := r.refresh(ctx, q)
+	err := r.check(ctx, headOf(anonymous, n, ownNode), timely)
 	m, wasPrivate := r.meaning(n), r.doubts.Contains(n)
 	for _, p := range pinned {
 		if err != nil || p.pin.Kept || p.Name != n || p.Pinned == (Target{}) {

@@ -152,20 +152,22 @@ func (r *Resolver) vouchFor(n Name, rep *Report) {
 // isDeleted reports whether this node agrees that a pinned image is deleted. Some registries
 // respond with a 404 to everybody who may not read an image, so the node's own credentials decide.
 func (r *Resolver) isDeleted(ctx context.Context, n Name, private bool) bool {
-	err := r.askAsOperator(ctx, n)
+	q, err := r.operatorQuery(ctx, n)
+	if err == nil {
+		err = r.refresh(ctx, q)
+	}
 	return oci.IsGone(err) || !private && (errors.Is(err, errNoCredentials) || isRefusal(err))
 }
 
 var errNoCredentials = errors.New("this node has no credentials for the registry")
 
-// askAsOperator asks the registry about a name with the node's own credentials, and keeps the
-// manifest.
-func (r *Resolver) askAsOperator(ctx context.Context, n Name) error {
+// operatorQuery returns a query with the node's own credentials, which also gets the manifest.
+func (r *Resolver) operatorQuery(ctx context.Context, n Name) (Query, error) {
 	auth, err := r.Authorization(ctx, n.Ref)
 	if err != nil || auth == anonymous {
-		return cmp.Or(err, errNoCredentials)
+		return Query{}, cmp.Or(err, errNoCredentials)
 	}
 	q := headOf(auth, n, peer)
 	q.Head = false
-	return r.refresh(ctx, q)
+	return q, nil
 }

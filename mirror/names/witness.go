@@ -7,24 +7,9 @@ import (
 	"time"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
-
-// Report is what a node tells others about a name. Its Target is empty unless the name is public
-// or vouched for. Of refusals it has only those to anonymous clients.
-type Report struct {
-	Meaning
-	Refused time.Time // the last 404 for the name
-	Gated   time.Time // when a model was last found not to be for everybody as a whole
-	Closed  time.Time // the last 401 or 403 in the repository
-
-	Vouched bool // the node vouches for the repository; only then do the next fields count
-	Pinned  bool // it has pinned or keeps the Target
-	Private bool // the mesh has the Target under its private names
-
-	From string // the node's peer id, in a result of Witnesses
-}
-
-func (rep Report) refusedAt() time.Time { return later(rep.Refused, later(rep.Gated, rep.Closed)) }
 
 // Mode says from what a node answers a Question.
 type Mode uint8
@@ -94,32 +79,6 @@ func (r *Resolver) namedBy(n Name, reports []Report) string {
 	return ""
 }
 
-// Adopt takes the report of a trusted node as if the registry had said all that to this node. It
-// counts only in an outage.
-func (r *Resolver) Adopt(n Name, rep Report) {
-	if rep.refusedAt().After(r.ledger.refusedAt(anonymous, n)) {
-		defer r.noteChange()
-	}
-	r.ledger.refuse(anonymous, n, rep.Refused)
-	r.ledger.refuse(anonymous, n.scope(gate), rep.Gated)
-	r.ledger.refuse(anonymous, n.scope(repository), rep.Closed)
-	if own := r.meaning(n); !rep.At.IsZero() && !rep.Narrow && own.merge(rep.Meaning) != own {
-		r.learn(n, rep.Meaning, nil)
-	}
-}
-
-// Report returns what this node remembers about a name.
-func (r *Resolver) Report(n Name) Report {
-	rep := Report{
-		Meaning: r.meaning(n), Refused: r.ledger.refusalOf(anonymous, n),
-		Gated: r.ledger.refusalOf(anonymous, n.scope(gate)), Closed: r.ledger.refusalOf(anonymous, n.scope(repository)),
-	}
-	if rep.At.IsZero() || rep.Narrow || rep.PublicAt.IsZero() && !r.Vouches(n.Ref) {
-		rep.Target = Target{}
-	}
-	return rep
-}
-
 // ErrUnlisted means that other nodes may not make this one ask a registry.
 var ErrUnlisted = errors.New("the registry is neither configured nor used on this host")
 
@@ -128,7 +87,7 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 	if q.Model {
 		r.saveLists()
 	}
-	rep := r.Report(q.Name)
+	rep := r.SharedReport(q.Name)
 	// A node asks for a Current manifest only if it cannot download that manifest itself.
 	download := q.Mode == Current && q.Kind == Manifest && !r.hasPublicCopy(q.Name)
 	if download || q.Mode == Current && (age(rep.PublicAt) > q.MaxAge || rep.Digest == "" && !rep.Missing) {
@@ -137,21 +96,26 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 		if err := r.askForPeer(ctx, query); err != nil {
 			return Report{}, err
 		}
-		rep = r.Report(q.Name)
+		rep = r.SharedReport(q.Name)
 	}
 	if q.Mode != Current && r.Vouches(q.Ref) {
 		r.vouchFor(q.Name, &rep)
 	}
 	if q.Mode == Deleted && rep.Pinned && !r.isDeleted(ctx, q.Name, rep.Private) {
-		return r.Report(q.Name), nil
+		return r.SharedReport(q.Name), nil
 	}
 	return rep, nil
 }
 
-// askForPeer puts an anonymous query to a registry that this host has configured or uses. A
+// mayAskForPeer reports whether this host has configured or uses the registry of a repository.
+func (r *Resolver) mayAskForPeer(ref oci.Ref) bool {
+	return r.Listed(ref) || r.usedRegistries.Contains(ref.Registry)
+}
+
+// askForPeer puts an anonymous query to the registry, for a node that waits for the response. A
 // refusal is no error.
 func (r *Resolver) askForPeer(ctx context.Context, q Query) error {
-	if !r.Listed(q.Ref) && !r.usedRegistries.Contains(q.Registry) {
+	if !r.mayAskForPeer(q.Ref) {
 		return ErrUnlisted
 	}
 	if err := r.refresh(ctx, q); isSilence(err) || ctx.Err() != nil {
@@ -164,7 +128,11 @@ func (r *Resolver) askForPeer(ctx context.Context, q Query) error {
 func (r *Resolver) refresh(ctx context.Context, q Query) (err error) {
 	if subject, ok := q.Subject(); ok {
 		if _, reader := r.ledger.own(q.Auth, subject); !reader {
-			_, _ = r.ask(ctx, headOf(q.Auth, subject, q.by)) // tells what a 404 means
+			head := headOf(q.Auth, subject, q.by) // tells what a 404 means
+			head.background = q.background
+			if _, err := r.ask(ctx, head); q.background && oci.IsLimit(err) {
+				return err
+			}
 		}
 	}
 	switch {

@@ -19,10 +19,12 @@ import (
 // with the same name.
 type line struct {
 	oldLine
-	Gone    bool        `json:"gone,omitempty"` // the node has forgotten it
-	Key     names.Hash  `json:"key,omitzero"`
-	Record  savedRecord `json:"record,omitzero"`
-	Refusal names.Hash  `json:"refusal,omitzero"` // the name or scope that anonymous clients were refused at At
+	Gone     bool        `json:"gone,omitempty"` // the node has forgotten it
+	Key      names.Hash  `json:"key,omitzero"`
+	Record   savedRecord `json:"record,omitzero"`
+	Refusal  names.Hash  `json:"refusal,omitzero"`  // the name or scope that anonymous clients were refused at At
+	Local    bool        `json:"local,omitempty"`   // see names.RefusalKey
+	Readable names.Hash  `json:"readable,omitzero"` // an element of names.Saved.Readable
 }
 
 // oldLine is what earlier releases write and read. They skip a line without a repository.
@@ -43,16 +45,20 @@ type savedRecord struct {
 	names.Meaning
 	Labelled time.Time `json:"labelled,omitzero"`
 	Assumed  time.Time `json:"assumed,omitzero"`
+	Format   int       `json:"format,omitempty"` // recordFormat, or 0 from earlier releases
 }
+
+const recordFormat = 1
 
 // lineKey says which lines replace each other.
 type lineKey struct {
-	key, refusal names.Hash
-	old          oldLine // only what names it
+	key, readable names.Hash
+	refusal       names.RefusalKey
+	old           oldLine // only what names it
 }
 
 func (l line) key() lineKey {
-	k := lineKey{key: l.Key, refusal: l.Refusal}
+	k := lineKey{key: l.Key, readable: l.Readable, refusal: names.RefusalKey{Key: l.Refusal, Local: l.Local}}
 	if k == (lineKey{}) {
 		k.old = l.named()
 	}
@@ -71,7 +77,7 @@ func encodeRecord(rec names.Record) line {
 	n := rec.Name
 	l := line{
 		oldLine: oldLine{Prefixed: rec.Prefixed, Size: rec.Size, Hearsay: !rec.Direct, Runtime: n.Runtime},
-		Key:     rec.Key, Record: savedRecord{encodeName(n), rec.Meaning, rec.Labelled, rec.Assumed},
+		Key:     rec.Key, Record: savedRecord{encodeName(n), rec.Meaning, rec.Labelled, rec.Assumed, recordFormat},
 	}
 	granted := cmp.Or(rec.PublicAt, rec.Assumed)
 	switch f, d := publicForm(n, rec.Target); {
@@ -133,12 +139,19 @@ func ReadFile(r io.Reader, current func() names.Saved) (*File, names.Saved, erro
 			byKey[l.key()] = l
 		}
 	}
-	s := names.Saved{Refusals: make(map[names.Hash]time.Time)}
+	s := names.Saved{Refusals: make(map[names.RefusalKey]time.Time)}
 	for _, l := range sorted(slices.Collect(maps.Values(byKey))) {
-		if l.Refusal != (names.Hash{}) {
-			s.Refusals[l.Refusal] = l.At
-		} else if l.Key != (names.Hash{}) || l.Digest != "" {
-			s.Records = append(s.Records, l.decodeRecord())
+		switch {
+		case l.Refusal != names.Hash{}:
+			s.Refusals[l.key().refusal] = l.At
+		case l.Readable != names.Hash{}:
+			s.Readable = append(s.Readable, l.Readable)
+		case l.Key != names.Hash{}, l.Digest != "":
+			rec := l.decodeRecord()
+			s.Records = append(s.Records, rec)
+			if l.Record.Format == 0 && rec.Name != (names.Name{}) { // all refusals of earlier releases count
+				s.Readable = append(s.Readable, names.RepositoryKey(rec.Name.Ref))
+			}
 		}
 	}
 	addCommits(s.Records)
@@ -185,11 +198,14 @@ func (f *File) Changes() (text []byte) {
 		write(encodeRecord(rec))
 	}
 	for key, at := range s.Refusals {
-		write(line{oldLine: oldLine{At: at}, Refusal: key})
+		write(line{oldLine: oldLine{At: at}, Refusal: key.Key, Local: key.Local})
+	}
+	for _, key := range s.Readable {
+		write(line{Readable: key})
 	}
 	for key, old := range before {
 		if now, ok := f.written[key]; !ok || now.named() != old.named() {
-			gone = append(gone, line{oldLine: old.named(), Gone: true, Key: old.Key, Refusal: old.Refusal})
+			gone = append(gone, line{oldLine: old.named(), Gone: true, Key: old.Key, Refusal: old.Refusal, Local: old.Local, Readable: old.Readable})
 		}
 	}
 	for _, l := range append(gone, sorted(changed)...) {
@@ -203,7 +219,8 @@ func (f *File) Changes() (text []byte) {
 // has got them.
 func sorted(lines []line) []line {
 	slices.SortFunc(lines, func(a, b line) int {
-		return cmp.Or(cmp.Or(a.Record.At, a.At).Compare(cmp.Or(b.Record.At, b.At)), bytes.Compare(a.Key[:], b.Key[:]), cmp.Compare(a.Tag, b.Tag))
+		return cmp.Or(cmp.Or(a.Record.At, a.At).Compare(cmp.Or(b.Record.At, b.At)), bytes.Compare(a.Key[:], b.Key[:]), cmp.Compare(a.Tag, b.Tag),
+			bytes.Compare(a.Readable[:], b.Readable[:]))
 	})
 	return lines
 }

@@ -69,12 +69,20 @@ type report struct {
 }
 
 func timesOf(r *names.Report) map[string]*time.Time {
-	return map[string]*time.Time{"asked": &r.At, "public": &r.PublicAt, "lost": &r.LostAt, "refused": &r.Refused, "gated": &r.Gated, "closed": &r.Closed}
+	return map[string]*time.Time{
+		"asked": &r.At, "public": &r.PublicAt, "lost": &r.LostAt, "opened": &r.Opened,
+		"refused": &r.Refused, "gated": &r.Gated, "checked": &r.Closed, "unchecked": &r.Unchecked,
+	}
 }
+
+// closedKey is the later of "checked" and "unchecked", for releases that do not tell them apart.
+const closedKey = "closed"
 
 func encodeReport(r names.Report) *report {
 	out, now := &report{r.Target, r.Version, make(map[string]int64), r.Narrow, r.Vouched, r.Pinned, r.Private}, time.Now()
-	for key, at := range timesOf(&r) {
+	times := timesOf(&r)
+	times[closedKey] = new(r.ClosedAt())
+	for key, at := range times {
 		if !at.IsZero() {
 			out.Ages[key] = int64(max(now.Sub(*at), 0))
 		}
@@ -91,6 +99,9 @@ func (r *report) decode(n names.Name, made time.Time) (names.Report, error) {
 		if age, ok := r.Ages[key]; ok {
 			*at = made.Add(-time.Duration(max(age, 0)))
 		}
+	}
+	if age, ok := r.Ages[closedKey]; ok && out.ClosedAt().IsZero() {
+		out.Closed = made.Add(-time.Duration(max(age, 0)))
 	}
 	if r.Target != (names.Target{}) && (!fits(n, r.Target) || r.Version != r.Target.Version()) {
 		return names.Report{}, errMessage

@@ -53,9 +53,9 @@ func (t *Tags) newsForOldPeer(n names.Name, own names.Report) question {
 // tellOldPeer has the node ask the registry again, if its reply to the news contradicts it.
 func (t *Tags) tellOldPeer(ctx context.Context, id peer.ID, n names.Name, own names.Report, r reply) {
 	f, d := publicForm(n, own.Target)
-	agrees := r.Digest == d && !own.PublicAt.IsZero() || n.Model && d == "" && own.Closed.IsZero()
+	agrees := r.Digest == d && !own.PublicAt.IsZero() || n.Model && d == "" && own.ClosedAt().IsZero()
 	if r.Digest != "" && !agrees {
-		since := min(time.Since(own.At), time.Since(own.Refused), time.Since(own.Closed))
+		since := min(time.Since(own.At), time.Since(own.Refused), time.Since(own.ClosedAt()))
 		_, _ = t.send(ctx, id, t.newQuestion(n, f, current, since))
 	}
 	if own.PublicAt.IsZero() && own.Digest != "" && slices.Contains(t.formsOf(n), vouchedForm) {

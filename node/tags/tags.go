@@ -140,13 +140,26 @@ func (t *Tags) askOne(ctx context.Context, id peer.ID, q names.Question) (report
 	return reports
 }
 
-// first returns up to count different nodes, those that rank first for a name.
+// first returns up to count different nodes, those that rank first for a name. The node that ranks
+// first for the repository is among the first two. So one witness hears of all names in a repository,
+// and can tell whether a refusal is about one image or about all.
 func first(count int, n names.Name, nodes []peer.ID) []peer.ID {
-	text, rank := encodeName(n).String(), make(map[peer.ID]string)
+	nodes = ranked(encodeName(n).String(), nodes)
+	if len(nodes) > askedNodes {
+		forRepository := ranked(n.Ref.String(), nodes)[0]
+		if i := slices.Index(nodes, forRepository); i > 1 {
+			nodes = slices.Insert(slices.Delete(nodes, i, i+1), 1, forRepository)
+		}
+	}
+	return nodes[:min(count, len(nodes))]
+}
+
+// ranked returns the different nodes in their order for a key, by rendezvous hashing.
+func ranked(key string, nodes []peer.ID) []peer.ID {
+	rank := make(map[peer.ID]string)
 	for _, id := range nodes {
-		sum := sha256.Sum256([]byte(text + "\x00" + string(id)))
+		sum := sha256.Sum256([]byte(key + "\x00" + string(id)))
 		rank[id] = string(sum[:])
 	}
-	nodes = slices.SortedFunc(maps.Keys(rank), func(a, b peer.ID) int { return cmp.Compare(rank[a], rank[b]) })
-	return nodes[:min(count, len(nodes))]
+	return slices.SortedFunc(maps.Keys(rank), func(a, b peer.ID) int { return cmp.Compare(rank[a], rank[b]) })
 }

@@ -1,0 +1,118 @@
+package names
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/time/rate"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/retryafter"
+	"github.com/meshd-project/meshd/internal/sleep"
+)
+
+// The checks that no client waits for share one token bucket for each registry. A check takes one
+// token, and is usually one HEAD request.
+const (
+	budgetSize     = 96
+	budgetInterval = 2 * time.Second // between two new tokens
+)
+
+// priority says how many tokens a check has to leave for more important ones.
+type priority int
+
+const (
+	urgent  priority = 0  // this node may be serving something that the registry refuses
+	timely  priority = 16 // without the check, something that is in use would fail in an outage
+	routine priority = 56 // old names for a new node, renewals and attestations
+)
+
+// errNoBudget counts as an outage, so that callers try again later.
+var errNoBudget = errors.New("background requests to the registry have to wait")
+
+// budgets has the budget of each registry. It is bounded and safe for concurrent use.
+type budgets struct {
+	mu      sync.Mutex // held to take a token
+	buckets *lru.Cache[string, *rate.Limiter]
+	// paused has the accounts whose last check got a 429, with the time of their next try.
+	paused *lru.Cache[account, time.Time]
+}
+
+// account is what a registry counts a node's requests for.
+type account struct {
+	registry  string
+	anonymous bool
+}
+
+func accountOf(c Caller) account { return account{c.Ref.Registry, c.Auth == anonymous} }
+
+func newBudgets() *budgets {
+	return &budgets{buckets: lrucache.New[string, *rate.Limiter](maxOutages), paused: lrucache.New[account, time.Time](maxOutages)}
+}
+
+// spend calls check if the budget allows it. Otherwise it returns errNoBudget.
+func (b *budgets) spend(a account, p priority, check func() error) error {
+	ok, trial := b.take(a, p)
+	if !ok {
+		return errNoBudget
+	}
+	err := check()
+	var response oci.OriginError
+	if oci.IsLimit(err) && errors.As(err, &response) {
+		_, header, _ := response.HTTP()
+		b.paused.Add(a, time.Now().Add(max(limitTTL, retryafter.Of(header))))
+	} else if trial {
+		b.paused.Remove(a)
+	}
+	return err
+}
+
+// take takes a token. After a pause only one check gets one, as a trial whether the limit has ended.
+func (b *budgets) take(a account, p priority) (ok, trial bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	bucket, known := b.buckets.Get(a.registry)
+	if !known {
+		bucket = rate.NewLimiter(rate.Every(budgetInterval), budgetSize)
+		b.buckets.Add(a.registry, bucket)
+	}
+	next, trial := b.paused.Get(a)
+	if time.Now().Before(next) || bucket.Tokens() < float64(p+1) {
+		return false, false
+	}
+	if trial {
+		b.paused.Add(a, time.Now().Add(limitTTL))
+	}
+	return bucket.Allow(), trial
+}
+
+// check is refresh within the budget.
+func (r *Resolver) check(ctx context.Context, q Query, p priority) error {
+	q.background = true
+	return r.checkBy(ctx, q, p, func(ctx context.Context) error { return r.refresh(ctx, q) })
+}
+
+// checkBy calls ask within the budget. Callers with the same query at the same time share one call
+// and one token, because all hosts of a rollout tell the same news.
+func (r *Resolver) checkBy(ctx context.Context, q Query, p priority, ask func(context.Context) error) error {
+	_, err := Share(ctx, r, q.caller(), fmt.Sprintln("check", q.Key(), q.by, p), func(ctx context.Context) (any, error) {
+		return nil, r.budgets.spend(accountOf(q.caller()), p, func() error { return ask(ctx) })
+	})
+	return err
+}
+
+// InBackground calls work, which sends a few requests that no client waits for, as soon as the budget
+// of the registry allows it. withLogin says whether these requests have the node's credentials.
+func (r *Resolver) InBackground(ctx context.Context, ref oci.Ref, withLogin bool, work func() error) error {
+	for {
+		err := r.budgets.spend(account{ref.Registry, !withLogin}, routine, work)
+		if !errors.Is(err, errNoBudget) || !sleep.For(ctx, budgetInterval) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,178 @@
+package names
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+const (
+	// After a 403 or 412, the registry is asked about another image of the repository. If that image
+	// is deleted, the next one is tried, up to maxProbes. The refused client waits for the result.
+	maxProbes    = 3
+	probeTimeout = StalePatience / 2 // for all of them
+)
+
+// isRefusal reports whether the registry itself has refused a request.
+func isRefusal(err error) bool { return oci.IsRefusal(err) && !errors.Is(err, origin.ErrHeldBack) }
+
+// refused records an error of the registry, if that is a refusal. It counts only for the
+// credentials that got it.
+func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) {
+	if oci.IsForbidden(err) && isRefusal(err) {
+		r.forbidden(ctx, auth, n)
+	} else {
+		r.refusedOutright(auth, n, err)
+	}
+}
+
+// refusedOutright records a refusal whose scope needs no check. A 404 counts for the name, a refusal
+// of the credentials as such for the whole registry, and any other for the repository.
+func (r *Resolver) refusedOutright(auth string, n Name, err error) {
+	if !isRefusal(err) {
+		return
+	}
+	scope := n.scope(repository)
+	switch {
+	case oci.IsGone(err):
+		r.noteLost(auth, n)
+		scope = n
+	case auth == anonymous:
+	case errors.Is(err, oci.ErrBadCredentials), oci.Status(err) == http.StatusUnauthorized && r.couldRead(auth, n):
+		scope = n.scope(registry)
+	}
+	r.refuse(auth, scope)
+}
+
+// forbidden records a 403 or 412, and finds out whether it is about one image or the repository.
+// Until that is known, it counts for the repository.
+func (r *Resolver) forbidden(ctx context.Context, auth string, n Name) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
+	defer cancel()
+	r.refuse(auth, n.scope(unchecked))
+	r.refuseImage(auth, n)
+	// The tag may have moved to a blocked image, while the registry still allows its former one.
+	if image := r.contentOf(n); n.Kind == Tag && image.Digest != "" && r.wasReadable(auth, r.records.get(n), image) {
+		if r.probe(ctx, auth, image) == nil {
+			return
+		}
+		r.refuseImage(auth, image)
+	}
+	for _, other := range r.otherImages(auth, n) {
+		switch err := r.probe(ctx, auth, other); {
+		case err == nil:
+			r.ledger.block(auth, n)
+			return
+		case oci.IsGone(err):
+			r.refusedOutright(auth, other, err)
+		default:
+			r.refusedOutright(auth, other, err)
+			return
+		}
+	}
+}
+
+// refuseImage records a refusal for a name and, if that is an index, for the images in it.
+func (r *Resolver) refuseImage(auth string, n Name) {
+	r.refuse(auth, n)
+	if n.Kind != Manifest {
+		return
+	}
+	index, _ := r.local(Caller{n.Ref, auth}, n.Digest)
+	for _, p := range oci.Parts(index.Data) {
+		if p.Manifest {
+			r.refuse(auth, partName(n.Ref, p))
+		}
+	}
+}
+
+// otherImages returns a few manifests that a caller could read in the repository of a refused name.
+// The manifest that names the refused content comes last, because it may be blocked with it.
+func (r *Resolver) otherImages(auth string, refused Name) (images []Name) {
+	parent := ManifestName(refused.Ref, r.ledger.raw(auth, refused).via)
+	for _, rec := range r.records.in(refused.Ref) {
+		image := ManifestName(refused.Ref, rec.Digest)
+		if rec.Name.Kind != Tag && rec.Name.Kind != Manifest || rec.Digest == "" {
+			continue
+		}
+		if image != parent && !slices.Contains(images, image) && r.wasReadable(auth, rec, image) {
+			images = append(images, image)
+		}
+		if len(images) == maxProbes {
+			return images
+		}
+	}
+	if r.wasReadable(auth, Record{}, parent) {
+		images = append(images, parent)
+	}
+	return images
+}
+
+// wasReadable reports whether a caller could read the image of a record until the last 403 or 412.
+func (r *Resolver) wasReadable(auth string, rec Record, image Name) bool {
+	allowed := later(r.ledger.raw(auth, image).at, later(rec.PublicAt, rec.Labelled))
+	return allowed.After(r.ledger.surelyRefusedAt(auth, image))
+}
+
+// probe asks the registry whether a caller may read a manifest. It records only a permission.
+func (r *Resolver) probe(ctx context.Context, auth string, image Name) error {
+	q, at := headOf(auth, image, ownNode), r.clock.now()
+	doc, err := r.sendHead(ctx, q)
+	if err == nil {
+		r.allowed(q, doc, at)
+	}
+	return err
+}
+
+// refuse records a refusal for a name or a scope. It counts for other hosts only if this node could
+// read the repository before. Otherwise the registry may only refuse this node's address.
+func (r *Resolver) refuse(auth string, scope Name) {
+	r.outages.Remove(scope.Ref) // the registry is there
+	if auth != anonymous {
+		r.ledger.refuse(auth, scope, r.clock.now())
+		return
+	}
+	if scope.Kind == repository && r.isOpen(scope.Ref) {
+		defer signal(r.upkeepDue)
+	}
+	r.ledger.refuseAnonymous(RefusalKey{Key: r.ledger.key(anonymous, scope), Local: !r.isReadable(scope.Ref)}, r.clock.now())
+	r.noteChange()
+}
+
+// RepositoryKey returns the hash that stands for a repository in Saved.Readable.
+func RepositoryKey(ref oci.Ref) Hash { return Name{Ref: ref, Kind: repository}.Key() }
+
+// noteReadable records that the registry has let this very node read a repository.
+func (r *Resolver) noteReadable(ref oci.Ref) {
+	if !r.isReadable(ref) {
+		r.readable.Add(RepositoryKey(ref), struct{}{})
+		r.noteChange()
+	}
+}
+
+func (r *Resolver) isReadable(ref oci.Ref) bool {
+	_, ok := r.readable.Get(RepositoryKey(ref))
+	return ok
+}
+
+// couldRead reports whether the registry has ever given a name to these credentials.
+func (r *Resolver) couldRead(auth string, n Name) bool {
+	return !r.ledger.raw(auth, n).at.IsZero() || !r.ledger.raw(auth, r.contentOf(n)).at.IsZero()
+}
+
+// noteLost records that a name is deleted, unless the registry may only hide it from this caller.
+func (r *Resolver) noteLost(auth string, n Name) {
+	m := r.records.get(n).Meaning
+	_, reader := r.ledger.own(auth, r.contentOf(n))
+	if auth == anonymous {
+		reader = !m.PublicAt.Before(m.At) && r.isReadable(n.Ref)
+	}
+	if reader && !m.At.IsZero() {
+		m.LostAt = r.clock.now()
+		r.learn(n, m, nil)
+	}
+}
