@@ -59,7 +59,7 @@ var allowed = map[string][]string{
 	"node/trust":               {},
 	"node/admin/client":        {"node/admin"},
 	"mirror":                   {"mirror/names", "mirror/send", "seed/origin"},
-	"mirror/names":             {"seed/origin"},
+	"mirror/names":             {"seed/origin", "seed/platform"},
 	"mirror/outcome":           {},
 	"mirror/gateway":           {"mirror/send"},
 	"mirror/hub":               {"mirror/names", "mirror/gateway"},

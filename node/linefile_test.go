@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -51,7 +52,7 @@ func TestLineFileWritesLittleForAChange(t *testing.T) {
 		if info, err := os.Stat(f.path); err != nil || info.Size() > int64(2*whole) {
 			t.Fatalf("round %d: %v, %v", i, info, err)
 		}
-		if got := readTags(f.path); !slices.Equal(got, current()) {
+		if got := readTags(f.path); !reflect.DeepEqual(got, current()) {
 			t.Fatalf("round %d: read %d tags, which are not the current ones", i, len(got))
 		}
 	}

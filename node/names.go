@@ -3,9 +3,12 @@ package node
 import (
 	"context"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/node/content"
+	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/keep"
 )
@@ -17,6 +20,7 @@ type nameService struct {
 	file     *tags.File
 	path     string // of file
 	content  *content.Mesh
+	finder   fleet.Finder
 }
 
 func openNameService(cfg *Config, f *front, up *upstream, m *mesh, b *blobs) *nameService {
@@ -27,12 +31,37 @@ func openNameService(cfg *Config, f *front, up *upstream, m *mesh, b *blobs) *na
 		Members: m.gossip.Count,
 	}, tags.Libp2p{Host: m.host, Addrs: trusted.addrs})
 	s.file = openTagsFile(s.path, f.mirror)
+	s.finder = fleet.Finder{Host: m.host, Likely: m.likelyHolders, Providers: m.dht.Find}
 	return s
+}
+
+// A search for blobs asks all members of a mesh of up to maxAskedAll. In a larger mesh it asks
+// maxAskedSeeds, and the providers in the DHT.
+const (
+	maxAskedAll   = 32
+	maxAskedSeeds = 8
+)
+
+// likelyHolders is fleet.Finder.Likely: all members of a small mesh, or else the nearest seeds.
+func (m *mesh) likelyHolders() (holders []peer.AddrInfo, all bool) {
+	members := m.seeds.with(fleet.Protocol)
+	members = members[:min(len(members), maxAskedSeeds)]
+	all = m.gossip.Count() <= maxAskedAll
+	if all {
+		members = m.topology.Members()
+	}
+	for _, v := range members {
+		holders = append(holders, peer.AddrInfo{ID: v.ID, Addrs: v.Addrs})
+	}
+	return holders, all
 }
 
 // join gives the resolver the parts of the complete node.
 func (s *nameService) join(keeper *keep.Keeper) {
-	s.resolver.Join(names.Mesh{Disk: s.content, Content: s.content, Witnesses: s.tags, Pins: content.Pins{Store: s.content.Store, Keeper: keeper}})
+	s.resolver.Join(names.Mesh{
+		Disk: s.content, Content: s.content, Witnesses: s.tags, Pins: content.Pins{Store: s.content.Store, Keeper: keeper},
+		Inventory: content.Inventory{Mesh: s.content, AtPeers: s.finder.Count},
+	})
 	s.resolver.PinsChanged()
 }
 
@@ -46,8 +75,10 @@ func (s *nameService) keepFile(ctx context.Context) error {
 func (s *nameService) announceManifests(ctx context.Context) error {
 	for ok := true; ok; ok = sleep.For(ctx, saveTagsInterval) {
 		for _, rec := range s.resolver.Witnessed() {
-			if _, ok := s.content.Stat(rec.Digest); ok {
-				s.content.Provide(rec.Digest)
+			for _, m := range rec.Versions() {
+				if _, ok := s.content.Stat(m.Digest); ok {
+					s.content.Provide(m.Digest)
+				}
 			}
 		}
 	}

@@ -90,7 +90,11 @@ func (p *pinLsCommand) Run(ctx context.Context, std cli.Streams) error {
 			if !pin.Until.IsZero() {
 				until = pin.Until.Local().Format(time.DateTime)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", pin.Image, units.Rounded(pin.Bytes), pin.Missing, until)
+			fmt.Fprintf(w, "%s\t%s\t%d\t%s", pin.Image, units.Rounded(pin.Bytes), pin.Missing, until)
+			if pin.Moved {
+				fmt.Fprint(w, "\t(the tag has moved: pin it again to get the new image)")
+			}
+			fmt.Fprintln(w)
 		}
 	})
 }

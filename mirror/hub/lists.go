@@ -49,7 +49,7 @@ func (h *Hub) Files(ref oci.Ref, commit string) (files []names.ModelFile, comple
 	s := h.memory.snapshot(r, commit)
 	for _, e := range s.files {
 		f := e.locate(r, commit)
-		files = append(files, names.ModelFile{Path: e.path, Public: h.files.HubName(f, false), Private: h.files.HubName(f, true)})
+		files = append(files, names.ModelFile{Path: e.path, Public: h.files.HubName(f, false), Private: h.files.HubName(f, true), Empty: e.size == 0})
 	}
 	return files, s.complete
 }

@@ -53,6 +53,7 @@ func (h *Hub) answer(w http.ResponseWriter, r *http.Request, rt route) (*answer,
 	if rt.question == refs {
 		if known := h.names.Branches(q.Ref); len(known) > 0 && known[q.Revision] == "" {
 			q.Revision = slices.Min(slices.Collect(maps.Keys(known))) // the repository may have no main
+			rt.revision = q.Revision
 		}
 	}
 	return names.Model(r.Context(), h.names, q, func(v names.View) (*answer, bool) {
@@ -74,7 +75,7 @@ func (h *Hub) known(r *http.Request, rt route, body []byte, commit string, stale
 	case rt.question == info && (s.complete || is.told && len(s.files) > 0) && (stale || isPlain(r.URL.Query())):
 		return jsonAnswer(s.commit, is.describe(rt.repository, s))
 	case rt.question == refs && stale:
-		return h.answerRefs(rt.repository)
+		return h.answerRefs(rt, commit)
 	case rt.question == tree && s.complete:
 		return s.answerTree(rt.path, r.URL.Query())
 	case rt.question == pathsInfo && s.complete:
@@ -100,12 +101,14 @@ func (is revision) describe(r repository, s *snapshot) any {
 	return about
 }
 
-// answerRefs lists the branches that are known of a repository. The result is nil if none is.
-func (h *Hub) answerRefs(r repository) *answer {
-	commits := h.names.Branches(r.ref())
+// answerRefs lists the branches that are known of a repository, with the route's own branch at a commit.
+// The result is nil if none is known.
+func (h *Hub) answerRefs(rt route, commit string) *answer {
+	commits := h.names.Branches(rt.ref())
 	if len(commits) == 0 {
 		return nil
 	}
+	commits[rt.revision] = commit
 	list := branchList{Converts: []branch{}, Tags: []branch{}}
 	for _, name := range slices.Sorted(maps.Keys(commits)) {
 		list.Branches = append(list.Branches, branch{name, "refs/heads/" + name, commits[name]})

@@ -31,10 +31,17 @@ func (r *Resolver) referrersOf(ref oci.Ref, subject digest.Digest) (api, tag Nam
 	return Name{Ref: tag.Ref, Kind: Referrers, Digest: subject, Runtime: tag.Runtime}, tag
 }
 
+// ExpectDocker records that this host has a Docker that pulls attestations.
+func (r *Resolver) ExpectDocker() { r.attested.Store(true) }
+
+// NeedsAttestations reports whether this host has a client that fails without attestations.
+func (r *Resolver) NeedsAttestations() bool { return r.attested.Load() }
+
 // ReferrersForDocker is like Referrers, but answers from the tag if the registry has no API. After an
 // error, Docker would connect to the registry itself before it asks for the tag, which takes 30 s
 // without egress. Other clients need the error: it makes them update the tag when they push.
 func (r *Resolver) ReferrersForDocker(ctx context.Context, q Query) (List, error) {
+	r.ExpectDocker()
 	l, err := r.Referrers(ctx, q)
 	// After a refusal, Docker may get the list with credentials of its own, but only if it has egress.
 	final := lacksAPI(err) || oci.IsRefusal(err) && r.registries.Tunnelled(q.Registry)

@@ -60,7 +60,7 @@ func (r *Resolver) askBlobOrStale(ctx context.Context, c Caller, d digest.Digest
 // vouchedBlob returns a grant if everybody may read a blob after an error of the registry, else that
 // error.
 func (r *Resolver) vouchedBlob(ctx context.Context, auth string, n Name, cause error) (Grant, error) {
-	w, ok := r.wordFor(ctx, auth, n, cause)
+	w, ok := r.wordFor(ctx, auth, n, anyVersion, cause)
 	if !ok {
 		return Grant{}, cause
 	}

@@ -38,6 +38,8 @@ func (r *Resolver) NewDrill(c Caller) *Drill {
 	copyCache(away.words, r.words)
 	copyCache(away.held, r.held)
 	copyCache(away.visible, r.visible)
+	away.attested.Store(r.NeedsAttestations())
+	copyCache(away.stocks, r.stocks)
 	copyCache(away.opened, r.opened)
 	away.records.copyFrom(r.records)
 	return &Drill{away: away, client: c}

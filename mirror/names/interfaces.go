@@ -28,6 +28,7 @@ type Registries interface {
 type Mesh struct {
 	Disk      Disk
 	Content   Content
+	Inventory Inventory
 	Witnesses Witnesses
 	Pins      Pins
 }
@@ -73,6 +74,17 @@ type Content interface {
 	Publish(ctx context.Context, ref oci.Ref, d digest.Digest) error
 }
 
+// Inventory tells which blobs and manifests the mesh has completely. It fetches nothing.
+type Inventory interface {
+	// PrivateName returns the name in the mesh of a private copy. That of a public copy is its digest.
+	PrivateName(ref oci.Ref, d digest.Digest) digest.Digest
+	// IsHere reports whether this node has a blob.
+	IsHere(name digest.Digest) bool
+	// Count returns how many blobs are on this node or another, each under any of its names. When ctx
+	// ends, it returns how many it has found.
+	Count(ctx context.Context, blobs [][]digest.Digest) int
+}
+
 // Witnesses are the nodes that the operator trusts with what a registry has said. This node may be
 // among them.
 type Witnesses interface {
@@ -91,6 +103,9 @@ func (alone) PutPrivate(oci.Ref, digest.Digest, string, []byte) error { return n
 func (alone) AnyConnected(context.Context) bool                       { return false }
 func (alone) Manifest(context.Context, Want) ([]byte, error)          { return nil, ErrNotShared }
 func (alone) Publish(context.Context, oci.Ref, digest.Digest) error   { return nil }
+func (alone) PrivateName(oci.Ref, digest.Digest) digest.Digest        { return "" }
+func (alone) IsHere(digest.Digest) bool                               { return false }
+func (alone) Count(context.Context, [][]digest.Digest) int            { return 0 }
 func (alone) Ask(context.Context, Question) []Report                  { return nil }
 func (alone) Tell(Name)                                               {}
 func (alone) List() []Pin                                             { return nil }

@@ -2,6 +2,7 @@ package names
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -13,8 +14,10 @@ import (
 // may change the rest of the record.
 func (r *Resolver) learn(n Name, m Meaning, also func(*Record)) {
 	r.records.change(n, n.Key(), func(rec *Record) {
-		before := rec.Meaning
-		if rec.Meaning = rec.merge(m); rec.Version != before.Version {
+		before := *rec
+		rec.add(m)
+		r.trim(rec)
+		if rec.Version != before.Version {
 			rec.asked = time.Time{}
 		}
 		if also != nil && rec.Version == m.Version {
@@ -23,7 +26,7 @@ func (r *Resolver) learn(n Name, m Meaning, also func(*Record)) {
 		if rec.Direct {
 			r.usedRegistries.Add(n.Registry, struct{}{})
 		}
-		if rec.Meaning != before {
+		if rec.Meaning != before.Meaning || !slices.Equal(rec.Earlier, before.Earlier) {
 			r.noteChange()
 		}
 	})
@@ -86,27 +89,36 @@ func (r *Resolver) contentOf(n Name) Name {
 	if n.Kind != Tag && n.Kind != Referrers {
 		return n
 	}
-	rec := r.records.get(n)
-	if n.Model {
-		return fileName(n.Ref, rec.Commit, "")
-	}
-	if subject, ok := n.Subject(); ok && rec.Digest == "" {
+	return contentName(n, r.records.get(n).Target)
+}
+
+// contentName is contentOf for one version of a name.
+func contentName(n Name, t Target) Name {
+	switch subject, aboutReferrers := n.Subject(); {
+	case n.Kind != Tag && n.Kind != Referrers:
+		return n
+	case n.Model:
+		return fileName(n.Ref, t.Commit, "")
+	case aboutReferrers && t.Digest == "":
 		return subject
 	}
-	return ManifestName(n.Ref, rec.Digest)
+	return ManifestName(n.Ref, t.Digest)
 }
 
 // unknownDigest differs from every real digest, so that no image matches its version.
 const unknownDigest digest.Digest = "unknown"
 
-// Pushed records that a tag was pushed through this node, so that nobody gets its former image. d
-// is the new one, or "" if the registry does not tell.
+// Pushed records that a tag was pushed through this node, so that no client here gets its former
+// image. d is the new one, or "" if the registry does not tell.
 func (r *Resolver) Pushed(tag Name, d digest.Digest) {
 	if r.pushes.Add(1); tag.Kind != Tag {
 		return
 	}
 	m := Meaning{Version: Target{Digest: cmp.Or(d, unknownDigest)}.Version(), At: r.clock.now()}
-	r.learn(tag, m, func(rec *Record) { rec.asked = time.Time{} })
+	r.learn(tag, m, func(rec *Record) {
+		rec.asked = time.Time{}
+		rec.Given = m.At
+	})
 	r.tell(tag)
 }
 

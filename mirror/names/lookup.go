@@ -58,7 +58,7 @@ func (r *Resolver) Digest(ctx context.Context, i oci.Image, auth string, now boo
 		if m, ok := r.askWitness(ctx, n, maxTagAge); ok {
 			return m.Digest, nil
 		}
-		if _, known := r.lastGrant(auth, n); known && !n.Model {
+		if _, known := r.grantFor(auth, n, r.meaning(n)); known && !n.Model {
 			return r.recheckTag(ctx, auth, n)
 		}
 	case r.cfg.TagShare > 0:

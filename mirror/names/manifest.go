@@ -54,6 +54,15 @@ func (q Query) method() string {
 // Manifest returns the manifest with a tag or digest, if the client may have it. It has Data
 // unless the client sent a HEAD.
 func (r *Resolver) Manifest(ctx context.Context, q Query) (Document, error) {
+	doc, err := r.resolve(ctx, q)
+	if err == nil && q.by == client {
+		r.noteServed(q.Name, Target{Digest: doc.Digest})
+	}
+	return doc, err
+}
+
+// resolve tries the sources of a manifest in their order.
+func (r *Resolver) resolve(ctx context.Context, q Query) (Document, error) {
 	if doc, ok := r.recent(ctx, q); ok {
 		return doc, nil
 	}
@@ -70,7 +79,7 @@ func (r *Resolver) Manifest(ctx context.Context, q Query) (Document, error) {
 		return doc, err
 	}, func(ctx context.Context, cause error) (Document, error) { return r.inOutage(ctx, q, cause) })
 	if oci.IsGone(err) && q.Login == "" { // the registry may only hide the image from strangers
-		if vouched, ok := r.vouched(ctx, q, err); ok {
+		if vouched, ok := r.vouched(ctx, q, anyVersion, err); ok {
 			doc, err = vouched, nil
 		}
 	}

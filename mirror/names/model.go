@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/opencontainers/go-digest"
 
@@ -39,6 +40,7 @@ type Hub interface {
 type ModelFile struct {
 	Path            string
 	Public, Private digest.Digest
+	Empty           bool // no node stores it
 }
 
 // UseHub makes the resolver know models. Call it before the first request.
@@ -80,6 +82,7 @@ func Model[V any](ctx context.Context, r *Resolver, q ModelQuery, known func(Vie
 	// In an outage, a trusted node may have the only copy, under its private name.
 	if view, ok := r.recentView(q); ok && !(r.Away(q.Ref) && r.Vouches(q.Ref)) {
 		if value, ok := known(view); ok {
+			r.noteModelServed(q, view.Commit)
 			return value, nil
 		}
 	}
@@ -87,16 +90,26 @@ func Model[V any](ctx context.Context, r *Resolver, q ModelQuery, known func(Vie
 		if view, ok := r.viewInOutage(ctx, q, cause); ok {
 			if value, ok := known(view); ok {
 				r.logOutage("hub unavailable, using its last answer", "ref", q.Ref.String(), "err", cause)
+				r.noteModelServed(q, view.Commit)
 				return value, nil
 			}
 		}
 		return none, cause
 	}
-	value, _, err := answerOr(ctx, r, q.Caller, ask, fallback)
+	value, stale, err := answerOr(ctx, r, q.Caller, ask, fallback)
+	if err == nil && !stale {
+		r.noteModelServed(q, r.CommitOf(q.Ref, q.Revision))
+	}
 	if oci.IsGone(err) && !errors.Is(err, ErrNoFile) {
 		return fallback(ctx, err)
 	}
 	return value, err
+}
+
+func (r *Resolver) noteModelServed(q ModelQuery, commit string) {
+	if q.by == client && commit != q.Revision {
+		r.noteServed(q.name(), Target{Commit: commit})
+	}
 }
 
 // CommitOf returns the newest commit of a revision, "" if that is not known.
@@ -139,36 +152,63 @@ func (r *Resolver) recentView(q ModelQuery) (View, bool) {
 // inOutage, in their order.
 func (r *Resolver) viewInOutage(ctx context.Context, q ModelQuery, cause error) (v View, ok bool) {
 	n, outage := q.name(), oci.IsOutage(cause)
+	version := anyVersion
 	if outage {
-		_, known := r.lastView(q)
+		known := slices.ContainsFunc(r.candidates(n), func(m Meaning) bool {
+			_, ok := r.lastView(q, m)
+			return ok
+		})
 		reports := r.recall(ctx, Question{Name: n, Optional: known}, known)
-		r.loadPublicLists(ctx, n, reports)
-		if v, ok = r.lastView(q); !known {
-			v.From = r.namedBy(n, reports)
+		m := r.commitInOutage(ctx, q, cause, reports)
+		version = m.Version
+		v, ok = r.lastView(q, m)
+		if !known {
+			v.From = namedBy(n, m, reports)
 		}
 	}
 	// A client that needs no word may still need the trusted node's list, or its private copies.
 	if q.by == client {
-		if w, vouched := r.wordFor(ctx, q.Auth, n, cause); vouched {
+		if w, vouched := r.wordFor(ctx, q.Auth, n, version, cause); vouched {
 			if commit := r.loadList(ctx, q.Ref, w.Target, w.private); !ok || w.private && !v.Private {
 				return View{Commit: commit, Private: w.private, Stale: true, Basis: w.Basis}, commit != ""
 			}
 		}
 	}
 	if !ok && outage && r.learnAnyway(ctx, n) {
-		r.loadPublicLists(ctx, n, nil)
-		return r.lastView(q)
+		r.loadPublicLists(ctx, n, r.meaning(n), nil)
+		return r.lastView(q, r.meaning(n))
 	}
 	return v, ok
 }
 
-// lastView is lastGrant for models. What the hub has given to the client's token counts as private,
+// commitInOutage is versionInOutage for models. It also loads the list of the commit's files.
+func (r *Resolver) commitInOutage(ctx context.Context, q ModelQuery, cause error, reports []Report) Meaning {
+	n := q.name()
+	if newest := r.meaning(n); newest.Commit == "" {
+		r.loadPublicLists(ctx, n, newest, reports) // finds the commit in the list of an earlier release
+	}
+	m := r.versionInOutage(ctx, Query{Name: n, Auth: q.Auth, by: q.by}, cause, func(m Meaning) (private, ok bool) {
+		v, ok := r.lastView(q, m)
+		return v.Private, ok
+	})
+	if m.Commit != "" {
+		r.loadPublicLists(ctx, n, m, reports)
+	}
+	return m
+}
+
+// lastView is grantFor for models. What the hub has given to the client's token counts as private,
 // because the mesh has got it under its private name.
-func (r *Resolver) lastView(q ModelQuery) (View, bool) {
-	n, m := q.name(), r.meaning(q.name())
-	v := View{Commit: r.CommitOf(q.Ref, q.Revision), Stale: true}
+func (r *Resolver) lastView(q ModelQuery, m Meaning) (View, bool) {
+	n, v := q.name(), View{Commit: m.Commit, Stale: true}
+	if oci.IsCommit(q.Revision) {
+		v.Commit = q.Revision
+	}
 	whole, part := TagName(q.Ref, v.Commit), fileName(q.Ref, v.Commit, q.Path)
 	for _, holder := range []string{q.Auth, anonymous} {
+		if r.hasEnded(holder, n, m) {
+			break
+		}
 		all, _ := r.ledger.own(holder, whole)
 		one, _ := r.ledger.own(holder, part)
 		at := later(all.at, one.at)
@@ -176,7 +216,7 @@ func (r *Resolver) lastView(q ModelQuery) (View, bool) {
 			at = later(at, r.meaning(whole).PublicAt)
 		}
 		if n != whole {
-			at = earlier(at, m.At)
+			at = earlier(at, r.records.get(n).At)
 		}
 		v.Private, v.Until = holder != anonymous, at.Add(r.cfg.staleFor(holder))
 		unknown := r.ledger.isUnknownTo(holder, n) || r.ledger.isUnknownTo(q.Auth, n)

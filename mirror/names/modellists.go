@@ -58,11 +58,10 @@ func (r *Resolver) setList(commit Name, list digest.Digest) {
 	r.eachRevision(commit, func(n Name, m Meaning) { r.learn(n, m, func(rec *Record) { rec.Digest = list }) })
 }
 
-// loadPublicLists makes the files of a public revision known, from this disk or from peers.
-func (r *Resolver) loadPublicLists(ctx context.Context, n Name, reports []Report) {
-	m := r.meaning(n)
+// loadPublicLists makes the files of a public version known, from this disk or from peers.
+func (r *Resolver) loadPublicLists(ctx context.Context, n Name, m Meaning, reports []Report) {
 	whole := r.meaning(TagName(n.Ref, m.Commit))
-	for _, rep := range append([]Report{{Meaning: m}, {Meaning: whole}}, reports...) {
+	for _, rep := range append([]Report{{Meaning: m}, {Meaning: whole}}, EachVersion(reports...)...) {
 		if rep.Version != m.Version || age(rep.PublicAt) >= r.cfg.maxAge() {
 			continue
 		}

@@ -26,16 +26,18 @@ func (r *Resolver) inOutage(ctx context.Context, q Query, cause error) (Document
 		return Document{}, TryLogin(cause)
 	}
 	reports := r.recall(ctx, Question{Name: q.Name, Optional: known || q.Kind == Manifest && !r.Vouches(q.Ref)}, known)
-	doc, ok := r.lastResponse(ctx, q)
+	m := r.imageInOutage(ctx, q, cause)
+	doc, ok := r.lastResponse(ctx, q, m)
 	if !ok {
-		doc, ok = r.vouched(ctx, q, cause)
+		doc, ok = r.vouched(ctx, q, m.Version, cause)
 	}
 	if !ok && r.learnAnyway(ctx, q.Name) {
-		doc, ok = r.lastResponse(ctx, q)
+		m = r.meaning(q.Name)
+		doc, ok = r.lastResponse(ctx, q, m)
 	}
 	switch {
 	case ok && !known:
-		doc.From = cmp.Or(doc.From, r.namedBy(q.Name, reports))
+		doc.From = cmp.Or(doc.From, namedBy(q.Name, m, reports))
 	case ok:
 	case oci.IsLimit(cause), r.cfg.maxAge() == 0, !r.mesh().Content.AnyConnected(ctx):
 		return Document{}, cause
@@ -45,17 +47,45 @@ func (r *Resolver) inOutage(ctx context.Context, q Query, cause error) (Document
 	return doc, nil
 }
 
-// lastGrant returns the grant by which a client may have the newest version of a name in an outage.
-// Without one it gets nothing, and never an older version.
-func (r *Resolver) lastGrant(auth string, n Name) (g Grant, ok bool) {
-	m, content := r.meaning(n), r.contentOf(n)
+// imageInOutage is versionInOutage for everything but models.
+func (r *Resolver) imageInOutage(ctx context.Context, q Query, cause error) Meaning {
+	granted := func(m Meaning) (private, ok bool) {
+		g, ok := r.grantFor(q.Auth, q.Name, m)
+		return ok && g.holder != anonymous, ok
+	}
+	for {
+		m := r.versionInOutage(ctx, q, cause, granted)
+		if private, ok := granted(m); !ok || private || !q.hasVersions() {
+			return m
+		}
+		// The image may be blocked under another name, and some clients never ask for its digest.
+		r.recall(ctx, Question{Name: fixedName(q.Name, m.Target), Optional: true}, true)
+		if _, ok := granted(m); ok || ctx.Err() != nil {
+			return m
+		}
+	}
+}
+
+// lastGrant returns a grant by which a client may have some version of a name in an outage.
+func (r *Resolver) lastGrant(auth string, n Name) (Grant, bool) {
+	for _, m := range r.candidates(n) {
+		if g, ok := r.grantFor(auth, n, m); ok {
+			return g, true
+		}
+	}
+	return Grant{}, false
+}
+
+// grantFor returns the grant by which a client may have one of the candidates of a name.
+func (r *Resolver) grantFor(auth string, n Name, m Meaning) (g Grant, ok bool) {
+	content := contentName(n, m.Target)
 	if m.Digest != "" && age(m.PublicAt) < r.cfg.maxAge() {
 		r.ledger.allow(anonymous, content, entry{permission: permission{at: m.PublicAt}, size: -1})
 	}
 	if n.Kind == Manifest {
 		return r.ledger.stale(auth, n)
 	}
-	if m.Target == (Target{}) {
+	if m.Target == (Target{}) || r.hasEnded(auth, n, m) {
 		return Grant{}, false
 	}
 	if g, ok = r.ledger.own(auth, content); ok && auth != anonymous && !r.ledger.isUnknownTo(auth, n) {
@@ -69,15 +99,11 @@ func (r *Resolver) lastGrant(auth string, n Name) (g Grant, ok bool) {
 	return g, (ok || m.Missing) && age(g.until) < 0 && m.PublicAt.After(refused)
 }
 
-// lastResponse returns what the registry has said last about a name, if the client may have it.
-func (r *Resolver) lastResponse(ctx context.Context, q Query) (Document, bool) {
-	rec := r.records.get(q.Name)
-	g, ok := r.lastGrant(q.Auth, q.Name)
-	content := r.contentOf(q.Name)
-	if q.Kind != Manifest && r.records.get(q.Name).Version != rec.Version {
-		return Document{}, false // g may be for another version than content
-	}
-	if !ok || rec.Missing {
+// lastResponse returns the manifest of one version of a name, if the client may have it.
+func (r *Resolver) lastResponse(ctx context.Context, q Query, m Meaning) (Document, bool) {
+	rec, content := r.records.get(q.Name), contentName(q.Name, m.Target)
+	g, ok := r.grantFor(q.Auth, q.Name, m)
+	if !ok || m.Missing {
 		return Document{missing: true}, ok
 	}
 	doc, ok := r.copyOf(ctx, content, g.holder != anonymous && r.mayFetch(content, g))
@@ -98,10 +124,10 @@ func (r *Resolver) lastResponse(ctx context.Context, q Query) (Document, bool) {
 		r.noteStale(q.Name, g)
 		return doc, true
 	}
-	doc.Since = rec.At
+	doc.Since = m.At
 	r.stats.staleTags.Add(1)
 	r.logOutage("registry unavailable, using the last known manifest of the tag", "ref", q.String(), "blob", doc.Digest,
-		"origin", q.Registry, "dur", age(rec.At).Round(time.Second))
+		"origin", q.Registry, "dur", age(m.At).Round(time.Second))
 	return doc, true
 }
 

@@ -1,7 +1,9 @@
 package names
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -36,6 +38,13 @@ func (p PinNote) SamePin(other PinNote) bool {
 type NameNote struct {
 	Pinned Target  `json:"pinned"`
 	Last   Meaning `json:"last"` // empty in the pins of earlier releases
+	// Named is when the name last meant Pinned, if that is not Last.
+	Named time.Time `json:"named,omitzero"`
+}
+
+// isPinned reports whether a version is the pinned one.
+func (note NameNote) isPinned(m Meaning) bool {
+	return note.Pinned.Digest == m.Digest || note.Pinned.Version() == m.Version
 }
 
 // AttestedNote is the note for the Manifest of a signature, or for the Referrers of an attestation,
@@ -89,12 +98,12 @@ type Pins interface {
 // PinsChanged when the pin is stored.
 func (r *Resolver) NoteFor(i oci.Image, d digest.Digest, attestations, signatures []digest.Digest) PinNote {
 	m := r.meaning(r.nameOf(i))
-	out := PinNote{NameNote: NameNote{Target{Digest: d, Commit: m.Commit}, m}}
+	out := PinNote{NameNote: NameNote{Pinned: Target{Digest: d, Commit: m.Commit}, Last: m}}
 	add := func(kind Kind, digests []digest.Digest) {
 		for _, d := range digests {
 			note := AttestedNote{Kind: kind, Digest: d}
 			if m := r.meaning(r.attestedName(i.Ref, note)); !m.At.IsZero() {
-				note.NameNote = NameNote{m.Target, m}
+				note.NameNote = NameNote{Pinned: m.Target, Last: m}
 				out.Attested = append(out.Attested, note)
 			}
 		}
@@ -114,8 +123,8 @@ func (r *Resolver) PinsChanged() []Pin {
 	var held []Name
 	for _, n := range pinned {
 		held = append(held, n.Name)
-		if n.Pinned.Commit != "" {
-			held = append(held, TagName(n.pin.Image.Ref, n.Pinned.Commit))
+		if fixed := fixedName(n.Name, n.Pinned); n.hasVersions() && fixed.Valid() {
+			held = append(held, fixed)
 		}
 	}
 	r.records.pin(held)
@@ -123,8 +132,60 @@ func (r *Resolver) PinsChanged() []Pin {
 		if n.Last.At.After(r.records.get(n.Name).At) && age(n.Last.At) >= 0 {
 			r.restore(Record{Name: n.Name, Meaning: n.Last, Size: -1})
 		}
+		r.holdVersion(n)
 	}
 	return pins
+}
+
+// longAgo dates a pinned version whose tag an earlier release has seen move.
+var longAgo = time.Unix(0, 0)
+
+// holdVersion keeps the pinned version among those of its tag, also after the tag has moved.
+func (r *Resolver) holdVersion(p pinnedName) {
+	if !p.hasVersions() || !fixedName(p.Name, p.Pinned).Valid() {
+		return
+	}
+	r.records.change(p.Name, p.Key(), func(rec *Record) { rec.pinnedVersion = p.Pinned.Version() })
+	if !r.hasMoved(p) {
+		return
+	}
+	m := Means(p.Pinned, cmp.Or(p.Named, longAgo), false)
+	if p.isPinned(p.Last) {
+		m = p.Last
+	}
+	if m.At.Before(r.records.get(p.Name).At) {
+		r.learn(p.Name, m, nil)
+	}
+}
+
+// hasMoved reports whether the registry has last named another version than the pinned one.
+func (r *Resolver) hasMoved(p pinnedName) bool {
+	m := r.records.get(p.Name).Meaning
+	if p.Pinned == (Target{}) || m.At.IsZero() {
+		return false
+	}
+	return !p.isPinned(m) && !slices.Contains(p.pin.Manifests, m.Digest) // a Narrow response names one platform
+}
+
+// MovedPins returns the pinned images whose tags have moved, as far as this node has heard.
+func (r *Resolver) MovedPins() (moved []oci.Image) {
+	for _, p := range r.namesOf(r.mesh().Pins.List()) {
+		if p.Name == r.nameOf(p.pin.Image) && r.hasMoved(p) {
+			moved = append(moved, p.pin.Image)
+		}
+	}
+	return moved
+}
+
+// withFixedNames adds the digests and commits of the pins whose tags have moved. The registry has to
+// confirm these too, or the pinned versions would expire.
+func (r *Resolver) withFixedNames(pinned []pinnedName) []pinnedName {
+	for _, p := range pinned {
+		if fixed := fixedName(p.Name, p.Pinned); p.hasVersions() && fixed.Valid() && r.hasMoved(p) {
+			pinned = append(pinned, pinnedName{fixed, p.NameNote, p.pin})
+		}
+	}
+	return pinned
 }
 
 // pinnedAs returns what a pin holds under a name.
@@ -167,6 +228,9 @@ func (r *Resolver) savePins(pins []Pin) {
 		for _, n := range r.namesOf(pins[i : i+1]) {
 			m := r.meaning(n.Name)
 			if !m.At.IsZero() && (m.Version != n.Last.Version || m.PublicAt.Sub(n.Last.PublicAt).Abs() > r.renewInterval()/2) {
+				if n.isPinned(n.Last) {
+					n.Named = n.Last.At
+				}
 				n.Last, outdated = m, true
 			}
 		}

@@ -22,7 +22,7 @@ const (
 
 // IsPublic reports whether anonymous clients could read a name when the registry was last asked.
 func (r *Resolver) IsPublic(n Name) bool {
-	_, ok := r.lastGrant(anonymous, n)
+	_, ok := r.grantFor(anonymous, n, r.meaning(n))
 	if n.Kind == Blob {
 		_, ok = r.ledger.own(anonymous, n)
 	}

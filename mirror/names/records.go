@@ -28,11 +28,11 @@ func (t Target) Version() Hash {
 	return hashOf("version", cmp.Or(t.Commit, t.Digest.String()))
 }
 
-// Meaning is the newest response of the registry about a name, to any credentials.
+// Meaning is one version of a name, with the registry's last responses about it to any credentials.
 type Meaning struct {
 	Target             // empty if this node may not know it
 	Version  Hash      `json:"version,omitzero"` // of the Target
-	At       time.Time `json:"at,omitzero"`      // when the registry was last asked
+	At       time.Time `json:"at,omitzero"`      // when the registry last named this version
 	PublicAt time.Time `json:"public,omitzero"`  // when it last gave this version to an anonymous request
 	LostAt   time.Time `json:"lost,omitzero"`    // when a caller that could read it got a 404
 	// Narrow means that the client took no index, so the registry may have chosen a platform for it.
@@ -69,6 +69,10 @@ type Record struct {
 	Name Name // empty if an earlier run has saved only the Key of a private name
 	Key  Hash
 	Meaning
+	// Earlier has the versions that a tag named before, the newest first. Records share this slice.
+	Earlier []Meaning
+	// Given is the At of the newest version that a client of this host was given.
+	Given time.Time
 	// Direct means that anonymous requests of this node have reached the registry for the name.
 	Direct bool
 	// Labelled is when a peer said that a public manifest is in this repository. That gives no access.
@@ -82,6 +86,8 @@ type Record struct {
 	asked    time.Time     // when this run has asked the registry
 	accept   Hash          // the Accept header of that request
 	platform digest.Digest // the last Narrow response
+
+	pinnedVersion Hash // stays in Earlier
 }
 
 // records has the Record of each name. It is bounded and safe for concurrent use.
@@ -149,11 +155,15 @@ func (t *records) get(n Name) Record {
 	rec := t.lookUp(n, n.Key())
 	if n.Runtime != hostmirrors.NoRuntime {
 		plain := t.lookUp(n, n.For(hostmirrors.NoRuntime).Key())
-		merged := rec.merge(plain.Meaning)
+		merged := rec
+		for _, m := range plain.Versions() {
+			merged.add(m)
+		}
 		if plain.At.After(rec.At) {
 			rec = plain
 		}
-		rec.Meaning = merged
+		rec.Meaning, rec.Earlier = merged.Meaning, merged.Earlier
+		rec.Given = later(merged.Given, plain.Given)
 	}
 	return rec
 }

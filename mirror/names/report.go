@@ -1,6 +1,9 @@
 package names
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Report is what a node tells others about a name. Its Target is empty unless the name is public
 // or vouched for.
@@ -13,7 +16,23 @@ type Report struct {
 	Pinned  bool // it has pinned or keeps the Target
 	Private bool // the mesh has the Target under its private names
 
+	// Earlier has the versions that a tag named before, the newest first. Each has only a Meaning and
+	// the fields for vouching.
+	Earlier []Report
+
 	From string // the node's peer id, in a result of Witnesses
+}
+
+// EachVersion returns some reports, each followed by those about its earlier versions.
+func EachVersion(reports ...Report) (all []Report) {
+	for _, rep := range reports {
+		all = append(all, rep)
+		for _, version := range rep.Earlier {
+			version.From = rep.From
+			all = append(all, version)
+		}
+	}
+	return all
 }
 
 // Refusals has the last refusals to anonymous clients that concern a name.
@@ -35,7 +54,7 @@ func (all Refusals) refusedAt() time.Time {
 	return later(all.Refused, later(all.Gated, all.ClosedAt()))
 }
 
-// Report returns what this node remembers about a name.
+// Report returns what this node remembers about the newest version of a name.
 func (r *Resolver) Report(n Name) Report {
 	rep := Report{Meaning: r.disclose(n, r.meaning(n))}
 	rep.Refusals = refusalsOf(n, func(scope Name) time.Time { return r.ledger.refusalOf(anonymous, scope) })
@@ -43,11 +62,15 @@ func (r *Resolver) Report(n Name) Report {
 	return rep
 }
 
-// SharedReport is like Report, for nodes that may adopt it. It has only those refusals that count
-// for other hosts.
+// SharedReport is like Report, for nodes that may adopt it. It has the earlier versions too, but
+// only those refusals that count for other hosts.
 func (r *Resolver) SharedReport(n Name) Report {
 	rep := r.Report(n)
 	rep.Refusals = refusalsOf(n, r.ledger.sharedRefusal)
+	versions := r.standingVersions(r.records.get(n))[1:]
+	for _, m := range versions[:min(len(versions), MaxEarlier)] {
+		rep.Earlier = append(rep.Earlier, Report{Meaning: r.disclose(n, m)})
+	}
 	return rep
 }
 
@@ -65,8 +88,13 @@ func (r *Resolver) disclose(n Name, m Meaning) Meaning {
 func (r *Resolver) Adopt(n Name, rep Report) {
 	r.noteOpen(n.Ref, rep.Opened)
 	r.adoptRefusals(n, rep.Refusals)
-	if own := r.meaning(n); !rep.At.IsZero() && !rep.Narrow && own.merge(rep.Meaning) != own {
-		r.learn(n, rep.Meaning, nil)
+	own := r.standingVersions(r.records.get(n))
+	for _, theirs := range EachVersion(rep) {
+		i := slices.IndexFunc(own, theirs.isSameVersion)
+		isNew := i < 0 || own[i].merge(theirs.Meaning) != own[i]
+		if isNew && !theirs.At.IsZero() && !theirs.Narrow {
+			r.learn(n, theirs.Meaning, nil)
+		}
 	}
 }
 

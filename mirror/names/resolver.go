@@ -78,6 +78,8 @@ type Resolver struct {
 	words      *lru.Cache[Name, word]
 	recalls    *lru.Cache[Question, recollection]
 	doubts     *lru.Cache[Name, struct{}] // asked for with credentials while anonymous requests were limited
+	stocks     *lru.Cache[salted.Hash, stock]
+	attested   atomic.Bool // see NeedsAttestations
 	uncovered  uncovered
 	pinChanges sync.Mutex // held from reading the list of pins until the records follow it
 }
@@ -103,6 +105,7 @@ func New(cfg Config, from Registries) *Resolver {
 		failures: newFailures(), calls: newCalls(cfg.GrantTTL), changed: make(chan struct{}, 1), upkeepDue: make(chan struct{}, 1),
 		words: lrucache.New[Name, word](cfg.MaxGrants), recalls: lrucache.New[Question, recollection](maxOutages),
 		doubts: lrucache.New[Name, struct{}](cfg.MaxTags), budgets: newBudgets(), started: time.Now(),
+		stocks: lrucache.New[salted.Hash, stock](maxOutages),
 	}
 	r.knowledge = knowledge{
 		ledger: newLedger(&r.cfg), records: newRecords(cfg.MaxTags), private: lrucache.New[Name, Document](maxPrivates),
@@ -116,7 +119,11 @@ func New(cfg Config, from Registries) *Resolver {
 
 // Join gives the resolver its disk and its peers. Clients may be using it already.
 func (r *Resolver) Join(m Mesh) {
-	m = Mesh{cmp.Or[Disk](m.Disk, alone{}), cmp.Or[Content](m.Content, alone{}), cmp.Or[Witnesses](m.Witnesses, alone{}), cmp.Or[Pins](m.Pins, alone{})}
+	m.Disk = cmp.Or[Disk](m.Disk, alone{})
+	m.Content = cmp.Or[Content](m.Content, alone{})
+	m.Inventory = cmp.Or[Inventory](m.Inventory, alone{})
+	m.Witnesses = cmp.Or[Witnesses](m.Witnesses, alone{})
+	m.Pins = cmp.Or[Pins](m.Pins, alone{})
 	r.joined.Store(&m)
 }
 

@@ -35,7 +35,11 @@ func (r *Resolver) Saved() Saved {
 	s := Saved{Refusals: make(map[RefusalKey]time.Time), Readable: r.readable.Keys()}
 	for _, rec := range r.records.all() {
 		n := rec.Name
-		out := Record{Name: n, Key: rec.Key, Meaning: r.standing(rec), Direct: rec.Direct}
+		versions := r.standingVersions(rec)
+		out := Record{Name: n, Key: rec.Key, Meaning: versions[0], Earlier: versions[1:], Given: rec.Given, Direct: rec.Direct}
+		for i, m := range out.Earlier {
+			out.Earlier[i] = r.disclose(n, m)
+		}
 		byDigest := n.Kind == Manifest || n.Kind == Blob
 		if g, _ := r.ledger.own(anonymous, n); byDigest {
 			out.Assumed, out.Size = g.assumed, g.size
@@ -48,6 +52,8 @@ func (r *Resolver) Saved() Saved {
 		case r.Vouches(n.Ref) && n.Kind != Blob && !out.At.IsZero():
 		case byDigest:
 			continue
+		case slices.ContainsFunc(out.Earlier, func(m Meaning) bool { return !m.PublicAt.IsZero() }):
+			out.Target = Target{}
 		default:
 			out.Name, out.Target, out.Direct = Name{}, Target{}, false
 		}
@@ -76,9 +82,20 @@ func (r *Resolver) Restore(s Saved) {
 }
 
 func (r *Resolver) restore(saved Record) {
+	versions := saved.Versions()
+	for _, m := range versions[:min(len(versions), 1+MaxEarlier)] {
+		saved.Meaning = m
+		r.restoreVersion(saved)
+	}
+}
+
+func (r *Resolver) restoreVersion(saved Record) {
 	n := saved.Name
 	if n == (Name{}) {
-		r.records.change(n, saved.Key, func(rec *Record) { rec.Meaning = rec.merge(saved.Meaning) })
+		r.records.change(n, saved.Key, func(rec *Record) {
+			rec.add(saved.Meaning)
+			rec.Given = later(rec.Given, saved.Given)
+		})
 		return
 	}
 	if _, err := oci.ParseDigest(saved.Digest.String()); !n.Valid() || err != nil && saved.Digest != "" {
@@ -86,6 +103,7 @@ func (r *Resolver) restore(saved Record) {
 	}
 	r.learn(n, saved.Meaning, func(rec *Record) {
 		rec.Direct, rec.Labelled = rec.Direct || saved.Direct, later(rec.Labelled, saved.Labelled)
+		rec.Given = later(rec.Given, saved.Given)
 	})
 	switch p := (permission{at: saved.PublicAt, assumed: saved.Assumed}); {
 	case n.Model, saved.Digest == "", p == permission{}, r.cfg.maxAge() == 0:

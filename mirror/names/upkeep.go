@@ -17,7 +17,7 @@ func (r *Resolver) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		r.saveLists()
 		pins := r.PinsChanged()
-		pinned := r.namesOf(pins)
+		pinned := r.withFixedNames(r.namesOf(pins))
 		failed := make(map[string]bool) // registries
 		refused = r.refusedPins(pinned, refused)
 		for _, n := range r.due(pinned, refused) {
@@ -104,12 +104,13 @@ func (r *Resolver) askAgain(ctx context.Context, n Name, pinned []pinnedName) er
 		if err != nil || p.pin.Kept || p.Name != n || p.Pinned == (Target{}) {
 			continue
 		}
-		if p.Pinned.Digest == m.Digest || p.Pinned.Version() == m.Version {
+		if p.isPinned(m) {
 			wasPrivate = wasPrivate || p.pin.Private
 		} else if _, ok := n.Subject(); ok {
 			log.Warnw("the signatures of a pinned image have changed: pin it again, or Docker may not get it in an outage", "image", p.pin.Image.String())
 		} else {
-			log.Warnw("the tag of a pinned image has moved: pin it again, or an outage serves it only by digest", "image", p.pin.Image.String())
+			log.Warnw("the tag of a pinned image has moved: pin it again to get the new image", "image", p.pin.Image.String())
+			signal(r.upkeepDue) // for its digest
 		}
 	}
 	if err == nil && wasPrivate && !n.Model && n.Kind != Referrers && m.Digest != "" {

@@ -50,18 +50,18 @@ func (r *Resolver) mayVouch(ref oci.Ref, cause error) bool {
 }
 
 // vouched answers a client's query by the word of a trusted node, after an error of the registry.
-func (r *Resolver) vouched(ctx context.Context, q Query, cause error) (Document, bool) {
+func (r *Resolver) vouched(ctx context.Context, q Query, version Hash, cause error) (Document, bool) {
 	if q.by != client {
 		return Document{}, false
 	}
-	w, ok := r.wordFor(ctx, q.Auth, q.Name, cause)
+	w, ok := r.wordFor(ctx, q.Auth, q.Name, version, cause)
 	if !ok || w.Missing {
 		return Document{missing: true}, ok
 	}
 	content := ManifestName(q.Ref, w.Digest)
 	doc, ok := r.copyOf(ctx, content, w.private)
 	if !ok && !w.private && r.words.Remove(q.Name) {
-		return r.vouched(ctx, q, cause) // that word was for a public index, whose part may still be private
+		return r.vouched(ctx, q, version, cause) // that word was for a public index, whose part may still be private
 	}
 	if !ok || !q.accepts(doc) {
 		return Document{}, false
@@ -76,28 +76,27 @@ func (r *Resolver) vouched(ctx context.Context, q Query, cause error) (Document,
 	return doc, true
 }
 
-// wordFor returns the word by which everybody may have a name after an error of the registry. The
-// word for a manifest that a client has read counts for its parts.
-func (r *Resolver) wordFor(ctx context.Context, auth string, n Name, cause error) (w word, ok bool) {
+// wordFor returns the word by which everybody may have a version of a name after an error of the
+// registry. The word for a manifest that a client has read counts for its parts.
+func (r *Resolver) wordFor(ctx context.Context, auth string, n Name, version Hash, cause error) (w word, ok bool) {
 	if !r.mayVouch(n.Ref, cause) {
 		return word{}, false
 	}
-	w, ok = r.askWord(ctx, n, oci.IsGone(cause))
+	w, ok = r.askWord(ctx, n, version, oci.IsGone(cause))
 	for part, depth := n, 0; !ok && depth <= maxNesting; depth++ {
 		via := cmp.Or(r.ledger.raw(auth, part).via, r.ledger.raw(anonymous, part).via)
 		if via == "" {
 			break
 		}
 		part = ManifestName(n.Ref, via)
-		w, ok = r.askWord(ctx, part, oci.IsGone(cause))
+		w, ok = r.askWord(ctx, part, anyVersion, oci.IsGone(cause))
 		w.Digest, w.size = n.Digest, -1
 	}
 	return w, ok
 }
 
-// askWord returns a recent word for exactly this name, or asks the trusted nodes for one. They can
-// vouch only for the newest version.
-func (r *Resolver) askWord(ctx context.Context, n Name, deleted bool) (best word, ok bool) {
+// askWord returns a recent word for exactly this name, or asks the trusted nodes for one.
+func (r *Resolver) askWord(ctx context.Context, n Name, version Hash, deleted bool) (word, bool) {
 	w, _ := r.words.Get(n)
 	if n.Kind == Blob {
 		return w, age(w.at) < blobWordTTL && (w.deleted || !deleted)
@@ -109,17 +108,32 @@ func (r *Resolver) askWord(ctx context.Context, n Name, deleted bool) (best word
 	if deleted {
 		q.Mode = Deleted
 	}
-	reports := r.recall(ctx, q, !deleted)
-	newest := r.meaning(n)
+	reports := EachVersion(r.recall(ctx, q, !deleted)...)
+	for _, m := range r.candidates(n) {
+		if version != anyVersion && version != m.Version {
+			continue
+		}
+		if w, ok := r.wordAmong(reports, m, deleted); ok {
+			return w, true
+		}
+	}
+	return word{}, false
+}
+
+// anyVersion stands for the newest version that a trusted node vouches for.
+var anyVersion Hash
+
+// wordAmong returns the word that some reports give for one version, or for any if that is empty.
+func (r *Resolver) wordAmong(reports []Report, m Meaning, deleted bool) (best word, ok bool) {
 	for _, rep := range reports {
-		if !rep.Vouched || rep.Target == (Target{}) || !newest.At.IsZero() && rep.Version != newest.Version {
+		if !rep.Vouched || rep.Target == (Target{}) || !m.At.IsZero() && rep.Version != m.Version {
 			continue
 		}
 		w := word{Target: rep.Target, Basis: Basis{From: rep.From, Vouched: true}, at: time.Now(), size: -1, private: rep.Private, deleted: deleted}
 		if rep.Pinned {
 			return w, true
 		}
-		if w.Until = rep.At.Add(r.cfg.maxAge()); !ok && !deleted && !newest.isLost() && r.StillCounts(rep.Meaning) {
+		if w.Until = rep.At.Add(r.cfg.maxAge()); !ok && !deleted && !m.isLost() && r.StillCounts(rep.Meaning) {
 			best, ok = w, true
 		}
 	}
@@ -130,9 +144,9 @@ func (r *Resolver) askWord(ctx context.Context, n Name, deleted bool) (best word
 func (r *Resolver) StillCounts(m Meaning) bool { return !m.isLost() && age(m.At) < r.cfg.maxAge() }
 
 // vouchFor adds this node's word to its report about a name.
-func (r *Resolver) vouchFor(n Name, rep *Report) {
+func (r *Resolver) vouchFor(n Name, rep *Report, pins []Pin) {
 	rep.Vouched = true
-	for _, p := range r.mesh().Pins.List() {
+	for _, p := range pins {
 		if t, ok := r.pinnedAs(p, n); ok && (rep.At.IsZero() || rep.Version == t.Version() || rep.Digest == t.Digest) {
 			if t.Commit = cmp.Or(t.Commit, rep.Commit); p.Private && !rep.PublicAt.IsZero() {
 				t.Digest = cmp.Or(rep.Digest, t.Digest) // a model that has turned public has another list

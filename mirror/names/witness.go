@@ -69,10 +69,10 @@ func (r *Resolver) askWitness(ctx context.Context, n Name, maxAge time.Duration)
 	return m, ok
 }
 
-// namedBy returns the first node that has reported the newest version of a tag.
-func (r *Resolver) namedBy(n Name, reports []Report) string {
-	for _, rep := range reports {
-		if n.Kind == Tag && rep.Version == r.meaning(n).Version {
+// namedBy returns the first node that has reported a version of a tag.
+func namedBy(n Name, m Meaning, reports []Report) string {
+	for _, rep := range EachVersion(reports...) {
+		if n.Kind == Tag && rep.isSameVersion(m) {
 			return rep.From
 		}
 	}
@@ -99,10 +99,16 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 		rep = r.SharedReport(q.Name)
 	}
 	if q.Mode != Current && r.Vouches(q.Ref) {
-		r.vouchFor(q.Name, &rep)
+		pins := r.mesh().Pins.List()
+		r.vouchFor(q.Name, &rep, pins)
+		for i := range rep.Earlier {
+			r.vouchFor(q.Name, &rep.Earlier[i], pins)
+		}
 	}
-	if q.Mode == Deleted && rep.Pinned && !r.isDeleted(ctx, q.Name, rep.Private) {
-		return r.SharedReport(q.Name), nil
+	for _, version := range EachVersion(rep) {
+		if q.Mode == Deleted && version.Pinned && !r.isDeleted(ctx, q.Name, version.Private) {
+			return r.SharedReport(q.Name), nil
+		}
 	}
 	return rep, nil
 }

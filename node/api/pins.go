@@ -34,6 +34,8 @@ type Pin struct {
 	Blobs   []digest.Digest `json:"blobs"`          // all blobs of the image, by their names in the store
 	Bytes   int64           `json:"bytes"`          // of the blobs on this node
 	Missing int             `json:"missing"`        // blobs that are not complete on this node
+	// Moved means that the tag names another image by now, as far as the node has heard.
+	Moved bool `json:"moved,omitempty"`
 	// LeftOut are parts that the manifests name and that cannot be fetched; only in the response to
 	// POST.
 	LeftOut []preheat.LeftOut `json:"left_out,omitempty"`
@@ -113,11 +115,17 @@ func (a *API) pin(p store.Pin) Pin {
 
 func (a *API) listPins(w http.ResponseWriter, r *http.Request) error {
 	out := []Pin{}
+	moved := make(map[string]bool)
+	for _, image := range a.Mirror.Names().MovedPins() {
+		moved[image.String()] = true
+	}
 	for _, p := range a.Store.Pins() {
+		listed := a.pin(p)
+		listed.Moved = moved[p.Name]
 		if !admin.Trusted(r) && isPrivate(p) {
-			p.Name = hiddenName
+			listed.Image = hiddenName
 		}
-		out = append(out, a.pin(p))
+		out = append(out, listed)
 	}
 	return admin.WriteJSON(w, http.StatusOK, out)
 }

@@ -18,6 +18,16 @@ import (
 // line is a line of the tags file. It replaces earlier lines with the same Key or, if it has none,
 // with the same name.
 type line struct {
+	lineFields
+	Earlier []names.Meaning `json:"earlier,omitempty"` // of the Record
+}
+
+func (l line) equal(other line) bool {
+	return l.lineFields == other.lineFields && slices.Equal(l.Earlier, other.Earlier)
+}
+
+// lineFields is the part of a line that can be compared with ==.
+type lineFields struct {
 	oldLine
 	Gone     bool        `json:"gone,omitempty"` // the node has forgotten it
 	Key      names.Hash  `json:"key,omitzero"`
@@ -45,6 +55,7 @@ type savedRecord struct {
 	names.Meaning
 	Labelled time.Time `json:"labelled,omitzero"`
 	Assumed  time.Time `json:"assumed,omitzero"`
+	Given    time.Time `json:"given,omitzero"`
 	Format   int       `json:"format,omitempty"` // recordFormat, or 0 from earlier releases
 }
 
@@ -75,10 +86,10 @@ func (l oldLine) named() oldLine {
 
 func encodeRecord(rec names.Record) line {
 	n := rec.Name
-	l := line{
+	l := line{Earlier: rec.Earlier, lineFields: lineFields{
 		oldLine: oldLine{Prefixed: rec.Prefixed, Size: rec.Size, Hearsay: !rec.Direct, Runtime: n.Runtime},
-		Key:     rec.Key, Record: savedRecord{encodeName(n), rec.Meaning, rec.Labelled, rec.Assumed, recordFormat},
-	}
+		Key:     rec.Key, Record: savedRecord{encodeName(n), rec.Meaning, rec.Labelled, rec.Assumed, rec.Given, recordFormat},
+	}}
 	granted := cmp.Or(rec.PublicAt, rec.Assumed)
 	switch f, d := publicForm(n, rec.Target); {
 	case d == "":
@@ -93,7 +104,7 @@ func encodeRecord(rec names.Record) line {
 }
 
 func (l line) decodeRecord() names.Record {
-	rec := names.Record{Key: l.Key, Meaning: l.Record.Meaning, Labelled: l.Record.Labelled, Assumed: l.Record.Assumed}
+	rec := names.Record{Key: l.Key, Meaning: l.Record.Meaning, Labelled: l.Record.Labelled, Assumed: l.Record.Assumed, Earlier: l.Earlier, Given: l.Record.Given}
 	switch {
 	case l.Record.Name != encodedName{}:
 		rec.Name, _ = l.Record.Name.decode()
@@ -147,17 +158,26 @@ func ReadFile(r io.Reader, current func() names.Saved) (*File, names.Saved, erro
 		case l.Readable != names.Hash{}:
 			s.Readable = append(s.Readable, l.Readable)
 		case l.Key != names.Hash{}, l.Digest != "":
-			rec := l.decodeRecord()
-			s.Records = append(s.Records, rec)
-			if l.Record.Format == 0 && rec.Name != (names.Name{}) { // all refusals of earlier releases count
-				s.Readable = append(s.Readable, names.RepositoryKey(rec.Name.Ref))
-			}
+			l.addRecordTo(&s)
 		}
 	}
 	addCommits(s.Records)
 	f := &File{current: current, clock: newLateClock(s)}
 	changeTimes(s, f.clock.restored)
 	return f, s, lines.Err()
+}
+
+// addRecordTo adds the record of a line to s. Earlier releases did not save which versions clients were
+// given, or which repositories the node had read. It is safe to assume that both hold for each record.
+func (l line) addRecordTo(s *names.Saved) {
+	rec := l.decodeRecord()
+	if l.Record.Format == 0 {
+		rec.Given = rec.At
+		if rec.Name != (names.Name{}) {
+			s.Readable = append(s.Readable, names.RepositoryKey(rec.Name.Ref))
+		}
+	}
+	s.Records = append(s.Records, rec)
 }
 
 // addCommits gives the branches of models their commits. Earlier releases saved only the list of
@@ -190,7 +210,8 @@ func (f *File) Changes() (text []byte) {
 	f.written = make(map[lineKey]line, len(before))
 	var gone, changed []line
 	write := func(l line) {
-		if f.written[l.key()] = l; before[l.key()] != l {
+		f.written[l.key()] = l
+		if !before[l.key()].equal(l) {
 			changed = append(changed, l)
 		}
 	}
@@ -198,14 +219,14 @@ func (f *File) Changes() (text []byte) {
 		write(encodeRecord(rec))
 	}
 	for key, at := range s.Refusals {
-		write(line{oldLine: oldLine{At: at}, Refusal: key.Key, Local: key.Local})
+		write(line{lineFields: lineFields{oldLine: oldLine{At: at}, Refusal: key.Key, Local: key.Local}})
 	}
 	for _, key := range s.Readable {
-		write(line{Readable: key})
+		write(line{lineFields: lineFields{Readable: key}})
 	}
 	for key, old := range before {
 		if now, ok := f.written[key]; !ok || now.named() != old.named() {
-			gone = append(gone, line{oldLine: old.named(), Gone: true, Key: old.Key, Refusal: old.Refusal, Local: old.Local, Readable: old.Readable})
+			gone = append(gone, line{lineFields: lineFields{oldLine: old.named(), Gone: true, Key: old.Key, Refusal: old.Refusal, Local: old.Local, Readable: old.Readable}})
 		}
 	}
 	for _, l := range append(gone, sorted(changed)...) {

@@ -90,7 +90,7 @@ func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report
 			}
 			running.Go(func() {
 				reports := t.askOne(ctx, id, q)
-				if slices.ContainsFunc(reports, func(r names.Report) bool { return mayServe(q, r) }) {
+				if slices.ContainsFunc(names.EachVersion(reports...), func(r names.Report) bool { return mayServe(q, r) }) {
 					hurry()
 				}
 				mu.Lock()

@@ -48,7 +48,12 @@ func (c lateClock) toSave(at time.Time) time.Time {
 func changeTimes(s names.Saved, convert func(time.Time) time.Time) {
 	for i := range s.Records {
 		r := &s.Records[i]
-		for _, at := range []*time.Time{&r.At, &r.PublicAt, &r.LostAt, &r.Labelled, &r.Assumed} {
+		times := []*time.Time{&r.At, &r.PublicAt, &r.LostAt, &r.Labelled, &r.Assumed, &r.Given}
+		for j := range r.Earlier {
+			m := &r.Earlier[j]
+			times = append(times, &m.At, &m.PublicAt, &m.LostAt)
+		}
+		for _, at := range times {
 			if !at.IsZero() {
 				*at = convert(*at)
 			}

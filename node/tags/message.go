@@ -66,6 +66,7 @@ type report struct {
 	Vouched bool             `json:"vouched,omitempty"`
 	Pinned  bool             `json:"pinned,omitempty"`
 	Private bool             `json:"private,omitempty"`
+	Earlier []report         `json:"earlier,omitempty"`
 }
 
 func timesOf(r *names.Report) map[string]*time.Time {
@@ -78,14 +79,19 @@ func timesOf(r *names.Report) map[string]*time.Time {
 // closedKey is the later of "checked" and "unchecked", for releases that do not tell them apart.
 const closedKey = "closed"
 
-func encodeReport(r names.Report) *report {
-	out, now := &report{r.Target, r.Version, make(map[string]int64), r.Narrow, r.Vouched, r.Pinned, r.Private}, time.Now()
+func encodeReport(r names.Report) *report { return encodeReportAt(r, time.Now()) }
+
+func encodeReportAt(r names.Report, now time.Time) *report {
+	out := &report{r.Target, r.Version, make(map[string]int64), r.Narrow, r.Vouched, r.Pinned, r.Private, nil}
 	times := timesOf(&r)
 	times[closedKey] = new(r.ClosedAt())
 	for key, at := range times {
 		if !at.IsZero() {
 			out.Ages[key] = int64(max(now.Sub(*at), 0))
 		}
+	}
+	for _, version := range r.Earlier {
+		out.Earlier = append(out.Earlier, *encodeReportAt(version, now))
 	}
 	return out
 }
@@ -105,6 +111,13 @@ func (r *report) decode(n names.Name, made time.Time) (names.Report, error) {
 	}
 	if r.Target != (names.Target{}) && (!fits(n, r.Target) || r.Version != r.Target.Version()) {
 		return names.Report{}, errMessage
+	}
+	for _, sent := range r.Earlier {
+		version, err := sent.decode(n, made)
+		if err != nil {
+			return names.Report{}, err
+		}
+		out.Earlier = append(out.Earlier, version)
 	}
 	return out, nil
 }

@@ -125,6 +125,9 @@ func (t *Tags) reportFor(ctx context.Context, from peer.ID, q names.Question, se
 // hear takes the news of a member. An error means that the member should tell it again later.
 func (t *Tags) hear(ctx context.Context, from peer.ID, n names.Name, theirs names.Report) error {
 	err := t.cfg.Resolver.Hear(ctx, n, theirs)
+	if err == nil && theirs.Digest != "" && theirs.Version != t.cfg.Resolver.Report(n).Version {
+		t.askBack(ctx, from, n) // the registry cannot confirm a version from which the tag has moved
+	}
 	if err == nil || t.askBack(ctx, from, n) && !n.Model || errors.Is(err, names.ErrUnlisted) {
 		return nil
 	}
