@@ -35,7 +35,7 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 	cfg := &p.cfg
 	b := new(blobs)
 	if cfg.Seed {
-		b.attestations = copies.NewAttestations()
+		b.attestations = copies.NewAttestations(func() bool { return copies.HasDemand(m.host) })
 		b.reads = doctor.NewReads(up.client.HeadBlob)
 	}
 	registries := content.NewOrigin(up.client, cfg.Mirror.DefaultRegistry, f.files, b.reads)

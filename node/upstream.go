@@ -25,6 +25,7 @@ type upstream struct {
 	proxies         *route.Proxies // for requests to registries and file servers, never for those to nodes
 	blobs           content.Direct // passed on to clients, past the mesh and the disk
 	defaultRegistry string
+	hostMirrors     hostmirrors.Files
 }
 
 // openUpstream makes the client for registries. mirrorAddr is where this node listens for clients.
@@ -46,6 +47,7 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	c.add(client.Close)
 	return &upstream{
 		client: client, proxies: proxies, blobs: content.NewDirect(client, limits), defaultRegistry: cfg.Mirror.DefaultRegistry,
+		hostMirrors: mirrors,
 	}, nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 const (
@@ -23,9 +24,11 @@ const (
 )
 
 // Attestations completes the images that a seed copies. Only Docker pulls attestations, so hosts with
-// other runtimes have none to offer. It is bounded and safe for concurrent use.
+// other runtimes have none to offer. Registries count each attestation as a pull, so the seed fetches
+// them only while some host needs them. It is bounded and safe for concurrent use.
 type Attestations struct {
-	queue   chan Blob
+	needed  func() bool
+	queue   chan queued
 	copied  *lru.Cache[digest.Digest, struct{}] // manifests
 	byImage *lru.Cache[digest.Digest, Blob]     // the attestation of each image in the copied indexes
 
@@ -33,10 +36,17 @@ type Attestations struct {
 	due *lru.Cache[Blob, time.Time] // when each attestation may be queued again
 }
 
-// NewAttestations returns Attestations that fetches nothing until Run.
-func NewAttestations() *Attestations {
+// queued is an attestation that waits to be fetched.
+type queued struct {
+	Blob
+	since time.Time
+}
+
+// NewAttestations returns Attestations that fetches nothing until Run. needed reports whether some
+// host has a client that needs attestations.
+func NewAttestations(needed func() bool) *Attestations {
 	return &Attestations{
-		queue: make(chan Blob, maxQueued), copied: lrucache.New[digest.Digest, struct{}](maxQueued),
+		needed: needed, queue: make(chan queued, maxQueued), copied: lrucache.New[digest.Digest, struct{}](maxQueued),
 		byImage: lrucache.New[digest.Digest, Blob](maxQueued), due: lrucache.New[Blob, time.Time](maxQueued),
 	}
 }
@@ -65,7 +75,7 @@ func (a *Attestations) queueFor(image digest.Digest) {
 	attestation, known := a.byImage.Get(image)
 	if due, _ := a.due.Get(attestation); known && time.Now().After(due) && len(a.queue) < cap(a.queue) {
 		a.due.Add(attestation, time.Now().Add(renewTime))
-		a.queue <- attestation
+		a.queue <- queued{attestation, time.Now()}
 	}
 }
 
@@ -78,7 +88,12 @@ func (a *Attestations) Run(ctx context.Context, fetch func(ctx context.Context, 
 		select {
 		case <-ctx.Done():
 			return workers.Wait()
-		case b := <-a.queue:
+		case next := <-a.queue:
+			b := next.Blob
+			if !a.awaitDemand(ctx, next.since) {
+				a.due.Remove(b)
+				continue
+			}
 			workers.Go(func() error {
 				ctx, cancel := context.WithTimeout(ctx, attestationTimeout)
 				defer cancel()
@@ -90,4 +105,15 @@ func (a *Attestations) Run(ctx context.Context, fetch func(ctx context.Context, 
 			})
 		}
 	}
+}
+
+// awaitDemand reports whether some host needs attestations. A host may be just announcing that, so
+// awaitDemand waits until the image that was queued at since can be offered again.
+func (a *Attestations) awaitDemand(ctx context.Context, since time.Time) bool {
+	for !a.needed() {
+		if time.Since(since) >= repeatTime || !sleep.For(ctx, demandInterval) {
+			return false
+		}
+	}
+	return true
 }

@@ -20,7 +20,8 @@ func TestSeedFetchesTheAttestationsOfCopiedPlatforms(t *testing.T) {
 	for name, offers := range map[string][]string{"index first": {index, "image"}, "image first": {"image", index}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a := NewAttestations()
+				var needed atomic.Bool
+				a := NewAttestations(needed.Load)
 				var fetches atomic.Int64
 				go a.Run(t.Context(), func(_ context.Context, i oci.Image, _ bool) error {
 					if i != (oci.Image{Ref: ref, Digest: attestation}) {
@@ -32,10 +33,12 @@ func TestSeedFetchesTheAttestationsOfCopiedPlatforms(t *testing.T) {
 					return nil
 				})
 				for _, step := range []struct {
-					pause time.Duration
-					want  int64
-				}{{0, 1}, {time.Second, 1}, {time.Hour, 2}, {time.Hour, 2}, {renewTime, 3}} {
+					pause  time.Duration
+					needed bool
+					want   int64
+				}{{0, false, 0}, {time.Hour, true, 1}, {time.Second, true, 1}, {time.Hour, true, 2}, {time.Hour, true, 2}, {renewTime, true, 3}} {
 					time.Sleep(step.pause)
+					needed.Store(step.needed)
 					for _, text := range offers {
 						a.Copied(Blob{Ref: ref, Digest: digest.FromString(text)}, []byte(text))
 					}

@@ -9,7 +9,8 @@
 // All layers of a repository go to the same seed. Manifests go to all seeds of the zone, since each
 // of them has the layers that seeds read themselves.
 //
-// The seed itself reads the attestations of copied images from the registry ([Attestations]).
+// The seed itself reads the attestations of copied images from the registry ([Attestations]), if
+// some host has announced that it needs them ([AnnounceDemand]).
 //
 // # Protocol
 //
