@@ -16,7 +16,8 @@
 //	          followRedirects     redirect.go: check redirects, drop credentials at other hosts
 //	            sendToLink        links.go: a range goes straight to where the last one was redirected
 //	            sendToHop         attempt.go: if a token is needed, get it (token.go) and repeat
-//	              roundTrip       lockout.go: hold back the operator's credentials while they are refused
+//	              roundTrip       lockout.go: hold back the operator's credentials while they are refused,
+//	                              unless a test shows that they are valid (passwordtest.go)
 //	                sendOnce      attempt.go: one HTTP request, perhaps through a proxy (way.go)
 //
 // Client.Parts (parts.go) asks for several ranges at once, and takes the same path.

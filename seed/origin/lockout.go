@@ -1,10 +1,11 @@
 package origin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,9 +28,8 @@ const (
 
 var (
 	// ErrHeldBack comes with a 401 for a request that was not sent, and that the registry might allow.
-	ErrHeldBack     = errors.New("not sent yet, because the registry keeps refusing this node's credentials")
-	errJustRefused  = errors.New("not sent again yet, because the registry has refused this node's credentials")
-	errLoginRefused = errors.New("the registry refuses a login with this node's credentials")
+	ErrHeldBack    = errors.New("not sent yet, because the registry keeps refusing this node's credentials")
+	errJustRefused = errors.New("not sent again yet, because the registry has refused this node's credentials")
 )
 
 // lockout holds back the operator's credentials for one registry while it refuses them. Requests of
@@ -40,11 +40,24 @@ type lockout struct {
 	mu       sync.Mutex // guards the fields below
 	accepted time.Time
 	refused  *lru.Cache[limitKey, time.Time] // the credentials may only lack the right to these
-	refusals int                             // since they were last accepted
-	until    time.Time                       // before that, nothing is sent
-	only     string                          // unless all those refusals were for this repository: then others may be tried
-	turn     context.Context                 // ends when the next request may be sent; may be nil
+	streak   streak
+	worked   *passwordTest   // the request for which they were last accepted; may be nil
+	turn     context.Context // ends when the next request may be sent; may be nil
 }
+
+// streak is what has happened since the credentials were last accepted.
+type streak struct {
+	refusals int
+	tested   bool      // Client.testPassword has run
+	until    time.Time // the end of the pause
+	only     string    // the repository of all refusals, if they have one; others are not paused
+	// spareTry lets one request for a name pass a pause that a blob has begun. A seed requests blobs
+	// of any repository that hosts pull, but names only of those that the operator has chosen.
+	spareTry bool
+}
+
+// forNameKey marks the context of a request for a manifest or a list, and of that for its token.
+type forNameKey struct{}
 
 // guardCredentials notes the operator's credentials for a registry. New ones start afresh.
 func (c *Client) guardCredentials(registry, header string) {
@@ -69,7 +82,7 @@ func (c *Client) RetryCredentials(registry string) {
 	if l, ok := stored.(*lockout); ok {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.until = time.Time{}
+		l.streak.until = time.Time{}
 		l.refused.Purge()
 	}
 }
@@ -80,55 +93,34 @@ func (c *Client) roundTrip(ctx context.Context, q *query, h hop, authorization s
 	if l == nil {
 		return c.sendOnce(ctx, q, h, authorization)
 	}
+	key, forName := limitKeyOf(q), ctx.Value(forNameKey{}) != nil
 	if !isForClient(ctx) {
-		end, err := l.await(ctx, limitKeyOf(q))
+		end, err := l.await(ctx, key)
 		if err != nil {
-			return nil, &Error{Registry: q.ep.name, Op: q.op(), Status: http.StatusUnauthorized, Err: err}
+			return nil, notSent(q, err)
 		}
 		defer end()
-		// Some registries respond with 401 if an account only lacks the right to a repository. So the
-		// last try is a login, which tells that from a wrong password.
-		if l.isLastTry() && !q.tokenRequest {
-			switch c.logIn(ctx, q.ep, authorization) {
-			case http.StatusOK:
-				l.note(limitKey{}, http.StatusOK)
-			case http.StatusUnauthorized:
-				l.note(limitKeyOf(q), http.StatusUnauthorized)
-				return nil, &Error{Registry: q.ep.name, Op: q.op(), Status: http.StatusUnauthorized, Err: errLoginRefused}
-			}
+		if worked, due := l.beginTest(); due {
+			status := c.testPassword(ctx, loginAt(q, h), worked, authorization)
+			l.noteTest(status)
+		}
+		if !l.admit(key, forName) {
+			return nil, notSent(q, ErrHeldBack)
 		}
 	}
 	a, err := c.sendOnce(ctx, q, h, authorization)
-	if err == nil {
-		l.note(limitKeyOf(q), a.StatusCode)
+	switch {
+	case err != nil:
+	case a.StatusCode == http.StatusUnauthorized:
+		l.noteRefusal(key, forName)
+	case a.StatusCode < http.StatusBadRequest:
+		l.noteSuccess(key, repetitionOf(q, h))
 	}
 	return a, err
 }
 
-// logIn sends credentials to /v2/, as "docker login" does, and returns the status. It returns 0 if the
-// registry does not respond, or does not check passwords there.
-func (c *Client) logIn(ctx context.Context, ep *endpoint, authorization string) int {
-	u := &url.URL{Scheme: ep.base.Scheme, Host: ep.base.Host, Path: ep.realPath(apiRoot + "/")}
-	q, h := &query{ep: ep, method: http.MethodGet, url: u}, hop{url: u, allowed: ep.ownKinds()}
-	a, err := c.sendOnce(ctx, q, h, "")
-	if err != nil {
-		return 0
-	}
-	if a.drain(); a.StatusCode != http.StatusUnauthorized || tokenServerOf(a.Header) != "" {
-		return 0
-	}
-	if a, err = c.sendOnce(ctx, q, h, authorization); err != nil {
-		return 0
-	}
-	a.drain()
-	return a.StatusCode
-}
-
-// isLastTry reports whether one more refusal begins the lockout.
-func (l *lockout) isLastTry() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.refusals == maxRefusals-1
+func notSent(q *query, why error) error {
+	return &Error{Registry: q.ep.name, Op: q.op(), Status: http.StatusUnauthorized, Err: why}
 }
 
 // await waits for a request's turn. An error says why it must not be sent.
@@ -139,9 +131,7 @@ func (l *lockout) await(ctx context.Context, key limitKey) (end func(), err erro
 		switch refused, _ := l.refused.Get(key); {
 		case time.Since(refused) < firstLockout:
 			return nil, errJustRefused
-		case l.holds(key):
-			return nil, ErrHeldBack
-		case l.refusals == 0 && time.Since(l.accepted) < provenFor, ctx.Err() != nil:
+		case l.streak.refusals == 0 && time.Since(l.accepted) < provenFor, ctx.Err() != nil:
 			return func() {}, nil
 		case l.turn == nil || l.turn.Err() != nil:
 			turn, end := context.WithTimeout(ctx, maxTurn)
@@ -155,39 +145,93 @@ func (l *lockout) await(ctx context.Context, key limitKey) (end func(), err erro
 	}
 }
 
-// holds reports whether a request has to wait for the end of the lockout. The caller holds l.mu.
-func (l *lockout) holds(key limitKey) bool {
-	return time.Now().Before(l.until) && (l.only == "" || l.only == key.repository)
+// beginTest reports whether the caller has to test the password. That happens once in a streak: as
+// the last try, or afterwards if requests that were sent together have used up the tries.
+func (l *lockout) beginTest() (worked *passwordTest, due bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.streak.tested || l.streak.refusals < maxRefusals-1 {
+		return nil, false
+	}
+	l.streak.tested = true
+	return l.worked, true
 }
 
-// note takes the status of a response to the credentials.
-func (l *lockout) note(key limitKey, status int) {
+// noteTest takes the result of Client.testPassword.
+func (l *lockout) noteTest(status int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case status == http.StatusUnauthorized:
-		last, _ := l.refused.Get(key)
-		l.refused.Add(key, time.Now())
-		if l.holds(key) || time.Since(last) < firstLockout {
-			return // it was sent together with others
+		l.streak.add("", false)
+	case status != 0 && status < http.StatusBadRequest:
+		l.accepted = time.Now()
+		l.streak = streak{}
+	}
+}
+
+// admit reports whether a request may be sent. That may use up the spare try.
+func (l *lockout) admit(key limitKey, forName bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.streak.pauses(key.repository) {
+		return true
+	}
+	sameRepository := func(other limitKey) bool { return other.repository == key.repository }
+	if !forName || !l.streak.spareTry || slices.ContainsFunc(l.refused.Keys(), sameRepository) {
+		return false
+	}
+	l.streak.spareTry = false
+	return true
+}
+
+// noteRefusal takes a 401 to the credentials.
+func (l *lockout) noteRefusal(key limitKey, forName bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last, _ := l.refused.Get(key)
+	l.refused.Add(key, time.Now())
+	if l.worked != nil && limitKeyOf(l.worked.q).repository == key.repository {
+		l.worked = nil // the account may have lost only this right
+	}
+	if l.streak.pauses(key.repository) || time.Since(last) < firstLockout {
+		return // it was sent together with others, or was the spare try
+	}
+	if !last.IsZero() && last.Before(l.accepted) {
+		return // the credentials have worked elsewhere since, so they only lack the right to this
+	}
+	l.streak.add(key.repository, !forName)
+}
+
+// noteSuccess ends the streak. again repeats the request, and is nil if that is not possible.
+func (l *lockout) noteSuccess(key limitKey, again *passwordTest) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.accepted = time.Now()
+	l.streak = streak{}
+	l.worked = cmp.Or(again, l.worked)
+	for _, other := range l.refused.Keys() {
+		if other.repository == key.repository {
+			l.refused.Remove(other)
 		}
-		if !last.IsZero() && last.Before(l.accepted) {
-			return // the credentials have worked elsewhere since, so they only lack the right to this
-		}
-		if l.refusals == 0 {
-			l.only = key.repository
-		} else if l.only != key.repository {
-			l.only = ""
-		}
-		if l.refusals++; l.refusals >= maxRefusals {
-			l.until = time.Now().Add(min(firstLockout<<min(l.refusals-maxRefusals, 10), maxLockout))
-		}
-	case status < http.StatusBadRequest:
-		l.accepted, l.refusals, l.until = time.Now(), 0, time.Time{}
-		for _, other := range l.refused.Keys() {
-			if other.repository == key.repository {
-				l.refused.Remove(other)
-			}
-		}
+	}
+}
+
+// pauses reports whether requests for a repository have to wait.
+func (s *streak) pauses(repository string) bool {
+	return time.Now().Before(s.until) && (s.only == "" || s.only == repository)
+}
+
+// add counts a refusal for a repository, or for the whole registry if repository is "".
+func (s *streak) add(repository string, forBlob bool) {
+	if s.refusals == 0 {
+		s.only = repository
+	} else if s.only != repository {
+		s.only = ""
+	}
+	s.refusals++
+	if s.refusals >= maxRefusals {
+		s.until = time.Now().Add(min(firstLockout<<min(s.refusals-maxRefusals, 10), maxLockout))
+		s.spareTry = forBlob
 	}
 }

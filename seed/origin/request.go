@@ -49,6 +49,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	ctx = context.WithValue(ctx, forNameKey{}, true)
 	var a *answer
 	if q.method == http.MethodHead {
 		a, err = c.headOrGet(ctx, q, func(*answer) error { return nil })

@@ -2,6 +2,7 @@ package origin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -122,7 +123,7 @@ func (t *tokens) get(ctx context.Context, ep *endpoint, ownKind addressKinds, ke
 		switch {
 		case err == nil:
 			known = cachedToken{header: "Bearer " + token, fetched: begun, expires: begun.Add(ttl - ttl/10)}
-		case isRefusal(err):
+		case isRefusal(err) && !errors.Is(err, ErrHeldBack):
 			known = cachedToken{err: err, expires: begun.Add(refusalTTL)}
 		default:
 			return cachedToken{}, err

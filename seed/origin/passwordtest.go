@@ -1,0 +1,70 @@
+package origin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+)
+
+// passwordTest is a request that succeeds if the operator's password is valid. Some registries also
+// respond with 401 if an account only lacks the right to a repository, so other requests cannot tell.
+type passwordTest struct {
+	q *query
+	h hop
+	// checked means that the server is known to check the password for this request. Otherwise the
+	// test counts only if the server refuses the request without credentials.
+	checked bool
+}
+
+// loginAt returns the request that "docker login" sends to the server that q goes to.
+func loginAt(q *query, h hop) *passwordTest {
+	u := url.URL{Scheme: q.ep.base.Scheme, Host: q.ep.base.Host, Path: q.ep.realPath(apiRoot + "/")}
+	if q.tokenRequest {
+		u = *h.url
+		values := u.Query()
+		values.Del("scope")
+		u.RawQuery = values.Encode()
+	}
+	h.url = &u
+	return &passwordTest{q: &query{ep: q.ep, method: http.MethodGet, url: &u, tokenRequest: q.tokenRequest}, h: h}
+}
+
+// repetitionOf returns a test that repeats q, which has succeeded. It returns nil unless q only reads.
+func repetitionOf(q *query, h hop) *passwordTest {
+	if !q.replayable() || q.push {
+		return nil
+	}
+	again := *q
+	again.header = http.Header{"Accept": q.header.Values("Accept")}
+	if !q.tokenRequest {
+		again.method = http.MethodHead // it does not count as a pull
+	}
+	return &passwordTest{q: &again, h: h, checked: q.tokenRequest}
+}
+
+// testPassword sends the credentials at most once: with the login, or else with a request that has
+// worked before, which may be nil. It returns the status, or 0 if there is no result.
+func (c *Client) testPassword(ctx context.Context, login, worked *passwordTest, authorization string) int {
+	for _, test := range []*passwordTest{login, worked} {
+		if test == nil || !test.checked && !c.needsPassword(ctx, test) {
+			continue
+		}
+		a, err := c.sendOnce(ctx, test.q, test.h, authorization)
+		if err != nil {
+			return 0
+		}
+		a.drain()
+		return a.StatusCode
+	}
+	return 0
+}
+
+// needsPassword reports whether the server asks for a password if it gets the test without one.
+func (c *Client) needsPassword(ctx context.Context, test *passwordTest) bool {
+	a, err := c.sendOnce(ctx, test.q, test.h, "")
+	if err != nil {
+		return false
+	}
+	a.drain()
+	return a.StatusCode == http.StatusUnauthorized && tokenServerOf(a.Header) == ""
+}
