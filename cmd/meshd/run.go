@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/mounts"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
 )
@@ -79,7 +80,8 @@ func (r *runCommand) Run(ctx context.Context, std cli.Streams, env environment) 
 	if r.Check {
 		return check(c, std)
 	}
-	err := node.Run(ctx, c)
+	// With a stale mount of certs.d, the node would bypass the host's mirrors.
+	err := mounts.Find(c.Origin.MirrorsFrom...).Watch(ctx, func(ctx context.Context) error { return node.Run(ctx, c) })
 	if errors.Is(err, syscall.EADDRINUSE) && r.nodeAnswers(ctx) {
 		return errors.New("meshd runs on this host already: `meshd status` shows what it does, `systemctl restart meshd` restarts the service")
 	}

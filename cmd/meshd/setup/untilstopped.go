@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/prometheus/procfs"
-
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/mounts"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -22,13 +20,13 @@ const keepInterval = 30 * time.Second
 // as Bottlerocket does. Then this function fails, so that the kubelet restarts the container with a
 // new mount.
 func (c *containerdCommand) keepUntilStopped(ctx context.Context, std cli.Streams, h host) error {
-	mounted := mountSource(h.path(c.CertsDir))
+	mounted := mounts.Find(h.path(c.CertsDir))
 	if err := c.setUp(ctx, std, h); err != nil {
 		return err
 	}
 	for sleep.For(ctx, keepInterval) {
-		if now := mountSource(h.path(c.CertsDir)); now != mounted {
-			return fmt.Errorf("the host has replaced %s: exiting, so that a restart mounts the new folder", c.CertsDir)
+		if mounted.Replaced() != "" {
+			return mounts.ReplacedError(c.CertsDir)
 		}
 		if !c.isLost(h) {
 			continue
@@ -49,17 +47,4 @@ func (c *containerdCommand) isLost(h host) bool {
 	}
 	edits, err := c.edits(hostsParts(h, []string{c.CertsDir}))
 	return err == nil && slices.ContainsFunc(edits, edit.changes)
-}
-
-// mountSource returns the original path of the folder that is mounted at or above dir. The kernel
-// changes that path when the folder is renamed or deleted.
-func mountSource(dir string) (source string) {
-	mounts, _ := procfs.GetMounts() // without /proc, no change is noticed
-	dir, longest := target(dir), 0
-	for _, m := range mounts {
-		if strings.HasPrefix(dir+"/", m.MountPoint+"/") && len(m.MountPoint) >= longest {
-			source, longest = m.Root, len(m.MountPoint)
-		}
-	}
-	return source
 }
