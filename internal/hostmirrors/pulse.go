@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"net/http"
+	"net/http/httptrace"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshd-project/meshd/internal/sleep"
@@ -16,6 +18,11 @@ const (
 	probePatience = time.Second            // a mirror that needs longer for the probe is silent
 	probeTimeout  = 15 * time.Second       // the probe goes on, because the mirror may only be far away
 	probeInterval = 5 * time.Second        // from the end of one probe to the next, at least
+
+	// A mirror is down if a probe waits this long for its connection, or for its response. One lost
+	// packet delays a connection by a second.
+	connectLimit  = 1500 * time.Millisecond
+	responseLimit = 5 * time.Second
 )
 
 // What a Pulse finds wrong with a mirror.
@@ -49,8 +56,9 @@ type Pulse struct {
 }
 
 type probe struct {
-	began time.Time
-	done  chan struct{}
+	began     time.Time
+	connected atomic.Bool // the mirror has accepted a new connection
+	done      chan struct{}
 }
 
 // NewPulse returns the pulse of the mirror at url. via carries the probes.
@@ -68,6 +76,24 @@ func (p *Pulse) Err() error {
 		return ErrSilent
 	}
 	return p.err
+}
+
+// IsDown reports whether the mirror is down now. It needs more evidence than Err, which also reports
+// a mirror that is only busy, or that was silent long ago. IsDown starts a probe if one is due. It
+// does not wait for the result, so the caller has to ask again.
+func (p *Pulse) IsDown() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	running := p.probe()
+	switch {
+	case running == nil:
+		return p.err != nil
+	case p.err != nil: // it only gets the time to show that it is back
+		return time.Since(running.began) >= doubtTime
+	case running.connected.Load():
+		return time.Since(running.began) >= responseLimit
+	}
+	return time.Since(running.began) >= connectLimit
 }
 
 // Watch accompanies a request to the mirror, and probes the mirror unless ctx ends soon. It returns
@@ -96,8 +122,9 @@ func (p *Pulse) probe() *probe {
 		return p.running
 	}
 	p.running = &probe{began: time.Now(), done: make(chan struct{})}
+	trace := &httptrace.ClientTrace{GotConn: p.running.gotConn}
 	go func() {
-		err := ping(p.url, p.via)
+		err := ping(httptrace.WithClientTrace(context.Background(), trace), p.url, p.via)
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		close(p.running.done)
@@ -106,9 +133,19 @@ func (p *Pulse) probe() *probe {
 	return p.running
 }
 
+// gotConn insists on a new connection, because on an old one a busy mirror looks like one that is
+// down. The transport speaks HTTP/1.1, and sends the probe again if an idle connection is closed.
+func (p *probe) gotConn(info httptrace.GotConnInfo) {
+	if info.Reused {
+		_ = info.Conn.Close()
+		return
+	}
+	p.connected.Store(true)
+}
+
 // ping returns nil if another server than this node answers at /v2/ of the host of url, with any status.
-func ping(url string, via http.RoundTripper) error {
-	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+func ping(ctx context.Context, url string, via http.RoundTripper) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

@@ -59,14 +59,17 @@
 // (Request.Runtime).
 //
 // A request that can be repeated goes to the mirrors first, without credentials, and then to the
-// registry. The next source is asked when the one before has failed, or has not responded for 2 s. The
+// registry. The next source is asked when the one before has failed, or has used up its head start. The
 // earlier request goes on, because a cache may have to fetch the content first. The first response
 // that delivers wins, and if none does, the error is the registry's.
+//
+// For content with a digest, the head start is 2 s. Sources may differ about a tag or a list, so for
+// those the order never changes, and a mirror has 28 s unless it is down.
 //
 // A mirror also fails if its response does not fit the request, or if its manifest has the wrong digest
 // (mirrorcheck.go). A body has one source. If a mirror stalls or drips in the middle of a body while
 // another source has the content, Read fails, and the caller asks again. For half a minute after a
-// mirror was too slow or broke off, it is asked after the registry.
+// mirror was too slow or broke off, it is asked for content after the registry.
 //
 // The registry's own addresses are tried in turn. A refusal by one of them is final. An address that did
 // not respond, or responded with 5xx, is tried last for half a minute. [WhenUnreached] tells a caller

@@ -105,7 +105,7 @@ func TestFailover(t *testing.T) {
 }
 
 // An address that does not answer delays only one request. For half a minute after that it is
-// tried last.
+// tried last. A mirror keeps its place for tags.
 func TestFailoverAvoidsFailedAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHub(t, newMemNetwork(t))
@@ -115,16 +115,14 @@ func TestFailoverAvoidsFailedAddresses(t *testing.T) {
 		if want := []string{"m1.test", "m2.test", "a.test", "b.test"}; !reflect.DeepEqual(asked, want) || !strings.Contains(said, "of b.test") {
 			t.Errorf("%q from %q", said, asked)
 		}
-		if took := time.Since(start); took != sourceHeadStart+headerTimeout/failoverShare {
+		if took := time.Since(start); took != silentMirrorCost+headerTimeout/failoverShare {
 			t.Errorf("a mirror and an address that hang cost %v", took)
 		}
-		if said, asked := h.ask(t.Context(), "GET", ""); !reflect.DeepEqual(asked, []string{"m2.test", "b.test"}) {
+		if said, asked := h.ask(t.Context(), "GET", ""); !reflect.DeepEqual(asked, []string{"m1.test", "m2.test", "b.test"}) {
 			t.Errorf("right after: %q from %q", said, asked)
 		}
 		h.status["m1.test"] = http.StatusOK
 		time.Sleep(downTime)
-		h.ask(t.Context(), "GET", "") // starts the probe that finds the mirror again
-		synctest.Wait()
 		if said, asked := h.ask(t.Context(), "GET", ""); !reflect.DeepEqual(asked, []string{"m1.test"}) {
 			t.Errorf("half a minute later: %q from %q", said, asked)
 		}

@@ -70,12 +70,12 @@ func (c *Client) hostMirrorsFor(q *query) []hostmirrors.Mirror {
 	if q.asksForReferrers() {
 		return slices.DeleteFunc(c.TagMirrors(q.ep.name, q.runtime), func(m hostmirrors.Mirror) bool { return !m.Referrers })
 	}
-	reference, manifest := q.manifestReference()
+	_, manifest := q.manifestReference()
 	beforePush := q.blob && q.final404
 	if pull := (manifest || q.blob) && q.replayable() && !beforePush; !pull {
 		return nil
 	}
-	if manifest && !strings.Contains(reference, ":") {
+	if manifest && !q.hasDigest() {
 		return c.TagMirrors(q.ep.name, q.runtime)
 	}
 	return c.HostMirrorsOf(q.ep.name)
@@ -137,7 +137,7 @@ func (c *Client) hostSources(q *query) (out []*source) {
 			values.Set("ns", q.ep.name)
 			there.url.RawQuery = values.Encode()
 		}
-		if m.Server && !m.Default && manifest && !strings.Contains(reference, ":") {
+		if m.Server && !m.Default && manifest && !q.hasDigest() {
 			there.replacesRegistry, there.moreAddresses = true, false
 		}
 		out = append(out, &source{q: there, mirror: state, final404: q.runtime == hostmirrors.Docker && m.Referrers && oci.IsReferrersTag(reference)})

@@ -60,7 +60,7 @@ func TestPullsAskTheMirrorsOfTheHost(t *testing.T) {
 	}
 }
 
-func TestPullsDoNotWaitAgainForADeadMirrorOfTheHost(t *testing.T) {
+func TestPullsWaitLongOnlyOnceForADeadMirrorOfTheHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newMemNetwork(t)
 		h := newHub(t, f)
@@ -70,7 +70,7 @@ func TestPullsDoNotWaitAgainForADeadMirrorOfTheHost(t *testing.T) {
 			mirrors[i].CA = caFile(t)
 		}
 		h.client = f.client(Config{HostMirrors: func(string, hostmirrors.Runtime) []hostmirrors.Mirror { return mirrors }})
-		for _, most := range []time.Duration{sourceHeadStart, 0, 0} {
+		for _, most := range []time.Duration{silentMirrorCost, time.Second, time.Second} {
 			began := time.Now()
 			if said, _ := h.ask(t.Context(), http.MethodGet, ""); !strings.Contains(said, " of m2.test") || time.Since(began) > most {
 				t.Errorf("after %v, want at most %v: %s", time.Since(began), most, said)

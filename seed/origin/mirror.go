@@ -7,15 +7,24 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
 )
+
+// maxOverdue is the number of tags and lists for which a timeout of one mirror is remembered.
+const maxOverdue = 256
 
 // mirror is what we know about a mirror of the host, or one of Registry.Mirrors. It is safe for
 // concurrent use.
 type mirror struct {
 	url   string
 	pulse *hostmirrors.Pulse
+	// overdue says when a tag or list last used up tagTimeout, by its path. A pull requests its tag
+	// several times, and should lose that time only once.
+	overdue *lru.Cache[string, time.Time]
 
 	mu        sync.Mutex // guards what follows
 	problem   error      // why the last request went past it; nil if it had a proper response
@@ -26,7 +35,7 @@ type mirror struct {
 
 // newMirror returns the state of the mirror at ep.
 func newMirror(url string, ep *endpoint) *mirror {
-	return &mirror{url: url, pulse: hostmirrors.NewPulse(url, direct{ep})}
+	return &mirror{url: url, pulse: hostmirrors.NewPulse(url, direct{ep}), overdue: lrucache.New[string, time.Time](maxOverdue)}
 }
 
 // sendToMirror sends q, which has no credentials, and checks the response. It waits as long as for
@@ -59,7 +68,16 @@ func (c *Client) sendToMirror(ctx context.Context, q *query, m *mirror) (*answer
 // isSelf reports whether the mirror leads back to this node.
 func (m *mirror) isSelf() bool { return errors.Is(m.pulse.Err(), hostmirrors.ErrSelf) }
 
-// isFailing reports whether requests like q should not wait for the mirror.
+// keepWaiting decides whether q, which has no digest, goes on waiting for this mirror alone.
+func (m *mirror) keepWaiting(q *query, waited time.Duration) bool {
+	if waited >= tagTimeout {
+		m.overdue.Add(q.url.Path, time.Now())
+	}
+	timedOut, _ := m.overdue.Get(q.url.Path)
+	return time.Since(timedOut) >= downTime && !m.pulse.IsDown()
+}
+
+// isFailing reports whether requests like q, which has a digest, should not wait for the mirror.
 func (m *mirror) isFailing(q *query) bool {
 	return time.Since(m.failedAt(q)) < downTime || m.pulse.Err() != nil
 }

@@ -75,6 +75,15 @@ func (q *query) manifestReference() (reference string, ok bool) {
 	return strings.CutPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository+"/manifests/")
 }
 
+// hasDigest reports whether q asks for content by its digest, so that all sources send the same.
+// They may differ about a tag or a list.
+func (q *query) hasDigest() bool {
+	if reference, manifest := q.manifestReference(); manifest {
+		return strings.Contains(reference, ":")
+	}
+	return strings.HasPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository+"/blobs/")
+}
+
 // asksForReferrers reports whether q goes to the referrers API.
 func (q *query) asksForReferrers() bool {
 	return strings.HasPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository+"/referrers/")

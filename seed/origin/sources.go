@@ -13,10 +13,16 @@ import (
 )
 
 const (
-	// sourceHeadStart is how long a source may keep a request waiting before the next source is asked
-	// too. The first request goes on: a cache may have to fetch the content first, and the other
-	// sources may be out of reach.
+	// sourceHeadStart is how long a source may keep a request with a digest waiting before the next
+	// source is asked too. The first request goes on: a cache may have to fetch the content first, and
+	// the other sources may be out of reach.
 	sourceHeadStart = 2 * time.Second
+	// tagTimeout is the same for a tag or a list, for which the next source may have another response.
+	// containerd gives up on a mirror after 30 s, and on meshd too, so the next source has to respond
+	// by then.
+	tagTimeout = 30*time.Second - sourceHeadStart
+	// downCheckInterval is how often a request for a tag or a list checks whether its mirror is down.
+	downCheckInterval = 500 * time.Millisecond
 	// refusalPatience is how long a request that the registry has refused waits for mirrors, which may
 	// have the content all the same. A patient request waits as long as its caller, unless it asks the
 	// registry first or has credentials. What a mirror has counts as public, and is requested without any.
@@ -51,8 +57,8 @@ func (c *Client) send(ctx context.Context, q *query) (*answer, error) {
 	return a, err
 }
 
-// sourcesOf returns the sources for q in the order in which they are asked: the mirrors, the
-// registry, and then the mirrors that have failed lately.
+// sourcesOf returns the sources for q in the order in which they are asked: the mirrors, and then
+// the registry. If q has a digest, the mirrors that have failed lately come last.
 func (c *Client) sourcesOf(q *query) []*source {
 	var first, last []*source
 	for _, s := range slices.Concat(c.hostSources(q), configuredSources(q)) {
@@ -60,7 +66,7 @@ func (c *Client) sourcesOf(q *query) []*source {
 		case s.mirror.isSelf():
 		case s.q.replacesRegistry:
 			return slices.Concat(first, []*source{s}, last)
-		case q.registryFirst || s.mirror.isFailing(q):
+		case q.registryFirst, q.hasDigest() && s.mirror.isFailing(q):
 			s.behind, last = true, append(last, s)
 		default:
 			first = append(first, s)
@@ -84,13 +90,14 @@ type sourceRace struct {
 	c       *Client
 	q       *query
 	sources []*source
-	started int // so many of sources have got the request
+	started int       // so many of sources have got the request
+	askedAt time.Time // when the latest of them got it
 
 	results    chan sourceResult
 	over       chan struct{} // closed when nobody reads results any more
 	unreached  chan struct{} // the registry gives no connection, see WhenUnreached
 	connecting atomic.Bool   // the request to the registry waits for a connection
-	next       *time.Ticker  // ticks when the head start of the latest source is over
+	next       *time.Ticker  // ticks when the head start of the latest source may be over
 
 	err         error            // of the registry
 	giveUp      <-chan time.Time // set after a refusal by the registry
@@ -104,8 +111,7 @@ type sourceResult struct {
 }
 
 // race asks one source after the other, each when the one before has failed or has used up its head
-// start. The first response that delivers wins. If none does, the error is the registry's. With
-// query.registryFirst, the registry's head start lasts as long as it has a connection.
+// start. The first response that delivers wins. If none does, the error is the registry's.
 func (c *Client) race(ctx context.Context, q *query, sources []*source) (*source, *answer, error) {
 	r := &sourceRace{
 		c: c, q: q, sources: sources, next: time.NewTicker(sourceHeadStart),
@@ -128,7 +134,7 @@ func (c *Client) race(ctx context.Context, q *query, sources []*source) (*source
 			}
 			r.fail(ctx, got)
 		case <-r.next.C:
-			if !q.registryFirst || r.started > 1 || r.connecting.Load() {
+			if r.started < len(sources) && r.headStartIsOver() {
 				r.askNext(ctx)
 			}
 		case <-r.unreached:
@@ -146,6 +152,19 @@ func (c *Client) race(ctx context.Context, q *query, sources []*source) (*source
 
 func (s *source) running() bool { return s.cancel != nil }
 
+// headStartIsOver decides at a tick whether the next source is asked. With query.registryFirst, the
+// registry's head start lasts as long as it has a connection.
+func (r *sourceRace) headStartIsOver() bool {
+	latest := r.sources[r.started-1]
+	switch {
+	case latest.mirror == nil:
+		return !r.q.registryFirst || r.connecting.Load()
+	case r.q.hasDigest():
+		return true
+	}
+	return !latest.mirror.keepWaiting(r.q, time.Since(r.askedAt))
+}
+
 // askNext sends the request to the next source, if there is one.
 func (r *sourceRace) askNext(ctx context.Context) {
 	if r.started == len(r.sources) {
@@ -157,7 +176,12 @@ func (r *sourceRace) askNext(ctx context.Context) {
 		r.askNext(ctx)
 		return
 	}
-	r.next.Reset(sourceHeadStart)
+	r.askedAt = time.Now()
+	if r.q.hasDigest() {
+		r.next.Reset(sourceHeadStart)
+	} else {
+		r.next.Reset(downCheckInterval)
+	}
 	ctx, s.cancel = context.WithCancel(WhenUnreached(ctx, func() {
 		if s.isRegistry() {
 			r.noteUnreached()
@@ -212,7 +236,11 @@ func (r *sourceRace) fail(ctx context.Context, got sourceResult) {
 	s.cancel = nil
 	if s.isRegistry() {
 		r.err = got.err
-		if deniesContent(got.err) && (!r.q.isPatient() || r.q.registryFirst || r.q.cred.header != "") {
+		switch {
+		case !deniesContent(got.err):
+		case !r.q.hasDigest():
+			r.giveUp = time.After(0) // the mirrors have had their time
+		case !r.q.isPatient(), r.q.registryFirst, r.q.cred.header != "":
 			r.giveUp = time.After(refusalPatience)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -228,7 +229,7 @@ func TestManifestGoesOnAtTheNextSource(t *testing.T) {
 		{"no JSON", "v1", respond(mediaType, manifest[:9])},
 		{"a web page", "v1", respond("text/html", manifest)},
 		{"breaks off", "v1", breakOff},
-		{"stalls", "v1", sendSlowly(time.Hour)},
+		{"stalls", d.String(), sendSlowly(time.Hour)},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": row.mirror, "m2": http.NotFound, "reg": respond(mediaType, manifest)}, func(t *testing.T, w *mirrored) {
@@ -251,7 +252,7 @@ func TestManifestGoesOnAtTheNextSource(t *testing.T) {
 func TestRefusalDoesNotWaitLongForAMirror(t *testing.T) {
 	withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": hang, "m2": http.NotFound, "reg": refuse(401)}, func(t *testing.T, w *mirrored) {
 		began := time.Now()
-		_, err := w.client.Do(t.Context(), Request{Ref: testRef, Path: "manifests/v1", Runtime: hostmirrors.Containerd})
+		_, err := w.client.Do(t.Context(), Request{Ref: testRef, Path: "manifests/" + digest.FromString("").String(), Runtime: hostmirrors.Containerd})
 		if took := time.Since(began); !errors.Is(err, oci.ErrUnauthorized) || took != sourceHeadStart+refusalPatience {
 			t.Errorf("after %v: %v", took, err)
 		}
@@ -327,4 +328,112 @@ func TestBlobDoesNotWaitLongAfterARefusal(t *testing.T) {
 			})
 		})
 	}
+}
+
+// silentMirrorCost is how long the first tag waits for a mirror that only accepts connections.
+const silentMirrorCost = downCheckInterval + 5*time.Second
+
+// namesTag is a source that needs some time for a tag, and names itself in the response. It hangs
+// on content with a digest, and on the tag "stuck".
+func namesTag(name string, delay time.Duration) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, ":") || strings.HasSuffix(r.URL.Path, "/stuck") {
+			hang(w, r)
+		} else if sleep.For(r.Context(), delay) {
+			w.Header().Set("Source", name)
+			respond("application/json", "{}")(w, r)
+		}
+	}
+}
+
+// hasEverything is a registry that responds at once, and names itself in the response.
+func hasEverything(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Source", "reg")
+	respond("application/octet-stream", string(content))(w, r)
+}
+
+// wantManifest checks which source responds for a manifest, and how soon.
+func (w *mirrored) wantManifest(t *testing.T, method, reference, source string, within time.Duration) {
+	t.Helper()
+	began := time.Now()
+	resp, err := w.client.Do(t.Context(), Request{Ref: testRef, Method: method, Path: "manifests/" + reference, Runtime: hostmirrors.Containerd})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if got, took := resp.Header.Get("Source"), time.Since(began); got != source || took > within {
+		t.Errorf("%s %s: %q responded after %v, want %q within %v", method, reference, got, took, source, within)
+	}
+}
+
+func TestSlowMirrorStillNamesTheTag(t *testing.T) {
+	for _, delay := range []time.Duration{4 * time.Second, 12 * time.Second, 27 * time.Second} {
+		t.Run(delay.String(), func(t *testing.T) {
+			withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": namesTag("m1", delay), "m2": namesTag("m2", 0), "reg": hasEverything}, func(t *testing.T, w *mirrored) {
+				w.wantManifest(t, http.MethodHead, "v1", "m1", delay)
+				if asked := w.takeAsked(); asked != "m1" {
+					t.Errorf("asked %q, want only the first mirror", asked)
+				}
+				// Slow content does not change who names tags.
+				w.readBlob(t)
+				w.wantManifest(t, http.MethodGet, digest.FromBytes(content).String(), "reg", 2*sourceHeadStart)
+				w.wantManifest(t, http.MethodGet, "v1", "m1", delay)
+			})
+		})
+	}
+}
+
+func TestTagThatHangsAtAMirrorCostsOneTimeout(t *testing.T) {
+	const delay = 4 * time.Second
+	withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m1": namesTag("m1", delay), "m2": http.NotFound, "reg": hasEverything}, func(t *testing.T, w *mirrored) {
+		w.wantManifest(t, http.MethodHead, "stuck", "reg", tagTimeout)
+		w.wantManifest(t, http.MethodGet, "stuck", "reg", downCheckInterval)
+		w.wantManifest(t, http.MethodHead, "v1", "m1", delay)
+	})
+}
+
+func TestRefusalOfATagDoesNotWaitForAMirrorThatIsDown(t *testing.T) {
+	withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m2": http.NotFound, "reg": refuse(401)}, func(t *testing.T, w *mirrored) {
+		for _, within := range []time.Duration{silentMirrorCost, downCheckInterval} {
+			began := time.Now()
+			_, err := w.client.Do(t.Context(), Request{Ref: testRef, Path: "manifests/v1", Runtime: hostmirrors.Containerd})
+			if took := time.Since(began); !errors.Is(err, oci.ErrUnauthorized) || took > within {
+				t.Errorf("got %v after %v, want a 401 within %v", err, took, within)
+			}
+		}
+	})
+}
+
+// The mirror is as slow at /v2/ as for its tags.
+func TestTagPassesAMirrorOnlyWhileItIsDown(t *testing.T) {
+	const busy = 4 * time.Second
+	synctest.Test(t, func(t *testing.T) {
+		f, w := newMemNetwork(t), new(mirrored)
+		var delay atomic.Int64
+		f.serve("https://reg.test", "10.0.0.3", hasEverything)
+		f.serve("https://m1.test", "10.0.0.1", func(rw http.ResponseWriter, r *http.Request) {
+			namesTag("m1", time.Duration(delay.Load()))(rw, r)
+		})
+		w.client = f.client(Config{Registries: named("reg.test", Registry{Mirrors: []string{"https://m1.test"}})})
+
+		delay.Store(int64(time.Hour))
+		w.wantManifest(t, http.MethodHead, "v1", "reg", silentMirrorCost)
+		w.wantManifest(t, http.MethodHead, "v2", "reg", downCheckInterval)
+		time.Sleep(time.Hour)
+
+		delay.Store(0)
+		w.wantManifest(t, http.MethodHead, "v1", "m1", 0)
+		time.Sleep(time.Hour)
+
+		delay.Store(int64(busy))
+		for range 5 { // later probes find idle connections
+			var pulls sync.WaitGroup
+			for range 3 {
+				pulls.Go(func() { w.wantManifest(t, http.MethodHead, "v1", "m1", busy) })
+			}
+			pulls.Wait()
+			w.wantManifest(t, http.MethodHead, "v1", "m1", busy)
+		}
+		time.Sleep(2 * lateTTL) // the last probe ends
+	})
 }
