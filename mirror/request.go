@@ -120,8 +120,9 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 		rq.whole = whole
 	}
 	registry, _ := namedRegistry(rt.name, rq.query.Get("ns"), m.origin.Listed)
-	rq.client = hostmirrors.RuntimeOf(r, registry != "")
-	if (rt.tag != "" || rt.endpoint == endpointReferrers) && len(m.origin.TagMirrors(rq.Ref.Registry, rq.client)) > 0 {
+	hasMirrors := func(runtime hostmirrors.Runtime) bool { return len(m.origin.TagMirrors(rq.Ref.Registry, runtime)) > 0 }
+	rq.client = hostmirrors.RuntimeOf(r, registry != "", hasMirrors)
+	if (rt.tag != "" || rt.endpoint == endpointReferrers) && hasMirrors(rq.client) {
 		rq.runtime = rq.client
 	}
 	if rq, err = m.openToken(rq); err != nil || rq.Auth == "" {

@@ -62,6 +62,7 @@ func TestEachRuntimeHasOnlyItsOwnMirrors(t *testing.T) {
 }
 
 func TestRuntimeOfARequest(t *testing.T) {
+	onlyDocker := func(r Runtime) bool { return r == Docker }
 	for _, row := range []struct {
 		name, agent, query string
 		namesRegistry      bool
@@ -72,14 +73,26 @@ func TestRuntimeOfARequest(t *testing.T) {
 		{"docker asks a mirror of Docker Hub", "docker/28.0.0 go/go1.23", "", false, Docker},
 		{"docker with containerd's store", "docker/29.0.0 containerd-client/v2.1.0", "?ns=quay.io", true, Docker},
 		{"docker names meshd", "docker/28.0.0 go/go1.23", "", true, NoRuntime},
-		{"buildkit", "buildkit/v0.20", "?ns=docker.io", true, NoRuntime},
+		{"docker build", "buildkit/v0.20", "?ns=docker.io", true, Docker},
+		{"a Dockerfile names meshd", "buildkit/v0.20", "", true, NoRuntime},
+		{"docker build of 20.10", "containerd/1.6.20+unknown", "?ns=docker.io", true, Docker},
+		{"Debian's containerd", "containerd/1.6.20~ds1", "?ns=docker.io", true, Containerd},
+		{"containerd built from source", "containerd/2.1.0+unknown", "?ns=docker.io", true, Containerd},
 		{"skopeo", "skopeo/1.18.0", "", false, NoRuntime},
 	} {
 		r := httptest.NewRequest(http.MethodHead, "/v2/app/manifests/v1"+row.query, nil)
 		r.Header.Set("User-Agent", row.agent)
-		if got := RuntimeOf(r, row.namesRegistry); got != row.want {
+		if got := RuntimeOf(r, row.namesRegistry, onlyDocker); got != row.want {
 			t.Errorf("%s: got %q, want %q", row.name, got, row.want)
 		}
+	}
+}
+
+func TestOldContainerdKeepsItsOwnMirrors(t *testing.T) {
+	r := httptest.NewRequest(http.MethodHead, "/v2/app/manifests/v1?ns=docker.io", nil)
+	r.Header.Set("User-Agent", "containerd/1.6.20+unknown")
+	if got := RuntimeOf(r, true, func(Runtime) bool { return true }); got != Containerd {
+		t.Errorf("got %q, want %q", got, Containerd)
 	}
 }
 
