@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/meshd-project/meshd/e2e/table"
 )
 
@@ -99,12 +101,15 @@ const buildTime = 20 * time.Minute // at most, on a busy machine that has compil
 // The commits of the first and the last release, which tests of upgrades start from.
 const (
 	FirstRelease = "2e9296e"
-	LastRelease  = "18e2bda5"
+	LastRelease  = "ce86a270"
 )
+
+// LastOfFormat1 is the last release whose journals of partial blobs have format version 1.
+const LastOfFormat1 = "18e2bda5"
 
 // Releases are the commits of all releases, the oldest first. Their nodes have to work in one mesh
 // with today's, and today's program has to go on with their data.
-var Releases = []string{FirstRelease, "c41e586", "41850642", "2eb28981", "8fc99abc", LastRelease}
+var Releases = []string{FirstRelease, "c41e586", "41850642", "2eb28981", "8fc99abc", LastOfFormat1, LastRelease}
 
 // ReleasedMeshd builds the first release and returns the path of the binary.
 func ReleasedMeshd(t testing.TB) string {
@@ -118,26 +123,56 @@ func MeshdOf(t testing.TB, commit string) string {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join(binDir, "meshd-"+commit))
 	Must(t, err)
-	if _, err := os.Stat(path); err == nil {
-		return path // a commit never changes
-	}
+	Must(t, createOnce(path, func(draft string) error { return buildCommit(t, commit, draft) }))
+	return path
+}
+
+// buildCommit builds the meshd of a commit into the file at path.
+func buildCommit(t testing.TB, commit, path string) error {
+	t.Helper()
 	if out, err := exec.Command("git", "-C", moduleDir, "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
 		SkipOrFail(t, fmt.Sprintf("commit %s is not in the history of this clone; git fetch --unshallow brings it: %v: %s",
 			commit, err, bytes.TrimSpace(out)))
 	}
 	source := t.TempDir()
 	archive := filepath.Join(source, "source.tar")
-	built := fmt.Sprintf("%s.%d", path, os.Getpid()) // a test of another package may build it too
 	for _, command := range [][]string{
 		{"git", "-C", moduleDir, "archive", "--output", archive, commit},
 		{"tar", "-C", source, "-xf", archive},
-		{"go", "build", "-C", source, LDFlags, "-o", built, "./cmd/meshd"},
+		{"go", "build", "-C", source, LDFlags, "-o", path, "./cmd/meshd"},
 	} {
-		_, err := RunWithin(buildTime, nil, command[0], command[1:]...)
-		Must(t, err)
+		if _, err := RunWithin(buildTime, nil, command[0], command[1:]...); err != nil {
+			return err
+		}
 	}
-	Must(t, os.Rename(built, path))
-	return path
+	return nil
+}
+
+// createOnce makes sure that a file exists at path. If there is none, create writes it under the name
+// draft. Other callers, in this process or another, wait meanwhile.
+func createOnce(path string, create func(draft string) error) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
+		return err
+	}
+	lock, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer lock.Close() // releases the lock
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return fmt.Errorf("lock %s: %w", lock.Name(), err)
+	}
+	if _, err := os.Stat(path); err == nil {
+		return nil
+	}
+	draft := path + ".draft"
+	if err := os.RemoveAll(draft); err != nil { // an interrupted build may have left it
+		return err
+	}
+	if err := create(draft); err != nil {
+		return err
+	}
+	return os.Rename(draft, path)
 }
 
 // Crane builds crane and returns the path of the binary.

@@ -99,9 +99,15 @@ func TestNoReferrersInAnOutage(t *testing.T) {
 	check(s.Nodes[1], other, http.StatusServiceUnavailable)
 }
 
-// TestTagsBetweenReleases: a node of the last release answers a new one in an outage, and the reverse.
+// TestTagsBetweenReleases: a node of a recent release answers a new one in an outage, and the reverse.
 func TestTagsBetweenReleases(t *testing.T) {
-	old := harness.NodeSpec{Zone: "one", Binary: harness.MeshdOf(t, harness.LastRelease)}
+	for _, commit := range []string{harness.LastOfFormat1, harness.LastRelease} {
+		t.Run(commit, func(t *testing.T) { tagsBetweenReleases(t, harness.MeshdOf(t, commit)) })
+	}
+}
+
+func tagsBetweenReleases(t *testing.T, released string) {
+	old := harness.NodeSpec{Zone: "one", Binary: released}
 	for name, specs := range map[string][]harness.NodeSpec{"old answers": {old, host}, "old asks": {host, old}} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)

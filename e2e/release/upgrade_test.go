@@ -15,7 +15,7 @@ import (
 // to the release.
 func TestUpgradeNodeByNode(t *testing.T) {
 	harness.SkipIfShort(t)
-	for _, commit := range []string{harness.FirstRelease, harness.LastRelease} {
+	for _, commit := range []string{harness.FirstRelease, harness.LastOfFormat1, harness.LastRelease} {
 		t.Run(commit, func(t *testing.T) { upgradeNodeByNode(t, harness.MeshdOf(t, commit)) })
 	}
 }
