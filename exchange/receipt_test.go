@@ -156,3 +156,28 @@ func TestRangesOfOneAnswerFailTogether(t *testing.T) {
 		t.Errorf("the second range of %s: %v", d, err)
 	}
 }
+
+// The origin's rest of a complete blob is checked from the piece in which the client stands.
+func TestRestOfACompleteBlobIsChecked(t *testing.T) {
+	const piece = swarm.MinPieceSize
+	data, d := content(3*piece+100, 55)
+	n := startNode(t, nodeConfig{zone: "a", dir: t.TempDir()})
+	if err := n.store.Put(d, "", data); err != nil {
+		t.Fatal(err)
+	}
+	h, err := n.openStored(Want{Digest: d})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(h.WriteRange(t.Context(), io.Discard, 0, piece+10), h.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for wrongAt, want := range map[int]error{0: nil, piece + 10: ErrRestarted, len(data) - 1: ErrRestarted} {
+		sent := bytes.Clone(data)
+		sent[wrongAt] ^= 1
+		from, check := h.Rest()
+		if _, err := check.Write(sent[from:]); from != piece || !errors.Is(err, want) {
+			t.Errorf("wrong byte at %d: the rest from %d: %v", wrongAt, from, err)
+		}
+	}
+}

@@ -66,7 +66,7 @@ func TestSourceAvoidsKnownMistakes(t *testing.T) {
 		exempt  []string
 	}{
 		{"use TrimLeft or TrimRight to remove a prefix or suffix", regexp.MustCompile(`\.Trim(Left|Right)\([^,]+, "[a-zA-Z/:][^"]+"\)`), nil},
-		{"use weak hashes", regexp.MustCompile(`"crypto/(md5|sha1|des|rc4)"`), []string{"cmd/meshd/", "mirror/hub/", "node/files/git.go", "seed/file/", "seed/harbor/webhook.go"}}, // users may check files with old digests; git names files by SHA-1; Nexus signs with HMAC-SHA1
+		{"use weak hashes", regexp.MustCompile(`"crypto/(md5|sha1|des|rc4)"`), []string{"cmd/meshd/", "mirror/hub/", "internal/verified/", "seed/file/", "seed/harbor/webhook.go"}}, // users may check files with old digests; git names files by SHA-1; Nexus signs with HMAC-SHA1
 		{"disable the verification of certificates", regexp.MustCompile(`InsecureSkipVerify: +[^f]|InsecureSkipVerify =`), []string{"seed/origin/certificates.go"}},
 		{"compare secrets in variable time", regexp.MustCompile(`(?i)(token|password|secret) == [a-z.]*(token|password|secret)\b`), nil},
 	}

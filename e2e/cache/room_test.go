@@ -41,7 +41,7 @@ func TestPreheatFailsIfTheImageDoesNotFit(t *testing.T) {
 func TestBlobGivesWayToItsClient(t *testing.T) {
 	t.Parallel()
 	const size = 48 * harness.MiB
-	for _, kind := range []string{"layer", "file"} {
+	for _, kind := range []string{"layer", "file", "wrong rest"} {
 		t.Run(kind, func(t *testing.T) {
 			m := harness.PrepareMesh(t)
 			files := harness.StartFileServer(t, m.Net, size)
@@ -64,11 +64,20 @@ func TestBlobGivesWayToItsClient(t *testing.T) {
 			}
 			harness.Must(t, harness.CheckBytes(node.Name, get(), want))
 
+			if kind == "wrong rest" {
+				files.Data[size-1] ^= 1
+			}
 			body := get()
 			harness.Must(t, os.WriteFile(filepath.Join(disk, "other"), make([]byte, 68*harness.MiB), 0o600))
 			testkit.Eventually(t, "the node sees the full disk", func() bool {
 				return strings.Contains(node.Output(), "store exceeds its limits")
 			})
+			if kind == "wrong rest" {
+				if _, err := io.Copy(io.Discard, body); err == nil {
+					t.Error("the response completes with a wrong byte")
+				}
+				return
+			}
 			before := files.Sent.Load() + m.Registry.Proxy.Counts().BlobBytes
 			harness.Must(t, harness.CheckBytes(node.Name, body, want))
 			if sent := files.Sent.Load() + m.Registry.Proxy.Counts().BlobBytes - before; sent <= 1 || sent > int64(len(want))+1 { // one byte proves that it would

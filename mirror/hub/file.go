@@ -2,7 +2,6 @@ package hub
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -190,8 +189,7 @@ func entryOf(path string, resp *http.Response) entry {
 		return entry{path: path, tag: linked, size: size, proven: true}
 	}
 	// The length of a compressed response is not the size of the file.
-	encoded := cmp.Or(resp.Header.Get("Content-Encoding"), "identity") != "identity"
-	if resp.StatusCode != http.StatusOK || !oci.IsCommit(e.tag) || encoded {
+	if resp.StatusCode != http.StatusOK || !oci.IsCommit(e.tag) || isCompressed(resp) {
 		e.size = -1
 	}
 	return e

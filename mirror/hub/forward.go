@@ -1,11 +1,15 @@
 package hub
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
 	"strings"
+
+	"github.com/meshd-project/meshd/internal/verified"
 )
 
 // forward passes a request on to the hub: searches, uploads and all else that this package does
@@ -28,11 +32,47 @@ func (h *Hub) forward(w http.ResponseWriter, r *http.Request, rt route) {
 				h.learnRefusal(rt, authorization(r), no, h.names.Now())
 				return no
 			}
+			if r.Method == http.MethodGet {
+				h.verify(resp, parsePath(withoutCache(hubPath(r))))
+			}
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) { h.fail(w, r, err) },
 	}
 	proxy.ServeHTTP(w, r)
+}
+
+// verify makes a response with a whole file break off if the file does not match its known digest.
+func (h *Hub) verify(resp *http.Response, rt route) {
+	if rt.question != resolve {
+		return
+	}
+	commit := cmp.Or(resp.Header.Get("X-Repo-Commit"), rt.revision)
+	e, known, _ := h.memory.find(rt.repository, commit, rt.path)
+	if !known || !e.proven || !hasWholeFile(resp, e.size) {
+		return
+	}
+	sum := verified.Git(e.tag, e.size)
+	if e.large() {
+		sum = verified.SHA256(e.tag)
+	}
+	size := e.size
+	if resp.ContentLength >= 0 {
+		size = resp.ContentLength // the client takes the response for complete after so many bytes
+	}
+	resp.Body = verified.Body(resp.Body, size, sum)
+}
+
+// hasWholeFile reports whether a response claims to have all size bytes of a file, uncompressed.
+func hasWholeFile(resp *http.Response, size int64) bool {
+	if isCompressed(resp) {
+		return false
+	}
+	return resp.StatusCode == http.StatusOK || resp.Header.Get("Content-Range") == fmt.Sprintf("bytes 0-%d/%d", size-1, size)
+}
+
+func isCompressed(resp *http.Response) bool {
+	return cmp.Or(resp.Header.Get("Content-Encoding"), "identity") != "identity"
 }
 
 // nextPage returns the query for the next page of a list, nil for the last one.

@@ -101,6 +101,14 @@ func parsePath(escaped string) route {
 	return r
 }
 
+// cachePath matches the paths to which the hub redirects requests for small files.
+var cachePath = regexp.MustCompile(`^/api/resolve-cache/(?:models/|(datasets/|spaces/))` + namePart + `/([0-9a-f]{40}/.+)$`)
+
+// withoutCache returns the file's usual path for a cachePath, and any other path unchanged.
+func withoutCache(escaped string) string {
+	return cachePath.ReplaceAllString(escaped, "/${1}${2}/resolve/${3}")
+}
+
 // valid reports whether repository and revision are well-formed.
 func (r route) valid() bool {
 	if r.revision == "" || strings.Count(r.id, "/") > 1 || strings.ContainsFunc(r.revision+r.path, func(c rune) bool { return c < ' ' || c == 0x7f }) {

@@ -10,6 +10,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/internal/verified"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/seed/file"
 )
@@ -26,7 +27,7 @@ var clientErrors = []struct {
 	{file.ErrRefused, gateway.Refused, http.StatusForbidden},
 	{file.ErrChanged, gateway.Changed, http.StatusConflict},
 	{exchange.ErrSealed, gateway.Changed, http.StatusConflict},
-	{errGit, gateway.Corrupt, http.StatusBadGateway},
+	{verified.ErrMismatch, gateway.Corrupt, http.StatusBadGateway},
 	{exchange.ErrCorruptOrigin, gateway.Corrupt, http.StatusBadGateway},
 	{file.ErrNotFound, gateway.NotFound, http.StatusNotFound},
 	{file.ErrUnauthorized, gateway.Unauthorized, http.StatusForbidden},
@@ -67,7 +68,7 @@ func clientError(err error) error {
 // to have two contents, the node refuses requests for it for conflictTTL, because fetching it
 // again would only load the origin.
 func (f *Files) transferError(name digest.Digest, err error) error {
-	if errors.Is(err, exchange.ErrSealed) || errors.Is(err, errGit) {
+	if errors.Is(err, exchange.ErrSealed) || errors.Is(err, verified.ErrMismatch) {
 		f.conflicts.Add(name, time.Now().Add(conflictTTL))
 	}
 	return clientError(err)

@@ -25,6 +25,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/verified"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/send"
@@ -403,9 +404,9 @@ func (s *sharedContent) Header() http.Header {
 func (s *sharedContent) WriteRange(ctx context.Context, w io.Writer, off, n int64) (err error) {
 	v := s.version
 	if whole := off == 0 && (n < 0 || n == s.Size()); whole && v.source.git != "" {
-		checked := &checkedWriter{to: w, hash: newGitHash(v.info.Size)}
+		checked := &checkedWriter{to: w, hash: verified.Git(v.source.git, v.info.Size)}
 		if err = s.writeRange(ctx, checked, off, n); err == nil {
-			err = checked.finish(v.source.git)
+			err = checked.finish()
 		}
 	} else {
 		err = s.writeRange(ctx, w, off, n)
@@ -428,9 +429,9 @@ func (s *sharedContent) writeRange(ctx context.Context, w io.Writer, off, n int6
 	if n >= 0 {
 		end = off + n
 	}
-	again, check := s.Unchecked() // bytes of peers are read again and compared
-	from, rest := s.Offset()-again, passthrough{version: s.version, size: s.Size()}
-	return rest.WriteRange(ctx, io.MultiWriter(check, &skipWriter{w, again}), from, end-from)
+	from, check := s.Rest()
+	rest := passthrough{version: s.version, size: s.Size()}
+	return rest.WriteRange(ctx, io.MultiWriter(check, &skipWriter{w, s.Offset() - from}), from, end-from)
 }
 
 // skipWriter drops the first bytes that it gets, and passes on the others.

@@ -27,6 +27,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/verified"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/seed/file"
 )
@@ -426,4 +427,19 @@ func (x closedExchange) Pull(d digest.Digest) (exchange.Pull, bool) { return x.p
 
 func (closedExchange) Open(context.Context, exchange.Want) (*exchange.Handle, error) {
 	return nil, exchange.ErrClosed
+}
+
+func TestPassthroughChecksTheNameInGit(t *testing.T) {
+	const name = "ce013625030ba8dba906f756967f9e9ca394464a" // of "hello\n"
+	for sent, want := range map[string]error{"hello\n": nil, "hallo\n": verified.ErrMismatch} {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, sent) }))
+		t.Cleanup(s.Close)
+		f := newFiles(t, "")
+		src := source{client: f.client, request: request(t, s.URL), version: file.Version{Size: 6}, hub: true, git: name}
+		content := passthrough{version: &fileVersion{files: f, source: src}, size: 6}
+		var got bytes.Buffer
+		if err := content.WriteRange(t.Context(), &got, 0, -1); !errors.Is(err, want) || (got.Len() == 6) != (want == nil) {
+			t.Errorf("%q: got %q, %v", sent, &got, err)
+		}
+	}
 }

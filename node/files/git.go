@@ -1,54 +1,21 @@
 package files
 
 import (
-	"crypto/sha1" //nolint:gosec // git names its blobs so
-	"encoding/hex"
-	"errors"
-	"fmt"
-	"hash"
 	"io"
+
+	"github.com/meshd-project/meshd/internal/verified"
 )
 
 // Small files of the hub have no SHA-256. They are compared with their names in git, by the node that reads
 // them from the hub and by the one that gives them to a client.
 
-// errGit means that the content of a file does not match its name in git.
-var errGit = errors.New("the content does not match its name in git")
-
-// gitHash computes the name of a blob in git.
-type gitHash struct{ hash.Hash }
-
-func newGitHash(size int64) gitHash {
-	h := gitHash{sha1.New()} //nolint:gosec // git names its blobs so
-	fmt.Fprintf(h, "blob %d\x00", size)
-	return h
-}
-
-func (h gitHash) check(name string) error {
-	if hex.EncodeToString(h.Sum(nil)) != name {
-		return errGit
+// checkGit wraps a response that has the whole file. If the file has a name in git and does not match
+// it, the result fails instead of returning the last bytes.
+func (s source) checkGit(body io.ReadCloser) io.ReadCloser {
+	if s.git == "" {
+		return body
 	}
-	return nil
-}
-
-// checkedBody is the content of a file from the hub. It fails instead of returning the last bytes if the
-// whole does not match its name in git.
-type checkedBody struct {
-	io.ReadCloser
-	hash gitHash
-	name string
-	left int64
-}
-
-func (b *checkedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	_, _ = b.hash.Write(p[:n])
-	if b.left -= int64(n); b.left == 0 && n > 0 {
-		if bad := b.hash.check(b.name); bad != nil {
-			return 0, bad
-		}
-	}
-	return n, err
+	return verified.Body(body, s.version.Size, verified.Git(s.git, s.version.Size))
 }
 
 // heldBack is how many bytes of a small file a client gets only after all of it is checked.
@@ -57,7 +24,7 @@ const heldBack = 64 << 10
 // checkedWriter writes a file to a client, and holds back its end until finish has checked the whole.
 type checkedWriter struct {
 	to   io.Writer
-	hash gitHash
+	hash verified.Sum
 	held []byte
 }
 
@@ -76,8 +43,8 @@ func (w *checkedWriter) send(n int) error {
 	return err
 }
 
-func (w *checkedWriter) finish(name string) error {
-	if err := w.hash.check(name); err != nil {
+func (w *checkedWriter) finish() error {
+	if err := w.hash.Check(); err != nil {
 		return err
 	}
 	return w.send(len(w.held))

@@ -18,6 +18,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/verified"
 	"github.com/meshd-project/meshd/seed/file"
 )
 
@@ -101,7 +102,7 @@ var originErrors = []struct {
 	kind swarm.OriginErrorKind
 }{
 	{errHubRefuses, swarm.OriginRefused},
-	{errGit, swarm.OriginRefused},
+	{verified.ErrMismatch, swarm.OriginRefused},
 	{file.ErrNoRange, swarm.OriginNoRange},
 	{file.ErrChanged, swarm.OriginRefused},
 	{file.ErrRefused, swarm.OriginRefused},

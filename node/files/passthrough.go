@@ -94,10 +94,12 @@ func (p *passthrough) WriteRange(ctx context.Context, w io.Writer, off, n int64)
 	}
 	defer context.AfterFunc(ctx, func() { _ = body.Close() })()
 	var d digest.Digest
+	var content io.Reader = body
 	if whole {
 		d = v.digest
+		content = v.source.checkGit(body)
 	}
-	return clientError(PassOn(ctx, w, body, n, d, v.files.cfg.Limits, exchange.Supplier{Source: "origin"}))
+	return clientError(PassOn(ctx, w, content, n, d, v.files.cfg.Limits, exchange.Supplier{Source: "origin"}))
 }
 
 // PassOn copies n bytes from the answer of an origin to the client that waits for them, and stores
