@@ -24,12 +24,23 @@ func (x *Exchange) Expects(ctx context.Context, w Want) bool {
 }
 
 func (x *Exchange) expects(ctx context.Context, name digest.Digest, peersOnly bool) bool {
+	return x.askCore(ctx, func(c *swarm.Core) bool { return c.Expects(name, peersOnly) })
+}
+
+// IsQueued reports whether a late blob of a repository probably waits for its turn: its registry
+// limits downloads, or bytes of the repository are arriving.
+func (x *Exchange) IsQueued(ctx context.Context, o swarm.OriginRef) bool {
+	return x.isThrottled(o.Registry) || x.askCore(ctx, func(c *swarm.Core) bool { return c.Receives(o) })
+}
+
+// askCore calls ask in the event loop. It returns false if the loop is stuck or has ended.
+func (x *Exchange) askCore(ctx context.Context, ask func(*swarm.Core) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, loopPatience)
 	defer cancel()
 	inbox, answer := x.loop.inbox, make(chan bool, 1)
 	for {
 		select {
-		case inbox <- question{ask: func(c *swarm.Core) { answer <- c.Expects(name, peersOnly) }}:
+		case inbox <- question{ask: func(c *swarm.Core) { answer <- ask(c) }}:
 			inbox = nil
 		case yes := <-answer:
 			return yes

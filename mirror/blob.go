@@ -44,13 +44,27 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 	if err := d.lateError(); err != nil {
 		return err
 	}
-	d.response = d.answer(-1).Prepare(w, r)
-	d.scheduleHeader(began, g)
-	err = d.response.End(d.trySources(g))
+	err = d.respond(w, began, g)
 	if served = err == nil; served && d.Blob != nil {
 		m.stats.add(&m.stats.BlobPulls, 1)
 	}
 	return err
+}
+
+// respond sends the blob for a request that arrived at the time began, or hands the request over.
+func (d *delivery) respond(w http.ResponseWriter, began time.Time, g names.Grant) error {
+	ctx, cancel := context.WithCancelCause(d.r.Context())
+	defer cancel(nil)
+	d.r = d.r.WithContext(ctx)
+	d.response = d.answer(-1).Prepare(w, d.r)
+	d.scheduleHeader(began, g)
+	d.stopHandover = d.scheduleHandover(began, cancel)
+	defer d.stopHandover()
+	err := d.trySources(g)
+	if err != nil && errors.Is(context.Cause(ctx), errHandover) {
+		err = errHandover
+	}
+	return d.response.End(err)
 }
 
 // trySources sends the blob from the mesh or, if that delivers no byte, from the registry.
@@ -96,7 +110,8 @@ type delivery struct {
 	deadline time.Time // for the first byte
 	sent     int64     // bytes that the client has got
 
-	registryFailed bool // the range was left to the registry, which did not send it
+	stopHandover   func() // see scheduleHandover
+	registryFailed bool   // the range was left to the registry, which did not send it
 }
 
 // send answers with the blob that open returns.
@@ -113,6 +128,9 @@ func (d *delivery) answer(size int64) send.Answer {
 		Tag: d.rq.digest.String(), Size: size, Parts: true, WriteTimeout: d.m.cfg.WriteTimeout,
 		Header: http.Header{"Content-Type": {oci.TypeUnknown}, "Docker-Content-Digest": {d.rq.digest.String()}},
 		Sent: func(n int64) {
+			if d.sent == 0 {
+				d.stopHandover()
+			}
 			d.sent += n
 			d.m.stats.add(&d.m.stats.BlobBytes, n)
 		},
@@ -124,6 +142,9 @@ func (d *delivery) answer(size int64) send.Answer {
 func (d *delivery) openMesh(g names.Grant) (Blob, error) {
 	ctx, rq := d.r.Context(), d.rq
 	d.want = BlobWant{Want: d.m.names.WantFor(ctx, rq.Ref, rq.digest, g)}
+	if d.want.FromPeers || d.want.Registry == "" {
+		d.stopHandover() // other nodes stand in for a registry that is down or refuses the client
+	}
 	size := d.want.Size
 	d.followed.allowed() // only now is it known whether the repository is public
 	if d.want.Ranges = wantedRanges(d.r.Header, rq.digest, size); d.want.Ranges != nil {
@@ -247,7 +268,9 @@ func (d *delivery) cut(err error) {
 	d.m.stats.add(&d.m.stats.Aborted, 1)
 	o := outcome.Of(d.r.Context())
 	o.Problem = problemOf(err, d.rq).text(d.rq)
-	if o.Left = d.r.Context().Err() != nil || errors.Is(err, send.ErrClient); o.Left {
+	hungUp := d.r.Context().Err() != nil && !errors.Is(err, errHandover)
+	o.Left = hungUp || errors.Is(err, send.ErrClient)
+	if o.Left {
 		log.Debugw("client left during a blob", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "bytes", d.sent, "err", err)
 		return
 	}

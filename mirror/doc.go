@@ -36,6 +36,7 @@
 //	manifest.go     bring manifests to the client
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
 //	earlyheader.go  the header of a late blob, before containerd gives up
+//	handover.go     sends containerd on to its next source if a blob does not begin
 //	fallback.go     blobs that the mesh does not deliver, from the registry
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
 //	                rules for that; layers.go finds them in a manifest, and lookahead.go says how

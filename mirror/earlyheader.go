@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -16,14 +17,15 @@ import (
 // for its body. A blob may take longer than 30 s to begin: it waits for its turn at the registry, or a
 // cache has to fetch it first. So these clients get the header alone after headerTimeout.
 //
-// If the blob fails after that, the mirror can only cut the connection. The client repeats its request
-// at once, and then gets the error, so that it turns to its next mirror or to the registry.
+// If the blob fails after that, the mirror can only cut the connection. The client repeats its request,
+// and then gets the error, so that it turns to its next mirror or to the registry.
+// handover.go does the same with a blob that neither fails nor begins.
 
 const (
 	headerTimeout = 25 * time.Second
 	// lateErrorTTL is how long an error waits for the repeated request.
-	lateErrorTTL  = 5 * time.Second
-	maxLateErrors = 1024
+	lateErrorTTL    = 5 * time.Second
+	maxLateRequests = 1024
 )
 
 // lateErrors has the errors of blobs that failed between the header and the first byte.
@@ -38,23 +40,34 @@ type lateError struct {
 }
 
 func newLateErrors() lateErrors {
-	return lateErrors{salted.New(), lrucache.New[salted.Hash, lateError](maxLateErrors)}
+	return lateErrors{salted.New(), lrucache.New[salted.Hash, lateError](maxLateRequests)}
 }
 
-func (u lateErrors) key(rq request) salted.Hash {
-	return u.hasher.Sum(rq.Auth, rq.Ref.String(), rq.digest.String())
+// key identifies a request and its repetitions.
+func (d *delivery) key() salted.Hash {
+	return d.m.lateErrors.hasher.Sum(d.rq.Auth, d.rq.Ref.String(), d.rq.digest.String(), d.r.UserAgent(), d.r.Header.Get("Range"))
 }
 
 // usesContainerd reports whether a request comes from containerd's library for registries.
 func usesContainerd(r *http.Request) bool {
 	agent := strings.ToLower(r.UserAgent())
-	return strings.Contains(agent, "containerd") || strings.HasPrefix(agent, "buildkit/") || strings.Contains(r.RequestURI, "ns=")
+	return strings.Contains(agent, "containerd") || strings.HasPrefix(agent, "buildkit/") || asksMirror(r)
 }
 
 // lateError returns the error of the request that the client is repeating, or nil.
 func (d *delivery) lateError() error {
-	last, _ := d.m.lateErrors.errs.Get(d.m.lateErrors.key(d.rq))
-	if time.Since(last.at) >= lateErrorTTL || !usesContainerd(d.r) {
+	if !usesContainerd(d.r) {
+		return nil
+	}
+	key, ttl := d.key(), lateErrorTTL
+	last, _ := d.m.lateErrors.errs.Get(key)
+	if errors.Is(last.err, errHandover) {
+		// The repeated request may queue behind containerd's other downloads. It gets the error only
+		// once, because a client that asks yet again has no other source.
+		ttl = registryPatience
+		d.m.lateErrors.errs.Remove(key)
+	}
+	if time.Since(last.at) >= ttl {
 		return nil
 	}
 	return last.err
@@ -74,6 +87,6 @@ func (d *delivery) scheduleHeader(began time.Time, g names.Grant) {
 // keepLateError is called when the connection is cut because of err.
 func (d *delivery) keepLateError(err error) {
 	if d.sent == 0 {
-		d.m.lateErrors.errs.Add(d.m.lateErrors.key(d.rq), lateError{err, time.Now()})
+		d.m.lateErrors.errs.Add(d.key(), lateError{err, time.Now()})
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +32,7 @@ type Mirror struct {
 	drain      drain
 	bypasses   *bypassWatch
 	lateErrors lateErrors
+	handovers  handovers
 
 	prefetcher *prefetcher
 }
@@ -45,7 +45,7 @@ func New(cfg Config, from Registries) *Mirror {
 	m := &Mirror{
 		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
 		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(), prefetcher: newPrefetcher(resolver),
-		lateErrors: newLateErrors(),
+		lateErrors: newLateErrors(), handovers: newHandovers(),
 	}
 	m.logins = newLogins(func(registry string) bool {
 		return registry == canonicalHost(cfg.DefaultRegistry) || from.Listed(registry)
@@ -101,7 +101,7 @@ func (m *Mirror) serve(w http.ResponseWriter, r *http.Request, rq request) error
 	}
 	defer release()
 	defer m.drain.served(rq)
-	if strings.Contains(r.RequestURI, "ns=") { // containerd asks a mirror; the proxy adds ns to r.URL only
+	if asksMirror(r) {
 		r = r.WithContext(names.WithOwnWay(r.Context()))
 	}
 	switch {

@@ -16,3 +16,16 @@ func TestLateLayerCostsOneCopy(t *testing.T) {
 		h.pullThrough(node, c, img)
 	})
 }
+
+func TestLayersThatHangForMeshdComeFromTheRegistry(t *testing.T) {
+	onHost(t, harness.Current, func(h *host) {
+		c, img := startContainerd(h), h.pushImage("team/blocked")
+		h.startNode()
+		c.setup()
+		for _, layer := range img.Manifest.Layers {
+			h.hub.blockMeshd(layer.Digest.String())
+		}
+		c.pull(img)
+		h.checkOneCopy(img)
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -30,6 +31,7 @@ type hub struct {
 	mu       sync.Mutex               // guards the fields below
 	requests []string                 // their URLs
 	delays   map[string]time.Duration // by digest
+	blocked  []string                 // digests whose GETs hang for meshd
 }
 
 func startHub(h *host) *hub {
@@ -52,6 +54,10 @@ func (r *hub) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.mu.Lock()
 	r.requests = append(r.requests, req.URL.String())
 	delay := r.delays[path.Base(req.URL.Path)]
+	fromMeshd := req.Header.Get("Accept-Encoding") == "identity" // the User-Agent is that of its client
+	if fromMeshd && slices.Contains(r.blocked, path.Base(req.URL.Path)) {
+		delay = time.Hour
+	}
 	r.mu.Unlock()
 	if req.Method == http.MethodGet {
 		select {
@@ -76,6 +82,13 @@ func (r *hub) delay(digest string, d time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.delays[digest] = d
+}
+
+// blockMeshd makes meshd's GETs of a blob hang.
+func (r *hub) blockMeshd(digest string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.blocked = append(r.blocked, digest)
 }
 
 // requestsWith returns the URLs of all requests so far that contain text.

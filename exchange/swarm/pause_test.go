@@ -163,3 +163,19 @@ func TestSeedStopsWaitingForTheOriginOnceItsHostsHaveLeft(t *testing.T) {
 		t.Errorf("the seed's session has ended with %v", seed.GaveUp)
 	}
 }
+
+func TestOnlyRecentBytesOfARepositoryCountAsReceiving(t *testing.T) {
+	net, _, hosts := seedAndHosts(12*mib, 1, func(net *swarmtest.Net) { net.Origin.Resumes = time.Minute })
+	wantAll(net, hosts)
+	check := func(at time.Duration, repository string, want bool) {
+		t.Helper()
+		net.Run(at)
+		if got := hosts[0].Core.Receives(swarm.OriginRef{Registry: "registry.example", Repository: repository}); got != want {
+			t.Errorf("%s after %v: %v", repository, at, got)
+		}
+	}
+	check(50*time.Second, "team/app", false)
+	check(70*time.Second, "team/app", true)
+	check(70*time.Second, "team/other", false)
+	check(time.Hour, "team/app", false)
+}

@@ -80,6 +80,13 @@ func (b *Mesh) Expects(ctx context.Context, w mirror.BlobWant) bool {
 	return b.Exchange.Expects(ctx, wholeBlob(w))
 }
 
+var _ mirror.Queue = (*Mesh)(nil)
+
+// IsQueued implements mirror.Queue.
+func (b *Mesh) IsQueued(ctx context.Context, ref oci.Ref) bool {
+	return b.Exchange.IsQueued(ctx, wire.OriginOf(ref))
+}
+
 // Stat implements mirror.Blobs.
 func (b *Mesh) Stat(d digest.Digest) (int64, bool) { return b.Exchange.Stat(d) }
 

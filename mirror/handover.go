@@ -1,0 +1,109 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/salted"
+)
+
+// A download may hang for meshd alone, for example in a firewall. The mirror cannot tell that from a
+// registry that is slow for everybody. So if a blob does not begin, it hands the request over: it
+// fails the request, and containerd asks its next mirror or the registry.
+//
+// A client that returns for the same blob has found no better source, and may wait twice as long.
+// containerd returns at once if meshd is the last host in its list.
+
+const (
+	// handoverTimeout is how long a client waits for a blob's first byte before it is handed over.
+	// The early header thus extends containerd's own timeout once.
+	handoverTimeout = 2 * headerTimeout
+	// minHandoverTimeout applies instead just after a handover in the same repository. Clients fetch
+	// a few layers at a time, and would otherwise lose handoverTimeout for each batch.
+	minHandoverTimeout = 2 * time.Second
+)
+
+// errHandover is no outage, so that containerd is not asked to try again with its credentials.
+var errHandover = fmt.Errorf("%w: %w", errStall, oci.NoOutage("the client should try its next source"))
+
+// Queue is implemented by Blobs whose fetches may have to take turns.
+type Queue interface {
+	// IsQueued reports whether a late blob only waits for its turn: bytes of its repository are
+	// arriving, or its registry limits downloads.
+	IsQueued(ctx context.Context, ref oci.Ref) bool
+}
+
+// asksMirror reports whether containerd has sent a request because meshd is in its list of mirrors.
+// The proxy adds ns to r.URL only.
+func asksMirror(r *http.Request) bool { return strings.Contains(r.RequestURI, "ns=") }
+
+// handovers remembers recent handovers. It is safe for concurrent use.
+type handovers struct {
+	requests     *lru.Cache[salted.Hash, handover] // by delivery.key
+	repositories *lru.Cache[oci.Ref, time.Time]    // the time of the last handover
+}
+
+type handover struct {
+	at     time.Time
+	waited time.Duration
+}
+
+func newHandovers() handovers {
+	return handovers{lrucache.New[salted.Hash, handover](maxLateRequests), lrucache.New[oci.Ref, time.Time](maxLateRequests)}
+}
+
+// begin returns how long a new request may wait. If its client has returned after a handover, other
+// requests for the repository get their full time again.
+func (h handovers) begin(key salted.Hash, ref oci.Ref) time.Duration {
+	if last, _ := h.requests.Get(key); time.Since(last.at) < registryPatience {
+		h.repositories.Remove(ref)
+		return 2 * max(last.waited, handoverTimeout)
+	}
+	if at, _ := h.repositories.Get(ref); time.Since(at) < handoverTimeout {
+		return minHandoverTimeout
+	}
+	return handoverTimeout
+}
+
+// add records the handover of a request that has waited for the given time.
+func (h handovers) add(key salted.Hash, ref oci.Ref, waited time.Duration) {
+	h.requests.Add(key, handover{time.Now(), waited})
+	h.repositories.Add(ref, time.Now())
+}
+
+// scheduleHandover calls cancel with errHandover when the client should try its next source. Call
+// stop at the first byte and at the end of the request.
+func (d *delivery) scheduleHandover(began time.Time, cancel context.CancelCauseFunc) (stop func()) {
+	if !asksMirror(d.r) {
+		return func() {}
+	}
+	key, ref := d.key(), d.rq.Ref
+	timeout := d.m.handovers.begin(key, ref)
+	if wanted := d.r.Header.Get("Range"); wanted != "" && wanted != "bytes=0-" {
+		// For a later chunk of a layer, containerd asks another host only after a body has been cut.
+		timeout = max(timeout, handoverTimeout)
+	}
+	var timer watchedWriter
+	timer.start(max(timeout-time.Since(began), minHandoverTimeout), d.isHandoverUseless, func() {
+		d.m.handovers.add(key, ref, timeout)
+		cancel(errHandover)
+	})
+	return timer.pause
+}
+
+// isHandoverUseless reports whether the client would do no better by itself, because this host has no
+// egress or the client would have to queue too.
+func (d *delivery) isHandoverUseless() bool {
+	if d.m.origin.Tunnelled(d.rq.Ref.Registry) {
+		return true
+	}
+	queue, ok := d.m.blobs().(Queue)
+	return ok && queue.IsQueued(d.r.Context(), d.rq.Ref)
+}

@@ -1,0 +1,100 @@
+package mirror
+
+import (
+	"context"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// queuedBlobs is a mesh whose blobs wait for their turn until some time.
+type queuedBlobs struct {
+	Blobs
+	until time.Time
+}
+
+func (q queuedBlobs) IsQueued(context.Context, oci.Ref) bool { return time.Now().Before(q.until) }
+
+func TestClientOfAHangingBlobIsHandedOver(t *testing.T) {
+	const (
+		cut     = 0 // in place of a status
+		timeout = http.StatusGatewayTimeout
+		late    = 5 * time.Minute // when the blobs begin
+		first   = handoverTimeout
+	)
+	type step struct {
+		pause  time.Duration // before the request
+		blob   int
+		ranges string
+		status int
+		took   time.Duration
+	}
+	handedOver := []step{{status: cut, took: first}, {status: timeout}}
+	for name, row := range map[string]struct {
+		byName bool
+		queued time.Duration
+		steps  []step
+	}{
+		"one layer":                  {steps: handedOver},
+		"the next layer":             {steps: append(handedOver, step{blob: 1, status: timeout, took: minHandoverTimeout})},
+		"a layer of a later pull":    {steps: append(handedOver, step{pause: first, blob: 1, status: cut, took: first})},
+		"a later chunk is cut":       {steps: append(handedOver, step{blob: 1, ranges: "bytes=500-", status: cut, took: first})},
+		"the repetition comes late":  {steps: []step{{status: cut, took: first}, {pause: time.Minute, status: timeout}}},
+		"meshd is in the image name": {byName: true, steps: []step{{status: 200, took: late}}},
+		"the layer is queued":        {queued: time.Hour, steps: []step{{status: 200, took: late}}},
+		"it hangs after the queue":   {queued: time.Minute, steps: []step{{status: cut, took: time.Minute}}},
+		"the client has no other source": {steps: append(handedOver,
+			step{status: cut, took: 2 * first}, step{status: timeout}, step{status: 200, took: late - 3*first})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, Config{})
+				defer w.Close()
+				w.Join(queuedBlobs{w.mesh, time.Now().Add(row.queued)})
+				hold := make(chan struct{})
+				defer time.AfterFunc(late, func() { close(hold) }).Stop()
+				var targets []string
+				for i := range 2 {
+					d, b := w.mesh.add(randomBytes(1000 + i))
+					w.origin.repo("h.example", "team/app").add(b.data)
+					b.hold, b.expected = hold, time.Now().Add(time.Hour)
+					target := "/v2/team/app/blobs/" + d.String() + "?ns=h.example"
+					if row.byName {
+						target = appPath + "blobs/" + d.String()
+					}
+					targets = append(targets, target)
+				}
+				get := func(s step) (status int) {
+					defer func() {
+						if p := recover(); p != nil && p != http.ErrAbortHandler {
+							panic(p)
+						}
+					}()
+					return w.do("GET", targets[s.blob], "User-Agent", "containerd/2.4", "Range", s.ranges).Code
+				}
+				for i, s := range row.steps {
+					time.Sleep(s.pause)
+					began := time.Now()
+					if status := get(s); status != s.status || time.Since(began) != s.took {
+						t.Fatalf("request %d: status %d after %v, want %d after %v", i, status, time.Since(began), s.status, s.took)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestBlobThatHasBegunIsNotHandedOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, d, b, _ := newBlobWorld(t, Config{}, 1<<20)
+		defer w.Close()
+		b.hangAt, b.expected = 1000, time.Now().Add(2*handoverTimeout)
+		w.direct.add(b.data)
+		if rec := w.do("GET", "/v2/team/app/blobs/"+d.String()+"?ns=h.example"); rec.Body.Len() != len(b.data) {
+			t.Errorf("status %d with %d bytes", rec.Code, rec.Body.Len())
+		}
+	})
+}
