@@ -25,7 +25,7 @@ const (
 // ask puts a query to the registry. Clients with the same query at the same time share one
 // request.
 func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
-	question := fmt.Sprintln(r.pushes.Load(), q.final429(), q.optional, q.method(), q.Reference(), q.Runtime, q.Accept)
+	question := fmt.Sprintln(r.pushes.Load(), q.LoginNext, q.background, q.optional, q.method(), q.Reference(), q.Runtime, q.Accept)
 	_, known := r.ledger.fresh(q.Auth, q.Name)
 	scope := wholeRepository
 	if q.optional {
@@ -235,8 +235,8 @@ func (r *Resolver) send(ctx context.Context, q Query, noneMatch digest.Digest) (
 	}
 	r.stats.originAsks.Add(1)
 	resp, err := r.registries.Do(ctx, origin.Request{
-		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.Reference(), Header: h, Authorization: q.Auth, Final404: q.Final404, Final429: q.final429(),
-		Runtime: q.Runtime,
+		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.Reference(), Header: h, Authorization: q.Auth, Final404: q.Final404, Final429: q.LoginNext,
+		Runtime: q.Runtime, Background: q.background,
 	})
 	if err = r.classify(ctx, q.Auth, q.Name, err); err != nil {
 		return nil, fmt.Errorf("%s manifest %s of %s: %w", strings.ToLower(q.method()), q.Reference(), q.Ref, err)

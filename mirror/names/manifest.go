@@ -24,11 +24,10 @@ type Query struct {
 	LoginNext bool
 	Login     string
 
-	by       asker
-	now      bool // neither Config.TagTTL nor Config.TagShare applies
-	optional bool // see LookupArtifact
-	// background means that no client needs the response, so the request is not repeated after a 429.
-	background bool
+	by         asker
+	now        bool // neither Config.TagTTL nor Config.TagShare applies
+	optional   bool // see LookupArtifact
+	background bool // see origin.Request
 }
 
 // asker says on whose behalf a query is made.
@@ -41,8 +40,6 @@ const (
 )
 
 func (q Query) caller() Caller { return Caller{q.Ref, q.Auth} }
-
-func (q Query) final429() bool { return q.LoginNext || q.background }
 
 func (q Query) method() string {
 	if q.Head {

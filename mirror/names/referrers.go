@@ -157,7 +157,7 @@ func (r *Resolver) fetchList(ctx context.Context, q Query, path string) (List, e
 	r.stats.originAsks.Add(1)
 	resp, err := r.registries.Do(ctx, origin.Request{
 		Ref: q.Ref, Method: http.MethodGet, Path: path, RawQuery: q.Filter, Header: http.Header{"Accept": {q.Accept}}, Authorization: q.Auth,
-		Runtime: q.Runtime, Final429: q.background,
+		Runtime: q.Runtime, Background: q.background,
 	})
 	if err != nil {
 		return List{}, fmt.Errorf("get %s of %s: %w", path, q.Ref, err)

@@ -136,8 +136,11 @@ func (c *Client) headOrGet(ctx context.Context, q *query, check func(*answer) er
 	}
 	if refusal == nil {
 		c.unsupported.works(q.ep, headRequest)
+		return a, nil
 	}
-	if refusal == nil || !plainGetMayHelp(ctx, refusal) || q.final404 && errors.Is(refusal, oci.ErrNotFound) {
+	missing := q.final404 && errors.Is(refusal, oci.ErrNotFound)
+	limited := q.background && errors.Is(refusal, oci.ErrThrottled)
+	if missing || limited || !plainGetMayHelp(ctx, refusal) {
 		return a, refusal
 	}
 	*q = get

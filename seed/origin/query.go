@@ -30,6 +30,7 @@ type query struct {
 	moreAddresses    bool         // another address can be tried: one attempt
 	final404         bool         // no GET follows if the answer to a HEAD is 404
 	final429         bool         // no other attempt follows a 429
+	background       bool         // see Request.Background
 	getFollows       bool         // a GET follows if this HEAD fails
 	registryFirst    bool         // mirrors are asked after the registry
 	replacesRegistry bool         // goes to a mirror that has the last word, see hostmirrors.Mirror.Server

@@ -27,6 +27,9 @@ type Request struct {
 	Final404 bool
 	// Final429: a 429 is not tried again, because the caller has another way.
 	Final429 bool
+	// Background means that no client needs the response. No other request follows a 429, not even a
+	// GET in place of a HEAD.
+	Background bool
 	// Runtime is the client, if it is a container runtime of this host. Only its own mirrors, and
 	// those of Registry.Mirrors, are asked what a tag names, and for referrers.
 	Runtime hostmirrors.Runtime
@@ -87,6 +90,7 @@ func (c *Client) requestQuery(r Request) (*query, error) {
 			q.header[http.CanonicalHeaderKey(name)] = v
 		}
 	}
-	q.body, q.final404, q.final429, q.runtime = r.Body, r.Final404, r.Final429, r.Runtime
+	q.body, q.final404, q.final429, q.runtime = r.Body, r.Final404, r.Final429 || r.Background, r.Runtime
+	q.background = r.Background
 	return q, nil
 }
