@@ -58,11 +58,13 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	if !anonymousLast {
 		return err
 	}
-	// A useless login must not be worse than none. And if the image is gone, anonymous clients lose it too.
-	if oci.IsGone(err) {
-		rq.loginNext, rq.nextLogin = true, rq.Auth // no earlier response may overrule the 404
+	// A useless login must not be worse than none. And if the image is gone or blocked, anonymous clients
+	// lose it too.
+	aboutImage := oci.IsGone(err) || oci.IsForbidden(err)
+	if aboutImage {
+		rq.loginNext, rq.nextLogin = true, rq.Auth // no earlier response may overrule the refusal
 	}
-	if last := m.serveAnonymously(w, r, rq); last == nil || !worked && !oci.IsGone(err) {
+	if last := m.serveAnonymously(w, r, rq); last == nil || !worked && !aboutImage {
 		return last
 	}
 	return err

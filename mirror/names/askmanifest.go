@@ -61,8 +61,7 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 // recheckPublic repeats a query without credentials, if the registry has said that a public name is
 // deleted or blocked. That refusal counts only for the credentials, but is probably meant for all.
 func (r *Resolver) recheckPublic(ctx context.Context, q Query, err error) {
-	aboutName := oci.IsGone(err) || oci.IsForbidden(err)
-	if q.Auth == anonymous || !aboutName || r.meaning(q.Name).PublicAt.IsZero() {
+	if q.Auth == anonymous || !isAboutName(err) || r.meaning(q.Name).PublicAt.IsZero() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -72,20 +71,6 @@ func (r *Resolver) recheckPublic(ctx context.Context, q Query, err error) {
 	if _, err := r.ask(ctx, again); isSilence(err) {
 		r.doubts.Add(q.Name, struct{}{})
 	}
-}
-
-// sendHead sends a single HEAD for a manifest by its digest, and records no grant or refusal.
-func (r *Resolver) sendHead(ctx context.Context, q Query) (Document, error) {
-	q.background = true
-	resp, err := r.send(ctx, q, "")
-	if err != nil {
-		return Document{}, err
-	}
-	resp.Body.Close()
-	if oci.IsHTML(resp.Header) {
-		return Document{}, oci.ErrPage
-	}
-	return Document{Digest: q.Digest, Size: -1}, nil
 }
 
 // headOrGet sends a GET to the registry, or a HEAD if the client sent one. If the registry's answer

@@ -91,17 +91,12 @@ func (b *budgets) take(a account, p priority) (ok, trial bool) {
 	return bucket.Allow(), trial
 }
 
-// check is refresh within the budget.
+// check is refresh within the budget. Callers with the same query at the same time share one call and
+// one token, because all hosts of a rollout tell the same news.
 func (r *Resolver) check(ctx context.Context, q Query, p priority) error {
 	q.background = true
-	return r.checkBy(ctx, q, p, func(ctx context.Context) error { return r.refresh(ctx, q) })
-}
-
-// checkBy calls ask within the budget. Callers with the same query at the same time share one call
-// and one token, because all hosts of a rollout tell the same news.
-func (r *Resolver) checkBy(ctx context.Context, q Query, p priority, ask func(context.Context) error) error {
 	_, err := Share(ctx, r, q.caller(), fmt.Sprintln("check", q.Key(), q.by, p), func(ctx context.Context) (any, error) {
-		return nil, r.budgets.spend(accountOf(q.caller()), p, func() error { return ask(ctx) })
+		return nil, r.budgets.spend(accountOf(q.caller()), p, func() error { return r.refresh(ctx, q) })
 	})
 	return err
 }

@@ -21,7 +21,7 @@ func (r *Resolver) passOn(q Query, err error) {
 	if q.by == peer || isSilence(err) {
 		return
 	}
-	if q.Auth != anonymous && (err == nil || oci.IsGone(err)) && r.Limited(q.Name) {
+	if q.Auth != anonymous && (err == nil || isAboutName(err)) && r.Limited(q.Name) {
 		r.doubts.Add(q.Name, struct{}{})
 	}
 	if q.Auth == anonymous || q.Kind != Manifest || r.Vouches(q.Ref) {
@@ -70,9 +70,8 @@ func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
 func (r *Resolver) hearPublicNews(ctx context.Context, n Name, theirs Report) (err error) {
 	own, q := r.Report(n), headOf(anonymous, n, peer)
 	refusal, version := r.missesRefusal(n, own, theirs), r.missesVersion(n, own, theirs)
-	untried := n.Kind == Manifest && !theirs.PublicAt.IsZero() && !r.isReadable(n.Ref)
 	switch {
-	case !refusal && !version && !untried:
+	case !refusal && !version:
 		return nil
 	case !r.mayAskForPeer(n.Ref):
 		return ErrUnlisted
@@ -83,10 +82,8 @@ func (r *Resolver) hearPublicNews(ctx context.Context, n Name, theirs Report) (e
 		if isRefusal(err) && r.needsSecondNode(n, theirs) {
 			r.adoptRefusals(n, theirs.Refusals)
 		}
-	case version:
-		err = r.check(ctx, q, r.priorityOf(own.Meaning, theirs.Meaning))
 	default:
-		err = r.checkBy(ctx, q, r.priorityOf(Meaning{}, theirs.Meaning), func(ctx context.Context) error { return r.tryRepository(ctx, q) })
+		err = r.check(ctx, q, r.priorityOf(own.Meaning, theirs.Meaning))
 	}
 	if isSilence(err) || ctx.Err() != nil {
 		return err
@@ -101,16 +98,6 @@ func (r *Resolver) priorityOf(own, theirs Meaning) priority {
 		return routine
 	}
 	return timely
-}
-
-// tryRepository finds out whether this node can read a repository that hosts use only by digest.
-// Nobody needs its word for a digest, but its refusals would not count otherwise.
-func (r *Resolver) tryRepository(ctx context.Context, q Query) error {
-	_, err := r.sendHead(ctx, q)
-	if err == nil {
-		r.Label(q.Ref, q.Digest)
-	}
-	return err
 }
 
 // missesRefusal reports whether another node tells of a refusal that this node should know too.
@@ -160,17 +147,33 @@ func (r *Resolver) missesVersion(n Name, own, theirs Report) bool {
 	case theirs.PublicAt.IsZero():
 		return isPublic && (n.Model || theirs.Version != own.Version) && isBehind(own.Meaning, asked, theirs.Meaning, theirs.At)
 	case n.Kind == Manifest && !r.Vouches(n.Ref):
-		return !isPublic && !asked.IsZero() && theirs.PublicAt.After(asked)
+		return r.missesDigest(n, own, theirs)
 	case !isPublic:
 		return theirs.PublicAt.After(asked)
 	}
 	return own.Digest == "" && !own.Missing || isBehind(own.Meaning, asked, theirs.Meaning, theirs.PublicAt)
 }
 
+// missesDigest is missesVersion for a digest that another node has found public. Nobody needs this
+// node's word for that. But its refusals count only if it has read the repository once, and what it
+// has recorded must not become outdated.
+func (r *Resolver) missesDigest(n Name, own, theirs Report) bool {
+	switch {
+	case !own.PublicAt.IsZero():
+		return theirs.PublicAt.Sub(own.PublicAt) > r.renewInterval()
+	case !own.refusedAt().IsZero():
+		return theirs.PublicAt.After(own.refusedAt())
+	}
+	return !r.isReadable(n.Ref)
+}
+
 // HearReply takes a trusted node's reply to news. If the registry has refused that node what it has
 // just given to this one, this node asks once more. The registry may have begun to refuse only the
 // other node's address, and then the newer permission keeps the name working here.
 func (r *Resolver) HearReply(ctx context.Context, n Name, theirs Report) {
+	if n.Model {
+		return // each response of the hub is news, so the two nodes would take turns for ever
+	}
 	allowed := r.meaning(n).PublicAt
 	if !allowed.IsZero() && theirs.PublicAt.IsZero() && theirs.refusedAt().After(allowed) {
 		_ = r.check(ctx, headOf(anonymous, n, peer), routine)

@@ -20,6 +20,9 @@ const (
 // isRefusal reports whether the registry itself has refused a request.
 func isRefusal(err error) bool { return oci.IsRefusal(err) && !errors.Is(err, origin.ErrHeldBack) }
 
+// isAboutName reports whether a refusal may say that a name is deleted or blocked for everybody.
+func isAboutName(err error) bool { return oci.IsGone(err) || oci.IsForbidden(err) }
+
 // refused records an error of the registry, if that is a refusal. It counts only for the
 // credentials that got it.
 func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) {
@@ -121,11 +124,17 @@ func (r *Resolver) wasReadable(auth string, rec Record, image Name) bool {
 // probe asks the registry whether a caller may read a manifest. It records only a permission.
 func (r *Resolver) probe(ctx context.Context, auth string, image Name) error {
 	q, at := headOf(auth, image, ownNode), r.clock.now()
-	doc, err := r.sendHead(ctx, q)
-	if err == nil {
-		r.allowed(q, doc, at)
+	q.background = true
+	resp, err := r.send(ctx, q, "")
+	if err != nil {
+		return err
 	}
-	return err
+	resp.Body.Close()
+	if oci.IsHTML(resp.Header) {
+		return oci.ErrPage
+	}
+	r.allowed(q, Document{Digest: q.Digest, Size: -1}, at)
+	return nil
 }
 
 // refuse records a refusal for a name or a scope. It counts for other hosts only if this node could

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"regexp"
 	"strings"
 	"time"
@@ -170,7 +171,8 @@ func (r *Resolver) isDeleted(ctx context.Context, n Name, private bool) bool {
 	if err == nil {
 		err = r.refresh(ctx, q)
 	}
-	return oci.IsGone(err) || !private && (errors.Is(err, errNoCredentials) || isRefusal(err))
+	cannotTell := errors.Is(err, errNoCredentials) || isRefusal(err) && oci.Status(err) != http.StatusPreconditionFailed
+	return oci.IsGone(err) || !private && cannotTell
 }
 
 var errNoCredentials = errors.New("this node has no credentials for the registry")
