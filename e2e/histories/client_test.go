@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"github.com/opencontainers/go-digest"
 
@@ -78,7 +77,7 @@ func (c *client) pull(whole bool) (version string, err error) {
 	switch {
 	case c.repository == model:
 		return c.pullModel(whole)
-	case strings.HasPrefix(c.reference, "referrers/"):
+	case c.isList():
 		_, list, err := c.ask(http.MethodGet, c.reference)
 		if err != nil {
 			return "", err
@@ -98,8 +97,9 @@ func (c *client) get(p oci.Part, whole bool) error {
 	if err == nil && !oci.Matches(p.Digest, data) {
 		panic("wrong bytes for " + p.Digest)
 	}
-	for _, part := range oci.Parts(data) {
-		if err == nil && whole {
+	for i, part := range oci.Parts(data) {
+		isAttestation := part.Manifest && i > 0
+		if err == nil && whole && !isAttestation {
 			err = c.get(part, whole)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/send"
+	"github.com/meshd-project/meshd/seed/copies"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -97,7 +99,11 @@ func (p *process) AnyConnected(context.Context) bool {
 }
 
 func (p *process) Manifest(ctx context.Context, w names.Want) ([]byte, error) {
-	return p.findPart(ctx, w, "manifests/")
+	data, err := p.findPart(ctx, w, "manifests/")
+	if err == nil && !w.IsPrivate() {
+		p.cluster.offer(w.Ref, data)
+	}
+	return data, err
 }
 
 func (p *process) Publish(ctx context.Context, ref oci.Ref, d digest.Digest) (err error) {
@@ -107,6 +113,50 @@ func (p *process) Publish(ctx context.Context, ref oci.Ref, d digest.Digest) (er
 		}
 	}
 	return err
+}
+
+// names.Inventory:
+
+func (*process) PrivateName(_ oci.Ref, d digest.Digest) digest.Digest { return privateName(d) }
+
+func (p *process) IsHere(name digest.Digest) bool {
+	_, ok := p.read(name)
+	return ok
+}
+
+func (p *process) Count(_ context.Context, blobs [][]digest.Digest) (found int) {
+	for _, names := range blobs {
+		if slices.ContainsFunc(names, p.cluster.has) {
+			found++
+		}
+	}
+	return found
+}
+
+func (c *inMemory) has(name digest.Digest) bool {
+	_, ok := c.read(name)
+	return ok
+}
+
+// copies.Attestations:
+
+// offer tells the seed of a public manifest that a host has fetched.
+func (c *inMemory) offer(ref oci.Ref, data []byte) {
+	if p := c.running[seed].Load(); p != nil {
+		p.attestations.Copied(copies.Blob{Ref: ref, Digest: digest.FromBytes(data)}, data)
+	}
+}
+
+func (c *inMemory) needsAttestations() bool {
+	return slices.ContainsFunc(slices.Collect(c.processes), func(p *process) bool { return p.mirror.Names().NeedsAttestations() })
+}
+
+func (p *process) fetchAttestation(ctx context.Context, attestation oci.Image, _ bool) error {
+	r := p.mirror.Names()
+	return r.InBackground(ctx, attestation.Ref, false, func() error {
+		_, err := r.LookupArtifact(ctx, attestation, "")
+		return err
+	})
 }
 
 // mirror.Blobs and hub.Files:
@@ -196,7 +246,7 @@ func contentsOf(i oci.Image, lookUp manifests) (preheat.Contents, error) {
 	return preheat.ContentsOf(context.Background(), i, []string{preheat.HostPlatform()}, lookUp)
 }
 
-// manifests is a preheat.Reader for images without attestations.
+// manifests is a preheat.Reader that lists no referrers.
 type manifests func(context.Context, oci.Image) (names.Document, error)
 
 func (lookUp manifests) Manifest(ctx context.Context, i oci.Image, _ string) (preheat.Document, error) {
@@ -248,18 +298,15 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 }
 
 // doctor makes the calls of meshd doctor --outage.
-func (c *inMemory) doctor(node int, i oci.Image, password string) bool {
+func (c *inMemory) doctor(node int, i oci.Image, password string) (ok bool, until time.Time) {
 	p := c.running[node].Load()
 	drill := p.mirror.Names().NewDrill(names.Caller{Ref: i.Ref, Auth: authorization(strings.TrimPrefix(i.Repository, "models/"), password)})
 	defer drill.Close()
 	parts, err := contentsOf(i, drill.Manifest)
 	for _, l := range parts.Layers {
-		if !slices.ContainsFunc(drill.Blob(context.Background(), l.Digest, privateName(l.Digest)), func(name digest.Digest) bool {
-			_, ok := c.read(name)
-			return ok
-		}) {
-			return false
+		if !slices.ContainsFunc(drill.Blob(context.Background(), l.Digest, privateName(l.Digest)), c.has) {
+			return false, until
 		}
 	}
-	return err == nil
+	return err == nil, drill.Until
 }

@@ -32,7 +32,7 @@ type cluster interface {
 	setDNS(works bool)
 	via(node int) http.RoundTripper
 	fetch(node int, i oci.Image, pin bool) error // a preheat on this node
-	doctor(node int, i oci.Image, password string) bool
+	doctor(node int, i oci.Image, password string) (ok bool, until time.Time)
 	// settle lets the nodes finish what they are doing, and their short-lived caches expire.
 	settle()
 	// wait lets time pass, and returns false if it cannot.
@@ -52,7 +52,8 @@ type step struct {
 
 // actions has each action as often as it should be drawn.
 var actions = strings.Fields(`pull pull pull pull pull outage outage outage digest digest manifest referrers referrers push push sign
-	rollback delete private private revoke expire health recover recover restart stop replace dns pin pin preheat wait`)
+	rollback delete private private revoke expire health recover recover restart stop replace dns pin pin preheat wait
+	block ban idle join drift drift scan firewall`)
 
 // steps draws the steps of a history, most of which are about one repository. rapid prefers small
 // numbers, so they only seed the choices.
@@ -69,7 +70,8 @@ type history struct {
 	t rapid.TB
 	*registry
 	cluster    cluster
-	generation int // of the clients' password
+	generation int  // of the clients' password
+	hasDocker  bool // a Docker has asked for referrers, so seeds may fetch attestations
 }
 
 func newHistory(t rapid.TB, r *registry, c cluster) *history {
@@ -114,24 +116,21 @@ func (h *history) stop(node int, kill bool) {
 	}
 }
 
-// expire plays steps that chance alone hardly brings together: a password is revoked while a client
-// uses it for two private images.
-func (h *history) expire(s step) {
-	h.mu.Lock()
-	h.repositories["app"].private, h.repositories["lib"].private = true, true
-	h.mu.Unlock()
-	for _, next := range []struct {
-		action, repository string
-		password           int
-	}{{"pull", "app", 1}, {"pull", "lib", 1}, {"revoke", "app", 1}, {"pull", s.Repository, 2}, {"outage", "lib", 2}} {
-		s.Action, s.Repository, s.Password = next.action, next.repository, next.password
-		h.play(s)
-	}
+// remove takes a node away for good. A new one can start in its place.
+func (h *history) remove(node int) {
+	h.stop(node, true)
+	h.cluster.setDNS(true) // or the nodes could not know whom to trust
+	h.cluster.wipe(node)
+	h.spec.born[node] = len(h.spec.responses)
+	h.spec.held = slices.DeleteFunc(h.spec.held, func(x held) bool { return x.node == node })
+	h.spec.given = slices.DeleteFunc(h.spec.given, func(x given) bool { return x.node == node })
 }
 
 func (h *history) play(s step) {
-	if s.Action == "expire" {
-		h.expire(s)
+	if story := s.story(); story != nil {
+		for _, next := range story {
+			h.play(next)
+		}
 		return
 	}
 	h.mu.Lock()
@@ -143,6 +142,7 @@ func (h *history) play(s step) {
 	if s.Repository == model {
 		byDigest, list = tag, tag
 	}
+	h.quota = 0
 	switch s.Action {
 	case "pull", "manifest":
 		h.pull(s, tag)
@@ -170,6 +170,16 @@ func (h *history) play(s step) {
 		maps.DeleteFunc(repo.versions, func(reference, v string) bool { return reference == tag.reference || s.Eager && v == gone })
 	case "private":
 		repo.private = !repo.private
+	case "hide":
+		repo.private = true
+	case "block": // or unblock
+		if image := repo.versions[tag.reference]; repo.blocked[image] != 0 {
+			delete(repo.blocked, image)
+		} else if s.Repository != model {
+			repo.blocked[image] = map[bool]int{true: http.StatusForbidden, false: http.StatusPreconditionFailed}[s.Eager]
+		}
+	case "idle", "join":
+		h.checkBackgroundWork(s, slices.Compact([]name{tag, byDigest}))
 	case "revoke":
 		delete(h.passwords, h.password(1))
 		h.generation++
@@ -178,6 +188,7 @@ func (h *history) play(s step) {
 		h.disturb(s)
 	}
 	h.atWork(h.cluster.settle)
+	h.checkQuota()
 }
 
 // disturb plays the steps that are about no repository.
@@ -186,30 +197,25 @@ func (h *history) disturb(s step) {
 	case "health":
 		h.health = []health{limitsAnonymous, limitsAnonymous, limitsEverything, broken}[s.Choice%4]
 	case "recover":
-		h.health = well
+		h.health, h.bansSeed = well, false
 		h.start(seed)
+	case "ban":
+		h.bansSeed = true
 	case "stop":
 		h.stop(s.Node, s.Eager)
 	case "restart":
 		h.stop(s.Node, s.Eager)
 		h.start(s.Node)
 	case "replace":
-		h.stop(s.Node, true)
-		h.cluster.setDNS(true) // or the nodes could not know whom to trust
-		h.cluster.wipe(s.Node)
-		h.spec.born[s.Node] = len(h.spec.responses)
-		h.spec.held = slices.DeleteFunc(h.spec.held, func(x held) bool { return x.node == s.Node })
+		h.remove(s.Node)
 		for node := range nodes {
 			h.start(node)
 		}
 	case "dns":
 		h.cluster.setDNS(false)
 	case "wait":
-		waited := false
-		h.atWork(func() {
-			waited = h.cluster.wait([]time.Duration{stalePrivate, stalePrivate, stalePrivate, stale}[s.Choice%4])
-		})
-		if missed := h.spec.overdue(); waited && h.health == well && missed != "" {
+		waited := h.idle([]time.Duration{stalePrivate, stalePrivate, stalePrivate, stale}[s.Choice%4])
+		if missed := h.spec.overdue(); waited && h.health == well && !h.bansSeed && missed != "" {
 			h.fail("%s", missed)
 		}
 	}
@@ -228,10 +234,11 @@ func (n name) image() oci.Image {
 
 // fetch pins or preheats a tag, if the registry responds.
 func (h *history) fetch(node int, n name, pin, killed bool) {
-	status, version := h.decide(operatorPassword, n)
+	status, version := h.decide(node, operatorPassword, n)
 	if isOutage(status) {
 		return
 	}
+	h.quota += 2 // the image and its attestation
 	h.start(node)
 	var err error
 	if h.atWork(func() { err = h.cluster.fetch(node, n.image(), pin) }); (err == nil) != (version != "") {
@@ -242,7 +249,7 @@ func (h *history) fetch(node int, n name, pin, killed bool) {
 		for i := range h.spec.held {
 			h.spec.held[i].pinned = h.spec.held[i].pinned && (!pin || h.spec.held[i].request != q)
 		}
-		anonymous, _ := h.decide("", n)
+		anonymous, _ := h.decide(node, "", n)
 		h.spec.held = append(h.spec.held, held{q, version, anonymous == http.StatusOK, false, pin, len(h.spec.responses)})
 	}
 	if killed {
@@ -253,8 +260,8 @@ func (h *history) fetch(node int, n name, pin, killed bool) {
 
 // direct returns the registry's response to a client.
 func (h *history) direct(c client) (status int, version string) {
-	status, version = h.decide("", c.name)
-	switch withPassword, v := h.decide(c.password, c.name); {
+	status, version = h.decide(c.node, "", c.name)
+	switch withPassword, v := h.decide(c.node, c.password, c.name); {
 	case c.repository == model:
 		return withPassword, v
 	case status == http.StatusOK, isOutage(status) && withPassword == http.StatusUnauthorized:
@@ -265,7 +272,9 @@ func (h *history) direct(c client) (status int, version string) {
 	return status, version
 }
 
-func (h *history) pull(s step, n name) {
+// pull has a client pull a name, checks the outcome, and returns the client's error.
+func (h *history) pull(s step, n name) error {
+	h.quota++
 	h.start(s.Node)
 	c := client{request: request{s.Node, h.password(s.Password), n}, via: h.cluster.via(s.Node), eager: s.Eager}
 	status, want := h.direct(c)
@@ -274,12 +283,14 @@ func (h *history) pull(s step, n name) {
 		h.atWork(h.cluster.settle) // the node has just asked by itself, and would not notice the outage
 	}
 	whole, limited := s.Action != "manifest", h.health != broken
-	asksDoctor := whole && !limited && !strings.HasPrefix(n.reference, "referrers/")
+	asksDoctor := whole && !limited && !n.isList()
 	var promised bool
 	var got string
 	var err error
 	h.atWork(func() {
-		promised = asksDoctor && h.cluster.doctor(s.Node, n.image(), c.password)
+		if asksDoctor {
+			promised, _ = h.cluster.doctor(s.Node, n.image(), c.password)
+		}
 		got, err = c.pull(whole)
 	})
 	if h.health != well {
@@ -291,8 +302,8 @@ func (h *history) pull(s step, n name) {
 		if why := h.spec.mustNotGet(c.request, got, limited); got != "" && why != "" {
 			h.fail("%s: %s", what, why)
 		}
-		if want := h.spec.mustGet(c.request, limited); want != "" && (got != want || err != nil) {
-			h.fail("%s, but must get %.15s", what, want)
+		if want := h.spec.mustGet(c.request, limited); want.version != "" && (err != nil || h.spec.named(n, got).order < want.order) {
+			h.fail("%s, but must get %.15s or a newer version", what, want.version)
 		}
 		if asksDoctor && promised != (err == nil) {
 			h.fail("%s, but doctor has said %t", what, promised)
@@ -303,16 +314,22 @@ func (h *history) pull(s step, n name) {
 	case err == nil && whole:
 		h.spec.held = append(h.spec.held, held{c.request, got, c.password == "", h.repositories[n.repository].private, false, len(h.spec.responses)})
 	}
+	if got != "" {
+		h.spec.noteGiven(c.request, got)
+	}
+	h.hasDocker = h.hasDocker || n.isList() && c.eager
 	if s.Killed {
 		h.stop(s.Node, true)
 		h.start(s.Node)
 	}
+	return err
 }
 
 // mayOutliveDeletion reports whether vouch lets clients have a version that the registry does not give.
 func (h *history) mayOutliveDeletion(n name, version string) bool {
-	status, _ := h.decide(operatorPassword, n)
-	return h.spec.vouch && status == http.StatusNotFound && h.spec.isPinned(n, version)
+	deleted := h.repositories[n.repository].versions[n.reference] == ""
+	hidden := h.refusal == http.StatusNotFound && h.bansSeed // the seed cannot tell that from a deletion
+	return h.spec.vouch && (deleted || hidden) && h.spec.isPinned(n, version)
 }
 
 func (h *history) fail(format string, args ...any) {

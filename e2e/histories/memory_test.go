@@ -34,6 +34,7 @@ import (
 	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/node/topology"
+	"github.com/meshd-project/meshd/seed/copies"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -87,6 +88,8 @@ type process struct {
 	bootstrap *bootstrap.Bootstrapper
 	answer    atomic.Pointer[tags.Handler]
 	stop      func()
+
+	attestations *copies.Attestations
 }
 
 type roundTripper struct{ http.Handler }
@@ -130,14 +133,16 @@ func (c *inMemory) start(node int) {
 	p.tags = p.file.Text()
 	c.must(p.findSeed())
 	witnesses := tags.New(tags.Config{Resolver: resolver, Trusted: p.bootstrap.Named, Believed: p.bootstrap.NamedAmong, Seeds: c.seeds, Directory: noDirectory{}}, p)
-	resolver.Join(names.Mesh{Disk: p, Content: p, Witnesses: witnesses, Pins: p})
+	resolver.Join(names.Mesh{Disk: p, Content: p, Inventory: p, Witnesses: witnesses, Pins: p})
 	p.mirror.Join(p)
+	p.attestations = copies.NewAttestations(c.needsAttestations)
 	c.running[node].Store(p)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var tasks sync.WaitGroup
 	tasks.Go(func() { _ = witnesses.Run(ctx) })
 	tasks.Go(func() { _ = resolver.Run(ctx) })
+	tasks.Go(func() { _ = p.attestations.Run(ctx, p.fetchAttestation) })
 	p.stop = func() {
 		cancel()
 		tasks.Wait()

@@ -118,11 +118,11 @@ func (c *processes) fetch(node int, i oci.Image, pin bool) error {
 	return err
 }
 
-func (c *processes) doctor(node int, i oci.Image, password string) bool {
+func (c *processes) doctor(node int, i oci.Image, password string) (ok bool, until time.Time) {
 	args := []string{"doctor", "--outage", i.String()}
 	if password != "" {
 		args = append(args, "--credentials", secretFile(c.t, map[bool]string{false: "user:"}[i.Model]+password))
 	}
 	_, err := c.Nodes[node].Run(c.t, args...)
-	return err == nil
+	return err == nil, time.Time{} // nothing expires during the test
 }

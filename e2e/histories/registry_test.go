@@ -40,6 +40,7 @@ type repository struct {
 	private  bool
 	versions map[string]string // by reference
 	pushed   []string          // all versions so far, the deleted ones too
+	blocked  map[string]int    // the status with which a scanner blocks a version
 }
 
 // registry is a registry with a token server, and a hub. It notes its responses in a spec.
@@ -47,7 +48,10 @@ type registry struct {
 	mu           sync.Mutex // guards all fields
 	spec         spec
 	health       health
-	refusal      int // the status for strangers
+	refusal      int        // the status for strangers
+	bansSeed     bool       // all requests from the seed's address get a 403
+	quota        int        // anonymous downloads of image manifests that are left; indexes and HEADs are free
+	limited      [nodes]int // requests that got a 429
 	passwords    map[string]bool
 	repositories map[string]*repository
 	content      map[string][]byte // by digest or commit
@@ -58,7 +62,7 @@ type registry struct {
 func newRegistry(refusal int) *registry {
 	r := &registry{health: well, refusal: refusal, passwords: map[string]bool{}, repositories: map[string]*repository{}, content: map[string][]byte{}}
 	for _, name := range repositories {
-		r.repositories[name] = &repository{versions: map[string]string{}}
+		r.repositories[name] = &repository{versions: map[string]string{}, blocked: map[string]int{}}
 	}
 	return r
 }
@@ -71,7 +75,7 @@ func (r *registry) add(mediaType string, v any) v1.Descriptor {
 }
 
 // push moves a tag to a new version. All images have the same base layer, and every other one has an
-// index.
+// index with an attestation.
 func (r *registry) push(n name) {
 	repo, unique := r.repositories[n.repository], len(r.content)
 	var version string
@@ -86,12 +90,22 @@ func (r *registry) push(n name) {
 		if len(repo.pushed)%2 == 1 {
 			repo.versions[image.Digest.String()] = image.Digest.String()
 			image.Platform = &v1.Platform{OS: "linux", Architecture: runtime.GOARCH}
-			image = r.add(v1.MediaTypeImageIndex, oci.Manifest{SchemaVersion: 2, MediaType: v1.MediaTypeImageIndex, Manifests: []v1.Descriptor{image}})
+			entries := []v1.Descriptor{image, r.attest(repo, image)}
+			image = r.add(v1.MediaTypeImageIndex, oci.Manifest{SchemaVersion: 2, MediaType: v1.MediaTypeImageIndex, Manifests: entries})
 		}
 		version = image.Digest.String()
 		r.sign(name{n.repository, version})
 	}
 	repo.versions[n.reference], repo.versions[version], repo.pushed = version, version, append(repo.pushed, version)
+}
+
+// attest adds an attestation of an image, and returns its entry for the index.
+func (r *registry) attest(repo *repository, image v1.Descriptor) v1.Descriptor {
+	entry := r.add(v1.MediaTypeImageManifest, oci.Manifest{SchemaVersion: 2, MediaType: v1.MediaTypeImageManifest, Subject: &image})
+	entry.Platform = &v1.Platform{OS: "unknown", Architecture: "unknown"}
+	entry.Annotations = map[string]string{"vnd.docker.reference.type": "attestation-manifest", "vnd.docker.reference.digest": image.Digest.String()}
+	repo.versions[entry.Digest.String()] = entry.Digest.String()
+	return entry
 }
 
 // sign gives an image a new list of referrers.
@@ -101,7 +115,7 @@ func (r *registry) sign(n name) {
 }
 
 // decide returns the response to a request.
-func (r *registry) decide(password string, n name) (status int, version string) {
+func (r *registry) decide(node int, password string, n name) (status int, version string) {
 	switch repo := r.repositories[n.repository]; {
 	case r.health == broken:
 		return http.StatusNotImplemented, "" // nodes do not try again after this one
@@ -111,14 +125,18 @@ func (r *registry) decide(password string, n name) (status int, version string) 
 		return http.StatusUnauthorized, ""
 	case repo == nil:
 		return http.StatusOK, ""
+	case r.bans(node):
+		return http.StatusForbidden, ""
 	case repo.private && password == "" && n.repository == model:
 		return http.StatusUnauthorized, ""
 	case repo.private && password == "":
 		return r.refusal, ""
-	case strings.HasPrefix(n.reference, "blobs/"):
+	case n.isBlob():
 		return http.StatusOK, strings.TrimPrefix(n.reference, "blobs/")
 	case repo.versions[n.reference] == "":
 		return http.StatusNotFound, ""
+	case repo.blocked[repo.versions[n.reference]] != 0:
+		return repo.blocked[repo.versions[n.reference]], ""
 	default:
 		return http.StatusOK, repo.versions[n.reference]
 	}
@@ -126,10 +144,29 @@ func (r *registry) decide(password string, n name) (status int, version string) 
 
 func isOutage(status int) bool { return status == http.StatusTooManyRequests || status >= 500 }
 
+func (r *registry) bans(node int) bool { return r.bansSeed && node == seed }
+
+func (r *registry) isImageManifest(n name, version string) bool {
+	m, _ := oci.ParseManifest(r.content[version])
+	return !n.isBlob() && m.MediaType == v1.MediaTypeImageManifest
+}
+
 func (r *registry) note(node int, password string, n name, status int, version string) {
-	if !isOutage(status) {
-		r.spec.responses = append(r.spec.responses, response{len(r.spec.responses) + 1, time.Now(), node, password, n, status, version})
+	if status == http.StatusTooManyRequests {
+		r.spec.lastLimit = time.Now()
+		r.limited[node]++
 	}
+	if isOutage(status) {
+		return
+	}
+	next := response{
+		order: len(r.spec.responses) + 1, at: time.Now(), node: node, born: r.spec.born[node], password: password, name: n, status: status, version: version,
+		banned: r.bans(node),
+	}
+	if repo := r.repositories[n.repository]; next.isForbidden() && !next.banned && (!repo.private || password != "") {
+		next.blocked = repo.versions[n.reference]
+	}
+	r.spec.responses = append(r.spec.responses, next)
 }
 
 // handlerFor returns the registry and the hub as a node reaches them.
@@ -143,7 +180,7 @@ func (r *registry) handlerFor(node int, scheme string) http.Handler {
 		switch path, isImage := strings.CutPrefix(q.URL.Path, "/v2/"); {
 		case path == "/token":
 			_, password, _ = q.BasicAuth()
-			status, _ := r.decide(password, name{})
+			status, _ := r.decide(node, password, name{})
 			if w.WriteHeader(status); status != http.StatusOK {
 				r.note(node, password, name{}, status, "")
 			}
@@ -156,8 +193,11 @@ func (r *registry) handlerFor(node int, scheme string) http.Handler {
 		default:
 			repository, reference, _ := strings.Cut(path, "/")
 			n := name{repository, strings.TrimPrefix(reference, "manifests/")}
-			status, version := r.decide(password, n)
+			status, version := r.decide(node, password, n)
 			r.note(node, password, n, status, version)
+			if q.Method == http.MethodGet && password == "" && r.isImageManifest(n, version) {
+				r.quota--
+			}
 			w.Header().Set("Docker-Content-Digest", version)
 			w.Header().Set("Content-Type", oci.MediaTypeOf("", r.content[version]))
 			w.Header().Set("Content-Length", strconv.Itoa(len(r.content[version])))
@@ -172,7 +212,7 @@ var hubPath = regexp.MustCompile(`/(revision|tree|resolve)/([^/]+)`)
 func (r *registry) serveModel(w http.ResponseWriter, q *http.Request, node int, password string) {
 	m := hubPath.FindStringSubmatch(q.URL.Path)
 	n := name{model, m[2]}
-	status, commit := r.decide(password, n)
+	status, commit := r.decide(node, password, n)
 	r.note(node, password, n, status, commit)
 	private := r.repositories[model].private
 	if password != "" && (status == http.StatusNotFound || status == http.StatusOK && m[1] == "revision") {

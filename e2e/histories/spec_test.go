@@ -23,20 +23,36 @@ const (
 type name struct{ repository, reference string }
 
 func (n name) isDigest() bool { return strings.HasPrefix(n.reference, "sha256:") }
+func (n name) isList() bool   { return strings.HasPrefix(n.reference, "referrers/") }
+func (n name) isBlob() bool   { return strings.HasPrefix(n.reference, "blobs/") }
 
 // response is what the registry has said to a node.
 type response struct {
 	order    int // from 1
 	at       time.Time
 	node     int
+	born     int    // see spec.born
 	password string // "" for an anonymous request
 	name            // empty if the token server has refused the password
 	status   int
 	version  string // what the name stood for, if the status is 200
+	// Nodes do not see why they were refused:
+	blocked string // the version that a scanner has blocked
+	banned  bool   // the registry refuses the node's address
 }
 
-// ends reports whether a response ends what its password was allowed of a name. A 404 counts for one
-// name, a 401 or 403 for the repository, and a refusal by the token server for all images.
+func (r response) isForbidden() bool {
+	return r.status == http.StatusForbidden || r.status == http.StatusPreconditionFailed
+}
+
+// mayFollow reports whether a node may take a response for newer than another. Two nodes cannot tell
+// the order of responses that they got at the same time.
+func (r response) mayFollow(other response) bool {
+	return r.order > other.order || r.order > 0 && r.node != other.node && r.at.Equal(other.at)
+}
+
+// ends reports whether a response may end what its password was allowed of a name. A 404 counts for one
+// name, a refusal by the token server for all images, and any other at most for the repository.
 func (r response) ends(n name) bool {
 	switch {
 	case r.status == http.StatusOK:
@@ -45,6 +61,56 @@ func (r response) ends(n name) bool {
 		return r.name == n
 	}
 	return r.repository == n.repository || r.repository == "" && n.repository != model
+}
+
+// mustEnd reports whether a response has to end a version of a name. A 403 or 412 for another image
+// need not, once the registry has allowed something else in the repository.
+func (s *spec) mustEnd(r response, n name, version string) bool {
+	if !r.isForbidden() || r.repository == model || r.name == n || r.name == (name{n.repository, version}) {
+		return r.ends(n)
+	}
+	allowed := s.last(func(o response) bool { return o.isImageOf(r.repository) && o.password == r.password })
+	return r.ends(n) && allowed.order < r.order
+}
+
+// mayEnd reports whether a response may end a version for a client.
+func (s *spec) mayEnd(r response, q request, version string) bool {
+	image := name{q.repository, version}
+	switch {
+	case r.banned && r.node != q.node && !s.couldRead(r):
+		return false
+	case r.blocked == "" || r.repository != q.repository:
+		return r.ends(q.name) || r.ends(image) || r.ends(r.name) && r.isBlob()
+	}
+	return r.name == q.name || r.blocked == version || !s.canCheck(r, q, version)
+}
+
+// canCheck reports whether the nodes can find out that a scanner has blocked only one image. They
+// need another version that they could read before, and no other refusal may mislead them.
+func (s *spec) canCheck(block response, q request, version string) bool {
+	readBy := func(node int) bool {
+		return s.last(func(r response) bool {
+			return r.node == node && r.password == block.password && r.name == q.name && r.version == version && r.order < block.order
+		}).order > s.started[node]
+	}
+	misleading := s.last(func(r response) bool {
+		return r.repository == q.repository && r.password == block.password && r.status != http.StatusOK && r.blocked != block.blocked
+	})
+	bySeed := block.password == "" && s.running[seed] && s.started[block.node] < block.order && readBy(seed)
+	return misleading.order == 0 && !q.isList() && (readBy(block.node) || bySeed) && s.lastLimit.Before(block.at.Add(-margin))
+}
+
+// couldRead reports whether the node that got a response had read its repository before.
+func (s *spec) couldRead(refusal response) bool {
+	return s.last(func(r response) bool {
+		// The hub tells only readers that a revision is missing.
+		missing := r.repository == model && refusal.repository == model && r.status == http.StatusNotFound
+		return r.node == refusal.node && (r.isImageOf(refusal.repository) || missing) && r.order < refusal.order
+	}).order > refusal.born
+}
+
+func (r response) isImageOf(repository string) bool {
+	return r.repository == repository && r.status == http.StatusOK && !r.isBlob()
 }
 
 // request is what a client wants.
@@ -63,10 +129,20 @@ type held struct {
 	order           int // of the last response before it was complete
 }
 
+// given is a version that a client has got for a name.
+type given struct {
+	request
+	version string
+	// Its node has dated the version by a response between these two.
+	earliest, latest int
+}
+
 // spec is all that has happened.
 type spec struct {
 	responses []response
 	held      []held
+	given     []given
+	lastLimit time.Time // of a 429, after which nodes pause their checks
 	vouch     bool
 	running   [nodes]bool
 	// The order of the last response before each node got its disk, and before it last started.
@@ -88,6 +164,31 @@ func (s *spec) knownAt(node int, r response) bool {
 	return (r.node == node || r.node == seed && s.running[seed]) && r.order > s.born[r.node]
 }
 
+// countsAt reports whether a refusal has to count on a node.
+func (s *spec) countsAt(node int, r response) bool {
+	return s.knownAt(node, r) && (r.node == node || s.couldRead(r))
+}
+
+// named returns the last response in which a name stood for a version.
+func (s *spec) named(n name, version string) response {
+	return s.last(func(r response) bool { return r.name == n && r.version == version })
+}
+
+// noteGiven records that a client has got a version, from memory or just now from the registry.
+func (s *spec) noteGiven(q request, version string) {
+	own := s.last(func(r response) bool { return r.name == q.name && r.version == version && r.node == q.node })
+	earliest := own.order
+	if own.order <= s.born[q.node] {
+		earliest = 1 + slices.IndexFunc(s.responses, func(r response) bool { return r.name == q.name && r.version == version })
+	}
+	s.given = append(s.given, given{q, version, earliest, s.named(q.name, version).order})
+}
+
+// gaveOther reports whether a client of the same host has got another version for which is returns true.
+func (s *spec) gaveOther(q request, version string, is func(given) bool) bool {
+	return slices.ContainsFunc(s.given, func(g given) bool { return g.node == q.node && g.name == q.name && g.version != version && is(g) })
+}
+
 // isOwn reports whether the client's password has got a response since its node last started.
 func (s *spec) isOwn(q request, r response) bool {
 	return q.password != "" && r.password == q.password && r.node == q.node && r.order > s.started[q.node]
@@ -95,45 +196,77 @@ func (s *spec) isOwn(q request, r response) bool {
 
 // mustNotGet returns why a client must not get a version in an outage, or "" if it may.
 func (s *spec) mustNotGet(q request, version string, limited bool) string {
-	named := s.last(func(r response) bool { return r.name == q.name && r.version == version })
+	named := s.named(q.name, version)
 	newest := s.last(func(r response) bool { return r.name == q.name && r.version != "" && s.knownAt(q.node, r) })
 	switch {
-	case !q.isDigest() && (named.order == 0 || newest.order > named.order):
+	case !q.isDigest() && named.order == 0:
+		return "the name has never meant that"
+	case q.isList() && newest.order > named.order:
+		return "an old list hides referrers"
+	case s.gaveOther(q, version, func(g given) bool { return g.earliest > named.order }):
 		return "time runs backwards"
 	case s.vouch && !limited:
 		return ""
 	}
 
 	gives := func(r response) bool { return r.repository == q.repository && r.version == version }
+	outlasts := func(permission, refusal response) bool {
+		ofTag := refusal.name == q.name && !q.isDigest() && refusal.status != http.StatusUnauthorized
+		if ofTag && q.repository != model && !named.mayFollow(refusal) {
+			return false // a permission for the digest does not undo that
+		}
+		return permission.mayFollow(refusal)
+	}
 	public := s.last(func(r response) bool { return r.password == "" && gives(r) })
-	refused := s.last(func(r response) bool { return r.password == "" && r.ends(q.name) && s.knownAt(q.node, r) })
-	if public.order > refused.order && (q.isDigest() || time.Since(public.at) < stale+margin) {
+	refused := s.last(func(r response) bool {
+		return r.password == "" && s.mustEnd(r, q.name, version) && s.countsAt(q.node, r)
+	})
+	if outlasts(public, refused) && (q.isDigest() || time.Since(public.at) < stale+margin) {
 		return ""
 	}
 	own := s.last(func(r response) bool { return s.isOwn(q, r) && gives(r) })
-	refused = s.last(func(r response) bool { return s.isOwn(q, r) && r.ends(q.name) })
-	if own.order > refused.order && time.Since(own.at) < stalePrivate+margin {
+	refused = s.last(func(r response) bool { return s.isOwn(q, r) && s.mustEnd(r, q.name, version) })
+	if outlasts(own, refused) && time.Since(own.at) < stalePrivate+margin {
 		return ""
 	}
 	return "the registry's last word is not a permission"
 }
 
-// mustGet returns the version that a client must get in an outage, or "" if it may get none.
-func (s *spec) mustGet(q request, limited bool) string {
-	version := s.last(func(r response) bool { return r.name == q.name && r.version != "" }).version
+// mustGet returns the response with the oldest version that will do for a client in an outage: the
+// newest version that the mesh surely has for it. The response is empty if the client may get none.
+func (s *spec) mustGet(q request, limited bool) response {
 	if q.isDigest() {
-		version = q.reference
+		if s.mustServe(q, q.reference, true, limited) {
+			return response{version: q.reference}
+		}
+		return response{}
 	}
+	newest := s.last(func(r response) bool { return r.name == q.name && r.version != "" })
+	return s.last(func(r response) bool {
+		if r.name != q.name || r.version == "" || !s.knownAt(q.node, r) || q.isList() && r.version != newest.version {
+			return false
+		}
+		overtaken := s.gaveOther(q, r.version, func(g given) bool { return g.latest > r.order })
+		isNewest := s.last(func(o response) bool { return o.name == q.name && o.version != "" && o.version != r.version }).order < r.order
+		return !overtaken && s.mustServe(q, r.version, isNewest, limited)
+	})
+}
+
+// mustServe reports whether the mesh has all of a version, and a client may have it.
+func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool {
 	gives := func(r response) bool {
 		return r.repository == q.repository && r.version == version && (r.name == q.name || q.isDigest())
 	}
-	// An earlier permission is of no use after a refusal, or after the name has meant something else.
-	undone := func(password string) int {
-		return s.last(func(r response) bool {
-			refusal := r.ends(q.name) || r.ends(name{q.repository, version}) || r.ends(r.name) && strings.HasPrefix(r.reference, "blobs/")
-			return refusal && (r.password == password || r.password == q.password && r.status == http.StatusNotFound) ||
-				r.name == q.name && r.version != "" && r.version != version
-		}).order
+	// A permission is of no use after a refusal. An earlier version also ends if a later one is deleted or blocked.
+	stands := func(permission response) bool {
+		refusal := s.last(func(r response) bool {
+			aboutName := r.status == http.StatusNotFound || r.isForbidden()
+			if !isNewest && aboutName && r.repository == q.repository {
+				return true
+			}
+			return (r.password == permission.password || r.password == q.password && aboutName) && s.mayEnd(r, q, version)
+		})
+		return permission.order > 0 && !refusal.mayFollow(permission)
 	}
 	public := s.last(func(r response) bool { return r.password == "" && gives(r) && s.knownAt(q.node, r) })
 	own := s.last(func(r response) bool { return s.isOwn(q, r) && gives(r) })
@@ -143,15 +276,15 @@ func (s *spec) mustGet(q request, limited bool) string {
 	for _, h := range s.held {
 		switch {
 		case h.repository != q.repository || h.version != version || !s.running[h.node]:
-		case h.public && listed && public.order > undone("") && time.Since(public.at) < stale-margin:
-			return version
-		case h.request == q && h.private && h.order >= own.order && own.order > undone(q.password) && time.Since(own.at) < stalePrivate-margin:
-			return version
+		case h.public && listed && stands(public) && time.Since(public.at) < stale-margin:
+			return true
+		case h.request == q && h.private && h.order >= own.order && stands(own) && time.Since(own.at) < stalePrivate-margin:
+			return true
 		case s.vouch && !limited && s.isPinned(q.name, version):
-			return version
+			return true
 		}
 	}
-	return ""
+	return false
 }
 
 // isPinned reports whether the running seed has pinned a version under a name.
@@ -166,7 +299,7 @@ func (s *spec) isPinned(n name, version string) bool {
 func (s *spec) overdue() string {
 	anonymousAt := func(node int, n name) response {
 		return s.last(func(r response) bool {
-			return r.node == node && r.order > s.born[node] && r.password == "" && (r.name == n || r.ends(n))
+			return r.node == node && r.order > s.born[node] && r.password == "" && (r.name == n || r.ends(n) && (!r.isForbidden() || s.mustEnd(r, n, "")))
 		})
 	}
 	for _, h := range s.held {
@@ -180,6 +313,7 @@ func (s *spec) overdue() string {
 		case h.pinned && time.Since(host.at) > stale/7+margin:
 			return fmt.Sprintf("node %d has not renewed its pin of %v", h.node, h.name)
 		case !s.running[seed], h.isDigest(), atSeed.order > host.order, atSeed.version == host.version, time.Since(host.at) > stale/2:
+		case !s.last(func(r response) bool { return r.banned }).at.Before(host.at): // the seed has tried
 		case host.version == "" && newest.order > 0: // the seed has seen a private version, and gives strangers none
 		case !outdated && (host.version != "" || host.order > s.started[h.node]):
 			return fmt.Sprintf("the seed has missed %+v", host)

@@ -1,0 +1,38 @@
+package histories
+
+// story returns the steps of an action that stands for several, or nil. Chance alone would hardly
+// bring these steps together.
+func (s step) story() []step {
+	const mainTag, otherTag = 0, 3 // as a Choice
+	do := func(action string, node, choice int) step {
+		next := s
+		next.Action, next.Node, next.Choice = action, node, choice
+		return next
+	}
+	in := func(action, repository string, password int) step {
+		next := s
+		next.Action, next.Repository, next.Password = action, repository, password
+		return next
+	}
+	neighbour := (s.Node + 1) % nodes
+	switch s.Action {
+	case "expire": // a password is revoked while a client uses it for two private images
+		return []step{
+			in("hide", "app", 1), in("hide", "lib", 1), in("pull", "app", 1), in("pull", "lib", 1), in("revoke", "app", 1),
+			in("pull", s.Repository, 2), in("outage", "lib", 2),
+		}
+	case "drift": // a tag moves while no client asks
+		if s.Choice%2 == 0 {
+			return []step{do("pin", seed, mainTag), do("push", seed, mainTag), do("idle", s.Node, mainTag)}
+		}
+		return []step{do("pull", s.Node, mainTag), do("push", seed, mainTag), do("join", seed, mainTag)}
+	case "scan": // a scanner blocks one of two images
+		return []step{
+			do("pull", s.Node, mainTag), do("push", seed, otherTag), do("block", seed, otherTag), do("pull", s.Choice%nodes, otherTag),
+			do("outage", s.Node, mainTag), do("outage", neighbour, mainTag),
+		}
+	case "firewall": // the registry does not know the address of a new seed
+		return []step{do("ban", seed, 0), do("replace", seed, 0), do("pull", s.Node, mainTag), do("outage", s.Node, mainTag), do("recover", seed, 0)}
+	}
+	return nil
+}
