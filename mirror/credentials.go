@@ -60,7 +60,7 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	}
 	// A useless login must not be worse than none. And if the image is gone or blocked, anonymous clients
 	// lose it too.
-	aboutImage := oci.IsGone(err) || oci.IsForbidden(err)
+	aboutImage := oci.IsGone(err) || m.names.IsBlocked(rq.caller, err)
 	if aboutImage {
 		rq.loginNext, rq.nextLogin = true, rq.Auth // no earlier response may overrule the refusal
 	}

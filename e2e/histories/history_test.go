@@ -309,6 +309,8 @@ func (h *history) pull(s step, n name) error {
 			h.fail("%s, but doctor has said %t", what, promised)
 		}
 	case got != "" && status != http.StatusOK && h.mayOutliveDeletion(n, got):
+	case status == http.StatusForbidden && h.health == limitsAnonymous && h.spec.mustNotGet(request{s.Node, "", n}, got, true) == "":
+		// The 403 may mean a useless password, which is no worse than none.
 	case got != want || want != "" && err != nil:
 		h.fail("%s, which says %d %.15s", what, status, want)
 	case err == nil && whole:

@@ -79,6 +79,15 @@ func (r *Resolver) forbidden(ctx context.Context, auth string, n Name) {
 	}
 }
 
+// IsBlocked reports whether the error that a caller has just got is known to be about one image. Some
+// registries also send a 403 for a wrong password.
+func (r *Resolver) IsBlocked(c Caller, err error) bool {
+	if oci.Status(err) == http.StatusForbidden {
+		return r.ledger.refusalOf(c.Auth, Name{Ref: c.Ref, Kind: unchecked}).IsZero()
+	}
+	return oci.Status(err) == http.StatusPreconditionFailed
+}
+
 // refuseImage records a refusal for a name and, if that is an index, for the images in it.
 func (r *Resolver) refuseImage(auth string, n Name) {
 	r.refuse(auth, n)
