@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/meshd-project/meshd/internal/oci"
@@ -69,6 +71,39 @@ func TestRenewedTagServesOnlyIfTheRegistryConfirmedIt(t *testing.T) {
 			})
 		})
 	}
+}
+
+// notedPin is a pin whose note can be saved.
+type notedPin struct{ pin names.Pin }
+
+func (p *notedPin) List() []names.Pin { return []names.Pin{p.pin} }
+
+func (p *notedPin) Save(pins []names.Pin) error {
+	p.pin = pins[0]
+	return nil
+}
+
+// A pinned tag moves more often than a node remembers versions, and for longer than StaleTTL.
+func TestPinOutlivesManyMovesOfItsTag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const stale = 14 * time.Minute
+		w, image := newWorld(t, Config{StaleTTL: stale}), oci.Image{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Tag: "latest"}
+		defer w.Close()
+		repo := w.origin.repo(image.Registry, image.Repository)
+		img := w.addImage(repo, "latest", 1000)
+		wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
+		w.join(&notedPin{names.Pin{Image: image, PinNote: w.names.NoteFor(image, digest.FromBytes(img.data), nil, nil)}})
+		for i := range 2 * names.MaxEarlier {
+			w.addImage(repo, "latest", 2000+i)
+			ctx, cancel := context.WithTimeout(t.Context(), stale/7)
+			_ = w.names.Run(ctx)
+			cancel()
+		}
+		w.origin.down = errNoRoute
+		if got := w.do("GET", appPath+"manifests/latest"); got.Body.String() != string(img.data) {
+			t.Errorf("%d %s", got.Code, got.Body)
+		}
+	})
 }
 
 // Two tags name one image, and only one of them is renewed.

@@ -72,3 +72,32 @@ func TestImageTurnsOutPublicAfterALimit(t *testing.T) {
 	s.set(always(http.StatusServiceUnavailable))
 	harness.Must(t, pull(t, s.Nodes[2], img, ""))
 }
+
+// A scanner blocks the newer of two images in a repository, after the mesh has got both.
+func TestBlockedImageEndsAlone(t *testing.T) {
+	for name, status := range map[string]int{"Harbor": http.StatusPreconditionFailed, "others": http.StatusForbidden} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.Start(t, seed, host)
+			good := s.push(t, "team/app")
+			good.Tag = good.Digest.String()
+			bad := s.push(t, "team/app")
+			for _, img := range []*harness.Image{good, bad} {
+				harness.Must(t, harness.HTTPPull(t.Context(), s.Nodes[0].Mirror(), img))
+			}
+			s.set(func(r *http.Request) int {
+				if strings.HasSuffix(r.URL.Path, bad.Tag) || strings.HasSuffix(r.URL.Path, bad.Digest.Hex) {
+					return status
+				}
+				return 0
+			})
+			harness.Must(t, answers(s.Nodes[0], bad.Repo+"/manifests/"+bad.Tag, status)())
+
+			s.set(always(http.StatusServiceUnavailable))
+			harness.Must(t, harness.HTTPPull(t.Context(), s.Nodes[1].Mirror(), good))
+			for _, reference := range []string{bad.Tag, bad.Digest.String()} {
+				harness.Must(t, answers(s.Nodes[1], bad.Repo+"/manifests/"+reference, http.StatusServiceUnavailable)())
+			}
+		})
+	}
+}
