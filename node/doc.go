@@ -24,7 +24,7 @@
 //	mesh            members, and who has what        mesh.go, host.go, seeds.go, findmesh.go,
 //	                                                 addrfile.go, capacity.go
 //	traces          spans for a collector            traces.go
-//	blobs           the exchange, copies for seeds   blobs.go, copies.go, seedlogins.go
+//	blobs           the exchange, copies for seeds   blobs.go, copies.go, attestations.go, seedlogins.go
 //	nameService     names among peers, and on disk   names.go, tagpeers.go, tagsfile.go
 //	census          the members of all zones         census.go
 //	preheatService  jobs and kept images             preheat.go

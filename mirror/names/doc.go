@@ -5,12 +5,14 @@
 //
 // # What it remembers
 //
-// A [Record] says what a [Name] meant when the registry last responded, to anybody. There is one for
-// each name, so an older version never comes back.
+// A [Record] says what a [Name] meant when the registry last responded, to anybody. The record of a tag
+// also has earlier versions. An outage takes the newest one that the mesh has completely, but none
+// that is older than what a client of this host was given.
 //
 // The ledger says what the registry has allowed and refused to each caller. The newer of a permission
-// and a refusal counts. A 404 counts for one name, a 401 or 403 for the repository, and a refusal of
-// credentials as such for the registry. Each counts only for the credentials that got it.
+// and a refusal counts. A 404 counts for one name, a 401 for the repository, and a refusal of
+// credentials as such for the registry. A 403 or 412 counts for one image if the registry still allows
+// another, and else for the repository. Each counts only for the credentials that got it.
 //
 // Records, and what anonymous clients were told, are saved and shared with other nodes. The rest is in
 // memory only, with credentials as salted hashes.
@@ -19,7 +21,7 @@
 //
 //  1. A recent response: within Config.GrantTTL, TagTTL or TagShare.
 //  2. The registry. The next sources count only in an outage: no response, a 5xx or a 429.
-//  3. The newest response that this node or a trusted one remembers.
+//  3. A response that this node or a trusted one remembers.
 //  4. For Config.Vouch, the word of a trusted node. It does not count after a 429. For a pinned or kept
 //     image it also counts after a 404.
 //  5. A trusted node that still reaches the registry; for a digest, a public copy in the mesh.
@@ -77,15 +79,18 @@
 //
 //	name.go         Name and Caller
 //	resolver.go     Resolver; interfaces.go has what it needs
-//	records.go      what each name means
+//	records.go      what each name means; versions.go has what a tag meant before
 //	ledger.go       who may have what; clock.go dates the entries
 //	learn.go        turns the registry's responses into both
+//	refusals.go     how far a refusal reaches
 //	manifest.go     the order of sources, for a tag or digest
 //	askmanifest.go  asks the registry; document.go reads its response, copies.go keeps the bytes
 //	ask.go          asks once for all who wait, and decides when an outage has begun
 //	outage.go       sources 3 to 5; vouch.go has source 4
-//	witness.go      asks trusted nodes, and answers other nodes
+//	choose.go       which version of a tag serves; stock.go finds out what the mesh has of each
+//	witness.go      asks trusted nodes, and answers other nodes; report.go has what they say
 //	news.go         what makes a trusted node ask the registry
+//	budget.go       limits the requests that no client waits for
 //	blob.go         may a caller read this blob, and with which credentials is it fetched?
 //	ranges.go       the same for lazy pullers, who cannot wait; renewals.go asks in the background
 //	public.go       is it public, although it was read with credentials?

@@ -1,5 +1,6 @@
 // Package fleet asks all members of the mesh how they are, and sums up their answers. So any host can
-// tell whether meshd helps, where it hurts, and which hosts have an image.
+// tell whether meshd helps, where it hurts, and which hosts have an image. In an outage, pulls use the
+// same question to find out whether the mesh has all of an image (search.go).
 //
 // # Protocol
 //

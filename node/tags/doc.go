@@ -12,7 +12,8 @@
 // # Who is told
 //
 // Each name has up to four witnesses, chosen by rendezvous hashing: two trusted nodes and two trusted
-// seeds. A host tells them what the registry has said (news.go), and repeats that until they have
+// seeds. One of each pair is the same for all names of a repository.
+// A host tells them what the registry has said (news.go), and repeats that until they have
 // taken it in (outbox.go). A witness that is new, or has been away, is told all its names. The hosts
 // of a large mesh spread that over up to two minutes for 5,000 members, but tell news at once.
 //
