@@ -48,10 +48,11 @@ type registry struct {
 	mu           sync.Mutex // guards all fields
 	spec         spec
 	health       health
-	refusal      int        // the status for strangers
-	bansSeed     bool       // all requests from the seed's address get a 403
-	quota        int        // anonymous downloads of image manifests that are left; indexes and HEADs are free
-	limited      [nodes]int // requests that got a 429
+	refusal      int             // the status for strangers
+	bansSeed     bool            // all requests from the seed's address get a 403
+	quota        int             // anonymous downloads of image manifests that are left; indexes and HEADs are free
+	downloaded   map[string]bool // manifests
+	limited      [nodes]int      // requests that got a 429
 	passwords    map[string]bool
 	repositories map[string]*repository
 	content      map[string][]byte // by digest or commit
@@ -61,6 +62,7 @@ type registry struct {
 
 func newRegistry(refusal int) *registry {
 	r := &registry{health: well, refusal: refusal, passwords: map[string]bool{}, repositories: map[string]*repository{}, content: map[string][]byte{}}
+	r.downloaded = make(map[string]bool)
 	for _, name := range repositories {
 		r.repositories[name] = &repository{versions: map[string]string{}, blocked: map[string]int{}}
 	}
@@ -146,9 +148,15 @@ func isOutage(status int) bool { return status == http.StatusTooManyRequests || 
 
 func (r *registry) bans(node int) bool { return r.bansSeed && node == seed }
 
-func (r *registry) isImageManifest(n name, version string) bool {
+// countDownload charges the quota for a manifest. A seed that vouches needs its own copy of the
+// manifests that hosts use, so it may download those again.
+func (r *registry) countDownload(node int, password, version string) {
 	m, _ := oci.ParseManifest(r.content[version])
-	return !n.isBlob() && m.MediaType == v1.MediaTypeImageManifest
+	toVouch := r.spec.vouch && node == seed && r.downloaded[version]
+	if m.MediaType == v1.MediaTypeImageManifest && password == "" && !toVouch {
+		r.quota--
+	}
+	r.downloaded[version] = true
 }
 
 func (r *registry) note(node int, password string, n name, status int, version string) {
@@ -195,8 +203,8 @@ func (r *registry) handlerFor(node int, scheme string) http.Handler {
 			n := name{repository, strings.TrimPrefix(reference, "manifests/")}
 			status, version := r.decide(node, password, n)
 			r.note(node, password, n, status, version)
-			if q.Method == http.MethodGet && password == "" && r.isImageManifest(n, version) {
-				r.quota--
+			if q.Method == http.MethodGet && !n.isBlob() {
+				r.countDownload(node, password, version)
 			}
 			w.Header().Set("Docker-Content-Digest", version)
 			w.Header().Set("Content-Type", oci.MediaTypeOf("", r.content[version]))

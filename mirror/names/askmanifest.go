@@ -104,7 +104,7 @@ func (r *Resolver) headOrGet(ctx context.Context, q Query) (Document, error) {
 func (r *Resolver) get(ctx context.Context, q Query) (Document, error) {
 	tag := r.records.get(q.Name)
 	last, ok := r.local(q.caller(), tag.Digest)
-	if ok || r.mesh().Content.AnyConnected(ctx) {
+	if ok || q.only != anyVersion || r.mesh().Content.AnyConnected(ctx) {
 		// The registry may compare If-None-Match with the tag before it looks at Accept.
 		if !ok || !sameResponse(q, tag, last) {
 			last = Document{}
@@ -113,7 +113,7 @@ func (r *Resolver) get(ctx context.Context, q Query) (Document, error) {
 		switch doc, known, err := r.identify(ctx, q, last); {
 		case err != nil:
 			return Document{}, err
-		case doc.Data != nil:
+		case doc.Data != nil, known && !q.wants(doc.Digest):
 			return doc, nil
 		case known:
 			// The registry sends the manifest about as fast as it has answered the HEAD.

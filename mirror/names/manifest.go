@@ -28,6 +28,8 @@ type Query struct {
 	now        bool // neither Config.TagTTL nor Config.TagShare applies
 	optional   bool // see LookupArtifact
 	background bool // see origin.Request
+	// only is the one version whose manifest is worth a download, or anyVersion.
+	only Hash
 }
 
 // asker says on whose behalf a query is made.
@@ -40,6 +42,11 @@ const (
 )
 
 func (q Query) caller() Caller { return Caller{q.Ref, q.Auth} }
+
+// wants reports whether a GET is to download the manifest with a digest.
+func (q Query) wants(d digest.Digest) bool {
+	return q.only == anyVersion || q.only == Target{Digest: d}.Version()
+}
 
 func (q Query) method() string {
 	if q.Head {

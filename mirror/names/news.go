@@ -58,6 +58,8 @@ func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
 	}
 	q, err := r.operatorQuery(ctx, n)
 	if err == nil {
+		q.Head = !behind
+		q.only = theirs.Version // if the tag has moved on, nobody has wanted that image yet
 		err = r.check(ctx, q, p)
 	}
 	if isSilence(err) && !errors.Is(err, errNoCredentials) || errors.Is(err, origin.ErrHeldBack) {

@@ -121,7 +121,7 @@ func (r *Resolver) askWord(ctx context.Context, n Name, version Hash, deleted bo
 	return word{}, false
 }
 
-// anyVersion stands for the newest version that a trusted node vouches for.
+// anyVersion asks for no particular version. Of several, the newest counts.
 var anyVersion Hash
 
 // wordAmong returns the word that some reports give for one version, or for any if that is empty.
