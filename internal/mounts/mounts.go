@@ -38,11 +38,17 @@ func find(table func() ([]*procfs.MountInfo, error), paths []string) Folders {
 		if info, err := os.Stat(path); err == nil && !info.IsDir() {
 			continue // every edit may replace a file
 		}
-		if m := mountOf(path, all); m != nil && m.Root != "/" {
+		if m := mountOf(path, all); m != nil && !isSystemMount(m, path) {
 			f.mounts[path] = m
 		}
 	}
 	return f
+}
+
+// isSystemMount reports whether m is a whole file system, or a top-level folder above path. Hosts with
+// ostree or btrfs mount /etc like that, and may rename its source. A restart would not change the mount.
+func isSystemMount(m *procfs.MountInfo, path string) bool {
+	return m.Root == "/" || filepath.Dir(m.MountPoint) == "/" && m.MountPoint != filepath.Clean(path)
 }
 
 // mountOf returns the nearest mount at or above path, or nil if that is the root file system.
@@ -62,15 +68,17 @@ func mountOf(path string, all []*procfs.MountInfo) (nearest *procfs.MountInfo) {
 }
 
 // Replaced returns a folder that the host has renamed or deleted since Find, or "" if there is none.
-// The kernel shows both as a change of the mount's root.
+// The kernel shows both as a change of the mount's root. A mount that is gone hides nothing any more.
 func (f Folders) Replaced() string {
 	all, err := f.table()
 	if err != nil {
 		return ""
 	}
 	for path, before := range f.mounts {
-		unchanged := func(m *procfs.MountInfo) bool { return m.MountID == before.MountID && m.Root == before.Root }
-		if !slices.ContainsFunc(all, unchanged) {
+		moved := func(m *procfs.MountInfo) bool {
+			return m.MountID == before.MountID && m.MountPoint == before.MountPoint && m.Root != before.Root
+		}
+		if slices.ContainsFunc(all, moved) {
 			return path
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,8 @@ func TestWatchEndsOnlyIfAMountedFolderIsReplaced(t *testing.T) {
 		{"another folder", dir + "/certs", "/old", nil, nil},
 		{"a file", file, "/source//deleted", nil, nil},
 		{"the root file system", "/", "/old", nil, nil},
+		{"a top-level folder such as /etc", "/" + strings.Split(dir, "/")[1], "/old", nil, nil},
+		{"unmounted", certs, "", nil, nil},
 		{"the table cannot be read", certs, "", os.ErrPermission, nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -41,7 +44,10 @@ func TestWatchEndsOnlyIfAMountedFolderIsReplaced(t *testing.T) {
 					if time.Since(began) < time.Minute {
 						return []*procfs.MountInfo{{MountPoint: row.mountPoint, Root: "/source"}}, nil
 					}
-					return []*procfs.MountInfo{{MountPoint: row.mountPoint, Root: row.laterRoot}}, row.laterErr
+					if row.laterRoot == "" {
+						return nil, row.laterErr
+					}
+					return []*procfs.MountInfo{{MountPoint: row.mountPoint, Root: row.laterRoot}}, nil
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute+checkInterval)
 				defer cancel()
