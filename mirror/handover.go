@@ -28,6 +28,9 @@ const (
 	// minHandoverTimeout applies instead just after a handover in the same repository. Clients fetch
 	// a few layers at a time, and would otherwise lose handoverTimeout for each batch.
 	minHandoverTimeout = 2 * time.Second
+	// lastHandoverTimeout applies if the client may have no other source, so that a handover would fail
+	// its pull. By then little is lost: containerd cancels a pull after 5 minutes without progress.
+	lastHandoverTimeout = 5*time.Minute - headerTimeout
 )
 
 // errHandover is no outage, so that containerd is not asked to try again with its credentials.
@@ -89,6 +92,9 @@ func (d *delivery) scheduleHandover(began time.Time, cancel context.CancelCauseF
 	if wanted := d.r.Header.Get("Range"); wanted != "" && wanted != "bytes=0-" {
 		// For a later chunk of a layer, containerd asks another host only after a body has been cut.
 		timeout = max(timeout, handoverTimeout)
+	}
+	if d.m.origin.HasOwnRoute(ref.Registry) || d.m.names.Away(ref) {
+		timeout = max(timeout, lastHandoverTimeout)
 	}
 	var timer watchedWriter
 	timer.start(max(timeout-time.Since(began), minHandoverTimeout), d.isHandoverUseless, func() {

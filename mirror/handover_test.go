@@ -7,7 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // queuedBlobs is a mesh whose blobs wait for their turn until some time.
@@ -34,9 +38,10 @@ func TestClientOfAHangingBlobIsHandedOver(t *testing.T) {
 	}
 	handedOver := []step{{status: cut, took: first}, {status: timeout}}
 	for name, row := range map[string]struct {
-		byName bool
-		queued time.Duration
-		steps  []step
+		byName   bool
+		settings []origin.Registry
+		queued   time.Duration
+		steps    []step
 	}{
 		"one layer":                  {steps: handedOver},
 		"the next layer":             {steps: append(handedOver, step{blob: 1, status: timeout, took: minHandoverTimeout})},
@@ -46,12 +51,16 @@ func TestClientOfAHangingBlobIsHandedOver(t *testing.T) {
 		"meshd is in the image name": {byName: true, steps: []step{{status: 200, took: late}}},
 		"the layer is queued":        {queued: time.Hour, steps: []step{{status: 200, took: late}}},
 		"it hangs after the queue":   {queued: time.Minute, steps: []step{{status: cut, took: time.Minute}}},
+		"only meshd may reach the registry": {
+			settings: []origin.Registry{{Host: "h.example", Proxy: "http://proxy.example"}},
+			steps:    []step{{status: cut, took: lastHandoverTimeout}, {status: timeout}},
+		},
 		"the client has no other source": {steps: append(handedOver,
 			step{status: cut, took: 2 * first}, step{status: timeout}, step{status: 200, took: late - 3*first})},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, Config{})
+				w := newWorld(t, Config{}, row.settings...)
 				defer w.Close()
 				w.Join(queuedBlobs{w.mesh, time.Now().Add(row.queued)})
 				hold := make(chan struct{})
@@ -97,4 +106,52 @@ func TestBlobThatHasBegunIsNotHandedOver(t *testing.T) {
 			t.Errorf("status %d with %d bytes", rec.Code, rec.Body.Len())
 		}
 	})
+}
+
+// vouchingPeers is a mesh whose trusted node has pinned a private manifest.
+type vouchingPeers struct {
+	*fakePeers
+	manifest digest.Digest
+}
+
+func (p vouchingPeers) Ask(context.Context, names.Question) []names.Report {
+	meaning := names.Means(names.Target{Digest: p.manifest}, time.Now(), false)
+	return []names.Report{{Meaning: meaning, Vouched: true, Pinned: true, Private: true}}
+}
+
+func TestClientWaitsForTheMeshInAnOutage(t *testing.T) {
+	for name, row := range map[string]struct {
+		vouched bool
+		late    time.Duration
+	}{
+		"the node knows the image": {late: 2 * handoverTimeout},
+		"a trusted node vouches":   {vouched: true, late: lastHandoverTimeout + time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, p := withPeers(t, Config{Vouch: []string{"h.example/team/*"}})
+				defer w.Close()
+				img := w.addImage(w.origin.repo("h.example", "team/app"), "latest", 1000)
+				p.held[img.manifest] = img.data
+				if row.vouched {
+					p.private = true
+					w.names.Join(names.Mesh{Disk: w.docs, Content: p, Witnesses: vouchingPeers{p, img.manifest}})
+				} else {
+					wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
+				}
+				time.Sleep(time.Hour)
+				w.origin.down = errNoRoute
+				wantStatus(t, w.do("GET", appPath+"manifests/latest"), 200)
+
+				layer := w.mesh.blobs[img.layer]
+				layer.hold = make(chan struct{})
+				layer.expected = time.Now().Add(time.Hour)
+				defer time.AfterFunc(row.late, func() { close(layer.hold) }).Stop()
+				rec := w.do("GET", "/v2/team/app/blobs/"+img.layer.String()+"?ns=h.example")
+				if rec.Body.Len() != len(img.layerData) {
+					t.Errorf("status %d with %d bytes", rec.Code, rec.Body.Len())
+				}
+			})
+		})
+	}
 }

@@ -53,6 +53,13 @@ func (ep *endpoint) wayTo(ctx context.Context, u *url.URL, allowed addressKinds,
 	return w, nil
 }
 
+// HasOwnRoute reports whether this node reaches a registry with a proxy or with settings, which the
+// host's other programs may lack.
+func (c *Client) HasOwnRoute(registry string) bool {
+	ep, err := c.endpoint(registry)
+	return err == nil && (ep.configured || ep.proxies.For(ep.base) != nil)
+}
+
 // wayWithoutProxy returns a way that may lead through a seed if TLS verifies the server. Otherwise
 // any member that calls itself a seed could read logins and forge tags.
 func (ep *endpoint) wayWithoutProxy(ts *transports, u *url.URL, key transportKey) way {

@@ -284,3 +284,20 @@ func TestHTTPStorage(t *testing.T) {
 		})
 	}
 }
+
+func TestProxyOrSettingsAreAnOwnRoute(t *testing.T) {
+	proxies, err := route.New(httpproxy.Config{HTTPSProxy: "http://proxy.test", NoProxy: "plain.test,moved.test"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := New(Config{Proxies: proxies, Registries: named("moved.test", Registry{URL: "https://moved.test:8443"})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for registry, want := range map[string]bool{"plain.test": false, "moved.test": true, "proxied.test": true} {
+		if got := c.HasOwnRoute(registry); got != want {
+			t.Errorf("%s: got %v, want %v", registry, got, want)
+		}
+	}
+}
