@@ -64,7 +64,7 @@
 // that delivers wins, and if none does, the error is the registry's.
 //
 // For content with a digest, the head start is 2 s. Sources may differ about a tag or a list, so for
-// those the order never changes, and a mirror has 28 s unless it is down.
+// those a mirror keeps its place and has 28 s, unless it is down.
 //
 // A mirror also fails if its response does not fit the request, or if its manifest has the wrong digest
 // (mirrorcheck.go). A body has one source. If a mirror stalls or drips in the middle of a body while

@@ -105,7 +105,7 @@ func TestFailover(t *testing.T) {
 }
 
 // An address that does not answer delays only one request. For half a minute after that it is
-// tried last. A mirror keeps its place for tags.
+// tried last.
 func TestFailoverAvoidsFailedAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHub(t, newMemNetwork(t))
@@ -118,7 +118,7 @@ func TestFailoverAvoidsFailedAddresses(t *testing.T) {
 		if took := time.Since(start); took != silentMirrorCost+headerTimeout/failoverShare {
 			t.Errorf("a mirror and an address that hang cost %v", took)
 		}
-		if said, asked := h.ask(t.Context(), "GET", ""); !reflect.DeepEqual(asked, []string{"m1.test", "m2.test", "b.test"}) {
+		if said, asked := h.ask(t.Context(), "GET", ""); !reflect.DeepEqual(asked, []string{"m2.test", "b.test"}) {
 			t.Errorf("right after: %q from %q", said, asked)
 		}
 		h.status["m1.test"] = http.StatusOK

@@ -70,7 +70,7 @@ func TestPullsWaitLongOnlyOnceForADeadMirrorOfTheHost(t *testing.T) {
 			mirrors[i].CA = caFile(t)
 		}
 		h.client = f.client(Config{HostMirrors: func(string, hostmirrors.Runtime) []hostmirrors.Mirror { return mirrors }})
-		for _, most := range []time.Duration{silentMirrorCost, time.Second, time.Second} {
+		for _, most := range []time.Duration{silentMirrorCost, downCheckInterval, downCheckInterval} {
 			began := time.Now()
 			if said, _ := h.ask(t.Context(), http.MethodGet, ""); !strings.Contains(said, " of m2.test") || time.Since(began) > most {
 				t.Errorf("after %v, want at most %v: %s", time.Since(began), most, said)

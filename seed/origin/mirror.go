@@ -77,8 +77,12 @@ func (m *mirror) keepWaiting(q *query, waited time.Duration) bool {
 	return time.Since(timedOut) >= downTime && !m.pulse.IsDown()
 }
 
-// isFailing reports whether requests like q, which has a digest, should not wait for the mirror.
+// isFailing reports whether requests like q should not wait for the mirror. A tag or a list passes
+// only a mirror that a current probe finds down.
 func (m *mirror) isFailing(q *query) bool {
+	if !q.hasDigest() {
+		return m.pulse.Err() != nil && m.pulse.IsDown() // IsDown alone would probe healthy mirrors
+	}
 	return time.Since(m.failedAt(q)) < downTime || m.pulse.Err() != nil
 }
 

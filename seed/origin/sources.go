@@ -57,8 +57,8 @@ func (c *Client) send(ctx context.Context, q *query) (*answer, error) {
 	return a, err
 }
 
-// sourcesOf returns the sources for q in the order in which they are asked: the mirrors, and then
-// the registry. If q has a digest, the mirrors that have failed lately come last.
+// sourcesOf returns the sources for q in the order in which they are asked: the mirrors, the
+// registry, and then the mirrors that are failing.
 func (c *Client) sourcesOf(q *query) []*source {
 	var first, last []*source
 	for _, s := range slices.Concat(c.hostSources(q), configuredSources(q)) {
@@ -66,7 +66,7 @@ func (c *Client) sourcesOf(q *query) []*source {
 		case s.mirror.isSelf():
 		case s.q.replacesRegistry:
 			return slices.Concat(first, []*source{s}, last)
-		case q.registryFirst, q.hasDigest() && s.mirror.isFailing(q):
+		case q.registryFirst, s.mirror.isFailing(q):
 			s.behind, last = true, append(last, s)
 		default:
 			first = append(first, s)

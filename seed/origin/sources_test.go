@@ -394,7 +394,7 @@ func TestTagThatHangsAtAMirrorCostsOneTimeout(t *testing.T) {
 
 func TestRefusalOfATagDoesNotWaitForAMirrorThatIsDown(t *testing.T) {
 	withBothKindsOfMirrors(t, map[string]http.HandlerFunc{"m2": http.NotFound, "reg": refuse(401)}, func(t *testing.T, w *mirrored) {
-		for _, within := range []time.Duration{silentMirrorCost, downCheckInterval} {
+		for _, within := range []time.Duration{silentMirrorCost, 0} {
 			began := time.Now()
 			_, err := w.client.Do(t.Context(), Request{Ref: testRef, Path: "manifests/v1", Runtime: hostmirrors.Containerd})
 			if took := time.Since(began); !errors.Is(err, oci.ErrUnauthorized) || took > within {
@@ -418,7 +418,7 @@ func TestTagPassesAMirrorOnlyWhileItIsDown(t *testing.T) {
 
 		delay.Store(int64(time.Hour))
 		w.wantManifest(t, http.MethodHead, "v1", "reg", silentMirrorCost)
-		w.wantManifest(t, http.MethodHead, "v2", "reg", downCheckInterval)
+		w.wantManifest(t, http.MethodHead, "v2", "reg", 0)
 		time.Sleep(time.Hour)
 
 		delay.Store(0)
