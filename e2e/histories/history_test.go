@@ -330,8 +330,7 @@ func (h *history) pull(s step, n name) error {
 // mayOutliveDeletion reports whether vouch lets clients have a version that the registry does not give.
 func (h *history) mayOutliveDeletion(n name, version string) bool {
 	deleted := h.repositories[n.repository].versions[n.reference] == ""
-	hidden := h.refusal == http.StatusNotFound && h.bansSeed // the seed cannot tell that from a deletion
-	return h.spec.vouch && (deleted || hidden) && h.spec.isPinned(n, version)
+	return h.spec.vouch && deleted && h.spec.isPinned(n, version)
 }
 
 func (h *history) fail(format string, args ...any) {

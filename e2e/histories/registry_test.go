@@ -48,11 +48,10 @@ type registry struct {
 	mu           sync.Mutex // guards all fields
 	spec         spec
 	health       health
-	refusal      int             // the status for strangers
-	bansSeed     bool            // all requests from the seed's address get a 403
-	quota        int             // anonymous downloads of image manifests that are left; indexes and HEADs are free
-	downloaded   map[string]bool // manifests
-	limited      [nodes]int      // requests that got a 429
+	refusal      int        // the status for strangers
+	bansSeed     bool       // all requests from the seed's address get a 403
+	quota        int        // anonymous downloads of image manifests that are left; indexes and HEADs are free
+	limited      [nodes]int // requests that got a 429
 	passwords    map[string]bool
 	repositories map[string]*repository
 	content      map[string][]byte // by digest or commit
@@ -62,7 +61,6 @@ type registry struct {
 
 func newRegistry(refusal int) *registry {
 	r := &registry{health: well, refusal: refusal, passwords: map[string]bool{}, repositories: map[string]*repository{}, content: map[string][]byte{}}
-	r.downloaded = make(map[string]bool)
 	for _, name := range repositories {
 		r.repositories[name] = &repository{versions: map[string]string{}, blocked: map[string]int{}}
 	}
@@ -149,14 +147,14 @@ func isOutage(status int) bool { return status == http.StatusTooManyRequests || 
 func (r *registry) bans(node int) bool { return r.bansSeed && node == seed }
 
 // countDownload charges the quota for a manifest. A seed that vouches needs its own copy of the
-// manifests that hosts use, so it may download those again.
+// manifests that other nodes know of, so it may download those.
 func (r *registry) countDownload(node int, password, version string) {
 	m, _ := oci.ParseManifest(r.content[version])
-	toVouch := r.spec.vouch && node == seed && r.downloaded[version]
+	known := r.spec.last(func(o response) bool { return o.version == version && time.Since(o.at) > 0 })
+	toVouch := r.spec.vouch && node == seed && known.order > 0
 	if m.MediaType == v1.MediaTypeImageManifest && password == "" && !toVouch {
 		r.quota--
 	}
-	r.downloaded[version] = true
 }
 
 func (r *registry) note(node int, password string, n name, status int, version string) {

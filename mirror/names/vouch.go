@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"regexp"
 	"strings"
 	"time"
@@ -171,7 +170,7 @@ func (r *Resolver) isDeleted(ctx context.Context, n Name, private bool) bool {
 	if err == nil {
 		err = r.refresh(ctx, q)
 	}
-	cannotTell := errors.Is(err, errNoCredentials) || isRefusal(err) && oci.Status(err) != http.StatusPreconditionFailed
+	cannotTell := errors.Is(err, errNoCredentials) || isRefusal(err) && !oci.IsForbidden(err) // that may be a scanner
 	return oci.IsGone(err) || !private && cannotTell
 }
 
