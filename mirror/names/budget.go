@@ -20,16 +20,19 @@ import (
 // token, and is usually one HEAD request.
 const (
 	budgetSize     = 96
-	budgetInterval = 2 * time.Second // between two new tokens
+	budgetInterval = 3 * time.Second // between two new tokens
 )
 
 // priority says how many tokens a check has to leave for more important ones.
 type priority int
 
 const (
+	// earned checks take no token. Each repeats a request that a client has just sent, so they cannot
+	// outnumber the pulls.
+	earned  priority = -1
 	urgent  priority = 0  // this node may be serving something that the registry refuses
 	timely  priority = 16 // without the check, something that is in use would fail in an outage
-	routine priority = 56 // old names for a new node, renewals and attestations
+	routine priority = 32 // old names for a new node, renewals and attestations
 )
 
 // errNoBudget counts as an outage, so that callers try again later.
@@ -39,8 +42,20 @@ var errNoBudget = errors.New("background requests to the registry have to wait")
 type budgets struct {
 	mu      sync.Mutex // held to take a token
 	buckets *lru.Cache[string, *rate.Limiter]
-	// paused has the accounts whose last check got a 429, with the time of their next try.
-	paused *lru.Cache[account, time.Time]
+	// paused has the accounts whose last check got a 429.
+	paused *lru.Cache[account, pause]
+}
+
+// pause says when the next check after a 429 may be sent.
+type pause struct {
+	until time.Time
+	// retryAfter is the time that the registry has named. Urgent and earned checks do not wait for
+	// it, because the registry has responded to another node.
+	retryAfter time.Time
+}
+
+func (p pause) holds(class priority) bool {
+	return time.Now().Before(p.until) || class > urgent && time.Now().Before(p.retryAfter)
 }
 
 // account is what a registry counts a node's requests for.
@@ -52,7 +67,7 @@ type account struct {
 func accountOf(c Caller) account { return account{c.Ref.Registry, c.Auth == anonymous} }
 
 func newBudgets() *budgets {
-	return &budgets{buckets: lrucache.New[string, *rate.Limiter](maxOutages), paused: lrucache.New[account, time.Time](maxOutages)}
+	return &budgets{buckets: lrucache.New[string, *rate.Limiter](maxOutages), paused: lrucache.New[account, pause](maxOutages)}
 }
 
 // spend calls check if the budget allows it. Otherwise it returns errNoBudget.
@@ -65,7 +80,7 @@ func (b *budgets) spend(a account, p priority, check func() error) error {
 	var response oci.OriginError
 	if oci.IsLimit(err) && errors.As(err, &response) {
 		_, header, _ := response.HTTP()
-		b.paused.Add(a, time.Now().Add(max(limitTTL, retryafter.Of(header))))
+		b.paused.Add(a, pause{time.Now().Add(limitTTL), time.Now().Add(retryafter.Of(header))})
 	} else if trial {
 		b.paused.Remove(a)
 	}
@@ -81,14 +96,15 @@ func (b *budgets) take(a account, p priority) (ok, trial bool) {
 		bucket = rate.NewLimiter(rate.Every(budgetInterval), budgetSize)
 		b.buckets.Add(a.registry, bucket)
 	}
-	next, trial := b.paused.Get(a)
-	if time.Now().Before(next) || bucket.Tokens() < float64(p+1) {
+	stopped, trial := b.paused.Get(a)
+	if stopped.holds(p) || p != earned && bucket.Tokens() < float64(p+1) {
 		return false, false
 	}
 	if trial {
-		b.paused.Add(a, time.Now().Add(limitTTL))
+		stopped.until = time.Now().Add(limitTTL)
+		b.paused.Add(a, stopped)
 	}
-	return bucket.Allow(), trial
+	return p == earned || bucket.Allow(), trial
 }
 
 // check is refresh within the budget. Callers with the same query at the same time share one call and
@@ -104,8 +120,13 @@ func (r *Resolver) check(ctx context.Context, q Query, p priority) error {
 // InBackground calls work, which sends a few requests that no client waits for, as soon as the budget
 // of the registry allows it. withLogin says whether these requests have the node's credentials.
 func (r *Resolver) InBackground(ctx context.Context, ref oci.Ref, withLogin bool, work func() error) error {
+	return awaitBudget(ctx, func() error { return r.budgets.spend(account{ref.Registry, !withLogin}, routine, work) })
+}
+
+// awaitBudget repeats try while it returns errNoBudget, until ctx ends.
+func awaitBudget(ctx context.Context, try func() error) error {
 	for {
-		err := r.budgets.spend(account{ref.Registry, !withLogin}, routine, work)
+		err := try()
 		if !errors.Is(err, errNoBudget) || !sleep.For(ctx, budgetInterval) {
 			return err
 		}

@@ -31,15 +31,17 @@ func TestBudget(t *testing.T) {
 			result error
 			want   int
 		}{
-			{"old names", 0, stranger, routine, nil, 40},
-			{"they leave room for news", 0, operator, timely, nil, 40},
+			{"old names", 0, stranger, routine, nil, 64},
+			{"they leave room for news", 0, operator, timely, nil, 16},
 			{"and for refusals", 0, stranger, urgent, nil, 16},
 			{"another registry", 0, account{"other.example", true}, urgent, nil, 96},
-			{"a minute later", time.Minute, stranger, urgent, nil, 30},
+			{"a minute later", time.Minute, stranger, urgent, nil, 20},
 			{"a 429", time.Hour, stranger, urgent, limit, 1},
-			{"credentials have their own limit", 0, operator, routine, nil, 39},
-			{"within Retry-After", 9 * time.Minute, stranger, urgent, nil, 0},
-			{"after it", time.Minute, stranger, urgent, nil, 96},
+			{"credentials have their own limit", 0, operator, routine, nil, 63},
+			{"it stops earned checks too", 0, stranger, earned, limit, 0},
+			{"one of them is a trial", time.Minute, stranger, earned, limit, 1},
+			{"within Retry-After", 9 * time.Minute, stranger, timely, nil, 0},
+			{"after it", time.Minute, stranger, timely, nil, 80},
 		} {
 			time.Sleep(step.pause)
 			if got := spendAll(b, step.by, step.class, step.result); got != step.want {

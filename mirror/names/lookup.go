@@ -68,14 +68,15 @@ func (r *Resolver) Digest(ctx context.Context, i oci.Image, auth string, now boo
 	return doc.Digest, err
 }
 
-// recheckTag returns the digest of a tag that the caller could read before. If the budget is used
+// recheckTag returns the digest of a tag that the caller could read before. If the budget stays used
 // up or the registry fails, that is the last known digest.
 func (r *Resolver) recheckTag(ctx context.Context, auth string, n Name) (digest.Digest, error) {
 	ctx, cancel := context.WithTimeout(ctx, StalePatience)
 	defer cancel()
 	q := headOf(auth, n, ownNode)
 	q.Final404 = true
-	if err := r.check(ctx, q, timely); err != nil && !isSilence(err) {
+	err := awaitBudget(ctx, func() error { return r.check(ctx, q, timely) })
+	if err != nil && !isSilence(err) {
 		return "", err
 	}
 	return r.meaning(n).Digest, nil

@@ -54,7 +54,7 @@ func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
 	}
 	p := r.priorityOf(own, theirs.Meaning)
 	if lost && !own.isLost() {
-		p = urgent
+		p = r.earnedOr(urgent, theirs.LostAt)
 	}
 	q, err := r.operatorQuery(ctx, n)
 	if err == nil {
@@ -80,7 +80,7 @@ func (r *Resolver) hearPublicNews(ctx context.Context, n Name, theirs Report) (e
 	case r.Limited(n):
 		return oci.ErrThrottled
 	case refusal:
-		err = r.check(ctx, q, urgent)
+		err = r.check(ctx, q, r.earnedOr(urgent, theirs.refusedAt()))
 		if isRefusal(err) && r.needsSecondNode(n, theirs) {
 			r.adoptRefusals(n, theirs.Refusals)
 		}
@@ -95,11 +95,20 @@ func (r *Resolver) hearPublicNews(ctx context.Context, n Name, theirs Report) (e
 
 // priorityOf returns how soon this node should check a version that another node reports.
 func (r *Resolver) priorityOf(own, theirs Meaning) priority {
-	renewal := own.Version == theirs.Version && age(own.At) < r.renewInterval()
-	if renewal && own.PublicAt.IsZero() == theirs.PublicAt.IsZero() || theirs.At.Before(r.started) {
+	unchanged := own.isSameVersion(theirs) && own.PublicAt.IsZero() == theirs.PublicAt.IsZero()
+	if unchanged && age(own.At) < r.renewInterval() || theirs.At.Before(r.started) {
 		return routine
 	}
-	return timely
+	return r.earnedOr(timely, theirs.At)
+}
+
+// earnedOr returns earned for news of a response that another node has only just got, and else p.
+// What happened before this node started is never earned: all hosts tell that at once.
+func (r *Resolver) earnedOr(p priority, responded time.Time) priority {
+	if age(responded) < maxTagAge && responded.After(r.started) {
+		return earned
+	}
+	return p
 }
 
 // missesRefusal reports whether another node tells of a refusal that this node should know too.

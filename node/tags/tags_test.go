@@ -280,3 +280,34 @@ func FuzzMessages(f *testing.F) {
 		}
 	})
 }
+
+// A witness keeps up with any number of pulls. A new witness takes its time for the same names.
+func TestOnlyOldNewsWaitsForTheBudget(t *testing.T) {
+	const count, atOnce = 200, 80
+	inSite(t, func(s *site, host, witness, late *member) {
+		host.trust(witness, late)
+		s.run(host, witness)
+		time.Sleep(time.Second)
+		for i := range count {
+			s.push(names.TagName(app, fmt.Sprint("v", i)))
+			host.pull(names.TagName(app, fmt.Sprint("v", i)))
+		}
+		time.Sleep(10 * time.Second)
+		if n := len(witness.Witnessed()); n != count {
+			t.Errorf("the witness knows %d of %d tags", n, count)
+		}
+		time.Sleep(5 * time.Minute)
+		s.run(late)
+		for len(late.Witnessed()) == 0 {
+			time.Sleep(time.Second)
+		}
+		time.Sleep(time.Second)
+		if n := len(late.Witnessed()); n != atOnce {
+			t.Errorf("the new witness has checked %d tags at once, want %d", n, atOnce)
+		}
+		time.Sleep(30 * time.Minute)
+		if n := len(late.Witnessed()); n != count {
+			t.Errorf("in the end the new witness knows %d of %d tags", n, count)
+		}
+	})
+}
