@@ -179,16 +179,24 @@ func (r *Resolver) missesDigest(n Name, own, theirs Report) bool {
 }
 
 // HearReply takes a trusted node's reply to news. If the registry has refused that node what it has
-// just given to this one, this node asks once more. The registry may have begun to refuse only the
-// other node's address, and then the newer permission keeps the name working here.
-func (r *Resolver) HearReply(ctx context.Context, n Name, theirs Report) {
-	if n.Model {
-		return // each response of the hub is news, so the two nodes would take turns for ever
-	}
+// given to this one, this node asks once more. That shows whether the refusal is for everybody, or only
+// for the other node's address. An error means that the news should be told again later.
+func (r *Resolver) HearReply(ctx context.Context, n Name, theirs Report) error {
 	allowed := r.meaning(n).PublicAt
-	if !allowed.IsZero() && theirs.PublicAt.IsZero() && theirs.refusedAt().After(allowed) {
-		_ = r.check(ctx, headOf(anonymous, n, peer), routine)
+	if allowed.IsZero() || !theirs.PublicAt.IsZero() || !theirs.refusedAt().After(allowed) {
+		return nil
 	}
+	if n.Model && age(allowed) < maxTagAge {
+		return nil // each response of the hub is news, so the two nodes would take turns for ever
+	}
+	err := r.check(ctx, headOf(anonymous, n, peer), routine)
+	if isSilence(err) {
+		return err
+	}
+	if isRefusal(err) {
+		r.tell(n)
+	}
+	return nil
 }
 
 // isBehind reports whether another node has a newer version, or a much newer response.

@@ -72,7 +72,7 @@ func (t *Tags) tellPeer(ctx context.Context, id peer.ID, n names.Name) error {
 	if r.Report == nil {
 		t.tellOldPeer(ctx, id, n, own, r)
 	} else if theirs, err := r.Report.decode(n, time.Now()); err == nil {
-		t.cfg.Resolver.HearReply(ctx, n, theirs)
+		return t.cfg.Resolver.HearReply(ctx, n, theirs)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (t *Tags) reportFor(ctx context.Context, from peer.ID, q names.Question, se
 		if err == nil {
 			err = t.hear(ctx, from, q.Name, theirs)
 		}
-		return t.cfg.Resolver.SharedReport(q.Name), err
+		return t.cfg.Resolver.Report(q.Name), err
 	case sent.Kind == learn:
 		_ = t.cfg.Resolver.Hear(ctx, q.Name, names.Report{Meaning: names.Meaning{At: time.Now().Add(-q.MaxAge)}})
 	}
