@@ -126,10 +126,7 @@ func (r *Resolver) Pushed(tag Name, d digest.Digest) {
 func (r *Resolver) Deleted(auth string, n Name) {
 	r.pushes.Add(1)
 	r.noteReadable(n.Ref)
-	if m := r.records.get(n).Meaning; !m.At.IsZero() {
-		m.LostAt = r.clock.now()
-		r.learn(n, m, nil)
-	}
+	r.markLost(n)
 	r.refuse(auth, n)
 	r.refuse(anonymous, n)
 	r.tell(n)

@@ -26,10 +26,18 @@ func isAboutName(err error) bool { return oci.IsGone(err) || oci.IsForbidden(err
 // refused records an error of the registry, if that is a refusal. It counts only for the
 // credentials that got it.
 func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) {
-	if oci.IsForbidden(err) && isRefusal(err) {
-		r.forbidden(ctx, auth, n)
-	} else {
+	if !oci.IsForbidden(err) {
 		r.refusedOutright(auth, n, err)
+		return
+	}
+	r.forbidden(ctx, auth, n)
+	if !r.Vouches(n.Ref) || !r.IsBlocked(Caller{n.Ref, auth}, err) {
+		return
+	}
+	for _, blocked := range []Name{n, r.contentOf(n)} {
+		if r.ledger.isUnknownTo(auth, blocked) {
+			r.markLost(blocked) // trusted nodes stop vouching for it
+		}
 	}
 }
 
@@ -68,6 +76,7 @@ func (r *Resolver) forbidden(ctx context.Context, auth string, n Name) {
 	for _, other := range r.otherImages(auth, n) {
 		switch err := r.probe(ctx, auth, other); {
 		case err == nil:
+			r.refuse(auth, n) // again, because the image that was just allowed may name this content
 			r.ledger.block(auth, n)
 			return
 		case oci.IsGone(err):
@@ -189,7 +198,14 @@ func (r *Resolver) noteLost(auth string, n Name) {
 	if auth == anonymous {
 		reader = !m.PublicAt.Before(m.At) && r.isReadable(n.Ref)
 	}
-	if reader && !m.At.IsZero() {
+	if reader {
+		r.markLost(n)
+	}
+}
+
+// markLost records that the registry no longer gives the newest version of a name.
+func (r *Resolver) markLost(n Name) {
+	if m := r.records.get(n).Meaning; !m.At.IsZero() {
 		m.LostAt = r.clock.now()
 		r.learn(n, m, nil)
 	}

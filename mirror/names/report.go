@@ -67,6 +67,11 @@ func (r *Resolver) Report(n Name) Report {
 func (r *Resolver) SharedReport(n Name) Report {
 	rep := r.Report(n)
 	rep.Refusals = refusalsOf(n, r.ledger.sharedRefusal)
+	image := fixedName(n, rep.Target)
+	if n.hasVersions() && r.ledger.sharedRefusal(image).After(later(rep.PublicAt, r.meaning(image).PublicAt)) {
+		rep.PublicAt = time.Time{} // earlier releases would not ask about the image itself
+		rep.Meaning = r.disclose(n, rep.Meaning)
+	}
 	versions := r.standingVersions(r.records.get(n))[1:]
 	for _, m := range versions[:min(len(versions), MaxEarlier)] {
 		rep.Earlier = append(rep.Earlier, Report{Meaning: r.disclose(n, m)})

@@ -113,7 +113,9 @@ func (r *Resolver) askWord(ctx context.Context, n Name, version Hash, deleted bo
 		if version != anyVersion && version != m.Version {
 			continue
 		}
-		if w, ok := r.wordAmong(reports, m, deleted); ok {
+		w, ok := r.wordAmong(reports, m, deleted)
+		pinned := w.Until.IsZero()
+		if ok && (pinned || !r.isImageLost(n, w.Target)) {
 			return w, true
 		}
 	}
@@ -140,12 +142,16 @@ func (r *Resolver) wordAmong(reports []Report, m Meaning, deleted bool) (best wo
 	return best, ok
 }
 
+// isImageLost reports whether a version of a tag is deleted or blocked under its fixed name.
+func (r *Resolver) isImageLost(n Name, t Target) bool {
+	return n.hasVersions() && r.records.get(fixedName(n, t)).isLost()
+}
+
 // StillCounts reports whether trusted nodes may vouch for a response although nobody has pinned it.
 func (r *Resolver) StillCounts(m Meaning) bool { return !m.isLost() && age(m.At) < r.cfg.maxAge() }
 
 // vouchFor adds this node's word to its report about a name.
 func (r *Resolver) vouchFor(n Name, rep *Report, pins []Pin) {
-	rep.Vouched = true
 	for _, p := range pins {
 		if t, ok := r.pinnedAs(p, n); ok && (rep.At.IsZero() || rep.Version == t.Version() || rep.Digest == t.Digest) {
 			if t.Commit = cmp.Or(t.Commit, rep.Commit); p.Private && !rep.PublicAt.IsZero() {
@@ -156,6 +162,7 @@ func (r *Resolver) vouchFor(n Name, rep *Report, pins []Pin) {
 			break
 		}
 	}
+	rep.Vouched = rep.Pinned || !r.isImageLost(n, rep.Target)
 	rec := r.records.get(n)
 	onlyToLogins := !rec.At.IsZero() && rec.PublicAt.IsZero() // although a public index may name it
 	if (rep.PublicAt.IsZero() || onlyToLogins) && !(rep.Pinned && r.hasPublicCopy(ManifestName(n.Ref, rep.Digest))) {
