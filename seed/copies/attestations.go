@@ -107,11 +107,11 @@ func (a *Attestations) Run(ctx context.Context, fetch func(ctx context.Context, 
 	}
 }
 
-// awaitDemand reports whether some host needs attestations. A host may be just announcing that, so
-// awaitDemand waits until the image that was queued at since can be offered again.
+// awaitDemand reports whether some host needs attestations. It waits for such a host until renewTime
+// after since, so that the first Docker in a mesh also gets the images that are in use.
 func (a *Attestations) awaitDemand(ctx context.Context, since time.Time) bool {
 	for !a.needed() {
-		if time.Since(since) >= repeatTime || !sleep.For(ctx, demandInterval) {
+		if time.Since(since) >= renewTime || !sleep.For(ctx, demandInterval) {
 			return false
 		}
 	}

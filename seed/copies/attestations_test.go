@@ -36,7 +36,7 @@ func TestSeedFetchesTheAttestationsOfCopiedPlatforms(t *testing.T) {
 					pause  time.Duration
 					needed bool
 					want   int64
-				}{{0, false, 0}, {time.Hour, true, 1}, {time.Second, true, 1}, {time.Hour, true, 2}, {time.Hour, true, 2}, {renewTime, true, 3}} {
+				}{{0, false, 0}, {2 * renewTime, true, 1}, {time.Second, true, 1}, {time.Hour, true, 2}, {time.Hour, true, 2}, {renewTime, true, 3}} {
 					time.Sleep(step.pause)
 					needed.Store(step.needed)
 					for _, text := range offers {
