@@ -168,9 +168,12 @@ func (s *news) reconcile(ctx context.Context, w, before witnesses) {
 	due := time.Now().Add(s.retellDelay())
 	for _, rec := range s.tags.cfg.Resolver.Witnessed() {
 		if n := s.tags.cfg.Resolver.BranchOf(rec.Name); n.Kind != names.Manifest || !rec.At.IsZero() {
-			to := w.of(n, before)
+			to, l := w.of(n, before), letter{name: n, at: rec.At, due: due}
+			if n.Kind == names.Manifest {
+				l.at = time.Time{} // tags go first, because the witness's checks have a budget
+			}
 			s.mu.Lock()
-			s.post(ctx, letter{name: n, at: rec.At, due: due}, to)
+			s.post(ctx, l, to)
 			s.mu.Unlock()
 		}
 	}
