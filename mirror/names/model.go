@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/opencontainers/go-digest"
 
@@ -187,6 +188,13 @@ func (r *Resolver) commitInOutage(ctx context.Context, q ModelQuery, cause error
 	if newest := r.meaning(n); newest.Commit == "" {
 		r.loadPublicLists(ctx, n, newest, reports) // finds the commit in the list of an earlier release
 	}
+	var recalls sync.WaitGroup
+	for _, m := range r.candidates(n)[1:] {
+		if m.Commit != "" && m.Digest == "" { // a new trusted node knows that list only by its commit
+			recalls.Go(func() { r.recall(ctx, Question{Name: fixedName(n, m.Target), Optional: true}, true) })
+		}
+	}
+	recalls.Wait()
 	m := r.versionInOutage(ctx, Query{Name: n, Auth: q.Auth, by: q.by}, cause, func(m Meaning) (private, ok bool) {
 		v, ok := r.lastView(q, m)
 		return v.Private, ok
