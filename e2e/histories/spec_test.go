@@ -308,12 +308,14 @@ func (s *spec) overdue() string {
 		newest := s.last(func(r response) bool {
 			return r.node == seed && r.name == h.name && r.order > atSeed.order && r.version != "" && r.version != atSeed.version
 		})
+		seedRefused := s.last(func(r response) bool { return r.node == seed && r.ends(h.name) })
 		switch {
 		case !s.running[h.node]:
 		case h.pinned && time.Since(host.at) > stale/7+margin:
 			return fmt.Sprintf("node %d has not renewed its pin of %v", h.node, h.name)
 		case !s.running[seed], h.isDigest(), atSeed.order > host.order, atSeed.version == host.version, time.Since(host.at) > stale/2:
 		case atSeed.banned, !s.last(func(r response) bool { return r.banned }).at.Before(host.at): // the seed has tried
+		case host.version != "" && min(host.order, seedRefused.order) > h.order: // the host has only checked that refusal
 		case host.version == "" && newest.order > 0: // the seed has seen a private version, and gives strangers none
 		case !outdated && (host.version != "" || host.order > s.started[h.node]):
 			return fmt.Sprintf("the seed has missed %+v", host)

@@ -150,6 +150,7 @@ func (r *Resolver) hasPublicNames(ref oci.Ref) bool {
 // missesVersion reports whether another node tells of a response that would change which version
 // anonymous clients get by this node's word, or for how long.
 func (r *Resolver) missesVersion(n Name, own, theirs Report) bool {
+	own.Unchecked = time.Time{} // that was about another name, and a check of this one may lift it
 	isPublic, asked := !own.PublicAt.IsZero(), later(own.PublicAt, own.refusedAt())
 	switch {
 	case n.Model && !isPublic && theirs.PublicAt.IsZero():
