@@ -23,7 +23,7 @@ const (
 	budgetInterval = 3 * time.Second // between two new tokens
 )
 
-// priority says how many tokens a check has to leave for more important ones.
+// priority says how many tokens a check has to leave in the bucket for more important ones.
 type priority int
 
 const (
