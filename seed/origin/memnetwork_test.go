@@ -130,6 +130,12 @@ func (f *memNetwork) dial(ctx context.Context, _, address string, allowed addres
 	ours, theirs := net.Pipe()
 	select {
 	case l.conns <- memConn{theirs, l.addr}:
+		// A pipe has no buffer. If both ends close TLS at once, each waits for the other to read, while
+		// http.Server.Close holds a lock that stops the fake clock. So the pipe ends with the listener.
+		go func() {
+			<-l.done
+			_ = theirs.Close()
+		}()
 		return memConn{ours, l.addr}, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
