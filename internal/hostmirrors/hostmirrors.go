@@ -27,6 +27,10 @@ const (
 	hostsFile     = "hosts.toml"
 )
 
+// PublicCopy is the name of the file that setup puts beside a hosts.toml with a login, which only
+// root may read. It has the same content without the login.
+const PublicCopy = "hosts-without-login.toml"
+
 // DefaultPaths returns the default of --mirrors-from.
 func DefaultPaths() []string {
 	return []string{"/etc/containerd/certs.d", "/etc/docker/certs.d", "/etc/docker/daemon.json"}

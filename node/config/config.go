@@ -4,6 +4,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/mirror/proxy"
@@ -159,7 +160,8 @@ type Origin struct {
 	Registries []origin.Registry `name:"registry" env:"MESHD_REGISTRY" sep:";" placeholder:"HOST=URL[,OPTION]" help:"A registry and how to reach it. List a registry if it is not plain https://HOST, or if seeds and preheats should download from it. Options are separated by commas. ca=FILE trusts your own CA. credentials=FILE or credentials=docker gives the node its own credentials, for preheats, pins and its work as a seed. cert=FILE and key=FILE set a client certificate. url=URL adds a fallback address. mirror=URL adds a mirror to try first. proxy=URL overrides HTTPS_PROXY and HTTP_PROXY. 'http-storage' allows redirects to blob storage without TLS through a proxy. 'insecure' skips certificate verification and allows all HTTP URLs. May be repeated."`
 	Limit      units.Rate        `name:"origin-limit" env:"MESHD_ORIGIN_LIMIT" placeholder:"RATE" help:"Maximum rate at which the node downloads from all registries together. Default: 0 (no limit)."`
 
-	// The node reads MirrorsFrom and HostResolvConf again whenever it needs them.
+	// The node reads SetupDir, MirrorsFrom and HostResolvConf again whenever it needs them.
+	SetupDir       string   `name:"setup-dir" env:"MESHD_SETUP_DIR" placeholder:"DIR" help:"Directory in which 'meshd setup' notes what the clients on this host need: registries for the proxy, registries without TLS, and the company's proxy. Default: ${default}."`
 	MirrorsFrom    []string `name:"mirrors-from" env:"MESHD_MIRRORS_FROM" sep:";" placeholder:"PATH" help:"Where to find the registry mirrors that this host already uses: a 'certs.d' directory of containerd or docker, or docker's 'daemon.json'. If these files list further mirrors below meshd's entry, the node pulls through them. May be repeated. Default: ${default}."`
 	HostResolvConf string   `name:"host-resolv-conf" env:"MESHD_HOST_RESOLV_CONF" placeholder:"FILE" help:"Path of the host's 'resolv.conf', for a node that runs in a pod. The node tries these name servers first when it resolves the name of a registry."`
 }
@@ -197,7 +199,7 @@ func Default() Config {
 			TagPeers: []string{"bootstrap"}, AccessTTL: time.Minute, RefusalTTL: 10 * time.Second,
 			Stale: 7 * 24 * time.Hour, StalePrivate: 24 * time.Hour,
 		},
-		Origin: Origin{MirrorsFrom: hostmirrors.DefaultPaths()},
+		Origin: Origin{SetupDir: clientsetup.DefaultDir, MirrorsFrom: hostmirrors.DefaultPaths()},
 		Seeds:  Seeds{Private: PrivateDisk},
 		Admin:  Admin{Addr: "127.0.0.1:65002"},
 		P2P: P2P{

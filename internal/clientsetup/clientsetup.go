@@ -1,0 +1,82 @@
+// Package clientsetup has the files in which `meshd setup` tells the node what a client needs of it.
+// Setup writes one file for each client. The node reads them while it runs, so that setup neither
+// edits the operator's meshd.yaml nor needs a restart of the node.
+package clientsetup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/meshd-project/meshd/internal/fileperm"
+)
+
+// DefaultDir is the default of --setup-dir.
+const DefaultDir = "/etc/meshd/setup"
+
+const maxFile = 1 << 20 // bytes
+
+// Settings are what one client, or all clients together, need of the node. The node's own settings
+// and environment take precedence.
+type Settings struct {
+	// Proxied are the registries from which the client pulls with the node as its proxy. If there
+	// are any, the node is the client's proxy for all other servers too.
+	Proxied []string `json:"proxied,omitempty"`
+	// Insecure are the registries that the client reaches with an unchecked certificate, or else
+	// without TLS.
+	Insecure []string `json:"insecure,omitempty"`
+	// Proxy is the company's proxy, which the client has or had.
+	Proxy Proxy `json:"proxy,omitzero"`
+}
+
+// Proxy has the values of HTTP_PROXY, HTTPS_PROXY and NO_PROXY. The URLs may contain a password.
+// The keys are those of docker's daemon.json.
+type Proxy struct {
+	HTTP    string `json:"http-proxy,omitempty"`
+	HTTPS   string `json:"https-proxy,omitempty"`
+	NoProxy string `json:"no-proxy,omitempty"`
+}
+
+// IsSet reports whether p names a proxy.
+func (p Proxy) IsSet() bool { return p.HTTP != "" || p.HTTPS != "" }
+
+// File returns the path of a client's file in dir.
+func File(dir, client string) string { return filepath.Join(dir, client+".json") }
+
+// Read returns the settings in a file. A file that does not exist has none.
+func Read(file string) (Settings, error) {
+	text, err := fileperm.ReadText(file, maxFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Settings{}, nil
+	}
+	if err != nil {
+		return Settings{}, err
+	}
+	var s Settings
+	if err := json.Unmarshal(text, &s); err != nil {
+		return Settings{}, fmt.Errorf("%s: %w", file, err)
+	}
+	return s, nil
+}
+
+// ReadAll returns the settings of all clients in dir. If several have a proxy, the first file by
+// name counts. The error is about the files that it has skipped.
+func ReadAll(dir string) (Settings, error) {
+	var all Settings
+	if dir == "" {
+		return all, nil
+	}
+	files, errs := filepath.Glob(File(dir, "*"))
+	for _, file := range files {
+		s, err := Read(file)
+		errs = errors.Join(errs, err)
+		all.Proxied = append(all.Proxied, s.Proxied...)
+		all.Insecure = append(all.Insecure, s.Insecure...)
+		if !all.Proxy.IsSet() {
+			all.Proxy = s.Proxy
+		}
+	}
+	return all, errs
+}
