@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -72,14 +71,7 @@ func (n *Node) checkRegistries(ctx context.Context) []Check {
 	var wg sync.WaitGroup
 	for i, name := range names {
 		wg.Go(func() {
-			resp, err := n.Origin.Do(ctx, origin.Request{
-				Ref: oci.Ref{Registry: name, Repository: "meshd/doctor"}, Method: http.MethodHead, Path: "manifests/doctor",
-				Runtime: n.Origin.HostRuntime(name),
-			})
-			if err == nil {
-				resp.Body.Close()
-			}
-			out[i] = registryCheck(name, err)
+			out[i] = registryCheck(name, n.askRegistry(ctx, name, ""))
 		})
 	}
 	wg.Wait()
@@ -131,7 +123,7 @@ func registryCheck(name string, err error) Check {
 		return Check{OK, "registry " + name, "answers", ""}
 	case errors.Is(err, oci.ErrThrottled):
 		return Check{Warn, "registry " + name, firstLine(err), "wait, or pull with credentials: this host has used up its quota"}
-	case strings.Contains(err.Error(), "tls: "):
+	case isTLSError(err):
 		return Check{Fail, "registry " + name, firstLine(err), "compare the certificates of the registry with ca=, cert= and key= of --registry, and the clock of this host"}
 	case errors.Is(err, origin.ErrUnreachable):
 		return Check{Fail, "registry " + name, firstLine(err), "check DNS, routes and firewall of this host, HTTPS_PROXY and NO_PROXY, and --registry"}

@@ -1,0 +1,27 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/node/doctor"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+func (a *API) hostSettings(context.Context) any {
+	return doctor.HostSettings{
+		Host: hostName(), MirrorAddr: a.MirrorAddr, MirrorsFrom: a.Config.Origin.MirrorsFrom, SetupDir: a.Config.Origin.SetupDir,
+	}
+}
+
+func (a *API) postRegistryProbe(w http.ResponseWriter, r *http.Request) error {
+	var p doctor.Probe
+	if err := admin.Decode(r, &p); err != nil {
+		return err
+	}
+	if err := origin.CheckHost(p.Registry); err != nil {
+		return admin.Errorf(http.StatusBadRequest, "%v", err)
+	}
+	return admin.WriteJSON(w, http.StatusOK, a.Probe(r.Context(), p))
+}

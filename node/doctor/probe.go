@@ -1,0 +1,85 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// The node may not read the clients' logins or ask their daemons. So the commands `meshd setup` and
+// `meshd doctor` find out themselves which way pulls take, and ask the node only for what follows.
+
+const probeTimeout = 5 * time.Second
+
+// HostSettings is the response of GET /v1/doctor/host: the settings that connect a node with the
+// clients on its host.
+type HostSettings struct {
+	Host        string   `json:"host"`
+	MirrorAddr  string   `json:"mirror_addr"`
+	MirrorsFrom []string `json:"mirrors_from"`
+	SetupDir    string   `json:"setup_dir"`
+}
+
+// Probe is the body of POST /v1/doctor/registry.
+type Probe struct {
+	Registry      string `json:"registry"`
+	Authorization string `json:"authorization,omitempty"`
+}
+
+// Obstacle is what keeps a node from reading a registry for its clients.
+type Obstacle string
+
+// The obstacles.
+const (
+	NoObstacle     Obstacle = ""
+	Unreachable    Obstacle = "unreachable"
+	BadCertificate Obstacle = "tls"
+	NotAllowed     Obstacle = "not_allowed" // the operator has to list the registry
+	WrongPassword  Obstacle = "password"
+)
+
+// ProbeResult is the response to a Probe.
+type ProbeResult struct {
+	Obstacle Obstacle `json:"obstacle,omitempty"`
+	Error    string   `json:"error,omitempty"`
+	HasProxy bool     `json:"has_proxy"` // the node reaches registries through a proxy
+	Proxied  bool     `json:"proxied"`   // the node's own proxy serves this registry from the mesh
+}
+
+// Probe finds out whether the node can read from a registry.
+func (n *Node) Probe(ctx context.Context, p Probe) ProbeResult {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	err := n.askRegistry(ctx, p.Registry, p.Authorization)
+	var response *origin.Error
+	switch {
+	case p.Authorization != "" && errors.Is(err, oci.ErrBadCredentials):
+		return ProbeResult{Obstacle: WrongPassword, Error: firstLine(err)}
+	case err == nil, errors.As(err, &response) && response.Status != 0:
+		return ProbeResult{}
+	case isTLSError(err):
+		return ProbeResult{Obstacle: BadCertificate, Error: firstLine(err)}
+	case errors.Is(err, origin.ErrRefused):
+		return ProbeResult{Obstacle: NotAllowed, Error: firstLine(err)}
+	}
+	return ProbeResult{Obstacle: Unreachable, Error: firstLine(err)}
+}
+
+// askRegistry requests an image that does not exist.
+func (n *Node) askRegistry(ctx context.Context, registry, authorization string) error {
+	resp, err := n.Origin.Do(ctx, origin.Request{
+		Ref: oci.Ref{Registry: registry, Repository: "meshd/doctor"}, Method: http.MethodHead, Path: "manifests/doctor",
+		Runtime: n.Origin.HostRuntime(registry), Authorization: authorization,
+	})
+	if err == nil {
+		resp.Body.Close()
+	}
+	return err
+}
+
+func isTLSError(err error) bool { return strings.Contains(err.Error(), "tls: ") }
