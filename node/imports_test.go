@@ -14,11 +14,11 @@ const module = "github.com/meshd-project/meshd"
 // The test fails for a package that is not listed, so that whoever adds one decides on its place.
 var allowed = map[string][]string{
 	"cmd/meshd":         {"cmd/meshd/cli", "cmd/meshd/daemons", "cmd/meshd/demo", "cmd/meshd/get", "cmd/meshd/setup", "cmd/meshd/sim", "cmd/meshd/usage", "node", "node/admin", "node/admin/client", "node/trust", "exchange", "exchange/store", "seed/file", "seed/origin", "seed/preheat"},
-	"cmd/meshd/cli":     {},
+	"cmd/meshd/cli":     {"node/admin/client", "node/config"},
 	"cmd/meshd/get":     {"cmd/meshd/cli", "mirror/gateway", "mirror/hub", "node", "seed/file", "seed/platform", "seed/preheat"},
 	"cmd/meshd/demo":    {"cmd/meshd/cli", "mirror/hub/hubtest", "netsim/testbed", "node"},
 	"cmd/meshd/daemons": {},
-	"cmd/meshd/setup":   {"cmd/meshd/cli", "cmd/meshd/daemons", "node"},
+	"cmd/meshd/setup":   {"cmd/meshd/cli", "cmd/meshd/daemons", "node", "node/doctor", "seed/origin"},
 	"cmd/meshd/sim":     {"cmd/meshd/cli", "netsim", "netsim/explore", "netsim/lab", "netsim/plan", "netsim/testbed", "node", "node/admin/client"},
 	"cmd/meshd/usage":   {},
 	"node": {

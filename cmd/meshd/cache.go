@@ -132,7 +132,7 @@ func (p *cacheRmCommand) Run(ctx context.Context, std cli.Streams) error {
 	for _, what := range p.What {
 		var err error
 		if _, parseErr := digest.Parse(what); parseErr == nil {
-			err = p.do(ctx, http.MethodDelete, "/v1/cache/"+url.PathEscape(what), nil, nil)
+			err = p.Do(ctx, http.MethodDelete, "/v1/cache/"+url.PathEscape(what), nil, nil)
 		} else {
 			err = p.removeImage(ctx, std, what)
 		}
@@ -146,7 +146,7 @@ func (p *cacheRmCommand) Run(ctx context.Context, std cli.Streams) error {
 // removeImage removes an image, and prints what is gone and what stays.
 func (p *cacheRmCommand) removeImage(ctx context.Context, std cli.Streams, image string) error {
 	var r node.Removed
-	if err := p.do(ctx, http.MethodDelete, "/v1/cache?image="+url.QueryEscape(image), nil, &r); err != nil {
+	if err := p.Do(ctx, http.MethodDelete, "/v1/cache?image="+url.QueryEscape(image), nil, &r); err != nil {
 		return err
 	}
 	fmt.Fprintf(std.Out, "removed %s: %d blobs, %s\n", r.Image, r.Blobs, units.Rounded(r.Bytes))

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/cmd/meshd/setup"
 	"github.com/meshd-project/meshd/node"
 )
 
@@ -23,11 +24,39 @@ func (d *doctorCommand) Run(ctx context.Context, std cli.Streams) error {
 	if d.Outage {
 		return d.checkOutage(ctx, std)
 	}
-	checks, err := d.checks(ctx)
-	if err != nil {
+	if _, err := d.Client(); err != nil {
 		return err
 	}
-	return d.report(std, checks, checks)
+	routes := make(chan []checkRow, 1)
+	go func() { routes <- d.routeRows(ctx) }()
+	checks := d.checks(ctx)
+	var rows []checkRow
+	for _, c := range checks {
+		rows = append(rows, checkRow{Check: c})
+	}
+	for _, row := range <-routes {
+		checks = append(checks, row.Check)
+		rows = append(rows, row)
+	}
+	return d.report(std, checks, rows)
+}
+
+// checkRow is a check as --json prints it.
+type checkRow struct {
+	node.Check
+	Route *setup.Route `json:"route,omitempty"`
+}
+
+// routeRows says for each runtime and registry whether pulls use the mesh.
+func (d *doctorCommand) routeRows(ctx context.Context) (rows []checkRow) {
+	runtimes := setup.FindRuntimes(ctx, &d.AdminFlags)
+	if runtimes.NeedRoot {
+		return []checkRow{{Check: node.Check{Level: node.Skipped, What: "route", Found: "run doctor as root to see which pulls use the mesh"}}}
+	}
+	for _, route := range runtimes.Routes(ctx) {
+		rows = append(rows, checkRow{route.Check(), &route})
+	}
+	return rows
 }
 
 // report prints the checks, or asJSON with --json. It returns an error if a check failed.
@@ -52,17 +81,14 @@ func (d *doctorCommand) report(std cli.Streams, checks []node.Check, asJSON any)
 	return nil
 }
 
-func (d *doctorCommand) checks(ctx context.Context) (checks []node.Check, err error) {
-	if _, err := d.client(); err != nil {
-		return nil, err
-	}
-	if err := d.do(ctx, http.MethodGet, "/v1/doctor", nil, &checks); err != nil {
+func (d *doctorCommand) checks(ctx context.Context) (checks []node.Check) {
+	if err := d.Do(ctx, http.MethodGet, "/v1/doctor", nil, &checks); err != nil {
 		return []node.Check{{
 			Level: node.Fail, What: "node", Found: fmt.Sprintf("no answer at %s: %v", d.AdminAddr, err),
 			Do: "start it (systemctl start meshd), or give its --admin-addr; its log says why it stopped",
-		}}, nil
+		}}
 	}
-	return checks, nil
+	return checks
 }
 
 // printChecks prints a line for each check, followed by the suggested fix.

@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node"
@@ -26,7 +23,7 @@ type outageFlags struct {
 	Image       []string `arg:"" optional:"" placeholder:"IMAGE" help:"Images to check with --outage, named as for docker pull, or hf://OWNER/MODEL."`
 	Outage      bool     `help:"Check whether this host could pull the images if their registry were unavailable now. The check does not contact any registry."`
 	Platform    string   `placeholder:"OS/ARCH" help:"Platform of a multi-platform image to check with --outage, or 'all' (default: the node's own)."`
-	Credentials string   `placeholder:"FILE|docker" help:"Client credentials to check with --outage: a file with USER:PASSWORD, a config.json, or 'docker' for those that docker has stored. For a model, give a file with the token (default: none)."`
+	Credentials string   `placeholder:"FILE|docker" help:"Client credentials to check with --outage: a file with USER:PASSWORD, a config.json, or 'docker' for those that docker has stored. For a model, give a file with the token. They count only if the runtime would send them to meshd (default: the login that the runtime has stored)."`
 }
 
 // Validate checks the flags. kong calls it before Run.
@@ -46,46 +43,82 @@ func (d *doctorCommand) Validate() error {
 func (d *doctorCommand) checkOutage(ctx context.Context, std cli.Streams) error {
 	answers := make([]node.OutageCheck, len(d.Image))
 	checks := make([]node.Check, len(d.Image))
-	needsAttestations := sync.OnceValue(func() bool { return daemons.AskDocker(ctx).NeedsAttestations() })
+	runtimes := setup.FindRuntimes(ctx, &d.AdminFlags)
 	for i, image := range d.Image {
-		if err := d.askOutage(ctx, image, &answers[i]); err != nil {
+		answer, err := d.checkImage(ctx, runtimes, image)
+		if err != nil {
 			return fmt.Errorf("check %s: %w", image, err)
 		}
-		if answers[i].Attested && answers[i].Level != node.Fail && needsAttestations() {
-			judgeForDocker(&answers[i])
-		}
-		checks[i] = answers[i].Check
+		answers[i], checks[i] = answer, answer.Check
 	}
 	return d.report(std, checks, answers)
 }
 
-// judgeForDocker fails the check of an image if this host's docker would not get its attestations.
-func judgeForDocker(c *node.OutageCheck) {
-	switch registry, _, _ := strings.Cut(c.What, "/"); {
+// checkImage returns the check for the first runtime that would not get an image, or else for the last.
+func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes, name string) (c node.OutageCheck, err error) {
+	name, byPath := runtimes.CutNode(name)
+	image, err := preheat.ParseImage(name, oci.DockerHub)
+	if err != nil {
+		return c, cli.Usagef("%w", err)
+	}
+	own, err := d.authorization(ctx, image)
+	if err != nil {
+		return c, cli.Usagef("--credentials: %w", err)
+	}
+	var routes []setup.Route
+	if !byPath && !image.Model {
+		routes = runtimes.RoutesTo(image.Registry, image.Repository)
+	}
+	if len(routes) == 0 {
+		c, err = d.askOutage(ctx, name, own)
+		if c.AttestationsMissing && runtimes.Docker.NeedsAttestations() {
+			c.Level = node.Fail
+		}
+		return c, err
+	}
+	for _, route := range routes {
+		c, err = d.askOutage(ctx, name, route.Login(ctx, own))
+		judgeRoute(&c, route, route.Client == "docker" && runtimes.Docker.NeedsAttestations())
+		if err != nil || c.Level == node.Fail {
+			break
+		}
+	}
+	return c, err
+}
+
+// judgeRoute corrects the node's check for a runtime that would not ask the node for everything.
+func judgeRoute(c *node.OutageCheck, route setup.Route, needsAttestations bool) {
+	fail := func(found, do string) { c.Level, c.Found, c.Do = node.Fail, found, do }
+	switch {
+	case !route.Public:
+		fail(route.String(), route.Remedy())
+	case c.Level == node.Fail && !route.Private:
+		fail(c.Found+" ("+route.String()+")", "if the image is private: "+route.Remedy()+"; "+c.Do)
+	case c.Level == node.Fail, !c.Attested, !needsAttestations:
 	case c.AttestationsMissing:
 		c.Level = node.Fail
-	case setup.DockerLacksReferrers(registry):
-		c.Level, c.Found, c.Do = node.Fail, "docker's hosts.toml does not let it ask meshd for referrers", "meshd setup docker"
+	case route.LacksReferrers:
+		fail("docker's hosts.toml does not let it ask meshd for referrers", "meshd setup docker")
 	}
 }
 
-func (d *doctorCommand) askOutage(ctx context.Context, name string, answer *node.OutageCheck) error {
+// authorization returns the header with the credentials of the flag.
+func (d *doctorCommand) authorization(ctx context.Context, image preheat.Image) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, outagePatience)
 	defer cancel()
-	image, err := preheat.ParseImage(name, oci.DockerHub)
-	if err != nil {
-		return cli.Usagef("%w", err)
-	}
-	q := node.OutageRequest{Image: name, Platform: d.Platform}
 	switch {
 	case d.Credentials == "":
+		return "", nil
 	case image.Model:
-		q.Authorization, err = origin.ReadToken(d.Credentials)
-	default:
-		q.Authorization, err = origin.ReadCredentials(ctx, d.Credentials, image.Registry)
+		return origin.ReadToken(d.Credentials)
 	}
-	if err != nil {
-		return cli.Usagef("--credentials: %w", err)
-	}
-	return d.do(ctx, http.MethodPost, "/v1/doctor/outage", q, answer)
+	return origin.ReadCredentials(ctx, d.Credentials, image.Registry)
+}
+
+func (d *doctorCommand) askOutage(ctx context.Context, name, authorization string) (c node.OutageCheck, err error) {
+	ctx, cancel := context.WithTimeout(ctx, outagePatience)
+	defer cancel()
+	q := node.OutageRequest{Image: name, Platform: d.Platform, Authorization: authorization}
+	err = d.Do(ctx, http.MethodPost, "/v1/doctor/outage", q, &c)
+	return c, err
 }

@@ -55,7 +55,7 @@ func (f *fleetCommand) forget(ctx context.Context, std cli.Streams) error {
 		return cli.Usagef("--forget and --image cannot be used together")
 	}
 	var hosts []node.FleetHost
-	if err := f.do(ctx, http.MethodPost, "/v1/fleet/forget", map[string]any{"hosts": f.Forget}, &hosts); err != nil {
+	if err := f.Do(ctx, http.MethodPost, "/v1/fleet/forget", map[string]any{"hosts": f.Forget}, &hosts); err != nil {
 		return fmt.Errorf("node at %s: %w", f.AdminAddr, err)
 	}
 	if f.JSON {

@@ -26,7 +26,7 @@ func (l *limitsCommand) Run(ctx context.Context, std cli.Streams) error {
 		method, change = http.MethodPut, node.LimitsChange{Download: l.Download, Upload: l.Upload, Origin: l.Origin}
 	}
 	var now node.LimitsAnswer
-	if err := l.do(ctx, method, "/v1/limits", change, &now); err != nil {
+	if err := l.Do(ctx, method, "/v1/limits", change, &now); err != nil {
 		return fmt.Errorf("limits of the node at %s: %w", l.AdminAddr, err)
 	}
 	if l.JSON {

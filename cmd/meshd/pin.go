@@ -34,7 +34,7 @@ func (p *pinAddCommand) Run(ctx context.Context, std cli.Streams) error {
 		body["for"] = time.Duration(p.For).String()
 	}
 	var pin node.Pin
-	if err := p.do(ctx, http.MethodPost, "/v1/pins", body, &pin); err != nil {
+	if err := p.Do(ctx, http.MethodPost, "/v1/pins", body, &pin); err != nil {
 		return fmt.Errorf("pin %s: %w", p.Image, err)
 	}
 	if p.Wait {
@@ -107,7 +107,7 @@ type unpinCommand struct {
 
 // Run removes one pin.
 func (p *unpinCommand) Run(ctx context.Context) error {
-	if err := p.do(ctx, http.MethodPost, "/v1/unpin", map[string]string{"image": p.Image}, nil); err != nil {
+	if err := p.Do(ctx, http.MethodPost, "/v1/unpin", map[string]string{"image": p.Image}, nil); err != nil {
 		return fmt.Errorf("unpin %s: %w", p.Image, err)
 	}
 	return nil

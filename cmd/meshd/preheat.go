@@ -99,7 +99,7 @@ func (p *preheatRunCommand) start(ctx context.Context, image, token string) (job
 	if p.Timeout > 0 {
 		body["timeout"] = p.Timeout.String()
 	}
-	err = p.do(ctx, http.MethodPost, "/v1/preheats", body, &job)
+	err = p.Do(ctx, http.MethodPost, "/v1/preheats", body, &job)
 	return job, err
 }
 
@@ -153,7 +153,7 @@ func (f *adminFlags) awaitPreheat(ctx context.Context, job node.PreheatJob, show
 	answered := time.Now()
 	for {
 		var now node.PreheatJob
-		err := f.do(ctx, http.MethodGet, "/v1/preheats/"+job.ID.String(), nil, &now)
+		err := f.Do(ctx, http.MethodGet, "/v1/preheats/"+job.ID.String(), nil, &now)
 		var refused *admin.Error
 		switch {
 		case err == nil:
@@ -252,5 +252,5 @@ type preheatCancelCommand struct {
 }
 
 func (p *preheatCancelCommand) Run(ctx context.Context) error {
-	return p.do(ctx, http.MethodDelete, "/v1/preheats/"+url.PathEscape(p.ID), nil, nil)
+	return p.Do(ctx, http.MethodDelete, "/v1/preheats/"+url.PathEscape(p.ID), nil, nil)
 }

@@ -23,7 +23,7 @@ func (p *preheatRunCommand) keep(ctx context.Context, std cli.Streams) (kept []s
 	if p.TokenFile != "" || len(p.Include)+len(p.Exclude) > 0 {
 		return nil, errors.New("--keep: hosts keep whole models and read them with their own tokens, so leave out --include, --exclude and --token-file")
 	}
-	c, err := p.client()
+	c, err := p.Client()
 	if err != nil {
 		return nil, err
 	}
@@ -86,13 +86,13 @@ func failures(r *node.Fleet, k node.KeptImage) (lines []string) {
 func (f *adminFlags) fleet(ctx context.Context, query url.Values) (r node.Fleet, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
 	defer cancel()
-	return r, f.do(ctx, http.MethodGet, "/v1/fleet?"+query.Encode(), nil, &r)
+	return r, f.Do(ctx, http.MethodGet, "/v1/fleet?"+query.Encode(), nil, &r)
 }
 
 // listKept prints the images that hosts keep ready, if there are any.
 func (p *preheatLsCommand) listKept(ctx context.Context, std cli.Streams) error {
 	var kept []struct{ Image string }
-	err := p.do(ctx, http.MethodGet, "/v1/kept", nil, &kept)
+	err := p.Do(ctx, http.MethodGet, "/v1/kept", nil, &kept)
 	var refused *admin.Error
 	if errors.As(err, &refused) && refused.Status == http.StatusNotFound {
 		return nil // a node of an earlier release
@@ -195,7 +195,7 @@ func (u *unkeepCommand) Run(ctx context.Context) (err error) {
 		if u.Scope != "" { // nodes of earlier releases refuse the field
 			body["scope"] = u.Scope
 		}
-		err = errors.Join(err, u.do(ctx, http.MethodPost, "/v1/unkeep", body, nil))
+		err = errors.Join(err, u.Do(ctx, http.MethodPost, "/v1/unkeep", body, nil))
 	}
 	return err
 }

@@ -40,7 +40,7 @@ func (r *revokeCommand) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	var now node.Revoked
-	if err := r.do(ctx, http.MethodGet, "/v1/revoked", nil, &now); err != nil {
+	if err := r.Do(ctx, http.MethodGet, "/v1/revoked", nil, &now); err != nil {
 		return fmt.Errorf("get the revocation list from the node at %s: %w", r.AdminAddr, err)
 	}
 	list, err := r.next(now, key, peers)
@@ -51,7 +51,7 @@ func (r *revokeCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	if err := r.do(ctx, http.MethodPut, "/v1/revoked", node.RevokedList{List: string(signed)}, &now); err != nil {
+	if err := r.Do(ctx, http.MethodPut, "/v1/revoked", node.RevokedList{List: string(signed)}, &now); err != nil {
 		return fmt.Errorf("publish the revocation list at the node at %s: %w", r.AdminAddr, err)
 	}
 	if _, err := fmt.Fprintf(std.Out, "%d revoked; the node is publishing the list (serial %d)\n", len(now.Peers), now.Serial); err != nil {
@@ -66,7 +66,7 @@ func (r *revokeCommand) warnIfSelf(ctx context.Context, std cli.Streams, peers [
 	var self struct {
 		PeerID string `json:"peer_id"`
 	}
-	err := r.do(ctx, http.MethodGet, "/v1/status", nil, &self)
+	err := r.Do(ctx, http.MethodGet, "/v1/status", nil, &self)
 	if err != nil || !slices.ContainsFunc(peers, func(p peer.ID) bool { return p.String() == self.PeerID }) {
 		return nil // the list is published in any case
 	}

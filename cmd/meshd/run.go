@@ -111,6 +111,6 @@ func check(c node.Config, std cli.Streams) error {
 // nodeAnswers reports whether a node is running at the admin address.
 func (r *runCommand) nodeAnswers(ctx context.Context) bool {
 	var s node.Status
-	flags := adminFlags{AdminAddr: r.Node.Admin.Addr, AdminTokenFile: r.Node.Admin.TokenFile, DataDir: r.Node.DataDir}
-	return flags.do(ctx, http.MethodGet, "/v1/status", nil, &s) == nil && s.PeerID != ""
+	flags := cli.AdminFlags{AdminAddr: r.Node.Admin.Addr, AdminTokenFile: r.Node.Admin.TokenFile, DataDir: r.Node.DataDir}
+	return flags.Do(ctx, http.MethodGet, "/v1/status", nil, &s) == nil && s.PeerID != ""
 }

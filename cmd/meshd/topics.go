@@ -51,7 +51,7 @@ var topics = []struct {
 	},
 	{
 		title: "Registries",
-		flags: []string{"registry", "default-registry", "mirrors-from", "host-resolv-conf", "tag-ttl", "tag-share", "access-ttl", "refusal-ttl"},
+		flags: []string{"registry", "default-registry", "mirrors-from", "setup-dir", "host-resolv-conf", "tag-ttl", "tag-share", "access-ttl", "refusal-ttl"},
 		pages: []string{"docs/registries.md", "docs/mirrors.md"},
 	},
 	{

@@ -8,36 +8,47 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/meshd-project/meshd/internal/clientsetup"
 )
 
 // Docker is what is known about the dockerd of this host, apart from its daemon.json.
 type Docker struct {
 	Installed string // the version of the program; "" if it is not on PATH
 	Args      Args   // of the running daemon, or else of its systemd unit
+	// EnvProxy is the proxy in its environment. Flags and daemon.json take precedence.
+	EnvProxy clientsetup.Proxy
 
 	// The fields below are empty unless the daemon responds.
 	Version      string
-	ClassicStore bool     // its images are not in containerd's store, so it reads no hosts.toml
-	Mirrors      []string // of docker.io
-	Insecure     []string // registries and networks, apart from loopback
+	ClassicStore bool              // its images are not in containerd's store, so it reads no hosts.toml
+	Mirrors      []string          // of docker.io
+	Insecure     []string          // registries and networks, apart from loopback
+	Proxy        clientsetup.Proxy // in use now, without passwords
+	Host         string            // on which it runs
+	Rootless     bool
+	DataDir      string
 }
 
 // AskDocker returns what the installed programs and the running daemon tell.
 func AskDocker(ctx context.Context) (d Docker) {
-	_, _ = fmt.Sscanf(output(ctx, "dockerd", "--version"), "Docker version %s", &d.Installed)
+	_, _ = fmt.Sscanf(Output(ctx, "dockerd", "--version"), "Docker version %s", &d.Installed)
 	if d.Args = slices.Concat(Running("dockerd")...); len(d.Args) == 0 && os.Geteuid() == 0 {
-		d.Args = strings.Fields(output(ctx, "systemctl", "show", "--property=ExecStart", "docker"))
+		d.Args = strings.Fields(Output(ctx, "systemctl", "show", "--property=ExecStart", "docker"))
 	}
-	d.readInfo(output(ctx, "docker", "info", "--format", "{{json .}}"))
+	d.EnvProxy = ProxyOf(ctx, "dockerd", "docker")
+	d.readInfo(Output(ctx, "docker", "info", "--format", "{{json .}}"))
 	return d
 }
 
 // readInfo takes in the output of docker info.
 func (d *Docker) readInfo(text string) {
 	var info struct {
-		ServerVersion  string
-		DriverStatus   [][2]string
-		RegistryConfig struct {
+		ServerVersion, Name, DockerRootDir string
+		HTTPProxy, HTTPSProxy, NoProxy     string
+		SecurityOptions                    []string
+		DriverStatus                       [][2]string
+		RegistryConfig                     struct {
 			Mirrors               []string
 			InsecureRegistryCIDRs []netip.Prefix
 			IndexConfigs          map[string]struct{ Secure bool }
@@ -47,6 +58,10 @@ func (d *Docker) readInfo(text string) {
 		return
 	}
 	d.Version, d.Mirrors = info.ServerVersion, info.RegistryConfig.Mirrors
+	d.Host = info.Name
+	d.DataDir = info.DockerRootDir
+	d.Rootless = slices.Contains(info.SecurityOptions, "name=rootless")
+	d.Proxy = clientsetup.Proxy{HTTP: info.HTTPProxy, HTTPS: info.HTTPSProxy, NoProxy: info.NoProxy}
 	d.ClassicStore = !slices.Contains(info.DriverStatus, [2]string{"driver-type", "io.containerd.snapshotter.v1"})
 	for _, network := range info.RegistryConfig.InsecureRegistryCIDRs {
 		if !network.Addr().IsLoopback() {
@@ -63,18 +78,33 @@ func (d *Docker) readInfo(text string) {
 
 // KnowsReferrers reports whether docker accepts the capability "referrers" in hosts.toml, both now
 // and after a restart. Older versions would ignore the whole file.
-func (d Docker) KnowsReferrers() bool {
-	isOld := func(version string) bool { return version != "" && !asksForReferrers(version) }
-	return d.Installed+d.Version != "" && !isOld(d.Installed) && !isOld(d.Version)
-}
+func (d Docker) KnowsReferrers() bool { return d.staysAtLeast(referrersSince) }
+
+// KnowsProxies reports whether docker accepts "proxies" in daemon.json. Older versions would not start.
+func (d Docker) KnowsProxies() bool { return d.staysAtLeast(proxiesSince) }
 
 // NeedsAttestations reports whether the running daemon fails a pull if it cannot get the image's
 // attestations and their referrers.
-func (d Docker) NeedsAttestations() bool { return asksForReferrers(d.Version) && !d.ClassicStore }
+func (d Docker) NeedsAttestations() bool {
+	return isAtLeast(d.Version, referrersSince) && !d.ClassicStore
+}
 
-// asksForReferrers reports whether a version is 29.1 or later.
-func asksForReferrers(version string) bool {
-	var major, minor int
-	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
-	return err == nil && (major > 29 || major == 29 && minor >= 1)
+// release is a major and a minor version.
+type release [2]int
+
+var (
+	proxiesSince   = release{23, 0}
+	referrersSince = release{29, 1}
+)
+
+// staysAtLeast reports whether docker is known to have at least this version, now and after a restart.
+func (d Docker) staysAtLeast(least release) bool {
+	isOld := func(version string) bool { return version != "" && !isAtLeast(version, least) }
+	return d.Installed+d.Version != "" && !isOld(d.Installed) && !isOld(d.Version)
+}
+
+func isAtLeast(version string, least release) bool {
+	var r release
+	_, err := fmt.Sscanf(version, "%d.%d", &r[0], &r[1])
+	return err == nil && slices.Compare(r[:], least[:]) >= 0
 }

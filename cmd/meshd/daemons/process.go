@@ -3,6 +3,8 @@
 //
 //	process.go  the command lines of the daemons
 //	docker.go   what dockerd says about itself
+//	proxy.go    the proxies in their environments
+//	images.go   the names of their images
 package daemons
 
 import (
@@ -40,16 +42,35 @@ func (a Args) Values(names ...string) (values []string) {
 // Running returns the command lines of this user's processes with a name. It leaves out processes in
 // containers.
 func Running(name string) (all []Args) {
-	processes, _ := procfs.AllProcs() // without /proc there are none
-	for _, p := range processes {
-		if comm, _ := p.Comm(); comm != name || !isOwn(p) {
-			continue
-		}
+	for _, p := range processes(name) {
 		if args, _ := p.CmdLine(); len(args) > 0 {
 			all = append(all, args)
 		}
 	}
 	return all
+}
+
+// RunsSince returns when a daemon was started, or the zero time if it does not run. The result may be
+// up to a second early, because the kernel rounds the time of its boot down.
+func RunsSince(name string) time.Time {
+	for _, p := range processes(name) {
+		stat, err := p.Stat()
+		if err != nil {
+			continue
+		}
+		if seconds, err := stat.StartTime(); err == nil {
+			return time.UnixMilli(int64(seconds * 1000))
+		}
+	}
+	return time.Time{}
+}
+
+func processes(name string) procfs.Procs {
+	all, _ := procfs.AllProcs() // without /proc there are none
+	return slices.DeleteFunc(all, func(p procfs.Proc) bool {
+		comm, _ := p.Comm()
+		return comm != name || !isOwn(p)
+	})
 }
 
 // isOwn reports whether a process belongs to this user and, for root, sees the same /etc.
@@ -62,8 +83,8 @@ func isOwn(p procfs.Proc) bool {
 	return os.Geteuid() != 0 || os.SameFile(ours, theirs) // a rootless daemon has a copy of /etc
 }
 
-// output returns what a program prints, or "" if it fails.
-func output(ctx context.Context, program string, args ...string) string {
+// Output returns what a program prints, or "" if it fails.
+func Output(ctx context.Context, program string, args ...string) string {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
@@ -76,7 +97,17 @@ func output(ctx context.Context, program string, args ...string) string {
 }
 
 // HasContainerd1 reports whether the installed containerd has version 1.
-func HasContainerd1(ctx context.Context) bool {
-	words := strings.Fields(output(ctx, "containerd", "--version")) // name, module, version, commit
-	return len(words) > 2 && strings.HasPrefix(strings.TrimPrefix(words[2], "v"), "1.")
+func HasContainerd1(ctx context.Context) bool { return strings.HasPrefix(containerdVersion(ctx), "1.") }
+
+// ContainerdUsesTransferService reports whether the installed containerd has version 2.1 or later.
+func ContainerdUsesTransferService(ctx context.Context) bool {
+	return isAtLeast(containerdVersion(ctx), release{2, 1})
+}
+
+func containerdVersion(ctx context.Context) string {
+	words := strings.Fields(Output(ctx, "containerd", "--version")) // name, module, version, commit
+	if len(words) < 3 {
+		return ""
+	}
+	return strings.TrimPrefix(words[2], "v")
 }

@@ -187,3 +187,24 @@ func without(doc map[string]any, keys []string) map[string]any {
 	}
 	return out
 }
+
+// blockPart returns the part for a file that consists of setup's block.
+func blockPart(path string, lines []string) part {
+	p := filePart(path, block("", lines, ""))
+	p.remove = removeBlock
+	return p
+}
+
+// hasBlock reports whether setup has written into a file.
+func hasBlock(path string) bool {
+	text, _ := readTOML(path)
+	_, found := cutBlock(text)
+	return found
+}
+
+// hasUsersText reports whether a file has more than setup's block.
+func hasUsersText(path string) bool {
+	text, _ := readTOML(path)
+	rest, _ := cutBlock(text)
+	return len(rest) > 0
+}

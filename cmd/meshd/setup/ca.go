@@ -98,7 +98,11 @@ func (c *caInstall) Run(ctx context.Context, std cli.Streams) error {
 		if host == "" || strings.ContainsAny(host, "/\\") || strings.HasPrefix(host, ".") {
 			return cli.Usagef("--docker %q: want HOST or HOST:PORT of a registry", host)
 		}
-		if _, err := c.putFile(std, filepath.Join(c.Root, "etc/docker/certs.d", host, caName), data); err != nil {
+		dir := filepath.Join(c.Root, dockerCertsDir, host)
+		if _, err := c.putFile(std, filepath.Join(dir, caName), data); err != nil {
+			return err
+		}
+		if err := updateCertificateLines(dir); err != nil {
 			return err
 		}
 	}
@@ -125,7 +129,7 @@ func (c *caInstall) putFile(std cli.Streams, path string, data []byte) (bool, er
 		return true, errors.Join(removeFile(path), removeEmpty(filepath.Dir(path)))
 	}
 	fmt.Fprintf(std.Out, "%s: written\n", path)
-	return true, writeFile(path, data)
+	return true, writeFile(path, data, nil)
 }
 
 // removeEmpty removes docker's directory for a registry, certs.d/HOST, if it is empty. It leaves
@@ -150,6 +154,16 @@ var stores = []struct {
 	{"etc/pki/ca-trust/source/anchors", []string{"update-ca-trust", "extract"}, []string{"update-ca-trust", "extract"}},    // Fedora, RHEL
 	{"etc/ca-certificates/trust-source/anchors", []string{"trust", "extract-compat"}, []string{"trust", "extract-compat"}}, // Arch
 	{"etc/pki/trust/anchors", []string{"update-ca-certificates"}, []string{"update-ca-certificates"}},                      // SUSE
+}
+
+// systemTrustsNode reports whether `meshd ca install --system` was run.
+func (h host) systemTrustsNode() bool {
+	for _, s := range stores {
+		if exists(h.path(filepath.Join(s.dir, caName))) {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *caInstall) system(ctx context.Context, std cli.Streams, data []byte) error {

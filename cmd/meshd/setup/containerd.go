@@ -61,11 +61,9 @@ func containerd(h host, config string, notes io.Writer) ([]part, error) {
 		dirs = []string{defaultCertsDir}
 		warnUnread(h, notes)
 	}
-	hostDirs := make([]string, len(dirs))
-	for i, dir := range dirs {
-		hostDirs[i] = h.path(dir)
+	if err := h.checkNewFolders(h.paths(dirs)...); err != nil {
+		return nil, err
 	}
-	warnOverrides(h, hostDirs, notes)
 	if len(dirs) > 1 {
 		fmt.Fprintf(notes, "note: config_path has several directories. For pulls by Kubernetes, containerd 2.1 and later read the list as one directory name, "+
 			"unless use_local_image_pull is true: move all files to %s and name only that directory\n", dirs[0])

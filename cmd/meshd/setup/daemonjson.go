@@ -10,8 +10,11 @@ import (
 	"github.com/tailscale/hujson"
 )
 
-// mirrorsKey is the key of the mirrors in daemon.json.
-const mirrorsKey = "registry-mirrors"
+// Keys of daemon.json.
+const (
+	mirrorsKey = "registry-mirrors"
+	proxiesKey = "proxies"
+)
 
 // addMirror returns the content of daemon.json with url as the first or the last mirror. All other
 // bytes stay as they are.
@@ -23,16 +26,9 @@ func addMirror(path string, old []byte, url string, last bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := member(root)
+	i := member(root, mirrorsKey)
 	if i < 0 {
-		name := hujson.Value{Value: hujson.String(mirrorsKey)}
-		if n := len(root.Members); n > 0 {
-			name.BeforeExtra = root.Members[n-1].Name.BeforeExtra
-		}
-		root.Members = append(root.Members, hujson.ObjectMember{Name: name, Value: hujson.Value{
-			BeforeExtra: hujson.Extra(" "),
-			Value:       &hujson.Array{Elements: []hujson.Value{{Value: hujson.String(url)}}},
-		}})
+		appendMember(root, mirrorsKey, &hujson.Array{Elements: []hujson.Value{{Value: hujson.String(url)}}})
 		return v.Pack(), nil
 	}
 	list, err := mirrors(path, root, i)
@@ -67,7 +63,7 @@ func removeMirror(path string, old []byte, url string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := member(root)
+	i := member(root, mirrorsKey)
 	if i < 0 {
 		return old, nil
 	}
@@ -84,7 +80,7 @@ func removeMirror(path string, old []byte, url string) ([]byte, error) {
 			list.Elements[1].BeforeExtra = list.Elements[0].BeforeExtra
 		}
 		list.Elements = slices.Delete(list.Elements, n, n+1)
-	case member(&hujson.Object{Members: root.Members[:i]}) >= 0: // docker would use that list instead
+	case member(&hujson.Object{Members: root.Members[:i]}, mirrorsKey) >= 0: // docker would use that list instead
 		list.Elements = nil
 	default:
 		root.Members = slices.Delete(root.Members, i, i+1)
@@ -93,6 +89,44 @@ func removeMirror(path string, old []byte, url string) ([]byte, error) {
 		return nil, nil
 	}
 	return v.Pack(), nil
+}
+
+// setMember gives a key this JSON text as its value, or removes the key if the text is "".
+func setMember(path string, old []byte, key, text string) ([]byte, error) {
+	if len(bytes.TrimSpace(old)) == 0 {
+		old = []byte("{}\n")
+	}
+	v, root, err := parseJSON(path, old)
+	if err != nil {
+		return nil, err
+	}
+	if member(root, key) < 0 {
+		appendMember(root, key, nil)
+	}
+	i := member(root, key)
+	if text == "" {
+		root.Members = slices.Delete(root.Members, i, i+1)
+		if len(root.Members) == 0 {
+			return nil, nil
+		}
+		root.Members[len(root.Members)-1].Value.AfterExtra = nil // else hujson ends the object with a comma
+		return v.Pack(), nil
+	}
+	value, err := hujson.Parse([]byte(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s: new value of %s: %w: %w", path, key, err, errUnchanged)
+	}
+	root.Members[i].Value.Value = value.Value
+	return v.Pack(), nil
+}
+
+// appendMember adds a key, indented like the one before it.
+func appendMember(root *hujson.Object, key string, value hujson.ValueTrimmed) {
+	name := hujson.Value{Value: hujson.String(key)}
+	if n := len(root.Members); n > 0 {
+		name.BeforeExtra = root.Members[n-1].Name.BeforeExtra
+	}
+	root.Members = append(root.Members, hujson.ObjectMember{Name: name, Value: hujson.Value{BeforeExtra: hujson.Extra(" "), Value: value}})
 }
 
 // parseJSON parses daemon.json. It accepts only what docker accepts, but the result preserves
@@ -117,11 +151,11 @@ func parseJSON(path string, data []byte) (hujson.Value, *hujson.Object, error) {
 	return v, root, nil
 }
 
-// member returns the index of the list of mirrors in the object, -1 if there is none. If there are
+// member returns the index of a key in the object, -1 if there is none. If there are
 // several, docker uses the last one.
-func member(root *hujson.Object) int {
+func member(root *hujson.Object, key string) int {
 	for i, m := range slices.Backward(root.Members) {
-		if name, ok := m.Name.Value.(hujson.Literal); ok && name.String() == mirrorsKey {
+		if name, ok := m.Name.Value.(hujson.Literal); ok && name.String() == key {
 			return i
 		}
 	}

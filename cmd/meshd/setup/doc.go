@@ -1,26 +1,56 @@
 // Package setup is `meshd setup` and `meshd ca`. It changes the configuration of container clients
-// on this host so that they pull through meshd, and undoes the change.
+// on this host so that they pull through meshd, and undoes the change. It also finds out which
+// pulls would still bypass meshd.
 //
 // # Files
 //
-//	command.go      the commands, and the order in which a change is made
-//	part.go         part: what is added to a file; edit: the old and new content
-//	file.go         reading, replacing and backing up files
-//	encoding.go     edits of files with a byte-order mark
-//	mirrors.go      where meshd belongs among the mirrors that a client has
-//	docker.go       the installations of docker, and their settings
-//	daemonjson.go   edits of its daemon.json
-//	dockerhosts.go  its certs.d, which must not switch other settings off
-//	rootless.go     how a rootless docker reaches the mirror
-//	hosts.go        hosts.toml, which containerd and docker read
-//	containerd.go   config_path in containerd's config.toml
-//	untilstopped.go keeping the setup of a pod in place
-//	imports.go      config.toml with the files that it imports
-//	registries.go   registries.conf.d of podman, buildah, skopeo and CRI-O
-//	signatures.go   policy.json and registries.d: signed images of the same clients
-//	block.go        edits of TOML files that leave all other bytes as they are
-//	probe.go        checking that the mirror answers
-//	ca.go           meshd ca
+// The commands, and how any change is made:
+//
+//	command.go          the commands and their flags
+//	named.go            --registry and --credentials
+//	host.go             the machine, and the node on it
+//	apply.go            the order in which a change is made
+//	part.go             part: what is added to a file; edit: the old and new content
+//	file.go, access.go  reading, replacing and backing up files; their owners and modes
+//	encoding.go         edits of files with a byte-order mark
+//	block.go            edits of TOML files that leave all other bytes as they are
+//	mirrors.go          where meshd belongs among the mirrors that a client has
+//	record.go           what setup tells the node
+//	client.go, probe.go checking that the client uses the mirror, and that the mirror responds
+//	ca.go               meshd ca
+//
+// docker and containerd:
+//
+//	docker.go           meshd setup docker
+//	dockerinstall.go    the installations of docker, and their settings
+//	daemonjson.go       edits of its daemon.json
+//	dockerhosts.go      its certs.d, which must not switch other settings off
+//	dockerproxy.go      --proxy
+//	rootless.go         how a rootless docker reaches the mirror
+//	folders.go          which folder of certs.d applies to a registry
+//	hosts.go            _default/hosts.toml
+//	registryhosts.go    the hosts.toml of one registry, and the login in it
+//	certificates.go     the certificates that a hosts.toml has to name
+//	containerd.go       config_path in containerd's config.toml
+//	imports.go          config.toml with the files that it imports
+//	untilstopped.go     keeping the setup of a pod in place
+//
+// podman, buildah, skopeo and CRI-O:
+//
+//	registries.go       mirrors in registries.conf.d
+//	registriesconf.go   the entries that the user has there
+//	override.go         --override
+//	signatures.go       policy.json and registries.d
+//
+// Which way pulls take, for setup and for `meshd doctor`:
+//
+//	route.go            Route, and the table of routes
+//	runtimes.go         which clients the host has
+//	logins.go           at which registries its users are logged in
+//	hostsroute.go       the rules of hosts.toml; dockerroute.go, containerdroute.go and
+//	                    containersroute.go have those of each client
+//	planned.go          the files as they would be after --dry-run
+//	nodeprobe.go        whether the node can read from the registry
 //
 // # How a change is made
 //

@@ -1,69 +1,210 @@
 package setup
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/textfile"
 )
 
-// docker adds the mirror to each installation of docker: to daemon.json for images of docker.io,
-// and to hosts.toml for all registries (dockerhosts.go).
-func docker(h host, daemon daemons.Docker, notes io.Writer) (parts []part) {
-	h.referrers = daemon.KnowsReferrers()
+type dockerCommand struct {
+	common
+	namedFlags
+	Proxy bool `help:"Make the node docker's proxy for --registry, so that each user pulls with their own login. It works with both image stores, but needs a restart of docker, and pulls fail while meshd is stopped."`
+}
+
+// Run sets docker up.
+func (c *dockerCommand) Run(ctx context.Context, std cli.Streams) error {
+	h, err := c.host()
+	if err != nil {
+		return err
+	}
+	if h.isRootless() && !c.Undo && !sharesNetwork(os.Getenv("XDG_RUNTIME_DIR")) {
+		if h, err = h.forRootless(); err != nil {
+			return err
+		}
+	}
+	var daemon daemons.Docker
+	if h.root == "/" {
+		daemon = daemons.AskDocker(ctx)
+	}
+	return c.setUp(ctx, std, h, daemon)
+}
+
+// checkFlags returns an error if the flags ask for something that this docker cannot do.
+func (c *dockerCommand) checkFlags(h host, daemon daemons.Docker) error {
+	switch {
+	case c.Undo:
+	case c.Proxy && c.Credentials != "":
+		return cli.Usagef("choose either --proxy or --credentials: through the proxy, each user pulls with their own login")
+	case c.Proxy && len(c.Registry) == 0:
+		return cli.Usagef("--proxy needs --registry HOST")
+	case (c.Proxy || c.CopyProxy) && h.isRootless():
+		return cli.Usagef("--proxy and --copy-proxy change settings of the node, so they work only for root's docker")
+	case c.Proxy && !h.isLoopback():
+		return cli.Usagef("--proxy needs a --mirror-addr on loopback, because the node is a full proxy only for such clients")
+	case c.Credentials != "" && daemon.ClassicStore:
+		return fmt.Errorf("this docker has the classic image store, which reads no login from hosts.toml. Use: %s",
+			h.command("docker", "--proxy", "--registry", c.Registry[0]))
+	}
+	return nil
+}
+
+func (c *dockerCommand) setUp(ctx context.Context, std cli.Streams, h host, daemon daemons.Docker) error {
+	if err := c.checkFlags(h, daemon); err != nil {
+		return err
+	}
+	installs := dockerInstalls(h, os.Geteuid())
+	inUse := installOf(installs, daemon)
+	old, err := inUse.readRecord(h)
+	if err != nil {
+		return err
+	}
+	h, err = c.withNamed(ctx, h, c.namedFlags, append(h.withLogin(inUse.certs), old.Proxied...))
+	if err != nil {
+		return err
+	}
+	notes := c.notes(std)
 	if daemon.Installed != "" && daemon.Version == "" {
-		fmt.Fprintln(notes, "note: docker does not respond. If dockerd has flags for mirrors or insecure registries, run setup again while it runs")
+		fmt.Fprintln(notes, "note: docker does not respond. If dockerd has flags for mirrors or insecure registries, or a proxy, run setup again while it runs")
 	}
-	for _, d := range dockerInstalls(h, os.Geteuid()) {
-		s := d.settings(daemon)
-		at := positionInDaemon(h, d.daemon)
-		p := part{
-			path: d.daemon, reload: d.reload, reloadAfterUndo: d.restart, unmarked: true, note: at.note,
-			add:    orUTF16(d.daemon, func(old []byte) ([]byte, error) { return addMirror(d.daemon, old, h.url(), at.last) }),
-			remove: orUTF16(d.daemon, func(old []byte) ([]byte, error) { return removeMirror(d.daemon, old, h.url()) }),
+	d := newDockerSetup(h, inUse, daemon)
+	r, err := c.nextRecord(d, old)
+	if err != nil {
+		return err
+	}
+	parts, err := d.parts(old, r, notes)
+	if err != nil {
+		return err
+	}
+	for _, other := range installs {
+		if other != inUse {
+			parts = append(parts, newDockerSetup(h, other, daemon).mirrorParts(record{}, record{}, layer{}, notes)...)
 		}
-		if s.elsewhere != "" {
-			p.unwanted, at = true, position{}
-			if !slices.ContainsFunc(s.mirrors(d), h.isMeshd) {
-				fmt.Fprintf(notes, "note: dockerd has %s, so setup leaves %s alone. Make %s the first mirror where dockerd gets its mirrors from\n", s.elsewhere, d.daemon, h.url())
-			}
+	}
+	c.printPrice(std.Out, h, old, r)
+	p := plan{parts: parts, client: &dockerClient, router: func(h host) router { return newDockerRouter(ctx, h, inUse, daemon) }}
+	if d.settings.elsewhere != "" && !daemon.ClassicStore {
+		p.client = nil // meshd is not in daemon.json, and docker info does not show hosts.toml
+	}
+	if hub := slices.Contains(r.Proxied, oci.DockerHub); hub || slices.Contains(old.Proxied, oci.DockerHub) {
+		fmt.Fprintln(notes, "note: for Docker Hub, docker needs the node's CA in the system's store, which all programs trust")
+		ca := caInstall{caDir: caDir{h.path(h.dataDir)}, System: true, Undo: !hub, Root: h.root}
+		p.prepare = func() error { return ca.Run(ctx, std) }
+	}
+	return c.apply(ctx, std, h, p)
+}
+
+func (c *dockerCommand) printPrice(w io.Writer, h host, old, r record) {
+	h.named.printPrice(w, "docker")
+	switch {
+	case c.Proxy && len(h.named) > 0:
+		fmt.Fprintln(w, "note: docker needs a restart, and from then on its pulls and pushes work only while meshd runs")
+	case len(old.Proxied) > 0 && len(r.Proxied) == 0:
+		fmt.Fprintln(w, "note: docker keeps meshd as its proxy until its restart, so its pulls may fail until then")
+	}
+}
+
+// readRecord returns the record of the last setup. A rootless docker has none.
+func (d dockerInstall) readRecord(h host) (record, error) {
+	if d.rootless {
+		return record{}, nil
+	}
+	return h.readRecord("docker")
+}
+
+// nextRecord returns what the node has to know after this setup.
+func (c *dockerCommand) nextRecord(d dockerSetup, old record) (r record, err error) {
+	if c.Undo {
+		return r, nil
+	}
+	r.Proxied = slices.DeleteFunc(slices.Clone(old.Proxied), func(registry string) bool {
+		return d.named[registry] != "" || d.dropped.has(registry)
+	})
+	if c.Proxy {
+		r.Proxied = sortedSet(r.Proxied, d.named.list())
+	}
+	for _, registry := range sortedSet(registriesIn(d.install.certs), d.named.list()) {
+		inMesh := slices.Contains(r.Proxied, registry) || d.hostsOf(d.install.certs, registry).isWanted(d.host)
+		if inMesh && d.settings.isInsecure(registry) {
+			r.Insecure = append(r.Insecure, registry)
 		}
-		parts = append(append(parts, p), dockerHostsParts(h, d, s, at, notes)...)
 	}
-	return parts
+	if len(r.Proxied) > 0 {
+		r.FormerProxies = d.formerProxies(old)
+	}
+	if len(r.Proxied) > 0 || old.Proxy.IsSet() {
+		r.Proxy = d.companyProxy(old)
+	}
+	err = r.copyProxy(d.host, "docker", d.companyProxy(old))
+	return r, err
 }
 
-// dockerSettings are the settings of a docker that a hosts.toml would switch off.
-type dockerSettings struct {
-	hostmirrors.Daemon
-	// elsewhere names the flag that gives dockerd its mirrors, or is "" if daemon.json does.
-	// dockerd does not start if both a flag and the file name mirrors.
-	elsewhere string
+// dockerSetup is one installation of docker on a host.
+type dockerSetup struct {
+	host
+	install  dockerInstall
+	daemon   daemons.Docker
+	settings dockerSettings
 }
 
-// settings returns what daemon.json, the flags and the running daemon say together.
-func (d dockerInstall) settings(daemon daemons.Docker) (s dockerSettings) {
-	data, _ := readFile(d.daemon) // the edit reports errors
-	text, _ := textfile.Decode(data)
-	_ = json.Unmarshal(text, &s.Daemon)
-	s.Insecure = slices.Concat(s.Insecure, daemon.Insecure, daemon.Args.Values("--insecure-registry"))
-	if files := daemon.Args.Values("--config-file"); len(files) > 0 && !hasPath(files, d.daemon) {
-		s.elsewhere, s.Mirrors = "--config-file "+files[0], daemon.Mirrors
-	}
-	if flags := daemon.Args.Values("--registry-mirror"); len(flags) > 0 {
-		s.elsewhere, s.Mirrors = "--registry-mirror", flags
-	}
-	return s
+func newDockerSetup(h host, install dockerInstall, daemon daemons.Docker) dockerSetup {
+	h.referrers = daemon.KnowsReferrers()
+	return dockerSetup{h, install, daemon, install.settings(h.files, daemon)}
 }
 
-func (s dockerSettings) mirrors(d dockerInstall) []hostmirrors.Mirror {
-	return s.List(filepath.Dir(d.certs))
+// mirrors returns dockerd's mirrors of docker.io.
+func (d dockerSetup) mirrors() []hostmirrors.Mirror {
+	return d.settings.List(filepath.Dir(d.install.certs))
+}
+
+// parts returns all parts of the change from the old record to the new one. The record exists before
+// docker depends on it, and until docker no longer does.
+func (d dockerSetup) parts(old, r record, notes io.Writer) ([]part, error) {
+	if err := d.checkNewFolders(d.install.certs); err != nil {
+		return nil, err
+	}
+	place, err := d.proxyPlace(r)
+	if err != nil {
+		return nil, err
+	}
+	parts := d.mirrorParts(old, r, d.proxiesLayer(old, r, place), notes)
+	if d.install.rootless {
+		return parts, nil
+	}
+	parts = append(parts, d.dropInPart(r, place))
+	recordPart := []part{d.recordPart("docker", r)}
+	if len(r.Proxied) == 0 {
+		return slices.Concat(parts, d.caParts(old, r), recordPart), nil
+	}
+	return slices.Concat(recordPart, d.caParts(old, r), parts), nil
+}
+
+// mirrorParts add the mirror to daemon.json for images of docker.io, and to certs.d for all registries.
+func (d dockerSetup) mirrorParts(old, r record, proxies layer, notes io.Writer) []part {
+	path := d.install.daemon
+	at := positionInDaemon(d.host, path)
+	p := part{
+		path: path, reload: d.install.reload, reloadAfterUndo: d.install.restart, unmarked: true, note: at.note, layer: proxies,
+		add:    orUTF16(path, func(old []byte) ([]byte, error) { return addMirror(path, old, d.url(), at.last) }),
+		remove: orUTF16(path, func(old []byte) ([]byte, error) { return removeMirror(path, old, d.url()) }),
+	}
+	if d.settings.elsewhere != "" {
+		p.unwanted = true
+		at = position{}
+		if !slices.ContainsFunc(d.mirrors(), d.isMeshd) {
+			fmt.Fprintf(notes, "note: dockerd has %s, so setup adds no mirror to %s. Make %s the first mirror where dockerd gets its mirrors from\n", d.settings.elsewhere, path, d.url())
+		}
+	}
+	return append([]part{p}, d.hostsParts(old, r, at, notes)...)
 }
 
 // positionInDaemon returns where meshd belongs in a daemon.json. setup does not move it there, because
@@ -80,33 +221,4 @@ func positionInDaemon(h host, path string) position {
 		at.note = "other mirrors are before meshd in " + path + ": to put it first, run setup with --undo and then again"
 	}
 	return at
-}
-
-// dockerInstall says where an installation of docker keeps its configuration.
-type dockerInstall struct {
-	daemon string // daemon.json
-	certs  string // the directory that has a folder for each registry
-	reload string // the command that makes docker read daemon.json again
-	// restart is needed after an undo: a reload does not drop a setting that was removed.
-	restart string
-}
-
-// dockerInstalls returns the installations on the host that user uid can set up. For root these are
-// Debian's or Docker's package and the snap, for other users their own rootless docker.
-func dockerInstalls(h host, uid int) []dockerInstall {
-	if config, err := os.UserConfigDir(); err == nil && uid != 0 && h.root == "/" {
-		dir := filepath.Join(config, "docker")
-		const restart = "systemctl --user restart docker"
-		return []dockerInstall{{filepath.Join(dir, "daemon.json"), filepath.Join(dir, "certs.d"), restart, restart}}
-	}
-	const snap = "/var/snap/docker/current"
-	system := dockerInstall{h.path("/etc/docker/daemon.json"), h.path(dockerCertsDir), "systemctl reload docker", "systemctl restart docker"}
-	if !exists(h.path(snap)) {
-		return []dockerInstall{system}
-	}
-	installs := []dockerInstall{{h.path(snap + "/config/daemon.json"), h.path(snap + dockerCertsDir), "snap restart docker", "snap restart docker"}}
-	if exists(h.path("/etc/docker")) {
-		installs = append(installs, system)
-	}
-	return installs
 }

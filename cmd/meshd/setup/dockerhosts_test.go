@@ -30,13 +30,13 @@ func TestDockerKeepsItsOwnSettings(t *testing.T) {
 			daemon: daemons.Docker{Version: "29.1.3"},
 			out:    tree{daemonFile: onlyMeshd, defaultFile: strings.Replace(hostsBlock, `"resolve"`, `"resolve", "referrers"`, 1)},
 		},
-		"an insecure registry": {daemon: daemons.Docker{Insecure: []string{"lab"}}, earlier: tree{defaultFile: hostsBlock}, out: tree{daemonFile: onlyMeshd}},
+		"an insecure network": {daemon: daemons.Docker{Insecure: []string{"10.0.0.0/8"}}, earlier: tree{defaultFile: hostsBlock}, out: tree{daemonFile: onlyMeshd}},
 		"a mirror as a flag": {
 			daemon: flags("--registry-mirror=https://cache"), earlier: tree{daemonFile: onlyMeshd, daemonFile + backupSuffix: ""},
 			out: tree{defaultFile: hostsBlock, hubFile: withCache("")},
 		},
 		"an insecure mirror as a flag": {
-			daemon: flags("--registry-mirror https://cache --insecure-registry cache"), out: tree{hubFile: withCache("  skip_verify = true\n[host.\"http://cache\"]\n  capabilities = [\"pull\", \"resolve\"]\n")},
+			daemon: flags("--registry-mirror https://cache --insecure-registry cache"), out: tree{defaultFile: hostsBlock, hubFile: withCache("  skip_verify = true\n[host.\"http://cache\"]\n  capabilities = [\"pull\", \"resolve\"]\n")},
 		},
 		"another file": {
 			daemon: daemons.Docker{Args: daemons.Args{"--config-file=/other.json"}, Mirrors: []string{"https://cache/"}},
@@ -48,12 +48,12 @@ func TestDockerKeepsItsOwnSettings(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := common{Root: t.TempDir(), MirrorAddr: "127.0.0.1:65001"}
+			c := dockerCommand{common: common{Root: t.TempDir(), MirrorAddr: "127.0.0.1:65001"}}
 			h, _ := c.host()
 			row.in.write(t, c.Root)
 			row.earlier.write(t, c.Root)
 			for _, when := range []string{"after setup", "after the second setup"} {
-				if err := c.apply(t.Context(), cli.Streams{Out: io.Discard}, h, docker(h, row.daemon, io.Discard), nil, nil); err != nil {
+				if err := c.setUp(t.Context(), cli.Streams{Out: io.Discard}, h, row.daemon); err != nil {
 					t.Fatal(err)
 				}
 				row.out.check(t, when, c.Root)

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -57,11 +58,29 @@ func readTOML(path string) ([]byte, error) {
 }
 
 // writeFile replaces a file in one step, synced: after a crash it has the old content or the new.
-// It keeps mode and owner of the old file; a new file has mode 0644. It creates missing
-// directories (0755). If path is a symbolic link, the file that it points to is replaced.
-func writeFile(path string, data []byte) error {
+// If a is nil, it keeps mode and owner of the old file, and a new file has mode 0644. It creates
+// missing directories. If path is a symbolic link, the file that it points to is replaced.
+func writeFile(path string, data []byte, a *access) error {
 	path = target(path)
-	return writeLike(path, data, path)
+	if err := makeFolder(filepath.Dir(path)); err != nil {
+		return err
+	}
+	return atomicfile.WriteWith(path, data, cmp.Or(a, accessOf(path)).apply)
+}
+
+// makeFolder creates a folder and its parents with mode 0755, whatever the umask is, because the
+// node has to enter them.
+func makeFolder(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := makeFolder(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.Chmod(dir, 0o755)
 }
 
 // target resolves symbolic links.
@@ -70,26 +89,6 @@ func target(path string) string {
 		return real
 	}
 	return path
-}
-
-// writeLike writes data to the file at path, and gives it the mode and owner of another file
-// (model).
-func writeLike(path string, data []byte, model string) error {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	return atomicfile.WriteWith(path, data, func(f *os.File) error { return inherit(f, model) })
-}
-
-// inherit gives f the mode and owner of the file at path. If there is no such file, f gets mode
-// 0644.
-func inherit(f *os.File, path string) error {
-	err := atomicfile.Inherit(f, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return f.Chmod(0o644)
-	}
-	return err
 }
 
 // removeFile deletes a file, if it exists, and syncs the directory.
@@ -110,7 +109,10 @@ func backUp(path string) error {
 	if err != nil {
 		return err
 	}
-	return writeLike(path+backupSuffix, data, target(path))
+	if err := makeFolder(filepath.Dir(path)); err != nil {
+		return err
+	}
+	return atomicfile.WriteWith(path+backupSuffix, data, accessOf(path).apply)
 }
 
 // hasPath reports whether one of paths leads to the same file as path.

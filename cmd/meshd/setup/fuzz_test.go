@@ -73,8 +73,12 @@ func FuzzTOML(f *testing.F) {
 				doc, _ := decodeTOML("f", cutConfigBlock(b))
 				return addConfigPath("f", b, containerdFile{doc: doc}.configPathKeys(), defaultCertsDir)
 			},
-			"hosts.toml":       func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, host{}.capabilities(), false) },
-			"hosts.toml, last": func(b []byte) ([]byte, error) { return addHost("f", b, fuzzURL, host{}.capabilities(), true) },
+			"hosts.toml": func(b []byte) ([]byte, error) {
+				return addHost("f", b, fuzzURL, hostLines(fuzzURL, host{}.capabilities()), false)
+			},
+			"hosts.toml, last": func(b []byte) ([]byte, error) {
+				return addHost("f", b, fuzzURL, hostLines(fuzzURL, host{}.capabilities()), true)
+			},
 		} {
 			new, err := add(bytes.Clone(old))
 			if err != nil || bytes.Equal(new, old) {

@@ -3,11 +3,8 @@ package setup
 import (
 	"bytes"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2/unstable"
@@ -37,6 +34,19 @@ func hostsParts(h host, dirs []string) []part {
 			parts = append(parts, part{path: file(other), add: removeBlock, remove: removeBlock})
 		}
 	}
+	return append(parts, registryParts(h, h.paths(dirs))...)
+}
+
+// registryParts returns the parts for the registries with a folder of their own in one of dirs.
+func registryParts(h host, dirs []string) (parts []part) {
+	for _, registry := range sortedSet(registriesIn(dirs...), h.named.list()) {
+		certs := dirs[0]
+		if dir := h.folderInUse(dirs, registry); dir != "" {
+			certs = filepath.Dir(dir)
+		}
+		r := h.hostsOf(certs, registry)
+		parts = append(parts, r.parts(h, r.isWanted(h) || r.hasOnlyCAs())...)
+	}
 	return parts
 }
 
@@ -58,7 +68,7 @@ func hostsPart(h host, path string) part {
 			if rest, _ := cutBlock(old); len(rest) == 0 {
 				return block("", append(certificateLines(filepath.Dir(path)), hostLines(h.url(), h.capabilities())...), ""), nil
 			}
-			return addHost(path, old, h.url(), h.capabilities(), at.last)
+			return addHost(path, old, h.url(), hostLines(h.url(), h.capabilities()), at.last)
 		},
 		remove: removeBlock,
 	}
@@ -77,60 +87,8 @@ func hostLines(url string, capabilities []string) []string {
 	return []string{fmt.Sprintf("[host.%q]", url), `  capabilities = ["` + strings.Join(capabilities, `", "`) + `"]`}
 }
 
-// certificateLines returns the settings that name the certificate files in a folder. Clients use
-// these files by themselves only as long as the folder has no hosts.toml.
-func certificateLines(dir string) (lines []string) {
-	var authorities, clients []string
-	files, _ := os.ReadDir(dir)
-	for _, f := range files {
-		switch name := f.Name(); filepath.Ext(name) {
-		case ".crt":
-			authorities = append(authorities, strconv.Quote(name))
-		case ".cert":
-			key := strings.TrimSuffix(name, ".cert") + ".key"
-			if !exists(filepath.Join(dir, key)) {
-				key = name
-			}
-			clients = append(clients, fmt.Sprintf("[%q, %q]", name, key))
-		}
-	}
-	if len(authorities) > 0 {
-		lines = append(lines, "ca = ["+strings.Join(authorities, ", ")+"]")
-	}
-	if len(clients) > 0 {
-		lines = append(lines, "client = ["+strings.Join(clients, ", ")+"]")
-	}
-	return lines
-}
-
-// isUsersFolder reports whether a folder exists and is not only setup's own work: it is empty, or a
-// file in it has more than setup's block.
-func isUsersFolder(dir string) bool {
-	files, err := os.ReadDir(dir)
-	if err != nil {
-		return exists(dir)
-	}
-	return len(files) == 0 || slices.ContainsFunc(files, func(f os.DirEntry) bool {
-		data, err := readTOML(filepath.Join(dir, f.Name()))
-		rest, found := cutBlock(data)
-		return err != nil || !found || len(bytes.TrimSpace(rest)) > 0
-	})
-}
-
-// registryDirs returns the names of the registries for which the user has a folder in dir.
-func registryDirs(dir string) []string {
-	files, _ := os.ReadDir(dir)
-	var names []string
-	for _, f := range files {
-		if f.Name() != defaultFolder && !strings.HasPrefix(f.Name(), ".") && isUsersFolder(filepath.Join(dir, f.Name())) {
-			names = append(names, f.Name())
-		}
-	}
-	return names
-}
-
-// addHost makes the mirror the first or the last host in hosts.toml.
-func addHost(path string, old []byte, url string, capabilities []string, last bool) ([]byte, error) {
+// addHost makes the mirror the first or the last host in hosts.toml. lines are its table.
+func addHost(path string, old []byte, url string, lines []string, last bool) ([]byte, error) {
 	data, _ := cutBlock(old)
 	doc, err := decodeTOML(path, data)
 	if err != nil {
@@ -148,39 +106,15 @@ func addHost(path string, old []byte, url string, capabilities []string, last bo
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", path, err, errUnchanged)
 	}
-	lines := hostLines(url, capabilities)
 	out := insert(data, at, at, block("", lines, ""))
 	if len(doc) > 0 && strings.Contains(url, "://[") && !bytes.Equal(out, old) {
 		return nil, fmt.Errorf("%s: containerd 1 cannot read a file that has the address %s, and would lose the other settings in it: "+
 			"give a name or an IPv4 address as --mirror-addr: %w", path, url, errUnchanged)
 	}
 	after, err := decodeTOML(path, out)
-	want, _ := decodeTOML(path, []byte(lines[1]))
+	want, _ := decodeTOML(path, []byte(strings.Join(lines[1:], "\n")))
 	if err != nil || !changesOnly(doc, after, want, "host", url) {
 		return nil, fmt.Errorf("%s: cannot add [host.%q]: write it by hand: %w", path, url, errUnchanged)
 	}
 	return out, nil
-}
-
-// warnOverrides warns of registries that have a folder of their own without the mirror: for them
-// containerd and docker ignore _default.
-func warnOverrides(h host, dirs []string, w io.Writer) {
-	for _, dir := range dirs {
-		for _, name := range registryDirs(dir) {
-			file := filepath.Join(dir, name)
-			if hosts := filepath.Join(file, hostsFile); exists(hosts) {
-				file = hosts
-			}
-			text, _ := readTOML(file) // a folder or a broken file names no mirrors
-			list := listInHosts(file, text)
-			if slices.ContainsFunc(list.mirrors, h.isMeshd) {
-				continue
-			}
-			fmt.Fprintf(w, "note: %s overrides _default: pulls from %s do not go through meshd\n", file, name)
-			if at := h.positionIn(list); len(list.mirrors) > 0 && !at.last && at.err == nil {
-				fmt.Fprintf(w, "note: to change that, put [host.%q] with capabilities = [\"pull\", \"resolve\"] before the hosts in that file. "+
-					"meshd then reads through them, without a login\n", h.url())
-			}
-		}
-	}
 }

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // A client may have mirrors already. meshd comes first only if the node reads through all of them.
@@ -25,7 +25,22 @@ type mirrorList struct {
 
 func listInHosts(file string, text []byte) mirrorList {
 	dir := filepath.Dir(file)
-	return mirrorList{file, filepath.Dir(dir), hostmirrors.ParseHosts(dir, text)}
+	isItself := func(m hostmirrors.Mirror) bool { return isRegistry(m, registryOfFolder(filepath.Base(dir))) }
+	return mirrorList{file, filepath.Dir(dir), slices.DeleteFunc(hostmirrors.ParseHosts(dir, text), isItself)}
+}
+
+// isRegistry reports whether an entry of a list is no mirror, but the registry itself.
+func isRegistry(m hostmirrors.Mirror, registry string) bool {
+	name, path := splitRegistry(m.URL)
+	return sameRegistry(name, registry) && (path == "" || path == "v2")
+}
+
+// apiHost returns the host that clients connect to for a registry.
+func apiHost(registry string) string {
+	if registry == oci.DockerHub {
+		return "registry-1.docker.io"
+	}
+	return registry
 }
 
 func listInDaemon(file string, text []byte) mirrorList {
@@ -39,10 +54,7 @@ type position struct {
 	err  error  // it belongs nowhere
 }
 
-func (h host) isMeshd(m hostmirrors.Mirror) bool {
-	_, port, _ := net.SplitHostPort(h.addr) // host checks it
-	return m.HasPort(port)
-}
+func (h host) isMeshd(m hostmirrors.Mirror) bool { return m.HasPort(h.port()) }
 
 func (h host) positionIn(l mirrorList) (p position) {
 	var urls []string
@@ -80,6 +92,9 @@ func (h host) obstacle(l mirrorList, m hostmirrors.Mirror) string {
 		path, _ := filepath.Rel(h.root, l.source)
 		return "give both `meshd run` and `meshd setup` --mirrors-from /" + path
 	case h.root == "/" && os.Geteuid() == 0:
+		if public := filepath.Join(filepath.Dir(l.file), hostmirrors.PublicCopy); exists(public) {
+			l.file = public
+		}
 		return cmp.Or(closedToService(l.file, filepath.Dir(l.source)), closedToService(m.CA, filepath.Dir(m.CA)))
 	}
 	return ""

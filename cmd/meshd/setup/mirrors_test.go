@@ -22,11 +22,11 @@ func TestMeshdComesOnlyBeforeMirrorsThatItReadsThrough(t *testing.T) {
 		{"headers", "containerd", hosts, cache + "header.x = 'y'\n", last, "it needs headers"},
 		{"an authority out of sight", "containerd", hosts, cache + "ca = '/pki/ca.pem'\n", last, "does not find /pki/ca.pem"},
 		{"a server", "containerd", hosts, "server = 'cache.test'\nclient = 'c.pem'\n", "cache.test", "would pull past the server"},
-		{"a registry's own folder", "containerd", "etc/containerd/certs.d/docker.io/hosts.toml", cache, "cache.test", `put [host."http://127.0.0.1:65001"]`},
+		{"a registry's own folder", "containerd", "etc/containerd/certs.d/docker.io/hosts.toml", cache, "cache.test", "meshd setup containerd --registry docker.io"},
 		{"docker", "docker", "etc/docker/daemon.json", daemon, first, "meshd reads through https://cache.test"},
 		{"docker, not read", "docker --mirrors-from /certs", "etc/docker/daemon.json", daemon, last, "--mirrors-from /etc/docker/daemon.json"},
-		{"podman, by a wildcard", "podman", registriesDir + "/10-cache.conf", "[[registry]]\nprefix = '*.io'\n[[registry.mirror]]\nlocation = 'cache.test'\n", "cache.test", "--registry ghcr.io=URL,mirror=URL"},
-		{"CRI-O", "crio", registriesConf, "[[registry]]\nlocation = 'quay.io'\n[[registry.mirror]]\nlocation = 'cache.test'\n", "cache.test", "--registry quay.io=URL,mirror=URL"},
+		{"podman, by a wildcard", "podman", registriesDir + "/10-cache.conf", "[[registry]]\nprefix = '*.io'\n[[registry.mirror]]\nlocation = 'cache.test'\n", "cache.test", "--registry docker.io=URL,mirror=URL"},
+		{"CRI-O", "crio", registriesConf, "[[registry]]\nlocation = 'quay.io'\n[[registry.mirror]]\nlocation = 'cache.test'\n", "cache.test", "meshd setup crio --override quay.io"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			root, before := t.TempDir(), tree{row.file: row.text}

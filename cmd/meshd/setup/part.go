@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
+	"syscall"
 
 	"github.com/rogpeppe/go-internal/diff"
 
@@ -30,12 +30,69 @@ type part struct {
 
 	reloadAfterUndo string // replaces reload after --undo, if it is set
 
-	unwanted bool // setup removes the part instead of adding it
-	noBackup bool // the client might read a backup beside the file too
+	ownFolder bool // the folder is removed with the file, if nothing else is in it
+	unwanted  bool // setup removes the part instead of adding it
+	noBackup  bool // the client might read a backup beside the file too
 
 	// unmarked means that no marks in the file show what setup has added. The backup shows it
 	// instead; it is empty if there was no file.
 	unmarked bool
+
+	access, accessAfterUndo *access // nil keeps that of the file
+
+	layer layer
+}
+
+// layer is a second change of a part's file, which comes and goes on its own. The part and its backup
+// see the file without the layer.
+type layer struct {
+	remove func(old []byte) ([]byte, error) // nil if the file does not have the layer
+	add    func(old []byte) ([]byte, error) // nil if it is not to have it
+	reload string                           // replaces that of the part if the layer changes
+}
+
+// filePart returns the part for a file that is all setup's own.
+func filePart(path string, content []byte) part {
+	return part{path: path, noBackup: true, ownFolder: true, remove: removeAll, add: func([]byte) ([]byte, error) { return content, nil }}
+}
+
+func removeAll([]byte) ([]byte, error) { return nil, nil }
+
+// edit returns the edit that adds the part, or that removes it.
+func (p part) edit(undo bool) (edit, error) {
+	old, err := readFile(p.path)
+	if err != nil {
+		return edit{}, err
+	}
+	below, err := applyIfSet(p.layer.remove, old)
+	if err != nil {
+		return edit{}, err
+	}
+	compute := p.install
+	if undo || p.unwanted {
+		compute = p.undo
+	}
+	e, err := compute(below)
+	if err != nil {
+		return e, err
+	}
+	if undo {
+		p.layer.add = nil
+	}
+	if layered, _ := applyIfSet(p.layer.add, below); !bytes.Equal(layered, old) {
+		e.reload = p.layer.reload
+	}
+	e.old = old
+	e.ownFolder = p.ownFolder || filepath.Base(p.path) == hostsFile
+	e.new, err = applyIfSet(p.layer.add, e.new)
+	return e, err
+}
+
+func applyIfSet(change func([]byte) ([]byte, error), text []byte) ([]byte, error) {
+	if change == nil {
+		return text, nil
+	}
+	return change(text)
 }
 
 // edit is a planned change of one file, with its old and its new content. If old is nil, there is
@@ -43,19 +100,18 @@ type part struct {
 type edit struct {
 	path       string
 	old, new   []byte
-	backup     bool   // write a backup of the old content
-	dropBackup bool   // delete the backup
-	reload     string // see part
-	note       string // what the user should know, "" for nothing
+	access     *access // nil keeps that of the file
+	backup     bool    // write a backup of the old content
+	ownFolder  bool    // see part
+	dropBackup bool    // delete the backup
+	reload     string  // see part
+	note       string  // what the user should know, "" for nothing
 }
 
 // install returns the edit that adds the part.
-func (p part) install() (edit, error) {
-	e := edit{path: p.path, reload: p.reload, note: p.note}
+func (p part) install(old []byte) (edit, error) {
+	e := edit{path: p.path, old: old, access: p.access, reload: p.reload, note: p.note}
 	var err error
-	if e.old, err = readFile(p.path); err != nil {
-		return e, err
-	}
 	e.new, err = keepMark(p.add)(e.old)
 	e.backup = e.changes() && (e.old != nil || p.unmarked) && e.new != nil && !p.noBackup
 	return e, err
@@ -64,12 +120,11 @@ func (p part) install() (edit, error) {
 // undo returns the edit that removes the part. If the file is what setup made of the backup, it
 // restores the backup. Otherwise somebody has changed the file since, and only the part is
 // removed.
-func (p part) undo() (edit, error) {
+func (p part) undo(old []byte) (edit, error) {
 	p.add, p.remove = keepMark(p.add), keepMark(p.remove)
-	e := edit{path: p.path, reload: cmp.Or(p.reloadAfterUndo, p.reload), dropBackup: true}
-	var err error
-	if e.old, err = readFile(p.path); err != nil || e.old == nil {
-		return e, err
+	e := edit{path: p.path, old: old, access: p.accessAfterUndo, reload: cmp.Or(p.reloadAfterUndo, p.reload), dropBackup: true}
+	if old == nil {
+		return e, nil
 	}
 	before, err := readFile(p.path + backupSuffix)
 	if err != nil {
@@ -116,11 +171,14 @@ func (e edit) diff() []byte {
 	if e.new == nil {
 		after = "/dev/null"
 	}
-	return diff.Diff(before, hideSecrets(e.old), after, hideSecrets(e.new))
+	if text := diff.Diff(before, hideSecrets(e.old), after, hideSecrets(e.new)); text != nil {
+		return text
+	}
+	return []byte(e.path + ": a secret changes\n")
 }
 
 var (
-	userInfo = regexp.MustCompile(`(://)[^/@\s"']+@`) // user and password in a URL
+	userInfo = regexp.MustCompile(`(://|^|["'=])[^/\s"]+@`) // user and password in a URL, whose scheme may be missing
 	// secretValue matches the value of a key such as authorization or password.
 	secretValue = regexp.MustCompile(`(?i)((?:auth|password|passwd|secret|token)[\w-]*["']?\s*[:=]\s*\[?\s*["'])[^"']+`)
 )
@@ -143,17 +201,17 @@ func (e edit) write() error {
 	}
 	var err error
 	switch {
-	case !e.changes():
+	case e.new == nil && e.old == nil:
 	case e.new == nil:
 		err = removeFile(e.path)
-	default:
-		err = writeFile(e.path, e.new)
+	case e.changes(), e.access != nil && *e.access != *accessOf(e.path):
+		err = writeFile(e.path, e.new, e.access)
 	}
-	if err == nil && e.dropBackup {
+	if err == nil && e.dropBackup && exists(e.path+backupSuffix) {
 		err = removeFile(e.path + backupSuffix)
 	}
-	if name := filepath.Base(e.path); e.changes() && e.new == nil && (name == hostsFile || name == placeholderFile) {
-		_ = os.Remove(filepath.Dir(e.path)) // if it is empty, because clients would still prefer it to other folders
+	if e.ownFolder && e.changes() && e.new == nil {
+		_ = syscall.Rmdir(filepath.Dir(e.path)) // clients would prefer even an empty folder to _default
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", e.path, err)

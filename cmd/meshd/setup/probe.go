@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
@@ -42,8 +44,9 @@ func (h host) checkMirror(ctx context.Context) error {
 	return nil
 }
 
-// checkPull gets the manifest and the config of an image through the mirror, without credentials.
-func (h host) checkPull(ctx context.Context, image string) error {
+// checkPull gets the manifest and the config of an image through the mirror, with the login that the
+// client would send there. It fails if the client would not ask the mirror.
+func (h host) checkPull(ctx context.Context, r router, image string) error {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
 	ref, err := name.ParseReference(image)
@@ -54,12 +57,31 @@ func (h host) checkPull(ctx context.Context, image string) error {
 	if err != nil {
 		return cli.Usagef("--check: %w", err)
 	}
-	img, err := remote.Image(through, remote.WithContext(ctx))
+	route := r.route(splitRegistry(ref.Context().Name()))
+	if !route.Public {
+		return fmt.Errorf("a pull of %s bypasses the mesh: %s. To change that: %s", image, route.why, route.Remedy())
+	}
+	img, err := remote.Image(through, remote.WithContext(ctx), remote.WithAuth(authenticator(route.Login(ctx, ""))))
 	if err == nil {
 		_, err = img.RawConfigFile()
 	}
-	if err != nil {
-		return fmt.Errorf("a pull of %s through %s: %w", image, h.local, err)
+	switch {
+	case err == nil:
+		return nil
+	case !route.Private:
+		return fmt.Errorf("a pull of %s through %s: %w\nIf the image is private, its pulls bypass the mesh: %s. To change that: %s",
+			image, h.local, err, route.why, route.Remedy())
 	}
-	return nil
+	return fmt.Errorf("a pull of %s through %s: %w", image, h.local, err)
+}
+
+// authenticator returns the credentials in an Authorization header.
+func authenticator(login string) authn.Authenticator {
+	switch scheme, value, _ := strings.Cut(login, " "); scheme {
+	case "Basic":
+		return authn.FromConfig(authn.AuthConfig{Auth: value})
+	case "Bearer":
+		return &authn.Bearer{Token: value}
+	}
+	return authn.Anonymous
 }

@@ -1,11 +1,9 @@
 package setup
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,37 +19,28 @@ const (
 	registriesOwn  = "meshd.conf"
 )
 
-// The clients read registries.conf and the drop-ins in these directories. podman 6 and its siblings
-// read them below usr/share/containers too, and use a file there unless etc/containers has one of the
-// same name (containers-registries.conf.d(5)).
-var (
-	containersDirs = []string{"etc/containers", "usr/share/containers"}
-	dropIns        = []string{
-		"registries.conf.d/*.conf", "registries.rootful.conf.d/*.conf",
-		"registries.rootless.conf.d/*.conf", "registries.rootless.conf.d/*/*.conf",
-	}
-)
-
 // registries adds the mirror for podman, buildah, skopeo and CRI-O, in a file of meshd's own.
 // Registries that the user configures are skipped, because the new entry would override those
 // settings. reload is the command that makes the client read the file.
-func registries(h host, names []string, reload string, notes io.Writer) ([]part, error) {
-	own := h.path(filepath.Join(registriesDir, registriesOwn))
-	configured, err := readConfigured(h, own)
+// insecure are the registries that the node has to reach without a valid certificate.
+func registries(h host, f registriesFlags, reload string, notes io.Writer) (parts []part, insecure []string, err error) {
+	own := h.ownRegistriesFile(registriesOwn)
+	configured, err := readConfigured(h)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	override, overridden := overridePart(h, configured, f.Override)
+	override.reload = reload
 	signed, invalid := separatelySigned(h) // --undo needs no valid policy and no valid names
-	var lines, mirrored []string
-	for _, name := range names {
+	var lines []string
+	mirrored := overridden.sources
+	for _, name := range f.Registry {
 		name = strings.TrimRight(name, "/")
-		if file := configured.file(name); file != "" {
+		if slices.Contains(overridden.prefixes, name) {
+			continue
+		}
+		if file := configured.entry(name).file; file != "" {
 			fmt.Fprintf(notes, "note: %s already configures %s, so setup skips it\n", file, name)
-			if path, err := mirrorPath(name); err == nil {
-				registry, _, _ := strings.Cut(name, "/")
-				fmt.Fprintf(notes, "note: to use meshd all the same, give it those settings (meshd run --registry %s=URL,mirror=URL), "+
-					"and make %s/%s the first mirror there, with insecure = true\n", registry, h.addr, path)
-			}
 			continue
 		}
 		whole, _ := signed.of(name)
@@ -90,11 +79,12 @@ func registries(h host, names []string, reload string, notes io.Writer) ([]part,
 			return addRegistries(own, old, lines)
 		},
 		remove: removeBlock,
-	}, signaturesPart(h, mirrored)}, nil
+	}, override, signaturesPart(h, mirrored)}, overridden.insecure, nil
 }
 
 var (
 	registryPort = regexp.MustCompile(`^([^/:]+):([1-9][0-9]{0,4})(/|$)`)
+	portInPath   = regexp.MustCompile(`^([^/]+)\.port-([0-9]+)/`)
 	// pathElements are what the clients accept after the host in a location.
 	pathElements = regexp.MustCompile(`^[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*(/[a-z0-9]+((\.|_|__|-+)[a-z0-9]+)*)*$`)
 )
@@ -142,95 +132,4 @@ func warnUserFile(h host, notes io.Writer) {
 func warnApptainer(h host, notes io.Writer) {
 	fmt.Fprintf(notes, "note: Apptainer uses these mirrors too, and never falls back to the registry. Its pulls fail while meshd is stopped, "+
 		"and private ones until its user runs: apptainer registry login --username NAME docker://%s\n", h.addr)
-}
-
-// configuredRegistries are the registries that the user configures, each with the file. A key is
-// what the clients call a prefix: HOST[:PORT][/PATH], or *.DOMAIN.
-type configuredRegistries map[string]string
-
-// readConfigured returns the registries that other files configure, and those that somebody has
-// added to meshd's own file.
-func readConfigured(h host, own string) (configuredRegistries, error) {
-	configured := configuredRegistries{}
-	for _, file := range registriesFiles(h) {
-		data, err := readTOML(file)
-		if err != nil {
-			return nil, err
-		}
-		if file == own {
-			data, _ = cutBlock(data)
-		}
-		if err := configured.add(file, data); err != nil {
-			return nil, err
-		}
-	}
-	return configured, nil
-}
-
-// registriesFiles returns the files that configure registries, for root or for any other user. A link
-// to /dev/null only hides the file of the same name in a later directory.
-func registriesFiles(h host) []string {
-	var out []string
-	seen := map[string]bool{} // paths below one of containersDirs
-	for _, dir := range containersDirs {
-		files := []string{h.path(filepath.Join(dir, "registries.conf"))}
-		for _, pattern := range dropIns {
-			found, _ := filepath.Glob(h.path(filepath.Join(dir, pattern))) // all patterns are valid
-			files = append(files, found...)
-		}
-		for _, file := range files {
-			name := strings.TrimPrefix(file, h.path(dir))
-			if seen[name] || !exists(file) {
-				continue
-			}
-			seen[name] = true
-			if target(file) != os.DevNull {
-				out = append(out, file)
-			}
-		}
-	}
-	return out
-}
-
-// add adds the registries of one file, in the current format and in that of version 1.
-func (c configuredRegistries) add(file string, data []byte) error {
-	type list struct{ Registries []string }
-	var conf struct {
-		Registry   []struct{ Prefix, Location string }
-		Registries struct{ Insecure, Block list }
-	}
-	if err := unmarshalTOML(file, data, &conf); err != nil {
-		return err
-	}
-	prefixes := slices.Concat(conf.Registries.Insecure.Registries, conf.Registries.Block.Registries)
-	for _, r := range conf.Registry {
-		prefixes = append(prefixes, cmp.Or(r.Prefix, r.Location))
-	}
-	for _, p := range prefixes {
-		c[strings.ToLower(strings.TrimRight(p, "/"))] = file
-	}
-	return nil
-}
-
-// file returns the file whose settings apply to a registry, "" if there is none. An entry for the
-// registry itself would take precedence over these settings.
-func (c configuredRegistries) file(name string) string {
-	name = strings.ToLower(name)
-	for _, prefix := range slices.Sorted(maps.Keys(c)) {
-		if covers(prefix, name) {
-			return c[prefix]
-		}
-	}
-	return ""
-}
-
-// covers reports whether the clients apply the settings of a prefix to a registry.
-func covers(prefix, name string) bool {
-	if domain, wildcard := strings.CutPrefix(prefix, "*"); wildcard {
-		host, _, _ := strings.Cut(name, "/")
-		host, _, _ = strings.Cut(host, ":")
-		return strings.HasSuffix(host, domain)
-	}
-	rest, ok := strings.CutPrefix(name, prefix)
-	return ok && (rest == "" || rest[0] == '/' || rest[0] == ':')
 }

@@ -17,11 +17,13 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 )
 
+var testDefaults = kong.Vars{"mirror_addr": "127.0.0.1:65001", "admin_addr": "127.0.0.1:65002", "data_dir": "/var/lib/meshd"}
+
 // setUp runs a command line of `meshd setup` with a root directory, and returns the output.
 func setUp(t testing.TB, root string, args ...string) (string, error) {
 	t.Helper()
 	var out bytes.Buffer
-	parser, err := kong.New(&Command{}, kong.Vars{"mirror_addr": "127.0.0.1:65001"},
+	parser, err := kong.New(&Command{}, testDefaults,
 		kong.BindTo(context.Background(), (*context.Context)(nil)), kong.Bind(cli.Streams{Out: &out, Err: &out}))
 	if err != nil {
 		t.Fatal(err)

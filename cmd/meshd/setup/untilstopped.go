@@ -36,6 +36,7 @@ func (c *containerdCommand) keepUntilStopped(ctx context.Context, std cli.Stream
 		}
 	}
 	c.Undo = true
+	c.namedFlags = namedFlags{} // all registries
 	return c.setUp(context.WithoutCancel(ctx), std, h)
 }
 

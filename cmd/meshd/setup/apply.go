@@ -1,0 +1,153 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/unpack"
+)
+
+// plan is what setup does for one client.
+type plan struct {
+	parts   []part
+	prepare func() error // runs before the first file is written; may be nil
+	client  *client      // nil if the client cannot be asked
+	router  func(host) router
+}
+
+// apply computes all edits, shows them, writes them, prints which way pulls take and what is left to
+// do, and checks the node and the client.
+func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) error {
+	edits, err := c.edits(p.parts)
+	if err != nil {
+		return err
+	}
+	if p.prepare != nil && !c.DryRun {
+		if err := p.prepare(); err != nil {
+			return err
+		}
+	}
+	for _, e := range edits {
+		if err := c.makeEdit(std, e); err != nil {
+			return err
+		}
+	}
+	if c.Undo {
+		c.printNextStep(std, edits)
+		return nil
+	}
+	if c.DryRun {
+		h.files = filesAfter(edits)
+	}
+	h.reloads = reloadsOf(edits)
+	routes := p.router(h)
+	printRoutes(std.Out, c.routes(ctx, h, routes))
+	if advice := unpack.Advice(h.root); advice != "" {
+		fmt.Fprintf(std.Out, "note: %s\n", advice)
+	}
+	c.printNextStep(std, edits)
+	if c.DryRun || h.root != "/" && c.Check == "" {
+		return nil
+	}
+	if p.client != nil && h.root == "/" {
+		p.client.check(ctx, h, std.Out)
+	}
+	return c.checkNode(ctx, std, h, routes)
+}
+
+// routes returns the routes of the client, and lets the node try the registries if it runs.
+func (c *common) routes(ctx context.Context, h host, r router) []Route {
+	routes := routesOf(h, r)
+	if h.root != "/" || c.DryRun {
+		return routes
+	}
+	if node, ok := hostOfNode(ctx, &c.AdminFlags); ok && node.port() == h.port() {
+		probeAll(ctx, &c.AdminFlags, routes)
+	}
+	return routes
+}
+
+// makeEdit shows an edit and, without --dry-run, writes it.
+func (c *common) makeEdit(std cli.Streams, e edit) error {
+	if e.note != "" {
+		fmt.Fprintf(std.Out, "note: %s\n", e.note)
+	}
+	if e.changes() {
+		if _, err := std.Out.Write(e.diff()); err != nil {
+			return err
+		}
+	}
+	if c.DryRun {
+		return nil
+	}
+	if err := e.write(); err != nil {
+		return err
+	}
+	if e.backup && e.old != nil {
+		fmt.Fprintf(std.Out, "backup of the old file: %s\n", e.path+backupSuffix)
+	}
+	return nil
+}
+
+// printNextStep prints what the user has to do for the edits to take effect.
+func (c *common) printNextStep(std cli.Streams, edits []edit) {
+	reloads := reloadsOf(edits)
+	switch {
+	case !slices.ContainsFunc(edits, edit.changes):
+		fmt.Fprintln(std.Out, "nothing to change")
+	case len(reloads) == 0:
+		fmt.Fprintln(std.Out, "no restart needed")
+	}
+	for _, command := range reloads {
+		fmt.Fprintf(std.Out, "then: %s\n", command)
+	}
+	if c.DryRun {
+		fmt.Fprintln(std.Out, "--dry-run: nothing was written")
+	}
+}
+
+// reloadsOf returns the commands that make clients read the changed files.
+func reloadsOf(edits []edit) (commands []string) {
+	for _, e := range edits {
+		if e.changes() && e.reload != "" && !slices.Contains(commands, e.reload) {
+			commands = append(commands, e.reload)
+		}
+	}
+	if slices.Contains(commands, restartWithDropIn) {
+		return []string{restartWithDropIn} // it makes a reload needless
+	}
+	return commands
+}
+
+func (c *common) edits(parts []part) ([]edit, error) {
+	var edits []edit
+	var errs []error
+	for _, p := range parts {
+		e, err := p.edit(c.Undo)
+		edits, errs = append(edits, e), append(errs, err)
+	}
+	return edits, errors.Join(errs...)
+}
+
+// checkNode checks that the mirror answers and, with --check, that images can be pulled through
+// it.
+func (c *common) checkNode(ctx context.Context, std cli.Streams, h host, r router) error {
+	if err := h.checkMirror(ctx); err != nil {
+		return err
+	}
+	fmt.Fprintf(std.Out, "the mirror on %s answers\n", h.local)
+	if c.Check == "" {
+		return nil
+	}
+	if err := h.checkPull(ctx, r, c.Check); err != nil {
+		return err
+	}
+	fmt.Fprintf(std.Out, "a pull of %s passes through it\n", c.Check)
+	for _, command := range h.reloads {
+		fmt.Fprintf(std.Out, "note: that holds once you have run: %s\n", command)
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package setup
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// certificateLines returns the settings that name the certificate files in a folder. Clients use
+// these files by themselves only as long as the folder has no hosts.toml.
+// It leaves out the files that are about to be deleted.
+func certificateLines(dir string, deleted ...string) (lines []string) {
+	var authorities, clients []string
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		if slices.Contains(deleted, f.Name()) {
+			continue
+		}
+		switch name := f.Name(); filepath.Ext(name) {
+		case ".crt":
+			authorities = append(authorities, strconv.Quote(name))
+		case ".cert":
+			key := strings.TrimSuffix(name, ".cert") + ".key"
+			if !exists(filepath.Join(dir, key)) {
+				key = name
+			}
+			clients = append(clients, fmt.Sprintf("[%q, %q]", name, key))
+		}
+	}
+	if len(authorities) > 0 {
+		lines = append(lines, "ca = ["+strings.Join(authorities, ", ")+"]")
+	}
+	if len(clients) > 0 {
+		lines = append(lines, "client = ["+strings.Join(clients, ", ")+"]")
+	}
+	return lines
+}
+
+// certificateSettings matches the start of setup's block with the certificateLines after it.
+var certificateSettings = regexp.MustCompile(`^` + blockBegin + `\n((ca|client) = .*\n)*`)
+
+// withCurrentCertificates returns the text of a hosts.toml that names the certificates which are in
+// dir now. It changes only a file that is all setup's own.
+func withCurrentCertificates(dir string, text []byte) []byte {
+	if users, _ := cutBlock(text); len(users) > 0 {
+		return text
+	}
+	lines := slices.Concat([]string{blockBegin}, certificateLines(dir), []string{""})
+	return certificateSettings.ReplaceAllLiteral(text, []byte(strings.Join(lines, "\n")))
+}
+
+// updateCertificateLines is called after a certificate was added to a folder, or removed from it.
+func updateCertificateLines(dir string) error {
+	file := filepath.Join(dir, hostsFile)
+	old, err := readFile(file)
+	text := withCurrentCertificates(dir, old)
+	if err != nil || bytes.Equal(text, old) {
+		return err
+	}
+	return writeFile(file, text, nil)
+}

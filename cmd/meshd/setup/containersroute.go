@@ -1,0 +1,171 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshd-project/meshd/cmd/meshd/daemons"
+	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
+)
+
+const (
+	containersRecord   = "podman" // CRI-O shares its files
+	containersCertsDir = "/etc/containers/certs.d"
+	containersStorage  = "/var/lib/containers/storage"
+	kubeletLogins      = "/var/lib/kubelet/config.json"
+)
+
+// containersRouter follows the rules of podman and CRI-O.
+type containersRouter struct {
+	host
+	client     string
+	users      configuredRegistries // the user's entries
+	own        configuredRegistries // those of registriesOwn
+	overrides  configuredRegistries // those of registriesOverride
+	all        configuredRegistries // the entries in force
+	podmanInfo string               // what podman says of its registries; "" if it was not asked
+	logins     logins
+	used       []string
+	proxy      clientsetup.Proxy
+}
+
+func newContainersRouter(ctx context.Context, h host, client string) containersRouter {
+	c := containersRouter{
+		host: h, client: client, logins: readLogins(h.podmanAuthFiles()...), proxy: containersProxy(ctx, h, client),
+		own: h.ownEntries(registriesOwn), overrides: h.ownEntries(registriesOverride), all: configuredRegistries{},
+	}
+	c.users, _ = readConfigured(h) // setup reports errors
+	for _, entries := range []configuredRegistries{c.users, c.own, c.overrides} {
+		for _, e := range entries {
+			c.all.put(e)
+		}
+	}
+	if client == "podman" && h.root == "/" && h.files == nil {
+		c.podmanInfo = daemons.Output(ctx, podmanClient.command[0], podmanClient.command[1:]...)
+	}
+	c.used = slices.DeleteFunc(sortedSet(
+		c.logins.registries(), readLogins(h.path(kubeletLogins)).registries(), registriesOfImages(h.storedImages()),
+		registriesIn(h.path(containersCertsDir)), registriesOf(slices.Collect(maps.Keys(c.all))),
+	), func(name string) bool { return !h.isRemote(name) || c.users.entry(name).Blocked })
+	return c
+}
+
+// containersProxy returns the proxy of CRI-O's daemon, or that of the shell in which podman would run.
+func containersProxy(ctx context.Context, h host, client string) clientsetup.Proxy {
+	if client == "crio" && h.root == "/" {
+		return daemons.ProxyOf(ctx, "crio", "crio")
+	}
+	return daemons.ProxyIn(os.Environ())
+}
+
+func (h host) storedImages() []string {
+	home, _ := os.UserHomeDir()
+	return append(daemons.StoredImages(h.path(containersStorage)), daemons.StoredImages(h.path(home+"/.local/share/containers/storage"))...)
+}
+
+func (c containersRouter) registries() []string { return c.used }
+
+// setup returns a command for all registries that the host uses, because --registry replaces the list
+// of the last setup.
+func (c containersRouter) setup(registry string, args ...string) string {
+	names := slices.DeleteFunc(sortedSet(c.used, []string{registry}), func(name string) bool {
+		_, err := mirrorPath(name)
+		return err != nil || c.users.entry(name).file != ""
+	})
+	if len(c.own) == 0 {
+		names = sortedSet(names, wellKnown)
+	}
+	if len(names) > 0 && !slices.Equal(names, wellKnown) {
+		args = append(args, "--registry", strings.Join(names, ","))
+	}
+	return c.command(c.client, args...)
+}
+
+func (c containersRouter) route(registry, repository string) Route {
+	setup := func(args ...string) string { return c.setup(registry, args...) }
+	r := newRoute(c.client, registry, c.proxy, setup)
+	r.loggedIn = slices.Contains(c.logins.registries(), registry)
+	r.certs = filepath.Join(c.path(containersCertsDir), registry)
+	name := path.Join(registry, repository)
+	e := c.all.entry(name)
+	if len(e.Mirror) == 0 || !c.isMirrorOfNode(e.Mirror[0]) {
+		return c.withoutMirror(r, name, e)
+	}
+	if c.podmanInfo != "" && !strings.Contains(c.podmanInfo, `"`+e.Mirror[0].Location+`"`) {
+		const dir = "~/.config/containers/registries.conf.d"
+		return r.bypass("this user's podman does not read "+e.file, "mkdir -p "+dir+" && cp "+shellWord(e.file)+" "+dir)
+	}
+	if c.overrides.entry(name).file != "" && c.overridesAreOld() {
+		r.outdated = true
+		return r.faulty(e.file+" overrides entries that have changed since setup", setup())
+	}
+	var location string // of the mirror for the registry itself, which is the last
+	for _, m := range e.Mirror {
+		if c.isMirrorOfNode(m) {
+			location = m.Location
+		}
+	}
+	r.newLogin = c.loginCommand(location)
+	for key := path.Join(location, strings.TrimPrefix(name, e.Prefix)); key != "." && key != "/"; key = path.Dir(key) {
+		if login, ok := c.logins[key]; ok {
+			r.login = login
+			return r
+		}
+	}
+	return r.onlyPublic(c.client+" sends a login only to the host that it was given for", r.newLogin)
+}
+
+// withoutMirror returns the route of a name whose entry does not begin with meshd.
+func (c containersRouter) withoutMirror(r Route, name string, e registryEntry) Route {
+	signed, _ := separatelySigned(c.host)
+	if isSigned, _ := signed.of(name); isSigned {
+		return r.bypassByChoice("policy.json wants signatures that a mirror would hide", "use meshd as the client's proxy (docs/proxy.md)")
+	}
+	mirror, err := mirrorPath(r.Registry)
+	switch {
+	case err != nil:
+		return r.bypassByChoice("a mirror's path cannot have this name", "give the registry a host name")
+	case e.Blocked:
+		return r.bypassByChoice(e.file+" blocks it", "")
+	case e.file == "":
+		r = r.bypass("it has no mirror in registries.conf", c.setup(r.Registry))
+	default:
+		if _, err := e.sourcesOf(c.host, r.Registry); err != nil {
+			return r.bypassByChoice(err.Error(), fmt.Sprintf("give meshd those settings (meshd run --registry %s=URL,mirror=URL), "+
+				"and make %s/%s the first mirror there, with insecure = true", r.Registry, c.addr, mirror))
+		}
+		r = r.bypass(e.file+" configures it", c.setup(r.Registry, "--override", r.Registry))
+	}
+	if _, ok := c.logins[c.addr+"/"+mirror]; r.loggedIn && !ok {
+		r.Command += " && " + c.loginCommand(c.addr+"/"+mirror)
+	}
+	return r
+}
+
+// loginCommand returns the command that stores a login for a mirror. CRI-O's has to outlast a reboot.
+func (c containersRouter) loginCommand(location string) string {
+	if c.client == "crio" {
+		return "podman login --authfile /root/" + dockerConfig + " --tls-verify=false " + shellWord(location)
+	}
+	return "podman login --tls-verify=false " + shellWord(location)
+}
+
+func (h host) isMirrorOfNode(m registrySource) bool {
+	return h.isMeshd(hostmirrors.Mirror{URL: "http://" + m.Location})
+}
+
+// overridesAreOld reports whether setup would now write other copies of the user's entries.
+func (c containersRouter) overridesAreOld() bool {
+	p, _ := overridePart(c.host, c.users, nil)
+	old, _ := c.files.read(p.path)
+	text, err := p.add(old)
+	return err != nil || !bytes.Equal(text, old)
+}

@@ -1,0 +1,117 @@
+package setup
+
+import (
+	"cmp"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/node"
+)
+
+// host is the machine whose clients are set up, the node on it, and what the user has asked for.
+type host struct {
+	root        string
+	referrers   bool // the client can ask the mirror for the referrers of an image
+	containerd1 bool // the installed containerd has version 1
+
+	addr              string   // of the mirror, for clients on the machine
+	local             string   // of the mirror, for meshd itself
+	mirrorsFrom       []string // where the node looks for other mirrors
+	setupDir, dataDir string
+
+	named     namedRegistries
+	dropped   namedRegistries // they return to the plain setup
+	copyProxy bool
+
+	// Setup prints the routes that pulls take with these files, and after these commands.
+	files   plannedFiles
+	reloads []string
+}
+
+func (c *common) host() (host, error) {
+	name, port, err := net.SplitHostPort(c.MirrorAddr)
+	if err != nil || port == "" {
+		return host{}, cli.Usagef("--mirror-addr %q is not HOST:PORT", c.MirrorAddr)
+	}
+	if ip := net.ParseIP(name); name == "" || ip != nil && ip.IsUnspecified() {
+		name = "127.0.0.1"
+	}
+	addr := net.JoinHostPort(name, port)
+	h := host{
+		root: c.Root, addr: addr, local: addr, mirrorsFrom: c.MirrorsFrom,
+		setupDir: cmp.Or(c.SetupDir, clientsetup.DefaultDir), dataDir: c.DataDir, copyProxy: c.CopyProxy && !c.Undo,
+	}
+	if len(h.mirrorsFrom) == 0 {
+		h.mirrorsFrom = hostmirrors.DefaultPaths()
+	}
+	return h, nil
+}
+
+func (h host) path(p string) string { return filepath.Join(h.root, p) }
+func (h host) url() string          { return "http://" + h.addr }
+func (h host) port() string         { return (&url.URL{Host: h.addr}).Port() }
+func (h host) isIPv6() bool         { return strings.HasPrefix(h.addr, "[") }
+func (h host) isLoopback() bool     { return isLoopback(h.addr) }
+func (h host) isRootless() bool     { return h.root == "/" && os.Geteuid() != 0 }
+
+func (h host) paths(list []string) (paths []string) {
+	for _, p := range list {
+		paths = append(paths, h.path(p))
+	}
+	return paths
+}
+
+func (h host) isNode(address string) bool { return strings.HasSuffix(address, ":"+h.port()) }
+
+// isRemote reports whether a name is that of a registry on another host. Only such a registry gains
+// from the mesh.
+func (h host) isRemote(name string) bool {
+	return isRegistryName(name) && !isLoopback(name) && !h.isNode(name)
+}
+
+// hostOf returns HOST of HOST or HOST:PORT.
+func hostOf(address string) string { return (&url.URL{Host: address}).Hostname() }
+
+func isLoopback(address string) bool {
+	return hostOf(address) == "localhost" || net.ParseIP(hostOf(address)).IsLoopback()
+}
+
+// command returns a command line of `meshd setup` for this host and its node.
+func (h host) command(client string, args ...string) string {
+	words := append([]string{"meshd", "setup", client}, args...)
+	add := func(flag, value, usual string) {
+		if value != usual {
+			words = append(words, flag, value)
+		}
+	}
+	defaults := node.Default()
+	add("--mirror-addr", h.addr, defaults.Mirror.Addr)
+	add("--mirrors-from", strings.Join(h.mirrorsFrom, ";"), strings.Join(defaults.Origin.MirrorsFrom, ";"))
+	add("--setup-dir", h.setupDir, defaults.Origin.SetupDir)
+	if slices.Contains(args, "--proxy") || slices.Contains(args, "--copy-proxy") {
+		add("--data-dir", h.dataDir, defaults.DataDir)
+	}
+	add("--root", h.root, "/")
+	for i := range words {
+		words[i] = shellWord(words[i])
+	}
+	return strings.Join(words, " ")
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:,=-]+$`)
+
+// shellWord quotes a text if a shell would not take it for one word.
+func shellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

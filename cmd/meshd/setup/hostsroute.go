@@ -1,0 +1,74 @@
+package setup
+
+import (
+	"bytes"
+	"path/filepath"
+	"slices"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
+)
+
+// hostsInUse is the hosts.toml that a client reads for a registry.
+type hostsInUse struct {
+	dir, file string // "" if no folder applies
+	text      []byte
+	list      []hostmirrors.Mirror
+	// hiddenLogin means that the file has a login, and that this user may read only the copy without it.
+	hiddenLogin bool
+}
+
+func (h host) hostsInUse(dirs []string, registry string) hostsInUse {
+	u := hostsInUse{dir: h.folderInUse(dirs, registry)}
+	if u.dir == "" {
+		return u
+	}
+	u.file = filepath.Join(u.dir, hostsFile)
+	text, err := h.files.read(u.file)
+	if err != nil {
+		text, _ = h.files.read(filepath.Join(u.dir, hostmirrors.PublicCopy))
+		u.hiddenLogin = text != nil
+	}
+	u.text = text
+	u.list = hostmirrors.ParseHosts(u.dir, text)
+	return u
+}
+
+func (u hostsInUse) hasMirrors() bool  { return len(u.list) > 0 && !u.list[0].Server }
+func (u hostsInUse) isOwnFolder() bool { return u.dir != "" && filepath.Base(u.dir) != defaultFolder }
+
+// follow returns the route by this file, for a client that sends each pull's login to its mirrors.
+// plain is the command of the plain setup, and named the command for this registry.
+func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
+	r.certs = u.dir
+	switch i := slices.IndexFunc(u.list, h.isMeshd); {
+	case i < 0 && u.isOwnFolder() && u.text != nil:
+		return r.bypass(u.file+" overrides _default", named)
+	case i < 0 && u.isOwnFolder():
+		return r.bypass(u.dir+" overrides _default", named)
+	case i < 0:
+		return r.bypass("no hosts.toml names meshd", plain)
+	case i > 0:
+		return r.behind(u.list[0], u.file, plain)
+	case !u.list[0].Content:
+		return r.bypassByChoice("meshd lacks the capability pull in "+u.file, "add that capability")
+	}
+	r.login = loginFor(u.text, u.list[0])
+	r.LacksReferrers = !u.list[0].Referrers
+	if h.files == nil && !bytes.Equal(withCurrentCertificates(u.dir, u.text), u.text) {
+		return r.faulty("the certificates in "+u.dir+" have changed since setup, so pulls and pushes may fail", plain)
+	}
+	return r
+}
+
+// behind returns the route of a client that asks another mirror first.
+func (r Route) behind(first hostmirrors.Mirror, file, plain string) Route {
+	return r.bypassByChoice(first.URL+" comes before meshd in "+file, "`"+plain+" --dry-run` says what keeps meshd from reading through that mirror")
+}
+
+// withFolder returns a command that makes a folder for the registry, after what it needs first.
+func (u hostsInUse) withFolder(registry, command string) string {
+	if u.dir != "" && !u.isOwnFolder() && hasUsersSettings(u.dir) {
+		return copyFolderCommand(u.dir, registry) + " && " + command
+	}
+	return command
+}

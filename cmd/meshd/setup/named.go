@@ -1,0 +1,139 @@
+package setup
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// namedFlags are the flags for single registries of the clients that read hosts.toml.
+type namedFlags struct {
+	Registry    []string `sep:"," placeholder:"HOST" help:"Registry that needs more than the plain setup: a login, or settings of its own. Later runs of setup keep it. May be repeated."`
+	Credentials string   `placeholder:"FILE|docker" help:"Login with which all users of the client pull from --registry through meshd: a file with USER:PASSWORD, a config.json, or 'docker' for the login that docker has stored."`
+}
+
+// namedRegistries are those of --registry, each with the Authorization header of --credentials or "".
+type namedRegistries map[string]string
+
+func (n namedRegistries) list() []string { return slices.Sorted(maps.Keys(n)) }
+
+func (n namedRegistries) has(registry string) bool {
+	_, ok := n[registry]
+	return ok
+}
+
+// read checks the flags and, unless undo is set, reads the credentials.
+func (f namedFlags) read(ctx context.Context, undo bool) (namedRegistries, error) {
+	if f.Credentials != "" && len(f.Registry) == 0 {
+		return nil, cli.Usagef("--credentials needs --registry HOST")
+	}
+	named := namedRegistries{}
+	for _, arg := range f.Registry {
+		name, path := splitRegistry(arg)
+		if !isRegistryName(name) || path != "" {
+			return nil, cli.Usagef("--registry %q: want HOST or HOST:PORT, as in the names of its images", hideSecrets([]byte(arg)))
+		}
+		named[name] = ""
+		if f.Credentials == "" || undo {
+			continue
+		}
+		login, err := readLogin(ctx, f.Credentials, name)
+		if err != nil {
+			return nil, cli.Usagef("--credentials: %w", err)
+		}
+		named[name] = login
+	}
+	return named, nil
+}
+
+// readLogin returns the Authorization header for a registry. Under sudo, "docker" also means the
+// login of the user who has run sudo, if root has none.
+func readLogin(ctx context.Context, source, registry string) (string, error) {
+	login, err := origin.ReadCredentials(ctx, source, registry)
+	if err != nil || login != "" {
+		return login, err
+	}
+	if source == origin.DockerCredentials {
+		login = readLogins(ownDockerConfigs()...)[registry]
+	}
+	if login == "" {
+		return "", fmt.Errorf("there is no login for %[1]s: run `docker login %[1]s`, or name a file with USER:PASSWORD", registry)
+	}
+	return login, nil
+}
+
+// printPrice says what the logins mean for the users of a client.
+func (n namedRegistries) printPrice(w io.Writer, client string) {
+	for _, registry := range n.list() {
+		if n[registry] != "" {
+			fmt.Fprintf(w, "note: all users of this %s pull from %s with %s, even without a login of their own\n", client, registry, accountOf(n[registry]))
+		}
+	}
+}
+
+// accountOf names the account in an Authorization header.
+func accountOf(login string) string {
+	text, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(login, "Basic "))
+	user, password, _ := strings.Cut(string(text), ":")
+	if password == "" {
+		return "that account"
+	}
+	return fmt.Sprintf("the account %q", user)
+}
+
+// splitRegistry returns the registry in a name or URL, as images name it, and the path after it.
+func splitRegistry(s string) (registry, path string) {
+	s = strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(s), "https://"), "http://")
+	registry, path, _ = strings.Cut(s, "/")
+	if registry == "index.docker.io" || registry == "registry-1.docker.io" {
+		registry = oci.DockerHub
+	}
+	if path == "v1/" || path == "v2/" {
+		path = ""
+	}
+	return registry, path
+}
+
+// isRegistryName reports whether clients take the first element of an image's name for a registry.
+func isRegistryName(name string) bool {
+	return origin.CheckHost(name) == nil && (strings.ContainsAny(name, ".:") || name == "localhost")
+}
+
+func sameRegistry(a, b string) bool {
+	return strings.EqualFold(strings.TrimSuffix(a, ":443"), strings.TrimSuffix(b, ":443"))
+}
+
+// withNamed returns the host with the registries of the flags. withAccount are those that have a login
+// or the proxy from an earlier setup. If --undo names only some of these, the others need the setup.
+// Then withNamed turns the undo into a setup that drops the named registries.
+func (c *common) withNamed(ctx context.Context, h host, f namedFlags, withAccount []string) (host, error) {
+	named, err := f.read(ctx, c.Undo)
+	switch others := slices.DeleteFunc(withAccount, named.has); {
+	case !c.Undo:
+		h.named = named
+	case len(named) > 0 && len(others) > 0:
+		h.dropped = named
+		c.Undo = false
+	}
+	return h, err
+}
+
+// withLogin returns the registries for which setup has written a login into one of dirs.
+func (h host) withLogin(dirs ...string) (registries []string) {
+	for _, certs := range dirs {
+		for _, registry := range registriesIn(certs) {
+			if h.hostsOf(certs, registry).login != "" {
+				registries = append(registries, registry)
+			}
+		}
+	}
+	return registries
+}

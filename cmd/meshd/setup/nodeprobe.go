@@ -1,0 +1,92 @@
+package setup
+
+import (
+	"context"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/node/doctor"
+)
+
+// A client that asks meshd first still bypasses the mesh if the node cannot read from the registry.
+
+const parallelProbes = 16
+
+// wellKnown are public registries, sorted, for which a node needs no settings.
+var wellKnown = []string{"docker.io", "ghcr.io", "quay.io", "registry.k8s.io"}
+
+// probeAll lets the node try the registries, and corrects the routes. They stay as they are if this
+// user may not ask for that, or the node takes too long.
+func probeAll(ctx context.Context, admin *cli.AdminFlags, routes []Route) {
+	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
+	defer cancel()
+	var g errgroup.Group
+	g.SetLimit(parallelProbes)
+	for i, r := range routes {
+		if !r.needsProbe() {
+			continue
+		}
+		probe := doctor.Probe{Registry: r.Registry}
+		if isLoopback(admin.AdminAddr) || strings.HasPrefix(admin.AdminAddr, "unix:") {
+			probe.Authorization = r.login
+		}
+		g.Go(func() error {
+			var result doctor.ProbeResult
+			if admin.Do(ctx, http.MethodPost, "/v1/doctor/registry", probe, &result) == nil {
+				routes[i] = r.after(result)
+			}
+			return nil
+		})
+	}
+	_ = g.Wait()
+}
+
+func (r Route) needsProbe() bool {
+	if !r.Public || r.outdated {
+		return false
+	}
+	return r.proxy+r.login+r.needsRule != "" || !slices.Contains(wellKnown, r.Registry)
+}
+
+// after returns the route as the node's try has shown it.
+func (r Route) after(result doctor.ProbeResult) Route {
+	const listIt = "add it to the node's setting `registry`"
+	cannot := "the node cannot read from it (" + strings.Join(strings.Fields(result.Error), " ") + ")"
+	switch {
+	case r.needsRule != "" && !result.Proxied:
+		return r.bypass("the node's proxy has no rule for it", r.needsRule)
+	case result.Obstacle == doctor.NoObstacle:
+		return r
+	case result.Obstacle == doctor.WrongPassword:
+		r.loggedIn = true
+		return r.onlyPublic("the registry refuses the login that meshd gets", r.newLogin)
+	case result.Obstacle == doctor.NotAllowed:
+		return r.bypassByChoice(cannot, listIt)
+	case result.Obstacle == doctor.BadCertificate:
+		if command := openCertificatesCommand(r.certs); command != "" {
+			return r.bypass("the node may not read the CA in "+r.certs, command)
+		}
+		return r.bypassByChoice(cannot, "restart meshd if the system's CAs have changed, or "+listIt+" with its certificates")
+	case r.proxy != "" && !result.HasProxy:
+		return r.bypass("the node cannot connect to it without "+r.Client+"'s proxy "+r.proxy, r.copyProxy)
+	case r.why == "":
+		r.why = "the node cannot connect to it now"
+	}
+	return r
+}
+
+// openCertificatesCommand returns the command that lets the node read the CAs in a folder of certs.d,
+// "" if it may already.
+func openCertificatesCommand(dir string) string {
+	certs := filepath.Dir(dir)
+	files, _ := filepath.Glob(filepath.Join(dir, "*.crt"))
+	if dir == "" || !slices.ContainsFunc(files, func(file string) bool { return closedToService(file, filepath.Dir(certs)) != "" }) {
+		return ""
+	}
+	return "chmod o+x " + shellWord(filepath.Dir(certs)) + " && chmod o+rX " + shellWord(certs) + " " + shellWord(dir) + " " + shellWord(dir) + "/*.crt"
+}
