@@ -44,7 +44,8 @@
 //	bypass.go       notices that a snapshotter reads layers past this node, for meshd doctor
 //	list.go         tags and referrers
 //	push.go         pushes and deletions
-//	login.go        the token endpoint and challenges; token.go encrypts the tokens
+//	login.go        the token endpoint; token.go encrypts the tokens
+//	challenge.go    challenges, and how a refusal lets Docker report the registry's own error
 //	ambiguous.go    names that may mean two repositories
 //	errors.go       errors as clients get them
 //	drain.go        finish running pulls before the node stops
@@ -96,6 +97,9 @@
 // names. The mirror asks the registry anonymously first, and with the credentials in the token only if
 // that is refused. It never sends the token itself to anybody. A token that has expired, was changed or
 // is another node's gets a 401 with a fresh challenge.
+//
+// One challenge names an endpoint that refuses anonymous clients: the one for a dockerd that will go on
+// to the registry (challenge.go).
 //
 // containerd begins without a login and sends it only after a 401. So a request without any
 // Authorization is also challenged in place of a 429, and in place of an outage if the registry has

@@ -42,6 +42,8 @@ var (
 	errScope  = errors.New("scopes of more than one registry")
 	errLogin  = errors.New("not a user and password")
 	errToken  = errors.New("not a token of this node")
+	// errNeedsLogin: an anonymous client wants a token for an image that it was just refused.
+	errNeedsLogin = errors.New("no credentials")
 	// errNoToken: /v2/ was asked without credentials.
 	errNoToken = errors.New("no token")
 )
@@ -92,6 +94,7 @@ var rows = []row{
 	{errScope, http.StatusBadRequest, codeNameInvalid, "a token is valid for one registry: ask for one token per registry"},
 	{errLogin, http.StatusUnauthorized, codeUnauthorized, "tokens need Basic credentials of at most 12 KiB, or none"},
 	{errToken, http.StatusUnauthorized, codeUnauthorized, "the token has expired or is another node's: ask for a new one"},
+	{errNeedsLogin, http.StatusUnauthorized, codeUnauthorized, "unauthorized: the registry wants a valid login for this repository"},
 	{errNoToken, http.StatusUnauthorized, codeUnauthorized, "ask for a token first; no password is needed for one"},
 	{names.ErrTryLogin, http.StatusUnauthorized, codeUnauthorized, "the registry limits requests or does not answer: ask for a token, with your login if you have one"},
 	{oci.ErrNotFound, http.StatusNotFound, codeUnknown, "neither the registry nor a peer has this"},

@@ -3,7 +3,6 @@ package mirror
 import (
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"net"
 	"net/http"
 	"net/url"
@@ -35,7 +34,7 @@ func (m *Mirror) serveBase(w http.ResponseWriter, r *http.Request, rq request) e
 	return errToken
 }
 
-// serveToken gives a token to every client, without checking the password in it: only the registry
+// serveToken gives a token to a client, without checking the password in it: only the registry
 // can do that, and only a pull names the registry.
 func (m *Mirror) serveToken(w http.ResponseWriter, r *http.Request, rq request) error {
 	registry, err := m.scopeRegistry(rq.query)
@@ -45,6 +44,9 @@ func (m *Mirror) serveToken(w http.ResponseWriter, r *http.Request, rq request) 
 	auth, err := basicLogin(rq.Auth)
 	if err != nil {
 		return err
+	}
+	if auth == "" && rq.query.Has(needsLogin) {
+		return errNeedsLogin
 	}
 	if auth != "" && registry == "" { // `docker login`: pulls name a repository
 		m.logins.Given(auth)
@@ -117,28 +119,6 @@ func basicLogin(auth string) (string, error) {
 		return "", errLogin
 	}
 	return "Basic " + value, nil
-}
-
-// challenge returns the WWW-Authenticate header that sends the client to this mirror's token
-// endpoint, at the address that the client used. err is why the request was refused. If the client's
-// token is of no use, the challenge says so, because containerd would otherwise go on using it.
-func challenge(r *http.Request, rq request, err error) string {
-	realm := here(r, tokenPath)
-	switch ns := rq.query.Get("ns"); {
-	case ns == "":
-	case ns == headerRegistry(r.Header): // nydusd cuts the values of a challenge at their first "="
-		realm.Path += "/" + ns
-	default:
-		realm.RawQuery = url.Values{"ns": {ns}}.Encode()
-	}
-	c := `Bearer realm="` + realm.String() + `",service="` + service + `"`
-	if rq.Ref.Repository != "" { // the name is valid and needs no quoting
-		c += `,scope="repository:` + rq.name + `:` + rq.rights() + `"`
-	}
-	if errors.Is(err, errToken) {
-		c += `,error="invalid_token"`
-	}
-	return c
 }
 
 // here returns the URL of a path at this mirror, as the client reaches it.

@@ -155,6 +155,9 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 	}
 	p := problemOf(err, rq)
 	o.Status, o.Problem, o.RegistryDown = p.status, p.text(rq), p.registryDown
+	if p.status == http.StatusForbidden && m.hidesRegistryError(r, rq, err) {
+		p.status = http.StatusUnauthorized
+	}
 	if p.status == http.StatusUnauthorized {
 		p.header["Www-Authenticate"] = []string{challenge(r, rq, err)}
 	}

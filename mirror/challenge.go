@@ -1,0 +1,97 @@
+package mirror
+
+import (
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Docker and BuildKit keep their credentials from a mirror, and go on to the registry when we refuse
+// them. If the registry fails too, containerd's resolver reports one of the two errors. It prefers a
+// status such as 401 to a 404, a 404 to a failed authorization, and else the first error. So our
+// refusal has to end as a failed authorization, or it would hide the registry's "not found".
+//
+// It still hides a failed authorization at the registry. There are two kinds, and we choose the one
+// that the registry is more likely to cause: a challenge with an error, or a refused token request.
+
+// needsLogin is a query parameter with which the token endpoint refuses anonymous clients.
+const needsLogin = "needs_login"
+
+// challenge returns the WWW-Authenticate header for a request that was refused because of err. It
+// sends the client to this mirror's token endpoint.
+func challenge(r *http.Request, rq request, err error) string {
+	c := `Bearer realm="` + realm(r, rq, err) + `",service="` + service + `"`
+	if rq.Ref.Repository != "" { // the name is valid and needs no quoting
+		c += `,scope="repository:` + rq.name + `:` + rq.rights() + `"`
+	}
+	switch {
+	case errors.Is(err, errToken): // containerd would otherwise go on using the token
+		c += `,error="invalid_token"`
+	case rq.fromToken && mayBypass(r, rq, err):
+		c += `,error="insufficient_scope"`
+	}
+	return c
+}
+
+// realm returns the URL of the token endpoint, at the address that the client used.
+func realm(r *http.Request, rq request, err error) string {
+	u, query := here(r, tokenPath), url.Values{}
+	switch ns := rq.query.Get("ns"); {
+	case ns == "":
+	case ns == headerRegistry(r.Header): // nydusd cuts the values of a challenge at their first "="
+		u.Path += "/" + ns
+	default:
+		query.Set("ns", ns)
+	}
+	// Only dockerd is sure to forget a realm after one pull.
+	startsDockerPull := isDockerd(r) && resolvesImage(r, rq)
+	if startsDockerPull && mayBypass(r, rq, err) && !challengeHasError(err) {
+		query.Set(needsLogin, "true")
+	}
+	u.RawQuery = query.Encode()
+	return u.String()
+}
+
+// mayBypass reports whether the registry has refused a pull whose client will ask the registry next,
+// perhaps with credentials that we have not seen.
+func mayBypass(r *http.Request, rq request, err error) bool {
+	if !asksMirror(r) || rq.push {
+		return false
+	}
+	refused := oci.Status(err) == http.StatusUnauthorized || oci.Status(err) == http.StatusForbidden
+	return refused && rq.Auth == ""
+}
+
+// hidesRegistryError reports whether a 403 has to become a challenge. Some registries send a 403 to
+// strangers, and Docker would report it in place of what the registry says to the user.
+func (m *Mirror) hidesRegistryError(r *http.Request, rq request, err error) bool {
+	switch registry := rq.Ref.Registry; {
+	case !isDockerd(r) && !isBuildKit(r), r.Method != http.MethodHead:
+		return false
+	case !mayBypass(r, rq, err), m.names.IsBlocked(rq.caller, err):
+		return false
+	default: // a client without egress hears the registry's reason only from us
+		return !m.origin.Tunnelled(registry) && !m.origin.HasOwnRoute(registry)
+	}
+}
+
+// challengeHasError reports whether the registry's own challenge in err names an error.
+func challengeHasError(err error) bool {
+	var refusal oci.OriginError
+	if !errors.As(err, &refusal) {
+		return false
+	}
+	_, header, _ := refusal.HTTP()
+	return strings.Contains(header.Get("Www-Authenticate"), "error=")
+}
+
+// resolvesImage reports whether a request is the one with which containerd's resolver begins a pull.
+func resolvesImage(r *http.Request, rq request) bool {
+	return r.Method == http.MethodHead && rq.endpoint == endpointManifest
+}
+
+func isDockerd(r *http.Request) bool  { return strings.HasPrefix(r.UserAgent(), "docker/") }
+func isBuildKit(r *http.Request) bool { return strings.HasPrefix(r.UserAgent(), "buildkit/") }

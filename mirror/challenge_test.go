@@ -1,0 +1,56 @@
+package mirror
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/meshd-project/meshd/seed/origin/origintest"
+)
+
+const (
+	dockerAgent   = "docker/29.1 containerd-client/2.2"
+	buildKitAgent = "buildkit/v0.26"
+	latestByName  = "/v2/team/app/manifests/latest?ns=h.example"
+)
+
+func TestRefusalEndsAsFailedAuthorization(t *testing.T) {
+	const named, noToken = `error="insufficient_scope"`, needsLogin
+	for name, c := range map[string]struct {
+		agent, target, auth string
+		status              int    // of the registry
+		challenge           string // of the registry
+		want                string
+	}{
+		"docker":                   {dockerAgent, latestByName, "", 401, "", noToken},
+		"docker, 403 to strangers": {dockerAgent, latestByName, "", 403, "", noToken},
+		"docker, registry's error": {dockerAgent, latestByName, noLogin, 401, "Basic " + named, named},
+		"docker by path":           {dockerAgent, appPath + "manifests/latest", noLogin, 401, "", ""},
+		"buildkit at first":        {buildKitAgent, latestByName, "", 401, "", ""},
+		"buildkit with a token":    {buildKitAgent, latestByName, noLogin, 401, "", named},
+		"containerd at first":      {"containerd/2.1", latestByName, "", 401, "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, Config{})
+			w.addImage(w.origin.repo("h.example", "team/app"), "latest", 10)
+			w.origin.Intercept(origintest.Manifests, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
+				w.Header().Set("Www-Authenticate", c.challenge)
+				w.WriteHeader(c.status)
+			})
+			rec := w.do("HEAD", c.target, "User-Agent", c.agent, "Authorization", c.auth)
+			wantStatus(t, rec, 401)
+			got := rec.Header().Get("Www-Authenticate")
+			for _, mark := range []string{named, noToken} {
+				if strings.Contains(got, mark) != (mark == c.want) {
+					t.Errorf("challenge %s, want %q", got, c.want)
+				}
+			}
+		})
+	}
+}
+
+func TestTokenThatNeedsLogin(t *testing.T) {
+	w, target := newWorld(t, Config{}), tokenPath+"?"+needsLogin+"=true"
+	wantStatus(t, w.do("GET", target), 401)
+	wantStatus(t, w.do("GET", target, "Authorization", basic("me:secret")), 200)
+}
