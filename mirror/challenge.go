@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"errors"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -21,8 +22,11 @@ import (
 const needsLogin = "needs_login"
 
 // challenge returns the WWW-Authenticate header for a request that was refused because of err. It
-// sends the client to this mirror's token endpoint.
+// sends the client to this mirror's token endpoint, if the client is sure to reach that.
 func challenge(r *http.Request, rq request, err error) string {
+	if buildsByPath(r, rq) && errors.Is(err, oci.ErrUnauthorized) && !rq.push {
+		return `Basic realm="` + service + `"`
+	}
 	c := `Bearer realm="` + realm(r, rq, err) + `",service="` + service + `"`
 	if rq.Ref.Repository != "" { // the name is valid and needs no quoting
 		c += `,scope="repository:` + rq.name + `:` + rq.rights() + `"`
@@ -30,10 +34,22 @@ func challenge(r *http.Request, rq request, err error) string {
 	switch {
 	case errors.Is(err, errToken): // containerd would otherwise go on using the token
 		c += `,error="invalid_token"`
-	case rq.fromToken && mayBypass(r, rq, err):
+	case rq.source == forMirror && mayBypass(r, rq, err):
 		c += `,error="insufficient_scope"`
 	}
 	return c
+}
+
+// buildsByPath reports whether BuildKit asks for an image whose name begins with our loopback address.
+// BuildKit lets the docker command fetch tokens, which cannot reach that address from a container. So
+// it gets a Basic challenge. It responds only with the credentials that are stored for that address,
+// which the token endpoint would get too.
+func buildsByPath(r *http.Request, rq request) bool {
+	if !isBuildKit(r) || rq.query.Has("ns") {
+		return false
+	}
+	host := (&url.URL{Host: r.Host}).Hostname()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // realm returns the URL of the token endpoint, at the address that the client used.
@@ -48,7 +64,7 @@ func realm(r *http.Request, rq request, err error) string {
 	}
 	// Only dockerd is sure to forget a realm after one pull.
 	startsDockerPull := isDockerd(r) && resolvesImage(r, rq)
-	if startsDockerPull && mayBypass(r, rq, err) && !challengeHasError(err) {
+	if startsDockerPull && mayBypass(r, rq, err) && !strings.Contains(registryChallenge(err), "error=") {
 		query.Set(needsLogin, "true")
 	}
 	u.RawQuery = query.Encode()
@@ -62,7 +78,7 @@ func mayBypass(r *http.Request, rq request, err error) bool {
 		return false
 	}
 	refused := oci.Status(err) == http.StatusUnauthorized || oci.Status(err) == http.StatusForbidden
-	return refused && rq.Auth == ""
+	return refused && (rq.Auth == "" || rq.source == fromHeader)
 }
 
 // hidesRegistryError reports whether a 403 has to become a challenge. Some registries send a 403 to
@@ -78,19 +94,25 @@ func (m *Mirror) hidesRegistryError(r *http.Request, rq request, err error) bool
 	}
 }
 
-// challengeHasError reports whether the registry's own challenge in err names an error.
-func challengeHasError(err error) bool {
+// registryChallenge returns the WWW-Authenticate header of the registry's response in err, or "".
+func registryChallenge(err error) string {
 	var refusal oci.OriginError
 	if !errors.As(err, &refusal) {
-		return false
+		return ""
 	}
 	_, header, _ := refusal.HTTP()
-	return strings.Contains(header.Get("Www-Authenticate"), "error=")
+	return header.Get("Www-Authenticate")
 }
 
 // resolvesImage reports whether a request is the one with which containerd's resolver begins a pull.
 func resolvesImage(r *http.Request, rq request) bool {
 	return r.Method == http.MethodHead && rq.endpoint == endpointManifest
+}
+
+// usesContainerdResolver reports whether the client is containerd, BuildKit, or a dockerd with
+// containerd's image store.
+func usesContainerdResolver(r *http.Request) bool {
+	return strings.Contains(r.UserAgent(), "containerd") || isBuildKit(r)
 }
 
 func isDockerd(r *http.Request) bool  { return strings.HasPrefix(r.UserAgent(), "docker/") }

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -53,4 +54,34 @@ func TestTokenThatNeedsLogin(t *testing.T) {
 	w, target := newWorld(t, Config{}), tokenPath+"?"+needsLogin+"=true"
 	wantStatus(t, w.do("GET", target), 401)
 	wantStatus(t, w.do("GET", target, "Authorization", basic("me:secret")), 200)
+}
+
+func TestOnlyLocalBuildsByPathGetBasicChallenge(t *testing.T) {
+	w, login := newWorld(t, Config{}), basic("me:secret")
+	for _, registry := range []string{"h.example", "other.example"} {
+		repo := w.origin.repo(registry, "team/app")
+		w.addImage(repo, "latest", 10)
+		repo.login(login)
+	}
+	head := func(host, agent, target, auth string) *httptest.ResponseRecorder {
+		r, rec := httptest.NewRequest("HEAD", target, nil), httptest.NewRecorder()
+		r.Host = host
+		r.Header = http.Header{"User-Agent": {agent}, "Authorization": {auth}}
+		w.ServeHTTP(rec, r)
+		return rec
+	}
+	const local, byPath = "127.0.0.1:65001", appPath + "manifests/latest"
+	for name, c := range map[string]struct{ host, agent, target, want string }{
+		"build by path": {local, buildKitAgent, byPath, "Basic "},
+		"build by name": {local, buildKitAgent, latestByName, "Bearer "},
+		"remote build":  {"node.example", buildKitAgent, byPath, "Bearer "},
+		"dockerd":       {local, dockerAgent, byPath, "Bearer "},
+	} {
+		if got := head(c.host, c.agent, c.target, "").Header().Get("Www-Authenticate"); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: challenge %s", name, got)
+		}
+	}
+	wantStatus(t, head(local, buildKitAgent, byPath, login), 200)
+	// The login now belongs to the first registry.
+	wantStatus(t, head(local, buildKitAgent, "/v2/other.example/team/app/manifests/latest", login), 401)
 }

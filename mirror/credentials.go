@@ -8,11 +8,23 @@ import (
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
+// authSource says how the credentials of a request have come, and so how they may be used.
+type authSource int
+
+const (
+	// forRegistry credentials go to the registry as they are.
+	forRegistry authSource = iota
+	// forMirror is the response to our challenge: a login for the mirror's name, or none (logins.go).
+	forMirror
+	// fromHeader is a login in the runtime's hosts.toml for this registry (headerlogin.go).
+	fromHeader
+)
+
 // serveRepository answers a pull from the repository rq.Ref, and chooses the credentials for it.
 func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq request) error {
 	switch {
 	case rq.Ref == oci.Ref{}:
-	case rq.fromToken && rq.Auth != "":
+	case rq.source != forRegistry && rq.Auth != "":
 		return m.serveWithLogin(w, r, rq)
 	case r.Header.Get("Authorization") == "" && !strings.HasPrefix(r.UserAgent(), "ollama"): // Ollama has no logins
 		return m.serveOrChallenge(w, r, rq)
@@ -24,7 +36,7 @@ func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq requ
 // sends only after a 401. A client without one returns with loginFree, and gets the real answer.
 func (m *Mirror) serveOrChallenge(w http.ResponseWriter, r *http.Request, rq request) error {
 	// Other clients, such as curl, may not answer a challenge. They get one only in place of an error.
-	rq.loginNext = strings.Contains(r.UserAgent(), "containerd") || strings.HasPrefix(r.UserAgent(), "buildkit/")
+	rq.loginNext = usesContainerdResolver(r)
 	err := m.serveAnonymously(w, r, rq)
 	if m.names.LoginMayHelp(rq.Ref, err) && problemOf(err, rq).status >= http.StatusTooManyRequests {
 		return names.TryLogin(err)
@@ -32,7 +44,7 @@ func (m *Mirror) serveOrChallenge(w http.ResponseWriter, r *http.Request, rq req
 	return err
 }
 
-// serveWithLogin answers a request with a login that was given for the mirror's name. The login is
+// serveWithLogin answers a request with a login for the mirror's name or from a header. The login is
 // used only if the registry refuses or limits anonymous access, or has granted the same content to
 // this login before.
 func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq request) error {
@@ -47,8 +59,11 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 		}
 		anonymousLast = oci.IsLimit(err) || oci.IsGone(err) && m.names.Vouches(rq.Ref)
 	}
-	if worked || m.logins.MayUse(rq.caller) {
-		if err = m.serveEndpoint(w, r, rq); err == nil && !worked {
+	if worked || m.maySendLogin(rq) {
+		err = m.serveEndpoint(w, r, rq)
+		if rq.source == fromHeader {
+			m.pauses.note(rq.caller, err)
+		} else if err == nil && !worked {
 			m.logins.Accepted(rq.caller)
 		}
 		if !oci.IsRefusal(err) || oci.IsGone(err) && !m.names.IsPublic(rq.asked()) {
@@ -68,6 +83,14 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 		return last
 	}
 	return err
+}
+
+// maySendLogin reports whether the registry may get the login of a request now.
+func (m *Mirror) maySendLogin(rq request) bool {
+	if rq.source == fromHeader {
+		return !m.pauses.isPaused(rq.caller)
+	}
+	return m.logins.MayUse(rq.caller)
 }
 
 func (m *Mirror) serveAnonymously(w http.ResponseWriter, r *http.Request, rq request) error {

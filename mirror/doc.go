@@ -33,6 +33,7 @@
 //	request.go      parse and check a request; path.go and upstream.go have the grammar
 //	credentials.go  when a client's login is used, and when it is asked for one
 //	logins.go       which registry gets a login that was given for the mirror's name
+//	headerlogin.go  logins from a header in hosts.toml, and a pause for outdated ones
 //	manifest.go     bring manifests to the client
 //	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
 //	earlyheader.go  the header of a late blob, before containerd gives up
@@ -105,6 +106,8 @@
 // Authorization is also challenged in place of a 429, and in place of an outage if the registry has
 // granted something of the repository to a login before.
 //
+// A login header from a runtime's hosts.toml is also used only after an anonymous request has failed.
+//
 // Any other Authorization, Basic or a registry's own token, goes to the registry as it is. A
 // registry's challenge is never passed on, for two reasons. A client that logged in at the
 // registry's token server would bring another token with each pull, and each would be a new
@@ -150,8 +153,8 @@
 // # What it refuses
 //
 // Absolute request URIs (it is no proxy); names, digests and queries outside the grammar; endless
-// bodies on a pull; manifests above Config.ManifestMax. It never sends a Basic challenge: clients
-// would put the password into every request.
+// bodies on a pull; manifests above Config.ManifestMax. It sends a Basic challenge only to BuildKit on
+// loopback (buildsByPath): dockerd would respond with its password for Docker Hub.
 //
 // # Specification
 //

@@ -23,9 +23,8 @@ const (
 // otherwise clients would not send their credentials with the pull. Clients without a password get
 // a token too.
 func (m *Mirror) serveBase(w http.ResponseWriter, r *http.Request, rq request) error {
-	scheme, _, _ := strings.Cut(rq.Auth, " ")
 	switch {
-	case rq.fromToken, strings.EqualFold(scheme, "Basic"):
+	case rq.source == forMirror, isBasic(rq.Auth):
 		w.Header().Set("Content-Type", "application/json")
 		return m.writeAll(w, r, 2, []byte("{}"))
 	case rq.Auth == "":

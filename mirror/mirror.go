@@ -25,6 +25,7 @@ type Mirror struct {
 	mesh       atomic.Pointer[Blobs]
 	origin     Registries
 	logins     *logins
+	pauses     *headerPauses
 	meanings   meanings
 	sealer     sealer
 	stats      *counters
@@ -45,7 +46,7 @@ func New(cfg Config, from Registries) *Mirror {
 	m := &Mirror{
 		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
 		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(), prefetcher: newPrefetcher(resolver),
-		lateErrors: newLateErrors(), handovers: newHandovers(),
+		lateErrors: newLateErrors(), handovers: newHandovers(), pauses: newHeaderPauses(),
 	}
 	m.logins = newLogins(func(registry string) bool {
 		return registry == canonicalHost(cfg.DefaultRegistry) || from.Listed(registry)

@@ -48,7 +48,7 @@ func (m *Mirror) servePush(w http.ResponseWriter, r *http.Request, rq request) e
 	m.stats.add(&m.stats.Pushes, 1)
 	body := m.newPushBody(w, r, rq)
 	defer body.close()
-	if rq.fromToken && rq.Auth != "" && !m.logins.MayUse(rq.caller) {
+	if rq.source == forMirror && rq.Auth != "" && !m.logins.MayUse(rq.caller) {
 		rq.Auth = ""
 	}
 	rq = m.choosePushed(r.Context(), rq)
@@ -64,7 +64,7 @@ func (m *Mirror) servePush(w http.ResponseWriter, r *http.Request, rq request) e
 		return fmt.Errorf("%s %s of %s: %w", strings.ToLower(r.Method), req.Path, rq.Ref, err)
 	}
 	defer resp.Body.Close()
-	if rq.fromToken && rq.Auth != "" {
+	if rq.source == forMirror && rq.Auth != "" {
 		m.logins.Accepted(rq.caller)
 	}
 	if resp.StatusCode < http.StatusMultipleChoices && rq.endpoint != endpointUpload {

@@ -34,8 +34,8 @@ type request struct {
 	client names.Runtime
 	// whole is the other repository that the name may mean, see ambiguous.go; empty if there is none.
 	whole oci.Ref
-	// fromToken: the client sent a token of this mirror, and auth is the login in it.
-	fromToken bool
+	// source says how Auth has come.
+	source authSource
 	// withheld: the client sent a login that may be for another registry, so that auth is "".
 	withheld bool
 	// loginNext: if this anonymous request fails, one with the client's login may follow.
@@ -128,6 +128,12 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 	if rq, err = m.openToken(rq); err != nil || rq.Auth == "" {
 		return rq, err
 	}
+	switch {
+	case hasLoginHeader(r):
+		rq.source = fromHeader
+	case buildsByPath(r, rq) && isBasic(rq.Auth):
+		rq.source = forMirror
+	}
 	if registry == "" && !m.logins.IsForDefault(rq.caller, r.UserAgent()) {
 		rq.Auth, rq.withheld = "", true
 	}
@@ -152,7 +158,8 @@ func (m *Mirror) openToken(rq request) (request, error) {
 	if !ok {
 		return rq, nil
 	}
-	rq.Auth, rq.fromToken = "", true
+	rq.Auth = ""
+	rq.source = forMirror
 	if token == loginFree {
 		return rq, nil
 	}

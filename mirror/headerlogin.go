@@ -1,0 +1,115 @@
+package mirror
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/salted"
+)
+
+// A runtime sends the login header of its hosts.toml with every request. If the password is outdated,
+// pulls still work by the user's own login, so it may stay there for long. Some registries lock an
+// account after a few wrong passwords.
+const (
+	maxHeaderRefusals = 3           // in a row, after which the header is held back
+	firstHeaderPause  = time.Minute // it doubles with each further refusal
+	maxPauseDoublings = 4
+	// Refusals for one repository within sameRefusal count once, because they come from a cache.
+	sameRefusal = 30 * time.Second
+)
+
+// hasLoginHeader reports whether a request's credentials come from a header in a hosts.toml. A
+// runtime has no other reason to send a password to its mirror, which never asks it for one.
+func hasLoginHeader(r *http.Request) bool {
+	return asksMirror(r) && usesContainerdResolver(r) && isBasic(authorization(r.Header))
+}
+
+// headerPauses holds back the login headers whose password a registry keeps refusing. It is bounded
+// and safe for concurrent use.
+type headerPauses struct {
+	hasher salted.Hasher
+	// working has the repositories in which a header's last use has worked. They are never paused,
+	// because some registries refuse a missing right like a wrong password.
+	working *lru.Cache[salted.Hash, struct{}]
+
+	mu      sync.Mutex                            // held to change an entry
+	streaks *lru.Cache[salted.Hash, headerStreak] // by registry and credentials
+}
+
+// headerStreak counts the refusals since a header last worked, and describes the last one.
+type headerStreak struct {
+	refusals   int
+	at         time.Time
+	repository string
+	several    bool // other repositories were refused too; otherwise only this one is paused
+}
+
+func newHeaderPauses() *headerPauses {
+	return &headerPauses{
+		hasher:  salted.New(),
+		working: lrucache.New[salted.Hash, struct{}](maxLogins),
+		streaks: lrucache.New[salted.Hash, headerStreak](maxLogins),
+	}
+}
+
+func (h *headerPauses) key(c caller) salted.Hash { return h.hasher.Sum(c.Ref.Registry, c.Auth) }
+
+func (h *headerPauses) repositoryKey(c caller) salted.Hash {
+	return h.hasher.Sum(c.Ref.String(), c.Auth)
+}
+
+// isPaused reports whether the caller's header must not be sent now.
+func (h *headerPauses) isPaused(c caller) bool {
+	s, _ := h.streaks.Get(h.key(c))
+	return s.pauses(c.Ref.Repository) && !h.working.Contains(h.repositoryKey(c))
+}
+
+func (s headerStreak) pauses(repository string) bool {
+	if !s.several && s.repository != repository {
+		return false
+	}
+	doublings := min(s.refusals-maxHeaderRefusals, maxPauseDoublings)
+	return doublings >= 0 && time.Since(s.at) < firstHeaderPause<<doublings
+}
+
+// note takes the result of a request with the caller's header.
+func (h *headerPauses) note(c caller, err error) {
+	key := h.key(c)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err == nil {
+		h.streaks.Remove(key)
+		h.working.Add(h.repositoryKey(c), struct{}{})
+	}
+	if !refusesPassword(err) {
+		return
+	}
+	h.working.Remove(h.repositoryKey(c))
+	s, known := h.streaks.Peek(key)
+	same := s.repository == c.Ref.Repository
+	if s.pauses(c.Ref.Repository) || same && time.Since(s.at) < sameRefusal {
+		return
+	}
+	several := s.several || known && !same
+	h.streaks.Add(key, headerStreak{s.refusals + 1, time.Now(), c.Ref.Repository, several})
+	log.Warnw("registry refused the login header of hosts.toml (renew it with meshd setup)", "origin", c.Ref.Registry)
+}
+
+// refusesPassword reports whether err is a 401 to a password. A 401 to a token means only that the
+// account lacks a repository.
+func refusesPassword(err error) bool {
+	return errors.Is(err, oci.ErrBadCredentials) || errors.Is(err, oci.ErrUnauthorized) && isBasic(registryChallenge(err))
+}
+
+// isBasic reports whether an Authorization or WWW-Authenticate header has the scheme Basic.
+func isBasic(header string) bool {
+	scheme, _, _ := strings.Cut(header, " ")
+	return strings.EqualFold(scheme, "Basic")
+}
