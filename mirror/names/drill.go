@@ -18,6 +18,8 @@ import (
 // goroutine may use it.
 type Drill struct {
 	Basis // of all responses so far: the first Until, and the first From
+	// Unconfirmed has the blobs of which the client would get no private copy, see ConfirmBlob.
+	Unconfirmed []digest.Digest
 
 	away   *Resolver
 	client Caller
@@ -111,7 +113,12 @@ func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest) []digest.
 		return nil
 	}
 	d.add(Basis{Until: g.until})
-	if w := d.away.WantFor(ctx, d.client.Ref, blob, g); !w.IsPrivate() || !w.FromPeers && d.away.ConfirmBlob(ctx, d.client, blob, g) != nil {
+	w := d.away.WantFor(ctx, d.client.Ref, blob, g)
+	if !w.IsPrivate() {
+		return []digest.Digest{blob}
+	}
+	if !w.FromPeers && d.away.ConfirmBlob(ctx, d.client, blob, g) != nil {
+		d.Unconfirmed = append(d.Unconfirmed, blob)
 		return []digest.Digest{blob}
 	}
 	return []digest.Digest{blob, private}

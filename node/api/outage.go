@@ -132,6 +132,9 @@ func (p *outagePull) findBlobs(ctx context.Context, blobs []preheat.Layer) (prob
 	if len(p.Missing) == 0 {
 		return "", ""
 	}
+	if slices.ContainsFunc(p.drill.Unconfirmed, p.isMissing) {
+		return "the registry has not confirmed to this host that this client may read " + listSome(p.Missing), adviceLogin
+	}
 	problem = fmt.Sprintf("%d of %d blobs are on no host: %s", len(p.Missing), len(blobs), listSome(p.Missing))
 	if untold > 0 {
 		problem += fmt.Sprintf(" (hosts that did not tell: %d)", untold)
@@ -141,6 +144,8 @@ func (p *outagePull) findBlobs(ctx context.Context, blobs []preheat.Layer) (prob
 	}
 	return problem, advicePreheat
 }
+
+func (p *outagePull) isMissing(d digest.Digest) bool { return slices.Contains(p.Missing, d.String()) }
 
 // addHolders adds those hosts to From that are not there yet.
 func (p *outagePull) addHolders(hosts ...string) {
