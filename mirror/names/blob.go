@@ -147,6 +147,18 @@ func (r *Resolver) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g
 	return err
 }
 
+// ConfirmFetched is ConfirmBlob for a private blob that a preheat or a pin has fetched. In an outage,
+// it would be too late for the first pull to ask.
+func (r *Resolver) ConfirmFetched(ctx context.Context, c Caller, d digest.Digest) {
+	g, granted := r.ledger.own(c.Auth, BlobName(c.Ref, d))
+	if c.Auth == anonymous || !granted || r.Away(c.Ref) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, StalePatience)
+	defer cancel()
+	_ = r.ConfirmBlob(ctx, c, d, g) // the first pull asks again
+}
+
 // confirmed reports whether ConfirmBlob has nothing to ask the registry.
 func (r *Resolver) confirmed(n Name, g Grant) bool {
 	return g.confirmed || r.held.Contains(r.heldKey(n)) || g.stale && r.held.Contains(r.givenKey(g.holder, n))

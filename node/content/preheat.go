@@ -107,7 +107,11 @@ type preheatBlobs struct {
 // know the paths of its files.
 func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(int64)) error {
 	if !w.Ref.Model {
-		return preheatError(b.Exchange.Fetch(ctx, preheatWant(w), progress))
+		err := b.Exchange.Fetch(ctx, preheatWant(w), progress)
+		if err == nil {
+			b.names.ConfirmFetched(ctx, names.Caller{Ref: w.Ref, Auth: w.Authorization}, w.Digest)
+		}
+		return preheatError(err)
 	}
 	layer, err := b.hub.Layer(w.Ref.Repository, w.Digest, w.Authorization)
 	switch {

@@ -1,0 +1,29 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+func TestPreheatConfirmsPrivateBlobsForAnOutage(t *testing.T) {
+	w := newWorld(t, Config{})
+	c := caller{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Auth: basic("robot:secret")}
+	repo := w.origin.repo(c.Ref.Registry, c.Ref.Repository)
+	w.addImage(repo, "latest", 10)
+	repo.login(c.Auth)
+	doc, err := w.Names().Lookup(t.Context(), oci.Image{Ref: c.Ref, Tag: "latest"}, c.Auth)
+	if err != nil {
+		t.Fatal(err)
+	}
+	blob := oci.Parts(doc.Data)[0].Digest
+	for _, confirmed := range []bool{false, true} {
+		drill := w.Names().NewDrill(c)
+		found := drill.Blob(t.Context(), blob, "private")
+		drill.Close()
+		if (len(found) == 2) != confirmed || (len(drill.Unconfirmed) == 0) != confirmed {
+			t.Errorf("confirmed %t: names %v, unconfirmed %v", confirmed, found, drill.Unconfirmed)
+		}
+		w.Names().ConfirmFetched(t.Context(), c, blob)
+	}
+}
