@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/outcome"
 )
 
 // Docker and BuildKit keep their credentials from a mirror, and go on to the registry when we refuse
@@ -81,13 +82,24 @@ func mayBypass(r *http.Request, rq request, err error) bool {
 	return refused && (rq.Auth == "" || rq.source == fromHeader)
 }
 
+// bypassReason returns why a refused client may get its image past this node, or "" if it will not.
+func (m *Mirror) bypassReason(r *http.Request, rq request, err error) outcome.Bypass {
+	switch {
+	case !mayBypass(r, rq, err), m.names.IsBlocked(rq.caller, err):
+		return ""
+	case rq.source == fromHeader:
+		return outcome.HeaderRefused
+	}
+	return outcome.NoCredentials
+}
+
 // hidesRegistryError reports whether a 403 has to become a challenge. Some registries send a 403 to
 // strangers, and Docker would report it in place of what the registry says to the user.
 func (m *Mirror) hidesRegistryError(r *http.Request, rq request, err error) bool {
 	switch registry := rq.Ref.Registry; {
 	case !isDockerd(r) && !isBuildKit(r), r.Method != http.MethodHead:
 		return false
-	case !mayBypass(r, rq, err), m.names.IsBlocked(rq.caller, err):
+	case m.bypassReason(r, rq, err) == "":
 		return false
 	default: // a client without egress hears the registry's reason only from us
 		return !m.origin.Tunnelled(registry) && !m.origin.HasOwnRoute(registry)

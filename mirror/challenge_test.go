@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -38,7 +39,11 @@ func TestRefusalEndsAsFailedAuthorization(t *testing.T) {
 				w.Header().Set("Www-Authenticate", c.challenge)
 				w.WriteHeader(c.status)
 			})
-			rec := w.do("HEAD", c.target, "User-Agent", c.agent, "Authorization", c.auth)
+			ctx, o := outcome.Watch(t.Context(), nil)
+			rec := w.doCtx(ctx, "HEAD", c.target, "User-Agent", c.agent, "Authorization", c.auth)
+			if (o.Bypass == outcome.NoCredentials) != (c.target == latestByName) || !o.Resolves {
+				t.Errorf("outcome %+v", o)
+			}
 			wantStatus(t, rec, 401)
 			got := rec.Header().Get("Www-Authenticate")
 			for _, mark := range []string{named, noToken} {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -123,6 +124,7 @@ func (m *Mirror) serveEndpoint(w http.ResponseWriter, r *http.Request, rq reques
 		if rq.tag != "" {
 			version = ":" + rq.tag
 		}
+		o.Resolves = resolvesImage(r, rq) || rq.tag != "" && !strings.HasPrefix(rq.tag, "sha256-")
 		o.Name(rq.Ref.String(), version, rq.subject())
 		err = m.serveManifest(w, r, rq)
 	case endpointBlob:
@@ -156,6 +158,7 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 	}
 	p := problemOf(err, rq)
 	o.Status, o.Problem, o.RegistryDown = p.status, p.text(rq), p.registryDown
+	o.Bypass = m.bypassReason(r, rq, err)
 	if p.status == http.StatusForbidden && m.hidesRegistryError(r, rq, err) {
 		p.status = http.StatusUnauthorized
 	}

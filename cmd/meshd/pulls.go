@@ -63,6 +63,9 @@ func printPulls(w io.Writer, now *node.Pulls) {
 	if now.Trouble != "" {
 		fmt.Fprintf(w, "\n%s\n", troubleText(now.Trouble))
 	}
+	if now.Bypass != "" {
+		fmt.Fprintf(w, "\n%s\n", troubleText(now.Bypass))
+	}
 	fmt.Fprintf(w, "\nLast hour: %s from this host's disk, %s from its own zone, %s from other zones, %s from registries.\n",
 		units.Rounded(disk), units.Rounded(zone), units.Rounded(otherZone), units.Rounded(origin))
 }

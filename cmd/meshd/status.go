@@ -112,6 +112,9 @@ func printHistory(w io.Writer, h *node.History) {
 		fmt.Fprintf(w, "%s\t%s pulled, %s from registries; %d pulls, %d failed, %d slow\n", row.name,
 			units.Rounded(row.Pulled), units.Rounded(row.Origin), row.Pulls, row.Failed, row.Slow)
 	}
+	if h.Bypass != "" {
+		fmt.Fprintf(w, "bypass\t%s\n", troubleText(h.Bypass))
+	}
 	if h.Trouble != "" {
 		fmt.Fprintf(w, "trouble\t%s\n", troubleText(h.Trouble))
 	}

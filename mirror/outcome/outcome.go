@@ -18,11 +18,23 @@ type Outcome struct {
 
 	RegistryDown bool // Status is a 503 of the registry, not of this node
 
+	Resolves bool   // the request looks up an image's name, as the first one of a pull does
+	Bypass   Bypass // set if the client was refused, and will ask the registry unless it returns
+
 	Parts   []string // of a manifest: its own digest, and the digests that it lists
 	Subject string   // of a manifest such as a signature: the digest of the image that it is about
 
 	named func()
 }
+
+// Bypass says why a client that has meshd as its mirror could not get a private image here.
+type Bypass string
+
+// Reasons for a bypass.
+const (
+	NoCredentials Bypass = "no_credentials" // the client sent none
+	HeaderRefused Bypass = "header_refused" // the registry refused the login in its hosts.toml
+)
 
 type key struct{}
 

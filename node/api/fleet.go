@@ -75,7 +75,7 @@ func (a *API) troubles(h History) []string {
 	if s := a.storageStatus(); s != nil && cmp.Or(s.Read.Problem, s.Write.Problem) != "" {
 		out = append(out, "its bucket fails: "+cmp.Or(s.Read.Problem, s.Write.Problem))
 	}
-	for _, sentence := range []string{h.Trouble, a.HeldBy()} {
+	for _, sentence := range []string{h.Trouble, h.Bypass, a.HeldBy()} {
 		if sentence != "" {
 			out = append(out, sentence)
 		}

@@ -47,7 +47,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		m.bucket(s.Storage)
 	}
 	m.mirror(c.api.Mirror.Stats())
-	m.pulls(c.api.History.Totals.SinceStart())
+	m.pulls(c.api.Pulled.SinceStart())
 }
 
 // scrape is the channel for the metrics that answer one request for /metrics.
@@ -156,6 +156,7 @@ func (m scrape) pulls(t history.Total) {
 	m.counter("meshd_client_pulls_total", "Pulls of images and models by clients that have ended.", t.Pulls)
 	m.counter("meshd_client_pulls_failed_total", "Pulls that failed; meshd pulls --failed has the causes.", t.Failed)
 	m.counter("meshd_client_pulls_slow_total", "Pulls whose client waited over 10 s and got less than 1 MiB for each second of waiting.", t.Slow)
+	m.counter("meshd_client_pulls_bypassed_total", "Pulls that have probably bypassed this node: a runtime was refused, and did not return with credentials.", t.Bypassed)
 }
 
 func (m scrape) mirror(s mirror.Stats) {

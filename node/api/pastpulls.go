@@ -15,11 +15,13 @@ type History struct {
 	Month history.Total `json:"month"` // the last 30 days
 	// Trouble says which pulls failed within the last hour, and why; "" if none did.
 	Trouble string `json:"trouble"`
+	// Bypass says whose private pulls have probably bypassed the node within the last hour.
+	Bypass string `json:"bypass,omitempty"`
 }
 
 func (a *API) history() History {
 	now := time.Now()
-	return History{a.Pulled.Last(24*time.Hour, now), a.Pulled.Last(history.Keep, now), a.Pulled.Trouble(now)}
+	return History{a.Pulled.Last(24*time.Hour, now), a.Pulled.Last(history.Keep, now), a.Pulled.Trouble(now), a.Pulled.BypassTrouble(now)}
 }
 
 // getPastPulls lists the pulls of clients since ?since=TIME (RFC 3339; by default the last 24 hours),
@@ -35,7 +37,8 @@ func (a *API) getPastPulls(w http.ResponseWriter, r *http.Request) error {
 	}
 	out := []history.Pull{}
 	for _, p := range a.Pulled.Since(since) {
-		if q.Get("failed") != "true" || p.Result == history.Failed || p.Result == history.Refused {
+		refused := p.Result == history.Refused || p.Result == history.Bypassed
+		if q.Get("failed") != "true" || p.Result == history.Failed || refused {
 			out = append(out, p)
 		}
 	}

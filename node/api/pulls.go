@@ -19,7 +19,8 @@ type Pulls struct {
 	// History has the steps of StepSeconds in which there was traffic, the oldest first.
 	History     []history.Step `json:"history"`
 	StepSeconds float64        `json:"history_step_seconds"`
-	Trouble     string         `json:"trouble"` // see History
+	Trouble     string         `json:"trouble"`          // see History
+	Bypass      string         `json:"bypass,omitempty"` // see History
 }
 
 // Pull is a blob that is arriving.
@@ -40,6 +41,7 @@ type Pull struct {
 func (a *API) getPulls(w http.ResponseWriter, r *http.Request) error {
 	now := time.Now()
 	out := Pulls{Pulls: []Pull{}, History: a.History.Steps(now), StepSeconds: history.StepLength.Seconds(), Trouble: a.Pulled.Trouble(now)}
+	out.Bypass = a.Pulled.BypassTrouble(now)
 	arriving := a.Exchange.Status().Pulls
 	if len(arriving) == 0 {
 		return admin.WriteJSON(w, http.StatusOK, out)

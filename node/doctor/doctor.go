@@ -57,6 +57,8 @@ type Node struct {
 	NextZone func() string // the inferred zone that the node will change to, "" if none
 	// FailedPulls says in a sentence which pulls failed lately; "" if none did.
 	FailedPulls func() string
+	// BypassedPulls returns the registries whose private pulls have probably bypassed this node.
+	BypassedPulls func() []BypassedPull
 	// LargestPull returns the size of the largest image or model that was pulled since some time.
 	LargestPull func(since time.Time) int64
 	// Bypassed returns the registries whose layers containerd has got past this node since some time.
@@ -92,7 +94,7 @@ func (n *Node) Examine(ctx context.Context) []Check {
 	checks := []func(context.Context) []Check{
 		n.checkReady, n.checkIdentity, n.checkSettings, n.checkMesh, n.checkSplit, n.checkAddresses, n.checkClocks, n.checkPackets, n.checkPorts,
 		n.checkDisk, n.checkBucket, n.checkClients, n.checkSnapshotter, n.checkUnpack, n.checkDataDir, n.checkZone, n.checkRegistries,
-		n.checkReads, n.checkPulls, n.checkCacheSize, n.checkLimits,
+		n.checkReads, n.checkPulls, n.checkBypasses, n.checkCacheSize, n.checkLimits,
 	}
 	results := make([][]Check, len(checks))
 	var wg sync.WaitGroup

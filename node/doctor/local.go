@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange"
@@ -153,6 +154,26 @@ func (n *Node) checkPulls(context.Context) []Check {
 		return one(Warn, "pulls", found, "sudo meshd pulls --failed names the images, and for whom they waited")
 	}
 	return one(OK, "pulls", "none failed within the last hour", "")
+}
+
+// BypassedPull is the last pull from a registry that has probably bypassed the node.
+type BypassedPull struct {
+	Registry, Client, Reason string
+	Started                  time.Time
+}
+
+// checkBypasses reports the registries whose private images clients have probably pulled directly.
+func (n *Node) checkBypasses(context.Context) (out []Check) {
+	for _, b := range n.BypassedPulls() {
+		setup := "containerd --registry " + b.Registry + " --credentials FILE"
+		if strings.HasPrefix(b.Client, "docker/") || strings.HasPrefix(b.Client, "buildkit/") {
+			setup = "docker --registry " + b.Registry + " --credentials docker"
+		}
+		found := fmt.Sprintf("a private pull from %s has probably bypassed meshd at %s: %s",
+			b.Registry, b.Started.Local().Format(time.DateTime), b.Reason)
+		out = append(out, Check{Warn, "bypass", found, "unless the image's name was wrong: sudo meshd setup " + setup})
+	}
+	return out
 }
 
 // checkLimits reports rate limits that slow this host, and those that pull from it.

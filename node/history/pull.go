@@ -22,6 +22,8 @@ const (
 	Refused Result = "refused" // by the registry: it has no such image, or not for this client
 	Left    Result = "left"    // the client ended the pull
 	Failed  Result = "failed"
+	// Bypassed means that a runtime was refused here, and did not return with credentials.
+	Bypassed Result = "bypassed"
 )
 
 // A pull is slow if its client waited for longer than slowWait, and got less than slowRate bytes for
@@ -58,6 +60,8 @@ type Pull struct {
 	Public bool   `json:"public"`           // everybody may know the image
 	// RegistryDown means that Status is a 503 of the registry, not of this node.
 	RegistryDown bool `json:"registry_down,omitempty"`
+	// Bypass is the reason for the result Bypassed.
+	Bypass outcome.Bypass `json:"bypass,omitempty"`
 }
 
 // Wait is how long a client has waited for the bytes of a registry, or of a peer.
@@ -80,6 +84,10 @@ func (p *Pull) Reason() string {
 	switch {
 	case p.Result == Left:
 		return "the client ended the pull"
+	case p.Bypass == outcome.HeaderRefused:
+		return "the registry refused the login in the client's hosts.toml"
+	case p.Result == Bypassed:
+		return "the client sent meshd no credentials"
 	case p.Result == Done || p.Result == Running:
 		return ""
 	}
@@ -123,6 +131,7 @@ type current struct {
 	content  bool            // layers or files were asked for, not only manifests
 	version  string          // as in outcome.Outcome, of the first request that has one
 	parts    map[string]bool // digests of its manifests, and of what they list
+	refusal  refusal
 	problems map[string]problem
 	waits    map[exchange.Supplier]time.Duration
 	again    map[string]int64 // bytes of second copies, by reason
@@ -136,6 +145,8 @@ func (c *current) end(o *outcome.Outcome, d *exchange.Delivery, began, now time.
 	c.busy += now.Sub(began)
 	c.Public = c.Public || o.Public
 	switch {
+	case o.Bypass != "":
+		c.refusal.add(o, now)
 	case o.Left || o.Problem != "":
 		c.problems[o.Part] = problem{o.Status, o.Problem, o.Left, o.RegistryDown}
 	default:
@@ -186,6 +197,11 @@ func (c *current) summary(now time.Time, name func(peer.ID) string) Pull {
 	}
 	took := now.Sub(c.Started)
 	p.Seconds = seconds(took)
+	if c.refusal.counted && c.isOnlyRefused() {
+		p.Result, p.Status, p.Bypass = Bypassed, c.refusal.status, c.refusal.why
+		p.Cause = p.Reason()
+		return p
+	}
 	result, why := c.result()
 	p.Result, p.Status, p.Cause, p.RegistryDown = result, why.status, why.text, why.registryDown
 	// Requests run side by side: what all of them waited is scaled to the time of the pull.
@@ -215,6 +231,9 @@ func (c *current) summary(now time.Time, name func(peer.ID) string) Pull {
 // matters reports whether people may want to know about the pull: not if the client only compared a
 // manifest with the registry's. s is the summary of the pull.
 func (c *current) matters(s *Pull) bool {
+	if c.isOnlyRefused() {
+		return s.Result == Bypassed
+	}
 	return c.content || s.Result == Failed || s.Result == Refused || s.Slow
 }
 

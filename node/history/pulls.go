@@ -10,9 +10,11 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/mirror/outcome"
 )
@@ -31,6 +33,9 @@ const (
 type Pulls struct {
 	name   func(peer.ID) string // of a peer
 	totals *Totals
+	// lastPrivate says when each registry's last private image was resolved here. The history lacks
+	// that pull if the client had all layers.
+	lastPrivate *lru.Cache[string, time.Time]
 
 	mu      sync.Mutex
 	current map[clientImage]versions
@@ -45,7 +50,10 @@ type clientImage struct{ client, image string }
 // NewPulls returns an empty history, which adds to the totals. name returns the name of a peer, for
 // people.
 func NewPulls(totals *Totals, name func(peer.ID) string) *Pulls {
-	return &Pulls{name: name, totals: totals, current: make(map[clientImage]versions)}
+	return &Pulls{
+		name: name, totals: totals, current: make(map[clientImage]versions),
+		lastPrivate: lrucache.New[string, time.Time](maxRegistries),
+	}
 }
 
 // Begin returns the context for a request, whose handler notes there which image it is for and what
@@ -76,7 +84,11 @@ func (p *Pulls) Begin(r *http.Request) (ctx context.Context, end func(complete b
 		if !complete && o.Problem == "" {
 			o.Problem, o.Left = "cut off", r.Context().Err() != nil
 		}
-		if o.Status == http.StatusUnauthorized && r.Header.Get("Authorization") == "" {
+		served := o.Problem == "" && !o.Left
+		if served && o.Resolves && !o.Public {
+			p.lastPrivate.Add(registryOf(o.Image), time.Now())
+		}
+		if o.Status == http.StatusUnauthorized && r.Header.Get("Authorization") == "" && o.Bypass == "" {
 			o.Status, o.Problem = 0, "" // every login begins with this answer
 		}
 		p.end(of, o, delivery, began)
@@ -158,6 +170,7 @@ func (p *Pulls) endIdle(now time.Time) {
 func (p *Pulls) endIfIdle(key clientImage, now time.Time) {
 	var left versions
 	for _, c := range p.current[key] {
+		p.countBypass(c, now)
 		if c.active > 0 || now.Sub(c.last) < idle {
 			left = append(left, c)
 		} else if s := c.summary(now, p.name); c.matters(&s) {
@@ -165,6 +178,7 @@ func (p *Pulls) endIfIdle(key clientImage, now time.Time) {
 			p.saved.ended++
 			var n Total
 			n.addPull(&s)
+			n.Bypassed = 0 // countBypass has added it
 			p.totals.add(s.End(), n)
 		}
 	}
@@ -192,7 +206,16 @@ func (p *Pulls) Last(d time.Duration, now time.Time) Total {
 	}
 	out := p.totals.Last(d, now)
 	out.Pulls, out.Failed, out.Slow = max(out.Pulls, n.Pulls), max(out.Failed, n.Failed), max(out.Slow, n.Slow)
+	out.Bypassed = max(out.Bypassed, n.Bypassed)
 	return out
+}
+
+// SinceStart returns the total since the start of the process, as of now.
+func (p *Pulls) SinceStart() Total {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.endIdle(time.Now())
+	return p.totals.SinceStart()
 }
 
 // Since returns the pulls that were under way at a time or began later, the newest first.

@@ -34,7 +34,7 @@ func (p *Pulls) lines(all bool) (text []byte) {
 	p.saved = savedPulls{current: make(map[int64]string)}
 	for _, c := range p.allCurrent() {
 		s := c.summary(now, p.name)
-		if c.active > 0 {
+		if c.active > 0 && s.Result != Bypassed {
 			s = c.Pull
 			s.Result = Running
 		}

@@ -13,6 +13,8 @@ type Total struct {
 	Pulls  int64 `json:"pulls"`  // pulls that ended
 	Failed int64 `json:"failed"`
 	Slow   int64 `json:"slow"`
+	// Bypassed counts the pulls that have probably bypassed the node. They are not in Pulls.
+	Bypassed int64 `json:"bypassed,omitempty"`
 }
 
 // Add adds another total.
@@ -22,6 +24,7 @@ func (t *Total) Add(o Total) {
 	t.Pulls += o.Pulls
 	t.Failed += o.Failed
 	t.Slow += o.Slow
+	t.Bypassed += o.Bypassed
 }
 
 // Totals has the Total of each hour of the last 30 days. The zero value is empty. All methods may be
@@ -58,6 +61,10 @@ func (t *Totals) add(now time.Time, n Total) {
 
 // addPull counts a pull.
 func (t *Total) addPull(p *Pull) {
+	if p.Result == Bypassed {
+		t.Bypassed++
+		return
+	}
 	t.Pulls++
 	if p.Result == Failed {
 		t.Failed++

@@ -267,7 +267,7 @@ async function refreshPast() {
 
 function drawPast() {
   const waits = { zone: "this zone", other_zone: "other zones", origin: "the registry", peers: "peers, in vain", "": "bytes that nobody sent" };
-  const bad = (p) => p.result === "failed" || p.result === "refused";
+  const bad = (p) => ["failed", "refused", "bypassed"].includes(p.result);
   table("past", headOf("Image", "Result", "Started", "Took", "Got", "Waited for"), past.filter((p) => bad(p) || !byId("only-failed").checked).map((p) => element("tr", {},
     cell(p.image, "text name"),
     cell(`${p.result}${p.slow ? ", slow" : ""}${p.cause ? `: ${p.cause}` : ""}`, bad(p) ? "text name bad" : p.slow ? "text warn" : "text"),

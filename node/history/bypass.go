@@ -1,0 +1,105 @@
+package history
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshd-project/meshd/mirror/outcome"
+)
+
+const (
+	// returnTimeout is how long a refused client may take to return with credentials.
+	returnTimeout = 3 * time.Second
+	// bypassWarning is how long Bypasses reports a pull.
+	bypassWarning = 24 * time.Hour
+	maxBypasses   = 8   // registries that Bypasses returns
+	maxRegistries = 256 // in Pulls.lastPrivate
+)
+
+// refusal says that a client was refused, and may have gone on to the registry. It is zero if not.
+type refusal struct {
+	why     outcome.Bypass
+	status  int
+	at      time.Time // when the image itself was refused; zero if only parts of it were
+	counted bool      // the pull is in the Totals
+}
+
+// add takes a refused request. A client whose login header was refused returns without any
+// credentials, so the first reason counts.
+func (r *refusal) add(o *outcome.Outcome, now time.Time) {
+	if r.why == "" {
+		r.why = o.Bypass
+		r.status = o.Status
+	}
+	if o.Resolves && r.at.IsZero() {
+		r.at = now
+	}
+}
+
+// isOnlyRefused reports whether every request of the pull has sent the client on to the registry.
+func (c *current) isOnlyRefused() bool {
+	return c.refusal.why != "" && !c.served && len(c.problems) == 0
+}
+
+// countBypass makes a pull a bypassed one if its client has had the time to return. Pulls.mu is held.
+func (p *Pulls) countBypass(c *current, now time.Time) {
+	r := &c.refusal
+	if r.counted || r.at.IsZero() || now.Sub(r.at) < returnTimeout {
+		return
+	}
+	if c.active == 0 && c.isOnlyRefused() {
+		r.counted = true
+		p.totals.add(now, Total{Bypassed: 1})
+	}
+}
+
+// Bypass says that private pulls from a registry have probably not used this node.
+type Bypass struct {
+	Registry string
+	Last     Pull
+}
+
+// Bypasses returns the registries with a recent bypassed pull and no private pull through this node
+// since, the newest first.
+func (p *Pulls) Bypasses(now time.Time) (out []Bypass) {
+	settled := make(map[string]bool) // registries
+	for _, s := range p.Since(now.Add(-bypassWarning)) {
+		registry := registryOf(s.Image)
+		served, _ := p.lastPrivate.Peek(registry)
+		switch {
+		case settled[registry]:
+		case s.Result == Done && !s.Public:
+			settled[registry] = true
+		case s.Result == Bypassed && !served.After(s.Started):
+			settled[registry] = true
+			out = append(out, Bypass{registry, s})
+		}
+	}
+	return out[:min(len(out), maxBypasses)]
+}
+
+// BypassTrouble says in a sentence whose pulls have bypassed this node within the last hour: "" if
+// none has. It names registries, but no image.
+func (p *Pulls) BypassTrouble(now time.Time) string {
+	var registries []string
+	for _, b := range p.Bypasses(now) {
+		if now.Sub(b.Last.End()) < time.Hour {
+			registries = append(registries, b.Registry)
+		}
+	}
+	if len(registries) == 0 {
+		return ""
+	}
+	return "private pulls from " + strings.Join(registries, ", ") + " have probably bypassed meshd"
+}
+
+// IsUsed reports whether a client has pulled through this node, as far as the history goes back.
+func (p *Pulls) IsUsed() bool {
+	return slices.ContainsFunc(p.Since(time.Time{}), func(s Pull) bool { return s.Result != Bypassed })
+}
+
+func registryOf(image string) string {
+	registry, _, _ := strings.Cut(image, "/")
+	return registry
+}

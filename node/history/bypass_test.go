@@ -1,0 +1,66 @@
+package history
+
+import (
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/mirror/outcome"
+)
+
+// resolve asks for a tag, and gets a response with this status.
+func (p *Pulls) resolve(image string, status int, why outcome.Bypass) {
+	p.get(func(o *outcome.Outcome, _ *exchange.Delivery) {
+		o.Resolves = true
+		o.Name(image, ":v1", "v1")
+		o.Status, o.Problem, o.Bypass = status, http.StatusText(status), why
+	})
+}
+
+func TestBypassIsReportedUntilAPrivatePull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPulls()
+		p.resolve("r/app", 401, outcome.HeaderRefused)
+		p.resolve("r/app", 401, outcome.NoCredentials)
+		for _, wait := range []time.Duration{returnTimeout, idle, idle} {
+			time.Sleep(wait)
+			p.get(func(o *outcome.Outcome, _ *exchange.Delivery) { // the client tries each layer here first
+				layer(o, "r/app")
+				o.Status, o.Problem, o.Bypass = 401, "log in", outcome.NoCredentials
+			})
+			if got := p.SinceStart(); got != (Total{Bypassed: 1}) || got != p.Last(time.Hour, time.Now()) || p.IsUsed() {
+				t.Fatalf("total %+v, used %t", got, p.IsUsed())
+			}
+		}
+		restarted := newPulls()
+		restarted.Restore(p.Text())
+		p = restarted
+		p.resolve("other/app", 0, "")
+		p.get(func(o *outcome.Outcome, _ *exchange.Delivery) { layer(o, "r/public"); o.Public = true })
+		if got := p.Bypasses(time.Now()); len(got) != 1 || got[0].Registry != "r" || got[0].Last.Bypass != outcome.HeaderRefused {
+			t.Fatalf("bypasses: %+v", got)
+		}
+		p.resolve("r/app", 0, "")
+		if got := p.BypassTrouble(time.Now()); got != "" {
+			t.Errorf("after a private pull: %s", got)
+		}
+	})
+}
+
+func TestClientThatReturnsHasNotBypassed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, status := range []int{0, 403, 404, 502} {
+			p := newPulls()
+			p.resolve("r/app", 401, outcome.NoCredentials)
+			time.Sleep(returnTimeout / 2)
+			early := p.Since(time.Time{})
+			p.resolve("r/app", status, "")
+			time.Sleep(idle)
+			if len(early) > 0 || p.SinceStart().Bypassed > 0 || p.BypassTrouble(time.Now()) != "" {
+				t.Errorf("status %d: %+v, then %+v", status, early, p.Since(time.Time{}))
+			}
+		}
+	})
+}
