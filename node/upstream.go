@@ -7,11 +7,13 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/exchange/pace"
+	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node/content"
@@ -40,7 +42,10 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	if err != nil {
 		log.Warnw("proxy of the environment ignored", "err", err)
 	}
-	client, err := origin.New(origin.Config{Registries: cfg.Origin.Registries, Proxies: proxies, Names: names, HostMirrors: mirrors.For, Tunnel: tunnel})
+	client, err := origin.New(origin.Config{
+		Registries: cfg.Origin.Registries, Proxies: proxies, Names: names, Tunnel: tunnel,
+		HostMirrors: mirrors.For, HostAccess: hostAccess(mirrors, cfg.Origin.SetupDir),
+	})
 	if err != nil {
 		return nil, fmt.Errorf("--registry: %w", err)
 	}
@@ -49,6 +54,18 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 		client: client, proxies: proxies, blobs: content.NewDirect(client, limits), defaultRegistry: cfg.Mirror.DefaultRegistry,
 		hostMirrors: mirrors,
 	}, nil
+}
+
+// hostAccess returns origin.Config.HostAccess: what the runtimes' files say, and what setup has noted.
+func hostAccess(files hostmirrors.Files, setupDir string) func(string) hostmirrors.Access {
+	return func(registry string) hostmirrors.Access {
+		access := files.Access(registry)
+		noted, _ := clientsetup.ReadAll(setupDir) // a file that cannot be read allows nothing
+		if slices.ContainsFunc(noted.Insecure, func(name string) bool { return oci.Canonical(name) == registry }) {
+			access.Unchecked, access.HTTP = true, true
+		}
+		return access
+	}
 }
 
 // listed reports whether a registry is configured, or is the default one.

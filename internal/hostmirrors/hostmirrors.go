@@ -6,6 +6,7 @@
 // which runtime has sent it (runtime.go).
 //
 // parse.go reads the files. pulse.go finds out which mirrors are not worth waiting for.
+// access.go finds the certificates and the protocol with which the runtimes reach a registry itself.
 package hostmirrors
 
 import (
@@ -50,6 +51,7 @@ type Mirror struct {
 	Namespace bool // it is told the registry in the parameter ns
 	Server    bool // it replaces the registry, which the client never asks
 	Default   bool // the list is that of _default, for all registries
+	Own       bool // it is the registry of its folder, and no mirror; see Files.Access
 
 	// Obstacle says why meshd cannot read through the mirror, "" if it can.
 	Obstacle string
@@ -105,6 +107,9 @@ func tryToRead(path string) error {
 		}
 	}
 	for _, file := range files {
+		if isReadable(filepath.Join(filepath.Dir(file), PublicCopy)) {
+			continue
+		}
 		if _, err := fileperm.ReadText(file, maxFile); errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("%s: %w", file, fs.ErrPermission) // err advises chown, which is wrong for another program's file
 		}
@@ -122,16 +127,41 @@ func read(path, registry string) []Mirror {
 		text, _ := fileperm.ReadText(path, maxFile)
 		return ParseDaemon(filepath.Dir(path), text)
 	}
-	folders := []string{registry, defaultFolder}
-	if i := strings.LastIndex(registry, ":"); i > 0 {
-		folders = slices.Insert(folders, 0, registry[:i]+"_"+registry[i+1:]+"_")
+	dir, ok := hostsFolder(path, registry)
+	if !ok {
+		return nil
 	}
-	for _, folder := range folders {
+	text, _ := readHosts(dir)
+	return ParseHosts(dir, text)
+}
+
+// foldersOf returns the names that a registry's folder may have, in containerd's order.
+func foldersOf(registry string) []string {
+	if i := strings.LastIndex(registry, ":"); i > 0 {
+		return []string{registry[:i] + "_" + registry[i+1:] + "_", registry}
+	}
+	return []string{registry}
+}
+
+// hostsFolder returns the folder below path whose hosts.toml applies to a registry.
+func hostsFolder(path, registry string) (dir string, ok bool) {
+	for _, folder := range append(foldersOf(registry), defaultFolder) {
 		dir := filepath.Join(path, folder)
 		if _, err := os.Stat(dir); err == nil {
-			text, _ := fileperm.ReadText(filepath.Join(dir, hostsFile), maxFile)
-			return ParseHosts(dir, text)
+			return dir, true
 		}
 	}
-	return nil
+	return "", false
+}
+
+// readHosts returns the hosts.toml in dir, or its PublicCopy if it exists and cannot be read.
+func readHosts(dir string) ([]byte, error) {
+	text, err := fileperm.ReadText(filepath.Join(dir, hostsFile), maxFile)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return text, err
+	}
+	if text, err := fileperm.ReadText(filepath.Join(dir, PublicCopy), maxFile); err == nil {
+		return text, nil
+	}
+	return nil, err
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // hostTable is the settings of one host in a hosts.toml.
@@ -21,14 +23,17 @@ type hostTable struct {
 	OverridePath bool `toml:"override_path"`
 }
 
+// hostsTOML is a hosts.toml. Its own table has the settings of Server, or else of the registry.
+type hostsTOML struct {
+	hostTable
+	Server string
+	Host   map[string]hostTable
+}
+
 // ParseHosts returns the hosts of the hosts.toml in dir, in containerd's order. It returns none for
 // an invalid file, which containerd ignores too.
 func ParseHosts(dir string, text []byte) []Mirror {
-	var file struct {
-		hostTable
-		Server string
-		Host   map[string]hostTable
-	}
+	var file hostsTOML
 	if toml.Unmarshal(text, &file) != nil {
 		return nil
 	}
@@ -65,6 +70,7 @@ func hostKeys(text []byte) (keys []string) {
 func (t hostTable) mirror(dir, key string) Mirror {
 	m, u := mirrorAt(key)
 	m.Default = filepath.Base(dir) == defaultFolder
+	m.Own = isRegistry(u, filepath.Base(dir))
 	m.Insecure, m.Namespace, m.Content, m.Tags = t.SkipVerify, true, t.can("pull"), t.can("resolve")
 	m.Referrers = t.can("referrers")
 	if list, ok := t.CA.([]any); ok && len(list) == 1 {
@@ -74,9 +80,9 @@ func (t hostTable) mirror(dir, key string) Mirror {
 		m.CA = filepath.Join(dir, m.CA)
 	}
 	switch hasAPI := strings.Contains(u.Path+"/", "/v2/"); {
-	case t.CA != nil && m.CA == "":
+	case t.CA != nil && m.CA == "" && !m.Own:
 		m.Obstacle = "its ca is not one file"
-	case t.Client != nil:
+	case t.Client != nil && !m.Own:
 		m.Obstacle = "it needs a client certificate"
 	case len(t.Header) > 0:
 		m.Obstacle = "it needs headers"
@@ -86,6 +92,20 @@ func (t hostTable) mirror(dir, key string) Mirror {
 		m.URL += "/v2"
 	}
 	return m
+}
+
+// isRegistry reports whether u is the address of the registry with a name, or with a folder of that
+// name.
+func isRegistry(u url.URL, name string) bool {
+	if u.Path != "" && u.Path != "/v2" {
+		return false
+	}
+	usualPort := ":443"
+	if u.Scheme == "http" {
+		usualPort = ":80"
+	}
+	name = oci.Canonical(name)
+	return slices.Contains(foldersOf(oci.Canonical(u.Host)), name) || oci.Canonical(strings.TrimSuffix(u.Host, usualPort)) == name
 }
 
 func (t hostTable) can(capability string) bool {

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/renewed"
 	"github.com/meshd-project/meshd/internal/textfile"
 )
@@ -46,17 +47,23 @@ func (r Registry) files() []string {
 }
 
 // connector returns a function that reads the files and makes new connections. It closes the idle
-// ones that it made before. Requests in progress go on.
-func (r Registry) connector(dial dialer) func() (connections, error) {
+// ones that it made before. Requests in progress go on. The certificates of host replace those of r.
+func (r Registry) connector(dial dialer, host hostmirrors.Access) func() (connections, error) {
 	var before connections
 	return func() (connections, error) {
 		trust, err := r.tls()
 		if err != nil {
 			return connections{}, err
 		}
+		if len(host.CAs) > 0 {
+			trust.RootCAs = hostAuthorities(host.CAs)
+		}
 		withCert, err := r.certificate(trust)
 		if err != nil {
 			return connections{}, err
+		}
+		if len(host.Clients) > 0 {
+			withCert = withHostCertificates(trust, host.Clients)
 		}
 		before.closeIdle()
 		before = connections{all: newTransports(dial, trust)}
@@ -86,17 +93,29 @@ func AuthoritiesFrom(path string) (*renewed.Value[*x509.CertPool], error) {
 
 // Authorities returns the system's certificate authorities and those of a PEM or DER file.
 func Authorities(path string) (*x509.CertPool, error) {
-	raw, err := os.ReadFile(path)
-	if err != nil {
+	pool := systemAuthorities()
+	if err := addAuthorities(pool, path); err != nil {
 		return nil, fmt.Errorf("read CA: %w", err)
 	}
+	return pool, nil
+}
+
+func systemAuthorities() *x509.CertPool {
 	pool, err := x509.SystemCertPool()
 	if err != nil {
-		pool = x509.NewCertPool() // no system roots
+		return x509.NewCertPool() // no system roots
+	}
+	return pool
+}
+
+func addAuthorities(pool *x509.CertPool, path string) error {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return err
 	}
 	certs, err := textfile.Certificates(raw)
 	if len(certs) == 0 {
-		return nil, fmt.Errorf("read CA: %s: %w", path, err)
+		return fmt.Errorf("%s: %w", path, err)
 	}
 	if err != nil {
 		log.Warnw("ignoring damaged certificates", "file", path, "err", err)
@@ -104,7 +123,7 @@ func Authorities(path string) (*x509.CertPool, error) {
 	for _, c := range certs {
 		pool.AddCert(c)
 	}
-	return pool, nil
+	return nil
 }
 
 // certificate returns the TLS configuration trust with the client certificate added, or nil if no

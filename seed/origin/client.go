@@ -33,6 +33,7 @@ type Client struct {
 	stalls            stalls
 	contacts          contacts
 	hostMirrors       hostMirrors
+	hostEndpoints     hostEndpoints
 	agents            agents
 	lockouts          sync.Map // *lockout by the name of the registry
 }
@@ -52,6 +53,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.gets.single, c.gets.origin = true, func(k getKey) string { return k.registry }
 	c.contacts.known = lrucache.New[string, contact](maxRegistries)
 	c.hostMirrors = hostMirrors{dial, lrucache.New[hostmirrors.Mirror, *hostMirror](maxRegistries)}
+	c.hostEndpoints = hostEndpoints{dial: dial, known: lrucache.New[string, hostEndpoint](maxHostEndpoints)}
 	c.limits = newLimits()
 	c.tunnels = newTunnels(cfg.Tunnel)
 	c.sent.known = lrucache.New[sentKey, time.Time](maxSent)
@@ -90,6 +92,7 @@ func (c *Client) Close() error {
 	c.tokens.fetches.Close()
 	c.gets.Close()
 	c.hostMirrors.closeIdle()
+	c.hostEndpoints.closeIdle()
 	c.defaultTransports.CloseIdle()
 	for _, ep := range c.configured {
 		ep.connections().closeIdle()

@@ -53,6 +53,9 @@ type Config struct {
 	Names route.HostNames
 	// HostMirrors returns the mirrors that a runtime of this host has for a registry. Default nil: none.
 	HostMirrors func(registry string, runtime hostmirrors.Runtime) []hostmirrors.Mirror
+	// HostAccess returns how the runtimes of this host connect to a registry. Registries takes
+	// precedence. Default nil: with TLS and the system's authorities.
+	HostAccess func(registry string) hostmirrors.Access
 
 	// Transport, for tests, answers all requests in place of the network.
 	Transport http.RoundTripper

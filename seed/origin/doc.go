@@ -52,6 +52,13 @@
 // for seconds. The error of a refused request has the registry's own challenge (Error.Challenge),
 // to be passed on to the client.
 //
+// # The host's settings
+//
+// Each request looks up how the host's runtimes connect to its registry (hostaccess.go). Their
+// certificates apply unless Config.Registries names others. If they count a registry as insecure and
+// it is not configured, a probe finds the safest protocol that works (insecure.go). These settings
+// allow no other kinds of addresses, and do not make a registry Listed.
+//
 // # Sources
 //
 // A registry may have mirrors and several addresses. One without such settings has the mirrors of the

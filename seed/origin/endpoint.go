@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"net/url"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/renewed"
 	"github.com/meshd-project/meshd/seed/route"
 )
@@ -24,7 +25,8 @@ type endpoint struct {
 
 	connections func() connections // uses the present certificates
 	addresses   []*address         // of a configured registry, base among them
-	credentials string             // Registry.Credentials
+	settings    Registry           // of a configured registry
+	insecure    *insecureRegistry  // nil unless the host's runtimes count the registry as insecure
 }
 
 // newEndpoint returns the endpoint of a registry with the settings r.
@@ -37,14 +39,14 @@ func newEndpoint(cfg Config, dial dialer, name string, r Registry) (*endpoint, e
 	if err != nil {
 		return nil, err
 	}
-	made, err := renewed.New(r.connector(dial), r.files()...)
+	made, err := renewed.New(r.connector(dial, hostmirrors.Access{}), r.files()...)
 	if err != nil {
 		return nil, err
 	}
 	ep := &endpoint{
 		name: name, base: base, configured: true, allowHTTP: r.Insecure || base.Scheme == "http", httpBlobs: r.HTTPStorage,
 		proxies: cfg.Proxies, unverified: r.Insecure, instead: cfg.Transport,
-		connections: made.Get, addresses: addresses, credentials: r.Credentials,
+		connections: made.Get, addresses: addresses, settings: r,
 	}
 	if r.Proxy != "" {
 		if ep.proxies, err = cfg.Proxies.Through(r.Proxy); err != nil {
@@ -55,6 +57,7 @@ func newEndpoint(cfg Config, dial dialer, name string, r Registry) (*endpoint, e
 }
 
 // endpoint returns how to reach a registry. One that is not configured is at its default address.
+// Callers that send requests add the host's settings with withHostAccess.
 func (c *Client) endpoint(registry string) (*endpoint, error) {
 	name, err := canonicalRegistry(registry)
 	if err != nil {
@@ -67,6 +70,13 @@ func (c *Client) endpoint(registry string) (*endpoint, error) {
 		name: name, base: defaultBase(name), proxies: c.cfg.Proxies, tunnels: c.tunnels, instead: c.cfg.Transport,
 		connections: func() connections { return connections{all: c.defaultTransports} },
 	}, nil
+}
+
+func (ep *endpoint) closeIdle() {
+	ep.connections().closeIdle()
+	if ep.insecure != nil {
+		ep.insecure.unchecked.closeIdle()
+	}
 }
 
 // ownKinds returns which kinds of addresses the registry itself may have.

@@ -116,7 +116,7 @@ func (r *exitRegistry) findTokenServer(ctx context.Context, c *Client) (string, 
 		return r.tokenServer, r.kind, nil
 	}
 	u := &url.URL{Scheme: "https", Host: r.ep.base.Host, Path: r.ep.realPath(apiRoot + "/")}
-	a, err := c.roundTrip(ctx, &query{ep: r.ep, method: http.MethodGet, url: u}, hop{url: u, allowed: r.ep.ownKinds()}, "")
+	a, err := c.roundTrip(ctx, &query{ep: c.withHostAccess(r.ep), method: http.MethodGet, url: u}, hop{url: u, allowed: r.ep.ownKinds()}, "")
 	if err != nil {
 		return "", 0, fmt.Errorf("ask %s for its token server: %w", u.Host, err)
 	}

@@ -106,7 +106,8 @@ func (c *Client) hostMirrorsAt(ep *endpoint, runtime hostmirrors.Runtime) (out [
 		base, err := ParseAddress(m.URL)
 		if err == nil && base.Path == apiRoot {
 			name := oci.Canonical(base.Host)
-			if name == ep.name && base.Scheme == "https" {
+			own := m.Own || name == ep.name
+			if own && (base.Scheme == "https" || !ep.configured) {
 				break // the registry itself, which gets the client's login
 			}
 			if name != ep.name && m.Server && m.Default && name == oci.DockerHub {

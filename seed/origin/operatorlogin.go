@@ -34,7 +34,7 @@ func (c *Client) Authorization(ctx context.Context, registry string) (string, er
 	if err != nil {
 		return "", err
 	}
-	if ep.credentials == "" {
+	if ep.settings.Credentials == "" {
 		return "", nil
 	}
 	type result struct {
@@ -43,7 +43,7 @@ func (c *Client) Authorization(ctx context.Context, registry string) (string, er
 	}
 	done := make(chan result, 1)
 	go func() { // a credential helper is a program that ignores ctx
-		header, err := ReadCredentials(ctx, ep.credentials, ep.name)
+		header, err := ReadCredentials(ctx, ep.settings.Credentials, ep.name)
 		done <- result{header, err}
 	}()
 	select {

@@ -13,7 +13,7 @@ import (
 // challenge, or with success and no web page. It asks without credentials.
 func (c *Client) Answers(ctx context.Context, registry string) bool {
 	ep, err := c.endpoint(registry)
-	return err == nil && c.answers(ctx, ep)
+	return err == nil && c.answers(ctx, c.withHostAccess(ep))
 }
 
 func (c *Client) answers(ctx context.Context, ep *endpoint) bool {

@@ -59,7 +59,7 @@ func (c *Client) query(method string, ref oci.Ref, path, authorization string) (
 	u := *ep.base
 	u.Path = strings.Join([]string{ep.base.Path, ref.Repository, path}, "/")
 	return &query{
-		ep:         ep,
+		ep:         c.withHostAccess(ep),
 		repository: ref.Repository,
 		method:     method,
 		url:        &u,

@@ -13,7 +13,7 @@ import (
 // way is how a request reaches a host: directly, through a seed, or through a proxy.
 type way struct {
 	transport *http.Transport
-	instead   http.RoundTripper // of the network, in tests
+	instead   http.RoundTripper // of transport: for an insecure registry, and in tests
 	proxy     *url.URL          // nil without a proxy
 	kind      addressKinds      // of the host behind the proxy; 0 without a proxy
 	registry  string            // Target.Registry, if a seed may carry the connection
@@ -25,6 +25,9 @@ type way struct {
 func (ep *endpoint) wayTo(ctx context.Context, u *url.URL, allowed addressKinds, blob bool) (way, error) {
 	if ep.instead != nil {
 		return way{instead: ep.instead}, nil
+	}
+	if ep.insecure != nil {
+		return ep.insecure.wayTo(ctx, u, allowed, blob)
 	}
 	own := sameOrigin(u, ep.base)
 	ts := ep.connections().to(own)
