@@ -4,14 +4,17 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // A download may hang for meshd alone, for example in a firewall. The mirror cannot tell that from a
@@ -46,6 +49,22 @@ type Queue interface {
 // asksMirror reports whether containerd has sent a request because meshd is in its list of mirrors.
 // The proxy adds ns to r.URL only.
 func asksMirror(r *http.Request) bool { return strings.Contains(r.RequestURI, "ns=") }
+
+// withOwnWay tells the resolver whether the client asks the registry itself if the request fails.
+func withOwnWay(r *http.Request, rq request) *http.Request {
+	switch {
+	case asksMirror(r):
+		return r.WithContext(names.WithOwnWay(r.Context()))
+	case rq.endpoint != endpointManifest: // other clients choose their source at the manifest
+	case rq.query.Has("ns"): // such as the clients of the proxy, which have no other way
+	case rq.client == hostmirrors.Docker, podmanAgent.MatchString(r.UserAgent()):
+		return r.WithContext(names.WithLikelyOwnWay(r.Context()))
+	}
+	return r
+}
+
+// podmanAgent matches the User-Agent of podman, Buildah and CRI-O.
+var podmanAgent = regexp.MustCompile(`^(?i:containers|libpod|podman|buildah|cri-o)/`)
 
 // handovers remembers recent handovers. It is safe for concurrent use.
 type handovers struct {

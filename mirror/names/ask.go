@@ -65,7 +65,7 @@ func newCalls(grantTTL time.Duration) calls {
 // answerOr returns the registry's answer to a question about a repository, which it gets by calling
 // ask. If the registry cannot answer, or needs longer than StalePatience, fallback may return what the
 // registry said before, or what other nodes know. Then stale is true. A slower question runs on in
-// the background, and its answer counts for the next client.
+// the background, and its answer counts for the next client. A blocked registry gets less time.
 //
 // If fallback has no answer either, the client waits as it would without the mirror: some registries
 // need minutes, for example a cache that has to get the image first. ErrTryLogin from fallback
@@ -83,9 +83,13 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 	}
 	wait, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	wait, leave := context.WithCancelCause(wait)
+	defer leave(nil)
+	go r.leaveIfBlocked(wait, c.Ref, redialTimeout, blockedTimeout, func() { leave(errBlocked) })
 	unreached, reached := context.WithCancel(ctx) // ends if a slow connection comes after all
 	defer reached()
-	if value, err = askIfReached(origin.WhenReached(wait, reached), ask); errors.Is(err, errUnreached) {
+	value, err = askIfReached(origin.WhenReached(wait, reached), r, c.Ref, ask)
+	if errors.Is(err, errUnreached) {
 		if value, err = fallback(unreached, err); err != nil && unreached.Err() == nil {
 			return value, false, err
 		}
@@ -95,7 +99,7 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 		if err == nil || ctx.Err() != nil || !oci.IsOutage(err) {
 			return value, false, err
 		}
-		if late {
+		if late && !errors.Is(err, errBlocked) {
 			err = cmp.Or(r.registries.Waiting(c.Ref.Registry), ErrAway)
 		}
 		cause := err
@@ -103,7 +107,7 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 			r.noteFailure(c, cause)
 			return value, true, err
 		}
-		if !late {
+		if !late || r.shouldGoOwnWay(ctx, c.Ref) {
 			return value, false, err
 		}
 		value, err = ask(ctx)

@@ -3,6 +3,7 @@ package names
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -19,6 +20,7 @@ type Registries interface {
 	Waiting(registry string) error
 	Answers(ctx context.Context, registry string) bool
 	Tunnelled(registry string) bool
+	BlockedFor(registry string) time.Duration
 	Listed(registry string) bool
 	HostRuntime(registry string) Runtime
 	Authorization(ctx context.Context, registry string) (string, error)

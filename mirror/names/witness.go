@@ -124,6 +124,9 @@ func (r *Resolver) askForPeer(ctx context.Context, q Query) error {
 	if !r.mayAskForPeer(q.Ref) {
 		return ErrUnlisted
 	}
+	ctx, leave := context.WithCancelCause(ctx)
+	defer leave(nil)
+	go r.leaveIfBlocked(ctx, q.Ref, blockedCheckInterval, peerBlockedTimeout, func() { leave(errBlocked) })
 	if err := r.refresh(ctx, q); isSilence(err) || ctx.Err() != nil {
 		return err
 	}

@@ -263,6 +263,7 @@ func (c *Client) sendOnce(ctx context.Context, q *query, h hop, authorization st
 	resp, err := w.RoundTrip(req)
 	if err != nil {
 		cancel(nil)
+		c.contacts.first.noteError(h.url.Host, err)
 		return nil, q.ep.explainAddress(h.url, err)
 	}
 	if !q.tokenRequest {

@@ -52,6 +52,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.gets = NewCalls[getKey, *answer]()
 	c.gets.single, c.gets.origin = true, func(k getKey) string { return k.registry }
 	c.contacts.known = lrucache.New[string, contact](maxRegistries)
+	c.contacts.first.known = lrucache.New[string, dialSeries](maxRegistries)
 	c.hostMirrors = hostMirrors{dial, lrucache.New[hostmirrors.Mirror, *hostMirror](maxRegistries)}
 	c.hostEndpoints = hostEndpoints{dial: dial, known: lrucache.New[string, hostEndpoint](maxHostEndpoints)}
 	c.limits = newLimits()

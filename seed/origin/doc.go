@@ -81,7 +81,8 @@
 // The registry's own addresses are tried in turn. A refusal by one of them is final. An address that did
 // not respond, or responded with 5xx, is tried last for half a minute. [WhenUnreached] tells a caller
 // early that the last address is silent and no mirror may deliver. If the name server is slow, a
-// connection goes to the IP address of the one before (addressbook.go).
+// connection goes to the IP address of the one before (addressbook.go). [Client.BlockedFor] reports a
+// registry that has never given a connection (blocked.go).
 //
 // # Through a seed
 //

@@ -41,6 +41,7 @@ func WhenReached(ctx context.Context, notify func()) context.Context {
 type contacts struct {
 	mu    sync.Mutex // held while an entry changes
 	known *lru.Cache[string, contact]
+	first firstDials
 }
 
 type contact struct {
@@ -102,7 +103,7 @@ func (cs *contacts) watch(ctx context.Context, u *url.URL) (_ context.Context, e
 		TLSHandshakeStart: reached,
 		GotConn:           func(httptrace.GotConnInfo) { reached() },
 	}
-	return httptrace.WithClientTrace(ctx, trace), func() {
+	return httptrace.WithClientTrace(cs.first.watch(ctx, u.Host), trace), func() {
 		for _, t := range timers {
 			t.Stop()
 		}

@@ -1,0 +1,91 @@
+package origin
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http/httptrace"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+)
+
+// BlockedFor returns how long this node has tried in vain to connect to a registry to which it has
+// never had a connection. That suggests a firewall rather than an outage. The result is 0 if a
+// request has another way: a mirror, a second address or a seed. The wait for a name server counts
+// only after the look-up has failed.
+func (c *Client) BlockedFor(registry string) time.Duration {
+	ep, err := c.endpoint(registry)
+	if err != nil {
+		return 0
+	}
+	waited := c.contacts.first.waited(ep.base.Host)
+	if waited == 0 || c.hasOtherSources(ep) {
+		return 0
+	}
+	if c.tunnels != nil && len(c.tunnels.Seeds()) > 0 {
+		return 0
+	}
+	return waited
+}
+
+func (c *Client) hasOtherSources(ep *endpoint) bool {
+	return len(ep.addresses) > 1 || len(c.HostMirrorsOf(ep.name)) > 0
+}
+
+// firstDials follows the dials to each host until one has succeeded.
+type firstDials struct {
+	mu    sync.Mutex // held while an entry changes
+	known *lru.Cache[string, dialSeries]
+}
+
+// dialSeries are dials that follow each other within dialTimeout.
+type dialSeries struct {
+	first, last time.Time
+	succeeded   bool // in this series or an earlier one
+}
+
+func (fd *firstDials) waited(host string) time.Duration {
+	s, _ := fd.known.Get(host)
+	if s.succeeded || time.Since(s.last) > dialTimeout {
+		return 0
+	}
+	return time.Since(s.first)
+}
+
+// watch returns the context for a request to a host.
+func (fd *firstDials) watch(ctx context.Context, host string) context.Context {
+	if s, _ := fd.known.Get(host); s.succeeded {
+		return ctx
+	}
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		ConnectStart: func(_, _ string) { fd.note(host, false) },
+		ConnectDone: func(_, _ string, err error) {
+			if err == nil {
+				fd.note(host, true)
+			}
+		},
+		GotConn: func(httptrace.GotConnInfo) { fd.note(host, true) },
+	})
+}
+
+// noteError takes the error of a request. A name without an address counts as a failed dial.
+func (fd *firstDials) noteError(host string, err error) {
+	var lookup *net.DNSError
+	if errors.As(err, &lookup) {
+		fd.note(host, false)
+	}
+}
+
+func (fd *firstDials) note(host string, succeeded bool) {
+	fd.mu.Lock()
+	defer fd.mu.Unlock()
+	s, _ := fd.known.Get(host)
+	if time.Since(s.last) > dialTimeout {
+		s.first = time.Now()
+	}
+	s.last = time.Now()
+	s.succeeded = s.succeeded || succeeded
+	fd.known.Add(host, s)
+}
