@@ -7,6 +7,7 @@
 // (golang.org/x/net/http/httpproxy), also in lower case. [Proxies.Through] replaces the first two
 // for one registry. Proxies may be http, https, socks5 and socks5h URLs. Loopback addresses are
 // always contacted directly. Traffic between nodes and to the admin API does not use this package.
+// [Proxies.WithFallback] adds proxies that may change while the node runs.
 //
 // # Addresses
 //

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/net/http/httpproxy"
 )
@@ -19,6 +20,11 @@ type Proxies struct {
 	config httpproxy.Config
 	choose func(*url.URL) (*url.URL, error)
 	names  *names
+	// fallback returns the proxies for the schemes for which config has none. It may be nil.
+	fallback func() httpproxy.Config
+	// lastFallback keeps the parsed URLs while fallback returns the same. They are keys of a Pool,
+	// and a URL with a password is equal only to its own copies.
+	lastFallback atomic.Pointer[Proxies]
 }
 
 // Resolver looks up host names. [net.Resolver] implements it.
@@ -48,8 +54,15 @@ func newProxies(c httpproxy.Config, n *names) *Proxies {
 // for which ignore returns true. If a URL is invalid, the error names the variable, and the result
 // has the other proxy only.
 func FromEnvironment(ignore func(proxy *url.URL) bool, names HostNames) (*Proxies, error) {
-	c := httpproxy.FromEnvironment()
+	c, invalid := Usable(*httpproxy.FromEnvironment(), ignore)
 	c.CGI = false // a variable REQUEST_METHOD means nothing here
+	p, err := New(c, names)
+	return p, errors.Join(invalid, err)
+}
+
+// Usable returns c without the proxies that are invalid, or for which ignore returns true. The
+// error names the variables of the invalid ones.
+func Usable(c httpproxy.Config, ignore func(proxy *url.URL) bool) (httpproxy.Config, error) {
 	var errs []error
 	for _, v := range []struct {
 		name  string
@@ -66,8 +79,7 @@ func FromEnvironment(ignore func(proxy *url.URL) bool, names HostNames) (*Proxie
 			*v.value = ""
 		}
 	}
-	p, err := New(*c, names)
-	return p, errors.Join(append(errs, err)...)
+	return c, errors.Join(errs...)
 }
 
 // Through returns proxies that use the given one for all requests, except for the hosts in
@@ -84,12 +96,50 @@ func (p *Proxies) Through(proxy string) (*Proxies, error) {
 	return newProxies(c, p.names), nil
 }
 
+// WithFallback returns proxies that call read for each request for whose scheme p has no proxy, so
+// that a change counts at once. The hosts in either NO_PROXY are contacted directly. read returns
+// only URLs that [Usable] has left. p must not be nil.
+func (p *Proxies) WithFallback(read func() httpproxy.Config) *Proxies {
+	with := newProxies(p.config, p.names)
+	with.fallback = read
+	return with
+}
+
+// IsSet reports whether there is a proxy now, for any scheme.
+func (p *Proxies) IsSet() bool {
+	if p == nil {
+		return false
+	}
+	return hasProxy(p.config) || p.fallback != nil && hasProxy(p.fallback())
+}
+
+func hasProxy(c httpproxy.Config) bool { return c.HTTPProxy != "" || c.HTTPSProxy != "" }
+
+// chooser returns the function that chooses the proxy for URLs with a scheme.
+func (p *Proxies) chooser(scheme string) func(*url.URL) (*url.URL, error) {
+	own := p.config.HTTPSProxy
+	if scheme == "http" {
+		own = p.config.HTTPProxy
+	}
+	if own != "" || p.fallback == nil {
+		return p.choose
+	}
+	c := p.fallback()
+	c.NoProxy += "," + p.config.NoProxy
+	last := p.lastFallback.Load()
+	if last == nil || last.config != c {
+		last = newProxies(c, p.names)
+		p.lastFallback.Store(last)
+	}
+	return last.choose
+}
+
 // For returns the proxy for a request to u, or nil if the request goes to the server directly.
 func (p *Proxies) For(u *url.URL) *url.URL {
 	if p == nil {
 		return nil
 	}
-	proxy, err := p.choose(u)
+	proxy, err := p.chooser(u.Scheme)(u)
 	if err != nil { // impossible: New has checked the URLs
 		return nil
 	}
