@@ -13,7 +13,7 @@
 //
 //	identity    keys, and who may be a member      identity.go, trust.go, datadir.go
 //	listeners   the open ports                     listen.go
-//	upstream    the way to registries              upstream.go, tunnel.go
+//	upstream    the way to registries              upstream.go, setupfiles.go, tunnel.go
 //	front       mirror, hub, gateway and proxy     front.go, port.go, proxy.go, files.go, hub.go
 //	servers     HTTP servers, and their end        servers.go, downloads.go, admin.go, ready.go, systemd.go
 //

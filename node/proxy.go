@@ -11,10 +11,12 @@ import (
 
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
+	"golang.org/x/net/http/httpproxy"
 
 	"github.com/meshd-project/meshd/internal/sockets"
 	"github.com/meshd-project/meshd/mirror/proxy"
 	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/seed/route"
 )
 
 // proxyDialTimeout is how long the proxy tries to connect to the host that a client wants to reach:
@@ -24,6 +26,15 @@ const proxyDialTimeout = 30 * time.Second
 // newProxy makes the forward proxy, which sends requests for images to the port again.
 func newProxy(cfg *Config, ca *proxy.CA, port *port, conns *sockets.ConnLimit, client *origin.Client, own ownPorts) (*proxy.Proxy, error) {
 	c := proxy.Config{Rules: cfg.Proxy.Rules, CA: ca, DialTimeout: proxyDialTimeout, ConnState: conns.SetState}
+	setup := &setupFiles{dir: cfg.Origin.SetupDir, mirrorAddr: own.listeners.mirror.Addr()}
+	// Direct traffic takes the way that the client took before setup, whatever proxy the node has.
+	none, err := route.New(httpproxy.Config{}, net.DefaultResolver)
+	if err != nil {
+		return nil, err
+	}
+	c.Proxied = setup.proxied
+	c.Onward = none.WithFallback(setup.proxies)
+	c.Guard = own.guard
 	for _, r := range cfg.Origin.Registries {
 		c.Registries = append(c.Registries, proxy.Registry{Name: r.Host, URLs: r.OwnURLs()})
 	}
@@ -37,16 +48,21 @@ type ownPorts struct {
 	mesh      *late[*mesh]
 }
 
-// dialForClient implements proxy.Dialer. It refuses the node's own ports, and other addresses of
-// this machine unless the operator named the host in a rule.
+// dialForClient implements proxy.Dialer.
 func (o ownPorts) dialForClient(ctx context.Context, address string, named bool) (net.Conn, error) {
-	d := net.Dialer{Timeout: proxyDialTimeout, Control: func(network, address string, c syscall.RawConn) error {
+	d := net.Dialer{Timeout: proxyDialTimeout, Control: o.guard(named)}
+	return d.DialContext(ctx, "tcp", address)
+}
+
+// guard returns a check that refuses the node's own ports. It also refuses loopback and link-local
+// addresses, unless the operator has named the host.
+func (o ownPorts) guard(named bool) route.Control {
+	return func(network, address string, c syscall.RawConn) error {
 		if err := o.refuse(network, address, c); err != nil || named {
 			return err
 		}
 		return origin.GuardClient(network, address, c)
-	}}
-	return d.DialContext(ctx, "tcp", address)
+	}
 }
 
 // refuse returns an error if this node itself listens at address. It has the signature of

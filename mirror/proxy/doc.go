@@ -20,7 +20,7 @@
 // The first rule whose pattern matches decides. Without one, a host that is a configured registry
 // goes through the mesh. Any other host is direct for clients on this machine and refused for
 // clients elsewhere. The allowed ports are 443 (without TLS also 80), and those in a registry's
-// name, in its addresses or in a rule.
+// name, in its addresses or in a rule. [Config].Proxied changes both for clients on this machine.
 //
 // Of the requests that go through the mesh, the mirror gets the pulls, as requests for that
 // registry. Pushes, /v2/ itself, token and login endpoints and all other paths go to the registry
@@ -34,6 +34,7 @@
 //	proxy.go        Proxy, and the way of a request
 //	policy.go       mesh, direct or refused; rule.go has the rules, target.go the hosts
 //	tunnel.go       direct connections
+//	direct.go       the way of direct traffic, which may lead through the company's proxy
 //	intercept.go    connections that go through the mesh
 //	forward.go      requests that the mirror does not answer
 //	ca.go           certificates for intercepted connections

@@ -3,34 +3,15 @@ package proxy
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
 	"strings"
 	"time"
-
-	"github.com/meshd-project/meshd/seed/route"
 )
 
 // errIdle ends a forwarded request when no byte has passed for Config.IdleTimeout.
 var errIdle = refusef(http.StatusGatewayTimeout, "no data in time")
-
-// newTransport returns the transport for requests without TLS. Their contexts have a decision.
-func (p *Proxy) newTransport() *http.Transport {
-	return route.NewTransport(func(ctx context.Context, _, address string) (net.Conn, error) {
-		d, _ := ctx.Value(decisionKey{}).(decision)
-		ctx, cancel := context.WithTimeout(ctx, p.cfg.DialTimeout)
-		defer cancel()
-		return p.dial(ctx, address, d.named)
-	}, nil, url.URL{})
-}
-
-// forwardDirect forwards a request without TLS to its host.
-func (p *Proxy) forwardDirect(w http.ResponseWriter, r *http.Request, d decision) {
-	r = r.WithContext(context.WithValue(r.Context(), decisionKey{}, d))
-	p.send(w, r, d, &httputil.ReverseProxy{Transport: p.plain, Rewrite: restore})
-}
 
 // forwardToRegistry sends a request to the registry itself.
 func (p *Proxy) forwardToRegistry(w http.ResponseWriter, r *http.Request, d decision) {

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -17,14 +18,18 @@ type Registry struct {
 }
 
 // dockerHub lists the names of Docker Hub.
-var dockerHub = []string{"docker.io", "index.docker.io", "registry-1.docker.io"}
+var dockerHub = []string{"docker.io", "index.docker.io", dockerHubAPI}
 
-// policy decides what happens to the target of a request. It does not change after newPolicy.
+// dockerHubAPI is where Docker pulls from Docker Hub. It uses the other names for searches.
+const dockerHubAPI = "registry-1.docker.io"
+
+// policy decides what happens to the target of a request. It is safe for concurrent use.
 type policy struct {
 	rules      []Rule
 	registries map[string]string // registry name by each name and address (target.registry)
 	hosts      []string          // hosts of registries and their addresses; they may be on loopback
 	ports      []string          // allowed besides 443 and, without TLS, 80
+	proxied    func() []string   // Config.Proxied; may be nil
 }
 
 func newPolicy(rules []Rule, registries []Registry) (*policy, error) {
@@ -74,14 +79,22 @@ type decision struct {
 	action   Action // Mesh or Direct
 	registry string // the registry's name, if action is Mesh
 	named    bool   // the configuration names the host, which may therefore be on loopback
+	local    bool   // the client is on this machine
 }
 
 // decide returns what happens to the target t of a request. from is the client's address. Port 443
 // is always allowed, and so is defaultPort unless it is "". The error is a *refusal.
 func (p *policy) decide(t target, defaultPort, from string) (decision, error) {
-	d := decision{target: t, named: slices.Contains(p.hosts, t.host)}
+	d := decision{target: t, named: slices.Contains(p.hosts, t.host), local: onThisMachine(from)}
 	registry, listed := p.registries[t.registry()]
-	portAllowed := false
+	portAllowed := t.port == "443" || t.port == defaultPort || slices.Contains(p.ports, t.port)
+	if proxied := p.proxiedFor(d); len(proxied) > 0 {
+		// The client sends everything here, and trusts the node's CA only for these registries.
+		name := nameAmong(proxied, t)
+		registry = cmp.Or(registry, name)
+		listed = name != ""
+		portAllowed = true
+	}
 	for _, r := range p.rules {
 		matches, port := r.match(t)
 		if !matches {
@@ -90,28 +103,49 @@ func (p *policy) decide(t target, defaultPort, from string) (decision, error) {
 		if r.action == Refuse {
 			return d, refusef(http.StatusForbidden, "the rule %s refuses %s", r, t)
 		}
-		d.action, portAllowed = r.action, port
+		d.action = r.action
+		portAllowed = portAllowed || port
 		d.named = d.named || r.regexp == nil
 		break
 	}
 	switch {
 	case d.action == 0 && listed:
 		d.action = Mesh
-	case d.action == 0 && !onThisMachine(from):
+	case d.action == 0 && !d.local:
 		return d, refusef(http.StatusForbidden, "%s: clients on other machines reach only registries and hosts of --proxy-rule", t)
 	case d.action == 0:
 		d.action = Direct
 	}
-	if !portAllowed && t.port != "443" && t.port != defaultPort && !slices.Contains(p.ports, t.port) {
+	if !portAllowed {
 		return d, refusef(http.StatusForbidden, "port %s is not open: --proxy-rule %s=direct opens it", t.port, t)
 	}
 	if d.action == Mesh {
-		d.registry = registry
-		if !listed {
-			d.registry = t.registry()
-		}
+		d.registry = cmp.Or(registry, t.registry())
 	}
 	return d, nil
+}
+
+// proxiedFor returns the registries of Config.Proxied, if they count for the client.
+func (p *policy) proxiedFor(d decision) []string {
+	if p.proxied == nil || !d.local {
+		return nil
+	}
+	return p.proxied()
+}
+
+// nameAmong returns the registry whose API is at t, or "" if there is none.
+func nameAmong(registries []string, t target) string {
+	for _, name := range registries {
+		api := name
+		if slices.Contains(dockerHub, name) {
+			name, api = dockerHub[0], dockerHubAPI
+		}
+		at, err := parseTarget(api, "")
+		if err == nil && at.registry() == t.registry() {
+			return name
+		}
+	}
+	return ""
 }
 
 // onThisMachine reports whether a client's address is loopback.

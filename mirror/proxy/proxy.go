@@ -11,6 +11,8 @@ import (
 	"time"
 
 	logging "github.com/ipfs/go-log/v2"
+
+	"github.com/meshd-project/meshd/seed/route"
 )
 
 var log = logging.Logger("meshd/proxy")
@@ -21,6 +23,15 @@ type Config struct {
 	Rules []Rule
 	// Registries go through the mesh if no rule matches. Default none.
 	Registries []Registry
+	// Proxied returns the registries for which setup has made the node a client's proxy. While
+	// there are any, they replace Registries for clients on this machine, and those clients may
+	// use all ports. It is called for each connection or request. Default none.
+	Proxied func() []string
+	// Onward are the proxies through which direct traffic of clients on this machine continues.
+	// Default none.
+	Onward *route.Proxies
+	// Guard returns the check that the Dialer applies to addresses. Required with Onward.
+	Guard func(named bool) route.Control
 	// CA signs certificates for the hosts that go through the mesh. Required.
 	CA *CA
 
@@ -73,7 +84,7 @@ type Proxy struct {
 	mirror http.Handler
 	origin Origin
 	dial   Dialer
-	plain  *http.Transport // forwards requests without TLS
+	direct *route.Pool[way] // for tunnels and requests without TLS
 
 	tunnels *tunnels
 	inner   *http.Server // serves intercepted connections
@@ -88,11 +99,12 @@ func New(cfg Config, m http.Handler, o Origin, dial Dialer) (*Proxy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("proxy: %w", err)
 	}
+	policy.proxied = cfg.Proxied
 	p := &Proxy{
 		cfg: cfg, policy: policy, mirror: m, origin: o, dial: dial,
 		tunnels: newTunnels(cfg.MaxTunnels), queue: newQueue(),
 	}
-	p.plain = p.newTransport()
+	p.direct = route.NewPool(p.newTransport)
 	p.inner = p.newInner()
 	return p, nil
 }
@@ -114,7 +126,7 @@ func (p *Proxy) Shutdown(ctx context.Context) error {
 		err = p.inner.Close()
 	}
 	p.tunnels.wait(ctx)
-	p.plain.CloseIdleConnections()
+	p.direct.CloseIdle()
 	return err
 }
 

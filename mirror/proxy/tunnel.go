@@ -27,7 +27,7 @@ func (p *Proxy) tunnel(w http.ResponseWriter, r *http.Request, d decision) error
 	defer leave()
 	ctx, cancel := context.WithTimeout(r.Context(), p.cfg.DialTimeout)
 	defer cancel()
-	server, err := p.dial(ctx, d.String(), d.named)
+	server, err := p.connectTo(ctx, d)
 	if err != nil {
 		return fmt.Errorf("tunnel: %w", err)
 	}
@@ -152,7 +152,7 @@ type tunnels struct {
 
 	mu       sync.Mutex // guards the fields below
 	open     int
-	pipes    map[*pipe]struct{} // of the connections that are not intercepted
+	pipes    map[*pipe]struct{} // of the connections that the inner server does not have
 	draining bool
 	last     time.Duration // idle time of pipes while draining
 	empty    chan struct{} // closed when draining and no connection is open
