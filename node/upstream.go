@@ -42,6 +42,7 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	if err != nil {
 		log.Warnw("proxy of the environment ignored", "err", err)
 	}
+	proxies = proxies.WithFallback((&setupFiles{dir: cfg.Origin.SetupDir, mirrorAddr: mirrorAddr}).proxies)
 	client, err := origin.New(origin.Config{
 		Registries: cfg.Origin.Registries, Proxies: proxies, Names: names, Tunnel: tunnel,
 		HostMirrors: mirrors.For, HostAccess: hostAccess(mirrors, cfg.Origin.SetupDir),
