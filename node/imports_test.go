@@ -65,7 +65,7 @@ var allowed = map[string][]string{
 	"mirror/hub":               {"mirror/names", "mirror/gateway"},
 	"mirror/hub/hubtest":       {},
 	"mirror/ollama":            {},
-	"mirror/proxy":             {"mirror", "seed/route"},
+	"mirror/proxy":             {"mirror", "mirror/names", "seed/origin", "seed/route"},
 	"mirror/send":              {},
 	"seed":                     {"exchange", "exchange/store"},
 	"seed/origin":              {"seed/route"},

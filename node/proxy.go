@@ -13,7 +13,6 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"golang.org/x/net/http/httpproxy"
 
-	"github.com/meshd-project/meshd/internal/sockets"
 	"github.com/meshd-project/meshd/mirror/proxy"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/route"
@@ -24,8 +23,8 @@ import (
 const proxyDialTimeout = 30 * time.Second
 
 // newProxy makes the forward proxy, which sends requests for images to the port again.
-func newProxy(cfg *Config, ca *proxy.CA, port *port, conns *sockets.ConnLimit, client *origin.Client, own ownPorts) (*proxy.Proxy, error) {
-	c := proxy.Config{Rules: cfg.Proxy.Rules, CA: ca, DialTimeout: proxyDialTimeout, ConnState: conns.SetState}
+func newProxy(cfg *Config, ca *proxy.CA, f *front, client *origin.Client, own ownPorts) (*proxy.Proxy, error) {
+	c := proxy.Config{Rules: cfg.Proxy.Rules, CA: ca, DialTimeout: proxyDialTimeout, ConnState: f.conns.SetState, Access: f.mirror.Names()}
 	setup := &setupFiles{dir: cfg.Origin.SetupDir, mirrorAddr: own.listeners.mirror.Addr()}
 	// Direct traffic takes the way that the client took before setup, whatever proxy the node has.
 	none, err := route.New(httpproxy.Config{}, net.DefaultResolver)
@@ -38,7 +37,7 @@ func newProxy(cfg *Config, ca *proxy.CA, port *port, conns *sockets.ConnLimit, c
 	for _, r := range cfg.Origin.Registries {
 		c.Registries = append(c.Registries, proxy.Registry{Name: r.Host, URLs: r.OwnURLs()})
 	}
-	return proxy.New(c, port, client, own.dialForClient)
+	return proxy.New(c, f.port, client, own.dialForClient)
 }
 
 // ownPorts keeps clients from making the node connect to itself.

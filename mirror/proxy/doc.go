@@ -29,6 +29,18 @@
 // mirror: the request then goes to the registry itself, so that the client gets the registry's own
 // challenge and gives its credentials to nobody else.
 //
+// # Logins and outages
+//
+// Many registries issue a new token for each pull, but the mirror has to recognize a client in an
+// outage. So the proxy notes for which login each token was issued, and gives the mirror that
+// login. It also reports the token server's refusals. If the token server is on another host,
+// clients on this machine get a challenge that leads there through the proxy. BuildKit may be asked
+// for its password instead.
+//
+// If the registry fails, the proxy repeats its last challenge, and issues tokens for pulls. Such a
+// token allows nothing: it only stands for a login, and the mirror decides. All of this is in
+// memory only.
+//
 // # Files in reading order
 //
 //	proxy.go        Proxy, and the way of a request
@@ -36,7 +48,12 @@
 //	tunnel.go       direct connections
 //	direct.go       the way of direct traffic, which may lead through the company's proxy
 //	intercept.go    connections that go through the mesh
+//	pull.go         requests that the mirror answers
 //	forward.go      requests that the mirror does not answer
+//	relay.go        finds the steps of a login among them
+//	challenge.go    pings and challenges; builder.go has those for BuildKit
+//	tokenserver.go  where token servers are, and what they support
+//	token.go        requests for tokens; tokens.go has the login behind each token
 //	ca.go           certificates for intercepted connections
 //	refusal.go      errors as clients get them
 //

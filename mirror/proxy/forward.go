@@ -25,7 +25,7 @@ func (p *Proxy) forwardToRegistry(w http.ResponseWriter, r *http.Request, d deci
 		client.Scheme = "http"
 	}
 	p.send(w, r, d, &httputil.ReverseProxy{
-		Transport: transport,
+		Transport: relay{p, d, base, client, transport},
 		Rewrite: func(pr *httputil.ProxyRequest) {
 			restore(pr)
 			pr.Out.URL.Scheme, pr.Out.URL.Host, pr.Out.Host = base.Scheme, base.Host, base.Host

@@ -10,8 +10,12 @@ import (
 	"net/url"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
 
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/route"
 )
 
@@ -34,6 +38,8 @@ type Config struct {
 	Guard func(named bool) route.Control
 	// CA signs certificates for the hosts that go through the mesh. Required.
 	CA *CA
+	// Access is that of the mirror. Required.
+	Access Access
 
 	// DialTimeout is how long connecting to the target of a tunnel may take. Default 10 s.
 	DialTimeout time.Duration
@@ -70,6 +76,16 @@ type Origin interface {
 	// there. Callers use the path /v2/ wherever the registry has its API. The transport returns
 	// redirects and challenges to its caller.
 	Direct(registry string) (*url.URL, http.RoundTripper, error)
+	// RelayToTokenServer sends a request to a token server that the registry has named.
+	RelayToTokenServer(registry string, r *http.Request) (*http.Response, error)
+}
+
+// Access decides who may read what in an outage. [names.Resolver] implements it.
+type Access interface {
+	// Away reports whether the registry has just failed to respond about a repository.
+	Away(oci.Ref) bool
+	// NoteRefusal records a refusal that the mirror has not seen.
+	NoteRefusal(names.Caller)
 }
 
 // Dialer connects to HOST:PORT for a client. After name resolution it refuses addresses that
@@ -85,6 +101,10 @@ type Proxy struct {
 	origin Origin
 	dial   Dialer
 	direct *route.Pool[way] // for tunnels and requests without TLS
+
+	tokens       tokens
+	tokenServers *lru.Cache[tokenPlace, *tokenServer]
+	challenges   *lru.Cache[challengeKey, []string] // the last ones, as clients have got them
 
 	tunnels *tunnels
 	inner   *http.Server // serves intercepted connections
@@ -102,7 +122,9 @@ func New(cfg Config, m http.Handler, o Origin, dial Dialer) (*Proxy, error) {
 	policy.proxied = cfg.Proxied
 	p := &Proxy{
 		cfg: cfg, policy: policy, mirror: m, origin: o, dial: dial,
-		tunnels: newTunnels(cfg.MaxTunnels), queue: newQueue(),
+		tunnels: newTunnels(cfg.MaxTunnels), queue: newQueue(), tokens: newTokens(),
+		tokenServers: lrucache.New[tokenPlace, *tokenServer](maxRemembered),
+		challenges:   lrucache.New[challengeKey, []string](maxRemembered),
 	}
 	p.direct = route.NewPool(p.newTransport)
 	p.inner = p.newInner()

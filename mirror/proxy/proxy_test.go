@@ -32,11 +32,16 @@ func (o testOrigin) Direct(registry string) (*url.URL, http.RoundTripper, error)
 	return o.base, transport, nil
 }
 
+func (testOrigin) RelayToTokenServer(_ string, r *http.Request) (*http.Response, error) {
+	return transport.RoundTrip(r)
+}
+
 var transport = &http.Transport{DisableKeepAlives: true}
 
 // world is a proxy on a port of loopback.
 type world struct {
 	proxy  *Proxy
+	access testAccess
 	server *httptest.Server
 	cert   []byte // of the proxy's CA
 }
@@ -48,6 +53,7 @@ func newWorld(t testing.TB, cfg Config, m http.HandlerFunc, origin *httptest.Ser
 	w := &world{}
 	cfg.CA, w.cert = newTestCA(t)
 	cfg.Registries = []Registry{{Name: "harbor.example"}}
+	cfg.Access = &w.access
 	o := testOrigin{}
 	if origin != nil {
 		var err error

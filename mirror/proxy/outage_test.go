@@ -1,0 +1,190 @@
+package proxy
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+type testAccess struct{ refused atomic.Value }
+
+func (*testAccess) Away(oci.Ref) bool            { return false }
+func (a *testAccess) NoteRefusal(c names.Caller) { a.refused.Store(c) }
+
+const (
+	goodLogin  = "Basic YTpi" // a:b
+	wrongLogin = "Basic YTpj"
+	registryV2 = "https://harbor.example/v2/"
+	privateTag = registryV2 + "a/manifests/v1"
+	pullScope  = "?scope=repository:a:pull"
+)
+
+// loginWorld has a registry that issues a new token each time, and a mirror that serves only the
+// credentials in accepted.
+type loginWorld struct {
+	*world
+	t           *testing.T
+	http        *http.Client
+	agent       string
+	down, oauth atomic.Bool
+	accepted    atomic.Value
+}
+
+func newLoginWorld(t *testing.T, tokensElsewhere bool) *loginWorld {
+	l := &loginWorld{t: t}
+	l.accepted.Store(goodLogin)
+	realm := "https://harbor.example/token"
+	registry := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case mirror.HasOwnToken(r.Header):
+			t.Error("the registry got a token of the proxy")
+		case l.down.Load():
+			w.WriteHeader(http.StatusServiceUnavailable)
+		case r.Method == http.MethodPost && !l.oauth.Load():
+			w.WriteHeader(http.StatusMethodNotAllowed)
+		case r.URL.Path != "/token", r.Header.Get("Authorization") == wrongLogin:
+			w.Header().Set(challengeHeader, `Bearer realm="`+realm+`"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		default:
+			fmt.Fprintf(w, `{"token":%q,"expires_in":1800}`, rand.Text())
+		}
+	})
+	server := httptest.NewUnstartedServer(registry)
+	if tokensElsewhere {
+		realm = "http://" + server.Listener.Addr().String() + "/token"
+	}
+	server.Start()
+	l.world = newWorld(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != l.accepted.Load() {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}, server, nil)
+	l.http = l.client(t, nil)
+	return l
+}
+
+// ask sends a GET, or a POST if there is a form. It returns the header of the response, and its
+// token as an Authorization.
+func (l *loginWorld) ask(url, auth, form string, want int) (http.Header, string) {
+	l.t.Helper()
+	r, _ := http.NewRequestWithContext(l.t.Context(), http.MethodGet, url, strings.NewReader(form))
+	if form != "" {
+		r.Method = http.MethodPost
+	}
+	r.Header.Set("Authorization", auth)
+	r.Header.Set("User-Agent", l.agent)
+	resp, err := l.http.Do(r)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	if resp.StatusCode != want {
+		l.t.Fatalf("%s with %q: %s %s, want %d", url, auth, resp.Status, body, want)
+	}
+	var issued struct{ Token string }
+	_ = json.Unmarshal(body, &issued)
+	return resp.Header, "Bearer " + issued.Token
+}
+
+func (l *loginWorld) realm() string {
+	h, _ := l.ask(registryV2, "", "", 401)
+	return origin.TokenRealm(h)
+}
+
+func TestTokenStandsForItsLogin(t *testing.T) {
+	for name, elsewhere := range map[string]bool{"one host": false, "token server elsewhere": true} {
+		t.Run(name, func(t *testing.T) {
+			l := newLoginWorld(t, elsewhere)
+			l.oauth.Store(true)
+			for _, down := range []bool{true, false, true} { // at first no challenge is known
+				l.down.Store(down)
+				_, token := l.ask(l.realm()+pullScope, goodLogin, "", 200)
+				l.ask(privateTag, token, "", 200)
+				l.ask(registryV2+"other/manifests/v1", token, "", 401)
+				_, token = l.ask(l.realm(), "", "grant_type=password&username=a&password=b&scope=repository:a:pull", 200)
+				l.ask(privateTag, token, "", 200)
+				_, token = l.ask(l.realm()+pullScope, "", "", 200)
+				l.ask(privateTag, token, "", 401)
+				if down {
+					_, token = l.ask(l.realm()+pullScope, wrongLogin, "", 200)
+					l.ask(privateTag, token, "", 401)
+					l.ask(l.realm(), goodLogin, "", 503)
+					l.ask(l.realm()+pullScope+",push", goodLogin, "", 503)
+				}
+			}
+		})
+	}
+}
+
+func TestMirrorHearsOfARefusedPassword(t *testing.T) {
+	l := newLoginWorld(t, false)
+	l.ask(l.realm()+pullScope, wrongLogin, "", 401)
+	want := names.Caller{Ref: oci.Ref{Registry: "harbor.example"}, Auth: wrongLogin}
+	if got := l.access.refused.Load(); got != want {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestClientsTokenServesIfItsLoginDoesNot(t *testing.T) {
+	l := newLoginWorld(t, false)
+	_, token := l.ask(l.realm()+pullScope, goodLogin, "", 200)
+	l.accepted.Store(token)
+	l.ask(privateTag, token, "", 200)
+}
+
+func TestChallengesForBuildKit(t *testing.T) {
+	const registrys = `Bearer realm="https://harbor.example/token"`
+	for _, row := range []struct {
+		name, auth, want string
+		oauth, down      bool
+	}{
+		{name: "only passwords", want: basicChallenge},
+		{name: "identity tokens", oauth: true, want: registrys},
+		{name: "outage", oauth: true, down: true, want: basicChallenge},
+		{name: "password refused", auth: wrongLogin, want: registrys + `,error="invalid_token"`},
+	} {
+		l := newLoginWorld(t, false)
+		l.agent = "buildkit/v0.33"
+		l.oauth.Store(row.oauth)
+		l.down.Store(row.down)
+		if h, _ := l.ask(privateTag, row.auth, "", 401); h.Get(challengeHeader) != row.want {
+			t.Errorf("%s: got %s", row.name, h.Get(challengeHeader))
+		}
+	}
+}
+
+func TestSilenceIsAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent := func(r *http.Request) (*http.Response, error) {
+			<-r.Context().Done()
+			return nil, r.Context().Err()
+		}
+		resp, err := try(silent, httptest.NewRequest(http.MethodGet, registryV2, nil), shortTimeout) //nolint:bodyclose // there is none
+		if resp != nil || err != nil {
+			t.Errorf("got %v, %v", resp, err)
+		}
+	})
+}
+
+func TestExpiredTokenHasNoLogin(t *testing.T) {
+	all := newTokens()
+	key := all.key(oci.Ref{}, "Bearer x")
+	all.add(key, goodLogin, -time.Second)
+	if _, ok := all.login(key); ok {
+		t.Error("it has one")
+	}
+}

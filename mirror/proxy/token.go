@@ -1,0 +1,170 @@
+package proxy
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror"
+)
+
+const (
+	maxTokenBody = 256 << 10 // bytes of a request for a token, or of the response
+	maxLogin     = 12 << 10  // bytes
+	maxScopes    = 8
+	minTokenLife = time.Minute // the protocol's default
+	// maxTokenLife is also how long the proxy's own tokens are valid. containerd 1.6 keeps its
+	// first token for the whole pull.
+	maxTokenLife = 24 * time.Hour
+)
+
+// tokenRequest is a client's request for a token.
+type tokenRequest struct {
+	login string // user and password as an Authorization header; "" if there are none
+	// opaque means that the client has credentials that the mirror cannot use: an identity token.
+	opaque bool
+	// pulls are the repositories to pull from. It is empty if the client wants anything else too.
+	pulls []string
+}
+
+// parseTokenRequest reads a GET of the token protocol or a POST of OAuth. r keeps its body.
+func parseTokenRequest(r *http.Request) tokenRequest {
+	var q tokenRequest
+	values := r.URL.Query()
+	user, password, basic := r.BasicAuth()
+	q.opaque = !basic && r.Header.Get("Authorization") != ""
+	if r.Method == http.MethodPost && r.Body != nil {
+		values, _ = url.ParseQuery(string(peek(&r.Body)))
+		user, password = values.Get("username"), values.Get("password")
+		q.opaque = values.Get("grant_type") != "password"
+	}
+	q.opaque = q.opaque || len(user)+len(password) > maxLogin
+	if !q.opaque && user+password != "" {
+		q.login = "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
+	}
+	q.pulls = pulledOnly(strings.Fields(strings.Join(values["scope"], " ")))
+	return q
+}
+
+// pulledOnly returns the repositories in scopes, or nil unless all scopes are for pulls.
+func pulledOnly(scopes []string) (repositories []string) {
+	if len(scopes) > maxScopes {
+		return nil
+	}
+	for _, scope := range scopes {
+		name, isRepository := strings.CutPrefix(scope, "repository:")
+		name, isPull := strings.CutSuffix(name, ":pull")
+		if !isRepository || !isPull || !oci.ValidRepository(name) {
+			return nil
+		}
+		repositories = append(repositories, name)
+	}
+	return repositories
+}
+
+// peek returns the first maxTokenBody bytes of a body, and leaves them to be read again.
+func peek(body *io.ReadCloser) []byte {
+	data, _ := io.ReadAll(io.LimitReader(*body, maxTokenBody))
+	*body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(data), *body), *body}
+	return data
+}
+
+// token returns the token server's response. In an outage, a pull gets a token of the proxy.
+func (x relay) token(r *http.Request, s *tokenServer) (resp *http.Response, err error) {
+	q, send := parseTokenRequest(r), x.sender(s)
+	r.Header.Del("Accept-Encoding") // the proxy reads the response
+	switch {
+	case len(q.pulls) == 0:
+		resp, err = send(r)
+	case q.opaque:
+		resp, err = try(send, r, longTimeout)
+	default:
+		resp, err = try(send, r, shortTimeout)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case resp == nil:
+		return x.ownToken(q), nil
+	case q.opaque:
+	case resp.StatusCode == http.StatusOK:
+		x.noteToken(q, peek(&resp.Body))
+	case r.Method == http.MethodGet: // some servers refuse each POST, and clients then send a GET
+		x.noteNoToken(q, resp)
+	}
+	return resp, nil
+}
+
+// tokenWithoutServer responds at ownTokenPath. Logins and pushes get the failure of another ping.
+func (x relay) tokenWithoutServer(r *http.Request) (*http.Response, error) {
+	if q := parseTokenRequest(r); len(q.pulls) > 0 {
+		return x.ownToken(q), nil
+	}
+	ping, err := http.NewRequestWithContext(r.Context(), http.MethodGet, x.base.String()+pingPath, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := x.transport.RoundTrip(ping)
+	if err != nil || isOutage(resp.StatusCode) {
+		return resp, err
+	}
+	_ = resp.Body.Close()
+	return nil, refusef(http.StatusServiceUnavailable, "%s was unavailable: try again", x.registry)
+}
+
+// ownToken issues a token without checking the login. The mirror does that with each request.
+func (x relay) ownToken(q tokenRequest) *http.Response {
+	token := mirror.NewProxyToken()
+	x.remember(q, token, maxTokenLife)
+	return ownResponse(http.StatusOK, `{"token":"`+token+`","access_token":"`+token+`","expires_in":60}`)
+}
+
+// noteToken remembers the token in a token server's response.
+func (x relay) noteToken(q tokenRequest, body []byte) {
+	var issued struct {
+		Token       string  `json:"token"`
+		AccessToken string  `json:"access_token"`
+		ExpiresIn   float64 `json:"expires_in"` // seconds
+	}
+	if json.Unmarshal(body, &issued) != nil {
+		return
+	}
+	life := minTokenLife
+	if issued.ExpiresIn > 0 {
+		life = time.Duration(min(issued.ExpiresIn, maxTokenLife.Seconds())) * time.Second
+	}
+	for _, token := range []string{issued.Token, issued.AccessToken} {
+		if token != "" {
+			x.remember(q, token, life)
+		}
+	}
+}
+
+func (x relay) remember(q tokenRequest, token string, life time.Duration) {
+	for _, repository := range q.pulls {
+		x.tokens.add(x.tokens.key(x.ref(repository), "Bearer "+token), q.login, life)
+	}
+}
+
+// noteNoToken tells the mirror of a token server's refusal, because the client stops here.
+func (x relay) noteNoToken(q tokenRequest, resp *http.Response) {
+	switch {
+	case isChallenge(resp.StatusCode) && q.login != "":
+		x.noteRefusal("", q.login)
+	case q.login == "" && oci.IsHTML(resp.Header): // it may come from a firewall
+	case q.login == "" && len(q.pulls) > 1: // the other repositories may still be public
+	case isChallenge(resp.StatusCode), resp.StatusCode == http.StatusForbidden:
+		for _, repository := range q.pulls {
+			x.noteRefusal(repository, q.login)
+		}
+	}
+}
