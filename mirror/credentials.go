@@ -18,6 +18,8 @@ const (
 	forMirror
 	// fromHeader is a login in the runtime's hosts.toml for this registry (headerlogin.go).
 	fromHeader
+	// fromProxy is a login that the client has given to this registry's token server (proxied.go).
+	fromProxy
 )
 
 // serveRepository answers a pull from the repository rq.Ref, and chooses the credentials for it.
@@ -90,7 +92,7 @@ func (m *Mirror) maySendLogin(rq request) bool {
 	if rq.source == fromHeader {
 		return !m.pauses.isPaused(rq.caller)
 	}
-	return m.logins.MayUse(rq.caller)
+	return rq.source == fromProxy || m.logins.MayUse(rq.caller)
 }
 
 func (m *Mirror) serveAnonymously(w http.ResponseWriter, r *http.Request, rq request) error {

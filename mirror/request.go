@@ -129,6 +129,8 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 		return rq, err
 	}
 	switch {
+	case hasProxyLogin(r):
+		rq.source = fromProxy
 	case hasLoginHeader(r):
 		rq.source = fromHeader
 	case buildsByPath(r, rq) && isBasic(rq.Auth):

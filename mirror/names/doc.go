@@ -82,7 +82,7 @@
 //	records.go      what each name means; versions.go has what a tag meant before
 //	ledger.go       who may have what; clock.go dates the entries
 //	learn.go        turns the registry's responses into both
-//	refusals.go     how far a refusal reaches
+//	refusals.go     how far a refusal reaches; overheard.go takes those that the proxy has seen
 //	manifest.go     the order of sources, for a tag or digest
 //	askmanifest.go  asks the registry; document.go reads its response, copies.go keeps the bytes
 //	ask.go          asks once for all who wait, and decides when an outage has begun
