@@ -70,6 +70,9 @@ type Node struct {
 	// LosesLargePackets reports whether packets above some size do not reach the node at ip:port.
 	LosesLargePackets func(ctx context.Context, addr string) bool
 
+	HasProxy func() bool                // whether the node reaches registries through a proxy
+	Proxied  func(registry string) bool // whether its own proxy serves a registry from the mesh
+
 	MirrorAddr, DataAddr string // that the node listens on
 
 	Own       *p2p.OwnAddrs

@@ -56,18 +56,26 @@ func (n *Node) Probe(ctx context.Context, p Probe) ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	err := n.askRegistry(ctx, p.Registry, p.Authorization)
+	result := ProbeResult{Obstacle: obstacleOf(err, p.Authorization != ""), HasProxy: n.HasProxy(), Proxied: n.Proxied(p.Registry)}
+	if result.Obstacle != NoObstacle {
+		result.Error = firstLine(err)
+	}
+	return result
+}
+
+func obstacleOf(err error, withLogin bool) Obstacle {
 	var response *origin.Error
 	switch {
-	case p.Authorization != "" && errors.Is(err, oci.ErrBadCredentials):
-		return ProbeResult{Obstacle: WrongPassword, Error: firstLine(err)}
+	case withLogin && errors.Is(err, oci.ErrBadCredentials):
+		return WrongPassword
 	case err == nil, errors.As(err, &response) && response.Status != 0:
-		return ProbeResult{}
+		return NoObstacle
 	case isTLSError(err):
-		return ProbeResult{Obstacle: BadCertificate, Error: firstLine(err)}
+		return BadCertificate
 	case errors.Is(err, origin.ErrRefused):
-		return ProbeResult{Obstacle: NotAllowed, Error: firstLine(err)}
+		return NotAllowed
 	}
-	return ProbeResult{Obstacle: Unreachable, Error: firstLine(err)}
+	return Unreachable
 }
 
 // askRegistry requests an image that does not exist.
