@@ -82,7 +82,7 @@ func (d dockerSetup) usersOwnDefault() bool {
 // wantsHosts reports whether a registry gets meshd in a hosts.toml of its own.
 func (d dockerSetup) wantsHosts(r registryHosts) bool {
 	if r.registry != oci.DockerHub {
-		return r.isWanted(d.host) || r.hasOnlyCAs() && !d.settings.isInsecure(r.registry)
+		return r.isWanted(d.host) || r.hasOnlyCAs(d.host) && !d.settings.isInsecure(r.registry)
 	}
 	if r.login != "" || isUsersFolder(r.dir) && r.isWanted(d.host) {
 		return true

@@ -45,7 +45,7 @@ func registryParts(h host, dirs []string) (parts []part) {
 			certs = filepath.Dir(dir)
 		}
 		r := h.hostsOf(certs, registry)
-		parts = append(parts, r.parts(h, r.isWanted(h) || r.hasOnlyCAs())...)
+		parts = append(parts, r.parts(h, r.isWanted(h) || r.hasOnlyCAs(h))...)
 	}
 	return parts
 }

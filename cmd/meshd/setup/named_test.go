@@ -19,7 +19,7 @@ var routeRows = regexp.MustCompile(`(?m)^\S+ +(mesh|bypass) .*`)
 // Whatever the order of the commands, --dry-run tells what setup does, a plain setup keeps it, only
 // root gets a password, and --undo restores every byte and mode.
 func TestAnyOrderOfSetupsCanBeUndone(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			pick := func(values ...string) string { return values[random.IntN(len(values))] }

@@ -44,8 +44,9 @@ func (r registryHosts) isWanted(h host) bool {
 
 // hasOnlyCAs reports whether the folder does nothing but name the registry's CAs. Its owner has not
 // chosen a way for pulls then. A client certificate is a login, so that such a folder needs --registry.
-func (r registryHosts) hasOnlyCAs() bool {
-	if len(r.certificates) != 1 || hasUsersText(r.file()) {
+func (r registryHosts) hasOnlyCAs(h host) bool {
+	nodeFindsThem := slices.Contains(h.paths(h.mirrorsFrom), filepath.Dir(r.dir))
+	if !nodeFindsThem || len(r.certificates) != 1 || hasUsersText(r.file()) {
 		return false
 	}
 	forProxy := strings.Contains(r.certificates[0], `"`+caName+`"`)
