@@ -207,7 +207,7 @@ func TestContainerdWithSeveralDirectories(t *testing.T) {
 		"certificates":      {"/a:/b", tree{"a/_default/ca.crt": "x"}, "a", ""},
 		"an older setup":    {"/a:/b", tree{"a/_default/hosts.toml": hostsBlock}, "b", ""},
 		"the default":       {both, nil, "etc/containerd/certs.d", ""},
-		"default, in use":   {both, tree{"etc/docker/certs.d/lab.example/ca.crt": "x"}, "etc/docker/certs.d", "lab.example  mesh"},
+		"default, in use":   {both, tree{"etc/docker/certs.d/lab.example/ca.crt": "x"}, "etc/docker/certs.d", "lab.example overrides _default"},
 		"not set":           {"", tree{"etc/docker/certs.d/lab.example/ca.crt": "x"}, "etc/containerd/certs.d", "containerd does not read"},
 	} {
 		t.Run(name, func(t *testing.T) {

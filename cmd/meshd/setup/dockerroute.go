@@ -126,7 +126,7 @@ const keepsItsLogin = "docker sends its login only to the registry itself"
 func (d dockerRouter) byHosts(r Route, hosts hostsInUse) Route {
 	r.newLogin = d.loginCommand(r.Registry, hosts)
 	named := hosts.withFolder(r.Registry, d.setup("--registry", r.Registry))
-	if r.loggedIn {
+	if r.loggedIn && loginInBlock(hosts.text) == "" {
 		named = r.newLogin
 	}
 	insecure := d.settings.isInsecure(r.Registry)
@@ -143,9 +143,10 @@ func (d dockerRouter) byHosts(r Route, hosts hostsInUse) Route {
 	}
 	r.Private = r.login != "" || hosts.hiddenLogin
 	if fault := cmp.Or(r.why, d.changedSinceSetup(r.Registry, hosts, insecure)); fault != "" {
-		r.Public = !insecure || allowsInsecure(hosts.list, r.Registry)
-		r.Private = r.Private && r.Public
 		r.outdated = true
+		if insecure && !allowsInsecure(hosts.list, r.Registry) {
+			return r.bypass(fault, named)
+		}
 		return r.faulty(fault, d.setup())
 	}
 	if !r.Private {

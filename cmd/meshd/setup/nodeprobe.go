@@ -47,10 +47,13 @@ func probeAll(ctx context.Context, admin *cli.AdminFlags, routes []Route) {
 }
 
 func (r Route) needsProbe() bool {
+	if r.proxy != "" {
+		return true
+	}
 	if !r.Public || r.outdated {
 		return false
 	}
-	return r.proxy+r.login+r.needsRule != "" || !slices.Contains(wellKnown, r.Registry)
+	return r.login+r.needsRule != "" || !slices.Contains(wellKnown, r.Registry)
 }
 
 // after returns the route as the node's try has shown it.
@@ -58,6 +61,10 @@ func (r Route) after(result doctor.ProbeResult) Route {
 	const listIt = "add it to the node's setting `registry`"
 	cannot := "the node cannot read from it (" + strings.Join(strings.Fields(result.Error), " ") + ")"
 	switch {
+	case result.Obstacle == doctor.Unreachable && r.proxy != "" && !result.HasProxy:
+		return r.blockedBy("the node cannot connect to it without "+r.Client+"'s proxy "+r.proxy, r.copyProxy)
+	case !r.Public, r.outdated:
+		return r
 	case r.needsRule != "" && !result.Proxied:
 		return r.bypass("the node's proxy has no rule for it", r.needsRule)
 	case result.Obstacle == doctor.NoObstacle:
@@ -69,15 +76,21 @@ func (r Route) after(result doctor.ProbeResult) Route {
 		return r.bypassByChoice(cannot, listIt)
 	case result.Obstacle == doctor.BadCertificate:
 		if command := openCertificatesCommand(r.certs); command != "" {
-			return r.bypass("the node may not read the CA in "+r.certs, command)
+			return r.blockedBy("the node may not read the CA in "+r.certs, command)
 		}
 		return r.bypassByChoice(cannot, "restart meshd if the system's CAs have changed, or "+listIt+" with its certificates")
-	case r.proxy != "" && !result.HasProxy:
-		return r.bypass("the node cannot connect to it without "+r.Client+"'s proxy "+r.proxy, r.copyProxy)
 	case r.why == "":
 		r.why = "the node cannot connect to it now"
 	}
 	return r
+}
+
+// blockedBy returns the route with a further fault. Its command mends both.
+func (r Route) blockedBy(why, command string) Route {
+	if r.Check().Level == doctor.OK || r.Command == "" {
+		return r.bypass(why, command)
+	}
+	return r.bypass(why+", and "+r.why, command+" && "+r.Command)
 }
 
 // openCertificatesCommand returns the command that lets the node read the CAs in a folder of certs.d,
