@@ -23,5 +23,6 @@ services:
     volumes:
       - blobs:/var/lib/meshd
       - ./mesh.key:/run/secrets/mesh.key:ro
+      - /etc/docker/certs.d:/etc/docker/certs.d:ro   # the CAs of your registries
 volumes:
   blobs:
