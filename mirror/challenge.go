@@ -75,7 +75,12 @@ func realm(r *http.Request, rq request, err error) string {
 // mayBypass reports whether the registry has refused a pull whose client will ask the registry next,
 // perhaps with credentials that we have not seen.
 func mayBypass(r *http.Request, rq request, err error) bool {
-	if !asksMirror(r) || rq.push {
+	return asksMirror(r) && lacksUsersLogin(rq, err)
+}
+
+// lacksUsersLogin reports whether the registry has refused a pull without the user's own credentials.
+func lacksUsersLogin(rq request, err error) bool {
+	if rq.push {
 		return false
 	}
 	refused := oci.Status(err) == http.StatusUnauthorized || oci.Status(err) == http.StatusForbidden
@@ -84,8 +89,10 @@ func mayBypass(r *http.Request, rq request, err error) bool {
 
 // bypassReason returns why a refused client may get its image past this node, or "" if it will not.
 func (m *Mirror) bypassReason(r *http.Request, rq request, err error) outcome.Bypass {
+	// podman's requests to a mirror look like pulls by path. Only those through the proxy have ns.
+	isPodman := podmanAgent.MatchString(r.UserAgent()) && !rq.query.Has("ns")
 	switch {
-	case !mayBypass(r, rq, err), m.names.IsBlocked(rq.caller, err):
+	case !asksMirror(r) && !isPodman, !lacksUsersLogin(rq, err), m.names.IsBlocked(rq.caller, err):
 		return ""
 	case rq.source == fromHeader:
 		return outcome.HeaderRefused
@@ -119,6 +126,18 @@ func registryChallenge(err error) string {
 // resolvesImage reports whether a request is the one with which containerd's resolver begins a pull.
 func resolvesImage(r *http.Request, rq request) bool {
 	return r.Method == http.MethodHead && rq.endpoint == endpointManifest
+}
+
+// beginsPull reports whether a request for a manifest may be the first of a pull.
+func beginsPull(r *http.Request, rq request) bool {
+	isAttachment := strings.HasPrefix(rq.tag, "sha256-")
+	switch {
+	case resolvesImage(r, rq):
+		return true
+	case rq.tag == "":
+		return podmanAgent.MatchString(r.UserAgent()) // it sends no HEAD
+	}
+	return !isAttachment
 }
 
 // usesContainerdResolver reports whether the client is containerd, BuildKit, or a dockerd with

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -124,7 +123,7 @@ func (m *Mirror) serveEndpoint(w http.ResponseWriter, r *http.Request, rq reques
 		if rq.tag != "" {
 			version = ":" + rq.tag
 		}
-		o.Resolves = resolvesImage(r, rq) || rq.tag != "" && !strings.HasPrefix(rq.tag, "sha256-")
+		o.Resolves = beginsPull(r, rq)
 		o.Name(rq.Ref.String(), version, rq.subject())
 		err = m.serveManifest(w, r, rq)
 	case endpointBlob:

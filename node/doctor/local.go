@@ -162,16 +162,23 @@ type BypassedPull struct {
 	Started                  time.Time
 }
 
+// remedy returns the command for the client of the pull.
+func (b BypassedPull) remedy() string {
+	switch program, _, _ := strings.Cut(b.Client, "/"); program {
+	case "docker", "buildkit":
+		return "sudo meshd setup docker --registry " + b.Registry + " --credentials docker"
+	case "containerd":
+		return "sudo meshd setup containerd --registry " + b.Registry + " --credentials FILE"
+	}
+	return "log in at the node too; `sudo meshd setup podman --dry-run` (or crio) prints the command"
+}
+
 // checkBypasses reports the registries whose private images clients have probably pulled directly.
 func (n *Node) checkBypasses(context.Context) (out []Check) {
 	for _, b := range n.BypassedPulls() {
-		setup := "containerd --registry " + b.Registry + " --credentials FILE"
-		if strings.HasPrefix(b.Client, "docker/") || strings.HasPrefix(b.Client, "buildkit/") {
-			setup = "docker --registry " + b.Registry + " --credentials docker"
-		}
 		found := fmt.Sprintf("a private pull from %s has probably bypassed meshd at %s: %s",
 			b.Registry, b.Started.Local().Format(time.DateTime), b.Reason)
-		out = append(out, Check{Warn, "bypass", found, "unless the image's name was wrong: sudo meshd setup " + setup})
+		out = append(out, Check{Warn, "bypass", found, "unless the image's name was wrong: " + b.remedy()})
 	}
 	return out
 }
