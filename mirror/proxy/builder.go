@@ -19,8 +19,9 @@ var builderAgent = regexp.MustCompile(`(?i)buildkit|^containerd/1\.[0-6]\..*\+un
 
 func isBuilder(r *http.Request) bool { return builderAgent.MatchString(r.UserAgent()) }
 
-// challengeBuilder is refusedPull for BuildKit. It asks for the password in an outage, and if the
-// token server takes nothing else. A client with an identity token could not respond to that.
+// challengeBuilder is refusedPull for BuildKit. It asks for the password in an outage. A client that
+// has only a token cannot respond to that. So at other times it asks only if the token server takes
+// nothing but passwords, and the operator has chosen the registry with setup.
 func (x relay) challengeBuilder(r *http.Request) (*http.Response, error) {
 	if r.Header.Get("Authorization") != "" {
 		return x.refuseBuilder(r)
@@ -39,7 +40,7 @@ func (x relay) challengeBuilder(r *http.Request) (*http.Response, error) {
 		return resp, nil
 	}
 	server := x.tokenServerIn(resp.Header)
-	if server != nil && x.kindOf(r, server) == passwordsOnly {
+	if server != nil && x.bySetup && x.kindOf(r, server) == passwordsOnly {
 		resp.Header.Set(challengeHeader, basicChallenge)
 	}
 	return resp, nil

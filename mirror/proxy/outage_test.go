@@ -67,7 +67,7 @@ func newLoginWorld(t *testing.T, tokensElsewhere bool) *loginWorld {
 		realm = "http://" + server.Listener.Addr().String() + "/token"
 	}
 	server.Start()
-	l.world = newWorld(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
+	l.world = newWorld(t, Config{Proxied: func() []string { return []string{"harbor.example"} }}, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != l.accepted.Load() {
 			w.WriteHeader(http.StatusUnauthorized)
 		}

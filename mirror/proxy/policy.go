@@ -80,6 +80,7 @@ type decision struct {
 	registry string // the registry's name, if action is Mesh
 	named    bool   // the configuration names the host, which may therefore be on loopback
 	local    bool   // the client is on this machine
+	bySetup  bool   // the registry is one of Config.Proxied
 }
 
 // decide returns what happens to the target t of a request. from is the client's address. Port 443
@@ -93,6 +94,7 @@ func (p *policy) decide(t target, defaultPort, from string) (decision, error) {
 		name := nameAmong(proxied, t)
 		registry = cmp.Or(registry, name)
 		listed = name != ""
+		d.bySetup = listed
 		portAllowed = true
 	}
 	for _, r := range p.rules {
@@ -152,4 +154,17 @@ func nameAmong(registries []string, t target) string {
 func onThisMachine(remote string) bool {
 	a, err := netip.ParseAddrPort(remote)
 	return err == nil && a.Addr().Unmap().IsLoopback()
+}
+
+// UsesMesh reports whether a client on this machine gets a registry's images from the mesh.
+func (p *Proxy) UsesMesh(registry string) bool {
+	if registry == dockerHub[0] {
+		registry = dockerHubAPI
+	}
+	t, err := parseTarget(registry, "443")
+	if err != nil {
+		return false
+	}
+	d, err := p.policy.decide(t, "", "127.0.0.1:0")
+	return err == nil && d.action == Mesh
 }
