@@ -66,7 +66,7 @@ func (n *Node) Probe(ctx context.Context, p Probe) ProbeResult {
 func obstacleOf(err error, withLogin bool) Obstacle {
 	var response *origin.Error
 	switch {
-	case withLogin && errors.Is(err, oci.ErrBadCredentials):
+	case withLogin && refusesPassword(err):
 		return WrongPassword
 	case err == nil, errors.As(err, &response) && response.Status != 0:
 		return NoObstacle
@@ -76,6 +76,16 @@ func obstacleOf(err error, withLogin bool) Obstacle {
 		return NotAllowed
 	}
 	return Unreachable
+}
+
+// refusesPassword reports whether a token server, or a registry without tokens, has sent a 401.
+func refusesPassword(err error) bool {
+	var response *origin.Error
+	if !errors.As(err, &response) || response.Status != http.StatusUnauthorized {
+		return false
+	}
+	challenge := strings.ToLower(strings.Join(response.Challenge, ","))
+	return errors.Is(err, oci.ErrBadCredentials) || strings.HasPrefix(challenge, "basic")
 }
 
 // askRegistry requests an image that does not exist.

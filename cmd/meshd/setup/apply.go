@@ -43,19 +43,23 @@ func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) err
 		h.files = filesAfter(edits)
 	}
 	h.reloads = reloadsOf(edits)
-	routes := p.router(h)
-	printRoutes(std.Out, c.routes(ctx, h, routes))
+	router := p.router(h)
+	routes := c.routes(ctx, h, router)
+	printRoutes(std.Out, routes)
 	if advice := unpack.Advice(h.root); advice != "" {
 		fmt.Fprintf(std.Out, "note: %s\n", advice)
 	}
 	c.printNextStep(std, edits)
+	if i := slices.IndexFunc(routes, Route.fails); i >= 0 {
+		return fmt.Errorf("pulls from %s fail with meshd as docker's proxy. Mend that before you restart docker, or run setup with --undo", routes[i].Registry)
+	}
 	if c.DryRun || h.root != "/" && c.Check == "" {
 		return nil
 	}
 	if p.client != nil && h.root == "/" {
 		p.client.check(ctx, h, std.Out)
 	}
-	return c.checkNode(ctx, std, h, routes)
+	return c.checkNode(ctx, std, h, router)
 }
 
 // routes returns the routes of the client, and lets the node try the registries if it runs.

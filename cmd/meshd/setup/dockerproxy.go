@@ -88,7 +88,7 @@ func proxyFor(p clientsetup.Proxy, registry string, insecure bool) string {
 // node too, unless the same entry covers a registry that has to go through the node.
 func (h host) nodeAsProxy(r record) clientsetup.Proxy {
 	exempt := slices.Clone(notForProxy)
-	for entry := range strings.SplitSeq(r.Proxy.NoProxy, ",") {
+	for _, entry := range append(strings.Split(r.Proxy.NoProxy, ","), h.loopbackNames()...) {
 		entry = strings.TrimSpace(entry)
 		covers := func(registry string) bool {
 			return proxyFor(clientsetup.Proxy{HTTPS: h.url(), NoProxy: entry}, registry, false) == ""
@@ -98,6 +98,18 @@ func (h host) nodeAsProxy(r record) clientsetup.Proxy {
 		}
 	}
 	return clientsetup.Proxy{HTTP: h.url(), HTTPS: h.url(), NoProxy: strings.Join(exempt, ",")}
+}
+
+// loopbackNames returns the names to which /etc/hosts gives a loopback address, such as the host's own.
+func (h host) loopbackNames() (names []string) {
+	text, _ := readFile(h.path("/etc/hosts"))
+	for line := range strings.Lines(strings.ToLower(string(text))) {
+		line, _, _ = strings.Cut(line, "#")
+		if words := strings.Fields(line); len(words) > 1 && isLoopback(words[0]) {
+			names = append(names, words[1:]...)
+		}
+	}
+	return names
 }
 
 // proxyPlace is where dockerd learns that the node is its proxy.
@@ -111,6 +123,11 @@ const (
 
 func (d dockerSetup) proxyPlace(r record) (proxyPlace, error) {
 	flags := proxyInFlags(d.daemon.Args)
+	for _, registry := range r.Proxied {
+		if isLoopback(registry) || slices.Contains(d.loopbackNames(), hostOf(registry)) {
+			return nowhere, fmt.Errorf("%s is on this host's loopback, to which the node's proxy does not connect", registry)
+		}
+	}
 	switch {
 	case len(r.Proxied) == 0, d.isOwnProxy(flags.HTTPS):
 		return nowhere, nil

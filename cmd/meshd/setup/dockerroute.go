@@ -84,11 +84,12 @@ func (d dockerRouter) byProxy(r Route, ca []byte) Route {
 		r.needsRule = again
 		return r
 	}
+	r.proxied = !d.judgesDaemon() || d.usesNodeAsProxy(r.Registry)
 	if _, current, err := (caDir{d.path(d.dataDir)}).certificate(); err == nil && !bytes.Equal(ca, current) {
-		return r.bypass("docker does not trust the node's current CA, so pulls fail", again)
+		return r.bypass("docker does not trust the node's current CA", again)
 	}
 	switch {
-	case !d.judgesDaemon(), d.usesNodeAsProxy(r.Registry):
+	case r.proxied:
 		return r
 	case d.wroteProxies(d.record):
 		return r.bypass("docker has not been restarted since setup", d.install.restart)

@@ -106,6 +106,7 @@ func TestUnsafeSetupsAreRefused(t *testing.T) {
 		"a path":                   {flags: "--registry ../x", want: "want HOST"},
 		"CAs in _default":          {files: tree{"etc/docker/certs.d/_default/ca.crt": "x"}, flags: harborLogin, want: "cp -aL"},
 		"a proxy in flags":         {daemon: daemons.Docker{Args: daemons.Args{"--https-proxy=http://p"}}, flags: harborProxy, want: "flags for a proxy"},
+		"a registry on loopback":   {files: tree{"etc/hosts": "127.0.1.1 a harbor.test\n"}, flags: harborProxy, want: "on this host's loopback"},
 		"no node":                  {flags: harborProxy + " --data-dir /none", want: "ca.crt does not exist"},
 		"no proxy to copy":         {flags: "--copy-proxy", want: "finds no proxy"},
 	} {

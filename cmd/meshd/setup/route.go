@@ -29,6 +29,7 @@ type Route struct {
 
 	why      string // some pulls bypass the mesh, or may fail
 	advice   string // what to do, if there is no Command
+	proxied  bool   // the client cannot go around the node
 	outdated bool   // the client's settings have changed since setup
 	loggedIn bool   // somebody on the host has a login for the registry
 	login    string // the Authorization that all pulls send to meshd; "" if each has its own
@@ -81,6 +82,8 @@ func (r Route) bypassByChoice(why, advice string) Route {
 	return r.bypass(why, "")
 }
 
+func (r Route) fails() bool { return r.proxied && !r.Public }
+
 // Remedy returns the command or advice that mends the route.
 func (r Route) Remedy() string { return cmp.Or(r.Command, r.advice) }
 
@@ -102,6 +105,8 @@ func (r Route) Login(ctx context.Context, own string) string {
 func (r Route) String() string {
 	text := "public and private pulls use the mesh"
 	switch {
+	case r.fails():
+		text = "pulls fail"
 	case !r.Public:
 		text = "all pulls bypass the mesh"
 	case !r.Private:
@@ -121,6 +126,9 @@ func (r Route) Check() doctor.Check {
 	if c.Do == "" || onlyPrivateBypass && !r.loggedIn {
 		c.Level = doctor.OK
 	}
+	if r.fails() {
+		c.Level = doctor.Fail
+	}
 	return c
 }
 
@@ -139,13 +147,22 @@ func registriesOfImages(images []string) []string {
 	return registriesOf(slices.DeleteFunc(images, func(name string) bool { return !strings.Contains(name, "/") }))
 }
 
+func (r Route) way(usesMesh bool) string {
+	switch {
+	case usesMesh:
+		return "mesh"
+	case r.fails():
+		return "fail"
+	}
+	return "bypass"
+}
+
 // printRoutes prints a table of the routes, and then the commands that mend them.
 func printRoutes(out io.Writer, routes []Route) {
-	way := map[bool]string{true: "mesh", false: "bypass"}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "REGISTRY\tPUBLIC\tPRIVATE\tWHY")
 	for _, r := range routes {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Registry, way[r.Public], way[r.Private], cmp.Or(r.why, "-"))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Registry, r.way(r.Public), r.way(r.Private), cmp.Or(r.why, "-"))
 	}
 	for _, r := range routes {
 		switch {
