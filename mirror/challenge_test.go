@@ -90,3 +90,16 @@ func TestOnlyLocalBuildsByPathGetBasicChallenge(t *testing.T) {
 	// The login now belongs to the first registry.
 	wantStatus(t, head(local, buildKitAgent, "/v2/other.example/team/app/manifests/latest", login), 401)
 }
+
+func TestRefusedPodmanHasProbablyBypassed(t *testing.T) {
+	w := newWorld(t, Config{})
+	w.addImage(w.origin.repo("h.example", "team/app"), "latest", 10)
+	w.origin.Intercept(origintest.Manifests, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
+		w.WriteHeader(http.StatusUnauthorized)
+	})
+	ctx, o := outcome.Watch(t.Context(), nil)
+	wantStatus(t, w.doCtx(ctx, "GET", appPath+"manifests/latest", "User-Agent", "containers/5.23", "Authorization", noLogin), 401)
+	if o.Bypass != outcome.NoCredentials || !o.Resolves {
+		t.Errorf("outcome %+v", o)
+	}
+}

@@ -41,8 +41,8 @@ func certificateLines(dir string, deleted ...string) (lines []string) {
 	return lines
 }
 
-// certificateSettings matches the start of setup's block with the certificateLines after it.
-var certificateSettings = regexp.MustCompile(`^` + blockBegin + `\n((ca|client) = .*\n)*`)
+// certificateSettings matches each line of setup's block that the certificateLines follow, with them.
+var certificateSettings = regexp.MustCompile(`(?m)^(` + blockBegin + `|` + regexp.QuoteMeta(onlyPushes) + `)\n((ca|client) = .*\n)*`)
 
 // withCurrentCertificates returns the text of a hosts.toml that names the certificates which are in
 // dir now. It changes only a file that is all setup's own.
@@ -50,8 +50,8 @@ func withCurrentCertificates(dir string, text []byte) []byte {
 	if users, _ := cutBlock(text); len(users) > 0 {
 		return text
 	}
-	lines := slices.Concat([]string{blockBegin}, certificateLines(dir), []string{""})
-	return certificateSettings.ReplaceAllLiteral(text, []byte(strings.Join(lines, "\n")))
+	lines := strings.Join(append(certificateLines(dir), ""), "\n")
+	return certificateSettings.ReplaceAll(text, []byte("${1}\n"+strings.ReplaceAll(lines, "$", "$$")))
 }
 
 // updateCertificateLines is called after a certificate was added to a folder, or removed from it.

@@ -31,6 +31,7 @@
 //	hosts.go            _default/hosts.toml
 //	registryhosts.go    the hosts.toml of one registry, and the login in it
 //	certificates.go     the certificates that a hosts.toml has to name
+//	tokenhost.go        the table with which builds still reach the registry's token server
 //	containerd.go       config_path in containerd's config.toml
 //	imports.go          config.toml with the files that it imports
 //	untilstopped.go     keeping the setup of a pod in place

@@ -29,6 +29,7 @@ func (d dockerSetup) hostsParts(old, r record, at position, notes io.Writer) (pa
 	exempt := d.exemptFromDefault()
 	for _, registry := range sortedSet(registriesIn(d.install.certs), d.named.list(), exempt) {
 		hosts := d.hostsOf(d.install.certs, registry)
+		hosts.forBuilds = true
 		hosts.insecure = slices.Contains(r.Insecure, registry)
 		if slices.Contains(old.Proxied, registry) {
 			hosts.certificates = certificateLines(hosts.dir, caName)

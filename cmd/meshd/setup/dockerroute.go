@@ -115,10 +115,14 @@ func (d dockerRouter) byRegistryMirrors(r Route, hosts hostsInUse) Route {
 	case d.judgesDaemon():
 		return r.bypass("docker has not read "+d.install.daemon+" since setup", d.install.reload)
 	}
-	if d.daemon.ClassicStore {
-		return r
+	switch {
+	case !d.daemon.ClassicStore:
+		return r.onlyPublic(keepsItsLogin, d.loginCommand(r.Registry, hosts))
+	case r.loggedIn:
+		r.BuildsBypass = true
+		return r.faulty("only builds on private images bypass it, because BuildKit keeps its login from mirrors", d.loginCommand(r.Registry, hosts))
 	}
-	return r.onlyPublic(keepsItsLogin, d.loginCommand(r.Registry, hosts))
+	return r
 }
 
 const keepsItsLogin = "docker sends its login only to the registry itself"

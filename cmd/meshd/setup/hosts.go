@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -87,7 +88,7 @@ func hostLines(url string, capabilities []string) []string {
 	return []string{fmt.Sprintf("[host.%q]", url), `  capabilities = ["` + strings.Join(capabilities, `", "`) + `"]`}
 }
 
-// addHost makes the mirror the first or the last host in hosts.toml. lines are its table.
+// addHost makes the mirror the first or the last host in hosts.toml. lines are the tables to add.
 func addHost(path string, old []byte, url string, lines []string, last bool) ([]byte, error) {
 	data, _ := cutBlock(old)
 	doc, err := decodeTOML(path, data)
@@ -112,9 +113,22 @@ func addHost(path string, old []byte, url string, lines []string, last bool) ([]
 			"give a name or an IPv4 address as --mirror-addr: %w", path, url, errUnchanged)
 	}
 	after, err := decodeTOML(path, out)
-	want, _ := decodeTOML(path, []byte(strings.Join(lines[1:], "\n")))
-	if err != nil || !changesOnly(doc, after, want, "host", url) {
+	if err != nil || !addsOnlyHosts(doc, after, lines) {
 		return nil, fmt.Errorf("%s: cannot add [host.%q]: write it by hand: %w", path, url, errUnchanged)
 	}
 	return out, nil
+}
+
+// addsOnlyHosts reports whether two documents differ in just the tables of these lines.
+func addsOnlyHosts(before, after map[string]any, lines []string) bool {
+	added, _ := decodeTOML("", block("", lines, ""))
+	tables, _ := added["host"].(map[string]any)
+	for key, want := range tables {
+		if !reflect.DeepEqual(lookup(after, "host", key), want) {
+			return false
+		}
+		before = without(before, []string{"host", key})
+		after = without(after, []string{"host", key})
+	}
+	return reflect.DeepEqual(before, after)
 }

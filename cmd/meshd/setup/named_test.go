@@ -27,7 +27,7 @@ func TestAnyOrderOfSetupsCanBeUndone(t *testing.T) {
 				daemonJSON: pick("", "{}\n", `{"insecure-registries": ["lab.test:5000"]}`, `{"registry-mirrors": ["https://cache.test"]}`,
 					"\uFEFF{\r\n \"proxies\": { \"https-proxy\": \"http://"+robot+"@proxy.test\" } ,\r\n \"debug\": true\r\n}"),
 				harborDir + "ca.crt":                       pick("", "x"),
-				harborDir + hostsFile:                      pick("", "", "server = 'https://harbor.test'\n"),
+				harborDir + hostsFile:                      pick("", "", "server = 'https://harbor.test'\n", "[host.'https://harbor.test']\nca = 'ca.crt'\n"),
 				"etc/docker/certs.d/lab.test_5000_/ca.crt": pick("", "", "x"),
 			}
 			maps.DeleteFunc(files, func(_, text string) bool { return text == "" })

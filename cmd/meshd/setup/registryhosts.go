@@ -20,6 +20,7 @@ type registryHosts struct {
 	dir          string
 	certificates []string             // see certificateLines
 	login        string               // an Authorization header for meshd, or ""
+	forBuilds    bool                 // docker's BuildKit reads the file too
 	insecure     bool                 // the registry is one of docker's insecure-registries
 	mirrors      []hostmirrors.Mirror // of dockerd, which ignores them unless the file repeats them
 }
@@ -93,6 +94,9 @@ func (r registryHosts) add(h host, old []byte, at position) ([]byte, error) {
 	own := hostLines(h.url(), h.capabilities())
 	if r.login != "" {
 		own = append(own, fmt.Sprintf("  header = { Authorization = %q }", r.login))
+	}
+	if !at.last {
+		own = append(r.tokenHostLines(users), own...)
 	}
 	switch {
 	case len(users) > 0:

@@ -21,6 +21,8 @@ type Route struct {
 	Registry string `json:"registry"`
 	Public   bool   `json:"public"`
 	Private  bool   `json:"private"`
+	// BuildsBypass means that Private holds for pulls, but not for the base images of builds.
+	BuildsBypass bool `json:"builds_bypass,omitempty"`
 	// Command is a line for the shell that mends the route, "" if none is needed or known.
 	Command string `json:"command,omitempty"`
 
