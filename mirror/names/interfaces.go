@@ -21,6 +21,8 @@ type Registries interface {
 	Answers(ctx context.Context, registry string) bool
 	Tunnelled(registry string) bool
 	BlockedFor(registry string) time.Duration
+	NotePull(ref oci.Ref, d digest.Digest, manifest []byte) (report bool)
+	ReportPull(ctx context.Context, r origin.Request, d digest.Digest) error
 	Listed(registry string) bool
 	HostRuntime(registry string) Runtime
 	Authorization(ctx context.Context, registry string) (string, error)

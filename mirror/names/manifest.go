@@ -61,6 +61,7 @@ func (r *Resolver) Manifest(ctx context.Context, q Query) (Document, error) {
 	doc, err := r.resolve(ctx, q)
 	if err == nil && q.by == client {
 		r.noteServed(q.Name, Target{Digest: doc.Digest})
+		r.reportPull(q, doc)
 	}
 	return doc, err
 }

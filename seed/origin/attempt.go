@@ -268,6 +268,7 @@ func (c *Client) sendOnce(ctx context.Context, q *query, h hop, authorization st
 	}
 	if !q.tokenRequest {
 		c.agents.note(ctx, q.ep.name, agent, resp.StatusCode)
+		c.pulls.note(q, resp)
 	}
 	a.Response = resp
 	a.undoGzip(q.method)

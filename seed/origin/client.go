@@ -34,6 +34,7 @@ type Client struct {
 	contacts          contacts
 	hostMirrors       hostMirrors
 	hostEndpoints     hostEndpoints
+	pulls             harborPulls
 	agents            agents
 	lockouts          sync.Map // *lockout by the name of the registry
 }
@@ -55,6 +56,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.contacts.first.known = lrucache.New[string, dialSeries](maxRegistries)
 	c.hostMirrors = hostMirrors{dial, lrucache.New[hostmirrors.Mirror, *hostMirror](maxRegistries)}
 	c.hostEndpoints = hostEndpoints{dial: dial, known: lrucache.New[string, hostEndpoint](maxHostEndpoints)}
+	c.pulls = newHarborPulls()
 	c.limits = newLimits()
 	c.tunnels = newTunnels(cfg.Tunnel)
 	c.sent.known = lrucache.New[sentKey, time.Time](maxSent)

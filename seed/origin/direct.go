@@ -14,7 +14,7 @@ func (c *Client) Direct(registry string) (*url.URL, http.RoundTripper, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return &url.URL{Scheme: ep.base.Scheme, Host: ep.base.Host}, direct{c.withHostAccess(ep)}, nil
+	return &url.URL{Scheme: ep.base.Scheme, Host: ep.base.Host}, recognizingTransport{direct{c.withHostAccess(ep)}, c.pulls}, nil
 }
 
 // direct is the transport that Client.Direct returns.

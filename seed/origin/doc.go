@@ -23,7 +23,7 @@
 // Client.Parts (parts.go) asks for several ranges at once, and takes the same path.
 // Client.Push calls sendToHop directly. Tokens come from fetchToken (tokenserver.go), which begins
 // at sendWithRetries. Client.Direct returns a plain transport for callers that pass requests
-// through unchanged.
+// through unchanged. Client.ReportPull (harbor.go) begins at attempt.
 //
 // # Lifecycle and concurrency
 //

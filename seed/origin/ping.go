@@ -29,6 +29,7 @@ func (c *Client) answers(ctx context.Context, ep *endpoint) bool {
 		return false
 	}
 	_ = resp.Body.Close()
+	c.pulls.recognize(ep.name, resp.Header)
 	return resp.Header.Get("WWW-Authenticate") != "" ||
 		resp.StatusCode == http.StatusOK && !strings.HasPrefix(strings.ToLower(resp.Header.Get("Content-Type")), "text/html")
 }

@@ -1,0 +1,131 @@
+package origin
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Harbor's retention rules can delete the images that nobody has pulled lately. Harbor counts only a
+// GET of a manifest that ends with 200: no HEAD, and no 304. The mesh needs no such request for an
+// image that it has, so each node sends one on each day on which its clients pull the image.
+
+const maxCountedPulls = 1 << 14
+
+// harborPulls remembers which pulls Harbor has counted. It is safe for concurrent use.
+type harborPulls struct {
+	isHarbor *lru.Cache[string, bool] // for each registry that has responded
+	counted  *lru.Cache[dailyPull, struct{}]
+}
+
+type dailyPull struct {
+	registry, repository string
+	manifest             digest.Digest
+	day                  string // in UTC
+}
+
+func newHarborPulls() harborPulls {
+	return harborPulls{lrucache.New[string, bool](maxRegistries), lrucache.New[dailyPull, struct{}](maxCountedPulls)}
+}
+
+func pullToday(registry, repository string, manifest digest.Digest) dailyPull {
+	return dailyPull{registry, repository, manifest, time.Now().UTC().Format(time.DateOnly)}
+}
+
+// recognize takes the header of a registry's response. Harbor's challenges have fixed names.
+func (h harborPulls) recognize(registry string, header http.Header) {
+	challenges := header.Values("WWW-Authenticate")
+	bearer, _ := bearerChallenge(challenges)
+	if bearer["service"] == "harbor-registry" || strings.EqualFold(header.Get("WWW-Authenticate"), `Basic realm="harbor"`) {
+		h.isHarbor.Add(registry, true)
+	}
+	h.isHarbor.ContainsOrAdd(registry, false)
+}
+
+// note takes a registry's response to q, which may have counted as a pull.
+func (h harborPulls) note(q *query, resp *http.Response) {
+	h.recognize(q.ep.name, resp.Header)
+	if harbor, _ := h.isHarbor.Get(q.ep.name); !harbor || resp.StatusCode != http.StatusOK {
+		return
+	}
+	_, manifest := q.manifestReference()
+	d, err := digest.Parse(resp.Header.Get("Docker-Content-Digest"))
+	if manifest && q.method == http.MethodGet && err == nil {
+		h.counted.Add(pullToday(q.ep.name, q.repository, d), struct{}{})
+	}
+}
+
+// recognizingTransport looks for Harbor in the responses that Client.Direct passes on. Clients that
+// bring their own tokens cause no other challenge.
+type recognizingTransport struct {
+	direct
+	pulls harborPulls
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t recognizingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.direct.RoundTrip(r)
+	if err == nil {
+		t.pulls.recognize(t.ep.name, resp.Header)
+	}
+	return resp, err
+}
+
+// NotePull is called when a client has got a manifest. It reports whether ReportPull should follow.
+// The entries of an index need no report of their own, because Harbor keeps them with the index.
+func (c *Client) NotePull(ref oci.Ref, d digest.Digest, manifest []byte) (report bool) {
+	registry := oci.Canonical(ref.Registry)
+	if harbor, known := c.pulls.isHarbor.Get(registry); known && !harbor {
+		return false
+	}
+	for _, part := range oci.Parts(manifest) {
+		if part.Manifest {
+			c.pulls.counted.Add(pullToday(registry, ref.Repository, part.Digest), struct{}{})
+		}
+	}
+	return !c.pulls.counted.Contains(pullToday(registry, ref.Repository, d))
+}
+
+// ReportPull repeats r, a client's GET of the manifest d, if its registry is Harbor. It makes one
+// attempt, and a 429 holds up no other request.
+func (c *Client) ReportPull(ctx context.Context, r Request, d digest.Digest) error {
+	q, err := c.requestQuery(r)
+	if err != nil {
+		return err
+	}
+	if r.Authorization == "" && len(c.hostMirrorsFor(q)) > 0 {
+		return nil // the registry would not see the pull without meshd either
+	}
+	if c.limits.active(q) != nil || !c.isHarbor(ctx, q.ep) {
+		return nil
+	}
+	q.patience = headerTimeout
+	if addresses := q.ep.order(time.Now()); len(addresses) > 0 {
+		q = q.at(addresses[0], false)
+	}
+	a, err := c.attempt(ctx, q)
+	if err != nil {
+		return err
+	}
+	a.drain()
+	c.pulls.counted.Add(pullToday(q.ep.name, q.repository, d), struct{}{})
+	return nil
+}
+
+// isHarbor asks a registry at /v2/ once if it has never responded, because other nodes have resolved
+// all its tags.
+func (c *Client) isHarbor(ctx context.Context, ep *endpoint) bool {
+	known, _ := c.pulls.isHarbor.ContainsOrAdd(ep.name, false)
+	if !known && ep.base.Host != dockerHubAPI && !c.hasOtherSources(ep) {
+		c.answers(ctx, ep)
+	}
+	harbor, _ := c.pulls.isHarbor.Get(ep.name)
+	return harbor
+}
