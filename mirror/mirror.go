@@ -102,9 +102,7 @@ func (m *Mirror) serve(w http.ResponseWriter, r *http.Request, rq request) error
 	}
 	defer release()
 	defer m.drain.served(rq)
-	if asksMirror(r) {
-		r = r.WithContext(names.WithOwnWay(r.Context()))
-	}
+	r = withOwnWay(r, rq)
 	switch {
 	case rq.push:
 		return m.servePush(w, r, rq)
