@@ -92,7 +92,8 @@ func (ds *discovery) search() {
 // are neighbours. If a node of a small mesh has no neighbours, no member has the blob or wants it.
 // But there may be nodes that it does not know.
 func (ds *discovery) searchFurther() {
-	if ds.b.state.incomplete() && !ds.askedDriver && len(ds.b.neighbours.all) == 0 {
+	alone := len(ds.b.neighbours.all) == 0 || ds.b.neighbours.allOnlyWait()
+	if ds.b.state.incomplete() && !ds.askedDriver && alone {
 		ds.findProviders()
 	}
 }

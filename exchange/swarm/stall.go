@@ -47,6 +47,10 @@ func (b *blob) checkProgress() {
 	}
 	still := b.stillFor()
 	noSource := b.origin.dead || b.origin.ref.Zero() && len(b.neighbours.all) == 0
+	if !noSource && b.neighbours.allOnlyWait() {
+		b.discovery.searchFurther()
+		noSource = true
+	}
 	failed := noSource && b.discovery.done() && !b.offered() && !b.discovery.awaitsSeeds() || still > StallTime
 	switch {
 	case (failed || still > StallTime/2) && b.neighbours.forgiveSlow():

@@ -151,3 +151,19 @@ func TestUnsizedOriginThatNeverSends(t *testing.T) {
 		}
 	}
 }
+
+func TestNodesWithoutOriginDoNotWaitForEachOthersManifest(t *testing.T) {
+	for _, hosts := range []int{3, 20} {
+		n := unsizedNet(2, time.Minute, hosts, 0)
+		for _, nd := range n.Nodes() {
+			nd.Step(swarm.Wanted{Digest: n.Digest, Size: -1, Class: swarm.Foreground, Small: true, NoSeeds: true})
+			nd.Read(0, -1)
+		}
+		n.Run(time.Second)
+		for _, nd := range n.Nodes() {
+			if nd.GaveUp != swarm.GaveUpOrigin {
+				t.Errorf("%d hosts: %s still waits", hosts, nd.ID)
+			}
+		}
+	}
+}
