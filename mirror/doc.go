@@ -47,6 +47,7 @@
 //	push.go         pushes and deletions
 //	login.go        the token endpoint; token.go encrypts the tokens
 //	challenge.go    challenges, and how a refusal lets Docker report the registry's own error
+//	hangup.go       the same for a registry that only Docker can reach
 //	proxied.go      what mirror/proxy needs for the logins of its clients
 //	ambiguous.go    names that may mean two repositories
 //	errors.go       errors as clients get them
