@@ -23,6 +23,10 @@ type hostTable struct {
 	OverridePath bool `toml:"override_path"`
 }
 
+// Nowhere is a host that setup writes only for its TLS settings. Nothing can listen on its port.
+// docker names it if no source has sent a layer, so its path says where to find the cause.
+const Nowhere = "https://127.0.0.1:0/see-meshd-pulls"
+
 // hostsTOML is a hosts.toml. Its own table has the settings of Server, or else of the registry.
 type hostsTOML struct {
 	hostTable
@@ -46,7 +50,7 @@ func ParseHosts(dir string, text []byte) []Mirror {
 		m.Server = true
 		list = append(list, m)
 	}
-	return slices.DeleteFunc(list, func(m Mirror) bool { return !m.Content && !m.Tags })
+	return slices.DeleteFunc(list, func(m Mirror) bool { return m.Key == Nowhere || !m.Content && !m.Tags })
 }
 
 // hostKeys returns each KEY of the tables [host.KEY], in the order of the file.

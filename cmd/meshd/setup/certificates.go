@@ -42,7 +42,7 @@ func certificateLines(dir string, deleted ...string) (lines []string) {
 }
 
 // certificateSettings matches each line of setup's block that the certificateLines follow, with them.
-var certificateSettings = regexp.MustCompile(`(?m)^(` + blockBegin + `|` + regexp.QuoteMeta(onlyPushes) + `)\n((ca|client) = .*\n)*`)
+var certificateSettings = regexp.MustCompile(`(?m)^(` + blockBegin + `|` + regexp.QuoteMeta(neverResolves) + `)\n((ca|client) = .*\n)*`)
 
 // withCurrentCertificates returns the text of a hosts.toml that names the certificates which are in
 // dir now. It changes only a file that is all setup's own.

@@ -1,55 +1,44 @@
 package setup
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
 
 // docker's BuildKit fetches all tokens with the TLS settings of the first host in hosts.toml. If that
-// were meshd, builds could not log in at a registry with its own CA. And with TLS settings in meshd's
-// table, they would fall back to plain HTTP. So the registry itself stays first, but only for pushes.
+// were meshd, builds could not log in at a registry with its own CA. So the first host only carries
+// these settings, and has an address that refuses connections at once.
+//
+// It cannot be the registry, because docker asks every host for layers, whatever its capabilities.
+// And with TLS settings in meshd's own table, requests for tokens would fall back to plain HTTP.
 
-const onlyPushes = `  capabilities = ["push"]`
+// neverResolves keeps a host out of the look-up of images, which needs the capability pull too.
+const neverResolves = `  capabilities = ["resolve"] # this table only gives TLS settings to builds`
 
-// tokenHostLines returns that first table, or nothing if the registry needs no TLS settings. users is
-// what the user has written in the file.
+// tokenHostLines returns that first table, or nothing if no TLS settings are needed. users is what
+// the user has written in the file.
 func (r registryHosts) tokenHostLines(users []byte) []string {
-	server, settings := "https://"+apiHost(r.registry), r.certificates
+	settings := r.certificates
 	switch {
-	case !r.forBuilds:
-		return nil
 	case len(users) > 0:
-		server, settings = r.usersServer(users)
+		settings = firstTLSSettings(users)
 	case r.insecure:
-		server = "http://" + r.registry
 		settings = append(slices.Clone(settings), "skip_verify = true")
 	}
-	if len(settings) == 0 {
+	if !r.forBuilds || len(settings) == 0 {
 		return nil
 	}
-	return append([]string{fmt.Sprintf("[host.%q]", tokenHostKey(server)), onlyPushes}, settings...)
+	return append([]string{fmt.Sprintf("[host.%q]", hostmirrors.Nowhere), neverResolves}, settings...)
 }
 
-// tokenHostKey spells a server in a way that the user's tables do not.
-func tokenHostKey(server string) string { return strings.TrimSuffix(server, "/v2") + "/v2/" }
-
-// usersServer returns the first host of the user's file with its TLS settings. It returns no settings
-// if pushes might go elsewhere, or need more than these.
-func (r registryHosts) usersServer(users []byte) (server string, settings []string) {
-	table, _ := decodeTOML("", users)
-	if list := hostmirrors.ParseHosts(r.dir, users); len(list) > 0 {
-		server = list[0].URL
-		if !list[0].Server {
-			table, _ = lookup(table, "host", list[0].Key).(map[string]any)
-		}
-	}
-	if len(listInHosts(r.file(), users).mirrors) > 0 || table["header"] != nil {
-		return "", nil
+// firstTLSSettings returns the TLS settings of the first host in a hosts.toml.
+func firstTLSSettings(text []byte) (settings []string) {
+	table, _ := decodeTOML("", text)
+	if list := hostmirrors.ParseHosts("", text); len(list) > 0 && !list[0].Server {
+		table, _ = lookup(table, "host", list[0].Key).(map[string]any)
 	}
 	for _, key := range []string{"ca", "client", "skip_verify"} {
 		if table[key] != nil {
@@ -57,5 +46,5 @@ func (r registryHosts) usersServer(users []byte) (server string, settings []stri
 			settings = append(settings, key+" = "+string(value))
 		}
 	}
-	return cmp.Or(server, "https://"+apiHost(r.registry)), settings
+	return settings
 }
