@@ -6,13 +6,13 @@ import "net/http"
 // that registry's certificates and proxy. It is for clients on this host, which would otherwise
 // send the request themselves. So the server may have a private address.
 func (c *Client) RelayToTokenServer(registry string, r *http.Request) (*http.Response, error) {
-	_, transport, err := c.Direct(registry)
+	ep, err := c.endpoint(registry)
 	if err != nil {
 		return nil, err
 	}
-	ep := transport.(direct).ep
+	ep = c.withHostAccess(ep)
 	if sameOrigin(r.URL, ep.base) {
-		return transport.RoundTrip(r)
+		return direct{ep}.RoundTrip(r)
 	}
 	if err := ep.checkURL(r.URL, false); err != nil {
 		return nil, err
