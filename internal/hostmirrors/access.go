@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -15,28 +14,16 @@ import (
 // proxyCA is the file in certs.d/HOST with which clients trust meshd's own proxy.
 const proxyCA = "meshd.crt"
 
-// Access says how the runtimes of this host connect to a registry itself.
+// Access says how the runtimes of this host connect to a registry itself. It leaves out their client
+// certificates: with these, the node would give protected images to every client.
 type Access struct {
 	CAs       []string // files with certificate authorities
-	Clients   []KeyPair
-	Unchecked bool // any certificate is accepted
-	HTTP      bool // the registry may lack TLS
+	Unchecked bool     // any certificate is accepted
+	HTTP      bool     // the registry may lack TLS
 }
-
-// KeyPair names the files of a client certificate. They may be the same.
-type KeyPair struct{ Cert, Key string }
 
 // IsInsecure reports whether the runtimes accept less than TLS with a valid certificate.
 func (a Access) IsInsecure() bool { return a.Unchecked || a.HTTP }
-
-// Files returns all files that a names.
-func (a Access) Files() []string {
-	files := slices.Clone(a.CAs)
-	for _, pair := range a.Clients {
-		files = append(files, pair.Cert, pair.Key)
-	}
-	return files
-}
 
 // Access returns the settings of all runtimes for a registry. It reads them at each call, and leaves
 // out the files that this process cannot read. registry has to be a valid host name.
@@ -54,7 +41,6 @@ func (f Files) Access(registry string) Access {
 	a.CAs = slices.DeleteFunc(slices.Compact(a.CAs), func(file string) bool {
 		return filepath.Base(file) == proxyCA || !isReadable(file)
 	})
-	a.Clients = slices.DeleteFunc(a.Clients, func(p KeyPair) bool { return !isReadable(p.Cert) || !isReadable(p.Key) })
 	return a
 }
 
@@ -68,16 +54,13 @@ func (f Files) certificateFolders() []string {
 	return folders
 }
 
-// addFolder adds the certificates in a folder, which the runtimes know by their extensions.
+// addFolder adds the CAs in a folder, which the runtimes know by their extension.
 func (a *Access) addFolder(dir string) {
 	entries, _ := os.ReadDir(dir) // most registries have no folder
 	for _, entry := range entries {
 		file := filepath.Join(dir, entry.Name())
-		switch filepath.Ext(file) {
-		case ".crt":
+		if filepath.Ext(file) == ".crt" {
 			a.CAs = append(a.CAs, file)
-		case ".cert":
-			a.Clients = append(a.Clients, KeyPair{file, strings.TrimSuffix(file, ".cert") + ".key"})
 		}
 	}
 }
@@ -103,11 +86,6 @@ func (a *Access) addEntry(dir, registry, key string, t hostTable) {
 	a.Unchecked = a.Unchecked || t.SkipVerify
 	a.HTTP = a.HTTP || u.Scheme == "http"
 	a.CAs = append(a.CAs, filesIn(dir, t.CA)...)
-	for _, client := range asList(t.Client) {
-		if files := filesIn(dir, client); len(files) > 0 {
-			a.Clients = append(a.Clients, KeyPair{files[0], files[len(files)-1]})
-		}
-	}
 }
 
 // filesIn returns the files that a value of the hosts.toml in dir names.

@@ -20,13 +20,13 @@ func TestAccess(t *testing.T) {
 			files{containerd + "a.crt": "", podman + "b.crt": "", docker + "c.crt": "", docker + "meshd.crt": "", "docker/certs.d/r.test/d.crt": ""},
 			Access{CAs: []string{containerd + "a.crt", podman + "b.crt", docker + "c.crt"}},
 		},
-		"client certificates need a key": {
+		"client certificates are left out": {
 			files{docker + "a.cert": "", docker + "a.key": "", docker + "b.cert": ""},
-			Access{Clients: []KeyPair{{docker + "a.cert", docker + "a.key"}}},
+			Access{},
 		},
 		"files that hosts.toml names": {
 			files{docker + hostsFile: "ca = ['a', 'gone']\nclient = [['a', 'b'], 'b']", docker + "a": "", docker + "b": ""},
-			Access{CAs: []string{docker + "a"}, Clients: []KeyPair{{docker + "a", docker + "b"}, {docker + "b", docker + "b"}}},
+			Access{CAs: []string{docker + "a"}},
 		},
 		"own server":                   {files{containerd + hostsFile: "server = 'http://r.test:5000'"}, Access{HTTP: true}},
 		"own host":                     {files{docker + hostsFile: "[host.'r.test:5000']\nskip_verify = true"}, Access{Unchecked: true}},

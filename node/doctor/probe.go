@@ -47,6 +47,7 @@ const (
 type ProbeResult struct {
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 	Error    string   `json:"error,omitempty"`
+	Listed   bool     `json:"listed"`    // the registry is in the node's settings
 	HasProxy bool     `json:"has_proxy"` // the node reaches registries through a proxy
 	Proxied  bool     `json:"proxied"`   // the node's own proxy serves this registry from the mesh
 }
@@ -56,7 +57,10 @@ func (n *Node) Probe(ctx context.Context, p Probe) ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	err := n.askRegistry(ctx, p.Registry, p.Authorization)
-	result := ProbeResult{Obstacle: obstacleOf(err, p.Authorization != ""), HasProxy: n.HasProxy(), Proxied: n.Proxied(p.Registry)}
+	result := ProbeResult{
+		Obstacle: obstacleOf(err, p.Authorization != ""),
+		Listed:   n.Origin.Listed(p.Registry), HasProxy: n.HasProxy(), Proxied: n.Proxied(p.Registry),
+	}
 	if result.Obstacle != NoObstacle {
 		result.Error = firstLine(err)
 	}

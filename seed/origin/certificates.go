@@ -47,7 +47,7 @@ func (r Registry) files() []string {
 }
 
 // connector returns a function that reads the files and makes new connections. It closes the idle
-// ones that it made before. Requests in progress go on. The certificates of host replace those of r.
+// ones that it made before. Requests in progress go on. The CAs of host replace those of r.
 func (r Registry) connector(dial dialer, host hostmirrors.Access) func() (connections, error) {
 	var before connections
 	return func() (connections, error) {
@@ -61,9 +61,6 @@ func (r Registry) connector(dial dialer, host hostmirrors.Access) func() (connec
 		withCert, err := r.certificate(trust)
 		if err != nil {
 			return connections{}, err
-		}
-		if len(host.Clients) > 0 {
-			withCert = withHostCertificates(trust, host.Clients)
 		}
 		before.closeIdle()
 		before = connections{all: newTransports(dial, trust)}

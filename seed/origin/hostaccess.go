@@ -1,10 +1,8 @@
 package origin
 
 import (
-	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 
@@ -12,7 +10,6 @@ import (
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/renewed"
-	"github.com/meshd-project/meshd/internal/textfile"
 )
 
 // maxHostEndpoints is how many registries keep connections that were made with the host's settings.
@@ -36,7 +33,7 @@ func (c *Client) withHostAccess(ep *endpoint) *endpoint {
 		return ep
 	}
 	access := ep.applicable(c.cfg.HostAccess(ep.name))
-	if len(access.Files()) == 0 && !access.IsInsecure() {
+	if len(access.CAs) == 0 && !access.IsInsecure() {
 		return ep
 	}
 	hosts := &c.hostEndpoints
@@ -66,9 +63,6 @@ func (ep *endpoint) applicable(access hostmirrors.Access) hostmirrors.Access {
 	if ep.settings.CA != "" {
 		access.CAs = nil
 	}
-	if ep.settings.Cert != "" || !sameOrigin(ep.base, defaultBase(ep.name)) {
-		access.Clients = nil
-	}
 	return access
 }
 
@@ -89,7 +83,7 @@ func (c *Client) newHostEndpoint(ep *endpoint, access hostmirrors.Access) (*endp
 
 // connect returns ep with connections that use the certificates of r and of the host.
 func (hs *hostEndpoints) connect(ep endpoint, r Registry, access hostmirrors.Access) (*endpoint, error) {
-	made, err := renewed.New(r.connector(hs.dial, access), slices.Concat(r.files(), access.Files())...)
+	made, err := renewed.New(r.connector(hs.dial, access), slices.Concat(r.files(), access.CAs)...)
 	if err != nil {
 		return nil, err
 	}
@@ -114,34 +108,4 @@ func hostAuthorities(files []string) *x509.CertPool {
 		}
 	}
 	return pool
-}
-
-// withHostCertificates returns trust with the usable client certificates, or nil if there are none.
-func withHostCertificates(trust *tls.Config, clients []hostmirrors.KeyPair) *tls.Config {
-	cfg := trust.Clone()
-	for _, files := range clients {
-		pair, err := readKeyPair(files)
-		if err != nil {
-			log.Warnw("ignoring a client certificate of this host", "file", files.Cert, "err", err)
-			continue
-		}
-		cfg.Certificates = append(cfg.Certificates, pair)
-	}
-	if len(cfg.Certificates) == 0 {
-		return nil
-	}
-	return cfg
-}
-
-// readKeyPair accepts a key with any mode, because the file belongs to another program.
-func readKeyPair(files hostmirrors.KeyPair) (tls.Certificate, error) {
-	cert, err := os.ReadFile(files.Cert)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := os.ReadFile(files.Key)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return textfile.KeyPair(cert, key)
 }

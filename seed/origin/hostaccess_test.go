@@ -3,8 +3,6 @@ package origin
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"io"
 	stdlog "log"
@@ -56,14 +54,8 @@ func pemFile(t *testing.T, text []byte) string {
 }
 
 func TestRegistryIsReachedAsByTheHost(t *testing.T) {
-	key, err := x509.MarshalPKCS8PrivateKey(testCA().leaf.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
 	ca, otherCA := caFile(t), pemFile(t, newAuthority().pem)
-	clients := []hostmirrors.KeyPair{{Cert: ca, Key: pemFile(t, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))}}
 	withTLS := &tls.Config{Certificates: []tls.Certificate{testCA().leaf}}
-	mutual := &tls.Config{Certificates: withTLS.Certificates, ClientAuth: tls.RequireAnyClientCert}
 	trusting := hostmirrors.Access{CAs: []string{pemFile(t, []byte("damaged")), otherCA, ca}}
 	insecure := hostmirrors.Access{Unchecked: true, HTTP: true}
 	for name, tt := range map[string]struct {
@@ -75,7 +67,6 @@ func TestRegistryIsReachedAsByTheHost(t *testing.T) {
 		"several CAs":                {trusting, nil, withTLS, true},
 		"listed without a CA":        {trusting, named("reg.test", Registry{}), withTLS, true},
 		"listed with another CA":     {trusting, named("reg.test", Registry{CA: otherCA}), withTLS, false},
-		"client certificate":         {hostmirrors.Access{CAs: []string{ca}, Clients: clients}, nil, mutual, true},
 		"insecure with TLS":          {insecure, nil, withTLS, true},
 		"insecure without TLS":       {insecure, nil, nil, true},
 		"insecure but listed":        {insecure, named("reg.test", Registry{}), nil, false},

@@ -44,7 +44,7 @@ func (r registryHosts) isWanted(h host) bool {
 }
 
 // hasOnlyCAs reports whether the folder does nothing but name the registry's CAs. Its owner has not
-// chosen a way for pulls then. A client certificate is a login, so that such a folder needs --registry.
+// chosen a way for pulls then. The node takes no client certificate, so such a folder needs --registry.
 func (r registryHosts) hasOnlyCAs(h host) bool {
 	nodeFindsThem := slices.Contains(h.paths(h.mirrorsFrom), filepath.Dir(r.dir))
 	if !nodeFindsThem || len(r.certificates) != 1 || hasUsersText(r.file()) {
