@@ -29,6 +29,9 @@ type Settings struct {
 	Insecure []string `json:"insecure,omitempty"`
 	// Proxy is the company's proxy, which the client has or had.
 	Proxy Proxy `json:"proxy,omitzero"`
+	// OwnProxy says that the client has a proxy that it has not given to the node. So it may reach
+	// registries that the node does not.
+	OwnProxy bool `json:"own-proxy,omitempty"`
 }
 
 // Proxy has the values of HTTP_PROXY, HTTPS_PROXY and NO_PROXY. The URLs may contain a password.
@@ -74,6 +77,7 @@ func ReadAll(dir string) (Settings, error) {
 		errs = errors.Join(errs, err)
 		all.Proxied = append(all.Proxied, s.Proxied...)
 		all.Insecure = append(all.Insecure, s.Insecure...)
+		all.OwnProxy = all.OwnProxy || s.OwnProxy
 		if !all.Proxy.IsSet() {
 			all.Proxy = s.Proxy
 		}
