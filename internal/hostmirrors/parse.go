@@ -24,8 +24,8 @@ type hostTable struct {
 }
 
 // Nowhere is a host that setup writes only for its TLS settings. Nothing can listen on its port.
-// docker names it if no source has sent a layer, so its path says where to find the cause.
-const Nowhere = "https://127.0.0.1:0/see-meshd-pulls"
+// docker names it if no source has sent a layer, so its path says that.
+const Nowhere = "https://127.0.0.1:0/neither-meshd-nor-the-registry-sent"
 
 // hostsTOML is a hosts.toml. Its own table has the settings of Server, or else of the registry.
 type hostsTOML struct {

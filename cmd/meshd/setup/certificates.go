@@ -64,3 +64,7 @@ func updateCertificateLines(dir string) error {
 	}
 	return writeFile(file, text, nil)
 }
+
+func hasClientCertificate(dir string) bool {
+	return slices.ContainsFunc(certificateLines(dir), func(line string) bool { return strings.HasPrefix(line, "client ") })
+}

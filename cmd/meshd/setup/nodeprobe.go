@@ -47,7 +47,7 @@ func probeAll(ctx context.Context, admin *cli.AdminFlags, routes []Route) {
 }
 
 func (r Route) needsProbe() bool {
-	if r.proxy != "" || r.hasClientCertificate() {
+	if r.proxy != "" || hasClientCertificate(r.certs) {
 		return true
 	}
 	if !r.Public || r.outdated {
@@ -56,16 +56,12 @@ func (r Route) needsProbe() bool {
 	return r.login+r.needsRule != "" || !slices.Contains(wellKnown, r.Registry)
 }
 
-func (r Route) hasClientCertificate() bool {
-	return slices.ContainsFunc(certificateLines(r.certs), func(line string) bool { return strings.HasPrefix(line, "client ") })
-}
-
 // after returns the route as the node's try has shown it.
 func (r Route) after(result doctor.ProbeResult) Route {
 	const listIt = "add it to the node's setting `registry`"
 	cannot := "the node cannot read from it (" + strings.Join(strings.Fields(result.Error), " ") + ")"
 	switch {
-	case r.hasClientCertificate() && !result.Listed:
+	case hasClientCertificate(r.certs) && !result.Listed:
 		return r.bypassByChoice("the node does not use the client certificate in "+r.certs, listIt+" with cert and key, and run setup again")
 	case result.Obstacle == doctor.Unreachable && r.proxy != "" && !result.HasProxy:
 		return r.blockedBy("the node cannot connect to it without "+r.Client+"'s proxy "+r.proxy, r.copyProxy)

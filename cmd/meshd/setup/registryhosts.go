@@ -61,6 +61,9 @@ func (r registryHosts) parts(h host, wanted bool) []part {
 	at := h.positionIn(listInHosts(r.file(), slices.Concat(users, block("", r.mirrorLines(h), ""))))
 	public := filePart(filepath.Join(r.dir, hostmirrors.PublicCopy), nil)
 	hosts := part{path: r.file(), note: at.note, remove: removeBlock, unwanted: !wanted, noBackup: written}
+	if text == nil && len(r.certificates) > 0 {
+		hosts.note = "pulls from " + r.registry + " now depend on the names of the certificates in " + r.dir + ": run setup again when you add, rename or remove one"
+	}
 	hosts.add = func(old []byte) ([]byte, error) { return r.add(h, old, at) }
 	if r.login == "" && !exists(public.path) {
 		if !wanted && !written {
@@ -96,7 +99,7 @@ func (r registryHosts) add(h host, old []byte, at position) ([]byte, error) {
 		own = append(own, fmt.Sprintf("  header = { Authorization = %q }", r.login))
 	}
 	if !at.last {
-		own = append(r.tokenHostLines(users), own...)
+		own = append(r.tokenHostLines(h, users), own...)
 	}
 	switch {
 	case len(users) > 0:

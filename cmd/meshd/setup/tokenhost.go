@@ -1,8 +1,11 @@
 package setup
 
 import (
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
@@ -20,13 +23,15 @@ const neverResolves = `  capabilities = ["resolve"] # this table only gives TLS 
 
 // tokenHostLines returns that first table, or nothing if no TLS settings are needed. users is what
 // the user has written in the file.
-func (r registryHosts) tokenHostLines(users []byte) []string {
+func (r registryHosts) tokenHostLines(h host, users []byte) []string {
 	settings := r.certificates
 	switch {
 	case len(users) > 0:
 		settings = firstTLSSettings(users)
 	case r.insecure:
 		settings = append(slices.Clone(settings), "skip_verify = true")
+	case h.root == "/" && systemTrustsFolder(r.dir):
+		return nil
 	}
 	if !r.forBuilds || len(settings) == 0 {
 		return nil
@@ -47,4 +52,19 @@ func firstTLSSettings(text []byte) (settings []string) {
 		}
 	}
 	return settings
+}
+
+// systemTrustsFolder reports whether a folder's certificates add nothing to the system's store.
+func systemTrustsFolder(dir string) bool {
+	system, err := x509.SystemCertPool()
+	if err != nil || hasClientCertificate(dir) {
+		return false
+	}
+	both := system.Clone()
+	files, _ := filepath.Glob(filepath.Join(dir, "*.crt"))
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // docker reports a file that cannot be read
+		both.AppendCertsFromPEM(text)
+	}
+	return both.Equal(system)
 }
