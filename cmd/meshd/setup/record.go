@@ -47,10 +47,13 @@ func (h host) recordPart(client string, r record) part {
 	return p
 }
 
-// copyProxy gives the node the proxy of a client, if --copy-proxy is set.
+// copyProxy gives the node the proxy of a client if --copy-proxy is set. Otherwise it notes whether
+// the client has a proxy that the node may lack.
 func (r *record) copyProxy(h host, client string, proxy clientsetup.Proxy) error {
+	r.OwnProxy = false
 	switch {
 	case !h.copyProxy:
+		r.OwnProxy = h.root == "/" && proxy.IsSet() && !r.Proxy.IsSet()
 		return nil
 	case !proxy.IsSet():
 		return cli.Usagef("--copy-proxy: setup finds no proxy that %s uses", client)
