@@ -67,7 +67,7 @@ func (c *containerdCommand) setUp(ctx context.Context, std cli.Streams, h host) 
 	}
 	newRouter := func(h host) containerdRouter { return newContainerdRouter(ctx, h, config, c.CertsDir) }
 	before := newRouter(h)
-	h, err := c.withNamed(ctx, h, c.namedFlags, h.withLogin(before.dirs...))
+	h, err := c.withNamed(ctx, std.Out, h, c.namedFlags, h.withLogin(before.dirs...))
 	if err != nil {
 		return err
 	}

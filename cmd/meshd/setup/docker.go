@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -68,7 +69,7 @@ func (c *dockerCommand) setUp(ctx context.Context, std cli.Streams, h host, daem
 	if err != nil {
 		return err
 	}
-	h, err = c.withNamed(ctx, h, c.namedFlags, append(h.withLogin(inUse.certs), old.Proxied...))
+	h, err = c.withNamed(ctx, std.Out, h, c.namedFlags, append(h.withLogin(inUse.certs), old.Proxied...))
 	if err != nil {
 		return err
 	}
@@ -129,6 +130,10 @@ func (c *dockerCommand) nextRecord(d dockerSetup, old record) (r record, err err
 	r.Proxied = slices.DeleteFunc(slices.Clone(old.Proxied), func(registry string) bool {
 		return d.named[registry] != "" || d.dropped.has(registry)
 	})
+	if c.Proxy && len(old.Proxied) == 0 && d.isOwnProxy(d.daemon.EnvProxy.HTTPS) {
+		return r, errors.New("the running dockerd has meshd as its HTTPS_PROXY, which hides any proxy that it needs. " +
+			"Remove that setting if it is yours, and first run: " + restartWithDropIn)
+	}
 	if c.Proxy {
 		r.Proxied = sortedSet(r.Proxied, d.named.list())
 	}

@@ -29,6 +29,7 @@ type host struct {
 
 	named     namedRegistries
 	dropped   namedRegistries // they return to the plain setup
+	inPod     bool            // registries that the operator has set up on the host stay as they are
 	copyProxy bool
 
 	// Setup prints the routes that pulls take with these files, and after these commands.

@@ -46,6 +46,9 @@ func registryParts(h host, dirs []string) (parts []part) {
 			certs = filepath.Dir(dir)
 		}
 		r := h.hostsOf(certs, registry)
+		if h.inPod && r.isOperators() {
+			continue
+		}
 		parts = append(parts, r.parts(h, r.isWanted(h) || r.hasOnlyCAs(h))...)
 	}
 	return parts

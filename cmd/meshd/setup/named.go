@@ -3,8 +3,10 @@ package setup
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -46,6 +48,9 @@ func (f namedFlags) read(ctx context.Context, undo bool) (namedRegistries, error
 			continue
 		}
 		login, err := readLogin(ctx, f.Credentials, name)
+		if errors.Is(err, fs.ErrNotExist) && strings.Contains(f.Credentials, ":") {
+			return nil, cli.Usagef("--credentials: want the name of a file, not the password itself")
+		}
 		if err != nil {
 			return nil, cli.Usagef("--credentials: %w", err)
 		}
@@ -65,7 +70,7 @@ func readLogin(ctx context.Context, source, registry string) (string, error) {
 		login = readLogins(ownDockerConfigs()...)[registry]
 	}
 	if login == "" {
-		return "", fmt.Errorf("there is no login for %[1]s: run `docker login %[1]s`, or name a file with USER:PASSWORD", registry)
+		return "", fmt.Errorf("setup finds no password for %[1]s: run `docker login %[1]s` as the user who runs setup, or name a file with USER:PASSWORD", registry)
 	}
 	return login, nil
 }
@@ -114,7 +119,7 @@ func sameRegistry(a, b string) bool {
 // withNamed returns the host with the registries of the flags. withAccount are those that have a login
 // or the proxy from an earlier setup. If --undo names only some of these, the others need the setup.
 // Then withNamed turns the undo into a setup that drops the named registries.
-func (c *common) withNamed(ctx context.Context, h host, f namedFlags, withAccount []string) (host, error) {
+func (c *common) withNamed(ctx context.Context, notes io.Writer, h host, f namedFlags, withAccount []string) (host, error) {
 	named, err := f.read(ctx, c.Undo)
 	switch others := slices.DeleteFunc(withAccount, named.has); {
 	case !c.Undo:
@@ -122,6 +127,8 @@ func (c *common) withNamed(ctx context.Context, h host, f namedFlags, withAccoun
 	case len(named) > 0 && len(others) > 0:
 		h.dropped = named
 		c.Undo = false
+	case len(named) > 0:
+		fmt.Fprintln(notes, "note: no other registry has a login or the proxy, so this undoes the whole setup. A plain setup brings public pulls back into the mesh")
 	}
 	return h, err
 }

@@ -107,6 +107,8 @@ func TestUnsafeSetupsAreRefused(t *testing.T) {
 		"CAs in _default":          {files: tree{"etc/docker/certs.d/_default/ca.crt": "x"}, flags: harborLogin, want: "cp -aL"},
 		"a proxy in flags":         {daemon: daemons.Docker{Args: daemons.Args{"--https-proxy=http://p"}}, flags: harborProxy, want: "flags for a proxy"},
 		"a registry on loopback":   {files: tree{"etc/hosts": "127.0.1.1 a harbor.test\n"}, flags: harborProxy, want: "on this host's loopback"},
+		"no restart since an undo": {daemon: daemons.Docker{EnvProxy: clientsetup.Proxy{HTTPS: "127.0.0.1:65001"}}, flags: harborProxy, want: "restart docker"},
+		"a password as the file":   {flags: "--registry harbor.test --credentials " + robot, want: "not the password itself"},
 		"no node":                  {flags: harborProxy + " --data-dir /none", want: "ca.crt does not exist"},
 		"no proxy to copy":         {flags: "--copy-proxy", want: "finds no proxy"},
 	} {

@@ -43,6 +43,11 @@ func (r registryHosts) isWanted(h host) bool {
 	return h.named.has(r.registry) || hasBlock(r.file()) && !h.dropped.has(r.registry)
 }
 
+// isOperators reports whether only --registry can have put meshd into the file.
+func (r registryHosts) isOperators() bool {
+	return r.login != "" || hasUsersText(r.file()) || hasClientCertificate(r.dir)
+}
+
 // hasOnlyCAs reports whether the folder does nothing but name the registry's CAs. Its owner has not
 // chosen a way for pulls then. The node takes no client certificate, so such a folder needs --registry.
 func (r registryHosts) hasOnlyCAs(h host) bool {

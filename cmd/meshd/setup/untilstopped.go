@@ -20,6 +20,7 @@ const keepInterval = 30 * time.Second
 // as Bottlerocket does. Then this function fails, so that the kubelet restarts the container with a
 // new mount.
 func (c *containerdCommand) keepUntilStopped(ctx context.Context, std cli.Streams, h host) error {
+	h.inPod = len(c.Registry) == 0
 	mounted := mounts.Find(h.path(c.CertsDir))
 	if err := c.setUp(ctx, std, h); err != nil {
 		return err
