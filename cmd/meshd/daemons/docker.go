@@ -83,6 +83,9 @@ func (d Docker) KnowsReferrers() bool { return d.staysAtLeast(referrersSince) }
 // KnowsProxies reports whether docker accepts "proxies" in daemon.json. Older versions would not start.
 func (d Docker) KnowsProxies() bool { return d.staysAtLeast(proxiesSince) }
 
+// BuildsWithBuildKit reports whether BuildKit is the default builder.
+func (d Docker) BuildsWithBuildKit() bool { return isAtLeast(d.Version, buildKitSince) }
+
 // NeedsAttestations reports whether the running daemon fails a pull if it cannot get the image's
 // attestations and their referrers.
 func (d Docker) NeedsAttestations() bool {
@@ -93,6 +96,7 @@ func (d Docker) NeedsAttestations() bool {
 type release [2]int
 
 var (
+	buildKitSince  = release{23, 0}
 	proxiesSince   = release{23, 0}
 	referrersSince = release{29, 1}
 )

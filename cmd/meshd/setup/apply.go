@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
@@ -44,14 +45,14 @@ func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) err
 	}
 	h.reloads = reloadsOf(edits)
 	router := p.router(h)
-	routes := c.routes(ctx, h, router)
+	routes := c.probe(ctx, h, routesOf(h, router)...)
 	printRoutes(std.Out, routes)
 	if advice := unpack.Advice(h.root); advice != "" {
 		fmt.Fprintf(std.Out, "note: %s\n", advice)
 	}
 	c.printNextStep(std, edits)
-	if i := slices.IndexFunc(routes, Route.fails); i >= 0 {
-		return fmt.Errorf("pulls from %s fail with meshd as docker's proxy. Mend that before you restart docker, or run setup with --undo", routes[i].Registry)
+	if err := h.failureOf(routes); err != nil {
+		return err
 	}
 	if c.DryRun || h.root != "/" && c.Check == "" {
 		return nil
@@ -62,16 +63,42 @@ func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) err
 	return c.checkNode(ctx, std, h, router)
 }
 
-// routes returns the routes of the client, and lets the node try the registries if it runs.
-func (c *common) routes(ctx context.Context, h host, r router) []Route {
-	routes := routesOf(h, r)
+// probe lets the node try the registries of the routes, if it runs.
+func (c *common) probe(ctx context.Context, h host, routes ...Route) []Route {
 	if h.root != "/" || c.DryRun {
 		return routes
 	}
-	if node, ok := hostOfNode(ctx, &c.AdminFlags); ok && node.port() == h.port() {
+	node, ok := hostOfNode(ctx, &c.AdminFlags)
+	switch {
+	case ok && node.port() == h.port():
 		probeAll(ctx, &c.AdminFlags, routes)
+	case !ok && slices.ContainsFunc(routes, Route.needsNode) && c.isOldNode(ctx):
+		for i, r := range routes {
+			if r.needsNode() {
+				routes[i] = r.unknownToProxy()
+			}
+		}
 	}
 	return routes
+}
+
+// isOldNode reports whether a node responds that does not know of setup's files.
+func (c *common) isOldNode(ctx context.Context) bool {
+	responds := func(path string) bool { return c.Do(ctx, http.MethodGet, path, nil, nil) == nil }
+	return responds("/v1/status") && !responds("/v1/doctor/host")
+}
+
+// failureOf returns an error if the setup does not do what its flags have asked for.
+func (h host) failureOf(routes []Route) error {
+	for _, r := range routes {
+		switch {
+		case r.fails():
+			return fmt.Errorf("pulls from %s fail with meshd as docker's proxy. Mend that before you restart docker, or run setup with --undo", r.Registry)
+		case r.refused && h.named[r.Registry] != "":
+			return fmt.Errorf("%s refuses the login of --credentials: run setup again with a valid one", r.Registry)
+		}
+	}
+	return nil
 }
 
 // makeEdit shows an edit and, without --dry-run, writes it.
@@ -146,7 +173,7 @@ func (c *common) checkNode(ctx context.Context, std cli.Streams, h host, r route
 	if c.Check == "" {
 		return nil
 	}
-	if err := h.checkPull(ctx, r, c.Check); err != nil {
+	if err := c.checkPull(ctx, h, r); err != nil {
 		return err
 	}
 	fmt.Fprintf(std.Out, "a pull of %s passes through it\n", c.Check)

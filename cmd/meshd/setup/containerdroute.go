@@ -84,7 +84,8 @@ func (c containerdRouter) registries() []string {
 }
 
 func (c containerdRouter) route(registry, _ string) Route {
-	r := newRoute("containerd", registry, c.proxy, c.setup)
+	noted, _ := c.readRecord("containerd") // setup reports errors
+	r := newRoute("containerd", registry, c.proxy, noted.Proxy, c.setup)
 	hosts := c.hostsInUse(c.dirs, registry)
 	r.newLogin = hosts.withFolder(registry, c.setup("--registry", registry, "--credentials", "FILE"))
 	switch {

@@ -54,7 +54,7 @@ func newContainersRouter(ctx context.Context, h host, client string) containersR
 	c.used = slices.DeleteFunc(sortedSet(
 		c.logins.registries(), readLogins(h.path(kubeletLogins)).registries(), registriesOfImages(h.storedImages()),
 		registriesIn(h.path(containersCertsDir)), registriesOf(slices.Collect(maps.Keys(c.all))),
-	), func(name string) bool { return !h.isRemote(name) || c.users.entry(name).Blocked })
+	), func(name string) bool { return !h.isRemote(name) || c.all.entry(name).Blocked })
 	return c
 }
 
@@ -91,7 +91,8 @@ func (c containersRouter) setup(registry string, args ...string) string {
 
 func (c containersRouter) route(registry, repository string) Route {
 	setup := func(args ...string) string { return c.setup(registry, args...) }
-	r := newRoute(c.client, registry, c.proxy, setup)
+	noted, _ := c.readRecord(containersRecord) // setup reports errors
+	r := newRoute(c.client, registry, c.proxy, noted.Proxy, setup)
 	r.loggedIn = slices.Contains(c.logins.registries(), registry)
 	r.certs = filepath.Join(c.path(containersCertsDir), registry)
 	name := path.Join(registry, repository)
@@ -117,10 +118,22 @@ func (c containersRouter) route(registry, repository string) Route {
 	for key := path.Join(location, strings.TrimPrefix(name, e.Prefix)); key != "." && key != "/"; key = path.Dir(key) {
 		if login, ok := c.logins[key]; ok {
 			r.login = login
+			r.sharedLogin = c.isLoginOfAnotherMirror(login, location)
 			return r
 		}
 	}
 	return r.onlyPublic(c.client+" sends a login only to the host that it was given for", r.newLogin)
+}
+
+// isLoginOfAnotherMirror reports whether a login is also stored for another registry's path at meshd.
+func (c containersRouter) isLoginOfAnotherMirror(login, location string) bool {
+	for key, other := range c.logins {
+		isAnother := strings.HasPrefix(key, c.addr+"/") && !covers(location, key)
+		if isAnother && login != "" && other == login {
+			return true
+		}
+	}
+	return false
 }
 
 // withoutMirror returns the route of a name whose entry does not begin with meshd.

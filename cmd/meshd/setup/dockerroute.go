@@ -50,7 +50,7 @@ func (d dockerRouter) registries() []string {
 }
 
 func (d dockerRouter) route(registry, _ string) Route {
-	r := newRoute("docker", registry, d.companyProxy(d.record), d.setup)
+	r := newRoute("docker", registry, d.companyProxy(d.record), d.record.Proxy, d.setup)
 	r.loggedIn = slices.Contains(d.loggedIn, registry)
 	r.certs = d.ownFolder(d.install.certs, registry)
 	hosts := d.hostsInUse([]string{d.install.certs}, registry)
@@ -118,7 +118,7 @@ func (d dockerRouter) byRegistryMirrors(r Route, hosts hostsInUse) Route {
 	switch {
 	case !d.daemon.ClassicStore:
 		return r.onlyPublic(keepsItsLogin, d.loginCommand(r.Registry, hosts))
-	case r.loggedIn:
+	case r.loggedIn && d.daemon.BuildsWithBuildKit():
 		r.BuildsBypass = true
 		return r.faulty("only builds on private images bypass it, because BuildKit keeps its login from mirrors", d.loginCommand(r.Registry, hosts))
 	}
@@ -175,6 +175,8 @@ func (d dockerRouter) changedSinceSetup(registry string, hosts hostsInUse, insec
 		return "docker ignores its entry in insecure-registries because of " + hosts.file + ", so pulls and pushes may fail"
 	case allowed && !insecure:
 		return "it is no longer in insecure-registries, but " + hosts.file + " still allows plain HTTP"
+	case !hosts.isOwnFolder() && d.whyNoDefault() != "":
+		return "docker ignores " + d.whyNoDefault() + " because of " + hosts.file
 	case registry == oci.DockerHub && len(hosts.list) <= len(d.otherMirrors()):
 		return "docker ignores its " + mirrorsKey + " because of " + hosts.file
 	}

@@ -54,10 +54,21 @@ func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
 	}
 	r.login = loginFor(u.text, u.list[0])
 	r.LacksReferrers = !u.list[0].Referrers
+	if h.files == nil && u.hasOldCopy() {
+		return r.faulty("the node reads a copy of "+u.file+" from before its last change", plain)
+	}
 	if h.files == nil && !bytes.Equal(withCurrentCertificates(u.dir, u.text), u.text) {
 		return r.faulty("the certificates in "+u.dir+" have changed since setup, so pulls and pushes may fail", plain)
 	}
 	return r
+}
+
+// hasOldCopy reports whether the user's part of the file differs from that of the copy for the node.
+func (u hostsInUse) hasOldCopy() bool {
+	public, _ := readTOML(filepath.Join(u.dir, hostmirrors.PublicCopy))
+	theirs, _ := cutBlock(public)
+	ours, _ := cutBlock(hideSecrets(u.text))
+	return public != nil && !bytes.Equal(theirs, ours)
 }
 
 // behind returns the route of a client that asks another mirror first.

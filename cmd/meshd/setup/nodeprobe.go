@@ -47,7 +47,7 @@ func probeAll(ctx context.Context, admin *cli.AdminFlags, routes []Route) {
 }
 
 func (r Route) needsProbe() bool {
-	if r.proxy != "" || hasClientCertificate(r.certs) {
+	if r.proxy != "" || r.proxied || hasClientCertificate(r.certs) {
 		return true
 	}
 	if !r.Public || r.outdated {
@@ -65,14 +65,22 @@ func (r Route) after(result doctor.ProbeResult) Route {
 		return r.bypassByChoice("the node does not use the client certificate in "+r.certs, listIt+" with cert and key, and run setup again")
 	case result.Obstacle == doctor.Unreachable && r.proxy != "" && !result.HasProxy:
 		return r.blockedBy("the node cannot connect to it without "+r.Client+"'s proxy "+r.proxy, r.copyProxy)
+	case result.Obstacle != doctor.NoObstacle && r.proxyChanged:
+		return r.blockedBy("the node still has "+r.Client+"'s former proxy", r.copyProxy)
 	case !r.Public, r.outdated:
 		return r
+	case r.proxied && !result.Proxied:
+		return r.unknownToProxy()
+	case r.sharedLogin && !result.Listed:
+		r.advice = listIt
+		return r.onlyPublic("the node sends one login to several registries only if they are in its settings", "")
 	case r.needsRule != "" && !result.Proxied:
 		return r.bypass("the node's proxy has no rule for it", r.needsRule)
 	case result.Obstacle == doctor.NoObstacle:
 		return r
 	case result.Obstacle == doctor.WrongPassword:
 		r.loggedIn = true
+		r.refused = true
 		return r.onlyPublic("the registry refuses the login that meshd gets", r.newLogin)
 	case result.Obstacle == doctor.NotAllowed:
 		return r.bypassByChoice(cannot, listIt)
@@ -80,11 +88,17 @@ func (r Route) after(result doctor.ProbeResult) Route {
 		if command := openCertificatesCommand(r.certs); command != "" {
 			return r.blockedBy("the node may not read the CA in "+r.certs, command)
 		}
-		return r.bypassByChoice(cannot, "restart meshd if the system's CAs have changed, or "+listIt+" with its certificates")
+		return r.bypassByChoice(cannot, listIt+" with its URL and CA, or restart meshd if the system's CAs have changed")
 	case r.why == "":
 		r.why = "the node cannot connect to it now"
 	}
 	return r
+}
+
+// unknownToProxy returns the route of a client whose proxy only passes its pulls on.
+func (r Route) unknownToProxy() Route {
+	r.proxied = false
+	return r.bypassByChoice("the node's proxy does not serve it", "make sure that the node is upgraded, reads the same --setup-dir, and has no other proxy-rule for it")
 }
 
 // blockedBy returns the route with a further fault. Its command mends both.

@@ -33,7 +33,7 @@ func (h host) checkMirror(ctx context.Context) error {
 	resp, err := http.DefaultClient.Do(req)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("nothing listens on %s: start meshd run, or give its --mirror-addr (until then clients pull from the registry)", h.local)
+		return fmt.Errorf("nothing listens on %s: start meshd run, or give its --mirror-addr (until then clients pull from the registry, unless meshd is their proxy)", h.local)
 	case err != nil:
 		return fmt.Errorf("the mirror on %s: %w", h.local, err)
 	}
@@ -46,7 +46,8 @@ func (h host) checkMirror(ctx context.Context) error {
 
 // checkPull gets the manifest and the config of an image through the mirror, with the login that the
 // client would send there. It fails if the client would not ask the mirror.
-func (h host) checkPull(ctx context.Context, r router, image string) error {
+func (c *common) checkPull(ctx context.Context, h host, r router) error {
+	image := c.Check
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
 	ref, err := name.ParseReference(image)
@@ -57,7 +58,7 @@ func (h host) checkPull(ctx context.Context, r router, image string) error {
 	if err != nil {
 		return cli.Usagef("--check: %w", err)
 	}
-	route := r.route(splitRegistry(ref.Context().Name()))
+	route := c.probe(ctx, h, r.route(splitRegistry(ref.Context().Name())))[0]
 	if !route.Public {
 		return fmt.Errorf("a pull of %s bypasses the mesh: %s. To change that: %s", image, route.why, route.Remedy())
 	}

@@ -32,16 +32,19 @@ type Route struct {
 	why      string // some pulls bypass the mesh, or may fail
 	advice   string // what to do, if there is no Command
 	proxied  bool   // the client cannot go around the node
+	refused  bool   // the registry refuses login
 	outdated bool   // the client's settings have changed since setup
 	loggedIn bool   // somebody on the host has a login for the registry
 	login    string // the Authorization that all pulls send to meshd; "" if each has its own
 
 	// The fields below say how the client reaches the registry, in case that the node cannot.
-	proxy     string // "" for none
-	copyProxy string // the command that gives the node this proxy
-	certs     string // the folder with the registry's certificates
-	newLogin  string // the command that replaces login
-	needsRule string // the command that gives the node's proxy a rule, if the route depends on one of the operator
+	proxy        string // "" for none
+	proxyChanged bool   // since setup gave it to the node
+	copyProxy    string // the command that gives the node this proxy
+	certs        string // the folder with the registry's certificates
+	sharedLogin  bool   // another registry gets the same login for meshd's address
+	newLogin     string // the command that replaces login
+	needsRule    string // the command that gives the node's proxy a rule, if the route depends on one of the operator
 }
 
 // router finds out which way the pulls of one client take.
@@ -52,11 +55,13 @@ type router interface {
 	route(registry, repository string) Route
 }
 
-// newRoute returns a route that uses the mesh. setup makes the client's command lines.
-func newRoute(client, registry string, proxy clientsetup.Proxy, setup func(args ...string) string) Route {
+// newRoute returns a route that uses the mesh. proxy is that of the client, and noted the one that
+// setup has given to the node. setup makes the client's command lines.
+func newRoute(client, registry string, proxy, noted clientsetup.Proxy, setup func(args ...string) string) Route {
 	return Route{
 		Client: client, Registry: registry, Public: true, Private: true,
 		proxy: proxyFor(proxy, registry, true), copyProxy: setup("--copy-proxy"),
+		proxyChanged: proxy.IsSet() && noted.IsSet() && proxy != noted,
 	}
 }
 
@@ -84,7 +89,8 @@ func (r Route) bypassByChoice(why, advice string) Route {
 	return r.bypass(why, "")
 }
 
-func (r Route) fails() bool { return r.proxied && !r.Public }
+func (r Route) needsNode() bool { return r.proxied }
+func (r Route) fails() bool     { return r.proxied && !r.Public }
 
 // Remedy returns the command or advice that mends the route.
 func (r Route) Remedy() string { return cmp.Or(r.Command, r.advice) }

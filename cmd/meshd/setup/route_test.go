@@ -106,3 +106,18 @@ func TestPlainSetupPrintsACommandForEachRegistry(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctorWarnsOfWhatOnlyTheNodeKnows(t *testing.T) {
+	for want, route := range map[string]Route{
+		"does not serve it":  {proxied: true},
+		"has no rule":        {needsRule: "setup"},
+		"several registries": {sharedLogin: true, loggedIn: true},
+		"former proxy":       {proxyChanged: true, copyProxy: "copy"},
+	} {
+		route.Public, route.Private = true, true
+		c := route.after(doctor.ProbeResult{Obstacle: doctor.Unreachable, HasProxy: true}).Check()
+		if c.Level != doctor.Warn || !strings.Contains(c.Found, want) {
+			t.Errorf("got %+v, want a warning with %q", c, want)
+		}
+	}
+}
