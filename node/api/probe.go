@@ -6,7 +6,6 @@ import (
 
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/doctor"
-	"github.com/meshd-project/meshd/seed/origin"
 )
 
 func (a *API) hostSettings(context.Context) any {
@@ -20,7 +19,7 @@ func (a *API) postRegistryProbe(w http.ResponseWriter, r *http.Request) error {
 	if err := admin.Decode(r, &p); err != nil {
 		return err
 	}
-	if err := origin.CheckHost(p.Registry); err != nil {
+	if err := p.Check(); err != nil {
 		return admin.Errorf(http.StatusBadRequest, "%v", err)
 	}
 	return admin.WriteJSON(w, http.StatusOK, a.Probe(r.Context(), p))

@@ -31,6 +31,9 @@ type Probe struct {
 	Authorization string `json:"authorization,omitempty"`
 }
 
+// Check returns an error unless the probe names a registry.
+func (p Probe) Check() error { return origin.CheckHost(p.Registry) }
+
 // Obstacle is what keeps a node from reading a registry for its clients.
 type Obstacle string
 
