@@ -8,6 +8,7 @@ CHAOS_TIME ?= 5m
 CHAOS_SEED ?= new
 HISTORIES ?= 10000
 WORLDS ?= 300
+HOSTS ?= 60
 CHAOS_TESTS ?= TestChaos|TestWorlds|TestLiars|TestMixedDay|TestGiantHasLargestPiecesAndItsDigest
 BENCH ?= .
 ARCHS ?= amd64 arm64
@@ -23,7 +24,7 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build release demo sim-goals lab quick test unit race fuzz e2e kube chaos worlds histories bench lint vuln tidy generate check clean
+.PHONY: help build release demo sim-goals lab quick test unit race fuzz programs e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -68,12 +69,15 @@ fuzz: ## Fuzz every fuzz target for FUZZTIME (20s) each
 	    echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) $$p; \
 	  done; done
 
-e2e: ## Run only the end-to-end tests: registry, dockerd, containerd, podman, buildah, skopeo, crane and more
-	@.ci/install
+# What the end-to-end tests run.
+programs:
 	$(GO) build -ldflags '-s -w' -o bin/e2e/ ./cmd/meshd ./e2e/liar github.com/google/go-containerregistry/cmd/crane
 	$(GO) build -C e2e/tools -ldflags '-s -w' -o ../../bin/e2e/ ./cripull ./containerdpull ./stargzd ./estargz \
-	  github.com/regclient/regclient/cmd/regctl github.com/versity/versitygw/cmd/versitygw
+	  github.com/regclient/regclient/cmd/regctl github.com/versity/versitygw/cmd/versitygw github.com/moby/buildkit/cmd/buildkitd
 	GO=$(GO) .ci/runtimes
+
+e2e: programs ## Run only the end-to-end tests: registry, dockerd, containerd, podman, buildah, skopeo, crane and more
+	@.ci/install
 	MESHD_E2E_BUILT=1 $(GO) test -vet=off -count=1 -p 1 -timeout 30m ./e2e/...
 
 kube: ## Run the Helm chart in a real Kubernetes cluster (Linux, root, micromamba; takes some minutes)
@@ -88,6 +92,11 @@ chaos: ## Random faults and a mixed day for CHAOS_TIME (5m), liars of every kind
 worlds: ## Compare pulls with direct ones in WORLDS (300) worlds, from the seed CHAOS_SEED on (docs/dev/testing.md)
 	@.ci/install
 	MESHD_WORLDS=$(WORLDS) MESHD_CHAOS_SEED=$(CHAOS_SEED) $(GO) test -vet=off -count=1 -timeout 3h ./e2e/worlds
+
+hosts: programs ## Set meshd up on HOSTS (60) drawn hosts, from the seed CHAOS_SEED on (root; docs/dev/testing.md)
+	@.ci/install
+	MESHD_E2E_BUILT=1 MESHD_HOSTS=$(HOSTS) MESHD_CHAOS_SEED=$(CHAOS_SEED) \
+	  $(GO) test -vet=off -count=1 -timeout 3h -run '^TestHosts$$' ./e2e/hosts
 
 histories: ## Check who gets what in HISTORIES (10000) histories, from the seed CHAOS_SEED on (docs/dev/testing.md)
 	$(GO) test -vet=off -count=1 -timeout 3h -run '^TestHistories$$' ./e2e/histories -rapid.checks $(HISTORIES) -rapid.seed $(CHAOS_SEED:new=0)

@@ -9,6 +9,8 @@
 //	          pull, push, login, proxy, `meshd setup`
 //	runtimes  Docker, containerd and podman with their default paths, in namespaces:
 //	          plain `meshd setup`, its undo, attested images in an outage
+//	hosts     drawn hosts with a private registry: setup breaks nothing, and doctor names each
+//	          bypass (`make hosts`); builders and CI jobs
 //	security  private images, refused requests, change of the mesh key, revoked nodes
 //	cache     what is on a node's disk: names, pins, containerd's content, full disks
 //	seeds     preheat, Harbor, notifications of pushes, storage in a bucket

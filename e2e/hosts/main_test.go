@@ -1,0 +1,23 @@
+// Package hosts tests meshd from where a user starts: on hosts whose runtime already works with a
+// registry. meshd runs as its package runs it, and knows nothing about that registry.
+//
+//	draw_test.go      what varies between hosts, and how it is drawn from a seed
+//	hosts_test.go     the steps from setup to undo, and what must hold after each
+//	work_test.go      the user's pulls, builds and pushes, and how they end
+//	builders_test.go  the recipes of docs/builders.md
+//	site_test.go      the namespaces of a test, with a network and machines
+//	registry_test.go  Docker Hub, and the company's registry and cache
+//	proxy_test.go     the company's proxy
+//	machine_test.go   a machine: its network, files and commands
+//	services_test.go  a stand-in for systemd
+//	meshd_test.go     meshd on a machine: the node, setup and doctor
+//	runtimes_test.go  Docker, containerd and podman, as their user has configured them
+package hosts
+
+import (
+	"testing"
+
+	"github.com/meshd-project/meshd/e2e/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }

@@ -1,0 +1,229 @@
+package hosts
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/meshd-project/meshd/e2e/harness"
+)
+
+const (
+	credentials      = harness.User + ":" + harness.Password
+	loginFlags       = " -u " + harness.User + " -p '" + harness.Password + "'"
+	containerdSocket = "/run/containerd/containerd.sock"
+)
+
+// runtime is Docker, containerd or podman on a machine. Its methods return what the commands print.
+type runtime interface {
+	// pull prints the digest of the image's manifest or configuration.
+	pull(ref string) (string, error)
+	// build makes the image ref from base, and prints its diff IDs. It may be unsupported.
+	build(base, ref string) (string, error)
+	// push pushes a local image under the name ref.
+	push(local, ref string) (string, error)
+}
+
+// newHost starts a machine with the site's runtime.
+func (s *site) newHost() *machine {
+	m := s.newMachine()
+	switch s.host.client {
+	case "docker":
+		m.installDocker("")
+	case "containerd":
+		m.installContainerd()
+	case "podman":
+		m.installPodman()
+	}
+	return m
+}
+
+// installDocker starts dockerd with more flags, and without a network for containers.
+func (m *machine) installDocker(flags string) {
+	h := m.host
+	m.write("/etc/docker/daemon.json", m.daemonJSON())
+	m.installCA("/etc/docker/certs.d")
+	if h.egress == registryCache {
+		m.writeHostsTOML("/etc/docker/certs.d")
+	}
+	m.giveProxy("docker")
+	m.write("/etc/containerd/config.toml", `disabled_plugins = ["cri"]`)
+	m.startContainerd()
+	m.enable(&service{
+		name: "docker", socket: "/run/docker.sock", probe: "docker version",
+		command: "dockerd --containerd " + containerdSocket +
+			" --bridge none --iptables=false --ip6tables=false --userland-proxy=false " + flags,
+	})
+	if h.generation == harness.Debian {
+		m.shellEnv = []string{"DOCKER_BUILDKIT=0"} // the default of Docker 20.10
+	} else {
+		m.write(home+"/.docker/config.json", fmt.Sprintf(`{"cliPluginsExtraDirs": [%q]}`, m.buildx))
+	}
+	if h.behindProxy() || h.trust == certsDir {
+		// buildx would fetch tokens itself, without the daemon's proxy and CA.
+		m.shellEnv = append(m.shellEnv, "BUILDKIT_NO_CLIENT_TOKEN=true")
+	}
+	m.useCLI()
+}
+
+func (m *machine) daemonJSON() string {
+	h := m.host
+	config := map[string]any{"log-level": "info"}
+	if h.store == classicStore {
+		config["storage-driver"] = "overlay2"
+		config["features"] = map[string]bool{"containerd-snapshotter": false}
+	}
+	if h.trust == insecure {
+		config["insecure-registries"] = []string{h.registry}
+	}
+	switch h.egress {
+	case hubCache:
+		config["registry-mirrors"] = []string{"http://" + cache}
+	case proxyInConfig:
+		config["proxies"] = map[string]string{"http-proxy": proxyURL, "https-proxy": proxyURL, "no-proxy": noProxy}
+	}
+	text, err := json.MarshalIndent(config, "", "  ")
+	harness.Must(m.t, err)
+	return string(text)
+}
+
+// installContainerd starts containerd for a kubelet. It has config_path only if it needs it.
+func (m *machine) installContainerd() {
+	const certs = "/etc/containerd/certs.d"
+	h := m.host
+	m.installCA(certs)
+	if h.trust == insecure || h.egress == registryCache {
+		m.writeHostsTOML(certs)
+	}
+	if h.egress == hubCache {
+		m.write(certs+"/docker.io/hosts.toml", "server = \"https://registry-1.docker.io\"\n"+cacheTable)
+	}
+	if _, err := m.try("test -d %s", certs); err == nil {
+		m.write("/etc/containerd/config.toml",
+			fmt.Sprintf("version = 2\n[plugins.\"io.containerd.grpc.v1.cri\".registry]\n  config_path = %q\n", certs))
+	} else {
+		m.run("containerd config default >/etc/containerd/config.toml")
+	}
+	m.giveProxy("containerd")
+	m.startContainerd()
+	m.runtime = kubelet{m}
+}
+
+func (m *machine) startContainerd() {
+	m.enable(&service{name: "containerd", command: "containerd", socket: containerdSocket, probe: "ctr version"})
+}
+
+// installPodman writes podman's settings for a machine without systemd.
+func (m *machine) installPodman() {
+	h := m.host
+	m.write("/etc/containers/policy.json", `{"default": [{"type": "insecureAcceptAnything"}]}`)
+	m.write("/etc/containers/containers.conf", "[engine]\ncgroup_manager = 'cgroupfs'\nevents_logger = 'none'\n")
+	m.write("/etc/containers/storage.conf",
+		"[storage]\ndriver = 'vfs'\nrunroot = '/run/containers/storage'\ngraphroot = '/var/lib/containers/storage'\n")
+	m.write("/etc/containers/registries.conf", h.registriesConf())
+	m.installCA("/etc/containers/certs.d")
+	if h.generation == harness.Current {
+		// A patch of conda-forge makes podman read only the user's settings.
+		m.run("mkdir -p ~/.config; ln -s /etc/containers ~/.config/")
+	}
+	if h.behindProxy() {
+		m.shellEnv = proxyEnv
+	}
+	m.useCLI()
+}
+
+func (h host) registriesConf() (text string) {
+	const mirror = "[[registry.mirror]]\nlocation = \"" + cache + "\"\ninsecure = true\n"
+	if h.trust == insecure || h.egress == registryCache {
+		text = fmt.Sprintf("[[registry]]\nlocation = %q\ninsecure = %t\n", h.registry, h.trust == insecure)
+	}
+	switch h.egress {
+	case registryCache:
+		text += mirror
+	case hubCache:
+		text += "[[registry]]\nlocation = \"docker.io\"\n" + mirror
+	}
+	return text
+}
+
+// installCA puts the company's CA into a certs.d folder, if the host has it there.
+func (m *machine) installCA(certs string) {
+	if m.host.trust == certsDir {
+		m.write(certs+"/"+m.host.registry+"/ca.crt", m.registry.companyCA)
+	}
+}
+
+const cacheTable = "\n[host.\"http://" + cache + "\"]\n  capabilities = [\"pull\", \"resolve\"]\n"
+
+// writeHostsTOML writes the user's own hosts.toml for the registry.
+func (m *machine) writeHostsTOML(certs string) {
+	h := m.host
+	dir := certs + "/" + h.registry
+	scheme := "https"
+	if h.trust == insecure {
+		scheme = "http"
+	}
+	text := fmt.Sprintf("server = \"%s://%s\"\n", scheme, h.registry)
+	if h.trust == certsDir {
+		text += fmt.Sprintf("ca = %q\n", dir+"/ca.crt")
+	}
+	if h.egress == registryCache {
+		text += cacheTable
+	}
+	m.write(dir+"/hosts.toml", text)
+}
+
+// giveProxy puts the company's proxy into the environment of a service, if the host has it there.
+func (m *machine) giveProxy(service string) {
+	if m.host.egress == proxyInEnv {
+		m.write(dropInDir(service)+"/http-proxy.conf", "[Service]\nEnvironment=\""+strings.Join(proxyEnv, `" "`)+"\"\n")
+	}
+}
+
+// cli is docker or podman, which have the same commands.
+type cli struct{ *machine }
+
+func (m *machine) useCLI() {
+	m.runtime = cli{m}
+	if m.host.login {
+		m.run("%s login %s %s", m.host.client, loginFlags, m.host.registry)
+	}
+}
+
+func (c cli) pull(ref string) (string, error) { return c.try("%s pull %s", c.host.client, ref) }
+
+func (c cli) build(base, ref string) (string, error) {
+	c.writeDockerfile(base)
+	return c.try("%[1]s build -t %[2]s /run/src; %[1]s image inspect -f {{.RootFS.Layers}} %[2]s", c.host.client, ref)
+}
+
+func (m *machine) writeDockerfile(base string) {
+	m.write("/run/src/Dockerfile", "FROM "+base+"\nCOPY Dockerfile /\n")
+}
+
+func (c cli) push(local, ref string) (string, error) {
+	return c.try("%[1]s tag %[2]s %[3]s; %[1]s push %[3]s", c.host.client, local, ref)
+}
+
+// kubelet pulls as Kubernetes does, with the login as a pull secret. It pushes with ctr.
+type kubelet struct{ *machine }
+
+func (k kubelet) pull(ref string) (string, error) {
+	secret := ""
+	if k.host.login && strings.HasPrefix(ref, k.host.registry+"/") {
+		secret = harness.User + " '" + harness.Password + "'"
+	}
+	return k.try("%s %s %s %s", k.cripull, containerdSocket, ref, secret)
+}
+
+func (kubelet) build(string, string) (string, error) { return "", errors.ErrUnsupported }
+
+func (k kubelet) push(local, ref string) (string, error) {
+	flags := "--hosts-dir /etc/containerd/certs.d"
+	if k.host.login {
+		flags += " --user '" + credentials + "'"
+	}
+	env := strings.Join(k.services["containerd"].env, " ") // ctr 1 connects to the registry itself
+	return k.try("%s ctr -n k8s.io images push %s %s %s", env, flags, ref, local)
+}
