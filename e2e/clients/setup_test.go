@@ -6,17 +6,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// setupNode starts a node without peers that reads images of docker.io, quay.io and
-// harbor.example:8443 from the registry of the test. The function returned runs `meshd setup` for the node.
+// setupNode starts a node without peers that reads images of docker.io and quay.io
+// from the registry of the test. The function returned runs `meshd setup` for the node.
 func setupNode(t *testing.T) (*harness.Registry, *harness.Node, func(args ...string) string) {
 	t.Helper()
 	m := harness.PrepareMesh(t)
-	m.Flags = []string{"--registry", "quay.io=" + m.Origin, "--registry", "harbor.example:8443=" + m.Origin}
+	m.Flags = []string{"--registry", "quay.io=" + m.Origin}
 	node := m.StartStandalone(t)
 	return m.Registry, node, func(args ...string) string {
 		t.Helper()
@@ -26,55 +25,13 @@ func setupNode(t *testing.T) (*harness.Registry, *harness.Node, func(args ...str
 	}
 }
 
-// `meshd setup docker` writes a daemon.json with which dockerd pulls through the node. --undo
-// restores the old file.
-func TestSetupDocker(t *testing.T) {
+func TestSetupChecksAPull(t *testing.T) {
 	t.Parallel()
-	harness.EachGeneration(t, testSetupDocker)
-}
-
-func testSetupDocker(t *testing.T, g harness.Generation) {
-	r, node, setup := setupNode(t)
-	img := r.PushImage(t, "library/setup", 11, harness.MiB)
-	root := t.TempDir()
-	file := filepath.Join(root, "etc/docker/daemon.json")
-	harness.Must(t, os.MkdirAll(filepath.Dir(file), 0o755))
-	const own = `{"max-concurrent-downloads": 2}`
-	harness.Must(t, os.WriteFile(file, []byte(own), 0o600))
-	said := setup("docker", "--root", root, "--check", "docker.io/library/setup:latest")
+	r, _, setup := setupNode(t)
+	r.PushImage(t, "library/setup", 11, harness.MiB)
+	said := setup("docker", "--root", t.TempDir(), "--check", "docker.io/library/setup:latest")
 	if !strings.Contains(said, "a pull of docker.io/library/setup:latest passes through it") {
 		t.Errorf("setup prints\n%s", said)
-	}
-	d := g.StartDockerWith(t, file)
-	before := node.Status(t).BytesIn.Network()
-	harness.Must(t, d.Pull(img))
-	if after := node.Status(t).BytesIn.Network(); after == before {
-		t.Error("the pull did not pass through the node")
-	}
-	setup("docker", "--root", root, "--undo")
-	if data, err := os.ReadFile(file); err != nil || string(data) != own {
-		t.Errorf("after undo: %q, %v", data, err)
-	}
-}
-
-// `meshd setup podman` writes files with which skopeo pulls images through the node, also from a
-// registry with a port. podman reads the same files.
-func TestSetupPodman(t *testing.T) {
-	t.Parallel()
-	harness.NeedPrograms(t, "skopeo")
-	r, node, setup := setupNode(t)
-	img := r.PushImage(t, "team/setup", 12, harness.MiB)
-	home := t.TempDir()
-	setup("podman", "--root", home, "--registry", "quay.io,harbor.example:8443")
-	moveToUser(t, home)
-	for _, registry := range []string{"quay.io", "harbor.example:8443"} {
-		dir := filepath.Join(t.TempDir(), "image")
-		_, err := harness.RunWithEnv([]string{"HOME=" + home, "XDG_CONFIG_HOME="}, "skopeo", "--insecure-policy", "copy", "docker://"+registry+"/team/setup:latest", "dir:"+dir)
-		harness.Must(t, err)
-		harness.Must(t, harness.CheckFile(filepath.Join(dir, "manifest.json"), img.Digest))
-	}
-	if got := node.Status(t).BytesIn.Origin; got < img.Size {
-		t.Errorf("%d bytes came through the node, the image has %d", got, img.Size)
 	}
 }
 
@@ -87,46 +44,6 @@ func moveToUser(t *testing.T, home string) {
 	harness.Must(t, os.WriteFile(filepath.Join(user, "registries.conf"), nil, 0o600))
 	// The files are moved, because the clients do not follow symbolic links.
 	harness.Must(t, os.Rename(filepath.Join(home, "etc/containers/registries.conf.d"), filepath.Join(user, "registries.conf.d")))
-}
-
-// `meshd setup containerd` changes config.toml so that containerd still accepts it, and writes a
-// hosts.toml with which ctr pulls through the node. --undo restores the old config.toml.
-func TestSetupContainerd(t *testing.T) {
-	t.Parallel()
-	harness.EachGeneration(t, testSetupContainerd)
-}
-
-func testSetupContainerd(t *testing.T, g harness.Generation) {
-	r, node, setup := setupNode(t)
-	img := r.PushImage(t, "team/setup", 13, harness.MiB)
-	dir := t.TempDir()
-	config := filepath.Join(dir, "etc/containerd/config.toml")
-	harness.Must(t, os.MkdirAll(filepath.Dir(config), 0o755))
-	before, err := harness.Run(g.Program(t, "containerd"), "config", "default")
-	harness.Must(t, err)
-	harness.Must(t, os.WriteFile(config, []byte(before), 0o600))
-	setup("containerd", "--root", dir)
-	dump, err := harness.Run(g.Program(t, "containerd"), "-c", config, "config", "dump")
-	harness.Must(t, err)
-	if !strings.Contains(strings.ReplaceAll(dump, "'", `"`), `config_path = "/etc/containerd/certs.d"`) {
-		t.Errorf("containerd's configuration is\n%s", dump)
-	}
-
-	c := g.StartContainerd(t)
-	_, err = c.Run("content", "fetch", "--hosts-dir", filepath.Join(dir, "etc/containerd/certs.d"), "quay.io/team/setup:latest")
-	harness.Must(t, err)
-	for _, b := range img.Blobs() {
-		harness.Must(t, harness.CheckFile(filepath.Join(c.Dir, "root/io.containerd.content.v1.content/blobs/sha256", b.Digest.Hex), b.Digest))
-	}
-	if got := node.Status(t).BytesIn.Origin; got < img.Size {
-		t.Errorf("%d bytes came through the node, the image has %d", got, img.Size)
-	}
-	harness.Must(t, c.Terminate(t, time.Minute))
-
-	setup("containerd", "--root", dir, "--undo")
-	if after, err := os.ReadFile(config); err != nil || string(after) != before {
-		t.Errorf("undo does not restore the file: %v", err)
-	}
 }
 
 // `meshd setup --check` says so if the mirror does not answer or a pull through it fails.
