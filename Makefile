@@ -12,6 +12,8 @@ HOSTS ?= 60
 CHAOS_TESTS ?= TestChaos|TestWorlds|TestLiars|TestMixedDay|TestGiantHasLargestPiecesAndItsDigest
 BENCH ?= .
 ARCHS ?= amd64 arm64
+# The tests of these packages only compute, on a virtual clock.
+SIMULATIONS := /netsim(/explore)?$$
 RIVALS := github.com/spegel-org/spegel github.com/containerd/containerd/v2/cmd/containerd ./cripull
 RIVAL_TAGS := no_btrfs,no_devmapper,no_zfs
 # As root the tests install what they need, and a test that cannot run is a failure.
@@ -24,7 +26,7 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build release demo sim-goals lab quick test unit race fuzz programs e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
+.PHONY: help build release demo sim-goals lab quick test unit unit-rest simulations chart race fuzz programs releases e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -50,12 +52,22 @@ lab: build ## Run the lab scenarios as real processes, beside the simulator and 
 quick: ## Check and test the packages that differ from main, without long tests (BASE=HEAD~3 for another commit)
 	@GO='$(GO)' .ci/quick $(BASE)
 
-test: unit e2e ## Run every test, end to end ones included (as root: installs what they need)
+test: unit e2e chart ## Run every test, end to end ones included (as root: installs what they need)
+
+chart:
 	$(GO) test -C deploy/helm .
 
 unit: ## Run only the unit tests. `make lint` has vetted them
 	@.ci/install
 	$(GO) test -vet=off -timeout 30m $$($(GO) list ./... | grep -v /e2e)
+
+# .ci/run runs the unit tests in these two parts.
+unit-rest:
+	@.ci/install
+	$(GO) test -vet=off -timeout 30m $$($(GO) list ./... | grep -Ev '/e2e|$(SIMULATIONS)')
+
+simulations:
+	$(GO) test -vet=off -timeout 60m $$($(GO) list ./... | grep -E '$(SIMULATIONS)')
 
 # exchange/swarm has no goroutines, and two tests cover those of netsim. `make unit` runs all tests of both.
 race: export CGO_ENABLED = 1
@@ -75,6 +87,9 @@ programs:
 	$(GO) build -C e2e/tools -ldflags '-s -w' -o ../../bin/e2e/ ./cripull ./containerdpull ./stargzd ./estargz \
 	  github.com/regclient/regclient/cmd/regctl github.com/versity/versitygw/cmd/versitygw github.com/moby/buildkit/cmd/buildkitd
 	GO=$(GO) .ci/runtimes
+
+releases:
+	$(GO) test -vet=off -count=1 -timeout 60m -run '^TestEarlierReleasesBuild$$' ./e2e/harness
 
 e2e: programs ## Run only the end-to-end tests: registry, dockerd, containerd, podman, buildah, skopeo, crane and more
 	@.ci/install

@@ -11,6 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// `make releases` runs this test ahead of those that need the programs.
+func TestEarlierReleasesBuild(t *testing.T) {
+	SkipIfShort(t)
+	for _, commit := range Releases {
+		MeshdOf(t, commit)
+	}
+}
+
 func TestProgramIsBuiltOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "bin", "program")
 	var count atomic.Int32
