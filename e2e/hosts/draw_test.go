@@ -95,6 +95,10 @@ func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values)
 
 func (h host) behindProxy() bool { return h.egress == proxyInEnv || h.egress == proxyInConfig }
 
+func (h host) cachesRegistry() bool {
+	return h.egress == registryCache || h.egress == hubCache && h.registry == hub
+}
+
 // values names each choice that was made for the host.
 func (h host) values() []string {
 	name := strings.TrimSpace(fmt.Sprintf("%s %s %s", h.generation, h.client, h.store))

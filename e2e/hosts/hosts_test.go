@@ -92,6 +92,8 @@ func (s *story) checkHostWorks() {
 		needsLogin := r.what == "push" || strings.Contains(r.what, string(private))
 		want := rightImage
 		switch {
+		case needsLogin && s.cacheHidesRefusal(r):
+			want = notFound
 		case needsLogin && !s.host.login:
 			want = denied
 		case strings.Contains(r.what, "missing"):
@@ -105,6 +107,12 @@ func (s *story) checkHostWorks() {
 	if s.t.Failed() {
 		s.t.FailNow()
 	}
+}
+
+// cacheHidesRefusal reports whether a pull without a login shows the cache's 404 instead of the
+// registry's refusal. containerd's resolver prefers that error.
+func (s *story) cacheHidesRefusal(r result) bool {
+	return s.host.cachesRegistry() && !s.host.login && r.ending == notFound
 }
 
 // repeatWork checks that each command ends as it did before setup.
