@@ -136,7 +136,7 @@ func (s *story) checkRoutes(routes map[string]route, w work) (bypassed []shared)
 		switch r, found := routes[img.registry]; {
 		case !found:
 			s.fault("the %s costs %.2f copies, and doctor has no row for it", img.what, img.copies)
-		case r.usesMesh(img.project) != once:
+		case r.usesMesh(img) != once:
 			s.fault("the %s costs %.2f copies, but doctor says %+v", img.what, img.copies, r)
 		case !once:
 			bypassed = append(bypassed, img)

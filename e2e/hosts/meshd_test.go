@@ -67,15 +67,19 @@ func (m *machine) follow(command string) {
 type route struct {
 	Client, Registry string
 	Public, Private  bool // whether those pulls use the mesh
+	BuildsBypass     bool `json:"builds_bypass"` // builds on private images do not
 	Command          string
 	found            string // the text of the row
 }
 
-func (r route) usesMesh(p project) bool {
-	if p == private {
-		return r.Private
+func (r route) usesMesh(img shared) bool {
+	switch {
+	case img.project == public:
+		return r.Public
+	case img.isBase() && r.BuildsBypass:
+		return false
 	}
-	return r.Public
+	return r.Private
 }
 
 // routes returns doctor's rows for the machine's runtime, by registry.

@@ -65,6 +65,9 @@ type shared struct {
 	copies float64
 }
 
+// isBase reports whether the first machine got the image by a build.
+func (s shared) isBase() bool { return strings.HasPrefix(s.what, "build") }
+
 // doWork runs all commands on a, with new images. b pulls each image that a has got.
 func (s *site) doWork(a, b *machine) work {
 	var w work
