@@ -46,6 +46,8 @@ type story struct {
 	before work // without meshd
 }
 
+const afterSetup = "after setup"
+
 func play(site *site) {
 	s := &story{site: site, a: site.newHost(), b: site.newHost(), stage: "before setup"}
 	s.before = s.doWork(s.a, s.b)
@@ -53,7 +55,7 @@ func play(site *site) {
 	s.installMesh(s.a, s.b, "")
 	files := s.a.settings()
 
-	s.stage = "after setup"
+	s.stage = afterSetup
 	s.onBoth("meshd setup " + s.host.client)
 	routes := s.a.routes()
 	bypassed := s.checkRoutes(routes, s.repeatWork())
@@ -120,12 +122,19 @@ func (s *story) repeatWork() work {
 	w := s.doWork(s.a, s.b)
 	for _, now := range w.results {
 		for _, before := range s.before.results {
-			if now.what == before.what && now.ending != before.ending {
+			if now.what == before.what && now.ending != before.ending && !s.showsNodesError(before, now) {
 				s.fault("the %s ends with %q instead of %q:\n%s", now.what, now.ending, before.ending, now.output)
 			}
 		}
 	}
 	return w
+}
+
+// showsNodesError is the one exception. While the node lacks containerd's proxy, a pull that fails
+// anyway shows the node's 502 instead of the registry's error.
+func (s *story) showsNodesError(before, now result) bool {
+	lacksProxy := s.host.client == "containerd" && s.host.behindProxy() && s.stage == afterSetup
+	return lacksProxy && before.ending != rightImage && strings.Contains(now.output, "502 Bad Gateway")
 }
 
 // checkRoutes checks that an image has cost one copy if, and only if, doctor foretold that. It

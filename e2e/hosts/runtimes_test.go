@@ -170,6 +170,8 @@ func (m *machine) writeHostsTOML(certs string) {
 	}
 	if h.egress == registryCache {
 		text += cacheTable
+	} else { // containerd 1.6 ignores a file without a host
+		text += fmt.Sprintf("\n[host.\"%s://%s\"]\n", scheme, h.registry)
 	}
 	m.write(dir+"/hosts.toml", text)
 }
