@@ -27,12 +27,13 @@ const (
 	harborWithPort   = "harbor.test:8443"
 	harborWithoutTLS = "harbor.test:5000"
 	cache            = "cache.test:5000"
+	cacheWithTLS     = "cache.test"
 )
 
 // addresses has all host names of a site.
 var addresses = map[string]string{
 	"registry-1.docker.io": hubIP, "index.docker.io": hubIP,
-	harbor: registryIP, "cache.test": gatewayIP, "proxy.test": gatewayIP,
+	harbor: registryIP, cacheWithTLS: cacheIP, "proxy.test": gatewayIP,
 }
 
 // project is the first element of a repository's name. It decides who may pull.
@@ -57,10 +58,10 @@ func startRegistry(t *testing.T) *registry {
 	n := harness.Network{Prefix: "127.0.0"}
 	r := &registry{t: t, open: harness.StartRegistry(t, n), tokens: harness.StartTokenServer(t, n)}
 	r.guarded = r.open.StartSecond(t, n, "  relativeurls: true\n"+r.tokens.RegistryConfig())
-	r.hubCA = r.serveTLS(hubIP, []string{"registry-1.docker.io", "index.docker.io"}, "443")
-	r.companyCA = r.serveTLS(registryIP, []string{harbor}, "443", "8443")
+	r.hubCA = r.serveTLS(hubIP, []string{"registry-1.docker.io", "index.docker.io"}, hubIP+":443")
+	r.companyCA = r.serveTLS(registryIP, []string{harbor, cacheWithTLS}, registryIP+":443", registryIP+":8443", cacheIP+":443")
 	serve(t, registryIP+":5000", r.front("http"))
-	serve(t, gatewayIP+":5000", http.HandlerFunc(r.serveCache))
+	serve(t, cacheIP+":5000", r.front("http"))
 	return r
 }
 
@@ -80,10 +81,10 @@ func serve(t *testing.T, addr string, handler http.Handler) {
 }
 
 // serveTLS serves the registry with a certificate of a new CA, and returns that CA.
-func (r *registry) serveTLS(ip string, names []string, ports ...string) string {
+func (r *registry) serveTLS(ip string, names []string, addrs ...string) string {
 	ca, cert, key := harness.NewCertificate(r.t, r.t.TempDir(), ip, names...)
-	for _, port := range ports {
-		server, l := newServer(r.t, ip+":"+port, r.front("https"))
+	for _, addr := range addrs {
+		server, l := newServer(r.t, addr, r.front("https"))
 		go server.ServeTLS(l, cert, key) //nolint:errcheck // it is closed
 	}
 	pem, err := os.ReadFile(ca)
@@ -93,7 +94,8 @@ func (r *registry) serveTLS(ip string, names []string, ports ...string) string {
 
 var realm = regexp.MustCompile(`realm="[^"]*"`)
 
-// front puts the registry and its token service under one name, as Harbor does.
+// front puts the registry and its token service under one name, as Harbor does. Under the
+// name of the cache, it is the cache.
 func (r *registry) front(scheme string) http.Handler {
 	backend := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: r.guarded.Proxy.Addr})
 	backend.ErrorLog = silent
@@ -107,6 +109,7 @@ func (r *registry) front(scheme string) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/v2/", backend)
 	mux.HandleFunc("GET /service/token", r.serveToken)
+	mux.HandleFunc(cacheWithTLS+"/", r.serveCache) // on any port
 	return mux
 }
 

@@ -154,9 +154,12 @@ func (m *machine) installCA(certs string) {
 	}
 }
 
-const cacheTable = "\n[host.\"http://" + cache + "\"]\n  capabilities = [\"pull\", \"resolve\"]\n"
+const (
+	onlyPulls  = "  capabilities = [\"pull\", \"resolve\"]\n"
+	cacheTable = "\n[host.\"http://" + cache + "\"]\n" + onlyPulls
+)
 
-// writeHostsTOML writes the user's own hosts.toml for the registry.
+// writeHostsTOML writes the user's own hosts.toml for a registry that has a cache, or no TLS.
 func (m *machine) writeHostsTOML(certs string) {
 	h := m.host
 	dir := certs + "/" + h.registry
@@ -165,12 +168,12 @@ func (m *machine) writeHostsTOML(certs string) {
 		scheme = "http"
 	}
 	text := fmt.Sprintf("server = \"%s://%s\"\n", scheme, h.registry)
-	if h.trust == certsDir {
-		text += fmt.Sprintf("ca = %q\n", dir+"/ca.crt")
-	}
-	if h.egress == registryCache {
+	switch {
+	case h.trust == certsDir: // the cache has the same CA
+		text += fmt.Sprintf("ca = %[1]q\n\n[host.\"https://%[2]s\"]\n  ca = %[1]q\n", dir+"/ca.crt", cacheWithTLS) + onlyPulls
+	case h.egress == registryCache:
 		text += cacheTable
-	} else { // containerd 1.6 ignores a file without a host
+	default: // containerd 1.6 ignores a file without a host
 		text += fmt.Sprintf("\n[host.\"%s://%s\"]\n", scheme, h.registry)
 	}
 	m.write(dir+"/hosts.toml", text)

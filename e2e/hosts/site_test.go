@@ -15,6 +15,7 @@ import (
 const (
 	lan        = "10.9.0"
 	gatewayIP  = lan + ".254"
+	cacheIP    = gatewayIP
 	registryIP = "10.9.1.1"
 	hubIP      = "10.9.1.2"
 )
