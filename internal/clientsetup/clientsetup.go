@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"strings"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
 )
@@ -64,8 +65,9 @@ func Read(file string) (Settings, error) {
 	return s, nil
 }
 
-// ReadAll returns the settings of all clients in dir. If several have a proxy, the first file by
-// name counts. The error is about the files that it has skipped.
+// ReadAll returns the settings of all clients in dir. If several have a proxy, that of a client
+// with Proxied counts, because all its traffic depends on it. Otherwise the first file by name does.
+// The error is about the files that it has skipped.
 func ReadAll(dir string) (Settings, error) {
 	var all Settings
 	if dir == "" {
@@ -78,9 +80,35 @@ func ReadAll(dir string) (Settings, error) {
 		all.Proxied = append(all.Proxied, s.Proxied...)
 		all.Insecure = append(all.Insecure, s.Insecure...)
 		all.OwnProxy = all.OwnProxy || s.OwnProxy
-		if !all.Proxy.IsSet() {
+		if !all.Proxy.IsSet() || len(s.Proxied) > 0 && s.Proxy.IsSet() {
 			all.Proxy = s.Proxy
 		}
 	}
 	return all, errs
+}
+
+// ClientOf returns the name of the client with a User-Agent, or "" if that is not certain.
+func ClientOf(agent string) string {
+	program, version, _ := strings.Cut(strings.ToLower(agent), "/")
+	switch program {
+	case "docker", "buildkit":
+		return "docker"
+	case "containers", "libpod", "podman", "buildah":
+		return "podman"
+	case "cri-o":
+		return "crio"
+	case "containerd":
+		if !strings.HasSuffix(version, "+unknown") { // as a library, for example in Docker 20.10
+			return "containerd"
+		}
+	}
+	return ""
+}
+
+// ReadFor returns the settings of a client in dir. For the client "" it is ReadAll.
+func ReadFor(dir, client string) (Settings, error) {
+	if dir == "" || client == "" {
+		return ReadAll(dir)
+	}
+	return Read(File(dir, client))
 }
