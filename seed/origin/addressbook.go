@@ -3,6 +3,7 @@ package origin
 import (
 	"context"
 	"net"
+	"net/http/httptrace"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -10,6 +11,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 const (
@@ -18,6 +20,11 @@ const (
 	// addressTTL is how long after its look-up an address is tried: as long as an idle connection to it
 	// would be kept.
 	addressTTL = time.Minute
+	// firstAddressHeadStart is how long a dial waits for the first address of a name before it tries
+	// the others too. So all have been tried before anybody concludes that a host is blocked.
+	firstAddressHeadStart = 400 * time.Millisecond
+	// maxAddresses is how many addresses of a name are tried at once.
+	maxAddresses = 16
 )
 
 // addressBook remembers at which IP address each host was reached. A pull opens several connections,
@@ -52,8 +59,22 @@ func (b *addressBook) dial(ctx context.Context, network, address string, allowed
 		}
 	}
 	var resolved atomic.Bool
+	tryAlso := func(address string, delay time.Duration) {
+		if !sleep.For(ctx, delay) {
+			return
+		}
+		if conn, err := b.connect(ctx, net.Dialer{Control: allowed.control}, network, address); err == nil {
+			report(conn, nil)
+		}
+	}
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{DNSDone: func(info httptrace.DNSDoneInfo) {
+		_, port, _ := net.SplitHostPort(address) // the dialer has checked it
+		for i := 1; i < min(len(info.Addrs), maxAddresses); i++ {
+			go tryAlso(net.JoinHostPort(info.Addrs[i].String(), port), firstAddressHeadStart)
+		}
+	}})
 	go func() {
-		report(b.dialName(ctx, network, address, func(network, ip string, c syscall.RawConn) error {
+		report(b.dialName(traced, network, address, func(network, ip string, c syscall.RawConn) error {
 			resolved.Store(true)
 			return allowed.control(network, ip, c)
 		}))
@@ -63,9 +84,7 @@ func (b *addressBook) dial(ctx context.Context, network, address string, allowed
 		if !ok || time.Since(last.lookedUp) > addressTTL || resolved.Load() {
 			return
 		}
-		if conn, err := b.connect(ctx, net.Dialer{Control: allowed.control}, network, last.address); err == nil {
-			report(conn, nil)
-		}
+		tryAlso(last.address, 0)
 	}).Stop()
 	select {
 	case d := <-results:

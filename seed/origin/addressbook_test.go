@@ -3,6 +3,7 @@ package origin
 import (
 	"context"
 	"net"
+	"net/http/httptrace"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -45,6 +46,31 @@ func TestConnectionsWaitOnceForASlowNameServer(t *testing.T) {
 				t.Errorf("%s: after %v: %v, %v", step.name, time.Since(began), conn, err)
 			}
 			synctest.Wait()
+		}
+	})
+}
+
+func TestSilentAddressDoesNotHideTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newAddressBook(Config{})
+		b.connect = func(ctx context.Context, d net.Dialer, network, address string) (net.Conn, error) {
+			switch address {
+			case "reg.test:443":
+				addrs := []net.IPAddr{{IP: net.IP{10, 0, 0, 1}}, {IP: net.IP{10, 0, 0, 2}}, {IP: net.IP{10, 0, 0, 3}}}
+				httptrace.ContextClientTrace(ctx).DNSDone(httptrace.DNSDoneInfo{Addrs: addrs})
+			case "10.0.0.3:443":
+				conn, _ := net.Pipe()
+				return conn, d.Control(network, address, nil)
+			}
+			sleep.For(ctx, dialTimeout)
+			return nil, net.ErrClosed
+		}
+		began := time.Now()
+		if _, err := b.dial(t.Context(), "tcp", "reg.test:443", private); err != nil || time.Since(began) != firstAddressHeadStart {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		if _, err := b.dial(t.Context(), "tcp", "reg.test:443", public); err == nil {
+			t.Error("reached an address that is not allowed")
 		}
 	})
 }
