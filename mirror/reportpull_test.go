@@ -50,3 +50,30 @@ func TestOnlyHarborSeesOnePullEachDay(t *testing.T) {
 		})
 	}
 }
+
+func TestRefusedReportCountsInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const target = "/v2/h.example/app/manifests/v1"
+		w := newWorld(t, Config{})
+		w.addImage(w.origin.repo("h.example", "app"), "v1", 10)
+		var blocked, down atomic.Bool
+		w.restartWith(t, Config{}, origin.Config{Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+			resp, err := w.origin.RoundTrip(r)
+			if err != nil || down.Load() {
+				return nil, errNoRoute
+			}
+			resp.Header.Set("WWW-Authenticate", `Bearer realm="https://h.example/token",service="harbor-registry"`)
+			if blocked.Load() && r.Method == http.MethodGet {
+				resp.StatusCode = http.StatusPreconditionFailed
+			}
+			return resp, nil
+		})})
+		wantStatus(t, w.do(http.MethodGet, target), http.StatusOK)
+		time.Sleep(24 * time.Hour) // of the fake clock
+		blocked.Store(true)
+		wantStatus(t, w.do(http.MethodGet, target), http.StatusOK)
+		synctest.Wait()
+		down.Store(true)
+		wantStatus(t, w.do(http.MethodGet, target), http.StatusBadGateway)
+	})
+}
