@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // shouldHangUp reports whether a request of Docker has failed only because the node lacks something
@@ -15,7 +17,7 @@ func (m *Mirror) shouldHangUp(r *http.Request, rq request, err error) bool {
 		return false
 	}
 	var untrusted *tls.CertificateVerificationError
-	return errors.As(err, &untrusted) || m.origin.BlockedFor(rq.Ref.Registry) > 0
+	return errors.As(err, &untrusted) || errors.Is(err, names.ErrNeedsProxy) || m.origin.BlockedFor(rq.Ref.Registry) > 0
 }
 
 // hangUp closes the connection without a response, and reports whether that was possible.

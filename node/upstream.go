@@ -46,6 +46,7 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	client, err := origin.New(origin.Config{
 		Registries: cfg.Origin.Registries, Proxies: proxies, Names: names, Tunnel: tunnel,
 		HostMirrors: mirrors.For, HostAccess: hostAccess(mirrors, cfg.Origin.SetupDir),
+		ClientHasProxy: clientHasProxy(cfg.Origin.SetupDir),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("--registry: %w", err)
@@ -57,11 +58,25 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	}, nil
 }
 
+// clientHasProxy returns origin.Config.ClientHasProxy.
+func clientHasProxy(setupDir string) func(agent string) bool {
+	return func(agent string) bool {
+		client := clientsetup.ClientOf(agent)
+		noted, _ := clientsetup.ReadFor(setupDir, client) // setupFiles logs the error
+		return client != "" && noted.OwnProxy
+	}
+}
+
 // hostAccess returns origin.Config.HostAccess: what the runtimes' files say, and what setup has noted.
-func hostAccess(files hostmirrors.Files, setupDir string) func(string) hostmirrors.Access {
-	return func(registry string) hostmirrors.Access {
+func hostAccess(all hostmirrors.Files, setupDir string) func(registry, agent string) hostmirrors.Access {
+	return func(registry, agent string) hostmirrors.Access {
+		files := all
+		client := clientsetup.ClientOf(agent)
+		if client != "" {
+			files = all.Of(hostmirrors.Runtime(client)) // podman and CRI-O read no hosts.toml
+		}
 		access := files.Access(registry)
-		noted, _ := clientsetup.ReadAll(setupDir) // a file that cannot be read allows nothing
+		noted, _ := clientsetup.ReadFor(setupDir, client) // a file that cannot be read allows nothing
 		if slices.ContainsFunc(noted.Insecure, func(name string) bool { return oci.Canonical(name) == registry }) {
 			access.Unchecked, access.HTTP = true, true
 		}

@@ -44,6 +44,12 @@ func (f Files) Access(registry string) Access {
 	return a
 }
 
+// Of returns the files that a runtime reads.
+func (f Files) Of(r Runtime) Files {
+	f.Paths = r.places(f.Paths)
+	return f
+}
+
 // certificateFolders returns the folders in Paths. With docker/certs.d it returns
 // containers/certs.d, because podman and CRI-O read both.
 func (f Files) certificateFolders() []string {
@@ -83,8 +89,10 @@ func (a *Access) addEntry(dir, registry, key string, t hostTable) {
 	if !isRegistry(u, registry) {
 		return
 	}
-	a.Unchecked = a.Unchecked || t.SkipVerify
-	a.HTTP = a.HTTP || u.Scheme == "http"
+	if t.can("pull") {
+		a.Unchecked = a.Unchecked || t.SkipVerify
+		a.HTTP = a.HTTP || u.Scheme == "http"
+	}
 	a.CAs = append(a.CAs, filesIn(dir, t.CA)...)
 }
 

@@ -30,6 +30,7 @@ func TestAccess(t *testing.T) {
 		},
 		"own server":                   {files{containerd + hostsFile: "server = 'http://r.test:5000'"}, Access{HTTP: true}},
 		"own host":                     {files{docker + hostsFile: "[host.'r.test:5000']\nskip_verify = true"}, Access{Unchecked: true}},
+		"host for pushes":              {files{docker + hostsFile: "[host.'http://r.test:5000']\ncapabilities = ['push']"}, Access{}},
 		"other server":                 {files{docker + hostsFile: "server = 'http://r.test'\nskip_verify = true"}, Access{}},
 		"unreadable hosts.toml":        {files{docker + hostsFile + "/x": "", docker + PublicCopy: "skip_verify = true"}, Access{Unchecked: true}},
 		"copy of a deleted hosts.toml": {files{docker + PublicCopy: "skip_verify = true"}, Access{}},

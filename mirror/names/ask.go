@@ -65,13 +65,17 @@ func newCalls(grantTTL time.Duration) calls {
 // answerOr returns the registry's answer to a question about a repository, which it gets by calling
 // ask. If the registry cannot answer, or needs longer than StalePatience, fallback may return what the
 // registry said before, or what other nodes know. Then stale is true. A slower question runs on in
-// the background, and its answer counts for the next client. A blocked registry gets less time.
+// the background, and its answer counts for the next client.
 //
 // If fallback has no answer either, the client waits as it would without the mirror: some registries
 // need minutes, for example a cache that has to get the image first. ErrTryLogin from fallback
 // ends the wait, and so may a registry without a connection (ownway.go). If that connection comes while
 // fallback is searching, the context of fallback ends.
 func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(context.Context) (V, error), fallback func(context.Context, error) (V, error)) (value V, stale bool, err error) {
+	if r.needsProxy(ctx, c.Ref) {
+		value, err = fallback(ctx, ErrNeedsProxy)
+		return value, err == nil, err
+	}
 	if cause := r.lastFailure(c); cause != nil {
 		if value, err = fallback(ctx, cause); err == nil || errors.Is(err, ErrTryLogin) {
 			return value, true, err
@@ -83,12 +87,9 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 	}
 	wait, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	wait, leave := context.WithCancelCause(wait)
-	defer leave(nil)
-	go r.leaveIfBlocked(wait, c.Ref, redialTimeout, blockedTimeout, func() { leave(errBlocked) })
 	unreached, reached := context.WithCancel(ctx) // ends if a slow connection comes after all
 	defer reached()
-	value, err = askIfReached(origin.WhenReached(wait, reached), r, c.Ref, ask)
+	value, err = askIfReached(origin.WhenReached(wait, reached), ask)
 	if errors.Is(err, errUnreached) {
 		if value, err = fallback(unreached, err); err != nil && unreached.Err() == nil {
 			return value, false, err
@@ -99,7 +100,7 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 		if err == nil || ctx.Err() != nil || !oci.IsOutage(err) {
 			return value, false, err
 		}
-		if late && !errors.Is(err, errBlocked) {
+		if late {
 			err = cmp.Or(r.registries.Waiting(c.Ref.Registry), ErrAway)
 		}
 		cause := err
@@ -107,7 +108,7 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 			r.noteFailure(c, cause)
 			return value, true, err
 		}
-		if !late || r.shouldGoOwnWay(ctx, c.Ref) {
+		if !late {
 			return value, false, err
 		}
 		value, err = ask(ctx)

@@ -14,6 +14,18 @@ import (
 
 // AllowBlob returns a grant if the caller may read a blob, or the reason why not.
 func (r *Resolver) AllowBlob(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
+	g, err := r.blobGrant(ctx, c, d)
+	if err != nil || !r.needsProxy(ctx, c.Ref) {
+		return g, err
+	}
+	if !r.isInMesh(ctx, c.Ref, d) {
+		return Grant{}, ErrNeedsProxy
+	}
+	r.noteFailure(c, ErrNeedsProxy)
+	return g, nil
+}
+
+func (r *Resolver) blobGrant(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
 	n := BlobName(c.Ref, d)
 	r.coverRestored(c.Ref)
 	g, fresh := r.ledger.fresh(c.Auth, n)

@@ -96,6 +96,7 @@
 //	public.go       is it public, although it was read with credentials?
 //	limits.go       when credentials help although the registry has not asked for any
 //	ownway.go       sends a client to the registry itself if this node cannot connect
+//	ownproxy.go     the same at once, for a client that has a proxy which this node lacks
 //	reportpull.go   lets Harbor count a pull that the mesh has served
 //	referrers.go    lists of referrers and of tags
 //	attestations.go the two ways in which Docker asks for referrers

@@ -21,6 +21,7 @@ type Registries interface {
 	Answers(ctx context.Context, registry string) bool
 	Tunnelled(registry string) bool
 	BlockedFor(registry string) time.Duration
+	NeedsProxy(ctx context.Context, registry string) bool
 	NotePull(ref oci.Ref, d digest.Digest, manifest []byte) (report bool)
 	ReportPull(ctx context.Context, r origin.Request, d digest.Digest) error
 	Listed(registry string) bool

@@ -58,7 +58,11 @@ func (q Query) method() string {
 // Manifest returns the manifest with a tag or digest, if the client may have it. It has Data
 // unless the client sent a HEAD.
 func (r *Resolver) Manifest(ctx context.Context, q Query) (Document, error) {
-	doc, err := r.resolve(ctx, q)
+	resolve := r.resolve
+	if r.needsProxy(ctx, q.Ref) {
+		resolve = r.resolveWithoutProxy
+	}
+	doc, err := resolve(ctx, q)
 	if err == nil && q.by == client {
 		r.noteServed(q.Name, Target{Digest: doc.Digest})
 		r.reportPull(q, doc)

@@ -126,7 +126,7 @@ func (r *Resolver) askForPeer(ctx context.Context, q Query) error {
 	}
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
-	go r.leaveIfBlocked(ctx, q.Ref, blockedCheckInterval, peerBlockedTimeout, func() { leave(errBlocked) })
+	go r.leaveIfBlocked(ctx, q.Ref, func() { leave(errUnreached) })
 	if err := r.refresh(ctx, q); isSilence(err) || ctx.Err() != nil {
 		return err
 	}

@@ -11,6 +11,40 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 )
 
+const (
+	// recheckTimeout replaces connectPatience in NeedsProxy for recheckTTL after a failure, so that a
+	// pull loses that time only once. The dial goes on, and its success counts for the next request.
+	recheckTimeout = 50 * time.Millisecond
+	recheckTTL     = time.Minute
+)
+
+// NeedsProxy reports whether only the client of ctx seems to reach a registry: it has a proxy that
+// this node lacks, and this node has never had a connection and gets none now, not even by a seed.
+func (c *Client) NeedsProxy(ctx context.Context, registry string) bool {
+	ep, err := c.endpoint(registry)
+	if err != nil || c.cfg.ClientHasProxy == nil {
+		return false
+	}
+	dials, host := &c.contacts.first, ep.base.Host
+	before, _ := dials.known.Get(host)
+	switch {
+	case before.succeeded, !c.cfg.ClientHasProxy(agentOf(ctx)):
+		return false
+	case ep.proxies.For(ep.base) != nil, c.hasOtherSources(ep):
+		return false
+	}
+	timeout := connectPatience
+	if time.Since(before.neededProxy) < recheckTTL {
+		timeout = recheckTimeout
+	}
+	probe, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if c.answers(dials.watch(probe, host), c.withHostAccess(ep)) {
+		dials.note(host, true)
+	}
+	return ctx.Err() == nil && dials.giveUp(host)
+}
+
 // BlockedFor returns how long this node has tried in vain to connect to a registry to which it has
 // never had a connection. That suggests a firewall rather than an outage. The result is 0 if a
 // request has another way: a mirror, a second address or a seed. The wait for a name server counts
@@ -43,7 +77,18 @@ type firstDials struct {
 // dialSeries are dials that follow each other within dialTimeout.
 type dialSeries struct {
 	first, last time.Time
-	succeeded   bool // in this series or an earlier one
+	succeeded   bool      // in this series or an earlier one
+	neededProxy time.Time // the last call of giveUp
+}
+
+// giveUp notes that a probe of a host has ended, and reports whether there still is no connection.
+func (fd *firstDials) giveUp(host string) bool {
+	fd.mu.Lock()
+	defer fd.mu.Unlock()
+	s, _ := fd.known.Get(host)
+	s.neededProxy = time.Now()
+	fd.known.Add(host, s)
+	return !s.succeeded
 }
 
 func (fd *firstDials) waited(host string) time.Duration {

@@ -53,9 +53,13 @@ type Config struct {
 	Names route.HostNames
 	// HostMirrors returns the mirrors that a runtime of this host has for a registry. Default nil: none.
 	HostMirrors func(registry string, runtime hostmirrors.Runtime) []hostmirrors.Mirror
-	// HostAccess returns how the runtimes of this host connect to a registry. Registries takes
-	// precedence. Default nil: with TLS and the system's authorities.
-	HostAccess func(registry string) hostmirrors.Access
+	// HostAccess returns how the runtime with a User-Agent connects to a registry. For an unknown
+	// agent, or "", it merges all runtimes of this host. Registries takes precedence. Default nil:
+	// with TLS and the system's authorities.
+	HostAccess func(registry, agent string) hostmirrors.Access
+	// ClientHasProxy reports whether the runtime with a User-Agent has a proxy that it has not given
+	// to this node. Default nil: none has.
+	ClientHasProxy func(agent string) bool
 
 	// Transport, for tests, answers all requests in place of the network.
 	Transport http.RoundTripper

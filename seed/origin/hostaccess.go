@@ -32,7 +32,7 @@ func (c *Client) withHostAccess(ep *endpoint) *endpoint {
 	if c.cfg.HostAccess == nil {
 		return ep
 	}
-	access := ep.applicable(c.cfg.HostAccess(ep.name))
+	access := ep.applicable(c.cfg.HostAccess(ep.name, ""))
 	if len(access.CAs) == 0 && !access.IsInsecure() {
 		return ep
 	}
@@ -77,7 +77,9 @@ func (c *Client) newHostEndpoint(ep *endpoint, access hostmirrors.Access) (*endp
 	}
 	out := *checked
 	out.allowHTTP = true
-	out.insecure = &insecureRegistry{checked: checked, unchecked: unchecked, mayLackTLS: access.HTTP, contacts: &c.contacts}
+	out.insecure = &insecureRegistry{
+		checked: checked, unchecked: unchecked, mayLackTLS: access.HTTP, accessOf: c.cfg.HostAccess, contacts: &c.contacts,
+	}
 	return &out, nil
 }
 

@@ -28,8 +28,8 @@ func hostClient(t *testing.T, access *hostmirrors.Access, listed []Registry, sec
 	}
 	srv.Start()
 	t.Cleanup(srv.Close)
-	cfg := Config{Registries: listed, attempts: 1, HostAccess: func(registry string) hostmirrors.Access {
-		if registry != "reg.test" {
+	cfg := Config{Registries: listed, attempts: 1, HostAccess: func(registry, agent string) hostmirrors.Access {
+		if registry != "reg.test" || agent == "strict" {
 			return hostmirrors.Access{}
 		}
 		return *access
@@ -82,6 +82,9 @@ func TestRegistryIsReachedAsByTheHost(t *testing.T) {
 				if (err == nil) != want || c.Answers(t.Context(), "reg.test") != want {
 					t.Errorf("step %d: got %v, want success: %v", step, err, want)
 				}
+				if access.IsInsecure() && c.Answers(WithUserAgent(t.Context(), "strict"), "reg.test") {
+					t.Error("the settings apply to another runtime")
+				}
 				if c.Answers(t.Context(), "other.test") {
 					t.Error("the settings apply to another registry")
 				}
@@ -115,6 +118,7 @@ func TestPushWithoutTLSStaysAtTheRegistry(t *testing.T) {
 	const login = "Basic YTpi"
 	c := hostClient(t, &hostmirrors.Access{HTTP: true}, nil, nil, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != login {
+			w.Header().Set("WWW-Authenticate", "Basic")
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}

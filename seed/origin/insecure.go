@@ -2,16 +2,24 @@ package origin
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"sync/atomic"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
 
 const (
-	// tlsHeadStart is how long TLS may take before plain HTTP is tried too. It allows for one lost
-	// packet, and ends before connectPatience.
+	// tlsHeadStart is how long the port for TLS may be silent before plain HTTP is tried too. It
+	// allows for one lost packet.
 	tlsHeadStart = 1300 * time.Millisecond
+	// tlsRecheck is how long that port may be silent again after plain HTTP has worked. Both times
+	// together end before connectPatience.
+	tlsRecheck = 300 * time.Millisecond
 	// plainTTL is how long plain HTTP is used before TLS is tried again.
 	plainTTL = time.Minute
 )
@@ -34,6 +42,7 @@ type insecureRegistry struct {
 	checked    *endpoint
 	unchecked  *endpoint // checks certificates too, unless the runtimes accept any
 	mayLackTLS bool
+	accessOf   func(registry, agent string) hostmirrors.Access
 	contacts   *contacts
 
 	found atomic.Pointer[foundProtocol] // nil if the next request has to probe
@@ -47,6 +56,9 @@ type foundProtocol struct {
 // wayTo is endpoint.wayTo for this registry and the hosts that it refers to.
 func (r *insecureRegistry) wayTo(ctx context.Context, u *url.URL, allowed addressKinds, blob bool) (way, error) {
 	p := r.protocol(ctx)
+	if !r.clientAccepts(ctx, p) {
+		return r.checked.wayTo(ctx, u, allowed, blob)
+	}
 	ep := r.endpoint(p)
 	if !sameOrigin(u, r.checked.base) {
 		return ep.wayTo(ctx, u, allowed, blob)
@@ -54,6 +66,17 @@ func (r *insecureRegistry) wayTo(ctx context.Context, u *url.URL, allowed addres
 	w, err := ep.wayTo(ctx, ep.base, allowed, blob)
 	w.instead = insecureTransport{r, w, ep.base}
 	return w, err
+}
+
+// clientAccepts reports whether the client of a request would use a protocol itself.
+func (r *insecureRegistry) clientAccepts(ctx context.Context, p protocol) bool {
+	switch p {
+	case uncheckedTLS:
+		return r.accessOf(r.checked.name, agentOf(ctx)).Unchecked
+	case plainHTTP:
+		return r.accessOf(r.checked.name, agentOf(ctx)).HTTP
+	}
+	return true
 }
 
 func (r *insecureRegistry) endpoint(p protocol) *endpoint {
@@ -84,53 +107,97 @@ func (r *insecureRegistry) probe(ctx context.Context) protocol {
 	defer end()
 	ctx, cancel := context.WithTimeout(ctx, headerTimeout)
 	defer cancel()
-	var secure protocol // valid when done is closed
-	done := make(chan struct{})
+	secure := r.startTLSProbe(ctx, cancel)
+	silent := !secure.await(tlsHeadStart)
+	if r.mayLackTLS && r.ping(ctx, plainHTTP) == nil {
+		if silent { // all packets may have been lost until now
+			again := r.startTLSProbe(ctx, cancel)
+			if again.await(tlsRecheck) && again.found != noProtocol {
+				return again.found
+			}
+		}
+		if ctx.Err() == nil {
+			return plainHTTP
+		}
+	}
+	<-secure.done
+	return secure.found
+}
+
+// tlsProbe is one attempt to reach the registry with TLS.
+type tlsProbe struct {
+	connected atomic.Bool
+	done      chan struct{}
+	found     protocol // valid when done is closed
+}
+
+// startTLSProbe starts a probe, which calls ruleOutHTTP if TLS works or a certificate is refused.
+func (r *insecureRegistry) startTLSProbe(ctx context.Context, ruleOutHTTP func()) *tlsProbe {
+	p := &tlsProbe{done: make(chan struct{})}
+	trace := &httptrace.ClientTrace{ConnectDone: func(_, _ string, err error) {
+		p.connected.CompareAndSwap(false, err == nil)
+	}}
+	if r.checked.proxies.For(r.checked.base) != nil { // a connection to the proxy says nothing
+		trace = &httptrace.ClientTrace{TLSHandshakeStart: func() { p.connected.Store(true) }}
+	}
+	trace.GotConn = func(httptrace.GotConnInfo) { p.connected.Store(true) }
+	ctx = httptrace.WithClientTrace(ctx, trace)
 	go func() {
-		defer close(done)
-		secure = r.probeTLS(ctx)
-		if secure != noProtocol {
-			cancel()
+		defer close(p.done)
+		tried := checkedTLS
+		err := r.ping(ctx, tried)
+		if isUntrusted(err) && r.unchecked.unverified {
+			tried = uncheckedTLS
+			err = r.ping(ctx, tried)
+		}
+		if err == nil {
+			p.found = tried
+		}
+		if err == nil || isUntrusted(err) {
+			ruleOutHTTP()
 		}
 	}()
+	return p
+}
+
+// await waits for the end of the probe. It returns false if there is no connection within timeout.
+func (p *tlsProbe) await(timeout time.Duration) bool {
 	select {
-	case <-done:
-	case <-time.After(tlsHeadStart):
+	case <-p.done:
+	case <-time.After(timeout):
+		if !p.connected.Load() {
+			return false
+		}
+		<-p.done
 	}
-	if r.mayLackTLS && r.works(ctx, plainHTTP) {
-		return plainHTTP
-	}
-	<-done
-	return secure
+	return true
 }
 
-func (r *insecureRegistry) probeTLS(ctx context.Context) protocol {
-	switch {
-	case r.works(ctx, checkedTLS):
-		return checkedTLS
-	case r.unchecked.unverified && r.works(ctx, uncheckedTLS):
-		return uncheckedTLS
-	}
-	return noProtocol
+func isUntrusted(err error) bool {
+	var untrusted *tls.CertificateVerificationError
+	return errors.As(err, &untrusted)
 }
 
-// works reports whether the registry responds at /v2/ by a protocol. It sends no credentials.
-func (r *insecureRegistry) works(ctx context.Context, p protocol) bool {
+// ping returns nil if the registry responds at /v2/ by a protocol, and ErrInvalid if another service
+// does. It sends no credentials.
+func (r *insecureRegistry) ping(ctx context.Context, p protocol) error {
 	ep := r.endpoint(p)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, ep.base.String()+"/", nil)
-	if err != nil || ctx.Err() != nil {
-		return false
+	if err != nil {
+		return err
 	}
 	req.Header.Set("User-Agent", userAgent)
 	resp, err := direct{ep}.RoundTrip(req)
 	if err != nil {
-		return false
+		return err
 	}
 	_ = resp.Body.Close()
-	if p == plainHTTP {
-		return !r.wantsTLS(resp)
+	switch {
+	case resp.Header.Get("Docker-Distribution-Api-Version") != "":
+	case p == plainHTTP && !isFromRegistry(resp), r.mayLackTLS && resp.StatusCode == http.StatusNotFound:
+		return ErrInvalid
 	}
-	return !r.mayLackTLS || resp.StatusCode != http.StatusNotFound // port 443 may have another service
+	return nil
 }
 
 // wantsTLS reports whether a response to plain HTTP looks like that of a server with TLS.

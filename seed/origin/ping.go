@@ -30,6 +30,11 @@ func (c *Client) answers(ctx context.Context, ep *endpoint) bool {
 	}
 	_ = resp.Body.Close()
 	c.pulls.recognize(ep.name, resp.Header)
+	return isFromRegistry(resp)
+}
+
+// isFromRegistry reports whether a response at /v2/ is a challenge, or a success and no web page.
+func isFromRegistry(resp *http.Response) bool {
 	return resp.Header.Get("WWW-Authenticate") != "" ||
 		resp.StatusCode == http.StatusOK && !strings.HasPrefix(strings.ToLower(resp.Header.Get("Content-Type")), "text/html")
 }

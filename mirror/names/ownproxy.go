@@ -1,0 +1,89 @@
+package names
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// A client may have the company's proxy while this node has none. If the node gets no connection,
+// such a client is sent to the registry at once, unless the mesh has all that it asks for. That
+// exception saves copies, and keeps pulls working if the registry is down for the client too.
+
+// ErrNeedsProxy means that the client should ask the registry through its own proxy.
+var ErrNeedsProxy = fmt.Errorf("%w, and lacks the client's proxy", errUnreached)
+
+// tagCheckTimeout is how long such a client waits for a trusted node to ask the registry.
+const tagCheckTimeout = 2 * time.Second
+
+// needsProxy reports whether the rules of this file apply to a request. A repository that this node
+// has read, even before a restart, is in an ordinary outage.
+func (r *Resolver) needsProxy(ctx context.Context, ref oci.Ref) bool {
+	if ctx.Value(ownWayKey{}) == nil || ref.Model || r.isReadable(ref) {
+		return false
+	}
+	return r.registries.NeedsProxy(ctx, ref.Registry)
+}
+
+// resolveWithoutProxy returns a manifest only if the pull can succeed without this node reaching the
+// registry.
+func (r *Resolver) resolveWithoutProxy(ctx context.Context, q Query) (Document, error) {
+	if !r.isKnownToMesh(ctx, q.Name) {
+		return Document{}, ErrNeedsProxy
+	}
+	current := r.currentDigest(ctx, q.Name)
+	doc, err := r.inOutage(ctx, q, ErrNeedsProxy)
+	if err != nil {
+		return Document{}, err
+	}
+	if doc.missing {
+		return Document{}, oci.ErrNotFound
+	}
+	if current != "" && doc.Digest != current {
+		return Document{}, ErrNeedsProxy
+	}
+	// containerd chooses a source for each blob. Other clients stay where they got the manifest.
+	if q.Kind == Tag || ctx.Value(ownWayKey{}) != certainOwnWay {
+		image := option{private: q.Auth != anonymous || r.Vouches(q.Ref)}
+		image.Digest = doc.Digest
+		if r.stockOf(ctx, q.Name, image).level == incomplete {
+			return Document{}, ErrNeedsProxy
+		}
+	}
+	r.noteFailure(q.caller(), ErrNeedsProxy)
+	return doc, nil
+}
+
+// isKnownToMesh reports whether a search for a manifest is worth the client's time.
+func (r *Resolver) isKnownToMesh(ctx context.Context, n Name) bool {
+	if n.Kind == Manifest {
+		return r.isInMesh(ctx, n.Ref, n.Digest)
+	}
+	r.recall(ctx, Question{Name: n}, true)
+	return r.Vouches(n.Ref) || r.meaning(n).Target != Target{}
+}
+
+// currentDigest returns what the registry says about a tag to a trusted node, or "" if none tells.
+func (r *Resolver) currentDigest(ctx context.Context, n Name) digest.Digest {
+	if n.Kind != Tag {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, tagCheckTimeout)
+	defer cancel()
+	if m, ok := r.askWitness(ctx, n, r.cfg.TagShare); ok {
+		return m.Digest
+	}
+	return ""
+}
+
+// isInMesh reports whether some node has a public or private copy of a blob or manifest.
+func (r *Resolver) isInMesh(ctx context.Context, ref oci.Ref, d digest.Digest) bool {
+	ctx, cancel := context.WithTimeout(ctx, imageSearchTimeout)
+	defer cancel()
+	inventory := r.mesh().Inventory
+	return inventory.Count(ctx, [][]digest.Digest{{d, inventory.PrivateName(ref, d)}}) > 0
+}
