@@ -214,7 +214,7 @@ func (c *Client) tokenFor(ctx context.Context, q *query, h hop, ch map[string]st
 	if err != nil {
 		return key, "", err
 	}
-	c.tokens.discard(key, rejected)
+	c.tokens.discard(accessOf(q, h.cred), key, rejected)
 	token, err := c.tokens.get(ctx, q.ep, ownKind, key, h.cred)
 	return key, token, err
 }

@@ -4,7 +4,46 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"time"
 )
+
+// loginTimeout bounds AcceptsLogin, for which a refused client waits.
+const loginTimeout = 5 * time.Second
+
+// AcceptsLogin reports whether a registry asks for a login and takes this one, as in "docker login".
+// That tells a wrong password from a missing right. It uses no cached token.
+func (c *Client) AcceptsLogin(ctx context.Context, registry, login string) bool {
+	ep, err := c.endpoint(registry)
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	ep = c.withHostAccess(ep)
+	ping := loginAt(&query{ep: ep}, hop{cred: newCredential(login), allowed: ep.ownKinds()})
+	a, err := c.sendOnce(ctx, ping.q, ping.h, "")
+	if err != nil {
+		return false
+	}
+	a.drain()
+	if a.StatusCode != http.StatusUnauthorized {
+		return false
+	}
+	authorization := login
+	if ch, ok := bearerChallenge(a.Header.Values("Www-Authenticate")); ok {
+		key, err := newTokenKey(ping.q, ping.h, ch)
+		if err != nil {
+			return false
+		}
+		token, _, err := c.fetchToken(ctx, ep, a.kind, key, ping.h.cred)
+		if err != nil {
+			return false
+		}
+		authorization = "Bearer " + token
+	}
+	ping.checked = true
+	return c.testPassword(ctx, ping, nil, authorization) == http.StatusOK
+}
 
 // passwordTest is a request that succeeds if the operator's password is valid. Some registries also
 // respond with 401 if an account only lacks the right to a repository, so other requests cannot tell.

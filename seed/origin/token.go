@@ -72,6 +72,8 @@ type expectation struct {
 	login   bool // the client's login instead of a token
 	key     tokenKey
 	ownKind addressKinds // of the registry's address
+	// adopted replaces the fields above if a client has fetched the token (Client.AdoptToken).
+	adopted *cachedToken
 }
 
 // fetchTokenFunc fetches a token, and returns it and for how long it is valid. Client.fetchToken
@@ -145,6 +147,10 @@ func (t *tokens) expected(ctx context.Context, q *query, cred credential) string
 		return ""
 	case e.login:
 		return cred.header
+	case e.adopted != nil && time.Now().Before(e.adopted.expires):
+		return e.adopted.header
+	case e.adopted != nil:
+		return ""
 	}
 	header, err := t.get(ctx, q.ep, e.ownKind, e.key, cred)
 	if err != nil {
@@ -166,12 +172,25 @@ func (t *tokens) expectLogin(q *query, cred credential) {
 	t.expects.Add(accessOf(q, cred), expectation{login: true})
 }
 
-// discard removes the token for key from the cache if header still contains the same token.
-func (t *tokens) discard(key tokenKey, header string) {
+// discard is called when the registry has challenged a request with header. It removes the token
+// for key if that is the same token, or if an adopted one has replaced it.
+func (t *tokens) discard(a access, key tokenKey, header string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if e, _ := t.expects.Peek(a); e.adopted != nil {
+		t.expects.Remove(a)
+		t.cached.Remove(key) // it may have rights that the account has lost
+	}
 	if known, _ := t.cached.Get(key); header != "" && known.header == header { // a cached refusal has no header
 		t.cached.Remove(key)
+	}
+}
+
+// dropIfOld removes the token for an access if it was fetched more than minTokenTTL ago.
+func (t *tokens) dropIfOld(a access) {
+	e, _ := t.expects.Peek(a)
+	if known, _ := t.cached.Peek(e.key); time.Since(known.fetched) > minTokenTTL {
+		t.discard(a, e.key, known.header)
 	}
 }
 

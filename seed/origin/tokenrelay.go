@@ -1,6 +1,11 @@
 package origin
 
-import "net/http"
+import (
+	"net/http"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
 
 // RelayToTokenServer sends a request unchanged to the token server that a registry has named, with
 // that registry's certificates and proxy. It is for clients on this host, which would otherwise
@@ -22,6 +27,29 @@ func (c *Client) RelayToTokenServer(registry string, r *http.Request) (*http.Res
 		return nil, err
 	}
 	return w.RoundTrip(r)
+}
+
+// AdoptToken makes pulls with a login use the token that a client has just got for it. Older tokens
+// are not used again, so the registry decides by the account's current rights. If token is "", the
+// next pull fetches one.
+//
+// No client may choose the token that decides what is public. So the node keeps its own anonymous
+// token, but only until that is a minute old.
+func (c *Client) AdoptToken(ref oci.Ref, login, token string, life time.Duration) {
+	registry, err := canonicalRegistry(ref.Registry)
+	if err != nil {
+		return
+	}
+	pull := access{registry: registry, repository: ref.Repository}
+	var adopted cachedToken
+	if isToken(token) {
+		adopted = cachedToken{header: "Bearer " + token, expires: time.Now().Add(life - life/10)}
+		c.tokens.dropIfOld(pull)
+	}
+	if cred := newCredential(login); cred.basic {
+		pull.cred = cred.id
+		c.tokens.expects.Add(pull, expectation{adopted: &adopted})
+	}
 }
 
 // TokenRealm returns the URL of the token server in a registry's challenge, "" if it names none.
