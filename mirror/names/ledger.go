@@ -33,6 +33,7 @@ type entry struct {
 	// confirmed means that the registry was asked for this very name, and not only for via.
 	confirmed bool
 	via       digest.Digest // the manifest that names the content, if any
+	newToken  time.Time     // of a repository: when the caller last got a token for it
 }
 
 // Grant is a permission that no refusal has ended.
@@ -163,6 +164,9 @@ func (l *ledger) own(auth string, n Name) (g Grant, ok bool) {
 // fresh returns a grant that is new enough to be used without asking the registry.
 func (l *ledger) fresh(auth string, n Name) (Grant, bool) {
 	g, _ := l.own(auth, n)
+	if auth != anonymous && g.asked.Before(l.raw(auth, n.scope(repository)).newToken) {
+		return g, false
+	}
 	return g, age(g.asked) < l.cfg.GrantTTL
 }
 
