@@ -27,6 +27,9 @@ func (x relay) challengeBuilder(r *http.Request) (*http.Response, error) {
 		return x.refuseBuilder(r)
 	}
 	repository, manifest := mirror.Pulled(r)
+	if !isChallenge(x.mirrorStatus) || x.cfg.Access.LimitedWithoutLogin(x.ref(repository)) {
+		return x.transport.RoundTrip(r) // a build without a password would report a 401 as its error
+	}
 	if x.cfg.Access.Away(x.ref(repository)) {
 		return challengeResponse(basicChallenge), nil
 	}

@@ -14,7 +14,7 @@ import (
 var errIdle = refusef(http.StatusGatewayTimeout, "no data in time")
 
 // forwardToRegistry sends a request to the registry itself.
-func (p *Proxy) forwardToRegistry(w http.ResponseWriter, r *http.Request, d decision) {
+func (p *Proxy) forwardToRegistry(w http.ResponseWriter, r *http.Request, d decision, mirrorStatus int) {
 	base, transport, err := p.origin.Direct(d.registry)
 	if err != nil {
 		refusalOf(d.target, err).write(w)
@@ -25,7 +25,7 @@ func (p *Proxy) forwardToRegistry(w http.ResponseWriter, r *http.Request, d deci
 		client.Scheme = "http"
 	}
 	p.send(w, r, d, &httputil.ReverseProxy{
-		Transport: relay{p, d, base, client, transport},
+		Transport: relay{p, d, base, client, transport, mirrorStatus},
 		Rewrite: func(pr *httputil.ProxyRequest) {
 			restore(pr)
 			pr.Out.URL.Scheme, pr.Out.URL.Host, pr.Out.Host = base.Scheme, base.Host, base.Host

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -19,10 +20,32 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-type testAccess struct{ refused atomic.Value }
+type testAccess struct {
+	refused, renewed atomic.Value
+	limited          atomic.Bool
+}
+
+func (a *testAccess) LimitedWithoutLogin(oci.Ref) bool { return a.limited.Load() }
 
 func (*testAccess) Away(oci.Ref) bool            { return false }
 func (a *testAccess) NoteRefusal(c names.Caller) { a.refused.Store(c) }
+func (a *testAccess) NoteToken(c names.Caller)   { a.renewed.Store(c.Auth) }
+
+// testLogins is the part of testOrigin that deals with logins.
+type testLogins struct {
+	adopted atomic.Value // as an Authorization header
+	revoked atomic.Bool
+	tests   atomic.Int64
+}
+
+func (l *testLogins) AdoptToken(_ oci.Ref, _, token string, _ time.Duration) {
+	l.adopted.Store("Bearer " + token)
+}
+
+func (l *testLogins) AcceptsLogin(context.Context, string, string) bool {
+	l.tests.Add(1)
+	return !l.revoked.Load()
+}
 
 const (
 	goodLogin  = "Basic YTpi" // a:b
@@ -55,7 +78,7 @@ func newLoginWorld(t *testing.T, tokensElsewhere bool) *loginWorld {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		case r.Method == http.MethodPost && !l.oauth.Load():
 			w.WriteHeader(http.StatusMethodNotAllowed)
-		case r.URL.Path != "/token", r.Header.Get("Authorization") == wrongLogin:
+		case r.URL.Path != "/token", r.Header.Get("Authorization") == wrongLogin, strings.Contains(r.URL.RawQuery, "typo"):
 			w.Header().Set(challengeHeader, `Bearer realm="`+realm+`"`)
 			w.WriteHeader(http.StatusUnauthorized)
 		default:
@@ -68,7 +91,9 @@ func newLoginWorld(t *testing.T, tokensElsewhere bool) *loginWorld {
 	}
 	server.Start()
 	l.world = newWorld(t, Config{Proxied: func() []string { return []string{"harbor.example"} }}, func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Authorization") != l.accepted.Load() {
+		if strings.HasSuffix(r.URL.Path, "/missing") {
+			w.WriteHeader(http.StatusNotFound)
+		} else if r.Header.Get("Authorization") != l.accepted.Load() {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	}, server, nil)
@@ -186,5 +211,91 @@ func TestExpiredTokenHasNoLogin(t *testing.T) {
 	all.add(key, goodLogin, -time.Second)
 	if _, ok := all.login(key); ok {
 		t.Error("it has one")
+	}
+}
+
+func TestNodeUsesTheNewestTokenOfALogin(t *testing.T) {
+	l := newLoginWorld(t, false)
+	_, token := l.ask(l.realm()+pullScope, goodLogin, "", 200)
+	if got := l.logins.adopted.Load(); got != token || l.access.renewed.Load() != goodLogin {
+		t.Errorf("adopted %v, renewed %v", got, l.access.renewed.Load())
+	}
+	l.down.Store(true)
+	l.ask(l.realm()+pullScope, goodLogin, "", 200)
+	if got := l.logins.adopted.Load(); got != "Bearer " {
+		t.Errorf("in an outage: adopted %v", got)
+	}
+}
+
+func TestMistypedNameEndsOnlyItsRepository(t *testing.T) {
+	l := newLoginWorld(t, false)
+	l.ask(l.realm()+pullScope, goodLogin, "", 200)
+	for _, want := range []string{"typo", "", ""} {
+		l.ask(l.realm()+"?scope=repository:typo:pull", goodLogin, "", 401)
+		if got := l.access.refused.Load().(names.Caller).Ref.Repository; got != want {
+			t.Errorf("refused %q, want %q", got, want)
+		}
+		l.logins.revoked.Store(true)
+	}
+	if got := l.logins.tests.Load(); got != 2 {
+		t.Errorf("%d tests of the password, want one before it was revoked and one after", got)
+	}
+}
+
+func TestAnonymousErrorHidesNoChallenge(t *testing.T) {
+	for _, row := range []struct {
+		name, path             string
+		mirror, registry, want int
+	}{
+		{"hidden", "manifests/v1", 404, 401, 401},
+		{"forbidden", "manifests/v1", 403, 401, 401},
+		{"no anonymous tokens", "manifests/v1", 502, 401, 401},
+		{"open registry", "manifests/v1", 502, 200, 502},
+		{"outage", "manifests/v1", 404, 503, 404},
+		{"no signature", "manifests/sha256-0.sig", 404, 401, 404},
+	} {
+		registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(row.registry) }))
+		w := newWorld(t, Config{}, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(row.mirror) }, registry, nil)
+		t.Run(row.name, func(t *testing.T) {
+			l := &loginWorld{t: t, http: w.client(t, nil)}
+			l.ask(registryV2+"a/"+row.path, "", "", row.want)
+		})
+	}
+}
+
+// slowTokens is a token server that needs a second more than shortTimeout.
+type slowTokens struct{}
+
+func (slowTokens) RoundTrip(*http.Request) (*http.Response, error) {
+	time.Sleep(shortTimeout + time.Second)
+	return ownResponse(http.StatusOK, `{"token":"slow"}`), nil
+}
+
+func TestSlowTokenIsAwaitedAfterAChallenge(t *testing.T) {
+	w := newWorld(t, Config{}, nil, nil, nil)
+	synctest.Test(t, func(t *testing.T) {
+		x := relay{Proxy: w.proxy, transport: slowTokens{}}
+		server := x.tokenServerIn(http.Header{challengeHeader: {`Bearer realm="https://harbor.example/token"`}})
+		for _, want := range []string{"Bearer slow", "Bearer "} {
+			resp, err := x.token(httptest.NewRequest(http.MethodGet, "/token"+pullScope, nil), server)
+			if err != nil {
+				t.Fatal(err)
+			}
+			resp.Body.Close()
+			if got := w.logins.adopted.Load(); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	})
+}
+
+func TestBuildNeedsNoPasswordToHearItsError(t *testing.T) {
+	for tag, limited := range map[string]bool{"missing": false, "v1": true} {
+		l := newLoginWorld(t, false)
+		l.agent = "buildkit/v0.33"
+		l.access.limited.Store(limited)
+		if h, _ := l.ask(registryV2+"a/manifests/"+tag, "", "", 401); origin.TokenRealm(h) == "" {
+			t.Errorf("%s: got %s", tag, h.Get(challengeHeader))
+		}
 	}
 }

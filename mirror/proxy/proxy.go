@@ -78,14 +78,22 @@ type Origin interface {
 	Direct(registry string) (*url.URL, http.RoundTripper, error)
 	// RelayToTokenServer sends a request to a token server that the registry has named.
 	RelayToTokenServer(registry string, r *http.Request) (*http.Response, error)
+	// AdoptToken replaces the node's token for a login by a client's, or by none if that is "".
+	AdoptToken(ref oci.Ref, login, token string, life time.Duration)
+	// AcceptsLogin reports whether "docker login" would succeed.
+	AcceptsLogin(ctx context.Context, registry, login string) bool
 }
 
 // Access decides who may read what in an outage. [names.Resolver] implements it.
 type Access interface {
 	// Away reports whether the registry has just failed to respond about a repository.
 	Away(oci.Ref) bool
+	// LimitedWithoutLogin reports whether a repository has got a 429, and no login has read it.
+	LimitedWithoutLogin(oci.Ref) bool
 	// NoteRefusal records a refusal that the mirror has not seen.
 	NoteRefusal(names.Caller)
+	// NoteToken records that a login has got a new token, whose rights may differ.
+	NoteToken(names.Caller)
 }
 
 // Dialer connects to HOST:PORT for a client. After name resolution it refuses addresses that

@@ -23,6 +23,7 @@ import (
 // testOrigin sends requests for every registry to one server.
 type testOrigin struct {
 	base *url.URL
+	*testLogins
 }
 
 func (o testOrigin) Direct(registry string) (*url.URL, http.RoundTripper, error) {
@@ -42,6 +43,7 @@ var transport = &http.Transport{DisableKeepAlives: true}
 type world struct {
 	proxy  *Proxy
 	access testAccess
+	logins testLogins
 	server *httptest.Server
 	cert   []byte // of the proxy's CA
 }
@@ -54,7 +56,7 @@ func newWorld(t testing.TB, cfg Config, m http.HandlerFunc, origin *httptest.Ser
 	cfg.CA, w.cert = newTestCA(t)
 	cfg.Registries = []Registry{{Name: "harbor.example"}}
 	cfg.Access = &w.access
-	o := testOrigin{}
+	o := testOrigin{testLogins: &w.logins}
 	if origin != nil {
 		var err error
 		if o.base, err = url.Parse(origin.URL); err != nil {

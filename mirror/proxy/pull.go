@@ -4,6 +4,8 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"path"
+	"strings"
 
 	"github.com/meshd-project/meshd/mirror"
 )
@@ -11,41 +13,80 @@ import (
 // serveRegistry answers a request to a registry: pulls by the mirror, everything else by the
 // registry itself.
 func (p *Proxy) serveRegistry(w http.ResponseWriter, r *http.Request, d decision) {
-	if mirror.CanServe(r) && p.servePull(w, r, d) {
+	if !mirror.CanServe(r) {
+		p.forwardToRegistry(w, r, d, 0)
 		return
 	}
-	p.forwardToRegistry(w, r, d)
+	got := p.servePull(w, r, d)
+	if got.dropped {
+		p.forwardToRegistry(w, r, d, got.status)
+	}
 }
 
 // servePull lets the mirror respond, to the login behind the client's token if that is known. It
-// returns false if the mirror's response was a 401, which the client does not get.
-func (p *Proxy) servePull(w http.ResponseWriter, r *http.Request, d decision) bool {
+// drops the response if the client needs the registry's challenge instead.
+func (p *Proxy) servePull(w http.ResponseWriter, r *http.Request, d decision) *filter {
 	repository, _ := mirror.Pulled(r)
 	key := p.tokens.key(d.ref(repository), r.Header.Get("Authorization"))
 	login, known := p.tokens.login(key)
 	if !known {
-		return p.askMirror(w, forMirror(r, d), isChallenge) != 0
+		return p.askMirror(w, forMirror(r, d), func(status int) bool {
+			return isChallenge(status) || mayHideChallenge(r, status) && p.registryChallenges(r, d)
+		})
 	}
 	asked := mirror.WithProxyLogin(forMirror(r, d), login)
 	if mirror.HasOwnToken(r.Header) {
-		return p.askMirror(w, asked, isChallenge) != 0
+		return p.askMirror(w, asked, isChallenge)
 	}
-	if p.askMirror(w, asked, mayLackToken) != 0 {
-		return true
+	got := p.askMirror(w, asked, mayLackToken)
+	if !got.dropped {
+		return got
 	}
-	status := p.askMirror(w, forMirror(r, d), isChallenge)
-	if status == http.StatusOK {
+	got = p.askMirror(w, forMirror(r, d), isChallenge)
+	if got.status == http.StatusOK {
 		p.tokens.forget(key) // only the client's own token works
 	}
-	return status != 0
+	return got
 }
 
 func isChallenge(status int) bool { return status == http.StatusUnauthorized }
 
-// mayLackToken reports whether a status of the mirror may mean that the node has got no token for
-// a login, although the client has got one.
+// mayHideChallenge reports whether a status of the mirror may be the response to the node's anonymous
+// token, while the client has not been asked for its login yet.
+func mayHideChallenge(r *http.Request, status int) bool {
+	if r.Header.Get("Authorization") != "" {
+		return false
+	}
+	_, manifest := mirror.Pulled(r)
+	if !manifest || strings.HasPrefix(path.Base(r.URL.Path), "sha256-") {
+		return status == http.StatusForbidden // healthy pulls and pushes get a 404 for these
+	}
+	return status >= http.StatusBadRequest
+}
+
+// registryChallenges reports whether the registry asks for credentials for the path of a request.
+func (p *Proxy) registryChallenges(r *http.Request, d decision) bool {
+	base, transport, err := p.origin.Direct(d.registry)
+	if err != nil {
+		return false
+	}
+	head, err := http.NewRequestWithContext(r.Context(), http.MethodHead, base.String()+r.URL.EscapedPath(), nil)
+	if err != nil {
+		return false
+	}
+	head.Header.Set("User-Agent", r.UserAgent())
+	resp, _ := try(transport.RoundTrip, head, shortTimeout)
+	if resp == nil {
+		return false
+	}
+	_ = resp.Body.Close()
+	return isChallenge(resp.StatusCode)
+}
+
+// mayLackToken reports whether a status of the mirror may hold only for a login, and not for the
+// client's token. A 403 may be cached from an earlier token.
 func mayLackToken(status int) bool {
-	return isChallenge(status) || status >= http.StatusInternalServerError
+	return isChallenge(status) || status == http.StatusForbidden || status >= http.StatusInternalServerError
 }
 
 // forMirror turns a request to a registry into a request to the mirror.
@@ -59,23 +100,21 @@ func forMirror(r *http.Request, d decision) *http.Request {
 	return asked
 }
 
-// askMirror returns the status that the client has got from the mirror, or 0 if drop was true.
-func (p *Proxy) askMirror(w http.ResponseWriter, r *http.Request, drop func(status int) bool) int {
+// askMirror gives the client the mirror's response, unless drop is true for its status.
+func (p *Proxy) askMirror(w http.ResponseWriter, r *http.Request, drop func(status int) bool) *filter {
 	response := &filter{ResponseWriter: w, header: http.Header{}, drop: drop}
 	p.mirror.ServeHTTP(response, r)
 	response.WriteHeader(http.StatusOK) // if the mirror has written nothing
-	if drop(response.status) {
-		return 0
-	}
-	return response.status
+	return response
 }
 
 // filter is a response writer that drops some responses with their headers and bodies.
 type filter struct {
 	http.ResponseWriter
-	header http.Header
-	drop   func(status int) bool
-	status int // 0 until it is written
+	header  http.Header
+	drop    func(status int) bool
+	status  int // 0 until it is written
+	dropped bool
 }
 
 // Header implements http.ResponseWriter.
@@ -90,7 +129,8 @@ func (f *filter) WriteHeader(status int) {
 		return
 	}
 	f.status = status
-	if !f.drop(status) {
+	f.dropped = f.drop(status)
+	if !f.dropped {
 		maps.Copy(f.ResponseWriter.Header(), f.header)
 		f.ResponseWriter.WriteHeader(status)
 	}
@@ -99,7 +139,7 @@ func (f *filter) WriteHeader(status int) {
 // Write implements io.Writer.
 func (f *filter) Write(b []byte) (int, error) {
 	f.WriteHeader(http.StatusOK)
-	if f.drop(f.status) {
+	if f.dropped {
 		return len(b), nil
 	}
 	return f.ResponseWriter.Write(b)

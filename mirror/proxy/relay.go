@@ -31,6 +31,8 @@ type relay struct {
 	base      *url.URL // of the registry, for transport
 	client    url.URL  // the registry's address as the client sees it
 	transport http.RoundTripper
+	// mirrorStatus is that of the response that servePull has dropped; 0 for other requests.
+	mirrorStatus int
 }
 
 // roundTrip is the type of http.RoundTripper's method.

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 const (
@@ -85,7 +87,7 @@ func (x relay) token(r *http.Request, s *tokenServer) (resp *http.Response, err 
 	switch {
 	case len(q.pulls) == 0:
 		resp, err = send(r)
-	case q.opaque:
+	case q.opaque, s.isJustNamed():
 		resp, err = try(send, r, longTimeout)
 	default:
 		resp, err = try(send, r, shortTimeout)
@@ -99,7 +101,7 @@ func (x relay) token(r *http.Request, s *tokenServer) (resp *http.Response, err 
 	case resp.StatusCode == http.StatusOK:
 		x.noteToken(q, peek(&resp.Body))
 	case r.Method == http.MethodGet: // some servers refuse each POST, and clients then send a GET
-		x.noteNoToken(q, resp)
+		x.noteNoToken(r.Context(), q, resp)
 	}
 	return resp, nil
 }
@@ -124,7 +126,11 @@ func (x relay) tokenWithoutServer(r *http.Request) (*http.Response, error) {
 // ownToken issues a token without checking the login. The mirror does that with each request.
 func (x relay) ownToken(q tokenRequest) *http.Response {
 	token := mirror.NewProxyToken()
-	x.remember(q, token, maxTokenLife)
+	for _, repository := range q.pulls {
+		ref := x.ref(repository)
+		x.tokens.add(x.tokens.key(ref, "Bearer "+token), q.login, maxTokenLife)
+		x.origin.AdoptToken(ref, q.login, "", 0) // the token server may only be slow
+	}
 	return ownResponse(http.StatusOK, `{"token":"`+token+`","access_token":"`+token+`","expires_in":60}`)
 }
 
@@ -149,16 +155,21 @@ func (x relay) noteToken(q tokenRequest, body []byte) {
 	}
 }
 
+// remember lets a token stand for its login at the mirror, and the login use it at the registry.
 func (x relay) remember(q tokenRequest, token string, life time.Duration) {
+	x.tokens.accepted.Add(x.tokens.key(x.ref(""), q.login), struct{}{})
 	for _, repository := range q.pulls {
-		x.tokens.add(x.tokens.key(x.ref(repository), "Bearer "+token), q.login, life)
+		ref := x.ref(repository)
+		x.tokens.add(x.tokens.key(ref, "Bearer "+token), q.login, life)
+		x.origin.AdoptToken(ref, q.login, token, life)
+		x.cfg.Access.NoteToken(names.Caller{Ref: ref, Auth: q.login})
 	}
 }
 
 // noteNoToken tells the mirror of a token server's refusal, because the client stops here.
-func (x relay) noteNoToken(q tokenRequest, resp *http.Response) {
+func (x relay) noteNoToken(ctx context.Context, q tokenRequest, resp *http.Response) {
 	switch {
-	case isChallenge(resp.StatusCode) && q.login != "":
+	case isChallenge(resp.StatusCode) && q.login != "" && !x.isStillValid(ctx, q.login):
 		x.noteRefusal("", q.login)
 	case q.login == "" && oci.IsHTML(resp.Header): // it may come from a firewall
 	case q.login == "" && len(q.pulls) > 1: // the other repositories may still be public
@@ -167,4 +178,15 @@ func (x relay) noteNoToken(q tokenRequest, resp *http.Response) {
 			x.noteRefusal(repository, q.login)
 		}
 	}
+}
+
+// isStillValid reports whether a refused login only lacks a right. It tests only a password that has
+// worked, because some registries lock an account after a few wrong ones.
+func (x relay) isStillValid(ctx context.Context, login string) bool {
+	key := x.tokens.key(x.ref(""), login)
+	valid := x.tokens.accepted.Contains(key) && x.origin.AcceptsLogin(context.WithoutCancel(ctx), x.registry, login)
+	if !valid {
+		x.tokens.accepted.Remove(key)
+	}
+	return valid
 }

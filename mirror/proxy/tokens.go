@@ -13,8 +13,9 @@ import (
 // tokens remembers for which login each token was issued. A token stands for its login only in the
 // repositories that it was requested for, and until it expires. It is safe for concurrent use.
 type tokens struct {
-	hasher salted.Hasher
-	issued *lru.Cache[salted.Hash, issuedToken]
+	hasher   salted.Hasher
+	issued   *lru.Cache[salted.Hash, issuedToken]
+	accepted *lru.Cache[salted.Hash, struct{}] // the logins that have got a token, by registry
 }
 
 type issuedToken struct {
@@ -23,7 +24,11 @@ type issuedToken struct {
 }
 
 func newTokens() tokens {
-	return tokens{salted.New(), lrucache.New[salted.Hash, issuedToken](maxRemembered)}
+	return tokens{
+		hasher:   salted.New(),
+		issued:   lrucache.New[salted.Hash, issuedToken](maxRemembered),
+		accepted: lrucache.New[salted.Hash, struct{}](maxRemembered),
+	}
 }
 
 func (t tokens) key(ref oci.Ref, authorization string) salted.Hash {

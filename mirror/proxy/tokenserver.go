@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshd-project/meshd/seed/origin"
@@ -39,6 +40,8 @@ type tokenServer struct {
 	elsewhere bool   // it is not on the registry's host and port
 	path      string // of its tokenPlace
 
+	named atomic.Pointer[time.Time] // when the registry last named it
+
 	mu        sync.Mutex // guards the fields below, and is held during a probe
 	kind      serverKind
 	nextProbe time.Time
@@ -60,7 +63,17 @@ func (x relay) tokenServerIn(h http.Header) *tokenServer {
 		s.path = fmt.Sprintf("%s/%.8x", ownTokenPath, sha256.Sum256([]byte(realm)))
 	}
 	known, _, _ := x.tokenServers.PeekOrAdd(tokenPlace{x.registry, s.path}, s)
-	return cmp.Or(known, s)
+	s = cmp.Or(known, s)
+	now := time.Now()
+	s.named.Store(&now)
+	return s
+}
+
+// isJustNamed reports whether the registry has just responded. Then a late token is no sign of an
+// outage.
+func (s *tokenServer) isJustNamed() bool {
+	at := s.named.Load()
+	return at != nil && time.Since(*at) < shortTimeout
 }
 
 // watchTokenServer makes sure that the proxy sees the client's response to a challenge, and reports
