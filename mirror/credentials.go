@@ -22,6 +22,14 @@ const (
 	fromProxy
 )
 
+// follows reports whether a login is tried after an anonymous request has failed with err.
+func (s authSource) follows(err error) bool {
+	if s == forMirror { // it may be for another registry
+		return oci.IsLimit(err) || oci.IsRefusal(err)
+	}
+	return oci.Status(err) >= http.StatusBadRequest
+}
+
 // serveRepository answers a pull from the repository rq.Ref, and chooses the credentials for it.
 func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq request) error {
 	switch {
@@ -47,8 +55,8 @@ func (m *Mirror) serveOrChallenge(w http.ResponseWriter, r *http.Request, rq req
 }
 
 // serveWithLogin answers a request with a login for the mirror's name or from a header. The login is
-// used only if the registry refuses or limits anonymous access, or has granted the same content to
-// this login before.
+// used only if anonymous access fails, or if the registry has granted the same content to this login
+// before.
 func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq request) error {
 	worked := m.names.LoginWorked(rq.Auth, rq.asked())
 	anonymousLast := worked || m.names.Limited(rq.asked())
@@ -56,7 +64,8 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	if !anonymousLast {
 		first := rq
 		first.loginNext, first.nextLogin = true, rq.Auth
-		if err = m.serveAnonymously(w, r, first); !oci.IsLimit(err) && !oci.IsRefusal(err) {
+		err = m.serveAnonymously(w, r, first)
+		if !rq.source.follows(err) {
 			return err
 		}
 		anonymousLast = oci.IsLimit(err) || oci.IsGone(err) && m.names.Vouches(rq.Ref)
@@ -64,7 +73,7 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	if worked || m.maySendLogin(rq) {
 		err = m.serveEndpoint(w, r, rq)
 		if rq.source == fromHeader {
-			m.pauses.note(rq.caller, err)
+			m.noteHeader(r.Context(), rq.caller, err)
 		} else if err == nil && !worked {
 			m.logins.Accepted(rq.caller)
 		}

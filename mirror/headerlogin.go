@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"strings"
@@ -29,6 +30,15 @@ const (
 // runtime has no other reason to send a password to its mirror, which never asks it for one.
 func hasLoginHeader(r *http.Request) bool {
 	return asksMirror(r) && usesContainerdResolver(r) && isBasic(authorization(r.Header))
+}
+
+// noteHeader takes the result of a request with a login header. A pause begins with a test of the
+// password, because some registries refuse a mistyped name in the same way.
+func (m *Mirror) noteHeader(ctx context.Context, c caller, err error) {
+	begun := m.pauses.note(c, err)
+	if begun && m.origin.AcceptsLogin(context.WithoutCancel(ctx), c.Ref.Registry, c.Auth) {
+		m.pauses.end(c)
+	}
 }
 
 // headerPauses holds back the login headers whose password a registry keeps refusing. It is bounded
@@ -79,8 +89,16 @@ func (s headerStreak) pauses(repository string) bool {
 	return doublings >= 0 && time.Since(s.at) < firstHeaderPause<<doublings
 }
 
-// note takes the result of a request with the caller's header.
-func (h *headerPauses) note(c caller, err error) {
+// end forgets the refusals of the caller's header.
+func (h *headerPauses) end(c caller) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.streaks.Remove(h.key(c))
+}
+
+// note takes the result of a request with the caller's header, and reports whether its first pause
+// has begun.
+func (h *headerPauses) note(c caller, err error) bool {
 	key := h.key(c)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -89,17 +107,18 @@ func (h *headerPauses) note(c caller, err error) {
 		h.working.Add(h.repositoryKey(c), struct{}{})
 	}
 	if !refusesPassword(err) {
-		return
+		return false
 	}
 	h.working.Remove(h.repositoryKey(c))
 	s, known := h.streaks.Peek(key)
 	same := s.repository == c.Ref.Repository
 	if s.pauses(c.Ref.Repository) || same && time.Since(s.at) < sameRefusal {
-		return
+		return false
 	}
 	several := s.several || known && !same
 	h.streaks.Add(key, headerStreak{s.refusals + 1, time.Now(), c.Ref.Repository, several})
 	log.Warnw("registry refused the login header of hosts.toml (renew it with meshd setup)", "origin", c.Ref.Registry)
+	return s.refusals+1 == maxHeaderRefusals
 }
 
 // refusesPassword reports whether err is a 401 to a password. A 401 to a token means only that the

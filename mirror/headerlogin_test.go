@@ -70,3 +70,49 @@ func TestHeaderIsNotPausedWhereItWorks(t *testing.T) {
 		t.Error("not paused after its own refusal")
 	}
 }
+
+func TestMistypedNamesPauseNoValidHeader(t *testing.T) {
+	w, login := newWorld(t, Config{}), basic("robot:secret")
+	w.addImage(w.origin.repo("h.example", "team/app"), "latest", 10)
+	guard := func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		switch tag := path.Base(r.URL.Path); {
+		case r.Header.Get("Authorization") != login, tag == "v1":
+			w.Header().Set("Www-Authenticate", `Basic realm="registry"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		case tag == "latest":
+			next.ServeHTTP(w, r)
+		}
+	}
+	w.origin.Intercept(origintest.Manifests, guard)
+	w.origin.Intercept(origintest.Others, guard)
+	for i := range 2 * maxHeaderRefusals {
+		mistyped := "/v2/team/app" + itoa(i) + "/manifests/v1?ns=h.example"
+		wantStatus(t, w.do("HEAD", mistyped, "User-Agent", dockerAgent, "Authorization", login), 401)
+	}
+	wantStatus(t, w.do("HEAD", latestByName, "User-Agent", dockerAgent, "Authorization", login), 200)
+}
+
+func TestLoginHeaderFollowsAnyAnonymousError(t *testing.T) {
+	for _, status := range []int{400, 500} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, Config{})
+			defer w.Close()
+			w.addImage(w.origin.repo("h.example", "team/app"), "latest", 10)
+			w.origin.Intercept(origintest.Others, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+				_, _ = w.Write([]byte(`{"token":"for` + itoa(len(r.Header.Get("Authorization"))) + `"}`))
+			})
+			w.origin.Intercept(origintest.Manifests, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+				switch r.Header.Get("Authorization") {
+				case "":
+					w.Header().Set("Www-Authenticate", `Bearer realm="https://h.example/token"`)
+					w.WriteHeader(http.StatusUnauthorized)
+				case "Bearer for0": // anonymous
+					w.WriteHeader(status)
+				default:
+					next.ServeHTTP(w, r)
+				}
+			})
+			wantStatus(t, w.do("HEAD", latestByName, "User-Agent", dockerAgent, "Authorization", basic("robot:secret")), 200)
+		})
+	}
+}
