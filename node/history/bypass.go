@@ -14,7 +14,7 @@ const (
 	// bypassWarning is how long Bypasses reports a pull.
 	bypassWarning = 24 * time.Hour
 	maxBypasses   = 8   // registries that Bypasses returns
-	maxRegistries = 256 // in Pulls.lastPrivate
+	maxRoutes     = 256 // in Pulls.lastPrivate
 )
 
 // refusal says that a client was refused, and may have gone on to the registry. It is zero if not.
@@ -61,19 +61,20 @@ type Bypass struct {
 }
 
 // Bypasses returns the registries with a recent bypassed pull and no private pull through this node
-// since, the newest first.
+// by the same runtime since, the newest first.
 func (p *Pulls) Bypasses(now time.Time) (out []Bypass) {
-	settled := make(map[string]bool) // registries
+	settled := make(map[route]bool)
+	reported := make(map[string]bool) // registries
 	for _, s := range p.Since(now.Add(-bypassWarning)) {
-		registry := registryOf(s.Image)
-		served, _ := p.lastPrivate.Peek(registry)
+		r := routeOf(s.Client, s.Image)
+		served, _ := p.lastPrivate.Peek(r)
 		switch {
-		case settled[registry]:
+		case settled[r], reported[r.registry]:
 		case s.Result == Done && !s.Public:
-			settled[registry] = true
+			settled[r] = true
 		case s.Result == Bypassed && !served.After(s.Started):
-			settled[registry] = true
-			out = append(out, Bypass{registry, s})
+			reported[r.registry] = true
+			out = append(out, Bypass{r.registry, s})
 		}
 	}
 	return out[:min(len(out), maxBypasses)]
@@ -99,7 +100,14 @@ func (p *Pulls) IsUsed() bool {
 	return slices.ContainsFunc(p.Since(time.Time{}), func(s Pull) bool { return s.Result != Bypassed })
 }
 
-func registryOf(image string) string {
+// route is the way of one runtime to one registry. Each has its own settings and credentials.
+type route struct{ runtime, registry string }
+
+func routeOf(client, image string) route {
 	registry, _, _ := strings.Cut(image, "/")
-	return registry
+	runtime, _, _ := strings.Cut(client, "/")
+	if runtime == "buildkit" {
+		runtime = "docker"
+	}
+	return route{runtime, registry}
 }

@@ -2,6 +2,7 @@ package history
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,6 +61,26 @@ func TestClientThatReturnsHasNotBypassed(t *testing.T) {
 			time.Sleep(idle)
 			if len(early) > 0 || p.SinceStart().Bypassed > 0 || p.BypassTrouble(time.Now()) != "" {
 				t.Errorf("status %d: %+v, then %+v", status, early, p.Since(time.Time{}))
+			}
+		}
+	})
+}
+
+func TestOnlyTheSameRuntimeEndsABypass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for agent, want := range map[string]int{"containerd/2.1": 1, "buildkit/v0.20": 0} {
+			p := newPulls()
+			p.resolve("r/app", 401, outcome.NoCredentials)
+			time.Sleep(idle)
+			r := httptest.NewRequest(http.MethodGet, "/", nil)
+			r.Header.Set("User-Agent", agent)
+			ctx, end := p.Begin(r)
+			outcome.Of(ctx).Resolves = true
+			layer(outcome.Of(ctx), "r/app")
+			end(true)
+			time.Sleep(idle)
+			if got := p.Bypasses(time.Now()); len(got) != want {
+				t.Errorf("after a pull by %s: %+v", agent, got)
 			}
 		}
 	})

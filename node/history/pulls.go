@@ -33,9 +33,9 @@ const (
 type Pulls struct {
 	name   func(peer.ID) string // of a peer
 	totals *Totals
-	// lastPrivate says when each registry's last private image was resolved here. The history lacks
-	// that pull if the client had all layers.
-	lastPrivate *lru.Cache[string, time.Time]
+	// lastPrivate says when the last private image of each route was resolved here. The history
+	// lacks that pull if the client had all layers.
+	lastPrivate *lru.Cache[route, time.Time]
 
 	mu      sync.Mutex
 	current map[clientImage]versions
@@ -52,7 +52,7 @@ type clientImage struct{ client, image string }
 func NewPulls(totals *Totals, name func(peer.ID) string) *Pulls {
 	return &Pulls{
 		name: name, totals: totals, current: make(map[clientImage]versions),
-		lastPrivate: lrucache.New[string, time.Time](maxRegistries),
+		lastPrivate: lrucache.New[route, time.Time](maxRoutes),
 	}
 }
 
@@ -86,7 +86,7 @@ func (p *Pulls) Begin(r *http.Request) (ctx context.Context, end func(complete b
 		}
 		served := o.Problem == "" && !o.Left
 		if served && o.Resolves && !o.Public {
-			p.lastPrivate.Add(registryOf(o.Image), time.Now())
+			p.lastPrivate.Add(routeOf(key.client, o.Image), time.Now())
 		}
 		if o.Status == http.StatusUnauthorized && r.Header.Get("Authorization") == "" && o.Bypass == "" {
 			o.Status, o.Problem = 0, "" // every login begins with this answer
