@@ -44,6 +44,8 @@ var (
 	errToken  = errors.New("not a token of this node")
 	// errNeedsLogin: an anonymous client wants a token for an image that it was just refused.
 	errNeedsLogin = errors.New("no credentials")
+	// errLeftToClient: a client that was sent to the registry wants a token, see leaveErrorToRegistry.
+	errLeftToClient = errors.New("only the client reaches the registry")
 	// errNoToken: /v2/ was asked without credentials.
 	errNoToken = errors.New("no token")
 )
@@ -95,6 +97,7 @@ var rows = []row{
 	{errLogin, http.StatusUnauthorized, codeUnauthorized, "tokens need Basic credentials of at most 12 KiB, or none"},
 	{errToken, http.StatusUnauthorized, codeUnauthorized, "the token has expired or is another node's: ask for a new one"},
 	{errNeedsLogin, http.StatusUnauthorized, codeUnauthorized, "unauthorized: the registry wants a valid login for this repository"},
+	{errLeftToClient, http.StatusUnauthorized, codeUnauthorized, "unauthorized, or docker has no connection to the registry; meshd cannot tell without docker's proxy (meshd setup docker --copy-proxy)"},
 	{errNoToken, http.StatusUnauthorized, codeUnauthorized, "ask for a token first; no password is needed for one"},
 	{names.ErrTryLogin, http.StatusUnauthorized, codeUnauthorized, "the registry limits requests or does not answer: ask for a token, with your login if you have one"},
 	{oci.ErrNotFound, http.StatusNotFound, codeUnknown, "neither the registry nor a peer has this"},

@@ -8,6 +8,9 @@ import (
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
+// needsProxy is a query parameter with which the token endpoint refuses every client.
+const needsProxy = "needs_proxy"
+
 // shouldHangUp reports whether a request of Docker has failed only because the node lacks something
 // that Docker may have: a proxy, or a CA. Docker would report our status in place of the registry's
 // "not found" (challenge.go). It does not do that with a closed connection.
@@ -18,6 +21,20 @@ func (m *Mirror) shouldHangUp(r *http.Request, rq request, err error) bool {
 	}
 	var untrusted *tls.CertificateVerificationError
 	return errors.As(err, &untrusted) || errors.Is(err, names.ErrNeedsProxy) || m.origin.BlockedFor(rq.Ref.Registry) > 0
+}
+
+// leaveErrorToRegistry ends a request for which shouldHangUp is true, and reports whether it could.
+// Docker also reports a closed connection in place of the registry's refusal. So if it is known to
+// have a proxy, it gets a challenge whose failure names both causes.
+func leaveErrorToRegistry(w http.ResponseWriter, r *http.Request, rq request, err error) bool {
+	if !isDockerd(r) || rq.source == forMirror || !errors.Is(err, names.ErrNeedsProxy) {
+		return hangUp(w)
+	}
+	realm := here(r, tokenPath)
+	realm.RawQuery = needsProxy
+	w.Header().Set("Www-Authenticate", `Bearer realm="`+realm.String()+`",service="`+service+`"`)
+	w.WriteHeader(http.StatusUnauthorized)
+	return true
 }
 
 // hangUp closes the connection without a response, and reports whether that was possible.

@@ -36,6 +36,9 @@ func (m *Mirror) serveBase(w http.ResponseWriter, r *http.Request, rq request) e
 // serveToken gives a token to a client, without checking the password in it: only the registry
 // can do that, and only a pull names the registry.
 func (m *Mirror) serveToken(w http.ResponseWriter, r *http.Request, rq request) error {
+	if rq.query.Has(needsProxy) {
+		return errLeftToClient
+	}
 	registry, err := m.scopeRegistry(rq.query)
 	if err != nil {
 		return err

@@ -169,7 +169,7 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 	m.stats.add(&m.stats.Failures, 1)
 	if p.status >= 500 {
 		log.Warnw("request failed", "ref", rq.Ref.String(), "blob", rq.subject(), "origin", rq.Ref.Registry, "err", err)
-		if m.shouldHangUp(r, rq, err) && hangUp(w) {
+		if m.shouldHangUp(r, rq, err) && leaveErrorToRegistry(w, r, rq, err) {
 			return
 		}
 	} else {
