@@ -108,7 +108,7 @@ func (h host) values() []string {
 func (h host) String() string { return strings.Join(h.values(), ", ") }
 
 // fixedSeeds are the hosts of `make e2e`.
-var fixedSeeds = []uint64{6, 13, 16, 28, 33, 34, 35, 44, 63}
+var fixedSeeds = []uint64{6, 13, 16, 28, 33, 34, 35, 44, 63, 1020}
 
 func TestFixedSeedsCoverEachValue(t *testing.T) {
 	seen := map[string]bool{}
