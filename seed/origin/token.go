@@ -186,12 +186,11 @@ func (t *tokens) discard(a access, key tokenKey, header string) {
 	}
 }
 
-// dropIfOld removes the token for an access if it was fetched more than minTokenTTL ago.
-func (t *tokens) dropIfOld(a access) {
+// drop removes the token for an access.
+func (t *tokens) drop(a access) {
 	e, _ := t.expects.Peek(a)
-	if known, _ := t.cached.Peek(e.key); time.Since(known.fetched) > minTokenTTL {
-		t.discard(a, e.key, known.header)
-	}
+	known, _ := t.cached.Peek(e.key)
+	t.discard(a, e.key, known.header)
 }
 
 // reject is called when the registry rejects a token that it has just asked for. If the registry

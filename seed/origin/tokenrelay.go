@@ -33,8 +33,8 @@ func (c *Client) RelayToTokenServer(registry string, r *http.Request) (*http.Res
 // are not used again, so the registry decides by the account's current rights. If token is "", the
 // next pull fetches one.
 //
-// No client may choose the token that decides what is public. So the node keeps its own anonymous
-// token, but only until that is a minute old.
+// No client may choose the token that decides what is public. So the node fetches a new anonymous
+// token of its own.
 func (c *Client) AdoptToken(ref oci.Ref, login, token string, life time.Duration) {
 	registry, err := canonicalRegistry(ref.Registry)
 	if err != nil {
@@ -44,7 +44,7 @@ func (c *Client) AdoptToken(ref oci.Ref, login, token string, life time.Duration
 	var adopted cachedToken
 	if isToken(token) {
 		adopted = cachedToken{header: "Bearer " + token, expires: time.Now().Add(life - life/10)}
-		c.tokens.dropIfOld(pull)
+		c.tokens.drop(pull)
 	}
 	if cred := newCredential(login); cred.basic {
 		pull.cred = cred.id

@@ -52,7 +52,7 @@ func TestAdoptedTokenReplacesOlderOnes(t *testing.T) {
 		{"without the right", basicAuth, "bad", time.Hour, 2},
 		{"expired", basicAuth, "good", -time.Hour, 2},
 		{"none", basicAuth, "", 0, 2},
-		{"anonymous is ignored", "", "bad", time.Hour, 1},
+		{"anonymous is fetched anew", "", "good", time.Hour, 2},
 	} {
 		f := newMemNetwork(t)
 		g, c := newTokenRegistry(f), f.client(plain())
@@ -76,7 +76,6 @@ func TestClientsTokenEndsAnOldAnonymousOne(t *testing.T) {
 			if got, _ := g.counts(); err != nil || got != i+1 {
 				t.Errorf("pull %d: %d tokens: %v", i+1, got, err)
 			}
-			time.Sleep(minTokenTTL + time.Second)
 		}
 	})
 }
