@@ -303,3 +303,21 @@ func TestConfigOfTheRunningContainerd(t *testing.T) {
 		}
 	}
 }
+
+func TestPodKeepsTheLoginOfItsHost(t *testing.T) {
+	h := newDockerHost(t, daemons.Docker{}, tree{"etc/containerd/certs.d/lab.test/ca.crt": "x"})
+	if _, err := setUp(t, h.root, "containerd", "--registry", "harbor.test", "--credentials", h.login); err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	stop()
+	c := containerdCommand{common: common{MirrorAddr: "127.0.0.1:65001", Root: h.root}, CertsDir: defaultCertsDir, UntilStopped: true}
+	if err := c.Run(ctx, cli.Streams{Out: io.Discard, Err: io.Discard}); err != nil {
+		t.Fatal(err)
+	}
+	for registry, want := range map[string]bool{"harbor.test": true, "lab.test": false, defaultFolder: false} {
+		if got := exists(filepath.Join(h.root, defaultCertsDir, registry, hostsFile)); got != want {
+			t.Errorf("%s has a hosts.toml: %v, want %v", registry, got, want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 	"github.com/meshd-project/meshd/internal/clientsetup"
 )
@@ -145,6 +147,18 @@ func TestNodeTakesOverTheCompanysProxy(t *testing.T) {
 		got, err := clientsetup.ReadAll(filepath.Join(h.root, clientsetup.DefaultDir))
 		if err != nil || got.Proxy != company || fmt.Sprint(got.Proxied) != "[harbor.test lab.test]" {
 			t.Errorf("%s: the node gets %+v, %v", version, got, err)
+		}
+	}
+}
+
+func TestCAInstallCountsDespiteSetupsHostsFile(t *testing.T) {
+	h := newDockerHost(t, daemons.Docker{}, tree{harborDir + "ca.crt": "x"})
+	h.setup("")
+	for _, want := range []int{2, 0} { // for the registry, and for the tokens of builds
+		c := caInstall{caDir: caDir{filepath.Join(h.root, "var/lib/meshd")}, Docker: []string{"harbor.test"}, Undo: want == 0, Root: h.root}
+		err := c.Run(t.Context(), cli.Streams{Out: io.Discard})
+		if got := h.files()[harborDir+hostsFile]; err != nil || strings.Count(got, caName) != want {
+			t.Errorf("%v, want the node's CA %d times in:\n%s", err, want, got)
 		}
 	}
 }
