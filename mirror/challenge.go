@@ -11,10 +11,11 @@ import (
 	"github.com/meshd-project/meshd/mirror/outcome"
 )
 
-// Docker and BuildKit keep their credentials from a mirror, and go on to the registry when we refuse
-// them. If the registry fails too, containerd's resolver reports one of the two errors. It prefers a
-// status such as 401 to a 404, a 404 to a failed authorization, and else the first error. So our
-// refusal has to end as a failed authorization, or it would hide the registry's "not found".
+// Docker and BuildKit keep their credentials from a mirror, and go on to the registry when we
+// refuse them. If the registry fails too, containerd's resolver reports one of the two errors. It
+// prefers a status such as 401 to a 404, a 404 to a failed authorization, and else the first
+// error. So our refusal has to end as a failed authorization, or it would hide the registry's "not
+// found".
 //
 // It still hides a failed authorization at the registry. There are two kinds, and we choose the one
 // that the registry is more likely to cause: a challenge with an error, or a refused token request.
@@ -41,10 +42,10 @@ func challenge(r *http.Request, rq request, err error) string {
 	return c
 }
 
-// buildsByPath reports whether BuildKit asks for an image whose name begins with our loopback address.
-// BuildKit lets the docker command fetch tokens, which cannot reach that address from a container. So
-// it gets a Basic challenge. It responds only with the credentials that are stored for that address,
-// which the token endpoint would get too.
+// buildsByPath reports whether BuildKit asks for an image whose name begins with our loopback
+// address. BuildKit lets the docker command fetch tokens, which cannot reach that address from a
+// container. So it gets a Basic challenge. It responds only with the credentials that are stored
+// for that address, which the token endpoint would get too.
 func buildsByPath(r *http.Request, rq request) bool {
 	if !isBuildKit(r) || rq.query.Has("ns") {
 		return false
@@ -72,13 +73,14 @@ func realm(r *http.Request, rq request, err error) string {
 	return u.String()
 }
 
-// mayBypass reports whether the registry has refused a pull whose client will ask the registry next,
-// perhaps with credentials that we have not seen.
+// mayBypass reports whether the registry has refused a pull whose client will ask the registry
+// next, perhaps with credentials that we have not seen.
 func mayBypass(r *http.Request, rq request, err error) bool {
 	return asksMirror(r) && lacksUsersLogin(rq, err)
 }
 
-// lacksUsersLogin reports whether the registry has refused a pull without the user's own credentials.
+// lacksUsersLogin reports whether the registry has refused a pull without the user's own
+// credentials.
 func lacksUsersLogin(rq request, err error) bool {
 	if rq.push {
 		return false
@@ -123,7 +125,8 @@ func registryChallenge(err error) string {
 	return header.Get("Www-Authenticate")
 }
 
-// resolvesImage reports whether a request is the one with which containerd's resolver begins a pull.
+// resolvesImage reports whether a request is the one with which containerd's resolver begins a
+// pull.
 func resolvesImage(r *http.Request, rq request) bool {
 	return r.Method == http.MethodHead && rq.endpoint == endpointManifest
 }

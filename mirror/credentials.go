@@ -14,7 +14,8 @@ type authSource int
 const (
 	// forRegistry credentials go to the registry as they are.
 	forRegistry authSource = iota
-	// forMirror is the response to our challenge: a login for the mirror's name, or none (logins.go).
+	// forMirror is the response to our challenge: a login for the mirror's name, or none
+	// (logins.go).
 	forMirror
 	// fromHeader is a login in the runtime's hosts.toml for this registry (headerlogin.go).
 	fromHeader
@@ -54,9 +55,9 @@ func (m *Mirror) serveOrChallenge(w http.ResponseWriter, r *http.Request, rq req
 	return err
 }
 
-// serveWithLogin answers a request with a login for the mirror's name or from a header. The login is
-// used only if anonymous access fails, or if the registry has granted the same content to this login
-// before.
+// serveWithLogin answers a request with a login for the mirror's name or from a header. The login
+// is used only if anonymous access fails, or if the registry has granted the same content to this
+// login before.
 func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq request) error {
 	worked := m.names.LoginWorked(rq.Auth, rq.asked())
 	anonymousLast := worked || m.names.Limited(rq.asked())

@@ -101,14 +101,15 @@
 // that is refused. It never sends the token itself to anybody. A token that has expired, was changed or
 // is another node's gets a 401 with a fresh challenge.
 //
-// One challenge names an endpoint that refuses anonymous clients: the one for a dockerd that will go on
-// to the registry (challenge.go).
+// One challenge names an endpoint that refuses anonymous clients: the one for a dockerd that will
+// go on to the registry (challenge.go).
 //
 // containerd begins without a login and sends it only after a 401. So a request without any
 // Authorization is also challenged in place of a 429, and in place of an outage if the registry has
 // granted something of the repository to a login before.
 //
-// A login header from a runtime's hosts.toml is also used only after an anonymous request has failed.
+// A login header from a runtime's hosts.toml is also used only after an anonymous request has
+// failed.
 //
 // Any other Authorization, Basic or a registry's own token, goes to the registry as it is. A
 // registry's challenge is never passed on, for two reasons. A client that logged in at the
@@ -155,8 +156,8 @@
 // # What it refuses
 //
 // Absolute request URIs (it is no proxy); names, digests and queries outside the grammar; endless
-// bodies on a pull; manifests above Config.ManifestMax. It sends a Basic challenge only to BuildKit on
-// loopback (buildsByPath): dockerd would respond with its password for Docker Hub.
+// bodies on a pull; manifests above Config.ManifestMax. It sends a Basic challenge only to
+// BuildKit on loopback (buildsByPath): dockerd would respond with its password for Docker Hub.
 //
 // # Specification
 //

@@ -44,7 +44,8 @@ var (
 	errToken  = errors.New("not a token of this node")
 	// errNeedsLogin: an anonymous client wants a token for an image that it was just refused.
 	errNeedsLogin = errors.New("no credentials")
-	// errLeftToClient: a client that was sent to the registry wants a token, see leaveErrorToRegistry.
+	// errLeftToClient: a client that was sent to the registry wants a token, see
+	// leaveErrorToRegistry.
 	errLeftToClient = errors.New("only the client reaches the registry")
 	// errNoToken: /v2/ was asked without credentials.
 	errNoToken = errors.New("no token")

@@ -15,9 +15,9 @@ import (
 	"github.com/meshd-project/meshd/internal/salted"
 )
 
-// A runtime sends the login header of its hosts.toml with every request. If the password is outdated,
-// pulls still work by the user's own login, so it may stay there for long. Some registries lock an
-// account after a few wrong passwords.
+// A runtime sends the login header of its hosts.toml with every request. If the password is
+// outdated, pulls still work by the user's own login, so it may stay there for long. Some
+// registries lock an account after a few wrong passwords.
 const (
 	maxHeaderRefusals = 3           // in a row, after which the header is held back
 	firstHeaderPause  = time.Minute // it doubles with each further refusal

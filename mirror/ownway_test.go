@@ -63,8 +63,8 @@ func TestBlockedRegistryCostsRuntimesLittleTime(t *testing.T) {
 	}
 }
 
-// partialMesh has all blobs but one. Its trusted node remembers one digest, and gets another one from
-// the registry, unless that is "".
+// partialMesh has all blobs but one. Its trusted node remembers one digest, and gets another one
+// from the registry, unless that is "".
 type partialMesh struct {
 	*fakePeers
 	missing, remembered, current digest.Digest

@@ -67,7 +67,8 @@ func clientHasProxy(setupDir string) func(agent string) bool {
 	}
 }
 
-// hostAccess returns origin.Config.HostAccess: what the runtimes' files say, and what setup has noted.
+// hostAccess returns origin.Config.HostAccess: what the runtimes' files say, and what setup has
+// noted.
 func hostAccess(all hostmirrors.Files, setupDir string) func(registry, agent string) hostmirrors.Access {
 	return func(registry, agent string) hostmirrors.Access {
 		files := all

@@ -1,6 +1,6 @@
-// Package clientsetup has the files in which `meshd setup` tells the node what a client needs of it.
-// Setup writes one file for each client. The node reads them while it runs, so that setup neither
-// edits the operator's meshd.yaml nor needs a restart of the node.
+// Package clientsetup has the files in which `meshd setup` tells the node what a client needs of
+// it. Setup writes one file for each client. The node reads them while it runs, so that setup
+// neither edits the operator's meshd.yaml nor needs a restart of the node.
 package clientsetup
 
 import (
@@ -66,8 +66,8 @@ func Read(file string) (Settings, error) {
 }
 
 // ReadAll returns the settings of all clients in dir. If several have a proxy, that of a client
-// with Proxied counts, because all its traffic depends on it. Otherwise the first file by name does.
-// The error is about the files that it has skipped.
+// with Proxied counts, because all its traffic depends on it. Otherwise the first file by name
+// does. The error is about the files that it has skipped.
 func ReadAll(dir string) (Settings, error) {
 	var all Settings
 	if dir == "" {

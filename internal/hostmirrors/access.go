@@ -14,8 +14,8 @@ import (
 // proxyCA is the file in certs.d/HOST with which clients trust meshd's own proxy.
 const proxyCA = "meshd.crt"
 
-// Access says how the runtimes of this host connect to a registry itself. It leaves out their client
-// certificates: with these, the node would give protected images to every client.
+// Access says how the runtimes of this host connect to a registry itself. It leaves out their
+// client certificates: with these, the node would give protected images to every client.
 type Access struct {
 	CAs       []string // files with certificate authorities
 	Unchecked bool     // any certificate is accepted
@@ -25,8 +25,8 @@ type Access struct {
 // IsInsecure reports whether the runtimes accept less than TLS with a valid certificate.
 func (a Access) IsInsecure() bool { return a.Unchecked || a.HTTP }
 
-// Access returns the settings of all runtimes for a registry. It reads them at each call, and leaves
-// out the files that this process cannot read. registry has to be a valid host name.
+// Access returns the settings of all runtimes for a registry. It reads them at each call, and
+// leaves out the files that this process cannot read. registry has to be a valid host name.
 func (f Files) Access(registry string) Access {
 	var a Access
 	for _, path := range f.certificateFolders() {

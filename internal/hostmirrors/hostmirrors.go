@@ -6,7 +6,8 @@
 // which runtime has sent it (runtime.go).
 //
 // parse.go reads the files. pulse.go finds out which mirrors are not worth waiting for.
-// access.go finds the certificates and the protocol with which the runtimes reach a registry itself.
+// access.go finds the certificates and the protocol with which the runtimes reach a registry
+// itself.
 package hostmirrors
 
 import (

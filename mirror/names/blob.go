@@ -159,8 +159,8 @@ func (r *Resolver) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g
 	return err
 }
 
-// ConfirmFetched is ConfirmBlob for a private blob that a preheat or a pin has fetched. In an outage,
-// it would be too late for the first pull to ask.
+// ConfirmFetched is ConfirmBlob for a private blob that a preheat or a pin has fetched. In an
+// outage, it would be too late for the first pull to ask.
 func (r *Resolver) ConfirmFetched(ctx context.Context, c Caller, d digest.Digest) {
 	g, granted := r.ledger.own(c.Auth, BlobName(c.Ref, d))
 	if c.Auth == anonymous || !granted || r.Away(c.Ref) {

@@ -12,8 +12,8 @@ func (r *Resolver) NoteRefusal(c Caller) {
 	r.refuse(c.Auth, Name{Ref: c.Ref, Kind: kind})
 }
 
-// NoteToken records that a client of the proxy has got a new token for its login. The token may have
-// other rights than the last one, so the next request asks the registry.
+// NoteToken records that a client of the proxy has got a new token for its login. The token may
+// have other rights than the last one, so the next request asks the registry.
 func (r *Resolver) NoteToken(c Caller) {
 	if c.Auth == anonymous {
 		return

@@ -29,8 +29,8 @@ func (r *Resolver) needsProxy(ctx context.Context, ref oci.Ref) bool {
 	return r.registries.NeedsProxy(ctx, ref.Registry)
 }
 
-// resolveWithoutProxy returns a manifest only if the pull can succeed without this node reaching the
-// registry.
+// resolveWithoutProxy returns a manifest only if the pull can succeed without this node reaching
+// the registry.
 func (r *Resolver) resolveWithoutProxy(ctx context.Context, q Query) (Document, error) {
 	if !r.isKnownToMesh(ctx, q.Name) {
 		return Document{}, ErrNeedsProxy

@@ -16,8 +16,8 @@ import (
 var errUnreached = fmt.Errorf("%w: meshd gets no connection to it", ErrAway)
 
 const (
-	// peerBlockedTimeout is how long another node's question waits for a registry that has never given
-	// this node a connection. Its client has waited already, and it may ask a second node.
+	// peerBlockedTimeout is how long another node's question waits for a registry that has never
+	// given this node a connection. Its client has waited already, and it may ask a second node.
 	peerBlockedTimeout = 700 * time.Millisecond
 	// blockedCheckInterval is how often a waiting request looks at the dials.
 	blockedCheckInterval = 50 * time.Millisecond
@@ -45,8 +45,8 @@ func WithLikelyOwnWay(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ownWayKey{}, likelyOwnWay)
 }
 
-// leaveIfBlocked calls leave if the registry of a repository that this node has never read is blocked
-// for peerBlockedTimeout. It returns when ctx ends.
+// leaveIfBlocked calls leave if the registry of a repository that this node has never read is
+// blocked for peerBlockedTimeout. It returns when ctx ends.
 func (r *Resolver) leaveIfBlocked(ctx context.Context, ref oci.Ref, leave func()) {
 	if ref.Model || r.isReadable(ref) {
 		return

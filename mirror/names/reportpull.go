@@ -7,8 +7,8 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// reportPull lets a registry that counts pulls see that a client has got a manifest. The client does
-// not wait for that. If the report fails, a later pull tries again.
+// reportPull lets a registry that counts pulls see that a client has got a manifest. The client
+// does not wait for that. If the report fails, a later pull tries again.
 func (r *Resolver) reportPull(q Query, doc Document) {
 	if q.Head || r.lastFailure(q.caller()) != nil {
 		return

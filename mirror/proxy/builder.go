@@ -19,9 +19,9 @@ var builderAgent = regexp.MustCompile(`(?i)buildkit|^containerd/1\.[0-6]\..*\+un
 
 func isBuilder(r *http.Request) bool { return builderAgent.MatchString(r.UserAgent()) }
 
-// challengeBuilder is refusedPull for BuildKit. It asks for the password in an outage. A client that
-// has only a token cannot respond to that. So at other times it asks only if the token server takes
-// nothing but passwords, and the operator has chosen the registry with setup.
+// challengeBuilder is refusedPull for BuildKit. It asks for the password in an outage. A client
+// that has only a token cannot respond to that. So at other times it asks only if the token server
+// takes nothing but passwords, and the operator has chosen the registry with setup.
 func (x relay) challengeBuilder(r *http.Request) (*http.Response, error) {
 	if r.Header.Get("Authorization") != "" {
 		return x.refuseBuilder(r)

@@ -34,8 +34,8 @@
 // Many registries issue a new token for each pull, but the mirror has to recognize a client in an
 // outage. So the proxy notes for which login each token was issued, and gives the mirror that
 // login. The node sends the login's newest token to the registry. The proxy also reports the token
-// server's refusals. If the token server is on another host, clients on this machine get a challenge
-// that leads there through the proxy. BuildKit may be asked for its password instead.
+// server's refusals. If the token server is on another host, clients on this machine get a
+// challenge that leads there through the proxy. BuildKit may be asked for its password instead.
 //
 // If the registry fails, the proxy repeats its last challenge, and issues tokens for pulls. Such a
 // token allows nothing: it only stands for a login, and the mirror decides. All of this is in

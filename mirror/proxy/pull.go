@@ -51,8 +51,8 @@ func (p *Proxy) servePull(w http.ResponseWriter, r *http.Request, d decision) *f
 
 func isChallenge(status int) bool { return status == http.StatusUnauthorized }
 
-// mayHideChallenge reports whether a status of the mirror may be the response to the node's anonymous
-// token, while the client has not been asked for its login yet.
+// mayHideChallenge reports whether a status of the mirror may be the response to the node's
+// anonymous token, while the client has not been asked for its login yet.
 func mayHideChallenge(r *http.Request, status int) bool {
 	if r.Header.Get("Authorization") != "" {
 		return false

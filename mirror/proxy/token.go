@@ -180,8 +180,8 @@ func (x relay) noteNoToken(ctx context.Context, q tokenRequest, resp *http.Respo
 	}
 }
 
-// isStillValid reports whether a refused login only lacks a right. It tests only a password that has
-// worked, because some registries lock an account after a few wrong ones.
+// isStillValid reports whether a refused login only lacks a right. It tests only a password that
+// has worked, because some registries lock an account after a few wrong ones.
 func (x relay) isStillValid(ctx context.Context, login string) bool {
 	key := x.tokens.key(x.ref(""), login)
 	valid := x.tokens.accepted.Contains(key) && x.origin.AcceptsLogin(context.WithoutCancel(ctx), x.registry, login)

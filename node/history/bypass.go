@@ -42,7 +42,8 @@ func (c *current) isOnlyRefused() bool {
 	return c.refusal.why != "" && !c.served && len(c.problems) == 0
 }
 
-// countBypass makes a pull a bypassed one if its client has had the time to return. Pulls.mu is held.
+// countBypass makes a pull a bypassed one if its client has had the time to return. Pulls.mu is
+// held.
 func (p *Pulls) countBypass(c *current, now time.Time) {
 	r := &c.refusal
 	if r.counted || r.at.IsZero() || now.Sub(r.at) < returnTimeout {

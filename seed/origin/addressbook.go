@@ -20,8 +20,9 @@ const (
 	// addressTTL is how long after its look-up an address is tried: as long as an idle connection to it
 	// would be kept.
 	addressTTL = time.Minute
-	// firstAddressHeadStart is how long a dial waits for the first address of a name before it tries
-	// the others too. So all have been tried before anybody concludes that a host is blocked.
+	// firstAddressHeadStart is how long a dial waits for the first address of a name before it
+	// tries the others too. So all have been tried before anybody concludes that a host is
+	// blocked.
 	firstAddressHeadStart = 400 * time.Millisecond
 	// maxAddresses is how many addresses of a name are tried at once.
 	maxAddresses = 16

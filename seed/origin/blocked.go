@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// recheckTimeout replaces connectPatience in NeedsProxy for recheckTTL after a failure, so that a
-	// pull loses that time only once. The dial goes on, and its success counts for the next request.
+	// recheckTimeout replaces connectPatience in NeedsProxy for recheckTTL after a failure, so
+	// that a pull loses that time only once. The dial goes on, and its success counts for the next
+	// request.
 	recheckTimeout = 50 * time.Millisecond
 	recheckTTL     = time.Minute
 )

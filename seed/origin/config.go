@@ -57,8 +57,8 @@ type Config struct {
 	// agent, or "", it merges all runtimes of this host. Registries takes precedence. Default nil:
 	// with TLS and the system's authorities.
 	HostAccess func(registry, agent string) hostmirrors.Access
-	// ClientHasProxy reports whether the runtime with a User-Agent has a proxy that it has not given
-	// to this node. Default nil: none has.
+	// ClientHasProxy reports whether the runtime with a User-Agent has a proxy that it has not
+	// given to this node. Default nil: none has.
 	ClientHasProxy func(agent string) bool
 
 	// Transport, for tests, answers all requests in place of the network.

@@ -55,10 +55,10 @@
 // # The host's settings
 //
 // Each request looks up how the host's runtimes connect to its registry (hostaccess.go). Their
-// certificates apply unless Config.Registries names others. If they count a registry as insecure and
-// it is not configured, a probe finds the safest protocol that works (insecure.go). A runtime's
-// requests use it only if that runtime would. These settings allow no other kinds of addresses,
-// and do not make a registry Listed.
+// certificates apply unless Config.Registries names others. If they count a registry as insecure
+// and it is not configured, a probe finds the safest protocol that works (insecure.go). A
+// runtime's requests use it only if that runtime would. These settings allow no other kinds of
+// addresses, and do not make a registry Listed.
 //
 // # Sources
 //
@@ -82,9 +82,9 @@
 // The registry's own addresses are tried in turn. A refusal by one of them is final. An address that did
 // not respond, or responded with 5xx, is tried last for half a minute. [WhenUnreached] tells a caller
 // early that the last address is silent and no mirror may deliver. If the name server is slow, a
-// connection goes to the IP address of the one before, and if one IP address is slow, the others are
-// tried too (addressbook.go). [Client.BlockedFor] and [Client.NeedsProxy] report a registry that has
-// never given a connection (blocked.go).
+// connection goes to the IP address of the one before, and if one IP address is slow, the others
+// are tried too (addressbook.go). [Client.BlockedFor] and [Client.NeedsProxy] report a registry
+// that has never given a connection (blocked.go).
 //
 // # Through a seed
 //

@@ -13,9 +13,9 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// Harbor's retention rules can delete the images that nobody has pulled lately. Harbor counts only a
-// GET of a manifest that ends with 200: no HEAD, and no 304. The mesh needs no such request for an
-// image that it has, so each node sends one on each day on which its clients pull the image.
+// Harbor's retention rules can delete the images that nobody has pulled lately. Harbor counts only
+// a GET of a manifest that ends with 200: no HEAD, and no 304. The mesh needs no such request for
+// an image that it has, so each node sends one on each day on which its clients pull the image.
 
 const maxCountedPulls = 1 << 14
 
@@ -119,8 +119,8 @@ func (c *Client) ReportPull(ctx context.Context, r Request, d digest.Digest) err
 	return nil
 }
 
-// isHarbor asks a registry at /v2/ once if it has never responded, because other nodes have resolved
-// all its tags.
+// isHarbor asks a registry at /v2/ once if it has never responded, because other nodes have
+// resolved all its tags.
 func (c *Client) isHarbor(ctx context.Context, ep *endpoint) bool {
 	known, _ := c.pulls.isHarbor.ContainsOrAdd(ep.name, false)
 	if !known && ep.base.Host != dockerHubAPI && !c.hasOtherSources(ep) {

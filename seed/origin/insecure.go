@@ -35,9 +35,9 @@ const (
 )
 
 // insecureRegistry is a registry for which the host's runtimes accept any certificate, or no TLS.
-// Requests use the safest protocol that works at /v2/. A valid certificate is worth finding, because
-// only then may a seed carry the connection. For the rest of the package, and for its callers, the
-// registry is at https://NAME. It is safe for concurrent use.
+// Requests use the safest protocol that works at /v2/. A valid certificate is worth finding,
+// because only then may a seed carry the connection. For the rest of the package, and for its
+// callers, the registry is at https://NAME. It is safe for concurrent use.
 type insecureRegistry struct {
 	checked    *endpoint
 	unchecked  *endpoint // checks certificates too, unless the runtimes accept any
@@ -178,8 +178,8 @@ func isUntrusted(err error) bool {
 	return errors.As(err, &untrusted)
 }
 
-// ping returns nil if the registry responds at /v2/ by a protocol, and ErrInvalid if another service
-// does. It sends no credentials.
+// ping returns nil if the registry responds at /v2/ by a protocol, and ErrInvalid if another
+// service does. It sends no credentials.
 func (r *insecureRegistry) ping(ctx context.Context, p protocol) error {
 	ep := r.endpoint(p)
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, ep.base.String()+"/", nil)

@@ -10,8 +10,8 @@ import (
 // loginTimeout bounds AcceptsLogin, for which a refused client waits.
 const loginTimeout = 5 * time.Second
 
-// AcceptsLogin reports whether a registry asks for a login and takes this one, as in "docker login".
-// That tells a wrong password from a missing right. It uses no cached token.
+// AcceptsLogin reports whether a registry asks for a login and takes this one, as in "docker
+// login". That tells a wrong password from a missing right. It uses no cached token.
 func (c *Client) AcceptsLogin(ctx context.Context, registry, login string) bool {
 	ep, err := c.endpoint(registry)
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package cli has what the subcommands of meshd share: their outputs, the error for a wrong
-// command line, the flags for the admin API, and the names under which images are pulled through the
-// node on this host.
+// command line, the flags for the admin API, and the names under which images are pulled through
+// the node on this host.
 package cli
 
 import (

@@ -80,7 +80,8 @@ func (d *Docker) readInfo(text string) {
 // and after a restart. Older versions would ignore the whole file.
 func (d Docker) KnowsReferrers() bool { return d.staysAtLeast(referrersSince) }
 
-// KnowsProxies reports whether docker accepts "proxies" in daemon.json. Older versions would not start.
+// KnowsProxies reports whether docker accepts "proxies" in daemon.json. Older versions would not
+// start.
 func (d Docker) KnowsProxies() bool { return d.staysAtLeast(proxiesSince) }
 
 // BuildsWithBuildKit reports whether BuildKit is the default builder.
@@ -101,7 +102,8 @@ var (
 	referrersSince = release{29, 1}
 )
 
-// staysAtLeast reports whether docker is known to have at least this version, now and after a restart.
+// staysAtLeast reports whether docker is known to have at least this version, now and after a
+// restart.
 func (d Docker) staysAtLeast(least release) bool {
 	isOld := func(version string) bool { return version != "" && !isAtLeast(version, least) }
 	return d.Installed+d.Version != "" && !isOld(d.Installed) && !isOld(d.Version)

@@ -50,8 +50,8 @@ func Running(name string) (all []Args) {
 	return all
 }
 
-// RunsSince returns when a daemon was started, or the zero time if it does not run. The result may be
-// up to a second early, because the kernel rounds the time of its boot down.
+// RunsSince returns when a daemon was started, or the zero time if it does not run. The result may
+// be up to a second early, because the kernel rounds the time of its boot down.
 func RunsSince(name string) time.Time {
 	for _, p := range processes(name) {
 		stat, err := p.Stat()

@@ -19,8 +19,8 @@ type plan struct {
 	router  func(host) router
 }
 
-// apply computes all edits, shows them, writes them, prints which way pulls take and what is left to
-// do, and checks the node and the client.
+// apply computes all edits, shows them, writes them, prints which way pulls take and what is left
+// to do, and checks the node and the client.
 func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) error {
 	edits, err := c.edits(p.parts)
 	if err != nil {

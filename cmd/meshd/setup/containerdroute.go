@@ -16,8 +16,8 @@ import (
 
 const containerdSocket = "/run/containerd/containerd.sock"
 
-// containerdRouter follows the rules of containerd's pulls for Kubernetes. If that plugin is off, it
-// follows those of nerdctl.
+// containerdRouter follows the rules of containerd's pulls for Kubernetes. If that plugin is off,
+// it follows those of nerdctl.
 type containerdRouter struct {
 	host
 	config    containerdConfig
@@ -106,8 +106,8 @@ func (c containerdRouter) route(registry, _ string) Route {
 	return r
 }
 
-// firstEndpointIsMeshd reports whether the table registry.mirrors, which came before hosts.toml, sends
-// pulls to meshd.
+// firstEndpointIsMeshd reports whether the table registry.mirrors, which came before hosts.toml,
+// sends pulls to meshd.
 func (c containerdRouter) firstEndpointIsMeshd(registry string) bool {
 	for _, key := range []string{registry, "*"} {
 		if endpoints, _ := lookup(c.table("mirrors"), key, "endpoint").([]any); len(endpoints) > 0 {

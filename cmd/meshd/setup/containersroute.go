@@ -58,7 +58,8 @@ func newContainersRouter(ctx context.Context, h host, client string) containersR
 	return c
 }
 
-// containersProxy returns the proxy of CRI-O's daemon, or that of the shell in which podman would run.
+// containersProxy returns the proxy of CRI-O's daemon, or that of the shell in which podman would
+// run.
 func containersProxy(ctx context.Context, h host, client string) clientsetup.Proxy {
 	if client == "crio" && h.root == "/" {
 		return daemons.ProxyOf(ctx, "crio", "crio")
@@ -73,8 +74,8 @@ func (h host) storedImages() []string {
 
 func (c containersRouter) registries() []string { return c.used }
 
-// setup returns a command for all registries that the host uses, because --registry replaces the list
-// of the last setup.
+// setup returns a command for all registries that the host uses, because --registry replaces the
+// list of the last setup.
 func (c containersRouter) setup(registry string, args ...string) string {
 	names := slices.DeleteFunc(sortedSet(c.used, []string{registry}), func(name string) bool {
 		_, err := mirrorPath(name)
@@ -125,7 +126,8 @@ func (c containersRouter) route(registry, repository string) Route {
 	return r.onlyPublic(c.client+" sends a login only to the host that it was given for", r.newLogin)
 }
 
-// isLoginOfAnotherMirror reports whether a login is also stored for another registry's path at meshd.
+// isLoginOfAnotherMirror reports whether a login is also stored for another registry's path at
+// meshd.
 func (c containersRouter) isLoginOfAnotherMirror(login, location string) bool {
 	for key, other := range c.logins {
 		isAnother := strings.HasPrefix(key, c.addr+"/") && !covers(location, key)
@@ -163,7 +165,8 @@ func (c containersRouter) withoutMirror(r Route, name string, e registryEntry) R
 	return r
 }
 
-// loginCommand returns the command that stores a login for a mirror. CRI-O's has to outlast a reboot.
+// loginCommand returns the command that stores a login for a mirror. CRI-O's has to outlast a
+// reboot.
 func (c containersRouter) loginCommand(location string) string {
 	if c.client == "crio" {
 		return "podman login --authfile /root/" + dockerConfig + " --tls-verify=false " + shellWord(location)

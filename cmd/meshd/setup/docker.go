@@ -171,8 +171,8 @@ func (d dockerSetup) mirrors() []hostmirrors.Mirror {
 	return d.settings.List(filepath.Dir(d.install.certs))
 }
 
-// parts returns all parts of the change from the old record to the new one. The record exists before
-// docker depends on it, and until docker no longer does.
+// parts returns all parts of the change from the old record to the new one. The record exists
+// before docker depends on it, and until docker no longer does.
 func (d dockerSetup) parts(old, r record, notes io.Writer) ([]part, error) {
 	if err := d.checkNewFolders(d.install.certs); err != nil {
 		return nil, err
@@ -193,7 +193,8 @@ func (d dockerSetup) parts(old, r record, notes io.Writer) ([]part, error) {
 	return slices.Concat(recordPart, d.caParts(old, r), parts), nil
 }
 
-// mirrorParts add the mirror to daemon.json for images of docker.io, and to certs.d for all registries.
+// mirrorParts add the mirror to daemon.json for images of docker.io, and to certs.d for all
+// registries.
 func (d dockerSetup) mirrorParts(old, r record, proxies layer, notes io.Writer) []part {
 	path := d.install.daemon
 	at := positionInDaemon(d.host, path)

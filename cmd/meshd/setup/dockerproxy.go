@@ -27,7 +27,8 @@ const dropInFile = "/etc/systemd/system/docker.service.d/zz-meshd.conf"
 // credentials from a link-local address.
 var notForProxy = []string{"localhost", "169.254.0.0/16"}
 
-// companyProxy returns the proxy that dockerd has without meshd. old is the record of the last setup.
+// companyProxy returns the proxy that dockerd has without meshd. old is the record of the last
+// setup.
 func (d dockerSetup) companyProxy(old record) clientsetup.Proxy {
 	var inFile clientsetup.Proxy
 	_ = json.Unmarshal([]byte(d.formerProxies(old)), &inFile) // docker reports an invalid value
@@ -100,7 +101,8 @@ func (h host) nodeAsProxy(r record) clientsetup.Proxy {
 	return clientsetup.Proxy{HTTP: h.url(), HTTPS: h.url(), NoProxy: strings.Join(exempt, ",")}
 }
 
-// loopbackNames returns the names to which /etc/hosts gives a loopback address, such as the host's own.
+// loopbackNames returns the names to which /etc/hosts gives a loopback address, such as the host's
+// own.
 func (h host) loopbackNames() (names []string) {
 	text, _ := readFile(h.path("/etc/hosts"))
 	for line := range strings.Lines(strings.ToLower(string(text))) {

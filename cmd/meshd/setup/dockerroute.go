@@ -165,7 +165,8 @@ func (d dockerRouter) lacksDefault() bool {
 	return d.whyNoDefault() != "" || positionInDaemon(d.host, d.install.daemon).last
 }
 
-// changedSinceSetup names a setting of docker that setup's hosts.toml overrides, "" if there is none.
+// changedSinceSetup names a setting of docker that setup's hosts.toml overrides, "" if there is
+// none.
 func (d dockerRouter) changedSinceSetup(registry string, hosts hostsInUse, insecure bool) string {
 	if users, _ := cutBlock(hosts.text); len(users) > 0 {
 		return ""
@@ -183,8 +184,8 @@ func (d dockerRouter) changedSinceSetup(registry string, hosts hostsInUse, insec
 	return ""
 }
 
-// loginCommand returns the command that brings a registry's private pulls into the mesh. It does not
-// suggest copying another user's login, or one that a credential helper renews.
+// loginCommand returns the command that brings a registry's private pulls into the mesh. It does
+// not suggest copying another user's login, or one that a credential helper renews.
 func (d dockerRouter) loginCommand(registry string, hosts hostsInUse) string {
 	command := d.setup("--proxy", "--registry", registry)
 	switch {

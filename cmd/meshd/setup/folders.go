@@ -64,7 +64,8 @@ func (h host) checkNewFolders(dirs ...string) error {
 	return nil
 }
 
-// hasUsersSettings reports whether a folder has certificates, or more in hosts.toml than setup's block.
+// hasUsersSettings reports whether a folder has certificates, or more in hosts.toml than setup's
+// block.
 func hasUsersSettings(dir string) bool {
 	return len(certificateLines(dir)) > 0 || hasUsersText(filepath.Join(dir, hostsFile))
 }

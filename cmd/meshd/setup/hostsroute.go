@@ -13,7 +13,8 @@ type hostsInUse struct {
 	dir, file string // "" if no folder applies
 	text      []byte
 	list      []hostmirrors.Mirror
-	// hiddenLogin means that the file has a login, and that this user may read only the copy without it.
+	// hiddenLogin means that the file has a login, and that this user may read only the copy
+	// without it.
 	hiddenLogin bool
 }
 
@@ -63,7 +64,8 @@ func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
 	return r
 }
 
-// hasOldCopy reports whether the user's part of the file differs from that of the copy for the node.
+// hasOldCopy reports whether the user's part of the file differs from that of the copy for the
+// node.
 func (u hostsInUse) hasOldCopy() bool {
 	public, _ := readTOML(filepath.Join(u.dir, hostmirrors.PublicCopy))
 	theirs, _ := cutBlock(public)

@@ -77,7 +77,8 @@ func (h host) dockerConfigs() []string {
 	return files
 }
 
-// podmanAuthFiles returns the files with this user's logins, in the order of containers-auth.json(5).
+// podmanAuthFiles returns the files with this user's logins, in the order of
+// containers-auth.json(5).
 func (h host) podmanAuthFiles() []string {
 	if file := os.Getenv("REGISTRY_AUTH_FILE"); file != "" {
 		return h.paths([]string{file})

@@ -22,7 +22,8 @@ type namedFlags struct {
 	Credentials string   `placeholder:"FILE|docker" help:"Login with which all users of the client pull from --registry through meshd: a file with USER:PASSWORD, a config.json, or 'docker' for the login that docker has stored."`
 }
 
-// namedRegistries are those of --registry, each with the Authorization header of --credentials or "".
+// namedRegistries are those of --registry, each with the Authorization header of --credentials or
+// "".
 type namedRegistries map[string]string
 
 func (n namedRegistries) list() []string { return slices.Sorted(maps.Keys(n)) }
@@ -116,9 +117,9 @@ func sameRegistry(a, b string) bool {
 	return strings.EqualFold(strings.TrimSuffix(a, ":443"), strings.TrimSuffix(b, ":443"))
 }
 
-// withNamed returns the host with the registries of the flags. withAccount are those that have a login
-// or the proxy from an earlier setup. If --undo names only some of these, the others need the setup.
-// Then withNamed turns the undo into a setup that drops the named registries.
+// withNamed returns the host with the registries of the flags. withAccount are those that have a
+// login or the proxy from an earlier setup. If --undo names only some of these, the others need
+// the setup. Then withNamed turns the undo into a setup that drops the named registries.
 func (c *common) withNamed(ctx context.Context, notes io.Writer, h host, f namedFlags, withAccount []string) (host, error) {
 	named, err := f.read(ctx, c.Undo)
 	switch others := slices.DeleteFunc(withAccount, named.has); {

@@ -55,7 +55,8 @@ func TestAnyOrderOfSetupsCanBeUndone(t *testing.T) {
 	}
 }
 
-// checkStep runs one setup, and reports whether it has succeeded. users are the files before any setup.
+// checkStep runs one setup, and reports whether it has succeeded. users are the files before any
+// setup.
 func (h *dockerHost) checkStep(users tree, flags string) bool {
 	t, before := h.t, h.files()
 	planned, _ := h.try(flags + " --dry-run")

@@ -109,8 +109,8 @@ func (r Route) blockedBy(why, command string) Route {
 	return r.bypass(why+", and "+r.why, command+" && "+r.Command)
 }
 
-// openCertificatesCommand returns the command that lets the node read the CAs in a folder of certs.d,
-// "" if it may already.
+// openCertificatesCommand returns the command that lets the node read the CAs in a folder of
+// certs.d, "" if it may already.
 func openCertificatesCommand(dir string) string {
 	certs := filepath.Dir(dir)
 	files, _ := filepath.Glob(filepath.Join(dir, "*.crt"))

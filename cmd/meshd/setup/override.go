@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// registriesOverride has copies of the user's entries. The clients read drop-ins in the order of their
-// names, and the last entry for a registry counts.
+// registriesOverride has copies of the user's entries. The clients read drop-ins in the order of
+// their names, and the last entry for a registry counts.
 const registriesOverride = "zz-meshd.conf"
 
 // overridden is what the copies add to the mesh.
@@ -20,9 +20,9 @@ type overridden struct {
 	insecure []string // the registries among them without a valid certificate
 }
 
-// overridePart returns the part for --override. Each copy has meshd before every source of the user's
-// entry, so that pulls ask the same sources in the same order. It renews the copies of earlier setups,
-// or drops them if the entry no longer allows one.
+// overridePart returns the part for --override. Each copy has meshd before every source of the
+// user's entry, so that pulls ask the same sources in the same order. It renews the copies of
+// earlier setups, or drops them if the entry no longer allows one.
 func overridePart(h host, users configuredRegistries, names []string) (part, overridden) {
 	var (
 		o       overridden

@@ -43,8 +43,8 @@ type part struct {
 	layer layer
 }
 
-// layer is a second change of a part's file, which comes and goes on its own. The part and its backup
-// see the file without the layer.
+// layer is a second change of a part's file, which comes and goes on its own. The part and its
+// backup see the file without the layer.
 type layer struct {
 	remove func(old []byte) ([]byte, error) // nil if the file does not have the layer
 	add    func(old []byte) ([]byte, error) // nil if it is not to have it

@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// plannedFiles shows the host's files as they are after some edits, so that --dry-run can tell which
-// way pulls would take. It has the new content by path, nil for a deleted file. The zero value shows
-// the files as they are.
+// plannedFiles shows the host's files as they are after some edits, so that --dry-run can tell
+// which way pulls would take. It has the new content by path, nil for a deleted file. The zero
+// value shows the files as they are.
 type plannedFiles map[string][]byte
 
 func filesAfter(edits []edit) plannedFiles {

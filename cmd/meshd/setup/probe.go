@@ -44,8 +44,8 @@ func (h host) checkMirror(ctx context.Context) error {
 	return nil
 }
 
-// checkPull gets the manifest and the config of an image through the mirror, with the login that the
-// client would send there. It fails if the client would not ask the mirror.
+// checkPull gets the manifest and the config of an image through the mirror, with the login that
+// the client would send there. It fails if the client would not ask the mirror.
 func (c *common) checkPull(ctx context.Context, h host, r router) error {
 	image := c.Check
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)

@@ -10,8 +10,8 @@ import (
 )
 
 // The clients read registries.conf and the drop-ins in these directories. podman 6 and its siblings
-// read them below usr/share/containers too, and use a file there unless etc/containers has one of the
-// same name (containers-registries.conf.d(5)).
+// read them below usr/share/containers too, and use a file there unless etc/containers has one of
+// the same name (containers-registries.conf.d(5)).
 var (
 	containersDirs = []string{"etc/containers", "usr/share/containers"}
 	dropIns        = []string{
@@ -72,8 +72,8 @@ func readConfigured(h host) (configuredRegistries, error) {
 	return configured, nil
 }
 
-// registriesFiles returns the files that configure registries, for root or for any other user. A link
-// to /dev/null only hides the file of the same name in a later directory.
+// registriesFiles returns the files that configure registries, for root or for any other user. A
+// link to /dev/null only hides the file of the same name in a later directory.
 func registriesFiles(h host) []string {
 	var out []string
 	seen := map[string]bool{} // paths below one of containersDirs

@@ -49,7 +49,8 @@ func (r registryHosts) isOperators() bool {
 }
 
 // hasOnlyCAs reports whether the folder does nothing but name the registry's CAs. Its owner has not
-// chosen a way for pulls then. The node takes no client certificate, so such a folder needs --registry.
+// chosen a way for pulls then. The node takes no client certificate, so such a folder needs
+// --registry.
 func (r registryHosts) hasOnlyCAs(h host) bool {
 	nodeFindsThem := slices.Contains(h.paths(h.mirrorsFrom), filepath.Dir(r.dir))
 	if !nodeFindsThem || len(r.certificates) != 1 || hasUsersText(r.file()) {
@@ -77,7 +78,8 @@ func (r registryHosts) parts(h host, wanted bool) []part {
 		return []part{hosts}
 	}
 
-	// The copy is for the node and for other users. It also keeps the mode that the file had before.
+	// The copy is for the node and for other users. It also keeps the mode that the file had
+	// before.
 	public.unwanted = !wanted || r.login == ""
 	public.access = accessOf(public.path, hosts.path)
 	public.add = func([]byte) ([]byte, error) {

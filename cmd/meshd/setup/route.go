@@ -29,7 +29,7 @@ type Route struct {
 	// LacksReferrers means that the client asks only the registry for attestations.
 	LacksReferrers bool `json:"-"`
 
-	why      string // some pulls bypass the mesh, or may fail
+	why      string // the reason why some pulls bypass the mesh, or may fail
 	advice   string // what to do, if there is no Command
 	proxied  bool   // the client cannot go around the node
 	refused  bool   // the registry refuses login
@@ -126,8 +126,8 @@ func (r Route) String() string {
 	return fmt.Sprintf("%s, %s: %s", r.Client, r.Registry, text)
 }
 
-// Check returns the route as a row of `meshd doctor`. A host without a login for the registry makes no
-// private pulls, so their way is no reason for a warning.
+// Check returns the route as a row of `meshd doctor`. A host without a login for the registry
+// makes no private pulls, so their way is no reason for a warning.
 func (r Route) Check() doctor.Check {
 	c := doctor.Check{Level: doctor.Warn, What: "route", Found: r.String(), Do: r.Remedy()}
 	onlyPrivateBypass := r.Public && !r.Private && !r.outdated

@@ -42,7 +42,8 @@ func FindRuntimes(ctx context.Context, admin *cli.AdminFlags) Runtimes {
 
 var daemonFolders = []string{"/run/docker", "/run/containerd", "/run/crio"}
 
-// hostOfNode returns this host with the settings of the node. ok is false unless the node runs here.
+// hostOfNode returns this host with the settings of the node. ok is false unless the node runs
+// here.
 func hostOfNode(ctx context.Context, admin *cli.AdminFlags) (h host, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

@@ -11,9 +11,9 @@ import (
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
 
-// docker's BuildKit fetches all tokens with the TLS settings of the first host in hosts.toml. If that
-// were meshd, builds could not log in at a registry with its own CA. So the first host only carries
-// these settings, and has an address that refuses connections at once.
+// docker's BuildKit fetches all tokens with the TLS settings of the first host in hosts.toml. If
+// that were meshd, builds could not log in at a registry with its own CA. So the first host only
+// carries these settings, and has an address that refuses connections at once.
 //
 // It cannot be the registry, because docker asks every host for layers, whatever its capabilities.
 // And with TLS settings in meshd's own table, requests for tokens would fall back to plain HTTP.
