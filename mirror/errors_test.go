@@ -40,6 +40,7 @@ func TestErrorTable(t *testing.T) {
 		errScope:                 same(400, "NAME_INVALID"),
 		errLogin:                 same(401, "UNAUTHORIZED"),
 		errToken:                 same(401, "UNAUTHORIZED"),
+		errLeftToClient:          same(401, "UNAUTHORIZED"),
 		errNeedsLogin:            same(401, "UNAUTHORIZED"),
 		errNoToken:               same(401, "UNAUTHORIZED"),
 		oci.ErrNotFound:          {404, "MANIFEST_UNKNOWN", "BLOB_UNKNOWN", "NAME_UNKNOWN", false},

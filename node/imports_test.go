@@ -123,6 +123,7 @@ var allowed = map[string][]string{
 	"e2e/models":               {"mirror/hub/hubtest"},
 	"e2e/networks":             {},
 	"e2e/outage":               {},
+	"e2e/hosts":                {},
 	"e2e/runtimes":             {},
 	"e2e/page":                 {"node/page"},
 	"e2e/release":              {},
