@@ -59,6 +59,7 @@ type ProbeResult struct {
 func (n *Node) Probe(ctx context.Context, p Probe) ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	n.Origin.AdoptToken(probedRef(p.Registry), p.Authorization, "", 0) // a cached token outlives its password
 	err := n.askRegistry(ctx, p.Registry, p.Authorization)
 	result := ProbeResult{
 		Obstacle: obstacleOf(err, p.Authorization != ""),
@@ -98,13 +99,17 @@ func refusesPassword(err error) bool {
 // askRegistry requests an image that does not exist.
 func (n *Node) askRegistry(ctx context.Context, registry, authorization string) error {
 	resp, err := n.Origin.Do(ctx, origin.Request{
-		Ref: oci.Ref{Registry: registry, Repository: "meshd/doctor"}, Method: http.MethodHead, Path: "manifests/doctor",
+		Ref: probedRef(registry), Method: http.MethodHead, Path: "manifests/doctor",
 		Runtime: n.Origin.HostRuntime(registry), Authorization: authorization,
 	})
 	if err == nil {
 		resp.Body.Close()
 	}
 	return err
+}
+
+func probedRef(registry string) oci.Ref {
+	return oci.Ref{Registry: registry, Repository: "meshd/doctor"}
 }
 
 func isTLSError(err error) bool { return strings.Contains(err.Error(), "tls: ") }
