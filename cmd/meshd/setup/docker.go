@@ -91,7 +91,7 @@ func (c *dockerCommand) setUp(ctx context.Context, std cli.Streams, h host, daem
 			parts = append(parts, newDockerSetup(h, other, daemon).mirrorParts(record{}, record{}, layer{}, notes)...)
 		}
 	}
-	c.printPrice(std.Out, h, old, r)
+	printDockerPrice(std.Out, h, old, r)
 	p := plan{parts: parts, client: &dockerClient, router: func(h host) router { return newDockerRouter(ctx, h, inUse, daemon) }}
 	if d.settings.elsewhere != "" && !daemon.ClassicStore {
 		p.client = nil // meshd is not in daemon.json, and docker info does not show hosts.toml
@@ -104,10 +104,10 @@ func (c *dockerCommand) setUp(ctx context.Context, std cli.Streams, h host, daem
 	return c.apply(ctx, std, h, p)
 }
 
-func (c *dockerCommand) printPrice(w io.Writer, h host, old, r record) {
+func printDockerPrice(w io.Writer, h host, old, r record) {
 	h.named.printPrice(w, "docker")
 	switch {
-	case c.Proxy && len(h.named) > 0:
+	case len(old.Proxied) == 0 && len(r.Proxied) > 0:
 		fmt.Fprintln(w, "note: docker needs a restart, and from then on its pulls and pushes work only while meshd runs")
 	case len(old.Proxied) > 0 && len(r.Proxied) == 0:
 		fmt.Fprintln(w, "note: docker keeps meshd as its proxy until its restart, so its pulls may fail until then")
