@@ -32,7 +32,8 @@ func testSetupKeepsTheCacheOfTheCompany(t *testing.T, g harness.Generation) {
 		harness.Must(t, os.MkdirAll(filepath.Dir(file), 0o755))
 		harness.Must(t, os.WriteFile(file, fmt.Appendf(nil, "[host.%q]\n", m.Origin), 0o600))
 		harness.Must(t, os.Chmod(file, 0o644))
-		_, err := harness.Run(harness.Meshd(t), "setup", "containerd", "--mirror-addr", n.Mirror(), "--certs-dir", certs(n), "--mirrors-from", certs(n))
+		_, err := harness.Run(harness.Meshd(t), "setup", "containerd", "--mirror-addr", n.Mirror(), "--certs-dir", certs(n), "--mirrors-from", certs(n),
+			"--setup-dir", t.TempDir())
 		harness.Must(t, err)
 		_, err = g.StartContainerd(t).Run("content", "fetch", "--hosts-dir", certs(n), "registry.test/team/cached:latest")
 		harness.Must(t, err)
