@@ -39,8 +39,18 @@ func (a Args) Values(names ...string) (values []string) {
 	return values
 }
 
+// ContainerdConfigs returns the files that a containerd's flags name as its configuration.
+func (a Args) ContainerdConfigs() []string { return a.Values("--config", "-config", "-c") }
+
+// IsDockersContainerd reports whether dockerd has started this containerd for itself.
+func (a Args) IsDockersContainerd() bool {
+	return slices.ContainsFunc(a.ContainerdConfigs(), func(file string) bool {
+		return strings.HasSuffix(file, "/containerd/containerd.toml")
+	})
+}
+
 // Running returns the command lines of this user's processes with a name. It leaves out processes in
-// containers.
+// containers, and docker's own containerd.
 func Running(name string) (all []Args) {
 	for _, p := range processes(name) {
 		if args, _ := p.CmdLine(); len(args) > 0 {
@@ -69,7 +79,11 @@ func processes(name string) procfs.Procs {
 	all, _ := procfs.AllProcs() // without /proc there are none
 	return slices.DeleteFunc(all, func(p procfs.Proc) bool {
 		comm, _ := p.Comm()
-		return comm != name || !isOwn(p)
+		if comm != name || !isOwn(p) {
+			return true
+		}
+		args, _ := p.CmdLine()
+		return Args(args).IsDockersContainerd()
 	})
 }
 

@@ -28,9 +28,8 @@ const defaultContainerdConfig = "/etc/containerd/config.toml"
 func configInUse(running []daemons.Args, expected string) string {
 	var files []string
 	for _, args := range running {
-		file := append(args.Values("--config", "-config", "-c"), defaultContainerdConfig)[0]
-		if !strings.HasSuffix(file, "/containerd/containerd.toml") {
-			files = append(files, file)
+		if !args.IsDockersContainerd() {
+			files = append(files, append(args.ContainerdConfigs(), defaultContainerdConfig)[0])
 		}
 	}
 	if len(files) == 0 || hasPath(files, expected) {

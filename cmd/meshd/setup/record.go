@@ -53,7 +53,8 @@ func (r *record) copyProxy(h host, client string, proxy clientsetup.Proxy) error
 	r.OwnProxy = false
 	switch {
 	case !h.copyProxy:
-		r.OwnProxy = h.root == "/" && proxy.IsSet() && !r.Proxy.IsSet()
+		mayTellNode := h.root == "/" && !h.isRootless()
+		r.OwnProxy = mayTellNode && proxy.IsSet() && !r.Proxy.IsSet()
 		return nil
 	case !proxy.IsSet():
 		return cli.Usagef("--copy-proxy: setup finds no proxy that %s uses", client)
