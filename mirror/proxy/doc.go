@@ -27,7 +27,7 @@
 // unchanged, and so do its answers to the client. Only a Location at the registry's configured
 // address is rewritten to the name that the client used. The client never sees a 401 of the
 // mirror: the request then goes to the registry itself, so that the client gets the registry's own
-// challenge and gives its credentials to nobody else.
+// challenge. The next section has the exceptions.
 //
 // # Logins and outages
 //

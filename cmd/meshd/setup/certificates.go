@@ -41,8 +41,8 @@ func certificateLines(dir string, deleted ...string) (lines []string) {
 	return lines
 }
 
-// certificateSettings matches each line of setup's block that the certificateLines follow, with
-// them.
+// certificateSettings matches the ca and client lines in setup's block. Its first group is the line
+// before them.
 var certificateSettings = regexp.MustCompile(`(?m)^(` + blockBegin + `|` + regexp.QuoteMeta(neverResolves) + `)\n((ca|client) = .*\n)*`)
 
 // withCurrentCertificates returns the text of a hosts.toml that names the certificates which are in

@@ -92,7 +92,7 @@ func (c containerdRouter) route(registry, _ string) Route {
 	case c.needsRestart():
 		return r.bypass("containerd has not been restarted since setup", "systemctl restart containerd")
 	case c.misreadsConfigPath():
-		return r.bypassByChoice("containerd takes the list in config_path for one directory", "move all files to "+c.dirs[0]+", and name only that directory")
+		return r.bypassWithAdvice("containerd takes the list in config_path for one directory", "move all files to "+c.dirs[0]+", and name only that directory")
 	case len(c.dirs) > 0:
 		r = hosts.follow(c.host, r, c.setup(), c.setup("--registry", registry))
 	case !c.firstEndpointIsMeshd(registry):

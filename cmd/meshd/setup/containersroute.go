@@ -142,19 +142,19 @@ func (c containersRouter) isLoginOfAnotherMirror(login, location string) bool {
 func (c containersRouter) withoutMirror(r Route, name string, e registryEntry) Route {
 	signed, _ := separatelySigned(c.host)
 	if isSigned, _ := signed.of(name); isSigned {
-		return r.bypassByChoice("policy.json wants signatures that a mirror would hide", "use meshd as the client's proxy (docs/proxy.md)")
+		return r.bypassWithAdvice("policy.json wants signatures that a mirror would hide", "use meshd as the client's proxy (docs/proxy.md)")
 	}
 	mirror, err := mirrorPath(r.Registry)
 	switch {
 	case err != nil:
-		return r.bypassByChoice("a mirror's path cannot have this name", "give the registry a host name")
+		return r.bypassWithAdvice("a mirror's path cannot have this name", "give the registry a host name")
 	case e.Blocked:
-		return r.bypassByChoice(e.file+" blocks it", "")
+		return r.bypassWithAdvice(e.file+" blocks it", "")
 	case e.file == "":
 		r = r.bypass("it has no mirror in registries.conf", c.setup(r.Registry))
 	default:
 		if _, err := e.sourcesOf(c.host, r.Registry); err != nil {
-			return r.bypassByChoice(err.Error(), fmt.Sprintf("give meshd those settings (meshd run --registry %s=URL,mirror=URL), "+
+			return r.bypassWithAdvice(err.Error(), fmt.Sprintf("give meshd those settings (meshd run --registry %s=URL,mirror=URL), "+
 				"and make %s/%s the first mirror there, with insecure = true", r.Registry, c.addr, mirror))
 		}
 		r = r.bypass(e.file+" configures it", c.setup(r.Registry, "--override", r.Registry))

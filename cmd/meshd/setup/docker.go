@@ -29,7 +29,8 @@ func (c *dockerCommand) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	if h.isRootless() && !c.Undo && !sharesNetwork(os.Getenv("XDG_RUNTIME_DIR")) {
-		if h, err = h.forRootless(); err != nil {
+		h, err = h.forRootless()
+		if err != nil {
 			return err
 		}
 	}

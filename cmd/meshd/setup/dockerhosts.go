@@ -69,8 +69,7 @@ func (d dockerSetup) whyNoDefault() string {
 	if _, networks := d.settings.insecure(); len(networks) > 0 {
 		return "the network " + networks[0].String() + " in insecure-registries"
 	}
-	// A folder cannot save the setting if the user has something in _default, because it would
-	// hide that.
+	// A folder for the registry would keep docker's setting in force, but hide the user's _default.
 	if exempt := d.exemptFromDefault(); len(exempt) > 0 && d.usersOwnDefault() {
 		return "its own settings for " + exempt[0]
 	}

@@ -81,7 +81,7 @@ func (d dockerRouter) isProxiedByHand(registry string, ca []byte) bool {
 func (d dockerRouter) byProxy(r Route, ca []byte) Route {
 	again := d.setup("--proxy", "--registry", r.Registry)
 	if !slices.Contains(d.record.Proxied, r.Registry) {
-		r.needsRule = again
+		r.addRule = again
 		return r
 	}
 	r.proxied = !d.judgesDaemon() || d.usesNodeAsProxy(r.Registry)
@@ -107,7 +107,7 @@ func (d dockerRouter) byRegistryMirrors(r Route, hosts hostsInUse) Route {
 	switch i := slices.IndexFunc(mirrors, d.isMeshd); {
 	case isRunning:
 	case i != 0 && d.settings.elsewhere != "":
-		return r.bypassByChoice("dockerd gets its mirrors from "+d.settings.elsewhere, "make "+d.url()+" the first mirror there, and restart docker")
+		return r.bypassWithAdvice("dockerd gets its mirrors from "+d.settings.elsewhere, "make "+d.url()+" the first mirror there, and restart docker")
 	case i < 0:
 		return r.bypass(mirrorsKey+" does not name meshd", d.setup())
 	case i > 0:

@@ -51,7 +51,7 @@ func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
 	case i > 0:
 		return r.behind(u.list[0], u.file, plain)
 	case !u.list[0].Content:
-		return r.bypassByChoice("meshd lacks the capability pull in "+u.file, "add that capability")
+		return r.bypassWithAdvice("meshd lacks the capability pull in "+u.file, "add that capability")
 	}
 	r.login = loginFor(u.text, u.list[0])
 	r.LacksReferrers = !u.list[0].Referrers
@@ -75,10 +75,11 @@ func (u hostsInUse) hasOldCopy() bool {
 
 // behind returns the route of a client that asks another mirror first.
 func (r Route) behind(first hostmirrors.Mirror, file, plain string) Route {
-	return r.bypassByChoice(first.URL+" comes before meshd in "+file, "`"+plain+" --dry-run` says what keeps meshd from reading through that mirror")
+	return r.bypassWithAdvice(first.URL+" comes before meshd in "+file, "`"+plain+" --dry-run` says what keeps meshd from reading through that mirror")
 }
 
-// withFolder returns a command that makes a folder for the registry, after what it needs first.
+// withFolder puts a copy of _default before a setup command, if the registry's new folder would
+// hide the user's settings there.
 func (u hostsInUse) withFolder(registry, command string) string {
 	if u.dir != "" && !u.isOwnFolder() && hasUsersSettings(u.dir) {
 		return copyFolderCommand(u.dir, registry) + " && " + command

@@ -53,16 +53,16 @@ func (r Route) needsProbe() bool {
 	if !r.Public || r.outdated {
 		return false
 	}
-	return r.login+r.needsRule != "" || !slices.Contains(wellKnown, r.Registry)
+	return r.login != "" || r.addRule != "" || !slices.Contains(wellKnown, r.Registry)
 }
 
-// after returns the route as the node's try has shown it.
+// after returns the route as corrected by the result of the node's probe.
 func (r Route) after(result doctor.ProbeResult) Route {
 	const listIt = "add it to the node's setting `registry`"
 	cannot := "the node cannot read from it (" + strings.Join(strings.Fields(result.Error), " ") + ")"
 	switch {
 	case hasClientCertificate(r.certs) && !result.Listed:
-		return r.bypassByChoice("the node does not use the client certificate in "+r.certs, listIt+" with cert and key, and run setup again")
+		return r.bypassWithAdvice("the node does not use the client certificate in "+r.certs, listIt+" with cert and key, and run setup again")
 	case result.Obstacle == doctor.Unreachable && r.proxy != "" && !result.HasProxy:
 		return r.blockedBy("the node cannot connect to it without "+r.Client+"'s proxy "+r.proxy, r.copyProxy)
 	case result.Obstacle != doctor.NoObstacle && r.proxyChanged:
@@ -74,8 +74,8 @@ func (r Route) after(result doctor.ProbeResult) Route {
 	case r.sharedLogin && !result.Listed:
 		r.advice = listIt
 		return r.onlyPublic("the node sends one login to several registries only if they are in its settings", "")
-	case r.needsRule != "" && !result.Proxied:
-		return r.bypass("the node's proxy has no rule for it", r.needsRule)
+	case r.addRule != "" && !result.Proxied:
+		return r.bypass("the node's proxy has no rule for it", r.addRule)
 	case result.Obstacle == doctor.NoObstacle:
 		return r
 	case result.Obstacle == doctor.WrongPassword:
@@ -83,12 +83,12 @@ func (r Route) after(result doctor.ProbeResult) Route {
 		r.refused = true
 		return r.onlyPublic("the registry refuses the login that meshd gets", r.newLogin)
 	case result.Obstacle == doctor.NotAllowed:
-		return r.bypassByChoice(cannot, listIt)
+		return r.bypassWithAdvice(cannot, listIt)
 	case result.Obstacle == doctor.BadCertificate:
 		if command := openCertificatesCommand(r.certs); command != "" {
 			return r.blockedBy("the node may not read the CA in "+r.certs, command)
 		}
-		return r.bypassByChoice(cannot, listIt+" with its URL and CA, or restart meshd if the system's CAs have changed")
+		return r.bypassWithAdvice(cannot, listIt+" with its URL and CA, or restart meshd if the system's CAs have changed")
 	case r.why == "":
 		r.why = "the node cannot connect to it now"
 	}
@@ -98,7 +98,7 @@ func (r Route) after(result doctor.ProbeResult) Route {
 // unknownToProxy returns the route of a client whose proxy only passes its pulls on.
 func (r Route) unknownToProxy() Route {
 	r.proxied = false
-	return r.bypassByChoice("the node's proxy does not serve it", "make sure that the node is upgraded, reads the same --setup-dir, and has no other proxy-rule for it")
+	return r.bypassWithAdvice("the node's proxy does not serve it", "make sure that the node is upgraded, reads the same --setup-dir, and has no other proxy-rule for it")
 }
 
 // blockedBy returns the route with a further fault. Its command mends both.

@@ -152,5 +152,6 @@ func covers(prefix, name string) bool {
 		return strings.HasSuffix(host, domain)
 	}
 	rest, ok := strings.CutPrefix(name, prefix)
-	return ok && (rest == "" || rest[0] == '/' || rest[0] == ':')
+	endsAtBoundary := rest == "" || rest[0] == '/' || rest[0] == ':'
+	return ok && endsAtBoundary
 }

@@ -25,7 +25,8 @@ type registryHosts struct {
 	mirrors      []hostmirrors.Mirror // of dockerd, which ignores them unless the file repeats them
 }
 
-// hostsOf returns the wish for a registry in certs. Without a new login, the file keeps its own.
+// hostsOf returns what a registry's hosts.toml in certs should have. The file keeps its login
+// unless --credentials gives a new one.
 func (h host) hostsOf(certs, registry string) registryHosts {
 	r := registryHosts{registry: registry, dir: h.ownFolder(certs, registry), login: h.named[registry]}
 	r.certificates = certificateLines(r.dir)
@@ -144,7 +145,8 @@ func (r registryHosts) check(h host, users []byte, at position) error {
 	return nil
 }
 
-// sharedWith returns the hosts.toml of another registry that links make the same file, or "".
+// sharedWith returns another registry's hosts.toml if a symbolic link makes it the same file as
+// this one. Otherwise it returns "".
 func (r registryHosts) sharedWith() string {
 	resolve := func(dir string) string { return target(filepath.Join(target(dir), hostsFile)) }
 	certs := filepath.Dir(r.dir)

@@ -37,14 +37,14 @@ type Route struct {
 	loggedIn bool   // somebody on the host has a login for the registry
 	login    string // the Authorization that all pulls send to meshd; "" if each has its own
 
-	// The fields below say how the client reaches the registry, in case that the node cannot.
+	// The fields below turn the result of the node's probe into a reason and a command.
 	proxy        string // "" for none
 	proxyChanged bool   // since setup gave it to the node
 	copyProxy    string // the command that gives the node this proxy
 	certs        string // the folder with the registry's certificates
 	sharedLogin  bool   // another registry gets the same login for meshd's address
 	newLogin     string // the command that replaces login
-	needsRule    string // the command that gives the node's proxy a rule, if the route depends on one of the operator
+	addRule      string // for a proxy set up by hand: the command to run if the node has no rule
 }
 
 // router finds out which way the pulls of one client take.
@@ -83,8 +83,8 @@ func (r Route) bypass(why, command string) Route {
 	return r.onlyPublic(why, command)
 }
 
-// bypassByChoice is like bypass, for settings that no command should change.
-func (r Route) bypassByChoice(why, advice string) Route {
+// bypassWithAdvice is like bypass, for faults that no command mends.
+func (r Route) bypassWithAdvice(why, advice string) Route {
 	r.advice = advice
 	return r.bypass(why, "")
 }
@@ -96,7 +96,7 @@ func (r Route) fails() bool     { return r.proxied && !r.Public }
 func (r Route) Remedy() string { return cmp.Or(r.Command, r.advice) }
 
 // Login returns the Authorization that reaches meshd in a pull. own is that of the user who pulls.
-// If it is "", docker has the login that it has stored.
+// If own is "", docker's stored login is used.
 func (r Route) Login(ctx context.Context, own string) string {
 	switch {
 	case !r.Private:

@@ -110,7 +110,7 @@ func TestPlainSetupPrintsACommandForEachRegistry(t *testing.T) {
 func TestDoctorWarnsOfWhatOnlyTheNodeKnows(t *testing.T) {
 	for want, route := range map[string]Route{
 		"does not serve it":  {proxied: true},
-		"has no rule":        {needsRule: "setup"},
+		"has no rule":        {addRule: "setup"},
 		"several registries": {sharedLogin: true, loggedIn: true},
 		"former proxy":       {proxyChanged: true, copyProxy: "copy"},
 	} {
