@@ -1,0 +1,187 @@
+package grants
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"net/http"
+	"time"
+
+	"golang.org/x/crypto/argon2"
+	"golang.org/x/time/rate"
+
+	"github.com/meshd-project/meshd/internal/salted"
+)
+
+// The cost of Argon2id, one of those that OWASP recommends. Files and other nodes depend on it.
+const (
+	hashMemory = 12 << 10 // KiB
+	hashPasses = 3
+)
+
+// The size of each budget.
+const (
+	hashesPerSecond = 4
+	hashBurst       = 16
+	maxHashDelay    = 20 * time.Second // bounds the queue
+)
+
+func argon2id(secret, salt []byte) Hash {
+	return Hash(argon2.IDKey(secret, salt, hashPasses, hashMemory, 1, sha256.Size))
+}
+
+// budgets bound the work for slow hashes.
+type budgets struct {
+	proven, unproven *rate.Limiter
+	turn             chan struct{} // has a value while a hash is computed
+}
+
+func newBudgets() budgets {
+	return budgets{rate.NewLimiter(hashesPerSecond, hashBurst), rate.NewLimiter(hashesPerSecond, hashBurst), make(chan struct{}, 1)}
+}
+
+// reserve returns how long an account has to wait for its hash. ok is false if that is too long.
+func (b budgets) reserve(a *account, mayQueue bool) (delay time.Duration, ok bool) {
+	budget := b.unproven
+	if a.proven {
+		budget = b.proven
+	}
+	if !mayQueue {
+		return 0, budget.Allow()
+	}
+	reserved := budget.Reserve()
+	if reserved.Delay() > maxHashDelay {
+		reserved.Cancel()
+		return 0, false
+	}
+	return reserved.Delay(), true
+}
+
+// salt is the same on all nodes, so that they can compare slow hashes.
+func (l Login) salt() Hash {
+	user, _, _ := (&http.Request{Header: http.Header{"Authorization": {l.Auth}}}).BasicAuth()
+	return salted.Hasher{}.Sum("meshd grants", l.Registry, user)
+}
+
+func (s *Store) fastHash(l Login) Hash { return s.fastHasher.Sum(l.Registry, l.Auth) }
+func (s *Store) idOf(slow Hash) Hash   { return s.keyed("login", slow) }
+
+// userHash narrows down which unclaimed accounts may be a login's. It has only two bytes, because
+// some registries take a token as the user's name.
+func (s *Store) userHash(l Login) Hash {
+	sum := s.keyed("user", l.salt())
+	return Hash{1, sum[0], sum[1]}
+}
+
+func (s *Store) keyed(purpose string, h Hash) Hash {
+	mac := hmac.New(sha256.New, s.cfg.Key)
+	mac.Write([]byte(purpose))
+	mac.Write(h[:])
+	return Hash(mac.Sum(nil))
+}
+
+// Claim waits until Get knows what is saved of a login, or until ctx is done. It costs nothing if
+// no unclaimed account can be the login's.
+func (s *Store) Claim(ctx context.Context, l Login) {
+	s.mu.Lock()
+	a := s.byLogin[s.fastHash(l)]
+	needed := (a == nil || a.id == Hash{}) && len(s.unclaimedOf(s.userHash(l))) > 0
+	s.mu.Unlock()
+	if needed {
+		s.SlowHash(ctx, l)
+	}
+}
+
+// SlowHash returns the hash by which other nodes know a login, and claims the login's account. The
+// result is zero if ctx ends first, or if too many logins are waiting.
+func (s *Store) SlowHash(ctx context.Context, l Login) Hash {
+	s.mu.Lock()
+	a := s.accountOf(l)
+	s.startHash(a, l, true)
+	s.trim()
+	s.mu.Unlock()
+	return s.awaitHash(ctx, a)
+}
+
+// awaitHash waits for the slow hash of an account, if that is begun.
+func (s *Store) awaitHash(ctx context.Context, a *account) Hash {
+	s.mu.Lock()
+	hashed := a.hashed
+	s.mu.Unlock()
+	if hashed == nil {
+		return Hash{}
+	}
+	select {
+	case <-hashed:
+		return a.slow
+	case <-ctx.Done():
+		return Hash{}
+	}
+}
+
+// unclaimedOf returns the unclaimed accounts that may belong to a user. The caller holds s.mu.
+func (s *Store) unclaimedOf(user Hash) (found []*account) {
+	for a := range s.unclaimed {
+		if a.user == user || a.user == (Hash{}) {
+			found = append(found, a)
+		}
+	}
+	return found
+}
+
+// startHash has the slow hash of an account computed, if the budget allows. The caller holds s.mu.
+func (s *Store) startHash(a *account, l Login, mayQueue bool) {
+	useless := s.journal == nil && !s.cfg.Share
+	if useless || a.hashed != nil || s.isClosed() {
+		return
+	}
+	delay, ok := s.budgets.reserve(a, mayQueue)
+	if !ok {
+		return
+	}
+	a.hashed = make(chan struct{})
+	s.tasks.Go(func() {
+		defer close(a.hashed)
+		if delay > 0 && !s.sleep(delay) {
+			return
+		}
+		salt := l.salt()
+		s.budgets.turn <- struct{}{}
+		slow := s.cfg.SlowHash([]byte(l.Auth), salt[:])
+		<-s.budgets.turn
+		s.setHash(a, slow)
+	})
+}
+
+// sleep returns false if the store is closed first.
+func (s *Store) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-s.closed:
+		return false
+	}
+}
+
+// setHash gives an account its slow hash, and moves the unclaimed account with that hash into it.
+func (s *Store) setHash(a *account, slow Hash) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if a.isRemoved() {
+		return
+	}
+	a.slow = slow
+	id := s.idOf(slow)
+	if saved := s.byID[id]; saved != nil {
+		a.proven = a.proven || saved.proven
+		for name, e := range saved.entries {
+			s.merge(a, name, e)
+		}
+		s.remove(saved)
+	}
+	a.id = id
+	s.byID[id] = a
+	for name, e := range a.entries {
+		s.noteChange(a, name, !e.LastRefusal().IsZero())
+	}
+}

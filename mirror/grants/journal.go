@@ -1,0 +1,212 @@
+package grants
+
+import (
+	"crypto/cipher"
+	"encoding/binary"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/seal"
+)
+
+// The file is a sequence of frames. A frame has its length in four bytes, and then data that is
+// encrypted with AES-GCM. The first frame is the header, and is overwritten in place. It has a random
+// generation, and the offset up to which the file has to be intact. The other frames have rows. Each
+// is valid only in its generation and at its offset. Numbers are big-endian.
+const (
+	format     = "meshd grants 1" // authenticated with each frame
+	lengthSize = 4
+	hashSize   = len(Hash{})
+	rowSize    = 3*hashSize + 8*timesPerEntry + 1
+	// minGrowth is by how many bytes the file may always grow before it is written anew.
+	minGrowth = 256 << 10
+)
+
+var errDamaged = errors.New("the file is damaged, or was written with another identity")
+
+// row is an entry with its account.
+type row struct {
+	id, user, name Hash
+	Entry          // in Unix nanoseconds, or 0
+	proven         bool
+}
+
+// journal reads and writes the file. One goroutine at a time uses it.
+type journal struct {
+	storage Storage
+	aead    cipher.AEAD
+
+	generation uint64
+	size       int
+	maxSize    int       // 0 until this run has written the file anew
+	replaced   time.Time // when it did so
+	unsynced   bool
+	failing    bool
+}
+
+func newJournal(s Storage, key []byte) *journal { return &journal{storage: s, aead: seal.New(key)} }
+
+// read returns the rows of the file. If the clock is behind them, it dates the newest one now.
+func (j *journal) read() (rows []row, err error) {
+	data, err := j.storage.Read()
+	if err != nil || len(data) == 0 {
+		return nil, err
+	}
+	header, offset, ok := j.openFrame(data, 0)
+	if !ok {
+		return nil, errDamaged
+	}
+	j.generation = binary.BigEndian.Uint64(header)
+	for ok {
+		var plain []byte
+		plain, offset, ok = j.openFrame(data, offset)
+		for b := range slices.Chunk(plain, rowSize) {
+			rows = append(rows, decodeRow(b))
+		}
+	}
+	if uint64(offset) < binary.BigEndian.Uint64(header[8:]) {
+		return nil, errDamaged
+	}
+	now := time.Now()
+	newest := now.Round(0)
+	for _, r := range rows {
+		newest = later(newest, r.newest())
+	}
+	for i := range rows {
+		rows[i].Entry = rows[i].moved(newest, now)
+	}
+	return rows, nil
+}
+
+// mayAppend is false if the file has to be written anew: it is from another run, it has doubled, or
+// the clock was set.
+func (j *journal) mayAppend() bool {
+	clockStep := time.Since(j.replaced) - time.Since(j.replaced.Round(0))
+	return j.size < j.maxSize && clockStep.Abs() < time.Second
+}
+
+// replace writes the file anew, and waits for the disk.
+func (j *journal) replace(rows []row) error {
+	j.generation = rand.Uint64()
+	j.replaced = time.Now()
+	offset := len(j.header())
+	body := j.frame(j.encode(rows), offset)
+	j.size = offset + len(body)
+	j.maxSize = 2*j.size + minGrowth
+	j.unsynced = false
+	if err := j.storage.Replace(append(j.header(), body...)); err != nil {
+		return err
+	}
+	j.failing = false
+	return nil
+}
+
+// append adds rows. If they have a refusal, it waits for the disk, and makes the header cover them.
+func (j *journal) append(rows []row, refusal bool) error {
+	frame := j.frame(j.encode(rows), j.size)
+	err := j.storage.WriteAt(frame, j.size)
+	j.size += len(frame)
+	j.unsynced = true
+	if err != nil || !refusal {
+		return err
+	}
+	if err := j.sync(); err != nil { // the header must not reach the disk first
+		return err
+	}
+	return errors.Join(j.storage.WriteAt(j.header(), 0), j.storage.Sync())
+}
+
+func (j *journal) sync() error {
+	if !j.unsynced {
+		return nil
+	}
+	j.unsynced = false
+	return j.storage.Sync()
+}
+
+// discard removes the file after a write has failed, because it may lack a refusal.
+func (j *journal) discard(cause error) {
+	err := j.storage.Remove()
+	switch {
+	case j.failing:
+	case err != nil:
+		log.Errorw("cannot write or remove the grants file: delete it before the next start", "err", errors.Join(cause, err))
+	default:
+		log.Warnw("cannot save grants: until that works again, a restart ends access to private images in an outage", "err", cause)
+	}
+	j.failing = true
+}
+
+func (j *journal) header() []byte {
+	plain := binary.BigEndian.AppendUint64(nil, j.generation)
+	return j.frame(binary.BigEndian.AppendUint64(plain, uint64(j.size)), 0)
+}
+
+func (j *journal) frame(plain []byte, offset int) []byte {
+	length := binary.BigEndian.AppendUint32(nil, uint32(len(plain)+j.aead.Overhead()))
+	return j.aead.Seal(length, nil, plain, j.position(offset))
+}
+
+// openFrame returns the content of the frame at an offset, and where the valid data ends.
+func (j *journal) openFrame(data []byte, offset int) (plain []byte, end int, ok bool) {
+	start := offset + lengthSize
+	if start > len(data) {
+		return nil, offset, false
+	}
+	length := binary.BigEndian.Uint32(data[offset:])
+	if int64(length) > int64(len(data)-start) {
+		return nil, offset, false
+	}
+	end = start + int(length)
+	plain, err := j.aead.Open(nil, nil, data[start:end], j.position(offset))
+	if err != nil {
+		return nil, offset, false
+	}
+	return plain, end, true
+}
+
+// position returns the data that ties a frame to its place.
+func (j *journal) position(offset int) []byte {
+	b := binary.BigEndian.AppendUint64([]byte(format), uint64(offset))
+	if offset == 0 {
+		return b
+	}
+	return binary.BigEndian.AppendUint64(b, j.generation)
+}
+
+// encode dates all rows of a file by the same reading of the wall clock, so they keep their order.
+func (j *journal) encode(rows []row) []byte {
+	b := make([]byte, 0, len(rows)*rowSize)
+	for _, r := range rows {
+		for _, h := range []Hash{r.id, r.user, r.name} {
+			b = append(b, h[:]...)
+		}
+		e := r.moved(j.replaced, j.replaced.Round(0))
+		for _, at := range e.times() {
+			var nanos int64
+			if !at.IsZero() {
+				nanos = at.UnixNano()
+			}
+			b = binary.BigEndian.AppendUint64(b, uint64(nanos))
+		}
+		b, _ = binary.Append(b, binary.BigEndian, r.proven) // a bool always encodes
+	}
+	return b
+}
+
+func decodeRow(b []byte) (r row) {
+	for _, h := range []*Hash{&r.id, &r.user, &r.name} {
+		*h = Hash(b)
+		b = b[hashSize:]
+	}
+	for _, at := range r.times() {
+		if nanos := int64(binary.BigEndian.Uint64(b)); nanos != 0 {
+			*at = time.Unix(0, nanos)
+		}
+		b = b[8:]
+	}
+	r.proven = b[0] != 0
+	return r
+}

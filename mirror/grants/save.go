@@ -1,0 +1,181 @@
+package grants
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	syncDelay      = time.Second     // after a permission is written
+	retryInterval  = 5 * time.Second // after a write has failed
+	expireInterval = time.Hour
+)
+
+type entryKey struct {
+	account *account
+	name    Hash
+}
+
+// changes says what the file lacks.
+type changes struct {
+	entries map[entryKey]struct{}
+	refusal bool // one of them has a new refusal
+	removal bool // something has to leave the file, so it is written anew
+}
+
+// Whether a save waits for the disk although it has no refusal.
+const (
+	andSync     = true
+	withoutSync = false
+)
+
+// noteChange has an entry written. The caller holds s.mu.
+func (s *Store) noteChange(a *account, name Hash, refusal bool) {
+	if s.journal == nil || a.id == (Hash{}) {
+		return
+	}
+	if s.unsaved.entries == nil {
+		s.unsaved.entries = make(map[entryKey]struct{})
+	}
+	s.unsaved.entries[entryKey{a, name}] = struct{}{}
+	s.unsaved.refusal = s.unsaved.refusal || refusal
+	s.wake()
+}
+
+// noteRemoval has the file written anew. The caller holds s.mu.
+func (s *Store) noteRemoval() {
+	s.unsaved.removal = true
+	s.wake()
+}
+
+func (s *Store) wake() {
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Sync returns when a restart cannot bring back any permission that a login's refusals have ended.
+// ctx ends only the wait for the login's slow hash.
+func (s *Store) Sync(ctx context.Context, l Login) {
+	s.mu.Lock()
+	a := s.accountOf(l)
+	s.mu.Unlock()
+	s.awaitHash(ctx, a)
+	s.suspendIfUnhashed(a)
+	s.save(withoutSync)
+}
+
+func (s *Store) suspendIfUnhashed(a *account) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if a.id != (Hash{}) {
+		return
+	}
+	for _, other := range s.unclaimedOf(a.user) {
+		if !other.suspended {
+			other.suspended = true
+			s.noteRemoval()
+		}
+	}
+}
+
+// load reads the file. It writes nothing, because another process may still own the data directory.
+func (s *Store) load() {
+	key := s.keyed("file", Hash{})
+	j := newJournal(s.cfg.Storage, key[:])
+	rows, err := j.read()
+	if err != nil {
+		log.Warnw("cannot use the saved grants: private images work in an outage only after their next pull", "err", err)
+		s.unsaved.removal = true // the file may become readable again
+	}
+	for _, r := range rows {
+		a := s.accountWithID(r.id)
+		a.user = r.user
+		a.proven = a.proven || r.proven
+		s.merge(a, r.name, r.Entry)
+	}
+	s.journal = j
+	s.expire()
+}
+
+// keepFile writes changes as they come, until the store is closed.
+func (s *Store) keepFile() {
+	expiry := time.NewTicker(expireInterval)
+	defer expiry.Stop()
+	var syncDue <-chan time.Time
+	for {
+		saved := true
+		select {
+		case <-s.closed:
+			return
+		case <-expiry.C:
+			s.expire()
+		case <-s.changed:
+			saved = s.save(withoutSync)
+			if syncDue == nil {
+				syncDue = time.After(syncDelay)
+			}
+		case <-syncDue:
+			saved = s.save(andSync)
+			syncDue = nil
+		}
+		if !saved {
+			s.sleep(retryInterval)
+		}
+	}
+}
+
+// save writes the changes so far, and reports whether it could.
+func (s *Store) save(sync bool) bool {
+	j := s.journal
+	if j == nil {
+		return true
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	var err error
+	rows, taken := s.takeChanges(j.mayAppend())
+	switch {
+	case taken.removal:
+		err = j.replace(rows)
+	case len(rows) > 0:
+		err = j.append(rows, taken.refusal)
+	}
+	if err == nil && sync {
+		err = j.sync()
+	}
+	if err != nil {
+		j.discard(err)
+		s.mu.Lock()
+		s.noteRemoval()
+		s.mu.Unlock()
+	}
+	return err == nil
+}
+
+// takeChanges returns the rows to write. They are all rows if taken.removal is set.
+func (s *Store) takeChanges(mayAppend bool) (rows []row, taken changes) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	taken = s.unsaved
+	s.unsaved = changes{}
+	taken.removal = taken.removal || len(taken.entries) > 0 && !mayAppend
+	add := func(a *account, name Hash) {
+		if e, ok := a.entries[name]; ok && !a.suspended {
+			rows = append(rows, row{id: a.id, user: a.user, proven: a.proven, name: name, Entry: e})
+		}
+	}
+	if !taken.removal {
+		for key := range taken.entries {
+			add(key.account, key.name)
+		}
+		return rows, taken
+	}
+	for _, a := range s.byID {
+		for name := range a.entries {
+			add(a, name)
+		}
+	}
+	return rows, taken
+}

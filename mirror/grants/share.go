@@ -1,0 +1,109 @@
+package grants
+
+import (
+	"context"
+	"time"
+)
+
+// Excerpt has some entries for another node, by their names.
+type Excerpt struct {
+	Login   map[Hash]Entry `json:"login,omitempty"`
+	Content map[Hash]Entry `json:"content,omitempty"`
+	Proven  bool           `json:"proven,omitempty"`
+	Made    time.Time      `json:"made"`
+}
+
+// WhenHashed calls f with the slow hash of a login for which Put was called, unless the budget does
+// not allow that hash. It does not wait.
+func (s *Store) WhenHashed(l Login, f func(slow Hash)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := s.byLogin[s.fastHash(l)]
+	if a == nil || s.isClosed() {
+		return
+	}
+	s.tasks.Go(func() {
+		if slow := s.awaitHash(context.Background(), a); slow != (Hash{}) {
+			f(slow)
+		}
+	})
+}
+
+// Excerpt returns the entries for some names, of the login with a slow hash and of the content.
+func (s *Store) Excerpt(slow Hash, names []Hash) Excerpt {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	x := Excerpt{Made: time.Now()}
+	if a := s.byID[s.idOf(slow)]; a != nil && !a.suspended {
+		x.Login = a.shared(names, x.Made)
+		x.Content = s.content.shared(names, x.Made)
+		x.Proven = a.proven
+	}
+	return x
+}
+
+func (a *account) shared(names []Hash, now time.Time) map[Hash]Entry {
+	found := make(map[Hash]Entry)
+	for _, name := range names {
+		e := a.entries[name]
+		e.RefusedHere = time.Time{}
+		if e != (Entry{}) {
+			found[name] = e.moved(now, now) // the clock may have been set since
+		}
+	}
+	return found
+}
+
+// Received returns an excerpt with the times of this node's clock. Another node has made it between
+// asked and now. If the two clocks agree on that, the times stay as they are.
+func (x Excerpt) Received(asked time.Time) Excerpt {
+	now := time.Now()
+	delay := min(max(now.Sub(x.Made), 0), now.Sub(asked))
+	out := Excerpt{Proven: x.Proven, Made: now.Add(-delay)}
+	convert := func(entries map[Hash]Entry) map[Hash]Entry {
+		converted := make(map[Hash]Entry)
+		for name, e := range entries {
+			// A time in the future would overrule the registry's next responses.
+			if later(e.newest(), e.Blocked).Sub(x.Made) < time.Millisecond {
+				converted[name] = e.moved(x.Made, out.Made)
+			}
+		}
+		return converted
+	}
+	out.Login = convert(x.Login)
+	out.Content = convert(x.Content)
+	return out
+}
+
+// OnlyRefusals returns the login's refusals that no permission has followed.
+func (x Excerpt) OnlyRefusals() Excerpt {
+	out := Excerpt{Login: make(map[Hash]Entry), Made: x.Made}
+	for name, e := range x.Login {
+		if e.Refused.After(e.Allowed) {
+			out.Login[name] = e.refusals()
+		}
+	}
+	return out
+}
+
+// Adopt merges another node's excerpt. It returns when the new refusals are on disk.
+func (s *Store) Adopt(slow Hash, x Excerpt) {
+	if len(x.Login) == 0 {
+		return
+	}
+	s.mu.Lock()
+	a := s.accountWithID(s.idOf(slow))
+	a.proven = a.proven || x.Proven
+	for name, e := range x.Login {
+		s.merge(a, name, e)
+	}
+	for name, e := range x.Content {
+		s.merge(s.content, name, e)
+	}
+	s.trim()
+	refusal := s.unsaved.refusal
+	s.mu.Unlock()
+	if refusal {
+		s.save(withoutSync)
+	}
+}
