@@ -355,7 +355,7 @@ func TestCachesAreBounded(t *testing.T) {
 		w.do("GET", appPath+fmt.Sprint("manifests/t", i), "Authorization", fmt.Sprint("Bearer ", i))
 		w.do("HEAD", appPath+"blobs/"+img.layer.String(), "Authorization", fmt.Sprint("Bearer x", i))
 	}
-	if g, n := w.Stats().Grants, len(w.Saved().Records); g != 100 || n != 50 {
+	if g, n := w.Stats().Grants, len(w.names.Known()); g != 100 || n != 50 {
 		t.Fatalf("%d grants and %d tags", g, n)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/grants"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
@@ -60,6 +61,8 @@ type Config struct {
 	// Vouch has patterns REGISTRY/REPOSITORY, with * for any text in the repository. For these, trusted
 	// nodes answer in the registry's place.
 	Vouch []string
+	// Grants says where the responses to credentials are saved, and whether they are shared.
+	Grants grants.Config
 	// MaxGrants is how many permissions and refusals are kept in memory, about 300 bytes each. A new
 	// one replaces the least recently used. Default 65536.
 	MaxGrants int
@@ -100,5 +103,6 @@ func (c Config) forNames() names.Config {
 	return names.Config{
 		GrantTTL: c.GrantTTL, RefusalTTL: c.RefusalTTL, StaleTTL: c.StaleTTL, StalePrivateTTL: c.StalePrivateTTL, TagTTL: c.TagTTL, TagShare: c.TagShare,
 		Timeout: c.ManifestTimeout, ManifestMax: c.ManifestMax, MaxGrants: c.MaxGrants, MaxTags: c.MaxTags, Vouch: c.Vouch, DefaultRegistry: c.DefaultRegistry,
+		Grants: c.Grants,
 	}
 }

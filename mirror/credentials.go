@@ -59,7 +59,7 @@ func (m *Mirror) serveOrChallenge(w http.ResponseWriter, r *http.Request, rq req
 // is used only if anonymous access fails, or if the registry has granted the same content to this
 // login before.
 func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq request) error {
-	worked := m.names.LoginWorked(rq.Auth, rq.asked())
+	worked := m.names.LoginWorked(r.Context(), rq.Auth, rq.asked())
 	anonymousLast := worked || m.names.Limited(rq.asked())
 	var err error
 	if !anonymousLast {

@@ -232,7 +232,8 @@ func (f *fakeDocs) Put(d digest.Digest, mediaType string, data []byte) error {
 	return nil
 }
 
-func (*fakeDocs) PutPrivate(oci.Ref, digest.Digest, string, []byte) error { return nil }
+func (*fakeDocs) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
+func (*fakeDocs) GetPrivate(oci.Ref, digest.Digest) (string, []byte, bool) { return "", nil, false }
 
 // registries are all registries. They note the requests of the real registry client.
 type registries struct {
@@ -443,7 +444,7 @@ func (w *world) succeed(old *world) {
 
 // publicRecords returns the saved records that have their names.
 func (w *world) publicRecords() []names.Record {
-	return slices.DeleteFunc(w.Saved().Records, func(r names.Record) bool { return r.Name == names.Name{} })
+	return slices.DeleteFunc(w.Saved().Records, func(r names.Record) bool { return r.Secret || r.Name == names.Name{} })
 }
 
 func newWorld(t testing.TB, cfg Config, configured ...origin.Registry) *world {

@@ -3,6 +3,7 @@ package mirror
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/opencontainers/go-digest"
@@ -40,7 +41,10 @@ func TestKnown(t *testing.T) {
 	next := newWorld(t, Config{})
 	defer next.Close()
 	next.Restore(w.Saved())
-	if got := describe(next.names.Known()); !slices.Equal(got, want[:1]) {
+	for i := range want { // the manifests are on disk, not in memory
+		want[i] = strings.Replace(want[i], "true true", "true false", 1)
+	}
+	if got := describe(next.names.Known()); !slices.Equal(got, want) {
 		t.Errorf("after a restart: %q", got)
 	}
 	if n := next.Stats().Grants; n != 1 {

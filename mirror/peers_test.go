@@ -526,3 +526,5 @@ func TestOutageMessages(t *testing.T) {
 		}
 	})
 }
+
+func (*fakePeers) TellGrants(names.Name, names.Hash, bool) {}

@@ -1,13 +1,14 @@
 package mirror
 
 import (
-	"crypto/aes"
 	"crypto/cipher"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/seal"
 )
 
 const (
@@ -39,17 +40,7 @@ type tokenContent struct {
 // nonces).
 type sealer struct{ aead cipher.AEAD }
 
-func newSealer(key []byte) sealer {
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		panic(err) // the key's length is right
-	}
-	aead, err := cipher.NewGCMWithRandomNonce(block)
-	if err != nil {
-		panic(err) // the block's size is right
-	}
-	return sealer{aead}
-}
+func newSealer(key []byte) sealer { return sealer{seal.New(key)} }
 
 func (s sealer) seal(p tokenContent) string { return tokenMark + s.sealFor(tokenMark, p) }
 

@@ -79,11 +79,18 @@ func openMeshKeys(cfg *Config) (*p2p.Keyring, error) {
 	return p2p.OpenOwnKeyring(inDataDir(cfg, MeshKeyFile))
 }
 
-// tokenKey returns the key for the tokens of the mirror's clients. It is the same after each start.
-func (id *identity) tokenKey() []byte {
+// What the keys are for that are derived from the node's key.
+const (
+	forTokens = "tokens of the mirror's clients"
+	forGrants = "grants file"
+	forTags   = "private lines of the tags file"
+)
+
+// derivedKey returns a key of 32 bytes that is the same after each start.
+func (id *identity) derivedKey(purpose string) []byte {
 	secret, _ := id.key.Raw() // never fails for ed25519
 	mac := hmac.New(sha256.New, secret)
-	mac.Write([]byte("tokens of the mirror's clients"))
+	mac.Write([]byte(purpose))
 	return mac.Sum(nil)
 }
 

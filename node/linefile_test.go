@@ -34,10 +34,10 @@ func TestLineFileWritesLittleForAChange(t *testing.T) {
 	current := func() []names.Record { return slices.Clone(all[len(all)-count:]) }
 	readTags := func(path string) []names.Record {
 		text, _ := os.ReadFile(path)
-		_, saved, _ := tags.ReadFile(bytes.NewReader(text), nil)
+		_, saved, _ := tags.ReadFile(bytes.NewReader(text), make([]byte, 32), nil)
 		return saved.Records
 	}
-	file, _, _ := tags.ReadFile(strings.NewReader(""), func() names.Saved { return names.Saved{Records: current()} })
+	file, _, _ := tags.ReadFile(strings.NewReader(""), make([]byte, 32), func() names.Saved { return names.Saved{Records: current()} })
 	f := lineFile{path: filepath.Join(t.TempDir(), TagsFile), content: file}
 	f.rewrite()
 	whole, rewrites := f.whole, 0

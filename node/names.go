@@ -23,14 +23,14 @@ type nameService struct {
 	finder   fleet.Finder
 }
 
-func openNameService(cfg *Config, f *front, up *upstream, m *mesh, b *blobs) *nameService {
+func openNameService(cfg *Config, id *identity, f *front, up *upstream, m *mesh, b *blobs) *nameService {
 	s := &nameService{resolver: f.mirror.Names(), path: inDataDir(cfg, TagsFile), content: b.content}
 	trusted := tagPeers{cfg.Mirror.TagPeers, m}
 	s.tags = tags.New(tags.Config{
 		Resolver: s.resolver, Trusted: trusted.all, Believed: trusted.among, Seeds: m.seeds.all, Directory: m.dht, Mirrors: up.client.TagMirrors,
 		Members: m.gossip.Count,
 	}, tags.Libp2p{Host: m.host, Addrs: trusted.addrs})
-	s.file = openTagsFile(s.path, f.mirror)
+	s.file = openTagsFile(s.path, id.derivedKey(forTags), f.mirror)
 	s.finder = fleet.Finder{Host: m.host, Likely: m.likelyHolders, Providers: m.dht.Find}
 	return s
 }

@@ -14,7 +14,7 @@ const maxTagsFile = 64 << 20 // bytes read of a tags file
 
 // openTagsFile gives the mirror what the last run has saved. It only logs errors, because the node
 // needs the tags only while a registry is unavailable.
-func openTagsFile(path string, m *mirror.Mirror) *tags.File {
+func openTagsFile(path string, key []byte, m *mirror.Mirror) *tags.File {
 	var text io.Reader = strings.NewReader("")
 	if f, err := os.Open(path); err == nil {
 		defer f.Close()
@@ -22,7 +22,7 @@ func openTagsFile(path string, m *mirror.Mirror) *tags.File {
 	} else if !errors.Is(err, os.ErrNotExist) {
 		log.Warnw("cannot read the tags of the last run", "err", err)
 	}
-	file, saved, err := tags.ReadFile(text, m.Saved)
+	file, saved, err := tags.ReadFile(text, key, m.Saved)
 	if err != nil {
 		log.Warnw("cannot read all tags of the last run", "err", err)
 	}

@@ -56,7 +56,7 @@ var topics = []struct {
 	},
 	{
 		title: "Registry outages",
-		flags: []string{"stale", "stale-private", "tag-peers", "vouch"},
+		flags: []string{"stale", "stale-private", "tag-peers", "share-grants", "vouch"},
 		pages: []string{"docs/outage.md", "docs/security.md"},
 	},
 	{

@@ -90,6 +90,10 @@ func (p *process) Put(d digest.Digest, _ string, data []byte) error {
 	return nil
 }
 
+func (p *process) GetPrivate(_ oci.Ref, d digest.Digest) (string, []byte, bool) {
+	return p.Get(privateName(d))
+}
+
 func (p *process) PutPrivate(_ oci.Ref, d digest.Digest, _ string, data []byte) error {
 	return p.Put(privateName(d), "", data)
 }

@@ -28,7 +28,8 @@ var repositories = []string{"app", "lib", model}
 type cluster interface {
 	start(node int)
 	stop(node int, kill bool)
-	wipe(node int) // replaces a stopped node by one with an empty disk
+	wipe(node int)                               // replaces a stopped node by one with an empty disk
+	damage(node int, change func([]byte) []byte) // the file of grants of a stopped node
 	setDNS(works bool)
 	via(node int) http.RoundTripper
 	fetch(node int, i oci.Image, pin bool) error // a preheat on this node
@@ -53,7 +54,7 @@ type step struct {
 // actions has each action as often as it should be drawn.
 var actions = strings.Fields(`pull pull pull pull pull outage outage outage digest digest manifest referrers referrers push push sign
 	rollback delete private private revoke expire health recover recover restart stop replace dns pin pin preheat wait
-	block ban idle join drift drift scan firewall`)
+	block ban idle join drift drift scan firewall rotate move reboot damage`)
 
 // steps draws the steps of a history, most of which are about one repository. rapid prefers small
 // numbers, so they only seed the choices.
@@ -122,6 +123,7 @@ func (h *history) remove(node int) {
 	h.cluster.setDNS(true) // or the nodes could not know whom to trust
 	h.cluster.wipe(node)
 	h.spec.born[node] = len(h.spec.responses)
+	h.spec.savedSince[node] = len(h.spec.responses)
 	h.spec.held = slices.DeleteFunc(h.spec.held, func(x held) bool { return x.node == node })
 	h.spec.given = slices.DeleteFunc(h.spec.given, func(x given) bool { return x.node == node })
 }
@@ -205,6 +207,11 @@ func (h *history) disturb(s step) {
 		h.stop(s.Node, s.Eager)
 	case "restart":
 		h.stop(s.Node, s.Eager)
+		h.start(s.Node)
+	case "damage":
+		h.stop(s.Node, true)
+		h.spec.savedSince[s.Node] = len(h.spec.responses)
+		h.cluster.damage(s.Node, func(file []byte) []byte { return file[:len(file)*(s.Choice+1)/13] })
 		h.start(s.Node)
 	case "replace":
 		h.remove(s.Node)
@@ -305,7 +312,9 @@ func (h *history) pull(s step, n name) error {
 		if want := h.spec.mustGet(c.request, limited); want.version != "" && (err != nil || h.spec.named(n, got).order < want.order) {
 			h.fail("%s, but must get %.15s or a newer version", what, want.version)
 		}
-		if asksDoctor && promised != (err == nil) {
+		// doctor checks with the password, which containerd does not send for a public image.
+		passwordUnused := err == nil && c.token == "" && h.spec.wasBlockedFor(c.request)
+		if asksDoctor && promised != (err == nil) && !passwordUnused {
 			h.fail("%s, but doctor has said %t", what, promised)
 		}
 	case got != "" && status != http.StatusOK && h.mayOutliveDeletion(n, got):

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"io"
 	"net"
@@ -28,6 +29,8 @@ import (
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/grants/grantstest"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/node/bootstrap"
@@ -46,6 +49,7 @@ func TestHistories(t *testing.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
 			r := newRegistry(rapid.SampledFrom([]int{401, 403, 404}).Draw(t, "refusal"))
 			r.spec.vouch = rapid.Bool().Draw(t, "vouch")
+			r.spec.sharing = rapid.SampledFrom([]sharing{notShared, fromAnyone, fromSeed, notShared}).Draw(t, "sharing")
 			c := &inMemory{t: t, registry: r, credentials: credentials}
 			for node := range nodes {
 				c.wipe(node)
@@ -72,6 +76,7 @@ type inMemory struct {
 type disk struct {
 	id          peer.ID
 	tags, peers []byte
+	grants      *grantstest.Disk
 	blobs       sync.Map // []byte by the name in the mesh
 	pins        sync.Map // names.Pin by oci.Image
 }
@@ -110,7 +115,11 @@ func (c *inMemory) must(err error) {
 
 func (c *inMemory) wipe(node int) {
 	c.made++
-	c.disks[node] = &disk{id: peer.ID([]byte{0, 1, byte(c.made)})}
+	c.disks[node] = &disk{id: peer.ID([]byte{0, 1, byte(c.made)}), grants: new(grantstest.Disk)}
+}
+
+func (c *inMemory) damage(node int, change func([]byte) []byte) {
+	c.disks[node].grants = grantstest.With(change(c.disks[node].grants.Synced()))
 }
 
 func (c *inMemory) start(node int) {
@@ -119,6 +128,8 @@ func (c *inMemory) start(node int) {
 	p.client, err = origin.New(origin.Config{Transport: p.transport, Registries: []origin.Registry{{Host: registryHost, Credentials: c.credentials}}})
 	c.must(err)
 	cfg := mirror.Config{StaleTTL: stale, StalePrivateTTL: stalePrivate}
+	key := sha256.Sum256([]byte(p.id))
+	cfg.Grants = grants.Config{Storage: p.grants, Key: key[:], Share: c.registry.spec.sharing != notShared, SlowHash: grantstest.QuickHash}
 	if c.registry.spec.vouch {
 		cfg.Vouch = vouchForAll
 	}
@@ -127,12 +138,16 @@ func (c *inMemory) start(node int) {
 	p.hub = hub.New(hub.Config{URL: &url.URL{Scheme: "https", Host: oci.ModelHub}, Transport: p.transport, Token: token}, resolver, p)
 
 	var saved names.Saved
-	p.file, saved, err = tags.ReadFile(bytes.NewReader(p.tags), p.mirror.Saved)
+	p.file, saved, err = tags.ReadFile(bytes.NewReader(p.tags), key[:], p.mirror.Saved)
 	c.must(err)
 	p.mirror.Restore(saved)
 	p.tags = p.file.Text()
 	c.must(p.findSeed())
-	witnesses := tags.New(tags.Config{Resolver: resolver, Trusted: p.bootstrap.Named, Believed: p.bootstrap.NamedAmong, Seeds: c.seeds, Directory: noDirectory{}}, p)
+	forTags := tags.Config{Resolver: resolver, Trusted: p.bootstrap.Named, Believed: p.bootstrap.NamedAmong, Seeds: c.seeds, Directory: noDirectory{}}
+	if c.registry.spec.sharing == fromAnyone {
+		forTags.Trusted, forTags.Believed = c.trustAll, believeAll
+	}
+	witnesses := tags.New(forTags, p)
 	resolver.Join(names.Mesh{Disk: p, Content: p, Inventory: p, Witnesses: witnesses, Pins: p})
 	p.mirror.Join(p)
 	p.attestations = copies.NewAttestations(c.needsAttestations)
@@ -160,7 +175,12 @@ func (c *inMemory) stop(node int, kill bool) {
 	default:
 	}
 	p.peers = p.bootstrap.PeersFile()
-	if p.stop(); !kill {
+	if kill {
+		written, _ := p.grants.Read()
+		p.grants = grantstest.With(written)
+	}
+	p.stop()
+	if !kill {
 		p.tags = p.file.Text()
 	}
 }
@@ -190,6 +210,17 @@ func (c *inMemory) via(node int) http.RoundTripper {
 			p.mirror.ServeHTTP(w, q)
 		}
 	})}
+}
+
+func (c *inMemory) trustAll(context.Context) (all []peer.ID) {
+	for p := range c.processes {
+		all = append(all, p.id)
+	}
+	return all
+}
+
+func believeAll(_ context.Context, nodes []peer.AddrInfo) []peer.ID {
+	return peer.AddrInfosToIDs(nodes)
 }
 
 // The nodes name their seed by a host name.

@@ -28,6 +28,7 @@ func TestHistoriesOfProcesses(t *testing.T) {
 			t.Parallel()
 			r := newRegistry([]int{401, 403, 404}[n%3])
 			r.spec.vouch = n%2 == 0
+			r.spec.sharing = []sharing{notShared, fromSeed, notShared}[n%3]
 			h, next := newHistory(t, r, startProcesses(t, r)), steps([]string{"app", "app", model, model}[n%4], uint64(n))
 			for i := range 20 {
 				s := next.Example(n*100 + i)
@@ -49,6 +50,9 @@ func startProcesses(t *testing.T, r *registry) *processes {
 	c := &processes{harness.PrepareMesh(t, "--access-ttl", "100ms", "--refusal-ttl", "0s"), t, r}
 	if r.spec.vouch {
 		c.Flags = append(c.Flags, "--vouch", vouchForAll[0], "--vouch", vouchForAll[1])
+	}
+	if r.spec.sharing != notShared {
+		c.Flags = append(c.Flags, "--share-grants")
 	}
 	credentials, token, urls := secretFile(t, "user:"+operatorPassword), secretFile(t, operatorPassword), []string{}
 	for node := range nodes {
@@ -84,9 +88,15 @@ func (c *processes) stop(node int, kill bool) {
 
 // wipe keeps the identity, by which the other nodes name their seed.
 func (c *processes) wipe(node int) {
-	for _, name := range []string{config.BlobDir, config.TagsFile, config.PinsFile, config.PreheatDir} {
+	for _, name := range []string{config.BlobDir, config.TagsFile, config.GrantsFile, config.PinsFile, config.PreheatDir} {
 		harness.Must(c.t, os.RemoveAll(filepath.Join(c.Nodes[node].Dir, name)))
 	}
+}
+
+func (c *processes) damage(node int, change func([]byte) []byte) {
+	path := filepath.Join(c.Nodes[node].Dir, config.GrantsFile)
+	file, _ := os.ReadFile(path) // there may be none
+	harness.Must(c.t, os.WriteFile(path, change(file), 0o600))
 }
 
 func (*processes) setDNS(bool)             {}

@@ -167,7 +167,7 @@ func (r *registry) note(node int, password string, n name, status int, version s
 	}
 	next := response{
 		order: len(r.spec.responses) + 1, at: time.Now(), node: node, born: r.spec.born[node], password: password, name: n, status: status, version: version,
-		banned: r.bans(node),
+		banned: r.bans(node) && status == http.StatusForbidden, seedRunning: r.spec.running[seed],
 	}
 	if repo := r.repositories[n.repository]; next.isForbidden() && !next.banned && (!repo.private || password != "") {
 		next.blocked = repo.versions[n.reference]

@@ -1,6 +1,6 @@
 // Package histories checks promises about names with random histories of a registry, nodes, operators
-// and clients. This file is the specification. It knows only what the registry has said to each node,
-// and which pulls and pins have worked.
+// and clients. This file and passwords_test.go are the specification. It knows only what the registry
+// has said to each node, and which pulls and pins have worked.
 package histories
 
 import (
@@ -28,14 +28,15 @@ func (n name) isBlob() bool   { return strings.HasPrefix(n.reference, "blobs/") 
 
 // response is what the registry has said to a node.
 type response struct {
-	order    int // from 1
-	at       time.Time
-	node     int
-	born     int    // see spec.born
-	password string // "" for an anonymous request
-	name            // empty if the token server has refused the password
-	status   int
-	version  string // what the name stood for, if the status is 200
+	order       int // from 1
+	at          time.Time
+	node        int
+	born        int    // see spec.born
+	password    string // "" for an anonymous request
+	name               // empty if the token server has refused the password
+	status      int
+	version     string // what the name stood for, if the status is 200
+	seedRunning bool
 	// Nodes do not see why they were refused:
 	blocked string // the version that a scanner has blocked
 	banned  bool   // the registry refuses the node's address
@@ -144,9 +145,11 @@ type spec struct {
 	given     []given
 	lastLimit time.Time // of a 429, after which nodes pause their checks
 	vouch     bool
+	sharing   sharing
 	running   [nodes]bool
 	// The order of the last response before each node got its disk, and before it last started.
 	born, started [nodes]int
+	savedSince    [nodes]int // the same, before it may last have lost its file of grants
 }
 
 // last returns the newest response for which is returns true, or an empty one.
@@ -189,11 +192,6 @@ func (s *spec) gaveOther(q request, version string, is func(given) bool) bool {
 	return slices.ContainsFunc(s.given, func(g given) bool { return g.node == q.node && g.name == q.name && g.version != version && is(g) })
 }
 
-// isOwn reports whether the client's password has got a response since its node last started.
-func (s *spec) isOwn(q request, r response) bool {
-	return q.password != "" && r.password == q.password && r.node == q.node && r.order > s.started[q.node]
-}
-
 // mustNotGet returns why a client must not get a version in an outage, or "" if it may.
 func (s *spec) mustNotGet(q request, version string, limited bool) string {
 	named := s.named(q.name, version)
@@ -224,9 +222,12 @@ func (s *spec) mustNotGet(q request, version string, limited bool) string {
 	if outlasts(public, refused) && (q.isDigest() || time.Since(public.at) < stale+margin) {
 		return ""
 	}
-	own := s.last(func(r response) bool { return s.isOwn(q, r) && gives(r) })
-	refused = s.last(func(r response) bool { return s.isOwn(q, r) && s.mustEnd(r, q.name, version) })
-	if outlasts(own, refused) && time.Since(own.at) < stalePrivate+margin {
+	own := s.mayKnowOf(q, gives)
+	refused = s.last(func(r response) bool {
+		return r.password == q.password && s.mustEnd(r, q.name, version) && s.mustHeed(q.node, r)
+	})
+	granted := outlasts(own, refused) && time.Since(own.at) < stalePrivate+margin
+	if q.password != "" && (granted || s.mayGetAsMember(q, version)) {
 		return ""
 	}
 	return "the registry's last word is not a permission"
@@ -243,7 +244,8 @@ func (s *spec) mustGet(q request, limited bool) response {
 	}
 	newest := s.last(func(r response) bool { return r.name == q.name && r.version != "" })
 	return s.last(func(r response) bool {
-		if r.name != q.name || r.version == "" || !s.knownAt(q.node, r) || q.isList() && r.version != newest.version {
+		known := s.knownAt(q.node, r) || r.password == q.password && r.password != "" && s.mustKnow(q.node, r)
+		if r.name != q.name || r.version == "" || !known || q.isList() && r.version != newest.version {
 			return false
 		}
 		overtaken := s.gaveOther(q, r.version, func(g given) bool { return g.latest > r.order })
@@ -269,7 +271,11 @@ func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool
 		return permission.order > 0 && !refusal.mayFollow(permission)
 	}
 	public := s.last(func(r response) bool { return r.password == "" && gives(r) && s.knownAt(q.node, r) })
-	own := s.last(func(r response) bool { return s.isOwn(q, r) && gives(r) })
+	isOwn := func(h held) bool {
+		own := s.permissionFor(h)
+		sameRequest := h.private && h.name == q.name && h.password == q.password
+		return sameRequest && s.mustKnow(q.node, own) && stands(own) && time.Since(own.at) < stalePrivate-margin
+	}
 	// No digest proves which files a commit has, so the list of just any host does not count.
 	listed := q.repository != model || s.last(func(r response) bool { return r.reference == version && r.version != "" && s.knownAt(q.node, r) }).order > 0
 
@@ -278,7 +284,7 @@ func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool
 		case h.repository != q.repository || h.version != version || !s.running[h.node]:
 		case h.public && listed && stands(public) && time.Since(public.at) < stale-margin:
 			return true
-		case h.request == q && h.private && h.order >= own.order && stands(own) && time.Since(own.at) < stalePrivate-margin:
+		case isOwn(h), s.mustGetAsMember(q, h):
 			return true
 		case s.vouch && !limited && s.isPinned(q.name, version):
 			return true

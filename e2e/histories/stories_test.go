@@ -14,12 +14,33 @@ func (s step) story() []step {
 		next.Action, next.Repository, next.Password = action, repository, password
 		return next
 	}
+	login := func(action string, node, choice, password int) step {
+		next := do(action, node, choice)
+		next.Password = password
+		return next
+	}
 	neighbour := (s.Node + 1) % nodes
 	switch s.Action {
 	case "expire": // a password is revoked while a client uses it for two private images
 		return []step{
 			in("hide", "app", 1), in("hide", "lib", 1), in("pull", "app", 1), in("pull", "lib", 1), in("revoke", "app", 1),
 			in("pull", s.Repository, 2), in("outage", "lib", 2),
+		}
+	case "reboot": // a node restarts before an outage, and again after it has seen a password revoked
+		return []step{
+			do("hide", seed, 0), login("pull", s.Node, mainTag, 1), do("restart", s.Node, 0), login("outage", s.Node, mainTag, 1),
+			do("revoke", seed, 0), login("pull", s.Node, mainTag, 2), do([]string{"restart", "damage"}[s.Choice%2], s.Node, s.Choice),
+			login("outage", s.Node, mainTag, 2),
+		}
+	case "rotate": // a new password rolls back to an image of the old one
+		return []step{
+			do("hide", seed, 0), login("pull", s.Node, mainTag, 1), do("revoke", seed, 0), do("push", seed, otherTag),
+			login("outage", s.Node, mainTag, 1), login("pull", s.Node, otherTag, 1), login("outage", s.Node, mainTag, 1),
+		}
+	case "move": // a pod moves to another host, and its password is revoked
+		return []step{
+			do("hide", seed, 0), login("pull", s.Node, mainTag, 1), login("outage", neighbour, mainTag, 1), do("revoke", seed, 0),
+			login("pull", s.Choice%nodes, mainTag, 2), login("outage", s.Node, mainTag, 2), login("outage", neighbour, mainTag, 2),
 		}
 	case "drift": // a tag moves while no client asks
 		if s.Choice%2 == 0 {

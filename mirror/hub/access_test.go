@@ -139,6 +139,7 @@ type onePeer struct{ manifest []byte }
 
 func (onePeer) AnyConnected(context.Context) bool                      { return true }
 func (onePeer) Tell(names.Name)                                        {}
+func (onePeer) TellGrants(names.Name, names.Hash, bool)                {}
 func (onePeer) Publish(context.Context, oci.Ref, digest.Digest) error  { return nil }
 func (p onePeer) Manifest(context.Context, names.Want) ([]byte, error) { return p.manifest, nil }
 

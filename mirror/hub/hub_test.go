@@ -123,7 +123,8 @@ func (d documents) Put(name digest.Digest, _ string, data []byte) error {
 	return nil
 }
 
-func (documents) PutPrivate(oci.Ref, digest.Digest, string, []byte) error { return nil }
+func (documents) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
+func (documents) GetPrivate(oci.Ref, digest.Digest) (string, []byte, bool) { return "", nil, false }
 
 // newResolver returns a resolver with the mirror's defaults.
 func newResolver(t *testing.T, cfg mirror.Config, disk documents) *names.Resolver {

@@ -40,7 +40,7 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 		case aboutReferrers && isRefusal(err):
 			r.referrersRefused(ctx, q, err)
 		case q.optional && isRefusal(err):
-			r.refuse(q.Auth, q.Name)
+			r.refusedAlone(q.Auth, q.Name)
 		case q.Kind == Tag && oci.IsGone(err) && !oci.AcceptsAll(q.Accept):
 			// Registries also say so if they have the tag only in a format that the client does not take.
 			q := q

@@ -8,7 +8,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/grants"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -56,7 +56,11 @@ func (r *Resolver) askBlobOrStale(ctx context.Context, c Caller, d digest.Digest
 	g, _, err := answerOr(ctx, r, c, func(ctx context.Context) (Grant, error) {
 		return r.askBlob(ctx, c, d, final404)
 	}, func(ctx context.Context, cause error) (Grant, error) {
-		g, ok := r.ledger.stale(c.Auth, n)
+		g, ok := r.staleGrant(c.Auth, n)
+		if !ok {
+			r.recallBlob(ctx, c.Auth, n)
+			g, ok = r.staleGrant(c.Auth, n)
+		}
 		if !ok || g.holder == anonymous {
 			// The trusted node may have the blob only under its private name.
 			if vouched, err := r.vouchedBlob(ctx, c.Auth, n, cause); !ok || err == nil && vouched.word.private {
@@ -138,6 +142,10 @@ func (r *Resolver) WantFor(ctx context.Context, ref oci.Ref, d digest.Digest, g 
 // that comes from the registry, the registry has confirmed it.
 func (r *Resolver) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g Grant) error {
 	n := BlobName(c.Ref, d)
+	if !g.asked.IsZero() {
+		r.noteMember(c.Auth, n, g.asked) // the node may only just have learnt that the image is private
+		defer r.tellGrants(c.Auth, n)
+	}
 	if r.confirmed(n, g) {
 		return nil
 	}
@@ -148,7 +156,11 @@ func (r *Resolver) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g
 	_, _, err := answerOr(ctx, r, c, func(ctx context.Context) (Grant, error) {
 		return r.askBlob(ctx, c, d, false)
 	}, func(ctx context.Context, cause error) (Grant, error) {
-		if g.stale = true; r.confirmed(n, g) {
+		g.stale = true
+		if !r.confirmed(n, g) {
+			r.recallBlob(ctx, c.Auth, n)
+		}
+		if r.confirmed(n, g) {
 			return g, nil
 		}
 		return r.vouchedBlob(ctx, c.Auth, n, cause)
@@ -173,22 +185,24 @@ func (r *Resolver) ConfirmFetched(ctx context.Context, c Caller, d digest.Digest
 
 // confirmed reports whether ConfirmBlob has nothing to ask the registry.
 func (r *Resolver) confirmed(n Name, g Grant) bool {
-	return g.confirmed || r.held.Contains(r.heldKey(n)) || g.stale && r.held.Contains(r.givenKey(g.holder, n))
+	if g.confirmed || r.isHeld(n) {
+		return true
+	}
+	return g.stale && !r.ledger.raw(g.holder, inRegistry(n)).at.IsZero()
 }
 
 // noteGiven records that the registry has given the caller a blob. So the repository has it, and the
 // credentials may read it, whichever repository's manifest names it.
 func (r *Resolver) noteGiven(auth string, n Name) {
-	r.held.Add(r.heldKey(n), struct{}{})
-	r.held.Add(r.givenKey(auth, n), struct{}{})
+	at := r.clock.now()
+	r.noteHeld(n, at)
+	r.ledger.save(auth, inRegistry(n), grants.Entry{Allowed: at})
 }
 
-func (r *Resolver) givenKey(auth string, n Name) salted.Hash {
-	return r.hasher.Sum("given", auth, n.Registry, n.Digest.String())
-}
-
-func (r *Resolver) heldKey(n Name) salted.Hash {
-	return r.hasher.Sum("held", n.Registry, n.Repository, n.Digest.String())
+// inRegistry returns the name of a blob in any repository of its registry.
+func inRegistry(n Name) Name {
+	n.Repository = ""
+	return n
 }
 
 // ForgetSize removes the size from a grant for a blob, because it has turned out to be wrong.

@@ -8,7 +8,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// Limits for the manifests of private images, which are kept in memory.
+// Limits for the private manifests that are kept in memory too.
 const (
 	maxPrivateSize = 128 << 10 // bytes of one manifest
 	maxPrivates    = 128
@@ -19,13 +19,34 @@ func (r *Resolver) local(c Caller, d digest.Digest) (Document, bool) {
 	if d == "" {
 		return Document{}, false
 	}
-	if doc, ok := r.private.Get(ManifestName(c.Ref, d)); ok && c.Auth != anonymous {
-		return doc, true
+	if c.Auth != anonymous {
+		if doc, ok := r.privateCopy(ManifestName(c.Ref, d)); ok {
+			return doc, true
+		}
 	}
 	mediaType, data, ok := r.mesh().Disk.Get(d)
 	if !ok {
 		return Document{}, false
 	}
+	return verified(d, mediaType, data)
+}
+
+// privateCopy returns a private manifest that the registry has confirmed in its repository. It
+// prefers the disk, so that the manifest counts as used along with its layers.
+func (r *Resolver) privateCopy(n Name) (Document, bool) {
+	if r.isHeld(n) {
+		if mediaType, data, ok := r.mesh().Disk.GetPrivate(n.Ref, n.Digest); ok {
+			return verified(n.Digest, mediaType, data)
+		}
+	}
+	doc, ok := r.private.Get(n)
+	if ok {
+		_ = r.mesh().Disk.PutPrivate(n.Ref, doc.Digest, doc.MediaType, doc.Data) // keep has logged that
+	}
+	return doc, ok
+}
+
+func verified(d digest.Digest, mediaType string, data []byte) (Document, bool) {
 	if !oci.Matches(d, data) {
 		log.Warnw("manifest on disk is damaged, asking the registry", "blob", d)
 		return Document{}, false
@@ -33,8 +54,8 @@ func (r *Resolver) local(c Caller, d digest.Digest) (Document, bool) {
 	return newDocument(d, mediaType, data), true
 }
 
-// keep stores a copy of a manifest: on disk if anybody may read it, else in memory for its
-// repository. Otherwise a client could read it with another registry's grant for the same digest.
+// keep stores a copy of a manifest, under its private name unless anybody may read it.
+// Otherwise a client could read it with another registry's grant for the same digest.
 func (r *Resolver) keep(c Caller, doc Document) {
 	var err error
 	switch doc.Warnings = nil; {
@@ -42,7 +63,7 @@ func (r *Resolver) keep(c Caller, doc Document) {
 		return
 	case c.Auth == anonymous:
 		err = r.mesh().Disk.Put(doc.Digest, doc.MediaType, doc.Data)
-	case r.Vouches(c.Ref):
+	default:
 		err = r.mesh().Disk.PutPrivate(c.Ref, doc.Digest, doc.MediaType, doc.Data)
 	}
 	if err != nil {
@@ -79,8 +100,10 @@ func fromPeers(ref oci.Ref, d digest.Digest, size int64, private bool) Want {
 // copyOf finds a manifest here or at peers, without the registry. Only with private may it be a
 // private copy.
 func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, bool) {
-	if doc, ok := r.private.Get(n); ok && private {
-		return doc, true
+	if private {
+		if doc, ok := r.privateCopy(n); ok {
+			return doc, true
+		}
 	}
 	doc, ok := r.local(Caller{Ref: n.Ref}, n.Digest)
 	if ok || !private && !r.mesh().Content.AnyConnected(ctx) {
@@ -96,5 +119,5 @@ func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, 
 // mayFetch reports whether a grant is enough to get a manifest from the mesh. One to credentials
 // that only comes from an index is not: the index may name private content of another repository.
 func (r *Resolver) mayFetch(n Name, g Grant) bool {
-	return g.holder == anonymous || r.confirmed(n, g) || r.private.Contains(n)
+	return g.holder == anonymous || r.confirmed(n, g)
 }

@@ -14,8 +14,8 @@
 // credentials as such for the registry. A 403 or 412 counts for one image if the registry still allows
 // another, and else for the repository. Each counts only for the credentials that got it.
 //
-// Records, and what anonymous clients were told, are saved and shared with other nodes. The rest is in
-// memory only, with credentials as salted hashes.
+// Records, and what anonymous clients were told, are saved and shared with other nodes. Package grants
+// saves what credentials were told. That and private records are shared only if the operator wants it.
 //
 // # The order of sources
 //
@@ -61,6 +61,8 @@
 //
 //   - A grant for a manifest covers the config, the layers and the manifests that it names. When
 //     these grants are no longer fresh in the middle of a pull, one question renews all of them.
+//   - In an outage, credentials that have read a private repository also get the images that
+//     others have pulled from it, unless these are refused to them, deleted or blocked.
 //   - For Config.RefusalTTL, a 401 answers all questions about the repository with these credentials,
 //     and a 403 the same question.
 //   - A refusal in the form of a web page may come from a firewall or a sign-in page. It counts as
@@ -83,6 +85,8 @@
 //	ledger.go       who may have what; clock.go dates the entries
 //	learn.go        turns the registry's responses into both
 //	refusals.go     how far a refusal reaches; overheard.go takes those that the proxy has seen
+//	logins.go       what is saved of credentials; sharedgrants.go has what other nodes get of it
+//	members.go      which credentials get the other images of a repository
 //	manifest.go     the order of sources, for a tag or digest
 //	askmanifest.go  asks the registry; document.go reads its response, copies.go keeps the bytes
 //	ask.go          asks once for all who wait, and decides when an outage has begun

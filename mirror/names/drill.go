@@ -14,8 +14,8 @@ import (
 )
 
 // Drill answers the requests of one pull as the resolver would if the registry were away now. It
-// runs the same code on a copy of all that the resolver knows, with no way to a registry. Only one
-// goroutine may use it.
+// runs the same code on a copy of all that the resolver knows, with no way to a registry. It shares
+// the saved grants, to which it adds only what trusted nodes report. Only one goroutine may use it.
 type Drill struct {
 	Basis // of all responses so far: the first Until, and the first From
 	// Unconfirmed has the blobs of which the client would get no private copy, see ConfirmBlob.
@@ -30,7 +30,7 @@ type Drill struct {
 // NewDrill begins a drill for a client. Close it after use.
 func (r *Resolver) NewDrill(c Caller) *Drill {
 	c.Ref.Registry = oci.Canonical(c.Ref.Registry)
-	away, mesh := New(r.cfg, awayRegistries{r.registries}), *r.mesh()
+	away, mesh := newResolver(r.cfg, awayRegistries{r.registries}, r.grants), *r.mesh()
 	away.hub, away.hasher, away.ledger.hasher, away.logOutage = r.hub, r.hasher, r.ledger.hasher, func(string, ...any) {}
 	mesh.Witnesses = awayWitnesses{mesh.Witnesses}
 	away.Join(mesh)
@@ -38,7 +38,6 @@ func (r *Resolver) NewDrill(c Caller) *Drill {
 	copyCache(away.ledger.refusals, r.ledger.refusals)
 	copyCache(away.private, r.private)
 	copyCache(away.words, r.words)
-	copyCache(away.held, r.held)
 	copyCache(away.visible, r.visible)
 	away.attested.Store(r.NeedsAttestations())
 	copyCache(away.stocks, r.stocks)
@@ -56,7 +55,7 @@ func copyCache[K comparable, V any](to, from *lru.Cache[K, V]) {
 }
 
 // Close ends the drill.
-func (d *Drill) Close() { d.away.Close() }
+func (d *Drill) Close() { d.away.endCalls() }
 
 // Manifest returns the manifest that the client would get. It fetches it from peers if need be.
 func (d *Drill) Manifest(ctx context.Context, i oci.Image) (Document, error) {
@@ -157,7 +156,8 @@ func (awayRegistries) Waiting(string) error                                     
 // awayWitnesses are the trusted nodes as they would be if they could not reach the registry either.
 type awayWitnesses struct{ Witnesses }
 
-func (awayWitnesses) Tell(Name) {}
+func (awayWitnesses) Tell(Name)                   {}
+func (awayWitnesses) TellGrants(Name, Hash, bool) {}
 
 func (w awayWitnesses) Ask(ctx context.Context, q Question) []Report {
 	if q.Mode != Remembered {

@@ -69,6 +69,23 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 		})
 	}
 	r.tell(r.BranchOf(n))
+	if q.Auth != anonymous {
+		r.noteHubLogin(q, resp)
+	}
+}
+
+// noteHubLogin is noteLogin for a response of the hub.
+func (r *Resolver) noteHubLogin(q ModelQuery, resp HubResponse) {
+	n, whole := q.name(), TagName(q.Ref, resp.Commit)
+	r.noteHeld(whole, resp.At)
+	r.noteHeld(n.scope(repository), resp.At)
+	if n != whole { // a permission for the commit would be one for all its files
+		r.noteLogin(q.Auth, n, resp.At)
+	}
+	if resp.AllFiles || resp.Audience == Members {
+		r.noteMember(q.Auth, n, resp.At)
+	}
+	r.tellGrants(q.Auth, r.BranchOf(n))
 }
 
 // BranchOf returns the branch by which a client has just found a commit, or else n. News of both
@@ -106,6 +123,8 @@ const (
 // HubRefused records a refusal of the hub, which came as err.
 func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
 	n, part := q.name(), fileName(q.Ref, r.CommitOf(q.Ref, q.Revision), q.Path)
+	save := r.beginRefusal(q.Auth, n)
+	defer save()
 	switch {
 	case kind == NotPublic:
 		r.noteReadable(q.Ref) // the hub has not refused the node as such

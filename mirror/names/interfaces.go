@@ -44,6 +44,9 @@ type Disk interface {
 	Get(d digest.Digest) (mediaType string, data []byte, ok bool)
 	// Put stores a public manifest.
 	Put(d digest.Digest, mediaType string, data []byte) error
+	// GetPrivate is Get for a manifest under its private name, which all repositories of a
+	// registry share.
+	GetPrivate(ref oci.Ref, d digest.Digest) (mediaType string, data []byte, ok bool)
 	// PutPrivate stores a manifest under its private name.
 	PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data []byte) error
 }
@@ -97,21 +100,25 @@ type Witnesses interface {
 	Ask(ctx context.Context, q Question) []Report
 	// Tell has some of them call Resolver.Hear for a name, now or when they can. It does not wait.
 	Tell(n Name)
+	// TellGrants is Tell for Resolver.HearGrants. n may be a scope, which is not Valid.
+	TellGrants(n Name, login Hash, refused bool)
 }
 
 // alone stands in for the parts of a Mesh that a node does not have.
 type alone struct{}
 
-func (alone) Get(digest.Digest) (string, []byte, bool)                { return "", nil, false }
-func (alone) Put(digest.Digest, string, []byte) error                 { return nil }
-func (alone) PutPrivate(oci.Ref, digest.Digest, string, []byte) error { return nil }
-func (alone) AnyConnected(context.Context) bool                       { return false }
-func (alone) Manifest(context.Context, Want) ([]byte, error)          { return nil, ErrNotShared }
-func (alone) Publish(context.Context, oci.Ref, digest.Digest) error   { return nil }
-func (alone) PrivateName(oci.Ref, digest.Digest) digest.Digest        { return "" }
-func (alone) IsHere(digest.Digest) bool                               { return false }
-func (alone) Count(context.Context, [][]digest.Digest) int            { return 0 }
-func (alone) Ask(context.Context, Question) []Report                  { return nil }
-func (alone) Tell(Name)                                               {}
-func (alone) List() []Pin                                             { return nil }
-func (alone) Save([]Pin) error                                        { return nil }
+func (alone) Get(digest.Digest) (string, []byte, bool)                 { return "", nil, false }
+func (alone) GetPrivate(oci.Ref, digest.Digest) (string, []byte, bool) { return "", nil, false }
+func (alone) Put(digest.Digest, string, []byte) error                  { return nil }
+func (alone) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
+func (alone) AnyConnected(context.Context) bool                        { return false }
+func (alone) Manifest(context.Context, Want) ([]byte, error)           { return nil, ErrNotShared }
+func (alone) Publish(context.Context, oci.Ref, digest.Digest) error    { return nil }
+func (alone) PrivateName(oci.Ref, digest.Digest) digest.Digest         { return "" }
+func (alone) IsHere(digest.Digest) bool                                { return false }
+func (alone) Count(context.Context, [][]digest.Digest) int             { return 0 }
+func (alone) Ask(context.Context, Question) []Report                   { return nil }
+func (alone) Tell(Name)                                                {}
+func (alone) TellGrants(Name, Hash, bool)                              {}
+func (alone) List() []Pin                                              { return nil }
+func (alone) Save([]Pin) error                                         { return nil }

@@ -8,6 +8,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/grants"
 )
 
 // learn merges a response into the record of a name. If the response is the newest version, also
@@ -45,7 +46,7 @@ func (r *Resolver) noteOpen(ref oci.Ref, at time.Time) {
 	if last, _ := r.opened.Peek(ref); at.After(last) {
 		r.opened.Add(ref, at)
 	}
-	if r.ledger.dropUnchecked(anonymous, ref, at) {
+	if r.ledger.dropUnchecked(ref, at) {
 		r.noteChange()
 	}
 }
@@ -62,8 +63,11 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	r.ledger.allow(q.Auth, own, entry{permission: askedAt(at), size: doc.Size, confirmed: true})
 	r.ledger.cover(q.Auth, q.Ref, doc, askedAt(at))
 	if !public {
-		r.loggedIn.Add(q.Ref, at)
-		r.ledger.dropUnchecked(q.Auth, q.Ref, at)
+		r.noteHeld(own, at)
+		r.noteLogin(q.Auth, q.Name, at)
+		r.ledger.save(q.Auth, q.scope(unchecked), grants.Entry{Allowed: at})
+		r.noteMember(q.Auth, q.Name, at)
+		defer r.tellGrants(q.Auth, q.Name)
 	}
 	if q.Kind == Manifest || q.Kind == Tag && r.Vouches(q.Ref) {
 		r.learn(own, m, nil)
@@ -124,8 +128,11 @@ func (r *Resolver) Pushed(tag Name, d digest.Digest) {
 
 // Deleted records that a caller has deleted a tag, manifest or blob through this node.
 func (r *Resolver) Deleted(auth string, n Name) {
+	save := r.beginRefusal(auth, n)
+	defer save()
 	r.pushes.Add(1)
 	r.noteReadable(n.Ref)
+	r.withdraw(n, r.clock.now())
 	r.markLost(n)
 	r.refuse(auth, n)
 	r.refuse(anonymous, n)

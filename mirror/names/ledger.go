@@ -7,10 +7,10 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/grants"
 )
 
 // permission says when a caller was last allowed to read something.
@@ -43,6 +43,7 @@ type Grant struct {
 	until    time.Time // when it stops serving in an outage; zero for a pinned image
 	stale    bool      // it serves because the registry does not respond
 	forRange bool      // it is a result of AllowRange
+	member   bool      // the registry has given the content only to others, see members.go
 	word     *word     // set if a trusted node has given it, and not the registry
 }
 
@@ -68,6 +69,9 @@ func (g Grant) sizeHint() int64 {
 type ledger struct {
 	cfg    *Config
 	hasher salted.Hasher
+	// logins has the registry's own responses to credentials again, with those of earlier runs and
+	// other nodes. Reading an entry merges the two. What only logins has never makes a grant fresh.
+	logins *grants.Store
 
 	mu      sync.Mutex // held to change an entry
 	entries *lru.Cache[Hash, entry]
@@ -81,28 +85,37 @@ type RefusalKey struct {
 	Local bool // it does not count for other hosts, see Resolver.refuse
 }
 
-func newLedger(cfg *Config) *ledger {
-	return &ledger{cfg: cfg, hasher: salted.New(), entries: lrucache.New[Hash, entry](cfg.MaxGrants), refusals: lrucache.New[RefusalKey, time.Time](cfg.MaxTags)}
+func newLedger(cfg *Config, logins *grants.Store) *ledger {
+	return &ledger{
+		cfg: cfg, hasher: salted.New(), logins: logins,
+		entries: lrucache.New[Hash, entry](cfg.MaxGrants), refusals: lrucache.New[RefusalKey, time.Time](cfg.MaxTags),
+	}
 }
 
 func (l *ledger) key(auth string, n Name) Hash {
-	key := n.For(hostmirrors.NoRuntime).Key()
+	key := n.accessKey()
 	if auth == anonymous {
 		return key
 	}
-	return Hash(l.hasher.Sum(auth, string(key[:])))
+	return l.hasher.Sum(auth, string(key[:]))
 }
 
 // refusalOf returns when exactly this name or scope was last refused.
 func (l *ledger) refusalOf(auth string, n Name) time.Time {
-	return later(l.raw(auth, n).refused, l.savedRefusal(l.key(auth, n)))
+	e := l.raw(auth, n)
+	switch {
+	case auth == anonymous:
+		return later(e.refused, l.savedRefusal(l.key(auth, n)))
+	case n.Kind == unchecked && e.at.After(e.refused):
+		return time.Time{}
+	}
+	return e.refused
 }
 
 // use is refusalOf that also keeps the entry from being evicted.
 func (l *ledger) use(auth string, n Name) time.Time {
-	key := l.key(auth, n)
-	e, _ := l.entries.Get(key)
-	return later(e.refused, l.savedRefusal(key))
+	l.entries.Get(l.key(auth, n))
+	return l.refusalOf(auth, n)
 }
 
 func (l *ledger) savedRefusal(key Hash) time.Time {
@@ -136,8 +149,25 @@ func (l *ledger) surelyRefusedAt(auth string, n Name) time.Time {
 
 // raw returns an entry without regard to refusals.
 func (l *ledger) raw(auth string, n Name) entry {
-	e, _ := l.entries.Peek(l.key(auth, n))
+	e, ok := l.entries.Peek(l.key(auth, n))
+	if auth == anonymous {
+		return e
+	}
+	if !ok {
+		e.size = -1
+	}
+	saved := l.logins.Get(loginFor(auth, n), n.accessKey())
+	e.at = later(e.at, saved.Allowed)
+	e.refused = later(e.refused, saved.LastRefusal())
+	e.blocked = saved.Blocked.After(saved.Allowed)
 	return e
+}
+
+// save records a response to credentials in l.logins.
+func (l *ledger) save(auth string, n Name, e grants.Entry) {
+	if auth != anonymous {
+		l.logins.Put(loginFor(auth, n), n.accessKey(), e)
+	}
 }
 
 // isUnknownTo reports whether the registry's last response to a caller about a name was a
@@ -184,10 +214,12 @@ func (l *ledger) stale(auth string, n Name) (Grant, bool) {
 // allow records a permission. A size that came with the registry's own response counts more than
 // one that a manifest claims.
 func (l *ledger) allow(auth string, n Name, add entry) Grant {
+	if add.via == "" {
+		l.save(auth, n, grants.Entry{Allowed: add.at})
+	} else if l.raw(auth, n).blocked {
+		return Grant{} // a scanner may block one platform, and allow the index that names it
+	}
 	g := Grant{holder: auth, entry: l.change(l.key(auth, n), func(e *entry) {
-		if e.blocked && add.via != "" {
-			return // a scanner may block one platform, and allow the index that names it
-		}
 		e.blocked = e.blocked && !add.at.After(e.refused)
 		newer := !add.at.Before(e.at)
 		if add.size >= 0 && (e.size < 0 || add.confirmed || newer && !e.confirmed) {
@@ -219,13 +251,26 @@ func (l *ledger) cover(auth string, ref oci.Ref, doc Document, p permission) {
 
 // refuse records a refusal for a name or a scope. It does nothing if at is zero.
 func (l *ledger) refuse(auth string, n Name, at time.Time) {
-	switch key := l.key(auth, n); {
+	switch {
 	case at.IsZero():
 	case auth == anonymous:
-		l.refuseAnonymous(RefusalKey{Key: key}, at)
+		l.refuseAnonymous(RefusalKey{Key: l.key(auth, n)}, at)
 	default:
-		l.change(key, func(e *entry) { e.refuse(at) })
+		l.refuseLogin(auth, n, refusalAt(at, false))
 	}
+}
+
+// refusalAt returns a refusal of credentials. A local one does not count for other hosts.
+func refusalAt(at time.Time, local bool) grants.Entry {
+	if local {
+		return grants.Entry{RefusedHere: at}
+	}
+	return grants.Entry{Refused: at}
+}
+
+func (l *ledger) refuseLogin(auth string, n Name, refusal grants.Entry) {
+	l.change(l.key(auth, n), func(e *entry) { e.refuse(refusal.LastRefusal()) })
+	l.save(auth, n, refusal)
 }
 
 func (l *ledger) refuseAnonymous(key RefusalKey, at time.Time) {
@@ -246,19 +291,20 @@ func (e *entry) refuse(at time.Time) {
 
 // block makes the refusal of a name last until the registry allows that very name.
 func (l *ledger) block(auth string, n Name) {
-	l.change(l.key(auth, n), func(e *entry) { e.blocked = e.refused.After(e.at) })
+	e := l.change(l.key(auth, n), func(e *entry) { e.blocked = e.refused.After(e.at) })
+	l.save(auth, n, grants.Entry{Blocked: e.refused})
 }
 
-// dropUnchecked takes back the unchecked refusal of a repository, if the registry has allowed an
-// image there at a later time. It reports whether it did.
-func (l *ledger) dropUnchecked(auth string, ref oci.Ref, allowed time.Time) bool {
+// dropUnchecked takes back the unchecked refusal of a repository to anonymous clients, if the
+// registry has allowed them an image there at a later time. It reports whether it did.
+func (l *ledger) dropUnchecked(ref oci.Ref, allowed time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	scope := Name{Ref: ref, Kind: unchecked}
-	if refused := l.refusalOf(auth, scope); refused.IsZero() || !allowed.After(refused) {
+	if refused := l.refusalOf(anonymous, scope); refused.IsZero() || !allowed.After(refused) {
 		return false
 	}
-	key := l.key(auth, scope)
+	key := l.key(anonymous, scope)
 	l.entries.Remove(key)
 	l.refusals.Remove(RefusalKey{Key: key})
 	l.refusals.Remove(RefusalKey{Key: key, Local: true})

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/grants"
 )
 
 var app = oci.Ref{Registry: "h.example", Repository: "team/app"}
@@ -17,7 +18,7 @@ var app = oci.Ref{Registry: "h.example", Repository: "team/app"}
 func TestEvictionRevivesNoGrant(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var c clock
-		l := newLedger(&Config{MaxGrants: 6, MaxTags: 1, StalePrivateTTL: time.Hour})
+		l := newLedger(&Config{MaxGrants: 6, MaxTags: 1, StalePrivateTTL: time.Hour}, grants.Open(grants.Config{}, time.Hour, 16))
 		refused := make(map[Name]bool)
 		draw := func(t *rapid.T) Name {
 			ref := oci.Ref{Repository: rapid.SampledFrom([]string{"a", "b"}).Draw(t, "repository")}
@@ -49,7 +50,7 @@ func TestEvictionRevivesNoGrant(t *testing.T) {
 
 func TestSizeFromTheRegistryCountsMoreThanThatOfAManifest(t *testing.T) {
 	var c clock
-	l, n := newLedger(&Config{MaxGrants: 6, MaxTags: 1}), BlobName(app, digest.FromString("layer"))
+	l, n := newLedger(&Config{MaxGrants: 6, MaxTags: 1}, grants.Open(grants.Config{}, time.Hour, 16)), BlobName(app, digest.FromString("layer"))
 	l.allow(anonymous, n, entry{permission: askedAt(c.now()), size: 5, confirmed: true})
 	if g := l.allow(anonymous, n, entry{permission: askedAt(c.now()), size: 7, via: "manifest"}); g.size != 5 || !g.confirmed || g.via != "manifest" {
 		t.Errorf("%+v", g)

@@ -1,6 +1,7 @@
 package names
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -34,20 +35,34 @@ func (r *Resolver) Limited(n Name) bool {
 
 // LoginMayHelp reports whether a request that has failed with err without credentials may succeed
 // with them, although the registry has not asked for any. Credentials have a limit of their own, and
-// in an outage they have their earlier grants.
+// in an outage they have their earlier grants, perhaps on other nodes.
 func (r *Resolver) LoginMayHelp(ref oci.Ref, err error) bool {
-	at, _ := r.loggedIn.Get(ref)
-	return oci.IsLimit(err) || isSilence(err) && age(at) < r.cfg.StalePrivateTTL
+	mayHaveGrant := r.SharesGrants() || age(r.lastLogin(Name{Ref: ref})) < r.cfg.StalePrivateTTL
+	return oci.IsLimit(err) || isSilence(err) && mayHaveGrant
 }
 
 // LoginWorked reports whether a client's credentials are to be sent at once: the registry has given
 // the same content to them, and not to anonymous clients since.
-func (r *Resolver) LoginWorked(auth string, n Name) bool {
+func (r *Resolver) LoginWorked(ctx context.Context, auth string, n Name) bool {
 	if n.Kind == Referrers {
 		n, _ = n.Subject()
 	}
 	g, ok := r.ledger.own(auth, r.contentOf(n))
+	if !ok && n.Kind == Blob {
+		return r.mayResume(ctx, auth, n)
+	}
 	return ok && (n.Kind != Tag || g.at.After(r.meaning(n).PublicAt))
+}
+
+// mayResume reports whether a caller could read a private blob before the node restarted. A pull
+// that goes on does not ask for the manifest again.
+func (r *Resolver) mayResume(ctx context.Context, auth string, n Name) bool {
+	if !r.isHeld(n) || r.IsPublic(n) {
+		return false
+	}
+	r.claimLogin(ctx, auth, n, true)
+	_, ok := r.staleGrant(auth, n)
+	return ok
 }
 
 // TryLogin returns the error that challenges a client because of cause.

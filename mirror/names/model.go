@@ -155,14 +155,15 @@ func (r *Resolver) viewInOutage(ctx context.Context, q ModelQuery, cause error) 
 	n, outage := q.name(), oci.IsOutage(cause)
 	version := anyVersion
 	if outage {
-		known := slices.ContainsFunc(r.candidates(n), func(m Meaning) bool {
-			_, ok := r.lastView(q, m)
-			return ok
-		})
-		reports := r.recall(ctx, Question{Name: n, Optional: known}, known)
+		login := r.claimLogin(ctx, q.Auth, n, r.hasView(q))
+		known := r.hasView(q)
+		reports := r.recall(ctx, Question{Name: n, Login: login, Optional: known}, known)
 		m := r.commitInOutage(ctx, q, cause, reports)
 		version = m.Version
 		v, ok = r.lastView(q, m)
+		if v.Private {
+			r.loadList(ctx, q.Ref, m.Target, true)
+		}
 		if !known {
 			v.From = namedBy(n, m, reports)
 		}
@@ -180,6 +181,14 @@ func (r *Resolver) viewInOutage(ctx context.Context, q ModelQuery, cause error) 
 		return r.lastView(q, r.meaning(n))
 	}
 	return v, ok
+}
+
+// hasView reports whether a client may have some commit of a revision in an outage.
+func (r *Resolver) hasView(q ModelQuery) bool {
+	return slices.ContainsFunc(r.candidates(q.name()), func(m Meaning) bool {
+		_, ok := r.lastView(q, m)
+		return ok
+	})
 }
 
 // commitInOutage is versionInOutage for models. It also loads the list of the commit's files.
@@ -235,7 +244,21 @@ func (r *Resolver) lastView(q ModelQuery, m Meaning) (View, bool) {
 			return v, true
 		}
 	}
-	return View{}, false
+	return r.memberView(q, m)
+}
+
+// memberView is memberGrantFor for models.
+func (r *Resolver) memberView(q ModelQuery, m Meaning) (View, bool) {
+	n := q.name()
+	g, ok := r.asMember(q.Auth, fixedName(n, m.Target))
+	until := earlier(g.until, m.At.Add(r.cfg.memberImageTTL()))
+	switch {
+	case !ok, age(until) >= 0, r.hasEnded(q.Auth, n, m):
+		return View{}, false
+	case r.isVersionWithheld(q.Auth, n, m), r.isWithheld(q.Auth, fileName(q.Ref, m.Commit, q.Path)):
+		return View{}, false
+	}
+	return View{Commit: m.Commit, Private: true, Stale: true, Basis: Basis{Until: until}}, true
 }
 
 // modelManifest returns the list of all files of a revision. want is its digest, or "" for the newest.

@@ -13,11 +13,11 @@ import (
 // MaxList is the maximum size in bytes of a list of files that is stored: enough for 65,536 files.
 const MaxList = 24 << 20
 
-// SaveList stores the list of a commit's files, if it is public or vouched for. The next run and
-// other nodes then find it by the commit and its branches.
+// SaveList stores the list of a commit's files. The next run and other nodes then find it by the
+// commit and its branches.
 func (r *Resolver) SaveList(ref oci.Ref, commit string) {
 	whole, public := TagName(ref, commit), r.IsPublicModel(ref, commit)
-	if !public && !r.Vouches(ref) {
+	if !public && !r.Vouches(ref) && !r.isHeld(whole) {
 		return
 	}
 	if old, ok := r.local(Caller{Ref: ref}, r.records.get(whole).Digest); ok && !r.hub.Complete(ref, commit) {

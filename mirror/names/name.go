@@ -2,7 +2,6 @@ package names
 
 import (
 	"cmp"
-	"encoding/hex"
 	"regexp"
 
 	"github.com/opencontainers/go-digest"
@@ -130,25 +129,13 @@ func (n Name) hasVersions() bool {
 }
 
 // Hash stands for a name or a digest that may be private. It is the same on all nodes and in all runs.
-type Hash salted.Hash
+type Hash = salted.Hash
 
-func hashOf(parts ...string) Hash { return Hash(salted.Hasher{}.Sum(parts...)) }
+func hashOf(parts ...string) Hash { return salted.Hasher{}.Sum(parts...) }
 
 // Key returns the hash of the name.
 func (n Name) Key() Hash {
 	return hashOf(string(n.Kind), n.Encoded().Registry, n.Repository, n.Tag, n.Digest.String(), n.Filter, n.path, string(n.Runtime))
-}
-
-// MarshalText implements encoding.TextMarshaler.
-func (h Hash) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, h[:]), nil }
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (h *Hash) UnmarshalText(text []byte) error {
-	if len(text) != hex.EncodedLen(len(h)) {
-		return hex.ErrLength
-	}
-	_, err := hex.Decode(h[:], text)
-	return err
 }
 
 // Caller is a client's credentials together with the repository that it wants to read.

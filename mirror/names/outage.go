@@ -21,11 +21,13 @@ func (r *Resolver) inOutage(ctx context.Context, q Query, cause error) (Document
 	}
 	q.Auth = cmp.Or(q.Auth, q.Login)
 	_, known := r.lastGrant(q.Auth, q.Name)
+	login := r.claimLogin(ctx, q.Auth, q.Name, known)
+	_, known = r.lastGrant(q.Auth, q.Name)
 	// The registry may have said something else to the credentials that the client has not sent yet.
 	if q.LoginNext && q.Auth == anonymous && (!known && r.LoginMayHelp(q.Ref, cause) || r.doubts.Contains(q.Name)) {
 		return Document{}, TryLogin(cause)
 	}
-	reports := r.recall(ctx, Question{Name: q.Name, Optional: known || q.Kind == Manifest && !r.Vouches(q.Ref)}, known)
+	reports := r.recall(ctx, Question{Name: q.Name, Login: login, Optional: known || q.Kind == Manifest && !r.Vouches(q.Ref)}, known)
 	m := r.imageInOutage(ctx, q, cause)
 	doc, ok := r.lastResponse(ctx, q, m)
 	if !ok {
@@ -83,7 +85,7 @@ func (r *Resolver) grantFor(auth string, n Name, m Meaning) (g Grant, ok bool) {
 		r.ledger.allow(anonymous, content, entry{permission: permission{at: m.PublicAt}, size: -1})
 	}
 	if n.Kind == Manifest {
-		return r.ledger.stale(auth, n)
+		return r.staleGrant(auth, n)
 	}
 	if m.Target == (Target{}) || r.hasEnded(auth, n, m) {
 		return Grant{}, false
@@ -96,7 +98,11 @@ func (r *Resolver) grantFor(auth string, n Name, m Meaning) (g Grant, ok bool) {
 	g, ok = r.ledger.own(anonymous, content)
 	g.until = m.PublicAt.Add(r.cfg.StaleTTL)
 	refused := later(r.ledger.refusalOf(auth, n), r.ledger.refusalOf(auth, content))
-	return g, (ok || m.Missing) && age(g.until) < 0 && m.PublicAt.After(refused)
+	public := age(g.until) < 0 && m.PublicAt.After(refused)
+	if public && (ok || m.Missing) {
+		return g, true
+	}
+	return r.memberGrantFor(auth, n, m)
 }
 
 // lastResponse returns the manifest of one version of a name, if the client may have it.
@@ -110,7 +116,7 @@ func (r *Resolver) lastResponse(ctx context.Context, q Query, m Meaning) (Docume
 	if !ok {
 		return Document{}, false
 	}
-	r.ledger.cover(g.holder, q.Ref, doc, g.permission)
+	r.coverStale(q.Ref, doc, g)
 	if !q.accepts(doc) {
 		// For a client that takes no index, the registry has chosen one of its platforms.
 		listed := slices.ContainsFunc(oci.Parts(doc.Data), func(p oci.Part) bool { return p.Digest == rec.platform })

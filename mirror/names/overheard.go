@@ -9,7 +9,7 @@ func (r *Resolver) NoteRefusal(c Caller) {
 	if c.Ref.Repository == "" {
 		kind = registry
 	}
-	r.refuse(c.Auth, Name{Ref: c.Ref, Kind: kind})
+	r.refusedAlone(c.Auth, Name{Ref: c.Ref, Kind: kind})
 }
 
 // NoteToken records that a client of the proxy has got a new token for its login. The token may
@@ -26,5 +26,5 @@ func (r *Resolver) NoteToken(c Caller) {
 // LimitedWithoutLogin reports whether the registry has just limited anonymous requests for a
 // repository that no login has read here.
 func (r *Resolver) LimitedWithoutLogin(ref oci.Ref) bool {
-	return r.Limited(Name{Ref: ref, Kind: Manifest}) && !r.loggedIn.Contains(ref)
+	return r.Limited(Name{Ref: ref, Kind: Manifest}) && r.lastLogin(Name{Ref: ref}).IsZero()
 }

@@ -81,6 +81,7 @@ type Record struct {
 	// Saved sets these for the next run:
 	Assumed  time.Time // see permission
 	Size     int64     // of a blob in bytes, or -1
+	Secret   bool      // it has private names, which other releases and nodes must not read
 	Prefixed bool      // clients put the registry in front of the repository's name; see package mirror
 
 	asked    time.Time     // when this run has asked the registry

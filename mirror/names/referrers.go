@@ -148,8 +148,12 @@ func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
 			q.Runtime = hostmirrors.NoRuntime // the word of the registry counts for all clients
 		}
 		r.learn(q.Name, Means(Target{Missing: true}, at, q.Auth == anonymous), nil)
+		if q.Auth != anonymous {
+			r.noteLogin(q.Auth, q.Name, at)
+			r.tellGrants(q.Auth, q.Name)
+		}
 	default:
-		r.refuse(q.Auth, q.Name)
+		r.refusedAlone(q.Auth, q.Name)
 	}
 }
 

@@ -26,19 +26,40 @@ func isAboutName(err error) bool { return oci.IsGone(err) || oci.IsForbidden(err
 // refused records an error of the registry, if that is a refusal. It counts only for the
 // credentials that got it.
 func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) {
+	if !isRefusal(err) && !oci.IsForbidden(err) {
+		return
+	}
+	save := r.beginRefusal(auth, n)
+	defer save()
 	if !oci.IsForbidden(err) {
 		r.refusedOutright(auth, n, err)
 		return
 	}
+	at := r.clock.now()
 	r.forbidden(ctx, auth, n)
-	if !r.Vouches(n.Ref) || !r.IsBlocked(Caller{n.Ref, auth}, err) {
+	if !r.IsBlocked(Caller{n.Ref, auth}, err) {
 		return
 	}
 	for _, blocked := range []Name{n, r.contentOf(n)} {
-		if r.ledger.isUnknownTo(auth, blocked) {
+		if !r.ledger.isUnknownTo(auth, blocked) {
+			continue
+		}
+		if r.Vouches(n.Ref) {
 			r.markLost(blocked) // trusted nodes stop vouching for it
 		}
+		if auth != anonymous {
+			for _, part := range r.withImages(auth, blocked) {
+				r.withdraw(part, at)
+			}
+		}
 	}
+}
+
+// refusedAlone records a refusal that counts for exactly one name or scope.
+func (r *Resolver) refusedAlone(auth string, n Name) {
+	save := r.beginRefusal(auth, n)
+	defer save()
+	r.refuse(auth, n)
 }
 
 // refusedOutright records a refusal whose scope needs no check. A 404 counts for the name, a refusal
@@ -55,6 +76,9 @@ func (r *Resolver) refusedOutright(auth string, n Name, err error) {
 	case auth == anonymous:
 	case errors.Is(err, oci.ErrBadCredentials), oci.Status(err) == http.StatusUnauthorized && r.couldRead(auth, n):
 		scope = n.scope(registry)
+	}
+	if scope != n && !errors.Is(err, oci.ErrBadCredentials) {
+		r.withhold(auth, n)
 	}
 	r.refuse(auth, scope)
 }
@@ -99,16 +123,24 @@ func (r *Resolver) IsBlocked(c Caller, err error) bool {
 
 // refuseImage records a refusal for a name and, if that is an index, for the images in it.
 func (r *Resolver) refuseImage(auth string, n Name) {
-	r.refuse(auth, n)
+	for _, image := range r.withImages(auth, n) {
+		r.refuse(auth, image)
+	}
+}
+
+// withImages returns a name and, if that is an index, the images in it.
+func (r *Resolver) withImages(auth string, n Name) []Name {
+	all := []Name{n}
 	if n.Kind != Manifest {
-		return
+		return all
 	}
 	index, _ := r.local(Caller{n.Ref, auth}, n.Digest)
 	for _, p := range oci.Parts(index.Data) {
 		if p.Manifest {
-			r.refuse(auth, partName(n.Ref, p))
+			all = append(all, partName(n.Ref, p))
 		}
 	}
+	return all
 }
 
 // otherImages returns a few manifests that a caller could read in the repository of a refused name.
@@ -136,6 +168,9 @@ func (r *Resolver) otherImages(auth string, refused Name) (images []Name) {
 // wasReadable reports whether a caller could read the image of a record until the last 403 or 412.
 func (r *Resolver) wasReadable(auth string, rec Record, image Name) bool {
 	allowed := later(r.ledger.raw(auth, image).at, later(rec.PublicAt, rec.Labelled))
+	if r.isHeld(image) && !r.ledger.isUnknownTo(auth, image) {
+		allowed = later(allowed, r.ledger.raw(auth, image.scope(repository)).at) // as a member
+	}
 	return allowed.After(r.ledger.surelyRefusedAt(auth, image))
 }
 
@@ -156,11 +191,13 @@ func (r *Resolver) probe(ctx context.Context, auth string, image Name) error {
 }
 
 // refuse records a refusal for a name or a scope. It counts for other hosts only if this node could
-// read the repository before. Otherwise the registry may only refuse this node's address.
+// read the repository before. Otherwise the registry may only refuse this node's address. A 401 to
+// credentials always counts.
 func (r *Resolver) refuse(auth string, scope Name) {
 	r.outages.Remove(scope.Ref) // the registry is there
 	if auth != anonymous {
-		r.ledger.refuse(auth, scope, r.clock.now())
+		unauthorized := scope.Kind == registry || scope.Kind == repository && !scope.Model
+		r.ledger.refuseLogin(auth, scope, refusalAt(r.clock.now(), !unauthorized && !r.isReadable(scope.Ref)))
 		return
 	}
 	if scope.Kind == repository && r.isOpen(scope.Ref) {
@@ -197,6 +234,9 @@ func (r *Resolver) noteLost(auth string, n Name) {
 	_, reader := r.ledger.own(auth, r.contentOf(n))
 	if auth == anonymous {
 		reader = !m.PublicAt.Before(m.At) && r.isReadable(n.Ref)
+	}
+	if auth != anonymous && (reader || !r.memberAt(auth, n).IsZero()) {
+		r.withdraw(n, r.clock.now())
 	}
 	if reader {
 		r.markLost(n)

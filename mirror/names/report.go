@@ -3,10 +3,12 @@ package names
 import (
 	"slices"
 	"time"
+
+	"github.com/meshd-project/meshd/mirror/grants"
 )
 
 // Report is what a node tells others about a name. Its Target is empty unless the name is public
-// or vouched for.
+// or vouched for, or Question.Login may have it.
 type Report struct {
 	Meaning
 	Refusals
@@ -19,6 +21,8 @@ type Report struct {
 	// Earlier has the versions that a tag named before, the newest first. Each has only a Meaning and
 	// the fields for vouching.
 	Earlier []Report
+
+	Grants grants.Excerpt // of Question.Login
 
 	From string // the node's peer id, in a result of Witnesses
 }

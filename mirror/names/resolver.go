@@ -13,6 +13,7 @@ import (
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/grants"
 )
 
 var log = logging.Logger("meshd/mirror")
@@ -27,7 +28,14 @@ type Config struct {
 	MaxGrants, MaxTags        int
 	Vouch                     []string
 	DefaultRegistry           string
+	Grants                    grants.Config
 }
+
+// servesPrivate reports whether private images work in an outage.
+func (c *Config) servesPrivate() bool { return c.StalePrivateTTL > c.GrantTTL }
+
+// memberImageTTL returns for how long members get an image after the registry has last given it.
+func (c *Config) memberImageTTL() time.Duration { return max(c.StaleTTL, c.StalePrivateTTL) }
 
 // staleFor returns for how long a permission to these credentials serves in an outage.
 func (c *Config) staleFor(auth string) time.Duration {
@@ -50,7 +58,7 @@ const (
 	maxDenials      = 4096
 	maxOutages      = 1024
 	maxRepositories = 4096
-	maxHeld         = 1 << 16
+	maxSavedGrants  = 1 << 17
 )
 
 // Resolver decides what a name means, and whether a client may have it. It is safe for concurrent
@@ -62,6 +70,7 @@ type Resolver struct {
 	joined     atomic.Pointer[Mesh]
 	vouch      *regexp.Regexp
 	hasher     salted.Hasher
+	grants     *grants.Store
 	stats      counters
 	logOutage  func(msg string, keysAndValues ...any) // a Drill logs nothing
 
@@ -86,31 +95,32 @@ type Resolver struct {
 
 // knowledge is what the registries have said. A Drill works on a copy.
 type knowledge struct {
-	ledger  *ledger
-	records *records
-	private *lru.Cache[Name, Document] // manifests that were read with credentials
-	// held are the private blobs that a registry has in a repository, as it has said to somebody.
-	held           *lru.Cache[salted.Hash, struct{}]
+	ledger         *ledger
+	records        *records
+	private        *lru.Cache[Name, Document]     // the last private manifests, in case the disk is full
 	visible        *lru.Cache[Name, visibility]   // whether the blobs of a manifest are public
 	opened         *lru.Cache[oci.Ref, time.Time] // the last permission to anonymous clients
-	loggedIn       *lru.Cache[oci.Ref, time.Time] // the last permission to credentials
 	usedRegistries *lru.Cache[string, struct{}]   // see Record.Direct
 	readable       *lru.Cache[Hash, struct{}]     // the repositories that this node itself has read
 }
 
-// New returns a resolver that asks only the registries, until Join. It starts no goroutine.
+// New returns a resolver that asks only the registries, until Join. Close it after use.
 func New(cfg Config, from Registries) *Resolver {
+	return newResolver(cfg, from, grants.Open(cfg.Grants, cfg.memberImageTTL(), maxSavedGrants))
+}
+
+func newResolver(cfg Config, from Registries, saved *grants.Store) *Resolver {
 	r := &Resolver{
 		cfg: cfg, registries: from, vouch: compileVouch(cfg.Vouch), hasher: salted.New(), logOutage: log.Infow,
 		failures: newFailures(), calls: newCalls(cfg.GrantTTL), changed: make(chan struct{}, 1), upkeepDue: make(chan struct{}, 1),
 		words: lrucache.New[Name, word](cfg.MaxGrants), recalls: lrucache.New[Question, recollection](maxOutages),
 		doubts: lrucache.New[Name, struct{}](cfg.MaxTags), budgets: newBudgets(), started: time.Now(),
-		stocks: lrucache.New[salted.Hash, stock](maxOutages),
+		stocks: lrucache.New[salted.Hash, stock](maxOutages), grants: saved,
 	}
 	r.knowledge = knowledge{
-		ledger: newLedger(&r.cfg), records: newRecords(cfg.MaxTags), private: lrucache.New[Name, Document](maxPrivates),
-		held: lrucache.New[salted.Hash, struct{}](maxHeld), visible: lrucache.New[Name, visibility](maxRepositories),
-		opened: lrucache.New[oci.Ref, time.Time](cfg.MaxGrants), loggedIn: lrucache.New[oci.Ref, time.Time](maxRepositories),
+		ledger: newLedger(&r.cfg, saved), records: newRecords(cfg.MaxTags), private: lrucache.New[Name, Document](maxPrivates),
+		visible:        lrucache.New[Name, visibility](maxRepositories),
+		opened:         lrucache.New[oci.Ref, time.Time](cfg.MaxGrants),
 		usedRegistries: lrucache.New[string, struct{}](maxRepositories), readable: lrucache.New[Hash, struct{}](2 * cfg.MaxTags),
 	}
 	r.Join(Mesh{})
@@ -129,8 +139,14 @@ func (r *Resolver) Join(m Mesh) {
 
 func (r *Resolver) mesh() *Mesh { return r.joined.Load() }
 
-// Close cancels the questions to registries, and waits until their goroutines have ended.
+// Close cancels the questions to registries, waits until their goroutines have ended, and saves
+// the grants.
 func (r *Resolver) Close() {
+	r.endCalls()
+	r.grants.Close()
+}
+
+func (r *Resolver) endCalls() {
 	r.renewals.close()
 	r.asks.Close()
 }

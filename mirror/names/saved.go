@@ -10,8 +10,8 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// Saved is what the next run needs in an outage. It has nothing of credentials, and of private
-// names only hashes, unless they are vouched for.
+// Saved is what the next run needs in an outage. It has nothing of credentials. Only its Secret
+// records have private names that are not vouched for. The others have hashes of such names.
 type Saved struct {
 	Records  []Record
 	Refusals map[RefusalKey]time.Time
@@ -37,6 +37,12 @@ func (r *Resolver) Saved() Saved {
 		n := rec.Name
 		versions := r.standingVersions(rec)
 		out := Record{Name: n, Key: rec.Key, Meaning: versions[0], Earlier: versions[1:], Given: rec.Given, Direct: rec.Direct}
+		if r.hasSecrets(out) {
+			secret := out
+			secret.Earlier = slices.Clone(out.Earlier)
+			secret.Secret = true
+			s.Records = append(s.Records, secret)
+		}
 		for i, m := range out.Earlier {
 			out.Earlier[i] = r.disclose(n, m)
 		}
@@ -63,6 +69,12 @@ func (r *Resolver) Saved() Saved {
 		s.Refusals[key], _ = r.ledger.refusals.Peek(key)
 	}
 	return s
+}
+
+// hasSecrets reports whether a record has a private version that credentials may get in an outage.
+func (r *Resolver) hasSecrets(rec Record) bool {
+	isPrivate := func(m Meaning) bool { return m.PublicAt.IsZero() && age(m.At) < r.cfg.memberImageTTL() }
+	return r.cfg.servesPrivate() && slices.ContainsFunc(rec.Versions(), isPrivate) && !r.lastLogin(rec.Name).IsZero()
 }
 
 // Restore takes in what Saved returned before a restart, the oldest record first. It counts only in

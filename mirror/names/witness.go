@@ -26,6 +26,8 @@ type Question struct {
 	Name
 	Mode   Mode
 	MaxAge time.Duration // of a public response
+	// Login is the slow hash of the credentials whose grants are asked for, or zero.
+	Login Hash
 	// Optional means that the client can do without a report, so it waits only briefly for one.
 	Optional bool
 }
@@ -39,7 +41,7 @@ type recollection struct {
 // recall asks the trusted nodes what they remember, adopts that, and returns their reports, the
 // newest first. With reuse, the reports of the last few seconds will do.
 func (r *Resolver) recall(ctx context.Context, q Question, reuse bool) []Report {
-	key := Question{Name: q.Name, Mode: q.Mode}
+	key := Question{Name: q.Name, Mode: q.Mode, Login: q.Login}
 	if last, _ := r.recalls.Get(key); reuse && age(last.at) < OutageTTL {
 		return last.reports
 	}
@@ -51,6 +53,7 @@ func (r *Resolver) recall(ctx context.Context, q Question, reuse bool) []Report 
 	slices.SortStableFunc(reports, func(a, b Report) int { return b.At.Compare(a.At) })
 	for _, rep := range reports {
 		r.Adopt(q.Name, rep)
+		r.grants.Adopt(q.Login, rep.Grants)
 	}
 	if ctx.Err() == nil {
 		r.recalls.Add(key, recollection{time.Now(), reports})
@@ -109,6 +112,9 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 		if q.Mode == Deleted && version.Pinned && !r.isDeleted(ctx, q.Name, version.Private) {
 			return r.SharedReport(q.Name), nil
 		}
+	}
+	if q.Login != (Hash{}) {
+		r.addGrants(q, &rep)
 	}
 	return rep, nil
 }

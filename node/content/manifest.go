@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -31,6 +32,24 @@ func (b *Mesh) Get(d digest.Digest) (mediaType string, data []byte, ok bool) {
 	if _, scoped := store.Content(d); scoped {
 		return "", nil, false
 	}
+	mediaType, data, ok = b.readManifest(d)
+	if ok {
+		b.Offer(exchange.Used{Digest: d, Size: int64(len(data)), Manifest: true})
+	}
+	return mediaType, data, ok
+}
+
+// GetPrivate implements names.Disk.
+func (b *Mesh) GetPrivate(ref oci.Ref, d digest.Digest) (mediaType string, data []byte, ok bool) {
+	name, err := PrivateName(ref, d)
+	if err != nil {
+		return "", nil, false
+	}
+	return b.readManifest(name)
+}
+
+// readManifest reads the manifest with a name in the store.
+func (b *Mesh) readManifest(d digest.Digest) (mediaType string, data []byte, ok bool) {
 	stored, err := b.Store.Get(d)
 	if err != nil {
 		return "", nil, false
@@ -44,7 +63,6 @@ func (b *Mesh) Get(d digest.Digest) (mediaType string, data []byte, ok bool) {
 		log.Warnw("cannot read manifest from disk", "blob", d, "err", err)
 		return "", nil, false
 	}
-	b.Offer(exchange.Used{Digest: d, Size: stored.Size(), Manifest: true})
 	return stored.MediaType(), data, true
 }
 
@@ -65,6 +83,7 @@ func (b *Mesh) PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data [
 	}
 	if err == nil {
 		b.Provide(name)
+		b.Offer(exchange.Used{Digest: d, Size: int64(len(data)), Origin: wire.OriginOf(ref), Private: true, Manifest: true})
 	}
 	return err
 }

@@ -24,6 +24,12 @@
 // A mirror of the host may have an old tag, or give a private image to all who can reach it. So what a
 // mirror has said goes only to nodes that ask for a client with the same mirrors (mirrors.go).
 //
+// # Credentials
+//
+// If grants are shared, a question may have the slow hash of a login, and the reply then has that
+// login's grants (grants.go). A witness cannot check such news with the registry. It asks the host
+// back, and takes the grants if it trusts that host. Otherwise it takes only the refusals.
+//
 // # Protocol
 //
 // One JSON object each way, on a stream of /meshd/tag/1: a question and a reply (message.go, peer.go).
@@ -32,5 +38,6 @@
 // # The tags file
 //
 // One JSON object a line (file.go). Earlier releases read the public and vouched names in it, and skip
-// the rest. encoding.go has their forms of names, for the file and the protocol.
+// the rest. encoding.go has their forms of names, for the file and the protocol. Lines with other
+// private names are encrypted (sealed.go).
 package tags

@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"encoding/json"
+	"crypto/cipher"
 	"io"
 	"maps"
 	"slices"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/seal"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
@@ -29,7 +30,8 @@ func (l line) equal(other line) bool {
 // lineFields is the part of a line that can be compared with ==.
 type lineFields struct {
 	oldLine
-	Gone     bool        `json:"gone,omitempty"` // the node has forgotten it
+	Gone     bool        `json:"gone,omitempty"`   // the node has forgotten it
+	Secret   bool        `json:"secret,omitempty"` // the file has it in a sealedLine
 	Key      names.Hash  `json:"key,omitzero"`
 	Record   savedRecord `json:"record,omitzero"`
 	Refusal  names.Hash  `json:"refusal,omitzero"`  // the name or scope that anonymous clients were refused at At
@@ -64,12 +66,13 @@ const recordFormat = 1
 // lineKey says which lines replace each other.
 type lineKey struct {
 	key, readable names.Hash
+	secret        bool
 	refusal       names.RefusalKey
 	old           oldLine // only what names it
 }
 
 func (l line) key() lineKey {
-	k := lineKey{key: l.Key, readable: l.Readable, refusal: names.RefusalKey{Key: l.Refusal, Local: l.Local}}
+	k := lineKey{key: l.Key, secret: l.Secret, readable: l.Readable, refusal: names.RefusalKey{Key: l.Refusal, Local: l.Local}}
 	if k == (lineKey{}) {
 		k.old = l.named()
 	}
@@ -88,11 +91,11 @@ func encodeRecord(rec names.Record) line {
 	n := rec.Name
 	l := line{Earlier: rec.Earlier, lineFields: lineFields{
 		oldLine: oldLine{Prefixed: rec.Prefixed, Size: rec.Size, Hearsay: !rec.Direct, Runtime: n.Runtime},
-		Key:     rec.Key, Record: savedRecord{encodeName(n), rec.Meaning, rec.Labelled, rec.Assumed, rec.Given, recordFormat},
+		Key:     rec.Key, Secret: rec.Secret, Record: savedRecord{encodeName(n), rec.Meaning, rec.Labelled, rec.Assumed, rec.Given, recordFormat},
 	}}
 	granted := cmp.Or(rec.PublicAt, rec.Assumed)
 	switch f, d := publicForm(n, rec.Target); {
-	case d == "":
+	case d == "", rec.Secret:
 	case n.Kind == names.Manifest && !cmp.Or(granted, rec.Labelled).IsZero():
 		l.Ref, l.Digest, l.At, l.Granted = n.Ref, d, cmp.Or(granted, rec.Labelled), granted
 	case !granted.IsZero():
@@ -131,18 +134,19 @@ func (l line) decodeRecord() names.Record {
 // One goroutine uses it.
 type File struct {
 	current func() names.Saved
+	aead    cipher.AEAD
 	clock   lateClock
 	written map[lineKey]line
 }
 
 // ReadFile returns what a tags file has, also with an error. It skips invalid lines. current returns
-// what the file is to have from now on.
-func ReadFile(r io.Reader, current func() names.Saved) (*File, names.Saved, error) {
+// what the file is to have from now on. key has 32 bytes, and encrypts private names.
+func ReadFile(r io.Reader, key []byte, current func() names.Saved) (*File, names.Saved, error) {
+	f := &File{current: current, aead: seal.New(key)}
 	byKey := make(map[lineKey]line)
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
-		var l line
-		switch err := json.Unmarshal(lines.Bytes(), &l); {
+		switch l, err := f.unmarshal(lines.Bytes()); {
 		case err != nil:
 		case l.Gone:
 			delete(byKey, l.key())
@@ -162,7 +166,7 @@ func ReadFile(r io.Reader, current func() names.Saved) (*File, names.Saved, erro
 		}
 	}
 	addCommits(s.Records)
-	f := &File{current: current, clock: newLateClock(s)}
+	f.clock = newLateClock(s)
 	changeTimes(s, f.clock.restored)
 	return f, s, lines.Err()
 }
@@ -200,7 +204,7 @@ func addCommits(records []names.Record) {
 // Text returns all lines.
 func (f *File) Text() []byte {
 	f.written = nil
-	return f.Changes()
+	return append([]byte(grantsMark), f.Changes()...)
 }
 
 // Changes returns the lines to append to what Text and Changes have returned so far.
@@ -226,12 +230,11 @@ func (f *File) Changes() (text []byte) {
 	}
 	for key, old := range before {
 		if now, ok := f.written[key]; !ok || now.named() != old.named() {
-			gone = append(gone, line{lineFields: lineFields{oldLine: old.named(), Gone: true, Key: old.Key, Refusal: old.Refusal, Local: old.Local, Readable: old.Readable}})
+			gone = append(gone, line{lineFields: lineFields{oldLine: old.named(), Gone: true, Secret: old.Secret, Key: old.Key, Refusal: old.Refusal, Local: old.Local, Readable: old.Readable}})
 		}
 	}
 	for _, l := range append(gone, sorted(changed)...) {
-		data, _ := json.Marshal(l) // strings and times always marshal
-		text = append(append(text, data...), '\n')
+		text = append(append(text, f.marshal(l)...), '\n')
 	}
 	return text
 }

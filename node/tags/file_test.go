@@ -40,7 +40,7 @@ var oldFile = strings.NewReplacer("APP", `"registry":"h.example","repository":"t
 func restore(t *testing.T, text string) (*names.Resolver, *File) {
 	r := newResolver(nil)
 	t.Cleanup(r.Close)
-	f, saved, _ := ReadFile(strings.NewReader(text), r.Saved)
+	f, saved, _ := ReadFile(strings.NewReader(text), make([]byte, 32), r.Saved)
 	r.Restore(saved)
 	return r, f
 }

@@ -31,6 +31,9 @@ type Directory interface {
 // keys returns the keys of a name in the Directory. Earlier releases have one for each form. Nobody
 // is needed to say what a digest means, so a manifest has a key only if it is vouched for.
 func (t *Tags) keys(n names.Name) (keys []digest.Digest) {
+	if n.Kind == names.Blob {
+		return nil
+	}
 	for _, f := range t.formsOf(n) {
 		if f != plainForm || n.Kind != names.Manifest {
 			keys = append(keys, digest.FromString("meshd tag\x00"+encodeName(n).in(f).String()))
@@ -93,6 +96,12 @@ func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report
 				if slices.ContainsFunc(names.EachVersion(reports...), func(r names.Report) bool { return mayServe(q, r) }) {
 					hurry()
 				}
+				if len(reports) > 0 && reports[0].Confirms(q.Name) {
+					t.noteInformant(q.Name, id)
+					if q.Kind == names.Blob {
+						cancel() // the question about its manifest has waited for refusals
+					}
+				}
 				mu.Lock()
 				defer mu.Unlock()
 				all = append(all, reports...)
@@ -109,6 +118,9 @@ func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report
 		ask(first(maxRecalled, q.Name, t.cfg.Believed(check, nodes)))
 	}
 	running.Go(func() { askIfBelieved(t.cfg.Seeds()) })
+	if id, ok := t.informants.Get(q.Ref); ok {
+		running.Go(func() { askIfBelieved([]peer.AddrInfo{{ID: id}}) })
+	}
 	// Each holder is checked by itself, so that a dead one holds up neither the others nor the search.
 	askHolders := func(holders []peer.AddrInfo) {
 		for _, p := range holders {
@@ -120,6 +132,12 @@ func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report
 	}
 	running.Wait()
 	return all
+}
+
+func (t *Tags) noteInformant(n names.Name, id peer.ID) {
+	if n.Kind == names.Tag && id != t.network.ID() {
+		t.informants.Add(n.Ref, id)
+	}
 }
 
 // mayServe reports whether a report alone would be enough for a client.

@@ -10,6 +10,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/grants"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
@@ -17,8 +18,9 @@ import (
 const Protocol = "/meshd/tag/1"
 
 const (
-	maxMessage = 4 << 10 // bytes
-	longestAge = 365 * 24 * time.Hour
+	maxMessage     = 4 << 10   // bytes
+	maxGrantsReply = 256 << 10 // bytes of the reply to a question with a Login
+	longestAge     = 365 * 24 * time.Hour
 )
 
 // kind says from what a node answers a question. The first releases take each for current.
@@ -42,6 +44,20 @@ type question struct {
 	Kind    kind     `json:"kind,omitempty"`
 	Mirrors []string `json:"mirrors,omitempty"` // of the node that asks, see Tags.mirrors
 	News    *report  `json:"news,omitempty"`    // if set, the node only tells what it knows
+
+	Login   names.Hash `json:"login,omitzero"`     // see names.Question
+	Blob    bool       `json:"blob,omitempty"`     // the digest in the name is that of a blob
+	AskBack bool       `json:"ask_back,omitempty"` // the node has news about the Login
+}
+
+// setLogin makes q ask about a login. Earlier releases refuse the name of a blob, so it has the
+// form of a manifest's.
+func (q *question) setLogin(n names.Name, login names.Hash) {
+	q.Login = login
+	if n.Kind == names.Blob {
+		q.Blob = true
+		q.encodedName = encodeName(names.ManifestName(n.Ref, n.Digest))
+	}
 }
 
 // reply ends a stream.
@@ -51,8 +67,9 @@ type reply struct {
 	Age     int64         `json:"age,omitempty"` // ms since the registry was asked
 	Private bool          `json:"private,omitempty"`
 
-	Report *report `json:"report,omitempty"` // nil only from earlier releases
-	Failed bool    `json:"failed,omitempty"` // the node had to ask the registry, and could not
+	Report *report        `json:"report,omitempty"` // nil only from earlier releases
+	Failed bool           `json:"failed,omitempty"` // the node had to ask the registry, and could not
+	Grants grants.Excerpt `json:"grants,omitzero"`
 
 	asked time.Time // when the question was sent
 }
@@ -136,8 +153,8 @@ func fits(n names.Name, t names.Target) bool {
 	return invalid == nil && t.Commit == "" && (n.Kind != names.Manifest || t.Digest == n.Digest)
 }
 
-func readMessage(r io.Reader, into any) error {
-	if err := json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(into); err != nil {
+func readMessage(r io.Reader, limit int64, into any) error {
+	if err := json.NewDecoder(io.LimitReader(r, limit)).Decode(into); err != nil {
 		return fmt.Errorf("%w: %w", errMessage, err)
 	}
 	return nil
@@ -145,11 +162,14 @@ func readMessage(r io.Reader, into any) error {
 
 // decode checks a question.
 func (q question) decode() (_ names.Question, f form, err error) {
-	out := names.Question{MaxAge: time.Duration(q.MaxAge) * time.Millisecond}
+	out := names.Question{MaxAge: time.Duration(q.MaxAge) * time.Millisecond, Login: q.Login}
 	if out.Name, f = q.encodedName.decode(); !out.Valid() || out.Kind == names.Blob || q.MaxAge < 0 || q.MaxAge > longestAge.Milliseconds() {
 		return out, f, errMessage
 	}
 	switch {
+	case q.Blob && out.Kind == names.Manifest:
+		out.Kind = names.Blob
+	case q.AskBack:
 	case q.Kind == pinned:
 		out.Mode = names.Deleted
 	case q.Kind == current && f != vouchedForm:

@@ -29,15 +29,21 @@ const (
 type news struct {
 	tags  *Tags
 	woken chan struct{}
-	told  *lru.Cache[names.Name, telling]
+	told  *lru.Cache[topic, telling]
 
-	mu       sync.Mutex               // guards inbox, outboxes, and the letters of each outbox
-	inbox    map[names.Name]time.Time // when each name is to be handed to its witnesses
-	outboxes map[address]*outbox      // each has a goroutine, which removes it when it is empty
+	mu       sync.Mutex          // guards inbox, outboxes, and the letters of each outbox
+	inbox    map[topic]time.Time // when each name is to be handed to its witnesses
+	outboxes map[address]*outbox // each has a goroutine, which removes it when it is empty
 	senders  sync.WaitGroup
 }
 
-// telling is the last news about a name.
+// topic is what news is about: a name, or what the registry has said about it to one login.
+type topic struct {
+	names.Name
+	login names.Hash // see names.Question
+}
+
+// telling is the last news about a topic.
 type telling struct {
 	gist gist
 	at   time.Time
@@ -67,20 +73,25 @@ func (w witnesses) of(n names.Name, before witnesses) []peer.ID {
 
 func newNews(t *Tags) *news {
 	return &news{
-		tags: t, woken: make(chan struct{}, 1), told: lrucache.New[names.Name, telling](maxNews / 4),
-		inbox: make(map[names.Name]time.Time), outboxes: make(map[address]*outbox),
+		tags: t, woken: make(chan struct{}, 1), told: lrucache.New[topic, telling](maxNews / 4),
+		inbox: make(map[topic]time.Time), outboxes: make(map[address]*outbox),
 	}
 }
 
 // Tell implements names.Witnesses.
 func (t *Tags) Tell(n names.Name) {
-	s, rep := t.news, t.cfg.Resolver.Report(n)
+	rep := t.cfg.Resolver.Report(n)
 	if !rep.At.IsZero() {
 		t.announce(n)
 	}
+	t.news.add(topic{Name: n}, gist{rep.Version, !rep.PublicAt.IsZero(), rep.LostAt.After(rep.At)})
+}
+
+// add has a topic told at once, or after repeatPause if the news is the same as the last.
+func (s *news) add(n topic, g gist) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := telling{gist{rep.Version, !rep.PublicAt.IsZero(), rep.LostAt.After(rep.At)}, time.Now()}
+	now := telling{g, time.Now()}
 	last, _ := s.told.Get(n)
 	if _, waits := s.inbox[n]; waits && last.gist == now.gist || !waits && len(s.inbox) >= maxNews {
 		return
@@ -118,7 +129,7 @@ func (s *news) run(ctx context.Context) {
 			}
 			if time.Until(due) <= 0 {
 				delete(s.inbox, n)
-				s.post(ctx, letter{name: n, at: due}, w.of(n, witnesses{}))
+				s.post(ctx, letter{about: n, at: due}, w.of(n.Name, witnesses{}))
 			}
 		}
 		s.mu.Unlock()
@@ -166,9 +177,10 @@ func (s *news) reconcile(ctx context.Context, w, before witnesses) {
 	}
 	s.mu.Unlock()
 	due := time.Now().Add(s.retellDelay())
+	s.retellGrants(ctx, w, before, due)
 	for _, rec := range s.tags.cfg.Resolver.Witnessed() {
 		if n := s.tags.cfg.Resolver.BranchOf(rec.Name); n.Kind != names.Manifest || !rec.At.IsZero() {
-			to, l := w.of(n, before), letter{name: n, at: rec.At, due: due}
+			to, l := w.of(n, before), letter{about: topic{Name: n}, at: rec.At, due: due}
 			if n.Kind == names.Manifest {
 				l.at = time.Time{} // tags go first, because the witness's checks have a budget
 			}

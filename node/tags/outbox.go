@@ -27,23 +27,23 @@ type address struct {
 // outbox has the names that a witness has yet to take in.
 type outbox struct {
 	address
-	letters map[names.Name]*letter
+	letters map[topic]*letter
 	woken   chan struct{}
 }
 
 type letter struct {
-	name     names.Name
+	about    topic
 	at, due  time.Time // of the news; of the next try
 	failures int
 }
 
 // post puts a letter into the outboxes of some nodes. The caller holds s.mu.
 func (s *news) post(ctx context.Context, l letter, to []peer.ID) {
-	n := l.name
+	n := l.about
 	for _, id := range to {
 		o := s.outboxes[address{id, n.Registry}]
 		if o == nil && len(s.outboxes) < maxOutboxes {
-			o = &outbox{address{id, n.Registry}, make(map[names.Name]*letter), make(chan struct{}, 1)}
+			o = &outbox{address{id, n.Registry}, make(map[topic]*letter), make(chan struct{}, 1)}
 			s.outboxes[o.address] = o
 			s.senders.Go(func() { s.sendAll(ctx, o) })
 		}
@@ -107,14 +107,14 @@ func (s *news) send(ctx context.Context, o *outbox, round []*letter) (arrived bo
 	var all sync.WaitGroup
 	for _, l := range round {
 		all.Go(func() {
-			err := s.tags.tellPeer(ctx, o.to, l.name)
+			err := s.tags.tellPeer(ctx, o.to, l.about)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if err != nil {
 				l.failures++
 				l.due = time.Now().Add(retryPause(l.failures))
-			} else if arrived = true; o.letters[l.name] == l { // else there is newer news
-				delete(o.letters, l.name)
+			} else if arrived = true; o.letters[l.about] == l { // else there is newer news
+				delete(o.letters, l.about)
 			}
 		})
 	}

@@ -26,7 +26,10 @@ func (t *Tags) send(ctx context.Context, to peer.ID, q question) (r reply, err e
 		if err := json.NewEncoder(s).Encode(q); err != nil {
 			return err
 		}
-		return readMessage(s, &r)
+		if q.Login != (names.Hash{}) {
+			return readMessage(s, maxGrantsReply, &r)
+		}
+		return readMessage(s, maxMessage, &r)
 	})
 	if err == nil && r.Failed {
 		err = errNotAsked
@@ -41,10 +44,14 @@ var errNotAsked = errors.New("the node could not ask the registry")
 
 // askPeer returns the report of another node. One of an earlier release may give several.
 func (t *Tags) askPeer(ctx context.Context, id peer.ID, q names.Question) []names.Report {
-	r, err := t.send(ctx, id, t.newQuestion(q.Name, plainForm, kinds[q.Mode], q.MaxAge))
+	sent := t.newQuestion(q.Name, plainForm, kinds[q.Mode], q.MaxAge)
+	sent.setLogin(q.Name, q.Login)
+	r, err := t.send(ctx, id, sent)
 	switch {
 	case err != nil:
 		return nil
+	case q.Kind == names.Blob:
+		return []names.Report{{Grants: r.Grants.Received(r.asked)}}
 	case r.Report == nil:
 		return t.askOldPeer(ctx, id, q, r)
 	}
@@ -52,15 +59,23 @@ func (t *Tags) askPeer(ctx context.Context, id peer.ID, q names.Question) []name
 	if err != nil {
 		return nil
 	}
+	if q.Login != (names.Hash{}) {
+		rep.Grants = r.Grants.Received(r.asked)
+	}
 	return []names.Report{rep}
 }
 
-// tellPeer tells a node, which may be this one, what this node knows about a name now.
-func (t *Tags) tellPeer(ctx context.Context, id peer.ID, n names.Name) error {
+// tellPeer tells a node, which may be this one, what this node knows about a topic now.
+func (t *Tags) tellPeer(ctx context.Context, id peer.ID, about topic) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+	if about.login != (names.Hash{}) {
+		return t.tellGrants(ctx, id, about)
+	}
+	n := about.Name
 	own := t.cfg.Resolver.Report(n)
 	if id == t.network.ID() {
+		own.Opened = time.Time{} // a node is not the second witness of its own refusal
 		return t.hear(ctx, id, n, own)
 	}
 	q := t.newsForOldPeer(n, own)
@@ -80,7 +95,7 @@ func (t *Tags) tellPeer(ctx context.Context, id peer.ID, n names.Name) error {
 // answer answers one question of a member.
 func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error {
 	var sent question
-	if err := readMessage(s, &sent); err != nil {
+	if err := readMessage(s, maxMessage, &sent); err != nil {
 		return err
 	}
 	q, f, err := sent.decode()
@@ -96,16 +111,20 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	rep, err := t.reportFor(ctx, from, q, sent)
 	if err != nil {
 		log.Debugw("cannot tell a peer what a tag names", "ref", q.String(), "peer", from, "err", err)
-	} else if !rep.At.IsZero() {
+	} else if !rep.At.IsZero() && q.Kind != names.Blob {
 		t.announce(q.Name)
 	}
 	out := t.replyForOldPeer(q, f, rep)
 	out.Report, out.Failed = encodeReport(rep), err != nil
+	out.Grants = rep.Grants
 	return json.NewEncoder(s).Encode(out)
 }
 
 func (t *Tags) reportFor(ctx context.Context, from peer.ID, q names.Question, sent question) (names.Report, error) {
 	switch {
+	case sent.AskBack:
+		return names.Report{}, t.hearGrants(ctx, from, q)
+	case q.Kind == names.Blob: // only its grants can be asked for
 	case sent.News != nil:
 		theirs, err := sent.News.decode(q.Name, time.Now())
 		if err == nil {
@@ -114,6 +133,9 @@ func (t *Tags) reportFor(ctx context.Context, from peer.ID, q names.Question, se
 		return t.cfg.Resolver.Report(q.Name), err
 	case sent.Kind == learn:
 		_ = t.cfg.Resolver.Hear(ctx, q.Name, names.Report{Meaning: names.Meaning{At: time.Now().Add(-q.MaxAge)}})
+	}
+	if !t.mayAskAbout(ctx, from, q.Login) {
+		q.Login = names.Hash{}
 	}
 	rep, err := t.cfg.Resolver.Answer(ctx, q)
 	if errors.Is(err, names.ErrUnlisted) {
@@ -137,7 +159,7 @@ func (t *Tags) hear(ctx context.Context, from peer.ID, n names.Name, theirs name
 // askBack learns a name from a member if that is believed, because this node cannot ask the registry.
 // So a seed that has copied an image of an unlisted registry still knows the tag when the host has left.
 func (t *Tags) askBack(ctx context.Context, from peer.ID, n names.Name) (learnt bool) {
-	if len(t.cfg.Believed(ctx, []peer.AddrInfo{{ID: from}})) == 0 {
+	if !t.believes(ctx, from) {
 		return false
 	}
 	for _, rep := range t.askOne(ctx, from, names.Question{Name: n, MaxAge: names.NewsInterval}) {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -19,6 +20,8 @@ import (
 
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/share"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -87,6 +90,10 @@ type Tags struct {
 	network Network
 	lookups *share.Slots // questions of peers, by registry
 	news    *news
+	logins  askedLogins
+	// informants has the node that last had a grant for a tag of each repository. The Directory
+	// does not find that node for the parts of the image.
+	informants *lru.Cache[oci.Ref, peer.ID]
 
 	mu        sync.Mutex                  // guards announced, and orders the calls of Provide and Withdraw
 	announced map[digest.Digest]time.Time // when each key was last announced
@@ -96,6 +103,8 @@ type Tags struct {
 func New(cfg Config, n Network) *Tags {
 	t := &Tags{cfg: cfg, network: n, announced: make(map[digest.Digest]time.Time), lookups: share.New(maxStreams, maxLookups)}
 	t.news = newNews(t)
+	t.logins = newAskedLogins()
+	t.informants = lrucache.New[oci.Ref, peer.ID](maxOutboxes)
 	return t
 }
 

@@ -266,7 +266,7 @@ func FuzzMessages(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var sent question
-		_ = readMessage(bytes.NewReader(text), &sent)
+		_ = readMessage(bytes.NewReader(text), maxMessage, &sent)
 		q, _, err := sent.decode()
 		if err != nil {
 			return

@@ -1,0 +1,85 @@
+package names
+
+import (
+	"context"
+	"time"
+
+	"github.com/meshd-project/meshd/mirror/grants"
+)
+
+// With grants.Config.Share, a Question may have the slow hash of a client's credentials. The Report
+// then says what the registry has told these credentials. No report has a hash of credentials.
+
+// SharesGrants reports whether this node shares grants with trusted nodes.
+func (r *Resolver) SharesGrants() bool { return r.cfg.Grants.Share }
+
+// tellGrants has trusted nodes fetch what the registry has said to some credentials about a name.
+func (r *Resolver) tellGrants(auth string, n Name) {
+	if auth != anonymous && r.SharesGrants() {
+		r.grants.WhenHashed(loginFor(auth, n), func(login Hash) {
+			r.mesh().Witnesses.TellGrants(n, login, r.ledger.refusedAt(auth, n).After(r.ledger.raw(auth, n).at))
+		})
+	}
+}
+
+// addGrants adds a login's entries to a report, and the private versions that the login may have.
+func (r *Resolver) addGrants(q Question, rep *Report) {
+	n := q.Name
+	scopes := []Name{n.scope(registry), n.scope(repository), n.scope(unchecked)}
+	versions := r.records.get(n).Versions()
+	about := append([]Name{n, inRegistry(n)}, r.tagsOf(n)...)
+	for _, m := range versions {
+		about = append(about, contentName(n, m.Target), fixedName(n, m.Target))
+	}
+	var keys []Hash
+	for _, name := range append(about, scopes...) {
+		keys = append(keys, name.accessKey(), withheldKey(name))
+	}
+	rep.Grants = r.grants.Excerpt(q.Login, keys)
+
+	of := func(name Name) grants.Entry { return rep.Grants.Login[name.accessKey()] }
+	refused := later(of(n.scope(registry)).Refused, of(n.scope(repository)).Refused)
+	for _, m := range versions {
+		allowed := later(of(n.scope(repository)).Allowed, of(contentName(n, m.Target)).Allowed)
+		if allowed.After(refused) && age(allowed) < r.cfg.StalePrivateTTL {
+			rep.reveal(m)
+		}
+	}
+}
+
+// reveal gives one version in a report its Target.
+func (rep *Report) reveal(m Meaning) {
+	if rep.isSameVersion(m) && rep.Target == (Target{}) {
+		rep.Target = m.Target
+	}
+	for i := range rep.Earlier {
+		rep.Earlier[i].reveal(m)
+	}
+}
+
+// Confirms reports whether a report says that the registry has given a name to somebody.
+func (rep *Report) Confirms(n Name) bool {
+	return later(rep.Grants.Content[n.accessKey()].Allowed, rep.Grants.Login[inRegistry(n).accessKey()].Allowed) != time.Time{}
+}
+
+// HearGrants takes the report that a member has given after Witnesses.TellGrants. Refusals count
+// from every member, because it needs the credentials to know their hash.
+func (r *Resolver) HearGrants(q Question, rep Report, trusted bool) {
+	if !trusted {
+		r.grants.Adopt(q.Login, rep.Grants.OnlyRefusals())
+		return
+	}
+	r.grants.Adopt(q.Login, rep.Grants)
+	// Hear checks public and vouched names with the registry.
+	if rep.PublicAt.IsZero() && !r.Vouches(q.Ref) {
+		r.Adopt(q.Name, rep)
+	}
+}
+
+// recallBlob learns what earlier runs and trusted nodes know of a caller and a private blob.
+func (r *Resolver) recallBlob(ctx context.Context, auth string, n Name) {
+	login := r.claimLogin(ctx, auth, n, false)
+	if login != (Hash{}) {
+		r.recall(ctx, Question{Name: n, Login: login}, true)
+	}
+}

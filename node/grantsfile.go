@@ -1,0 +1,35 @@
+package node
+
+import (
+	"os"
+
+	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/node/config"
+	"github.com/meshd-project/meshd/node/tags"
+)
+
+// grantsConfig says where the mirror saves what registries have told credentials.
+func grantsConfig(cfg *Config, id *identity) grants.Config {
+	file := grants.File(inDataDir(cfg, config.GrantsFile))
+	wanted := cfg.Mirror.StalePrivate > 0
+	if !wanted || !lastRunSavedGrants(cfg) {
+		if err := file.Remove(); err != nil {
+			log.Warnw("cannot remove the outdated grants file: delete it and restart", "err", err)
+			wanted = false
+		}
+	}
+	if !wanted {
+		return grants.Config{}
+	}
+	return grants.Config{Storage: file, Key: id.derivedKey(forGrants), Share: cfg.Mirror.ShareGrants}
+}
+
+// lastRunSavedGrants is false after a run of an earlier release, which saves no refusals.
+func lastRunSavedGrants(cfg *Config) bool {
+	f, err := os.Open(inDataDir(cfg, TagsFile))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return tags.HasGrantsMark(f)
+}
