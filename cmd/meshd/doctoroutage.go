@@ -78,7 +78,12 @@ func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes,
 		return c, err
 	}
 	for _, route := range routes {
-		c, err = d.askOutage(ctx, name, route.Login(ctx, own))
+		var login string
+		login, err = awaitLogin(ctx, func(ctx context.Context) (string, error) { return route.Login(ctx, own), nil })
+		if err != nil {
+			return c, fmt.Errorf("login of %s: %w", route.Client, err)
+		}
+		c, err = d.askOutage(ctx, name, login)
 		judgeRoute(&c, route, route.Client == "docker" && runtimes.Docker.NeedsAttestations())
 		if err != nil || c.Level == node.Fail {
 			break
@@ -105,15 +110,15 @@ func judgeRoute(c *node.OutageCheck, route setup.Route, needsAttestations bool) 
 
 // authorization returns the header with the credentials of the flag.
 func (d *doctorCommand) authorization(ctx context.Context, image preheat.Image) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, outagePatience)
-	defer cancel()
 	switch {
 	case d.Credentials == "":
 		return "", nil
 	case image.Model:
 		return origin.ReadToken(d.Credentials)
 	}
-	return origin.ReadCredentials(ctx, d.Credentials, image.Registry)
+	return awaitLogin(ctx, func(ctx context.Context) (string, error) {
+		return origin.ReadCredentials(ctx, d.Credentials, image.Registry)
+	})
 }
 
 func (d *doctorCommand) askOutage(ctx context.Context, name, authorization string) (c node.OutageCheck, err error) {
