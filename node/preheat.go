@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
@@ -56,6 +57,9 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 		Runtime:  runtime,
 		Fetching: resolver.Fetching,
 		Turn:     func(ctx context.Context, image string) func() { return s.keeper.Turn(ctx, image) },
+		Confirm: func(ctx context.Context, owner peer.ID, image string, wish int64) error {
+			return s.keeper.Confirm(ctx, owner, image, wish)
+		},
 		Census: func(ctx context.Context) ([]preheat.Member, []string) {
 			members, incomplete := census.Take(ctx)
 			return m.nearestFirst(members), incomplete

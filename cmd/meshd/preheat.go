@@ -47,7 +47,7 @@ type preheatRunCommand struct {
 	Keep     bool          `help:"Keep the image on the nodes in --scope until 'meshd preheat unkeep'. Nodes that join later fetch it at startup, and all nodes fetch it again when its tag moves."`
 	Check    bool          `help:"Show how much disk space the preheat would take on which nodes, without starting it."`
 	Timeout  time.Duration `placeholder:"DURATION" help:"Give up after this time (default: 1h)."`
-	Wait     bool          `help:"Wait until the preheats end, and show the progress of each layer in each zone. The exit code is 1 unless all succeed. With --unpack, success means that each runtime has the image's current digest."`
+	Wait     bool          `help:"Wait until the preheats end, and show the progress of each layer in each zone. The exit code is 1 unless all succeed. With --unpack, success means that each runtime has the image's current digest. With --keep, each node also has to be able to keep the image by itself."`
 	JSON     bool          `name:"json" help:"Print the preheats as JSON, one per line, and show no progress."`
 	adminFlags
 }
@@ -74,7 +74,11 @@ func (p *preheatRunCommand) Run(ctx context.Context, std cli.Streams) error {
 		job, err := p.start(ctx, image, token)
 		if err != nil {
 			refused = errors.Join(refused, fmt.Errorf("preheat %s: %w", image, err))
+			p.writeRefusal(std.Out, image, err)
 			continue
+		}
+		if p.Keep && !job.Keep {
+			fmt.Fprintf(std.Err, "warning: this node's version of meshd does not check that nodes can keep %s: see `meshd preheat ls`\n", image)
 		}
 		if !p.JSON {
 			fmt.Fprintf(std.Out, "%s  %s\n", job.ID, job.Image)
@@ -99,7 +103,11 @@ func (p *preheatRunCommand) start(ctx context.Context, image, token string) (job
 	if p.Timeout > 0 {
 		body["timeout"] = p.Timeout.String()
 	}
-	err = p.Do(ctx, http.MethodPost, "/v1/preheats", body, &job)
+	path := "/v1/preheats"
+	if p.Keep {
+		path += "?keep=true"
+	}
+	err = p.Do(ctx, http.MethodPost, path, body, &job)
 	return job, err
 }
 
@@ -197,6 +205,9 @@ func writeOutcome(w io.Writer, j node.PreheatJob) {
 			continue
 		}
 		fmt.Fprintf(w, "  node %s %s: %s\n", n.PeerID, n.Name, cmp.Or(n.Reason, n.Note))
+		if n.Do != "" {
+			fmt.Fprintf(w, "    -> %s\n", n.Do)
+		}
 		for _, l := range n.Layers {
 			if l.State != "succeeded" {
 				fmt.Fprintf(w, "    %s: %s, %s here: %s\n", l.Digest, l.State, units.Rounded(l.Bytes), l.Reason)

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -57,10 +58,11 @@ func (p *preheatRunCommand) keep(ctx context.Context, std cli.Streams) (kept []s
 	for i, a := range answers {
 		if a.err != nil {
 			err = errors.Join(err, fmt.Errorf("keep %s: %w", p.Image[i], a.err))
+			p.writeRefusal(std.Out, p.Image[i], a.err)
 			continue
 		}
 		kept = append(kept, a.Image)
-		if !p.JSON {
+		if !p.JSON && !p.Wait { // with --wait, the job says whether it is
 			fmt.Fprintf(std.Out, "%s is kept\n", a.Image)
 		}
 		if a.Warning != "" {
@@ -68,6 +70,14 @@ func (p *preheatRunCommand) keep(ctx context.Context, std cli.Streams) (kept []s
 		}
 	}
 	return kept, err
+}
+
+// writeRefusal prints the line of --keep --wait --json for an image that has got no job.
+func (p *preheatRunCommand) writeRefusal(w io.Writer, image string, err error) {
+	if p.Keep && p.Wait && p.JSON {
+		line := map[string]string{"image": image, "state": "failed", "reason": err.Error()}
+		_ = json.NewEncoder(w).Encode(line) // the command fails anyway
+	}
 }
 
 // failures returns a line for each host that fails to get an image.

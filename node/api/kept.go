@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -90,13 +92,22 @@ func (a *API) keepImage(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), pinTimeout)
 	defer cancel()
 	if _, err := a.Preheat.ResolveImage(ctx, request); err != nil {
-		return preheatError(err)
+		return keepError(err)
 	}
 	wish, err := a.Keeper.Keep(request)
 	if err != nil {
-		return preheatError(err)
+		return keepError(err)
 	}
 	return admin.WriteJSON(w, http.StatusCreated, keptAnswer{wish, a.warnOfScope(wish.Scope)})
+}
+
+// keepError is like preheatError, but adds what to do unless the error says that itself.
+func keepError(err error) error {
+	if errors.Is(err, preheat.ErrDenied) || errors.Is(err, preheat.ErrNotStored) {
+		do, _ := preheat.Remedy(err.Error())
+		err = fmt.Errorf("%w; %s", err, do)
+	}
+	return preheatError(err)
 }
 
 // keptAnswer is the answer to POST /v1/kept.

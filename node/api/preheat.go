@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -62,7 +63,19 @@ func (a *API) createPreheat(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return preheatError(err)
 	}
-	request.Kept = a.Keeper.Keeps(request.Image, request.Scope)
+	// keep is not in the body, because nodes of earlier releases refuse unknown fields.
+	mustKeep := r.URL.Query().Get("keep") == "true"
+	if mustKeep {
+		request.Scope = cmp.Or(request.Scope, preheat.ScopeAll)
+	}
+	version, kept := a.Keeper.Keeps(request.Image, request.Scope)
+	request.Kept = kept
+	if mustKeep {
+		if !kept {
+			return admin.Errorf(http.StatusNotFound, "%s is not kept for the scope %.80s", request.Image, request.Scope)
+		}
+		request.Wish = version
+	}
 	job, err := a.Preheat.Create(request)
 	if err != nil {
 		return preheatError(err)

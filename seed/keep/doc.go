@@ -28,7 +28,9 @@
 // not do is in Reports, and tried again.
 //
 // Nobody waits for Reports: they may be older than the last push. `meshd preheat --keep --wait`
-// waits for a job of package preheat.
+// waits for a job of package preheat. That job ends with Keeper.Confirm on each node, which waits
+// for the node's own check of the wish (confirm.go). `meshd doctor` shows the checks that have
+// failed (problems.go).
 //
 // A node that has crashed three times in a row while it worked on a wish gives it up (package
 // internal/crashes): until the wish is made again or, if it is from the configuration, until a

@@ -29,7 +29,8 @@ var log = logging.Logger("meshd/keep")
 // Images fetches images to this node. *preheat.Manager implements it, and describes the methods.
 type Images interface {
 	Digest(ctx context.Context, i preheat.Image, now bool) (digest.Digest, error)
-	Has(ctx context.Context, r preheat.Request, d digest.Digest) (bool, error)
+	Has(ctx context.Context, r preheat.Request, d digest.Digest) (here bool, blobs []preheat.Want, err error)
+	Fits(ctx context.Context, blobs []preheat.Want) error
 	FetchHere(ctx context.Context, r preheat.Request, d digest.Digest) (note string, err error)
 	Hold(ctx context.Context, images map[preheat.Image]digest.Digest) (gone []preheat.Image, err error)
 	CancelKept(kept func(preheat.Image, preheat.Scope) bool)
@@ -67,6 +68,9 @@ type Keeper struct {
 	set   set
 	tasks map[string]*task // by image: the wishes for this node
 	taken map[string]*turn // by image: the turns that this node has, or waits for
+
+	unsaved  bool          // the file lacks changes of set that peers have sent
+	progress chan struct{} // closed and replaced when a check ends, or tasks change
 }
 
 // New reads the wishes of an earlier run. Errors wrap preheat.ErrInvalid and are about Config.Own.
@@ -76,6 +80,7 @@ func New(cfg Config, h host.Host, i Images) (*Keeper, error) {
 		crashes: crashes.Open(cfg.File + ".running"),
 		running: share.New(maxAllRunning, maxRunning), turns: share.New(maxTurns, maxRegistryTurns, atOnce),
 		changed: make(chan struct{}, 1), woken: make(chan struct{}, 1), held: make(chan struct{}, 1),
+		progress: make(chan struct{}),
 	}
 	for _, name := range cfg.Own {
 		image, err := preheat.ParseImage(name, cfg.DefaultRegistry)
@@ -118,7 +123,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 }
 
 // Keep makes a wish, stores it and tells all nodes. It replaces the wish for the same image and
-// scope. Errors wrap preheat.ErrInvalid or preheat.ErrBusy.
+// scope. Errors wrap preheat.ErrInvalid, preheat.ErrBusy or preheat.ErrNotStored.
 func (k *Keeper) Keep(r preheat.Request) (Wish, error) {
 	w := Wish{Image: r.Image.String(), Platforms: r.Platforms, Scope: cmp.Or(r.Scope, preheat.ScopeAll), Unpack: r.Unpack}
 	if r.Authorization != "" || len(r.Files.Include)+len(r.Files.Exclude) > 0 {
@@ -130,7 +135,7 @@ func (k *Keeper) Keep(r preheat.Request) (Wish, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if live := len(k.set.live()); live >= maxWishes && !k.has(w.key()) {
-		return w, fmt.Errorf("%w: %d images are kept already", preheat.ErrBusy, live)
+		return w, fmt.Errorf("%w: %d images are kept already: end one with `meshd preheat unkeep`", preheat.ErrBusy, live)
 	}
 	err := k.put(&w)
 	return w, err
@@ -153,11 +158,12 @@ func (k *Keeper) End(i preheat.Image, scope preheat.Scope) error {
 	return fmt.Errorf("%w: %s is not kept", preheat.ErrNotFound, i)
 }
 
-// Keeps reports whether there is a wish for an image and a scope.
-func (k *Keeper) Keeps(i preheat.Image, scope preheat.Scope) bool {
+// Keeps reports whether there is a wish for an image and a scope, and returns its version.
+func (k *Keeper) Keeps(i preheat.Image, scope preheat.Scope) (version int64, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.has(key{i.String(), scope})
+	of := key{i.String(), scope}
+	return k.set.wishes[of].Version, k.has(of)
 }
 
 // has reports whether the set has a wish that has not ended. mu is held.
@@ -177,7 +183,7 @@ func (k *Keeper) put(w *Wish) error {
 	k.set.trim()
 	if err := k.save(); err != nil {
 		k.set = before
-		return fmt.Errorf("store the wish: %w", err)
+		return err
 	}
 	k.announce()
 	return nil
@@ -191,6 +197,7 @@ func (k *Keeper) take(m message) {
 		return
 	}
 	if err := k.save(); err != nil {
+		k.unsaved = true
 		log.Warnw("cannot store the wishes of peers", "err", err)
 	}
 	k.announce()
@@ -210,7 +217,11 @@ func (k *Keeper) save() error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(k.cfg.File, data, 0o600)
+	if err := atomicfile.Write(k.cfg.File, data, 0o600); err != nil {
+		return fmt.Errorf("%w: %w", preheat.ErrNotStored, err)
+	}
+	k.unsaved = false
+	return nil
 }
 
 // message returns the set in the form in which other nodes get it.

@@ -59,11 +59,13 @@ func (i *images) Digest(_ context.Context, image preheat.Image, now bool) (diges
 	return d, nil
 }
 
-func (i *images) Has(_ context.Context, r preheat.Request, d digest.Digest) (bool, error) {
+func (i *images) Has(_ context.Context, r preheat.Request, d digest.Digest) (bool, []preheat.Want, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return i.here[r.Image.String()] == d, nil
+	return i.here[r.Image.String()] == d, nil, nil
 }
+
+func (i *images) Fits(context.Context, []preheat.Want) error { return nil }
 
 func (i *images) Hold(_ context.Context, kept map[preheat.Image]digest.Digest) (gone []preheat.Image, _ error) {
 	i.mu.Lock()

@@ -69,7 +69,30 @@ type task struct {
 	failed  int                // times in a row
 	cancel  context.CancelFunc // nil unless the node works on it
 	begun   time.Time          // when that work began
+
+	priority priority // of the next check
+	last     result   // unlike report, it does not change while the node tries again
 }
+
+// priority says whether a check that is due waits for those of other images.
+type priority int
+
+const (
+	inOrder priority = iota
+	urgent           // a job has fetched the image, and waits for the check
+)
+
+// result is the outcome of one check of an image. The zero value means that there is none yet.
+type result struct {
+	begun   time.Time
+	digest  digest.Digest  // that the name stands for
+	blobs   []preheat.Want // see Images.Has
+	missing bool           // the image was not here, so an error is from fetching it
+	note    string         // of Images.FetchHere
+	err     error
+}
+
+func (r result) succeeded() bool { return !r.begun.IsZero() && r.err == nil }
 
 // assign makes a task for each image that is wished for this node, and removes all others. mu is
 // held, or k is new.
@@ -104,6 +127,7 @@ func (k *Keeper) assign() {
 		k.crashes.Forget(t.wish.name())
 	}
 	k.tasks = tasks
+	k.noteProgress()
 	signal(k.woken)
 	signal(k.held)
 }
@@ -191,22 +215,32 @@ func (k *Keeper) startDue(ctx context.Context, running *sync.WaitGroup) time.Dur
 		if t.cancel != nil {
 			continue
 		}
+		if t.priority == urgent {
+			k.start(ctx, running, t, func() {})
+			continue
+		}
 		if left := max(time.Until(t.due), k.headStartLeft(t.wish.registry())); left > 0 {
 			wait = min(wait, left)
 			continue
 		}
 		if release, ok := k.running.Try(t.wish.registry()); ok {
-			ctx, cancel := context.WithCancel(ctx)
-			t.cancel, t.begun = cancel, time.Now()
-			running.Go(func() {
-				k.fulfil(ctx, t)
-				cancel()
-				release()
-				signal(k.woken)
-			})
+			k.start(ctx, running, t, release)
 		}
 	}
 	return wait
+}
+
+// start begins the work on a task, and calls release when it has ended. mu is held.
+func (k *Keeper) start(ctx context.Context, running *sync.WaitGroup, t *task, release func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	t.cancel, t.begun = cancel, time.Now()
+	t.priority = inOrder
+	running.Go(func() {
+		k.fulfil(ctx, t)
+		cancel()
+		release()
+		signal(k.woken)
+	})
 }
 
 // headStartLeft returns for how long the running tasks of a registry still hold up others. mu is
@@ -222,12 +256,12 @@ func (k *Keeper) headStartLeft(registry string) (left time.Duration) {
 
 // fulfil checks whether this node has the image of a task, and fetches it if not.
 func (k *Keeper) fulfil(ctx context.Context, t *task) {
-	var d digest.Digest
-	var note string
-	err := k.crashes.Run(t.wish.name(), func() (err error) {
-		d, note, err = k.try(ctx, t)
-		return err
+	var res result
+	err := k.crashes.Run(t.wish.name(), func() error {
+		res = k.try(ctx, t)
+		return res.err
 	})
+	res.err = err // crashes.Run may not have called try
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	t.cancel = nil
@@ -235,7 +269,8 @@ func (k *Keeper) fulfil(ctx context.Context, t *task) {
 		return // the wish has ended, or the node stops
 	}
 	before := t.report.Digest
-	pause := t.end(d, note, err)
+	pause := t.end(res)
+	k.noteProgress()
 	if t.report.Digest != before {
 		signal(k.held)
 	}
@@ -243,57 +278,82 @@ func (k *Keeper) fulfil(ctx context.Context, t *task) {
 }
 
 // end records the result of try, and returns how long to wait before the next one.
-func (t *task) end(d digest.Digest, note string, err error) time.Duration {
+func (t *task) end(res result) time.Duration {
+	res.begun = t.begun
+	t.last = res
+	err := res.err
 	switch r := &t.report; {
 	case errors.Is(err, preheat.ErrSkipped):
 		r.State, r.Reason, r.Digest = Skipped, err.Error(), ""
+		t.last = result{begun: t.begun}
 	case err != nil:
 		log.Warnw("kept image not ready", "ref", t.wish.Image, "err", err)
 		r.State, r.Reason = Failed, err.Error()
 		t.failed++
 		return min(firstRetry<<min(t.failed-1, 10), checkInterval)
 	case t.wish.Unpack && !t.request.Unpack:
-		r.State, r.Reason, r.Digest = Fetched, "not unpacked: start meshd there with --runtime-socket", d
+		r.State, r.Reason, r.Digest = Fetched, "not unpacked: start meshd there with --runtime-socket", res.digest
 	default:
-		r.State, r.Reason, r.Digest = Ready, note, d
+		r.State, r.Reason, r.Digest = Ready, res.note, res.digest
 	}
 	t.failed = 0
 	return checkInterval
 }
 
-// try returns the digest of the image that is here at the end, and the note of Images.FetchHere.
-func (k *Keeper) try(ctx context.Context, t *task) (d digest.Digest, note string, err error) {
+// try makes one attempt to have the image of a task here.
+func (k *Keeper) try(ctx context.Context, t *task) result {
 	k.mu.Lock()
 	last := t.report
 	k.mu.Unlock()
-	d, here, err := k.find(ctx, t.request, last)
+	res := k.find(ctx, t.request, last)
 	switch {
-	case err != nil:
-	case !here:
-		note, err = k.fetch(ctx, t, d)
-	case last.State == Ready && last.Digest == d:
-		note = last.Reason
+	case res.err != nil:
+	case res.missing:
+		k.clearFindError(t)
+		res.note, res.err = k.fetch(ctx, t, res.digest)
+	case last.State == Ready && last.Digest == res.digest:
+		res.note = last.Reason
 	}
-	return d, note, err
+	return res
+}
+
+// clearFindError forgets an earlier error of find, so that Problems does not report it during a
+// long fetch.
+func (k *Keeper) clearFindError(t *task) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if t.last.err != nil && !t.last.missing {
+		t.last = result{}
+	}
 }
 
 // find returns the digest of an image, and whether that is here. Another node's answer about the
 // tag may be old, so it only serves to confirm the last check.
-func (k *Keeper) find(ctx context.Context, r preheat.Request, last Report) (d digest.Digest, here bool, err error) {
+func (k *Keeper) find(ctx context.Context, r preheat.Request, last Report) result {
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
 	if last.Digest != "" {
-		if d, err = k.images.Digest(ctx, r.Image, false); err == nil && d == last.Digest {
-			here, err = k.images.Has(ctx, r, d)
+		d, err := k.images.Digest(ctx, r.Image, false)
+		if err != nil {
+			return result{err: err}
 		}
-		if err != nil || here {
-			return d, here, err
+		if d == last.Digest {
+			if res := k.findDigest(ctx, r, d); !res.missing {
+				return res
+			}
 		}
 	}
-	if d, err = k.images.Digest(ctx, r.Image, true); err == nil {
-		here, err = k.images.Has(ctx, r, d)
+	d, err := k.images.Digest(ctx, r.Image, true)
+	if err != nil {
+		return result{err: err}
 	}
-	return d, here, err
+	return k.findDigest(ctx, r, d)
+}
+
+// findDigest checks whether an image is here with the digest d.
+func (k *Keeper) findDigest(ctx context.Context, r preheat.Request, d digest.Digest) result {
+	here, blobs, err := k.images.Has(ctx, r, d)
+	return result{digest: d, blobs: blobs, missing: err == nil && !here, err: err}
 }
 
 // fetch brings the image of a task here, when it is this node's turn.

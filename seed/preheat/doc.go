@@ -24,6 +24,9 @@
 // stands for when the job starts. A node succeeds only if its runtime then has that digest under
 // that name. Each node takes the image for its own platform, and is skipped if there is none.
 //
+// In a job with Request.Wish, each node also confirms that it can keep the image without the job's
+// owner (confirm.go). remedy.go says what to do if it cannot.
+//
 // # Lifecycle
 //
 //	m, err := preheat.New(cfg, host, origin, blobs)   // reads the jobs of an earlier run

@@ -27,6 +27,16 @@ var (
 	ErrUnpack  = errors.New("not unpacked") // the runtime of the host did not, or may not be asked
 )
 
+// Further reasons why a node cannot keep an image.
+var (
+	ErrNotStored   = errors.New("cannot write the list of kept images")
+	ErrNotInScope  = errors.New("the node is not in the scope for which the image is kept")
+	errCredentials = errors.New("cannot read the node's credentials")
+)
+
+// errNotKept comes before the reason of Config.Confirm.
+var errNotKept = errors.New("got the image, but cannot keep it")
+
 // ErrSkipped means that an image is not meant for a host, which is no failure.
 var ErrSkipped = errors.New("skipped")
 

@@ -34,6 +34,7 @@ func newOrder(r Request, c Contents) fetchOrder {
 	}
 	if r.Kept {
 		o.Kept = r.Image.String()
+		o.Wish = r.Wish
 	}
 	if r.promisesReady() {
 		o.Digest = c.Digest
@@ -162,11 +163,7 @@ func (o fetchOrder) tellDone(tell func(report)) {
 // fetchAll fetches the blobs of an order. Its error is the reason of the first that failed. If
 // the blobs do not fit the cache together, all fail, and nothing is fetched or evicted.
 func (m *Manager) fetchAll(ctx context.Context, o fetchOrder, authorization string, tell func(report)) error {
-	wants := make([]Want, len(o.Layers))
-	for i, l := range o.Layers {
-		wants[i] = o.want(l, "")
-	}
-	if err := m.blobs.Reserve(ctx, wants); err != nil {
+	if err := m.blobs.Reserve(ctx, o.wants()); err != nil {
 		for i := range o.Layers {
 			tell(report{Layer: i, State: Failed, Reason: clip(err.Error())})
 		}
@@ -188,6 +185,15 @@ func (m *Manager) fetchAll(ctx context.Context, o fetchOrder, authorization stri
 // want returns a blob of the order in the form in which Blobs gets it.
 func (o fetchOrder) want(l Layer, authorization string) Want {
 	return Want{Ref: o.Ref, Digest: l.Digest, Size: l.Size, Private: o.Private, Authorization: authorization}
+}
+
+// wants returns all blobs of the order, without credentials.
+func (o fetchOrder) wants() []Want {
+	wants := make([]Want, len(o.Layers))
+	for i, l := range o.Layers {
+		wants[i] = o.want(l, "")
+	}
+	return wants
 }
 
 // imageKey tells the image of an order from the others of its registry. Orders may have no tag,

@@ -3,9 +3,12 @@ package preheat
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // The methods in this file are for package keep, which works on this node alone and without jobs.
@@ -16,7 +19,7 @@ func (m *Manager) Digest(ctx context.Context, i Image, now bool) (digest.Digest,
 	if _, err := m.validate(Request{Image: i}); err != nil || i.Digest != "" {
 		return i.Digest, err
 	}
-	authorization, err := m.origin.Authorization(ctx, i.Ref)
+	authorization, err := m.authorization(ctx, Request{Image: i})
 	if err != nil {
 		return "", err
 	}
@@ -24,13 +27,31 @@ func (m *Manager) Digest(ctx context.Context, i Image, now bool) (digest.Digest,
 }
 
 // Has reports whether the image of a request is on this node with the digest d: unpacked if the
-// request says so. It fails like FetchHere.
-func (m *Manager) Has(ctx context.Context, r Request, d digest.Digest) (bool, error) {
+// request says so. It also returns the blobs that the cache has to hold, which are none for an
+// unpacked image. It fails like FetchHere.
+func (m *Manager) Has(ctx context.Context, r Request, d digest.Digest) (here bool, blobs []Want, err error) {
 	if r.Unpack && m.cfg.Runtime != nil {
-		return m.cfg.Runtime.Has(ctx, runtimeName(r.Image), d)
+		here, err = m.cfg.Runtime.Has(ctx, runtimeName(r.Image), d)
+		if err != nil {
+			return false, nil, fmt.Errorf("%w: %w", ErrUnpack, err)
+		}
+		return here, nil, nil
 	}
 	o, _, err := m.orderFor(ctx, r, d)
-	return err == nil && m.hasAll(o), err
+	if err != nil {
+		return false, nil, err
+	}
+	return m.hasAll(o), o.wants(), nil
+}
+
+// Fits fails with ErrNoRoom if the cache cannot hold all these blobs at once.
+func (m *Manager) Fits(ctx context.Context, blobs []Want) error {
+	if !slices.ContainsFunc(blobs, func(w Want) bool { return !m.blobs.Has(w) }) {
+		return nil
+	}
+	ctx, release := m.blobs.Hold(ctx, oci.Ref{}, nil)
+	defer release()
+	return m.blobs.Reserve(ctx, blobs)
 }
 
 func (m *Manager) hasAll(o fetchOrder) bool {

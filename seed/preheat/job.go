@@ -40,6 +40,8 @@ type Request struct {
 	// Kept says that the hosts of the scope keep the image (package keep). They then take turns,
 	// and the job ends with the wish.
 	Kept bool
+	// Wish is the version of that wish, if a node succeeds only when it can keep the image. Else 0.
+	Wish int64
 
 	ownPlatform  bool // Platforms was empty
 	attestations attestationPolicy
@@ -98,7 +100,7 @@ func (r Request) promisesReady() bool { return r.Unpack || r.Kept }
 // differ in the time-out.
 func (r Request) equal(o Request) bool {
 	return r.Image == o.Image && r.Scope == o.Scope && r.Authorization == o.Authorization && r.Unpack == o.Unpack && r.Kept == o.Kept &&
-		r.Files.equal(o.Files) && slices.Equal(r.Platforms, o.Platforms)
+		r.Wish == o.Wish && r.Files.equal(o.Files) && slices.Equal(r.Platforms, o.Platforms)
 }
 
 // Job is the public view of a job, as in GET /v1/preheats/ID. Fields may be added, but never
@@ -111,6 +113,7 @@ type Job struct {
 	Platforms []string  `json:"platforms"`
 	Scope     Scope     `json:"scope"`
 	Unpack    bool      `json:"unpack,omitempty"`
+	Keep      bool      `json:"keep,omitempty"` // nodes fail unless they can keep the image
 	State     State     `json:"state"`
 	Reason    string    `json:"reason,omitempty"` // why it failed
 	Private   bool      `json:"private"`          // reading the image needs credentials
@@ -143,7 +146,9 @@ type Node struct {
 	Zone   string `json:"zone"`
 	State  State  `json:"state"`
 	Reason string `json:"reason,omitempty"`
-	// Note says why the runtime of a node that succeeded may have read layers from the registry.
+	Do     string `json:"do,omitempty"` // the remedy for Reason, in a job with Keep
+	// Note is for a node that succeeded. It says why its runtime may have read layers from the
+	// registry, or that the node is too old to confirm that it keeps the image.
 	Note   string      `json:"note,omitempty"`
 	Layers []NodeLayer `json:"layers,omitempty"` // empty after the node has succeeded
 }
@@ -169,6 +174,7 @@ type job struct {
 func newJob(id ID, r Request, created time.Time) *job {
 	return &job{request: r, Job: Job{
 		ID: id, Image: r.Image.String(), Patterns: r.Files, Platforms: r.Platforms, Scope: r.Scope, Unpack: r.Unpack, State: Queued, Created: created, Updated: created,
+		Keep: r.Wish != 0,
 	}}
 }
 
@@ -192,6 +198,9 @@ func (j *job) view() Job {
 	out.Layers, out.LeftOut, out.Nodes = j.Layers, j.LeftOut, slices.Clone(j.Nodes)
 	for i, n := range out.Nodes {
 		out.Nodes[i].Layers = j.states[i].all(j.Layers)
+		if j.Keep && n.State == Failed {
+			out.Nodes[i].Do, _ = Remedy(n.Reason)
+		}
 		at := slices.IndexFunc(out.Zones, func(z Zone) bool { return z.Zone == n.Zone })
 		if at < 0 {
 			at = len(out.Zones)

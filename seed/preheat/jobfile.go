@@ -29,12 +29,13 @@ type record struct {
 	Job
 	Timeout     time.Duration `json:"timeout"`
 	Kept        bool          `json:"kept,omitempty"`
+	Wish        int64         `json:"wish,omitempty"`
 	OwnPlatform bool          `json:"own_platform,omitempty"`
 }
 
 // record returns what is stored of the job, given a view of it.
 func (j *job) record(view Job) record {
-	return record{view, j.request.Timeout, j.request.Kept, j.request.ownPlatform}
+	return record{view, j.request.Timeout, j.request.Kept, j.request.Wish, j.request.ownPlatform}
 }
 
 func (d jobDir) path(id ID) string { return filepath.Join(d.dir, id.String()+".json") }
@@ -116,7 +117,7 @@ func parseJob(data []byte, id ID) (*job, error) {
 	}
 	request, err := Request{
 		Image: image, Files: r.Patterns, Platforms: r.Platforms, Scope: r.Scope, Unpack: r.Unpack, Timeout: r.Timeout,
-		Kept: r.Kept, ownPlatform: r.OwnPlatform,
+		Kept: r.Kept, Wish: r.Wish, ownPlatform: r.OwnPlatform,
 	}.withDefaults()
 	if err != nil {
 		return nil, err

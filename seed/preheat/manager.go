@@ -13,6 +13,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sync/semaphore"
 
@@ -67,6 +68,9 @@ type Config struct {
 	Runtime Runtime
 	// Turn waits until this node may fetch a kept image, or ctx ends. If it is nil, nobody waits.
 	Turn func(ctx context.Context, image string) (end func())
+	// Confirm returns nil if this node keeps an image by its own means. wish is Request.Wish of a job
+	// of owner. If Confirm is nil, this node confirms nothing.
+	Confirm func(ctx context.Context, owner peer.ID, image string, wish int64) error
 	// Fetching is called while this node fetches an image, so that it can find the image by its tag
 	// later. Tag and digest may be another node's claim. It may be nil.
 	Fetching func(ctx context.Context, i Image, attestations []digest.Digest, private bool, authorization string)

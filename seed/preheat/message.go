@@ -47,6 +47,7 @@ type fetchOrder struct {
 
 	Digest digest.Digest `json:"digest,omitempty"` // of the image
 	Kept   string        `json:"kept,omitempty"`   // the name by which hosts keep it; "": they do not
+	Wish   int64         `json:"wish,omitempty"`   // see Request.Wish
 	// Platform is the one that Layers are for, if the request has named none. A node of another
 	// platform fetches the layers for its own instead.
 	Platform string `json:"platform,omitempty"`
@@ -72,6 +73,8 @@ type answer struct {
 	Refuse   string `json:"refuse,omitempty"` // one of the refusal codes below
 	Reason   string `json:"reason,omitempty"` // for display
 	Note     string `json:"note,omitempty"`   // in the last line; see Node.Note
+	// Kept is set in the last line if the node has confirmed fetchOrder.Wish.
+	Kept bool `json:"kept,omitempty"`
 }
 
 // report is the progress of one blob of a fetchOrder.
@@ -93,6 +96,7 @@ const (
 	refusedUnpack   = "unpack"  // the blobs are there, but the runtime did not pull the image
 	refusedSkipped  = "skipped" // the image is not meant for the node
 	refusedFailed   = "failed"  // the node did not get the image for its own platform
+	refusedKeep     = "keep"    // the node got the image, but cannot keep it
 )
 
 // encoded returns the opening as it is sent.

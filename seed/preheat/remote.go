@@ -33,7 +33,7 @@ func (m *Manager) fetchAt(ctx context.Context, to Member, o fetchOrder, tell fun
 			return "", ctx.Err()
 		case errors.Is(err, ErrBusy):
 		case failures == maxAttempts-1, errors.Is(err, ErrUnlisted), errors.Is(err, ErrInvalid), errors.Is(err, ErrUnpack),
-			errors.Is(err, ErrSkipped), errors.Is(err, errFailed):
+			errors.Is(err, ErrSkipped), errors.Is(err, errFailed), errors.Is(err, errNotKept):
 			return "", err
 		default:
 			failures++
@@ -75,6 +75,8 @@ func (m *Manager) fetchAtOnce(ctx context.Context, to Member, o fetchOrder, tell
 			tell(*a.Report)
 		case a.Done && o.Unpack != "" && !a.Unpacked:
 			return "", fmt.Errorf("%w: the version of meshd on that node cannot", ErrUnpack)
+		case a.Done && o.Wish != 0 && !a.Kept:
+			return strings.TrimSuffix(unconfirmed+"; "+a.Note, "; "), nil
 		case a.Done:
 			return a.Note, nil
 		}
@@ -98,6 +100,8 @@ func refusal(a answer, ref oci.Ref) error {
 		return fmt.Errorf("%w: %s", ErrSkipped, strings.TrimPrefix(a.Reason, ErrSkipped.Error()+": "))
 	case refusedFailed:
 		return fmt.Errorf("%w: %s", errFailed, a.Reason)
+	case refusedKeep:
+		return fmt.Errorf("%w: %s", errNotKept, strings.TrimPrefix(a.Reason, errNotKept.Error()+": "))
 	case refusedUnpack:
 		return fmt.Errorf("%w: %s", ErrUnpack, strings.TrimPrefix(a.Reason, ErrUnpack.Error()+": "))
 	}

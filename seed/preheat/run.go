@@ -74,7 +74,11 @@ func (j *job) outcome() (State, string) {
 	if failed == 0 {
 		return Succeeded, ""
 	}
-	return Failed, fmt.Sprintf("%d of %d nodes failed to fetch the image, the first of them %s", failed, len(j.Nodes), first)
+	what := "failed to fetch"
+	if j.Keep {
+		what = "cannot keep"
+	}
+	return Failed, fmt.Sprintf("%d of %d nodes %s the image, the first of them %s", failed, len(j.Nodes), what, first)
 }
 
 // preheat resolves the image of a job and has the nodes in its scope fetch it.
@@ -118,6 +122,7 @@ func (m *Manager) preheat(ctx context.Context, j *job) error {
 			o := o
 			if !inScope(n) {
 				o.Unpack = ""
+				o.Wish = 0
 			}
 			ctx, stop := m.whileSupplied(ctx, j, i)
 			defer stop()
@@ -180,7 +185,11 @@ func (m *Manager) authorization(ctx context.Context, r Request) (string, error) 
 	if r.Authorization != "" {
 		return r.Authorization, nil
 	}
-	return m.origin.Authorization(ctx, r.Image.Ref)
+	own, err := m.origin.Authorization(ctx, r.Image.Ref)
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", errCredentials, err)
+	}
+	return own, nil
 }
 
 // operatorLogin returns the operator's Authorization header after the registry has refused another
@@ -209,7 +218,7 @@ func (m *Manager) assign(j *job, c Contents, nodes []Member, incompleteZones []s
 // fetchOn has a node fetch the blobs of an order, and calls tell with their progress.
 func (m *Manager) fetchOn(ctx context.Context, n Member, o fetchOrder, authorization string, tell func(report)) (note string, err error) {
 	if n.ID == m.cfg.Self.ID {
-		return m.fetchHere(ctx, o, authorization, tell)
+		return m.fetchAndConfirm(ctx, n.ID, o, authorization, tell)
 	}
 	return m.fetchAt(ctx, n, o, tell)
 }
@@ -240,10 +249,11 @@ func (m *Manager) finishNode(j *job, node int, note string, err error) {
 	blobs = j.leaveOutAttestations(blobs)
 	missing := slices.IndexFunc(blobs, func(l NodeLayer) bool { return l.State != Succeeded })
 	failed := slices.IndexFunc(blobs, func(l NodeLayer) bool { return l.State == Failed })
+	blobsSuffice := !j.Unpack && !j.Keep
 	switch {
 	case errors.Is(err, ErrSkipped):
 		n.State, n.Reason, j.states[node] = Skipped, clip(err.Error()), blobStates{}
-	case missing < 0 && (err == nil || !j.Unpack): // for an unpacked image the blobs are not enough
+	case missing < 0 && (err == nil || blobsSuffice):
 		n.State, n.Note, j.states[node] = Succeeded, note, blobStates{}
 	case failed >= 0 && (err == nil || errors.Is(err, ErrUnpack)):
 		n.State, n.Reason = Failed, blobs[failed].Reason

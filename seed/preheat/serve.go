@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 )
 
@@ -73,7 +74,7 @@ func (m *Manager) serve(ctx context.Context, s network.Stream) {
 			_, _ = s.Read(make([]byte, 1))
 			cancel()
 		}()
-		m.serveFetch(ctx, *o.Fetch, out)
+		m.serveFetch(ctx, s.Conn().RemotePeer(), *o.Fetch, out)
 	}
 	_ = s.CloseWrite()
 }
@@ -90,7 +91,7 @@ func (m *Manager) serveQuery(q jobQuery, out *answerWriter) {
 }
 
 // serveFetch fetches the blobs of another node's order and reports the progress.
-func (m *Manager) serveFetch(ctx context.Context, o fetchOrder, out *answerWriter) {
+func (m *Manager) serveFetch(ctx context.Context, owner peer.ID, o fetchOrder, out *answerWriter) {
 	release, ok := m.orders.Try(o.Registry, o.imageKey())
 	if !ok {
 		out.write(answer{Refuse: refusedBusy})
@@ -111,7 +112,7 @@ func (m *Manager) serveFetch(ctx context.Context, o fetchOrder, out *answerWrite
 	var failure error
 	go func() {
 		defer close(done)
-		note, failure = m.fetchHere(ctx, o, authorization, p.set)
+		note, failure = m.fetchAndConfirm(ctx, owner, o, authorization, p.set)
 	}()
 	tick := time.NewTicker(reportInterval)
 	defer tick.Stop()
@@ -131,6 +132,8 @@ func (m *Manager) serveFetch(ctx context.Context, o fetchOrder, out *answerWrite
 	}
 	switch {
 	case ctx.Err() != nil:
+	case errors.Is(failure, errNotKept):
+		out.write(answer{Refuse: refusedKeep, Reason: clip(failure.Error())})
 	case failure != nil && o.Unpack != "" && (o.Digest == "" || !errors.Is(failure, ErrSkipped)): // older nodes know no skipping
 		out.write(answer{Refuse: refusedUnpack, Reason: clip(failure.Error())})
 	case errors.Is(failure, ErrSkipped):
@@ -138,7 +141,7 @@ func (m *Manager) serveFetch(ctx context.Context, o fetchOrder, out *answerWrite
 	case failure != nil && o.forOtherPlatform():
 		out.write(answer{Refuse: refusedFailed, Reason: clip(failure.Error())})
 	default: // the reports say which blobs have failed
-		out.write(answer{Done: true, Unpacked: o.Unpack != "", Note: note})
+		out.write(answer{Done: true, Unpacked: o.Unpack != "", Note: note, Kept: failure == nil && m.confirms(o)})
 	}
 }
 

@@ -1,0 +1,38 @@
+package preheat
+
+import (
+	"strings"
+
+	"github.com/meshd-project/meshd/internal/crashes"
+	"github.com/meshd-project/meshd/seed/unpack"
+)
+
+// remedies says what to do about each cause. The first row that matches counts.
+var remedies = []struct {
+	cause error
+	do    string
+}{
+	{ErrUnlisted, "add the registry to the node's --registry, or stop keeping the image there"},
+	{errCredentials, "repair the file or the credential helper that credentials= names in the node's --registry"},
+	{ErrDenied, "give the node credentials of its own that may read the image: --registry NAME=URL,credentials=FILE"},
+	{ErrUnknown, "check the name and the node's credentials; if the image was deleted, push it again or stop keeping it"},
+	{ErrPlatform, "keep the image again, with a --platform that it has"},
+	{unpack.ErrNoRoom, "free some space on the runtime's disk, or lower the node's --min-free"},
+	{ErrNoRoom, "raise the node's --cache-size, free some disk space, or unpin or unkeep other images"},
+	{ErrNotStored, "make the node's --data-dir writable, or free some space there"},
+	{ErrNotInScope, "keep the image with a --scope that has nodes; `meshd peers` lists seeds and zones"},
+	{crashes.ErrTooMany, "read the node's log, then keep the image again; for --preheat-image, restart the node"},
+	{ErrUnpack, "check the node's --runtime-socket, and that its runtime can pull the image"},
+}
+
+// Remedy takes a node's reason for not keeping an image, and returns what to do, and the cause.
+// Neither names the image. The cause is nil if it is none of the known ones. Remedy compares text,
+// because nodes send each other their reasons as text.
+func Remedy(reason string) (do string, cause error) {
+	for _, r := range remedies {
+		if strings.Contains(reason, r.cause.Error()) {
+			return r.do, r.cause
+		}
+	}
+	return "check that the node runs and reaches its peers and the registry; its log has the details", nil
+}
