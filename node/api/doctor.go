@@ -1,0 +1,16 @@
+package api
+
+import (
+	"net/http"
+
+	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/node/doctor"
+)
+
+// getDoctor runs all checks of the node: GET /v1/doctor.
+func (a *API) getDoctor(w http.ResponseWriter, r *http.Request) error {
+	kept := make(chan []doctor.Check, 1)
+	go func() { kept <- doctor.CheckKept(r.Context(), a.Keeper, admin.Trusted(r)) }()
+	checks := a.Examine(r.Context())
+	return admin.WriteJSON(w, http.StatusOK, append(checks, <-kept...))
+}
