@@ -92,31 +92,20 @@ func newLedger(cfg *Config, logins *grants.Store) *ledger {
 	}
 }
 
-func (l *ledger) key(auth string, n Name) Hash {
-	key := n.accessKey()
+func (l *ledger) key(auth string, n Name) Hash { return l.keyFor(auth, n.accessKey()) }
+
+func (l *ledger) keyFor(auth string, name Hash) Hash {
 	if auth == anonymous {
-		return key
+		return name
 	}
-	return l.hasher.Sum(auth, string(key[:]))
+	return l.hasher.Sum(auth, string(name[:]))
 }
 
 // refusalOf returns when exactly this name or scope was last refused.
-func (l *ledger) refusalOf(auth string, n Name) time.Time {
-	e := l.raw(auth, n)
-	switch {
-	case auth == anonymous:
-		return later(e.refused, l.savedRefusal(l.key(auth, n)))
-	case n.Kind == unchecked && e.at.After(e.refused):
-		return time.Time{}
-	}
-	return e.refused
-}
+func (l *ledger) refusalOf(auth string, n Name) time.Time { return l.raw(auth, n).refused }
 
 // use is refusalOf that also keeps the entry from being evicted.
-func (l *ledger) use(auth string, n Name) time.Time {
-	l.entries.Get(l.key(auth, n))
-	return l.refusalOf(auth, n)
-}
+func (l *ledger) use(auth string, n Name) time.Time { return l.read(auth, n, l.entries.Get).refused }
 
 func (l *ledger) savedRefusal(key Hash) time.Time {
 	shared, _ := l.refusals.Get(RefusalKey{Key: key})
@@ -148,18 +137,26 @@ func (l *ledger) surelyRefusedAt(auth string, n Name) time.Time {
 }
 
 // raw returns an entry without regard to refusals.
-func (l *ledger) raw(auth string, n Name) entry {
-	e, ok := l.entries.Peek(l.key(auth, n))
+func (l *ledger) raw(auth string, n Name) entry { return l.read(auth, n, l.entries.Peek) }
+
+// read returns an entry from l.entries, merged with what is saved of it.
+func (l *ledger) read(auth string, n Name, get func(Hash) (entry, bool)) entry {
+	name := n.accessKey()
+	e, ok := get(l.keyFor(auth, name))
 	if auth == anonymous {
+		e.refused = later(e.refused, l.savedRefusal(name))
 		return e
 	}
 	if !ok {
 		e.size = -1
 	}
-	saved := l.logins.Get(loginFor(auth, n), n.accessKey())
+	saved := l.logins.Get(loginFor(auth, n), name)
 	e.at = later(e.at, saved.Allowed)
 	e.refused = later(e.refused, saved.LastRefusal())
 	e.blocked = saved.Blocked.After(saved.Allowed)
+	if n.Kind == unchecked && e.at.After(e.refused) {
+		e.refused = time.Time{}
+	}
 	return e
 }
 
@@ -269,8 +266,12 @@ func refusalAt(at time.Time, local bool) grants.Entry {
 }
 
 func (l *ledger) refuseLogin(auth string, n Name, refusal grants.Entry) {
-	l.change(l.key(auth, n), func(e *entry) { e.refuse(refusal.LastRefusal()) })
+	l.refuseUnsaved(auth, n, refusal.LastRefusal())
 	l.save(auth, n, refusal)
+}
+
+func (l *ledger) refuseUnsaved(auth string, n Name, at time.Time) {
+	l.change(l.key(auth, n), func(e *entry) { e.refuse(at) })
 }
 
 func (l *ledger) refuseAnonymous(key RefusalKey, at time.Time) {

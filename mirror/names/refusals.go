@@ -29,6 +29,10 @@ func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) 
 	if !isRefusal(err) && !oci.IsForbidden(err) {
 		return
 	}
+	if auth != anonymous && r.isNewBlob(n, err) {
+		r.ledger.refuseUnsaved(auth, n, r.clock.now())
+		return
+	}
 	save := r.beginRefusal(auth, n)
 	defer save()
 	if !oci.IsForbidden(err) {
@@ -53,6 +57,12 @@ func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) 
 			}
 		}
 	}
+}
+
+// isNewBlob reports whether an error is the 404 that a push gets for each new layer. It ends no
+// saved permission.
+func (r *Resolver) isNewBlob(n Name, err error) bool {
+	return n.Kind == Blob && oci.IsGone(err) && !r.isHeld(n)
 }
 
 // refusedAlone records a refusal that counts for exactly one name or scope.
