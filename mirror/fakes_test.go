@@ -206,10 +206,11 @@ type document struct {
 
 // fakeDocs keeps manifests in memory.
 type fakeDocs struct {
-	mu     sync.Mutex
-	docs   map[digest.Digest]document
-	puts   int
-	putErr error
+	mu      sync.Mutex
+	docs    map[digest.Digest]document
+	puts    int
+	putErr  error
+	private sync.Map
 }
 
 func newFakeDocs() *fakeDocs { return &fakeDocs{docs: map[digest.Digest]document{}} }
@@ -232,8 +233,16 @@ func (f *fakeDocs) Put(d digest.Digest, mediaType string, data []byte) error {
 	return nil
 }
 
-func (*fakeDocs) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
-func (*fakeDocs) GetPrivate(oci.Ref, digest.Digest) (string, []byte, bool) { return "", nil, false }
+func (f *fakeDocs) PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data []byte) error {
+	f.private.Store(ref.Registry+d.String(), document{mediaType: mediaType, data: data})
+	return nil
+}
+
+func (f *fakeDocs) GetPrivate(ref oci.Ref, d digest.Digest) (string, []byte, bool) {
+	stored, _ := f.private.Load(ref.Registry + d.String())
+	doc, ok := stored.(document)
+	return doc.mediaType, doc.data, ok
+}
 
 // registries are all registries. They note the requests of the real registry client.
 type registries struct {

@@ -23,6 +23,8 @@ import (
 	"github.com/meshd-project/meshd/dht/hosttest"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/grants/grantstest"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
@@ -69,6 +71,7 @@ func newResolver(from names.Registries) *names.Resolver {
 	return names.New(names.Config{
 		GrantTTL: time.Minute, StaleTTL: time.Hour, Timeout: time.Minute, ManifestMax: 1 << 20, MaxGrants: 1000, MaxTags: 1000,
 		DefaultRegistry: app.Registry, Vouch: []string{"h.example/vouched"},
+		StalePrivateTTL: time.Hour, Grants: grants.Config{Share: true, SlowHash: grantstest.QuickHash},
 	}, from)
 }
 

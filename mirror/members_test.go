@@ -1,0 +1,89 @@
+package mirror
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/meshd-project/meshd/seed/origin/origintest"
+)
+
+// pulls reports whether some credentials get a manifest and the layer of its image.
+func (w *world) pulls(auth, reference string, img image) bool {
+	return w.do("GET", appPath+"manifests/"+reference, "Authorization", auth).Code == 200 &&
+		w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", auth).Code == 200
+}
+
+// One password has pulled v1, and another v2. May the second have v1 in an outage?
+func TestNewPasswordGetsOtherImagesOfItsRepository(t *testing.T) {
+	const next = "Bearer next"
+	for name, c := range map[string]struct {
+		refusedTo string // v1, before v2 is pulled
+		status    int
+		public    bool // while v2 is pulled
+		between   time.Duration
+		after     time.Duration
+		want      bool
+	}{
+		"at once":                         {want: true},
+		"v1 is some days old":             {between: 72 * time.Hour, want: true},
+		"the old password was revoked":    {refusedTo: good, status: 401, want: true},
+		"v1 is older than a week":         {between: 200 * time.Hour},
+		"v2 is older than a day":          {after: 25 * time.Hour},
+		"the registry took any password":  {public: true},
+		"v1 is deleted":                   {refusedTo: good, status: 404},
+		"v1 is blocked":                   {refusedTo: good, status: 412},
+		"the new password has got a 401":  {refusedTo: next, status: 401},
+		"the new password has got a 403":  {refusedTo: next, status: 403},
+		"the registry has hidden v1 once": {refusedTo: next, status: 404},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, first := newPrivateWorld(t, Config{})
+				repo := w.origin.repo("h.example", "team/app")
+				second := w.addImage(repo, "v2", 2000)
+				if c.status != 0 {
+					repo.login(c.refusedTo)
+					w.origin.Intercept(origintest.Manifests, func(w http.ResponseWriter, r *http.Request, registry http.Handler) {
+						if strings.HasSuffix(r.URL.Path, "/v2") {
+							registry.ServeHTTP(w, r)
+						} else {
+							w.WriteHeader(c.status)
+						}
+					})
+					wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", c.refusedTo), c.status)
+				}
+				time.Sleep(2*time.Minute + c.between)
+				repo.login(map[bool]string{false: next}[c.public])
+				if !w.pulls(next, "v2", second) {
+					t.Fatal("the new password does not get v2")
+				}
+				time.Sleep(2*time.Minute + c.after)
+				w.origin.down = errNoRoute
+				for _, reference := range []string{"latest", first.manifest.String()} {
+					if w.pulls(next, reference, first) != c.want || w.pulls(bad, reference, first) {
+						t.Errorf("%s: want %t for the new password, and false for a wrong one", reference, c.want)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestManyPrivateManifestsServeInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, first := newPrivateWorld(t, Config{})
+		for i := range 200 {
+			tag := fmt.Sprint("v", i)
+			w.addImage(w.origin.repo("h.example", "team/app"), tag, 10+i)
+			wantStatus(t, w.do("GET", appPath+"manifests/"+tag, "Authorization", good), 200)
+		}
+		w.origin.down = errNoRoute
+		if !w.pulls(good, "latest", first) {
+			t.Error("the first image is lost")
+		}
+	})
+}
