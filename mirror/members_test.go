@@ -87,3 +87,38 @@ func TestManyPrivateManifestsServeInAnOutage(t *testing.T) {
 		}
 	})
 }
+
+// The registry ignores a wrong password, so any password gets a public tag.
+func TestPublicTagOpensNoPrivateImage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, private := newPrivateWorld(t, Config{})
+		repo := w.origin.repo("h.example", "team/app")
+		repo.login("")
+		if !w.pulls(bad, "open", w.addImage(repo, "open", 2000)) {
+			t.Fatal("the public tag is refused")
+		}
+		synctest.Wait()
+		w.origin.down = errNoRoute
+		if w.pulls(bad, "latest", private) {
+			t.Error("a made-up password has got the private image")
+		}
+	})
+}
+
+func TestLoginFromWhichAllIsHiddenGetsNoLaterImage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := newPrivateWorld(t, Config{})
+		w.origin.Intercept(origintest.Manifests, origintest.Status(404))
+		wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", good), 404)
+		w.origin.Intercept(origintest.Manifests, nil)
+		repo := w.origin.repo("h.example", "team/app")
+		repo.login("Bearer next")
+		later := w.addImage(repo, "v2", 2000)
+		pulled := w.pulls("Bearer next", "v2", later)
+		synctest.Wait()
+		w.origin.down = errNoRoute
+		if !pulled || w.pulls(good, "v2", later) {
+			t.Error("not exactly the new password gets v2")
+		}
+	})
+}

@@ -18,7 +18,7 @@
 //     that point counts as empty. So does a file that cannot be opened for writing.
 //   - If a write fails, the file is removed. It is written anew when the disk allows that.
 //   - If refused credentials cannot be hashed in time, the unclaimed accounts of the same user
-//     leave the file until a client claims them.
+//     leave the file until that hash is known, or a client claims them.
 //   - A full store drops a refusal only together with its whole account.
 //
 // # Files in reading order

@@ -23,8 +23,10 @@ const (
 const (
 	hashesPerSecond = 4
 	hashBurst       = 16
-	maxHashDelay    = 20 * time.Second // bounds the queue
 )
+
+// MaxHashDelay is how long a slow hash may queue for its budget.
+const MaxHashDelay = 20 * time.Second
 
 func argon2id(secret, salt []byte) Hash {
 	return Hash(argon2.IDKey(secret, salt, hashPasses, hashMemory, 1, sha256.Size))
@@ -50,7 +52,7 @@ func (b budgets) reserve(a *account, mayQueue bool) (delay time.Duration, ok boo
 		return 0, budget.Allow()
 	}
 	reserved := budget.Reserve()
-	if reserved.Delay() > maxHashDelay {
+	if reserved.Delay() > MaxHashDelay {
 		reserved.Cancel()
 		return 0, false
 	}
@@ -179,6 +181,7 @@ func (s *Store) setHash(a *account, slow Hash) {
 		}
 		s.remove(saved)
 	}
+	s.endDoubt(a)
 	a.id = id
 	s.byID[id] = a
 	for name, e := range a.entries {

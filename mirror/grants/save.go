@@ -20,7 +20,7 @@ type entryKey struct {
 type changes struct {
 	entries map[entryKey]struct{}
 	refusal bool // one of them has a new refusal
-	removal bool // something has to leave the file, so it is written anew
+	rewrite bool // the file has to be written anew
 }
 
 // Whether a save waits for the disk although it has no refusal.
@@ -42,9 +42,9 @@ func (s *Store) noteChange(a *account, name Hash, refusal bool) {
 	s.wake()
 }
 
-// noteRemoval has the file written anew. The caller holds s.mu.
-func (s *Store) noteRemoval() {
-	s.unsaved.removal = true
+// noteRewrite has the file written anew. The caller holds s.mu.
+func (s *Store) noteRewrite() {
+	s.unsaved.rewrite = true
 	s.wake()
 }
 
@@ -73,11 +73,26 @@ func (s *Store) suspendIfUnhashed(a *account) {
 		return
 	}
 	for _, other := range s.unclaimedOf(a.user) {
+		s.doubtful[a] = struct{}{}
 		if !other.suspended {
 			other.suspended = true
-			s.noteRemoval()
+			s.noteRewrite()
 		}
 	}
+}
+
+// endDoubt is called when the refusals of an account can no longer count for another. After the last
+// such account, the suspended ones return to the file. The caller holds s.mu.
+func (s *Store) endDoubt(a *account) {
+	_, wasDoubtful := s.doubtful[a]
+	delete(s.doubtful, a)
+	if !wasDoubtful || len(s.doubtful) > 0 {
+		return
+	}
+	for other := range s.unclaimed {
+		other.suspended = false
+	}
+	s.noteRewrite()
 }
 
 // load reads the file. It writes nothing, because another process may still own the data directory.
@@ -87,7 +102,7 @@ func (s *Store) load() {
 	rows, err := j.read()
 	if err != nil {
 		log.Warnw("cannot use the saved grants: private images work in an outage only after their next pull", "err", err)
-		s.unsaved.removal = true // the file may become readable again
+		s.unsaved.rewrite = true // the file may become readable again
 	}
 	for _, r := range rows {
 		a := s.accountWithID(r.id)
@@ -137,7 +152,7 @@ func (s *Store) save(sync bool) bool {
 	var err error
 	rows, taken := s.takeChanges(j.mayAppend())
 	switch {
-	case taken.removal:
+	case taken.rewrite:
 		err = j.replace(rows)
 	case len(rows) > 0:
 		err = j.append(rows, taken.refusal)
@@ -148,25 +163,25 @@ func (s *Store) save(sync bool) bool {
 	if err != nil {
 		j.discard(err)
 		s.mu.Lock()
-		s.noteRemoval()
+		s.noteRewrite()
 		s.mu.Unlock()
 	}
 	return err == nil
 }
 
-// takeChanges returns the rows to write. They are all rows if taken.removal is set.
+// takeChanges returns the rows to write. They are all rows if taken.rewrite is set.
 func (s *Store) takeChanges(mayAppend bool) (rows []row, taken changes) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	taken = s.unsaved
 	s.unsaved = changes{}
-	taken.removal = taken.removal || len(taken.entries) > 0 && !mayAppend
+	taken.rewrite = taken.rewrite || len(taken.entries) > 0 && !mayAppend
 	add := func(a *account, name Hash) {
 		if e, ok := a.entries[name]; ok && !a.suspended {
 			rows = append(rows, row{id: a.id, user: a.user, proven: a.proven, name: name, Entry: e})
 		}
 	}
-	if !taken.removal {
+	if !taken.rewrite {
 		for key := range taken.entries {
 			add(key.account, key.name)
 		}

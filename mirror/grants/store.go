@@ -60,8 +60,10 @@ type Store struct {
 	byLogin   map[Hash]*account // by the fast hash
 	byID      map[Hash]*account
 	unclaimed map[*account]struct{}
-	size      int // entries, plus accountSize for each account
-	unsaved   changes
+	// doubtful has the refused accounts without a slow hash, because of which others are suspended.
+	doubtful map[*account]struct{}
+	size     int // entries, plus accountSize for each account
+	unsaved  changes
 }
 
 // contentID is the id of Store.content.
@@ -76,7 +78,7 @@ func Open(cfg Config, maxAge time.Duration, maxEntries int) *Store {
 	s := &Store{
 		cfg: cfg, maxAge: maxAge, maxEntries: maxEntries, fastHasher: salted.New(), budgets: newBudgets(),
 		closed: make(chan struct{}), changed: make(chan struct{}, 1),
-		byLogin: make(map[Hash]*account), unclaimed: make(map[*account]struct{}),
+		byLogin: make(map[Hash]*account), unclaimed: make(map[*account]struct{}), doubtful: make(map[*account]struct{}),
 		content: &account{entries: make(map[Hash]Entry), id: contentID, proven: true},
 	}
 	s.byID = map[Hash]*account{contentID: s.content}

@@ -164,7 +164,7 @@ func TestMadeUpPasswordsCauseBoundedWork(t *testing.T) {
 		defer s.Close()
 		flood(s, 2000)
 		time.Sleep(time.Minute)
-		if most := hashBurst + hashesPerSecond*int64(maxHashDelay/time.Second); all.Load() != most {
+		if most := hashBurst + hashesPerSecond*int64(MaxHashDelay/time.Second); all.Load() != most {
 			t.Errorf("%d hashes, want %d", all.Load(), most)
 		}
 		for range 2 {
@@ -278,4 +278,22 @@ func BenchmarkSlowHash(b *testing.B) {
 	for b.Loop() {
 		argon2id([]byte("password"), make([]byte, 32))
 	}
+}
+
+func TestBurstOfWrongPasswordsCostsNoSavedGrant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := new(grantstest.Disk)
+		s := open(disk, roomy)
+		allow(s, login("idle"), image)
+		s.Close()
+		s = open(disk, roomy)
+		flood(s, 80)
+		time.Sleep(time.Minute)
+		s.Close()
+		s = open(disk, roomy)
+		defer s.Close()
+		if !mayRead(s, login("idle"), image) {
+			t.Error("the permission is lost")
+		}
+	})
 }

@@ -16,7 +16,7 @@ func (s *Store) trim() {
 		return
 	}
 	hasRoom := func() bool { return s.size <= s.maxEntries/4*3 }
-	s.noteRemoval()
+	s.noteRewrite()
 	for _, a := range s.oldestAccounts() {
 		if !a.proven && !hasRoom() {
 			s.forget(a)
@@ -44,7 +44,7 @@ func (s *Store) expire() {
 	for _, a := range s.oldestAccounts() {
 		if len(a.entries) > 0 && time.Since(a.newest) > s.maxAge {
 			s.forget(a)
-			s.noteRemoval()
+			s.noteRewrite()
 		}
 	}
 }
@@ -55,13 +55,11 @@ func (s *Store) forget(a *account) {
 		return
 	}
 	s.remove(a)
-	if a.id != (Hash{}) {
-		return
-	}
-	for _, other := range s.unclaimedOf(a.user) {
-		if other.suspended {
+	if _, doubtful := s.doubtful[a]; doubtful {
+		for _, other := range s.unclaimedOf(a.user) {
 			s.remove(other)
 		}
+		s.endDoubt(a)
 	}
 }
 

@@ -56,10 +56,10 @@ func (r *Resolver) askBlobOrStale(ctx context.Context, c Caller, d digest.Digest
 	g, _, err := answerOr(ctx, r, c, func(ctx context.Context) (Grant, error) {
 		return r.askBlob(ctx, c, d, final404)
 	}, func(ctx context.Context, cause error) (Grant, error) {
-		g, ok := r.staleGrant(c.Auth, n)
+		g, ok := r.ledger.stale(c.Auth, n)
 		if !ok {
 			r.recallBlob(ctx, c.Auth, n)
-			g, ok = r.staleGrant(c.Auth, n)
+			g, ok = r.ledger.stale(c.Auth, n)
 		}
 		if !ok || g.holder == anonymous {
 			// The trusted node may have the blob only under its private name.
@@ -142,10 +142,19 @@ func (r *Resolver) WantFor(ctx context.Context, ref oci.Ref, d digest.Digest, g 
 // that comes from the registry, the registry has confirmed it.
 func (r *Resolver) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g Grant) error {
 	n := BlobName(c.Ref, d)
-	if !g.asked.IsZero() {
-		r.noteMember(c.Auth, n, g.asked) // the node may only just have learnt that the image is private
-		defer r.tellGrants(c.Auth, n)
+	first := !r.isHeld(n)
+	err := r.confirmBlob(ctx, c, n, g)
+	if err == nil && !g.asked.IsZero() {
+		r.noteBlobRead(c.Auth, n, g.asked)
+		if first {
+			r.awaitLogin(ctx, c.Auth, n)
+		}
 	}
+	return err
+}
+
+func (r *Resolver) confirmBlob(ctx context.Context, c Caller, n Name, g Grant) error {
+	d := n.Digest
 	if r.confirmed(n, g) {
 		return nil
 	}

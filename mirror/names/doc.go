@@ -86,7 +86,7 @@
 //	learn.go        turns the registry's responses into both
 //	refusals.go     how far a refusal reaches; overheard.go takes those that the proxy has seen
 //	logins.go       what is saved of credentials; sharedgrants.go has what other nodes get of it
-//	members.go      which credentials get the other images of a repository
+//	members.go      which credentials get the other images of a repository; membergrants.go has which images
 //	manifest.go     the order of sources, for a tag or digest
 //	askmanifest.go  asks the registry; document.go reads its response, copies.go keeps the bytes
 //	ask.go          asks once for all who wait, and decides when an outage has begun

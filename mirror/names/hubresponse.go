@@ -82,8 +82,8 @@ func (r *Resolver) noteHubLogin(q ModelQuery, resp HubResponse) {
 	if n != whole { // a permission for the commit would be one for all its files
 		r.noteLogin(q.Auth, n, resp.At)
 	}
-	if resp.AllFiles || resp.Audience == Members {
-		r.noteMember(q.Auth, n, resp.At)
+	if resp.Audience == Members || resp.AllFiles && r.isMember(q.Auth, n) {
+		r.addMember(q.Auth, n, resp.At)
 	}
 	r.tellGrants(q.Auth, r.BranchOf(n))
 }

@@ -66,7 +66,7 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 		r.noteHeld(own, at)
 		r.noteLogin(q.Auth, q.Name, at)
 		r.ledger.save(q.Auth, q.scope(unchecked), grants.Entry{Allowed: at})
-		r.noteMember(q.Auth, q.Name, at)
+		r.checkMember(q, at)
 		defer r.tellGrants(q.Auth, q.Name)
 	}
 	if q.Kind == Manifest || q.Kind == Tag && r.Vouches(q.Ref) {
@@ -132,7 +132,7 @@ func (r *Resolver) Deleted(auth string, n Name) {
 	defer save()
 	r.pushes.Add(1)
 	r.noteReadable(n.Ref)
-	r.withdraw(n, r.clock.now())
+	r.withdraw(auth, n, r.clock.now())
 	r.markLost(n)
 	r.refuse(auth, n)
 	r.refuse(anonymous, n)

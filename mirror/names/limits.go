@@ -60,8 +60,8 @@ func (r *Resolver) mayResume(ctx context.Context, auth string, n Name) bool {
 	if !r.isHeld(n) || r.IsPublic(n) {
 		return false
 	}
-	r.claimLogin(ctx, auth, n, true)
-	_, ok := r.staleGrant(auth, n)
+	r.claimLogin(ctx, auth, n, optionalHashTimeout)
+	_, ok := r.ledger.stale(auth, n)
 	return ok
 }
 

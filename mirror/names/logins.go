@@ -10,9 +10,12 @@ import (
 
 // This file connects the resolver with the store of grants, which outlasts a restart.
 
-// hashTimeout is how long a client waits for the slow hash of its credentials, unless its pull
-// would fail without that hash.
-const hashTimeout = 2 * time.Second
+// How long a client waits for the slow hash of its credentials, which may queue behind made-up ones.
+const (
+	optionalHashTimeout = 500 * time.Millisecond // if its request may succeed without the hash
+	hashTimeout         = 2 * time.Second        // after a refusal, or for a blob
+	neededHashTimeout   = grants.MaxHashDelay    // if its pull would fail
+)
 
 func loginFor(auth string, n Name) grants.Login {
 	return grants.Login{Registry: n.Encoded().Registry, Auth: auth}
@@ -22,21 +25,32 @@ func loginFor(auth string, n Name) grants.Login {
 func (n Name) accessKey() Hash { return n.For(hostmirrors.NoRuntime).Key() }
 
 // claimLogin makes the ledger know what earlier runs have saved of some credentials. It returns
-// their hash for a Question, or zero if grants are not shared.
-func (r *Resolver) claimLogin(ctx context.Context, auth string, n Name, optional bool) Hash {
+// their hash for a Question, or zero if grants are not shared. ok is false after a timeout.
+func (r *Resolver) claimLogin(ctx context.Context, auth string, n Name, timeout time.Duration) (login Hash, ok bool) {
 	if auth == anonymous {
-		return Hash{}
+		return Hash{}, true
 	}
-	if optional {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, hashTimeout)
-		defer cancel()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if r.SharesGrants() {
+		login = r.grants.SlowHash(ctx, loginFor(auth, n))
+	} else {
+		r.grants.Claim(ctx, loginFor(auth, n))
 	}
-	if r.cfg.Grants.Share {
-		return r.grants.SlowHash(ctx, loginFor(auth, n))
+	return login, ctx.Err() == nil
+}
+
+// withLogin calls serve with the result of claimLogin. If that takes long, serve first tries without
+// it, because the content may be public.
+func (r *Resolver) withLogin(ctx context.Context, auth string, n Name, serve func(login Hash) bool) {
+	login, claimed := r.claimLogin(ctx, auth, n, optionalHashTimeout)
+	if serve(login) || claimed {
+		return
 	}
-	r.grants.Claim(ctx, loginFor(auth, n))
-	return Hash{}
+	login, claimed = r.claimLogin(ctx, auth, n, neededHashTimeout)
+	if claimed {
+		serve(login)
+	}
 }
 
 // beginRefusal is called before the refusal of a name is recorded, because its reach depends on
@@ -71,4 +85,22 @@ func (r *Resolver) noteLogin(auth string, n Name, at time.Time) {
 // lastLogin returns when the registry last gave anything in the repository of n to credentials.
 func (r *Resolver) lastLogin(n Name) time.Time {
 	return r.grants.Content(n.scope(repository).accessKey()).Allowed
+}
+
+// noteBlobRead saves the permission by which some credentials read a private blob. A lazy puller
+// or a resumed pull does not ask for the manifest again after a restart.
+func (r *Resolver) noteBlobRead(auth string, n Name, at time.Time) {
+	r.ledger.save(auth, n, grants.Entry{Allowed: at})
+	if r.strangers.Contains(n) { // the node has only just learnt that the image is private
+		r.noteMember(auth, n, at)
+	}
+	r.tellGrants(auth, n)
+}
+
+// awaitLogin gives the slow hash of some credentials a moment while a new blob is downloading. So
+// even the grants of a short pull are in the file when it ends.
+func (r *Resolver) awaitLogin(ctx context.Context, auth string, n Name) {
+	ctx, cancel := context.WithTimeout(ctx, optionalHashTimeout/2)
+	defer cancel()
+	r.grants.SlowHash(ctx, loginFor(auth, n))
 }

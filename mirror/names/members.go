@@ -1,125 +1,105 @@
 package names
 
 import (
+	"context"
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/grants"
 )
 
-// Credentials are a member of a repository if the registry has given them something there that it
+// Credentials are a member of a repository if the registry has given them a name there that it
 // refuses to anonymous clients. In an outage, a member also gets what other credentials have pulled
 // from that repository. So a new password can roll back to an image of the old one.
+//
+// A public name proves nothing, because some registries ignore a wrong password.
 
-// noteMember takes a permission for a name, and records whether it makes the caller a member. A
-// public image proves nothing, because some registries ignore a wrong password.
-func (r *Resolver) noteMember(auth string, n Name, at time.Time) {
-	opened, _ := r.opened.Peek(n.Ref)
-	refused := r.ledger.refusedAt(anonymous, n)
-	private := refused.After(opened) && at.Sub(refused).Abs() < PrivateTTL
-	if private || !r.memberAt(auth, n).IsZero() {
-		r.grants.Prove(loginFor(auth, n))
-		r.ledger.save(auth, n.scope(repository), grants.Entry{Allowed: at})
+// challengeTime is how long a client may take to repeat an anonymous request with its credentials.
+const challengeTime = 10 * time.Second
+
+// strangerRefusal is the registry's refusal of one name to an anonymous request.
+type strangerRefusal struct {
+	at   time.Time
+	gone bool // a 404, which may only mean that the name is not pushed yet
+}
+
+// provesPrivate reports whether the name was private when credentials were allowed to read it.
+func (s strangerRefusal) provesPrivate(allowed time.Time) bool {
+	if s.at.After(allowed) {
+		return s.at.Sub(allowed) < PrivateTTL
+	}
+	return !s.gone && allowed.Sub(s.at) < challengeTime
+}
+
+// noteMember takes a permission for a name, and reports whether the caller is a member now.
+func (r *Resolver) noteMember(auth string, n Name, at time.Time) bool {
+	refusal, _ := r.strangers.Peek(n)
+	r.strangers.Remove(n) // the name may turn public before the next client comes
+	member := refusal.provesPrivate(at) || r.isMember(auth, n)
+	if member {
+		r.addMember(auth, n, at)
+	}
+	return member
+}
+
+func (r *Resolver) addMember(auth string, n Name, at time.Time) {
+	r.grants.Prove(loginFor(auth, n))
+	r.ledger.save(auth, n.scope(repository), grants.Entry{Allowed: at})
+}
+
+// checkMember is noteMember for the response to a query. In a repository that seems private, no
+// anonymous request for this name may have reached the registry. Then one is sent in the background.
+func (r *Resolver) checkMember(q Query, at time.Time) {
+	if r.noteMember(q.Auth, q.Name, at) || q.Kind == Referrers || r.Limited(q.Name) {
+		return
+	}
+	opened, _ := r.opened.Peek(q.Ref)
+	if !r.cfg.servesPrivate() || !r.ledger.refusedAt(anonymous, q.scope(repository)).After(opened) {
+		return
+	}
+	r.renewals.start(r.ledger.key(q.Auth, q.scope(repository)), func(ctx context.Context) error {
+		stranger := headOf(anonymous, q.Name, ownNode)
+		stranger.Final404, stranger.background = true, true
+		r.denials.Remove(r.repositoryKey(stranger.caller()))
+		_, err := r.ask(ctx, stranger)
+		if r.noteMember(q.Auth, q.Name, at) {
+			r.tellGrants(q.Auth, q.Name)
+		}
+		return err
+	})
+}
+
+// isMemberInDoubt reports whether an error may mean that a member has lost its access. Some
+// registries then respond with a 404 for everything.
+func (r *Resolver) isMemberInDoubt(auth string, n Name, err error) bool {
+	if !oci.IsGone(err) || r.ledger.isUnknownTo(auth, n) {
+		return false
+	}
+	return r.isHeld(n) && r.isMember(auth, n)
+}
+
+// recheckMember ends a membership, unless the registry still allows another image than n.
+func (r *Resolver) recheckMember(ctx context.Context, auth string, n Name) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
+	defer cancel()
+	if !r.allowsOtherImage(ctx, auth, n) {
+		r.withhold(auth, n.scope(repository))
 	}
 }
 
-// memberAt returns when a caller last proved to be a member of the repository of n. The result is
+func (r *Resolver) isMember(auth string, n Name) bool { return !r.memberAt(auth, n).IsZero() }
+
+// memberAt returns when the registry last accepted a member of the repository of n. The result is
 // zero if the caller was refused since, or if the repository has been public since.
 func (r *Resolver) memberAt(auth string, n Name) time.Time {
-	g, _ := r.ledger.own(auth, n.scope(repository))
+	if auth == anonymous {
+		return time.Time{}
+	}
+	scope := n.scope(repository)
+	g, _ := r.ledger.own(auth, scope)
 	opened, _ := r.opened.Peek(n.Ref)
-	if auth == anonymous || !g.at.After(opened) {
+	if !g.at.After(later(opened, r.withheldAt(auth, scope))) {
 		return time.Time{}
 	}
 	return g.at
-}
-
-// asMember returns the grant that a caller has for some content as a member of its repository.
-func (r *Resolver) asMember(auth string, n Name) (Grant, bool) {
-	at := r.memberAt(auth, n)
-	until := at.Add(r.cfg.StalePrivateTTL)
-	if n.Kind != Blob { // the registry confirms a blob only once
-		until = earlier(until, r.grants.Content(n.accessKey()).Allowed.Add(r.cfg.memberImageTTL()))
-	}
-	if !r.cfg.servesPrivate() || age(until) >= 0 {
-		return Grant{}, false
-	}
-	g := Grant{entry: entry{permission: permission{at: at}, size: -1}, holder: auth, until: until, stale: true, member: true}
-	return g, r.isHeld(n) && !r.isWithheld(auth, n)
-}
-
-// memberGrantFor is grantFor for members.
-func (r *Resolver) memberGrantFor(auth string, n Name, m Meaning) (Grant, bool) {
-	g, ok := r.asMember(auth, contentName(n, m.Target))
-	g.until = earlier(g.until, m.At.Add(r.cfg.memberImageTTL()))
-	return g, ok && age(g.until) < 0 && !r.isVersionWithheld(auth, n, m)
-}
-
-func (r *Resolver) isVersionWithheld(auth string, n Name, m Meaning) bool {
-	return m.isLost() || r.isWithheld(auth, n)
-}
-
-// staleGrant returns a grant that may serve a manifest or blob in an outage.
-func (r *Resolver) staleGrant(auth string, n Name) (Grant, bool) {
-	if g, ok := r.ledger.stale(auth, n); ok {
-		return g, true
-	}
-	return r.asMember(auth, n)
-}
-
-// coverStale extends a grant for a manifest to its parts during an outage.
-func (r *Resolver) coverStale(ref oci.Ref, doc Document, g Grant) {
-	for _, p := range oci.Parts(doc.Data) {
-		part := partName(ref, p)
-		if !g.member || !r.isWithheld(g.holder, part) {
-			r.ledger.allow(g.holder, part, entry{permission: g.permission, size: p.Size, via: doc.Digest})
-		}
-	}
-}
-
-// withheldKey is the key of a login's last refusal in response to a name, however far that refusal
-// reaches. A permission for another image can lift a refusal of the repository, but not this one.
-func withheldKey(n Name) Hash {
-	key := n.accessKey()
-	return hashOf("withheld", string(key[:]))
-}
-
-// withhold keeps a refused name from a caller that is a member, or becomes one.
-func (r *Resolver) withhold(auth string, n Name) {
-	if auth != anonymous {
-		r.grants.Put(loginFor(auth, n), withheldKey(n), refusalAt(r.clock.now(), !r.isReadable(n.Ref)))
-	}
-}
-
-// withdraw keeps a deleted or blocked name from all members.
-func (r *Resolver) withdraw(n Name, at time.Time) {
-	if r.isHeld(n) {
-		r.grants.PutContent(n.accessKey(), grants.Entry{Refused: at})
-	}
-}
-
-// isWithheld reports whether a member must not get a name. An image is withheld with its tags,
-// unless the registry has allowed it since.
-func (r *Resolver) isWithheld(auth string, n Name) bool {
-	toCaller, toAnybody := r.ledger.raw(auth, n).at, r.grants.Content(n.accessKey()).Allowed
-	for _, alias := range append(r.tagsOf(n), n) {
-		refused := later(r.ledger.refusalOf(auth, alias), r.grants.Get(loginFor(auth, n), withheldKey(alias)).LastRefusal())
-		if refused.After(toCaller) || r.grants.Content(alias.accessKey()).Refused.After(toAnybody) {
-			return true
-		}
-	}
-	return false
-}
-
-// tagsOf returns the tags that name a manifest.
-func (r *Resolver) tagsOf(n Name) (tags []Name) {
-	if n.Kind != Manifest {
-		return nil
-	}
-	for _, rec := range r.records.in(n.Ref) {
-		if rec.Name.Kind == Tag && rec.Digest == n.Digest {
-			tags = append(tags, rec.Name)
-		}
-	}
-	return tags
 }

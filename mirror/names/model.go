@@ -152,10 +152,17 @@ func (r *Resolver) recentView(q ModelQuery) (View, bool) {
 // viewInOutage answers a query that has failed at the hub with cause. It has the sources of
 // inOutage, in their order.
 func (r *Resolver) viewInOutage(ctx context.Context, q ModelQuery, cause error) (v View, ok bool) {
+	r.withLogin(ctx, q.Auth, q.name(), func(login Hash) bool {
+		v, ok = r.viewWithoutHub(ctx, q, login, cause)
+		return ok || !oci.IsOutage(cause)
+	})
+	return v, ok
+}
+
+func (r *Resolver) viewWithoutHub(ctx context.Context, q ModelQuery, login Hash, cause error) (v View, ok bool) {
 	n, outage := q.name(), oci.IsOutage(cause)
 	version := anyVersion
 	if outage {
-		login := r.claimLogin(ctx, q.Auth, n, r.hasView(q))
 		known := r.hasView(q)
 		reports := r.recall(ctx, Question{Name: n, Login: login, Optional: known}, known)
 		m := r.commitInOutage(ctx, q, cause, reports)

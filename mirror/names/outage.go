@@ -15,14 +15,21 @@ import (
 var ErrNotShared = errors.New("not known as a public image to other nodes")
 
 // inOutage answers a query to which the registry has failed to respond with cause.
-func (r *Resolver) inOutage(ctx context.Context, q Query, cause error) (Document, error) {
+func (r *Resolver) inOutage(ctx context.Context, q Query, cause error) (doc Document, err error) {
 	if q.LoginNext && oci.IsLimit(cause) {
 		return Document{}, cause // the credentials get a current response
 	}
 	q.Auth = cmp.Or(q.Auth, q.Login)
+	r.withLogin(ctx, q.Auth, q.Name, func(login Hash) bool {
+		doc, err = r.withoutRegistry(ctx, q, login, cause)
+		return err == nil
+	})
+	return doc, err
+}
+
+// withoutRegistry tries the sources for an outage in their order.
+func (r *Resolver) withoutRegistry(ctx context.Context, q Query, login Hash, cause error) (Document, error) {
 	_, known := r.lastGrant(q.Auth, q.Name)
-	login := r.claimLogin(ctx, q.Auth, q.Name, known)
-	_, known = r.lastGrant(q.Auth, q.Name)
 	// The registry may have said something else to the credentials that the client has not sent yet.
 	if q.LoginNext && q.Auth == anonymous && (!known && r.LoginMayHelp(q.Ref, cause) || r.doubts.Contains(q.Name)) {
 		return Document{}, TryLogin(cause)
@@ -85,7 +92,10 @@ func (r *Resolver) grantFor(auth string, n Name, m Meaning) (g Grant, ok bool) {
 		r.ledger.allow(anonymous, content, entry{permission: permission{at: m.PublicAt}, size: -1})
 	}
 	if n.Kind == Manifest {
-		return r.staleGrant(auth, n)
+		if g, ok := r.ledger.stale(auth, n); ok {
+			return g, true
+		}
+		return r.asMember(auth, n)
 	}
 	if m.Target == (Target{}) || r.hasEnded(auth, n, m) {
 		return Grant{}, false

@@ -38,9 +38,9 @@ func (r *Resolver) allowRange(ctx context.Context, c Caller, n Name) (Grant, err
 		r.stats.grantHits.Add(1)
 		return g, nil
 	}
-	if _, usable := r.staleGrant(c.Auth, n); usable {
+	if _, usable := r.ledger.stale(c.Auth, n); usable {
 		if renewal := r.startRenewal(c, n); renewal != nil && renewal.silent(ctx, rangePatience(c)) {
-			if g, usable := r.staleGrant(c.Auth, n); usable { // a refusal may have come meanwhile
+			if g, usable := r.ledger.stale(c.Auth, n); usable { // a refusal may have come meanwhile
 				r.stats.staleGrants.Add(1)
 				return g, nil
 			}
@@ -60,7 +60,7 @@ func rangePatience(c Caller) time.Duration {
 func (r *Resolver) startRenewal(c Caller, n Name) *renewal {
 	return r.renewals.start(r.ledger.key(c.Auth, n), func(ctx context.Context) error {
 		err := r.renewBlob(ctx, c, n)
-		if g, usable := r.staleGrant(c.Auth, n); usable && isSilence(err) && ctx.Err() == nil {
+		if g, usable := r.ledger.stale(c.Auth, n); usable && isSilence(err) && ctx.Err() == nil {
 			r.noteFailure(c, err)
 			r.logStale(n, g)
 		}

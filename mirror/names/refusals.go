@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -29,32 +30,37 @@ func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) 
 	if !isRefusal(err) && !oci.IsForbidden(err) {
 		return
 	}
-	if auth != anonymous && r.isNewBlob(n, err) {
+	if auth == anonymous {
+		r.strangers.Add(n, strangerRefusal{at: r.clock.now(), gone: oci.IsGone(err)})
+	} else if r.isNewBlob(n, err) {
 		r.ledger.refuseUnsaved(auth, n, r.clock.now())
 		return
 	}
 	save := r.beginRefusal(auth, n)
 	defer save()
-	if !oci.IsForbidden(err) {
+	switch {
+	case oci.IsForbidden(err):
+		at := r.clock.now()
+		r.forbidden(ctx, auth, n)
+		if r.IsBlocked(Caller{n.Ref, auth}, err) {
+			r.noteBlocked(auth, n, at)
+		}
+	case r.isMemberInDoubt(auth, n, err):
 		r.refusedOutright(auth, n, err)
-		return
+		r.recheckMember(ctx, auth, n)
+	default:
+		r.refusedOutright(auth, n, err)
 	}
-	at := r.clock.now()
-	r.forbidden(ctx, auth, n)
-	if !r.IsBlocked(Caller{n.Ref, auth}, err) {
-		return
+}
+
+// noteBlocked keeps a blocked image from members, and stops trusted nodes from vouching for it.
+func (r *Resolver) noteBlocked(auth string, n Name, at time.Time) {
+	if auth != anonymous {
+		r.withdraw(auth, n, at)
 	}
 	for _, blocked := range []Name{n, r.contentOf(n)} {
-		if !r.ledger.isUnknownTo(auth, blocked) {
-			continue
-		}
-		if r.Vouches(n.Ref) {
-			r.markLost(blocked) // trusted nodes stop vouching for it
-		}
-		if auth != anonymous {
-			for _, part := range r.withImages(auth, blocked) {
-				r.withdraw(part, at)
-			}
+		if r.Vouches(n.Ref) && r.ledger.isUnknownTo(auth, blocked) {
+			r.markLost(blocked)
 		}
 	}
 }
@@ -107,19 +113,22 @@ func (r *Resolver) forbidden(ctx context.Context, auth string, n Name) {
 		}
 		r.refuseImage(auth, image)
 	}
-	for _, other := range r.otherImages(auth, n) {
-		switch err := r.probe(ctx, auth, other); {
-		case err == nil:
-			r.refuse(auth, n) // again, because the image that was just allowed may name this content
-			r.ledger.block(auth, n)
-			return
-		case oci.IsGone(err):
-			r.refusedOutright(auth, other, err)
-		default:
-			r.refusedOutright(auth, other, err)
-			return
+	if r.allowsOtherImage(ctx, auth, n) {
+		r.refuse(auth, n) // again, because the image that was just allowed may name this content
+		r.ledger.block(auth, n)
+	}
+}
+
+// allowsOtherImage asks the registry about other images than a refused one, and records its responses.
+func (r *Resolver) allowsOtherImage(ctx context.Context, auth string, refused Name) bool {
+	for _, other := range r.otherImages(auth, refused) {
+		err := r.probe(ctx, auth, other)
+		r.refusedOutright(auth, other, err)
+		if !oci.IsGone(err) {
+			return err == nil
 		}
 	}
+	return false
 }
 
 // IsBlocked reports whether the error that a caller has just got is known to be about one image. Some
@@ -245,8 +254,8 @@ func (r *Resolver) noteLost(auth string, n Name) {
 	if auth == anonymous {
 		reader = !m.PublicAt.Before(m.At) && r.isReadable(n.Ref)
 	}
-	if auth != anonymous && (reader || !r.memberAt(auth, n).IsZero()) {
-		r.withdraw(n, r.clock.now())
+	if auth != anonymous && (reader || r.isMember(auth, n)) {
+		r.withdraw(auth, n, r.clock.now())
 	}
 	if reader {
 		r.markLost(n)

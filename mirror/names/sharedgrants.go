@@ -78,7 +78,7 @@ func (r *Resolver) HearGrants(q Question, rep Report, trusted bool) {
 
 // recallBlob learns what earlier runs and trusted nodes know of a caller and a private blob.
 func (r *Resolver) recallBlob(ctx context.Context, auth string, n Name) {
-	login := r.claimLogin(ctx, auth, n, false)
+	login, _ := r.claimLogin(ctx, auth, n, hashTimeout)
 	if login != (Hash{}) {
 		r.recall(ctx, Question{Name: n, Login: login}, true)
 	}
