@@ -89,9 +89,12 @@ func (h *Hub) SaveLists() {
 
 // saveList has the resolver store the list of a commit, if the hub has sent one and it has changed.
 func (h *Hub) saveList(k revisionKey) {
+	if !h.hasMesh() || !h.names.WantsList(k.ref(), k.name) {
+		return
+	}
 	now := listState{public: h.names.IsPublicModel(k.ref(), k.name)}
 	now.files, now.complete = h.memory.count(k)
-	if old, _ := h.saved.Peek(k); now != old && now.files > 0 && h.hasMesh() && h.memory.listed(k.repository, k.name) {
+	if old, _ := h.saved.Peek(k); now != old && now.files > 0 && h.memory.listed(k.repository, k.name) {
 		h.names.SaveList(k.ref(), k.name)
 		h.saved.Add(k, now)
 	}

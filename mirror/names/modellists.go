@@ -13,13 +13,15 @@ import (
 // MaxList is the maximum size in bytes of a list of files that is stored: enough for 65,536 files.
 const MaxList = 24 << 20
 
+// WantsList reports whether some client could use the list of a commit's files in an outage.
+func (r *Resolver) WantsList(ref oci.Ref, commit string) bool {
+	return r.IsPublicModel(ref, commit) || r.Vouches(ref) || r.isHeld(TagName(ref, commit))
+}
+
 // SaveList stores the list of a commit's files. The next run and other nodes then find it by the
 // commit and its branches.
 func (r *Resolver) SaveList(ref oci.Ref, commit string) {
 	whole, public := TagName(ref, commit), r.IsPublicModel(ref, commit)
-	if !public && !r.Vouches(ref) && !r.isHeld(whole) {
-		return
-	}
 	if old, ok := r.local(Caller{Ref: ref}, r.records.get(whole).Digest); ok && !r.hub.Complete(ref, commit) {
 		_, _ = r.hub.AddList(ref, old.Data) // an earlier run may have known more files
 	}
