@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,6 +41,10 @@ func TestGrantsAndRefusalsSurviveARestart(t *testing.T) {
 	n, img := s.Nodes[0], s.push(t, "private/app")
 	harness.Must(t, pull(t, n, img, login))
 	restart(t, s, n)
+	list, err := n.Run(t, "cache", "ls")
+	if err != nil || !strings.Contains(list, "linux/") || strings.Contains(list, "sha512:") {
+		t.Errorf("the cache does not list just the whole image: %v\n%s", err, list)
+	}
 	for _, name := range []string{config.GrantsFile, config.TagsFile} {
 		data, err := os.ReadFile(filepath.Join(n.Dir, name))
 		harness.Must(t, err)

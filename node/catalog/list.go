@@ -105,8 +105,9 @@ func (l *lister) manifest(r *Root, d digest.Digest) *manifest {
 		return m
 	}
 	data, brought := r.Documents[d]
-	if i, ok := l.index[d]; !brought && ok && isManifest(l.infos[i]) {
-		data = l.readBlob(d, maxDocument)
+	name := l.storeName(r, d)
+	if i, ok := l.index[name]; !brought && ok && isManifest(l.infos[i]) {
+		data = l.readBlob(name, maxDocument)
 	}
 	if data == nil || l.digests > maxParts {
 		l.out.Partial = l.out.Partial || data != nil
@@ -118,6 +119,19 @@ func (l *lister) manifest(r *Root, d digest.Digest) *manifest {
 	}
 	l.manifests[d] = m
 	return m
+}
+
+// storeName returns the name that a blob of a root has in the store. That is a private name if the
+// store has the blob only under that name, and otherwise d.
+func (l *lister) storeName(r *Root, d digest.Digest) digest.Digest {
+	if _, ok := l.index[d]; ok || r.Registry == "" || !l.scoped {
+		return d
+	}
+	name, err := store.Scoped(r.Registry, d)
+	if _, ok := l.index[name]; err != nil || !ok {
+		return d
+	}
+	return name
 }
 
 // readBlob returns the content of a blob, or nil if it cannot be read or a limit of List is
@@ -142,7 +156,8 @@ func (l *lister) readBlob(name digest.Digest, most int64) []byte {
 // in the store. A manifest that belongs to an unreferenced index is not added separately.
 func (l *lister) addUnreferenced(spare []Root, repositories map[digest.Digest]string) {
 	for i, info := range l.infos {
-		if l.usages[i].images > 0 || !isManifest(info) {
+		_, private := store.Content(info.Digest) // without its registry, its layers cannot be found
+		if private || l.usages[i].images > 0 || !isManifest(info) {
 			continue
 		}
 		r := Root{Name: info.Digest.String(), Source: "digest", Digest: info.Digest}

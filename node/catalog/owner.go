@@ -33,7 +33,11 @@ func hasBlob(st Store, r *Root, d, blob digest.Digest, depth int, reads *int) bo
 	data := r.Documents[d]
 	if data == nil {
 		var err error
-		if data, err = st.Data(d, maxDocument); err != nil {
+		data, err = st.Data(d, maxDocument)
+		if private, invalid := store.Scoped(r.Registry, d); err != nil && invalid == nil {
+			data, err = st.Data(private, maxDocument)
+		}
+		if err != nil {
 			return false
 		}
 		*reads++

@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/opencontainers/go-digest"
-
-	"github.com/meshd-project/meshd/exchange/store"
 )
 
 // imageWalk counts the blobs of the image that one root names.
@@ -72,8 +70,8 @@ func (w *imageWalk) visit(d digest.Digest, platform string, depth int) {
 }
 
 // countManifest counts a manifest as a blob of the image. If the image is private and the store
-// does not have the manifest, it is not counted as missing, because private manifests are stored
-// only if they came through the mesh.
+// does not have the manifest, it is not counted as missing, because a preheat leaves no private
+// manifests on other nodes.
 func (w *imageWalk) countManifest(d digest.Digest, kind string) {
 	if _, ok := w.l.index[w.storeName(d)]; ok || w.root.Registry == "" {
 		w.countBlob(d, kind)
@@ -82,7 +80,7 @@ func (w *imageWalk) countManifest(d digest.Digest, kind string) {
 
 // canRead reports whether the content of a manifest is in the store or among the root's Documents.
 func (w *imageWalk) canRead(d digest.Digest) bool {
-	i, ok := w.l.index[d]
+	i, ok := w.l.index[w.storeName(d)]
 	return ok && w.l.infos[i].Complete || w.root.Documents[d] != nil
 }
 
@@ -137,15 +135,4 @@ func (w *imageWalk) countBlob(d digest.Digest, kind string) digest.Digest {
 	return name
 }
 
-// storeName returns the name that the blob with digest d has in the store. That is a private name
-// if the store has the blob only under that name, and otherwise d.
-func (w *imageWalk) storeName(d digest.Digest) digest.Digest {
-	if _, ok := w.l.index[d]; ok || w.root.Registry == "" || !w.l.scoped {
-		return d
-	}
-	name, err := store.Scoped(w.root.Registry, d)
-	if _, ok := w.l.index[name]; err != nil || !ok {
-		return d
-	}
-	return name
-}
+func (w *imageWalk) storeName(d digest.Digest) digest.Digest { return w.l.storeName(&w.root, d) }
