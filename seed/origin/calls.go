@@ -2,6 +2,7 @@ package origin
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 )
@@ -54,6 +55,9 @@ func (t *Calls[K, V]) Do(ctx context.Context, key K, fn func(context.Context) (V
 	}
 	select {
 	case <-c.done:
+		if joined && isForClient(ctx) && errors.Is(c.err, ErrHeldBack) { // the call was the node's own
+			return t.Do(ctx, key, fn)
+		}
 		return c.value, joined, c.err
 	case <-ctx.Done():
 		t.leave(key, c)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	logging "github.com/ipfs/go-log/v2"
 
 	"github.com/meshd-project/meshd/internal/hostmirrors"
@@ -36,7 +37,8 @@ type Client struct {
 	hostEndpoints     hostEndpoints
 	pulls             harborPulls
 	agents            agents
-	lockouts          sync.Map // *lockout by the name of the registry
+	lockouts          sync.Map                     // *lockout by the name of the registry
+	checked           *lru.Cache[access, *lockout] // of other credentials, for CheckLogin
 }
 
 // New returns a client. It fails if Validate refuses cfg or a certificate file cannot be read.
@@ -56,6 +58,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.contacts.first.known = lrucache.New[string, dialSeries](maxRegistries)
 	c.hostMirrors = hostMirrors{dial, lrucache.New[hostmirrors.Mirror, *hostMirror](maxRegistries)}
 	c.hostEndpoints = hostEndpoints{dial: dial, known: lrucache.New[string, hostEndpoint](maxHostEndpoints)}
+	c.checked = lrucache.New[access, *lockout](maxChecked)
 	c.pulls = newHarborPulls()
 	c.limits = newLimits()
 	c.tunnels = newTunnels(cfg.Tunnel)

@@ -47,6 +47,8 @@ type Config struct {
 	Registries []Registry
 	// Tunnel is a second way for connections without a proxy. Default nil: there is none.
 	Tunnel Tunnel
+	// LoginTurns is asked before the operator's credentials are sent. Default nil: nobody is.
+	LoginTurns LoginTurns
 	// Proxies says which requests go through a proxy. Default nil: none.
 	Proxies *route.Proxies
 	// Names says how host names are resolved. Default: as usual.

@@ -16,14 +16,15 @@
 //	          followRedirects     redirect.go: check redirects, drop credentials at other hosts
 //	            sendToLink        links.go: a range goes straight to where the last one was redirected
 //	            sendToHop         attempt.go: if a token is needed, get it (token.go) and repeat
-//	              roundTrip       lockout.go: hold back the operator's credentials while they are refused,
-//	                              unless a test shows that they are valid (passwordtest.go)
+//	              roundTrip       ownlogin.go: hold back the operator's credentials while they are refused
+//	                              here (lockout.go, passwordtest.go) or on other nodes (loginturn.go)
 //	                sendOnce      attempt.go: one HTTP request, perhaps through a proxy (way.go)
 //
 // Client.Parts (parts.go) asks for several ranges at once, and takes the same path.
 // Client.Push calls sendToHop directly. Tokens come from fetchToken (tokenserver.go), which begins
 // at sendWithRetries. Client.Direct returns a plain transport for callers that pass requests
-// through unchanged. Client.ReportPull (harbor.go) begins at attempt.
+// through unchanged. Client.ReportPull (harbor.go) begins at attempt. Client.CheckLogin
+// (checklogin.go) tests credentials within the same limits as the operator's.
 //
 // # Lifecycle and concurrency
 //

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -17,38 +17,52 @@ import (
 // Some registries lock an account after a few wrong passwords. A seed would send an expired one for
 // every layer that any host wants.
 const (
-	maxRefusals  = 3           // in a row, after which the operator's credentials are held back
+	// The operator's credentials are held back if a test shows that they are wrong, or else after
+	// maxRefusals in a row.
+	maxRefusals  = 3
 	firstLockout = time.Minute // for so long; it doubles with each further refusal
 	maxLockout   = time.Hour
 	// Unless the credentials have worked within provenFor, requests take turns. One that gets no
 	// response holds up the next for maxTurn.
 	provenFor = 10 * time.Second
 	maxTurn   = 2 * time.Second
+	// provenForNames replaces provenFor for manifests and lists, which all nodes request together.
+	provenForNames = time.Second
+
+	commandTime = 10 * time.Second // how long requests count as part of the operator's command
+	pullTime    = 10 * time.Minute // how long after a client's request blobs may be read for it
 )
 
 var (
 	// ErrHeldBack comes with a 401 for a request that was not sent, and that the registry might allow.
-	ErrHeldBack    = errors.New("not sent yet, because the registry keeps refusing this node's credentials")
+	ErrHeldBack    = errors.New("login held back")
+	errPaused      = fmt.Errorf("%w: the registry keeps refusing this node's credentials (expired password?)", ErrHeldBack)
 	errJustRefused = errors.New("not sent again yet, because the registry has refused this node's credentials")
 )
 
 // lockout holds back the operator's credentials for one registry while it refuses them. Requests of
 // clients are never held back, even if they have the same ones. It is safe for concurrent use.
 type lockout struct {
-	header string // the credentials
+	header   string    // the credentials
+	account  string    // see Login
+	written  time.Time // see Login
+	modified time.Time // of their file, when they were first read
 
-	mu       sync.Mutex // guards the fields below
-	accepted time.Time
-	refused  *lru.Cache[limitKey, time.Time] // the credentials may only lack the right to these
-	streak   streak
-	worked   *passwordTest   // the request for which they were last accepted; may be nil
-	turn     context.Context // ends when the next request may be sent; may be nil
+	mu        sync.Mutex // guards the fields below
+	accepted  time.Time
+	commanded time.Time                       // the last call of Client.RetryCredentials, unless a test has failed since
+	pulled    time.Time                       // the last request of a client with the same credentials
+	refused   *lru.Cache[limitKey, time.Time] // the credentials may only lack the right to these
+	streak    streak
+	worked    *passwordTest   // the request for which they were last accepted; may be nil
+	turn      context.Context // ends when the next request may be sent; may be nil
 }
 
 // streak is what has happened since the credentials were last accepted.
 type streak struct {
 	refusals int
 	tested   bool      // Client.testPassword has run
+	wrong    bool      // and has failed
 	until    time.Time // the end of the pause
 	only     string    // the repository of all refusals, if they have one; others are not paused
 	// spareTry lets one request for a name pass a pause that a blob has begun. A seed requests blobs
@@ -56,13 +70,24 @@ type streak struct {
 	spareTry bool
 }
 
-// forNameKey marks the context of a request for a manifest or a list, and of that for its token.
-type forNameKey struct{}
+func newLockout(registry, header string) *lockout {
+	return &lockout{header: header, account: accountOf(registry, header), refused: lrucache.New[limitKey, time.Time](maxLimits)}
+}
 
 // guardCredentials notes the operator's credentials for a registry. New ones start afresh.
-func (c *Client) guardCredentials(registry, header string) {
-	if header != "" && c.lockoutOf(registry, header) == nil {
-		c.lockouts.Store(registry, &lockout{header: header, refused: lrucache.New[limitKey, time.Time](maxLimits)})
+func (c *Client) guardCredentials(ep *endpoint, header string) {
+	if header == "" || c.lockoutOf(ep.name, header) != nil {
+		return
+	}
+	l := newLockout(ep.name, header)
+	l.modified = modifiedAt(ep.settings.Credentials)
+	l.written = l.modified
+	stored, _ := c.lockouts.LoadOrStore(ep.name, l)
+	if old, ok := stored.(*lockout); ok && old.header != header {
+		if !l.modified.After(old.modified) { // as with a credential helper
+			l.written = time.Now()
+		}
+		c.lockouts.CompareAndSwap(ep.name, old, l)
 	}
 }
 
@@ -83,55 +108,20 @@ func (c *Client) RetryCredentials(registry string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.streak.until = time.Time{}
+		l.commanded = time.Now()
 		l.refused.Purge()
 	}
 }
 
-// roundTrip sends one HTTP request, unless its credentials are held back.
-func (c *Client) roundTrip(ctx context.Context, q *query, h hop, authorization string) (*answer, error) {
-	l := c.lockoutOf(q.ep.name, authorization)
-	if l == nil {
-		return c.sendOnce(ctx, q, h, authorization)
-	}
-	key, forName := limitKeyOf(q), ctx.Value(forNameKey{}) != nil
-	if !isForClient(ctx) {
-		end, err := l.await(ctx, key)
-		if err != nil {
-			return nil, notSent(q, err)
-		}
-		defer end()
-		if worked, due := l.beginTest(); due {
-			status := c.testPassword(ctx, loginAt(q, h), worked, authorization)
-			l.noteTest(status)
-		}
-		if !l.admit(key, forName) {
-			return nil, notSent(q, ErrHeldBack)
-		}
-	}
-	a, err := c.sendOnce(ctx, q, h, authorization)
-	switch {
-	case err != nil:
-	case a.StatusCode == http.StatusUnauthorized:
-		l.noteRefusal(key, forName)
-	case a.StatusCode < http.StatusBadRequest:
-		l.noteSuccess(key, repetitionOf(q, h))
-	}
-	return a, err
-}
-
-func notSent(q *query, why error) error {
-	return &Error{Registry: q.ep.name, Op: q.op(), Status: http.StatusUnauthorized, Err: why}
-}
-
 // await waits for a request's turn. An error says why it must not be sent.
-func (l *lockout) await(ctx context.Context, key limitKey) (end func(), err error) {
+func (l *lockout) await(ctx context.Context, u use) (end func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		switch refused, _ := l.refused.Get(key); {
+		switch refused, _ := l.refused.Get(u.key); {
 		case time.Since(refused) < firstLockout:
 			return nil, errJustRefused
-		case l.streak.refusals == 0 && time.Since(l.accepted) < provenFor, ctx.Err() != nil:
+		case l.isProven(u), ctx.Err() != nil:
 			return func() {}, nil
 		case l.turn == nil || l.turn.Err() != nil:
 			turn, end := context.WithTimeout(ctx, maxTurn)
@@ -145,40 +135,97 @@ func (l *lockout) await(ctx context.Context, key limitKey) (end func(), err erro
 	}
 }
 
-// beginTest reports whether the caller has to test the password. That happens once in a streak: as
-// the last try, or afterwards if requests that were sent together have used up the tries.
-func (l *lockout) beginTest() (worked *passwordTest, due bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.streak.tested || l.streak.refusals < maxRefusals-1 {
-		return nil, false
+// isProven reports whether the credentials have just worked. l.mu is held.
+func (l *lockout) isProven(u use) bool {
+	limit := provenFor
+	if u.forName {
+		limit = provenForNames
 	}
-	l.streak.tested = true
-	return l.worked, true
+	return l.streak.refusals == 0 && time.Since(l.accepted) < limit
 }
 
-// noteTest takes the result of Client.testPassword.
-func (l *lockout) noteTest(status int) {
+// describe returns what other nodes learn of a request, and whether it needs a turn among them. A
+// blob needs none if it may be for a client of this node.
+func (l *lockout) describe(u use) (login Login, needsTurn bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case status == http.StatusUnauthorized:
+	login = Login{
+		Account: l.account, Scope: shortHash(u.key.repository), Accepted: l.accepted,
+		Commanded: time.Since(l.commanded) < commandTime, ForBlob: !u.forName,
+	}
+	if !l.streak.wrong {
+		login.Written = l.written
+	}
+	forClient := login.ForBlob && time.Since(l.pulled) < pullTime
+	return login, !forClient && !l.isProven(u)
+}
+
+func (l *lockout) noteClient() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pulled = time.Now()
+}
+
+func (l *lockout) current() streak {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.streak
+}
+
+func (l *lockout) lastWorked() *passwordTest {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.worked
+}
+
+func (l *lockout) acceptedWithin(d time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.accepted) < d
+}
+
+// beginTest reports whether the caller, who was refused, is the first of the streak to test the
+// password.
+func (l *lockout) beginTest() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first := !l.streak.tested
+	l.streak.tested = true
+	return first
+}
+
+// noteTest takes the result of a test of the password.
+func (l *lockout) noteTest(result LoginResult) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.streak.tested = true
+	switch result {
+	case LoginWrong:
+		l.commanded = time.Time{}
+		if !l.streak.wrong {
+			l.streak.refusals = maxRefusals - 1 // the first pause begins now
+		}
+		l.streak.wrong = true
 		l.streak.add("", false)
-	case status != 0 && status < http.StatusBadRequest:
+	case LoginAccepted:
 		l.accepted = time.Now()
 		l.streak = streak{}
+	case LoginUnknown, LoginDenied:
 	}
 }
 
-// admit reports whether a request may be sent. That may use up the spare try.
-func (l *lockout) admit(key limitKey, forName bool) bool {
+// admit reports whether a request may be sent. That may use up the spare try. A pause that clients
+// have begun holds only after a test.
+func (l *lockout) admit(u use) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.streak.pauses(key.repository) {
+	key := u.key
+	if !l.streak.pauses(key.repository) || !l.streak.tested {
 		return true
 	}
 	sameRepository := func(other limitKey) bool { return other.repository == key.repository }
-	if !forName || !l.streak.spareTry || slices.ContainsFunc(l.refused.Keys(), sameRepository) {
+	maySpare := u.forName && !u.check
+	if !maySpare || !l.streak.spareTry || slices.ContainsFunc(l.refused.Keys(), sameRepository) {
 		return false
 	}
 	l.streak.spareTry = false
@@ -186,7 +233,8 @@ func (l *lockout) admit(key limitKey, forName bool) bool {
 }
 
 // noteRefusal takes a 401 to the credentials.
-func (l *lockout) noteRefusal(key limitKey, forName bool) {
+func (l *lockout) noteRefusal(u use) {
+	key := u.key
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last, _ := l.refused.Get(key)
@@ -200,7 +248,7 @@ func (l *lockout) noteRefusal(key limitKey, forName bool) {
 	if !last.IsZero() && last.Before(l.accepted) {
 		return // the credentials have worked elsewhere since, so they only lack the right to this
 	}
-	l.streak.add(key.repository, !forName)
+	l.streak.add(key.repository, !u.forName)
 }
 
 // noteSuccess ends the streak. again repeats the request, and is nil if that is not possible.
@@ -216,6 +264,9 @@ func (l *lockout) noteSuccess(key limitKey, again *passwordTest) {
 		}
 	}
 }
+
+// needsTest reports whether the password has to be tested before the next request.
+func (s *streak) needsTest() bool { return s.wrong || s.refusals > 0 && !s.tested }
 
 // pauses reports whether requests for a repository have to wait.
 func (s *streak) pauses(repository string) bool {

@@ -24,6 +24,7 @@ type passwordCounter struct {
 	openRoot atomic.Bool // a login succeeds without a password
 	tokens   bool        // the password goes to a token server
 	got      atomic.Int64
+	failed   atomic.Int64
 }
 
 func (p *passwordCounter) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -43,6 +44,9 @@ func (p *passwordCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 		return w.Result(), nil
 	}
 	if !sent || !p.accepts.Load() || strings.Contains(r.URL.RequestURI(), "foreign") {
+		if sent {
+			p.failed.Add(1)
+		}
 		w.WriteHeader(http.StatusUnauthorized)
 	}
 	_, _ = w.WriteString(`{"token":"good"}`)
@@ -74,24 +78,24 @@ func TestRefusedCredentialsOfTheOperatorAreHeldBack(t *testing.T) {
 			registry.got.Store(0)
 		}
 		const many = "a b c d e f g h"
-		check(t.Context(), "expired", many, maxRefusals)
+		check(t.Context(), "expired", many, 2)
 		time.Sleep(firstLockout)
 		check(t.Context(), "a minute later", many, 1)
 		check(WithUserAgent(t.Context(), ""), "a client has the same password", "a", 1)
 		registry.accepts.Store(true)
 		c.RetryCredentials("h.example")
-		check(t.Context(), "mended", many, 8)
+		check(t.Context(), "mended, as a test shows", many, 1+8)
 		time.Sleep(provenFor)
-		check(t.Context(), "one repository is not for this account", "foreign foreign foreign foreign", 1)
-		check(t.Context(), "nor is a second", "foreign2", 1)
-		check(t.Context(), "a login comes before the third", "foreign3", 2)
+		check(t.Context(), "one repository is not for this account", "foreign foreign foreign foreign", 2)
+		check(t.Context(), "nor is a second, and a login follows again", "foreign2", 2)
+		check(t.Context(), "nor is a third", "foreign3", 2)
 		check(t.Context(), "the others still are", many, 8)
 		registry.openRoot.Store(true)
-		check(t.Context(), "refusals that arrive together", "foreign4 foreign5 foreign6 foreign7", 4)
-		check(t.Context(), "an earlier request proves the password", many, 1+8)
+		check(t.Context(), "refusals that arrive together", "foreign4 foreign5 foreign6 foreign7", 4+1)
+		check(t.Context(), "an earlier request has proved the password", many, 8)
 		registry.accepts.Store(false)
 		time.Sleep(provenFor)
-		check(t.Context(), "expired, and a login would prove nothing", "i j k l m n", maxRefusals)
+		check(t.Context(), "expired, and a login would prove nothing", "i j k l m n", 2)
 	})
 }
 
@@ -129,8 +133,8 @@ func TestForeignRepositoriesDoNotPauseValidCredentials(t *testing.T) {
 							last = requestAsOperator(t.Context(), c, request)
 						}
 					}
-					if sent := registry.got.Load(); row.expired && sent > maxRefusals+1 {
-						t.Errorf("the expired password was sent %d times", sent)
+					if failed := registry.failed.Load(); row.expired && failed > maxRefusals+1 {
+						t.Errorf("the expired password failed %d times", failed)
 					}
 					if row.expired && !errors.Is(last, ErrHeldBack) || !row.expired && last != nil {
 						t.Errorf("the last request ended with %v", last)

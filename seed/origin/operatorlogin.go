@@ -6,7 +6,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/docker/cli/cli/config"
@@ -51,11 +54,23 @@ func (c *Client) Authorization(ctx context.Context, registry string) (string, er
 		if r.err != nil {
 			return "", fmt.Errorf("credentials of %s: %w", ep.name, r.err)
 		}
-		c.guardCredentials(ep.name, r.header)
+		c.guardCredentials(ep, r.header)
 		return r.header, nil
 	case <-ctx.Done():
 		return "", fmt.Errorf("credentials of %s: %w", ep.name, ctx.Err())
 	}
+}
+
+// modifiedAt returns when the file with credentials was written, or zero if that is unknown.
+func modifiedAt(source string) time.Time {
+	if source == DockerCredentials {
+		source = filepath.Join(config.Dir(), config.ConfigFileName)
+	}
+	info, err := os.Stat(source)
+	if err != nil || info.ModTime().After(time.Now()) {
+		return time.Time{}
+	}
+	return info.ModTime()
 }
 
 // ReadCredentials returns the Authorization header from a file with USER:PASSWORD, a config.json,

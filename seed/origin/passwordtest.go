@@ -41,8 +41,7 @@ func (c *Client) AcceptsLogin(ctx context.Context, registry, login string) bool 
 		}
 		authorization = "Bearer " + token
 	}
-	ping.checked = true
-	return c.testPassword(ctx, ping, nil, authorization) == http.StatusOK
+	return c.statusOf(ctx, ping, authorization) == http.StatusOK
 }
 
 // passwordTest is a request that succeeds if the operator's password is valid. Some registries also
@@ -81,21 +80,34 @@ func repetitionOf(q *query, h hop) *passwordTest {
 	return &passwordTest{q: &again, h: h, checked: q.tokenRequest}
 }
 
-// testPassword sends the credentials at most once: with the login, or else with a request that has
-// worked before, which may be nil. It returns the status, or 0 if there is no result.
+// testPassword sends the credentials with the login. If the server may not have checked them, it
+// repeats a request that has worked before, which may be nil. It returns the status, or 0 if there
+// is no result.
 func (c *Client) testPassword(ctx context.Context, login, worked *passwordTest, authorization string) int {
 	for _, test := range []*passwordTest{login, worked} {
-		if test == nil || !test.checked && !c.needsPassword(ctx, test) {
+		if test == nil {
 			continue
 		}
-		a, err := c.sendOnce(ctx, test.q, test.h, authorization)
-		if err != nil {
-			return 0
+		checks := test.checked || c.needsPassword(ctx, test)
+		if !checks && !test.q.tokenRequest { // token servers refuse a wrong password even if they need none
+			continue
 		}
-		a.drain()
-		return a.StatusCode
+		status := c.statusOf(ctx, test, authorization)
+		if checks || status == http.StatusUnauthorized {
+			return status
+		}
 	}
 	return 0
+}
+
+// statusOf sends a test, and returns the status of the response, or 0 if there is none.
+func (c *Client) statusOf(ctx context.Context, test *passwordTest, authorization string) int {
+	a, err := c.sendOnce(ctx, test.q, test.h, authorization)
+	if err != nil {
+		return 0
+	}
+	a.drain()
+	return a.StatusCode
 }
 
 // needsPassword reports whether the server asks for a password if it gets the test without one.

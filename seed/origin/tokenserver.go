@@ -136,8 +136,9 @@ func isToken(s string) bool {
 // refused to issue one, it returns refusal: the registry's 401 with its challenge. Otherwise it
 // returns err, the failure of the token server.
 func tokenError(refusal *Error, err error) error {
-	if errors.Is(err, ErrHeldBack) { // the token server was not asked
-		refusal.Err = ErrHeldBack
+	var held *Error
+	if errors.Is(err, ErrHeldBack) && errors.As(err, &held) { // the token server was not asked
+		refusal.Err = held.Err
 		return refusal
 	}
 	if isRefusal(err) {
