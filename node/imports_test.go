@@ -23,7 +23,7 @@ var allowed = map[string][]string{
 	"cmd/meshd/usage":   {},
 	"node": {
 		"node/admin", "node/api", "node/bootstrap", "node/catalog", "node/clientmetrics", "node/config", "node/content", "node/doctor", "node/evidence",
-		"node/files", "node/fleet", "node/history", "node/hostimages", "node/otlp", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
+		"node/files", "node/fleet", "node/history", "node/hostimages", "node/logins", "node/otlp", "node/p2p", "node/page", "node/reach", "node/tags", "node/topology", "node/trust", "node/zonesource",
 		"mirror", "mirror/grants", "mirror/names", "mirror/gateway", "mirror/hub", "mirror/ollama", "mirror/proxy", "seed", "seed/copies", "seed/tunnel", "seed/file", "seed/harbor", "seed/keep", "seed/notify", "seed/origin", "seed/preheat", "seed/route", "seed/storage", "seed/unpack",
 		"dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store", "exchange/swarm", "exchange/tracing", "exchange/wire",
 	},
@@ -46,6 +46,7 @@ var allowed = map[string][]string{
 	"node/history":             {"exchange"},
 	"node/fleet":               {"node/bootstrap", "node/history", "node/p2p", "node/topology", "seed/keep"},
 	"node/hostimages":          {"exchange/store", "seed/origin"},
+	"node/logins":              {"seed/origin"},
 	"node/evidence":            {"exchange"},
 	"node/tags":                {"mirror/grants", "mirror/names"},
 	"node/content":             {"node/doctor", "node/files", "mirror", "mirror/hub", "mirror/names", "seed/keep", "seed/origin", "seed/preheat", "exchange", "exchange/pace", "exchange/store", "exchange/swarm", "exchange/wire"},

@@ -1,0 +1,99 @@
+package logins
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+const (
+	maxRefused  = 3               // nodes, after which logins pause
+	sameWrite   = 2 * time.Second // files that were written so close together have the same password
+	forgetAfter = 3 * time.Hour   // since a node was last refused
+)
+
+// reason is why a login may succeed although others have failed. Each reason has its own pauses.
+type reason int
+
+const (
+	timePassed reason = iota
+	renewed
+	commanded
+	reasons
+)
+
+// pauseLimits has the first and the longest pause. Each refusal doubles the pause.
+var pauseLimits = [reasons]struct{ first, longest time.Duration }{
+	timePassed: {time.Minute, time.Hour},
+	renewed:    {15 * time.Second, 4 * time.Minute},
+	commanded:  {15 * time.Second, 4 * time.Minute},
+}
+
+type pause struct {
+	began  time.Time
+	length time.Duration
+}
+
+// streak has the refusals of what seems to be one password.
+type streak struct {
+	began   time.Time
+	trusted bool                  // whether its nodes are
+	refused map[peer.ID]time.Time // when each node was last refused
+	written time.Time             // passwords that were written later count as renewed
+	only    string                // the scope of all refusals, if the account may only lack that right
+	pauses  [reasons]pause
+}
+
+// covers reports whether a login may have the refused password.
+func (s *streak) covers(t *turn) bool { return !t.Accepted.After(s.began) }
+
+// concerns reports whether the refusals say something about the repository of a login.
+func (s *streak) concerns(t *turn) bool { return s.only == "" || s.only == t.Scope }
+
+func (s *streak) reasonOf(t *turn) reason {
+	switch {
+	case t.Commanded && (!t.Written.After(s.written) || s.pauses[renewed].left() > 0):
+		return commanded
+	case t.Written.After(s.written):
+		return renewed
+	}
+	return timePassed
+}
+
+func (p pause) left() time.Duration { return max(time.Until(p.began.Add(p.length)), 0) }
+
+// pauseFor returns for how long a login is held back.
+func (s *streak) pauseFor(t *turn) time.Duration {
+	if len(s.refused) < maxRefused {
+		return 0
+	}
+	why := s.reasonOf(t)
+	p := s.pauses[why]
+	if _, again := s.refused[t.node]; again && why == timePassed {
+		p.length += p.length / 2 // nodes that have not tried yet come first
+	}
+	return p.left()
+}
+
+// add counts a refusal.
+func (s *streak) add(t *turn, result origin.LoginResult) {
+	now := time.Now()
+	why := timePassed
+	if len(s.refused) >= maxRefused {
+		why = s.reasonOf(t)
+	}
+	s.refused[t.node] = now
+	if p := &s.pauses[why]; len(s.refused) >= maxRefused && p.left() == 0 {
+		limits := pauseLimits[why]
+		*p = pause{now, min(max(2*p.length, limits.first), limits.longest)}
+	}
+	if result == origin.LoginWrong || s.only != t.Scope {
+		s.only = ""
+	}
+	written := t.Written.Add(min(sameWrite, now.Sub(t.Written)))
+	if written.After(s.written) {
+		s.written = written
+	}
+}
