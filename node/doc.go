@@ -30,6 +30,7 @@
 //	preheatService  jobs and kept images             preheat.go
 //	twins           hosts with this identity         twins.go
 //	api             the admin API                    admin.go
+//	logins          turns for the node's passwords   loginturns.go
 //
 // Some parts call a part that is made after them. They hold it as a late, which gives it out only
 // when the node is complete. late.go lists all of these. Callbacks within one part are explained at
@@ -54,6 +55,7 @@
 //	         -> dht, dht/gossip   providers of a digest
 //	         -> seed/copies       blobs for the zone's seed to keep (copies.go)
 //	seed/origin -> seed/tunnel    connections through a seed (seedTunnel)
+//	         -> node/logins       turns for logins (lateLoginTurns)
 //	seed/harbor, seed/notify -> seed/preheat   jobs for Harbor and for pushed images
 //	gossip   -> topology          members, as they describe themselves
 //	topology -> exchange          members that are reachable, with RTT and data address

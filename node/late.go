@@ -11,6 +11,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/node/api"
+	"github.com/meshd-project/meshd/node/logins"
 )
 
 // lateParts lists all that a part needs of a part that is made after it. takeOver sets them when the
@@ -19,12 +20,14 @@ type lateParts struct {
 	mesh     *late[*mesh]              // for seedTunnel, ownPorts and meshCallbacks
 	exchange *late[*exchange.Exchange] // for meshCallbacks
 	traces   *late[*tracing.Tracer]    // for the port and the mirror; nil without a collector
+	logins   *late[*logins.Turns]      // for lateLoginTurns
 	api      *late[*api.API]           // for the admin and metrics servers
 }
 
 func newLateParts() lateParts {
 	return lateParts{
 		mesh: newLate[*mesh](), exchange: newLate[*exchange.Exchange](), traces: newLate[*tracing.Tracer](), api: newLate[*api.API](),
+		logins: newLate[*logins.Turns](),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/node/api"
+	"github.com/meshd-project/meshd/node/logins"
 )
 
 // node is a complete node: its base, and the parts that may take long to make. No field changes
@@ -21,6 +22,7 @@ type node struct {
 	names     *nameService
 	preheat   *preheatService
 	twins     *twins
+	logins    *logins.Turns
 	api       *api.API
 }
 

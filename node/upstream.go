@@ -31,7 +31,7 @@ type upstream struct {
 }
 
 // openUpstream makes the client for registries. mirrorAddr is where this node listens for clients.
-func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel origin.Tunnel, c *closers) (*upstream, error) {
+func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel origin.Tunnel, turns origin.LoginTurns, c *closers) (*upstream, error) {
 	names := route.HostNames(cfg.Origin.HostResolvConf)
 	_, port, _ := net.SplitHostPort(mirrorAddr.String())
 	mirrors := hostmirrors.Files{Paths: cfg.Origin.MirrorsFrom, Port: port}
@@ -44,7 +44,7 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	}
 	proxies = proxies.WithFallback((&setupFiles{dir: cfg.Origin.SetupDir, mirrorAddr: mirrorAddr}).proxies)
 	client, err := origin.New(origin.Config{
-		Registries: cfg.Origin.Registries, Proxies: proxies, Names: names, Tunnel: tunnel,
+		Registries: cfg.Origin.Registries, Proxies: proxies, Names: names, Tunnel: tunnel, LoginTurns: turns,
 		HostMirrors: mirrors.For, HostAccess: hostAccess(mirrors, cfg.Origin.SetupDir),
 		ClientHasProxy: clientHasProxy(cfg.Origin.SetupDir),
 	})
