@@ -44,6 +44,7 @@ const (
 	BadCertificate Obstacle = "tls"
 	NotAllowed     Obstacle = "not_allowed" // the operator has to list the registry
 	WrongPassword  Obstacle = "password"
+	PeersRefused   Obstacle = "peers_refused" // the password was not tested, because it failed on other nodes
 )
 
 // ProbeResult is the response to a Probe.
@@ -59,23 +60,35 @@ type ProbeResult struct {
 func (n *Node) Probe(ctx context.Context, p Probe) ProbeResult {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	n.Origin.AdoptToken(probedRef(p.Registry), p.Authorization, "", 0) // a cached token outlives its password
-	err := n.askRegistry(ctx, p.Registry, p.Authorization)
-	result := ProbeResult{
-		Obstacle: obstacleOf(err, p.Authorization != ""),
-		Listed:   n.Origin.Listed(p.Registry), HasProxy: n.HasProxy(), Proxied: n.Proxied(p.Registry),
-	}
+	result := ProbeResult{Listed: n.Origin.Listed(p.Registry), HasProxy: n.HasProxy(), Proxied: n.Proxied(p.Registry)}
+	err := n.tryProbe(ctx, p)
+	result.Obstacle = obstacleOf(err)
 	if result.Obstacle != NoObstacle {
 		result.Error = firstLine(err)
 	}
 	return result
 }
 
-func obstacleOf(err error, withLogin bool) Obstacle {
+var errWrongPassword = errors.New("the registry refuses the password")
+
+func (n *Node) tryProbe(ctx context.Context, p Probe) error {
+	if p.Authorization == "" {
+		return n.askRegistry(ctx, p.Registry, "")
+	}
+	result, err := n.Origin.CheckLogin(ctx, n.missingImage(p.Registry, p.Authorization))
+	if result == origin.LoginWrong || result == origin.LoginDenied {
+		return errWrongPassword
+	}
+	return err
+}
+
+func obstacleOf(err error) Obstacle {
 	var response *origin.Error
 	switch {
-	case withLogin && refusesPassword(err):
+	case errors.Is(err, errWrongPassword):
 		return WrongPassword
+	case errors.Is(err, origin.ErrPeersRefused):
+		return PeersRefused
 	case err == nil, errors.As(err, &response) && response.Status != 0:
 		return NoObstacle
 	case isTLSError(err):
@@ -86,30 +99,20 @@ func obstacleOf(err error, withLogin bool) Obstacle {
 	return Unreachable
 }
 
-// refusesPassword reports whether a token server, or a registry without tokens, has sent a 401.
-func refusesPassword(err error) bool {
-	var response *origin.Error
-	if !errors.As(err, &response) || response.Status != http.StatusUnauthorized {
-		return false
-	}
-	challenge := strings.ToLower(strings.Join(response.Challenge, ","))
-	return errors.Is(err, oci.ErrBadCredentials) || strings.HasPrefix(challenge, "basic")
-}
-
 // askRegistry requests an image that does not exist.
 func (n *Node) askRegistry(ctx context.Context, registry, authorization string) error {
-	resp, err := n.Origin.Do(ctx, origin.Request{
-		Ref: probedRef(registry), Method: http.MethodHead, Path: "manifests/doctor",
-		Runtime: n.Origin.HostRuntime(registry), Authorization: authorization,
-	})
+	resp, err := n.Origin.Do(ctx, n.missingImage(registry, authorization))
 	if err == nil {
 		resp.Body.Close()
 	}
 	return err
 }
 
-func probedRef(registry string) oci.Ref {
-	return oci.Ref{Registry: registry, Repository: "meshd/doctor"}
+func (n *Node) missingImage(registry, authorization string) origin.Request {
+	return origin.Request{
+		Ref: oci.Ref{Registry: registry, Repository: "meshd/doctor"}, Method: http.MethodHead, Path: "manifests/doctor",
+		Runtime: n.Origin.HostRuntime(registry), Authorization: authorization,
+	}
 }
 
 func isTLSError(err error) bool { return strings.Contains(err.Error(), "tls: ") }

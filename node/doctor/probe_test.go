@@ -12,6 +12,7 @@ import (
 
 func TestProbeNoticesAChangedPasswordAtOnce(t *testing.T) {
 	var changed atomic.Bool
+	var failed atomic.Int64
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/token" && !changed.Load():
@@ -19,6 +20,9 @@ func TestProbeNoticesAChangedPasswordAtOnce(t *testing.T) {
 		case r.Header.Get("Authorization") == "Bearer valid":
 			w.WriteHeader(http.StatusNotFound)
 		default:
+			if _, _, sent := r.BasicAuth(); sent {
+				failed.Add(1)
+			}
 			w.Header().Set("Www-Authenticate", `Bearer realm="http://`+r.Host+`/token"`)
 			w.WriteHeader(http.StatusUnauthorized)
 		}
@@ -30,10 +34,13 @@ func TestProbeNoticesAChangedPasswordAtOnce(t *testing.T) {
 	}
 	defer client.Close()
 	n := Node{Origin: client, HasProxy: func() bool { return false }, Proxied: func(string) bool { return false }}
-	for _, want := range []Obstacle{NoObstacle, WrongPassword} {
+	for _, want := range []Obstacle{NoObstacle, WrongPassword, WrongPassword} {
 		if got := n.Probe(t.Context(), Probe{Registry: "harbor.test", Authorization: "Basic YTpi"}); got.Obstacle != want {
 			t.Errorf("got %+v, want the obstacle %q", got, want)
 		}
 		changed.Store(true)
+	}
+	if failed.Load() != 1 {
+		t.Errorf("%d failed logins, want 1", failed.Load())
 	}
 }
