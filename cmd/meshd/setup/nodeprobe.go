@@ -82,6 +82,9 @@ func (r Route) after(result doctor.ProbeResult) Route {
 		r.loggedIn = true
 		r.refused = true
 		return r.onlyPublic("the registry refuses the login that meshd gets", r.newLogin)
+	case result.Obstacle == doctor.PeersRefused:
+		r.loggedIn = true
+		return r.onlyPublic("the registry refuses this account's password on other hosts, so it was not tested here", r.newLogin)
 	case result.Obstacle == doctor.NotAllowed:
 		return r.bypassWithAdvice(cannot, listIt)
 	case result.Obstacle == doctor.BadCertificate:
