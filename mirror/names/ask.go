@@ -121,7 +121,7 @@ func (r *Resolver) noteFailure(c Caller, cause error) {
 	until := time.Now().Add(OutageTTL)
 	if oci.IsLimit(cause) {
 		r.throttled.Add(r.repositoryKey(c), denial{cause, until})
-	} else {
+	} else if !errors.Is(cause, origin.ErrHeldBack) { // that says nothing about the registry
 		r.outages.Add(c.Ref, until)
 	}
 }
