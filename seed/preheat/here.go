@@ -23,7 +23,13 @@ func (m *Manager) Digest(ctx context.Context, i Image, now bool) (digest.Digest,
 	if err != nil {
 		return "", err
 	}
-	return m.origin.Digest(ctx, i, authorization, now)
+	d, err := m.origin.Digest(ctx, i, authorization, now)
+	if mayBePublic(i, authorization, err) {
+		if public, err := m.origin.Digest(ctx, i, "", now); err == nil {
+			return public, nil
+		}
+	}
+	return d, err
 }
 
 // Has reports whether the image of a request is on this node with the digest d: unpacked if the

@@ -173,10 +173,22 @@ func (m *Manager) resolve(ctx context.Context, r Request) (c Contents, authoriza
 			c, err = resolve(ctx, m.origin, r.Image, platforms, authorization, r.attestations)
 		}
 	}
+	if mayBePublic(r.Image, authorization, err) {
+		public, failure := resolve(ctx, m.origin, r.Image, platforms, "", r.attestations)
+		if failure == nil {
+			c, authorization, err = public, "", nil
+		}
+	}
 	if err == nil {
 		err = r.Files.choose(&c)
 	}
 	return c, authorization, err
+}
+
+// mayBePublic reports whether an image is worth a try without the credentials that have failed with
+// err. Token servers refuse an expired password for public images too.
+func mayBePublic(i Image, authorization string, err error) bool {
+	return !i.Model && authorization != "" && errors.Is(err, oci.ErrUnauthorized)
 }
 
 // authorization returns the Authorization header for the registry: the request's, else the
