@@ -21,12 +21,13 @@
 // # Different passwords
 //
 // No message depends on a password, so the counter tells passwords apart by times. A password that
-// was accepted after the refusals began is another one, and they do not count against it. A password
-// that was written later than the refused ones may be another one, and has short pauses of its own.
+// was accepted after the refusals began is another one, and they do not count against it. A
+// password that was written later than the refused ones may be another one, and has short pauses
+// of its own.
 //
 // # Trust
 //
-// Only a trusted node can deny a turn, and a node that gets no decision in time logs in. The counter
-// takes reports from all members, but each has one turn at a time and counts as one refused node.
-// Reports of untrusted members never hold back trusted ones.
+// Only a trusted node can deny a turn, and a node that gets no decision in time logs in. The
+// counter takes reports from all members, but each has one turn at a time and counts as one
+// refused node. Reports of untrusted members never hold back trusted ones.
 package logins

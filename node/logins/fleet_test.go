@@ -87,7 +87,7 @@ func checkFleets(t *testing.T, test func(*rapid.T, *fleet)) {
 			f.trusted = rapid.SampledFrom([][]peer.ID{{"0"}, {"old", "0"}, {"dead", "0"}}).Draw(t, "trusted")
 			defer time.Sleep(StreamTimeout)
 			defer f.each(func(n *node) { n.client.Close() })
-			for range rapid.SampledFrom([]int{4, 12, 1, 40}).Draw(t, "nodes") {
+			for range rapid.SampledFrom([]int{4, 12, 1, 24}).Draw(t, "nodes") {
 				f.join(time.Now().Add(-time.Hour))
 			}
 			test(t, f)

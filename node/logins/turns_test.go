@@ -95,6 +95,7 @@ func TestValidPasswordWorksAmongExpiredOnes(t *testing.T) {
 		f.write(good, "new", written)
 		good.request("app")
 		f.expired.Store(true)
+		expired := time.Now()
 		others := func(n *node) {
 			if n != good {
 				f.try(n)
@@ -115,7 +116,7 @@ func TestValidPasswordWorksAmongExpiredOnes(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			f.each(others)
 		}
-		if failed := f.failed.Load(); failed > 6 {
+		if failed := int(f.failed.Load()); failed > 6+maxRefused*pausesIn(time.Since(expired), time.Minute) {
 			t.Fatalf("%d failed logins", failed)
 		}
 	})

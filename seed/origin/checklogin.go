@@ -15,8 +15,8 @@ const maxChecked = 64
 type checkedKey struct{}
 
 // CheckLogin finds out whether a registry takes credentials, by asking for an image that does not
-// exist. They need not be the operator's, but are held back like those. During a pause the result is
-// the last one. With LoginUnknown, the error is that of the request.
+// exist. They need not be the operator's, but are held back like those. During a pause the result
+// is the last one. With LoginUnknown, the error is that of the request.
 func (c *Client) CheckLogin(ctx context.Context, missing Request) (LoginResult, error) {
 	ep, err := c.endpoint(missing.Registry)
 	if err != nil {

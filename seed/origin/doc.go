@@ -16,8 +16,9 @@
 //	          followRedirects     redirect.go: check redirects, drop credentials at other hosts
 //	            sendToLink        links.go: a range goes straight to where the last one was redirected
 //	            sendToHop         attempt.go: if a token is needed, get it (token.go) and repeat
-//	              roundTrip       ownlogin.go: hold back the operator's credentials while they are refused
-//	                              here (lockout.go, passwordtest.go) or on other nodes (loginturn.go)
+//	              roundTrip       ownlogin.go: hold back the operator's credentials while they are
+//	                              refused here (lockout.go, passwordtest.go) or on other nodes
+//	                              (loginturn.go)
 //	                sendOnce      attempt.go: one HTTP request, perhaps through a proxy (way.go)
 //
 // Client.Parts (parts.go) asks for several ranges at once, and takes the same path.
