@@ -308,6 +308,28 @@ func TestMeshFails(t *testing.T) {
 	}
 }
 
+func TestClientGetsTheHubsRateLimit(t *testing.T) {
+	s := newSite(t, mirror.Config{})
+	s.Limit(0, time.Hour)
+	for _, version := range []string{"0.31.0", "0.35.0", "0.36.0", "1.12.0"} {
+		for _, request := range []string{
+			"HEAD /org/m/resolve/main/x", "GET /org/m/resolve/main/x", "GET /api/models/org/m",
+			"GET /api/models/org/m/tree/main", "GET /api/models/org/m/tree/main?cursor=a",
+			"POST /api/models/org/m/paths-info/main", "GET /api/models/org/m/refs", "GET /api/whoami-v2",
+		} {
+			method, path, _ := strings.Cut(request, " ")
+			want := http.StatusTooManyRequests
+			if version == "0.36.0" && strings.Contains(path, "/resolve/") {
+				want = http.StatusServiceUnavailable // it would give up after a 429
+			}
+			resp, _ := s.do(method, path, "", "User-Agent", "unknown/None; hf_hub/"+version)
+			if resp.StatusCode != want || resp.Header.Get("RateLimit") == "" {
+				t.Errorf("%s by %s: %d %v", request, version, resp.StatusCode, resp.Header)
+			}
+		}
+	}
+}
+
 // TestClientsTryAgain: a failure that may pass has a status after which the client tries again.
 func TestClientsTryAgain(t *testing.T) {
 	s := newSite(t, mirror.Config{})
@@ -326,6 +348,7 @@ func TestClientsTryAgain(t *testing.T) {
 		{v1, "GET", "/org/m/resolve/main/x", 503, 429},
 		{v1, "GET", "/org/m/resolve/main/x", 429, 429},
 		{v1, "HEAD", "/org/m/resolve/main/x", 503, 503},
+		{"hf_hub/0.34.4", "GET", "/org/m/resolve/main/x", 429, 429},
 		{"curl/8.5", "GET", "/org/m/resolve/main/x", 503, 503},
 		{"curl/8.5", "GET", "/api/whoami-v2", 503, 503},
 	} {

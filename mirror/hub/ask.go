@@ -183,22 +183,3 @@ func (a *answer) write(w http.ResponseWriter, asked *http.Request) {
 
 // invalidToken is the hub's message about a token that it does not know.
 const invalidToken = "Invalid credentials in Authorization header"
-
-// repeatable returns the status that makes a client try again, for the status of a failure that may
-// pass. The Python client names its version. Up to 0.36 it repeats most requests after 503, and only
-// those for further pages of a list after 429. Later versions repeat a GET of a file only after 429.
-func repeatable(r *http.Request, status int) int {
-	if status != http.StatusTooManyRequests && status < 500 {
-		return status
-	}
-	_, version, python := strings.Cut(r.UserAgent(), "hf_hub/")
-	switch first := strings.HasPrefix(version, "0."); {
-	case !python:
-		return status
-	case first && !r.URL.Query().Has("cursor"):
-		return http.StatusServiceUnavailable
-	case first, r.Method == http.MethodGet:
-		return http.StatusTooManyRequests
-	}
-	return status
-}

@@ -60,7 +60,7 @@
 // given one file of a private repository that is not gated gets all of them.
 //
 // A refusal goes to the client as it is. Only the status may differ, because each version of the Python client
-// tries again after others (repeatable).
+// tries again after others (python.go).
 //
 // # The hub's own transfer
 //
