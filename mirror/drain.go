@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"regexp"
 	"sync"
 	"time"
 
@@ -23,10 +24,14 @@ const (
 	maxExpected = 1 << 14
 )
 
+// cannotResume matches the User-Agent of podman up to 4.3, which gives up if a layer is cut off.
+var cannotResume = regexp.MustCompile(`^containers/5\.(1?\d|2[0-3])\b`)
+
 // drain knows whether pulls or pushes are under way. It is safe for concurrent use.
 type drain struct {
-	mu      sync.Mutex
-	started bool
+	mu         sync.Mutex
+	started    bool // by Drain
+	restarting bool // by DrainForRestart
 	// expected are the parts of manifests that clients have got and not requested yet. A client that
 	// has some of them already does not request those.
 	expected map[digest.Digest]struct{}
@@ -69,9 +74,10 @@ func (d *drain) underWay() bool {
 
 // refusesNew reports whether the mirror is stopping and rq does not belong to a pull or push that it
 // has begun.
-func (m *Mirror) refusesNew(rq request) bool {
+func (m *Mirror) refusesNew(rq request, agent string) bool {
 	m.drain.mu.Lock()
-	started, pushed := m.drain.started, m.drain.pushed
+	started := m.drain.started || m.drain.restarting && cannotResume.MatchString(agent)
+	pushed := m.drain.pushed
 	m.drain.mu.Unlock()
 	switch {
 	case !started, rq.endpoint == endpointToken:
@@ -95,8 +101,15 @@ func (m *Mirror) Drain() {
 	m.drain.started = true
 }
 
+// DrainForRestart is like Drain, but refuses only clients that could not resume at the next process.
+func (m *Mirror) DrainForRestart() {
+	m.drain.mu.Lock()
+	defer m.drain.mu.Unlock()
+	m.drain.restarting = true
+}
+
 // Finish waits until clients have finished the pulls and pushes that have begun, or until ctx ends.
-// Call Drain before.
+// Call Drain or DrainForRestart before.
 func (m *Mirror) Finish(ctx context.Context) {
 	poll := time.NewTicker(requestGap / 20)
 	defer poll.Stop()

@@ -71,7 +71,7 @@ func (m *Mirror) check(w http.ResponseWriter, r *http.Request) (request, error) 
 		return rq, errMethod
 	}
 	rq.push = rq.endpoint == endpointUpload || r.Method != http.MethodGet && r.Method != http.MethodHead
-	if m.refusesNew(rq) {
+	if m.refusesNew(rq, r.UserAgent()) {
 		return rq, ErrDraining
 	}
 	return rq, nil

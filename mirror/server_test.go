@@ -363,6 +363,14 @@ func TestDrainAndClose(t *testing.T) {
 	}
 }
 
+func TestRestartRefusesOnlyClientsThatCannotResume(t *testing.T) {
+	w, _, _, target := newBlobWorld(t, Config{}, 100)
+	w.DrainForRestart()
+	wantStatus(t, w.do("GET", "/v2/", "User-Agent", "containers/5.23.1"), 503)
+	wantStatus(t, w.do("GET", "/v2/", "User-Agent", "containers/5.39.0"), 401)
+	wantStatus(t, w.do("GET", target), 200)
+}
+
 // TestDrainFinishesPulls: a stopping mirror refuses new pulls, and serves the layers of an image whose
 // manifest a client has got.
 func TestDrainFinishesPulls(t *testing.T) {
