@@ -29,6 +29,12 @@ func NewConnLimit(max int) *ConnLimit {
 
 type connKey struct{}
 
+// ConnOf returns the connection of a request, nil unless its server has a ConnLimit.
+func ConnOf(r *http.Request) net.Conn {
+	c, _ := r.Context().Value(connKey{}).(net.Conn)
+	return c
+}
+
 // Apply puts the connections of a server under the limit. It wraps the server's handler, which has
 // to be set already.
 func (l *ConnLimit) Apply(s *http.Server) {
@@ -42,7 +48,7 @@ func (l *ConnLimit) Apply(s *http.Server) {
 	s.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
 	next := s.Handler
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c, ok := r.Context().Value(connKey{}).(net.Conn); ok {
+		if c := ConnOf(r); c != nil {
 			l.SetState(c, http.StateActive)
 		}
 		next.ServeHTTP(w, r)
