@@ -15,7 +15,8 @@
 //	listeners   the open ports                     listen.go
 //	upstream    the way to registries              upstream.go, setupfiles.go, tunnel.go
 //	front       mirror, hub, gateway and proxy     front.go, port.go, proxy.go, files.go, hub.go
-//	servers     HTTP servers, and their end        servers.go, downloads.go, admin.go, ready.go, systemd.go
+//	servers     HTTP servers, and their end        servers.go, downloads.go, admin.go, ready.go, systemd.go,
+//	                                               successor.go
 //
 // openRest makes what may take long, and returns the node:
 //

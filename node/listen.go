@@ -41,17 +41,13 @@ func addresses(cfg *Config) []address {
 }
 
 // listen opens the TCP ports. It runs early in the start, so that a node whose address is in use
-// fails before it has done anything else. It adds the sockets to open, by flag. If the node has
-// restarted within this process, it uses the sockets that are there.
-func listen(cfg *Config, open map[string]sockets.Socket, c *closers) (_ *listeners, err error) {
+// fails before it has done anything else. After a restart it uses the sockets that are there.
+func listen(p *process, c *closers) (*listeners, error) {
 	lent := make(map[string]net.Listener)
-	for _, a := range addresses(cfg) {
-		socket := open[a.flag]
-		if socket == nil {
-			if socket, err = sockets.Listen(a.flag, a.addr); err != nil {
-				return nil, err
-			}
-			open[a.flag] = socket
+	for _, a := range addresses(&p.cfg) {
+		socket, err := p.socketFor(a)
+		if err != nil {
+			return nil, err
 		}
 		if lent[a.flag], err = sockets.Lend(socket); err != nil {
 			return nil, err
@@ -62,6 +58,34 @@ func listen(cfg *Config, open map[string]sockets.Socket, c *closers) (_ *listene
 		mirror: lent["mirror-addr"], admin: lent["admin-addr"], data: lent["data-addr"],
 		preheat: lent["preheat-addr"], metrics: lent["metrics-addr"], models: lent["models-addr"],
 	}, nil
+}
+
+// socketFor returns the listening socket of an address, and opens it if necessary.
+func (p *process) socketFor(a address) (sockets.Socket, error) {
+	if socket := p.sockets[a.flag]; socket != nil {
+		return socket, nil
+	}
+	socket, err := sockets.Listen(a.flag, a.addr)
+	if err != nil {
+		return nil, err
+	}
+	p.sockets[a.flag] = socket
+	if clientAddresses(&p.cfg)[a.flag] == "" {
+		return socket, nil
+	}
+	err = p.fdStore.KeepListener(a.flag, a.addr, socket)
+	if err != nil {
+		log.Warnw("cannot store the socket in systemd, a restart may fail running pulls", "addr", a.addr, "err", err)
+	}
+	return socket, nil
+}
+
+// stopAcceptingClients leaves new connections of clients in the listen queue.
+func (l *listeners) stopAcceptingClients() {
+	_ = l.mirror.Close()
+	if l.models != nil {
+		_ = l.models.Close()
+	}
 }
 
 // ports returns the numbers of the TCP ports.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/meshd-project/meshd/exchange/tracing"
+	"github.com/meshd-project/meshd/internal/systemd"
 	"github.com/meshd-project/meshd/node/api"
 	"github.com/meshd-project/meshd/node/logins"
 )
@@ -81,7 +82,9 @@ func build(ctx context.Context, cfg Config) (*node, error) {
 	if down, up, origin := cfg.Exchange.DownloadLimit, cfg.Exchange.UploadLimit, cfg.Origin.Limit; down+up+origin > 0 {
 		log.Infow("rate limits", "download", down.Both(), "upload", up.Both(), "origin", origin.Both())
 	}
-	return openParts(ctx, newProcess(cfg))
+	p := newProcess(cfg)
+	p.inherit(systemd.OpenStore())
+	return openParts(ctx, p)
 }
 
 // close closes all parts. It leaves the listening sockets open if the node is about to restart on

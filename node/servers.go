@@ -40,6 +40,8 @@ type servers struct {
 	models        *http.Server // nil without --models-addr
 	preheat       *http.Server // nil unless servePreheat was called
 
+	mirrorConns, modelsConns *sockets.ConnLimit
+
 	running       *errgroup.Group // all that answer requests
 	serving       context.Context // ends when one of them has failed, or all have ended
 	clientsServed sync.Once
@@ -50,7 +52,10 @@ func openServers(p *process, l *listeners, f *front, ready *readiness, complete 
 	if err != nil {
 		return nil, err
 	}
-	s := &servers{listeners: l, proxy: f.proxy, mirror: mirror.NewServer(f.port), admin: adminServer, metrics: metricsServer}
+	s := &servers{
+		listeners: l, proxy: f.proxy, mirror: mirror.NewServer(p.requests.Handler(f.port)), admin: adminServer, metrics: metricsServer,
+		mirrorConns: f.conns, modelsConns: sockets.NewConnLimit(maxMirrorConns),
+	}
 	s.running, s.serving = errgroup.WithContext(context.Background())
 	f.conns.Apply(s.mirror)
 	s.serve("admin", s.admin, l.admin)
@@ -58,8 +63,8 @@ func openServers(p *process, l *listeners, f *front, ready *readiness, complete 
 		s.serve("metrics address", s.metrics, l.metrics)
 	}
 	if l.models != nil {
-		s.models = mirror.NewServer(http.HandlerFunc(f.serveModels))
-		sockets.NewConnLimit(maxMirrorConns).Apply(s.models)
+		s.models = mirror.NewServer(p.requests.Handler(http.HandlerFunc(f.serveModels)))
+		s.modelsConns.Apply(s.models)
 	}
 	impatient := time.AfterFunc(patience, s.serveClients)
 	c.add(func() error {
@@ -76,7 +81,8 @@ func (s *servers) serve(name string, server *http.Server, l net.Listener) {
 		l = tls.NewListener(l, server.TLSConfig)
 	}
 	s.running.Go(func() error {
-		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		err := server.Serve(l)
+		if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, sockets.ErrReturned) {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		return nil

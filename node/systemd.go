@@ -1,9 +1,6 @@
 package node
 
-import (
-	"net"
-	"os"
-)
+import "github.com/meshd-project/meshd/internal/systemd"
 
 // States that systemd knows of a service with Type=notify, see sd_notify(3).
 const (
@@ -14,15 +11,7 @@ const (
 // notifySystemd tells the state of this process to systemd, if systemd has asked for it by
 // NOTIFY_SOCKET. An error is only logged, because the node works without it.
 func notifySystemd(state string) {
-	path := os.Getenv("NOTIFY_SOCKET")
-	if path == "" {
-		return
-	}
-	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
-	if err == nil {
-		_, err = conn.Write([]byte(state))
-		_ = conn.Close()
-	}
+	err := systemd.Notify(state)
 	if err != nil {
 		log.Warnw("cannot notify systemd", "state", state, "err", err)
 	}

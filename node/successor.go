@@ -1,0 +1,90 @@
+package node
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/internal/systemd"
+	"github.com/meshd-project/meshd/mirror/hub"
+	"github.com/meshd-project/meshd/mirror/proxy"
+)
+
+// When systemd restarts the service, the node leaves its clients to the next process.
+
+const (
+	// lastRequestsTime is how long requests may go on while new connections wait for the next
+	// process. Clients of the hub give up after 10 s in the queue.
+	lastRequestsTime = 2 * time.Second
+	clientsPoll      = 20 * time.Millisecond
+)
+
+// clientAddresses returns the addresses whose sockets systemd keeps, by flag. Peers and operators
+// should notice at once that the node is away.
+func clientAddresses(cfg *Config) map[string]string {
+	return map[string]string{"mirror-addr": cfg.Mirror.Addr, "models-addr": cfg.Mirror.ModelsAddr}
+}
+
+// inherit takes over the sockets of the previous process.
+func (p *process) inherit(store *systemd.Store) {
+	p.fdStore = store
+	p.requests = systemd.NewRequests(store, howLongToKeep)
+	for flag, l := range store.TakeListeners(clientAddresses(&p.cfg)) {
+		p.sockets[flag] = l
+	}
+}
+
+// releaseListeners makes the ports for clients close with their servers.
+func (p *process) releaseListeners() {
+	for flag := range clientAddresses(&p.cfg) {
+		p.fdStore.ReleaseListener(flag)
+	}
+}
+
+// howLongToKeep says what the client of a request needs to survive the end of this process.
+func howLongToKeep(r *http.Request) systemd.Keep {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	part := r.Header.Get("Range")
+	switch {
+	case !reads, proxy.Match(r):
+		return systemd.Never
+	case part != "" && !strings.HasSuffix(part, "-"):
+		return systemd.Never // lazy readers send many small requests, and repeat them
+	case hub.ResumesOnlyAfterTimeout(r):
+		return systemd.UntilEnd
+	case hub.Match(r), strings.HasPrefix(r.URL.Path, "/v2/"):
+		return systemd.UntilResponse
+	}
+	return systemd.Never
+}
+
+// leaveToSuccessor ends the service for clients. Resuming costs time and not every client can, so
+// the node first goes on serving until a moment without requests, or until ctx ends.
+func (b *base) leaveToSuccessor(ctx context.Context) error {
+	b.front.mirror.DrainForRestart()
+	b.front.mirror.Finish(ctx)
+	b.servers.awaitIdle(ctx, 0)
+
+	b.listeners.stopAcceptingClients()
+	b.requests.RedirectNew()
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastRequestsTime)
+	b.servers.awaitIdle(last, downloadGap)
+	cancel()
+
+	b.requests.Abandon()
+	return b.servers.drain(last)
+}
+
+// awaitIdle waits until no client has been served for the given time, or until ctx ends.
+func (s *servers) awaitIdle(ctx context.Context, idle time.Duration) {
+	busy := time.Now()
+	for sleep.For(ctx, clientsPoll) {
+		if !s.mirrorConns.AllIdle() || !s.modelsConns.AllIdle() {
+			busy = time.Now()
+		} else if time.Since(busy) >= idle {
+			return
+		}
+	}
+}
