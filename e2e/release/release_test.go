@@ -37,6 +37,9 @@ func TestRelease(t *testing.T) {
 	harness.Must(t, err)
 	build := func() {
 		harness.Crane(t)
+		harness.MeshdOf(t, harness.LastRelease)
+		harness.Current.Program(t, "containerd")
+		hubClient(t)
 		_, err := harness.RunWithin(buildTime, nil, "make", "-C", "../..", "release", "VERSION="+version, "ARCHS="+runtime.GOARCH, "DIST="+dist)
 		harness.Must(t, err)
 	}
@@ -67,6 +70,7 @@ func TestRelease(t *testing.T) {
 	run := []string{"run", "--registry", harness.RegistryHost + "=" + registry.URL()}
 
 	t.Run("deb", func(t *testing.T) { testDeb(t, dist, registry.URL(), pull) })
+	t.Run("restarts", func(t *testing.T) { testRestarts(t, dist, registry) })
 
 	t.Run("podman", func(t *testing.T) {
 		p := newPodman(t)
@@ -143,24 +147,8 @@ seed-storage: file:///mnt/share/blobs
 
 // testDeb installs the package on a clean Debian, uses it as the manual says, and removes it.
 func testDeb(t *testing.T, dist, registry string, pull func(*testing.T, *harness.Process)) {
-	root := t.TempDir()
-	_, err := harness.Run("./cleanroot", root)
-	harness.Must(t, err)
-	packages, err := filepath.Glob(filepath.Join(dist, "*.deb"))
-	harness.Must(t, err)
-	if len(packages) != 1 {
-		t.Fatalf("packages: %v", packages)
-	}
-	p := newPodman(t)
-	debian := p.start("debian", "--systemd", "always", "--volume", packages[0]+":/meshd.deb:ro", "--rootfs", root, "/lib/systemd/systemd")
-	inside := func(args ...string) string { return p.run(append([]string{"exec", "debian"}, args...)...) }
-	debian.WaitFor(t, "all services", patience, func() error {
-		out, err := p.command("exec", "debian", "systemctl", "is-system-running").CombinedOutput()
-		if err != nil {
-			err = fmt.Errorf("%w: %s", err, out)
-		}
-		return err
-	})
+	d := bootDebian(t, dist)
+	root, debian, inside := d.root, d.Process, d.run
 
 	// The service runs once the package is installed, and tells its version.
 	inside("dpkg", "--install", "/meshd.deb")
