@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -19,6 +20,8 @@ type listeners struct {
 	mirror, admin, data net.Listener
 
 	preheat, metrics, models net.Listener // nil without their flags
+
+	leftToSuccessor atomic.Bool // from then on, a closed listener is no failure
 }
 
 // address is one that the node listens on: HOST:PORT or unix:PATH.
@@ -82,6 +85,7 @@ func (p *process) socketFor(a address) (sockets.Socket, error) {
 
 // stopAcceptingClients leaves new connections of clients in the listen queue.
 func (l *listeners) stopAcceptingClients() {
+	l.leftToSuccessor.Store(true)
 	_ = l.mirror.Close()
 	if l.models != nil {
 		_ = l.models.Close()

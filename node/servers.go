@@ -82,7 +82,7 @@ func (s *servers) serve(name string, server *http.Server, l net.Listener) {
 	}
 	s.running.Go(func() error {
 		err := server.Serve(l)
-		if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, sockets.ErrReturned) {
+		if !errors.Is(err, http.ErrServerClosed) && !s.listeners.leftToSuccessor.Load() {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		return nil

@@ -2,15 +2,11 @@ package sockets
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"sync"
 	"time"
 )
-
-// ErrReturned is the error of Accept after a lent listener was closed. The socket is still open.
-var ErrReturned = fmt.Errorf("listener returned: %w", net.ErrClosed)
 
 // lentListener is the listener that Lend returns. Closing it ends Accept, but leaves the socket
 // open for the next server.
@@ -32,12 +28,12 @@ func Lend(s Socket) (net.Listener, error) {
 func (l *lentListener) Accept() (net.Conn, error) {
 	select {
 	case <-l.closed:
-		return nil, ErrReturned
+		return nil, net.ErrClosed
 	default:
 	}
 	c, err := l.Socket.Accept()
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return nil, ErrReturned
+		return nil, net.ErrClosed
 	}
 	return c, err
 }
