@@ -13,7 +13,7 @@ func grantsConfig(cfg *Config, id *identity) grants.Config {
 	file := grants.File(inDataDir(cfg, config.GrantsFile))
 	wanted := cfg.Mirror.StalePrivate > 0
 	if !wanted || !lastRunSavedGrants(cfg) {
-		if err := file.Remove(); err != nil {
+		if err := file.Discard(); err != nil {
 			log.Warnw("cannot remove the outdated grants file: delete it and restart", "err", err)
 			wanted = false
 		}

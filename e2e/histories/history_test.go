@@ -211,6 +211,7 @@ func (h *history) disturb(s step) {
 	case "damage":
 		h.stop(s.Node, true)
 		h.spec.savedSince[s.Node] = len(h.spec.responses)
+		h.spec.damaged[s.Node] = len(h.spec.responses)
 		h.cluster.damage(s.Node, func(file []byte) []byte { return file[:len(file)*(s.Choice+1)/13] })
 		h.start(s.Node)
 	case "replace":

@@ -28,7 +28,7 @@ func (s *spec) mayKnow(node int, r response) bool {
 
 // mustKnow reports whether a node has to count such a permission. Restarts make no difference.
 func (s *spec) mustKnow(node int, r response) bool {
-	if r.order <= s.savedSince[r.node] {
+	if r.order <= max(s.savedSince[r.node], s.damaged[node]) {
 		return false
 	}
 	return r.node == node || s.sharesFrom(r.node) && s.running[r.node]
@@ -37,10 +37,10 @@ func (s *spec) mustKnow(node int, r response) bool {
 // mustHeed reports whether a node has to count the refusal of a password.
 func (s *spec) mustHeed(node int, r response) bool {
 	switch {
-	case s.sharing == notShared: // also if its file was damaged since
-		return r.node == node && r.order > s.born[node]
-	case r.node == node:
-		return r.order > s.savedSince[node]
+	case r.node == node: // also if its file was damaged since
+		return r.order > s.born[node]
+	case s.sharing == notShared:
+		return false
 	case r.repository != "" && !s.couldRead(r): // it may be meant for one address
 		return false
 	}
@@ -71,6 +71,8 @@ func (s *spec) mayGetAsMember(q request, version string) bool {
 		aboutImage := r.name == q.name || r.name == name{q.repository, version}
 		switch {
 		case r.password == "", !s.mustHeed(q.node, r):
+			return false
+		case r.order <= s.damaged[q.node] && accepted.order > s.damaged[q.node]: // a new membership
 			return false
 		case r.password != q.password:
 			blocked := aboutImage && r.status == http.StatusPreconditionFailed

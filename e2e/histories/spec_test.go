@@ -150,6 +150,7 @@ type spec struct {
 	// The order of the last response before each node got its disk, and before it last started.
 	born, started [nodes]int
 	savedSince    [nodes]int // the same, before it may last have lost its file of grants
+	damaged       [nodes]int // the same, before that file was last damaged
 }
 
 // last returns the newest response for which is returns true, or an empty one.

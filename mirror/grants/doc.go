@@ -16,9 +16,10 @@
 //   - [Store.Sync] returns when the refusals are on disk. Permissions follow within a second.
 //   - The file's header says where the last refusal ends. A file that is damaged or cut off before
 //     that point counts as empty. So does a file that cannot be opened for writing.
-//   - If a write fails, the file is removed. It is written anew when the disk allows that.
+//   - If a write fails, the file is emptied. It is written anew when the disk allows that.
 //   - If refused credentials cannot be hashed in time, the unclaimed accounts of the same user
 //     leave the file until that hash is known, or a client claims them.
+//   - After any of these losses, other nodes cannot bring the older permissions back.
 //   - A full store drops a refusal only together with its whole account.
 //
 // # Files in reading order

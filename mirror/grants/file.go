@@ -12,14 +12,15 @@ import (
 
 // Storage is the file of a Store. Tests implement it to cut the power.
 type Storage interface {
-	// Read returns nothing if there is no file. It fails if the file may not be written: the last
+	// Read returns nil if there is no file. It fails if the file may not be written: the last
 	// run may then have failed to save a refusal.
 	Read() ([]byte, error)
 	// WriteAt does not wait for the disk. The other methods do.
 	WriteAt(data []byte, offset int) error
 	Sync() error
 	Replace(data []byte) error
-	Remove() error
+	// Discard empties the file, if there is one. An empty file counts as damaged.
+	Discard() error
 }
 
 // File is the Storage at a path.
@@ -53,17 +54,13 @@ func (f File) Sync() error { return f.use((*os.File).Sync) }
 // Replace implements Storage.
 func (f File) Replace(data []byte) error { return atomicfile.Write(string(f), data, 0o600) }
 
-// Remove implements Storage. If the directory may not be changed, it empties the file.
-func (f File) Remove() error {
-	err := os.Remove(string(f))
-	if err == nil {
-		return atomicfile.SyncDir(filepath.Dir(string(f)))
-	}
-	err = f.use(func(file *os.File) error { return errors.Join(file.Truncate(0), file.Sync()) })
-	if errors.Is(err, fs.ErrNotExist) {
+// Discard implements Storage. If it cannot empty the file, it removes the file.
+func (f File) Discard() error {
+	err := f.use(func(file *os.File) error { return errors.Join(file.Truncate(0), file.Sync()) })
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return err
+	return errors.Join(os.Remove(string(f)), atomicfile.SyncDir(filepath.Dir(string(f))))
 }
 
 func (f File) use(do func(*os.File) error) error {

@@ -24,7 +24,7 @@ const (
 	minGrowth = 256 << 10
 )
 
-var errDamaged = errors.New("the file is damaged, or was written with another identity")
+var errDamaged = errors.New("the file is damaged or outdated, or was written with another identity")
 
 // row is an entry with its account.
 type row struct {
@@ -51,7 +51,7 @@ func newJournal(s Storage, key []byte) *journal { return &journal{storage: s, ae
 // read returns the rows of the file. If the clock is behind them, it dates the newest one now.
 func (j *journal) read() (rows []row, err error) {
 	data, err := j.storage.Read()
-	if err != nil || len(data) == 0 {
+	if err != nil || data == nil {
 		return nil, err
 	}
 	header, offset, ok := j.openFrame(data, 0)
@@ -126,9 +126,9 @@ func (j *journal) sync() error {
 	return j.storage.Sync()
 }
 
-// discard removes the file after a write has failed, because it may lack a refusal.
+// discard empties the file after a write has failed, because it may lack a refusal.
 func (j *journal) discard(cause error) {
-	err := j.storage.Remove()
+	err := j.storage.Discard()
 	switch {
 	case j.failing:
 	case err != nil:

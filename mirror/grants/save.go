@@ -95,22 +95,29 @@ func (s *Store) endDoubt(a *account) {
 	s.noteRewrite()
 }
 
-// load reads the file. It writes nothing, because another process may still own the data directory.
+// load reads the file. It leaves a sound file alone, because another process may still own it.
 func (s *Store) load() {
 	key := s.keyed("file", Hash{})
 	j := newJournal(s.cfg.Storage, key[:])
 	rows, err := j.read()
 	if err != nil {
 		log.Warnw("cannot use the saved grants: private images work in an outage only after their next pull", "err", err)
-		s.unsaved.rewrite = true // the file may become readable again
 	}
+	lost := err != nil
 	for _, r := range rows {
+		if r.id == contentID && r.name == doubtKey {
+			lost = true
+			continue
+		}
 		a := s.accountWithID(r.id)
 		a.user = r.user
 		a.proven = a.proven || r.proven
 		s.merge(a, r.name, r.Entry)
 	}
 	s.journal = j
+	if lost {
+		s.PutContent(lossKey, Entry{Refused: time.Now()})
+	}
 	s.expire()
 }
 
@@ -186,6 +193,9 @@ func (s *Store) takeChanges(mayAppend bool) (rows []row, taken changes) {
 			add(key.account, key.name)
 		}
 		return rows, taken
+	}
+	if len(s.doubtful) > 0 {
+		rows = append(rows, row{id: contentID, name: doubtKey})
 	}
 	for _, a := range s.byID {
 		for name := range a.entries {

@@ -69,6 +69,14 @@ type Store struct {
 // contentID is the id of Store.content.
 var contentID = Hash{1}
 
+// The keys of two entries in Store.content that are about no name.
+var (
+	// lossKey has the last start at which refusals may have been lost.
+	lossKey = Hash{1}
+	// doubtKey is only in the file, while accounts are suspended.
+	doubtKey = Hash{2}
+)
+
 // Open returns a store with what the last run has saved. It forgets logins about which the registry
 // has said nothing for maxAge. It only logs errors, because pulls work without the file.
 func Open(cfg Config, maxAge time.Duration, maxEntries int) *Store {

@@ -89,6 +89,11 @@ func TestNoOlderGrantReturns(t *testing.T) {
 			s := open(disk, size)
 			defer func() { s.Close() }()
 			var allowed, sure [3][4]bool // by password and name
+			var atPeer [3]Excerpt
+			slowOf := func(p int) Hash {
+				salt := login(p).salt()
+				return grantstest.QuickHash([]byte(login(p).Auth), salt[:])
+			}
 			healthy := size == roomy
 			restartWith := func(file []byte) {
 				s.Close()
@@ -105,6 +110,7 @@ func TestNoOlderGrantReturns(t *testing.T) {
 					p, n := passwords.Draw(t, "password"), names.Draw(t, "name")
 					allow(s, login(p), Hash{n})
 					time.Sleep(2 * syncDelay)
+					atPeer[p] = s.Excerpt(slowOf(p), []Hash{{n}})
 					allowed[p][n], sure[p][n] = true, true
 				},
 				"refuse": func(t *rapid.T) {
@@ -115,6 +121,9 @@ func TestNoOlderGrantReturns(t *testing.T) {
 				},
 				"ask": func(t *rapid.T) {
 					p := passwords.Draw(t, "password")
+					if size == roomy { // a full store forgets whole accounts
+						s.Adopt(slowOf(p), atPeer[p])
+					}
 					for n := range byte(4) {
 						got := mayRead(s, login(p), Hash{n})
 						if got && !allowed[p][n] {

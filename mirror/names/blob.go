@@ -146,6 +146,7 @@ func (r *Resolver) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g
 	err := r.confirmBlob(ctx, c, n, g)
 	if err == nil && !g.asked.IsZero() {
 		r.noteBlobRead(c.Auth, n, g.asked)
+		r.useManifests(c, g.via)
 		if first {
 			r.awaitLogin(ctx, c.Auth, n)
 		}

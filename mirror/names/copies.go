@@ -121,3 +121,12 @@ func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, 
 func (r *Resolver) mayFetch(n Name, g Grant) bool {
 	return g.holder == anonymous || r.confirmed(n, g)
 }
+
+// useManifests counts a private manifest and its index as used, so that the cache keeps them as long
+// as the layer that a client is reading.
+func (r *Resolver) useManifests(c Caller, d digest.Digest) {
+	for depth := 0; d != "" && depth < maxNesting; depth++ {
+		r.mesh().Disk.GetPrivate(c.Ref, d)
+		d = r.ledger.raw(c.Auth, ManifestName(c.Ref, d)).via
+	}
+}

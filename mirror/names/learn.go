@@ -132,7 +132,7 @@ func (r *Resolver) Deleted(auth string, n Name) {
 	defer save()
 	r.pushes.Add(1)
 	r.noteReadable(n.Ref)
-	r.withdraw(auth, n, r.clock.now())
+	r.withdraw(n, r.clock.now())
 	r.markLost(n)
 	r.refuse(auth, n)
 	r.refuse(anonymous, n)

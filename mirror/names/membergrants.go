@@ -57,7 +57,7 @@ func (r *Resolver) withhold(auth string, n Name) {
 		return
 	}
 	refusal := refusalAt(r.clock.now(), !r.isReadable(n.Ref))
-	for _, name := range r.withManifests(auth, n) {
+	for _, name := range r.withManifests(n) {
 		r.grants.Put(loginFor(auth, n), withheldKey(name), refusal)
 	}
 }
@@ -66,10 +66,9 @@ func (r *Resolver) withheldAt(auth string, n Name) time.Time {
 	return r.grants.Get(loginFor(auth, n), withheldKey(n)).LastRefusal()
 }
 
-// withdraw keeps a name and its manifests from all members, because a caller has found it deleted
-// or blocked.
-func (r *Resolver) withdraw(auth string, n Name, at time.Time) {
-	for _, name := range r.withManifests(auth, n) {
+// withdraw keeps a deleted or blocked name and its manifests from all members.
+func (r *Resolver) withdraw(n Name, at time.Time) {
+	for _, name := range r.withManifests(n) {
 		if r.isHeld(name) {
 			r.grants.PutContent(name.accessKey(), grants.Entry{Refused: at})
 		}
@@ -77,12 +76,17 @@ func (r *Resolver) withdraw(auth string, n Name, at time.Time) {
 }
 
 // withManifests returns a name, and the manifests that it is known to stand for.
-func (r *Resolver) withManifests(auth string, n Name) []Name {
+func (r *Resolver) withManifests(n Name) []Name {
 	image := r.contentOf(n)
-	if _, aboutReferrers := n.Subject(); aboutReferrers || image.Digest == "" {
+	_, aboutReferrers := n.Subject()
+	if aboutReferrers || image.Kind != Manifest || image.Digest == "" {
 		return []Name{n}
 	}
-	return append(r.withImages(auth, image), n)
+	index, ok := r.privateCopy(image)
+	if !ok {
+		index, _ = r.local(Caller{Ref: n.Ref}, image.Digest)
+	}
+	return append(imagesIn(n.Ref, index), image, n)
 }
 
 // isWithheld reports whether a member must not get a name. An image is withheld with its tags,

@@ -15,7 +15,7 @@ import (
 // A public name proves nothing, because some registries ignore a wrong password.
 
 // challengeTime is how long a client may take to repeat an anonymous request with its credentials.
-const challengeTime = 10 * time.Second
+const challengeTime = 2 * time.Second
 
 // strangerRefusal is the registry's refusal of one name to an anonymous request.
 type strangerRefusal struct {

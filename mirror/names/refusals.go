@@ -56,7 +56,7 @@ func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) 
 // noteBlocked keeps a blocked image from members, and stops trusted nodes from vouching for it.
 func (r *Resolver) noteBlocked(auth string, n Name, at time.Time) {
 	if auth != anonymous {
-		r.withdraw(auth, n, at)
+		r.withdraw(n, at)
 	}
 	for _, blocked := range []Name{n, r.contentOf(n)} {
 		if r.Vouches(n.Ref) && r.ledger.isUnknownTo(auth, blocked) {
@@ -142,24 +142,23 @@ func (r *Resolver) IsBlocked(c Caller, err error) bool {
 
 // refuseImage records a refusal for a name and, if that is an index, for the images in it.
 func (r *Resolver) refuseImage(auth string, n Name) {
-	for _, image := range r.withImages(auth, n) {
+	r.refuse(auth, n)
+	if n.Kind != Manifest {
+		return
+	}
+	index, _ := r.local(Caller{n.Ref, auth}, n.Digest)
+	for _, image := range imagesIn(n.Ref, index) {
 		r.refuse(auth, image)
 	}
 }
 
-// withImages returns a name and, if that is an index, the images in it.
-func (r *Resolver) withImages(auth string, n Name) []Name {
-	all := []Name{n}
-	if n.Kind != Manifest {
-		return all
-	}
-	index, _ := r.local(Caller{n.Ref, auth}, n.Digest)
+func imagesIn(ref oci.Ref, index Document) (images []Name) {
 	for _, p := range oci.Parts(index.Data) {
 		if p.Manifest {
-			all = append(all, partName(n.Ref, p))
+			images = append(images, partName(ref, p))
 		}
 	}
-	return all
+	return images
 }
 
 // otherImages returns a few manifests that a caller could read in the repository of a refused name.
@@ -255,7 +254,7 @@ func (r *Resolver) noteLost(auth string, n Name) {
 		reader = !m.PublicAt.Before(m.At) && r.isReadable(n.Ref)
 	}
 	if auth != anonymous && (reader || r.isMember(auth, n)) {
-		r.withdraw(auth, n, r.clock.now())
+		r.withdraw(n, r.clock.now())
 	}
 	if reader {
 		r.markLost(n)

@@ -2,6 +2,7 @@ package names
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/meshd-project/meshd/mirror/grants"
@@ -27,7 +28,7 @@ func (r *Resolver) addGrants(q Question, rep *Report) {
 	n := q.Name
 	scopes := []Name{n.scope(registry), n.scope(repository), n.scope(unchecked)}
 	versions := r.records.get(n).Versions()
-	about := append([]Name{n, inRegistry(n)}, r.tagsOf(n)...)
+	about := slices.Concat(r.withManifests(n), r.tagsOf(n), []Name{inRegistry(n)})
 	for _, m := range versions {
 		about = append(about, contentName(n, m.Target), fixedName(n, m.Target))
 	}

@@ -24,8 +24,8 @@
 //
 // # Private images
 //
-// Manifests and layers of private images have private names in the store, and such a manifest is
-// not recognised there. A root may bring the manifests that are in memory (Root.Documents). The
+// Manifests and layers of private images have private names in the store, so only a root with their
+// registry finds them. A root may also bring manifests that are in memory (Root.Documents). The
 // caller decides who may see the names of private images.
 //
 // Calls of List are independent of each other. The caller limits how many run at once.

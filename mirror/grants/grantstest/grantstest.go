@@ -69,7 +69,7 @@ func (d *Disk) Sync() error {
 func (d *Disk) Replace(data []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.full && data != nil {
+	if d.full && len(data) > 0 {
 		return syscall.ENOSPC
 	}
 	d.data = slices.Clone(data)
@@ -77,5 +77,5 @@ func (d *Disk) Replace(data []byte) error {
 	return nil
 }
 
-// Remove implements grants.Storage.
-func (d *Disk) Remove() error { return d.Replace(nil) }
+// Discard implements grants.Storage.
+func (d *Disk) Discard() error { return d.Replace([]byte{}) }
