@@ -84,7 +84,7 @@ func flood(s *Store, count int) {
 func TestNoOlderGrantReturns(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
-			size := rapid.SampledFrom([]int{roomy, roomy, 24}).Draw(t, "size")
+			size := rapid.SampledFrom([]int{roomy, roomy, 24, 40}).Draw(t, "size")
 			disk := new(grantstest.Disk)
 			s := open(disk, size)
 			defer func() { s.Close() }()

@@ -49,18 +49,27 @@ func (s *Store) expire() {
 	}
 }
 
-// forget removes an account, and the suspended accounts for which its refusals may count.
+// forget removes an account, and the unclaimed accounts for which its refusals may count.
 func (s *Store) forget(a *account) {
 	if a.isRemoved() {
 		return
 	}
-	s.remove(a)
-	if _, doubtful := s.doubtful[a]; doubtful {
+	if a.id == (Hash{}) && a.hasRefusal() {
 		for _, other := range s.unclaimedOf(a.user) {
 			s.remove(other)
 		}
-		s.endDoubt(a)
 	}
+	s.remove(a)
+	s.endDoubt(a)
+}
+
+func (a *account) hasRefusal() bool {
+	for _, e := range a.entries {
+		if !e.LastRefusal().IsZero() {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *Store) oldestAccounts() []*account {
