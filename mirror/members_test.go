@@ -93,8 +93,11 @@ func TestPublicTagOpensNoPrivateImage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, private := newPrivateWorld(t, Config{})
 		repo := w.origin.repo("h.example", "team/app")
+		open := w.addImage(repo, "open", 2000)
+		time.Sleep(time.Minute)
+		wantStatus(t, w.do("HEAD", appPath+"manifests/open"), 401)
 		repo.login("")
-		if !w.pulls(bad, "open", w.addImage(repo, "open", 2000)) {
+		if !w.pulls(bad, "open", open) {
 			t.Fatal("the public tag is refused")
 		}
 		synctest.Wait()

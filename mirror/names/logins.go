@@ -91,7 +91,7 @@ func (r *Resolver) lastLogin(n Name) time.Time {
 // or a resumed pull does not ask for the manifest again after a restart.
 func (r *Resolver) noteBlobRead(auth string, n Name, at time.Time) {
 	r.ledger.save(auth, n, grants.Entry{Allowed: at})
-	if r.strangers.Contains(n) { // the node has only just learnt that the image is private
+	if r.strangers.Contains(n) { // the node may only just have learnt that the image is private
 		r.noteMember(auth, n, at)
 	}
 	r.tellGrants(auth, n)

@@ -14,28 +14,12 @@ import (
 //
 // A public name proves nothing, because some registries ignore a wrong password.
 
-// challengeTime is how long a client may take to repeat an anonymous request with its credentials.
-const challengeTime = 2 * time.Second
-
-// strangerRefusal is the registry's refusal of one name to an anonymous request.
-type strangerRefusal struct {
-	at   time.Time
-	gone bool // a 404, which may only mean that the name is not pushed yet
-}
-
-// provesPrivate reports whether the name was private when credentials were allowed to read it.
-func (s strangerRefusal) provesPrivate(allowed time.Time) bool {
-	if s.at.After(allowed) {
-		return s.at.Sub(allowed) < PrivateTTL
-	}
-	return !s.gone && allowed.Sub(s.at) < challengeTime
-}
-
-// noteMember takes a permission for a name, and reports whether the caller is a member now.
+// noteMember takes a permission for a name, and reports whether the caller is a member now. Only a
+// refusal just after the permission is proof. After an earlier one, the name may have turned public.
 func (r *Resolver) noteMember(auth string, n Name, at time.Time) bool {
-	refusal, _ := r.strangers.Peek(n)
-	r.strangers.Remove(n) // the name may turn public before the next client comes
-	member := refusal.provesPrivate(at) || r.isMember(auth, n)
+	refused, _ := r.strangers.Peek(n)
+	private := refused.After(at) && refused.Sub(at) < PrivateTTL
+	member := private || r.isMember(auth, n)
 	if member {
 		r.addMember(auth, n, at)
 	}
@@ -47,8 +31,8 @@ func (r *Resolver) addMember(auth string, n Name, at time.Time) {
 	r.ledger.save(auth, n.scope(repository), grants.Entry{Allowed: at})
 }
 
-// checkMember is noteMember for the response to a query. In a repository that seems private, no
-// anonymous request for this name may have reached the registry. Then one is sent in the background.
+// checkMember is noteMember for the response to a query. If the repository seems private, it gets
+// the proof by an anonymous request in the background.
 func (r *Resolver) checkMember(q Query, at time.Time) {
 	if r.noteMember(q.Auth, q.Name, at) || q.Kind == Referrers || r.Limited(q.Name) {
 		return

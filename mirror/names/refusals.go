@@ -31,7 +31,7 @@ func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) 
 		return
 	}
 	if auth == anonymous {
-		r.strangers.Add(n, strangerRefusal{at: r.clock.now(), gone: oci.IsGone(err)})
+		r.strangers.Add(n, r.clock.now())
 	} else if r.isNewBlob(n, err) {
 		r.ledger.refuseUnsaved(auth, n, r.clock.now())
 		return

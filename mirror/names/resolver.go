@@ -86,8 +86,8 @@ type Resolver struct {
 	budgets    *budgets
 	words      *lru.Cache[Name, word]
 	recalls    *lru.Cache[Question, recollection]
-	doubts     *lru.Cache[Name, struct{}] // asked for with credentials while anonymous requests were limited
-	strangers  *lru.Cache[Name, strangerRefusal]
+	doubts     *lru.Cache[Name, struct{}]  // asked for with credentials while anonymous requests were limited
+	strangers  *lru.Cache[Name, time.Time] // when an anonymous request for that very name was refused
 	stocks     *lru.Cache[salted.Hash, stock]
 	attested   atomic.Bool // see NeedsAttestations
 	uncovered  uncovered
@@ -116,7 +116,7 @@ func newResolver(cfg Config, from Registries, saved *grants.Store) *Resolver {
 		failures: newFailures(), calls: newCalls(cfg.GrantTTL), changed: make(chan struct{}, 1), upkeepDue: make(chan struct{}, 1),
 		words: lrucache.New[Name, word](cfg.MaxGrants), recalls: lrucache.New[Question, recollection](maxOutages),
 		doubts: lrucache.New[Name, struct{}](cfg.MaxTags), budgets: newBudgets(), started: time.Now(),
-		stocks: lrucache.New[salted.Hash, stock](maxOutages), strangers: lrucache.New[Name, strangerRefusal](maxOutages), grants: saved,
+		stocks: lrucache.New[salted.Hash, stock](maxOutages), strangers: lrucache.New[Name, time.Time](maxOutages), grants: saved,
 	}
 	r.knowledge = knowledge{
 		ledger: newLedger(&r.cfg, saved), records: newRecords(cfg.MaxTags), private: lrucache.New[Name, Document](maxPrivates),
