@@ -294,11 +294,10 @@ func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool
 	return false
 }
 
-// isPinned reports whether a running trusted node has pinned a version under a name.
+// isPinned reports whether the running seed has pinned a version under a name.
 func (s *spec) isPinned(n name, version string) bool {
-	return slices.ContainsFunc(s.held, func(h held) bool {
-		trusted := s.running[h.node] && (h.node == seed || s.sharing == fromAnyone)
-		return h.pinned && trusted && h.version == version && (h.name == n || n.isDigest())
+	return s.running[seed] && slices.ContainsFunc(s.held, func(h held) bool {
+		return h.pinned && h.node == seed && h.version == version && (h.name == n || n.isDigest())
 	})
 }
 
