@@ -85,7 +85,7 @@ type outagePull struct {
 // The advice of a failed check.
 const (
 	advicePreheat = "while the registry answers: meshd preheat, or meshd pin on a seed"
-	adviceLogin   = "a private image needs --credentials and an earlier pull with them on this host, or the setting vouch"
+	adviceLogin   = "a private image needs --credentials and an earlier pull with them from its repository on this host, or the setting share-grants or vouch"
 )
 
 // run fills in the check.
