@@ -14,7 +14,7 @@ const (
 	// headStart is how long logins wait for earlier ones although there is room. A success spares them
 	// the test of their password.
 	headStart  = 500 * time.Millisecond
-	maxStreaks = 16 // of an account
+	maxStreaks = 256 // of an account
 )
 
 // turn is a login that waits or runs.
@@ -43,9 +43,6 @@ func (a *account) advance() {
 	var still []*turn
 	for _, t := range a.waiting {
 		s := a.streakOf(t)
-		if s == nil || !s.concerns(t) {
-			s = new(streak)
-		}
 		switch pause := s.pauseFor(t); {
 		case pause > 0:
 			t.decided <- decision{Pause: pause}
@@ -62,14 +59,15 @@ func (a *account) advance() {
 	}
 }
 
-// streakOf returns the refusals that count against a login, nil if there are none.
+// streakOf returns the longest streak that counts against a login. It may be empty.
 func (a *account) streakOf(t *turn) *streak {
+	longest := new(streak)
 	for _, s := range a.streaks {
-		if s.trusted == t.trusted && s.covers(t) {
-			return s
+		if s.concerns(t) && len(s.refused) > len(longest.refused) {
+			longest = s
 		}
 	}
-	return nil
+	return longest
 }
 
 // isSuspect reports whether others were refused, or the first login has no result yet.
@@ -127,7 +125,7 @@ func (a *account) noteSuccess(t *turn) {
 func (a *account) noteRefusal(t *turn, result origin.LoginResult) {
 	a.successes = 0
 	s := a.streakOf(t)
-	if s == nil {
+	if len(s.refused) == 0 {
 		s = &streak{began: time.Now(), trusted: t.trusted, only: t.Scope, refused: make(map[peer.ID]time.Time)}
 		a.streaks = append(a.streaks, s)
 		a.streaks = a.streaks[max(len(a.streaks)-maxStreaks, 0):]

@@ -27,17 +27,23 @@ const host = "h.example"
 // registry takes the password "new", and "old" until that expires. The account has no right to
 // repositories that are called foreign.
 type registry struct {
-	tokens  bool
-	delay   time.Duration // of a login
-	expired atomic.Bool
-	failed  atomic.Int64
+	tokens      bool
+	harbor      bool          // with tokens: a wrong password gets an anonymous token, unless there is no scope
+	loginStatus int           // if set, the status of all requests that name no repository
+	delay       time.Duration // of a login
+	expired     atomic.Bool
+	failed      atomic.Int64
 }
 
 func (g *registry) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	if g.tokens && r.URL.Path != "/token" {
 		if r.Header.Get("Authorization") != "Bearer good" {
-			w.Header().Set("WWW-Authenticate", `Bearer realm="https://h.example/token"`)
+			challenge := `Bearer realm="https://h.example/token"`
+			if g.harbor {
+				challenge += `,service="harbor-registry"`
+			}
+			w.Header().Set("WWW-Authenticate", challenge)
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 		return w.Result(), nil
@@ -50,7 +56,14 @@ func (g *registry) RoundTrip(r *http.Request) (*http.Response, error) {
 	if sent && !valid {
 		g.failed.Add(1)
 	}
-	if !valid || strings.Contains(r.URL.RequestURI(), "foreign") {
+	isLogin := r.URL.Path == "/v2/" || g.tokens && !r.URL.Query().Has("scope")
+	switch {
+	case isLogin && g.loginStatus != 0:
+		w.WriteHeader(g.loginStatus)
+	case g.harbor && !valid && !isLogin:
+		_, _ = w.WriteString(`{"token":"anonymous"}`)
+		return w.Result(), nil
+	case !valid, strings.Contains(r.URL.RequestURI(), "foreign"):
 		w.WriteHeader(http.StatusUnauthorized)
 	}
 	_, _ = w.WriteString(`{"token":"good"}`)
@@ -63,6 +76,7 @@ type fleet struct {
 
 	t       *rapid.T
 	dir     string
+	user    string
 	counter *Counter
 	trusted []peer.ID // "dead" never responds, and "old" lacks the protocol
 	nodes   []*node
@@ -81,7 +95,7 @@ func checkFleets(t *testing.T, test func(*rapid.T, *fleet)) {
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
 			all := rapid.Bool().Draw(t, "all are trusted")
-			f := &fleet{t: t, dir: dir, counter: NewCounter(func(_ context.Context, id peer.ID) bool { return all || id == "0" })}
+			f := &fleet{t: t, dir: dir, user: "ann", counter: NewCounter(func(_ context.Context, id peer.ID) bool { return all || id == "0" })}
 			f.tokens = rapid.Bool().Draw(t, "tokens")
 			f.delay = time.Duration(rapid.IntRange(1, 700).Draw(t, "delay")) * time.Millisecond
 			f.trusted = rapid.SampledFrom([][]peer.ID{{"0"}, {"old", "0"}, {"dead", "0"}}).Draw(t, "trusted")
@@ -105,7 +119,7 @@ func (f *fleet) join(written time.Time) {
 
 func (f *fleet) write(n *node, password string, at time.Time) {
 	_ = os.Remove(n.file) // truncating it would wait for the disk
-	if err := errors.Join(os.WriteFile(n.file, []byte("ann:"+password), 0o600), os.Chtimes(n.file, at, at)); err != nil {
+	if err := errors.Join(os.WriteFile(n.file, []byte(f.user+":"+password), 0o600), os.Chtimes(n.file, at, at)); err != nil {
 		f.t.Fatal(err)
 	}
 }

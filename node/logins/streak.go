@@ -42,6 +42,7 @@ type streak struct {
 	trusted bool                  // whether its nodes are
 	refused map[peer.ID]time.Time // when each node was last refused
 	written time.Time             // passwords that were written later count as renewed
+	worked  bool                  // some refused password had been accepted before
 	only    string                // the scope of all refusals, if the account may only lack that right
 	pauses  [reasons]pause
 }
@@ -49,14 +50,23 @@ type streak struct {
 // covers reports whether a login may have the refused password.
 func (s *streak) covers(t *turn) bool { return !t.Accepted.After(s.began) }
 
-// concerns reports whether the refusals say something about the repository of a login.
-func (s *streak) concerns(t *turn) bool { return s.only == "" || s.only == t.Scope }
+// concerns reports whether the refusals count against a login.
+func (s *streak) concerns(t *turn) bool {
+	inScope := s.only == "" || s.only == t.Scope
+	return inScope && s.trusted == t.trusted && s.covers(t)
+}
+
+// mayDiffer reports whether the password of a login is newer than the refused ones, or has worked
+// unlike them.
+func (s *streak) mayDiffer(t *turn) bool {
+	return t.Written.After(s.written) || !t.Accepted.IsZero() && !s.worked
+}
 
 func (s *streak) reasonOf(t *turn) reason {
 	switch {
-	case t.Commanded && (!t.Written.After(s.written) || s.pauses[renewed].left() > 0):
+	case t.Commanded && (!s.mayDiffer(t) || s.pauses[renewed].left() > 0):
 		return commanded
-	case t.Written.After(s.written):
+	case s.mayDiffer(t):
 		return renewed
 	}
 	return timePassed
@@ -72,7 +82,8 @@ func (s *streak) pauseFor(t *turn) time.Duration {
 	why := s.reasonOf(t)
 	p := s.pauses[why]
 	if _, again := s.refused[t.node]; again && why == timePassed {
-		p.length += p.length / 2 // nodes that have not tried yet come first
+		// From the second pause on, nodes that have not tried yet come first.
+		p.length += (p.length - pauseLimits[why].first) / 2
 	}
 	return p.left()
 }
@@ -85,11 +96,12 @@ func (s *streak) add(t *turn, result origin.LoginResult) {
 		why = s.reasonOf(t)
 	}
 	s.refused[t.node] = now
+	s.worked = s.worked || !t.Accepted.IsZero()
 	if p := &s.pauses[why]; len(s.refused) >= maxRefused && p.left() == 0 {
 		limits := pauseLimits[why]
 		*p = pause{now, min(max(2*p.length, limits.first), limits.longest)}
 	}
-	if result == origin.LoginWrong || s.only != t.Scope {
+	if result == origin.LoginWrong {
 		s.only = ""
 	}
 	written := t.Written.Add(min(sameWrite, now.Sub(t.Written)))

@@ -3,6 +3,7 @@ package logins
 import (
 	"errors"
 	"math/bits"
+	"net/http"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ func pausesIn(d, first time.Duration) int { return bits.Len(uint(d/first+1)) - 1
 func TestFailedLoginsDoNotGrowWithTheFleet(t *testing.T) {
 	checkFleets(t, func(t *rapid.T, f *fleet) {
 		written := time.Now().Add(-time.Hour)
+		f.harbor = f.tokens && rapid.Bool().Draw(t, "Harbor")
 		if rapid.Bool().Draw(t, "expires while the fleet runs") {
 			f.each(f.mustWork)
 			time.Sleep(time.Second)
@@ -150,5 +152,74 @@ func TestNothingStopsAHealthyFleet(t *testing.T) {
 		if took := time.Since(began); took > limit {
 			t.Fatalf("the logins took %s, want at most %s", took, limit)
 		}
+	})
+}
+
+func TestForbiddenRepositoriesHoldBackNoOthers(t *testing.T) {
+	checkFleets(t, func(t *rapid.T, f *fleet) {
+		f.loginStatus = http.StatusOK // so no test proves the password
+		f.each(func(n *node) { _ = n.get(t.Context(), "foreign"+f.newImage()) })
+		f.each(f.mustWork)
+	})
+}
+
+func TestWrongPasswordsOfPeersHoldBackNoOlderOne(t *testing.T) {
+	checkFleets(t, func(t *rapid.T, f *fleet) {
+		good := f.pick()
+		if rapid.Bool().Draw(t, "short-lived tokens") {
+			f.user = "AWS"
+			f.write(good, "old", time.Now().Add(-time.Hour))
+		} else {
+			f.mustWork(good)
+		}
+		time.Sleep(time.Minute)
+		f.each(func(n *node) {
+			if n != good {
+				f.write(n, "mistyped", time.Now())
+				f.try(n)
+			}
+		})
+		f.mustWork(good)
+	})
+}
+
+func TestFleetRecoversFromBriefRefusals(t *testing.T) {
+	checkFleets(t, func(t *rapid.T, f *fleet) {
+		f.expired.Store(true)
+		f.each(func(n *node) { _ = n.get(t.Context(), "app") })
+		f.expired.Store(false)
+		if rapid.Bool().Draw(t, "command") {
+			f.each(func(n *node) { n.client.RetryForPeer(host) })
+		} else {
+			time.Sleep(time.Minute)
+		}
+		f.each(func(n *node) {
+			if err := n.get(t.Context(), "app"); err != nil {
+				t.Errorf("node %s: %v", string(n.id), err)
+			}
+		})
+	})
+}
+
+func TestPeersEndAPauseOnlyOnce(t *testing.T) {
+	checkFleets(t, func(t *rapid.T, f *fleet) {
+		f.expired.Store(true)
+		for range 10 {
+			f.try(f.nodes[0])
+			f.nodes[0].client.RetryForPeer(host)
+		}
+		if failed := f.failed.Load(); failed != 3 {
+			t.Fatalf("%d failed logins, want 3", failed)
+		}
+	})
+}
+
+func TestRegistryThatRefusesEveryTestWorksAfterAPause(t *testing.T) {
+	checkFleets(t, func(t *rapid.T, f *fleet) {
+		f.loginStatus = http.StatusUnauthorized
+		n := f.pick()
+		_, _ = n.client.CheckLogin(t.Context(), n.request("doctor"))
+		time.Sleep(time.Minute)
+		f.mustWork(n)
 	})
 }

@@ -19,6 +19,9 @@ import (
 
 const maxCountedPulls = 1 << 14
 
+// harborService is the service in the challenges of every Harbor.
+const harborService = "harbor-registry"
+
 // harborPulls remembers which pulls Harbor has counted. It is safe for concurrent use.
 type harborPulls struct {
 	isHarbor *lru.Cache[string, bool] // for each registry that has responded
@@ -43,7 +46,7 @@ func pullToday(registry, repository string, manifest digest.Digest) dailyPull {
 func (h harborPulls) recognize(registry string, header http.Header) {
 	challenges := header.Values("WWW-Authenticate")
 	bearer, _ := bearerChallenge(challenges)
-	if bearer["service"] == "harbor-registry" || strings.EqualFold(header.Get("WWW-Authenticate"), `Basic realm="harbor"`) {
+	if bearer["service"] == harborService || strings.EqualFold(header.Get("WWW-Authenticate"), `Basic realm="harbor"`) {
 		h.isHarbor.Add(registry, true)
 	}
 	h.isHarbor.ContainsOrAdd(registry, false)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/time/rate"
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 )
@@ -48,6 +49,8 @@ type lockout struct {
 	written  time.Time // see Login
 	modified time.Time // of their file, when they were first read
 
+	peerRetries rate.Sometimes
+
 	mu        sync.Mutex // guards the fields below
 	accepted  time.Time
 	commanded time.Time                       // the last call of Client.RetryCredentials, unless a test has failed since
@@ -71,7 +74,10 @@ type streak struct {
 }
 
 func newLockout(registry, header string) *lockout {
-	return &lockout{header: header, account: accountOf(registry, header), refused: lrucache.New[limitKey, time.Time](maxLimits)}
+	return &lockout{
+		header: header, account: accountOf(registry, header), refused: lrucache.New[limitKey, time.Time](maxLimits),
+		peerRetries: rate.Sometimes{Interval: firstLockout},
+	}
 }
 
 // guardCredentials notes the operator's credentials for a registry. New ones start afresh.
@@ -105,11 +111,21 @@ func (c *Client) lockoutOf(registry, header string) *lockout {
 func (c *Client) RetryCredentials(registry string) {
 	stored, _ := c.lockouts.Load(registry)
 	if l, ok := stored.(*lockout); ok {
+		c.tokens.forgetRefusals(registry, newCredential(l.header))
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.streak.until = time.Time{}
 		l.commanded = time.Now()
 		l.refused.Purge()
+	}
+}
+
+// RetryForPeer is RetryCredentials for a command on another node. It works once a minute,
+// which limits the failed logins that peers can cause.
+func (c *Client) RetryForPeer(registry string) {
+	stored, _ := c.lockouts.Load(registry)
+	if l, ok := stored.(*lockout); ok {
+		l.peerRetries.Do(func() { c.RetryCredentials(registry) })
 	}
 }
 
@@ -242,6 +258,10 @@ func (l *lockout) noteRefusal(u use) {
 	if l.worked != nil && limitKeyOf(l.worked.q).repository == key.repository {
 		l.worked = nil // the account may have lost only this right
 	}
+	if l.streak.wrong && !l.streak.pauses("") { // the request took the place of a test
+		l.commanded = time.Time{}
+		l.streak.add("", false)
+	}
 	if l.streak.pauses(key.repository) || time.Since(last) < firstLockout {
 		return // it was sent together with others, or was the spare try
 	}
@@ -264,9 +284,6 @@ func (l *lockout) noteSuccess(key limitKey, again *passwordTest) {
 		}
 	}
 }
-
-// needsTest reports whether the password has to be tested before the next request.
-func (s *streak) needsTest() bool { return s.wrong || s.refusals > 0 && !s.tested }
 
 // pauses reports whether requests for a repository have to wait.
 func (s *streak) pauses(repository string) bool {

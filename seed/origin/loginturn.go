@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -47,23 +48,30 @@ const (
 	LoginWrong    LoginResult = "wrong"
 )
 
+// tokenUsers are the user names that go with the short-lived tokens of Amazon, Google and Azure.
+// They name no account that could be locked, and each node may have another token.
+var tokenUsers = []string{"AWS", "oauth2accesstoken", "00000000-0000-0000-0000-000000000000"}
+
 // takeTurn waits until other nodes let the credentials be sent.
 func (c *Client) takeTurn(ctx context.Context, l *lockout, u use) (LoginTurn, error) {
 	login, needed := l.describe(u)
-	if !needed || c.cfg.LoginTurns == nil {
+	if !needed || slices.Contains(tokenUsers, userOf(l.header)) || c.cfg.LoginTurns == nil {
 		return LoginTurn{End: func(LoginResult) {}}, nil
 	}
 	return c.cfg.LoginTurns.Take(ctx, login)
 }
 
 // accountOf returns Login.Account. All tokens for a registry count as one account.
-func accountOf(registry, header string) string {
+func accountOf(registry, header string) string { return registry + "/" + shortHash(userOf(header)) }
+
+// userOf returns the user's name in an Authorization header, or "" if it has none.
+func userOf(header string) string {
 	decoded, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(header, "Basic "))
 	user, _, found := strings.Cut(string(decoded), ":")
 	if !found {
-		user = ""
+		return ""
 	}
-	return registry + "/" + shortHash(user)
+	return user
 }
 
 // shortHash tells a few names apart. It is too short to give away a token that serves as a name.

@@ -75,9 +75,8 @@ func (r guardedRequest) sendAndTest(ctx context.Context, suspect bool) (*answer,
 	if before.wrong && before.pauses("") { // it was refused while this request waited
 		return nil, LoginUnknown, r.notSent(errPaused)
 	}
-	testFirst := suspect || r.use.check || before.needsTest()
 	tested := LoginUnknown
-	if testFirst {
+	if r.testsFirst(before, suspect) {
 		tested = r.test(ctx)
 	}
 	if tested == LoginWrong || tested == LoginDenied {
@@ -88,10 +87,31 @@ func (r guardedRequest) sendAndTest(ctx context.Context, suspect bool) (*answer,
 	case result != LoginDenied:
 	case tested == LoginAccepted:
 		r.lockout.noteTest(tested) // the account only lacks a right
+	case before.wrong:
+		tested = LoginWrong
 	case r.lockout.beginTest():
 		tested = r.test(ctx)
 	}
 	return a, cmp.Or(tested, result), err
+}
+
+// testsFirst reports whether the password is tested before the request is sent.
+func (r guardedRequest) testsFirst(s streak, suspect bool) bool {
+	switch {
+	case r.use.check:
+		return true
+	case r.hidesRefusal():
+		return s.wrong || !r.lockout.acceptedWithin(provenForNames)
+	case s.wrong: // tests and requests alternate, because a registry may refuse every test
+		return (s.refusals-maxRefusals)%2 == 1
+	}
+	return suspect || s.refusals > 0 && !s.tested
+}
+
+// hidesRefusal reports whether the request succeeds with a wrong password too. Harbor then issues
+// an anonymous token, and refuses only a login without a scope.
+func (r guardedRequest) hidesRefusal() bool {
+	return r.q.tokenRequest && r.h.url.Query().Get("service") == harborService
 }
 
 // send sends the request, and tells the lockout of the response.
@@ -102,6 +122,7 @@ func (r guardedRequest) send(ctx context.Context) (*answer, LoginResult, error) 
 	case a.StatusCode == http.StatusUnauthorized:
 		r.lockout.noteRefusal(r.use)
 		return a, LoginDenied, nil
+	case r.hidesRefusal() && !isForClient(ctx): // a client ends the pause, as its layers may follow
 	case a.StatusCode < http.StatusBadRequest:
 		r.lockout.noteSuccess(r.use.key, repetitionOf(r.q, r.h))
 		return a, LoginAccepted, nil
@@ -114,7 +135,8 @@ func (r guardedRequest) test(ctx context.Context) LoginResult {
 	ctx, cancel := context.WithTimeout(ctx, headerTimeout)
 	defer cancel()
 	login := loginAt(r.q, r.h)
-	login.checked = r.use.check && r.q.tokenRequest // a check believes what "docker login" would
+	// A check believes what "docker login" would.
+	login.checked = r.use.check && r.q.tokenRequest || r.hidesRefusal()
 	status := r.client.testPassword(ctx, login, r.lockout.lastWorked(), r.lockout.header)
 	result := LoginUnknown
 	switch {

@@ -186,6 +186,16 @@ func (t *tokens) discard(a access, key tokenKey, header string) {
 	}
 }
 
+// forgetRefusals removes the cached refusals of some credentials.
+func (t *tokens) forgetRefusals(registry string, cred credential) {
+	for _, key := range t.cached.Keys() {
+		known, _ := t.cached.Peek(key)
+		if known.err != nil && key.registry == registry && key.cred == cred.id {
+			t.cached.Remove(key)
+		}
+	}
+}
+
 // drop removes the token for an access.
 func (t *tokens) drop(a access) {
 	e, _ := t.expects.Peek(a)
