@@ -58,6 +58,12 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 		Fetching: resolver.Fetching,
 		Turn:     func(ctx context.Context, image string) func() { return s.keeper.Turn(ctx, image) },
 		Confirm: func(ctx context.Context, owner peer.ID, image string, wish int64) error {
+			// The operator's command ends a pause of logins on each node that has to keep the image.
+			kept, err := preheat.ParseImage(image, cfg.Mirror.DefaultRegistry)
+			if err != nil {
+				return err
+			}
+			up.client.RetryForPeer(kept.Registry)
 			return s.keeper.Confirm(ctx, owner, image, wish)
 		},
 		Census: func(ctx context.Context) ([]preheat.Member, []string) {
