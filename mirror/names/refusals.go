@@ -96,6 +96,9 @@ func (r *Resolver) refusedOutright(auth string, n Name, err error) {
 	if scope != n && !errors.Is(err, oci.ErrBadCredentials) {
 		r.withhold(auth, n)
 	}
+	if auth != anonymous && oci.Status(err) == http.StatusUnauthorized {
+		r.ledger.refuse(auth, scope, r.clock.now()) // for other hosts too, because it is not about an address
+	}
 	r.refuse(auth, scope)
 }
 
@@ -209,13 +212,13 @@ func (r *Resolver) probe(ctx context.Context, auth string, image Name) error {
 }
 
 // refuse records a refusal for a name or a scope. It counts for other hosts only if this node could
-// read the repository before. Otherwise the registry may only refuse this node's address. A 401 to
-// credentials always counts.
+// read the repository before. Otherwise the registry may only refuse this node's address. A
+// refusal of credentials as such always counts.
 func (r *Resolver) refuse(auth string, scope Name) {
 	r.outages.Remove(scope.Ref) // the registry is there
 	if auth != anonymous {
-		unauthorized := scope.Kind == registry || scope.Kind == repository && !scope.Model
-		r.ledger.refuseLogin(auth, scope, refusalAt(r.clock.now(), !unauthorized && !r.isReadable(scope.Ref)))
+		local := scope.Kind != registry && !r.isReadable(scope.Ref)
+		r.ledger.refuseLogin(auth, scope, refusalAt(r.clock.now(), local))
 		return
 	}
 	if scope.Kind == repository && r.isOpen(scope.Ref) {
