@@ -119,6 +119,25 @@ func TestPipeEndsAfterIdleTime(t *testing.T) {
 	})
 }
 
+func TestLimitedIdleTimeRefusesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ts := newTunnels(1)
+		ts.limitIdle(2 * time.Second)
+		if _, err := ts.enter(target{}); err != nil {
+			t.Fatal(err)
+		}
+		_, near := net.Pipe()
+		_, far := net.Pipe()
+		p := newPipe(halfOpen{near}, halfOpen{far}, time.Hour)
+		defer ts.add(p)()
+		start := time.Now()
+		p.run()
+		if got := time.Since(start); got != 2*time.Second {
+			t.Errorf("ended after %v, want 2 s", got)
+		}
+	})
+}
+
 func TestPipeEndsSoonerWhileDraining(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, near := net.Pipe()

@@ -160,6 +160,10 @@ func (p *Proxy) Shutdown(ctx context.Context) error {
 	return err
 }
 
+// EndIdleTunnels makes every tunnel end when nothing passes for Config.LastTimeout. Unlike Shutdown,
+// it refuses nobody.
+func (p *Proxy) EndIdleTunnels() { p.tunnels.limitIdle(p.cfg.LastTimeout) }
+
 // Match reports whether a client sends a request to its proxy.
 func Match(r *http.Request) bool { return r.Method == http.MethodConnect || r.URL.IsAbs() }
 

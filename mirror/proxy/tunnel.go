@@ -154,7 +154,7 @@ type tunnels struct {
 	open     int
 	pipes    map[*pipe]struct{} // of the connections that the inner server does not have
 	draining bool
-	last     time.Duration // idle time of pipes while draining
+	last     time.Duration // idle time of pipes after limitIdle, else 0
 	empty    chan struct{} // closed when draining and no connection is open
 }
 
@@ -199,7 +199,7 @@ func (t *tunnels) add(p *pipe) func() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.pipes[p] = struct{}{}
-	if t.draining {
+	if t.last > 0 {
 		p.limitIdle(t.last)
 	}
 	return func() {
@@ -209,17 +209,25 @@ func (t *tunnels) add(p *pipe) func() {
 	}
 }
 
+// limitIdle limits the idle time of open and new pipes.
+func (t *tunnels) limitIdle(last time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.last = last
+	for p := range t.pipes {
+		p.limitIdle(last)
+	}
+}
+
 // drain refuses new connections and limits the idle time of the open pipes.
 func (t *tunnels) drain(last time.Duration) {
+	t.limitIdle(last)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.draining {
 		return
 	}
-	t.draining, t.last = true, last
-	for p := range t.pipes {
-		p.limitIdle(last)
-	}
+	t.draining = true
 	t.checkEmpty()
 }
 
