@@ -46,6 +46,7 @@ func addresses(cfg *Config) []address {
 // listen opens the TCP ports. It runs early in the start, so that a node whose address is in use
 // fails before it has done anything else. After a restart it uses the sockets that are there.
 func listen(p *process, c *closers) (*listeners, error) {
+	p.inherit()
 	lent := make(map[string]net.Listener)
 	for _, a := range addresses(&p.cfg) {
 		socket, err := p.socketFor(a)

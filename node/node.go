@@ -83,7 +83,7 @@ func build(ctx context.Context, cfg Config) (*node, error) {
 		log.Infow("rate limits", "download", down.Both(), "upload", up.Both(), "origin", origin.Both())
 	}
 	p := newProcess(cfg)
-	p.inherit(systemd.OpenStore())
+	p.fdStore = systemd.OpenStore()
 	return openParts(ctx, p)
 }
 

@@ -27,11 +27,11 @@ func clientAddresses(cfg *Config) map[string]string {
 	return map[string]string{"mirror-addr": cfg.Mirror.Addr, "models-addr": cfg.Mirror.ModelsAddr}
 }
 
-// inherit takes over the sockets of the previous process.
-func (p *process) inherit(store *systemd.Store) {
-	p.fdStore = store
-	p.requests = systemd.NewRequests(store, howLongToKeep)
-	for flag, l := range store.TakeListeners(clientAddresses(&p.cfg)) {
+// inherit takes over the sockets of the previous process. Call it only after the first reads from
+// disk: if those hang, the store sends the waiting clients away.
+func (p *process) inherit() {
+	p.requests = systemd.NewRequests(p.fdStore, howLongToKeep)
+	for flag, l := range p.fdStore.TakeListeners(clientAddresses(&p.cfg)) {
 		p.sockets[flag] = l
 	}
 }
@@ -65,6 +65,7 @@ func howLongToKeep(r *http.Request) systemd.Keep {
 func (b *base) leaveToSuccessor(ctx context.Context) error {
 	b.front.mirror.DrainForRestart()
 	b.front.mirror.Finish(ctx)
+	b.front.proxy.EndIdleTunnels()
 	b.servers.awaitIdle(ctx, 0)
 
 	b.listeners.stopAcceptingClients()

@@ -4,7 +4,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"syscall"
 )
 
 // listenerPrefix and a flag make the name of a listening socket. Its note is the flag's value.
@@ -27,9 +26,7 @@ func (s *Store) TakeListeners(wanted map[string]string) map[string]*net.TCPListe
 		if tcp, ok := l.(*net.TCPListener); ok {
 			listeners[flag] = tcp
 		} else {
-			// The new address may have the same port, so we cannot wait for systemd to close it.
-			_ = withFD(f, func(fd int) error { return syscall.Shutdown(fd, syscall.SHUT_RDWR) })
-			s.remove(name)
+			s.discard(name, f) // the new address may have the same port
 		}
 		_ = f.Close()
 	}

@@ -146,7 +146,7 @@ func (q *Requests) serveStored(w http.ResponseWriter, r *http.Request, keep Keep
 // put takes a slot and stores a connection under a new name.
 func (q *Requests) put(conn net.Conn, target string) (name string, stored bool) {
 	tcp, ok := conn.(*net.TCPConn)
-	if !ok {
+	if !ok || q.store.stalled.Load() {
 		return "", false
 	}
 	hasSlot := q.slots.TryAcquire(1)
@@ -157,6 +157,8 @@ func (q *Requests) put(conn net.Conn, target string) (name string, stored bool) 
 	err := q.store.put(name, target, tcp)
 	if err != nil {
 		q.slots.Release(1)
+		q.store.stalled.Store(true)
+		go q.store.remove(name) // ends the stall when systemd reads again
 	}
 	return name, err == nil
 }

@@ -6,13 +6,18 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 const (
 	directoryEnv = "FD_STORE_DIRECTORY"
 	restartMark  = "restarting"
 	firstFD      = 3 // of those that systemd passes, see sd_listen_fds(3)
+	// maxUntaken is how long clients wait for a start that hangs.
+	maxUntaken = 5 * time.Second
 )
 
 // Store is the file descriptor store of the service. A nil Store stores nothing.
@@ -20,18 +25,24 @@ const (
 // The note of a socket is a file with the socket's name. A socket without a note counts as removed,
 // whether or not systemd has got that message.
 type Store struct {
-	dir       string
-	inherited map[string]*os.File // by name, until they are taken; only the start uses it
+	dir     string
+	stalled atomic.Bool // systemd reads no messages, as during a long daemon-reload
+
+	mu        sync.Mutex
+	inherited map[string]*os.File // by name, until they are taken
 }
 
 // OpenStore returns the store with the sockets of the previous process, nil if the unit has no
-// store. Call it before starting child processes, which would inherit the sockets.
+// store. Call it before starting child processes, which would inherit the sockets. Those that are
+// not taken within maxUntaken are closed.
 func OpenStore() *Store {
 	dir := os.Getenv(directoryEnv)
 	if dir == "" || os.Getenv("NOTIFY_SOCKET") == "" {
 		return nil
 	}
-	return newStore(dir, passedFiles())
+	s := newStore(dir, passedFiles())
+	time.AfterFunc(maxUntaken, s.discardUntaken)
+	return s
 }
 
 func newStore(dir string, inherited map[string]*os.File) *Store {
@@ -45,6 +56,24 @@ func newStore(dir string, inherited map[string]*os.File) *Store {
 		}
 	}
 	return s
+}
+
+// discardUntaken sends the waiting clients away, so that they go to the registry. It holds the lock
+// throughout, because a start that goes on needs the ports and the names.
+func (s *Store) discardUntaken() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, f := range s.inherited {
+		s.discard(name, f)
+		_ = f.Close()
+		delete(s.inherited, name)
+	}
+}
+
+// discard removes a socket and frees its port, without waiting for systemd to close its copy.
+func (s *Store) discard(name string, f *os.File) {
+	_ = withFD(f, func(fd int) error { return syscall.Shutdown(fd, syscall.SHUT_RDWR) })
+	s.remove(name)
 }
 
 // passedFiles returns the files that systemd has passed to this process, and hides them from child
@@ -99,13 +128,17 @@ func (s *Store) removeNote(name string) { _ = os.Remove(s.path(name)) }
 func (s *Store) remove(name string) {
 	s.removeNote(name)
 	err := Notify("FDSTOREREMOVE=1\nFDNAME=" + name)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
+	stalled := errors.Is(err, os.ErrDeadlineExceeded)
+	s.stalled.Store(stalled)
+	if stalled {
 		go s.remove(name)
 	}
 }
 
 // take returns the inherited sockets whose names have a prefix. The caller closes them.
 func (s *Store) take(prefix string) map[string]*os.File {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	taken := make(map[string]*os.File)
 	for name, f := range s.inherited {
 		if strings.HasPrefix(name, prefix) {

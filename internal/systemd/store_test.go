@@ -5,6 +5,7 @@ package systemd
 import (
 	"errors"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meshd-project/meshd/internal/sockets"
 )
@@ -75,6 +78,44 @@ func TestChangedAddressFreesItsPort(t *testing.T) {
 	l, err := net.Listen("tcp", old.Addr().String())
 	must(t, err)
 	l.Close()
+}
+
+func TestHangingStartClosesThePort(t *testing.T) {
+	m := newManager(t)
+	old, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer old.Close()
+	must(t, m.start(t).KeepListener("addr", "same", old))
+	client, err := net.Dial("tcp", old.Addr().String())
+	must(t, err)
+	defer client.Close()
+	s := m.start(t)
+	s.discardUntaken()
+	_, err = client.Read(make([]byte, 1))
+	if !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("the waiting client: %v", err)
+	}
+	if got := s.TakeListeners(map[string]string{"addr": "same"}); len(got) > 0 {
+		t.Errorf("taken: %v", got)
+	}
+}
+
+func TestOnlyOneRequestWaitsForABusySystemd(t *testing.T) {
+	s := newManager(t).start(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer l.Close()
+	conn, err := net.Dial("tcp", l.Addr().String())
+	must(t, err)
+	defer conn.Close()
+	q := NewRequests(s, nil)
+	q.slots = semaphore.NewWeighted(math.MaxInt) // more than the queue of messages holds
+	for stored := true; stored; {
+		_, stored = q.put(conn, "/")
+	}
+	if name, _ := q.put(conn, "/"); name != "" {
+		t.Error("the next request has waited too")
+	}
 }
 
 func TestNextProcessFinishesRequest(t *testing.T) {
