@@ -18,6 +18,9 @@ contents:
   - src: ${FILES}/meshd.service
     dst: /usr/lib/systemd/system/meshd.service
     expand: true
+  - src: ${FILES}/meshd.timer
+    dst: /usr/lib/systemd/system/meshd.timer
+    expand: true
   - src: ${FILES}/meshd.1
     dst: /usr/share/man/man1/meshd.1
     expand: true
