@@ -25,6 +25,7 @@ const (
 	restartSettings = "registry: [%s=%s, huggingface.co=%s]\nmodels-addr: " + models + "\n"
 	crash           = "systemctl kill --signal KILL meshd"
 	dropIn          = "/etc/systemd/system/meshd.service.d/test.conf"
+	timerDropIn     = "/etc/systemd/system/meshd.timer.d/test.conf"
 	// fallbackTime is how long a client may wait for a service that cannot start, on a busy machine.
 	fallbackTime = 30 * time.Second
 )
@@ -55,30 +56,29 @@ func testRestarts(t *testing.T, dist string, registry *harness.Registry) {
 	t.Run("pulls survive an upgrade", func(t *testing.T) { s.pullDuring(t, "dpkg --install /meshd.deb") })
 	t.Run("pulls survive a crash", func(t *testing.T) { s.pullDuring(t, crash) })
 	t.Run("a restart refuses no request", s.testNoRefusal)
-	t.Run("a stopped service has no port", func(t *testing.T) {
-		harness.Must(t, s.shell("systemctl stop meshd"))
-		harness.Must(t, errors.Join(checkClosed(mirror), checkClosed(models)))
-		harness.Must(t, s.shell("! systemctl is-active meshd"))
-		s.startsAtOnce(t, "systemctl start meshd")
-	})
+	t.Run("a stopped service has no port", s.testStop)
 	for _, row := range []struct{ name, unit string }{
 		{"a bad setting", "Environment=MESHD_LOG_LEVEL=loud"},
 		{"a missing program", "ExecStart=\nExecStart=/missing"},
 		{"a unit that can run nothing", "EnvironmentFile=/missing"},
 	} {
-		t.Run("clients fall back after "+row.name, func(t *testing.T) { s.testFallback(t, row.unit) })
+		t.Run("fallback and recovery after "+row.name, func(t *testing.T) { s.testFallback(t, row.unit) })
 	}
 	t.Run("addresses change", func(t *testing.T) {
 		s.write(t, dropIn, "[Service]\nEnvironment=MESHD_MIRROR_ADDR=localhost:65001 MESHD_MODELS_ADDR=127.0.0.1:65011\n")
 		s.startsAtOnce(t, "systemctl daemon-reload; systemctl restart meshd")
 		harness.Must(t, errors.Join(checkClosed(models), ping("127.0.0.1:65011")))
 	})
-	t.Run("rollback to the last release", func(t *testing.T) { s.startsAtOnce(t, "dpkg --install /last.deb") })
+	t.Run("rollback to the last release", func(t *testing.T) {
+		s.startsAtOnce(t, "dpkg --install /last.deb")
+		harness.Must(t, s.shell("systemctl is-active meshd.timer | grep -x inactive"))
+	})
 }
 
 // packLastRelease makes /last.deb, with the program, unit and scripts of the last release.
 func (s *service) packLastRelease(t *testing.T) {
 	s.run("dpkg-deb", "--raw-extract", "/meshd.deb", "/last")
+	harness.Must(t, os.Remove(filepath.Join(s.root, "last/usr/lib/systemd/system/meshd.timer")))
 	for from, to := range map[string]string{
 		"meshd.service":       "usr/lib/systemd/system/meshd.service",
 		"package/postinstall": "DEBIAN/postinst",
@@ -128,6 +128,8 @@ func checkClosed(addr string) error {
 }
 
 func (s *service) testNoRefusal(t *testing.T) {
+	s.write(t, dropIn, "[Unit]\nStartLimitBurst=2\n")
+	harness.Must(t, s.shell("systemctl daemon-reload"))
 	var restarted atomic.Bool
 	var clients sync.WaitGroup
 	for _, transport := range []*http.Transport{{}, {DisableKeepAlives: true}} {
@@ -142,13 +144,24 @@ func (s *service) testNoRefusal(t *testing.T) {
 			}
 		})
 	}
-	err := s.shell("for i in $(seq 9); do systemctl restart meshd; done") // more than StartLimitBurst
+	err := s.shell("for i in 1 2 3; do systemctl restart meshd; done") // more than StartLimitBurst
 	restarted.Store(true)
 	clients.Wait()
 	harness.Must(t, err)
 }
 
+func (s *service) testStop(t *testing.T) {
+	stopped := func() error { return s.shell("! systemctl is-active meshd meshd.timer") }
+	harness.Must(t, s.shell("systemctl is-active meshd.timer; systemctl stop meshd"))
+	harness.Must(t, errors.Join(checkClosed(mirror), checkClosed(models)))
+	s.WaitFor(t, "the end of the timer", patience, stopped)
+	harness.Must(t, s.shell("systemctl start meshd; systemctl kill meshd"))
+	s.WaitFor(t, "the end of the timer after SIGTERM", patience, stopped)
+	s.startsAtOnce(t, "systemctl start meshd")
+}
+
 // testFallback kills a node that has an open request, and whose unit has lines that prevent a start.
+// Without those lines, the node has to come back although nobody starts it.
 func (s *service) testFallback(t *testing.T, lines string) {
 	s.write(t, dropIn, "[Service]\n"+lines+"\n")
 	harness.Must(t, s.shell("systemctl daemon-reload"))
@@ -167,7 +180,12 @@ func (s *service) testFallback(t *testing.T, lines string) {
 	}
 	t.Logf("clients waited for %v", time.Since(began))
 	s.WaitFor(t, "closed ports", fallbackTime, func() error { return errors.Join(checkClosed(mirror), checkClosed(models)) })
-	s.startsAtOnce(t, "rm "+dropIn+"; systemctl daemon-reload; systemctl stop meshd; systemctl reset-failed; systemctl start meshd")
+
+	// This and reset-failed only save the 20 s until systemd allows the next start.
+	s.write(t, timerDropIn, "[Timer]\nOnUnitInactiveSec=1\n")
+	harness.Must(t, s.shell("rm "+dropIn+"; systemctl reset-failed meshd; systemctl daemon-reload"))
+	s.WaitFor(t, "the node", patience, func() error { return ping(mirror) })
+	s.startsAtOnce(t, "rm "+timerDropIn+"; systemctl daemon-reload; systemctl stop meshd; systemctl start meshd")
 }
 
 // pullDuring runs a script while three clients are in the middle of downloads. None of them has
@@ -178,18 +196,20 @@ func (s *service) pullDuring(t *testing.T, script string) {
 	s.registry.Proxy.SetBehaviour(harness.Behaviour{Rate: harness.MiB})
 	s.hub.Line.SetLimit(harness.MiB / 2)
 	s.hubSent.Store(0)
-	before := s.registry.Proxy.Counts().BlobBytes
+	before := s.layersBegun()
 	done := make(chan error, len(pulls))
 	for _, pull := range pulls {
 		go func() { done <- pull() }()
 	}
 	s.WaitFor(t, "the downloads", patience, func() error {
-		begun := s.registry.Proxy.Counts().BlobBytes-before > 4*harness.MiB && s.hubSent.Load() > 2*harness.MiB
+		begun := s.layersBegun() >= before+3 && s.hubSent.Load() > 2*harness.MiB
 		if !begun && len(done) == 0 {
 			return errors.New("they have not begun")
 		}
 		return nil
 	})
+	// A crash can fail a request that arrives in that instant. Clients that get no bytes send none.
+	s.registry.Proxy.SetBehaviour(harness.Behaviour{Rate: harness.MiB, Pause: 3 * time.Second})
 	err := s.shell(script)
 	if len(done) > 0 {
 		t.Error("a download has ended too early")
@@ -203,6 +223,16 @@ func (s *service) pullDuring(t *testing.T, script string) {
 	s.WaitFor(t, "a store with only the listeners", fallbackTime, func() error {
 		return s.shell("systemctl show meshd | grep -x NFileDescriptorStore=2")
 	})
+}
+
+// layersBegun returns of how many layers the registry has sent more than the first bytes.
+func (s *service) layersBegun() (n int) {
+	for _, sent := range s.registry.Proxy.Counts().ByDigest {
+		if sent > harness.MiB {
+			n++
+		}
+	}
+	return n
 }
 
 // podmanPull returns a pull without a second try, like that of CRI-O.
