@@ -47,7 +47,7 @@ func checkCache(t testing.TB, n *harness.Node, when string, want ...string) {
 
 // `meshd cache ls` lists images and files by name, however they came to the node: pulled by tag or
 // by digest, preheated for one platform, preheated by another node, pulled with a login, or
-// downloaded from a URL. After a restart it still knows the names of public images.
+// downloaded from a URL. After a restart it still knows the names of images.
 func TestCacheShowsNames(t *testing.T) {
 	t.Parallel()
 	m := harness.PrepareMesh(t)
@@ -97,13 +97,13 @@ func TestCacheShowsNames(t *testing.T) {
 	}
 	harness.Must(t, a.Terminate(t, 20*time.Second))
 	a.Start(t)
-	checkCache(t, a, "after a restart", `There are 3 more blobs .* cache ls --blobs lists all\.`, public[0], public[1], preheat, unnamed)
+	checkCache(t, a, "after a restart", public[0], public[1], preheat, unnamed, guarded)
 	out, err := a.Run(t, "cache", "rm", "hello")
 	harness.Must(t, err)
 	if !strings.Contains(out, "removed docker.io/library/hello:latest: 4 blobs") {
 		t.Errorf("meshd cache rm prints %s", out)
 	}
-	checkCache(t, a, "without hello", `There are 3 more blobs .* cache ls --blobs lists all\.`, public[0], preheat, unnamed)
+	checkCache(t, a, "without hello", public[0], preheat, unnamed, guarded)
 	if _, err := a.Run(t, "cache", "rm", "hello"); err == nil || !strings.Contains(err.Error(), "is not here") {
 		t.Errorf("removed again: %v", err)
 	}

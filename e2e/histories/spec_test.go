@@ -274,6 +274,9 @@ func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool
 	public := s.last(func(r response) bool { return r.password == "" && gives(r) && s.knownAt(q.node, r) })
 	isOwn := func(h held) bool {
 		own := s.permissionFor(h)
+		if q.repository == model && public.order > own.order {
+			return false // its files are now looked for under their public names
+		}
 		sameRequest := h.private && h.name == q.name && h.password == q.password
 		return sameRequest && s.mustKnow(q.node, own) && stands(own) && time.Since(own.at) < stalePrivate-margin
 	}
