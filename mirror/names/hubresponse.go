@@ -125,6 +125,9 @@ func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
 	n, part := q.name(), fileName(q.Ref, r.CommitOf(q.Ref, q.Revision), q.Path)
 	save := r.beginRefusal(q.Auth, n)
 	defer save()
+	if kind == NoAccess {
+		r.withhold(q.Auth, n)
+	}
 	switch {
 	case kind == NotPublic:
 		r.noteReadable(q.Ref) // the hub has not refused the node as such
