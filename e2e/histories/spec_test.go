@@ -74,6 +74,14 @@ func (s *spec) mustEnd(r response, n name, version string) bool {
 	return r.ends(n) && allowed.order < r.order
 }
 
+// isCheckedElsewhere reports whether a refusal was for another image, and a second trusted node has
+// found that out at the same time.
+func (s *spec) isCheckedElsewhere(r response, n name, version string) bool {
+	otherImage := r.isForbidden() && r.name != n && r.reference != version
+	allowed := s.last(func(o response) bool { return o.isImageOf(r.repository) && o.password == r.password })
+	return s.sharing == fromAnyone && otherImage && allowed.mayFollow(r)
+}
+
 // mayEnd reports whether a response may end a version for a client.
 func (s *spec) mayEnd(r response, q request, version string) bool {
 	image := name{q.repository, version}
@@ -218,7 +226,8 @@ func (s *spec) mustNotGet(q request, version string, limited bool) string {
 	}
 	public := s.last(func(r response) bool { return r.password == "" && gives(r) })
 	refused := s.last(func(r response) bool {
-		return r.password == "" && s.mustEnd(r, q.name, version) && s.countsAt(q.node, r)
+		ends := r.password == "" && s.mustEnd(r, q.name, version)
+		return ends && s.countsAt(q.node, r) && !s.isCheckedElsewhere(r, q.name, version)
 	})
 	if outlasts(public, refused) && (q.isDigest() || time.Since(public.at) < stale+margin) {
 		return ""
