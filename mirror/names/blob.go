@@ -57,7 +57,7 @@ func (r *Resolver) askBlobOrStale(ctx context.Context, c Caller, d digest.Digest
 		return r.askBlob(ctx, c, d, final404)
 	}, func(ctx context.Context, cause error) (Grant, error) {
 		g, ok := r.ledger.stale(c.Auth, n)
-		if !ok {
+		if !ok || g.holder != anonymous && !r.confirmed(n, g) {
 			r.recallBlob(ctx, c.Auth, n)
 			g, ok = r.ledger.stale(c.Auth, n)
 		}

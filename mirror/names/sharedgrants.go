@@ -81,6 +81,6 @@ func (r *Resolver) HearGrants(q Question, rep Report, trusted bool) {
 func (r *Resolver) recallBlob(ctx context.Context, auth string, n Name) {
 	login, _ := r.claimLogin(ctx, auth, n, hashTimeout)
 	if login != (Hash{}) {
-		r.recall(ctx, Question{Name: n, Login: login}, true)
+		r.recall(ctx, Question{Name: n, Login: login, Optional: r.IsPublic(n)}, true)
 	}
 }
