@@ -85,12 +85,12 @@ func (s *spec) mayGetAsMember(q request, version string) bool {
 	return ended.order == 0 && time.Since(given.at) < stale+margin
 }
 
-// wasPrivate reports whether strangers were refused the same name, or a blob, at about the time of
+// wasPrivate reports whether strangers were refused the same image, or a blob, at about the time of
 // a permission.
 func (s *spec) wasPrivate(permission response) bool {
 	return slices.ContainsFunc(s.responses, func(r response) bool {
 		refused := r.password == "" && r.status != http.StatusOK
-		refused = refused && (r.name == permission.name || r.isBlob())
+		refused = refused && (r.name == permission.name || r.reference == permission.version || r.isBlob())
 		return refused && r.repository == permission.repository && r.at.Sub(permission.at).Abs() <= margin
 	})
 }

@@ -66,8 +66,10 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 		r.noteHeld(own, at)
 		r.noteLogin(q.Auth, q.Name, at)
 		r.ledger.save(q.Auth, q.scope(unchecked), grants.Entry{Allowed: at})
-		r.checkMember(q, at)
-		defer r.tellGrants(q.Auth, q.Name)
+		defer func() { // both need the new record
+			r.checkMember(q, at)
+			r.tellGrants(q.Auth, q.Name)
+		}()
 	}
 	if q.Kind == Manifest || q.Kind == Tag && r.Vouches(q.Ref) {
 		r.learn(own, m, nil)

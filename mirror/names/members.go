@@ -18,6 +18,8 @@ import (
 // refusal just after the permission is proof. After an earlier one, the name may have turned public.
 func (r *Resolver) noteMember(auth string, n Name, at time.Time) bool {
 	refused, _ := r.strangers.Peek(n)
+	ofImage, _ := r.strangers.Peek(r.contentOf(n))
+	refused = later(refused, ofImage)
 	private := refused.After(at) && refused.Sub(at) < PrivateTTL
 	member := private || r.isMember(auth, n)
 	if member {
