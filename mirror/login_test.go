@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -151,6 +152,7 @@ func TestLoginByPath(t *testing.T) {
 		wantStatus(t, w.do("GET", appPath+target, "Authorization", token), 200)
 		wantStatus(t, w.do("GET", appPath+target), 401)
 	}
+	w.Close() // ends the requests in the background
 	for _, r := range w.origin.requests {
 		if strings.Contains(r.Authorization, "Bearer") {
 			t.Errorf("the registry got %q", r.Authorization)
@@ -211,9 +213,10 @@ func TestInvalidTokens(t *testing.T) {
 		}
 		wantStatus(t, w.do("GET", "/v2/", "Authorization", "Bearer of-somebody-else"), 401)
 		wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", token), 200)
-		// The valid token causes two anonymous questions and one with the login.
-		if d, h := w.origin.asked(); d-do+h-heads != 3 {
-			t.Errorf("%d questions for invalid tokens", d-do+h-heads-3)
+		synctest.Wait()
+		// The valid token causes one question with the login, and two anonymous ones before and after it.
+		if d, h := w.origin.asked(); d-do+h-heads != 5 {
+			t.Errorf("%d questions for invalid tokens", d-do+h-heads-5)
 		}
 		time.Sleep(tokenLife)
 		wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", token), 401)
@@ -290,7 +293,9 @@ func TestLoginIsUsedAfterARefusal(t *testing.T) {
 			if (rec.Code == 200) != used || used != strings.Contains(rec.Body.String(), img.layer.String()) {
 				t.Errorf("anonymous %d, with the login %d", status, rec.Code)
 			}
-			if sent := w.origin.last().Authorization != ""; sent != used {
+			synctest.Wait()
+			sent := slices.ContainsFunc(w.origin.requests, func(q origin.Request) bool { return q.Authorization != "" })
+			if sent != used {
 				t.Errorf("anonymous %d, login sent: %v", status, sent)
 			}
 		}

@@ -44,15 +44,30 @@ func (r *Resolver) checkMember(q Query, at time.Time) {
 		return
 	}
 	r.renewals.start(r.ledger.key(q.Auth, q.scope(repository)), func(ctx context.Context) error {
-		stranger := headOf(anonymous, q.Name, ownNode)
-		stranger.Final404, stranger.background = true, true
-		r.denials.Remove(r.repositoryKey(stranger.caller()))
-		_, err := r.ask(ctx, stranger)
+		err := r.askAsStranger(ctx, q.Name)
 		if r.noteMember(q.Auth, q.Name, at) {
 			r.tellGrants(q.Auth, q.Name)
 		}
 		return err
 	})
+}
+
+// askAsStranger asks the registry for a name without credentials, although a denial may be cached.
+func (r *Resolver) askAsStranger(ctx context.Context, n Name) error {
+	ctx, cancel := context.WithTimeout(ctx, publicPatience)
+	defer cancel()
+	q := headOf(anonymous, n, ownNode)
+	q.Final404 = true
+	q.background = true
+	at := r.clock.now()
+	doc, err := r.headOrGet(ctx, q)
+	if err != nil {
+		r.refused(ctx, anonymous, n, err)
+	} else if !oci.IsSchema1(doc.MediaType) {
+		r.allowed(q, doc, at)
+	}
+	r.passOn(q, err)
+	return err
 }
 
 // isMemberInDoubt reports whether an error may mean that a member has lost its access. Some
