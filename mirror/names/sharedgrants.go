@@ -72,8 +72,9 @@ func (r *Resolver) HearGrants(q Question, rep Report, trusted bool) {
 	}
 	r.grants.Adopt(q.Login, rep.Grants)
 	// Hear checks public and vouched names with the registry.
-	if rep.PublicAt.IsZero() && !r.Vouches(q.Ref) {
-		r.Adopt(q.Name, rep)
+	public := !rep.PublicAt.IsZero() || !r.meaning(q.Name).PublicAt.IsZero()
+	if !public && !r.Vouches(q.Ref) {
+		r.Adopt(q.Name, Report{Meaning: rep.Meaning, Earlier: rep.Earlier})
 	}
 }
 
