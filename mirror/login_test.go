@@ -152,7 +152,6 @@ func TestLoginByPath(t *testing.T) {
 		wantStatus(t, w.do("GET", appPath+target, "Authorization", token), 200)
 		wantStatus(t, w.do("GET", appPath+target), 401)
 	}
-	w.Close() // ends the requests in the background
 	for _, r := range w.origin.requests {
 		if strings.Contains(r.Authorization, "Bearer") {
 			t.Errorf("the registry got %q", r.Authorization)

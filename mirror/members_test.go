@@ -19,7 +19,7 @@ func (w *world) pulls(auth, reference string, img image) bool {
 
 // One password has pulled v1, and another v2. May the second have v1 in an outage?
 func TestNewPasswordGetsOtherImagesOfItsRepository(t *testing.T) {
-	const next = "Bearer next"
+	next := basic("me:next")
 	for name, c := range map[string]struct {
 		refusedTo string // v1, before v2 is pulled
 		status    int
@@ -97,12 +97,12 @@ func TestPublicTagOpensNoPrivateImage(t *testing.T) {
 		time.Sleep(time.Minute)
 		wantStatus(t, w.do("HEAD", appPath+"manifests/open"), 401)
 		repo.login("")
-		if !w.pulls(bad, "open", open) {
+		if !w.pulls(basic("made:up"), "open", open) {
 			t.Fatal("the public tag is refused")
 		}
 		synctest.Wait()
 		w.origin.down = errNoRoute
-		if w.pulls(bad, "latest", private) {
+		if w.pulls(basic("made:up"), "latest", private) {
 			t.Error("a made-up password has got the private image")
 		}
 	})

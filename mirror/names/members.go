@@ -2,6 +2,7 @@ package names
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
@@ -13,6 +14,9 @@ import (
 // from that repository. So a new password can roll back to an image of the old one.
 //
 // A public name proves nothing, because some registries ignore a wrong password.
+
+// proofPatience is how long the first pull of a password waits for the proof. A later one counts too.
+const proofPatience = time.Second
 
 // noteMember takes a permission for a name, and reports whether the caller is a member now. Only a
 // refusal just after the permission is proof. After an earlier one, the name may have turned public.
@@ -34,22 +38,28 @@ func (r *Resolver) addMember(auth string, n Name, at time.Time) {
 }
 
 // checkMember is noteMember for the response to a query. If the repository seems private, it gets
-// the proof by an anonymous request in the background.
+// the proof by an anonymous request, for which the client waits briefly.
 func (r *Resolver) checkMember(q Query, at time.Time) {
 	if r.noteMember(q.Auth, q.Name, at) || q.Kind == Referrers || r.Limited(q.Name) {
 		return
+	}
+	if !strings.HasPrefix(q.Auth, "Basic ") {
+		return // a token may be new for each pull
 	}
 	opened, _ := r.opened.Peek(q.Ref)
 	if !r.cfg.servesPrivate() || !r.ledger.refusedAt(anonymous, q.scope(repository)).After(opened) {
 		return
 	}
-	r.renewals.start(r.ledger.key(q.Auth, q.scope(repository)), func(ctx context.Context) error {
+	check := r.renewals.start(r.ledger.key(q.Auth, q.scope(repository)), func(ctx context.Context) error {
 		err := r.askAsStranger(ctx, q.Name)
 		if r.noteMember(q.Auth, q.Name, at) {
 			r.tellGrants(q.Auth, q.Name)
 		}
 		return err
 	})
+	if check != nil {
+		check.silent(context.Background(), proofPatience)
+	}
 }
 
 // askAsStranger asks the registry for a name without credentials, although a denial may be cached.
