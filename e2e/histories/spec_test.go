@@ -332,6 +332,7 @@ func (s *spec) overdue() string {
 		case !s.running[h.node]:
 		case h.pinned && time.Since(host.at) > stale/7+margin:
 			return fmt.Sprintf("node %d has not renewed its pin of %v", h.node, h.name)
+		case s.sharing == fromAnyone: // the seed may have taken the word of a host
 		case !s.running[seed], h.isDigest(), atSeed.order > host.order, atSeed.version == host.version, time.Since(host.at) > stale/2:
 		case atSeed.banned, !s.last(func(r response) bool { return r.banned }).at.Before(host.at): // the seed has tried
 		case host.version != "" && min(host.order, seedRefused.order) > h.order: // the host has only checked that refusal
