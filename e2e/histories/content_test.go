@@ -291,6 +291,7 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 			_, err = files[0].Open(ctx, 0, -1)
 		} else {
 			_, err = p.findPart(ctx, names.Want{Ref: i.Ref, Digest: l.Digest, Authorization: auth}, "blobs/")
+			r.ConfirmFetched(ctx, names.Caller{Ref: i.Ref, Auth: auth}, l.Digest)
 		}
 		if err != nil {
 			return err
