@@ -46,14 +46,16 @@ func (s *spec) mustHeed(node int, r response) bool {
 	}
 	allowed := s.last(func(o response) bool { return o.password == r.password && o.status == http.StatusOK })
 	atSeed := s.sharing == fromSeed && r.seedRunning && r.order > s.savedSince[seed]
-	return allowed.order < r.order && (s.mustKnow(node, r) || atSeed && s.running[seed])
+	known := s.mustKnow(node, r) || atSeed && s.running[seed]
+	return known && allowed.order < r.order
 }
 
 // mayKnowOf returns the last permission to the client's password for which is returns true.
 func (s *spec) mayKnowOf(q request, is func(response) bool) response {
 	return s.last(func(r response) bool {
 		own := r.password == q.password && r.repository == q.repository
-		return own && r.status == http.StatusOK && s.mayKnow(q.node, r) && is(r)
+		allowed := own && r.status == http.StatusOK
+		return allowed && s.mayKnow(q.node, r) && is(r)
 	})
 }
 
@@ -90,7 +92,8 @@ func (s *spec) mayGetAsMember(q request, version string) bool {
 func (s *spec) wasPrivate(permission response) bool {
 	return slices.ContainsFunc(s.responses, func(r response) bool {
 		refused := r.password == "" && r.status != http.StatusOK
-		refused = refused && (r.name == permission.name || r.reference == permission.version || r.isBlob())
+		sameImage := r.name == permission.name || r.reference == permission.version || r.isBlob()
+		refused = refused && sameImage
 		return refused && r.repository == permission.repository && r.at.Sub(permission.at).Abs() <= margin
 	})
 }
@@ -117,7 +120,9 @@ func (s *spec) mustGetAsMember(q request, image held) bool {
 	return image.name == q.name && isKnown(image, stale) && slices.ContainsFunc(s.held, func(h held) bool {
 		own := h.password == q.password && h.repository == q.repository
 		// With shared grants, a node is asked only about the passwords that it knows.
-		return own && (image.node == q.node || image.node == h.node) && !h.isList() && isKnown(h, stalePrivate)
+		reachable := image.node == q.node || image.node == h.node
+		ownImage := own && !h.isList()
+		return ownImage && reachable && isKnown(h, stalePrivate)
 	})
 }
 

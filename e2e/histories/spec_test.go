@@ -254,7 +254,8 @@ func (s *spec) mustGet(q request, limited bool) response {
 	}
 	newest := s.last(func(r response) bool { return r.name == q.name && r.version != "" })
 	return s.last(func(r response) bool {
-		known := s.knownAt(q.node, r) || r.password == q.password && r.password != "" && s.mustKnow(q.node, r)
+		ownPassword := r.password == q.password && r.password != ""
+		known := s.knownAt(q.node, r) || ownPassword && s.mustKnow(q.node, r)
 		if r.name != q.name || r.version == "" || !known || q.isList() && r.version != newest.version {
 			return false
 		}
@@ -287,7 +288,9 @@ func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool
 			return false // its files are now looked for under their public names
 		}
 		sameRequest := h.private && h.name == q.name && h.password == q.password
-		return sameRequest && s.mustKnow(q.node, own) && stands(own) && time.Since(own.at) < stalePrivate-margin
+		recent := time.Since(own.at) < stalePrivate-margin
+		usable := sameRequest && recent && s.mustKnow(q.node, own)
+		return usable && stands(own)
 	}
 	// No digest proves which files a commit has, so the list of just any host does not count.
 	listed := q.repository != model || s.last(func(r response) bool { return r.reference == version && r.version != "" && s.knownAt(q.node, r) }).order > 0

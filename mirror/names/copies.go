@@ -41,7 +41,8 @@ func (r *Resolver) privateCopy(n Name) (Document, bool) {
 	}
 	doc, ok := r.private.Get(n)
 	if ok {
-		_ = r.mesh().Disk.PutPrivate(n.Ref, doc.Digest, doc.MediaType, doc.Data) // keep has logged that
+		// The disk may have room again. If not, the copy in memory serves.
+		_ = r.mesh().Disk.PutPrivate(n.Ref, doc.Digest, doc.MediaType, doc.Data)
 	}
 	return doc, ok
 }

@@ -12,6 +12,7 @@ import (
 
 // How long a client waits for the slow hash of its credentials, which may queue behind made-up ones.
 const (
+	downloadHashTimeout = 250 * time.Millisecond // while its blob is downloading anyway
 	optionalHashTimeout = 500 * time.Millisecond // if its request may succeed without the hash
 	hashTimeout         = 2 * time.Second        // after a refusal, or for a blob
 	neededHashTimeout   = grants.MaxHashDelay    // if its pull would fail
@@ -44,7 +45,8 @@ func (r *Resolver) claimLogin(ctx context.Context, auth string, n Name, timeout 
 // it, because the content may be public.
 func (r *Resolver) withLogin(ctx context.Context, auth string, n Name, serve func(login Hash) bool) {
 	login, claimed := r.claimLogin(ctx, auth, n, optionalHashTimeout)
-	if serve(login) || claimed {
+	served := serve(login)
+	if served || claimed {
 		return
 	}
 	login, claimed = r.claimLogin(ctx, auth, n, neededHashTimeout)
@@ -97,10 +99,10 @@ func (r *Resolver) noteBlobRead(auth string, n Name, at time.Time) {
 	r.tellGrants(auth, n)
 }
 
-// awaitLogin gives the slow hash of some credentials a moment while a new blob is downloading. So
-// even the grants of a short pull are in the file when it ends.
+// awaitLogin waits briefly for the slow hash of some credentials. Otherwise a short pull could end
+// before its grants can be saved.
 func (r *Resolver) awaitLogin(ctx context.Context, auth string, n Name) {
-	ctx, cancel := context.WithTimeout(ctx, optionalHashTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, downloadHashTimeout)
 	defer cancel()
 	r.grants.SlowHash(ctx, loginFor(auth, n))
 }

@@ -15,11 +15,13 @@ import (
 //
 // A public name proves nothing, because some registries ignore a wrong password.
 
-// proofPatience is how long the first pull of a password waits for the proof. A later one counts too.
-const proofPatience = time.Second
+// proofTimeout is how long a client waits for the anonymous request of checkMember. A response
+// that arrives after that still counts.
+const proofTimeout = time.Second
 
-// noteMember takes a permission for a name, and reports whether the caller is a member now. Only a
-// refusal just after the permission is proof. After an earlier one, the name may have turned public.
+// noteMember takes a permission for a name, and reports whether the caller is a member now. The
+// proof is that an anonymous request for the name was refused just after the permission. An earlier
+// refusal proves nothing, because the name may have turned public in between.
 func (r *Resolver) noteMember(auth string, n Name, at time.Time) bool {
 	refused, _ := r.strangers.Peek(n)
 	ofImage, _ := r.strangers.Peek(r.contentOf(n))
@@ -40,7 +42,8 @@ func (r *Resolver) addMember(auth string, n Name, at time.Time) {
 // checkMember is noteMember for the response to a query. If the repository seems private, it gets
 // the proof by an anonymous request, for which the client waits briefly.
 func (r *Resolver) checkMember(q Query, at time.Time) {
-	if r.noteMember(q.Auth, q.Name, at) || q.Kind == Referrers || r.Limited(q.Name) {
+	member := r.noteMember(q.Auth, q.Name, at)
+	if member || q.Kind == Referrers || r.Limited(q.Name) {
 		return
 	}
 	if !strings.HasPrefix(q.Auth, "Basic ") {
@@ -52,13 +55,14 @@ func (r *Resolver) checkMember(q Query, at time.Time) {
 	}
 	check := r.renewals.start(r.ledger.key(q.Auth, q.scope(repository)), func(ctx context.Context) error {
 		err := r.askAsStranger(ctx, q.Name)
-		if r.noteMember(q.Auth, q.Name, at) {
+		proven := r.noteMember(q.Auth, q.Name, at)
+		if proven {
 			r.tellGrants(q.Auth, q.Name)
 		}
 		return err
 	})
 	if check != nil {
-		check.silent(context.Background(), proofPatience)
+		check.silent(context.Background(), proofTimeout)
 	}
 }
 

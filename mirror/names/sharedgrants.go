@@ -63,8 +63,8 @@ func (rep *Report) Confirms(n Name) bool {
 	return later(rep.Grants.Content[n.accessKey()].Allowed, rep.Grants.Login[inRegistry(n).accessKey()].Allowed) != time.Time{}
 }
 
-// HearGrants takes the report that a member has given after Witnesses.TellGrants. Refusals count
-// from every member, because it needs the credentials to know their hash.
+// HearGrants takes the report that another node has given after Witnesses.TellGrants. Refusals
+// count from every node, because a node needs the credentials to know their hash.
 func (r *Resolver) HearGrants(q Question, rep Report, trusted bool) {
 	if !trusted {
 		r.grants.Adopt(q.Login, rep.Grants.OnlyRefusals())

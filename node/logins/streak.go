@@ -39,7 +39,7 @@ type pause struct {
 // streak has the refusals of what seems to be one password.
 type streak struct {
 	began   time.Time
-	trusted bool                  // whether its nodes are
+	trusted bool                  // its nodes are trusted
 	refused map[peer.ID]time.Time // when each node was last refused
 	written time.Time             // passwords that were written later count as renewed
 	worked  bool                  // some refused password had been accepted before
@@ -56,8 +56,8 @@ func (s *streak) concerns(t *turn) bool {
 	return inScope && s.trusted == t.trusted && s.covers(t)
 }
 
-// mayDiffer reports whether the password of a login is newer than the refused ones, or has worked
-// unlike them.
+// mayDiffer reports whether the password of a login may be another than the refused ones: it is
+// newer, or it has worked before and they never have.
 func (s *streak) mayDiffer(t *turn) bool {
 	return t.Written.After(s.written) || !t.Accepted.IsZero() && !s.worked
 }

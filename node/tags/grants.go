@@ -87,7 +87,8 @@ func (t *Tags) mayAskAbout(ctx context.Context, from peer.ID, login names.Hash) 
 		return false
 	}
 	_, known := t.logins.known.Get(login)
-	if known || t.logins.budget.Allow() {
+	allowed := known || t.logins.budget.Allow()
+	if allowed {
 		t.logins.known.Add(login, struct{}{})
 		return true
 	}
