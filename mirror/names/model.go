@@ -282,8 +282,13 @@ func (r *Resolver) modelManifest(ctx context.Context, q Query, want digest.Diges
 	doc, err := Model(ctx, r, ModelQuery{Caller: q.caller(), Revision: q.Tag, by: ownNode}, func(v View) (Document, bool) {
 		_, member := r.ledger.own(q.Auth, TagName(q.Ref, v.Commit))
 		public := r.IsPublicModel(q.Ref, v.Commit)
+		allowed := public || member
+		// A slow hub may still be sending pages, so check this before the list is made.
+		if !allowed || !r.hub.Complete(q.Ref, v.Commit) {
+			return Document{}, false
+		}
 		doc, err := list(v.Commit, !public)
-		return doc, err == nil && (public || member) && r.hub.Complete(q.Ref, v.Commit)
+		return doc, err == nil
 	}, func(ctx context.Context) (Document, error) {
 		commit, err := r.askHub(ctx, q.caller(), q.Tag)
 		if err != nil {

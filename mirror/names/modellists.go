@@ -25,10 +25,14 @@ func (r *Resolver) SaveList(ref oci.Ref, commit string) {
 	if old, ok := r.local(Caller{Ref: ref}, r.records.get(whole).Digest); ok && !r.hub.Complete(ref, commit) {
 		_, _ = r.hub.AddList(ref, old.Data) // an earlier run may have known more files
 	}
+	hasList := r.records.get(whole).Digest != ""
+	if !public && hasList && !r.hub.Complete(ref, commit) {
+		return
+	}
 	data, err := r.hub.List(ref, commit, !public)
 	doc := newDocument(digest.FromBytes(data), "", data)
 	switch {
-	case err != nil, len(data) > MaxList, !public && !r.hub.Complete(ref, commit) && r.records.get(whole).Digest != "":
+	case err != nil, len(data) > MaxList:
 		return
 	case public:
 		err = r.mesh().Disk.Put(doc.Digest, doc.MediaType, data)
