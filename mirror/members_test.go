@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/meshd-project/meshd/mirror/grants"
+	"github.com/meshd-project/meshd/mirror/grants/grantstest"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -123,5 +125,38 @@ func TestLoginFromWhichAllIsHiddenGetsNoLaterImage(t *testing.T) {
 		if !pulled || w.pulls(good, "v2", later) {
 			t.Error("not exactly the new password gets v2")
 		}
+	})
+}
+
+// After a restart, the hash of a password may queue behind many others.
+func TestSavedRefusalCountsWhileItsHashIsLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const hashTime = 10 * time.Second
+		lateHash := func(secret, salt []byte) grants.Hash {
+			time.Sleep(hashTime)
+			return grantstest.QuickHash(secret, salt)
+		}
+		next := basic("me:next")
+		w, refused := newPrivateWorld(t, Config{Grants: grants.Config{Storage: new(grantstest.Disk), SlowHash: lateHash}})
+		repo := w.origin.repo("h.example", "team/app")
+		other := w.addImage(repo, "v2", 2000)
+		allowed := w.addImage(repo, "v3", 3000)
+		wantStatus(t, w.do("GET", appPath+"manifests/v2", "Authorization", good), 200)
+		wantStatus(t, w.do("GET", appPath+"blobs/"+other.layer.String(), "Authorization", good), 200)
+		w.mesh.blobs[other.layer].onDisk = true
+		wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", next), 401)
+		time.Sleep(3 * hashTime)
+
+		w.forgetAnswers()
+		repo.login(next)
+		if !w.pulls(next, "v3", allowed) {
+			t.Fatal("the new password does not get v3")
+		}
+		w.origin.down = errNoRoute
+		if w.pulls(next, refused.manifest.String(), refused) {
+			t.Error("the password has got the image that it was refused")
+		}
+		wantStatus(t, w.do("GET", appPath+"manifests/"+other.manifest.String(), "Authorization", next), 200)
+		wantStatus(t, w.do("GET", appPath+"blobs/"+other.layer.String(), "Authorization", next), 200)
 	})
 }

@@ -85,13 +85,18 @@ func (s *Store) keyed(purpose string, h Hash) Hash {
 // Claim waits until Get knows what is saved of a login, or until ctx is done. It costs nothing if
 // no unclaimed account can be the login's.
 func (s *Store) Claim(ctx context.Context, l Login) {
-	s.mu.Lock()
-	a := s.byLogin[s.fastHash(l)]
-	needed := (a == nil || a.id == Hash{}) && len(s.unclaimedOf(s.userHash(l))) > 0
-	s.mu.Unlock()
-	if needed {
+	if !s.IsClaimed(l) {
 		s.SlowHash(ctx, l)
 	}
+}
+
+// IsClaimed reports whether Get knows all that is saved of a login.
+func (s *Store) IsClaimed(l Login) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := s.byLogin[s.fastHash(l)]
+	hashed := a != nil && a.id != Hash{}
+	return hashed || len(s.unclaimedOf(s.userHash(l))) == 0
 }
 
 // SlowHash returns the hash by which other nodes know a login, and claims the login's account. The

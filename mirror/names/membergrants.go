@@ -19,6 +19,9 @@ func (r *Resolver) asMember(auth string, n Name) (Grant, bool) {
 	if !r.cfg.servesPrivate() || age(until) >= 0 {
 		return Grant{}, false
 	}
+	if !r.grants.IsClaimed(loginFor(auth, n)) {
+		return Grant{}, false // a refusal may be saved under its slow hash, which is not known yet
+	}
 	g := Grant{entry: entry{permission: permission{at: at}, size: -1}, holder: auth, until: until, stale: true, member: true}
 	return g, !r.isWithheld(auth, n)
 }
