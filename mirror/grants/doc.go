@@ -13,7 +13,8 @@
 //
 // # No older grant returns
 //
-//   - [Store.Sync] returns when the refusals are on disk. Permissions follow within a second.
+//   - [Store.Sync] returns when the refusals are on disk, unless the disk hangs. Permissions follow
+//     within a second.
 //   - The file's header says where the last refusal ends. A file that is damaged or cut off before
 //     that point counts as empty. So does a file that cannot be opened for writing.
 //   - If a write fails, the file is emptied. It is written anew when the disk allows that.

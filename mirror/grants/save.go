@@ -9,6 +9,9 @@ const (
 	syncDelay      = time.Second     // after a permission is written
 	retryInterval  = 5 * time.Second // after a write has failed
 	expireInterval = time.Hour
+	// diskTimeout is how long a refusal waits for the disk. A pull may go on after a refusal, such
+	// as a 404 for a signature, so a hanging disk must not hold its client.
+	diskTimeout = 5 * time.Second
 )
 
 type entryKey struct {
@@ -55,15 +58,15 @@ func (s *Store) wake() {
 	}
 }
 
-// Sync returns when a restart cannot bring back any permission that a login's refusals have ended.
-// ctx ends only the wait for the login's slow hash.
+// Sync returns when a restart cannot bring back any permission that a login's refusals have ended,
+// or when the disk has hung for diskTimeout. ctx ends only the wait for the login's slow hash.
 func (s *Store) Sync(ctx context.Context, l Login) {
 	s.mu.Lock()
 	a := s.accountOf(l)
 	s.mu.Unlock()
 	s.awaitHash(ctx, a)
 	s.suspendIfUnhashed(a)
-	s.save(withoutSync)
+	s.saveRefusals()
 }
 
 func (s *Store) suspendIfUnhashed(a *account) {
@@ -148,14 +151,37 @@ func (s *Store) keepFile() {
 	}
 }
 
+// saveRefusals is save with a timeout. The refusals are still written when the disk recovers.
+func (s *Store) saveRefusals() {
+	timeout := time.After(diskTimeout)
+	select {
+	case s.writing <- struct{}{}:
+	case <-timeout:
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		s.saveAndUnlock(withoutSync)
+	}()
+	select {
+	case <-done:
+	case <-timeout:
+	}
+}
+
 // save writes the changes so far, and reports whether it could.
 func (s *Store) save(sync bool) bool {
+	s.writing <- struct{}{}
+	return s.saveAndUnlock(sync)
+}
+
+func (s *Store) saveAndUnlock(sync bool) bool {
+	defer func() { <-s.writing }()
 	j := s.journal
 	if j == nil {
 		return true
 	}
-	s.writing.Lock()
-	defer s.writing.Unlock()
 	var err error
 	rows, taken := s.takeChanges(j.mayAppend())
 	switch {

@@ -86,7 +86,7 @@ func (x Excerpt) OnlyRefusals() Excerpt {
 	return out
 }
 
-// Adopt merges another node's excerpt. It returns when the new refusals are on disk.
+// Adopt merges another node's excerpt. It waits for the disk as Sync does.
 func (s *Store) Adopt(slow Hash, x Excerpt) {
 	if len(x.Login) == 0 {
 		return
@@ -107,6 +107,6 @@ func (s *Store) Adopt(slow Hash, x Excerpt) {
 	refusal := s.unsaved.refusal
 	s.mu.Unlock()
 	if refusal {
-		s.save(withoutSync)
+		s.saveRefusals()
 	}
 }

@@ -52,8 +52,8 @@ type Store struct {
 	closed     chan struct{}
 	changed    chan struct{} // wakes keepFile
 
-	writing sync.Mutex // guards journal; taken before mu
-	journal *journal   // nil without Config.Storage
+	writing chan struct{} // a lock that guards journal; taken before mu
+	journal *journal      // nil without Config.Storage
 
 	mu        sync.Mutex // guards the fields below and all accounts
 	content   *account
@@ -85,7 +85,7 @@ func Open(cfg Config, maxAge time.Duration, maxEntries int) *Store {
 	}
 	s := &Store{
 		cfg: cfg, maxAge: maxAge, maxEntries: maxEntries, fastHasher: salted.New(), budgets: newBudgets(),
-		closed: make(chan struct{}), changed: make(chan struct{}, 1),
+		closed: make(chan struct{}), changed: make(chan struct{}, 1), writing: make(chan struct{}, 1),
 		byLogin: make(map[Hash]*account), unclaimed: make(map[*account]struct{}), doubtful: make(map[*account]struct{}),
 		content: &account{entries: make(map[Hash]Entry), id: contentID, proven: true},
 	}

@@ -306,3 +306,50 @@ func TestBurstOfWrongPasswordsCostsNoSavedGrant(t *testing.T) {
 		}
 	})
 }
+
+// hangingDisk finishes no write until recovered is closed.
+type hangingDisk struct {
+	*grantstest.Disk
+	recovered chan struct{}
+}
+
+func (d hangingDisk) WriteAt(data []byte, offset int) error {
+	<-d.recovered
+	return d.Disk.WriteAt(data, offset)
+}
+
+func (d hangingDisk) Replace(data []byte) error {
+	<-d.recovered
+	return d.Disk.Replace(data)
+}
+
+func TestHangingDiskHoldsNoClientAndLosesNoRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := hangingDisk{new(grantstest.Disk), make(chan struct{})}
+		s := open(disk.Disk, roomy)
+		for password := range 3 {
+			allow(s, login(password), image)
+		}
+		s.Close()
+
+		s = open(disk, roomy)
+		defer s.Close()
+		for password := range 2 {
+			began := time.Now()
+			refuse(s, login(password))
+			if took := time.Since(began).Round(time.Second); took != diskTimeout {
+				t.Errorf("refusal %d took %s, want %s", password, took, diskTimeout)
+			}
+		}
+		close(disk.recovered)
+		synctest.Wait()
+
+		afterPowerCut := open(grantstest.With(disk.Synced()), roomy)
+		defer afterPowerCut.Close()
+		for password, want := range []bool{false, false, true} {
+			if got := mayRead(afterPowerCut, login(password), image); got != want {
+				t.Errorf("password %d may read: %t, want %t", password, got, want)
+			}
+		}
+	})
+}
