@@ -26,6 +26,8 @@ type turn struct {
 	decided chan decision // has room for the one decision
 }
 
+func (t *turn) isWrittenBefore(at time.Time) bool { return !t.Written.IsZero() && t.Written.Before(at) }
+
 // account decides who may log in as one user of one registry. It is not safe for concurrent use.
 type account struct {
 	waiting   []*turn

@@ -23,7 +23,7 @@
 // No message depends on a password, so the counter tells passwords apart by times. A password that
 // was accepted after the refusals began is another one, and they do not count against it. A
 // password that was written later than the refused ones may be another one, and has short pauses
-// of its own. So has one that has worked, if the refused ones never have.
+// of its own. If the refused ones have never worked, so has one that has worked or is much older.
 //
 // Until a test shows that the password is wrong, a refusal counts only for its repository.
 //

@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	maxRefused  = 3               // nodes, after which logins pause
-	sameWrite   = 2 * time.Second // files that were written so close together have the same password
-	forgetAfter = 3 * time.Hour   // since a node was last refused
+	maxRefused  = 3                // nodes, after which logins pause
+	sameWrite   = 2 * time.Second  // files that were written so close together have the same password
+	sameRollout = 10 * time.Minute // an operator may need so long to give all nodes one password
+	forgetAfter = 3 * time.Hour    // since a node was last refused
 )
 
 // reason is why a login may succeed although others have failed. Each reason has its own pauses.
@@ -42,6 +43,7 @@ type streak struct {
 	trusted bool                  // its nodes are trusted
 	refused map[peer.ID]time.Time // when each node was last refused
 	written time.Time             // passwords that were written later count as renewed
+	oldest  time.Time             // when the first refused password was written; zero if that is unknown
 	worked  bool                  // some refused password had been accepted before
 	only    string                // the scope of all refusals, if the account may only lack that right
 	pauses  [reasons]pause
@@ -56,10 +58,16 @@ func (s *streak) concerns(t *turn) bool {
 	return inScope && s.trusted == t.trusted && s.covers(t)
 }
 
-// mayDiffer reports whether the password of a login may be another than the refused ones: it is
-// newer, or it has worked before and they never have.
+// mayDiffer reports whether the password of a login may be another than the refused ones.
 func (s *streak) mayDiffer(t *turn) bool {
-	return t.Written.After(s.written) || !t.Accepted.IsZero() && !s.worked
+	if t.Written.After(s.written) {
+		return true
+	}
+	if s.worked {
+		return false
+	}
+	// The refused password may be a mistyped replacement for this one.
+	return !t.Accepted.IsZero() || t.isWrittenBefore(s.oldest.Add(-sameRollout))
 }
 
 func (s *streak) reasonOf(t *turn) reason {
@@ -107,5 +115,8 @@ func (s *streak) add(t *turn, result origin.LoginResult) {
 	written := t.Written.Add(min(sameWrite, now.Sub(t.Written)))
 	if written.After(s.written) {
 		s.written = written
+	}
+	if s.oldest.IsZero() || t.isWrittenBefore(s.oldest) {
+		s.oldest = t.Written
 	}
 }

@@ -169,7 +169,7 @@ func TestWrongPasswordsOfPeersHoldBackNoOlderOne(t *testing.T) {
 		if rapid.Bool().Draw(t, "short-lived tokens") {
 			f.user = "AWS"
 			f.write(good, "old", time.Now().Add(-time.Hour))
-		} else {
+		} else if rapid.Bool().Draw(t, "has worked in this run") {
 			f.mustWork(good)
 		}
 		time.Sleep(time.Minute)
