@@ -253,6 +253,7 @@ func TestNodeSaysHowItGetsTheRightToTheSocket(t *testing.T) {
 	harness.NeedPrograms(t, "setpriv")
 	m, registry := prepareMesh(t)
 	r := runtimes["containerd"](t, registry)
+	r.images(t) // containerd sets the socket's owner after it listens, but before it responds
 	harness.Must(t, os.Chown(r.socket, 47110, 47110))
 	m.Registry.PushImage(t, "app", 1, 1000)
 	withGroups := func(flag string) string {
