@@ -48,13 +48,6 @@ func (s *Store) get(ctx context.Context, d digest.Digest, use bool) (*Blob, erro
 		return nil, ErrNotFound
 	}
 	e.refs++
-	if use {
-		e.used, e.inIndex = s.now(), false
-	}
-	used, stamp := e.used, use && e.used.Sub(e.stamped) > stampUseEvery
-	if stamp {
-		e.stamped = used
-	}
 	s.mu.Unlock()
 	b, err := s.openBlob(e)
 	if err != nil {
@@ -64,12 +57,39 @@ func (s *Store) get(ctx context.Context, d digest.Digest, use bool) (*Blob, erro
 	if err := b.checkDoubted(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
-	if stamp {
-		// On failure the order of eviction is a little off after a restart.
-		_ = os.Chtimes(s.paths.meta(d), time.Time{}, used)
-		s.uses.add(d, used)
+	if use {
+		s.Use(d)
 	}
 	return b, nil
+}
+
+// Use delays the eviction of a complete blob as Get does, without opening the blob. It reports
+// whether the store has the blob.
+func (s *Store) Use(d digest.Digest) bool {
+	if err := s.startOp(); err != nil {
+		return false
+	}
+	defer s.ops.Done()
+	s.mu.Lock()
+	e := s.entries[d]
+	if e == nil || e.state != stateComplete {
+		s.mu.Unlock()
+		return false
+	}
+	now := s.now()
+	e.used = now
+	e.inIndex = false
+	stamp := now.Sub(e.stamped) > stampUseEvery
+	if stamp {
+		e.stamped = now
+	}
+	s.mu.Unlock()
+	if stamp {
+		// On failure the order of eviction is a little off after a restart.
+		_ = os.Chtimes(s.paths.meta(d), time.Time{}, now)
+		s.uses.add(d, now)
+	}
+	return true
 }
 
 // unref ends one use of an entry: it subtracts 1 from e.refs.

@@ -68,6 +68,22 @@ func TestEvictLeastRecentlyUsed(t *testing.T) {
 	}
 }
 
+func TestUseDelaysEviction(t *testing.T) {
+	s := tempStore(t, func(c *Config) { c.Capacity = 20 * kib })
+	c := newClock(s)
+	for i := range 3 {
+		commitBlob(t, s, sample(uint64(i+1), 10*kib))
+		c.tick()
+		if !s.Use(digest.FromBytes(sample(1, 10*kib))) {
+			t.Fatalf("blob %d has evicted the blob that is used", i+1)
+		}
+		c.tick()
+	}
+	if s.Use(digest.FromBytes(sample(2, 10*kib))) {
+		t.Error("the blob that was not used is still there")
+	}
+}
+
 func TestNeverEvictInUse(t *testing.T) {
 	s := tempStore(t, func(c *Config) { c.Capacity = 30 * kib })
 	c := newClock(s)

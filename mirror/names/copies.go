@@ -31,20 +31,26 @@ func (r *Resolver) local(c Caller, d digest.Digest) (Document, bool) {
 	return verified(d, mediaType, data)
 }
 
-// privateCopy returns a private manifest that the registry has confirmed in its repository. It
-// prefers the disk, so that the manifest counts as used along with its layers.
+// privateCopy returns a private manifest that the registry has confirmed in its repository. That
+// counts as a use of the copy on disk.
 func (r *Resolver) privateCopy(n Name) (Document, bool) {
-	if r.isHeld(n) {
-		if mediaType, data, ok := r.mesh().Disk.GetPrivate(n.Ref, n.Digest); ok {
-			return verified(n.Digest, mediaType, data)
+	disk := r.mesh().Disk
+	if doc, ok := r.private.Get(n); ok {
+		onDisk := disk.UsePrivate(n.Ref, n.Digest)
+		if !onDisk {
+			// The disk may have room again. If not, the copy in memory serves.
+			_ = disk.PutPrivate(n.Ref, doc.Digest, doc.MediaType, doc.Data)
 		}
+		return doc, true
 	}
-	doc, ok := r.private.Get(n)
-	if ok {
-		// The disk may have room again. If not, the copy in memory serves.
-		_ = r.mesh().Disk.PutPrivate(n.Ref, doc.Digest, doc.MediaType, doc.Data)
+	if !r.isHeld(n) {
+		return Document{}, false
 	}
-	return doc, ok
+	mediaType, data, ok := disk.GetPrivate(n.Ref, n.Digest)
+	if !ok {
+		return Document{}, false
+	}
+	return verified(n.Digest, mediaType, data)
 }
 
 func verified(d digest.Digest, mediaType string, data []byte) (Document, bool) {
@@ -127,7 +133,7 @@ func (r *Resolver) mayFetch(n Name, g Grant) bool {
 // as the layer that a client is reading.
 func (r *Resolver) useManifests(c Caller, d digest.Digest) {
 	for depth := 0; d != "" && depth < maxNesting; depth++ {
-		r.mesh().Disk.GetPrivate(c.Ref, d)
+		r.mesh().Disk.UsePrivate(c.Ref, d)
 		d = r.ledger.raw(c.Auth, ManifestName(c.Ref, d)).via
 	}
 }

@@ -47,6 +47,9 @@ type Disk interface {
 	// GetPrivate is Get for a manifest under its private name, which all repositories of a
 	// registry share.
 	GetPrivate(ref oci.Ref, d digest.Digest) (mediaType string, data []byte, ok bool)
+	// UsePrivate delays the eviction of a private manifest as GetPrivate does, without reading it.
+	// It reports whether the disk has the manifest.
+	UsePrivate(ref oci.Ref, d digest.Digest) bool
 	// PutPrivate stores a manifest under its private name.
 	PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data []byte) error
 }
@@ -109,6 +112,7 @@ type alone struct{}
 
 func (alone) Get(digest.Digest) (string, []byte, bool)                 { return "", nil, false }
 func (alone) GetPrivate(oci.Ref, digest.Digest) (string, []byte, bool) { return "", nil, false }
+func (alone) UsePrivate(oci.Ref, digest.Digest) bool                   { return false }
 func (alone) Put(digest.Digest, string, []byte) error                  { return nil }
 func (alone) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
 func (alone) AnyConnected(context.Context) bool                        { return false }

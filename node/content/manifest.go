@@ -48,6 +48,12 @@ func (b *Mesh) GetPrivate(ref oci.Ref, d digest.Digest) (mediaType string, data 
 	return b.readManifest(name)
 }
 
+// UsePrivate implements names.Disk.
+func (b *Mesh) UsePrivate(ref oci.Ref, d digest.Digest) bool {
+	name, err := PrivateName(ref, d)
+	return err == nil && b.Store.Use(name)
+}
+
 // readManifest reads the manifest with a name in the store.
 func (b *Mesh) readManifest(d digest.Digest) (mediaType string, data []byte, ok bool) {
 	stored, err := b.Store.Get(d)
