@@ -340,7 +340,15 @@ func (h *history) pull(s step, n name) error {
 // mayOutliveDeletion reports whether vouch lets clients have a version that the registry does not give.
 func (h *history) mayOutliveDeletion(n name, version string) bool {
 	deleted := h.repositories[n.repository].versions[n.reference] == ""
-	return h.spec.vouch && deleted && h.spec.isPinned(n, version)
+	if !h.spec.vouch || !deleted {
+		return false
+	}
+	for node := range nodes {
+		if h.spec.trusts(node) && h.spec.isPinned(node, n, version) {
+			return true
+		}
+	}
+	return false
 }
 
 func (h *history) fail(format string, args ...any) {

@@ -50,7 +50,6 @@ func TestHistories(t *testing.T) {
 			r := newRegistry(rapid.SampledFrom([]int{401, 403, 404}).Draw(t, "refusal"))
 			r.spec.vouch = rapid.Bool().Draw(t, "vouch")
 			r.spec.sharing = rapid.SampledFrom([]sharing{notShared, fromAnyone, fromSeed, notShared}).Draw(t, "sharing")
-			r.spec.vouch = r.spec.vouch && r.spec.sharing != fromAnyone // the specification lets only the seed vouch
 			c := &inMemory{t: t, registry: r, credentials: credentials}
 			for node := range nodes {
 				c.wipe(node)

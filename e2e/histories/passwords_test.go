@@ -17,9 +17,9 @@ const (
 	fromAnyone sharing = "all nodes are trusted"
 )
 
-func (s *spec) sharesFrom(node int) bool {
-	return s.sharing == fromAnyone || s.sharing == fromSeed && node == seed
-}
+func (s *spec) trusts(node int) bool { return node == seed || s.sharing == fromAnyone }
+
+func (s *spec) sharesFrom(node int) bool { return s.sharing != notShared && s.trusts(node) }
 
 // mayKnow reports whether a node may count a permission to a password.
 func (s *spec) mayKnow(node int, r response) bool {

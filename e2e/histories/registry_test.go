@@ -146,12 +146,12 @@ func isOutage(status int) bool { return status == http.StatusTooManyRequests || 
 
 func (r *registry) bans(node int) bool { return r.bansSeed && node == seed }
 
-// countDownload charges the quota for a manifest. A seed that vouches needs its own copy of the
+// countDownload charges the quota for a manifest. A node that vouches needs its own copy of the
 // manifests that other nodes know of, so it may download those.
 func (r *registry) countDownload(node int, password, version string) {
 	m, _ := oci.ParseManifest(r.content[version])
 	known := r.spec.last(func(o response) bool { return o.version == version && time.Since(o.at) > 0 })
-	toVouch := r.spec.vouch && node == seed && known.order > 0
+	toVouch := r.spec.vouch && r.spec.trusts(node) && known.order > 0
 	if m.MediaType == v1.MediaTypeImageManifest && password == "" && !toVouch {
 		r.quota--
 	}

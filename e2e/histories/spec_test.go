@@ -302,17 +302,18 @@ func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool
 			return true
 		case isOwn(h), s.mustGetAsMember(q, h):
 			return true
-		case s.vouch && !limited && s.isPinned(q.name, version):
+		case s.vouch && !limited && s.isPinned(seed, q.name, version):
 			return true
 		}
 	}
 	return false
 }
 
-// isPinned reports whether the running seed has pinned a version under a name.
-func (s *spec) isPinned(n name, version string) bool {
-	return s.running[seed] && slices.ContainsFunc(s.held, func(h held) bool {
-		return h.pinned && h.node == seed && h.version == version && (h.name == n || n.isDigest())
+// isPinned reports whether a running node has pinned a version under a name.
+func (s *spec) isPinned(node int, n name, version string) bool {
+	return s.running[node] && slices.ContainsFunc(s.held, func(h held) bool {
+		sameImage := h.version == version && (h.name == n || n.isDigest())
+		return h.pinned && h.node == node && sameImage
 	})
 }
 
