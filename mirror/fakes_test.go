@@ -238,10 +238,7 @@ func (f *fakeDocs) PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, da
 	return nil
 }
 
-func (f *fakeDocs) UsePrivate(ref oci.Ref, d digest.Digest) bool {
-	_, _, ok := f.GetPrivate(ref, d)
-	return ok
-}
+func (*fakeDocs) UsePrivate(oci.Ref, digest.Digest) {}
 
 func (f *fakeDocs) GetPrivate(ref oci.Ref, d digest.Digest) (string, []byte, bool) {
 	stored, _ := f.private.Load(ref.Registry + d.String())

@@ -94,10 +94,7 @@ func (p *process) GetPrivate(_ oci.Ref, d digest.Digest) (string, []byte, bool) 
 	return p.Get(privateName(d))
 }
 
-func (p *process) UsePrivate(ref oci.Ref, d digest.Digest) bool {
-	_, _, ok := p.GetPrivate(ref, d)
-	return ok
-}
+func (*process) UsePrivate(oci.Ref, digest.Digest) {}
 
 func (p *process) PutPrivate(_ oci.Ref, d digest.Digest, _ string, data []byte) error {
 	return p.Put(privateName(d), "", data)

@@ -63,18 +63,17 @@ func (s *Store) get(ctx context.Context, d digest.Digest, use bool) (*Blob, erro
 	return b, nil
 }
 
-// Use delays the eviction of a complete blob as Get does, without opening the blob. It reports
-// whether the store has the blob.
-func (s *Store) Use(d digest.Digest) bool {
+// Use delays the eviction of a complete blob as Get does, without opening the blob.
+func (s *Store) Use(d digest.Digest) {
 	if err := s.startOp(); err != nil {
-		return false
+		return
 	}
 	defer s.ops.Done()
 	s.mu.Lock()
 	e := s.entries[d]
 	if e == nil || e.state != stateComplete {
 		s.mu.Unlock()
-		return false
+		return
 	}
 	now := s.now()
 	e.used = now
@@ -89,7 +88,6 @@ func (s *Store) Use(d digest.Digest) bool {
 		_ = os.Chtimes(s.paths.meta(d), time.Time{}, now)
 		s.uses.add(d, now)
 	}
-	return true
 }
 
 // unref ends one use of an entry: it subtracts 1 from e.refs.

@@ -74,13 +74,11 @@ func TestUseDelaysEviction(t *testing.T) {
 	for i := range 3 {
 		commitBlob(t, s, sample(uint64(i+1), 10*kib))
 		c.tick()
-		if !s.Use(digest.FromBytes(sample(1, 10*kib))) {
-			t.Fatalf("blob %d has evicted the blob that is used", i+1)
-		}
+		s.Use(digest.FromBytes(sample(1, 10*kib)))
 		c.tick()
 	}
-	if s.Use(digest.FromBytes(sample(2, 10*kib))) {
-		t.Error("the blob that was not used is still there")
+	if got := present(s, 10*kib, 3); !slices.Equal(got, []int{1, 3}) {
+		t.Errorf("kept %v", got)
 	}
 }
 

@@ -124,7 +124,7 @@ func (d documents) Put(name digest.Digest, _ string, data []byte) error {
 }
 
 func (documents) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
-func (documents) UsePrivate(oci.Ref, digest.Digest) bool                   { return false }
+func (documents) UsePrivate(oci.Ref, digest.Digest)                        {}
 func (documents) GetPrivate(oci.Ref, digest.Digest) (string, []byte, bool) { return "", nil, false }
 
 // newResolver returns a resolver with the mirror's defaults.

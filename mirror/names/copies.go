@@ -31,26 +31,20 @@ func (r *Resolver) local(c Caller, d digest.Digest) (Document, bool) {
 	return verified(d, mediaType, data)
 }
 
-// privateCopy returns a private manifest that the registry has confirmed in its repository. That
-// counts as a use of the copy on disk.
+// privateCopy returns a private manifest that the registry has confirmed in its repository. It
+// prefers the disk, so that the manifest counts as used, and a damaged file is noticed.
 func (r *Resolver) privateCopy(n Name) (Document, bool) {
-	disk := r.mesh().Disk
-	if doc, ok := r.private.Get(n); ok {
-		onDisk := disk.UsePrivate(n.Ref, n.Digest)
-		if !onDisk {
-			// The disk may have room again. If not, the copy in memory serves.
-			_ = disk.PutPrivate(n.Ref, doc.Digest, doc.MediaType, doc.Data)
+	if r.isHeld(n) {
+		if mediaType, data, ok := r.mesh().Disk.GetPrivate(n.Ref, n.Digest); ok {
+			return verified(n.Digest, mediaType, data)
 		}
-		return doc, true
 	}
-	if !r.isHeld(n) {
-		return Document{}, false
+	doc, ok := r.private.Get(n)
+	if ok {
+		// The disk may have room again. If not, the copy in memory serves.
+		_ = r.mesh().Disk.PutPrivate(n.Ref, doc.Digest, doc.MediaType, doc.Data)
 	}
-	mediaType, data, ok := disk.GetPrivate(n.Ref, n.Digest)
-	if !ok {
-		return Document{}, false
-	}
-	return verified(n.Digest, mediaType, data)
+	return doc, ok
 }
 
 func verified(d digest.Digest, mediaType string, data []byte) (Document, bool) {

@@ -48,8 +48,7 @@ type Disk interface {
 	// registry share.
 	GetPrivate(ref oci.Ref, d digest.Digest) (mediaType string, data []byte, ok bool)
 	// UsePrivate delays the eviction of a private manifest as GetPrivate does, without reading it.
-	// It reports whether the disk has the manifest.
-	UsePrivate(ref oci.Ref, d digest.Digest) bool
+	UsePrivate(ref oci.Ref, d digest.Digest)
 	// PutPrivate stores a manifest under its private name.
 	PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data []byte) error
 }
@@ -112,7 +111,7 @@ type alone struct{}
 
 func (alone) Get(digest.Digest) (string, []byte, bool)                 { return "", nil, false }
 func (alone) GetPrivate(oci.Ref, digest.Digest) (string, []byte, bool) { return "", nil, false }
-func (alone) UsePrivate(oci.Ref, digest.Digest) bool                   { return false }
+func (alone) UsePrivate(oci.Ref, digest.Digest)                        {}
 func (alone) Put(digest.Digest, string, []byte) error                  { return nil }
 func (alone) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
 func (alone) AnyConnected(context.Context) bool                        { return false }

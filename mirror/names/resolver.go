@@ -98,7 +98,7 @@ type Resolver struct {
 type knowledge struct {
 	ledger         *ledger
 	records        *records
-	private        *lru.Cache[Name, Document]     // the last private manifests, also if the disk is full
+	private        *lru.Cache[Name, Document]     // the last private manifests, in case the disk is full
 	visible        *lru.Cache[Name, visibility]   // whether the blobs of a manifest are public
 	opened         *lru.Cache[oci.Ref, time.Time] // the last permission to anonymous clients
 	usedRegistries *lru.Cache[string, struct{}]   // see Record.Direct

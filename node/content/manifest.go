@@ -49,9 +49,11 @@ func (b *Mesh) GetPrivate(ref oci.Ref, d digest.Digest) (mediaType string, data 
 }
 
 // UsePrivate implements names.Disk.
-func (b *Mesh) UsePrivate(ref oci.Ref, d digest.Digest) bool {
+func (b *Mesh) UsePrivate(ref oci.Ref, d digest.Digest) {
 	name, err := PrivateName(ref, d)
-	return err == nil && b.Store.Use(name)
+	if err == nil {
+		b.Store.Use(name)
+	}
 }
 
 // readManifest reads the manifest with a name in the store.

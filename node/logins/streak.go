@@ -43,7 +43,7 @@ type streak struct {
 	trusted bool                  // its nodes are trusted
 	refused map[peer.ID]time.Time // when each node was last refused
 	written time.Time             // passwords that were written later count as renewed
-	oldest  time.Time             // when the first refused password was written; zero if that is unknown
+	oldest  time.Time             // when the oldest refused password was written; zero if that is unknown
 	worked  bool                  // some refused password had been accepted before
 	only    string                // the scope of all refusals, if the account may only lack that right
 	pauses  [reasons]pause
