@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/opencontainers/go-digest"
 
@@ -279,7 +280,11 @@ func (r *Resolver) modelManifest(ctx context.Context, q Query, want digest.Diges
 			return doc, nil
 		}
 	}
+	var stillListing atomic.Bool // the hub has named the newest commit, and needs time for its files
 	doc, err := Model(ctx, r, ModelQuery{Caller: q.caller(), Revision: q.Tag, by: ownNode}, func(v View) (Document, bool) {
+		if stillListing.Load() && v.Commit != r.CommitOf(q.Ref, q.Tag) {
+			return Document{}, false
+		}
 		_, member := r.ledger.own(q.Auth, TagName(q.Ref, v.Commit))
 		public := r.IsPublicModel(q.Ref, v.Commit)
 		allowed := public || member
@@ -291,6 +296,7 @@ func (r *Resolver) modelManifest(ctx context.Context, q Query, want digest.Diges
 		return doc, err == nil
 	}, func(ctx context.Context) (Document, error) {
 		commit, err := r.askHub(ctx, q.caller(), q.Tag)
+		stillListing.Store(ctx.Err() != nil && age(r.records.get(q.Name).asked) < maxTagAge)
 		if err != nil {
 			return Document{}, err
 		}

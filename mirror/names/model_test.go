@@ -3,7 +3,7 @@ package names
 import (
 	"context"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,28 +18,36 @@ type slowHub struct {
 	Hub
 
 	resolver *Resolver
-	complete atomic.Bool
+	main     string   // a commit
+	complete sync.Map // has the commits of which all files are known
 }
 
 func (h *slowHub) Load(_ context.Context, c Caller, revision string) (string, error) {
-	resp := HubResponse{At: h.resolver.Now(), Commit: strings.Repeat("a", 40), Audience: Everybody}
+	resp := HubResponse{At: h.resolver.Now(), Commit: h.main, Audience: Everybody}
 	h.resolver.HubAllowed(ModelQuery{Caller: c, Revision: revision}, resp)
 	time.Sleep(hubPatience + time.Second)
-	h.complete.Store(true)
+	h.complete.Store(resp.Commit, true)
 	return resp.Commit, nil
 }
 
-func (h *slowHub) Complete(oci.Ref, string) bool { return h.complete.Load() }
+func (h *slowHub) Complete(_ oci.Ref, commit string) bool {
+	_, ok := h.complete.Load(commit)
+	return ok
+}
 
-func (h *slowHub) List(oci.Ref, string, bool) ([]byte, error) {
+func (h *slowHub) Files(ref oci.Ref, commit string) ([]ModelFile, bool) {
+	return []ModelFile{{Path: "empty", Empty: true}}, h.Complete(ref, commit)
+}
+
+func (h *slowHub) List(ref oci.Ref, commit string, _ bool) ([]byte, error) {
 	defer time.Sleep(2 * time.Second)
-	if h.complete.Load() {
-		return []byte("all files"), nil
+	if h.Complete(ref, commit) {
+		return []byte("all files of " + commit), nil
 	}
 	return []byte("some files"), nil
 }
 
-func TestSlowHubYieldsNoPartialList(t *testing.T) {
+func TestSlowHubYieldsAllFilesOfTheNewestCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registries, err := origin.New(origin.Config{})
 		if err != nil {
@@ -48,12 +56,16 @@ func TestSlowHubYieldsNoPartialList(t *testing.T) {
 		defer registries.Close()
 		r := New(Config{GrantTTL: time.Minute, StaleTTL: time.Hour, MaxGrants: 10, MaxTags: 10}, registries)
 		defer r.Close()
-		r.UseHub(&slowHub{resolver: r})
+		hub := &slowHub{resolver: r}
+		r.UseHub(hub)
 
 		q := Query{Name: TagName(oci.ModelRef("datasets/org/set"), "main")}
-		doc, err := r.modelManifest(t.Context(), q, "")
-		if err != nil || string(doc.Data) != "all files" {
-			t.Errorf("got %q and the error %v, want all files", doc.Data, err)
+		for _, digit := range []string{"a", "b"} {
+			hub.main = strings.Repeat(digit, 40)
+			doc, err := r.modelManifest(t.Context(), q, "")
+			if want := "all files of " + hub.main; err != nil || string(doc.Data) != want {
+				t.Errorf("got %q and the error %v, want %q", doc.Data, err, want)
+			}
 		}
 	})
 }
