@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
 	"github.com/meshd-project/meshd/mirror/grants"
 	"github.com/meshd-project/meshd/mirror/grants/grantstest"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
@@ -159,4 +161,51 @@ func TestSavedRefusalCountsWhileItsHashIsLate(t *testing.T) {
 		wantStatus(t, w.do("GET", appPath+"manifests/"+other.manifest.String(), "Authorization", next), 200)
 		wantStatus(t, w.do("GET", appPath+"blobs/"+other.layer.String(), "Authorization", next), 200)
 	})
+}
+
+func TestRefusedIndexIsWithheldWithItsImages(t *testing.T) {
+	for _, status := range []int{401, 403, 404, 412} {
+		for _, when := range []string{"before", "after"} {
+			t.Run(fmt.Sprint(status, " ", when, " another login pulls it"), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { checkRefusedIndex(t, status, when == "before") })
+			})
+		}
+	}
+}
+
+func checkRefusedIndex(t *testing.T, status int, refusedFirst bool) {
+	w, other := newPrivateWorld(t, Config{})
+	repo := w.origin.repo("h.example", "team/app")
+	platform := w.addImage(repo, "", 2000)
+	own := w.addImage(repo, "own", 3000)
+	repo.put("multi", v1.MediaTypeImageIndex, fmt.Appendf(nil, `{"schemaVersion":2,"manifests":[{"mediaType":%q,"digest":%q,"size":%d}]}`,
+		v1.MediaTypeImageManifest, platform.manifest, len(platform.data)))
+	get := func(auth, reference string, want int) {
+		t.Helper()
+		wantStatus(t, w.do("GET", appPath+"manifests/"+reference, "Authorization", auth), want)
+		time.Sleep(time.Minute)
+	}
+	next := basic("me:next")
+	refuse := func() {
+		repo.login(next)
+		w.origin.Intercept(origintest.Manifests, origintest.Status(status))
+		get(next, "multi", status)
+		w.origin.Intercept(origintest.Manifests, nil)
+		repo.login(good)
+	}
+	if refusedFirst {
+		refuse()
+	}
+	get(good, "multi", 200)
+	get(good, platform.manifest.String(), 200)
+	if !refusedFirst {
+		refuse()
+	}
+	repo.login(next)
+	if !w.pulls(next, "own", own) {
+		t.Fatal("the new password does not get its own image")
+	}
+	w.origin.down = errNoRoute
+	get(next, other.manifest.String(), 200)
+	get(next, platform.manifest.String(), 502)
 }

@@ -92,15 +92,21 @@ func (r *Resolver) withManifests(n Name) []Name {
 	return append(imagesIn(n.Ref, index), image, n)
 }
 
-// isWithheld reports whether a member must not get a name. An image is withheld with its tags,
-// unless the registry has allowed it since.
+// isWithheld reports whether a member must not get a name. An image is withheld with its tags
+// and indexes, unless the registry has allowed it since.
 func (r *Resolver) isWithheld(auth string, n Name) bool {
 	if content := r.grants.Content(n.accessKey()); content.Refused.After(content.Allowed) {
 		return true
 	}
 	allowed := r.ledger.raw(auth, n).at
-	return slices.ContainsFunc(append(r.tagsOf(n), n), func(alias Name) bool {
+	isRefused := func(alias Name) bool {
 		return later(r.ledger.refusalOf(auth, alias), r.withheldAt(auth, alias)).After(allowed)
+	}
+	if slices.ContainsFunc(append(r.tagsOf(n), n), isRefused) {
+		return true
+	}
+	return n.Kind == Manifest && slices.ContainsFunc(r.records.in(n.Ref), func(index Record) bool {
+		return isRefused(index.Name) && slices.Contains(r.withManifests(index.Name), n)
 	})
 }
 

@@ -93,7 +93,8 @@ func (r *Resolver) refusedOutright(auth string, n Name, err error) {
 	case errors.Is(err, oci.ErrBadCredentials), oci.Status(err) == http.StatusUnauthorized && r.couldRead(auth, n):
 		scope = n.scope(registry)
 	}
-	if scope != n && !errors.Is(err, oci.ErrBadCredentials) {
+	mayExist := scope != n || r.isHeld(n)
+	if mayExist && !errors.Is(err, oci.ErrBadCredentials) {
 		r.withhold(auth, n)
 	}
 	if auth != anonymous && oci.Status(err) == http.StatusUnauthorized {
@@ -116,6 +117,7 @@ func (r *Resolver) forbidden(ctx context.Context, auth string, n Name) {
 		}
 		r.refuseImage(auth, image)
 	}
+	r.withhold(auth, n)
 	if r.allowsOtherImage(ctx, auth, n) {
 		r.refuse(auth, n) // again, because the image that was just allowed may name this content
 		r.ledger.block(auth, n)
