@@ -90,7 +90,7 @@ func (s *Store) Claim(ctx context.Context, l Login) {
 	}
 }
 
-// IsClaimed reports whether Get knows all that is saved of a login.
+// IsClaimed reports whether the results of Get include all saved entries of a login.
 func (s *Store) IsClaimed(l Login) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -176,6 +176,7 @@ func (s *Store) save(sync bool) bool {
 	return s.saveAndUnlock(sync)
 }
 
+// saveAndUnlock is save for a caller that holds s.writing. It releases that lock.
 func (s *Store) saveAndUnlock(sync bool) bool {
 	defer func() { <-s.writing }()
 	j := s.journal

@@ -20,7 +20,7 @@ func (r *Resolver) asMember(auth string, n Name) (Grant, bool) {
 		return Grant{}, false
 	}
 	if !r.grants.IsClaimed(loginFor(auth, n)) {
-		return Grant{}, false // a refusal may be saved under its slow hash, which is not known yet
+		return Grant{}, false // without the login's slow hash, we might miss a saved refusal
 	}
 	g := Grant{entry: entry{permission: permission{at: at}, size: -1}, holder: auth, until: until, stale: true, member: true}
 	return g, !r.isWithheld(auth, n)
@@ -92,8 +92,8 @@ func (r *Resolver) withManifests(n Name) []Name {
 	return append(imagesIn(n.Ref, index), image, n)
 }
 
-// isWithheld reports whether a member must not get a name. An image is withheld with its tags
-// and indexes, unless the registry has allowed it since.
+// isWithheld reports whether a member must not get a name. The refusal of a tag or an index
+// also counts for the images that it names, unless the registry has allowed them since.
 func (r *Resolver) isWithheld(auth string, n Name) bool {
 	if content := r.grants.Content(n.accessKey()); content.Refused.After(content.Allowed) {
 		return true

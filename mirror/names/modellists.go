@@ -27,7 +27,7 @@ func (r *Resolver) SaveList(ref oci.Ref, commit string) {
 	}
 	hasList := r.records.get(whole).Digest != ""
 	if !public && hasList && !r.hub.Complete(ref, commit) {
-		return
+		return // the stored list may have more files
 	}
 	data, err := r.hub.List(ref, commit, !public)
 	doc := newDocument(digest.FromBytes(data), "", data)

@@ -23,7 +23,8 @@
 // No message depends on a password, so the counter tells passwords apart by times. A password that
 // was accepted after the refusals began is another one, and they do not count against it. A
 // password that was written later than the refused ones may be another one, and has short pauses
-// of its own. If the refused ones have never worked, so has one that has worked or is much older.
+// of its own. If the refused password has never worked, it may be mistyped. Then a password also
+// gets the short pauses if it has worked before, or if it is much older.
 //
 // Until a test shows that the password is wrong, a refusal counts only for its repository.
 //

@@ -11,7 +11,7 @@ import (
 const (
 	maxRefused  = 3                // nodes, after which logins pause
 	sameWrite   = 2 * time.Second  // files that were written so close together have the same password
-	sameRollout = 10 * time.Minute // an operator may need so long to give all nodes one password
+	sameRollout = 10 * time.Minute // how long it may take to give all nodes a new password
 	forgetAfter = 3 * time.Hour    // since a node was last refused
 )
 
@@ -43,7 +43,7 @@ type streak struct {
 	trusted bool                  // its nodes are trusted
 	refused map[peer.ID]time.Time // when each node was last refused
 	written time.Time             // passwords that were written later count as renewed
-	oldest  time.Time             // when the oldest refused password was written; zero if that is unknown
+	oldest  time.Time             // when the oldest refused password was written, or zero
 	worked  bool                  // some refused password had been accepted before
 	only    string                // the scope of all refusals, if the account may only lack that right
 	pauses  [reasons]pause
@@ -58,7 +58,7 @@ func (s *streak) concerns(t *turn) bool {
 	return inScope && s.trusted == t.trusted && s.covers(t)
 }
 
-// mayDiffer reports whether the password of a login may be another than the refused ones.
+// mayDiffer reports whether the password of a login may differ from the refused ones.
 func (s *streak) mayDiffer(t *turn) bool {
 	if t.Written.After(s.written) {
 		return true
