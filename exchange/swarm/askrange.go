@@ -37,11 +37,14 @@ func (ra *rangeAsks) seed() *member {
 		return nil
 	}
 	far := func(m *member) bool { return m.Zone != ra.cfg.Zone }
-	if near := slices.DeleteFunc(slices.Clone(seeds), far); len(near) > 0 || b.origin.works() && b.shares() && !b.oversized {
+	near := slices.DeleteFunc(slices.Clone(seeds), far)
+	canReadItself := b.origin.works() && b.shares()
+	if len(near) > 0 || canReadItself && b.kind == ranges {
 		seeds = near
 	}
 	seed := topRanked(b.key, seeds)
-	if seed != nil && ra.now < seed.lateUntil && b.origin.works() && b.shares() && !slices.ContainsFunc(b.readers, b.isLarge) {
+	late := seed != nil && ra.now < seed.lateUntil
+	if late && canReadItself && !slices.ContainsFunc(b.readers, b.isLarge) {
 		return nil // no race can help with a piece or two, and a lazy puller waits for each of them
 	}
 	return seed
@@ -57,7 +60,7 @@ func (ra *rangeAsks) notePiece() { ra.waitsAt = 0 }
 // claimRetry, because the seed may have lost them.
 func (ra *rangeAsks) send() {
 	b := ra.b
-	if !b.partsOnly || !b.discovery.done() {
+	if !b.kind.onlyRanges() || !b.discovery.done() {
 		return
 	}
 	seed := ra.seed()
@@ -133,7 +136,7 @@ func (b *blob) addRange(r reader) {
 
 // addRest makes a session for ranges fetch all pieces, for as long as it lasts.
 func (b *blob) addRest() {
-	if b.partsOnly && b.shares() {
+	if b.kind.onlyRanges() && b.shares() {
 		b.discovery.forgetRefusals() // see noteRefusal
 		b.addRange(reader{kind: restOfBlob, end: b.size})
 	}

@@ -75,7 +75,7 @@ func (as *asks) handle(a ask) {
 func (as *asks) begin(a ask, forZone bool) bool {
 	b := as.b
 	if a.isRange() { // the peer has chosen this seed, and asks no other
-		b.startSession(session{class: Background, forPeers: true, partsOnly: true, requester: a.from.ID}, a.Origin, -1)
+		b.startSession(session{kind: ranges, class: Background, forPeers: true, requester: a.from.ID}, a.Origin, -1)
 		return true
 	}
 	b.measureDistance(a.Origin, as.members.allSeeds())
@@ -94,7 +94,7 @@ func (as *asks) begin(a ask, forZone bool) bool {
 		b.forgetSize() // so that the store makes room only after the origin has responded
 	}
 	small := a.Size >= 0 && a.Size <= smallPiece
-	s := session{class: Background, forPeers: true, readsOnly: !forZone, requester: a.from.ID, small: small}
+	s := session{kind: whole, class: Background, forPeers: true, readsOnly: !forZone, requester: a.from.ID, small: small}
 	b.startSession(s, a.Origin, -1) // only the origin tells the size: a peer must not reserve room on our disk
 	return true
 }

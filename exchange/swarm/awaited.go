@@ -22,7 +22,8 @@ func (a *awaitedPiece) update() {
 // mayWait reports whether one client reads the whole blob, and has waited for a piece for less than d.
 func (a *awaitedPiece) mayWait(p PieceIndex, d time.Duration) bool {
 	b := a.b
-	timed := b.state == fetching && !b.sparse && len(b.readers) == 1 && b.origin.works()
+	fetchesAll := b.state == fetching && b.kind == whole
+	timed := fetchesAll && len(b.readers) == 1 && b.origin.works()
 	return timed && (p != a.piece || a.now.Sub(a.since) < d)
 }
 

@@ -100,7 +100,7 @@ func (ds *discovery) searchFurther() {
 
 func (ds *discovery) findProviders() {
 	ds.askedDriver, ds.searching = true, true
-	ds.emit(FindProviders{Digest: ds.b.digest, Patient: !ds.me.Seed && !ds.b.sparse && ds.awaitsSeeds()})
+	ds.emit(FindProviders{Digest: ds.b.digest, Patient: !ds.me.Seed && !ds.b.isSparse() && ds.awaitsSeeds()})
 }
 
 // searchAgain asks the driver once more, in the middle of a session.
@@ -121,7 +121,8 @@ func (ds *discovery) join(m *member) {
 // askSeed asks a seed to bring the whole blob into the mesh, unless only ranges of it are wanted.
 func (ds *discovery) askSeed(m *member) {
 	b := ds.b
-	if m != ds.me && !b.partsOnly && !b.origin.ref.Zero() && !ds.asked(m.ID, true) {
+	needsWhole := !b.kind.onlyRanges() && !b.origin.ref.Zero()
+	if needsWhole && m != ds.me && !ds.asked(m.ID, true) {
 		ds.askSeedFor(m, 0, 0)
 	}
 }
@@ -193,7 +194,7 @@ func (ds *discovery) includeMember(m *member) {
 	if slices.Contains(ds.willingSeeds(), m) {
 		ds.askSeed(m)
 	}
-	if ds.b.sparse && len(ds.members.all) <= ds.cfg.AskAll { // such a session may last for hours
+	if ds.b.isSparse() && len(ds.members.all) <= ds.cfg.AskAll { // such a session may last for hours
 		ds.b.neighbours.greet(m.ID, byItself)
 	}
 }
@@ -328,7 +329,7 @@ func (ds *discovery) mayReadOrigin() bool {
 
 // awaitsSeeds reports whether there is a seed, other than this node, that may fetch the blob.
 func (ds *discovery) awaitsSeeds() bool {
-	if ds.b.partsOnly {
+	if ds.b.kind.onlyRanges() {
 		return ds.b.rangeAsks.seed() != nil
 	}
 	return slices.ContainsFunc(ds.willingSeeds(), func(m *member) bool { return m != ds.me })

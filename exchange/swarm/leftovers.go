@@ -18,7 +18,7 @@ func (b *blob) hasLeftovers() bool {
 	if b.state == partial {
 		return b.missing > 0
 	}
-	return b.state.wanted() && b.partsOnly
+	return b.state.wanted() && b.kind.onlyRanges()
 }
 
 // passesOver reports whether this node ignores the pieces of a neighbour for as long as there is another
@@ -27,10 +27,15 @@ func (tr *trust) passesOver(n *neighbour) bool {
 	if tr.mayHaveWrongPiece(n) {
 		return true
 	}
-	if n == nil || !n.leftovers || !tr.b.state.wanted() || tr.takesLeftovers {
+	switch {
+	case n == nil || !n.leftovers:
 		return false
+	case !tr.b.state.wanted() || tr.takesLeftovers:
+		return false
+	case tr.b.kind == oversizedDownload:
+		return !n.peer.Seed // a seed may verify the blob
 	}
-	return !tr.b.partsOnly || tr.b.oversized && tr.b.most && !n.peer.Seed // a seed may verify it
+	return !tr.b.kind.onlyRanges()
 }
 
 // wants reports whether a neighbour fetches the blob, and this node can use what it fetches.
@@ -52,13 +57,10 @@ func (ns *neighbourhood) forgetPassedOver() {
 // supplies the rest of the blob. It reports whether it has just done so.
 func (tr *trust) fallBackToLeftovers() bool {
 	b := tr.b
-	if tr.takesLeftovers || b.state == opening || len(b.requests.all) > 0 || b.behind || !b.origin.failsAll() {
+	if tr.takesLeftovers || !b.lacksSource() {
 		return false
 	}
-	if !b.discovery.done() || b.offered() || b.satisfied() || b.hasReadAll() {
-		return false
-	}
-	hasOwn := b.fromRanges && !b.partsOnly && b.shares()
+	hasOwn := b.fromRanges && !b.kind.onlyRanges() && b.shares()
 	if !hasOwn && !slices.ContainsFunc(b.neighbours.all, tr.passesOver) {
 		return false
 	}
@@ -69,6 +71,19 @@ func (tr *trust) fallBackToLeftovers() bool {
 	b.neighbours.greetKnown()
 	b.discovery.awaitGreetings()
 	return true
+}
+
+// lacksSource reports whether the session needs pieces that neither the origin nor a peer supplies.
+func (b *blob) lacksSource() bool {
+	switch {
+	case b.state == opening || b.behind: // it has not tried yet
+		return false
+	case len(b.requests.all) > 0 || !b.origin.failsAll():
+		return false
+	case !b.discovery.done() || b.offered():
+		return false
+	}
+	return !b.satisfied() && !b.hasReadAll()
 }
 
 // failsAll reports whether the origin has failed this node and the seeds, or has sent none of them
@@ -113,7 +128,7 @@ func (b *blob) forgetStaleRanges() Bitmap {
 
 // reserveWhole makes a blob that is open for ranges take all pieces.
 func (b *blob) reserveWhole() {
-	b.fetchOnly(false)
+	b.becomeWhole()
 	b.emit(ReserveBlob{Digest: b.digest, Stale: b.forgetStaleRanges()})
 }
 

@@ -86,9 +86,5 @@ func (t *pieceTable) lastRun(limit int, ok func(PieceIndex) bool) (first PieceIn
 
 // wantedBytes returns about how many bytes the session has yet to fetch.
 func (t *pieceTable) wantedBytes() int64 {
-	n := t.missing
-	if t.sparse {
-		n = t.target.without(t.have).Count()
-	}
-	return min(int64(n)*t.layout.PieceSize, t.size)
+	return min(int64(t.wantedPieces())*t.layout.PieceSize, t.size)
 }

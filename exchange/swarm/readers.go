@@ -6,12 +6,12 @@ import "slices"
 // or, if there are none, this node and the neighbours that want it. Of the latter, those that
 // cannot be reached leave it to the others.
 func (o *originReads) candidates() []*member {
-	if o.b.partsOnly {
+	if o.b.kind.onlyRanges() {
 		if seed := o.b.rangeAsks.seed(); seed != nil {
 			return []*member{seed}
 		}
 	}
-	if o.b.sparse {
+	if o.b.isSparse() {
 		return []*member{o.me} // nobody else reads just the pieces that our readers need
 	}
 	if seeds := o.b.discovery.willingSeeds(); len(seeds) > 0 {

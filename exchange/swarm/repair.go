@@ -117,7 +117,7 @@ func (tr *trust) mayHaveWrongPiece(n *neighbour) bool {
 
 // handleDisproved starts a session for ranges over, because a verified copy disagrees with its pieces.
 func (b *blob) handleDisproved() {
-	if b.state.fetches() && b.partsOnly {
+	if b.state.fetches() && b.kind.onlyRanges() {
 		b.trust.startOverWithout(nil)
 		b.work()
 	}

@@ -96,7 +96,7 @@ func (b *blob) abandoned() bool {
 	switch {
 	case !b.shares():
 		return unreadFor(min(b.cfg.Linger, streamLinger))
-	case b.forPeers && b.partsOnly:
+	case b.forPeers && b.kind.onlyRanges():
 		return unreadFor(b.cfg.Linger)
 	case b.forPeers:
 		return !b.wantedHere && b.now.Sub(max(b.bytesAt, b.active)) > 2*StallTime && !b.neighbours.anyWants()

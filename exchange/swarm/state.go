@@ -40,7 +40,7 @@ func (b *blob) becomeSizing() { b.state = sizing }
 // becomeOpening asks the store for room, now that the size is known.
 func (b *blob) becomeOpening() {
 	b.state = opening
-	b.emit(OpenBlob{Digest: b.digest, Size: b.size, Sparse: b.sparse})
+	b.emit(OpenBlob{Digest: b.digest, Size: b.size, Sparse: b.isSparse()})
 }
 
 func (b *blob) becomeFetching() { b.state = fetching }
@@ -49,7 +49,6 @@ func (b *blob) becomeFetching() { b.state = fetching }
 // suspect, only local readers may get them.
 func (b *blob) becomeStreaming(have Bitmap, suspect bool) {
 	b.state = streaming
-	b.fetchOnly(true)
 	b.setPieces(have.Clone())
 	b.stream = stream{part: b.part(), suspect: suspect, kept: have.Clone()}
 }

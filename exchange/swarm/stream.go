@@ -94,7 +94,7 @@ func (st *stream) leaveToOthers() {
 // awaitsOthers reports whether another node is about to fetch the blob and store it. For
 // ranges, only a seed is.
 func (st *stream) awaitsOthers() bool {
-	return st.b.discovery.awaitsSeeds() || !st.b.partsOnly && slices.ContainsFunc(st.b.neighbours.all, (*neighbour).mayFetch)
+	return st.b.discovery.awaitsSeeds() || !st.b.kind.onlyRanges() && slices.ContainsFunc(st.b.neighbours.all, (*neighbour).mayFetch)
 }
 
 // yields reports whether this node leaves the origin to a node that will store the blob.

@@ -11,7 +11,7 @@ type trust struct {
 	retracted  []PeerID  // nodes that have taken their hashes back (repair.go)
 	originOnly bool      // take nothing from peers: read all of it from the origin
 
-	takesLeftovers bool // there is no other source (leftovers.go)
+	takesLeftovers bool // there is no other source, whatever the kind of session (leftovers.go)
 }
 
 // suspect is the hash that a node signed for a piece of a blob which, as a whole, did not match
