@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
@@ -40,7 +39,7 @@ var (
 // that its attester signed: nobody gets all of a wrong piece from an honest node. A peer that sends all of
 // one has therefore lied. One that breaks off may have got the wrong blocks from somebody else.
 type arrival struct {
-	x        *Exchange
+	storage  *storage
 	pull     *pull
 	restarts int // of the pull, when the arrival began
 	index    swarm.PieceIndex
@@ -86,7 +85,7 @@ func (a *arrival) add(at int64, data []byte, from *Supplier, attest func(swarm.H
 	default:
 		refused = partial.WritePart(int(a.index), at, data)
 	}
-	err = a.x.checkWrite(a.pull, a.restarts, a.index, partial, refused)
+	err = a.storage.checkWrite(a.pull, a.restarts, a.index, partial, refused)
 	return a.endBlockWrite(writtenBlock{at, end, hash, att, *from}, refused == nil), err
 }
 
@@ -95,22 +94,16 @@ func (a *arrival) add(at int64, data []byte, from *Supplier, attest func(swarm.H
 // others. In both cases their pieces are passed on only as a whole from now on.
 func (a *arrival) disprove(err error) error {
 	from, here := a.abandon()
-	a.x.counters.duplicate.Add(here)
+	a.storage.counters.duplicate.Add(here)
 	for _, s := range from {
 		if s.Peer != "" {
-			a.x.wholeOnly.Add(s.Peer, time.Now())
+			a.storage.wholeOnly.add(s.Peer)
 		}
 	}
 	if len(from) == 1 {
 		return err
 	}
 	return failure(swarm.FailedBusy, "blocks from %d answers: %w", len(from), err)
-}
-
-// sendsWhole reports whether the pieces of a peer are to be taken only as a whole.
-func (x *Exchange) sendsWhole(id peer.ID) bool {
-	since, ok := x.wholeOnly.Get(id)
-	return ok && time.Since(since) < wholeTime
 }
 
 // checkArrival is called when a whole piece has come in another way, before it overwrites the

@@ -136,7 +136,7 @@ func startReceiver(t *testing.T, data []byte) *receiver {
 	n := startNode(t, nodeConfig{zone: "a", dir: dir})
 	r := &receiver{node: n, d: digest.FromBytes(data), data: data, dir: dir}
 	r.pull = n.pulls.getOrStart(r.d)
-	if _, err := n.openPartial(r.pull, swarm.OpenBlob{Size: int64(len(data))}); err != nil {
+	if _, err := n.storage.openPartial(r.pull, swarm.OpenBlob{Size: int64(len(data))}); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -146,7 +146,8 @@ func startReceiver(t *testing.T, data []byte) *receiver {
 func (r *receiver) fetch(ctx context.Context, from *sender) swarm.Failure {
 	r.t.Helper()
 	a := swarm.RequestPiece{To: from.id, Digest: r.d, Passable: true}
-	d := download{RequestPiece: a, x: r.Exchange, pull: r.pull, timeout: newDeadline(0, nil)}
+	d := r.downloads.newDownload(r.pull, a)
+	d.timeout = newDeadline(0, nil)
 	err := d.transfer(ctx)
 	var failed *pieceError
 	if err != nil && !errors.As(err, &failed) {
@@ -218,7 +219,7 @@ func TestBlocksArePassedOnAsTheyCome(t *testing.T) {
 	if _, err := io.ReadFull(reader, got); err != nil || !bytes.Equal(got, data[:len(got)]) {
 		t.Fatalf("a local reader: %v", err)
 	}
-	arriving, err := r.openPiece(d, 0)
+	arriving, err := r.storage.openPiece(d, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -346,8 +347,8 @@ func TestWrongBlocks(t *testing.T) {
 			if _, err := io.Copy(io.Discard, reader); !errors.Is(err, ErrRestarted) {
 				t.Errorf("the client that got wrong bytes: %v", err)
 			}
-			if !r.sendsWhole(peer.ID(bad.id)) || r.sendsWhole(peer.ID(honest.id)) != (row.why2 != 0) {
-				t.Errorf("only whole pieces are taken from %v", r.wholeOnly.Keys())
+			if !r.storage.wholeOnly.has(peer.ID(bad.id)) || r.storage.wholeOnly.has(peer.ID(honest.id)) != (row.why2 != 0) {
+				t.Errorf("only whole pieces are taken from %v", r.storage.wholeOnly.added.Keys())
 			}
 			if list := r.quarantine.list(); len(list) > 0 {
 				t.Errorf("quarantine: %v", list)
@@ -367,7 +368,7 @@ func TestRelayOfWrongBlocksIsNotBlamed(t *testing.T) {
 	})
 	relay := startSender(t, next.node, data, func(s *sender) {
 		s.edit = func(p *dataport.Piece) {
-			arriving, err := r.openPiece(d, 0)
+			arriving, err := r.storage.openPiece(d, 0)
 			if err != nil {
 				t.Error(err)
 				return
@@ -407,7 +408,7 @@ func TestOldSenderSendsWholePiece(t *testing.T) {
 		cancel()
 	}()
 	r.fetch(ctx, stalled)
-	arriving, err := r.openPiece(r.d, 0)
+	arriving, err := r.storage.openPiece(r.d, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -457,7 +458,7 @@ func TestWaitForBlocksEnds(t *testing.T) {
 			defer cancel()
 			go r.fetch(ctx, from)
 			testkit.Eventually(t, "a block", func() bool { return r.here() == testBlock })
-			arriving, err := r.openPiece(r.d, 0)
+			arriving, err := r.storage.openPiece(r.d, 0)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -91,23 +91,11 @@ func (t *attesters) distrust(a swarm.Distrust) {
 	t.distrusted[a.Attester] = !a.Ends
 }
 
-// distrusts reports whether a pull rejects the attestations of a node. It does if the core
-// distrusts the node, or if the core distrusts all strangers and the node is no known member
-// (swarm.Distrust).
-func (x *Exchange) distrusts(p *pull, id swarm.PeerID) bool {
-	p.attesters.mu.Lock()
-	distrusted, membersOnly := p.attesters.distrusted[id], p.attesters.membersOnly
-	p.attesters.mu.Unlock()
-	if distrusted || !membersOnly || peer.ID(id) == x.self {
-		return distrusted
-	}
-	_, member := x.peers.Lookup(peer.ID(id))
-	return !member
-}
-
-// trusts reports whether a pull accepts what a node has signed about its pieces.
-func (x *Exchange) trusts(p *pull, id swarm.PeerID) bool {
-	return !x.distrusts(p, id) && x.allowed(peer.ID(id))
+// accepts reports whether the pull takes pieces that a node has attested (see swarm.Distrust).
+func (t *attesters) accepts(id swarm.PeerID, isMember bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !t.distrusted[id] && (isMember || !t.membersOnly)
 }
 
 // dispute remembers the attestations of a blob that does not match its digest. Either an attester

@@ -43,7 +43,7 @@ const (
 func (x *Exchange) findProviders(life context.Context, a swarm.FindProviders) {
 	d := a.Digest
 	defer x.post(swarm.ProvidersFound{Digest: d, Done: true})
-	defer x.traceOf(d).Begin(tracing.FindMembers).End(0, false)
+	defer x.pulls.traceOf(d).Begin(tracing.FindMembers).End(0, false)
 	if x.askGossip(life, d) || x.providers == nil {
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/meshd-project/meshd/exchange/control"
 	"github.com/meshd-project/meshd/exchange/dataport"
+	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
@@ -34,11 +35,10 @@ type Exchange struct {
 	host      host.Host
 	self      peer.ID
 	store     *store.Store
-	origin    Origin    // nil: this node reads no registry
 	providers Providers // nil: holders are found by gossip alone
 	gossip    Gossip    // nil: there is none
-	notary    notary
 
+	inbox
 	loop      eventLoop      // runs the policy core
 	workers   workers        // all other goroutines
 	pulls     pulls          // blobs on their way
@@ -47,21 +47,19 @@ type Exchange struct {
 	port      *dataport.Port // pieces to and from them
 	newMember chan struct{}  // signals that there may be another one; capacity 1
 
+	// These parts move pieces. None of them knows the Exchange.
+	storage     *storage
+	downloads   *downloads
+	uploads     *uploads
+	originReads *originReads
+
 	quarantine quarantine          // peers that the core avoids
 	evidence   heldEvidence        // against peers that it does not avoid yet
-	speeds     peerSpeeds          // of peers that send pieces
-	uploads    uploads             // requests of peers that wait for the core's decision
 	searches   *semaphore.Weighted // searches for providers
 	prefetches prefetches          // blobs that clients are expected to open
-	disk       diskHealth          // whether the store takes blobs
 	newBlobs   newBlobs            // that the DHT has yet to hear of
-
-	wholeOnly *lru.Cache[peer.ID, time.Time] // peers that sent wrong blocks, and when (arrival.go)
-	throttled *lru.Cache[string, time.Time]  // registries that have refused a seed, and when it said so
-
-	// Blobs that are read from the registry first, and since when (mirrors.go).
-	provedWrong, wantedWithoutMirror *lru.Cache[digest.Digest, time.Time]
-	mirrorFaults                     *lru.Cache[string, mirrorFaults] // by registry
+	mirrors    *mirrorNotes        // blobs that are read from the registry first
+	throttled  recent[string]      // registries that have refused a seed
 
 	compared    *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
 	comparisons *semaphore.Weighted
@@ -70,10 +68,20 @@ type Exchange struct {
 
 	lost atomic.Pointer[lostPeer] // (waits.go)
 
-	buffers  *buffers            // memory for pieces on their way from the network to the disk
-	windows  *semaphore.Weighted // bytes left of Config.StreamBytes (window.go)
-	waiting  atomic.Int64        // open handles of blobs that are on their way
+	buffers  *buffers     // memory for pieces on their way from the network to the disk
+	waiting  atomic.Int64 // open handles of blobs that are on their way
 	counters counters
+}
+
+// intake is what both downloads and originReads need to bring pieces in.
+type intake struct {
+	inbox
+	pulls     *pulls
+	transfers *transfers
+	storage   *storage
+	buffers   *buffers
+	limits    *pace.Limits
+	counters  *counters
 }
 
 // New returns an Exchange that does nothing until Run. o, p and g may be nil. Without o, this node
@@ -95,31 +103,23 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 	if a, ok := cfg.Transport.Addr().(*net.TCPAddr); ok {
 		card.DataPort = uint16(a.Port)
 	}
-	wholeOnly, err := lru.New[peer.ID, time.Time](maxWholeOnly)
-	if err != nil {
-		return nil, err
-	}
 	x = &Exchange{
-		cfg: cfg, host: h, self: self, store: st, origin: o, providers: p, gossip: g,
-		notary:    notary{key: key, id: swarm.PeerID(self)},
-		loop:      newEventLoop(swarm.New(cfg.Swarm, rand.Uint64())),
-		pulls:     newPulls(),
-		newMember: make(chan struct{}, 1),
-		searches:  semaphore.NewWeighted(maxSearches),
-		disk:      diskHealth{store: st},
-		wholeOnly: wholeOnly,
-		throttled: lrucache.New[string, time.Time](maxThrottled),
-		buffers:   &buffers{limit: bufferBytes},
-		windows:   semaphore.NewWeighted(cfg.StreamBytes),
-
-		provedWrong:         lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
-		wantedWithoutMirror: lrucache.New[digest.Digest, time.Time](maxMirrorNotes),
-		mirrorFaults:        lrucache.New[string, mirrorFaults](maxMirrorNotes),
-		compared:            lrucache.New[digest.Digest, int64](maxCompared),
-		readInRanges:        lrucache.New[digest.Digest, swarm.Bitmap](maxRangeCounts),
-		comparisons:         semaphore.NewWeighted(maxComparisons),
+		cfg: cfg, host: h, self: self, store: st, providers: p, gossip: g,
+		inbox:        inbox{events: make(chan swarm.Event, inboxSize), ended: make(chan struct{})},
+		loop:         eventLoop{start: time.Now(), core: swarm.New(cfg.Swarm, rand.Uint64())},
+		pulls:        newPulls(),
+		newMember:    make(chan struct{}, 1),
+		quarantine:   quarantine{admit: cfg.Admit},
+		searches:     semaphore.NewWeighted(maxSearches),
+		throttled:    newRecent[string](maxThrottled, throttledTime),
+		buffers:      &buffers{limit: bufferBytes},
+		compared:     lrucache.New[digest.Digest, int64](maxCompared),
+		readInRanges: lrucache.New[digest.Digest, swarm.Bitmap](maxRangeCounts),
+		comparisons:  semaphore.NewWeighted(maxComparisons),
 	}
 	x.pulls.traces = cfg.Traces
+	x.transfers = transfers{workers: &x.workers, byKey: make(map[any]transfer)}
+	x.mirrors = newMirrorNotes(cfg, &x.pulls)
 	x.peers = control.New(control.Config{
 		Host: h, Card: card, MaxStreams: 2 * cfg.MaxPeers, IdleTimeout: idleTimeout, ProgressTimeout: progressTimeout,
 		Post: x.postOfPeer, Receive: x.receive, Go: x.workers.start, Unanswered: x.unanswered,
@@ -128,12 +128,34 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 	x.port, err = dataport.New(dataport.Config{
 		Host: h, Key: key, Transport: cfg.Transport, Plaintext: cfg.Plaintext,
 		MaxConns: cfg.MaxPeers, MaxUploads: cfg.MaxUploads, Upload: cfg.Limits.Upload, ProgressTimeout: progressTimeout,
-		Allowed: x.allowed, Addr: x.peers.DataAddr, Routes: cfg.Network, Download: cfg.Limits.Download,
-	}, x.servePiece)
+		Allowed: x.quarantine.allowed, Addr: x.peers.DataAddr, Routes: cfg.Network, Download: cfg.Limits.Download,
+	}, func(r *dataport.Request) { x.uploads.servePiece(r) })
 	if err != nil {
 		return nil, fmt.Errorf("exchange: data port: %w", err)
 	}
+	x.connectParts(o, notary{key: key, id: swarm.PeerID(self)})
 	return x, nil
+}
+
+// connectParts makes the parts that move pieces, and gives each what it needs.
+func (x *Exchange) connectParts(o Origin, n notary) {
+	cfg := x.cfg
+	x.storage = &storage{
+		inbox: x.inbox, store: x.store, pulls: &x.pulls, workers: &x.workers, counters: &x.counters, mirrors: x.mirrors,
+		disk:      diskHealth{store: x.store},
+		windows:   semaphore.NewWeighted(cfg.StreamBytes),
+		wholeOnly: newRecent[peer.ID](maxWholeOnly, wholeTime),
+	}
+	in := intake{
+		inbox: x.inbox, pulls: &x.pulls, transfers: &x.transfers, storage: x.storage,
+		buffers: x.buffers, limits: cfg.Limits, counters: &x.counters,
+	}
+	x.downloads = &downloads{intake: in, self: x.self, peers: x.peers, port: x.port, quarantine: &x.quarantine}
+	x.uploads = &uploads{inbox: x.inbox, storage: x.storage, pulls: &x.pulls, peers: x.peers, notary: n, traces: cfg.Traces}
+	x.originReads = &originReads{
+		intake: in, origin: o, notary: n, mirrors: x.mirrors,
+		seed: cfg.Seed, logins: cfg.SeedLogins, tunnelled: cfg.Tunnelled, headBlob: cfg.HeadBlob,
+	}
 }
 
 // Run serves peers and drives the core until ctx ends, and returns when everything that it started
@@ -197,46 +219,24 @@ func (x *Exchange) Clock(ctx context.Context, id peer.ID) (ahead time.Duration, 
 func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 	switch m := m.(type) {
 	case swarm.Hello:
-		x.introduceBlob(m.Digest)
+		x.storage.introduceBlob(m.Digest)
 		x.compareWith(ctx, from, m)
 	case swarm.Join:
-		x.introduceBlob(m.Digest)
+		x.storage.introduceBlob(m.Digest)
 	case swarm.Claim:
-		x.introduceBlob(m.Digest)
+		x.storage.introduceBlob(m.Digest)
 	case swarm.AskSeed:
-		x.introduceBlob(m.Digest)
+		x.storage.introduceBlob(m.Digest)
 		x.tellThrottled(ctx, from, m)
 	case swarm.Throttled:
 		x.noteThrottled(m)
 	case swarm.Insist:
-		x.introduceBlob(m.Digest)
+		x.storage.introduceBlob(m.Digest)
 	case swarm.Refuse:
 		if p := x.pulls.get(m.Digest); p != nil && m.Kind != swarm.OriginNearer {
 			p.origins.refusedBy(from, m)
 		}
 	}
-	x.noteMirrorFlag(m)
+	x.mirrors.noteFlag(m)
 	x.post(swarm.Received{From: swarm.PeerID(from), Msg: m})
-}
-
-// introduceBlob tells the core what the store has of a blob: all, a part or nothing. It is called before
-// the core gets a peer's message about the blob. The core may have forgotten the blob, and it hears of an
-// eviction only when the files are deleted.
-func (x *Exchange) introduceBlob(d digest.Digest) {
-	if x.pulls.get(d) != nil {
-		return
-	}
-	info, err := x.store.Stat(d)
-	if err != nil {
-		x.post(swarm.Dropped{Digest: d})
-		return
-	}
-	if !info.Complete {
-		x.introducePartial(d, -1)
-		return
-	}
-	l := swarm.LayoutOf(info.Size)
-	if info.PieceSize == l.PieceSize {
-		x.post(swarm.Held{Digest: d, Size: info.Size, Have: swarm.FullBitmap(l.Pieces())})
-	}
 }

@@ -37,14 +37,14 @@ func (x *Exchange) IsQueued(ctx context.Context, o swarm.OriginRef) bool {
 func (x *Exchange) askCore(ctx context.Context, ask func(*swarm.Core) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, loopPatience)
 	defer cancel()
-	inbox, answer := x.loop.inbox, make(chan bool, 1)
+	inbox, answer := x.events, make(chan bool, 1)
 	for {
 		select {
 		case inbox <- question{ask: func(c *swarm.Core) { answer <- ask(c) }}:
 			inbox = nil
 		case yes := <-answer:
 			return yes
-		case <-x.loop.ended:
+		case <-x.ended:
 			return false
 		case <-ctx.Done():
 			return false

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/pace"
@@ -47,58 +48,89 @@ type storeError struct{ err error }
 
 func (e *storeError) Error() string { return e.err.Error() }
 
-// fetchOrigin starts to read pieces from the origin.
-func (x *Exchange) fetchOrigin(ctx context.Context, a swarm.FetchOrigin) {
-	p := x.pulls.getOrStart(a.Digest)
+// originReads gets pieces from origins, and signs their hashes.
+type originReads struct {
+	intake
+	origin  Origin // nil: this node reads no registry
+	notary  notary
+	mirrors *mirrorNotes
+
+	// From Config.
+	seed      bool
+	logins    SeedLogins
+	tunnelled func(registry string) bool
+	headBlob  func(context.Context, swarm.OriginRef, string, digest.Digest) error
+
+	requests atomic.Int64
+	fetched  [len(reasonNames)]atomic.Int64 // bytes, by swarm.Reason
+}
+
+// fetchOrigin begins a fetch in the background.
+func (rs *originReads) fetchOrigin(ctx context.Context, a swarm.FetchOrigin) {
+	p := rs.pulls.getOrStart(a.Digest)
 	if p == nil {
 		return
 	}
-	x.transfers.start(ctx, &x.workers, p, a.Fetch, func(ctx context.Context, _ context.CancelCauseFunc) {
-		x.readAndReport(ctx, p, a)
-	})
+	f := &originFetch{originReads: rs, FetchOrigin: a, pull: p, reason: a.Why}
+	rs.transfers.start(ctx, p, a.Fetch, f.run)
 }
 
-// readAndReport reads from the origin and tells the core how that ended, unless the core has stopped
-// it.
-func (x *Exchange) readAndReport(ctx context.Context, p *pull, a swarm.FetchOrigin) {
+// originFetch is one request to an origin, whose pieces it reads and stores.
+type originFetch struct {
+	swarm.FetchOrigin
+	*originReads
+	pull     *pull
+	body     OriginBody
+	progress progress // reads the body
+	layout   swarm.Layout
+	restarts int          // of the pull, when the fetch started
+	reason   swarm.Reason // for the piece that is being read
+}
+
+// run reads from the origin and tells the core how that ended, unless the core has stopped it.
+func (f *originFetch) run(ctx context.Context, _ context.CancelCauseFunc) {
 	started := time.Now()
-	p.logSecondCopy(a)
-	p.originAsked.CompareAndSwap(nil, &started)
-	a.Origin = p.origins.choose(a.Origin)
-	_, local := p.origins.use(a.Origin)
-	step := p.trace.Begin(tracing.ReadRegistry)
-	authorization, err := x.mayRead(ctx, p, a.Origin)
+	f.pull.logSecondCopy(f.FetchOrigin)
+	f.pull.originAsked.CompareAndSwap(nil, &started)
+	f.Origin = f.pull.origins.choose(f.Origin)
+	_, local := f.pull.origins.use(f.Origin)
+	step := f.pull.trace.Begin(tracing.ReadRegistry)
+	authorization, err := f.mayRead(ctx, f.pull, f.Origin)
 	if err == nil {
-		err = x.readOrigin(ctx, p, a, authorization)
+		err = f.readOrigin(ctx, authorization)
 	}
 	step.End(0, err != nil && ctx.Err() == nil)
-	stopped := x.transfers.done(ctx, a.Fetch) != nil
+	stopped := f.transfers.done(ctx, f.Fetch) != nil
 	var st *storeError
 	switch {
 	case stopped:
 	case err == nil:
-		x.post(swarm.OriginDone{Digest: a.Digest, Fetch: a.Fetch})
+		f.post(swarm.OriginDone{Digest: f.Digest, Fetch: f.Fetch})
 	case errors.As(err, &st):
-		x.storeFailed(p, st.err)
+		f.storage.storeFailed(f.pull, st.err)
 	default:
-		kind, after := x.classify(err)
+		kind, after := f.classify(err)
 		if !local {
 			err = peersReadError{err}
 		}
-		if p.origins.failed(p.digest, a.Origin, kind, err) || dependsOnCredentials(kind) && p.origins.replaceRefused(a.Origin, authorization) {
-			kind, after = swarm.OriginUnreachable, 0 // the core tries again, and the next fetch has another origin or other credentials
+		hasOther := f.pull.origins.failed(f.Digest, f.Origin, kind, err)
+		if !hasOther && dependsOnCredentials(kind) {
+			hasOther = f.pull.origins.replaceRefused(f.Origin, authorization)
 		}
-		log.Infow("origin failed", "blob", a.Digest, "origin", a.Origin.Registry, "dur", time.Since(started), "err", err)
-		x.post(swarm.OriginFailed{Digest: a.Digest, Fetch: a.Fetch, Kind: kind, RetryAfter: after})
+		if hasOther { // the core tries again, with another origin or other credentials
+			kind, after = swarm.OriginUnreachable, 0
+		}
+		log.Infow("origin failed", "blob", f.Digest, "origin", f.Origin.Registry, "dur", time.Since(started), "err", err)
+		f.post(swarm.OriginFailed{Digest: f.Digest, Fetch: f.Fetch, Kind: kind, RetryAfter: after})
 	}
 }
 
-func (x *Exchange) classify(err error) (swarm.OriginErrorKind, time.Duration) {
+func (rs *originReads) classify(err error) (swarm.OriginErrorKind, time.Duration) {
 	var own *originError
 	if errors.As(err, &own) {
 		return own.kind, 0
 	}
-	kind, after := x.origin.Classify(err)
+	kind, after := rs.origin.Classify(err)
 	if kind < swarm.OriginUnreachable || kind > swarm.OriginInvalid {
 		kind = swarm.OriginUnreachable
 	}
@@ -106,29 +138,30 @@ func (x *Exchange) classify(err error) (swarm.OriginErrorKind, time.Duration) {
 }
 
 // readOrigin opens the range that the core wants and streams its pieces into the store.
-func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin, authorization string) error {
-	if !isNeeded(a.Why) && x.cfg.Tunnelled(a.Origin.Registry) {
+func (f *originFetch) readOrigin(ctx context.Context, authorization string) error {
+	if !isNeeded(f.Why) && f.tunnelled(f.Origin.Registry) {
 		return errTunnelled
 	}
-	content, err := contentAt(a.Digest, a.Origin)
+	content, err := contentAt(f.Digest, f.Origin)
 	if err != nil {
 		return err
 	}
-	if err := x.reserveForPeers(p, a.First, a.First+swarm.PieceIndex(a.Count)); err != nil {
+	if err := f.reserveForPeers(f.First + swarm.PieceIndex(f.Count)); err != nil {
 		return err
 	}
-	off, n := p.originRange(a)
-	x.counters.originRequests.Add(1)
-	body, err := x.openOrigin(ctx, p, OriginRequest{Ref: a.Origin, Digest: content, Authorization: authorization, Off: off, N: n}, a.ForRanges)
+	off, n := f.originRange()
+	f.requests.Add(1)
+	q := OriginRequest{Ref: f.Origin, Digest: content, Authorization: authorization, Off: off, N: n}
+	body, err := f.mirrors.openOrigin(ctx, f.origin, f.pull, q, f.ForRanges)
 	if err != nil {
 		return err
 	}
 	body.ReadCloser = closeOnce(body.ReadCloser)
-	if size := p.state.openedSize(); body.Size < 0 && size >= 0 {
+	if size := f.pull.state.openedSize(); body.Size < 0 && size >= 0 {
 		body.ReadCloser, body.Size = &sizedBody{body.ReadCloser, size - body.Offset}, size
 	}
 	if body.Size < 0 {
-		if body, err = x.spool(ctx, p, a, body); err != nil {
+		if body, err = f.spool(ctx, body); err != nil {
 			return err
 		}
 	}
@@ -139,20 +172,20 @@ func (x *Exchange) readOrigin(ctx context.Context, p *pull, a swarm.FetchOrigin,
 	case body.Size > swarm.MaxBlobSize:
 		return &originError{swarm.OriginInvalid, fmt.Sprintf("blob of %d bytes", body.Size)}
 	}
-	x.post(swarm.OriginSized{Digest: a.Digest, Fetch: a.Fetch, Size: body.Size, Ranges: body.Ranged || n < 0})
-	restarts, l, err := p.awaitOpen(ctx, body.Size)
+	f.post(swarm.OriginSized{Digest: f.Digest, Fetch: f.Fetch, Size: body.Size, Ranges: body.Ranged || n < 0})
+	f.restarts, f.layout, err = f.pull.awaitOpen(ctx, body.Size)
 	if err != nil {
 		return err
 	}
-	if a.Offset > 0 {
-		if a.Offset >= l.Size || a.Offset%l.PieceSize != 0 {
-			return &originError{swarm.OriginInvalid, fmt.Sprintf("no piece begins at byte %d", a.Offset)}
+	if f.Offset > 0 {
+		if f.Offset >= f.layout.Size || f.Offset%f.layout.PieceSize != 0 {
+			return &originError{swarm.OriginInvalid, fmt.Sprintf("no piece begins at byte %d", f.Offset)}
 		}
-		a.First = l.Piece(a.Offset)
+		f.First = f.layout.Piece(f.Offset)
 	}
-	f := originFetch{x: x, pull: p, FetchOrigin: a, body: body, restarts: restarts, layout: l}
+	f.body = body
 	f.progress = progress{Reader: body, report: func(got int64, held bool) {
-		x.tryPost(swarm.OriginProgressed{Digest: a.Digest, Fetch: a.Fetch, Bytes: got, Held: held})
+		f.tryPost(swarm.OriginProgressed{Digest: f.Digest, Fetch: f.Fetch, Bytes: got, Held: held})
 	}}
 	return f.copyPieces(ctx)
 }
@@ -170,17 +203,18 @@ func contentAt(d digest.Digest, o swarm.OriginRef) (digest.Digest, error) {
 
 // originRange returns the range of bytes to ask the origin for: n bytes from off, or all from off
 // if n < 0.
-func (p *pull) originRange(a swarm.FetchOrigin) (off, n int64) {
-	l, known := p.state.openedLayout()
+func (f *originFetch) originRange() (off, n int64) {
+	size := f.pull.state.openedSize()
 	switch {
-	case a.Bytes > 0:
-		return a.Offset, a.Bytes
-	case !known:
+	case f.Bytes > 0:
+		return f.Offset, f.Bytes
+	case size < 0:
 		return 0, -1
 	}
-	off, _ = l.Span(a.First)
-	n = min(int64(a.Count)*l.PieceSize, l.Size-off)
-	if a.Count == 0 || n == l.Size {
+	l := swarm.LayoutOf(size)
+	off, _ = l.Span(f.First)
+	n = min(int64(f.Count)*l.PieceSize, l.Size-off)
+	if f.Count == 0 || n == l.Size {
 		return off, -1 // without a range, which some registries never answer
 	}
 	return off, n
@@ -201,18 +235,6 @@ func (p *pull) awaitOpen(ctx context.Context, size int64) (restarts int, l swarm
 	return 0, l, &originError{swarm.OriginInvalid, fmt.Sprintf("origin says %d bytes", size)}
 }
 
-// originFetch reads the pieces of an origin's answer and stores them.
-type originFetch struct {
-	swarm.FetchOrigin
-	x        *Exchange
-	pull     *pull
-	body     OriginBody
-	progress progress // reads the body
-	layout   swarm.Layout
-	restarts int          // of the pull, when the fetch started
-	reason   swarm.Reason // for the piece that is being read
-}
-
 // copyPieces reads pieces in order while those before them are hashed and stored, so that network and
 // disk work at the same time.
 func (f *originFetch) copyPieces(ctx context.Context) error {
@@ -224,7 +246,7 @@ func (f *originFetch) copyPieces(ctx context.Context) error {
 	case f.Bytes > 0 && f.Offset+f.Bytes < f.layout.Size:
 		end = min(end, swarm.PieceIndex((f.Offset+f.Bytes)/f.layout.PieceSize))
 	}
-	if err := f.x.reserveForPeers(f.pull, f.First, end); err != nil { // the response may have told the size, or ignore the range
+	if err := f.reserveForPeers(end); err != nil { // the response may have told the size, or ignore the range
 		return err
 	}
 	run, done := f.pull.runs.begin(end)
@@ -250,13 +272,30 @@ func (f *originFetch) copyPieces(ctx context.Context) error {
 	return g.Wait()
 }
 
+// reserveForPeers makes room for the pieces before end, before this seed reads them. Peers get only
+// pieces that are stored, so without room they would have to read their range a second time.
+func (f *originFetch) reserveForPeers(end swarm.PieceIndex) error {
+	partial := f.pull.state.partial()
+	if !f.seed || partial == nil || !f.pull.users.noneLeft() {
+		return nil
+	}
+	err := partial.ReservePieces(int(f.First), int(end-f.First))
+	if err == nil {
+		return nil
+	}
+	goesOn := f.storage.diskFailed(f.pull, partial.Size(), partial.PieceSize(), err)
+	if !goesOn {
+		return &storeError{err}
+	}
+	return nil
+}
+
 // readPieces reads the pieces before end into buffers, and hands them to hashPieces through the
 // channel read.
 func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.PieceIndex, read chan<- arrivedPiece) error {
-	p, buffers := f.pull, f.x.buffers
 	slow := f.Passable
 	for i := f.First; i < end; i++ {
-		if !p.state.awaitRoom(ctx.Done(), f.restarts, i) {
+		if !f.pull.state.awaitRoom(ctx.Done(), f.restarts, i) {
 			return ctx.Err()
 		}
 		f.reason = f.reasonFor(i)
@@ -269,14 +308,15 @@ func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.
 			err = f.expectEnd()
 		}
 		if err != nil {
-			buffers.put(buf)
+			f.buffers.put(buf)
 			return err
 		}
-		if slow = time.Since(began) >= swarm.PassTime; buf == nil {
+		slow = time.Since(began) >= swarm.PassTime
+		if buf == nil {
 			continue
 		}
 		if !run.handOver(ctx, arrivedPiece{index: i, restarts: f.restarts, data: buf, from: originSupplier(f.reason)}, read) {
-			buffers.put(buf)
+			f.buffers.put(buf)
 			return ctx.Err()
 		}
 	}
@@ -300,7 +340,7 @@ func (f *originFetch) expectEnd() error {
 // without a length shows that only at its end.
 func (f *originFetch) wrongSize(than string) error {
 	if !f.body.Ranged {
-		f.x.post(swarm.OriginSized{Digest: f.Digest, Fetch: f.Fetch, Size: -1})
+		f.post(swarm.OriginSized{Digest: f.Digest, Fetch: f.Fetch, Size: -1})
 	}
 	return &originError{swarm.OriginInvalid, fmt.Sprintf("origin sends %s than %d bytes", than, f.layout.Size)}
 }
@@ -309,25 +349,25 @@ func (f *originFetch) wrongSize(than string) error {
 // Otherwise readPiece returns it in a buffer, which the caller has to give back, also after an error.
 func (f *originFetch) readPiece(ctx context.Context, i swarm.PieceIndex, slow bool) ([]byte, error) {
 	_, n := f.layout.Span(i)
-	if !f.body.spooled && (slow || !f.x.buffers.hasRoom(n)) {
+	if !f.body.spooled && (slow || !f.buffers.hasRoom(n)) {
 		if a := f.pull.state.originArrival(f, i, f.stateAt(i)); a != nil {
 			defer a.leave()
 			f.pull.awaitDrop()
 			return f.passPiece(ctx, a)
 		}
 	}
-	buf := f.x.buffers.get(n)
+	buf := f.buffers.get(n)
 	return buf, f.fill(ctx, buf)
 }
 
 // passPiece stores a piece and passes it on block by block as it comes. If the disk stops taking its
 // blocks, passPiece returns the whole piece as readPiece does.
 func (f *originFetch) passPiece(ctx context.Context, a *arrival) ([]byte, error) {
-	buf := f.x.buffers.get(a.block)
-	defer f.x.buffers.put(buf)
+	buf := f.buffers.get(a.block)
+	defer f.buffers.put(buf)
 	from := originSupplier(f.reason)
 	attest := func(hash swarm.Hash) (wire.Attestation, error) {
-		return f.x.notary.attest(f.Digest, f.layout.Size, a.index, hash)
+		return f.notary.attest(f.Digest, f.layout.Size, a.index, hash)
 	}
 	for at := int64(0); at < a.n; at += a.block {
 		block := buf[:min(a.block, a.n-at)]
@@ -340,7 +380,7 @@ func (f *originFetch) passPiece(ctx context.Context, a *arrival) ([]byte, error)
 		case !stored:
 			return f.finishWhole(ctx, a, at, block)
 		case at == 0:
-			f.x.post(swarm.OriginStarted{Digest: f.Digest, Fetch: f.Fetch, Piece: a.index})
+			f.post(swarm.OriginStarted{Digest: f.Digest, Fetch: f.Fetch, Piece: a.index})
 		}
 	}
 	f.noteStored(a.index, a.attested().Hash)
@@ -350,7 +390,7 @@ func (f *originFetch) passPiece(ctx context.Context, a *arrival) ([]byte, error)
 // finishWhole returns all of a piece whose block at offset at was not stored: the blocks before it from
 // the file, and those after it from the origin.
 func (f *originFetch) finishWhole(ctx context.Context, a *arrival, at int64, block []byte) ([]byte, error) {
-	buf := f.x.buffers.get(a.n)
+	buf := f.buffers.get(a.n)
 	if at > 0 && !a.readBack(buf[:at]) {
 		return buf, &originError{swarm.OriginInvalid, "its first blocks were lost or replaced"}
 	}
@@ -366,13 +406,9 @@ func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 		}
 		return ctx.Err()
 	}
-	limits := f.x.cfg.Limits
 	for got := 0; got < len(buf); {
-		n, waited, err := pace.Read(ctx, f.pull.users.class(), &f.progress, buf[got:], limits.Origin, limits.Download)
+		n, waited, err := f.readPaced(ctx, &f.progress, buf[got:])
 		f.progress.waited += waited
-		f.x.counters.in.origin.Add(int64(n))
-		f.x.counters.reasons.fetched[f.reason].Add(int64(n))
-		f.pull.bytesIn.origin.Add(int64(n))
 		got += n
 		switch {
 		case errors.Is(err, errShort):
@@ -386,6 +422,15 @@ func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 		}
 	}
 	return nil
+}
+
+// readPaced reads from the origin within the rate limits, and counts the bytes.
+func (f *originFetch) readPaced(ctx context.Context, body io.Reader, buf []byte) (n int, waited time.Duration, err error) {
+	n, waited, err = pace.Read(ctx, f.pull.users.class(), body, buf, f.limits.Origin, f.limits.Download)
+	f.counters.in.origin.Add(int64(n))
+	f.fetched[f.reason].Add(int64(n))
+	f.pull.bytesIn.origin.Add(int64(n))
+	return n, waited, err
 }
 
 // hashPieces hashes each piece for itself and for the blob's digest in one pass. That has to be done
@@ -421,17 +466,16 @@ func (f *originFetch) storePieces(ctx context.Context, read <-chan arrivedPiece)
 		if err == nil {
 			err = f.storePiece(ctx, piece)
 		}
-		f.x.buffers.put(piece.data)
+		f.buffers.put(piece.data)
 	}
 	return err
 }
 
 // storePiece hashes a piece unless hashPieces has, attests its hash, stores it, and tells the core.
 func (f *originFetch) storePiece(ctx context.Context, piece arrivedPiece) error {
-	x, p := f.x, f.pull
-	here, current, _ := p.state.findPiece(f.restarts, piece.index)
+	here, current, _ := f.pull.state.findPiece(f.restarts, piece.index)
 	if here || !current {
-		x.counters.duplicate.Add(int64(len(piece.data)))
+		f.counters.duplicate.Add(int64(len(piece.data)))
 		if here {
 			f.tellUnneeded(piece.index, swarm.Hash{})
 		}
@@ -442,15 +486,15 @@ func (f *originFetch) storePiece(ctx context.Context, piece arrivedPiece) error 
 		hash = sha256.Sum256(piece.data)
 	}
 	var err error
-	if piece.att, err = x.notary.attest(f.Digest, f.layout.Size, piece.index, hash); err != nil {
+	if piece.att, err = f.notary.attest(f.Digest, f.layout.Size, piece.index, hash); err != nil {
 		return err
 	}
-	kept, err := x.keepPiece(ctx, p, piece)
+	kept, err := f.storage.keepPiece(ctx, f.pull, piece)
 	if err != nil {
 		return err
 	}
 	if !kept {
-		x.counters.duplicate.Add(int64(len(piece.data)))
+		f.counters.duplicate.Add(int64(len(piece.data)))
 		f.tellUnneeded(piece.index, hash)
 		return nil
 	}
@@ -465,7 +509,7 @@ func (f *originFetch) noteStored(i swarm.PieceIndex, hash swarm.Hash) {
 }
 
 func (f *originFetch) tell(i swarm.PieceIndex, hash swarm.Hash) {
-	f.x.post(swarm.OriginPiece{Digest: f.Digest, Fetch: f.Fetch, Piece: i, Hash: hash})
+	f.post(swarm.OriginPiece{Digest: f.Digest, Fetch: f.Fetch, Piece: i, Hash: hash})
 }
 
 // tellUnneeded tells the core of a piece that was not kept. Either the piece is on disk already, which

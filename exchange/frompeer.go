@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/meshd-project/meshd/exchange/control"
 	"github.com/meshd-project/meshd/exchange/dataport"
 	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/exchange/store"
@@ -35,67 +36,31 @@ func failure(why swarm.Failure, format string, args ...any) *pieceError {
 	return &pieceError{why: why, err: fmt.Errorf(format, args...)}
 }
 
-// requestPiece starts a download from a peer.
-func (x *Exchange) requestPiece(ctx context.Context, a swarm.RequestPiece) {
-	p := x.pulls.get(a.Digest)
+// downloads gets pieces from peers.
+type downloads struct {
+	intake
+	self       peer.ID
+	peers      *control.Peers
+	port       *dataport.Port
+	quarantine *quarantine
+
+	speeds peerSpeeds
+}
+
+// requestPiece begins a download in the background.
+func (ds *downloads) requestPiece(ctx context.Context, a swarm.RequestPiece) {
+	p := ds.pulls.get(a.Digest)
 	if p == nil {
 		return // the pull has just ended
 	}
-	key := pieceRequest{a.To, a.Digest, a.Piece}
-	x.transfers.start(ctx, &x.workers, p, key, func(ctx context.Context, cancel context.CancelCauseFunc) {
-		x.downloadPiece(ctx, cancel, p, a)
-	})
-}
-
-// downloadPiece fetches a piece from a peer, verifies and stores it, and tells the core whether
-// that succeeded.
-func (x *Exchange) downloadPiece(ctx context.Context, cancel context.CancelCauseFunc, p *pull, a swarm.RequestPiece) {
-	started := time.Now()
-	timeout := newDeadline(a.Timeout, func() { cancel(errTimeout) })
-	defer timeout.stop()
-	m, known := x.peers.Lookup(peer.ID(a.To))
-	trace := p.trace.BeginPeer(peer.ID(a.To), m.Zone, known && m.Zone == x.cfg.Zone)
-	d := download{RequestPiece: a, x: x, pull: p, timeout: timeout, trace: trace}
-	err := d.transfer(ctx)
-	trace.End(d.received, err != nil && ctx.Err() == nil)
-	cause := x.transfers.done(ctx, pieceRequest{a.To, a.Digest, a.Piece})
-	if err != nil {
-		x.reportFailure(a, err, cause)
-		return
-	}
-	x.post(swarm.PieceArrived{
-		Digest: a.Digest, Piece: a.Piece, From: a.To, Hash: d.att.Hash, Attester: d.att.Attester, Took: time.Since(started),
-	})
-}
-
-// reportFailure tells the core why a piece did not come, unless this node itself has ended the
-// transfer. cause is why the transfer's context ended, nil if it has not.
-func (x *Exchange) reportFailure(a swarm.RequestPiece, err, cause error) {
-	if errors.Is(cause, errCancelled) || errors.Is(cause, ErrClosed) || errors.Is(cause, context.Canceled) {
-		return
-	}
-	ev := swarm.PieceFailed{Digest: a.Digest, Piece: a.Piece, From: a.To, Why: swarm.FailedReset}
-	var f *pieceError
-	switch {
-	case errors.Is(cause, errTimeout):
-		ev.Why = swarm.FailedTimeout
-	case errors.As(err, &f):
-		ev.Why, ev.Wait, ev.Load = f.why, f.wait, f.load
-	}
-	switch ev.Why {
-	case swarm.FailedHash, swarm.FailedProtocol, swarm.FailedAttestation:
-		log.Warnw("piece rejected", "blob", a.Digest, "peer", peer.ID(a.To), "piece", a.Piece, "err", err)
-	case swarm.FailedBusy:
-	default:
-		log.Debugw("piece failed", "blob", a.Digest, "peer", peer.ID(a.To), "piece", a.Piece, "err", err)
-	}
-	x.post(ev)
+	d := ds.newDownload(p, a)
+	ds.transfers.start(ctx, p, pieceRequest{a.To, a.Digest, a.Piece}, d.run)
 }
 
 // download is a piece that this node asks a peer for.
 type download struct {
 	swarm.RequestPiece
-	x        *Exchange
+	*downloads
 	pull     *pull
 	from     Supplier // the peer
 	timeout  *deadline
@@ -117,18 +82,67 @@ type download struct {
 	received int64 // bytes of the body
 }
 
+func (ds *downloads) newDownload(p *pull, a swarm.RequestPiece) *download {
+	d := &download{downloads: ds, RequestPiece: a, pull: p}
+	d.from = Supplier{Source: fromOtherZone, Peer: peer.ID(d.To)}
+	if d.peers.SameZone(d.from.Peer) {
+		d.from.Source = fromZone
+	}
+	return d
+}
+
+// run fetches the piece, verifies and stores it, and tells the core whether that succeeded.
+func (d *download) run(ctx context.Context, cancel context.CancelCauseFunc) {
+	started := time.Now()
+	d.timeout = newDeadline(d.Timeout, func() { cancel(errTimeout) })
+	defer d.timeout.stop()
+	m, _ := d.peers.Lookup(d.from.Peer)
+	d.trace = d.pull.trace.BeginPeer(d.from.Peer, m.Zone, d.from.Source == fromZone)
+	err := d.transfer(ctx)
+	d.trace.End(d.received, err != nil && ctx.Err() == nil)
+	cause := d.transfers.done(ctx, pieceRequest{d.To, d.Digest, d.Piece})
+	if err != nil {
+		d.reportFailure(err, cause)
+		return
+	}
+	d.post(swarm.PieceArrived{
+		Digest: d.Digest, Piece: d.Piece, From: d.To, Hash: d.att.Hash, Attester: d.att.Attester, Took: time.Since(started),
+	})
+}
+
+// reportFailure tells the core why a piece did not come, unless this node itself has ended the
+// transfer. cause is why the transfer's context ended, nil if it has not.
+func (d *download) reportFailure(err, cause error) {
+	if errors.Is(cause, errCancelled) || errors.Is(cause, ErrClosed) || errors.Is(cause, context.Canceled) {
+		return
+	}
+	ev := swarm.PieceFailed{Digest: d.Digest, Piece: d.Piece, From: d.To, Why: swarm.FailedReset}
+	var f *pieceError
+	switch {
+	case errors.Is(cause, errTimeout):
+		ev.Why = swarm.FailedTimeout
+	case errors.As(err, &f):
+		ev.Why, ev.Wait, ev.Load = f.why, f.wait, f.load
+	}
+	switch ev.Why {
+	case swarm.FailedHash, swarm.FailedProtocol, swarm.FailedAttestation:
+		log.Warnw("piece rejected", "blob", d.Digest, "peer", d.from.Peer, "piece", d.Piece, "err", err)
+	case swarm.FailedBusy:
+	default:
+		log.Debugw("piece failed", "blob", d.Digest, "peer", d.from.Peer, "piece", d.Piece, "err", err)
+	}
+	d.post(ev)
+}
+
 // transfer asks the peer for the piece, checks what comes against the signed hashes, and stores
 // it.
 func (d *download) transfer(ctx context.Context) error {
-	x, p := d.x, d.pull
-	d.from = Supplier{Source: fromOtherZone, Peer: peer.ID(d.To)}
-	if x.peers.SameZone(d.from.Peer) {
-		d.from.Source = fromZone
-	}
+	p := d.pull
 	plan := p.state.planDownload(d.Piece)
 	d.restarts, d.size, d.n = plan.restarts, plan.size, plan.n
-	divisible := plan.divisible && !x.sendsWhole(d.from.Peer)
-	if d.inBlocks = divisible && (d.Passable || plan.begun); d.inBlocks {
+	divisible := plan.divisible && !d.storage.wholeOnly.has(d.from.Peer)
+	d.inBlocks = divisible && (d.Passable || plan.begun)
+	if d.inBlocks {
 		d.first = plan.first
 	}
 	if d.n == 0 {
@@ -143,19 +157,19 @@ func (d *download) transfer(ctx context.Context) error {
 		return err
 	}
 	d.state = wire.ParseState(resp.Header)
-	x.post(swarm.PieceStarted{Digest: d.Digest, Piece: d.Piece, From: d.To})
+	d.post(swarm.PieceStarted{Digest: d.Digest, Piece: d.Piece, From: d.To})
 	if !d.Follows {
 		dataport.WakeRarely(resp)
 	}
 	d.body = progress{Reader: pieceBody{resp.Body, d.timeout}, report: func(got int64, held bool) {
-		x.tryPost(swarm.PieceProgressed{Digest: d.Digest, Piece: d.Piece, From: d.To, Bytes: min(got, d.n), Held: held})
+		d.tryPost(swarm.PieceProgressed{Digest: d.Digest, Piece: d.Piece, From: d.To, Bytes: min(got, d.n), Held: held})
 	}}
 	d.body.begin(d.start)
 	if !d.Follows && d.n >= swarm.MinPieceSize { // a smaller one takes no longer than its way here
-		x.speeds.begin(peer.ID(d.To), time.Now())
-		defer func() { x.speeds.end(peer.ID(d.To), d.received, time.Now()) }()
+		d.speeds.begin(peer.ID(d.To), time.Now())
+		defer func() { d.speeds.end(peer.ID(d.To), d.received, time.Now()) }()
 	}
-	d.inBlocks = d.inBlocks || divisible && !x.buffers.hasRoom(d.n)
+	d.inBlocks = d.inBlocks || divisible && !d.buffers.hasRoom(d.n)
 	if a := p.state.joinArrival(d); a != nil {
 		defer a.leave()
 		p.awaitDrop()
@@ -169,8 +183,8 @@ func (d *download) transfer(ctx context.Context) error {
 
 // receiveWhole reads all of a piece, and then checks and stores it.
 func (d *download) receiveWhole(ctx context.Context) error {
-	buf := d.x.buffers.get(d.n)
-	defer d.x.buffers.put(buf)
+	buf := d.buffers.get(d.n)
+	defer d.buffers.put(buf)
 	if err := d.read(ctx, buf); err != nil {
 		return err
 	}
@@ -179,15 +193,15 @@ func (d *download) receiveWhole(ctx context.Context) error {
 	}
 	hash, step := store.SumPiece(buf, d.state)
 	if _, err := d.attest(hash); err != nil {
-		d.x.counters.duplicate.Add(d.n)
+		d.counters.duplicate.Add(d.n)
 		return err
 	}
-	kept, err := d.x.keepPiece(ctx, d.pull, arrivedPiece{d.Piece, d.restarts, buf, d.att, step, d.from})
+	kept, err := d.storage.keepPiece(ctx, d.pull, arrivedPiece{d.Piece, d.restarts, buf, d.att, step, d.from})
 	if err != nil {
 		return err
 	}
 	if !kept {
-		d.x.counters.duplicate.Add(d.n)
+		d.counters.duplicate.Add(d.n)
 		if !d.pull.state.isCurrent(d.restarts) {
 			return errCancelled
 		}
@@ -197,8 +211,8 @@ func (d *download) receiveWhole(ctx context.Context) error {
 
 // receiveBlocks reads a piece block by block, and stores each block as it comes.
 func (d *download) receiveBlocks(ctx context.Context, a *arrival) error {
-	buf := d.x.buffers.get(a.block)
-	defer d.x.buffers.put(buf)
+	buf := d.buffers.get(a.block)
+	defer d.buffers.put(buf)
 	for at := d.start; at < d.n; at += a.block {
 		last := at+a.block >= d.n
 		block := buf[:min(a.block, d.n-at)]
@@ -214,7 +228,7 @@ func (d *download) receiveBlocks(ctx context.Context, a *arrival) error {
 		added, err := a.add(at, block, &d.from, d.attest)
 		d.body.waited += resume()
 		if !added {
-			d.x.counters.duplicate.Add(int64(len(block)))
+			d.counters.duplicate.Add(int64(len(block)))
 		}
 		switch {
 		case err != nil:
@@ -224,7 +238,7 @@ func (d *download) receiveBlocks(ctx context.Context, a *arrival) error {
 		case !added && last: // another transfer was first
 			d.att = a.attested()
 		case at == d.start && !last:
-			d.x.post(swarm.PieceStarted{Digest: d.Digest, Piece: d.Piece, From: d.To, Passable: true})
+			d.post(swarm.PieceStarted{Digest: d.Digest, Piece: d.Piece, From: d.To, Passable: true})
 		}
 	}
 	return nil
@@ -269,7 +283,7 @@ func (d *download) ask(ctx context.Context) (*http.Response, error) {
 	if parent := d.trace.Header(); parent != "" {
 		header.Set(tracing.Header, parent)
 	}
-	resp, err := d.x.port.GetOn(ctx, peer.ID(d.To), d.Line, wire.PiecePath(d.Digest, d.Piece), header)
+	resp, err := d.port.GetOn(ctx, peer.ID(d.To), d.Line, wire.PiecePath(d.Digest, d.Piece), header)
 	if err != nil {
 		return nil, failure(swarm.FailedReset, "request: %w", err)
 	}
@@ -293,10 +307,12 @@ func (d *download) ask(ctx context.Context) (*http.Response, error) {
 // checkHeader checks the length and the attestation of an answer before its body is read.
 func (d *download) checkHeader(resp *http.Response) error {
 	length := resp.ContentLength
-	if d.late = d.inBlocks && !wire.HasAttestation(resp.Header); d.late {
+	d.late = d.inBlocks && !wire.HasAttestation(resp.Header)
+	if d.late {
 		length -= wire.ProofSize
 	}
-	if d.start = d.n - length; d.start != 0 && d.start != int64(d.first)*wire.BlockSize(d.size) {
+	d.start = d.n - length
+	if d.start != 0 && d.start != int64(d.first)*wire.BlockSize(d.size) {
 		why := swarm.FailedProtocol
 		if length >= 0 && length <= swarm.MaxPieceSize { // a liar may have told one of the two a wrong size of the blob
 			why = swarm.FailedNotFound
@@ -319,8 +335,11 @@ func (d *download) checkAttestation(wrong swarm.Failure) error {
 	if err := checkAttestation(d.att, d.Digest, d.size, d.Piece); err != nil {
 		return failure(wrong, "attestation: %w", err)
 	}
-	if !d.x.trusts(d.pull, d.att.Attester) {
-		return failure(swarm.FailedDistrusted, "attested by %s", peer.ID(d.att.Attester))
+	signer := peer.ID(d.att.Attester)
+	_, isMember := d.peers.Lookup(signer)
+	accepted := d.pull.attesters.accepts(d.att.Attester, isMember || signer == d.self)
+	if !accepted || !d.quarantine.allowed(signer) {
+		return failure(swarm.FailedDistrusted, "attested by %s", signer)
 	}
 	return nil
 }
@@ -328,10 +347,10 @@ func (d *download) checkAttestation(wrong swarm.Failure) error {
 // read fills buf from the body. If it fails, the bytes count as received in vain
 // (Status.DuplicateBytes).
 func (d *download) read(ctx context.Context, buf []byte) error {
-	x, sameZone := d.x, d.from.Source == fromZone
-	total, ofBlob := x.counters.in.peer(sameZone), d.pull.bytesIn.peer(sameZone)
+	sameZone := d.from.Source == fromZone
+	total, ofBlob := d.counters.in.peer(sameZone), d.pull.bytesIn.peer(sameZone)
 	for got := 0; got < len(buf); {
-		n, waited, err := pace.Read(ctx, d.pull.users.class(), &d.body, buf[got:], x.cfg.Limits.Download)
+		n, waited, err := pace.Read(ctx, d.pull.users.class(), &d.body, buf[got:], d.limits.Download)
 		d.timeout.extend(waited)
 		d.body.waited += waited
 		total.Add(int64(n))
@@ -339,7 +358,7 @@ func (d *download) read(ctx context.Context, buf []byte) error {
 		got += n
 		d.received += int64(n)
 		if err != nil {
-			x.counters.duplicate.Add(int64(got))
+			d.counters.duplicate.Add(int64(got))
 			return failure(swarm.FailedReset, "after %d of %d bytes: %w", got, len(buf), err)
 		}
 	}

@@ -48,7 +48,7 @@ func (r *Reader) giveWay() error {
 		return nil
 	case r.blob != nil && r.x.store.IsInTheWay(r.blob.Digest(), rest) && r.originHasRest():
 	case r.pull != nil && r.x.store.IsInTheWay(r.pull.digest, rest*r.x.waiting.Load()) && r.originHasRest():
-		r.x.storeFailed(r.pull, ErrGaveWay)
+		r.x.storage.storeFailed(r.pull, ErrGaveWay)
 	default:
 		return nil
 	}

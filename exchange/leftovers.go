@@ -40,34 +40,34 @@ func (x *Exchange) countRange(w Want) (most bool) {
 }
 
 // isOversized reports whether the store had no room for the whole blob when the pull's first range came.
-func (x *Exchange) isOversized(p *pull, size int64) bool {
+func (s *storage) isOversized(p *pull, size int64) bool {
 	p.sizedUp.Do(func() {
-		info, _ := x.store.Stat(p.digest)
-		p.oversized = x.store.FitsForClient(max(size-info.Room, 0)) != nil
+		info, _ := s.store.Stat(p.digest)
+		p.oversized = s.store.FitsForClient(max(size-info.Room, 0)) != nil
 	})
 	return p.oversized
 }
 
 // reserveBlob turns a blob that was begun for ranges into one that is fetched whole.
-func (x *Exchange) reserveBlob(a swarm.ReserveBlob) {
-	p := x.pulls.get(a.Digest)
+func (s *storage) reserveBlob(a swarm.ReserveBlob) {
+	p := s.pulls.get(a.Digest)
 	if p == nil {
 		return
 	}
 	p.changeOffers(func(o *offers) { o.addLeftovers(a.Stale) })
 	none := a.Stale.Count() == 0
 	p.state.markStale(a.Stale)
-	x.storeTask(p, func() {
+	s.storeTask(p, func() {
 		partial := p.state.partial()
 		if partial == nil {
 			return
 		}
-		if err := x.withRoom(p, partial.Reserve); err != nil {
-			x.diskFailed(p, partial.Size(), partial.Size()-partial.Held(), err)
+		if err := s.withRoom(p, partial.Reserve); err != nil {
+			s.diskFailed(p, partial.Size(), partial.Size()-partial.Held(), err)
 		} else if none {
 			p.dropping.Lock()
 			defer p.dropping.Unlock()
-			x.forgetStale(p)
+			s.forgetStale(p)
 		}
 	})
 }
@@ -83,25 +83,25 @@ func (x *Exchange) reuseStale(d digest.Digest) {
 
 // confirmsStale reports whether a piece that has come is on disk already, as a stale one. If the stale
 // one has other bytes, it drops all stale pieces.
-func (x *Exchange) confirmsStale(p *pull, piece arrivedPiece) bool {
+func (s *storage) confirmsStale(p *pull, piece arrivedPiece) bool {
 	p.dropping.Lock()
 	defer p.dropping.Unlock()
 	verdict := p.state.compareStale(piece)
 	if verdict == unlikeStale || verdict == lastOfStale {
-		x.forgetStale(p)
+		s.forgetStale(p)
 	}
 	return verdict == sameAsStale || verdict == lastOfStale
 }
 
 // forgetStale drops the stale pieces from the pull and the store. The others no longer count as pieces of
 // ranges. The caller holds p.dropping.
-func (x *Exchange) forgetStale(p *pull) {
+func (s *storage) forgetStale(p *pull) {
 	partial, stale := p.state.takeStale()
 	if partial == nil {
 		return
 	}
 	if err := partial.Forget(stale); err != nil {
-		x.diskFailed(p, partial.Size(), partial.PieceSize(), fmt.Errorf("drop unverified pieces of %s: %w", p.digest, err))
+		s.diskFailed(p, partial.Size(), partial.PieceSize(), fmt.Errorf("drop unverified pieces of %s: %w", p.digest, err))
 	}
 }
 

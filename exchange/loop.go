@@ -12,38 +12,37 @@ import (
 const inboxSize = 1024
 
 // eventLoop runs the core in one goroutine. Whatever happens is posted to the inbox as an event.
-// The core answers with actions, which workers carry out and answer with more events.
+// The core answers with actions, which workers carry out and answer with more events. Only
+// the loop's goroutine uses the fields.
 type eventLoop struct {
-	start time.Time
-	inbox chan swarm.Event
-	ended chan struct{}
-
-	// Used by the loop's goroutine alone.
+	start   time.Time
 	core    *swarm.Core
 	meter   hostMeter
 	pending []swarm.Event  // from the loop itself, which must not wait for its own inbox
 	actions []swarm.Action // of the step that is being carried out
 }
 
-func newEventLoop(core *swarm.Core) eventLoop {
-	return eventLoop{start: time.Now(), inbox: make(chan swarm.Event, inboxSize), ended: make(chan struct{}), core: core}
-}
-
 // now returns the time as the core counts it: since the loop was created.
 func (x *Exchange) now() swarm.Time { return swarm.Time(time.Since(x.loop.start)) }
 
+// inbox is how all other goroutines reach the core.
+type inbox struct {
+	events chan swarm.Event
+	ended  chan struct{} // closed when the loop has ended
+}
+
 // post hands an event to the loop, waiting for room. After the loop has ended it drops the event.
-func (x *Exchange) post(ev swarm.Event) {
+func (in inbox) post(ev swarm.Event) {
 	select {
-	case x.loop.inbox <- ev:
-	case <-x.loop.ended:
+	case in.events <- ev:
+	case <-in.ended:
 	}
 }
 
 // tryPost hands an event to the loop if there is room.
-func (x *Exchange) tryPost(ev swarm.Event) bool {
+func (in inbox) tryPost(ev swarm.Event) bool {
 	select {
-	case x.loop.inbox <- ev:
+	case in.events <- ev:
 		return true
 	default:
 		return false
@@ -54,7 +53,7 @@ func (x *Exchange) tryPost(ev swarm.Event) bool {
 // deadline.
 func (x *Exchange) runLoop(ctx context.Context) {
 	l := &x.loop
-	defer close(l.ended)
+	defer close(x.ended)
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -75,7 +74,7 @@ func (x *Exchange) runLoop(ctx context.Context) {
 			timer.Stop()
 		}
 		select {
-		case ev := <-l.inbox:
+		case ev := <-x.events:
 			x.step(ctx, ev)
 			x.drainInbox(ctx)
 		case <-timer.C:
@@ -91,7 +90,7 @@ func (x *Exchange) runLoop(ctx context.Context) {
 func (x *Exchange) drainInbox(ctx context.Context) {
 	for range 64 {
 		select {
-		case ev := <-x.loop.inbox:
+		case ev := <-x.events:
 			x.step(ctx, ev)
 		default:
 			return
@@ -158,7 +157,11 @@ func (x *Exchange) refresh(ev swarm.Event) (current swarm.Event, ok bool) {
 func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 	switch a := a.(type) {
 	case swarm.Send:
-		if !x.refusesUnasked(a) && !x.peers.Send(ctx, peer.ID(a.To), x.withMirrorFlag(a.Msg)) {
+		if x.refusesUnasked(a) {
+			return
+		}
+		sent := x.peers.Send(ctx, peer.ID(a.To), x.mirrors.withFlag(a.Msg))
+		if !sent {
 			x.loop.pending = append(x.loop.pending, swarm.MemberLost{ID: a.To})
 		}
 	case swarm.FindProviders:
@@ -168,15 +171,19 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 	case swarm.OpenBlob:
 		x.openBlob(a)
 	case swarm.ReserveBlob:
-		x.reserveBlob(a)
+		x.storage.reserveBlob(a)
 	case swarm.ReuseStale:
 		x.reuseStale(a.Digest)
 	case swarm.SetWindow:
-		x.setWindow(a)
+		if p := x.pulls.get(a.Digest); p != nil {
+			p.state.moveWindow(a)
+		}
 	case swarm.PassOn:
-		x.passOn(a)
+		if p := x.pulls.get(a.Digest); p != nil {
+			p.state.passOn(a.Reader)
+		}
 	case swarm.RequestPiece:
-		x.requestPiece(ctx, a)
+		x.downloads.requestPiece(ctx, a)
 	case swarm.CancelPiece:
 		x.transfers.cancel(pieceRequest{a.To, a.Digest, a.Piece})
 	case swarm.ServePiece:
@@ -184,9 +191,9 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 	case swarm.RefusePiece:
 		x.uploads.decide(a.Xfer, decision{wait: a.Wait, load: a.Load})
 	case swarm.FetchOrigin:
-		x.fetchOrigin(ctx, a)
+		x.originReads.fetchOrigin(ctx, a)
 	case swarm.ProbeOrigin:
-		x.workers.start(func() { x.probeOrigin(ctx, a) })
+		x.workers.start(func() { x.originReads.probe(ctx, a) })
 	case swarm.StopOrigin:
 		x.transfers.cancel(a.Fetch)
 	case swarm.Await:

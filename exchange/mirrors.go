@@ -5,7 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/opencontainers/go-digest"
 )
 
 // A mirror may have a damaged layer, and that shows only when the last byte has come. So a node asks
@@ -21,11 +24,32 @@ const (
 	maxMirrorNotes = 4096      // blobs that are remembered for each
 )
 
+// mirrorNotes remembers these cases beyond the end of a pull. It is safe for concurrent use.
+type mirrorNotes struct {
+	seed      bool
+	hasMirror func(registry string) bool
+	pulls     *pulls
+
+	provedWrong         recent[digest.Digest]
+	wantedWithoutMirror recent[digest.Digest]
+	faults              *lru.Cache[string, mirrorFaults] // by registry
+}
+
+func newMirrorNotes(cfg Config, pulls *pulls) *mirrorNotes {
+	return &mirrorNotes{
+		seed: cfg.Seed, hasMirror: cfg.HasMirror, pulls: pulls,
+		provedWrong:         newRecent[digest.Digest](maxMirrorNotes, mirrorNoteTime),
+		wantedWithoutMirror: newRecent[digest.Digest](maxMirrorNotes, mirrorNoteTime),
+		faults:              lrucache.New[string, mirrorFaults](maxMirrorNotes),
+	}
+}
+
 // openOrigin sends the request of a fetch to the registry and its mirrors, in the right order.
-func (x *Exchange) openOrigin(ctx context.Context, p *pull, q OriginRequest, forRanges bool) (OriginBody, error) {
-	faults, _ := x.mirrorFaults.Get(q.Ref.Registry)
-	mirrorless := x.readsForMirrorless(p, q.Ref.Registry)
-	q.RegistryFirst = isRecent(x.provedWrong.Get(p.digest)) || x.cfg.Seed && faults.repeated() && !p.mirrors.areNeeded()
+func (mn *mirrorNotes) openOrigin(ctx context.Context, origin Origin, p *pull, q OriginRequest, forRanges bool) (OriginBody, error) {
+	faults, _ := mn.faults.Get(q.Ref.Registry)
+	mirrorless := mn.readsForMirrorless(p, q.Ref.Registry)
+	avoidsMirrors := mn.seed && faults.repeated() && !p.mirrors.areNeeded()
+	q.RegistryFirst = avoidsMirrors || mn.provedWrong.has(p.digest)
 	var keepRunning func() bool
 	switch {
 	case q.RegistryFirst || !mirrorless:
@@ -35,7 +59,7 @@ func (x *Exchange) openOrigin(ctx context.Context, p *pull, q OriginRequest, for
 		q.RegistryFirst = true
 		ctx, keepRunning = p.mirrors.whileRegistryFirst(ctx)
 	}
-	body, err := x.origin.Blob(ctx, q)
+	body, err := origin.Blob(ctx, q)
 	// A response without a range cannot be resumed, and one from the mirror is what a new request would get.
 	if keepRunning != nil && (!body.Ranged || body.FromMirror) {
 		keepRunning()
@@ -52,8 +76,8 @@ func (x *Exchange) openOrigin(ctx context.Context, p *pull, q OriginRequest, for
 }
 
 // readsForMirrorless reports whether this seed has a mirror, but reads a blob for a host that has none.
-func (x *Exchange) readsForMirrorless(p *pull, registry string) bool {
-	return p.mirrors.ofClient() != hasMirror && isRecent(x.wantedWithoutMirror.Get(p.digest)) && x.cfg.HasMirror(registry)
+func (mn *mirrorNotes) readsForMirrorless(p *pull, registry string) bool {
+	return p.mirrors.ofClient() != hasMirror && mn.wantedWithoutMirror.has(p.digest) && mn.hasMirror(registry)
 }
 
 // errRangeFromMirror ends a seed's read of a range for a host without a mirror, if only the seed's mirror
@@ -127,7 +151,8 @@ func (m *mirrorUse) noteResponse(q OriginRequest) {
 
 // notePeer notes that a neighbour reads from its mirror, and whether it waits for the whole blob.
 func (m *mirrorUse) notePeer(wantsWhole bool) {
-	if m.atPeer.Store(true); wantsWhole {
+	m.atPeer.Store(true)
+	if wantsWhole {
 		m.endRegistryFirst()
 	}
 }
@@ -143,54 +168,52 @@ func (m *mirrorUse) maySupply() bool { return m.areRead() || m.atPeer.Load() }
 // noteDiscard notes that all pieces are dropped, and reports whether some were from a mirror of this host.
 func (m *mirrorUse) noteDiscard() bool { return m.suspect.Swap(false) }
 
-func isRecent(at time.Time, noted bool) bool { return noted && time.Since(at) < mirrorNoteTime }
-
-// blameMirror is called when a pull's blob has proved wrong. A peer may have read it from a mirror that
-// this host has too. blameMirror reports whether the next try has another source than this one, which
+// blame is called when a pull's blob has proved wrong. A peer may have read it from a mirror that
+// this host has too. blame reports whether the next try has another source than this one, which
 // has read from a mirror.
-func (x *Exchange) blameMirror(p *pull) bool {
-	before := isRecent(x.provedWrong.Get(p.digest))
-	x.provedWrong.Add(p.digest, time.Now())
+func (mn *mirrorNotes) blame(p *pull) bool {
+	before := mn.provedWrong.has(p.digest)
+	mn.provedWrong.add(p.digest)
 	read := p.mirrors.noteDiscard()
 	if read {
 		log.Warnw("a mirror may have sent wrong bytes, asking the registry first", "blob", p.digest, "origin", p.origins.repository())
 	}
 	if read && !before {
 		registry := p.origins.responsible().Registry
-		faults, _ := x.mirrorFaults.Get(registry)
-		x.mirrorFaults.Add(registry, mirrorFaults{last: time.Now(), before: faults.last})
+		faults, _ := mn.faults.Get(registry)
+		mn.faults.Add(registry, mirrorFaults{last: time.Now(), before: faults.last})
 	}
 	return read && !before
 }
 
-// withMirrorFlag sets Hello.Mirrored or AskSeed.NoMirror in a message to a peer.
-func (x *Exchange) withMirrorFlag(msg swarm.Message) swarm.Message {
+// withFlag sets Hello.Mirrored or AskSeed.NoMirror in a message to a peer.
+func (mn *mirrorNotes) withFlag(msg swarm.Message) swarm.Message {
 	switch m := msg.(type) {
 	case swarm.Hello:
-		p := x.pulls.get(m.Digest)
+		p := mn.pulls.get(m.Digest)
 		m.Mirrored = p != nil && p.mirrors.areRead()
 		return m
 	case swarm.AskSeed:
-		if p := x.pulls.get(m.Digest); p != nil && p.mirrors.ofClient() != noClient {
+		if p := mn.pulls.get(m.Digest); p != nil && p.mirrors.ofClient() != noClient {
 			m.NoMirror = p.mirrors.ofClient() == lacksMirror
 		} else { // a seed passes the flag of its hosts on to other seeds
-			m.NoMirror = isRecent(x.wantedWithoutMirror.Get(m.Digest))
+			m.NoMirror = mn.wantedWithoutMirror.has(m.Digest)
 		}
 		return m
 	}
 	return msg
 }
 
-// noteMirrorFlag remembers what a peer's message says about mirrors.
-func (x *Exchange) noteMirrorFlag(msg swarm.Message) {
+// noteFlag remembers what a peer's message says about mirrors.
+func (mn *mirrorNotes) noteFlag(msg swarm.Message) {
 	switch m := msg.(type) {
 	case swarm.Hello:
-		if p := x.pulls.get(m.Digest); p != nil && m.Mirrored {
+		if p := mn.pulls.get(m.Digest); p != nil && m.Mirrored {
 			p.mirrors.notePeer(m.Want && !m.Leftovers)
 		}
 	case swarm.AskSeed:
 		if m.NoMirror {
-			x.wantedWithoutMirror.Add(m.Digest, time.Now())
+			mn.wantedWithoutMirror.add(m.Digest)
 		}
 	}
 }

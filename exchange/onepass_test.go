@@ -82,7 +82,8 @@ func TestStatesOfSenderDoNotDecideDigest(t *testing.T) {
 				partial := r.pull.state.partial()
 				for i := len(c.states) - 1; i >= 0; i-- {
 					a := swarm.RequestPiece{To: from.id, Digest: d, Piece: swarm.PieceIndex(i), Passable: inBlocks}
-					piece := download{RequestPiece: a, x: r.Exchange, pull: r.pull, timeout: newDeadline(0, nil)}
+					piece := r.downloads.newDownload(r.pull, a)
+					piece.timeout = newDeadline(0, nil)
 					if err := piece.transfer(t.Context()); err != nil {
 						t.Fatal(err)
 					}
@@ -108,7 +109,7 @@ func TestArrivingPieceIsPassedOnWithItsState(t *testing.T) {
 	go func() { fetched <- r.fetch(t.Context(), from) }()
 	defer func() { close(from.resume); <-fetched }()
 	testkit.Eventually(t, "a block", func() bool { return r.here() == testBlock })
-	piece, err := r.openPiece(d, 0)
+	piece, err := r.storage.openPiece(d, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

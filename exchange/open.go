@@ -142,10 +142,10 @@ func (x *Exchange) mayConcernOthers(p *pull, err error) bool {
 	if errors.Is(err, ErrAbandoned) || errors.As(err, &peersReadError{}) {
 		return true
 	}
-	if x.origin == nil || !p.origins.areMixed() {
+	if x.originReads.origin == nil || !p.origins.areMixed() {
 		return false
 	}
-	kind, _ := x.classify(err)
+	kind, _ := x.originReads.classify(err)
 	return dependsOnCredentials(kind)
 }
 
@@ -259,9 +259,9 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 		p.mirrors.noteClient(x.cfg.HasMirror(w.Origin.Registry))
 	}
 	p.trace.Follow(w.waiting)
-	x.introducePartial(w.Digest, w.Size) // so that seeds know these pieces before they read the origin
+	x.storage.introducePartial(w.Digest, w.Size) // so that seeds know these pieces before they read the origin
 	sparse := w.Sparse && !p.users.partsCover(w.Size)
-	oversized := sparse && w.Size > 0 && x.isOversized(p, w.Size)
+	oversized := sparse && w.Size > 0 && x.storage.isOversized(p, w.Size)
 	ownMirror := sparse && !rest && !oversized && p.mirrors.ofClient() == hasMirror // the seed may have none
 	wanted := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.Origin, Class: w.Class,
@@ -288,7 +288,7 @@ func (x *Exchange) join(w Want) (*Handle, error) {
 // finishUnused ends a pull that join does not need after all, if nobody else uses it.
 func (x *Exchange) finishUnused(p *pull) {
 	if p.state.isEmpty() && p.users.closeUnused() {
-		x.finishPull(p)
+		x.pulls.finish(p)
 	}
 }
 

@@ -183,8 +183,8 @@ func (o *origins) lastError() error {
 // the seed's credentials, because every client may get it. mayRead returns an error if this node
 // reads no origins at all, or if no local client has named this one and its registry is not listed
 // (Origin.Listed). p is nil if the blob has no pull.
-func (x *Exchange) mayRead(ctx context.Context, p *pull, o swarm.OriginRef) (authorization string, err error) {
-	if x.origin == nil {
+func (rs *originReads) mayRead(ctx context.Context, p *pull, o swarm.OriginRef) (authorization string, err error) {
+	if rs.origin == nil {
 		return "", &originError{swarm.OriginRefused, "this node reads no origin"}
 	}
 	var local, private bool
@@ -194,10 +194,10 @@ func (x *Exchange) mayRead(ctx context.Context, p *pull, o swarm.OriginRef) (aut
 	}
 	switch {
 	case local:
-	case !x.origin.Listed(o.Registry):
+	case !rs.origin.Listed(o.Registry):
 		return "", &originError{swarm.OriginRefused, fmt.Sprintf("registry %s is not listed", o.Registry)}
-	case private && x.cfg.SeedLogins != nil:
-		if authorization, err = x.cfg.SeedLogins.Authorization(ctx, o.Registry); err != nil {
+	case private && rs.logins != nil:
+		if authorization, err = rs.logins.Authorization(ctx, o.Registry); err != nil {
 			return "", &originError{swarm.OriginUnauthorized, err.Error()}
 		}
 	}

@@ -13,12 +13,18 @@ import (
 // keepPartial closes the partial blob of a pull that has ended, and announces what stays of it.
 // Ranges of a blob that has run out of room do not stay: they could never be verified here.
 func (x *Exchange) keepPartial(p *pull) {
-	if partial := p.state.takeUnverifiable(); partial != nil {
+	partial, full := p.state.takePartial()
+	switch {
+	case partial == nil:
+	case full && partial.FromRanges():
 		if err := partial.Discard(); err != nil {
 			log.Warnw("cannot delete partial blob", "blob", p.digest, "err", err)
 		}
+	default:
+		if err := partial.Close(); err != nil {
+			log.Warnw("cannot close partial blob", "blob", p.digest, "err", err)
+		}
 	}
-	p.closePartial()
 	if _, err := x.store.Stat(p.digest); err != nil {
 		x.post(swarm.Dropped{Digest: p.digest})
 	}
@@ -27,8 +33,8 @@ func (x *Exchange) keepPartial(p *pull) {
 
 // introducePartial tells the core which pieces the store has of a closed partial blob, if the blob
 // has the given size. A negative size stands for any.
-func (x *Exchange) introducePartial(d digest.Digest, size int64) {
-	info, pieces := x.store.ListPieces(d)
+func (s *storage) introducePartial(d digest.Digest, size int64) {
+	info, pieces := s.store.ListPieces(d)
 	if len(pieces) == 0 || size >= 0 && size != info.Size {
 		return
 	}
@@ -40,12 +46,12 @@ func (x *Exchange) introducePartial(d digest.Digest, size int64) {
 	for _, i := range pieces {
 		have.Set(swarm.PieceIndex(i))
 	}
-	x.post(swarm.Held{Digest: d, Size: info.Size, Have: have, Closed: true, FromRanges: info.FromRanges})
+	s.post(swarm.Held{Digest: d, Size: info.Size, Have: have, Closed: true, FromRanges: info.FromRanges})
 }
 
 // openPartialPiece finds a piece of a partial blob in the store.
-func (x *Exchange) openPartialPiece(d digest.Digest, i swarm.PieceIndex) (*localPiece, error) {
-	stored, err := x.store.GetPiece(d, int(i))
+func (s *storage) openPartialPiece(d digest.Digest, i swarm.PieceIndex) (*localPiece, error) {
+	stored, err := s.store.GetPiece(d, int(i))
 	if err != nil {
 		return nil, err
 	}
@@ -54,10 +60,32 @@ func (x *Exchange) openPartialPiece(d digest.Digest, i swarm.PieceIndex) (*local
 		_ = stored.Close()
 		return nil, errNotHere
 	}
-	x.introduceBlob(d)
+	s.introduceBlob(d)
 	off, n := l.Span(i)
 	return &localPiece{
-		Piece: dataport.Piece{Off: off, Size: n, Source: stored}, digest: d, index: i, blob: stored.BlobSize,
+		Piece: dataport.Piece{Off: off, Size: n, Source: stored}, blob: stored.BlobSize,
 		hash: stored.Hash, proof: stored.Proof, check: stored.Check, close: func() { _ = stored.Close() },
 	}, nil
+}
+
+// introduceBlob tells the core what the store has of a blob: all, a part or nothing. It is called before
+// the core gets a peer's message about the blob. The core may have forgotten the blob, and it hears of an
+// eviction only when the files are deleted.
+func (s *storage) introduceBlob(d digest.Digest) {
+	if s.pulls.get(d) != nil {
+		return
+	}
+	info, err := s.store.Stat(d)
+	if err != nil {
+		s.post(swarm.Dropped{Digest: d})
+		return
+	}
+	if !info.Complete {
+		s.introducePartial(d, -1)
+		return
+	}
+	l := swarm.LayoutOf(info.Size)
+	if info.PieceSize == l.PieceSize {
+		s.post(swarm.Held{Digest: d, Size: info.Size, Have: swarm.FullBitmap(l.Pieces())})
+	}
 }

@@ -27,7 +27,7 @@ func leavePartial(t *testing.T, a *node, d digest.Digest, data []byte, n int) {
 	for i := range n {
 		off, k := l.Span(swarm.PieceIndex(i))
 		sum := sha256.Sum256(data[off : off+k])
-		att, err := a.notary.attest(d, size, swarm.PieceIndex(i), sum)
+		att, err := a.uploads.notary.attest(d, size, swarm.PieceIndex(i), sum)
 		if err != nil {
 			t.Fatal(err)
 		}

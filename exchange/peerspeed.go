@@ -88,4 +88,4 @@ func (s *peerSpeeds) forgetOld(now time.Time) {
 // PeerSpeeds returns how fast peers have sent pieces to this node within the last hour, in bytes a
 // second. Pieces that were still arriving at the peer do not count, because they may have waited for
 // somebody else.
-func (x *Exchange) PeerSpeeds() map[peer.ID]int64 { return x.speeds.list(time.Now()) }
+func (x *Exchange) PeerSpeeds() map[peer.ID]int64 { return x.downloads.speeds.list(time.Now()) }

@@ -87,13 +87,13 @@ func (w Want) name() digest.Digest {
 }
 
 // endPrefetches ends the pulls that only prefetches want, so that the store may evict their blobs.
-func (x *Exchange) endPrefetches() {
-	for _, p := range x.pulls.list() {
+func (s *storage) endPrefetches() {
+	for _, p := range s.pulls.list() {
 		if p.state.partial() != nil && p.users.closePrefetched() {
-			x.storeFailed(p, fmt.Errorf("prefetch gives way to another blob: %w", store.ErrNoSpace))
+			s.storeFailed(p, fmt.Errorf("prefetch gives way to another blob: %w", store.ErrNoSpace))
 			select {
 			case <-p.finished:
-			case <-x.loop.ended:
+			case <-s.ended:
 			}
 		}
 	}

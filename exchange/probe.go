@@ -12,29 +12,29 @@ import (
 // probeTimeout is how long a probe may take.
 const probeTimeout = 15 * time.Second
 
-// probeOrigin measures the round trip to an origin, and tells the core the outcome.
-func (x *Exchange) probeOrigin(ctx context.Context, a swarm.ProbeOrigin) {
+// probe measures the round trip to an origin, and tells the core the outcome.
+func (rs *originReads) probe(ctx context.Context, a swarm.ProbeOrigin) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	rtt, err := x.timeAnswer(ctx, a)
+	rtt, err := rs.timeAnswer(ctx, a)
 	log.Debugw("origin probed", "blob", a.Digest, "origin", a.Origin.Registry, "rtt", rtt, "err", err)
-	x.post(swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin, RTT: rtt})
+	rs.post(swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin, RTT: rtt})
 }
 
 // timeAnswer returns the round trip to an origin: the shorter of two, since a server may need long
 // for the first. Any answer counts.
-func (x *Exchange) timeAnswer(ctx context.Context, a swarm.ProbeOrigin) (rtt time.Duration, err error) {
-	authorization, err := x.mayRead(ctx, x.pulls.get(a.Digest), a.Origin)
+func (rs *originReads) timeAnswer(ctx context.Context, a swarm.ProbeOrigin) (rtt time.Duration, err error) {
+	authorization, err := rs.mayRead(ctx, rs.pulls.get(a.Digest), a.Origin)
 	if err != nil {
 		return 0, err
 	}
 	content, err := contentAt(a.Digest, a.Origin)
-	if err != nil || x.cfg.HeadBlob == nil {
+	if err != nil || rs.headBlob == nil {
 		return 0, err
 	}
 	for range 2 {
 		traced, last := traceRoundTrips(ctx)
-		err = x.cfg.HeadBlob(traced, a.Origin, authorization, content)
+		err = rs.headBlob(traced, a.Origin, authorization, content)
 		if took := last(); took > 0 && (rtt == 0 || took < rtt) {
 			rtt = took
 		}

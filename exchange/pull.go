@@ -138,15 +138,6 @@ func (t *pulls) leave(p *pull) bool {
 	return true
 }
 
-func (t *pulls) remove(p *pull) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.leave(p)
-	if t.closing[p.digest] == p {
-		delete(t.closing, p.digest)
-	}
-}
-
 // giveUp ends a pull that the core has given up.
 func (x *Exchange) giveUp(a swarm.GiveUp) {
 	p := x.pulls.get(a.Digest)
@@ -194,16 +185,21 @@ func (x *Exchange) endPull(p *pull, err error) {
 	p.tasks.add(x.workers.startCleanup, func() {
 		p.transfers.running.Wait()
 		x.keepPartial(p)
-		x.finishPull(p)
+		x.pulls.finish(p)
 	})
 }
 
-// finishPull removes a pull from the table of pulls. Further calls do nothing. From then
+// finish removes a pull from the table of pulls. Further calls do nothing. From then
 // on the store alone answers for its digest.
-func (x *Exchange) finishPull(p *pull) {
+func (t *pulls) finish(p *pull) {
 	p.finish.Do(func() {
 		p.endTrace()
-		x.pulls.remove(p)
+		t.mu.Lock()
+		t.leave(p)
+		if t.closing[p.digest] == p {
+			delete(t.closing, p.digest)
+		}
+		t.mu.Unlock()
 		p.state.closeKeeper()
 		close(p.finished)
 		p.release()
@@ -219,8 +215,8 @@ func (p *pull) release() {
 }
 
 // traceOf returns the record of the blob's fetch, nil if there is none.
-func (x *Exchange) traceOf(d digest.Digest) *tracing.Blob {
-	if p := x.pulls.get(d); p != nil {
+func (t *pulls) traceOf(d digest.Digest) *tracing.Blob {
+	if p := t.get(d); p != nil {
 		return p.trace
 	}
 	return nil

@@ -12,6 +12,8 @@ import (
 // quarantine is the list of peers that the core asks for no pieces for a while. This node also
 // refuses the requests and attestations of some of them (ban.refuse).
 type quarantine struct {
+	admit func(peer.ID) bool // Config.Admit
+
 	mu    sync.Mutex
 	peers map[peer.ID]ban
 }
@@ -67,7 +69,7 @@ func (q *quarantine) list() []Quarantined {
 
 // allowed reports whether Config.Admit lets a peer be a member, and no quarantine makes this node
 // refuse the peer's requests.
-func (x *Exchange) allowed(id peer.ID) bool { return x.cfg.Admit(id) && !x.quarantine.refuses(id) }
+func (q *quarantine) allowed(id peer.ID) bool { return q.admit(id) && !q.refuses(id) }
 
 var failureTexts = map[swarm.Failure]string{
 	swarm.FailedBusy:         "busy",

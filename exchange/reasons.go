@@ -1,10 +1,6 @@
 package exchange
 
-import (
-	"sync/atomic"
-
-	"github.com/meshd-project/meshd/exchange/swarm"
-)
+import "github.com/meshd-project/meshd/exchange/swarm"
 
 // reasonNames says why a node has read from an origin, for logs, metrics and the list of pulls.
 var reasonNames = [...]string{
@@ -25,15 +21,11 @@ const (
 	retiredReason = "client_waits"
 )
 
-// byReason counts the bytes from origins.
-type byReason struct {
-	fetched [len(reasonNames)]atomic.Int64
-}
-
-func (c *byReason) counts(passedOn int64) map[string]int64 {
+// bytesByReason returns Status.OriginBytes.
+func (rs *originReads) bytesByReason(passedOn int64) map[string]int64 {
 	all := map[string]int64{ReasonPassedOn: passedOn, retiredReason: 0}
 	for why, name := range reasonNames {
-		all[name] = c.fetched[why].Load()
+		all[name] = rs.fetched[why].Load()
 	}
 	return all
 }
@@ -48,13 +40,13 @@ func originSupplier(why swarm.Reason) Supplier {
 
 // reasonFor returns why piece i is read from the origin. The driver may know more than the core.
 func (f *originFetch) reasonFor(i swarm.PieceIndex) swarm.Reason {
-	switch x, p := f.x, f.pull; {
+	switch p := f.pull; {
 	case f.Why != swarm.FirstCopy:
 	case p.offers.isLeftover(i):
 		return swarm.Unverified
-	case isRecent(x.provedWrong.Get(p.digest)):
+	case f.mirrors.provedWrong.has(p.digest):
 		return swarm.PeersSentJunk
-	case f.ForRanges && x.isOversized(p, f.layout.Size):
+	case f.ForRanges && f.storage.isOversized(p, f.layout.Size):
 		return swarm.NoRoom
 	}
 	return f.Why

@@ -109,8 +109,8 @@ func TestUncheckedBytesAreCompared(t *testing.T) {
 // storePieces gives a receiver pieces of data, and signs their hashes whether they are right or not.
 func (r *receiver) storePieces(data []byte, first, end swarm.PieceIndex) {
 	r.t.Helper()
-	l, _ := r.pull.state.openedLayout()
-	f := originFetch{x: r.Exchange, pull: r.pull, layout: l, FetchOrigin: swarm.FetchOrigin{Digest: r.d}}
+	l := swarm.LayoutOf(r.pull.state.openedSize())
+	f := originFetch{originReads: r.originReads, pull: r.pull, layout: l, FetchOrigin: swarm.FetchOrigin{Digest: r.d}}
 	f.restarts = r.pull.state.restarts
 	for i := first; i < end; i++ {
 		off, n := l.Span(i)

@@ -24,16 +24,16 @@ func isDamage(err error) bool {
 // startRepair runs repair in the background, and closes the channel when the repair has ended.
 // losses is the value of diskBlob.losses before the caller's read. If the counter has grown since,
 // pieces have been dropped, and the caller has to read again first.
-func (x *Exchange) startRepair(p *pull, losses int) <-chan struct{} {
+func (s *storage) startRepair(p *pull, losses int) <-chan struct{} {
 	done := make(chan struct{})
-	x.storeTask(p, func() {
+	s.storeTask(p, func() {
 		defer close(done)
 		repaired, complete := p.state.repairedSince(losses)
 		switch {
 		case complete != nil: // too late for this pull; the store keeps the good pieces for the next
 			_ = complete.Check(0, complete.Size())
 		case !repaired:
-			x.repair(p)
+			s.repair(p)
 		}
 	})
 	return done
@@ -41,7 +41,7 @@ func (x *Exchange) startRepair(p *pull, losses int) <-chan struct{} {
 
 // repair drops the damaged pieces of a pull, tells the core, and reports whether there were any. It
 // runs as a store task.
-func (x *Exchange) repair(p *pull) bool {
+func (s *storage) repair(p *pull) bool {
 	partial := p.state.partial()
 	if partial == nil {
 		return false
@@ -53,14 +53,9 @@ func (x *Exchange) repair(p *pull) bool {
 	log.Errorw("arriving blob is damaged on disk, fetching pieces again", "blob", p.digest, "pieces", len(dropped), "first", dropped[0])
 	p.state.awaitWrites() // a piece is in the store a moment before the pull's state has it
 	lost, repairs := p.state.losePieces(dropped)
-	x.post(pullEvent{swarm.PiecesLost{Digest: p.digest, Pieces: lost}, p})
+	s.post(pullEvent{swarm.PiecesLost{Digest: p.digest, Pieces: lost}, p})
 	if repairs > maxRepairs && p.state.currentKeeper().refusal() == nil {
-		x.diskFailed(p, partial.Size(), partial.Size(), fmt.Errorf("keep %s: %d times: %w", p.digest, repairs, store.ErrCorrupt))
+		s.diskFailed(p, partial.Size(), partial.Size(), fmt.Errorf("keep %s: %d times: %w", p.digest, repairs, store.ErrCorrupt))
 	}
 	return true
-}
-
-// tellMissing answers a Verify that came too early: it tells the core which pieces are missing.
-func (x *Exchange) tellMissing(p *pull) {
-	x.post(pullEvent{swarm.PiecesLost{Digest: p.digest, Pieces: p.state.missing()}, p})
 }

@@ -125,7 +125,9 @@ func TestTunnelCarriesOnlyWhatPeersDoNotBring(t *testing.T) {
 	data, d := content(1<<20, 34)
 	n := startNode(t, nodeConfig{origin: newOrigin(data), edit: func(c *Config) { c.Tunnelled = func(string) bool { return true } }})
 	n.mustPull(want(d, int64(len(data))), data)
-	err := n.readOrigin(t.Context(), newPull(d, nil), swarm.FetchOrigin{Digest: d, Origin: testRef, Why: swarm.PeersLate}, "")
+	second := swarm.FetchOrigin{Digest: d, Origin: testRef, Why: swarm.PeersLate}
+	f := originFetch{originReads: n.originReads, FetchOrigin: second, pull: newPull(d, nil)}
+	err := f.readOrigin(t.Context(), "")
 	if !errors.Is(err, errTunnelled) {
 		t.Errorf("a second copy: %v", err)
 	}

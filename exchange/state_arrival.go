@@ -58,7 +58,7 @@ func (s *blobState) joinArrival(d *download) *arrival {
 	}
 	a := s.arrivals[d.Piece]
 	if a == nil && d.start == 0 && len(s.arrivals) < maxArrivals {
-		a = s.newArrival(d.x, d.pull, d.Piece, d.state)
+		a = s.newArrival(d.storage, d.pull, d.Piece, d.state)
 	}
 	if a == nil || a.fromOrigin || d.start > a.here {
 		return nil
@@ -74,19 +74,21 @@ func (s *blobState) originArrival(f *originFetch, i swarm.PieceIndex, state stor
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, n := s.pieces.layout.Span(i)
-	if s.restarts != f.restarts || !s.keepsBlocks(i) || s.arrivals[i] != nil || len(s.arrivals) >= maxArrivals || n <= wire.BlockSize(s.pieces.size) {
+	divisible := s.keepsBlocks(i) && n > wire.BlockSize(s.pieces.size)
+	hasPlace := s.arrivals[i] == nil && len(s.arrivals) < maxArrivals
+	if s.restarts != f.restarts || !divisible || !hasPlace {
 		return nil
 	}
-	a := s.newArrival(f.x, f.pull, i, state)
+	a := s.newArrival(f.storage, f.pull, i, state)
 	a.fromOrigin = true
 	a.senders++
 	return a
 }
 
 // newArrival makes an arrival for piece i. The caller holds s.mu.
-func (s *blobState) newArrival(x *Exchange, p *pull, i swarm.PieceIndex, state store.State) *arrival {
+func (s *blobState) newArrival(st *storage, p *pull, i swarm.PieceIndex, state store.State) *arrival {
 	a := &arrival{
-		x: x, pull: p, restarts: s.restarts, index: i, block: wire.BlockSize(s.pieces.size), began: time.Now(),
+		storage: st, pull: p, restarts: s.restarts, index: i, block: wire.BlockSize(s.pieces.size), began: time.Now(),
 		state: state, sum: store.NewSummer(state), arrivalState: arrivalState{blob: s},
 	}
 	a.off, a.n = s.pieces.layout.Span(i)

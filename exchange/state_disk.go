@@ -1,6 +1,7 @@
 package exchange
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -47,13 +48,14 @@ func (s *blobState) partial() *store.Partial {
 }
 
 // takePartial takes the partial blob from the pull, and returns it for the caller to close. It
-// returns nil if there is none.
-func (s *blobState) takePartial() *store.Partial {
+// returns nil if there is none. full is true if the blob has run out of room.
+func (s *blobState) takePartial() (partial *store.Partial, full bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	partial := s.disk.partial
+	partial = s.disk.partial
 	s.disk.partial = nil
-	return partial
+	full = errors.Is(s.keeper.refusal(), store.ErrNoSpace) || errors.Is(s.disk.err, store.ErrNoSpace)
+	return partial, full
 }
 
 // closeFiles closes what readers and uploads have read, after the last of them has gone.
@@ -84,14 +86,6 @@ func (s *blobState) storeFailure() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.disk.err
-}
-
-// openedLayout returns how the blob is divided into pieces. known is false while the pull has no
-// room for them.
-func (s *blobState) openedLayout() (l swarm.Layout, known bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.pieces.layout, s.phase != opening
 }
 
 // openedSize returns the size of the blob that the pull has room for; -1 if there is none yet,

@@ -12,7 +12,7 @@ type pieceKeeper interface {
 	// hasRoom reports whether an origin fetch may go on to piece i now.
 	hasRoom(i swarm.PieceIndex) bool
 	// keep takes a piece. The results are those of keepPiece.
-	keep(ctx context.Context, x *Exchange, p *pull, piece arrivedPiece) (kept bool, err error)
+	keep(ctx context.Context, s *storage, p *pull, piece arrivedPiece) (kept bool, err error)
 	// readable returns how far a local reader at offset off may read. part is as in Reader.
 	readable(off, end int64, part bool) (ready int64, arriving *arrival)
 	// hash returns the attested hash of a piece that is here.

@@ -1,7 +1,6 @@
 package exchange
 
 import (
-	"errors"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/store"
@@ -135,20 +134,6 @@ func (s *blobState) beforeStale(r *Reader, ready int64) int64 {
 		}
 	}
 	return ready
-}
-
-// takeUnverifiable takes the partial blob from the pull if it has pieces of ranges and has run out of
-// room. Otherwise it returns nil.
-func (s *blobState) takeUnverifiable() *store.Partial {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	partial := s.disk.partial
-	full := errors.Is(s.keeper.refusal(), store.ErrNoSpace) || errors.Is(s.disk.err, store.ErrNoSpace)
-	if partial == nil || !full || !partial.FromRanges() {
-		return nil
-	}
-	s.disk.partial = nil
-	return partial
 }
 
 // awaitsVerification returns for how long a reader of the whole blob still waits for its digest check

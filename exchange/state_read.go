@@ -110,7 +110,7 @@ func (s *blobState) openPiece(i swarm.PieceIndex) *localPiece {
 	if d.file == nil || d.suspect || s.phase == failed || !s.pieces.have.Has(i) && (a == nil || a.here == 0) {
 		return nil
 	}
-	piece := &localPiece{digest: s.digest, index: i, blob: s.pieces.size}
+	piece := &localPiece{blob: s.pieces.size}
 	piece.Source, piece.losses = d.file, d.losses
 	piece.Off, piece.Size = s.pieces.layout.Span(i)
 	switch {

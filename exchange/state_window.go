@@ -11,7 +11,7 @@ import (
 type windowState struct {
 	blob *blobState // its lock guards the fields below
 
-	reserved   int64                             // bytes of Exchange.windows
+	reserved   int64                             // bytes of storage.windows
 	pieces     map[swarm.PieceIndex]arrivedPiece // their bytes never change
 	now, later swarm.Bitmap                      // as in swarm.SetWindow; empty until the first one
 	passedOn   map[uint64]bool                   // readers that have yet to hear of their swarm.PassOn
@@ -19,7 +19,8 @@ type windowState struct {
 }
 
 // useWindow makes the new window w the keeper of a blob of the given size, unless a window is the
-// keeper already. It returns the keeper, or nil in the cases that openWindow names.
+// keeper already. It returns the keeper, or nil if w.err is not the disk's fault, no client reads
+// the blob, memory is short, or no digest can prove the bytes.
 func (s *blobState) useWindow(w *window, size int64) (keeper *window, opened bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,7 +37,16 @@ func (s *blobState) useWindow(w *window, size int64) (keeper *window, opened boo
 		}
 	}
 	provable := w.hashes != nil || !store.IsFile(s.digest)
-	if s.phase == failed || isClosed(s.left) || !isDiskError(w.err) || !provable || s.users.closeUnread() || !w.x.windows.TryAcquire(w.reserved) {
+	ended := s.phase == failed || isClosed(s.left)
+	if ended || !isDiskError(w.err) || !provable {
+		return nil, false
+	}
+	unread := s.users.closeUnread()
+	if unread {
+		return nil, false
+	}
+	hasMemory := w.storage.windows.TryAcquire(w.reserved)
+	if !hasMemory {
 		return nil, false
 	}
 	if s.phase == opening {
@@ -69,7 +79,8 @@ func (s *blobState) moveWindow(a swarm.SetWindow) {
 	s.signal()
 }
 
-// passOn makes a reader fail, if the keeper is a window.
+// passOn fails a reader with the disk's error, so that its caller reads the rest from the origin.
+// Without a window it does nothing.
 func (s *blobState) passOn(reader uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,7 +196,7 @@ func (w *window) hasRoom(i swarm.PieceIndex) bool {
 }
 
 func (w *window) close() {
-	w.x.windows.Release(w.reserved)
+	w.storage.windows.Release(w.reserved)
 	w.reserved, w.now = 0, swarm.Bitmap{}
 	clear(w.pieces)
 }

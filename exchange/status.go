@@ -81,13 +81,13 @@ func (x *Exchange) Status() Status {
 	passedOn := x.cfg.PassedOn()
 	st := Status{
 		BytesIn:        x.counters.in.sources(),
-		BytesOut:       x.counters.out.sources(),
+		BytesOut:       x.uploads.sent.sources(),
 		ClientBytes:    x.counters.clients.Load(),
-		OriginRequests: x.counters.originRequests.Load(),
-		OriginBytes:    x.counters.reasons.counts(passedOn),
+		OriginRequests: x.originReads.requests.Load(),
+		OriginBytes:    x.originReads.bytesByReason(passedOn),
 		DuplicateBytes: x.counters.duplicate.Load(),
 		StreamedBytes:  x.counters.streamed.Load(),
-		NotKept:        x.disk.shortage(),
+		NotKept:        x.storage.disk.shortage(),
 		Pulls:          []Pull{},
 		Quarantined:    x.quarantine.list(),
 	}
@@ -129,14 +129,12 @@ func (p *pull) status() Pull {
 	return status
 }
 
-// counters has what Status reports of the node's traffic since its start.
+// counters has the figures of Status to which several parts of the exchange add.
 type counters struct {
-	in, out        account
-	reasons        byReason
-	originRequests atomic.Int64
-	duplicate      atomic.Int64
-	clients        atomic.Int64
-	streamed       atomic.Int64
+	in        account
+	duplicate atomic.Int64
+	clients   atomic.Int64
+	streamed  atomic.Int64
 }
 
 // account counts bytes by where they came from or went to.

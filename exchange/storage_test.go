@@ -75,9 +75,9 @@ func TestCompleteBlobStaysUntilCoreKnows(t *testing.T) {
 		}
 		defer st.Close()
 		p := newPull(d, nil)
-		x := &Exchange{
-			store: st, pulls: pulls{active: map[digest.Digest]*pull{d: p}},
-			loop: eventLoop{inbox: make(chan swarm.Event)}, disk: diskHealth{store: st},
+		s := &storage{
+			store: st, pulls: &pulls{active: map[digest.Digest]*pull{d: p}},
+			inbox: inbox{events: make(chan swarm.Event)}, disk: diskHealth{store: st},
 		}
 		if err := p.beginPartial(st, int64(len(data)), false); err != nil {
 			t.Fatal(err)
@@ -85,15 +85,15 @@ func TestCompleteBlobStaysUntilCoreKnows(t *testing.T) {
 		if err := p.state.disk.partial.WritePiece(0, data, sha256.Sum256(data), nil); err != nil {
 			t.Fatal(err)
 		}
-		go x.commit(t.Context(), p, p.state.disk.partial)
+		go s.commit(t.Context(), p, p.state.disk.partial)
 		synctest.Wait() // nobody reads the inbox yet
-		if x.pulls.get(d) != nil {
+		if s.pulls.get(d) != nil {
 			t.Fatal("the pull has not ended")
 		}
 		if err := st.Delete(d); !errors.Is(err, store.ErrInUse) {
 			t.Errorf("before the core knows of the blob: %v", err)
 		}
-		if ev := <-x.loop.inbox; ev != (swarm.Verified{Digest: d}) {
+		if ev := <-s.events; ev != (swarm.Verified{Digest: d}) {
 			t.Errorf("the core is told %+v", ev)
 		}
 		synctest.Wait()

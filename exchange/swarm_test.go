@@ -274,7 +274,7 @@ func TestSeedStopsDuringPull(t *testing.T) {
 // serveAs makes a node serve data as blob d, and attest hash(piece) for each piece.
 func serveAs(t *testing.T, n *node, d digest.Digest, data []byte, hash func([]byte) swarm.Hash) {
 	t.Helper()
-	serveSignedBy(t, n, func() notary { return n.notary }, d, data, hash)
+	serveSignedBy(t, n, func() notary { return n.uploads.notary }, d, data, hash)
 }
 
 // serveSignedBy does what serveAs does, but calls who for each piece, and signs the piece with the
@@ -404,7 +404,7 @@ func (n *node) openUnchecked(w Want, speak chan<- struct{}) (h *Handle, check fu
 	}
 	testkit.Eventually(n.t, "room for the blob", func() bool { return h.pull.state.partial() != nil })
 	held, check := context.WithCancel(n.t.Context())
-	n.storeTask(h.pull, func() { <-held.Done() }) // the check waits behind this task
+	n.storage.storeTask(h.pull, func() { <-held.Done() }) // the check waits behind this task
 	close(speak)
 	if err := h.await(held, time.Now()); err != nil {
 		n.t.Fatal(err)
@@ -454,7 +454,8 @@ func TestTwoPeersAttestWrongBytes(t *testing.T) {
 	second := join(6<<20, nil)
 	testkit.Eventually(t, "distrust of the second liar", func() bool {
 		p := b.pulls.get(d)
-		return p != nil && b.distrusts(p, swarm.PeerID(second.host.ID()))
+		_, isMember := b.peers.Lookup(second.self)
+		return p != nil && !p.attesters.accepts(swarm.PeerID(second.self), isMember)
 	})
 	o.mu.Lock()
 	o.fail = nil

@@ -21,8 +21,7 @@ var errThrottled = errors.New("the registry has lately refused requests as too m
 
 // isThrottled reports whether a registry has lately refused this node or one of its seeds.
 func (x *Exchange) isThrottled(registry string) bool {
-	at, told := x.throttled.Get(registry)
-	return told && time.Since(at) < throttledTime || x.cfg.Throttled(registry)
+	return x.throttled.has(registry) || x.cfg.Throttled(registry)
 }
 
 // tellThrottled answers a request for a blob with swarm.Throttled if the blob's registry has lately
@@ -36,6 +35,6 @@ func (x *Exchange) tellThrottled(ctx context.Context, to peer.ID, ask swarm.AskS
 // noteThrottled records a seed's report. It ignores reports about blobs that this node does not fetch.
 func (x *Exchange) noteThrottled(m swarm.Throttled) {
 	if p := x.pulls.get(m.Digest); p != nil {
-		x.throttled.Add(p.origins.responsible().Registry, time.Now())
+		x.throttled.add(p.origins.responsible().Registry)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
@@ -82,7 +81,8 @@ var errShort = errors.New("body ends before the expected size")
 
 func (b *sizedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if b.left -= int64(n); err == io.EOF && b.left > 0 {
+	b.left -= int64(n)
+	if err == io.EOF && b.left > 0 {
 		err = errShort
 	}
 	return n, err
@@ -90,45 +90,42 @@ func (b *sizedBody) Read(p []byte) (int, error) {
 
 // spool reads a body of unknown size to its end, into a file that the store makes the blob's own if
 // it takes the blob. It returns the file as a body of known size.
-func (x *Exchange) spool(ctx context.Context, p *pull, a swarm.FetchOrigin, body OriginBody) (OriginBody, error) {
+func (f *originFetch) spool(ctx context.Context, body OriginBody) (OriginBody, error) {
 	defer body.Close()
 	if body.Offset != 0 {
 		return body, &originError{swarm.OriginInvalid, "range of a blob of unknown size"}
 	}
-	f, err := x.store.NewSpool()
+	file, err := f.storage.store.NewSpool()
 	if err != nil {
 		return body, &storeError{err}
 	}
-	log.Infow("origin tells no length, reading the whole blob first", "blob", a.Digest, "origin", a.Origin.Registry)
-	n, err := x.fillSpool(ctx, p, f, body, a.Why)
+	log.Infow("origin tells no length, reading the whole blob first", "blob", f.Digest, "origin", f.Origin.Registry)
+	n, err := f.fillSpool(ctx, file, body)
 	if err != nil {
-		_ = f.Close()
+		_ = file.Close()
 		return body, err
 	}
-	if err := f.Keep(a.Digest, swarm.LayoutOf(n).PieceSize); err != nil {
-		log.Debugw("the spool file cannot become the blob", "blob", a.Digest, "err", err)
+	if err := file.Keep(f.Digest, swarm.LayoutOf(n).PieceSize); err != nil {
+		log.Debugw("the spool file cannot become the blob", "blob", f.Digest, "err", err)
 	}
-	return OriginBody{ReadCloser: onceBody{io.NewSectionReader(f, 0, n), sync.OnceValue(f.Close)}, Size: n, spooled: true}, nil
+	return OriginBody{ReadCloser: onceBody{io.NewSectionReader(file, 0, n), sync.OnceValue(file.Close)}, Size: n, spooled: true}, nil
 }
 
 // fillSpool copies a body to its end and returns its length. Errors of the file are *storeError.
-func (x *Exchange) fillSpool(ctx context.Context, p *pull, f io.Writer, body OriginBody, why swarm.Reason) (n int64, err error) {
+func (f *originFetch) fillSpool(ctx context.Context, file io.Writer, body OriginBody) (n int64, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { _ = body.Close() })()
 	timeout := newDeadline(spoolGrace, func() { cancel(errTrickle) })
 	defer timeout.stop()
-	p.unsized.reset()
-	from := &unsizedBody{Reader: body, progress: &p.unsized, timeout: timeout}
+	f.pull.unsized.reset()
+	from := &unsizedBody{Reader: body, progress: &f.pull.unsized, timeout: timeout}
 	buf := make([]byte, chunkSize)
 	for n < maxSpool {
-		got, waited, err := pace.Read(ctx, p.users.class(), from, buf, x.cfg.Limits.Origin, x.cfg.Limits.Download)
+		got, waited, err := f.readPaced(ctx, from, buf)
 		timeout.extend(waited)
-		x.counters.in.origin.Add(int64(got))
-		x.counters.reasons.fetched[why].Add(int64(got))
-		p.bytesIn.origin.Add(int64(got))
-		if _, werr := f.Write(buf[:got]); werr != nil {
-			x.disk.failed(n, werr)
+		if _, werr := file.Write(buf[:got]); werr != nil {
+			f.storage.disk.failed(n, werr)
 			return n, &storeError{werr}
 		}
 		n += int64(got)

@@ -67,10 +67,11 @@ func TestSpool(t *testing.T) {
 				defer f.Close()
 				body := row.body
 				body.closed = make(chan struct{})
-				x := &Exchange{cfg: Config{Limits: &pace.Limits{Origin: pace.New(row.limit)}}.withDefaults()}
+				in := intake{limits: &pace.Limits{Origin: pace.New(row.limit)}, counters: new(counters)}
 				p := newPull(digest.FromString("spooled"), nil)
+				fetch := originFetch{originReads: &originReads{intake: in}, pull: p}
 				began := time.Now()
-				n, err := x.fillSpool(t.Context(), p, f, OriginBody{ReadCloser: closeOnce(&body), Size: -1}, swarm.FirstCopy)
+				n, err := fetch.fillSpool(t.Context(), f, OriginBody{ReadCloser: closeOnce(&body), Size: -1})
 				took := time.Since(began)
 				if !errors.Is(err, row.err) || row.err == nil && n != int64(row.body.left) {
 					t.Errorf("%d bytes, %v", n, err)
@@ -81,7 +82,7 @@ func TestSpool(t *testing.T) {
 				if info, err := f.Stat(); err != nil || info.Size() != n {
 					t.Errorf("%d bytes on disk of %d, %v", info.Size(), n, err)
 				}
-				if in := x.counters.in.origin.Load(); in != n {
+				if in := fetch.counters.in.origin.Load(); in != n {
 					t.Errorf("counted %d bytes, read %d", in, n)
 				}
 				if since := time.Since(p.unsized.lastSign()); row.limit == 0 && since > row.body.pause {

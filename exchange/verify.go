@@ -36,7 +36,7 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 		}
 		return
 	}
-	x.storeTask(p, func() {
+	x.storage.storeTask(p, func() {
 		partial := p.state.partial()
 		if partial == nil {
 			return
@@ -52,16 +52,16 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 			return
 		case errors.Is(err, store.ErrDigestMismatch), errors.Is(err, ErrSealed):
 			p.logMismatch()
-			p.attesters.dispute(partial, x.notary.id)
-			x.post(pullEvent{swarm.VerifyFailed{Digest: d, FromMirror: x.blameMirror(p)}, p})
+			p.attesters.dispute(partial, swarm.PeerID(x.self))
+			x.post(pullEvent{swarm.VerifyFailed{Digest: d, FromMirror: x.mirrors.blame(p)}, p})
 			return
 		case errors.Is(err, store.ErrIncomplete): // the core did not know of a repair yet
-			x.tellMissing(p)
+			x.post(pullEvent{swarm.PiecesLost{Digest: d, Pieces: p.state.missing()}, p})
 			return
-		case errors.Is(err, store.ErrCorrupt) && x.repair(p):
+		case errors.Is(err, store.ErrCorrupt) && x.storage.repair(p):
 			return
 		case err != nil:
-			x.storeFailed(p, fmt.Errorf("verify %s: %w", d, err))
+			x.storage.storeFailed(p, fmt.Errorf("verify %s: %w", d, err))
 			return
 		}
 		p.state.becomeVerified()
@@ -69,7 +69,7 @@ func (x *Exchange) verify(ctx context.Context, d digest.Digest) {
 			log.Warnw("peer has signed a wrong hash: it lies, or its registry has misled it", "peer", e.Peer, "blob", e.Digest, "piece", e.Piece)
 			x.evidence.add(e)
 		}
-		x.commit(ctx, p, partial)
+		x.storage.commit(ctx, p, partial)
 	})
 }
 
@@ -87,25 +87,25 @@ func (x *Exchange) checkSeal(ctx context.Context, partial *store.Partial) error 
 }
 
 // commit makes a verified blob a complete one of the store, and ends its pull.
-func (x *Exchange) commit(ctx context.Context, p *pull, partial *store.Partial) {
+func (s *storage) commit(ctx context.Context, p *pull, partial *store.Partial) {
 	blob, err := partial.Commit(ctx)
 	switch {
 	case err != nil && ctx.Err() != nil: // the node stops; the next pull finds all pieces on disk
 		return
-	case errors.Is(err, store.ErrCorrupt) && x.repair(p):
+	case errors.Is(err, store.ErrCorrupt) && s.repair(p):
 		return
 	case err != nil:
-		x.diskFailed(p, partial.Size(), partial.Size(), fmt.Errorf("keep %s: %w", p.digest, err))
+		s.diskFailed(p, partial.Size(), partial.Size(), fmt.Errorf("keep %s: %w", p.digest, err))
 		return
 	}
-	x.disk.recovered(false)
+	s.disk.recovered(false)
 	p.users.retain()
 	p.state.becomeComplete(blob)
 	_ = partial.Close()
 	log.Infow("blob complete", "blob", p.digest, "image", p.origins.repository(), "bytes", partial.Size(),
 		"from", p.bytesIn.sources(), "dur", time.Since(p.started))
-	x.finishPull(p)
-	x.post(swarm.Verified{Digest: p.digest})
+	s.pulls.finish(p)
+	s.post(swarm.Verified{Digest: p.digest})
 	// Only now may the blob be evicted, because the core has to learn of an eviction after
 	// Verified.
 	p.release()
@@ -130,11 +130,11 @@ func (x *Exchange) discard(d digest.Digest) {
 			end = p.giveUpError(g.Reason)
 		}
 	}
-	x.blameMirror(p) // the size may have been wrong
+	x.mirrors.blame(p) // the size may have been wrong
 	p.state.discard(end)
-	x.storeTask(p, func() {
+	x.storage.storeTask(p, func() {
 		if err := p.resetPartial(); err != nil {
-			x.storeFailed(p, fmt.Errorf("drop pieces of %s: %w", d, err))
+			x.storage.storeFailed(p, fmt.Errorf("drop pieces of %s: %w", d, err))
 		}
 	})
 }

@@ -17,10 +17,10 @@ import (
 // needed if the blob was verified, and the disk then failed to make it durable. A piece that has to be
 // fetched again must then have its hash in the verified blob.
 type window struct {
-	x      *Exchange
-	p      *pull
-	err    error        // why the disk refuses the blob
-	hashes []store.Hash // of all pieces, if the blob was verified; else nil
+	storage *storage
+	p       *pull
+	err     error        // why the disk refuses the blob
+	hashes  []store.Hash // of all pieces, if the blob was verified; else nil
 
 	windowState
 }
@@ -28,42 +28,21 @@ type window struct {
 // diskFailed is called with each error of the store in opening, writing or committing a blob of the
 // given size. need is how many bytes did not fit. The pull goes on in a window if it can. If not,
 // diskFailed ends it and returns false.
-func (x *Exchange) diskFailed(p *pull, size, need int64, err error) bool {
-	x.disk.failed(need, err)
-	w := x.openWindow(p, size, err)
-	if w == nil {
-		x.storeFailed(p, err)
-		return false
-	}
-	x.storeTask(p, func() {
-		p.state.awaitWrites() // so that the core learns of all pieces on disk
-		x.tellOpen(p, size, w.streamOnly())
-	})
-	return true
-}
-
-// openWindow makes a window the pull's keeper, unless it is already. It returns nil if err is not
-// the disk's fault, no client reads the blob, memory is short, or no digest can prove the bytes.
-func (x *Exchange) openWindow(p *pull, size int64, err error) *window {
-	w, opened := p.state.useWindow(&window{x: x, p: p, err: err}, size)
+func (s *storage) diskFailed(p *pull, size, need int64, err error) bool {
+	s.disk.failed(need, err)
+	w, opened := p.state.useWindow(&window{storage: s, p: p, err: err}, size)
 	if opened {
 		log.Warnw("blob is not stored, streaming it to its readers", "blob", p.digest, "bytes", size, "err", err)
 	}
-	return w
-}
-
-// setWindow tells the pull of a blob which pieces the core wants in memory.
-func (x *Exchange) setWindow(a swarm.SetWindow) {
-	if p := x.pulls.get(a.Digest); p != nil {
-		p.state.moveWindow(a)
+	if w == nil {
+		s.storeFailed(p, err)
+		return false
 	}
-}
-
-// passOn fails a reader with the disk's error, so that its caller reads the rest from the origin.
-func (x *Exchange) passOn(a swarm.PassOn) {
-	if p := x.pulls.get(a.Digest); p != nil {
-		p.state.passOn(a.Reader)
-	}
+	s.storeTask(p, func() {
+		p.state.awaitWrites() // so that the core learns of all pieces on disk
+		s.tellOpen(p, size, w.streamOnly())
+	})
+	return true
 }
 
 // reported is called when the core learns of a piece. Only now do readers get a piece in memory:
@@ -75,7 +54,7 @@ func (x *Exchange) reported(d digest.Digest, i swarm.PieceIndex, hash swarm.Hash
 }
 
 // keep takes a piece if the core wants it now. It waits until the core has said what it wants.
-func (w *window) keep(ctx context.Context, _ *Exchange, p *pull, piece arrivedPiece) (kept bool, _ error) {
+func (w *window) keep(ctx context.Context, _ *storage, p *pull, piece arrivedPiece) (kept bool, _ error) {
 	p.checkArrival(piece)
 	return w.take(ctx.Done(), piece), nil
 }
@@ -99,7 +78,7 @@ func (w *window) read(r *Reader, b []byte) (n int, err error) {
 		n, err = r.readFile(b, r.off)
 	}
 	if inMemory || w.hashes != nil { // else the piece stays on disk
-		w.x.counters.streamed.Add(int64(n))
+		w.storage.counters.streamed.Add(int64(n))
 	}
 	return n, err
 }
@@ -161,7 +140,7 @@ func (w *window) disprove(r *Reader) error {
 	p := w.p
 	if w.noteMismatch(r.restarts) {
 		p.logMismatch()
-		w.x.post(pullEvent{swarm.VerifyFailed{Digest: p.digest, FromMirror: w.x.blameMirror(p)}, p})
+		w.storage.post(pullEvent{swarm.VerifyFailed{Digest: p.digest, FromMirror: w.storage.mirrors.blame(p)}, p})
 	}
 	if !p.state.awaitRestart(r.closed, r.restarts) {
 		return ErrReaderClosed

@@ -31,9 +31,9 @@ func (n *node) keepsNothing(d digest.Digest) {
 	testkit.Eventually(n.t, "the pull to end", func() bool { return n.pulls.get(d) == nil })
 	testkit.Eventually(n.t, "the blob to leave the disk", func() bool { _, err := n.st.Stat(d); return errors.Is(err, store.ErrNotFound) })
 	testkit.Eventually(n.t, "the memory to be freed", func() bool {
-		all := n.windows.TryAcquire(n.cfg.StreamBytes)
+		all := n.storage.windows.TryAcquire(n.cfg.StreamBytes)
 		if all {
-			n.windows.Release(n.cfg.StreamBytes)
+			n.storage.windows.Release(n.cfg.StreamBytes)
 		}
 		return all
 	})
@@ -204,7 +204,7 @@ func TestDiskFailsDuringPull(t *testing.T) {
 	}
 	p := full.pulls.get(d)
 	broken := errors.New("write piece: input/output error")
-	if !full.diskFailed(p, int64(len(data)), 1, broken) {
+	if !full.storage.diskFailed(p, int64(len(data)), 1, broken) {
 		t.Fatal("the blob is not streamed")
 	}
 	onDisk := p.state.currentKeeper().(*window).streamOnly().Have.Count()
@@ -340,7 +340,7 @@ func TestDiskFailsInTheMiddleOfPiece(t *testing.T) {
 	defer h.Close()
 	c, ended := writeRange(t.Context(), h, 0, -1)
 	testkit.Eventually(t, "three blocks", func() bool { return c.got.Load() == o.before })
-	if !n.diskFailed(h.pull, size, size, store.ErrNoSpace) {
+	if !n.storage.diskFailed(h.pull, size, size, store.ErrNoSpace) {
 		t.Fatal("the pull has ended")
 	}
 	close(o.gate)

@@ -86,6 +86,8 @@ var errCancelled = errors.New("cancelled")
 // transfers has the running requests to peers and to the origin, so that the core can cancel them,
 // also after their blob is complete and its pull has finished.
 type transfers struct {
+	workers *workers
+
 	mu    sync.Mutex
 	byKey map[any]transfer // by pieceRequest, or by the number of an origin fetch
 }
@@ -110,7 +112,7 @@ type pullTransfers struct {
 
 // start runs f, which does a transfer, in a goroutine. If a transfer with the same key is running,
 // start cancels that one first. f has to call done when its work is finished.
-func (t *transfers) start(ctx context.Context, w *workers, p *pull, key any, f func(ctx context.Context, cancel context.CancelCauseFunc)) {
+func (t *transfers) start(ctx context.Context, p *pull, key any, f func(ctx context.Context, cancel context.CancelCauseFunc)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p.transfers.ended {
@@ -119,13 +121,15 @@ func (t *transfers) start(ctx context.Context, w *workers, p *pull, key any, f f
 	if earlier, ok := t.byKey[key]; ok {
 		earlier.cancel(errCancelled)
 	}
-	if t.byKey == nil {
-		t.byKey = make(map[any]transfer)
-	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	t.byKey[key] = transfer{p, cancel}
 	p.transfers.running.Add(1)
-	if !w.start(func() { defer p.transfers.running.Done(); defer cancel(nil); f(ctx, cancel) }) {
+	started := t.workers.start(func() {
+		defer p.transfers.running.Done()
+		defer cancel(nil)
+		f(ctx, cancel)
+	})
+	if !started {
 		p.transfers.running.Done()
 		cancel(ErrClosed)
 	}
