@@ -1,7 +1,15 @@
 // Package exchange brings blobs into the store and serves them: it moves pieces from peers and the
 // origin to local readers and to peers. It drives the policy core in exchange/swarm with a real
-// network, clock and disk. Every decision that could be argued about (which peer to ask for which
-// piece, who reads the origin, whom to serve first) is the core's.
+// network, clock and disk. The core decides which peer to ask for which piece, who reads the
+// origin, and whom to serve first.
+//
+// Some rules are in this package, so no simulation runs them: whether a mirror is asked first
+// (mirrors.go), whose credentials are used (origins.go, seeds.go), which kind of session a range
+// begins (join in open.go), and who gets room on the disk (prefetch.go, giveway.go).
+//
+// Exchange hands the core's actions to four parts, none of which knows the Exchange. downloads and
+// originReads bring pieces in, storage keeps them, and uploads sends them. All report to the core
+// through its inbox.
 //
 // # The path of a cold pull
 //
@@ -13,7 +21,7 @@
 //	step, act         loop.go         the core answers events with actions, which act carries out:
 //	  openBlob        storage.go      makes room in the store
 //	  findProviders   discover.go     asks gossip, then the DHT
-//	  fetchOrigin     fromorigin.go   opens the blob at the registry (readAndReport, readOrigin);
+//	  fetchOrigin     fromorigin.go   opens the blob at the registry (originFetch.run, readOrigin);
 //	                                  Open returns a Handle once the registry has answered
 //	copyPieces        fromorigin.go   reads the blob piece by piece (readPieces)
 //	  passPiece       fromorigin.go   a piece that takes 100 ms or more, the first one while the
@@ -31,7 +39,7 @@
 //	                                  and makes the blob durable
 //
 // If peers have pieces, the core returns RequestPiece instead, and the middle of the path is in
-// frompeer.go: requestPiece, downloadPiece, transfer (ask the peer). Then receiveBlocks hands each
+// frompeer.go: requestPiece, download.run, transfer (ask the peer). Then receiveBlocks hands each
 // block to arrival.add as it comes, or receiveWhole reads the whole piece for keepPiece. At the peer,
 // servePiece (upload.go) asks its own core whether to send.
 //
@@ -39,7 +47,7 @@
 //
 //	config.go       what the package needs: Config, Origin, Providers, Gossip
 //	exchange.go     Exchange: its parts, New and Run
-//	loop.go         the core's event loop; act maps every action to a function
+//	loop.go         the core's event loop and inbox; act maps every action to a function
 //	hostmeter.go    tell the core how busy this host is, and which limits it has
 //	open.go         Open, Stat and Handle
 //	either.go       OpenEither: a blob that peers may have under one of two names
@@ -53,13 +61,13 @@
 //	                files of those names
 //	pieces.go       which pieces are here, and who has sent them
 //	users.go        for whom a pull stays open
-//	storage.go      a pull's blob on disk: open and write
+//	storage.go      storage: open a pull's blob on disk, and write to it
 //	verify.go       check the whole blob, and commit or discard it
-//	frompeer.go     a piece from a peer
+//	frompeer.go     downloads: pieces from peers
 //	arrival.go      pass a piece on while it arrives
-//	fromorigin.go   pieces from the origin
+//	fromorigin.go   originReads: pieces from the origin
 //	inorder.go      read runs of pieces one after the other while this host is the limit
-//	upload.go       a piece to a peer
+//	upload.go       uploads: pieces to peers
 //	attest.go       signed piece hashes, and whose are trusted; evidence.go: proofs of wrong ones
 //	discover.go     find holders of a blob
 //	announce.go     tell the mesh what is here
@@ -77,7 +85,7 @@
 //	expects.go      whether a client that gets nothing should go on waiting
 //	reasons.go      why bytes were read from an origin
 //	unsized.go      an origin that does not tell a blob's size
-//	partials.go     peers get the pieces of partial blobs in the store
+//	partials.go     tell the core what the store has; peers get the pieces of partial blobs
 //	leftovers.go    a pull of the whole blob reads again what ranges have left
 //	compare.go      check a partial blob against the verified copy of a peer
 //	mirrors.go      when the registry is asked before the host's mirrors
@@ -90,9 +98,12 @@
 //	peerspeed.go    how fast peers send
 //	status.go       Status, the counters behind it, and where the pieces of a blob came from
 //	delivery.go     from whom a client got its bytes, and for whom it waited
+//	waits.go        how one wait is divided among a lost peer, the mesh and the registry
+//	adopt.go        Adopt: offer a blob of the store's external directory
+//	network.go      signs that the host of a peer is alive or silent
 //	keepopen.go     connections to the data ports of others
 //	workers.go      goroutines that Run waits for, and running requests, for the core to cancel
-//	buffers.go, errors.go
+//	buffers.go, errors.go, recent.go
 //
 // # Packages below
 //
@@ -112,7 +123,7 @@
 //
 // # Trust
 //
-// A piece from a peer is stored only if its bytes match a hash that is signed by a node that read
+// A piece from a peer is accepted only if its bytes match a hash that is signed by a node that read
 // the piece from the origin or holds the whole verified blob. The signature covers digest, blob
 // size, piece index and hash.
 //
@@ -136,14 +147,16 @@
 // last piece on its attested hash alone, since a part proves nothing about the whole. Lazy pullers
 // need that: the index that they read first is at the end of the blob.
 //
-// Pieces that nobody is about to verify are leftovers. Only readers of ranges get those of other
-// pulls (leftovers.go).
+// Pieces that nobody is about to verify are leftovers. Readers of ranges get them. A pull of the
+// whole blob keeps those of its own node's interrupted pull, and takes others only if it has no
+// other source (leftovers.go, here and in the core).
 //
 // A file has no digest. Its pieces are trusted on their attested hashes, and Config.Seal finds out
 // whether nodes have different bytes under one name. That is treated like a digest mismatch.
 //
 // The package accepts only members as peers, ed25519 identities, digests that go-digest validates,
-// and blobs up to swarm.MaxBlobSize. It never sends a URL, a path or a credential to a peer.
+// and blobs up to swarm.MaxBlobSize. Seeds are told the registry and repository of a blob. No URL
+// and no credential goes to a peer.
 //
 // # Lifecycle
 //
