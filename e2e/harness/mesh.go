@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -30,6 +31,7 @@ type NodeSpec struct {
 	Zone   string
 	Seed   bool
 	Binary string
+	Parent string // of its data directory; "" means Mesh.Dir
 }
 
 // NodeIn returns the NodeSpec of an ordinary node in a zone.
@@ -61,7 +63,8 @@ func (m *Mesh) Start(t testing.TB, specs ...NodeSpec) {
 	t.Helper()
 	var nodes []*testbed.Node
 	for i, s := range specs {
-		n := &Node{Mesh: m, Host: m.Net.Host(i + 1), Zone: s.Zone, seed: s.Seed, Binary: s.Binary, Dir: filepath.Join(m.Dir, fmt.Sprint("node-", i+1))}
+		dir := filepath.Join(cmp.Or(s.Parent, m.Dir), fmt.Sprint("node-", i+1))
+		n := &Node{Mesh: m, Host: m.Net.Host(i + 1), Zone: s.Zone, seed: s.Seed, Binary: s.Binary, Dir: dir}
 		m.Nodes = append(m.Nodes, n)
 		nodes = append(nodes, n.bed())
 	}
