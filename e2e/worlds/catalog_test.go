@@ -1,8 +1,15 @@
 package worlds
 
 import (
+	"bytes"
+	"math"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -11,6 +18,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"github.com/meshd-project/meshd/e2e/harness"
+	"github.com/meshd-project/meshd/mirror/hub/hubtest"
 )
 
 const (
@@ -19,7 +27,7 @@ const (
 )
 
 // layerSizes has the layers of each repository's image, the largest first. The sizes lie on both
-// sides of a piece, of the small caches and of a stripe (16 MiB).
+// sides of a piece, of the small caches and of a stripe (16 MiB). No two are equal.
 var layerSizes = map[string][]int64{
 	"tiny":   {700 * kib, 90 * kib},
 	"small":  {2*mib + 17},
@@ -29,9 +37,11 @@ var layerSizes = map[string][]int64{
 	"giant":  {21*mib + 1, 600 * kib},
 }
 
-// catalog is the content of the real registry.
+// catalog is the content of the real registry, of a hub, and of a server of files.
 type catalog struct {
-	addr   string
+	addr   string // of the registry
+	hub    *hubtest.Hub
+	files  *httptest.Server
 	latest map[string]*image // by repository
 	old    map[string]*image // what a stale mirror has instead, under the tag "old"
 	blobs  map[string]*blob  // by digest
@@ -55,12 +65,32 @@ type blob struct {
 func (b *blob) size() int64    { return int64(len(b.data)) }
 func (b *blob) String() string { return b.name }
 
+// fileName returns the name of a layer in its model, and as a plain file.
+func (b *blob) fileName() string { return strings.TrimPrefix(b.digest, "sha256:") }
+
+// blobAt returns the blob that the path of a URL ends with, or nil.
+func (c *catalog) blobAt(urlPath string) *blob {
+	return c.blobs["sha256:"+strings.TrimPrefix(path.Base(urlPath), "sha256:")]
+}
+
+// layerOfSize returns the layer that has this size, or nil.
+func (c *catalog) layerOfSize(size int64) *blob {
+	for _, img := range c.latest {
+		for _, layer := range img.layers {
+			if layer.size() == size {
+				return layer
+			}
+		}
+	}
+	return nil
+}
+
 // withoutLog keeps the harness from showing the registry's log when a world fails.
 type withoutLog struct{ *testing.T }
 
 func (withoutLog) Failed() bool { return false }
 
-// pushCatalog starts a registry with all images.
+// pushCatalog starts the servers with all content.
 func pushCatalog(t *testing.T) *catalog {
 	c := &catalog{
 		addr:   harness.StartRegistry(withoutLog{t}, harness.NewNetwork(t)).Addr,
@@ -70,7 +100,49 @@ func pushCatalog(t *testing.T) *catalog {
 		c.latest[repo] = c.push(t, repo, "latest", sizes)
 		c.old[repo] = c.push(t, repo, "old", []int64{1100 * kib})
 	}
+	c.startHub(t)
+	c.files = httptest.NewServer(http.HandlerFunc(c.serveFile))
+	t.Cleanup(c.files.Close)
 	return c
+}
+
+// largeFile is the size from which on a model's file has a SHA-256, and lies in the hub's storage.
+const largeFile = 2 * mib
+
+// modelName returns the name of a repository at the hub, which has a public and a private copy.
+func modelName(repo string, private bool) string {
+	if private {
+		return "private/" + repo
+	}
+	return "team/" + repo
+}
+
+func (c *catalog) startHub(t *testing.T) {
+	hub, err := hubtest.New()
+	harness.Must(t, err)
+	t.Cleanup(hub.Close)
+	hub.Large = largeFile
+	// Each world makes its own delays and faults.
+	hub.Distance = 0
+	hub.Line = nil
+	hub.Limit(math.MaxInt, time.Hour)
+	for repo, img := range c.latest {
+		files := map[string][]byte{}
+		for _, layer := range img.layers {
+			files[layer.fileName()] = layer.data
+		}
+		for _, private := range []bool{false, true} {
+			at := "models/" + modelName(repo, private)
+			hub.Add(at, hubtest.Repository{Private: private, Tokens: []string{rightPassword}})
+			hub.Commit(at, "main", files)
+		}
+	}
+	c.hub = hub
+}
+
+func (c *catalog) serveFile(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("ETag", `"1"`)
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(c.blobAt(r.URL.Path).data))
 }
 
 func (c *catalog) push(t *testing.T, repo, tag string, sizes []int64) *image {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,12 +26,19 @@ const (
 )
 
 var (
-	errWrongRange = errors.New("a range ended cleanly with wrong bytes")
-	errWrongWhole = errors.New("a whole blob ended cleanly with wrong bytes")
-	errWrongImage = errors.New("the manifest is not that of the client's source")
-	errNoRoom     = errors.New("no room on the disk")
-	errGaveUp     = fmt.Errorf("nothing came for %v", giveUp)
+	errWrongRange     = errors.New("a range ended cleanly with wrong bytes")
+	errWrongWhole     = errors.New("a whole blob ended cleanly with wrong bytes")
+	errWrongImage     = errors.New("the manifest, list or size is not that of the client's source")
+	errWrongUnchecked = errors.New("a file that no node could check has wrong bytes")
+	errNotRefused     = errors.New("the node serves what the source refuses")
+	errNoRoom         = errors.New("no room on the disk")
+	errGaveUp         = fmt.Errorf("nothing came for %v", giveUp)
 )
+
+// statusError is the status of a response that has failed.
+type statusError int
+
+func (e statusError) Error() string { return strconv.Itoa(int(e)) }
 
 // result is how a pull went.
 type result struct {
@@ -57,7 +65,7 @@ func (p pull) spans(layer *blob) (spans []span) {
 		}
 	}
 	switch p.client {
-	case manifestOnly:
+	case manifestOnly, stranger:
 	case restOnly:
 		spans = append(spans, span{size / oneOf[int64](d, 3, 8), size})
 	case inOrder:
@@ -78,11 +86,17 @@ func (p pull) spans(layer *blob) (spans []span) {
 // client runs one pull through a node.
 type client struct {
 	pull
-	t        *testing.T
-	node     *harness.Node
-	registry string
-	image    *image
-	private  bool
+	t       *testing.T
+	node    *harness.Node
+	sources *sources
+	content content
+	image   *image
+	private bool
+
+	// For a pull during which the disk fills up:
+	disk      *disk
+	ofLargest atomic.Int64 // bytes that have come of the largest layer
+	filled    sync.Once
 
 	mu       sync.Mutex // guards what follows
 	have     map[*blob]bool
@@ -113,25 +127,33 @@ func (c *client) try() error {
 	defer cancel(nil)
 	c.lastByte, c.watchdog = time.Now(), time.AfterFunc(giveUp, func() { cancel(errGaveUp) })
 	defer c.watchdog.Stop()
-	name := c.registry + "/" + c.image.Repo + ":latest"
 	switch c.client {
 	case crane:
 		latest := *c.image.Image
 		latest.Tag = "latest"
 		return harness.CranePull(c.t, c.node.Mirror(), &latest)
 	case preheatSeeds:
-		return c.command(ctx, "preheat", "--wait", "--platform", "linux/amd64", name)
+		return c.command(ctx, "preheat")
 	case preheatAll:
-		return c.command(ctx, "preheat", "--wait", "--platform", "linux/amd64", "--scope", "all", name)
+		return c.command(ctx, "preheat", "--scope", "all")
 	case pin:
-		return c.command(ctx, "pin", "--wait", "--platform", "linux/amd64", name)
+		return c.command(ctx, "pin")
 	}
-	err := c.getImage(ctx)
+	get := c.getImage
+	if c.content.kind != anImage {
+		get = c.getFiles
+	}
+	err := get(ctx)
 	c.progress()
 	return errors.Join(context.Cause(ctx), err)
 }
 
 func (c *client) command(ctx context.Context, args ...string) error {
+	if c.content.kind == model {
+		args = append(args, "--wait", "hf://"+modelName(c.repo, c.private))
+	} else {
+		args = append(args, "--wait", "--platform", "linux/amd64", c.sources.registry+"/"+c.image.Repo+":latest")
+	}
 	out, err := c.node.Command(ctx, c.t, args...).CombinedOutput()
 	if err != nil && bytes.Contains(out, []byte(errNoRoom.Error())) {
 		return errNoRoom
@@ -160,6 +182,11 @@ func (c *client) getImage(ctx context.Context) error {
 	if err := c.getWhole(ctx, c.image.config, 0); err != nil {
 		return fmt.Errorf("config: %w", err)
 	}
+	return c.getLayers(ctx)
+}
+
+// getLayers gets the layers that earlier tries have not brought.
+func (c *client) getLayers(ctx context.Context) error {
 	return atOnce(c.image.layers, func(layer *blob) error {
 		c.mu.Lock()
 		have := c.have[layer]
@@ -193,6 +220,8 @@ func (c *client) getLayer(ctx context.Context, layer *blob) error {
 	switch c.client {
 	case whole:
 		return c.getWhole(ctx, layer, 0)
+	case meshdGet:
+		return c.runGet(ctx, layer)
 	case leaves:
 		return c.getWhole(ctx, layer, half)
 	case resumed:
@@ -216,13 +245,16 @@ func (c *client) getLayer(ctx context.Context, layer *blob) error {
 
 // getWhole requests a whole blob. It leaves after leaveAt bytes, unless that is 0.
 func (c *client) getWhole(ctx context.Context, b *blob, leaveAt int64) error {
-	resp, err := c.get(ctx, "blobs/"+b.digest, "")
+	resp, err := c.getBlob(ctx, b, "")
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
 	if leaveAt > 0 {
 		return c.compare(io.LimitReader(resp.Body, leaveAt), b.data[:leaveAt], errWrongRange)
+	}
+	if c.isUnchecked(b, resp) {
+		return c.compare(resp.Body, b.data, errWrongUnchecked)
 	}
 	return c.compare(resp.Body, b.data, errWrongWhole)
 }
@@ -232,7 +264,7 @@ func (c *client) getRange(ctx context.Context, b *blob, s span) error {
 	if s.end == b.size() && c.seed%2 == 0 { // clients spell the last range in both ways
 		header = fmt.Sprintf("bytes=%d-", s.start)
 	}
-	resp, err := c.get(ctx, "blobs/"+b.digest, header)
+	resp, err := c.getBlob(ctx, b, header)
 	if err != nil {
 		return fmt.Errorf("%s: %w", header, err)
 	}
@@ -248,17 +280,27 @@ func (c *client) getRange(ctx context.Context, b *blob, s span) error {
 	return nil
 }
 
+func (c *client) getBlob(ctx context.Context, b *blob, ranges string) (resp *http.Response, err error) {
+	if c.content.kind == anImage {
+		resp, err = c.get(ctx, "blobs/"+b.digest, ranges)
+	} else {
+		resp, err = c.requestFile(ctx, http.MethodGet, b, ranges)
+	}
+	if err == nil && c.fillsDisk() && b == c.image.layers[0] {
+		resp.Body = fillingBody{resp.Body, c}
+	}
+	return resp, err
+}
+
+// get requests a manifest or a blob of the image.
 func (c *client) get(ctx context.Context, path, ranges string) (*http.Response, error) {
 	path = c.image.Repo + "/" + path
 	if c.byName {
-		path = strings.Replace(c.registry, ":", ".port-", 1) + "/" + path
+		path = strings.Replace(c.sources.registry, ":", ".port-", 1) + "/" + path
 	} else {
-		path += "?ns=" + c.registry
+		path += "?ns=" + c.sources.registry
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.node.Mirror()+"/v2/"+path, nil)
-	if err != nil {
-		return nil, err
-	}
+	req := http.Request{Header: http.Header{}}
 	req.Header.Set("Accept", string(c.image.Manifest.MediaType))
 	if ranges != "" {
 		req.Header.Set("Range", ranges)
@@ -266,14 +308,28 @@ func (c *client) get(ctx context.Context, path, ranges string) (*http.Response, 
 	if c.private {
 		req.SetBasicAuth(harness.User, rightPassword)
 	}
-	resp, err := harness.HTTPClient.Do(req)
+	return c.send(ctx, http.MethodGet, "/v2/"+path, req.Header)
+}
+
+// send sends a request to the node, and follows redirects.
+func (c *client) send(ctx context.Context, method, path string, header http.Header) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+c.node.Mirror()+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header = header
+	via := harness.HTTPClient
+	if c.fillsDisk() {
+		via = smallBuffers
+	}
+	resp, err := via.Do(req)
 	if err != nil {
 		return nil, errors.Unwrap(err) // without the URL
 	}
 	if resp.StatusCode >= 300 {
 		defer resp.Body.Close()
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 200))
-		return nil, errors.New(strconv.Itoa(resp.StatusCode) + " " + string(text))
+		return nil, fmt.Errorf("%w %s", statusError(resp.StatusCode), text)
 	}
 	return resp, nil
 }

@@ -18,8 +18,12 @@ type world struct {
 	private  []string   // repositories that need credentials
 	hosts    []host
 	steps    []step
+
+	content        map[string]content // of the repositories that are not images
+	seedsReadFiles bool               // the server of the files is in files-allow
 }
 
+// registryKind also holds for the hub and for the server of the files.
 type registryKind string
 
 const (
@@ -49,6 +53,7 @@ type host struct {
 	seed       bool
 	cache      int64  // cache-size; 0 is the default, which has room for everything
 	diskFull   bool   // less than min-free is free
+	smallDisk  bool   // it has room for everything until another program fills it
 	mirror     bool   // its runtime lists the world's mirror
 	password   string // in the node's own credentials; "" if it has none
 	containerd string // a repository whose image is in containerd's content store
@@ -96,6 +101,8 @@ type pull struct {
 	// byName is set for a client that has meshd's address in the image's name. Other clients ask as
 	// containerd does, and would use the host's mirror without meshd.
 	byName bool
+	lists  bool // the client of a model asks for the list of its files first
+	fill   fill
 }
 
 type clientKind string
@@ -114,9 +121,11 @@ const (
 	preheatSeeds clientKind = "preheat"
 	preheatAll   clientKind = "preheat --scope all"
 	pin          clientKind = "pin"
+	meshdGet     clientKind = "meshd get"
+	stranger     clientKind = "stranger" // lacks the token or the signature
 )
 
-// isCommand reports whether the client is a command of meshd.
+// isCommand reports whether the client is a command that brings content onto nodes.
 func (k clientKind) isCommand() bool { return k == preheatSeeds || k == preheatAll || k == pin }
 
 // readsRanges reports whether the client puts its layers together from ranges, or parts of them.
@@ -128,7 +137,9 @@ func (k clientKind) readsRanges() bool {
 func (k clientKind) readsLittle() bool { return k == scattered || k == lazy }
 
 // readsWhole reports whether the client gets each layer in one response.
-func (k clientKind) readsWhole() bool { return k == whole || k == crane || k.isCommand() }
+func (k clientKind) readsWhole() bool {
+	return slices.Contains([]clientKind{whole, crane, meshdGet}, k) || k.isCommand()
+}
 
 // dice draws values. A value that is listed twice is twice as likely.
 type dice struct{ *rand.Rand }
@@ -136,12 +147,19 @@ type dice struct{ *rand.Rand }
 func oneOf[T any](d dice, values ...T) T { return values[d.IntN(len(values))] }
 func (d dice) oneIn(n int) bool          { return d.IntN(n) == 0 }
 
+// imageSeeds is the last of the seeds whose worlds have only images, and no disk that fills up.
+const imageSeeds = 40
+
 // draw returns the world of a seed. A world has few repositories, so that its steps meet. It has
 // more of them if they compete for small caches.
 func draw(seed uint64) world {
 	d := dice{rand.New(rand.NewPCG(seed, 0))}
 	repos := slices.Sorted(maps.Keys(layerSizes))
 	d.Shuffle(len(repos), func(i, j int) { repos[i], repos[j] = repos[j], repos[i] })
+	diskFills := seed > imageSeeds && d.IntN(5) < 2
+	if diskFills {
+		withLargeFirst(d, repos)
+	}
 	smallCaches := d.oneIn(2)
 	if smallCaches {
 		repos = repos[:oneOf(d, 1, 2, 3, 4)]
@@ -155,14 +173,26 @@ func draw(seed uint64) world {
 			w.private = append(w.private, repo)
 		}
 	}
+	if seed > imageSeeds && !d.oneIn(4) {
+		w.drawContent(d, repos)
+	}
 	w.drawHosts(d, repos, smallCaches)
-	if d.IntN(5) < 2 {
+	publicImages := len(w.private) == 0 && len(w.content) == 0
+	roomySeed := w.hosts[0].seed && w.hosts[0].roomy() && !diskFills
+	if slices.ContainsFunc(repos, w.isImage) && d.IntN(5) < 2 {
 		w.drawMirror(d)
-	} else if h := w.hosts[0]; h.seed && h.roomy() && len(w.private) == 0 && d.oneIn(3) {
+	} else if roomySeed && publicImages && d.oneIn(3) {
 		w.registry = storageOfSeed
 	}
-	for range 2 + len(repos) + d.IntN(3) {
+	steps := 2 + len(repos) + d.IntN(3)
+	if diskFills {
+		steps /= 3
+	}
+	for range steps {
 		w.steps = append(w.steps, w.drawStep(d, repos))
+	}
+	if diskFills {
+		w.drawFills(d, repos[0])
 	}
 	return w
 }
@@ -217,6 +247,9 @@ func (w *world) drawStep(d dice, repos []string) (s step) {
 		p.client = oneOf(d, whole, whole, whole, whole, crane, resumed, restOnly, inOrder, inOrder, parallel, parallel,
 			scattered, lazy, lazy, manifestOnly, leaves, preheatSeeds, preheatAll, pin)
 		p.byName = p.client == crane || !p.client.isCommand() && d.oneIn(4)
+		if !w.isImage(p.repo) {
+			p = w.adaptClient(d, p)
+		}
 		if w.supports(p) {
 			s.pulls = append(s.pulls, p)
 		}
@@ -261,7 +294,8 @@ func (w *world) mirrorIn(step int) mirrorKind {
 
 // usesMirror reports whether a pull would go to the mirror without meshd.
 func (w *world) usesMirror(p pull) bool {
-	return w.hosts[p.host].mirror && !p.byName && !slices.Contains(w.private, p.repo)
+	publicImage := w.isImage(p.repo) && !slices.Contains(w.private, p.repo)
+	return publicImage && w.hosts[p.host].mirror && !p.byName
 }
 
 // imageOf returns the image that a pull would get without meshd.
@@ -274,6 +308,9 @@ func (w *world) imageOf(p pull, images *catalog) *image {
 
 func (w world) String() string {
 	lines := []string{fmt.Sprintf("world %d: registry %s, private %v", w.seed, w.registry, w.private)}
+	for _, repo := range slices.Sorted(maps.Keys(w.content)) {
+		lines = append(lines, fmt.Sprintf("%s: %v", repo, w.content[repo]))
+	}
 	for i, h := range w.hosts {
 		line := fmt.Sprintf("host %d: %s", i+1, h.zone)
 		add := func(applies bool, text string) {
@@ -282,6 +319,7 @@ func (w world) String() string {
 			}
 		}
 		add(h.seed, "seed")
+		add(h.seed && w.seedsReadFiles, "reads files for others")
 		add(h.cache > 0, fmt.Sprintf("cache of %d MiB", h.cache/mib))
 		add(h.diskFull, "full disk")
 		add(h.mirror, fmt.Sprintf("%s mirror from step %d on", w.mirror, w.mirrorAt+1))
@@ -311,6 +349,12 @@ func (p pull) String() string {
 	how := string(p.client)
 	if p.byName {
 		how += ", by name"
+	}
+	if p.lists {
+		how += ", lists the files"
+	}
+	if p.fillsDisk() {
+		how += fmt.Sprintf(", the disk fills up after %d bytes and keeps %d free", p.fill.after, p.fill.leaves)
 	}
 	return fmt.Sprintf("host %d gets %s (%s)", p.host+1, p.repo, how)
 }

@@ -98,6 +98,9 @@ func (o *oracle) checkDirectBytes(r record, bad int) {
 		direct, ofRegistry := excused, excused
 		for i, p := range o.steps[o.now].pulls {
 			tries := 1 + len(r.results[i].failures) // checkPulls judges their number
+			if o.steps[o.now].fillsDiskOf(p.host) {
+				tries++ // the node may evict what it has just fetched (docs/disk.md)
+			}
 			cost := o.cost(p, layer) * int64(tries*len(o.targets(p)))
 			direct += cost
 			if !o.usesMirror(p) || o.mirrorIn(o.now) != healthyMirror || o.hostsWithMirror() < len(o.hosts) {
@@ -156,7 +159,7 @@ func (o *oracle) checkOneCopy(r record) {
 			spoiled = max(spoiled, min(step.read("wrong_bytes"), spoiled*int64(min(2, o.hostsThatPull(i, layer)))))
 			limit += spoiled + step.races() + step.read("unverified") + piece
 			for j, p := range o.steps[i].pulls {
-				if p.client.readsLittle() {
+				if p.client.readsLittle() || o.mayBePassedOn(i, p) {
 					limit += o.cost(p, layer) * int64(1+len(step.results[j].failures))
 				}
 			}
@@ -165,6 +168,20 @@ func (o *oracle) checkOneCopy(r record) {
 			o.report(ifRepeated, "more than one copy", "the sources have sent %d bytes of %v (%d bytes) so far, want at most %d", sent, layer, layer.size(), limit)
 		}
 	}
+}
+
+// mayBePassedOn reports whether the manual lets a pull get its bytes straight from the source,
+// although the mesh has room for them: while its disk fills up (docs/disk.md), and for some ranges
+// of signed links (docs/files.md).
+func (o *oracle) mayBePassedOn(step int, p pull) bool {
+	if o.steps[step].fillsDiskOf(p.host) {
+		return true
+	}
+	c := o.content[p.repo]
+	if c.kind != signedLink || !p.client.readsRanges() {
+		return false
+	}
+	return c.link != lastingLink || !o.hosts[p.host].roomy()
 }
 
 // hostsThatPull counts the hosts that read a layer in a step.
@@ -183,6 +200,21 @@ func (o *oracle) hostsThatPull(step int, layer *blob) int {
 // canKeep reports whether all hosts have room for a layer, or a seed that may read it has.
 func (o *oracle) canKeep(layer *blob) bool {
 	first := o.hosts[0]
-	mayRead := !slices.Contains(o.private, layer.of.name) || first.password == rightPassword
-	return first.seed && first.roomy() && mayRead || !slices.ContainsFunc(o.hosts, func(h host) bool { return !h.roomy() })
+	allRoomy := !slices.ContainsFunc(o.hosts, func(h host) bool { return !h.roomy() })
+	return allRoomy || first.roomy() && o.readsForOthers(first, layer)
+}
+
+// readsForOthers reports whether a host is a seed that reads a layer from its source for other
+// hosts.
+func (o *oracle) readsForOthers(h host, layer *blob) bool {
+	public := !slices.Contains(o.private, layer.of.name)
+	switch c := o.content[layer.of.name]; {
+	case !h.seed:
+		return false
+	case c.isFile():
+		return public && o.seedsReadFiles
+	case c.kind == model:
+		return public && layer.size() >= largeFile
+	}
+	return public || h.password == rightPassword
 }

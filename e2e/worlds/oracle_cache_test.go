@@ -9,7 +9,7 @@ func (o *oracle) checkCache(host int, r record) {
 	if used := r.after[host].Store.Bytes; size > 0 && used > size {
 		o.report(certain, "cache too large", "host %d uses %d bytes", host+1, used)
 	}
-	if o.now == 0 {
+	if o.now == 0 || o.steps[o.now].fillsDiskOf(host) {
 		return
 	}
 	for layer, had := range o.records[o.now-1].after[host].complete {
@@ -45,7 +45,6 @@ func (o *oracle) lastPull(host int, layer *blob) int {
 func (o *oracle) roomNeededSince(host, first int) int64 {
 	h, sum := o.hosts[host], int64(64*kib) // for manifests and configs
 	for _, layer := range o.images.blobs {
-		readsForOthers := h.seed && (!slices.Contains(o.private, layer.of.name) || h.password == rightPassword)
 		var fetched, stored int64
 		for _, s := range o.steps[first : o.now+1] {
 			for _, p := range s.pulls {
@@ -53,7 +52,7 @@ func (o *oracle) roomNeededSince(host, first int) int64 {
 				if cost > 0 { // a request of a peer is a use too
 					stored = o.records[o.now-1].after[host].stored[layer]
 				}
-				if readsForOthers || slices.Contains(o.targets(p), host) {
+				if o.readsForOthers(h, layer) || slices.Contains(o.targets(p), host) {
 					fetched += cost
 				}
 			}

@@ -52,8 +52,10 @@ type oracle struct {
 
 func judge(w world, images *catalog, records []record) []fault {
 	o := &oracle{world: w, images: images, records: records}
+	o.hosts = slices.Clone(w.hosts)
 	for i, r := range records {
 		o.now = i
+		o.noteFullDisks()
 		bad := o.badResponses(r)
 		o.checkDirectBytes(r, bad+o.unnoticed)
 		o.checkReasons(r, bad+o.unnoticed)
@@ -65,6 +67,16 @@ func judge(w world, images *catalog, records []record) []fault {
 		}
 	}
 	return o.faults
+}
+
+// noteFullDisks makes a host count as one without room from the step on in which its disk fills
+// up.
+func (o *oracle) noteFullDisks() {
+	for i := range o.hosts {
+		if o.steps[o.now].fillsDiskOf(i) {
+			o.hosts[i].diskFull = true
+		}
+	}
 }
 
 func (o *oracle) report(p proof, kind, format string, args ...any) {
@@ -106,10 +118,16 @@ func (o *oracle) checkPulls(r record, bad int) {
 		if o.readsDamageUnchecked(p) || errors.Is(all, errWrongRange) && o.readsUnverifiedPieces(p) {
 			continue
 		}
+		wrong := errors.Is(all, errWrongWhole) || errors.Is(all, errWrongRange)
+		if wrong && o.readsSpoiledFile(p) {
+			continue
+		}
 		lost = max(lost, len(got.failures))
 		switch {
 		case errors.Is(all, errWrongWhole), errors.Is(all, errWrongImage):
 			o.report(certain, "wrong bytes", "%v: %v", p, all)
+		case errors.Is(all, errNotRefused):
+			o.report(certain, "stranger served", "%v: %v", p, all)
 		case errors.Is(all, errGaveUp):
 			o.report(ifRepeated, "pull hangs", "%v: %v", p, all)
 		case errors.Is(all, errNoRoom) && o.mayLackRoom(p):
@@ -142,6 +160,25 @@ func (o *oracle) readsUnverifiedPieces(p pull) bool {
 			if resp.bad && !verified && (p.client.readsLittle() || p.client == restOnly) && o.cost(p, resp.layer) > 0 {
 				return true
 			}
+		}
+	}
+	return false
+}
+
+// readsSpoiledFile reports whether a client reads a file without a digest of which the server has
+// sent wrong bytes. No node can notice that, so they may stay (docs/promises.md).
+func (o *oracle) readsSpoiledFile(p pull) bool {
+	if !o.content[p.repo].lacksDigest() {
+		return false
+	}
+	for i, r := range o.records[:o.now+1] {
+		hit := slices.ContainsFunc(r.responses, func(resp response) bool { return resp.bad && resp.layer.of.name == p.repo })
+		switch bad := o.steps[i].bad; {
+		case !hit:
+		case bad == wrongByte, bad == wrongContent:
+			return true
+		case i == o.now && (bad == tooShort || bad == webPage): // another length is another version
+			return true
 		}
 	}
 	return false

@@ -50,17 +50,24 @@ type game struct {
 	images  *catalog
 	sources *sources
 	mesh    *harness.Mesh
+	disk    *disk            // of the host with a small disk; nil if there is none
+	named   map[string]*blob // files without a digest, by the names that caches have listed
 }
 
 // play starts the sources and nodes of a world, and runs its steps.
 func play(t *testing.T, w world, images *catalog) (records []record) {
 	n := harness.NewNetwork(t)
-	g := &game{world: w, t: t, images: images, sources: startSources(t, n, w, images)}
+	g := &game{world: w, t: t, images: images, sources: startSources(t, n, w, images), named: map[string]*blob{}}
 	g.mesh = &harness.Mesh{Net: n, Origin: "http://" + g.sources.nowhere, Dir: t.TempDir()}
 	var specs []harness.NodeSpec
 	var flags [][]string
 	for i, h := range w.hosts {
-		specs = append(specs, harness.NodeSpec{Zone: h.zone, Seed: h.seed})
+		spec := harness.NodeSpec{Zone: h.zone, Seed: h.seed}
+		if h.smallDisk {
+			g.disk = mountDisk(t, filepath.Join(g.mesh.Dir, "disk"))
+			spec.Parent = g.disk.dir
+		}
+		specs = append(specs, spec)
 		flags = append(flags, g.prepareHost(h, filepath.Join(g.mesh.Dir, fmt.Sprint("host-", i+1))))
 	}
 	g.mesh.FlagsOf = func(n *harness.Node) []string { return flags[slices.Index(g.mesh.Nodes, n)] }
@@ -85,13 +92,22 @@ func (g *game) prepareHost(h host, dir string) []string {
 	}
 	s := g.sources
 	registry := s.registry + "=https://" + s.registry + ",ca=" + s.ca
+	hub := "huggingface.co=http://" + s.hub
 	if h.password != "" {
+		hub += ",credentials=" + write("token", []byte(h.password))
 		registry += ",credentials=" + write("credentials", []byte(harness.User+":"+h.password))
 	}
 	if h.seed && g.registry == storageOfSeed {
 		registry += ",cert=" + s.cert + ",key=" + s.key
 	}
 	flags := []string{"--registry", registry, "--default-registry", s.registry, "--mirrors-from", filepath.Join(dir, "certs.d")}
+	flags = append(flags, "--registry", hub, "--gateway-allow", s.files, "--gateway-allow", s.storage)
+	if g.seedsReadFiles {
+		flags = append(flags, "--files-allow", s.files, "--files-allow", s.storage)
+	}
+	if h.smallDisk {
+		flags = append(flags, "--min-free", fmt.Sprint(diskMinFree))
+	}
 	if h.mirror {
 		write("certs.d/_default/hosts.toml", fmt.Appendf(nil, "[host.%q]\n[host.%q]\n", "http://127.0.0.1:65001", "http://"+s.mirror))
 	}
@@ -131,13 +147,16 @@ func (g *game) playStep(number int) record {
 	var clients []func() error
 	for i, p := range s.pulls {
 		c := &client{
-			pull: p, t: g.t, node: g.mesh.Nodes[p.host], registry: g.sources.registry,
+			pull: p, t: g.t, node: g.mesh.Nodes[p.host], sources: g.sources, disk: g.disk, content: g.content[p.repo],
 			image: g.imageOf(p, g.images), private: slices.Contains(g.private, p.repo),
 		}
 		clients = append(clients, func() error { r.results[i] = c.run(); return nil })
 	}
 	harness.Concurrently(g.t, clients...)
 	g.waitUntilIdle()
+	if g.disk != nil {
+		harness.Must(g.t, g.disk.free())
+	}
 	r.after, r.responses = g.states(), g.sources.endStep()
 	return r
 }
@@ -157,25 +176,39 @@ func (g *game) waitUntilIdle() {
 
 func (g *game) states() (all []hostState) {
 	for _, n := range g.mesh.Nodes {
-		s := hostState{at: time.Now(), stored: map[*blob]int64{}, complete: map[*blob]bool{}, evicted: g.evictions(n)}
+		s := hostState{at: time.Now(), stored: map[*blob]int64{}, complete: map[*blob]bool{}}
 		g.ask(n, "/v1/status", &s)
 		var cache struct {
 			Blobs []struct {
-				Digest   string
+				Name     string
+				Size     int64
 				Bytes    int64
 				Complete bool
 			}
 		}
 		g.ask(n, "/v1/cache", &cache)
 		for _, listed := range cache.Blobs {
-			if b := g.images.blobs[listed.Digest]; b != nil && b != b.of.config {
+			if store.IsFile(digest.Digest(listed.Name)) {
+				g.named[listed.Name] = g.images.layerOfSize(listed.Size)
+			}
+			if b := g.layerNamed(listed.Name); b != nil {
 				s.stored[b] += listed.Bytes
 				s.complete[b] = s.complete[b] || listed.Complete
 			}
 		}
+		s.evicted = g.evictions(n)
 		all = append(all, s)
 	}
 	return all
+}
+
+// layerNamed returns the layer that has this name in a cache, or nil.
+func (g *game) layerNamed(name string) *blob {
+	content, _ := store.Content(digest.Digest(name))
+	if b := g.images.blobs[content.String()]; b != nil && b != b.of.config {
+		return b
+	}
+	return g.named[name]
 }
 
 var evictionLine = regexp.MustCompile(`blob evicted\s+\{"blob": "([^"]+)", "bytes": (\d+)`)
@@ -184,10 +217,9 @@ var evictionLine = regexp.MustCompile(`blob evicted\s+\{"blob": "([^"]+)", "byte
 func (g *game) evictions(n *harness.Node) map[*blob]int64 {
 	evicted := map[*blob]int64{}
 	for _, line := range evictionLine.FindAllStringSubmatch(n.Output(), -1) {
-		content, _ := store.Content(digest.Digest(line[1]))
 		size, err := strconv.ParseInt(line[2], 10, 64)
 		harness.Must(g.t, err)
-		if b := g.images.blobs[content.String()]; b != nil && b != b.of.config {
+		if b := g.layerNamed(line[1]); b != nil {
 			evicted[b] += size
 		}
 	}

@@ -9,8 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
-	"net/url"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -27,7 +25,8 @@ const (
 	slowRate  = 10 * mib               // bytes a second in each of its responses
 )
 
-// sources are the servers from which a world's nodes read. All are proxies for the real registry.
+// sources are the servers from which a world's nodes read. All are proxies for those of the
+// catalog.
 type sources struct {
 	world  world
 	images *catalog
@@ -35,6 +34,7 @@ type sources struct {
 	// Addresses. Nodes use a host's mirror only for a registry that is at https://NAME, so the
 	// registry's address is also its name.
 	registry, storage, mirror, nowhere string
+	hub, files                         string
 	ca, cert, key                      string // files; the seed shows cert to the registry
 
 	mu        sync.Mutex // guards what follows, and the fields of the responses
@@ -59,12 +59,15 @@ func startSources(t *testing.T, n harness.Network, w world, images *catalog) *so
 	s := &sources{
 		world: w, images: images,
 		registry: n.Host(200) + ":5000", storage: n.Host(201) + ":5000", mirror: n.Host(202) + ":5000", nowhere: n.Host(203) + ":5000",
+		hub: n.Host(204) + ":5000", files: n.Host(205) + ":5000",
 	}
 	s.ca, s.cert, s.key = harness.NewCertificate(t, t.TempDir(), n.Host(200))
 	cert, err := tls.LoadX509KeyPair(s.cert, s.key)
 	harness.Must(t, err)
 	serve(t, s.registry, s.serveRegistry, &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequestClientCert})
 	serve(t, s.storage, s.serveContent, nil)
+	serve(t, s.hub, s.serveContent, nil)
+	serve(t, s.files, s.serveFiles, nil)
 	if w.mirror != downMirror {
 		serve(t, s.mirror, s.serveMirror, nil)
 	}
@@ -97,7 +100,10 @@ func (s *sources) isPrivate(r *http.Request) bool {
 
 // layerOf returns the layer that a request gets, or nil if it is another request.
 func (s *sources) layerOf(r *http.Request) *blob {
-	if b := s.images.blobs[path.Base(r.URL.Path)]; r.Method == http.MethodGet && b != nil && b != b.of.config {
+	if strings.Contains(r.URL.Path, "/resolve/") { // the hub only redirects
+		return nil
+	}
+	if b := s.images.blobAt(r.URL.Path); r.Method == http.MethodGet && b != nil && b != b.of.config {
 		return b
 	}
 	return nil
@@ -119,7 +125,7 @@ func (s *sources) serveRegistry(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveContent responds for the registry or its storage.
+// serveContent responds for any source but the mirror.
 func (s *sources) serveContent(w http.ResponseWriter, r *http.Request) {
 	if s.world.registry == slowRegistry {
 		time.Sleep(slowDelay)
@@ -165,7 +171,7 @@ func (s *sources) serveContent(w http.ResponseWriter, r *http.Request) {
 func (s *sources) serveMirror(w http.ResponseWriter, r *http.Request) {
 	var kind mirrorKind
 	s.locked(func() { kind = s.world.mirrorIn(s.step) })
-	b := s.images.blobs[path.Base(r.URL.Path)]
+	b := s.images.blobAt(r.URL.Path)
 	if repo, byTag := strings.CutSuffix(r.URL.Path, "/latest"); byTag && kind == staleMirror {
 		r.URL.Path = repo + "/old"
 	}
@@ -203,12 +209,13 @@ func (s *sources) serveMirror(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// forward has the real registry respond. change may alter a response with content.
+// forward has a server of the catalog respond. change may alter a response with content.
 func (s *sources) forward(w http.ResponseWriter, r *http.Request, change func(*http.Response)) {
 	proxy := httputil.ReverseProxy{
-		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: s.images.addr}) },
+		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(s.backend(r.In)) },
 		Transport: harness.HTTPClient.Transport, ErrorLog: quiet,
 		ModifyResponse: func(resp *http.Response) error {
+			s.redirectToStorage(resp)
 			if s.world.registry == noRanges {
 				resp.Header.Del("Accept-Ranges")
 			}

@@ -1,12 +1,13 @@
 // Package worlds tests that a pull through meshd is never worse than the same pull without it. It
 // draws a world from a seed, plays it with real nodes, and judges the record.
 //
-//	draw_test.go     what a world consists of, and how it is drawn
-//	catalog_test.go  the images, in one real registry that all worlds share
-//	sources_test.go  a world's registry, storage and mirror: proxies that count and make faults
-//	client_test.go   the kinds of clients
-//	play_test.go     starts the nodes, runs the steps and records what happens
-//	oracle*_test.go  what must hold: for clients and nodes, for bytes from sources, for caches
+//	draw*_test.go     what a world consists of, and how it is drawn
+//	catalog_test.go   the content, in a real registry, a hub and a file server that all worlds share
+//	sources*_test.go  a world's own servers: proxies that count and make faults
+//	client*_test.go   the kinds of clients
+//	disk_test.go      a disk that another program fills
+//	play_test.go      starts the nodes, runs the steps and records what happens
+//	oracle*_test.go   what must hold: for clients and nodes, for bytes from sources, for caches
 package worlds
 
 import (
@@ -22,29 +23,73 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-const (
-	defaultWorlds = "40"
-	worldsAtOnce  = 6 // a world waits most of the time
-)
+const worldsAtOnce = 6 // a world waits most of the time
 
-// TestWorlds plays MESHD_WORLDS worlds with consecutive seeds, of which the first is harness.Seed.
-func TestWorlds(t *testing.T) {
-	harness.SkipIfShort(t)
-	count, err := strconv.ParseUint(cmp.Or(os.Getenv("MESHD_WORLDS"), defaultWorlds), 10, 64)
+// contentSeeds give short worlds with models, files and signed links. In the first, the hub sends
+// wrong bytes for the rest of a file that was evicted during a read.
+var contentSeeds = []uint64{1941, 1431, 1466, 2847}
+
+// seedsToPlay returns MESHD_WORLDS consecutive seeds, of which the first is harness.Seed. Without
+// that variable it returns imageSeeds of them, and contentSeeds.
+func seedsToPlay(t *testing.T) (seeds []uint64) {
+	asked := os.Getenv("MESHD_WORLDS")
+	count, err := strconv.ParseUint(cmp.Or(asked, fmt.Sprint(imageSeeds)), 10, 64)
 	harness.Must(t, err)
 	first := harness.Seed(t)
 	t.Logf("seeds %d to %d", first, first+count-1)
+	for i := range count {
+		seeds = append(seeds, first+i)
+	}
+	if asked == "" {
+		seeds = append(seeds, contentSeeds...)
+	}
+	return seeds
+}
+
+// A change of the draw gives these seeds other worlds. Then others may have to be chosen.
+func TestContentSeedsCoverEachKind(t *testing.T) {
+	pulled := map[string]bool{}
+	for _, seed := range contentSeeds {
+		w := draw(seed)
+		for _, s := range w.steps {
+			for _, p := range s.pulls {
+				c := w.content[p.repo]
+				kind := string(c.kind)
+				note := func(applies bool, how string) { pulled[kind+how] = pulled[kind+how] || applies }
+				note(p.client == whole, ", whole")
+				note(p.client.readsRanges(), ", ranges")
+				note(p.client == stranger, ", stranger")
+				note(c.digest, ", digest")
+				note(c.lacksDigest(), ", no digest")
+				note(p.fillsDisk() && s.bad != noBadResponse, ", disk fills up")
+			}
+		}
+	}
+	for _, want := range []string{
+		"model, whole", "model, ranges", "model, stranger", "model, disk fills up",
+		"plain file, whole", "plain file, ranges", "plain file, stranger", "plain file, digest", "plain file, no digest",
+		"signed link, whole", "signed link, ranges", "signed link, stranger",
+	} {
+		if !pulled[want] {
+			t.Errorf("no world has: %s", want)
+		}
+	}
+}
+
+func TestWorlds(t *testing.T) {
+	harness.SkipIfShort(t)
+	seeds := seedsToPlay(t)
 	harness.Meshd(t)
 	harness.Crane(t)
 	images := pushCatalog(t)
 
 	var running sync.WaitGroup
 	places := make(chan struct{}, worldsAtOnce)
-	for seed := first; seed < first+count; seed++ {
+	for _, seed := range seeds {
 		places <- struct{}{}
 		running.Go(func() {
 			defer func() { <-places }()
-			t.Run(fmt.Sprint(seed), func(t *testing.T) { testWorld(t, draw(seed), images, count == 1) })
+			t.Run(fmt.Sprint(seed), func(t *testing.T) { testWorld(t, draw(seed), images, len(seeds) == 1) })
 		})
 	}
 	running.Wait()
