@@ -61,6 +61,9 @@ func judge(w world, images *catalog, records []record) []fault {
 		o.checkReasons(r, bad+o.unnoticed)
 		o.checkOneCopy(r)
 		o.checkPulls(r, bad)
+		if r.busy {
+			o.report(ifRepeated, "fetch never ends", "the mesh is still busy a minute after its last client")
+		}
 		for host := range w.hosts {
 			o.checkCache(host, r)
 			o.checkNode(host, r)

@@ -27,6 +27,7 @@ type record struct {
 	responses []response
 	before    []hostState // after the step's event
 	after     []hostState
+	busy      bool // the mesh did not become idle
 }
 
 // hostState is what a node says about itself.
@@ -75,7 +76,7 @@ func play(t *testing.T, w world, images *catalog) (records []record) {
 	for i := range w.steps {
 		r := g.playStep(i)
 		records = append(records, r)
-		if slices.ContainsFunc(r.results, func(r result) bool { return errors.Is(errors.Join(r.failures...), errGaveUp) }) {
+		if r.busy || slices.ContainsFunc(r.results, func(r result) bool { return errors.Is(errors.Join(r.failures...), errGaveUp) }) {
 			break // further steps would take as long
 		}
 	}
@@ -153,7 +154,7 @@ func (g *game) playStep(number int) record {
 		clients = append(clients, func() error { r.results[i] = c.run(); return nil })
 	}
 	harness.Concurrently(g.t, clients...)
-	g.waitUntilIdle()
+	r.busy = !g.waitUntilIdle()
 	if g.disk != nil {
 		harness.Must(g.t, g.disk.free())
 	}
@@ -162,16 +163,21 @@ func (g *game) playStep(number int) record {
 }
 
 // waitUntilIdle waits for what goes on after the clients have left, such as the copies of a seed.
-// Those begin a moment later, so the mesh has to be idle twice in a row.
-func (g *game) waitUntilIdle() {
+// Those begin a moment later, so the mesh has to be idle twice in a row. It returns false if a
+// minute passes first.
+func (g *game) waitUntilIdle() bool {
 	deadline := time.Now().Add(time.Minute)
-	for idle := 0; idle < 2 && time.Now().Before(deadline); {
+	for idle := 0; idle < 2; {
+		if time.Now().After(deadline) {
+			return false
+		}
 		time.Sleep(100 * time.Millisecond)
 		idle++
 		if !g.sources.idle() || slices.ContainsFunc(g.mesh.Nodes, func(n *harness.Node) bool { return n.Status(g.t).Pulls.N > 0 }) {
 			idle = 0
 		}
 	}
+	return true
 }
 
 func (g *game) states() (all []hostState) {
