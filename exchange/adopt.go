@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // Adopt offers a blob of the store's external directory to clients and peers (store.Adopt). Only the DHT
@@ -14,6 +16,18 @@ func (x *Exchange) Adopt(ctx context.Context, name digest.Digest) error {
 	}
 	x.provide(name)
 	return nil
+}
+
+// adoptFor adopts the blob that a client wants if Config.MayAdopt agrees, and reports whether it has.
+func (x *Exchange) adoptFor(q fetch.Request) bool {
+	if !q.From.Has(fetch.Containerd) || x.cfg.MayAdopt == nil || !x.cfg.MayAdopt(q) {
+		return false
+	}
+	err := x.store.Adopt(storeName(q))
+	if err == nil {
+		x.announce(storeName(q), true)
+	}
+	return err == nil
 }
 
 // Busy reports whether anybody on this node waits for a blob that is on its way.

@@ -16,8 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // benchSize is the size of the blob in the benchmarks, in bytes.
@@ -88,7 +90,7 @@ func (o *httpOrigin) Classify(error) (swarm.OriginErrorKind, time.Duration) {
 
 // front starts an HTTP server that serves one blob of a node, as the mirror does, and returns its
 // URL.
-func front(b *testing.B, n *node, w Want) string {
+func front(b *testing.B, n *node, w fetch.Request) string {
 	b.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		h, err := n.Open(r.Context(), w)

@@ -49,8 +49,8 @@
 //	exchange.go     Exchange: its parts, New and Run
 //	loop.go         the core's event loop and inbox; act maps every action to a function
 //	hostmeter.go    tell the core how busy this host is, and which limits it has
-//	open.go         Open, Stat and Handle
-//	either.go       OpenEither: a blob that peers may have under one of two names
+//	open.go         Open, Stat and Has; demand.go reads the request for the core
+//	handle.go       Handle: an open blob
 //	reader.go       Reader
 //	receipt.go      which bytes a reader has delivered, and how they are checked afterwards
 //	pull.go         one blob on its way, and the table of all
@@ -143,7 +143,7 @@
 // matches its digest, so that a corrupt blob never ends cleanly. If a blob proves wrong, readers
 // that were given some of it fail with ErrRestarted, and the others go on with new bytes. If the
 // blob has at most 64 MiB, the new bytes are held back until the whole blob is proven. A blob of
-// one piece is delivered whole or not at all. The reader of a part (Want.Off, Want.End) may get the
+// one piece is delivered whole or not at all. The reader of a part (Request.Ranges) may get the
 // last piece on its attested hash alone, since a part proves nothing about the whole. Lazy pullers
 // need that: the index that they read first is at the end of the blob.
 //
@@ -162,7 +162,7 @@
 //
 //	x, err := exchange.New(cfg, host, store, origin, providers, gossip)
 //	go x.Run(ctx)                          // returns when all its goroutines have ended
-//	h, err := x.Open(ctx, exchange.Want{Digest: d, Size: -1, Origin: ref})
+//	h, err := x.Open(ctx, fetch.Request{Ref: ref, Digest: d, Size: -1, From: fetch.Mesh})
 //	r, err := h.Reader(0, -1)
 //	n, err := r.WriteTo(w)                 // bytes flow while the blob is being fetched
 //	r.Close(); h.Close()

@@ -4,8 +4,12 @@ import (
 	"context"
 	"time"
 
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // loopPatience is how long the event loop may take to answer before it counts as stuck.
@@ -19,8 +23,8 @@ type question struct {
 
 // Expects reports whether it is worth waiting for more bytes of a blob that is being fetched. They
 // may take minutes if the origin pauses, and reading it a second time would gain nothing then.
-func (x *Exchange) Expects(ctx context.Context, w Want) bool {
-	return x.expects(ctx, w.name(), w.OriginAway)
+func (x *Exchange) Expects(ctx context.Context, q fetch.Request) bool {
+	return x.expects(ctx, storeName(q), q.OriginDown)
 }
 
 func (x *Exchange) expects(ctx context.Context, name digest.Digest, peersOnly bool) bool {
@@ -29,7 +33,8 @@ func (x *Exchange) expects(ctx context.Context, name digest.Digest, peersOnly bo
 
 // IsQueued reports whether a late blob of a repository probably waits for its turn: its registry
 // limits downloads, or bytes of the repository are arriving.
-func (x *Exchange) IsQueued(ctx context.Context, o swarm.OriginRef) bool {
+func (x *Exchange) IsQueued(ctx context.Context, ref oci.Ref) bool {
+	o := wire.OriginOf(ref)
 	return x.isThrottled(o.Registry) || x.askCore(ctx, func(c *swarm.Core) bool { return c.Receives(o) })
 }
 

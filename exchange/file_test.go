@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/e2e/testkit"
-
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/store"
-	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // seals implements Config.Seal for all nodes of a test. It accepts the first root that any node
@@ -23,7 +23,12 @@ type seals struct {
 	asked int
 }
 
-func (s *seals) seal(_ context.Context, file digest.Digest, root store.Hash) error {
+func (s *seals) seal(_ context.Context, p *store.Partial) error {
+	file := p.Digest()
+	root, err := p.Root()
+	if err != nil {
+		return err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked++
@@ -37,16 +42,16 @@ func (s *seals) seal(_ context.Context, file digest.Digest, root store.Hash) err
 	return nil
 }
 
-// fileWant returns the Want with which a node asks for a file. Each node has its own name for the
+// fileWant returns the request with which a node asks for a file. Each node has its own name for the
 // file's origin.
-func fileWant(name digest.Digest, size int64, node string) Want {
-	return Want{
-		Digest: name, File: true, Size: size, Class: swarm.Foreground,
-		Origin: swarm.OriginRef{Registry: testRef.Registry, Repository: node},
+func fileWant(name digest.Digest, size int64, node string) fetch.Request {
+	return fetch.Request{
+		Digest: name, Kind: fetch.File, Size: size, From: fetch.Mesh,
+		Ref: oci.Ref{Registry: testRef.Registry, Repository: node},
 	}
 }
 
-// If several nodes want a file, the origin sends it only once. A Want without File cannot open it.
+// If several nodes want a file, the origin sends it only once. A request without File cannot open it.
 func TestFile(t *testing.T) {
 	data, _ := content(40<<20, 51)
 	name := store.File([]byte("v1"))
@@ -112,7 +117,7 @@ func TestPrivateFile(t *testing.T) {
 	n := startNode(t, nodeConfig{origin: o})
 	mesh(t, seed, n)
 	w := fileWant(name, int64(len(data)), "a")
-	w.NoSeeds = true
+	w.From &^= fetch.Seeds
 	n.mustPull(w, data)
 	if none.requests.Load() != 0 {
 		t.Error("the seed was asked")

@@ -151,7 +151,7 @@ func (f *originFetch) readOrigin(ctx context.Context, authorization string) erro
 	}
 	off, n := f.originRange()
 	f.requests.Add(1)
-	q := OriginRequest{Ref: f.Origin, Digest: content, Authorization: authorization, Off: off, N: n}
+	q := OriginRequest{Kind: f.pull.origins.contentKind(), Ref: f.Origin, Digest: content, Authorization: authorization, Off: off, N: n}
 	body, err := f.mirrors.openOrigin(ctx, f.origin, f.pull, q, f.ForRanges)
 	if err != nil {
 		return err

@@ -3,12 +3,10 @@ package exchange
 import (
 	"context"
 	"fmt"
-	"io"
 	"sync"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/store"
-	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
 // The store evicts no blob that is being read. But a client that writes what it reads to the same disk
@@ -53,34 +51,4 @@ func (r *Reader) giveWay() error {
 		return nil
 	}
 	return ErrGaveWay
-}
-
-// Offset returns the offset in the blob up to which the last WriteRange has written.
-func (h *Handle) Offset() int64 {
-	if h.last == nil {
-		return 0
-	}
-	return h.last.off
-}
-
-// Rest is for a caller that finishes a range from the origin after WriteRange has failed. It returns
-// the offset to read from, which may lie before Offset. The caller writes all bytes to check before
-// it sends them.
-//
-// If the blob was complete, check compares each piece with the hash that was noted when the blob
-// matched its digest. Otherwise check is that of Unchecked, and a whole blob is read from its start,
-// so that the caller can verify the digest.
-func (h *Handle) Rest() (from int64, check io.Writer) {
-	if h.blob == nil {
-		again, check := h.Unchecked()
-		return h.Offset() - again, check
-	}
-	pieceSize := h.blob.PieceSize()
-	from = h.Offset() - h.Offset()%pieceSize
-	var pieces []span
-	for off := from; off < h.size; off += pieceSize {
-		hash := h.blob.Hash(int(off / pieceSize))
-		pieces = append(pieces, span{off, min(pieceSize, h.size-off), swarm.Hash(hash)})
-	}
-	return from, newSpanChecker(pieces)
 }

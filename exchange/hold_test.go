@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 func TestFetchEvictsNoBlobOfTheSameHold(t *testing.T) {
 	first, a := content(1<<20, 71)
 	second, b := content(1<<20, 72)
 	n := startNode(t, nodeConfig{origin: newOrigin(first, second), capacity: 3 << 19})
-	wants := []Want{want(a, 1<<20), want(b, 1<<20)}
+	wants := []fetch.Request{want(a, 1<<20), want(b, 1<<20)}
 	ctx, release := n.Hold(t.Context())
 	defer release()
 	if err := n.Fetch(ctx, wants[0], nil); err != nil {

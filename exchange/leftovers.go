@@ -1,11 +1,12 @@
 package exchange
 
 import (
-	"cmp"
 	"fmt"
 
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // A pull of the whole blob reads the pieces again that range clients have left, because nobody has
@@ -14,8 +15,8 @@ import (
 
 // continuesRanges reports whether a client wants the end of a blob of which this node has ranges. It has
 // probably read those itself, and a pull of the whole blob would read them again.
-func (x *Exchange) continuesRanges(w Want) bool {
-	if w.Off == 0 || w.End != w.Size || w.Class != swarm.Foreground {
+func (x *Exchange) continuesRanges(w demand) bool {
+	if w.Extent != fetch.RangesThenRest || w.part().off == 0 || w.part().end != w.Size {
 		return false
 	}
 	info, err := x.store.Stat(w.Digest)
@@ -26,13 +27,14 @@ func (x *Exchange) continuesRanges(w Want) bool {
 const maxRangeCounts = 1024
 
 // countRange notes a range, and reports whether clients have asked for over half of its blob's pieces.
-func (x *Exchange) countRange(w Want) (most bool) {
+func (x *Exchange) countRange(w demand) (most bool) {
 	l := swarm.LayoutOf(w.Size)
 	read := swarm.NewBitmap(l.Pieces())
 	if before, _ := x.readInRanges.Get(w.Digest); before.Len() == read.Len() {
 		read = before.Clone()
 	}
-	for off := w.Off - w.Off%l.PieceSize; off < min(cmp.Or(w.End, w.Size), w.Size); off += l.PieceSize {
+	part := w.part()
+	for off := part.off - part.off%l.PieceSize; off < min(part.end, w.Size); off += l.PieceSize {
 		read.Set(l.Piece(off))
 	}
 	x.readInRanges.Add(w.Digest, read)

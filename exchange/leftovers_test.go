@@ -9,9 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 const badByte = 1<<20 + 7 // in the third piece
@@ -21,14 +23,14 @@ func (n *node) readRange(d digest.Digest, size int, off, length int64) ([]byte, 
 	return n.readPart(wantPart(d, size, off, length))
 }
 
-func (n *node) readPart(w Want) ([]byte, error) {
+func (n *node) readPart(w fetch.Request) ([]byte, error) {
 	h, err := n.Open(n.t.Context(), w)
 	if err != nil {
 		return nil, err
 	}
 	defer h.Close()
 	var got bytes.Buffer
-	err = h.WriteRange(n.t.Context(), &got, w.Off, w.End-w.Off)
+	err = h.WriteRange(n.t.Context(), &got, w.First().Off, w.First().Len)
 	return got.Bytes(), err
 }
 
@@ -339,7 +341,7 @@ func TestRangeWithoutRoomIsPassedOn(t *testing.T) {
 		nodes[1].pullPart(t, data, d, 0, 10, true)
 		read := func(off, n int64) (got int, err error) {
 			w := wantPart(d, len(data), off, n)
-			w.MayPassOn = true
+			w.From |= fetch.Direct
 			h, err := nodes[0].Open(t.Context(), w)
 			if err != nil {
 				return 0, err

@@ -10,11 +10,10 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
-
 	"github.com/meshd-project/meshd/exchange/dataport"
 	"github.com/meshd-project/meshd/exchange/pace"
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // Requests beyond Config.MaxUploads are refused at once, and the answer says when to try again.
@@ -117,7 +116,7 @@ func TestFullBuffersHoldUpNobody(t *testing.T) {
 	o.gate = nil
 	o.mu.Unlock()
 
-	a.mustPull(Want{Digest: peerDigest, Size: -1, Class: swarm.Foreground}, atPeer)
+	a.mustPull(fetch.Request{Digest: peerDigest, Size: -1, From: fetch.Peers | fetch.Seeds}, atPeer)
 	a.mustPull(want(originDigest, -1), atOrigin)
 	if blamed := a.Status().Quarantined; len(blamed) > 0 {
 		t.Errorf("quarantined: %+v", blamed)

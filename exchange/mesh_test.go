@@ -17,14 +17,17 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+	"go.uber.org/goleak"
+
 	"github.com/meshd-project/meshd/dht/hosttest"
 	"github.com/meshd-project/meshd/e2e/table"
 	"github.com/meshd-project/meshd/e2e/testlog"
 	"github.com/meshd-project/meshd/exchange/dataport"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
-	"go.uber.org/goleak"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 func TestMain(m *testing.M) {
@@ -311,12 +314,12 @@ func simulatedMesh(t *testing.T, configs ...nodeConfig) (nodes []*node) {
 	return nodes
 }
 
-func want(d digest.Digest, size int64) Want {
-	return Want{Digest: d, Size: size, Origin: testRef, Class: swarm.Foreground}
+func want(d digest.Digest, size int64) fetch.Request {
+	return fetch.Request{Digest: d, Size: size, Ref: wire.RefOf(testRef), From: fetch.Mesh}
 }
 
 // pull reads a whole blob.
-func (n *node) pull(w Want) ([]byte, error) {
+func (n *node) pull(w fetch.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute) // for slow machines
 	defer cancel()
 	h, err := n.Open(ctx, w)
@@ -336,7 +339,7 @@ func (n *node) pull(w Want) ([]byte, error) {
 }
 
 // mustPull pulls a blob and checks its content.
-func (n *node) mustPull(w Want, data []byte) {
+func (n *node) mustPull(w fetch.Request, data []byte) {
 	n.t.Helper()
 	got, err := n.pull(w)
 	if err != nil {
@@ -347,7 +350,7 @@ func (n *node) mustPull(w Want, data []byte) {
 }
 
 // pullAll pulls a blob on all nodes at once.
-func pullAll(nodes []*node, w Want, data []byte) {
+func pullAll(nodes []*node, w fetch.Request, data []byte) {
 	var wg sync.WaitGroup
 	for _, n := range nodes {
 		wg.Go(func() { n.mustPull(w, data) })

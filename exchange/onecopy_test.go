@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 func TestSeedTakesABlobFromAHostOfAnotherZone(t *testing.T) {
@@ -15,7 +16,7 @@ func TestSeedTakesABlobFromAHostOfAnotherZone(t *testing.T) {
 		data, d := content(2<<20, 91)
 		o, w := newOrigin(data), want(d, int64(len(data)))
 		nodes := simulatedMesh(t, nodeConfig{origin: o, seed: true}, nodeConfig{origin: o, zone: "b"})
-		w.NoSeeds = true
+		w.From &^= fetch.Seeds
 		nodes[1].mustPull(w, data)
 		time.Sleep(5 * time.Minute) // the seed forgets that pull
 		nodes[0].mustPull(w, data)
@@ -77,7 +78,7 @@ func TestSeedEvictsNothingForABlobThatItCannotRead(t *testing.T) {
 }
 
 // mustPullSoon is mustPull on the virtual clock, for a pull that has nothing to wait for.
-func (n *node) mustPullSoon(w Want, data []byte) {
+func (n *node) mustPullSoon(w fetch.Request, data []byte) {
 	n.t.Helper()
 	began := time.Now()
 	if n.mustPull(w, data); time.Since(began) > time.Second {
@@ -94,7 +95,9 @@ func TestHostWithoutRoomDoesNotWaitForOneWithoutOrigin(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for _, n := range nodes[1:] {
-			fetches.Go(func() { _ = n.Fetch(ctx, Want{Digest: d, Size: int64(len(data))}, nil) })
+			fetches.Go(func() {
+				_ = n.Fetch(ctx, fetch.Request{Digest: d, Size: int64(len(data)), From: fetch.Peers | fetch.Seeds}, nil)
+			})
 		}
 		nodes[0].mustPullSoon(want(d, int64(len(data))), data)
 	})
@@ -106,7 +109,7 @@ func TestNobodyWaitsForAHostThatHasJustEvictedTheBlob(t *testing.T) {
 		next, nextDigest := content(2<<20, 95)
 		o, w := newOrigin(data, next), want(d, int64(len(data)))
 		nodes := simulatedMesh(t, nodeConfig{origin: o, capacity: 3 << 20}, nodeConfig{origin: o}, nodeConfig{origin: o, seed: true})
-		w.NoSeeds = true // the seed is only the arbiter
+		w.From &^= fetch.Seeds // the seed is only the arbiter
 		nodes[0].mustPull(w, data)
 		time.Sleep(time.Second)
 		nodes[0].mustPull(want(nextDigest, w.Size), next)

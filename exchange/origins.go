@@ -7,9 +7,11 @@ import (
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // origins has the places from which a pull can read its blob, and how reading them went.
@@ -19,6 +21,7 @@ type origins struct {
 	mu          sync.Mutex
 	named       swarm.OriginRef              // by the last client, or by the core
 	credentials map[swarm.OriginRef][]string // of local clients, the latest first; "" for anonymous ones
+	kind        fetch.Kind                   // as the last client has said
 	mixed       bool                         // clients have named different credentials for one origin
 	failures    map[swarm.OriginRef]int
 	sources     []swarm.OriginRef // that have sent pieces, in the order in which they began to
@@ -27,16 +30,23 @@ type origins struct {
 }
 
 // add notes where a local client says that the blob is, and the client's credentials.
-func (o *origins) add(ref swarm.OriginRef, authorization string) {
+func (o *origins) add(ref swarm.OriginRef, kind fetch.Kind, authorization string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.named = ref
+	o.kind = kind
 	if o.credentials == nil {
 		o.credentials = make(map[swarm.OriginRef][]string)
 	}
 	others := o.otherCredentials(ref, authorization)
 	o.mixed = o.mixed || len(others) > 0
 	o.credentials[ref] = slices.Insert(others[:min(len(others), maxCredentials-1)], 0, authorization)
+}
+
+func (o *origins) contentKind() fetch.Kind {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.kind
 }
 
 // maxCredentials is how many credentials a pull keeps for one origin.

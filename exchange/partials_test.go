@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // leavePartial puts the first n pieces of a blob on a node's disk, as an earlier run would have.
@@ -137,18 +139,18 @@ func TestPrivatePartsAreNotPublic(t *testing.T) {
 	public := wantPart(d, len(data), 1<<20, 10)
 	private := public
 	private.Authorization = o.auth
-	read := func(n *node, w Want) error {
+	read := func(n *node, w fetch.Request) error {
 		h, err := n.Open(t.Context(), w)
 		if err != nil {
 			return err
 		}
 		defer h.Close()
-		return h.WriteRange(t.Context(), io.Discard, w.Off, 10)
+		return h.WriteRange(t.Context(), io.Discard, w.First().Off, 10)
 	}
 	if err := read(a, private); err != nil {
 		t.Fatal(err)
 	}
-	a.awaitIdle(t, private.name())
+	a.awaitIdle(t, storeName(private))
 	for _, n := range []*node{a, b} {
 		if err := read(n, public); !errors.Is(err, errDenied) {
 			t.Errorf("without credentials: %v", err)

@@ -16,7 +16,7 @@ func TestPreheatWaitsForTheDiskAndClientDoesNot(t *testing.T) {
 			n := startNode(t, nodeConfig{origin: newOrigin(data), dir: dir})
 			if !preheat {
 				n.mustPull(w, data)
-			} else if err := n.Fetch(t.Context(), background(w), nil); err != nil {
+			} else if err := n.Fetch(t.Context(), w, nil); err != nil {
 				t.Fatal(err)
 			}
 			testkit.Eventually(t, "the commit", func() bool { _, ok := n.Stat(d); return ok })

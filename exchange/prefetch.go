@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // Prefetch begins to bring a whole blob onto the disk that a client is expected to open soon. It
@@ -15,23 +17,22 @@ import (
 // caller has to call wait, which returns when the blob is on disk or the prefetch has ended.
 //
 // A prefetch differs from Fetch in these ways:
-//   - The core knows of no reader, and the class is swarm.Background.
+//   - The core knows of no reader.
 //   - It does not begin if the registry has lately refused requests as too many.
 //   - It ends at the first failure of an origin, so that the client does not inherit the pause
 //     before the next attempt.
 //   - It ends when a blob that somebody needs now finds no room on disk.
 //   - The first client that opens the blob before ctx ends is told where the bytes came from, even
 //     if they are on disk by then. If there is no such client, the bytes count as unused.
-func (x *Exchange) Prefetch(ctx context.Context, w Want) (wait func() error) {
-	if x.isThrottled(w.Origin.Registry) {
+func (x *Exchange) Prefetch(ctx context.Context, w fetch.Request) (wait func() error) {
+	if x.isThrottled(w.Registry) {
 		return func() error { return errThrottled }
 	}
-	w.Off, w.End, w.Sparse, w.Class, w.toDisk, w.prefetch = 0, 0, false, swarm.Background, true, true
 	var before int64
-	if p := x.pulls.get(w.name()); p != nil {
+	if p := x.pulls.get(storeName(w)); p != nil {
 		before = p.state.sources().received()
 	}
-	h, err := x.open(w)
+	h, err := x.open(demand{Request: w, purpose: toPrefetch})
 	if err != nil {
 		return func() error { return err }
 	}
@@ -68,22 +69,13 @@ func (h *Handle) awaitPrefetched(ctx context.Context) (err error) {
 
 // HasRoom reports whether the store can take all these blobs, if it evicts what nobody uses. Their
 // sizes have to be known.
-func (x *Exchange) HasRoom(wants []Want) bool {
+func (x *Exchange) HasRoom(wants []fetch.Request) bool {
 	var missing int64
 	for _, w := range wants {
-		info, _ := x.store.Stat(w.name())
+		info, _ := x.store.Stat(storeName(w))
 		missing += max(min(w.Size, swarm.MaxBlobSize)-info.Room, 0)
 	}
 	return missing == 0 || x.store.FitsForClient(missing) == nil
-}
-
-// name returns the name under which the wanted blob is fetched and stored.
-func (w Want) name() digest.Digest {
-	if !w.isScoped() {
-		return w.Digest
-	}
-	name, _ := store.Scoped(w.Origin.Registry, w.Digest) // without a name, open refuses the blob
-	return name
 }
 
 // endPrefetches ends the pulls that only prefetches want, so that the store may evict their blobs.

@@ -10,6 +10,7 @@ import (
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // holdAfter makes the answers that begin from now on stop after n bytes, until release is called.
@@ -31,7 +32,7 @@ func (n *node) awaitHave(bytes int64) {
 }
 
 // wantSources reads a blob, and checks how many bytes its client is told came from each source.
-func (n *node) wantSources(w Want, want map[string]int64) {
+func (n *node) wantSources(w fetch.Request, want map[string]int64) {
 	n.t.Helper()
 	ctx, delivery := WithDelivery(n.t.Context())
 	h, err := n.Open(ctx, w)
@@ -224,16 +225,16 @@ func TestFullCacheHasRoomForPrefetches(t *testing.T) {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "room in place of the blob, once its pull has let it go", func() bool {
-		return n.HasRoom([]Want{want(a, 5<<20)})
+		return n.HasRoom([]fetch.Request{want(a, 5<<20)})
 	})
 	for _, row := range []struct {
 		name  string
-		wants []Want
+		wants []fetch.Request
 		room  bool
 	}{
-		{"a stored blob needs none", []Want{want(stored, 4<<20), want(a, 4<<20)}, true},
-		{"each alone would fit", []Want{want(a, 5<<20), want(b, 5<<20)}, false},
-		{"sizes that overflow", []Want{want(a, 1<<62), want(b, 1<<62)}, false},
+		{"a stored blob needs none", []fetch.Request{want(stored, 4<<20), want(a, 4<<20)}, true},
+		{"each alone would fit", []fetch.Request{want(a, 5<<20), want(b, 5<<20)}, false},
+		{"sizes that overflow", []fetch.Request{want(a, 1<<62), want(b, 1<<62)}, false},
 	} {
 		if room := n.HasRoom(row.wants); room != row.room {
 			t.Errorf("%s: %v", row.name, room)

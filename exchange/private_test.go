@@ -8,12 +8,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshd-project/meshd/e2e/testkit"
-
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // A node serves a private blob only to clients with credentials for the blob's registry. It serves
@@ -39,11 +39,11 @@ func TestPrivateBlobNeedsCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	evil := private
-	evil.Origin.Registry = "evil.example"
-	for name, w := range map[string]Want{
-		"without credentials":                  {Digest: d, Size: -1, Class: swarm.Foreground},
-		"as a blob of another registry":        {Digest: d, Size: -1, Class: swarm.Foreground, Origin: evil.Origin},
-		"with credentials of another registry": {Digest: d, Size: -1, Class: swarm.Foreground, Origin: evil.Origin, Authorization: "Basic other"},
+	evil.Registry = "evil.example"
+	for name, w := range map[string]fetch.Request{
+		"without credentials":                  {Digest: d, Size: -1, From: fetch.Peers | fetch.Seeds},
+		"as a blob of another registry":        {Digest: d, Size: -1, From: fetch.Mesh, Ref: evil.Ref},
+		"with credentials of another registry": {Digest: d, Size: -1, From: fetch.Mesh, Ref: evil.Ref, Authorization: "Basic other"},
 		"by its private name":                  want(id, -1),
 	} {
 		for _, n := range []*node{a, b} {

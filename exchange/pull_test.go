@@ -13,11 +13,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 func TestPullFromOrigin(t *testing.T) {
@@ -73,16 +76,16 @@ func TestOpenRefuses(t *testing.T) {
 	n := startNode(t, nodeConfig{origin: newOrigin()})
 	_, d := content(10, 1)
 	for name, row := range map[string]struct {
-		w    Want
+		w    fetch.Request
 		want error
 	}{
-		"no digest":       {Want{}, ErrInvalidDigest},
+		"no digest":       {fetch.Request{}, ErrInvalidDigest},
 		"short digest":    {want("sha256:00", -1), ErrInvalidDigest},
 		"unknown digest":  {want("md5:d41d8cd98f00b204e9800998ecf8427e", -1), ErrInvalidDigest},
 		"too large":       {want(d, swarm.MaxBlobSize+1), ErrTooLarge},
 		"404":             {want(d, -1), errNotFoundAtOrigin},
 		"404, size known": {want(d, 10), errNotFoundAtOrigin},
-		"no origin":       {Want{Digest: digest.FromString("y"), Size: -1, Class: swarm.Foreground}, ErrNoProvider},
+		"no origin":       {fetch.Request{Digest: digest.FromString("y"), Size: -1, From: fetch.Peers | fetch.Seeds}, ErrNoProvider},
 	} {
 		t.Run(name, func(t *testing.T) {
 			patience := time.Minute
@@ -277,7 +280,7 @@ func (m originsByRef) Classify(err error) (swarm.OriginErrorKind, time.Duration)
 
 // joinTwo starts a pull from a bad origin that blocks, adds a client that names a good origin for
 // the same blob, unblocks the bad one, and returns how both pulls ended.
-func joinTwo(t *testing.T, n *node, bad, good Want, o *fakeOrigin) (got [2][]byte, errs [2]error) {
+func joinTwo(t *testing.T, n *node, bad, good fetch.Request, o *fakeOrigin) (got [2][]byte, errs [2]error) {
 	t.Helper()
 	var wg sync.WaitGroup
 	wg.Go(func() { got[0], errs[0] = n.pull(bad) })
@@ -308,8 +311,8 @@ func TestFailedOriginIsReplaced(t *testing.T) {
 			bad.gate = make(chan struct{})
 			spoil(bad)
 			w := want(d, int64(len(data)))
-			w.Origin = swarm.OriginRef{Registry: "bad.test", Repository: "x"}
-			n := startNode(t, nodeConfig{origin: originsByRef{w.Origin: bad, testRef: good}})
+			w.Ref = oci.Ref{Registry: "bad.test", Repository: "x"}
+			n := startNode(t, nodeConfig{origin: originsByRef{wire.OriginOf(w.Ref): bad, testRef: good}})
 			got, errs := joinTwo(t, n, w, want(d, int64(len(data))), bad)
 			for i, err := range errs {
 				if err != nil || !bytes.Equal(got[i], data) {
@@ -329,12 +332,12 @@ func TestCorruptOriginNamed(t *testing.T) {
 	bad.blobs[d][5] ^= 1
 	bad.gate = make(chan struct{})
 	w := want(d, int64(len(data)))
-	w.Origin = swarm.OriginRef{Registry: "bad.test", Repository: "x"}
-	n := startNode(t, nodeConfig{origin: originsByRef{w.Origin: bad, testRef: good}})
+	w.Ref = oci.Ref{Registry: "bad.test", Repository: "x"}
+	n := startNode(t, nodeConfig{origin: originsByRef{wire.OriginOf(w.Ref): bad, testRef: good}})
 	_, errs := joinTwo(t, n, w, want(d, int64(len(data))), bad)
 	for i, err := range errs {
 		var corrupt *CorruptOriginError
-		if errors.As(err, &corrupt) && corrupt.Origin != w.Origin {
+		if errors.As(err, &corrupt) && corrupt.Origin != wire.OriginOf(w.Ref) {
 			t.Errorf("client %d: names %+v", i, corrupt.Origin)
 		}
 	}

@@ -8,17 +8,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/e2e/testkit"
-
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
-// wantPart returns a Want for only n bytes of a blob, from offset off. size is that of the whole
+// wantPart returns a request for only n bytes of a blob, from offset off. size is that of the whole
 // blob.
-func wantPart(d digest.Digest, size int, off, n int64) Want {
+func wantPart(d digest.Digest, size int, off, n int64) fetch.Request {
 	w := want(d, int64(size))
-	w.Off, w.End, w.Sparse = off, off+n, true
+	return withRange(w, off, n)
+}
+
+func withRange(w fetch.Request, off, n int64) fetch.Request {
+	w.Extent = fetch.OnlyRanges
+	w.Ranges = []byterange.Span{{Off: off, Len: n}}
 	return w
 }
 
@@ -28,7 +36,9 @@ func (n *node) pullPart(t testing.TB, data []byte, d digest.Digest, off, length 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	w := wantPart(d, len(data), off, length)
-	w.Sparse = sparse
+	if !sparse {
+		w.Extent = fetch.RangesThenRest
+	}
 	h, err := n.Open(ctx, w)
 	if err != nil {
 		t.Fatalf("bytes %d+%d: %v", off, length, err)
@@ -109,7 +119,7 @@ func TestPartFromDisk(t *testing.T) {
 	}
 }
 
-// If a client reads part of a blob and its Want is not Sparse, the node then fetches the rest too,
+// If a client reads part of a blob and its request is for the rest too, the node then fetches the rest too,
 // even after the client has left.
 func TestRestFollowsPart(t *testing.T) {
 	data, d := content(12<<20, 3)
@@ -165,7 +175,7 @@ func TestPartsInMesh(t *testing.T) {
 			mesh(t, nodes...)
 			want := covered(size, [2]int64{5 << 20, 10}, [2]int64{size - 51, 51})
 			if row.holders > 0 {
-				nodes[0].mustPull(Want{Digest: d, Size: size, Origin: testRef, Class: swarm.Foreground}, data)
+				nodes[0].mustPull(fetch.Request{Digest: d, Size: size, Ref: wire.RefOf(testRef), From: fetch.Mesh}, data)
 				want = size
 			}
 			for _, n := range nodes[1:] {
@@ -177,7 +187,7 @@ func TestPartsInMesh(t *testing.T) {
 			if o.sent.Load() != want {
 				t.Errorf("the origin sent %d bytes, want %d", o.sent.Load(), want)
 			}
-			nodes[1].mustPull(Want{Digest: d, Size: size, Origin: testRef, Class: swarm.Foreground}, data)
+			nodes[1].mustPull(fetch.Request{Digest: d, Size: size, Ref: wire.RefOf(testRef), From: fetch.Mesh}, data)
 			if row.holders == 0 {
 				want += size // nobody has verified the parts
 			}

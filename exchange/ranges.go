@@ -6,6 +6,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 const (
@@ -13,61 +14,59 @@ const (
 	fewPieces = 2
 	// maxWaste is how many times the wanted bytes their pieces may cost if no peer uses the blob.
 	maxWaste = 3
-	// maxAhead is how many runs of pieces a ReadAhead fetches at a time.
+	// maxAhead is how many runs of pieces a handle fetches at a time.
 	maxAhead = 16
 )
 
 // WorthPieces reports whether ranges of a blob should be fetched as whole pieces, which are kept and
 // shared. Otherwise the caller does better to read just these bytes from the origin. Only pieces
 // that neither this node nor a peer has count as a cost. Each peer that uses the blob may want the
-// same ranges, so many such peers make any pieces worth their cost.
-//
-// w.Size has to be known, and the ranges have to be in order. WorthPieces fetches nothing. It waits
-// for the answers of peers for at most swarm.Config.Discover.
-func (x *Exchange) WorthPieces(ctx context.Context, w Want, spans []byterange.Span) bool {
-	l, wanted := swarm.LayoutOf(w.Size), int64(0)
-	for _, s := range spans {
+// same ranges, so many such peers make any pieces worth their cost. The ranges have to be in order.
+func (x *Exchange) WorthPieces(ctx context.Context, q fetch.Request) bool {
+	var wanted int64
+	for _, s := range q.Ranges {
 		wanted += s.Len
 	}
-	missing := coveringPieces(l, spans)
-	worth := func(offered []bool, users int) bool {
-		missing = slices.DeleteFunc(missing, func(i swarm.PieceIndex) bool { return int(i) < len(offered) && offered[i] })
-		return len(missing) <= fewPieces || int64(len(missing))*l.PieceSize <= wanted*int64(max(maxWaste, users+1))
-	}
-	if worth(nil, 0) {
-		return true
-	}
-	w.Sparse, w.Off, w.End = true, w.Size, w.Size // no piece, but the core greets the peers
-	h, err := x.open(w)
-	if err != nil {
-		return true // Open reports it
-	}
-	defer h.Close()
-	p := h.pull
-	if p == nil {
-		return true
-	}
-	missing, fills := p.state.awaitMissing(ctx.Done(), w.Size, missing)
-	return !fills || p.offers.await(ctx.Done(), x.peers.Count(), x.cfg.Swarm.Discover, worth)
+	pieceSize := swarm.LayoutOf(q.Size).PieceSize
+	worth, known := x.awaitOffers(ctx, q, func(missing, users int) bool {
+		return missing <= fewPieces || int64(missing)*pieceSize <= wanted*int64(max(maxWaste, users+1))
+	})
+	return worth || !known // Open reports the error
 }
 
-// Offered reports whether this node and its peers have all pieces from w.Off to w.End, so that the
-// origin is not needed. Like WorthPieces, it needs w.Size, fetches nothing, and waits briefly for peers.
-func (x *Exchange) Offered(ctx context.Context, w Want) bool {
-	missing := coveringPieces(swarm.LayoutOf(w.Size), []byterange.Span{{Off: w.Off, Len: w.End - w.Off}})
-	w.Sparse, w.Off, w.End = true, w.Size, w.Size // no piece, but the core greets the peers
-	h, err := x.open(w)
+// Offered reports whether this node and its peers have all pieces of the ranges.
+func (x *Exchange) Offered(ctx context.Context, q fetch.Request) bool {
+	offered, _ := x.awaitOffers(ctx, q, func(missing, _ int) bool { return missing == 0 })
+	return offered
+}
+
+// awaitOffers greets the peers, and reports whether enough becomes true within swarm.Config.Discover.
+// enough is told how many pieces of the ranges nobody has, and how many peers use the blob. Nothing
+// is fetched. known is false if the blob cannot be opened with the requested size.
+func (x *Exchange) awaitOffers(ctx context.Context, q fetch.Request, enough func(missing, users int) bool) (ok, known bool) {
+	missing := coveringPieces(swarm.LayoutOf(q.Size), q.Ranges)
+	if enough(len(missing), 0) {
+		return true, true
+	}
+	q.Extent = fetch.OnlyRanges
+	q.Ranges = []byterange.Span{{Off: q.Size}} // no piece
+	h, err := x.open(demand{Request: q})
 	if err != nil {
-		return false
+		return false, false
 	}
 	defer h.Close()
 	if h.pull == nil {
-		return true
+		return true, true
 	}
-	missing, _ = h.pull.state.awaitMissing(ctx.Done(), w.Size, missing)
-	return h.pull.offers.await(ctx.Done(), x.peers.Count(), x.cfg.Swarm.Discover, func(offered []bool, _ int) bool {
-		return !slices.ContainsFunc(missing, func(i swarm.PieceIndex) bool { return int(i) >= len(offered) || !offered[i] })
-	})
+	missing, fills := h.pull.state.awaitMissing(ctx.Done(), q.Size, missing)
+	if !fills {
+		_, whole := h.Stored()
+		return whole, whole
+	}
+	return h.pull.offers.await(ctx.Done(), x.peers.Count(), x.cfg.Swarm.Discover, func(offered []bool, users int) bool {
+		missing = slices.DeleteFunc(missing, func(i swarm.PieceIndex) bool { return int(i) < len(offered) && offered[i] })
+		return enough(len(missing), users)
+	}), true
 }
 
 // coveringPieces returns the pieces that cover ranges, in the order of the ranges.
@@ -80,13 +79,6 @@ func coveringPieces(l swarm.Layout, spans []byterange.Span) (pieces []swarm.Piec
 	return slices.Compact(pieces)
 }
 
-// ReadAhead has the pieces of several ranges fetched together, while a client reads one range after
-// the other. The core sees a reader for each run of pieces. One goroutine uses a ReadAhead.
-type ReadAhead struct {
-	h    *Handle
-	runs []pieceRun // that the client has yet to read
-}
-
 // pieceRun is ranges in adjacent pieces, from the first byte to the last.
 type pieceRun struct {
 	off, end int64
@@ -94,56 +86,54 @@ type pieceRun struct {
 	reader   uint64 // 0 until the core is told
 }
 
-// ReadAhead begins to fetch ranges that the caller will read in this order. Close it before the
-// handle.
-func (h *Handle) ReadAhead(spans []byterange.Span) *ReadAhead {
-	a, l := &ReadAhead{h: h}, swarm.LayoutOf(h.size)
-	if h.pull == nil || h.pull.status().Streamed { // the little memory is for the present range
-		return a
-	}
-	for _, s := range spans {
-		if n := len(a.runs); n == 0 || s.Off < a.runs[n-1].end || l.Piece(s.Off) > l.Piece(a.runs[n-1].end-1)+1 {
-			a.runs = append(a.runs, pieceRun{off: s.Off})
-		}
-		last := &a.runs[len(a.runs)-1]
-		last.end, last.ranges = s.Off+s.Len, last.ranges+1
-	}
-	a.tell()
-	return a
-}
-
-// tell tells the core of the next runs.
-func (a *ReadAhead) tell() {
-	p := a.h.pull
-	for i := range min(len(a.runs), maxAhead) {
-		if run := &a.runs[i]; run.reader == 0 {
-			run.reader = p.users.addReader()
-			a.h.x.post(pullEvent{swarm.Reading{Digest: p.digest, Reader: run.reader, Off: run.off, End: run.end}, p})
-		}
-	}
-}
-
-// Next says that the client has read one more range.
-func (a *ReadAhead) Next() {
-	if len(a.runs) == 0 {
+// readAhead has the pieces of several ranges fetched together, while the client reads one range after
+// the other. The core sees a reader for each run of pieces.
+func (h *Handle) readAhead() {
+	if len(h.want.Ranges) < 2 || h.pull.status().Streamed { // the little memory is for the present range
 		return
 	}
-	if a.runs[0].ranges--; a.runs[0].ranges == 0 {
-		a.drop(1)
-		a.tell()
+	l := swarm.LayoutOf(h.size)
+	for _, s := range h.want.Ranges {
+		if n := len(h.ahead); n == 0 || s.Off < h.ahead[n-1].end || l.Piece(s.Off) > l.Piece(h.ahead[n-1].end-1)+1 {
+			h.ahead = append(h.ahead, pieceRun{off: s.Off})
+		}
+		last := &h.ahead[len(h.ahead)-1]
+		last.end = s.Off + s.Len
+		last.ranges++
+	}
+	h.tellRuns()
+}
+
+// tellRuns tells the core of the next runs.
+func (h *Handle) tellRuns() {
+	p := h.pull
+	for i := range min(len(h.ahead), maxAhead) {
+		if run := &h.ahead[i]; run.reader == 0 {
+			run.reader = p.users.addReader()
+			h.x.post(pullEvent{swarm.Reading{Digest: p.digest, Reader: run.reader, Off: run.off, End: run.end}, p})
+		}
 	}
 }
 
-// Close ends the fetching of the ranges that are left.
-func (a *ReadAhead) Close() { a.drop(len(a.runs)) }
+// nextRange notes that the client has read one more range.
+func (h *Handle) nextRange() {
+	if len(h.ahead) == 0 {
+		return
+	}
+	h.ahead[0].ranges--
+	if h.ahead[0].ranges == 0 {
+		h.dropRuns(1)
+		h.tellRuns()
+	}
+}
 
-// drop forgets the first n runs.
-func (a *ReadAhead) drop(n int) {
-	for _, run := range a.runs[:n] {
-		if p := a.h.pull; run.reader != 0 {
+// dropRuns forgets the first n runs.
+func (h *Handle) dropRuns(n int) {
+	for _, run := range h.ahead[:n] {
+		if p := h.pull; run.reader != 0 {
 			p.users.removeReader()
-			a.h.x.post(pullEvent{swarm.ReadClosed{Digest: p.digest, Reader: run.reader}, p})
+			h.x.post(pullEvent{swarm.ReadClosed{Digest: p.digest, Reader: run.reader}, p})
 		}
 	}
-	a.runs = a.runs[n:]
+	h.ahead = h.ahead[n:]
 }

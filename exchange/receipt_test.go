@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // client takes the bytes of an answer, and counts them for other goroutines.
@@ -98,7 +99,7 @@ func TestUncheckedBytesAreCompared(t *testing.T) {
 			testkit.Eventually(t, "the blocks", func() bool { return c.got.Load() == 4*testBlock-row.off })
 			cancel()
 			<-ended
-			n, check := h.Unchecked()
+			n, check := h.last.off-h.Rest().From, h.Rest().Check
 			if _, err := check.Write(data[row.off:]); n != c.got.Load() || !errors.Is(err, row.want) {
 				t.Errorf("%d bytes are unchecked; the check: %v", n, err)
 			}
@@ -133,7 +134,7 @@ func TestSignedPiecesOfWholeBlobAreUnchecked(t *testing.T) {
 	testkit.Eventually(t, "three pieces", func() bool { return c.got.Load() == 3*swarm.MinPieceSize })
 	cancel()
 	<-ended
-	n, check := h.Unchecked()
+	n, check := h.last.off-h.Rest().From, h.Rest().Check
 	if _, err := check.Write(data); n != c.got.Load() || !errors.Is(err, ErrRestarted) {
 		t.Errorf("%d bytes are unchecked; the check: %v", n, err)
 	}
@@ -165,7 +166,7 @@ func TestRestOfACompleteBlobIsChecked(t *testing.T) {
 	if err := n.store.Put(d, "", data); err != nil {
 		t.Fatal(err)
 	}
-	h, err := n.openStored(Want{Digest: d})
+	h, err := n.openStored(demand{Request: fetch.Request{Digest: d}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +176,7 @@ func TestRestOfACompleteBlobIsChecked(t *testing.T) {
 	for wrongAt, want := range map[int]error{0: nil, piece + 10: ErrRestarted, len(data) - 1: ErrRestarted} {
 		sent := bytes.Clone(data)
 		sent[wrongAt] ^= 1
-		from, check := h.Rest()
+		from, check := h.Rest().From, h.Rest().Check
 		if _, err := check.Write(sent[from:]); from != piece || !errors.Is(err, want) {
 			t.Errorf("wrong byte at %d: the rest from %d: %v", wrongAt, from, err)
 		}

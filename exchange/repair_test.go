@@ -13,6 +13,7 @@ import (
 	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 const testPiece = swarm.MinPieceSize
@@ -56,7 +57,7 @@ type halfPulled struct {
 	o       *fakeOrigin
 	dir     string
 	data    []byte
-	want    Want
+	want    fetch.Request
 	file    *os.File
 	fetched chan error
 }

@@ -12,8 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 var (
@@ -109,7 +111,9 @@ func (ro rollout) play(t *testing.T, data []byte, d digest.Digest) {
 	}
 	nodes := simulatedMesh(t, configs...)
 	w := want(d, rolloutSize)
-	w.NoSeeds = ro.NoSeeds
+	if ro.NoSeeds {
+		w.From &^= fetch.Seeds
+	}
 	var clients sync.WaitGroup
 	for i, h := range ro.Hosts {
 		clients.Go(func() {
@@ -145,7 +149,7 @@ func (ro rollout) checkCopies(t *testing.T, sent int64, nodes []*node) {
 }
 
 // get downloads the blob through a node, within a number of tries.
-func (c rolloutClient) get(n *node, w Want, data []byte, tries int) error {
+func (c rolloutClient) get(n *node, w fetch.Request, data []byte, tries int) error {
 	var failures []error
 	for range tries {
 		began := time.Now()
@@ -162,7 +166,7 @@ func (c rolloutClient) get(n *node, w Want, data []byte, tries int) error {
 	return fmt.Errorf("all tries fail: %q", failures)
 }
 
-func (c rolloutClient) try(n *node, w Want, data []byte) error {
+func (c rolloutClient) try(n *node, w fetch.Request, data []byte) error {
 	switch c {
 	case withoutClient:
 		return nil
@@ -179,7 +183,7 @@ func (c rolloutClient) try(n *node, w Want, data []byte) error {
 	var ranges sync.WaitGroup
 	for i := range count {
 		part := w
-		part.Off, part.End, part.Sparse = int64(i)*length, min(int64(i+1)*length, rolloutSize), true
+		part = withRange(part, int64(i)*length, min(length, rolloutSize-int64(i)*length))
 		ranges.Go(func() { parts[i], errs[i] = n.readPart(part) })
 		if c == inOrderClient {
 			if ranges.Wait(); errs[i] != nil {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/exchange/wire"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // SeedLogins knows which seeds read private blobs for others, with credentials of their own. Only
@@ -23,8 +25,11 @@ type SeedLogins interface {
 }
 
 // asksSeeds reports whether seeds are asked to read a wanted blob from its origin.
-func (x *Exchange) asksSeeds(w Want) bool {
-	return !w.NoSeeds && (!w.isScoped() || x.cfg.SeedLogins != nil && x.cfg.SeedLogins.Any(w.Origin.Registry))
+func (x *Exchange) asksSeeds(w demand) bool {
+	if !w.From.Has(fetch.Seeds) {
+		return false
+	}
+	return !w.IsPrivate() || x.cfg.SeedLogins != nil && x.cfg.SeedLogins.Any(w.origin().Registry)
 }
 
 // refusesUnasked reports whether a message asks a seed for something that the seed cannot read: a
@@ -61,12 +66,12 @@ type Used struct {
 // reportUse calls Config.Used if all pieces of the handle's blob are on disk.
 func (h *Handle) reportUse() {
 	w := h.want
-	if h.x.cfg.Used == nil || w.File || w.FromPeers || w.Origin.Zero() {
+	if h.x.cfg.Used == nil || w.Kind == fetch.File || w.origin().Zero() {
 		return
 	}
 	if size, whole := h.Stored(); whole {
 		content, private := store.Content(w.Digest)
-		h.x.cfg.Used(Used{Digest: content, Size: size, Origin: w.Origin, Private: private, Manifest: w.Small})
+		h.x.cfg.Used(Used{Digest: content, Size: size, Origin: w.origin(), Private: private, Manifest: w.Kind == fetch.Manifest})
 	}
 }
 
@@ -82,14 +87,15 @@ func (h *Handle) Stored() (size int64, whole bool) {
 // Copy brings a blob that a peer has used onto the disk, from peers only. It works like Fetch. Only
 // the peer says how large the blob is, so the caller limits its room with store.ExpectCopy.
 func (x *Exchange) Copy(ctx context.Context, from peer.ID, u Used) error {
-	w := Want{Digest: u.Digest, Size: u.Size, NoSeeds: true, File: store.IsFile(u.Digest), Class: swarm.Background, holder: from}
-	if u.Private && !w.File { // the name of a file says by itself whether it is private
-		w.FromPeers, w.Origin = true, u.Origin
+	q := fetch.Request{Ref: wire.RefOf(u.Origin), Digest: u.Digest, Size: u.Size, Private: u.Private, From: fetch.Peers}
+	if store.IsFile(u.Digest) {
+		q.Kind = fetch.File
+		q.Private = false // the name of a file says by itself whether it is private
 	}
 	if u.Size < 0 || u.Size > swarm.MaxBlobSize {
 		return fmt.Errorf("copy %s: %d bytes: %w", u.Digest, u.Size, ErrTooLarge)
 	}
-	return x.Fetch(ctx, w, nil)
+	return x.fetchToDisk(ctx, demand{Request: q, purpose: toStore, holder: from}, nil)
 }
 
 // errTunnelled ends a read that would bring through a seed's tunnel what peers bring anyway.

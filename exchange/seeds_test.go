@@ -38,7 +38,7 @@ func TestSeedUsesItsLoginForPrivateNamesOnly(t *testing.T) {
 	private := want(d, int64(len(data)))
 	private.Authorization = "Basic client"
 	host.mustPull(private, data)
-	if _, err := without.st.Stat(private.name()); !errors.Is(err, store.ErrNotFound) {
+	if _, err := without.st.Stat(storeName(private)); !errors.Is(err, store.ErrNotFound) {
 		t.Errorf("the seed without a login has begun to fetch the blob: %v", err)
 	}
 	if err := host.Fetch(t.Context(), want(d, int64(len(data))), nil); err == nil {
@@ -93,11 +93,11 @@ func TestSeedCopiesWhatAHostHasUsed(t *testing.T) {
 			host.mustPull(w, data)
 			mesh(t, host, seed)
 
-			defer seed.st.ExpectCopy(w.name())()
+			defer seed.st.ExpectCopy(storeName(w))()
 			if err := seed.Copy(t.Context(), host.host.ID(), <-used); !errors.Is(err, row.want) {
 				t.Fatalf("got %v, want %v", err, row.want)
 			}
-			if info, _ := seed.st.Stat(w.name()); info.Complete != (row.want == nil) {
+			if info, _ := seed.st.Stat(storeName(w)); info.Complete != (row.want == nil) {
 				t.Errorf("the seed has %+v", info)
 			}
 			if _, public := seed.Stat(d); public && row.login != "" {
@@ -113,7 +113,7 @@ func TestLazyReadIsNoUse(t *testing.T) {
 		c.Used = func(u Used) { t.Errorf("reported %+v", u) }
 	}})
 	w := want(d, int64(len(data)))
-	w.End, w.Sparse = 100, true
+	w = withRange(w, 0, 100)
 	h, err := n.Open(t.Context(), w)
 	if err != nil {
 		t.Fatal(err)

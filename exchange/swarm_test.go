@@ -15,13 +15,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshd-project/meshd/e2e/testkit"
-
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // A node gets a blob from a peer that has it, without a byte from the origin.
@@ -168,7 +169,7 @@ func TestSeedRefusesUnlistedRegistry(t *testing.T) {
 	n := startNode(t, nodeConfig{zone: "a", origin: none})
 	mesh(t, seed, n)
 	w := want(d, -1)
-	w.Origin.Registry = "internal.example"
+	w.Registry = "internal.example"
 	if _, err := n.pull(w); !errors.Is(err, errNotFoundAtOrigin) {
 		t.Errorf("got %v", err)
 	}
@@ -396,9 +397,9 @@ func (c mute) Write(p []byte) (int, error) {
 
 // openUnchecked opens a blob of which no peer sends anything until speak is closed. It closes speak,
 // and keeps the node from checking the digest until the caller calls check.
-func (n *node) openUnchecked(w Want, speak chan<- struct{}) (h *Handle, check func()) {
+func (n *node) openUnchecked(w fetch.Request, speak chan<- struct{}) (h *Handle, check func()) {
 	n.t.Helper()
-	h, err := n.open(w)
+	h, err := n.open(demand{Request: w})
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -6,23 +6,25 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/meshd-project/meshd/exchange/store"
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // Fetch brings a whole blob onto the disk. It returns when the blob is complete there, or with the
 // error of the fetch. progress may be nil; it is called from this goroutine with the number of
 // bytes that are here, and must not wait. There is no timeout but ctx, because a fetch without
 // progress fails by itself. When ctx ends, a background fetch that nobody else wants ends too, and
-// the pieces that have come stay for the next fetch. w is as for Open, but always means the whole
-// blob.
-func (x *Exchange) Fetch(ctx context.Context, w Want, progress func(bytes int64)) error {
-	w.Off, w.End, w.Sparse, w.toDisk, w.waiting = 0, 0, false, true, trace.SpanFromContext(ctx)
-	if w.holder == "" { // else it is a copy
-		x.wanted(ctx, w)
-	}
+// the pieces that have come stay for the next fetch. q is as for Open, but has no ranges.
+func (x *Exchange) Fetch(ctx context.Context, q fetch.Request, progress func(bytes int64)) error {
+	x.wanted(ctx, q)
+	return x.fetchToDisk(ctx, demand{Request: q, purpose: toStore, waiting: trace.SpanFromContext(ctx)}, progress)
+}
+
+func (x *Exchange) fetchToDisk(ctx context.Context, w demand, progress func(bytes int64)) error {
 	h, err := x.open(w)
 	if err != nil {
 		return err
@@ -62,13 +64,13 @@ func (x *Exchange) Hold(ctx context.Context, names ...digest.Digest) (_ context.
 
 // Reserve adds blobs to the Hold of ctx. It returns store.ErrNoSpace if the store cannot have all of
 // them at once. It evicts and fetches nothing.
-func (x *Exchange) Reserve(ctx context.Context, wants []Want) error {
+func (x *Exchange) Reserve(ctx context.Context, wants []fetch.Request) error {
 	missing := make(map[digest.Digest]int64)
 	for _, w := range wants {
 		x.wanted(ctx, w)
 		if public, _ := x.store.Stat(w.Digest); !public.Complete {
-			info, _ := x.store.Stat(w.name())
-			missing[w.name()] = max(min(w.Size, swarm.MaxBlobSize)-info.Room, 0)
+			info, _ := x.store.Stat(storeName(w))
+			missing[storeName(w)] = max(min(w.Size, swarm.MaxBlobSize)-info.Room, 0)
 		}
 	}
 	var sum int64
@@ -83,9 +85,9 @@ func (x *Exchange) Reserve(ctx context.Context, wants []Want) error {
 
 // wanted tells the store that somebody has asked for a blob, and adds the blob to the Hold of ctx, if
 // there is one. A public copy may serve in place of a private blob, so both names count.
-func (x *Exchange) wanted(ctx context.Context, w Want) {
+func (x *Exchange) wanted(ctx context.Context, w fetch.Request) {
 	hold, _ := ctx.Value(holdKey{}).(*store.Hold)
-	for _, d := range []digest.Digest{w.Digest, w.name()} {
+	for _, d := range []digest.Digest{w.Digest, storeName(w)} {
 		x.store.Want(d)
 		if hold != nil {
 			hold.Add(d)

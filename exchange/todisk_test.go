@@ -6,14 +6,8 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
-
-	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
-
-func background(w Want) Want {
-	w.Class = swarm.Background
-	return w
-}
 
 // Fetch reports progress and returns when the blob is on disk, or at once if it is there already.
 func TestFetch(t *testing.T) {
@@ -23,7 +17,7 @@ func TestFetch(t *testing.T) {
 	var last int64
 	for range 2 {
 		last = 0
-		err := n.Fetch(t.Context(), background(want(d, int64(len(data)))), func(b int64) {
+		err := n.Fetch(t.Context(), want(d, int64(len(data))), func(b int64) {
 			if b < last {
 				t.Errorf("%d bytes after %d", b, last)
 			}
@@ -49,12 +43,14 @@ func TestFetchCancelled(t *testing.T) {
 		o.gate, o.before = gate, 4<<20 // the fetch does not end before its context does
 		o.mu.Unlock()
 		ctx, cancel := context.WithCancel(t.Context())
-		err := n.Fetch(ctx, background(want(d, int64(len(data)))), func(b int64) {
+		err := n.Fetch(ctx, want(d, int64(len(data))), func(b int64) {
 			if b < 2<<20 {
 				return
 			}
 			if reads {
-				h, err := n.Open(t.Context(), background(want(d, int64(len(data)))))
+				w := wantPart(d, len(data), 0, 1)
+				w.Extent = fetch.RangesThenPreheat
+				h, err := n.Open(t.Context(), w)
 				if err != nil {
 					t.Error(err)
 					return
@@ -85,12 +81,12 @@ func TestFetchPrivateFromPeers(t *testing.T) {
 	o.auth = "Basic good"
 	nodes := []*node{startNode(t, nodeConfig{origin: o}), startNode(t, nodeConfig{origin: o})}
 	mesh(t, nodes...)
-	w := background(want(d, int64(len(data))))
+	w := want(d, int64(len(data)))
 	w.Authorization = "Basic good"
 	if err := nodes[0].Fetch(t.Context(), w, nil); err != nil {
 		t.Fatal(err)
 	}
-	w.Authorization, w.FromPeers = "", true
+	w.Authorization, w.Private, w.From = "", true, fetch.Peers
 	if err := nodes[1].Fetch(t.Context(), w, nil); err != nil {
 		t.Fatal(err)
 	}

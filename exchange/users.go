@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // users knows for whom a pull and its files stay open.
@@ -29,7 +30,7 @@ type part struct{ off, end int64 }
 
 // join adds the handle of a client, and returns a number for its made-up reader. ok is false if the
 // pull takes no clients any more.
-func (u *users) join(w Want) (reader uint64, ok bool) {
+func (u *users) join(w demand) (reader uint64, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.closed || u.refs == 0 {
@@ -37,38 +38,38 @@ func (u *users) join(w Want) (reader uint64, ok bool) {
 	}
 	u.refs++
 	u.lastID++
-	if !w.toDisk {
+	if w.purpose == toRead {
 		u.clients++
 	}
-	if w.prefetch {
+	if w.purpose == toPrefetch {
 		u.prefetches++
 	} else {
 		u.needed = true
 	}
-	if w.toDisk && !w.prefetch && !w.Small {
+	if w.purpose == toStore && w.Kind != fetch.Manifest {
 		u.forDisk = true
 	} else {
 		u.forClient = true
 	}
-	if w.Sparse {
-		i, _ := slices.BinarySearchFunc(u.parts, w.Off, func(p part, off int64) int { return cmp.Compare(p.off, off) })
-		u.parts = slices.Insert(u.parts, i, part{w.Off, w.End})
+	if w.isSparse() {
+		i, _ := slices.BinarySearchFunc(u.parts, w.part().off, func(p part, off int64) int { return cmp.Compare(p.off, off) })
+		u.parts = slices.Insert(u.parts, i, w.part())
 	}
-	u.priority = max(u.priority, w.Class)
+	u.priority = max(u.priority, w.class())
 	return u.lastID, true
 }
 
 // leave is called when a client closes its handle, before pull.release.
-func (u *users) leave(w Want) {
+func (u *users) leave(w demand) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !w.toDisk {
+	if w.purpose == toRead {
 		u.clients--
 	}
-	if w.prefetch {
+	if w.purpose == toPrefetch {
 		u.prefetches--
 	}
-	if i := slices.Index(u.parts, part{w.Off, w.End}); w.Sparse && i >= 0 {
+	if i := slices.Index(u.parts, w.part()); w.isSparse() && i >= 0 {
 		u.parts = slices.Delete(u.parts, i, i+1)
 	}
 }

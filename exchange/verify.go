@@ -79,11 +79,7 @@ func (x *Exchange) checkSeal(ctx context.Context, partial *store.Partial) error 
 	if x.cfg.Seal == nil || !store.IsFile(partial.Digest()) {
 		return nil
 	}
-	root, err := partial.Root()
-	if err != nil {
-		return err
-	}
-	return x.cfg.Seal(ctx, partial.Digest(), root)
+	return x.cfg.Seal(ctx, partial)
 }
 
 // commit makes a verified blob a complete one of the store, and ends its pull.

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
-
 	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // breakCommit deletes the directory for complete blobs, so that the next Commit fails at its
@@ -26,7 +26,7 @@ func breakCommit(t *testing.T, dir string) {
 
 // uncommitted starts a node that verifies a blob and then fails to commit it. It returns the node,
 // its data directory, and the handle of a client that has opened the blob.
-func uncommitted(t *testing.T, o *fakeOrigin, w Want) (n *node, dir string, h *Handle) {
+func uncommitted(t *testing.T, o *fakeOrigin, w fetch.Request) (n *node, dir string, h *Handle) {
 	t.Helper()
 	dir = t.TempDir()
 	o.gate = make(chan struct{})

@@ -10,11 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/opencontainers/go-digest"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // shortLinger makes a node end a pull soon after its last reader has closed, but not before a
@@ -92,7 +93,7 @@ func TestNoRoomStreamsFromPeers(t *testing.T) {
 
 // together has all nodes pull a blob, and returns when all pulls have ended. The node without
 // room, full, starts last, while the pulls of the others wait for the origin.
-func together(o *fakeOrigin, others []*node, full *node, w Want, data []byte) {
+func together(o *fakeOrigin, others []*node, full *node, w fetch.Request, data []byte) {
 	o.gate = make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() { pullAll(others, w, data) })

@@ -18,8 +18,10 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
@@ -112,8 +114,8 @@ func TestSeveralRanges(t *testing.T) {
 	}
 	rec := w.do("GET", target, "Range", "bytes=0-1,5-6", "If-Range", `"x"`)
 	wantStatus(t, rec, http.StatusOK)
-	if want := w.mesh.wants[0]; want.Digest != d || want.Off != 0 || want.Len != 2 {
-		t.Errorf("the mesh was asked for %d+%d", want.Off, want.Len)
+	if want := w.mesh.wants[0]; want.Digest != d || want.First().Off != 0 || want.First().Len != 2 {
+		t.Errorf("the mesh was asked for %d+%d", want.First().Off, want.First().Len)
 	}
 }
 
@@ -149,7 +151,8 @@ func TestBlobWant(t *testing.T) {
 	auth := []string{"Authorization", "Bearer me"}
 	w.do("GET", appPath+"manifests/latest", auth...)
 	w.do("GET", appPath+"blobs/"+img.layer.String(), auth...)
-	want := BlobWant{Want: names.Want{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Size: 777, Authorization: "Bearer me"}}
+	want := fetch.Request{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Size: 777, Authorization: "Bearer me"}
+	want.From = fetch.Mesh | fetch.Containerd
 	if len(w.mesh.wants) != 1 || !reflect.DeepEqual(w.mesh.wants[0], want) {
 		t.Fatalf("%+v", w.mesh.wants)
 	}
@@ -178,8 +181,18 @@ func TestBlobWantHasTheRange(t *testing.T) {
 		w.mesh.mu.Lock()
 		got := w.mesh.wants[len(w.mesh.wants)-1]
 		w.mesh.mu.Unlock()
-		if got.Off != c.off || got.Len != c.n || got.ToEnd != (c.header == "bytes=99990-") {
-			t.Errorf("%q: offset %d, length %d, to the end %t", c.header, got.Off, got.Len, got.ToEnd)
+		if got.First().Off != c.off || max(got.First().Len, 0) != c.n {
+			t.Errorf("%q: %+v", c.header, got.Ranges)
+		}
+	}
+}
+
+func TestOnlyAnOpenRangeResumesADownload(t *testing.T) {
+	w, _, _, target := newBlobWorld(t, Config{}, 16<<20+1)
+	for header, want := range map[string]fetch.Extent{"bytes=1-": fetch.RangesThenRest, "bytes=1-16777216": fetch.OnlyRanges} {
+		w.do("GET", target, "Range", header)
+		if got := w.mesh.wants[w.mesh.opened()-1].Extent; got != want {
+			t.Errorf("%s: extent %d, want %d", header, got, want)
 		}
 	}
 }
@@ -355,7 +368,7 @@ func TestBlobStallsMidway(t *testing.T) {
 func TestBlobFailsMidway(t *testing.T) {
 	for name, fault := range map[string]func(*fakeBlob){
 		"error":             func(b *fakeBlob) { b.cutErr = oci.ErrCorrupt },
-		"wrong bytes":       func(b *fakeBlob) { b.cutErr = ErrWrongBytes },
+		"wrong bytes":       func(b *fakeBlob) { b.cutErr = exchange.ErrRestarted },
 		"early end":         func(b *fakeBlob) { b.short = true },
 		"one byte too many": func(b *fakeBlob) { b.long = true },
 	} {
@@ -434,7 +447,7 @@ func TestBlobFromRegistry(t *testing.T) {
 				_, there := w.direct.add(b.data)
 				if c.name == "slow registry" {
 					there.hold = make(chan struct{})
-					time.AfterFunc(w.cfg.FirstByteTimeout+registryPatience-time.Second, func() { close(there.hold) })
+					time.AfterFunc(w.cfg.FirstByteTimeout+content.OriginTimeout-time.Second, func() { close(there.hold) })
 				}
 				c.fault(b)
 				status, want, header := 200, b.data, ""

@@ -13,21 +13,18 @@
 //	  Manifest       mirror/names  what does the name mean, and may this client have it?
 //	serveBlob         blob.go
 //	  AllowBlob      mirror/names  may this client read the blob? The registry decides
-//	  Answer.Send     mirror/send  answers with the blob, or with ranges of it, while it arrives:
-//	    openMesh      blob.go
-//	      WantFor                  with which credentials does the mesh get it?
+//	  Read           mirror/names  with which credentials does the mesh get it?
+//	    Open          blob.go
 //	      allowed     prefetch.go  from the second layer on, the layers above are prefetched
-//	      Blobs.Open               finds it on disk, at peers or at the registry (node/content)
-//	      ConfirmBlob              has the registry confirmed that the repository has a private blob?
-//	    WriteRange    blob.go      writes it, and watches for stalls
-//	  sendFromRegistry fallback.go sends it from the registry, if the mesh does not deliver it
+//	      Open     mirror/content  finds it in the mesh, or else at the registry
+//	    confirmBlob  mirror/names  has the registry confirmed that the repository has a private blob?
+//	    Send          mirror/send  answers with the blob, or with ranges of it, while it arrives
 //	serveList         list.go      tags and referrers, by package names
 //
 //	servePush         push.go      forwards a push to the registry
 //
 // # Files in reading order
 //
-//	interfaces.go   what the mirror needs of the mesh; package node/content implements it
 //	registries.go   questions to registries, by the client in seed/origin
 //	mirror.go       Mirror, and the path of a request
 //	request.go      parse and check a request; path.go and upstream.go have the grammar
@@ -35,10 +32,9 @@
 //	logins.go       which registry gets a login that was given for the mirror's name
 //	headerlogin.go  logins from a header in hosts.toml, and a pause for outdated ones
 //	manifest.go     bring manifests to the client
-//	blob.go         bring blobs to the client; stall.go ends a wait for the next bytes
+//	blob.go         bring blobs to the client
 //	earlyheader.go  the header of a late blob, before containerd gives up
 //	handover.go     sends containerd on to its next source if a blob does not begin
-//	fallback.go     blobs that the mesh does not deliver, from the registry
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
 //	                rules for that; layers.go finds them in a manifest, and lookahead.go says how
 //	                many bytes the line has room for
@@ -129,10 +125,10 @@
 //
 // # Ranges
 //
-// For a range of a blob whose size is known, the mesh is asked for that part only ([BlobWant]) and
+// For a range of a blob whose size is known, the mesh is asked for that part only and
 // fetches what covers it first. The pieces of a part are verified one by one; only the whole blob
 // is verified against its digest. The mesh is told all ranges of a request at once. It fetches them
-// together, or passes them on from the registry if their pieces would cost far more (node/content).
+// together, or passes them on from the registry if their pieces would cost far more (mirror/content).
 //
 // # Streaming
 //
@@ -140,7 +136,7 @@
 // that within Config.FirstByteTimeout and no longer expects it, the registry is asked for it.
 // Until then every failure is
 // an OCI error with a fitting status. If the mesh fails later, the registry sends the rest, unless
-// the client has got wrong bytes ([Unchecked]). If that fails too, the connection is aborted
+// the client has got wrong bytes. If that fails too, the connection is aborted
 // ([http.ErrAbortHandler]), so only an HTTP server may call the handler. Package mirror/send
 // writes to the client.
 //

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
@@ -64,7 +65,7 @@ func (d *delivery) lateError() error {
 	if errors.Is(last.err, errHandover) {
 		// The repeated request may queue behind containerd's other downloads. It gets the error only
 		// once, because a client that asks yet again has no other source.
-		ttl = registryPatience
+		ttl = content.OriginTimeout
 		d.m.lateErrors.errs.Remove(key)
 	}
 	if time.Since(last.at) >= ttl {
@@ -74,10 +75,10 @@ func (d *delivery) lateError() error {
 }
 
 // scheduleHeader makes sure that the header is sent before the client gives up.
-func (d *delivery) scheduleHeader(began time.Time, g names.Grant) {
+func (d *delivery) scheduleHeader(began time.Time, access names.BlobAccess) {
 	size := int64(-1) // the size in a manifest may be wrong, and only a range needs one
 	if d.r.Header.Get("Range") != "" {
-		size = g.Size()
+		size = access.Size()
 	}
 	if usesContainerd(d.r) {
 		d.response.SendHeaderAfter(headerTimeout-time.Since(began), size)

@@ -5,28 +5,47 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"strconv"
 	"strings"
 
+	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Errors of [Blobs].
+// Errors of this node.
 var (
 	// ErrBusy: a local limit is reached. The client should try again.
 	ErrBusy = errors.New("too many requests")
 	// ErrDraining: the node is stopping.
 	ErrDraining error = oci.NoOutage("draining")
-	// ErrNoSpace: the blob does not fit on this node.
-	ErrNoSpace = errors.New("no room on disk")
-	// ErrWrongBytes: the client has got bytes that have proved wrong, so the answer cannot go on.
-	ErrWrongBytes = errors.New("bytes that the client has got have failed their check")
 )
+
+// blobError wraps an error of the exchange in the error that decides the response to the client. It
+// keeps the whole chain, which may contain the registry's own error.
+func blobError(err error) error {
+	var refused *exchange.RefusedError
+	bySeed := errors.As(err, &refused)
+	switch {
+	case errors.Is(err, exchange.ErrCorruptOrigin):
+		return fmt.Errorf("%w: %w", oci.ErrCorrupt, err)
+	case errors.Is(err, exchange.ErrClosed):
+		return fmt.Errorf("%w: %w", ErrDraining, err)
+	case errors.Is(err, exchange.ErrInvalidDigest), bySeed && refused.Kind == swarm.OriginNotFound:
+		return fmt.Errorf("%w: %w", oci.ErrNotFound, err)
+	case errors.Is(err, exchange.ErrBusy), bySeed && refused.Kind == swarm.OriginThrottled:
+		return fmt.Errorf("%w: %w", ErrBusy, err)
+	}
+	return err
+}
 
 // Errors in the request itself.
 var (
@@ -38,7 +57,6 @@ var (
 	errQuery  = errors.New("invalid query")
 	errRange  = byterange.ErrPastEnd
 	errBody   = errors.New("request body on a pull")
-	errStall  = errors.New("no data in time")
 	errScope  = errors.New("scopes of more than one registry")
 	errLogin  = errors.New("not a user and password")
 	errToken  = errors.New("not a token of this node")
@@ -104,14 +122,14 @@ var rows = []row{
 	{oci.ErrNotFound, http.StatusNotFound, codeUnknown, "neither the registry nor a peer has this"},
 	{names.ErrNoReferrers, http.StatusNotFound, codeUnknown, "the registry does not list referrers: read the referrers tag"},
 	{ErrBusy, http.StatusTooManyRequests, codeTooMany, "this node serves too many requests: try again"},
-	{ErrNoSpace, http.StatusServiceUnavailable, codeUnavailable, "this node has no room for the blob: free disk space or raise --cache-size"},
+	{store.ErrNoSpace, http.StatusServiceUnavailable, codeUnavailable, "this node has no room for the blob: free disk space or raise --cache-size"},
 	{origin.ErrClosed, http.StatusServiceUnavailable, codeUnavailable, "this node is stopping: try again"},
 	{ErrDraining, http.StatusServiceUnavailable, codeUnavailable, "this node is stopping: try again"},
 	{oci.ErrCorrupt, http.StatusBadGateway, codeManifestInvalid, "the registry sent data that does not match the digest, and no peer has the right data: push the image again"},
-	{ErrWrongBytes, http.StatusBadGateway, codeManifestInvalid, "bytes that were already sent have failed their check: pull again"},
+	{exchange.ErrRestarted, http.StatusBadGateway, codeManifestInvalid, "bytes that were already sent have failed their check: pull again"},
 	{names.ErrNotShared, http.StatusBadGateway, codeUnavailable, "the registry does not answer, and no other node may serve this in its place: private images need the registry or --vouch; for tags, the operator has to trust a node that knows them (--tag-peers)"},
 	{oci.ErrPage, http.StatusBadGateway, codeUnavailable, "a web page came instead of the registry's answer: look for a network that wants a sign-in, or a proxy or ingress in front of the registry"},
-	{errStall, http.StatusGatewayTimeout, codeUnavailable, "neither peers nor the registry sent data in time: try again; the log of meshd has the reason"},
+	{content.ErrStall, http.StatusGatewayTimeout, codeUnavailable, "neither peers nor the registry sent data in time: try again; the log of meshd has the reason"},
 	{context.DeadlineExceeded, http.StatusGatewayTimeout, codeUnavailable, "the registry did not answer in time: run `meshd doctor` to test it"},
 }
 

@@ -10,7 +10,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -48,13 +51,13 @@ func TestErrorTable(t *testing.T) {
 		ErrBusy:                  {429, "TOOMANYREQUESTS", "TOOMANYREQUESTS", "TOOMANYREQUESTS", true},
 		origin.ErrClosed:         {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
 		ErrDraining:              {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
-		ErrNoSpace:               {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
+		store.ErrNoSpace:         {503, "UNAVAILABLE", "UNAVAILABLE", "UNAVAILABLE", true},
 		oci.ErrCorrupt:           same(502, "MANIFEST_INVALID"),
-		ErrWrongBytes:            same(502, "MANIFEST_INVALID"),
+		exchange.ErrRestarted:    same(502, "MANIFEST_INVALID"),
 		names.ErrNotShared:       same(502, "UNAVAILABLE"),
 		oci.ErrPage:              same(502, "UNAVAILABLE"),
 		names.ErrTryLogin:        same(401, "UNAUTHORIZED"),
-		errStall:                 same(504, "UNAVAILABLE"),
+		content.ErrStall:         same(504, "UNAVAILABLE"),
 		context.DeadlineExceeded: same(504, "UNAVAILABLE"),
 	}
 	if len(rows) != len(wants) {

@@ -24,9 +24,12 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/send"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -38,7 +41,7 @@ import (
 type fakeBlobs struct {
 	mu    sync.Mutex
 	blobs map[digest.Digest]*fakeBlob
-	wants []BlobWant
+	wants []fetch.Request
 	open  int // blobs that are not closed
 }
 
@@ -68,7 +71,7 @@ func (f *fakeBlobs) add(data []byte) (digest.Digest, *fakeBlob) {
 	return d, b
 }
 
-func (f *fakeBlobs) Open(ctx context.Context, want BlobWant) (Blob, error) {
+func (f *fakeBlobs) Open(ctx context.Context, want fetch.Request) (send.Content, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.wants = append(f.wants, want)
@@ -100,7 +103,7 @@ func (f *fakeBlobs) wait(ctx context.Context, hold chan struct{}) error {
 	}
 }
 
-func (f *fakeBlobs) Expects(_ context.Context, w BlobWant) bool {
+func (f *fakeBlobs) Expects(_ context.Context, w fetch.Request) bool {
 	b := f.blobs[w.Digest]
 	return b != nil && time.Now().Before(b.expected)
 }
@@ -112,6 +115,12 @@ func (f *fakeBlobs) Stat(d digest.Digest) (int64, bool) {
 	}
 	return int64(len(b.data)), true
 }
+
+func (*fakeBlobs) Has(fetch.Request) bool                          { return false }
+func (*fakeBlobs) HasRoom([]fetch.Request) bool                    { return true }
+func (*fakeBlobs) Offered(context.Context, fetch.Request) bool     { return false }
+func (*fakeBlobs) WorthPieces(context.Context, fetch.Request) bool { return true }
+func (*fakeBlobs) IsQueued(context.Context, oci.Ref) bool          { return false }
 
 func (f *fakeBlobs) opened() int {
 	f.mu.Lock()
@@ -446,6 +455,9 @@ func (w *world) join(pins names.Pins) {
 	w.names.Join(m)
 	w.Join(w.mesh)
 }
+
+// Join makes blobs come from a mesh.
+func (w *world) Join(m content.Mesh) { w.content.Join(m, content.Options{}) }
 
 // succeed gives w the disk of an earlier run.
 func (w *world) succeed(old *world) {

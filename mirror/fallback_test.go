@@ -4,36 +4,45 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/mirror/content"
+	"github.com/meshd-project/meshd/mirror/send"
 )
 
 // hastyBlobs is a mesh that has not checked the bytes from offset from on when it fails.
 type hastyBlobs struct {
-	Blobs
+	content.Mesh
 	from int64
 }
 
-func (m hastyBlobs) Open(ctx context.Context, want BlobWant) (Blob, error) {
-	b, err := m.Blobs.Open(ctx, want)
+func (m hastyBlobs) Open(ctx context.Context, want fetch.Request) (send.Content, error) {
+	b, err := m.Mesh.Open(ctx, want)
 	if err != nil {
 		return nil, err
 	}
 	open := b.(*openBlob)
-	return hastyBlob{b, open.data[m.from:open.cutAt]}, nil
+	return hastyBlob{b, m.from, open.data[m.from:open.cutAt]}, nil
 }
 
 type hastyBlob struct {
-	Blob
+	send.Content
+	from      int64
 	unchecked []byte
 }
 
-func (b hastyBlob) Unchecked() (int64, io.Writer) {
-	return int64(len(b.unchecked)), &comparer{b.unchecked}
+func (hastyBlob) MayGiveWay(func(context.Context) error) {}
+func (hastyBlob) Stored() (int64, bool)                  { return 0, false }
+
+func (b hastyBlob) Rest() exchange.Rest {
+	return exchange.Rest{From: b.from, Check: &comparer{b.unchecked}}
 }
 
 // comparer fails if the first bytes that it gets are not the expected ones.
@@ -42,7 +51,7 @@ type comparer struct{ expected []byte }
 func (c *comparer) Write(p []byte) (int, error) {
 	n := min(len(p), len(c.expected))
 	if !bytes.Equal(p[:n], c.expected[:n]) {
-		return 0, ErrWrongBytes
+		return 0, exchange.ErrRestarted
 	}
 	c.expected = c.expected[n:]
 	return len(p), nil
@@ -68,7 +77,7 @@ func TestRegistryFinishesOnlyRightBytes(t *testing.T) {
 			w, _, b, target := newBlobWorld(t, Config{}, size)
 			right := bytes.Clone(b.data)
 			w.direct.add(right)
-			w.Join(hastyBlobs{w.blobs(), row.from})
+			w.Join(hastyBlobs{w.mesh, row.from})
 			b.cutAt, b.cutErr, b.lost = cutAt, errors.New("gone"), row.lost
 			if row.wrongByte {
 				b.data[cutAt-1] ^= 1
@@ -123,24 +132,26 @@ func TestMirrorWaitsWhileTheMeshExpectsBytes(t *testing.T) {
 }
 
 // passingBlobs is a mesh without room. It leaves ranges to the registry unless that is away.
-type passingBlobs struct{ Blobs }
+type passingBlobs struct{ content.Mesh }
 
-func (m passingBlobs) Open(ctx context.Context, want BlobWant) (Blob, error) {
-	if !want.RegistryAway {
-		return nil, ErrNoSpace
+func (m passingBlobs) Open(ctx context.Context, want fetch.Request) (send.Content, error) {
+	if !want.OriginDown {
+		return nil, store.ErrNoSpace
 	}
-	return m.Blobs.Open(ctx, want)
+	return m.Mesh.Open(ctx, want)
 }
 
 // downBlobs is a registry that sends no blobs.
-type downBlobs struct{ Blobs }
+type downBlobs struct{}
 
-func (downBlobs) Open(context.Context, BlobWant) (Blob, error) { return nil, errors.New("503") }
+func (downBlobs) Open(context.Context, fetch.Request) (send.Content, error) {
+	return nil, errors.New("503")
+}
 
 func TestMeshSendsARangeThatCannotBePassedOn(t *testing.T) {
 	w, _, b, target := newBlobWorld(t, Config{}, 1<<20)
-	w.Join(passingBlobs{w.blobs()})
-	w.Mirror.origin.Blobs = downBlobs{w.Mirror.origin.Blobs}
+	w.Join(passingBlobs{w.mesh})
+	w.Mirror.origin.Blobs = downBlobs{}
 	rec := w.do(http.MethodGet, target, "Range", "bytes=1000-1999")
 	if rec.Code != http.StatusPartialContent || !bytes.Equal(rec.Body.Bytes(), b.data[1000:2000]) {
 		t.Errorf("status %d, %d bytes", rec.Code, rec.Body.Len())

@@ -13,7 +13,9 @@ import (
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/overdue"
 	"github.com/meshd-project/meshd/internal/salted"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
@@ -37,14 +39,7 @@ const (
 )
 
 // errHandover is no outage, so that containerd is not asked to try again with its credentials.
-var errHandover = fmt.Errorf("%w: %w", errStall, oci.NoOutage("the client should try its next source"))
-
-// Queue is implemented by Blobs whose fetches may have to take turns.
-type Queue interface {
-	// IsQueued reports whether a late blob only waits for its turn: bytes of its repository are
-	// arriving, or its registry limits downloads.
-	IsQueued(ctx context.Context, ref oci.Ref) bool
-}
+var errHandover = fmt.Errorf("%w: %w", content.ErrStall, oci.NoOutage("the client should try its next source"))
 
 // asksMirror reports whether containerd has sent a request because meshd is in its list of mirrors.
 // The proxy adds ns to r.URL only.
@@ -84,7 +79,7 @@ func newHandovers() handovers {
 // begin returns how long a new request may wait. If its client has returned after a handover, other
 // requests for the repository get their full time again.
 func (h handovers) begin(key salted.Hash, ref oci.Ref) time.Duration {
-	if last, _ := h.requests.Get(key); time.Since(last.at) < registryPatience {
+	if last, _ := h.requests.Get(key); time.Since(last.at) < content.OriginTimeout {
 		h.repositories.Remove(ref)
 		return 2 * max(last.waited, handoverTimeout)
 	}
@@ -115,20 +110,15 @@ func (d *delivery) scheduleHandover(began time.Time, cancel context.CancelCauseF
 	if d.m.origin.HasOwnRoute(ref.Registry) || d.m.names.Away(ref) {
 		timeout = max(timeout, lastHandoverTimeout)
 	}
-	var timer watchedWriter
-	timer.start(max(timeout-time.Since(began), minHandoverTimeout), d.isHandoverUseless, func() {
+	timer := overdue.After(max(timeout-time.Since(began), minHandoverTimeout), d.isHandoverUseless, func() {
 		d.m.handovers.add(key, ref, timeout)
 		cancel(errHandover)
 	})
-	return timer.pause
+	return timer.Stop
 }
 
 // isHandoverUseless reports whether the client would do no better by itself, because this host has no
 // egress or the client would have to queue too.
 func (d *delivery) isHandoverUseless() bool {
-	if d.m.origin.Tunnelled(d.rq.Ref.Registry) {
-		return true
-	}
-	queue, ok := d.m.blobs().(Queue)
-	return ok && queue.IsQueued(d.r.Context(), d.rq.Ref)
+	return d.m.origin.Tunnelled(d.rq.Ref.Registry) || d.m.content.IsQueued(d.r.Context(), d.rq.Ref)
 }

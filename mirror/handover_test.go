@@ -10,13 +10,14 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // queuedBlobs is a mesh whose blobs wait for their turn until some time.
 type queuedBlobs struct {
-	Blobs
+	content.Mesh
 	until time.Time
 }
 

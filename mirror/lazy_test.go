@@ -203,8 +203,8 @@ func TestPublicRangesOutliveARestartInAnOutage(t *testing.T) {
 			}
 			return
 		}
-		if want := r.mesh.wants[len(r.mesh.wants)-1]; status != 206 || waited != kind.patience || want.Len != 10 {
-			t.Errorf("status %d after %v; the mesh was asked for %d bytes", status, waited, want.Len)
+		if want := r.mesh.wants[len(r.mesh.wants)-1]; status != 206 || waited != kind.patience || want.First().Len != 10 {
+			t.Errorf("status %d after %v; the mesh was asked for %d bytes", status, waited, want.First().Len)
 		}
 		if rec := r.do("GET", appPath+"blobs/"+r.img.config.String()); (rec.Code == 200) != kind.manifest {
 			t.Errorf("another blob of the image: status %d", rec.Code)

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	logging "github.com/ipfs/go-log/v2"
 
 	"github.com/meshd-project/meshd/internal/share"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/mirror/outcome"
 )
@@ -22,7 +22,7 @@ var log = logging.Logger("meshd/mirror")
 type Mirror struct {
 	cfg        Config
 	names      *names.Resolver
-	mesh       atomic.Pointer[Blobs]
+	content    *content.Reader
 	origin     Registries
 	logins     *logins
 	pauses     *headerPauses
@@ -38,27 +38,24 @@ type Mirror struct {
 	prefetcher *prefetcher
 }
 
-// New returns a mirror that passes everything on from the registries, until Join. It starts no
-// goroutine.
+// New returns a mirror that passes everything on from the registries, until its reader has joined the
+// mesh. It starts no goroutine.
 func New(cfg Config, from Registries) *Mirror {
 	cfg = cfg.withDefaults()
 	resolver := names.New(cfg.forNames(), from)
 	m := &Mirror{
 		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
 		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(), prefetcher: newPrefetcher(resolver),
-		lateErrors: newLateErrors(), handovers: newHandovers(), pauses: newHeaderPauses(),
+		lateErrors: newLateErrors(), handovers: newHandovers(), pauses: newHeaderPauses(), content: content.NewReader(),
 	}
 	m.logins = newLogins(func(registry string) bool {
 		return registry == canonicalHost(cfg.DefaultRegistry) || from.Listed(registry)
 	})
-	m.mesh.Store(&from.Blobs)
 	return m
 }
 
-// Join makes the mirror get blobs from the mesh. Clients may be using it already.
-func (m *Mirror) Join(mesh Blobs) { m.mesh.Store(&mesh) }
-
-func (m *Mirror) blobs() Blobs { return *m.mesh.Load() }
+// Content returns the reader, which the other parts of the node share with the mirror.
+func (m *Mirror) Content() *content.Reader { return m.content }
 
 // Names returns the resolver, which the other parts of the node share with the mirror.
 func (m *Mirror) Names() *names.Resolver { return m.names }

@@ -16,6 +16,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -30,7 +31,7 @@ type fakePeers struct {
 
 	mu      sync.Mutex
 	held    map[digest.Digest][]byte // manifests that some node has
-	wants   []names.Want
+	wants   []fetch.Request
 	err     error              // if set, Manifest fails with it
 	hang    bool               // Manifest waits until its context ends
 	tags    map[string]toldTag // what a trusted node knows, by name
@@ -40,7 +41,7 @@ type fakePeers struct {
 
 func (p *fakePeers) AnyConnected(context.Context) bool { return !p.alone }
 
-func (p *fakePeers) Manifest(ctx context.Context, w names.Want) ([]byte, error) {
+func (p *fakePeers) Manifest(ctx context.Context, w fetch.Request) ([]byte, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.wants = append(p.wants, w)
@@ -51,7 +52,7 @@ func (p *fakePeers) Manifest(ctx context.Context, w names.Want) ([]byte, error) 
 	case p.hang:
 		<-ctx.Done()
 		return nil, ctx.Err()
-	case ok && (!p.private || w.FromPeers || w.Authorization != ""):
+	case ok && (!p.private || w.IsPrivate()):
 		return data, nil
 	case w.Registry == "":
 		return nil, oci.ErrNotFound

@@ -11,6 +11,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/salted"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -27,6 +28,17 @@ const (
 	// maxImagePulls is how many manifests are remembered, each with up to maxLayers layers.
 	maxImagePulls = 128
 )
+
+// Prefetcher fetches blobs that clients are expected to request. Implementations are safe for
+// concurrent use.
+type Prefetcher interface {
+	// HasRoom reports whether the cache can hold all these blobs, if it evicts what nobody uses.
+	HasRoom(wants []fetch.Request) bool
+	// Prefetch begins to bring a blob onto the disk, behind those that clients wait for. ctx ends
+	// when the client is not expected any more. The caller calls wait, which returns when the blob
+	// is on disk, the fetch has failed, or ctx has ended.
+	Prefetch(ctx context.Context, want fetch.Request) (wait func() error)
+}
 
 // prefetcher fetches the upper layers of images while clients pull the lower ones. Clients request
 // a few layers at a time and pay round trips for each. The rules:
@@ -311,14 +323,14 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 	if !ok {
 		return false
 	}
-	allowed, ok := p.names.MayPrefetch(c, layer)
+	want, ok := p.names.MayPrefetch(c, layer)
 	if !ok {
 		return false
 	}
-	want, mesh := BlobWant{Want: allowed}, *p.mesh.Load()
-	wants := make([]BlobWant, len(needed))
+	mesh := *p.mesh.Load()
+	wants := make([]fetch.Request, len(needed))
 	for i, l := range needed {
-		wants[i].Want = names.Want{Ref: c.Ref, Digest: l.Digest, Size: l.Size, Authorization: want.Authorization}
+		wants[i] = fetch.Request{Ref: c.Ref, Digest: l.Digest, Size: l.Size, Authorization: want.Authorization}
 	}
 	if !mesh.HasRoom(wants) {
 		return false

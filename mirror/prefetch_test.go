@@ -17,6 +17,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
@@ -24,11 +25,11 @@ import (
 type fakePrefetcher struct {
 	mu      sync.Mutex
 	room    int64 // bytes
-	begun   []BlobWant
+	begun   []fetch.Request
 	running map[digest.Digest]chan error
 }
 
-func (f *fakePrefetcher) HasRoom(wants []BlobWant) bool {
+func (f *fakePrefetcher) HasRoom(wants []fetch.Request) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	left := f.room
@@ -38,7 +39,7 @@ func (f *fakePrefetcher) HasRoom(wants []BlobWant) bool {
 	return left >= 0
 }
 
-func (f *fakePrefetcher) Prefetch(ctx context.Context, want BlobWant) func() error {
+func (f *fakePrefetcher) Prefetch(ctx context.Context, want fetch.Request) func() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	result := make(chan error)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -11,7 +12,7 @@ import (
 type Registries struct {
 	*origin.Client
 	// Blobs reads blobs from the registries for one client, past the mesh.
-	Blobs Blobs
+	Blobs content.Source
 	// Trace begins the span of a question to a registry. The function that it returns ends the span.
 	// It may be nil.
 	Trace func(ctx context.Context, method string) (context.Context, func(*http.Response, error))

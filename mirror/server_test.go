@@ -18,7 +18,9 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/send"
 )
 
 // patience is how long a test waits for something that must happen.
@@ -185,7 +187,7 @@ func (b truncated) WriteRange(ctx context.Context, w io.Writer, off, n int64) er
 
 type truncatedBlobs struct{ *fakeBlobs }
 
-func (f truncatedBlobs) Open(ctx context.Context, want BlobWant) (Blob, error) {
+func (f truncatedBlobs) Open(ctx context.Context, want fetch.Request) (send.Content, error) {
 	b, err := f.fakeBlobs.Open(ctx, want)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
 	"github.com/meshd-project/meshd/exchange/wire"
-	"github.com/meshd-project/meshd/node/content"
+	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/mirror/backend"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/hostimages"
 	"github.com/meshd-project/meshd/seed/copies"
@@ -20,7 +22,7 @@ import (
 // blobs brings blobs onto the disk, from peers, registries and containerd, and to other nodes.
 type blobs struct {
 	exchange     *exchange.Exchange
-	content      *content.Mesh
+	content      *backend.Mesh
 	copies       *copies.Host
 	attestations *copies.Attestations // nil unless the node is a seed
 	reads        *doctor.Reads        // nil unless the node is a seed
@@ -38,7 +40,7 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 		b.attestations = copies.NewAttestations(func() bool { return copies.HasDemand(m.host) })
 		b.reads = doctor.NewReads(up.client.HeadBlob)
 	}
-	registries := content.NewOrigin(up.client, cfg.Mirror.DefaultRegistry, f.files, b.reads)
+	registries := backend.NewOrigin(up.client, cfg.Mirror.DefaultRegistry, f.files, b.reads.Note)
 	var from exchange.Origin = registries
 	if d.bucket != nil {
 		from = d.bucket.Origin(from) // the bucket first, then the registries
@@ -47,7 +49,7 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 	policy.WaitForPeers = cfg.Exchange.WaitForPeers
 	policy.KeepInZone = cfg.Exchange.KeepInZone
 	b.exchange, err = exchange.New(exchange.Config{
-		Swarm: policy, HeadBlob: registries.HeadBlob, Throttled: up.client.LimitsBlobs, PassedOn: up.blobs.BytesRead,
+		Swarm: policy, HeadBlob: registries.HeadBlob, Throttled: up.client.LimitsBlobs, PassedOn: up.direct.BytesRead,
 		Tunnelled: up.client.Tunnelled, HasMirror: registries.HasMirror, SeedLogins: newSeedLogins(cfg, m, up.client), Used: b.offer,
 		Zone: m.zone.Name, Seed: cfg.Seed, MaxPeers: maxPeers(cfg), Transport: exchange.TCP{Listener: data},
 		Plaintext: cfg.Exchange.DataPlaintext, Limits: p.limits, Seal: f.files.Seal, MayAdopt: b.mayAdopt,
@@ -56,9 +58,9 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 	if err != nil {
 		return nil, err
 	}
-	b.content = &content.Mesh{
-		Exchange: b.exchange, Store: d.store, Origin: registries, Direct: up.blobs, Settled: search.wait, Connected: m.topology.Connected,
-		Offer: b.offer, Provide: m.dht.Provide, RangeRest: cfg.Mirror.RangeRest, Bucket: d.bucket != nil,
+	b.content = &backend.Mesh{
+		Exchange: content.Exchange{Exchange: b.exchange, Settled: search.wait}, Store: d.store, Origin: registries,
+		Offer: b.offer, Provide: m.dht.Provide, Connected: m.topology.Connected,
 	}
 	d.store.OnEvict(func(d digest.Digest) { m.dht.Withdraw(d) })
 	b.copies = openCopies(cfg, m, copier{b.exchange, d.store, f.mirror.Names(), b.attestations}, c)
@@ -71,8 +73,8 @@ func openBlobs(p *process, id *identity, data net.Listener, up *upstream, d *dis
 }
 
 // mayAdopt is exchange.Config.MayAdopt.
-func (b *blobs) mayAdopt(d digest.Digest, w exchange.Want) bool {
-	return b.hostImages != nil && b.hostImages.Allows(wire.RefOf(w.Origin), d, w.Small, w.Authorization)
+func (b *blobs) mayAdopt(q fetch.Request) bool {
+	return b.hostImages != nil && b.hostImages.Allows(q.Ref, q.Digest, q.Kind == fetch.Manifest, q.Authorization)
 }
 
 // offer offers the seeds a blob that a client has used.

@@ -13,9 +13,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/wire"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/node/config"
-	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/seed/copies"
 )
 
@@ -57,7 +57,7 @@ func (c copier) copyBlob(ctx context.Context, from peer.ID, b copies.Blob) error
 		name, _ = store.Scoped(b.Registry, b.Digest) // without a name, Copy refuses the blob
 	}
 	// A manifest counts as pulled, because layers that were pulled are of no use without it.
-	if !b.Manifest || b.Size > content.MaxManifest {
+	if !b.Manifest || b.Size > backend.MaxManifest {
 		defer c.store.ExpectCopy(name)()
 	}
 	err := c.exchange.Copy(ctx, from, exchange.Used{Digest: b.Digest, Size: b.Size, Origin: wire.OriginOf(b.Ref), Private: b.Private})
@@ -78,7 +78,7 @@ func (c copier) noteManifest(b copies.Blob, name digest.Digest) error {
 	if b.Registry != "" && !b.Private {
 		c.names.Label(b.Ref, b.Digest)
 	}
-	if stored.Size() > content.MaxManifest {
+	if stored.Size() > backend.MaxManifest {
 		return nil
 	}
 	data, err := io.ReadAll(io.NewSectionReader(stored, 0, stored.Size()))

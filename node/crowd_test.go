@@ -25,7 +25,9 @@ import (
 	"github.com/meshd-project/meshd/exchange"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
-	"github.com/meshd-project/meshd/node/content"
+	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -159,7 +161,7 @@ func (c *crowdNode) start(t *testing.T, dataAddrs map[peer.ID]string, seed bool,
 		return err
 	}
 	t.Cleanup(func() { _ = client.Close() })
-	from := content.NewOrigin(client, "registry.test", nil, nil)
+	from := backend.NewOrigin(client, "registry.test", nil, nil)
 	c.x, err = exchange.New(exchange.Config{
 		Zone: c.zone, Seed: seed, Transport: c.ports.Listen(c.data), ProcDir: t.TempDir(),
 	}, c.host, c.store, from, c.dht, c.gossip)
@@ -167,8 +169,8 @@ func (c *crowdNode) start(t *testing.T, dataAddrs map[peer.ID]string, seed bool,
 }
 
 func (c *crowdNode) pull(d digest.Digest) error {
-	h, err := c.x.Open(context.Background(), exchange.Want{
-		Digest: d, Size: -1, Origin: swarm.OriginRef{Registry: "registry.test", Repository: "crowd"}, Class: swarm.Foreground,
+	h, err := c.x.Open(context.Background(), fetch.Request{
+		Digest: d, Size: -1, Ref: oci.Ref{Registry: "registry.test", Repository: "crowd"}, From: fetch.Mesh,
 	})
 	if err != nil {
 		return err

@@ -14,8 +14,8 @@ import (
 // secret is the Authorization header that the registry requires for the repositories in team/.
 const secret = "Basic bWU6c2VjcmV0"
 
-// fetch requests a blob from a mirror. It returns the status, and the body if it ended cleanly.
-func fetch(t *testing.T, url string, header ...string) (status int, body []byte) {
+// fetchURL requests a blob from a mirror. It returns the status, and the body if it ended cleanly.
+func fetchURL(t *testing.T, url string, header ...string) (status int, body []byte) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	if err != nil {
@@ -67,7 +67,7 @@ func TestPrivateBlobs(t *testing.T) {
 	t.Run("wrong bytes never end cleanly", func(t *testing.T) {
 		guarded.Intercept(origintest.Blobs, origintest.Corrupt)
 		defer guarded.Intercept(origintest.Blobs, nil)
-		if status, body := fetch(t, url("good.test", "team/app"), "Authorization", secret); status == 200 && body != nil {
+		if status, body := fetchURL(t, url("good.test", "team/app"), "Authorization", secret); status == 200 && body != nil {
 			t.Fatalf("the body ended cleanly after %d bytes", len(body))
 		}
 	})
@@ -78,7 +78,7 @@ func TestPrivateBlobs(t *testing.T) {
 	t.Run("stored under a name that includes the registry", func(t *testing.T) {
 		before := guarded.Sent(origintest.Blobs).Gets
 		for range 2 {
-			status, body := fetch(t, url("good.test", "team/app"), "Authorization", secret)
+			status, body := fetchURL(t, url("good.test", "team/app"), "Authorization", secret)
 			whole(t, status, body)
 		}
 		if n := guarded.Sent(origintest.Blobs).Gets - before; n != 1 {
@@ -97,7 +97,7 @@ func TestPrivateBlobs(t *testing.T) {
 			for _, repo := range []string{"team/app", "open/app"} {
 				for _, what := range []string{"/blobs/", "/manifests/"} {
 					target := n.mirrorURL("/v2/" + repo + what + id.String() + "?ns=" + host)
-					if status, body := fetch(t, target, "Authorization", secret); status != 404 || bytes.Contains(body, data[:100]) {
+					if status, body := fetchURL(t, target, "Authorization", secret); status != 404 || bytes.Contains(body, data[:100]) {
 						t.Errorf("%s %s%s: %d, %d bytes", host, repo, what, status, len(body))
 					}
 				}
@@ -110,7 +110,7 @@ func TestPrivateBlobs(t *testing.T) {
 			if noRange {
 				guarded.Intercept(origintest.Blobs, origintest.NoRanges)
 			}
-			status, body := fetch(t, url("good.test", "team/app"), "Authorization", secret, "Range", "bytes=700000-700009")
+			status, body := fetchURL(t, url("good.test", "team/app"), "Authorization", secret, "Range", "bytes=700000-700009")
 			if status != 206 || !bytes.Equal(body, data[700_000:700_010]) {
 				t.Fatalf("no range %v: %d %q", noRange, status, body)
 			}
@@ -118,7 +118,7 @@ func TestPrivateBlobs(t *testing.T) {
 	})
 	t.Run("not served without credentials", func(t *testing.T) {
 		for _, auth := range []string{"", "Basic d3Jvbmc6d3Jvbmc="} {
-			if status, body := fetch(t, url("good.test", "team/app"), "Authorization", auth); status != 401 || len(body) > 1000 {
+			if status, body := fetchURL(t, url("good.test", "team/app"), "Authorization", auth); status != 401 || len(body) > 1000 {
 				t.Fatalf("%q: %d, %d bytes", auth, status, len(body))
 			}
 		}
@@ -126,7 +126,7 @@ func TestPrivateBlobs(t *testing.T) {
 	t.Run("not served because another registry claims to have it", func(t *testing.T) {
 		for _, repo := range []string{"team/app", "open/app"} {
 			for _, auth := range []string{"", secret} {
-				if status, body := fetch(t, url("evil.test", repo), "Authorization", auth); status == 200 || bytes.Contains(body, data[:100]) {
+				if status, body := fetchURL(t, url("evil.test", repo), "Authorization", auth); status == 200 || bytes.Contains(body, data[:100]) {
 					t.Errorf("%s, %q: %d, %d bytes", repo, auth, status, len(body))
 				}
 			}
@@ -135,7 +135,7 @@ func TestPrivateBlobs(t *testing.T) {
 	t.Run("a public blob is shared under its digest, even if the client sends credentials", func(t *testing.T) {
 		before := guarded.Sent(origintest.Blobs).Gets
 		for range 2 {
-			status, body := fetch(t, url("good.test", "open/app"), "Authorization", secret)
+			status, body := fetchURL(t, url("good.test", "open/app"), "Authorization", secret)
 			whole(t, status, body)
 		}
 		if n := guarded.Sent(origintest.Blobs).Gets - before; n != 1 {
@@ -158,7 +158,7 @@ func TestBlobWithoutRoomIsPassedOn(t *testing.T) {
 	c.Store.CacheSize = 1 << 20
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
-	status, body := fetch(t, n.mirrorURL("/v2/open/app/blobs/"+d.String()+"?ns=good.test"))
+	status, body := fetchURL(t, n.mirrorURL("/v2/open/app/blobs/"+d.String()+"?ns=good.test"))
 	if status != 200 || !bytes.Equal(body, data) {
 		t.Fatalf("%d, %d bytes", status, len(body))
 	}

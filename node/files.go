@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/meshd-project/meshd/internal/renewed"
-	"github.com/meshd-project/meshd/node/files"
+	"github.com/meshd-project/meshd/mirror/files"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/route"
 )
@@ -24,6 +24,6 @@ func filesConfig(p *process, id *identity, proxies *route.Proxies, own ownPorts)
 	}
 	return files.Config{
 		RootCAs: authorities.Get, Allow: p.cfg.Files.Allow, Gateway: p.cfg.Files.Gateway, Control: origin.GuardClient,
-		Own: own.refuse, Proxies: proxies, MeshKey: id.meshKeys.Newest, Limits: p.limits, Hub: h,
+		Own: own.refuse, Proxies: proxies, MeshKey: id.meshKeys.Newest, Hub: h,
 	}, nil
 }

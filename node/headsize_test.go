@@ -32,7 +32,7 @@ func TestHeadSizeIsAHint(t *testing.T) {
 				})
 				url := n.mirrorURL("/v2/" + repository + "/blobs/" + d.String() + "?ns=good.test")
 				for range 2 {
-					if status, body := fetch(t, url, "Authorization", secret); status != 200 || !bytes.Equal(body, data) {
+					if status, body := fetchURL(t, url, "Authorization", secret); status != 200 || !bytes.Equal(body, data) {
 						t.Errorf("%d, %d bytes: %.300s", status, len(body), body)
 					}
 				}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/node/files"
+	"github.com/meshd-project/meshd/mirror/files"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/route"
 )

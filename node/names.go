@@ -6,8 +6,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/keep"
@@ -19,7 +19,7 @@ type nameService struct {
 	tags     *tags.Tags
 	file     *tags.File
 	path     string // of file
-	content  *content.Mesh
+	content  *backend.Mesh
 	finder   fleet.Finder
 }
 
@@ -59,8 +59,8 @@ func (m *mesh) likelyHolders() (holders []peer.AddrInfo, all bool) {
 // join gives the resolver the parts of the complete node.
 func (s *nameService) join(keeper *keep.Keeper) {
 	s.resolver.Join(names.Mesh{
-		Disk: s.content, Content: s.content, Witnesses: s.tags, Pins: content.Pins{Store: s.content.Store, Keeper: keeper},
-		Inventory: content.Inventory{Mesh: s.content, AtPeers: s.finder.Count},
+		Disk: s.content, Content: s.content, Witnesses: s.tags, Pins: backend.Pins{Store: s.content.Store, Keeper: keeper},
+		Inventory: backend.Inventory{Mesh: s.content, AtPeers: s.finder.Count},
 	})
 	s.resolver.PinsChanged()
 }

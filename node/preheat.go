@@ -17,9 +17,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/sockets"
+	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/config"
-	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/harbor"
@@ -70,7 +70,7 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 			members, incomplete := census.Take(ctx)
 			return m.nearestFirst(members), incomplete
 		},
-	}, m.host, content.PreheatOrigin{Resolver: resolver, Client: up.client}, b.content.PreheatBlobs(resolver, f.hub))
+	}, m.host, backend.PreheatOrigin{Resolver: resolver, Client: up.client}, b.content.PreheatBlobs(resolver, f.hub))
 	if err != nil {
 		return nil, err
 	}

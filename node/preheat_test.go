@@ -11,7 +11,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/node/content"
+	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
@@ -29,7 +29,7 @@ func TestPreheatedManifestHasItsOwnType(t *testing.T) {
 	c := testConfig(t, "")
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
-	o := content.PreheatOrigin{Client: n.upstream.client, Resolver: n.names.resolver}
+	o := backend.PreheatOrigin{Client: n.upstream.client, Resolver: n.names.resolver}
 	d, err := o.Manifest(t.Context(), oci.Image{Ref: oci.Ref{Registry: "good.test", Repository: "open/app"}, Tag: "v1"}, "")
 	if err != nil || d.MediaType != string(types.DockerManifestSchema2) {
 		t.Errorf("%q, %v", d.MediaType, err)
@@ -43,7 +43,7 @@ func TestPreheatLearnsWhyItGetsNoManifest(t *testing.T) {
 	c := testConfig(t, "")
 	c.Origin.Registries = []Registry{{Host: "good.test", URL: reg.URL}}
 	n := launch(t, c, nil)
-	o := content.PreheatOrigin{Client: n.upstream.client, Resolver: n.names.resolver}
+	o := backend.PreheatOrigin{Client: n.upstream.client, Resolver: n.names.resolver}
 	calls := map[string]func(context.Context, oci.Ref) error{
 		"manifest": func(ctx context.Context, r oci.Ref) error {
 			_, err := o.Manifest(ctx, oci.Image{Ref: r, Digest: digest.FromString("manifest")}, "")

@@ -67,7 +67,7 @@ func rangeHeader(pieces []int) string {
 // read requests rangeBytes of each of these pieces at once, and checks the answer.
 func (s *scattered) read(t *testing.T, n *testNode, pieces []int, header ...string) {
 	t.Helper()
-	status, body := fetch(t, n.mirrorURL(s.path), append(header, "Range", rangeHeader(pieces))...)
+	status, body := fetchURL(t, n.mirrorURL(s.path), append(header, "Range", rangeHeader(pieces))...)
 	if status != http.StatusPartialContent {
 		t.Fatalf("status %d", status)
 	}
@@ -126,7 +126,7 @@ func TestScatteredRangesComeFromPeersThatHaveThem(t *testing.T) {
 	checkRead(t, nodes[1], 0, 6)
 
 	s.path, s.data = pushRandom(t, s.reg, 16*piece, 2)
-	if status, body := fetch(t, nodes[0].mirrorURL(s.path)); status != http.StatusOK || body == nil {
+	if status, body := fetchURL(t, nodes[0].mirrorURL(s.path)); status != http.StatusOK || body == nil {
 		t.Fatalf("status %d", status)
 	}
 	s.read(t, nodes[1], everyOther)
@@ -139,7 +139,7 @@ func TestPrivateRangesNeedLogin(t *testing.T) {
 	n := s.launch(t, 1)[0]
 	s.read(t, n, everyOther, "Authorization", secret)
 	for _, auth := range []string{"", "Basic d3Jvbmc6d3Jvbmc="} {
-		if status, _ := fetch(t, n.mirrorURL(s.path), "Authorization", auth, "Range", rangeHeader(everyOther)); status != http.StatusUnauthorized {
+		if status, _ := fetchURL(t, n.mirrorURL(s.path), "Authorization", auth, "Range", rangeHeader(everyOther)); status != http.StatusUnauthorized {
 			t.Errorf("%q: status %d", auth, status)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/node/content"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/seed/origin"
 	"github.com/meshd-project/meshd/seed/route"
 )
@@ -24,8 +24,8 @@ import (
 // upstream is how the node reaches registries.
 type upstream struct {
 	client          *origin.Client
-	proxies         *route.Proxies // for requests to registries and file servers, never for those to nodes
-	blobs           content.Direct // passed on to clients, past the mesh and the disk
+	proxies         *route.Proxies  // for requests to registries and file servers, never for those to nodes
+	direct          *content.Direct // passes blobs and files on to clients, past the mesh and the disk
 	defaultRegistry string
 	hostMirrors     hostmirrors.Files
 }
@@ -53,7 +53,7 @@ func openUpstream(cfg *Config, limits *pace.Limits, mirrorAddr net.Addr, tunnel 
 	}
 	c.add(client.Close)
 	return &upstream{
-		client: client, proxies: proxies, blobs: content.NewDirect(client, limits), defaultRegistry: cfg.Mirror.DefaultRegistry,
+		client: client, proxies: proxies, direct: &content.Direct{Limits: limits}, defaultRegistry: cfg.Mirror.DefaultRegistry,
 		hostMirrors: mirrors,
 	}, nil
 }

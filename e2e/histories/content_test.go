@@ -12,8 +12,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -46,10 +46,10 @@ func (c *inMemory) read(name digest.Digest) ([]byte, bool) {
 }
 
 // find gets what a want names. fromOrigin reads it from the registry.
-func (p *process) find(w names.Want, fromOrigin func() (*http.Response, error)) ([]byte, error) {
+func (p *process) find(w fetch.Request, fromOrigin func() (*http.Response, error)) ([]byte, error) {
 	candidates := []digest.Digest{w.Digest}
 	if _, here := p.read(w.Digest); !here && w.IsPrivate() {
-		if candidates[0] = privateName(w.Digest); w.OrPublic {
+		if candidates[0] = privateName(w.Digest); w.PublicName != "" {
 			candidates = append(candidates, w.Digest)
 		}
 	}
@@ -59,7 +59,7 @@ func (p *process) find(w names.Want, fromOrigin func() (*http.Response, error)) 
 			return data, nil
 		}
 	}
-	if w.Registry == "" || w.FromPeers {
+	if !w.From.Has(fetch.Origin) {
 		return nil, errNowhere
 	}
 	resp, err := fromOrigin()
@@ -72,7 +72,7 @@ func (p *process) find(w names.Want, fromOrigin func() (*http.Response, error)) 
 	return data, err
 }
 
-func (p *process) findPart(ctx context.Context, w names.Want, kind string) ([]byte, error) {
+func (p *process) findPart(ctx context.Context, w fetch.Request, kind string) ([]byte, error) {
 	return p.find(w, func() (*http.Response, error) {
 		return p.client.Do(ctx, origin.Request{Ref: w.Ref, Path: kind + w.Digest.String(), Authorization: w.Authorization})
 	})
@@ -104,7 +104,7 @@ func (p *process) AnyConnected(context.Context) bool {
 	return len(slices.Collect(p.cluster.processes)) > 1
 }
 
-func (p *process) Manifest(ctx context.Context, w names.Want) ([]byte, error) {
+func (p *process) Manifest(ctx context.Context, w fetch.Request) ([]byte, error) {
 	data, err := p.findPart(ctx, w, "manifests/")
 	if err == nil && !w.IsPrivate() {
 		p.cluster.offer(w.Ref, data)
@@ -114,7 +114,7 @@ func (p *process) Manifest(ctx context.Context, w names.Want) ([]byte, error) {
 
 func (p *process) Publish(ctx context.Context, ref oci.Ref, d digest.Digest) (err error) {
 	if _, ok := p.read(privateName(d)); ok {
-		if _, err = p.findPart(ctx, names.Want{Ref: ref, Digest: d}, "blobs/"); err == nil {
+		if _, err = p.findPart(ctx, fetch.Request{Ref: ref, Digest: d, From: fetch.Mesh}, "blobs/"); err == nil {
 			p.blobs.Delete(privateName(d))
 		}
 	}
@@ -165,7 +165,7 @@ func (p *process) fetchAttestation(ctx context.Context, attestation oci.Image, _
 	})
 }
 
-// mirror.Blobs and hub.Files:
+// content.Mesh and hub.Files:
 
 type blob []byte
 
@@ -177,8 +177,8 @@ func (b blob) WriteRange(_ context.Context, w io.Writer, _, _ int64) error {
 	return err
 }
 
-func (p *process) Open(ctx context.Context, w mirror.BlobWant) (mirror.Blob, error) {
-	data, err := p.findPart(ctx, w.Want, "blobs/")
+func (p *process) Open(ctx context.Context, w fetch.Request) (send.Content, error) {
+	data, err := p.findPart(ctx, w, "blobs/")
 	return blob(data), err
 }
 
@@ -187,8 +187,13 @@ func (p *process) Stat(d digest.Digest) (int64, bool) {
 	return int64(len(data)), ok
 }
 
-func (*process) Expects(context.Context, mirror.BlobWant) bool { return false }
-func (*process) Joined() bool                                  { return true }
+func (*process) Has(fetch.Request) bool                          { return false }
+func (*process) HasRoom([]fetch.Request) bool                    { return true }
+func (*process) Offered(context.Context, fetch.Request) bool     { return false }
+func (*process) WorthPieces(context.Context, fetch.Request) bool { return true }
+func (*process) IsQueued(context.Context, oci.Ref) bool          { return false }
+func (*process) Expects(context.Context, fetch.Request) bool     { return false }
+func (*process) Joined() bool                                    { return true }
 
 func (*process) HubName(f hub.File, private bool) digest.Digest {
 	if private {
@@ -211,9 +216,15 @@ func (f hubFile) Info() gateway.Info     { return gateway.Info{Tag: f.Git, Size:
 func (hubFile) Waiting() gateway.Waiting { return gateway.Waiting{} }
 
 func (f hubFile) Open(context.Context, int64, int64) (send.Content, error) {
-	w := names.Want{Ref: oci.ModelRef(model), Digest: f.at.HubName(f.File, false), OrPublic: f.OrPublic}
+	w := fetch.Request{Ref: oci.ModelRef(model), Digest: f.at.HubName(f.File, false), From: fetch.Mesh}
+	if f.OrPublic {
+		w.PublicName = w.Digest
+	}
 	if f.Private {
-		w.Authorization, w.FromPeers = f.Authorization, f.FromPeers
+		w.Authorization, w.Private = f.Authorization, f.FromPeers
+	}
+	if w.Private {
+		w.From = fetch.Peers
 	}
 	data, err := f.at.find(w, func() (*http.Response, error) {
 		q := httptest.NewRequest(http.MethodGet, f.Path, nil)
@@ -292,7 +303,7 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 		if files, _ := p.hub.Layer(i.Repository, l.Digest, auth); i.Model {
 			_, err = files[0].Open(ctx, 0, -1)
 		} else {
-			_, err = p.findPart(ctx, names.Want{Ref: i.Ref, Digest: l.Digest, Authorization: auth}, "blobs/")
+			_, err = p.findPart(ctx, fetch.Request{Ref: i.Ref, Digest: l.Digest, Authorization: auth, From: fetch.Mesh}, "blobs/")
 			r.ConfirmFetched(ctx, names.Caller{Ref: i.Ref, Auth: auth}, l.Digest)
 		}
 		if err != nil {

@@ -27,14 +27,15 @@ import (
 	"github.com/opencontainers/go-digest"
 	"pgregory.net/rapid"
 
+	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/content"
 	"github.com/meshd-project/meshd/mirror/grants"
 	"github.com/meshd-project/meshd/mirror/grants/grantstest"
 	"github.com/meshd-project/meshd/mirror/hub"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/node/bootstrap"
-	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/copies"
@@ -133,7 +134,7 @@ func (c *inMemory) start(node int) {
 	if c.registry.spec.vouch {
 		cfg.Vouch = vouchForAll
 	}
-	p.mirror = mirror.New(cfg, mirror.Registries{Client: p.client, Blobs: content.NewDirect(p.client, nil)})
+	p.mirror = mirror.New(cfg, mirror.Registries{Client: p.client, Blobs: content.Registry{Client: p.client, Direct: &content.Direct{Limits: new(pace.Limits)}}})
 	resolver, token := p.mirror.Names(), func() (string, error) { return authorization(model, operatorPassword), nil }
 	p.hub = hub.New(hub.Config{URL: &url.URL{Scheme: "https", Host: oci.ModelHub}, Transport: p.transport, Token: token}, resolver, p)
 
@@ -149,7 +150,7 @@ func (c *inMemory) start(node int) {
 	}
 	witnesses := tags.New(forTags, p)
 	resolver.Join(names.Mesh{Disk: p, Content: p, Inventory: p, Witnesses: witnesses, Pins: p})
-	p.mirror.Join(p)
+	p.mirror.Content().Join(p, content.Options{})
 	p.attestations = copies.NewAttestations(c.needsAttestations)
 	c.running[node].Store(p)
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror"
 	"github.com/meshd-project/meshd/mirror/hub/hubtest"
@@ -137,11 +138,11 @@ func TestGatedModelIsNotShared(t *testing.T) {
 // names.Witnesses and names.Content.
 type onePeer struct{ manifest []byte }
 
-func (onePeer) AnyConnected(context.Context) bool                      { return true }
-func (onePeer) Tell(names.Name)                                        {}
-func (onePeer) TellGrants(names.Name, names.Hash, bool)                {}
-func (onePeer) Publish(context.Context, oci.Ref, digest.Digest) error  { return nil }
-func (p onePeer) Manifest(context.Context, names.Want) ([]byte, error) { return p.manifest, nil }
+func (onePeer) AnyConnected(context.Context) bool                         { return true }
+func (onePeer) Tell(names.Name)                                           {}
+func (onePeer) TellGrants(names.Name, names.Hash, bool)                   {}
+func (onePeer) Publish(context.Context, oci.Ref, digest.Digest) error     { return nil }
+func (p onePeer) Manifest(context.Context, fetch.Request) ([]byte, error) { return p.manifest, nil }
 
 func (p onePeer) Ask(context.Context, names.Question) []names.Report {
 	return []names.Report{{Meaning: names.Means(names.Target{Digest: digest.FromBytes(p.manifest)}, time.Now(), true)}}

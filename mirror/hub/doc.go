@@ -20,7 +20,7 @@
 //	serveFile         file.go      sends a file
 //	  find                         what is known about it, or else the hub's answer about this one file
 //	    askVisibility access.go    after an open file: are all files of the repository public?
-//	  Files.HubFile                the file in the mesh; package node/files implements it
+//	  Files.HubFile                the file in the mesh; package mirror/files implements it
 //	  explain                      if the mesh does not deliver it: what the hub says
 //	serveQuestion     question.go  answers all other questions above
 //	  known                        from what the hub has said (listing.go)

@@ -171,7 +171,8 @@ func (r *Resolver) content(ctx context.Context, q Query, head Document) (Documen
 			c = c.Anonymous()
 		}
 		// Without the size, which is wrong in some responses to a HEAD.
-		want := Want{Ref: c.Ref, Digest: head.Digest, Size: -1, Authorization: c.Auth}
+		want := fromAnywhere(c.Ref, head.Digest, -1)
+		want.Authorization = c.Auth
 		if r.Limited(q.Name) {
 			want.Authorization = q.Auth
 		}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/grants"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// AllowBlob returns a grant if the caller may read a blob, or the reason why not.
-func (r *Resolver) AllowBlob(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
+// allowBlob returns a grant if the caller may read a blob, or the reason why not.
+func (r *Resolver) allowBlob(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
 	g, err := r.blobGrant(ctx, c, d)
 	if err != nil || !r.needsProxy(ctx, c.Ref) {
 		return g, err
@@ -114,36 +115,31 @@ func (r *Resolver) headBlob(ctx context.Context, q origin.BlobRequest) (Grant, e
 	return r.ledger.allow(q.Authorization, n, entry{permission: askedAt(at), size: max(size, -1), confirmed: true}), nil
 }
 
-// FetchRefused is called when the registry has refused a blob that the mesh was fetching. The fetch
-// may have had other credentials, so the registry is asked about those of the want.
-func (r *Resolver) FetchRefused(ctx context.Context, w Want) {
-	if w.Registry != "" && !w.FromPeers {
-		_, _ = r.askBlob(ctx, Caller{w.Ref, w.Authorization}, w.Digest, false)
-	}
-}
-
-// WantFor returns what the mesh is asked for if a caller may read a blob by the grant g. A public
+// requestFor returns what the mesh is asked for if a caller may read a blob by the grant g. A public
 // blob is fetched without credentials, unless anonymous requests are limited.
-func (r *Resolver) WantFor(ctx context.Context, ref oci.Ref, d digest.Digest, g Grant) Want {
+func (r *Resolver) requestFor(ctx context.Context, ref oci.Ref, d digest.Digest, g Grant) fetch.Request {
 	if g.word != nil {
 		return fromPeers(ref, d, g.size, g.word.private)
 	}
-	w, n := Want{Ref: ref, Digest: d, Size: g.sizeHint()}, BlobName(ref, d)
+	q := fromAnywhere(ref, d, g.sizeHint())
 	g.stale = g.stale || r.lastFailure(Caller{ref, g.holder}) != nil
-	if g.holder == anonymous || r.isPublicBlob(ctx, n, g) {
-		return w
+	if g.holder == anonymous || r.isPublicBlob(ctx, BlobName(ref, d), g) {
+		return q
 	}
-	w.Authorization, w.OrPublic = g.holder, g.stale
-	return w
+	q.Authorization = g.holder
+	if g.stale {
+		q.PublicName = d
+	}
+	return q
 }
 
-// ConfirmBlob makes sure that the registry has a private blob in the caller's repository, if g, the
+// confirmBlob makes sure that the registry has a private blob in the caller's repository, if g, the
 // caller's grant, only comes from a manifest. Call it when the mesh has begun to deliver the blob: if
 // that comes from the registry, the registry has confirmed it.
-func (r *Resolver) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g Grant) error {
+func (r *Resolver) confirmBlob(ctx context.Context, c Caller, d digest.Digest, g Grant) error {
 	n := BlobName(c.Ref, d)
 	first := !r.isHeld(n)
-	err := r.confirmBlob(ctx, c, n, g)
+	err := r.askConfirmation(ctx, c, n, g)
 	if err == nil && !g.asked.IsZero() {
 		r.noteBlobRead(c.Auth, n, g.asked)
 		r.useManifests(c, g.via)
@@ -154,7 +150,7 @@ func (r *Resolver) ConfirmBlob(ctx context.Context, c Caller, d digest.Digest, g
 	return err
 }
 
-func (r *Resolver) confirmBlob(ctx context.Context, c Caller, n Name, g Grant) error {
+func (r *Resolver) askConfirmation(ctx context.Context, c Caller, n Name, g Grant) error {
 	d := n.Digest
 	if r.confirmed(n, g) {
 		return nil
@@ -181,7 +177,7 @@ func (r *Resolver) confirmBlob(ctx context.Context, c Caller, n Name, g Grant) e
 	return err
 }
 
-// ConfirmFetched is ConfirmBlob for a private blob that a preheat or a pin has fetched. In an
+// ConfirmFetched is confirmBlob for a private blob that a preheat or a pin has fetched. In an
 // outage, it would be too late for the first pull to ask.
 func (r *Resolver) ConfirmFetched(ctx context.Context, c Caller, d digest.Digest) {
 	g, granted := r.ledger.own(c.Auth, BlobName(c.Ref, d))
@@ -190,10 +186,10 @@ func (r *Resolver) ConfirmFetched(ctx context.Context, c Caller, d digest.Digest
 	}
 	ctx, cancel := context.WithTimeout(ctx, StalePatience)
 	defer cancel()
-	_ = r.ConfirmBlob(ctx, c, d, g) // the first pull asks again
+	_ = r.confirmBlob(ctx, c, d, g) // the first pull asks again
 }
 
-// confirmed reports whether ConfirmBlob has nothing to ask the registry.
+// confirmed reports whether confirmBlob has nothing to ask the registry.
 func (r *Resolver) confirmed(n Name, g Grant) bool {
 	if g.confirmed || r.isHeld(n) {
 		return true
@@ -215,8 +211,8 @@ func inRegistry(n Name) Name {
 	return n
 }
 
-// ForgetSize removes the size from a grant for a blob, because it has turned out to be wrong.
-func (r *Resolver) ForgetSize(n Name, g Grant) {
+// forgetSize removes the size from a grant for a blob, because it has turned out to be wrong.
+func (r *Resolver) forgetSize(n Name, g Grant) {
 	r.ledger.change(r.ledger.key(g.holder, n), func(e *entry) { e.size, e.confirmed = -1, false })
 	r.ledger.refusedAt(g.holder, n) // keeps the order of eviction
 }
@@ -224,14 +220,17 @@ func (r *Resolver) ForgetSize(n Name, g Grant) {
 // MayPrefetch returns what the caller's request for a blob would fetch. ok is false if that takes a
 // question to the registry. A prefetch asks none, because a refusal or an outage would be cached and
 // then hit the caller's own requests.
-func (r *Resolver) MayPrefetch(c Caller, d digest.Digest) (w Want, ok bool) {
+func (r *Resolver) MayPrefetch(c Caller, d digest.Digest) (w fetch.Request, ok bool) {
 	n := BlobName(c.Ref, d)
 	g, ok := r.ledger.fresh(c.Auth, n)
 	public, current := r.lastVisibility(n, g)
-	if w = (Want{Ref: c.Ref, Digest: d, Size: g.sizeHint()}); !public {
+	w = fromAnywhere(c.Ref, d, g.sizeHint())
+	w.From &^= fetch.Direct // no client waits
+	if !public {
 		w.Authorization = c.Auth
 	}
-	return w, ok && r.lastFailure(c) == nil && (current || c.Auth == anonymous)
+	knowsName := current || c.Auth == anonymous
+	return w, ok && knowsName && r.lastFailure(c) == nil
 }
 
 // GrantedWithin reports whether the caller has got a grant for a manifest or blob lately.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
@@ -76,9 +77,11 @@ func (r *Resolver) keep(c Caller, doc Document) {
 }
 
 // fromMesh gets a manifest from the mesh. mediaType is what the registry has said, or "".
-func (r *Resolver) fromMesh(ctx context.Context, want Want, mediaType string) (Document, bool) {
+func (r *Resolver) fromMesh(ctx context.Context, want fetch.Request, mediaType string) (Document, bool) {
 	ctx, cancel := context.WithTimeout(ctx, maxMeshPatience)
 	defer cancel()
+	want.Kind = fetch.Manifest
+	want.From &^= fetch.Seeds // they do not know which digests are those of manifests
 	data, err := r.mesh().Content.Manifest(ctx, want)
 	if err == nil && !oci.Matches(want.Digest, data) {
 		err = oci.ErrCorrupt
@@ -90,12 +93,17 @@ func (r *Resolver) fromMesh(ctx context.Context, want Want, mediaType string) (D
 	return newDocument(want.Digest, mediaType, data), true
 }
 
+// fromAnywhere returns what the mesh is asked for if the registry has allowed the content.
+func fromAnywhere(ref oci.Ref, d digest.Digest, size int64) fetch.Request {
+	return fetch.Request{Ref: ref, Digest: d, Size: size, From: fetch.Mesh | fetch.Containerd | fetch.Direct}
+}
+
 // fromPeers returns what the mesh is asked for if the registry is not to be asked.
-func fromPeers(ref oci.Ref, d digest.Digest, size int64, private bool) Want {
+func fromPeers(ref oci.Ref, d digest.Digest, size int64, private bool) fetch.Request {
 	if private {
-		return Want{Ref: ref, Digest: d, Size: size, FromPeers: true, OrPublic: true}
+		return fetch.Request{Ref: ref, Digest: d, Size: size, Private: true, PublicName: d, From: fetch.Peers | fetch.Seeds}
 	}
-	return Want{Digest: d, Size: size}
+	return fetch.Request{Digest: d, Size: size, From: fetch.Peers | fetch.Seeds}
 }
 
 // copyOf finds a manifest here or at peers, without the registry. Only with private may it be a

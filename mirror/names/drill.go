@@ -18,7 +18,7 @@ import (
 // the saved grants, to which it adds only what trusted nodes report. Only one goroutine may use it.
 type Drill struct {
 	Basis // of all responses so far: the first Until, and the first From
-	// Unconfirmed has the blobs of which the client would get no private copy, see ConfirmBlob.
+	// Unconfirmed has the blobs of which the client would get no private copy, see confirmBlob.
 	Unconfirmed []digest.Digest
 
 	away   *Resolver
@@ -112,11 +112,11 @@ func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest) []digest.
 		return nil
 	}
 	d.add(Basis{Until: g.until})
-	w := d.away.WantFor(ctx, d.client.Ref, blob, g)
+	w := d.away.requestFor(ctx, d.client.Ref, blob, g)
 	if !w.IsPrivate() {
 		return []digest.Digest{blob}
 	}
-	if !w.FromPeers && d.away.ConfirmBlob(ctx, d.client, blob, g) != nil {
+	if w.Authorization != anonymous && d.away.confirmBlob(ctx, d.client, blob, g) != nil {
 		d.Unconfirmed = append(d.Unconfirmed, blob)
 		return []digest.Digest{blob}
 	}

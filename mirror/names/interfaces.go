@@ -7,6 +7,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -53,32 +54,13 @@ type Disk interface {
 	PutPrivate(ref oci.Ref, d digest.Digest, mediaType string, data []byte) error
 }
 
-// Want says under which names, and with which credentials, the mesh looks for a blob or manifest
-// that a client may read.
-type Want struct {
-	oci.Ref // empty: only peers are asked, for a public copy
-	Digest  digest.Digest
-	// Size is in bytes, or -1. A manifest may lie: the size is a hint until the digest is verified.
-	Size int64
-	// Authorization is the client's own header if the content is private. Implementations may send it
-	// to the registry and keep it in memory while this want lives, but must not use it otherwise.
-	Authorization string
-	// FromPeers means that the content is private, but the registry is not to be asked.
-	FromPeers bool
-	// OrPublic means that peers may have private content only under its public name.
-	OrPublic bool
-}
-
-// IsPrivate reports whether the content goes by its private name.
-func (w Want) IsPrivate() bool { return w.FromPeers || w.Authorization != anonymous }
-
 // Content is what this node and its peers have.
 type Content interface {
 	// AnyConnected waits until this node has looked for other nodes, and reports whether there are any.
 	AnyConnected(ctx context.Context) bool
 	// Manifest returns a manifest from this disk or a peer, else from the registry, which one node
 	// asks for all. The resolver verifies the digest.
-	Manifest(ctx context.Context, w Want) ([]byte, error)
+	Manifest(ctx context.Context, w fetch.Request) ([]byte, error)
 	// Publish gives a private blob on this disk its public name, if the registry gives it to
 	// anonymous requests. It does nothing if the blob is not here.
 	Publish(ctx context.Context, ref oci.Ref, d digest.Digest) error
@@ -115,7 +97,7 @@ func (alone) UsePrivate(oci.Ref, digest.Digest)                        {}
 func (alone) Put(digest.Digest, string, []byte) error                  { return nil }
 func (alone) PutPrivate(oci.Ref, digest.Digest, string, []byte) error  { return nil }
 func (alone) AnyConnected(context.Context) bool                        { return false }
-func (alone) Manifest(context.Context, Want) ([]byte, error)           { return nil, ErrNotShared }
+func (alone) Manifest(context.Context, fetch.Request) ([]byte, error)  { return nil, ErrNotShared }
 func (alone) Publish(context.Context, oci.Ref, digest.Digest) error    { return nil }
 func (alone) PrivateName(oci.Ref, digest.Digest) digest.Digest         { return "" }
 func (alone) IsHere(digest.Digest) bool                                { return false }

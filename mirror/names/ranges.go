@@ -19,15 +19,16 @@ const (
 
 // AllowRange is AllowBlob for a part of a blob. It renews the caller's grant in the background,
 // from shortly before that becomes stale.
-func (r *Resolver) AllowRange(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
+func (r *Resolver) AllowRange(ctx context.Context, c Caller, d digest.Digest) (BlobAccess, error) {
 	r.coverRestored(c.Ref)
 	n := BlobName(c.Ref, d)
 	g, err := r.allowRange(ctx, c, n)
-	if g.forRange = true; err == nil && c.Auth == anonymous {
+	g.forRange = true
+	if err == nil && c.Auth == anonymous {
 		// A lazy puller goes on reading after a restart of the node, and does not ask for the manifest again.
 		r.learn(n, Means(Target{Digest: d}, time.Time{}, false), nil)
 	}
-	return g, err
+	return BlobAccess{r, c, d, g}, err
 }
 
 func (r *Resolver) allowRange(ctx context.Context, c Caller, n Name) (Grant, error) {
@@ -46,7 +47,7 @@ func (r *Resolver) allowRange(ctx context.Context, c Caller, n Name) (Grant, err
 			}
 		}
 	}
-	return r.AllowBlob(ctx, c, n.Digest)
+	return r.allowBlob(ctx, c, n.Digest)
 }
 
 func rangePatience(c Caller) time.Duration {

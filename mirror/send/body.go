@@ -16,8 +16,8 @@ import (
 const chunk = 1 << 20
 
 var (
-	errOverrun = errors.New("more bytes than the size")
-	errResized = errors.New("the size has changed since the header was sent")
+	errOverrun  = errors.New("more bytes than the size")
+	errLateSize = errors.New("the size has changed since the header was sent")
 )
 
 // body writes an answer to the client. One goroutine uses it; another one may call startEarly.
@@ -101,7 +101,7 @@ func (b *body) resize(size int64) error {
 	case b.Size < 0: // the header has named no size
 		b.parts = []byterange.Span{{Len: size}}
 	case size != b.Size:
-		return errResized
+		return errLateSize
 	}
 	return nil
 }

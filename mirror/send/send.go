@@ -57,6 +57,9 @@ type Answer struct {
 // ErrClient is the kind of errors in writing to the client.
 var ErrClient = errors.New("the client does not take the bytes")
 
+// ErrResized is how Content.WriteRange says, before the first byte, that Size has changed.
+var ErrResized = errors.New("the content has another size")
+
 // Send answers a GET or HEAD. If it returns an error, nothing was sent, and the caller has to
 // answer. It returns byterange.ErrPastEnd for a range that does not exist.
 func (a Answer) Send(w http.ResponseWriter, r *http.Request) error {
@@ -64,11 +67,22 @@ func (a Answer) Send(w http.ResponseWriter, r *http.Request) error {
 	if a.HeaderTimeout > 0 && a.Size >= 0 {
 		resp.SendHeaderAfter(a.HeaderTimeout, a.Size)
 	}
-	return resp.End(resp.Try(a.Open))
+	if !resp.HasBody() {
+		return resp.End(nil)
+	}
+	off, n, err := resp.body.firstPart()
+	if err != nil {
+		return resp.End(err)
+	}
+	c, err := a.Open(off, n)
+	if err != nil {
+		return resp.End(err)
+	}
+	return resp.End(resp.Send(c))
 }
 
-// Response is an answer whose content may come from one of several sources. The caller calls Try for
-// each until one has sent a byte, and then End.
+// Response is an answer whose content may have to be opened more than once. If it has a body, the
+// caller calls Send until a byte is sent, and then End.
 type Response struct {
 	body  *body
 	early *time.Timer // nil without SendHeaderAfter
@@ -96,40 +110,39 @@ func (r *Response) SendHeaderAfter(wait time.Duration, size int64) {
 	}
 }
 
-// Try sends the content that open returns. See Answer.Open.
-func (r *Response) Try(open func(off, n int64) (Content, error)) error {
-	if r.body.headerOnly {
-		r.body.start()
-		return nil
+// HasBody reports whether the client gets any content.
+func (r *Response) HasBody() bool { return !r.body.headerOnly }
+
+// Send writes the parts of c that the client wants, and closes c.
+func (r *Response) Send(c Content) error {
+	defer c.Close()
+	for {
+		err := r.body.sendParts(r.body.request.Context(), c)
+		if !errors.Is(err, ErrResized) {
+			return err
+		}
 	}
-	return r.body.send(r.body.request.Context(), open)
 }
 
-// End takes the last result of Try. It returns that error if the caller can still answer with it.
+// End takes the last result of Send. It returns that error if the caller can still answer with it.
 // Otherwise it cuts the connection.
 func (r *Response) End(err error) error {
 	if r.early != nil {
 		r.early.Stop()
 	}
+	if r.body.headerOnly {
+		r.body.start()
+	}
 	return r.body.end(err)
 }
 
-// send opens the content and writes the parts that the client wants.
-func (b *body) send(ctx context.Context, open func(off, n int64) (Content, error)) error {
-	off, n, err := b.firstPart()
-	if err != nil {
-		return err
-	}
-	c, err := open(off, n)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func (b *body) sendParts(ctx context.Context, c Content) error {
 	if err := b.resize(c.Size()); err != nil {
 		return err
 	}
 	for i, p := range b.parts {
-		if b.left = p.Len; len(b.frame.Heads) > 0 {
+		b.left = p.Len
+		if len(b.frame.Heads) > 0 {
 			b.head = b.frame.Heads[i]
 		}
 		if err := c.WriteRange(ctx, b, p.Off, p.Len); err != nil && !b.leftWithAll() {
@@ -147,7 +160,7 @@ func (b *body) send(ctx context.Context, open func(off, n int64) (Content, error
 func (b *body) firstPart() (off, n int64, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.opened = false; !b.started {
+	if !b.started {
 		err = b.choose(b.Size)
 	}
 	if err != nil || !b.parts[0].Partial {

@@ -13,13 +13,13 @@ import (
 	"github.com/meshd-project/meshd/dht/gossip"
 	"github.com/meshd-project/meshd/exchange/pace"
 	"github.com/meshd-project/meshd/mirror"
+	"github.com/meshd-project/meshd/mirror/backend"
+	"github.com/meshd-project/meshd/mirror/files"
 	"github.com/meshd-project/meshd/mirror/gateway"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/clientmetrics"
-	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/evidence"
-	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/history"
 	"github.com/meshd-project/meshd/node/p2p"
@@ -46,7 +46,7 @@ type API struct {
 	Mirror   *mirror.Mirror
 	Clients  *clientmetrics.Metrics
 	Files    *files.Files
-	Content  *content.Mesh
+	Content  *backend.Mesh
 	Gateway  *gateway.Handler
 	Preheat  *preheat.Manager
 	Keeper   *keep.Keeper

@@ -17,9 +17,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/catalog"
-	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/seed/preheat"
 )
 
@@ -75,7 +75,7 @@ func (a *API) names(trusted bool) catalog.Names {
 		add(catalog.Root{Name: p.Name, Source: "pin", Until: p.Until, Blobs: p.Blobs, Only: true})
 	}
 	for _, h := range a.Preheat.Holdings() {
-		blobs, err := content.StoreNames(h.Ref, preheat.Contents{Layers: h.Layers, Private: h.Private})
+		blobs, err := backend.StoreNames(h.Ref, preheat.Contents{Layers: h.Layers, Private: h.Private})
 		if err != nil || !trusted && h.Private {
 			continue
 		}

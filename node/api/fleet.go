@@ -9,8 +9,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/node/admin"
-	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -165,6 +165,6 @@ func (a *API) blobsToFind(r *http.Request, name string) (*fleet.Image, []digest.
 		image.Bytes += max(0, l.Size)
 		image.Layers = append(image.Layers, fleet.Layer{Digest: l.Digest.String(), Size: max(0, l.Size)})
 	}
-	blobs, err := content.StoreNames(request.Image.Ref, preheat.Contents{Layers: c.Layers, Private: c.Private})
+	blobs, err := backend.StoreNames(request.Image.Ref, preheat.Contents{Layers: c.Layers, Private: c.Private})
 	return image, blobs, err
 }

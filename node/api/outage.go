@@ -15,9 +15,9 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/node/admin"
-	"github.com/meshd-project/meshd/node/content"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/topology"
@@ -173,7 +173,7 @@ func (p *outagePull) Manifest(ctx context.Context, i oci.Image, _ string) (prehe
 	if err != nil {
 		p.Missing = append(p.Missing, i.Reference())
 	}
-	return content.PreheatDocument(doc), err
+	return backend.PreheatDocument(doc), err
 }
 
 // Referrers implements preheat.Reader.
@@ -186,7 +186,7 @@ func (p *outagePull) Referrers(ctx context.Context, attestation oci.Image, _ str
 // may have. It adds the blobs that the client would be refused to Missing.
 func (p *outagePull) allowedBlobs(ctx context.Context, blobs []preheat.Layer) (elsewhere [][]digest.Digest) {
 	for _, b := range blobs {
-		private, _ := content.PrivateName(p.image.Ref, b.Digest)
+		private, _ := backend.PrivateName(p.image.Ref, b.Digest)
 		switch names := p.drill.Blob(ctx, b.Digest, cmp.Or(private, b.Digest)); {
 		case len(names) == 0:
 			p.Missing = append(p.Missing, b.Digest.String())

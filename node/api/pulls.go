@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/mirror/files"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/catalog"
-	"github.com/meshd-project/meshd/node/files"
 	"github.com/meshd-project/meshd/node/history"
 )
 

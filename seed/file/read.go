@@ -35,8 +35,8 @@ type Body struct {
 }
 
 // Read opens n bytes of a version, starting at off. A negative n means to the end. It returns
-// ErrChanged if the origin now has another version, and ErrNoRange if off is not 0 and the origin
-// ignores ranges. A version that is not strong can only be read whole.
+// ErrChanged if the origin now has another version. If the origin ignores ranges, the body has the
+// whole file. A version that is not strong can only be read whole.
 func (c *Client) Read(ctx context.Context, r Request, v Version, off, n int64) (*Body, error) {
 	extra := http.Header{}
 	ranged := off > 0 || n >= 0 && off+n != v.Size
@@ -122,10 +122,8 @@ func (b *Body) checkHeader(r Request, resp *http.Response, v Version, off, n int
 	if b.left < 0 && b.Size >= 0 { // the answer ends with its connection
 		b.left = b.Size - b.Offset
 	}
-	switch {
-	case !b.Ranged && off > 0:
-		return fail(ErrNoRange)
-	case b.Ranged && b.Offset != off, b.Ranged && n >= 0 && b.left != min(n, max(b.Size-off, 0)) && b.Size >= 0:
+	wrongLength := n >= 0 && b.Size >= 0 && b.left != min(n, max(b.Size-off, 0))
+	if b.Ranged && (b.Offset != off || wrongLength) {
 		return fail(fmt.Errorf("%w: wrong range", ErrInvalid))
 	}
 	return nil

@@ -1,0 +1,98 @@
+// Package fetch has the request for content that goes from an HTTP handler to the exchange.
+// mirror/names or mirror/files says what is wanted and who may have it, the handler adds the ranges,
+// and mirror/content narrows the sources for each step of its plan.
+package fetch
+
+import (
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Request says what content is wanted, how much of it, and from which sources.
+type Request struct {
+	Kind Kind
+	// Ref is the repository. For a file, it names the node that knows the URL.
+	oci.Ref
+	// Digest is that of the content. For a file, it may be a name that store.File has made.
+	Digest digest.Digest
+	// Size is in bytes, or -1. A manifest may lie, so it is a hint until the digest is verified.
+	Size int64
+
+	// Authorization is the client's own header, which makes the content private. It goes to the
+	// origin only, and stays in memory until the fetch ends.
+	Authorization string
+	// Private makes the content private also without an Authorization.
+	Private bool
+	// PublicName is set if peers may have private content only as a public copy with this name.
+	PublicName digest.Digest
+
+	// Ranges are the bytes that will be read, in that order. nil means all. They need a Size.
+	Ranges []byterange.Span
+	Extent Extent
+
+	From Sources
+	// OriginDown says that the origin has just failed, so only peers are worth waiting for.
+	OriginDown bool
+}
+
+// IsPrivate reports whether the content goes by a name that holds for its registry only. A complete
+// public copy on this node serves in its place.
+func (q Request) IsPrivate() bool { return q.Private || q.Authorization != "" }
+
+// PublicCopy returns the request for the copy at peers that PublicName names.
+func (q Request) PublicCopy() Request {
+	return Request{
+		Kind: q.Kind, Digest: q.PublicName, Size: q.Size,
+		Ranges: q.Ranges, Extent: q.Extent, From: q.From & (Peers | Seeds), OriginDown: q.OriginDown,
+	}
+}
+
+// First returns the range that is read first. Its Len is -1 if all bytes are read.
+func (q Request) First() byterange.Span {
+	if len(q.Ranges) == 0 {
+		return byterange.Span{Len: -1}
+	}
+	return q.Ranges[0]
+}
+
+// Kind says what the content is.
+type Kind uint8
+
+// Kinds of content.
+const (
+	Layer    Kind = iota // any blob of a registry
+	Manifest             // has a path of its own at the registry, and is small
+	File                 // of a model, or from any URL
+)
+
+// Extent says how much the mesh fetches.
+type Extent uint8
+
+// Extents of requests.
+const (
+	Whole             Extent = iota
+	OnlyRanges               // the pieces that cover the ranges
+	RangesThenRest           // the rest too, as long as a client reads
+	RangesThenPreheat        // the rest too, in the background, also after the client has left
+)
+
+// Sources is a set of places that content may come from.
+type Sources uint8
+
+// Sources of content.
+const (
+	Peers       Sources = 1 << iota // what this node and others have, or are fetching
+	Origin                          // this node reads the origin for the mesh
+	Seeds                           // seeds are asked; with Origin, they read it for this node
+	Containerd                      // containerd's own files on this host
+	Direct                          // the origin's response is passed on to the client, and not stored
+	HostMirrors                     // the host's mirrors may send such a response also for a range
+
+	// Mesh has the sources that the exchange uses for any content.
+	Mesh = Peers | Origin | Seeds
+)
+
+// Has reports whether the set has a source.
+func (s Sources) Has(source Sources) bool { return s&source != 0 }

@@ -1,0 +1,53 @@
+// Package overdue has a timeout that is extended for as long as there is a reason to wait.
+package overdue
+
+import (
+	"sync"
+	"time"
+)
+
+// Recheck is how often a Timer asks again whether there is still a reason.
+const Recheck = time.Second
+
+// Timer is such a timeout. It is safe for concurrent use.
+type Timer struct {
+	mu    sync.Mutex // guards timer and due
+	timer *time.Timer
+	due   time.Time // zero while the timer is stopped
+}
+
+// After calls expire as soon as d has passed and keepWaiting returns false.
+func After(d time.Duration, keepWaiting func() bool, expire func()) *Timer {
+	t := &Timer{due: time.Now().Add(d)}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.timer = time.AfterFunc(d, func() {
+		waits := keepWaiting()
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		switch {
+		case t.due.IsZero() || time.Now().Before(t.due): // stopped or reset meanwhile
+		case waits:
+			t.timer.Reset(Recheck)
+		default:
+			expire()
+		}
+	})
+	return t
+}
+
+// Stop stops the timer until Reset.
+func (t *Timer) Stop() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.due = time.Time{}
+	t.timer.Stop()
+}
+
+// Reset starts the timer again.
+func (t *Timer) Reset(d time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.due = time.Now().Add(d)
+	t.timer.Reset(d)
+}

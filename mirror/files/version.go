@@ -1,0 +1,108 @@
+package files
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/store"
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/mirror/gateway"
+	"github.com/meshd-project/meshd/mirror/hub"
+	"github.com/meshd-project/meshd/seed/file"
+)
+
+// fileVersion is one version of a file. It implements gateway.File.
+type fileVersion struct {
+	files  *Files
+	source source
+	info   file.Info
+	digest digest.Digest   // of the content, "" if unknown
+	etag   string          // as the hub names the content; "" for a file of another server
+	name   digest.Digest   // name in the mesh, "" if it is not shared
+	origin swarm.OriginRef // tells peers which node knows the source
+
+	// For files of the hub:
+	access     hub.Access
+	publicName digest.Digest
+}
+
+// setName sets the name and origin under which the mesh shares the version. given is the digest
+// that the client requests, or "". A version without a digest and without a strong validator gets
+// no name, so it is not shared.
+func (v *fileVersion) setName(given string) error {
+	r, version, f := v.source.request, v.source.version, v.files
+	d := digest.Digest(given)
+	if given != "" && (d.Validate() != nil || d.Algorithm() != digest.SHA256) {
+		return &gateway.Error{Code: gateway.BadRequest, Status: http.StatusBadRequest, Err: fmt.Errorf("%.80q is not sha256:HEX", given)}
+	}
+	v.digest = d
+	if !f.Joined() {
+		return nil
+	}
+	v.origin = f.originRef()
+	if given != "" {
+		v.name = d
+		if !r.Private() {
+			return nil
+		}
+		var err error
+		v.origin.Registry = fmt.Sprintf("%x.%s", sha256.Sum256(r.Identity(file.Version{}, f.privateKey())), Registry)
+		v.name, err = store.Scoped(v.origin.Registry, d)
+		return err
+	}
+	if version.Strong() && version.Size != 0 {
+		v.name = store.File(r.Identity(version, f.privateKey()))
+	}
+	return nil
+}
+
+// privateKey returns the key for hashes of private headers.
+func (f *Files) privateKey() []byte {
+	sum := sha256.Sum256(append([]byte("meshd private file\x00"), f.cfg.MeshKey()...))
+	return sum[:]
+}
+
+// Info implements gateway.File.
+func (v *fileVersion) Info() gateway.Info {
+	return gateway.Info{Tag: v.tag(), Size: v.info.Size, Header: v.info.Header}
+}
+
+// tag returns the version's ETag, which is the same on every node. It is not the name in the mesh,
+// because that would give access to the file. A version without a strong validator has no ETag,
+// even if its digest is known, because the digest is verified only at the end.
+func (v *fileVersion) tag() string {
+	if v.etag != "" {
+		return v.etag
+	}
+	if !v.source.version.Strong() {
+		return ""
+	}
+	return v.source.request.Tag(v.source.version, v.files.privateKey())
+}
+
+// Waiting implements gateway.File. For files that are not shared it returns the zero value.
+func (v *fileVersion) Waiting() gateway.Waiting {
+	var w gateway.Waiting
+	if v.name == "" {
+		return w
+	}
+	p, ok := v.files.mesh.Exchange.Pull(v.name)
+	if !ok {
+		return w
+	}
+	switch {
+	case p.Size >= 0:
+		w.Read = p.BytesIn.Zone + p.BytesIn.OtherZone + p.BytesIn.Origin
+	case p.Reader != "":
+		w.Reader = p.Reader.String()
+		if v.files.mesh.Address != nil {
+			w.Address = v.files.mesh.Address(p.Reader)
+		}
+	case p.Spooled > 0:
+		w.Read, w.Reader = p.Spooled, gateway.Here
+	}
+	return w
+}

@@ -1,0 +1,105 @@
+package names
+
+import (
+	"context"
+	"errors"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/send"
+)
+
+// BlobAccess is a caller's permission to read a blob. Read is the only way to use it, so that no
+// check can be left out.
+type BlobAccess struct {
+	resolver *Resolver
+	caller   Caller
+	digest   digest.Digest
+	grant    Grant
+}
+
+// BlobReader brings a blob to a client.
+type BlobReader interface {
+	// HasPublicCopy reports whether the blob is complete on this disk under its public name.
+	HasPublicCopy() bool
+	// Open opens the blob, and sends nothing to the client.
+	Open(fetch.Request) (send.Content, error)
+	// Send sends and closes an open blob. It returns how many bytes the client has got.
+	Send(send.Content) (int64, error)
+}
+
+// AllowBlob returns the caller's permission to read a blob, or the reason why it has none.
+func (r *Resolver) AllowBlob(ctx context.Context, c Caller, d digest.Digest) (BlobAccess, error) {
+	g, err := r.allowBlob(ctx, c, d)
+	return BlobAccess{r, c, d, g}, err
+}
+
+// Size returns the size of the blob in bytes as the registry or a manifest has told it, or -1.
+func (a BlobAccess) Size() int64 { return a.grant.size }
+
+// Read has the blob opened, and has it sent once it is certain that the caller may have that copy.
+func (a BlobAccess) Read(ctx context.Context, to BlobReader) error {
+	r := a.resolver
+	q := r.requestFor(ctx, a.caller.Ref, a.digest, a.grant)
+	sent, err := a.read(ctx, q, to)
+	if !oci.IsRefusal(err) || sent > 0 || !q.From.Has(fetch.Origin) {
+		return err
+	}
+	// The fetch may have had another client's credentials, so the registry is asked about these.
+	_, _ = r.askBlob(ctx, Caller{q.Ref, q.Authorization}, q.Digest, false)
+	if a.caller.Auth != anonymous && !q.IsPrivate() { // the blob may have turned private
+		_, err = a.read(ctx, r.requestFor(ctx, a.caller.Ref, a.digest, a.grant), to)
+	}
+	return err
+}
+
+func (a BlobAccess) read(ctx context.Context, q fetch.Request, to BlobReader) (sent int64, err error) {
+	blob, err := a.open(q, to)
+	if err != nil {
+		return 0, err
+	}
+	if q.Authorization != anonymous && !to.HasPublicCopy() {
+		err = a.resolver.confirmBlob(ctx, a.caller, a.digest, a.grant)
+	}
+	if err != nil {
+		_ = blob.Close()
+		blob, err = a.openUnconfirmed(q, to, err)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return to.Send(blob)
+}
+
+// open tries again without the size if that may have been wrong, in the manifest or in one response.
+func (a BlobAccess) open(q fetch.Request, to BlobReader) (send.Content, error) {
+	hint := q.Size
+	blob, err := to.Open(q)
+	if !errors.Is(err, oci.ErrCorrupt) || hint < 0 {
+		return blob, err
+	}
+	q.Size = -1
+	blob, err = to.Open(q)
+	if err != nil || blob.Size() != hint {
+		a.resolver.forgetSize(BlobName(a.caller.Ref, a.digest), a.grant)
+	}
+	return blob, err
+}
+
+// openUnconfirmed is called if the registry has not confirmed a private blob, because of cause. A public
+// copy at peers needs no confirmation, and neither does the registry's own response to the caller.
+func (a BlobAccess) openUnconfirmed(q fetch.Request, to BlobReader, cause error) (send.Content, error) {
+	if q.PublicName != "" && oci.IsOutage(cause) {
+		blob, err := to.Open(q.PublicCopy())
+		if err == nil {
+			return blob, nil
+		}
+	}
+	if oci.IsRefusal(cause) || a.resolver.Away(q.Ref) {
+		return nil, cause
+	}
+	q.From = fetch.Direct
+	return to.Open(q)
+}
