@@ -23,6 +23,9 @@ type Sum struct {
 // SHA256 returns the Sum for a file with the given SHA-256, in hex.
 func SHA256(want string) Sum { return Sum{sha256.New(), want} }
 
+// SHA1 returns the Sum for a file with the given SHA-1, in hex.
+func SHA1(want string) Sum { return Sum{sha1.New(), want} } //nolint:gosec // caches of the hub name files so
+
 // Git returns the Sum for a file with the given git object ID and size.
 func Git(want string, size int64) Sum {
 	h := sha1.New() //nolint:gosec // git names its blobs so

@@ -47,8 +47,9 @@ func (f *Files) rememberGit(name digest.Digest, src source) {
 
 // sealByGit reports whether a file is right, if its name in git decides that.
 //
-// A name that is not proven comes from an ETag, and caches of the hub make theirs in other ways. So a
-// file that does not match is read once more. If the bytes are the same, this hub is such a cache.
+// A name that is not proven comes from an ETag, and caches of the hub may take the plain SHA-1 for
+// that, or anything else. So a file that matches neither is read once more. If the bytes are the same,
+// this hub's ETags say nothing about the content.
 func (f *Files) sealByGit(ctx context.Context, name digest.Digest, stored io.Reader) (right, decided bool) {
 	src, ok := f.sources.Peek(name)
 	if !ok {
@@ -58,11 +59,12 @@ func (f *Files) sealByGit(ctx context.Context, name digest.Digest, stored io.Rea
 		return false, false
 	}
 	first := verified.Git(src.git.hex, src.version.Size)
-	_, err := io.Copy(first, stored)
+	plain := verified.SHA1(src.git.hex)
+	_, err := io.Copy(io.MultiWriter(first, plain), stored)
 	switch {
 	case err != nil:
 		return false, false
-	case first.Check() == nil:
+	case first.Check() == nil, !src.git.proven && plain.Check() == nil:
 		return true, true
 	case src.git.proven, f.otherETags.Load():
 		return false, src.git.proven
