@@ -34,6 +34,9 @@ type BlobRequest struct {
 	RegistryFirst bool
 	// OrWhole takes the whole blob if a registry sends it in place of a later part.
 	OrWhole bool
+	// Sparse means that the caller has no use for the rest of the blob. If a mirror ignores the
+	// range, the registry is asked for it. The mirror's response counts only if that fails.
+	Sparse bool
 }
 
 // Blob opens a blob or a part of it. A Length that reaches past the end is cut. If the origin
@@ -100,7 +103,7 @@ func (c *Client) openRange(ctx context.Context, q *query, r BlobRequest) (*Body,
 // openBlob sends q, the query for r, and returns the body of the answer.
 func (c *Client) openBlob(ctx context.Context, q *query, r BlobRequest) (*Body, error) {
 	q.checkBlob = r.checkMirrored
-	a, err := c.send(ctx, q)
+	a, err := c.sendForBlob(ctx, q, r)
 	if err != nil {
 		return nil, err
 	}

@@ -39,6 +39,9 @@ type Client struct {
 	agents            agents
 	lockouts          sync.Map                     // *lockout by the name of the registry
 	checked           *lru.Cache[access, *lockout] // of other credentials, for CheckLogin
+
+	// sentWhole says when a mirror last ignored a sparse range, by the URL of the blob.
+	sentWhole *lru.Cache[string, time.Time]
 }
 
 // New returns a client. It fails if Validate refuses cfg or a certificate file cannot be read.
@@ -63,6 +66,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.limits = newLimits()
 	c.tunnels = newTunnels(cfg.Tunnel)
 	c.sent.known = lrucache.New[sentKey, time.Time](maxSent)
+	c.sentWhole = lrucache.New[string, time.Time](maxSentWhole)
 	c.links.known = lrucache.New[linkKey, link](maxLinks)
 	c.unsupported.known = lrucache.New[unsupportedKey, unsupportedKind](maxRegistries)
 	c.tokens = newTokens(c.fetchToken)

@@ -79,7 +79,8 @@
 // A mirror also fails if its response does not fit the request, or if its manifest has the wrong digest
 // (mirrorcheck.go). A body has one source. If a mirror stalls or drips in the middle of a body while
 // another source has the content, Read fails, and the caller asks again. For half a minute after a
-// mirror was too slow or broke off, it is asked for content after the registry.
+// mirror was too slow or broke off, it is asked for content after the registry. If a mirror ignores
+// a range and the caller needs no more of the blob, the registry is asked for it (sparse.go).
 //
 // The registry's own addresses are tried in turn. A refusal by one of them is final. An address that did
 // not respond, or responded with 5xx, is tried last for half a minute. [WhenUnreached] tells a caller
