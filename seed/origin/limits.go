@@ -114,10 +114,13 @@ func (l *limits) note(q *query, begun time.Time, err error) {
 	l.known.Add(key, limit{answer: answer, at: now, until: now.Add(min(e.RetryAfter, maxLimit)), confirmed: again})
 }
 
-// isBusy reports whether a status may mean that the registry takes no more requests at a time.
-// nginx says so with 503.
-func isBusy(status int) bool {
-	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
+// isBusy reports whether a response may mean that the registry takes no more requests at a time.
+// nginx says so with 503. Another 5xx counts only if it has a Retry-After.
+func isBusy(e *Error) bool {
+	if e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable {
+		return true
+	}
+	return e.Status >= http.StatusInternalServerError && e.RetryAfter > 0
 }
 
 // refusedLately reports whether a registry was too busy for a download within maxLimit.
@@ -126,7 +129,7 @@ func (l *limits) refusedLately(registry string) bool {
 	return ok && time.Since(at) < maxLimit
 }
 
-// LimitsBlobs reports whether a registry has lately refused a blob with 429 or 503. Callers then
+// LimitsBlobs reports whether a registry was lately too busy to send a blob. Callers then
 // leave out the requests that they can do without.
 func (c *Client) LimitsBlobs(registry string) bool {
 	name, err := canonicalRegistry(registry)
@@ -169,7 +172,7 @@ func (c *Client) download(ctx context.Context, q *query) (*answer, error) {
 			return a, nil
 		}
 		var e *Error
-		refused := errors.As(err, &e) && isBusy(e.Status)
+		refused := errors.As(err, &e) && isBusy(e)
 		if end(refused); !refused {
 			return nil, err
 		}

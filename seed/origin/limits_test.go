@@ -125,7 +125,7 @@ func TestBurstLimit(t *testing.T) {
 // Requests beyond a registry's limit take the places of those that end, without waiting for
 // Retry-After. Later ones line up without being refused.
 func TestDownloadsTakeTurnsAtParallelLimit(t *testing.T) {
-	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusInternalServerError} {
 		t.Run(http.StatusText(status), func(t *testing.T) { testParallelLimit(t, status) })
 	}
 }
