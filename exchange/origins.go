@@ -137,6 +137,13 @@ func (o *origins) failed(d digest.Digest, ref swarm.OriginRef, kind swarm.Origin
 	return o.best(ref) != ref
 }
 
+// haveFailed reports whether any fetch of this pull has failed.
+func (o *origins) haveFailed() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.failures) > 0
+}
+
 // sentPiece notes that a piece on disk came from an origin.
 func (o *origins) sentPiece(ref swarm.OriginRef) {
 	o.mu.Lock()

@@ -153,6 +153,18 @@ func TestRegistryFailsOver(t *testing.T) {
 		}
 	}
 	pull(1, mirror)
+
+	// A mirror that ignores ranges still sends whole layers, but the registry sends a small range.
+	mirror.SetBehaviour(harness.Behaviour{NoRange: true})
+	pull(4, mirror)
+	lazy := r.PushImage(t, "library/lazy", 5, 4*harness.MiB)
+	layer := "/v2/library/lazy/blobs/" + lazy.Manifest.Layers[0].Digest.String()
+	status, _, _, err := harness.RawGet(node.Mirror(), layer, "Range: bytes=3000000-3000099")
+	harness.Must(t, err)
+	if sent := first.Counts().BlobBytes; status != http.StatusPartialContent || sent == 0 || sent > harness.MiB {
+		t.Errorf("a range got status %d, and the registry sent %d bytes; want one piece", status, sent)
+	}
+
 	mirror.SetBehaviour(harness.Behaviour{Hang: true})
 	pull(2, first)
 	first.Kill()

@@ -35,6 +35,7 @@ type Behaviour struct {
 	Status  int    // answer all requests with this status, unless it is 0
 	Break   bool   // close connections in the middle of blobs
 	Cut     int64  // close the connection after this many bytes of a blob, unless it is 0
+	NoRange bool   // ignore ranges, and send whole blobs
 
 	// Once, after PauseAfter bytes of blobs, nobody gets headers or bytes of blobs for Pause.
 	Pause      time.Duration
@@ -125,6 +126,9 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.count(func(c *Counts) { c.Manifests++ })
 	case r.Method == http.MethodHead && strings.Contains(r.URL.Path, "/manifests/"):
 		p.count(func(c *Counts) { c.ManifestHeads++ })
+	}
+	if how.NoRange {
+		r.Header.Del("Range")
 	}
 	p.next.ServeHTTP(w, r)
 }
