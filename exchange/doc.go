@@ -80,6 +80,7 @@
 //	offers.go       which pieces peers have, for that decision
 //	seeds.go        what seeds do beyond public blobs: their logins, their copies, their tunnels
 //	throttled.go    which registries refuse requests as too many, here or at a seed
+//	limitedseed.go  hosts read a private blob themselves while their seed's account is limited
 //	origins.go      where a pull's blob can be read, and which origin is to blame
 //	probe.go        measure how far an origin is
 //	expects.go      whether a client that gets nothing should go on waiting

@@ -68,6 +68,8 @@ type Exchange struct {
 
 	lost atomic.Pointer[lostPeer] // (waits.go)
 
+	watchedAsks *semaphore.Weighted // (limitedseed.go)
+
 	buffers  *buffers     // memory for pieces on their way from the network to the disk
 	waiting  atomic.Int64 // open handles of blobs that are on their way
 	counters counters
@@ -112,6 +114,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		quarantine:   quarantine{admit: cfg.Admit},
 		searches:     semaphore.NewWeighted(maxSearches),
 		throttled:    newRecent[string](maxThrottled, throttledTime),
+		watchedAsks:  semaphore.NewWeighted(maxWatchedAsks),
 		buffers:      &buffers{limit: bufferBytes},
 		compared:     lrucache.New[digest.Digest, int64](maxCompared),
 		readInRanges: lrucache.New[digest.Digest, swarm.Bitmap](maxRangeCounts),
@@ -229,7 +232,7 @@ func (x *Exchange) receive(ctx context.Context, from peer.ID, m swarm.Message) {
 		x.storage.introduceBlob(m.Digest)
 		x.tellThrottled(ctx, from, m)
 	case swarm.Throttled:
-		x.noteThrottled(m)
+		x.noteThrottled(ctx, from, m)
 	case swarm.Insist:
 		x.storage.introduceBlob(m.Digest)
 	case swarm.Refuse:

@@ -46,6 +46,7 @@ type pull struct {
 
 	originAsked   atomic.Pointer[time.Time] // for the first time (waits.go)
 	loggedReasons atomic.Uint32             // a bit for each swarm.Reason (reasons.go)
+	limitedSeeds  sync.Map                  // by peer.ID: have reported a rate limit (limitedseed.go)
 }
 
 func newPull(d digest.Digest, previous *pull) *pull {

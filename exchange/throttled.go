@@ -25,16 +25,33 @@ func (x *Exchange) isThrottled(registry string) bool {
 }
 
 // tellThrottled answers a request for a blob with swarm.Throttled if the blob's registry has lately
-// refused this node.
+// refused this node. For a private blob, it waits until that blob is held up (limitedseed.go).
 func (x *Exchange) tellThrottled(ctx context.Context, to peer.ID, ask swarm.AskSeed) {
-	if x.cfg.Throttled(ask.Origin.Registry) && !x.peers.Send(ctx, to, swarm.Throttled{Digest: ask.Digest}) {
+	watched := isPrivate(ask.Digest) && x.watchedAsks.TryAcquire(1)
+	switch {
+	case watched:
+		x.workers.start(func() {
+			defer x.watchedAsks.Release(1)
+			if x.awaitHeldUp(ctx, ask) {
+				x.sendThrottled(ctx, to, ask)
+			}
+		})
+	case x.cfg.Throttled(ask.Origin.Registry):
+		x.sendThrottled(ctx, to, ask)
+	}
+}
+
+func (x *Exchange) sendThrottled(ctx context.Context, to peer.ID, ask swarm.AskSeed) {
+	sent := x.peers.Send(ctx, to, swarm.Throttled{Digest: ask.Digest})
+	if !sent {
 		x.post(swarm.MemberLost{ID: swarm.PeerID(to)})
 	}
 }
 
 // noteThrottled records a seed's report. It ignores reports about blobs that this node does not fetch.
-func (x *Exchange) noteThrottled(m swarm.Throttled) {
+func (x *Exchange) noteThrottled(ctx context.Context, seed peer.ID, m swarm.Throttled) {
 	if p := x.pulls.get(m.Digest); p != nil {
 		x.throttled.add(p.origins.responsible().Registry)
+		x.leaveLimitedSeed(ctx, seed, p)
 	}
 }
