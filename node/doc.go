@@ -14,24 +14,28 @@
 //	identity    keys, and who may be a member      identity.go, trust.go, datadir.go
 //	listeners   the open ports                     listen.go
 //	upstream    the way to registries              upstream.go, setupfiles.go, tunnel.go
-//	front       mirror, hub, gateway and proxy     front.go, port.go, proxy.go, files.go, hub.go
-//	servers     HTTP servers, and their end        servers.go, downloads.go, admin.go, ready.go, systemd.go,
-//	                                               successor.go
+//	front       mirror, hub, gateway and proxy     front.go, port.go, proxy.go, files.go, hub.go,
+//	                                               grantsfile.go
+//	servers     HTTP servers, and their end        servers.go, downloads.go, admin.go, ready.go,
+//	                                               systemd.go, successor.go
 //
 // openRest makes what may take long, and returns the node:
 //
 //	restarter       the zone, and when to restart    restart.go
-//	disk            the store and the bucket         disk.go, memorylimit.go
+//	disk            the store and the bucket         disk.go, owndisk.go, memorylimit.go
 //	mesh            members, and who has what        mesh.go, host.go, seeds.go, findmesh.go,
 //	                                                 addrfile.go, capacity.go
 //	traces          spans for a collector            traces.go
-//	blobs           the exchange, copies for seeds   blobs.go, copies.go, attestations.go, seedlogins.go
+//	blobs           the exchange, copies for seeds   blobs.go, copies.go, attestations.go,
+//	                                                 seedlogins.go
 //	nameService     names among peers, and on disk   names.go, tagpeers.go, tagsfile.go
 //	census          the members of all zones         census.go
 //	preheatService  jobs and kept images             preheat.go
 //	twins           hosts with this identity         twins.go
 //	api             the admin API                    admin.go
 //	logins          turns for the node's passwords   loginturns.go
+//
+// On a seed, openRest also opens the end of the tunnel if that is configured (tunnel.go).
 //
 // Some parts call a part that is made after them. They hold it as a late, which gives it out only
 // when the node is complete. late.go lists all of these. Callbacks within one part are explained at
@@ -43,16 +47,19 @@
 //
 // # How the packages are connected
 //
-//	mirror, mirror/hub, seed/preheat -> mirror/names   what a name means, and who may have it
-//	         -> node/content, node/files   its bytes, from the exchange or the registry
+//	port     -> mirror/hub, mirror/gateway, mirror/proxy, mirror/ollama, mirror
+//	                              each request of a client, to the first that matches (clientKinds)
+//	mirror/proxy -> port          pulls, as requests to the mirror
+//	         -> seed/origin       other requests to registries
+//	mirror, mirror/hub -> mirror/names           what a name means, and who may have it
+//	mirror/hub, mirror/gateway -> mirror/files   the version of a file, and its name in the mesh
+//	mirror, mirror/files -> mirror/content       the bytes, from the exchange or the origin
 //	mirror/names -> seed/origin   requests to registries
 //	         -> node/tags         what trusted nodes know
-//	         -> node/content      manifests and pins
-//	port     -> mirror, mirror/hub, mirror/gateway, mirror/ollama, mirror/proxy
-//	                              each request of a client, to the first kind that it matches (clientKinds)
-//	mirror/proxy -> port          pulls, as requests to the mirror
-//	         -> seed/origin       all other requests to registries
-//	exchange -> seed/origin       ranges of blobs (content.Origin)
+//	         -> mirror/backend    manifests, pins, and which blobs the mesh has
+//	seed/preheat -> mirror/backend   the resolver and the exchange, without a waiting client
+//	exchange -> seed/storage      blobs from the bucket, if there is one
+//	         -> seed/origin, mirror/files   blobs and files from their origins (backend.Origin)
 //	         -> dht, dht/gossip   providers of a digest
 //	         -> seed/copies       blobs for the zone's seed to keep (copies.go)
 //	seed/origin -> seed/tunnel    connections through a seed (seedTunnel)
@@ -62,27 +69,30 @@
 //	topology -> exchange          members that are reachable, with RTT and data address
 //	reach    -> node/p2p, gossip  whether members can dial this node, and where (mesh.go)
 //
-// These packages know each other only through interfaces that they declare themselves, which the
-// types in brackets implement. imports_test.go checks the directions of imports.
+// An arrow is a call, and not always an import. Where imports_test.go forbids the import, the
+// caller declares an interface or a function, and this package supplies it.
 //
-// # Restart in another zone
+// # Restart within the process
 //
 // A node gets its zone from --zone, --zone-from or the file of an earlier run (package
-// zonesource). Otherwise it infers the zone from round-trip times (package topology). All parts
-// get the zone when they are made, so a node that infers a new zone restarts within the process:
-// it waits until nothing is being pulled, stops, and starts again on the same listening sockets,
-// in which clients queue meanwhile (restart.go). Its counters start at 0 again. A node that knows
-// no zone when it starts looks for one close by (findmesh.go).
+// zonesource). Otherwise it infers the zone from round-trip times (package topology), and first
+// looks for one close by (findmesh.go).
+//
+// Parts get the zone and the identity when they are made. So the node restarts if it infers a new
+// zone, if --zone-from names another one late, or if it gives up an identity that another host has
+// too (twins.go). It waits until no client pulls, stops, and starts again on the same listening
+// sockets, in which clients queue meanwhile (restart.go). The counters of its parts start at 0.
 //
 // # Clients of a starting node
 //
-// Clients wait for a starting node for a second at most. If it is not complete by then, the port
-// has them served from the registry, the hub and the file servers themselves (front.go). So
-// docker and containerd, which systemd starts after meshd, never wait for the disk or the network.
+// Clients wait in the listen queue for a second at most (servers.go). If the node is not complete
+// by then, they are served from the registry, the hub and the file servers themselves (front.go).
+// A complete node that still looks for the mesh delays reads for up to another second
+// (findmesh.go). So a slow disk or network does not hold up docker and containerd.
 //
 // # Who is a member
 //
 // Everybody with the mesh key is a member (package p2p), except for peers that the operator has
-// revoked or that are not on the allow list (trust.go). A node without --mesh-key makes its own
-// key and listens on loopback only.
+// revoked or that an allow list leaves out (trust.go). A node without --mesh-key makes its own
+// key, and listens for peers on loopback only.
 package node

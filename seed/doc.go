@@ -1,11 +1,26 @@
-// Package seed gets content from registries and file servers into the mesh.
+// Package seed has no code. The packages below it get content from its origin, a registry or a file
+// server, and put it where it will be needed. Most of them run on every node, not only on seeds.
 //
-// A registry or file server is the origin of its content. Any node may read from an origin, but
-// nodes with the seed flag are asked first. The packages below:
+// Reading from origins:
 //
-//   - origin is the registry client, and origintest a registry for tests.
+//   - origin is the registry client, and origin/origintest a registry for tests.
 //   - file reads plain files from HTTP servers.
-//   - preheat runs jobs that fetch images before anybody pulls them.
-//   - harbor and notify create such jobs for Harbor and for registries that report pushes.
-//   - storage keeps the blobs of seeds in a bucket, in addition to their disks.
+//   - route decides which of their requests go through a proxy, and checks the addresses of those.
+//
+// Fetching before anybody pulls:
+//
+//   - preheat runs jobs that have nodes fetch an image or a model.
+//   - harbor serves the preheat address: Harbor's drivers, and notifications of pushes.
+//   - notify creates the jobs for such notifications.
+//   - keep has hosts keep images ready, also hosts that join later.
+//   - platform chooses the images that an index has for a platform.
+//   - unpack brings images from the cache into the host's container runtime.
+//
+// What seeds do for other nodes:
+//
+//   - copies has a seed copy from the hosts of its zone what it has not read itself.
+//   - tunnel carries the connections of hosts without egress to registries.
+//   - storage keeps the blobs of a seed in a bucket, in addition to its disk.
+//
+// Which node reads a blob from its origin is decided in exchange/swarm.
 package seed
