@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/exchange"
+	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/fetch"
 	"github.com/meshd-project/meshd/mirror/send"
@@ -37,6 +38,7 @@ func (r Registry) Open(ctx context.Context, q fetch.Request) (_ send.Content, er
 		whole.OrWhole = true
 		part := whole
 		part.Offset = off
+		part.Sparse = q.Extent == fetch.OnlyRanges && n <= swarm.MaxPieceSize
 		if off+n < q.Size {
 			part.Length = n
 		}

@@ -87,14 +87,13 @@ type Files struct {
 	hubClient     *file.Client // for the hub; nil if there is none
 
 	hubLimited atomic.Int64 // when the hub last limited an anonymous request, in Unix seconds
-	otherETags atomic.Bool  // the hub has shown that its ETags are no names in git
 
 	stop func() // stops answering peers
 
 	sources   *lru.Cache[digest.Digest, source]     // where the files of these names are read
 	seals     *lru.Cache[digest.Digest, sealedRoot] // first root seen for each file
 	conflicts *lru.Cache[digest.Digest, conflict]   // files that have come with another content
-	gitFiles  *lru.Cache[digest.Digest, source]     // small files of the hub, without credentials, for Seal
+	git       *gitChecks
 
 	mu   sync.Mutex
 	refs map[digest.Digest]int // how many open contents need the source of each file
@@ -114,7 +113,7 @@ func New(cfg Config) *Files {
 	f := &Files{
 		cfg: cfg, refs: make(map[digest.Digest]int), sources: lrucache.New[digest.Digest, source](maxSources),
 		seals: lrucache.New[digest.Digest, sealedRoot](maxSeals), conflicts: lrucache.New[digest.Digest, conflict](maxSources),
-		gitFiles: lrucache.New[digest.Digest, source](maxSources),
+		git: newGitChecks(),
 	}
 	f.client = file.New(file.Config{Control: f.control(cfg.Allow.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
 	f.gatewayClient = file.New(file.Config{Control: f.control(cfg.Gateway.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})

@@ -14,7 +14,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -452,34 +451,26 @@ func TestPassthroughChecksTheNameInGit(t *testing.T) {
 
 func TestSmallFileOfTheHubIsCheckedBeforeItIsStored(t *testing.T) {
 	const hello = "ce013625030ba8dba906f756967f9e9ca394464a"
+	long := strings.Repeat("x", 2<<20)
 	for what, row := range map[string]struct {
-		stored, atHub  string
-		proven         bool
-		right, decided bool
-		requests       int32 // for two checks
+		proven   bool
+		contents []string
+		verdicts string
 	}{
-		"right":                    {stored: "hello\n", right: true, decided: true},
-		"wrong, and listed":        {stored: "hallo\n", proven: true, decided: true},
-		"wrong, and not listed":    {stored: "hallo\n", atHub: "hello\n", decided: true, requests: 2},
-		"a cache with other ETags": {stored: "hallo\n", atHub: "hallo\n", requests: 1},
+		"listed":                       {true, []string{"hallo", "hallo", long, "hello"}, "wrong wrong wrong right"},
+		"one bad response":             {false, []string{"hallo", "hello", long}, "wrong right wrong"},
+		"a cache with other ETags":     {false, []string{"hallo", "hallo", "hullo"}, "wrong unknown unknown"},
+		"a long file before any other": {false, []string{long}, "unknown"},
 	} {
-		var requests atomic.Int32
-		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			requests.Add(1)
-			fmt.Fprint(w, row.atHub)
-		}))
-		t.Cleanup(s.Close)
 		f, name := newFiles(t, ""), store.File([]byte("x"))
-		f.retain(name, source{client: f.client, request: request(t, s.URL), version: file.Version{Size: 6}, hub: true, git: gitName{hello, row.proven}})
+		f.retain(name, source{hub: true, git: gitName{hello, row.proven}})
 		f.release(name) // the client of the last range has left
-		for range 2 {
-			right, decided := f.sealByGit(t.Context(), name, strings.NewReader(row.stored))
-			if right != row.right || decided != row.decided {
-				t.Errorf("%s: right %v, decided %v", what, right, decided)
+		for i, want := range strings.Fields(row.verdicts) {
+			stored := strings.NewReader(row.contents[i] + "\n")
+			right, decided := f.git.check(name, io.NewSectionReader(stored, 0, stored.Size()))
+			if right != (want == "right") || decided == (want == "unknown") {
+				t.Errorf("%s, file %d: right %v, decided %v", what, i, right, decided)
 			}
-		}
-		if got := requests.Load(); got != row.requests {
-			t.Errorf("%s: %d requests", what, got)
 		}
 	}
 }

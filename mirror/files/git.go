@@ -1,13 +1,14 @@
 package files
 
 import (
-	"bytes"
-	"context"
 	"io"
+	"sync"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/verified"
 )
 
@@ -35,61 +36,61 @@ func (s source) checkGit(body io.ReadCloser) io.ReadCloser {
 	return verified.Body(body, s.version.Size, verified.Git(s.git.hex, s.version.Size))
 }
 
-// rememberGit keeps what sealByGit needs. The last range of a file may complete it after its client
-// has left.
-func (f *Files) rememberGit(name digest.Digest, src source) {
-	if src.git.hex != "" {
-		src.request.Header = nil
-		src.spare = nil
-		f.gitFiles.Add(name, src)
-	}
-}
-
-// sealByGit reports whether a file is right, if its name in git decides that.
+// gitChecks compares complete files with their names in git. It is safe for concurrent use.
 //
 // A name that is not proven comes from an ETag, and caches of the hub may take the plain SHA-1 for
-// that, or anything else. So a file that matches neither is read once more. If the bytes are the same,
-// this hub's ETags say nothing about the content.
-func (f *Files) sealByGit(ctx context.Context, name digest.Digest, stored io.Reader) (right, decided bool) {
-	src, ok := f.sources.Peek(name)
-	if !ok {
-		src, _ = f.gitFiles.Get(name)
-	}
-	if src.git.hex == "" {
-		return false, false
-	}
-	first := verified.Git(src.git.hex, src.version.Size)
-	plain := verified.SHA1(src.git.hex)
-	_, err := io.Copy(io.MultiWriter(first, plain), stored)
-	switch {
-	case err != nil:
-		return false, false
-	case first.Check() == nil, !src.git.proven && plain.Check() == nil:
-		return true, true
-	case src.git.proven, f.otherETags.Load():
-		return false, src.git.proven
-	}
-	second := verified.Git(src.git.hex, src.version.Size)
-	err = f.readAgain(ctx, src, second)
-	if err != nil {
-		return false, false
-	}
-	same := bytes.Equal(first.Sum(nil), second.Sum(nil))
-	if same {
-		f.otherETags.Store(true)
-	}
-	return false, !same
+// that, or anything else. So a file that matches neither is refused only once. If the same bytes come
+// again, this hub's ETags say nothing about the content.
+type gitChecks struct {
+	// names outlasts the sources, because a range may complete a file after its client has left.
+	names *lru.Cache[digest.Digest, gitName]
+
+	mu      sync.Mutex // guards the fields below
+	etags   etags
+	refused *lru.Cache[string, struct{}] // name and hash of the files that did not match their ETags
 }
 
-// readAgain writes a small file from the hub to w. A client may be waiting meanwhile.
-func (f *Files) readAgain(ctx context.Context, src source, w io.Writer) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	server := &openFile{version: &fileVersion{files: f, source: src}}
-	body, err := server.Open(ctx, fetch.Request{})
-	if err != nil {
-		return err
+func newGitChecks() *gitChecks {
+	return &gitChecks{names: lrucache.New[digest.Digest, gitName](maxSources), refused: lrucache.New[string, struct{}](maxSources)}
+}
+
+// etags is what the hub's ETags have turned out to be.
+type etags uint8
+
+const (
+	untried etags = iota
+	hashes
+	opaque
+)
+
+// check reports whether a file is right, if its name in git decides that.
+func (g *gitChecks) check(name digest.Digest, stored *io.SectionReader) (right, decided bool) {
+	want, ok := g.names.Get(name)
+	if !ok {
+		return false, false
 	}
-	defer body.Close()
-	return body.WriteRange(ctx, w, 0, body.Size())
+	git := verified.Git(want.hex, stored.Size())
+	plain := verified.SHA1(want.hex)
+	_, err := io.Copy(io.MultiWriter(git, plain), stored)
+	if err != nil {
+		return false, false
+	}
+	if want.proven {
+		return git.Check() == nil, true
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	got := name.String() + string(git.Sum(nil))
+	switch {
+	case git.Check() == nil, plain.Check() == nil:
+		g.etags = max(g.etags, hashes)
+		return true, true
+	case g.etags == opaque, g.refused.Contains(got):
+		g.etags = opaque
+		return false, false
+	case g.etags == untried && swarm.LayoutOf(stored.Size()).Pieces() > 1:
+		return false, false // the client has got a part, so a mere doubt would fail its download
+	}
+	g.refused.Add(got, struct{}{})
+	return false, true
 }

@@ -58,6 +58,9 @@ func (v *fileVersion) link() *content.Link {
 
 // Open implements gateway.File.
 func (v *fileVersion) Open(ctx context.Context, off, n int64) (_ send.Content, err error) {
+	if err := v.files.checkConflict(v.name); err != nil {
+		return nil, err
+	}
 	o := &openFile{version: v}
 	read := content.Read{Request: v.request(), Git: v.source.git.certain(), Link: v.link(), Origin: o, BeforeMesh: o.retain}
 	if n >= 0 && n < read.Size {
@@ -67,6 +70,12 @@ func (v *fileVersion) Open(ctx context.Context, off, n int64) (_ send.Content, e
 		v.source.ranges = true
 	}
 	o.Content, err = v.files.cfg.Reader.Open(ctx, read)
+	if errors.Is(err, verified.ErrMismatch) { // it may have been just one bad response
+		o.Content, err = v.files.cfg.Reader.Open(ctx, read)
+	}
+	if errors.Is(err, verified.ErrMismatch) {
+		v.files.refuse(v.name)
+	}
 	if err != nil {
 		o.release()
 		return nil, clientError(err)

@@ -41,11 +41,13 @@ func (f *Files) firstRoot(name digest.Digest, root store.Hash) store.Hash {
 
 // Seal implements exchange.Config.Seal.
 func (f *Files) Seal(ctx context.Context, file *store.Partial) error {
-	right, decided := f.sealByGit(ctx, file.Digest(), io.NewSectionReader(file, 0, file.Size()))
+	right, decided := f.git.check(file.Digest(), io.NewSectionReader(file, 0, file.Size()))
 	switch {
 	case right:
+		f.conflicts.Remove(file.Digest())
 		return nil
 	case decided:
+		f.noteConflict(file.Digest())
 		return exchange.ErrSealed
 	}
 	root, err := file.Root()

@@ -98,7 +98,9 @@ func (f *Files) retain(name digest.Digest, src source) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.refs[name]++
-	f.rememberGit(name, src)
+	if src.git.hex != "" {
+		f.git.names.Add(name, src.git)
+	}
 	if old, _ := f.sources.Peek(name); old.early != nil {
 		if src.early == nil {
 			return // a client depends on that response, because its URL may have expired
