@@ -58,6 +58,8 @@ func (r record) sent(layer *blob, withMirror bool) int64 {
 	for _, resp := range r.responses {
 		switch {
 		case resp.layer != layer || resp.fromMirror && !withMirror:
+		case resp.asked == "bytes=0-0" && !resp.complete: // the check of a link; the rest was in flight
+			complete++
 		case resp.complete:
 			complete += resp.sent
 		default:
