@@ -43,7 +43,13 @@ func (b *blob) becomeOpening() {
 	b.emit(OpenBlob{Digest: b.digest, Size: b.size, Sparse: b.isSparse()})
 }
 
-func (b *blob) becomeFetching() { b.state = fetching }
+// becomeFetching also asks for room if the whole blob was wanted while its ranges were verified.
+func (b *blob) becomeFetching() {
+	b.state = fetching
+	if b.kind == wholePending {
+		b.reserveWhole()
+	}
+}
 
 // becomeStreaming goes on without room in the store, which has some pieces (have). If they are
 // suspect, only local readers may get them.

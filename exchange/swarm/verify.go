@@ -85,6 +85,7 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	if !mayBeOthers || b.origin.ref.Zero() {
 		b.dropPieces()
 		b.giveUp(GaveUpCorrupt)
+		b.forgetSize() // it may be from the same bad response
 		return
 	}
 	tr.originOnly = tr.repairs >= maxRepairs || tr.sameAgain()
