@@ -64,7 +64,7 @@ func (x *Exchange) sendHashes(_ context.Context, from peer.ID, s io.ReadWriter) 
 // compareWith starts a comparison if a Hello says that its sender has a verified blob, and this node has
 // leftovers of that blob that it has not compared yet.
 func (x *Exchange) compareWith(ctx context.Context, from peer.ID, m swarm.Hello) {
-	if m.Want || m.Have.Len() == 0 || !m.Have.Full() || !x.quarantine.allowed(from) {
+	if !m.IsVerified() || !x.quarantine.allowed(from) {
 		return
 	}
 	info, err := x.store.Stat(m.Digest)

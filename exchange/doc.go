@@ -89,6 +89,7 @@
 //	partials.go     tell the core what the store has; peers get the pieces of partial blobs
 //	leftovers.go    a pull of the whole blob reads again what ranges have left
 //	compare.go      check a partial blob against the verified copy of a peer
+//	retries.go      whether a range is a client's retry; reread.go: serve that from the origin
 //	mirrors.go      when the registry is asked before the host's mirrors
 //	window.go       the disk refuses a blob: its pieces go through memory to the readers
 //	giveway.go      a blob leaves the disk while it is read, because its client needs the room
@@ -150,7 +151,8 @@
 //
 // Pieces that nobody is about to verify are leftovers. Readers of ranges get them. A pull of the
 // whole blob keeps those of its own node's interrupted pull, and takes others only if it has no
-// other source (leftovers.go, here and in the core).
+// other source (leftovers.go, here and in the core). A client that repeats a range gets it from the
+// origin (reread.go).
 //
 // A file has no digest. Its pieces are trusted on their attested hashes, and Config.Seal finds out
 // whether nodes have different bytes under one name. That is treated like a digest mismatch.

@@ -63,6 +63,7 @@ type Exchange struct {
 
 	compared    *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
 	comparisons *semaphore.Weighted
+	rangeLogs   *lru.Cache[digest.Digest, *rangeLog] // (retries.go)
 
 	readInRanges *lru.Cache[digest.Digest, swarm.Bitmap] // pieces that clients have asked for (leftovers.go)
 
@@ -120,6 +121,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		readInRanges: lrucache.New[digest.Digest, swarm.Bitmap](maxRangeCounts),
 		comparisons:  semaphore.NewWeighted(maxComparisons),
 	}
+	x.rangeLogs = lrucache.New[digest.Digest, *rangeLog](maxRangeLogs)
 	x.pulls.traces = cfg.Traces
 	x.transfers = transfers{workers: &x.workers, byKey: make(map[any]transfer)}
 	x.mirrors = newMirrorNotes(cfg, &x.pulls)

@@ -142,17 +142,12 @@ func (f *originFetch) readOrigin(ctx context.Context, authorization string) erro
 	if !isNeeded(f.Why) && f.tunnelled(f.Origin.Registry) {
 		return errTunnelled
 	}
-	content, err := contentAt(f.Digest, f.Origin)
-	if err != nil {
-		return err
-	}
 	if err := f.reserveForPeers(f.First + swarm.PieceIndex(f.Count)); err != nil {
 		return err
 	}
 	off, n := f.originRange()
-	f.requests.Add(1)
-	q := OriginRequest{Kind: f.pull.origins.contentKind(), Ref: f.Origin, Digest: content, Authorization: authorization, Off: off, N: n}
-	body, err := f.mirrors.openOrigin(ctx, f.origin, f.pull, q, f.ForRanges)
+	q := OriginRequest{Ref: f.Origin, Authorization: authorization, Off: off, N: n}
+	body, err := f.request(ctx, f.pull, q, f.ForRanges)
 	if err != nil {
 		return err
 	}
@@ -188,6 +183,17 @@ func (f *originFetch) readOrigin(ctx context.Context, authorization string) erro
 		f.tryPost(swarm.OriginProgressed{Digest: f.Digest, Fetch: f.Fetch, Bytes: got, Held: held})
 	}}
 	return f.copyPieces(ctx)
+}
+
+// request asks an origin for bytes of a pull's blob. It sets q.Digest and q.Kind.
+func (rs *originReads) request(ctx context.Context, p *pull, q OriginRequest, forRanges bool) (_ OriginBody, err error) {
+	q.Digest, err = contentAt(p.digest, q.Ref)
+	if err != nil {
+		return OriginBody{}, err
+	}
+	q.Kind = p.origins.contentKind()
+	rs.requests.Add(1)
+	return rs.mirrors.openOrigin(ctx, rs.origin, p, q, forRanges)
 }
 
 // contentAt returns the digest by which an origin knows a blob. The name of a private blob is
@@ -407,7 +413,7 @@ func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 		return ctx.Err()
 	}
 	for got := 0; got < len(buf); {
-		n, waited, err := f.readPaced(ctx, &f.progress, buf[got:])
+		n, waited, err := f.readPaced(ctx, f.pull, f.reason, &f.progress, buf[got:])
 		f.progress.waited += waited
 		got += n
 		switch {
@@ -425,11 +431,11 @@ func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 }
 
 // readPaced reads from the origin within the rate limits, and counts the bytes.
-func (f *originFetch) readPaced(ctx context.Context, body io.Reader, buf []byte) (n int, waited time.Duration, err error) {
-	n, waited, err = pace.Read(ctx, f.pull.users.class(), body, buf, f.limits.Origin, f.limits.Download)
-	f.counters.in.origin.Add(int64(n))
-	f.fetched[f.reason].Add(int64(n))
-	f.pull.bytesIn.origin.Add(int64(n))
+func (rs *originReads) readPaced(ctx context.Context, p *pull, why swarm.Reason, body io.Reader, buf []byte) (int, time.Duration, error) {
+	n, waited, err := pace.Read(ctx, p.users.class(), body, buf, rs.limits.Origin, rs.limits.Download)
+	rs.counters.in.origin.Add(int64(n))
+	rs.fetched[why].Add(int64(n))
+	p.bytesIn.origin.Add(int64(n))
 	return n, waited, err
 }
 

@@ -56,7 +56,7 @@ func (s *storage) reserveBlob(a swarm.ReserveBlob) {
 	if p == nil {
 		return
 	}
-	p.changeOffers(func(o *offers) { o.addLeftovers(a.Stale) })
+	p.changeOffers(func(o *offers) { o.leftover.addBitmap(a.Stale) })
 	none := a.Stale.Count() == 0
 	p.state.markStale(a.Stale)
 	s.storeTask(p, func() {

@@ -12,8 +12,9 @@ import (
 // it may promise too much. It is safe for concurrent use.
 type offers struct {
 	mu       sync.Mutex       // guards the fields below
-	pieces   []bool           // by index: some peer has offered the piece
-	leftover swarm.Bitmap     // pieces that this node or a peer had as leftovers
+	pieces   pieceSet         // that some peer has offered
+	leftover pieceSet         // that this node or a peer had as leftovers
+	verified bool             // a peer has the verified blob
 	answered map[peer.ID]bool // true if the peer wants the blob or has some of it
 	ranging  map[peer.ID]bool // true if the pieces of the peer are leftovers
 	askedAt  time.Time        // when await was first called
@@ -26,20 +27,18 @@ func (x *Exchange) noteOffer(from peer.ID, msg swarm.Message) {
 	case swarm.Hello:
 		x.pulls.get(m.Digest).changeOffers(func(o *offers) {
 			o.answered[from] = m.Want || m.Have.Count() > 0
-			if o.ranging[from] = m.Leftovers; m.Leftovers {
-				o.addLeftovers(swarm.NewBitmap(swarm.LayoutOf(min(max(m.Size, 0), swarm.MaxBlobSize)).Pieces())) // Have may still be empty
-				o.addLeftovers(m.Have)
-			}
-			for i := range m.Have.Len() {
-				if m.Have.Has(swarm.PieceIndex(i)) {
-					o.add(swarm.Units{First: uint32(i), Count: 1})
-				}
+			o.ranging[from] = m.Leftovers
+			o.verified = o.verified || m.IsVerified()
+			o.pieces.addBitmap(m.Have)
+			if m.Leftovers {
+				o.leftover.addBitmap(m.Have)
 			}
 		})
 	case swarm.Have:
 		x.pulls.get(m.Digest).changeOffers(func(o *offers) {
-			if o.add(m.Pieces...); o.ranging[from] {
-				o.addLeftoverRuns(m.Pieces)
+			o.pieces.add(m.Pieces...)
+			if o.ranging[from] {
+				o.leftover.add(m.Pieces...)
 			}
 		})
 	case swarm.Bye:
@@ -58,49 +57,44 @@ func (p *pull) changeOffers(change func(*offers)) {
 	if o.answered == nil {
 		o.answered, o.ranging = make(map[peer.ID]bool), make(map[peer.ID]bool)
 	}
-	if change(o); o.changed != nil {
+	change(o)
+	if o.changed != nil {
 		close(o.changed)
 		o.changed = nil
 	}
 }
 
-// add notes runs of pieces. The caller holds o.mu.
-func (o *offers) add(runs ...swarm.Units) {
+// pieceSet is a set of pieces, by index. It grows as needed, because the size may be unknown.
+type pieceSet []bool
+
+func (s *pieceSet) add(runs ...swarm.Units) {
 	for _, run := range runs {
 		end := min(int64(run.First)+int64(run.Count), swarm.MaxBlobSize/swarm.MaxPieceSize)
-		o.pieces = append(o.pieces, make([]bool, max(0, end-int64(len(o.pieces))))...)
+		*s = append(*s, make([]bool, max(0, end-int64(len(*s))))...)
 		for i := int64(run.First); i < end; i++ {
-			o.pieces[i] = true
+			(*s)[i] = true
 		}
 	}
 }
 
-// addLeftovers notes pieces that have left the origin before, but that nobody has verified. The caller
-// holds o.mu.
-func (o *offers) addLeftovers(pieces swarm.Bitmap) {
-	if o.leftover.Len() < pieces.Len() {
-		o.leftover = swarm.NewBitmap(pieces.Len())
-	}
+func (s *pieceSet) addBitmap(pieces swarm.Bitmap) {
 	for i := range swarm.PieceIndex(pieces.Len()) {
 		if pieces.Has(i) {
-			o.leftover.Set(i)
+			s.add(swarm.Units{First: uint32(i), Count: 1})
 		}
 	}
 }
 
-// addLeftoverRuns is addLeftovers for the pieces of a Have. The caller holds o.mu.
-func (o *offers) addLeftoverRuns(runs []swarm.Units) {
-	for _, run := range runs {
-		for i := int64(run.First); i < min(int64(run.First)+int64(run.Count), int64(o.leftover.Len())); i++ {
-			o.leftover.Set(swarm.PieceIndex(i))
-		}
-	}
+func (o *offers) haveVerifiedCopy() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.verified
 }
 
 func (o *offers) isLeftover(i swarm.PieceIndex) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.leftover.Has(i)
+	return int(i) < len(o.leftover) && o.leftover[i]
 }
 
 // await reports whether enough becomes true before all members have answered. enough is told which

@@ -7,7 +7,7 @@ import (
 )
 
 // pieceKeeper holds the pieces of a pull. It is onDisk, unless diskFailed (window.go) has replaced
-// that. The caller holds blobState.mu, except for keep and read.
+// that. The caller holds blobState.mu, except for keep, read and refusal.
 type pieceKeeper interface {
 	// hasRoom reports whether an origin fetch may go on to piece i now.
 	hasRoom(i swarm.PieceIndex) bool

@@ -52,6 +52,9 @@ func (x *Exchange) openBlob(a swarm.OpenBlob) {
 			return
 		}
 		x.storage.disk.recovered(true)
+		if have.Count() == 0 {
+			x.rangeLogs.Remove(p.digest)
+		}
 		if a.Sparse { // its pull may last for hours
 			x.provideLater(p.digest)
 		}

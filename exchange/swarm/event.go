@@ -287,7 +287,8 @@ type (
 		Digest     digest.Digest
 		FromMirror bool // this node has read pieces from a mirror, and asks the registry first from now on
 	}
-	// Disproved reports that a peer has the verified blob, and that some of our pieces differ from it.
+	// Disproved reports that some of our pieces differ from the verified blob of a peer, or from
+	// what the origin sends now.
 	Disproved struct{ Digest digest.Digest }
 
 	// HostMeasured reports what this host can do now. The driver repeats it while sessions last.

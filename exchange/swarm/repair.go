@@ -115,7 +115,7 @@ func (tr *trust) mayHaveWrongPiece(n *neighbour) bool {
 	return n != nil && tr.b.repairing && n.stock == unverifiedPieces && !n.repairing && !tr.takesLeftovers
 }
 
-// handleDisproved starts a session for ranges over, because a verified copy disagrees with its pieces.
+// handleDisproved starts a session for ranges over, because another copy disagrees with its pieces.
 func (b *blob) handleDisproved() {
 	if b.state.fetches() && b.kind.onlyRanges() {
 		b.trust.startOverWithout(nil)
