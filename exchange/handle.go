@@ -93,6 +93,9 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 		r.cautiousUntil = time.Now().Add(h.caution(r) - h.waited)
 		r.waited(h.waited)
 		h.waited = 0
+		if !h.want.OriginDown {
+			r.origin = h.want.origin()
+		}
 		r.register()
 		h.dropPlaceholder()
 	}

@@ -1,0 +1,142 @@
+package exchange
+
+import (
+	"bytes"
+	"io"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/opencontainers/go-digest"
+)
+
+// rangeClient reads the bytes from off up to end, in ranges of one length.
+type rangeClient struct {
+	off, end, length int64
+	atOnce           int
+}
+
+// try reports whether all ranges were complete and right.
+func (c rangeClient) try(n *node, data []byte) bool {
+	d := digest.FromBytes(data)
+	var wrong atomic.Bool
+	var wg sync.WaitGroup
+	places := make(chan struct{}, c.atOnce)
+	for off := c.off; off < c.end; off += c.length {
+		places <- struct{}{}
+		wg.Go(func() {
+			want := data[off:min(off+c.length, c.end)]
+			got, err := n.readRange(d, len(data), off, int64(len(want)))
+			if err != nil || !bytes.Equal(got, want) {
+				wrong.Store(true)
+			}
+			<-places
+		})
+	}
+	wg.Wait()
+	return !wrong.Load()
+}
+
+func TestRetryGetsTheRightRange(t *testing.T) {
+	const size = 3 << 20
+	data, _ := content(size, 110)
+	lazy := rangeClient{badByte, badByte + 10, 10, 1}
+	resumed := rangeClient{600_000, size, size, 1}
+	parallel := rangeClient{600_000, size, 300_000, 3}
+	for name, row := range map[string]struct {
+		first, retry rangeClient
+		seed         bool
+		pause        time.Duration
+	}{
+		"lazy":                     {first: lazy, retry: lazy},
+		"lazy, through a seed":     {first: lazy, retry: lazy, seed: true},
+		"resumed, minutes later":   {first: resumed, retry: resumed, pause: 3 * time.Minute},
+		"parallel":                 {first: parallel, retry: parallel},
+		"parallel, through a seed": {first: parallel, retry: parallel, seed: true},
+		"cut in another way":       {first: parallel, retry: rangeClient{550_000, size, 1 << 20, 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				o.badAt = badByte
+				nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o}, nodeConfig{origin: o, seed: row.seed})
+				if row.first.try(nodes[0], data) || row.first.try(nodes[1], data) {
+					t.Fatal("the bad range did not reach both hosts")
+				}
+				time.Sleep(row.pause)
+				for _, host := range []int{1, 1, 0, 0} {
+					if !row.retry.try(nodes[host], data) {
+						t.Errorf("a retry on host %d is wrong too", host)
+					}
+				}
+				for _, n := range nodes {
+					if q := n.Status().Quarantined; len(q) > 0 {
+						t.Errorf("quarantined: %v", q)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestRepeatedRangeCostsItsBytesOnce(t *testing.T) {
+	data, d := content(2<<20, 111)
+	for name, row := range map[string]struct {
+		verified bool
+		sent     int64
+	}{
+		"unverified":           {sent: swarm.MinPieceSize + 10},
+		"from a verified copy": {verified: true, sent: 2 << 20},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				nodes := simulatedMesh(t, nodeConfig{origin: o}, nodeConfig{origin: o})
+				if row.verified {
+					nodes[1].mustPull(want(d, int64(len(data))), data)
+					synctest.Wait()
+				}
+				for range 4 {
+					nodes[0].pullPart(t, data, d, 100, 10, true)
+					time.Sleep(time.Minute)
+				}
+				nodes[1].pullPart(t, data, d, 100, 10, true)
+				if sent := o.sent.Load(); sent != row.sent {
+					t.Errorf("the origin sent %d bytes, want %d", sent, row.sent)
+				}
+			})
+		})
+	}
+}
+
+func TestRepeatedRangeInAnOutage(t *testing.T) {
+	data, d := content(2<<20, 112)
+	for name, fail := range map[string]func(*fakeOrigin){
+		"refused":    func(o *fakeOrigin) { o.fail = io.ErrClosedPipe },
+		"silent":     func(o *fakeOrigin) { o.gate = make(chan struct{}) },
+		"trickles":   func(o *fakeOrigin) { o.slow = time.Minute },
+		"breaks off": func(o *fakeOrigin) { o.cut = 600_000 },
+		"no ranges":  func(o *fakeOrigin) { o.noRange = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := newOrigin(data)
+				n := simulatedMesh(t, nodeConfig{origin: o})[0]
+				n.pullPart(t, data, d, 0, 1<<20, true)
+				synctest.Wait()
+				fail(o)
+				began := time.Now()
+				for range 3 {
+					n.pullPart(t, data, d, 0, 1<<20, true)
+				}
+				synctest.Wait()
+				if took := time.Since(began); took > 2*time.Second || o.open.Load() != 0 {
+					t.Errorf("three reads took %v on the virtual clock, %d responses are open", took, o.open.Load())
+				}
+			})
+		})
+	}
+}
