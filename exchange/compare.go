@@ -68,7 +68,9 @@ func (x *Exchange) compareWith(ctx context.Context, from peer.ID, m swarm.Hello)
 		return
 	}
 	info, err := x.store.Stat(m.Digest)
-	if err != nil || info.Complete || info.Have == 0 || info.Size != m.Size || info.InUse && !info.FromRanges {
+	hasPieces := err == nil && info.Size == m.Size && info.Have > 0
+	willBeVerified := info.InUse && !info.FromRanges
+	if !hasPieces || info.Complete || willBeVerified {
 		return
 	}
 	if had, _ := x.compared.Get(m.Digest); had == info.Have || !x.comparisons.TryAcquire(1) {
@@ -109,7 +111,8 @@ func (x *Exchange) findDifference(ctx context.Context, from peer.ID, info store.
 		if err != nil {
 			continue
 		}
-		if _ = own.Close(); own.Hash != store.Hash(hashes[i*sha256.Size:]) {
+		_ = own.Close()
+		if own.Hash != store.Hash(hashes[i*sha256.Size:]) {
 			return i, true, nil
 		}
 	}

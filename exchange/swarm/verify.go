@@ -81,7 +81,8 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	}
 	b.retract()
 	attesters := slices.DeleteFunc(b.signers(), func(id PeerID) bool { return id == tr.cfg.Self })
-	mayBeOthers := len(attesters) > 0 || e.FromMirror && tr.repairs <= maxRepairs || b.hasEarlierPieces()
+	registryUntried := e.FromMirror && tr.repairs <= maxRepairs
+	mayBeOthers := len(attesters) > 0 || registryUntried || b.hasEarlierPieces()
 	if !mayBeOthers || b.origin.ref.Zero() {
 		b.dropPieces()
 		b.giveUp(GaveUpCorrupt)
