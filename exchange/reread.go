@@ -18,9 +18,9 @@ const rereadTimeout = 2 * time.Second
 // dropped. Nobody is blamed, because either response may be the bad one.
 type reread struct {
 	r        *Reader
-	from     int64 // where the retried bytes begin; they end with the reader's range
-	restarts int   // of the pull, when it had these bytes
-	diverged bool  // the client has got bytes that the disk does not have
+	restarts int  // of the pull, when it had the range
+	failed   bool // the disk supplies the rest
+	diverged bool // the client has got bytes that the disk does not have
 
 	body   io.Reader // nil until the first Read; closed when ctx ends
 	ctx    context.Context
@@ -38,11 +38,10 @@ func (r *Reader) watchForRetry() {
 	if r.log == nil || r.origin.Zero() || p.offers.haveVerifiedCopy() {
 		return
 	}
-	from := r.log.retriedFrom(byteRun{r.start, r.end}, r.size)
-	restarts, stored := p.state.storesUnverified(from, r.end)
-	if stored {
+	restarts, stored := p.state.storesUnverified(r.start, r.end)
+	if r.log.isRetry(byteRun{r.start, r.end}, r.size) && stored {
 		ctx, cancel := context.WithCancel(context.Background())
-		r.reread = &reread{r: r, from: from, restarts: restarts, ctx: ctx, cancel: cancel}
+		r.reread = &reread{r: r, restarts: restarts, ctx: ctx, cancel: cancel}
 	}
 }
 
@@ -60,9 +59,6 @@ func (r *Reader) logDelivered(n int64) {
 // next reads the reader's next bytes into b. If the origin fails, the disk supplies the rest.
 func (rr *reread) next(b []byte) (int, error) {
 	r := rr.r
-	if r.off < rr.from {
-		return r.readPieces(b[:min(int64(len(b)), rr.from-r.off)])
-	}
 	r.report()
 	began := time.Now()
 	n, _, err := r.x.originReads.readPaced(rr.ctx, r.pull, swarm.Unverified, rr, b)
@@ -87,7 +83,7 @@ func (rr *reread) fallBack(b []byte, cause error) (int, error) {
 		return 0, fmt.Errorf("read %s: %w", r.pull.digest, ErrRestarted)
 	}
 	r.log.noteFailure()
-	rr.from = r.end
+	rr.failed = true
 	r.restarts = rr.restarts
 	r.x.post(r.reading())
 	return r.readPieces(b)
@@ -112,14 +108,14 @@ func (rr *reread) open() error {
 	if err != nil {
 		return err
 	}
-	q := OriginRequest{Ref: r.origin, Authorization: authorization, Off: rr.from, N: r.end - rr.from}
+	q := OriginRequest{Ref: r.origin, Authorization: authorization, Off: r.start, N: r.end - r.start}
 	body, err := rs.request(rr.ctx, r.pull, q, true)
 	if err != nil {
 		return err
 	}
 	context.AfterFunc(rr.ctx, func() { _ = body.Close() })
-	if !body.Ranged || body.Offset != rr.from || body.Size != r.size {
-		return fmt.Errorf("asked from byte %d of %d, origin sends another range", rr.from, r.size)
+	if !body.Ranged || body.Offset != r.start || body.Size != r.size {
+		return fmt.Errorf("asked from byte %d of %d, origin sends another range", r.start, r.size)
 	}
 	rr.body = body
 	return nil

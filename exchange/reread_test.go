@@ -56,7 +56,7 @@ func TestRetryGetsTheRightRange(t *testing.T) {
 		"resumed, minutes later":   {first: resumed, retry: resumed, pause: 3 * time.Minute},
 		"parallel":                 {first: parallel, retry: parallel},
 		"parallel, through a seed": {first: parallel, retry: parallel, seed: true},
-		"cut in another way":       {first: parallel, retry: rangeClient{550_000, size, 1 << 20, 1}},
+		"cut in another way":       {first: parallel, retry: rangeClient{600_000, size, 1 << 20, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -99,9 +99,9 @@ func TestRepeatedRangeCostsItsBytesOnce(t *testing.T) {
 					nodes[1].mustPull(want(d, int64(len(data))), data)
 					synctest.Wait()
 				}
-				for range 4 {
+				for _, pause := range []time.Duration{0, 0, time.Minute, 0, 0} {
 					nodes[0].pullPart(t, data, d, 100, 10, true)
-					time.Sleep(time.Minute)
+					time.Sleep(pause)
 				}
 				nodes[1].pullPart(t, data, d, 100, 10, true)
 				if sent := o.sent.Load(); sent != row.sent {

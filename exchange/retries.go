@@ -14,11 +14,14 @@ import (
 
 const (
 	maxRangeLogs = 1024             // blobs that have a rangeLog
-	retryTime    = 10 * time.Minute // after a longer pause, a repeated range is no retry
 	maxLazyRead  = 8 << 20          // a range of so many bytes is part of a download
 	lazyReads    = 4                // a lazy puller repeats one of so many latest ranges
 	maxRuns      = 256              // of a byteSet
 	rereadPause  = 30 * time.Second // retries come from the disk after the origin has failed one
+
+	// After a longer pause, a repeated range is no retry.
+	lazyRetryTime     = 10 * time.Second
+	downloadRetryTime = 10 * time.Minute
 )
 
 // rangeLog remembers which unverified bytes of a blob local clients have got. It is dropped with
@@ -55,27 +58,22 @@ func (l *rangeLog) noteFailure() {
 	l.failedAt = time.Now()
 }
 
-// retriedFrom returns the offset from which a range has to be read from the origin again, or the
-// end of the range if it is no retry. size is that of the blob.
-func (l *rangeLog) retriedFrom(r byteRun, size int64) int64 {
+// isRetry reports whether a range has to be read from the origin again. size is that of the blob.
+func (l *rangeLog) isRetry(r byteRun, size int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.deliveredAt) > retryTime {
-		l.delivered, l.latest = nil, nil
+	pause := time.Since(l.deliveredAt)
+	if pause > lazyRetryTime {
+		l.latest = nil
 	}
-	from := r.end
-	download := l.delivered.runStart(size)
-	switch {
-	case time.Since(l.failedAt) < rereadPause:
-	case slices.Contains(l.latest, r):
-		from = r.off
-	case size-download >= swarm.MinPieceSize: // less is the index that lazy pullers read
-		from = max(r.off, download)
+	if pause > downloadRetryTime {
+		l.delivered = nil
 	}
-	if l.confirmed.runStart(r.end) <= from {
-		return r.end
+	if l.confirmed.has(r) || time.Since(l.failedAt) < rereadPause {
+		return false
 	}
-	return from
+	download := byteRun{min(r.off, size-swarm.MinPieceSize), size} // less is a lazy puller's index
+	return slices.Contains(l.latest, r) || l.delivered.has(download)
 }
 
 // byteRun is the bytes of a blob from off up to end.
@@ -96,12 +94,6 @@ func (s *byteSet) add(r byteRun) {
 	*s = append(apart[max(len(apart)+1-maxRuns, 0):], r)
 }
 
-// runStart returns the lowest offset from which the set has all bytes up to end.
-func (s byteSet) runStart(end int64) int64 {
-	for _, r := range s {
-		if r.off < end && end <= r.end {
-			return r.off
-		}
-	}
-	return end
+func (s byteSet) has(r byteRun) bool {
+	return slices.ContainsFunc(s, func(run byteRun) bool { return run.off <= r.off && r.end <= run.end })
 }
