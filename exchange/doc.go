@@ -4,9 +4,9 @@
 // origin, and whom to serve first.
 //
 // Some rules are in this package, so no simulation runs them: whether a mirror is asked first
-// (mirrors.go), whose credentials are used (origins.go, seeds.go), which kind of session a range
-// begins (join in open.go), which range is a retry (retries.go), and who gets room on the disk
-// (prefetch.go, giveway.go).
+// (mirrors.go), whose credentials are used (origins.go, seeds.go, limitedseed.go), whether ranges are
+// a download or a retry (leftovers.go, retries.go), and who gets room on the disk (prefetch.go,
+// giveway.go).
 //
 // Exchange hands the core's actions to four parts, none of which knows the Exchange. downloads and
 // originReads bring pieces in, storage keeps them, and uploads sends them. All report to the core

@@ -185,18 +185,8 @@ func (x *Exchange) join(w demand) (*Handle, error) {
 	}
 	p.trace.Follow(w.waiting)
 	x.storage.introducePartial(w.Digest, w.Size) // so that seeds know these pieces before they read the origin
-	sparse := w.isSparse() && !p.users.partsCover(w.Size)
-	oversized := sparse && w.Size > 0 && x.storage.isOversized(p, w.Size)
-	ownMirror := sparse && !rest && !oversized && p.mirrors.ofClient() == hasMirror // the seed may have none
-	wanted := swarm.Wanted{
-		Digest: w.Digest, Size: max(w.Size, -1), Origin: origin, Class: w.class(),
-		NoSeeds: !x.asksSeeds(w) || ownMirror, Sparse: sparse, Small: w.Kind == fetch.Manifest, OriginAway: w.OriginDown,
-	}
-	if oversized {
-		wanted.Oversized, wanted.Most = true, x.countRange(w)
-	} else {
-		wanted.Rest = rest
-	}
+	wanted := x.factsForCore(p, w)
+	wanted.Rest = rest
 	if w.purpose == toPrefetch {
 		h.placeholder = 0
 		x.post(wanted)
@@ -208,6 +198,23 @@ func (x *Exchange) join(w demand) (*Handle, error) {
 		x.post(swarm.ProvidersFound{Digest: w.Digest, Peers: []swarm.MemberRef{{ID: swarm.PeerID(w.holder), Zone: x.cfg.Zone}}})
 	}
 	return h, nil
+}
+
+// factsForCore describes a client's demand. The core chooses the kind of session by it.
+func (x *Exchange) factsForCore(p *pull, w demand) swarm.Wanted {
+	e := swarm.Wanted{
+		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.origin(), Class: w.class(),
+		NoSeeds:    !x.asksSeeds(w),
+		OriginAway: w.OriginDown,
+		HasMirror:  p.mirrors.ofClient() == hasMirror,
+		Small:      w.Kind == fetch.Manifest,
+		Sparse:     w.isSparse() && !p.users.partsCover(w.Size),
+	}
+	e.Oversized = e.Sparse && w.Size > 0 && x.storage.isOversized(p, w.Size)
+	if e.Oversized {
+		e.Most = x.countRange(w)
+	}
+	return e
 }
 
 // finishUnused ends a pull that join does not need after all, if nobody else uses it.

@@ -104,13 +104,15 @@ type (
 		NoSeeds bool
 		// OriginAway says that the origin has just failed to answer.
 		OriginAway bool
+		// HasMirror says that the host has a mirror of its own for the origin.
+		HasMirror bool
 		// Small says that the blob has only some kB, as a manifest does, even if Size is unknown.
 		Small bool
 		// Sparse means that only the pieces that local readers need are fetched. It requires Size.
 		// If Wanted comes again without Sparse, the session fetches the whole blob.
 		Sparse bool
 		// Rest, with Sparse, has all other pieces fetched as one more range. Unlike a session for the whole
-		// blob, that keeps the leftovers of earlier ranges.
+		// blob, that keeps the leftovers of earlier ranges. It does not apply with Oversized.
 		Rest bool
 		// Oversized, with Sparse, says that the store has no room for the whole blob. Most says that clients
 		// have asked for over half of it.

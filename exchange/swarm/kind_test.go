@@ -34,3 +34,21 @@ func TestKindOnlyWidens(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyLazyReadsPreferTheHostsMirrorToSeeds(t *testing.T) {
+	for e, noSeeds := range map[Wanted]bool{
+		{Sparse: true}:                                   false,
+		{HasMirror: true}:                                false,
+		{HasMirror: true, Sparse: true}:                  true,
+		{HasMirror: true, Sparse: true, Rest: true}:      false,
+		{HasMirror: true, Sparse: true, Oversized: true}: false,
+	} {
+		s := newScript(t)
+		e.Digest = s.d
+		e.Size = 4 << 20
+		s.step(e)
+		if got := s.c.blobs[s.d].noSeeds; got != noSeeds {
+			t.Errorf("%+v: without seeds: %v", e, got)
+		}
+	}
+}
