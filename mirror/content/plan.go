@@ -3,6 +3,7 @@ package content
 import (
 	"time"
 
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
@@ -26,7 +27,7 @@ type facts struct {
 	stored     bool  // the content is complete on this disk
 	sendsParts bool  // the origin sends several ranges in one response
 	link       *Link // nil unless the URL is signed
-	hasRoom    bool  // the cache can hold all that the link names
+	noRoom     bool  // the content is a file, and the cache cannot hold all of it
 }
 
 // step is one try to get the content.
@@ -67,6 +68,8 @@ var (
 	meshIfRoom = step{via: viaMesh}
 	// meshAgain tries the origin once more, and then takes unverified pieces of peers.
 	meshAgain = step{via: viaMesh, when: ifLeftRange, without: fetch.Direct}
+	// A file without a digest cannot be streamed. Without room for it, a seed would read it in vain.
+	meshWithoutSeeds = step{via: viaMesh, without: fetch.Seeds}
 	// Seeds are not asked for the range of a link, because they would read the whole file.
 	linkFromMesh  = step{via: viaMesh, without: fetch.Direct | fetch.Seeds, timeout: linkTimeout}
 	linkIfOffered = step{via: viaMesh, when: ifOffered, without: fetch.Direct | fetch.Seeds, timeout: linkTimeout}
@@ -82,6 +85,8 @@ func plan(q fetch.Request, f facts) (fetch.Extent, []step) {
 		return extent, []step{fromOrigin}
 	case !q.From.Has(fetch.Direct):
 		return extent, []step{fromMesh}
+	case f.noRoom && f.link == nil && store.IsFile(q.Digest):
+		return extent, []step{meshWithoutSeeds, elseOrigin}
 	case extent == fetch.Whole, f.stored, q.OriginDown:
 		return extent, []step{fromMesh, elseOrigin}
 	case f.link != nil:
@@ -132,7 +137,7 @@ func inOrder(ranges []byterange.Span) bool {
 // stepsForLink plans n bytes of a signed URL, which has to be valid still when the mesh has failed.
 func stepsForLink(n int64, f facts) []step {
 	spare := f.link.Lifetime - 2*linkTimeout
-	worthKeeping := f.link.Shared && f.hasRoom
+	worthKeeping := f.link.Shared && !f.noRoom
 	readInTime := !f.link.Busy && spare > time.Duration(n/slowRate)*time.Second
 	switch {
 	case spare <= 0:

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
@@ -14,7 +15,7 @@ func TestPlan(t *testing.T) {
 	request := func(kind fetch.Kind, ranges ...byterange.Span) fetch.Request {
 		return fetch.Request{Kind: kind, Size: 1 << 30, Ranges: ranges, From: anywhere}
 	}
-	link := func(l Link) facts { return facts{link: &l, hasRoom: true} }
+	link := func(l Link) facts { return facts{link: &l} }
 	var (
 		small = byterange.Span{Off: 100, Len: 10}
 		large = byterange.Span{Off: 1000, Len: wholeFrom}
@@ -35,6 +36,8 @@ func TestPlan(t *testing.T) {
 	}{
 		"layer":                       {request(fetch.Layer), facts{}, fetch.Whole, usual},
 		"file":                        {request(fetch.File), facts{}, fetch.Whole, usual},
+		"file without room":           {request(fetch.File), facts{noRoom: true}, fetch.Whole, usual},
+		"and without a digest":        {fetch.Request{Digest: store.File(nil), From: anywhere}, facts{noRoom: true}, fetch.Whole, []step{meshWithoutSeeds, elseOrigin}},
 		"not shared":                  {fetch.Request{From: fetch.Direct}, facts{}, fetch.Whole, []step{fromOrigin}},
 		"vouched for":                 {fetch.Request{From: fetch.Peers}, facts{}, fetch.Whole, []step{fromMesh}},
 		"no source":                   {fetch.Request{}, facts{}, fetch.Whole, nil},
@@ -56,7 +59,7 @@ func TestPlan(t *testing.T) {
 		"link":                        {largeOfFile, link(Link{Lifetime: time.Hour, Shared: true}), fetch.OnlyRanges, []step{linkFromMesh, fromOrigin}},
 		"link for one range":          {smallOfFile, link(Link{Lifetime: time.Hour}), fetch.OnlyRanges, ifPeers},
 		"link that is read whole":     {smallOfFile, link(Link{Lifetime: time.Hour, Shared: true, Busy: true}), fetch.OnlyRanges, ifPeers},
-		"link without room":           {smallOfFile, facts{link: &Link{Lifetime: time.Hour, Shared: true}}, fetch.OnlyRanges, ifPeers},
+		"link without room":           {smallOfFile, facts{link: &Link{Lifetime: time.Hour, Shared: true}, noRoom: true}, fetch.OnlyRanges, ifPeers},
 		"link that expires midway":    {largeOfFile, link(Link{Lifetime: 20 * time.Second, Shared: true}), fetch.OnlyRanges, ifPeers},
 		"link about to expire":        {smallOfFile, link(Link{Lifetime: 5 * time.Second, Shared: true}), fetch.OnlyRanges, []step{fromOrigin}},
 		"link to a stored file":       {smallOfFile, facts{link: &Link{}, stored: true}, fetch.OnlyRanges, usual},

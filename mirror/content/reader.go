@@ -126,13 +126,19 @@ func (r *Reader) Open(ctx context.Context, read Read) (*Content, error) {
 	return c, nil
 }
 
-// factsAbout gathers what the plan needs to know. Only ranges need any facts.
+// factsAbout gathers what the plan needs to know.
 func (r *Reader) factsAbout(read Read, node *joined) facts {
 	f := facts{Options: node.options, openEnded: read.OpenEnded}
-	if len(read.Ranges) == 0 || !read.From.Has(fetch.Peers) {
+	if !read.From.Has(fetch.Peers) {
 		return f
 	}
 	f.stored = node.mesh.Has(read.Request)
+	if read.Kind == fetch.File && !f.stored {
+		f.noRoom = !node.mesh.HasRoom([]fetch.Request{read.Request})
+	}
+	if len(read.Ranges) == 0 {
+		return f
+	}
 	if origin, ok := read.Origin.(partsSource); ok {
 		f.sendsParts = origin.sendsParts(read.Registry)
 	}
@@ -145,7 +151,6 @@ func (r *Reader) factsAbout(read Read, node *joined) facts {
 		link.Shared = link.Shared || repeated // so the client does not sign each range anew
 		link.Busy = link.Busy || time.Since(failed) < bypassTime
 		f.link = &link
-		f.hasRoom = node.mesh.HasRoom([]fetch.Request{read.Request})
 	}
 	return f
 }
