@@ -216,7 +216,7 @@ func (c *Content) openMesh(ctx context.Context, q fetch.Request) (send.Content, 
 	return source, err
 }
 
-// probe returns an error unless the origin sends the first byte.
+// probe returns an error unless the origin sends the first byte, of content with the same size.
 func (c *Content) probe(ctx context.Context) error {
 	ctx, _ = exchange.WithDelivery(ctx) // the client does not get this byte
 	q := c.read.Request
@@ -227,6 +227,9 @@ func (c *Content) probe(ctx context.Context) error {
 		return err
 	}
 	defer source.Close()
+	if source.Size() != c.size {
+		return exchange.ErrSize
+	}
 	return source.WriteRange(ctx, io.Discard, 0, 1)
 }
 

@@ -201,3 +201,13 @@ func TestNextSourceCorrectsTheSize(t *testing.T) {
 		t.Errorf("%v %q: %v", got.Header(), got.Body, err)
 	}
 }
+
+// A digest may name the unpacked bytes of a file that its server sends compressed.
+func TestCacheGivesWayOnlyToAnOriginWithTheSameSize(t *testing.T) {
+	for sent, want := range map[string]error{"text": nil, "zip": exchange.ErrSize} {
+		c := Content{size: 4, read: Read{Origin: &server{data: []byte(sent)}}}
+		if err := c.probe(t.Context()); !errors.Is(err, want) {
+			t.Errorf("%s: %v", sent, err)
+		}
+	}
+}
