@@ -61,9 +61,10 @@ type Exchange struct {
 	mirrors    *mirrorNotes        // blobs that are read from the registry first
 	throttled  recent[string]      // registries that have refused a seed
 
-	compared    *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
-	comparisons *semaphore.Weighted
-	rangeLogs   *lru.Cache[digest.Digest, *rangeLog] // (retries.go)
+	compared      *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
+	comparisons   *semaphore.Weighted
+	rangeLogs     *lru.Cache[digest.Digest, *rangeLog] // (retries.go)
+	failedRereads recent[string]                       // by registry (reread.go)
 
 	readInRanges *lru.Cache[digest.Digest, swarm.Bitmap] // pieces that clients have asked for (leftovers.go)
 
@@ -122,6 +123,7 @@ func New(cfg Config, h host.Host, st *store.Store, o Origin, p Providers, g Goss
 		comparisons:  semaphore.NewWeighted(maxComparisons),
 	}
 	x.rangeLogs = lrucache.New[digest.Digest, *rangeLog](maxRangeLogs)
+	x.failedRereads = newRecent[string](maxRangeLogs, rereadPause)
 	x.pulls.traces = cfg.Traces
 	x.transfers = transfers{workers: &x.workers, byKey: make(map[any]transfer)}
 	x.mirrors = newMirrorNotes(cfg, &x.pulls)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // Handle is an open blob: of known size, with its bytes on disk or on their way. It keeps the blob
@@ -93,7 +94,7 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 		r.cautiousUntil = time.Now().Add(h.caution(r) - h.waited)
 		r.waited(h.waited)
 		h.waited = 0
-		if !h.want.OriginDown {
+		if h.want.Kind == fetch.Layer && !h.want.OriginDown { // clients of files check no ranges
 			r.origin = h.want.origin()
 		}
 		r.register()

@@ -49,7 +49,7 @@ func (mn *mirrorNotes) openOrigin(ctx context.Context, origin Origin, p *pull, q
 	faults, _ := mn.faults.Get(q.Ref.Registry)
 	mirrorless := mn.readsForMirrorless(p, q.Ref.Registry)
 	avoidsMirrors := mn.seed && faults.repeated() && !p.mirrors.areNeeded()
-	q.RegistryFirst = avoidsMirrors || mn.provedWrong.has(p.digest)
+	q.RegistryFirst = q.RegistryFirst || avoidsMirrors || mn.provedWrong.has(p.digest)
 	// A long range is probably part of a download. After a failure, any source will do.
 	q.Sparse = forRanges && q.N <= swarm.MaxPieceSize && !p.origins.haveFailed()
 	var keepRunning func() bool

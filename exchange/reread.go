@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -14,15 +15,16 @@ import (
 const rereadTimeout = 2 * time.Second
 
 // reread serves a client's retry (retries.go) from the origin, which is asked for no other bytes
-// than the client would ask for. If they differ from the stored ones, all pieces of the blob are
-// dropped. Nobody is blamed, because either response may be the bad one.
+// than the client would ask for. If they differ from the stored ones, either response may be the bad
+// one, so a third decides. If that differs too, all pieces of the blob are dropped. Nobody is blamed.
 type reread struct {
 	r        *Reader
 	restarts int  // of the pull, when it had the range
 	failed   bool // the disk supplies the rest
+	decisive bool // the response is the third one
 	diverged bool // the client has got bytes that the disk does not have
 
-	body   io.Reader // nil until the first Read; closed when ctx ends
+	body   io.ReadCloser // nil until the first Read; closed when ctx ends
 	ctx    context.Context
 	cancel context.CancelFunc
 }
@@ -39,10 +41,19 @@ func (r *Reader) watchForRetry() {
 		return
 	}
 	restarts, stored := p.state.storesUnverified(r.start, r.end)
-	if r.log.isRetry(byteRun{r.start, r.end}, r.size) && stored {
-		ctx, cancel := context.WithCancel(context.Background())
-		r.reread = &reread{r: r, restarts: restarts, ctx: ctx, cancel: cancel}
+	run := byteRun{r.start, r.end}
+	if !r.log.isRetry(run, r.size) || !stored || r.x.failedRereads.has(r.origin.Registry) {
+		return
 	}
+	_, underWay := r.log.rereads.LoadOrStore(run, true)
+	if underWay {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	r.reread = &reread{r: r, restarts: restarts, ctx: ctx, cancel: sync.OnceFunc(func() {
+		cancel()
+		r.log.rereads.Delete(run)
+	})}
 }
 
 // logDelivered notes that the reader delivers its next n bytes from the pull's pieces.
@@ -65,9 +76,21 @@ func (rr *reread) next(b []byte) (int, error) {
 	if err != nil {
 		return rr.fallBack(b, err)
 	}
+	same, known := rr.compare(b[:n])
+	switch {
+	case same:
+		r.log.noteConfirmed(byteRun{r.off, r.off + int64(n)})
+	case known && !rr.decisive:
+		_ = rr.body.Close()
+		rr.body = nil
+		rr.decisive = true
+		return rr.next(b)
+	case known:
+		rr.disprove()
+	}
+	rr.diverged = !same
 	r.delivery.Add(originSupplier(swarm.Unverified), int64(n), time.Since(began))
 	r.reported += int64(n)
-	rr.diverged = rr.diverged || !rr.compare(b[:n])
 	return n, nil
 }
 
@@ -82,7 +105,7 @@ func (rr *reread) fallBack(b []byte, cause error) (int, error) {
 	if rr.diverged {
 		return 0, fmt.Errorf("read %s: %w", r.pull.digest, ErrRestarted)
 	}
-	r.log.noteFailure()
+	r.x.failedRereads.add(r.origin.Registry)
 	rr.failed = true
 	r.restarts = rr.restarts
 	r.x.post(r.reading())
@@ -108,38 +131,40 @@ func (rr *reread) open() error {
 	if err != nil {
 		return err
 	}
-	q := OriginRequest{Ref: r.origin, Authorization: authorization, Off: r.start, N: r.end - r.start}
+	q := OriginRequest{Ref: r.origin, Authorization: authorization, Off: r.off, N: r.end - r.off, RegistryFirst: rr.decisive}
 	body, err := rs.request(rr.ctx, r.pull, q, true)
 	if err != nil {
 		return err
 	}
+	body.ReadCloser = closeOnce(body.ReadCloser)
 	context.AfterFunc(rr.ctx, func() { _ = body.Close() })
-	if !body.Ranged || body.Offset != r.start || body.Size != r.size {
-		return fmt.Errorf("asked from byte %d of %d, origin sends another range", r.start, r.size)
+	if !body.Ranged || body.Offset != r.off || body.Size != r.size {
+		return fmt.Errorf("asked from byte %d of %d, origin sends another range", r.off, r.size)
 	}
 	rr.body = body
 	return nil
 }
 
 // compare reports whether the disk has the bytes that the origin has sent for the reader's offset.
-// If it has others, compare returns once the core knows, so that the next range does not get them.
-func (rr *reread) compare(sent []byte) bool {
+// known is false if the pieces are gone.
+func (rr *reread) compare(sent []byte) (same, known bool) {
 	r, p := rr.r, rr.r.pull
 	file, _ := p.state.fileSince(rr.restarts, r.losses)
-	if file == nil {
-		return false
+	if file == nil || rr.diverged {
+		return false, false
 	}
 	stored := make([]byte, len(sent))
 	_, err := file.ReadAt(stored, r.off)
 	if err != nil || !p.state.isCurrent(rr.restarts) {
-		return false
+		return false, false
 	}
-	if bytes.Equal(stored, sent) {
-		r.log.noteConfirmed(byteRun{r.off, r.off + int64(len(sent))})
-		return true
-	}
+	return bytes.Equal(stored, sent), true
+}
+
+// disprove returns once the core knows that the pieces are wrong, so that no later range gets them.
+func (rr *reread) disprove() {
+	r, p := rr.r, rr.r.pull
 	log.Warnw("repeated range differs from the stored one", "blob", p.digest, "origin", r.origin.Registry, "offset", r.off)
 	r.x.post(pullEvent{swarm.Disproved{Digest: p.digest}, p})
 	r.x.askCore(rr.ctx, func(*swarm.Core) bool { return true })
-	return false
 }

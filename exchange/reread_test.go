@@ -9,8 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
+	"github.com/meshd-project/meshd/internal/fetch"
 )
 
 // rangeClient reads the bytes from off up to end, in ranges of one length.
@@ -137,6 +139,50 @@ func TestRepeatedRangeInAnOutage(t *testing.T) {
 					t.Errorf("three reads took %v on the virtual clock, %d responses are open", took, o.open.Load())
 				}
 			})
+		})
+	}
+}
+
+func TestBadResponseToARepeatedRangeChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(3<<20, 113)
+		o := newOrigin(data)
+		n := simulatedMesh(t, nodeConfig{origin: o})[0]
+		n.pullPart(t, data, d, badByte, 10, true)
+		o.badAt = badByte
+		for range 2 {
+			n.pullPart(t, data, d, badByte, 10, true)
+		}
+		if sent := o.sent.Load(); sent != swarm.MinPieceSize+2*10 {
+			t.Errorf("the origin sent %d bytes", sent)
+		}
+	})
+}
+
+func TestRepeatsAtOnceShareOneRead(t *testing.T) {
+	for kind, again := range map[fetch.Kind]int64{fetch.Layer: 10, fetch.File: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			data, d := content(2<<20, 114)
+			o := newOrigin(data)
+			o.slow = time.Millisecond
+			n := simulatedMesh(t, nodeConfig{origin: o})[0]
+			w := wantPart(d, len(data), 100, 10)
+			w.Kind = kind
+			for _, clients := range []int{1, 8} {
+				var reads sync.WaitGroup
+				for range clients {
+					reads.Go(func() {
+						if got, err := n.readPart(w); err != nil || !bytes.Equal(got, data[100:110]) {
+							t.Errorf("%x, %v", got, err)
+						}
+					})
+				}
+				reads.Wait()
+				time.Sleep(time.Second) // on the virtual clock, for the rest of the piece
+			}
+			if sent := o.sent.Load(); sent != swarm.MinPieceSize+again {
+				t.Errorf("kind %d: the origin sent %d bytes", kind, sent)
+			}
 		})
 	}
 }

@@ -27,12 +27,13 @@ const (
 // rangeLog remembers which unverified bytes of a blob local clients have got. It is dropped with
 // the blob's pieces.
 type rangeLog struct {
+	rereads sync.Map // has each byteRun that is being read again
+
 	mu          sync.Mutex // guards the fields below
 	delivered   byteSet
 	deliveredAt time.Time
 	latest      []byteRun // complete lazy reads, the newest first
 	confirmed   byteSet   // by a second response of the origin, or by a verified copy
-	failedAt    time.Time
 }
 
 // noteDelivered notes that a client has got the bytes of its range before offset upTo.
@@ -52,12 +53,6 @@ func (l *rangeLog) noteConfirmed(r byteRun) {
 	l.confirmed.add(r)
 }
 
-func (l *rangeLog) noteFailure() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.failedAt = time.Now()
-}
-
 // isRetry reports whether a range has to be read from the origin again. size is that of the blob.
 func (l *rangeLog) isRetry(r byteRun, size int64) bool {
 	l.mu.Lock()
@@ -69,7 +64,7 @@ func (l *rangeLog) isRetry(r byteRun, size int64) bool {
 	if pause > downloadRetryTime {
 		l.delivered = nil
 	}
-	if l.confirmed.has(r) || time.Since(l.failedAt) < rereadPause {
+	if l.confirmed.has(r) {
 		return false
 	}
 	download := byteRun{min(r.off, size-swarm.MinPieceSize), size} // less is a lazy puller's index
