@@ -42,6 +42,8 @@ type Client struct {
 
 	// sentWhole says when a mirror last ignored a sparse range, by the URL of the blob.
 	sentWhole *lru.Cache[string, time.Time]
+	// failedSparse says when a registry was last too late with such a range.
+	failedSparse *lru.Cache[string, time.Time]
 }
 
 // New returns a client. It fails if Validate refuses cfg or a certificate file cannot be read.
@@ -66,6 +68,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.limits = newLimits()
 	c.tunnels = newTunnels(cfg.Tunnel)
 	c.sent.known = lrucache.New[sentKey, time.Time](maxSent)
+	c.failedSparse = lrucache.New[string, time.Time](maxRegistries)
 	c.sentWhole = lrucache.New[string, time.Time](maxSentWhole)
 	c.links.known = lrucache.New[linkKey, link](maxLinks)
 	c.unsupported.known = lrucache.New[unsupportedKey, unsupportedKind](maxRegistries)

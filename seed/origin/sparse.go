@@ -14,14 +14,17 @@ const (
 	// maxSparseWaste is how many times as large as the range a mirror's whole blob may be.
 	maxSparseWaste = 4
 	// sparseTimeout is how long the registry has to respond before the mirror gets its turn again.
-	sparseTimeout = 3 * time.Second
+	sparseTimeout = 2 * time.Second
+	// minChunk is the length from which a range at byte 0 counts as the start of a download.
+	minChunk = 1 << 20
 	// maxSentWhole is the number of blobs in Client.sentWhole.
 	maxSentWhole = 1024
 )
 
 // sendForBlob is send for the GET of a blob, with the rule for BlobRequest.Sparse.
 func (c *Client) sendForBlob(ctx context.Context, q *query, r BlobRequest) (*answer, error) {
-	if !r.Sparse || r.Length < 0 || !c.registryFollowsMirror(q) {
+	failedAt, _ := c.failedSparse.Get(r.Registry)
+	if !r.isLazyRead() || time.Since(failedAt) < downTime || !c.registryFollowsMirror(q) {
 		return c.send(ctx, q)
 	}
 	key := q.url.String()
@@ -39,6 +42,11 @@ func (c *Client) sendForBlob(ctx context.Context, q *query, r BlobRequest) (*ans
 		return a, nil
 	}
 	return c.send(ctx, q)
+}
+
+func (r BlobRequest) isLazyRead() bool {
+	beginsDownload := r.Offset == 0 && r.Length >= minChunk
+	return r.Sparse && r.Length >= 0 && !beginsDownload
 }
 
 // registryFollowsMirror reports whether the registry itself is a source for q, but not the first.
@@ -65,6 +73,9 @@ func (c *Client) rangeFromRegistry(ctx context.Context, q *query, r BlobRequest)
 	timeout := time.AfterFunc(sparseTimeout, cancel)
 	a, err := c.sendToAddresses(ctx, &own)
 	inTime := timeout.Stop()
+	if !inTime {
+		c.failedSparse.Add(r.Registry, time.Now())
+	}
 	if err != nil {
 		return nil, false
 	}

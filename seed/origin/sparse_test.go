@@ -23,7 +23,7 @@ func TestRegistrySendsTheSparseRangeThatAMirrorIgnores(t *testing.T) {
 		{"a part of a whole pull", whole, serveBlob, false, 10, "m1", "m1", 1000},
 		{"much of the blob", whole, serveBlob, true, 300, "m1", "m1", 1000},
 		{"the registry ignores ranges too", whole, whole, true, 10, "m1 reg m1", "reg m1", 1000},
-		{"the registry is down", whole, nil, true, 10, "m1 reg m1", "reg m1", 1000},
+		{"the registry is down", whole, nil, true, 10, "m1 reg m1", "m1", 1000},
 		{"the registry lacks the blob", whole, http.NotFound, true, 10, "m1 reg m1", "reg m1", 1000},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -51,4 +51,21 @@ func TestRegistrySendsTheSparseRangeThatAMirrorIgnores(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDownloadInChunksStaysWithTheMirror(t *testing.T) {
+	sources := map[string]http.HandlerFunc{"m1": respond("application/octet-stream", string(make([]byte, 8*minChunk))), "reg": serveBlob}
+	withBothKindsOfMirrors(t, sources, func(t *testing.T, w *mirrored) {
+		r := wholeBlob()
+		r.Length = minChunk
+		r.Sparse = true
+		b, err := w.client.Blob(t.Context(), r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Close()
+		if asked := w.takeAsked(); asked != "m1" {
+			t.Errorf("asked %q", asked)
+		}
+	})
 }
