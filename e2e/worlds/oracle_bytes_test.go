@@ -183,7 +183,12 @@ func (o *oracle) mayBePassedOn(step int, p pull) bool {
 	if c.kind != signedLink || !p.client.readsRanges() {
 		return false
 	}
-	return c.link != lastingLink || !o.hosts[p.host].roomy()
+	besideWhole := slices.ContainsFunc(o.steps[step].pulls, func(q pull) bool {
+		asksForAll := q.client == resumed || q.client == leaves || q.client.readsWhole()
+		sameFile := q.host == p.host && q.repo == p.repo
+		return asksForAll && sameFile && q != p
+	})
+	return besideWhole || c.link != lastingLink || !o.hosts[p.host].roomy()
 }
 
 // hostsThatPull counts the hosts that read a layer in a step.
