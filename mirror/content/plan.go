@@ -60,10 +60,10 @@ const (
 
 // The steps that plans are made of.
 var (
-	fromMesh     = step{via: viaMesh, without: fetch.Direct}
-	fromOrigin   = step{via: viaOrigin}
-	elseOrigin   = step{via: viaOrigin, when: ifOriginUp}
-	partsIfCheap = step{via: viaParts, when: ifWasteful}
+	fromMesh        = step{via: viaMesh, without: fetch.Direct}
+	fromOrigin      = step{via: viaOrigin}
+	elseOrigin      = step{via: viaOrigin, when: ifOriginUp}
+	partsIfWasteful = step{via: viaParts, when: ifWasteful}
 	// meshIfRoom fails if the pieces would have to be read from the origin, and cannot be kept.
 	meshIfRoom = step{via: viaMesh}
 	// meshAgain tries the origin once more, and then takes unverified pieces of peers.
@@ -119,7 +119,7 @@ func stepsForRanges(ranges []byterange.Span, extent fetch.Extent, f facts) []ste
 	case len(ranges) == 1:
 		return []step{meshIfRoom, elseOrigin, meshAgain}
 	case f.sendsParts && inOrder(ranges):
-		return []step{partsIfCheap, fromMesh, elseOrigin, meshAgain}
+		return []step{partsIfWasteful, fromMesh, elseOrigin, meshAgain}
 	}
 	return []step{fromMesh, elseOrigin, meshAgain}
 }

@@ -53,7 +53,7 @@ func TestPlan(t *testing.T) {
 		"end of a layer":              {smallOfLayer, facts{openEnded: true}, fetch.OnlyRanges, ifRoom},
 		"chunk of a file":             {largeOfFile, facts{}, fetch.RangesThenRest, inPieces},
 		"file in many parts":          {smallOfFile, facts{inParts: true}, fetch.RangesThenRest, inPieces},
-		"several ranges":              {request(fetch.Layer, small, large), facts{sendsParts: true}, fetch.OnlyRanges, []step{partsIfCheap, fromMesh, elseOrigin, meshAgain}},
+		"several ranges":              {request(fetch.Layer, small, large), facts{sendsParts: true}, fetch.OnlyRanges, []step{partsIfWasteful, fromMesh, elseOrigin, meshAgain}},
 		"several ranges, unsorted":    {request(fetch.Layer, large, small), facts{sendsParts: true}, fetch.OnlyRanges, inPieces},
 		"several ranges, unsupported": {request(fetch.Layer, small, large), facts{}, fetch.OnlyRanges, inPieces},
 		"link":                        {largeOfFile, link(Link{Lifetime: time.Hour, Shared: true}), fetch.OnlyRanges, []step{linkFromMesh, fromOrigin}},

@@ -176,6 +176,10 @@ func TestConflictingContentsAreDetected(t *testing.T) {
 	if err := b.checkConflict(name); err != nil {
 		t.Errorf("after one bad response: %v", err)
 	}
+	cutOff := &fileVersion{files: b, name: name, info: file.Info{Version: file.Version{Size: 10}}}
+	if _, err := cutOff.Open(t.Context(), 5, 5); !errors.Is(err, exchange.ErrSealed) {
+		t.Errorf("the rest for a client with the wrong start: %v", err)
+	}
 	_ = b.sealRoot(t.Context(), name, store.Hash{2})
 	if err := b.checkConflict(name); !errors.Is(err, exchange.ErrSealed) {
 		t.Errorf("conflict not remembered: %v", err)

@@ -58,7 +58,11 @@ func (v *fileVersion) link() *content.Link {
 
 // Open implements gateway.File.
 func (v *fileVersion) Open(ctx context.Context, off, n int64) (_ send.Content, err error) {
-	if err := v.files.checkConflict(v.name); err != nil {
+	check := v.files.checkConflict
+	if resumes := off > 0 && off+n == v.info.Size; resumes && !v.source.hub {
+		check = v.files.checkResume
+	}
+	if err := check(v.name); err != nil {
 		return nil, err
 	}
 	o := &openFile{version: v}

@@ -80,6 +80,15 @@ func (f *Files) checkConflict(name digest.Digest) error {
 	return nil
 }
 
+// checkResume returns an error for the rest of a file that has just failed its check. The client may
+// have the start of the wrong content, and no digest would tell it so.
+func (f *Files) checkResume(name digest.Digest) error {
+	if c, _ := f.conflicts.Get(name); time.Since(c.at) < conflictTTL {
+		return clientError(exchange.ErrSealed)
+	}
+	return nil
+}
+
 // sealRoot tells the witnesses of a file its root, and returns exchange.ErrSealed if they know another
 // one. It ignores witnesses that do not answer, so that the parts of a divided mesh still get files.
 func (f *Files) sealRoot(ctx context.Context, name digest.Digest, root store.Hash) error {
