@@ -2,7 +2,7 @@
 // the resolver, pins and preheats. It also gives the exchange its origins. It decides nothing about
 // access.
 //
-//	mesh.go       Mesh: the parts of the node that this takes
+//	mesh.go       Mesh: the parts of the node that this package needs
 //	manifest.go   manifests for the resolver: on this disk, and through the exchange
 //	inventory.go  which blobs the mesh has, for the resolver
 //	pins.go       the pins of the store, as the resolver takes them

@@ -13,7 +13,7 @@ type Mesh struct {
 	content.Exchange
 	Store     *store.Store
 	Origin    *Origin             // of Exchange
-	Connected func() int          // how many members are
+	Connected func() int          // how many members are connected
 	Offer     func(exchange.Used) // lets the seeds copy a blob
 	Provide   func(digest.Digest) // tells the DHT that a blob is here
 }

@@ -1,5 +1,6 @@
-// Package content reads layers, models and files for clients. It alone chooses between the mesh and
-// the origin. It decides nothing about access: the fetch.Request says what the client may have.
+// Package content reads layers, models and files for clients. It chooses between the mesh and the
+// origin. Only if all its sources fail does mirror/hub forward a request to the hub. It decides nothing
+// about access: the fetch.Request says what the client may have.
 //
 // Reader.Open makes a plan, which is a list of sources to try. Content.WriteRange reads from one of
 // them, and goes on at the next if it fails, also in the middle of a range. That matters because
