@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/meshd-project/meshd/exchange/store/sha256x2"
 )
@@ -26,6 +27,7 @@ type hasher struct {
 	layout  pieceLayout
 	newHash func() hash.Hash
 	slots   chan struct{} // limits how many hashers of the store work at once
+	total   *atomic.Int64 // Store.rehashed
 
 	mu      sync.Mutex
 	cond    sync.Cond
@@ -39,8 +41,12 @@ type hasher struct {
 	err     error // reading failed; Reset clears it
 }
 
-func newHasher(src io.ReaderAt, l pieceLayout, newHash func() hash.Hash, slots chan struct{}) *hasher {
-	h := &hasher{src: src, layout: l, newHash: newHash, slots: slots}
+// Rehashed returns how many bytes were read back and hashed a second time for the digest of their
+// blob since Open, because no Step covered them.
+func (s *Store) Rehashed() int64 { return s.rehashed.Load() }
+
+func (s *Store) newHasher(src io.ReaderAt, l pieceLayout, newHash func() hash.Hash) *hasher {
+	h := &hasher{src: src, layout: l, newHash: newHash, slots: s.hashing, total: &s.rehashed}
 	h.cond.L = &h.mu
 	h.Reset()
 	return h
@@ -106,6 +112,7 @@ func (h *hasher) run() {
 		<-h.slots
 		h.mu.Lock()
 		if h.err = err; err == nil {
+			h.total.Add(n)
 			h.advance(n)
 		}
 	}

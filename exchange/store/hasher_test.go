@@ -47,6 +47,7 @@ func TestDigestDependsOnBytesAlone(t *testing.T) {
 		p := begin(t, s, right)
 		reads := &countedReads{ReaderAt: p.hasher.src}
 		p.hasher.src = reads
+		before := s.Rehashed()
 		var wantRead int64
 		for _, i := range r.Perm(p.Pieces()) {
 			off, n := p.layout.span(i)
@@ -63,6 +64,9 @@ func TestDigestDependsOnBytesAlone(t *testing.T) {
 		}
 		if got := reads.n.Load(); got != wantRead {
 			t.Fatalf("seed %d: read %d bytes back, want %d", seed, got, wantRead)
+		}
+		if got := s.Rehashed() - before; got != wantRead {
+			t.Fatalf("seed %d: counted %d rehashed bytes, want %d", seed, got, wantRead)
 		}
 		if err := p.Discard(); err != nil {
 			t.Fatal(err)

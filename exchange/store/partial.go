@@ -78,7 +78,7 @@ func newPartial(s *Store, e *entry, data file, j *journal) *Partial {
 		s: s, e: e, layout: e.layout, data: data, journal: j,
 		pieces: make([]piece, e.layout.pieces()),
 	}
-	p.hasher = newHasher(p, e.layout, e.content().Algorithm().Hash, s.hashing)
+	p.hasher = s.newHasher(p, e.layout, e.content().Algorithm().Hash)
 	p.cond.L = &p.mu
 	return p
 }

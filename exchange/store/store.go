@@ -34,6 +34,7 @@ type Store struct {
 	sums     *sumCache
 	// hashing limits how many goroutines hash at once, over all blobs.
 	hashing    chan struct{}
+	rehashed   atomic.Int64        // see Rehashed
 	writingOut *semaphore.Weighted // bytes of maxWritingOut
 	committed  chan struct{}       // signals a new blob to runHandOver
 	// syncFailed is set from a failed sync in Run until one in Commit works. Nothing is postponed

@@ -43,6 +43,8 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	m.bytes(s)
 	m.store(s.Store)
 	m.evictions(c.api.Store.Evictions())
+	m.counter("meshd_store_rehashed_bytes_total",
+		"Bytes that were read back and hashed a second time for the digest of their blob.", c.api.Store.Rehashed())
 	if s.Storage != nil {
 		m.bucket(s.Storage)
 	}
