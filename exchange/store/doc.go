@@ -33,8 +33,8 @@
 //	                         its mtime is the last use
 //	blobs/ALG/HEX            complete blob, unless it is external        see above; never after Put
 //	blobs/ALG/HEX.meta       sidecar: piece size, piece hashes, media    only when Put adds a media
-//	                         type; its mtime is the last use, and its    type to a stored blob
-//	                         mode marks copies and unsynced blobs
+//	                         type; its mtime is the last use, and its    type to a stored blob: by Run
+//	                         mode marks copies and unsynced blobs        if that is public, else at once
 //	states/HEX.ALG           of a large blob: the State before each      never
 //	                         piece, for peers (states.go)
 //	pins                     JSON: the blobs that must stay              before Pin or Unpin returns

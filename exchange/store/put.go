@@ -11,7 +11,7 @@ import (
 // Put stores a small blob from memory, such as a manifest, with its media type of at most
 // MaxMediaType bytes ("" if unknown). If the store has the blob already, Put only updates the
 // media type, unless that is empty. ErrDigestMismatch if data does not match d, ErrInUse while
-// a Partial of it is open. Put does not wait for the disk.
+// a Partial of it is open. Put waits for the disk only for some updates (mayPostponeMediaType).
 func (s *Store) Put(d digest.Digest, mediaType string, data []byte) (err error) {
 	defer describe("put", d, &err)
 	if len(mediaType) > MaxMediaType {
@@ -72,11 +72,33 @@ func (s *Store) setMediaType(d digest.Digest, mediaType string) error {
 	defer b.e.load.Unlock()
 	side, _ := b.Outline()
 	side.MediaType = mediaType
-	if err := s.writeSidecar(d, side, true); err != nil {
+	postponed := b.mayPostponeMediaType()
+	if err := s.writeSidecar(d, side, !postponed); err != nil {
 		return noSpace(err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b.e.mediaType = mediaType
+	b.e.inIndex = false
+	if s.entries[d] != b.e { // found damaged meanwhile
+		return nil
+	}
+	if postponed {
+		s.unsynced.add(b.e, 0)
+	}
+	s.markSidecar(b.e) // the new file lacks the marks of the old one
 	return nil
+}
+
+// mayPostponeMediaType reports whether the sync of a new sidecar can be left to Run. That is so for
+// the first media type of a public blob: a power loss leaves the blob without a media type, as it
+// was before, and a lost sidecar is computed again from the store's own copy.
+func (b *Blob) mayPostponeMediaType() bool {
+	s, e := b.s, b.e
+	if e.content() != e.digest || IsFile(e.digest) || s.syncFailed.Load() {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return e.mediaType == "" && !e.external && !s.isPinned(e.digest)
 }

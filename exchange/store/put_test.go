@@ -2,8 +2,10 @@ package store
 
 import (
 	"errors"
+	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 )
@@ -80,5 +82,75 @@ func TestPutReplacesClosedPartial(t *testing.T) {
 	mustRead(t, s, data)
 	if u := s.Usage(); u.Blobs != 1 || u.Partials != 0 || u.Bytes != 3*smallPieces {
 		t.Errorf("usage %+v", u)
+	}
+}
+
+func TestOnlyFirstMediaTypeOfPublicBlobIsPostponed(t *testing.T) {
+	data := []byte("{}")
+	public := digest.FromBytes(data)
+	private, _ := Scoped("registry.example", public)
+	for name, row := range map[string]struct {
+		d      digest.Digest
+		before string
+		pinned bool
+		syncs  int64
+	}{
+		"public":       {d: public},
+		"private":      {d: private, syncs: 1},
+		"pinned":       {d: public, pinned: true, syncs: 1},
+		"another type": {d: public, before: "text/plain", syncs: 1},
+	} {
+		s := tempStore(t)
+		if err := s.Put(row.d, row.before, data); err != nil {
+			t.Fatal(err)
+		}
+		if row.pinned {
+			mustPin(t, s, "pin", time.Time{}, row.d)
+		}
+		disk := watchDisk(s)
+		if err := s.Put(row.d, manifestType, data); err != nil || disk.calls.Load() != row.syncs {
+			t.Errorf("%s: %d syncs, want %d: %v", name, disk.calls.Load(), row.syncs, err)
+		}
+	}
+}
+
+func TestMediaTypeKeepsUnsyncedMark(t *testing.T) {
+	s, data := tempStore(t), []byte("{}")
+	d := mustCache(t, s, data)
+	if err := s.Put(d, manifestType, data); err != nil {
+		t.Fatal(err)
+	}
+	if !s.reopened(t).entries[d].doubted.Load() {
+		t.Error("an unsynced blob is trusted after a restart")
+	}
+}
+
+// A power loss may take a postponed media type, but not the blob, and not once Run has synced it.
+func TestPostponedMediaTypeAfterPowerLoss(t *testing.T) {
+	disk, cfg, data := newPowerDisk(), testConfig(t.TempDir()), []byte("{}")
+	s, err := open(cfg, disk)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	c := newClock(s)
+	d := commitBlob(t, s, data)
+	if err := s.Put(d, manifestType, data); err != nil {
+		t.Fatal(err)
+	}
+	unsynced := len(disk.ops)
+	c.t = c.t.Add(writtenBackAfter)
+	s.syncDue(t.Context())
+	for at, tolerated := range map[int]string{unsynced: "", len(disk.ops): manifestType} {
+		for _, fate := range []unsyncedFate{lost, named, written, most, mixed} {
+			image, after := disk.after(at), testConfig(t.TempDir())
+			image.cut(fate, rand.New(rand.NewPCG(1, 0)))
+			image.save(t, cfg.Dir, after.Dir)
+			s := openStore(t, after)
+			mustRead(t, s, data)
+			if i, _ := s.Stat(d); i.MediaType != manifestType && i.MediaType != tolerated {
+				t.Errorf("after call %d, %s: media type %q", at, fate, i.MediaType)
+			}
+		}
 	}
 }

@@ -119,8 +119,26 @@ func (s *Store) syncBlob(ctx context.Context, e *entry) {
 		s.dropDamaged(e, err)
 		return
 	}
+	s.syncMediaType(e)
 	s.syncBlobDir(e.digest)
 	s.setUnsynced(e, false)
+}
+
+// syncMediaType syncs the sidecar of a blob that has a media type, which cannot be computed again.
+func (s *Store) syncMediaType(e *entry) {
+	s.mu.Lock()
+	mediaType := e.mediaType
+	s.mu.Unlock()
+	if mediaType == "" {
+		return
+	}
+	f, err := s.disk.Open(s.paths.meta(e.digest), os.O_RDONLY)
+	if err == nil {
+		err = errors.Join(f.Sync(), f.Close())
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		log.Warnw("syncing sidecar failed", "blob", e.digest, "err", err)
+	}
 }
 
 // checkDoubted checks all of a blob that Open has found marked, unless that has been done.
