@@ -122,6 +122,8 @@ bench: ## Measure speed, CPU and memory beside curl, nginx and a Go file server;
 	$(GO) test -count=1 -run '^$$' -bench ThinLink -benchtime 5x ./exchange/dataport
 	$(GO) test -count=1 -run '^$$' -bench '$(BENCH)' -benchtime 3x -timeout 120m ./e2e/bench
 
+SHA256X2 := exchange/store/sha256x2
+
 lint: ## Check format, vet and staticcheck
 	@out=$$($(GO) tool gofumpt -l .); [ -z "$$out" ] || { echo "gofumpt would change:"; echo "$$out"; exit 1; }
 	$(GO) vet ./...
@@ -131,6 +133,9 @@ lint: ## Check format, vet and staticcheck
 	$(GO) vet -C e2e/tools ./...
 	$(GO) vet -C deploy/helm .
 	$(GO) vet -C deploy/tools ./...
+	$(GO) vet -C $(SHA256X2)/gen .
+	lint=$$($(GO) tool -n staticcheck) && cd $(SHA256X2)/gen && $$lint .
+	$(GO) run -C $(SHA256X2)/gen . | cmp - $(SHA256X2)/lanes_amd64.s
 
 vuln: ## Look the dependencies up in the Go vulnerability database (needs the network)
 	$(GO) tool govulncheck ./...
@@ -138,7 +143,8 @@ vuln: ## Look the dependencies up in the Go vulnerability database (needs the ne
 tidy: ## Tidy go.mod
 	$(GO) mod tidy
 
-generate: ## Rewrite what is generated: deploy/kubernetes.yaml and the reference in docs/configuration.md
+generate: ## Rewrite what is generated: assembly, deploy/kubernetes.yaml and the reference in docs/configuration.md
+	asm=$$($(GO) run -C $(SHA256X2)/gen .) && printf '%s\n' "$$asm" > $(SHA256X2)/lanes_amd64.s
 	$(GO) test ./cmd/meshd -run TestReferenceOfSettingsIsCurrent -update
 	$(GO) test -C deploy/helm -run TestPlainManifests -update
 

@@ -4,6 +4,9 @@
 // On x86-64, assembly does both in one pass. Its result decides whether a blob is right, so the
 // package compares it with crypto/sha256 before the first use, and does not use it if they differ.
 // Without assembly, crypto/sha256 hashes the bytes once for each state.
+//
+// If the states inside the bytes are known, AdvanceLanes hashes 16 parts side by side with AVX-512
+// (lanes.go). The program in gen writes that assembly, which has to pass the same kind of test.
 package sha256x2
 
 import (
@@ -39,10 +42,11 @@ func OnePass() bool {
 }
 
 // Check returns an error if assembly is not used because its results are wrong on this machine.
-// Advance is right in either case.
+// Advance and AdvanceLanes are right in either case.
 func Check() error {
 	_, err := chosen()
-	return err
+	_, lanesErr := chosenLanes()
+	return errors.Join(err, lanesErr)
 }
 
 // choose returns the first usable way that agrees with crypto/sha256, or else plainGo. The error

@@ -11,9 +11,11 @@ import (
 	"github.com/klauspost/cpuid/v2"
 )
 
+var hasSHA = allowed("sha") && cpuid.CPU.Supports(cpuid.SHA, cpuid.SSSE3, cpuid.SSE4)
+
 // assembly lists the ways in assembly, the fastest first.
 var assembly = []way{
-	{"SHA", allowed("sha") && cpuid.CPU.Supports(cpuid.SHA, cpuid.SSSE3, cpuid.SSE4), withSHA},
+	{"SHA", hasSHA, withSHA},
 	{"AVX2", allowed("avx2") && cpuid.CPU.Supports(cpuid.AVX, cpuid.AVX2), withAVX2},
 }
 
