@@ -2,7 +2,6 @@ package exchange
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"sync"
 	"time"
@@ -48,45 +47,118 @@ type arrival struct {
 	began    time.Time
 	state    store.State // of the blob's digest at the start of the piece, as far as it is known
 
-	adding sync.Mutex    // held while a block is added
-	sum    *store.Summer // of the blocks that are here; adding guards it
+	adding sync.Mutex    // held while blocks are added; guards sum and gatherer
+	sum    *store.Summer // of the blocks that are here, unless they are gathered
+	// gatherer is the response that has brought all blocks so far and has them in its buffer, so that
+	// they can be hashed with checkpoints at the end. nil: blocks are hashed as they come.
+	gatherer *Supplier
 
 	arrivalState
 }
 
-// add writes the block that begins at offset at of the piece to the blob's file. With the last block it
-// calls attest, which gets the hash of the piece and returns its attestation, or an error if the piece is
-// wrong. add returns false if the block was here already, or is of no use any more.
-func (a *arrival) add(at int64, data []byte, from *Supplier, attest func(swarm.Hash) (wire.Attestation, error)) (added bool, err error) {
+// attestFunc gets the hash of a piece. It returns the attestation, or an error if the piece is wrong.
+type attestFunc func(swarm.Hash) (wire.Attestation, error)
+
+// blocks is one or more consecutive blocks of a piece.
+type blocks struct {
+	at     int64 // offset in the piece
+	data   []byte
+	from   *Supplier  // the same pointer for all blocks of a response
+	attest attestFunc // called with the last block
+
+	// gathered is nil, or the piece up to the end of data. It must not change before releaseBuffer.
+	gathered    []byte
+	checkpoints []byte // of a gathered piece; valid with the last block
+}
+
+func (b blocks) end() int64 { return b.at + int64(len(b.data)) }
+
+// add is addBlocks for one block. It reports whether the block was added.
+func (a *arrival) add(at int64, data []byte, from *Supplier, attest attestFunc) (added bool, err error) {
+	n, err := a.addBlocks(blocks{at: at, data: data, from: from, attest: attest})
+	return n > 0, err
+}
+
+// addBlocks writes blocks to the blob's file, and returns how many bytes it has added. It leaves out
+// blocks that are here already, or of no use any more.
+func (a *arrival) addBlocks(b blocks) (added int64, err error) {
 	a.adding.Lock()
 	defer a.adding.Unlock()
-	if !a.expect(at, from) {
-		return false, nil
+	at, needed := a.expect(b)
+	if !needed {
+		return 0, nil
 	}
-	a.sum.Add(data)
-	sum, step := a.sum.Sum()
-	end, hash := at+int64(len(data)), swarm.Hash(sum)
-	last := end == a.n
+	b.at, b.data = at, b.data[at-b.at:]
+	here, step := a.hashBlocks(b)
+	last := b.end() == a.n
 	var att wire.Attestation
 	if last {
-		if att, err = attest(hash); err != nil {
-			return false, a.disprove(err)
+		if att, err = b.attest(here.hash); err != nil {
+			return 0, a.disprove(err)
 		}
 	}
 	partial := a.pull.state.claimWrite(a.restarts, a.index)
 	if partial == nil {
-		return false, nil
+		return 0, nil
 	}
 	var refused error
 	switch {
 	case a.isDropped(): // by a write that came first, and may have left other bytes in the file
 	case last:
-		refused = partial.FinishPiece(int(a.index), at, data, sum, step, att.Proof())
+		refused = partial.FinishPiece(int(a.index), at, b.data, here.hash, step, att.Proof())
 	default:
-		refused = partial.WritePart(int(a.index), at, data)
+		refused = partial.WritePart(int(a.index), at, b.data)
 	}
 	err = a.storage.checkWrite(a.pull, a.restarts, a.index, partial, refused)
-	return a.endBlockWrite(writtenBlock{at, end, hash, att, *from}, refused == nil), err
+	if !a.endBlockWrite(writtenBlock{at, b.end(), here, att, *b.from}, refused == nil) {
+		return 0, err
+	}
+	return int64(len(b.data)), err
+}
+
+// hashBlocks takes the next blocks, and returns what identifies the piece up to their end. After the
+// last block that is always the hash. The caller holds a.adding.
+func (a *arrival) hashBlocks(b blocks) (blockContent, store.Step) {
+	if b.at == 0 {
+		a.sum = store.NewSummer(a.n, a.state)
+		if b.gathered != nil {
+			a.gatherer = b.from
+		}
+	}
+	switch {
+	case a.gatherer != b.from:
+		a.stopGathering()
+		a.sum.Add(b.data)
+	case b.end() < a.n:
+		return blockContent{gathered: b.gathered}, store.Step{}
+	default:
+		whole := store.NewSummer(a.n, a.state)
+		whole.AddWhole(b.gathered, b.checkpoints)
+		hash, step := whole.Sum()
+		return blockContent{hash: hash}, step
+	}
+	hash, step := a.sum.Sum()
+	return blockContent{hash: hash}, step
+}
+
+// releaseBuffer makes the arrival stop using the buffer of a response that ends.
+func (a *arrival) releaseBuffer(of *Supplier) {
+	a.adding.Lock()
+	defer a.adding.Unlock()
+	if a.gatherer == of {
+		a.stopGathering()
+	}
+}
+
+// stopGathering hashes the gathered blocks, if any, so that another response can continue them. The
+// caller holds a.adding.
+func (a *arrival) stopGathering() {
+	a.gatherer = nil
+	if gathered := a.gatheredBlocks(); gathered != nil {
+		a.sum.Add(gathered)
+		hash, _ := a.sum.Sum()
+		a.replaceGathered(hash)
+	}
 }
 
 // disprove drops the blocks, because the piece is wrong; err says why. If one answer brought all of
@@ -110,8 +182,8 @@ func (a *arrival) disprove(err error) error {
 // blocks that are here. If these blocks differ from the piece, they are dropped, and transfers
 // that have already passed them on fail.
 func (p *pull) checkArrival(piece arrivedPiece) {
-	a, here, hash := p.state.blocksOf(piece.restarts, piece.index)
-	if here > 0 && swarm.Hash(sha256.Sum256(piece.data[:here])) != hash {
+	a, here := p.state.blocksOf(piece.restarts, piece.index)
+	if here > 0 && !a.matches(piece.data[:here]) {
 		_ = a.disprove(errDropped)
 	}
 }
@@ -158,9 +230,9 @@ func (a *arrival) ReadAt(b []byte, off int64) (int, error) {
 }
 
 // readBack reads the blocks that add has stored, and reports whether the file still has them.
-func (a *arrival) readBack(blocks []byte) bool {
-	if _, err := a.ReadAt(blocks, a.off); err != nil {
+func (a *arrival) readBack(data []byte) bool {
+	if _, err := a.ReadAt(data, a.off); err != nil {
 		return false
 	}
-	return a.matches(sha256.Sum256(blocks))
+	return a.matches(data)
 }

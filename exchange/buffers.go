@@ -13,6 +13,7 @@ import (
 // there is no room goes to the disk block by block, which needs a sixteenth of the memory. Blocks
 // may go beyond the limit, and so may the pieces that have to come whole: those of a blob that is not
 // stored or has been wrong, those of a peer that has sent wrong blocks, and second copies.
+// While half of the limit is free, pieces in blocks get larger buffers (download.receiveBlocks).
 type buffers struct {
 	limit int64
 	lent  atomic.Int64 // bytes

@@ -40,9 +40,9 @@
 //	                                  and makes the blob durable
 //
 // If peers have pieces, the core returns RequestPiece instead, and the middle of the path is in
-// frompeer.go: requestPiece, download.run, transfer (ask the peer). Then receiveBlocks hands each
-// block to arrival.add as it comes, or receiveWhole reads the whole piece for keepPiece. At the peer,
-// servePiece (upload.go) asks its own core whether to send.
+// frompeer.go: requestPiece, download.run, transfer (ask the peer). Then receiveBlocks hands blocks
+// to arrival.addBlocks as they come, or receiveWhole reads the whole piece for keepPiece. At the
+// peer, servePiece (upload.go) asks its own core whether to send.
 //
 // # Files in reading order
 //
@@ -140,7 +140,8 @@
 // The disk is not trusted. The store checks what is read from it, for readers and for peers.
 //
 // The state of SHA-256 that comes with a piece is not signed and not trusted. The store uses it only
-// if the pieces before lead to the same state (store.Step).
+// if the pieces before lead to the same state (store.Step). The same holds for the checkpoints
+// inside a piece (store.Summer.AddWhole).
 //
 // Local readers get pieces as they come, but the last piece of a blob only once the whole blob
 // matches its digest, so that a corrupt blob never ends cleanly. If a blob proves wrong, readers

@@ -78,6 +78,8 @@ type download struct {
 	proof []byte      // what came after the piece
 	start int64       // offset in the piece at which the body begins
 	body  progress
+	// checkpoints follow the piece, and are not trusted. nil: the response has none.
+	checkpoints []byte
 
 	received int64 // bytes of the body
 }
@@ -158,9 +160,6 @@ func (d *download) transfer(ctx context.Context) error {
 	}
 	d.state = wire.ParseState(resp.Header)
 	d.post(swarm.PieceStarted{Digest: d.Digest, Piece: d.Piece, From: d.To})
-	if !d.Follows {
-		dataport.WakeRarely(resp)
-	}
 	d.body = progress{Reader: pieceBody{resp.Body, d.timeout}, report: func(got int64, held bool) {
 		d.tryPost(swarm.PieceProgressed{Digest: d.Digest, Piece: d.Piece, From: d.To, Bytes: min(got, d.n), Held: held})
 	}}
@@ -173,12 +172,21 @@ func (d *download) transfer(ctx context.Context) error {
 	if a := p.state.joinArrival(d); a != nil {
 		defer a.leave()
 		p.awaitDrop()
-		return d.receiveBlocks(ctx, a)
+		d.waitFor(resp.Body, dataport.SmallPortions)
+		return d.receiveBlocks(ctx, a, resp.Body)
 	}
 	if d.start > 0 {
 		return failure(swarm.FailedBusy, "the blocks do not continue those that are here")
 	}
+	d.waitFor(resp.Body, dataport.LargePortions)
 	return d.receiveWhole(ctx)
+}
+
+// waitFor sets the portions in which the body is read, unless the peer itself waits for the bytes.
+func (d *download) waitFor(body io.Reader, p dataport.Portion) {
+	if !d.Follows {
+		dataport.WaitFor(body, p)
+	}
 }
 
 // receiveWhole reads all of a piece, and then checks and stores it.
@@ -188,10 +196,12 @@ func (d *download) receiveWhole(ctx context.Context) error {
 	if err := d.read(ctx, buf); err != nil {
 		return err
 	}
-	if err := d.readProof(); err != nil {
+	if err := d.readTrailer(); err != nil {
 		return err
 	}
-	hash, step := store.SumPiece(buf, d.state)
+	sum := store.NewSummer(d.n, d.state)
+	sum.AddWhole(buf, d.checkpoints)
+	hash, step := sum.Sum()
 	if _, err := d.attest(hash); err != nil {
 		d.counters.duplicate.Add(d.n)
 		return err
@@ -209,43 +219,90 @@ func (d *download) receiveWhole(ctx context.Context) error {
 	return nil
 }
 
-// receiveBlocks reads a piece block by block, and stores each block as it comes.
-func (d *download) receiveBlocks(ctx context.Context, a *arrival) error {
-	buf := d.buffers.get(a.block)
+// receiveBlocks reads a piece block by block, and stores the blocks as they come. If checkpoints
+// follow and memory allows it, the blocks also stay in a buffer, and are hashed at the end.
+func (d *download) receiveBlocks(ctx context.Context, a *arrival, body io.Reader) error {
+	// Half of the memory is left to pieces that come whole.
+	hasRoom := d.buffers.hasRoom(d.n + d.buffers.limit/2)
+	gathers := hasRoom && d.checkpoints != nil && d.start == 0
+	size := a.block
+	switch {
+	case gathers:
+		size = d.n
+	case hasRoom:
+		size = max(a.block, chunkSize)
+	}
+	buf := d.buffers.get(size)
 	defer d.buffers.put(buf)
-	for at := d.start; at < d.n; at += a.block {
-		last := at+a.block >= d.n
-		block := buf[:min(a.block, d.n-at)]
-		if err := d.read(ctx, block); err != nil {
+	defer a.releaseBuffer(&d.from)
+	for at := d.start; at < d.n; {
+		free := buf[:min(size, d.n-at)]
+		if gathers {
+			free = buf[at:]
+		}
+		n, err := d.readBlocks(ctx, body, free, a.block)
+		if err != nil {
 			return err
 		}
-		if last {
-			if err := d.readProof(); err != nil {
-				return err
-			}
+		b := blocks{at: at, data: free[:n], from: &d.from, attest: d.attest}
+		at += n
+		if gathers {
+			b.gathered, b.checkpoints = buf[:at], d.checkpoints
 		}
-		resume := d.timeout.pause() // a slow disk is not the peer's fault
-		added, err := a.add(at, block, &d.from, d.attest)
-		d.body.waited += resume()
-		if !added {
-			d.counters.duplicate.Add(int64(len(block)))
-		}
-		switch {
-		case err != nil:
+		if err := d.storeBlocks(a, b); err != nil {
 			return err
-		case !added && !a.has(at):
-			return failure(swarm.FailedBusy, "byte %d: %w", at, errDropped)
-		case !added && last: // another transfer was first
-			d.att = a.attested()
-		case at == d.start && !last:
-			d.post(swarm.PieceStarted{Digest: d.Digest, Piece: d.Piece, From: d.To, Passable: true})
 		}
 	}
 	return nil
 }
 
-// readProof reads the attestation that follows the piece, if the answer has it there.
-func (d *download) readProof() error {
+// readBlocks waits for one block, and adds those that can be read without waiting. It returns how
+// many bytes of buf it has filled.
+func (d *download) readBlocks(ctx context.Context, body io.Reader, buf []byte, block int64) (n int64, err error) {
+	size := int64(len(buf))
+	for {
+		end := min(n+block, size)
+		if err := d.read(ctx, buf[n:end]); err != nil {
+			d.counters.duplicate.Add(n)
+			return 0, err
+		}
+		n = end
+		if n == size || dataport.Buffered(body) < block || d.limits.Download.Rate() > 0 {
+			return n, nil
+		}
+	}
+}
+
+// storeBlocks adds blocks to the arrival. If they end the piece, it reads the trailer first.
+func (d *download) storeBlocks(a *arrival, b blocks) error {
+	last := b.end() == d.n
+	if last {
+		if err := d.readTrailer(); err != nil {
+			return err
+		}
+	}
+	resume := d.timeout.pause() // a slow disk is not the peer's fault
+	added, err := a.addBlocks(b)
+	d.body.waited += resume()
+	d.counters.duplicate.Add(int64(len(b.data)) - added)
+	switch {
+	case err != nil:
+		return err
+	case added == 0 && !a.has(b.end()-1):
+		return failure(swarm.FailedBusy, "byte %d: %w", b.at, errDropped)
+	case added == 0 && last: // another transfer was first
+		d.att = a.attested()
+	case b.at == d.start && !last:
+		d.post(swarm.PieceStarted{Digest: d.Digest, Piece: d.Piece, From: d.To, Passable: true})
+	}
+	return nil
+}
+
+// readTrailer reads the checkpoints and the attestation, as far as they follow the piece.
+func (d *download) readTrailer() error {
+	if _, err := io.ReadFull(&d.body, d.checkpoints); err != nil {
+		return failure(swarm.FailedReset, "checkpoints after the piece: %w", err)
+	}
 	if !d.late {
 		return nil
 	}
@@ -280,6 +337,9 @@ func (d *download) ask(ctx context.Context) (*http.Response, error) {
 	if d.inBlocks {
 		wire.SetFirstBlock(header, d.first)
 	}
+	if d.first == 0 && store.UsesCheckpoints(d.n) {
+		wire.SetCheckpoints(header)
+	}
 	if parent := d.trace.Header(); parent != "" {
 		header.Set(tracing.Header, parent)
 	}
@@ -310,6 +370,10 @@ func (d *download) checkHeader(resp *http.Response) error {
 	d.late = d.inBlocks && !wire.HasAttestation(resp.Header)
 	if d.late {
 		length -= wire.ProofSize
+	}
+	if wire.HasCheckpoints(resp.Header) {
+		d.checkpoints = make([]byte, wire.CheckpointsSize)
+		length -= wire.CheckpointsSize
 	}
 	d.start = d.n - length
 	if d.start != 0 && d.start != int64(d.first)*wire.BlockSize(d.size) {

@@ -1,6 +1,8 @@
 package exchange
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"slices"
 	"time"
 
@@ -14,7 +16,7 @@ type arrivalState struct {
 	blob *blobState // its lock guards the fields below
 
 	here       int64            // bytes from the start of the piece that are in the file
-	hash       swarm.Hash       // of these bytes
+	content    blockContent     // of these bytes
 	direct     int64            // how many of them this node has read from the origin itself
 	att        wire.Attestation // known once the piece is complete
 	from       []*Supplier      // one for each answer that brought blocks
@@ -23,6 +25,12 @@ type arrivalState struct {
 	dropped    bool             // the file may have other bytes now
 	damaged    bool             // the disk has changed blocks: nobody gets more before the piece is repaired
 	changed    chan struct{}    // closed at the next change; nil while nobody waits for it
+}
+
+// blockContent identifies the first blocks of a piece without the file, by one of its fields.
+type blockContent struct {
+	hash     swarm.Hash
+	gathered []byte // the blocks themselves, in the buffer of arrival.gatherer
 }
 
 // downloadPlan says how a peer can be asked for a piece.
@@ -89,7 +97,7 @@ func (s *blobState) originArrival(f *originFetch, i swarm.PieceIndex, state stor
 func (s *blobState) newArrival(st *storage, p *pull, i swarm.PieceIndex, state store.State) *arrival {
 	a := &arrival{
 		storage: st, pull: p, restarts: s.restarts, index: i, block: wire.BlockSize(s.pieces.size), began: time.Now(),
-		state: state, sum: store.NewSummer(state), arrivalState: arrivalState{blob: s},
+		state: state, arrivalState: arrivalState{blob: s},
 	}
 	a.off, a.n = s.pieces.layout.Span(i)
 	s.arrivals[i] = a
@@ -103,15 +111,15 @@ func (s *blobState) keepsBlocks(i swarm.PieceIndex) bool {
 	return s.mayWrite(i) && !s.doubted
 }
 
-// blocksOf returns the arrival of piece i, how many of its bytes are here, and their hash. here is 0
+// blocksOf returns the arrival of piece i, and how many of its bytes are here. here is 0
 // if no arrival has begun at the given value of restarts.
-func (s *blobState) blocksOf(restarts int, i swarm.PieceIndex) (a *arrival, here int64, hash swarm.Hash) {
+func (s *blobState) blocksOf(restarts int, i swarm.PieceIndex) (a *arrival, here int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a = s.arrivals[i]; a == nil || a.restarts != restarts {
-		return nil, 0, swarm.Hash{}
+		return nil, 0
 	}
-	return a, a.here, a.hash
+	return a, a.here
 }
 
 // leave ends a transfer that joinArrival or originArrival began.
@@ -125,22 +133,22 @@ func (a *arrival) leave() {
 	}
 }
 
-// expect reports whether the block at offset at of the piece is the next one. If so, from counts as
-// a sender of the piece.
-func (a *arrival) expect(at int64, from *Supplier) bool {
+// expect reports whether b has the next block, and returns that block's offset in the piece. If b
+// has it, b.from counts as a sender of the piece.
+func (a *arrival) expect(b blocks) (next int64, needed bool) {
 	a.blob.mu.Lock()
 	defer a.blob.mu.Unlock()
-	needed := !a.dropped && at == a.here
-	if needed && !slices.Contains(a.from, from) {
-		a.from = append(a.from, from)
+	needed = !a.dropped && b.at <= a.here && a.here < b.end()
+	if needed && !slices.Contains(a.from, b.from) {
+		a.from = append(a.from, b.from)
 	}
-	return needed
+	return a.here, needed
 }
 
-// writtenBlock is a block that arrival.add has written.
+// writtenBlock is what arrival.addBlocks has written.
 type writtenBlock struct {
 	at, end int64            // offsets in the piece
-	hash    swarm.Hash       // of the piece up to end
+	content blockContent     // of the piece up to end
 	att     wire.Attestation // only with the last block
 	from    Supplier
 }
@@ -155,7 +163,7 @@ func (a *arrival) endBlockWrite(b writtenBlock, ok bool) (added bool) {
 	if !ok || a.lost() || s.pieces.have.Has(a.index) {
 		return false
 	}
-	a.here, a.hash = b.end, b.hash
+	a.here, a.content = b.end, b.content
 	if b.from.Source == fromOrigin {
 		a.direct = b.end
 	}
@@ -190,11 +198,30 @@ func (a *arrival) has(at int64) bool {
 	return !a.dropped && a.here > at
 }
 
-// matches reports whether hash is that of the blocks that are here.
-func (a *arrival) matches(hash swarm.Hash) bool {
+// matches reports whether data equals the blocks that are here.
+func (a *arrival) matches(data []byte) bool {
+	hash := swarm.Hash(sha256.Sum256(data))
 	a.blob.mu.Lock()
 	defer a.blob.mu.Unlock()
-	return hash == a.hash
+	if a.content.gathered != nil {
+		return bytes.Equal(data, a.content.gathered)
+	}
+	return hash == a.content.hash
+}
+
+// gatheredBlocks returns the blocks that are here, or nil if they are hashed. The caller holds
+// a.adding while it uses them.
+func (a *arrival) gatheredBlocks() []byte {
+	a.blob.mu.Lock()
+	defer a.blob.mu.Unlock()
+	return a.content.gathered
+}
+
+// replaceGathered replaces the gathered blocks with their hash.
+func (a *arrival) replaceGathered(hash swarm.Hash) {
+	a.blob.mu.Lock()
+	defer a.blob.mu.Unlock()
+	a.content = blockContent{hash: hash}
 }
 
 // attested returns the attestation of the piece, once all of it is here.

@@ -95,8 +95,10 @@ func (p *Port) getPlain(ctx context.Context, id peer.ID, line int, path string, 
 func (p *Port) do(ctx context.Context, scheme string, id peer.ID, line int, path string, header http.Header, t *wire.Ticket) (*http.Response, error) {
 	var conn net.Conn
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(i httptrace.GotConnInfo) {
-		if conn = i.Conn; i.Reused {
-			tcpstate.WatchRequest(conn, func(ctx context.Context) (net.Conn, error) { return p.openBest(ctx, id) }, p.CloseIdle)
+		conn = i.Conn
+		if i.Reused {
+			bare, _ := unwrap(conn)
+			tcpstate.WatchRequest(bare, func(ctx context.Context) (net.Conn, error) { return p.openBest(ctx, id) }, p.CloseIdle)
 		}
 	}})
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+urlHost(id)+path, nil)

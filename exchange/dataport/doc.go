@@ -12,7 +12,7 @@
 //	client.go     Get: send a request to a peer, over TLS or in plaintext
 //	ways.go       connect to it, by the first way that works
 //	lines.go      send many requests at once on one connection to a far peer
-//	wakeups.go    read larger portions from a slow link
+//	receive.go    read from the socket in large portions, and wake up rarely
 //	tickets.go    tickets for plaintext: given, asked for, kept
 //	clock.go      Clock: ask a peer for the time
 //

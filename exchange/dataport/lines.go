@@ -189,9 +189,9 @@ const firstBuffer = 1 << 20
 // widens it late, so the sender has to wait. A large wake size grows the buffer at once.
 // SO_RCVBUF would do that too, but the buffer could then grow no further.
 func growReceiveBuffer(conn net.Conn) {
-	if s := socketOf(conn); s != nil && setWakeSize(s, firstBuffer) {
-		setWakeSize(s, 1)
-	}
+	bare, _ := unwrap(conn)
+	setWakeSize(bare, firstBuffer)
+	setWakeSize(bare, 1)
 }
 
 // closeAfter closes the line once an answer has been read; at once if that is nil.

@@ -33,14 +33,7 @@ func withSocket(c net.Conn, f func(fd int)) {
 	}
 }
 
-// setWakeSize makes reads of a socket wait until so many bytes have arrived, and reports whether that
-// worked.
-func setWakeSize(c syscall.Conn, bytes int) bool {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return false
-	}
-	var failed error
-	err = raw.Control(func(fd uintptr) { failed = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVLOWAT, bytes) })
-	return err == nil && failed == nil
+// setWakeSize makes a read that finds the socket empty wait until so many bytes have arrived.
+func setWakeSize(c net.Conn, bytes int) {
+	withSocket(c, func(fd int) { _ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, bytes) })
 }

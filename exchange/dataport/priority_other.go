@@ -2,16 +2,13 @@
 
 package dataport
 
-import (
-	"net"
-	"syscall"
-)
+import "net"
 
 // lowerPriority does nothing: sockets have no priority here.
 func lowerPriority(net.Conn) {}
 
 // setWakeSize does nothing.
-func setWakeSize(syscall.Conn, int) bool { return false }
+func setWakeSize(net.Conn, int) {}
 
 // restorePriority does nothing.
 func restorePriority(net.Conn) {}

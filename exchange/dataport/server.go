@@ -30,6 +30,8 @@ type Request struct {
 	// InBlocks: the requester lacks the blocks from FirstBlock on, and takes them as they come.
 	InBlocks   bool
 	FirstBlock int
+	// WantsCheckpoints: the requester understands a response with Piece.Checkpoints.
+	WantsCheckpoints bool
 
 	port   *Port
 	w      http.ResponseWriter
@@ -121,6 +123,7 @@ func (p *Port) serveHTTP(w http.ResponseWriter, hr *http.Request) {
 		reject(w, http.StatusBadRequest, "no such block")
 		return
 	}
+	r.WantsCheckpoints = wire.HasCheckpoints(hr.Header)
 	p.handler(r)
 }
 

@@ -71,8 +71,9 @@ func (p *Port) dial(ctx context.Context, id peer.ID) (net.Conn, error) {
 	c, err := p.open(ctx, id, ways[0])
 	if err != nil {
 		p.ways.Remove(id)
+		return nil, err
 	}
-	return c, err
+	return newReceiver(c), nil
 }
 
 // dialTLS returns a connection with a peer at the other end, by the first way that leads there. An
@@ -103,7 +104,7 @@ func (p *Port) dialTLS(ctx context.Context, id peer.ID) (net.Conn, error) {
 
 // handshake verifies that a peer is at the other end of a connection, and else closes it.
 func (p *Port) handshake(ctx context.Context, c net.Conn, id peer.ID) (net.Conn, error) {
-	conn := tls.Client(c, p.tlsConfig(id))
+	conn := tls.Client(newReceiver(c), p.tlsConfig(id))
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if err := conn.HandshakeContext(ctx); err != nil {

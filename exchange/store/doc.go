@@ -37,6 +37,8 @@
 //	                         mode marks copies and unsynced blobs        if that is public, else at once
 //	states/HEX.ALG           of a large blob: the State before each      never
 //	                         piece, for peers (states.go)
+//	states/HEX.ALG           of a complete or partial blob: States       never
+//	  .checkpoints           inside each piece, for peers
 //	pins                     JSON: the blobs that must stay              before Pin or Unpin returns
 //	index                    JSON: what the sidecars say, and when each  by Close, and after many
 //	                         blob was scrubbed, for Open                 changes
@@ -63,6 +65,8 @@
 //     piece's hash and its Step, the part of the digest that the piece adds, in any order and on any
 //     core (piecesum.go). The hasher joins the Steps. It reads a piece from the page cache only if
 //     its Step is missing or does not begin where the piece before it ends (hasher.go).
+//   - With checkpoints from a peer, a Summer hashes 16 parts of a piece side by side. It uses the
+//     result only if each part ends where the next began (checkpoints.go).
 //   - A hash proves what came, not what is stored. So every read of a Partial, also the hasher's, is
 //     compared with checksums of the bytes that were written (checksums.go), and Commit reads the
 //     whole file. DropDamaged makes the pieces that fail missing again.
@@ -85,9 +89,9 @@
 // # Room
 //
 // Config.Capacity limits the bytes of all blobs. A partial blob counts in full from Begin or Reserve
-// until Close, and else with its pieces; sidecars and journals (under 0.02 %) do not count. Where the
-// file system can, Begin reserves the disk blocks of the whole blob, so that a disk that fills up later
-// does not fail the pull. Close frees those that were not written.
+// until Close, and else with its pieces; sidecars, journals and checkpoints (about 0.2 %) do not
+// count. Where the file system can, Begin reserves the disk blocks of the whole blob, so that a
+// disk that fills up later does not fail the pull. Close frees those that were not written.
 //
 // One order says what is evicted first: the last use of a blob, plus the lead of its class.
 //

@@ -29,6 +29,9 @@ type hasher struct {
 	slots   chan struct{} // limits how many hashers of the store work at once
 	total   *atomic.Int64 // Store.rehashed
 
+	noted sha256x2.LaneStates // checkpoints of the present piece; used by the goroutine alone
+	keep  func(piece int, noted sha256x2.LaneStates)
+
 	mu      sync.Mutex
 	cond    sync.Cond
 	h       hash.Hash    // used by the goroutine alone while it runs, else guarded by mu
@@ -45,8 +48,12 @@ type hasher struct {
 // blob since Open, because no Step covered them.
 func (s *Store) Rehashed() int64 { return s.rehashed.Load() }
 
-func (s *Store) newHasher(src io.ReaderAt, l pieceLayout, newHash func() hash.Hash) *hasher {
-	h := &hasher{src: src, layout: l, newHash: newHash, slots: s.hashing, total: &s.rehashed}
+func newHasher(p *Partial) *hasher {
+	h := &hasher{
+		src: p, layout: p.layout, newHash: p.e.content().Algorithm().Hash,
+		slots: p.s.hashing, total: &p.s.rehashed,
+		keep: func(i int, noted sha256x2.LaneStates) { p.writeCheckpoints(i, ofBlob, noted) },
+	}
 	h.cond.L = &h.mu
 	h.Reset()
 	return h
@@ -104,9 +111,9 @@ func (h *hasher) run() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for h.takeSteps() {
-		off, size := h.layout.span(len(h.states) - 1)
-		n := min(off+size-h.hashed, hashChunk)
+		i := len(h.states) - 1
 		h.mu.Unlock()
+		n := h.beginRead(i)
 		h.slots <- struct{}{}
 		err := copyRange(h.h, h.src, h.hashed, n) // h.hashed changes only here while running
 		<-h.slots
@@ -118,6 +125,21 @@ func (h *hasher) run() {
 	}
 	h.running = false
 	h.cond.Broadcast()
+}
+
+// beginRead returns how many bytes of piece i to hash next. If the piece gets checkpoints, the
+// hasher goes from one to the next, and beginRead notes them.
+func (h *hasher) beginRead(i int) int64 {
+	off, size := h.layout.span(i)
+	at, part := h.hashed-off, partSize(size)
+	if !UsesCheckpoints(size) || at >= lanes*part {
+		return min(size-at, hashChunk)
+	}
+	h.noted[at/part] = sha256x2.StateOf(h.h)
+	if at/part == lanes-1 {
+		h.keep(i, h.noted)
+	}
+	return part
 }
 
 // State returns the State at the start of piece i if the hasher has got there, and otherwise the

@@ -78,7 +78,7 @@ func newPartial(s *Store, e *entry, data file, j *journal) *Partial {
 		s: s, e: e, layout: e.layout, data: data, journal: j,
 		pieces: make([]piece, e.layout.pieces()),
 	}
-	p.hasher = s.newHasher(p, e.layout, e.content().Algorithm().Hash)
+	p.hasher = newHasher(p)
 	p.cond.L = &p.mu
 	return p
 }

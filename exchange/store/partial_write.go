@@ -109,6 +109,9 @@ func (p *Partial) FinishPiece(i int, at int64, data []byte, sum Hash, step Step,
 		return noSpace(err)
 	}
 	p.flushPiece(i)
+	if step.noted != nil {
+		p.writeCheckpoints(i, ofPiece, step.noted[:]...)
+	}
 	if step.n == n-n%sha256.BlockSize {
 		p.hasher.AddStep(i, step)
 	}

@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	metaExt    = ".meta"
-	journalExt = ".journal"
-	tempExt    = ".tmp"
+	metaExt        = ".meta"
+	journalExt     = ".journal"
+	checkpointsExt = ".checkpoints"
+	tempExt        = ".tmp"
 )
 
 // algorithms are the digest algorithms that blobs may have.
@@ -45,6 +46,8 @@ func (p paths) allStates() string { return filepath.Join(p.root, "states") }
 func (p paths) states(d digest.Digest) string {
 	return filepath.Join(p.allStates(), d.Encoded()+"."+string(d.Algorithm()))
 }
+
+func (p paths) checkpoints(d digest.Digest) string { return p.states(d) + checkpointsExt }
 
 func (p paths) partial(d digest.Digest) string {
 	return filepath.Join(p.partials(d.Algorithm()), d.Encoded())

@@ -18,7 +18,8 @@ type State = sha256x2.State
 // a wrong one costs time and nothing else.
 type Step struct {
 	from, to State
-	n        int64 // the piece's whole blocks of 64 bytes; the hasher reads what follows them
+	n        int64        // the piece's whole blocks of 64 bytes; the hasher reads what follows them
+	noted    *checkpoints // nil: none. A piece may have them although from is not known
 }
 
 // End returns the State at which the next piece begins, if the Step began at the right one.
@@ -26,19 +27,70 @@ func (s Step) End() State { return s.to }
 
 // Summer computes the SHA-256 of a piece whose bytes come in parts, and the piece's Step.
 type Summer struct {
-	own  hash.Hash
-	step Step // zero if there is none
+	own   hash.Hash
+	step  Step  // zero if there is none
+	added int64 // bytes
+
+	noted *checkpoints // nil if the piece gets none
+	part  int64        // bytes between them; 0 if it gets none
 }
 
-// NewSummer returns a Summer for a piece that begins at a State. If that is not known, there is no
-// Step.
-func NewSummer(from State) *Summer {
-	return &Summer{own: sha256.New(), step: Step{from: from, to: from}}
+// NewSummer returns a Summer for a piece of n bytes that begins at a State. If that is not known,
+// there is no Step.
+func NewSummer(n int64, from State) *Summer {
+	s := &Summer{own: sha256.New(), step: Step{from: from, to: from}}
+	if UsesCheckpoints(n) {
+		s.noted, s.part = new(checkpoints), partSize(n)
+	}
+	return s
 }
 
-// Add hashes the next part. If a part before the last ends inside a block of 64 bytes, there is no
+// AddWhole is Add for all of the piece. It is faster if claimed has the piece's checkpoints. The
+// result does not depend on claimed, which may be nil or wrong.
+func (s *Summer) AddWhole(piece, claimed []byte) {
+	if s.noted != nil && len(claimed) == CheckpointsSize {
+		s.addInLanes(piece[:lanes*s.part], parseCheckpoints(claimed))
+	}
+	s.Add(piece[s.added:])
+}
+
+// addInLanes hashes the parts with which the piece begins. It changes nothing if c is wrong.
+func (s *Summer) addInLanes(parts []byte, c checkpoints) {
+	if !s.step.from.Known() {
+		clear(c[ofBlob][:])
+	}
+	own, blob, ok := c.follow(sha256x2.StateOf(s.own), s.step.from, parts)
+	if !ok {
+		return
+	}
+	*s.noted = c
+	s.added = int64(len(parts))
+	s.own = sha256x2.Resume(own, s.added)
+	if s.step.from.Known() {
+		s.step.to, s.step.n = blob, s.added
+	}
+}
+
+// Add hashes the next bytes. If a call before the last ends inside a block of 64 bytes, there is no
 // Step.
 func (s *Summer) Add(data []byte) {
+	for len(data) > 0 && s.added < lanes*s.part {
+		i, at := s.added/s.part, s.added%s.part
+		if at == 0 {
+			s.noted[ofPiece][i] = sha256x2.StateOf(s.own)
+			s.noted[ofBlob][i] = s.step.to
+		}
+		n := min(int64(len(data)), s.part-at)
+		s.addSerially(data[:n])
+		data = data[n:]
+	}
+	if len(data) > 0 {
+		s.addSerially(data)
+	}
+}
+
+func (s *Summer) addSerially(data []byte) {
+	s.added += int64(len(data))
 	if own := sha256x2.StateOf(s.own); own.Known() && s.step.from.Known() {
 		n := len(data) - len(data)%sha256.BlockSize
 		own, s.step.to = sha256x2.Advance(own, s.step.to, data[:n])
@@ -51,11 +103,15 @@ func (s *Summer) Add(data []byte) {
 }
 
 // Sum returns the hash and the Step of the parts so far.
-func (s *Summer) Sum() (Hash, Step) { return Hash(s.own.Sum(nil)), s.step }
+func (s *Summer) Sum() (Hash, Step) {
+	step := s.step
+	step.noted = s.noted
+	return Hash(s.own.Sum(nil)), step
+}
 
 // SumPiece is a Summer for a piece in one part.
 func SumPiece(data []byte, from State) (Hash, Step) {
-	s := NewSummer(from)
+	s := NewSummer(int64(len(data)), from)
 	s.Add(data)
 	return s.Sum()
 }

@@ -74,12 +74,12 @@ func TestSummerTakesPieceInParts(t *testing.T) {
 		"parts that cut a block": {100, Step{}},
 		"parts of half a block":  {32, Step{}},
 	} {
-		s := NewSummer(from)
+		s := NewSummer(int64(len(piece)), from)
 		for part := range slices.Chunk(piece, c.part) {
 			s.Add(part)
 		}
 		if sum, step := s.Sum(); sum != wantSum || step != c.want {
-			t.Errorf("%s: got %x and %x, want %x and %x", name, sum, step, wantSum, c.want)
+			t.Errorf("%s: got %x and %v, want %x and %v", name, sum, step, wantSum, c.want)
 		}
 	}
 }

@@ -78,6 +78,7 @@ func (s *Store) forgetEntry(e *entry, out *removal) {
 // removeFiles moves the data of an entry to trash/ and deletes its other files. Store.mu must
 // be held.
 func (s *Store) removeFiles(e *entry, out *removal) {
+	s.removeCheckpoints(e)
 	switch {
 	case e.external:
 		s.removeSidecar(e)

@@ -55,14 +55,15 @@ func (s *Store) readStates(e *entry, l pieceLayout) []State {
 	return states
 }
 
-// removeOrphanedStates deletes the states of blobs that are gone: earlier versions evict a blob
-// without them. Only Open calls it.
+// removeOrphanedStates deletes the states and checkpoints of blobs that are gone: earlier versions
+// evict a blob without them. Only Open calls it.
 func (s *Store) removeOrphanedStates() {
 	files, _ := readDir(s.paths.allStates()) // the store works without them
 	for _, f := range files {
-		hex, algorithm, _ := strings.Cut(f.Name(), ".")
+		name, isCheckpoints := strings.CutSuffix(f.Name(), checkpointsExt)
+		hex, algorithm, _ := strings.Cut(name, ".")
 		d := digest.NewDigestFromEncoded(digest.Algorithm(algorithm), hex)
-		if e := s.entries[d]; e == nil || e.state != stateComplete {
+		if e := s.entries[d]; e == nil || e.state != stateComplete && !isCheckpoints {
 			s.remove(filepath.Join(s.paths.allStates(), f.Name()))
 		}
 	}

@@ -81,6 +81,12 @@
 // follow the piece (Attestation.Proof). The last block comes only once the sender has proven the piece. Older
 // nodes ignore the header and send the whole piece.
 //
+// With "Meshd-Checkpoints: 16" a request asks for inner states of SHA-256 that let it hash 16 parts
+// of the piece side by side. A part is a sixteenth of the piece, rounded down to 512 bytes. If the
+// response has the same header, CheckpointsSize bytes follow the piece, before any Attestation: the
+// state of the piece's hash at the start of each part, then the same for the blob's digest. Unknown
+// states are zero. The requester checks them, so nothing signs them. Older nodes ignore the header.
+//
 // If the pull is traced, the request has the header traceparent of W3C Trace Context. Nodes without
 // traces, and older ones, ignore it.
 //
