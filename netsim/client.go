@@ -90,9 +90,18 @@ func (h *host) fetchAhead() {
 			running++
 			c.ahead = append(c.ahead, b)
 			l := &h.w.layers.list[b]
-			h.step(swarm.Wanted{Digest: l.digest, Size: l.layout.Size, Origin: originRef, Class: swarm.Background})
+			h.step(swarm.Wanted{Digest: l.digest, Size: l.layout.Size, Origin: originRef, Class: swarm.Background, Layer: h.position(b)})
 		}
 	}
+}
+
+// position returns where a blob is in the image, as the node knows it from the manifest.
+func (h *host) position(b int32) swarm.Layer {
+	pull := h.w.Topo.Scenario.Pull
+	if pull.Shards || pull.Unsized || h.isManifest(b) {
+		return swarm.Layer{}
+	}
+	return swarm.Layer{Number: uint16(b + 1)}
 }
 
 // requestLayer lets the local client request a layer.
@@ -103,7 +112,10 @@ func (h *host) requestLayer(b int32) {
 		size = -1
 	}
 	h.pulls[b].giveUpReason = 0
-	h.step(swarm.Wanted{Digest: l.digest, Size: size, Origin: originRef, Class: swarm.Foreground, NoSeeds: manifest, Small: manifest})
+	h.step(swarm.Wanted{
+		Digest: l.digest, Size: size, Origin: originRef, Class: swarm.Foreground,
+		Layer: h.position(b), NoSeeds: manifest, Small: manifest,
+	})
 	h.step(swarm.Reading{Digest: l.digest, Reader: readerID, Off: 0, End: -1})
 }
 

@@ -67,8 +67,8 @@
 // If the scenario has processors, they are one more link, which all transfers cross. A host that
 // waits for a processor handles its events late, and then all at once (turns.go).
 //
-// Not modelled: disks slower than the network, unfairness of TCP, queues in switches, and the
-// registry's rate limits.
+// Not modelled: disks slower than the network, unfairness of TCP, queues in switches, the
+// registry's rate limits, and the order in which a driver reads the registry's responses.
 //
 // # Bound
 //

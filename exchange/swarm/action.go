@@ -54,10 +54,12 @@ type (
 	// FindProviders searches for nodes that have a blob, the cheapest source first: gossip, the
 	// DHT key of the zone, the global DHT key. Answered by ProvidersFound.
 	// If Patient is set, seeds fetch the blob meanwhile, so it is enough to ask expensive sources a
-	// little later.
+	// little later. If Urgent is set, all hosts that want the blob wait for this search, so it does not
+	// wait for gossip.
 	FindProviders struct {
 		Digest  digest.Digest
 		Patient bool
+		Urgent  bool
 	}
 	// Announce publishes the state of a blob through gossip and, if Holding, the DHT.
 	Announce struct {
@@ -150,6 +152,10 @@ type (
 		// ForRanges says that the session fetches only ranges, so no digest check will follow.
 		ForRanges bool
 		Why       Reason
+		// MayWait lets the driver leave the response unread between two pieces, for up to MaxLayerWait,
+		// while lower layers or earlier pieces fill the line. It reports that by OriginDeferred.
+		MayWait bool
+		Layer   Layer
 	}
 	// ProbeOrigin measures the round trip to an origin, by asking whether a blob is there.
 	// Answered by OriginProbed.

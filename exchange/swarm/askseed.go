@@ -51,6 +51,7 @@ func (as *asks) handle(a ask) {
 		if !a.isRange() {
 			b.wantWhole()
 		}
+		b.setLayer(a.Layer)
 		b.fetchForPeers(true)
 		b.keepIf(forZone || a.isRange())
 	case !as.me.Seed || a.Origin.Zero() || as.now < b.origin.refuseUntil:
@@ -94,7 +95,10 @@ func (as *asks) begin(a ask, forZone bool) bool {
 		b.forgetSize() // so that the store makes room only after the origin has responded
 	}
 	small := a.Size >= 0 && a.Size <= smallPiece
-	s := session{kind: whole, class: Background, forPeers: true, readsOnly: !forZone, requester: a.from.ID, small: small}
+	s := session{
+		kind: whole, class: Background, layer: a.Layer, small: small,
+		forPeers: true, readsOnly: !forZone, requester: a.from.ID,
+	}
 	b.startSession(s, a.Origin, -1) // only the origin tells the size: a peer must not reserve room on our disk
 	return true
 }

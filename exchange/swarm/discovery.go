@@ -12,6 +12,7 @@ type discovery struct {
 	inZone      bool          // other zones are left out: see keepinzone.go
 	askedDriver bool          // for providers, in this session
 	insisted    bool          // seeds were asked again, in this session
+	hurried     bool          // the driver was asked for an urgent search, in this session
 	searching   bool          // FindProviders is under way
 	queries     []query       // Join or AskSeed without an answer yet
 	ignored     []PeerID      // did not answer in time: not used as arbiters or seeds of this blob
@@ -33,7 +34,7 @@ type query struct {
 // reset forgets what earlier sessions found out about peers.
 func (ds *discovery) reset() {
 	ds.refused, ds.passed, ds.ignored, ds.left, ds.queries = nil, nil, nil, nil, nil
-	ds.askedDriver, ds.insisted, ds.wrongReads = false, false, 0
+	ds.askedDriver, ds.insisted, ds.hurried, ds.wrongReads = false, false, false, 0
 	ds.beganAt, ds.inZone = ds.now, ds.cfg.KeepInZone
 	ds.forgetArbiters()
 }
@@ -103,6 +104,15 @@ func (ds *discovery) findProviders() {
 	ds.emit(FindProviders{Digest: ds.b.digest, Patient: !ds.me.Seed && !ds.b.isSparse() && ds.awaitsSeeds()})
 }
 
+// hurry makes a search that is under way ask the DHT at once. Only the node that would read the blob
+// from the origin does so, because a whole zone may want it in the same second.
+func (ds *discovery) hurry() {
+	if ds.searching && !ds.hurried && len(ds.members.all) > ds.cfg.AskAll {
+		ds.hurried = true
+		ds.emit(FindProviders{Digest: ds.b.digest, Urgent: true})
+	}
+}
+
 // searchAgain asks the driver once more, in the middle of a session.
 func (ds *discovery) searchAgain() {
 	ds.searching = true
@@ -133,7 +143,11 @@ func (ds *discovery) askSeedFor(m *member, off, end int64) {
 	if !ds.asked(m.ID, true) {
 		ds.queries = append(ds.queries, query{id: m.ID, at: ds.now, seed: true})
 	}
-	ds.send(m.ID, AskSeed{Digest: b.digest, Size: b.size, Origin: b.origin.ref, Off: off, End: end})
+	ask := AskSeed{Digest: b.digest, Size: b.size, Origin: b.origin.ref, Off: off, End: end}
+	if end == 0 {
+		ask.Layer = b.layer
+	}
+	ds.send(m.ID, ask)
 }
 
 // forgetRefusals lets the seeds be asked again that have refused the blob.

@@ -102,6 +102,7 @@ type (
 		Origin  OriginRef
 		Class   Class
 		NoSeeds bool
+		Layer   Layer
 		// OriginAway says that the origin has just failed to answer.
 		OriginAway bool
 		// HasMirror says that the host has a mirror of its own for the origin.
@@ -254,6 +255,14 @@ type (
 		Bytes  int64
 		Held   bool
 	}
+	// OriginDeferred reports that the driver has kept a fetch waiting for others until now (see
+	// FetchOrigin.MayWait). It comes every ProgressInterval, and when the fetch goes on.
+	OriginDeferred struct {
+		Digest digest.Digest
+		Fetch  uint64
+		// LineIsFull says that the origin has proved to send no less without this fetch.
+		LineIsFull bool
+	}
 	// OriginPiece reports that a piece from the origin is stored. This node attests its hash.
 	OriginPiece struct {
 		Digest   digest.Digest
@@ -332,6 +341,7 @@ func (e PieceFailed) blob() digest.Digest      { return e.Digest }
 func (e OriginSized) blob() digest.Digest      { return e.Digest }
 func (e OriginStarted) blob() digest.Digest    { return e.Digest }
 func (e OriginProgressed) blob() digest.Digest { return e.Digest }
+func (e OriginDeferred) blob() digest.Digest   { return e.Digest }
 func (e OriginPiece) blob() digest.Digest      { return e.Digest }
 func (e OriginDone) blob() digest.Digest       { return e.Digest }
 func (e OriginFailed) blob() digest.Digest     { return e.Digest }

@@ -115,6 +115,9 @@ func (ps *passing) announce() {
 	}
 	list := ps.news
 	ps.news = nil
+	if ps.b.neighbours.passesWhole() {
+		return
+	}
 	var msg Message = Arriving{Digest: ps.b.digest, Load: ps.uploads.load(), Pieces: runsOf(list)}
 	all, told := ps.b.neighbours.all, 0
 	for _, i := range ps.rng.Perm(len(all)) {

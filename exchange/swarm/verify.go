@@ -87,6 +87,7 @@ func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 		b.dropPieces()
 		b.giveUp(GaveUpCorrupt)
 		b.forgetSize() // it may be from the same bad response
+		tr.suspects = nil
 		return
 	}
 	tr.originOnly = tr.repairs >= maxRepairs || tr.sameAgain()

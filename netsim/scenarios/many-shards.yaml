@@ -7,6 +7,6 @@ seed_host: {up: 1Gbit/s, down: 1Gbit/s}
 zones: [{name: a, hosts: 1, seeds: 1}]
 warm: [{seeds: true, part: 100%}]
 layers: [{size: 100MB, count: 32}]
-pull: {parallel: 32}
+pull: {parallel: 32, shards: true}
 sweep: [{field: "zones[0].seeds", values: [1, 3]}]
 goals: {last_over_bound: 1.02, longest_wait: 0.3s, origin_copies: 0.005, complete: true}

@@ -161,6 +161,7 @@ type Cached struct {
 type Pull struct {
 	Parallel int  // layers at a time. Default 3, as in Docker
 	Unsized  bool // the client does not know the sizes
+	Shards   bool // the layers are the files of a model, which have no order
 	// Manifest makes the client ask for the manifest by its tag before it requests the layers.
 	Manifest bool
 	// Retry is how long a client waits after a failure before it requests the layer again, at most a

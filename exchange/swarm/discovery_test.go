@@ -1,0 +1,38 @@
+package swarm
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// In a large mesh, the host that has the lease on a cold manifest reads it as soon as the DHT has
+// responded. No time passes in this test.
+func TestColdManifestWaitsForNoTimer(t *testing.T) {
+	first := Units{First: 0, Count: 1}
+	for name, verdict := range map[string]Verdict{
+		"granted": {Granted: []Units{first}},
+		"denied":  {Denied: []Denial{{Units: first, Holder: "host0"}}},
+	} {
+		s := newScript(t)
+		s.step(Member{ID: "seed", Zone: "a", Seed: true})
+		for i := range 200 {
+			s.step(Member{ID: PeerID(fmt.Sprint("host", i)), Zone: "a"})
+		}
+		acts := s.step(Wanted{Digest: s.d, Size: -1, Small: true, NoSeeds: true, Origin: OriginRef{Registry: "r", Repository: "x"}})
+		for _, a := range slices.Clone(acts) {
+			if send, ok := a.(Send); ok && send.Msg == Message(Join{Digest: s.d, Want: true}) {
+				acts = append(acts, s.step(Received{From: send.To, Msg: Members{Digest: s.d}})...)
+			}
+		}
+		verdict.Digest, verdict.Scope = s.d, ScopeOrigin
+		acts = append(acts, s.step(Received{From: "seed", Msg: verdict})...)
+		urgent := slices.Contains(acts, Action(FindProviders{Digest: s.d, Urgent: true}))
+		isFetch := func(a Action) bool { _, ok := a.(FetchOrigin); return ok }
+		early := slices.ContainsFunc(acts, isFetch)
+		reads := slices.ContainsFunc(s.step(ProvidersFound{Digest: s.d, Done: true}), isFetch)
+		if want := name == "granted"; early || urgent != want || reads != want {
+			t.Errorf("%s: searches at once: %t, reads before the end of the search: %t, and after it: %t", name, urgent, early, reads)
+		}
+	}
+}
