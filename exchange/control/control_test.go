@@ -221,7 +221,7 @@ func readByes(st network.Stream, take func(digest.Digest)) (n int, err error) {
 // stream. They would ask for arriving pieces in a way that has gone.
 func TestOldPeersAreSparedNewMessages(t *testing.T) {
 	a, d := startNode(t, 16), digest.FromString("x")
-	for lacks, want := range []int{14, 12, 10, 8, 7, 6, 5} { // by how many of the newest protocols the peer lacks
+	for lacks, want := range []int{14, 14, 12, 10, 8, 7, 6, 5} { // by how many of the newest protocols the peer lacks
 		to := startNode(t, 16)
 		for _, id := range protocols[:lacks] {
 			to.host.RemoveStreamHandler(id)
@@ -232,11 +232,11 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 			return best == protocols[lacks]
 		})
 		refusal := swarm.Refuse{Digest: d, Kind: swarm.OriginRefused}
-		if lacks <= 3 {
+		if lacks <= 4 {
 			refusal.Kind = swarm.OriginNearer
 		}
 		wrongBytes := swarm.Refuse{Digest: d, Kind: swarm.OriginWrongBytes}
-		if got := toOlder(protocols[lacks], wrongBytes).(swarm.Refuse); (got.Kind == swarm.OriginInvalid) != (lacks > 0) {
+		if got := toOlder(protocols[lacks], wrongBytes).(swarm.Refuse); (got.Kind == swarm.OriginInvalid) != (lacks > 1) {
 			t.Errorf("a peer that lacks %d protocols gets %+v", lacks, got)
 		}
 		for _, m := range []swarm.Message{
@@ -280,13 +280,15 @@ func TestFirstMessageKeepsWhatThePeerUnderstands(t *testing.T) {
 	plain := swarm.AskSeed{Digest: digest.FromString("x"), Origin: swarm.OriginRef{Registry: "r", Repository: "p"}}
 	flagged := plain
 	flagged.NoMirror = true
-	for lacks, want := range []swarm.Message{flagged, plain} {
+	layer := flagged
+	layer.Layer = swarm.Layer{Image: 7, Number: 2}
+	for lacks, want := range []swarm.Message{layer, flagged, plain} {
 		a, to := startNode(t, 16), startNode(t, 16)
 		for _, id := range protocols[:lacks] {
 			to.host.RemoveStreamHandler(id)
 		}
 		a.host.Peerstore().AddAddrs(to.host.ID(), to.host.Addrs(), time.Hour)
-		if !a.Send(t.Context(), to.host.ID(), flagged) {
+		if !a.Send(t.Context(), to.host.ID(), layer) {
 			t.Fatal("message lost")
 		}
 		testkit.Eventually(t, "the message", func() bool {

@@ -20,7 +20,10 @@ import (
 )
 
 // Protocol is the id of the control streams.
-const Protocol protocol.ID = "/meshd/swarm/8"
+const Protocol protocol.ID = "/meshd/swarm/9"
+
+// protocol8 is the id of the control streams with nodes that cannot be told the position of a layer.
+const protocol8 protocol.ID = "/meshd/swarm/8"
 
 // protocol7 is the id of the control streams with nodes that know neither swarm.Retract nor the flags of
 // Hello from Leftovers on, and that cannot be asked for a range.
@@ -48,7 +51,7 @@ const (
 )
 
 // protocols is all protocols that this node speaks, the best one first.
-var protocols = []protocol.ID{Protocol, protocol7, protocol6, protocol5, protocol4, protocol3, protocol2, protocol1}
+var protocols = []protocol.ID{Protocol, protocol8, protocol7, protocol6, protocol5, protocol4, protocol3, protocol2, protocol1}
 
 // isAtLeast reports whether a protocol is the given oldest one, or newer.
 func isAtLeast(spoken, oldest protocol.ID) bool {
@@ -128,7 +131,7 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 	case swarm.Race, swarm.OriginPauses:
 		return p.speaks(id, protocol7)
 	case swarm.Retract:
-		return p.speaks(id, Protocol)
+		return p.speaks(id, protocol8)
 	case swarm.AskSeed:
 		return m.End == 0 || p.ReadsRanges(id)
 	case swarm.OriginSpeed:

@@ -2,7 +2,7 @@
 // stream and the headers of the data port. It only encodes and decodes; it does no I/O. All
 // functions may be called from any goroutine.
 //
-// # Control stream, protocols /meshd/swarm/8 to /meshd/swarm/1
+// # Control stream, protocols /meshd/swarm/9 to /meshd/swarm/1
 //
 // A node opens one stream to each peer that it sends messages to. Both ends start with a Card;
 // after that only the opener sends. A stream is a sequence of frames:
@@ -12,10 +12,11 @@
 //	                                 8 Refuse, 9 Claim, 10 Verdict, 11 Arriving,
 //	                                 12 OriginSpeed, 13 OriginDistance, 14 Insist, 15 Probe,
 //	                                 16 Withdraw, 17 Throttled, 18 Race, 19 OriginPauses,
-//	                                 20 long AskSeed, 21 Retract
+//	                                 20 long AskSeed, 21 Retract, 22 AskSeed for a layer
 //
 // A body is its fields in order, without tags. A changed layout needs a new protocol id. Older
-// nodes know only /meshd/swarm/7, which lacks the types from 20 on, kind 9 of Refuse and the flags of
+// nodes know only /meshd/swarm/8, which lacks type 22; or
+// /meshd/swarm/7, which lacks the types from 20 on, kind 9 of Refuse and the flags of
 // Hello from 8 on; or
 // /meshd/swarm/6, which lacks the types from 18 on; or
 // /meshd/swarm/5, which lacks the types from 16 on; or
@@ -43,6 +44,8 @@
 //	AskSeed = digest, size, registry string, repository string; the same for Insist
 //	long AskSeed = AskSeed, flags (1 no mirror), number of the first byte, number of the byte after
 //	          the last; both are 0 for the whole blob, and then the flag is set
+//	AskSeed for a layer = AskSeed, flags (1 no mirror), number of the image, number of the layer
+//	          (1 is the lowest)
 //	OriginDistance = digest, registry string, repository string, nanoseconds, flags (1 reply)
 //	Probe   = digest, flags (1 begins, 2 gains), number of bytes a second, nanoseconds
 //	          only older nodes send it
