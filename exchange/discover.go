@@ -47,7 +47,7 @@ func (x *Exchange) findProviders(life context.Context, a swarm.FindProviders) {
 	if x.askGossip(life, d) || x.providers == nil {
 		return
 	}
-	if x.gossip != nil {
+	if x.gossip != nil && !a.Urgent {
 		pause := x.gossipWait()
 		if a.Patient {
 			pause = gossipWaitMost
@@ -55,6 +55,9 @@ func (x *Exchange) findProviders(life context.Context, a swarm.FindProviders) {
 		if !sleep.For(life, pause) || x.askGossip(life, d) {
 			return
 		}
+	}
+	if info, _ := x.store.Stat(d); info.Complete {
+		return // it has come meanwhile
 	}
 	if x.searches.Acquire(life, 1) != nil {
 		return

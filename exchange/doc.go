@@ -116,6 +116,7 @@
 //	exchange/wire      the formats of both
 //	exchange/store     blobs and pieces on disk
 //	exchange/pace      rate limits
+//	exchange/readorder which of the registry's responses for an image are read first
 //	exchange/tracing   OpenTelemetry spans
 //
 // # Names

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/pace"
+	"github.com/meshd-project/meshd/exchange/readorder"
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/exchange/tracing"
@@ -54,6 +55,7 @@ type originReads struct {
 	origin  Origin // nil: this node reads no registry
 	notary  notary
 	mirrors *mirrorNotes
+	order   readorder.Queues
 
 	// From Config.
 	seed      bool
@@ -81,6 +83,7 @@ type originFetch struct {
 	*originReads
 	pull     *pull
 	body     OriginBody
+	socket   readorder.Socket
 	progress progress // reads the body
 	layout   swarm.Layout
 	restarts int          // of the pull, when the fetch started
@@ -147,7 +150,7 @@ func (f *originFetch) readOrigin(ctx context.Context, authorization string) erro
 	}
 	off, n := f.originRange()
 	q := OriginRequest{Ref: f.Origin, Authorization: authorization, Off: off, N: n}
-	body, err := f.request(ctx, f.pull, q, f.ForRanges)
+	body, err := f.request(f.socket.Watch(ctx), f.pull, q, f.ForRanges)
 	if err != nil {
 		return err
 	}
@@ -179,7 +182,7 @@ func (f *originFetch) readOrigin(ctx context.Context, authorization string) erro
 		f.First = f.layout.Piece(f.Offset)
 	}
 	f.body = body
-	f.progress = progress{Reader: body, report: func(got int64, held bool) {
+	f.progress = progress{report: func(got int64, held bool) {
 		f.tryPost(swarm.OriginProgressed{Digest: f.Digest, Fetch: f.Fetch, Bytes: got, Held: held})
 	}}
 	return f.copyPieces(ctx)
@@ -299,8 +302,16 @@ func (f *originFetch) reserveForPeers(end swarm.PieceIndex) error {
 // readPieces reads the pieces before end into buffers, and hands them to hashPieces through the
 // channel read.
 func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.PieceIndex, read chan<- arrivedPiece) error {
+	// The core may not have known the size. A spool file takes nothing of the line.
+	f.MayWait = f.MayWait && !f.layout.IsSmall() && !f.body.spooled
+	response := f.order.Add(f.FetchOrigin, f.body, &f.socket)
+	defer response.End()
+	f.progress.Reader = response
 	slow := f.Passable
 	for i := f.First; i < end; i++ {
+		if i > f.First { // clients and other fetches wait for the first piece
+			response.AwaitTurn(ctx, f.post)
+		}
 		if !f.pull.state.awaitRoom(ctx.Done(), f.restarts, i) {
 			return ctx.Err()
 		}

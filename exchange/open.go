@@ -204,6 +204,7 @@ func (x *Exchange) join(w demand) (*Handle, error) {
 func (x *Exchange) factsForCore(p *pull, w demand) swarm.Wanted {
 	e := swarm.Wanted{
 		Digest: w.Digest, Size: max(w.Size, -1), Origin: w.origin(), Class: w.class(),
+		Layer:      swarm.Layer(w.Position),
 		NoSeeds:    !x.asksSeeds(w),
 		OriginAway: w.OriginDown,
 		HasMirror:  p.mirrors.ofClient() == hasMirror,

@@ -31,6 +31,8 @@ type Request struct {
 	// Ranges are the bytes that will be read, in that order. nil means all. They need a Size.
 	Ranges []byterange.Span
 	Extent Extent
+	// Position is set for a layer of a container image. Lower layers are fetched first.
+	Position Position
 
 	From Sources
 	// OriginDown says that the origin has just failed, so only peers are worth waiting for.
@@ -44,7 +46,7 @@ func (q Request) IsPrivate() bool { return q.Private || q.Authorization != "" }
 // PublicCopy returns the request for the copy at peers that PublicName names.
 func (q Request) PublicCopy() Request {
 	return Request{
-		Kind: q.Kind, Digest: q.PublicName, Size: q.Size,
+		Kind: q.Kind, Digest: q.PublicName, Size: q.Size, Position: q.Position,
 		Ranges: q.Ranges, Extent: q.Extent, From: q.From & (Peers | Seeds), OriginDown: q.OriginDown,
 	}
 }
@@ -55,6 +57,12 @@ func (q Request) First() byterange.Span {
 		return byterange.Span{Len: -1}
 	}
 	return q.Ranges[0]
+}
+
+// Position says where a layer is in its image.
+type Position struct {
+	Image  uint32 // tells the images of a repository apart
+	Number uint16 // 1 is the lowest layer
 }
 
 // Kind says what the content is.

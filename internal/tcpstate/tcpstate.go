@@ -11,9 +11,11 @@ import (
 
 // State is what the kernel knows of a connection.
 type State struct {
-	Waiting bool          // data waits for an acknowledgement
-	Silence time.Duration // since the last data or acknowledgement came
-	RTT     time.Duration // that few round trips exceed
+	Waiting  bool          // data waits for an acknowledgement
+	Silence  time.Duration // since the last data or acknowledgement came
+	RTT      time.Duration // that few round trips exceed
+	LeastRTT time.Duration
+	Unread   int64 // bytes that wait in the socket
 }
 
 // IP returns the IP address of one end of a TCP connection, the zero Addr for any other address.

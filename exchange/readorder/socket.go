@@ -1,0 +1,33 @@
+package readorder
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http/httptrace"
+	"sync/atomic"
+
+	"github.com/meshd-project/meshd/internal/tcpstate"
+)
+
+// Socket is the connection on which a response comes. The zero value has none.
+type Socket struct{ conn atomic.Pointer[net.Conn] }
+
+// Watch returns a context for the HTTP request, by which s learns the connection.
+func (s *Socket) Watch(ctx context.Context) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
+		c := got.Conn
+		for secure, ok := c.(*tls.Conn); ok; secure, ok = c.(*tls.Conn) {
+			c = secure.NetConn()
+		}
+		s.conn.Store(&c)
+	}})
+}
+
+// state returns the zero value if the kernel does not tell. Waiting then looks more costly than it is.
+func (s *Socket) state() (state tcpstate.State) {
+	if c := s.conn.Load(); c != nil {
+		state, _ = tcpstate.Of(*c)
+	}
+	return state
+}

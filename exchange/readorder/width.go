@@ -1,0 +1,120 @@
+package readorder
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// minSpan is the shortest time over which a rate is measured.
+	minSpan = 100 * time.Millisecond
+	// enough is the share of the full rate that fewer responses have to bring.
+	enough = 0.9
+	// growth is by how much a rate has to rise to show that TCP was not up to speed before.
+	growth = 1.25
+	// rateMemory is how long the full rate counts before it is measured again.
+	rateMemory = 10 * time.Second
+	// firstPause and maxPause bound the time after which one response is tried again, if it has not
+	// brought enough. Each try that fails costs about two spans.
+	firstPause, maxPause = 2 * time.Second, time.Minute
+
+	unlimited = math.MaxInt
+)
+
+// sample has the totals of an image's responses at some time.
+type sample struct {
+	at      time.Time
+	read    int64 // bytes
+	arrived int64 // these, and the bytes that wait in sockets
+}
+
+// ratesSince returns how many bytes a second were read, and how many have arrived.
+func (s sample) ratesSince(old sample) (read, arrived float64) {
+	seconds := s.at.Sub(old.at).Seconds()
+	return float64(s.read-old.read) / seconds, float64(s.arrived-old.arrived) / seconds
+}
+
+// width finds out how many responses have to be read at a time. It measures the rate of all, and
+// then tries one, two and all again, until they bring enough. The zero value is measuring.
+type width struct {
+	allowed    int     // 0 while the full rate is measured
+	fullRate   float64 // bytes a second; while measuring, those of the last span
+	lineIsFull bool    // one or two responses have brought enough
+	shortfall  float64 // bytes that have lately not arrived because responses waited
+
+	last, spanStart, tryStart sample
+	measureAt                 time.Time
+	pause                     time.Duration
+}
+
+// allows reports whether a response is read that has some others before it.
+func (w *width) allows(before int) bool { return w.allowed == 0 || before < w.allowed }
+
+// update takes a sample, made while there were some responses. Rates are measured over span.
+func (w *width) update(s sample, responses int, span time.Duration) {
+	defer func() { w.last = s }()
+	switch {
+	case w.allowed > 0 && !s.at.Before(w.measureAt):
+		w.measureAgain(s)
+	case responses <= max(w.allowed, 1): // there is nothing to compare
+		w.spanStart, w.shortfall = s, 0
+	case w.allowed == 0:
+		w.measure(s, span)
+	default:
+		w.compare(s, span)
+	}
+}
+
+func (w *width) measureAgain(s sample) { w.allowed, w.fullRate, w.spanStart = 0, 0, s }
+
+// measure tries a single response once the rate of all has stopped growing.
+func (w *width) measure(s sample, span time.Duration) {
+	if s.at.Sub(w.spanStart.at) < span {
+		return
+	}
+	_, rate := s.ratesSince(w.spanStart)
+	w.spanStart = s
+	if rate <= 0 || rate > growth*w.fullRate {
+		w.fullRate = rate
+		return
+	}
+	w.fullRate = (w.fullRate + rate) / 2
+	w.tryStart = s
+	w.allowed, w.shortfall, w.measureAt = 1, 0, s.at.Add(rateMemory)
+}
+
+// compare allows more responses once the image is late by a span.
+func (w *width) compare(s sample, span time.Duration) {
+	due := enough * w.fullRate * s.at.Sub(w.last.at).Seconds()
+	w.shortfall = max(w.shortfall+due-float64(s.arrived-w.last.arrived), 0)
+	if w.shortfall > w.fullRate*span.Seconds() {
+		w.widen(s)
+		return
+	}
+	if s.at.Sub(w.spanStart.at) < 2*span {
+		return
+	}
+	read, arrived := s.ratesSince(w.spanStart)
+	w.spanStart = s
+	switch {
+	case arrived > growth*w.fullRate: // all of them may bring still more
+		w.measureAgain(s)
+	case read >= enough*w.fullRate:
+		w.lineIsFull = true
+	}
+}
+
+// widen allows two responses if one has brought half of what is needed, and else all.
+func (w *width) widen(s sample) {
+	_, rate := s.ratesSince(w.tryStart)
+	w.spanStart, w.shortfall = s, 0
+	if w.allowed == 1 && 2*rate >= enough*w.fullRate {
+		w.allowed = 2
+		return
+	}
+	w.pause = min(max(4*w.pause, firstPause), maxPause)
+	if w.lineIsFull { // the origin may only have paused
+		w.pause = firstPause
+	}
+	w.allowed, w.lineIsFull, w.measureAt = unlimited, false, s.at.Add(w.pause)
+}
