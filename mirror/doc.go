@@ -35,6 +35,7 @@
 //	blob.go         bring blobs to the client
 //	earlyheader.go  the header of a late blob, before containerd gives up
 //	handover.go     sends containerd on to its next source if a blob does not begin
+//	positions.go    where layers are in their images, so that the lowest is fetched first
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
 //	                rules for that; layers.go finds them in a manifest, and lookahead.go says how
 //	                many bytes the line has room for

@@ -32,6 +32,7 @@ type Mirror struct {
 	requests   *share.Slots // by registry and repository
 	drain      drain
 	bypasses   *bypassWatch
+	positions  positions
 	lateErrors lateErrors
 	handovers  handovers
 
@@ -43,9 +44,11 @@ type Mirror struct {
 func New(cfg Config, from Registries) *Mirror {
 	cfg = cfg.withDefaults()
 	resolver := names.New(cfg.forNames(), from)
+	layers := newPositions()
 	m := &Mirror{
 		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
-		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(), prefetcher: newPrefetcher(resolver),
+		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(),
+		positions: layers, prefetcher: newPrefetcher(resolver, layers),
 		lateErrors: newLateErrors(), handovers: newHandovers(), pauses: newHeaderPauses(), content: content.NewReader(),
 	}
 	m.logins = newLogins(func(registry string) bool {

@@ -57,11 +57,12 @@ type Prefetcher interface {
 //
 // It is safe for concurrent use.
 type prefetcher struct {
-	mesh    atomic.Pointer[Prefetcher] // nil: nothing is prefetched
-	names   *names.Resolver
-	hasher  salted.Hasher
-	slots   chan struct{} // one element for each running prefetch
-	workers sync.WaitGroup
+	mesh      atomic.Pointer[Prefetcher] // nil: nothing is prefetched
+	names     *names.Resolver
+	positions positions
+	hasher    salted.Hasher
+	slots     chan struct{} // one element for each running prefetch
+	workers   sync.WaitGroup
 
 	mu     sync.Mutex   // guards the fields below, and what changes in each imagePull
 	pulls  []*imagePull // the oldest first
@@ -87,8 +88,8 @@ type imagePull struct {
 	lookahead lookahead
 }
 
-func newPrefetcher(r *names.Resolver) *prefetcher {
-	return &prefetcher{names: r, hasher: salted.New(), slots: make(chan struct{}, maxPrefetches)}
+func newPrefetcher(r *names.Resolver, layers positions) *prefetcher {
+	return &prefetcher{names: r, positions: layers, hasher: salted.New(), slots: make(chan struct{}, maxPrefetches)}
 }
 
 // UsePrefetcher makes the mirror fetch layers before clients request them.
@@ -327,6 +328,7 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 	if !ok {
 		return false
 	}
+	want.Position = p.positions.of(blobIn{c.Ref, layer})
 	mesh := *p.mesh.Load()
 	wants := make([]fetch.Request, len(needed))
 	for i, l := range needed {
