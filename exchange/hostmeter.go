@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/meshd-project/meshd/exchange/swarm"
@@ -86,8 +87,7 @@ type machineTicks struct{ all, idle int64 }
 
 // readMachineTicks reads the first line of /proc/stat. It returns zeros if there is none.
 func readMachineTicks(path string) (t machineTicks) {
-	text, _ := os.ReadFile(path)
-	line, _, _ := strings.Cut(string(text), "\n")
+	line, _, _ := strings.Cut(readStart(path), "\n")
 	const idle, steal = 4, 8 // columns; those after steal repeat time of the others
 	words := strings.Fields(line)
 	for i := 1; i < len(words) && i <= steal; i++ {
@@ -112,12 +112,25 @@ func (t machineTicks) loadSince(old machineTicks) float64 {
 func processorTime(threads string) (used, waited time.Duration) {
 	list, _ := os.ReadDir(threads)
 	for _, thread := range list {
-		text, err := os.ReadFile(filepath.Join(threads, thread.Name(), "schedstat"))
-		if words := strings.Fields(string(text)); err == nil && len(words) > 1 {
+		words := strings.Fields(readStart(filepath.Join(threads, thread.Name(), "schedstat")))
+		if len(words) > 1 {
 			ran, _ := strconv.ParseInt(words[0], 10, 64)
 			queued, _ := strconv.ParseInt(words[1], 10, 64)
 			used, waited = used+time.Duration(ran), waited+time.Duration(queued)
 		}
 	}
 	return used, waited
+}
+
+// readStart returns the start of a file in /proc, or "" if it cannot be read. It needs three system
+// calls where os.ReadFile needs ten, and the event loop calls it for every thread.
+func readStart(path string) string {
+	fd, err := syscall.Open(path, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = syscall.Close(fd) }()
+	var buf [256]byte // holds a line with ten numbers
+	n, _ := syscall.Read(fd, buf[:])
+	return string(buf[:max(n, 0)])
 }

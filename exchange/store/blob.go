@@ -131,7 +131,7 @@ func (s *Store) openData(e *entry) (*os.File, error) {
 	s.mu.Unlock()
 	switch {
 	case !external:
-		return os.Open(s.paths.blob(e.digest))
+		return openFile(s.paths.blob(e.digest), os.O_RDONLY)
 	case borrowed != nil:
 		return os.Open(descriptorPath(borrowed))
 	}

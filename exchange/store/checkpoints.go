@@ -107,7 +107,7 @@ func (s *Store) Checkpoints(d digest.Digest, i int) []byte {
 	if !sha256x2.FastLanes() || checkDigest(d) != nil {
 		return nil
 	}
-	f, err := os.Open(s.paths.checkpoints(d))
+	f, err := openFile(s.paths.checkpoints(d), os.O_RDONLY)
 	if err != nil {
 		return nil
 	}

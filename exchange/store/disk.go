@@ -47,10 +47,16 @@ type file interface {
 	WriteOut(off, n int64) error
 }
 
+// openFile opens a regular file. O_NONBLOCK means nothing for such a file, but without it package
+// os sets and clears that flag with four system calls. Some files are opened once for each piece.
+func openFile(name string, flag int) (*os.File, error) {
+	return os.OpenFile(name, flag|syscall.O_NONBLOCK, 0o600)
+}
+
 type osDisk struct{}
 
 func (osDisk) Open(name string, flag int) (file, error) {
-	f, err := os.OpenFile(name, flag, 0o600)
+	f, err := openFile(name, flag)
 	if err != nil {
 		return nil, err
 	}
