@@ -1,5 +1,7 @@
-// Command gen writes lanes_amd64.s: SHA-256 (FIPS 180-4, section 6.2.2) with AVX-512 for 16
+// Command gen writes lanes_amd64.s: SHA-256 (FIPS 180-4, section 6.2.2) with AVX-512 for eight
 // messages at a time. A register holds the same word of each message. Run it with `make generate`.
+//
+// The registers have 256 bits. Wider ones make the processor lower its clock for all other work.
 package main
 
 import (
@@ -9,7 +11,7 @@ import (
 )
 
 const (
-	lanes     = 16
+	lanes     = 8
 	wordSize  = 4
 	blockSize = 64
 	rowSize   = lanes * wordSize // one word of each message
@@ -33,14 +35,15 @@ func main() {
 
 // schedule emits the function that computes the message schedules of one block of each lane.
 func schedule() {
-	asm.TEXT("scheduleLanes", asm.NOSPLIT, "func(w *[64][16]uint32, first *byte, stride int)")
+	asm.TEXT("scheduleLanes", asm.NOSPLIT, "func(w *[64][8]uint32, first *byte, stride int)")
 	w := loadBlocks()
-	transpose(&w)
+	transpose(w[:lanes])
+	transpose(w[lanes:])
 	out := pointer("w")
 	constants := op.Mem{Base: asm.GP64()}
 	asm.LEAQ(table("roundConstants"), constants.Base)
 	store := func(t int) {
-		sum := asm.ZMM()
+		sum := asm.YMM()
 		asm.VPADDD_BCST(constants.Offset(t*wordSize), w[t], sum)
 		asm.VMOVDQU32(sum, out.Offset(t*rowSize))
 	}
@@ -63,63 +66,59 @@ func schedule() {
 	asm.RET()
 }
 
-// loadBlocks loads the block of each lane into a register, as big-endian words.
-func loadBlocks() (blocks [lanes]vector) {
+// loadBlocks loads the block of each lane as big-endian words. It returns the first halves of all
+// blocks, and then the second halves.
+func loadBlocks() (halves [2 * lanes]vector) {
 	next := pointer("first")
 	stride := asm.Load(asm.Param("stride"), asm.GP64())
-	swap := asm.ZMM()
+	swap := asm.YMM()
 	asm.VBROADCASTI32X4(table("byteSwap"), swap)
-	for i := range blocks {
-		blocks[i] = asm.ZMM()
-		asm.VMOVDQU32(next, blocks[i])
+	for i := range lanes {
+		for half := range 2 {
+			v := asm.YMM()
+			asm.VMOVDQU32(next.Offset(half*blockSize/2), v)
+			asm.VPSHUFB(swap, v, v)
+			halves[half*lanes+i] = v
+		}
 		asm.PREFETCHT1(next.Offset(2 * blockSize))
-		asm.VPSHUFB(swap, blocks[i], blocks[i])
 		asm.ADDQ(stride, next.Base)
 	}
-	return blocks
+	return halves
 }
 
 // transpose turns a register for each lane into a register for each word.
-func transpose(m *[lanes]vector) {
-	asm.Comment("Transpose the words within each quarter of four registers.")
+func transpose(m []vector) {
+	asm.Comment("Transpose the words within each half of four registers.")
 	for i := 0; i < lanes; i += 4 {
 		low0, high0 := unpack(asm.VPUNPCKLDQ, asm.VPUNPCKHDQ, m[i], m[i+1])
 		low1, high1 := unpack(asm.VPUNPCKLDQ, asm.VPUNPCKHDQ, m[i+2], m[i+3])
 		m[i], m[i+1] = unpack(asm.VPUNPCKLQDQ, asm.VPUNPCKHQDQ, low0, low1)
 		m[i+2], m[i+3] = unpack(asm.VPUNPCKLQDQ, asm.VPUNPCKHQDQ, high0, high1)
 	}
-	asm.Comment("Transpose the quarters.")
+	asm.Comment("Transpose the halves.")
 	for i := range 4 {
-		even0, odd0 := splitQuarters(m[i], m[i+4])
-		even1, odd1 := splitQuarters(m[i+8], m[i+12])
-		m[i], m[i+8] = splitQuarters(even0, even1)
-		m[i+4], m[i+12] = splitQuarters(odd0, odd1)
+		low, high := asm.YMM(), asm.YMM()
+		asm.VSHUFI32X4(op.U8(0b00), m[i+4], m[i], low)
+		asm.VSHUFI32X4(op.U8(0b11), m[i+4], m[i], high)
+		m[i], m[i+4] = low, high
 	}
 }
 
-// unpack interleaves the low and the high halves of each quarter of a and b.
+// unpack interleaves the low and the high halves of each 128 bits of a and b.
 func unpack(unpackLow, unpackHigh func(...op.Op), a, b vector) (low, high vector) {
-	low, high = asm.ZMM(), asm.ZMM()
+	low, high = asm.YMM(), asm.YMM()
 	unpackLow(b, a, low)
 	unpackHigh(b, a, high)
 	return low, high
 }
 
-// splitQuarters returns quarters 0 and 2 of a and then of b, and the same for quarters 1 and 3.
-func splitQuarters(a, b vector) (even, odd vector) {
-	even, odd = asm.ZMM(), asm.ZMM()
-	asm.VSHUFI32X4(op.U8(0b10_00_10_00), b, a, even)
-	asm.VSHUFI32X4(op.U8(0b11_01_11_01), b, a, odd)
-	return even, odd
-}
-
 // rounds emits the function that advances the state of each lane over its schedule.
 func rounds() {
-	asm.TEXT("roundsLanes", asm.NOSPLIT, "func(s *[8][16]uint32, w *[64][16]uint32)")
+	asm.TEXT("roundsLanes", asm.NOSPLIT, "func(s *[8][8]uint32, w *[64][8]uint32)")
 	state, w := pointer("s"), pointer("w")
 	var v [8]vector
 	for i := range v {
-		v[i] = asm.ZMM()
+		v[i] = asm.YMM()
 		asm.VMOVDQU32(state.Offset(i*rowSize), v[i])
 	}
 	repeat(8, func() { // after eight rounds, each variable is back in its register
@@ -154,7 +153,7 @@ func bigSigma(x vector, r1, r2, r3 op.U8) vector {
 }
 
 func smallSigma(x vector, r1, r2, shift op.U8) vector {
-	shifted := asm.ZMM()
+	shifted := asm.YMM()
 	asm.VPSRLD(shift, x, shifted)
 	return logic(xor, shifted, rotate(x, r1), rotate(x, r2))
 }
@@ -166,13 +165,13 @@ func logic(truthTable op.U8, x, y, z vector) vector {
 }
 
 func rotate(x vector, bits op.U8) vector {
-	out := asm.ZMM()
+	out := asm.YMM()
 	asm.VPRORD(bits, x, out)
 	return out
 }
 
 func clone(x vector) vector {
-	out := asm.ZMM()
+	out := asm.YMM()
 	asm.VMOVDQA32(x, out)
 	return out
 }
