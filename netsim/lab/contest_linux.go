@@ -65,12 +65,18 @@ func (c *contest) run(ctx context.Context) (*Contest, error) {
 }
 
 // start starts the registry, the system, and containerd on each host that pulls.
-func (c *contest) start(ctx context.Context) (err error) {
+func (c *contest) start(ctx context.Context) error {
 	c.log("starting a registry, containerd and %s", c.system)
-	if err := c.hosts.startRegistry(); err != nil {
+	programs, err := contestRuntime()
+	if err != nil {
 		return err
 	}
-	if c.image, err = c.hosts.push(ctx); err != nil {
+	img, err := NewImage(c.scenario)
+	if err != nil {
+		return err
+	}
+	c.image, err = c.hosts.serve(ctx, img)
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("not ready after %v", startTimeout))
@@ -79,7 +85,7 @@ func (c *contest) start(ctx context.Context) (err error) {
 		if h.script.Arrives < 0 {
 			continue
 		}
-		store, err := startContainerd(c.hosts, i)
+		store, err := startContainerd(c.hosts, i, programs)
 		if err != nil {
 			return err
 		}
@@ -219,6 +225,19 @@ func (c *contest) written() (bytes int64) {
 type containerd struct {
 	*host
 	*testbed.Process
+	programs Runtime
+}
+
+// Runtime has the paths of containerd 2 and of e2e/tools/cripull.
+type Runtime struct{ Containerd, CRIPull string }
+
+func contestRuntime() (Runtime, error) {
+	daemon, err := contestProgram("containerd")
+	if err != nil {
+		return Runtime{}, err
+	}
+	client, err := contestProgram("cripull")
+	return Runtime{Containerd: daemon, CRIPull: client}, err
 }
 
 const containerdConfig = `version = 3
@@ -235,12 +254,8 @@ disabled_plugins = ["io.containerd.nri.v1.nri"]
 
 // startContainerd starts containerd on a host, in a mount namespace of its own, so that no mount
 // stays if it is killed.
-func startContainerd(h *hosts, i int) (*containerd, error) {
-	c := &containerd{host: h.all[i]}
-	program, err := contestProgram("containerd")
-	if err != nil {
-		return nil, err
-	}
+func startContainerd(h *hosts, i int, programs Runtime) (c *containerd, err error) {
+	c = &containerd{host: h.all[i], programs: programs}
 	if err := os.MkdirAll(c.folder(), 0o755); err != nil {
 		return nil, err
 	}
@@ -248,7 +263,7 @@ func startContainerd(h *hosts, i int) (*containerd, error) {
 	if err := os.WriteFile(config, fmt.Appendf(nil, containerdConfig, c.folder()), 0o600); err != nil {
 		return nil, err
 	}
-	c.Process, err = h.start(i, c.script.Name+"-containerd", exec.Command("unshare", "--mount", program, "--config", config))
+	c.Process, err = h.start(i, c.script.Name+"-containerd", exec.Command("unshare", "--mount", programs.Containerd, "--config", config))
 	if err == nil {
 		h.others = append(h.others, c.Process)
 	}
@@ -286,12 +301,8 @@ func (c *containerd) mirror(addr string) error {
 
 // pull pulls the image as a kubelet does.
 func (c *containerd) pull(ctx context.Context) error {
-	program, err := contestProgram("cripull")
-	if err != nil {
-		return err
-	}
 	image := fmt.Sprintf("%s/%s:%s", registryName, testbed.Repository, testbed.Tag)
-	if out, err := exec.CommandContext(ctx, program, c.socket(), image).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, c.programs.CRIPull, c.socket(), image).CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
 	return nil

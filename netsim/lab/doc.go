@@ -22,7 +22,10 @@
 // the registry.
 //
 // RunContest compares meshd with other systems. containerd pulls the image on each host, through
-// nodes, through Spegel, through a caching proxy for each zone, or from the registry.
+// nodes, through Spegel, through a caching proxy for each zone, or from the registry. The image
+// comes from NewImage, whose layers take as long to unpack as real ones.
+//
+// WithStage gives a benchmark the network and the registry, to run programs of its own choice.
 //
 // RunForecast checks package plan. After the scenario's rollout it plans another one from what a node
 // says, and then carries that one out.

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/meshd-project/meshd/netsim"
 	"github.com/meshd-project/meshd/netsim/testbed"
 	"golang.org/x/sys/unix"
@@ -18,7 +21,7 @@ import (
 // hosts has the processes of a lab: on each host a node or, in the chain, a proxy. One goroutine
 // starts and ends them; any goroutine may use them.
 type hosts struct {
-	program  string // this binary
+	program  string // the meshd binary
 	dir      string
 	logs     string // directory for the logs of the hosts
 	wires    *wires
@@ -135,6 +138,23 @@ func (h *hosts) push(ctx context.Context) (*testbed.Image, error) {
 		return nil, fmt.Errorf("push to the lab's registry: %w", err)
 	}
 	return img, nil
+}
+
+// serve starts the registry and pushes img to it.
+func (h *hosts) serve(ctx context.Context, img v1.Image) (*testbed.Image, error) {
+	if err := h.startRegistry(); err != nil {
+		return nil, err
+	}
+	ref, err := name.NewTag(h.registry.Addr+"/"+testbed.Repository+":"+testbed.Tag, name.Insecure)
+	if err != nil {
+		return nil, err
+	}
+	client := h.wires.registry.client()
+	defer client.CloseIdleConnections()
+	if err := remote.Write(ref, img, remote.WithContext(ctx), remote.WithTransport(client.Transport)); err != nil {
+		return nil, fmt.Errorf("push to the lab's registry: %w", err)
+	}
+	return testbed.Describe(img)
 }
 
 // unpacked returns how many bytes of content make a layer of about n bytes. Tar and gzip add about
