@@ -118,8 +118,8 @@ histories: ## Check who gets what in HISTORIES (10000) histories, from the seed 
 
 bench: ## Measure speed, CPU and memory beside curl, nginx and a Go file server; prints tables (docs/dev/performance.md)
 	@.ci/install bench
-	$(GO) test -count=1 -run '^$$' -bench Plane -benchtime 5x -timeout 60m ./exchange
-	$(GO) test -count=1 -run '^$$' -bench ThinLink -benchtime 5x ./exchange/dataport
+	$(if $(filter . Plane,$(BENCH)),$(GO) test -count=1 -run '^$$' -bench Plane -benchtime 5x -timeout 60m ./exchange)
+	$(if $(filter . ThinLink,$(BENCH)),$(GO) test -count=1 -run '^$$' -bench ThinLink -benchtime 5x ./exchange/dataport)
 	$(GO) test -count=1 -run '^$$' -bench '$(BENCH)' -benchtime 3x -timeout 120m ./e2e/bench
 
 SHA256X2 := exchange/store/sha256x2
