@@ -2,7 +2,6 @@ package exchange
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -500,7 +499,7 @@ func (f *originFetch) storePiece(ctx context.Context, piece arrivedPiece) error 
 	}
 	hash := piece.att.Hash
 	if hash == (swarm.Hash{}) {
-		hash = sha256.Sum256(piece.data)
+		hash, piece.step = store.SumPiece(piece.data, store.State{})
 	}
 	var err error
 	if piece.att, err = f.notary.attest(f.Digest, f.layout.Size, piece.index, hash); err != nil {
