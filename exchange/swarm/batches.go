@@ -26,6 +26,9 @@ type batch struct {
 // ends of a blob, where clients wait for each hop.
 func (ns *neighbourhood) batchSize() int {
 	b := ns.b
+	if len(ns.members.all) > smallMesh {
+		return 1 // hosts know too few of each other to form a ring
+	}
 	if b.state != fetching || b.isSparse() || ns.linksAreFull() {
 		return 1
 	}

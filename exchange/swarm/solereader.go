@@ -44,6 +44,9 @@ func (o *originReads) mayHaveSoleReader(group []*member) bool {
 	if len(group) == 1 || o.me.Seed || slices.ContainsFunc(group, o.isFar) {
 		return false
 	}
+	if len(o.members.all) > smallMesh {
+		return false // most hosts do not know the reader
+	}
 	return o.b.mayWait() && !o.unleased() && o.host.Limit == 0
 }
 
