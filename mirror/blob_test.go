@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"mime"
 	"mime/multipart"
@@ -149,10 +150,11 @@ func TestBlobWant(t *testing.T) {
 	repo.login("Bearer me")
 	img := w.addImage(repo, "latest", 777)
 	auth := []string{"Authorization", "Bearer me"}
-	w.do("GET", appPath+"manifests/latest", auth...)
+	manifest := w.do("GET", appPath+"manifests/latest", auth...).Header().Get("Docker-Content-Digest")
 	w.do("GET", appPath+"blobs/"+img.layer.String(), auth...)
 	want := fetch.Request{Ref: oci.Ref{Registry: "h.example", Repository: "team/app"}, Digest: img.layer, Size: 777, Authorization: "Bearer me"}
 	want.From = fetch.Mesh | fetch.Containerd
+	want.Position = fetch.Position{Image: crc32.ChecksumIEEE([]byte(manifest)), Number: 1}
 	if len(w.mesh.wants) != 1 || !reflect.DeepEqual(w.mesh.wants[0], want) {
 		t.Fatalf("%+v", w.mesh.wants)
 	}
