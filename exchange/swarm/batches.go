@@ -26,13 +26,13 @@ type batch struct {
 // ends of a blob, where clients wait for each hop.
 func (ns *neighbourhood) batchSize() int {
 	b := ns.b
-	if len(ns.members.all) > smallMesh {
-		return 1 // hosts know too few of each other to form a ring
+	if !ns.isOneSmallZone() {
+		return 1 // hosts know too few of each other for a ring, or need the news to import
 	}
 	if b.state != fetching || b.isSparse() || ns.linksAreFull() {
 		return 1
 	}
-	if slices.ContainsFunc(ns.all, func(n *neighbour) bool { return n.near && n.peer.Unreachable }) {
+	if slices.ContainsFunc(ns.all, func(n *neighbour) bool { return n.peer.Unreachable }) {
 		return 1 // hosts behind NAT form no ring
 	}
 	if b.origin.readsUnleased {
@@ -45,7 +45,7 @@ func (ns *neighbourhood) batchSize() int {
 // They then do so because the origin is slow or processors are busy, and blocks would only add work.
 func (ns *neighbourhood) passesWhole() bool {
 	slowest := max(ns.fullPieceTime, ns.b.origin.speed().pieceTime)
-	return slowest < stillTime && ns.batchSize() >= maxBatch/2 && ns.countNear() == len(ns.all)
+	return slowest < stillTime && ns.batchSize() >= maxBatch/2
 }
 
 // nextInRing returns the first host after this one that lacks one of some pieces, or nil.
@@ -60,8 +60,7 @@ func (ns *neighbourhood) nextInRing(list []PieceIndex) (next *neighbour) {
 	return next
 }
 
-// tellPieces announces new pieces, which may be none, and the batch if it is due. Other zones hear of
-// each piece at once.
+// tellPieces announces new pieces, which may be none, and the batch if it is due.
 func (ns *neighbourhood) tellPieces(news []PieceIndex) {
 	if len(ns.batch.pieces) == 0 {
 		ns.batch.since = ns.now
@@ -73,15 +72,11 @@ func (ns *neighbourhood) tellPieces(news []PieceIndex) {
 	if len(ns.batch.pieces) < ns.batchSize() && ns.now.Sub(ns.batch.since) < maxBatchWait {
 		if len(news) > 0 {
 			next := ns.nextInRing(news)
-			ns.sendHave(news, func(n *neighbour) bool { return n == next || !n.near })
+			ns.sendHave(news, func(n *neighbour) bool { return n == next })
 		}
 		return
 	}
-	hasOlder := len(ns.batch.pieces) > len(news)
-	ns.sendHave(ns.batch.pieces, func(n *neighbour) bool { return n.near || !hasOlder })
-	if hasOlder && len(news) > 0 {
-		ns.sendHave(news, func(n *neighbour) bool { return !n.near })
-	}
+	ns.sendHave(ns.batch.pieces, func(*neighbour) bool { return true })
 	ns.batch.pieces = ns.batch.pieces[:0]
 }
 

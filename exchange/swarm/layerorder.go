@@ -1,9 +1,6 @@
 package swarm
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // Runtimes unpack the layers of an image in order, each when it is complete. So the lowest layer is
 // fetched first, and is unpacked while the others download. Those get the places that it cannot use,
@@ -96,15 +93,8 @@ func (rs *requests) letLowerLayerAsk() (mayFollow bool) {
 	return lower.requests.mayAdd() || len(lower.requests.all) == 0
 }
 
-// leavesPath reports whether a lower layer is being imported from a zone, and lacks more than the
-// next window of the path from there.
-func (im *imports) leavesPath(from *source, window, importers int64) bool {
-	onPath := func(r request) bool { return r.passage.path == from.path }
-	if im.b.hasWaited() || from.path.rate()*float64(importers) < fastLinkRate {
-		return false
-	}
-	lower := im.b.lowestLayer(func(b *blob) bool {
-		return slices.ContainsFunc(b.requests.all, onPath) && b.lackingBytes(inOtherZones) > window*importers
-	})
-	return lower != nil
+// tradesQuickly reports whether all neighbours are in our zone, on fast links. Otherwise hosts need all
+// layers to keep each other's links busy.
+func (rs *requests) tradesQuickly() bool {
+	return rs.near == len(rs.b.neighbours.all) && !rs.b.neighbours.linksAreSlow()
 }

@@ -41,11 +41,8 @@ func (o *originReads) readShare(group []*member) {
 
 // mayHaveSoleReader reports whether the blob may be left to one of a group of hosts.
 func (o *originReads) mayHaveSoleReader(group []*member) bool {
-	if len(group) == 1 || o.me.Seed || slices.ContainsFunc(group, o.isFar) {
+	if len(group) == 1 || o.me.Seed || !o.isOneSmallZone() {
 		return false
-	}
-	if len(o.members.all) > smallMesh {
-		return false // most hosts do not know the reader
 	}
 	return o.b.mayWait() && !o.unleased() && o.host.Limit == 0
 }
