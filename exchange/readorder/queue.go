@@ -100,7 +100,8 @@ func (r *Response) End() {
 func (r *Response) AwaitTurn(ctx context.Context, post func(swarm.Event)) {
 	began := time.Now()
 	told := began
-	mayRead, lineIsFull, ended := r.check()
+	var lineIsFull bool
+	mayRead, _, ended := r.check()
 	for !mayRead {
 		select {
 		case <-ctx.Done():
