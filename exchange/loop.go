@@ -194,6 +194,8 @@ func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 		x.originReads.fetchOrigin(ctx, a)
 	case swarm.ProbeOrigin:
 		x.workers.start(func() { x.originReads.probe(ctx, a) })
+	case swarm.ResumeOrigin:
+		x.originReads.order.Resume(a.Fetch)
 	case swarm.StopOrigin:
 		x.transfers.cancel(a.Fetch)
 	case swarm.Await:

@@ -47,6 +47,20 @@ layers: [{size: %dMiB, count: 3}]
 	}
 }
 
+func TestLayersKeepTheirOrderInZonesThatHaveTheImage(t *testing.T) {
+	share, _ := lowestLayerShare(t, `
+host: {up: 1Gbit/s, down: 1Gbit/s}
+seed_host: {up: 1Gbit/s, down: 1Gbit/s}
+origin: {egress: 100Mbit/s}
+zones: [{name: a, hosts: 6, seeds: 1}, {name: b, hosts: 6, seeds: 1}]
+warm: [{seeds: true, part: 100%}]
+layers: [{size: 128MiB, count: 3}]
+`)
+	if share > 0.5 {
+		t.Errorf("the first layer took %.2f of the time", share)
+	}
+}
+
 func TestFewRequestsAreRefusedWhileLinksHaveRoom(t *testing.T) {
 	for seeds := range 2 {
 		r := mustRun(t, fmt.Sprintf(`

@@ -14,7 +14,11 @@ import (
 )
 
 // sampleInterval is how often the responses of an image are measured.
-const sampleInterval = minSpan / 4
+const sampleInterval = span / 4
+
+// maxRoundTrip is the distance beyond which nothing waits. A response that has waited needs many
+// round trips to get up to speed again, and a rate has to be measured over two at least.
+const maxRoundTrip = span / 2
 
 // Queues has the responses that are being read, by image. The zero value is ready, and it is safe
 // for concurrent use.
@@ -34,6 +38,7 @@ type image struct {
 type queue struct {
 	responses []*Response // the lowest layer first, and within a layer the first piece
 	width     width
+	isFar     bool          // the registry is further away than maxRoundTrip
 	read      atomic.Int64  // bytes, also of responses that have ended
 	ended     chan struct{} // is closed and replaced when a response ends
 }
@@ -45,6 +50,8 @@ type Response struct {
 	fetch  swarm.FetchOrigin
 	queues *Queues
 	queue  *queue
+
+	resumedUntil time.Time // guarded by Queues.mu
 }
 
 func imageOf(f swarm.FetchOrigin) image {
@@ -95,13 +102,25 @@ func (r *Response) End() {
 	}
 }
 
+// Resume carries out swarm.ResumeOrigin.
+func (qs *Queues) Resume(fetch uint64) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	for _, q := range qs.byImage {
+		for _, r := range q.responses {
+			if r.fetch.Fetch == fetch {
+				r.resumedUntil = time.Now().Add(swarm.MaxLayerWait)
+			}
+		}
+	}
+}
+
 // AwaitTurn is called between two pieces. It returns when the next may be read, or ctx has ended. If it
 // waits, it posts swarm.OriginDeferred.
 func (r *Response) AwaitTurn(ctx context.Context, post func(swarm.Event)) {
 	began := time.Now()
-	told := began
-	var lineIsFull bool
-	mayRead, _, ended := r.check()
+	var told time.Time
+	mayRead, ended := r.check()
 	for !mayRead {
 		select {
 		case <-ctx.Done():
@@ -109,23 +128,24 @@ func (r *Response) AwaitTurn(ctx context.Context, post func(swarm.Event)) {
 		case <-ended:
 		case <-time.After(sampleInterval):
 		}
-		mayRead, lineIsFull, ended = r.check()
+		mayRead, ended = r.check()
 		mayRead = mayRead || time.Since(began) >= swarm.MaxLayerWait
 		if mayRead || time.Since(told) >= swarm.ProgressInterval {
 			told = time.Now()
-			post(swarm.OriginDeferred{Digest: r.fetch.Digest, Fetch: r.fetch.Fetch, LineIsFull: lineIsFull})
+			post(swarm.OriginDeferred{Digest: r.fetch.Digest, Fetch: r.fetch.Fetch})
 		}
 	}
 }
 
-func (r *Response) check() (mayRead, lineIsFull bool, ended <-chan struct{}) {
+func (r *Response) check() (mayRead bool, ended <-chan struct{}) {
 	r.queues.mu.Lock()
 	defer r.queues.mu.Unlock()
 	q := r.queue
 	if time.Since(q.width.last.at) >= sampleInterval {
 		q.sample()
 	}
-	return !r.fetch.MayWait || q.width.allows(q.countBefore(r)), q.width.lineIsFull, q.ended
+	mayWait := r.fetch.MayWait && !q.isFar && !time.Now().Before(r.resumedUntil)
+	return !mayWait || q.width.allows(q.countBefore(r)), q.ended
 }
 
 // countBefore counts the responses before r that take part in the order. With nil, it counts all.
@@ -141,7 +161,7 @@ func (q *queue) countBefore(r *Response) (n int) {
 	return n
 }
 
-// sample measures the responses. Bytes come in bursts, so a rate needs two round trips at least.
+// sample measures the responses.
 func (q *queue) sample() {
 	var unread int64
 	var roundTrip time.Duration
@@ -150,6 +170,7 @@ func (q *queue) sample() {
 		unread += state.Unread
 		roundTrip = min(cmp.Or(roundTrip, state.LeastRTT), state.LeastRTT)
 	}
+	q.isFar = roundTrip > maxRoundTrip
 	read := q.read.Load()
-	q.width.update(sample{at: time.Now(), read: read, arrived: read + unread}, q.countBefore(nil), max(minSpan, 2*roundTrip))
+	q.width.update(sample{at: time.Now(), read: read, arrived: read + unread}, q.countBefore(nil))
 }

@@ -36,7 +36,6 @@ func (r *registry) Read(p []byte) (int, error) {
 type outcome struct {
 	ended       []float64
 	longestWait time.Duration
-	lineIsFull  bool
 }
 
 func readAll(t *testing.T, fetches []swarm.FetchOrigin, body func(i int) io.Reader) outcome {
@@ -52,10 +51,10 @@ func readAll(t *testing.T, fetches []swarm.FetchOrigin, body func(i int) io.Read
 				defer r.End()
 				piece := make([]byte, swarm.MinPieceSize)
 				for range f.Count {
-					asked, full := time.Now(), false
-					r.AwaitTurn(t.Context(), func(ev swarm.Event) { full = ev.(swarm.OriginDeferred).LineIsFull })
+					asked := time.Now()
+					r.AwaitTurn(t.Context(), func(swarm.Event) {})
 					mu.Lock()
-					out.longestWait, out.lineIsFull = max(out.longestWait, time.Since(asked)), out.lineIsFull || full
+					out.longestWait = max(out.longestWait, time.Since(asked))
 					mu.Unlock()
 					_, _ = io.ReadFull(r, piece)
 				}
@@ -100,7 +99,7 @@ func TestWhatGoesFirstOnAFullLine(t *testing.T) {
 		}
 		out := readAll(t, fetches, (&registry{line: 25e6, perConnection: 1e9}).body)
 		inOrder := out.ended[0] < 0.5*out.ended[2] && out.ended[1] < 0.8*out.ended[2]
-		if inOrder != row.ordered || out.lineIsFull != row.ordered || (out.longestWait > 0) != row.ordered {
+		if inOrder != row.ordered || (out.longestWait > 0) != row.ordered {
 			t.Errorf("%s: %+v", name, out)
 		}
 	}
@@ -144,20 +143,46 @@ func TestLowestLayerThatHangsHoldsUpNoOther(t *testing.T) {
 	}
 }
 
+// waitingResponse returns the second of two responses, of which only the first is read.
+func waitingResponse(queues *Queues) (last *Response) {
+	for i, f := range layers(2, 64) {
+		f.Fetch = uint64(i)
+		last = queues.Add(f, nil, &Socket{})
+	}
+	last.queue.width = width{phase: readingOne, measureAt: time.Now().Add(time.Hour)}
+	return last
+}
+
+func timeOf(f func()) time.Duration {
+	began := time.Now()
+	f()
+	return time.Since(began)
+}
+
 func TestWaitEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var queues Queues
-		var last *Response
-		for _, f := range layers(2, 64) {
-			last = queues.Add(f, nil, &Socket{})
-		}
-		last.queue.width = width{allowed: 1, measureAt: time.Now().Add(time.Hour)}
+		r := waitingResponse(&Queues{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		began := time.Now()
-		last.AwaitTurn(ctx, func(swarm.Event) {})
-		if waited := time.Since(began); waited != time.Millisecond {
+		if waited := timeOf(func() { r.AwaitTurn(ctx, func(swarm.Event) {}) }); waited != time.Millisecond {
 			t.Errorf("waited for %v", waited)
+		}
+	})
+}
+
+func TestCoreEndsTheWaitForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var queues Queues
+		r := waitingResponse(&queues)
+		await := func() {
+			r.AwaitTurn(t.Context(), func(ev swarm.Event) { queues.Resume(ev.(swarm.OriginDeferred).Fetch) })
+		}
+		for range 2 {
+			first, second := timeOf(await), timeOf(await)
+			if first != 2*sampleInterval || second != 0 {
+				t.Errorf("two pieces waited for %v and %v", first, second)
+			}
+			time.Sleep(swarm.MaxLayerWait)
 		}
 	})
 }

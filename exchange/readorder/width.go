@@ -1,13 +1,10 @@
 package readorder
 
-import (
-	"math"
-	"time"
-)
+import "time"
 
 const (
-	// minSpan is the shortest time over which a rate is measured.
-	minSpan = 100 * time.Millisecond
+	// span is the time over which a rate is measured.
+	span = 100 * time.Millisecond
 	// enough is the share of the full rate that fewer responses have to bring.
 	enough = 0.9
 	// growth is by how much a rate has to rise to show that TCP was not up to speed before.
@@ -17,8 +14,6 @@ const (
 	// firstPause and maxPause bound the time after which one response is tried again, if it has not
 	// brought enough. Each try that fails costs about two spans.
 	firstPause, maxPause = 2 * time.Second, time.Minute
-
-	unlimited = math.MaxInt
 )
 
 // sample has the totals of an image's responses at some time.
@@ -34,10 +29,20 @@ func (s sample) ratesSince(old sample) (read, arrived float64) {
 	return float64(s.read-old.read) / seconds, float64(s.arrived-old.arrived) / seconds
 }
 
+// phase says which responses are read.
+type phase int
+
+const (
+	measuring  phase = iota // all, to learn the full rate
+	readingOne              // the first
+	readingTwo              // the first two
+	readingAll              // all, because fewer did not bring enough
+)
+
 // width finds out how many responses have to be read at a time. It measures the rate of all, and
 // then tries one, two and all again, until they bring enough. The zero value is measuring.
 type width struct {
-	allowed    int     // 0 while the full rate is measured
+	phase      phase
 	fullRate   float64 // bytes a second; while measuring, those of the last span
 	lineIsFull bool    // one or two responses have brought enough
 	shortfall  float64 // bytes that have lately not arrived because responses waited
@@ -48,27 +53,46 @@ type width struct {
 }
 
 // allows reports whether a response is read that has some others before it.
-func (w *width) allows(before int) bool { return w.allowed == 0 || before < w.allowed }
-
-// update takes a sample, made while there were some responses. Rates are measured over span.
-func (w *width) update(s sample, responses int, span time.Duration) {
-	defer func() { w.last = s }()
-	switch {
-	case w.allowed > 0 && !s.at.Before(w.measureAt):
-		w.measureAgain(s)
-	case responses <= max(w.allowed, 1): // there is nothing to compare
-		w.spanStart, w.shortfall = s, 0
-	case w.allowed == 0:
-		w.measure(s, span)
-	default:
-		w.compare(s, span)
+func (w *width) allows(before int) bool {
+	switch w.phase {
+	case readingOne:
+		return before < 1
+	case readingTwo:
+		return before < 2
 	}
+	return true
 }
 
-func (w *width) measureAgain(s sample) { w.allowed, w.fullRate, w.spanStart = 0, 0, s }
+// update takes a sample, made while there were some responses.
+func (w *width) update(s sample, responses int) {
+	switch {
+	case w.phase != measuring && !s.at.Before(w.measureAt):
+		w.measureAgain(s)
+	case w.phase == measuring && responses > 1:
+		w.measure(s)
+	case !w.allows(responses - 1):
+		w.compare(s)
+	default: // no response waits
+		w.spanStart = s
+		w.shortfall = 0
+	}
+	w.last = s
+}
+
+// become begins a phase.
+func (w *width) become(p phase, s sample) {
+	w.phase = p
+	w.spanStart = s
+	w.shortfall = 0
+}
+
+func (w *width) measureAgain(s sample) {
+	w.become(measuring, s)
+	w.fullRate = 0
+}
 
 // measure tries a single response once the rate of all has stopped growing.
-func (w *width) measure(s sample, span time.Duration) {
+func (w *width) measure(s sample) {
 	if s.at.Sub(w.spanStart.at) < span {
 		return
 	}
@@ -78,13 +102,14 @@ func (w *width) measure(s sample, span time.Duration) {
 		w.fullRate = rate
 		return
 	}
+	w.become(readingOne, s)
 	w.fullRate = (w.fullRate + rate) / 2
 	w.tryStart = s
-	w.allowed, w.shortfall, w.measureAt = 1, 0, s.at.Add(rateMemory)
+	w.measureAt = s.at.Add(rateMemory)
 }
 
 // compare allows more responses once the image is late by a span.
-func (w *width) compare(s sample, span time.Duration) {
+func (w *width) compare(s sample) {
 	due := enough * w.fullRate * s.at.Sub(w.last.at).Seconds()
 	w.shortfall = max(w.shortfall+due-float64(s.arrived-w.last.arrived), 0)
 	if w.shortfall > w.fullRate*span.Seconds() {
@@ -107,14 +132,15 @@ func (w *width) compare(s sample, span time.Duration) {
 // widen allows two responses if one has brought half of what is needed, and else all.
 func (w *width) widen(s sample) {
 	_, rate := s.ratesSince(w.tryStart)
-	w.spanStart, w.shortfall = s, 0
-	if w.allowed == 1 && 2*rate >= enough*w.fullRate {
-		w.allowed = 2
+	if w.phase == readingOne && 2*rate >= enough*w.fullRate {
+		w.become(readingTwo, s)
 		return
 	}
+	w.become(readingAll, s)
 	w.pause = min(max(4*w.pause, firstPause), maxPause)
 	if w.lineIsFull { // the origin may only have paused
 		w.pause = firstPause
 	}
-	w.allowed, w.lineIsFull, w.measureAt = unlimited, false, s.at.Add(w.pause)
+	w.lineIsFull = false
+	w.measureAt = s.at.Add(w.pause)
 }

@@ -163,6 +163,11 @@ type (
 		Digest digest.Digest
 		Origin OriginRef
 	}
+	// ResumeOrigin answers OriginDeferred: the fetch is not to wait during the next MaxLayerWait.
+	ResumeOrigin struct {
+		Digest digest.Digest
+		Fetch  uint64
+	}
 	// StopOrigin ends a FetchOrigin early. Pieces that were read before may still be reported;
 	// OriginDone does not follow.
 	StopOrigin struct {
@@ -230,6 +235,7 @@ func (ServePiece) action()    {}
 func (RefusePiece) action()   {}
 func (FetchOrigin) action()   {}
 func (ProbeOrigin) action()   {}
+func (ResumeOrigin) action()  {}
 func (StopOrigin) action()    {}
 func (Await) action()         {}
 func (Verify) action()        {}

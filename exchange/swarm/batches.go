@@ -45,7 +45,7 @@ func (ns *neighbourhood) batchSize() int {
 // They then do so because the origin is slow or processors are busy, and blocks would only add work.
 func (ns *neighbourhood) passesWhole() bool {
 	slowest := max(ns.fullPieceTime, ns.b.origin.speed().pieceTime)
-	return slowest < stillTime && ns.batchSize() >= maxBatch/2
+	return slowest < stillTime && ns.batchSize() >= maxBatch/4
 }
 
 // nextInRing returns the first host after this one that lacks one of some pieces, or nil.

@@ -260,8 +260,6 @@ type (
 	OriginDeferred struct {
 		Digest digest.Digest
 		Fetch  uint64
-		// LineIsFull says that the origin has proved to send no less without this fetch.
-		LineIsFull bool
 	}
 	// OriginPiece reports that a piece from the origin is stored. This node attests its hash.
 	OriginPiece struct {

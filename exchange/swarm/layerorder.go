@@ -1,6 +1,10 @@
 package swarm
 
-import "time"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
 // Runtimes unpack the layers of an image in order, each when it is complete. So the lowest layer is
 // fetched first, and is unpacked while the others download. Those get the places that it cannot use,
@@ -18,18 +22,24 @@ type Layer struct {
 // other nodes take that for a stall.
 const MaxLayerWait = time.Second
 
-// setLayer notes the position of the blob, unless it is known already.
+// setLayer notes a position of the blob. The first one counts.
 func (s *session) setLayer(l Layer) {
-	if s.layer.Number == 0 {
+	switch {
+	case s.layer.Number == 0:
 		s.layer = l
+	case l.Number > 0 && l.Number < s.layer.Number:
+		s.neededSooner = true
 	}
 }
 
 // isBelow reports whether the blob is unpacked before another, and a client or a peer waits for it.
 func (b *blob) isBelow(other *blob) bool {
-	lower := b.layer.Number > 0 && b.layer.Number < other.layer.Number && b.layer.Image == other.layer.Image
 	awaited := b.state.incomplete() && (len(b.readers) > 0 || b.forPeers)
-	return lower && awaited && sameImage(b, other)
+	return awaited && b.layer.isBelow(other.layer) && sameImage(b, other)
+}
+
+func (l Layer) isBelow(other Layer) bool {
+	return l.Number > 0 && l.Number < other.Number && l.Image == other.Image
 }
 
 // IsSmall reports whether all pieces of a blob can be requested from one peer at once. Such a layer
@@ -39,22 +49,11 @@ func (l Layout) IsSmall() bool { return l.Pieces() <= maxPlaces }
 // mayWait reports whether the blob may be held back for bytes that are needed sooner. A client that
 // reads several parts at a time gives up one that gets nothing for some seconds.
 func (b *blob) mayWait() bool {
+	if b.neededSooner || b.isSparse() {
+		return false
+	}
 	small := b.size >= 0 && b.layout.IsSmall()
-	return !small && !b.isSparse() && len(b.readers) <= parallelFetches
-}
-
-// lowestLayer returns the lowest of the layers that go before the blob and match, or nil.
-func (b *blob) lowestLayer(match func(*blob) bool) (lowest *blob) {
-	if b.layer.Number < 2 || !b.mayWait() {
-		return nil
-	}
-	bound := b
-	for _, other := range b.scheduled {
-		if other.isBelow(bound) && match(other) {
-			lowest, bound = other, other
-		}
-	}
-	return lowest
+	return !small && len(b.readers) <= parallelFetches
 }
 
 // hasWaited reports whether the blob or its client has got nothing for MaxLayerWait. Until that
@@ -75,11 +74,16 @@ func (b *blob) takesShareOf(other *blob) bool {
 
 // goesAfter returns the layer that has the first choice of the peers in our zone, or nil if that is
 // this blob.
-func (rs *requests) goesAfter() *blob {
-	if rs.b.hasWaited() || !rs.keepsOrder {
+func (rs *requests) goesAfter() (lowest *blob) {
+	if !rs.keepsOrder || !rs.b.mayWait() || rs.b.hasWaited() {
 		return nil
 	}
-	return rs.b.lowestLayer(func(b *blob) bool { return b.mayGoFirst() && b.lacks(inZone) })
+	for _, other := range rs.scheduled {
+		if other.isBelow(cmp.Or(lowest, rs.b)) && other.mayGoFirst() && other.lacks(inZone) {
+			lowest = other
+		}
+	}
+	return lowest
 }
 
 // letLowerLayerAsk lets the lowest layer request all that it can. It reports whether this blob may
@@ -93,8 +97,58 @@ func (rs *requests) letLowerLayerAsk() (mayFollow bool) {
 	return lower.requests.mayAdd() || len(lower.requests.all) == 0
 }
 
-// tradesQuickly reports whether all neighbours are in our zone, on fast links. Otherwise hosts need all
-// layers to keep each other's links busy.
+// tradesQuickly reports whether links are fast, and no piece has to cross between zones. Otherwise
+// hosts need all layers to keep each other's links busy.
 func (rs *requests) tradesQuickly() bool {
-	return rs.near == len(rs.b.neighbours.all) && !rs.b.neighbours.linksAreSlow()
+	all := rs.b.neighbours.all
+	hasAllNearby := func(n *neighbour) bool { return n.near && n.stock == verifiedBlob }
+	staysInZone := rs.near == len(all) || slices.ContainsFunc(all, hasAllNearby)
+	return staysInZone && !rs.b.neighbours.linksAreSlow()
+}
+
+// leavesToLowerLayer reports whether a neighbour is the only holder of pieces that a lower layer lacks.
+// Its uplink then decides when that layer is complete in the whole zone.
+func (rs *requests) leavesToLowerLayer(n *neighbour) bool {
+	lower := rs.goesAfter()
+	if lower == nil || rs.isOverdue() {
+		return false
+	}
+	holder := n.peer.in(lower)
+	if holder == nil {
+		return false
+	}
+	for k, w := range holder.have.words {
+		if w&lower.avail.sole.words[k]&lower.lacking(inZone, k) != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// waitsInVain reports whether somebody wants the blob but not a lower layer that this node reads from
+// the origin. That client may have the lower layer from an earlier image.
+func (b *blob) waitsInVain() bool {
+	for _, lower := range b.scheduled {
+		if !lower.layer.isBelow(b.layer) || len(lower.origin.fetches) == 0 {
+			continue
+		}
+		if len(b.readers) > 0 && len(lower.readers) == 0 {
+			return true
+		}
+		for _, n := range b.neighbours.all {
+			if n.wants() && !n.peer.Seed && !lower.mayBeWantedBy(n.peer) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayBeWantedBy reports whether a peer wants the blob, or this node cannot tell. Other zones count as
+// a whole, because they choose importers for each blob.
+func (b *blob) mayBeWantedBy(m *member) bool {
+	return b.neighbours.lackedRoom || slices.ContainsFunc(b.neighbours.all, func(n *neighbour) bool {
+		standsForPeer := n.peer == m || !n.near && n.peer.Zone == m.Zone
+		return standsForPeer && n.wants()
+	})
 }

@@ -18,13 +18,13 @@ func (ns *neighbourhood) linkRate() float64 {
 // linksAreSlow reports whether the links of the zone have not shown fastLinkRate.
 func (ns *neighbourhood) linksAreSlow() bool { return ns.linkRate() < fastLinkRate }
 
-// linksAreFull reports whether the links of the zone are the limit, and neither the origin nor this
-// host's processors. Every idle uplink then costs time.
+// linksAreFull reports whether the links of the zone are the limit, and not the origin. Every idle
+// uplink then costs time.
 func (ns *neighbourhood) linksAreFull() bool {
 	b := ns.b
 	if ns.linksAreSlow() {
 		return true
 	}
 	hasBacklog := b.lackingBytes(inZone) > pileUp*b.layout.PieceSize
-	return ns.host.Work == 0 && (hasBacklog || b.origin.speed().inflow.at(ns.now) > ns.linkRate()/2)
+	return hasBacklog || b.origin.speed().inflow.at(ns.now) > ns.linkRate()/2
 }

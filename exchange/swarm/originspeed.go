@@ -19,7 +19,6 @@ type originSpeed struct {
 	toldAt      Time
 	pieceTime   time.Duration // between the last two pieces of a fetch; 0 while unknown
 	inflow      speed         // of its blobs, from peers and as first copies
-	fullUntil   Time          // until then this node counts as filling the line (solereader.go)
 	path        path
 	connections connections
 	distances   distances

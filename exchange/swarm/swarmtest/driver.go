@@ -333,9 +333,6 @@ func (nd *Node) readPieces(a swarm.FetchOrigin, i, last int) {
 		}
 		nd.storePiece(swarm.PieceIndex(i), nd.ID, liar)
 		nd.Step(swarm.OriginPiece{Digest: a.Digest, Fetch: a.Fetch, Piece: swarm.PieceIndex(i), Hash: n.signedHash(liar)})
-		if n.Origin.IsFull && a.MayWait && i > int(a.First)+4 {
-			nd.Step(swarm.OriginDeferred{Digest: a.Digest, Fetch: a.Fetch, LineIsFull: true})
-		}
 		if stall := n.Origin.Stall; stall != nil && i+1 < last {
 			n.after(stall(nd.ID, i+1), func() { nd.readPieces(a, i+1, last) })
 			return

@@ -43,7 +43,6 @@ type Origin struct {
 	Resumes time.Duration                                    // it begins no answer and no piece before this time
 	Stops   int                                              // pieces after which each answer stops for ever; 0: never
 	Stall   func(node swarm.PeerID, piece int) time.Duration // before a later piece of an answer; nil: none
-	IsFull  bool                                             // drivers find that the line to it is full
 	Corrupt bool                                             // its bytes do not match the digest
 	Fail    swarm.OriginErrorKind                            // its answer to every request; 0: none
 	FailFor func(node swarm.PeerID) bool                     // the nodes that get Fail; nil: all
