@@ -79,14 +79,33 @@ func TestOrderOfLayersMakesNoClientLate(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			ro := drawImageRollout(seed)
 			t.Logf("%+v", ro)
-			ordered, unordered := ro.play(t, true), ro.play(t, false)
-			for i := range ro.Hosts {
-				with, without := slices.Max(ordered[i]), slices.Max(unordered[i])
-				if with > without+without/10+swarm.MaxLayerWait {
-					t.Errorf("host %d: the layers end after %v, and without an order after %v", i, ordered[i], unordered[i])
-				}
-			}
+			ro.checkNobodyIsLate(t)
 		})
+	}
+}
+
+func TestHostsOfTwoZonesDoNotWaitForABaseThatTheyHave(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it moves 250 MiB")
+	}
+	for _, zone := range []string{"east", "west"} {
+		ro := imageRollout{Layers: []int{33 << 20, 9 << 20}, SharedLink: true, Hosts: []imageHost{
+			{Zone: "east", Seed: true, Client: readsNothing},
+			{Zone: "east", Client: readsAll},
+			{Zone: "west", Client: readsNothing},
+			{Zone: zone, Client: hasLowest, Start: time.Second},
+		}}
+		ro.checkNobodyIsLate(t)
+	}
+}
+
+func (ro imageRollout) checkNobodyIsLate(t *testing.T) {
+	ordered, unordered := ro.play(t, true), ro.play(t, false)
+	for i := range ro.Hosts {
+		with, without := slices.Max(ordered[i]), slices.Max(unordered[i])
+		if with > without+without/10+swarm.MaxLayerWait {
+			t.Errorf("host %d: the layers end after %v, and without an order after %v", i, ordered[i], unordered[i])
+		}
 	}
 }
 

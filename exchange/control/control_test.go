@@ -221,7 +221,7 @@ func readByes(st network.Stream, take func(digest.Digest)) (n int, err error) {
 // stream. They would ask for arriving pieces in a way that has gone.
 func TestOldPeersAreSparedNewMessages(t *testing.T) {
 	a, d := startNode(t, 16), digest.FromString("x")
-	for lacks, want := range []int{14, 14, 12, 10, 8, 7, 6, 5} { // by how many of the newest protocols the peer lacks
+	for lacks, want := range []int{15, 14, 12, 10, 8, 7, 6, 5} { // by how many of the newest protocols the peer lacks
 		to := startNode(t, 16)
 		for _, id := range protocols[:lacks] {
 			to.host.RemoveStreamHandler(id)
@@ -250,6 +250,7 @@ func TestOldPeersAreSparedNewMessages(t *testing.T) {
 			swarm.Throttled{Digest: d},
 			swarm.Hello{Digest: d, Size: -1, Want: true, Leftovers: true, Mirrored: true, Repairing: true, PeersOnly: true},
 			swarm.Retract{Digest: d},
+			swarm.Urgent{Digest: d},
 			swarm.AskSeed{Digest: d, Origin: swarm.OriginRef{Registry: "r", Repository: "p"}, NoMirror: true},
 			swarm.AskSeed{Digest: d, Origin: swarm.OriginRef{Registry: "r", Repository: "p"}, Off: 1, End: 2},
 			swarm.Bye{Digest: d},

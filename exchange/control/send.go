@@ -22,7 +22,8 @@ import (
 // Protocol is the id of the control streams.
 const Protocol protocol.ID = "/meshd/swarm/9"
 
-// protocol8 is the id of the control streams with nodes that cannot be told the position of a layer.
+// protocol8 is the id of the control streams with nodes that know neither the position of a layer nor
+// swarm.Urgent.
 const protocol8 protocol.ID = "/meshd/swarm/8"
 
 // protocol7 is the id of the control streams with nodes that know neither swarm.Retract nor the flags of
@@ -130,6 +131,8 @@ func (p *Peers) takes(id peer.ID, m swarm.Message) bool {
 		return p.speaks(id, protocol6)
 	case swarm.Race, swarm.OriginPauses:
 		return p.speaks(id, protocol7)
+	case swarm.Urgent:
+		return p.speaks(id, Protocol)
 	case swarm.Retract:
 		return p.speaks(id, protocol8)
 	case swarm.AskSeed:

@@ -51,7 +51,9 @@ func (as *asks) handle(a ask) {
 		if !a.isRange() {
 			b.wantWhole()
 		}
-		b.setLayer(a.Layer)
+		if a.Layer.Number == 0 { // the peer will not say when it needs the layer
+			b.urgency.declare()
+		}
 		b.fetchForPeers(true)
 		b.keepIf(forZone || a.isRange())
 	case !as.me.Seed || a.Origin.Zero() || as.now < b.origin.refuseUntil:

@@ -137,6 +137,9 @@ type (
 	// Unwanted withdraws a background want. The session ends unless somebody else needs it: a
 	// local reader, a client that left a moment ago, or a peer that asked this node as a seed.
 	Unwanted struct{ Digest digest.Digest }
+	// InOtherImage says that a local client pulls a second image with this layer, on other lower layers.
+	// A runtime downloads a layer only once, so no Wanted may tell of that client.
+	InOtherImage struct{ Digest digest.Digest }
 	// Held reports what the local store has. It answers OpenBlob, and comes before the first
 	// message about a blob that the store has.
 	Held struct {
@@ -323,6 +326,7 @@ func (Received) blob() digest.Digest           { return "" }
 func (e Wanted) blob() digest.Digest           { return e.Digest }
 func (e Reading) blob() digest.Digest          { return e.Digest }
 func (e ReadClosed) blob() digest.Digest       { return e.Digest }
+func (e InOtherImage) blob() digest.Digest     { return e.Digest }
 func (e Unwanted) blob() digest.Digest         { return e.Digest }
 func (e Held) blob() digest.Digest             { return e.Digest }
 func (e OpenFailed) blob() digest.Digest       { return e.Digest }

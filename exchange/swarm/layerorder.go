@@ -9,7 +9,7 @@ import (
 // Runtimes unpack the layers of an image in order, each when it is complete. So the lowest layer is
 // fetched first, and is unpacked while the others download. Those get the places that it cannot use,
 // and a turn now and then (turns.go). The driver puts the origin's responses in the same order
-// (FetchOrigin.MayWait).
+// (FetchOrigin.MayWait). A layer does not wait if some client needs no lower one (urgency.go).
 
 // Layer is the position of a blob in a container image. The zero value is for all other blobs, such
 // as the shards of a model, which have no order.
@@ -21,16 +21,6 @@ type Layer struct {
 // MaxLayerWait is how long a layer waits for lower ones before it gets a piece. Neither clients nor
 // other nodes take that for a stall.
 const MaxLayerWait = time.Second
-
-// setLayer notes a position of the blob. The first one counts.
-func (s *session) setLayer(l Layer) {
-	switch {
-	case s.layer.Number == 0:
-		s.layer = l
-	case l.Number > 0 && l.Number < s.layer.Number:
-		s.neededSooner = true
-	}
-}
 
 // isBelow reports whether the blob is unpacked before another, and a client or a peer waits for it.
 func (b *blob) isBelow(other *blob) bool {
@@ -49,7 +39,7 @@ func (l Layout) IsSmall() bool { return l.Pieces() <= maxPlaces }
 // mayWait reports whether the blob may be held back for bytes that are needed sooner. A client that
 // reads several parts at a time gives up one that gets nothing for some seconds.
 func (b *blob) mayWait() bool {
-	if b.neededSooner || b.isSparse() {
+	if b.isSparse() {
 		return false
 	}
 	small := b.size >= 0 && b.layout.IsSmall()
@@ -97,6 +87,12 @@ func (rs *requests) letLowerLayerAsk() (mayFollow bool) {
 	return lower.requests.mayAdd() || len(lower.requests.all) == 0
 }
 
+// mayKeepOrder reports whether the blob is a layer, and this node can fetch layers one after the other
+// without leaving links idle.
+func (rs *requests) mayKeepOrder() bool {
+	return rs.b.layer.Number > 0 && (rs.pullsAlone() || rs.tradesQuickly())
+}
+
 // tradesQuickly reports whether links are fast, and no piece has to cross between zones. Otherwise
 // hosts need all layers to keep each other's links busy.
 func (rs *requests) tradesQuickly() bool {
@@ -123,32 +119,4 @@ func (rs *requests) leavesToLowerLayer(n *neighbour) bool {
 		}
 	}
 	return false
-}
-
-// waitsInVain reports whether somebody wants the blob but not a lower layer that this node reads from
-// the origin. That client may have the lower layer from an earlier image.
-func (b *blob) waitsInVain() bool {
-	for _, lower := range b.scheduled {
-		if !lower.layer.isBelow(b.layer) || len(lower.origin.fetches) == 0 {
-			continue
-		}
-		if len(b.readers) > 0 && len(lower.readers) == 0 {
-			return true
-		}
-		for _, n := range b.neighbours.all {
-			if n.wants() && !n.peer.Seed && !lower.mayBeWantedBy(n.peer) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// mayBeWantedBy reports whether a peer wants the blob, or this node cannot tell. Other zones count as
-// a whole, because they choose importers for each blob.
-func (b *blob) mayBeWantedBy(m *member) bool {
-	return b.neighbours.lackedRoom || slices.ContainsFunc(b.neighbours.all, func(n *neighbour) bool {
-		standsForPeer := n.peer == m || !n.near && n.peer.Zone == m.Zone
-		return standsForPeer && n.wants()
-	})
 }

@@ -12,45 +12,45 @@ const layerSize = 32 << 20
 
 var lowerLayer, higherLayer = digest.FromString("lower"), digest.FromString("higher")
 
-func wantedLayer(d digest.Digest, l Layer) Wanted {
-	return Wanted{Digest: d, Size: layerSize, Origin: OriginRef{Registry: "r", Repository: "x"}, Layer: l}
+// readLayer lets a client begin to read a layer, and a little time pass.
+func readLayer(s *script, d digest.Digest, number uint16) []Action {
+	origin := OriginRef{Registry: "r", Repository: "x"}
+	acts := slices.Clone(s.step(Wanted{Digest: d, Size: layerSize, Origin: origin, Layer: Layer{Image: 1, Number: number}}))
+	acts = append(acts, s.step(Held{Digest: d, Size: layerSize, Have: NewBitmap(LayoutOf(layerSize).Pieces())})...)
+	acts = append(acts, s.step(Reading{Digest: d, Reader: 1, End: -1})...)
+	return append(acts, s.pass(100*time.Millisecond)...)
 }
 
 // readTwoLayers lets a client read two layers from the origin. It returns a fetch of the higher one.
 func readTwoLayers(s *script) (fetch uint64) {
-	for i, d := range []digest.Digest{lowerLayer, higherLayer} {
-		s.step(wantedLayer(d, Layer{Image: 1, Number: uint16(i + 1)}))
-		s.step(Held{Digest: d, Size: layerSize, Have: NewBitmap(LayoutOf(layerSize).Pieces())})
-		s.step(Reading{Digest: d, Reader: 1, End: -1})
-		s.pass(100 * time.Millisecond)
-		fetch = s.c.blobs[d].origin.fetches[0].id
-	}
-	return fetch
+	readLayer(s, lowerLayer, 1)
+	readLayer(s, higherLayer, 2)
+	return s.c.blobs[higherLayer].origin.fetches[0].id
 }
 
-func TestLayerWaitsOnlyForLayersThatAllItsClientsWant(t *testing.T) {
-	wants := func(id PeerID, d digest.Digest) Event {
-		have := NewBitmap(LayoutOf(layerSize).Pieces())
-		return Received{From: id, Msg: Hello{Digest: d, Size: layerSize, Want: true, Have: have}}
+func TestLayerWaitsOnlyIfAllItsClientsNeedLowerLayers(t *testing.T) {
+	asks := func(l Layer) Event {
+		return Received{From: "peer", Msg: AskSeed{Digest: higherLayer, Size: layerSize, Layer: l}}
 	}
+	secondReader := func(d digest.Digest) Event { return Reading{Digest: d, Reader: 2, End: -1} }
 	for name, row := range map[string]struct {
 		events []Event
 		waits  bool
 	}{
 		"one client wants both":           {nil, true},
 		"it has left the lower layer":     {[]Event{ReadClosed{Digest: lowerLayer, Reader: 1}}, false},
-		"a peer wants both":               {[]Event{wants("near", lowerLayer), wants("near", higherLayer)}, true},
-		"a peer wants only the higher":    {[]Event{wants("near", higherLayer)}, false},
-		"a zone has an importer for each": {[]Event{wants("far1", lowerLayer), wants("far2", higherLayer)}, true},
-		"a zone wants only the higher":    {[]Event{wants("far1", higherLayer)}, false},
-		"another image has it lower":      {[]Event{wantedLayer(higherLayer, Layer{Image: 2, Number: 1})}, false},
-		"another image has the same base": {[]Event{wantedLayer(higherLayer, Layer{Image: 2, Number: 2})}, true},
+		"a second client wants both":      {[]Event{secondReader(lowerLayer), secondReader(higherLayer)}, true},
+		"it wants only the higher":        {[]Event{secondReader(higherLayer)}, false},
+		"another image has the layer":     {[]Event{InOtherImage{Digest: higherLayer}}, false},
+		"a peer asks for the layer":       {[]Event{asks(Layer{Image: 1, Number: 2})}, true},
+		"a peer does not know its number": {[]Event{asks(Layer{})}, false},
+		"a peer needs it next":            {[]Event{Received{From: "peer", Msg: Urgent{Digest: higherLayer}}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScript(t)
 			deferred := OriginDeferred{Digest: higherLayer, Fetch: readTwoLayers(s)}
-			members := []Event{Member{ID: "near", Zone: "a"}, Member{ID: "far1", Zone: "b"}, Member{ID: "far2", Zone: "b"}}
-			for _, ev := range append(members, row.events...) {
+			s.step(Member{ID: "peer", Zone: "b"})
+			for _, ev := range row.events {
 				s.step(ev)
 			}
 			resumes := slices.Contains(s.step(deferred), Action(ResumeOrigin(deferred)))
@@ -58,5 +58,30 @@ func TestLayerWaitsOnlyForLayersThatAllItsClientsWant(t *testing.T) {
 				t.Errorf("the fetch is resumed: %t", resumes)
 			}
 		})
+	}
+}
+
+func TestSeedHearsOnceThatAClientNeedsNoLowerLayer(t *testing.T) {
+	for name, row := range map[string]struct {
+		needsLower bool
+		messages   int
+	}{
+		"it requests the lower layer a little later": {true, 0},
+		"it has the lower layer":                     {false, 1},
+	} {
+		s := newScript(t)
+		s.step(Member{ID: "seed", Zone: "a", Seed: true})
+		acts := readLayer(s, higherLayer, 2)
+		if row.needsLower {
+			acts = append(acts, readLayer(s, lowerLayer, 1)...)
+		}
+		acts = append(acts, s.pass(4*requestSpread)...)
+		got := countIf(acts, func(a Action) bool {
+			send, ok := a.(Send)
+			return ok && send.To == "seed" && send.Msg == Message(Urgent{Digest: higherLayer})
+		})
+		if got != row.messages {
+			t.Errorf("%s: %d messages, want %d", name, got, row.messages)
+		}
 	}
 }

@@ -12,10 +12,10 @@
 //	                                 8 Refuse, 9 Claim, 10 Verdict, 11 Arriving,
 //	                                 12 OriginSpeed, 13 OriginDistance, 14 Insist, 15 Probe,
 //	                                 16 Withdraw, 17 Throttled, 18 Race, 19 OriginPauses,
-//	                                 20 long AskSeed, 21 Retract, 22 AskSeed for a layer
+//	                                 20 long AskSeed, 21 Retract, 22 AskSeed for a layer, 23 Urgent
 //
 // A body is its fields in order, without tags. A changed layout needs a new protocol id. Older
-// nodes know only /meshd/swarm/8, which lacks type 22; or
+// nodes know only /meshd/swarm/8, which lacks the types from 22 on; or
 // /meshd/swarm/7, which lacks the types from 20 on, kind 9 of Refuse and the flags of
 // Hello from 8 on; or
 // /meshd/swarm/6, which lacks the types from 18 on; or
@@ -51,7 +51,7 @@
 //	          only older nodes send it
 //	Race    = digest, number (0 no news, 1 runs, 2 lost, 3 won), number of bytes, number of hops
 //	OriginPauses = digest, number of hops
-//	Withdraw = digest; the same for Throttled and Retract
+//	Withdraw = digest; the same for Throttled, Retract and Urgent
 //	Refuse  = digest, kind byte
 //	Claim   = digest, scope byte, state byte, units
 //	Verdict = digest, scope byte, granted units, number of denials, and for each: first, count,
