@@ -10,6 +10,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/store"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // Prefetch begins to bring a whole blob onto the disk that a client is expected to open soon. It
@@ -76,6 +77,17 @@ func (x *Exchange) HasRoom(wants []fetch.Request) bool {
 		missing += max(min(w.Size, swarm.MaxBlobSize)-info.Room, 0)
 	}
 	return missing == 0 || x.store.FitsForClient(missing) == nil
+}
+
+// Expedite keeps a layer that is being fetched from waiting for lower layers, because a client is
+// expected to need it for another image. The layer may be public or private.
+func (x *Exchange) Expedite(ref oci.Ref, layer digest.Digest) {
+	for _, private := range []bool{false, true} {
+		name := storeName(fetch.Request{Ref: ref, Digest: layer, Private: private})
+		if p := x.pulls.get(name); p != nil {
+			x.post(pullEvent{swarm.InOtherImage{Digest: name}, p})
+		}
+	}
 }
 
 // endPrefetches ends the pulls that only prefetches want, so that the store may evict their blobs.

@@ -30,7 +30,7 @@ func (m *Mirror) serveManifest(w http.ResponseWriter, r *http.Request, rq reques
 		m.stats.add(&m.stats.ManifestPulls, 1)
 		m.drain.expect(doc)
 		m.bypasses.manifestServed(r, rq.Ref, doc)
-		m.positions.manifestServed(rq.Ref, doc)
+		m.notePositions(rq.Ref, doc)
 		m.prefetcher.remember(r, rq.caller, doc)
 	}
 	return m.writeAll(w, r, doc.Size, doc.Data)

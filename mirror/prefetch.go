@@ -38,6 +38,8 @@ type Prefetcher interface {
 	// when the client is not expected any more. The caller calls wait, which returns when the blob
 	// is on disk, the fetch has failed, or ctx has ended.
 	Prefetch(ctx context.Context, want fetch.Request) (wait func() error)
+	// Expedite keeps a layer that is being fetched from waiting for lower layers.
+	Expedite(ref oci.Ref, layer digest.Digest)
 }
 
 // prefetcher fetches the upper layers of images while clients pull the lower ones. Clients request
@@ -328,7 +330,7 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 	if !ok {
 		return false
 	}
-	want.Position = p.positions.of(blobIn{c.Ref, layer})
+	want.Position = p.positions.of(layer)
 	mesh := *p.mesh.Load()
 	wants := make([]fetch.Request, len(needed))
 	for i, l := range needed {

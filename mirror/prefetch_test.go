@@ -27,6 +27,14 @@ type fakePrefetcher struct {
 	room    int64 // bytes
 	begun   []fetch.Request
 	running map[digest.Digest]chan error
+
+	expedited []digest.Digest
+}
+
+func (f *fakePrefetcher) Expedite(_ oci.Ref, layer digest.Digest) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.expedited = append(f.expedited, layer)
 }
 
 func (f *fakePrefetcher) HasRoom(wants []fetch.Request) bool {
