@@ -51,9 +51,8 @@ func (as *asks) handle(a ask) {
 		if !a.isRange() {
 			b.wantWhole()
 		}
-		if a.Layer.Number == 0 { // the peer will not say when it needs the layer
-			b.urgency.declare()
-		}
+		b.learnLayer(a.Layer)
+		b.urgency.handleAsk(a)
 		b.fetchForPeers(true)
 		b.keepIf(forZone || a.isRange())
 	case !as.me.Seed || a.Origin.Zero() || as.now < b.origin.refuseUntil:

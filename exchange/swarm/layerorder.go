@@ -22,6 +22,14 @@ type Layer struct {
 // other nodes take that for a stall.
 const MaxLayerWait = time.Second
 
+// learnLayer gives a position to a session that began without one, as a preheat does. It is too late
+// for that once a peer has asked without a position, because that peer may need the layer next.
+func (s *session) learnLayer(l Layer) {
+	if s.layer.Number == 0 && !s.forPeers {
+		s.layer = l
+	}
+}
+
 // isBelow reports whether the blob is unpacked before another, and a client or a peer waits for it.
 func (b *blob) isBelow(other *blob) bool {
 	awaited := b.state.incomplete() && (len(b.readers) > 0 || b.forPeers)

@@ -37,14 +37,16 @@ func TestLayerWaitsOnlyIfAllItsClientsNeedLowerLayers(t *testing.T) {
 		events []Event
 		waits  bool
 	}{
-		"one client wants both":           {nil, true},
-		"it has left the lower layer":     {[]Event{ReadClosed{Digest: lowerLayer, Reader: 1}}, false},
-		"a second client wants both":      {[]Event{secondReader(lowerLayer), secondReader(higherLayer)}, true},
-		"it wants only the higher":        {[]Event{secondReader(higherLayer)}, false},
-		"another image has the layer":     {[]Event{InOtherImage{Digest: higherLayer}}, false},
-		"a peer asks for the layer":       {[]Event{asks(Layer{Image: 1, Number: 2})}, true},
-		"a peer does not know its number": {[]Event{asks(Layer{})}, false},
-		"a peer needs it next":            {[]Event{Received{From: "peer", Msg: Urgent{Digest: higherLayer}}}, false},
+		"one client wants both":              {nil, true},
+		"it has left the lower layer":        {[]Event{ReadClosed{Digest: lowerLayer, Reader: 1}}, false},
+		"a second client wants both":         {[]Event{secondReader(lowerLayer), secondReader(higherLayer)}, true},
+		"it wants only the higher":           {[]Event{secondReader(higherLayer)}, false},
+		"another image has the layer":        {[]Event{InOtherImage{Digest: higherLayer}}, false},
+		"a peer asks for the layer":          {[]Event{asks(Layer{Image: 1, Number: 2})}, true},
+		"a peer does not know its number":    {[]Event{asks(Layer{})}, false},
+		"it is the lowest of a peer's image": {[]Event{asks(Layer{Image: 2, Number: 1})}, false},
+		"a peer insists":                     {[]Event{Received{From: "peer", Msg: Insist{Digest: higherLayer, Size: layerSize}}}, true},
+		"a peer needs it next":               {[]Event{Received{From: "peer", Msg: Urgent{Digest: higherLayer}}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScript(t)
@@ -53,11 +55,22 @@ func TestLayerWaitsOnlyIfAllItsClientsNeedLowerLayers(t *testing.T) {
 			for _, ev := range row.events {
 				s.step(ev)
 			}
+			s.pass(2 * requestSpread)
 			resumes := slices.Contains(s.step(deferred), Action(ResumeOrigin(deferred)))
 			if resumes == row.waits {
 				t.Errorf("the fetch is resumed: %t", resumes)
 			}
 		})
+	}
+}
+
+func TestPreheatLearnsThePositionFromAClient(t *testing.T) {
+	s := newScript(t)
+	s.step(Wanted{Digest: lowerLayer, Size: layerSize, Origin: OriginRef{Registry: "r", Repository: "x"}, Class: Background})
+	deferred := OriginDeferred{Digest: higherLayer, Fetch: readTwoLayers(s)}
+	s.pass(2 * requestSpread)
+	if lower := s.c.blobs[lowerLayer]; !lower.isBelow(s.c.blobs[higherLayer]) || len(s.step(deferred)) > 0 {
+		t.Errorf("the higher layer does not wait for the one at %+v", lower.layer)
 	}
 }
 

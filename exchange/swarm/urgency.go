@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -16,29 +17,44 @@ const requestSpread = 250 * time.Millisecond
 type urgency struct {
 	part
 	inOtherImage bool // see InOtherImage
-	notNextAt    Time // when no local client last needed the layer next
+	nextSince    Time // since when a local client waits for it and for no lower layer; 0: none does
 	declared     bool // some client of the mesh needs it next, and the readers of the origin were told
 }
 
 // noteOtherImage handles InOtherImage.
 func (u *urgency) noteOtherImage() { u.inOtherImage = true }
 
-// isNextHere reports whether a local client waits for the layer and for no lower one.
-func (u *urgency) isNextHere() bool {
-	clients := u.b.countLocalReaders()
-	keepsAllWaiting := func(lower *blob) bool { return lower.isBelow(u.b) && lower.countLocalReaders() >= clients }
-	return u.inOtherImage || clients > 0 && !slices.ContainsFunc(u.scheduled, keepsAllWaiting)
-}
-
-// check declares the layer urgent once a local client has needed it next for requestSpread, unless
+// check looks at the local clients. It declares the layer urgent if one of them needs it next, unless
 // peers have all of it.
 func (u *urgency) check() {
 	b := u.b
-	if !u.canDeclare() || !u.isNextHere() {
-		u.notNextAt = u.now
+	if b.layer.Number <= 1 || !u.hasClientWithoutLowerLayer() {
+		u.nextSince = 0
 		return
 	}
-	if u.now.Sub(u.notNextAt) >= requestSpread && b.mayWait() && b.lacks(atOriginOnly) {
+	u.nextSince = cmp.Or(u.nextSince, u.now)
+	needsOrigin := len(b.origin.fetches) > 0 || b.lacks(atOriginOnly)
+	if u.isNextHere() && b.mayWait() && needsOrigin {
+		u.declare()
+	}
+}
+
+// hasClientWithoutLowerLayer reports whether the layer has more local readers than each lower one.
+func (u *urgency) hasClientWithoutLowerLayer() bool {
+	readers := u.b.countLocalReaders()
+	keepsAllWaiting := func(lower *blob) bool { return lower.isBelow(u.b) && lower.countLocalReaders() >= readers }
+	return u.inOtherImage || readers > 0 && !slices.ContainsFunc(u.scheduled, keepsAllWaiting)
+}
+
+// isNextHere reports whether a local client needs the layer next.
+func (u *urgency) isNextHere() bool {
+	return u.nextSince != 0 && u.now.Sub(u.nextSince) >= requestSpread
+}
+
+// handleAsk declares the layer urgent for a peer that will send no Urgent: the layer is the lowest of
+// its image, or it knows no position. An Insist has none, but its sender may know it.
+func (u *urgency) handleAsk(a ask) {
+	if a.Layer.Number <= 1 && !a.insists {
 		u.declare()
 	}
 }
@@ -61,7 +77,7 @@ func (u *urgency) declare() {
 	}
 }
 
-// tellNeighbour repeats the declaration for a new neighbour, if that may read the origin.
+// tellNeighbour repeats the declaration for a neighbour that has sent a Hello, if it may read the origin.
 func (u *urgency) tellNeighbour(n *neighbour) {
 	isUrgent := u.declared && u.b.state.incomplete()
 	if isUrgent && n.wants() && slices.Contains(u.b.origin.candidates(), n.peer) {
@@ -72,5 +88,5 @@ func (u *urgency) tellNeighbour(n *neighbour) {
 // waitsInVain reports whether the layer is urgent while this node reads a lower one from the origin.
 func (u *urgency) waitsInVain() bool {
 	isReadFirst := func(lower *blob) bool { return lower.layer.isBelow(u.b.layer) && len(lower.origin.fetches) > 0 }
-	return (u.declared || u.isNextHere()) && slices.ContainsFunc(u.scheduled, isReadFirst)
+	return u.declared && slices.ContainsFunc(u.scheduled, isReadFirst)
 }
