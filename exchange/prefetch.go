@@ -85,7 +85,7 @@ func (x *Exchange) Expedite(ref oci.Ref, layer digest.Digest) {
 	for _, private := range []bool{false, true} {
 		name := storeName(fetch.Request{Ref: ref, Digest: layer, Private: private})
 		if p := x.pulls.get(name); p != nil {
-			x.post(pullEvent{swarm.InOtherImage{Digest: name}, p})
+			x.tryPost(pullEvent{swarm.InOtherImage{Digest: name}, p})
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (d *delivery) Open(q fetch.Request) (send.Content, error) {
 		d.stopHandover() // other nodes stand in for a registry that is down or refuses the client
 	}
 	d.followed.allowed() // only now is it known whether the repository is public
-	q.Position = d.m.positions.of(d.rq.digest)
+	q.Position = d.m.positions.of(blobIn{d.rq.Ref, d.rq.digest})
 	q.Ranges = wantedRanges(d.r.Header, q.Digest, q.Size)
 	if d.rq.client != hostmirrors.NoRuntime {
 		q.From |= fetch.HostMirrors // the client would ask them by itself

@@ -330,7 +330,7 @@ func (p *prefetcher) beginNext(pull *imagePull, c caller) bool {
 	if !ok {
 		return false
 	}
-	want.Position = p.positions.of(layer)
+	want.Position = p.positions.of(blobIn{c.Ref, layer})
 	mesh := *p.mesh.Load()
 	wants := make([]fetch.Request, len(needed))
 	for i, l := range needed {
