@@ -64,6 +64,28 @@ func TestLayerWaitsOnlyIfAllItsClientsNeedLowerLayers(t *testing.T) {
 	}
 }
 
+// Replacing a connection loses the bytes in its socket, and one that has waited has many there.
+func TestTimeOfWaitingDoesNotMakeAConnectionCrawl(t *testing.T) {
+	s := newScript(t)
+	id := readTwoLayers(s)
+	s.step(OriginSized{Digest: higherLayer, Fetch: id, Size: layerSize, Ranges: true})
+	origin := &s.c.blobs[higherLayer].origin
+	origin.speed().near = 100e6
+	f := origin.find(id)
+	for range CrawlTime/ProgressInterval + 1 {
+		s.step(OriginDeferred{Digest: higherLayer, Fetch: id})
+		s.pass(ProgressInterval)
+	}
+	s.pass(time.Second)
+	if f.replacedAt != 0 {
+		t.Fatal("it is replaced after a second without bytes")
+	}
+	s.pass(CrawlTime)
+	if f.replacedAt == 0 {
+		t.Error("it is not replaced although it has stopped")
+	}
+}
+
 func TestPreheatLearnsThePositionFromAClient(t *testing.T) {
 	s := newScript(t)
 	s.step(Wanted{Digest: lowerLayer, Size: layerSize, Origin: OriginRef{Registry: "r", Repository: "x"}, Class: Background})

@@ -29,6 +29,9 @@ func (s *speed) start(now Time) {
 	}
 }
 
+// restart forgets what has been measured so far.
+func (s *speed) restart(now Time) { s.bytes, s.since, s.updated = 0, now, now }
+
 // stop begins a pause, which does not count.
 func (s *speed) stop(now Time) { s.bytes, s.updated, s.running = s.decayed(now), now, false }
 
