@@ -17,6 +17,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshsize"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -34,6 +35,8 @@ type Config struct {
 	AddrFilter func([]ma.Multiaddr) []ma.Multiaddr
 	// Members tells which nodes are in the mesh, and in which zone. Default: this node is alone.
 	Members Members
+	// Sizes say when the mesh counts as small or large. Default: meshsize.Default.
+	Sizes meshsize.Sizes
 	// InZone reports whether a node is known to be in this zone. Default: none is.
 	InZone func(peer.ID) bool
 	// Neighbours returns the members that this node stays connected to. Default: none.
@@ -67,6 +70,7 @@ func (c Config) withDefaults() Config {
 	if c.Members == nil {
 		c.Members = noMembers{}
 	}
+	c.Sizes = c.Sizes.OrDefault()
 	c.RecordTTL = cmp.Or(c.RecordTTL, 45*time.Minute)
 	c.ZoneAnnouncers = cmp.Or(c.ZoneAnnouncers, 32)
 	c.GlobalAnnouncers = cmp.Or(c.GlobalAnnouncers, 3)
@@ -98,7 +102,7 @@ func New(h host.Host, cfg Config) (*DHT, error) {
 	// Before the kad-dht starts, so that nobody takes this node for an old one.
 	d.stopUpdates = ask.Serve(h, updateProtocol, maxUpdates, updateTimeout, d.answerUpdate)
 	var err error
-	d.table, err = newTable(bucketFor(cfg.Members.Count(), 0), func(k int) (*kad.IpfsDHT, error) { return d.openKad(h, k) })
+	d.table, err = newTable(bucketFor(cfg.Members.Count(), 0, cfg.Sizes), func(k int) (*kad.IpfsDHT, error) { return d.openKad(h, k) })
 	if err != nil {
 		d.stopUpdates()
 		return nil, err

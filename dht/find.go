@@ -43,7 +43,7 @@ func (d *DHT) Find(ctx context.Context, blob digest.Digest, found func([]peer.Ad
 	}
 	if count.Load() < 3 && ctx.Err() == nil {
 		var asking sync.WaitGroup
-		if count.Load() == 0 && d.cfg.Members.Count() >= largeMesh {
+		if count.Load() == 0 && d.cfg.Members.Count() >= d.cfg.Sizes.Large {
 			asking.Go(func() { d.askNeighbours(ctx, blob, tell) })
 		}
 		d.findLiving(ctx, globalKey(blob), tell)
@@ -86,7 +86,7 @@ func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.Addr
 		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 		defer cancel()
 		err := d.host.Connect(ctx, p)
-		if err != nil && len(p.Addrs) == 0 && d.cfg.Members.Count() >= largeMesh { // old keepers lack keepAddrs
+		if err != nil && len(p.Addrs) == 0 && d.cfg.Members.Count() >= d.cfg.Sizes.Large { // old keepers lack keepAddrs
 			p.Addrs = d.Locate(ctx, p.ID, nil)
 			err = d.host.Connect(ctx, p)
 		}

@@ -12,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/meshd-project/meshd/internal/meshsize"
 )
 
 const (
@@ -165,7 +167,7 @@ func (d *DHT) askForCloser(ctx context.Context, c contact, key []byte) (closer [
 	k, _ := d.table.current()
 	response, err := k.MessageSender().SendRequest(ctx, c.id, pb.NewMessage(pb.Message_FIND_NODE, key, 0))
 	named := response.GetCloserPeers()
-	for _, p := range pb.PBPeersToPeerInfos(named[:min(len(named), 2*largeBucket)]) {
+	for _, p := range pb.PBPeersToPeerInfos(named[:min(len(named), 2*meshsize.Default().LargeBucket)]) {
 		closer = append(closer, contact{keeperOf(p.ID), d.usableAddrs(p.Addrs)})
 	}
 	return closer, err

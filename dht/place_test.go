@@ -13,6 +13,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/opencontainers/go-digest"
 	"pgregory.net/rapid"
+
+	"github.com/meshd-project/meshd/internal/meshsize"
 )
 
 func numbered(i int) digest.Digest { return digest.FromString(fmt.Sprint("blob ", i)) }
@@ -141,7 +143,7 @@ func TestRoundsComeEarlyOnlyWhenNeeded(t *testing.T) {
 		{"after a failure", 1, 100, 2 * retryFirst, true},
 		{"after many failures", 6, 100, time.Minute, false},
 	} {
-		r, now := rounds{ttl: time.Hour}, time.Now()
+		r, now := rounds{ttl: time.Hour, large: meshsize.Default().Large}, time.Now()
 		r.begin(now, 100)
 		for range row.failures {
 			r.begin(now, 100)
@@ -164,7 +166,7 @@ func TestRecordsGoToTheClosestKeepers(t *testing.T) {
 			records = append(records, record{at: position(at)})
 		}
 		sortRecords(records)
-		copies := rapid.IntRange(1, largeBucket).Draw(t, "copies")
+		copies := rapid.IntRange(1, meshsize.Default().LargeBucket).Draw(t, "copies")
 		want := make(map[peer.ID][]position)
 		for _, r := range records {
 			closest := slices.SortedFunc(slices.Values(m.keepers), func(a, b keeper) int { return cmp.Compare(a.at^r.at, b.at^r.at) })

@@ -37,6 +37,7 @@ const (
 // rounds says when the next round is due, in which this node renews all its records.
 type rounds struct {
 	ttl     time.Duration
+	large   int           // the number of members from which a mesh is large
 	last    time.Time     // zero before the first round
 	next    time.Time     // the same
 	members int           // at the last round
@@ -48,7 +49,7 @@ type rounds struct {
 // large mesh knows too few of the members to tell its size, and relies on round.check.
 func (r *rounds) due(now time.Time, members int) bool {
 	fewer, more := min(members, r.members), max(members, r.members)
-	moved := fewer < largeMesh && (4*more >= 5*fewer || members >= largeMesh) && now.Sub(r.last) >= settleTime
+	moved := fewer < r.large && (4*more >= 5*fewer || members >= r.large) && now.Sub(r.last) >= settleTime
 	return !r.last.IsZero() && (moved || !now.Before(r.next))
 }
 
@@ -86,7 +87,7 @@ type round interface {
 
 func (d *DHT) newRound(members int) round {
 	d.doubts.reset()
-	if members >= largeMesh {
+	if members >= d.cfg.Sizes.Large {
 		return d.newSparseRound()
 	}
 	return denseRound{d, newKeeperMap(d.host.ID(), d.host.Network().Peers())}
@@ -97,13 +98,13 @@ func (d *DHT) newRound(members int) round {
 func (d *DHT) announce(ctx context.Context) {
 	var current round
 	var repaired time.Time
-	r := rounds{ttl: d.cfg.RecordTTL}
+	r := rounds{ttl: d.cfg.RecordTTL, large: d.cfg.Sizes.Large}
 	for sleep.For(ctx, gatherDelay) {
 		now, members := time.Now(), d.cfg.Members.Count()
 		changes := d.own.changesDue(now)
 		var err error
 		switch {
-		case r.due(now, members) || changes && (current == nil || r.members < largeMesh && members >= largeMesh):
+		case r.due(now, members) || changes && (current == nil || r.members < r.large && members >= r.large):
 			r.begin(now, members)
 			current = d.newRound(members)
 			if err = current.renewAll(ctx); err == nil {

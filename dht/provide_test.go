@@ -11,6 +11,8 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/meshsize"
 )
 
 var crowdSize = flag.Int("nodes", 24, "nodes in the test of a flash crowd, an even number")
@@ -86,7 +88,7 @@ func TestBucketSizeFollowsMeshSize(t *testing.T) {
 	for _, row := range []struct{ members, k, want int }{
 		{1, 0, 10}, {199, 0, 10}, {200, 0, 20}, {199, 10, 10}, {200, 10, 20}, {151, 20, 20}, {149, 20, 10},
 	} {
-		if got := bucketFor(row.members, row.k); got != row.want {
+		if got := bucketFor(row.members, row.k, meshsize.Default()); got != row.want {
 			t.Errorf("%d members, bucket size %d before: got %d, want %d", row.members, row.k, got, row.want)
 		}
 	}
@@ -141,7 +143,7 @@ func TestResizeHandsOverBufferedRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 		resized := make(chan error, 1)
-		go func() { resized <- table.resize(t.Context(), largeBucket) }()
+		go func() { resized <- table.resize(t.Context(), meshsize.Default().LargeBucket) }()
 		synctest.Wait()
 		now, _ := table.current()
 		if got, err := now.ProviderStore().GetProviders(t.Context(), key); err != nil || len(got) != 1 || now == old {

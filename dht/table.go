@@ -8,14 +8,12 @@ import (
 
 	kad "github.com/libp2p/go-libp2p-kad-dht"
 
+	"github.com/meshd-project/meshd/internal/meshsize"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 const (
-	smallBucket    = 10
-	largeBucket    = 20
-	largeMesh      = 200 // from this many members on, buckets are large and rounds sparse; as gossip.LargeMesh
-	smallMesh      = 150 // below this many members, buckets are small again
+	smallBucket    = 10 // a large mesh has Sizes.LargeBucket
 	resizeInterval = time.Minute
 	closeDelay     = time.Minute // longer than any search or placement
 )
@@ -23,12 +21,12 @@ const (
 // bucketFor returns the bucket size for a mesh of the given number of members; k is the current
 // bucket size, or 0 at the start. In a small mesh, 20 copies of a record would put it on nearly
 // every node. In a large mesh, searches ask more nodes, so that they reach keepers despite newcomers.
-// Between smallMesh and largeMesh members the size stays as it is.
-func bucketFor(members, k int) int {
+// Between sizes.NoLongerLarge and sizes.Large members the size stays as it is.
+func bucketFor(members, k int, sizes meshsize.Sizes) int {
 	switch {
-	case members >= largeMesh:
-		return largeBucket
-	case members < smallMesh || k == 0:
+	case members >= sizes.Large:
+		return sizes.LargeBucket
+	case members < sizes.NoLongerLarge || k == 0:
 		return smallBucket
 	}
 	return k
@@ -86,7 +84,7 @@ func (d *DHT) followMeshSize(ctx context.Context) {
 	for sleep.For(ctx, resizeInterval) {
 		members := d.cfg.Members.Count()
 		_, k := d.table.current()
-		want := bucketFor(members, k)
+		want := bucketFor(members, k, d.cfg.Sizes)
 		if want == k {
 			continue
 		}

@@ -79,7 +79,7 @@
 // in seconds. So a peer's zone is known after one round trip, and a new node knows the members
 // before its first gossip heartbeat. A node that leaves sends some peers a last hello that says so.
 //
-// From LargeMesh members on, the dialer lists only 16 members, and it greets few of the peers that it
+// From Sizes.Large members on, the dialer lists only 16 members, and it greets few of the peers that it
 // has dialed only for a request (needsHello).
 //
 // # Limits

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshsize"
 )
 
 var log = logging.Logger("meshd/gossip")
@@ -42,6 +43,8 @@ type Config struct {
 	// Relays is the number of members of a zone, besides its seeds, that join the backbone.
 	// Default 4.
 	Relays int
+	// Sizes say when the mesh counts as small or large. Default: meshsize.Default.
+	Sizes meshsize.Sizes
 	// AddrFilter returns those of another node's addresses that this node can use. Default: all.
 	AddrFilter func([]ma.Multiaddr) []ma.Multiaddr
 	// MemberChanged is called for a new member, and whenever a member is heard of again.
@@ -64,6 +67,7 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	c.Interval = cmp.Or(c.Interval, 30*time.Second)
 	c.Relays = cmp.Or(c.Relays, 4)
+	c.Sizes = c.Sizes.OrDefault()
 	if c.AddrFilter == nil {
 		c.AddrFilter = func(a []ma.Multiaddr) []ma.Multiaddr { return a }
 	}
@@ -133,7 +137,7 @@ func New(h host.Host, cfg Config) (*Gossip, error) {
 		return nil, fmt.Errorf("gossip: bad zone %q", cfg.Zone)
 	}
 	g := &Gossip{
-		cfg: cfg, host: h, self: h.ID(), holdings: newHoldings(), helloLimit: rate.NewLimiter(rate.Every(helloInterval), helloBurst),
+		cfg: cfg, host: h, self: h.ID(), holdings: newHoldings(), helloLimit: rate.NewLimiter(rate.Every(helloInterval), cfg.Sizes.HelloBurst),
 		helloQueue: make(chan network.Conn, maxMembers), wakeAddrs: make(chan struct{}, 1),
 		wakeCallbacks: make(chan struct{}, 1), wakeFlush: make(chan struct{}, 1), wakePresence: make(chan struct{}, 1),
 		limits: neighbourLimits{peers: make(map[peer.ID]*peerLimits)},

@@ -17,6 +17,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/ask"
 	"github.com/meshd-project/meshd/internal/codec"
+	"github.com/meshd-project/meshd/internal/meshsize"
 	"github.com/meshd-project/meshd/internal/sleep"
 )
 
@@ -27,11 +28,9 @@ const (
 	maxAnswers    = 1024     // the same for answers
 	maxRosterAge  = 4 * 3600 // seconds since a roster member's last presence: more than any timeout
 	maxHello      = 64 << 10
-	promptMembers = 20 // largest mesh in which members send a presence as soon as they meet a new one
 
-	// A node of a large mesh greets the first helloBurst peers that it dials for a request, and then
-	// one in each helloInterval. That many rosters name nearly all members of a zone of 5,000.
-	helloBurst    = 128
+	// A node of a large mesh greets the first Sizes.HelloBurst peers that it dials for a request, and
+	// then one in each helloInterval.
 	helloInterval = 30 * time.Second
 )
 
@@ -44,7 +43,7 @@ type hello struct {
 
 func (h *hello) fields(c *codec.Codec) {
 	h.self.nested(c)
-	codec.List(c, &h.roster, maxRoster, 2, func(e *rosterEntry) {
+	codec.List(c, &h.roster, meshsize.Default().Roster, 2, func(e *rosterEntry) {
 		age := e.age / time.Second
 		codec.Number(c, &age, maxRosterAge)
 		e.age = age * time.Second
@@ -194,7 +193,7 @@ func (g *Gossip) exchangeHello(ctx context.Context, id peer.ID) error {
 	return ask.Peer(ctx, g.host, id, helloProtocol, func(s io.ReadWriter) error {
 		roster := g.roster(id)
 		if g.IsLarge() { // the peer learns enough from its own dials
-			roster = roster[:min(len(roster), shortRoster)]
+			roster = roster[:min(len(roster), g.cfg.Sizes.ShortRoster)]
 		}
 		if err := g.writeHello(s, roster); err != nil {
 			return err
@@ -250,7 +249,7 @@ func (g *Gossip) known(id peer.ID) []rosterEntry {
 }
 
 func (g *Gossip) writeHello(s io.Writer, roster []rosterEntry) error {
-	h := hello{self: g.presence(), roster: roster[:min(len(roster), maxRoster)]}
+	h := hello{self: g.presence(), roster: roster[:min(len(roster), g.cfg.Sizes.Roster)]}
 	body := h.encode()
 	for len(body) > maxHello { // only with unusually long addresses
 		h.roster = h.roster[:len(h.roster)/2]
@@ -307,7 +306,7 @@ func (g *Gossip) applyHello(h hello) {
 	}
 	v := g.table.apply(h.self, isConnected, now, 0)
 	g.notify(h.self.ID, v)
-	if v == updated && len(g.table.members) <= promptMembers {
+	if v == updated && len(g.table.members) <= g.cfg.Sizes.Prompt {
 		wake(g.wakePresence) // this node or the peer is new; a large mesh learns it from rosters
 	}
 	for _, e := range h.roster {

@@ -8,10 +8,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 )
 
-const (
-	maxMembers      = 20000 // new members beyond this number are ignored
-	contactsPerZone = 8     // members of each other zone, besides its seeds, that this zone is told about
-)
+const maxMembers = 20000 // new members beyond this number are ignored
 
 // Member is a node of the mesh as it last updated itself.
 type Member struct {

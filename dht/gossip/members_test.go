@@ -222,13 +222,14 @@ type noConns struct{ network.Network }
 func (noConns) Connectedness(peer.ID) network.Connectedness { return network.NotConnected }
 
 func TestContactsPerZone(t *testing.T) {
+	const contactsPerZone = 8
 	tab := table{self: testID(0), members: make(map[peer.ID]*member)}
 	for i := range 40 {
 		tab.apply(presence{Member: Member{ID: testID(i + 1), Zone: "b", Seed: i < 3}, Seq: 1}, false, time.Time{}, 0)
 	}
 	n := 0
 	for id := range tab.members {
-		if tab.isContact(id) {
+		if tab.isContact(id, contactsPerZone) {
 			n++
 		}
 	}

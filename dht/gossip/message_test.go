@@ -13,6 +13,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/opencontainers/go-digest"
 	"pgregory.net/rapid"
+
+	"github.com/meshd-project/meshd/internal/meshsize"
 )
 
 // testID returns a valid peer id, a different one for each n.
@@ -250,7 +252,7 @@ func FuzzDecodeHello(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if len(h.roster) > maxRoster {
+		if len(h.roster) > meshsize.Default().Roster {
 			t.Fatalf("%d members in the roster", len(h.roster))
 		}
 		if again := h.encode(); !bytes.Equal(again, raw) {

@@ -144,7 +144,7 @@ func (g *Gossip) handlePresence(p presence, data []byte, backbone bool) {
 	g.notify(p.ID, v)
 	leaves, near := v == departed || v == departing, p.Zone == g.cfg.Zone
 	switch {
-	case backbone && !near && (leaves || v != ignored && g.table.isContact(p.ID)):
+	case backbone && !near && (leaves || v != ignored && g.table.isContact(p.ID, g.cfg.Sizes.Contacts)):
 		g.enqueueForward(forward{data: data}, p.ID)
 	case !backbone && near && leaves && g.relay:
 		g.enqueueForward(forward{backbone: true, data: data}, p.ID)

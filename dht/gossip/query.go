@@ -14,12 +14,9 @@ func (g *Gossip) Count() int {
 	return len(g.table.members) + 1
 }
 
-// LargeMesh is the number of known members from which a node no longer stays connected to all peers
-// that it has talked to.
-const LargeMesh = 200
-
-// IsLarge reports whether this node knows at least LargeMesh members.
-func (g *Gossip) IsLarge() bool { return g.Count() >= LargeMesh }
+// IsLarge reports whether this node knows at least Sizes.Large members. It then no longer stays
+// connected to all peers that it has talked to.
+func (g *Gossip) IsLarge() bool { return g.Count() >= g.cfg.Sizes.Large }
 
 // Relay reports whether this node is on the backbone, as a seed or as a relay of its zone.
 func (g *Gossip) Relay() bool {

@@ -8,12 +8,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-const (
-	maxRoster    = 256
-	shortRoster  = 16 // what the dialer sends in a large mesh
-	remoteRoster = 48 // places in a roster that are reserved for members of other zones
-)
-
 // rosterEntry describes a member in a hello.
 type rosterEntry struct {
 	presence
@@ -28,8 +22,8 @@ func (m *member) rosterEntry(now time.Time) rosterEntry {
 	return e
 }
 
-// roster returns the members that this node tells a new peer about, at most maxRoster. Seeds come
-// first, and the others are drawn at random. If this node knows more than maxRoster members, it takes
+// roster returns the members that this node tells a new peer about, at most Sizes.Roster. Seeds
+// come first, and the others are drawn at random. If this node knows more members than that, it takes
 // only the contacts from other zones.
 func (g *Gossip) roster(to peer.ID) []rosterEntry {
 	g.mu.Lock()
@@ -44,11 +38,12 @@ func (g *Gossip) roster(to peer.ID) []rosterEntry {
 			far = append(far, m)
 		}
 	}
-	if len(g.table.members) > maxRoster {
-		far = contactsAmong(far)
+	sizes := g.cfg.Sizes
+	if len(g.table.members) > sizes.Roster {
+		far = contactsAmong(far, sizes.Contacts)
 	}
-	far = draw(far, max(remoteRoster, maxRoster-len(near)))
-	near = draw(near, maxRoster-len(far))
+	far = draw(far, max(sizes.RemoteRoster, sizes.Roster-len(near)))
+	near = draw(near, sizes.Roster-len(far))
 	out, now := make([]rosterEntry, 0, len(near)+len(far)), time.Now()
 	for _, m := range append(near, far...) {
 		out = append(out, m.rosterEntry(now))
@@ -70,15 +65,15 @@ func draw(list []*member, n int) []*member {
 }
 
 // contactsAmong returns the members that other zones are told about: the seeds, and the
-// contactsPerZone highest ranked other members of each zone.
-func contactsAmong(list []*member) (contacts []*member) {
+// perZone highest ranked other members of each zone.
+func contactsAmong(list []*member, perZone int) (contacts []*member) {
 	byZone := make(map[string][]*member)
 	for _, m := range list {
 		best := byZone[m.Zone]
 		if m.Seed {
 			contacts = append(contacts, m)
-		} else if i, _ := slices.BinarySearchFunc(best, m, byRank); i < contactsPerZone {
-			byZone[m.Zone] = slices.Insert(best[:min(len(best), contactsPerZone-1)], i, m)
+		} else if i, _ := slices.BinarySearchFunc(best, m, byRank); i < perZone {
+			byZone[m.Zone] = slices.Insert(best[:min(len(best), perZone-1)], i, m)
 		}
 	}
 	for _, best := range byZone {
@@ -88,7 +83,7 @@ func contactsAmong(list []*member) (contacts []*member) {
 }
 
 // isContact reports whether this zone's relays tell its members about a member of another zone.
-func (t *table) isContact(id peer.ID) bool {
+func (t *table) isContact(id peer.ID, perZone int) bool {
 	m := t.members[id]
 	if m == nil {
 		return false
@@ -99,5 +94,5 @@ func (t *table) isContact(id peer.ID) bool {
 			zone = append(zone, o)
 		}
 	}
-	return slices.Contains(contactsAmong(zone), m)
+	return slices.Contains(contactsAmong(zone, perZone), m)
 }

@@ -10,7 +10,7 @@ import (
 
 // knowing returns a Gossip in zone z0 that does not run. The first member of each zone is a seed.
 func knowing(members, zones int) *Gossip {
-	g := &Gossip{cfg: Config{Zone: "z0"}, table: table{self: testID(0), members: make(map[peer.ID]*member)}}
+	g := &Gossip{cfg: Config{Zone: "z0"}.withDefaults(), table: table{self: testID(0), members: make(map[peer.ID]*member)}}
 	for i := range members {
 		m := Member{ID: testID(i + 1), Zone: fmt.Sprint("z", i%zones), Seed: i < zones}
 		g.table.apply(presence{Member: m, Seq: 1}, false, time.Now(), 0)
@@ -26,11 +26,11 @@ func TestRosterOfALargeMeshHasAllSeeds(t *testing.T) {
 			if e.Seed {
 				seeds++
 			}
-			if e.Zone != "z0" && !g.table.isContact(e.ID) {
+			if e.Zone != "z0" && !g.table.isContact(e.ID, g.cfg.Sizes.Contacts) {
 				t.Errorf("%d zones: a member of %s is no contact", zones, e.Zone)
 			}
 		}
-		if len(roster) != maxRoster || seeds != zones {
+		if len(roster) != g.cfg.Sizes.Roster || seeds != zones {
 			t.Errorf("%d zones: %d members with %d seeds", zones, len(roster), seeds)
 		}
 	}

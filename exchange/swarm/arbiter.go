@@ -27,7 +27,7 @@ func (ds *discovery) arbiters(s Scope) []*member {
 		set = ds.firstRanked(arbiterCount, func(m *member) bool { return m.Zone == ds.cfg.Zone })
 	} else if set = ds.firstRanked(maxSeedArbiters, func(m *member) bool { return m.Seed }); len(set) == 0 {
 		set = ds.firstRanked(arbiterCount, func(m *member) bool { return m.Relay })
-		if len(set) == 0 || len(ds.members.all) <= smallMesh {
+		if len(set) == 0 || len(ds.members.all) <= ds.cfg.SmallMesh {
 			set = ds.firstRanked(arbiterCount, func(*member) bool { return true })
 		}
 	}

@@ -79,7 +79,7 @@ type ranked struct {
 func compareGroup(g group, zone string) int { return strings.Compare(g.zone, zone) }
 
 // enlist puts a node that joined into the import group of its zone, if its weight is among the
-// importersPerZone highest. If another node has to leave the group for it, that node is told.
+// Config.Importers highest. If another node has to leave the group for it, that node is told.
 func (rv *rendezvous) enlist(id PeerID, zone string) {
 	if rv.enlisted(id, zone) {
 		return
@@ -94,11 +94,11 @@ func (rv *rendezvous) enlist(id PeerID, zone string) {
 	for at < len(g.nodes) && g.nodes[at].weight > r.weight {
 		at++
 	}
-	if at >= importersPerZone {
+	if at >= rv.cfg.Importers {
 		return
 	}
 	g.nodes = slices.Insert(g.nodes, at, r)
-	if last := len(g.nodes) - 1; last >= importersPerZone {
+	if last := len(g.nodes) - 1; last >= rv.cfg.Importers {
 		rv.send(g.nodes[last].id, Members{Digest: rv.b.digest})
 		g.nodes = g.nodes[:last]
 	}

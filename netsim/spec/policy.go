@@ -36,8 +36,8 @@ var formerNames = map[string]string{
 // that set them go on working, but the value has no effect.
 var constants = strings.Fields(`
 	arbiters claim_retry done done_lease drip_rate fetches handover have_batch hold idle import_idle import_time
-	import_trips import_window importers last_resort lease pass_time penalty_half_life probe quarantine_points
-	refusal_memory rejoin_wait reunion slow_rate small small_mesh stalled window zone_stall`)
+	import_trips import_window last_resort lease pass_time penalty_half_life probe quarantine_points
+	refusal_memory rejoin_wait reunion slow_rate small stalled window zone_stall`)
 
 // overrideField sets a field of the policy's configuration by its name in snake case. Sizes and
 // durations may have a unit.

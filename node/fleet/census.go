@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/internal/ask"
+	"github.com/meshd-project/meshd/internal/meshsize"
 	"github.com/meshd-project/meshd/node/topology"
 )
 
@@ -31,7 +32,6 @@ const (
 	// so a zone of which fewer members are known has no others. Only a node of a large mesh may
 	// not have heard of them yet.
 	zoneRelays = 4
-	smallMesh  = 64 // members that all connect to each other
 )
 
 // Census finds all members of the mesh. In a large mesh a node knows only a few members of each other
@@ -40,6 +40,7 @@ const (
 type Census struct {
 	Host   host.Host
 	Zone   string
+	Sizes  meshsize.Sizes           // the zero value means the defaults
 	Hosts  func() []topology.Member // the known members, and those that are gone
 	Admits func(peer.ID) bool
 	// AddrFilter returns those addresses of a member that this node may dial.
@@ -72,7 +73,7 @@ func (c *Census) Take(ctx context.Context) (members []topology.Member, incomplet
 	)
 	asking.SetLimit(atOnce / listersAtOnce)
 	for zone, known := range byZone {
-		if count < smallMesh && len(known) < zoneRelays {
+		if count < c.Sizes.OrDefault().Small && len(known) < zoneRelays {
 			continue
 		}
 		asking.Go(func() error {

@@ -16,7 +16,6 @@ import (
 )
 
 const (
-	zoneNeighbours   = 16                     // connections kept to members of a large zone
 	maxRemote        = 128                    // connections kept to seeds and relays of other zones
 	maxDials         = 16                     // at the same time
 	dialDelay        = 300 * time.Millisecond // gives the peer time to dial first

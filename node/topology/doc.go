@@ -19,7 +19,7 @@
 //
 // # Connections
 //
-// In a mesh of up to smallMesh members, every node connects to every other, so that a control
+// In a mesh of up to Sizes.Small members, every node connects to every other, so that a control
 // connection exists before the first pull. In a larger mesh a node connects to all seeds and
 // relays that it knows (at most maxRemote in other zones), and to members of its zone chosen by
 // rendezvous hashing. It connects to other members on demand. If three dials to a member have
@@ -27,7 +27,7 @@
 // often. Few dials run at once, and if two nodes find each other at the same time, one of them
 // waits.
 //
-// From gossip.LargeMesh members on, the connections of an idle host do not grow with the mesh. Only
+// From Sizes.Large members on, the connections of an idle host do not grow with the mesh. Only
 // seeds, relays and hosts that cannot be dialed stay connected to the relays. Other packages make their
 // requests through Map.Host, which dials members on demand (ondemand.go), and the dialer closes such a
 // connection when it is idle (idle.go). review looks only at the peers that are connected, wanted or

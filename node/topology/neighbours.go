@@ -5,12 +5,7 @@ import (
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshd-project/meshd/dht/gossip"
 )
-
-// smallMesh is the largest mesh, including this node, in which all nodes connect to each other.
-const smallMesh = 64
 
 // role is what this node is in the mesh, as far as that decides whom it connects to.
 type role struct {
@@ -67,7 +62,7 @@ func (m *Map) chooseNeighbours() {
 		}
 		m.touch(e)
 	}
-	m.large, m.chooseAgain = members >= gossip.LargeMesh, false
+	m.large, m.chooseAgain = members >= m.cfg.Sizes.Large, false
 }
 
 // wanted returns a function that reports whether this node should be connected to a peer. mu is
@@ -79,11 +74,11 @@ func (m *Map) wanted() func(*entry) bool {
 			all = append(all, e)
 		}
 	}
-	if len(all) < smallMesh {
+	if len(all) < m.cfg.Sizes.Small {
 		return func(e *entry) bool { return e.known }
 	}
 	// Relays are ordinary hosts, so a node of a large mesh connects to them only if it needs them.
-	withRelays := len(all)+1 < gossip.LargeMesh || m.role.backbone || m.role.unreachable
+	withRelays := len(all)+1 < m.cfg.Sizes.Large || m.role.backbone || m.role.unreachable
 	chosen := make(map[*entry]bool)
 	choose := func(list ...*entry) {
 		for _, e := range list {
@@ -104,14 +99,14 @@ func (m *Map) wanted() func(*entry) bool {
 			farRelays = append(farRelays, e)
 		}
 	}
-	if len(near) >= smallMesh {
-		near = firstReachable(near, zoneNeighbours)
+	if len(near) >= m.cfg.Sizes.Small {
+		near = firstReachable(near, m.cfg.Sizes.ZoneNeighbours)
 	}
 	choose(near...)
 	choose(firstReachable(slices.Concat(farSeeds, farRelays), maxRemote)...)
 	if !withRelays && (len(farSeeds) == 0 || m.cfg.Inferred) {
 		// Coordinates, the choice of the zone and the test of our ports need peers in other zones.
-		choose(firstReachable(all, zoneNeighbours)...)
+		choose(firstReachable(all, m.cfg.Sizes.ZoneNeighbours)...)
 	}
 	return func(e *entry) bool { return chosen[e] }
 }

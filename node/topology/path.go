@@ -85,7 +85,7 @@ func (m *Map) Forwarders(to peer.ID) []peer.ID {
 	}
 	rank := func(e *entry) int {
 		onTheWay := e.member.Zone == target.member.Zone || e.member.Zone == m.cfg.Zone
-		knownToAll := len(m.peers) < smallMesh || e.member.Seed || e.member.Relay
+		knownToAll := len(m.peers) < m.cfg.Sizes.Small || e.member.Seed || e.member.Relay
 		switch {
 		case saysUnreachable(e.member):
 			return 5

@@ -15,6 +15,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshd-project/meshd/dht/gossip"
+	"github.com/meshd-project/meshd/internal/meshsize"
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
@@ -29,6 +30,8 @@ type Config struct {
 	Inferred bool
 	// Seed says that this node is a seed, to which all members stay connected.
 	Seed bool
+	// Sizes say when the mesh counts as small or large. Default: meshsize.Default.
+	Sizes meshsize.Sizes
 	// ZoneWindow is the time between two evaluations of the zone, jittered by a tenth.
 	// Default 30 s.
 	ZoneWindow time.Duration
@@ -47,6 +50,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
+	c.Sizes = c.Sizes.OrDefault()
 	if c.ZoneWindow <= 0 {
 		c.ZoneWindow = 30 * time.Second
 	}
@@ -117,7 +121,7 @@ type Map struct {
 	inferrer zoneInferrer
 
 	role        role
-	large       bool // there are at least gossip.LargeMesh members
+	large       bool // there are at least Sizes.Large members
 	chooseAgain bool // wanted may have another result than when chooseNeighbours last ran
 
 	entrances []netip.Addr // at which the mesh was found

@@ -19,6 +19,7 @@ import (
 
 	"github.com/meshd-project/meshd/dht/gossip"
 	"github.com/meshd-project/meshd/dht/hosttest"
+	"github.com/meshd-project/meshd/internal/meshsize"
 )
 
 func TestMain(m *testing.M) {
@@ -217,7 +218,7 @@ func TestWantedConnections(t *testing.T) {
 		{"alone", 0, 0, 0, 0, 0},
 		{"small mesh: all", 30, 33, 28, 31, 4},
 		{"small zone in a large mesh", 30, 300, 28, 0, 4},
-		{"large zone", 300, 300, zoneNeighbours, 0, 4},
+		{"large zone", 300, 300, meshsize.Default().ZoneNeighbours, 0, 4},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			m := idleMap(Config{Zone: "a"})
@@ -258,8 +259,8 @@ func TestDeadNeighboursAreReplaced(t *testing.T) {
 			far++
 		}
 	}
-	if near != zoneNeighbours || far != 60 {
-		t.Errorf("connected to %d of 60 live neighbours and %d of 60 live seeds, want %d and 60", near, far, zoneNeighbours)
+	if near != meshsize.Default().ZoneNeighbours || far != 60 {
+		t.Errorf("connected to %d of 60 live neighbours and %d of 60 live seeds, want %d and 60", near, far, meshsize.Default().ZoneNeighbours)
 	}
 }
 
