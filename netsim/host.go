@@ -24,8 +24,9 @@ type host struct {
 	client client
 	origin origin
 
-	known       vnet.NodeSet         // nodes that the core was told about
-	links       map[linkKey]*link    // connections to other nodes
+	known       vnet.NodeSet      // nodes that the core was told about
+	links       map[linkKey]*link // connections to other nodes
+	partners    partners
 	lastArrival map[int32]swarm.Time // arrival of the last message to each peer, if packets get lost
 	encoder     encoder
 
@@ -67,6 +68,7 @@ type distrusted struct{ blob, by int32 }
 
 func newHost(w *world, id int32) *host {
 	h := &host{w: w, id: id, known: w.Topo.KnownAtStart(id), links: map[linkKey]*link{}, client: client{started: vnet.Never}, nextTimeout: vnet.Never}
+	h.partners = newPartners(len(w.Topo.Nodes))
 	n := &w.Topo.Nodes[id]
 	cfg := w.cfg
 	cfg.Self, cfg.Zone, cfg.Seed = n.ID, w.Topo.Scenario.Zones[n.Zone].Name, n.Seed
@@ -159,9 +161,7 @@ func (h *host) dispatch(ev *vnet.Event) {
 	case vnet.EventPullAgain:
 		h.requestLayer(ev.Blob)
 	case vnet.EventMessage:
-		h.ensureKnown(ev.From)
-		h.introduceBlobOf(ev.Msg.(swarm.Message))
-		h.step(swarm.Received{From: h.peer(ev.From), Msg: ev.Msg.(swarm.Message)})
+		h.receive(ev.From, ev.Msg.(swarm.Message))
 	case vnet.EventPieceRequested:
 		h.introduceBlob(ev.Blob)
 		h.handleRequest(ev)

@@ -82,7 +82,16 @@ func (h *host) send(to swarm.PeerID, m swarm.Message) {
 		h.scheduleLocal(ackTimeout+4*h.w.Topo.RTT(h.id, i), vnet.Event{Kind: vnet.EventPeerLost, From: i})
 		return
 	}
+	h.partners.add(i)
 	h.sendEvent(i, wait, vnet.Event{Kind: vnet.EventMessage, Msg: m})
+}
+
+// receive hands a message to the core.
+func (h *host) receive(from int32, m swarm.Message) {
+	h.partners.add(from)
+	h.ensureKnown(from)
+	h.introduceBlobOf(m)
+	h.step(swarm.Received{From: h.peer(from), Msg: m})
 }
 
 // ackTimeout is how long the daemon waits for a host to acknowledge a message, besides some round

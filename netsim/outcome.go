@@ -31,6 +31,7 @@ func (w *world) result() *report.Result {
 		outcomes = append(outcomes, o)
 	}
 	report.SetOutcomes(r, outcomes)
+	report.SetPartners(r, w.partnersOfHosts())
 	w.Net.FillResult(r, &c)
 	return r
 }

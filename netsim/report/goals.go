@@ -29,6 +29,8 @@ type Goals struct {
 	// CrossedCopies is how many copies may cross between zones in all (Result.CrossedCopies).
 	CrossedCopies float64        `check:"positive"`
 	Duplicates    quantity.Share `check:"positive"`
+	// Partners and MostPartners are how many partners the median and the busiest host may have.
+	Partners, MostPartners int `check:"positive"`
 	// Complete demands that every judged host finished, unless it was killed.
 	Complete bool
 }
@@ -64,6 +66,7 @@ var (
 	ratioFigure   = figure{1, 3, ""}
 	secondsFigure = figure{1, 2, " s"}
 	percentFigure = figure{0.01, 2, "%"}
+	countFigure   = figure{1, 0, ""}
 )
 
 func (f figure) text(v float64) string { return fmt.Sprintf("%.*f%s", f.decimals, v/f.unit, f.suffix) }
@@ -78,20 +81,22 @@ func (f figure) score(field string, got, goal float64) Score {
 	return c
 }
 
-// scores has the figures of a run that can have a goal. Each is a column of the table that
-// WriteGoals writes.
-type scores struct{ last, wait, origin, zone, crossed, dup, failed, wrong Score }
+// scores has the figures of a run that can have a goal. Those but the partners are columns of
+// the table that WriteGoals writes.
+type scores struct{ last, wait, origin, zone, crossed, dup, partners, mostPartners, failed, wrong Score }
 
 func (g Goals) scores(r *Result) scores {
 	s := scores{
-		last:    ratioFigure.score("last_over_bound", r.LastOverBound, g.LastOverBound),
-		wait:    secondsFigure.score("longest_wait", r.LongestWaitS, time.Duration(g.LongestWait).Seconds()),
-		origin:  ratioFigure.score("origin_copies", r.OriginCopies, g.OriginCopies),
-		zone:    ratioFigure.score("zone_copies", r.ZoneCopiesMax, g.ZoneCopies),
-		crossed: ratioFigure.score("crossed_copies", r.CrossedCopies, g.CrossedCopies),
-		dup:     percentFigure.score("duplicates", r.Duplicates, float64(g.Duplicates)),
-		failed:  Score{Field: "complete", Got: fmt.Sprint(r.Failed), Missed: g.Complete && (r.Failed > 0 || r.Completed == 0)},
-		wrong:   Score{Field: "wrong_bytes", Got: fmt.Sprint(r.WrongBytes), Missed: r.WrongBytes > 0},
+		last:         ratioFigure.score("last_over_bound", r.LastOverBound, g.LastOverBound),
+		wait:         secondsFigure.score("longest_wait", r.LongestWaitS, time.Duration(g.LongestWait).Seconds()),
+		origin:       ratioFigure.score("origin_copies", r.OriginCopies, g.OriginCopies),
+		zone:         ratioFigure.score("zone_copies", r.ZoneCopiesMax, g.ZoneCopies),
+		crossed:      ratioFigure.score("crossed_copies", r.CrossedCopies, g.CrossedCopies),
+		dup:          percentFigure.score("duplicates", r.Duplicates, float64(g.Duplicates)),
+		partners:     countFigure.score("partners", float64(r.Partners), float64(g.Partners)),
+		mostPartners: countFigure.score("most_partners", float64(r.MostPartners), float64(g.MostPartners)),
+		failed:       Score{Field: "complete", Got: fmt.Sprint(r.Failed), Missed: g.Complete && (r.Failed > 0 || r.Completed == 0)},
+		wrong:        Score{Field: "wrong_bytes", Got: fmt.Sprint(r.WrongBytes), Missed: r.WrongBytes > 0},
 	}
 	if g.LastOverBoundPlus > 0 {
 		plus := secondsFigure.score("last_over_bound_plus", r.LastS-r.BoundS, time.Duration(g.LastOverBoundPlus).Seconds())
@@ -106,7 +111,7 @@ func (g Goals) scores(r *Result) scores {
 func (g Goals) Missed(r *Result) []Score {
 	s := g.scores(r)
 	var missed []Score
-	for _, c := range []Score{s.last, s.wait, s.origin, s.zone, s.crossed, s.dup, s.failed, s.wrong} {
+	for _, c := range []Score{s.last, s.wait, s.origin, s.zone, s.crossed, s.dup, s.partners, s.mostPartners, s.failed, s.wrong} {
 		if c.Missed {
 			missed = append(missed, c)
 		}

@@ -22,6 +22,8 @@ func TestGoalsCompareRoundedFigures(t *testing.T) {
 		{"last", all, func(r *Result) { r.LastOverBound = 1.0506 }, "last_over_bound 1.051 > 1.050 !"},
 		{"mean reached, a zone not", all, func(r *Result) { r.ZoneCopiesMax = 1.1 }, "zone_copies 1.100 > 1.005 !"},
 		{"duplicates", all, func(r *Result) { r.Duplicates = 0.00506 }, "duplicates 0.51% > 0.50% !"},
+		{"partners", Goals{Partners: 45}, func(r *Result) { r.Partners, r.MostPartners = 46, 99 }, "partners 46 > 45 !"},
+		{"the busiest host", Goals{MostPartners: 98}, func(r *Result) { r.Partners, r.MostPartners = 46, 99 }, "most_partners 99 > 98 !"},
 		{"one failed", all, func(r *Result) { r.Failed = 1 }, "complete 1 !"},
 		{"nobody there", all, func(r *Result) { r.Completed = 0 }, "complete 0 !"},
 		{"wrong bytes are never allowed", Goals{Complete: true}, func(r *Result) { r.WrongBytes = 7 }, "wrong_bytes 7 !"},

@@ -51,6 +51,10 @@ type Result struct {
 	MessageShare float64 `json:"control_share"` // share of the moved bytes
 	Requests     int64   `json:"piece_requests"`
 	Busy         int64   `json:"piece_busy"`
+	// Partners is the number of peers with which the median host has exchanged control messages, and
+	// MostPartners that of the busiest host. Seeds are left out, and other systems have neither figure.
+	Partners     int `json:"partners"`
+	MostPartners int `json:"most_partners"`
 	// Completed and Failed count judged hosts; OthersCompleted and OthersFailed count slow hosts
 	// and liars. GaveUp counts the reasons of hosts that gave up.
 	Completed       int            `json:"completed"`
@@ -184,6 +188,16 @@ func SetOutcomes(r *Result, outcomes []Outcome) {
 	r.Curve = took
 	r.MedianS, r.P99S, r.LastS = quantile(took, 0.5), quantile(took, 0.99), quantile(took, 1)
 	r.FirstByteS, r.FirstByteP99S = quantile(first, 0.5), quantile(first, 0.99)
+}
+
+// SetPartners sets the figures about partners in r, from the number of partners of each host.
+func SetPartners(r *Result, counts []int) {
+	if len(counts) == 0 {
+		return
+	}
+	sorted := slices.Sorted(slices.Values(counts))
+	r.Partners = sorted[(len(sorted)-1)/2]
+	r.MostPartners = sorted[len(sorted)-1]
 }
 
 // SetBound sets the bound in r, and the times as multiples of it. Call it after SetOutcomes, which

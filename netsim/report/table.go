@@ -27,11 +27,12 @@ func (r *Result) JSON(w io.Writer) error {
 // up and why runs stopped early.
 func WriteTable(w io.Writer, results ...*Result) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "scenario\tsystem\tnodes\tbound s\tmedian\tp99\tlast\tlast/bound\torigin\tzone\tcrossed\tdup %\tctl %\tfirst byte\twait\tdone\tfailed\tkilled\twrong\twall s\t")
+	fmt.Fprintln(t, "scenario\tsystem\tnodes\tbound s\tmedian\tp99\tlast\tlast/bound\torigin\tzone\tcrossed\tdup %\tctl %\tfirst byte\twait\tdone\tfailed\tkilled\twrong\twall s\tpartners\tmost\t")
 	for _, r := range results {
-		fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%.3f\t%.3f\t%.3f\t%.3f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%d\t%d\t%d\t%.1f\t\n",
+		fmt.Fprintf(t, "%s\t%s\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%.3f\t%.3f\t%.3f\t%.3f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%d\t%d\t%d\t%.1f\t%d\t%d\t\n",
 			r.Scenario, r.System, r.Nodes, r.BoundS, r.MedianS, r.P99S, r.LastS, r.LastOverBound, r.OriginCopies, r.ZoneCopies,
-			r.CrossedCopies, 100*r.Duplicates, 100*r.MessageShare, r.FirstByteS, r.LongestWaitS, r.Completed+r.OthersCompleted, r.Failed, r.Killed, r.WrongBytes, r.WallS)
+			r.CrossedCopies, 100*r.Duplicates, 100*r.MessageShare, r.FirstByteS, r.LongestWaitS, r.Completed+r.OthersCompleted, r.Failed, r.Killed, r.WrongBytes, r.WallS,
+			r.Partners, r.MostPartners)
 	}
 	if err := t.Flush(); err != nil {
 		return fmt.Errorf("write table: %w", err)

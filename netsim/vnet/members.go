@@ -14,6 +14,9 @@ func (t *Topology) Member(to, about int32) swarm.Member {
 // NodeSet is a set of nodes.
 type NodeSet []uint64
 
+// NewNodeSet returns an empty set that has room for a number of nodes.
+func NewNodeSet(nodes int) NodeSet { return make(NodeSet, (nodes+63)/64) }
+
 func (s NodeSet) Has(i int32) bool { return s[i/64]&(1<<(i%64)) != 0 }
 
 func (s NodeSet) Add(i int32) { s[i/64] |= 1 << (i % 64) }
@@ -24,7 +27,7 @@ func (s NodeSet) Remove(i int32) { s[i/64] &^= 1 << (i % 64) }
 // and some contacts in every other zone. Seeds and relays know all nodes. In a small mesh, every
 // node knows all others.
 func (t *Topology) KnownAtStart(a int32) NodeSet {
-	s := make(NodeSet, (len(t.Nodes)+63)/64)
+	s := NewNodeSet(len(t.Nodes))
 	if t.fullMesh {
 		for i := range t.Nodes {
 			s.Add(int32(i))
