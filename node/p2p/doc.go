@@ -1,6 +1,6 @@
 // Package p2p makes the libp2p host by which a node talks to the other members: its identity, and
 // the private network of those who have the mesh key. The host speaks TCP, TLS and yamux, nothing
-// else.
+// else. On a sockets.Network it has a transport of its own (virtual.go).
 //
 // # Mesh keys
 //

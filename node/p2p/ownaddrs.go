@@ -14,6 +14,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshd-project/meshd/internal/sleep"
+	"github.com/meshd-project/meshd/internal/sockets"
 )
 
 // interfacePoll is the time between two looks at the addresses of this host. libp2p looks only
@@ -66,9 +67,10 @@ type LostAddr struct {
 	At time.Time
 }
 
-// NewOwnAddrs returns the addresses of a node. advertised is a result of ParseAdvertised.
-func NewOwnAddrs(filter *AddrFilter, advertised netip.AddrPort) *OwnAddrs {
-	o := &OwnAddrs{filter: filter, advertised: advertised, interfaces: manet.InterfaceMultiaddrs}
+// NewOwnAddrs returns the addresses of a node. advertised is a result of ParseAdvertised. virtual is
+// nil for a node on the kernel's network.
+func NewOwnAddrs(filter *AddrFilter, advertised netip.AddrPort, virtual sockets.Network) *OwnAddrs {
+	o := &OwnAddrs{filter: filter, advertised: advertised, interfaces: interfacesOf(virtual)}
 	o.readInterfaces()
 	return o
 }

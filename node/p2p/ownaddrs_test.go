@@ -28,7 +28,7 @@ func TestAddressesThatANodeTells(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			o := NewOwnAddrs(NewAddrFilter(listen), advertised)
+			o := NewOwnAddrs(NewAddrFilter(listen), advertised, nil)
 			o.interfaces = func() ([]multiaddr.Multiaddr, error) { return parseAddrs("/ip4/127.0.0.1", "/ip4/192.0.2.5"), nil }
 			o.readInterfaces()
 			o.SetReach(row.outside, row.unreachable)

@@ -15,7 +15,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/transport"
 	privnet "github.com/libp2p/go-libp2p/p2p/net/pnet"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 	mss "github.com/multiformats/go-multistream"
@@ -39,9 +38,15 @@ var ErrOtherKey = errors.New("handshake failed (another mesh key?)")
 
 var errNotOurMesh = errors.New("another mesh key, or not a member")
 
+// tcpTransport is libp2p's TCP transport, or a virtualTransport.
+type tcpTransport interface {
+	transport.Transport
+	transport.DialUpdater
+}
+
 // privateTransport is TCP, encrypted with the mesh keys.
 type privateTransport struct {
-	*tcp.TcpTransport
+	tcpTransport
 	keys *Keyring
 }
 
@@ -60,7 +65,7 @@ func (t *privateTransport) DialWithUpdates(ctx context.Context, addr multiaddr.M
 		keys = keys[:1]
 	}
 	for _, key := range keys {
-		c, err = t.TcpTransport.DialWithUpdates(context.WithValue(ctx, dialKey{}, key), addr, p, updates)
+		c, err = t.tcpTransport.DialWithUpdates(context.WithValue(ctx, dialKey{}, key), addr, p, updates)
 		if !errors.Is(err, ErrOtherKey) {
 			break
 		}
