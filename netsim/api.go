@@ -80,12 +80,13 @@ type (
 
 // The kinds of harm that a Strike does.
 const (
-	HarmKill   = vnet.HarmKill
-	HarmStop   = vnet.HarmStop
-	HarmSlow   = vnet.HarmSlow
-	HarmCut    = vnet.HarmCut
-	HarmPipe   = vnet.HarmPipe
-	HarmOrigin = vnet.HarmOrigin
+	HarmKill    = vnet.HarmKill
+	HarmStop    = vnet.HarmStop
+	HarmSlow    = vnet.HarmSlow
+	HarmCut     = vnet.HarmCut
+	HarmPipe    = vnet.HarmPipe
+	HarmOrigin  = vnet.HarmOrigin
+	HarmRestart = vnet.HarmRestart
 )
 
 // Parse reads a scenario from text; file is its name in errors. A problem with the scenario is

@@ -49,6 +49,9 @@ type Options struct {
 // before all pulls had ended, or with an *InvariantError if a node broke a rule. It returns the
 // result so far together with the error.
 func (s *Scenario) Run(ctx context.Context, opts Options) (*Result, error) {
+	if err := s.checkSimulated(); err != nil {
+		return nil, err
+	}
 	began := time.Now()
 	one := *s.spec()
 	if opts.Seed != 0 {
@@ -76,6 +79,20 @@ func (s *Scenario) Run(ctx context.Context, opts Options) (*Result, error) {
 		r.Verdict = stalled
 	}
 	return r, err
+}
+
+// checkSimulated refuses the fields that only whole nodes can play.
+func (s *Scenario) checkSimulated() error {
+	const hint = "it needs whole nodes (make sim-whole)"
+	if s.Pull.Own {
+		return s.Refuse("pull.own", "the simulator has one image: %s", hint)
+	}
+	for i, f := range s.Faults {
+		if f.Restart > 0 {
+			return s.Refuse(fmt.Sprintf("faults[%d].restart", i), "simulated nodes do not start again: %s", hint)
+		}
+	}
+	return nil
 }
 
 // runMesh simulates a scenario with meshd, not with a rival system.

@@ -45,6 +45,9 @@ func Check(s *netsim.Scenario) error {
 		{s.EarlierPulls > 0, "earlier_pulls", "the lab has one image"},
 		{s.Churn.Rate > 0, "churn", "use faults and arrivals instead"},
 		{len(s.Swarm) > 0, "swarm", "the daemon's constants cannot be set from outside"},
+		{s.Mesh.Lowered, "mesh.lowered", "the daemon's constants cannot be set from outside"},
+		{s.Host.Connections > 0, "host.connections", "the daemon's constants cannot be set from outside"},
+		{s.Pull.Own, "pull.own", "the lab has one image"},
 	} {
 		if c.bad {
 			return refuse(s, c.field, c.why)
@@ -56,8 +59,13 @@ func Check(s *netsim.Scenario) error {
 		}
 	}
 	for i, f := range s.Faults {
-		if f.Origin {
-			return refuse(s, fmt.Sprintf("faults[%d].origin", i), "the lab's registry is always reachable")
+		switch at := fmt.Sprintf("faults[%d].", i); {
+		case f.Origin:
+			return refuse(s, at+"origin", "the lab's registry is always reachable")
+		case f.KillRelays > 0:
+			return refuse(s, at+"kill_relays", "the lab does not know which hosts are elected")
+		case f.Restart > 0:
+			return refuse(s, at+"restart", "the lab starts each node once")
 		}
 	}
 	return nil

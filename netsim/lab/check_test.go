@@ -25,6 +25,11 @@ func TestCheckRefuses(t *testing.T) {
 		{zones + "warm: [{share: 10%}]\n", "warm"},
 		{zones + "churn: {rate: 1, until: 5s}\n", "churn"},
 		{zones + "swarm: {outstanding: 4}\n", "swarm"},
+		{zones + "mesh: {lowered: true}\n", "mesh.lowered"},
+		{zones + "host: {connections: 20}\n", "host.connections"},
+		{zones + "pull: {own: true}\n", "pull.own"},
+		{zones + "faults: [{at: 1s, kill_relays: 1}]\n", "faults[0].kill_relays"},
+		{zones + "faults: [{at: 1s, restart: 50%}]\n", "faults[0].restart"},
 		{zones + "faults: [{at: 1s, kill: 10%}, {at: 1s, origin: true, for: 1s}]\n", "faults[1].origin"},
 	} {
 		t.Run(row.field, func(t *testing.T) {

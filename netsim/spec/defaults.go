@@ -81,6 +81,9 @@ func (s *Scenario) complete() error {
 	if s.Origin.Zone == firstZone {
 		s.Origin.Zone = s.Zones[0].Name
 	}
+	if s.Mesh.Lowered {
+		s.LowerSizes()
+	}
 	if err := s.addMatrix(); err != nil {
 		return err
 	}

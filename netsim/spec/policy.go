@@ -14,9 +14,10 @@ import (
 	"github.com/meshd-project/meshd/netsim/quantity"
 )
 
-// SwarmConfig returns swarm.DefaultConfig, changed by what the scenario sets in its field Swarm.
+// SwarmConfig returns swarm.DefaultConfig, changed by what the scenario sets in its fields Mesh
+// and Swarm.
 func (s *Scenario) SwarmConfig() (swarm.Config, error) {
-	cfg := swarm.DefaultConfig()
+	cfg := swarm.DefaultConfig().WithSizes(s.Sizes())
 	for _, name := range slices.Sorted(maps.Keys(s.Swarm)) {
 		if err := overrideField(&cfg, name, s.Swarm[name]); err != nil {
 			return cfg, s.FieldError("swarm."+name, "%v", err)

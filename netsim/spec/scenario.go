@@ -66,7 +66,12 @@ type Scenario struct {
 }
 
 // Link is the rate at which a host can send (Up) and receive (Down).
-type Link struct{ Up, Down quantity.Rate }
+type Link struct {
+	Up, Down quantity.Rate
+	// Connections is the number of control connections at which an ordinary host turns further ones
+	// away. 0 is the daemon's default. Only Scenario.Host has it, for the hosts of all zones.
+	Connections int
+}
 
 // Zone is a data centre: hosts behind a pipe to the other zones.
 type Zone struct {
@@ -164,6 +169,8 @@ type Pull struct {
 	Shards   bool // the layers are the files of a model, which have no order
 	// Manifest makes the client ask for the manifest by its tag before it requests the layers.
 	Manifest bool
+	// Own gives each host an image of its own, with layers of the same sizes. It needs whole nodes.
+	Own bool
 	// Retry is how long a client waits after a failure before it requests the layer again, at most a
 	// minute. Default 0: it gives up.
 	Retry quantity.Duration
@@ -191,13 +198,18 @@ type Class struct {
 }
 
 // Fault is something that goes wrong at a given time. Exactly one of Kill, KillSeeds, KillHosts,
-// Stop, StopSeeds, Slow, Cut, Pipe and Origin is set.
+// KillRelays, Restart, Stop, StopSeeds, Slow, Cut, Pipe and Origin is set.
 type Fault struct {
 	At quantity.Duration
 	// Kill ends the processes of a share of the hosts, which resets their connections. KillSeeds
 	// and KillHosts give a number instead.
 	Kill                 quantity.Share
 	KillSeeds, KillHosts int
+	// KillRelays kills a number of the hosts that are relays of their zones.
+	KillRelays int
+	// Restart shuts a share of all nodes down, seeds too, and starts each again after the time For. They
+	// keep their disks. With Spread it is a rolling restart. It needs whole nodes.
+	Restart quantity.Share
 	// Silent hosts are killed without a reset of their connections. Other nodes notice only that
 	// these hosts stop answering.
 	Silent bool
@@ -252,6 +264,9 @@ type Mesh struct {
 	// announcements of relays. Default 8. In a mesh of at most Small nodes, all nodes know each
 	// other. The default of Small is 256.
 	Contacts, Small int
+	// Lowered lowers the sizes at which a mesh counts as small or large, so that 40 nodes behave as a
+	// large mesh does. See meshsize.Lowered.
+	Lowered bool
 }
 
 // Network has the settings of the simulated network other than rates and round-trip times.

@@ -25,7 +25,7 @@ const maxEarlierPulls = 100
 // validate checks a complete scenario. Each check names the field that fails it.
 func (s *Scenario) validate() error {
 	for _, check := range []func() error{
-		s.checkZones, s.checkPull, s.checkArrivals, s.checkFaults, s.checkLiars, s.checkWarm, s.checkClasses,
+		s.checkZones, s.checkPull, s.checkArrivals, s.checkFaults, s.checkLiars, s.checkWarm, s.checkClasses, s.checkConnections,
 		s.checkImages, s.checkRollouts, s.checkLimits, s.checkSweep, s.checkSwarm, s.checkGoals, s.checkReach,
 	} {
 		if err := check(); err != nil {
@@ -159,13 +159,13 @@ func (s *Scenario) checkFaults() error {
 	for i, f := range s.Faults {
 		at := fmt.Sprintf("faults[%d]", i)
 		n := 0
-		for _, set := range []bool{f.Kill > 0, f.KillSeeds > 0, f.KillHosts > 0, f.Stop > 0, f.StopSeeds > 0, f.Slow > 0, f.Cut != "", f.Pipe != "", f.Origin} {
+		for _, set := range []bool{f.Kill > 0, f.KillSeeds > 0, f.KillHosts > 0, f.KillRelays > 0, f.Restart > 0, f.Stop > 0, f.StopSeeds > 0, f.Slow > 0, f.Cut != "", f.Pipe != "", f.Origin} {
 			if set {
 				n++
 			}
 		}
 		if n != 1 {
-			return s.FieldError(at, "must have one of kill, kill_seeds, kill_hosts, stop, stop_seeds, slow, cut, pipe, origin; has %d", n)
+			return s.FieldError(at, "must have one of kill, kill_seeds, kill_hosts, kill_relays, restart, stop, stop_seeds, slow, cut, pipe, origin; has %d", n)
 		}
 		switch {
 		case f.Cut != "" && s.ZoneIndex(f.Cut) < 0:
@@ -217,6 +217,23 @@ func (s *Scenario) checkClasses() error {
 		}
 		if s.Given(at+".host.down") && c.Host.Down == 0 {
 			return s.FieldError(at+".host.down", "must be more than 0; leave it out to keep the zone's rate")
+		}
+	}
+	return nil
+}
+
+// checkConnections refuses a limit of connections anywhere but in the field host.
+func (s *Scenario) checkConnections() error {
+	links := []string{"seed_host"}
+	for i := range s.Zones {
+		links = append(links, fmt.Sprintf("zones[%d].host", i), fmt.Sprintf("zones[%d].seed_host", i))
+	}
+	for i := range s.Classes {
+		links = append(links, fmt.Sprintf("classes[%d].host", i))
+	}
+	for _, link := range links {
+		if field := link + ".connections"; s.Given(field) {
+			return s.FieldError(field, "cannot be set here: host.connections sets the limit of all ordinary hosts")
 		}
 	}
 	return nil

@@ -42,12 +42,13 @@ type Harm uint8
 
 // The kinds of harm to a node, a zone and the registry.
 const (
-	HarmKill   Harm = iota // the node's process ends
-	HarmStop               // the node's process stops, with its connections open
-	HarmSlow               // Factor scales the node's links
-	HarmCut                // the zone is off the network
-	HarmPipe               // Factor scales the zone's pipes
-	HarmOrigin             // the registry cannot be reached
+	HarmKill    Harm = iota // the node's process ends
+	HarmStop                // the node's process stops, with its connections open
+	HarmSlow                // Factor scales the node's links
+	HarmCut                 // the zone is off the network
+	HarmPipe                // Factor scales the zone's pipes
+	HarmOrigin              // the registry cannot be reached
+	HarmRestart             // the node shuts down, and starts again after the time For
 )
 
 // Strike is a fault that hits one node, one zone or the registry.
@@ -55,7 +56,7 @@ type Strike struct {
 	At     time.Duration // from the start of the scenario
 	Harm   Harm
 	Fault  int // index in Scenario.Faults
-	Node   int // for HarmKill, HarmStop and HarmSlow
+	Node   int // for HarmKill, HarmStop, HarmSlow and HarmRestart
 	Zone   int // for HarmCut and HarmPipe
 	Factor float64
 	Silent bool          // for HarmKill: connections are not reset
@@ -119,6 +120,12 @@ func (t *Topology) hit(f spec.Fault, key uint64) (Harm, []int32) {
 		return HarmStop, t.Sample(t.Seeds, f.StopSeeds, key)
 	case f.KillHosts > 0:
 		return HarmKill, t.Sample(t.Hosts, f.KillHosts, key)
+	case f.KillRelays > 0:
+		relays := slices.DeleteFunc(slices.Clone(t.Hosts), func(i int32) bool { return !t.Nodes[i].Relay })
+		return HarmKill, t.Sample(relays, f.KillRelays, key)
+	case f.Restart > 0:
+		nodes := slices.Concat(t.Hosts, t.Seeds)
+		return HarmRestart, t.Sample(nodes, int(float64(f.Restart)*float64(len(nodes))+0.5), key)
 	case f.Kill > 0:
 		return HarmKill, t.DrawHosts(f.Kill, key)
 	case f.Stop > 0:

@@ -1,0 +1,24 @@
+package netsim
+
+import (
+	"errors"
+	"testing"
+)
+
+func TestSimulatorRefusesWhatNeedsWholeNodes(t *testing.T) {
+	const least = "name: x\nzones: [{name: a, hosts: 4}]\nlayers: [{size: 1MB}]\n"
+	for field, text := range map[string]string{
+		"pull.own":              "pull: {own: true}",
+		"faults[0].restart":     "faults: [{at: 1s, restart: 50%}]",
+		"seed_host.connections": "seed_host: {connections: 5}",
+	} {
+		s, err := Parse("x.yaml", []byte(least+text))
+		if err == nil {
+			_, err = s.Run(t.Context(), Options{})
+		}
+		var bad *Error
+		if !errors.As(err, &bad) || bad.Field != field || bad.Line != 4 {
+			t.Errorf("%s: error = %v, want one about that field in line 4", field, err)
+		}
+	}
+}
