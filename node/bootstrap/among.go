@@ -53,9 +53,10 @@ func (b *Bootstrapper) targetsFor(ctx context.Context, nodes []peer.AddrInfo) []
 		}
 	}
 	wanted := func(e endpoint) bool { return e.id != "" || ips[e.addr.Addr()] }
-	targets, maxAge := b.trustedTargets(ctx, namedTTL, wanted), namedTTL
+	targets := b.trustedTargets(ctx, need{namedTTL, lacksNothing}, wanted)
+	maxAge := namedTTL
 	for _, n := range nodes {
-		if slices.ContainsFunc(targets, func(t target) bool { return mayBeAt(n, t) }) {
+		if mayBeAmong(n, targets) {
 			b.unnamedSince.Remove(n.ID)
 		} else if since, known, _ := b.unnamedSince.PeekOrAdd(n.ID, time.Now()); known {
 			maxAge = min(maxAge, time.Since(since)/4)
@@ -66,7 +67,16 @@ func (b *Bootstrapper) targetsFor(ctx context.Context, nodes []peer.AddrInfo) []
 	if maxAge == namedTTL {
 		return targets
 	}
-	return b.trustedTargets(ctx, max(maxAge, minLookupPause), wanted)
+	lacks := func(name *hostName) bool {
+		found := slices.Concat(targets, name.targets(wanted))
+		return slices.ContainsFunc(nodes, func(n peer.AddrInfo) bool { return !mayBeAmong(n, found) })
+	}
+	return b.trustedTargets(ctx, need{max(maxAge, minLookupPause), lacks}, wanted)
+}
+
+// mayBeAmong reports whether a node may be at any of the targets.
+func mayBeAmong(n peer.AddrInfo, targets []target) bool {
+	return slices.ContainsFunc(targets, func(t target) bool { return mayBeAt(n, t) })
 }
 
 // mayBeAt reports whether a target has the id of a node, or an IP address that the node claims.

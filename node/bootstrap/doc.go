@@ -9,6 +9,8 @@
 // The nodes at these addresses are the ones that a node trusts by default: named.go chooses a few of
 // them, and among.go tells whether a node is one. All callers share the look-ups of a name. If a
 // name has more addresses than fit in a DNS response, several responses are merged (hostname.go).
+// After the first look-up, one such response in two minutes keeps the list up to date. listing.go
+// tells the doctor which hosts a name with many addresses leaves out.
 //
 // It also remembers the members that the node has been connected to, for a week and over restarts
 // (saved.go, peersfile.go). It tries those that are lost, with growing pauses, and connects to

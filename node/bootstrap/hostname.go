@@ -20,8 +20,13 @@ const (
 	ipv4Record, ipv6Record = 16, 28 // bytes
 	fullResponse           = 64000  // bytes of records from which a response may lack some
 
-	maxQueries = 24               // in one look-up, if the responses are full
-	keepUnseen = 10 * time.Minute // how long an address counts although full responses lack it
+	maxQueries = 24              // in one look-up, if the responses are full
+	keepUnseen = 8 * time.Minute // how long an address counts although full responses lack it
+	// fullPause is how long a full response serves callers who miss no address in it. Each node of
+	// a large cluster asks for that name, so the name server's work grows with the square.
+	fullPause = 2 * time.Minute
+	// fewChanges is the share of a full response that may be news without causing another query.
+	fewChanges = 0.01
 )
 
 // endpoint is a target with an IP address, in a form that is small and comparable.
@@ -61,21 +66,38 @@ func isFull(response []endpoint) bool {
 // hostName has the addresses of one name in --bootstrap, and lets callers share look-ups. It may be
 // used concurrently.
 type hostName struct {
-	turn  chan struct{} // capacity 1: held during a look-up; guards ended and err
-	ended time.Time     // of the last look-up
-	err   error         // of the last look-up
+	turn      chan struct{} // capacity 1: held during a look-up; guards the next four fields
+	ended     time.Time     // of the last look-up
+	completed time.Time     // of the last look-up that went on until it had all addresses
+	err       error         // of the last look-up
+	full      bool          // the last response was full
 
 	mu   sync.Mutex             // guards seen
 	seen map[endpoint]time.Time // when each was last in a response; zero if in an earlier run
 }
 
+// need says which look-up is good enough for a caller.
+type need struct {
+	maxAge time.Duration
+	// lacks reports whether the addresses of a name lack one that the caller expects. It may then
+	// be among those that full responses have left out.
+	lacks func(*hostName) bool
+}
+
+// lacksNothing is need.lacks for a caller that can do with any addresses of the name.
+func lacksNothing(*hostName) bool { return false }
+
+// queryFunc asks the name server once.
+type queryFunc func(context.Context) ([]endpoint, error)
+
 func newHostName() *hostName {
 	return &hostName{turn: make(chan struct{}, 1), seen: make(map[endpoint]time.Time)}
 }
 
-// refresh looks the name up, unless a look-up has ended within maxAge or while the caller waited.
-// It returns the error of the look-up that counts. After an error the earlier addresses stay.
-func (n *hostName) refresh(ctx context.Context, maxAge time.Duration, query func(context.Context) ([]endpoint, error)) error {
+// refresh looks the name up, unless an earlier look-up meets the need. That may be one which has
+// ended while the caller waited. It returns the error of the look-up that counts. After an error
+// the earlier addresses stay.
+func (n *hostName) refresh(ctx context.Context, need need, query queryFunc) error {
 	called := time.Now()
 	select {
 	case n.turn <- struct{}{}:
@@ -83,51 +105,87 @@ func (n *hostName) refresh(ctx context.Context, maxAge time.Duration, query func
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if n.err != nil {
-		maxAge = min(maxAge, namedRetry)
-	}
-	if called.Sub(n.ended) < maxAge {
+	if n.meets(need, called) {
 		return n.err
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	for i := range maxQueries {
+	return n.lookUp(ctx, need, query)
+}
+
+// meets reports whether the earlier look-ups meet a need at some time. turn is held.
+func (n *hostName) meets(need need, at time.Time) bool {
+	switch {
+	case n.err != nil:
+		return at.Sub(n.ended) < min(need.maxAge, namedRetry)
+	case n.full && n.isEnoughFor(need):
+		return at.Sub(n.ended) < fullPause
+	}
+	return at.Sub(n.completed) < need.maxAge
+}
+
+// isEnoughFor reports whether a caller can do without the addresses that the last responses have
+// left out. The first look-up of a run always collects all. turn is held.
+func (n *hostName) isEnoughFor(need need) bool { return !n.completed.IsZero() && !need.lacks(n) }
+
+// lookUp queries the name server until it has all addresses, or enough for the need. turn is held.
+func (n *hostName) lookUp(ctx context.Context, need need, query queryFunc) error {
+	for queries := 1; ; queries++ {
 		response, err := query(ctx)
 		switch {
-		case err != nil && i > 0:
+		case err != nil && queries > 1:
 			return nil // the next caller goes on
 		case err != nil && errors.Is(ctx.Err(), context.Canceled):
 			return err // the name server is not to blame
 		}
-		if n.err = err; err != nil || !n.add(response) {
-			break
+		n.ended = time.Now()
+		n.err = err
+		if err != nil {
+			return err
+		}
+		n.full = isFull(response)
+		changes := n.add(response)
+		if !n.full || changes == 0 || queries == maxQueries {
+			n.completed = n.ended
+			return nil
+		}
+		if float64(changes) <= fewChanges*float64(len(response)) && n.isEnoughFor(need) {
+			return nil
 		}
 	}
-	n.ended = time.Now()
-	return n.err
 }
 
-// add takes in a response, and reports whether another query may find further addresses. A response
+// add takes in a response, and returns how many addresses it has added or dropped. A response
 // replaces all earlier ones, unless it is full.
-func (n *hostName) add(response []endpoint) (more bool) {
+func (n *hostName) add(response []endpoint) (changes int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	now, full := time.Now(), isFull(response)
-	maps.DeleteFunc(n.seen, func(_ endpoint, at time.Time) bool { return !full || now.Sub(at) > keepUnseen })
-	before := len(n.seen)
+	if !isFull(response) {
+		clear(n.seen)
+	}
+	now, before := time.Now(), len(n.seen)
 	for _, e := range response {
 		if _, known := n.seen[e]; known || len(n.seen) < maxTargets {
 			n.seen[e] = now
 		}
 	}
-	return full && len(n.seen) > before
+	merged := len(n.seen)
+	maps.DeleteFunc(n.seen, func(_ endpoint, at time.Time) bool { return now.Sub(at) > keepUnseen })
+	added, dropped := merged-before, merged-len(n.seen)
+	return added + dropped
 }
 
-func (n *hostName) isEmpty() bool {
+// hasAny reports whether the name has an address that is wanted.
+func (n *hostName) hasAny(wanted func(endpoint) bool) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return len(n.seen) == 0
+	for e := range n.seen {
+		if wanted(e) {
+			return true
+		}
+	}
+	return false
 }
 
 // targets returns the wanted addresses of the name, in random order.

@@ -143,6 +143,73 @@ func TestAllPodsAreTrustedAfterARestartWithoutDNS(t *testing.T) {
 	})
 }
 
+// idle does what an idle node does for 25 minutes: a wide round about every 128 s, and a look at
+// the trusted nodes every ten minutes. It calls check after each step.
+func idle(t *testing.T, b *Bootstrapper, check func()) {
+	var running sync.WaitGroup
+	end := time.Now().Add(25 * time.Minute)
+	every := func(pause time.Duration, step func()) {
+		running.Go(func() {
+			for time.Sleep(pause); time.Now().Before(end); time.Sleep(pause) {
+				step()
+				check()
+			}
+		})
+	}
+	named := b.Named(t.Context())
+	every(wideEvery*8*time.Second, func() { b.targets(t.Context()) })
+	every(10*time.Minute, func() {
+		if got := b.Named(t.Context()); !slices.Equal(got, named) {
+			t.Errorf("the trusted nodes have changed from %v to %v", named, got)
+		}
+	})
+	running.Wait()
+}
+
+func TestIdleNodeTakesOneResponseInTwoMinutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newPodsName("127.1.0.1", 5000)
+		b := s.node(t)
+		b.targets(t.Context())
+		queries, last := s.queries, time.Now()
+		idle(t, b, func() {
+			if s.queries == queries {
+				return
+			}
+			if s.queries > queries+1 || time.Since(last) < 2*time.Minute {
+				t.Errorf("%d queries %v after the last one", s.queries-queries, time.Since(last))
+			}
+			queries, last = s.queries, time.Now()
+		})
+	})
+}
+
+// These are the pods that stay trusted if the name server fails. A response holds fewer than half
+// of them.
+func TestIdleNodeKnowsNearlyAllPods(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newPodsName("2001:db8::1", 5000)
+		b := s.node(t)
+		idle(t, b, func() {
+			for _, name := range b.lastNames.all() {
+				if known := len(name.seen); known < 4950 {
+					t.Errorf("it knows %d pods", known)
+				}
+			}
+		})
+	})
+}
+
+func TestPodThatResponsesLackByChanceIsTrusted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newPodsName("127.1.0.1", 5000)
+		b := s.node(t)
+		b.targets(t.Context())
+		time.Sleep(keepUnseen + time.Second)
+		s.checkTwentyPods(t, b)
+	})
+}
+
 func TestUntrustedNodeCausesFewLookups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPodsName("127.1.0.1", 300)

@@ -82,23 +82,28 @@ func (b *Bootstrapper) lastNamesText() string {
 }
 
 // trustedTargets is targets for questions of trust. It returns only the wanted addresses of a name,
-// and looks the name up only if the last result is older than maxAge. If the name server fails or is
-// slow, the last result counts at any age.
-func (b *Bootstrapper) trustedTargets(ctx context.Context, maxAge time.Duration, wanted func(endpoint) bool) []target {
+// and looks the name up only if the last result does not meet the need. If the name server fails
+// or is slow, the last result counts at any age.
+func (b *Bootstrapper) trustedTargets(ctx context.Context, need need, wanted func(endpoint) bool) []target {
 	targets, _ := b.targetsBy(ctx, func(ctx context.Context, t target) ([]target, error) {
-		if !madns.Matches(t.addr) {
-			return []target{t}, nil
-		}
-		name, timeout := b.lastNames.of(t.addr.String()), askAgainAfter
-		if name.isEmpty() {
-			timeout = resolveTimeout
-		}
-		err := b.refresh(ctx, t.addr, maxAge, timeout)
-		found := name.targets(func(e endpoint) bool { return t.id != "" || wanted(e) })
-		if found = onlyNode(t.id, found); err != nil {
-			found = b.withIDs(found)
-		}
-		return found, nil
+		return b.resolveTrusted(ctx, t, need, wanted), nil
 	})
 	return targets
+}
+
+// resolveTrusted is the part of trustedTargets for one configured address.
+func (b *Bootstrapper) resolveTrusted(ctx context.Context, t target, need need, wanted func(endpoint) bool) []target {
+	if !madns.Matches(t.addr) {
+		return []target{t}
+	}
+	name, timeout := b.lastNames.of(t.addr.String()), askAgainAfter
+	if !name.hasAny(anyEndpoint) {
+		timeout = resolveTimeout
+	}
+	err := b.refresh(ctx, t.addr, need, timeout)
+	found := onlyNode(t.id, name.targets(func(e endpoint) bool { return t.id != "" || wanted(e) }))
+	if err != nil {
+		return b.withIDs(found)
+	}
+	return found
 }

@@ -22,6 +22,7 @@ const (
 // named is the last result of Named.
 type named struct {
 	mu    sync.Mutex // held while the nodes are asked for their ids
+	at    []target   // where they were looked for
 	ids   []peer.ID
 	until time.Time
 }
@@ -39,7 +40,8 @@ func (b *Bootstrapper) Named(ctx context.Context) []peer.ID {
 	}
 	ctx, cancel := context.WithTimeout(ctx, identifyLimit)
 	defer cancel()
-	ids := b.identifyAll(ctx)
+	n.at = b.namedTargets(ctx, n.at)
+	ids := b.identifyAll(ctx, n.at)
 	n.until = time.Now().Add(namedRetry)
 	if len(ids) > 0 {
 		n.ids, n.until = ids, time.Now().Add(namedTTL)
@@ -47,11 +49,29 @@ func (b *Bootstrapper) Named(ctx context.Context) []peer.ID {
 	return slices.Clone(n.ids)
 }
 
-// identifyAll returns the peer ids of the nodes at up to maxNamed of the configured addresses.
-func (b *Bootstrapper) identifyAll(ctx context.Context) []peer.ID {
-	lookups, cancel := b.firstName.limit(ctx)
+// namedTargets returns up to maxNamed of the configured addresses. It gives up one of those that it
+// returned before only after a complete look-up, because a full response may lack it by chance.
+func (b *Bootstrapper) namedTargets(ctx context.Context, before []target) []target {
+	ctx, cancel := b.firstName.limit(ctx)
 	defer cancel()
-	targets := firstByHash(maxNamed, b.trustedTargets(lookups, minLookupPause, anyEndpoint))
+	all := b.trustedTargets(ctx, need{minLookupPause, lacksNothing}, anyEndpoint)
+	lost := slices.DeleteFunc(slices.Clone(before), func(t target) bool { return hasAddr(all, t.addr) })
+	if len(lost) > 0 {
+		lacks := func(name *hostName) bool {
+			found := name.targets(anyEndpoint)
+			return slices.ContainsFunc(lost, func(t target) bool { return !hasAddr(found, t.addr) })
+		}
+		all = b.trustedTargets(ctx, need{minLookupPause, lacks}, anyEndpoint)
+	}
+	return firstByHash(maxNamed, all)
+}
+
+func hasAddr(targets []target, addr multiaddr.Multiaddr) bool {
+	return slices.ContainsFunc(targets, func(t target) bool { return t.addr.Equal(addr) })
+}
+
+// identifyAll returns the peer ids of the nodes at some addresses.
+func (b *Bootstrapper) identifyAll(ctx context.Context, targets []target) []peer.ID {
 	found := make([]peer.ID, len(targets))
 	var wg sync.WaitGroup
 	for i, t := range targets {

@@ -64,7 +64,7 @@ func (b *Bootstrapper) resolve(ctx context.Context, t target) ([]target, error) 
 	if !madns.Matches(t.addr) {
 		return []target{t}, nil
 	}
-	if err := b.refresh(ctx, t.addr, 0, resolveTimeout); err != nil {
+	if err := b.refresh(ctx, t.addr, need{lacks: lacksNothing}, resolveTimeout); err != nil {
 		return nil, fmt.Errorf("resolve %s: %w", t.addr, err)
 	}
 	return onlyNode(t.id, b.lastNames.of(t.addr.String()).targets(anyEndpoint)), nil
