@@ -97,7 +97,7 @@ func (n *Node) Examine(ctx context.Context) []Check {
 	checks := []func(context.Context) []Check{
 		n.checkReady, n.checkIdentity, n.checkSettings, n.checkMesh, n.checkListing, n.checkSplit, n.checkAddresses, n.checkClocks, n.checkPackets, n.checkPorts,
 		n.checkDisk, n.checkBucket, n.checkClients, n.checkSnapshotter, n.checkUnpack, n.checkDataDir, n.checkZone, n.checkRegistries,
-		n.checkCredentials, n.checkReads, n.checkPulls, n.checkBypasses, n.checkCacheSize, n.checkLimits,
+		n.checkCredentials, n.checkReads, n.checkPulls, n.checkBypasses, n.checkCacheSize, n.checkLimits, n.checkNeighbourTables,
 	}
 	results := make([][]Check, len(checks))
 	var wg sync.WaitGroup
