@@ -27,7 +27,7 @@ func (g *Gossip) join(ctx context.Context) error {
 		pubsub.WithMessageIdFn(messageID),
 		pubsub.WithMaxMessageSize(64<<10), // of a frame, which has several messages and control data
 		pubsub.WithPeerOutboundQueueSize(128),
-		pubsub.WithRawTracer(&g.traffic),
+		pubsub.WithRawTracer(tracer{&g.traffic, g.host.ConnManager(), names}),
 		pubsub.WithAppSpecificRpcInspector(func(from peer.ID, rpc *pubsub.RPC) error {
 			g.traffic.in.Add(int64(rpc.Size())) // before the frame grows
 			g.subscriptions.repeat(from, rpc)

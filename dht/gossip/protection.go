@@ -1,0 +1,23 @@
+package gossip
+
+import (
+	"github.com/libp2p/go-libp2p/core/connmgr"
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// tracer is told by pubsub what it does. It counts the traffic, and ends protections that pubsub
+// leaves behind.
+type tracer struct {
+	*traffic
+	conns  connmgr.ConnManager
+	topics []string
+}
+
+// OnClosedOutboundStream is called when pubsub takes a peer out of its meshes, usually because the
+// peer has disconnected. pubsub protects the connections of mesh peers, but ends that only when it
+// prunes one. So no later connection to this peer would ever close as idle.
+func (t tracer) OnClosedOutboundStream(id peer.ID) {
+	for _, topic := range t.topics {
+		t.conns.Unprotect(id, "pubsub:"+topic)
+	}
+}
