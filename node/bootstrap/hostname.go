@@ -66,11 +66,12 @@ func isFull(response []endpoint) bool {
 // hostName has the addresses of one name in --bootstrap, and lets callers share look-ups. It may be
 // used concurrently.
 type hostName struct {
-	turn      chan struct{} // capacity 1: held during a look-up; guards the next four fields
+	turn      chan struct{} // capacity 1: held during a look-up; guards the next five fields
 	ended     time.Time     // of the last look-up
 	completed time.Time     // of the last look-up that went on until it had all addresses
 	err       error         // of the last look-up
 	full      bool          // the last response was full
+	settled   bool          // the last response changed few addresses, so few are missing
 
 	mu   sync.Mutex             // guards seen
 	seen map[endpoint]time.Time // when each was last in a response; zero if in an earlier run
@@ -119,18 +120,16 @@ func (n *hostName) meets(need need, at time.Time) bool {
 	switch {
 	case n.err != nil:
 		return at.Sub(n.ended) < min(need.maxAge, namedRetry)
-	case n.full && n.isEnoughFor(need):
+	case n.full && n.settled && !need.lacks(n):
 		return at.Sub(n.ended) < fullPause
 	}
 	return at.Sub(n.completed) < need.maxAge
 }
 
-// isEnoughFor reports whether a caller can do without the addresses that the last responses have
-// left out. The first look-up of a run always collects all. turn is held.
-func (n *hostName) isEnoughFor(need need) bool { return !n.completed.IsZero() && !need.lacks(n) }
-
-// lookUp queries the name server until it has all addresses, or enough for the need. turn is held.
+// lookUp queries the name server until it has all addresses, or enough for the need. When the first
+// full response comes, only all are enough. turn is held.
 func (n *hostName) lookUp(ctx context.Context, need need, query queryFunc) error {
+	wasFull := n.full
 	for queries := 1; ; queries++ {
 		response, err := query(ctx)
 		switch {
@@ -146,11 +145,12 @@ func (n *hostName) lookUp(ctx context.Context, need need, query queryFunc) error
 		}
 		n.full = isFull(response)
 		changes := n.add(response)
+		n.settled = float64(changes) <= fewChanges*float64(len(response))
 		if !n.full || changes == 0 || queries == maxQueries {
 			n.completed = n.ended
 			return nil
 		}
-		if float64(changes) <= fewChanges*float64(len(response)) && n.isEnoughFor(need) {
+		if wasFull && n.settled && !need.lacks(n) {
 			return nil
 		}
 	}

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,7 +40,7 @@ func TestNodeDialsWithinASecondOfTheNameServer(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				b.Resolver, _ = madns.NewResolver(madns.WithDefaultResolver(eagerResolver{lookup: lookup}))
+				b.Resolver, _ = madns.NewResolver(madns.WithDefaultResolver(&eagerResolver{lookup: lookup}))
 				if err := b.Run(ctx); err != nil || time.Since(up) > server.toAnswer+time.Second {
 					t.Errorf("%s, for %v: dialed %v later; error %v", name, away, time.Since(up), err)
 				}
@@ -67,7 +68,7 @@ func TestNamedDoesNotWaitForANameServerThatNeverAnswered(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.Resolver, _ = madns.NewResolver(madns.WithDefaultResolver(eagerResolver{lookup: lookup}))
+		b.Resolver, _ = madns.NewResolver(madns.WithDefaultResolver(&eagerResolver{lookup: lookup}))
 		b.targets(t.Context()) // as Run does
 		start := time.Now()
 		if ids := b.Named(t.Context()); len(ids) > 0 || time.Since(start) > 0 {
@@ -77,6 +78,26 @@ func TestNamedDoesNotWaitForANameServerThatNeverAnswered(t *testing.T) {
 		b.targets(t.Context())
 		if ids := b.Named(t.Context()); len(ids) != 1 {
 			t.Errorf("once it answers, however slowly: %v", ids)
+		}
+	})
+}
+
+func TestQuestionForManyAddressesIsNotRepeatedToABusyNameServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var questions atomic.Int32
+		takes := time.Duration(0)
+		r := &eagerResolver{lookup: func(ctx context.Context, _ string) ([]net.IPAddr, error) {
+			questions.Add(1)
+			sleep.For(ctx, takes)
+			return make([]net.IPAddr, ManyAddrs), nil
+		}}
+		for _, takes = range []time.Duration{0, 3 * time.Second, 3 * time.Second} {
+			if _, err := r.LookupIPAddr(t.Context(), "pods.test"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if questions.Load() != 3 {
+			t.Errorf("%d questions for three look-ups", questions.Load())
 		}
 	})
 }
