@@ -22,8 +22,9 @@ type backboneSub struct {
 }
 
 // elect finds out whether this node is a relay now. It joins the backbone when the node becomes
-// one, and leaves it relayLinger after another node has taken over. Seeds always stay on it.
-func (b *backboneSub) elect(ctx context.Context, eg *errgroup.Group) error {
+// one, and leaves it relayLinger after another node has taken over. Seeds always stay on it. It
+// returns the members that this node watches.
+func (b *backboneSub) elect(ctx context.Context, eg *errgroup.Group) ([]peer.ID, error) {
 	b.g.mu.Lock()
 	relay, watched := b.g.table.isRelay(b.g.cfg.Zone, b.g.cfg.Relays, time.Now())
 	changed := relay != b.g.relay
@@ -40,11 +41,11 @@ func (b *backboneSub) elect(ctx context.Context, eg *errgroup.Group) error {
 	case on:
 		b.unneededSince = time.Time{}
 		if b.sub != nil {
-			return nil
+			return watched, nil
 		}
 		sub, err := b.g.backbone.Subscribe(pubsub.WithBufferSize(512))
 		if err != nil {
-			return err
+			return nil, err
 		}
 		b.sub = sub
 		eg.Go(func() error { return b.g.read(ctx, sub, true) })
@@ -53,7 +54,7 @@ func (b *backboneSub) elect(ctx context.Context, eg *errgroup.Group) error {
 	case b.sub != nil && time.Since(b.unneededSince) > relayLinger:
 		b.leave()
 	}
-	return nil
+	return watched, nil
 }
 
 func (b *backboneSub) leave() {
@@ -78,7 +79,8 @@ func (g *Gossip) enqueueForward(r forward, about peer.ID) {
 	place := 0
 	mine := rank(string(about), g.self)
 	for _, m := range g.table.members {
-		if m.Zone == g.cfg.Zone && (m.Relay || m.Seed) && rank(string(about), m.ID) > mine {
+		forwards := (m.Relay || m.Seed) && !m.isReported()
+		if forwards && m.Zone == g.cfg.Zone && rank(string(about), m.ID) > mine {
 			place++
 		}
 	}

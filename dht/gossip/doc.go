@@ -29,10 +29,12 @@
 //	holdings.go    who holds which blob
 //	backbone.go    forward messages between zones
 //	relay.go       which nodes are relays; rendezvous hashes
+//	watch.go       report members that go missing
+//	missing.go     apply and refute such reports
 //	query.go       questions of other packages
 //	callbacks.go   call those of Config
 //	coordinate.go  network coordinates on the wire
-//	traffic.go     counters
+//	traffic.go     counters (protection.go: what else pubsub tells us)
 //
 // # Topics
 //
@@ -47,6 +49,23 @@
 // watches only the members just above it in rank, so a relay needs no connection to its whole zone.
 // About 8 % of the traffic crosses zones; with one flat topic it would be a third.
 //
+// # Missing members
+//
+// In a large mesh few nodes are connected to a member, and a silent one is forgotten only after
+// hours. So the 2*Config.Relays nodes just below a member in rank report it when their connection
+// to it stays lost. All nodes then set Member.Reported until the member speaks again, and package
+// node/topology stops using it. Reports about relays go to all zones. Seeds are not reported, because
+// all nodes are connected to them.
+//
+// A report may be wrong. A member that hears one about itself, or a goodbye in its name, sends a
+// presence within 1.5 s. If it was cut off, a watcher tells it on a stream of /meshd/reported/1
+// once they are connected again. Earlier releases do neither, so watchers do not report them. A
+// watcher reports a member only once for each loss of its connection.
+//
+// Watchers wait longer the lower they rank, up to four minutes in a zone of 5,000. That bounds the
+// reports, and the presences after a split, to about 20 a second. Relays rank first and are reported
+// within seconds. A zone that is cut off as a whole causes no reports.
+//
 // # Messages
 //
 // A message is a kind byte and a body. Integers are unsigned varints, and strings and lists start
@@ -58,6 +77,9 @@
 //	            float32 (vector of 8, height, both in seconds, and error)
 //	2 have      peer id, seq, zone, items (at most 64): state (1 importing, 2 holding),
 //	            algorithm (1 sha256, 2 sha512), sum
+//
+// A presence with 0 milliseconds and without flag 4 is a report that the member is missing. Its seq
+// is what the member's clock gave when the watcher lost it.
 //
 // The address /p2p-circuit means that members cannot dial the node (see node/reach).
 //
@@ -85,7 +107,7 @@
 // # Limits
 //
 // A message has at most 4 KiB, a hello 64 KiB. A neighbour may forward 100 messages a second,
-// with bursts of 500; more are dropped.
+// with bursts of 500; more are dropped. Of these, 40 a second may be reports.
 //
 // A zone hears of the same blob and state at most three times a minute, the backbone once. If
 // three members have announced within 15 minutes that they hold a blob, other members do not

@@ -105,9 +105,9 @@ type Gossip struct {
 	backbone *pubsub.Topic
 	traffic  traffic
 
-	helloQueue chan network.Conn // dialed connections that need a hello
-	helloLimit *rate.Limiter     // see needsHello
-	stopHellos func()            // ends the answers to hellos of others
+	helloQueue  chan network.Conn // dialed connections that need a hello
+	helloLimit  *rate.Limiter     // see needsHello
+	stopServing func()            // ends the answers to hellos and notices of others
 
 	wakeCallbacks chan struct{} // signals new callbacks; capacity 1, as the next two
 	wakeFlush     chan struct{} // signals new announcements or forwards
@@ -149,7 +149,12 @@ func New(h host.Host, cfg Config) (*Gossip, error) {
 		stop()
 		return nil, fmt.Errorf("join gossip: %w", err)
 	}
-	g.stopHellos = ask.Serve(h, helloProtocol, maxAnswers, helloTimeout, g.answerHello)
+	stopHellos := ask.Serve(h, helloProtocol, maxAnswers, helloTimeout, g.answerHello)
+	stopNotices := ask.Serve(h, reportedProtocol, maxNotices, housekeeping, g.answerNotice)
+	g.stopServing = func() {
+		stopHellos()
+		stopNotices()
+	}
 	return g, nil
 }
 
@@ -170,7 +175,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	err := eg.Wait()
 
 	g.host.Network().StopNotify(notifiee)
-	g.stopHellos()
+	g.stopServing()
 	g.leave()
 	return err
 }
@@ -197,7 +202,7 @@ func (g *Gossip) leave() {
 
 // Close releases a Gossip that was never run; Run releases it by itself. Close returns nil.
 func (g *Gossip) Close() error {
-	g.stopHellos()
+	g.stopServing()
 	g.stop()
 	return nil
 }

@@ -306,13 +306,19 @@ func (g *Gossip) applyHello(h hello) {
 	}
 	v := g.table.apply(h.self, isConnected, now, 0)
 	g.notify(h.self.ID, v)
+	if m := g.table.members[h.self.ID]; m != nil {
+		m.helloSeq, m.helloAt = h.self.Seq, now
+	}
 	if v == updated && len(g.table.members) <= g.cfg.Sizes.Prompt {
 		wake(g.wakePresence) // this node or the peer is new; a large mesh learns it from rosters
 	}
 	for _, e := range h.roster {
 		age := e.age
-		if e.Leaving || age > e.timeout() {
+		if e.Leaving || e.isReport() || age > e.timeout() {
 			continue
+		}
+		if m := g.table.members[e.ID]; m != nil && m.isReported() {
+			continue // only the member itself refutes a report
 		}
 		e.Addrs = g.cfg.AddrFilter(e.Addrs)
 		g.noticeSelf(e.presence)

@@ -15,9 +15,17 @@ type neighbourLimits struct {
 	peers map[peer.ID]*peerLimits
 }
 
-// peerLimits limits the messages that one neighbour may forward, and the warnings about it in the
-// log.
-type peerLimits struct{ messages, warnings *rate.Limiter }
+// peerLimits limits the messages that one neighbour may forward, the reports among them, and the
+// warnings about it in the log. Each false report causes a presence, so reports leave room for those.
+type peerLimits struct{ messages, reports, warnings *rate.Limiter }
+
+// allow reports whether the neighbour may forward one more message.
+func (l *peerLimits) allow(msg any) bool {
+	if p, ok := msg.(presence); ok && p.isReport() && !l.reports.Allow() {
+		return false
+	}
+	return l.messages.Allow()
+}
 
 // of returns the limits of a neighbour. At the first call for it, it creates them.
 func (n *neighbourLimits) of(p peer.ID) *peerLimits {
@@ -25,7 +33,11 @@ func (n *neighbourLimits) of(p peer.ID) *peerLimits {
 	defer n.mu.Unlock()
 	l := n.peers[p]
 	if l == nil {
-		l = &peerLimits{messages: rate.NewLimiter(100, 500), warnings: rate.NewLimiter(rate.Every(time.Minute), 1)}
+		l = &peerLimits{
+			messages: rate.NewLimiter(100, 500),
+			reports:  rate.NewLimiter(40, 200),
+			warnings: rate.NewLimiter(rate.Every(time.Minute), 1),
+		}
 		n.peers[p] = l
 	}
 	return l

@@ -23,6 +23,7 @@ type Member struct {
 	Coord    *Coordinate // as reported by the node, nil = none; must not be changed
 	Direct   bool        // described by the node itself over a connection that is still open
 	Heard    time.Time   // when it last said that it is a member
+	Reported time.Time   // when a watcher reported it as missing; zero if none has since it last spoke
 }
 
 // member is an entry of the table.
@@ -31,6 +32,11 @@ type member struct {
 	rank         uint64    // rendezvous rank within its zone
 	greeted      time.Time // by greetLastingPeers
 	missingSince time.Time // since when this watched member is not connected
+	unrefuted    bool      // the topic has had a report about it, and no presence since
+
+	// helloSeq is the sequence number of its last hello, which came at helloAt. They tell its clock.
+	helloSeq uint64
+	helloAt  time.Time
 }
 
 // table holds the known members without this node. It is not safe for concurrent use.
@@ -87,6 +93,7 @@ func (t *table) apply(p presence, direct bool, now time.Time, age time.Duration)
 		p.Seq, p.Every, p.Relay, p.Coord, p.Leaving = seq, every, relay, coord, false
 	}
 	p.Direct, p.Heard = m.Direct || direct, now.Add(-age)
+	p.Reported = time.Time{}
 	m.presence, m.rank = p, rank(p.Zone, p.ID)
 	return updated
 }

@@ -23,13 +23,14 @@ const (
 const presencePerInterval = 60
 
 // heartbeat publishes this node's presence again and again until ctx is done. It also removes
-// silent members from the table, and joins and leaves the backbone.
+// silent members from the table, joins and leaves the backbone, and reports missing members.
 func (g *Gossip) heartbeat(ctx context.Context) error {
 	var eg errgroup.Group
-	defer eg.Wait() //nolint:errcheck // readers return nil
+	defer eg.Wait() //nolint:errcheck // readers and the watcher's tasks return nil
 	addrs := g.host.Addrs()
 	bb := &backboneSub{g: g}
 	defer bb.leave()
+	watcher := &watcher{g: g}
 	beat, rounds := time.NewTicker(earlyHousekeeping), 0
 	defer beat.Stop()
 	timer, next := time.NewTimer(0), time.Now()
@@ -69,9 +70,11 @@ func (g *Gossip) heartbeat(ctx context.Context) error {
 		}
 		g.expire()
 		g.greetLastingPeers()
-		if err := bb.elect(ctx, &eg); err != nil {
+		watched, err := bb.elect(ctx, &eg)
+		if err != nil {
 			return err
 		}
+		watcher.check(ctx, watched, &eg)
 	}
 }
 
@@ -139,7 +142,18 @@ func (g *Gossip) handlePresence(p presence, data []byte, backbone bool) {
 	now := time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	switch {
+	case p.ID == g.self && (p.isReport() || p.Leaving):
+		g.refute()
+		return
+	case p.isReport():
+		g.handleReport(p, data, backbone)
+		return
+	}
 	g.noticeSelf(p)
+	if m := g.table.members[p.ID]; m != nil {
+		m.unrefuted = false
+	}
 	v := g.table.apply(p, false, now, 0)
 	g.notify(p.ID, v)
 	leaves, near := v == departed || v == departing, p.Zone == g.cfg.Zone

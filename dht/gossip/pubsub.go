@@ -69,7 +69,7 @@ func (g *Gossip) validate(_ context.Context, from peer.ID, m *pubsub.Message) pu
 		}
 		return pubsub.ValidationReject
 	}
-	if from != g.self && !g.limits.of(from).messages.Allow() {
+	if from != g.self && !g.limits.of(from).allow(msg) {
 		return pubsub.ValidationIgnore
 	}
 	m.ValidatorData = msg

@@ -32,7 +32,7 @@ func (g *Gossip) Holders(d digest.Digest) []peer.ID {
 	defer g.mu.Unlock()
 	return g.holdings.holders(d, time.Now(), func(id peer.ID) (near, known bool) {
 		m := g.table.members[id]
-		return m != nil && m.Zone == g.cfg.Zone, m != nil
+		return m != nil && m.Zone == g.cfg.Zone, m != nil && !m.isReported()
 	})
 }
 
@@ -64,7 +64,7 @@ func (g *Gossip) zoneRank(d digest.Digest) (before, of int) {
 	mine := weight(key, g.self)
 	of = 1
 	for id, m := range g.table.members {
-		if m.Zone == g.cfg.Zone {
+		if m.Zone == g.cfg.Zone && !m.isReported() {
 			of++
 			if weight(key, id) > mine {
 				before++

@@ -31,7 +31,7 @@ func (g *Gossip) roster(to peer.ID) []rosterEntry {
 	var near, far []*member
 	for id, m := range g.table.members {
 		switch {
-		case id == to:
+		case id == to, m.isReported():
 		case m.Zone == g.cfg.Zone:
 			near = append(near, m)
 		default:
@@ -90,7 +90,7 @@ func (t *table) isContact(id peer.ID, perZone int) bool {
 	}
 	var zone []*member
 	for _, o := range t.members {
-		if o.Zone == m.Zone {
+		if o.Zone == m.Zone && !o.isReported() {
 			zone = append(zone, o)
 		}
 	}
