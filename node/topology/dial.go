@@ -110,7 +110,8 @@ func (m *Map) onConnected(n network.Network, c network.Conn) {
 			e.nextPing = time.Now()
 		}
 		e.connected, e.missed, e.path = true, 0, pathOf(n.ConnsToPeer(id))
-		e.used, e.downUntil = time.Now(), time.Time{}
+		e.used = time.Now()
+		e.downTime = downTime{}
 		if e.isDirect() {
 			e.failures = 0
 		}

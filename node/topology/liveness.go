@@ -32,6 +32,18 @@ func (m *Map) Unanswered(id peer.ID) {
 	}
 }
 
+// checkWatchedRelays pings the relays that this node watches. An idle connection takes half a minute to
+// show that its host has lost power, and until then all pulls of a large mesh would wait for that
+// relay. mu is held.
+func (m *Map) checkWatchedRelays() {
+	for _, id := range m.role.watched {
+		if e := m.peers[id]; e != nil && e.connected && e.member.Relay {
+			e.nextPing = time.Now()
+			m.wake()
+		}
+	}
+}
+
 // CheckAll pings all connected members, and waits until each has answered, is disconnected, or
 // counts as silent.
 func (m *Map) CheckAll(ctx context.Context) {
@@ -60,7 +72,8 @@ func (e *entry) isSilent() bool {
 }
 
 // IsDown reports whether a dial to a peer is likely to hang: the node has lost a connection that
-// it needs, or the last dial has failed. The Map itself goes on dialing.
+// it needs, the last dial has failed, or the peer is reported as missing. The Map itself goes on
+// dialing.
 func (m *Map) IsDown(id peer.ID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -69,7 +82,7 @@ func (m *Map) IsDown(id peer.ID) bool {
 	case e != nil && e.connected:
 		return false
 	case e != nil && e.known:
-		return e.protected && (e.failures > 0 || e.wasConnected)
+		return e.missing || e.protected && (e.failures > 0 || e.wasConnected)
 	}
 	return m.past[id].Failures > 0 && time.Since(m.past[id].LastSeen) < time.Hour
 }

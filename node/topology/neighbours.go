@@ -14,13 +14,17 @@ type role struct {
 	unreachable bool      // members cannot dial it
 }
 
-// SetElection takes the result of an election of relays. See gossip.Config.Elected.
+// SetElection takes the result of an election of relays. Those come every few seconds; see
+// gossip.Config.Elected.
 func (m *Map) SetElection(backbone bool, watched []peer.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.role.backbone != backbone || !slices.Equal(m.role.watched, watched) {
 		m.role.backbone, m.role.watched, m.chooseAgain = backbone, watched, true
 		m.wake()
+	}
+	if m.large {
+		m.checkWatchedRelays()
 	}
 }
 

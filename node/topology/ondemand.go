@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// downTime is how long a member is down after a dial for a request has failed.
-	downTime = time.Minute
 	// repeatUpAfter is when Config.Up is called again for a member whose connection has closed, but is
 	// not needed. The exchange drops a peer with its connection, and has done so by then.
 	repeatUpAfter = 500 * time.Millisecond
@@ -75,7 +73,7 @@ func (h onDemandHost) connectForRequest(ctx context.Context, id peer.ID) error {
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		m.update(id, func(e *entry) {
 			if !e.connected && !e.protected {
-				e.downUntil = time.Now().Add(downTime)
+				e.downTime.begin(time.Now())
 			}
 		})
 	}

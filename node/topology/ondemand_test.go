@@ -91,7 +91,7 @@ func TestMemberIsDownForAWhileAfterAFailedRequest(t *testing.T) {
 			t.Fatal("a stopped node has taken a request")
 		}
 		for _, want := range []string{"down", "up"} {
-			if time.Sleep(downTime * 2 / 3); a.lastEvent(b) != want {
+			if time.Sleep(minDownTime * 2 / 3); a.lastEvent(b) != want {
 				t.Errorf("the member is not %s", want)
 			}
 		}

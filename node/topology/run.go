@@ -93,8 +93,12 @@ func (m *Map) review(ctx context.Context, now time.Time) work {
 	dialing := 0
 	for id, e := range m.active {
 		want := e.protected
-		if !e.downUntil.IsZero() && w.isDue(e.downUntil, now) {
-			e.downUntil, e.dirty = time.Time{}, true
+		if e.downTime.runs() && w.isDue(e.downTime.until, now) {
+			e.downTime.end()
+			e.dirty = true
+		}
+		if e.mayRefute() && w.isDue(e.member.Reported.Add(refuteTime), now) {
+			e.missing, e.dirty = true, true
 		}
 		if !e.repeatUp.IsZero() && w.isDue(e.repeatUp, now) {
 			e.repeatUp, e.reported, e.dirty = time.Time{}, summary{}, true
@@ -117,7 +121,7 @@ func (m *Map) review(ctx context.Context, now time.Time) work {
 			delete(m.peers, id)
 			delete(m.active, id)
 			m.coords.forget(id)
-		case !e.connected && e.downUntil.IsZero() && e.repeatUp.IsZero():
+		case !e.connected && !e.waitsForTimer():
 			delete(m.active, id)
 		}
 	}
@@ -127,13 +131,18 @@ func (m *Map) review(ctx context.Context, now time.Time) work {
 	return w
 }
 
+// waitsForTimer reports whether review has work for an unconnected peer at a later time.
+func (e *entry) waitsForTimer() bool {
+	return e.downTime.runs() || e.mayRefute() || !e.repeatUp.IsZero()
+}
+
 // report adds a member to those that came up, changed or went down, if it did. want says that this
 // node should be connected to it, and open is what openZones returns. mu is held.
 func (m *Map) report(e *entry, want bool, open map[string]bool, w *work) {
 	e.dirty = false
 	v := m.describe(e)
 	v.Detour = v.Via != "" && !open[v.Zone] && !open[m.cfg.Zone]
-	up := e.known && (e.connected || !want && e.downUntil.IsZero())
+	up := e.known && (e.connected || !want && !e.isPresumedDead())
 	switch {
 	case up && (!e.isUp || e.reported.differsFrom(v)):
 		e.isUp, e.reported = true, summaryOf(v)

@@ -146,10 +146,11 @@ type entry struct {
 	nextDial     time.Time
 	protected    bool // this node wants to stay connected to it
 
-	used      time.Time // when its connection was last opened, or seen to carry a request
-	awaited   int       // responses, see WatchRequests
-	downUntil time.Time // set for a while after a dial for a request has failed
-	repeatUp  time.Time // if set: when to call Config.Up again, although nothing has changed
+	used     time.Time // when its connection was last opened, or seen to carry a request
+	awaited  int       // responses, see WatchRequests
+	downTime downTime  // after dials for requests have failed
+	missing  bool      // a watcher has reported it, and it has not refuted that within refuteTime
+	repeatUp time.Time // if set: when to call Config.Up again, although nothing has changed
 
 	pingedAt time.Time // when the running round of pings began; zero if none runs
 	missed   int       // rounds in a row without an answer
@@ -202,9 +203,8 @@ func (m *Map) SetMember(g gossip.Member) {
 		if e.known && !sameAddrs(e.member, g) {
 			e.dialSoon()
 		}
-		if g.Heard.Add(downTime).After(e.downUntil) { // it has spoken since the dial failed
-			e.downUntil = time.Time{}
-		}
+		e.downTime.noteSign(g.Heard)
+		e.noteReport(g.Reported)
 		e.member, e.known = g, true
 	})
 }
@@ -218,6 +218,10 @@ func (m *Map) refresh(g gossip.Member) bool {
 	if e == nil || !e.known || !e.isUp || !sameAddrs(e.member, g) || rolesOf(e.member) != rolesOf(g) {
 		return false
 	}
+	if !g.Reported.Equal(e.member.Reported) {
+		return false
+	}
+	e.downTime.noteSign(g.Heard)
 	e.member = g
 	return !e.reported.differsFrom(m.describe(e))
 }
