@@ -13,7 +13,7 @@ CHAOS_TESTS ?= TestChaos|TestWorlds|TestLiars|TestMixedDay|TestGiantHasLargestPi
 BENCH ?= .
 ARCHS ?= amd64 arm64
 # The tests of these packages only compute, on a virtual clock.
-SIMULATIONS := /netsim(/explore)?$$
+SIMULATIONS := /netsim(/explore|/whole)?$$
 RIVALS := github.com/spegel-org/spegel github.com/containerd/containerd/v2/cmd/containerd ./cripull
 RIVAL_TAGS := no_btrfs,no_devmapper,no_zfs
 # As root the tests install what they need, and a test that cannot run is a failure.
@@ -26,7 +26,7 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build release demo sim-goals lab quick test unit unit-rest simulations chart race fuzz programs releases e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
+.PHONY: help build release demo sim-goals sim-whole lab quick test unit unit-rest simulations chart race fuzz programs releases e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -44,6 +44,11 @@ demo: ## Run a whole mesh on this machine and pull an image through every node (
 
 sim-goals: build ## Simulate every scenario that has goals and print what is reached (ARGS="--quick --baseline")
 	./$(BIN) sim goals $(ARGS)
+
+# Only a test binary can have a virtual clock.
+sim-whole: ## Play scenarios with whole nodes on a virtual clock, beside the policy alone (ARGS="rollout --plot pictures")
+	$(GO) test -c -vet=off -o bin/whole.test ./netsim/whole
+	./bin/whole.test -test.timeout 0 -test.run '^TestCommandLine$$' -- $(or $(ARGS),--help)
 
 lab: build ## Run the lab scenarios as real processes, beside the simulator and a chain of proxies, or compare meshd with Spegel (Linux, root; ARGS="--runs 3 lab-3x7", ARGS="--rival spegel")
 	$(if $(findstring --rival,$(ARGS)),$(GO) build -C e2e/tools -ldflags='-s -w' -tags $(RIVAL_TAGS) -o ../../bin/rivals/ $(RIVALS))

@@ -35,6 +35,7 @@
 //	netsim/report    results, goals, tables and pictures
 //	netsim/explore   holds random fleets against meshd's promises
 //	netsim/plan      predicts rollouts in a running mesh, and compares placements of seeds
+//	netsim/whole     runs scenarios with whole nodes, in one process on a virtual clock
 //	netsim/lab       runs scenarios with real processes, to calibrate the simulator
 //	netsim/testbed   starts meshd processes and registries for lab, demo and tests
 //

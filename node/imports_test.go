@@ -108,6 +108,8 @@ var allowed = map[string][]string{
 	"netsim/lab":               {"netsim", "netsim/plan", "netsim/testbed"},
 	"netsim/plan":              {"exchange/swarm", "netsim"},
 	"netsim/explore":           {"exchange/swarm", "netsim"},
+	"netsim/whole":             {"dht/gossip", "exchange/control", "netsim", "netsim/report", "netsim/spec", "netsim/whole/memnet", "node", "node/p2p", "seed/origin"},
+	"netsim/whole/memnet":      {},
 	"netsim/testbed":           {},
 	"e2e":                      {},
 	"e2e/bench":                {},
