@@ -24,7 +24,8 @@ type registry struct {
 	host    *memnet.Host
 	content map[string]blob // by tag and by digest
 
-	blobBytes, blobRequests atomic.Int64
+	blobBytes, blobRequests     atomic.Int64
+	manifestGets, manifestHeads atomic.Int64
 
 	mu      sync.Mutex // guards outages, and is held while the port opens or closes
 	outages int        // that are in effect
@@ -82,6 +83,11 @@ func (r *registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	switch {
 	case found && kind == "manifests":
 		w.Header().Set("Content-Type", v1.MediaTypeImageManifest)
+		if req.Method == http.MethodGet {
+			r.manifestGets.Add(1)
+		} else {
+			r.manifestHeads.Add(1)
+		}
 	case found && kind == "blobs":
 		w.Header().Set("Content-Type", "application/octet-stream")
 		if req.Method == http.MethodGet {

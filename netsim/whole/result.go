@@ -13,7 +13,9 @@ const System = "whole"
 type Result struct {
 	netsim.Result
 	// MostConnections is the most control connections that an ordinary host had at a time.
-	MostConnections int `json:"most_connections"`
+	MostConnections int
+	// ManifestGets and ManifestHeads are the requests for manifests that the registry has served.
+	ManifestGets, ManifestHeads int64
 }
 
 // pullOutcome is how the pull of a machine went. It is the zero value for a machine without a client.
@@ -80,5 +82,7 @@ func (r *run) addTraffic(result *Result) {
 	}
 	report.SetCopies(&result.Result, zones, r.script.Home, r.registry.blobBytes.Load(), into)
 	result.OriginRequests = r.registry.blobRequests.Load()
+	result.ManifestGets = r.registry.manifestGets.Load()
+	result.ManifestHeads = r.registry.manifestHeads.Load()
 	result.Duplicates = float64(duplicates) / float64(max(moved, 1))
 }

@@ -1,0 +1,86 @@
+package whole
+
+import (
+	"testing"
+
+	"github.com/meshd-project/meshd/internal/meshsize"
+	"github.com/meshd-project/meshd/netsim"
+)
+
+// testHosts is the number of hosts with which the tests play the ready-made scenarios. The cost grows with
+// its square, and with lowered sizes these hosts are still a large mesh after a tenth has died.
+const testHosts = 24
+
+// playSmall plays the runs of a ready-made scenario with testHosts hosts. It checks their goals and that
+// the registry has sent each byte once, and then calls check.
+func playSmall(t *testing.T, name string, check func(*testing.T, *Result)) {
+	if testing.Short() {
+		t.Skipf("runs %d whole nodes", testHosts)
+	}
+	runs, err := Find(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range runs {
+		t.Run(s.Name, func(t *testing.T) {
+			if !s.Mesh.Lowered || testHosts*9/10 <= meshsize.Lowered().Roster {
+				t.Fatal("the mesh is not large")
+			}
+			for i := range s.Zones {
+				s.Zones[i].Hosts = testHosts / len(s.Zones)
+			}
+			r := mustPlay(t, s)
+			for _, score := range s.Goals.Missed(&r.Result) {
+				t.Errorf("missed: %s is %v", score.Field, score)
+			}
+			if r.OriginCopies != 1 {
+				t.Errorf("the registry sent %v copies", r.OriginCopies)
+			}
+			if r.Completed+r.Killed != testHosts {
+				t.Errorf("%d pulls succeeded and %d were killed; failures: %v", r.Completed, r.Killed, r.GaveUp)
+			}
+			check(t, r)
+		})
+	}
+}
+
+func mustPlay(t *testing.T, s *netsim.Scenario) *Result {
+	t.Helper()
+	r, err := Play(t, s, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%.3f copies, %.3f into a zone, last host %.2f s, manifest: %d GETs and %d HEADs",
+		r.OriginCopies, r.ZoneCopiesMax, r.LastS, r.ManifestGets, r.ManifestHeads)
+	return r
+}
+
+func checkManifestSentOnce(t *testing.T, r *Result) {
+	if r.ManifestGets != 1 {
+		t.Errorf("the registry sent the manifest %d times", r.ManifestGets)
+	}
+}
+
+func TestRolloutCostsOneCopy(t *testing.T) {
+	for _, name := range []string{"rollout", "rollout-3-zones"} {
+		playSmall(t, name, func(t *testing.T, r *Result) {
+			checkManifestSentOnce(t, r)
+			// Each host asks what the tag names, and so do a few trusted nodes that are told of it.
+			if r.ManifestHeads < testHosts || r.ManifestHeads > testHosts*3/2 {
+				t.Errorf("the registry got %d HEADs of the manifest from %d hosts", r.ManifestHeads, testHosts)
+			}
+		})
+	}
+}
+
+func TestTagIsPulledInAnOutage(t *testing.T) {
+	playSmall(t, "outage", checkManifestSentOnce)
+}
+
+func TestRollingRestartCostsNoCopy(t *testing.T) {
+	playSmall(t, "rolling-restart", checkManifestSentOnce)
+}
+
+func TestPowerLossFailsNoOtherPull(t *testing.T) {
+	playSmall(t, "power-loss", checkManifestSentOnce)
+}
