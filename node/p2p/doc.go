@@ -22,6 +22,11 @@
 // encrypted from end to end like any other. It carries control messages only; for pieces see
 // exchange/dataport.
 //
+// # Full peers
+//
+// A dial to a peer that has reached its limit of connections fails with
+// network.ErrResourceLimitExceeded (full.go).
+//
 // # Silent connections
 //
 // A connection is silent if the other host acknowledges nothing for a moment. Its kernel sends the

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -216,8 +217,12 @@ func offerConn(to network.Stream, from peer.ID) error {
 	return nil
 }
 
-// tcpNetwork is a swarm that does not list ViaMember among the addresses on which it listens.
-type tcpNetwork struct{ *swarm.Swarm }
+// tcpNetwork is a swarm that does not list ViaMember among the addresses on which it listens, and that
+// tells full peers from dead ones (full.go).
+type tcpNetwork struct {
+	*swarm.Swarm
+	full *lru.Cache[peer.ID, struct{}] // peers that were full at the last dial
+}
 
 // ListenAddresses implements network.Network.
 func (n tcpNetwork) ListenAddresses() []multiaddr.Multiaddr {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -122,6 +123,9 @@ func (u *privateUpgrader) Upgrade(ctx context.Context, t transport.Transport, ra
 	up, err := u.Upgrader.Upgrade(ctx, t, c, dir, p, scope)
 	if err != nil {
 		c.Close() //nolint:errcheck // the handshake's error counts
+		if !c.responded.Load() && ctx.Err() == nil {
+			err = fmt.Errorf("%w, %w", err, errFull)
+		}
 		return nil, fmt.Errorf("%w: %w", ErrOtherKey, err)
 	}
 	return keyedConn{up, keyedTransport{t, u.keys, c}}, nil
@@ -202,6 +206,8 @@ type memberConn struct {
 	closed   bool    // guarded by keys.mu
 	replaced bool    // there is a second connection with the newest key; used by Keyring.replaceConns alone
 
+	responded atomic.Bool // the peer has sent a byte
+
 	findKey   sync.Once
 	err       error    // of findKey
 	encrypted net.Conn // Conn, encrypted with its key
@@ -266,7 +272,11 @@ func (c *memberConn) Read(p []byte) (int, error) {
 	if err := c.ready(); err != nil {
 		return 0, err
 	}
-	return c.encrypted.Read(p)
+	n, err := c.encrypted.Read(p)
+	if n > 0 {
+		c.responded.Store(true)
+	}
+	return n, err
 }
 
 // Write implements net.Conn.
