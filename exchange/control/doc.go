@@ -6,7 +6,8 @@
 // frames of messages follow. Messages arrive once and in order. If a queue overflows or a stream
 // breaks, messages may be lost, and they are never repeated: the core then gets MemberLost, and
 // Member again if the peer is still connected. If the stream broke because its connection was
-// replaced, the core gets Reconnected instead.
+// replaced, the core gets Reconnected instead. If the peer had no room for a connection, it gets
+// TurnedAway.
 //
 // If a peer sends nothing after a message to it, Config.Unanswered has it checked.
 //

@@ -274,7 +274,12 @@ func (o *outStream) run(ctx context.Context) {
 	}
 	p.mu.Unlock()
 	close(o.done)
-	if err != nil && ctx.Err() == nil {
+	switch {
+	case err == nil || ctx.Err() != nil:
+	case errors.Is(err, network.ErrResourceLimitExceeded) && o.conn == nil && !p.isConnected(o.id):
+		log.Debugw("peer has too many connections", "peer", o.id, "err", err)
+		p.cfg.Post(swarm.TurnedAway{ID: swarm.PeerID(o.id)})
+	default:
 		log.Debugw("control stream to peer broke", "peer", o.id, "err", err)
 		p.messagesLost(o.id, o.conn)
 	}

@@ -40,26 +40,26 @@ func (ds *discovery) forgetArbiters() { ds.arbiterSets = [2]arbiterSet{{ignored:
 
 // firstRanked is firstOf among the members that can be reached or, if there are none, among all.
 func (ds *discovery) firstRanked(n int, ok func(*member) bool) []*member {
-	if set := ds.firstOf(n, func(m *member) bool { return !m.Unreachable && ok(m) }); len(set) > 0 {
+	if set := ds.firstOf(n, ds.b.key, func(m *member) bool { return !m.Unreachable && ok(m) }); len(set) > 0 {
 		return set
 	}
-	return ds.firstOf(n, ok)
+	return ds.firstOf(n, ds.b.key, ok)
 }
 
-// firstOf returns the n members that rank highest for the blob, among those that satisfy ok,
+// firstOf returns the n members that rank highest for a key, among those that satisfy ok,
 // are not isolated, have not left a question about the blob unanswered, and are not rejected (see
 // trust).
-func (ds *discovery) firstOf(n int, ok func(*member) bool) []*member {
+func (ds *discovery) firstOf(n int, key uint64, ok func(*member) bool) []*member {
 	set := make([]*member, 0, n+1)
 	for _, m := range ds.members.all {
-		if !ok(m) || len(set) == n && outranks(ds.b.key, set[n-1], m) || ds.isolated(m) {
+		if !ok(m) || len(set) == n && outranks(key, set[n-1], m) || ds.isolated(m) {
 			continue
 		}
 		if slices.Contains(ds.ignored, m.ID) || slices.Contains(ds.b.trust.rejected, m.ID) || ds.excludes(m) {
 			continue
 		}
 		i := len(set)
-		for i > 0 && outranks(ds.b.key, m, set[i-1]) {
+		for i > 0 && outranks(key, m, set[i-1]) {
 			i--
 		}
 		set = slices.Insert(set, i, m)

@@ -60,21 +60,39 @@ func (ds *discovery) forgetPeer(id PeerID) {
 }
 
 // search asks everybody who may help. Arbiters name members of the swarm, and seeds fetch the blob.
-// To find nodes that have it, a small mesh (Config.AskAll) greets all members; a larger one asks
-// the driver.
 func (ds *discovery) search() {
 	b := ds.b
-	for _, s := range []Scope{ScopeZone, ScopeOrigin} {
-		for _, m := range ds.arbiters(s) {
-			ds.join(m)
-		}
-	}
+	ds.joinArbiters()
 	for _, m := range ds.willingSeeds() {
 		ds.askSeed(m)
 	}
 	for _, j := range slices.Clone(b.rendezvous.joiners) {
 		b.neighbours.greet(j.ID, byRendezvous)
 	}
+	if b.cells.isScout() {
+		ds.seekHolders()
+	}
+}
+
+// joinArbiters sends Join to the arbiters at which this node joins.
+func (ds *discovery) joinArbiters() {
+	for _, s := range []Scope{ScopeZone, ScopeOrigin} {
+		for _, m := range ds.arbiters(s) {
+			if ds.joinsAt(m) {
+				ds.join(m)
+			}
+		}
+	}
+}
+
+// joinsAt reports whether this node joins the swarm at an arbiter. A follower does so only at seeds,
+// which are connected to all nodes anyway.
+func (ds *discovery) joinsAt(arbiter *member) bool { return arbiter.Seed || ds.b.cells.isScout() }
+
+// seekHolders looks for nodes that have the blob. A small mesh (Config.AskAll) greets all members; a
+// larger one asks the driver.
+func (ds *discovery) seekHolders() {
+	b := ds.b
 	if len(ds.members.all) == 1 {
 		return
 	}
@@ -94,7 +112,7 @@ func (ds *discovery) search() {
 // But there may be nodes that it does not know.
 func (ds *discovery) searchFurther() {
 	alone := len(ds.b.neighbours.all) == 0 || ds.b.neighbours.allOnlyWait()
-	if ds.b.state.incomplete() && !ds.askedDriver && alone {
+	if ds.b.state.incomplete() && !ds.askedDriver && alone && ds.b.cells.isScout() {
 		ds.findProviders()
 	}
 }
@@ -201,7 +219,7 @@ func (ds *discovery) includeMember(m *member) {
 		return
 	}
 	for _, s := range []Scope{ScopeZone, ScopeOrigin} {
-		if slices.Contains(ds.arbiters(s), m) {
+		if slices.Contains(ds.arbiters(s), m) && ds.joinsAt(m) {
 			ds.join(m)
 		}
 	}
@@ -227,7 +245,9 @@ func (ds *discovery) handleMembers(from PeerID, msg Members) {
 	ds.b.imports.handleMembers(from, msg.Peers)
 	ds.learnAnswerTime(from)
 	ds.answered(from)
-	ds.b.neighbours.greetAll(msg.Peers, byRendezvous)
+	if !ds.b.cells.handleMembers(from, msg.Peers) {
+		ds.b.neighbours.greetAll(msg.Peers, byRendezvous)
+	}
 	ds.b.work()
 }
 

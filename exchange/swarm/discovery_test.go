@@ -20,8 +20,8 @@ func TestColdManifestWaitsForNoTimer(t *testing.T) {
 			s.step(Member{ID: PeerID(fmt.Sprint("host", i)), Zone: "a"})
 		}
 		acts := s.step(Wanted{Digest: s.d, Size: -1, Small: true, NoSeeds: true, Origin: OriginRef{Registry: "r", Repository: "x"}})
-		for _, a := range slices.Clone(acts) {
-			if send, ok := a.(Send); ok && send.Msg == Message(Join{Digest: s.d, Want: true}) {
+		for i := 0; i < len(acts); i++ { // the responses of introducers cause further Joins
+			if send, ok := acts[i].(Send); ok && send.Msg == Message(Join{Digest: s.d, Want: true}) {
 				acts = append(acts, s.step(Received{From: send.To, Msg: Members{Digest: s.d}})...)
 			}
 		}

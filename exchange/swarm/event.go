@@ -84,6 +84,9 @@ type (
 	// Reconnected reports that a new connection to a peer has replaced a broken one. Messages and
 	// requests for pieces may have been lost, in both directions.
 	Reconnected struct{ ID PeerID }
+	// TurnedAway reports that a peer is alive, but had no room for a connection. The messages to it are
+	// lost.
+	TurnedAway struct{ ID PeerID }
 	// HostSilent reports that not even the kernel of a peer's host has answered for some seconds. It
 	// is repeated while that lasts.
 	HostSilent struct{ ID PeerID }
@@ -321,6 +324,7 @@ type (
 func (Member) blob() digest.Digest             { return "" }
 func (MemberLost) blob() digest.Digest         { return "" }
 func (Reconnected) blob() digest.Digest        { return "" }
+func (TurnedAway) blob() digest.Digest         { return "" }
 func (HostSilent) blob() digest.Digest         { return "" }
 func (Received) blob() digest.Digest           { return "" }
 func (e Wanted) blob() digest.Digest           { return e.Digest }

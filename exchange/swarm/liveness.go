@@ -230,6 +230,8 @@ func senderOf(ev Event) (PeerID, bool) {
 		return e.From, true
 	case Reconnected:
 		return e.ID, true
+	case TurnedAway:
+		return e.ID, true
 	case PieceRequested:
 		return e.From, true
 	case PieceStarted:

@@ -105,6 +105,9 @@ func newWorld(t *rapid.T) *world {
 	cfg.Imports = 1 + w.pick("imports", 6)
 	cfg.UploadSlots, cfg.FarSlots = 1+w.pick("slots", 4), 1+w.pick("far slots", 3)
 	cfg.UploadQueue, cfg.ImportQueue = w.pick("queue", 4), w.pick("far queue", 4)
+	if w.coin("large zone", 4) {
+		cfg.SmallMesh, cfg.Cell = 3, 4+w.pick("cell", 4)
+	}
 	w.c = New(cfg, uint64(w.pick("core seed", 1<<20)))
 	for i, size := range []int64{20<<20 + 7, 40 << 20, 1 << 20} {
 		w.disks = append(w.disks, &disk{digest: digest.FromString(fmt.Sprint(i)), size: size, partOf: -1})
@@ -302,9 +305,12 @@ func (w *world) member() {
 }
 
 func (w *world) lose() {
-	if w.coin("lose", 3) {
+	switch {
+	case w.coin("lose", 3):
 		w.step(MemberLost{ID: w.somePeer()})
-	} else {
+	case w.coin("full", 3):
+		w.step(TurnedAway{ID: w.somePeer()})
+	default:
 		w.step(Reconnected{ID: w.somePeer()})
 	}
 }

@@ -17,6 +17,7 @@ type rendezvous struct {
 type joiner struct {
 	ID   PeerID
 	zone string
+	key  uint64 // hash of the id
 }
 
 // maxJoiners is how many members of a blob's swarm an arbiter remembers. When another one joins,
@@ -29,7 +30,7 @@ func (rv *rendezvous) handleJoin(from PeerID) {
 	zone := rv.zoneOf(from)
 	rv.enlist(from, zone)
 	msg := Members{Digest: rv.b.digest, Peers: rv.membersFor(from, zone)}
-	rv.addJoiner(joiner{ID: from, zone: zone})
+	rv.addJoiner(joiner{ID: from, zone: zone, key: hash64(string(from))})
 	rv.send(from, msg)
 }
 
@@ -41,7 +42,7 @@ func (rv *rendezvous) addJoiner(j joiner) {
 	rv.joiners = append(rv.joiners, j)
 }
 
-// membersFor draws members of the swarm for a peer: Config.Neighbours of its zone. If the peer is
+// membersFor chooses members of the swarm for a peer: Config.Neighbours of its zone. If the peer is
 // to import the blob into its zone, the list also has the peer itself and the importers of other
 // zones.
 func (rv *rendezvous) membersFor(asker PeerID, zone string) []MemberRef {
@@ -57,7 +58,8 @@ func (rv *rendezvous) membersFor(asker PeerID, zone string) []MemberRef {
 			refs = append(refs, MemberRef{ID: id, Zone: z})
 		}
 	}
-	for _, i := range rv.rng.Perm(len(rv.joiners)) {
+	key := func(i int) uint64 { return rv.joiners[i].key }
+	for _, i := range rv.neighbourOrder(asker, zone, len(rv.joiners), key) {
 		if j := rv.joiners[i]; j.ID != rv.cfg.Self {
 			add(j.ID, j.zone)
 		}

@@ -60,7 +60,7 @@ func (b *blob) checkProgress() {
 		b.giveUp(GaveUpOrigin)
 		return
 	}
-	if b.isLastResort(still) && b.now >= b.origin.notBefore && !b.origin.ref.Zero() {
+	if b.isLastResort() && b.now >= b.origin.notBefore && !b.origin.ref.Zero() {
 		b.origin.beginBypass()
 		b.neighbours.distrustBusy()
 	}
@@ -104,9 +104,9 @@ func (b *blob) abandoned() bool {
 	return b.class == Foreground && unreadFor(b.cfg.Linger)
 }
 
-// isLastResort reports whether nothing has come for so long (still) that this node goes to the
+// isLastResort reports whether nothing has come for so long that this node goes to the
 // origin without a lease.
-func (b *blob) isLastResort(still time.Duration) bool {
+func (b *blob) isLastResort() bool {
 	wait := lastResort
 	if b.origin.noRange && len(b.readers) > 0 && !b.cfg.WaitForPeers { // no race can help
 		wait = min(b.stretched(nearlyDone), lastResort)
@@ -115,6 +115,13 @@ func (b *blob) isLastResort(still time.Duration) bool {
 	if b.size < 0 {
 		patience += lastResort
 	}
+	return b.hasWaitedInTurn(patience)
+}
+
+// hasWaitedInTurn reports whether nothing has come for some time, and for a turn longer for each neighbour
+// that ranks before this node.
+func (b *blob) hasWaitedInTurn(patience time.Duration) bool {
+	still := b.stillFor()
 	return still > patience && still > patience+b.lastResortDelay() // the first test avoids a scan of all neighbours
 }
 

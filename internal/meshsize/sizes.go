@@ -39,6 +39,8 @@ type Sizes struct {
 	SwarmNeighbours int
 	// Importers is how many nodes of a zone bring a blob into it.
 	Importers int
+	// Cell is the most hosts of a large zone that join a swarm at the same host, on average.
+	Cell int
 }
 
 // Default returns the sizes that ship.
@@ -58,6 +60,7 @@ func Default() Sizes {
 		LargeBucket:     20,
 		SwarmNeighbours: 24,
 		Importers:       24,
+		Cell:            100,
 	}
 }
 
@@ -78,6 +81,7 @@ func Lowered() Sizes {
 		LargeBucket:     11,
 		SwarmNeighbours: 8,
 		Importers:       4,
+		Cell:            20,
 	}
 }
 

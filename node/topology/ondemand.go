@@ -59,7 +59,7 @@ func (h onDemandHost) NewStream(ctx context.Context, id peer.ID, protocols ...pr
 }
 
 // connectForRequest dials a peer of which the caller knows only the id. The peer is down for a while
-// if that fails.
+// if that fails, unless it only has too many connections.
 func (h onDemandHost) connectForRequest(ctx context.Context, id peer.ID) error {
 	m, to := h.members, peer.AddrInfo{ID: id}
 	if _, known := m.Member(id); !known && len(h.Peerstore().Addrs(id)) == 0 {
@@ -70,7 +70,8 @@ func (h onDemandHost) connectForRequest(ctx context.Context, id peer.ID) error {
 		to.Addrs = m.cfg.Locate(ctx, id, first)
 	}
 	err := h.Connect(ctx, to)
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+	isFull := errors.Is(err, network.ErrResourceLimitExceeded)
+	if err != nil && !isFull && !errors.Is(ctx.Err(), context.Canceled) {
 		m.update(id, func(e *entry) {
 			if !e.connected && !e.protected {
 				e.downTime.begin(time.Now())

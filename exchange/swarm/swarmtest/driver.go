@@ -22,6 +22,8 @@ func (nd *Node) act(a swarm.Action) {
 			n.after(n.latency(nd, to), func() {
 				switch {
 				case nd.Dead || nd.cutOff[to.ID]:
+				case to.TurnsAway[nd.ID]:
+					n.after(n.latency(nd, to), func() { nd.Step(swarm.TurnedAway{ID: to.ID}) })
 				case to.BlocksAll || to.TrickleRate > 0:
 					to.blockAll(nd, a.Msg)
 				default:

@@ -25,6 +25,8 @@ type Node struct {
 	NeverFinishes bool    // reads a blob of unknown size from the origin for ever, and sends nothing
 	Dead, Stopped bool    // killed; or its process is paused
 
+	TurnsAway map[swarm.PeerID]bool // peers for whose control connections it has no room
+
 	SlowFactor float64       // divides the rate of its uploads
 	OriginRate float64       // of its requests to the origin, in bytes per second; 0: Origin.Rate
 	OriginRTT  time.Duration // as its probes find it; 0: Net.LatencyBetweenZones

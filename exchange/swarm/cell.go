@@ -1,0 +1,186 @@
+package swarm
+
+import (
+	"slices"
+	"time"
+)
+
+// If all hosts of a large zone went to the same few arbiters, these would need a connection for each
+// host. So a large zone is cut into cells of up to Config.Cell hosts, and a host joins the swarm at the
+// introducer of its cell. Only the first few hosts of each cell go on as scouts: they join at the
+// arbiters, search for providers and claim stripes of the origin. The others are followers, and get
+// the blob from the hosts that came before them.
+//
+// The zone is cut twice, in independent ways, so each host is in two cells. Pieces therefore pass
+// between cells everywhere, and one dead introducer delays nobody. Introducers grant nothing, so nodes
+// need not agree on them. They only respond to Join, as the nodes of every release do.
+
+// cuts is in how many ways a zone is cut into cells.
+const cuts = 2
+
+// cellRole is what a node does for a blob in its cells.
+type cellRole uint8
+
+const (
+	scout    cellRole = iota // it goes to the arbiters itself, as all nodes of a small zone do
+	newcomer                 // no introducer has responded yet
+	follower                 // enough hosts of its cells came earlier
+)
+
+// cells is this node's place in the cells of its zone, during one session.
+type cells struct {
+	part
+	role    cellRole
+	awaited []PeerID // introducers that have not responded to our Join
+	askedAt Time     // when the last Join was sent
+}
+
+// isScout reports whether this node goes to the arbiters itself.
+func (c *cells) isScout() bool { return c.role == scout }
+
+// enter begins a session. In a large zone this node asks the introducers whether it has to be a scout.
+func (c *cells) enter() {
+	c.role = scout
+	c.awaited = nil
+	if !c.mayFollow() {
+		return
+	}
+	c.join()
+	if len(c.awaited) > 0 {
+		c.role = newcomer
+	}
+}
+
+// mayFollow reports whether this node takes part in cells. Followers rely on the hosts that came
+// first, so a node stays out unless it could bring the whole blob for them. An arbiter of the origin stays
+// out too: as a scout, it notices sooner if the holder of a lease hangs.
+func (c *cells) mayFollow() bool {
+	if !c.members.isLarge(c.cfg.Zone) || c.me.Seed || c.me.Unreachable {
+		return false
+	}
+	isArbiter := slices.Contains(c.b.discovery.arbiters(ScopeOrigin), c.me)
+	return !isArbiter && !c.b.isSparse() && c.b.origin.works()
+}
+
+// join asks the introducers of our cells for members of the swarm. In place of one that still owes a
+// response, it asks the next in rank.
+func (c *cells) join() {
+	c.askedAt = c.now
+	for cut := range uint64(cuts) {
+		m := c.introducer(cut)
+		if m == nil || m == c.me {
+			continue
+		}
+		c.awaited = append(c.awaited, m.ID)
+		c.b.discovery.join(m)
+	}
+}
+
+// count returns the number of cells in each cut.
+func (c *cells) count() int {
+	return (c.members.inZone[c.cfg.Zone] + c.cfg.Cell - 1) / c.cfg.Cell
+}
+
+// introducer returns the introducer of our cell in one cut, nil if it has none. All blobs of a
+// repository have the same one, so that an image costs no more connections than a layer. No host has two
+// such jobs: each may be an introducer in one cut only, and arbiters are left out.
+func (c *cells) introducer(cut uint64) *member {
+	count := uint64(c.count())
+	cellOf := func(m *member) uint64 { return mix(m.key+cut) % count }
+	ours := cellOf(c.me)
+	arbiters := c.b.discovery.arbiters(ScopeZone)
+	mayIntroduce := func(m *member) bool {
+		if m.key%cuts != cut || cellOf(m) != ours || m.Zone != c.cfg.Zone {
+			return false
+		}
+		hasOtherJob := m.Seed || m.Relay || slices.Contains(arbiters, m)
+		mayNotRespond := m.Unreachable || c.b.fullPeers.has(m.ID) || slices.Contains(c.awaited, m.ID)
+		return !hasOtherJob && !mayNotRespond
+	}
+	ref := c.b.origin.ref
+	first := c.b.discovery.firstOf(1, hash64(ref.Registry+"/"+ref.Repository), mayIntroduce)
+	if len(first) == 0 {
+		return nil
+	}
+	return first[0]
+}
+
+// scoutsPerCell returns how many hosts of each cell become scouts. Without seeds the importers of a zone
+// are chosen among its scouts, so all cells together have about as many.
+func (c *cells) scoutsPerCell() int {
+	all := cuts * c.count()
+	return (c.cfg.Importers + all - 1) / all
+}
+
+// handleMembers handles a list of members if it is the response of an introducer, and reports whether it
+// is. This node takes half of its neighbours from each cell.
+func (c *cells) handleMembers(from PeerID, refs []MemberRef) bool {
+	i := slices.Index(c.awaited, from)
+	if i < 0 || !c.b.state.incomplete() {
+		return false
+	}
+	c.awaited = slices.Delete(c.awaited, i, i+1)
+	c.b.neighbours.greetSome(refs, byRendezvous, c.cfg.Neighbours/2/cuts)
+	earlier := countIf(refs, func(r MemberRef) bool { return r.ID != c.cfg.Self && r.ID != from })
+	switch {
+	case earlier < c.scoutsPerCell():
+		c.becomeScout()
+	case c.role == newcomer:
+		c.role = follower
+	}
+	return true
+}
+
+// forgetPeer replaces an introducer that will not respond.
+func (c *cells) forgetPeer(id PeerID) {
+	if i := slices.Index(c.awaited, id); i >= 0 {
+		c.awaited = slices.Delete(c.awaited, i, i+1)
+		c.b.neighbours.seekNow()
+	}
+}
+
+// check makes this node a scout if it can no longer rely on the hosts that came before it. If no introducer
+// responds, it asks others.
+func (c *cells) check() {
+	switch {
+	case c.isScout():
+	case !c.mayFollow() || c.waitsInVain():
+		c.becomeScout()
+	case c.role == newcomer && c.now.Sub(c.askedAt) >= c.cfg.Discover:
+		c.join()
+	}
+}
+
+// followerPatience is how long a follower waits while nothing comes. It waits longer for each neighbour
+// that ranks before it, so that the followers do not all go to the arbiters at once.
+const followerPatience = 1500 * time.Millisecond
+
+// waitsInVain reports whether nobody seems to bring the blob.
+func (c *cells) waitsInVain() bool {
+	b := c.b
+	if b.offered() || len(b.requests.all) > 0 || b.discovery.awaitsSeeds() {
+		return false
+	}
+	if len(b.discovery.left) > 0 && !b.pieceSeen {
+		return true // a neighbour has given up, probably a scout
+	}
+	mayBring := func(n *neighbour) bool { return !n.replied || n.mayFetch() || n.stock == verifiedBlob }
+	if c.role == follower && !slices.ContainsFunc(b.neighbours.all, mayBring) {
+		return true
+	}
+	return b.hasWaitedInTurn(followerPatience)
+}
+
+// becomeScout makes this node go to the arbiters and search for providers.
+func (c *cells) becomeScout() {
+	if c.isScout() {
+		return
+	}
+	c.role = scout
+	for _, id := range c.awaited {
+		c.b.discovery.answered(id) // the search does not wait for introducers
+	}
+	c.b.discovery.awaitGreetings()
+	c.b.discovery.joinArbiters()
+	c.b.discovery.seekHolders()
+}
