@@ -61,6 +61,9 @@
 // stopped one keeps them. A zone that is cut off loses its connections after some silence. The
 // client reads each layer in order, as fast as it arrives, and its node fetches the next ones ahead.
 //
+// Each peer with which a host exchanges messages is a partner, and takes one of its connections until
+// the run ends. A host that has Link.Connections partners turns new ones away (partners.go).
+//
 // A host that cannot be dialled calls back, which takes one more round trip for a new connection.
 // Pieces between two such hosts cross the links of a third node as well (vnet/forward.go), but
 // their latency stays that of the direct way.

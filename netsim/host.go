@@ -193,6 +193,8 @@ func (h *host) dispatch(ev *vnet.Event) {
 		h.learnPeer(ev.From)
 	case vnet.EventPeerLost:
 		h.losePeer(ev.From)
+	case vnet.EventTurnedAway:
+		h.handleTurnedAway(ev.From)
 	}
 }
 

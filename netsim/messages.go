@@ -86,8 +86,12 @@ func (h *host) send(to swarm.PeerID, m swarm.Message) {
 	h.sendEvent(i, wait, vnet.Event{Kind: vnet.EventMessage, Msg: m})
 }
 
-// receive hands a message to the core.
+// receive hands a message to the core, unless the host has no room for the connection of the sender.
 func (h *host) receive(from int32, m swarm.Message) {
+	if !h.hasRoomFor(from) {
+		h.sendEvent(from, 0, vnet.Event{Kind: vnet.EventTurnedAway})
+		return
+	}
 	h.partners.add(from)
 	h.ensureKnown(from)
 	h.introduceBlobOf(m)

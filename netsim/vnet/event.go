@@ -44,9 +44,10 @@ const (
 
 	// Events from the mesh.
 
-	EventProviders // discovery found the nodes in Msg, a []int32; FlagOK marks the last answer
-	EventPeerFound // connected to a peer
-	EventPeerLost  // lost the connection to a peer
+	EventProviders  // discovery found the nodes in Msg, a []int32; FlagOK marks the last answer
+	EventPeerFound  // connected to a peer
+	EventPeerLost   // lost the connection to a peer
+	EventTurnedAway // a peer had no room for a connection
 )
 
 // Bits of Event.Flags.

@@ -1,0 +1,25 @@
+package netsim
+
+import "testing"
+
+// Hosts that the arbiters turn away must not get a second lease from the next in rank.
+func TestFullHostsCostNoSecondCopy(t *testing.T) {
+	const limit = 20
+	runs, err := Find("busiest-host")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := runs[0]
+	s.Zones[0].Hosts = 150
+	s.Host.Connections = limit
+	r, err := s.Run(t.Context(), Options{Workers: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Failed > 0 || r.OriginCopies != 1 {
+		t.Errorf("%d hosts failed, %v copies", r.Failed, r.OriginCopies)
+	}
+	if r.MostPartners < limit || r.MostPartners > 2*limit {
+		t.Errorf("the busiest host has %d partners, with a limit of %d on those that come to it", r.MostPartners, limit)
+	}
+}
