@@ -85,14 +85,17 @@ func TestNamedDoesNotWaitForANameServerThatNeverAnswered(t *testing.T) {
 func TestQuestionForManyAddressesIsNotRepeatedToABusyNameServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var questions atomic.Int32
-		takes := time.Duration(0)
 		r := &eagerResolver{lookup: func(ctx context.Context, _ string) ([]net.IPAddr, error) {
-			questions.Add(1)
-			sleep.For(ctx, takes)
+			if questions.Add(1) > 1 && !sleep.For(ctx, 3*time.Second) {
+				return nil, ctx.Err()
+			}
 			return make([]net.IPAddr, ManyAddrs), nil
 		}}
-		for _, takes = range []time.Duration{0, 3 * time.Second, 3 * time.Second} {
-			if _, err := r.LookupIPAddr(t.Context(), "pods.test"); err != nil {
+		for _, timeout := range []time.Duration{resolveTimeout, time.Second, resolveTimeout} {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			_, err := r.LookupIPAddr(ctx, "pods.test")
+			cancel()
+			if err != nil && timeout == resolveTimeout {
 				t.Fatal(err)
 			}
 		}
