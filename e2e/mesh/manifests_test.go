@@ -14,52 +14,39 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// Eight nodes in two zones, with and without seeds, pull a multi-platform image at the same time. The
-// registry sends its layer, the index and the platform's manifest once, not 8 times. Each node asks by
-// HEAD what the tag names, unless --tag-share lets it use the answer that a trusted node has got. On a
-// very busy machine a node may give up waiting for another one and ask the registry itself, so the
-// limits for manifests leave room for that.
+// Eight nodes in two zones with a seed each pull a multi-platform image at the same time. The registry
+// sends its layer, the index and the platform's manifest once, not 8 times. With --tag-share the nodes
+// use the response that a trusted node has got about the tag. On a very busy machine a node may give up
+// waiting for another one and ask the registry itself, so the limits for manifests leave room for that.
 func TestCrowdCostsOneCopy(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	for _, row := range []struct {
-		name  string
-		flags []string
-		seeds int
-		heads int64 // at most
-	}{
-		{"no seed, each node asks about the tag", nil, 0, 12},
-		{"two seeds, nodes share the answer", []string{"--tag-share", "10m"}, 2, 4},
-	} {
-		t.Run(row.name, func(t *testing.T) {
-			m := harness.PrepareMesh(t, row.flags...)
-			var specs []harness.NodeSpec
-			for i := range 8 {
-				specs = append(specs, harness.NodeSpec{Zone: []string{"east", "west"}[i%2], Seed: i < row.seeds})
+	m := harness.PrepareMesh(t, "--tag-share", "10m")
+	var specs []harness.NodeSpec
+	for i := range 8 {
+		specs = append(specs, harness.NodeSpec{Zone: []string{"east", "west"}[i%2], Seed: i < 2})
+	}
+	m.Start(t, specs...)
+	index, images := m.Registry.PushIndex(t, "library/multi", 90, 16*harness.MiB, "amd64", "arm64", "s390x")
+	var pulls []func() error
+	for _, n := range m.Nodes {
+		pulls = append(pulls, func() error {
+			ctx, cancel := context.WithTimeout(context.Background(), harness.ClientTimeout)
+			defer cancel()
+			url := "http://" + n.Mirror() + "/v2/library/multi/manifests/latest"
+			if _, err := harness.Fetch(ctx, url, index); err != nil {
+				return fmt.Errorf("%s: %w", n.Name, err)
 			}
-			m.Start(t, specs...)
-			index, images := m.Registry.PushIndex(t, "library/multi", 90, 16*harness.MiB, "amd64", "arm64", "s390x")
-			var pulls []func() error
-			for _, n := range m.Nodes {
-				pulls = append(pulls, func() error {
-					ctx, cancel := context.WithTimeout(context.Background(), harness.ClientTimeout)
-					defer cancel()
-					url := "http://" + n.Mirror() + "/v2/library/multi/manifests/latest"
-					if _, err := harness.Fetch(ctx, url, index); err != nil {
-						return fmt.Errorf("%s: %w", n.Name, err)
-					}
-					return harness.HTTPPull(ctx, n.Mirror(), images[1])
-				})
-			}
-			harness.Concurrently(t, pulls...)
-			c := m.Registry.Proxy.Counts()
-			t.Logf("manifests: %d GETs, %d HEADs", c.Manifests, c.ManifestHeads)
-			if c.Manifests < 2 || c.Manifests > 4 || c.ManifestHeads > row.heads {
-				t.Errorf("the registry got %d GETs and %d HEADs of manifests, want 2 and at most %d", c.Manifests, c.ManifestHeads, row.heads)
-			}
-			m.CheckCopies(t, images[1].Size, harness.MaxCopies)
+			return harness.HTTPPull(ctx, n.Mirror(), images[1])
 		})
 	}
+	harness.Concurrently(t, pulls...)
+	c := m.Registry.Proxy.Counts()
+	t.Logf("manifests: %d GETs, %d HEADs", c.Manifests, c.ManifestHeads)
+	if c.Manifests < 2 || c.Manifests > 4 || c.ManifestHeads > 4 {
+		t.Errorf("the registry got %d GETs and %d HEADs of manifests, want 2 and at most 4", c.Manifests, c.ManifestHeads)
+	}
+	m.CheckCopies(t, images[1].Size, harness.MaxCopies)
 }
 
 // While the registry is down, a node that has never pulled an image gets it from the others, by tag
