@@ -84,3 +84,23 @@ func TestRollingRestartCostsNoCopy(t *testing.T) {
 func TestPowerLossFailsNoOtherPull(t *testing.T) {
 	playSmall(t, "power-loss", checkManifestSentOnce)
 }
+
+// This is the scenario dead-relay with fewer hosts, and with less idle time before the fault.
+func TestPullsDoNotWaitForADeadRelay(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs whole nodes")
+	}
+	r := mustPlay(t, parse(t, `
+mesh: {lowered: true}
+zones: [{name: a, hosts: 20}]
+pull: {own: true}
+faults: [{at: 20s, kill_relays: 1, silent: true}]
+arrivals: [{kind: at_once, at: 50s}]
+`))
+	if r.Killed != 1 || r.Completed != 19 {
+		t.Errorf("%d pulls succeeded and %d hosts were killed; failures: %v", r.Completed, r.Killed, r.GaveUp)
+	}
+	if r.LastS > 0.6 {
+		t.Errorf("the last pull took %.2f s", r.LastS)
+	}
+}
