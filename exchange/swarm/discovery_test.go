@@ -36,3 +36,44 @@ func TestColdManifestWaitsForNoTimer(t *testing.T) {
 		}
 	}
 }
+
+// An introducer names the same members each time. If the first ones have no room, the others are asked.
+func TestMembersWithoutRoomArePassedOver(t *testing.T) {
+	s := newScript(t)
+	var named []MemberRef
+	for i := range 200 {
+		id := PeerID(fmt.Sprint("host", i))
+		s.step(Member{ID: id, Zone: "a"})
+		if i < s.c.cfg.Neighbours {
+			named = append(named, MemberRef{ID: id, Zone: "a"})
+		}
+	}
+	greetings := map[PeerID]int{}
+	respond := func(acts []Action) {
+		var refusals []Event
+		for _, a := range acts {
+			send, _ := a.(Send)
+			if _, joins := send.Msg.(Join); !joins {
+				continue
+			}
+			for _, a := range s.step(Received{From: send.To, Msg: Members{Digest: s.d, Peers: named}}) {
+				greeting, _ := a.(Send)
+				if _, greets := greeting.Msg.(Hello); greets {
+					greetings[greeting.To]++
+					refusals = append(refusals, Received{From: greeting.To, Msg: Bye{Digest: s.d, Full: true}})
+				}
+			}
+		}
+		s.step(Member{ID: "seed", Zone: "a", Seed: true}) // so that the node stays a follower
+		for _, ev := range refusals {
+			s.step(ev)
+		}
+	}
+	respond(s.want(1 << 20))
+	respond(s.pass(2 * seekDelay))
+	for _, m := range named {
+		if greetings[m.ID] != 1 {
+			t.Errorf("%s is greeted %d times", m.ID, greetings[m.ID])
+		}
+	}
+}
