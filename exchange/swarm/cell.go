@@ -8,8 +8,8 @@ import (
 // If all hosts of a large zone went to the same few arbiters, these would need a connection for each
 // host. So a large zone is cut into cells of up to Config.Cell hosts, and a host joins the swarm at the
 // introducer of its cell. Only the first few hosts of each cell go on as scouts: they join at the
-// arbiters, search for providers and claim stripes of the origin. The others are followers, and get
-// the blob from the hosts that came before them.
+// arbiters, search for providers, claim stripes of the origin and import from other zones. The others
+// are followers, and get the blob from the hosts that came before them.
 //
 // The zone is cut twice, in independent ways, so each host is in two cells. Pieces therefore pass
 // between cells everywhere, and one dead introducer delays nobody. Introducers grant nothing, so nodes
@@ -105,8 +105,8 @@ func (c *cells) introducer(cut uint64) *member {
 	return first[0]
 }
 
-// scoutsPerCell returns how many hosts of each cell become scouts. Without seeds the importers of a zone
-// are chosen among its scouts, so all cells together have about as many.
+// scoutsPerCell returns how many hosts of each cell become scouts. The importers of a zone are
+// chosen among its scouts, so all cells together have about as many.
 func (c *cells) scoutsPerCell() int {
 	all := cuts * c.count()
 	return (c.cfg.Importers + all - 1) / all
@@ -155,10 +155,11 @@ func (c *cells) check() {
 // that ranks before it, so that the followers do not all go to the arbiters at once.
 const followerPatience = 1500 * time.Millisecond
 
-// waitsInVain reports whether nobody seems to bring the blob.
+// waitsInVain reports whether nobody seems to bring the blob. A seed of our zone does so without scouts.
 func (c *cells) waitsInVain() bool {
 	b := c.b
-	if b.offered() || len(b.requests.all) > 0 || b.discovery.awaitsSeeds() {
+	isNear := func(m *member) bool { return m.Zone == c.cfg.Zone }
+	if b.offered() || len(b.requests.all) > 0 || slices.ContainsFunc(b.discovery.willingSeeds(), isNear) {
 		return false
 	}
 	if len(b.discovery.left) > 0 && !b.pieceSeen {

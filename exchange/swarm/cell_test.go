@@ -23,7 +23,7 @@ func newNetWithCells(size int64) *swarmtest.Net {
 func newLargeZone(t *rapid.T) *randomMesh {
 	draw := func(what string, least, most int) int { return rapid.IntRange(least, most).Draw(t, what) }
 	size := int64(draw("MiB", 1, 20)) << 20
-	m := &randomMesh{net: newNetWithCells(size), undisturbed: true}
+	m := &randomMesh{net: newNetWithCells(size)}
 	withCells := m.net.Config
 	withCells.Cell = draw("cell", 6, 20)
 	withoutCells := withCells
@@ -49,6 +49,9 @@ func TestLargeZonesReadOneCopy(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newLargeZone(t)
 		m.net.Run(2 * time.Minute)
+		if m.net.Origin.Sent != m.net.Size {
+			t.Errorf("the origin has sent %d bytes", m.net.Origin.Sent)
+		}
 		m.checkEnd(t)
 	})
 }
@@ -57,7 +60,6 @@ func TestLargeZonesReadOneCopy(t *testing.T) {
 func TestDisturbedLargeZones(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newLargeZone(t)
-		m.undisturbed = false
 		for range rapid.IntRange(1, 6).Draw(t, "disturbances") {
 			m.disturb(t)
 		}

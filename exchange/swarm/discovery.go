@@ -74,20 +74,17 @@ func (ds *discovery) search() {
 	}
 }
 
-// joinArbiters sends Join to the arbiters at which this node joins.
+// joinArbiters sends Join to all arbiters, if this node is a scout.
 func (ds *discovery) joinArbiters() {
+	if !ds.b.cells.isScout() {
+		return
+	}
 	for _, s := range []Scope{ScopeZone, ScopeOrigin} {
 		for _, m := range ds.arbiters(s) {
-			if ds.joinsAt(m) {
-				ds.join(m)
-			}
+			ds.join(m)
 		}
 	}
 }
-
-// joinsAt reports whether this node joins the swarm at an arbiter. A follower does so only at seeds,
-// which are connected to all nodes anyway.
-func (ds *discovery) joinsAt(arbiter *member) bool { return arbiter.Seed || ds.b.cells.isScout() }
 
 // seekHolders looks for nodes that have the blob. A small mesh (Config.AskAll) greets all members; a
 // larger one asks the driver.
@@ -219,7 +216,7 @@ func (ds *discovery) includeMember(m *member) {
 		return
 	}
 	for _, s := range []Scope{ScopeZone, ScopeOrigin} {
-		if slices.Contains(ds.arbiters(s), m) && ds.joinsAt(m) {
+		if ds.b.cells.isScout() && slices.Contains(ds.arbiters(s), m) {
 			ds.join(m)
 		}
 	}

@@ -49,7 +49,5 @@ func (f *fullPeers) check() {
 		b.discovery.ignore(id)
 	}
 	f.ids = nil
-	if b.cells.isScout() {
-		b.discovery.joinArbiters()
-	}
+	b.discovery.joinArbiters()
 }
