@@ -158,6 +158,9 @@ const followerPatience = 1500 * time.Millisecond
 // waitsInVain reports whether nobody seems to bring the blob. A seed of our zone does so without scouts.
 func (c *cells) waitsInVain() bool {
 	b := c.b
+	if b.origin.takesOver() {
+		return true // only an arbiter knows whether somebody reads a blob of unknown size
+	}
 	isNear := func(m *member) bool { return m.Zone == c.cfg.Zone }
 	if b.offered() || len(b.requests.all) > 0 || slices.ContainsFunc(b.discovery.willingSeeds(), isNear) {
 		return false

@@ -200,3 +200,17 @@ func TestFullArbitersGrantNoSecondCopy(t *testing.T) {
 		})
 	}
 }
+
+// Only an arbiter can tell that the seed is still reading a blob whose size the origin does not tell.
+func TestFollowersWaitForASlowBlobOfUnknownSize(t *testing.T) {
+	n := newNetWithCells(4 * mib)
+	n.Origin.NoSize = true
+	n.Origin.Rate = 40e3
+	n.Add("a", true)
+	for range 16 {
+		nd := n.Add("a", false)
+		n.At(0, func() { nd.Want(-1) })
+	}
+	n.Run(3 * time.Minute)
+	checkPulled(t, n, 1, 1)
+}
