@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"os"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -19,6 +21,11 @@ import (
 
 // errFull is added to the error of a dial if the peer has closed the connection before it sent a byte.
 var errFull = fmt.Errorf("or the peer has too many connections: %w", network.ErrResourceLimitExceeded)
+
+// isClosedByPeer reports whether a handshake has failed for another reason than that this node gave it up.
+func isClosedByPeer(ctx context.Context, err error) bool {
+	return ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, net.ErrClosed)
+}
 
 // maxFullPeers is how many full peers a host remembers.
 const maxFullPeers = 1024

@@ -123,7 +123,7 @@ func (u *privateUpgrader) Upgrade(ctx context.Context, t transport.Transport, ra
 	up, err := u.Upgrader.Upgrade(ctx, t, c, dir, p, scope)
 	if err != nil {
 		c.Close() //nolint:errcheck // the handshake's error counts
-		if !c.responded.Load() && ctx.Err() == nil {
+		if !c.responded.Load() && isClosedByPeer(ctx, err) {
 			err = fmt.Errorf("%w, %w", err, errFull)
 		}
 		return nil, fmt.Errorf("%w: %w", ErrOtherKey, err)
