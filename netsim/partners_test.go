@@ -23,3 +23,21 @@ func TestFullHostsCostNoSecondCopy(t *testing.T) {
 		t.Errorf("the busiest host has %d partners, with a limit of %d on those that come to it", r.MostPartners, limit)
 	}
 }
+
+// Hosts behind NAT need neighbours that they can dial, and the scouts of a zone are too few for that.
+func TestLargeZoneBehindNATReadsOneCopy(t *testing.T) {
+	s, err := Parse("nat.yaml", []byte(`name: nat
+zones: [{name: a, hosts: 80, unreachable: 65%}]
+host: {up: 25MB/s, down: 25MB/s}
+layers: [{size: 16MB}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := s.Run(t.Context(), Options{Workers: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Failed > 0 || r.OriginCopies != 1 {
+		t.Errorf("%d hosts failed, %v copies", r.Failed, r.OriginCopies)
+	}
+}

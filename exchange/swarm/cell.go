@@ -38,28 +38,35 @@ type cells struct {
 // isScout reports whether this node goes to the arbiters itself.
 func (c *cells) isScout() bool { return c.role == scout }
 
-// enter begins a session. In a large zone this node asks the introducers whether it has to be a scout.
+// enter begins a session. In a large zone this node joins at its introducers. It does so even if it has to
+// be a scout, because the scouts alone may be too few to serve it.
 func (c *cells) enter() {
 	c.role = scout
 	c.awaited = nil
-	if !c.mayFollow() {
+	if !c.members.isLarge(c.cfg.Zone) || c.me.Seed || c.b.origin.ref.Zero() {
 		return
 	}
 	c.join()
-	if len(c.awaited) > 0 {
+	if len(c.awaited) > 0 && c.mayFollow() {
 		c.role = newcomer
+		return
 	}
+	c.searchWithoutIntroducers()
 }
 
-// mayFollow reports whether this node takes part in cells. Followers rely on the hosts that came
-// first, so a node stays out unless it could bring the whole blob for them. An arbiter of the origin stays
-// out too: as a scout, it notices sooner if the holder of a lease hangs.
+// mayFollow reports whether this node may leave the arbiters to others. It may not if it needs other
+// pieces than they do, or if the origin fails. An arbiter of the origin may not either: as a scout, it
+// notices sooner if the holder of a lease hangs.
 func (c *cells) mayFollow() bool {
-	if !c.members.isLarge(c.cfg.Zone) || c.me.Seed || c.me.Unreachable {
-		return false
-	}
 	isArbiter := slices.Contains(c.b.discovery.arbiters(ScopeOrigin), c.me)
 	return !isArbiter && !c.b.isSparse() && c.b.origin.works()
+}
+
+// searchWithoutIntroducers lets the search of a scout end although its introducers have not responded.
+func (c *cells) searchWithoutIntroducers() {
+	for _, id := range c.awaited {
+		c.b.discovery.answered(id)
+	}
 }
 
 // join asks the introducers of our cells for members of the swarm. In place of one that still owes a
@@ -120,8 +127,8 @@ func (c *cells) handleMembers(from PeerID, refs []MemberRef) bool {
 		return false
 	}
 	c.awaited = slices.Delete(c.awaited, i, i+1)
-	c.b.neighbours.greetSome(refs, byRendezvous, c.cfg.Neighbours/2/cuts)
-	earlier := countIf(refs, func(r MemberRef) bool { return r.ID != c.cfg.Self && r.ID != from })
+	c.b.neighbours.greetSome(refs, byCell, c.cfg.Neighbours/2/cuts)
+	earlier := countIf(refs, func(r MemberRef) bool { return r.ID != from && c.mayRelyOn(r.ID) })
 	switch {
 	case earlier < c.scoutsPerCell():
 		c.becomeScout()
@@ -129,6 +136,13 @@ func (c *cells) handleMembers(from PeerID, refs []MemberRef) bool {
 		c.role = follower
 	}
 	return true
+}
+
+// mayRelyOn reports whether a host that came earlier would read the origin for us. One that cannot be
+// reached leaves that to others.
+func (c *cells) mayRelyOn(id PeerID) bool {
+	m := c.member(id)
+	return m != nil && m != c.me && !m.Unreachable
 }
 
 // forgetPeer replaces an introducer that will not respond.
@@ -172,6 +186,10 @@ func (c *cells) waitsInVain() bool {
 	if c.role == follower && !slices.ContainsFunc(b.neighbours.all, mayBring) {
 		return true
 	}
+	if b.pause.goesOn() && !b.discovery.awaitsSeeds() {
+		// A pause counts as progress, but the origin may be silent only for the scouts.
+		return b.pause.length() > b.lastResortDelay()
+	}
 	return b.hasWaitedInTurn(followerPatience)
 }
 
@@ -181,9 +199,7 @@ func (c *cells) becomeScout() {
 		return
 	}
 	c.role = scout
-	for _, id := range c.awaited {
-		c.b.discovery.answered(id) // the search does not wait for introducers
-	}
+	c.searchWithoutIntroducers()
 	c.b.discovery.awaitGreetings()
 	c.b.discovery.joinArbiters()
 	c.b.discovery.seekHolders()

@@ -214,3 +214,21 @@ func TestFollowersWaitForASlowBlobOfUnknownSize(t *testing.T) {
 	n.Run(3 * time.Minute)
 	checkPulled(t, n, 1, 1)
 }
+
+// The origin may be silent for the scouts alone, as behind a firewall that drops packets.
+func TestFollowersBecomeScoutsWhileTheOriginIsSilent(t *testing.T) {
+	n := newNetWithCells(4 * mib)
+	n.Origin.Resumes = time.Minute
+	claimed := map[swarm.PeerID]bool{}
+	n.AfterStep = func(_ *swarmtest.Node, ev swarm.Event) {
+		msg, _ := ev.(swarm.Received)
+		if claim, ok := msg.Msg.(swarm.Claim); ok && len(claim.Units) > 0 {
+			claimed[msg.From] = true
+		}
+	}
+	hosts := rollOut(n)
+	n.Run(10 * time.Second)
+	if len(claimed) < len(hosts)*9/10 {
+		t.Errorf("%d of %d hosts have asked for the lease", len(claimed), len(hosts))
+	}
+}

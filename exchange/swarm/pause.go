@@ -101,9 +101,12 @@ func (p *originPause) wait() {
 // goesOn reports whether this node waits for a pause, and has got no byte since that began.
 func (p *originPause) goesOn() bool { return p.isRecent(p.waitedAt) && p.b.bytesAt < p.beganAt }
 
+// length returns for how long this node has waited for the pause.
+func (p *originPause) length() time.Duration { return p.now.Sub(p.beganAt) }
+
 // isLong reports whether the pause has lasted for some seconds.
 func (p *originPause) isLong() bool {
-	return p.goesOn() && p.now.Sub(p.beganAt) > p.stretched(probeTime)
+	return p.goesOn() && p.length() > p.stretched(probeTime)
 }
 
 func (p *originPause) tell(hops uint8) {

@@ -8,7 +8,8 @@ type introduction uint8
 
 const (
 	bySearch     introduction = iota // found by a search, which names the same few peers to all
-	byRendezvous                     // an arbiter chose it for us at random
+	byRendezvous                     // an arbiter chose it for us
+	byCell                           // the introducer of one of our cells chose it
 	byItself                         // it greeted us or sent an AskSeed to this seed, or the mesh is small
 	byDenial                         // it has the lease on a unit that we were denied
 	byRange                          // it asked this seed for a range, which no other node would bring to it
@@ -25,7 +26,7 @@ func (ns *neighbourhood) roomFor(m *member, why introduction) bool {
 	case m.Seed, why == byRange:
 		return true
 	case m.Zone == ns.cfg.Zone:
-		return n < ns.cfg.Neighbours/4*[...]int{bySearch: 1, byRendezvous: 2, byItself: 12, byDenial: 16}[why]
+		return n < ns.cfg.Neighbours/4*[...]int{bySearch: 1, byRendezvous: 2, byCell: 2, byItself: 12, byDenial: 16}[why]
 	case ns.turnsAway(m):
 		return false
 	}
