@@ -36,7 +36,7 @@ func TestFaultsTakeEffect(t *testing.T) {
 		{"restart", "faults: [{restart: 100%, for: 5s}]", func(r *Result) bool { return r.Completed == 2 && r.EndS > 5 }},
 		{"slow hosts", "faults: [{slow: 100%, factor: 0.05}]", func(r *Result) bool { return r.LastS > 2 }},
 		{"thin pipe", "faults: [{pipe: b, factor: 0.0004}]", func(r *Result) bool { return r.LastS > 2 }},
-		{"cut", "faults: [{cut: b, for: 3s}]", func(r *Result) bool { return r.Completed == 2 && r.EndS > 3 }},
+		{"cut", "faults: [{cut: b, for: 2s}]", func(r *Result) bool { return r.Completed == 2 && r.EndS > 2 }},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			if r := mustPlay(t, parse(t, pair+row.text)); !row.holds(r) {
