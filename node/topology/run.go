@@ -101,7 +101,7 @@ func (m *Map) review(ctx context.Context, now time.Time) work {
 			e.missing, e.dirty = true, true
 		}
 		if !e.repeatUp.IsZero() && w.isDue(e.repeatUp, now) {
-			e.repeatUp, e.reported, e.dirty = time.Time{}, summary{}, true
+			e.repeatUp, e.lastUp, e.dirty = time.Time{}, summary{}, true
 		}
 		if e.dirty || e.path.via != "" {
 			m.report(e, want, open, &w)
@@ -144,8 +144,8 @@ func (m *Map) report(e *entry, want bool, open map[string]bool, w *work) {
 	v.Detour = v.Via != "" && !open[v.Zone] && !open[m.cfg.Zone]
 	up := e.known && (e.connected || !want && !e.isPresumedDead())
 	switch {
-	case up && (!e.isUp || e.reported.differsFrom(v)):
-		e.isUp, e.reported = true, summaryOf(v)
+	case up && (!e.isUp || e.lastUp.differsFrom(v)):
+		e.isUp, e.lastUp = true, summaryOf(v)
 		w.ups = append(w.ups, v)
 	case !up && e.isUp:
 		e.isUp = false

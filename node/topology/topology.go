@@ -158,9 +158,9 @@ type entry struct {
 	rtts     rttSamples
 	strikes  int // measurements that contradicted its coordinate
 
-	dirty    bool    // report has to look at it
-	reported summary // of the last argument of Config.Up
-	isUp     bool    // Config.Up was called, Config.Down was not
+	dirty  bool    // report has to look at it
+	lastUp summary // of the last argument of Config.Up
+	isUp   bool    // Config.Up was called, Config.Down was not
 }
 
 // newEntry returns an entry for the peer id. Its rendezvous weight depends on id and self, so that
@@ -223,7 +223,7 @@ func (m *Map) refresh(g gossip.Member) bool {
 	}
 	e.downTime.noteSign(g.Heard)
 	e.member = g
-	return !e.reported.differsFrom(m.describe(e))
+	return !e.lastUp.differsFrom(m.describe(e))
 }
 
 func sameAddrs(a, b gossip.Member) bool {
