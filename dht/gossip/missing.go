@@ -56,10 +56,11 @@ func (g *Gossip) handleReport(report presence, data []byte, backbone bool) {
 	g.notify(report.ID, v)
 	m := g.table.members[report.ID]
 	near := m.Zone == g.cfg.Zone
+	isRelay := m.Relay || report.Relay // this node may have missed its election
 	switch {
-	case backbone && !near && m.Relay:
+	case backbone && !near && isRelay:
 		g.enqueueForward(forward{data: data}, m.ID)
-	case !backbone && near && m.Relay && g.relay:
+	case !backbone && near && isRelay && g.relay:
 		g.enqueueForward(forward{backbone: true, data: data}, m.ID)
 	}
 }
