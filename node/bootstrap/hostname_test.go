@@ -146,24 +146,27 @@ func TestAllPodsAreTrustedAfterARestartWithoutDNS(t *testing.T) {
 // idle does what an idle node does for 25 minutes: a wide round about every 128 s, and a look at
 // the trusted nodes every ten minutes. It calls check after each step.
 func idle(t *testing.T, b *Bootstrapper, check func()) {
-	var running sync.WaitGroup
-	end := time.Now().Add(25 * time.Minute)
-	every := func(pause time.Duration, step func()) {
-		running.Go(func() {
-			for time.Sleep(pause); time.Now().Before(end); time.Sleep(pause) {
-				step()
-				check()
-			}
-		})
+	if testing.Short() {
+		t.Skip("looks 5,000 pods up many times")
 	}
+	const roundEvery, namedEvery = wideEvery * 8 * time.Second, 10 * time.Minute
 	named := b.Named(t.Context())
-	every(wideEvery*8*time.Second, func() { b.targets(t.Context()) })
-	every(10*time.Minute, func() {
-		if got := b.Named(t.Context()); !slices.Equal(got, named) {
-			t.Errorf("the trusted nodes have changed from %v to %v", named, got)
+	start := time.Now()
+	nextRound, nextNamed := start.Add(roundEvery), start.Add(namedEvery)
+	for time.Since(start) < 25*time.Minute {
+		if nextRound.Before(nextNamed) {
+			time.Sleep(time.Until(nextRound))
+			b.targets(t.Context())
+			nextRound = time.Now().Add(roundEvery)
+		} else {
+			time.Sleep(time.Until(nextNamed))
+			if got := b.Named(t.Context()); !slices.Equal(got, named) {
+				t.Errorf("the trusted nodes have changed from %v to %v", named, got)
+			}
+			nextNamed = time.Now().Add(namedEvery)
 		}
-	})
-	running.Wait()
+		check()
+	}
 }
 
 func TestIdleNodeTakesOneResponseInTwoMinutes(t *testing.T) {
