@@ -6,7 +6,7 @@ import (
 )
 
 // If all hosts of a large zone went to the same few arbiters, these would need a connection for each
-// host. So a large zone is cut into cells of up to Config.Cell hosts, and a host joins the swarm at the
+// host. So a large zone is cut into cells of about Config.Cell hosts, and a host joins the swarm at the
 // introducer of its cell. Only the first few hosts of each cell go on as scouts: they join at the
 // arbiters, search for providers, claim stripes of the origin and import from other zones. The others
 // are followers, and get the blob from the hosts that came before them.
@@ -15,7 +15,7 @@ import (
 // between cells everywhere, and one dead introducer delays nobody. Introducers grant nothing, so nodes
 // need not agree on them. They only respond to Join, as the nodes of every release do.
 
-// cuts is in how many ways a zone is cut into cells.
+// cuts is the number of ways in which a zone is cut into cells.
 const cuts = 2
 
 // cellRole is what a node does for a blob in its cells.
@@ -54,9 +54,9 @@ func (c *cells) enter() {
 	c.searchWithoutIntroducers()
 }
 
-// mayFollow reports whether this node may leave the arbiters to others. It may not if it needs other
-// pieces than they do, or if the origin fails. An arbiter of the origin may not either: as a scout, it
-// notices sooner if the holder of a lease hangs.
+// mayFollow reports whether this node may be a follower. A node has to be a scout if it fetches only
+// some pieces, or if its own request to the origin has failed. An arbiter of the origin is a scout too,
+// because it then notices sooner if the holder of a lease hangs.
 func (c *cells) mayFollow() bool {
 	isArbiter := slices.Contains(c.b.discovery.arbiters(ScopeOrigin), c.me)
 	return !isArbiter && !c.b.isSparse() && c.b.origin.works()
@@ -113,14 +113,14 @@ func (c *cells) introducer(cut uint64) *member {
 }
 
 // scoutsPerCell returns how many hosts of each cell become scouts. The importers of a zone are
-// chosen among its scouts, so all cells together have about as many.
+// chosen among its scouts, so all cells together have at least Config.Importers places for scouts.
 func (c *cells) scoutsPerCell() int {
 	all := cuts * c.count()
 	return (c.cfg.Importers + all - 1) / all
 }
 
-// handleMembers handles a list of members if it is the response of an introducer, and reports whether it
-// is. This node takes half of its neighbours from each cell.
+// handleMembers handles the response of an introducer. It returns false for any other list of members.
+// This node takes half of its neighbours from each cell.
 func (c *cells) handleMembers(from PeerID, refs []MemberRef) bool {
 	i := slices.Index(c.awaited, from)
 	if i < 0 || !c.b.state.incomplete() {
@@ -169,7 +169,7 @@ func (c *cells) check() {
 // that ranks before it, so that the followers do not all go to the arbiters at once.
 const followerPatience = 1500 * time.Millisecond
 
-// waitsInVain reports whether nobody seems to bring the blob. A seed of our zone does so without scouts.
+// waitsInVain reports whether nobody seems to bring the blob. A seed of our zone needs no scouts to bring it.
 func (c *cells) waitsInVain() bool {
 	b := c.b
 	if b.origin.takesOver() {

@@ -2,7 +2,7 @@ package swarm
 
 import "slices"
 
-// A peer that has as many connections as it can take turns further nodes away. Unlike a dead peer, it
+// A peer is full if it has reached its limit of connections, and refuses new ones. Unlike a dead peer, it
 // goes on granting leases to the nodes that are connected to it. If the others asked the next arbiter in
 // rank, both would grant the same units. So a full arbiter stays the arbiter for as long as the blob
 // makes progress.
@@ -38,8 +38,8 @@ func (f *fullPeers) add(id PeerID) {
 	f.b.claims.postponeAllAt(id)
 }
 
-// check does without the full peers if nothing has come for a while. They may have turned away all nodes
-// that want the blob.
+// check replaces full arbiters and seeds by the next in rank if nothing has come for a while. They may have
+// turned away all nodes that want the blob.
 func (f *fullPeers) check() {
 	b := f.b
 	if len(f.ids) == 0 || b.offered() || !b.hasWaitedInTurn(probeTime) {
