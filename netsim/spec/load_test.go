@@ -73,6 +73,7 @@ func TestParseErrorsNameLineAndField(t *testing.T) {
 		{"unknown lie", good + "liars:\n  - {share: 5%, how: badly}\n", 7, "liars[0].how", "none of corrupt"},
 		{"unknown policy field", good + "swarm:\n  outstandin: 3\n", 7, "swarm.outstandin", "unknown field; known are"},
 		{"bad policy value", good + "swarm:\n  discover: soon\n", 7, "swarm.discover", "invalid duration"},
+		{"empty cells", good + "swarm:\n  cell: 0\n", 7, "swarm.cell", "at least one host"},
 		{"field of the node in the policy", good + "swarm: {self: x}\n", 6, "swarm.self", "unknown field"},
 		{"sweep without values", good + "sweep:\n  - {field: seed}\n", 7, "sweep[0].values", "is missing"},
 		{"sweep of too many runs", good + "sweep:\n  - {field: seed, values: [" + strings.Repeat("1, ", 100) + "1]}\n  - {field: limit, values: [" + strings.Repeat("1s, ", 100) + "1s]}\n", 7, "sweep", "at most"},

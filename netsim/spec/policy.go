@@ -23,6 +23,9 @@ func (s *Scenario) SwarmConfig() (swarm.Config, error) {
 			return cfg, s.FieldError("swarm."+name, "%v", err)
 		}
 	}
+	if cfg.Cell < 1 {
+		return cfg, s.FieldError("swarm.cell", "a cell needs at least one host")
+	}
 	return cfg, nil
 }
 
