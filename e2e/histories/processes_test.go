@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -133,6 +134,10 @@ func (c *processes) doctor(node int, i oci.Image, password string) (ok bool, unt
 	if password != "" {
 		args = append(args, "--credentials", secretFile(c.t, map[bool]string{false: "user:"}[i.Model]+password))
 	}
-	_, err := c.Nodes[node].Run(c.t, args...)
+	out, err := c.Nodes[node].Run(c.t, args...)
+	if err != nil {
+		finding, _, _ := strings.Cut(out, "\n")
+		c.t.Logf("doctor on node %d: %s", node, finding)
+	}
 	return err == nil, time.Time{} // nothing expires during the test
 }

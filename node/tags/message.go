@@ -70,8 +70,16 @@ type reply struct {
 	Report *report        `json:"report,omitempty"` // nil only from earlier releases
 	Failed bool           `json:"failed,omitempty"` // the node had to ask the registry, and could not
 	Grants grants.Excerpt `json:"grants,omitzero"`
+	// Took is how long the node has worked on the question, in ns. Earlier releases leave it out.
+	Took time.Duration `json:"took,omitempty"`
 
 	asked time.Time // when the question was sent
+}
+
+// travelTime returns how long the question and this reply were under way, if the reply has come at some
+// time. The ages in the reply may be too low by up to that much.
+func (r reply) travelTime(came time.Time) time.Duration {
+	return max(came.Sub(r.asked)-max(r.Took, 0), 0)
 }
 
 // report is a names.Report with ages in place of times, so that clocks need not agree.

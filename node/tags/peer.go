@@ -86,10 +86,23 @@ func (t *Tags) tellPeer(ctx context.Context, id peer.ID, about topic) error {
 	}
 	if r.Report == nil {
 		t.tellOldPeer(ctx, id, n, own, r)
-	} else if theirs, err := r.Report.decode(n, time.Now()); err == nil {
-		return t.cfg.Resolver.HearReply(ctx, n, theirs)
+		return nil
 	}
-	return nil
+	return t.hearReply(ctx, n, r)
+}
+
+// hearReply passes the reply to news on to the resolver. It dates refusals as late as they may have been,
+// and the permission that may end a refusal as early.
+func (t *Tags) hearReply(ctx context.Context, n names.Name, r reply) error {
+	came := time.Now()
+	theirs, err := r.Report.decode(n, came)
+	if err != nil {
+		return nil // the news has arrived
+	}
+	if !theirs.Opened.IsZero() {
+		theirs.Opened = theirs.Opened.Add(-r.travelTime(came))
+	}
+	return t.cfg.Resolver.HearReply(ctx, n, theirs)
 }
 
 // answer answers one question of a member.
@@ -98,6 +111,7 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	if err := readMessage(s, maxMessage, &sent); err != nil {
 		return err
 	}
+	began := time.Now()
 	q, f, err := sent.decode()
 	if err != nil {
 		return err
@@ -115,6 +129,7 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 		t.announce(q.Name)
 	}
 	out := t.replyForOldPeer(q, f, rep)
+	out.Took = time.Since(began)
 	out.Report, out.Failed = encodeReport(rep), err != nil
 	out.Grants = rep.Grants
 	return json.NewEncoder(s).Encode(out)

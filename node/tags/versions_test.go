@@ -23,7 +23,7 @@ func TestLargestReplyFits(t *testing.T) {
 		rep.LostAt = long
 		rep.Earlier = slices.Repeat([]names.Report{rep}, names.MaxEarlier)
 		rep.Opened, rep.Refusals = long, names.Refusals{Refused: long, Gated: long, Closed: long, Unchecked: long}
-		if data, _ := json.Marshal(reply{Digest: target.Digest, Age: pinAge.Milliseconds(), Report: encodeReport(rep)}); len(data) >= maxMessage {
+		if data, _ := json.Marshal(reply{Digest: target.Digest, Age: pinAge.Milliseconds(), Report: encodeReport(rep), Took: askTimeout}); len(data) >= maxMessage {
 			t.Errorf("%d bytes", len(data))
 		}
 	}
