@@ -168,7 +168,7 @@ func (c *inMemory) start(node int) {
 }
 
 func (c *inMemory) stop(node int, kill bool) {
-	synctest.Wait()
+	c.wait(1000 * questionDelay) // for the news that is under way
 	p := c.running[node].Swap(nil)
 	select {
 	case <-p.mirror.Names().Changed():
@@ -302,9 +302,14 @@ func (p *process) Serve(h tags.Handler) (stop func()) {
 	return func() { p.answer.Store(nil) }
 }
 
+// questionDelay passes on the fake clock before each question to another node. So what that node does
+// next is later than what has led to the question.
+const questionDelay = time.Microsecond
+
 func (p *process) Ask(ctx context.Context, to peer.ID, talk func(io.ReadWriter) error) error {
 	for other := range p.cluster.processes {
 		if answer := other.answer.Load(); other.id == to && answer != nil {
+			time.Sleep(questionDelay)
 			here, there := net.Pipe()
 			defer here.Close()
 			go func() {
