@@ -89,6 +89,24 @@ func TestFollowersReplaceScoutsThatDie(t *testing.T) {
 	checkPulled(t, n, 1, 1)
 }
 
+// Some followers have only the first hosts as neighbours. They must find others before they race the origin.
+func TestFollowersReplaceNeighboursThatHang(t *testing.T) {
+	for _, row := range []struct{ name, seedZone string }{{"no seed", ""}, {"a near seed", "a"}, {"a far seed", "b"}} {
+		t.Run(row.name, func(t *testing.T) {
+			n := newNetWithCells(4 * mib)
+			n.Origin.Wait = 100 * time.Millisecond
+			if row.seedZone != "" {
+				n.Add(row.seedZone, true)
+			}
+			for _, nd := range rollOut(n)[:20] {
+				n.At(70*time.Millisecond, func() { nd.Dead = true }) // nobody is told
+			}
+			n.Run(5 * time.Second)
+			checkPulled(t, n, 1, 1)
+		})
+	}
+}
+
 // Only scouts talk to the arbiters, so nobody has much more to do than the introducer of a cell.
 func TestNoHostTalksToItsWholeZone(t *testing.T) {
 	n := newNetWithCells(mib)

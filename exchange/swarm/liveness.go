@@ -36,7 +36,7 @@ const (
 
 // checkAwaited checks the peers for which the blob waits: those that are to send a piece, seeds that are to
 // read one, arbiters and the holders of leases. If nothing comes at all, it checks all neighbours: they
-// may be gone together, with a line or a rack.
+// may be gone together, with a line or a rack. A follower does that sooner, because it awaits nobody else.
 func (b *blob) checkAwaited() {
 	if b.now.Sub(b.wantedAt) < checkTime || b.now.Sub(b.checkedAt) < checkTime/5 {
 		return
@@ -59,7 +59,8 @@ func (b *blob) checkAwaited() {
 	if b.clientsAreLate() {
 		b.liveness.hurry()
 	}
-	if still >= probeTime || still >= checkTime && b.liveness.suspects() {
+	doubtsNeighbours := b.liveness.suspects() || !b.cells.isScout()
+	if still >= probeTime || still >= checkTime && doubtsNeighbours {
 		for _, n := range b.neighbours.all {
 			b.checkPeer(n.peer)
 		}
