@@ -179,18 +179,10 @@ func (r *Resolver) missesDigest(n Name, own, theirs Report) bool {
 	return !r.isReadable(n.Ref)
 }
 
-// HearReply takes a trusted node's reply to news. An error means that the news should be told again later.
-//
-// If the news was a 403 or 412, that node may have found that the registry still allows another image.
-// This node notes that now. The two responses are only moments apart, so a later report could not tell
-// their order.
-//
-// If the registry has refused that node what it has given to this one, this node asks once more. That
-// shows whether the refusal is for everybody, or only for the other node's address.
+// HearReply takes a trusted node's reply to news. If the registry has refused that node what it has
+// given to this one, this node asks once more. That shows whether the refusal is for everybody, or only
+// for the other node's address. An error means that the news should be told again later.
 func (r *Resolver) HearReply(ctx context.Context, n Name, theirs Report) error {
-	if r.ledger.dropUnchecked(n.Ref, theirs.Opened) {
-		r.noteChange()
-	}
 	allowed := r.meaning(n).PublicAt
 	if allowed.IsZero() || !theirs.PublicAt.IsZero() || !theirs.refusedAt().After(allowed) {
 		return nil

@@ -76,12 +76,6 @@ type reply struct {
 	asked time.Time // when the question was sent
 }
 
-// travelTime returns how long the question and this reply were under way, if the reply has come at some
-// time. The ages in the reply may be too low by up to that much.
-func (r reply) travelTime(came time.Time) time.Duration {
-	return max(came.Sub(r.asked)-max(r.Took, 0), 0)
-}
-
 // report is a names.Report with ages in place of times, so that clocks need not agree.
 type report struct {
 	names.Target

@@ -62,7 +62,7 @@ func (t *Tags) askPeer(ctx context.Context, id peer.ID, q names.Question) []name
 	if q.Login != (names.Hash{}) {
 		rep.Grants = r.Grants.Received(r.asked)
 	}
-	return []names.Report{rep}
+	return []names.Report{t.checks.correct(id, q.Name, rep)}
 }
 
 // tellPeer tells a node, which may be this one, what this node knows about a topic now.
@@ -88,19 +88,12 @@ func (t *Tags) tellPeer(ctx context.Context, id peer.ID, about topic) error {
 		t.tellOldPeer(ctx, id, n, own, r)
 		return nil
 	}
-	return t.hearReply(ctx, n, r)
-}
-
-// hearReply passes the reply to news on to the resolver. It dates refusals as late as they may have been,
-// and the permission that may end a refusal as early.
-func (t *Tags) hearReply(ctx context.Context, n names.Name, r reply) error {
-	came := time.Now()
-	theirs, err := r.Report.decode(n, came)
+	theirs, err := r.Report.decode(n, time.Now())
 	if err != nil {
 		return nil // the news has arrived
 	}
-	if !theirs.Opened.IsZero() {
-		theirs.Opened = theirs.Opened.Add(-r.travelTime(came))
+	if !own.Unchecked.IsZero() {
+		t.checks.note(id, n, r)
 	}
 	return t.cfg.Resolver.HearReply(ctx, n, theirs)
 }

@@ -91,6 +91,7 @@ type Tags struct {
 	lookups *share.Slots // questions of peers, by registry
 	news    *news
 	logins  askedLogins
+	checks  checks
 	// informants has the node that last had a grant for a tag of each repository. The Directory
 	// does not find that node for the parts of the image.
 	informants *lru.Cache[oci.Ref, peer.ID]
@@ -104,6 +105,7 @@ func New(cfg Config, n Network) *Tags {
 	t := &Tags{cfg: cfg, network: n, announced: make(map[digest.Digest]time.Time), lookups: share.New(maxStreams, maxLookups)}
 	t.news = newNews(t)
 	t.logins = newAskedLogins()
+	t.checks = newChecks()
 	t.informants = lrucache.New[oci.Ref, peer.ID](maxOutboxes)
 	return t
 }

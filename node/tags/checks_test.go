@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"path"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -61,6 +62,9 @@ func TestBlockedImageEndsNoOtherIfTheWitnessIsBusy(t *testing.T) {
 				host.pull(blocked)
 
 				time.Sleep(time.Until(outage))
+				if host.Report(name).ClosedAt().IsZero() {
+					t.Error("the word of the witness has ended a refusal before the outage")
+				}
 				for _, rep := range host.Ask(s.ctx, names.Question{Name: name}) {
 					host.Adopt(name, rep)
 				}
@@ -69,6 +73,43 @@ func TestBlockedImageEndsNoOtherIfTheWitnessIsBusy(t *testing.T) {
 				}
 				if host.Report(blocked).Refused.IsZero() {
 					t.Error("the host has forgotten that the image is blocked")
+				}
+			})
+		})
+	}
+}
+
+// The reply to the news takes 1 s, of which the witness works for 0.8 s. It is allowed an image after 0.5 s of that.
+func TestDateOfACheck(t *testing.T) {
+	const ms = time.Millisecond
+	for _, row := range []struct {
+		name    string
+		took    time.Duration // as the reply says
+		from    peer.ID       // who sends the later report
+		closed  time.Duration // when that node was refused, since the news; 0 if never
+		wantAge time.Duration // of the permission, when the reply came
+	}{
+		{"the reply corrects the date", 800 * ms, "witness", 0, 500 * ms},
+		{"an earlier refusal does not matter", 800 * ms, "witness", -time.Hour, 500 * ms},
+		{"a later refusal stays later", 800 * ms, "witness", 200 * ms, 900 * ms},
+		{"another node reports", 800 * ms, "other", 0, 900 * ms},
+		{"the reply does not say how long it took", 0, "witness", 0, 900 * ms},
+		{"it cannot have taken so long", time.Minute, "witness", 0, 900 * ms},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				told := time.Now()
+				time.Sleep(time.Second)
+				c := newChecks()
+				checked := encodeReport(names.Report{Opened: time.Now().Add(-300 * ms)})
+				c.note("witness", name, reply{Report: checked, Took: row.took, asked: told})
+
+				later := names.Report{Opened: told.Add(100 * ms)}
+				if row.closed != 0 {
+					later.Closed = told.Add(row.closed)
+				}
+				if age := time.Since(c.correct(row.from, name, later).Opened); age != row.wantAge {
+					t.Errorf("the permission is %v old, want %v", age, row.wantAge)
 				}
 			})
 		})

@@ -1,0 +1,56 @@
+package tags
+
+import (
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
+)
+
+// A witness that hears of a 403 or 412 checks whether the registry still allows another image of the
+// repository. That happens only moments after the refusal. A later report of the witness is dated too
+// early by the time that the question was under way, so the check may seem to have come first. But
+// the reply to the news proves the order, and this node keeps that date to correct later reports.
+
+// maxChecks is how many checks of witnesses a node remembers.
+const maxChecks = 4096
+
+// checks has the time at which the registry allowed a witness something of a repository, or a time before
+// that. It is safe for concurrent use.
+type checks struct {
+	dates *lru.Cache[check, time.Time]
+}
+
+type check struct {
+	witness peer.ID
+	ref     oci.Ref
+}
+
+func newChecks() checks { return checks{lrucache.New[check, time.Time](maxChecks)} }
+
+// note takes the date from the reply to news of a refusal, which has just come.
+func (c checks) note(witness peer.ID, n names.Name, r reply) {
+	made := r.asked
+	if r.Took > 0 && r.Took <= time.Since(r.asked) {
+		made = made.Add(r.Took)
+	}
+	theirs, err := r.Report.decode(n, made)
+	key := check{witness, n.Ref}
+	if known, _ := c.dates.Peek(key); err == nil && theirs.Opened.After(known) {
+		c.dates.Add(key, theirs.Opened)
+	}
+}
+
+// correct returns a report with the best known date of the permission in it. If the witness was refused
+// after that permission, nothing changes, so that the two keep their order.
+func (c checks) correct(witness peer.ID, n names.Name, rep names.Report) names.Report {
+	known, _ := c.dates.Get(check{witness, n.Ref})
+	if rep.Opened.After(rep.ClosedAt()) && known.After(rep.Opened) {
+		rep.Opened = known
+	}
+	return rep
+}
