@@ -22,9 +22,10 @@ const cuts = 2
 type cellRole uint8
 
 const (
-	scout    cellRole = iota // it goes to the arbiters itself, as all nodes of a small zone do
-	newcomer                 // no introducer has responded yet
-	follower                 // enough hosts of its cells came earlier
+	scout     cellRole = iota // it goes to the arbiters itself, as all nodes of a small zone do
+	newcomer                  // no introducer has responded yet
+	follower                  // enough hosts of its cells came earlier
+	lateScout                 // it has relied on other hosts at first, and has gone to the arbiters later
 )
 
 // cells is this node's place in the cells of its zone, during one session.
@@ -36,7 +37,7 @@ type cells struct {
 }
 
 // isScout reports whether this node goes to the arbiters itself.
-func (c *cells) isScout() bool { return c.role == scout }
+func (c *cells) isScout() bool { return c.role == scout || c.role == lateScout }
 
 // enter begins a session. In a large zone this node joins at its introducers. It does so even if it has to
 // be a scout, because the scouts alone may be too few to serve it.
@@ -131,7 +132,7 @@ func (c *cells) handleMembers(from PeerID, refs []MemberRef) bool {
 	earlier := countIf(refs, func(r MemberRef) bool { return r.ID != from && c.mayRelyOn(r.ID) })
 	switch {
 	case earlier < c.scoutsPerCell():
-		c.becomeScout()
+		c.becomeScout(scout)
 	case c.role == newcomer:
 		c.role = follower
 	}
@@ -159,7 +160,7 @@ func (c *cells) check() {
 	switch {
 	case c.isScout():
 	case !c.mayFollow() || c.waitsInVain():
-		c.becomeScout()
+		c.becomeScout(lateScout)
 	case c.role == newcomer && c.now.Sub(c.askedAt) >= c.cfg.Discover:
 		c.join()
 	}
@@ -194,11 +195,11 @@ func (c *cells) waitsInVain() bool {
 }
 
 // becomeScout makes this node go to the arbiters and search for providers.
-func (c *cells) becomeScout() {
+func (c *cells) becomeScout(role cellRole) {
 	if c.isScout() {
 		return
 	}
-	c.role = scout
+	c.role = role
 	c.searchWithoutIntroducers()
 	c.b.discovery.awaitGreetings()
 	c.b.discovery.joinArbiters()

@@ -131,6 +131,32 @@ func TestNoHostTalksToItsWholeZone(t *testing.T) {
 	}
 }
 
+// While the origin pauses, the followers go to the arbiters one after the other. They keep their neighbours.
+func TestLateScoutsTakeFewNewNeighbours(t *testing.T) {
+	partners := func(pause time.Duration) int {
+		n := swarmtest.New(mib)
+		n.Origin.Resumes = pause
+		pairs := map[[2]swarm.PeerID]bool{}
+		n.AfterStep = func(nd *swarmtest.Node, ev swarm.Event) {
+			if msg, ok := ev.(swarm.Received); ok {
+				pairs[[2]swarm.PeerID{nd.ID, msg.From}] = true
+			}
+		}
+		rollOut(n)
+		rollOut(n)
+		n.Run(pause + time.Second)
+		for _, nd := range n.Nodes() {
+			if nd.DoneAt == 0 {
+				t.Errorf("%s does not have the blob", nd.ID)
+			}
+		}
+		return len(pairs) / len(n.Nodes())
+	}
+	if usual, paused := partners(0), partners(20*time.Second); paused > usual*4/3 {
+		t.Errorf("the average host has %d partners, and %d without a pause", paused, usual)
+	}
+}
+
 // A host that pulls alone asks further introducers, and does not wait for those that hang.
 func TestHangingIntroducersDelayLittle(t *testing.T) {
 	n := newNetWithCells(mib)

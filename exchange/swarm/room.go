@@ -35,7 +35,11 @@ func (ns *neighbourhood) roomFor(m *member, why introduction) bool {
 
 // takesRoom reports whether a neighbour counts against the limit for new ones of some kind. The followers
 // of a scout greet it at once, and must not keep it from greeting the other scouts and the providers.
+// A late scout has its neighbours already. It takes more from the arbiters only if too few are left.
 func (ns *neighbourhood) takesRoom(n *neighbour, why introduction) bool {
+	if why == byRendezvous && ns.b.cells.role == lateScout {
+		return true
+	}
 	chosenByScout := why < byItself && ns.b.cells.isScout() && ns.members.isLarge(ns.cfg.Zone)
 	return !chosenByScout || !n.near || n.why == why
 }
