@@ -45,11 +45,13 @@ func (c checks) note(witness peer.ID, n names.Name, r reply) {
 	}
 }
 
-// correct returns a report with the best known date of the permission in it. If the witness was refused
-// after that permission, nothing changes, so that the two keep their order.
-func (c checks) correct(witness peer.ID, n names.Name, rep names.Report) names.Report {
+// correct returns a report with the best known date of the permission in it. The date is off by at most the
+// round trip of the question. If it differs more, the witness has forgotten its check, and maybe a refusal
+// after it. If the report has such a refusal, nothing changes either, so that the two keep their order.
+func (c checks) correct(witness peer.ID, n names.Name, rep names.Report, roundTrip time.Duration) names.Report {
 	known, _ := c.dates.Get(check{witness, n.Ref})
-	if rep.Opened.After(rep.ClosedAt()) && known.After(rep.Opened) {
+	tooEarly := known.Sub(rep.Opened)
+	if rep.Opened.After(rep.ClosedAt()) && tooEarly > 0 && tooEarly <= roundTrip {
 		rep.Opened = known
 	}
 	return rep

@@ -86,15 +86,17 @@ func TestDateOfACheck(t *testing.T) {
 		name    string
 		took    time.Duration // as the reply says
 		from    peer.ID       // who sends the later report
+		trip    time.Duration // of the question for that report
 		closed  time.Duration // when that node was refused, since the news; 0 if never
 		wantAge time.Duration // of the permission, when the reply came
 	}{
-		{"the reply corrects the date", 800 * ms, "witness", 0, 500 * ms},
-		{"an earlier refusal does not matter", 800 * ms, "witness", -time.Hour, 500 * ms},
-		{"a later refusal stays later", 800 * ms, "witness", 200 * ms, 900 * ms},
-		{"another node reports", 800 * ms, "other", 0, 900 * ms},
-		{"the reply does not say how long it took", 0, "witness", 0, 900 * ms},
-		{"it cannot have taken so long", time.Minute, "witness", 0, 900 * ms},
+		{"the reply corrects the date", 800 * ms, "witness", 400 * ms, 0, 500 * ms},
+		{"an earlier refusal does not matter", 800 * ms, "witness", 400 * ms, -time.Hour, 500 * ms},
+		{"a later refusal stays later", 800 * ms, "witness", 400 * ms, 200 * ms, 900 * ms},
+		{"the witness has forgotten its check", 800 * ms, "witness", 399 * ms, 0, 900 * ms},
+		{"another node reports", 800 * ms, "other", 400 * ms, 0, 900 * ms},
+		{"the reply does not say how long it took", 0, "witness", 400 * ms, 0, 900 * ms},
+		{"it cannot have taken so long", time.Minute, "witness", 400 * ms, 0, 900 * ms},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -108,7 +110,7 @@ func TestDateOfACheck(t *testing.T) {
 				if row.closed != 0 {
 					later.Closed = told.Add(row.closed)
 				}
-				if age := time.Since(c.correct(row.from, name, later).Opened); age != row.wantAge {
+				if age := time.Since(c.correct(row.from, name, later, row.trip).Opened); age != row.wantAge {
 					t.Errorf("the permission is %v old, want %v", age, row.wantAge)
 				}
 			})

@@ -62,7 +62,7 @@ func (t *Tags) askPeer(ctx context.Context, id peer.ID, q names.Question) []name
 	if q.Login != (names.Hash{}) {
 		rep.Grants = r.Grants.Received(r.asked)
 	}
-	return []names.Report{t.checks.correct(id, q.Name, rep)}
+	return []names.Report{t.checks.correct(id, q.Name, rep, time.Since(r.asked))}
 }
 
 // tellPeer tells a node, which may be this one, what this node knows about a topic now.
