@@ -25,7 +25,7 @@ const (
 	scout     cellRole = iota // it goes to the arbiters itself, as all nodes of a small zone do
 	newcomer                  // no introducer has responded yet
 	follower                  // enough hosts of its cells came earlier
-	lateScout                 // it has relied on other hosts at first, and has gone to the arbiters later
+	lateScout                 // it relied on other hosts at first, but now goes to the arbiters too
 )
 
 // cells is this node's place in the cells of its zone, during one session.
@@ -194,7 +194,7 @@ func (c *cells) waitsInVain() bool {
 	return b.hasWaitedInTurn(followerPatience)
 }
 
-// becomeScout makes this node go to the arbiters and search for providers.
+// becomeScout makes this node go to the arbiters and search for providers. role is scout or lateScout.
 func (c *cells) becomeScout(role cellRole) {
 	if c.isScout() {
 		return

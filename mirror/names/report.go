@@ -92,8 +92,9 @@ func (r *Resolver) disclose(n Name, m Meaning) Meaning {
 	return m
 }
 
-// Adopt takes the report of a trusted node as if the registry had said all that to this node. It
-// counts only in an outage.
+// Adopt takes the report of a trusted node as if the registry had said all that to this node. Its
+// permissions are used in an outage. But a later permission also ends an unchecked refusal at once, so
+// this node's own fresh grants count again while the registry responds.
 func (r *Resolver) Adopt(n Name, rep Report) {
 	r.noteOpen(n.Ref, rep.Opened)
 	r.adoptRefusals(n, rep.Refusals)

@@ -19,8 +19,8 @@ import (
 // maxChecks is how many checks of witnesses a node remembers.
 const maxChecks = 4096
 
-// checks has the time at which the registry allowed a witness something of a repository, or a time before
-// that. It is safe for concurrent use.
+// checks remembers when the registry last allowed each witness to read a repository. A date may be too
+// early, but never too late. It is safe for concurrent use.
 type checks struct {
 	dates *lru.Cache[check, time.Time]
 }
@@ -32,22 +32,29 @@ type check struct {
 
 func newChecks() checks { return checks{lrucache.New[check, time.Time](maxChecks)} }
 
-// note takes the date from the reply to news of a refusal, which has just come.
+// note records the date of a witness's check. r is its reply to news of a refusal, and has just arrived.
 func (c checks) note(witness peer.ID, n names.Name, r reply) {
-	made := r.asked
+	made := r.asked // the earliest time at which the witness can have written the reply
 	if r.Took > 0 && r.Took <= time.Since(r.asked) {
 		made = made.Add(r.Took)
 	}
 	theirs, err := r.Report.decode(n, made)
+	if err != nil {
+		return
+	}
 	key := check{witness, n.Ref}
-	if known, _ := c.dates.Peek(key); err == nil && theirs.Opened.After(known) {
+	known, _ := c.dates.Peek(key)
+	if theirs.Opened.After(known) {
 		c.dates.Add(key, theirs.Opened)
 	}
 }
 
-// correct returns a report with the best known date of the permission in it. The date is off by at most the
-// round trip of the question. If it differs more, the witness has forgotten its check, and maybe a refusal
-// after it. If the report has such a refusal, nothing changes either, so that the two keep their order.
+// correct moves the permission in a report forward to the date of the witness's check. It leaves the report
+// as it is in two cases:
+//
+//   - The report has a later refusal. The permission must not overtake that.
+//   - The dates differ by more than the round trip of the question. Then the witness has forgotten its
+//     check, and perhaps a later refusal too.
 func (c checks) correct(witness peer.ID, n names.Name, rep names.Report, roundTrip time.Duration) names.Report {
 	known, _ := c.dates.Get(check{witness, n.Ref})
 	tooEarly := known.Sub(rep.Opened)

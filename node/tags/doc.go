@@ -19,8 +19,8 @@
 //
 // A witness that knows less asks the registry itself. It does so only for registries that the
 // operator has configured, or that clients on the same host use. So no peer can make it send a request
-// to another host. If it cannot ask, it takes the word of a host that it trusts. After a 403 or 412 it also
-// asks about another image, and its reply tells the host when that was (checks.go).
+// to another host. If it cannot ask, it takes the word of a host that it trusts. After a 403 or 412, a
+// witness also asks the registry about another image. Its reply tells the host when it did so (checks.go).
 //
 // A mirror of the host may have an old tag, or give a private image to all who can reach it. So what a
 // mirror has said goes only to nodes that ask for a client with the same mirrors (mirrors.go).
