@@ -28,7 +28,7 @@ jobs:
       - name: Make room for the build cache and the clients
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
 
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: ${{ runner.temp }}/micromamba-bin/micromamba
           init-shell: none
