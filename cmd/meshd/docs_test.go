@@ -76,6 +76,20 @@ func TestReadmeLinksEveryPage(t *testing.T) {
 	}
 }
 
+func TestWebPageLinksToTheManual(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(moduleRoot, "node", "page", "index.html"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	link := regexp.MustCompile(`/meshd#([\w-]+)"[^>]*>Manual<`).FindSubmatch(page)
+	if link == nil {
+		t.Fatal("the web page has no link to the manual")
+	}
+	if readme := pages(t)[filepath.Join(moduleRoot, "README.md")]; !anchors(readme)[string(link[1])] {
+		t.Errorf("README.md has no heading #%s", link[1])
+	}
+}
+
 // Messages and comments in Go files and in deploy/ name only pages that exist.
 func TestPagesNamedInSourcesExist(t *testing.T) {
 	texts, root := pages(t), os.DirFS(moduleRoot)
