@@ -47,7 +47,7 @@ func TestBlobGivesWayToItsClient(t *testing.T) {
 			files := harness.StartFileServer(t, m.Net, size)
 			m.Flags = []string{"--min-free", "16MiB", "--files-allow", files.Addr, "--gateway-allow", files.Addr}
 			disk := filepath.Join(m.Dir, "shared")
-			smallDisk(t, disk, "size=120m")
+			harness.SmallDisk(t, disk, "size=120m")
 			harness.Must(t, os.Mkdir(filepath.Join(disk, "meshd"), 0o700))
 			harness.Must(t, os.Symlink(filepath.Join(disk, "meshd"), filepath.Join(m.Dir, "node-1")))
 			node := m.StartStandalone(t)

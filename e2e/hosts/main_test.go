@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package hosts tests meshd from where a user starts: on hosts whose runtime already works with a
 // registry. meshd runs as its package runs it, and knows nothing about that registry.
 //

@@ -199,9 +199,7 @@ func TestUnpackingLeavesMinFree(t *testing.T) {
 	m, registry := prepareMesh(t, "--min-free", "20%")
 	var disk string
 	r := startContainerd(t, func(root string) {
-		harness.Must(t, os.Mkdir(root, 0o700))
-		harness.Must(t, unix.Mount("tmpfs", root, "tmpfs", 0, "size=100m,mode=700"))
-		t.Cleanup(func() { _ = unix.Unmount(root, unix.MNT_DETACH) })
+		harness.SmallDisk(t, root, "size=100m")
 		disk, m.Dir = root, root
 	}, registry)
 	n := startWith(t, m, r)

@@ -17,18 +17,6 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// smallDisk mounts a tmpfs on dir, the data directory of a node, so that its disk is small. options
-// has the size.
-func smallDisk(t testing.TB, dir, options string) {
-	t.Helper()
-	if os.Getuid() != 0 {
-		harness.SkipOrFail(t, "a small disk needs root")
-	}
-	harness.Must(t, os.MkdirAll(dir, 0o700))
-	harness.Must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, options+",mode=700"))
-	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
-}
-
 // smallDiskMesh starts a mesh whose last node has a disk of only disk bytes. flags are more flags
 // for that node.
 func smallDiskMesh(t testing.TB, disk int64, flags []string, specs ...harness.NodeSpec) (m *harness.Mesh, small *harness.Node) {
@@ -41,7 +29,7 @@ func smallDiskMesh(t testing.TB, disk int64, flags []string, specs ...harness.No
 		}
 		return nil
 	}
-	smallDisk(t, filepath.Join(m.Dir, last), fmt.Sprintf("size=%d", disk))
+	harness.SmallDisk(t, filepath.Join(m.Dir, last), fmt.Sprintf("size=%d", disk))
 	m.Start(t, specs...)
 	return m, m.Nodes[len(m.Nodes)-1]
 }
@@ -126,7 +114,7 @@ func TestNodeStartsOnFullDisk(t *testing.T) {
 	m := harness.PrepareMesh(t)
 	m.Flags = []string{"--min-free", "1MiB"}
 	dir := filepath.Join(m.Dir, "node-2")
-	smallDisk(t, dir, "size=1m,nr_inodes=2") // for the directory itself and the filler
+	harness.SmallDisk(t, dir, "size=1m,nr_inodes=2") // for the directory itself and the filler
 	filler := filepath.Join(dir, "filler")
 	fill(t, filler)
 	m.Start(t, harness.NodeIn("east"), harness.NodeIn("east"))

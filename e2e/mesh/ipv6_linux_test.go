@@ -35,7 +35,7 @@ func twoIPv6Hosts(t *testing.T) (hosts [2]*ipv6Host) {
 		harness.SkipOrFail(t, "network namespaces need root")
 	}
 	if _, err := os.Stat("/proc/net/if_inet6"); err != nil {
-		t.Skip("this kernel has no IPv6")
+		harness.SkipOrFail(t, "this kernel has no IPv6")
 	}
 	for i := range hosts {
 		ns, err := testbed.NewNamespace()
