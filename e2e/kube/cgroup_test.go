@@ -3,6 +3,7 @@
 package kube
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -36,12 +37,12 @@ func hierarchies(t testing.TB) []string {
 			return dirs
 		}
 	}
-	t.Skip("SKIPPED, NOT TESTED: /sys/fs/cgroup has no cgroups")
+	harness.SkipOrFail(t, "/sys/fs/cgroup has no cgroups")
 	return nil
 }
 
-// needKernel skips the test on machines whose kernel, or container, does not allow a cluster: also if
-// MESHD_REQUIRE_ALL is set, because nothing that could be installed would help.
+// needKernel skips or fails the test (see harness.SkipOrFail) on machines whose kernel, or container,
+// does not allow a cluster.
 func needKernel(t *testing.T) {
 	t.Helper()
 	const probe = `mkdir lower upper work all
@@ -55,7 +56,7 @@ for dir; do mkdir "$dir/meshd-kube-probe" && rmdir "$dir/meshd-kube-probe"; done
 	cmd := exec.Command("unshare", append([]string{"--mount", "--net", "--pid", "--fork", "sh", "-ec", probe, "sh"}, hierarchies(t)...)...)
 	cmd.Dir = t.TempDir()
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED, NOT TESTED: this machine cannot run a cluster: %v: %s", err, out)
+		harness.SkipOrFail(t, fmt.Sprintf("this machine cannot run a cluster: %v: %s", err, out))
 	}
 }
 

@@ -28,8 +28,8 @@ func program(t testing.TB, name string) string {
 		}
 	}
 	path, err := exec.LookPath(name)
-	if err != nil { // also if MESHD_REQUIRE_ALL is set: no package of Debian has it
-		t.Skipf("SKIPPED, NOT TESTED: %s is not installed (`make kube` installs it if there is micromamba)", name)
+	if err != nil {
+		harness.SkipOrFail(t, name+" is not installed (`make kube` installs it if there is micromamba)")
 	}
 	return path
 }
