@@ -12,11 +12,17 @@ HOSTS ?= 60
 CHAOS_TESTS ?= TestChaos|TestWorlds|TestLiars|TestMixedDay|TestGiantHasLargestPiecesAndItsDigest
 BENCH ?= .
 ARCHS ?= amd64 arm64
-# The tests of these packages only compute, on a virtual clock.
-SIMULATIONS := /netsim(/explore|/whole)?$$
+# The packages of unit tests, and of end-to-end tests. The simulations only compute, on a virtual clock.
+E2E_HELPERS := ./e2e/table ./e2e/testkit ./e2e/testlog
+UNITS = $(shell $(GO) list ./... | grep -v /e2e) $(E2E_HELPERS)
+E2E = $(filter-out $(addprefix %,$(E2E_HELPERS:.%=%)),$(shell $(GO) list ./e2e/...))
+SIMULATIONS = $(filter %/netsim %/netsim/explore %/netsim/whole,$(UNITS))
+# The end-to-end packages that have samples for `make test`, and the programs that those run.
+SAMPLES = $(sort $(dir $(shell grep -l '^func TestSample' ./e2e/*/*_test.go)))
+SAMPLE_PROGRAMS := ./cmd/meshd ./e2e/distribution github.com/google/go-containerregistry/cmd/crane
 RIVALS := github.com/spegel-org/spegel github.com/containerd/containerd/v2/cmd/containerd ./cripull
 RIVAL_TAGS := no_btrfs,no_devmapper,no_zfs
-# As root the tests install what they need, and a test that cannot run is a failure.
+# As root the long tests install what they need, and a test that cannot run is a failure.
 ifeq ($(shell id -u),0)
 export MESHD_REQUIRE_ALL ?= 1
 endif
@@ -26,7 +32,7 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build release demo sim-goals sim-whole lab quick test unit unit-rest simulations chart race fuzz programs releases e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
+.PHONY: help build release demo sim-goals sim-whole lab quick test test-all long e2e-rest unit unit-rest simulations chart race fuzz programs releases e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -57,22 +63,33 @@ lab: build ## Run the lab scenarios as real processes, beside the simulator and 
 quick: ## Check and test the packages that differ from main, without long tests (BASE=HEAD~3 for another commit)
 	@GO='$(GO)' .ci/quick $(BASE)
 
-test: unit e2e chart ## Run every test, end to end ones included (as root: installs what they need)
+# Without -run, `go test` leaves out the long tests; `-run .` runs all. See docs/dev/testing.md.
+# Many tests wait, so more packages than there are processors run at a time.
+test: ## Run the unit tests and a short end-to-end path: minutes, without root or an installation
+	$(GO) build -ldflags '-s -w' -o bin/e2e/ $(SAMPLE_PROGRAMS)
+	MESHD_E2E_BUILT=1 $(GO) test -vet=off -p 4 -timeout 30m $(SAMPLES) $(UNITS)
+	@echo 'Passed. Left out: real runtimes, namespaces, earlier releases, packages, the browser, the chart and long simulations; `make test-all` runs them.'
+
+test-all: test long chart e2e-rest ## Run every test, also with real runtimes and earlier releases (as root: installs what they need)
+
+# These two and chart are what `make test` leaves out.
+long:
+	GO=$(GO) .ci/long $(UNITS)
+
+e2e-rest: E2E_FLAGS = -skip '^TestSample'
+e2e-rest: e2e
 
 chart:
 	$(GO) test -C deploy/helm .
 
-unit: ## Run only the unit tests. `make lint` has vetted them
-	@.ci/install
-	$(GO) test -vet=off -timeout 30m $$($(GO) list ./... | grep -v /e2e)
+unit: ## Run all unit tests, the long ones too
+	$(GO) test -vet=off -timeout 60m -run . $(UNITS)
 
-# .ci/run runs the unit tests in these two parts.
 unit-rest:
-	@.ci/install
-	$(GO) test -vet=off -timeout 30m $$($(GO) list ./... | grep -Ev '/e2e|$(SIMULATIONS)')
+	$(GO) test -vet=off -timeout 30m -run . $(filter-out $(SIMULATIONS),$(UNITS))
 
 simulations:
-	$(GO) test -vet=off -timeout 60m $$($(GO) list ./... | grep -E '$(SIMULATIONS)')
+	$(GO) test -vet=off -timeout 60m -run . $(SIMULATIONS)
 
 # exchange/swarm has no goroutines, and two tests cover those of netsim. `make unit` runs all tests of both.
 race: export CGO_ENABLED = 1
@@ -88,7 +105,7 @@ fuzz: ## Fuzz every fuzz target for FUZZTIME (20s) each
 
 # What the end-to-end tests run.
 programs:
-	$(GO) build -ldflags '-s -w' -o bin/e2e/ ./cmd/meshd ./e2e/liar github.com/google/go-containerregistry/cmd/crane
+	$(GO) build -ldflags '-s -w' -o bin/e2e/ $(SAMPLE_PROGRAMS) ./e2e/liar
 	$(GO) build -C e2e/tools -ldflags '-s -w' -o ../../bin/e2e/ ./cripull ./containerdpull ./stargzd ./estargz \
 	  github.com/regclient/regclient/cmd/regctl github.com/versity/versitygw/cmd/versitygw github.com/moby/buildkit/cmd/buildkitd
 	GO=$(GO) .ci/runtimes
@@ -98,7 +115,7 @@ releases:
 
 e2e: programs ## Run only the end-to-end tests: registry, dockerd, containerd, podman, buildah, skopeo, crane and more
 	@.ci/install
-	MESHD_E2E_BUILT=1 $(GO) test -vet=off -count=1 -p 1 -timeout 30m ./e2e/...
+	MESHD_E2E_BUILT=1 $(GO) test -vet=off -count=1 -p 2 -timeout 30m -run . $(E2E_FLAGS) $(E2E)
 
 kube: ## Run the Helm chart in a real Kubernetes cluster (Linux, root, micromamba; takes some minutes)
 	@.ci/install kube
@@ -111,7 +128,7 @@ chaos: ## Random faults and a mixed day for CHAOS_TIME (5m), liars of every kind
 
 worlds: ## Compare pulls with direct ones in WORLDS (300) worlds, from the seed CHAOS_SEED on (docs/dev/testing.md)
 	@.ci/install
-	MESHD_WORLDS=$(WORLDS) MESHD_CHAOS_SEED=$(CHAOS_SEED) $(GO) test -vet=off -count=1 -timeout 3h ./e2e/worlds
+	MESHD_WORLDS=$(WORLDS) MESHD_CHAOS_SEED=$(CHAOS_SEED) $(GO) test -vet=off -count=1 -timeout 3h -run '^TestWorlds$$' ./e2e/worlds
 
 hosts: programs ## Set meshd up on HOSTS (60) drawn hosts, from the seed CHAOS_SEED on (root; docs/dev/testing.md)
 	@.ci/install
@@ -132,6 +149,7 @@ SHA256X2 := exchange/store/sha256x2
 lint: ## Check format, vet and staticcheck
 	@out=$$($(GO) tool gofumpt -l .); [ -z "$$out" ] || { echo "gofumpt would change:"; echo "$$out"; exit 1; }
 	$(GO) vet ./...
+	GOOS=darwin GOARCH=arm64 $(GO) vet ./...
 	$(GO) build -tags lean ./node ./netsim
 	$(GO) tool staticcheck ./...
 	$(GO) vet -tags kube ./e2e/kube/...
@@ -153,7 +171,7 @@ generate: ## Rewrite what is generated: assembly, deploy/kubernetes.yaml and the
 	$(GO) test ./cmd/meshd -run TestReferenceOfSettingsIsCurrent -update
 	$(GO) test -C deploy/helm -run TestPlainManifests -update
 
-check: lint race test kube ## What CI runs
+check: test-all lint race kube ## What CI runs
 
 clean: ## Remove build output
 	rm -rf bin dist

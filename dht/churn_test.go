@@ -11,6 +11,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 const churnBlobs = 30
@@ -140,6 +142,7 @@ func TestDeadHoldersDoNotHideTheLiving(t *testing.T) {
 
 // Node 1 holds the blobs. Its records are in place again long before its next regular round.
 func TestRecordsOutliveTheirKeepers(t *testing.T) {
+	testkit.Long(t)
 	const size = 20
 	for name, row := range map[string]struct {
 		hosts  int

@@ -12,6 +12,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
@@ -71,11 +72,14 @@ func drawImageRollout(seed uint64) imageRollout {
 // without. Whichever layers a client reads, the order may cost it only one wait of a layer, and the
 // origin no second copy.
 func TestOrderOfLayersMakesNoClientLate(t *testing.T) {
-	count := *rolloutCount / 10
-	if testing.Short() {
-		count = 1
-	}
-	for seed := *firstRollout; seed < *firstRollout+count; seed++ {
+	testkit.Long(t)
+	playImageRollouts(t, *firstRollout, *rolloutCount/10)
+}
+
+func TestSampleOfImageRollouts(t *testing.T) { playImageRollouts(t, firstSample, 1) }
+
+func playImageRollouts(t *testing.T, first, count uint64) {
+	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			ro := drawImageRollout(seed)
 			t.Logf("%+v", ro)
@@ -85,9 +89,7 @@ func TestOrderOfLayersMakesNoClientLate(t *testing.T) {
 }
 
 func TestHostsOfTwoZonesDoNotWaitForABaseThatTheyHave(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it moves 250 MiB")
-	}
+	testkit.Long(t)
 	for _, zone := range []string{"east", "west"} {
 		ro := imageRollout{Layers: []int{33 << 20, 9 << 20}, SharedLink: true, Hosts: []imageHost{
 			{Zone: "east", Seed: true, Client: readsNothing},
@@ -110,9 +112,7 @@ func (ro imageRollout) checkNobodyIsLate(t *testing.T) {
 }
 
 func TestLowestLayerOfAColdImageComesFirst(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it moves 250 MiB")
-	}
+	testkit.Long(t)
 	const size = 17 << 20
 	host, seed := imageHost{Client: readsAll}, imageHost{Seed: true, Client: readsNothing}
 	for name, ro := range map[string]imageRollout{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/fetch"
 )
@@ -22,6 +23,10 @@ var (
 	rolloutCount = flag.Uint64("rollouts", 60, "how many rollouts TestRollouts plays")
 	firstRollout = flag.Uint64("first-rollout", 1, "the seed of the first of them")
 )
+
+// firstSample is the first seed of the samples that `make test` plays. It lies after the seeds that
+// `make test-all` adds.
+const firstSample = 61
 
 const (
 	rolloutSize = 6*swarm.MinPieceSize + 5
@@ -84,12 +89,15 @@ func drawRollout(seed uint64) rollout {
 // costs each client at most one try, keeps nobody waiting, and gets nobody blamed.
 // Unlike e2e/worlds the test has a virtual clock and no processes, so it tries many more orders of events.
 func TestRollouts(t *testing.T) {
+	testkit.Long(t)
+	playRollouts(t, *firstRollout, *rolloutCount)
+}
+
+func TestSampleOfRollouts(t *testing.T) { playRollouts(t, firstSample, 10) }
+
+func playRollouts(t *testing.T, first, count uint64) {
 	data, d := content(rolloutSize, 90)
-	count := *rolloutCount
-	if testing.Short() {
-		count = min(count, 10)
-	}
-	for seed := *firstRollout; seed < *firstRollout+count; seed++ {
+	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			ro := drawRollout(seed)
 			t.Logf("%+v", ro)

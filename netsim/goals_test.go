@@ -3,27 +3,32 @@ package netsim
 import (
 	"context"
 	"testing"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
-// TestGoals runs the scenarios of up to goalNodes nodes, and with -short those of up to
-// shortGoalNodes. `meshd sim goals` runs all.
-const goalNodes, shortGoalNodes = 300, 50
+// The most nodes of a small and of a large scenario. Only `meshd sim goals` runs even larger ones.
+const smallScenario, largeScenario = 50, 300
 
-// Every run of a ready-made scenario reaches its goals.
-func TestGoals(t *testing.T) {
+func TestGoals(t *testing.T) { testGoalsOfSize(t, 1, smallScenario) }
+
+func TestGoalsOfLargeScenarios(t *testing.T) {
+	testkit.Long(t)
+	testGoalsOfSize(t, smallScenario+1, largeScenario)
+}
+
+// testGoalsOfSize checks that each run of a ready-made scenario with that many nodes reaches its goals.
+func testGoalsOfSize(t *testing.T, minNodes, maxNodes int) {
 	for _, name := range Ready() {
 		runs, err := Find(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, s := range runs {
-			if !s.Goals.Given() || s.Nodes() > goalNodes {
+			if !s.Goals.Given() || s.Nodes() < minNodes || s.Nodes() > maxNodes {
 				continue
 			}
 			t.Run(s.Name, func(t *testing.T) {
-				if testing.Short() && s.Nodes() > shortGoalNodes {
-					t.Skipf("simulates %d nodes", s.Nodes())
-				}
 				t.Parallel()
 				testGoals(t, s)
 			})
@@ -46,9 +51,7 @@ func testGoals(t *testing.T, s *Scenario) {
 
 // Meshes in which hosts do not all know each other, with a smaller image than their scenarios have.
 func TestLargeMeshesReadOneCopy(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates 150 hosts")
-	}
+	testkit.Long(t)
 	for name, copies := range map[string]float64{"zones-3x50": 1, "zones-3x50-noseed": 1, "zones-3x50-liars": 1.05} {
 		runs, err := Find(name)
 		if err != nil {

@@ -1,6 +1,10 @@
 package netsim
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
+)
 
 func runFile(t *testing.T, name string) *Result {
 	t.Helper()
@@ -39,9 +43,7 @@ func TestFastHostDoesNotWaitForSlowHolder(t *testing.T) {
 
 // The layers take turns on a line of 4 Mbit/s, so some get nothing for minutes.
 func TestWaitForPeersWaits(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates ten minutes")
-	}
+	testkit.Long(t)
 	if r := runFile(t, "testdata/wait-gives-up.yaml"); r.Failed > 0 || r.OriginCopies != 1 {
 		t.Errorf("%d hosts have failed, and the registry has sent %v copies", r.Failed, r.OriginCopies)
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 // randomMix returns a scenario with random sites, links, layers and arrivals, in which the registry
@@ -35,11 +37,17 @@ func randomMix(r *rand.Rand) string {
 // Whoever reads gets bytes every few seconds as long as the registry could send some, whatever the
 // peers do. In a crowd that may take a second longer for each host.
 func TestReadersNeverWaitLong(t *testing.T) {
-	mixes := uint64(40)
-	if testing.Short() {
-		mixes = 3
-	}
-	for seed := range mixes {
+	testkit.Long(t)
+	playMixes(t, sampleMixes, 40)
+}
+
+const sampleMixes = 3
+
+func TestSampleOfMixes(t *testing.T) { playMixes(t, 0, sampleMixes) }
+
+// playMixes plays the seeds from first up to, but not including, end.
+func playMixes(t *testing.T, first, end uint64) {
+	for seed := first; seed < end; seed++ {
 		text := randomMix(rand.New(rand.NewPCG(seed, 1)))
 		res, err := parse(t, text).Run(t.Context(), Options{})
 		if err != nil {

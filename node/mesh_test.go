@@ -20,6 +20,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/node/p2p"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
@@ -83,6 +84,7 @@ func TestBootstrapFileIsReadAgain(t *testing.T) {
 }
 
 func TestMDNS(t *testing.T) {
+	testkit.Long(t)
 	if !multicastWorks() {
 		t.Skip("no interface of this machine does multicast")
 	}

@@ -44,6 +44,8 @@ func testConfig(t *testing.T, key string) Config {
 	c.Gossip.PresenceInterval = time.Second
 	c.DrainTimeout = 5 * time.Second
 	c.Store.MinFree = -1
+	c.Origin.SetupDir = t.TempDir() // nothing of this machine's /etc
+	c.Origin.MirrorsFrom = nil
 	return c
 }
 

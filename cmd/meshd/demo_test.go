@@ -29,7 +29,7 @@ func TestDemoStopsOnInterrupt(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			tmp := t.TempDir()
 			cmd := exec.Command("meshd", append([]string{"demo"}, row.args...)...) // testscript puts this binary on PATH
-			cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
+			cmd.Env = append(os.Environ(), "TMPDIR="+tmp, "MESHD_SETUP_DIR="+tmp, "MESHD_MIRRORS_FROM="+tmp)
 			out, w, err := os.Pipe()
 			if err != nil {
 				t.Fatal(err)

@@ -151,7 +151,7 @@ func TestCommandsInManualAreValid(t *testing.T) {
 // commandLine returns the arguments of a line that runs meshd, or nil.
 func commandLine(line string) []string {
 	line, _, _ = strings.Cut(line, "#")
-	found := regexp.MustCompile(`^(?:[$] )?(?:sudo )?(?:bin/)?meshd ([^|>;]*)`).FindStringSubmatch(strings.TrimSpace(line))
+	found := regexp.MustCompile(`^(?:[$] )?(?:sudo )?(?:bin/)?meshd ([^|>;&]*)`).FindStringSubmatch(strings.TrimSpace(line))
 	if found == nil {
 		return nil
 	}

@@ -27,6 +27,9 @@ func TestScripts(t *testing.T) {
 		Dir:                 "testdata",
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
+			// Nodes must read nothing of this machine's /etc.
+			env.Setenv("MESHD_SETUP_DIR", filepath.Join(env.WorkDir, "no-setup"))
+			env.Setenv("MESHD_MIRRORS_FROM", filepath.Join(env.WorkDir, "no-mirrors"))
 			for _, name := range []string{"MIRROR", "ADMIN", "P2P", "DATA", "OTHER"} {
 				port, err := freePort()
 				if err != nil {

@@ -13,7 +13,7 @@ import (
 var installing sync.Mutex
 
 // Conda returns the directory of a client from conda-forge, by its name in .ci/install. It
-// installs the client if `make test` has not. Without micromamba, the test is skipped.
+// installs the client if `make e2e` has not. That needs micromamba (see SkipOrFail).
 func Conda(t testing.TB, name string) string {
 	t.Helper()
 	dir, err := filepath.Abs(filepath.Join(moduleDir, "bin", "conda", name))
@@ -22,7 +22,7 @@ func Conda(t testing.TB, name string) string {
 	defer installing.Unlock()
 	_, missing := os.Stat(filepath.Join(dir, "installed"))
 	if _, err := exec.LookPath("micromamba"); err != nil && missing != nil {
-		t.Skipf("SKIPPED, NOT TESTED: %s is not installed (`make test` installs it if there is micromamba)", name)
+		SkipOrFail(t, name+" is not installed (`make test-all` installs it if there is micromamba)")
 	}
 	if _, err := RunWithin(10*time.Minute, nil, filepath.Join(moduleDir, ".ci", "install"), "conda", name); err != nil {
 		SkipOrFail(t, err.Error())

@@ -47,7 +47,7 @@ func (g Generation) SearchPath(t testing.TB) string {
 }
 
 // currentDir returns the directory with the programs of Current. It installs and builds them if
-// `make test` has not.
+// `make e2e` has not.
 func currentDir(t testing.TB) string {
 	t.Helper()
 	Conda(t, "runtimes")

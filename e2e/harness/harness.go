@@ -1,10 +1,11 @@
 package harness
 
 import (
-	"os"
 	"os/exec"
 	"sync"
 	"testing"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 // Concurrently runs the functions at the same time and waits for all of them. The test fails with
@@ -37,19 +38,15 @@ func NeedPrograms(t testing.TB, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		if _, err := exec.LookPath(name); err != nil {
-			SkipOrFail(t, name+" is not installed (make test installs it as root)")
+			SkipOrFail(t, name+" is not installed (make test-all installs it as root)")
 		}
 	}
 }
 
-// SkipOrFail ends a test that cannot run here and says why. The test is skipped, or failed if
-// MESHD_REQUIRE_ALL is set.
+// SkipOrFail is testkit.SkipOrFail.
 func SkipOrFail(t testing.TB, why string) {
 	t.Helper()
-	if os.Getenv("MESHD_REQUIRE_ALL") != "" {
-		t.Fatalf("MESHD_REQUIRE_ALL is set, and %s", why)
-	}
-	t.Skipf("SKIPPED, NOT TESTED: %s", why)
+	testkit.SkipOrFail(t, why)
 }
 
 // SkipIfShort skips the test if -short is set. Tests that take long call it.

@@ -8,11 +8,13 @@ import (
 	"testing"
 )
 
-func TestMain(m *testing.M) {
-	if missing := missing(); len(missing) > 0 && os.Getenv("MESHD_REQUIRE_ALL") == "" {
-		tell("SKIPPED: end-to-end tests that need " + strings.Join(missing, ", ") + " (make test as root runs them)")
+func TestMain(m *testing.M) { Main(m) }
+
+func TestMachineHasWhatTheTestsNeed(t *testing.T) {
+	if missing := strings.Join(missing(), ", "); missing != "" {
+		tell("SKIPPED: end-to-end tests that need " + missing + " (make test-all as root runs them)")
+		SkipOrFail(t, "this machine lacks "+missing)
 	}
-	Main(m)
 }
 
 // missing returns what end-to-end tests of all packages need and this machine lacks.

@@ -57,6 +57,13 @@ func PrepareMesh(t testing.TB, flags ...string) *Mesh {
 	return &Mesh{Net: n, Registry: r, Origin: r.URL(), Dir: t.TempDir(), Flags: flags}
 }
 
+// IgnoreHost returns environment variables with which nodes read nothing that `meshd setup` or a
+// container runtime has left in this machine's /etc.
+func IgnoreHost(t testing.TB) []string {
+	empty := t.TempDir()
+	return []string{"MESHD_SETUP_DIR=" + empty, "MESHD_MIRRORS_FROM=" + empty}
+}
+
 // Start makes a mesh key, starts nodes and waits until every node knows all others. A single node
 // gets no mesh key: it would first look for others for some seconds.
 func (m *Mesh) Start(t testing.TB, specs ...NodeSpec) {

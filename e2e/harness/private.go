@@ -32,7 +32,7 @@ func NewGuardedMesh(t testing.TB, users map[string]string, repos []string, specs
 	for u := range users {
 		access[u] = repos
 	}
-	auth := startTokenServer(t, n, users, access)
+	auth := StartTokenServerFor(t, n, users, access)
 	r := StartRegistry(t, n)
 	m := &Mesh{Net: n, Registry: r, Origin: r.URL(), Dir: t.TempDir()}
 	m.Guarded = r.StartSecond(t, n, auth.RegistryConfig())

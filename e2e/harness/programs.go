@@ -2,8 +2,8 @@ package harness
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,20 +12,7 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/meshd-project/meshd/e2e/table"
 )
-
-// Main runs the tests of a package and prints the table of benchmark results. Each package of
-// end-to-end tests calls it from TestMain.
-func Main(m *testing.M) {
-	// Most tests wait for processes, so more of them than there are processors run at a time. The flag
-	// -parallel overrides this.
-	_ = flag.Set("test.parallel", "4")
-	code := m.Run()
-	table.Print(os.Stderr)
-	os.Exit(code)
-}
 
 // Paths relative to the folder of a test package, in which its tests run.
 const (
@@ -38,7 +25,7 @@ const (
 // makes linking much faster.
 const LDFlags = "-ldflags=-s -w"
 
-// builtEnv is an environment variable. If it is set, `make test` has built all programs already.
+// builtEnv is an environment variable. If it is set, make has built the programs already.
 const builtEnv = "MESHD_E2E_BUILT"
 
 // builds remembers which programs this process has built, so that it builds each only once. errs
@@ -70,20 +57,36 @@ func build(t testing.TB, module, pkg string) string {
 	return path
 }
 
-// buildOnce runs the command that builds name, unless this process or `make test` has done so.
+// buildOnce runs the command that builds name, unless this process or make has done so.
 func buildOnce(t testing.TB, name string, command ...string) {
 	t.Helper()
 	builds.Lock()
 	defer builds.Unlock()
+	if builds.errs == nil {
+		builds.errs = map[string]error{}
+		Must(t, dependOnSources())
+	}
 	err, tried := builds.errs[name]
 	if !tried && os.Getenv(builtEnv) == "" {
-		_, err = RunWithin(buildTime, nil, command[0], command[1:]...)
-		if builds.errs == nil {
-			builds.errs = map[string]error{}
-		}
+		err = withLock(filepath.Join(binDir, "build.lock"), func() error { // other packages build too
+			_, err := RunWithin(buildTime, nil, command[0], command[1:]...)
+			return err
+		})
 		builds.errs[name] = err
 	}
 	Must(t, err)
+}
+
+// dependOnSources lists all folders of the module. `go test` notes that, and does not reuse the
+// test's result after a file there has changed. It cannot see what a build in another process reads.
+func dependOnSources() error {
+	return fs.WalkDir(os.DirFS(moduleDir), ".", func(path string, d fs.DirEntry, err error) error {
+		hasNoSources := path == ".git" || path == "bin"
+		if hasNoSources && d.IsDir() {
+			return fs.SkipDir
+		}
+		return err
+	})
 }
 
 // Meshd returns the path of the program under test: MESHD_BIN or, if that is not set, a meshd that
@@ -151,28 +154,35 @@ func buildCommit(t testing.TB, commit, path string) error {
 // createOnce makes sure that a file exists at path. If there is none, create writes it under the name
 // draft. Other callers, in this process or another, wait meanwhile.
 func createOnce(path string, create func(draft string) error) error {
+	return withLock(path+".lock", func() error {
+		if _, err := os.Stat(path); err == nil {
+			return nil
+		}
+		draft := path + ".draft"
+		if err := os.RemoveAll(draft); err != nil { // an interrupted build may have left it
+			return err
+		}
+		if err := create(draft); err != nil {
+			return err
+		}
+		return os.Rename(draft, path)
+	})
+}
+
+// withLock calls do while it holds the lock of the file at path, which it creates if necessary.
+func withLock(path string, do func() error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return err
 	}
-	lock, err := os.OpenFile(path+".lock", os.O_CREATE|os.O_RDONLY, 0o600)
+	lock, err := os.OpenFile(path, os.O_CREATE|os.O_RDONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer lock.Close() // releases the lock
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
-		return fmt.Errorf("lock %s: %w", lock.Name(), err)
+		return fmt.Errorf("lock %s: %w", path, err)
 	}
-	if _, err := os.Stat(path); err == nil {
-		return nil
-	}
-	draft := path + ".draft"
-	if err := os.RemoveAll(draft); err != nil { // an interrupted build may have left it
-		return err
-	}
-	if err := create(draft); err != nil {
-		return err
-	}
-	return os.Rename(draft, path)
+	return do()
 }
 
 // Crane builds crane and returns the path of the binary.

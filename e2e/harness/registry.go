@@ -20,34 +20,51 @@ import (
 	"golang.org/x/crypto/bcrypt"
 )
 
-// Registry is a process of Debian's docker-registry, with a proxy in front of it that counts the
-// bytes it sends to nodes.
+// debianRegistry is the program of Debian's package docker-registry.
+const debianRegistry = "docker-registry"
+
+// Registry is a process of a real registry, with a proxy in front of it that counts the bytes it
+// sends to nodes.
 type Registry struct {
 	*Process
 	Addr  string // of the registry itself, for pushes and for pulls that the proxy must not count
 	Dir   string
 	Proxy *Proxy
+
+	program string
 }
 
 // URL returns the URL of the proxy, from which nodes read.
 func (r *Registry) URL() string { return "http://" + r.Proxy.Addr }
 
-// StartRegistry starts an empty registry.
+// StartRegistry starts an empty registry with Debian's docker-registry.
 func StartRegistry(t testing.TB, n Network) *Registry {
 	t.Helper()
-	NeedPrograms(t, "docker-registry")
-	r := &Registry{Addr: n.Host(200) + ":5000", Dir: t.TempDir()}
-	r.Process = ServeRegistry(t, "registry", r.Addr, r.Dir, "")
+	NeedPrograms(t, debianRegistry)
+	return startRegistry(t, n, debianRegistry)
+}
+
+// StartBuiltRegistry starts an empty registry that is built from its Go module, so nothing has to be
+// installed.
+func StartBuiltRegistry(t testing.TB, n Network) *Registry {
+	t.Helper()
+	return startRegistry(t, n, Program(t, "github.com/meshd-project/meshd/e2e/distribution"))
+}
+
+func startRegistry(t testing.TB, n Network, program string) *Registry {
+	t.Helper()
+	r := &Registry{Addr: n.Host(200) + ":5000", Dir: t.TempDir(), program: program}
+	r.Process = serveRegistry(t, program, "registry", r.Addr, r.Dir, "")
 	r.Proxy = StartProxy(t, n.Host(201)+":5000", "http://"+r.Addr)
 	return r
 }
 
-// StartSecond starts another docker-registry that has the content of r, and a proxy for it. config
+// StartSecond starts another registry that has the content of r, and a proxy for it. config
 // is added to the configuration of the new registry, for instance an auth section.
 func (r *Registry) StartSecond(t testing.TB, n Network, config string) *Registry {
 	t.Helper()
-	g := &Registry{Addr: n.Host(203) + ":5000", Dir: r.Dir}
-	g.Process = ServeRegistry(t, "guarded", g.Addr, g.Dir, config)
+	g := &Registry{Addr: n.Host(203) + ":5000", Dir: r.Dir, program: r.program}
+	g.Process = serveRegistry(t, g.program, "guarded", g.Addr, g.Dir, config)
 	g.Proxy = StartProxy(t, n.Host(204)+":5000", "http://"+g.Addr)
 	return g
 }
@@ -73,13 +90,18 @@ func BasicAuthConfig(t testing.TB) string {
 // The text more is added to the end of its configuration.
 func ServeRegistry(t testing.TB, name, addr, dir, more string) *Process {
 	t.Helper()
+	return serveRegistry(t, debianRegistry, name, addr, dir, more)
+}
+
+func serveRegistry(t testing.TB, program, name, addr, dir, more string) *Process {
+	t.Helper()
 	config := filepath.Join(dir, name+".yml")
 	text := fmt.Sprintf("version: 0.1\nlog:\n  level: error\n  accesslog:\n    disabled: true\nstorage:\n  filesystem:\n    rootdirectory: %s\n  delete:\n    enabled: true\nhttp:\n  addr: %s\n%s",
 		filepath.Join(dir, "data"), addr, more)
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("docker-registry", "serve", config)
+	cmd := exec.Command(program, "serve", config)
 	cmd.Env = append(os.Environ(), "OTEL_TRACES_EXPORTER=none")
 	p := StartProcess(t, name, cmd)
 	p.WaitFor(t, "answer", time.Minute, func() error {

@@ -43,12 +43,12 @@ type TokenServer struct {
 // team/app.
 func StartTokenServer(t testing.TB, n Network) *TokenServer {
 	t.Helper()
-	return startTokenServer(t, n, map[string]string{User: Password}, map[string][]string{User: {"team/app"}})
+	return StartTokenServerFor(t, n, map[string]string{User: Password}, map[string][]string{User: {"team/app"}})
 }
 
-// startTokenServer starts a token server. users has the password of each user, and access the
+// StartTokenServerFor starts a token server. users has the password of each user, and access the
 // repositories that each may read. Those under "" may be read without a login.
-func startTokenServer(t testing.TB, n Network, users map[string]string, access map[string][]string) *TokenServer {
+func StartTokenServerFor(t testing.TB, n Network, users map[string]string, access map[string][]string) *TokenServer {
 	t.Helper()
 	a := &TokenServer{addr: n.Host(202) + ":5001", users: users, access: access, requests: map[string]int{}}
 	ca, cert, key := NewCertificate(t, t.TempDir(), n.Host(202))

@@ -90,10 +90,13 @@ type withoutLog struct{ *testing.T }
 
 func (withoutLog) Failed() bool { return false }
 
+// registryStarter starts an empty registry.
+type registryStarter func(testing.TB, harness.Network) *harness.Registry
+
 // pushCatalog starts the servers with all content.
-func pushCatalog(t *testing.T) *catalog {
+func pushCatalog(t *testing.T, startRegistry registryStarter) *catalog {
 	c := &catalog{
-		addr:   harness.StartRegistry(withoutLog{t}, harness.NewNetwork(t)).Addr,
+		addr:   startRegistry(withoutLog{t}, harness.NewNetwork(t)).Addr,
 		latest: map[string]*image{}, old: map[string]*image{}, blobs: map[string]*blob{},
 	}
 	for repo, sizes := range layerSizes {

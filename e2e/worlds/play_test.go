@@ -59,7 +59,7 @@ type game struct {
 func play(t *testing.T, w world, images *catalog) (records []record) {
 	n := harness.NewNetwork(t)
 	g := &game{world: w, t: t, images: images, sources: startSources(t, n, w, images), named: map[string]*blob{}}
-	g.mesh = &harness.Mesh{Net: n, Origin: "http://" + g.sources.nowhere, Dir: t.TempDir()}
+	g.mesh = &harness.Mesh{Net: n, Origin: "http://" + g.sources.nowhere, Dir: t.TempDir(), Env: harness.IgnoreHost(t)}
 	var specs []harness.NodeSpec
 	var flags [][]string
 	for i, h := range w.hosts {

@@ -29,8 +29,12 @@ const worldsAtOnce = 6 // a world waits most of the time
 // wrong bytes for the rest of a file that was evicted during a read.
 var contentSeeds = []uint64{1941, 1431, 1466, 2847}
 
+// sampleSeeds are those of the fixed seeds that `make test` plays. Their worlds are short, and need
+// no root.
+var sampleSeeds = []uint64{1, 2, 1466}
+
 // seedsToPlay returns MESHD_WORLDS consecutive seeds, of which the first is harness.Seed. Without
-// that variable it returns imageSeeds of them, and contentSeeds.
+// that variable it returns imageSeeds of them and contentSeeds, but not sampleSeeds.
 func seedsToPlay(t *testing.T) (seeds []uint64) {
 	asked := os.Getenv("MESHD_WORLDS")
 	count, err := strconv.ParseUint(cmp.Or(asked, fmt.Sprint(imageSeeds)), 10, 64)
@@ -42,6 +46,7 @@ func seedsToPlay(t *testing.T) (seeds []uint64) {
 	}
 	if asked == "" {
 		seeds = append(seeds, contentSeeds...)
+		seeds = slices.DeleteFunc(seeds, func(seed uint64) bool { return slices.Contains(sampleSeeds, seed) })
 	}
 	return seeds
 }
@@ -76,12 +81,15 @@ func TestContentSeedsCoverEachKind(t *testing.T) {
 	}
 }
 
-func TestWorlds(t *testing.T) {
+func TestSampleOfWorlds(t *testing.T) { testWorlds(t, sampleSeeds, harness.StartBuiltRegistry) }
+
+func TestWorlds(t *testing.T) { testWorlds(t, seedsToPlay(t), harness.StartRegistry) }
+
+func testWorlds(t *testing.T, seeds []uint64, startRegistry registryStarter) {
 	harness.SkipIfShort(t)
-	seeds := seedsToPlay(t)
 	harness.Meshd(t)
 	harness.Crane(t)
-	images := pushCatalog(t)
+	images := pushCatalog(t, startRegistry)
 
 	var running sync.WaitGroup
 	places := make(chan struct{}, worldsAtOnce)

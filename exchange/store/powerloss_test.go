@@ -16,6 +16,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/e2e/testlog"
 )
 
@@ -334,6 +335,16 @@ func powerStory(t *testing.T, s *Store, d *powerDisk, data map[string][]byte) {
 // lost, torn or reordered. After a restart the store serves only right bytes, has all blobs and
 // pins for which Commit or Pin had returned nil, and can store everything else again.
 func TestPowerLoss(t *testing.T) {
+	testkit.Long(t)
+	losePower(t, func(call int) bool { return !isSample(call) })
+}
+
+func TestSampleOfPowerLosses(t *testing.T) { losePower(t, isSample) }
+
+func isSample(call int) bool { return call%7 == 0 }
+
+// losePower lets the power fail after each of the chosen calls to the disk.
+func losePower(t *testing.T, chosen func(call int) bool) {
 	testlog.To(t)
 	data := storyData()
 	d := newPowerDisk()
@@ -347,11 +358,10 @@ func TestPowerLoss(t *testing.T) {
 	if len(d.ops) < 80 {
 		t.Fatalf("the test makes only %d calls", len(d.ops))
 	}
-	step := 1
-	if testing.Short() {
-		step = 7
-	}
-	for at := 0; at <= len(d.ops); at += step {
+	for at := range len(d.ops) + 1 {
+		if !chosen(at) {
+			continue
+		}
 		for _, f := range []unsyncedFate{lost, named, written, most, mixed} {
 			seed := rand.Uint64()
 			name := fmt.Sprintf("after call %d, %s, seed %d", at, f, seed)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 func TestWriteReplaces(t *testing.T) {
@@ -46,9 +48,7 @@ func TestFailedWriteLeavesTheOldFile(t *testing.T) {
 }
 
 func TestInheritKeepsModeAndOwner(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may give files away")
-	}
+	testkit.NeedRoot(t, "only root may give files away")
 	path := filepath.Join(t.TempDir(), "f")
 	if err := os.WriteFile(path, nil, 0o640); err != nil {
 		t.Fatal(err)

@@ -7,14 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/netsim"
 )
 
 // In the fleets of testdata, something is slow, fails or cannot be reached, and the others must not suffer.
 func TestWeakNodesHoldNobodyUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates whole fleets")
-	}
+	testkit.Long(t)
 	files, err := filepath.Glob("testdata/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("files %v, error %v", files, err)

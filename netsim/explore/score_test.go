@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/netsim"
 )
 
@@ -28,7 +29,8 @@ var recorded = []struct {
 }
 
 func TestFixedFleetsHoldTheirScore(t *testing.T) {
-	verdicts := judgeFirst(t, 100, "")
+	testkit.Long(t)
+	verdicts := judgeFleets(t, 1, 100, "")
 	for _, r := range recorded {
 		checkScore(t, r.name, ScoreOf(only(verdicts, r.has)), r.score, r.margin)
 	}
@@ -36,17 +38,24 @@ func TestFixedFleetsHoldTheirScore(t *testing.T) {
 
 // The score is that of `meshd sim explore --family many-sites --count 6`.
 func TestManySitesHoldTheirScore(t *testing.T) {
-	got := ScoreOf(judgeFirst(t, 6, manySites.name))
+	testkit.Long(t)
+	got := ScoreOf(judgeFleets(t, 1, 6, manySites.name))
 	checkScore(t, manySites.name, got, Score{Fleets: 6, Copies: 1.642, OverDirect: 0.69}, Score{Copies: 0.2, OverDirect: 0.06})
 }
 
-// judgeFirst plays the first fleets of a family, and checks that all their hosts get the image.
-func judgeFirst(t *testing.T, count int, family string) []Verdict {
-	t.Helper()
+// Five fleets are too few for a score.
+func TestSampleOfFleets(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes about half a minute of CPU time")
+		t.Skip("simulates whole fleets")
 	}
-	fleets, err := Fleets(1, count, family)
+	judgeFleets(t, 101, 5, "")
+}
+
+// judgeFleets plays fleets of a family from the seed first on, and checks that all their hosts get
+// the image.
+func judgeFleets(t *testing.T, first uint64, count int, family string) []Verdict {
+	t.Helper()
+	fleets, err := Fleets(first, count, family)
 	if err != nil {
 		t.Fatal(err)
 	}

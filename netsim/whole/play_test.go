@@ -3,6 +3,7 @@ package whole
 import (
 	"testing"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/internal/meshsize"
 	"github.com/meshd-project/meshd/netsim"
 )
@@ -62,6 +63,7 @@ func checkManifestSentOnce(t *testing.T, r *Result) {
 }
 
 func TestRolloutCostsOneCopy(t *testing.T) {
+	testkit.Long(t)
 	for _, name := range []string{"rollout", "rollout-3-zones"} {
 		playSmall(t, name, func(t *testing.T, r *Result) {
 			checkManifestSentOnce(t, r)
@@ -78,18 +80,18 @@ func TestTagIsPulledInAnOutage(t *testing.T) {
 }
 
 func TestRollingRestartCostsNoCopy(t *testing.T) {
+	testkit.Long(t)
 	playSmall(t, "rolling-restart", checkManifestSentOnce)
 }
 
 func TestPowerLossFailsNoOtherPull(t *testing.T) {
+	testkit.Long(t)
 	playSmall(t, "power-loss", checkManifestSentOnce)
 }
 
 // This is the scenario dead-relay with fewer hosts, and with less idle time before the fault.
 func TestPullsDoNotWaitForADeadRelay(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs whole nodes")
-	}
+	testkit.Long(t)
 	r := mustPlay(t, parse(t, `
 mesh: {lowered: true}
 zones: [{name: a, hosts: 20}]

@@ -15,6 +15,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 // podsName is a name server that responds with as many pods as fit, in a new order each time.
@@ -146,9 +148,6 @@ func TestAllPodsAreTrustedAfterARestartWithoutDNS(t *testing.T) {
 // idle does what an idle node does for 25 minutes: a wide round about every 128 s, and a look at
 // the trusted nodes every ten minutes. It calls check after each step.
 func idle(t *testing.T, b *Bootstrapper, check func()) {
-	if testing.Short() {
-		t.Skip("looks 5,000 pods up many times")
-	}
 	const roundEvery, namedEvery = wideEvery * 8 * time.Second, 10 * time.Minute
 	named := b.Named(t.Context())
 	start := time.Now()
@@ -170,6 +169,7 @@ func idle(t *testing.T, b *Bootstrapper, check func()) {
 }
 
 func TestIdleNodeTakesOneResponseInTwoMinutes(t *testing.T) {
+	testkit.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newPodsName("127.1.0.1", 5000)
 		b := s.node(t)
@@ -190,6 +190,7 @@ func TestIdleNodeTakesOneResponseInTwoMinutes(t *testing.T) {
 // These are the pods that stay trusted if the name server fails. A response holds fewer than half
 // of them.
 func TestIdleNodeKnowsNearlyAllPods(t *testing.T) {
+	testkit.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newPodsName("2001:db8::1", 5000)
 		b := s.node(t)

@@ -48,9 +48,7 @@ func newTestHostAs(t testing.TB, agent Agent, keys *Keyring, listen ...multiaddr
 // A host accepts 500 peers from one IP address. libp2p's default limits would stop at 8
 // connections from one address, and at 252 in all.
 func TestHostAccepts500PeersFromOneAddress(t *testing.T) {
-	if testing.Short() {
-		t.Skip("500 hosts")
-	}
+	testkit.Long(t)
 	keys := testKeys(1)
 	seed := newTestHost(t, keys, multiaddr.StringCast("/ip4/127.0.0.1/tcp/0"))
 	const n = 500

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/internal/fileperm/permtest"
 )
 
@@ -86,9 +87,7 @@ func TestRotateAndRetire(t *testing.T) {
 // Changing the mesh key keeps the owner of the key file, because the operator changes the key as
 // root, and the node reads it as its own user.
 func TestRotateAndRetireKeepTheOwner(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may give files away")
-	}
+	testkit.NeedRoot(t, "only root may give files away")
 	path := newKeyFile(t)
 	if err := os.Chown(path, 4711, 4712); err != nil {
 		t.Fatal(err)
