@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/opencontainers/go-digest"
@@ -242,18 +243,35 @@ func (f hubFile) Open(context.Context, int64, int64) (send.Content, error) {
 	return blob(data), err
 }
 
-// names.Pins:
-
-func (p *process) List() (all []names.Pin) {
-	for _, pin := range p.pins.Range {
-		all = append(all, pin.(names.Pin))
-	}
-	return all
+// pins implements names.Pins, as backend.Pins does.
+type pins struct {
+	mu  sync.Mutex // guards all
+	all []names.Pin
 }
 
-func (p *process) Save(pins []names.Pin) error {
-	for _, pin := range pins {
-		p.pins.Store(pin.Image, pin)
+// put adds a pin, or replaces the one with the same name.
+func (p *pins) put(pin names.Pin) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.all = slices.DeleteFunc(p.all, func(old names.Pin) bool { return old.Image == pin.Image })
+	p.all = append(p.all, pin)
+}
+
+func (p *pins) List() []names.Pin {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.all)
+}
+
+func (p *pins) Save(changed []names.Pin) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, pin := range changed {
+		for i, stored := range p.all {
+			if stored.Image == pin.Image && stored.SamePin(pin.PinNote) {
+				p.all[i].PinNote = pin.PinNote
+			}
+		}
 	}
 	return nil
 }
@@ -293,7 +311,7 @@ func (c *inMemory) fetch(node int, i oci.Image, pin bool) error {
 		}
 	}
 	if pin {
-		p.pins.Store(i, made)
+		p.pins.put(made)
 		r.PinsChanged()
 	}
 	if !made.Private && !i.Model {

@@ -51,10 +51,7 @@ func TestHistories(t *testing.T) {
 			r := newRegistry(rapid.SampledFrom([]int{401, 403, 404}).Draw(t, "refusal"))
 			r.spec.vouch = rapid.Bool().Draw(t, "vouch")
 			r.spec.sharing = rapid.SampledFrom([]sharing{notShared, fromAnyone, fromSeed, notShared}).Draw(t, "sharing")
-			c := &inMemory{t: t, registry: r, credentials: credentials}
-			for node := range nodes {
-				c.wipe(node)
-			}
+			c := newInMemory(t, r, credentials)
 			defer c.close()
 			h, next := newHistory(t, r, c), steps(rapid.SampledFrom(repositories).Draw(t, "repository"), rapid.Uint64().Draw(t, "salt"))
 			t.Repeat(map[string]func(*rapid.T){"step": func(t *rapid.T) { h.play(next.Draw(t, "step")) }})
@@ -64,7 +61,7 @@ func TestHistories(t *testing.T) {
 
 // inMemory implements cluster.
 type inMemory struct {
-	t           *rapid.T
+	t           rapid.TB
 	registry    *registry
 	credentials string // a file
 	made        int    // nodes so far
@@ -73,13 +70,21 @@ type inMemory struct {
 	running     [nodes]atomic.Pointer[process]
 }
 
+func newInMemory(t rapid.TB, r *registry, credentials string) *inMemory {
+	c := &inMemory{t: t, registry: r, credentials: credentials}
+	for node := range nodes {
+		c.wipe(node)
+	}
+	return c
+}
+
 // disk is what outlasts a process.
 type disk struct {
 	id          peer.ID
 	tags, peers []byte
 	grants      *grantstest.Disk
 	blobs       sync.Map // []byte by the name in the mesh
-	pins        sync.Map // names.Pin by oci.Image
+	pins        pins
 }
 
 // process is a running node.
@@ -149,7 +154,7 @@ func (c *inMemory) start(node int) {
 		forTags.Trusted, forTags.Believed = c.trustAll, believeAll
 	}
 	witnesses := tags.New(forTags, p)
-	resolver.Join(names.Mesh{Disk: p, Content: p, Inventory: p, Witnesses: witnesses, Pins: p})
+	resolver.Join(names.Mesh{Disk: p, Content: p, Inventory: p, Witnesses: witnesses, Pins: &p.pins})
 	p.mirror.Content().Join(p, content.Options{})
 	p.attestations = copies.NewAttestations(c.needsAttestations)
 	c.running[node].Store(p)
