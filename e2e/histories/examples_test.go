@@ -37,3 +37,32 @@ func TestSavedNoteDoesNotBringBackReplacedPin(t *testing.T) {
 		}
 	})
 }
+
+// The registry limits anonymous requests, so no node learns that a repository has turned private.
+// The old version of a tag still counts as public, and the mesh has the new one only for a
+// password. containerd sends that password only after a challenge.
+func TestPasswordGetsNewerVersionThanStrangersInOutage(t *testing.T) {
+	const host = 1
+	for name, afterPush := range map[string][]step{
+		"the new version was never public": nil,
+		"the new version was public":       {{Action: "wait"}}, // the host checks its pin
+	} {
+		t.Run(name, func(t *testing.T) {
+			inExample(t, fromSeed, func(h *history, _ *inMemory) {
+				play := func(steps ...step) {
+					for _, s := range steps {
+						s.Repository = "app"
+						h.play(s)
+					}
+				}
+				play(step{Action: "pin", Node: host, Choice: 1}, step{Action: "push"})
+				play(afterPush...)
+				play(step{Action: "hide"}, step{Action: "health"}) // a limit for anonymous requests
+				play(step{Action: "pull", Node: seed, Password: 1})
+
+				play(step{Action: "outage", Node: host}) // must get the old version
+				play(step{Action: "outage", Node: host, Password: 1})
+			})
+		})
+	}
+}

@@ -30,12 +30,14 @@ func (r *Resolver) inOutage(ctx context.Context, q Query, cause error) (doc Docu
 // withoutRegistry tries the sources for an outage in their order.
 func (r *Resolver) withoutRegistry(ctx context.Context, q Query, login Hash, cause error) (Document, error) {
 	_, known := r.lastGrant(q.Auth, q.Name)
-	// The registry may have said something else to the credentials that the client has not sent yet.
-	if q.LoginNext && q.Auth == anonymous && (!known && r.LoginMayHelp(q.Ref, cause) || r.doubts.Contains(q.Name)) {
+	if r.needsLoginFirst(q, known, cause) {
 		return Document{}, TryLogin(cause)
 	}
 	reports := r.recall(ctx, Question{Name: q.Name, Login: login, Optional: known || q.Kind == Manifest && !r.Vouches(q.Ref)}, known)
 	m := r.imageInOutage(ctx, q, cause)
+	if r.needsLoginFirst(q, m.isSameVersion(r.meaning(q.Name)), cause) {
+		return Document{}, TryLogin(cause)
+	}
 	doc, ok := r.lastResponse(ctx, q, m)
 	if !ok {
 		doc, ok = r.vouched(ctx, q, m.Version, cause)
@@ -54,6 +56,16 @@ func (r *Resolver) withoutRegistry(ctx context.Context, q Query, login Hash, cau
 		return Document{}, fmt.Errorf("%w: %w", cause, ErrNotShared)
 	}
 	return doc, nil
+}
+
+// needsLoginFirst reports whether a client is challenged before it gets a response in an outage.
+// The registry may have said something else to credentials that the client has not sent yet.
+// getsNewest is false if the client would get nothing without them, or an earlier version of a tag.
+func (r *Resolver) needsLoginFirst(q Query, getsNewest bool, cause error) bool {
+	if !q.LoginNext || q.Auth != anonymous {
+		return false
+	}
+	return r.doubts.Contains(q.Name) || !getsNewest && r.LoginMayHelp(q.Ref, cause)
 }
 
 // imageInOutage is versionInOutage for everything but models.
