@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/meshd-project/meshd/exchange/store"
 )
 
@@ -38,17 +40,30 @@ func (h *Handle) originHasRest(ctx context.Context) func() bool {
 }
 
 // giveWay returns ErrGaveWay if the client cannot write the rest of its range while the blob is on the
-// disk. It also ends the blob's pull. A blob that is still arriving leaves as much room for each other
-// download under way. A stored one may be the only copy, so it stays while its own rest fits.
+// disk. A blob that is still arriving leaves as much room for each other download under way, and
+// its pull ends. A verified one may be the only copy, so it stays while its own rest fits.
 func (r *Reader) giveWay() error {
-	switch rest := r.end - r.off; {
-	case r.originHasRest == nil:
-		return nil
-	case r.blob != nil && r.x.store.IsInTheWay(r.blob.Digest(), rest) && r.originHasRest():
-	case r.pull != nil && r.x.store.IsInTheWay(r.pull.digest, rest*r.x.waiting.Load()) && r.originHasRest():
-		r.x.storage.storeFailed(r.pull, ErrGaveWay)
-	default:
+	if r.originHasRest == nil {
 		return nil
 	}
+	need := r.end - r.off
+	arrives := r.pull != nil && !r.pull.state.isVerified()
+	if arrives {
+		need *= r.x.waiting.Load()
+	}
+	if !r.x.store.IsInTheWay(r.storeName(), need) || !r.originHasRest() {
+		return nil
+	}
+	if arrives {
+		r.x.storage.storeFailed(r.pull, ErrGaveWay)
+	}
 	return ErrGaveWay
+}
+
+// storeName returns the name of the reader's blob in the store.
+func (r *Reader) storeName() digest.Digest {
+	if r.pull != nil {
+		return r.pull.digest
+	}
+	return r.blob.Digest()
 }

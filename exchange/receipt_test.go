@@ -182,3 +182,87 @@ func TestRestOfACompleteBlobIsChecked(t *testing.T) {
 		}
 	}
 }
+
+// hangsUp is a client that takes some bytes. Then it calls last, and fails.
+type hangsUp struct {
+	left int
+	last func()
+}
+
+func (c *hangsUp) Write(p []byte) (int, error) {
+	n := min(len(p), c.left)
+	c.left -= n
+	if c.left > 0 {
+		return n, nil
+	}
+	c.last()
+	return n, io.ErrClosedPipe
+}
+
+// A client may join a pull just before the blob is stored, or read more slowly than it arrives.
+// Its rest is checked like that of a complete blob, also after the pull has closed its files.
+func TestRestOfAVerifiedPullIsChecked(t *testing.T) {
+	const piece = swarm.MinPieceSize
+	data, _ := content(4*piece+100, 56)
+	rows := map[string]bool{"verified before the read": true, "verified during the read": false}
+	for name, early := range rows {
+		t.Run(name, func(t *testing.T) {
+			r := startReceiver(t, data)
+			r.storePieces(data, 0, 5)
+			h := &Handle{x: r.Exchange, pull: r.pull, size: int64(len(data))}
+			if early {
+				r.pull.state.becomeVerified()
+			}
+			c := &hangsUp{piece + 10, r.pull.state.becomeVerified}
+			err := h.WriteRange(t.Context(), c, 0, -1)
+			if !errors.Is(err, io.ErrClosedPipe) {
+				t.Fatal(err)
+			}
+			h.closeLast()
+			r.storage.commit(t.Context(), r.pull, r.pull.state.partial())
+
+			wants := map[int]error{0: nil, piece + 10: ErrRestarted, len(data) - 1: ErrRestarted}
+			for wrongAt, want := range wants {
+				sent := bytes.Clone(data)
+				sent[wrongAt] ^= 1
+				rest := h.Rest()
+				_, err := rest.Check.Write(sent[rest.From:])
+				if rest.From != piece || !rest.Verified || !errors.Is(err, want) {
+					t.Errorf("wrong byte at %d: the rest from %d, verified %v: %v",
+						wrongAt, rest.From, rest.Verified, err)
+				}
+			}
+		})
+	}
+}
+
+// While a client is slow to take a wrong piece, the pull begins again and proves right. That proves
+// nothing about the bytes of this client.
+func TestSecondTryDoesNotVouchForTheFirst(t *testing.T) {
+	const piece = swarm.MinPieceSize
+	data, _ := content(4*piece, 57)
+	lie := bytes.Clone(data)
+	lie[0] ^= 1
+	r := startReceiver(t, data)
+	r.storePieces(lie, 0, 4)
+	h := &Handle{x: r.Exchange, pull: r.pull, size: int64(len(data))}
+	defer h.closeLast()
+	fetchAgain := func() {
+		r.pull.state.discard(nil)
+		err := r.pull.resetPartial()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.storePieces(data, 0, 4)
+		r.pull.state.becomeVerified()
+	}
+	err := h.WriteRange(t.Context(), &hangsUp{piece + 10, fetchAgain}, 0, -1)
+	if !errors.Is(err, io.ErrClosedPipe) {
+		t.Fatal(err)
+	}
+	rest := h.Rest()
+	_, err = rest.Check.Write(data[rest.From:])
+	if rest.Verified || !errors.Is(err, ErrRestarted) {
+		t.Errorf("the rest from %d, verified %v: %v", rest.From, rest.Verified, err)
+	}
+}

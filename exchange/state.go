@@ -36,6 +36,7 @@ type blobState struct {
 	pieces   pieces
 	arrivals map[swarm.PieceIndex]*arrival // pieces of which some blocks are here
 	disk     diskBlob
+	proven   []span // all pieces, once the blob has matched its digest; outlasts the pull's files
 	ranges   rangeState
 	keeper   pieceKeeper // takes pieces, and gives them to readers
 }
@@ -94,15 +95,23 @@ func (s *blobState) useStored(blob *store.Blob) {
 	defer s.mu.Unlock()
 	s.disk.complete, s.disk.file = blob, blob
 	s.pieces = newPieces(blob.Size(), swarm.FullBitmap(swarm.LayoutOf(blob.Size()).Pieces()))
-	s.phase = verified
-	s.signal()
+	s.noteVerified()
 }
 
 // becomeVerified notes that the blob matches its digest. Readers may have all of it now.
 func (s *blobState) becomeVerified() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.noteVerified()
+}
+
+// noteVerified is becomeVerified for a caller that holds s.mu.
+func (s *blobState) noteVerified() {
 	s.phase = verified
+	s.proven = make([]span, s.pieces.layout.Pieces())
+	for i := range swarm.PieceIndex(len(s.proven)) {
+		s.proven[i] = s.spanOf(i)
+	}
 	s.signal()
 }
 
@@ -157,6 +166,12 @@ func (s *blobState) isEmpty() bool {
 	return s.phase == opening && s.disk.partial == nil
 }
 
+func (s *blobState) isVerified() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.phase == verified
+}
+
 func (s *blobState) hasFailed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,6 +217,7 @@ func (s *blobState) fail(err error) {
 // calls signal.
 func (s *blobState) restart() {
 	s.restarts++
+	s.proven = nil
 	for _, a := range s.arrivals {
 		a.drop()
 	}

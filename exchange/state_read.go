@@ -47,7 +47,7 @@ func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, hel
 	if s.pieces.size != r.size {
 		return nil, nil, 0, fmt.Errorf("read %s: %d bytes, now %d: %w", s.digest, r.size, s.pieces.size, ErrSize)
 	}
-	if s.restarts != r.restarts || r.receipt.arrival != nil && r.receipt.arrival.dropped {
+	if s.hasDroppedFor(r) {
 		if r.delivered {
 			return nil, nil, 0, fmt.Errorf("read %s: %w", s.digest, ErrRestarted)
 		}
@@ -70,16 +70,38 @@ func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, hel
 	return s.changed, block, held, nil
 }
 
+// hasDroppedFor reports whether bytes that r may have read were dropped since. The caller holds
+// s.mu.
+func (s *blobState) hasDroppedFor(r *Reader) bool {
+	return s.restarts != r.restarts || r.receipt.arrival != nil && r.receipt.arrival.dropped
+}
+
+// provenRest returns the piece at r's offset and all later ones, if the blob has matched its digest
+// and r has read nothing but that blob. Otherwise it returns nil.
+func (s *blobState) provenRest(r *Reader) []span {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.proven == nil || s.hasDroppedFor(r) {
+		return nil
+	}
+	return s.proven[r.off/s.pieces.layout.PieceSize:]
+}
+
+// spanOf describes a piece that is here. The caller holds s.mu.
+func (s *blobState) spanOf(i swarm.PieceIndex) span {
+	off, n := s.pieces.layout.Span(i)
+	return span{off, n, s.keeper.hash(i)}
+}
+
 // addToReceipt notes the complete pieces that have bytes from start up to end. The caller holds
 // s.mu.
 func (s *blobState) addToReceipt(rc *receipt, start, end int64) {
 	l := s.pieces.layout
 	for i := l.Piece(start) + swarm.PieceIndex(len(rc.pieces)); s.pieces.have.Has(i); i++ {
-		off, n := l.Span(i)
-		if off >= end {
+		if off, _ := l.Span(i); off >= end {
 			break
 		}
-		rc.pieces = append(rc.pieces, span{off, n, s.keeper.hash(i)})
+		rc.pieces = append(rc.pieces, s.spanOf(i))
 	}
 	if rc.arrival != nil && s.pieces.have.Has(rc.arrival.index) {
 		rc.arrival = nil // its blocks have proved right, or it would have been dropped
