@@ -9,6 +9,10 @@ const maxSlowdown, maxBusyTime = 4, 4 * time.Second
 // passes through two hosts, and the other one is probably as busy as this one.
 func (e *env) slowdown() float64 { return min(1+2*e.host.Work.Seconds(), maxSlowdown) }
 
+// isOverloaded reports whether processors are short, and this process needs more than one of them
+// all the time. Things may then take any time: slowdown cannot tell how long.
+func (e *env) isOverloaded() bool { return e.host.Work > time.Second }
+
 // stretched makes a time longer on a busy host.
 func (e *env) stretched(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * e.slowdown())

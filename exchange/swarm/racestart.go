@@ -96,9 +96,9 @@ func (r *race) mayBegin(b *blob) bool {
 }
 
 // isSlow reports whether peers keep a client waiting, or will need long for the rest of the pull.
-// Their rate says nothing while we read the origin too, or if our own limit holds them back.
+// Their rate says nothing while we read the origin too, or if this host holds them back.
 func (r *race) isSlow() bool {
-	if r.limited(maxSpeed) <= raceGain*r.peerRate() {
+	if r.hostIsBottleneck() {
 		return false
 	}
 	var missing int64
@@ -110,6 +110,15 @@ func (r *race) isSlow() bool {
 		missing += b.wantedBytes()
 	}
 	return !reads && timeFor(missing, min(r.peerRate(), r.origin().inflow.at(r.now)+1)) > r.stretched(nearlyDone)
+}
+
+// hostIsBottleneck reports whether this host could not take the image much faster from any source,
+// because of its rate limit or its processors. On an overloaded host a step would still look fast,
+// since it skips the queues in which the pieces from peers wait. Processors are no excuse for peers
+// that crawl: the host may be busy with other blobs.
+func (r *race) hostIsBottleneck() bool {
+	rate := r.peerRate()
+	return r.limited(maxSpeed) <= raceGain*rate || r.isOverloaded() && rate >= crawlRate
 }
 
 // doubtsNeighbour reports whether this node tests the origin whatever a neighbour has said, since
