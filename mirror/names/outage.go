@@ -60,7 +60,7 @@ func (r *Resolver) withoutRegistry(ctx context.Context, q Query, login Hash, cau
 
 // needsLoginFirst reports whether a client is challenged before it gets a response in an outage.
 // The registry may have said something else to credentials that the client has not sent yet.
-// getsNewest is false if the client would get nothing without them, or an earlier version of a tag.
+// getsNewest is false if strangers get nothing, or only an earlier version of a tag.
 func (r *Resolver) needsLoginFirst(q Query, getsNewest bool, cause error) bool {
 	if !q.LoginNext || q.Auth != anonymous {
 		return false
