@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package worlds tests that a pull through meshd is never worse than the same pull without it. It
 // draws a world from a seed, plays it with real nodes, and judges the record.
 //
