@@ -14,6 +14,8 @@ const (
 	// A pull is slow if it has lasted for racePatience and needs over nearlyDone more. The estimate
 	// has to hold for settleTime, because each layer starts slowly.
 	racePatience, nearlyDone, settleTime = 2 * time.Second, 4 * time.Second, time.Second
+	// overloadedPatience is how long the rest of a pull may take on an overloaded host.
+	overloadedPatience = 30 * time.Second
 	// budgetShare is the share of a pull that lost races may cost a zone.
 	budgetShare = 0.01
 	// threeSteps is what the first three steps of a race read.
@@ -96,29 +98,33 @@ func (r *race) mayBegin(b *blob) bool {
 }
 
 // isSlow reports whether peers keep a client waiting, or will need long for the rest of the pull.
-// Their rate says nothing while we read the origin too, or if this host holds them back.
+// Their rate says nothing while we read the origin too, or if our own limit holds them back.
 func (r *race) isSlow() bool {
-	if r.hostIsBottleneck() {
+	if r.limited(maxSpeed) <= raceGain*r.peerRate() {
 		return false
 	}
 	var missing int64
+	var stuck bool
 	reads := r.countFetches() > 0
 	for b := range r.blobs {
 		if p := b.awaited.piece; b.awaited.isStuck() && (!reads || !b.needsOrigin(p)) {
-			return true
+			stuck = true
 		}
 		missing += b.wantedBytes()
 	}
-	return !reads && timeFor(missing, min(r.peerRate(), r.origin().inflow.at(r.now)+1)) > r.stretched(nearlyDone)
+	if r.blamesProcessors(missing) {
+		return false
+	}
+	rate := min(r.peerRate(), r.origin().inflow.at(r.now)+1)
+	return stuck || !reads && timeFor(missing, rate) > r.stretched(nearlyDone)
 }
 
-// hostIsBottleneck reports whether this host could not take the image much faster from any source,
-// because of its rate limit or its processors. On an overloaded host a step would still look fast,
-// since it skips the queues in which the pieces from peers wait. Processors are no excuse for peers
-// that crawl: the host may be busy with other blobs.
-func (r *race) hostIsBottleneck() bool {
-	rate := r.peerRate()
-	return r.limited(maxSpeed) <= raceGain*rate || r.isOverloaded() && rate >= crawlRate
+// blamesProcessors reports whether an overloaded host leaves the missing bytes to its peers. A step
+// would look fast there, since it skips the queues in which the pieces from peers wait. But the host
+// may be busy with other blobs while its peers are slow, so it risks at most overloadedPatience.
+func (r *race) blamesProcessors(missing int64) bool {
+	crawls := r.peerRate() < crawlRate
+	return r.isOverloaded() && !crawls && timeFor(missing, r.usualRate()) <= overloadedPatience
 }
 
 // doubtsNeighbour reports whether this node tests the origin whatever a neighbour has said, since
