@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"net/http"
+	"regexp"
 )
 
 // Pulled returns the repository in the path of a request for which [CanServe] is true, and whether
@@ -35,3 +36,9 @@ func HasOwnToken(h http.Header) bool {
 	_, own := ownToken(h.Get("Authorization"))
 	return own
 }
+
+// builderAgent matches BuildKit's User-Agent. In Docker 20.10 it is that of containerd's library.
+var builderAgent = regexp.MustCompile(`(?i)buildkit|^containerd/1\.[0-6]\..*\+unknown$`)
+
+// IsBuilder reports whether a request may come from BuildKit, which fetches tokens past the proxy.
+func IsBuilder(r *http.Request) bool { return builderAgent.MatchString(r.UserAgent()) }

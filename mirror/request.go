@@ -221,5 +221,8 @@ func (rq request) asked() names.Name {
 // forNames returns a request for a manifest or for referrers as the resolver takes it.
 func (rq request) forNames(r *http.Request) names.Query {
 	head := r.Method == http.MethodHead
-	return names.Query{Name: rq.asked(), Auth: rq.Auth, Accept: acceptOf(r.Header), Head: head, Final404: head, LoginNext: rq.loginNext, Login: rq.nextLogin}
+	return names.Query{
+		Name: rq.asked(), Auth: rq.Auth, Accept: acceptOf(r.Header), Head: head, Final404: head,
+		LoginNext: rq.loginNext, Login: rq.nextLogin, FailsAtChallenge: rq.loginNext && IsBuilder(r),
+	}
 }

@@ -64,7 +64,8 @@
 //   - In an outage, credentials that have read a private repository also get the images that
 //     others have pulled from it, unless these are refused to them, deleted or blocked.
 //   - containerd sends its credentials only after a challenge. In an outage it gets one before it
-//     gets an earlier version of a tag, if credentials may have a grant for a newer one.
+//     gets an earlier version of a tag, if credentials may have a grant for a newer one. BuildKit
+//     does not, because a build without a password may fail at a challenge.
 //   - For Config.RefusalTTL, a 401 answers all questions about the repository with these credentials,
 //     and a 403 the same question.
 //   - A refusal in the form of a web page may come from a firewall or a sign-in page. It counts as

@@ -23,6 +23,9 @@ type Query struct {
 	// has them, unless the client has not been challenged yet.
 	LoginNext bool
 	Login     string
+	// FailsAtChallenge means that the client may be unable to get a token in an outage. A challenge
+	// then ends its pull unless it has a password, so an earlier version of a tag serves at once.
+	FailsAtChallenge bool
 
 	by         asker
 	now        bool // neither Config.TagTTL nor Config.TagShare applies

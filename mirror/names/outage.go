@@ -35,7 +35,7 @@ func (r *Resolver) withoutRegistry(ctx context.Context, q Query, login Hash, cau
 	}
 	reports := r.recall(ctx, Question{Name: q.Name, Login: login, Optional: known || q.Kind == Manifest && !r.Vouches(q.Ref)}, known)
 	m := r.imageInOutage(ctx, q, cause)
-	if r.needsLoginFirst(q, m.isSameVersion(r.meaning(q.Name)), cause) {
+	if !q.FailsAtChallenge && r.needsLoginFirst(q, m.isSameVersion(r.meaning(q.Name)), cause) {
 		return Document{}, TryLogin(cause)
 	}
 	doc, ok := r.lastResponse(ctx, q, m)

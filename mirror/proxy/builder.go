@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/meshd-project/meshd/mirror"
@@ -13,11 +12,6 @@ import (
 // proxy can neither see these tokens being issued nor issue its own. But after a Basic challenge,
 // the daemon itself sends the user and password.
 const basicChallenge = `Basic realm="meshd"`
-
-// builderAgent matches BuildKit's User-Agent. In Docker 20.10 it is that of containerd's library.
-var builderAgent = regexp.MustCompile(`(?i)buildkit|^containerd/1\.[0-6]\..*\+unknown$`)
-
-func isBuilder(r *http.Request) bool { return builderAgent.MatchString(r.UserAgent()) }
 
 // challengeBuilder is refusedPull for BuildKit. It asks for the password in an outage. A client
 // that has only a token cannot respond to that. So at other times it asks only if the token server
@@ -67,7 +61,7 @@ func (x relay) refuseBuilder(r *http.Request) (*http.Response, error) {
 // scheme only if the challenge has an error.
 func leaveBasic(r *http.Request, resp *http.Response) {
 	_, _, basic := r.BasicAuth()
-	if !basic || !isBuilder(r) || origin.TokenRealm(resp.Header) == "" {
+	if !basic || !mirror.IsBuilder(r) || origin.TokenRealm(resp.Header) == "" {
 		return
 	}
 	for i, c := range resp.Header[challengeHeader] {

@@ -36,7 +36,7 @@ func (x relay) ping(r *http.Request) (*http.Response, error) {
 
 // refusedPull responds to a pull for which the mirror wants other credentials.
 func (x relay) refusedPull(r *http.Request) (*http.Response, error) {
-	if isBuilder(r) && x.local {
+	if mirror.IsBuilder(r) && x.local {
 		return x.challengeBuilder(r)
 	}
 	if r.Header.Get("Authorization") == "" {
