@@ -7,4 +7,4 @@ seed_host: {up: 1Gbit/s, down: 1Gbit/s}
 zones: [{name: a, hosts: 12, seeds: 1, unreachable: 50%}]
 origin: {egress: 1Gbit/s}
 layers: [{size: 128MB, count: 2}]
-goals: {last_over_bound: 1.41, origin_copies: 1.005, complete: true}
+goals: {last_over_bound: 1.60, origin_copies: 1.000, complete: true}

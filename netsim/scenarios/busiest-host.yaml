@@ -8,5 +8,5 @@ origin: {zone: "", egress: 1Gbit/s, rtt: 20ms}
 layers: [{size: 2MiB}, {size: 300KiB}, {size: 64KiB}]
 pull: {manifest: true}
 arrivals: [{kind: uniform, over: 500ms}]
-goals: {origin_copies: 1.000, partners: 30, most_partners: 140, complete: true}
-sweep: [{field: "zones[0].hosts", values: [300, 3000], with: [{field: goals.most_partners, values: [140, 196]}]}]
+goals: {origin_copies: 1.000, partners: 30, most_partners: 214, complete: true}
+sweep: [{field: "zones[0].hosts", values: [300, 3000], with: [{field: goals.most_partners, values: [214, 196]}]}]

@@ -9,4 +9,4 @@ zones: [{name: a, hosts: 100, seeds: 2}]
 origin: {egress: 4Gbit/s, rtt: 1ms}
 network: {overhead: 4.6%}
 layers: [{size: 200MB}]
-goals: {last_over_bound: 1.17, origin_copies: 1.01, complete: true}
+goals: {last_over_bound: 1.15, origin_copies: 1.01, complete: true}

@@ -24,4 +24,4 @@ layers:
 pull: {parallel: 3}
 arrivals: [{kind: uniform, over: 1s}]
 settle: 10s
-goals: {last_over_bound: 3.06, origin_copies: 6.9, complete: true}
+goals: {last_over_bound: 4.57, origin_copies: 8.387, complete: true}

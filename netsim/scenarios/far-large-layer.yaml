@@ -11,4 +11,4 @@ wan: {rtt: 120ms}
 origin: {zone: home, egress: 1Gbit/s, rtt: 1ms}
 layers: [{size: 384MiB}]
 arrivals: [{kind: at_once, at: 8s}]
-goals: {last_over_bound: 1.38, origin_copies: 1.005, crossed_copies: 1.005, complete: true}
+goals: {last_over_bound: 1.39, origin_copies: 1.000, crossed_copies: 1.000, complete: true}

@@ -9,4 +9,4 @@ wan: {rtt: 60ms}
 origin: {zone: home, egress: 1Gbit/s, rtt: 1ms}
 layers: [{size: 4MiB, count: 12}]
 arrivals: [{kind: at_once, at: 8s}]
-goals: {origin_copies: 1.005, crossed_copies: 1.005, complete: true}
+goals: {origin_copies: 1.000, crossed_copies: 1.000, complete: true}

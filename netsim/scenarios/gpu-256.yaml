@@ -8,4 +8,4 @@ zones: [{name: a, hosts: 256, seeds: 2, rtt: 100us}]
 origin: {zone: "", egress: 5Gbit/s, per_connection: 1Gbit/s, rtt: 10ms}
 wan: {in: 100Gbit/s, out: 100Gbit/s}
 layers: [{size: 8.6GB, count: 2}]
-goals: {last_over_bound: 1.04, origin_copies: 1.005, complete: true}
+goals: {last_over_bound: 1.04, origin_copies: 1.000, complete: true}

@@ -9,4 +9,4 @@ wan: {rtt: 60ms, out: 500Mbit/s, in: 500Mbit/s}
 origin: {zone: home, egress: 1Gbit/s, rtt: 1ms}
 settle: 5s
 layers: [{size: 64MiB, count: 2}]
-goals: {origin_copies: 1.005, crossed_copies: 0.005, complete: true}
+goals: {origin_copies: 1.000, crossed_copies: 0.005, complete: true}

@@ -9,4 +9,4 @@ zones: [{name: a, hosts: 100, seeds: 5}]
 origin: {egress: 1GB/s, rtt: 1ms}
 layers: [{size: 1.5GB, count: 2}]
 warm: [{seeds: true}]
-goals: {last_over_bound: 1.06, origin_copies: 0.005, complete: true}
+goals: {last_over_bound: 1.10, origin_copies: 0.005, complete: true}

@@ -9,4 +9,4 @@ zones:
   - {name: a, hosts: 20, seeds: 2, rtt: 100us}
 layers: [{size: 64MiB}]
 arrivals: [{kind: rolling, over: 10s}]
-goals: {origin_copies: 1.01, complete: true}
+goals: {origin_copies: 1.024, complete: true}

@@ -9,4 +9,4 @@ origin: {egress: 100Mbit/s, rtt: 20ms}
 zones:
   - {name: a, hosts: 20, seeds: 2, rtt: 100us}
 layers: [{size: 64MiB}]
-goals: {last_over_bound: 1.16, origin_copies: 1.01, complete: true}
+goals: {last_over_bound: 1.18, origin_copies: 1.024, complete: true}

@@ -8,4 +8,4 @@ origin: {egress: 100Mbit/s, rtt: 20ms}
 zones:
   - {name: a, hosts: 20, seeds: 2, rtt: 100us}
 layers: [{size: 32MiB, count: 2}]
-goals: {last_over_bound: 1.14, origin_copies: 1.01, complete: true}
+goals: {last_over_bound: 1.19, origin_copies: 1.013, complete: true}

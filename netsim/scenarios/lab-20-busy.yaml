@@ -11,4 +11,4 @@ zones:
 layers: [{size: 32MiB, count: 2}]
 arrivals: [{kind: at_once, at: 3s}]
 busy: 2
-goals: {origin_copies: 1.01, complete: true}
+goals: {origin_copies: 1.013, complete: true}

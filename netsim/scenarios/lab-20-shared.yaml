@@ -11,4 +11,4 @@ zones:
 layers: [{size: 64MiB, count: 2}]
 arrivals: [{kind: at_once}, {kind: at_once, seeds: true, at: 1s}]
 processors: {count: 2, wait: 300ms, turn: 1s}
-goals: {origin_copies: 1.01, complete: true}
+goals: {origin_copies: 1.024, complete: true}

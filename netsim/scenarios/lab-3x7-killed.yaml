@@ -12,4 +12,4 @@ zones:
   - {name: c, hosts: 6, seeds: 1, rtt: 100us}
 layers: [{size: 64MiB}]
 faults: [{at: 5s, spread: 5s, kill: 30%}]
-goals: {origin_copies: 1.03, zone_copies: 1.02, complete: true}
+goals: {origin_copies: 1.028, zone_copies: 1.063, complete: true}

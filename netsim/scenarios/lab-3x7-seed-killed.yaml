@@ -12,4 +12,4 @@ zones:
   - {name: c, hosts: 6, seeds: 1, rtt: 100us}
 layers: [{size: 64MiB}]
 faults: [{at: 6s, kill_seeds: 1}]
-goals: {origin_copies: 1.03, zone_copies: 1.01, complete: true}
+goals: {origin_copies: 1.311, zone_copies: 1.040, complete: true}

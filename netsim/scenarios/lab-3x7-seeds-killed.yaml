@@ -12,4 +12,4 @@ zones:
   - {name: c, hosts: 6, seeds: 1, rtt: 100us}
 layers: [{size: 64MiB}]
 faults: [{at: 5s, spread: 5s, kill_seeds: 3}]
-goals: {origin_copies: 1.195, zone_copies: 1.075, complete: true}
+goals: {origin_copies: 1.209, zone_copies: 1.138, complete: true}

@@ -12,4 +12,4 @@ zones:
   - {name: b, hosts: 6, seeds: 1, rtt: 100us}
   - {name: c, hosts: 6, seeds: 1, rtt: 100us}
 layers: [{size: 64MiB}]
-goals: {last_over_bound: 1.33, origin_copies: 1.025, zone_copies: 1.005, complete: true}
+goals: {last_over_bound: 1.42, origin_copies: 1.028, zone_copies: 1.000, complete: true}

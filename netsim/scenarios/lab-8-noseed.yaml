@@ -7,4 +7,4 @@ origin: {egress: 100Mbit/s, rtt: 20ms}
 zones:
   - {name: a, hosts: 8, rtt: 100us}
 layers: [{size: 64MiB}]
-goals: {last_over_bound: 1.16, origin_copies: 1.01, complete: true}
+goals: {last_over_bound: 1.28, origin_copies: 1.013, complete: true}

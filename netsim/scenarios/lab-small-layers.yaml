@@ -9,4 +9,4 @@ origin: {egress: 10Mbit/s, rtt: 20ms}
 zones:
   - {name: a, hosts: 20, rtt: 100us}
 layers: [{size: 8MiB, count: 2}]
-goals: {origin_copies: 1.04, complete: true}
+goals: {origin_copies: 1.036, complete: true}

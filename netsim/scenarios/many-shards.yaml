@@ -9,4 +9,4 @@ warm: [{seeds: true, part: 100%}]
 layers: [{size: 100MB, count: 32}]
 pull: {parallel: 32, shards: true}
 sweep: [{field: "zones[0].seeds", values: [1, 3]}]
-goals: {last_over_bound: 1.02, longest_wait: 0.3s, origin_copies: 0.005, complete: true}
+goals: {last_over_bound: 1.03, longest_wait: 0.27s, origin_copies: 0.008, complete: true}

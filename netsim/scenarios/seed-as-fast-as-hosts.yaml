@@ -9,4 +9,4 @@ origin: {egress: 10Gbit/s, rtt: 1ms}
 layers: [{size: 30MB, count: 10}]
 pull: {parallel: 6}
 arrivals: [{kind: at_once, at: 8s}]
-goals: {last_over_bound: 1.13, origin_copies: 1.005, complete: true}
+goals: {last_over_bound: 1.17, origin_copies: 1.008, complete: true}

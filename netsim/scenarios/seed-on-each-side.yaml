@@ -12,4 +12,4 @@ origin: {zone: home, egress: 1Gbit/s, rtt: 1ms}
 layers: [{size: 64MiB, count: 2}]
 arrivals: [{kind: at_once, at: 8s}]
 settle: 5s
-goals: {origin_copies: 1.005, crossed_copies: 1.005, complete: true}
+goals: {origin_copies: 1.000, crossed_copies: 1.000, complete: true}

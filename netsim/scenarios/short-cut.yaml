@@ -8,4 +8,4 @@ zones:
   - {name: c, hosts: 4}
 layers: [{size: 2GB}]
 faults: [{at: 5s, cut: c, for: 4s}]
-goals: {last_over_bound: 1.36, origin_copies: 1.01, complete: true}
+goals: {last_over_bound: 1.36, origin_copies: 1.007, complete: true}

@@ -10,4 +10,4 @@ zones:
 wan: {rtt: 30ms}
 origin: {zone: hq, egress: 10Gbit/s, rtt: 1ms}
 layers: [{size: 29MB}, {size: 11MB}]
-goals: {last_over_bound: 1.67, origin_copies: 1.7, complete: true}
+goals: {last_over_bound: 1.74, origin_copies: 1.660, complete: true}

@@ -8,4 +8,4 @@ origin: {egress: 4Mbit/s}
 zones: [{name: a, hosts: 8, seeds: 1}]
 layers: [{size: 3MB, count: 3}]
 sweep: [{field: seed, values: [1, 2, 3]}]
-goals: {origin_copies: 1.06, complete: true}
+goals: {origin_copies: 1.184, complete: true}

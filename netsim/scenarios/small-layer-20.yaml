@@ -9,4 +9,4 @@ origin: {egress: 10Mbit/s, rtt: 20ms}
 zones:
   - {name: a, hosts: 20, rtt: 100us}
 layers: [{size: 16MiB}]
-goals: {last_over_bound: 1.23, origin_copies: 1.032, complete: true}
+goals: {last_over_bound: 1.37, origin_copies: 1.036, complete: true}

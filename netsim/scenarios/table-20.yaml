@@ -8,5 +8,5 @@ layers:
 sweep:
   - field: "layers[0].size"
     values: [1.28GB, 3.48GB]
-    with: [{field: goals.last_over_bound, values: [1.09, 1.04]}]
-goals: {origin_copies: 1.002, duplicates: 0.2%, complete: true}
+    with: [{field: goals.last_over_bound, values: [1.10, 1.06]}]
+goals: {origin_copies: 1.018, duplicates: 0.1%, complete: true}

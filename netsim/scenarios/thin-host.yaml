@@ -5,4 +5,4 @@ about: >
 host: {up: 100kB/s, down: 100kB/s}
 zones: [{name: a, hosts: 1, seeds: 1}]
 layers: [{size: 6.4MB}]
-goals: {last_over_bound: 1.03, origin_copies: 1.095, complete: true}
+goals: {last_over_bound: 1.03, origin_copies: 1.087, complete: true}

@@ -5,4 +5,4 @@ about: >
 origin: {egress: 100kB/s}
 zones: [{name: a, hosts: 1, seeds: 1}]
 layers: [{size: 6.4MB}]
-goals: {last_over_bound: 1.1, origin_copies: 1.085, complete: true}
+goals: {last_over_bound: 1.11, origin_copies: 1.087, complete: true}

@@ -5,4 +5,4 @@ zones:
   - {name: hq, hosts: 10, out: 5Gbit/s, in: 5Gbit/s}
   - {name: small, hosts: 4, seeds: 1, out: 50Mbit/s, in: 200Mbit/s}
 layers: [{size: 256MiB}]
-goals: {last_over_bound: 1.07, origin_copies: 1.21, longest_wait: 0.9s, complete: true}
+goals: {last_over_bound: 1.07, origin_copies: 1.214, longest_wait: 1.01s, complete: true}

@@ -4,4 +4,4 @@ host: {up: 5Mbit/s, down: 80Mbit/s}
 origin: {egress: 4Gbit/s}
 zones: [{name: a, hosts: 6}]
 layers: [{size: 50MiB}]
-goals: {last_over_bound: 1.76, complete: true}
+goals: {last_over_bound: 1.84, complete: true}

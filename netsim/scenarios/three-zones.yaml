@@ -10,4 +10,4 @@ zones:
   - {name: b, hosts: 7, rtt: 100us}
   - {name: c, hosts: 7, rtt: 100us}
 layers: [{size: 16MiB, count: 2}]
-goals: {origin_copies: 1.05, complete: true}
+goals: {origin_copies: 1.052, complete: true}

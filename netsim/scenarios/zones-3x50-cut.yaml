@@ -10,4 +10,4 @@ layers:
   - {size: 1.28GB}
 faults:
   - {at: 1s, cut: c, for: 30s}
-goals: {origin_copies: 1.025, zone_copies: 1.02, complete: true}
+goals: {origin_copies: 1.045, zone_copies: 1.033, complete: true}

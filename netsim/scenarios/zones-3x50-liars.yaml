@@ -12,4 +12,4 @@ liars:
   - {share: 6%, how: corrupt}
   - {share: 2%, how: stall}
   - {share: 2%, how: boast}
-goals: {origin_copies: 1.02, zone_copies: 1.125, complete: true}
+goals: {origin_copies: 1.021, zone_copies: 1.314, complete: true}

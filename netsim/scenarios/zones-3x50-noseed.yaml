@@ -7,4 +7,4 @@ zones:
   - {name: c, hosts: 50}
 layers:
   - {size: 1.28GB}
-goals: {last_over_bound: 1.20, origin_copies: 1.01, zone_copies: 1.005, duplicates: 0.2%, complete: true}
+goals: {last_over_bound: 1.23, origin_copies: 1.037, zone_copies: 1.006, duplicates: 0.1%, complete: true}

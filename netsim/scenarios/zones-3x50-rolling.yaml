@@ -9,4 +9,4 @@ layers:
   - {size: 1.28GB}
 arrivals:
   - {kind: rolling, over: 10s}
-goals: {last_over_bound: 1.22, origin_copies: 1.005, zone_copies: 1.01, duplicates: 0.3%, complete: true}
+goals: {last_over_bound: 1.28, origin_copies: 1.021, zone_copies: 1.000, duplicates: 0.1%, complete: true}

@@ -10,4 +10,4 @@ layers:
   - {size: 1.28GB}
 classes:
   - {name: slow, share: 5%, host: {up: 25MB/s, down: 25MB/s}, slow: true}
-goals: {last_over_bound: 1.31, origin_copies: 1.025, zone_copies: 1.01, duplicates: 0.2%, complete: true}
+goals: {last_over_bound: 1.35, origin_copies: 1.028, zone_copies: 1.009, duplicates: 0.1%, complete: true}

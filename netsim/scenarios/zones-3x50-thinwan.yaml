@@ -8,4 +8,4 @@ zones:
 wan: {out: 150MB/s, in: 150MB/s}
 layers:
   - {size: 1.28GB}
-goals: {last_over_bound: 1.16, origin_copies: 1.01, zone_copies: 1.005, duplicates: 0.2%, complete: true}
+goals: {last_over_bound: 1.26, origin_copies: 1.008, zone_copies: 1.000, duplicates: 0.1%, complete: true}

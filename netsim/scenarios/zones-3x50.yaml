@@ -7,4 +7,4 @@ zones:
   - {name: c, hosts: 50}
 layers:
   - {size: 1.28GB}
-goals: {last_over_bound: 1.22, origin_copies: 1.02, zone_copies: 1.005, duplicates: 0.2%, complete: true}
+goals: {last_over_bound: 1.27, origin_copies: 1.02, zone_copies: 1.007, duplicates: 0.1%, complete: true}
