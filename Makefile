@@ -32,7 +32,7 @@ export CGO_ENABLED = 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build release demo sim-goals sim-whole lab quick test test-all long e2e-rest unit unit-rest simulations chart race fuzz programs releases e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
+.PHONY: help build release demo sim-goals sim-whole lab quick test test-all long-units long-simulations e2e-rest unit unit-rest simulations chart race fuzz programs releases e2e kube chaos worlds hosts histories bench lint vuln tidy generate check clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -70,11 +70,14 @@ test: ## Run the unit tests and a short end-to-end path: minutes, without root o
 	MESHD_E2E_BUILT=1 $(GO) test -vet=off -p 4 -timeout 30m $(SAMPLES) $(UNITS)
 	@echo 'Passed. Left out: real runtimes, namespaces, earlier releases, packages, the browser, the chart and long simulations; `make test-all` runs them.'
 
-test-all: test long chart e2e-rest ## Run every test, also with real runtimes and earlier releases (as root: installs what they need)
+test-all: test long-units long-simulations chart e2e-rest ## Run every test, also with real runtimes and earlier releases (as root: installs what they need)
 
-# These two and chart are what `make test` leaves out.
-long:
-	GO=$(GO) .ci/long $(UNITS)
+# These targets and chart run what `make test` leaves out.
+long-units:
+	GO=$(GO) .ci/long $(filter-out $(SIMULATIONS),$(UNITS))
+
+long-simulations:
+	GO=$(GO) .ci/long $(SIMULATIONS)
 
 e2e-rest: E2E_FLAGS = -skip '^TestSample'
 e2e-rest: e2e

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/meshd-project/meshd/e2e/testkit"
 )
 
 // Ctrl-C stops a demo at any time, and no process and no file is left.
 func TestDemoStopsOnInterrupt(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	testkit.Long(t)
 	for _, row := range []struct {
 		name string
 		args []string
