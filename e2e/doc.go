@@ -1,7 +1,8 @@
 // Package e2e has no code: this text describes the end-to-end tests in its folders. They run the
-// real meshd binary, Debian's docker-registry and real clients as processes on loopback addresses.
+// real meshd binary, a real registry and real clients as processes on loopback addresses.
 // Each folder tests one subject:
 //
+//	sample    the short path of `make test`: one copy, a private image, an outage, a restart
 //	mesh      pulls through many nodes, ranges, restarts, rate limits
 //	networks  NAT, firewalls, new addresses, dead hosts and splits, in network namespaces;
 //	          seeds that stand in for the registry
@@ -28,17 +29,18 @@
 //	lab       `meshd sim lab`: real processes on a simulated network
 //	bench     benchmarks (`make bench`, docs/dev/performance.md)
 //
-// To run one folder or one test:
+// Without -run, `go test` runs only the tests whose names begin with TestSample. They need neither
+// root nor an installed program. To run a whole folder or one test:
 //
-//	go test ./e2e/clients
+//	go test ./e2e/clients -run .
 //	go test ./e2e/clients -run TestSetupDocker -v
 //
 // A test is skipped, and says so, if it needs a program that is not installed, an earlier
 // release that a shallow clone lacks, or root. If MESHD_REQUIRE_ALL is set, it fails instead.
-// `make test` sets it for root. As root on Debian, .ci/install installs the programs.
+// The Makefile sets it for root. As root on Debian, .ci/install installs the programs.
 //
-// Run one folder at a time (`go test -p 1 ./e2e/...`): four of its tests run at once, and each starts
-// many processes. Every test has its own network 127.A.B.0/24, so nodes can use their usual ports.
+// Run at most two folders at a time, as `make e2e` does: four tests of each run at once, and each test
+// starts many processes. Every test has its own network 127.A.B.0/24, so nodes can use their usual ports.
 //
 // The other folders are shared by the tests:
 //
@@ -46,7 +48,8 @@
 //	crowd     thousands of light members, among which real nodes run
 //	member    connects to nodes as if it were a node
 //	liar      a program: the member that lies
+//	distribution  a program: the registry of the samples
 //	tools     programs that need libraries of clients; a module of its own
 //	table     the table that benchmarks print
-//	testkit, testlog  for unit tests
+//	testkit, testlog  for unit tests; testkit also says which of them are long
 package e2e
