@@ -9,17 +9,17 @@ import (
 )
 
 // Forget drops all packets that come for a TCP connection from now on, as a firewall does that has
-// forgotten it.
+// forgotten it. The connection has to use IPv4. Forget demands a TTL that no packet has, because
+// recent kernels let only root attach a filter to a TCP socket.
 func Forget(t testing.TB, c net.Conn) {
 	t.Helper()
 	raw, err := c.(syscall.Conn).SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}
-	dropAll := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
 	var failed error
 	err = raw.Control(func(fd uintptr) {
-		failed = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &dropAll)
+		failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255)
 	})
 	if err != nil || failed != nil {
 		t.Fatal(err, failed)

@@ -36,4 +36,7 @@ func TestRequestLeavesAForgottenConnection(t *testing.T) {
 	ask()
 	testkit.Forget(t, <-accepted)
 	ask()
+	if len(accepted) == 0 {
+		t.Error("the forgotten connection has carried the request")
+	}
 }
