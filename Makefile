@@ -64,10 +64,10 @@ quick: ## Check and test the packages that differ from main, without long tests 
 	@GO='$(GO)' .ci/quick $(BASE)
 
 # Without -run, `go test` leaves out the long tests; `-run .` runs all. See docs/dev/testing.md.
-# Many tests wait, so more packages than there are processors run at a time.
+# Many tests wait, so more packages than there are processors run at a time. The two slowest begin.
 test: ## Run the unit tests and a short end-to-end path: minutes, without root or an installation
 	$(GO) build -ldflags '-s -w' -o bin/e2e/ $(SAMPLE_PROGRAMS)
-	MESHD_E2E_BUILT=1 $(GO) test -vet=off -p 4 -timeout 30m $(SAMPLES) $(UNITS)
+	MESHD_E2E_BUILT=1 $(GO) test -vet=off -p 4 -timeout 30m ./node ./exchange $(SAMPLES) $(UNITS)
 	@echo 'Passed. Left out: real runtimes, namespaces, earlier releases, packages, the browser, the chart and long simulations; `make test-all` runs them.'
 
 test-all: test long-units long-simulations chart e2e-rest ## Run every test, also with real runtimes and earlier releases (as root: installs what they need)

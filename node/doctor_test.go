@@ -92,6 +92,7 @@ func TestDoctorOnHealthyNodes(t *testing.T) {
 }
 
 func TestDoctorOnAMisconfiguredNode(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0") // for an address at which nothing listens
 	if err != nil {
 		t.Fatal(err)

@@ -149,6 +149,7 @@ func startFileMesh(t *testing.T, s *fileSite, useSeed bool) (seed, a, b *testNod
 }
 
 func TestFilesThroughMesh(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("three nodes")
 	}

@@ -16,6 +16,7 @@ import (
 
 // Any host tells how all others are, and which have an image.
 func TestFleetFromAnyHost(t *testing.T) {
+	t.Parallel()
 	reg := origintest.Start(t)
 	key := newKey(t)
 	config := func(zone string, bootstrap ...string) Config {
@@ -74,6 +75,7 @@ func TestFleetFromAnyHost(t *testing.T) {
 }
 
 func TestFleetAsksHostsThatOnlyTheirZoneKnows(t *testing.T) {
+	t.Parallel()
 	key := newKey(t)
 	var west []*testNode
 	start := func(zone string, before func(*node)) *testNode {

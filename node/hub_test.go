@@ -103,6 +103,7 @@ func TestHubFile(t *testing.T) {
 // them from there while the hub is away, and the cache has the model by name. A private model leaves the
 // hub once too, and only clients that the hub has allowed get it.
 func TestPreheatModel(t *testing.T) {
+	t.Parallel()
 	h, commit, files := newHub(t)
 	private := map[string][]byte{"config.json": []byte(`{"model_type": "private"}`), "model.safetensors": bytes.Repeat([]byte("secret"), 1<<20)}
 	h.Add("models/Org/Private", hubtest.Repository{Private: true, Tokens: []string{"owner", "reader"}})
@@ -180,6 +181,7 @@ func TestPreheatModel(t *testing.T) {
 
 // TestPreheatFromManyFiles: all nodes get the selected file of a dataset that has very many.
 func TestPreheatFromManyFiles(t *testing.T) {
+	t.Parallel()
 	h, _, _ := newHub(t)
 	h.PageSize = 5000
 	files := map[string][]byte{}

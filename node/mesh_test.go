@@ -72,6 +72,7 @@ func TestBootstrapKinds(t *testing.T) {
 }
 
 func TestBootstrapFileIsReadAgain(t *testing.T) {
+	t.Parallel()
 	key, file := newKey(t), filepath.Join(t.TempDir(), "peers")
 	c := testConfig(t, key)
 	c.P2P.Bootstrap = []string{"file:" + file} // not there yet
@@ -112,6 +113,7 @@ func multicastWorks() bool {
 // Each node knows one member by its --bootstrap, and finds all others, with their zones, from
 // there.
 func TestMeshOfZones(t *testing.T) {
+	t.Parallel()
 	key := newKey(t)
 	c := testConfig(t, key)
 	c.Zone, c.Seed = "east", true
@@ -174,6 +176,7 @@ func TestRejoinAfterRestart(t *testing.T) {
 }
 
 func TestNodeWithAnotherMeshKeyCannotJoin(t *testing.T) {
+	t.Parallel()
 	inside := launch(t, testConfig(t, newKey(t)), nil)
 	c := testConfig(t, newKey(t))
 	bare, _, _ := strings.Cut(inside.peerAddr(t), "/p2p/")
@@ -239,6 +242,7 @@ func hasIPv6() bool {
 }
 
 func TestRegistrySendsABlobOnce(t *testing.T) {
+	t.Parallel()
 	reg := origintest.Start(t)
 	path, data := pushRandom(t, reg, 3<<20+17, 1)
 	key := newKey(t)

@@ -139,6 +139,7 @@ func TestUnavailableRegistryIsNotBlamedOnTheNode(t *testing.T) {
 
 // A client gets the manifests of two tags, and then their layers.
 func TestTwoTagsAreTwoPulls(t *testing.T) {
+	t.Parallel()
 	reg := origintest.Start(t)
 	c := testConfig(t, "")
 	c.Origin.Registries = []Registry{{Host: "registry.test", URL: reg.URL}}

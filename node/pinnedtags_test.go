@@ -17,6 +17,7 @@ import (
 // An earlier release has pinned an image, and its tag is lost or has expired. The node asks the registry
 // about the tag again, so that other nodes find the tag in a later outage.
 func TestPinnedTagOutlivesStale(t *testing.T) {
+	t.Parallel()
 	img, err := random.Image(100, 1)
 	if err != nil {
 		t.Fatal(err)

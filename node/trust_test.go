@@ -162,6 +162,7 @@ func TestRevoke(t *testing.T) {
 // Only peers on the allow list can connect. The node applies changes of the list, but ignores an
 // invalid one.
 func TestAllowPeers(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "allow")
 	write := func(text string) { // in one step, because the node may read the file at any time
 		if err := errors.Join(os.WriteFile(path+".new", []byte(text), 0o600), os.Rename(path+".new", path)); err != nil {

@@ -113,6 +113,7 @@ func TestIdentityOfAnOlderVersion(t *testing.T) {
 
 // If nothing tells which of two hosts is the copy, both keep their identity, and doctor names it.
 func TestTwoHostsWithOneIdentity(t *testing.T) {
+	t.Parallel()
 	c := testConfig(t, newKey(t))
 	first := launch(t, c, nil)
 	first.stop()

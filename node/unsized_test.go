@@ -15,6 +15,7 @@ import (
 // If a registry sends a blob slowly and without its length, only one node reads it from there. The
 // other nodes wait for that node, even if they ask for the blob later.
 func TestBlobWithoutLengthIsReadOnce(t *testing.T) {
+	t.Parallel()
 	for _, seeds := range []int{0, 1, 2} {
 		t.Run(fmt.Sprint(seeds, " seeds"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"testing/iotest"
 	"time"
 
@@ -165,7 +166,9 @@ func TestDownloadGivesUp(t *testing.T) {
 }
 
 // A run continues after the bytes that an interrupted one has synced, and verifies the whole file.
-func TestDownloadResumes(t *testing.T) {
+func TestDownloadResumes(t *testing.T) { synctest.Test(t, testDownloadResumes) }
+
+func testDownloadResumes(t *testing.T) {
 	data := sample(1, 100_000)
 	sum := md5.Sum(data) //nolint:gosec // as above
 	j, _ := newJob(t, func(off int64, tag string) (*Answer, error) {
