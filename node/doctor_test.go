@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/e2e/testkit"
 	"github.com/meshd-project/meshd/internal/fileperm/permtest"
 	"github.com/meshd-project/meshd/internal/sockets"
 	"github.com/meshd-project/meshd/seed/origin/origintest"
@@ -93,12 +94,7 @@ func TestDoctorOnHealthyNodes(t *testing.T) {
 
 func TestDoctorOnAMisconfiguredNode(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0") // for an address at which nothing listens
-	if err != nil {
-		t.Fatal(err)
-	}
-	unused := l.Addr().(*net.TCPAddr)
-	l.Close()
+	unused := testkit.ClosedPort(t)
 	c := testConfig(t, newKey(t))
 	keyDir := permtest.SharedDir(t)
 	if err := os.Rename(c.P2P.MeshKey, filepath.Join(keyDir, "mesh.key")); err != nil {

@@ -74,7 +74,13 @@ func TestTokenStaysWithNodeThatNamesNoHub(t *testing.T) {
 	m := newTestModel(t, "a.bin=0123456789")
 	at, err := url.Parse(m.server.URL)
 	must(t, err)
-	node := httptest.NewServer(http.StripPrefix(hub.Prefix, httputil.NewSingleHostReverseProxy(at)))
+	var died atomic.Bool // the node keeps its port, because another test could take a closed one
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if died.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		http.StripPrefix(hub.Prefix, httputil.NewSingleHostReverseProxy(at)).ServeHTTP(w, r)
+	}))
 	defer node.Close()
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		t.Error("a request went to a hub that the node does not use")
@@ -85,7 +91,7 @@ func TestTokenStaysWithNodeThatNamesNoHub(t *testing.T) {
 	if _, _, err := s.list(t.Context(), "models/org/missing", "main", "Bearer secret"); err == nil {
 		t.Fatal("a missing repository was listed")
 	}
-	node.Close()
+	died.Store(true)
 	if _, err := s.Open(t.Context(), File{URL: "/org/missing/resolve/main/a.bin"}, 0, ""); !noResponse(err) {
 		t.Errorf("a file without the node: %v", err)
 	}
