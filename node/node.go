@@ -83,7 +83,11 @@ func build(ctx context.Context, cfg Config) (*node, error) {
 		log.Infow("rate limits", "download", down.Both(), "upload", up.Both(), "origin", origin.Both())
 	}
 	p := newProcess(cfg)
-	p.fdStore = systemd.OpenStore()
+	store, err := systemd.OpenStore()
+	if err != nil {
+		log.Warnw("cannot store sockets in systemd, a restart may fail running pulls", "err", err)
+	}
+	p.fdStore = store
 	return openParts(ctx, p)
 }
 

@@ -1,13 +1,18 @@
 package systemd
 
 import (
+	"errors"
 	"net"
 	"os"
 	"strings"
+	"syscall"
+	"time"
 )
 
 // listenerPrefix and a flag make the name of a listening socket. Its note is the flag's value.
 const listenerPrefix = "listener-"
+
+const portPoll = 10 * time.Millisecond
 
 // TakeListeners returns the listening sockets of the previous process whose addresses are still
 // wanted, and frees the ports of all others. The keys of both maps are flags.
@@ -47,4 +52,28 @@ func (s *Store) ReleaseListener(flag string) {
 	if s != nil {
 		s.remove(listenerPrefix + flag)
 	}
+}
+
+// awaitFreePort returns false if the port of a stored socket is still in use at the deadline. Only
+// listening sockets have a port of their own.
+func (s *Store) awaitFreePort(name string, deadline time.Time) bool {
+	addr, err := os.ReadFile(s.path(name))
+	if err != nil || !strings.HasPrefix(name, listenerPrefix) {
+		return true
+	}
+	for isInUse(string(addr)) {
+		if time.Now().After(deadline) {
+			return false
+		}
+		time.Sleep(portPoll)
+	}
+	return true
+}
+
+func isInUse(addr string) bool {
+	l, err := net.Listen("tcp", addr)
+	if err == nil {
+		_ = l.Close()
+	}
+	return errors.Is(err, syscall.EADDRINUSE)
 }

@@ -2,9 +2,10 @@ package systemd
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,9 +16,10 @@ import (
 const (
 	directoryEnv = "FD_STORE_DIRECTORY"
 	restartMark  = "restarting"
-	firstFD      = 3 // of those that systemd passes, see sd_listen_fds(3)
 	// maxUntaken is how long clients wait for a start that hangs.
 	maxUntaken = 5 * time.Second
+	// maxPortWait is how long a start waits for systemd to close a listening socket.
+	maxPortWait = time.Second
 )
 
 // Store is the file descriptor store of the service. A nil Store stores nothing.
@@ -35,27 +37,59 @@ type Store struct {
 // OpenStore returns the store with the sockets of the previous process, nil if the unit has no
 // store. Call it before starting child processes, which would inherit the sockets. Those that are
 // not taken within maxUntaken are closed.
-func OpenStore() *Store {
+//
+// Behind a wrapper it empties the store, and returns nil and an error that is meant for the log.
+func OpenStore() (*Store, error) {
 	dir := os.Getenv(directoryEnv)
 	if dir == "" || os.Getenv("NOTIFY_SOCKET") == "" {
-		return nil
+		return nil, nil
 	}
 	s := newStore(dir, passedFiles())
+	if !startedBySystemd() {
+		s.discardUntaken()
+		return nil, errWrapped
+	}
 	time.AfterFunc(maxUntaken, s.discardUntaken)
+	return s, nil
+}
+
+// newStore takes the result of passedFiles.
+func newStore(dir string, passed map[string]*os.File) *Store {
+	s := &Store{dir: dir, inherited: make(map[string]*os.File)}
+	_ = os.Remove(filepath.Join(dir, restartMark))
+	_ = os.MkdirAll(s.path(""), 0o700) // put reports the error
+	lost := make(map[string]struct{})
+	notes, _ := os.ReadDir(s.path(""))
+	for _, note := range notes {
+		lost[note.Name()] = struct{}{}
+	}
+	for name, f := range passed {
+		if f == nil {
+			lost[name] = struct{}{}
+			continue
+		}
+		s.inherited[name] = f
+		delete(lost, name)
+	}
+	s.removeLost(slices.Sorted(maps.Keys(lost)))
 	return s
 }
 
-func newStore(dir string, inherited map[string]*os.File) *Store {
-	s := &Store{dir: dir, inherited: inherited}
-	_ = os.Remove(filepath.Join(dir, restartMark))
-	_ = os.MkdirAll(s.path(""), 0o700) // put reports the error
-	entries, _ := os.ReadDir(s.path(""))
-	for _, e := range entries {
-		if inherited[e.Name()] == nil {
-			s.removeNote(e.Name())
+// removeLost has systemd close the sockets that have not reached this process, and waits until
+// their ports are free. If that fails, their notes stay, so that the unit and the next process can
+// try again.
+func (s *Store) removeLost(names []string) {
+	for _, name := range names {
+		if notifyRemoved(name) != nil {
+			return
 		}
 	}
-	return s
+	deadline := time.Now().Add(maxPortWait)
+	for _, name := range names {
+		if s.awaitFreePort(name, deadline) {
+			s.removeNote(name)
+		}
+	}
 }
 
 // discardUntaken sends the waiting clients away, so that they go to the registry. It holds the lock
@@ -74,24 +108,6 @@ func (s *Store) discardUntaken() {
 func (s *Store) discard(name string, f *os.File) {
 	_ = withFD(f, func(fd int) error { return syscall.Shutdown(fd, syscall.SHUT_RDWR) })
 	s.remove(name)
-}
-
-// passedFiles returns the files that systemd has passed to this process, and hides them from child
-// processes.
-func passedFiles() map[string]*os.File {
-	names := os.Getenv("LISTEN_FDNAMES")
-	if names == "" || os.Getenv("LISTEN_PID") != strconv.Itoa(os.Getpid()) {
-		return nil
-	}
-	files := make(map[string]*os.File)
-	for i, name := range strings.Split(names, ":") {
-		syscall.CloseOnExec(firstFD + i)
-		files[name] = os.NewFile(uintptr(firstFD+i), name)
-	}
-	for _, name := range []string{"LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES"} {
-		_ = os.Unsetenv(name)
-	}
-	return files
 }
 
 // Restarting reports whether systemd stops this process in order to start another.
@@ -127,13 +143,15 @@ func (s *Store) removeNote(name string) { _ = os.Remove(s.path(name)) }
 // remove makes systemd close its copy of a socket. If systemd is busy, that happens later.
 func (s *Store) remove(name string) {
 	s.removeNote(name)
-	err := Notify("FDSTOREREMOVE=1\nFDNAME=" + name)
+	err := notifyRemoved(name)
 	stalled := errors.Is(err, os.ErrDeadlineExceeded)
 	s.stalled.Store(stalled)
 	if stalled {
 		go s.remove(name)
 	}
 }
+
+func notifyRemoved(name string) error { return Notify("FDSTOREREMOVE=1\nFDNAME=" + name) }
 
 // take returns the inherited sockets whose names have a prefix. The caller closes them.
 func (s *Store) take(prefix string) map[string]*os.File {

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -190,18 +189,4 @@ func get(url string) (string, error) {
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	return string(body), err
-}
-
-func TestChildrenInheritNothing(t *testing.T) {
-	if os.Getenv("LISTEN_FDNAMES") == "passed" {
-		files := passedFiles()
-		must(t, exec.Command("sh", "-c", `[ ! -e /proc/self/fd/3 ] && [ -z "$LISTEN_PID" ]`).Run())
-		must(t, files["passed"].Close())
-		return
-	}
-	cmd := exec.Command("sh", "-c", `export LISTEN_PID=$$ LISTEN_FDNAMES=passed; exec "$0" -test.run "$1" 3</dev/null`, os.Args[0], t.Name())
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Errorf("%v: %s", err, out)
-	}
 }
