@@ -28,6 +28,10 @@ const (
 // MaxHashDelay is how long a slow hash may queue for its budget.
 const MaxHashDelay = 20 * time.Second
 
+// lastHashesTime is how long a store that is closing still begins slow hashes. That saves the
+// permissions of the last pulls, unless the host is overloaded.
+const lastHashesTime = 500 * time.Millisecond
+
 func argon2id(secret, salt []byte) Hash {
 	return Hash(argon2.IDKey(secret, salt, hashPasses, hashMemory, 1, sha256.Size))
 }
@@ -36,11 +40,32 @@ func argon2id(secret, salt []byte) Hash {
 type budgets struct {
 	proven, unproven *rate.Limiter
 	turn             chan struct{} // has a value while a hash is computed
+	ended            chan struct{} // closed when no more turns are given
 }
 
 func newBudgets() budgets {
-	return budgets{rate.NewLimiter(hashesPerSecond, hashBurst), rate.NewLimiter(hashesPerSecond, hashBurst), make(chan struct{}, 1)}
+	return budgets{
+		proven:   rate.NewLimiter(hashesPerSecond, hashBurst),
+		unproven: rate.NewLimiter(hashesPerSecond, hashBurst),
+		turn:     make(chan struct{}, 1),
+		ended:    make(chan struct{}),
+	}
 }
+
+// takeTurn waits until no other hash is computed. It returns false if end is called first.
+func (b budgets) takeTurn() bool {
+	select {
+	case b.turn <- struct{}{}:
+		return true
+	case <-b.ended:
+		return false
+	}
+}
+
+func (b budgets) releaseTurn() { <-b.turn }
+
+// end drops the hashes that wait for their turn.
+func (b budgets) end() { close(b.ended) }
 
 // reserve returns how long an account has to wait for its hash. ok is false if that is too long.
 func (b budgets) reserve(a *account, mayQueue bool) (delay time.Duration, ok bool) {
@@ -100,7 +125,7 @@ func (s *Store) IsClaimed(l Login) bool {
 }
 
 // SlowHash returns the hash by which other nodes know a login, and claims the login's account. The
-// result is zero if ctx ends first, or if too many logins are waiting.
+// result is zero if ctx ends or the store closes first, or if too many logins are waiting.
 func (s *Store) SlowHash(ctx context.Context, l Login) Hash {
 	s.mu.Lock()
 	a := s.accountOf(l)
@@ -152,10 +177,12 @@ func (s *Store) startHash(a *account, l Login, mayQueue bool) {
 		if delay > 0 && !s.sleep(delay) {
 			return
 		}
+		if !s.budgets.takeTurn() {
+			return
+		}
 		salt := l.salt()
-		s.budgets.turn <- struct{}{}
 		slow := s.cfg.SlowHash([]byte(l.Auth), salt[:])
-		<-s.budgets.turn
+		s.budgets.releaseTurn()
 		s.setHash(a, slow)
 	})
 }

@@ -72,9 +72,31 @@ func (s *Store) Sync(ctx context.Context, l Login) {
 func (s *Store) suspendIfUnhashed(a *account) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a.id != (Hash{}) {
-		return
+	if a.id == (Hash{}) {
+		s.suspendFor(a)
 	}
+}
+
+// suspendForUnhashedRefusals is the last resort for the refusals that cannot be written, because
+// the store is closed before their slow hashes are known.
+func (s *Store) suspendForUnhashedRefusals() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range s.byLogin {
+		if a.id != (Hash{}) || !a.hasRefusal() {
+			continue
+		}
+		s.suspendFor(a)
+		if s.cfg.Share { // other nodes may have an older permission, even if the file has none
+			s.doubtful[a] = struct{}{}
+			s.noteRewrite()
+		}
+	}
+}
+
+// suspendFor leaves the unclaimed accounts out of the file for which the refusals of an account
+// without a slow hash may count. The caller holds s.mu.
+func (s *Store) suspendFor(a *account) {
 	for _, other := range s.unclaimedOf(a.user) {
 		s.doubtful[a] = struct{}{}
 		if !other.suspended {

@@ -73,7 +73,7 @@ var contentID = Hash{1}
 var (
 	// lossKey has the last start at which refusals may have been lost.
 	lossKey = Hash{1}
-	// doubtKey is only in the file, while accounts are suspended.
+	// doubtKey is only in the file, while Store.doubtful has an account.
 	doubtKey = Hash{2}
 )
 
@@ -97,14 +97,18 @@ func Open(cfg Config, maxAge time.Duration, maxEntries int) *Store {
 	return s
 }
 
-// Close saves what is not saved yet. It may be called more than once.
+// Close saves what is not saved yet. It waits for slow hashes only for lastHashesTime, and then
+// for the one that is being computed. It may be called more than once.
 func (s *Store) Close() {
 	s.mu.Lock()
 	if !s.isClosed() {
 		close(s.closed)
+		deadline := time.AfterFunc(lastHashesTime, s.budgets.end)
+		defer deadline.Stop()
 	}
 	s.mu.Unlock()
 	s.tasks.Wait()
+	s.suspendForUnhashedRefusals()
 	s.save(andSync)
 }
 

@@ -65,7 +65,7 @@ func (s *Store) forget(a *account) {
 
 func (a *account) hasRefusal() bool {
 	for _, e := range a.entries {
-		if !e.LastRefusal().IsZero() {
+		if e.refusals() != (Entry{}) {
 			return true
 		}
 	}

@@ -1,0 +1,85 @@
+package grants
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/meshd-project/meshd/mirror/grants/grantstest"
+)
+
+// overloadedHashTime is how long a slow hash takes on an overloaded host.
+const overloadedHashTime = 2 * time.Second
+
+// openOverloaded returns a store in whose queue a further slow hash waits for half a minute.
+func openOverloaded(disk Storage, share bool) *Store {
+	s := Open(Config{Storage: disk, Key: []byte("key"), Share: share, SlowHash: func(secret, salt []byte) Hash {
+		time.Sleep(overloadedHashTime)
+		return grantstest.QuickHash(secret, salt)
+	}}, week, roomy)
+	for i := range hashBurst - 1 {
+		allow(s, Login{"busy.example", fmt.Sprint("Bearer ", i)}, image)
+	}
+	return s
+}
+
+func TestCloseDoesNotWaitForQueuedHashes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openOverloaded(new(grantstest.Disk), true)
+		allow(s, login("last"), image)
+		s.WhenHashed(login("last"), func(Hash) { t.Error("the last hash was computed") })
+		go s.Sync(t.Context(), login("last"))
+		began := time.Now()
+		s.Close()
+		if took := time.Since(began); took > lastHashesTime+overloadedHashTime {
+			t.Errorf("Close took %s", took)
+		}
+	})
+}
+
+func TestCloseLosesNoRefusalWhoseHashIsQueued(t *testing.T) {
+	revoked := login("revoked")
+	bystander := Login{"other.example", revoked.Auth}
+	salt := revoked.salt()
+	slow := grantstest.QuickHash([]byte(revoked.Auth), salt[:])
+	for _, row := range []struct {
+		name         string
+		refusal      func(at time.Time) Entry
+		saved, share bool // whether the file has the older permission, and whether a peer has it
+	}{
+		{"the file has the permission", func(at time.Time) Entry { return Entry{Refused: at} }, true, false},
+		{"the image is blocked", func(at time.Time) Entry { return Entry{Blocked: at} }, true, false},
+		{"only a peer has the permission", func(at time.Time) Entry { return Entry{Refused: at} }, false, true},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				disk := new(grantstest.Disk)
+				atPeer := Excerpt{Login: map[Hash]Entry{image: {Allowed: tick()}}}
+				s := open(disk, roomy)
+				allow(s, bystander, image)
+				if row.saved {
+					allow(s, revoked, image)
+				}
+				s.Close()
+
+				s = openOverloaded(disk, row.share)
+				s.Put(revoked, image, row.refusal(tick()))
+				s.Close()
+
+				s = open(grantstest.With(disk.Synced()), roomy)
+				defer s.Close()
+				if row.share {
+					s.Adopt(slow, atPeer)
+				}
+				s.Claim(t.Context(), revoked)
+				if e := s.Get(revoked, image); e.Allowed.After(later(e.Refused, e.Blocked)) {
+					t.Error("the older permission has returned")
+				}
+				if !mayRead(s, bystander, image) {
+					t.Error("the permission of another user is lost")
+				}
+			})
+		})
+	}
+}
