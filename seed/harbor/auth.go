@@ -142,3 +142,16 @@ func (a Auth) allows(h http.Header) bool {
 	}
 	return ok
 }
+
+// whyUnauthorized returns the message of a 401. It depends only on the request, so it reveals
+// nothing about the accepted credentials.
+func whyUnauthorized(r *http.Request) string {
+	// Harbor's portal saves a login as {"username": USER, "password": PASSWORD}. Harbor 2.15 then
+	// sends a random one of these two entries as the login.
+	user, _, _ := r.BasicAuth()
+	if user == "username" || user == "password" {
+		return "wrong credentials: in the auth mode BASIC, Harbor sends only the user name or only the password. " +
+			"Choose OAUTH or CUSTOM in Harbor, and add a bearer or header line to the file of --preheat-auth"
+	}
+	return "wrong or missing credentials: see the file of --preheat-auth"
+}

@@ -94,7 +94,7 @@ func (s *server) limit(h http.Handler) http.Handler {
 		w.Header().Set("Cache-Control", "no-store")
 		if !s.cfg.Auth.allows(r.Header) && !s.allowsWebhook(w, r) {
 			w.Header().Set("WWW-Authenticate", `Basic realm="meshd preheat"`)
-			writeError(w, http.StatusUnauthorized, "wrong or missing credentials: see the file of --preheat-auth")
+			writeError(w, http.StatusUnauthorized, whyUnauthorized(r))
 			return
 		}
 		release, ok := slots.Try(sender(r))
