@@ -140,7 +140,7 @@ func (r *Reader) factsAbout(read Read, node *joined) facts {
 		return f
 	}
 	if origin, ok := read.Origin.(partsSource); ok {
-		f.sendsParts = origin.sendsParts(read.Registry)
+		f.sendsParts = origin.sendsParts(read.Ref)
 	}
 	if read.Kind == fetch.File {
 		f.inParts = r.noteRange(read.Request)

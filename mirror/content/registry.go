@@ -11,6 +11,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 	"github.com/meshd-project/meshd/internal/byterange"
 	"github.com/meshd-project/meshd/internal/fetch"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/send"
 	"github.com/meshd-project/meshd/seed/origin"
 )
@@ -65,7 +66,7 @@ func (r Registry) requestFor(q fetch.Request) origin.BlobRequest {
 
 // partsSource is an origin that may send several ranges in one response, as podman asks for them.
 type partsSource interface {
-	sendsParts(registry string) bool
+	sendsParts(oci.Ref) bool
 	openParts(context.Context, fetch.Request) (send.Content, error)
 }
 
@@ -75,7 +76,7 @@ var _ partsSource = Registry{}
 // mesh fetches their pieces, and waits for a slow registry as long as it has to.
 const partsTimeout = 5 * time.Second
 
-func (r Registry) sendsParts(registry string) bool { return r.Client.SendsParts(registry) }
+func (r Registry) sendsParts(ref oci.Ref) bool { return r.Client.SendsParts(ref) }
 
 func (r Registry) openParts(ctx context.Context, q fetch.Request) (send.Content, error) {
 	request := r.requestFor(q)

@@ -96,7 +96,7 @@ func (c *Client) begin(ctx context.Context, q *query) (<-chan result, context.Ca
 			a.awaitByte()
 		}
 		if err == nil && a.hasRange() {
-			c.unsupported.works(q.ep, rangeRequest)
+			c.unsupported.works(q, rangeRequest)
 		}
 		done <- result{a, err}
 	}()

@@ -56,7 +56,7 @@ func (c *Client) Blob(ctx context.Context, r BlobRequest) (*Body, error) {
 	switch {
 	case r.Offset == 0 && r.Length < 0:
 		return c.openBlob(ctx, q, r)
-	case !c.unsupported.has(q.ep, rangeRequest):
+	case !c.unsupported.has(q, rangeRequest):
 		return c.openRange(ctx, q, r)
 	case r.Offset > 0:
 		return nil, q.fail(ErrNoRange)
@@ -91,7 +91,7 @@ func (c *Client) openRange(ctx context.Context, q *query, r BlobRequest) (*Body,
 		b.abandon()
 		return nil, err
 	case !pastEnd:
-		c.unsupported.add(q.ep, rangeRequest, begun, err)
+		c.unsupported.add(q, rangeRequest, begun, err)
 	}
 	if r.Offset > 0 {
 		b.abandon()

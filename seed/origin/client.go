@@ -71,7 +71,7 @@ func newClient(cfg Config, dial dialer) (*Client, error) {
 	c.failedSparse = lrucache.New[string, time.Time](maxRegistries)
 	c.sentWhole = lrucache.New[string, time.Time](maxSentWhole)
 	c.links.known = lrucache.New[linkKey, link](maxLinks)
-	c.unsupported.known = lrucache.New[unsupportedKey, unsupportedKind](maxRegistries)
+	c.unsupported.known = lrucache.New[unsupportedKey, unsupportedKind](maxUnsupported)
 	c.tokens = newTokens(c.fetchToken)
 	c.defaultTransports = newTransports(dial, &tls.Config{MinVersion: tls.VersionTLS12})
 	for _, r := range cfg.Registries {

@@ -29,12 +29,12 @@ func (c *Client) awaitRange(ctx context.Context, q *query, r BlobRequest) (*Body
 	if !q.isPatient() {
 		return c.openBlob(ctx, q, r)
 	}
-	ep := q.ep
+	own := *q // the caller may change q afterwards
 	ranged, giveUp := context.WithCancelCause(ctx) // the body needs it, so it ends with ctx
 	testing, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
-		if c.ignoresRange(testing, ep, r) {
+		if c.ignoresRange(testing, &own, r) {
 			giveUp(errRangeIgnored)
 		}
 	}()
@@ -47,11 +47,11 @@ func (c *Client) awaitRange(ctx context.Context, q *query, r BlobRequest) (*Body
 
 // ignoresRange reports whether a plain GET is answered long before ctx ends. It sends none to a
 // registry that limits downloads, where requests wait for their turn.
-func (c *Client) ignoresRange(ctx context.Context, ep *endpoint, r BlobRequest) bool {
-	if !sleep.For(ctx, rangeDoubt) || c.unsupported.workedLately(ep, rangeRequest) && !sleep.For(ctx, lateRangeDoubt-rangeDoubt) {
+func (c *Client) ignoresRange(ctx context.Context, q *query, r BlobRequest) bool {
+	if !sleep.For(ctx, rangeDoubt) || c.unsupported.workedLately(q, rangeRequest) && !sleep.For(ctx, lateRangeDoubt-rangeDoubt) {
 		return false
 	}
-	return !c.limits.refusedLately(ep.name) && c.answersPlainGet(ctx, r) && sleep.For(ctx, rangeGrace)
+	return !c.limits.refusedLately(q.ep.name) && c.answersPlainGet(ctx, r) && sleep.For(ctx, rangeGrace)
 }
 
 // answersPlainGet waits for the first byte of the whole blob, and drops the answer.

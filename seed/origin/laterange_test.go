@@ -48,7 +48,7 @@ func TestPatientRequestForARange(t *testing.T) {
 				r.Length, r.Patience = 10, 10*time.Minute
 				c := f.client(plain())
 				if ep, _ := c.endpoint(r.Ref.Registry); row.worked {
-					c.unsupported.works(ep, rangeRequest)
+					c.unsupported.works(&query{ep: ep}, rangeRequest)
 				} else if row.limited {
 					c.limits.refusedAt.Add(ep.name, time.Now())
 				}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/byterange"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // partsRequest is a request for several ranges. Many storages answer it with the whole blob.
@@ -24,10 +25,10 @@ const maxParts = 200
 // ErrNoParts means that a registry does not send several ranges in one answer as they were asked for.
 var ErrNoParts = errors.New("origin does not send several ranges at once")
 
-// SendsParts reports whether Parts is worth a try at a registry.
-func (c *Client) SendsParts(registry string) bool {
-	ep, err := c.endpoint(registry)
-	return err == nil && !c.unsupported.has(ep, partsRequest) && !c.unsupported.has(ep, rangeRequest)
+// SendsParts reports whether Parts is worth a try in a repository.
+func (c *Client) SendsParts(ref oci.Ref) bool {
+	q, err := c.query(http.MethodGet, ref, "", "")
+	return err == nil && !c.unsupported.has(q, partsRequest) && !c.unsupported.has(q, rangeRequest)
 }
 
 // Parts reads ranges of a blob of size bytes in few requests. The ranges take the place of r.Offset
@@ -165,9 +166,9 @@ func refusesParts(err error) bool {
 	}, e.Status)
 }
 
-// unsupported records that the registry has not answered q as it should, and returns the error.
+// unsupported records that the repository has not answered q as it should, and returns the error.
 func (p *parts) unsupported(q *query) error {
-	p.c.unsupported.pause(q.ep, partsRequest)
+	p.c.unsupported.pause(q, partsRequest)
 	return q.fail(ErrNoParts)
 }
 

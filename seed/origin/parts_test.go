@@ -69,7 +69,7 @@ func TestPartsAreRightOrFail(t *testing.T) {
 			if n := reg.Sent(origintest.Blobs).Gets; n != tt.gets {
 				t.Errorf("%d requests, want %d", n, tt.gets)
 			}
-			if sends := c.SendsParts("reg.test"); sends == errors.Is(tt.want, ErrNoParts) {
+			if sends := c.SendsParts(wholeBlob().Ref); sends == errors.Is(tt.want, ErrNoParts) {
 				t.Errorf("SendsParts is %v", sends)
 			}
 		})

@@ -17,19 +17,23 @@ import (
 
 // Some registries, and proxies before them, serve content only by a plain GET. They answer a HEAD
 // or a request with a Range with any status, with an unusable header, or not at all. So after such
-// a request has failed, a plain GET follows. If that succeeds, the registry gets no more requests
-// of the failed kind for plainGetTTL.
+// a request has failed, a plain GET follows. If that succeeds, the repository gets no more requests
+// of the failed kind for plainGetTTL. Other repositories may be served in another way, for example
+// if this one is a cache of another registry.
 const (
 	rangeRequest requestKind = "Range"
 	headRequest  requestKind = "HEAD"
 )
 
-const plainGetTTL = 10 * time.Minute
+const (
+	plainGetTTL = 10 * time.Minute
+	maxUnsupported = 1 << 14 // entries
+)
 
 // requestKind is a kind of request that a registry may not support.
 type requestKind string
 
-// unsupported remembers which kinds of requests a registry does not support. It is safe for
+// unsupported remembers which kinds of requests each repository does not support. It is safe for
 // concurrent use.
 type unsupported struct {
 	mu    sync.Mutex // held to change an entry
@@ -37,27 +41,42 @@ type unsupported struct {
 }
 
 type unsupportedKey struct {
-	registry string
-	kind     requestKind
+	registry   string
+	repository string // "" for all of them
+	kind       requestKind
+}
+
+// unsupportedKeys returns the keys for the repository of q, and for its whole registry.
+func unsupportedKeys(q *query, kind requestKind) (repository, registry unsupportedKey) {
+	return unsupportedKey{q.ep.name, q.repository, kind}, unsupportedKey{q.ep.name, "", kind}
 }
 
 // unsupportedKind says when requests of one kind worked last and failed last, and until when none are
 // sent. That is zero if the failure may have been an accident.
 type unsupportedKind struct{ worked, failed, until time.Time }
 
-// has reports whether a registry is known not to support requests of this kind.
-func (u *unsupported) has(ep *endpoint, kind requestKind) bool {
-	k, _ := u.known.Get(unsupportedKey{ep.name, kind})
-	return time.Now().Before(k.until)
+// has reports whether the repository of q is known not to support requests of this kind.
+func (u *unsupported) has(q *query, kind requestKind) bool {
+	repository, registry := unsupportedKeys(q, kind)
+	here, _ := u.known.Get(repository)
+	everywhere, _ := u.known.Get(registry)
+	return time.Now().Before(here.until) || time.Now().Before(everywhere.until)
 }
 
 // add records that a request of this kind, sent at the time begun, has failed with err, and that a
 // plain GET for the same content has succeeded. If the registry may just have been busy or
 // restarting, a second failure in a row has to confirm the first one.
-func (u *unsupported) add(ep *endpoint, kind requestKind, begun time.Time, err error) {
+//
+// A time-out counts for the whole registry, unless such requests work in some repository. Otherwise
+// the first pull from each repository would have to wait for it again.
+func (u *unsupported) add(q *query, kind requestKind, begun time.Time, err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	key, now := unsupportedKey{ep.name, kind}, time.Now()
+	key, registry := unsupportedKeys(q, kind)
+	if errors.Is(err, ErrTimeout) && !u.workedLately(q, kind) {
+		key = registry
+	}
+	now := time.Now()
 	before, _ := u.known.Get(key)
 	switch {
 	case begun.Before(before.worked):
@@ -66,15 +85,17 @@ func (u *unsupported) add(ep *endpoint, kind requestKind, begun time.Time, err e
 		u.known.Add(key, unsupportedKind{failed: now})
 		return
 	}
-	log.Infow("registry refuses a kind of request, using plain GETs for a while", "origin", ep.name, "kind", string(kind), "dur", plainGetTTL, "err", err)
+	log.Infow("registry refuses a kind of request, using plain GETs for a while",
+		"origin", key.registry, "repository", key.repository, "kind", string(kind), "dur", plainGetTTL, "err", err)
 	u.known.Add(key, unsupportedKind{failed: now, until: now.Add(plainGetTTL)})
 }
 
-// pause records that a registry has refused a request of this kind. It gets none for plainGetTTL.
-func (u *unsupported) pause(ep *endpoint, kind requestKind) {
+// pause records that a repository has refused a request of this kind. It gets none for plainGetTTL.
+func (u *unsupported) pause(q *query, kind requestKind) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.known.Add(unsupportedKey{ep.name, kind}, unsupportedKind{until: time.Now().Add(plainGetTTL)})
+	repository, _ := unsupportedKeys(q, kind)
+	u.known.Add(repository, unsupportedKind{until: time.Now().Add(plainGetTTL)})
 }
 
 // mayBeAccident reports whether the next request of the same kind may succeed, although one failed
@@ -84,17 +105,21 @@ func mayBeAccident(kind requestKind, err error) bool {
 	return errors.As(err, &e) && e.retry || kind == headRequest && errors.Is(err, ErrTimeout)
 }
 
-// workedLately reports whether the last request of this kind has worked, within plainGetTTL.
-func (u *unsupported) workedLately(ep *endpoint, kind requestKind) bool {
-	k, _ := u.known.Get(unsupportedKey{ep.name, kind})
+// workedLately reports whether a request of this kind has worked within plainGetTTL, in any
+// repository of the registry of q.
+func (u *unsupported) workedLately(q *query, kind requestKind) bool {
+	_, registry := unsupportedKeys(q, kind)
+	k, _ := u.known.Get(registry)
 	return time.Since(k.worked) < plainGetTTL
 }
 
-// works records that a registry supports requests of this kind.
-func (u *unsupported) works(ep *endpoint, kind requestKind) {
+// works records that the repository of q supports requests of this kind.
+func (u *unsupported) works(q *query, kind requestKind) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.known.Add(unsupportedKey{ep.name, kind}, unsupportedKind{worked: time.Now()})
+	repository, registry := unsupportedKeys(q, kind)
+	u.known.Add(repository, unsupportedKind{worked: time.Now()})
+	u.known.Add(registry, unsupportedKind{worked: time.Now()})
 }
 
 // plainGetMayHelp reports whether a plain GET may succeed after another request for the same
@@ -124,7 +149,7 @@ func plainGetMayHelp(ctx context.Context, err error) bool {
 func (c *Client) headOrGet(ctx context.Context, q *query, check func(*answer) error) (*answer, error) {
 	get := *q
 	get.method, get.patience = http.MethodGet, 0
-	if c.unsupported.has(q.ep, headRequest) {
+	if c.unsupported.has(q, headRequest) {
 		*q = get
 		return c.send(ctx, q)
 	}
@@ -135,7 +160,7 @@ func (c *Client) headOrGet(ctx context.Context, q *query, check func(*answer) er
 		refusal = check(a)
 	}
 	if refusal == nil {
-		c.unsupported.works(q.ep, headRequest)
+		c.unsupported.works(q, headRequest)
 		return a, nil
 	}
 	missing := q.final404 && errors.Is(refusal, oci.ErrNotFound)
@@ -148,7 +173,7 @@ func (c *Client) headOrGet(ctx context.Context, q *query, check func(*answer) er
 	a, err := c.send(ctx, q)
 	slow := errors.Is(refusal, ErrTimeout) && time.Since(getBegun) > headerTimeout/failoverShare
 	if err == nil && !slow { // a slow registry may answer the next HEAD
-		c.unsupported.add(q.ep, headRequest, begun, refusal)
+		c.unsupported.add(q, headRequest, begun, refusal)
 	}
 	return a, err
 }

@@ -80,6 +80,42 @@ func (l *requests) add(r *http.Request) {
 	}
 }
 
+// Harbor's proxy cache responds to the HEAD of a layer with a 404 until it has stored that layer.
+func TestRefusedHeadStaysWithItsRepository(t *testing.T) {
+	for name, refuse := range map[string]http.HandlerFunc{"404": status(404), "no answer": hang} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newMemNetwork(t)
+				var asked requests
+				f.serve("http://reg.test", "10.0.0.1", func(w http.ResponseWriter, r *http.Request) {
+					asked.add(r)
+					if r.Method == http.MethodHead && strings.Contains(r.URL.Path, "/cache/") {
+						refuse(w, r)
+						return
+					}
+					serveBlob(w, r)
+				})
+				c := f.client(plain())
+				head := func(repositories string) {
+					for repository := range strings.FieldsSeq(repositories) {
+						r := wholeBlob()
+						r.Repository = repository
+						if _, err := c.HeadBlob(t.Context(), r); err != nil {
+							t.Fatal(err)
+						}
+					}
+				}
+				head("team/app cache/app cache/app")
+				asked.Reset()
+				head("cache/app team/app team/other")
+				if got := asked.String(); got != "GHH" {
+					t.Errorf("the registry got %s", got)
+				}
+			})
+		})
+	}
+}
+
 // A registry that refuses ranges is read by plain GETs. It is not asked for ranges again for a
 // while.
 func TestRangeRefused(t *testing.T) {
