@@ -14,7 +14,7 @@ var (
 	ErrDenied       = errors.New("denied by the origin")       // 403
 	ErrNotFound     = errors.New("not found at the origin")    // 404
 	ErrThrottled    = errors.New("throttled by the origin")    // 429
-	// ErrBadCredentials is a 401 of the token server, which holds for all repositories.
+	// ErrBadCredentials is a 401 of the token server. Some send it for a missing right too.
 	ErrBadCredentials = errors.New("credentials refused by the token server")
 	// ErrPage means that something between this node and the registry has responded in its place.
 	ErrPage = errors.New("a web page instead of the registry's answer")
@@ -48,7 +48,7 @@ func IsOutage(err error) bool {
 	var oe OriginError
 	if errors.As(err, &oe) {
 		status, _, _ := oe.HTTP()
-		return status < 400 || status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
+		return status < http.StatusBadRequest || VerdictOf(status).IsOutage()
 	}
 	var other NoOutage
 	return !errors.Is(err, context.Canceled) && !errors.As(err, &other)
@@ -72,7 +72,7 @@ func IsHTML(h http.Header) bool {
 
 // IsRefusal reports whether err is a refusal by the registry: 401, 403, 404, 410 or 412.
 func IsRefusal(err error) bool {
-	return Status(err) == http.StatusUnauthorized || IsForbidden(err) || IsGone(err)
+	return VerdictOf(Status(err)) == Refused || IsGone(err)
 }
 
 // IsForbidden reports whether err is a 403 or 412 of the registry. Vulnerability scanners block
@@ -92,12 +92,10 @@ func Status(err error) int {
 }
 
 // IsGone reports whether err is a 404 or 410 of the registry.
-func IsGone(err error) bool {
-	return Status(err) == http.StatusNotFound || Status(err) == http.StatusGone
-}
+func IsGone(err error) bool { return VerdictOf(Status(err)) == Absent }
 
 // IsLimit reports whether err is a 429 of the registry.
-func IsLimit(err error) bool { return Status(err) == http.StatusTooManyRequests }
+func IsLimit(err error) bool { return VerdictOf(Status(err)) == RateLimited }
 
 // TooLargeError is an answer of the registry with more than Limit bytes.
 type TooLargeError struct{ Limit int64 }

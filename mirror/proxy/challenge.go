@@ -28,7 +28,8 @@ func (x relay) ping(r *http.Request) (*http.Response, error) {
 		return x.challenge(r, "")
 	}
 	resp, err := x.transport.RoundTrip(r)
-	if err == nil && isChallenge(resp.StatusCode) && origin.TokenRealm(resp.Header) == "" {
+	refused := err == nil && isChallenge(resp.StatusCode) && origin.TokenRealm(resp.Header) == ""
+	if refused && !x.refusesAllLogins(r.Context()) {
 		x.noteRefusal("", r.Header.Get("Authorization"))
 	}
 	return resp, err

@@ -42,6 +42,8 @@ func (l *testLogins) AdoptToken(_ oci.Ref, _, token string, _ time.Duration) {
 	l.adopted.Store("Bearer " + token)
 }
 
+func (*testLogins) RefusesAllLogins(context.Context, string) bool { return false }
+
 func (l *testLogins) AcceptsLogin(context.Context, string, string) bool {
 	l.tests.Add(1)
 	return !l.revoked.Load()

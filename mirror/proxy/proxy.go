@@ -82,6 +82,8 @@ type Origin interface {
 	AdoptToken(ref oci.Ref, login, token string, life time.Duration)
 	// AcceptsLogin reports whether "docker login" would succeed.
 	AcceptsLogin(ctx context.Context, registry, login string) bool
+	// RefusesAllLogins reports whether the 401 to a login is only a sign of an outage.
+	RefusesAllLogins(ctx context.Context, registry string) bool
 }
 
 // Access decides who may read what in an outage. [names.Resolver] implements it.

@@ -94,9 +94,7 @@ func try(send roundTrip, r *http.Request, timeout time.Duration) (*http.Response
 	return resp, nil
 }
 
-func isOutage(status int) bool {
-	return status >= http.StatusInternalServerError || status == http.StatusTooManyRequests
-}
+func isOutage(status int) bool { return oci.VerdictOf(status).IsOutage() }
 
 // ownResponse returns a response of the proxy in place of the registry's.
 func ownResponse(status int, json string) *http.Response {

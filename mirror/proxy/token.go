@@ -169,6 +169,7 @@ func (x relay) remember(q tokenRequest, token string, life time.Duration) {
 // noteNoToken tells the mirror of a token server's refusal, because the client stops here.
 func (x relay) noteNoToken(ctx context.Context, q tokenRequest, resp *http.Response) {
 	switch {
+	case isChallenge(resp.StatusCode) && x.refusesAllLogins(ctx):
 	case isChallenge(resp.StatusCode) && q.login != "" && !x.isStillValid(ctx, q.login):
 		x.noteRefusal("", q.login)
 	case q.login == "" && oci.IsHTML(resp.Header): // it may come from a firewall
@@ -178,6 +179,12 @@ func (x relay) noteNoToken(ctx context.Context, q tokenRequest, resp *http.Respo
 			x.noteRefusal(repository, q.login)
 		}
 	}
+}
+
+// refusesAllLogins reports whether a 401 is only a sign of an outage. It does not end with the
+// client's request.
+func (x relay) refusesAllLogins(ctx context.Context) bool {
+	return x.origin.RefusesAllLogins(context.WithoutCancel(ctx), x.registry)
 }
 
 // isStillValid reports whether a refused login only lacks a right. It tests only a password that

@@ -2,12 +2,15 @@ package origin
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptrace"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // answer is the response of one host: the registry, or one that it redirects to. Its body has to
@@ -17,6 +20,8 @@ type answer struct {
 	cancel     context.CancelCauseFunc // ends the request; call it when done with the body
 	kind       addressKinds            // of the address that answered, not that of a proxy
 	redirected bool                    // a redirect led to another host, which sent this answer
+	fromHarbor bool                    // see oci.Response
+	tokenDate  time.Time               // see Decision
 	mirror     *mirror                 // that the request went to; nil for the registry
 	dropLink   func()                  // set if the answer came by a kept link, so that the registry was not asked
 }
@@ -121,104 +126,6 @@ func causeOf(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// sendToHop sends q to one host. If the host asks for credentials, sendToHop repeats q with a
-// token or with the client's login. The registry itself gets the login only if no token is to be
-// had, because ghcr.io refuses requests that have a login.
-func (c *Client) sendToHop(ctx context.Context, q *query, h hop) (*answer, error) {
-	authorization := h.cred.header
-	if !q.tokenRequest && !h.redirected {
-		if header := c.tokens.expected(ctx, q, h.cred); header != "" {
-			authorization = header
-		} else if h.cred.basic && q.repeatable() {
-			authorization = ""
-		}
-	}
-	a, err := c.roundTrip(ctx, q, h, authorization)
-	if err != nil || a.StatusCode < 400 || q.tokenRequest || !h.cred.exchangeable() || !q.rewind() {
-		return a, err
-	}
-	if a.StatusCode == http.StatusUnauthorized {
-		if ch, ok := bearerChallenge(a.Header.Values("WWW-Authenticate")); ok {
-			return c.answerChallenge(ctx, q, h, a, ch, authorization)
-		}
-	}
-	if authorization == "" && h.cred.basic && refusesAnonymous(a.StatusCode) {
-		a.drain()
-		return c.sendLogin(ctx, q, h)
-	}
-	return a, nil
-}
-
-// refusesAnonymous reports whether a registry may have sent this status only because the request
-// was anonymous. Then the same request with a login may succeed.
-func refusesAnonymous(status int) bool {
-	switch status {
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone, http.StatusTooManyRequests:
-		return true
-	}
-	return false
-}
-
-// sendLogin sends q with the client's login.
-func (c *Client) sendLogin(ctx context.Context, q *query, h hop) (*answer, error) {
-	a, err := c.roundTrip(ctx, q, h, h.cred.header)
-	if err == nil && a.StatusCode < 400 {
-		c.tokens.expectLogin(q, h.cred)
-	}
-	return a, err
-}
-
-// answerChallenge gets the token that a host asks for in its 401, and repeats the request with it.
-// If there is no usable token and the host also accepts logins, it gets the client's login instead.
-// rejected is the Authorization header that led to the 401.
-func (c *Client) answerChallenge(ctx context.Context, q *query, h hop, a *answer, ch map[string]string, rejected string) (*answer, error) {
-	ownKind := h.ownKind
-	if ownKind == 0 {
-		ownKind = a.kind
-	}
-	refusal := answerError(q, a)
-	tokenCtx, mayLogIn := ctx, h.cred.basic && asksForLogin(refusal.Challenge)
-	if mayLogIn { // leave time for that
-		var cancel context.CancelFunc
-		tokenCtx, cancel = context.WithTimeout(ctx, headerTimeout/failoverShare)
-		defer cancel()
-	}
-	key, token, err := c.tokenFor(tokenCtx, q, h, ch, ownKind, rejected)
-	switch {
-	case err != nil && mayLogIn && ctx.Err() == nil:
-		log.Debugw("no token, sending the login to the registry itself", "origin", q.ep.name, "err", err)
-		return c.sendLogin(ctx, q, h)
-	case err != nil:
-		return nil, tokenError(refusal, err)
-	}
-	if a, err = c.roundTrip(ctx, q, h, token); err != nil {
-		return nil, err
-	}
-	switch {
-	case a.StatusCode == http.StatusUnauthorized:
-		c.tokens.reject(q, h.cred, key, token)
-		if mayLogIn && q.rewind() {
-			a.drain()
-			return c.sendLogin(ctx, q, h)
-		}
-	case !h.redirected:
-		c.tokens.expect(q, h.cred, key, ownKind)
-	}
-	return a, nil
-}
-
-// tokenFor returns the Authorization header with the token that a challenge asks for, and the key
-// of that token.
-func (c *Client) tokenFor(ctx context.Context, q *query, h hop, ch map[string]string, ownKind addressKinds, rejected string) (tokenKey, string, error) {
-	key, err := newTokenKey(q, h, ch)
-	if err != nil {
-		return key, "", err
-	}
-	c.tokens.discard(accessOf(q, h.cred), key, rejected)
-	token, err := c.tokens.get(ctx, q.ep, ownKind, key, h.cred)
-	return key, token, err
-}
-
 // sendOnce sends one HTTP request. The answer's body can be read until its cancel is called.
 func (c *Client) sendOnce(ctx context.Context, q *query, h hop, authorization string) (*answer, error) {
 	w, err := q.ep.wayTo(ctx, h.url, h.allowed, q.blob)
@@ -269,10 +176,21 @@ func (c *Client) sendOnce(ctx context.Context, q *query, h hop, authorization st
 	if !q.tokenRequest {
 		c.agents.note(ctx, q.ep.name, agent, resp.StatusCode)
 		c.pulls.note(q, resp)
+		a.fromHarbor = !h.redirected && c.pulls.isKnownHarbor(q.ep.name)
 	}
 	a.Response = resp
 	a.undoGzip(q.method)
 	return a, nil
+}
+
+// verdict returns what the response means. The body stays readable.
+func (a *answer) verdict() oci.Verdict {
+	r := oci.Response{Status: a.StatusCode, Harbor: a.fromHarbor, Challenge: a.Header.Values("WWW-Authenticate")}
+	if r.NeedsBody() {
+		r.Body = a.drain()
+		a.Body = io.NopCloser(bytes.NewReader(r.Body))
+	}
+	return r.Verdict()
 }
 
 // drain reads the rest of a small body and closes it, so that the connection can be reused. A

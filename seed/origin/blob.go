@@ -37,6 +37,8 @@ type BlobRequest struct {
 	// Sparse means that the caller has no use for the rest of the blob. If a mirror ignores the
 	// range, the registry is asked for it. The mirror's response counts only if that fails.
 	Sparse bool
+	// Decision is as in Request. Only HeadBlob uses it.
+	Decision *Decision
 }
 
 // Blob opens a blob or a part of it. A Length that reaches past the end is cut. If the origin
@@ -47,6 +49,13 @@ func (c *Client) Blob(ctx context.Context, r BlobRequest) (*Body, error) {
 	if err != nil {
 		return nil, err
 	}
+	b, err := c.openPart(ctx, q, r)
+	c.reportRefusal(ctx, q, q.cred, err)
+	return b, err
+}
+
+// openPart does the work of Blob.
+func (c *Client) openPart(ctx context.Context, q *query, r BlobRequest) (*Body, error) {
 	if r.Offset < 0 || r.Length == 0 {
 		return nil, q.fail(fmt.Errorf("%w: %d bytes at offset %d of a blob", ErrReference, r.Length, r.Offset))
 	}
@@ -223,6 +232,7 @@ func (c *Client) HeadBlob(ctx context.Context, r BlobRequest) (size int64, err e
 	if err != nil {
 		return 0, err
 	}
+	r.Decision.applyTo(q)
 	a, err := c.headOrGet(ctx, q, func(a *answer) error {
 		a.drain()
 		// Proxies that do not understand HEAD answer it with a length of 0.
@@ -231,6 +241,7 @@ func (c *Client) HeadBlob(ctx context.Context, r BlobRequest) (size int64, err e
 		}
 		return nil
 	})
+	c.conclude(ctx, q, r.Decision, a, err)
 	if err != nil {
 		return 0, err
 	}

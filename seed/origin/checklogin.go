@@ -23,7 +23,9 @@ func (c *Client) CheckLogin(ctx context.Context, missing Request) (LoginResult, 
 		return LoginUnknown, err
 	}
 	l := c.lockoutToCheck(ep.name, missing.Authorization)
+	c.tokens.forgetRefusals(ep.name, newCredential(missing.Authorization))
 	c.AdoptToken(missing.Ref, missing.Authorization, "", 0) // a cached token outlives its password
+	missing.Decision = &Decision{TokenSince: time.Now()}
 	resp, err := c.Do(context.WithValue(ctx, checkedKey{}, l), missing)
 	if err == nil {
 		resp.Body.Close()

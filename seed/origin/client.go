@@ -1,9 +1,11 @@
 package origin
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
@@ -37,6 +39,7 @@ type Client struct {
 	hostEndpoints     hostEndpoints
 	pulls             harborPulls
 	agents            agents
+	watcher           atomic.Pointer[func(context.Context, Refusal)]
 	lockouts          sync.Map                     // *lockout by the name of the registry
 	checked           *lru.Cache[access, *lockout] // of other credentials, for CheckLogin
 

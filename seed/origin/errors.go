@@ -27,6 +27,9 @@ var (
 	ErrReference   = errors.New("malformed reference")     // by the caller; nothing was sent
 	ErrClosed      = errors.New("origin client closed")
 
+	// ErrPasswordUnchecked is a 401 of a registry whose token server also issues tokens for wrong
+	// passwords. Only Client.TestLogin tells a wrong password from a missing right there.
+	ErrPasswordUnchecked = errors.New("the password may be wrong")
 	// ErrTimeout means that the origin did not answer in time. It wraps ErrUnreachable.
 	ErrTimeout = fmt.Errorf("%w: time-out", ErrUnreachable)
 )
@@ -63,6 +66,7 @@ type Error struct {
 	retry bool
 	// badCredentials means that the token server has responded with a 401.
 	badCredentials bool
+	fromHarbor     bool // see oci.Response
 }
 
 // Code is one error of an OCI error body.
@@ -119,6 +123,8 @@ func (e *Error) Is(target error) bool {
 		return e.Status == http.StatusUnauthorized && !e.redirected
 	case oci.ErrBadCredentials:
 		return e.badCredentials
+	case ErrPasswordUnchecked:
+		return e.fromHarbor && e.Status == http.StatusUnauthorized
 	case oci.ErrDenied:
 		return e.Status == http.StatusForbidden && !e.redirected
 	case oci.ErrNotFound:
@@ -181,8 +187,13 @@ func answerError(q *query, a *answer) *Error {
 		Status:     a.StatusCode,
 		RetryAfter: retryafter.Of(a.Header),
 		redirected: a.redirected,
+		fromHarbor: a.fromHarbor,
 	}
+	verdict := a.verdict()
 	body := a.drain()
+	if verdict == oci.Down && oci.VerdictOf(a.StatusCode) != oci.Down {
+		return hiddenOutage(q, a.StatusCode, parseCodes(body))
+	}
 	if a.redirected {
 		e.host = a.Request.URL.Host
 	} else {
@@ -199,6 +210,18 @@ func answerError(q *query, a *answer) *Error {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		e.Temporary = a.redirected // a later try gets a new redirect, with a new signature
 	}
+	return e
+}
+
+// hiddenOutage returns the error for a response that means an outage, although its status is that of
+// a refusal. The error has no status, so that no caller takes it for one.
+func hiddenOutage(q *query, status int, codes []Code) *Error {
+	reason := ""
+	if len(codes) > 0 {
+		reason = codes[0].Message
+	}
+	e := q.fail(fmt.Errorf("%w: its database or storage has failed (%d: %s)", ErrUnreachable, status, clip(reason)))
+	e.Temporary = true
 	return e
 }
 

@@ -52,10 +52,16 @@ func (h harborPulls) recognize(registry string, header http.Header) {
 	h.isHarbor.ContainsOrAdd(registry, false)
 }
 
+// isKnownHarbor reports whether a challenge of a registry has shown that it is Harbor.
+func (h harborPulls) isKnownHarbor(registry string) bool {
+	harbor, _ := h.isHarbor.Get(registry)
+	return harbor
+}
+
 // note takes a registry's response to q, which may have counted as a pull.
 func (h harborPulls) note(q *query, resp *http.Response) {
 	h.recognize(q.ep.name, resp.Header)
-	if harbor, _ := h.isHarbor.Get(q.ep.name); !harbor || resp.StatusCode != http.StatusOK {
+	if !h.isKnownHarbor(q.ep.name) || resp.StatusCode != http.StatusOK {
 		return
 	}
 	_, manifest := q.manifestReference()
@@ -129,6 +135,5 @@ func (c *Client) isHarbor(ctx context.Context, ep *endpoint) bool {
 	if !known && ep.base.Host != dockerHubAPI && !c.hasOtherSources(ep) {
 		c.answers(ctx, ep)
 	}
-	harbor, _ := c.pulls.isHarbor.Get(ep.name)
-	return harbor
+	return c.pulls.isKnownHarbor(ep.name)
 }

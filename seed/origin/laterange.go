@@ -29,7 +29,7 @@ func (c *Client) awaitRange(ctx context.Context, q *query, r BlobRequest) (*Body
 	if !q.isPatient() {
 		return c.openBlob(ctx, q, r)
 	}
-	own := *q // the caller may change q afterwards
+	own := *q                                      // the caller may change q afterwards
 	ranged, giveUp := context.WithCancelCause(ctx) // the body needs it, so it ends with ctx
 	testing, stop := context.WithCancel(ctx)
 	defer stop()

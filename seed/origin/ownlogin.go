@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // forNameKey marks the context of a request for a manifest or a list, and of that for its token.
@@ -118,7 +120,7 @@ func (r guardedRequest) hidesRefusal() bool {
 func (r guardedRequest) send(ctx context.Context) (*answer, LoginResult, error) {
 	a, err := r.client.sendOnce(ctx, r.q, r.h, r.lockout.header)
 	switch {
-	case err != nil:
+	case err != nil, a.verdict() == oci.Down:
 	case a.StatusCode == http.StatusUnauthorized:
 		r.lockout.noteRefusal(r.use)
 		return a, LoginDenied, nil

@@ -5,17 +5,48 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// loginTimeout bounds AcceptsLogin, for which a refused client waits.
+// loginTimeout bounds TestLogin, for which a refused client waits.
 const loginTimeout = 5 * time.Second
 
 // AcceptsLogin reports whether a registry asks for a login and takes this one, as in "docker
 // login". That tells a wrong password from a missing right. It uses no cached token.
 func (c *Client) AcceptsLogin(ctx context.Context, registry, login string) bool {
+	return c.logIn(ctx, registry, login) == LoginAccepted
+}
+
+// TestLogin is AcceptsLogin for a caller who has just been refused. The result is LoginAccepted,
+// LoginWrong, or LoginUnknown if the registry is down or needs no login at /v2/.
+//
+// The operator's credentials have limits for failed logins. So they are tested only if a client has
+// sent them, and otherwise the result is that of their own test (ownlogin.go).
+func (c *Client) TestLogin(ctx context.Context, registry, login string) LoginResult {
+	l := c.lockoutOf(oci.Canonical(registry), login)
+	switch {
+	case l == nil:
+	case l.current().wrong:
+		return LoginWrong
+	case isForClient(ctx):
+	case l.current().refusals == 0 && l.acceptedWithin(provenFor):
+		return LoginAccepted
+	default:
+		return LoginUnknown
+	}
+	result := c.logIn(ctx, registry, login)
+	if result == LoginWrong && c.RefusesAllLogins(ctx, registry) {
+		return LoginUnknown
+	}
+	return result
+}
+
+// logIn takes the steps of "docker login".
+func (c *Client) logIn(ctx context.Context, registry, login string) LoginResult {
 	ep, err := c.endpoint(registry)
 	if err != nil {
-		return false
+		return LoginUnknown
 	}
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
@@ -23,25 +54,53 @@ func (c *Client) AcceptsLogin(ctx context.Context, registry, login string) bool 
 	ping := loginAt(&query{ep: ep}, hop{cred: newCredential(login), allowed: ep.ownKinds()})
 	a, err := c.sendOnce(ctx, ping.q, ping.h, "")
 	if err != nil {
-		return false
+		return LoginUnknown
 	}
 	a.drain()
 	if a.StatusCode != http.StatusUnauthorized {
-		return false
+		return LoginUnknown
 	}
 	authorization := login
 	if ch, ok := bearerChallenge(a.Header.Values("Www-Authenticate")); ok {
 		key, err := newTokenKey(ping.q, ping.h, ch)
 		if err != nil {
-			return false
+			return LoginUnknown
 		}
-		token, _, err := c.fetchToken(ctx, ep, a.kind, key, ping.h.cred)
+		value, _, err := c.fetchToken(ctx, ep, a.kind, key, ping.h.cred)
 		if err != nil {
-			return false
+			return loginResultOf(oci.Status(err))
 		}
-		authorization = "Bearer " + token
+		authorization = "Bearer " + value
 	}
-	return c.statusOf(ctx, ping, authorization) == http.StatusOK
+	return loginResultOf(c.statusOf(ctx, ping, authorization))
+}
+
+func loginResultOf(status int) LoginResult {
+	switch status {
+	case http.StatusOK:
+		return LoginAccepted
+	case http.StatusUnauthorized:
+		return LoginWrong
+	}
+	return LoginUnknown
+}
+
+// RefusesAllLogins reports whether a registry is down in a way that makes each login fail with a 401.
+// Harbor without its database is. Only the response about a repository shows that, so this asks
+// for one, with a token that allows nothing.
+func (c *Client) RefusesAllLogins(ctx context.Context, registry string) bool {
+	q, err := c.query(http.MethodGet, oci.Ref{Registry: registry, Repository: "library/meshd"}, "tags/list", "")
+	if err != nil || !c.pulls.isKnownHarbor(q.ep.name) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	a, err := c.sendOnce(ctx, q, hop{url: q.url, allowed: q.ep.ownKinds()}, "Bearer none")
+	if err != nil {
+		return false
+	}
+	defer a.drain()
+	return a.StatusCode == http.StatusUnauthorized && a.verdict() == oci.Down
 }
 
 // passwordTest is a request that succeeds if the operator's password is valid. Some registries also
@@ -93,6 +152,9 @@ func (c *Client) testPassword(ctx context.Context, login, worked *passwordTest, 
 			continue
 		}
 		status := c.statusOf(ctx, test, authorization)
+		if status == http.StatusUnauthorized && c.RefusesAllLogins(ctx, test.q.ep.name) {
+			return 0
+		}
 		if checks || status == http.StatusUnauthorized {
 			return status
 		}

@@ -26,7 +26,7 @@ const (
 )
 
 const (
-	plainGetTTL = 10 * time.Minute
+	plainGetTTL    = 10 * time.Minute
 	maxUnsupported = 1 << 14 // entries
 )
 
@@ -144,6 +144,12 @@ func plainGetMayHelp(ctx context.Context, err error) bool {
 	return e.Status != http.StatusServiceUnavailable
 }
 
+// needsBody reports whether only a GET can tell what the error of a HEAD means.
+func needsBody(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && oci.Response{Status: e.Status, Harbor: e.fromHarbor}.NeedsBody()
+}
+
 // headOrGet sends the HEAD q. If the registry does not support HEAD, or check refuses its answer, headOrGet
 // makes q a GET for the same content and sends that.
 func (c *Client) headOrGet(ctx context.Context, q *query, check func(*answer) error) (*answer, error) {
@@ -163,7 +169,7 @@ func (c *Client) headOrGet(ctx context.Context, q *query, check func(*answer) er
 		c.unsupported.works(q, headRequest)
 		return a, nil
 	}
-	missing := q.final404 && errors.Is(refusal, oci.ErrNotFound)
+	missing := q.final404 && errors.Is(refusal, oci.ErrNotFound) && (q.blob || !needsBody(refusal))
 	limited := q.background && errors.Is(refusal, oci.ErrThrottled)
 	if missing || limited || !plainGetMayHelp(ctx, refusal) {
 		return a, refusal

@@ -23,6 +23,7 @@ type query struct {
 	body       io.Reader        // nil if there is none; sent once
 	newBody    func() io.Reader // returns body from its beginning; nil if that is impossible
 	cred       credential
+	tokenSince time.Time // see Decision
 
 	blob             bool         // asks for a blob, whose digest is checked later
 	push             bool         // part of a push, which needs other rights than a pull

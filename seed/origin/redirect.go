@@ -1,11 +1,13 @@
 package origin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 )
 
 // maxRedirects is how many redirects of one request are followed: as many as by other clients.
@@ -30,11 +32,14 @@ func (c *Client) followRedirects(ctx context.Context, q *query) (*answer, error)
 	if !sameOrigin(q.url, q.ep.base) {
 		h.allowed = q.ep.otherKinds(q.ownKind)
 	}
+	var tokenDate time.Time // of the first hop that has used a cached token
 	for n := 0; ; n++ {
 		a, err := c.sendToHop(ctx, q, h)
 		if err != nil {
 			return nil, err
 		}
+		tokenDate = cmp.Or(tokenDate, a.tokenDate)
+		a.tokenDate = tokenDate
 		switch {
 		case a.StatusCode >= 200 && a.StatusCode < 300, a.StatusCode == http.StatusNotModified:
 			if n > 0 && a.StatusCode == http.StatusPartialContent {

@@ -23,7 +23,8 @@ type Request struct {
 	// Authorization is the client's own header; empty is anonymous.
 	Authorization string
 	// Final404: a 404 to a HEAD counts, as for a client that asks before a push. Otherwise a GET follows,
-	// because some registries do not support HEAD.
+	// because some registries do not support HEAD. It also follows if only the body can tell a deleted
+	// manifest from an outage (oci.Response.NeedsBody).
 	Final404 bool
 	// Final429: a 429 is not tried again, because the caller has another way.
 	Final429 bool
@@ -33,6 +34,8 @@ type Request struct {
 	// Runtime is the client, if it is a container runtime of this host. Only its own mirrors, and
 	// those of Registry.Mirrors, are asked what a tag names, and for referrers.
 	Runtime hostmirrors.Runtime
+	// Decision is set if the caller records the response. Otherwise see Client.WatchRefusals.
+	Decision *Decision
 	// Body is sent once: a request with a body is not repeated after a failure, a redirect or a
 	// challenge.
 	Body io.Reader
@@ -59,6 +62,7 @@ func (c *Client) Do(ctx context.Context, r Request) (*http.Response, error) {
 	} else {
 		a, err = c.send(ctx, q)
 	}
+	c.conclude(ctx, q, r.Decision, a, err)
 	if err != nil {
 		return nil, err
 	}
@@ -92,5 +96,6 @@ func (c *Client) requestQuery(r Request) (*query, error) {
 	}
 	q.body, q.final404, q.final429, q.runtime = r.Body, r.Final404, r.Final429 || r.Background, r.Runtime
 	q.background = r.Background
+	r.Decision.applyTo(q)
 	return q, nil
 }

@@ -18,7 +18,7 @@ const (
 	maxTokens = 4096 // tokens kept at once
 
 	refusalTTL   = 30 * time.Second // how long a token server's refusal is cached
-	rejectionTTL = 5 * time.Second  // how long a new token stays although rejected, see reject
+	rejectionTTL = 5 * time.Second  // how long a token that has never worked counts as new
 )
 
 // tokenKey is what a token was issued for.
@@ -73,7 +73,7 @@ type expectation struct {
 	key     tokenKey
 	ownKind addressKinds // of the registry's address
 	// adopted replaces the fields above if a client has fetched the token (Client.AdoptToken).
-	adopted *cachedToken
+	adopted *token
 }
 
 // fetchTokenFunc fetches a token, and returns it and for how long it is valid. Client.fetchToken
@@ -86,78 +86,103 @@ const tokenTimeout = 2 * headerTimeout
 // tokens caches tokens. However many requests need the same token, it is fetched once.
 type tokens struct {
 	fetch   fetchTokenFunc
-	fetches *Calls[tokenKey, cachedToken]
+	fetches *Calls[tokenKey, token]
 	expects *lru.Cache[access, expectation]
 
 	mu     sync.Mutex // held to change a token that is still the same
-	cached *lru.Cache[tokenKey, cachedToken]
+	cached *lru.Cache[tokenKey, token]
 }
 
-// cachedToken is a token. If err is set, it is the token server's refusal to issue one.
-type cachedToken struct {
-	header  string // the Authorization header
-	err     error
-	fetched time.Time
-	expires time.Time
+// token is what a request has in its Authorization header: a bearer token, the client's login, or
+// nothing. If err is set, it is the token server's refusal to issue a token.
+type token struct {
+	header    string
+	key       tokenKey
+	err       error
+	requested time.Time // from the token server; zero unless it is a bearer token
+	expires   time.Time
+	isNew     bool // it was fetched for this very request
+}
+
+func (t token) isBearer() bool { return !t.requested.IsZero() }
+
+// serves reports whether a cached token or refusal will do for q.
+func (t token) serves(q *query) bool {
+	return time.Now().Before(t.expires) && (t.err != nil || !t.requested.Before(q.tokenSince))
 }
 
 func newTokens(fetch fetchTokenFunc) *tokens {
 	t := &tokens{
-		fetch: fetch, fetches: NewCalls[tokenKey, cachedToken](),
-		cached: lrucache.New[tokenKey, cachedToken](maxTokens), expects: lrucache.New[access, expectation](maxTokens),
+		fetch: fetch, fetches: NewCalls[tokenKey, token](),
+		cached: lrucache.New[tokenKey, token](maxTokens), expects: lrucache.New[access, expectation](maxTokens),
 	}
 	t.fetches.slow = 0 // the next request needs the token too
 	return t
 }
 
-// get returns the Authorization header for key, and fetches a token if there is none. When ctx
-// ends, the fetch goes on, because the next request needs the token too.
-func (t *tokens) get(ctx context.Context, ep *endpoint, ownKind addressKinds, key tokenKey, cred credential) (string, error) {
-	known, _, err := t.fetches.Do(ctx, key, func(ctx context.Context) (cachedToken, error) {
-		known, ok := t.cached.Get(key)
-		if ok && time.Now().Before(known.expires) {
-			return known, known.err
+// get returns the token for key, and fetches one if none will do for q. When ctx ends, the fetch
+// goes on, because the next request needs the token too.
+func (t *tokens) get(ctx context.Context, q *query, ownKind addressKinds, key tokenKey, cred credential) (token, error) {
+	if known, _ := t.cached.Get(key); known.serves(q) {
+		return known, known.err // without waiting for the newer token of another request
+	}
+	own := *q
+	for {
+		got, joined, err := t.fetches.Do(ctx, key, func(ctx context.Context) (token, error) {
+			if known, _ := t.cached.Get(key); known.serves(&own) {
+				return known, known.err
+			}
+			return t.renew(ctx, &own, ownKind, key, cred)
+		})
+		// A token that was under way may still be too old.
+		if err != nil || !joined || !got.requested.Before(q.tokenSince) {
+			return got, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
-		defer cancel()
-		begun := time.Now()
-		token, ttl, err := t.fetch(ctx, ep, ownKind, key, cred)
-		switch {
-		case err == nil:
-			known = cachedToken{header: "Bearer " + token, fetched: begun, expires: begun.Add(ttl - ttl/10)}
-		case isRefusal(err) && !errors.Is(err, ErrHeldBack):
-			known = cachedToken{err: err, expires: begun.Add(refusalTTL)}
-		default:
-			return cachedToken{}, err
-		}
-		t.cached.Add(key, known)
-		return known, err
-	})
-	return known.header, err
+	}
 }
 
-// expected returns the Authorization header that the registry accepted for a query like q last
-// time, or "" if it has accepted none yet. If that was a token that has expired, expected fetches
-// a new one.
-func (t *tokens) expected(ctx context.Context, q *query, cred credential) string {
+// renew fetches a token, and caches it or the token server's refusal.
+func (t *tokens) renew(ctx context.Context, q *query, ownKind addressKinds, key tokenKey, cred credential) (token, error) {
+	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+	defer cancel()
+	begun := time.Now()
+	value, ttl, err := t.fetch(ctx, q.ep, ownKind, key, cred)
+	if err != nil {
+		if isRefusal(err) && !errors.Is(err, ErrHeldBack) {
+			t.cached.Add(key, token{err: err, expires: begun.Add(refusalTTL)})
+		}
+		return token{}, err
+	}
+	got := token{header: "Bearer " + value, key: key, requested: begun, expires: begun.Add(ttl - ttl/10)}
+	if begun.Before(q.tokenSince) { // the caller's clock is finer
+		got.requested = q.tokenSince
+	}
+	t.cached.Add(key, got)
+	got.isNew = true
+	return got, nil
+}
+
+// expected returns what the registry accepted for a query like q last time, or an empty token if it
+// has accepted nothing yet. If that was a token that is too old now, expected fetches a new one.
+func (t *tokens) expected(ctx context.Context, q *query, cred credential) token {
 	a := accessOf(q, cred)
 	e, ok := t.expects.Get(a)
 	switch {
 	case !ok:
-		return ""
+		return token{}
 	case e.login:
-		return cred.header
-	case e.adopted != nil && time.Now().Before(e.adopted.expires):
-		return e.adopted.header
+		return token{header: cred.header}
+	case e.adopted != nil && e.adopted.serves(q):
+		return *e.adopted
 	case e.adopted != nil:
-		return ""
+		return token{}
 	}
-	header, err := t.get(ctx, q.ep, e.ownKind, e.key, cred)
+	got, err := t.get(ctx, q, e.ownKind, e.key, cred)
 	if err != nil {
 		t.expects.Remove(a)
-		return "" // without a token, the registry answers with a new challenge
+		return token{} // without a token, the registry answers with a new challenge
 	}
-	return header
+	return got
 }
 
 // expect remembers that the registry accepted q with the token for key, so that the next request
@@ -172,17 +197,17 @@ func (t *tokens) expectLogin(q *query, cred credential) {
 	t.expects.Add(accessOf(q, cred), expectation{login: true})
 }
 
-// discard is called when the registry has challenged a request with header. It removes the token
-// for key if that is the same token, or if an adopted one has replaced it.
-func (t *tokens) discard(a access, key tokenKey, header string) {
+// discard removes a token that has got a 401, unless another one has replaced it.
+func (t *tokens) discard(a access, old token) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if e, _ := t.expects.Peek(a); e.adopted != nil {
-		t.expects.Remove(a)
-		t.cached.Remove(key) // it may have rights that the account has lost
+	e, _ := t.expects.Peek(a)
+	known, _ := t.cached.Peek(old.key)
+	if known.header == old.header {
+		t.cached.Remove(old.key)
 	}
-	if known, _ := t.cached.Get(key); header != "" && known.header == header { // a cached refusal has no header
-		t.cached.Remove(key)
+	if known.header == old.header || e.adopted != nil && e.adopted.header == old.header {
+		t.expects.Remove(a)
 	}
 }
 
@@ -196,31 +221,25 @@ func (t *tokens) forgetRefusals(registry string, cred credential) {
 	}
 }
 
-// drop removes the token for an access.
+// drop removes the node's own token for an access.
 func (t *tokens) drop(a access) {
 	e, _ := t.expects.Peek(a)
-	known, _ := t.cached.Peek(e.key)
-	t.discard(a, e.key, known.header)
+	if known, _ := t.cached.Peek(e.key); known.err == nil {
+		t.cached.Remove(e.key)
+	}
 }
 
-// reject is called when the registry rejects a token that it has just asked for. If the registry
-// has accepted a token for this access before, reject removes the new one, and the next request
-// fetches another. Otherwise another token would hardly help. Then this one stays in the cache
-// until rejectionTTL after its fetch, because the registry may accept it for another kind of
-// request.
-func (t *tokens) reject(q *query, cred credential, key tokenKey, header string) {
+// reject is called when the registry has refused a new token. Another one would hardly help, so this
+// one stays until rejectionTTL after its fetch. The registry may accept it for another kind of request.
+func (t *tokens) reject(rejected token) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	known, _ := t.cached.Get(key)
-	if known.header != header { // replaced meanwhile
+	known, _ := t.cached.Get(rejected.key)
+	if known.header != rejected.header { // replaced meanwhile
 		return
 	}
-	if t.expects.Contains(accessOf(q, cred)) {
-		t.cached.Remove(key)
-		return
-	}
-	known.expires = earlier(known.expires, known.fetched.Add(rejectionTTL))
-	t.cached.Add(key, known)
+	known.expires = earlier(known.expires, known.requested.Add(rejectionTTL))
+	t.cached.Add(rejected.key, known)
 }
 
 func earlier(a, b time.Time) time.Time {

@@ -30,24 +30,25 @@ func (c *Client) RelayToTokenServer(registry string, r *http.Request) (*http.Res
 }
 
 // AdoptToken makes pulls with a login use the token that a client has just got for it. Older tokens
-// are not used again, so the registry decides by the account's current rights. If token is "", the
+// are not used again, so the registry decides by the account's current rights. If value is "", the
 // next pull fetches one.
 //
 // No client may choose the token that decides what is public. So the node fetches a new anonymous
 // token of its own.
-func (c *Client) AdoptToken(ref oci.Ref, login, token string, life time.Duration) {
+func (c *Client) AdoptToken(ref oci.Ref, login, value string, life time.Duration) {
 	registry, err := canonicalRegistry(ref.Registry)
 	if err != nil {
 		return
 	}
 	pull := access{registry: registry, repository: ref.Repository}
-	var adopted cachedToken
-	if isToken(token) {
-		adopted = cachedToken{header: "Bearer " + token, expires: time.Now().Add(life - life/10)}
+	var adopted token
+	if isToken(value) {
+		adopted = token{header: "Bearer " + value, requested: time.Now(), expires: time.Now().Add(life - life/10)}
 		c.tokens.drop(pull)
 	}
 	if cred := newCredential(login); cred.basic {
 		pull.cred = cred.id
+		c.tokens.drop(pull)
 		c.tokens.expects.Add(pull, expectation{adopted: &adopted})
 	}
 }

@@ -1,0 +1,108 @@
+package oci
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Verdict is what a registry's response means for the client that has asked.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Allowed     Verdict = iota
+	Refused             // the client may not have it
+	Absent              // it does not exist, or the registry hides it from this client
+	RateLimited         // the response says nothing about the client's rights
+	Down                // the same, because the registry is broken or overloaded
+	Invalid             // the registry does not understand or support the request
+)
+
+// Response has the parts of a registry's response that decide what it means.
+type Response struct {
+	Status int
+	// Harbor means that a challenge of the registry has named Harbor's service. Only then do the
+	// other fields count.
+	Harbor    bool
+	Challenge []string // the headers WWW-Authenticate
+	Body      []byte   // empty after a HEAD
+}
+
+// Verdict returns what the response means. In doubt, a 401 is a refusal and a 404 is final.
+func (r Response) Verdict() Verdict {
+	if r.Harbor && (r.harborLacksDatabase() || r.harborLacksStorage()) {
+		return Down
+	}
+	switch r.Status {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusPreconditionFailed:
+		return Refused
+	case http.StatusNotFound, http.StatusGone:
+		return Absent
+	case http.StatusTooManyRequests:
+		return RateLimited
+	case http.StatusRequestTimeout:
+		return Down
+	}
+	switch {
+	case r.Status >= http.StatusInternalServerError:
+		return Down
+	case r.Status >= http.StatusBadRequest:
+		return Invalid
+	}
+	return Allowed
+}
+
+// NeedsBody reports whether the response to a HEAD of a manifest may mean something else than its
+// status says. Only a GET can tell.
+func (r Response) NeedsBody() bool {
+	return r.Harbor && (r.Status == http.StatusNotFound || r.Status == http.StatusUnauthorized)
+}
+
+// The rules below follow Harbor 2.15.2.
+
+var projectNotFound = regexp.MustCompile(`^project \S+ not found`)
+
+// harborLacksDatabase reports whether Harbor could not look up the project. It then sends a 401
+// with an empty challenge, as it does if the project does not exist.
+func (r Response) harborLacksDatabase() bool {
+	if r.Status != http.StatusUnauthorized || !slices.Equal(r.Challenge, []string{""}) {
+		return false
+	}
+	e := r.firstError()
+	return e.Message != "" && !projectNotFound.MatchString(e.Message)
+}
+
+// harborLacksStorage reports whether Harbor's database has a manifest that its storage lacks. The
+// code for a deleted manifest is NOT_FOUND. No such rule holds for blobs: a healthy Harbor sends
+// BLOB_UNKNOWN for each blob that it does not have.
+func (r Response) harborLacksStorage() bool {
+	if r.Status != http.StatusNotFound {
+		return false
+	}
+	e := r.firstError()
+	byTag := strings.Contains(string(e.Detail), `"Tag"`) // only Harbor 1 asks its storage for tags
+	return e.Code == "MANIFEST_UNKNOWN" && e.Message == "manifest unknown" && !byTag
+}
+
+type errorEntry struct {
+	Code, Message string
+	Detail        json.RawMessage
+}
+
+// firstError returns the first error in the body, or an empty one.
+func (r Response) firstError() errorEntry {
+	var body struct{ Errors []errorEntry }
+	if json.Unmarshal(r.Body, &body) != nil || len(body.Errors) == 0 {
+		return errorEntry{}
+	}
+	return body.Errors[0]
+}
+
+// VerdictOf returns what a status means at a registry without rules of its own.
+func VerdictOf(status int) Verdict { return Response{Status: status}.Verdict() }
+
+// IsOutage reports whether the verdict says nothing about what the client may read.
+func (v Verdict) IsOutage() bool { return v == RateLimited || v == Down }

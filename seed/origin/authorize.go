@@ -1,0 +1,148 @@
+package origin
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// sendToHop sends q to one host. If the host asks for credentials, sendToHop repeats q with a
+// token or with the client's login. The registry itself gets the login only if no token is to be
+// had, because ghcr.io refuses requests that have a login.
+//
+// A 401 to a cached token ends only that token, whatever its challenge says. The registry may have
+// a new signing key, or the account may have got new rights.
+func (c *Client) sendToHop(ctx context.Context, q *query, h hop) (*answer, error) {
+	if q.tokenRequest || !h.cred.exchangeable() {
+		return c.roundTrip(ctx, q, h, h.cred.header)
+	}
+	var first token
+	if !h.redirected {
+		first = c.tokens.expected(ctx, q, h.cred)
+	}
+	if first.header == "" && (h.redirected || !q.repeatable()) {
+		first.header = h.cred.header
+	}
+	a, err := c.sendToken(ctx, q, h, first)
+	if err == nil && a.StatusCode == http.StatusUnauthorized && first.isBearer() {
+		c.tokens.discard(accessOf(q, h.cred), first)
+		if TokenRealm(a.Header) == "" && q.rewind() { // only a request without a token gets the challenge
+			a.drain()
+			first = token{}
+			a, err = c.sendToken(ctx, q, h, first)
+		}
+	}
+	if err != nil || a.StatusCode < http.StatusBadRequest || !q.rewind() {
+		return a, err
+	}
+	if ch, ok := bearerChallenge(a.Header.Values("WWW-Authenticate")); ok && a.StatusCode == http.StatusUnauthorized {
+		return c.answerChallenge(ctx, q, h, a, ch)
+	}
+	if first.header == "" && h.cred.basic && refusesAnonymous(a.StatusCode) {
+		return c.sendLoginAfter(ctx, q, h, answerError(q, a))
+	}
+	return a, nil
+}
+
+// sendToken sends q once, and notes in the response how old the token is.
+func (c *Client) sendToken(ctx context.Context, q *query, h hop, t token) (*answer, error) {
+	a, err := c.roundTrip(ctx, q, h, t.header)
+	if err == nil && !t.isNew {
+		a.tokenDate = t.requested
+	}
+	return a, err
+}
+
+// refusesAnonymous reports whether a registry may have sent this status only because the request
+// was anonymous. Then the same request with a login may succeed.
+func refusesAnonymous(status int) bool {
+	switch status {
+	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusGone, http.StatusTooManyRequests:
+		return true
+	}
+	return false
+}
+
+// sendLoginAfter sends q with the client's login, because the registry has refused it without. The
+// caller never sees that refusal, so the watcher gets it.
+func (c *Client) sendLoginAfter(ctx context.Context, q *query, h hop, refusal *Error) (*answer, error) {
+	a, err := c.sendLogin(ctx, q, h)
+	plainGet := q.method == http.MethodGet && q.header.Get("Range") == ""
+	loginHelps := err == nil && a.StatusCode != refusal.Status
+	// Otherwise the registry may only refuse this kind of request (plainget.go).
+	if plainGet || loginHelps || refusal.Status == http.StatusUnauthorized {
+		c.reportRefusal(ctx, q, credential{}, refusal)
+	}
+	return a, err
+}
+
+// sendLogin sends q with the client's login.
+func (c *Client) sendLogin(ctx context.Context, q *query, h hop) (*answer, error) {
+	a, err := c.roundTrip(ctx, q, h, h.cred.header)
+	if err == nil && a.StatusCode < http.StatusBadRequest {
+		c.tokens.expectLogin(q, h.cred)
+	}
+	return a, err
+}
+
+// answerChallenge gets the token that a host asks for in its 401, and repeats the request with it.
+// If there is no usable token and the host also accepts logins, it gets the client's login instead.
+func (c *Client) answerChallenge(ctx context.Context, q *query, h hop, a *answer, ch map[string]string) (*answer, error) {
+	ownKind := h.ownKind
+	if ownKind == 0 {
+		ownKind = a.kind
+	}
+	refusal := answerError(q, a)
+	tokenCtx, mayLogIn := ctx, h.cred.basic && asksForLogin(refusal.Challenge)
+	if mayLogIn { // leave time for that
+		var cancel context.CancelFunc
+		tokenCtx, cancel = context.WithTimeout(ctx, headerTimeout/failoverShare)
+		defer cancel()
+	}
+	for mayRepeat := true; ; mayRepeat = false {
+		t, err := c.tokenFor(tokenCtx, q, h, ch, ownKind)
+		switch {
+		case err != nil && mayLogIn && ctx.Err() == nil:
+			log.Debugw("no token, sending the login to the registry itself", "origin", q.ep.name, "err", err)
+			return c.sendLogin(ctx, q, h)
+		case err != nil:
+			return nil, tokenError(refusal, err)
+		}
+		a, err := c.sendToken(ctx, q, h, t)
+		if err != nil {
+			return nil, err
+		}
+		if a.StatusCode != http.StatusUnauthorized {
+			if !h.redirected {
+				c.tokens.expect(q, h.cred, t.key, ownKind)
+			}
+			return a, nil
+		}
+		counts := t.isNew || time.Since(t.requested) < rejectionTTL
+		if counts && a.verdict() == oci.Refused {
+			c.tokens.reject(t)
+		} else { // a token from an outage may lack its rights
+			c.tokens.discard(accessOf(q, h.cred), t)
+		}
+		switch {
+		case !counts && mayRepeat && q.rewind():
+			a.drain()
+		case mayLogIn && q.rewind():
+			a.drain()
+			return c.sendLogin(ctx, q, h)
+		default:
+			return a, nil
+		}
+	}
+}
+
+// tokenFor returns the token that a challenge asks for.
+func (c *Client) tokenFor(ctx context.Context, q *query, h hop, ch map[string]string, ownKind addressKinds) (token, error) {
+	key, err := newTokenKey(q, h, ch)
+	if err != nil {
+		return token{}, err
+	}
+	return c.tokens.get(ctx, q, ownKind, key, h.cred)
+}

@@ -1,0 +1,66 @@
+package origin
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Decision goes with the request of a caller that remembers what the registry allows and refuses.
+//
+// Many registries decide about a client's rights when they issue a token, and accept that token for
+// up to half an hour. So a permission is no newer than the token that got it.
+type Decision struct {
+	// TokenSince keeps the request from using a token that was requested earlier.
+	TokenSince time.Time
+	// TokenDate is set if the request succeeds with a cached token. It says when that token was
+	// requested. Otherwise it is zero: the registry has decided just now.
+	TokenDate time.Time
+}
+
+// applyTo makes q follow the decision, which may be nil.
+func (d *Decision) applyTo(q *query) {
+	if d != nil {
+		q.tokenSince = d.TokenSince
+	}
+}
+
+// Refusal is a 401, 403 or 412 for a manifest or blob.
+type Refusal struct {
+	oci.Ref
+	Reference     string // a tag or a digest
+	Blob          bool
+	Authorization string // that was refused; empty is anonymous
+	Err           error
+}
+
+// WatchRefusals has watch called with each refusal that no caller with a Decision gets to see. The
+// refused request returns after watch does. A later call replaces the watcher.
+func (c *Client) WatchRefusals(watch func(context.Context, Refusal)) { c.watcher.Store(&watch) }
+
+// conclude tells the result of q to the caller's Decision, or to the watcher if that is nil.
+func (c *Client) conclude(ctx context.Context, q *query, d *Decision, a *answer, err error) {
+	switch {
+	case d == nil:
+		c.reportRefusal(ctx, q, q.cred, err)
+	case err == nil:
+		d.TokenDate = a.tokenDate
+	}
+}
+
+// reportRefusal calls the watcher if err is the registry's refusal of a pull.
+func (c *Client) reportRefusal(ctx context.Context, q *query, cred credential, err error) {
+	watch := c.watcher.Load()
+	if watch == nil || q.push || oci.VerdictOf(oci.Status(err)) != oci.Refused {
+		return
+	}
+	reference, ok := q.manifestReference()
+	if q.blob {
+		_, reference, ok = strings.Cut(strings.TrimPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository), "/blobs/")
+	}
+	if ok {
+		(*watch)(ctx, Refusal{oci.Ref{Registry: q.ep.name, Repository: q.repository}, reference, q.blob, cred.header, err})
+	}
+}
