@@ -68,9 +68,6 @@ type streak struct {
 	wrong    bool      // and has failed
 	until    time.Time // the end of the pause
 	only     string    // the repository of all refusals, if they have one; others are not paused
-	// spareTry lets one request for a name pass a pause that a blob has begun. A seed requests blobs
-	// of any repository that hosts pull, but names only of those that the operator has chosen.
-	spareTry bool
 }
 
 func newLockout(registry, header string) *lockout {
@@ -222,7 +219,7 @@ func (l *lockout) noteTest(result LoginResult) {
 			l.streak.refusals = maxRefusals - 1 // the first pause begins now
 		}
 		l.streak.wrong = true
-		l.streak.add("", false)
+		l.streak.add("")
 	case LoginAccepted:
 		l.accepted = time.Now()
 		l.streak = streak{}
@@ -230,22 +227,23 @@ func (l *lockout) noteTest(result LoginResult) {
 	}
 }
 
-// admit reports whether a request may be sent. That may use up the spare try. A pause that clients
-// have begun holds only after a test.
+// admit reports whether a request may be sent. A pause that clients have begun holds only after a
+// test.
+//
+// Unless the password has failed that test, the account may only lack some rights. Then a request
+// for a name passes the pause, if its repository has refused nothing. A seed requests blobs of any
+// repository that hosts pull, but names only of those that the operator has chosen.
 func (l *lockout) admit(u use) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	key := u.key
-	if !l.streak.pauses(key.repository) || !l.streak.tested {
+	switch {
+	case !l.streak.pauses(u.key.repository), !l.streak.tested:
 		return true
-	}
-	sameRepository := func(other limitKey) bool { return other.repository == key.repository }
-	maySpare := u.forName && !u.check
-	if !maySpare || !l.streak.spareTry || slices.ContainsFunc(l.refused.Keys(), sameRepository) {
+	case l.streak.wrong, !u.forName, u.check:
 		return false
 	}
-	l.streak.spareTry = false
-	return true
+	sameRepository := func(other limitKey) bool { return other.repository == u.key.repository }
+	return !slices.ContainsFunc(l.refused.Keys(), sameRepository)
 }
 
 // noteRefusal takes a 401 to the credentials.
@@ -260,15 +258,15 @@ func (l *lockout) noteRefusal(u use) {
 	}
 	if l.streak.wrong && !l.streak.pauses("") { // the request took the place of a test
 		l.commanded = time.Time{}
-		l.streak.add("", false)
+		l.streak.add("")
 	}
 	if l.streak.pauses(key.repository) || time.Since(last) < firstLockout {
-		return // it was sent together with others, or was the spare try
+		return // it was sent together with others, or has passed the pause
 	}
 	if !last.IsZero() && last.Before(l.accepted) {
 		return // the credentials have worked elsewhere since, so they only lack the right to this
 	}
-	l.streak.add(key.repository, !u.forName)
+	l.streak.add(key.repository)
 }
 
 // noteSuccess ends the streak. again repeats the request, and is nil if that is not possible.
@@ -291,7 +289,7 @@ func (s *streak) pauses(repository string) bool {
 }
 
 // add counts a refusal for a repository, or for the whole registry if repository is "".
-func (s *streak) add(repository string, forBlob bool) {
+func (s *streak) add(repository string) {
 	if s.refusals == 0 {
 		s.only = repository
 	} else if s.only != repository {
@@ -300,6 +298,5 @@ func (s *streak) add(repository string, forBlob bool) {
 	s.refusals++
 	if s.refusals >= maxRefusals {
 		s.until = time.Now().Add(min(firstLockout<<min(s.refusals-maxRefusals, 10), maxLockout))
-		s.spareTry = forBlob
 	}
 }

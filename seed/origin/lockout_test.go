@@ -20,11 +20,12 @@ import (
 
 // passwordCounter is a registry that wants a password, and counts how often it gets one.
 type passwordCounter struct {
-	accepts  atomic.Bool
-	openRoot atomic.Bool // a login succeeds without a password
-	tokens   bool        // the password goes to a token server
-	got      atomic.Int64
-	failed   atomic.Int64
+	accepts    atomic.Bool
+	openRoot   atomic.Bool // a login succeeds without a password
+	strictRoot bool        // but not with a wrong one
+	tokens     bool        // the password goes to a token server
+	got        atomic.Int64
+	failed     atomic.Int64
 }
 
 func (p *passwordCounter) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -40,7 +41,8 @@ func (p *passwordCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 	if time.Sleep(10 * time.Millisecond); sent {
 		p.got.Add(1)
 	}
-	if p.openRoot.Load() && (r.URL.Path == "/v2/" || r.URL.RequestURI() == "/token") {
+	isLogin := r.URL.Path == "/v2/" || r.URL.RequestURI() == "/token"
+	if isLogin && p.openRoot.Load() && !(sent && p.strictRoot) {
 		return w.Result(), nil
 	}
 	if !sent || !p.accepts.Load() || strings.Contains(r.URL.RequestURI(), "foreign") {
@@ -106,23 +108,27 @@ func TestForeignRepositoriesDoNotPauseValidCredentials(t *testing.T) {
 	}
 	const blobs, names = "blob:foreign1 blob:foreign2 blob:foreign3 blob:foreign4 blob:foreign5 ", "foreign1 foreign2 foreign3 foreign4 foreign5 "
 	for _, row := range []struct {
-		name              string
-		openRoot, expired bool
-		requests          string // repositories, in turn; a minute passes at "wait"
+		name                 string
+		openRoot, strictRoot bool
+		failures             int64  // of the password if it has expired, else 0
+		requests             string // repositories, in turn; a minute passes at "wait"
 	}{
-		{"a login proves them", false, false, names + "own"},
-		{"an earlier request proves them", true, false, "own " + names + "other"},
-		{"blobs leave a try for a name", true, false, blobs + "foreign1 own"},
-		{"only one repository refuses", true, false, "foreign wait foreign wait foreign own"},
-		{"expired", false, true, blobs + "a b c d"},
-		{"expired, and a login would prove nothing", true, true, blobs + "a b c d"},
+		{"a login proves them", false, false, 0, names + "own"},
+		{"an earlier request proves them", true, false, 0, "own " + names + "other"},
+		{"refused blobs hold up no name", true, false, 0, blobs + "foreign1 own"},
+		{"refused names hold up no other", true, false, 0, blobs + names + "own"},
+		{"only one repository refuses", true, false, 0, "foreign wait foreign wait foreign own"},
+		{"expired", false, false, 2, blobs + "a b c d"},
+		{"expired, and a login needs no password", true, true, 2, blobs + "a b c d"},
+		// Each repository that the operator has chosen gets one try.
+		{"expired, and a login would prove nothing", true, false, maxRefusals + 4, blobs + "a b c d a b c d blob:e"},
 	} {
 		for _, tokens := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, tokens %v", row.name, tokens), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					registry := &passwordCounter{tokens: tokens}
+					registry, expired := &passwordCounter{tokens: tokens, strictRoot: row.strictRoot}, row.failures > 0
 					registry.openRoot.Store(row.openRoot)
-					registry.accepts.Store(!row.expired)
+					registry.accepts.Store(!expired)
 					c, _ := New(Config{Transport: registry, Registries: []Registry{{Host: "h.example", Credentials: file}}})
 					defer c.Close()
 					var last error
@@ -133,10 +139,10 @@ func TestForeignRepositoriesDoNotPauseValidCredentials(t *testing.T) {
 							last = requestAsOperator(t.Context(), c, request)
 						}
 					}
-					if failed := registry.failed.Load(); row.expired && failed > maxRefusals+1 {
+					if failed := registry.failed.Load(); expired && failed != row.failures {
 						t.Errorf("the expired password failed %d times", failed)
 					}
-					if row.expired && !errors.Is(last, ErrHeldBack) || !row.expired && last != nil {
+					if expired && !errors.Is(last, ErrHeldBack) || !expired && last != nil {
 						t.Errorf("the last request ended with %v", last)
 					}
 				})

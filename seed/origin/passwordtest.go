@@ -148,7 +148,8 @@ func (c *Client) testPassword(ctx context.Context, login, worked *passwordTest, 
 			continue
 		}
 		checks := test.checked || c.needsPassword(ctx, test)
-		if !checks && !test.q.tokenRequest { // token servers refuse a wrong password even if they need none
+		// Token servers and many registries refuse a wrong password even if they need none.
+		if !checks && !test.q.tokenRequest && worked != nil {
 			continue
 		}
 		status := c.statusOf(ctx, test, authorization)
