@@ -44,6 +44,7 @@ type Mirror struct {
 func New(cfg Config, from Registries) *Mirror {
 	cfg = cfg.withDefaults()
 	resolver := names.New(cfg.forNames(), from)
+	from.WatchRefusals(resolver.Overhear)
 	layers := newPositions()
 	m := &Mirror{
 		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),

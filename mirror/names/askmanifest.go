@@ -32,7 +32,7 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 		scope = oneQuestion
 	}
 	doc, err := askOnce(ctx, r, q.caller(), question, scope, func(ctx context.Context) (Document, error) {
-		at := r.clock.now()
+		q, at := r.withDecision(q), r.clock.now()
 		doc, err := r.headOrGet(ctx, q)
 		switch _, aboutReferrers := q.Subject(); {
 		case err == nil && !oci.IsSchema1(doc.MediaType):
@@ -167,7 +167,7 @@ func (r *Resolver) content(ctx context.Context, q Query, head Document) (Documen
 	doc, ok := r.local(q.caller(), head.Digest)
 	if !ok {
 		c := q.caller()
-		if c.Auth != anonymous && r.askPublic(ctx, ManifestName(q.Ref, head.Digest)) {
+		if c.Auth != anonymous && !r.WantsLogin(q.Ref) && r.askPublic(ctx, ManifestName(q.Ref, head.Digest)) {
 			c = c.Anonymous()
 		}
 		// Without the size, which is wrong in some responses to a HEAD.
@@ -222,7 +222,7 @@ func (r *Resolver) send(ctx context.Context, q Query, noneMatch digest.Digest) (
 	r.stats.originAsks.Add(1)
 	resp, err := r.registries.Do(ctx, origin.Request{
 		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.Reference(), Header: h, Authorization: q.Auth, Final404: q.Final404, Final429: q.LoginNext,
-		Runtime: q.Runtime, Background: q.background,
+		Runtime: q.Runtime, Background: q.background, Decision: q.decision,
 	})
 	if err = r.classify(ctx, q.Auth, q.Name, err); err != nil {
 		return nil, fmt.Errorf("%s manifest %s of %s: %w", strings.ToLower(q.method()), q.Reference(), q.Ref, err)

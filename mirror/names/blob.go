@@ -99,20 +99,33 @@ func (r *Resolver) renewManifest(ctx context.Context, c Caller, d digest.Digest)
 func (r *Resolver) askBlob(ctx context.Context, c Caller, d digest.Digest, final404 bool) (Grant, error) {
 	return askOnce(ctx, r, c, "blob "+d.String(), wholeRepository, func(ctx context.Context) (Grant, error) {
 		r.stats.originAsks.Add(1)
-		return r.headBlob(ctx, origin.BlobRequest{Ref: c.Ref, Digest: d, Authorization: c.Auth, Final404: final404})
+		return r.headBlob(ctx, origin.BlobRequest{Ref: c.Ref, Digest: d, Authorization: c.Auth, Final404: final404}, r.renewalLimit())
 	})
 }
 
-func (r *Resolver) headBlob(ctx context.Context, q origin.BlobRequest) (Grant, error) {
-	n, at := BlobName(q.Ref, q.Digest), r.clock.now()
+// askIfHeld is askBlob for a caller who has a grant, and only needs to hear that the repository has
+// the blob. The token of that grant will do.
+func (r *Resolver) askIfHeld(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
+	return askOnce(ctx, r, c, "held "+d.String(), wholeRepository, func(ctx context.Context) (Grant, error) {
+		r.stats.originAsks.Add(1)
+		return r.headBlob(ctx, origin.BlobRequest{Ref: c.Ref, Digest: d, Authorization: c.Auth}, time.Now().Add(-r.cfg.GrantTTL))
+	})
+}
+
+// headBlob sends q with a token that is newer than some time, and records the response.
+func (r *Resolver) headBlob(ctx context.Context, q origin.BlobRequest, tokenSince time.Time) (Grant, error) {
+	n, auth := BlobName(q.Ref, q.Digest), q.Authorization
+	q.Decision = r.decisionSince(auth, n, tokenSince)
+	at := r.clock.now()
 	size, err := r.registries.HeadBlob(ctx, q)
-	if err = r.classify(ctx, q.Authorization, n, err); err != nil {
-		r.refused(ctx, q.Authorization, n, err)
+	if err = r.classify(ctx, auth, n, err); err != nil {
+		r.refused(ctx, auth, n, err)
 		return Grant{}, fmt.Errorf("head blob %s of %s: %w", q.Digest, q.Ref, err)
 	}
 	r.noteReadable(q.Ref)
-	r.noteGiven(q.Authorization, n)
-	return r.ledger.allow(q.Authorization, n, entry{permission: askedAt(at), size: max(size, -1), confirmed: true}), nil
+	r.noteGiven(auth, n)
+	r.unbar(auth, n, at)
+	return r.ledger.allow(auth, n, entry{permission: r.permissionBy(q.Decision, at, auth, n), size: max(size, -1), confirmed: true}), nil
 }
 
 // requestFor returns what the mesh is asked for if a caller may read a blob by the grant g. A public
@@ -160,7 +173,7 @@ func (r *Resolver) askConfirmation(ctx context.Context, c Caller, n Name, g Gran
 		return nil
 	}
 	_, _, err := answerOr(ctx, r, c, func(ctx context.Context) (Grant, error) {
-		return r.askBlob(ctx, c, d, false)
+		return r.askIfHeld(ctx, c, d)
 	}, func(ctx context.Context, cause error) (Grant, error) {
 		g.stale = true
 		if !r.confirmed(n, g) {

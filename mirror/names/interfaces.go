@@ -18,6 +18,7 @@ type Registries interface {
 	Do(context.Context, origin.Request) (*http.Response, error)
 	HeadBlob(context.Context, origin.BlobRequest) (size int64, err error)
 	Sent(ref oci.Ref, d digest.Digest, authorization string) bool
+	TestLogin(ctx context.Context, registry, login string) origin.LoginResult
 	Waiting(registry string) error
 	Answers(ctx context.Context, registry string) bool
 	Tunnelled(registry string) bool

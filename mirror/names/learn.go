@@ -46,7 +46,7 @@ func (r *Resolver) noteOpen(ref oci.Ref, at time.Time) {
 	if last, _ := r.opened.Peek(ref); at.After(last) {
 		r.opened.Add(ref, at)
 	}
-	if r.ledger.dropUnchecked(ref, at) {
+	if r.ledger.dropRefusal(Name{Ref: ref, Kind: unchecked}, at) {
 		r.noteChange()
 	}
 }
@@ -59,15 +59,22 @@ func (r *Resolver) remember(n Name) {
 // allowed records the registry's response to a query that was sent at some time.
 func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	public, own := q.Auth == anonymous, ManifestName(q.Ref, doc.Digest)
-	m := Means(Target{Digest: doc.Digest}, at, public)
-	r.ledger.allow(q.Auth, own, entry{permission: askedAt(at), size: doc.Size, confirmed: true})
-	r.ledger.cover(q.Auth, q.Ref, doc, askedAt(at))
-	if !public {
+	if q.decision != nil {
+		r.unbar(q.Auth, q.Name, at)
+	}
+	p := r.permissionBy(q.decision, at, q.Auth, q.Name, own)
+	m := Means(Target{Digest: doc.Digest}, at, false)
+	r.ledger.allow(q.Auth, own, entry{permission: p, size: doc.Size, confirmed: true})
+	r.ledger.cover(q.Auth, q.Ref, doc, p)
+	if public {
+		m.PublicAt = p.at
+	} else {
 		r.noteHeld(own, at)
 		r.noteLogin(q.Auth, q.Name, at)
-		r.ledger.save(q.Auth, q.scope(unchecked), grants.Entry{Allowed: at})
+		r.ledger.save(q.Auth, q.scope(unchecked), grants.Entry{Allowed: p.at})
+		r.ledger.save(q.Auth, q.scope(registry), grants.Entry{Allowed: p.at})
 		defer func() { // both need the new record
-			r.checkMember(q, at)
+			r.checkMember(q, p.at)
 			r.tellGrants(q.Auth, q.Name)
 		}()
 	}

@@ -154,7 +154,7 @@ func (l *ledger) read(auth string, n Name, get func(Hash) (entry, bool)) entry {
 	e.at = later(e.at, saved.Allowed)
 	e.refused = later(e.refused, saved.LastRefusal())
 	e.blocked = saved.Blocked.After(saved.Allowed)
-	if n.Kind == unchecked && e.at.After(e.refused) {
+	if (n.Kind == unchecked || n.Kind == barred) && e.at.After(e.refused) {
 		e.refused = time.Time{}
 	}
 	return e
@@ -175,12 +175,16 @@ func (l *ledger) isUnknownTo(auth string, n Name) bool {
 
 // own returns the grant of exactly these credentials. ok reports whether it may serve in an outage.
 func (l *ledger) own(auth string, n Name) (g Grant, ok bool) {
+	if !l.barredAt(auth, n).IsZero() {
+		return Grant{}, false
+	}
 	g = Grant{entry: l.raw(auth, n), holder: auth}
 	if refused := l.refusedAt(auth, n); !refused.IsZero() {
 		if !g.at.After(refused) {
 			return Grant{}, false
 		}
-		if g.assumed = (time.Time{}); !g.asked.After(refused) {
+		g.assumed = time.Time{}
+		if !g.asked.After(refused) {
 			g.asked = time.Time{}
 		}
 	}
@@ -228,7 +232,8 @@ func (l *ledger) allow(auth string, n Name, add entry) Grant {
 		e.permission = permission{later(e.at, add.at), later(e.asked, add.asked), later(e.assumed, add.assumed)}
 		e.confirmed = e.confirmed || add.confirmed
 	})}
-	l.refusedAt(auth, n) // keeps the order of eviction
+	l.refusedAt(auth, n) // both keep the order of eviction
+	l.barredAt(auth, n)
 	return g
 }
 
@@ -296,12 +301,11 @@ func (l *ledger) block(auth string, n Name) {
 	l.save(auth, n, grants.Entry{Blocked: e.refused})
 }
 
-// dropUnchecked takes back the unchecked refusal of a repository to anonymous clients, if the
-// registry has allowed them an image there at a later time. It reports whether it did.
-func (l *ledger) dropUnchecked(ref oci.Ref, allowed time.Time) bool {
+// dropRefusal takes back the refusal of a scope to anonymous clients, if it is older than a
+// permission. It reports whether it did.
+func (l *ledger) dropRefusal(scope Name, allowed time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	scope := Name{Ref: ref, Kind: unchecked}
 	if refused := l.refusalOf(anonymous, scope); refused.IsZero() || !allowed.After(refused) {
 		return false
 	}

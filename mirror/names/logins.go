@@ -77,11 +77,14 @@ func (r *Resolver) noteHeld(n Name, at time.Time) {
 
 func (r *Resolver) isHeld(n Name) bool { return !r.grants.Content(n.accessKey()).Allowed.IsZero() }
 
-// noteLogin records that the registry has given a name to some credentials.
+// noteLogin records that the registry has given a name to some credentials. That gives no access:
+// a tag or a list needs a grant for its content too.
 func (r *Resolver) noteLogin(auth string, n Name, at time.Time) {
 	r.noteHeld(n, at)
 	r.noteHeld(n.scope(repository), at)
-	r.ledger.save(auth, n, grants.Entry{Allowed: at})
+	if n.Kind != Manifest { // it has that grant, with the date of its token
+		r.ledger.save(auth, n, grants.Entry{Allowed: at})
+	}
 }
 
 // lastLogin returns when the registry last gave anything in the repository of n to credentials.

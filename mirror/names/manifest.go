@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/opencontainers/go-digest"
 
@@ -33,6 +34,9 @@ type Query struct {
 	background bool // see origin.Request
 	// only is the one version whose manifest is worth a download, or anyVersion.
 	only Hash
+
+	tokenSince time.Time        // an older token cannot answer this query
+	decision   *origin.Decision // set while the registry is asked, see withDecision
 }
 
 // asker says on whose behalf a query is made.
@@ -143,6 +147,9 @@ func sameResponse(q Query, tag Record, doc Document) bool {
 // Config.TagShare.
 func (r *Resolver) shared(ctx context.Context, q Query) (Document, bool) {
 	if r.cfg.TagShare <= 0 || q.Auth != anonymous || !r.mesh().Content.AnyConnected(ctx) {
+		return Document{}, false
+	}
+	if !r.ledger.barredAt(anonymous, q.Name).IsZero() {
 		return Document{}, false
 	}
 	m, ok := r.askWitness(ctx, q.Name, r.cfg.TagShare)

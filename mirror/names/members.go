@@ -2,7 +2,6 @@ package names
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
@@ -19,6 +18,9 @@ import (
 // that arrives after that still counts.
 const proofTimeout = time.Second
 
+// proofWindow is how much later than a permission the refusal of that request may come.
+const proofWindow = time.Minute
+
 // noteMember takes a permission for a name, and reports whether the caller is a member now. The
 // proof is that an anonymous request for the name was refused just after the permission. An earlier
 // refusal proves nothing, because the name may have turned public in between.
@@ -26,7 +28,7 @@ func (r *Resolver) noteMember(auth string, n Name, at time.Time) bool {
 	refused, _ := r.strangers.Peek(n)
 	ofImage, _ := r.strangers.Peek(r.contentOf(n))
 	refused = later(refused, ofImage)
-	private := refused.After(at) && refused.Sub(at) < PrivateTTL
+	private := refused.After(at) && refused.Sub(at) < proofWindow
 	member := private || r.isMember(auth, n)
 	if member {
 		r.addMember(auth, n, at)
@@ -46,7 +48,7 @@ func (r *Resolver) checkMember(q Query, at time.Time) {
 	if member || q.Kind == Referrers || r.Limited(q.Name) {
 		return
 	}
-	if !strings.HasPrefix(q.Auth, "Basic ") {
+	if !isPassword(q.Auth) {
 		return // a token may be new for each pull
 	}
 	opened, _ := r.opened.Peek(q.Ref)
@@ -70,7 +72,7 @@ func (r *Resolver) checkMember(q Query, at time.Time) {
 func (r *Resolver) askAsStranger(ctx context.Context, n Name) error {
 	ctx, cancel := context.WithTimeout(ctx, publicPatience)
 	defer cancel()
-	q := headOf(anonymous, n, ownNode)
+	q := r.withDecision(headOf(anonymous, n, ownNode))
 	q.Final404 = true
 	q.background = true
 	at := r.clock.now()

@@ -31,6 +31,8 @@ const (
 	registry   Kind = "registry"
 	// unchecked is the repository after a 403 or 412, until the registry allows an image in it.
 	unchecked Kind = "unchecked"
+	// barred is the repository after a 403 that may be meant for this host alone (barred.go).
+	barred Kind = "barred"
 )
 
 // Runtime is a client for which mirrors of this host name the tags of a registry. What they say is

@@ -38,6 +38,7 @@ func (r *Resolver) tell(n Name) {
 // Hear compares the report of any member with what this node knows. If the member seems to know
 // better, Hear asks the registry. An error means that it could not, or not yet.
 func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
+	r.retireList(n, theirs.Meaning)
 	anonymousErr := r.hearPublicNews(ctx, n, theirs)
 	if anonymousErr != nil && !r.Limited(n) && !errors.Is(anonymousErr, errNoBudget) {
 		return anonymousErr // a request with the node's credentials would fail too
@@ -48,7 +49,9 @@ func (r *Resolver) Hear(ctx context.Context, n Name, theirs Report) error {
 		anonymousErr = cmp.Or(anonymousErr, r.Hear(ctx, TagName(n.Ref, theirs.Commit), theirs))
 	}
 	lost := later(own.LostAt, theirs.LostAt).After(own.At) && !own.At.IsZero()
-	behind := theirs.PublicAt.IsZero() && isBehind(own, own.At, theirs.Meaning, theirs.At)
+	_, aboutReferrers := n.Subject()
+	retired := aboutReferrers && !own.At.IsZero() && own.Target == Target{}
+	behind := theirs.PublicAt.IsZero() && (retired || isBehind(own, own.At, theirs.Meaning, theirs.At))
 	if !r.Vouches(n.Ref) || !lost && !behind {
 		return anonymousErr
 	}
@@ -80,6 +83,7 @@ func (r *Resolver) hearPublicNews(ctx context.Context, n Name, theirs Report) (e
 	case r.Limited(n):
 		return oci.ErrThrottled
 	case refusal:
+		q.tokenSince = theirs.refusedAt()
 		err = r.check(ctx, q, r.earnedOr(urgent, theirs.refusedAt()))
 		if isRefusal(err) && r.needsSecondNode(n, theirs) {
 			r.adoptRefusals(n, theirs.Refusals)
@@ -161,9 +165,13 @@ func (r *Resolver) missesVersion(n Name, own, theirs Report) bool {
 	case n.Kind == Manifest && !r.Vouches(n.Ref):
 		return r.missesDigest(n, own, theirs)
 	case !isPublic:
-		return theirs.PublicAt.After(asked)
+		return theirs.At.After(asked)
+	case own.Digest == "" && !own.Missing:
+		return true
+	case theirs.Version != own.Version:
+		return theirs.At.After(later(own.At, asked)) // PublicAt has the dates of tokens
 	}
-	return own.Digest == "" && !own.Missing || isBehind(own.Meaning, asked, theirs.Meaning, theirs.PublicAt)
+	return theirs.PublicAt.Sub(asked) > NewsInterval
 }
 
 // missesDigest is missesVersion for a digest that another node has found public. Nobody needs this
@@ -174,7 +182,7 @@ func (r *Resolver) missesDigest(n Name, own, theirs Report) bool {
 	case !own.PublicAt.IsZero():
 		return theirs.PublicAt.Sub(own.PublicAt) > r.renewInterval()
 	case !own.refusedAt().IsZero():
-		return theirs.PublicAt.After(own.refusedAt())
+		return theirs.At.After(own.refusedAt())
 	}
 	return !r.isReadable(n.Ref)
 }
@@ -183,6 +191,7 @@ func (r *Resolver) missesDigest(n Name, own, theirs Report) bool {
 // given to this one, this node asks once more. That shows whether the refusal is for everybody, or only
 // for the other node's address. An error means that the news should be told again later.
 func (r *Resolver) HearReply(ctx context.Context, n Name, theirs Report) error {
+	r.unbarIfRefusedToo(n, theirs)
 	allowed := r.meaning(n).PublicAt
 	if allowed.IsZero() || !theirs.PublicAt.IsZero() || !theirs.refusedAt().After(allowed) {
 		return nil
@@ -190,7 +199,9 @@ func (r *Resolver) HearReply(ctx context.Context, n Name, theirs Report) error {
 	if n.Model && age(allowed) < maxTagAge {
 		return nil // each response of the hub is news, so the two nodes would take turns for ever
 	}
-	err := r.check(ctx, headOf(anonymous, n, peer), routine)
+	q := headOf(anonymous, n, peer)
+	q.tokenSince = theirs.refusedAt()
+	err := r.check(ctx, q, routine)
 	if isSilence(err) {
 		return err
 	}

@@ -1,6 +1,37 @@
 package names
 
-import "github.com/meshd-project/meshd/internal/oci"
+import (
+	"context"
+
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/seed/origin"
+)
+
+// Every refusal counts, whoever has asked. This file takes those that the resolver's own questions
+// do not meet.
+
+// Overhear records a refusal of a download, or of the anonymous request that precedes a password.
+// It is for origin.Client.WatchRefusals. The refusal may be older than a permission that is being
+// recorded, so it is no proof for noteMember.
+func (r *Resolver) Overhear(ctx context.Context, no origin.Refusal) {
+	n := TagName(no.Ref, no.Reference)
+	switch d := digest.Digest(no.Reference); {
+	case no.Blob:
+		n = BlobName(no.Ref, d)
+	case !oci.ValidTag(no.Reference):
+		n = ManifestName(no.Ref, d)
+	}
+	if _, aboutReferrers := n.Subject(); aboutReferrers || !n.Valid() {
+		return // some registries refuse these tags to clients that may pull
+	}
+	err := r.classify(ctx, no.Authorization, n, no.Err)
+	if isRefusal(err) {
+		r.recordRefusal(ctx, no.Authorization, n, err)
+		r.passOn(Query{Name: n, Auth: no.Authorization}, err)
+	}
+}
 
 // NoteRefusal records a refusal that a client of the proxy has got from the registry or its token
 // server. It counts for the whole registry if the caller names no repository.

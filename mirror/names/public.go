@@ -13,9 +13,9 @@ import (
 
 const (
 	// After the registry has said that something is public, it is not asked again for PublicTTL;
-	// after it has said private, for PrivateTTL.
+	// after it has said private, for PrivateTTL. Each question costs a token of its own.
 	PublicTTL  = 5 * time.Minute
-	PrivateTTL = time.Minute
+	PrivateTTL = 5 * time.Minute
 	// publicPatience is how long a client waits to hear whether something is public.
 	publicPatience = 15 * time.Second
 )
@@ -27,6 +27,13 @@ func (r *Resolver) IsPublic(n Name) bool {
 		_, ok = r.ledger.own(anonymous, n)
 	}
 	return ok
+}
+
+// WantsLogin reports whether the registry has refused a repository to anonymous clients within
+// PrivateTTL, and credentials have read it. Then a client's credentials are tried first.
+func (r *Resolver) WantsLogin(ref oci.Ref) bool {
+	scope := Name{Ref: ref, Kind: repository}
+	return age(r.ledger.refusalOf(anonymous, scope)) < PrivateTTL && !r.isOpen(ref) && !r.lastLogin(scope).IsZero()
 }
 
 // askPublic reports whether anonymous clients may read a tag or manifest. If the registry does not
@@ -109,7 +116,7 @@ func (r *Resolver) isPublicBlob(ctx context.Context, n Name, g Grant) bool {
 // askVisibility asks the registry for a blob without credentials, and records a clear response.
 func (r *Resolver) askVisibility(ctx context.Context, n Name, g Grant) error {
 	limited := r.Limited(n.scope(Manifest)) // then a single 429 is proof enough
-	_, err := r.headBlob(ctx, origin.BlobRequest{Ref: n.Ref, Digest: n.Digest, Final429: limited})
+	_, err := r.headBlob(ctx, origin.BlobRequest{Ref: n.Ref, Digest: n.Digest, Final429: limited}, r.renewalLimit())
 	if err == nil || oci.IsRefusal(err) && !oci.IsGone(err) {
 		r.visible.Add(imageOf(n, g), visibility{err == nil, r.clock.now()})
 	}

@@ -33,7 +33,7 @@ func (r *Resolver) AllowRange(ctx context.Context, c Caller, d digest.Digest) (B
 
 func (r *Resolver) allowRange(ctx context.Context, c Caller, n Name) (Grant, error) {
 	if g, fresh := r.ledger.fresh(c.Auth, n); fresh {
-		if age(g.asked) >= r.cfg.GrantTTL/4*3 {
+		if age(g.asked) >= r.cfg.renewalAge() {
 			r.startRenewal(c, n)
 		}
 		r.stats.grantHits.Add(1)

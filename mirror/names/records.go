@@ -33,7 +33,7 @@ type Meaning struct {
 	Target             // empty if this node may not know it
 	Version  Hash      `json:"version,omitzero"` // of the Target
 	At       time.Time `json:"at,omitzero"`      // when the registry last named this version
-	PublicAt time.Time `json:"public,omitzero"`  // when it last gave this version to an anonymous request
+	PublicAt time.Time `json:"public,omitzero"`  // when it last allowed this version to anonymous clients
 	LostAt   time.Time `json:"lost,omitzero"`    // when it was found deleted or, with vouch, blocked
 	// Narrow means that the client took no index, so the registry may have chosen a platform for it.
 	Narrow bool `json:"narrow,omitempty"`

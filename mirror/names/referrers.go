@@ -62,7 +62,8 @@ func (l List) saved() Document {
 // registries refuse it to clients that may pull, so a refusal counts for the list only.
 func (r *Resolver) Tags(ctx context.Context, c Caller, query, accept string) (List, error) {
 	return askOnce(ctx, r, c, fmt.Sprintln("tags", query, accept), oneQuestion, func(ctx context.Context) (List, error) {
-		return r.fetchList(ctx, Query{Name: Name{Ref: c.Ref, Filter: query}, Auth: c.Auth, Accept: accept}, "tags/list")
+		q := Query{Name: Name{Ref: c.Ref, Filter: query}, Auth: c.Auth, Accept: accept}
+		return r.fetchList(ctx, r.withDecision(q), "tags/list")
 	})
 }
 
@@ -93,7 +94,7 @@ func (r *Resolver) Referrers(ctx context.Context, q Query) (List, error) {
 // askList asks the registry for referrers, and records its response.
 func (r *Resolver) askList(ctx context.Context, q Query) (List, error) {
 	l, err := askOnce(ctx, r, q.caller(), fmt.Sprintln(q.Kind, q.background, q.Digest, q.Filter, q.Runtime, q.Accept), oneQuestion, func(ctx context.Context) (List, error) {
-		at := r.clock.now()
+		q, at := r.withDecision(q), r.clock.now()
 		l, err := r.fetchList(ctx, q, "referrers/"+q.Digest.String())
 		switch err = r.classify(ctx, q.Auth, q.Name, err); {
 		case !q.Valid():
@@ -124,6 +125,23 @@ func (r *Resolver) noteList(q Query, l List, at time.Time) {
 		other := q
 		if other.Filter = rec.Name.Filter; other.Name == rec.Name && at.Sub(rec.At) > time.Second {
 			r.renewals.start(r.ledger.key(q.Auth, rec.Name), func(ctx context.Context) error { return r.check(ctx, other, urgent) })
+		}
+	}
+}
+
+// retireList takes another node's report of a list of referrers that is newer than this node's. Until
+// the registry confirms one, this node gives out none: its own list may hide a signature. Any member
+// can cause that, because it only ends a response.
+func (r *Resolver) retireList(n Name, theirs Meaning) {
+	_, aboutReferrers := n.Subject()
+	own := r.records.get(n)
+	if !aboutReferrers || own.At.IsZero() || theirs.isSameVersion(own.Meaning) || !theirs.At.After(own.At) {
+		return
+	}
+	r.learn(n, Meaning{Version: theirs.Version, At: theirs.At}, nil)
+	for _, rec := range r.records.in(n.Ref) {
+		if otherFilter := rec.Name.Kind == Referrers && rec.Name.Digest == n.Digest && rec.Name.Filter != n.Filter; otherFilter {
+			r.learn(rec.Name, Meaning{Version: Target{Digest: unknownDigest}.Version(), At: theirs.At}, nil)
 		}
 	}
 }
@@ -161,7 +179,7 @@ func (r *Resolver) fetchList(ctx context.Context, q Query, path string) (List, e
 	r.stats.originAsks.Add(1)
 	resp, err := r.registries.Do(ctx, origin.Request{
 		Ref: q.Ref, Method: http.MethodGet, Path: path, RawQuery: q.Filter, Header: http.Header{"Accept": {q.Accept}}, Authorization: q.Auth,
-		Runtime: q.Runtime, Background: q.background,
+		Runtime: q.Runtime, Background: q.background, Decision: q.decision,
 	})
 	if err != nil {
 		return List{}, fmt.Errorf("get %s of %s: %w", path, q.Ref, err)

@@ -36,10 +36,28 @@ func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) 
 		r.ledger.refuseUnsaved(auth, n, r.clock.now())
 		return
 	}
+	r.recordRefusal(ctx, auth, n, err)
+}
+
+// recordRefusal finds out how far a refusal reaches, and records it.
+func (r *Resolver) recordRefusal(ctx context.Context, auth string, n Name, err error) {
+	r.refusedInRepository(ctx, auth, n, err)
+	if r.passwordFails(ctx, auth, n, err) {
+		save := r.beginRefusal(auth, n)
+		defer save()
+		r.refuse(auth, n.scope(registry))
+	}
+}
+
+// refusedInRepository records what a refusal means for its own repository.
+func (r *Resolver) refusedInRepository(ctx context.Context, auth string, n Name, err error) {
 	save := r.beginRefusal(auth, n)
 	defer save()
 	switch {
 	case oci.IsForbidden(err):
+		if oci.Status(err) == http.StatusForbidden {
+			r.bar(auth, n)
+		}
 		at := r.clock.now()
 		r.forbidden(ctx, auth, n)
 		if r.IsBlocked(Caller{n.Ref, auth}, err) {
@@ -78,8 +96,8 @@ func (r *Resolver) refusedAlone(auth string, n Name) {
 	r.refuse(auth, n)
 }
 
-// refusedOutright records a refusal whose scope needs no check. A 404 counts for the name, a refusal
-// of the credentials as such for the whole registry, and any other for the repository.
+// refusedOutright records a refusal whose scope needs no check. A 404 counts for the name, the refusal
+// of a token as such for the whole registry, and any other for the repository.
 func (r *Resolver) refusedOutright(auth string, n Name, err error) {
 	if !isRefusal(err) {
 		return
@@ -89,8 +107,8 @@ func (r *Resolver) refusedOutright(auth string, n Name, err error) {
 	case oci.IsGone(err):
 		r.noteLost(auth, n)
 		scope = n
-	case auth == anonymous:
-	case errors.Is(err, oci.ErrBadCredentials), oci.Status(err) == http.StatusUnauthorized && r.couldRead(auth, n):
+	case auth == anonymous, isPassword(auth) && !n.Model: // see passwordFails
+	case r.suggestsBadCredentials(auth, n, err):
 		scope = n.scope(registry)
 	}
 	mayExist := scope != n || r.isHeld(n)
@@ -199,7 +217,7 @@ func (r *Resolver) wasReadable(auth string, rec Record, image Name) bool {
 
 // probe asks the registry whether a caller may read a manifest. It records only a permission.
 func (r *Resolver) probe(ctx context.Context, auth string, image Name) error {
-	q, at := headOf(auth, image, ownNode), r.clock.now()
+	q, at := r.withDecision(headOf(auth, image, ownNode)), r.clock.now()
 	q.background = true
 	resp, err := r.send(ctx, q, "")
 	if err != nil {
@@ -246,17 +264,12 @@ func (r *Resolver) isReadable(ref oci.Ref) bool {
 	return ok
 }
 
-// couldRead reports whether the registry has ever given a name to these credentials.
-func (r *Resolver) couldRead(auth string, n Name) bool {
-	return !r.ledger.raw(auth, n).at.IsZero() || !r.ledger.raw(auth, r.contentOf(n)).at.IsZero()
-}
-
 // noteLost records that a name is deleted, unless the registry may only hide it from this caller.
 func (r *Resolver) noteLost(auth string, n Name) {
 	m := r.records.get(n).Meaning
 	_, reader := r.ledger.own(auth, r.contentOf(n))
 	if auth == anonymous {
-		reader = !m.PublicAt.Before(m.At) && r.isReadable(n.Ref)
+		reader = r.wasLastPublic(n, m) && r.isReadable(n.Ref)
 	}
 	if auth != anonymous && (reader || r.isMember(auth, n)) {
 		r.withdraw(n, r.clock.now())
@@ -264,6 +277,13 @@ func (r *Resolver) noteLost(auth string, n Name) {
 	if reader {
 		r.markLost(n)
 	}
+}
+
+// wasLastPublic reports whether the last response about a name went to an anonymous request. Its
+// PublicAt may be earlier than its At, by the age of the token.
+func (r *Resolver) wasLastPublic(n Name, m Meaning) bool {
+	byOldToken := m.At.Sub(m.PublicAt) < r.cfg.GrantTTL && !r.lastLogin(n).After(m.PublicAt)
+	return byOldToken || !m.PublicAt.Before(m.At)
 }
 
 // markLost records that the registry no longer gives the newest version of a name.

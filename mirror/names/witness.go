@@ -96,6 +96,7 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 	if download || q.Mode == Current && (age(rep.PublicAt) > q.MaxAge || rep.Digest == "" && !rep.Missing) {
 		query := headOf(anonymous, q.Name, peer)
 		query.Head = !download
+		query.tokenSince = time.Now().Add(-q.MaxAge)
 		if err := r.askForPeer(ctx, query); err != nil {
 			return Report{}, err
 		}
@@ -145,6 +146,7 @@ func (r *Resolver) refresh(ctx context.Context, q Query) (err error) {
 		if _, reader := r.ledger.own(q.Auth, subject); !reader {
 			head := headOf(q.Auth, subject, q.by) // tells what a 404 means
 			head.background = q.background
+			head.tokenSince = q.tokenSince
 			if _, err := r.ask(ctx, head); q.background && oci.IsLimit(err) {
 				return err
 			}
