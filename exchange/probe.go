@@ -12,13 +12,17 @@ import (
 // probeTimeout is how long a probe may take.
 const probeTimeout = 15 * time.Second
 
-// probe measures the round trip to an origin, and tells the core the outcome.
+// probe asks an origin for a blob, measures the round trip, and tells the core the outcome.
 func (rs *originReads) probe(ctx context.Context, a swarm.ProbeOrigin) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	rtt, err := rs.timeAnswer(ctx, a)
 	log.Debugw("origin probed", "blob", a.Digest, "origin", a.Origin.Registry, "rtt", rtt, "err", err)
-	rs.post(swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin, RTT: rtt})
+	result := swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin, RTT: rtt}
+	if err != nil {
+		result.Failure, _ = rs.classify(err)
+	}
+	rs.post(result)
 }
 
 // timeAnswer returns the round trip to an origin: the shorter of two, since a server may need long

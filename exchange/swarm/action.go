@@ -157,7 +157,7 @@ type (
 		MayWait bool
 		Layer   Layer
 	}
-	// ProbeOrigin measures the round trip to an origin, by asking whether a blob is there.
+	// ProbeOrigin asks an origin whether a blob is there, and measures the round trip.
 	// Answered by OriginProbed.
 	ProbeOrigin struct {
 		Digest digest.Digest

@@ -15,6 +15,7 @@ type discovery struct {
 	hurried     bool          // the driver was asked for an urgent search, in this session
 	searching   bool          // FindProviders is under way
 	queries     []query       // Join or AskSeed without an answer yet
+	seedAskedAt Time          // when the last AskSeed was sent
 	ignored     []PeerID      // did not answer in time: not used as arbiters or seeds of this blob
 	refused     []PeerID      // seeds that cannot fetch it
 	retryAt     Time          // when they may be asked again, if the origin fails us too
@@ -158,6 +159,7 @@ func (ds *discovery) askSeedFor(m *member, off, end int64) {
 	if !ds.asked(m.ID, true) {
 		ds.queries = append(ds.queries, query{id: m.ID, at: ds.now, seed: true})
 	}
+	ds.seedAskedAt = ds.now
 	ask := AskSeed{Digest: b.digest, Size: b.size, Origin: b.origin.ref, Off: off, End: end}
 	if end == 0 {
 		ask.Layer = b.layer

@@ -290,9 +290,10 @@ type (
 
 	// OriginProbed answers ProbeOrigin.
 	OriginProbed struct {
-		Digest digest.Digest
-		Origin OriginRef
-		RTT    time.Duration // 0 if the probe failed
+		Digest  digest.Digest
+		Origin  OriginRef
+		RTT     time.Duration   // 0 if the origin did not respond
+		Failure OriginErrorKind // 0 if the blob is there, or the driver cannot tell
 	}
 
 	// Verified answers Verify: the whole blob matches its digest and is stored.

@@ -264,6 +264,8 @@ func (nd *Node) probeOrigin(a swarm.ProbeOrigin) {
 	result := swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin}
 	if o.Fail == 0 || o.FailFor != nil && !o.FailFor(nd.ID) {
 		result.RTT = cmp.Or(nd.OriginRTT, n.LatencyBetweenZones)
+	} else {
+		result.Failure = o.Fail
 	}
 	n.after(max(2*nd.OriginRTT, n.LatencyBetweenZones), func() { nd.Step(result) })
 }

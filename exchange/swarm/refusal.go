@@ -1,0 +1,83 @@
+package swarm
+
+import "slices"
+
+// A node leaves the origin to a seed, or to the holder of a lease. If the origin lacks the blob or
+// refuses it, that reader gives up, and the nodes that wait for it have to find out soon:
+//
+//   - A seed tells only its neighbours that it has given up. Other nodes ask the seed again.
+//   - The origin may have refused only that reader, so each node needs a refusal of its own. If
+//     all waited for the lease to get one, the last of many would wait for minutes. So they ask the
+//     origin whether the blob is there, which costs no copy and needs no lease.
+
+// askUnheardSeeds asks the willing seeds again that are not our neighbours, while nothing comes.
+// A seed of another zone takes only a few hosts as neighbours. It remembers a failure for
+// refusalMemory, which is longer than the time between two such requests.
+func (ds *discovery) askUnheardSeeds() {
+	b := ds.b
+	if b.stillFor() < claimRetry || ds.now.Sub(ds.seedAskedAt) < claimRetry {
+		return
+	}
+	if len(b.requests.all) > 0 || len(b.origin.fetches) > 0 || b.offered() {
+		return
+	}
+	for _, m := range ds.willingSeeds() {
+		if m.in(b) == nil && !b.fullPeers.has(m.ID) {
+			ds.askSeed(m)
+		}
+	}
+}
+
+// accessCheck is the state of a session's question whether the origin would give it the blob.
+type accessCheck uint8
+
+const (
+	accessUnchecked accessCheck = iota
+	accessChecking
+	accessChecked
+)
+
+// handleReaderLeft is called when a peer has left the swarm. If it had a lease at the origin and
+// nobody has a piece, the origin has probably refused it. This node then probes the origin, once.
+func (o *originReads) handleReaderLeft(id PeerID) {
+	b := o.b
+	if !b.state.incomplete() || b.pieceSeen || !b.claims.wasDeniedFor(id) {
+		return
+	}
+	b.claims.retrySoon(id)
+	if o.access == accessUnchecked && o.works() && len(o.fetches) == 0 {
+		o.access = accessChecking
+		o.emit(ProbeOrigin{Digest: b.digest, Origin: o.ref})
+	}
+}
+
+// handleAccess handles the outcome of a probe. After a refusal this node reads without a lease,
+// because only a read is proof: a mirror may have the blob, or other credentials may work.
+func (o *originReads) handleAccess(e OriginProbed) {
+	if o.access != accessChecking || !o.b.state.incomplete() {
+		return
+	}
+	o.access = accessChecked
+	refused := e.Failure == OriginNotFound || e.Failure == OriginUnauthorized
+	if refused && !o.b.pieceSeen {
+		o.beginBypass()
+		o.b.work()
+	}
+}
+
+// wasDeniedFor reports whether this node waits for a stripe of which a peer has the lease.
+func (cs *claims) wasDeniedFor(holder PeerID) bool {
+	return slices.ContainsFunc(cs.stripes, func(cl claim) bool { return cl.deniedFor(holder) })
+}
+
+// retrySoon lets this node claim the stripes of a holder that has left, as soon as the arbiters
+// have got its release.
+func (cs *claims) retrySoon(holder PeerID) {
+	for u, cl := range cs.stripes {
+		if cl.deniedFor(holder) {
+			cs.stripes[u].at = min(cl.at, cs.now.Add(handover))
+		}
+	}
+}
+
+func (cl claim) deniedFor(holder PeerID) bool { return cl.state == denied && cl.node == holder }
