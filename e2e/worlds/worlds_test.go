@@ -28,8 +28,9 @@ import (
 const worldsAtOnce = 6 // a world waits most of the time
 
 // contentSeeds give short worlds with models, files and signed links. In the first, the hub sends
-// wrong bytes for the rest of a file that was evicted during a read.
-var contentSeeds = []uint64{1941, 1431, 1466, 2847}
+// wrong bytes for the rest of a file that was evicted during a read. In the last two, a node evicts
+// wrong bytes of a file without a digest, and then gets the right ones.
+var contentSeeds = []uint64{1941, 1431, 1466, 2847, 7020, 7032}
 
 // sampleSeeds are those of the fixed seeds that `make test` plays. Their worlds are short, and need
 // no root.

@@ -11,7 +11,8 @@
 //	Files.Blob            origin.go       the exchange reads from the origin, here or on a seed
 //	  findSource          source.go       a seed asks the first node for the URL (askLocation),
 //	                                      and checks the answer (checkLocation)
-//	Files.Seal            seal.go         compares the content with that of other nodes
+//	Files.Seal            seal.go         compares the content with that of other nodes (roots.go)
+//	  confirm             confirm.go      asks the origin which of two contents is right
 //
 //	source.read           source.go       reads from the server; early.go keeps the answer to a signed URL,
 //	                                      and git.go checks small files of the hub
@@ -54,6 +55,7 @@
 //	/meshd/file/1     one JSON object each way, of at most maxMessage bytes
 //	{"where": NAME}                → {"url": URL, "etag": …, "modified": …, "size": …}   or {}
 //	{"seal": NAME, "root": HEX}    → {"root": HEX}
+//	{"disprove": NAME, "root": HEX} → {}
 //
 // # Protection against request forgery
 //
@@ -70,9 +72,14 @@
 // Without a digest, a node has to trust the members that read the file from its origin; they sign
 // each piece. An origin may have two contents under one validator, or a member may lie. To detect
 // that, a node that has all pieces sends their root to up to three nodes, chosen by rendezvous
-// hashing, which remember the first root for an hour. A node with another root starts again from
-// the origin, and fails if that does not help. So every client gets the whole file, with the same
-// content everywhere, or an error. Clients that cannot trust the members should request a digest.
+// hashing, which remember the first root for an hour. Clients that cannot trust the members should
+// request a digest.
+//
+// The first root may itself be from a bad response. So a node with another root reads the file from
+// the origin once more, in one response. If the bytes differ from its own, it drops its own. If
+// they are the same, it has disproved the first root, and the witnesses forget that. A node also
+// disproves its own root if the origin contradicts it while a client is being served. The file then
+// has another ETag on that node and on the witnesses, so that If-Range does not resume there.
 //
 // # Lifecycle and concurrency
 //

@@ -90,10 +90,10 @@ type Files struct {
 
 	stop func() // stops answering peers
 
-	sources   *lru.Cache[digest.Digest, source]     // where the files of these names are read
-	seals     *lru.Cache[digest.Digest, sealedRoot] // first root seen for each file
-	conflicts *lru.Cache[digest.Digest, conflict]   // files that have come with another content
+	sources   *lru.Cache[digest.Digest, source]   // where the files of these names are read
+	conflicts *lru.Cache[digest.Digest, conflict] // files that have come with another content
 	git       *gitChecks
+	roots     *roots
 
 	mu   sync.Mutex
 	refs map[digest.Digest]int // how many open contents need the source of each file
@@ -112,7 +112,7 @@ const (
 func New(cfg Config) *Files {
 	f := &Files{
 		cfg: cfg, refs: make(map[digest.Digest]int), sources: lrucache.New[digest.Digest, source](maxSources),
-		seals: lrucache.New[digest.Digest, sealedRoot](maxSeals), conflicts: lrucache.New[digest.Digest, conflict](maxSources),
+		roots: newRoots(), conflicts: lrucache.New[digest.Digest, conflict](maxSources),
 		git: newGitChecks(),
 	}
 	f.client = file.New(file.Config{Control: f.control(cfg.Allow.HasAddress), Proxies: cfg.Proxies, RootCAs: cfg.RootCAs})
@@ -175,6 +175,7 @@ func (f *Files) Stat(ctx context.Context, a gateway.Request) (gateway.File, erro
 	if err := v.setName(a.Digest); err != nil {
 		return nil, err
 	}
+	v.etag = v.tag()
 	if err := f.checkConflict(v.name); err != nil {
 		return nil, err
 	}

@@ -158,19 +158,19 @@ func TestPrivateRequestIsForgottenAfterUse(t *testing.T) {
 	}
 }
 
-// Once a witness was told the root of a file, every node that reports another root gets ErrSealed.
-// Witnesses that do not answer are ignored.
+// Once a witness was told the root of a file, a node that cannot confirm another root gets
+// ErrSealed. Witnesses that do not answer are ignored.
 func TestConflictingContentsAreDetected(t *testing.T) {
 	a := newFiles(t, "")
 	b := newFiles(t, "", a)
 	name := store.File([]byte("x"))
-	if err := a.sealRoot(t.Context(), name, store.Hash{1}); err != nil {
+	if err := a.sealRoot(t.Context(), name, store.Hash{1}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.sealRoot(t.Context(), name, store.Hash{1}); err != nil {
+	if err := b.sealRoot(t.Context(), name, store.Hash{1}, nil); err != nil {
 		t.Errorf("same root: %v", err)
 	}
-	if err := b.sealRoot(t.Context(), name, store.Hash{2}); !errors.Is(err, exchange.ErrSealed) {
+	if err := b.sealRoot(t.Context(), name, store.Hash{2}, nil); !errors.Is(err, exchange.ErrSealed) {
 		t.Errorf("another root: %v", err)
 	}
 	if err := b.checkConflict(name); err != nil {
@@ -180,12 +180,12 @@ func TestConflictingContentsAreDetected(t *testing.T) {
 	if _, err := cutOff.Open(t.Context(), 5, 5); !errors.Is(err, exchange.ErrSealed) {
 		t.Errorf("the rest for a client with the wrong start: %v", err)
 	}
-	_ = b.sealRoot(t.Context(), name, store.Hash{2})
+	_ = b.sealRoot(t.Context(), name, store.Hash{2}, nil)
 	if err := b.checkConflict(name); !errors.Is(err, exchange.ErrSealed) {
 		t.Errorf("conflict not remembered: %v", err)
 	}
 	_ = a.mesh.Host.Network().ClosePeer(b.mesh.Host.ID())
-	if err := b.sealRoot(t.Context(), store.File([]byte("y")), store.Hash{1}); err != nil {
+	if err := b.sealRoot(t.Context(), store.File([]byte("y")), store.Hash{1}, nil); err != nil {
 		t.Errorf("disconnected witness: %v", err)
 	}
 }
@@ -197,7 +197,7 @@ func TestNodesOfALargeMeshAskTheSameWitness(t *testing.T) {
 		f := newFiles(t, "", seed)
 		f.mesh.Members = nil
 		f.mesh.KnownToAll = func() []peer.ID { return []peer.ID{seed.mesh.Host.ID()} }
-		if err := f.sealRoot(t.Context(), store.File([]byte("x")), store.Hash{byte(i)}); !errors.Is(err, want) {
+		if err := f.sealRoot(t.Context(), store.File([]byte("x")), store.Hash{byte(i)}, nil); !errors.Is(err, want) {
 			t.Errorf("node %d: got %v, want %v", i, err, want)
 		}
 	}
@@ -356,6 +356,7 @@ func FuzzQuestion(f *testing.F) {
 	files := newFiles(f, "a.example")
 	f.Add([]byte(`{"where":"sha256:` + strings.Repeat("0", 64) + `"}`))
 	f.Add([]byte(`{"seal":"` + store.File(nil).String() + `","root":"` + strings.Repeat("0", 64) + `"}`))
+	f.Add([]byte(`{"disprove":"` + store.File(nil).String() + `","root":"` + strings.Repeat("0", 64) + `"}`))
 	f.Add([]byte(`{"seal":"x","where":"y"}`))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var q question

@@ -59,13 +59,14 @@ func (v *fileVersion) link() *content.Link {
 // Open implements gateway.File.
 func (v *fileVersion) Open(ctx context.Context, off, n int64) (_ send.Content, err error) {
 	check := v.files.checkConflict
-	if resumes := off > 0 && off+n == v.info.Size; resumes && !v.source.hub {
+	resumes := off > 0 && off+n == v.info.Size && !v.source.hub
+	if resumes {
 		check = v.files.checkResume
 	}
 	if err := check(v.name); err != nil {
 		return nil, err
 	}
-	o := &openFile{version: v}
+	o := &openFile{version: v, resumes: resumes}
 	read := content.Read{Request: v.request(), Git: v.source.git.certain(), Link: v.link(), Origin: o, BeforeMesh: o.retain}
 	if n >= 0 && n < read.Size {
 		read.Ranges = []byterange.Span{{Off: off, Len: n}}
@@ -95,6 +96,7 @@ func (v *fileVersion) Open(ctx context.Context, off, n int64) (_ send.Content, e
 type openFile struct {
 	*content.Content
 	version  *fileVersion
+	resumes  bool        // the client may have the start of the file from an earlier response
 	retained bool        // the mesh may read the file with this client's URL and headers
 	header   http.Header // of the server's response, if that may be about another version
 }
@@ -153,11 +155,32 @@ func (o *openFile) Header() http.Header {
 
 // WriteRange implements send.Content.
 func (o *openFile) WriteRange(ctx context.Context, w io.Writer, off, n int64) error {
+	v := o.version
+	if o.resumes && store.IsFile(v.name) {
+		w = sameTagWriter{w, v}
+	}
 	err := o.Content.WriteRange(ctx, w, off, n)
+	if errors.Is(err, exchange.ErrRestarted) {
+		v.files.unseal(context.WithoutCancel(ctx), v.name)
+	}
 	if errors.Is(err, verified.ErrMismatch) && o.IsStored() {
-		o.version.files.refuse(o.version.name)
+		v.files.refuse(v.name)
 	}
 	return clientError(err)
+}
+
+// sameTagWriter fails once the file has another ETag than the client was told. The client may then
+// have the start of a content that was disproved.
+type sameTagWriter struct {
+	to      io.Writer
+	version *fileVersion
+}
+
+func (w sameTagWriter) Write(p []byte) (int, error) {
+	if w.version.tag() != w.version.etag {
+		return 0, exchange.ErrSealed
+	}
+	return w.to.Write(p)
 }
 
 // Close implements send.Content.

@@ -26,13 +26,14 @@ const (
 	askTimeout = 3 * time.Second
 )
 
-// question is the message that opens a stream. Either Where or Seal is set. Where asks for the
+// question is the message that opens a stream. One of its names is set. Where asks for the
 // location of a file. Seal tells a witness the root of a file, and asks for the first root that it
-// was told.
+// was told. Disprove tells a witness that the origin has contradicted a root.
 type question struct {
-	Where digest.Digest `json:"where,omitempty"`
-	Seal  digest.Digest `json:"seal,omitempty"`
-	Root  string        `json:"root,omitempty"` // hex
+	Where    digest.Digest `json:"where,omitempty"`
+	Seal     digest.Digest `json:"seal,omitempty"`
+	Disprove digest.Digest `json:"disprove,omitempty"`
+	Root     string        `json:"root,omitempty"` // hex
 }
 
 // location says where and how to read a file: it is the answer to a question with Where. The zero
@@ -99,18 +100,33 @@ var errQuestion = errors.New("invalid message about a file")
 
 // answer returns the answer to a question.
 func (f *Files) answer(q question) (any, error) {
-	switch {
-	case q.Where != "" && q.Seal == "" && q.Where.Validate() == nil:
-		return f.locationOf(q.Where), nil
-	case q.Where == "" && store.IsFile(q.Seal):
-		root, err := hex.DecodeString(q.Root)
-		if err != nil || len(root) != len(store.Hash{}) {
+	if q.Where != "" {
+		if q.Seal != "" || q.Disprove != "" || q.Where.Validate() != nil {
 			return nil, errQuestion
 		}
-		first := f.firstRoot(q.Seal, store.Hash(root))
+		return f.locationOf(q.Where), nil
+	}
+	root, err := parseRoot(q.Root)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case q.Disprove == "" && store.IsFile(q.Seal):
+		first := f.roots.witness(q.Seal, root)
 		return sealAnswer{hex.EncodeToString(first[:])}, nil
+	case q.Seal == "" && store.IsFile(q.Disprove):
+		f.roots.disprove(q.Disprove, root)
+		return struct{}{}, nil
 	}
 	return nil, errQuestion
+}
+
+func parseRoot(text string) (store.Hash, error) {
+	root, err := hex.DecodeString(text)
+	if err != nil || len(root) != len(store.Hash{}) {
+		return store.Hash{}, errQuestion
+	}
+	return store.Hash(root), nil
 }
 
 // locationOf returns the URL and version of a file, if members may know them.

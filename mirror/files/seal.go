@@ -21,24 +21,6 @@ import (
 // pieces.
 const Witnesses = 3
 
-// sealedRoot is the first root that this node was told for a file.
-type sealedRoot struct {
-	root store.Hash
-	at   time.Time
-}
-
-// firstRoot returns the first root that this node was told for a file within sealTTL. If it was
-// told none, it remembers and returns the given root.
-func (f *Files) firstRoot(name digest.Digest, root store.Hash) store.Hash {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if s, ok := f.seals.Get(name); ok && time.Since(s.at) < sealTTL {
-		return s.root
-	}
-	f.seals.Add(name, sealedRoot{root: root, at: time.Now()})
-	return root
-}
-
 // Seal implements exchange.Config.Seal.
 func (f *Files) Seal(ctx context.Context, file *store.Partial) error {
 	right, decided := f.git.check(file.Digest(), io.NewSectionReader(file, 0, file.Size()))
@@ -54,7 +36,7 @@ func (f *Files) Seal(ctx context.Context, file *store.Partial) error {
 	if err != nil {
 		return err
 	}
-	return f.sealRoot(ctx, file.Digest(), root)
+	return f.sealRoot(ctx, file.Digest(), root, io.NewSectionReader(file, 0, file.Size()))
 }
 
 // conflict says that a file has come with another content than it should have.
@@ -89,14 +71,44 @@ func (f *Files) checkResume(name digest.Digest) error {
 	return nil
 }
 
-// sealRoot tells the witnesses of a file its root, and returns exchange.ErrSealed if they know another
-// one. It ignores witnesses that do not answer, so that the parts of a divided mesh still get files.
-func (f *Files) sealRoot(ctx context.Context, name digest.Digest, root store.Hash) error {
-	var others sync.WaitGroup
+// sealRoot tells the witnesses of a file its root. If they know another one, either content may be
+// from a bad response, so the origin decides. sealRoot returns exchange.ErrSealed unless the origin
+// confirms the stored bytes.
+func (f *Files) sealRoot(ctx context.Context, name digest.Digest, root store.Hash, stored *io.SectionReader) error {
+	f.roots.own.Remove(name)
+	if others := f.otherRoots(ctx, name, root); len(others) > 0 {
+		err := f.confirm(ctx, name, stored)
+		if err != nil {
+			log.Warnw("origin or a peer gave two contents for one version of a file", "blob", name, "err", err)
+			f.noteConflict(name)
+			return exchange.ErrSealed
+		}
+		log.Warnw("origin confirms a second content for one version of a file, replacing the first", "blob", name)
+		for _, other := range others {
+			f.disprove(ctx, name, other)
+		}
+		f.otherRoots(ctx, name, root) // now it is the first
+	}
+	f.roots.own.Add(name, root)
+	f.conflicts.Remove(name)
+	return nil
+}
+
+// unseal takes back the root that this node has sealed for a file, if there is one. It is called
+// when the origin has sent other bytes than this node had.
+func (f *Files) unseal(ctx context.Context, name digest.Digest) {
+	if root, ok := f.roots.own.Peek(name); ok && f.roots.own.Remove(name) {
+		f.disprove(ctx, name, root)
+	}
+}
+
+// otherRoots tells the witnesses of a file its root, and returns the other roots that they know. It
+// ignores witnesses that do not answer, so that the parts of a divided mesh still get files.
+func (f *Files) otherRoots(ctx context.Context, name digest.Digest, root store.Hash) (others []store.Hash) {
+	var asks sync.WaitGroup
 	var mu sync.Mutex
-	split := false
 	for _, id := range f.witnesses(name) {
-		others.Go(func() {
+		asks.Go(func() {
 			first, err := f.askWitness(ctx, id, name, root)
 			if err != nil {
 				log.Debugw("a node did not say which content it knows for a file", "peer", id, "blob", name, "err", err)
@@ -104,34 +116,45 @@ func (f *Files) sealRoot(ctx context.Context, name digest.Digest, root store.Has
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			split = split || first != root
+			if first != root && !slices.Contains(others, first) {
+				others = append(others, first)
+			}
 		})
 	}
-	others.Wait()
-	if split {
-		log.Warnw("origin or a peer gave two contents for one version of a file", "blob", name)
-		f.noteConflict(name)
-		return exchange.ErrSealed
+	asks.Wait()
+	return others
+}
+
+// disprove makes this node and the witnesses of a file forget a root. Witnesses of earlier releases
+// do not know the question, so each node that asks them has to confirm the file itself.
+func (f *Files) disprove(ctx context.Context, name digest.Digest, root store.Hash) {
+	f.roots.disprove(name, root)
+	q := question{Disprove: name, Root: hex.EncodeToString(root[:])}
+	var asks sync.WaitGroup
+	for _, id := range f.witnesses(name) {
+		if id == f.mesh.Host.ID() {
+			continue
+		}
+		asks.Go(func() {
+			if err := f.ask(ctx, id, q, &struct{}{}); err != nil {
+				log.Debugw("a node did not forget the wrong content of a file", "peer", id, "blob", name, "err", err)
+			}
+		})
 	}
-	f.conflicts.Remove(name)
-	return nil
+	asks.Wait()
 }
 
 // askWitness tells a witness, which may be this node, the root of a file. It returns the first
 // root that the witness was told.
 func (f *Files) askWitness(ctx context.Context, id peer.ID, name digest.Digest, root store.Hash) (store.Hash, error) {
 	if id == f.mesh.Host.ID() {
-		return f.firstRoot(name, root), nil
+		return f.roots.witness(name, root), nil
 	}
 	var a sealAnswer
 	if err := f.ask(ctx, id, question{Seal: name, Root: hex.EncodeToString(root[:])}, &a); err != nil {
 		return store.Hash{}, err
 	}
-	first, err := hex.DecodeString(a.Root)
-	if err != nil || len(first) != len(root) {
-		return store.Hash{}, errQuestion
-	}
-	return store.Hash(first), nil
+	return parseRoot(a.Root)
 }
 
 // witnesses returns the nodes that remember the root of a file. These are the highest ranked by

@@ -2,6 +2,7 @@ package files
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"net/http"
 
@@ -20,7 +21,7 @@ type fileVersion struct {
 	source source
 	info   file.Info
 	digest digest.Digest   // of the content, "" if unknown
-	etag   string          // as the hub names the content; "" for a file of another server
+	etag   string          // that the client is told; the hub names its files itself
 	name   digest.Digest   // name in the mesh, "" if it is not shared
 	origin swarm.OriginRef // tells peers which node knows the source
 
@@ -67,20 +68,28 @@ func (f *Files) privateKey() []byte {
 
 // Info implements gateway.File.
 func (v *fileVersion) Info() gateway.Info {
-	return gateway.Info{Tag: v.tag(), Size: v.info.Size, Header: v.info.Header}
+	return gateway.Info{Tag: v.etag, Size: v.info.Size, Header: v.info.Header}
 }
 
 // tag returns the version's ETag, which is the same on every node. It is not the name in the mesh,
 // because that would give access to the file. A version without a strong validator has no ETag,
 // even if its digest is known, because the digest is verified only at the end.
+//
+// The ETag changes when this node learns that a content was disproved. So a client that has the
+// start of that content, and resumes with If-Range, gets the whole file again.
 func (v *fileVersion) tag() string {
-	if v.etag != "" {
+	if v.source.hub {
 		return v.etag
 	}
 	if !v.source.version.Strong() {
 		return ""
 	}
-	return v.source.request.Tag(v.source.version, v.files.privateKey())
+	tag := v.source.request.Tag(v.source.version, v.files.privateKey())
+	if root, ok := v.files.roots.disproved.Get(v.name); ok {
+		sum := sha256.Sum256(append([]byte(tag), root[:]...))
+		return hex.EncodeToString(sum[:len(tag)/2])
+	}
+	return tag
 }
 
 // Waiting implements gateway.File. For files that are not shared it returns the zero value.
