@@ -49,12 +49,18 @@ type step struct {
 	Password   int // none, the current one, the one before
 	Eager      bool
 	Killed     bool // the node is killed at once afterwards, and starts again
+	// Pause is the time until the next step. If it is zero, the nodes settle. Only stories set it.
+	Pause time.Duration
 }
 
 // actions has each action as often as it should be drawn.
 var actions = strings.Fields(`pull pull pull pull pull outage outage outage digest digest manifest referrers referrers push push sign
 	rollback delete private private revoke expire health recover recover restart stop replace dns pin pin preheat wait
-	block ban idle join drift drift scan firewall rotate move reboot damage`)
+	block ban idle join drift drift scan firewall rotate move reboot damage
+	outlive rekey close unmake lose fence unsigned`)
+
+// takesRights has the actions after which a client may have lost a right.
+var takesRights = []string{"revoke", "hide", "close", "unmake"}
 
 // steps draws the steps of a history, most of which are about one repository. rapid prefers small
 // numbers, so they only seed the choices.
@@ -62,7 +68,7 @@ func steps(favourite string, salt uint64) *rapid.Generator[step] {
 	return rapid.Map(rapid.Uint64(), func(n uint64) step {
 		r := rand.New(rand.NewPCG(n, salt))
 		where := append([]string{favourite, favourite, favourite, favourite}, repositories...)
-		return step{actions[r.IntN(len(actions))], r.IntN(nodes), where[r.IntN(len(where))], r.IntN(12), r.IntN(5) / 2, r.IntN(2) == 0, r.IntN(10) == 0}
+		return step{actions[r.IntN(len(actions))], r.IntN(nodes), where[r.IntN(len(where))], r.IntN(12), r.IntN(5) / 2, r.IntN(2) == 0, r.IntN(10) == 0, 0}
 	})
 }
 
@@ -71,8 +77,9 @@ type history struct {
 	t rapid.TB
 	*registry
 	cluster    cluster
-	generation int  // of the clients' password
-	hasDocker  bool // a Docker has asked for referrers, so seeds may fetch attestations
+	generation int       // of the clients' password
+	hurriedAt  time.Time // when a story last took a right away without letting the nodes settle
+	hasDocker  bool      // a Docker has asked for referrers, so seeds may fetch attestations
 }
 
 func newHistory(t rapid.TB, r *registry, c cluster) *history {
@@ -155,6 +162,7 @@ func (h *history) play(s step) {
 	case "outage": // a short one
 		before := h.health
 		h.health = []health{broken, broken, limitsEverything}[s.Choice%3]
+		h.noDatabase = s.Choice%2 == 0
 		for _, n := range slices.Compact([]name{tag, byDigest, list}) {
 			h.pull(s, n)
 		}
@@ -174,6 +182,12 @@ func (h *history) play(s step) {
 		repo.private = !repo.private
 	case "hide":
 		repo.private = true
+	case "show":
+		repo.private = false
+	case "close": // the clients' password loses its right, or gets it back
+		repo.closedTo[h.password(1)] = !repo.closedTo[h.password(1)] && s.Repository != model
+	case "unmake": // the project is deleted, or restored
+		repo.deleted = !repo.deleted && s.Repository != model
 	case "block": // or unblock
 		if image := repo.versions[tag.reference]; repo.blocked[image] != 0 {
 			delete(repo.blocked, image)
@@ -189,8 +203,21 @@ func (h *history) play(s step) {
 	default:
 		h.disturb(s)
 	}
-	h.atWork(h.cluster.settle)
+	h.pause(s)
 	h.checkQuota()
+}
+
+// pause lets the time until the next step pass.
+func (h *history) pause(s step) {
+	began, hurried := time.Now(), false
+	h.atWork(func() {
+		if hurried = s.Pause > 0 && h.cluster.wait(s.Pause); !hurried {
+			h.cluster.settle()
+		}
+	})
+	if hurried && slices.Contains(takesRights, s.Action) {
+		h.hurriedAt = began
+	}
 }
 
 // disturb plays the steps that are about no repository.
@@ -199,10 +226,16 @@ func (h *history) disturb(s step) {
 	case "health":
 		h.health = []health{limitsAnonymous, limitsAnonymous, limitsEverything, broken}[s.Choice%4]
 	case "recover":
-		h.health, h.bansSeed = well, false
+		h.health, h.banned = well, [nodes]bool{}
 		h.start(seed)
 	case "ban":
-		h.bansSeed = true
+		h.banned[seed] = true
+	case "banHost":
+		h.banned[s.Node] = true
+	case "rekey":
+		clear(h.tokens)
+	case "limit":
+		h.health = limitsAnonymous
 	case "stop":
 		h.stop(s.Node, s.Eager)
 	case "restart":
@@ -223,7 +256,7 @@ func (h *history) disturb(s step) {
 		h.cluster.setDNS(false)
 	case "wait":
 		waited := h.idle([]time.Duration{stalePrivate, stalePrivate, stalePrivate, stale}[s.Choice%4])
-		if missed := h.spec.overdue(); waited && h.health == well && !h.bansSeed && missed != "" {
+		if missed := h.spec.overdue(); waited && h.health == well && h.banned == [nodes]bool{} && missed != "" {
 			h.fail("%s", missed)
 		}
 	}
@@ -318,6 +351,8 @@ func (h *history) pull(s step, n name) error {
 		if asksDoctor && promised != (err == nil) && !passwordUnused {
 			h.fail("%s, but doctor has said %t", what, promised)
 		}
+	case status != http.StatusOK && time.Since(h.hurriedAt) <= accessTTL:
+		// Later than that, no client gets what a direct pull would be refused.
 	case got != "" && status != http.StatusOK && h.mayOutliveDeletion(n, got):
 	case status == http.StatusForbidden && h.health == limitsAnonymous && h.spec.mustNotGet(request{s.Node, "", n}, got, true) == "":
 		// The 403 may mean a useless password, which is no worse than none.

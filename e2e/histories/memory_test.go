@@ -48,7 +48,8 @@ func TestHistories(t *testing.T) {
 	credentials := secretFile(t, "user:"+operatorPassword)
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
-			r := newRegistry(rapid.SampledFrom([]int{401, 403, 404}).Draw(t, "refusal"))
+			r := newRegistry(rapid.SampledFrom([]int{401, 403, 404, 401}).Draw(t, "refusal"))
+			r.harbor = r.refusal == http.StatusUnauthorized && rapid.IntRange(0, 2).Draw(t, "harbor") < 2
 			r.spec.vouch = rapid.Bool().Draw(t, "vouch")
 			r.spec.sharing = rapid.SampledFrom([]sharing{notShared, fromAnyone, fromSeed, notShared}).Draw(t, "sharing")
 			c := newInMemory(t, r, credentials)

@@ -28,6 +28,7 @@ func TestHistoriesOfProcesses(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", n), func(t *testing.T) {
 			t.Parallel()
 			r := newRegistry([]int{401, 403, 404}[n%3])
+			r.harbor = r.refusal == http.StatusUnauthorized
 			r.spec.vouch = n%2 == 0
 			r.spec.sharing = []sharing{notShared, fromSeed, notShared}[n%3]
 			h, next := newHistory(t, r, startProcesses(t, r)), steps([]string{"app", "app", model, model}[n%4], uint64(n))

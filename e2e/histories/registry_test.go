@@ -1,7 +1,6 @@
 package histories
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -38,6 +37,8 @@ const (
 // repository is one of the registry or the hub.
 type repository struct {
 	private  bool
+	deleted  bool              // with its project; Harbor then responds with a 401
+	closedTo map[string]bool   // passwords that have lost their right
 	versions map[string]string // by reference
 	pushed   []string          // all versions so far, the deleted ones too
 	blocked  map[string]int    // the status with which a scanner blocks a version
@@ -48,10 +49,14 @@ type registry struct {
 	mu           sync.Mutex // guards all fields
 	spec         spec
 	health       health
-	refusal      int        // the status for strangers
-	bansSeed     bool       // all requests from the seed's address get a 403
-	quota        int        // anonymous downloads of image manifests that are left; indexes and HEADs are free
-	limited      [nodes]int // requests that got a 429
+	refusal      int              // the status for strangers
+	banned       [nodes]bool      // all requests from these addresses get a 403
+	harbor       bool             // the registry responds as Harbor does (tokens_test.go)
+	noDatabase   bool             // that is how a broken Harbor fails; otherwise it sends a 5xx
+	tokens       map[string]token // that the current key has signed
+	issued       [nodes]int       // tokens
+	quota        int              // anonymous downloads of image manifests that are left; indexes and HEADs are free
+	limited      [nodes]int       // requests that got a 429
 	passwords    map[string]bool
 	repositories map[string]*repository
 	content      map[string][]byte // by digest or commit
@@ -61,8 +66,9 @@ type registry struct {
 
 func newRegistry(refusal int) *registry {
 	r := &registry{health: well, refusal: refusal, passwords: map[string]bool{}, repositories: map[string]*repository{}, content: map[string][]byte{}}
+	r.tokens = map[string]token{}
 	for _, name := range repositories {
-		r.repositories[name] = &repository{versions: map[string]string{}, blocked: map[string]int{}}
+		r.repositories[name] = &repository{versions: map[string]string{}, blocked: map[string]int{}, closedTo: map[string]bool{}}
 	}
 	return r
 }
@@ -114,23 +120,42 @@ func (r *registry) sign(n name) {
 	r.repositories[n.repository].versions["referrers/"+n.reference] = r.add(list.MediaType, list).Digest.String()
 }
 
-// decide returns the response to a request.
+// decide returns the response to a request with a new token.
 func (r *registry) decide(node int, password string, n name) (status int, version string) {
+	return r.decideBy(r.rightOf(password, n.repository), node, password, n)
+}
+
+// rightOf returns 200 if a password may read a repository now, or else the status of the refusal.
+func (r *registry) rightOf(password, repository string) int {
+	repo, isHarbor := r.repositories[repository], r.harbor && repository != model
+	switch valid := r.passwords[password]; {
+	case password != "" && !valid && (!isHarbor || repo == nil): // Harbor takes it for none
+		return http.StatusUnauthorized
+	case repo == nil:
+		return http.StatusOK
+	case !repo.private, valid && !repo.closedTo[password]:
+		return http.StatusOK
+	case password != "", repository == model:
+		return http.StatusUnauthorized
+	}
+	return r.refusal
+}
+
+// decideBy returns the response to a request whose token has some right.
+func (r *registry) decideBy(right, node int, password string, n name) (status int, version string) {
 	switch repo := r.repositories[n.repository]; {
 	case r.health == broken:
 		return http.StatusNotImplemented, "" // nodes do not try again after this one
 	case r.health == limitsEverything, r.health == limitsAnonymous && password == "":
 		return http.StatusTooManyRequests, ""
-	case password != "" && !r.passwords[password]:
-		return http.StatusUnauthorized, ""
-	case repo == nil:
-		return http.StatusOK, ""
-	case r.bans(node):
+	case repo == nil, right != http.StatusOK && password != "":
+		return right, ""
+	case r.banned[node]:
 		return http.StatusForbidden, ""
-	case repo.private && password == "" && n.repository == model:
+	case repo.deleted:
 		return http.StatusUnauthorized, ""
-	case repo.private && password == "":
-		return r.refusal, ""
+	case right != http.StatusOK:
+		return right, ""
 	case n.isBlob():
 		return http.StatusOK, strings.TrimPrefix(n.reference, "blobs/")
 	case repo.versions[n.reference] == "":
@@ -144,8 +169,6 @@ func (r *registry) decide(node int, password string, n name) (status int, versio
 
 func isOutage(status int) bool { return status == http.StatusTooManyRequests || status >= 500 }
 
-func (r *registry) bans(node int) bool { return r.bansSeed && node == seed }
-
 // countDownload charges the quota for a manifest. A node that vouches needs its own copy of the
 // manifests that other nodes know of, so it may download those.
 func (r *registry) countDownload(node int, password, version string) {
@@ -157,7 +180,8 @@ func (r *registry) countDownload(node int, password, version string) {
 	}
 }
 
-func (r *registry) note(node int, password string, n name, status int, version string) {
+// note adds a response to the spec. Its token was issued at the time decided.
+func (r *registry) note(node int, password string, n name, status int, version string, decided time.Time) {
 	if status == http.StatusTooManyRequests {
 		r.spec.lastLimit = time.Now()
 		r.limited[node]++
@@ -167,7 +191,7 @@ func (r *registry) note(node int, password string, n name, status int, version s
 	}
 	next := response{
 		order: len(r.spec.responses) + 1, at: time.Now(), node: node, born: r.spec.born[node], password: password, name: n, status: status, version: version,
-		banned: r.bans(node) && status == http.StatusForbidden, seedRunning: r.spec.running[seed],
+		decided: decided, banned: r.banned[node] && status == http.StatusForbidden, seedRunning: r.spec.running[seed],
 	}
 	if repo := r.repositories[n.repository]; next.isForbidden() && !next.banned && (!repo.private || password != "") {
 		next.blocked = repo.versions[n.reference]
@@ -181,36 +205,38 @@ func (r *registry) handlerFor(node int, scheme string) http.Handler {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.lastRequest = time.Now()
-		token, hasToken := strings.CutPrefix(q.Header.Get("Authorization"), "Bearer ")
-		password := strings.TrimPrefix(token, "for:")
 		switch path, isImage := strings.CutPrefix(q.URL.Path, "/v2/"); {
 		case path == "/token":
-			_, password, _ = q.BasicAuth()
-			status, _ := r.decide(node, password, name{})
-			if w.WriteHeader(status); status != http.StatusOK {
-				r.note(node, password, name{}, status, "")
-			}
-			fmt.Fprintf(w, `{"token":"for:%s","expires_in":86400}`, password)
+			r.serveToken(w, q, node)
 		case !isImage:
-			r.serveModel(w, q, node, password)
-		case r.health != broken && (!hasToken || password != "" && !r.passwords[password]):
-			w.Header().Set("Www-Authenticate", `Bearer realm="`+scheme+"://"+cmp.Or(q.Host, q.URL.Host)+`/token"`)
-			w.WriteHeader(http.StatusUnauthorized)
+			r.serveModel(w, q, node, strings.TrimPrefix(q.Header.Get("Authorization"), "Bearer "))
 		default:
 			repository, reference, _ := strings.Cut(path, "/")
 			n := name{repository, strings.TrimPrefix(reference, "manifests/")}
-			status, version := r.decide(node, password, n)
-			r.note(node, password, n, status, version)
-			if q.Method == http.MethodGet && !n.isBlob() {
-				r.countDownload(node, password, version)
+			if t, ok := r.checkToken(w, q, scheme, n); ok {
+				r.serveImage(w, q, node, t, n)
 			}
-			w.Header().Set("Docker-Content-Digest", version)
-			w.Header().Set("Content-Type", oci.MediaTypeOf("", r.content[version]))
-			w.Header().Set("Content-Length", strconv.Itoa(len(r.content[version])))
-			w.WriteHeader(status)
-			_, _ = w.Write(r.content[version])
 		}
 	})
+}
+
+func (r *registry) serveImage(w http.ResponseWriter, q *http.Request, node int, t token, n name) {
+	status, version := r.decideBy(t.right, node, t.password, n)
+	if n.repository != "" && !t.isOutdated(r, status, n) {
+		r.note(node, t.password, n, status, version, t.issued)
+	}
+	if status == http.StatusUnauthorized && r.harbor {
+		r.refuseAsHarbor(w, q, node, t, n)
+		return
+	}
+	if q.Method == http.MethodGet && !n.isBlob() {
+		r.countDownload(node, t.password, version)
+	}
+	w.Header().Set("Docker-Content-Digest", version)
+	w.Header().Set("Content-Type", oci.MediaTypeOf("", r.content[version]))
+	w.Header().Set("Content-Length", strconv.Itoa(len(r.content[version])))
+	w.WriteHeader(status)
+	_, _ = w.Write(r.content[version])
 }
 
 var hubPath = regexp.MustCompile(`/(revision|tree|resolve)/([^/]+)`)
@@ -219,14 +245,14 @@ func (r *registry) serveModel(w http.ResponseWriter, q *http.Request, node int, 
 	m := hubPath.FindStringSubmatch(q.URL.Path)
 	n := name{model, m[2]}
 	status, commit := r.decide(node, password, n)
-	r.note(node, password, n, status, commit)
+	r.note(node, password, n, status, commit, time.Now())
 	private := r.repositories[model].private
 	if password != "" && (status == http.StatusNotFound || status == http.StatusOK && m[1] == "revision") {
 		// Such a response also says what anonymous clients would get.
 		if private && status == http.StatusOK {
-			r.note(node, "", n, http.StatusUnauthorized, "")
+			r.note(node, "", n, http.StatusUnauthorized, "", time.Now())
 		} else {
-			r.note(node, "", n, status, commit)
+			r.note(node, "", n, status, commit, time.Now())
 		}
 	}
 	git := hub.GitName([]byte(commit))

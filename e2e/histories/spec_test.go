@@ -15,6 +15,7 @@ import (
 const (
 	stale        = time.Hour
 	stalePrivate = 12 * time.Minute
+	accessTTL    = time.Minute
 	refusalTTL   = 10 * time.Second
 	margin       = time.Minute // around the end of these, a pull may work or not
 )
@@ -30,6 +31,7 @@ func (n name) isBlob() bool   { return strings.HasPrefix(n.reference, "blobs/") 
 type response struct {
 	order       int // from 1
 	at          time.Time
+	decided     time.Time // when the token was issued; a permission is no newer than that
 	node        int
 	born        int    // see spec.born
 	password    string // "" for an anonymous request
@@ -53,7 +55,7 @@ func (r response) mayFollow(other response) bool {
 }
 
 // ends reports whether a response may end what its password was allowed of a name. A 404 counts for one
-// name, a refusal by the token server for all images, and any other at most for the repository.
+// name, the failure of the password itself for all images, and any other at most for the repository.
 func (r response) ends(n name) bool {
 	switch {
 	case r.status == http.StatusOK:
@@ -107,6 +109,39 @@ func (s *spec) canCheck(block response, q request, version string) bool {
 	})
 	bySeed := block.password == "" && s.running[seed] && s.started[block.node] < block.order && readBy(seed)
 	return misleading.order == 0 && !q.isList() && (readBy(block.node) || bySeed) && s.lastLimit.Before(block.at.Add(-margin))
+}
+
+// ownRefusal returns the last 403 to a password on the client's node, unless the registry has allowed
+// that node something in the repository since.
+func (s *spec) ownRefusal(q request, password string) response {
+	last := s.last(func(r response) bool {
+		own := r.node == q.node && r.order > s.born[q.node] && r.password == password && r.repository == q.repository
+		return own && (r.status == http.StatusOK || r.status == http.StatusForbidden)
+	})
+	if last.status != http.StatusForbidden || q.repository == model {
+		return response{}
+	}
+	return last
+}
+
+// mayBeBanned reports whether a node may have to assume that the registry refuses its address. No
+// permission to another node ends that, unless the seed was refused too.
+func (s *spec) mayBeBanned(q request, password, version string) bool {
+	own := s.ownRefusal(q, password)
+	return own.order > 0 && (own.blocked == "" || password != "" || !s.canCheck(own, q, version))
+}
+
+// isBanned reports whether a node has to assume that: it alone was refused in the repository.
+func (s *spec) isBanned(q request) bool {
+	other := s.last(func(r response) bool {
+		return r.node != q.node && r.repository == q.repository && r.password == "" && r.status != http.StatusOK
+	})
+	return s.ownRefusal(q, "").banned && other.order == 0 && s.sharing != fromAnyone && !q.isList()
+}
+
+// isToldToSeed reports whether the seed has had the news of a list, also if it could not check it.
+func (s *spec) isToldToSeed(r response) bool {
+	return r.isList() && r.password == "" && r.seedRunning && s.running[seed] && r.order > s.started[seed]
 }
 
 // couldRead reports whether the node that got a response had read its repository before.
@@ -204,7 +239,9 @@ func (s *spec) gaveOther(q request, version string, is func(given) bool) bool {
 // mustNotGet returns why a client must not get a version in an outage, or "" if it may.
 func (s *spec) mustNotGet(q request, version string, limited bool) string {
 	named := s.named(q.name, version)
-	newest := s.last(func(r response) bool { return r.name == q.name && r.version != "" && s.knownAt(q.node, r) })
+	newest := s.last(func(r response) bool {
+		return r.name == q.name && r.version != "" && (s.knownAt(q.node, r) || s.isToldToSeed(r))
+	})
 	switch {
 	case !q.isDigest() && named.order == 0:
 		return "the name has never meant that"
@@ -222,6 +259,9 @@ func (s *spec) mustNotGet(q request, version string, limited bool) string {
 		if ofTag && q.repository != model && !named.mayFollow(refusal) {
 			return false // a permission for the digest does not undo that
 		}
+		if refusal.status == http.StatusUnauthorized && permission.decided.Before(refusal.at.Add(-time.Millisecond)) {
+			return false
+		}
 		return permission.mayFollow(refusal)
 	}
 	public := s.last(func(r response) bool { return r.password == "" && gives(r) })
@@ -229,7 +269,7 @@ func (s *spec) mustNotGet(q request, version string, limited bool) string {
 		ends := r.password == "" && s.mustEnd(r, q.name, version)
 		return ends && s.countsAt(q.node, r) && !s.isCheckedElsewhere(r, q.name, version)
 	})
-	if outlasts(public, refused) && (q.isDigest() || time.Since(public.at) < stale+margin) {
+	if outlasts(public, refused) && !s.isBanned(q) && (q.isDigest() || time.Since(public.at) < stale+margin) {
 		return ""
 	}
 	own := s.mayKnowOf(q, gives)
@@ -279,7 +319,8 @@ func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool
 			}
 			return (r.password == permission.password || r.password == q.password && aboutName) && s.mayEnd(r, q, version)
 		})
-		return permission.order > 0 && !refusal.mayFollow(permission)
+		tokenIsOlder := refusal.order > 0 && permission.decided.Before(refusal.at) && refusal.node != permission.node
+		return permission.order > 0 && !refusal.mayFollow(permission) && !tokenIsOlder && !s.mayBeBanned(q, permission.password, version)
 	}
 	public := s.last(func(r response) bool { return r.password == "" && gives(r) && s.knownAt(q.node, r) })
 	isOwn := func(h held) bool {

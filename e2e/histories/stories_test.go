@@ -1,5 +1,7 @@
 package histories
 
+import "time"
+
 // story returns the steps of an action that stands for several, or nil. Chance alone would hardly
 // bring these steps together.
 func (s step) story() []step {
@@ -17,6 +19,10 @@ func (s step) story() []step {
 	login := func(action string, node, choice, password int) step {
 		next := do(action, node, choice)
 		next.Password = password
+		return next
+	}
+	then := func(next step, pause time.Duration) step {
+		next.Pause, next.Killed = pause, false
 		return next
 	}
 	neighbour := (s.Node + 1) % nodes
@@ -51,6 +57,37 @@ func (s step) story() []step {
 		return []step{
 			do("pull", s.Node, mainTag), do("push", seed, otherTag), do("block", seed, otherTag), do("pull", s.Choice%nodes, otherTag),
 			do("outage", s.Node, mainTag), do("outage", neighbour, mainTag),
+		}
+	case "outlive": // a client loses its right while the node's token is young
+		loss, before, password := takesRights[s.Choice%len(takesRights)], "hide", 1
+		switch loss {
+		case "hide":
+			before, password = "show", 0
+		case "revoke":
+			password = 2 // by then
+		}
+		return []step{
+			do(before, seed, 0), then(login("pull", s.Node, mainTag, min(password, 1)), 5*time.Second), then(do(loss, seed, 0), time.Second),
+			then(login("pull", neighbour, mainTag, password), 30*time.Second), then(login("pull", s.Node, mainTag, password), accessTTL-30*time.Second),
+			login([]string{"digest", "digest", "push"}[s.Choice/4], s.Node, 0, password),
+			login("outage", s.Node, mainTag, password), login("outage", neighbour, mainTag, password),
+			do("push", seed, mainTag), login("pull", s.Node, mainTag, password),
+		}
+	case "lose": // a password loses one of its two private repositories
+		return []step{
+			in("hide", "app", 1), in("hide", "lib", 1), in("pull", "app", 1), in("pull", "lib", 1),
+			in([]string{"close", "unmake"}[s.Choice%2], "app", 1), in("pull", "app", 1), in("outage", "lib", 1), in("outage", "app", 1),
+			in([]string{"close", "unmake"}[s.Choice%2], "app", 1),
+		}
+	case "fence": // the registry begins to refuse the address of a host
+		return []step{
+			do("pull", s.Node, mainTag), do("pull", seed, mainTag), do("banHost", s.Node, 0), do("pull", s.Node, s.Choice),
+			do("pull", neighbour, mainTag), do("outage", s.Node, mainTag), do("recover", seed, 0),
+		}
+	case "unsigned": // an image is signed while the seed's checks pause after a 429
+		return []step{
+			do("referrers", s.Node, 0), do("limit", seed, 0), then(login("referrers", seed, 0, 0), 10*time.Second), then(do("recover", seed, 0), time.Second),
+			then(do("sign", seed, 0), time.Second), then(do("referrers", s.Node, 0), time.Second), do("outage", neighbour, 0),
 		}
 	case "firewall": // the registry does not know the address of a new seed
 		return []step{do("ban", seed, 0), do("replace", seed, 0), do("pull", s.Node, mainTag), do("outage", s.Node, mainTag), do("recover", seed, 0)}
