@@ -27,11 +27,10 @@ func (l *ledger) barredAt(auth string, n Name) time.Time { return l.use(auth, n.
 // unbar lifts a bar that is older than some time.
 func (r *Resolver) unbar(auth string, n Name, at time.Time) {
 	switch scope := n.scope(barred); {
-	case r.ledger.barredAt(auth, n).IsZero():
-	case auth != anonymous:
-		r.ledger.save(auth, scope, grants.Entry{Allowed: at})
-	case r.ledger.dropRefusal(scope, at):
+	case auth == anonymous && r.ledger.dropRefusal(scope, at):
 		r.noteChange()
+	case auth != anonymous && r.SharesGrants(): // an earlier run may have a bar that is not claimed yet
+		r.ledger.save(auth, scope, grants.Entry{Allowed: at})
 	}
 }
 
