@@ -1,8 +1,11 @@
 package mirror
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -31,28 +34,48 @@ func (s authSource) follows(err error) bool {
 	return oci.Status(err) >= http.StatusBadRequest
 }
 
-// serveRepository answers a pull from the repository rq.Ref, and chooses the credentials for it.
+// serveRepository answers a pull from the repository rq.Ref. In place of an outage or a 429, it
+// challenges a client that may have another login. A client without one returns with a token all
+// the same, and then gets the real error.
 func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq request) error {
+	if rq.Ref == (oci.Ref{}) {
+		return m.serveEndpoint(w, r, rq)
+	}
+	err := m.chooseCredentials(w, r, rq)
+	if !m.names.LoginMayHelp(rq.Ref, err) || !mayHaveUnsentLogin(r, rq) {
+		return err
+	}
+	if problemOf(err, rq).status < http.StatusTooManyRequests {
+		return err
+	}
+	return names.TryLogin(err)
+}
+
+// mayHaveUnsentLogin reports whether a client may have a login that it sends only after a 401.
+func mayHaveUnsentLogin(r *http.Request, rq request) bool {
+	if rq.source == fromHeader {
+		return mayHidePullSecret(r, rq)
+	}
+	isOllama := strings.HasPrefix(r.UserAgent(), "ollama") // it has no logins
+	return r.Header.Get("Authorization") == "" && !isOllama
+}
+
+// chooseCredentials answers a pull with the credentials that its client has sent, or with none.
+func (m *Mirror) chooseCredentials(w http.ResponseWriter, r *http.Request, rq request) error {
 	switch {
-	case rq.Ref == oci.Ref{}:
 	case rq.source != forRegistry && rq.Auth != "":
 		return m.serveWithLogin(w, r, rq)
-	case r.Header.Get("Authorization") == "" && !strings.HasPrefix(r.UserAgent(), "ollama"): // Ollama has no logins
-		return m.serveOrChallenge(w, r, rq)
+	case mayHaveUnsentLogin(r, rq):
+		return m.serveUnchallenged(w, r, rq)
 	}
 	return m.serveEndpoint(w, r, rq)
 }
 
-// serveOrChallenge answers a request without any Authorization. Its client may have a login that it
-// sends only after a 401. A client without one returns with loginFree, and gets the real answer.
-func (m *Mirror) serveOrChallenge(w http.ResponseWriter, r *http.Request, rq request) error {
+// serveUnchallenged answers a request without any Authorization.
+func (m *Mirror) serveUnchallenged(w http.ResponseWriter, r *http.Request, rq request) error {
 	// Other clients, such as curl, may not answer a challenge. They get one only in place of an error.
 	rq.loginNext = usesContainerdResolver(r)
-	err := m.serveAnonymously(w, r, rq)
-	if m.names.LoginMayHelp(rq.Ref, err) && problemOf(err, rq).status >= http.StatusTooManyRequests {
-		return names.TryLogin(err)
-	}
-	return err
+	return m.serveAnonymously(w, r, rq)
 }
 
 // serveWithLogin answers a request with a login for the mirror's name or from a header. The login
@@ -63,10 +86,8 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	anonymousLast := worked || m.names.Limited(rq.asked())
 	var err error
 	if !anonymousLast {
-		first := rq
-		first.loginNext, first.nextLogin = true, rq.Auth
-		err = m.serveAnonymously(w, r, first)
-		if !rq.source.follows(err) {
+		err = m.serveBeforeLogin(w, r, rq)
+		if errors.Is(err, names.ErrTryLogin) || !rq.source.follows(err) {
 			return err
 		}
 		anonymousLast = oci.IsLimit(err) || oci.IsGone(err) && m.names.Vouches(rq.Ref)
@@ -93,6 +114,26 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	}
 	if last := m.serveAnonymously(w, r, rq); last == nil || !worked && !aboutImage {
 		return last
+	}
+	return err
+}
+
+// anonymousTimeout is how long a hanging registry may delay the challenge for a pull secret.
+// containerd waits 30 s for a response, and two requests to such a registry would take longer.
+const anonymousTimeout = 15 * time.Second
+
+// serveBeforeLogin answers a request with a login anonymously. In an outage, the earlier grants of
+// that login count too.
+func (m *Mirror) serveBeforeLogin(w http.ResponseWriter, r *http.Request, rq request) error {
+	rq.loginNext, rq.nextLogin = true, rq.Auth
+	if !mayHaveUnsentLogin(r, rq) || !m.names.LoginMayHelp(rq.Ref, names.ErrAway) {
+		return m.serveAnonymously(w, r, rq)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), anonymousTimeout)
+	defer cancel()
+	err := m.serveAnonymously(w, r.WithContext(ctx), rq)
+	if err != nil && ctx.Err() != nil {
+		return names.TryLogin(names.ErrAway)
 	}
 	return err
 }

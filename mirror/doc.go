@@ -106,7 +106,8 @@
 // granted something of the repository to a login before.
 //
 // A login header from a runtime's hosts.toml is also used only after an anonymous request has
-// failed.
+// failed. If it does not help against an outage or a 429, containerd is challenged in the same way,
+// because the pull may have a secret of its own.
 //
 // Any other Authorization, Basic or a registry's own token, goes to the registry as it is. A
 // registry's challenge is never passed on, for two reasons. A client that logged in at the

@@ -32,6 +32,17 @@ func hasLoginHeader(r *http.Request) bool {
 	return asksMirror(r) && usesContainerdResolver(r) && isBasic(authorization(r.Header))
 }
 
+// mayHidePullSecret reports whether a request with a login header begins a pull that may have
+// credentials of its own, such as a pod's secret. containerd sends them only after a 401.
+//
+// A needless challenge does harm, because the client then sends its token in place of the header.
+// So dockerd and BuildKit get none, which keep the user's login from a mirror. Neither does a pull
+// that has begun with the header.
+func mayHidePullSecret(r *http.Request, rq request) bool {
+	isContainerd := !isDockerd(r) && !isBuildKit(r)
+	return isContainerd && hasLoginHeader(r) && resolvesImage(r, rq)
+}
+
 // noteHeader takes the result of a request with a login header. A pause begins with a test of the
 // password, because some registries refuse a mistyped name in the same way.
 func (m *Mirror) noteHeader(ctx context.Context, c caller, err error) {

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"path"
 	"sync/atomic"
 	"testing"
@@ -115,4 +116,79 @@ func TestLoginHeaderFollowsAnyAnonymousError(t *testing.T) {
 			wantStatus(t, w.do("HEAD", latestByName, "User-Agent", dockerAgent, "Authorization", basic("robot:secret")), 200)
 		})
 	}
+}
+
+// asPod resolves an image as containerd does with a login header. After a challenge it gets a token
+// with tokenLogin, and sends that in place of the header.
+func (w *world) asPod(t *testing.T, target, header, tokenLogin string) *httptest.ResponseRecorder {
+	t.Helper()
+	rec := w.do("HEAD", target, "User-Agent", "containerd/2.1", "Authorization", header)
+	if rec.Code != http.StatusUnauthorized {
+		return rec
+	}
+	token := w.token(t, rec.Header().Get("Www-Authenticate"), tokenLogin)
+	return w.do("HEAD", target, "User-Agent", "containerd/2.1", "Authorization", "Bearer "+token)
+}
+
+func TestHeaderHidesNoPullSecretInAnOutage(t *testing.T) {
+	robot, secret := basic("robot:other"), basic("pod:secret")
+	for name, fail := range map[string]func(*registries){
+		"503":      func(r *registries) { r.down = &fakeError{status: 503} },
+		"429":      func(r *registries) { r.down = &fakeError{status: 429} },
+		"no route": func(r *registries) { r.down = errNoRoute },
+		"hanging":  func(r *registries) { r.silent = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, Config{})
+				defer w.Close()
+				repo := w.origin.repo("h.example", "team/app")
+				w.addImage(repo, "latest", 10)
+				repo.login(secret)
+				wantStatus(t, w.asPod(t, latestByName, robot, secret), 200)
+				wantStatus(t, w.do("GET", latestByName, "Authorization", secret), 200)
+				time.Sleep(time.Hour)
+				fail(w.origin)
+
+				start := time.Now()
+				wantStatus(t, w.asPod(t, latestByName, robot, secret), 200)
+				if took := time.Since(start); took >= 30*time.Second {
+					t.Errorf("the pull took %v, and containerd has given up", took)
+				}
+				// Without a secret, containerd 1 gets its token anonymously, and containerd 2 with the header.
+				for _, tokenLogin := range []string{"", robot} {
+					if rec := w.asPod(t, latestByName, robot, tokenLogin); rec.Code < 429 {
+						t.Errorf("a pod without a secret gets %d", rec.Code)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestHeaderIsNotChallengedInVain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, robot := newWorld(t, Config{}), basic("robot:secret")
+		defer w.Close()
+		repo := w.origin.repo("h.example", "team/app")
+		w.addImage(repo, "latest", 10)
+		repo.login(robot)
+		wantStatus(t, w.do("GET", latestByName, "Authorization", robot), 200)
+		time.Sleep(time.Hour)
+		w.origin.down = &fakeError{status: 503}
+		const unknown = "/v2/team/app/manifests/unknown?ns=h.example"
+		for name, c := range map[string]struct {
+			method, target, agent string
+			want                  int
+		}{
+			"the header has a grant": {"HEAD", latestByName, "containerd/2.1", 200},
+			"the pull has begun":     {"GET", unknown, "containerd/2.1", 503},
+			"dockerd":                {"HEAD", unknown, dockerAgent, 503},
+			"BuildKit":               {"HEAD", unknown, buildKitAgent, 503},
+		} {
+			if rec := w.do(c.method, c.target, "User-Agent", c.agent, "Authorization", robot); rec.Code != c.want {
+				t.Errorf("%s: got %d, want %d", name, rec.Code, c.want)
+			}
+		}
+	})
 }
