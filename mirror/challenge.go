@@ -36,7 +36,7 @@ func challenge(r *http.Request, rq request, err error) string {
 	switch {
 	case errors.Is(err, errToken): // containerd would otherwise go on using the token
 		c += `,error="invalid_token"`
-	case rq.source == forMirror && mayBypass(r, rq, err):
+	case HasOwnToken(r.Header) && mayBypass(r, rq, err):
 		c += `,error="insufficient_scope"`
 	}
 	return c

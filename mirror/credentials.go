@@ -20,7 +20,8 @@ const (
 	// forMirror is the response to our challenge: a login for the mirror's name, or none
 	// (logins.go).
 	forMirror
-	// fromHeader is a login in the runtime's hosts.toml for this registry (headerlogin.go).
+	// fromHeader is a login in the runtime's hosts.toml for this registry (headerlogin.go). It may
+	// have come in a token of the mirror.
 	fromHeader
 	// fromProxy is a login that the client has given to this registry's token server (proxied.go).
 	fromProxy

@@ -27,7 +27,7 @@ func (m *Mirror) shouldHangUp(r *http.Request, rq request, err error) bool {
 // Docker also reports a closed connection in place of the registry's refusal. So if it is known to
 // have a proxy, it gets a challenge whose failure names both causes.
 func leaveErrorToRegistry(w http.ResponseWriter, r *http.Request, rq request, err error) bool {
-	if !isDockerd(r) || rq.source == forMirror || !errors.Is(err, names.ErrNeedsProxy) {
+	if !isDockerd(r) || HasOwnToken(r.Header) || !errors.Is(err, names.ErrNeedsProxy) {
 		return hangUp(w)
 	}
 	realm := here(r, tokenPath)

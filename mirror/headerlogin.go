@@ -32,6 +32,13 @@ func hasLoginHeader(r *http.Request) bool {
 	return asksMirror(r) && usesContainerdResolver(r) && isBasic(authorization(r.Header))
 }
 
+// repeatsRefusedHeader reports whether the login in a token of the mirror is a header that the
+// registry has refused. containerd 2.1 and later send the header with their request for a token.
+func (m *Mirror) repeatsRefusedHeader(r *http.Request, rq request) bool {
+	isRuntime := asksMirror(r) && usesContainerdResolver(r)
+	return isRuntime && rq.source == forMirror && m.pauses.wasRefused(rq.caller)
+}
+
 // mayHidePullSecret reports whether a request with a login header begins a pull that may have
 // credentials of its own, such as a pod's secret. containerd sends them only after a 401.
 //
@@ -85,6 +92,10 @@ func (h *headerPauses) key(c caller) salted.Hash { return h.hasher.Sum(c.Ref.Reg
 func (h *headerPauses) repositoryKey(c caller) salted.Hash {
 	return h.hasher.Sum(c.Ref.String(), c.Auth)
 }
+
+// wasRefused reports whether the registry has refused the caller's login as a header, and has not
+// accepted it since.
+func (h *headerPauses) wasRefused(c caller) bool { return h.streaks.Contains(h.key(c)) }
 
 // isPaused reports whether the caller's header must not be sent now.
 func (h *headerPauses) isPaused(c caller) bool {

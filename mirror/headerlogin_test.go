@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -190,5 +191,37 @@ func TestHeaderIsNotChallengedInVain(t *testing.T) {
 				t.Errorf("%s: got %d, want %d", name, rec.Code, c.want)
 			}
 		}
+	})
+}
+
+// containerd 2.1 sends the header with its request for a token, so the token holds that login.
+func TestOutdatedLoginHeaderIsHeldBackInTokens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, old, secret := newWorld(t, Config{}), basic("robot:old"), basic("pod:secret")
+		defer w.Close()
+		w.addImage(w.origin.repo("h.example", "team/app"), "latest", 10)
+		var sent atomic.Int64
+		w.origin.Intercept(origintest.Manifests, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			switch r.Header.Get("Authorization") {
+			case secret:
+				next.ServeHTTP(w, r)
+				return
+			case old:
+				sent.Add(1)
+			}
+			w.Header().Set("Www-Authenticate", `Basic realm="registry"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		})
+		for i := range 10 {
+			rec := w.asPod(t, "/v2/private/app"+itoa(i)+"/manifests/v1?ns=h.example", old, old)
+			wantStatus(t, rec, 401)
+			if got := rec.Header().Get("Www-Authenticate"); !strings.Contains(got, "insufficient_scope") {
+				t.Errorf("containerd would repeat its request after the challenge %s", got)
+			}
+		}
+		if got := sent.Load(); got != 2*maxHeaderRefusals { // a refused HEAD is repeated as a GET
+			t.Errorf("the password was sent %d times, want %d", got, 2*maxHeaderRefusals)
+		}
+		wantStatus(t, w.asPod(t, latestByName, old, secret), 200)
 	})
 }

@@ -131,7 +131,7 @@ func (m *Mirror) parse(r *http.Request) (request, error) {
 	switch {
 	case hasProxyLogin(r):
 		rq.source = fromProxy
-	case hasLoginHeader(r):
+	case hasLoginHeader(r), m.repeatsRefusedHeader(r, rq):
 		rq.source = fromHeader
 	case buildsByPath(r, rq) && isBasic(rq.Auth):
 		rq.source = forMirror
