@@ -43,7 +43,7 @@ func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq requ
 		return m.serveEndpoint(w, r, rq)
 	}
 	err := m.chooseCredentials(w, r, rq)
-	if !m.names.LoginMayHelp(rq.Ref, err) || !mayHaveUnsentLogin(r, rq) {
+	if !m.names.LoginMayHelp(rq.Ref, err) || !m.mayHaveUnsentLogin(r, rq) {
 		return err
 	}
 	if problemOf(err, rq).status < http.StatusTooManyRequests {
@@ -53,9 +53,9 @@ func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq requ
 }
 
 // mayHaveUnsentLogin reports whether a client may have a login that it sends only after a 401.
-func mayHaveUnsentLogin(r *http.Request, rq request) bool {
+func (m *Mirror) mayHaveUnsentLogin(r *http.Request, rq request) bool {
 	if rq.source == fromHeader {
-		return mayHidePullSecret(r, rq)
+		return m.mayHidePullSecret(r, rq)
 	}
 	isOllama := strings.HasPrefix(r.UserAgent(), "ollama") // it has no logins
 	return r.Header.Get("Authorization") == "" && !isOllama
@@ -66,7 +66,7 @@ func (m *Mirror) chooseCredentials(w http.ResponseWriter, r *http.Request, rq re
 	switch {
 	case rq.source != forRegistry && rq.Auth != "":
 		return m.serveWithLogin(w, r, rq)
-	case mayHaveUnsentLogin(r, rq):
+	case m.mayHaveUnsentLogin(r, rq):
 		return m.serveUnchallenged(w, r, rq)
 	}
 	return m.serveEndpoint(w, r, rq)
@@ -127,7 +127,8 @@ const anonymousTimeout = 15 * time.Second
 // that login count too.
 func (m *Mirror) serveBeforeLogin(w http.ResponseWriter, r *http.Request, rq request) error {
 	rq.loginNext, rq.nextLogin = true, rq.Auth
-	if !mayHaveUnsentLogin(r, rq) || !m.names.LoginMayHelp(rq.Ref, names.ErrAway) {
+	secretMayHelp := m.mayHaveUnsentLogin(r, rq) && m.names.LoginMayHelp(rq.Ref, names.ErrAway)
+	if !secretMayHelp || rq.endpoint != endpointManifest { // a timeout would also end a blob's body
 		return m.serveAnonymously(w, r, rq)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), anonymousTimeout)

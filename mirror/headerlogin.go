@@ -39,15 +39,16 @@ func (m *Mirror) repeatsRefusedHeader(r *http.Request, rq request) bool {
 	return isRuntime && rq.source == forMirror && m.pauses.wasRefused(rq.caller)
 }
 
-// mayHidePullSecret reports whether a request with a login header begins a pull that may have
-// credentials of its own, such as a pod's secret. containerd sends them only after a 401.
+// mayHidePullSecret reports whether a login header may stand in front of the pull's own
+// credentials, such as a pod's secret. containerd sends those only after a 401. It begins with the
+// header twice: when it resolves the name, and when it fetches the content.
 //
 // A needless challenge does harm, because the client then sends its token in place of the header.
-// So dockerd and BuildKit get none, which keep the user's login from a mirror. Neither does a pull
-// that has begun with the header.
-func mayHidePullSecret(r *http.Request, rq request) bool {
+// So there is none where the header works, and none for dockerd and BuildKit, which keep the user's
+// login from a mirror.
+func (m *Mirror) mayHidePullSecret(r *http.Request, rq request) bool {
 	isContainerd := !isDockerd(r) && !isBuildKit(r)
-	return isContainerd && hasLoginHeader(r) && resolvesImage(r, rq)
+	return isContainerd && hasLoginHeader(r) && !m.pauses.works(rq.caller)
 }
 
 // noteHeader takes the result of a request with a login header. A pause begins with a test of the
@@ -100,8 +101,11 @@ func (h *headerPauses) wasRefused(c caller) bool { return h.streaks.Contains(h.k
 // isPaused reports whether the caller's header must not be sent now.
 func (h *headerPauses) isPaused(c caller) bool {
 	s, _ := h.streaks.Get(h.key(c))
-	return s.pauses(c.Ref.Repository) && !h.working.Contains(h.repositoryKey(c))
+	return s.pauses(c.Ref.Repository) && !h.works(c)
 }
+
+// works reports whether the last use of the caller's header in its repository has worked.
+func (h *headerPauses) works(c caller) bool { return h.working.Contains(h.repositoryKey(c)) }
 
 func (s headerStreak) pauses(repository string) bool {
 	if !s.several && s.repository != repository {
@@ -128,10 +132,12 @@ func (h *headerPauses) note(c caller, err error) bool {
 		h.streaks.Remove(key)
 		h.working.Add(h.repositoryKey(c), struct{}{})
 	}
+	if refusesPassword(err) || errors.Is(err, oci.ErrUnauthorized) {
+		h.working.Remove(h.repositoryKey(c))
+	}
 	if !refusesPassword(err) {
 		return false
 	}
-	h.working.Remove(h.repositoryKey(c))
 	s, known := h.streaks.Peek(key)
 	same := s.repository == c.Ref.Repository
 	if s.pauses(c.Ref.Repository) || same && time.Since(s.at) < sameRefusal {

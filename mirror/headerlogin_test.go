@@ -119,16 +119,16 @@ func TestLoginHeaderFollowsAnyAnonymousError(t *testing.T) {
 	}
 }
 
-// asPod resolves an image as containerd does with a login header. After a challenge it gets a token
+// asPod sends a request as containerd does with a login header. After a challenge it gets a token
 // with tokenLogin, and sends that in place of the header.
-func (w *world) asPod(t *testing.T, target, header, tokenLogin string) *httptest.ResponseRecorder {
+func (w *world) asPod(t *testing.T, method, target, header, tokenLogin string) *httptest.ResponseRecorder {
 	t.Helper()
-	rec := w.do("HEAD", target, "User-Agent", "containerd/2.1", "Authorization", header)
+	rec := w.do(method, target, "User-Agent", "containerd/2.1", "Authorization", header)
 	if rec.Code != http.StatusUnauthorized {
 		return rec
 	}
 	token := w.token(t, rec.Header().Get("Www-Authenticate"), tokenLogin)
-	return w.do("HEAD", target, "User-Agent", "containerd/2.1", "Authorization", "Bearer "+token)
+	return w.do(method, target, "User-Agent", "containerd/2.1", "Authorization", "Bearer "+token)
 }
 
 func TestHeaderHidesNoPullSecretInAnOutage(t *testing.T) {
@@ -144,21 +144,30 @@ func TestHeaderHidesNoPullSecretInAnOutage(t *testing.T) {
 				w := newWorld(t, Config{})
 				defer w.Close()
 				repo := w.origin.repo("h.example", "team/app")
-				w.addImage(repo, "latest", 10)
+				img := w.addImage(repo, "latest", 10)
+				repo.login(robot) // the robot has lost its right since
+				wantStatus(t, w.asPod(t, "HEAD", latestByName, robot, secret), 200)
 				repo.login(secret)
-				wantStatus(t, w.asPod(t, latestByName, robot, secret), 200)
-				wantStatus(t, w.do("GET", latestByName, "Authorization", secret), 200)
+				time.Sleep(time.Hour)
+				pull := func() {
+					for _, step := range []struct{ method, target string }{
+						{"HEAD", latestByName},
+						{"GET", "/v2/team/app/manifests/" + img.manifest.String() + "?ns=h.example"},
+					} {
+						start := time.Now()
+						wantStatus(t, w.asPod(t, step.method, step.target, robot, secret), 200)
+						if took := time.Since(start); took >= 30*time.Second {
+							t.Errorf("%s took %v, and containerd has given up", step.method, took)
+						}
+					}
+				}
+				pull()
 				time.Sleep(time.Hour)
 				fail(w.origin)
-
-				start := time.Now()
-				wantStatus(t, w.asPod(t, latestByName, robot, secret), 200)
-				if took := time.Since(start); took >= 30*time.Second {
-					t.Errorf("the pull took %v, and containerd has given up", took)
-				}
+				pull()
 				// Without a secret, containerd 1 gets its token anonymously, and containerd 2 with the header.
 				for _, tokenLogin := range []string{"", robot} {
-					if rec := w.asPod(t, latestByName, robot, tokenLogin); rec.Code < 429 {
+					if rec := w.asPod(t, "HEAD", latestByName, robot, tokenLogin); rec.Code < 429 {
 						t.Errorf("a pod without a secret gets %d", rec.Code)
 					}
 				}
@@ -174,20 +183,20 @@ func TestHeaderIsNotChallengedInVain(t *testing.T) {
 		repo := w.origin.repo("h.example", "team/app")
 		w.addImage(repo, "latest", 10)
 		repo.login(robot)
-		wantStatus(t, w.do("GET", latestByName, "Authorization", robot), 200)
+		wantStatus(t, w.asPod(t, "GET", latestByName, robot, ""), 200)
 		time.Sleep(time.Hour)
 		w.origin.down = &fakeError{status: 503}
 		const unknown = "/v2/team/app/manifests/unknown?ns=h.example"
 		for name, c := range map[string]struct {
-			method, target, agent string
+			target, agent, header string
 			want                  int
 		}{
-			"the header has a grant": {"HEAD", latestByName, "containerd/2.1", 200},
-			"the pull has begun":     {"GET", unknown, "containerd/2.1", 503},
-			"dockerd":                {"HEAD", unknown, dockerAgent, 503},
-			"BuildKit":               {"HEAD", unknown, buildKitAgent, 503},
+			"the header has a grant":             {latestByName, "containerd/2.1", robot, 200},
+			"the header works in the repository": {unknown, "containerd/2.1", robot, 503},
+			"dockerd":                            {unknown, dockerAgent, basic("robot:other"), 503},
+			"BuildKit":                           {unknown, buildKitAgent, basic("robot:other"), 503},
 		} {
-			if rec := w.do(c.method, c.target, "User-Agent", c.agent, "Authorization", robot); rec.Code != c.want {
+			if rec := w.do("HEAD", c.target, "User-Agent", c.agent, "Authorization", c.header); rec.Code != c.want {
 				t.Errorf("%s: got %d, want %d", name, rec.Code, c.want)
 			}
 		}
@@ -213,7 +222,7 @@ func TestOutdatedLoginHeaderIsHeldBackInTokens(t *testing.T) {
 			w.WriteHeader(http.StatusUnauthorized)
 		})
 		for i := range 10 {
-			rec := w.asPod(t, "/v2/private/app"+itoa(i)+"/manifests/v1?ns=h.example", old, old)
+			rec := w.asPod(t, "HEAD", "/v2/private/app"+itoa(i)+"/manifests/v1?ns=h.example", old, old)
 			wantStatus(t, rec, 401)
 			if got := rec.Header().Get("Www-Authenticate"); !strings.Contains(got, "insufficient_scope") {
 				t.Errorf("containerd would repeat its request after the challenge %s", got)
@@ -222,6 +231,6 @@ func TestOutdatedLoginHeaderIsHeldBackInTokens(t *testing.T) {
 		if got := sent.Load(); got != 2*maxHeaderRefusals { // a refused HEAD is repeated as a GET
 			t.Errorf("the password was sent %d times, want %d", got, 2*maxHeaderRefusals)
 		}
-		wantStatus(t, w.asPod(t, latestByName, old, secret), 200)
+		wantStatus(t, w.asPod(t, "HEAD", latestByName, old, secret), 200)
 	})
 }
