@@ -76,6 +76,11 @@ func (m *Mirror) chooseCredentials(w http.ResponseWriter, r *http.Request, rq re
 func (m *Mirror) serveUnchallenged(w http.ResponseWriter, r *http.Request, rq request) error {
 	// Other clients, such as curl, may not answer a challenge. They get one only in place of an error.
 	rq.loginNext = usesContainerdResolver(r)
+	err := m.serveAnonymously(w, r, rq)
+	if !oci.IsLimit(err) || !m.buildGainsNothingByLogin(r, rq) {
+		return err
+	}
+	rq.loginNext = false
 	return m.serveAnonymously(w, r, rq)
 }
 

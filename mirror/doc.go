@@ -31,6 +31,7 @@
 //	credentials.go  when a client's login is used, and when it is asked for one
 //	logins.go       which registry gets a login that was given for the mirror's name
 //	headerlogin.go  logins from a header in hosts.toml, and a pause for outdated ones
+//	limitedbuild.go when a build gets a cached manifest under a rate limit, without a challenge
 //	manifest.go     bring manifests to the client
 //	blob.go         bring blobs to the client
 //	earlyheader.go  the header of a late blob, before containerd gives up

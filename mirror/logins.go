@@ -71,6 +71,9 @@ func (l *logins) IsForDefault(c caller, userAgent string) bool {
 // Given records a login that a user gave for the mirror's name, which no registry has accepted yet.
 func (l *logins) Given(auth string) { l.first.ContainsOrAdd(l.key(auth), "") }
 
+// Any reports whether some client has given a login for the mirror's name, or has used one.
+func (l *logins) Any() bool { return l.first.Len() > 0 }
+
 // Accepted records that the caller's registry accepted its login.
 func (l *logins) Accepted(c caller) {
 	l.mu.Lock()
