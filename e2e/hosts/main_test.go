@@ -9,6 +9,7 @@
 //	builders_test.go  the recipes of docs/builders.md
 //	site_test.go      the namespaces of a test, with a network and machines
 //	registry_test.go  Docker Hub, and the company's registry and cache
+//	harbor_test.go    the company's registry responds as Harbor does
 //	proxy_test.go     the company's proxy
 //	machine_test.go   a machine: its network, files and commands
 //	services_test.go  a stand-in for systemd

@@ -46,12 +46,13 @@ const (
 	private project = "private"
 )
 
-// registry is a docker-registry that wants tokens. It responds under all names of registries.
+// registry is Docker Hub, Harbor and the company's cache. They have the same content.
 type registry struct {
 	t                *testing.T
-	guarded          *harness.Registry
-	open             *harness.Registry // the same content without tokens, for the test and the cache
+	guarded          *harness.Registry // wants tokens, and stands for Docker Hub
+	open             *harness.Registry // without tokens, for the test, Harbor and the cache
 	tokens           *harness.TokenServer
+	harbor           *harborCore
 	hubCA, companyCA string // PEM
 	images           int64  // how many the test has made
 }
@@ -60,10 +61,13 @@ func startRegistry(t *testing.T) *registry {
 	n := harness.Network{Prefix: "127.0.0"}
 	r := &registry{t: t, open: harness.StartRegistry(t, n), tokens: harness.StartTokenServer(t, n)}
 	r.guarded = r.open.StartSecond(t, n, "  relativeurls: true\n"+r.tokens.RegistryConfig())
-	r.hubCA = r.serveTLS(hubIP, []string{"registry-1.docker.io", "index.docker.io"}, hubIP+":443")
-	r.companyCA = r.serveTLS(registryIP, []string{harbor, cacheWithTLS}, registryIP+":443", registryIP+":8443", cacheIP+":443")
-	serve(t, registryIP+":5000", r.front("http"))
-	serve(t, cacheIP+":5000", r.front("http"))
+	r.harbor = newHarborCore(r.open.Proxy.Addr)
+	company := r.companyFront()
+	r.hubCA = r.serveTLS(r.hubFront(), hubIP, []string{"registry-1.docker.io", "index.docker.io"}, hubIP+":443")
+	r.companyCA = r.serveTLS(company, registryIP, []string{harbor, cacheWithTLS},
+		registryIP+":443", registryIP+":8443", cacheIP+":443")
+	serve(t, registryIP+":5000", company)
+	serve(t, cacheIP+":5000", company)
 	return r
 }
 
@@ -82,11 +86,11 @@ func serve(t *testing.T, addr string, handler http.Handler) {
 	go server.Serve(l) //nolint:errcheck // it is closed
 }
 
-// serveTLS serves the registry with a certificate of a new CA, and returns that CA.
-func (r *registry) serveTLS(ip string, names []string, addrs ...string) string {
+// serveTLS serves a handler with a certificate of a new CA, and returns that CA.
+func (r *registry) serveTLS(handler http.Handler, ip string, names []string, addrs ...string) string {
 	ca, cert, key := harness.NewCertificate(r.t, r.t.TempDir(), ip, names...)
 	for _, addr := range addrs {
-		server, l := newServer(r.t, addr, r.front("https"))
+		server, l := newServer(r.t, addr, handler)
 		go server.ServeTLS(l, cert, key) //nolint:errcheck // it is closed
 	}
 	pem, err := os.ReadFile(ca)
@@ -96,35 +100,48 @@ func (r *registry) serveTLS(ip string, names []string, addrs ...string) string {
 
 var realm = regexp.MustCompile(`realm="[^"]*"`)
 
-// front puts the registry and its token service under one name, as Harbor does. Under the
-// name of the cache, it is the cache.
-func (r *registry) front(scheme string) http.Handler {
+// companyFront is Harbor. Under the name of the cache, it is the cache.
+func (r *registry) companyFront() http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/v2/", r.harbor.serveAPI)
+	mux.HandleFunc("/service/token", r.harbor.serveToken)
+	mux.HandleFunc(cacheWithTLS+"/", r.serveCache) // on any port
+	return mux
+}
+
+func schemeOf(req *http.Request) string {
+	if req.TLS == nil {
+		return "http"
+	}
+	return "https"
+}
+
+// hubFront puts the guarded registry and its token service under one name.
+func (r *registry) hubFront() http.Handler {
 	backend := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: r.guarded.Proxy.Addr})
 	backend.ErrorLog = silent
 	backend.ModifyResponse = func(resp *http.Response) error {
 		if challenge := resp.Header.Get("WWW-Authenticate"); challenge != "" {
-			own := fmt.Sprintf(`realm="%s://%s/service/token"`, scheme, resp.Request.Host)
+			own := fmt.Sprintf(`realm="https://%s/service/token"`, resp.Request.Host)
 			resp.Header.Set("WWW-Authenticate", realm.ReplaceAllString(challenge, own))
 		}
 		return nil
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/v2/", backend)
-	mux.HandleFunc("GET /service/token", r.serveToken)
-	mux.HandleFunc(cacheWithTLS+"/", r.serveCache) // on any port
+	mux.HandleFunc("GET /service/token", r.serveHubToken)
 	return mux
 }
 
-// serveToken lets the user do everything, and others pull public images.
-func (r *registry) serveToken(w http.ResponseWriter, req *http.Request) {
-	user, password, loggedIn := req.BasicAuth()
-	if loggedIn && user+":"+password != credentials {
+// serveHubToken lets the user do everything, and others pull public images.
+func (r *registry) serveHubToken(w http.ResponseWriter, req *http.Request) {
+	name, password, loggedIn := req.BasicAuth()
+	if loggedIn && name+":"+password != credentials {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
 	}
 	access := []any{}
-	for scope := range strings.FieldsSeq(strings.Join(req.URL.Query()["scope"], " ")) {
-		repo, _, _ := strings.Cut(strings.TrimPrefix(scope, "repository:"), ":")
+	for _, repo := range scopedRepositories(req) {
 		var actions []string
 		switch {
 		case loggedIn:
@@ -134,12 +151,21 @@ func (r *registry) serveToken(w http.ResponseWriter, req *http.Request) {
 		}
 		access = append(access, map[string]any{"type": "repository", "name": repo, "actions": actions})
 	}
-	token, err := r.tokens.Sign(user, access)
+	token, err := r.tokens.Sign(name, access)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
 	_ = json.NewEncoder(w).Encode(map[string]any{"token": token, "expires_in": 300})
+}
+
+// scopedRepositories returns the repositories for which a request wants a token.
+func scopedRepositories(req *http.Request) (repos []string) {
+	for scope := range strings.FieldsSeq(strings.Join(req.URL.Query()["scope"], " ")) {
+		repo, _, _ := strings.Cut(strings.TrimPrefix(scope, "repository:"), ":")
+		repos = append(repos, repo)
+	}
+	return repos
 }
 
 // serveCache responds as a pull-through cache without an account: it has only public images.
@@ -153,6 +179,8 @@ func (r *registry) serveCache(w http.ResponseWriter, req *http.Request) {
 		r.open.Proxy.ServeHTTP(w, req)
 	}
 }
+
+const layerSize = 200_000
 
 // image is an image with one small layer.
 type image struct {
@@ -170,7 +198,14 @@ func (i image) ref() string { return i.name() + ":" + i.Tag }
 func (r *registry) newImage(registry string, p project) image {
 	r.images++
 	repo := fmt.Sprintf("%s/app%d", p, r.images)
-	return image{r.open.PushImage(r.t, repo, r.images, 200_000), registry, p}
+	return image{r.open.PushImage(r.t, repo, r.images, layerSize), registry, p}
+}
+
+// newVersion moves the tag of an image to a new one.
+func (r *registry) newVersion(img image) image {
+	r.images++
+	img.Image = r.open.PushImage(r.t, img.Repo, r.images, layerSize)
+	return img
 }
 
 // copies returns how often the registry and the cache together have sent the layer of an image.
