@@ -7,6 +7,7 @@
 //	hosts_test.go     the steps from setup to undo, and what must hold after each
 //	work_test.go      the user's pulls, builds and pushes, and how they end
 //	builders_test.go  the recipes of docs/builders.md
+//	baddays_test.go   pulls while Harbor revokes rights, changes its key or loses its database
 //	site_test.go      the namespaces of a test, with a network and machines
 //	registry_test.go  Docker Hub, and the company's registry and cache
 //	harbor_test.go    the company's registry responds as Harbor does
