@@ -165,7 +165,7 @@ func TestHeaderHidesNoPullSecretInAnOutage(t *testing.T) {
 				time.Sleep(time.Hour)
 				fail(w.origin)
 				pull()
-				// Without a secret, containerd 1 gets its token anonymously, and containerd 2 with the header.
+				// Without a secret, containerd 1 gets an anonymous token, and 2 uses the header.
 				for _, tokenLogin := range []string{"", robot} {
 					if rec := w.asPod(t, "HEAD", latestByName, robot, tokenLogin); rec.Code < 429 {
 						t.Errorf("a pod without a secret gets %d", rec.Code)

@@ -55,7 +55,7 @@ func TestHarborDecidesOnItsBadDays(t *testing.T) {
 	})
 }
 
-// pullAnew pulls an image with a pod's secret, and removes it so that the next pull needs all of it.
+// pullAnew pulls an image with a secret, and removes it so that the next pull needs all of it.
 func (m *machine) pullAnew(img image, secret login) error {
 	args := ""
 	if secret != (login{}) {
