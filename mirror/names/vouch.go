@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,13 +21,13 @@ const (
 	maxNesting = 4 // of indexes
 )
 
-// word is what a trusted node has said about a name in the registry's place.
+// word is what trusted nodes have said about a name in the registry's place.
 type word struct {
 	Target
 	Basis
 	at      time.Time
 	size    int64 // bytes, or -1
-	private bool  // the mesh has the content under its private names
+	private bool  // the mesh may have the content under its private names
 	deleted bool  // it counts after a 404 too
 }
 
@@ -126,20 +127,39 @@ func (r *Resolver) askWord(ctx context.Context, n Name, version Hash, deleted bo
 var anyVersion Hash
 
 // wordAmong returns the word that some reports give for one version, or for any if that is empty.
-func (r *Resolver) wordAmong(reports []Report, m Meaning, deleted bool) (best word, ok bool) {
+// The newest report comes first, and pins count before other reports.
+//
+// Each node knows only a part: one that has seen a version turn public does not know that the mesh
+// has fetched it under its private names, and one may lack a model's list of files. So the word
+// combines all reports that count for the version, whichever of them has arrived first.
+func (r *Resolver) wordAmong(reports []Report, m Meaning, deleted bool) (word, bool) {
+	var pinned, recent []Report
 	for _, rep := range reports {
-		if !rep.Vouched || rep.Target == (Target{}) || !m.At.IsZero() && rep.Version != m.Version {
-			continue
-		}
-		w := word{Target: rep.Target, Basis: Basis{From: rep.From, Vouched: true}, at: time.Now(), size: -1, private: rep.Private, deleted: deleted}
-		if rep.Pinned {
-			return w, true
-		}
-		if w.Until = rep.At.Add(r.cfg.maxAge()); !ok && !deleted && !m.isLost() && r.StillCounts(rep.Meaning) {
-			best, ok = w, true
+		otherVersion := !m.At.IsZero() && rep.Version != m.Version
+		switch {
+		case !rep.Vouched, rep.Target == (Target{}), otherVersion:
+		case rep.Pinned:
+			pinned = append(pinned, rep)
+		case !deleted && !m.isLost() && r.StillCounts(rep.Meaning):
+			recent = append(recent, rep)
 		}
 	}
-	return best, ok
+	counting := slices.Concat(pinned, recent)
+	if len(counting) == 0 {
+		return word{}, false
+	}
+	best := counting[0]
+	w := word{Target: best.Target, Basis: Basis{From: best.From, Vouched: true}, at: time.Now(), size: -1, deleted: deleted}
+	if !best.Pinned {
+		w.Until = best.At.Add(r.cfg.maxAge())
+	}
+	for _, rep := range counting {
+		if rep.Version == best.Version {
+			w.private = w.private || rep.Private
+			w.Digest = cmp.Or(w.Digest, rep.Digest)
+		}
+	}
+	return w, true
 }
 
 // isImageLost reports whether a version of a tag is deleted or blocked under its fixed name.

@@ -1,0 +1,44 @@
+package names
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
+
+func TestWordDoesNotDependOnOrderOfReports(t *testing.T) {
+	r, now := &Resolver{cfg: Config{StaleTTL: time.Hour}}, time.Now()
+	listed := Target{Commit: strings.Repeat("a", 40), Digest: digest.FromString("list")}
+	public := Report{Meaning: Means(listed, now, true), Vouched: true}
+	private := func(t Target, at time.Time) Report {
+		return Report{Meaning: Means(t, at, false), Vouched: true, Private: true}
+	}
+	pinned, unvouched := public, private(listed, now)
+	pinned.Pinned = true
+	unvouched.Vouched = false
+
+	for name, row := range map[string]struct {
+		reports              []Report
+		deleted, wantPrivate bool
+	}{
+		"one node knows of private copies": {reports: []Report{public, private(listed, now)}, wantPrivate: true},
+		"one node lacks the list":          {reports: []Report{public, private(Target{Commit: listed.Commit}, now)}, wantPrivate: true},
+		"that node does not vouch":         {reports: []Report{public, unvouched}},
+		"its report has expired":           {reports: []Report{public, private(listed, now.Add(-2*time.Hour))}},
+		"it means another commit":          {reports: []Report{pinned, private(Target{Commit: strings.Repeat("b", 40)}, now)}},
+		"only pins count after a deletion": {reports: []Report{pinned, private(listed, now)}, deleted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for range 2 {
+				w, ok := r.wordAmong(row.reports, Meaning{}, row.deleted)
+				if !ok || w.Target != listed || w.private != row.wantPrivate {
+					t.Errorf("got %+v, %t; want %+v with private = %t", w, ok, listed, row.wantPrivate)
+				}
+				slices.Reverse(row.reports)
+			}
+		})
+	}
+}
