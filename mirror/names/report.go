@@ -25,6 +25,7 @@ type Report struct {
 	Grants grants.Excerpt // of Question.Login
 
 	From string // the node's peer id, in a result of Witnesses
+	Own  bool   // that node is this one
 }
 
 // EachVersion returns some reports, each followed by those about its earlier versions.
@@ -33,6 +34,7 @@ func EachVersion(reports ...Report) (all []Report) {
 		all = append(all, rep)
 		for _, version := range rep.Earlier {
 			version.From = rep.From
+			version.Own = rep.Own
 			all = append(all, version)
 		}
 	}

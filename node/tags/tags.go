@@ -143,6 +143,7 @@ func (t *Tags) askOne(ctx context.Context, id peer.ID, q names.Question) (report
 	if id != t.network.ID() {
 		reports = t.askPeer(ctx, id, q)
 	} else if own, err := t.cfg.Resolver.Answer(ctx, q); err == nil {
+		own.Own = true
 		reports = append(reports, own)
 	}
 	for i := range reports {
