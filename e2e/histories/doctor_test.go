@@ -49,3 +49,23 @@ func TestVouchedPrivateCopyServesAlthoughOtherNodesCallItPublic(t *testing.T) {
 		})
 	}
 }
+
+// The seed was down while a private model turned public. It learns of that from the other nodes
+// during the pull, and then no longer vouches for the private copies. doctor has to foresee this,
+// although it changes nothing that the seed knows.
+func TestDoctorForeseesWhatItsOwnNodeLearnsDuringThePull(t *testing.T) {
+	const puller = 2
+	inVouchingMesh(t, func(h *history) {
+		for _, s := range []step{
+			{Action: "hide"},
+			{Action: "pull", Node: puller, Password: 1},
+			{Action: "stop", Node: seed},
+			{Action: "private"}, // public again
+			{Action: "manifest", Node: puller},
+			{Action: "outage", Node: seed},
+		} {
+			s.Repository = model
+			h.play(s)
+		}
+	})
+}
