@@ -6,13 +6,13 @@ import (
 	"testing/synctest"
 )
 
-// inVouchingMesh is like inExample, but all nodes trust each other and vouch for everything.
-func inVouchingMesh(t *testing.T, test func(*history)) {
+// inVouchingMesh is like inExample, but the operator vouches for all repositories.
+func inVouchingMesh(t *testing.T, grants sharing, test func(*history)) {
 	credentials := secretFile(t, "user:"+operatorPassword)
 	synctest.Test(t, func(t *testing.T) {
 		r := newRegistry(http.StatusUnauthorized)
 		r.spec.vouch = true
-		r.spec.sharing = fromAnyone
+		r.spec.sharing = grants
 		c := newInMemory(t, r, credentials)
 		defer c.close()
 		test(newHistory(t, r, c))
@@ -26,7 +26,7 @@ func TestVouchedPrivateCopyServesAlthoughOtherNodesCallItPublic(t *testing.T) {
 	const puller, stranger = 1, 2
 	for _, repository := range []string{model, "app"} {
 		t.Run(repository, func(t *testing.T) {
-			inVouchingMesh(t, func(h *history) {
+			inVouchingMesh(t, fromAnyone, func(h *history) {
 				for _, s := range []step{
 					{Action: "hide"},
 					{Action: "pull", Node: puller, Password: 1},
@@ -55,7 +55,7 @@ func TestVouchedPrivateCopyServesAlthoughOtherNodesCallItPublic(t *testing.T) {
 // although it changes nothing that the seed knows.
 func TestDoctorForeseesWhatItsOwnNodeLearnsDuringThePull(t *testing.T) {
 	const puller = 2
-	inVouchingMesh(t, func(h *history) {
+	inVouchingMesh(t, fromAnyone, func(h *history) {
 		for _, s := range []step{
 			{Action: "hide"},
 			{Action: "pull", Node: puller, Password: 1},
@@ -63,6 +63,29 @@ func TestDoctorForeseesWhatItsOwnNodeLearnsDuringThePull(t *testing.T) {
 			{Action: "private"}, // public again
 			{Action: "manifest", Node: puller},
 			{Action: "outage", Node: seed},
+		} {
+			s.Repository = model
+			h.play(s)
+		}
+	})
+}
+
+// doctor leaves the files of a commit in the hub's memory, but no record of that commit. The list of
+// these files must still be saved once a client has pulled the commit.
+func TestDoctorDoesNotKeepModelFromBeingSaved(t *testing.T) {
+	const host = 1
+	inVouchingMesh(t, notShared, func(h *history) {
+		h.play(step{Action: "pin", Repository: model, Node: seed})
+		if ok, _ := h.cluster.doctor(host, name{model, "main"}.image(), ""); !ok {
+			t.Error("doctor does not find the pinned model")
+		}
+		for _, s := range []step{
+			{Action: "ban"},
+			{Action: "replace", Node: seed}, // only the host will know the model
+			{Action: "hide"},
+			{Action: "pull", Node: host, Password: 1},
+			{Action: "restart", Node: host},
+			{Action: "outage", Node: host, Password: 1},
 		} {
 			s.Repository = model
 			h.play(s)

@@ -14,8 +14,14 @@ import (
 const MaxList = 24 << 20
 
 // WantsList reports whether some client could use the list of a commit's files in an outage.
+// Clients find the list by the record of the commit. The hub may know the files before there is
+// such a record, because a Drill shares the hub's memory but keeps its records to itself.
 func (r *Resolver) WantsList(ref oci.Ref, commit string) bool {
-	return r.IsPublicModel(ref, commit) || r.Vouches(ref) || r.isHeld(TagName(ref, commit))
+	whole := TagName(ref, commit)
+	if r.records.get(whole).Commit == "" {
+		return false
+	}
+	return r.IsPublicModel(ref, commit) || r.Vouches(ref) || r.isHeld(whole)
 }
 
 // SaveList stores the list of a commit's files. The next run and other nodes then find it by the
