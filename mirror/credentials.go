@@ -85,11 +85,12 @@ func (m *Mirror) serveUnchallenged(w http.ResponseWriter, r *http.Request, rq re
 }
 
 // serveWithLogin answers a request with a login for the mirror's name or from a header. The login
-// is used only if anonymous access fails, or if the registry has granted the same content to this
-// login before.
+// is used only if anonymous access fails or has failed lately, or if the registry has granted the
+// same content to this login before.
 func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq request) error {
 	worked := m.names.LoginWorked(r.Context(), rq.Auth, rq.asked())
-	anonymousLast := worked || m.names.Limited(rq.asked())
+	loginFirst := worked || m.names.WantsLogin(rq.Ref) && m.maySendLogin(rq)
+	anonymousLast := loginFirst || m.names.Limited(rq.asked())
 	var err error
 	if !anonymousLast {
 		err = m.serveBeforeLogin(w, r, rq)
@@ -98,7 +99,7 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 		}
 		anonymousLast = oci.IsLimit(err) || oci.IsGone(err) && m.names.Vouches(rq.Ref)
 	}
-	if worked || m.maySendLogin(rq) {
+	if loginFirst || m.maySendLogin(rq) {
 		err = m.serveEndpoint(w, r, rq)
 		if rq.source == fromHeader {
 			m.noteHeader(r.Context(), rq.caller, err)
@@ -118,7 +119,7 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	if aboutImage {
 		rq.loginNext, rq.nextLogin = true, rq.Auth // no earlier response may overrule the refusal
 	}
-	if last := m.serveAnonymously(w, r, rq); last == nil || !worked && !aboutImage {
+	if last := m.serveAnonymously(w, r, rq); last == nil || !loginFirst && !aboutImage {
 		return last
 	}
 	return err
