@@ -60,6 +60,7 @@ type registry struct {
 	passwords    map[string]bool
 	repositories map[string]*repository
 	content      map[string][]byte // by digest or commit
+	indexOf      map[string]string // the version to which the manifest of a platform belongs
 	lastRequest  time.Time
 	lastFailure  time.Time // the end of the last pull that has met an outage or a limit
 }
@@ -67,6 +68,7 @@ type registry struct {
 func newRegistry(refusal int) *registry {
 	r := &registry{health: well, refusal: refusal, passwords: map[string]bool{}, repositories: map[string]*repository{}, content: map[string][]byte{}}
 	r.tokens = map[string]token{}
+	r.indexOf = map[string]string{}
 	for _, name := range repositories {
 		r.repositories[name] = &repository{versions: map[string]string{}, blocked: map[string]int{}, closedTo: map[string]bool{}}
 	}
@@ -98,6 +100,7 @@ func (r *registry) push(n name) {
 			image.Platform = &v1.Platform{OS: "linux", Architecture: runtime.GOARCH}
 			entries := []v1.Descriptor{image, r.attest(repo, image)}
 			image = r.add(v1.MediaTypeImageIndex, oci.Manifest{SchemaVersion: 2, MediaType: v1.MediaTypeImageIndex, Manifests: entries})
+			r.indexOf[entries[0].Digest.String()] = image.Digest.String()
 		}
 		version = image.Digest.String()
 		r.sign(name{n.repository, version})
@@ -191,7 +194,7 @@ func (r *registry) note(node int, password string, n name, status int, version s
 	}
 	next := response{
 		order: len(r.spec.responses) + 1, at: time.Now(), node: node, born: r.spec.born[node], password: password, name: n, status: status, version: version,
-		decided: decided, banned: r.banned[node] && status == http.StatusForbidden, seedRunning: r.spec.running[seed],
+		decided: decided, index: r.indexOf[n.reference], banned: r.banned[node] && status == http.StatusForbidden, seedRunning: r.spec.running[seed],
 	}
 	if repo := r.repositories[n.repository]; next.isForbidden() && !next.banned && (!repo.private || password != "") {
 		next.blocked = repo.versions[n.reference]

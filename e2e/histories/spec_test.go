@@ -38,6 +38,7 @@ type response struct {
 	name               // empty if the token server has refused the password
 	status      int
 	version     string // what the name stood for, if the status is 200
+	index       string // the version of which the name is a part, if it is the manifest of a platform
 	seedRunning bool
 	// Nodes do not see why they were refused:
 	blocked string // the version that a scanner has blocked
@@ -91,7 +92,7 @@ func (s *spec) mayEnd(r response, q request, version string) bool {
 	case r.banned && r.node != q.node && !s.couldRead(r):
 		return false
 	case r.blocked == "" || r.repository != q.repository:
-		return r.ends(q.name) || r.ends(image) || r.ends(r.name) && r.isBlob()
+		return r.ends(q.name) || r.ends(image) || r.ends(r.name) && (r.isBlob() || r.index == version)
 	}
 	return r.name == q.name || r.blocked == version || !s.canCheck(r, q, version)
 }
