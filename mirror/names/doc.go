@@ -10,9 +10,10 @@
 // that is older than what a client of this host was given.
 //
 // The ledger says what the registry has allowed and refused to each caller. The newer of a permission
-// and a refusal counts. A 404 counts for one name, a 401 for the repository, and a refusal of
-// credentials as such for the registry. A 403 or 412 counts for one image if the registry still allows
-// another, and else for the repository. Each counts only for the credentials that got it.
+// and a refusal counts, and a permission is no newer than the token that got it. A 404 counts for one
+// name, a 401 for the repository, and the failure of the password itself for the registry. A 403 or 412
+// counts for one image if the registry still allows another, and else for the repository. Each counts
+// only for the credentials that got it.
 //
 // Records, and what anonymous clients were told, are saved and shared with other nodes. Package grants
 // saves what credentials were told. That and private records are shared only if the operator wants it.
@@ -87,7 +88,9 @@
 //	records.go      what each name means; versions.go has what a tag meant before
 //	ledger.go       who may have what; clock.go dates the entries
 //	learn.go        turns the registry's responses into both
-//	refusals.go     how far a refusal reaches; overheard.go takes those that the proxy has seen
+//	tokenage.go     which tokens renew a permission, and the date that it gets
+//	refusals.go     how far a refusal reaches; overheard.go takes those of downloads and of the proxy
+//	password.go     whether a 401 covers the registry; barred.go has the 403 that may be for one host
 //	logins.go       what is saved of credentials; sharedgrants.go has what other nodes get of it
 //	members.go      which credentials get the other images of a repository; membergrants.go has which images
 //	manifest.go     the order of sources, for a tag or digest

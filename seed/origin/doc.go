@@ -15,7 +15,7 @@
 //	        attempt               attempt.go: wait for the first byte; the request may go on (calls.go)
 //	          followRedirects     redirect.go: check redirects, drop credentials at other hosts
 //	            sendToLink        links.go: a range goes straight to where the last one was redirected
-//	            sendToHop         attempt.go: if a token is needed, get it (token.go) and repeat
+//	            sendToHop         authorize.go: if a token is needed, get it (token.go) and repeat
 //	              roundTrip       ownlogin.go: hold back the operator's credentials while they are
 //	                              refused here (lockout.go, passwordtest.go) or on other nodes
 //	                              (loginturn.go)
@@ -51,8 +51,15 @@
 // the request without them, and names no token server or accepts basic credentials where that
 // server is of no use. A client's own bearer token is passed on unchanged. Tokens are kept in
 // memory, by a keyed hash of the credentials, until shortly before they expire; refusals are kept
-// for seconds. The error of a refused request has the registry's own challenge (Error.Challenge),
-// to be passed on to the client.
+// for seconds. A 401 to a cached token ends only that token, and the request is repeated with a new
+// one. The error of a refused request has the registry's own challenge (Error.Challenge), to be
+// passed on to the client.
+//
+// A caller that remembers permissions sends a [Decision], which limits the age of the token and
+// returns its date. Refusals of other requests go to [Client.WatchRefusals] (decision.go).
+//
+// oci.Response.Verdict says what a response means. If that is an outage although the status is 401
+// or 404, as at Harbor, the Error has no status.
 //
 // # The host's settings
 //
