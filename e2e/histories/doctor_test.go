@@ -92,3 +92,32 @@ func TestDoctorDoesNotKeepModelFromBeingSaved(t *testing.T) {
 		}
 	})
 }
+
+// Here no node is left that calls the image private, and still the mesh has only its private copies.
+func TestVouchedPrivateCopyServesAlthoughAllNodesCallItPublic(t *testing.T) {
+	const puller, stranger = 1, 2
+	inVouchingMesh(t, fromSeed, func(h *history) {
+		for _, s := range []step{
+			{Action: "hide"},
+			{Action: "pull", Node: puller, Password: 1},
+			{Action: "show"},
+		} {
+			s.Repository = "app"
+			h.play(s)
+		}
+
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		image := name{"app", h.repositories["app"].versions["main"]}
+		h.atWork(func() { // the seed learns that the digest is public, and fetches nothing
+			c := client{request: request{seed, "", image}, via: h.cluster.via(seed)}
+			if _, _, err := c.ask(http.MethodHead, "manifests/"+image.reference); err != nil {
+				t.Error(err)
+			}
+		})
+		h.health = broken
+		if err := h.pull(step{Node: stranger}, image); err != nil {
+			h.fail("the pull fails in the outage: %v", err)
+		}
+	})
+}

@@ -61,8 +61,10 @@ func (r *Resolver) vouched(ctx context.Context, q Query, version Hash, cause err
 	}
 	content := ManifestName(q.Ref, w.Digest)
 	doc, ok := r.copyOf(ctx, content, w.private)
-	if !ok && !w.private && r.words.Remove(q.Name) {
-		return r.vouched(ctx, q, version, cause) // that word was for a public index, whose part may still be private
+	if !ok && !w.private {
+		// The image is public now, but the mesh may have fetched it while it was private.
+		w.private = true
+		doc, ok = r.copyOf(ctx, content, w.private)
 	}
 	if !ok || !q.accepts(doc) {
 		return Document{}, false
