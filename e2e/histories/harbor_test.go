@@ -1,6 +1,7 @@
 package histories
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -67,4 +68,20 @@ func TestSampleOfPullsNeedsNoMoreTokensThanDirectOnes(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A node polls the tag of a kept image, and no direct pull would ask for a token then.
+func TestSampleOfChecksOfAKeptImageNeedsNoToken(t *testing.T) {
+	const host = 1
+	inExample(t, notShared, func(h *history, c *inMemory) {
+		h.harbor = true
+		h.play(step{Action: "hide", Repository: "app"})
+		h.play(step{Action: "preheat", Repository: "app", Node: host, Choice: 1})
+		before := h.issued[host]
+		resolver := c.running[host].Load().mirror.Names()
+		_, err := resolver.Digest(context.Background(), name{"app", "main"}.image(), basic(operatorPassword), false)
+		if c.must(err); h.issued[host] != before {
+			h.fail("the check took %d tokens", h.issued[host]-before)
+		}
+	})
 }

@@ -25,7 +25,7 @@ const (
 // ask puts a query to the registry. Clients with the same query at the same time share one
 // request.
 func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
-	question := fmt.Sprintln(r.pushes.Load(), q.LoginNext, q.background, q.optional, q.method(), q.Reference(), q.Runtime, q.Accept)
+	question := fmt.Sprintln(r.pushes.Load(), q.LoginNext, q.background, q.optional, q.polls, q.method(), q.Reference(), q.Runtime, q.Accept)
 	_, known := r.ledger.fresh(q.Auth, q.Name)
 	scope := wholeRepository
 	if q.optional {

@@ -75,6 +75,7 @@ func (r *Resolver) recheckTag(ctx context.Context, auth string, n Name) (digest.
 	defer cancel()
 	q := headOf(auth, n, ownNode)
 	q.Final404 = true
+	q.polls = true
 	err := awaitBudget(ctx, func() error { return r.check(ctx, q, timely) })
 	if err != nil && !isSilence(err) {
 		return "", err

@@ -35,6 +35,7 @@ type Query struct {
 	// only is the one version whose manifest is worth a download, or anyVersion.
 	only Hash
 
+	polls      bool             // it only watches a tag, so a token that is older than usual will do
 	tokenSince time.Time        // an older token cannot answer this query
 	decision   *origin.Decision // set while the registry is asked, see withDecision
 }

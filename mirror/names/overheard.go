@@ -12,10 +12,14 @@ import (
 // Every refusal counts, whoever has asked. This file takes those that the resolver's own questions
 // do not meet.
 
-// Overhear records a refusal of a download, or of the anonymous request that precedes a password.
-// It is for origin.Client.WatchRefusals. The refusal may be older than a permission that is being
-// recorded, so it is no proof for noteMember.
+// Overhear records the refusal of a download, of the anonymous request that precedes a password, or
+// of a password under test. It is for origin.Client.WatchRefusals. The refusal may be older than a
+// permission that is being recorded, so it is no proof for noteMember.
 func (r *Resolver) Overhear(ctx context.Context, no origin.Refusal) {
+	if no.Repository == "" {
+		r.NoteRefusal(Caller{no.Ref, no.Authorization})
+		return
+	}
 	n := TagName(no.Ref, no.Reference)
 	switch d := digest.Digest(no.Reference); {
 	case no.Blob:

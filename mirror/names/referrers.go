@@ -135,7 +135,8 @@ func (r *Resolver) noteList(q Query, l List, at time.Time) {
 func (r *Resolver) retireList(n Name, theirs Meaning) {
 	_, aboutReferrers := n.Subject()
 	own := r.records.get(n)
-	if !aboutReferrers || own.At.IsZero() || theirs.isSameVersion(own.Meaning) || !theirs.At.After(own.At) {
+	differs := theirs.Version != Hash{} && !theirs.isSameVersion(own.Meaning)
+	if !aboutReferrers || own.At.IsZero() || !differs || !theirs.At.After(own.At) {
 		return
 	}
 	r.learn(n, Meaning{Version: theirs.Version, At: theirs.At}, nil)

@@ -21,7 +21,7 @@ func (r *Resolver) reportPull(q Query, doc Document) {
 	}
 	r.renewals.start(hashOf("pull "+ManifestName(q.Ref, doc.Digest).String()), func(ctx context.Context) error {
 		err := r.registries.ReportPull(ctx, request, doc.Digest)
-		if isAboutName(err) { // a policy may block only downloads
+		if isRefusal(err) { // a policy may block only downloads
 			r.refused(ctx, q.Auth, q.Name, r.classify(ctx, q.Auth, q.Name, err))
 		}
 		if err != nil {

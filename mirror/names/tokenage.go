@@ -16,7 +16,11 @@ func (c *Config) renewalAge() time.Duration { return c.GrantTTL / 4 * 3 }
 
 // withDecision returns q for a question that is about to be sent.
 func (r *Resolver) withDecision(q Query) Query {
-	q.decision = r.decisionSince(q.Auth, q.Name, later(q.tokenSince, r.renewalLimit()))
+	limit := r.renewalLimit()
+	if q.polls { // the permission only has to stay good for an outage
+		limit = earlier(limit, time.Now().Add(-r.cfg.staleFor(q.Auth)/4))
+	}
+	q.decision = r.decisionSince(q.Auth, q.Name, later(q.tokenSince, limit))
 	return q
 }
 

@@ -27,7 +27,8 @@ func (d *Decision) applyTo(q *query) {
 	}
 }
 
-// Refusal is a 401, 403 or 412 for a manifest or blob.
+// Refusal is a 401, 403 or 412 for a manifest or blob. Without a repository, it says that a password
+// has failed a test.
 type Refusal struct {
 	oci.Ref
 	Reference     string // a tag or a digest
@@ -62,5 +63,12 @@ func (c *Client) reportRefusal(ctx context.Context, q *query, cred credential, e
 	}
 	if ok {
 		(*watch)(ctx, Refusal{oci.Ref{Registry: q.ep.name, Repository: q.repository}, reference, q.blob, cred.header, err})
+	}
+}
+
+// reportWrongPassword calls the watcher for credentials that have failed a test.
+func (c *Client) reportWrongPassword(ctx context.Context, registry, authorization string) {
+	if watch := c.watcher.Load(); watch != nil {
+		(*watch)(ctx, Refusal{Ref: oci.Ref{Registry: registry}, Authorization: authorization})
 	}
 }

@@ -174,3 +174,16 @@ func TestWatcherGetsTheRefusalsThatNoCallerRecords(t *testing.T) {
 		}
 	})
 }
+
+func TestWatcherHearsThatDoctorHasFoundAWrongPassword(t *testing.T) {
+	withHarbor(t, Registry{}, func(t *testing.T, h *harbor, c *Client) {
+		var got []Refusal
+		c.WatchRefusals(func(_ context.Context, no Refusal) { got = append(got, no) })
+		h.change(func() { h.disabled = true })
+		result, _ := c.CheckLogin(t.Context(), Request{Ref: testRef, Path: "manifests/deleted", Authorization: basicAuth})
+		want := []Refusal{{Ref: oci.Ref{Registry: testRef.Registry}, Authorization: basicAuth}}
+		if result != LoginWrong || !slices.Equal(got, want) {
+			t.Errorf("the password is %q, and the watcher got %#v", result, got)
+		}
+	})
+}

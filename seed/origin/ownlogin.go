@@ -144,6 +144,7 @@ func (r guardedRequest) test(ctx context.Context) LoginResult {
 	switch {
 	case status == http.StatusUnauthorized:
 		result = LoginWrong
+		defer r.client.reportWrongPassword(ctx, r.q.ep.name, r.lockout.header)
 	case status == http.StatusForbidden && r.use.check: // as ECR responds to an expired password
 		r.lockout.noteRefusal(r.use)
 		result = LoginDenied
