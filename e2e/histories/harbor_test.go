@@ -85,3 +85,26 @@ func TestSampleOfChecksOfAKeptImageNeedsNoToken(t *testing.T) {
 		}
 	})
 }
+
+// The seed has not read the repository when a host meets a blocked image there.
+func TestSampleOfBlockedImageDoesNotBarTheHost(t *testing.T) {
+	const host, otherTag = 1, 3
+	inHarbor(t, notShared, func(h *history, play func(...step)) {
+		play(step{Action: "push", Choice: otherTag}, step{Action: "block", Choice: otherTag, Eager: true},
+			step{Action: "pull", Node: host, Choice: otherTag}, step{Action: "pull"}, step{Action: "health", Choice: 3})
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if err := h.pull(step{Node: host}, name{"app", "main"}); err != nil {
+			h.fail("the pull fails in the outage: %v", err)
+		}
+	})
+}
+
+// The seed never reads this private list, and only passes on that there is a newer one.
+func TestSampleOfPrivateListHidesNoSignature(t *testing.T) {
+	const first, second = 1, 2
+	inHarbor(t, notShared, func(_ *history, play func(...step)) {
+		play(step{Action: "hide"}, step{Action: "referrers", Node: first, Password: 1}, step{Action: "sign"},
+			step{Action: "referrers", Node: second, Password: 1}, step{Action: "outage", Node: first, Password: 1})
+	})
+}

@@ -142,7 +142,7 @@ func (s *spec) isBanned(q request) bool {
 
 // isToldToSeed reports whether the seed has had the news of a list, also if it could not check it.
 func (s *spec) isToldToSeed(r response) bool {
-	return r.isList() && r.password == "" && r.seedRunning && s.running[seed] && r.order > s.started[seed]
+	return r.isList() && r.seedRunning && s.running[seed] && r.order > s.started[seed]
 }
 
 // couldRead reports whether the node that got a response had read its repository before.

@@ -125,6 +125,8 @@ func (r *Resolver) missesRefusal(n Name, own, theirs Report) bool {
 		return true
 	case theirs.ClosedAt().After(asked) && r.hasPublicNames(n.Ref):
 		return true
+	case !theirs.Unchecked.IsZero() && asked.IsZero():
+		return true // the reply tells the other node whether the refusal was about its address
 	case !theirs.refusedAt().After(asked):
 		return false
 	}

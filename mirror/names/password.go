@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -12,6 +13,10 @@ import (
 
 // Many registries send the same 401 for a wrong password and for a missing right. The refusal counts
 // for its repository at once. It covers the whole registry only if the password itself fails.
+
+// passwordPatience is how long a refused client waits for the test. It must not wait so long that the
+// registry counts as down. Harbor needs 1.5 s to refuse a password.
+const passwordPatience = 2500 * time.Millisecond
 
 // isPassword reports whether credentials are a user and password. Tokens cannot be tested.
 func isPassword(auth string) bool { return strings.HasPrefix(auth, "Basic ") }
@@ -27,26 +32,57 @@ func (r *Resolver) couldRead(auth string, n Name) bool {
 	return !r.ledger.raw(auth, n).at.IsZero() || !r.ledger.raw(auth, r.contentOf(n)).at.IsZero()
 }
 
-// passwordFails reports whether an error about one name holds for the whole registry. If no test
-// can tell, it does so unless the refusal is likely to be about a missing right.
-func (r *Resolver) passwordFails(ctx context.Context, auth string, n Name, err error) bool {
-	if !isPassword(auth) {
-		return false
-	}
+// checkPassword makes the error about one name count for the whole registry, if the password fails.
+// Refusals at the same time share one test.
+func (r *Resolver) checkPassword(ctx context.Context, auth string, n Name, err error) {
 	suspect := r.suggestsBadCredentials(auth, n, err)
-	if !suspect && !errors.Is(err, origin.ErrPasswordUnchecked) {
-		return false
+	if !isPassword(auth) || !suspect && !errors.Is(err, origin.ErrPasswordUnchecked) {
+		return
 	}
-	if !r.isWorthTesting(auth, n) {
-		return suspect
+	key := r.ledger.key(auth, n.scope(repository))
+	if accepted, _ := r.onlyLacksRight.Get(key); age(accepted) < r.cfg.GrantTTL {
+		return
 	}
+	var test *renewal
+	if r.isWorthTesting(auth, n) {
+		test = r.renewals.start(r.ledger.key(auth, n.scope(registry)), func(life context.Context) error {
+			testCtx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // with the client's User-Agent
+			defer cancel()
+			defer context.AfterFunc(life, cancel)()
+			if r.passwordFails(testCtx, auth, n, err) {
+				r.refusePassword(auth, n)
+			} else {
+				r.onlyLacksRight.Add(key, time.Now())
+			}
+			return nil
+		})
+	}
+	switch {
+	case test != nil:
+		test.silent(ctx, passwordPatience)
+	case suspect:
+		r.refusePassword(auth, n)
+	}
+}
+
+func (r *Resolver) refusePassword(auth string, n Name) {
+	save := r.beginRefusal(auth, n)
+	defer save()
+	r.refuse(auth, n.scope(registry))
+}
+
+// passwordFails tests a password after an error about one name. If no test can tell, the password
+// fails unless the error is likely to be about a missing right.
+func (r *Resolver) passwordFails(ctx context.Context, auth string, n Name, err error) bool {
 	switch r.registries.TestLogin(ctx, n.Registry, auth) {
-	case origin.LoginAccepted:
-		return false
 	case origin.LoginWrong:
 		return true
+	case origin.LoginAccepted:
+		// Unless the login is known to check passwords, it may take a wrong one for none.
+		checks := errors.Is(err, oci.ErrBadCredentials) || errors.Is(err, origin.ErrPasswordUnchecked)
+		return !checks && oci.Status(r.askOtherRepository(ctx, auth, n)) == http.StatusUnauthorized
 	default:
-		return suspect && !r.allowsOtherRepository(ctx, auth, n)
+		return r.suggestsBadCredentials(auth, n, err) && r.askOtherRepository(ctx, auth, n) != nil
 	}
 }
 
@@ -60,20 +96,24 @@ func (r *Resolver) isWorthTesting(auth string, n Name) bool {
 	return !account.at.IsZero() || r.couldRead(auth, n) || r.SharesGrants()
 }
 
-// allowsOtherRepository asks the registry about an image that a password could read elsewhere. It is
-// for registries whose login proves nothing.
-func (r *Resolver) allowsOtherRepository(ctx context.Context, auth string, refused Name) bool {
+var errNoOtherRepository = errors.New("the password has read no other private repository")
+
+// askOtherRepository asks the registry, with a new token, about a private image that a password
+// could read elsewhere. A public one would prove nothing.
+func (r *Resolver) askOtherRepository(ctx context.Context, auth string, refused Name) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for _, rec := range r.records.all() {
-		if rec.Name.Registry != refused.Registry || rec.Name.Ref == refused.Ref || rec.Name.Kind != Tag && rec.Name.Kind != Manifest {
+		image := ManifestName(rec.Name.Ref, rec.Digest)
+		elsewhere := image.Registry == refused.Registry && image.Ref != refused.Ref
+		if !elsewhere || rec.Name.Kind != Tag && rec.Name.Kind != Manifest {
 			continue
 		}
-		image := ManifestName(rec.Name.Ref, rec.Digest)
-		// Some registries ignore a wrong password if the image is public.
 		if _, granted := r.ledger.own(auth, image); granted && r.isMember(auth, image) {
-			return r.probe(ctx, auth, image) == nil
+			q := headOf(auth, image, ownNode)
+			q.tokenSince = time.Now()
+			return r.probe(ctx, q)
 		}
 	}
-	return false
+	return errNoOtherRepository
 }

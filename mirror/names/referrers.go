@@ -136,10 +136,16 @@ func (r *Resolver) retireList(n Name, theirs Meaning) {
 	_, aboutReferrers := n.Subject()
 	own := r.records.get(n)
 	differs := theirs.Version != Hash{} && !theirs.isSameVersion(own.Meaning)
-	if !aboutReferrers || own.At.IsZero() || !differs || !theirs.At.After(own.At) {
+	if !aboutReferrers || !differs || !theirs.At.After(own.At) {
 		return
 	}
-	r.learn(n, Meaning{Version: theirs.Version, At: theirs.At}, nil)
+	newer := Meaning{Version: theirs.Version, At: theirs.At}
+	if own.At.IsZero() { // other hosts may still have an old list, see SharedReport
+		heard, _ := r.heardLists.Peek(n)
+		r.heardLists.Add(n, heard.merge(newer))
+		return
+	}
+	r.learn(n, newer, nil)
 	for _, rec := range r.records.in(n.Ref) {
 		if otherFilter := rec.Name.Kind == Referrers && rec.Name.Digest == n.Digest && rec.Name.Filter != n.Filter; otherFilter {
 			r.learn(rec.Name, Meaning{Version: Target{Digest: unknownDigest}.Version(), At: theirs.At}, nil)

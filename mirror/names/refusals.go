@@ -42,11 +42,7 @@ func (r *Resolver) refused(ctx context.Context, auth string, n Name, err error) 
 // recordRefusal finds out how far a refusal reaches, and records it.
 func (r *Resolver) recordRefusal(ctx context.Context, auth string, n Name, err error) {
 	r.refusedInRepository(ctx, auth, n, err)
-	if r.passwordFails(ctx, auth, n, err) {
-		save := r.beginRefusal(auth, n)
-		defer save()
-		r.refuse(auth, n.scope(registry))
-	}
+	r.checkPassword(ctx, auth, n, err)
 }
 
 // refusedInRepository records what a refusal means for its own repository.
@@ -107,7 +103,7 @@ func (r *Resolver) refusedOutright(auth string, n Name, err error) {
 	case oci.IsGone(err):
 		r.noteLost(auth, n)
 		scope = n
-	case auth == anonymous, isPassword(auth) && !n.Model: // see passwordFails
+	case auth == anonymous, isPassword(auth) && !n.Model: // see checkPassword
 	case r.suggestsBadCredentials(auth, n, err):
 		scope = n.scope(registry)
 	}
@@ -130,7 +126,7 @@ func (r *Resolver) forbidden(ctx context.Context, auth string, n Name) {
 	r.refuseImage(auth, n)
 	// The tag may have moved to a blocked image, while the registry still allows its former one.
 	if image := r.contentOf(n); n.Kind == Tag && image.Digest != "" && r.wasReadable(auth, r.records.get(n), image) {
-		if r.probe(ctx, auth, image) == nil {
+		if r.probe(ctx, headOf(auth, image, ownNode)) == nil {
 			return
 		}
 		r.refuseImage(auth, image)
@@ -145,7 +141,7 @@ func (r *Resolver) forbidden(ctx context.Context, auth string, n Name) {
 // allowsOtherImage asks the registry about other images than a refused one, and records its responses.
 func (r *Resolver) allowsOtherImage(ctx context.Context, auth string, refused Name) bool {
 	for _, other := range r.otherImages(auth, refused) {
-		err := r.probe(ctx, auth, other)
+		err := r.probe(ctx, headOf(auth, other, ownNode))
 		r.refusedOutright(auth, other, err)
 		if !oci.IsGone(err) {
 			return err == nil
@@ -216,9 +212,10 @@ func (r *Resolver) wasReadable(auth string, rec Record, image Name) bool {
 }
 
 // probe asks the registry whether a caller may read a manifest. It records only a permission.
-func (r *Resolver) probe(ctx context.Context, auth string, image Name) error {
-	q, at := r.withDecision(headOf(auth, image, ownNode)), r.clock.now()
+func (r *Resolver) probe(ctx context.Context, q Query) error {
+	q = r.withDecision(q)
 	q.background = true
+	at := r.clock.now()
 	resp, err := r.send(ctx, q, "")
 	if err != nil {
 		return err

@@ -73,6 +73,9 @@ func (r *Resolver) Report(n Name) Report {
 func (r *Resolver) SharedReport(n Name) Report {
 	rep := r.Report(n)
 	rep.Refusals = refusalsOf(n, r.ledger.sharedRefusal)
+	if heard, ok := r.heardLists.Get(n); ok && rep.At.IsZero() {
+		rep.Meaning = heard
+	}
 	image := fixedName(n, rep.Target)
 	if n.hasVersions() && r.ledger.sharedRefusal(image).After(later(rep.PublicAt, r.meaning(image).PublicAt)) {
 		rep.PublicAt = time.Time{} // earlier releases would not ask about the image itself

@@ -78,20 +78,22 @@ type Resolver struct {
 	failures
 	calls
 
-	started    time.Time
-	clock      clock
-	pushes     atomic.Uint64 // through this node; a later query does not join an earlier one
-	changed    chan struct{}
-	upkeepDue  chan struct{} // gets a value when Run should not wait for its next round
-	budgets    *budgets
-	words      *lru.Cache[Name, word]
-	recalls    *lru.Cache[Question, recollection]
-	doubts     *lru.Cache[Name, struct{}]  // asked for with credentials while anonymous requests were limited
-	strangers  *lru.Cache[Name, time.Time] // when an anonymous request for that very name was refused
-	stocks     *lru.Cache[salted.Hash, stock]
-	attested   atomic.Bool // see NeedsAttestations
-	uncovered  uncovered
-	pinChanges sync.Mutex // held from reading the list of pins until the records follow it
+	started        time.Time
+	clock          clock
+	pushes         atomic.Uint64 // through this node; a later query does not join an earlier one
+	changed        chan struct{}
+	upkeepDue      chan struct{} // gets a value when Run should not wait for its next round
+	budgets        *budgets
+	words          *lru.Cache[Name, word]
+	recalls        *lru.Cache[Question, recollection]
+	doubts         *lru.Cache[Name, struct{}]  // asked for with credentials while anonymous requests were limited
+	strangers      *lru.Cache[Name, time.Time] // when an anonymous request for that very name was refused
+	onlyLacksRight *lru.Cache[Hash, time.Time] // when a password passed its test after a repository had refused it
+	heardLists     *lru.Cache[Name, Meaning]   // see retireList
+	stocks         *lru.Cache[salted.Hash, stock]
+	attested       atomic.Bool // see NeedsAttestations
+	uncovered      uncovered
+	pinChanges     sync.Mutex // held from reading the list of pins until the records follow it
 }
 
 // knowledge is what the registries have said. A Drill works on a copy.
@@ -117,6 +119,7 @@ func newResolver(cfg Config, from Registries, saved *grants.Store) *Resolver {
 		words: lrucache.New[Name, word](cfg.MaxGrants), recalls: lrucache.New[Question, recollection](maxOutages),
 		doubts: lrucache.New[Name, struct{}](cfg.MaxTags), budgets: newBudgets(), started: time.Now(),
 		stocks: lrucache.New[salted.Hash, stock](maxOutages), strangers: lrucache.New[Name, time.Time](maxOutages), grants: saved,
+		onlyLacksRight: lrucache.New[Hash, time.Time](maxDenials), heardLists: lrucache.New[Name, Meaning](cfg.MaxTags),
 	}
 	r.knowledge = knowledge{
 		ledger: newLedger(&r.cfg, saved), records: newRecords(cfg.MaxTags), private: lrucache.New[Name, Document](maxPrivates),

@@ -27,8 +27,8 @@ func (c *Client) sendToHop(ctx context.Context, q *query, h hop) (*answer, error
 	}
 	a, err := c.sendToken(ctx, q, h, first)
 	if err == nil && a.StatusCode == http.StatusUnauthorized && first.isBearer() {
-		c.tokens.discard(accessOf(q, h.cred), first)
-		if TokenRealm(a.Header) == "" && q.rewind() { // only a request without a token gets the challenge
+		c.tokenRefused(q, h, first, first.isNew, a)
+		if !first.isNew && TokenRealm(a.Header) == "" && q.rewind() { // only a request without a token gets the challenge
 			a.drain()
 			first = token{}
 			a, err = c.sendToken(ctx, q, h, first)
@@ -120,12 +120,8 @@ func (c *Client) answerChallenge(ctx context.Context, q *query, h hop, a *answer
 			}
 			return a, nil
 		}
-		counts := t.isNew || time.Since(t.requested) < rejectionTTL
-		if counts && a.verdict() == oci.Refused {
-			c.tokens.reject(t)
-		} else { // a token from an outage may lack its rights
-			c.tokens.discard(accessOf(q, h.cred), t)
-		}
+		counts := t.isNew || time.Since(t.received) < rejectionTTL
+		c.tokenRefused(q, h, t, counts, a)
 		switch {
 		case !counts && mayRepeat && q.rewind():
 			a.drain()
@@ -136,6 +132,16 @@ func (c *Client) answerChallenge(ctx context.Context, q *query, h hop, a *answer
 			return a, nil
 		}
 	}
+}
+
+// tokenRefused takes the 401 to a token. If that counts as a refusal, a new token would get it too.
+// Otherwise the next request needs one. So it does after an outage, whose tokens may lack their rights.
+func (c *Client) tokenRefused(q *query, h hop, t token, counts bool, a *answer) {
+	var keep time.Duration
+	if counts && a.verdict() == oci.Refused {
+		keep = rejectionTTL
+	}
+	c.tokens.reject(accessOf(q, h.cred), t, keep)
 }
 
 // tokenFor returns the token that a challenge asks for.

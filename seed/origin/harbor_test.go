@@ -24,6 +24,7 @@ type harbor struct {
 	mu                    sync.Mutex // guards all fields
 	disabled              bool       // the account
 	noDatabase, noStorage bool
+	lockedUntil           time.Time       // because somebody has sent a wrong password
 	rights                map[string]bool // of each token that the current key has signed
 	issued                int
 }
@@ -44,7 +45,7 @@ func (h *harbor) RoundTrip(r *http.Request) (*http.Response, error) {
 			fmt.Fprintf(w, `{"errors":[{"code":%q,"message":%q}]}`, code, message)
 		}
 	}
-	loggedIn := authorization == basicAuth && !h.disabled && !h.noDatabase
+	loggedIn := authorization == basicAuth && !h.disabled && !h.noDatabase && !time.Now().Before(h.lockedUntil)
 	switch {
 	case r.URL.Path == "/service/token" && !loggedIn && !r.URL.Query().Has("scope"):
 		w.WriteHeader(http.StatusUnauthorized)
@@ -99,8 +100,20 @@ func TestPermissionHasTheDateOfItsToken(t *testing.T) {
 			t.Errorf("the cached token got %v, with the date %v", err, old.TokenDate)
 		}
 		err := headTag(t.Context(), c, "v1", &Decision{TokenSince: issued.Add(time.Second)})
-		if !errors.Is(err, ErrPasswordUnchecked) || c.TestLogin(t.Context(), "reg.test", basicAuth) != LoginWrong {
-			t.Errorf("a new token got %v", err)
+		if !errors.Is(err, ErrPasswordUnchecked) || h.issued != 2 {
+			t.Errorf("%d new tokens got %v", h.issued-1, err)
+		}
+		if got := c.TestLogin(t.Context(), "reg.test", basicAuth); got != LoginWrong {
+			t.Errorf("the password counts as %q", got)
+		}
+	})
+}
+
+func TestAnotherClientsTypoDoesNotMakeAPasswordWrong(t *testing.T) {
+	withHarbor(t, Registry{}, func(t *testing.T, h *harbor, c *Client) {
+		h.change(func() { h.lockedUntil = time.Now().Add(harborLock) })
+		if got := c.TestLogin(t.Context(), "reg.test", basicAuth); got != LoginAccepted {
+			t.Errorf("the password counts as %q", got)
 		}
 	})
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/sleep"
 )
 
 // loginTimeout bounds TestLogin, for which a refused client waits.
@@ -35,11 +37,16 @@ func (c *Client) TestLogin(ctx context.Context, registry, login string) LoginRes
 	default:
 		return LoginUnknown
 	}
-	result := c.logIn(ctx, registry, login)
-	if result == LoginWrong && c.RefusesAllLogins(ctx, registry) {
+	begun := time.Now()
+	switch result := c.logIn(ctx, registry, login); {
+	case result != LoginWrong:
+		return result
+	case c.RefusesAllLogins(ctx, registry):
 		return LoginUnknown
+	case c.awaitUnlock(ctx, registry, login, begun):
+		return c.logIn(ctx, registry, login)
 	}
-	return result
+	return LoginWrong
 }
 
 // logIn takes the steps of "docker login".
@@ -85,11 +92,25 @@ func loginResultOf(status int) LoginResult {
 	return LoginUnknown
 }
 
+// harborLock is how long Harbor refuses a user's right password after somebody has sent a wrong one.
+// It does so at once, whereas a wrong password has to wait for the end of its own lock.
+const harborLock = 1500 * time.Millisecond
+
+// awaitUnlock reports whether a login may have failed only because its user was locked. Then it waits
+// for the end of the lock. Harbor does not lock robots.
+func (c *Client) awaitUnlock(ctx context.Context, registry, login string, begun time.Time) bool {
+	if !c.pulls.isKnownHarbor(oci.Canonical(registry)) || strings.HasPrefix(userOf(login), "robot") {
+		return false
+	}
+	left := harborLock - time.Since(begun)
+	return left > 0 && sleep.For(ctx, left)
+}
+
 // RefusesAllLogins reports whether a registry is down in a way that makes each login fail with a 401.
 // Harbor without its database is. Only the response about a repository shows that, so this asks
 // for one, with a token that allows nothing.
 func (c *Client) RefusesAllLogins(ctx context.Context, registry string) bool {
-	q, err := c.query(http.MethodGet, oci.Ref{Registry: registry, Repository: "library/meshd"}, "tags/list", "")
+	q, err := c.query(http.MethodGet, oci.Ref{Registry: registry, Repository: "library/meshd"}, "manifests/latest", "")
 	if err != nil || !c.pulls.isKnownHarbor(q.ep.name) {
 		return false
 	}

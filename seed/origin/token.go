@@ -100,6 +100,7 @@ type token struct {
 	key       tokenKey
 	err       error
 	requested time.Time // from the token server; zero unless it is a bearer token
+	received  time.Time
 	expires   time.Time
 	isNew     bool // it was fetched for this very request
 }
@@ -153,7 +154,7 @@ func (t *tokens) renew(ctx context.Context, q *query, ownKind addressKinds, key 
 		}
 		return token{}, err
 	}
-	got := token{header: "Bearer " + value, key: key, requested: begun, expires: begun.Add(ttl - ttl/10)}
+	got := token{header: "Bearer " + value, key: key, requested: begun, received: time.Now(), expires: begun.Add(ttl - ttl/10)}
 	if begun.Before(q.tokenSince) { // the caller's clock is finer
 		got.requested = q.tokenSince
 	}
@@ -197,14 +198,16 @@ func (t *tokens) expectLogin(q *query, cred credential) {
 	t.expects.Add(accessOf(q, cred), expectation{login: true})
 }
 
-// discard removes a token that has got a 401, unless another one has replaced it.
-func (t *tokens) discard(a access, old token) {
+// reject is called when a token has got a 401. Requests no longer begin with it, and it expires keep
+// after it was received. Nothing changes if another token has replaced it.
+func (t *tokens) reject(a access, old token, keep time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e, _ := t.expects.Peek(a)
 	known, _ := t.cached.Peek(old.key)
 	if known.header == old.header {
-		t.cached.Remove(old.key)
+		known.expires = earlier(known.expires, known.received.Add(keep))
+		t.cached.Add(old.key, known)
 	}
 	if known.header == old.header || e.adopted != nil && e.adopted.header == old.header {
 		t.expects.Remove(a)
@@ -227,19 +230,6 @@ func (t *tokens) drop(a access) {
 	if known, _ := t.cached.Peek(e.key); known.err == nil {
 		t.cached.Remove(e.key)
 	}
-}
-
-// reject is called when the registry has refused a new token. Another one would hardly help, so this
-// one stays until rejectionTTL after its fetch. The registry may accept it for another kind of request.
-func (t *tokens) reject(rejected token) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	known, _ := t.cached.Get(rejected.key)
-	if known.header != rejected.header { // replaced meanwhile
-		return
-	}
-	known.expires = earlier(known.expires, known.requested.Add(rejectionTTL))
-	t.cached.Add(rejected.key, known)
 }
 
 func earlier(a, b time.Time) time.Time {
