@@ -27,8 +27,9 @@ func (c *Client) sendToHop(ctx context.Context, q *query, h hop) (*answer, error
 	}
 	a, err := c.sendToken(ctx, q, h, first)
 	if err == nil && a.StatusCode == http.StatusUnauthorized && first.isBearer() {
-		c.tokenRefused(q, h, first, first.isNew, a)
-		if !first.isNew && TokenRealm(a.Header) == "" && q.rewind() { // only a request without a token gets the challenge
+		again := !first.isNew || c.mayBeBadLuck(ctx, q, h, first, a)
+		c.tokenRefused(q, h, first, !again, a)
+		if again && TokenRealm(a.Header) == "" && q.rewind() { // only a request without a token gets the challenge
 			a.drain()
 			first = token{}
 			a, err = c.sendToken(ctx, q, h, first)
@@ -132,6 +133,19 @@ func (c *Client) answerChallenge(ctx context.Context, q *query, h hop, a *answer
 			return a, nil
 		}
 	}
+}
+
+// mayBeBadLuck reports whether another token is worth a try, after the renewal of one that worked was
+// refused. The token server may have lacked its database for a moment, or have locked the user. If it
+// has taken long, it has rather refused the password, which should not fail twice.
+func (c *Client) mayBeBadLuck(ctx context.Context, q *query, h hop, renewed token, a *answer) bool {
+	if a.verdict() != oci.Refused || renewed.received.Sub(renewed.requested) >= harborLock {
+		return false
+	}
+	if h.cred.basic {
+		c.awaitUnlock(ctx, q.ep.name, h.cred.header, renewed.requested)
+	}
+	return true
 }
 
 // tokenRefused takes the 401 to a token. If that counts as a refusal, a new token would get it too.

@@ -36,6 +36,14 @@ func (h *harbor) change(f func()) {
 }
 
 func (h *harbor) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp := h.respond(r)
+	if resp.Header.Get("Slow") != "" {
+		time.Sleep(harborLock)
+	}
+	return resp, nil
+}
+
+func (h *harbor) respond(r *http.Request) *http.Response {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	w, authorization := httptest.NewRecorder(), r.Header.Get("Authorization")
@@ -46,6 +54,9 @@ func (h *harbor) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 	loggedIn := authorization == basicAuth && !h.disabled && !h.noDatabase && !time.Now().Before(h.lockedUntil)
+	if authorization == basicAuth && h.disabled {
+		w.Header().Set("Slow", "a wrong password")
+	}
 	switch {
 	case r.URL.Path == "/service/token" && !loggedIn && !r.URL.Query().Has("scope"):
 		w.WriteHeader(http.StatusUnauthorized)
@@ -64,7 +75,7 @@ func (h *harbor) RoundTrip(r *http.Request) (*http.Response, error) {
 	case h.noStorage:
 		fail(404, "MANIFEST_UNKNOWN", "manifest unknown")
 	}
-	return w.Result(), nil
+	return w.Result()
 }
 
 // withHarbor runs a test with a client whose pull from Harbor has just worked.
@@ -114,6 +125,10 @@ func TestAnotherClientsTypoDoesNotMakeAPasswordWrong(t *testing.T) {
 		h.change(func() { h.lockedUntil = time.Now().Add(harborLock) })
 		if got := c.TestLogin(t.Context(), "reg.test", basicAuth); got != LoginAccepted {
 			t.Errorf("the password counts as %q", got)
+		}
+		h.change(func() { h.lockedUntil = time.Now().Add(harborLock) })
+		if err := headTag(t.Context(), c, "v1", &Decision{TokenSince: time.Now()}); err != nil {
+			t.Errorf("the renewal of a token: %v", err)
 		}
 	})
 }
