@@ -34,12 +34,12 @@ func TestRenewedTagServesOnlyIfTheRegistryConfirmedIt(t *testing.T) {
 	for name, row := range map[string]struct {
 		refusal       int
 		moved, served bool
-		probes        int // whether a 403 is about the image too
+		probes        int // whether a 403 is about the image too, and about this host's address
 	}{
 		"unchanged":      {served: true},
 		"moved":          {moved: true},
 		"turned private": {refusal: 401},
-		"forbidden":      {refusal: 403, probes: 1},
+		"forbidden":      {refusal: 403, probes: 2},
 		"deleted":        {refusal: 404},
 	} {
 		t.Run(name, func(t *testing.T) {

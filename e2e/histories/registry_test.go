@@ -225,7 +225,8 @@ func (r *registry) handlerFor(node int, scheme string) http.Handler {
 
 func (r *registry) serveImage(w http.ResponseWriter, q *http.Request, node int, t token, n name) {
 	status, version := r.decideBy(t.right, node, t.password, n)
-	if n.repository != "" && !t.isOutdated(r, status, n) {
+	madeUp := n.isDigest() && r.content[n.reference] == nil // nodes ask for that after a 403
+	if n.repository != "" && !madeUp && !t.isOutdated(r, status, n) {
 		r.note(node, t.password, n, status, version, t.issued)
 	}
 	if status == http.StatusUnauthorized && r.harbor {

@@ -112,32 +112,25 @@ func (s *spec) canCheck(block response, q request, version string) bool {
 	return misleading.order == 0 && !q.isList() && (readBy(block.node) || bySeed) && s.lastLimit.Before(block.at.Add(-margin))
 }
 
-// ownRefusal returns the last 403 to a password on the client's node, unless the registry has allowed
-// that node something in the repository since.
-func (s *spec) ownRefusal(q request, password string) response {
+// hasOwnRefusal reports whether the client's node has got a 403 for which is returns true, and no
+// permission to that password in the repository since. No permission to another node ends such a 403.
+func (s *spec) hasOwnRefusal(q request, password string, is func(response) bool) bool {
 	last := s.last(func(r response) bool {
 		own := r.node == q.node && r.order > s.born[q.node] && r.password == password && r.repository == q.repository
-		return own && (r.status == http.StatusOK || r.status == http.StatusForbidden)
+		return own && (r.status == http.StatusOK || r.status == http.StatusForbidden && is(r))
 	})
-	if last.status != http.StatusForbidden || q.repository == model {
-		return response{}
-	}
-	return last
+	return last.status == http.StatusForbidden && q.repository != model
 }
 
-// mayBeBanned reports whether a node may have to assume that the registry refuses its address. No
-// permission to another node ends that, unless the seed was refused too.
-func (s *spec) mayBeBanned(q request, password, version string) bool {
-	own := s.ownRefusal(q, password)
-	return own.order > 0 && (own.blocked == "" || password != "" || !s.canCheck(own, q, version))
+// mayBeBanned reports whether a node cannot rule out that the registry refuses its address.
+func (s *spec) mayBeBanned(q request, password string) bool {
+	return s.hasOwnRefusal(q, password, func(r response) bool { return r.blocked == "" })
 }
 
-// isBanned reports whether a node has to assume that: it alone was refused in the repository.
-func (s *spec) isBanned(q request) bool {
-	other := s.last(func(r response) bool {
-		return r.node != q.node && r.repository == q.repository && r.password == "" && r.status != http.StatusOK
-	})
-	return s.ownRefusal(q, "").banned && other.order == 0 && s.sharing != fromAnyone && !q.isList()
+// isBanned reports whether the registry did refuse that address.
+func (s *spec) isBanned(q request, password string) bool {
+	isSaved := func(r response) bool { return password == "" || r.order > s.damaged[q.node] }
+	return !q.isList() && s.hasOwnRefusal(q, password, func(r response) bool { return r.banned && isSaved(r) })
 }
 
 // isToldToSeed reports whether the seed has had the news of a list, also if it could not check it.
@@ -270,7 +263,7 @@ func (s *spec) mustNotGet(q request, version string, limited bool) string {
 		ends := r.password == "" && s.mustEnd(r, q.name, version)
 		return ends && s.countsAt(q.node, r) && !s.isCheckedElsewhere(r, q.name, version)
 	})
-	if outlasts(public, refused) && !s.isBanned(q) && (q.isDigest() || time.Since(public.at) < stale+margin) {
+	if outlasts(public, refused) && !s.isBanned(q, "") && (q.isDigest() || time.Since(public.at) < stale+margin) {
 		return ""
 	}
 	own := s.mayKnowOf(q, gives)
@@ -278,7 +271,7 @@ func (s *spec) mustNotGet(q request, version string, limited bool) string {
 		return r.password == q.password && s.mustEnd(r, q.name, version) && s.mustHeed(q.node, r)
 	})
 	granted := outlasts(own, refused) && time.Since(own.at) < stalePrivate+margin
-	if q.password != "" && (granted || s.mayGetAsMember(q, version)) {
+	if q.password != "" && !s.isBanned(q, q.password) && (granted || s.mayGetAsMember(q, version)) {
 		return ""
 	}
 	return "the registry's last word is not a permission"
@@ -314,14 +307,17 @@ func (s *spec) mustServe(q request, version string, isNewest, limited bool) bool
 	// A permission is of no use after a refusal. An earlier version also ends if a later one is deleted or blocked.
 	stands := func(permission response) bool {
 		refusal := s.last(func(r response) bool {
+			tokenIsOlder := permission.decided.Before(r.at) && r.node != permission.node
+			if !r.mayFollow(permission) && !tokenIsOlder {
+				return false
+			}
 			aboutName := r.status == http.StatusNotFound || r.isForbidden()
 			if !isNewest && aboutName && r.repository == q.repository {
 				return true
 			}
 			return (r.password == permission.password || r.password == q.password && aboutName) && s.mayEnd(r, q, version)
 		})
-		tokenIsOlder := refusal.order > 0 && permission.decided.Before(refusal.at) && refusal.node != permission.node
-		return permission.order > 0 && !refusal.mayFollow(permission) && !tokenIsOlder && !s.mayBeBanned(q, permission.password, version)
+		return permission.order > 0 && refusal.order == 0 && !s.mayBeBanned(q, permission.password)
 	}
 	public := s.last(func(r response) bool { return r.password == "" && gives(r) && s.knownAt(q.node, r) })
 	isOwn := func(h held) bool {

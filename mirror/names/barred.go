@@ -1,14 +1,18 @@
 package names
 
 import (
+	"context"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/grants"
 )
 
 // A 403 may be meant for this host's address alone, so what the registry says to other nodes cannot
 // lift it. After a 403 the caller is barred from the repository: none of its grants counts. That
-// ends when the registry allows this node something there, or has refused a trusted node too.
+// ends when the registry allows this node something there, or has shown by a 404 that it would.
 
 // bar records a 403.
 func (r *Resolver) bar(auth string, n Name) {
@@ -34,14 +38,19 @@ func (r *Resolver) unbar(auth string, n Name, at time.Time) {
 	}
 }
 
-// unbarIfRefusedToo takes a trusted node's reply to the news of a name. The 403 was not about this
-// host's address if that node was refused too. Then either the repository is closed to that node, or
-// the node has found another image there that is allowed. After a 404 it would not have looked.
-func (r *Resolver) unbarIfRefusedToo(n Name, theirs Report) {
-	since := r.ledger.barredAt(anonymous, n)
-	closed := !theirs.Opened.After(theirs.ClosedAt())
-	refused := theirs.PublicAt.IsZero() && !theirs.refusedAt().IsZero()
-	if refused && (closed || theirs.Opened.After(since)) {
-		r.unbar(anonymous, n, r.ledger.refusalOf(anonymous, n)) // a later 403 has news of its own
+// checkBar asks for a manifest that does not exist. A scanner has no reason to block that, so a 404
+// shows that the 403 was not about this host's address.
+func (r *Resolver) checkBar(ctx context.Context, auth string, n Name) {
+	if r.ledger.barredAt(auth, n).IsZero() {
+		return
+	}
+	q := headOf(auth, ManifestName(n.Ref, missingManifest), ownNode)
+	q.Final404 = true
+	at := r.clock.now()
+	if oci.IsGone(r.probe(ctx, q)) {
+		r.unbar(auth, n, at)
 	}
 }
+
+// missingManifest is the digest of something that no registry takes for a manifest.
+var missingManifest = digest.FromString("meshd")

@@ -125,8 +125,6 @@ func (r *Resolver) missesRefusal(n Name, own, theirs Report) bool {
 		return true
 	case theirs.ClosedAt().After(asked) && r.hasPublicNames(n.Ref):
 		return true
-	case !theirs.Unchecked.IsZero() && asked.IsZero():
-		return true // the reply tells the other node whether the refusal was about its address
 	case !theirs.refusedAt().After(asked):
 		return false
 	}
@@ -193,7 +191,6 @@ func (r *Resolver) missesDigest(n Name, own, theirs Report) bool {
 // given to this one, this node asks once more. That shows whether the refusal is for everybody, or only
 // for the other node's address. An error means that the news should be told again later.
 func (r *Resolver) HearReply(ctx context.Context, n Name, theirs Report) error {
-	r.unbarIfRefusedToo(n, theirs)
 	allowed := r.meaning(n).PublicAt
 	if allowed.IsZero() || !theirs.PublicAt.IsZero() || !theirs.refusedAt().After(allowed) {
 		return nil

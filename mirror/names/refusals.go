@@ -51,11 +51,8 @@ func (r *Resolver) refusedInRepository(ctx context.Context, auth string, n Name,
 	defer save()
 	switch {
 	case oci.IsForbidden(err):
-		if oci.Status(err) == http.StatusForbidden {
-			r.bar(auth, n)
-		}
 		at := r.clock.now()
-		r.forbidden(ctx, auth, n)
+		r.forbidden(ctx, auth, n, oci.Status(err))
 		if r.IsBlocked(Caller{n.Ref, auth}, err) {
 			r.noteBlocked(auth, n, at)
 		}
@@ -119,9 +116,15 @@ func (r *Resolver) refusedOutright(auth string, n Name, err error) {
 
 // forbidden records a 403 or 412, and finds out whether it is about one image or the repository.
 // Until that is known, it counts for the repository.
-func (r *Resolver) forbidden(ctx context.Context, auth string, n Name) {
+func (r *Resolver) forbidden(ctx context.Context, auth string, n Name, status int) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
 	defer cancel()
+	if status == http.StatusForbidden {
+		if r.ledger.barredAt(auth, n).IsZero() {
+			defer r.checkBar(ctx, auth, n) // unless another image has lifted the bar by then
+		}
+		r.bar(auth, n)
+	}
 	r.refuse(auth, n.scope(unchecked))
 	r.refuseImage(auth, n)
 	// The tag may have moved to a blocked image, while the registry still allows its former one.
