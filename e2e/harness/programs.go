@@ -101,10 +101,10 @@ func Meshd(t testing.TB) string {
 
 const buildTime = 20 * time.Minute // at most, on a busy machine that has compiled nothing yet
 
-// The commits of the first and the last release, which tests of upgrades start from.
+// The commits of releases that tests of upgrades start from.
 const (
-	FirstRelease = "2e9296e"
-	LastRelease  = "ce86a270"
+	FirstRelease  = "2e9296e"
+	LastOfFormat2 = "ce86a270" // it saves no grants
 )
 
 // LastOfFormat1 is the last release whose journals of partial blobs have format version 1.
@@ -112,7 +112,7 @@ const LastOfFormat1 = "18e2bda5"
 
 // Releases are the commits of all releases, the oldest first. Their nodes have to work in one mesh
 // with today's, and today's program has to go on with their data.
-var Releases = []string{FirstRelease, "c41e586", "41850642", "2eb28981", "8fc99abc", LastOfFormat1, LastRelease}
+var Releases = []string{FirstRelease, "c41e586", "41850642", "2eb28981", "8fc99abc", LastOfFormat1, LastOfFormat2, "45fca8a1"}
 
 // ReleasedMeshd builds the first release and returns the path of the binary.
 func ReleasedMeshd(t testing.TB) string {

@@ -12,7 +12,7 @@ import (
 )
 
 // chartReleases are the commits from whose charts clusters are upgraded.
-var chartReleases = []string{"c41e586", harness.LastRelease}
+var chartReleases = []string{"c41e586", harness.LastOfFormat2}
 
 func releasedChart(commit string) string { return filepath.Join(binDir, "meshd-"+commit+".tgz") }
 

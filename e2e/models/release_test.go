@@ -13,7 +13,7 @@ import (
 func TestPreheatAcrossReleases(t *testing.T) {
 	t.Parallel()
 	harness.SkipIfShort(t)
-	for _, commit := range []string{"41850642", harness.LastOfFormat1, harness.LastRelease} { // the first kept small files in packs
+	for _, commit := range []string{"41850642", harness.LastOfFormat1, harness.LastOfFormat2} { // the first kept small files in packs
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			preheatAcrossReleases(t, harness.MeshdOf(t, commit))

@@ -71,7 +71,7 @@ func TestRollbackGivesNoPrivateImageAway(t *testing.T) {
 	s.Start(t, host)
 	n, img := s.Nodes[0], s.push(t, "private/app")
 	harness.Must(t, pull(t, n, img, login))
-	n.Binary = harness.MeshdOf(t, harness.LastRelease)
+	n.Binary = harness.MeshdOf(t, harness.LastOfFormat2)
 	restart(t, s, n)
 	s.set(always(http.StatusServiceUnavailable))
 	strangersGetNothing(t, n, img)

@@ -101,7 +101,7 @@ func TestNoReferrersInAnOutage(t *testing.T) {
 
 // TestTagsBetweenReleases: a node of a recent release answers a new one in an outage, and the reverse.
 func TestTagsBetweenReleases(t *testing.T) {
-	for _, commit := range []string{harness.LastOfFormat1, harness.LastRelease} {
+	for _, commit := range []string{harness.LastOfFormat1, harness.LastOfFormat2} {
 		t.Run(commit, func(t *testing.T) { tagsBetweenReleases(t, harness.MeshdOf(t, commit)) })
 	}
 }

@@ -77,7 +77,8 @@ func testRestarts(t *testing.T, dist string, registry *harness.Registry) {
 	})
 }
 
-// packLastRelease makes /last.deb, with the program, unit and scripts of the last release.
+// packLastRelease makes /last.deb, with the program, unit and scripts of the last release that has
+// format 2.
 func (s *service) packLastRelease(t *testing.T) {
 	s.run("dpkg-deb", "--raw-extract", "/meshd.deb", "/last")
 	harness.Must(t, os.Remove(filepath.Join(s.root, "last/usr/lib/systemd/system/meshd.timer")))
@@ -87,11 +88,11 @@ func (s *service) packLastRelease(t *testing.T) {
 		"package/preremove":   "DEBIAN/prerm",
 		"package/postremove":  "DEBIAN/postrm",
 	} {
-		text, err := harness.Run("git", "show", harness.LastRelease+":deploy/"+from)
+		text, err := harness.Run("git", "show", harness.LastOfFormat2+":deploy/"+from)
 		harness.Must(t, err)
 		s.write(t, "/last/"+to, strings.ReplaceAll(text, "=/usr/local/bin/", "=/usr/bin/"))
 	}
-	_, err := harness.Run("cp", harness.MeshdOf(t, harness.LastRelease), filepath.Join(s.root, "last/usr/bin/meshd"))
+	_, err := harness.Run("cp", harness.MeshdOf(t, harness.LastOfFormat2), filepath.Join(s.root, "last/usr/bin/meshd"))
 	harness.Must(t, err)
 	harness.Must(t, s.shell("sed -i 's/^Version:.*/Version: 1.0.0/' /last/DEBIAN/control; dpkg-deb -Znone --build /last /last.deb"))
 }

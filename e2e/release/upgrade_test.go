@@ -17,7 +17,7 @@ import (
 // to the release.
 func TestUpgradeNodeByNode(t *testing.T) {
 	harness.SkipIfShort(t)
-	for _, commit := range []string{harness.FirstRelease, harness.LastOfFormat1, harness.LastRelease} {
+	for _, commit := range []string{harness.FirstRelease, harness.LastOfFormat1, harness.LastOfFormat2} {
 		t.Run(commit, func(t *testing.T) { upgradeNodeByNode(t, harness.MeshdOf(t, commit)) })
 	}
 }
