@@ -78,9 +78,11 @@ func (r *Resolver) passwordFails(ctx context.Context, auth string, n Name, err e
 	case origin.LoginWrong:
 		return true
 	case origin.LoginAccepted:
-		// Unless the login is known to check passwords, it may take a wrong one for none.
-		checks := errors.Is(err, oci.ErrBadCredentials) || errors.Is(err, origin.ErrPasswordUnchecked)
-		return !checks && oci.Status(r.askOtherRepository(ctx, auth, n)) == http.StatusUnauthorized
+		if errors.Is(err, origin.ErrPasswordUnchecked) {
+			return false // that registry's login is known to check passwords
+		}
+		// Other logins may take a wrong password for none.
+		return oci.Status(r.askOtherRepository(ctx, auth, n)) == http.StatusUnauthorized
 	default:
 		return r.suggestsBadCredentials(auth, n, err) && r.askOtherRepository(ctx, auth, n) != nil
 	}

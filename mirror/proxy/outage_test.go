@@ -33,16 +33,16 @@ func (a *testAccess) NoteToken(c names.Caller)   { a.renewed.Store(c.Auth) }
 
 // testLogins is the part of testOrigin that deals with logins.
 type testLogins struct {
-	adopted atomic.Value // as an Authorization header
-	revoked atomic.Bool
-	tests   atomic.Int64
+	adopted             atomic.Value // as an Authorization header
+	revoked, noDatabase atomic.Bool
+	tests               atomic.Int64
 }
 
 func (l *testLogins) AdoptToken(_ oci.Ref, _, token string, _ time.Duration) {
 	l.adopted.Store("Bearer " + token)
 }
 
-func (*testLogins) RefusesAllLogins(context.Context, string) bool { return false }
+func (l *testLogins) RefusesAllLogins(context.Context, string) bool { return l.noDatabase.Load() }
 
 func (l *testLogins) AcceptsLogin(context.Context, string, string) bool {
 	l.tests.Add(1)
@@ -163,6 +163,16 @@ func TestMirrorHearsOfARefusedPassword(t *testing.T) {
 	want := names.Caller{Ref: oci.Ref{Registry: "harbor.example"}, Auth: wrongLogin}
 	if got := l.access.refused.Load(); got != want {
 		t.Errorf("got %v", got)
+	}
+}
+
+// Without its database, Harbor refuses each "docker login".
+func TestLoginThatFailsInAnOutageEndsNothing(t *testing.T) {
+	l := newLoginWorld(t, false)
+	l.logins.noDatabase.Store(true)
+	l.ask(l.realm(), wrongLogin, "", 401)
+	if got := l.access.refused.Load(); got != nil {
+		t.Errorf("the mirror has heard of a refusal to %v", got)
 	}
 }
 
