@@ -103,13 +103,15 @@ type token struct {
 	received  time.Time
 	expires   time.Time
 	isNew     bool // it was fetched for this very request
+	rejected  bool // the registry has refused it
 }
 
 func (t token) isBearer() bool { return !t.requested.IsZero() }
 
-// serves reports whether a cached token or refusal will do for q.
+// serves reports whether a cached token or refusal will do for q. Only a token that may get a
+// permission has to be young.
 func (t token) serves(q *query) bool {
-	return time.Now().Before(t.expires) && (t.err != nil || !t.requested.Before(q.tokenSince))
+	return time.Now().Before(t.expires) && (t.err != nil || t.rejected || !t.requested.Before(q.tokenSince))
 }
 
 func newTokens(fetch fetchTokenFunc) *tokens {
@@ -136,7 +138,7 @@ func (t *tokens) get(ctx context.Context, q *query, ownKind addressKinds, key to
 			return t.renew(ctx, &own, ownKind, key, cred)
 		})
 		// A token that was under way may still be too old.
-		if err != nil || !joined || !got.requested.Before(q.tokenSince) {
+		if err != nil || !joined || got.serves(q) {
 			return got, err
 		}
 	}
@@ -206,6 +208,7 @@ func (t *tokens) reject(a access, old token, keep time.Duration) {
 	e, _ := t.expects.Peek(a)
 	known, _ := t.cached.Peek(old.key)
 	if known.header == old.header {
+		known.rejected = true
 		known.expires = earlier(known.expires, known.received.Add(keep))
 		t.cached.Add(old.key, known)
 	}
