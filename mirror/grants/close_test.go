@@ -41,8 +41,7 @@ func TestCloseDoesNotWaitForQueuedHashes(t *testing.T) {
 func TestCloseLosesNoRefusalWhoseHashIsQueued(t *testing.T) {
 	revoked := login("revoked")
 	bystander := Login{"other.example", revoked.Auth}
-	salt := revoked.salt()
-	slow := grantstest.QuickHash([]byte(revoked.Auth), salt[:])
+	slow := slowHashOf(revoked)
 	for _, row := range []struct {
 		name         string
 		refusal      func(at time.Time) Entry
@@ -82,4 +81,68 @@ func TestCloseLosesNoRefusalWhoseHashIsQueued(t *testing.T) {
 			})
 		})
 	}
+}
+
+// slowHashOf returns the hash by which other nodes know a login.
+func slowHashOf(l Login) Hash {
+	salt := l.salt()
+	return grantstest.QuickHash([]byte(l.Auth), salt[:])
+}
+
+func TestCloseEndsOnlyTheRefusedUsersSharedPermissions(t *testing.T) {
+	revoked := login("revoked")
+	bystander := Login{"other.example", revoked.Auth}
+	for _, when := range []string{"before the stop", "before the claim", "after the claim"} {
+		t.Run("shared "+when, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				disk := new(grantstest.Disk)
+				atPeer := Excerpt{Login: map[Hash]Entry{image: {Allowed: tick()}}}
+				s := openOverloaded(disk, true)
+				shareAt := func(now string) {
+					if now == when {
+						s.Adopt(slowHashOf(revoked), atPeer)
+						s.Adopt(slowHashOf(bystander), atPeer)
+					}
+				}
+				shareAt("before the stop")
+				synctest.Wait()
+				s.Put(revoked, scope, Entry{Refused: tick()})
+				go s.Sync(t.Context(), revoked)
+				s.Close()
+				synctest.Wait()
+
+				s = open(grantstest.With(disk.Synced()), roomy)
+				defer s.Close()
+				shareAt("before the claim")
+				s.SlowHash(t.Context(), revoked)
+				s.SlowHash(t.Context(), bystander)
+				shareAt("after the claim")
+				if mayRead(s, revoked, image) {
+					t.Error("the older permission has returned")
+				}
+				if !mayRead(s, bystander, image) {
+					t.Error("the permission of another user is lost")
+				}
+			})
+		})
+	}
+}
+
+func TestRefusalsBeyondTheBudgetEndNoSharedPermissionAtAStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, lasting := new(grantstest.Disk), login("lasting")
+		atPeer := Excerpt{Login: map[Hash]Entry{image: {Allowed: tick()}}}
+		s := Open(Config{Storage: disk, Key: []byte("key"), Share: true, SlowHash: grantstest.QuickHash}, week, roomy)
+		for job := range 2 * hashBurst {
+			refuse(s, login(job))
+		}
+		s.Close()
+
+		s = open(grantstest.With(disk.Synced()), roomy)
+		defer s.Close()
+		s.Adopt(slowHashOf(lasting), atPeer)
+		if !mayRead(s, lasting, image) {
+			t.Error("the shared permission is lost")
+		}
+	})
 }

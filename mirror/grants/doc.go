@@ -20,8 +20,9 @@
 //   - If a write fails, the file is emptied. It is written anew when the disk allows that.
 //   - If refused credentials cannot be hashed in time, the unclaimed accounts of the same user
 //     leave the file until that hash is known, or a client claims them.
-//   - [Store.Close] drops the slow hashes that are still queued after half a second. Their
-//     refusals count as not hashed in time, and their new permissions are lost.
+//   - [Store.Close] drops the slow hashes that are still queued after half a second. Their new
+//     permissions are lost. If one has a refusal, the unclaimed accounts of the same user lose
+//     their permissions.
 //   - After any of these losses, other nodes cannot bring the older permissions back.
 //   - A full store drops a refusal only together with its whole account.
 //

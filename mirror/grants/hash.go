@@ -178,6 +178,7 @@ func (s *Store) startHash(a *account, l Login, mayQueue bool) {
 			return
 		}
 		if !s.budgets.takeTurn() {
+			s.dropHash(a)
 			return
 		}
 		salt := l.salt()
@@ -197,6 +198,12 @@ func (s *Store) sleep(d time.Duration) bool {
 	}
 }
 
+func (s *Store) dropHash(a *account) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a.hashDropped = true
+}
+
 // setHash gives an account its slow hash, and moves the unclaimed account with that hash into it.
 func (s *Store) setHash(a *account, slow Hash) {
 	s.mu.Lock()
@@ -209,6 +216,9 @@ func (s *Store) setHash(a *account, slow Hash) {
 	if saved := s.byID[id]; saved != nil {
 		a.proven = a.proven || saved.proven
 		for name, e := range saved.entries {
+			if saved.user == (Hash{}) { // Adopt could not tell whose account this is
+				e = s.withoutDoubtfulPermission(e, s.userLossKey(a.user))
+			}
 			s.merge(a, name, e)
 		}
 		s.remove(saved)

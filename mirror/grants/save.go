@@ -72,26 +72,55 @@ func (s *Store) Sync(ctx context.Context, l Login) {
 func (s *Store) suspendIfUnhashed(a *account) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a.id == (Hash{}) {
+	switch {
+	case a.hashDropped:
+		s.noteLostRefusals(a)
+	case a.id == (Hash{}):
 		s.suspendFor(a)
 	}
 }
 
-// suspendForUnhashedRefusals is the last resort for the refusals that cannot be written, because
-// the store is closed before their slow hashes are known.
-func (s *Store) suspendForUnhashedRefusals() {
+// noteDroppedHashes accounts for the slow hashes that Close has dropped.
+func (s *Store) noteDroppedHashes() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, a := range s.byLogin {
-		if a.id != (Hash{}) || !a.hasRefusal() {
-			continue
-		}
-		s.suspendFor(a)
-		if s.cfg.Share { // other nodes may have an older permission, even if the file has none
-			s.doubtful[a] = struct{}{}
-			s.noteRewrite()
+		if a.hashDropped {
+			s.noteLostRefusals(a)
 		}
 	}
+}
+
+// noteLostRefusals makes up for the refusals of an account that will never have a slow hash. They
+// may be meant for any unclaimed account of the same user, so those lose their permissions. Other
+// users lose nothing. The caller holds s.mu.
+func (s *Store) noteLostRefusals(a *account) {
+	if !a.hasRefusal() {
+		return
+	}
+	for other := range s.unclaimed {
+		if other.user != a.user {
+			continue
+		}
+		for name, e := range other.entries {
+			other.entries[name] = e.refusals()
+		}
+	}
+	s.merge(s.content, s.userLossKey(a.user), Entry{Refused: time.Now()})
+	s.endDoubt(a)
+	s.noteRewrite()
+}
+
+// userLossKey names the entry in s.content that says when a user's refusals were last lost.
+func (s *Store) userLossKey(user Hash) Hash { return s.keyed("loss", user) }
+
+// withoutDoubtfulPermission returns another node's entry without its permission, if that is older
+// than the loss under key. The caller holds s.mu.
+func (s *Store) withoutDoubtfulPermission(e Entry, key Hash) Entry {
+	if e.Allowed.Before(s.content.entries[key].Refused) {
+		return e.refusals()
+	}
+	return e
 }
 
 // suspendFor leaves the unclaimed accounts out of the file for which the refusals of an account

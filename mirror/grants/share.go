@@ -95,9 +95,8 @@ func (s *Store) Adopt(slow Hash, x Excerpt) {
 	a := s.accountWithID(s.idOf(slow))
 	a.proven = a.proven || x.Proven
 	for name, e := range x.Login {
-		if e.Allowed.Before(s.content.entries[lossKey].Refused) {
-			e = e.refusals()
-		}
+		e = s.withoutDoubtfulPermission(e, lossKey)
+		e = s.withoutDoubtfulPermission(e, s.userLossKey(a.user))
 		s.merge(a, name, e)
 	}
 	for name, e := range x.Content {

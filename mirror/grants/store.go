@@ -36,6 +36,8 @@ type account struct {
 	user Hash // of the registry and the user's name; zero if the account is from another node
 
 	hashed chan struct{} // nil until the slow hash is begun; closed when that has ended
+	// hashDropped means that the store was closed while the slow hash waited for its turn.
+	hashDropped bool
 	// suspended means that the account is left out of the file, because it may have been refused.
 	suspended bool
 }
@@ -108,7 +110,7 @@ func (s *Store) Close() {
 	}
 	s.mu.Unlock()
 	s.tasks.Wait()
-	s.suspendForUnhashedRefusals()
+	s.noteDroppedHashes()
 	s.save(andSync)
 }
 
