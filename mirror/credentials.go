@@ -1,11 +1,8 @@
 package mirror
 
 import (
-	"context"
-	"errors"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -93,8 +90,10 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	anonymousLast := loginFirst || m.names.Limited(rq.asked())
 	var err error
 	if !anonymousLast {
-		err = m.serveBeforeLogin(w, r, rq)
-		if errors.Is(err, names.ErrTryLogin) || !rq.source.follows(err) {
+		first := rq
+		first.loginNext, first.nextLogin = true, rq.Auth
+		err = m.serveAnonymously(w, r, first)
+		if !rq.source.follows(err) {
 			return err
 		}
 		anonymousLast = oci.IsLimit(err) || oci.IsGone(err) && m.names.Vouches(rq.Ref)
@@ -121,27 +120,6 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	}
 	if last := m.serveAnonymously(w, r, rq); last == nil || !loginFirst && !aboutImage {
 		return last
-	}
-	return err
-}
-
-// anonymousTimeout is how long a hanging registry may delay the challenge for a pull secret.
-// containerd waits 30 s for a response, and two requests to such a registry would take longer.
-const anonymousTimeout = 15 * time.Second
-
-// serveBeforeLogin answers a request with a login anonymously. In an outage, the earlier grants of
-// that login count too.
-func (m *Mirror) serveBeforeLogin(w http.ResponseWriter, r *http.Request, rq request) error {
-	rq.loginNext, rq.nextLogin = true, rq.Auth
-	secretMayHelp := m.mayHaveUnsentLogin(r, rq) && m.names.LoginMayHelp(rq.Ref, names.ErrAway)
-	if !secretMayHelp || rq.endpoint != endpointManifest { // a timeout would also end a blob's body
-		return m.serveAnonymously(w, r, rq)
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), anonymousTimeout)
-	defer cancel()
-	err := m.serveAnonymously(w, r.WithContext(ctx), rq)
-	if err != nil && ctx.Err() != nil {
-		return names.TryLogin(names.ErrAway)
 	}
 	return err
 }

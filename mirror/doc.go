@@ -107,8 +107,8 @@
 // granted something of the repository to a login before.
 //
 // A login header from a runtime's hosts.toml is also used only after an anonymous request has
-// failed. If it does not help against an outage or a 429, containerd is challenged in the same way,
-// because the pull may have a secret of its own.
+// failed. Where the registry has refused the header, containerd is challenged in the same way in
+// place of an outage or a 429, because the pull may have a secret of its own.
 //
 // Any other Authorization, Basic or a registry's own token, goes to the registry as it is. A
 // registry's challenge is never passed on, for two reasons. A client that logged in at the

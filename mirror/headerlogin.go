@@ -44,11 +44,11 @@ func (m *Mirror) repeatsRefusedHeader(r *http.Request, rq request) bool {
 // header twice: when it resolves the name, and when it fetches the content.
 //
 // A needless challenge does harm, because the client then sends its token in place of the header.
-// So there is none where the header works, and none for dockerd and BuildKit, which keep the user's
-// login from a mirror.
+// So there is one only where the registry has refused the header. There is none for dockerd and
+// BuildKit, which keep the user's login from a mirror.
 func (m *Mirror) mayHidePullSecret(r *http.Request, rq request) bool {
 	isContainerd := !isDockerd(r) && !isBuildKit(r)
-	return isContainerd && hasLoginHeader(r) && !m.pauses.works(rq.caller)
+	return isContainerd && hasLoginHeader(r) && m.pauses.isUseless(rq.caller)
 }
 
 // noteHeader takes the result of a request with a login header. A pause begins with a test of the
@@ -64,9 +64,10 @@ func (m *Mirror) noteHeader(ctx context.Context, c caller, err error) {
 // and safe for concurrent use.
 type headerPauses struct {
 	hasher salted.Hasher
-	// working has the repositories in which a header's last use has worked. They are never paused,
-	// because some registries refuse a missing right like a wrong password.
-	working *lru.Cache[salted.Hash, struct{}]
+	// worked says for each repository whether a header's last use has worked or has got a 401. It
+	// is never paused where it has worked, because some registries refuse a missing right like a
+	// wrong password.
+	worked *lru.Cache[salted.Hash, bool]
 
 	mu      sync.Mutex                            // held to change an entry
 	streaks *lru.Cache[salted.Hash, headerStreak] // by registry and credentials
@@ -83,7 +84,7 @@ type headerStreak struct {
 func newHeaderPauses() *headerPauses {
 	return &headerPauses{
 		hasher:  salted.New(),
-		working: lrucache.New[salted.Hash, struct{}](maxLogins),
+		worked:  lrucache.New[salted.Hash, bool](maxLogins),
 		streaks: lrucache.New[salted.Hash, headerStreak](maxLogins),
 	}
 }
@@ -105,7 +106,20 @@ func (h *headerPauses) isPaused(c caller) bool {
 }
 
 // works reports whether the last use of the caller's header in its repository has worked.
-func (h *headerPauses) works(c caller) bool { return h.working.Contains(h.repositoryKey(c)) }
+func (h *headerPauses) works(c caller) bool {
+	worked, _ := h.worked.Peek(h.repositoryKey(c))
+	return worked
+}
+
+// isUseless reports whether the registry has refused the last use of the caller's header in its
+// repository. If there was none, it reports whether the password is outdated.
+func (h *headerPauses) isUseless(c caller) bool {
+	if worked, used := h.worked.Peek(h.repositoryKey(c)); used {
+		return !worked
+	}
+	s, _ := h.streaks.Peek(h.key(c))
+	return s.refusals >= maxHeaderRefusals
+}
 
 func (s headerStreak) pauses(repository string) bool {
 	if !s.several && s.repository != repository {
@@ -130,10 +144,10 @@ func (h *headerPauses) note(c caller, err error) bool {
 	defer h.mu.Unlock()
 	if err == nil {
 		h.streaks.Remove(key)
-		h.working.Add(h.repositoryKey(c), struct{}{})
+		h.worked.Add(h.repositoryKey(c), true)
 	}
 	if refusesPassword(err) || errors.Is(err, oci.ErrUnauthorized) {
-		h.working.Remove(h.repositoryKey(c))
+		h.worked.Add(h.repositoryKey(c), false)
 	}
 	if !refusesPassword(err) {
 		return false

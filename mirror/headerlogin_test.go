@@ -1,8 +1,10 @@
 package mirror
 
 import (
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"path"
 	"strings"
 	"sync/atomic"
@@ -137,7 +139,6 @@ func TestHeaderHidesNoPullSecretInAnOutage(t *testing.T) {
 		"503":      func(r *registries) { r.down = &fakeError{status: 503} },
 		"429":      func(r *registries) { r.down = &fakeError{status: 429} },
 		"no route": func(r *registries) { r.down = errNoRoute },
-		"hanging":  func(r *registries) { r.silent = true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -184,6 +185,7 @@ func TestHeaderIsNotChallengedInVain(t *testing.T) {
 		w.addImage(repo, "latest", 10)
 		repo.login(robot)
 		wantStatus(t, w.asPod(t, "GET", latestByName, robot, ""), 200)
+		wantStatus(t, w.asPod(t, "GET", latestByName, basic("robot:other"), ""), 401)
 		time.Sleep(time.Hour)
 		w.origin.down = &fakeError{status: 503}
 		const unknown = "/v2/team/app/manifests/unknown?ns=h.example"
@@ -191,15 +193,59 @@ func TestHeaderIsNotChallengedInVain(t *testing.T) {
 			target, agent, header string
 			want                  int
 		}{
-			"the header has a grant":             {latestByName, "containerd/2.1", robot, 200},
-			"the header works in the repository": {unknown, "containerd/2.1", robot, 503},
-			"dockerd":                            {unknown, dockerAgent, basic("robot:other"), 503},
-			"BuildKit":                           {unknown, buildKitAgent, basic("robot:other"), 503},
+			"the header has a grant":              {latestByName, "containerd/2.1", robot, 200},
+			"the header works in the repository":  {unknown, "containerd/2.1", robot, 503},
+			"the header is new to the repository": {unknown, "containerd/2.1", basic("robot:new"), 503},
+			"dockerd":                             {unknown, dockerAgent, basic("robot:other"), 503},
+			"BuildKit":                            {unknown, buildKitAgent, basic("robot:other"), 503},
 		} {
 			if rec := w.do("HEAD", c.target, "User-Agent", c.agent, "Authorization", c.header); rec.Code != c.want {
 				t.Errorf("%s: got %d, want %d", name, rec.Code, c.want)
 			}
 		}
+	})
+}
+
+// containerd 1.6 drops the header after a challenge, so a pod without a secret would be refused.
+func TestValidHeaderWorksAtASlowRegistry(t *testing.T) {
+	wait := func(r *http.Request) { // three such responses take over 15 s
+		if trace := httptrace.ContextClientTrace(r.Context()); trace != nil {
+			conn, _ := net.Pipe() // without a connection, the registry would count as unreachable
+			trace.GotConn(httptrace.GotConnInfo{Conn: conn})
+		}
+		select {
+		case <-time.After(5500 * time.Millisecond):
+		case <-r.Context().Done():
+		}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		w, robot := newWorld(t, Config{}), basic("robot:secret")
+		defer w.Close()
+		repo := w.origin.repo("h.example", "team/app")
+		w.addImage(repo, "latest", 10)
+		w.addImage(repo, "next", 20)
+		repo.login(basic("pod:secret"))
+		wantStatus(t, w.asContainerd(t, "HEAD", "manifests/latest", basic("pod:secret")), 200)
+		repo.login("") // the hooks below ask for a token instead
+		time.Sleep(time.Hour)
+		w.origin.Intercept(origintest.Manifests, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if r.Header.Get("Authorization") == "Bearer robot" {
+				next.ServeHTTP(w, r)
+				return
+			}
+			wait(r)
+			w.Header().Set("Www-Authenticate", `Bearer realm="https://h.example/token"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		})
+		w.origin.Intercept(origintest.Others, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+			if r.Header.Get("Authorization") == robot {
+				_, _ = w.Write([]byte(`{"token":"robot"}`))
+				return
+			}
+			wait(r)
+			_, _ = w.Write([]byte(`{"token":"anonymous"}`))
+		})
+		wantStatus(t, w.asPod(t, "HEAD", "/v2/team/app/manifests/next?ns=h.example", robot, ""), 200)
 	})
 }
 
