@@ -2,8 +2,11 @@ package mirror
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
+	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -36,7 +39,27 @@ func hasLoginHeader(r *http.Request) bool {
 // registry has refused. containerd 2.1 and later send the header with their request for a token.
 func (m *Mirror) repeatsRefusedHeader(r *http.Request, rq request) bool {
 	isRuntime := asksMirror(r) && usesContainerdResolver(r)
-	return isRuntime && rq.source == forMirror && m.pauses.wasRefused(rq.caller)
+	if !isRuntime || rq.source != forMirror {
+		return false
+	}
+	return m.pauses.wasRefused(rq.caller) && !m.pauses.isPullSecret(rq.Auth)
+}
+
+// notePullSecret reads the login in a POST to the token endpoint. containerd sends that request
+// only if the pull has credentials of its own. It gets a 405 and goes on with a GET, in which
+// those credentials look the same as a header.
+func (m *Mirror) notePullSecret(w http.ResponseWriter, r *http.Request) {
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(m.cfg.BodyTimeout))
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody))
+	if err != nil {
+		return
+	}
+	form, err := url.ParseQuery(string(body))
+	if err != nil || !form.Has("password") {
+		return
+	}
+	login := form.Get("username") + ":" + form.Get("password")
+	m.pauses.addPullSecret("Basic " + base64.StdEncoding.EncodeToString([]byte(login)))
 }
 
 // mayHidePullSecret reports whether a login header may stand in front of the pull's own
@@ -68,6 +91,8 @@ type headerPauses struct {
 	// is never paused where it has worked, because some registries refuse a missing right like a
 	// wrong password.
 	worked *lru.Cache[salted.Hash, bool]
+	// pullSecrets says when a pull has last offered a login as its own.
+	pullSecrets *lru.Cache[salted.Hash, time.Time]
 
 	mu      sync.Mutex                            // held to change an entry
 	streaks *lru.Cache[salted.Hash, headerStreak] // by registry and credentials
@@ -83,9 +108,10 @@ type headerStreak struct {
 
 func newHeaderPauses() *headerPauses {
 	return &headerPauses{
-		hasher:  salted.New(),
-		worked:  lrucache.New[salted.Hash, bool](maxLogins),
-		streaks: lrucache.New[salted.Hash, headerStreak](maxLogins),
+		hasher:      salted.New(),
+		worked:      lrucache.New[salted.Hash, bool](maxLogins),
+		pullSecrets: lrucache.New[salted.Hash, time.Time](maxLogins),
+		streaks:     lrucache.New[salted.Hash, headerStreak](maxLogins),
 	}
 }
 
@@ -98,6 +124,17 @@ func (h *headerPauses) repositoryKey(c caller) salted.Hash {
 // wasRefused reports whether the registry has refused the caller's login as a header, and has not
 // accepted it since.
 func (h *headerPauses) wasRefused(c caller) bool { return h.streaks.Contains(h.key(c)) }
+
+// addPullSecret records that a pull has offered a login as its own.
+func (h *headerPauses) addPullSecret(auth string) {
+	h.pullSecrets.Add(h.hasher.Sum(auth), time.Now())
+}
+
+// isPullSecret reports whether a token with this login may belong to a pull that has offered it.
+func (h *headerPauses) isPullSecret(auth string) bool {
+	offered, _ := h.pullSecrets.Peek(h.hasher.Sum(auth))
+	return time.Since(offered) < tokenTTL
+}
 
 // isPaused reports whether the caller's header must not be sent now.
 func (h *headerPauses) isPaused(c caller) bool {

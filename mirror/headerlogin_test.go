@@ -280,3 +280,30 @@ func TestOutdatedLoginHeaderIsHeldBackInTokens(t *testing.T) {
 		wantStatus(t, w.asPod(t, "HEAD", latestByName, old, secret), 200)
 	})
 }
+
+// containerd 1.6 and 2.4 offer a pull's own secret in a POST, before they get a token with a GET.
+func TestPullSecretThatEqualsAPausedHeaderIsNotHeldBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, robot := newWorld(t, Config{}), basic("robot:secret")
+		defer w.Close()
+		repo := w.origin.repo("h.example", "team/app")
+		w.addImage(repo, "latest", 10)
+		repo.login(robot)
+		for i := range maxHeaderRefusals { // the robot was disabled for a while
+			ref := oci.Ref{Registry: "h.example", Repository: "private/app" + itoa(i)}
+			w.pauses.note(caller{Ref: ref, Auth: robot}, oci.ErrBadCredentials)
+		}
+		offer := func(password string) {
+			form := strings.NewReader("grant_type=password&username=robot&password=" + password)
+			post, rec := httptest.NewRequest("POST", tokenPath+"?ns=h.example", form), httptest.NewRecorder()
+			post.Header.Set("User-Agent", "containerd/2.1")
+			post.Header.Set("Authorization", robot)
+			w.ServeHTTP(rec, post)
+			wantStatus(t, rec, 405)
+		}
+		offer("another")
+		wantStatus(t, w.asPod(t, "HEAD", latestByName, robot, robot), 401)
+		offer("secret")
+		wantStatus(t, w.asPod(t, "HEAD", latestByName, robot, robot), 200)
+	})
+}

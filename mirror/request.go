@@ -51,6 +51,9 @@ func (m *Mirror) admit(w http.ResponseWriter, r *http.Request) (request, error) 
 	if err == nil && rq.push {
 		return rq, nil // the body belongs to the push
 	}
+	if rq.endpoint == endpointToken && r.Method == http.MethodPost && usesContainerdResolver(r) {
+		m.notePullSecret(w, r)
+	}
 	if err := m.discardBody(w, r); err != nil {
 		return request{}, err
 	}
