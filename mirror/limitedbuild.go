@@ -3,7 +3,13 @@ package mirror
 import (
 	"context"
 	"net/http"
+	"sync"
 	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/meshd-project/meshd/internal/lrucache"
+	"github.com/meshd-project/meshd/internal/oci"
 )
 
 // If the registry limits anonymous requests, a client is challenged before it gets an earlier
@@ -14,8 +20,39 @@ import (
 // A job without a login fails there, and a job with one gets the current version. Their requests to
 // the mirror are the same. So the challenge is left out only if no login could get anything newer.
 
-// limitCheckTimeout is how long a build waits for limitsBeforeLogin.
-const limitCheckTimeout = 2 * time.Second
+const (
+	limitCheckTimeout = 2 * time.Second  // how long a build waits for limitsBeforeLogin
+	limitCheckTTL     = 10 * time.Second // how long its result counts for the repository
+	maxLimitChecks    = 1024
+)
+
+// limitChecks lets the builds from one repository share a result of limitsBeforeLogin. It is
+// bounded and safe for concurrent use.
+type limitChecks struct {
+	mu   sync.Mutex // held to replace an entry
+	last *lru.Cache[oci.Ref, limitCheck]
+}
+
+type limitCheck struct {
+	begun  time.Time
+	result func() bool // waits if the check is still running
+}
+
+func newLimitChecks() *limitChecks {
+	return &limitChecks{last: lrucache.New[oci.Ref, limitCheck](maxLimitChecks)}
+}
+
+// do returns the result of a recent check of the repository, or else that of check.
+func (l *limitChecks) do(ref oci.Ref, check func() bool) bool {
+	l.mu.Lock()
+	c, _ := l.last.Get(ref)
+	if time.Since(c.begun) >= limitCheckTTL {
+		c = limitCheck{begun: time.Now(), result: sync.OnceValue(check)}
+		l.last.Add(ref, c)
+	}
+	l.mu.Unlock()
+	return c.result()
+}
 
 // buildGainsNothingByLogin reports whether BuildKit should get the cached manifest without a
 // challenge, after the registry has limited the anonymous request for it.
@@ -28,7 +65,7 @@ func (m *Mirror) buildGainsNothingByLogin(r *http.Request, rq request) bool {
 	case m.logins.Any(): // the builder may have a login for the mirror's name
 		return false
 	}
-	return m.limitsBeforeLogin(r, rq)
+	return m.limitChecks.do(rq.Ref, func() bool { return m.limitsBeforeLogin(r, rq) })
 }
 
 // limitsBeforeLogin reports whether the registry responds with a 429 to the first request of a
@@ -38,7 +75,8 @@ func (m *Mirror) limitsBeforeLogin(r *http.Request, rq request) bool {
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), limitCheckTimeout)
+	// Other builds may wait for the result, so the check goes on if this client leaves.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), limitCheckTimeout)
 	defer cancel()
 	target := base.JoinPath("v2", rq.Ref.Repository, "manifests", rq.tag)
 	head, err := http.NewRequestWithContext(ctx, http.MethodHead, target.String(), nil)

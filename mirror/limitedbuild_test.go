@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,6 +44,33 @@ func TestLimitedBuildIsChallengedOnlyIfALoginMayHelp(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLimitedBuildsShareOneCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, Config{})
+		defer w.Close()
+		w.addImage(w.origin.repo("h.example", "team/app"), "latest", 10)
+		wantStatus(t, w.do("GET", latestByName), 200)
+		time.Sleep(time.Hour)
+		var checks atomic.Int64
+		w.origin.Intercept(origintest.Manifests, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+			if r.UserAgent() == buildKitAgent {
+				checks.Add(1)
+			}
+			w.Header().Set("Retry-After", "120")
+			w.WriteHeader(http.StatusTooManyRequests)
+		})
+		for range 2 {
+			for range 5 {
+				wantStatus(t, w.do("HEAD", latestByName, "User-Agent", buildKitAgent), 200)
+			}
+			if got := checks.Swap(0); got != 1 {
+				t.Errorf("five builds have caused %d checks, want 1", got)
+			}
+			time.Sleep(limitCheckTTL)
+		}
+	})
 }
 
 // limitManifests makes the registry respond to requests for manifests with a 429. Unless

@@ -36,7 +36,8 @@ type Mirror struct {
 	lateErrors lateErrors
 	handovers  handovers
 
-	prefetcher *prefetcher
+	prefetcher  *prefetcher
+	limitChecks *limitChecks
 }
 
 // New returns a mirror that passes everything on from the registries, until its reader has joined the
@@ -49,7 +50,7 @@ func New(cfg Config, from Registries) *Mirror {
 	m := &Mirror{
 		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
 		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(),
-		positions: layers, prefetcher: newPrefetcher(resolver, layers),
+		positions: layers, prefetcher: newPrefetcher(resolver, layers), limitChecks: newLimitChecks(),
 		lateErrors: newLateErrors(), handovers: newHandovers(), pauses: newHeaderPauses(), content: content.NewReader(),
 	}
 	m.logins = newLogins(func(registry string) bool {
