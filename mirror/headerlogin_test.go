@@ -166,6 +166,8 @@ func TestHeaderHidesNoPullSecretInAnOutage(t *testing.T) {
 				time.Sleep(time.Hour)
 				fail(w.origin)
 				pull()
+				w.pauses = newHeaderPauses() // as after a restart
+				pull()
 				// Without a secret, containerd 1 gets an anonymous token, and 2 uses the header.
 				for _, tokenLogin := range []string{"", robot} {
 					if rec := w.asPod(t, "HEAD", latestByName, robot, tokenLogin); rec.Code < 429 {
