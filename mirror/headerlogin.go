@@ -67,14 +67,14 @@ func (m *Mirror) notePullSecret(w http.ResponseWriter, r *http.Request) {
 // header twice: when it resolves the name, and when it fetches the content.
 //
 // A needless challenge does harm, because the client then sends its token in place of the header.
-// So there is one only where the registry has refused the header, or where only other credentials
-// have worked. There is none for dockerd and BuildKit, which keep the user's login from a mirror.
+// So there is one only where the registry has refused the header, in this run or an earlier one.
+// There is none for dockerd and BuildKit, which keep the user's login from a mirror.
 func (m *Mirror) mayHidePullSecret(r *http.Request, rq request) bool {
 	isContainerd := !isDockerd(r) && !isBuildKit(r)
 	if !isContainerd || !hasLoginHeader(r) || m.pauses.works(rq.caller) {
 		return false
 	}
-	return m.pauses.isUseless(rq.caller) || m.names.OnlyOthersHaveRead(rq.caller)
+	return m.pauses.isUseless(rq.caller) || m.names.WasRefused(rq.caller)
 }
 
 // noteHeader takes the result of a request with a login header. A pause begins with a test of the

@@ -104,13 +104,6 @@ func (r *Resolver) recheckMember(ctx context.Context, auth string, n Name) {
 	}
 }
 
-// OnlyOthersHaveRead reports whether credentials have read the caller's repository on this node,
-// also in an earlier run, and the caller is no member of it.
-func (r *Resolver) OnlyOthersHaveRead(c Caller) bool {
-	n := Name{Ref: c.Ref}
-	return !r.lastLogin(n).IsZero() && !r.isMember(c.Auth, n)
-}
-
 func (r *Resolver) isMember(auth string, n Name) bool { return !r.memberAt(auth, n).IsZero() }
 
 // memberAt returns when the registry last accepted a member of the repository of n. The result is

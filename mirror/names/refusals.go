@@ -162,6 +162,13 @@ func (r *Resolver) IsBlocked(c Caller, err error) bool {
 	return oci.Status(err) == http.StatusPreconditionFailed
 }
 
+// WasRefused reports whether the registry has refused a caller its whole repository, and has allowed
+// it nothing since. Earlier runs count once an outage or a refusal has claimed the login.
+func (r *Resolver) WasRefused(c Caller) bool {
+	scope := Name{Ref: c.Ref, Kind: repository}
+	return r.ledger.refusedAt(c.Auth, scope).After(r.ledger.raw(c.Auth, scope.scope(unchecked)).at)
+}
+
 // refuseImage records a refusal for a name and, if that is an index, for the images in it.
 func (r *Resolver) refuseImage(auth string, n Name) {
 	r.refuse(auth, n)
