@@ -29,7 +29,7 @@ func (h *host) probeOrigin(a swarm.ProbeOrigin) {
 // handleProbe tells the core when a probe has ended.
 func (h *host) handleProbe(p probe, ev *vnet.Event) {
 	delete(h.origin.probes, ev.Xfer)
-	result := swarm.OriginProbed{Digest: p.Digest, Origin: p.Origin}
+	result := swarm.OriginProbed{Digest: p.Digest, Origin: p.Origin, Access: p.Access}
 	if ev.Kind == vnet.EventOriginDone {
 		h.origin.conns.Release(p.conn, h.now)
 		result.RTT = max(2*h.w.Topo.OriginDelay(h.id), 1)

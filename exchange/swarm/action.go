@@ -157,9 +157,12 @@ type (
 		MayWait bool
 		Layer   Layer
 	}
-	// ProbeOrigin asks an origin whether a blob is there, and measures the round trip.
+	// ProbeOrigin measures the round trip to an origin, by asking whether a blob is there.
 	// Answered by OriginProbed.
 	ProbeOrigin struct {
+		// Access asks instead whether the origin gives this node the blob. The driver begins a
+		// read as for FetchOrigin, but keeps no byte.
+		Access bool
 		Digest digest.Digest
 		Origin OriginRef
 	}

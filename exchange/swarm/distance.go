@@ -69,9 +69,6 @@ func (b *blob) measureDistance(ref OriginRef, readers []*member) {
 // for what the others tell, and longer if hosts are busy.
 func (b *blob) handleDistance(e OriginProbed) {
 	ds := b.distancesTo(e.Origin)
-	if ds.askedAt == 0 {
-		return // the probe was about access (refusal.go)
-	}
 	if !ds.measured {
 		ds.measured, ds.settledAt = true, min(ds.settledAt, b.now.Add(b.now.Sub(ds.askedAt)+peerMargin*b.lag()))
 	}

@@ -292,8 +292,9 @@ type (
 	OriginProbed struct {
 		Digest  digest.Digest
 		Origin  OriginRef
-		RTT     time.Duration   // 0 if the origin did not respond
-		Failure OriginErrorKind // 0 if the blob is there, or the driver cannot tell
+		Access  bool            // as in ProbeOrigin
+		RTT     time.Duration   // without Access; 0 if the probe failed
+		Failure OriginErrorKind // with Access; 0 if the blob is there, or the driver cannot tell
 	}
 
 	// Verified answers Verify: the whole blob matches its digest and is stored.

@@ -8,7 +8,7 @@ import "slices"
 //   - A seed tells only its neighbours that it has given up. Other nodes ask the seed again.
 //   - The origin may have refused only that reader, so each node needs a refusal of its own. If
 //     all waited for the lease to get one, the last of many would wait for minutes. So they ask the
-//     origin whether the blob is there, which costs no copy and needs no lease.
+//     origin for the first byte, which costs no copy and needs no lease.
 
 // askUnheardSeeds asks the willing seeds again that are not our neighbours, while nothing comes.
 // A seed of another zone takes only a few hosts as neighbours. It remembers a failure for
@@ -28,41 +28,56 @@ func (ds *discovery) askUnheardSeeds() {
 	}
 }
 
-// accessCheck is the state of a session's question whether the origin would give it the blob.
-type accessCheck uint8
+// accessCheck is a session's question whether the origin would give it the blob.
+type accessCheck struct {
+	state       accessState
+	readersLeft int // holders of a lease that have left before any piece came
+}
+
+type accessState uint8
 
 const (
-	accessUnchecked accessCheck = iota
+	accessUnchecked accessState = iota
 	accessChecking
 	accessChecked
 )
 
+// readersBeforeProbe is how many readers have to give up before the other nodes probe the origin.
+// If the origin refuses only one node, the next reader serves all, and the probes would be wasted.
+const readersBeforeProbe = 2
+
 // handleReaderLeft is called when a peer has left the swarm. If it had a lease at the origin and
-// nobody has a piece, the origin has probably refused it. This node then probes the origin, once.
+// nobody has a piece, the origin has probably refused it. After readersBeforeProbe such peers, this
+// node probes the origin, once.
 func (o *originReads) handleReaderLeft(id PeerID) {
 	b := o.b
 	if !b.state.incomplete() || b.pieceSeen || !b.claims.wasDeniedFor(id) {
 		return
 	}
 	b.claims.retrySoon(id)
-	if o.access == accessUnchecked && o.works() && len(o.fetches) == 0 {
-		o.access = accessChecking
-		o.emit(ProbeOrigin{Digest: b.digest, Origin: o.ref})
+	o.access.readersLeft++
+	if o.access.readersLeft < readersBeforeProbe || o.access.state != accessUnchecked {
+		return
+	}
+	if o.works() && len(o.fetches) == 0 {
+		o.access.state = accessChecking
+		o.emit(ProbeOrigin{Digest: b.digest, Origin: o.ref, Access: true})
 	}
 }
 
-// handleAccess handles the outcome of a probe. After a refusal this node reads without a lease,
-// because only a read is proof: a mirror may have the blob, or other credentials may work.
-func (o *originReads) handleAccess(e OriginProbed) {
-	if o.access != accessChecking || !o.b.state.incomplete() {
+// handleAccess handles the outcome of a probe. A refused probe counts as a refused read. After any
+// other outcome this node waits for a lease again.
+func (o *originReads) handleAccess(failure OriginErrorKind) {
+	if o.access.state != accessChecking || !o.b.state.incomplete() {
 		return
 	}
-	o.access = accessChecked
-	refused := e.Failure == OriginNotFound || e.Failure == OriginUnauthorized
-	if refused && !o.b.pieceSeen {
-		o.beginBypass()
+	o.access.state = accessChecked
+	if failure != OriginNotFound && failure != OriginUnauthorized {
 		o.b.work()
+		return
 	}
+	o.becomeRefused(failure)
+	o.goOnAfterFailure(true)
 }
 
 // wasDeniedFor reports whether this node waits for a stripe of which a peer has the lease.

@@ -261,7 +261,7 @@ func (nd *Node) fetchOrigin(a swarm.FetchOrigin) {
 // probeOrigin simulates a measurement of the origin.
 func (nd *Node) probeOrigin(a swarm.ProbeOrigin) {
 	n, o := nd.net, &nd.net.Origin
-	result := swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin}
+	result := swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin, Access: a.Access}
 	if o.Fail == 0 || o.FailFor != nil && !o.FailFor(nd.ID) {
 		result.RTT = cmp.Or(nd.OriginRTT, n.LatencyBetweenZones)
 	} else {
