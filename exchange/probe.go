@@ -46,7 +46,9 @@ func (rs *originReads) checkAccess(ctx context.Context, a swarm.ProbeOrigin) swa
 		return 0
 	}
 	rs.requests.Add(1)
-	body, err := rs.origin.Blob(ctx, OriginRequest{Ref: ref, Digest: content, Kind: p.origins.contentKind(), Authorization: authorization, N: 1})
+	body, err := rs.origin.Blob(ctx, OriginRequest{
+		Ref: ref, Digest: content, Kind: p.origins.contentKind(), Authorization: authorization, N: 1, Probe: true,
+	})
 	if err == nil {
 		_ = body.Close()
 		return 0

@@ -55,7 +55,7 @@ func (o *Origin) Blob(ctx context.Context, q exchange.OriginRequest) (exchange.O
 	}
 	request, began := origin.BlobRequest{
 		Ref: wire.RefOf(q.Ref), Digest: q.Digest, Offset: q.Off, Length: q.N, Authorization: q.Authorization, Patience: swarm.MaxPauseTime,
-		RegistryFirst: q.RegistryFirst, Sparse: q.Sparse,
+		RegistryFirst: q.RegistryFirst, Sparse: q.Sparse, Probe: q.Probe,
 	}, time.Now()
 	b, err := o.client.Blob(ctx, request)
 	if o.noteRead != nil && o.Listed(q.Ref.Registry) {

@@ -37,6 +37,9 @@ type BlobRequest struct {
 	// Sparse means that the caller has no use for the rest of the blob. If a mirror ignores the
 	// range, the registry is asked for it. The mirror's response counts only if that fails.
 	Sparse bool
+	// Probe means that the caller only wants to know whether it may read the blob. No plain GET
+	// follows if the registry refuses the range with an OCI error.
+	Probe bool
 	// Decision is as in Request. Only HeadBlob uses it.
 	Decision *Decision
 }
@@ -82,6 +85,9 @@ func (c *Client) openRange(ctx context.Context, q *query, r BlobRequest) (*Body,
 	b, err := c.awaitRange(ctx, q, r)
 	if q.isPatient() && isSilence(err) {
 		return nil, err // a plain GET would wait too
+	}
+	if r.Probe && isRegistryRefusal(err) {
+		return nil, err
 	}
 	// A 416 is right for a range that begins after the end. Some registries also send it for one
 	// that ends there, instead of cutting it (RFC 9110, 14.1.2).
@@ -247,6 +253,13 @@ func (c *Client) HeadBlob(ctx context.Context, r BlobRequest) (size int64, err e
 	}
 	a.abandon()
 	return a.ContentLength, nil
+}
+
+// isRegistryRefusal reports whether err is a refusal with an OCI error. A proxy or storage that
+// refuses only ranges sends no such error.
+func isRegistryRefusal(err error) bool {
+	var e *Error
+	return oci.IsRefusal(err) && errors.As(err, &e) && len(e.Codes) > 0
 }
 
 // unsatisfiable reports whether an origin answered 416.

@@ -116,6 +116,37 @@ func TestRefusedHeadStaysWithItsRepository(t *testing.T) {
 	}
 }
 
+func TestProbeNeedsNoPlainGetAfterAnOCIError(t *testing.T) {
+	for _, row := range []struct {
+		name       string
+		status     int
+		body, want string
+	}{
+		{"the registry lacks the blob", 404, `{"errors":[{"code":"BLOB_UNKNOWN"}]}`, "R"},
+		{"the registry refuses the blob", 403, `{"errors":[{"code":"DENIED"}]}`, "R"},
+		{"a proxy may refuse only ranges", 403, "Forbidden", "RG"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newMemNetwork(t)
+				var asked requests
+				f.serve("http://reg.test", "10.0.0.1", func(w http.ResponseWriter, r *http.Request) {
+					asked.add(r)
+					w.Header().Set("Content-Type", "application/json")
+					w.WriteHeader(row.status)
+					_, _ = io.WriteString(w, row.body)
+				})
+				probe := wholeBlob()
+				probe.Length = 1
+				probe.Probe = true
+				if _, err := f.client(plain()).Blob(t.Context(), probe); err == nil || asked.String() != row.want {
+					t.Errorf("asked %s and got %v, want %s and an error", asked.String(), err, row.want)
+				}
+			})
+		})
+	}
+}
+
 // A registry that refuses ranges is read by plain GETs. It is not asked for ranges again for a
 // while.
 func TestRangeRefused(t *testing.T) {
