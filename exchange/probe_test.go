@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
 // distantOrigin takes a second for each response.
@@ -20,11 +22,15 @@ func (o distantOrigin) Blob(ctx context.Context, q OriginRequest) (OriginBody, e
 	return o.fakeOrigin.Blob(ctx, q)
 }
 
-// pullAtOnce lets ten hosts pull a blob, and returns their errors.
+// pullAtOnce lets ten hosts pull a blob, and returns their errors. The registry refuses HEADs.
 func pullAtOnce(t *testing.T, d digest.Digest, registry Origin) []error {
+	head := func(ctx context.Context, ref swarm.OriginRef, authorization string, d digest.Digest) error {
+		_, _ = registry.Blob(ctx, OriginRequest{Ref: ref, Authorization: "refused", Digest: d})
+		return errDenied
+	}
 	configs := make([]nodeConfig, 10)
 	for i := range configs {
-		configs[i] = nodeConfig{origin: registry}
+		configs[i] = nodeConfig{origin: registry, edit: func(c *Config) { c.HeadBlob = head }}
 	}
 	nodes := simulatedMesh(t, configs...)
 
