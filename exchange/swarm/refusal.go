@@ -30,8 +30,8 @@ func (ds *discovery) askUnheardSeeds() {
 
 // accessCheck is a session's question whether the origin would give it the blob.
 type accessCheck struct {
-	state       accessState
-	readersLeft int // holders of a lease that have left before any piece came
+	state     accessState
+	firstLeft PeerID // the first peer that has left before any piece came
 }
 
 type accessState uint8
@@ -42,21 +42,20 @@ const (
 	accessChecked
 )
 
-// readersBeforeProbe is how many readers have to give up before the other nodes probe the origin.
-// If the origin refuses only one node, the next reader serves all, and the probes would be wasted.
-const readersBeforeProbe = 2
-
-// handleReaderLeft is called when a peer has left the swarm. If it had a lease at the origin and
-// nobody has a piece, the origin has probably refused it. After readersBeforeProbe such peers, this
-// node probes the origin, once.
+// handleReaderLeft is called when a peer has left the swarm. If nobody has a piece and this node
+// waits for a lease, the origin has probably refused that peer. After the second such peer, this
+// node probes the origin, once. One is not enough: if the origin refuses only that peer, the next
+// reader serves all, and the probes would be wasted.
 func (o *originReads) handleReaderLeft(id PeerID) {
 	b := o.b
-	if !b.state.incomplete() || b.pieceSeen || !b.claims.wasDeniedFor(id) {
+	if !b.state.incomplete() || b.pieceSeen || !b.claims.awaitsStripe() {
 		return
 	}
 	b.claims.retrySoon(id)
-	o.access.readersLeft++
-	if o.access.readersLeft < readersBeforeProbe || o.access.state != accessUnchecked {
+	if o.access.firstLeft == "" {
+		o.access.firstLeft = id
+	}
+	if o.access.firstLeft == id || o.access.state != accessUnchecked {
 		return
 	}
 	if o.works() && len(o.fetches) == 0 {
@@ -80,19 +79,17 @@ func (o *originReads) handleAccess(failure OriginErrorKind) {
 	o.goOnAfterFailure(true)
 }
 
-// wasDeniedFor reports whether this node waits for a stripe of which a peer has the lease.
-func (cs *claims) wasDeniedFor(holder PeerID) bool {
-	return slices.ContainsFunc(cs.stripes, func(cl claim) bool { return cl.deniedFor(holder) })
+// awaitsStripe reports whether this node has claimed a stripe, and has not got the lease.
+func (cs *claims) awaitsStripe() bool {
+	return slices.ContainsFunc(cs.stripes, func(cl claim) bool { return cl.state == pending || cl.state == denied })
 }
 
 // retrySoon lets this node claim the stripes of a holder that has left, as soon as the arbiters
 // have got its release.
 func (cs *claims) retrySoon(holder PeerID) {
 	for u, cl := range cs.stripes {
-		if cl.deniedFor(holder) {
+		if cl.state == denied && cl.node == holder {
 			cs.stripes[u].at = min(cl.at, cs.now.Add(handover))
 		}
 	}
 }
-
-func (cl claim) deniedFor(holder PeerID) bool { return cl.state == denied && cl.node == holder }
