@@ -1,9 +1,13 @@
 package histories
 
 import (
+	"context"
 	"net/http"
 	"testing"
 	"testing/synctest"
+
+	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
 // inVouchingMesh is like inExample, but the operator vouches for all repositories.
@@ -118,6 +122,20 @@ func TestVouchedPrivateCopyServesAlthoughAllNodesCallItPublic(t *testing.T) {
 		h.health = broken
 		if err := h.pull(step{Node: stranger}, image); err != nil {
 			h.fail("the pull fails in the outage: %v", err)
+		}
+	})
+}
+
+// After a restart, the grant for a public manifest covers its layers only once a client asks for one.
+func TestDoctorKnowsTheLayersOfARestoredManifest(t *testing.T) {
+	inExample(t, notShared, func(h *history, c *inMemory) {
+		h.play(step{Action: "pull", Repository: "app", Killed: true})
+		image := name{"app", h.repositories["app"].versions["main"]}.image()
+		layer := oci.Parts(h.content[image.Digest.String()])[0].Digest
+		drill := c.running[seed].Load().mirror.Names().NewDrill(names.Caller{Ref: image.Ref})
+		defer drill.Close()
+		if len(drill.Blob(context.Background(), layer, privateName(layer))) == 0 {
+			h.fail("the drill refuses a layer that a client would get")
 		}
 	})
 }

@@ -30,6 +30,7 @@ type Drill struct {
 // NewDrill begins a drill for a client. Close it after use.
 func (r *Resolver) NewDrill(c Caller) *Drill {
 	c.Ref.Registry = oci.Canonical(c.Ref.Registry)
+	r.coverRestored(c.Ref) // the copy does not know which manifests are still unread
 	away, mesh := newResolver(r.cfg, awayRegistries{r.registries}, r.grants), *r.mesh()
 	away.hub, away.hasher, away.ledger.hasher, away.logOutage = r.hub, r.hasher, r.ledger.hasher, func(string, ...any) {}
 	mesh.Witnesses = awayWitnesses{mesh.Witnesses}
