@@ -30,8 +30,9 @@ func (ds *discovery) askUnheardSeeds() {
 
 // accessCheck is a session's question whether the origin would give it the blob.
 type accessCheck struct {
-	state     accessState
-	firstLeft PeerID // the first peer that has left before any piece came
+	state       accessState
+	readers     []PeerID // that arbiters have named as holders of a lease, and that have not left
+	readersLeft int      // holders of a lease that have left before any piece came
 }
 
 type accessState uint8
@@ -42,23 +43,37 @@ const (
 	accessChecked
 )
 
-// handleReaderLeft is called when a peer has left the swarm. If nobody has a piece and this node
-// waits for a lease, the origin has probably refused that peer. After the second such peer, this
-// node probes the origin, once. One is not enough: if the origin refuses only that peer, the next
-// reader serves all, and the probes would be wasted.
+// readersBeforeProbe is how many readers have to give up before the other nodes probe the origin.
+// If the origin refuses only one node, the next reader serves all, and the probes would be wasted.
+const readersBeforeProbe = 2
+
+// maxReaders bounds accessCheck.readers.
+const maxReaders = 64
+
+// noteReader is called when an arbiter names the peer that reads a stripe. That peer may leave while
+// this node's next claim is under way, so the claims alone do not tell.
+func (o *originReads) noteReader(id PeerID) {
+	readers := o.access.readers
+	if !o.b.pieceSeen && len(readers) < maxReaders && !slices.Contains(readers, id) {
+		o.access.readers = append(readers, id)
+	}
+}
+
+// handleReaderLeft is called when a peer has left the swarm. If it had a lease at the origin and
+// nobody has a piece, the origin has probably refused it. After readersBeforeProbe such peers, this
+// node probes the origin, once.
 func (o *originReads) handleReaderLeft(id PeerID) {
 	b := o.b
-	if !b.state.incomplete() || b.pieceSeen || !b.claims.awaitsStripe() {
+	if !b.state.incomplete() || b.pieceSeen || !slices.Contains(o.access.readers, id) {
 		return
 	}
 	b.claims.retrySoon(id)
-	if o.access.firstLeft == "" {
-		o.access.firstLeft = id
-	}
-	if o.access.firstLeft == id || o.access.state != accessUnchecked {
+	o.access.readers = slices.DeleteFunc(o.access.readers, func(reader PeerID) bool { return reader == id })
+	o.access.readersLeft++
+	if o.access.readersLeft < readersBeforeProbe || o.access.state != accessUnchecked {
 		return
 	}
-	if o.works() && len(o.fetches) == 0 {
+	if o.works() && len(o.fetches) == 0 && !b.isManifest() { // each GET of a manifest counts as a pull
 		o.access.state = accessChecking
 		o.emit(ProbeOrigin{Digest: b.digest, Origin: o.ref, Access: true})
 	}
@@ -77,11 +92,6 @@ func (o *originReads) handleAccess(failure OriginErrorKind) {
 	}
 	o.becomeRefused(failure)
 	o.goOnAfterFailure(true)
-}
-
-// awaitsStripe reports whether this node has claimed a stripe, and has not got the lease.
-func (cs *claims) awaitsStripe() bool {
-	return slices.ContainsFunc(cs.stripes, func(cl claim) bool { return cl.state == pending || cl.state == denied })
 }
 
 // retrySoon lets this node claim the stripes of a holder that has left, as soon as the arbiters
