@@ -3,6 +3,7 @@
 package systemd
 
 import (
+	"bytes"
 	"errors"
 	"net"
 	"os"
@@ -33,10 +34,12 @@ func (m manager) restart(t *testing.T, script string, passed bool) {
 	if passed {
 		cmd.ExtraFiles = []*os.File{held}
 	}
+	var out bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &out
+	must(t, cmd.Start())
 	go m.closeWhenRemoved("listener-addr", held)
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Errorf("%v: %s", err, out)
+	if err := cmd.Wait(); err != nil {
+		t.Errorf("%v: %s", err, &out)
 	}
 }
 
