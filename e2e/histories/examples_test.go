@@ -66,3 +66,25 @@ func TestPasswordGetsNewerVersionThanStrangersInOutage(t *testing.T) {
 		})
 	}
 }
+
+// A node loses its file of grants, and then sees that a scanner blocks an image. Other nodes still
+// know that the registry gave that image to a password, and tell it so in the outage.
+func TestBlockedImageStaysFromMembersOfANodeThatDidNotHoldIt(t *testing.T) {
+	const otherTag = 3
+	inExample(t, fromAnyone, func(h *history, _ *inMemory) {
+		for _, s := range []step{
+			{Action: "pin"},
+			{Action: "block"},
+			{Action: "damage"},
+			{Action: "hide"},
+			{Action: "pull", Password: 1, Eager: true},
+			{Action: "revoke"},
+			{Action: "push", Choice: otherTag},
+			{Action: "pull", Choice: otherTag, Password: 1, Eager: true},
+			{Action: "outage", Password: 1, Eager: true},
+		} {
+			s.Repository = "lib"
+			h.play(s)
+		}
+	})
+}

@@ -69,10 +69,11 @@ func (r *Resolver) withheldAt(auth string, n Name) time.Time {
 	return r.grants.Get(loginFor(auth, n), withheldKey(n)).LastRefusal()
 }
 
-// withdraw keeps a deleted or blocked name and its manifests from all members.
+// withdraw keeps a deleted or blocked name and its manifests from all members. With shared grants,
+// this node may hear only later that the registry has given that name to somebody.
 func (r *Resolver) withdraw(n Name, at time.Time) {
 	for _, name := range r.withManifests(n) {
-		if r.isHeld(name) {
+		if r.isHeld(name) || r.SharesGrants() {
 			r.grants.PutContent(name.accessKey(), grants.Entry{Refused: at})
 		}
 	}
