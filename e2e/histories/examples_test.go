@@ -75,6 +75,7 @@ func TestBlockedImageStaysFromMembersOfANodeThatDidNotHoldIt(t *testing.T) {
 		for _, s := range []step{
 			{Action: "pin"},
 			{Action: "block"},
+			{Action: "pull", Node: 2, Eager: true},
 			{Action: "damage"},
 			{Action: "hide"},
 			{Action: "pull", Password: 1, Eager: true},
