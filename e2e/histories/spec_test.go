@@ -370,9 +370,13 @@ func (s *spec) overdue() string {
 			return r.node == seed && r.name == h.name && r.order > atSeed.order && r.version != "" && r.version != atSeed.version
 		})
 		seedRefused := s.last(func(r response) bool { return r.node == seed && r.ends(h.name) })
+		renewed := s.last(func(r response) bool { // a node may take a trusted node's refusal for its own
+			adopted := s.sharing == fromAnyone && r.password == "" && r.status == http.StatusUnauthorized && r.ends(h.name)
+			return adopted || r.order == host.order
+		})
 		switch {
 		case !s.running[h.node]:
-		case h.pinned && time.Since(host.at) > stale/7+margin:
+		case h.pinned && time.Since(renewed.at) > stale/7+margin:
 			return fmt.Sprintf("node %d has not renewed its pin of %v", h.node, h.name)
 		case s.sharing == fromAnyone: // the seed may have taken the word of a host
 		case !s.running[seed], h.isDigest(), atSeed.order > host.order, atSeed.version == host.version, time.Since(host.at) > stale/2:
