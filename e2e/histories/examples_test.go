@@ -89,3 +89,25 @@ func TestBlockedImageStaysFromMembersOfANodeThatDidNotHoldIt(t *testing.T) {
 		}
 	})
 }
+
+// After one image is refused, the node asks about another one, and finds that blocked too.
+func TestBlockedImageStaysFromMembersIfOnlyAProbeHasMetIt(t *testing.T) {
+	const otherTag = 3
+	inExample(t, notShared, func(h *history, _ *inMemory) {
+		for _, s := range []step{
+			{Action: "hide"},
+			{Action: "pull", Password: 1},
+			{Action: "push", Choice: otherTag},
+			{Action: "block", Choice: otherTag},
+			{Action: "block"},
+			{Action: "pull", Choice: otherTag, Password: 1},
+			{Action: "revoke"},
+			{Action: "push", Choice: otherTag},
+			{Action: "pull", Choice: otherTag, Password: 1},
+			{Action: "outage", Password: 1},
+		} {
+			s.Repository = "app"
+			h.play(s)
+		}
+	})
+}

@@ -221,12 +221,16 @@ func (r *Resolver) wasReadable(auth string, rec Record, image Name) bool {
 	return allowed.After(r.ledger.surelyRefusedAt(auth, image))
 }
 
-// probe asks the registry whether a caller may read a manifest. It records only a permission.
+// probe asks the registry whether a caller may read a manifest. It records a permission, and keeps
+// a blocked image from members. The caller records what a refusal means for its credentials.
 func (r *Resolver) probe(ctx context.Context, q Query) error {
 	q = r.withDecision(q)
 	q.background = true
 	at := r.clock.now()
 	resp, err := r.send(ctx, q, "")
+	if oci.Status(err) == http.StatusPreconditionFailed && q.Auth != anonymous {
+		r.withdraw(q.Name, at)
+	}
 	if err != nil {
 		return err
 	}
