@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,11 +29,17 @@ func copyHost(t *testing.T, c Config, sameMachine bool) Config {
 	return c
 }
 
-// statusNow returns the status of a node that may have restarted.
+// statusNow returns the status of a node that may restart. It is empty if the restart has cut off
+// the request.
 func (n *testNode) statusNow(t *testing.T) (s Status) {
 	t.Helper()
-	if _, body := get(t, n.adminURL("/v1/status")); json.Unmarshal(body, &s) != nil {
-		t.Fatalf("status: %s", body)
+	resp, err := http.Get(n.adminURL("/v1/status"))
+	if err != nil {
+		return Status{}
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(resp.Body).Decode(&s); err != nil {
+		t.Fatalf("status %d: %v", resp.StatusCode, err)
 	}
 	return s
 }
