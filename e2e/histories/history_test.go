@@ -79,7 +79,9 @@ type history struct {
 	cluster    cluster
 	generation int       // of the clients' password
 	hurriedAt  time.Time // when a story last took a right away without letting the nodes settle
-	hasDocker  bool      // a Docker has asked for referrers, so seeds may fetch attestations
+	vouched    given     // the last version that a client got although it was deleted
+	vouchedAt  time.Time
+	hasDocker  bool // a Docker has asked for referrers, so seeds may fetch attestations
 }
 
 func newHistory(t rapid.TB, r *registry, c cluster) *history {
@@ -351,9 +353,13 @@ func (h *history) pull(s step, n name) error {
 		if asksDoctor && promised != (err == nil) && !passwordUnused {
 			h.fail("%s, but doctor has said %t", what, promised)
 		}
+	case got != "" && status != http.StatusOK && h.mayOutliveDeletion(n, got):
+		h.vouched = given{request: c.request, version: got}
+		h.vouchedAt = time.Now()
+	case got != "" && n.isDigest() && h.vouched.node == s.Node && h.vouched.version == got && time.Since(h.vouchedAt) < time.Minute:
+		// A trusted node's word for a tag also counts for its digest, so that the pull can go on.
 	case status != http.StatusOK && time.Since(h.hurriedAt) <= accessTTL:
 		// Later than that, no client gets what a direct pull would be refused.
-	case got != "" && status != http.StatusOK && h.mayOutliveDeletion(n, got):
 	case status == http.StatusForbidden && h.health == limitsAnonymous && h.spec.mustNotGet(request{s.Node, "", n}, got, true) == "":
 		// The 403 may mean a useless password, which is no worse than none.
 	case got != want || want != "" && err != nil:
