@@ -12,7 +12,7 @@ import (
 
 // A 403 may be meant for this host's address alone, so what the registry says to other nodes cannot
 // lift it. After a 403 the caller is barred from the repository: none of its grants counts. That
-// ends when the registry allows this node something there, or has shown by a 404 that it would.
+// ends when the registry allows this node something there, or when checkBar gets a 404.
 
 // bar records a 403.
 func (r *Resolver) bar(auth string, n Name) {
@@ -31,9 +31,12 @@ func (l *ledger) barredAt(auth string, n Name) time.Time { return l.use(auth, n.
 // unbar lifts a bar that is older than some time.
 func (r *Resolver) unbar(auth string, n Name, at time.Time) {
 	switch scope := n.scope(barred); {
-	case auth == anonymous && r.ledger.dropRefusal(scope, at):
-		r.noteChange()
-	case auth != anonymous && r.SharesGrants(): // an earlier run may have a bar that is not claimed yet
+	case auth == anonymous:
+		lifted := r.ledger.dropRefusal(scope, at)
+		if lifted {
+			r.noteChange()
+		}
+	case r.SharesGrants(): // an earlier run may have a bar that is not claimed yet
 		r.ledger.save(auth, scope, grants.Entry{Allowed: at})
 	}
 }

@@ -232,7 +232,8 @@ func (l *ledger) allow(auth string, n Name, add entry) Grant {
 		e.permission = permission{later(e.at, add.at), later(e.asked, add.asked), later(e.assumed, add.assumed)}
 		e.confirmed = e.confirmed || add.confirmed
 	})}
-	l.refusedAt(auth, n) // both keep the order of eviction
+	// Reading the refusals keeps them from being evicted before this permission.
+	l.refusedAt(auth, n)
 	l.barredAt(auth, n)
 	return g
 }

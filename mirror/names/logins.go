@@ -82,7 +82,7 @@ func (r *Resolver) isHeld(n Name) bool { return !r.grants.Content(n.accessKey())
 func (r *Resolver) noteLogin(auth string, n Name, at time.Time) {
 	r.noteHeld(n, at)
 	r.noteHeld(n.scope(repository), at)
-	if n.Kind != Manifest { // it has that grant, with the date of its token
+	if n.Kind != Manifest { // the grant for a manifest is saved already, with the date of its token
 		r.ledger.save(auth, n, grants.Entry{Allowed: at})
 	}
 }

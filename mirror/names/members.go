@@ -18,7 +18,7 @@ import (
 // that arrives after that still counts.
 const proofTimeout = time.Second
 
-// proofWindow is how much later than a permission the refusal of that request may come.
+// proofWindow is how long after a permission the refusal of an anonymous request counts as proof.
 const proofWindow = time.Minute
 
 // noteMember takes a permission for a name, and reports whether the caller is a member now. The

@@ -129,9 +129,9 @@ func (r *Resolver) noteList(q Query, l List, at time.Time) {
 	}
 }
 
-// retireList takes another node's report of a list of referrers that is newer than this node's. Until
-// the registry confirms one, this node gives out none: its own list may hide a signature. Any member
-// can cause that, because it only ends a response.
+// retireList handles the news that a list of referrers has changed. This node's own list may hide a
+// signature, so it stops serving that list until it has read the new one from the registry. The news
+// of any member counts, because it can only take a list away.
 func (r *Resolver) retireList(n Name, theirs Meaning) {
 	_, aboutReferrers := n.Subject()
 	own := r.records.get(n)
@@ -147,7 +147,8 @@ func (r *Resolver) retireList(n Name, theirs Meaning) {
 	}
 	r.learn(n, newer, nil)
 	for _, rec := range r.records.in(n.Ref) {
-		if otherFilter := rec.Name.Kind == Referrers && rec.Name.Digest == n.Digest && rec.Name.Filter != n.Filter; otherFilter {
+		sameSubject := rec.Name.Kind == Referrers && rec.Name.Digest == n.Digest
+		if sameSubject && rec.Name.Filter != n.Filter {
 			r.learn(rec.Name, Meaning{Version: Target{Digest: unknownDigest}.Version(), At: theirs.At}, nil)
 		}
 	}

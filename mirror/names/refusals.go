@@ -89,8 +89,8 @@ func (r *Resolver) refusedAlone(auth string, n Name) {
 	r.refuse(auth, n)
 }
 
-// refusedOutright records a refusal whose scope needs no check. A 404 counts for the name, the refusal
-// of a token as such for the whole registry, and any other for the repository.
+// refusedOutright records a refusal whose scope needs no check. A 404 counts for the name. If the
+// client's own token is invalid, that counts for the whole registry. All else counts for the repository.
 func (r *Resolver) refusedOutright(auth string, n Name, err error) {
 	if !isRefusal(err) {
 		return
@@ -166,7 +166,8 @@ func (r *Resolver) IsBlocked(c Caller, err error) bool {
 // it nothing since. Earlier runs count once an outage or a refusal has claimed the login.
 func (r *Resolver) WasRefused(c Caller) bool {
 	scope := Name{Ref: c.Ref, Kind: repository}
-	return r.ledger.refusedAt(c.Auth, scope).After(r.ledger.raw(c.Auth, scope.scope(unchecked)).at)
+	lastAllowed := r.ledger.raw(c.Auth, scope.scope(unchecked)).at // each permission lifts that scope
+	return r.ledger.refusedAt(c.Auth, scope).After(lastAllowed)
 }
 
 // refuseImage records a refusal for a name and, if that is an index, for the images in it.

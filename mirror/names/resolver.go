@@ -89,7 +89,7 @@ type Resolver struct {
 	doubts         *lru.Cache[Name, struct{}]  // asked for with credentials while anonymous requests were limited
 	strangers      *lru.Cache[Name, time.Time] // when an anonymous request for that very name was refused
 	onlyLacksRight *lru.Cache[Hash, time.Time] // when a password passed its test after a repository had refused it
-	heardLists     *lru.Cache[Name, Meaning]   // see retireList
+	heardLists     *lru.Cache[Name, Meaning]   // the newest known version of lists that this node has not read
 	stocks         *lru.Cache[salted.Hash, stock]
 	attested       atomic.Bool // see NeedsAttestations
 	uncovered      uncovered

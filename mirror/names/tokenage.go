@@ -42,8 +42,8 @@ func (r *Resolver) decisionSince(auth string, n Name, since time.Time) *origin.D
 // permissionBy returns the permission in the response to a request that was sent at some time. d is
 // nil if the response did not come from the registry.
 //
-// An older token does disprove that the given names are deleted or blocked. So in an outage, the
-// permission counts as newer than their refusals.
+// Even with an old token, the response shows that the given names are not deleted or blocked now. So
+// in an outage, the permission counts as newer than earlier refusals of those names.
 func (r *Resolver) permissionBy(d *origin.Decision, sent time.Time, auth string, given ...Name) permission {
 	if d == nil || d.TokenDate.IsZero() {
 		return askedAt(sent)

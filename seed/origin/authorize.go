@@ -135,9 +135,10 @@ func (c *Client) answerChallenge(ctx context.Context, q *query, h hop, a *answer
 	}
 }
 
-// mayBeBadLuck reports whether another token is worth a try, after the renewal of one that worked was
-// refused. The token server may have lacked its database for a moment, or have locked the user. If it
-// has taken long, it has rather refused the password, which should not fail twice.
+// mayBeBadLuck reports whether to try one more token after the registry has refused a renewed one.
+// The token server may have lost its database for a moment, or may have locked the user. In the second
+// case this waits for the end of the lock. A slow response is how Harbor refuses a wrong password, so
+// no further token follows it.
 func (c *Client) mayBeBadLuck(ctx context.Context, q *query, h hop, renewed token, a *answer) bool {
 	if a.verdict() != oci.Refused || renewed.received.Sub(renewed.requested) >= harborLock {
 		return false
@@ -148,8 +149,9 @@ func (c *Client) mayBeBadLuck(ctx context.Context, q *query, h hop, renewed toke
 	return true
 }
 
-// tokenRefused takes the 401 to a token. If that counts as a refusal, a new token would get it too.
-// Otherwise the next request needs one. So it does after an outage, whose tokens may lack their rights.
+// tokenRefused handles a 401 to a token. If the 401 counts as a refusal, the token stays for a few
+// seconds, because a new one would be refused too. Otherwise it is dropped: it is outdated, or it was
+// issued without rights during an outage.
 func (c *Client) tokenRefused(q *query, h hop, t token, counts bool, a *answer) {
 	var keep time.Duration
 	if counts && a.verdict() == oci.Refused {
