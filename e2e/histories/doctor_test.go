@@ -74,6 +74,29 @@ func TestDoctorForeseesWhatItsOwnNodeLearnsDuringThePull(t *testing.T) {
 	})
 }
 
+// A new seed learns of a private model, and the registry's 403 keeps it from seeing that the model
+// has turned public. In the outage, its own report has expired. It adopts a newer one during the
+// pull, and then vouches for the private copies again.
+func TestDoctorForeseesThatItsOwnNodeVouchesAgain(t *testing.T) {
+	const puller = 2
+	wait := step{Action: "wait"} // a fifth of the time for which a report counts
+	inVouchingMesh(t, fromAnyone, func(h *history) {
+		for _, s := range []step{
+			{Action: "hide"},
+			{Action: "pull", Node: puller, Password: 1},
+			wait, wait, wait, wait,
+			{Action: "show"},
+			{Action: "ban"},
+			{Action: "replace", Node: seed},
+			wait,
+			{Action: "outage", Node: seed, Password: 1},
+		} {
+			s.Repository = model
+			h.play(s)
+		}
+	})
+}
+
 // doctor leaves the files of a commit in the hub's memory, but no record of that commit. The list of
 // these files must still be saved once a client has pulled the commit.
 func TestDoctorDoesNotKeepModelFromBeingSaved(t *testing.T) {

@@ -34,7 +34,6 @@ func EachVersion(reports ...Report) (all []Report) {
 		all = append(all, rep)
 		for _, version := range rep.Earlier {
 			version.From = rep.From
-			version.Own = rep.Own
 			all = append(all, version)
 		}
 	}

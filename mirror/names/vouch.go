@@ -116,7 +116,7 @@ func (r *Resolver) askWord(ctx context.Context, n Name, version Hash, deleted bo
 		if version != anyVersion && version != m.Version {
 			continue
 		}
-		w, ok := r.wordAmong(reports, n, m, deleted)
+		w, ok := r.wordAmong(reports, m, deleted)
 		pinned := w.Until.IsZero()
 		if ok && (pinned || !r.isImageLost(n, w.Target)) {
 			return w, true
@@ -134,7 +134,7 @@ var anyVersion Hash
 // Each node knows only a part: one that has seen a version turn public does not know that the mesh
 // has fetched it under its private names, and one may lack a model's list of files. So the word
 // combines all reports that count for the version, whichever of them has arrived first.
-func (r *Resolver) wordAmong(reports []Report, n Name, m Meaning, deleted bool) (word, bool) {
+func (r *Resolver) wordAmong(reports []Report, m Meaning, deleted bool) (word, bool) {
 	var pinned, recent []Report
 	for _, rep := range reports {
 		otherVersion := !m.At.IsZero() && rep.Version != m.Version
@@ -157,21 +157,11 @@ func (r *Resolver) wordAmong(reports []Report, n Name, m Meaning, deleted bool) 
 	}
 	for _, rep := range counting {
 		if rep.Version == best.Version {
-			w.private = w.private || r.hasPrivateCopies(rep, n, m)
+			w.private = w.private || rep.Private
 			w.Digest = cmp.Or(w.Digest, rep.Digest)
 		}
 	}
 	return w, true
-}
-
-// hasPrivateCopies reports whether a report says that the mesh has a version under its private
-// names. m is what this node knows of that version now, which replaces its own report. That report
-// was made before the others were adopted, and in a Drill it does not come from the drill's copy.
-func (r *Resolver) hasPrivateCopies(rep Report, n Name, m Meaning) bool {
-	if rep.Own && !rep.Pinned && rep.isSameVersion(m) {
-		return r.isOnlyForLogins(n, m)
-	}
-	return rep.Private
 }
 
 // isOnlyForLogins reports whether this node knows a version of a name only as a private one.

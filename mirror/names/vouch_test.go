@@ -33,7 +33,7 @@ func TestWordDoesNotDependOnOrderOfReports(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for range 2 {
-				w, ok := r.wordAmong(row.reports, Name{}, Meaning{}, row.deleted)
+				w, ok := r.wordAmong(row.reports, Meaning{}, row.deleted)
 				if !ok || w.Target != listed || w.private != row.wantPrivate {
 					t.Errorf("got %+v, %t; want %+v with private = %t", w, ok, listed, row.wantPrivate)
 				}

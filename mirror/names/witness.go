@@ -50,15 +50,38 @@ func (r *Resolver) recall(ctx context.Context, q Question, reuse bool) []Report 
 	}
 	q.MaxAge = r.cfg.maxAge()
 	reports := r.mesh().Witnesses.Ask(ctx, q)
-	slices.SortStableFunc(reports, func(a, b Report) int { return b.At.Compare(a.At) })
+	slices.SortStableFunc(reports, newestFirst)
 	for _, rep := range reports {
 		r.Adopt(q.Name, rep)
 		r.grants.Adopt(q.Login, rep.Grants)
+	}
+	if q.Mode == Remembered && r.Vouches(q.Ref) {
+		r.renewOwnReport(ctx, q, reports)
 	}
 	if ctx.Err() == nil {
 		r.recalls.Add(key, recollection{time.Now(), reports})
 	}
 	return reports
+}
+
+func newestFirst(a, b Report) int { return b.At.Compare(a.At) }
+
+// renewOwnReport replaces this node's report, if it is among the reports, after the node has adopted
+// the others. So the first request of a pull gets the same reports as the later ones, and a Drill
+// gets those that the pull would get.
+func (r *Resolver) renewOwnReport(ctx context.Context, q Question, reports []Report) {
+	i := slices.IndexFunc(reports, func(rep Report) bool { return rep.Own })
+	if i < 0 {
+		return
+	}
+	renewed, err := r.Answer(ctx, q)
+	if err != nil {
+		return
+	}
+	renewed.From = reports[i].From
+	renewed.Own = true
+	reports[i] = renewed
+	slices.SortStableFunc(reports, newestFirst)
 }
 
 // askWitness returns what a public name meant at most maxAge ago. A trusted node asks the registry
