@@ -111,3 +111,25 @@ func TestBlockedImageStaysFromMembersIfOnlyAProbeHasMetIt(t *testing.T) {
 		}
 	})
 }
+
+// The hub refuses the seed's address and serves the other nodes, which are all trusted. Each
+// response contradicts what another node has just heard, but the nodes must not ask for ever.
+func TestNodesStopAskingTheHubThatBansOneOfThem(t *testing.T) {
+	inExample(t, fromAnyone, func(h *history, _ *inMemory) {
+		for _, s := range []step{
+			{Action: "pull", Node: seed},
+			{Action: "ban"},
+			{Action: "pull", Node: 1},
+			{Action: "pull", Node: seed},
+			{Action: "wait"},
+		} {
+			s.Repository = model
+			h.play(s)
+		}
+		before := len(h.spec.responses)
+		h.play(step{Action: "wait", Repository: model})
+		if sent := len(h.spec.responses) - before; sent != 0 {
+			h.fail("the nodes have sent %d requests while no client asked", sent)
+		}
+	})
+}

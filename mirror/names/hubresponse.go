@@ -123,6 +123,8 @@ const (
 // HubRefused records a refusal of the hub, which came as err.
 func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
 	n, part := q.name(), fileName(q.Ref, r.CommitOf(q.Ref, q.Revision), q.Path)
+	// A node whose address is banned and a node that is served would otherwise take turns for ever.
+	isNews := !oci.IsForbidden(err) || !r.wasJustRefused(q.Auth, n)
 	save := r.beginRefusal(q.Auth, n)
 	defer save()
 	if kind == NoAccess {
@@ -146,7 +148,15 @@ func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
 			r.learn(branch, m, func(rec *Record) { rec.asked = time.Time{} })
 		})
 	}
-	r.tell(n)
+	if isNews {
+		r.tell(n)
+	}
+}
+
+// wasJustRefused reports whether the hub's last response about a revision was a recent refusal.
+func (r *Resolver) wasJustRefused(auth string, n Name) bool {
+	refused := r.ledger.refusedAt(auth, n)
+	return age(refused) < maxTagAge && refused.After(r.meaning(n).At)
 }
 
 // closeGate records that not all files of a model are for everybody. If they were, or if the
