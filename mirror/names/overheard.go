@@ -16,13 +16,13 @@ import (
 // of a password under test. It is for origin.Client.WatchRefusals. The refusal may be older than a
 // permission that is being recorded, so it is no proof for noteMember.
 func (r *Resolver) Overhear(ctx context.Context, no origin.Refusal) {
-	if no.Repository == "" {
+	if no.Subject == origin.OfPassword {
 		r.NoteRefusal(Caller{no.Ref, no.Authorization})
 		return
 	}
 	n := TagName(no.Ref, no.Reference)
 	switch d := digest.Digest(no.Reference); {
-	case no.Blob:
+	case no.Subject == origin.OfBlob:
 		n = BlobName(no.Ref, d)
 	case !oci.ValidTag(no.Reference):
 		n = ManifestName(no.Ref, d)

@@ -27,15 +27,24 @@ func (d *Decision) applyTo(q *query) {
 	}
 }
 
-// Refusal is a 401, 403 or 412 for a manifest or blob. Without a repository, it says that a password
-// has failed a test.
+// Refusal is a 401, 403 or 412 for a manifest or blob, or a failed test of a password.
 type Refusal struct {
 	oci.Ref
+	Subject       RefusalSubject
 	Reference     string // a tag or a digest
-	Blob          bool
 	Authorization string // that was refused; empty is anonymous
 	Err           error
 }
+
+// RefusalSubject says what a registry has refused.
+type RefusalSubject uint8
+
+// The subjects of refusals.
+const (
+	OfManifest RefusalSubject = iota
+	OfBlob
+	OfPassword // only the registry and the Authorization are set
+)
 
 // WatchRefusals has watch called with each refusal that no caller with a Decision gets to see. The
 // refused request returns after watch does. A later call replaces the watcher.
@@ -57,18 +66,20 @@ func (c *Client) reportRefusal(ctx context.Context, q *query, cred credential, e
 	if watch == nil || q.push || oci.VerdictOf(oci.Status(err)) != oci.Refused {
 		return
 	}
+	subject := OfManifest
 	reference, ok := q.manifestReference()
 	if q.blob {
+		subject = OfBlob
 		_, reference, ok = strings.Cut(strings.TrimPrefix(q.url.Path, q.ep.base.Path+"/"+q.repository), "/blobs/")
 	}
 	if ok {
-		(*watch)(ctx, Refusal{oci.Ref{Registry: q.ep.name, Repository: q.repository}, reference, q.blob, cred.header, err})
+		(*watch)(ctx, Refusal{oci.Ref{Registry: q.ep.name, Repository: q.repository}, subject, reference, cred.header, err})
 	}
 }
 
 // reportWrongPassword calls the watcher for credentials that have failed a test.
 func (c *Client) reportWrongPassword(ctx context.Context, registry, authorization string) {
 	if watch := c.watcher.Load(); watch != nil {
-		(*watch)(ctx, Refusal{Ref: oci.Ref{Registry: registry}, Authorization: authorization})
+		(*watch)(ctx, Refusal{Ref: oci.Ref{Registry: registry}, Subject: OfPassword, Authorization: authorization})
 	}
 }

@@ -195,7 +195,7 @@ func TestWatcherGetsTheRefusalsThatNoCallerRecords(t *testing.T) {
 		_ = pull(c, "")
 		want := []Refusal{
 			{Ref: testRef, Reference: "v1", Authorization: basicAuth},
-			{Ref: testRef, Reference: wholeBlob().Digest.String(), Blob: true},
+			{Ref: testRef, Reference: wholeBlob().Digest.String(), Subject: OfBlob},
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("the watcher got %#v", got)
@@ -209,7 +209,7 @@ func TestWatcherHearsThatDoctorHasFoundAWrongPassword(t *testing.T) {
 		c.WatchRefusals(func(_ context.Context, no Refusal) { got = append(got, no) })
 		h.change(func() { h.disabled = true })
 		result, _ := c.CheckLogin(t.Context(), Request{Ref: testRef, Path: "manifests/deleted", Authorization: basicAuth})
-		want := []Refusal{{Ref: oci.Ref{Registry: testRef.Registry}, Authorization: basicAuth}}
+		want := []Refusal{{Ref: oci.Ref{Registry: testRef.Registry}, Subject: OfPassword, Authorization: basicAuth}}
 		if result != LoginWrong || !slices.Equal(got, want) {
 			t.Errorf("the password is %q, and the watcher got %#v", result, got)
 		}
