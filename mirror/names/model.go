@@ -179,6 +179,7 @@ func (r *Resolver) viewWithoutHub(ctx context.Context, q ModelQuery, login Hash,
 	// A client that needs no word may still need the trusted node's list, or its private copies.
 	if q.by == client {
 		if w, vouched := r.wordFor(ctx, q.Auth, n, version, cause); vouched {
+			w.private = r.mayHavePrivateFiles(q.Ref, w)
 			if commit := r.loadList(ctx, q.Ref, w.Target, w.private); !ok || w.private && !v.Private {
 				return View{Commit: commit, Private: w.private, Stale: true, Basis: w.Basis}, commit != ""
 			}

@@ -164,6 +164,18 @@ func (r *Resolver) wordAmong(reports []Report, m Meaning, deleted bool) (word, b
 	return w, true
 }
 
+// mayHavePrivateFiles reports whether the mesh may have the files of a vouched commit under their
+// private names. Trusted nodes may say so only of the branch, by which a client has just found the
+// commit. So such a word also counts for the client's later requests, which name the commit.
+func (r *Resolver) mayHavePrivateFiles(ref oci.Ref, w word) bool {
+	files := fileName(ref, w.Commit, "")
+	if w.private {
+		r.words.Add(files, w)
+	}
+	last, _ := r.words.Get(files)
+	return age(last.at) < blobWordTTL
+}
+
 // isOnlyForLogins reports whether this node knows a version of a name only as a private one.
 func (r *Resolver) isOnlyForLogins(n Name, m Meaning) bool {
 	rec := r.records.get(n)
