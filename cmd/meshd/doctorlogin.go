@@ -2,31 +2,18 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"time"
+
+	"github.com/meshd-project/meshd/internal/dockerconfig"
 )
 
-// helperTimeout is how long `meshd doctor --outage` waits for a credential helper.
-const helperTimeout = 10 * time.Second
-
-var errHelperTimeout = fmt.Errorf("the credential helper has not responded within %v: repair it, or give --credentials a file with USER:PASSWORD", helperTimeout)
-
-// awaitLogin calls read, which may run a credential helper, and gives it helperTimeout.
-// Docker's library cannot stop the helper, which keeps meshd's standard error open until it ends.
+// awaitLogin calls read, which may run a credential helper. It reports a helper that hangs even if
+// read ignores errors.
 func awaitLogin(ctx context.Context, read func(context.Context) (string, error)) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, helperTimeout, errHelperTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, dockerconfig.HelperTimeout, dockerconfig.ErrHelperTimeout)
 	defer cancel()
-	var login string
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		login, err = read(ctx)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return login, err
-	case <-ctx.Done():
+	login, err := read(ctx)
+	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
 	}
+	return login, err
 }

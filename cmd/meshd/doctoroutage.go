@@ -116,9 +116,7 @@ func (d *doctorCommand) authorization(ctx context.Context, image preheat.Image) 
 	case image.Model:
 		return origin.ReadToken(d.Credentials)
 	}
-	return awaitLogin(ctx, func(ctx context.Context) (string, error) {
-		return origin.ReadCredentials(ctx, d.Credentials, image.Registry)
-	})
+	return origin.ReadCredentials(ctx, d.Credentials, image.Registry)
 }
 
 func (d *doctorCommand) askOutage(ctx context.Context, name, authorization string) (c node.OutageCheck, err error) {

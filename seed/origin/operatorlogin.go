@@ -7,16 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/docker/cli/cli/config"
-	"github.com/docker/cli/cli/config/types"
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 
+	"github.com/meshd-project/meshd/internal/dockerconfig"
 	"github.com/meshd-project/meshd/internal/fileperm"
 )
 
@@ -29,7 +28,7 @@ const maxCredentials = 1 << 20
 
 // Authorization returns the Authorization header with the operator's own credentials for a
 // registry, "" if none are configured. It reads them each time, with docker's credential helper if
-// there is one, and waits for that until ctx ends. This package never sends them by itself: the
+// there is one, which is stopped when ctx ends. This package never sends them by itself: the
 // caller must make sure that they give no client access to content that the registry would refuse
 // to that client. Errors contain no secret.
 func (c *Client) Authorization(ctx context.Context, registry string) (string, error) {
@@ -40,31 +39,18 @@ func (c *Client) Authorization(ctx context.Context, registry string) (string, er
 	if ep.settings.Credentials == "" {
 		return "", nil
 	}
-	type result struct {
-		header string
-		err    error
+	header, err := ReadCredentials(ctx, ep.settings.Credentials, ep.name)
+	if err != nil {
+		return "", fmt.Errorf("credentials of %s: %w", ep.name, err)
 	}
-	done := make(chan result, 1)
-	go func() { // a credential helper is a program that ignores ctx
-		header, err := ReadCredentials(ctx, ep.settings.Credentials, ep.name)
-		done <- result{header, err}
-	}()
-	select {
-	case r := <-done:
-		if r.err != nil {
-			return "", fmt.Errorf("credentials of %s: %w", ep.name, r.err)
-		}
-		c.guardCredentials(ep, r.header)
-		return r.header, nil
-	case <-ctx.Done():
-		return "", fmt.Errorf("credentials of %s: %w", ep.name, ctx.Err())
-	}
+	c.guardCredentials(ep, header)
+	return header, nil
 }
 
 // modifiedAt returns when the file with credentials was written, or zero if that is unknown.
 func modifiedAt(source string) time.Time {
 	if source == DockerCredentials {
-		source = filepath.Join(config.Dir(), config.ConfigFileName)
+		source = dockerconfig.OwnFile()
 	}
 	info, err := os.Stat(source)
 	if err != nil || info.ModTime().After(time.Now()) {
@@ -76,20 +62,11 @@ func modifiedAt(source string) time.Time {
 // ReadCredentials returns the Authorization header from a file with USER:PASSWORD, a config.json,
 // or docker's configuration.
 func ReadCredentials(ctx context.Context, source, registry string) (string, error) {
-	target, err := name.NewRegistry(registry)
-	if err != nil {
+	if _, err := name.NewRegistry(registry); err != nil {
 		return "", fmt.Errorf("%w: registry %q", ErrReference, registry)
 	}
 	if source == DockerCredentials {
-		a, err := authn.Resolve(ctx, authn.DefaultKeychain, target)
-		if err != nil {
-			return "", errors.New("docker's configuration is unreadable or its credential helper failed (try `docker login`)")
-		}
-		cfg, err := authn.Authorization(ctx, a)
-		if err != nil {
-			return "", errors.New("docker's credential helper failed")
-		}
-		return header(*cfg)
+		return ReadDockerLogin(ctx, dockerconfig.OwnFile(), registry)
 	}
 	data, err := fileperm.ReadCredentials(source, maxCredentials)
 	if err != nil {
@@ -98,7 +75,24 @@ func ReadCredentials(ctx context.Context, source, registry string) (string, erro
 	if data = bytes.TrimSpace(data); !bytes.HasPrefix(data, []byte("{")) {
 		return fromLine(source, string(data))
 	}
-	return fromDockerConfig(source, data, target)
+	found, err := dockerconfig.Find(ctx, source, data, registry)
+	if err != nil {
+		return "", err
+	}
+	if found == (authn.AuthConfig{}) {
+		return "", fmt.Errorf("%s has no credentials for %s", source, registry)
+	}
+	return header(found)
+}
+
+// ReadDockerLogin returns the Authorization header from a user's own config.json, "" if that user
+// is not logged in at the registry.
+func ReadDockerLogin(ctx context.Context, path, registry string) (string, error) {
+	found, err := dockerconfig.Read(ctx, path, registry)
+	if err != nil {
+		return "", err
+	}
+	return header(found)
 }
 
 // maxToken is the maximum size of a file with a token in bytes.
@@ -134,28 +128,6 @@ func fromLine(source, line string) (string, error) {
 		return "", fmt.Errorf("%s: want one line USER:PASSWORD, or docker's config.json", source)
 	}
 	return header(authn.AuthConfig{Username: user, Password: password})
-}
-
-func fromDockerConfig(source string, data []byte, target name.Registry) (string, error) {
-	file, err := config.LoadFromReader(bytes.NewReader(data))
-	if err != nil {
-		return "", fmt.Errorf("%s is not a valid docker config.json", source) // err may quote a secret
-	}
-	key := target.RegistryStr()
-	if key == name.DefaultRegistry {
-		key = authn.DefaultAuthKey
-	}
-	got, err := file.GetAuthConfig(key)
-	if err != nil {
-		return "", fmt.Errorf("%s: its credential helper failed for %s", source, key)
-	}
-	if got == (types.AuthConfig{ServerAddress: got.ServerAddress}) {
-		return "", fmt.Errorf("%s has no credentials for %s", source, key)
-	}
-	return header(authn.AuthConfig{
-		Username: got.Username, Password: got.Password, Auth: got.Auth,
-		IdentityToken: got.IdentityToken, RegistryToken: got.RegistryToken,
-	})
 }
 
 // header returns the Authorization header for the credentials a, "" if they are empty.

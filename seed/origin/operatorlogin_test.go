@@ -34,6 +34,7 @@ func TestAuthorization(t *testing.T) {
 		{"user and password", "harbor.test", file("plain", "a:ge:heim\n", 0o600), "Basic YTpnZTpoZWlt", ""},
 		{"docker's file", "harbor.test", file("docker.json", hub, 0o600), "Basic YjpnZWhlaW0=", ""},
 		{"docker's file, Docker Hub", "docker.io", filepath.Join(dir, "docker.json"), "Basic YTpnZWhlaW0=", ""},
+		{"podman's file, Docker Hub", "docker.io", file("auth.json", `{"auths":{"docker.io":{"auth":"YTpnZWhlaW0="}}}`, 0o600), "Basic YTpnZWhlaW0=", ""},
 		{"docker's file, another registry", "quay.test", filepath.Join(dir, "docker.json"), "", "has no credentials for quay.test"},
 		{"docker's helper", "harbor.test", file("helper.json", `{"credHelpers":{"harbor.test":"geheim"}}`, 0o600), "Basic aGVscGVkOng=", ""},
 		{"docker's own configuration", "harbor.test", DockerCredentials, "Basic YjpnZWhlaW0=", ""},

@@ -22,6 +22,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/dockerconfig"
 )
 
 // refName is the annotation with the name of an image in an OCI layout (OCI image specification,
@@ -83,9 +84,13 @@ func (m *Image) note(s string) {
 
 // pull downloads the image ref under the name from, and reports the bytes of blobs to count.
 func (m *Image) pull(ctx context.Context, ref, from name.Reference, count func(int)) error {
-	auth, err := authn.DefaultKeychain.Resolve(ref.Context())
+	login, err := dockerconfig.Read(ctx, dockerconfig.OwnFile(), ref.Context().Name())
 	if err != nil {
 		return fmt.Errorf("credentials for %s: %w", ref.Context().RegistryStr(), err)
+	}
+	auth := authn.Anonymous
+	if login != (authn.AuthConfig{}) {
+		auth = authn.FromConfig(login)
 	}
 	base := m.transport
 	if base == nil {
