@@ -14,14 +14,38 @@ import (
 // certificateLines returns the settings that name the certificate files in a folder. Clients use
 // these files by themselves only as long as the folder has no hosts.toml.
 // It leaves out the files that are about to be deleted.
-func certificateLines(dir string, deleted ...string) (lines []string) {
+func certificateLines(dir string, deleted ...string) []string {
+	return certificateLinesFrom(dir, dir, deleted...)
+}
+
+// certificatesFor returns the settings for the hosts.toml of a registry's folder.
+func certificatesFor(dir string) []string { return certificateLinesFrom(certificateFolder(dir), dir) }
+
+// certificateFolder returns the folder with the certificates for a registry's folder dir. If that
+// is containerd's, and the user has nothing in it, it hides docker's folder from nerdctl and from
+// containerd 2.2. So docker's certificates apply.
+func certificateFolder(dir string) string {
+	root, isContainerds := strings.CutSuffix(filepath.Dir(dir), defaultCertsDir)
+	if !isContainerds || filepath.Base(dir) == defaultFolder || isUsersFolder(dir) || exists(filepath.Join(dir, caName)) {
+		return dir
+	}
+	dockers := host{}.ownFolder(root+dockerCertsDir, registryOfFolder(filepath.Base(dir)))
+	if !isUsersFolder(dockers) {
+		return dir
+	}
+	return dockers
+}
+
+// certificateLinesFrom names the certificates in source for a hosts.toml in dir.
+func certificateLinesFrom(source, dir string, deleted ...string) (lines []string) {
 	var authorities, clients []string
-	files, _ := os.ReadDir(dir)
+	way, _ := filepath.Rel(dir, source)
+	files, _ := os.ReadDir(source)
 	for _, f := range files {
 		if slices.Contains(deleted, f.Name()) {
 			continue
 		}
-		switch name := f.Name(); filepath.Ext(name) {
+		switch name := filepath.Join(way, f.Name()); filepath.Ext(name) {
 		case ".crt":
 			authorities = append(authorities, strconv.Quote(name))
 		case ".cert":
@@ -51,7 +75,7 @@ func withCurrentCertificates(dir string, text []byte) []byte {
 	if users, _ := cutBlock(text); len(users) > 0 {
 		return text
 	}
-	lines := strings.Join(append(certificateLines(dir), ""), "\n")
+	lines := strings.Join(append(certificatesFor(dir), ""), "\n")
 	return certificateSettings.ReplaceAll(text, []byte("${1}\n"+strings.ReplaceAll(lines, "$", "$$")))
 }
 

@@ -158,7 +158,8 @@ func removeConfigBlock(data []byte) ([]byte, error) {
 // reading that directory once config_path is set or a _default exists, and setup adds these.
 func warnUnread(h host, w io.Writer) {
 	for _, name := range registryDirs(h.path(dockerCertsDir)) {
-		if !exists(h.path(filepath.Join(defaultCertsDir, name))) {
+		isCovered := slices.Contains(h.dockersFolders(h.path(defaultCertsDir)), registryOfFolder(name))
+		if !isCovered && !exists(h.path(filepath.Join(defaultCertsDir, name))) {
 			fmt.Fprintf(w, "note: containerd does not read %s with this setup: if it needs these settings, copy them to %s\n",
 				h.path(filepath.Join(dockerCertsDir, name)), h.path(filepath.Join(defaultCertsDir, name)))
 		}

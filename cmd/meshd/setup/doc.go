@@ -8,10 +8,12 @@
 //
 //	command.go          the commands and their flags
 //	named.go            --registry and --credentials
+//	expiry.go           which logins end too soon to be copied
 //	host.go             the machine, and the node on it
 //	apply.go            the order in which a change is made
 //	part.go             part: what is added to a file; edit: the old and new content
 //	file.go, access.go  reading, replacing and backing up files; their owners and modes
+//	link.go             parts that are symbolic links
 //	encoding.go         edits of files with a byte-order mark
 //	block.go            edits of TOML files that leave all other bytes as they are
 //	mirrors.go          where meshd belongs among the mirrors that a client has
@@ -32,6 +34,7 @@
 //	registryhosts.go    the hosts.toml of one registry, and the login in it
 //	certificates.go     the certificates that a hosts.toml has to name
 //	tokenhost.go        the table with which builds still reach the registry's token server
+//	nerdctl.go          the links with which nerdctl still finds a registry's folder
 //	containerd.go       config_path in containerd's config.toml
 //	imports.go          config.toml with the files that it imports
 //	untilstopped.go     keeping the setup of a pod in place

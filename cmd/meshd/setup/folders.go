@@ -46,7 +46,8 @@ func registriesIn(dirs ...string) (names []string) {
 		folders, _ := os.ReadDir(certs)
 		for _, f := range folders {
 			name := registryOfFolder(f.Name())
-			if name != defaultFolder && origin.CheckHost(name) == nil && isFolder(filepath.Join(certs, f.Name())) {
+			dir := filepath.Join(certs, f.Name())
+			if name != defaultFolder && origin.CheckHost(name) == nil && isFolder(dir) && !isOwnLink(dir) {
 				names = append(names, name)
 			}
 		}
@@ -108,7 +109,8 @@ func registryDirs(dir string) []string {
 	files, _ := os.ReadDir(dir)
 	var names []string
 	for _, f := range files {
-		if f.Name() != defaultFolder && !strings.HasPrefix(f.Name(), ".") && isUsersFolder(filepath.Join(dir, f.Name())) {
+		path := filepath.Join(dir, f.Name())
+		if f.Name() != defaultFolder && !strings.HasPrefix(f.Name(), ".") && isUsersFolder(path) && !isOwnLink(path) {
 			names = append(names, f.Name())
 		}
 	}

@@ -35,18 +35,19 @@ func hostsParts(h host, dirs []string) []part {
 			parts = append(parts, part{path: file(other), add: removeBlock, remove: removeBlock})
 		}
 	}
-	return append(parts, registryParts(h, h.paths(dirs))...)
+	parts = append(parts, registryParts(h, h.paths(dirs))...)
+	return append(parts, h.nerdctlLinks(h.path(dir), parts)...)
 }
 
 // registryParts returns the parts for the registries with a folder of their own in one of dirs.
 func registryParts(h host, dirs []string) (parts []part) {
-	for _, registry := range sortedSet(registriesIn(dirs...), h.named.list()) {
+	for _, registry := range sortedSet(registriesIn(dirs...), h.named.list(), h.dockersFolders(dirs[len(dirs)-1])) {
 		certs := dirs[0]
 		if dir := h.folderInUse(dirs, registry); dir != "" {
 			certs = filepath.Dir(dir)
 		}
 		r := h.hostsOf(certs, registry)
-		if h.inPod && r.isOperators() {
+		if h.inPod && r.isOperators() || isOwnLink(r.dir) && !h.named.has(registry) {
 			continue
 		}
 		parts = append(parts, r.parts(h, r.isWanted(h) || r.hasOnlyCAs(h))...)

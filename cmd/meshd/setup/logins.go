@@ -2,6 +2,7 @@ package setup
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
 )
@@ -26,12 +28,16 @@ func readLogins(files ...string) logins {
 	found := logins{}
 	for _, file := range slices.Backward(files) {
 		var config struct {
-			Auths       map[string]struct{ Auth, IdentityToken string }
+			Auths       map[string]struct{ Auth, Username, Password, IdentityToken string }
 			CredHelpers map[string]string
 		}
 		text, _ := fileperm.ReadText(file, maxFile)
 		_ = json.Unmarshal(text, &config)
-		for server, entry := range config.Auths {
+		for _, server := range slices.Sorted(maps.Keys(config.Auths)) {
+			entry := config.Auths[server]
+			if entry.Auth == "" && entry.Password != "" {
+				entry.Auth = base64.StdEncoding.EncodeToString([]byte(entry.Username + ":" + entry.Password))
+			}
 			name := path.Join(splitRegistry(server))
 			found[name] = ""
 			if entry.Auth != "" && entry.IdentityToken == "" {
@@ -45,8 +51,14 @@ func readLogins(files ...string) logins {
 	return found
 }
 
-// registries returns the registries of the logins.
-func (l logins) registries() []string { return registriesOf(slices.Collect(maps.Keys(l))) }
+// registries returns the registries of the logins. nerdctl stores each login as HOST and HOST:443.
+func (l logins) registries() []string {
+	return slices.DeleteFunc(registriesOf(slices.Collect(maps.Keys(l))), func(registry string) bool {
+		host, hasPort := strings.CutSuffix(registry, ":443")
+		_, isDuplicate := l[host]
+		return hasPort && isDuplicate
+	})
+}
 
 // registriesOf returns the registry with which each name or URL begins.
 func registriesOf(names []string) (registries []string) {

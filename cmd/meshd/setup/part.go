@@ -31,6 +31,7 @@ type part struct {
 	reloadAfterUndo string // replaces reload after --undo, if it is set
 
 	ownFolder bool // the folder is removed with the file, if nothing else is in it
+	link      bool // the file is a symbolic link, and its content is the target
 	unwanted  bool // setup removes the part instead of adding it
 	noBackup  bool // the client might read a backup beside the file too
 
@@ -60,6 +61,9 @@ func removeAll([]byte) ([]byte, error) { return nil, nil }
 
 // edit returns the edit that adds the part, or that removes it.
 func (p part) edit(undo bool) (edit, error) {
+	if p.link {
+		return p.editLink(undo), nil
+	}
 	old, err := readFile(p.path)
 	if err != nil {
 		return edit{}, err
@@ -103,6 +107,7 @@ type edit struct {
 	access     *access // nil keeps that of the file
 	backup     bool    // write a backup of the old content
 	ownFolder  bool    // see part
+	link       bool    // see part
 	dropBackup bool    // delete the backup
 	reload     string  // see part
 	note       string  // what the user should know, "" for nothing
@@ -164,6 +169,9 @@ func (e edit) changes() bool {
 
 // diff returns the edit as a diff without secrets, because the output may be logged.
 func (e edit) diff() []byte {
+	if e.link {
+		return e.describeLink()
+	}
 	before, after := e.path, e.path
 	if e.old == nil {
 		before = "/dev/null"
@@ -204,6 +212,8 @@ func (e edit) write() error {
 	case e.new == nil && e.old == nil:
 	case e.new == nil:
 		err = removeFile(e.path)
+	case e.link:
+		err = e.writeLink()
 	case e.changes(), e.access != nil && *e.access != *accessOf(e.path):
 		err = writeFile(e.path, e.new, e.access)
 	}

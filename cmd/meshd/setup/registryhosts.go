@@ -29,7 +29,7 @@ type registryHosts struct {
 // unless --credentials gives a new one.
 func (h host) hostsOf(certs, registry string) registryHosts {
 	r := registryHosts{registry: registry, dir: h.ownFolder(certs, registry), login: h.named[registry]}
-	r.certificates = certificateLines(r.dir)
+	r.certificates = certificatesFor(r.dir)
 	if r.login == "" && !h.dropped.has(registry) {
 		text, _ := readTOML(r.file()) // the edit reports errors
 		r.login = loginInBlock(text)
@@ -53,11 +53,14 @@ func (r registryHosts) isOperators() bool {
 // chosen a way for pulls then. The node takes no client certificate, so such a folder needs
 // --registry.
 func (r registryHosts) hasOnlyCAs(h host) bool {
-	nodeFindsThem := slices.Contains(h.paths(h.mirrorsFrom), filepath.Dir(r.dir))
-	if !nodeFindsThem || len(r.certificates) != 1 || hasUsersText(r.file()) {
+	if hasUsersText(filepath.Join(certificateFolder(r.dir), hostsFile)) {
 		return false
 	}
-	forProxy := strings.Contains(r.certificates[0], `"`+caName+`"`)
+	nodeFindsThem := slices.Contains(h.paths(h.mirrorsFrom), filepath.Dir(r.dir))
+	if !nodeFindsThem || len(r.certificates) != 1 {
+		return false
+	}
+	forProxy := strings.Contains(r.certificates[0], caName+`"`)
 	return strings.HasPrefix(r.certificates[0], "ca ") && !forProxy
 }
 
@@ -69,7 +72,7 @@ func (r registryHosts) parts(h host, wanted bool) []part {
 	public := filePart(filepath.Join(r.dir, hostmirrors.PublicCopy), nil)
 	hosts := part{path: r.file(), note: at.note, remove: removeBlock, unwanted: !wanted, noBackup: written}
 	if text == nil && len(r.certificates) > 0 {
-		hosts.note = "pulls from " + r.registry + " now depend on the names of the certificates in " + r.dir + ": run setup again when you add, rename or remove one"
+		hosts.note = "pulls from " + r.registry + " now depend on the names of the certificates in " + certificateFolder(r.dir) + ": run setup again when you add, rename or remove one"
 	}
 	hosts.add = func(old []byte) ([]byte, error) { return r.add(h, old, at) }
 	if r.login == "" && !exists(public.path) {
@@ -128,6 +131,8 @@ func (r registryHosts) check(h host, users []byte, at position) error {
 	switch {
 	case at.err != nil:
 		return at.err
+	case isOwnLink(r.dir):
+		return refuse("its folder is only a link for nerdctl. First run: rm %[1]s && cp -aL %[2]s %[1]s", shellWord(r.dir), shellWord(target(r.dir)))
 	case r.insecure && len(users) > 0 && !allowsInsecure(list, r.registry):
 		return refuse("with a mirror in it, docker ignores insecure-registries. First add %s", strings.Join(r.insecureLines(), " and "))
 	case r.login == "":
