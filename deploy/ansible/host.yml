@@ -58,10 +58,10 @@
   ansible.builtin.command: meshd setup docker
   when: "'docker.service' in services"
   register: docker
-  changed_when: "'then: systemctl reload docker' in docker.stdout | default('')"
+  changed_when: "'nothing to change' not in docker.stdout | default('')"
 
-- name: Reload docker
+- name: Reload docker # only if setup has changed daemon.json
   ansible.builtin.systemd:
     name: docker
     state: reloaded
-  when: docker is changed
+  when: "'then: systemctl reload docker' in docker.stdout | default('')"

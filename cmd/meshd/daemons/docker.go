@@ -1,11 +1,13 @@
 package daemons
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -18,6 +20,7 @@ type Docker struct {
 	Args      Args   // of the running daemon, or else of its systemd unit
 	// EnvProxy is the proxy in its environment. Flags and daemon.json take precedence.
 	EnvProxy clientsetup.Proxy
+	Network  Network // of this user's rootless docker
 
 	// The fields below are empty unless the daemon responds.
 	Version      string
@@ -37,6 +40,7 @@ func AskDocker(ctx context.Context) (d Docker) {
 		d.Args = strings.Fields(Output(ctx, "systemctl", "show", "--property=ExecStart", "docker"))
 	}
 	d.EnvProxy = ProxyOf(ctx, "dockerd", "docker")
+	d.Network = rootlessNetwork()
 	d.readInfo(Output(ctx, "docker", "info", "--format", "{{json .}}"))
 	return d
 }
@@ -84,6 +88,30 @@ func (d Docker) KnowsReferrers() bool { return d.staysAtLeast(referrersSince) }
 // start.
 func (d Docker) KnowsProxies() bool { return d.staysAtLeast(proxiesSince) }
 
+// ReadsHostsFiles reports whether the running daemon is known to take its mirrors from hosts.toml.
+func (d Docker) ReadsHostsFiles() bool {
+	return d.Version != "" && !d.ClassicStore && d.staysAtLeast(hostsFilesSince)
+}
+
+// PredatesHostNetwork reports whether the installed docker has a network of its own if it runs
+// rootless.
+func (d Docker) PredatesHostNetwork() bool {
+	return d.Installed != "" && !isAtLeast(d.Installed, hostNetworkSince)
+}
+
+// HasBuilt reports whether the running daemon has ever built an image. BuildKit adds the table _records
+// to its history at the first build. Unlike the build cache, that survives a prune.
+func (d Docker) HasBuilt() bool {
+	if d.DataDir == "" {
+		return false
+	}
+	files, _ := filepath.Glob(filepath.Join(d.DataDir, "buildkit", "history*.db"))
+	return slices.ContainsFunc(files, func(file string) bool {
+		history, _ := os.ReadFile(file)
+		return bytes.Contains(history, []byte("_records"))
+	})
+}
+
 // BuildsWithBuildKit reports whether BuildKit is the default builder.
 func (d Docker) BuildsWithBuildKit() bool { return isAtLeast(d.Version, buildKitSince) }
 
@@ -97,9 +125,11 @@ func (d Docker) NeedsAttestations() bool {
 type release [2]int
 
 var (
-	buildKitSince  = release{23, 0}
-	proxiesSince   = release{23, 0}
-	referrersSince = release{29, 1}
+	buildKitSince    = release{23, 0}
+	proxiesSince     = release{23, 0}
+	hostsFilesSince  = release{29, 0}
+	referrersSince   = release{29, 1}
+	hostNetworkSince = release{29, 5}
 )
 
 // staysAtLeast reports whether docker is known to have at least this version, now and after a

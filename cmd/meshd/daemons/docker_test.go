@@ -1,7 +1,13 @@
 package daemons
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -33,5 +39,37 @@ func TestInfoOfDocker(t *testing.T) {
 	}
 	if d.readInfo(`{"ServerVersion":"29.8.0","DriverStatus":[["Backing Filesystem","extfs"]]}`); d.NeedsAttestations() {
 		t.Error("the classic image store needs attestations")
+	}
+}
+
+func TestNetworkOfRootlessKit(t *testing.T) {
+	for line, want := range map[string]Network{
+		"--net=slirp4netns":                                        OwnNetwork,
+		"--net=slirp4netns --disable-host-loopback":                ClosedNetwork,
+		"--net=slirp4netns --disable-host-loopback --detach-netns": HostNetwork,
+	} {
+		if got := networkOf(strings.Fields(line), false); got != want || networkOf(strings.Fields(line), true) != HostNetwork {
+			t.Errorf("%s: got %v, want %v", line, got, want)
+		}
+	}
+}
+
+func TestNetworkOfTheRunningRootlessDocker(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /proc")
+	}
+	dir := t.TempDir()
+	t.Setenv("XDG_RUNTIME_DIR", dir)
+	if got := rootlessNetwork(); got != NoNetwork {
+		t.Errorf("without a rootless docker: %v", got)
+	}
+	state := filepath.Join(dir, "dockerd-rootless")
+	for pid, want := range map[string]Network{strconv.Itoa(os.Getpid()): HostNetwork, "none": NoNetwork} {
+		if err := errors.Join(os.MkdirAll(state, 0o700), os.WriteFile(state+"/child_pid", []byte(pid), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if got := rootlessNetwork(); got != want {
+			t.Errorf("process %s: got %v, want %v", pid, got, want)
+		}
 	}
 }

@@ -3,6 +3,7 @@
 //
 //	process.go  the command lines of the daemons
 //	docker.go   what dockerd says about itself
+//	rootless.go the network of a rootless dockerd
 //	proxy.go    the proxies in their environments
 //	images.go   the names of their images
 package daemons

@@ -28,15 +28,18 @@ func (c *dockerCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	if h.isRootless() && !c.Undo && !sharesNetwork(os.Getenv("XDG_RUNTIME_DIR")) {
-		h, err = h.forRootless()
-		if err != nil {
-			return err
-		}
-	}
 	var daemon daemons.Docker
 	if h.root == "/" {
 		daemon = daemons.AskDocker(ctx)
+	}
+	if h.isRootless() {
+		if err := h.checkRootless(daemon, c.notes(std)); err != nil && !c.Undo {
+			return err
+		}
+		if c.Undo && daemon.Network == daemons.NoNetwork {
+			fmt.Fprintln(std.Out, "note: without sudo, this undoes only the setup of a rootless docker")
+		}
+		h = h.forRootless(daemon.Network)
 	}
 	return c.setUp(ctx, std, h, daemon)
 }
@@ -53,6 +56,8 @@ func (c *dockerCommand) checkFlags(h host, daemon daemons.Docker) error {
 		return cli.Usagef("--proxy and --copy-proxy change settings of the node, so they work only for root's docker")
 	case c.Proxy && !h.isLoopback():
 		return cli.Usagef("--proxy needs a --mirror-addr on loopback, because the node is a full proxy only for such clients")
+	case c.Credentials != "" && daemon.ClassicStore && h.isRootless():
+		return errors.New("this docker has the classic image store, which reads no login from hosts.toml")
 	case c.Credentials != "" && daemon.ClassicStore:
 		return fmt.Errorf("this docker has the classic image store, which reads no login from hosts.toml. Use: %s",
 			h.command("docker", "--proxy", "--registry", c.Registry[0]))
@@ -93,6 +98,10 @@ func (c *dockerCommand) setUp(ctx context.Context, std cli.Streams, h host, daem
 		}
 	}
 	printDockerPrice(std.Out, h, old, r)
+	if daemon.HasBuilt() && c.changesWithoutRestart(parts, inUse) {
+		defer fmt.Fprintf(std.Out, "note: builds need a restart of docker, which stops running containers: %s. "+
+			"Until then they keep their old route to the repositories that they have been using\n", inUse.restart)
+	}
 	p := plan{parts: parts, client: &dockerClient, router: func(h host) router { return newDockerRouter(ctx, h, inUse, daemon) }}
 	if d.settings.elsewhere != "" && !daemon.ClassicStore {
 		p.client = nil // meshd is not in daemon.json, and docker info does not show hosts.toml
@@ -103,6 +112,14 @@ func (c *dockerCommand) setUp(ctx context.Context, std cli.Streams, h host, daem
 		p.prepare = func() error { return ca.Run(ctx, std) }
 	}
 	return c.apply(ctx, std, h, p)
+}
+
+// changesWithoutRestart reports whether setup changes a file, and does not ask for a restart.
+func (c *dockerCommand) changesWithoutRestart(parts []part, install dockerInstall) bool {
+	edits, err := c.edits(parts)
+	reloads := reloadsOf(edits)
+	restarts := slices.Contains(reloads, install.restart) || slices.Contains(reloads, restartWithDropIn)
+	return err == nil && !restarts && slices.ContainsFunc(edits, edit.changes)
 }
 
 func printDockerPrice(w io.Writer, h host, old, r record) {
@@ -194,24 +211,45 @@ func (d dockerSetup) parts(old, r record, notes io.Writer) ([]part, error) {
 	return slices.Concat(recordPart, d.caParts(old, r), parts), nil
 }
 
-// mirrorParts add the mirror to daemon.json for images of docker.io, and to certs.d for all
-// registries.
+// mirrorParts add the mirror to certs.d for all registries, and to daemon.json if docker needs it
+// there for images of docker.io.
 func (d dockerSetup) mirrorParts(old, r record, proxies layer, notes io.Writer) []part {
 	path := d.install.daemon
 	at := positionInDaemon(d.host, path)
-	p := part{
-		path: path, reload: d.install.reload, reloadAfterUndo: d.install.restart, unmarked: true, note: at.note, layer: proxies,
-		add:    orUTF16(path, func(old []byte) ([]byte, error) { return addMirror(path, old, d.url(), at.last) }),
-		remove: orUTF16(path, func(old []byte) ([]byte, error) { return removeMirror(path, old, d.url()) }),
+	p := d.daemonPart(at)
+	p.layer = proxies
+	if d.settings.elsewhere == "" {
+		p.unwanted = !at.last && d.hostsFilesSuffice(r)
+		return append([]part{p}, d.hostsParts(old, r, at, !p.unwanted, notes)...)
 	}
-	if d.settings.elsewhere != "" {
-		p.unwanted = true
-		at = position{}
-		if !slices.ContainsFunc(d.mirrors(), d.isMeshd) {
-			fmt.Fprintf(notes, "note: dockerd has %s, so setup adds no mirror to %s. Make %s the first mirror where dockerd gets its mirrors from\n", d.settings.elsewhere, path, d.url())
-		}
+	p.unwanted = true
+	listed := slices.ContainsFunc(d.mirrors(), d.isMeshd)
+	if !listed {
+		fmt.Fprintf(notes, "note: dockerd has %s, so setup adds no mirror to %s. Make %s the first mirror where dockerd gets its mirrors from\n", d.settings.elsewhere, path, d.url())
 	}
-	return append([]part{p}, d.hostsParts(old, r, at, notes)...)
+	return append([]part{p}, d.hostsParts(old, r, position{}, listed, notes)...)
+}
+
+// daemonPart returns the part that adds the mirror to daemon.json. For a rootless docker, it
+// replaces the address that meshd has in the other network.
+func (d dockerSetup) daemonPart(at position) part {
+	path := d.install.daemon
+	withoutFormer := func(change func([]byte) ([]byte, error)) func([]byte) ([]byte, error) {
+		return orUTF16(path, func(text []byte) (_ []byte, err error) {
+			if d.install.rootless && d.formerURL() != "" {
+				text, err = removeMirror(path, text, d.formerURL())
+			}
+			if err != nil {
+				return nil, err
+			}
+			return change(text)
+		})
+	}
+	return part{
+		path: path, reload: d.install.reload, reloadAfterUndo: d.install.restart, unmarked: true, note: at.note,
+		add:    withoutFormer(func(old []byte) ([]byte, error) { return addMirror(path, old, d.url(), at.last) }),
+		remove: withoutFormer(func(old []byte) ([]byte, error) { return removeMirror(path, old, d.url()) }),
+	}
 }
 
 // positionInDaemon returns where meshd belongs in a daemon.json. setup does not move it there, because

@@ -18,7 +18,8 @@ import (
 const placeholderFile = "meshd-setup.txt"
 
 // hostsParts returns the parts for docker's certs.d. at is meshd's position in daemon.json.
-func (d dockerSetup) hostsParts(old, r record, at position, notes io.Writer) (parts []part) {
+// listed means that dockerd's own mirrors have meshd after this setup.
+func (d dockerSetup) hostsParts(old, r record, at position, listed bool, notes io.Writer) (parts []part) {
 	all := hostsPart(d.host, filepath.Join(d.install.certs, defaultFolder, hostsFile))
 	why := d.whyNoDefault()
 	if why != "" && !at.last {
@@ -27,7 +28,7 @@ func (d dockerSetup) hostsParts(old, r record, at position, notes io.Writer) (pa
 	all.unwanted = at.last || why != "" // a hosts.toml would come before the mirrors of daemon.json
 
 	exempt := d.exemptFromDefault()
-	for _, registry := range sortedSet(registriesIn(d.install.certs), d.named.list(), exempt) {
+	for _, registry := range sortedSet(registriesIn(d.install.certs), d.named.list(), exempt, []string{oci.DockerHub}) {
 		hosts := d.hostsOf(d.install.certs, registry)
 		hosts.forBuilds = true
 		hosts.insecure = slices.Contains(r.Insecure, registry)
@@ -39,12 +40,23 @@ func (d dockerSetup) hostsParts(old, r record, at position, notes io.Writer) (pa
 			setting = mirrorsKey
 			hosts.mirrors = d.otherMirrors()
 		}
-		wanted := !slices.Contains(r.Proxied, registry) && d.wantsHosts(hosts)
+		wanted := !slices.Contains(r.Proxied, registry) && d.wantsHosts(hosts, listed)
 		placeholder := blockPart(filepath.Join(hosts.dir, placeholderFile), []string{"# With this folder, docker uses its " + setting + " instead of _default."})
 		placeholder.unwanted = wanted || all.unwanted || !slices.Contains(exempt, registry)
 		parts = append(append(parts, placeholder), hosts.parts(d.host, wanted)...)
 	}
-	return append(parts, all)
+	parts = append(parts, all)
+	return append(parts, d.nerdctlLinks(d.install.certs, parts)...)
+}
+
+// hostsFilesSuffice reports whether a hosts.toml takes pulls from docker.io to meshd. Then setup
+// leaves daemon.json to the tools that own it, unless meshd is there already.
+func (d dockerSetup) hostsFilesSuffice(r record) bool {
+	if !d.daemon.ReadsHostsFiles() || slices.ContainsFunc(d.mirrors(), d.isMeshd) || slices.Contains(r.Proxied, oci.DockerHub) {
+		return false
+	}
+	hub := d.hostsOf(d.install.certs, oci.DockerHub)
+	return d.wantsHosts(hub, false) || !isUsersFolder(hub.dir) && d.whyNoDefault() == ""
 }
 
 func (d dockerSetup) otherMirrors() []hostmirrors.Mirror {
@@ -80,19 +92,19 @@ func (d dockerSetup) usersOwnDefault() bool {
 	return isUsersFolder(filepath.Join(d.install.certs, defaultFolder))
 }
 
-// wantsHosts reports whether a registry gets meshd in a hosts.toml of its own.
-func (d dockerSetup) wantsHosts(r registryHosts) bool {
+// wantsHosts reports whether a registry gets meshd in a hosts.toml of its own. listed means
+// that dockerd's own mirrors have meshd.
+func (d dockerSetup) wantsHosts(r registryHosts, listed bool) bool {
 	if r.registry != oci.DockerHub {
 		return r.isWanted(d.host) || r.hasOnlyCAs(d.host) && !d.settings.isInsecure(r.registry)
 	}
 	if r.login != "" || isUsersFolder(r.dir) && r.isWanted(d.host) {
 		return true
 	}
-	listsMeshd := d.settings.elsewhere == "" || slices.ContainsFunc(d.mirrors(), d.isMeshd)
-	if listsMeshd || d.usersOwnDefault() {
+	if listed || d.usersOwnDefault() || isUsersFolder(r.dir) {
 		return false
 	}
-	return slices.Contains(d.exemptFromDefault(), oci.DockerHub)
+	return slices.Contains(d.exemptFromDefault(), oci.DockerHub) || d.whyNoDefault() != ""
 }
 
 // namesOtherHosts reports whether a hosts.toml has mirrors apart from meshd.

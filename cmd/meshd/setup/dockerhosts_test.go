@@ -2,6 +2,7 @@ package setup
 
 import (
 	"io"
+	"maps"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -28,7 +29,7 @@ func TestDockerKeepsItsOwnSettings(t *testing.T) {
 	}{
 		"version 29.1": {
 			daemon: daemons.Docker{Version: "29.1.3"},
-			out:    tree{daemonFile: onlyMeshd, defaultFile: strings.Replace(hostsBlock, `"resolve"`, `"resolve", "referrers"`, 1)},
+			out:    tree{defaultFile: strings.Replace(hostsBlock, `"resolve"`, `"resolve", "referrers"`, 1)},
 		},
 		"an insecure network": {daemon: daemons.Docker{Insecure: []string{"10.0.0.0/8"}}, earlier: tree{defaultFile: hostsBlock}, out: tree{daemonFile: onlyMeshd}},
 		"a mirror as a flag": {
@@ -67,5 +68,75 @@ func TestDockerKeepsItsOwnSettings(t *testing.T) {
 				t.Error("undo does not restore the folder of Docker Hub")
 			}
 		})
+	}
+}
+
+func TestDaemonJSONChangesOnlyIfDockerNeedsIt(t *testing.T) {
+	const cache, hubDir = `{"registry-mirrors": ["https://cache.test"]}`, "etc/docker/certs.d/docker.io/"
+	current := daemons.Docker{Version: "29.8.0"}
+	for name, row := range map[string]struct {
+		daemon daemons.Docker
+		files  tree
+		needed bool
+	}{
+		"containerd's store":        {daemon: current, files: tree{daemonJSON: "{}"}},
+		"the user's mirror":         {daemon: current, files: tree{daemonJSON: cache}},
+		"an insecure network":       {daemon: current, files: tree{daemonJSON: `{"insecure-registries": ["10.0.0.0/8"]}`}},
+		"the user's folder":         {daemon: current, files: tree{daemonJSON: "{}", hubDir + "ca.crt": "x"}, needed: true},
+		"a mirror, and CAs for all": {daemon: current, files: tree{daemonJSON: cache, "etc/docker/certs.d/_default/ca.crt": "x"}, needed: true},
+		"the classic store":         {daemon: daemons.Docker{Version: "29.8.0", ClassicStore: true}, needed: true},
+		"version 27":                {daemon: daemons.Docker{Version: "27.5.1"}, needed: true},
+		"no response":               {daemon: daemons.Docker{Installed: "29.8.0"}, needed: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newDockerHost(t, row.daemon, row.files)
+			before := h.files()
+			said := h.setup("")
+			if changed := h.files()[daemonJSON] != before[daemonJSON]; changed != row.needed || strings.Contains(said, "then: ") != row.needed {
+				t.Errorf("setup said:\n%s", said)
+			}
+			if r := h.route("docker.io"); !row.needed && !r.Public {
+				t.Error(r)
+			}
+			if hub := h.files()[hubDir+hostsFile]; !row.needed && strings.Contains(hub, "cache.test") != (row.files[daemonJSON] == cache) {
+				t.Errorf("the hosts.toml of docker.io is %q", hub)
+			}
+			if again := h.setup(""); !strings.HasSuffix(again, "nothing to change\n") {
+				t.Errorf("the second setup said:\n%s", again)
+			}
+			if h.setup("--undo"); !maps.Equal(before, h.files()) {
+				t.Errorf("after undo: %q", h.files())
+			}
+		})
+	}
+}
+
+func TestEarlierEntryInDaemonJSONStaysUntilUndo(t *testing.T) {
+	h := newDockerHost(t, daemons.Docker{Installed: "29.8.0"}, tree{daemonJSON: `{"registry-mirrors": ["https://cache.test"]}`})
+	before := h.files()
+	h.setup("")
+	h.daemon.Version = "29.8.0"
+	if said := h.setup(""); !strings.HasSuffix(said, "nothing to change\n") {
+		t.Errorf("setup said:\n%s", said)
+	}
+	if h.setup("--undo"); !maps.Equal(before, h.files()) {
+		t.Errorf("after undo: %q", h.files())
+	}
+}
+
+func TestSetupSaysWhenBuildsNeedARestart(t *testing.T) {
+	for history, hasBuilt := range map[string]bool{"_version": false, "_records_version": true} {
+		data := t.TempDir()
+		tree{"buildkit/history_c8d.db": history}.write(t, data)
+		h := newDockerHost(t, daemons.Docker{Version: "29.8.0", DataDir: data}, nil)
+		for _, step := range []struct {
+			flags string
+			note  bool
+		}{{"", hasBuilt}, {"", false}, {harborLogin, hasBuilt}, {"--undo", hasBuilt}, {harborProxy, false}} {
+			said := h.setup(step.flags)
+			if strings.Contains(said, "note: builds need a restart") != step.note || step.note && strings.Contains(said, "then: ") {
+				t.Errorf("%s, setup %s:\n%s", history, step.flags, said)
+			}
+		}
 	}
 }

@@ -1,47 +1,79 @@
 package setup
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net"
-	"os"
-	"path/filepath"
-	"strings"
+
+	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 )
 
-// A rootless docker runs in a network namespace that RootlessKit makes for it, with a loopback of its
-// own. There it reaches the host's loopback at hostLoopback, but only if its user allows that.
+// hostLoopback is where a rootless docker with a network of its own reaches the host's loopback. In
+// the host's network, this address is another machine.
 const hostLoopback = "10.0.2.2"
 
-// forRootless returns the host as a rootless docker sees it. It returns an error if the mirror is at
-// an address that docker would look for in its own network: any container there could answer in place
-// of the mirror.
-func (h host) forRootless() (host, error) {
-	name, port, _ := net.SplitHostPort(h.addr) // host checks it
-	ip := net.ParseIP(name)
-	switch {
-	case name == hostLoopback:
-		h.local = net.JoinHostPort("127.0.0.1", port)
-	case name == "localhost" || ip != nil && ip.IsLoopback():
-		return h, fmt.Errorf(`rootless docker has a loopback of its own, so it does not reach %s. Let it reach the host's (docker 26 and later):
+var errNeedsSudo = errors.New("run this command with sudo. If you mean a rootless docker, start it first")
+
+const closedNetworkAdvice = `this rootless docker has a network of its own, which does not reach the node. Upgrade to docker 29.5, or run (docker 26 and later):
   systemctl --user edit docker
     [Service]
     Environment=DOCKERD_ROOTLESS_ROOTLESSKIT_DISABLE_HOST_LOOPBACK=false
   systemctl --user restart docker
-  meshd setup docker --mirror-addr %s
-All containers of this user then reach what listens on the host's loopback. To set up the system's docker, run setup as root`,
-			h.addr, net.JoinHostPort(hostLoopback, port))
+All containers of this user then reach what listens on the host's loopback. Then run setup again`
+
+// forRootless returns the host with the address at which a rootless docker reaches the node.
+func (h host) forRootless(network daemons.Network) host {
+	if hostOf(h.addr) == hostLoopback {
+		h.local = net.JoinHostPort("127.0.0.1", h.port())
 	}
-	return h, nil
+	switch {
+	case !isLoopback(h.local), network == daemons.NoNetwork:
+	case network == daemons.HostNetwork:
+		h.addr = h.local
+	default: // on docker's own loopback, a container could respond in place of the node
+		h.addr = net.JoinHostPort(hostLoopback, h.port())
+	}
+	return h
 }
 
-// sharesNetwork reports whether the rootless docker of this user runs in the host's network. runtime is
-// the user's XDG_RUNTIME_DIR.
-func sharesNetwork(runtime string) bool {
-	pid, err := os.ReadFile(filepath.Join(runtime, "dockerd-rootless/child_pid"))
-	if err != nil {
-		return false
+// checkRootless returns an error unless this user has a docker that can reach the node. A user who
+// gives hostLoopback may open docker's network later, or start a docker that is too old for the
+// host's network.
+func (h host) checkRootless(daemon daemons.Docker, notes io.Writer) error {
+	given := hostOf(h.addr) == hostLoopback
+	if !given && !h.isLoopback() {
+		return nil
 	}
-	docker, err := os.Readlink(filepath.Join("/proc", strings.TrimSpace(string(pid)), "ns/net"))
-	own, _ := os.Readlink("/proc/self/ns/net")
-	return err == nil && docker == own
+	switch daemon.Network {
+	case daemons.HostNetwork:
+		if given {
+			fmt.Fprintf(notes, "note: this docker is in the host's network, so setup uses %s\n", h.forRootless(daemon.Network).addr)
+		}
+		return nil
+	case daemons.NoNetwork:
+		if !given || !daemon.PredatesHostNetwork() {
+			return errNeedsSudo
+		}
+	case daemons.ClosedNetwork:
+		if !given {
+			return errors.New(closedNetworkAdvice)
+		}
+		fmt.Fprintln(notes, "note: "+closedNetworkAdvice)
+	}
+	fmt.Fprintf(notes, "note: this docker reaches the node at %s, which setup gives no login. For private pulls, docker has to be in the host's network, "+
+		"the default since 29.5. Run setup again right after that change, because this address is then another machine\n", hostLoopback)
+	return nil
+}
+
+// formerURL returns the mirror that an earlier setup has given to a rootless docker if that was in
+// the other network. It is "" if the node is not on loopback.
+func (h host) formerURL() string {
+	switch {
+	case hostOf(h.addr) == hostLoopback:
+		return "http://" + h.local
+	case h.isLoopback():
+		return "http://" + net.JoinHostPort(hostLoopback, h.port())
+	}
+	return ""
 }

@@ -69,9 +69,7 @@ func (r *Runtimes) addDocker(ctx context.Context) {
 	h, uid := r.host, 0
 	if daemon.Rootless {
 		uid = os.Geteuid()
-		if h.isLoopback() && !sharesNetwork(os.Getenv("XDG_RUNTIME_DIR")) {
-			h.addr = hostLoopback + ":" + h.port()
-		}
+		h = h.forRootless(daemon.Network)
 	}
 	r.Docker = daemon
 	r.routers = append(r.routers, newDockerRouter(ctx, h, installOf(dockerInstalls(h, uid), daemon), daemon))
