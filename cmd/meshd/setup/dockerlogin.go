@@ -2,18 +2,25 @@ package setup
 
 import "slices"
 
-// loginCommand returns the command that brings a registry's private pulls into the mesh. It does
-// not suggest copying another user's login, or one that a credential helper renews.
+// loginCommand returns the command that brings a registry's private pulls into the mesh, "" if
+// there is none. It does not suggest copying another user's login, or one that expires.
 func (d dockerRouter) loginCommand(registry string, hosts hostsInUse) string {
-	command := d.setup("--proxy", "--registry", registry)
-	switch {
-	case d.install.rootless && (d.daemon.ClassicStore || !d.isLoopback()):
-		return "docker login " + d.addr + "  # and pull " + d.addr + "/" + registry + "/IMAGE"
-	case d.daemon.ClassicStore:
-	case d.install.rootless, d.ownLogins[registry] != "":
-		command = d.setup("--registry", registry, "--credentials", "docker")
-	case !slices.Contains(d.loggedIn, registry):
-		command = d.setup("--registry", registry, "--credentials", "FILE")
+	if !d.isLoopback() {
+		return "" // each way sends the login by plain HTTP
 	}
-	return hosts.withFolder(registry, command)
+	own, hasOwn := d.ownLogins[registry]
+	mayCopy := !d.daemon.ClassicStore && !hasOnlyExpiringLogins(registry)
+	switch {
+	case mayCopy && own != "" && !expiresSoon(own):
+		return hosts.withFolder(registry, d.setup("--registry", registry, "--credentials", "docker"))
+	case mayCopy && !hasOwn && (d.install.rootless || !slices.Contains(d.loggedIn, registry)):
+		return hosts.withFolder(registry, d.setup("--registry", registry, "--credentials", "FILE"))
+	case !d.install.rootless:
+		return hosts.withFolder(registry, d.setup("--proxy", "--registry", registry))
+	}
+	path, err := mirrorPath(registry)
+	if err != nil {
+		return ""
+	}
+	return "docker login " + d.addr + "  # and pull " + d.addr + "/" + path + "/IMAGE"
 }

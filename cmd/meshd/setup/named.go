@@ -2,7 +2,6 @@ package setup
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -64,11 +63,11 @@ func (f namedFlags) read(ctx context.Context, undo bool) (namedRegistries, error
 // login of the user who has run sudo, if root has none.
 func readLogin(ctx context.Context, source, registry string) (string, error) {
 	login, err := origin.ReadCredentials(ctx, source, registry)
-	if err != nil || login != "" {
-		return login, err
+	if files := ownDockerConfigs(); err == nil && login == "" && len(files) > 1 && exists(files[1]) {
+		login, err = origin.ReadDockerLogin(ctx, files[1], registry)
 	}
-	if source == origin.DockerCredentials {
-		login = readLogins(ownDockerConfigs()...)[registry]
+	if err != nil {
+		return "", err
 	}
 	if login == "" {
 		return "", fmt.Errorf("setup finds no password for %[1]s: run `docker login %[1]s` as the user who runs setup, or name a file with USER:PASSWORD", registry)
@@ -85,11 +84,28 @@ func (n namedRegistries) printPrice(w io.Writer, client string) {
 	}
 }
 
+// warnOfExpiry says which logins will not last. source is the value of --credentials.
+func (n namedRegistries) warnOfExpiry(w io.Writer, source string) {
+	files := []string{source}
+	if source == origin.DockerCredentials {
+		files = ownDockerConfigs()
+	}
+	const then = "Its private pulls then bypass the mesh, or fail without a login of their own, until you run this command again"
+	for _, registry := range n.list() {
+		switch stored, listed := readLogins(files...)[registry]; {
+		case n[registry] == "":
+		case expiresSoon(n[registry]):
+			fmt.Fprintf(w, "warning: the login for %s will expire soon, often within hours. %s\n", registry, then)
+		case listed && stored == "":
+			fmt.Fprintf(w, "warning: the login for %s is from a credential helper, so it may expire within hours. %s\n", registry, then)
+		}
+	}
+}
+
 // accountOf names the account in an Authorization header.
 func accountOf(login string) string {
-	text, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(login, "Basic "))
-	user, password, _ := strings.Cut(string(text), ":")
-	if password == "" {
+	user, password := splitLogin(login)
+	if user == "" || password == "" {
 		return "that account"
 	}
 	return fmt.Sprintf("the account %q", user)
@@ -99,10 +115,8 @@ func accountOf(login string) string {
 func splitRegistry(s string) (registry, path string) {
 	s = strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(s), "https://"), "http://")
 	registry, path, _ = strings.Cut(s, "/")
-	if registry == "index.docker.io" || registry == "registry-1.docker.io" {
-		registry = oci.DockerHub
-	}
-	if path == "v1/" || path == "v2/" {
+	registry = oci.Canonical(registry)
+	if api := strings.TrimSuffix(path, "/"); api == "v1" || api == "v2" {
 		path = ""
 	}
 	return registry, path
@@ -125,6 +139,7 @@ func (c *common) withNamed(ctx context.Context, notes io.Writer, h host, f named
 	switch others := slices.DeleteFunc(withAccount, named.has); {
 	case !c.Undo:
 		h.named = named
+		named.warnOfExpiry(notes, f.Credentials)
 	case len(named) > 0 && len(others) > 0:
 		h.dropped = named
 		c.Undo = false
