@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/routecheck"
 	"github.com/meshd-project/meshd/mirror/grants"
 	"github.com/meshd-project/meshd/mirror/names"
 )
@@ -18,6 +19,9 @@ type Config struct {
 	// TokenKey encrypts the logins in the tokens of clients. Tokens are valid after a restart if the key is
 	// the same: containerd 1.6 asks for no other during a pull. 32 bytes; default: random ones.
 	TokenKey []byte
+
+	// Checks knows the made-up pulls of setup and doctor, which Stats leave out. Default none.
+	Checks *routecheck.Node
 
 	// FirstByteTimeout is how long the mesh may take for the first body byte of a blob. After that, the
 	// registry itself is asked for the blob, unless the mesh still expects it. Default 20 s.

@@ -78,7 +78,9 @@ func (m *Mirror) Close() error {
 func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer m.stats.add(&m.stats.Active, -1)
 	m.stats.add(&m.stats.Active, 1)
-	m.stats.add(&m.stats.Requests, 1)
+	if r.URL.Path != "/v2/" || !m.cfg.Checks.IsRunning() {
+		m.stats.add(&m.stats.Requests, 1)
+	}
 	w.Header().Set("Docker-Distribution-Api-Version", "registry/2.0")
 	// Enough for every answer but a blob, which extends the deadline as it makes progress.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(m.cfg.FirstByteTimeout + m.cfg.ManifestTimeout + m.cfg.WriteTimeout))

@@ -34,6 +34,7 @@ func newProxy(cfg *Config, ca *proxy.CA, f *front, client *origin.Client, own ow
 	c.Proxied = setup.proxied
 	c.Onward = none.WithFallback(setup.proxies)
 	c.Guard = own.guard
+	c.Checks = f.port.checks
 	for _, r := range cfg.Origin.Registries {
 		c.Registries = append(c.Registries, proxy.Registry{Name: r.Host, URLs: r.OwnURLs()})
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/internal/routecheck"
 	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/seed/route"
 )
@@ -40,6 +41,8 @@ type Config struct {
 	CA *CA
 	// Access is that of the mirror. Required.
 	Access Access
+	// Checks responds to the made-up images of setup and doctor. Default none.
+	Checks *routecheck.Node
 
 	// DialTimeout is how long connecting to the target of a tunnel may take. Default 10 s.
 	DialTimeout time.Duration

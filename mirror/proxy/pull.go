@@ -13,6 +13,9 @@ import (
 // serveRegistry answers a request to a registry: pulls by the mirror, everything else by the
 // registry itself.
 func (p *Proxy) serveRegistry(w http.ResponseWriter, r *http.Request, d decision) {
+	if p.cfg.Checks.Serve(w, r) {
+		return
+	}
 	if !mirror.CanServe(r) {
 		p.forwardToRegistry(w, r, d, 0)
 		return
