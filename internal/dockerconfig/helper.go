@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
-	"path/filepath"
 	"strconv"
 	"syscall"
 	"time"
@@ -16,6 +15,8 @@ import (
 	"github.com/docker/docker-credential-helpers/client"
 	"github.com/docker/docker-credential-helpers/credentials"
 	"github.com/google/go-containerregistry/pkg/authn"
+
+	"github.com/meshd-project/meshd/internal/sudo"
 )
 
 // HelperTimeout is how long a credential helper may take.
@@ -73,7 +74,7 @@ func (p program) Output() ([]byte, error) {
 func dropSudo(cmd *exec.Cmd, config string) {
 	id := os.Getenv("SUDO_UID")
 	uid, _ := strconv.ParseUint(id, 10, 32) // 0 without sudo
-	if uid == 0 || os.Geteuid() != 0 || !controls(uint32(uid), config, cmd.Path) {
+	if !sudo.IsCallers(config) && !sudo.IsCallers(cmd.Path) {
 		return
 	}
 	gid, err := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
@@ -85,21 +86,4 @@ func dropSudo(cmd *exec.Cmd, config string) {
 	if u, err := user.LookupId(id); err == nil {
 		cmd.Env = append(cmd.Env, "HOME="+u.HomeDir, "USER="+u.Username, "LOGNAME="+u.Username)
 	}
-}
-
-// controls reports whether a user owns one of the files, or a directory on the way to one.
-func controls(uid uint32, files ...string) bool {
-	for _, file := range files {
-		file, _ = filepath.Abs(file)
-		target, _ := filepath.EvalSymlinks(file) // a missing program does not run
-		for _, path := range []string{file, target} {
-			for ; path != filepath.Dir(path); path = filepath.Dir(path) {
-				var stat syscall.Stat_t
-				if syscall.Stat(path, &stat) == nil && stat.Uid == uid {
-					return true
-				}
-			}
-		}
-	}
-	return false
 }

@@ -1,23 +1,26 @@
-// Package daemons finds out how dockerd and containerd run on this host. Their configuration files
-// do not tell that: flags add settings, and may name other files.
+// Package daemons finds out how dockerd, containerd and podman run on this host, and lets them pull.
+// Their configuration files do not tell all: flags add settings, and may name other files.
 //
 //	process.go  the command lines of the daemons
 //	docker.go   what dockerd says about itself
 //	rootless.go the network of a rootless dockerd
 //	proxy.go    the proxies in their environments
 //	images.go   the names of their images
+//	podman.go   podman's API service
+//	pull.go     pulls by a client's program; cri.go has those of Kubernetes
 package daemons
 
 import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/prometheus/procfs"
+
+	"github.com/meshd-project/meshd/internal/sudo"
 )
 
 // askTimeout bounds each question to another program.
@@ -102,9 +105,7 @@ func isOwn(p procfs.Proc) bool {
 func Output(ctx context.Context, program string, args ...string) string {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.WaitDelay = time.Second
-	out, err := cmd.Output()
+	out, err := sudo.Command(ctx, program, args...).Output()
 	if err != nil {
 		return ""
 	}
@@ -113,11 +114,6 @@ func Output(ctx context.Context, program string, args ...string) string {
 
 // HasContainerd1 reports whether the installed containerd has version 1.
 func HasContainerd1(ctx context.Context) bool { return strings.HasPrefix(containerdVersion(ctx), "1.") }
-
-// ContainerdUsesTransferService reports whether the installed containerd has version 2.1 or later.
-func ContainerdUsesTransferService(ctx context.Context) bool {
-	return isAtLeast(containerdVersion(ctx), release{2, 1})
-}
 
 func containerdVersion(ctx context.Context) string {
 	words := strings.Fields(Output(ctx, "containerd", "--version")) // name, module, version, commit
