@@ -21,7 +21,7 @@ const outagePatience = time.Minute
 // outageFlags are those of `meshd doctor --outage IMAGE...`.
 type outageFlags struct {
 	Image       []string `arg:"" optional:"" placeholder:"IMAGE" help:"Images to check with --outage, named as for docker pull, or hf://OWNER/MODEL."`
-	Outage      bool     `help:"Check whether this host could pull the images if their registry were unavailable now. The check does not contact any registry."`
+	Outage      bool     `help:"Check whether this host could pull the images if their registry were unavailable now. The node contacts no registry for this. Only a client that bypasses the node does, without a login."`
 	Platform    string   `placeholder:"OS/ARCH" help:"Platform of a multi-platform image to check with --outage, or 'all' (default: the node's own)."`
 	Credentials string   `placeholder:"FILE|docker" help:"Client credentials to check with --outage: a file with USER:PASSWORD, a config.json, or 'docker' for those that docker has stored. For a model, give a file with the token. They count only if the runtime would send them to meshd (default: the login that the runtime has stored)."`
 }
@@ -68,7 +68,7 @@ func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes,
 	}
 	var routes []setup.Route
 	if !byPath && !image.Model {
-		routes = runtimes.RoutesTo(image.Registry, image.Repository)
+		routes = runtimes.RoutesTo(ctx, image.Registry, image.Repository)
 	}
 	if len(routes) == 0 {
 		c, err = d.askOutage(ctx, name, own)
@@ -84,6 +84,9 @@ func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes,
 			return c, fmt.Errorf("login of %s: %w", route.Client, err)
 		}
 		c, err = d.askOutage(ctx, name, login)
+		if route.PublicWay == setup.NotChecked {
+			c.Found += " (" + route.String() + ")"
+		}
 		judgeRoute(&c, route, route.Client == "docker" && runtimes.Docker.NeedsAttestations())
 		if err != nil || c.Level == node.Fail {
 			break
@@ -96,9 +99,9 @@ func (d *doctorCommand) checkImage(ctx context.Context, runtimes setup.Runtimes,
 func judgeRoute(c *node.OutageCheck, route setup.Route, needsAttestations bool) {
 	fail := func(found, do string) { c.Level, c.Found, c.Do = node.Fail, found, do }
 	switch {
-	case !route.Public:
+	case route.PublicWay.MissesMesh(), route.PublicWay == setup.AfterReload:
 		fail(route.String(), route.Remedy())
-	case c.Level == node.Fail && !route.Private:
+	case c.Level == node.Fail && route.PrivateWay.MissesMesh():
 		fail(c.Found+" ("+route.String()+")", "if the image is private: "+route.Remedy()+"; "+c.Do)
 	case c.Level == node.Fail, !c.Attested, !needsAttestations:
 	case c.AttestationsMissing:

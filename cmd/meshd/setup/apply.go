@@ -15,12 +15,12 @@ import (
 type plan struct {
 	parts   []part
 	prepare func() error // runs before the first file is written; may be nil
-	client  *client      // nil if the client cannot be asked
-	router  func(host) router
+	family  string       // see findClients
+	clients func(host) []client
 }
 
-// apply computes all edits, shows them, writes them, prints which way pulls take and what is left
-// to do, and checks the node and the client.
+// apply computes all edits, shows them, writes them, lets the clients show which way pulls take,
+// prints that and what is left to do, and checks the node.
 func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) error {
 	edits, err := c.edits(p.parts)
 	if err != nil {
@@ -37,34 +37,39 @@ func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) err
 		}
 	}
 	if c.Undo {
-		c.printNextStep(std, edits)
+		c.printNextStep(std, edits, nil)
 		return nil
 	}
 	if c.DryRun {
 		h.files = filesAfter(edits)
 	}
 	h.reloads = reloadsOf(edits)
-	router := p.router(h)
-	routes := c.probe(ctx, h, routesOf(h, router)...)
+	clients := p.clients(h)
+	routes := c.probe(ctx, h, withCallersRoutes(ctx, h, clients, p.family, ""))
 	printRoutes(std.Out, routes)
 	if advice := unpack.Advice(h.root); advice != "" {
 		fmt.Fprintf(std.Out, "note: %s\n", advice)
 	}
-	c.printNextStep(std, edits)
+	c.printNextStep(std, edits, routes)
 	if err := h.failureOf(routes); err != nil {
 		return err
 	}
 	if c.DryRun || h.root != "/" && c.Check == "" {
 		return nil
 	}
-	if p.client != nil && h.root == "/" {
-		p.client.check(ctx, h, std.Out)
+	if err := h.checkMirror(ctx); err != nil {
+		return err
 	}
-	return c.checkNode(ctx, std, h, router)
+	fmt.Fprintf(std.Out, "the mirror on %s answers\n", h.local)
+	printClients(std.Out, routes)
+	if c.Check == "" {
+		return nil
+	}
+	return c.checkPull(ctx, std.Out, h, clients, p.family)
 }
 
 // probe lets the node try the registries of the routes, if it runs.
-func (c *common) probe(ctx context.Context, h host, routes ...Route) []Route {
+func (c *common) probe(ctx context.Context, h host, routes []Route) []Route {
 	if h.root != "/" || c.DryRun {
 		return routes
 	}
@@ -92,7 +97,7 @@ func (c *common) isOldNode(ctx context.Context) bool {
 func (h host) failureOf(routes []Route) error {
 	for _, r := range routes {
 		switch {
-		case r.fails():
+		case r.PublicWay == Fail:
 			return fmt.Errorf("pulls from %s fail with meshd as docker's proxy. Mend that before you restart docker, or run setup with --undo", r.Registry)
 		case r.refused && h.named[r.Registry] != "":
 			return fmt.Errorf("%s refuses the login of --credentials: run setup again with a valid one", r.Registry)
@@ -124,12 +129,22 @@ func (c *common) makeEdit(std cli.Streams, e edit) error {
 }
 
 // printNextStep prints what the user has to do for the edits to take effect.
-func (c *common) printNextStep(std cli.Streams, edits []edit) {
+func (c *common) printNextStep(std cli.Streams, edits []edit, routes []Route) {
 	reloads := reloadsOf(edits)
+	waits := len(reloads) > 0
+	for _, r := range routes {
+		if r.Variant != serviceVariant || r.PublicWay != AfterReload {
+			continue
+		}
+		waits = true
+		if r.Command != "" && r.User == "" && !slices.Contains(reloads, r.Command) {
+			reloads = append(reloads, r.Command)
+		}
+	}
 	switch {
 	case !slices.ContainsFunc(edits, edit.changes):
 		fmt.Fprintln(std.Out, "nothing to change")
-	case len(reloads) == 0:
+	case !waits:
 		fmt.Fprintln(std.Out, "no restart needed")
 	}
 	for _, command := range reloads {
@@ -161,24 +176,4 @@ func (c *common) edits(parts []part) ([]edit, error) {
 		edits, errs = append(edits, e), append(errs, err)
 	}
 	return edits, errors.Join(errs...)
-}
-
-// checkNode checks that the mirror answers and, with --check, that images can be pulled through
-// it.
-func (c *common) checkNode(ctx context.Context, std cli.Streams, h host, r router) error {
-	if err := h.checkMirror(ctx); err != nil {
-		return err
-	}
-	fmt.Fprintf(std.Out, "the mirror on %s answers\n", h.local)
-	if c.Check == "" {
-		return nil
-	}
-	if err := c.checkPull(ctx, h, r); err != nil {
-		return err
-	}
-	fmt.Fprintf(std.Out, "a pull of %s passes through it\n", c.Check)
-	for _, command := range h.reloads {
-		fmt.Fprintf(std.Out, "note: that holds once you have run: %s\n", command)
-	}
-	return nil
 }

@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/sudo"
 	"github.com/meshd-project/meshd/node"
 )
 
@@ -156,16 +156,6 @@ var stores = []struct {
 	{"etc/pki/trust/anchors", []string{"update-ca-certificates"}, []string{"update-ca-certificates"}},                      // SUSE
 }
 
-// systemTrustsNode reports whether `meshd ca install --system` was run.
-func (h host) systemTrustsNode() bool {
-	for _, s := range stores {
-		if exists(h.path(filepath.Join(s.dir, caName))) {
-			return true
-		}
-	}
-	return false
-}
-
 func (c *caInstall) system(ctx context.Context, std cli.Streams, data []byte) error {
 	for _, s := range stores {
 		dir := filepath.Join(c.Root, s.dir)
@@ -192,7 +182,7 @@ func (c *caInstall) system(ctx context.Context, std cli.Streams, data []byte) er
 func (c *caInstall) update(ctx context.Context, std cli.Streams, program []string) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	if out, err := exec.CommandContext(ctx, program[0], program[1:]...).CombinedOutput(); err != nil {
+	if out, err := sudo.Command(ctx, program[0], program[1:]...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w\n%s", strings.Join(program, " "), err, out)
 	}
 	fmt.Fprintln(std.Out, "Restart docker, containerd and CRI-O: they read the system's certificates when they start.")

@@ -15,6 +15,7 @@ type Command struct {
 	Containerd containerdCommand `cmd:"" help:"Make containerd, nerdctl and Kubernetes pull through meshd (hosts.toml, config.toml)."`
 	Podman     podmanCommand     `cmd:"" help:"Make podman, buildah and skopeo pull through meshd (registries.conf.d)."`
 	Crio       crioCommand       `cmd:"" help:"Make CRI-O pull through meshd (registries.conf.d)."`
+	Routes     routesCommand     `cmd:"" hidden:"" help:"Print the routes of this user's clients for the process that runs under sudo."`
 }
 
 // common has the flags that all subcommands of `meshd setup` share, whichever client they set up.
@@ -25,7 +26,7 @@ type common struct {
 	CopyProxy   bool     `help:"Let the node use the client's HTTP proxy, with its password."`
 	Undo        bool     `help:"Remove what setup added, and preserve changes that others have made since."`
 	DryRun      bool     `help:"Show the changes without making them."`
-	Check       string   `placeholder:"IMAGE" help:"Test the setup: fail unless a pull of this image would use the mesh. Setup fetches its manifest and config as the client would."`
+	Check       string   `placeholder:"IMAGE" help:"Test the setup: fail unless a pull of this image would use the mesh. The client requests a made-up image beside it, and setup fetches its manifest and config."`
 	Root        string   `default:"/" placeholder:"DIR" help:"Directory to treat as the host's root, to prepare a disk image or chroot. Unless it is /, setup does not check that the node is running."`
 
 	cli.AdminFlags
@@ -83,12 +84,9 @@ func (c *containerdCommand) setUp(ctx context.Context, std cli.Streams, h host) 
 		return err
 	}
 	h.named.printPrice(std.Out, "containerd")
-	cl := containerdClient
-	if config != defaultContainerdConfig {
-		cl.command = []string{"containerd", "--config", config, "config", "dump"}
-	}
 	return c.apply(ctx, std, h, plan{
-		parts: append(parts, h.recordPart("containerd", r)), client: &cl, router: func(h host) router { return newRouter(h) },
+		parts: append(parts, h.recordPart("containerd", r)), family: "containerd",
+		clients: func(h host) []client { return containerdClients(ctx, h, newRouter(h)) },
 	})
 }
 
@@ -114,11 +112,21 @@ type registriesFlags struct {
 type podmanCommand struct {
 	common
 	registriesFlags
+	User bool `help:"Change only this user's settings, in ~/.config/containers. A user who has a registries.conf there needs that."`
 }
 
 // Run sets podman, buildah and skopeo up.
 func (c *podmanCommand) Run(ctx context.Context, std cli.Streams) error {
-	return c.registries(ctx, std, "podman", c.registriesFlags, "", &podmanClient)
+	h, err := c.host()
+	if err != nil {
+		return err
+	}
+	if c.User {
+		h = h.forUser()
+	}
+	return c.registries(ctx, std, h, c.registriesFlags, "", plan{
+		family: "podman", clients: func(h host) []client { return podmanClients(ctx, h) },
+	})
 }
 
 type crioCommand struct {
@@ -128,28 +136,33 @@ type crioCommand struct {
 
 // Run sets CRI-O up.
 func (c *crioCommand) Run(ctx context.Context, std cli.Streams) error {
-	return c.registries(ctx, std, "crio", c.registriesFlags, "systemctl reload crio", nil)
-}
-
-func (c *common) registries(ctx context.Context, std cli.Streams, name string, f registriesFlags, reload string, cl *client) error {
 	h, err := c.host()
 	if err != nil {
 		return err
 	}
-	r, err := h.readRecord(containersRecord)
-	if err != nil {
-		return err
-	}
-	if err := r.copyProxy(h, name, containersProxy(ctx, h, name)); err != nil {
-		return err
-	}
-	parts, insecure, err := registries(h, f, reload, c.notes(std))
-	if err != nil {
-		return err
-	}
-	r.Insecure = insecure
-	return c.apply(ctx, std, h, plan{
-		parts: append(parts, h.recordPart(containersRecord, r)), client: cl,
-		router: func(h host) router { return newContainersRouter(ctx, h, name) },
+	return c.registries(ctx, std, h, c.registriesFlags, "systemctl reload crio", plan{
+		family: "crio", clients: func(h host) []client { return []client{crioClient(ctx, h)} },
 	})
+}
+
+// registries adds the parts for podman and CRI-O to a plan, and applies it.
+func (c *common) registries(ctx context.Context, std cli.Streams, h host, f registriesFlags, reload string, p plan) error {
+	if h.userDir != "" && c.CopyProxy {
+		return cli.Usagef("--copy-proxy changes settings of the node, so it does not work with --user")
+	}
+	r, err := h.readRecord(containersRecord)
+	if err != nil && h.userDir == "" {
+		return err
+	}
+	if err := r.copyProxy(h, p.family, containersProxy(ctx, h, p.family)); err != nil {
+		return err
+	}
+	p.parts, r.Insecure, err = registries(h, f, reload, c.notes(std))
+	if err != nil {
+		return err
+	}
+	if h.userDir == "" {
+		p.parts = append(p.parts, h.recordPart(containersRecord, r))
+	}
+	return c.apply(ctx, std, h, p)
 }

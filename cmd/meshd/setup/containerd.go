@@ -70,7 +70,7 @@ func containerd(h host, config string, notes io.Writer) ([]part, error) {
 	parts := hostsParts(h, dirs)
 	for i, f := range c {
 		p := part{
-			path: f.path, reload: "systemctl restart containerd", // it reads hosts.toml at each pull, but config.toml only when it starts
+			path: f.path, reload: restartContainerd, // it reads hosts.toml at each pull, but config.toml only when it starts
 			add: removeConfigBlock, remove: removeConfigBlock, noBackup: i > 0,
 		}
 		switch {

@@ -62,15 +62,6 @@ func TestIPv6MirrorForContainerd(t *testing.T) {
 	if err != nil || !strings.Contains(said, "containerd 1 cannot read the address [::1]:65001") {
 		t.Errorf("%v\n%s", err, said)
 	}
-	h := host{root: root, addr: "[::1]:65001"}
-	for config, want := range map[string]bool{
-		"version = 2\n[plugins.'io.containerd.grpc.v1.cri'.registry]\nconfig_path = '/etc/containerd/certs.d'\n":   false,
-		"version = 3\n[plugins.'io.containerd.cri.v1.images'.registry]\nconfig_path = '/etc/containerd/certs.d'\n": true,
-	} {
-		if got := containerdClient.uses([]byte(config), h); got != want {
-			t.Errorf("the mirror is used: %v, want %v with\n%s", got, want, config)
-		}
-	}
 }
 
 // In a hosts.toml with other settings, an IPv6 address would make containerd 1 ignore these too.

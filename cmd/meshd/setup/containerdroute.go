@@ -2,32 +2,26 @@ package setup
 
 import (
 	"context"
-	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
 	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/internal/hostmirrors"
 )
 
 const containerdSocket = "/run/containerd/containerd.sock"
 
-// containerdRouter follows the rules of containerd's pulls for Kubernetes. If that plugin is off,
-// it follows those of nerdctl.
+// containerdRouter reads the files of containerd's pulls for Kubernetes, or those of nerdctl.
 type containerdRouter struct {
 	host
-	config    containerdConfig
-	flags     []string  // that setup needs to find this containerd
-	dirs      []string  // of config_path
-	started   time.Time // zero if it does not run
-	transfers bool      // its version pulls with the transfer service by default
-	proxy     clientsetup.Proxy
-	loggedIn  []string
-	images    func() []string
+	config     containerdConfig
+	flags      []string // that setup needs to find this containerd
+	dirs       []string // of config_path
+	isNerdctls bool
+	proxy      clientsetup.Proxy
+	loggedIn   []string
+	images     func() []string
 }
 
 // newContainerdRouter returns the router for a config.toml. certsDir replaces its config_path.
@@ -54,11 +48,28 @@ func newContainerdRouter(ctx context.Context, h host, config, certsDir string) c
 	}
 	c.dirs = h.paths(dirs)
 	if h.root == "/" {
-		c.transfers = daemons.ContainerdUsesTransferService(ctx)
-		c.started = daemons.RunsSince("containerd")
 		c.proxy = daemons.ProxyOf(ctx, "containerd", "containerd")
 	}
 	return c
+}
+
+// forNerdctl returns the router of nerdctl, which has folders of its own and ignores config_path.
+func (c containerdRouter) forNerdctl() containerdRouter {
+	if len(c.dirs) > 0 && !slices.Contains(c.dirs, c.path(defaultCertsDir)) {
+		c.flags = []string{"--certs-dir", defaultCertsDir}
+	}
+	c.dirs = c.paths([]string{defaultCertsDir, dockerCertsDir})
+	c.isNerdctls = true
+	return c
+}
+
+func (c containerdRouter) socket() string {
+	for _, f := range c.config {
+		if address, _ := lookup(f.doc, "grpc", "address").(string); address != "" {
+			return address
+		}
+	}
+	return containerdSocket
 }
 
 func (c containerdRouter) setup(args ...string) string {
@@ -77,7 +88,7 @@ func (c containerdRouter) table(name string) map[string]any {
 
 func (c containerdRouter) registries() []string {
 	names := slices.Concat(registriesIn(c.dirs...), c.loggedIn, registriesOf(slices.Collect(maps.Keys(c.table("configs")))))
-	if !c.started.IsZero() && exists(containerdSocket) {
+	if c.root == "/" && exists(containerdSocket) {
 		names = append(names, registriesOfImages(c.images())...)
 	}
 	return names
@@ -85,59 +96,42 @@ func (c containerdRouter) registries() []string {
 
 func (c containerdRouter) route(registry, _ string) Route {
 	noted, _ := c.readRecord("containerd") // setup reports errors
-	r := newRoute("containerd", registry, c.proxy, noted.Proxy, c.setup)
+	r := newRoute(registry, c.proxy, noted.Proxy, c.setup)
 	hosts := c.hostsInUse(c.dirs, registry)
 	r.newLogin = hosts.withFolder(registry, c.setup("--registry", registry, "--credentials", "FILE"))
-	switch {
-	case c.needsRestart():
-		return r.bypass("containerd has not been restarted since setup", "systemctl restart containerd")
-	case c.misreadsConfigPath():
-		return r.bypassWithAdvice("containerd takes the list in config_path for one directory", "move all files to "+c.dirs[0]+", and name only that directory")
-	case len(c.dirs) > 0:
-		r = hosts.follow(c.host, r, c.setup(), c.setup("--registry", registry))
-	case !c.firstEndpointIsMeshd(registry):
-		return r.bypass("containerd has no config_path", c.setup())
-	}
+	r.keepsLogin = "containerd sends the login in its registry.configs only to the registry itself"
 	r.loggedIn = lookup(c.table("configs"), apiHost(registry), "auth") != nil
-	hasHeader := r.login != "" || hosts.hiddenLogin
-	if r.Public && r.loggedIn && !hasHeader {
-		return r.onlyPublic("containerd sends the login in its registry.configs only to the registry itself", r.newLogin)
+	switch {
+	case c.isNerdctls:
+		r.keepsLogin = "nerdctl sends its login only to the registry itself"
+		r.loggedIn = slices.Contains(c.loggedIn, registry)
+		r.newLogin = c.copyLoginCommand(registry, hosts)
+	case len(c.dirs) == 0:
+		return r.bypass("containerd has no config_path", c.setup())
+	case len(c.dirs) > 1:
+		r.unread = fault{why: "containerd needs a restart, or takes the list in config_path for one directory. Then move all files to " + c.dirs[0] + ", and name only that directory", command: restartContainerd}
+	default:
+		r.unread = fault{"containerd has not been restarted since setup", restartContainerd}
+	}
+	r = hosts.follow(c.host, r, c.setup(), c.setup("--registry", registry))
+	keepsLogin := (r.loggedIn || c.isNerdctls) && !hosts.hasLogin(c.host)
+	if r.why == "" && keepsLogin {
+		return r.withoutLogin()
 	}
 	return r
 }
 
-// firstEndpointIsMeshd reports whether the table registry.mirrors, which came before hosts.toml,
-// sends pulls to meshd.
-func (c containerdRouter) firstEndpointIsMeshd(registry string) bool {
-	for _, key := range []string{registry, "*"} {
-		if endpoints, _ := lookup(c.table("mirrors"), key, "endpoint").([]any); len(endpoints) > 0 {
-			return c.isMeshd(hostmirrors.Mirror{URL: fmt.Sprint(endpoints[0])})
-		}
-	}
-	return false
-}
+const restartContainerd = "systemctl restart containerd"
 
-// misreadsConfigPath reports whether pulls go through the transfer service, which knows no lists.
-func (c containerdRouter) misreadsConfigPath() bool {
-	if len(c.dirs) < 2 || !c.transfers {
-		return false
+// copyLoginCommand returns the command that gives meshd a login for nerdctl's pulls. It returns ""
+// if such a login would soon expire.
+func (c containerdRouter) copyLoginCommand(registry string, hosts hostsInUse) string {
+	own := readLogins(c.paths(ownDockerConfigs())...)[registry]
+	switch {
+	case hasOnlyExpiringLogins(registry), own != "" && expiresSoon(own):
+		return ""
+	case own != "":
+		return hosts.withFolder(registry, c.setup("--registry", registry, "--credentials", "docker"))
 	}
-	return !slices.ContainsFunc(c.config, func(f containerdFile) bool {
-		return lookup(f.doc, "plugins", imagesPlugin, "use_local_image_pull") == true
-	})
-}
-
-// needsRestart reports whether setup has set config_path after containerd's start. The backup shows
-// when that was, even if somebody has edited the file since.
-func (c containerdRouter) needsRestart() bool {
-	if c.started.IsZero() || len(c.reloads) > 0 {
-		return false
-	}
-	return slices.ContainsFunc(c.config, func(f containerdFile) bool {
-		info, err := os.Stat(f.path + backupSuffix)
-		if err != nil {
-			info, err = os.Stat(f.path)
-		}
-		return f.block && err == nil && info.ModTime().Sub(c.started) > time.Second
-	})
+	return hosts.withFolder(registry, c.setup("--registry", registry, "--credentials", "FILE"))
 }

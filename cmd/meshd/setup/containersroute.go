@@ -23,21 +23,25 @@ const (
 	kubeletLogins      = "/var/lib/kubelet/config.json"
 )
 
-// containersRouter follows the rules of podman and CRI-O.
+// containersRouter reads the files of podman and CRI-O.
 type containersRouter struct {
 	host
-	client     string
-	users      configuredRegistries // the user's entries
-	own        configuredRegistries // those of registriesOwn
-	overrides  configuredRegistries // those of registriesOverride
-	all        configuredRegistries // the entries in force
-	podmanInfo string               // what podman says of its registries; "" if it was not asked
-	logins     logins
-	used       []string
-	proxy      clientsetup.Proxy
+	client    string
+	users     configuredRegistries // the user's entries
+	own       configuredRegistries // those of registriesOwn
+	overrides configuredRegistries // those of registriesOverride
+	all       configuredRegistries // the entries in force
+	logins    logins
+	used      []string
+	proxy     clientsetup.Proxy
 }
 
 func newContainersRouter(ctx context.Context, h host, client string) containersRouter {
+	system := h
+	system.userDir = ""
+	if client == "podman" && h.hasUsersRegistries() {
+		h = h.forUser()
+	}
 	c := containersRouter{
 		host: h, client: client, logins: readLogins(h.podmanAuthFiles()...), proxy: containersProxy(ctx, h, client),
 		own: h.ownEntries(registriesOwn), overrides: h.ownEntries(registriesOverride), all: configuredRegistries{},
@@ -48,10 +52,8 @@ func newContainersRouter(ctx context.Context, h host, client string) containersR
 			c.all.put(e)
 		}
 	}
-	if client == "podman" && h.root == "/" && h.files == nil {
-		c.podmanInfo = daemons.Output(ctx, podmanClient.command[0], podmanClient.command[1:]...)
-	}
 	c.used = slices.DeleteFunc(sortedSet(
+		registriesOf(slices.Collect(maps.Keys(system.ownEntries(registriesOwn)))),
 		c.logins.registries(), readLogins(h.path(kubeletLogins)).registries(), registriesOfImages(h.storedImages()),
 		registriesIn(h.path(containersCertsDir)), registriesOf(slices.Collect(maps.Keys(c.all))),
 	), func(name string) bool { return !h.isRemote(name) || c.all.entry(name).Blocked })
@@ -87,23 +89,27 @@ func (c containersRouter) setup(registry string, args ...string) string {
 	if len(names) > 0 && !slices.Equal(names, wellKnown) {
 		args = append(args, "--registry", strings.Join(names, ","))
 	}
+	if c.isRootless() && c.userDir == "" {
+		return "sudo " + c.command(c.client, args...)
+	}
 	return c.command(c.client, args...)
 }
 
 func (c containersRouter) route(registry, repository string) Route {
 	setup := func(args ...string) string { return c.setup(registry, args...) }
 	noted, _ := c.readRecord(containersRecord) // setup reports errors
-	r := newRoute(c.client, registry, c.proxy, noted.Proxy, setup)
+	r := newRoute(registry, c.proxy, noted.Proxy, setup)
 	r.loggedIn = slices.Contains(c.logins.registries(), registry)
 	r.certs = filepath.Join(c.path(containersCertsDir), registry)
 	name := path.Join(registry, repository)
 	e := c.all.entry(name)
+	r.keepsLogin = c.client + " sends a login only to the host that it was given for"
+	r.unread = c.unread(registry)
+	if mirror, err := mirrorPath(registry); err == nil {
+		r.newLogin = c.loginCommand(c.addr + "/" + mirror)
+	}
 	if len(e.Mirror) == 0 || !c.isMirrorOfNode(e.Mirror[0]) {
 		return c.withoutMirror(r, name, e)
-	}
-	if c.podmanInfo != "" && !strings.Contains(c.podmanInfo, `"`+e.Mirror[0].Location+`"`) {
-		const dir = "~/.config/containers/registries.conf.d"
-		return r.bypass("this user's podman does not read "+e.file, "mkdir -p "+dir+" && cp "+shellWord(e.file)+" "+dir)
 	}
 	if c.overrides.entry(name).file != "" && c.overridesAreOld() {
 		r.outdated = true
@@ -123,7 +129,19 @@ func (c containersRouter) route(registry, repository string) Route {
 			return r
 		}
 	}
-	return r.onlyPublic(c.client+" sends a login only to the host that it was given for", r.newLogin)
+	return r.withoutLogin()
+}
+
+// unread returns the fault of a client that ignores the files in which setup has named meshd.
+func (c containersRouter) unread(registry string) fault {
+	switch {
+	case c.client == "crio":
+		return fault{"CRI-O has not read its settings since setup", "systemctl reload crio"}
+	case c.userDir != "":
+		return fault{}
+	}
+	c.host = c.forUser()
+	return fault{"this podman does not read " + c.path(registriesDir), c.setup(registry)}
 }
 
 // isLoginOfAnotherMirror reports whether a login is also stored for another registry's path at
@@ -140,6 +158,7 @@ func (c containersRouter) isLoginOfAnotherMirror(login, location string) bool {
 
 // withoutMirror returns the route of a name whose entry does not begin with meshd.
 func (c containersRouter) withoutMirror(r Route, name string, e registryEntry) Route {
+	r.shadowed = slices.ContainsFunc(e.Mirror, c.isMirrorOfNode)
 	signed, _ := separatelySigned(c.host)
 	if isSigned, _ := signed.of(name); isSigned {
 		return r.bypassWithAdvice("policy.json wants signatures that a mirror would hide", "use meshd as the client's proxy (docs/proxy.md)")
@@ -150,6 +169,8 @@ func (c containersRouter) withoutMirror(r Route, name string, e registryEntry) R
 		return r.bypassWithAdvice("a mirror's path cannot have this name", "give the registry a host name")
 	case e.Blocked:
 		return r.bypassWithAdvice(e.file+" blocks it", "")
+	case e.file == "" && c.userDir != "":
+		r = r.bypass(c.usersRegistriesFile()+" replaces the settings in /etc/containers", c.setup(r.Registry))
 	case e.file == "":
 		r = r.bypass("it has no mirror in registries.conf", c.setup(r.Registry))
 	default:

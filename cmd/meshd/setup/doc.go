@@ -18,7 +18,7 @@
 //	block.go            edits of TOML files that leave all other bytes as they are
 //	mirrors.go          where meshd belongs among the mirrors that a client has
 //	record.go           what setup tells the node
-//	client.go, probe.go checking that the client uses the mirror, and that the mirror responds
+//	probe.go            --check, and whether the mirror responds
 //	ca.go               meshd ca
 //
 // docker and containerd:
@@ -46,15 +46,20 @@
 //	override.go         --override
 //	signatures.go       policy.json and registries.d
 //
-// Which way pulls take, for setup and for `meshd doctor`:
+// Which way pulls take, for setup and for `meshd doctor`. The real client proves a route. Its files
+// only name the reason for a bypass, and the remedy:
 //
-//	route.go            Route, and the table of routes
-//	runtimes.go         which clients the host has
-//	logins.go           at which registries its users are logged in
-//	hostsroute.go       the rules of hosts.toml; dockerroute.go, containerdroute.go and
-//	                    containersroute.go have those of each client
-//	planned.go          the files as they would be after --dry-run
+//	route.go            Route; routetable.go prints the table of routes
+//	prove.go            a client pulls a made-up image, and the node says what has arrived
+//	clients.go          the clients that can be asked
+//	runtimes.go         which of them the host has
+//	caller.go           those of the user who has run sudo
 //	nodeprobe.go        whether the node can read from the registry
+//	hostsroute.go       the faults of a hosts.toml; dockerroute.go, containerdroute.go and
+//	                    containersroute.go have those of each client
+//	dockerlogin.go      the remedy for docker's private pulls
+//	logins.go           at which registries the host's users are logged in
+//	planned.go          the files as they would be after --dry-run
 //
 // # How a change is made
 //

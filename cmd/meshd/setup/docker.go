@@ -102,10 +102,7 @@ func (c *dockerCommand) setUp(ctx context.Context, std cli.Streams, h host, daem
 		defer fmt.Fprintf(std.Out, "note: builds need a restart of docker, which stops running containers: %s. "+
 			"Until then they keep their old route to the repositories that they have been using\n", inUse.restart)
 	}
-	p := plan{parts: parts, client: &dockerClient, router: func(h host) router { return newDockerRouter(ctx, h, inUse, daemon) }}
-	if d.settings.elsewhere != "" && !daemon.ClassicStore {
-		p.client = nil // meshd is not in daemon.json, and docker info does not show hosts.toml
-	}
+	p := plan{parts: parts, family: "docker", clients: func(h host) []client { return []client{dockerClient(ctx, h, inUse, daemon)} }}
 	if hub := slices.Contains(r.Proxied, oci.DockerHub); hub || slices.Contains(old.Proxied, oci.DockerHub) {
 		fmt.Fprintln(notes, "note: for Docker Hub, docker needs the node's CA in the system's store, which all programs trust")
 		ca := caInstall{caDir: caDir{h.path(h.dataDir)}, System: true, Undo: !hub, Root: h.root}

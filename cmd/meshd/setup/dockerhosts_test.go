@@ -95,7 +95,7 @@ func TestDaemonJSONChangesOnlyIfDockerNeedsIt(t *testing.T) {
 			if changed := h.files()[daemonJSON] != before[daemonJSON]; changed != row.needed || strings.Contains(said, "then: ") != row.needed {
 				t.Errorf("setup said:\n%s", said)
 			}
-			if r := h.route("docker.io"); !row.needed && !r.Public {
+			if r := h.route("docker.io"); !row.needed && r.PublicWay.MissesMesh() {
 				t.Error(r)
 			}
 			if hub := h.files()[hubDir+hostsFile]; !row.needed && strings.Contains(hub, "cache.test") != (row.files[daemonJSON] == cache) {

@@ -12,7 +12,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// dockerRouter follows docker's rules. A docker that does not respond is taken to have containerd's
+// dockerRouter reads docker's files. A docker that does not respond is taken to have containerd's
 // image store, as new installations do.
 type dockerRouter struct {
 	dockerSetup
@@ -35,9 +35,6 @@ func newDockerRouter(ctx context.Context, h host, install dockerInstall, daemon 
 
 func (d dockerRouter) setup(args ...string) string { return d.command("docker", args...) }
 
-// judgesDaemon reports whether the running daemon counts, and not only its files.
-func (d dockerRouter) judgesDaemon() bool { return d.daemon.Version != "" && len(d.reloads) == 0 }
-
 func (d dockerRouter) registries() []string {
 	insecure, _ := d.settings.insecure()
 	configured := slices.DeleteFunc(append(insecure, registriesIn(d.install.certs)...), func(name string) bool {
@@ -50,88 +47,78 @@ func (d dockerRouter) registries() []string {
 }
 
 func (d dockerRouter) route(registry, _ string) Route {
-	r := newRoute("docker", registry, d.companyProxy(d.record), d.record.Proxy, d.setup)
+	r := newRoute(registry, d.companyProxy(d.record), d.record.Proxy, d.setup)
 	r.loggedIn = slices.Contains(d.loggedIn, registry)
 	r.certs = d.ownFolder(d.install.certs, registry)
 	hosts := d.hostsInUse([]string{d.install.certs}, registry)
-	ca, _ := d.files.read(filepath.Join(r.certs, caName))
+	r.keepsLogin = "docker sends its login only to the registry itself"
+	r.newLogin = d.loginCommand(registry, hosts)
+	if d.install.rootless {
+		r.unread = fault{"docker has not been restarted since setup, or does not reach the node", d.setup() + " && " + d.install.restart}
+	}
 	switch {
-	case slices.Contains(d.record.Proxied, registry), d.isProxiedByHand(registry, ca):
-		return d.byProxy(r, ca)
+	case slices.Contains(d.record.Proxied, registry):
+		return d.byProxy(r)
 	case registry == oci.DockerHub && (d.daemon.ClassicStore || !hosts.hasMirrors()):
-		return d.byRegistryMirrors(r, hosts)
+		return d.byRegistryMirrors(r)
 	case d.daemon.ClassicStore:
-		return r.bypass("the classic image store has mirrors only for docker.io", d.loginCommand(registry, hosts))
+		return r.bypass("the classic image store has mirrors only for docker.io", r.newLogin)
 	}
 	return d.byHosts(r, hosts)
 }
 
-func (d dockerRouter) usesNodeAsProxy(registry string) bool {
-	return d.isOwnProxy(proxyFor(d.daemon.Proxy, registry, false))
-}
-
-// isProxiedByHand reports whether the operator has taken the steps of --proxy without setup.
-func (d dockerRouter) isProxiedByHand(registry string, ca []byte) bool {
-	if len(d.record.Proxied) > 0 || slices.Contains(d.reloads, d.install.restart) {
-		return false
-	}
-	return d.usesNodeAsProxy(registry) && (ca != nil || d.systemTrustsNode())
-}
-
-func (d dockerRouter) byProxy(r Route, ca []byte) Route {
+// byProxy returns the route of a registry for which setup has made the node docker's proxy.
+func (d dockerRouter) byProxy(r Route) Route {
 	again := d.setup("--proxy", "--registry", r.Registry)
-	if !slices.Contains(d.record.Proxied, r.Registry) {
-		r.addRule = again
-		return r
-	}
-	r.proxied = !d.judgesDaemon() || d.usesNodeAsProxy(r.Registry)
-	if _, current, err := (caDir{d.path(d.dataDir)}).certificate(); err == nil && !bytes.Equal(ca, current) {
-		return r.bypass("docker does not trust the node's current CA", again)
-	}
+	isRunning := d.daemon.Version != "" && len(d.reloads) == 0
+	r.proxied = !isRunning || d.isOwnProxy(proxyFor(d.daemon.Proxy, r.Registry, false))
+	ca, _ := d.files.read(filepath.Join(r.certs, caName))
+	_, current, err := (caDir{d.path(d.dataDir)}).certificate()
 	switch {
+	case err == nil && !bytes.Equal(ca, current):
+		r.outdated = true
+		return r.bypass("docker does not trust the node's current CA", again)
 	case r.proxied:
 		return r
 	case d.wroteProxies(d.record):
-		return r.bypass("docker has not been restarted since setup", d.install.restart)
+		r = r.bypass("docker has not been restarted since setup", d.install.restart)
 	case hasBlock(d.path(dropInFile)):
-		return r.bypass("docker has not been restarted since setup, or an EnvironmentFile overrides "+dropInFile, restartWithDropIn)
+		r = r.bypass("docker has not been restarted since setup, or an EnvironmentFile overrides "+dropInFile, restartWithDropIn)
+	default:
+		r = r.bypass("meshd is no longer docker's proxy", again)
 	}
-	return r.bypass("meshd is no longer docker's proxy", again)
+	r.keepsLogin, r.newLogin = r.why, r.Command // public pulls may still reach the mirror
+	return r
 }
 
 // byRegistryMirrors returns the route to docker.io by dockerd's own list of mirrors.
-func (d dockerRouter) byRegistryMirrors(r Route, hosts hostsInUse) Route {
+func (d dockerRouter) byRegistryMirrors(r Route) Route {
 	mirrors := d.mirrors()
-	running := hostmirrors.Daemon{Mirrors: d.daemon.Mirrors}.List(filepath.Dir(d.install.certs))
-	isRunning := d.judgesDaemon() && slices.IndexFunc(running, d.isMeshd) == 0
 	switch i := slices.IndexFunc(mirrors, d.isMeshd); {
-	case isRunning:
 	case i != 0 && d.settings.elsewhere != "":
+		r.shadowed = i > 0
 		return r.bypassWithAdvice("dockerd gets its mirrors from "+d.settings.elsewhere, "make "+d.url()+" the first mirror there, and restart docker")
 	case i < 0:
 		return r.bypass(mirrorsKey+" does not name meshd", d.setup())
 	case i > 0:
 		return r.behind(mirrors[0], d.install.daemon, d.setup())
-	case d.judgesDaemon():
-		return r.bypass("docker has not read "+d.install.daemon+" since setup", d.install.reload)
+	case !slices.Contains(d.daemon.Mirrors, d.url()+"/"):
+		r.unread = fault{"docker has not read " + d.install.daemon + " since setup", d.install.reload}
 	}
 	switch {
 	case !d.daemon.ClassicStore:
-		return r.onlyPublic(keepsItsLogin, d.loginCommand(r.Registry, hosts))
+		return r.withoutLogin()
 	case r.loggedIn && d.daemon.BuildsWithBuildKit():
 		r.BuildsBypass = true
-		return r.faulty("only builds on private images bypass it, because BuildKit keeps its login from mirrors", d.loginCommand(r.Registry, hosts))
+		return r.faulty("only builds on private images bypass it, because BuildKit keeps its login from mirrors", r.newLogin)
 	}
 	return r
 }
 
-const keepsItsLogin = "docker sends its login only to the registry itself"
-
 // byHosts returns the route of containerd's image store.
 func (d dockerRouter) byHosts(r Route, hosts hostsInUse) Route {
-	r.newLogin = d.loginCommand(r.Registry, hosts)
 	named := hosts.withFolder(r.Registry, d.setup("--registry", r.Registry))
-	if r.loggedIn && loginInBlock(hosts.text) == "" {
+	if r.loggedIn && loginInBlock(hosts.text) == "" && r.newLogin != "" {
 		named = r.newLogin
 	}
 	insecure := d.settings.isInsecure(r.Registry)
@@ -143,21 +130,21 @@ func (d dockerRouter) byHosts(r Route, hosts hostsInUse) Route {
 		return r.bypass("docker's own settings rule out a hosts.toml for all registries", named)
 	}
 	r = hosts.follow(d.host, r, d.setup(), named)
-	if !r.Public {
+	if r.PublicWay.MissesMesh() {
 		return r
 	}
-	r.Private = r.login != "" || hosts.hiddenLogin
-	if fault := cmp.Or(r.why, d.changedSinceSetup(r.Registry, hosts, insecure)); fault != "" {
-		r.outdated = true
-		if insecure && !allowsInsecure(hosts.list, r.Registry) {
-			return r.bypass(fault, named)
-		}
-		return r.faulty(fault, d.setup())
+	fault := cmp.Or(r.why, d.changedSinceSetup(r.Registry, hosts, insecure))
+	if !hosts.hasLogin(d.host) {
+		r = r.withoutLogin()
 	}
-	if !r.Private {
-		return r.onlyPublic(keepsItsLogin, r.newLogin)
+	if fault == "" {
+		return r
 	}
-	return r
+	r.outdated = true
+	if insecure && !allowsInsecure(hosts.list, r.Registry) {
+		return r.bypass(fault, named)
+	}
+	return r.faulty(fault, d.setup())
 }
 
 // lacksDefault reports whether the plain setup leaves _default alone.

@@ -81,7 +81,9 @@ func (h *dockerHost) setup(flags string) string {
 
 func (h *dockerHost) route(registry string) Route {
 	_, machine := h.parse("")
-	return newDockerRouter(h.t.Context(), machine, dockerInstalls(machine, 0)[0], h.daemon).route(registry, "")
+	r := newDockerRouter(h.t.Context(), machine, dockerInstalls(machine, 0)[0], h.daemon).route(registry, "")
+	r.Client = "docker"
+	return r
 }
 
 // files returns the mode and content of each file, and an entry for each folder in certs.d.

@@ -32,7 +32,10 @@ type host struct {
 	inPod     bool            // registries that the operator has set up on the host stay as they are
 	copyProxy bool
 
-	// Setup prints the routes that pulls take with these files, and after these commands.
+	userDir   string // the user's ~/.config/containers, if podman's mirrors are there
+	forCaller bool   // this process checks the clients of the user who has run sudo
+
+	// The routes are for these files, and may wait for these commands.
 	files   plannedFiles
 	reloads []string
 }
@@ -94,13 +97,16 @@ func (h host) command(client string, args ...string) string {
 		}
 	}
 	defaults := node.Default()
-	add("--mirror-addr", h.addr, defaults.Mirror.Addr)
+	add("--mirror-addr", h.local, defaults.Mirror.Addr)
 	add("--mirrors-from", strings.Join(h.mirrorsFrom, ";"), strings.Join(defaults.Origin.MirrorsFrom, ";"))
 	add("--setup-dir", h.setupDir, defaults.Origin.SetupDir)
 	if slices.Contains(args, "--proxy") || slices.Contains(args, "--copy-proxy") {
 		add("--data-dir", h.dataDir, defaults.DataDir)
 	}
 	add("--root", h.root, "/")
+	if h.userDir != "" {
+		words = append(words, "--user")
+	}
 	for i := range words {
 		words[i] = shellWord(words[i])
 	}

@@ -37,7 +37,13 @@ func (h host) hostsInUse(dirs []string, registry string) hostsInUse {
 func (u hostsInUse) hasMirrors() bool  { return len(u.list) > 0 && !u.list[0].Server }
 func (u hostsInUse) isOwnFolder() bool { return u.dir != "" && filepath.Base(u.dir) != defaultFolder }
 
-// follow returns the route by this file, for a client that sends each pull's login to its mirrors.
+// hasLogin reports whether the file gives a login to meshd.
+func (u hostsInUse) hasLogin(h host) bool {
+	i := slices.IndexFunc(u.list, h.isMeshd)
+	return u.hiddenLogin || i >= 0 && loginFor(u.text, u.list[i]) != ""
+}
+
+// follow returns the route with the faults of this file.
 // plain is the command of the plain setup, and named the command for this registry.
 func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
 	r.certs = u.dir
@@ -51,14 +57,17 @@ func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
 	case i > 0:
 		return r.behind(u.list[0], u.file, plain)
 	case !u.list[0].Content:
+		r.shadowed = true // its layers come from the next host
 		return r.bypassWithAdvice("meshd lacks the capability pull in "+u.file, "add that capability")
 	}
 	r.login = loginFor(u.text, u.list[0])
 	r.LacksReferrers = !u.list[0].Referrers
 	if h.files == nil && u.hasOldCopy() {
+		r.outdated = true
 		return r.faulty("the node reads a copy of "+u.file+" from before its last change", plain)
 	}
 	if h.files == nil && !bytes.Equal(withCurrentCertificates(u.dir, u.text), u.text) {
+		r.outdated = true
 		return r.faulty("the certificates in "+u.dir+" have changed since setup, so pulls and pushes may fail", plain)
 	}
 	return r
@@ -75,6 +84,7 @@ func (u hostsInUse) hasOldCopy() bool {
 
 // behind returns the route of a client that asks another mirror first.
 func (r Route) behind(first hostmirrors.Mirror, file, plain string) Route {
+	r.shadowed = true
 	return r.bypassWithAdvice(first.URL+" comes before meshd in "+file, "`"+plain+" --dry-run` says what keeps meshd from reading through that mirror")
 }
 

@@ -42,7 +42,7 @@ func TestAnyOrderOfSetupsCanBeUndone(t *testing.T) {
 					private[registry] = way != "--undo"
 				}
 				for registry, want := range private {
-					if got := h.route(registry); got.Private != want {
+					if got := h.route(registry); got.PrivateWay.MissesMesh() == want {
 						t.Fatal(got)
 					}
 				}

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -15,7 +16,10 @@ import (
 
 // A client that asks meshd first still bypasses the mesh if the node cannot read from the registry.
 
-const parallelProbes = 16
+const (
+	parallelProbes = 16
+	probesTimeout  = 10 * time.Second
+)
 
 // wellKnown are public registries, sorted, for which a node needs no settings.
 var wellKnown = []string{"docker.io", "ghcr.io", "quay.io", "registry.k8s.io"}
@@ -23,7 +27,7 @@ var wellKnown = []string{"docker.io", "ghcr.io", "quay.io", "registry.k8s.io"}
 // probeAll lets the node try the registries, and corrects the routes. They stay as they are if this
 // user may not ask for that, or the node takes too long.
 func probeAll(ctx context.Context, admin *cli.AdminFlags, routes []Route) {
-	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
 	var g errgroup.Group
 	g.SetLimit(parallelProbes)
@@ -50,10 +54,10 @@ func (r Route) needsProbe() bool {
 	if r.proxy != "" || r.proxied || hasClientCertificate(r.certs) {
 		return true
 	}
-	if !r.Public || r.outdated {
+	if r.PublicWay.MissesMesh() || r.outdated {
 		return false
 	}
-	return r.login != "" || r.addRule != "" || !slices.Contains(wellKnown, r.Registry)
+	return r.login != "" || !slices.Contains(wellKnown, r.Registry)
 }
 
 // after returns the route as corrected by the result of the node's probe.
@@ -67,15 +71,13 @@ func (r Route) after(result doctor.ProbeResult) Route {
 		return r.blockedBy("the node cannot connect to it without "+r.Client+"'s proxy "+r.proxy, r.copyProxy)
 	case result.Obstacle != doctor.NoObstacle && r.proxyChanged:
 		return r.blockedBy("the node still has "+r.Client+"'s former proxy", r.copyProxy)
-	case !r.Public, r.outdated:
+	case r.PublicWay.MissesMesh(), r.outdated:
 		return r
 	case r.proxied && !result.Proxied:
 		return r.unknownToProxy()
 	case r.sharedLogin && !result.Listed:
 		r.advice = listIt
 		return r.onlyPublic("the node sends one login to several registries only if they are in its settings", "")
-	case r.addRule != "" && !result.Proxied:
-		return r.bypass("the node's proxy has no rule for it", r.addRule)
 	case result.Obstacle == doctor.NoObstacle:
 		return r
 	case result.Obstacle == doctor.WrongPassword:
@@ -106,7 +108,8 @@ func (r Route) unknownToProxy() Route {
 
 // blockedBy returns the route with a further fault. Its command mends both.
 func (r Route) blockedBy(why, command string) Route {
-	if r.Check().Level == doctor.OK || r.Command == "" {
+	hasFault := r.level() == doctor.Warn || r.level() == doctor.Fail
+	if !hasFault || r.Command == "" || r.PrivateWay == AfterReload {
 		return r.bypass(why, command)
 	}
 	return r.bypass(why+", and "+r.why, command+" && "+r.Command)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"path"
 	"strings"
 	"syscall"
 	"time"
@@ -44,9 +46,8 @@ func (h host) checkMirror(ctx context.Context) error {
 	return nil
 }
 
-// checkPull gets the manifest and the config of an image through the mirror, with the login that
-// the client would send there. It fails if the client would not ask the mirror.
-func (c *common) checkPull(ctx context.Context, h host, r router) error {
+// checkPull fails unless each client would get the image of --check from the mesh.
+func (c *common) checkPull(ctx context.Context, out io.Writer, h host, clients []client, family string) error {
 	image := c.Check
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
@@ -58,9 +59,29 @@ func (c *common) checkPull(ctx context.Context, h host, r router) error {
 	if err != nil {
 		return cli.Usagef("--check: %w", err)
 	}
-	route := c.probe(ctx, h, r.route(splitRegistry(ref.Context().Name())))[0]
-	if !route.Public {
-		return fmt.Errorf("a pull of %s bypasses the mesh: %s. To change that: %s", image, route.why, route.Remedy())
+	routes := c.probe(ctx, h, withCallersRoutes(ctx, h, clients, family, path.Join(splitRegistry(ref.Context().Name()))))
+	for _, route := range routes {
+		if err := h.fetchAs(ctx, route, image, through); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(out, "a pull of %s passes through it\n", image)
+	for _, route := range routes {
+		switch route.PublicWay {
+		case AfterReload:
+			fmt.Fprintf(out, "note: for %s, that holds only after the reload\n", route.who())
+		case NotChecked:
+			fmt.Fprintf(out, "note: whether %s asks the mirror is not checked: %s\n", route.who(), route.unproved.why)
+		}
+	}
+	return nil
+}
+
+// fetchAs gets the manifest and the config of an image through the mirror, with the login that a
+// route's client would send there. It fails if the client would not ask the mirror.
+func (h host) fetchAs(ctx context.Context, route Route, image string, through name.Reference) error {
+	if route.PublicWay.MissesMesh() {
+		return fmt.Errorf("a pull of %s bypasses the mesh: %s. To change that: %s", image, route.reasonOfClient(false), route.Remedy())
 	}
 	img, err := remote.Image(through, remote.WithContext(ctx), remote.WithAuth(authenticator(route.Login(ctx, ""))))
 	if err == nil {
@@ -69,9 +90,9 @@ func (c *common) checkPull(ctx context.Context, h host, r router) error {
 	switch {
 	case err == nil:
 		return nil
-	case !route.Private:
+	case route.PrivateWay.MissesMesh():
 		return fmt.Errorf("a pull of %s through %s: %w\nIf the image is private, its pulls bypass the mesh: %s. To change that: %s",
-			image, h.local, err, route.why, route.Remedy())
+			image, h.local, err, route.reasonOfClient(false), route.Remedy())
 	}
 	return fmt.Errorf("a pull of %s through %s: %w", image, h.local, err)
 }

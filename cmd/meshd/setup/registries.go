@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -62,11 +60,10 @@ func registries(h host, f registriesFlags, reload string, notes io.Writer) (part
 			}
 		}
 	}
-	warnUserFile(h, notes)
 	if len(mirrored) > 0 {
 		warnApptainer(h, notes)
 	}
-	return []part{{
+	parts = []part{{
 		path: own, reload: reload,
 		add: func(old []byte) ([]byte, error) {
 			if h.isIPv6() { // every pull would fail: "invalid reference format"
@@ -79,7 +76,11 @@ func registries(h host, f registriesFlags, reload string, notes io.Writer) (part
 			return addRegistries(own, old, lines)
 		},
 		remove: removeBlock,
-	}, override, signaturesPart(h, mirrored)}, overridden.insecure, nil
+	}, override}
+	if h.userDir == "" {
+		parts = append(parts, signaturesPart(h, mirrored))
+	}
+	return parts, overridden.insecure, nil
 }
 
 var (
@@ -112,19 +113,6 @@ func addRegistries(path string, old []byte, lines []string) ([]byte, error) {
 	out := insert(data, len(data), len(data), block("", lines, ""))
 	_, err := decodeTOML(path, out)
 	return out, err
-}
-
-// warnUserFile warns if the user has a registries.conf of their own. This user's clients then
-// ignore /etc/containers, where setup adds the mirror.
-func warnUserFile(h host, notes io.Writer) {
-	home, err := os.UserHomeDir()
-	if err != nil {
-		return
-	}
-	file := h.path(filepath.Join(home, ".config/containers/registries.conf"))
-	if _, err := os.Stat(file); err == nil {
-		fmt.Fprintf(notes, "note: %s replaces /etc/containers for its user, whose pulls do not go through meshd\n", file)
-	}
 }
 
 // warnApptainer says what the mirrors mean for Apptainer, which reads the same files. It warns on

@@ -64,7 +64,7 @@ func TestUserFileIsReported(t *testing.T) {
 	root := t.TempDir()
 	tree{"home/ann/.config/containers/registries.conf": ""}.write(t, root)
 	said, err := setUp(t, root, "podman")
-	if err != nil || !strings.Contains(said, "home/ann/.config/containers/registries.conf replaces /etc/containers") {
+	if err != nil || !strings.Contains(said, "home/ann/.config/containers/registries.conf replaces the settings in /etc/containers") {
 		t.Errorf("%v:\n%s", err, said)
 	}
 }
@@ -159,4 +159,32 @@ func TestMaskedDropIn(t *testing.T) {
 	if said, err := setUp(t, root, "podman"); err != nil || strings.Contains(said, "skips") {
 		t.Errorf("%v\n%s", err, said)
 	}
+}
+
+func TestUsersSetupKeepsTheUsersOwnMirror(t *testing.T) {
+	t.Setenv("HOME", "/home/ann")
+	const dir = "home/ann/.config/containers/"
+	files := tree{dir + "registries.conf": "[[registry]]\nlocation = 'docker.io'\n[[registry.mirror]]\nlocation = 'cache.test'\n"}
+	root := t.TempDir()
+	files.write(t, root)
+	said, err := setUp(t, root, "podman", "--dry-run")
+	if want := "--override docker.io --root " + root + " --user"; err != nil || !strings.Contains(said, want) {
+		t.Fatalf("%v, want %q in:\n%s", err, want, said)
+	}
+
+	if _, err := setUp(t, root, "podman", "--override", "docker.io", "--user"); err != nil {
+		t.Fatal(err)
+	}
+	var mirrors []string
+	for _, m := range (host{root: root}).forUser().ownEntries(registriesOverride)["docker.io"].Mirror {
+		mirrors = append(mirrors, m.Location)
+	}
+	if got, want := strings.Join(mirrors, " "), "127.0.0.1:65001/cache.test cache.test 127.0.0.1:65001/docker.io"; got != want {
+		t.Errorf("the mirrors are %s, want %s", got, want)
+	}
+
+	if _, err := setUp(t, root, "podman", "--user", "--undo"); err != nil {
+		t.Fatal(err)
+	}
+	files.check(t, "after undo", root)
 }

@@ -41,7 +41,30 @@ type registrySource struct {
 // configuredRegistries are entries by prefix.
 type configuredRegistries map[string]registryEntry
 
+// forUser returns the host on which setup changes only this user's settings of podman.
+func (h host) forUser() host {
+	home, _ := os.UserHomeDir()
+	h.userDir = h.path(filepath.Join(home, ".config/containers"))
+	return h
+}
+
+func (h host) usersRegistriesFile() string {
+	return filepath.Join(h.forUser().userDir, "registries.conf")
+}
+
+// hasUsersRegistries reports whether this user's podman needs a setup of its own, or has one.
+func (h host) hasUsersRegistries() bool {
+	user := h.forUser()
+	if target(user.userDir) == target(h.path(containersDirs[0])) {
+		return false // it is a link
+	}
+	return exists(h.usersRegistriesFile()) || exists(user.ownRegistriesFile(registriesOwn)) || exists(user.ownRegistriesFile(registriesOverride))
+}
+
 func (h host) ownRegistriesFile(name string) string {
+	if h.userDir != "" {
+		return filepath.Join(h.userDir, "registries.conf.d", name)
+	}
 	return h.path(filepath.Join(registriesDir, name))
 }
 
@@ -62,7 +85,7 @@ func readConfigured(h host) (configuredRegistries, error) {
 		if err != nil {
 			return nil, err
 		}
-		if file == h.ownRegistriesFile(registriesOwn) || file == h.ownRegistriesFile(registriesOverride) {
+		if name := filepath.Base(file); name == registriesOwn || name == registriesOverride {
 			data, _ = cutBlock(data)
 		}
 		if err := configured.add(file, data); err != nil {
@@ -77,14 +100,14 @@ func readConfigured(h host) (configuredRegistries, error) {
 func registriesFiles(h host) []string {
 	var out []string
 	seen := map[string]bool{} // paths below one of containersDirs
-	for _, dir := range containersDirs {
-		files := []string{h.path(filepath.Join(dir, "registries.conf"))}
+	for _, dir := range h.settingsDirs(exists(h.usersRegistriesFile())) {
+		files := []string{filepath.Join(dir, "registries.conf")}
 		for _, pattern := range dropIns {
-			found, _ := filepath.Glob(h.path(filepath.Join(dir, pattern))) // all patterns are valid
+			found, _ := filepath.Glob(filepath.Join(dir, pattern)) // all patterns are valid
 			files = append(files, found...)
 		}
 		for _, file := range files {
-			name := strings.TrimPrefix(file, h.path(dir))
+			name := strings.TrimPrefix(file, dir)
 			if seen[name] || !exists(file) {
 				continue
 			}
@@ -95,6 +118,18 @@ func registriesFiles(h host) []string {
 		}
 	}
 	return out
+}
+
+// settingsDirs returns the directories that the clients read, the most important first. A user's
+// own directory comes before those of the system, or replaces them.
+func (h host) settingsDirs(replaced bool) []string {
+	switch {
+	case h.userDir == "":
+		return h.paths(containersDirs)
+	case replaced:
+		return []string{h.userDir}
+	}
+	return append([]string{h.userDir}, h.paths(containersDirs)...)
 }
 
 // add adds the registries of one file, in the current format and in that of version 1.

@@ -4,23 +4,40 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/meshd-project/meshd/internal/clientsetup"
-	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
+// Way says where pulls go.
+type Way string
+
+// The ways. Only a request that the node has seen gives Mesh.
+const (
+	Mesh        Way = "mesh"
+	NotChecked  Way = "not checked"
+	AfterReload Way = "after the reload"
+	Bypass      Way = "bypass"
+	Fail        Way = "fail" // the client cannot go around the node
+)
+
+// MissesMesh reports whether it is known that pulls will not use the mesh, even after a reload.
+func (w Way) MissesMesh() bool { return w == Bypass || w == Fail }
+
 // Route says whether a client's pulls from a registry use the mesh, if they use the ordinary name.
 type Route struct {
-	Client   string `json:"client"`
-	Registry string `json:"registry"`
-	Public   bool   `json:"public"`
-	Private  bool   `json:"private"`
+	Client string `json:"client"`
+	// Variant is "rootless" or "service" for such a client, and User is set for the clients of the
+	// user who has run sudo.
+	Variant    string `json:"variant,omitempty"`
+	User       string `json:"user,omitempty"`
+	Registry   string `json:"registry"`
+	Public     bool   `json:"public"` // whether PublicWay is Mesh
+	Private    bool   `json:"private"`
+	PublicWay  Way    `json:"public_way"`
+	PrivateWay Way    `json:"private_way"`
 	// BuildsBypass means that Private holds for pulls, but not for the base images of builds.
 	BuildsBypass bool `json:"builds_bypass,omitempty"`
 	// Command is a line for the shell that mends the route, "" if none is needed or known.
@@ -30,39 +47,53 @@ type Route struct {
 	LacksReferrers bool `json:"-"`
 
 	why      string // the reason why some pulls bypass the mesh, or may fail
-	advice   string // what to do, if there is no Command
+	advice   string // what to do, if there is no Command or if it is another user's
+	unproved fault  // why a way is NotChecked, and how to check it
 	proxied  bool   // the client cannot go around the node
 	refused  bool   // the registry refuses login
 	outdated bool   // the client's settings have changed since setup
+	shadowed bool   // the client asks another mirror first, which lacks only made-up images
 	loggedIn bool   // somebody on the host has a login for the registry
 	login    string // the Authorization that all pulls send to meshd; "" if each has its own
 
-	// The fields below turn the result of the node's probe into a reason and a command.
+	// The fields below give a reason and a command to what the node has seen, or cannot do.
+	unread       fault  // if the files are right, and still no request arrives
+	keepsLogin   string // the reason if no login arrives
+	newLogin     string // the command that gives meshd a login, or replaces it
 	proxy        string // "" for none
 	proxyChanged bool   // since setup gave it to the node
 	copyProxy    string // the command that gives the node this proxy
 	certs        string // the folder with the registry's certificates
 	sharedLogin  bool   // another registry gets the same login for meshd's address
-	newLogin     string // the command that replaces login
-	addRule      string // for a proxy set up by hand: the command to run if the node has no rule
 }
 
-// router finds out which way the pulls of one client take.
+// fault is a reason for a bypass, and the command that mends it.
+type fault struct{ why, command string }
+
+// router reads a client's files. They do not prove a route, but they name the reason for a bypass,
+// and its remedy.
 type router interface {
 	// registries returns the names that the host's logins, settings and images have.
 	registries() []string
-	// route returns the route for a repository, or for the whole registry if repository is "".
+	// route returns the unchecked route for a repository, or for the whole registry if repository
+	// is "".
 	route(registry, repository string) Route
 }
 
-// newRoute returns a route that uses the mesh. proxy is that of the client, and noted the one that
-// setup has given to the node. setup makes the client's command lines.
-func newRoute(client, registry string, proxy, noted clientsetup.Proxy, setup func(args ...string) string) Route {
+// newRoute returns a route without a known fault. proxy is that of the client, and noted the one
+// that setup has given to the node. setup makes the client's command lines.
+func newRoute(registry string, proxy, noted clientsetup.Proxy, setup func(args ...string) string) Route {
 	return Route{
-		Client: client, Registry: registry, Public: true, Private: true,
+		Registry: registry, PublicWay: NotChecked, PrivateWay: NotChecked,
 		proxy: proxyFor(proxy, registry, true), copyProxy: setup("--copy-proxy"),
 		proxyChanged: proxy.IsSet() && noted.IsSet() && proxy != noted,
 	}
+}
+
+func (r Route) withWays(public, private Way) Route {
+	r.PublicWay, r.PrivateWay = public, private
+	r.Public, r.Private = public == Mesh, private == Mesh
+	return r
 }
 
 // faulty returns the route with a fault, and the command that mends it.
@@ -73,14 +104,18 @@ func (r Route) faulty(why, command string) Route {
 
 // onlyPublic returns the route on which private pulls bypass the mesh.
 func (r Route) onlyPublic(why, command string) Route {
-	r.Private = false
-	return r.faulty(why, command)
+	return r.withWays(r.PublicWay, Bypass).faulty(why, command)
 }
 
-// bypass returns the route on which all pulls bypass the mesh.
+// withoutLogin returns the route of a client that sends no login to the node.
+func (r Route) withoutLogin() Route { return r.onlyPublic(r.keepsLogin, r.newLogin) }
+
+// bypass returns the route on which no pull uses the mesh.
 func (r Route) bypass(why, command string) Route {
-	r.Public = false
-	return r.onlyPublic(why, command)
+	if r.proxied {
+		return r.withWays(Fail, Fail).faulty(why, command)
+	}
+	return r.withWays(Bypass, Bypass).faulty(why, command)
 }
 
 // bypassWithAdvice is like bypass, for faults that no command mends.
@@ -90,16 +125,24 @@ func (r Route) bypassWithAdvice(why, advice string) Route {
 }
 
 func (r Route) needsNode() bool { return r.proxied }
-func (r Route) fails() bool     { return r.proxied && !r.Public }
 
-// Remedy returns the command or advice that mends the route.
-func (r Route) Remedy() string { return cmp.Or(r.Command, r.advice) }
+// Remedy returns the command or advice that mends the route, "" if it needs none.
+func (r Route) Remedy() string {
+	remedy := cmp.Or(r.Command, r.advice)
+	if r.User != "" {
+		remedy = r.advice
+	}
+	if remedy == "" && r.PrivateWay.MissesMesh() {
+		remedy = "no remedy is known"
+	}
+	return cmp.Or(remedy, r.unproved.command)
+}
 
 // Login returns the Authorization that reaches meshd in a pull. own is that of the user who pulls.
 // If own is "", docker's stored login is used.
 func (r Route) Login(ctx context.Context, own string) string {
 	switch {
-	case !r.Private:
+	case r.PrivateWay.MissesMesh():
 		return ""
 	case r.login != "":
 		return r.login
@@ -109,76 +152,77 @@ func (r Route) Login(ctx context.Context, own string) string {
 	return own
 }
 
+// who names the client, such as "ann's rootless docker".
+func (r Route) who() string {
+	name := strings.TrimSpace(r.Variant + " " + r.Client)
+	if r.Variant == serviceVariant {
+		name = r.Client + " service"
+	}
+	if r.User != "" {
+		return r.User + "'s " + name
+	}
+	return name
+}
+
 // String says in one sentence which pulls use the mesh, and why others do not.
 func (r Route) String() string {
-	text := "public and private pulls use the mesh"
+	var text string
 	switch {
-	case r.fails():
+	case r.PublicWay == Fail:
 		text = "pulls fail"
-	case !r.Public:
+	case r.PublicWay == Bypass:
 		text = "all pulls bypass the mesh"
-	case !r.Private:
+	case r.PublicWay == r.PrivateWay:
+		text = "public and private pulls " + r.PublicWay.predicate()
+	case r.Public && r.PrivateWay == Bypass:
 		text = "public pulls use the mesh, private pulls bypass it"
+	default:
+		text = "public pulls " + r.PublicWay.predicate() + ", private pulls " + r.PrivateWay.predicate()
 	}
-	if r.why != "" {
-		text += ": " + r.why
+	if r.reason() != "" {
+		text += ": " + r.reason()
 	}
-	return fmt.Sprintf("%s, %s: %s", r.Client, r.Registry, text)
+	return fmt.Sprintf("%s, %s: %s", r.who(), r.Registry, text)
 }
 
-// Check returns the route as a row of `meshd doctor`. A host without a login for the registry
-// makes no private pulls, so their way is no reason for a warning.
+// reason says why some pulls are not known to use the mesh.
+func (r Route) reason() string {
+	if r.why != "" && r.unproved.why != "" {
+		return r.unproved.why + "; " + r.why
+	}
+	return r.unproved.why + r.why
+}
+
+func (w Way) predicate() string {
+	switch w {
+	case Mesh:
+		return "use the mesh"
+	case NotChecked:
+		return "are not checked"
+	case AfterReload:
+		return "bypass the mesh until the reload"
+	}
+	return "bypass the mesh"
+}
+
+// Check returns the route as a row of `meshd doctor`.
 func (r Route) Check() doctor.Check {
-	c := doctor.Check{Level: doctor.Warn, What: "route", Found: r.String(), Do: r.Remedy()}
-	onlyPrivateBypass := r.Public && !r.Private && !r.outdated
-	if c.Do == "" || onlyPrivateBypass && !r.loggedIn {
-		c.Level = doctor.OK
-	}
-	if r.fails() {
-		c.Level = doctor.Fail
-	}
-	return c
+	return doctor.Check{Level: r.level(), What: "route", Found: r.String(), Do: r.Remedy()}
 }
 
-// routesOf returns a route for each registry that the host uses.
-func routesOf(h host, r router) (routes []Route) {
-	for _, registry := range sortedSet(r.registries(), h.named.list(), []string{oci.DockerHub}) {
-		if h.isRemote(registry) {
-			routes = append(routes, r.route(registry, ""))
-		}
-	}
-	return routes
-}
-
-// registriesOfImages returns the first element of each name that has several.
-func registriesOfImages(images []string) []string {
-	return registriesOf(slices.DeleteFunc(images, func(name string) bool { return !strings.Contains(name, "/") }))
-}
-
-func (r Route) way(usesMesh bool) string {
+func (r Route) level() doctor.Level {
+	privateBypass := r.PrivateWay == Bypass || r.PrivateWay == AfterReload || r.BuildsBypass
 	switch {
-	case usesMesh:
-		return "mesh"
-	case r.fails():
-		return "fail"
+	case r.PublicWay == Fail:
+		return doctor.Fail
+	case r.PublicWay == Bypass, r.PublicWay == AfterReload, r.outdated:
+		return doctor.Warn
+	case privateBypass && r.loggedIn: // a host without a login makes no private pulls
+		return doctor.Warn
+	case r.PublicWay == NotChecked, r.PrivateWay == NotChecked:
+		return doctor.Skipped
+	case r.Private && r.Command != "":
+		return doctor.Warn
 	}
-	return "bypass"
-}
-
-// printRoutes prints a table of the routes, and then the commands that mend them.
-func printRoutes(out io.Writer, routes []Route) {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "REGISTRY\tPUBLIC\tPRIVATE\tWHY")
-	for _, r := range routes {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Registry, r.way(r.Public), r.way(r.Private), cmp.Or(r.why, "-"))
-	}
-	for _, r := range routes {
-		switch {
-		case r.Public && !r.Private:
-			fmt.Fprintf(w, "for private images of %s: %s\n", r.Registry, r.Remedy())
-		case r.Remedy() != "":
-			fmt.Fprintf(w, "for %s: %s\n", r.Registry, r.Remedy())
-		}
-	}
-	w.Flush()
+	return doctor.OK
 }

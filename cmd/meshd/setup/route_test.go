@@ -31,12 +31,12 @@ func TestDoctorWarnsOfDockersRouteUntilItsCommandWasRun(t *testing.T) {
 			h.setup(row.flags)
 			row.later.write(t, h.root)
 			c := h.route("harbor.test").Check()
-			if c.Level == doctor.OK || !strings.Contains(c.Found, row.why) {
+			if c.Level == doctor.Skipped || !strings.Contains(c.Found, row.why) {
 				t.Fatalf("got %+v, want a warning with %q", c, row.why)
 			}
 			flags, _, _ := strings.Cut(strings.TrimPrefix(c.Do, "meshd setup docker"), "--root")
 			h.setup(flags)
-			if c := h.route("harbor.test").Check(); c.Level != doctor.OK {
+			if c := h.route("harbor.test").Check(); c.Level != doctor.Skipped { // no client has pulled
 				t.Errorf("after setup%s: %+v", flags, c)
 			}
 		})
@@ -48,7 +48,8 @@ func TestRouteWaitsForTheRunningDocker(t *testing.T) {
 	h.setup(harborProxy)
 	h.daemon.Version = "29.8.0"
 	for registry, want := range map[string]string{"docker.io": "systemctl reload docker", "harbor.test": "systemctl restart docker"} {
-		if r := h.route(registry); r.Public || r.Command != want {
+		r := client{name: "docker"}.missed(host{}, h.route(registry), nil)
+		if r.PublicWay != Bypass || r.Command != want {
 			t.Errorf("%v: %q, want %q", r, r.Command, want)
 		}
 	}
@@ -66,7 +67,7 @@ func TestOnlyTheLoginThatReachesMeshdCounts(t *testing.T) {
 }
 
 func TestNodesObstacleChangesTheRoute(t *testing.T) {
-	route := Route{Public: true, Private: true, proxy: "http://proxy", copyProxy: "copy", newLogin: "log in"}
+	route := Route{proxy: "http://proxy", copyProxy: "copy", newLogin: "log in"}.withWays(Mesh, Mesh)
 	for result, want := range map[doctor.ProbeResult]string{
 		{}:                               "",
 		{Obstacle: doctor.Unreachable}:   "copy",
@@ -110,11 +111,10 @@ func TestPlainSetupPrintsACommandForEachRegistry(t *testing.T) {
 func TestDoctorWarnsOfWhatOnlyTheNodeKnows(t *testing.T) {
 	for want, route := range map[string]Route{
 		"does not serve it":  {proxied: true},
-		"has no rule":        {addRule: "setup"},
 		"several registries": {sharedLogin: true, loggedIn: true},
 		"former proxy":       {proxyChanged: true, copyProxy: "copy"},
 	} {
-		route.Public, route.Private = true, true
+		route = route.withWays(Mesh, Mesh)
 		c := route.after(doctor.ProbeResult{Obstacle: doctor.Unreachable, HasProxy: true}).Check()
 		if c.Level != doctor.Warn || !strings.Contains(c.Found, want) {
 			t.Errorf("got %+v, want a warning with %q", c, want)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,7 +21,7 @@ type Runtimes struct {
 
 	admin   *cli.AdminFlags
 	host    host
-	routers []router
+	clients []client
 }
 
 // FindRuntimes returns the runtimes of this host. There are none if the node runs on another host,
@@ -33,10 +32,8 @@ func FindRuntimes(ctx context.Context, admin *cli.AdminFlags) Runtimes {
 		return Runtimes{}
 	}
 	r := Runtimes{admin: admin, host: h}
-	r.addDocker(ctx)
-	r.addContainerd(ctx)
-	r.addContainers(ctx)
-	r.NeedRoot = h.isRootless() && len(r.routers) == 0 && slices.ContainsFunc(daemonFolders, exists)
+	r.clients, r.Docker = findClients(ctx, h, anyFamily)
+	r.NeedRoot = h.isRootless() && len(r.clients) == 0 && slices.ContainsFunc(daemonFolders, exists)
 	return r
 }
 
@@ -61,76 +58,122 @@ func isThisHost(name string) bool {
 	return name == own
 }
 
-func (r *Runtimes) addDocker(ctx context.Context) {
-	daemon := daemons.AskDocker(ctx)
-	if daemon.Version == "" || !isThisHost(daemon.Host) {
-		return
+// anyFamily stands for all clients. Other families have the names of setup's commands.
+const anyFamily = ""
+
+// findClients returns the clients of a family that this user has and uses.
+func findClients(ctx context.Context, h host, family string) (clients []client, docker daemons.Docker) {
+	wants := func(name string) bool { return family == anyFamily || family == name }
+	if wants("docker") {
+		clients, docker = findDocker(ctx, h)
 	}
-	h, uid := r.host, 0
+	if wants("containerd") {
+		clients = append(clients, findContainerd(ctx, h, docker)...)
+	}
+	switch {
+	case wants("crio") && len(daemons.Running("crio")) > 0:
+		clients = append(clients, crioClient(ctx, h))
+	case wants("podman") && h.usesPodman():
+		clients = append(clients, podmanClients(ctx, h)...)
+	case family == anyFamily && !h.isRootless() && !slices.ContainsFunc(clients, client.isContainerd):
+		clients = append(clients, otherClient(ctx, h, "crictl", "name meshd as the mirror in its runtime's settings (docs/k3s.md)")...)
+	}
+	return clients, docker
+}
+
+func (c client) isContainerd() bool { return c.name == "containerd" }
+
+func findDocker(ctx context.Context, h host) ([]client, daemons.Docker) {
+	daemon := daemons.AskDocker(ctx)
+	isHere := daemon.Version != "" && isThisHost(daemon.Host)
+	switch {
+	case daemons.DockerIsPodman(ctx):
+		if isInstalled("podman") && h.usesPodman() {
+			return nil, daemons.Docker{} // podman has rows of its own
+		}
+		return []client{dockerClient(ctx, h, dockerInstall{}, daemon)}, daemons.Docker{}
+	case !isHere, h.forCaller && !daemon.Rootless:
+		return nil, daemons.Docker{}
+	}
+	uid := 0
 	if daemon.Rootless {
 		uid = os.Geteuid()
 		h = h.forRootless(daemon.Network)
 	}
-	r.Docker = daemon
-	r.routers = append(r.routers, newDockerRouter(ctx, h, installOf(dockerInstalls(h, uid), daemon), daemon))
+	return []client{dockerClient(ctx, h, installOf(dockerInstalls(h, uid), daemon), daemon)}, daemon
 }
 
-// addContainerd adds containerd unless it only runs the containers of docker.
-func (r *Runtimes) addContainerd(ctx context.Context) {
-	running := daemons.Running("containerd")
-	if len(running) == 0 || !exists(containerdSocket) {
-		return
+// findContainerd leaves out a containerd that only runs the containers of docker.
+func findContainerd(ctx context.Context, h host, docker daemons.Docker) []client {
+	if h.isRootless() {
+		return otherClient(ctx, h, "nerdctl", "")
 	}
-	h := r.host
+	running := daemons.Running("containerd")
+	if len(running) == 0 {
+		return nil
+	}
 	h.containerd1 = daemons.HasContainerd1(ctx)
 	c := newContainerdRouter(ctx, h, configInUse(running, defaultContainerdConfig), "")
-	isSetUp := slices.ContainsFunc(c.dirs, func(dir string) bool { return hasBlock(filepath.Join(dir, defaultFolder, hostsFile)) })
-	servesKubernetes := r.Docker.Version == "" && !c.config.off()
-	if isSetUp || servesKubernetes || len(c.images()) > 0 {
-		r.routers = append(r.routers, c)
+	if !exists(c.socket()) {
+		return nil
 	}
+	isSetUp := slices.ContainsFunc(c.dirs, func(dir string) bool { return hasBlock(filepath.Join(dir, defaultFolder, hostsFile)) })
+	isOnlyRuntime := docker.Version == "" && (!c.config.off() || isInstalled("nerdctl"))
+	if isSetUp || isOnlyRuntime || len(c.images()) > 0 {
+		return containerdClients(ctx, h, c)
+	}
+	return nil
 }
 
-// addContainers adds CRI-O if it runs, or else podman if it is set up or has images.
-func (r *Runtimes) addContainers(ctx context.Context) {
-	_, missing := exec.LookPath("podman")
+// usesPodman reports whether podman is installed, and is set up or has images. Its first run would
+// leave files in the home of a caller who has never used it.
+func (h host) usesPodman() bool {
+	home, _ := os.UserHomeDir()
 	switch {
-	case len(daemons.Running("crio")) > 0:
-		r.routers = append(r.routers, newContainersRouter(ctx, r.host, "crio"))
-	case missing != nil:
-	case exists(r.host.ownRegistriesFile(registriesOwn)), slices.ContainsFunc(registriesOfImages(r.host.storedImages()), r.host.isRemote):
-		r.routers = append(r.routers, newContainersRouter(ctx, r.host, "podman"))
+	case !isInstalled("podman"):
+		return false
+	case h.forCaller && !exists(home+"/.config/containers") && !exists(home+"/.local/share/containers"):
+		return false
+	case exists(h.ownRegistriesFile(registriesOwn)), exists(h.forUser().ownRegistriesFile(registriesOwn)):
+		return true
 	}
+	return slices.ContainsFunc(registriesOfImages(h.storedImages()), h.isRemote)
 }
 
 // Routes returns a route for each runtime and each registry that it uses. The node tries these
 // registries.
-func (r Runtimes) Routes(ctx context.Context) (routes []Route) {
-	for _, router := range r.routers {
-		routes = append(routes, routesOf(r.host, router)...)
+func (r Runtimes) Routes(ctx context.Context) []Route {
+	if r.admin == nil {
+		return nil
 	}
+	routes := withCallersRoutes(ctx, r.host, r.clients, anyFamily, "")
 	probeAll(ctx, r.admin, routes)
 	return routes
 }
 
-// RoutesTo returns the routes to a repository, and contacts no registry. If only some runtimes use
-// the mesh at all, it leaves out the others.
-func (r Runtimes) RoutesTo(registry, repository string) []Route {
-	if !r.host.isRemote(registry) {
+// RoutesTo returns the routes to a repository. If some runtimes are set up, it leaves out those that
+// are not.
+func (r Runtimes) RoutesTo(ctx context.Context, registry, repository string) []Route {
+	if r.admin == nil || !r.host.isRemote(registry) {
 		return nil
 	}
-	var all, setUp []Route
-	for _, router := range r.routers {
-		route := router.route(registry, repository)
-		all = append(all, route)
-		if route.Public || slices.ContainsFunc(routesOf(r.host, router), func(r Route) bool { return r.Public }) {
-			setUp = append(setUp, route)
-		}
+	clients := slices.DeleteFunc(slices.Clone(r.clients), func(c client) bool { return !c.isSetUp(r.host, registry) })
+	if len(clients) == 0 {
+		clients = r.clients
 	}
-	if len(setUp) > 0 {
-		return setUp
-	}
-	return all
+	return withCallersRoutes(ctx, r.host, clients, anyFamily, registry+"/"+repository)
+}
+
+// isSetUp reports whether the client's files name meshd for some registry.
+func (c client) isSetUp(h host, registry string) bool {
+	return slices.ContainsFunc(append(c.namesToCheck(h, ""), registry), func(name string) bool {
+		return !c.route(name, "").PublicWay.MissesMesh()
+	})
+}
+
+// registriesOfImages returns the first element of each name that has several.
+func registriesOfImages(images []string) []string {
+	return registriesOf(slices.DeleteFunc(images, func(name string) bool { return !strings.Contains(name, "/") }))
 }
 
 // CutNode removes the node's address from an image that is named by path.

@@ -52,8 +52,8 @@ func separatelySigned(h host) (scopes, error) {
 		Default    requirements
 		Transports map[string]map[string]requirements
 	}
-	for _, dir := range containersDirs {
-		file := h.path(filepath.Join(dir, "policy.json"))
+	for _, dir := range h.settingsDirs(false) {
+		file := filepath.Join(dir, "policy.json")
 		data, err := readFile(file)
 		if err != nil {
 			return nil, err
@@ -67,7 +67,10 @@ func separatelySigned(h host) (scopes, error) {
 		break
 	}
 	signed := func(all requirements) bool {
-		return slices.ContainsFunc(all, func(r struct{ Type string }) bool { return r.Type == "signedBy" })
+		return slices.ContainsFunc(all, func(r struct{ Type string }) bool {
+			// A user's setup cannot add the mirror to the system's registries.d.
+			return r.Type == "signedBy" || r.Type == "sigstoreSigned" && h.userDir != ""
+		})
 	}
 	out := scopes{"": signed(policy.Default)}
 	for scope, all := range policy.Transports["docker"] {

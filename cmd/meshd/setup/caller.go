@@ -1,0 +1,129 @@
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/internal/sudo"
+	"github.com/meshd-project/meshd/node/doctor"
+)
+
+// The user who has run sudo may have rootless clients, with files of their own. So meshd starts
+// itself again as that user, and lets that process check them.
+
+// routesCommand is the hidden command that such a process runs.
+type routesCommand struct {
+	MirrorAddr  string
+	MirrorsFrom []string `sep:";"`
+	SetupDir    string
+	Family      string // of clients, see findClients
+	Repository  string // see routesOf
+}
+
+// report is a route as routesCommand prints it.
+type report struct {
+	Route
+	Why, Advice        string
+	Unproved           [2]string // the reason and the command
+	LoggedIn, Outdated bool
+}
+
+// Run prints the routes of this user's own clients.
+func (c *routesCommand) Run(ctx context.Context, std cli.Streams) error {
+	h, err := (&common{Root: "/", MirrorAddr: c.MirrorAddr, MirrorsFrom: c.MirrorsFrom, SetupDir: c.SetupDir}).host()
+	if err != nil {
+		return err
+	}
+	h.forCaller = true
+	clients, _ := findClients(ctx, h, c.Family)
+	var reports []report
+	for _, r := range routesOf(ctx, h, clients, c.Repository) {
+		reports = append(reports, report{
+			Route: r, Why: r.why, Advice: r.advice, LoggedIn: r.loggedIn, Outdated: r.outdated,
+			Unproved: [2]string{r.unproved.why, r.unproved.command},
+		})
+	}
+	return json.NewEncoder(std.Out).Encode(reports)
+}
+
+// withCallersRoutes returns the routes of some clients, and under sudo also those of the caller's
+// clients in a family.
+func withCallersRoutes(ctx context.Context, h host, clients []client, family, repository string) []Route {
+	caller, underSudo := sudo.FindCaller()
+	if !underSudo || h.root != "/" || h.files != nil {
+		return routesOf(ctx, h, clients, repository)
+	}
+	found := make(chan []Route, 1)
+	go func() { found <- callersRoutes(ctx, h, caller, family, repository) }()
+	own := routesOf(ctx, h, clients, repository)
+	callers := <-found
+	hasOnlyRootless := slices.ContainsFunc(callers, Route.isRootless) && len(clients) == 1 && clients[0].cannotPull()
+	if hasOnlyRootless && family != anyFamily {
+		own = nil
+	}
+	return append(own, slices.DeleteFunc(callers, func(r Route) bool { return slices.ContainsFunc(own, r.isSaidBy) })...)
+}
+
+func (r Route) isRootless() bool { return r.Variant == rootlessVariant }
+
+// isSaidBy reports whether a route of the caller adds nothing to one of root.
+func (r Route) isSaidBy(root Route) bool {
+	sameClient := r.Client == root.Client && r.Variant == "" && root.Variant == "" && r.Registry == root.Registry
+	return sameClient && r.Public && root.Public && r.level() == doctor.OK
+}
+
+func callersRoutes(ctx context.Context, h host, caller sudo.Caller, family, repository string) (routes []Route) {
+	ctx, cancel := context.WithTimeout(ctx, 2*proofTimeout)
+	defer cancel()
+	out, err := caller.Command(ctx, ownProgram(), "setup", "routes", "--mirror-addr", h.addr, "--mirrors-from", strings.Join(h.mirrorsFrom, ";"),
+		"--setup-dir", h.setupDir, "--family", family, "--repository", repository).Output()
+	var reports []report
+	if err == nil {
+		err = json.Unmarshal(out, &reports)
+	}
+	if err != nil {
+		return []Route{{
+			Client: "clients", User: caller.Username, Registry: "docker.io", PublicWay: NotChecked, PrivateWay: NotChecked,
+			unproved: fault{fmt.Sprint("meshd cannot run as that user: ", err), "meshd doctor" + asUser(caller)},
+		}}
+	}
+	for _, rep := range reports {
+		r := rep.Route
+		r.User = caller.Username
+		r.why, r.advice = rep.Why, rep.Advice
+		r.unproved = fault{rep.Unproved[0], rep.Unproved[1]}
+		r.loggedIn, r.outdated = rep.LoggedIn, rep.Outdated
+		if r.Command != "" {
+			r.advice = r.Command + asUser(caller)
+			r.Command = commandAs(caller, r.Command)
+		}
+		routes = append(routes, r)
+	}
+	return routes
+}
+
+// ownProgram returns a path of this program that works even if its folder is closed to the caller.
+func ownProgram() string {
+	if runtime.GOOS == "linux" {
+		return "/proc/self/exe"
+	}
+	path, _ := os.Executable() // then the command fails
+	return path
+}
+
+func asUser(caller sudo.Caller) string { return "  # as " + caller.Username }
+
+// commandAs returns a line for root's shell that runs a command as the caller.
+func commandAs(caller sudo.Caller, command string) string {
+	words := slices.Concat([]string{"runuser", "-u", caller.Username, "--", "env", "-C", "/"}, caller.Session(), []string{"sh", "-c", command})
+	for i := range words {
+		words[i] = shellWord(words[i])
+	}
+	return strings.Join(words, " ")
+}
