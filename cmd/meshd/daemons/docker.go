@@ -99,8 +99,8 @@ func (d Docker) PredatesHostNetwork() bool {
 	return d.Installed != "" && !isAtLeast(d.Installed, hostNetworkSince)
 }
 
-// HasBuilt reports whether the running daemon has ever built an image. BuildKit adds the table _records
-// to its history at the first build. Unlike the build cache, that survives a prune.
+// HasBuilt reports whether the running daemon has ever built an image. BuildKit adds the table
+// _records to its history at the first build. Unlike the build cache, that survives a prune.
 func (d Docker) HasBuilt() bool {
 	if d.DataDir == "" {
 		return false

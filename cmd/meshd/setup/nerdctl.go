@@ -11,8 +11,8 @@ import (
 )
 
 // nerdctl looks for a registry's folder in containerd's certs.d, and then in docker's. In each it
-// tries HOST:443, then _default, and only then HOST. So setup's _default would hide the folder HOST,
-// and all of docker's folders. Setup adds a link to each, under the name that nerdctl tries first.
+// tries HOST:443, then _default, and only then HOST. So setup's _default would hide the folder
+// HOST, and all of docker's folders. Setup links each under the name that nerdctl tries first.
 
 func (h host) hasNerdctl() bool {
 	_, err := exec.LookPath("nerdctl")
