@@ -562,3 +562,15 @@ func TestPrivateLayerTakesOneAnswer(t *testing.T) {
 		t.Errorf("%d questions about one blob", heads)
 	}
 }
+
+// A manifest may name a public blob that its repository lacks. The registry would not send it.
+func TestPublicCopyNeedsConfirmationForAPrivateRepository(t *testing.T) {
+	w, login := newWorld(t, Config{}), basic("me:secret")
+	repo := w.origin.repo("h.example", "team/app")
+	img := w.addImage(repo, "latest", 10)
+	repo.login(login)
+	repo.remove("blobs/" + img.layer.String())
+	w.mesh.blobs[img.layer].onDisk = true
+	wantStatus(t, w.do("GET", appPath+"manifests/latest", "Authorization", login), 200)
+	wantStatus(t, w.do("GET", appPath+"blobs/"+img.layer.String(), "Authorization", login), 404)
+}

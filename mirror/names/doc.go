@@ -75,7 +75,8 @@
 //     shared without credentials, whoever asks. A private blob is fetched with the client's
 //     credentials, and the mesh keeps the blobs of each registry apart.
 //   - Registries may accept manifests that name the blobs of other repositories. So the registry
-//     has to confirm a private blob or manifest itself once. That holds in an outage too.
+//     has to confirm a private blob or manifest itself once. That holds in an outage too, unless the
+//     mesh has a public copy.
 //   - A 429 concerns only the credentials that got it. After one to an anonymous request, logins
 //     are used for public content too.
 //   - A blob is prefetched only for a caller with a fresh grant. That gives no access: the request

@@ -60,8 +60,8 @@ func (a BlobAccess) read(ctx context.Context, q fetch.Request, to BlobReader) (s
 	if err != nil {
 		return 0, err
 	}
-	if q.Authorization != anonymous && !to.HasPublicCopy() {
-		err = a.resolver.confirmBlob(ctx, a.caller, a.digest, a.grant)
+	if q.Authorization != anonymous {
+		err = a.confirm(ctx, q, to)
 	}
 	if err != nil {
 		_ = blob.Close()
@@ -71,6 +71,20 @@ func (a BlobAccess) read(ctx context.Context, q fetch.Request, to BlobReader) (s
 		return 0, err
 	}
 	return to.Send(blob)
+}
+
+// confirm has the registry confirm that the repository has the blob. A public copy on this disk
+// goes without that only if the registry cannot tell.
+func (a BlobAccess) confirm(ctx context.Context, q fetch.Request, to BlobReader) error {
+	inOutage := q.PublicName != ""
+	if inOutage && to.HasPublicCopy() {
+		return nil
+	}
+	err := a.resolver.confirmBlob(ctx, a.caller, a.digest, a.grant)
+	if err != nil && !oci.IsRefusal(err) && to.HasPublicCopy() {
+		return nil
+	}
+	return err
 }
 
 // open tries again without the size if that may have been wrong, in the manifest or in one response.
