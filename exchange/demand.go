@@ -69,6 +69,7 @@ func (w demand) mayPassOn() bool { return w.isSparse() && w.From.Has(fetch.Direc
 
 // forHandle returns the demand without the credentials and the span, which a handle does not keep.
 func (w demand) forHandle() demand {
+	w.Private = w.IsPrivate()
 	w.Authorization = ""
 	w.waiting = nil
 	return w

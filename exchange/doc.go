@@ -77,6 +77,7 @@
 //
 //	todisk.go       Fetch: onto the disk, without a reader
 //	prefetch.go     Prefetch: onto the disk, for a client that is expected soon
+//	publiccopy.go   when a private layer is fetched under its public name
 //	ranges.go       several ranges at once: whether their pieces are worth it, and fetching them together
 //	offers.go       which pieces peers have, for that decision
 //	seeds.go        what seeds do beyond public blobs: their logins, their copies, their tunnels
@@ -123,7 +124,8 @@
 //
 // The name of a public blob is its digest. A private blob has the name that store.Scoped makes
 // from registry and digest, and a file without a known digest has the name that store.File makes.
-// Peers are told the same names.
+// Peers are told the same names. A private layer that the mesh already has as a public blob is
+// fetched and stored under the public name (publiccopy.go).
 //
 // # Trust
 //

@@ -24,7 +24,7 @@ type question struct {
 // Expects reports whether it is worth waiting for more bytes of a blob that is being fetched. They
 // may take minutes if the origin pauses, and reading it a second time would gain nothing then.
 func (x *Exchange) Expects(ctx context.Context, q fetch.Request) bool {
-	return x.expects(ctx, storeName(q), q.OriginDown)
+	return x.expects(ctx, x.pullName(q), q.OriginDown)
 }
 
 func (x *Exchange) expects(ctx context.Context, name digest.Digest, peersOnly bool) bool {

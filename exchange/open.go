@@ -35,7 +35,7 @@ func (x *Exchange) Open(ctx context.Context, q fetch.Request) (*Handle, error) {
 		if err != nil {
 			return nil, err
 		}
-		h.delivery, h.prefetched = delivery, x.prefetches.opened(storeName(q))
+		h.delivery, h.prefetched = delivery, x.prefetches.opened(h.want.Digest)
 		x.store.Want(h.want.Digest)
 		if h.pull == nil {
 			return h, nil
@@ -86,7 +86,7 @@ func (x *Exchange) open(w demand) (*Handle, error) {
 	if h, err := x.openStored(w); !errors.Is(err, store.ErrNotFound) {
 		return h, err
 	}
-	public := w.Request
+	public := w
 	if w.IsPrivate() {
 		name, err := store.Scoped(w.Encoded().Registry, w.Digest)
 		if err != nil {
@@ -97,11 +97,15 @@ func (x *Exchange) open(w demand) (*Handle, error) {
 			return h, err
 		}
 	}
-	adopted := x.adoptFor(public)
+	adopted := x.adoptFor(public.Request)
 	if adopted {
 		if h, err := x.openStored(w); !errors.Is(err, store.ErrNotFound) {
 			return h, err
 		}
+	}
+	if w.IsPrivate() && x.prefersPublicCopy(public, w.Digest) {
+		w = public
+		w.From &^= fetch.Seeds // they would read the private repository without credentials
 	}
 	h, err := x.joinWithinLimit(w)
 	if err != nil {

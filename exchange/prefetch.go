@@ -30,7 +30,7 @@ func (x *Exchange) Prefetch(ctx context.Context, w fetch.Request) (wait func() e
 		return func() error { return errThrottled }
 	}
 	var before int64
-	if p := x.pulls.get(storeName(w)); p != nil {
+	if p := x.pulls.get(x.pullName(w)); p != nil {
 		before = p.state.sources().received()
 	}
 	h, err := x.open(demand{Request: w, purpose: toPrefetch})
@@ -73,8 +73,9 @@ func (h *Handle) awaitPrefetched(ctx context.Context) (err error) {
 func (x *Exchange) HasRoom(wants []fetch.Request) bool {
 	var missing int64
 	for _, w := range wants {
-		info, _ := x.store.Stat(storeName(w))
-		missing += max(min(w.Size, swarm.MaxBlobSize)-info.Room, 0)
+		own, _ := x.store.Stat(storeName(w))
+		public, _ := x.store.Stat(w.Digest)
+		missing += max(min(w.Size, swarm.MaxBlobSize)-max(own.Room, public.Room), 0)
 	}
 	return missing == 0 || x.store.FitsForClient(missing) == nil
 }

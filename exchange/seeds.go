@@ -69,10 +69,16 @@ func (h *Handle) reportUse() {
 	if h.x.cfg.Used == nil || w.Kind == fetch.File || w.origin().Zero() {
 		return
 	}
-	if size, whole := h.Stored(); whole {
-		content, private := store.Content(w.Digest)
-		h.x.cfg.Used(Used{Digest: content, Size: size, Origin: w.origin(), Private: private, Manifest: w.Kind == fetch.Manifest})
+	size, whole := h.Stored()
+	if !whole {
+		return
 	}
+	content, private := store.Content(w.Digest)
+	used := Used{Digest: content, Size: size, Origin: w.origin(), Private: private, Manifest: w.Kind == fetch.Manifest}
+	if w.IsPrivate() && !private && !used.Manifest { // a public copy has served for a private repository
+		used.Origin = swarm.OriginRef{}
+	}
+	h.x.cfg.Used(used)
 }
 
 // Stored returns the size of the blob, and whether all its pieces are on disk.

@@ -36,6 +36,22 @@ func (g *Gossip) Holders(d digest.Digest) []peer.ID {
 	})
 }
 
+// HasWhole reports whether a member has announced lately that it holds all of d: one of this zone,
+// and one of any zone.
+func (g *Gossip) HasWhole(d digest.Digest) (inZone, anywhere bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	isUp := func(id peer.ID) bool {
+		m := g.table.members[id]
+		return m != nil && !m.isReported()
+	}
+	isNear := func(id peer.ID) bool { return isUp(id) && g.inZone(id) }
+	now := time.Now()
+	inZone = g.holdings.countHolders(d, now, holdingTTL, isNear) > 0
+	anywhere = g.holdings.countHolders(d, now, holdingTTL, isUp) > 0
+	return inZone, anywhere
+}
+
 // InZone reports whether a peer is a known member of this node's zone.
 func (g *Gossip) InZone(id peer.ID) bool {
 	g.mu.Lock()

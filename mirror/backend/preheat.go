@@ -107,7 +107,7 @@ type preheatBlobs struct {
 // know the paths of its files.
 func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(int64)) error {
 	if !w.Ref.Model {
-		err := b.Exchange.Fetch(ctx, preheatWant(w), progress)
+		err := b.fetchLayer(ctx, preheatWant(w), progress)
 		if err == nil {
 			b.names.ConfirmFetched(ctx, names.Caller{Ref: w.Ref, Auth: w.Authorization}, w.Digest)
 		}
@@ -123,6 +123,17 @@ func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(i
 		return fmt.Errorf("%w: %w", preheat.ErrUnknown, err)
 	}
 	return preheatError(err)
+}
+
+// fetchLayer brings a blob of an image onto the disk. A node without credentials depends on the node
+// that runs the job, which may have a base layer only under its public name.
+func (b preheatBlobs) fetchLayer(ctx context.Context, q fetch.Request, progress func(int64)) error {
+	err := b.Exchange.Fetch(ctx, q, progress)
+	if q.From.Has(fetch.Origin) || !errors.Is(err, exchange.ErrNoProvider) {
+		return err
+	}
+	q.PublicName = q.Digest
+	return b.Exchange.Fetch(ctx, q.PublicCopy(), progress)
 }
 
 func preheatWant(w preheat.Want) fetch.Request {
