@@ -74,6 +74,10 @@ func (m *Mirror) serveUnchallenged(w http.ResponseWriter, r *http.Request, rq re
 	// Other clients, such as curl, may not answer a challenge. They get one only in place of an error.
 	rq.loginNext = usesContainerdResolver(r)
 	err := m.serveAnonymously(w, r, rq)
+	if loginMayReveal(r, rq, err) {
+		m.withheld.add(r, rq, err)
+		return names.TryLogin(err)
+	}
 	if !oci.IsLimit(err) || !m.buildGainsNothingByLogin(r, rq) {
 		return err
 	}

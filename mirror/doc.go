@@ -45,7 +45,8 @@
 //	push.go         pushes and deletions
 //	login.go        the token endpoint; token.go encrypts the tokens
 //	challenge.go    challenges, and how a refusal lets Docker report the registry's own error
-//	hangup.go       the same for a registry that only Docker can reach
+//	hidden.go       a challenge in place of a 404 that may hide a private image
+//	hangup.go       errors for a registry that only the client can reach
 //	proxied.go      what mirror/proxy needs for the logins of its clients
 //	ambiguous.go    names that may mean two repositories
 //	errors.go       errors as clients get them
@@ -104,7 +105,8 @@
 //
 // containerd begins without a login and sends it only after a 401. So a request without any
 // Authorization is also challenged in place of a 429, and in place of an outage if the registry has
-// granted something of the repository to a login before.
+// granted something of the repository to a login before. containerd is also challenged in place of
+// a 404 to an anonymous token, which some registries send for private images.
 //
 // A login header from a runtime's hosts.toml is also used only after an anonymous request has
 // failed. Where the registry has refused the header, containerd is challenged in the same way in

@@ -35,6 +35,7 @@ type Mirror struct {
 	positions  positions
 	lateErrors lateErrors
 	handovers  handovers
+	withheld   withheld404s
 
 	prefetcher  *prefetcher
 	limitChecks *limitChecks
@@ -52,6 +53,7 @@ func New(cfg Config, from Registries) *Mirror {
 		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(),
 		positions: layers, prefetcher: newPrefetcher(resolver, layers), limitChecks: newLimitChecks(),
 		lateErrors: newLateErrors(), handovers: newHandovers(), pauses: newHeaderPauses(), content: content.NewReader(),
+		withheld: newWithheld404s(),
 	}
 	m.logins = newLogins(func(registry string) bool {
 		return registry == canonicalHost(cfg.DefaultRegistry) || from.Listed(registry)
@@ -127,11 +129,15 @@ func (m *Mirror) serveEndpoint(w http.ResponseWriter, r *http.Request, rq reques
 		}
 		o.Resolves = beginsPull(r, rq)
 		o.Name(rq.Ref.String(), version, rq.subject())
-		err = m.serveManifest(w, r, rq)
+		if err = m.withheld.take(r, rq); err == nil {
+			err = m.serveManifest(w, r, rq)
+		}
 	case endpointBlob:
 		o.Content = true
 		o.Name(rq.Ref.String(), "", rq.subject())
-		err = m.serveBlob(w, r, rq)
+		if err = m.withheld.take(r, rq); err == nil {
+			err = m.serveBlob(w, r, rq)
+		}
 	case endpointTags, endpointReferrers:
 		return m.serveList(w, r, rq)
 	case endpointToken:

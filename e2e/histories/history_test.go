@@ -311,6 +311,8 @@ func (h *history) direct(c client) (status int, version string) {
 		return status, version // a useless password is no worse than none
 	case c.eager, status == http.StatusUnauthorized, status == http.StatusTooManyRequests:
 		return withPassword, v
+	case status == http.StatusNotFound && !c.isList(): // the image may only be hidden from strangers
+		return withPassword, v
 	}
 	return status, version
 }

@@ -117,11 +117,15 @@ func (ep *endpoint) explainAddress(u *url.URL, err error) error {
 	if !errors.As(err, &refused) {
 		return err
 	}
-	remedy := ""
-	if !ep.configured && (refused.kind == private || refused.kind == loopback && sameOrigin(u, ep.base)) {
+	cause, remedy := ErrRefused, ""
+	isLocal := refused.kind == loopback && sameOrigin(u, ep.base)
+	if isLocal && refused.addr.IsLoopback() { // name servers give 0.0.0.0 for a blocked name
+		cause = ErrLoopback
+	}
+	if !ep.configured && (refused.kind == private || isLocal) {
 		remedy = fmt.Sprintf(" (--registry %s=%s://%s allows that)", ep.name, ep.base.Scheme, ep.base.Host)
 	}
-	return fmt.Errorf("%w: %s has the %s address %s%s", ErrRefused, clip(u.Host), refused.kind, refused.addr, remedy)
+	return fmt.Errorf("%w: %s has the %s address %s%s", cause, clip(u.Host), refused.kind, refused.addr, remedy)
 }
 
 // GuardClient refuses to connect to loopback and link-local addresses and to metadata services. It

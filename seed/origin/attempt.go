@@ -21,6 +21,7 @@ type answer struct {
 	kind       addressKinds            // of the address that answered, not that of a proxy
 	redirected bool                    // a redirect led to another host, which sent this answer
 	fromHarbor bool                    // see oci.Response
+	hadToken   bool                    // the request had a token from the registry's token server
 	tokenDate  time.Time               // see Decision
 	mirror     *mirror                 // that the request went to; nil for the registry
 	dropLink   func()                  // set if the answer came by a kept link, so that the registry was not asked

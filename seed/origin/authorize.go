@@ -50,10 +50,14 @@ func (c *Client) sendToHop(ctx context.Context, q *query, h hop) (*answer, error
 // sendToken sends q once, and notes in the response how old the token is.
 func (c *Client) sendToken(ctx context.Context, q *query, h hop, t token) (*answer, error) {
 	a, err := c.roundTrip(ctx, q, h, t.header)
-	if err == nil && !t.isNew {
+	if err != nil {
+		return a, err
+	}
+	a.hadToken = t.isBearer()
+	if !t.isNew {
 		a.tokenDate = t.requested
 	}
-	return a, err
+	return a, nil
 }
 
 // refusesAnonymous reports whether a registry may have sent this status only because the request

@@ -30,6 +30,12 @@ var (
 	// ErrPasswordUnchecked is a 401 of a registry whose token server also issues tokens for wrong
 	// passwords. Only Client.TestLogin tells a wrong password from a missing right there.
 	ErrPasswordUnchecked = errors.New("the password may be wrong")
+	// ErrLoopback means that the registry is on this host's loopback address, and not configured.
+	// It wraps ErrRefused, and has the same text.
+	ErrLoopback = fmt.Errorf("%w", ErrRefused)
+	// ErrMayBeHidden is a 404 to a request with a token. The registry may send it for content that
+	// only other credentials may read.
+	ErrMayBeHidden = errors.New("not found with this token")
 	// ErrTimeout means that the origin did not answer in time. It wraps ErrUnreachable.
 	ErrTimeout = fmt.Errorf("%w: time-out", ErrUnreachable)
 )
@@ -67,6 +73,7 @@ type Error struct {
 	// badCredentials means that the token server has responded with a 401.
 	badCredentials bool
 	fromHarbor     bool // see oci.Response
+	hadToken       bool // the request had a token, so the registry challenges its clients
 }
 
 // Code is one error of an OCI error body.
@@ -129,6 +136,8 @@ func (e *Error) Is(target error) bool {
 		return e.Status == http.StatusForbidden && !e.redirected
 	case oci.ErrNotFound:
 		return e.Status == http.StatusNotFound
+	case ErrMayBeHidden:
+		return e.Status == http.StatusNotFound && e.hadToken
 	case oci.ErrThrottled:
 		return e.Status == http.StatusTooManyRequests
 	case ErrRange:
@@ -188,6 +197,7 @@ func answerError(q *query, a *answer) *Error {
 		RetryAfter: retryafter.Of(a.Header),
 		redirected: a.redirected,
 		fromHarbor: a.fromHarbor,
+		hadToken:   a.hadToken,
 	}
 	verdict := a.verdict()
 	body := a.drain()
