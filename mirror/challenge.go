@@ -102,6 +102,21 @@ func (m *Mirror) bypassReason(r *http.Request, rq request, err error) outcome.By
 	return outcome.NoCredentials
 }
 
+// rulesOutTypo reports whether a refusal is known to have another cause than a misspelt repository,
+// which most registries refuse like a private one.
+func (m *Mirror) rulesOutTypo(r *http.Request, rq request, err error) bool {
+	isPart := r.Method == http.MethodGet && rq.digest != "" && !beginsPull(r, rq)
+	switch {
+	case isPart: // the client has found the image at the registry
+		return true
+	case m.names.HasRead(rq.Ref):
+		return true
+	case rq.source == fromHeader: // the password is wrong for every name
+		return errors.Is(err, oci.ErrBadCredentials) || m.pauses.isPaused(rq.caller)
+	}
+	return false
+}
+
 // hidesRegistryError reports whether a 403 has to become a challenge. Some registries send a 403 to
 // strangers, and Docker would report it in place of what the registry says to the user.
 func (m *Mirror) hidesRegistryError(r *http.Request, rq request, err error) bool {

@@ -91,6 +91,47 @@ func TestOnlyLocalBuildsByPathGetBasicChallenge(t *testing.T) {
 	wantStatus(t, head(local, buildKitAgent, "/v2/other.example/team/app/manifests/latest", login), 401)
 }
 
+func TestRefusalIsNoTypoIfTheRepositoryIsKnownToExist(t *testing.T) {
+	w := newWorld(t, Config{})
+	repo := w.origin.repo("h.example", "team/app")
+	img := w.addImage(repo, "latest", 10)
+	repo.login(basic("me:secret"))
+	manifest, layer := "manifests/"+img.manifest.String(), "blobs/"+img.layer.String()
+	for name, c := range map[string]struct {
+		agent, method, path string
+		want                bool
+	}{
+		"docker resolves a tag":     {dockerAgent, "HEAD", "manifests/latest", false},
+		"docker resolves a digest":  {dockerAgent, "HEAD", manifest, false},
+		"docker tries it as a blob": {dockerAgent, "HEAD", layer, false},
+		"docker gets a manifest":    {dockerAgent, "GET", manifest, true},
+		"docker gets a layer":       {dockerAgent, "GET", layer, true},
+		"podman resolves a digest":  {"containers/5.23", "GET", manifest, false},
+	} {
+		ctx, o := outcome.Watch(t.Context(), nil)
+		w.doCtx(ctx, c.method, "/v2/team/app/"+c.path+"?ns=h.example", "User-Agent", c.agent)
+		if o.NoTypo != c.want {
+			t.Errorf("%s: outcome %+v", name, o)
+		}
+	}
+	wantStatus(t, w.do("HEAD", appPath+"manifests/latest", "Authorization", basic("me:secret")), 200)
+	ctx, o := outcome.Watch(t.Context(), nil)
+	w.doCtx(ctx, "HEAD", latestByName, "User-Agent", dockerAgent)
+	if !o.NoTypo {
+		t.Errorf("after the node has read the repository: outcome %+v", o)
+	}
+}
+
+func TestOutdatedLoginHeaderIsNoTypo(t *testing.T) {
+	w, _, _ := newHidingWorld(t, basic("me:secret"))
+	w.origin.Intercept(origintest.Others, origintest.Status(http.StatusUnauthorized)) // the token server
+	ctx, o := outcome.Watch(t.Context(), nil)
+	w.doCtx(ctx, "HEAD", latestByName, "User-Agent", dockerAgent, "Authorization", basic("me:outdated"))
+	if o.Bypass != outcome.HeaderRefused || !o.NoTypo {
+		t.Errorf("outcome %+v", o)
+	}
+}
+
 func TestRefusedPodmanHasProbablyBypassed(t *testing.T) {
 	w := newWorld(t, Config{})
 	w.addImage(w.origin.repo("h.example", "team/app"), "latest", 10)

@@ -4,8 +4,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"regexp"
 
 	"github.com/meshd-project/meshd/mirror/names"
+	"github.com/meshd-project/meshd/mirror/outcome"
+	"github.com/meshd-project/meshd/seed/origin"
 )
 
 // needsProxy is a query parameter with which the token endpoint refuses every client.
@@ -36,6 +39,30 @@ func leaveErrorToRegistry(w http.ResponseWriter, r *http.Request, rq request, er
 	w.WriteHeader(http.StatusUnauthorized)
 	return true
 }
+
+// isForLocalRegistry reports whether a runtime has asked its mirror for a registry such as
+// localhost:5000. The node does not connect to that, and the runtime goes there by itself.
+func isForLocalRegistry(r *http.Request, err error) bool {
+	return asksMirror(r) && errors.Is(err, origin.ErrLoopback)
+}
+
+// leaveToLocalRegistry sends a runtime on, with the response that is least likely to hide an error
+// of the registry. The pull is none of this node's, so it is no failure.
+func leaveToLocalRegistry(w http.ResponseWriter, r *http.Request, rq request, err error) {
+	outcome.Of(r.Context()).Ignored = true
+	log.Debugw("leaving a registry on loopback to the client", "ref", rq.Ref.String(), "err", err)
+	// Newer resolvers would report a 404 also if the registry is down or refuses the client. Older
+	// ones would report a closed connection in place of the registry's "not found".
+	if resolvesImage(r, rq) && !oldContainerdAgent.MatchString(r.UserAgent()) && hangUp(w) {
+		return
+	}
+	p := newProblem(http.StatusNotFound)
+	p.body = errorBody(notFoundCode(rq.endpoint), rq.target()+"meshd does not mirror a registry on loopback")
+	p.write(w, r.Method)
+}
+
+// oldContainerdAgent matches the User-Agent of containerd 1.x.
+var oldContainerdAgent = regexp.MustCompile(`^containerd/v?1\.`)
 
 // hangUp closes the connection without a response, and reports whether that was possible.
 func hangUp(w http.ResponseWriter) bool {

@@ -3,9 +3,13 @@ package mirror
 import (
 	"crypto/tls"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
+	"github.com/meshd-project/meshd/mirror/outcome"
 	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/seed/origin/origintest"
 )
 
 func TestOnlyDockersResolverGetsAClosedConnection(t *testing.T) {
@@ -45,6 +49,49 @@ func TestOnlyDockersResolverGetsAClosedConnection(t *testing.T) {
 			<-done
 			if (err != nil) != tt.closed {
 				t.Errorf("got %v, %v", resp, err)
+			}
+		})
+	}
+}
+
+func TestRegistryOnLoopbackIsLeftToTheRuntime(t *testing.T) {
+	local := origintest.Start(t)
+	host := strings.TrimPrefix(local.URL, "http://")
+	asMirror := "/v2/app/manifests/v1?ns=" + host
+	const closed = 0
+	for name, c := range map[string]struct {
+		agent, method, target string
+		status                int
+		ignored               bool
+	}{
+		"docker":       {dockerAgent, "HEAD", asMirror, closed, true},
+		"containerd 2": {"containerd/v2.1.0", "HEAD", asMirror, closed, true},
+		"containerd 1": {"containerd/v1.7.0", "HEAD", asMirror, 404, true},
+		"download":     {dockerAgent, "GET", asMirror, 404, true},
+		"by path":      {dockerAgent, "GET", "/v2/" + host + "/app/manifests/v1", 502, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, Config{})
+			w.restartWith(t, Config{}, origin.Config{})
+			outcomes := make(chan *outcome.Outcome, 1)
+			srv := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+				ctx, o := outcome.Watch(r.Context(), nil)
+				w.ServeHTTP(rw, r.WithContext(ctx))
+				outcomes <- o
+			}))
+			defer srv.Close()
+			req, err := http.NewRequestWithContext(t.Context(), c.method, srv.URL+c.target, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			req.Header.Set("User-Agent", c.agent)
+			status := closed
+			if resp, err := srv.Client().Do(req); err == nil {
+				status = resp.StatusCode
+				resp.Body.Close()
+			}
+			if o := <-outcomes; status != c.status || o.Ignored != c.ignored {
+				t.Errorf("status %d, outcome %+v", status, o)
 			}
 		})
 	}

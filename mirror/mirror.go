@@ -159,6 +159,10 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 	if rq.endpoint == endpointBlob { // it may have taken longer than the deadline that ServeHTTP has set
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(m.cfg.WriteTimeout))
 	}
+	if isForLocalRegistry(r, err) {
+		leaveToLocalRegistry(w, r, rq, err)
+		return
+	}
 	if errors.Is(err, names.ErrTryLogin) {
 		log.Debugw("asking the client for its login", "ref", rq.Ref.String(), "err", err)
 		err = names.ErrTryLogin
@@ -166,6 +170,7 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 	p := problemOf(err, rq)
 	o.Status, o.Problem, o.RegistryDown = p.status, p.text(rq), p.registryDown
 	o.Bypass = m.bypassReason(r, rq, err)
+	o.NoTypo = o.Bypass != "" && m.rulesOutTypo(r, rq, err)
 	if p.status == http.StatusForbidden && m.hidesRegistryError(r, rq, err) {
 		p.status = http.StatusUnauthorized
 	}

@@ -79,7 +79,7 @@ func (f *fleetCommand) printHealth(w io.Writer, r *node.Fleet) {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\n", row.name, units.Rounded(row.Pulled), units.Rounded(row.Origin), row.Pulls, row.Failed, row.Slow)
 	}
 	if n := r.Day.Bypassed; n > 0 {
-		fmt.Fprintf(w, "\nPulls that have probably bypassed meshd in the last 24 hours: %d (meshd doctor on their hosts has the remedy)\n", n)
+		fmt.Fprintf(w, "\nPulls that have bypassed meshd in the last 24 hours: %d (meshd doctor on their hosts has the remedy)\n", n)
 	}
 	for _, groups := range []struct {
 		title string

@@ -271,6 +271,9 @@ func (r *Resolver) noteReadable(ref oci.Ref) {
 	}
 }
 
+// HasRead reports whether the registry has ever let this node read a repository.
+func (r *Resolver) HasRead(ref oci.Ref) bool { return r.isReadable(ref) }
+
 func (r *Resolver) isReadable(ref oci.Ref) bool {
 	_, ok := r.readable.Get(RepositoryKey(ref))
 	return ok

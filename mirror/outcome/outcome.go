@@ -17,9 +17,11 @@ type Outcome struct {
 	Left    bool   // the client has left before the end
 
 	RegistryDown bool // Status is a 503 of the registry, not of this node
+	Ignored      bool // the request was neither served nor has it failed, so it counts for no pull
 
 	Resolves bool   // the request looks up an image's name, as the first one of a pull does
 	Bypass   Bypass // set if the client was refused, and will ask the registry unless it returns
+	NoTypo   bool   // a misspelt repository cannot be the reason for Bypass
 
 	Parts   []string // of a manifest: its own digest, and the digests that it lists
 	Subject string   // of a manifest such as a signature: the digest of the image that it is about

@@ -158,7 +158,7 @@ func (m scrape) pulls(t history.Total) {
 	m.counter("meshd_client_pulls_total", "Pulls of images and models by clients that have ended.", t.Pulls)
 	m.counter("meshd_client_pulls_failed_total", "Pulls that failed; meshd pulls --failed has the causes.", t.Failed)
 	m.counter("meshd_client_pulls_slow_total", "Pulls whose client waited over 10 s and got less than 1 MiB for each second of waiting.", t.Slow)
-	m.counter("meshd_client_pulls_bypassed_total", "Pulls that have probably bypassed this node: a runtime was refused, and did not return with credentials.", t.Bypassed)
+	m.counter("meshd_client_pulls_bypassed_total", "Pulls that have bypassed this node: a runtime was refused a repository that exists, and did not return with credentials.", t.Bypassed)
 }
 
 func (m scrape) mirror(s mirror.Stats) {

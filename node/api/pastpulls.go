@@ -15,7 +15,7 @@ type History struct {
 	Month history.Total `json:"month"` // the last 30 days
 	// Trouble says which pulls failed within the last hour, and why; "" if none did.
 	Trouble string `json:"trouble"`
-	// Bypass says whose private pulls have probably bypassed the node within the last hour.
+	// Bypass says whose private pulls have bypassed the node within the last hour.
 	Bypass string `json:"bypass,omitempty"`
 }
 

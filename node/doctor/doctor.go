@@ -57,7 +57,7 @@ type Node struct {
 	NextZone func() string // the inferred zone that the node will change to, "" if none
 	// FailedPulls says in a sentence which pulls failed lately; "" if none did.
 	FailedPulls func() string
-	// BypassedPulls returns the registries whose private pulls have probably bypassed this node.
+	// BypassedPulls returns the registries whose private pulls have bypassed this node.
 	BypassedPulls func() []BypassedPull
 	// LargestPull returns the size of the largest image or model that was pulled since some time.
 	LargestPull func(since time.Time) int64

@@ -156,7 +156,7 @@ func (n *Node) checkPulls(context.Context) []Check {
 	return one(OK, "pulls", "none failed within the last hour", "")
 }
 
-// BypassedPull is the last pull from a registry that has probably bypassed the node.
+// BypassedPull is the last pull from a registry that has bypassed the node.
 type BypassedPull struct {
 	Registry, Client, Reason string
 	Started                  time.Time
@@ -173,12 +173,12 @@ func (b BypassedPull) remedy() string {
 	return "log in at the node too; `sudo meshd setup podman --dry-run` (or crio) prints the command"
 }
 
-// checkBypasses reports the registries whose private images clients have probably pulled directly.
+// checkBypasses reports the registries whose private images clients have pulled directly.
 func (n *Node) checkBypasses(context.Context) (out []Check) {
 	for _, b := range n.BypassedPulls() {
-		found := fmt.Sprintf("a private pull from %s has probably bypassed meshd at %s: %s",
+		found := fmt.Sprintf("a private pull from %s has bypassed meshd at %s: %s",
 			b.Registry, b.Started.Local().Format(time.DateTime), b.Reason)
-		out = append(out, Check{Warn, "bypass", found, "unless the image's name was wrong: " + b.remedy()})
+		out = append(out, Check{Warn, "bypass", found, b.remedy()})
 	}
 	return out
 }

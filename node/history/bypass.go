@@ -22,7 +22,9 @@ type refusal struct {
 	why     outcome.Bypass
 	status  int
 	at      time.Time // when the image itself was refused; zero if only parts of it were
-	counted bool      // the pull is in the Totals
+	final   bool      // the client has not returned with credentials in time
+	noTypo  bool      // as in outcome.Outcome, of any request
+	counted bool      // the pull is in the Totals as a bypassed one
 }
 
 // add takes a refused request. A client whose login header was refused returns without any
@@ -35,6 +37,15 @@ func (r *refusal) add(o *outcome.Outcome, now time.Time) {
 	if o.Resolves && r.at.IsZero() {
 		r.at = now
 	}
+	r.noTypo = r.noTypo || o.NoTypo
+}
+
+// cause says in words why the client was refused, if it is not known to have bypassed the node.
+func (r *refusal) cause() string {
+	if r.why == outcome.HeaderRefused {
+		return "the name is wrong, or the login in the client's hosts.toml may not read it"
+	}
+	return "the name is wrong, or the image is private and the client sent meshd no credentials"
 }
 
 // isOnlyRefused reports whether every request of the pull has sent the client on to the registry.
@@ -42,20 +53,24 @@ func (c *current) isOnlyRefused() bool {
 	return c.refusal.why != "" && !c.served && len(c.problems) == 0
 }
 
-// countBypass makes a pull a bypassed one if its client has had the time to return. Pulls.mu is
-// held.
+// countBypass makes a refusal final if its client has had the time to return, and makes the pull a
+// bypassed one unless its repository may be misspelt. Pulls.mu is held.
 func (p *Pulls) countBypass(c *current, now time.Time) {
 	r := &c.refusal
 	if r.counted || r.at.IsZero() || now.Sub(r.at) < returnTimeout {
 		return
 	}
-	if c.active == 0 && c.isOnlyRefused() {
+	if c.active > 0 || !c.isOnlyRefused() {
+		return
+	}
+	r.final = true
+	if r.noTypo {
 		r.counted = true
 		p.totals.add(now, Total{Bypassed: 1})
 	}
 }
 
-// Bypass says that private pulls from a registry have probably not used this node.
+// Bypass says that private pulls from a registry have not used this node.
 type Bypass struct {
 	Registry string
 	Last     Pull
@@ -93,12 +108,12 @@ func (p *Pulls) BypassTrouble(now time.Time) string {
 	if len(registries) == 0 {
 		return ""
 	}
-	return "private pulls from " + strings.Join(registries, ", ") + " have probably bypassed meshd"
+	return "private pulls from " + strings.Join(registries, ", ") + " have bypassed meshd"
 }
 
 // IsUsed reports whether a client has pulled through this node, as far as the history goes back.
 func (p *Pulls) IsUsed() bool {
-	return slices.ContainsFunc(p.Since(time.Time{}), func(s Pull) bool { return s.Result != Bypassed })
+	return slices.ContainsFunc(p.Since(time.Time{}), func(s Pull) bool { return s.Result != Bypassed && s.Result != Refused })
 }
 
 // route is the way of one runtime to one registry. Each has its own settings and credentials.

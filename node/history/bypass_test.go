@@ -20,6 +20,51 @@ func (p *Pulls) resolve(image string, status int, why outcome.Bypass) {
 	})
 }
 
+// fetchRefused asks for a layer, as a client does that has found the image at the registry.
+func (p *Pulls) fetchRefused(image string) {
+	p.get(func(o *outcome.Outcome, _ *exchange.Delivery) {
+		layer(o, image)
+		o.NoTypo = true
+		o.Status, o.Problem, o.Bypass = 401, "log in", outcome.NoCredentials
+	})
+}
+
+func TestMisspeltRepositoryIsNoBypass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, why := range []outcome.Bypass{outcome.NoCredentials, outcome.HeaderRefused} {
+			p := newPulls()
+			p.resolve("r/ngnix", 401, why)
+			for _, wait := range []time.Duration{returnTimeout, idle} {
+				time.Sleep(wait)
+				got, now := p.Since(time.Time{}), time.Now()
+				if len(got) != 1 || got[0].Result != Refused || got[0].Status != 401 {
+					t.Fatalf("%s: pulls %+v", why, got)
+				}
+				if len(p.Bypasses(now)) > 0 || p.Trouble(now) != "" || p.SinceStart().Bypassed > 0 {
+					t.Errorf("%s: %+v, total %+v", why, p.Bypasses(now), p.SinceStart())
+				}
+			}
+		}
+	})
+}
+
+func TestIgnoredRequestsMakeNoPull(t *testing.T) {
+	p := newPulls()
+	p.get(func(o *outcome.Outcome, _ *exchange.Delivery) { layer(o, "localhost:5000/app"); o.Ignored = true })
+	if got := p.Since(time.Time{}); len(got) > 0 {
+		t.Errorf("pulls %+v", got)
+	}
+}
+
+func TestMissingImageIsRefusedAfterAChallenge(t *testing.T) {
+	p := newPulls()
+	p.resolve("r/app", 401, "")
+	p.resolve("r/app", 404, "")
+	if got := p.Since(time.Time{}); len(got) != 1 || got[0].Result != Refused || got[0].Status != 404 {
+		t.Errorf("pulls %+v", got)
+	}
+}
+
 func TestBypassIsReportedUntilAPrivatePull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPulls()
@@ -27,10 +72,7 @@ func TestBypassIsReportedUntilAPrivatePull(t *testing.T) {
 		p.resolve("r/app", 401, outcome.NoCredentials)
 		for _, wait := range []time.Duration{returnTimeout, idle, idle} {
 			time.Sleep(wait)
-			p.get(func(o *outcome.Outcome, _ *exchange.Delivery) { // the client tries each layer here first
-				layer(o, "r/app")
-				o.Status, o.Problem, o.Bypass = 401, "log in", outcome.NoCredentials
-			})
+			p.fetchRefused("r/app") // the client tries each layer here first
 			if got := p.SinceStart(); got != (Total{Bypassed: 1}) || got != p.Last(time.Hour, time.Now()) || p.IsUsed() {
 				t.Fatalf("total %+v, used %t", got, p.IsUsed())
 			}
@@ -71,6 +113,7 @@ func TestOnlyTheSameRuntimeEndsABypass(t *testing.T) {
 		for agent, want := range map[string]int{"containerd/2.1": 1, "buildkit/v0.20": 0} {
 			p := newPulls()
 			p.resolve("r/app", 401, outcome.NoCredentials)
+			p.fetchRefused("r/app")
 			time.Sleep(idle)
 			r := httptest.NewRequest(http.MethodGet, "/", nil)
 			r.Header.Set("User-Agent", agent)

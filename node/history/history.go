@@ -7,7 +7,7 @@
 //	pulls.go     the pulls of clients (Pulls), which it learns from their requests
 //	versions.go  which of several pulls from one repository a request belongs to
 //	pull.go      a Pull: where its bytes came from, for whom the client waited, why it failed
-//	bypass.go    clients that were refused, and have probably pulled from the registry itself
+//	bypass.go    clients that were refused, and have pulled from the registry itself
 //	pulltext.go  how the node saves them
 //
 // Everything is bounded in size and age. A disk that is full, slow or damaged never delays a pull or a

@@ -22,7 +22,8 @@ const (
 	Refused Result = "refused" // by the registry: it has no such image, or not for this client
 	Left    Result = "left"    // the client ended the pull
 	Failed  Result = "failed"
-	// Bypassed means that a runtime was refused here, and did not return with credentials.
+	// Bypassed means that a runtime was refused here, and did not return with credentials. If the
+	// repository may be misspelt, the result is Refused instead.
 	Bypassed Result = "bypassed"
 )
 
@@ -145,6 +146,8 @@ func (c *current) end(o *outcome.Outcome, d *exchange.Delivery, began, now time.
 	c.busy += now.Sub(began)
 	c.Public = c.Public || o.Public
 	switch {
+	case o.Ignored:
+		return
 	case o.Bypass != "":
 		c.refusal.add(o, now)
 	case o.Left || o.Problem != "":
@@ -197,9 +200,12 @@ func (c *current) summary(now time.Time, name func(peer.ID) string) Pull {
 	}
 	took := now.Sub(c.Started)
 	p.Seconds = seconds(took)
-	if c.refusal.counted && c.isOnlyRefused() {
-		p.Result, p.Status, p.Bypass = Bypassed, c.refusal.status, c.refusal.why
-		p.Cause = p.Reason()
+	if c.refusal.final && c.isOnlyRefused() {
+		p.Result, p.Status, p.Cause = Refused, c.refusal.status, c.refusal.cause()
+		if c.refusal.counted {
+			p.Result, p.Bypass = Bypassed, c.refusal.why
+			p.Cause = p.Reason()
+		}
 		return p
 	}
 	result, why := c.result()
@@ -232,7 +238,10 @@ func (c *current) summary(now time.Time, name func(peer.ID) string) Pull {
 // manifest with the registry's. s is the summary of the pull.
 func (c *current) matters(s *Pull) bool {
 	if c.isOnlyRefused() {
-		return s.Result == Bypassed
+		return c.refusal.final
+	}
+	if !c.served && len(c.problems) == 0 && c.active == 0 { // all its requests were ignored
+		return false
 	}
 	return c.content || s.Result == Failed || s.Result == Refused || s.Slow
 }

@@ -84,12 +84,12 @@ func (p *Pulls) Begin(r *http.Request) (ctx context.Context, end func(complete b
 		if !complete && o.Problem == "" {
 			o.Problem, o.Left = "cut off", r.Context().Err() != nil
 		}
-		served := o.Problem == "" && !o.Left
+		served := o.Problem == "" && !o.Left && !o.Ignored
 		if served && o.Resolves && !o.Public {
 			p.lastPrivate.Add(routeOf(key.client, o.Image), time.Now())
 		}
 		if o.Status == http.StatusUnauthorized && r.Header.Get("Authorization") == "" && o.Bypass == "" {
-			o.Status, o.Problem = 0, "" // every login begins with this answer
+			o.Ignored = true // every login begins with this answer
 		}
 		p.end(of, o, delivery, began)
 	}

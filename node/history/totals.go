@@ -13,7 +13,7 @@ type Total struct {
 	Pulls  int64 `json:"pulls"`  // pulls that ended
 	Failed int64 `json:"failed"`
 	Slow   int64 `json:"slow"`
-	// Bypassed counts the pulls that have probably bypassed the node. They are not in Pulls.
+	// Bypassed counts the pulls that have bypassed the node. They are not in Pulls.
 	Bypassed int64 `json:"bypassed,omitempty"`
 }
 
