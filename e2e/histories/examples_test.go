@@ -133,3 +133,21 @@ func TestNodesStopAskingTheHubThatBansOneOfThem(t *testing.T) {
 		}
 	})
 }
+
+// Two nodes remember the public list of a model's files, which was lost with the seed's disk. The
+// third node has pulled the model after it turned private, and has made another list.
+func TestSharedGrantFindsTheListThatTheMeshStillHas(t *testing.T) {
+	inExample(t, fromAnyone, func(h *history, _ *inMemory) {
+		for _, s := range []step{
+			{Action: "limit"},
+			{Action: "preheat", Node: seed},
+			{Action: "replace", Node: seed},
+			{Action: "hide"},
+			{Action: "pull", Node: 1, Password: 1},
+			{Action: "outage", Node: 2, Password: 1},
+		} {
+			s.Repository = model
+			h.play(s)
+		}
+	})
+}

@@ -170,7 +170,7 @@ func (r *Resolver) viewWithoutHub(ctx context.Context, q ModelQuery, login Hash,
 		version = m.Version
 		v, ok = r.lastView(q, m)
 		if v.Private {
-			r.loadList(ctx, q.Ref, m.Target, true)
+			r.loadPrivateLists(ctx, q.Ref, m, reports)
 		}
 		if !known {
 			v.From = namedBy(n, m, reports)

@@ -85,6 +85,18 @@ func (r *Resolver) loadPublicLists(ctx context.Context, n Name, m Meaning, repor
 	}
 }
 
+// loadPrivateLists is loadPublicLists for a client that may have private copies. Nodes may name
+// different lists for a commit that has turned private, and the mesh may have only one of them.
+func (r *Resolver) loadPrivateLists(ctx context.Context, ref oci.Ref, m Meaning, reports []Report) {
+	tried := make(map[Target]bool)
+	for _, rep := range append([]Report{{Meaning: m}}, EachVersion(reports...)...) {
+		if rep.Version == m.Version && !tried[rep.Target] {
+			tried[rep.Target] = true
+			r.loadList(ctx, ref, rep.Target, true)
+		}
+	}
+}
+
 // loadList takes in the list of a commit's files, unless all are known. It returns the commit.
 func (r *Resolver) loadList(ctx context.Context, ref oci.Ref, t Target, private bool) string {
 	if t.Digest == "" || r.hub.Complete(ref, t.Commit) {
