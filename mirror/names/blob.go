@@ -34,7 +34,7 @@ func (r *Resolver) blobGrant(ctx context.Context, c Caller, d digest.Digest) (Gr
 		r.renewManifest(ctx, c, g.via)
 		g, fresh = r.ledger.fresh(c.Auth, n)
 	}
-	if fresh {
+	if fresh && !r.mayNeedVouchedCopy(c.Ref) {
 		r.stats.grantHits.Add(1)
 		return g, nil
 	}

@@ -81,8 +81,7 @@ var ErrNoFile = errors.New("no such file")
 // Model answers a query about a model. ask puts it to the hub. known answers from the files of a
 // commit that are in memory, and returns false if too few are.
 func Model[V any](ctx context.Context, r *Resolver, q ModelQuery, known func(View) (V, bool), ask func(context.Context) (V, error)) (V, error) {
-	// In an outage, a trusted node may have the only copy, under its private name.
-	if view, ok := r.recentView(q); ok && !(r.Away(q.Ref) && r.Vouches(q.Ref)) {
+	if view, ok := r.recentView(q); ok && !r.mayNeedVouchedCopy(q.Ref) {
 		if value, ok := known(view); ok {
 			r.noteModelServed(q, view.Commit)
 			return value, nil

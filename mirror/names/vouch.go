@@ -50,6 +50,10 @@ func (r *Resolver) mayVouch(ref oci.Ref, cause error) bool {
 	return r.Vouches(ref) && (oci.IsGone(cause) || isSilence(cause) && !oci.IsLimit(cause))
 }
 
+// mayNeedVouchedCopy reports whether even a fresh permission may not be enough. In an outage, the
+// mesh may have only a private copy of what has just turned public.
+func (r *Resolver) mayNeedVouchedCopy(ref oci.Ref) bool { return r.Away(ref) && r.Vouches(ref) }
+
 // vouched answers a client's query by the word of a trusted node, after an error of the registry.
 func (r *Resolver) vouched(ctx context.Context, q Query, version Hash, cause error) (Document, bool) {
 	if q.by != client {
