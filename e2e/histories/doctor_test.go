@@ -1,10 +1,12 @@
 package histories
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -145,6 +147,55 @@ func TestVouchedPrivateCopyServesAlthoughAllNodesCallItPublic(t *testing.T) {
 		h.health = broken
 		if err := h.pull(step{Node: stranger}, image); err != nil {
 			h.fail("the pull fails in the outage: %v", err)
+		}
+	})
+}
+
+// The mesh has only private copies of a commit. All nodes have seen the commit turn public, but not
+// the branch, which has moved on and was deleted. The idle steps set the order of the nodes' checks.
+func TestVouchedBranchLeadsToPrivateFilesOfPublicCommit(t *testing.T) {
+	const host = 2
+	idle := step{Action: "recover"} // a minute passes
+	inVouchingMesh(t, fromAnyone, func(h *history) {
+		for _, s := range []step{
+			{Action: "sign"},
+			{Action: "pin", Node: seed},
+			{Action: "push"},
+			{Action: "hide"},
+			{Action: "pull", Node: seed, Password: 1},
+			idle, idle,
+			{Action: "push"},
+			{Action: "pull", Node: host, Password: 1},
+			idle,
+			{Action: "delete", Eager: true},
+			idle, idle,
+			{Action: "show"},
+			{Action: "replace", Node: host},
+			{Action: "pull", Repository: "app", Pause: 30 * time.Second},
+			{Action: "outage", Node: host, Password: 1},
+		} {
+			s.Repository = cmp.Or(s.Repository, model)
+			h.play(s)
+		}
+	})
+}
+
+// The outage begins while the permission for a new, public image is still fresh. It covers the base
+// layer, which the mesh has only under its private name, for the pinned version.
+func TestFreshPermissionDoesNotHideVouchedPrivateLayer(t *testing.T) {
+	const otherTag = 3
+	inVouchingMesh(t, notShared, func(h *history) {
+		for _, s := range []step{
+			{Action: "hide"},
+			{Action: "pin", Node: seed},
+			{Action: "show"},
+			{Action: "push", Choice: otherTag},
+			{Action: "push", Choice: otherTag}, // this one has no index
+			{Action: "manifest", Node: 1, Choice: otherTag, Pause: 20 * time.Second},
+			{Action: "outage", Node: 1},
+		} {
+			s.Repository = "app"
+			h.play(s)
 		}
 	})
 }
