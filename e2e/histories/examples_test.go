@@ -151,3 +151,24 @@ func TestSharedGrantFindsTheListThatTheMeshStillHas(t *testing.T) {
 		}
 	})
 }
+
+// A host finds out that a 403 was about one image, and not about its address. It must still know
+// that after the saved grants of that password have expired.
+func TestLiftedBarDoesNotReturn(t *testing.T) {
+	const host, otherTag, anHour = 1, 3, 3
+	inExample(t, fromAnyone, func(h *history, _ *inMemory) {
+		for _, s := range []step{
+			{Action: "hide"},
+			{Action: "push", Choice: otherTag},
+			{Action: "block", Choice: otherTag, Eager: true},
+			{Action: "pull", Node: host, Choice: otherTag, Password: 1},
+			{Action: "wait", Choice: anHour},
+			{Action: "wait", Choice: anHour},
+			{Action: "pull", Node: 2, Password: 1},
+			{Action: "outage", Node: host, Password: 1},
+		} {
+			s.Repository = "lib"
+			h.play(s)
+		}
+	})
+}

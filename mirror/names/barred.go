@@ -36,6 +36,8 @@ func (r *Resolver) unbar(auth string, n Name, at time.Time) {
 		if lifted {
 			r.noteChange()
 		}
+	case !r.ledger.barredAt(auth, n).IsZero(): // memory may have the bar for longer than the saved grants
+		r.ledger.allow(auth, scope, entry{permission: permission{at: at}})
 	case r.SharesGrants(): // an earlier run may have a bar that is not claimed yet
 		r.ledger.save(auth, scope, grants.Entry{Allowed: at})
 	}
