@@ -309,3 +309,22 @@ func TestPullSecretThatEqualsAPausedHeaderIsNotHeldBack(t *testing.T) {
 		wantStatus(t, w.asPod(t, "HEAD", latestByName, robot, robot), 200)
 	})
 }
+
+func TestSealedLoginLastsAndWorksOnlyAtItsNodeAndRegistry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, otherNode, login := newWorld(t, Config{}), newWorld(t, Config{}), basic("robot:secret")
+		defer w.Close()
+		defer otherNode.Close()
+		sealed := "Bearer " + w.token(t, `Bearer realm="/v2/token?ns=h.example&seal=true",scope="repository:any/image:pull"`, login)
+		time.Sleep(2 * tokenLife)
+		pull := func(node *world, registry string) *httptest.ResponseRecorder {
+			repo := node.origin.repo(registry, "team/app")
+			node.addImage(repo, "latest", 10)
+			repo.login(login)
+			return node.do("HEAD", "/v2/team/app/manifests/latest?ns="+registry, "User-Agent", dockerAgent, "Authorization", sealed)
+		}
+		wantStatus(t, pull(w, "h.example"), 200)
+		wantStatus(t, pull(w, "other.example"), 401)
+		wantStatus(t, pull(otherNode, "h.example"), 401)
+	})
+}

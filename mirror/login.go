@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
@@ -55,7 +56,10 @@ func (m *Mirror) serveToken(w http.ResponseWriter, r *http.Request, rq request) 
 	}
 	now := time.Now()
 	token := loginFree
-	if auth != "" {
+	switch {
+	case auth != "" && rq.query.Has(clientsetup.SealParameter):
+		token = m.sealer.sealLogin(tokenContent{auth: auth, registry: registry, expires: now.Add(sealedLoginLife)})
+	case auth != "":
 		token = m.sealer.seal(tokenContent{auth: auth, registry: registry, expires: now.Add(tokenLife)})
 	}
 	body, _ := json.Marshal(map[string]any{ // strings and a number always marshal

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/mirror/names"
@@ -176,6 +177,9 @@ func (m *Mirror) openToken(rq request) (request, error) {
 		return rq, fmt.Errorf("%w: it is for another registry", errToken)
 	}
 	rq.Auth = p.auth
+	if strings.HasPrefix(token, clientsetup.SealedLogin) {
+		rq.source = fromHeader
+	}
 	return rq, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/seal"
 )
 
@@ -27,6 +28,8 @@ const (
 	// loginFree is the token of every client without a login. It holds nothing and is valid at
 	// all nodes, so that clients go on with a pull after a restart.
 	loginFree = tokenMark + "anonymous"
+	// sealedLoginLife is how long a sealed login in a hosts.toml is valid: in effect, for ever.
+	sealedLoginLife = 100 * 365 * 24 * time.Hour
 )
 
 // tokenContent is what a token says about its client.
@@ -44,6 +47,11 @@ func newSealer(key []byte) sealer { return sealer{seal.New(key)} }
 
 func (s sealer) seal(p tokenContent) string { return tokenMark + s.sealFor(tokenMark, p) }
 
+// sealLogin returns a token that stands for a login in a hosts.toml (clientsetup.SealedLogin).
+func (s sealer) sealLogin(p tokenContent) string {
+	return clientsetup.SealedLogin + s.sealFor(clientsetup.SealedLogin, p)
+}
+
 // sealFor encrypts the content of a token. openFor decrypts it only if it is given the same
 // purpose.
 func (s sealer) sealFor(purpose string, p tokenContent) string {
@@ -57,6 +65,9 @@ func (s sealer) sealFor(purpose string, p tokenContent) string {
 // open returns the content of a token, or errToken if it has expired, was changed, or is another
 // node's.
 func (s sealer) open(token string, now time.Time) (tokenContent, error) {
+	if text, ok := strings.CutPrefix(token, clientsetup.SealedLogin); ok {
+		return s.openFor(clientsetup.SealedLogin, text, now)
+	}
 	text, ok := strings.CutPrefix(token, tokenMark)
 	if !ok {
 		return tokenContent{}, errToken

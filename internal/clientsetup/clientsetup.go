@@ -17,6 +17,13 @@ import (
 // DefaultDir is the default of --setup-dir.
 const DefaultDir = "/etc/meshd/setup"
 
+// A client that reaches the node at another address than loopback gets no password in its
+// hosts.toml. It gets a sealed login: a token that only this node can open, for one registry.
+const (
+	SealedLogin   = "meshd.login." // such a token begins with this
+	SealParameter = "seal"         // asks the mirror's token endpoint for one
+)
+
 const maxFile = 1 << 20 // bytes
 
 // Settings are what one client, or all clients together, need of the node. The node's own settings

@@ -29,6 +29,7 @@
 //	dockerhosts.go      its certs.d, which must not switch other settings off
 //	dockerproxy.go      --proxy
 //	rootless.go         how a rootless docker reaches the mirror
+//	sealedlogin.go      the login of such a docker
 //	folders.go          which folder of certs.d applies to a registry
 //	hosts.go            _default/hosts.toml
 //	registryhosts.go    the hosts.toml of one registry, and the login in it

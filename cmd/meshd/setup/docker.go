@@ -79,6 +79,11 @@ func (c *dockerCommand) setUp(ctx context.Context, std cli.Streams, h host, daem
 	if err != nil {
 		return err
 	}
+	if hostOf(h.addr) == hostLoopback {
+		if err := h.sealLogins(ctx); err != nil {
+			return err
+		}
+	}
 	notes := c.notes(std)
 	if daemon.Installed != "" && daemon.Version == "" {
 		fmt.Fprintln(notes, "note: docker does not respond. If dockerd has flags for mirrors or insecure registries, or a proxy, run setup again while it runs")

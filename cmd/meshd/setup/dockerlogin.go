@@ -5,7 +5,7 @@ import "slices"
 // loginCommand returns the command that brings a registry's private pulls into the mesh, "" if
 // there is none. It does not suggest copying another user's login, or one that expires.
 func (d dockerRouter) loginCommand(registry string, hosts hostsInUse) string {
-	if !d.isLoopback() {
+	if !d.isLoopback() && hostOf(d.addr) != hostLoopback {
 		return "" // each way sends the login by plain HTTP
 	}
 	own, hasOwn := d.ownLogins[registry]
@@ -19,7 +19,7 @@ func (d dockerRouter) loginCommand(registry string, hosts hostsInUse) string {
 		return hosts.withFolder(registry, d.setup("--proxy", "--registry", registry))
 	}
 	path, err := mirrorPath(registry)
-	if err != nil {
+	if err != nil || !d.isLoopback() { // only a copied login is sealed
 		return ""
 	}
 	return "docker login " + d.addr + "  # and pull " + d.addr + "/" + path + "/IMAGE"

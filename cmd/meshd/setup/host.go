@@ -97,7 +97,7 @@ func (h host) command(client string, args ...string) string {
 		}
 	}
 	defaults := node.Default()
-	add("--mirror-addr", h.local, defaults.Mirror.Addr)
+	add("--mirror-addr", h.addr, defaults.Mirror.Addr)
 	add("--mirrors-from", strings.Join(h.mirrorsFrom, ";"), strings.Join(defaults.Origin.MirrorsFrom, ";"))
 	add("--setup-dir", h.setupDir, defaults.Origin.SetupDir)
 	if slices.Contains(args, "--proxy") || slices.Contains(args, "--copy-proxy") {

@@ -60,7 +60,9 @@ func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
 		r.shadowed = true // its layers come from the next host
 		return r.bypassWithAdvice("meshd lacks the capability pull in "+u.file, "add that capability")
 	}
-	r.login = loginFor(u.text, u.list[0])
+	if login := loginFor(u.text, u.list[0]); !isSealed(login) {
+		r.login = login
+	}
 	r.LacksReferrers = !u.list[0].Referrers
 	if h.files == nil && u.hasOldCopy() {
 		r.outdated = true

@@ -137,7 +137,7 @@ func (r registryHosts) check(h host, users []byte, at position) error {
 		return refuse("with a mirror in it, docker ignores insecure-registries. First add %s", strings.Join(r.insecureLines(), " and "))
 	case r.login == "":
 		return nil
-	case !h.isLoopback():
+	case !h.isLoopback() && !isSealed(r.login):
 		return refuse("its login may go only to a loopback address, not to %s", h.addr)
 	case at.last:
 		return refuse("a login would not reach meshd. %s", at.note)

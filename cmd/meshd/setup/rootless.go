@@ -61,8 +61,8 @@ func (h host) checkRootless(daemon daemons.Docker, notes io.Writer) error {
 		}
 		fmt.Fprintln(notes, "note: "+closedNetworkAdvice)
 	}
-	fmt.Fprintf(notes, "note: this docker reaches the node at %s, which setup gives no login. For private pulls, docker has to be in the host's network, "+
-		"the default since 29.5. Run setup again right after that change, because this address is then another machine\n", hostLoopback)
+	fmt.Fprintf(notes, "note: this docker reaches the node at %s. Since 29.5, docker is in the host's network by default. "+
+		"Run setup again right after that change, because this address is then another machine\n", hostLoopback)
 	return nil
 }
 
