@@ -65,16 +65,21 @@ func (c *common) checkPull(ctx context.Context, out io.Writer, h host, clients [
 			return err
 		}
 	}
-	fmt.Fprintf(out, "a pull of %s passes through it\n", image)
-	for _, route := range routes {
-		switch route.PublicWay {
+	fmt.Fprintf(out, "a pull of %s passes through it%s\n", image, conditionsOf(routes))
+	return nil
+}
+
+// conditionsOf returns what a sentence has to add if some routes are not proved.
+func conditionsOf(routes []Route) (text string) {
+	for _, r := range routes {
+		switch r.PublicWay {
 		case AfterReload:
-			fmt.Fprintf(out, "note: for %s, that holds only after the reload\n", route.who())
+			text += fmt.Sprintf(", but for %s only after the reload", r.who())
 		case NotChecked:
-			fmt.Fprintf(out, "note: whether %s asks the mirror is not checked: %s\n", route.who(), route.unproved.why)
+			text += fmt.Sprintf(", if %s asks the mirror (not checked: %s)", r.who(), r.unproved.why)
 		}
 	}
-	return nil
+	return text
 }
 
 // fetchAs gets the manifest and the config of an image through the mirror, with the login that a
