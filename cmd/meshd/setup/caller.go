@@ -32,6 +32,11 @@ type report struct {
 	Why, Advice        string
 	Unproved           [2]string // the reason and the command
 	LoggedIn, Outdated bool
+
+	// Only root may let the node try the registry. It needs these fields of the route for that.
+	Login, NewLogin string
+	SharedLogin     bool
+	Insecure        []string
 }
 
 // Run prints the routes of this user's own clients.
@@ -47,6 +52,7 @@ func (c *routesCommand) Run(ctx context.Context, std cli.Streams) error {
 		reports = append(reports, report{
 			Route: r, Why: r.why, Advice: r.advice, LoggedIn: r.loggedIn, Outdated: r.outdated,
 			Unproved: [2]string{r.unproved.why, r.unproved.command},
+			Login:    r.login, NewLogin: r.newLogin, SharedLogin: r.sharedLogin, Insecure: r.insecure,
 		})
 	}
 	return json.NewEncoder(std.Out).Encode(reports)
@@ -75,7 +81,9 @@ func (r Route) isRootless() bool { return r.Variant == rootlessVariant }
 // isSaidBy reports whether a route of the caller adds nothing to one of root.
 func (r Route) isSaidBy(root Route) bool {
 	sameClient := r.Client == root.Client && r.Variant == "" && root.Variant == "" && r.Registry == root.Registry
-	return sameClient && r.Public && root.Public && r.level() == doctor.OK
+	sameWays := r.Public && root.Public && r.PrivateWay == root.PrivateWay
+	needsOwnProbe := r.login != root.login || len(r.insecure) > 0
+	return sameClient && sameWays && !needsOwnProbe && r.level() == doctor.OK
 }
 
 func callersRoutes(ctx context.Context, h host, caller sudo.Caller, family, repository string) (routes []Route) {
@@ -93,19 +101,34 @@ func callersRoutes(ctx context.Context, h host, caller sudo.Caller, family, repo
 			unproved: fault{fmt.Sprint("meshd cannot run as that user: ", err), "meshd doctor" + asUser(caller)},
 		}}
 	}
+	// Root takes no command for itself from the caller's process.
+	system := newSystemRouter(ctx, h, "podman")
 	for _, rep := range reports {
-		r := rep.Route
-		r.User = caller.Username
-		r.why, r.advice = rep.Why, rep.Advice
-		r.unproved = fault{rep.Unproved[0], rep.Unproved[1]}
-		r.loggedIn, r.outdated = rep.LoggedIn, rep.Outdated
-		if r.Command != "" {
-			r.advice = r.Command + asUser(caller)
-			r.Command = commandAs(caller, r.Command)
+		r := rep.routeOf(caller)
+		if r.Client == "podman" {
+			r = system.forUsersRoute(r, rep.Insecure)
 		}
 		routes = append(routes, r)
 	}
 	return routes
+}
+
+// routeOf returns the route with commands that run as the caller.
+func (rep report) routeOf(caller sudo.Caller) Route {
+	r := rep.Route
+	r.User = caller.Username
+	r.why, r.advice = rep.Why, rep.Advice
+	r.unproved = fault{rep.Unproved[0], rep.Unproved[1]}
+	r.loggedIn, r.outdated = rep.LoggedIn, rep.Outdated
+	r.login, r.sharedLogin = rep.Login, rep.SharedLogin
+	if rep.NewLogin != "" {
+		r.newLogin = commandAs(caller, rep.NewLogin)
+	}
+	if r.Command != "" {
+		r.advice = r.Command + asUser(caller)
+		r.Command = commandAs(caller, r.Command)
+	}
+	return r
 }
 
 // ownProgram returns a path of this program that works even if its folder is closed to the caller.

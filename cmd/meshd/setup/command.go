@@ -107,6 +107,7 @@ func (c *containerdCommand) parts(h host, config string, notes io.Writer) ([]par
 type registriesFlags struct {
 	Registry []string `sep:"," default:"docker.io,ghcr.io,quay.io,registry.k8s.io" placeholder:"HOST" help:"Registries to pull from through meshd. May be repeated (default ${default})."`
 	Override []string `sep:"," placeholder:"HOST" help:"Registry that registries.conf configures already, for example as insecure or with a mirror. Setup overrides that entry with a copy that has meshd in it. May be repeated."`
+	Insecure []string `sep:"," placeholder:"HOST" help:"Let the node reach this registry or mirror with an unchecked certificate, or else without TLS, until --undo. It is needed if only a user's own registries.conf says insecure. May be repeated."`
 }
 
 type podmanCommand struct {
@@ -147,8 +148,8 @@ func (c *crioCommand) Run(ctx context.Context, std cli.Streams) error {
 
 // registries adds the parts for podman and CRI-O to a plan, and applies it.
 func (c *common) registries(ctx context.Context, std cli.Streams, h host, f registriesFlags, reload string, p plan) error {
-	if h.userDir != "" && c.CopyProxy {
-		return cli.Usagef("--copy-proxy changes settings of the node, so it does not work with --user")
+	if h.userDir != "" && (c.CopyProxy || len(f.Insecure) > 0) {
+		return cli.Usagef("--copy-proxy and --insecure change settings of the node, so they do not work with --user")
 	}
 	r, err := h.readRecord(containersRecord)
 	if err != nil && h.userDir == "" {
@@ -157,12 +158,18 @@ func (c *common) registries(ctx context.Context, std cli.Streams, h host, f regi
 	if err := r.copyProxy(h, p.family, containersProxy(ctx, h, p.family)); err != nil {
 		return err
 	}
-	p.parts, r.Insecure, err = registries(h, f, reload, c.notes(std))
+	parts, insecure, err := registries(h, f, reload, c.notes(std))
 	if err != nil {
 		return err
 	}
+	p.parts = parts
 	if h.userDir == "" {
+		r.NamedInsecure = sortedSet(r.NamedInsecure, registriesOf(f.Insecure))
+		r.Insecure = sortedSet(insecure, r.NamedInsecure)
 		p.parts = append(p.parts, h.recordPart(containersRecord, r))
+	} else if unknown := r.unknownInsecure(insecure); len(unknown) > 0 {
+		fmt.Fprintf(c.notes(std), "note: the node may need root's permission to read without verified TLS: %s\n",
+			newSystemRouter(ctx, h, p.family).allowInsecureCommand(unknown))
 	}
 	return c.apply(ctx, std, h, p)
 }

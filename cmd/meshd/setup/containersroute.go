@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -34,14 +35,30 @@ type containersRouter struct {
 	logins    logins
 	used      []string
 	proxy     clientsetup.Proxy
+	system    *containersRouter // nil unless the files are a user's own
 }
 
 func newContainersRouter(ctx context.Context, h host, client string) containersRouter {
-	system := h
-	system.userDir = ""
 	if client == "podman" && h.hasUsersRegistries() {
 		h = h.forUser()
 	}
+	c := readContainersFiles(ctx, h, client)
+	if h.userDir != "" {
+		system := newSystemRouter(ctx, h, client)
+		c.system = &system
+	}
+	return c
+}
+
+// newSystemRouter returns the router for the files in /etc, also if this user has others.
+func newSystemRouter(ctx context.Context, h host, client string) containersRouter {
+	h.userDir = ""
+	return readContainersFiles(ctx, h, client)
+}
+
+func readContainersFiles(ctx context.Context, h host, client string) containersRouter {
+	system := h
+	system.userDir = ""
 	c := containersRouter{
 		host: h, client: client, logins: readLogins(h.podmanAuthFiles()...), proxy: containersProxy(ctx, h, client),
 		own: h.ownEntries(registriesOwn), overrides: h.ownEntries(registriesOverride), all: configuredRegistries{},
@@ -105,6 +122,9 @@ func (c containersRouter) route(registry, repository string) Route {
 	e := c.all.entry(name)
 	r.keepsLogin = c.client + " sends a login only to the host that it was given for"
 	r.unread = c.unread(registry)
+	if c.system != nil {
+		r = c.system.forUsersRoute(r, noted.unknownInsecure(c.users.entry(name).insecureSources()))
+	}
 	if mirror, err := mirrorPath(registry); err == nil {
 		r.newLogin = c.loginCommand(c.addr + "/" + mirror)
 	}
@@ -130,6 +150,33 @@ func (c containersRouter) route(registry, repository string) Route {
 		}
 	}
 	return r.withoutLogin()
+}
+
+// forUsersRoute returns a route of a user's own files with what the node may lack for it. Only the
+// system's setup can give the node a proxy, or let it read from insecure sources.
+func (c containersRouter) forUsersRoute(r Route, insecure []string) Route {
+	system := c.route(r.Registry, "")
+	r.proxy, r.proxyChanged = system.proxy, system.proxyChanged
+	r.certs = system.certs
+	r.copyProxy = c.setup("", "--copy-proxy")
+	r.insecure = insecure
+	r.allowInsecure = c.allowInsecureCommand(insecure)
+	return r
+}
+
+func (c containersRouter) allowInsecureCommand(registries []string) string {
+	return c.setup("", "--insecure", strings.Join(registries, ","))
+}
+
+// insecureSources returns the registries and mirrors for which an entry waives TLS.
+func (e registryEntry) insecureSources() []string {
+	var locations []string
+	for _, s := range append(slices.Clone(e.Mirror), e.registrySource) {
+		if s.Insecure {
+			locations = append(locations, cmp.Or(s.Location, e.Prefix))
+		}
+	}
+	return slices.DeleteFunc(registriesOf(locations), func(name string) bool { return !isRegistryName(name) || isLoopback(name) })
 }
 
 // unread returns the fault of a client that ignores the files in which setup has named meshd.

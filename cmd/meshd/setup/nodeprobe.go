@@ -35,14 +35,10 @@ func probeAll(ctx context.Context, admin *cli.AdminFlags, routes []Route) {
 		if !r.needsProbe() {
 			continue
 		}
-		probe := doctor.Probe{Registry: r.Registry}
-		if isLoopback(admin.AdminAddr) || strings.HasPrefix(admin.AdminAddr, "unix:") {
-			probe.Authorization = r.login
-		}
 		g.Go(func() error {
-			var result doctor.ProbeResult
-			if admin.Do(ctx, http.MethodPost, "/v1/doctor/registry", probe, &result) == nil {
-				routes[i] = r.after(result)
+			routes[i] = r.probed(ctx, admin)
+			if r.User != "" && routes[i].Command != r.Command {
+				routes[i].advice = routes[i].Command // it is no longer the caller's alone
 			}
 			return nil
 		})
@@ -50,8 +46,29 @@ func probeAll(ctx context.Context, admin *cli.AdminFlags, routes []Route) {
 	_ = g.Wait()
 }
 
+// probed returns the route after the node has tried its registry, and its insecure sources.
+func (r Route) probed(ctx context.Context, admin *cli.AdminFlags) Route {
+	ask := func(probe doctor.Probe) (result doctor.ProbeResult, ok bool) {
+		err := admin.Do(ctx, http.MethodPost, "/v1/doctor/registry", probe, &result)
+		return result, err == nil
+	}
+	probe := doctor.Probe{Registry: r.Registry}
+	if isLoopback(admin.AdminAddr) || strings.HasPrefix(admin.AdminAddr, "unix:") {
+		probe.Authorization = r.login
+	}
+	if result, ok := ask(probe); ok {
+		r = r.after(result)
+	}
+	for _, source := range r.insecure {
+		if result, _ := ask(doctor.Probe{Registry: source}); result.Obstacle != doctor.NoObstacle && !result.Listed {
+			return r.blockedBy("the node does not know that "+source+" is insecure", r.allowInsecure)
+		}
+	}
+	return r
+}
+
 func (r Route) needsProbe() bool {
-	if r.proxy != "" || r.proxied || hasClientCertificate(r.certs) {
+	if r.proxy != "" || r.proxied || len(r.insecure) > 0 || hasClientCertificate(r.certs) {
 		return true
 	}
 	if r.PublicWay.MissesMesh() || r.outdated {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
@@ -16,6 +17,8 @@ type record struct {
 	clientsetup.Settings
 	// FormerProxies is the text that the key "proxies" had in daemon.json, "" if there was none.
 	FormerProxies string `json:"former-proxies,omitempty"`
+	// NamedInsecure has the registries of --insecure. They stay in Insecure until --undo.
+	NamedInsecure []string `json:"named-insecure,omitempty"`
 }
 
 func (h host) recordFile(client string) string { return h.path(clientsetup.File(h.setupDir, client)) }
@@ -45,6 +48,11 @@ func (h host) recordPart(client string, r record) part {
 		}
 	}
 	return p
+}
+
+// unknownInsecure returns those of some insecure registries that the node does not know as such.
+func (r record) unknownInsecure(registries []string) []string {
+	return slices.DeleteFunc(slices.Clone(registries), func(name string) bool { return slices.Contains(r.Insecure, name) })
 }
 
 // copyProxy gives the node the proxy of a client if --copy-proxy is set. Otherwise it notes whether

@@ -65,6 +65,11 @@ type Route struct {
 	copyProxy    string // the command that gives the node this proxy
 	certs        string // the folder with the registry's certificates
 	sharedLogin  bool   // another registry gets the same login for meshd's address
+
+	// insecure has the sources for which only a user's own file waives TLS. allowInsecure is the
+	// command that lets the node do the same.
+	insecure      []string
+	allowInsecure string
 }
 
 // fault is a reason for a bypass, and the command that mends it.
