@@ -1,6 +1,7 @@
 package daemons
 
 import (
+	"context"
 	"os"
 	"path"
 	"slices"
@@ -34,6 +35,17 @@ func PodmanServices() (all []PodmanService) {
 		}
 	}
 	return all
+}
+
+// PodmanWithoutTLS is a Program that pulls from a server without TLS, always with its stored login.
+type PodmanWithoutTLS Program
+
+// Check implements Puller.
+func (p PodmanWithoutTLS) Check(ctx context.Context) error { return Program(p).Check(ctx) }
+
+// Pull implements Puller.
+func (p PodmanWithoutTLS) Pull(ctx context.Context, image string, _ Login) error {
+	return Program(p).run(ctx, nil, "pull", "--tls-verify=false", image)
 }
 
 // serviceURL returns the address at which a service with this command line listens.

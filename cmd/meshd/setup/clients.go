@@ -20,6 +20,8 @@ type client struct {
 	// for a login under the mirror's name, so they have to use their own.
 	takesAnyLogin bool
 	unasked       fault // why it cannot pull now; empty if it can
+	// fromNode pulls images that are named by the node's address. It is nil if the client cannot.
+	fromNode daemons.Puller
 
 	// How to restart a service, by a command or else by hand.
 	restartCommand, restartAdvice string
@@ -103,12 +105,16 @@ func containerdClients(ctx context.Context, h host, r containerdRouter) []client
 // podmanClients returns the command podman, and this user's running services.
 func podmanClients(ctx context.Context, h host) []client {
 	r := newContainersRouter(ctx, h, "podman")
-	all := []client{h.checked(ctx, client{name: "podman", router: r, Puller: daemons.Program{"podman"}})}
+	newClient := func(program ...string) client {
+		return client{name: "podman", router: r, Puller: daemons.Program(program), fromNode: daemons.PodmanWithoutTLS(program)}
+	}
+	all := []client{h.checked(ctx, newClient("podman"))}
 	if all[0].cannotPull() {
 		return all
 	}
 	for _, s := range daemons.PodmanServices() {
-		c := client{name: "podman", variant: serviceVariant, router: r, Puller: daemons.Program{"podman", "--url", s.URL}}
+		c := newClient("podman", "--url", s.URL)
+		c.variant = serviceVariant
 		switch {
 		case s.Unit == "":
 			c.restartAdvice = fmt.Sprintf("restart `podman system service`, which is process %d", s.PID)

@@ -142,7 +142,11 @@ func (c containersRouter) route(registry, repository string) Route {
 		}
 	}
 	r.newLogin = c.loginCommand(location)
-	for key := path.Join(location, strings.TrimPrefix(name, e.Prefix)); key != "." && key != "/"; key = path.Dir(key) {
+	atNode := path.Join(location, strings.TrimPrefix(name, e.Prefix))
+	if location != e.Mirror[0].Location {
+		r.loginMirror = atNode
+	}
+	for key := atNode; key != "." && key != "/"; key = path.Dir(key) {
 		if login, ok := c.logins[key]; ok {
 			r.login = login
 			r.sharedLogin = c.isLoginOfAnotherMirror(login, location)

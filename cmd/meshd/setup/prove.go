@@ -76,7 +76,7 @@ func (c client) prove(ctx context.Context, h host, r Route, below string) Route 
 	seen, err := c.pull(ctx, h, below, daemons.NoLogin)
 	if seen.Request && !seen.Login {
 		var second routecheck.Arrival
-		second, err = c.pull(ctx, h, below, c.loginFor(r))
+		second, err = c.pullWithLogin(ctx, h, r, below)
 		seen.Login = second.Login
 	}
 	var noProof *noProofError
@@ -91,6 +91,21 @@ func (c client) prove(ctx context.Context, h host, r Route, below string) Route 
 		return r.unchecked(noProof.fault)
 	}
 	return c.missed(h, r, err)
+}
+
+// pullWithLogin makes the pull that shows whether the client's login arrives.
+func (c client) pullWithLogin(ctx context.Context, h host, r Route, below string) (routecheck.Arrival, error) {
+	switch {
+	case r.loginMirror == "":
+		return c.pull(ctx, h, below, c.loginFor(r))
+	case c.fromNode != nil:
+		c.Puller = c.fromNode
+		return c.pull(ctx, h, path.Join(r.loginMirror, "meshd"), daemons.StoredLogin)
+	case r.PrivateWay == Bypass: // it has no login for the node
+		return routecheck.Arrival{}, nil
+	}
+	why := c.name + " sends its login only after it has asked its other mirrors"
+	return routecheck.Arrival{}, &noProofError{fault{why, "pull a private image, and run: meshd pulls"}}
 }
 
 // noProofError is the error of a pull that says nothing about its route.

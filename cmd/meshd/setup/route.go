@@ -70,6 +70,9 @@ type Route struct {
 	// command that lets the node do the same.
 	insecure      []string
 	allowInsecure string
+	// loginMirror is the name under which the node gets the login, if the client first asks the
+	// node for the images of another mirror. A made-up image gets no further than that.
+	loginMirror string
 }
 
 // fault is a reason for a bypass, and the command that mends it.
