@@ -115,10 +115,30 @@ func (c containerdRouter) route(registry, _ string) Route {
 	}
 	r = hosts.follow(c.host, r, c.setup(), c.setup("--registry", registry))
 	keepsLogin := (r.loggedIn || c.isNerdctls) && !hosts.hasLogin(c.host)
-	if r.why == "" && keepsLogin {
+	switch {
+	case r.why == "" && keepsLogin:
 		return r.withoutLogin()
+	case r.PublicWay == Bypass && keepsLogin && c.isNerdctls:
+		return c.alsoCopyingLogin(r)
 	}
 	return r
+}
+
+// alsoCopyingLogin returns a route of nerdctl with a command that mends its private pulls too.
+func (c containerdRouter) alsoCopyingLogin(r Route) Route {
+	switch {
+	case r.Command == "", r.newLogin == "", c.ownLogin(r.Registry) == "":
+	case r.Command == c.setup("--registry", r.Registry):
+		r.Command = r.newLogin
+	default:
+		r.Command += " && " + r.newLogin
+	}
+	return r
+}
+
+// ownLogin returns the login that --credentials docker would copy, or "".
+func (c containerdRouter) ownLogin(registry string) string {
+	return readLogins(c.paths(ownDockerConfigs())...)[registry]
 }
 
 const restartContainerd = "systemctl restart containerd"
@@ -126,7 +146,7 @@ const restartContainerd = "systemctl restart containerd"
 // copyLoginCommand returns the command that gives meshd a login for nerdctl's pulls. It returns ""
 // if such a login would soon expire.
 func (c containerdRouter) copyLoginCommand(registry string, hosts hostsInUse) string {
-	own := readLogins(c.paths(ownDockerConfigs())...)[registry]
+	own := c.ownLogin(registry)
 	switch {
 	case hasOnlyExpiringLogins(registry), own != "" && expiresSoon(own):
 		return ""
