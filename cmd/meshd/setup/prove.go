@@ -197,8 +197,8 @@ func (r Route) arrivedWithoutLogin(h host) Route {
 func (c client) missed(h host, r Route, err error) Route {
 	waiting := r.withWays(AfterReload, worseWay(AfterReload, r.PrivateWay))
 	said := fmt.Sprintf("%.300s", strings.Join(strings.Fields(fmt.Sprint(err)), " "))
-	// Only docker reports a registry's error without the name of the registry or the image.
-	hasBegun := c.name == "docker" || strings.Contains(said, r.Registry)
+	// docker and podman's service report a registry's error without the name of the registry.
+	hasBegun := c.name == "docker" || c.variant == serviceVariant || strings.Contains(said, r.Registry)
 	switch {
 	case r.PublicWay.MissesMesh():
 		return r
