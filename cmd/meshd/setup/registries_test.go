@@ -188,3 +188,28 @@ func TestUsersSetupKeepsTheUsersOwnMirror(t *testing.T) {
 	}
 	files.check(t, "after undo", root)
 }
+
+func TestInsecureServerOfAUserStaysKnownUntilUndo(t *testing.T) {
+	t.Setenv("HOME", "/home/ann")
+	files := tree{"home/ann/.config/containers/registries.conf": "[[registry]]\nlocation = 'harbor.test'\ninsecure = true\n"}
+	root := t.TempDir()
+	files.write(t, root)
+	const command = "meshd setup podman --insecure harbor.test"
+	steps := []struct {
+		args      []string
+		wantsRoot bool
+	}{
+		{[]string{"--override", "harbor.test", "--user"}, true},
+		{[]string{"--insecure", "harbor.test"}, false},
+		{nil, false},
+		{[]string{"--user"}, false},
+		{[]string{"--undo"}, false},
+		{[]string{"--user"}, true},
+	}
+	for _, step := range steps {
+		said, err := setUp(t, root, append([]string{"podman"}, step.args...)...)
+		if err != nil || strings.Contains(said, command) != step.wantsRoot {
+			t.Fatalf("setup podman %q: %v; want %q: %t\n%s", step.args, err, command, step.wantsRoot, said)
+		}
+	}
+}
