@@ -13,7 +13,7 @@ import (
 // TestHarborDecidesOnItsBadDays lets two hosts of a cluster pull while one thing after another
 // happens to Harbor.
 func TestHarborDecidesOnItsBadDays(t *testing.T) {
-	node := host{engine: engine{harness.Current, "containerd", ""}, registry: harbor, trust: systemCA, egress: direct}
+	node := host{engine: engine{generation: harness.Current, client: "containerd"}, registry: harbor, trust: systemCA, egress: direct}
 	onSite(t, node, func(s *site) {
 		a, b := s.newHost(), s.newHost()
 		s.installMesh(a, b, "access-ttl: 1s\n")

@@ -18,13 +18,23 @@ type host struct {
 	trust    trust
 	egress   egress
 	login    bool // at registry
+	sudo     bool // an ordinary user runs meshd's commands with sudo
 }
 
 // engine is a runtime in one version.
 type engine struct {
 	generation harness.Generation
-	client     string // its name in `meshd setup`
+	client     string // its name in doctor's rows
 	store      store  // only Docker has a choice
+	rootless   bool   // an ordinary user runs it, with a registries.conf of her own
+}
+
+// family returns the engine's name in `meshd setup`.
+func (e engine) family() string {
+	if e.client == "nerdctl" {
+		return "containerd"
+	}
+	return e.client
 }
 
 type store string
@@ -34,18 +44,21 @@ const (
 	containerdStore store = "containerd's store"
 )
 
-var newDocker = engine{harness.Current, "docker", containerdStore}
+var newDocker = engine{generation: harness.Current, client: "docker", store: containerdStore}
 
 // engines has newDocker twice, because setup has the most to do for it.
 var engines = []engine{
 	newDocker,
-	{harness.Current, "containerd", ""},
-	{harness.Current, "docker", classicStore},
-	{harness.Current, "podman", ""},
+	{generation: harness.Current, client: "containerd"},
+	{generation: harness.Current, client: "nerdctl"},
+	{generation: harness.Current, client: "docker", store: classicStore},
+	{generation: harness.Current, client: "podman"},
+	{generation: harness.Current, client: "podman", rootless: true},
 	newDocker,
-	{harness.Debian, "containerd", ""},
-	{harness.Debian, "docker", classicStore},
-	{harness.Debian, "podman", ""},
+	{generation: harness.Debian, client: "containerd"},
+	{generation: harness.Debian, client: "docker", store: classicStore},
+	{generation: harness.Debian, client: "podman"},
+	{generation: harness.Debian, client: "podman", rootless: true},
 }
 
 // trust says why the runtime accepts the registry.
@@ -90,6 +103,7 @@ func draw(seed uint64) host {
 		ways = append(ways, registryCache)
 	}
 	h.egress = pick(r, ways...)
+	h.sudo = h.rootless || r.IntN(2) == 0
 	return h
 }
 
@@ -104,13 +118,25 @@ func (h host) cachesRegistry() bool {
 // values names each choice that was made for the host.
 func (h host) values() []string {
 	name := strings.TrimSpace(fmt.Sprintf("%s %s %s", h.generation, h.client, h.store))
-	return []string{name, h.registry, string(h.trust), string(h.egress), fmt.Sprint("login: ", h.login)}
+	if h.rootless {
+		name += " without root"
+	}
+	values := []string{
+		name, h.registry, string(h.trust), string(h.egress), fmt.Sprint("login: ", h.login), fmt.Sprint("sudo: ", h.sudo),
+	}
+	switch {
+	case h.rootless && (h.egress == hubCache || h.egress == registryCache):
+		values = append(values, "the user's own mirror")
+	case h.client == "nerdctl" && h.trust == certsDir && h.login:
+		values = append(values, "nerdctl's login with the company's CA")
+	}
+	return values
 }
 
 func (h host) String() string { return strings.Join(h.values(), ", ") }
 
 // fixedSeeds are the hosts of `make e2e`.
-var fixedSeeds = []uint64{6, 13, 16, 28, 33, 34, 35, 44, 63, 1020}
+var fixedSeeds = []uint64{4, 8, 13, 16, 17, 20, 21, 25, 34, 44, 139}
 
 func TestFixedSeedsCoverEachValue(t *testing.T) {
 	seen := map[string]bool{}

@@ -58,25 +58,34 @@ func play(site *site) {
 	files := s.a.settings()
 
 	s.stage = afterSetup
-	s.onBoth("meshd setup " + s.host.client)
-	routes := s.a.routes()
+	s.onBoth("meshd setup " + s.host.family())
+	routes := s.askDoctor()
 	bypassed := s.checkRoutes(routes, s.repeatWork())
 
 	if len(bypassed) > 0 {
 		s.stage = "after doctor's command"
 		s.followDoctor(routes, bypassed)
-		routes = s.a.routes()
+		routes = s.askDoctor()
 		for _, img := range s.checkRoutes(routes, s.repeatWork()) {
 			s.fault("the %s still costs %.2f copies; doctor says %+v", img.what, img.copies, routes[img.registry])
 		}
 	}
 
 	s.stage = "after undo"
-	s.a.follow("meshd setup " + s.host.client + " --undo")
-	if now := s.a.settings(); !slices.Equal(files, now) {
-		s.fault("files are missing: %q; files are new: %q", without(files, now), without(now, files))
+	s.a.follow("meshd setup " + s.host.family() + " --undo")
+	if s.host.rootless {
+		s.a.follow(asAnn + "meshd setup podman --user --undo")
 	}
+	s.checkSame("the files", files, s.a.settings())
 	s.checkMeshUnused(s.repeatWork())
+	s.checkNothingIsLeft()
+}
+
+func (s *story) checkSame(what string, before, now []string) {
+	s.t.Helper()
+	if !slices.Equal(before, now) {
+		s.fault("%s have changed; missing: %q; new: %q", what, without(before, now), without(now, before))
+	}
 }
 
 func (s *story) fault(format string, args ...any) {
@@ -135,7 +144,7 @@ func (s *story) repeatWork() work {
 // showsNodesError is the one exception. While the node lacks containerd's proxy, a pull that fails
 // anyway shows the node's 502 instead of the registry's error.
 func (s *story) showsNodesError(before, now result) bool {
-	lacksProxy := s.host.client == "containerd" && s.host.behindProxy() && s.stage == afterSetup
+	lacksProxy := s.host.family() == "containerd" && s.host.behindProxy() && s.stage == afterSetup
 	return lacksProxy && before.ending != rightImage && strings.Contains(now.output, "502 Bad Gateway")
 }
 

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/harness"
@@ -61,6 +62,12 @@ func (s *site) newMachine() *machine {
 	m.connect()
 	m.installCAs()
 	m.installSystemctl()
+	if s.nerdctl != "" {
+		m.run("ln -s %s %s", s.nerdctl, binDir)
+	}
+	if s.host.sudo {
+		m.addAnn()
+	}
 	return m
 }
 
@@ -125,11 +132,15 @@ func (m *machine) write(path, text string) {
 		os.WriteFile(m.file(path), []byte(text), 0o644)))
 }
 
-// settings lists everything in settingsDirs with its mode and digest. Of a drop-in folder such as
-// certs.d only the entries count, because an empty one has no effect.
+// settings lists everything in settingsDirs and in ann's settings, with its mode, owner and digest.
+// Of a drop-in folder such as certs.d only the entries count, because an empty one has no effect.
 func (m *machine) settings() (all []string) {
 	m.t.Helper()
-	for _, dir := range settingsDirs {
+	dirs := settingsDirs
+	if m.host.rootless {
+		dirs = append([]string{annsSettings}, dirs...)
+	}
+	for _, dir := range dirs {
 		harness.Must(m.t, filepath.Walk(m.file(dir), func(path string, info fs.FileInfo, err error) error {
 			if err != nil || info.IsDir() && filepath.Ext(path) == ".d" {
 				return err
@@ -139,7 +150,8 @@ func (m *machine) settings() (all []string) {
 				data, err = os.ReadFile(path)
 			}
 			name := strings.TrimPrefix(path, m.file(""))
-			all = append(all, fmt.Sprintf("%s %v %.6x", name, info.Mode(), sha256.Sum256(data)))
+			owner := info.Sys().(*syscall.Stat_t).Uid
+			all = append(all, fmt.Sprintf("%s %v %d %.6x", name, info.Mode(), owner, sha256.Sum256(data)))
 			return err
 		}))
 	}

@@ -18,6 +18,8 @@ const nodeCommand = "setpriv --reuid nobody --regid nogroup --clear-groups --no-
 	"env HOME=/var/lib/meshd " +
 	"meshd run --config /etc/meshd/meshd.yaml --data-dir /var/lib/meshd --mesh-key /etc/meshd/mesh.key"
 
+const adminURL = "http://127.0.0.1:65002"
+
 // installMesh installs meshd on two machines as docs/start-hosts.md does, and waits until the
 // nodes know each other. settings are more lines for meshd.yaml.
 func (s *site) installMesh(a, b *machine, settings string) {
@@ -36,7 +38,7 @@ func (s *site) installMesh(a, b *machine, settings string) {
 
 func (m *machine) awaitPeer() {
 	m.services["meshd"].WaitFor(m.t, "a peer", time.Minute, func() error {
-		out, err := m.try("curl -fsS -o /dev/null %[1]s/readyz; curl -fsS %[1]s/v1/status", "http://127.0.0.1:65002")
+		out, err := m.try("curl -fsS -o /dev/null %[1]s/readyz; curl -fsS %[1]s/v1/status", adminURL)
 		if err != nil {
 			return err
 		}
@@ -49,13 +51,23 @@ func (m *machine) awaitPeer() {
 	})
 }
 
+// askNode returns the node's response for a path of its admin API.
+func (m *machine) askNode(path string) string { return m.run("curl -fsS %s%s", adminURL, path) }
+
+// asAdmin returns a line in which meshd runs as the host's administrator would run it.
+func (m *machine) asAdmin(line string) string {
+	if m.host.sudo {
+		return withSudo + line
+	}
+	return line
+}
+
 // follow runs a command such as `meshd setup`, and then what it prints after "then:".
 func (m *machine) follow(command string) {
 	m.t.Helper()
-	if strings.Contains(command, "podman login") {
-		command += loginFlags // the user would type them at the prompt
-	}
-	out := m.run("%s", command)
+	// The user would type the login at the prompt.
+	command = strings.ReplaceAll(command, "podman login", "podman login"+loginFlags)
+	out := m.run("%s", m.asAdmin(command))
 	m.t.Logf("%s# %s\n%s", m.ip, command, out)
 	m.runJobs()
 	for line := range strings.Lines(out) {
@@ -67,11 +79,12 @@ func (m *machine) follow(command string) {
 
 // route is what doctor says about the pulls of one runtime from one registry.
 type route struct {
-	Client, Registry string
-	Public, Private  bool // whether those pulls use the mesh
-	BuildsBypass     bool `json:"builds_bypass"` // builds on private images do not
-	Command          string
-	found            string // the text of the row
+	Client, Variant, User, Registry string
+	PublicWay                       string `json:"public_way"`
+	Public, Private                 bool   // whether those pulls use the mesh
+	BuildsBypass                    bool   `json:"builds_bypass"` // builds on private images do not
+	Command                         string
+	found                           string // the text of the row
 }
 
 func (r route) usesMesh(img shared) bool {
@@ -84,10 +97,10 @@ func (r route) usesMesh(img shared) bool {
 	return r.Private
 }
 
-// routes returns doctor's rows for the machine's runtime, by registry.
-func (m *machine) routes() map[string]route {
+// doctor returns the routes that `meshd doctor` prints.
+func (m *machine) doctor() (routes []route) {
 	m.t.Helper()
-	out, _ := m.command("meshd doctor --json", m.shellEnv).Output() // any failed check gives an error
+	out, _ := m.command(m.asAdmin("meshd doctor --json"), m.shellEnv).Output() // any failed check gives an error
 	var rows []struct {
 		Found string
 		Route route
@@ -95,11 +108,24 @@ func (m *machine) routes() map[string]route {
 	if err := json.Unmarshal(out, &rows); err != nil {
 		m.t.Fatalf("doctor prints %s: %v", out, err)
 	}
-	routes := map[string]route{}
 	for _, row := range rows {
-		if row.Route.Client == m.host.client {
+		if row.Route.Client != "" {
+			m.t.Logf("doctor: %s", row.Found)
 			row.Route.found = row.Found
-			routes[row.Route.Registry] = row.Route
+			routes = append(routes, row.Route)
+		}
+	}
+	return routes
+}
+
+// routesIn returns the rows for the client that the host's user works with, by registry. Doctor
+// leaves out a row of ann's that says the same as root's.
+func (h host) routesIn(rows []route) map[string]route {
+	routes := map[string]route{}
+	for _, r := range rows {
+		isUsers := r.User == "" || h.rootless
+		if r.Client == h.client && isUsers && routes[r.Registry].User != ann {
+			routes[r.Registry] = r
 		}
 	}
 	return routes

@@ -53,6 +53,7 @@ type registry struct {
 	open             *harness.Registry // without tokens, for the test, Harbor and the cache
 	tokens           *harness.TokenServer
 	harbor           *harborCore
+	madeUp           madeUpRequests
 	hubCA, companyCA string // PEM
 	images           int64  // how many the test has made
 }
@@ -62,8 +63,8 @@ func startRegistry(t *testing.T) *registry {
 	r := &registry{t: t, open: harness.StartRegistry(t, n), tokens: harness.StartTokenServer(t, n)}
 	r.guarded = r.open.StartSecond(t, n, "  relativeurls: true\n"+r.tokens.RegistryConfig())
 	r.harbor = newHarborCore(r.open.Proxy.Addr)
-	company := r.companyFront()
-	r.hubCA = r.serveTLS(r.hubFront(), hubIP, []string{"registry-1.docker.io", "index.docker.io"}, hubIP+":443")
+	company := r.madeUp.watch(r.companyFront())
+	r.hubCA = r.serveTLS(r.madeUp.watch(r.hubFront()), hubIP, []string{"registry-1.docker.io", "index.docker.io"}, hubIP+":443")
 	r.companyCA = r.serveTLS(company, registryIP, []string{harbor, cacheWithTLS},
 		registryIP+":443", registryIP+":8443", cacheIP+":443")
 	serve(t, registryIP+":5000", company)

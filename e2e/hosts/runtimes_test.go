@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/meshd-project/meshd/e2e/harness"
@@ -17,7 +18,7 @@ const (
 	containerdSocket = "/run/containerd/containerd.sock"
 )
 
-// runtime is Docker, containerd or podman on a machine. Its methods return what the commands print.
+// runtime is a client on a machine. Its methods return what the commands print.
 type runtime interface {
 	// pull prints the digest of the image's manifest or configuration.
 	pull(ref string) (string, error)
@@ -25,6 +26,8 @@ type runtime interface {
 	build(base, ref string) (string, error)
 	// push pushes a local image under the name ref.
 	push(local, ref string) (string, error)
+	// images returns a sorted line for each image.
+	images() []string
 }
 
 // newHost starts a machine with the site's runtime.
@@ -35,6 +38,8 @@ func (s *site) newHost() *machine {
 		m.installDocker("")
 	case "containerd":
 		m.installContainerd()
+	case "nerdctl":
+		m.installNerdctl()
 	case "podman":
 		m.installPodman()
 	}
@@ -112,6 +117,16 @@ func (m *machine) installContainerd() {
 	m.runtime = kubelet{m}
 }
 
+// installNerdctl starts the same containerd. nerdctl connects to the registry itself for a login.
+func (m *machine) installNerdctl() {
+	m.installContainerd()
+	if m.host.behindProxy() {
+		m.shellEnv = proxyEnv
+	}
+	m.useCLI()
+	m.runtime = nerdctl{cli{m}}
+}
+
 func (m *machine) startContainerd() {
 	m.enable(&service{name: "containerd", command: "containerd", socket: containerdSocket, probe: "ctr version"})
 }
@@ -120,10 +135,15 @@ func (m *machine) startContainerd() {
 func (m *machine) installPodman() {
 	h := m.host
 	m.write("/etc/containers/policy.json", `{"default": [{"type": "insecureAcceptAnything"}]}`)
-	m.write("/etc/containers/containers.conf", "[engine]\ncgroup_manager = 'cgroupfs'\nevents_logger = 'none'\n")
+	m.write("/etc/containers/containers.conf", containersConf("/run"))
 	m.write("/etc/containers/storage.conf",
 		"[storage]\ndriver = 'vfs'\nrunroot = '/run/containers/storage'\ngraphroot = '/var/lib/containers/storage'\n")
-	m.write("/etc/containers/registries.conf", h.registriesConf())
+	if h.rootless {
+		m.write("/etc/containers/registries.conf", "")
+		m.configureAnnsPodman()
+	} else {
+		m.write("/etc/containers/registries.conf", h.registriesConf())
+	}
 	m.installCA("/etc/containers/certs.d")
 	if h.generation == harness.Current {
 		// A patch of conda-forge makes podman read only the user's settings.
@@ -133,6 +153,12 @@ func (m *machine) installPodman() {
 		m.shellEnv = proxyEnv
 	}
 	m.useCLI()
+}
+
+// containersConf puts podman's networks below dir. conda-forge's podman would write to its own folder.
+func containersConf(dir string) string {
+	return "[engine]\ncgroup_manager = 'cgroupfs'\nevents_logger = 'none'\n" +
+		"[network]\nnetwork_config_dir = '" + dir + "/networks'\n"
 }
 
 func (h host) registriesConf() (text string) {
@@ -191,18 +217,26 @@ func (m *machine) giveProxy(service string) {
 // cli is docker or podman, which have the same commands.
 type cli struct{ *machine }
 
+// program returns the start of a line for root's shell that runs the user's client.
+func (h host) program() string {
+	if h.rootless {
+		return asAnn + h.client
+	}
+	return h.client
+}
+
 func (m *machine) useCLI() {
 	m.runtime = cli{m}
 	if m.host.login {
-		m.run("%s login %s %s", m.host.client, loginFlags, m.host.registry)
+		m.run("%s login %s %s", m.host.program(), loginFlags, m.host.registry)
 	}
 }
 
-func (c cli) pull(ref string) (string, error) { return c.try("%s pull %s", c.host.client, ref) }
+func (c cli) pull(ref string) (string, error) { return c.try("%s pull %s", c.host.program(), ref) }
 
 func (c cli) build(base, ref string) (string, error) {
 	c.writeDockerfile(base)
-	return c.try("%[1]s build -t %[2]s /run/src; %[1]s image inspect -f {{.RootFS.Layers}} %[2]s", c.host.client, ref)
+	return c.try("%[1]s build -t %[2]s /run/src; %[1]s image inspect -f {{.RootFS.Layers}} %[2]s", c.host.program(), ref)
 }
 
 func (m *machine) writeDockerfile(base string) {
@@ -210,8 +244,26 @@ func (m *machine) writeDockerfile(base string) {
 }
 
 func (c cli) push(local, ref string) (string, error) {
-	return c.try("%[1]s tag %[2]s %[3]s; %[1]s push %[3]s", c.host.client, local, ref)
+	return c.try("%[1]s tag %[2]s %[3]s; %[1]s push %[3]s", c.host.program(), local, ref)
 }
+
+func (c cli) images() []string {
+	return c.sortedLines(c.host.program() + " images --all --format '{{.Repository}}:{{.Tag}} {{.ID}}'")
+}
+
+// sortedLines returns what a command prints, without its warnings.
+func (m *machine) sortedLines(command string) []string {
+	return slices.Sorted(strings.Lines(m.run("%s 2>/dev/null", command)))
+}
+
+// nerdctl has docker's commands, but cannot build without a buildkitd.
+type nerdctl struct{ cli }
+
+func (n nerdctl) pull(ref string) (string, error) {
+	return n.try("nerdctl pull --quiet %[1]s; nerdctl image inspect -f {{.RepoDigests}} %[1]s", ref)
+}
+
+func (nerdctl) build(string, string) (string, error) { return "", errors.ErrUnsupported }
 
 // kubelet pulls as Kubernetes does, with the login as a pull secret. It pushes with ctr.
 type kubelet struct{ *machine }
@@ -223,6 +275,8 @@ func (k kubelet) pull(ref string) (string, error) {
 	}
 	return k.try("%s %s %s %s", k.cripull, containerdSocket, ref, secret)
 }
+
+func (k kubelet) images() []string { return k.sortedLines("ctr -n k8s.io images ls -q") }
 
 func (kubelet) build(string, string) (string, error) { return "", errors.ErrUnsupported }
 

@@ -30,6 +30,7 @@ type site struct {
 	meshd    string // the paths of programs
 	cripull  string
 	buildx   string
+	nerdctl  string
 	registry *registry
 	machines int // how many there are
 }
@@ -42,11 +43,17 @@ func onSite(t *testing.T, h host, test func(*site)) {
 	if os.Geteuid() != 0 {
 		harness.SkipOrFail(t, "namespaces need root")
 	}
-	h.generation.Program(t, h.client)
+	h.generation.Program(t, h.family())
 	s := &site{
 		t: t, host: h, path: binDir + ":" + h.generation.SearchPath(t),
 		meshd: harness.Meshd(t), cripull: harness.Tool(t, "./cripull"),
 		buildx: filepath.Join(harness.Conda(t, "buildx"), "bin"),
+	}
+	if h.client == "nerdctl" {
+		s.nerdctl = harness.Nerdctl(t)
+	}
+	if h.rootless {
+		harness.NeedPrograms(t, "newuidmap", "runuser")
 	}
 	if !harness.Isolated(t, 15*time.Minute, unix.CLONE_NEWPID, func() {}) {
 		return
