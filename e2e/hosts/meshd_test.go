@@ -51,8 +51,11 @@ func (m *machine) awaitPeer() {
 	})
 }
 
-// askNode returns the node's response for a path of its admin API.
-func (m *machine) askNode(path string) string { return m.run("curl -fsS %s%s", adminURL, path) }
+// askNode returns the node's response for a path of its admin API. Without the token, the node
+// would hide the names of images.
+func (m *machine) askNode(path string) string {
+	return m.run(`curl -fsS -H "Authorization: Bearer $(cat /var/lib/meshd/admin.token)" %s%s`, adminURL, path)
+}
 
 // asAdmin returns a line in which meshd runs as the host's administrator would run it.
 func (m *machine) asAdmin(line string) string {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/meshd-project/meshd/e2e/harness"
 )
@@ -71,11 +72,17 @@ func (s *story) askDoctor() map[string]route {
 	images := s.a.runtime.images()
 	statistics := s.statistics()
 	earlier := len(s.registry.madeUp.list())
+	began := time.Now().Truncate(time.Millisecond) // as the node does
 
 	rows := s.a.doctor()
 
 	s.checkSame("the client's images", images, s.a.runtime.images())
 	s.checkSame("the node's statistics", statistics, s.statistics())
+	for _, pull := range s.a.pastPulls() {
+		if !pull.Started.Before(began) {
+			s.fault("doctor adds to the node's pulls: %+v", pull)
+		}
+	}
 	for _, req := range s.registry.madeUp.list()[earlier:] {
 		registry := s.host.registryAt(req.server)
 		missesMesh := func(r route) bool { return r.Registry == registry && !r.Public }
@@ -94,9 +101,13 @@ func (s *story) checkNothingIsLeft() {
 		}
 	}
 	for _, m := range []*machine{s.a, s.b} {
-		for _, line := range slices.Concat(m.runtime.images(), m.pastPulls()) {
-			if strings.Contains(line, madeUpName) {
-				s.fault("a check has left %q on %s", line, m.ip)
+		names := m.runtime.images()
+		for _, pull := range m.pastPulls() {
+			names = append(names, pull.Image)
+		}
+		for _, name := range names {
+			if strings.Contains(name, madeUpName) {
+				s.fault("a check has left %q on %s", name, m.ip)
 			}
 		}
 		if s.host.sudo && m.ranAsRoot() != "" {
@@ -114,20 +125,21 @@ var (
 
 // statistics returns what the first host's node has counted of its clients' pulls.
 func (s *story) statistics() []string {
-	pulls := s.a.pastPulls()
 	metrics := trafficMetrics.FindAllString(s.a.askNode("/metrics"), -1)
-	if len(pulls) > 0 { // the node counts one of these as ended when it has been idle for a while
-		metrics = slices.DeleteFunc(metrics, endedPulls.MatchString)
+	if s.stage == afterSetup { // the node has not had a pull yet
+		return metrics
 	}
-	return append(pulls, metrics...)
+	// The node counts an earlier pull as ended at any time, when it has been idle for a while.
+	return slices.DeleteFunc(metrics, endedPulls.MatchString)
 }
 
-// pastPulls returns the pulls that the node lists, also those that have not ended.
-func (m *machine) pastPulls() (all []string) {
-	var pulls []struct{ Image, Started string }
-	harness.Must(m.t, json.Unmarshal([]byte(m.askNode("/v1/pulls/past")), &pulls))
-	for _, p := range pulls {
-		all = append(all, fmt.Sprintf("pull of %s at %s", p.Image, p.Started))
-	}
+// pastPull is a pull that a node lists. A refused one appears there only after some seconds.
+type pastPull struct {
+	Image   string
+	Started time.Time
+}
+
+func (m *machine) pastPulls() (all []pastPull) {
+	harness.Must(m.t, json.Unmarshal([]byte(m.askNode("/v1/pulls/past")), &all))
 	return all
 }
