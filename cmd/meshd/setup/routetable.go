@@ -79,19 +79,22 @@ func printRemedies(out io.Writer, routes []Route) {
 	}
 }
 
-// printClients says which clients have reached the mirror, and which wait for a reload.
+// printClients says for each client whether any of its requests has reached the mirror.
 func printClients(out io.Writer, routes []Route) {
-	best := make(map[string]Way)
+	best := make(map[string]Route)
 	for _, r := range routes {
-		if r.Public || r.PublicWay == AfterReload && best[r.who()] != Mesh {
-			best[r.who()] = r.PublicWay
+		if old, ok := best[r.who()]; !ok || worseWay(old.PublicWay, r.PublicWay) != r.PublicWay {
+			best[r.who()] = r
 		}
 	}
 	for _, who := range slices.Sorted(maps.Keys(best)) {
-		if best[who] == Mesh {
+		switch best[who].PublicWay {
+		case Mesh:
 			fmt.Fprintf(out, "%s uses the mirror\n", who)
-		} else {
-			fmt.Fprintf(out, "%s uses the mirror only after the reload. To see that it does, run: meshd doctor\n", who)
+		case AfterReload:
+			fmt.Fprintf(out, "%s does not use the mirror yet. After the reload, run: meshd doctor\n", who)
+		case NotChecked:
+			fmt.Fprintf(out, "it is not checked whether %s uses the mirror\n", who)
 		}
 	}
 }
