@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // The tests in this file are the shortest forms of histories that have failed.
@@ -166,6 +167,27 @@ func TestLiftedBarDoesNotReturn(t *testing.T) {
 			{Action: "wait", Choice: anHour},
 			{Action: "pull", Node: 2, Password: 1},
 			{Action: "outage", Node: host, Password: 1},
+		} {
+			s.Repository = "lib"
+			h.play(s)
+		}
+	})
+}
+
+// Two trusted nodes have pinned a tag that the registry hides from strangers. Each hears of the
+// other's 404, and still has to ask for itself.
+func TestRefusalsOfAnotherNodeDoNotPutOffTheRenewalOfAPin(t *testing.T) {
+	const host, onThatHost, anHour = 2, 1, 3
+	inVouchingMesh(t, fromAnyone, func(h *history) {
+		h.refusal = http.StatusNotFound
+		for _, s := range []step{
+			{Action: "pin", Node: host, Choice: onThatHost},
+			{Action: "hide"},
+			{Action: "pin", Node: seed, Pause: 82 * time.Second},
+			{Action: "restart", Node: seed}, // its upkeep now runs two seconds after the host's
+			{Action: "push"},
+			{Action: "preheat", Node: seed}, // only the seed knows the new version
+			{Action: "wait", Choice: anHour},
 		} {
 			s.Repository = "lib"
 			h.play(s)

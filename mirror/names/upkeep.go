@@ -1,6 +1,7 @@
 package names
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"time"
@@ -62,11 +63,18 @@ func (all retries) note(n Name, public bool) {
 	}
 }
 
+// refusedPins returns the retries of the pins that anonymous clients may not have. A private pin is
+// asked about at the usual interval, which the refusals to other nodes do not restart.
 func (r *Resolver) refusedPins(pinned []pinnedName, before retries) retries {
-	now := make(retries)
+	now, longest := make(retries), r.renewInterval()-upkeepInterval
 	for _, p := range pinned {
-		if n := p.Name; !p.pin.Private && r.meaning(n).PublicAt.IsZero() {
-			now[n] = retry{before[n].last, min(before[n].pause, r.renewInterval()-upkeepInterval)}
+		n := p.Name
+		switch {
+		case !r.meaning(n).PublicAt.IsZero():
+		case !p.pin.Private:
+			now[n] = retry{before[n].last, min(before[n].pause, longest)}
+		case now[n] == retry{}: // a public pin of the same name comes first
+			now[n] = retry{cmp.Or(before[n].last, r.ledger.refusedAt(anonymous, n)), longest}
 		}
 	}
 	return now
