@@ -17,6 +17,8 @@ type demand struct {
 	purpose purpose
 	holder  peer.ID    // set by Copy: a node of this zone that has the blob
 	waiting trace.Span // of the client
+	// ownNameOnly keeps a private blob from being fetched as a public copy, which has just failed.
+	ownNameOnly bool
 }
 
 // purpose says what the caller does with a blob.

@@ -50,8 +50,10 @@ func (x *Exchange) Open(ctx context.Context, q fetch.Request) (*Handle, error) {
 		}
 		delivery.Add(Supplier{}, 0, time.Since(started))
 		_ = h.Close()
+		w.ownNameOnly = w.IsPrivate() && h.want.Digest == w.Digest && ctx.Err() == nil
 		// The core may have given up the pull just before it heard of this client.
-		if !retry || !x.mayConcernOthers(h.pull, err) {
+		mayWork := w.ownNameOnly || x.mayConcernOthers(h.pull, err)
+		if !retry || !mayWork {
 			return nil, fmt.Errorf("open %s: %w", w.Digest, err)
 		}
 	}

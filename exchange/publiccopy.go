@@ -8,7 +8,8 @@ import (
 
 // Most private images are built on a public one. If the mesh has such a layer already, a client's
 // request joins the swarm of the public name. The client's registry and credentials stay its origin,
-// so a holder that is slow or gone costs no more than in any other pull.
+// so a holder that is slow or gone costs no more than in any other pull. Seeds cannot read for that
+// swarm, so if it fails, the request tries the private name.
 //
 // Only gossip decides, so the choice takes no time and sends nothing. Only complete copies count:
 // a client can make a node begin to fetch any digest, but only the right bytes complete it.
@@ -17,7 +18,7 @@ import (
 // name. w has the public name.
 func (x *Exchange) prefersPublicCopy(w demand, private digest.Digest) bool {
 	switch {
-	case x.gossip == nil, w.Kind != fetch.Layer:
+	case x.gossip == nil, w.Kind != fetch.Layer, w.ownNameOnly:
 		return false
 	case w.purpose == toStore: // pins and the other nodes of a preheat expect the private name
 		return false

@@ -84,3 +84,19 @@ func TestPrivateLayerIsFetchedUnderThePublicNameIfTheMeshHasIt(t *testing.T) {
 		})
 	}
 }
+
+// The holder of the public copy has gone, and this node cannot read the layer from the registry.
+func TestPrivateNameIsTriedIfThePublicCopyFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data, d := content(3<<20, 24)
+		private := want(d, int64(len(data)))
+		private.Authorization = "Basic xyz"
+		registry, unreachable := newOrigin(data), newOrigin(data)
+		registry.auth = private.Authorization
+		unreachable.fail = errNotFoundAtOrigin
+		nodes := simulatedMesh(t, nodeConfig{origin: registry},
+			nodeConfig{origin: unreachable, gossip: heardOf{new(fakeGossip), map[digest.Digest]bool{d: true}}})
+		nodes[0].mustPull(private, data)
+		nodes[1].mustPull(private, data)
+	})
+}
