@@ -75,12 +75,15 @@ type Files struct {
 // files at each call, as containerd does, and skips those that it cannot read. registry has to be a
 // valid host name.
 func (f Files) For(registry string, runtime Runtime) []Mirror {
+	inHostsFile := false // docker then needs no entry for meshd in daemon.json
 	for _, path := range runtime.places(f.Paths) {
 		list := read(path, registry)
 		own := slices.IndexFunc(list, func(m Mirror) bool { return m.HasPort(f.Port) })
+		asksMeshd := own >= 0 || inHostsFile && isDaemonFile(path)
+		inHostsFile = inHostsFile || own >= 0
 		list = slices.DeleteFunc(list[own+1:], func(m Mirror) bool { return m.Obstacle != "" || m.HasPort(f.Port) })
 		// containerd uses one list. Which one docker uses depends on its image store.
-		if own >= 0 && (len(list) > 0 || runtime == Containerd) {
+		if asksMeshd && (len(list) > 0 || runtime == Containerd) {
 			return list
 		}
 	}

@@ -49,3 +49,14 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestMirrorOfDaemonJSONCountsIfOnlyAHostsFileNamesMeshd(t *testing.T) {
+	const hosts = "docker/certs.d/_default/hosts.toml"
+	for first, want := range map[string]string{"http://localhost:65001": "https://cache.test", "other": ""} {
+		dir := writeFiles(t, map[string]string{hosts: "[host.'" + first + "']\n", "docker/daemon.json": `{"registry-mirrors": ["https://cache.test"]}`})
+		files := Files{Paths: []string{dir + "/docker/certs.d", dir + "/docker/daemon.json"}, Port: "65001"}
+		if got := keysOf(files.For("docker.io", Docker)); got != want {
+			t.Errorf("with %s in hosts.toml: got %q, want %q", first, got, want)
+		}
+	}
+}

@@ -50,9 +50,10 @@ func (d dockerSetup) hostsParts(old, r record, at position, listed bool, notes i
 }
 
 // hostsFilesSuffice reports whether a hosts.toml takes pulls from docker.io to meshd. Then setup
-// leaves daemon.json to the tools that own it, unless meshd is there already.
+// leaves daemon.json to the tools that own it, unless it has mirrors: docker would ignore those,
+// and a copy of them would miss later changes.
 func (d dockerSetup) hostsFilesSuffice(r record) bool {
-	if !d.daemon.ReadsHostsFiles() || slices.ContainsFunc(d.mirrors(), d.isMeshd) || slices.Contains(r.Proxied, oci.DockerHub) {
+	if !d.daemon.ReadsHostsFiles() || len(d.mirrors()) > 0 || slices.Contains(r.Proxied, oci.DockerHub) {
 		return false
 	}
 	hub := d.hostsOf(d.install.certs, oci.DockerHub)

@@ -80,7 +80,7 @@ func TestDaemonJSONChangesOnlyIfDockerNeedsIt(t *testing.T) {
 		needed bool
 	}{
 		"containerd's store":        {daemon: current, files: tree{daemonJSON: "{}"}},
-		"the user's mirror":         {daemon: current, files: tree{daemonJSON: cache}},
+		"the user's mirror":         {daemon: current, files: tree{daemonJSON: cache}, needed: true},
 		"an insecure network":       {daemon: current, files: tree{daemonJSON: `{"insecure-registries": ["10.0.0.0/8"]}`}},
 		"the user's folder":         {daemon: current, files: tree{daemonJSON: "{}", hubDir + "ca.crt": "x"}, needed: true},
 		"a mirror, and CAs for all": {daemon: current, files: tree{daemonJSON: cache, "etc/docker/certs.d/_default/ca.crt": "x"}, needed: true},
@@ -97,9 +97,6 @@ func TestDaemonJSONChangesOnlyIfDockerNeedsIt(t *testing.T) {
 			}
 			if r := h.route("docker.io"); !row.needed && r.PublicWay.MissesMesh() {
 				t.Error(r)
-			}
-			if hub := h.files()[hubDir+hostsFile]; !row.needed && strings.Contains(hub, "cache.test") != (row.files[daemonJSON] == cache) {
-				t.Errorf("the hosts.toml of docker.io is %q", hub)
 			}
 			if again := h.setup(""); !strings.HasSuffix(again, "nothing to change\n") {
 				t.Errorf("the second setup said:\n%s", again)
