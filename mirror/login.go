@@ -112,6 +112,17 @@ func (m *Mirror) scopeRegistry(q url.Values) (string, error) {
 	return "", nil
 }
 
+// Unseal returns the login in an Authorization header that may have a sealed one
+// (clientsetup.SealedLogin). It returns "" if this node cannot open that.
+func (m *Mirror) Unseal(authorization string) string {
+	token, _ := ownToken(authorization)
+	if !strings.HasPrefix(token, clientsetup.SealedLogin) {
+		return authorization
+	}
+	content, _ := m.sealer.open(token, time.Now())
+	return content.auth
+}
+
 // basicLogin checks that the Authorization of a token request is a user and password, or nothing,
 // and normalizes it.
 func basicLogin(auth string) (string, error) {

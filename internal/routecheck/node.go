@@ -33,13 +33,19 @@ const (
 // Node responds to the pulls of checks, and remembers them. It is bounded and safe for concurrent
 // use. A nil Node responds to nothing.
 type Node struct {
+	// Unseal returns "" for a header with a login that the mirror cannot read. Set it before the
+	// first request.
+	Unseal func(authorization string) string
+
 	mu       sync.Mutex // guards asked, and each change of an arrival
 	asked    time.Time  // about any check
 	arrivals *lru.Cache[ID, Arrival]
 }
 
 // NewNode returns a Node that has seen no check.
-func NewNode() *Node { return &Node{arrivals: lrucache.New[ID, Arrival](maxChecks)} }
+func NewNode() *Node {
+	return &Node{Unseal: func(header string) string { return header }, arrivals: lrucache.New[ID, Arrival](maxChecks)}
+}
 
 // IsRunning reports whether a check is under way. Some clients begin with a request that names no
 // image, so that only its time shows to which pull it belongs.
@@ -66,7 +72,8 @@ func (n *Node) Serve(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	w.Header().Set("Docker-Distribution-Api-Version", "registry/2.0")
-	n.note(id, Arrival{Request: endpoint == "manifests/", Login: hasLogin(w, r)})
+	isManifest := endpoint == "manifests/"
+	n.note(id, Arrival{Request: isManifest, Login: n.hasLogin(w, r), Held: isManifest && hasClassicStore(r)})
 	switch endpoint {
 	case "manifests/":
 		serveManifest(w, r)
@@ -91,7 +98,7 @@ func parse(r *http.Request) (id ID, endpoint string) {
 }
 
 // hasLogin reports whether a request has credentials that the mirror could use for a real pull.
-func hasLogin(w http.ResponseWriter, r *http.Request) bool {
+func (n *Node) hasLogin(w http.ResponseWriter, r *http.Request) bool {
 	if user, password, isBasic := r.BasicAuth(); isBasic {
 		return user+password != ""
 	}
@@ -99,7 +106,7 @@ func hasLogin(w http.ResponseWriter, r *http.Request) bool {
 		r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 		return r.PostFormValue("password") != ""
 	}
-	header := r.Header.Get("Authorization")
+	header := n.Unseal(r.Header.Get("Authorization"))
 	return header != "" && header != "Bearer "+token
 }
 
@@ -107,7 +114,7 @@ func (n *Node) note(id ID, seen Arrival) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	old, _ := n.arrivals.Get(id)
-	n.arrivals.Add(id, Arrival{Request: old.Request || seen.Request, Login: old.Login || seen.Login})
+	n.arrivals.Add(id, Arrival{Request: old.Request || seen.Request, Login: old.Login || seen.Login, Held: old.Held || seen.Held})
 }
 
 func (n *Node) serveResult(w http.ResponseWriter, id ID) {

@@ -46,6 +46,7 @@ func (id ID) Image(below string) string { return below + "/" + namePrefix + stri
 type Arrival struct {
 	Request bool `json:"request"` // for the manifest
 	Login   bool `json:"login"`
+	Held    bool `json:"held"` // the client gets no response, so the check has to end its pull
 }
 
 // ErrOldNode means that the node does not know checks, and would pass the pull on to the registry.

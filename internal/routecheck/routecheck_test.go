@@ -38,12 +38,14 @@ func TestNodeSaysWhatHasArrived(t *testing.T) {
 		"no login":            {[]request{manifest, {"GET", "/v2/NAME/token", "", ""}, withToken}, Arrival{Request: true}},
 		"podman's empty one":  {[]request{{"GET", "/v2/token?scope=repository:NAME:pull", "Basic Og==", ""}, withToken}, Arrival{Request: true}},
 		"an identity token":   {[]request{manifest, {"POST", "/v2/NAME/token", "", "refresh_token=x"}}, Arrival{Request: true}},
-		"a pull secret":       {[]request{manifest, {"POST", "/v2/NAME/token", "", "username=a&password=b"}}, Arrival{true, true}},
-		"a header":            {[]request{{"HEAD", manifest.path, basic, ""}}, Arrival{true, true}},
-		"a login after pings": {[]request{{"GET", "/service/token?scope=repository%3ANAME%3Apull", basic, ""}, withToken}, Arrival{true, true}},
+		"a pull secret":       {[]request{manifest, {"POST", "/v2/NAME/token", "", "username=a&password=b"}}, Arrival{Request: true, Login: true}},
+		"another node's seal": {[]request{{"HEAD", manifest.path, "sealed", ""}}, Arrival{Request: true}},
+		"a header":            {[]request{{"HEAD", manifest.path, basic, ""}}, Arrival{Request: true, Login: true}},
+		"a login after pings": {[]request{{"GET", "/service/token?scope=repository%3ANAME%3Apull", basic, ""}, withToken}, Arrival{Request: true, Login: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, id := NewNode(), NewID()
+			n.Unseal = func(header string) string { return strings.TrimPrefix(header, "sealed") }
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { n.Serve(w, r) }))
 			defer server.Close()
 			request{"HEAD", manifest.path, basic, ""}.send(n, NewID()) // another check

@@ -68,7 +68,7 @@ func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), outageTimeout)
 	defer cancel()
-	p := outagePull{api: a, image: image, drill: a.Mirror.Names().NewDrill(names.Caller{Ref: image.Ref, Auth: q.Authorization})}
+	p := outagePull{api: a, image: image, drill: a.Mirror.Names().NewDrill(names.Caller{Ref: image.Ref, Auth: a.Mirror.Unseal(q.Authorization)})}
 	defer p.drill.Close()
 	p.run(ctx, platforms)
 	return admin.WriteJSON(w, http.StatusOK, p.OutageCheck)

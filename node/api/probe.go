@@ -22,5 +22,6 @@ func (a *API) postRegistryProbe(w http.ResponseWriter, r *http.Request) error {
 	if err := p.Check(); err != nil {
 		return admin.Errorf(http.StatusBadRequest, "%v", err)
 	}
+	p.Authorization = a.Mirror.Unseal(p.Authorization)
 	return admin.WriteJSON(w, http.StatusOK, a.Probe(r.Context(), p))
 }

@@ -1,14 +1,17 @@
 package daemons
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/meshd-project/meshd/internal/sudo"
 )
@@ -54,23 +57,28 @@ func (p Program) Pull(ctx context.Context, image string, login Login) error {
 	}
 	dir, err := os.MkdirTemp("", "meshd-check")
 	if err != nil {
-		return err
+		return fmt.Errorf("%w: %w", ErrNotStarted, err)
 	}
 	defer os.RemoveAll(dir)
 	file := filepath.Join(dir, "config.json")
-	if err := os.WriteFile(file, configWith(login, image), 0o600); err != nil {
-		return err
+	config := map[string]any{"auths": authsWith(login, image)}
+	if p[0] == "docker" {
+		config["currentContext"] = linkDockersDaemons(dir)
 	}
-	env := []string{"DOCKER_CONFIG=" + dir, "REGISTRY_AUTH_FILE=" + file, "DOCKER_AUTH_CONFIG="}
-	if p[0] == "docker" { // the user's own config.json may name the daemon
-		env = append(env, dockerEndpoint(ctx)...)
+	text, _ := json.Marshal(config) // strings always marshal
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		return fmt.Errorf("%w: %w", ErrNotStarted, err)
 	}
+	env := []string{"DOCKER_CONFIG=" + dir, "REGISTRY_AUTH_FILE=" + file, "DOCKER_AUTH_CONFIG=", "DOCKER_CONTENT_TRUST=0"}
 	return p.run(ctx, env, "pull", image)
 }
 
-// configWith returns a config.json with a login for the registry of an image. It has one entry in
-// any case, because docker would otherwise look for a credential helper.
-func configWith(login Login, image string) []byte {
+// ErrNotStarted means that the client has not even been asked to pull.
+var ErrNotStarted = errors.New("no temporary file")
+
+// authsWith returns the logins of a config.json, for the registry of an image. There is one entry
+// in any case, because docker would otherwise look for a credential helper.
+func authsWith(login Login, image string) map[string]any {
 	registry, _, _ := strings.Cut(image, "/")
 	switch {
 	case login == NoLogin:
@@ -79,23 +87,35 @@ func configWith(login Login, image string) []byte {
 		registry = "https://index.docker.io/v1/"
 	}
 	auth := base64.StdEncoding.EncodeToString([]byte(madeUpUser + ":" + madeUpPassword))
-	text, _ := json.Marshal(map[string]any{"auths": map[string]any{registry: map[string]string{"auth": auth}}})
-	return text
+	return map[string]any{registry: map[string]string{"auth": auth}}
 }
 
-// dockerEndpoint returns the variables that name the daemon of docker's current context.
-func dockerEndpoint(ctx context.Context) []string {
-	host := strings.TrimSpace(Output(ctx, "docker", "context", "inspect", "--format", "{{.Endpoints.docker.Host}}"))
-	if host == "" {
-		return nil
+// linkDockersDaemons gives a new configuration folder the files by which docker reaches its
+// daemons. It returns the user's current context.
+func linkDockersDaemons(dir string) string {
+	home, _ := os.UserHomeDir()
+	own, _ := filepath.Abs(cmp.Or(os.Getenv("DOCKER_CONFIG"), filepath.Join(home, ".docker")))
+	if sudo.IsCallers(own) { // root's docker does not get that folder
+		return ""
 	}
-	return []string{"DOCKER_HOST=" + host, "DOCKER_CONTEXT="}
+	for _, name := range []string{"contexts", "ca.pem", "cert.pem", "key.pem"} {
+		if _, err := os.Stat(filepath.Join(own, name)); err == nil {
+			_ = os.Symlink(filepath.Join(own, name), filepath.Join(dir, name)) // docker reports what it lacks
+		}
+	}
+	var config struct{ CurrentContext string }
+	text, _ := os.ReadFile(filepath.Join(own, "config.json"))
+	_ = json.Unmarshal(text, &config) // then docker uses its default too
+	return config.CurrentContext
 }
 
 // run runs the program. Its error is the last line that the program has printed.
 func (p Program) run(ctx context.Context, env []string, args ...string) error {
 	cmd := sudo.Command(ctx, p[0], slices.Concat(p[1:], args)...)
 	cmd.Env = append(cmd.Env, env...)
+	// The signal goes to credential helpers too, and lets the client clean up.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	var said strings.Builder
 	cmd.Stderr = &said
 	err := cmd.Run()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 
@@ -51,6 +52,8 @@ func (h host) checked(ctx context.Context, c client) client {
 		c.unasked = fault{"setup was run with --root", "meshd doctor  # on the running host"}
 	case h.files != nil:
 		c.unasked = fault{why: "--dry-run lets no client pull"}
+	case isCallers(c.name):
+		c.unasked = fault{"the program " + c.name + " belongs to the user who has run sudo, so root does not run it", "meshd doctor  # without sudo"}
 	case c.Check(ctx) != nil:
 		c.unasked = fault{c.name + " does not respond", "start " + c.name + ", and run: meshd doctor"}
 	}
@@ -70,6 +73,13 @@ func (c client) cannotPull() bool { return c.unasked.why != "" }
 func isInstalled(program string) bool {
 	_, err := sudo.LookPath(program)
 	return err == nil
+}
+
+// isCallers reports whether the only such client on the PATH is one that root must not run.
+func isCallers(program string) bool {
+	_, err := exec.LookPath(program)
+	isClient := program != "containerd" && program != "crio"
+	return isClient && err == nil && !isInstalled(program)
 }
 
 // dockerClient returns whatever the command docker is.

@@ -117,6 +117,9 @@ func (c containersRouter) route(registry, repository string) Route {
 	noted, _ := c.readRecord(containersRecord) // setup reports errors
 	r := newRoute(registry, c.proxy, noted.Proxy, setup)
 	r.loggedIn = slices.Contains(c.logins.registries(), registry)
+	config, _ := os.UserConfigDir() // podman 4 reads this file whatever REGISTRY_AUTH_FILE says
+	_, inConfig := readLogins(c.path(filepath.Join(config, "containers/auth.json")))[registry]
+	r.findsLogin = inConfig || r.loggedIn && c.client == "crio"
 	r.certs = filepath.Join(c.path(containersCertsDir), registry)
 	name := path.Join(registry, repository)
 	e := c.all.entry(name)
@@ -146,6 +149,28 @@ func (c containersRouter) route(registry, repository string) Route {
 	if location != e.Mirror[0].Location {
 		r.loginMirror = atNode
 	}
+	r = c.withPrivateWay(r, location, atNode)
+	if part := c.partWithoutMirror(name); part != "" {
+		r.outdated = true
+		return r.faulty("images below "+part+" bypass it, because "+c.all[part].file+" configures them", setup("--override", part))
+	}
+	return r
+}
+
+// partWithoutMirror returns a prefix below a name that has an entry of the user, or "". A made-up
+// image cannot be below all of them.
+func (c containersRouter) partWithoutMirror(name string) string {
+	for _, prefix := range slices.Sorted(maps.Keys(c.users)) {
+		isBelow := strings.HasPrefix(prefix, name+"/")
+		if _, err := c.users[prefix].sourcesOf(c.host, prefix); isBelow && err == nil && c.overrides[prefix].file == "" {
+			return prefix
+		}
+	}
+	return ""
+}
+
+// withPrivateWay returns the route with the login that the client has for the name atNode.
+func (c containersRouter) withPrivateWay(r Route, location, atNode string) Route {
 	for key := atNode; key != "." && key != "/"; key = path.Dir(key) {
 		if login, ok := c.logins[key]; ok {
 			r.login = login

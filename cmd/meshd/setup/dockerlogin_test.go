@@ -33,7 +33,8 @@ func TestAdviceForPrivateImages(t *testing.T) {
 		"rootless, a token":       {addr: onLoopback, login: basic("AWS:x"), rootless: true, want: byPath},
 		"rootless, a helper":      {addr: onLoopback, rootless: true, want: byPath},
 		"rootless, classic store": {addr: onLoopback, login: basic(robot), rootless: true, classic: true, want: byPath},
-		"rootless, own network":   {addr: onHostLoopback, login: basic(robot), rootless: true},
+		"rootless, own network":   {addr: onHostLoopback, login: basic(robot), rootless: true, want: "--credentials docker"},
+		"own network, a token":    {addr: onHostLoopback, login: basic("AWS:x"), rootless: true},
 	} {
 		d := dockerRouter{ownLogins: logins{"lab.test:5000": row.login}}
 		d.addr = row.addr

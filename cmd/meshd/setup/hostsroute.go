@@ -60,8 +60,9 @@ func (u hostsInUse) follow(h host, r Route, plain, named string) Route {
 		r.shadowed = true // its layers come from the next host
 		return r.bypassWithAdvice("meshd lacks the capability pull in "+u.file, "add that capability")
 	}
-	if login := loginFor(u.text, u.list[0]); !isSealed(login) {
-		r.login = login
+	r.login = loginFor(u.text, u.list[0])
+	if isSealed(r.login) {
+		r.keepsLogin = "the login in " + u.file + " was encrypted for another node"
 	}
 	r.LacksReferrers = !u.list[0].Referrers
 	if h.files == nil && u.hasOldCopy() {

@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -56,13 +57,27 @@ func (r Route) probed(ctx context.Context, admin *cli.AdminFlags) Route {
 	if isLoopback(admin.AdminAddr) || strings.HasPrefix(admin.AdminAddr, "unix:") {
 		probe.Authorization = r.login
 	}
-	if result, ok := ask(probe); ok {
-		r = r.after(result)
+	result, ok := ask(probe)
+	if !ok {
+		return r.unprobed()
 	}
+	r = r.after(result)
 	for _, source := range r.insecure {
 		if result, _ := ask(doctor.Probe{Registry: source}); result.Obstacle != doctor.NoObstacle && !result.Listed {
 			return r.blockedBy("the node does not know that "+source+" is insecure", r.allowInsecure)
 		}
+	}
+	return r
+}
+
+// unprobed returns the route if the node has not tried the registry. Only root may ask for that.
+func (r Route) unprobed() Route {
+	switch {
+	case r.Public && len(r.insecure) > 0:
+		r.unproved = fault{"the node may not know that " + r.insecure[0] + " is insecure", "sudo meshd doctor"}
+		return r.withWays(NotChecked, worseWay(NotChecked, r.PrivateWay))
+	case r.Public && r.why == "" && os.Geteuid() != 0:
+		r.why = "only `sudo meshd doctor` also tests whether the node can read from it"
 	}
 	return r
 }

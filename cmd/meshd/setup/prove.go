@@ -23,8 +23,6 @@ const (
 	proofTimeout  = 10 * time.Second // for all routes together
 	parallelPulls = 8
 	pollInterval  = 50 * time.Millisecond
-	// exitTime is how long a client may take to end after its request has arrived.
-	exitTime = 500 * time.Millisecond
 )
 
 // routesOf returns the proved routes of some clients: to one repository, or if that is "", to each
@@ -68,12 +66,18 @@ func (c client) prove(ctx context.Context, h host, r Route, below string) Route 
 	switch {
 	case r.shadowed, r.outdated && r.PublicWay.MissesMesh():
 		return r // a request would arrive, and prove nothing
+	case r.findsLogin && r.PublicWay.MissesMesh():
+		return r // the pull would be a failed login
 	case c.unasked.why != "":
 		return r.unchecked(c.unasked)
 	}
-	// The first pull has no login, because it may go to the registry. A fleet's checks with an old
-	// password would lock the account there.
-	seen, err := c.pull(ctx, h, below, daemons.NoLogin)
+	// The first pull may go to the registry, so it never has the user's login. A fleet's checks with
+	// an old password would lock the account.
+	first := daemons.NoLogin
+	if r.findsLogin {
+		first = daemons.MadeUpLogin
+	}
+	seen, err := c.pull(ctx, h, below, first)
 	if seen.Request && !seen.Login {
 		var second routecheck.Arrival
 		second, err = c.pullWithLogin(ctx, h, r, below)
@@ -130,10 +134,11 @@ func (c client) pull(ctx context.Context, h host, below string, login daemons.Lo
 	for {
 		select {
 		case <-poll.C:
-			now, _ := id.Ask(ctx, h.local) // the last question reports errors
-			if now.Request && !seen.Request {
-				defer time.AfterFunc(exitTime, endPull).Stop() // the node lets some clients wait
+			if now, err := id.Ask(ctx, h.local); err == nil { // the last question reports errors
 				seen = now
+			}
+			if seen.Held {
+				endPull()
 			}
 		case pullErr := <-ended:
 			last, err := id.Ask(ctx, h.local)
@@ -176,7 +181,7 @@ func (r Route) arrived() Route {
 
 func (r Route) arrivedWithLogin() Route {
 	r = r.arrived()
-	if r.PrivateWay == Bypass {
+	if r.PrivateWay == Bypass && !r.outdated {
 		r = r.faulty("", "")
 	}
 	return r.withWays(Mesh, Mesh)
@@ -197,8 +202,9 @@ func (r Route) arrivedWithoutLogin(h host) Route {
 func (c client) missed(h host, r Route, err error) Route {
 	waiting := r.withWays(AfterReload, worseWay(AfterReload, r.PrivateWay))
 	said := fmt.Sprintf("%.300s", strings.Join(strings.Fields(fmt.Sprint(err)), " "))
-	// docker and podman's service report a registry's error without the name of the registry.
-	hasBegun := c.name == "docker" || c.variant == serviceVariant || strings.Contains(said, r.Registry)
+	// The daemons report a registry's error without the name of the registry.
+	fromDaemon := strings.Contains(said, "response from daemon") || c.variant == serviceVariant
+	hasBegun := !errors.Is(err, daemons.ErrNotStarted) && (fromDaemon || strings.Contains(said, r.Registry))
 	switch {
 	case r.PublicWay.MissesMesh():
 		return r

@@ -35,7 +35,7 @@ func (f *fakeClient) Pull(ctx context.Context, image string, login daemons.Login
 	}
 	repository, tag, _ := strings.Cut(image, ":")
 	req, _ := http.NewRequestWithContext(ctx, http.MethodHead, f.mirror+"/v2/"+repository+"/manifests/"+tag, nil)
-	if f.sendsLogin && login != daemons.NoLogin {
+	if f.sendsLogin && login == daemons.StoredLogin {
 		req.SetBasicAuth("ann", "secret")
 	}
 	resp, err := http.DefaultClient.Do(req)
@@ -63,6 +63,8 @@ func TestOnlyWhatTheNodeHasSeenIsMesh(t *testing.T) {
 		Registry: "docker.io", PublicWay: NotChecked, PrivateWay: NotChecked, loggedIn: true,
 		keepsLogin: "it keeps its login", newLogin: "log in", unread: fault{"it has not read its files", "restart"},
 	}
+	findsLogin := right
+	findsLogin.findsLogin = true
 	const refused = "docker.io says no"
 	for name, row := range map[string]struct {
 		client          fakeClient
@@ -87,6 +89,10 @@ func TestOnlyWhatTheNodeHasSeenIsMesh(t *testing.T) {
 		},
 		"nothing arrives although the files are right": {
 			client: fakeClient{files: right, says: refused},
+			public: Bypass, private: Bypass, level: doctor.Warn, remedy: "restart", pulls: 1,
+		},
+		"only another login hides the user's": {
+			client: fakeClient{files: findsLogin, says: refused},
 			public: Bypass, private: Bypass, level: doctor.Warn, remedy: "restart", pulls: 1,
 		},
 		"nothing arrives before the reload": {
@@ -123,8 +129,9 @@ func TestOnlyWhatTheNodeHasSeenIsMesh(t *testing.T) {
 			if c := r.Check(); c.Level != row.level || c.Do != row.remedy {
 				t.Errorf("got %+v, want %s with %q", c, row.level, row.remedy)
 			}
-			// A pull that may go to the registry has no login.
-			if want := []daemons.Login{daemons.NoLogin, daemons.StoredLogin}[:row.pulls]; !slices.Equal(row.client.logins, want) {
+			// A pull that may go to the registry does not have the user's login.
+			first := map[bool]daemons.Login{false: daemons.NoLogin, true: daemons.MadeUpLogin}[row.client.files.findsLogin]
+			if want := []daemons.Login{first, daemons.StoredLogin}[:row.pulls]; !slices.Equal(row.client.logins, want) {
 				t.Errorf("the pulls had the logins %v, want %v", row.client.logins, want)
 			}
 		})

@@ -213,3 +213,15 @@ func TestInsecureServerOfAUserStaysKnownUntilUndo(t *testing.T) {
 		}
 	}
 }
+
+func TestEntryForAPartOfARegistryIsReported(t *testing.T) {
+	root := t.TempDir()
+	tree{registriesConf: "[[registry]]\nprefix = 'docker.io/library'\nlocation = 'cache.test/library'\n"}.write(t, root)
+	const remedy = "--override docker.io/library"
+	if said, err := setUp(t, root, "podman"); err != nil || !strings.Contains(said, remedy) {
+		t.Errorf("%v, want %q in:\n%s", err, remedy, said)
+	}
+	if said, err := setUp(t, root, "podman", "--override", "docker.io/library"); err != nil || strings.Contains(said, remedy) {
+		t.Errorf("after the remedy: %v\n%s", err, said)
+	}
+}

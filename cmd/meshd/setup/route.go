@@ -53,8 +53,10 @@ type Route struct {
 	refused  bool   // the registry refuses login
 	outdated bool   // the client's settings have changed since setup
 	shadowed bool   // the client asks another mirror first, which lacks only made-up images
-	loggedIn bool   // somebody on the host has a login for the registry
-	login    string // the Authorization that all pulls send to meshd; "" if each has its own
+	// findsLogin means that the client has a login which only another login can hide.
+	findsLogin bool
+	loggedIn   bool   // somebody on the host has a login for the registry
+	login      string // the Authorization that all pulls send to meshd; "" if each has its own
 
 	// The fields below give a reason and a command to what the node has seen, or cannot do.
 	unread       fault  // if the files are right, and still no request arrives
@@ -215,7 +217,11 @@ func (w Way) predicate() string {
 
 // Check returns the route as a row of `meshd doctor`.
 func (r Route) Check() doctor.Check {
-	return doctor.Check{Level: r.level(), What: "route", Found: r.String(), Do: r.Remedy()}
+	c := doctor.Check{Level: r.level(), What: "route", Found: r.String(), Do: r.Remedy()}
+	if c.Level == doctor.Skipped {
+		c.Do = cmp.Or(r.unproved.command, c.Do)
+	}
+	return c
 }
 
 func (r Route) level() doctor.Level {

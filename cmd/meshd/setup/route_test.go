@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -48,7 +49,7 @@ func TestRouteWaitsForTheRunningDocker(t *testing.T) {
 	h.setup(harborProxy)
 	h.daemon.Version = "29.8.0"
 	for registry, want := range map[string]string{"docker.io": "systemctl reload docker", "harbor.test": "systemctl restart docker"} {
-		r := client{name: "docker"}.missed(host{}, h.route(registry), nil)
+		r := client{name: "docker"}.missed(host{}, h.route(registry), errors.New("Error response from daemon: denied"))
 		if r.PublicWay != Bypass || r.Command != want {
 			t.Errorf("%v: %q, want %q", r, r.Command, want)
 		}
