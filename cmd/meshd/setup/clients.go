@@ -50,6 +50,8 @@ func (h host) checked(ctx context.Context, c client) client {
 	switch {
 	case h.root != "/":
 		c.unasked = fault{"setup was run with --root", "meshd doctor  # on the running host"}
+	case h.inPod:
+		c.unasked = fault{why: "setup runs in a pod"}
 	case h.files != nil:
 		c.unasked = fault{why: "--dry-run lets no client pull"}
 	case isCallers(c.name):

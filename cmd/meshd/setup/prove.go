@@ -92,6 +92,9 @@ func (c client) prove(ctx context.Context, h host, r Route, below string) Route 
 	case seen.Request:
 		return r.arrivedWithoutLogin(h)
 	case errors.As(err, &noProof) && len(h.reloads) == 0:
+		if r.isRootless() && ctx.Err() != nil { // it may wait for the node's address in another network
+			noProof.command = cmp.Or(r.unread.command, noProof.command)
+		}
 		return r.unchecked(noProof.fault)
 	}
 	return c.missed(h, r, err)
