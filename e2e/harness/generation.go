@@ -46,8 +46,8 @@ func (g Generation) SearchPath(t testing.TB) string {
 	return currentDir(t) + ":" + os.Getenv("PATH")
 }
 
-// Nerdctl returns the path of nerdctl. It belongs to Current, but is not on its SearchPath: setup and
-// doctor do more on a host that has it.
+// Nerdctl returns the path of nerdctl. It belongs to Current, but is not on its SearchPath:
+// setup and doctor do more on a host that has it.
 func Nerdctl(t testing.TB) string {
 	t.Helper()
 	return Current.Program(t, "optional/nerdctl")

@@ -132,7 +132,7 @@ func (m *machine) write(path, text string) {
 		os.WriteFile(m.file(path), []byte(text), 0o644)))
 }
 
-// settings lists everything in settingsDirs and in ann's settings, with its mode, owner and digest.
+// settings lists everything in settingsDirs and annsSettings, with its mode, owner and digest.
 // Of a drop-in folder such as certs.d only the entries count, because an empty one has no effect.
 func (m *machine) settings() (all []string) {
 	m.t.Helper()

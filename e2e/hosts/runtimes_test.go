@@ -155,7 +155,8 @@ func (m *machine) installPodman() {
 	m.useCLI()
 }
 
-// containersConf puts podman's networks below dir. conda-forge's podman would write to its own folder.
+// containersConf puts podman's networks below dir. Otherwise conda-forge's podman would write to
+// the folder in which it is installed.
 func containersConf(dir string) string {
 	return "[engine]\ncgroup_manager = 'cgroupfs'\nevents_logger = 'none'\n" +
 		"[network]\nnetwork_config_dir = '" + dir + "/networks'\n"

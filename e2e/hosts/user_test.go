@@ -40,8 +40,8 @@ func (m *machine) addAnn() {
 	m.addAnnsPrograms()
 }
 
-// openPrograms lets ann run the programs in the module's bin, also if that is below a closed folder
-// such as /root. An empty folder then takes the place of the closed one.
+// openPrograms lets ann run the programs in the module's bin, also if that is below a closed
+// folder such as /root. An empty folder then takes the place of the closed one.
 func (m *machine) openPrograms() {
 	bin, err := filepath.Abs("../../bin")
 	harness.Must(m.t, err)

@@ -37,7 +37,7 @@ func PodmanServices() (all []PodmanService) {
 	return all
 }
 
-// PodmanWithoutTLS is a Program that pulls from a server without TLS, always with its stored login.
+// PodmanWithoutTLS is a podman that pulls from a server without TLS, with its stored login.
 type PodmanWithoutTLS Program
 
 // Check implements Puller.
