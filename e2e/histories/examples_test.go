@@ -194,3 +194,21 @@ func TestRefusalsOfAnotherNodeDoNotPutOffTheRenewalOfAPin(t *testing.T) {
 		}
 	})
 }
+
+// The registry refuses the seed a digest, and allows it again. The tag, which it has never refused,
+// then works for strangers as it does for a password.
+func TestTagWorksAgainOnceItsDigestIsAllowedAgain(t *testing.T) {
+	inExample(t, notShared, func(h *history, _ *inMemory) {
+		for _, s := range []step{
+			{Action: "pull", Node: 1},
+			{Action: "ban"},
+			{Action: "referrers", Node: 2},
+			{Action: "recover"},
+			{Action: "referrers", Node: 2},
+			{Action: "outage", Node: seed, Password: 1},
+		} {
+			s.Repository = "lib"
+			h.play(s)
+		}
+	})
+}

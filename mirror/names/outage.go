@@ -119,7 +119,10 @@ func (r *Resolver) grantFor(auth string, n Name, m Meaning) (g Grant, ok bool) {
 	}
 	g, ok = r.ledger.own(anonymous, content)
 	g.until = m.PublicAt.Add(r.cfg.StaleTTL)
-	refused := later(r.ledger.refusalOf(auth, n), r.ledger.refusalOf(auth, content))
+	refused := r.ledger.refusalOf(auth, n)
+	if auth != anonymous || m.Missing { // otherwise ok says whether a refusal of the content still counts
+		refused = later(refused, r.ledger.refusalOf(auth, content))
+	}
 	public := age(g.until) < 0 && m.PublicAt.After(refused)
 	if public && (ok || m.Missing) {
 		return g, true
