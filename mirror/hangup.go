@@ -43,7 +43,7 @@ func leaveErrorToRegistry(w http.ResponseWriter, r *http.Request, rq request, er
 // isForLocalRegistry reports whether a runtime has asked its mirror for a registry such as
 // localhost:5000. The node does not connect to that, and the runtime goes there by itself.
 func isForLocalRegistry(r *http.Request, err error) bool {
-	return asksMirror(r) && errors.Is(err, origin.ErrLoopback)
+	return asksMirror(r) && usesContainerdResolver(r) && errors.Is(err, origin.ErrLoopback)
 }
 
 // leaveToLocalRegistry sends a runtime on, with the response that is least likely to hide an error
