@@ -212,3 +212,21 @@ func TestTagWorksAgainOnceItsDigestIsAllowedAgain(t *testing.T) {
 		}
 	})
 }
+
+// The seed has seen a tag move, but not the layers of the new image. Under a rate limit nobody may
+// vouch for them, so a password gets the version that it has pulled there.
+func TestVersionWithUnconfirmedLayersIsNotChosen(t *testing.T) {
+	const rateLimit = 2
+	inVouchingMesh(t, notShared, func(h *history) {
+		for _, s := range []step{
+			{Action: "hide"},
+			{Action: "pull", Node: seed, Password: 1},
+			{Action: "push"},
+			{Action: "pull", Node: 2, Password: 1},
+			{Action: "outage", Node: seed, Password: 1, Choice: rateLimit},
+		} {
+			s.Repository = "lib"
+			h.play(s)
+		}
+	})
+}

@@ -10,6 +10,9 @@ import (
 type option struct {
 	Meaning
 	private bool // the client may also have copies with private names
+	// onlyConfirmed means that such a copy of a layer counts only if the registry has confirmed it
+	// to this node, see confirmBlob.
+	onlyConfirmed bool
 }
 
 // grantCheck reports whether the registry has allowed a version to a client, and whether to its credentials.
@@ -27,9 +30,9 @@ func (r *Resolver) versionInOutage(ctx context.Context, q Query, cause error, gr
 		private, ok := granted(m)
 		if w, vouched := r.wordFor(ctx, q.Auth, q.Name, m.Version, cause); vouched && q.by == client {
 			m.Target = w.Target
-			options = append(options, option{m, private || w.private})
+			options = append(options, option{Meaning: m, private: private || w.private})
 		} else if ok {
-			options = append(options, option{m, private})
+			options = append(options, option{Meaning: m, private: private, onlyConfirmed: !r.SharesGrants()})
 		}
 	}
 	switch len(options) {

@@ -38,7 +38,7 @@ const (
 // stockOf searches the mesh for the parts of a version of a tag. It fetches only manifests. Clients
 // share the search, and its result for OutageTTL.
 func (r *Resolver) stockOf(ctx context.Context, tag Name, o option) stock {
-	c, question := Caller{Ref: tag.Ref}, fmt.Sprintln("stock", o.Target, o.private)
+	c, question := Caller{Ref: tag.Ref}, fmt.Sprintln("stock", o.Target, o.private, o.onlyConfirmed)
 	if s, ok := r.stocks.Get(r.questionKey(c, question)); ok && age(s.at) < OutageTTL {
 		return s
 	}
@@ -81,7 +81,7 @@ func (r *Resolver) modelStock(ctx context.Context, ref oci.Ref, o option) (s sto
 func (r *Resolver) imageStock(ctx context.Context, ref oci.Ref, o option) (s stock) {
 	ctx, cancel := context.WithTimeout(ctx, imageSearchTimeout)
 	defer cancel()
-	search := imageSearch{r: r, ref: ref, private: o.private}
+	search := imageSearch{r: r, ref: ref, private: o.private, onlyConfirmed: o.onlyConfirmed}
 	top, ok := search.manifest(ctx, o.Digest)
 	if !ok {
 		return s
@@ -101,10 +101,11 @@ func (r *Resolver) imageStock(ctx context.Context, ref oci.Ref, o option) (s sto
 
 // imageSearch looks in the mesh for the parts of an image that this host would pull.
 type imageSearch struct {
-	r            *Resolver
-	ref          oci.Ref
-	private      bool            // copies with private names count too
-	attestations []digest.Digest // of the images so far
+	r             *Resolver
+	ref           oci.Ref
+	private       bool            // copies with private names count too
+	onlyConfirmed bool            // as in option
+	attestations  []digest.Digest // of the images so far
 }
 
 func (s *imageSearch) hasImage(ctx context.Context, d digest.Digest, depth int) bool {
@@ -127,7 +128,7 @@ func (s *imageSearch) hasParts(ctx context.Context, m oci.Manifest, depth int) b
 	var blobs [][]digest.Digest
 	for _, desc := range m.AllBlobs() {
 		if p, ok := oci.PartOf(desc); ok && p.Size != 0 && len(desc.Data) == 0 {
-			blobs = append(blobs, s.namesOf(p.Digest))
+			blobs = append(blobs, s.namesOfBlob(p.Digest))
 		}
 	}
 	if len(m.Manifests) == 0 {
@@ -143,6 +144,13 @@ func (s *imageSearch) hasParts(ctx context.Context, m oci.Manifest, depth int) b
 		}
 	}
 	return s.hasImage(ctx, image.Digest, depth+1)
+}
+
+func (s *imageSearch) namesOfBlob(d digest.Digest) []digest.Digest {
+	if s.onlyConfirmed && !s.r.isHeld(BlobName(s.ref, d)) {
+		return []digest.Digest{d}
+	}
+	return s.namesOf(d)
 }
 
 func (s *imageSearch) namesOf(d digest.Digest) []digest.Digest {
