@@ -112,6 +112,9 @@
 // failed. Where the registry has refused the header, containerd is challenged in the same way in
 // place of an outage or a 429, because the pull may have a secret of its own.
 //
+// Such a header may have a sealed login: a token of this mirror that does not expire. Setup asks
+// for one if the runtime does not reach the node on loopback (clientsetup.SealedLogin).
+//
 // Any other Authorization, Basic or a registry's own token, goes to the registry as it is. A
 // registry's challenge is never passed on, for two reasons. A client that logged in at the
 // registry's token server would bring another token with each pull, and each would be a new

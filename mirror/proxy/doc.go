@@ -29,6 +29,8 @@
 // mirror: the request then goes to the registry itself, so that the client gets the registry's own
 // challenge. The next section has the exceptions.
 //
+// Requests for the made-up images of setup and doctor go to package routecheck instead.
+//
 // # Logins and outages
 //
 // Many registries issue a new token for each pull, but the mirror has to recognize a client in an
