@@ -80,7 +80,8 @@ func (m *Mirror) Close() error {
 func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer m.stats.add(&m.stats.Active, -1)
 	m.stats.add(&m.stats.Active, 1)
-	if r.URL.Path != "/v2/" || !m.cfg.Checks.IsRunning() {
+	isPingOfCheck := r.URL.Path == "/v2/" && m.cfg.Checks.IsRunning()
+	if !isPingOfCheck {
 		m.stats.add(&m.stats.Requests, 1)
 	}
 	w.Header().Set("Docker-Distribution-Api-Version", "registry/2.0")
@@ -129,13 +130,15 @@ func (m *Mirror) serveEndpoint(w http.ResponseWriter, r *http.Request, rq reques
 		}
 		o.Resolves = beginsPull(r, rq)
 		o.Name(rq.Ref.String(), version, rq.subject())
-		if err = m.withheld.take(r, rq); err == nil {
+		err = m.withheld.take(r, rq)
+		if err == nil {
 			err = m.serveManifest(w, r, rq)
 		}
 	case endpointBlob:
 		o.Content = true
 		o.Name(rq.Ref.String(), "", rq.subject())
-		if err = m.withheld.take(r, rq); err == nil {
+		err = m.withheld.take(r, rq)
+		if err == nil {
 			err = m.serveBlob(w, r, rq)
 		}
 	case endpointTags, endpointReferrers:

@@ -26,7 +26,7 @@ const (
 	holdTime = 15 * time.Second
 
 	token = "meshd-check" // for every client; it allows nothing
-	// index is JSON, so clients take it for the registry's last word. But none can read its list.
+	// index is valid JSON, so clients ask no other host. But its list is invalid, so none stores it.
 	index = `{"schemaVersion":2,"mediaType":"` + v1.MediaTypeImageIndex + `","manifests":"meshd has checked this route"}`
 )
 
@@ -114,7 +114,10 @@ func (n *Node) note(id ID, seen Arrival) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	old, _ := n.arrivals.Get(id)
-	n.arrivals.Add(id, Arrival{Request: old.Request || seen.Request, Login: old.Login || seen.Login, Held: old.Held || seen.Held})
+	seen.Request = seen.Request || old.Request
+	seen.Login = seen.Login || old.Login
+	seen.Held = seen.Held || old.Held
+	n.arrivals.Add(id, seen)
 }
 
 func (n *Node) serveResult(w http.ResponseWriter, id ID) {

@@ -120,7 +120,8 @@ func (r *Resolver) grantFor(auth string, n Name, m Meaning) (g Grant, ok bool) {
 	g, ok = r.ledger.own(anonymous, content)
 	g.until = m.PublicAt.Add(r.cfg.StaleTTL)
 	refused := r.ledger.refusalOf(auth, n)
-	if auth != anonymous || m.Missing { // otherwise ok says whether a refusal of the content still counts
+	// For an anonymous client, ok already says whether the content was allowed again after a refusal.
+	if auth != anonymous || m.Missing {
 		refused = later(refused, r.ledger.refusalOf(auth, content))
 	}
 	public := age(g.until) < 0 && m.PublicAt.After(refused)

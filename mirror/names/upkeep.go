@@ -66,7 +66,8 @@ func (all retries) note(n Name, public bool) {
 // refusedPins returns the retries of the pins that anonymous clients may not have. A private pin is
 // asked about at the usual interval, which the refusals to other nodes do not restart.
 func (r *Resolver) refusedPins(pinned []pinnedName, before retries) retries {
-	now, longest := make(retries), r.renewInterval()-upkeepInterval
+	now := make(retries)
+	longest := r.renewInterval() - upkeepInterval
 	for _, p := range pinned {
 		n := p.Name
 		switch {

@@ -26,12 +26,13 @@ type routesCommand struct {
 	Repository  string // see routesOf
 }
 
-// report is a route as routesCommand prints it.
+// report is a route as routesCommand prints it. It may have the user's login, so it goes only
+// through a pipe to the process under sudo.
 type report struct {
 	Route
-	Why, Advice        string
-	Unproved           [2]string // the reason and the command
-	LoggedIn, Outdated bool
+	Why, Advice                  string
+	UnprovedWhy, UnprovedCommand string
+	LoggedIn, Outdated           bool
 
 	// Only root may let the node try the registry. It needs these fields of the route for that.
 	Login, NewLogin string
@@ -51,8 +52,8 @@ func (c *routesCommand) Run(ctx context.Context, std cli.Streams) error {
 	for _, r := range routesOf(ctx, h, clients, c.Repository) {
 		reports = append(reports, report{
 			Route: r, Why: r.why, Advice: r.advice, LoggedIn: r.loggedIn, Outdated: r.outdated,
-			Unproved: [2]string{r.unproved.why, r.unproved.command},
-			Login:    r.login, NewLogin: r.newLogin, SharedLogin: r.sharedLogin, Insecure: r.insecure,
+			UnprovedWhy: r.unproved.why, UnprovedCommand: r.unproved.command,
+			Login: r.login, NewLogin: r.newLogin, SharedLogin: r.sharedLogin, Insecure: r.insecure,
 		})
 	}
 	return json.NewEncoder(std.Out).Encode(reports)
@@ -73,17 +74,24 @@ func withCallersRoutes(ctx context.Context, h host, clients []client, family, re
 	if hasOnlyRootless && family != anyFamily {
 		own = nil
 	}
-	return append(own, slices.DeleteFunc(callers, func(r Route) bool { return slices.ContainsFunc(own, r.isSaidBy) })...)
+	return append(own, slices.DeleteFunc(callers, func(r Route) bool { return slices.ContainsFunc(own, r.addsNothingTo) })...)
 }
 
 func (r Route) isRootless() bool { return r.Variant == rootlessVariant }
 
-// isSaidBy reports whether a route of the caller adds nothing to one of root.
-func (r Route) isSaidBy(root Route) bool {
-	sameClient := r.Client == root.Client && r.Variant == "" && root.Variant == "" && r.Registry == root.Registry
-	sameWays := r.Public && root.Public && r.PrivateWay == root.PrivateWay
-	needsOwnProbe := r.login != root.login || len(r.insecure) > 0
-	return sameClient && sameWays && !needsOwnProbe && r.level() == doctor.OK
+// addsNothingTo reports whether a route of the caller only repeats one of root.
+func (r Route) addsNothingTo(root Route) bool {
+	switch {
+	case r.Client != root.Client, r.Registry != root.Registry:
+		return false
+	case r.Variant != "", root.Variant != "": // each has a daemon of its own
+		return false
+	case !r.Public, !root.Public, r.PrivateWay != root.PrivateWay:
+		return false
+	case r.login != root.login, len(r.insecure) > 0: // the node has to try these too
+		return false
+	}
+	return r.level() == doctor.OK
 }
 
 func callersRoutes(ctx context.Context, h host, caller sudo.Caller, family, repository string) (routes []Route) {
@@ -101,7 +109,7 @@ func callersRoutes(ctx context.Context, h host, caller sudo.Caller, family, repo
 			unproved: fault{fmt.Sprint("meshd cannot run as that user: ", err), "meshd doctor" + asUser(caller)},
 		}}
 	}
-	// Root takes no command for itself from the caller's process.
+	// Commands that root has to run are made here, because the caller's process is not trusted.
 	system := newSystemRouter(ctx, h, "podman")
 	for _, rep := range reports {
 		r := rep.routeOf(caller)
@@ -118,7 +126,7 @@ func (rep report) routeOf(caller sudo.Caller) Route {
 	r := rep.Route
 	r.User = caller.Username
 	r.why, r.advice = rep.Why, rep.Advice
-	r.unproved = fault{rep.Unproved[0], rep.Unproved[1]}
+	r.unproved = fault{rep.UnprovedWhy, rep.UnprovedCommand}
 	r.loggedIn, r.outdated = rep.LoggedIn, rep.Outdated
 	r.login, r.sharedLogin = rep.Login, rep.SharedLogin
 	if rep.NewLogin != "" {

@@ -26,7 +26,10 @@ func certificatesFor(dir string) []string { return certificateLinesFrom(certific
 // containerd 2.2. So docker's certificates apply.
 func certificateFolder(dir string) string {
 	root, isContainerds := strings.CutSuffix(filepath.Dir(dir), defaultCertsDir)
-	if !isContainerds || filepath.Base(dir) == defaultFolder || isUsersFolder(dir) || exists(filepath.Join(dir, caName)) {
+	if !isContainerds || filepath.Base(dir) == defaultFolder {
+		return dir
+	}
+	if isUsersFolder(dir) || exists(filepath.Join(dir, caName)) {
 		return dir
 	}
 	dockers := host{}.ownFolder(root+dockerCertsDir, registryOfFolder(filepath.Base(dir)))

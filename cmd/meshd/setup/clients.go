@@ -54,7 +54,7 @@ func (h host) checked(ctx context.Context, c client) client {
 		c.unasked = fault{why: "setup runs in a pod"}
 	case h.files != nil:
 		c.unasked = fault{why: "--dry-run lets no client pull"}
-	case isCallers(c.name):
+	case isOnlyTheCallers(c.name):
 		c.unasked = fault{"the program " + c.name + " belongs to the user who has run sudo, so root does not run it", "meshd doctor  # without sudo"}
 	case c.Check(ctx) != nil:
 		c.unasked = fault{c.name + " does not respond", "start " + c.name + ", and run: meshd doctor"}
@@ -77,8 +77,9 @@ func isInstalled(program string) bool {
 	return err == nil
 }
 
-// isCallers reports whether the only such client on the PATH is one that root must not run.
-func isCallers(program string) bool {
+// isOnlyTheCallers reports whether each such program on the PATH belongs to the user who has run
+// sudo, so that root must not run it.
+func isOnlyTheCallers(program string) bool {
 	_, err := exec.LookPath(program)
 	isClient := program != "containerd" && program != "crio"
 	return isClient && err == nil && !isInstalled(program)

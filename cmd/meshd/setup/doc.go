@@ -66,9 +66,9 @@
 //
 // All edits are computed before the first file is written, and the new content is parsed to check
 // that nothing else has changed. Each file is replaced in one step and keeps its mode and owner;
-// the old content stays beside it as a backup. A second run changes nothing. --undo restores the
-// backup if the file is still what setup has written. If somebody has edited it since, only what
-// setup had added is removed.
+// the old content stays beside it as a backup. A second run changes nothing, unless it seals a
+// login again. --undo restores the backup if the file is still what setup has written. If somebody
+// has edited it since, only what setup had added is removed.
 //
 // # What it refuses
 //

@@ -10,10 +10,11 @@ func (d dockerRouter) loginCommand(registry string, hosts hostsInUse) string {
 	}
 	own, hasOwn := d.ownLogins[registry]
 	mayCopy := !d.daemon.ClassicStore && !hasOnlyExpiringLogins(registry)
+	isOtherUsers := !d.install.rootless && slices.Contains(d.loggedIn, registry)
 	switch {
 	case mayCopy && own != "" && !expiresSoon(own):
 		return hosts.withFolder(registry, d.setup("--registry", registry, "--credentials", "docker"))
-	case mayCopy && !hasOwn && (d.install.rootless || !slices.Contains(d.loggedIn, registry)):
+	case mayCopy && !hasOwn && !isOtherUsers:
 		return hosts.withFolder(registry, d.setup("--registry", registry, "--credentials", "FILE"))
 	case !d.install.rootless:
 		return hosts.withFolder(registry, d.setup("--proxy", "--registry", registry))

@@ -47,7 +47,8 @@ func registriesIn(dirs ...string) (names []string) {
 		for _, f := range folders {
 			name := registryOfFolder(f.Name())
 			dir := filepath.Join(certs, f.Name())
-			if name != defaultFolder && origin.CheckHost(name) == nil && isFolder(dir) && !isOwnLink(dir) {
+			isRegistry := name != defaultFolder && origin.CheckHost(name) == nil
+			if isRegistry && isFolder(dir) && !isOwnLink(dir) {
 				names = append(names, name)
 			}
 		}
@@ -110,7 +111,8 @@ func registryDirs(dir string) []string {
 	var names []string
 	for _, f := range files {
 		path := filepath.Join(dir, f.Name())
-		if f.Name() != defaultFolder && !strings.HasPrefix(f.Name(), ".") && isUsersFolder(path) && !isOwnLink(path) {
+		isRegistry := f.Name() != defaultFolder && !strings.HasPrefix(f.Name(), ".")
+		if isRegistry && isUsersFolder(path) && !isOwnLink(path) {
 			names = append(names, f.Name())
 		}
 	}

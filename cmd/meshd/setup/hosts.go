@@ -47,7 +47,8 @@ func registryParts(h host, dirs []string) (parts []part) {
 			certs = filepath.Dir(dir)
 		}
 		r := h.hostsOf(certs, registry)
-		if h.inPod && r.isOperators() || isOwnLink(r.dir) && !h.named.has(registry) {
+		isOnlyLink := isOwnLink(r.dir) && !h.named.has(registry)
+		if isOnlyLink || h.inPod && r.isOperators() {
 			continue
 		}
 		parts = append(parts, r.parts(h, r.isWanted(h) || r.hasOnlyCAs(h))...)

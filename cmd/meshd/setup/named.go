@@ -63,7 +63,9 @@ func (f namedFlags) read(ctx context.Context, undo bool) (namedRegistries, error
 // login of the user who has run sudo, if root has none.
 func readLogin(ctx context.Context, source, registry string) (string, error) {
 	login, err := origin.ReadCredentials(ctx, source, registry)
-	if files := ownDockerConfigs(); err == nil && login == "" && len(files) > 1 && exists(files[1]) {
+	files := ownDockerConfigs()
+	callerHasFile := len(files) > 1 && exists(files[1])
+	if err == nil && login == "" && callerHasFile {
 		login, err = origin.ReadDockerLogin(ctx, files[1], registry)
 	}
 	if err != nil {

@@ -25,8 +25,8 @@ const (
 // wellKnown are public registries, sorted, for which a node needs no settings.
 var wellKnown = []string{"docker.io", "ghcr.io", "quay.io", "registry.k8s.io"}
 
-// probeAll lets the node try the registries, and corrects the routes. They stay as they are if this
-// user may not ask for that, or the node takes too long.
+// probeAll lets the node try the registries, and corrects the routes. See unprobed for what happens
+// if this user may not ask for that, or the node takes too long.
 func probeAll(ctx context.Context, admin *cli.AdminFlags, routes []Route) {
 	ctx, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
@@ -39,7 +39,7 @@ func probeAll(ctx context.Context, admin *cli.AdminFlags, routes []Route) {
 		g.Go(func() error {
 			routes[i] = r.probed(ctx, admin)
 			if r.User != "" && routes[i].Command != r.Command {
-				routes[i].advice = routes[i].Command // it is no longer the caller's alone
+				routes[i].advice = routes[i].Command // the new command is for root's shell
 			}
 			return nil
 		})
@@ -83,7 +83,9 @@ func (r Route) unprobed() Route {
 }
 
 func (r Route) needsProbe() bool {
-	if r.proxy != "" || r.proxied || len(r.insecure) > 0 || hasClientCertificate(r.certs) {
+	usesProxy := r.proxy != "" || r.proxied
+	hasOwnTLS := len(r.insecure) > 0 || hasClientCertificate(r.certs)
+	if usesProxy || hasOwnTLS {
 		return true
 	}
 	if r.PublicWay.MissesMesh() || r.outdated {

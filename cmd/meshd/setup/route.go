@@ -52,14 +52,17 @@ type Route struct {
 	proxied  bool   // the client cannot go around the node
 	refused  bool   // the registry refuses login
 	outdated bool   // the client's settings have changed since setup
-	shadowed bool   // the client asks another mirror first, which lacks only made-up images
-	// findsLogin means that the client has a login which only another login can hide.
+	// shadowed means that real images come from another host first. A made-up image would still
+	// reach the node, and prove nothing.
+	shadowed bool
+	// findsLogin means that the client would send its stored login to the registry, unless the
+	// check gives it another one.
 	findsLogin bool
 	loggedIn   bool   // somebody on the host has a login for the registry
 	login      string // the Authorization that all pulls send to meshd; "" if each has its own
 
 	// The fields below give a reason and a command to what the node has seen, or cannot do.
-	unread       fault  // if the files are right, and still no request arrives
+	unread       fault  // applies if the files are right, and still no request arrives
 	keepsLogin   string // the reason if no login arrives
 	newLogin     string // the command that gives meshd a login, or replaces it
 	proxy        string // "" for none
@@ -72,8 +75,8 @@ type Route struct {
 	// command that lets the node do the same.
 	insecure      []string
 	allowInsecure string
-	// loginMirror is the name under which the node gets the login, if the client first asks the
-	// node for the images of another mirror. A made-up image gets no further than that.
+	// loginMirror is the registry's path at the node, for which podman has stored the login. It is
+	// set if podman first asks the node for another mirror's path: a check would end there.
 	loginMirror string
 }
 

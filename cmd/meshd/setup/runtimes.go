@@ -92,7 +92,8 @@ func findDocker(ctx context.Context, h host) ([]client, daemons.Docker) {
 			return nil, daemons.Docker{} // podman has rows of its own
 		}
 		return []client{dockerClient(ctx, h, dockerInstall{}, daemon)}, daemons.Docker{}
-	case isCallers("docker") && len(daemons.Running("dockerd")) > 0: // its rows say why they are not checked
+	case isOnlyTheCallers("docker") && len(daemons.Running("dockerd")) > 0:
+		// Root cannot ask this docker. Its rows say so.
 	case !isHere, h.forCaller && !daemon.Rootless:
 		return nil, daemons.Docker{}
 	}
