@@ -13,8 +13,9 @@ const module = "github.com/meshd-project/meshd"
 // downwards only: cmd -> node -> {mirror, seed, dht, exchange} -> exchange/{swarm, wire, store}.
 // The test fails for a package that is not listed, so that whoever adds one decides on its place.
 var allowed = map[string][]string{
-	"cmd/meshd":         {"cmd/meshd/cli", "cmd/meshd/daemons", "cmd/meshd/demo", "cmd/meshd/get", "cmd/meshd/setup", "cmd/meshd/sim", "cmd/meshd/usage", "node", "node/admin", "node/admin/client", "node/trust", "exchange", "exchange/store", "seed/file", "seed/origin", "seed/preheat"},
-	"cmd/meshd/cli":     {"node/admin/client", "node/config"},
+	"cmd/meshd":         {"cmd/meshd/cli", "cmd/meshd/daemons", "cmd/meshd/demo", "cmd/meshd/get", "cmd/meshd/join", "cmd/meshd/setup", "cmd/meshd/sim", "cmd/meshd/usage", "node", "node/admin", "node/admin/client", "node/trust", "exchange", "exchange/store", "seed/file", "seed/origin", "seed/preheat"},
+	"cmd/meshd/cli":     {"node/admin/client", "node/config", "node/doctor"},
+	"cmd/meshd/join":    {"cmd/meshd/cli", "cmd/meshd/daemons", "cmd/meshd/setup", "node/admin", "node/api", "node/bootstrap", "node/config", "node/doctor", "node/p2p"},
 	"cmd/meshd/get":     {"cmd/meshd/cli", "mirror/gateway", "mirror/hub", "node", "seed/file", "seed/platform", "seed/preheat"},
 	"cmd/meshd/demo":    {"cmd/meshd/cli", "mirror/hub/hubtest", "netsim/testbed", "node"},
 	"cmd/meshd/daemons": {},

@@ -3,7 +3,7 @@
 //
 // This package parses the command line and calls the packages that do the work:
 //
-//	main.go                all commands, exit codes
+//	main.go                all commands, exit codes; help.go groups them for --help
 //	run.go, config.go      meshd run: flags, environment and YAML file become a node.Config
 //	topics.go              the groups of its settings, for --help and docs/configuration.md
 //	client.go              querying the admin API of a node, for most other commands
@@ -11,9 +11,9 @@
 //	preheat.go, pin.go...  each has the command of its name
 //	logs.go, signals.go    logging, and stopping on SIGINT and SIGTERM
 //
-// `meshd demo` is in package demo, `meshd sim` in package sim, and `meshd setup` and `meshd ca`
-// are in package setup. Package cli has what all of them share. Package daemons asks dockerd and
-// containerd how they run.
+// `meshd demo` is in package demo, and `meshd sim` in package sim. `meshd invite` and `meshd join`
+// are in package join, `meshd setup` and `meshd ca` in package setup. Package cli has what all of
+// them share. Package daemons asks dockerd and containerd how they run.
 //
 // A setting is taken from its flag, else from its environment variable (MESHD_*), else from the
 // file, else from node.Default. The program exits with 0 on success, 1 if the work failed, and 2

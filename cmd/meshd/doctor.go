@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
@@ -64,7 +63,7 @@ func (d *doctorCommand) report(std cli.Streams, checks []node.Check, asJSON any)
 	if d.JSON {
 		err = printJSON(std.Out, asJSON)
 	} else {
-		err = aligned(std.Out, func(w io.Writer) { printChecks(w, checks) })
+		err = cli.PrintChecks(std.Out, checks)
 	}
 	if err != nil {
 		return err
@@ -89,14 +88,4 @@ func (d *doctorCommand) checks(ctx context.Context) (checks []node.Check) {
 		}}
 	}
 	return checks
-}
-
-// printChecks prints a line for each check, followed by the suggested fix.
-func printChecks(w io.Writer, checks []node.Check) {
-	for _, c := range checks {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", c.Level, c.What, singleLine(c.Found))
-		if c.Do != "" {
-			fmt.Fprintf(w, "\t\t-> %s\n", singleLine(c.Do))
-		}
-	}
 }

@@ -3,8 +3,6 @@ package main
 import (
 	"crypto/ed25519"
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/node"
@@ -29,7 +27,7 @@ func (keyNewCommand) Run(std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	return writeSecret(std.Out, key)
+	return cli.WriteSecret(std.Out, key)
 }
 
 // keyFile is the argument of commands that read or change a mesh key file.
@@ -88,7 +86,7 @@ func (keyOperatorCommand) Run(std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	return writeSecret(std.Out, text)
+	return cli.WriteSecret(std.Out, text)
 }
 
 // keyPublicCommand is `meshd key public`, which shows the public part of an operator key.
@@ -120,18 +118,4 @@ func readOperatorKey(path string) (ed25519.PrivateKey, error) {
 		return nil, fmt.Errorf("operator key %s: %w", path, err)
 	}
 	return key, nil
-}
-
-// writeSecret prints a secret. If w is a file, as with `meshd key new > mesh.key`, only its owner
-// may read it afterwards: nodes refuse secrets that others can read.
-func writeSecret(w io.Writer, secret string) error {
-	if f, ok := w.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			if err := f.Chmod(0o600); err != nil {
-				return err
-			}
-		}
-	}
-	_, err := fmt.Fprint(w, secret)
-	return err
 }

@@ -1,15 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/demo"
+	"github.com/meshd-project/meshd/cmd/meshd/join"
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
 	"github.com/meshd-project/meshd/cmd/meshd/sim"
 	"github.com/meshd-project/meshd/node"
@@ -23,28 +26,34 @@ const (
 
 // commands has a field for each command of the program. kong parses the command line from it.
 type commands struct {
-	Run      runCommand      `cmd:"" help:"Run a node: the registry mirror from which this host pulls. All flags are optional."`
-	Demo     demo.Command    `cmd:"" help:"Run a whole mesh and a registry on this host, pull an image through every node, and print where the bytes came from."`
-	Status   statusCommand   `cmd:"" help:"Show what the node on this host is doing."`
-	Peers    peersCommand    `cmd:"" help:"List this node's peers: the other nodes of the mesh."`
-	Pulls    pullsCommand    `cmd:"" help:"Show this node's current or past pulls, and where their data came from."`
-	Fleet    fleetCommand    `cmd:"" help:"Show the health of all nodes, the registry traffic that they save, or which nodes have an image."`
-	Preheat  preheatCommands `cmd:"" help:"Make nodes fetch images before anybody pulls them."`
-	Pin      pinCommands     `cmd:"" help:"Protect images on this node's disk from eviction."`
-	Unpin    unpinCommand    `cmd:"" help:"Allow a pinned image to be evicted again."`
-	Cache    cacheCommands   `cmd:"" help:"List or remove what this node has on disk."`
-	Doctor   doctorCommand   `cmd:"" help:"Check the node on this host and suggest fixes. The exit code is 1 if a check fails."`
-	Limits   limitsCommand   `cmd:"" help:"Show the rate limits of the node on this host, or change them until it restarts."`
-	Get      getCommand      `cmd:"" help:"Download files, images or models through the mesh."`
-	CA       setup.CACommand `cmd:"" name:"ca" help:"Print the CA certificate of the node's proxy, or make clients trust it."`
-	Setup    setup.Command   `cmd:"" help:"Configure a container client on this host to pull through meshd, or undo that."`
-	Evidence evidenceCommand `cmd:"" help:"Show and verify the proofs that peers signed wrong data."`
-	Revoke   revokeCommand   `cmd:"" help:"Revoke peers: sign a new revocation list and publish it in the mesh."`
-	Key      keyCommands     `cmd:"" help:"Create keys, and rotate the mesh key."`
-	Sim      sim.Command     `cmd:"" help:"Simulate meshes of up to thousands of nodes, and rival systems for comparison."`
-	Version  versionCommand  `cmd:"" help:"Print the version."`
+	Demo   demo.Command       `cmd:"" group:"start" help:"Try meshd: run a whole mesh and a registry on this host, and pull an image through every node."`
+	Invite join.InviteCommand `cmd:"" group:"start" help:"Print an invitation with which other hosts join this host's mesh. It is a secret."`
+	Join   join.Command       `cmd:"" group:"start" help:"Join a mesh with an invitation, and make this host's container clients pull through it."`
+	Setup  setup.Command      `cmd:"" group:"start" help:"Make docker, containerd, podman or CRI-O on this host pull through meshd, or undo that."`
+	Run    runCommand         `cmd:"" group:"start" help:"Run a node: the registry mirror from which this host pulls. All flags are optional."`
 
-	Man manCommand `cmd:"" hidden:"" help:"Print the manual page."`
+	Status statusCommand `cmd:"" group:"look" help:"Show what the node on this host is doing."`
+	Doctor doctorCommand `cmd:"" group:"look" help:"Check the node on this host and suggest fixes. The exit code is 1 if a check fails."`
+	Pulls  pullsCommand  `cmd:"" group:"look" help:"Show this node's current or past pulls, and where their data came from."`
+	Peers  peersCommand  `cmd:"" group:"look" help:"List this node's peers: the other nodes of the mesh."`
+	Fleet  fleetCommand  `cmd:"" group:"look" help:"Show the health of all nodes, the registry traffic that they save, or which nodes have an image."`
+
+	Preheat preheatCommands `cmd:"" group:"content" help:"Make nodes fetch images before anybody pulls them."`
+	Pin     pinCommands     `cmd:"" group:"content" help:"Protect images on this node's disk from eviction."`
+	Unpin   unpinCommand    `cmd:"" group:"content" help:"Allow a pinned image to be evicted again."`
+	Cache   cacheCommands   `cmd:"" group:"content" help:"List or remove what this node has on disk."`
+	Get     getCommand      `cmd:"" group:"content" help:"Download files, images or models through the mesh."`
+	Limits  limitsCommand   `cmd:"" group:"content" help:"Show the rate limits of the node on this host, or change them until it restarts."`
+
+	Key      keyCommands     `cmd:"" group:"trust" help:"Create keys, and rotate the mesh key."`
+	Revoke   revokeCommand   `cmd:"" group:"trust" help:"Revoke peers: sign a new revocation list and publish it in the mesh."`
+	Evidence evidenceCommand `cmd:"" group:"trust" help:"Show and verify the proofs that peers signed wrong data."`
+	CA       setup.CACommand `cmd:"" group:"trust" name:"ca" help:"Print the CA certificate of the node's proxy, or make clients trust it."`
+
+	Sim     sim.Command    `cmd:"" group:"other" help:"Simulate meshes of up to thousands of nodes, and rival systems for comparison."`
+	Version versionCommand `cmd:"" group:"other" help:"Print the version."`
+
+	Man manCommand `cmd:"" group:"other" hidden:"" help:"Print the manual page."`
 
 	ShowVersion kong.VersionFlag `name:"version" help:"Print the version."`
 }
@@ -74,12 +83,12 @@ func run(args []string, std cli.Streams) int {
 		err = cli.Usagef("unknown flag %s, did you mean -%s?", flag, flag)
 	}
 	if err != nil {
-		return usageError(std, err)
+		return usageError(std, cmp.Or(join.CheckArguments(args), err))
 	}
 	ctx, stop := signalContext(context.Background())
 	defer stop()
 	parsed.BindTo(ctx, (*context.Context)(nil))
-	parsed.Bind(std, environment{blank: blank, known: variables(parser.Model)})
+	parsed.Bind(std, environment{blank: blank, known: variables(parser.Model)}, join.ReadSettings(settingsWith))
 	if err := parsed.Run(); err != nil {
 		var usage *cli.UsageError
 		if errors.As(err, &usage) {
@@ -112,7 +121,9 @@ func newParser(cmds *commands, std cli.Streams, exit func(int)) (*kong.Kong, err
 		kong.Name("meshd"),
 		kong.Description("A peer-to-peer mirror for container images: every host pulls through its own node, and the nodes share layers, so that the registry sends each layer about once."),
 		kong.UsageOnError(),
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 120}),
+		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, WrapUpperBound: 120}),
+		kong.ExplicitGroups(commandGroups),
+		kong.Help(printHelp),
 		kong.Writers(std.Out, std.Err),
 		kong.Exit(exit),
 		kong.PostBuild(useAsDefaults),
@@ -121,4 +132,14 @@ func newParser(cmds *commands, std cli.Streams, exit func(int)) (*kong.Kong, err
 			"version": versionLine(), "mirror_addr": defaults.Mirror.Addr, "admin_addr": defaults.Admin.Addr, "data_dir": defaults.DataDir,
 		},
 	)...)
+}
+
+// settingsWith returns the settings that `meshd run` has with some flags.
+func settingsWith(flags []string) (node.Config, error) {
+	var cmds commands
+	parser, err := newParser(&cmds, cli.Streams{Out: io.Discard, Err: io.Discard}, func(int) {})
+	if err == nil {
+		_, err = parser.Parse(append([]string{"run"}, flags...))
+	}
+	return cmds.Run.config(), err
 }

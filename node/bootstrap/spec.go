@@ -29,6 +29,9 @@ type Spec struct {
 	path   string // kindFile
 }
 
+// IsAddress reports whether the value names nodes by an address or a DNS name.
+func (s Spec) IsAddress() bool { return s.kind == kindAddr }
+
 // Parse parses a value of --bootstrap: HOST:PORT, a multiaddr, dns:NAME[:PORT], file:PATH or mdns.
 func Parse(s string) (Spec, error) {
 	if path, ok := strings.CutPrefix(s, "file:"); ok && path != "" {

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	maxMeshKeys = 2 // during a rotation: the new key and the old one
+	maxMeshKeys = 2  // during a rotation: the new key and the old one
+	keySize     = 32 // bytes
 	keyHeader   = "/key/swarm/psk/1.0.0/\n"
 )
 
@@ -44,7 +45,7 @@ func (k meshKey) text() string { return keyHeader + "/base16/\n" + hex.EncodeToS
 // NewMeshKey returns a new random mesh key in libp2p's pnet file format, as `meshd key new` prints
 // it.
 func NewMeshKey() (string, error) {
-	psk := make(pnet.PSK, 32)
+	psk := make(pnet.PSK, keySize)
 	if _, err := io.ReadFull(rand.Reader, psk); err != nil {
 		return "", fmt.Errorf("make mesh key: %w", err)
 	}
@@ -161,4 +162,38 @@ func readKeyFile(path string, read func(string) ([]byte, error)) ([]byte, []mesh
 		return nil, nil, fmt.Errorf("read mesh key %s: %w", path, err)
 	}
 	return raw, keys, nil
+}
+
+// SecretKeys are the keys of a key file themselves, the newest first. An invitation carries them.
+type SecretKeys [][]byte
+
+// ReadSecretKeys returns the keys in a key file, whatever its permissions.
+func ReadSecretKeys(path string) (SecretKeys, error) {
+	_, keys, err := readKeyFile(path, os.ReadFile)
+	var secrets SecretKeys
+	for _, k := range keys {
+		secrets = append(secrets, k.psk)
+	}
+	return secrets, err
+}
+
+// File returns the content of a key file with these keys, or an error if no node would accept it.
+func (s SecretKeys) File() ([]byte, error) {
+	var text []byte
+	for _, psk := range s {
+		if len(psk) != keySize {
+			return nil, errNotKeyFile
+		}
+		text = append(text, meshKey{psk: psk}.text()...)
+	}
+	_, err := parseMeshKeys(text)
+	return text, err
+}
+
+// IDs returns the ids of the keys, which are not secret.
+func (s SecretKeys) IDs() (ids []string) {
+	for _, psk := range s {
+		ids = append(ids, newMeshKey(psk).id)
+	}
+	return ids
 }

@@ -35,6 +35,14 @@ func (f *AdminFlags) Client() (*client.Client, error) {
 	return c, nil
 }
 
+// Environment returns the variables with which another meshd command asks the same node.
+func (f *AdminFlags) Environment() []string {
+	return []string{
+		"MESHD_ADMIN_ADDR=" + f.AdminAddr, "MESHD_ADMIN_TOKEN_FILE=" + f.AdminTokenFile,
+		"MESHD_ADMIN_CA=" + f.AdminCA, "MESHD_DATA_DIR=" + f.DataDir,
+	}
+}
+
 // Do sends a request to the node, with in as its JSON body, and decodes the response into out.
 // Both may be nil.
 func (f *AdminFlags) Do(ctx context.Context, method, path string, in, out any) error {

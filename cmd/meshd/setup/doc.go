@@ -60,6 +60,7 @@
 //	                    containersroute.go have those of each client
 //	dockerlogin.go      the remedy for docker's private pulls
 //	logins.go           at which registries the host's users are logged in
+//	offer.go            which of them `meshd join` offers to set up
 //	planned.go          the files as they would be after --dry-run
 //
 // # How a change is made

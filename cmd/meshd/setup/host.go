@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -90,6 +89,10 @@ func isLoopback(address string) bool {
 
 // command returns a command line of `meshd setup` for this host and its node.
 func (h host) command(client string, args ...string) string {
+	return cli.ShellLine(h.commandWords(client, args...)...)
+}
+
+func (h host) commandWords(client string, args ...string) []string {
 	words := append([]string{"meshd", "setup", client}, args...)
 	add := func(flag, value, usual string) {
 		if value != usual {
@@ -107,18 +110,7 @@ func (h host) command(client string, args ...string) string {
 	if h.userDir != "" {
 		words = append(words, "--user")
 	}
-	for i := range words {
-		words[i] = shellWord(words[i])
-	}
-	return strings.Join(words, " ")
+	return words
 }
 
-var plainWord = regexp.MustCompile(`^[\w./:,=-]+$`)
-
-// shellWord quotes a text if a shell would not take it for one word.
-func shellWord(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
+func shellWord(s string) string { return cli.ShellLine(s) }

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/meshd-project/meshd/node/doctor"
+)
+
+// PrintChecks prints a line for each check of doctor, followed by the suggested fix.
+func PrintChecks(out io.Writer, checks []doctor.Check) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, c := range checks {
+		fmt.Fprintf(w, "%s\t%s\t%s\n", c.Level, c.What, SingleLine(c.Found))
+		if c.Do != "" {
+			fmt.Fprintf(w, "\t\t-> %s\n", SingleLine(c.Do))
+		}
+	}
+	return w.Flush()
+}
+
+// SingleLine replaces control characters, so that text from other hosts cannot break a table.
+func SingleLine(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r < ' ' || r == 0x7f {
+			return ' '
+		}
+		return r
+	}, s)
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:,=-]+$`)
+
+// ShellLine returns a command for the user to copy. It quotes what a shell would not take for one
+// word.
+func ShellLine(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = word
+		if !plainWord.MatchString(word) {
+			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(quoted, " ")
+}
+
+// WriteSecret prints a secret. If w is a file, as with `meshd key new > mesh.key`, only its owner
+// may read it afterwards: nodes refuse secrets that others can read.
+func WriteSecret(w io.Writer, secret string) error {
+	if f, ok := w.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			if err := f.Chmod(0o600); err != nil {
+				return err
+			}
+		}
+	}
+	_, err := fmt.Fprint(w, secret)
+	return err
+}

@@ -1,0 +1,190 @@
+package join
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/meshd-project/meshd/internal/atomicfile"
+	"github.com/meshd-project/meshd/node/p2p"
+)
+
+// file is the state of a file.
+type file struct {
+	path    string
+	content []byte // nil if the file does not exist
+	mode    fs.FileMode
+	owner   owner
+}
+
+// readFile returns the present state of a file. It follows links, so that writing keeps them.
+func readFile(path string) (file, error) {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	f := file{path: path, mode: 0o644, owner: ownerOf(path)}
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return f, nil
+	}
+	if err != nil {
+		return f, err
+	}
+	f.mode = info.Mode().Perm()
+	f.content, err = os.ReadFile(path)
+	return f, err
+}
+
+// write gives the file this state, in one step.
+func (f file) write() error {
+	if f.content == nil {
+		return os.RemoveAll(f.path)
+	}
+	if err := os.MkdirAll(filepath.Dir(f.path), 0o755); err != nil {
+		return err
+	}
+	return atomicfile.WriteWith(f.path, f.content, func(tmp *os.File) error {
+		return errors.Join(tmp.Chown(f.owner.uid, f.owner.gid), tmp.Chmod(f.mode))
+	})
+}
+
+// edit is a file before and after the join.
+type edit struct{ before, after file }
+
+// change has all edits of a join, in the order in which they are written.
+type change struct {
+	edits   []edit
+	written int // how many of them
+
+	newKey     bool   // the key file changes
+	backup     string // the file that gets the old key, "" if there is none
+	leavesMesh bool   // the node has met hosts that do not have the invitation's key
+}
+
+// planChange returns what has to be written for some keys and settings.
+func planChange(h host, keys p2p.SecretKeys, settings []setting) (*change, error) {
+	c := &change{}
+	if err := c.planKey(h, keys); err != nil {
+		return nil, err
+	}
+	return c, c.add(h.configFile, func(f *file) (err error) {
+		f.content, err = withSettings(h.configFile, f.content, settings)
+		return err
+	})
+}
+
+func (c *change) planKey(h host, keys p2p.SecretKeys) error {
+	oldKeys, _ := p2p.ReadSecretKeys(h.keyFile) // a damaged file is replaced
+	oldIDs, newIDs := oldKeys.IDs(), keys.IDs()
+	if slices.Contains(oldIDs, newIDs[0]) {
+		return nil // the file may have a newer key too, if the invitation is older than a rotation
+	}
+	c.newKey = true
+	isSameMesh := slices.ContainsFunc(oldIDs, func(id string) bool { return slices.Contains(newIDs, id) })
+	if !isSameMesh {
+		if err := c.planLeaving(h); err != nil {
+			return err
+		}
+	}
+	if err := c.planBackup(h, oldIDs); err != nil {
+		return err
+	}
+	return c.add(h.keyFile, func(f *file) (err error) {
+		f.mode = 0o600
+		f.owner = h.keyOwner()
+		f.content, err = keys.File()
+		return err
+	})
+}
+
+// planLeaving makes the node forget its old mesh. It would keep dialing those hosts, and report
+// them as lost.
+func (c *change) planLeaving(h host) error {
+	return c.add(h.peersFile(), func(f *file) error {
+		c.leavesMesh = len(f.content) > 0
+		f.content = nil
+		return nil
+	})
+}
+
+// planBackup copies the key file. The copy has the key's id in its name, so that later joins do not
+// overwrite it.
+func (c *change) planBackup(h host, ids []string) error {
+	old, err := readFile(h.keyFile)
+	if err != nil || len(old.content) == 0 {
+		return err
+	}
+	c.backup = h.keyFile + "." + append(ids, "damaged")[0] + ".bak"
+	return c.add(c.backup, func(f *file) error {
+		*f = file{path: f.path, content: old.content, mode: 0o600, owner: thisUser()}
+		return nil
+	})
+}
+
+// add notes an edit of a file, unless the content stays as it is.
+func (c *change) add(path string, modify func(*file) error) error {
+	before, err := readFile(path)
+	if err != nil {
+		return err
+	}
+	after := before
+	if err := modify(&after); err != nil {
+		return err
+	}
+	if !bytes.Equal(before.content, after.content) {
+		c.edits = append(c.edits, edit{before, after})
+	}
+	return nil
+}
+
+func (c *change) write() error {
+	for _, e := range c.edits {
+		if err := e.after.write(); err != nil {
+			return err
+		}
+		c.written++
+	}
+	return nil
+}
+
+// restore undoes write. It stops at an error, so the backup stays unless the old key is in place.
+func (c *change) restore() error {
+	for ; c.written > 0; c.written-- {
+		if err := c.edits[c.written-1].before.write(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// apply writes the files and restarts the service.
+func (c *change) apply(ctx context.Context, s *service) error {
+	if c.leavesMesh {
+		// The node says goodbye with its old key, and saves its peers for the last time.
+		if err := s.do(ctx, "stop"); err != nil {
+			return err
+		}
+	}
+	if err := c.write(); err != nil {
+		return err
+	}
+	if len(c.edits) == 0 {
+		return s.do(ctx, "start")
+	}
+	return s.do(ctx, "restart")
+}
+
+// resume puts the service into its former state, after restore.
+func (c *change) resume(ctx context.Context, s *service, wasActive bool) error {
+	switch {
+	case !wasActive:
+		return s.do(ctx, "stop")
+	case len(c.edits) > 0:
+		return s.do(ctx, "restart")
+	}
+	return nil
+}

@@ -1,0 +1,170 @@
+package join
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	osuser "os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/cmd/meshd/daemons"
+	"github.com/meshd-project/meshd/internal/sudo"
+	"github.com/meshd-project/meshd/node/config"
+)
+
+// The files of the package.
+const (
+	defaultConfig = "/etc/meshd/meshd.yaml"
+	defaultKey    = "/etc/meshd/mesh.key"
+)
+
+// ReadSettings returns the settings that `meshd run` has with some flags.
+type ReadSettings func(flags []string) (config.Config, error)
+
+// host says where the node of this host has its files, and how it is started.
+type host struct {
+	configFile, keyFile string
+	settings            config.Config // as the files are now
+	service             *service      // nil unless systemd starts a node with these files
+}
+
+// findHost returns the host with the files that the flags name, or else those of the service.
+func findHost(ctx context.Context, configFile, keyFile string, read ReadSettings) (h host, err error) {
+	unit := findService(ctx)
+	h.configFile, err = filepath.Abs(cmp.Or(configFile, unit.flag("--config"), defaultConfig))
+	if err != nil {
+		return h, err
+	}
+	if unit.flag("--config") != h.configFile {
+		unit = service{}
+	}
+	if !mayWrite(h.configFile) || unit.exists() && os.Geteuid() != 0 {
+		return h, fmt.Errorf("run this with sudo: it changes %s", filepath.Dir(h.configFile))
+	}
+
+	flags := unit.flagsForJoin()
+	if _, err := os.Stat(h.configFile); err == nil {
+		flags = append(flags, "--config", h.configFile)
+	}
+	if h.settings, err = read(flags); err != nil {
+		return h, cli.Usagef("%w", err)
+	}
+	beside := filepath.Join(filepath.Dir(h.configFile), filepath.Base(defaultKey))
+	h.keyFile, err = filepath.Abs(cmp.Or(keyFile, h.settings.P2P.MeshKey, beside))
+	if unit.exists() && h.settings.P2P.MeshKey == h.keyFile {
+		h.service = &unit
+	}
+	return h, err
+}
+
+// mayWrite reports whether this user may replace or make a file, with its directories.
+func mayWrite(file string) bool {
+	dir := filepath.Dir(file)
+	err := unix.Access(dir, unix.W_OK)
+	if errors.Is(err, fs.ErrNotExist) {
+		return mayWrite(dir)
+	}
+	return !errors.Is(err, fs.ErrPermission)
+}
+
+// peersFile is where the node remembers the members of its mesh.
+func (h host) peersFile() string { return filepath.Join(h.settings.DataDir, config.PeersFile) }
+
+// keyOwner returns who has to own the key: the user of the service, or else the present owner.
+func (h host) keyOwner() owner {
+	if h.service == nil {
+		return ownerOf(h.keyFile)
+	}
+	account, err := osuser.Lookup(h.service.user)
+	if err != nil {
+		return ownerOf(h.keyFile)
+	}
+	uid, _ := strconv.Atoi(account.Uid)
+	gid, _ := strconv.Atoi(account.Gid)
+	return owner{uid, gid}
+}
+
+// startCommand returns the command that starts the node without systemd.
+func (h host) startCommand() string {
+	words := []string{"meshd", "run", "--config", h.configFile, "--data-dir", h.settings.DataDir, "--mesh-key", h.keyFile}
+	if uid := ownerOf(h.keyFile).uid; uid != os.Geteuid() {
+		if account, err := osuser.LookupId(strconv.Itoa(uid)); err == nil {
+			words = append([]string{"runuser", "-u", account.Username, "--"}, words...)
+		}
+	}
+	if _, underSudo := sudo.FindCaller(); underSudo {
+		words = append([]string{"sudo"}, words...)
+	}
+	return cli.ShellLine(words...)
+}
+
+// owner is the user and the group of a file.
+type owner struct{ uid, gid int }
+
+func thisUser() owner { return owner{os.Geteuid(), os.Getegid()} }
+
+// ownerOf returns the owner of a file, or this user if there is no such file.
+func ownerOf(file string) owner {
+	info, err := os.Stat(file)
+	if err != nil {
+		return thisUser()
+	}
+	stat := info.Sys().(*syscall.Stat_t)
+	return owner{int(stat.Uid), int(stat.Gid)}
+}
+
+// service is the systemd unit meshd.service. The zero value means that there is none.
+type service struct {
+	args daemons.Args
+	user string
+}
+
+// findService asks systemd, because the operator may have changed the unit.
+func findService(ctx context.Context) service {
+	property := func(name string) string {
+		return strings.TrimSpace(daemons.Output(ctx, "systemctl", "show", "--value", "--property", name, "meshd.service"))
+	}
+	_, args, _ := strings.Cut(property("ExecStart"), "argv[]=")
+	args, _, _ = strings.Cut(args, " ; ")
+	return service{args: strings.Fields(args), user: property("User")}
+}
+
+func (s service) exists() bool { return len(s.args) > 0 }
+
+// flag returns the value that the service gives to a flag, "" if none.
+func (s service) flag(name string) string { return cmp.Or(s.args.Values(name)...) }
+
+// flagsForJoin returns those of the service's flags that say where the node and its files are.
+// The others may have variables, which only systemd can expand.
+func (s service) flagsForJoin() (flags []string) {
+	for _, name := range []string{"--mesh-key", "--data-dir", "--admin-addr", "--admin-token-file"} {
+		if value := s.flag(name); value != "" {
+			flags = append(flags, name, value)
+		}
+	}
+	return flags
+}
+
+// do runs systemctl with a verb, such as restart.
+func (s service) do(ctx context.Context, verb string) error {
+	return runQuietly(ctx, "systemctl", verb, "meshd.service")
+}
+
+// runQuietly runs a program. Its output is only shown in the error.
+func runQuietly(ctx context.Context, program string, args ...string) error {
+	out, err := sudo.Command(ctx, program, args...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%s %s: %w: %s", program, strings.Join(args, " "), err, bytes.TrimSpace(out))
+	}
+	return nil
+}

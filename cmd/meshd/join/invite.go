@@ -1,0 +1,96 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"strings"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/node/api"
+	"github.com/meshd-project/meshd/node/p2p"
+)
+
+// InviteCommand is `meshd invite`.
+type InviteCommand struct {
+	Address string `placeholder:"HOST[:PORT]" help:"Address or name at which the new host reaches this one (default: the addresses that the node advertises)."`
+	Yes     bool   `short:"y" help:"Set up the container clients of this host without asking."`
+	cli.AdminFlags
+}
+
+const whatToDo = `
+On the new host, run "sudo meshd join" and paste the line above. Any number of hosts can use it.
+Keep it secret: it has the mesh key, so whoever has it can join and read the images of this mesh.
+`
+
+// Run prints the invitation, and nothing else, to standard output.
+func (c *InviteCommand) Run(ctx context.Context, std cli.Streams) error {
+	if c.Address != "" && !isAddress(c.Address) {
+		return cli.Usagef("--address %q: want HOST or HOST:PORT", c.Address)
+	}
+	about, err := c.askNode(ctx)
+	if err != nil {
+		return err
+	}
+	line, err := c.invitationLine(about)
+	if err != nil {
+		return err
+	}
+	if err := cli.WriteSecret(std.Out, line+"\n"); err != nil {
+		return err
+	}
+	fmt.Fprint(std.Err, whatToDo)
+	if len(about.Restrictions) > 0 {
+		fmt.Fprintf(std.Err, "This node has %s, which join does not copy to the new host (docs/membership.md).\n",
+			strings.Join(about.Restrictions, " and "))
+	}
+
+	// If the line goes into a pipe, the program at its other end may be asking questions.
+	user := user{out: std.Err, canAsk: isTerminal(std.Out) && isTerminal(std.Err)}
+	clients := clients{admin: &c.AdminFlags, user: user}
+	changed, err := clients.offerSetup(ctx, c.Yes)
+	if err == nil && changed {
+		_, err = clients.tellVerdict(ctx)
+	}
+	return err
+}
+
+func (c *InviteCommand) askNode(ctx context.Context) (about api.Invite, err error) {
+	err = c.Do(ctx, http.MethodGet, "/v1/invite", nil, &about)
+	var refusal *admin.Error
+	switch {
+	case errors.As(err, &refusal) && refusal.Status == http.StatusNotFound:
+		return about, errors.New("the running node is older than this program, and cannot invite. Restart it: sudo systemctl restart meshd")
+	case err != nil:
+		return about, fmt.Errorf("node at %s: %w", c.AdminAddr, err)
+	case about.KeyFile == "":
+		return about, errors.New("this node has no mesh key, so no host can join it. Make one with `meshd key new > FILE`, name the file in mesh-key, and restart the node")
+	}
+	return about, nil
+}
+
+func (c *InviteCommand) invitationLine(about api.Invite) (string, error) {
+	keys, err := p2p.ReadSecretKeys(about.KeyFile)
+	if errors.Is(err, fs.ErrPermission) {
+		return "", fmt.Errorf("run this with sudo: %w", err)
+	}
+	if err != nil {
+		return "", err
+	}
+	inv := invitation{Keys: keys, PeerID: about.PeerID, Addrs: about.Addrs, Trusted: about.Trusted}
+	if c.Address != "" {
+		inv.Addrs = []string{c.Address}
+	}
+	if err := inv.check(); err != nil {
+		return "", err
+	}
+	line := inv.line()
+	if len(line) > maxLine {
+		return "", fmt.Errorf("%d addresses are too many for one line: give this node a DNS name for them in bootstrap, or give --address",
+			len(inv.Addrs)+len(inv.Trusted))
+	}
+	return line, nil
+}

@@ -1,0 +1,195 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/node/api"
+	"github.com/meshd-project/meshd/node/config"
+)
+
+// Command is `meshd join`.
+type Command struct {
+	Zone    string `placeholder:"NAME" help:"Name of this host's zone: its data centre or availability zone (default: as it is, or inferred from round-trip times)."`
+	Yes     bool   `short:"y" help:"Set up the container clients of this host without asking. Join reloads them, but never restarts them."`
+	Leave   bool   `help:"Do not ask before this host leaves a mesh that has other hosts."`
+	Config  string `placeholder:"FILE" help:"The node's settings (default: those of the service, or /etc/meshd/meshd.yaml)."`
+	MeshKey string `placeholder:"FILE" help:"The node's key file (default: that of the service, or mesh.key beside the settings)."`
+	cli.AdminFlags
+}
+
+// CheckArguments refuses a command line that has an invitation, without repeating it.
+func CheckArguments(args []string) error {
+	if slices.ContainsFunc(args, invitationWord.MatchString) {
+		return cli.Usagef("an invitation is a secret, and sudo logs arguments. Run `sudo meshd join` alone, and paste the line when it asks")
+	}
+	return nil
+}
+
+// Help is the longer text of --help.
+func (*Command) Help() string {
+	return `Run "sudo meshd invite" on a host of the mesh, and paste its line when join asks for it. Or use a pipe:` +
+		"\n\n\tssh FIRST sudo meshd invite | sudo meshd join"
+}
+
+// Run connects this host to the mesh of an invitation.
+func (c *Command) Run(ctx context.Context, std cli.Streams, read ReadSettings) error {
+	if err := checkZone(c.Zone); err != nil {
+		return cli.Usagef("%w", err)
+	}
+	h, err := findHost(ctx, c.Config, c.MeshKey, read)
+	if err != nil {
+		return err
+	}
+	c.followSettings(h.settings)
+	inv, err := readInvitation(ctx, os.Stdin, std.Err)
+	if err != nil {
+		return fmt.Errorf("%w. Nothing was changed", err)
+	}
+	j := joining{Command: c, host: h, invitation: inv, user: user{out: std.Out, canAsk: isTerminal(std.Err)}}
+	return j.run(ctx)
+}
+
+func checkZone(zone string) error {
+	c := config.Default()
+	c.Zone = zone
+	return c.Validate()
+}
+
+// followSettings makes join look for the node where its settings say, unless a flag says otherwise.
+func (c *Command) followSettings(node config.Config) {
+	defaults := config.Default()
+	if c.AdminAddr == defaults.Admin.Addr {
+		c.AdminAddr = node.Admin.Addr
+	}
+	if c.DataDir == defaults.DataDir {
+		c.DataDir = node.DataDir
+	}
+	c.AdminTokenFile = cmp.Or(c.AdminTokenFile, node.Admin.TokenFile)
+}
+
+// joining is one run of `meshd join`.
+type joining struct {
+	*Command
+	host       host
+	invitation invitation
+	user       user
+}
+
+func (j *joining) run(ctx context.Context) error {
+	before, _ := statusOf(ctx, &j.AdminFlags) // the node need not run
+	settings := j.settings(ctx, before)
+	change, err := planChange(j.host, j.invitation.Keys, settings)
+	if err != nil {
+		return err
+	}
+	if change.leavesMesh && !j.mayLeave(ctx) {
+		return errors.New("this host belongs to another mesh, which has other hosts. To leave that mesh, give --leave. Nothing was changed")
+	}
+	if j.host.service == nil {
+		return j.writeFiles(change, settings)
+	}
+
+	checks, err := j.connect(ctx, change)
+	if err != nil {
+		return err
+	}
+	j.tellChange(change, settings)
+	if err := j.judge(ctx, checks); err != nil {
+		return err
+	}
+	clients := clients{admin: &j.AdminFlags, user: j.user}
+	_, failure := clients.offerSetup(ctx, j.Yes)
+	after, err := clients.tellVerdict(ctx)
+	if err == nil && j.Zone != "" && after.Zone != j.Zone {
+		err = fmt.Errorf("the node's zone is %s, not %s: a flag or variable of the service overrides the file", after.Zone, j.Zone)
+	}
+	return errors.Join(failure, err)
+}
+
+func statusOf(ctx context.Context, node *cli.AdminFlags) (s api.Status, err error) {
+	err = node.Do(ctx, http.MethodGet, "/v1/status", nil, &s)
+	return s, err
+}
+
+// isInviter reports whether the node with this status has made the invitation.
+func (j *joining) isInviter(s api.Status) bool { return s.PeerID == j.invitation.PeerID }
+
+// settings returns what join writes into meshd.yaml.
+func (j *joining) settings(ctx context.Context, node api.Status) (list []setting) {
+	if !j.isInviter(node) {
+		list = append(list, setting{"bootstrap", j.invitation.bootstrap(ctx)})
+	}
+	if j.Zone != "" {
+		list = append(list, setting{"zone", j.Zone})
+	}
+	return list
+}
+
+func (j *joining) mayLeave(ctx context.Context) bool {
+	const question = "This host belongs to another mesh, which has other hosts. The new mesh could read the images in its cache. Leave the old mesh?"
+	return j.Leave || j.user.agrees(ctx, question, usuallyNo)
+}
+
+// writeFiles is the whole join on a host where systemd does not start the node.
+func (j *joining) writeFiles(change *change, settings []setting) error {
+	if err := change.write(); err != nil {
+		return errors.Join(err, change.restore())
+	}
+	j.tellChange(change, settings)
+	j.user.tell("No systemd service uses these files, so it is not checked whether the host can join. Start or restart the node:")
+	j.user.tell("  %s", j.host.startCommand())
+	j.user.tell(`Then run "meshd setup" for your container client, and "meshd doctor".`)
+	return nil
+}
+
+// connect applies the change and waits for a peer. If none comes, it undoes the change.
+func (j *joining) connect(ctx context.Context, change *change) (checks meshChecks, err error) {
+	service := j.host.service
+	steady := context.WithoutCancel(ctx) // an interrupt must not leave the service half changed
+	wasActive := service.do(steady, "is-active") == nil
+	if err = change.apply(steady, service); err == nil {
+		checks, err = j.waitForPeer(ctx)
+	}
+	if err == nil {
+		return checks, j.enable(steady)
+	}
+	checks.print(j.user)
+	if stuck := change.restore(); stuck != nil {
+		return nil, fmt.Errorf("%w\nJoin could not put the old files back: %w", err, stuck)
+	}
+	if change.resume(steady, service, wasActive) != nil {
+		return nil, fmt.Errorf("%w\nThe old key and settings are back, but the node does not start with them. To see why, run: sudo meshd doctor", err)
+	}
+	return nil, fmt.Errorf("%w\nThe key and the settings are as before, and so are this host's pulls", err)
+}
+
+// enable makes the node start at boot. A package for rpm leaves that to the operator.
+func (j *joining) enable(ctx context.Context) error {
+	if j.host.service.do(ctx, "is-enabled") == nil {
+		return nil
+	}
+	return j.host.service.do(ctx, "enable")
+}
+
+func (j *joining) tellChange(change *change, settings []setting) {
+	if len(change.edits) == 0 {
+		j.user.tell("The key and the settings need no change.")
+		return
+	}
+	if change.newKey {
+		j.user.tell("Wrote the mesh key to %s.", j.host.keyFile)
+	}
+	if change.backup != "" {
+		j.user.tell("The old key is in %s.", change.backup)
+	}
+	for _, s := range settings {
+		j.user.tell("%s has %s", j.host.configFile, s)
+	}
+}

@@ -1,0 +1,46 @@
+package setup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/meshd-project/meshd/internal/oci"
+)
+
+// Offer is a client of this host that is not set up yet.
+type Offer struct {
+	Client  string   // docker, containerd, podman or crio
+	Command []string // the words of the command that sets it up, beginning with meshd
+}
+
+// Offers returns the clients that root can set up, and whose files do not name the node. It lets no
+// client pull.
+func (r Runtimes) Offers(ctx context.Context) (offers []Offer) {
+	if r.admin == nil || r.host.isRootless() {
+		return nil
+	}
+	clients := slices.Clone(r.clients)
+	if isInstalled("podman") { // doctor leaves it out until it has images
+		clients = append(clients, client{name: "podman", router: newContainersRouter(ctx, r.host, "podman")})
+	}
+	for _, family := range []string{"docker", "containerd", "podman", "crio"} {
+		i := slices.IndexFunc(clients, func(c client) bool { return c.family() == family })
+		if i >= 0 && !clients[i].isSetUp(r.host, oci.DockerHub) {
+			offers = append(offers, Offer{Client: family, Command: r.host.commandWords(family)})
+		}
+	}
+	return offers
+}
+
+// family returns the subcommand of setup that configures the client, "" if none does.
+func (c client) family() string {
+	switch c.router.(type) {
+	case dockerRouter:
+		return "docker"
+	case containerdRouter:
+		return "containerd"
+	case containersRouter:
+		return c.name
+	}
+	return ""
+}
