@@ -11,7 +11,7 @@ import (
 	"github.com/meshd-project/meshd/e2e/harness"
 )
 
-// debian is a container that runs systemd, in the network of the test. /meshd.deb is the package.
+// debian is a container that runs systemd. /meshd.deb is the package.
 type debian struct {
 	*harness.Process
 
@@ -19,24 +19,39 @@ type debian struct {
 	root   string
 }
 
+// bootDebian starts a Debian with little else, in the network of the test.
 func bootDebian(t *testing.T, dist string) debian {
 	t.Helper()
+	d := newDebian(t)
+	d.boot(t, dist)
+	return d
+}
+
+// newDebian makes the files of a Debian that has some more packages.
+func newDebian(t *testing.T, packages ...string) debian {
+	t.Helper()
 	d := debian{podman: newPodman(t), root: t.TempDir()}
-	_, err := harness.Run("./cleanroot", d.root)
+	_, err := harness.Run("./cleanroot", append([]string{d.root}, packages...)...)
 	harness.Must(t, err)
+	return d
+}
+
+// boot starts the container with some more flags of podman, and waits for its services.
+func (d *debian) boot(t *testing.T, dist string, flags ...string) {
+	t.Helper()
 	packages, err := filepath.Glob(filepath.Join(dist, "*.deb"))
 	harness.Must(t, err)
 	if len(packages) != 1 {
 		t.Fatalf("packages: %v", packages)
 	}
-	d.Process = d.podman.start("debian", "--systemd", "always", "--volume", packages[0]+":/meshd.deb:ro", "--rootfs", d.root, "/lib/systemd/systemd")
+	flags = append(flags, "--systemd", "always", "--volume", packages[0]+":/meshd.deb:ro", "--rootfs", d.root, "/lib/systemd/systemd")
+	d.Process = d.podman.start("debian", flags...)
 	d.WaitFor(t, "all services", patience, func() error { return d.shell("systemctl is-system-running") })
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(d.run("journalctl", "--unit", "meshd", "--output", "short-precise"))
 		}
 	})
-	return d
 }
 
 // run runs a command and returns what it prints. The test ends if it fails.

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +32,7 @@ const (
 // systemd and little else, the container image in podman and containerd.
 func TestRelease(t *testing.T) {
 	harness.SkipIfShort(t)
-	harness.NeedPrograms(t, "make", "dpkg", "systemd", "podman", "runc", "containerd", "ctr", "docker-registry")
+	harness.NeedPrograms(t, "make", "dpkg", "systemd", "podman", "runc", "containerd", "ctr", "docker-registry", "dockerd", "sudo", "nft", "ip")
 	if os.Getuid() != 0 {
 		harness.SkipOrFail(t, "installing a package needs root")
 	}
@@ -72,6 +73,7 @@ func TestRelease(t *testing.T) {
 	run := []string{"run", "--registry", harness.RegistryHost + "=" + registry.URL()}
 
 	t.Run("deb", func(t *testing.T) { testDeb(t, dist, registry.URL(), pull) })
+	t.Run("join", func(t *testing.T) { testJoin(t, dist, registry) })
 	t.Run("restarts", func(t *testing.T) { testRestarts(t, dist, registry) })
 
 	t.Run("podman", func(t *testing.T) {
@@ -96,7 +98,7 @@ func TestRelease(t *testing.T) {
 	})
 }
 
-// podman runs containers that share the network of the test.
+// podman runs containers, which share the network of the test unless they get --network.
 type podman struct {
 	t   *testing.T
 	dir string
@@ -132,7 +134,10 @@ func (p podman) run(args ...string) string {
 func (p podman) start(name string, args ...string) *harness.Process {
 	p.t.Helper()
 	// podman would raise these limits, for which root may lack the permission.
-	all := []string{"run", "--name", name, "--network", "host", "--ulimit", "nofile=4096:4096", "--ulimit", "nproc=4096:4096"}
+	all := []string{"run", "--name", name, "--ulimit", "nofile=4096:4096", "--ulimit", "nproc=4096:4096"}
+	if !slices.Contains(args, "--network") {
+		all = append(all, "--network", "host")
+	}
 	process := harness.StartProcess(p.t, name, p.command(append(all, args...)...))
 	p.t.Cleanup(func() { p.run("rm", "--force", "--time", "20", name) })
 	return process
