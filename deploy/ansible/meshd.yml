@@ -2,8 +2,9 @@
 #
 #   ansible-playbook -i hosts.ini -e package=/path/to/meshd_1.2.0_amd64.deb meshd.yml
 #
-# mesh.key beside this file is the key of the mesh, made once by `meshd key new > mesh.key`.
-# `ansible-vault encrypt mesh.key` keeps it from other readers of this folder.
+# The first seed invites all other hosts. If that host is down or was installed anew, name another
+# host of the mesh: -e inviter=HOST. If there is a file mesh.key beside this one, all hosts get that
+# key instead. `ansible-vault encrypt mesh.key` keeps it from other readers of this folder.
 - name: Seeds, one after the other
   hosts: seeds
   serial: 1
