@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -32,7 +34,7 @@ type Spec struct {
 // IsAddress reports whether the value names nodes by an address or a DNS name.
 func (s Spec) IsAddress() bool { return s.kind == kindAddr }
 
-// Parse parses a value of --bootstrap: HOST:PORT, a multiaddr, dns:NAME[:PORT], file:PATH or mdns.
+// Parse parses a value of --bootstrap: HOST[:PORT], a multiaddr, dns:NAME[:PORT], file:PATH or mdns.
 func Parse(s string) (Spec, error) {
 	if path, ok := strings.CutPrefix(s, "file:"); ok && path != "" {
 		return Spec{kind: kindFile, path: path}, nil
@@ -43,13 +45,13 @@ func Parse(s string) (Spec, error) {
 	return parseAddr(s)
 }
 
-// parseAddr accepts HOST:PORT, an IP address, dns:NAME[:PORT], /ip4|ip6|dns|dns4|dns6/HOST/tcp/PORT
+// parseAddr accepts HOST[:PORT], dns:NAME[:PORT], /ip4|ip6|dns|dns4|dns6/HOST/tcp/PORT
 // with or without /p2p/ID, and /dnsaddr/NAME.
 func parseAddr(s string) (Spec, error) {
 	text := s
 	if !strings.HasPrefix(s, "/") {
 		if text = multiaddrOf(s); text == "" {
-			return Spec{}, fmt.Errorf("%q: want HOST:PORT, a multiaddr, dns:NAME, file:PATH or mdns", s)
+			return Spec{}, fmt.Errorf("%q: want HOST, HOST:PORT, a multiaddr, dns:NAME, file:PATH or mdns", s)
 		}
 	}
 	text = strings.NewReplacer("/dns4/", "/dns/", "/dns6/", "/dns/").Replace(text) // any address of a name will do
@@ -75,11 +77,10 @@ func parseAddr(s string) (Spec, error) {
 	return Spec{}, fmt.Errorf("%q: want /ip4/ADDR/tcp/PORT[/p2p/ID], /dns4/NAME/tcp/PORT[/p2p/ID] or /dnsaddr/NAME", s)
 }
 
-// multiaddrOf returns the multiaddr of HOST:PORT, dns:NAME[:PORT] or an IP address. It returns "" for
-// other text.
+// multiaddrOf returns the multiaddr of HOST[:PORT] or dns:NAME[:PORT]. It returns "" for other text.
 func multiaddrOf(s string) string {
 	name, isName := strings.CutPrefix(s, "dns:")
-	if _, err := netip.ParseAddr(s); err == nil || isName && !strings.Contains(name, ":") {
+	if isHost(s) || isName && !strings.Contains(name, ":") {
 		name = net.JoinHostPort(name, defaultPort)
 	}
 	host, port, err := net.SplitHostPort(name)
@@ -94,4 +95,19 @@ func multiaddrOf(s string) string {
 		}
 	}
 	return "/" + kind + "/" + host + "/tcp/" + port
+}
+
+// dnsName matches a name whose last label is not a number, so it matches no mistyped IP address.
+var dnsName = regexp.MustCompile(`^(\w[\w-]*\.)*(\d[\d-]*)?[A-Za-z][\w-]*\.?$`)
+
+// reservedWords look like host names, but whoever writes them means something else. With a port
+// they count as names.
+var reservedWords = []string{"mdns", "dns", "file", "none", "true", "false"}
+
+// isHost reports whether s is an IP address or a host name, without a port.
+func isHost(s string) bool {
+	if _, err := netip.ParseAddr(s); err == nil {
+		return true
+	}
+	return dnsName.MatchString(s) && !slices.Contains(reservedWords, strings.ToLower(s))
 }

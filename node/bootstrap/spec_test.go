@@ -31,7 +31,24 @@ func TestParse(t *testing.T) {
 		{":65003", 0},
 		{"https://seed1.example:65003", 0},
 		{"", 0},
-		{"mesh.example", 0},
+		{"mesh.example", kindAddr},
+		{"mesh.example.", kindAddr},
+		{"seed_1", kindAddr},
+		{"10-0-0-1.pods.example", kindAddr},
+		{"3f2a9c", kindAddr},
+		{"mDNS", 0},
+		{"none", 0},
+		{"file", 0},
+		{"10.0.0", 0},
+		{"10.0.0.256", 0},
+		{"10.0.0.1.65003", 0},
+		{"65003", 0},
+		{"seed1 seed2", 0},
+		{"seed1,seed2", 0},
+		{"seed1..example", 0},
+		{"seed1:", 0},
+		{"-seed1", 0},
+		{"./peers", 0},
 		{"dns:", 0},
 		{"dns:a/b", 0},
 		{"dns:a:port", 0},
@@ -50,14 +67,16 @@ func TestParse(t *testing.T) {
 			t.Errorf("%q: id %s", row.text, spec.id)
 		}
 	}
-	if spec, _ := Parse("dns:a"); spec.addr.String() != "/dns/a/tcp/65003" {
-		t.Errorf("dns:a is %s", spec.addr)
+	for _, text := range []string{"dns:a", "a"} {
+		if spec, _ := Parse(text); spec.addr.String() != "/dns/a/tcp/65003" {
+			t.Errorf("%s is %s", text, spec.addr)
+		}
 	}
 }
 
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{
-		"mdns", "file:", "file:/x", "dns:seeds.example", "dns:seeds.example:65003", "dns:[::1]:1", "dns::1", "dns:x:0", "/ip4/192.0.2.1/tcp/65003", "/ip6/::1/tcp/1",
+		"mdns", "seeds.example", "10.0.0", "file:", "file:/x", "dns:seeds.example", "dns:seeds.example:65003", "dns:[::1]:1", "dns::1", "dns:x:0", "/ip4/192.0.2.1/tcp/65003", "/ip6/::1/tcp/1",
 		"/dnsaddr/seeds.example", "/dns4/a/tcp/1/p2p/12D3KooWJQ93Np88KkHdRM5ZRTHPnDvugjf5LvaP6HAgJ8CHLU2X", "/ip4/192.0.2.1/udp/1/quic-v1", "/unix/a", "/p2p-circuit",
 		"/ip4/192.0.2.1/tcp/1/p2p/x", "/ip6zone/a/ip6/fe80::1/tcp/1", "/", "",
 	} {

@@ -63,7 +63,7 @@ func TestValidate(t *testing.T) {
 			c.P2P.Addrs, c.P2P.MeshKey = []string{"/ip4/10.0.0.1/tcp/1"}, "key"
 		}, ""},
 		{"data port open to other hosts without a key", func(c *Config) { c.Exchange.DataAddr = "10.0.0.1:1" }, "--mesh-key"},
-		{"invalid bootstrap", func(c *Config) { c.P2P.Bootstrap = []string{"mdns", "example.com"} }, "--bootstrap"},
+		{"invalid bootstrap", func(c *Config) { c.P2P.Bootstrap = []string{"mdns", "a.example b.example"} }, "--bootstrap"},
 		{"registry with credentials", func(c *Config) {
 			c.Origin.Registries = []origin.Registry{{Host: "a", URL: "https://u:secret@a"}}
 		}, "--registry"},
