@@ -77,7 +77,7 @@ func (c *Config) Validate() error {
 	c.Store.validate(report)
 	c.Seeds.validate(report)
 	if c.Store.SeedStorage != "" && !c.Seed {
-		report("seed-storage", "is for seeds only: give --seed as well")
+		report("seed-storage", "is for seeds only: set --seed as well")
 	}
 	return errors.Join(errs...)
 }
@@ -132,7 +132,7 @@ func (c Admin) validate(report reportFunc) {
 	} else if err := checkHostPort(c.Addr); err != nil {
 		report("admin-addr", "%v, nor unix:PATH", err)
 	} else if !IsLoopback(c.Addr) && (c.TokenFile == "" || c.Cert == "") {
-		report("admin-addr", "%s is not loopback: give --admin-token-file, --admin-cert and --admin-key as well", c.Addr)
+		report("admin-addr", "%s is not loopback: set --admin-token-file, --admin-cert and --admin-key as well", c.Addr)
 	}
 	if c.MetricsAddr != "" {
 		if err := checkHostPort(c.MetricsAddr); err != nil {
@@ -152,7 +152,7 @@ func (c Preheat) validate(report reportFunc) {
 	} else if err := checkHostPort(c.Addr); err != nil {
 		report("preheat-addr", "%v", err)
 	} else if !IsLoopback(c.Addr) && c.Auth == "" {
-		report("preheat-addr", "%s is not loopback: give --preheat-auth as well (a file with the line none accepts everybody)", c.Addr)
+		report("preheat-addr", "%s is not loopback: set --preheat-auth as well (a file with the line none accepts everybody)", c.Addr)
 	}
 	if (c.Cert == "") != (c.Key == "") {
 		report("preheat-cert", "want --preheat-cert and --preheat-key, or neither")
