@@ -114,12 +114,12 @@ func (p *policy) decide(t target, defaultPort, from string) (decision, error) {
 	case d.action == 0 && listed:
 		d.action = Mesh
 	case d.action == 0 && !d.local:
-		return d, refusef(http.StatusForbidden, "%s: clients on other machines reach only registries and hosts of --proxy-rule", t)
+		return d, refusef(http.StatusForbidden, "%s: clients on other machines reach only registries and hosts of the setting proxy-rule", t)
 	case d.action == 0:
 		d.action = Direct
 	}
 	if !portAllowed {
-		return d, refusef(http.StatusForbidden, "port %s is not open: --proxy-rule %s=direct opens it", t.port, t)
+		return d, refusef(http.StatusForbidden, "port %s is not open: add %s=direct to the setting proxy-rule", t.port, t)
 	}
 	if d.action == Mesh {
 		d.registry = cmp.Or(registry, t.registry())

@@ -357,7 +357,7 @@ func TestRefusalsHaveReasons(t *testing.T) {
 	})
 	for _, row := range []struct{ target, want string }{
 		{"bad.example:443", `403 meshd: the rule bad.example=refuse refuses bad.example:443`},
-		{"example.com:25", "403 meshd: port 25 is not open: --proxy-rule example.com:25=direct opens it"},
+		{"example.com:25", "403 meshd: port 25 is not open: add example.com:25=direct to the setting proxy-rule"},
 		{"localhost:443", "502 meshd: localhost:443: tunnel: 127.0.0.1 is a loopback address"},
 		{"example.com", "400 meshd: CONNECT example.com: want HOST:PORT"},
 	} {

@@ -151,7 +151,7 @@ func whyUnauthorized(r *http.Request) string {
 	user, _, _ := r.BasicAuth()
 	if user == "username" || user == "password" {
 		return "wrong credentials: in the auth mode BASIC, Harbor sends only the user name or only the password. " +
-			"Choose OAUTH or CUSTOM in Harbor, and add a bearer or header line to the file of --preheat-auth"
+			"Choose OAUTH or CUSTOM in Harbor, and add a bearer or header line to the file of the setting preheat-auth"
 	}
-	return "wrong or missing credentials: see the file of --preheat-auth"
+	return "wrong or missing credentials: see the file of the setting preheat-auth"
 }

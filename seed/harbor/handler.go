@@ -188,7 +188,7 @@ func (s *server) image(text string, d digest.Digest) (preheat.Image, error) {
 	}
 	registry, ok := s.cfg.Registry(u.Host)
 	if !ok {
-		return preheat.Image{}, fmt.Errorf("%w: no configured registry has the address %.100q: start the node with --registry %.100s=%s://%.100s",
+		return preheat.Image{}, fmt.Errorf("%w: no configured registry has the address %.100q: add %.100s=%s://%.100s to the setting registry",
 			preheat.ErrUnlisted, u.Host, u.Host, u.Scheme, u.Host)
 	}
 	name, reference := path[:i], path[i+len("/manifests/"):]

@@ -211,7 +211,7 @@ func TestErrorsAfterRedirect(t *testing.T) {
 // An address that meshd refuses may be fine for the operator, for example if a public registry keeps
 // its blobs in a private network. The client reads which host it is, and which setting allows it.
 func TestRefusedAddressNamesTheSetting(t *testing.T) {
-	const remedy = " (--registry reg.test=https://reg.test allows that)"
+	const remedy = " (to allow that, add reg.test=https://reg.test to --registry)"
 	for _, tt := range []struct {
 		name, own, storage string
 		configured         bool

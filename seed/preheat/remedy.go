@@ -14,7 +14,7 @@ var remedies = []struct {
 }{
 	{ErrUnlisted, "add the registry to the node's --registry, or stop keeping the image there"},
 	{errCredentials, "repair the file or the credential helper that credentials= names in the node's --registry"},
-	{ErrDenied, "give the node credentials of its own that may read the image: --registry NAME=URL,credentials=FILE"},
+	{ErrDenied, "give the node credentials of its own that may read the image: add NAME=URL,credentials=FILE to its --registry"},
 	{ErrUnknown, "check the name and the node's credentials; if the image was deleted, push it again or stop keeping it"},
 	{ErrPlatform, "keep the image again, with a --platform that it has"},
 	{unpack.ErrNoRoom, "free some space on the runtime's disk, or lower the node's --min-free"},
