@@ -71,6 +71,12 @@ func TestPastPullsNameTheirSources(t *testing.T) {
 			t.Errorf("waited for %+v, want %s", w, hostname)
 		}
 	}
+	if _, body := get(t, b.adminURL("/v1/pulls/past?limit=0")); string(body) != "[]\n" {
+		t.Errorf("with a limit of 0: %s", body)
+	}
+	if code, _ := get(t, b.adminURL("/v1/pulls/past?limit=-1")); code != http.StatusBadRequest {
+		t.Errorf("with a negative limit: status %d", code)
+	}
 	b.stop()
 	again := launch(t, b.cfg, nil)
 	eventually(t, "the pull before the restart", func() bool { return len(again.pastPulls(t)) == 1 })

@@ -8,6 +8,7 @@ import (
 
 	logging "github.com/ipfs/go-log/v2"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/meshd-project/meshd/dht"
 	"github.com/meshd-project/meshd/dht/gossip"
@@ -30,7 +31,8 @@ import (
 
 var log = logging.Logger("meshd/api")
 
-// API handles the requests to the admin API, using the parts of a running node. All fields must be set.
+// API handles the requests to the admin API, using the parts of a running node. All
+// exported fields must be set.
 type API struct {
 	*doctor.Node // parts that the checks of the node use too
 
@@ -52,6 +54,8 @@ type API struct {
 	Keeper   *keep.Keeper
 	Notifier *notify.Notifier
 	Evidence *evidence.Dir
+
+	verdicts singleflight.Group // joins concurrent requests in verdict.go
 }
 
 // MonitoringRoutes returns the routes that reveal no names and change nothing.
@@ -66,8 +70,8 @@ func (a *API) MonitoringRoutes() []admin.Route {
 
 // Routes returns all routes of the admin API.
 func (a *API) Routes() []admin.Route {
-	return slices.Concat(a.MonitoringRoutes(), a.preheatRoutes(), a.keptRoutes(), a.pinRoutes(), a.cacheRoutes(), []admin.Route{
-		{Method: http.MethodGet, Path: "/v1/status", Handle: admin.Show(func(context.Context) any { return a.Status() })},
+	routes := slices.Concat(a.preheatRoutes(), a.keptRoutes(), a.pinRoutes(), a.cacheRoutes(), []admin.Route{
+		{Method: http.MethodGet, Path: "/v1/status", Handle: a.getStatus},
 		{Method: http.MethodGet, Path: "/v1/peers", Handle: a.getPeers},
 		{Method: http.MethodGet, Path: "/v1/fleet", Handle: admin.OneAtATime(fleetWait, a.getFleet)},
 		{Method: http.MethodPost, Path: "/v1/fleet/forget", Handle: admin.OneAtATime(fleetWait, a.postForget)},
@@ -79,6 +83,7 @@ func (a *API) Routes() []admin.Route {
 		{Method: http.MethodGet, Path: "/v1/access", Handle: getAccess},
 		{Method: http.MethodGet, Path: "/v1/invite", Handle: admin.TrustedOnly(a.getInvite)},
 		{Method: http.MethodGet, Path: "/v1/doctor", Handle: admin.OneAtATime(0, a.getDoctor)},
+		{Method: http.MethodGet, Path: "/v1/doctor/alone", Handle: a.getAlone},
 		{Method: http.MethodPost, Path: "/v1/doctor/outage", Handle: admin.TrustedOnly(admin.OneAtATime(outageWait, a.postOutage))},
 		{Method: http.MethodGet, Path: "/v1/doctor/host", Handle: admin.Show(a.hostSettings)},
 		{Method: http.MethodPost, Path: "/v1/doctor/registry", Handle: admin.TrustedOnly(a.postRegistryProbe)},
@@ -89,6 +94,7 @@ func (a *API) Routes() []admin.Route {
 		{Method: http.MethodPost, Path: "/v1/files", Handle: a.postFile},
 		{Method: http.MethodGet, Path: profilesPath + "{profile}", Handle: admin.TrustedOnly(getProfile)},
 	})
+	return append(a.MonitoringRoutes(), a.withAdvice(routes)...)
 }
 
 // Access is the response of /v1/access: what the client may do with the token that it sends.

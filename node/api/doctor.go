@@ -12,5 +12,9 @@ func (a *API) getDoctor(w http.ResponseWriter, r *http.Request) error {
 	kept := make(chan []doctor.Check, 1)
 	go func() { kept <- doctor.CheckKept(r.Context(), a.Keeper, admin.Trusted(r)) }()
 	checks := a.Examine(r.Context())
-	return admin.WriteJSON(w, http.StatusOK, append(checks, <-kept...))
+	checks = append(checks, <-kept...)
+	for i, c := range checks {
+		checks[i] = a.Reword(c)
+	}
+	return admin.WriteJSON(w, http.StatusOK, checks)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/topology"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -70,7 +72,7 @@ func (a *API) troubles(h History) []string {
 		out = append(out, "not ready: "+err.Error())
 	}
 	if a.Exchange.Status().NotKept != nil {
-		out = append(out, "keeps nothing of what it pulls: see meshd status there")
+		out = append(out, "keeps nothing of what it pulls: see its meshd status")
 	}
 	if s := a.storageStatus(); s != nil && cmp.Or(s.Read.Problem, s.Write.Problem) != "" {
 		out = append(out, "its bucket fails: "+cmp.Or(s.Read.Problem, s.Write.Problem))
@@ -103,6 +105,12 @@ func (a *API) share(blobs []digest.Digest) *fleet.Share {
 	return s
 }
 
+// Fleet is the response of /v1/fleet.
+type Fleet struct {
+	fleet.Report
+	Alone *doctor.Check `json:"alone,omitempty"` // see Verdict
+}
+
 // getFleet asks all members how they are, and with ?image=NAME how much of an image they have.
 // With ?traffic=true they add their traffic of the last hour, and which of the layers they have.
 // That answer is for plans, and leaves lost hosts out.
@@ -119,21 +127,23 @@ func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 		q.Which = q.Traffic
 	}
 	members, incomplete := a.Census.Take(r.Context())
-	report := fleet.NewReport(a.askFleet(r.Context(), members, q), image)
+	hosts := a.askFleet(r.Context(), members, q)
+	alone := a.WhyAlone(r.Context())
+	if alone != nil && alone.Level != doctor.OK {
+		self := &hosts[slices.IndexFunc(hosts, func(h fleet.Host) bool { return h.PeerID == a.Host.ID().String() })]
+		self.Trouble = append(self.Trouble, "no peer is connected ("+alone.What+")")
+	}
+	report := fleet.NewReport(hosts, image)
 	report.IncompleteZones = incomplete
 	a.addKept(r, report)
-	return admin.WriteJSON(w, http.StatusOK, report)
+	return admin.WriteJSON(w, http.StatusOK, Fleet{*report, alone})
 }
 
 // askFleet returns the answers of all members and of this node, and with q.Lost the lost hosts too.
 func (a *API) askFleet(ctx context.Context, members []topology.Member, q fleet.Question) []fleet.Host {
 	self := fleet.Host{PeerID: a.Host.ID().String(), Answer: a.FleetAnswer(ctx, q)}
 	var own sync.WaitGroup
-	own.Go(func() {
-		if closed := a.ClosedPorts(ctx); closed != "" {
-			self.Trouble = append(self.Trouble, closed+" cannot be reached")
-		}
-	})
+	own.Go(func() { self.Trouble = append(self.Trouble, a.portTrouble(ctx)...) })
 	hosts := fleet.Ask(ctx, a.Host, members, q, a.Reach.Closed)
 	own.Wait()
 	fleet.NameClosed(&self, hosts)

@@ -160,7 +160,9 @@ func (a *API) addKept(r *http.Request, report *fleet.Report) {
 	}
 	for i := range report.Hosts {
 		for k := range report.Hosts[i].Kept {
-			if kept := &report.Hosts[i].Kept[k]; !shown[kept.ID] && !admin.Trusted(r) {
+			kept := &report.Hosts[i].Kept[k]
+			kept.Reason = a.Config.Source.Keys(kept.Reason)
+			if !shown[kept.ID] && !admin.Trusted(r) {
 				kept.Reason = ""
 			}
 		}

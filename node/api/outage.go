@@ -71,6 +71,7 @@ func (a *API) postOutage(w http.ResponseWriter, r *http.Request) error {
 	p := outagePull{api: a, image: image, drill: a.Mirror.Names().NewDrill(names.Caller{Ref: image.Ref, Auth: a.Mirror.Unseal(q.Authorization)})}
 	defer p.drill.Close()
 	p.run(ctx, platforms)
+	p.Check = a.Reword(p.Check)
 	return admin.WriteJSON(w, http.StatusOK, p.OutageCheck)
 }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -25,7 +26,8 @@ func (a *API) history() History {
 }
 
 // getPastPulls lists the pulls of clients since ?since=TIME (RFC 3339; by default the last 24 hours),
-// the newest first, and with ?failed=true only those that failed or were refused.
+// the newest first, and with ?failed=true only those that failed or were refused. ?limit=N keeps
+// the newest N.
 func (a *API) getPastPulls(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	since := time.Now().Add(-24 * time.Hour)
@@ -41,6 +43,13 @@ func (a *API) getPastPulls(w http.ResponseWriter, r *http.Request) error {
 		if q.Get("failed") != "true" || p.Result == history.Failed || refused {
 			out = append(out, p)
 		}
+	}
+	if text := q.Get("limit"); text != "" {
+		limit, err := strconv.Atoi(text)
+		if err != nil || limit < 0 {
+			return admin.Errorf(http.StatusBadRequest, "limit %.40q: want a number of pulls", text)
+		}
+		out = out[:min(len(out), limit)]
 	}
 	if !admin.Trusted(r) {
 		a.hidePulls(out)

@@ -114,10 +114,11 @@ func (a *API) notify(w http.ResponseWriter, r *http.Request) error {
 
 func (a *API) listPreheats(w http.ResponseWriter, r *http.Request) error {
 	jobs := a.Preheat.List()
-	if !admin.Trusted(r) {
-		for i := range jobs {
+	for i := range jobs {
+		if !admin.Trusted(r) {
 			jobs[i] = hidePrivate(jobs[i])
 		}
+		jobs[i] = a.rewordJob(jobs[i])
 	}
 	return admin.WriteJSON(w, http.StatusOK, jobs)
 }
@@ -134,7 +135,7 @@ func (a *API) getPreheat(w http.ResponseWriter, r *http.Request) error {
 	if !admin.Trusted(r) {
 		job = hidePrivate(job)
 	}
-	return admin.WriteJSON(w, http.StatusOK, job)
+	return admin.WriteJSON(w, http.StatusOK, a.rewordJob(job))
 }
 
 func (a *API) cancelPreheat(w http.ResponseWriter, r *http.Request) error {
@@ -146,7 +147,7 @@ func (a *API) cancelPreheat(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return preheatError(err)
 	}
-	return admin.WriteJSON(w, http.StatusOK, job)
+	return admin.WriteJSON(w, http.StatusOK, a.rewordJob(job))
 }
 
 // preheatStatuses has the HTTP status that the client gets for each error of package preheat. The

@@ -46,6 +46,8 @@ type Status struct {
 	Storage *StorageStatus `json:"seed_storage,omitempty"` // nil without --seed-storage
 	DHT     DHTStatus      `json:"dht"`
 	Gossip  GossipStatus   `json:"gossip"`
+
+	Verdict *Verdict `json:"verdict,omitempty"` // with ?check=true
 }
 
 // These packages describe themselves.
@@ -83,13 +85,18 @@ type Zone struct {
 // Status returns the state of the node.
 func (a *API) Status() Status {
 	s := Status{
-		PeerID: a.Host.ID().String(), Host: hostName(), Version: a.Config.Version, Zone: a.Zone.Name, ZoneSource: a.Zone.Source, ZoneProblem: a.Zone.Problem,
+		PeerID: a.Host.ID().String(), Host: hostName(), Version: a.Config.Version, Zone: a.Zone.Name, ZoneSource: a.Zone.Source, ZoneProblem: a.Config.Source.Advice(a.Zone.Problem),
 		ZoneNext: a.NextZone(), MeshKeys: a.meshKeys(), Seed: a.Config.Seed, Relay: a.Gossip.Relay(),
 		Peers: a.Topology.Connected(), Members: len(a.Topology.Members()), Lost: len(a.Watch.Lost()), Addrs: []string{},
 		Uptime: time.Since(a.Started).Seconds(), CoordinateError: float64(a.Topology.Coordinate().Error),
 		Status:  a.Exchange.Status(),
 		History: a.history(),
 		Store:   a.storeStatus(), Storage: a.storageStatus(), DHT: a.DHT.Stats(), Gossip: a.Gossip.Stats(),
+	}
+	if s.NotKept != nil {
+		reworded := *s.NotKept
+		reworded.Do = a.Config.Source.Advice(reworded.Do)
+		s.NotKept = &reworded
 	}
 	zones := a.Topology.Zones()
 	if doubt := a.Zone.Doubt(zones); doubt != "" {

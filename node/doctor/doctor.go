@@ -108,6 +108,20 @@ func (n *Node) Examine(ctx context.Context) []Check {
 	return slices.Concat(results...)
 }
 
+// Reword makes a check name settings as the operator gives them: by their flags, or by their keys in
+// the node's file.
+func (n *Node) Reword(c Check) Check {
+	source := n.Config.Source
+	adviceNamesFile := source.Advice(c.Do) != c.Do
+	if adviceNamesFile || c.Level == OK {
+		c.Found = source.Keys(c.Found)
+	} else {
+		c.Found = source.Advice(c.Found)
+	}
+	c.Do = source.Advice(c.Do)
+	return c
+}
+
 func one(level Level, what, found, do string) []Check { return []Check{{level, what, found, do}} }
 
 func firstLine(err error) string {

@@ -232,7 +232,7 @@ func (m *mesh) checkMissingSeeds() []Check {
 		return nil
 	}
 	slices.Sort(missing)
-	return one(Warn, "seeds", "no answer from "+someOf(missing), "start meshd there again, or run another node of that zone with --seed")
+	return one(Warn, "seeds", "no answer from "+someOf(missing), "start meshd there again, or on another node of that zone, set --seed")
 }
 
 // checkPortsOfOthers names the hosts to whose ports this node cannot connect.

@@ -57,6 +57,6 @@ func listingChecks(l bootstrap.Listing, selfTrusted bool, members []topology.Mem
 	}
 	return one(Warn, "name server",
 		fmt.Sprintf("%s has %d addresses, and leaves out %s: tags that were pulled only there may fail on other hosts in an outage", l.Name, l.Count, who),
-		"name each registry in --registry on all nodes (Helm: registries), so that trusted nodes look public tags up themselves; "+
+		"on all nodes, add each registry to --registry (Helm: registries), so that trusted nodes look public tags up themselves; "+
 			"or use a name server that lists all pods. See docs/outage.md#name-servers-that-list-only-some-pods")
 }

@@ -49,7 +49,7 @@ func (n *Node) checkMeshKey() Check {
 		if len(n.Config.P2P.Bootstrap) > 0 {
 			return Check{
 				Fail, "mesh key", "none, although --bootstrap is given: a node without the key can join no mesh",
-				"give --mesh-key, the same file on every host",
+				"set --mesh-key, and use the same key on every host",
 			}
 		}
 		return Check{OK, "mesh key", "none: this node does not connect to other hosts", ""}
@@ -96,7 +96,7 @@ const scarce = 3 << 30
 func (d disk) check() Check {
 	found := fmt.Sprintf("%.1f GiB free at %s", float64(d.free)/(1<<30), d.dir)
 	full := fmt.Sprintf("%s, no more than the %.1f GiB of --min-free: ", found, float64(d.reserved)/(1<<30))
-	const do = "free some space, or give a --data-dir on a larger disk"
+	const do = "free some space, or move --data-dir to a larger disk"
 	switch {
 	case d.free <= d.reserved && !d.fits:
 		return Check{Fail, "disk", full + "the node passes blobs on without storing them", do}
@@ -186,7 +186,7 @@ func (n *Node) checkBypasses(context.Context) (out []Check) {
 // checkLimits reports rate limits that slow this host, and those that pull from it.
 func (n *Node) checkLimits(context.Context) []Check {
 	if found := n.HeldBy(); found != "" {
-		return one(Warn, "limits", found, "raise it (meshd limits --help; for the next start --upload-limit, --download-limit or --origin-limit), unless it is intended")
+		return one(Warn, "limits", found, "raise it (meshd limits --help; for the next start, set --upload-limit, --download-limit or --origin-limit), unless it is intended")
 	}
 	return nil
 }

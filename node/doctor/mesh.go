@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ type mesh struct {
 	keyFile          string // --mesh-key
 	advertised       string // --advertise-addr
 	connected, known int    // members
+	canJoin          bool   // `meshd join` writes the files that this node reads
 	otherVersion     string // not empty: the known members have another IP version
 
 	bootstrap bool               // --bootstrap is given
@@ -43,7 +45,7 @@ func (n *Node) checkMesh(ctx context.Context) []Check {
 	m := mesh{
 		self: n.Host.ID(), revoked: revoked, keyFile: n.Config.P2P.MeshKey, advertised: n.Config.P2P.Advertise,
 		connected: n.Topology.Connected(), known: len(n.Topology.Members()), otherVersion: n.otherIPVersion(),
-		bootstrap: len(n.Config.P2P.Bootstrap) > 0, allowFile: n.Config.P2P.AllowPeers,
+		bootstrap: len(n.Config.P2P.Bootstrap) > 0, allowFile: n.Config.P2P.AllowPeers, canJoin: n.Config.UsesServiceFiles(),
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { m.survey = n.look(ctx) })
@@ -64,9 +66,7 @@ func (n *Node) checkMesh(ctx context.Context) []Check {
 // if no seed is missing.
 func (m *mesh) checks(seeds []Check) []Check {
 	if addr := m.otherKeyAt(); m.connected == 0 && addr != "" && !m.answered() {
-		return one(Fail, "mesh key", fmt.Sprintf("%s does not have the key in %s, so this node is alone", addr, m.keyFile),
-			"if that host belongs to another mesh, correct --bootstrap and leave both keys as they are. "+
-				"Else put the current key of this mesh into "+m.keyFile+"; no restart is needed")
+		return one(Fail, "mesh key", fmt.Sprintf("%s does not have the key in %s, so this node is alone", addr, m.keyFile), m.adviceForOtherKey())
 	}
 	out := slices.Concat(m.checkKeys(), m.checkPeers(), m.checkBootstrap(), m.checkAllowList())
 	if m.connected == 0 {
@@ -76,6 +76,23 @@ func (m *mesh) checks(seeds []Check) []Check {
 		seeds = missing
 	}
 	return slices.Concat(out, seeds, m.checkVanished(), m.checkIndirectHosts(), m.checkPortsOfOthers(), m.checkOwnPorts())
+}
+
+func (m *mesh) adviceForOtherKey() string {
+	const otherMesh = "if that host belongs to another mesh, correct --bootstrap, and leave both keys as they are. "
+	if m.canJoin {
+		return otherMesh + "Else run `sudo meshd invite` on that host, and `sudo meshd join` on this one"
+	}
+	return otherMesh + "Else put the current key of this mesh into " + m.keyFile + "; no restart is needed"
+}
+
+// adviceForFirstNode says how a node that has found no other gets peers. byHand is the way without
+// `meshd join`.
+func (m *mesh) adviceForFirstNode(byHand string) string {
+	if m.canJoin {
+		return "to add a host, run `sudo meshd invite` here and `sudo meshd join` there; to join an existing mesh, run them the other way round"
+	}
+	return byHand
 }
 
 // otherKeyAt returns an address at which somebody answers who has another mesh key, "" if none is known.
@@ -127,9 +144,9 @@ func (m *mesh) checkPeers() []Check {
 		return one(Fail, "peers", fmt.Sprintf("none connected of %d known", m.known),
 			"open the port of --p2p-addr between the hosts; if it is open, the others may refuse this node: see their /v1/revoked and --allow-peers")
 	case !m.bootstrap:
-		return one(Warn, "peers", "none, and no --bootstrap is given", "give --bootstrap, unless other nodes name this node in their --bootstrap")
+		return one(Warn, "peers", "none, and no --bootstrap is given", m.adviceForFirstNode("to join a mesh, set --bootstrap, unless other nodes name this node in theirs"))
 	}
-	return one(Warn, "peers", "none: --bootstrap has led to no other node yet", "start the other nodes, or name one of them in --bootstrap")
+	return one(Warn, "peers", "none: --bootstrap has led to no other node yet", m.adviceForFirstNode("start the other nodes, or add one of them to --bootstrap"))
 }
 
 func (m *mesh) checkBootstrap() []Check {
@@ -148,11 +165,14 @@ func (m *mesh) checkBootstrap() []Check {
 	case strings.Contains(err.Error(), "certificate has expired or is not yet valid"):
 		return one(Fail, "bootstrap", "the clocks of this host and of the bootstrap node differ: "+firstLine(err), "set both clocks: timedatectl set-ntp true")
 	}
+	if errors.As(err, new(*net.DNSError)) {
+		return one(Fail, "bootstrap", "no node answers: "+firstLine(err), "correct the name of --bootstrap, or check the name servers of this host")
+	}
 	if version := unroutable(err); version != "" {
 		return one(Fail, "bootstrap", fmt.Sprintf("no node answers: this host has no %s connection: %s", version, firstLine(err)),
-			"give --bootstrap an address of the IP version that this host has, or give the host an "+version+" address")
+			"add an address of this host's IP version to --bootstrap, or give the host an "+version+" address")
 	}
-	return one(Fail, "bootstrap", "no node answers: "+firstLine(err), "start meshd there, check the address, and let TCP port 65003 through all firewalls")
+	return one(Fail, "bootstrap", "no node answers: "+firstLine(err), "start meshd there, check the address of --bootstrap, and let TCP port 65003 through all firewalls")
 }
 
 // count returns how many nodes of --bootstrap answer.

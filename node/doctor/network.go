@@ -84,7 +84,7 @@ func (n *Node) checkRegistries(ctx context.Context) []Check {
 	for _, err := range (hostmirrors.Files{Paths: n.Config.Origin.MirrorsFrom}).Unreadable() {
 		out = append(out, Check{
 			Warn, "host mirror", "cannot read which mirrors this host has, so pulls through meshd go past them: " + firstLine(err),
-			"let the node's user read that file and enter its folders (chmod o+r, o+x), or leave the place out of --mirrors-from",
+			"let the node's user read that file and enter its folders (chmod o+r, o+x), or remove the place from --mirrors-from",
 		})
 	}
 	return out
@@ -97,7 +97,7 @@ func mirrorCheck(m origin.HostMirror) Check {
 	}
 	return Check{
 		Warn, "host mirror", "cannot read through " + m.URL + ": " + firstLine(m.Err),
-		"if it needs a login or an authority, give --registry REGISTRY=" + m.URL + " with ca=, or list it before meshd in the runtime's settings",
+		"if it needs a login or an authority, add REGISTRY=" + m.URL + " with ca= to --registry, or list it before meshd in the runtime's settings",
 	}
 }
 
@@ -112,7 +112,7 @@ func excuseDefault(checks []Check, pulled bool) {
 	if pulled || slices.ContainsFunc(checks, func(c Check) bool { return c.Level == OK }) {
 		first.Level = Warn
 	}
-	first.Do = "if no image comes from there, name the registry of this host in --default-registry; else " + first.Do
+	first.Do = "if no image comes from there, make this host's registry the --default-registry; else " + first.Do
 }
 
 // registryCheck returns the Check for the registry with this name. err is the result of a request

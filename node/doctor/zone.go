@@ -17,7 +17,7 @@ func (n *Node) checkZone(context.Context) []Check {
 func zoneChecks(z zonesource.Zone, next string, zones []topology.Zone) []Check {
 	var out []Check
 	if z.Problem != "" {
-		out = append(out, Check{Warn, "zone source", z.Problem, "correct --zone-from, or give --zone; then restart the node"})
+		out = append(out, Check{Warn, "zone source", z.Problem, "correct --zone-from, or set --zone; then restart the node"})
 	}
 	switch doubt := z.Doubt(zones); {
 	case doubt != "":
@@ -47,7 +47,7 @@ func seedChecks(own string, isSeed bool, zones []topology.Zone) []Check {
 	case here > 0:
 		return one(OK, "seeds", fmt.Sprintf("%d in %s, %d elsewhere", here, own, elsewhere), "")
 	case elsewhere > 0:
-		return one(Warn, "seeds", fmt.Sprintf("none in %s, %d elsewhere, which fetch what this zone pulls", own, elsewhere), "run one or two nodes of this zone with --seed")
+		return one(Warn, "seeds", fmt.Sprintf("none in %s, %d elsewhere, which fetch what this zone pulls", own, elsewhere), "on one or two nodes of this zone, set --seed")
 	}
 	return one(OK, "seeds", "none: the nodes agree on who reads from the registry", "")
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -25,6 +26,7 @@ const listProtocol protocol.ID = "/meshd/members/1"
 
 const (
 	censusTimeout = 2 * patience
+	countTimeout  = 2 * time.Second
 	listersAtOnce = 2  // of a zone: one of them may be new, and know only a part of it
 	maxListers    = 16 // of a zone that are tried
 	maxLists      = 32 // that a node sends at the same time
@@ -90,6 +92,22 @@ func (c *Census) Take(ctx context.Context) (members []topology.Member, incomplet
 	maps.DeleteFunc(byID, func(_ peer.ID, m topology.Member) bool { return m.Gone })
 	slices.Sort(incomplete)
 	return slices.SortedFunc(maps.Values(byID), func(a, b topology.Member) int { return cmp.Compare(a.ID, b.ID) }), incomplete
+}
+
+// Count returns the size of the mesh, this node included, or 0 if it cannot count the hosts quickly.
+// A node that knows a large mesh does not try, because each count would cost long lists.
+func (c *Census) Count(ctx context.Context) int {
+	known := slices.DeleteFunc(c.Hosts(), func(m topology.Member) bool { return m.Gone })
+	if len(known) >= c.Sizes.OrDefault().Large {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	members, incomplete := c.Take(ctx)
+	if len(incomplete) > 0 {
+		return 0
+	}
+	return len(members) + 1
 }
 
 // merge adds listed members to the known hosts, and reports whether there was room for all. What this

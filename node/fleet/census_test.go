@@ -64,9 +64,20 @@ func TestCensusFindsAZoneOrNamesIt(t *testing.T) {
 			for _, h := range contacts[:row.upgraded] {
 				defer newCensus(h, "west", west).Serve()()
 			}
-			members, incomplete := newCensus(asker, row.zone, west[:row.known]).Take(t.Context())
+			census := newCensus(asker, row.zone, west[:row.known])
+			members, incomplete := census.Take(t.Context())
 			if got := fmt.Sprint(len(members), incomplete); got != row.want {
 				t.Errorf("got %s, want %s", got, row.want)
+			}
+			if row.hidden > 100 {
+				return // a slow machine may take longer for that list than Count waits
+			}
+			want := len(members) + 1
+			if len(incomplete) > 0 {
+				want = 0
+			}
+			if got := census.Count(t.Context()); got != want {
+				t.Errorf("counted %d hosts, want %d", got, want)
 			}
 		})
 	}
