@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"net"
 	"net/http"
@@ -46,6 +47,7 @@ type Config struct {
 
 // Client sends requests to one node.
 type Client struct {
+	addr  string // as in Config
 	base  string // URL without path
 	token string
 	hint  string // what the user should do if the node answers with 401
@@ -54,7 +56,7 @@ type Client struct {
 
 // New returns a client. It does not connect yet.
 func New(c Config) (*Client, error) {
-	cl := &Client{hint: "give --admin-token-file"}
+	cl := &Client{addr: c.Addr, hint: "give --admin-token-file"}
 	if err := cl.findToken(c); err != nil {
 		return nil, err
 	}
@@ -91,6 +93,9 @@ func New(c Config) (*Client, error) {
 func (c *Client) findToken(cfg Config) error {
 	if cfg.TokenFile != "" {
 		text, err := textfile.Read(cfg.TokenFile, maxSecret)
+		if errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("--admin-token-file: %w: %s", err, useSudo)
+		}
 		if err != nil {
 			return fmt.Errorf("--admin-token-file: %w", err)
 		}
@@ -102,13 +107,28 @@ func (c *Client) findToken(cfg Config) error {
 		return nil
 	}
 	text, err := textfile.Read(cfg.OwnToken, maxSecret)
-	if err != nil {
-		c.hint = fmt.Sprintf("run this as the user that runs meshd (sudo), or give --admin-token-file or --data-dir: %v", err)
-		return nil
+	if err == nil {
+		c.token = strings.TrimSpace(string(text))
 	}
-	c.token = strings.TrimSpace(string(text))
-	c.hint = fmt.Sprintf("%s belongs to another node: give the right --admin-token-file or --data-dir", cfg.OwnToken)
+	c.hint = ownTokenHint(cfg.OwnToken, err, os.Geteuid() == 0)
 	return nil
+}
+
+// useSudo is the advice for a user who lacks a permission.
+const useSudo = "run this command with sudo"
+
+// ownTokenHint says what to do if the node refuses the token at path. err is the error of reading it.
+// Only root is told the path: that of other users is in their home directory, which the service
+// never uses.
+func ownTokenHint(path string, err error, isRoot bool) string {
+	const give = "give the node's --data-dir or --admin-token-file"
+	switch {
+	case !isRoot:
+		return useSudo + " (or " + give + ")"
+	case err != nil:
+		return fmt.Sprintf("%v: %s", err, give)
+	}
+	return path + " belongs to another node: " + give
 }
 
 func tlsConfig(ca string) (*tls.Config, error) {
@@ -153,7 +173,7 @@ func (c *Client) do(ctx context.Context, method, path string, in any) ([]byte, e
 	defer cancel()
 	resp, err := c.send(ctx, method, path, in, nil)
 	if err != nil {
-		return nil, explainConnError(err)
+		return nil, explainConnError(c.addr, err)
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
@@ -218,14 +238,21 @@ func withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, timeout)
 }
 
+// NoNodeError means that nothing listens at the admin address.
+type NoNodeError struct{ Addr string }
+
+func (*NoNodeError) Error() string {
+	return "nothing listens there: meshd is not running, or has another --admin-addr (`sudo meshd doctor` checks that)"
+}
+
 // explainConnError returns an error that says what the user should do, if it knows the cause of a
 // failed connection, and otherwise err itself.
-func explainConnError(err error) error {
+func explainConnError(addr string, err error) error {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
-		return errors.New("nothing listens there: is meshd running, and with this --admin-addr?")
+		return &NoNodeError{addr}
 	case errors.Is(err, syscall.EACCES):
-		return errors.New("no permission to open the socket: run this as the user that runs meshd (sudo)")
+		return errors.New("no permission to open the socket: " + useSudo)
 	}
 	return err
 }

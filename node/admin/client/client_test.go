@@ -85,7 +85,7 @@ func TestLoopback(t *testing.T) {
 	if _, err := stranger.Get(t.Context(), "/v1/status"); err != nil {
 		t.Errorf("reading without a token: %v", err)
 	}
-	if err := stranger.Do(t.Context(), "POST", "/v1/job", nil, nil); err == nil || !strings.Contains(err.Error(), "sudo") {
+	if err := stranger.Do(t.Context(), "POST", "/v1/job", nil, nil); err == nil || !strings.Contains(err.Error(), "--data-dir") {
 		t.Errorf("writing without a token: %v", err)
 	}
 }
@@ -148,7 +148,7 @@ func TestSocket(t *testing.T) {
 // meshd.
 func TestForbiddenSocketIsExplained(t *testing.T) {
 	refused := &net.OpError{Op: "dial", Net: "unix", Err: os.NewSyscallError("connect", syscall.EACCES)}
-	if err := explainConnError(fmt.Errorf("get: %w", refused)); !strings.Contains(err.Error(), "sudo") {
+	if err := explainConnError("unix:/a", fmt.Errorf("get: %w", refused)); !strings.Contains(err.Error(), "sudo") {
 		t.Errorf("%v", err)
 	}
 }
@@ -162,6 +162,18 @@ func TestTokenIsSentOnlyOverTLSOrLoopback(t *testing.T) {
 		c, err := New(Config{Addr: addr})
 		if (err != nil) != (base == "") || err == nil && c.base != base {
 			t.Errorf("%q: %+v, %v", addr, c, err)
+		}
+	}
+}
+
+func TestOnlyRootIsToldThePathOfTheToken(t *testing.T) {
+	const path = "/home/ann/.local/share/meshd/admin.token"
+	for _, err := range []error{nil, &os.PathError{Op: "open", Path: path, Err: syscall.ENOENT}} {
+		if hint := ownTokenHint(path, err, false); !strings.HasPrefix(hint, useSudo) || strings.Contains(hint, path) {
+			t.Errorf("a user is told: %s", hint)
+		}
+		if hint := ownTokenHint(path, err, true); strings.Contains(hint, "sudo") || !strings.Contains(hint, path) {
+			t.Errorf("root is told: %s", hint)
 		}
 	}
 }
