@@ -94,7 +94,7 @@ func explainYAML(name string, data []byte, err error) error {
 func (c *fileConfig) Validate(app *kong.Application) error {
 	var known []string
 	for _, f := range runFlags(app) {
-		if f.Name != "config" && f.Name != "help" && f.Name != "check" {
+		if isSetting(f) {
 			known = append(known, f.Name)
 		}
 	}
@@ -106,17 +106,23 @@ func (c *fileConfig) Validate(app *kong.Application) error {
 	return nil
 }
 
+// isSetting reports whether a flag of `meshd run` is also a key of the file.
+func isSetting(f *kong.Flag) bool { return f.Name != "config" && f.Name != "help" && f.Name != "check" }
+
+// hasVariable reports whether the environment has a value for a flag.
+func hasVariable(f *kong.Flag) bool {
+	return slices.ContainsFunc(f.Envs, func(name string) bool {
+		_, set := os.LookupEnv(name)
+		return set
+	})
+}
+
 // Resolve implements kong.Resolver. kong would prefer the value from the file to that of the
 // environment variable. So Resolve returns nothing for a flag whose variable is set.
 func (c *fileConfig) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 	value, ok := c.values[flag.Name]
-	if !ok {
+	if !ok || hasVariable(flag) {
 		return nil, nil
-	}
-	for _, env := range flag.Envs {
-		if _, set := os.LookupEnv(env); set {
-			return nil, nil
-		}
 	}
 	if value.Kind == yaml.AliasNode {
 		value = value.Alias

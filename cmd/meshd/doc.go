@@ -7,6 +7,9 @@
 //	run.go, config.go      meshd run: flags, environment and YAML file become a node.Config
 //	topics.go              the groups of its settings, for --help and docs/configuration.md
 //	client.go              querying the admin API of a node, for most other commands
+//	runcheck.go            meshd run --check
+//	verdict.go             the first lines of meshd status, and why a node is alone
+//	nonode.go              why no node responds, with package unit
 //	get.go                 meshd get, with package get
 //	preheat.go, pin.go...  each has the command of its name
 //	logs.go, signals.go    logging, and stopping on SIGINT and SIGTERM

@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
 	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/admin"
+	"github.com/meshd-project/meshd/node/admin/client"
 )
 
 // doctorCommand is `meshd doctor`, which finds mistakes in the setup of a node.
@@ -18,7 +21,7 @@ type doctorCommand struct {
 }
 
 // Run asks the node to check itself and prints the results. It returns an error if a check failed.
-// If the node does not answer, it prints a single failed check with the reason.
+// If the node does not answer, it prints a failed check with the reason, and checks the service.
 func (d *doctorCommand) Run(ctx context.Context, std cli.Streams) error {
 	if d.Outage {
 		return d.checkOutage(ctx, std)
@@ -81,11 +84,28 @@ func (d *doctorCommand) report(std cli.Streams, checks []node.Check, asJSON any)
 }
 
 func (d *doctorCommand) checks(ctx context.Context) (checks []node.Check) {
-	if err := d.Do(ctx, http.MethodGet, "/v1/doctor", nil, &checks); err != nil {
-		return []node.Check{{
-			Level: node.Fail, What: "node", Found: fmt.Sprintf("no answer at %s: %v", d.AdminAddr, err),
-			Do: "start it (systemctl start meshd), or give its --admin-addr; its log says why it stopped",
-		}}
+	err := d.Do(ctx, http.MethodGet, "/v1/doctor", nil, &checks)
+	if err == nil {
+		return checks
 	}
-	return checks
+	var refusal *admin.Error
+	if errors.As(err, &refusal) { // the node runs, and its error says what to do
+		return []node.Check{{Level: node.Fail, What: "node", Found: fmt.Sprintf("no checks from %s: %v", d.AdminAddr, err)}}
+	}
+	reason := err.Error()
+	if errors.As(err, new(*client.NoNodeError)) {
+		reason = "nothing listens there" // without the advice to run the doctor
+	}
+	down := node.Check{
+		Level: node.Fail, What: "node", Found: fmt.Sprintf("no answer at %s: %s", d.AdminAddr, reason),
+		Do: "start it (sudo systemctl start meshd), or give its --admin-addr; its log says why it stopped",
+	}
+	service, ok := checkStoppedService(ctx, err)
+	if !ok {
+		return []node.Check{down}
+	}
+	if service.Level == node.Fail || service.Level == node.Warn {
+		down.Do = "" // starting it would not help
+	}
+	return []node.Check{down, service}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/api"
 )
 
 // fleetTimeout is how long the node may take to ask all others.
@@ -39,9 +40,13 @@ func (f *fleetCommand) Run(ctx context.Context, std cli.Streams) error {
 	if f.Image != "" {
 		path += "?" + url.Values{"image": {f.Image}, "platform": f.Platform}.Encode()
 	}
-	return show(ctx, std, &f.adminFlags, f.JSON, path, func(w io.Writer, r node.Fleet) {
+	return show(ctx, std, &f.adminFlags, f.JSON, path, func(w io.Writer, r api.Fleet) {
+		if isMistake(r.Alone) {
+			printAlone(w, r.Alone)
+			fmt.Fprintln(w)
+		}
 		if r.Image != nil {
-			f.printImage(w, &r)
+			f.printImage(w, &r.Report)
 		} else {
 			f.printHealth(w, &r)
 		}
@@ -69,7 +74,7 @@ func (f *fleetCommand) forget(ctx context.Context, std cli.Streams) error {
 }
 
 // printHealth prints what meshd did for the whole mesh, and the hosts in trouble.
-func (f *fleetCommand) printHealth(w io.Writer, r *node.Fleet) {
+func (f *fleetCommand) printHealth(w io.Writer, r *api.Fleet) {
 	fmt.Fprintf(w, "%d of %d hosts answered.\n\n", r.Answered, len(r.Hosts))
 	fmt.Fprintln(w, "\tPULLED\tFROM REGISTRIES\tPULLS\tFAILED\tSLOW")
 	for _, row := range []struct {
@@ -99,15 +104,22 @@ func (f *fleetCommand) printHealth(w io.Writer, r *node.Fleet) {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", hostName(h), singleLine(h.Zone), cmp.Or(singleLine(h.Version), "-"), units.Rounded(h.Day.Pulled), hostState(h))
 		}
 	}
-	if shown == 0 {
+	switch {
+	case shown > 0:
+	case len(r.Hosts) > 1:
 		fmt.Fprintln(w, "\nNo host reports trouble.")
+	case r.Alone == nil: // a node of an earlier release
+		fmt.Fprintln(w, "\n"+aloneForUnknownReason)
+	default:
+		fmt.Fprintln(w, "\nThis host is alone, and reports no trouble.")
+		printAlone(w, r.Alone)
 	}
 	if r.Lost > 0 {
 		fmt.Fprintln(w, "\nIf a host is gone for good: sudo meshd fleet --forget HOST")
 	}
 	if len(r.Kept) > 0 {
 		fmt.Fprintln(w)
-		printKept(w, r)
+		printKept(w, &r.Report)
 	}
 }
 

@@ -2,7 +2,10 @@ package main
 
 import (
 	"crypto/ed25519"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/node"
@@ -42,7 +45,7 @@ type keyRotateCommand struct{ keyFile }
 func (k keyRotateCommand) Run(std cli.Streams) error {
 	ids, err := node.RotateMeshKey(k.File)
 	if err != nil {
-		return err
+		return adviseSudo(k.File, err)
 	}
 	_, err = fmt.Fprintf(std.Out, "Added key %s; key %s stays valid. Copy %s to every host: nodes reload it within seconds.\n"+
 		"When `meshd status` shows no connection with %s on any host, run meshd key retire %s and copy the file again.\n", ids[0], ids[1], k.File, ids[1], k.File)
@@ -56,7 +59,7 @@ type keyRetireCommand struct{ keyFile }
 func (k keyRetireCommand) Run(std cli.Streams) error {
 	ids, err := node.RetireMeshKey(k.File)
 	if err != nil {
-		return err
+		return adviseSudo(k.File, err)
 	}
 	_, err = fmt.Fprintf(std.Out, "Only key %s is left. Copy %s to every host.\n", ids[0], k.File)
 	return err
@@ -69,7 +72,7 @@ type keyShowCommand struct{ keyFile }
 func (k keyShowCommand) Run(std cli.Streams) error {
 	ids, err := node.MeshKeyIDs(k.File)
 	if err != nil {
-		return err
+		return adviseSudo(k.File, err)
 	}
 	for _, id := range ids {
 		fmt.Fprintln(std.Out, id)
@@ -111,11 +114,20 @@ func (k keyPublicCommand) Run(std cli.Streams) error {
 func readOperatorKey(path string) (ed25519.PrivateKey, error) {
 	raw, err := node.ReadSecret(path)
 	if err != nil {
-		return nil, fmt.Errorf("operator key: %w", err)
+		return nil, fmt.Errorf("operator key: %w", adviseSudo(path, err))
 	}
 	key, err := trust.ParseOperatorKey(raw)
 	if err != nil {
 		return nil, fmt.Errorf("operator key %s: %w", path, err)
 	}
 	return key, nil
+}
+
+// adviseSudo replaces the error of a user who may not use a key file. The original advises to change
+// the file's owner or the user, which is right only for a node.
+func adviseSudo(path string, err error) error {
+	if errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0 {
+		return fmt.Errorf("%s: %w: run this command with sudo", path, fs.ErrPermission)
+	}
+	return err
 }

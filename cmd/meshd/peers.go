@@ -20,9 +20,19 @@ type peersCommand struct {
 	JSON bool `name:"json" help:"Print the node's response as JSON, with peer ids."`
 }
 
-// Run lists the other hosts of the mesh.
+// Run lists the other hosts of the mesh. If none is connected, it says why.
 func (p *peersCommand) Run(ctx context.Context, std cli.Streams) error {
-	return show(ctx, std, &p.adminFlags, p.JSON, "/v1/peers?gone=true&check=true", func(w io.Writer, peers []node.Peer) { printPeers(w, peers, time.Now()) })
+	return show(ctx, std, &p.adminFlags, p.JSON, "/v1/peers?gone=true&check=true", func(w io.Writer, peers []node.Peer) {
+		printPeers(w, peers, time.Now())
+		if slices.ContainsFunc(peers, func(p node.Peer) bool { return p.Connected }) {
+			return
+		}
+		if alone, err := p.whyAlone(ctx); err != nil {
+			fmt.Fprintln(w, aloneForUnknownReason)
+		} else {
+			printAlone(w, alone)
+		}
+	})
 }
 
 // printPeers prints a table of hosts, ordered by zone and name.

@@ -5,6 +5,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
+	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/history"
 )
 
 // pullsCommand is `meshd pulls`, which shows what is arriving at a node, and earlier pulls.
@@ -19,14 +23,14 @@ type pullsCommand struct {
 	adminFlags
 	Since  string `xor:"watch" placeholder:"TIME" help:"List the pulls since this time, such as yesterday, 2h, 14:30 or 2026-01-31. The history covers up to 30 days."`
 	Failed bool   `xor:"watch-failed" help:"List only failed pulls. Without --since, the list covers the last 24 hours."`
-	Watch  bool   `xor:"form,watch,watch-failed" help:"Refresh the list of current pulls every second, until Ctrl-C."`
+	Watch  bool   `xor:"form,watch,watch-failed" help:"Refresh the current and the last pulls every second, until Ctrl-C."`
 	JSON   bool   `name:"json" xor:"form" help:"Print the node's response as JSON."`
 }
 
 // clearScreen moves the cursor of a terminal to the top left and clears what is below.
 const clearScreen = "\x1b[H\x1b[J"
 
-// Run shows the blobs that are arriving.
+// Run shows the blobs that are arriving, and the last pulls.
 func (p *pullsCommand) Run(ctx context.Context, std cli.Streams) error {
 	if p.Since != "" || p.Failed {
 		return p.past(ctx, std)
@@ -36,10 +40,18 @@ func (p *pullsCommand) Run(ctx context.Context, std cli.Streams) error {
 			if p.Watch {
 				fmt.Fprint(std.Out, clearScreen) // w would count it as text of the first column
 			}
-			printPulls(w, &now)
+			if len(now.Pulls) > 0 {
+				printArriving(w, now.Pulls)
+				fmt.Fprintln(w)
+			}
+			p.printLast(ctx, w)
+			printLastHour(w, &now)
 		})
 		if ctx.Err() != nil {
 			return nil
+		}
+		if err == nil && !p.Watch && !p.JSON {
+			p.warnIfAlone(ctx, std)
 		}
 		if err != nil || !p.Watch || !sleep.For(ctx, time.Second) {
 			return err
@@ -47,12 +59,25 @@ func (p *pullsCommand) Run(ctx context.Context, std cli.Streams) error {
 	}
 }
 
-func printPulls(w io.Writer, now *node.Pulls) {
-	if len(now.Pulls) == 0 {
-		fmt.Fprintln(w, "Nothing is arriving.")
-	} else {
-		printArriving(w, now.Pulls)
+// lastPulls is how many earlier pulls `meshd pulls` shows without flags.
+const lastPulls = 10
+
+// printLast asks the node for its last pulls, and prints them.
+func (p *pullsCommand) printLast(ctx context.Context, w io.Writer) {
+	query := url.Values{"since": {time.Now().Add(-history.Keep).Format(time.RFC3339)}, "limit": {strconv.Itoa(lastPulls)}}
+	var pulls []node.PastPull
+	switch err := p.Do(ctx, http.MethodGet, "/v1/pulls/past?"+query.Encode(), nil, &pulls); {
+	case err != nil:
+		fmt.Fprintf(w, "The node does not list its pulls: %s\n", singleLine(err.Error()))
+	case len(pulls) == 0:
+		fmt.Fprintln(w, "No client has pulled through this node in the last 30 days.")
+	default:
+		printPastPulls(w, pulls[:min(len(pulls), lastPulls)]) // a node of an earlier release ignores the limit
 	}
+}
+
+// printLastHour prints the failures and the traffic of the last hour.
+func printLastHour(w io.Writer, now *node.Pulls) {
 	var disk, zone, otherZone, origin int64
 	for _, s := range now.History {
 		disk += s.BytesIn.Disk

@@ -57,6 +57,7 @@ func (r *revokeCommand) Run(ctx context.Context, std cli.Streams) error {
 	if _, err := fmt.Fprintf(std.Out, "%d revoked; the node is publishing the list (serial %d)\n", len(now.Peers), now.Serial); err != nil {
 		return err
 	}
+	r.warnIfAlone(ctx, std)
 	return r.warnIfSelf(ctx, std, peers)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/meshd-project/meshd/internal/mounts"
 	"github.com/meshd-project/meshd/internal/units"
 	"github.com/meshd-project/meshd/node"
+	"github.com/meshd-project/meshd/node/config"
 )
 
 // runCommand is `meshd run`. The flags of a node are described at node.Config; the keys of the YAML file
@@ -64,10 +65,41 @@ func (r *runCommand) config() node.Config {
 	return c
 }
 
+// sourceOf returns where the settings of a parsed `meshd run` come from.
+func (r *runCommand) sourceOf(parsed *kong.Context) config.Source {
+	source := config.Source{File: string(r.Config)}
+	for _, f := range runFlags(parsed.Model) {
+		isFlag := func(p *kong.Path) bool { return p.Flag == f && !p.Resolved }
+		overrides := slices.ContainsFunc(parsed.Path, isFlag) || hasVariable(f)
+		if overrides && isSetting(f) {
+			source.Overridden = append(source.Overridden, f.Name)
+		}
+	}
+	return source
+}
+
+// rewordedError is an error whose text names settings as the operator gives them.
+type rewordedError struct {
+	error
+	source config.Source
+}
+
+func (e rewordedError) Error() string { return e.source.Advice(e.error.Error()) }
+
+func (e rewordedError) Unwrap() error { return e.error }
+
 // Run runs the node until ctx ends.
-func (r *runCommand) Run(ctx context.Context, std cli.Streams, env environment) error {
+func (r *runCommand) Run(ctx context.Context, std cli.Streams, env environment, parsed *kong.Context) error {
 	c := r.config()
 	c.Version = versionText()
+	c.Source = r.sourceOf(parsed)
+	if err := r.run(ctx, c, std, env); err != nil {
+		return rewordedError{err, c.Source}
+	}
+	return nil
+}
+
+func (r *runCommand) run(ctx context.Context, c node.Config, std cli.Streams, env environment) error {
 	if err := c.Validate(); err != nil {
 		return cli.Usagef("%w", err)
 	}
@@ -78,33 +110,13 @@ func (r *runCommand) Run(ctx context.Context, std cli.Streams, env environment) 
 		log.Warn(w)
 	}
 	if r.Check {
-		return check(c, std)
+		return check(ctx, c, std)
 	}
 	// With a stale mount of certs.d, the node would bypass the host's mirrors.
 	err := mounts.Find(c.Origin.MirrorsFrom...).Watch(ctx, func(ctx context.Context) error { return node.Run(ctx, c) })
 	if errors.Is(err, syscall.EADDRINUSE) && r.nodeAnswers(ctx) {
 		return errors.New("meshd runs on this host already: `meshd status` shows what it does, `systemctl restart meshd` restarts the service")
 	}
-	return err
-}
-
-// check prints whether a node can start, and what its operator may not have meant.
-func check(c node.Config, std cli.Streams) error {
-	if err := node.CheckConfig(c); err != nil {
-		return err
-	}
-	for _, doubt := range node.Doubts(c) {
-		fmt.Fprintf(std.Err, "warning: %s\n", doubt)
-	}
-	for _, limit := range []struct {
-		flag string
-		rate node.Rate
-	}{{"download-limit", c.Exchange.DownloadLimit}, {"upload-limit", c.Exchange.UploadLimit}, {"origin-limit", c.Origin.Limit}} {
-		if limit.rate > 0 {
-			fmt.Fprintf(std.Out, "--%s is %s.\n", limit.flag, limit.rate.Both())
-		}
-	}
-	_, err := fmt.Fprintln(std.Out, "A node can start with this configuration.")
 	return err
 }
 

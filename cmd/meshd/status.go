@@ -22,7 +22,11 @@ type statusCommand struct {
 
 // Run prints the status of the node.
 func (s *statusCommand) Run(ctx context.Context, std cli.Streams) error {
-	if err := show(ctx, std, &s.adminFlags, s.JSON, "/v1/status", printStatus); err != nil || s.JSON {
+	path := "/v1/status?check=true"
+	if s.JSON {
+		path = "/v1/status"
+	}
+	if err := show(ctx, std, &s.adminFlags, s.JSON, path, printStatus); err != nil || s.JSON {
 		return err
 	}
 	// A node of an earlier release does not say what is arriving. The status is complete without it.
@@ -35,8 +39,10 @@ func (s *statusCommand) Run(ctx context.Context, std cli.Streams) error {
 	return nil
 }
 
-// printStatus prints the status as a table, without the rows that have nothing to say.
+// printStatus prints a verdict, and the status as a table, without the rows that have nothing to say.
 func printStatus(w io.Writer, s node.Status) {
+	printVerdict(w, &s)
+	fmt.Fprintln(w)
 	for _, row := range []struct {
 		label string
 		value any

@@ -1,0 +1,93 @@
+// Package unit finds out how meshd's systemd service runs on this host, and checks whether it can
+// start. The commands of meshd use it to say why no node responds.
+//
+//	unit.go   the service's command line, user and environment
+//	check.go  `meshd run --check` with those
+package unit
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshd-project/meshd/cmd/meshd/daemons"
+	"github.com/meshd-project/meshd/node/config"
+)
+
+// Service describes how the service runs the node.
+type Service struct {
+	Args   daemons.Args // after `meshd run`
+	Env    []string
+	User   string   // "" for root
+	Groups []string // in addition to those of the user
+	// HoldsSockets means that systemd keeps ports open for the node's next start.
+	HoldsSockets bool
+}
+
+// packaged is the service of deploy/meshd.service.
+var packaged = Service{
+	Args: daemons.Args{"--config", config.ServiceFile, "--data-dir", config.ServiceDataDir, "--mesh-key", config.ServiceMeshKey},
+	User: "meshd",
+}
+
+// Find asks systemd for the service, so that changes by `systemctl edit` count. If systemd does not
+// know it, but its settings file exists, Find assumes the service as it ships.
+func Find(ctx context.Context) (s Service, ok bool) {
+	const properties = "ExecStart,Environment,EnvironmentFiles,User,SupplementaryGroups,NFileDescriptorStore"
+	shown := daemons.Output(ctx, "systemctl", "show", "--property="+properties, "meshd.service")
+	if strings.Contains(shown, "argv[]=") {
+		return parse(shown)
+	}
+	_, err := os.Stat(config.ServiceFile)
+	return packaged, err == nil
+}
+
+// parse reads the output of `systemctl show`. ok is false if that does not tell all settings, because a
+// check with a part of them could find faults that the service does not have.
+func parse(shown string) (s Service, ok bool) {
+	properties := make(map[string]string)
+	for line := range strings.Lines(shown) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		properties[name] = value
+	}
+	_, command, _ := strings.Cut(properties["ExecStart"], "argv[]=")
+	command, _, _ = strings.Cut(command, " ; ")
+	words := strings.Fields(command)
+	if len(words) < 2 || filepath.Base(words[0]) != "meshd" || words[1] != "run" {
+		return s, false
+	}
+	if strings.Contains(command, "$") || properties["EnvironmentFiles"] != "" {
+		return s, false
+	}
+	return Service{
+		Args: words[2:], Env: splitQuoted(properties["Environment"]),
+		User: properties["User"], Groups: strings.Fields(properties["SupplementaryGroups"]),
+		HoldsSockets: cmp.Or(properties["NFileDescriptorStore"], "0") != "0",
+	}, true
+}
+
+// splitQuoted splits at the spaces that are not in double quotes, and removes the quotes.
+func splitQuoted(text string) []string {
+	quoted := false
+	words := strings.FieldsFunc(text, func(r rune) bool {
+		if r == '"' {
+			quoted = !quoted
+		}
+		return r == ' ' && !quoted
+	})
+	for i := range words {
+		words[i] = strings.Trim(words[i], `"`)
+	}
+	return words
+}
+
+// Setting returns the value that a flag or a variable of the service gives to a setting, "" if none does.
+func (s Service) Setting(name string) string {
+	variable := "MESHD_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+	values := slices.Concat(daemons.Args(s.Env).Values(variable), s.Args.Values("--"+name))
+	slices.Reverse(values) // the last one counts
+	return cmp.Or(values...)
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/node"
+)
+
+// aloneTimeout is how long a command waits for the reason why the node is alone. The node takes 2 s
+// at most.
+const aloneTimeout = 5 * time.Second
+
+// aloneForUnknownReason is what to say about a node of an earlier release that has no peers.
+const aloneForUnknownReason = "If this host should have peers, `meshd doctor` says why it has none."
+
+// printVerdict prints the first lines of `meshd status`: the size of the mesh, the share of bytes
+// from peers, and any trouble.
+func printVerdict(w io.Writer, s *node.Status) {
+	fmt.Fprintf(w, "%s %s", meshSizeText(s), peerShareText(s))
+	if s.Verdict == nil { // a node of an earlier release
+		fmt.Fprintln(w)
+		if s.Peers == 0 {
+			fmt.Fprintln(w, aloneForUnknownReason)
+		}
+		return
+	}
+	troubles := troublesOf(s)
+	if len(troubles) == 0 && !isMistake(s.Verdict.Alone) {
+		fmt.Fprint(w, " The node reports no trouble.")
+	}
+	fmt.Fprintln(w)
+	printAlone(w, s.Verdict.Alone)
+	for _, t := range troubles {
+		fmt.Fprintf(w, "Trouble: %s\n", singleLine(t))
+	}
+}
+
+func meshSizeText(s *node.Status) string {
+	switch {
+	case s.Peers == 0:
+		return "This host is alone."
+	case s.Verdict != nil && s.Verdict.Hosts > 1:
+		return fmt.Sprintf("In a mesh of %d hosts.", s.Verdict.Hosts)
+	}
+	return fmt.Sprintf("In a mesh of which this node knows %d hosts.", s.Members+1)
+}
+
+func peerShareText(s *node.Status) string {
+	fromPeers := s.BytesIn.Zone + s.BytesIn.OtherZone
+	all := fromPeers + s.BytesIn.Origin
+	if all == 0 {
+		return "No downloads since the node started."
+	}
+	return fmt.Sprintf("%.0f %% of the bytes came from peers since the node started.", 100*float64(fromPeers)/float64(all))
+}
+
+// troublesOf returns what `meshd fleet` would say about the node, and what only its status has.
+func troublesOf(s *node.Status) []string {
+	troubles := s.Verdict.Trouble
+	if s.Lost > 0 {
+		troubles = append(troubles, fmt.Sprintf("lost hosts: %d (meshd fleet names them)", s.Lost))
+	}
+	if s.ZoneProblem != "" {
+		troubles = append(troubles, s.ZoneProblem)
+	}
+	return troubles
+}
+
+// isMistake reports whether the node is alone although it should not be. alone is the node's
+// reason, nil if it has peers.
+func isMistake(alone *node.Check) bool { return alone != nil && alone.Level != node.OK }
+
+// printAlone prints the doctor's reason why a node is alone. If that may be on purpose, it prints
+// only how to get peers.
+func printAlone(w io.Writer, alone *node.Check) {
+	if isMistake(alone) {
+		fmt.Fprintf(w, "Trouble: no peer is connected. %s: %s\n", alone.What, singleLine(alone.Found))
+	}
+	if alone != nil && alone.Do != "" {
+		fmt.Fprintf(w, "-> %s\n", singleLine(alone.Do))
+	}
+}
+
+// whyAlone asks the node why no peer is connected, and returns nil if one is. A node of an earlier
+// release responds with an error.
+func (f *adminFlags) whyAlone(ctx context.Context) (alone *node.Check, err error) {
+	ctx, cancel := context.WithTimeout(ctx, aloneTimeout)
+	defer cancel()
+	err = f.Do(ctx, http.MethodGet, "/v1/doctor/alone", nil, &alone)
+	return alone, err
+}
+
+// warnIfAlone warns if the node is alone by mistake. It is for commands that would otherwise seem
+// to have reached the mesh.
+func (f *adminFlags) warnIfAlone(ctx context.Context, std cli.Streams) {
+	if alone, _ := f.whyAlone(ctx); isMistake(alone) { // the command itself reports a node that does not respond
+		printAlone(std.Err, alone)
+	}
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+	"github.com/meshd-project/meshd/node"
+)
+
+func TestVerdictClaimsOnlyWhatTheNodeKnows(t *testing.T) {
+	const idle = " No downloads since the node started."
+	for _, row := range []struct{ name, status, want string }{
+		{
+			"small mesh", `{"peers": 2, "members": 2, "bytes_in": {"disk": 900, "zone": 20, "other_zone": 10, "origin": 10}, "verdict": {"hosts": 3}}`,
+			"In a mesh of 3 hosts. 75 % of the bytes came from peers since the node started. The node reports no trouble.",
+		},
+		{"counted beyond the known", `{"peers": 9, "members": 12, "verdict": {"hosts": 900}}`, "In a mesh of 900 hosts." + idle + " The node reports no trouble."},
+		{"not counted", `{"peers": 16, "members": 400, "verdict": {}}`, "In a mesh of which this node knows 401 hosts." + idle + " The node reports no trouble."},
+		{
+			"trouble", `{"peers": 1, "members": 1, "lost": 1, "verdict": {"hosts": 2, "trouble": ["a\npull failed"]}}`,
+			"In a mesh of 2 hosts." + idle + "\nTrouble: a pull failed\nTrouble: lost hosts: 1 (meshd fleet names them)",
+		},
+		{"earlier release", `{"peers": 1, "members": 1}`, "In a mesh of which this node knows 2 hosts." + idle},
+		{"earlier release, alone", `{}`, "This host is alone." + idle + "\n" + aloneForUnknownReason},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			var s node.Status
+			if err := json.Unmarshal([]byte(row.status), &s); err != nil {
+				t.Fatal(err)
+			}
+			var out strings.Builder
+			printVerdict(&out, &s)
+			if out.String() != row.want+"\n" {
+				t.Errorf("got\n%swant\n%s", out.String(), row.want)
+			}
+		})
+	}
+}
+
+// The server responds like a node of an earlier release, which ignores the limit.
+func TestPullsShowsTheLastTen(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/v1/pulls", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"pulls": []}`) })
+	mux.HandleFunc("/v1/pulls/past", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `[`+strings.Repeat(`{"image": "new"},`, 10)+`{"image": "old"}]`)
+	})
+	server := httptest.NewServer(mux)
+	defer server.Close()
+	var out strings.Builder
+	code := run([]string{"pulls", "--admin-addr", server.Listener.Addr().String(), "--data-dir", t.TempDir()}, cli.Streams{Out: &out, Err: &out})
+	if got := out.String(); code != 0 || !strings.HasPrefix(got, "STARTED") || strings.Count(got, " new ") != 10 || strings.Contains(got, " old ") {
+		t.Errorf("exit code %d:\n%s", code, got)
+	}
+}
