@@ -94,7 +94,7 @@ func run(args []string, std cli.Streams) int {
 		if errors.As(err, &usage) {
 			return usageError(std, err)
 		}
-		fmt.Fprintf(std.Err, "meshd: %v\n", err)
+		fmt.Fprintf(std.Err, "meshd: %v\n", explainStoppedService(ctx, err))
 		var coded interface{ ExitCode() int }
 		if errors.As(err, &coded) {
 			return coded.ExitCode()

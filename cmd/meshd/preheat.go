@@ -55,6 +55,7 @@ type preheatRunCommand struct {
 // Run starts a preheat job for each image. With --wait it returns when all have ended. An image
 // that is refused does not keep the others from being fetched.
 func (p *preheatRunCommand) Run(ctx context.Context, std cli.Streams) error {
+	p.warnIfAlone(ctx, std)
 	if p.Check {
 		return p.check(ctx, std)
 	}

@@ -110,5 +110,8 @@ func digestMismatch(want, got string) *Error {
 }
 
 func statusText(resp *http.Response) string {
+	if resp.StatusCode == http.StatusUnauthorized && os.Geteuid() != 0 {
+		return "it wants its admin token: run this command with sudo"
+	}
 	return fmt.Sprintf("response of the node: %s", resp.Status)
 }
