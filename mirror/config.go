@@ -16,6 +16,10 @@ type Config struct {
 	// DefaultRegistry is the registry for image names that do not name one. Default docker.io.
 	DefaultRegistry string
 
+	// Allowed reports whether the operator has allowed a registry without settings, for preheats, pins
+	// and the questions of peers about tags. Default nil: none is.
+	Allowed func(registry string) bool
+
 	// TokenKey encrypts the logins in the tokens of clients. Tokens are valid after a restart if the key is
 	// the same: containerd 1.6 asks for no other during a pull. 32 bytes; default: random ones.
 	TokenKey []byte
@@ -110,6 +114,6 @@ func (c Config) forNames() names.Config {
 	return names.Config{
 		GrantTTL: c.GrantTTL, RefusalTTL: c.RefusalTTL, StaleTTL: c.StaleTTL, StalePrivateTTL: c.StalePrivateTTL, TagTTL: c.TagTTL, TagShare: c.TagShare,
 		Timeout: c.ManifestTimeout, ManifestMax: c.ManifestMax, MaxGrants: c.MaxGrants, MaxTags: c.MaxTags, Vouch: c.Vouch, DefaultRegistry: c.DefaultRegistry,
-		Grants: c.Grants,
+		Allowed: c.Allowed, Grants: c.Grants,
 	}
 }

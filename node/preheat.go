@@ -75,7 +75,7 @@ func openPreheatService(cfg *Config, mirrorAddr net.Addr, up *upstream, d *disk,
 		return nil, err
 	}
 	registry := func(host string) (string, bool) { return registryAt(cfg, host) }
-	s.notifier = notify.New(notify.Config{Rules: c.Rules, Platforms: c.Platforms, Registry: registry}, s.jobs)
+	s.notifier = notify.New(notify.Config{Rules: c.Rules, Platforms: c.Platforms, Registry: registry, Configured: up.listed}, s.jobs)
 	s.keeper, err = keep.New(keep.Config{
 		File: inDataDir(cfg, config.KeptFile), Self: self, Members: m.preheatMembers, Settled: search.done,
 		Own: c.Images, DefaultRegistry: cfg.Mirror.DefaultRegistry, Unpack: c.RuntimeSocket != "",

@@ -1,6 +1,7 @@
 // Package clientsetup has the files in which `meshd setup` tells the node what a client needs of
-// it. Setup writes one file for each client. The node reads them while it runs, so that setup
-// neither edits the operator's meshd.yaml nor needs a restart of the node.
+// it. Setup writes one file for each client, and one with the registries that it has allowed for
+// that client. The node reads them while it runs, so that setup neither edits the operator's
+// meshd.yaml nor needs a restart of the node.
 package clientsetup
 
 import (
@@ -9,6 +10,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
@@ -35,6 +37,9 @@ type Settings struct {
 	// Insecure are the registries that the client reaches with an unchecked certificate, or else
 	// without TLS.
 	Insecure []string `json:"insecure,omitempty"`
+	// Allowed are the registries that the node accepts for preheats and pins, and whose tags it checks
+	// for peers. That changes nothing about how the node reaches them.
+	Allowed []string `json:"allowed,omitempty"`
 	// Proxy is the company's proxy, which the client has or had.
 	Proxy Proxy `json:"proxy,omitzero"`
 	// OwnProxy says that the client has a proxy that it has not given to the node. So it may reach
@@ -86,12 +91,32 @@ func ReadAll(dir string) (Settings, error) {
 		errs = errors.Join(errs, err)
 		all.Proxied = append(all.Proxied, s.Proxied...)
 		all.Insecure = append(all.Insecure, s.Insecure...)
+		all.Allowed = append(all.Allowed, s.Allowed...)
 		all.OwnProxy = all.OwnProxy || s.OwnProxy
 		if !all.Proxy.IsSet() || len(s.Proxied) > 0 && s.Proxy.IsSet() {
 			all.Proxy = s.Proxy
 		}
 	}
 	return all, errs
+}
+
+// Allows reports whether a file in dir allows a registry, which is named in its canonical form. A
+// file that cannot be read allows nothing.
+func Allows(dir, registry string) bool {
+	all, _ := ReadAll(dir)
+	return slices.Contains(all.Allowed, registry)
+}
+
+// AllowCommand returns the command line that allows registries with valid names on a host.
+func AllowCommand(registries ...string) string {
+	command := "sudo meshd setup registry"
+	for _, registry := range registries {
+		if strings.HasPrefix(registry, "[") { // a shell would take an IPv6 address for a pattern
+			registry = "'" + registry + "'"
+		}
+		command += " " + registry
+	}
+	return command
 }
 
 // ClientOf returns the name of the client with a User-Agent, or "" if that is not certain.

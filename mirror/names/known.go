@@ -60,3 +60,19 @@ func (r *Resolver) Witnessed() []Record {
 		return n == Name{} || n.Kind == Blob || !r.Vouches(n.Ref) && age(r.standing(rec).At) >= r.cfg.maxAge()
 	})
 }
+
+// PulledRegistries returns the registries from which this host's clients have lately pulled public
+// images by tag, the last used first.
+func (r *Resolver) PulledRegistries() (registries []string) {
+	seen := make(map[string]bool)
+	for _, rec := range r.Witnessed() {
+		n := rec.Name
+		isPublicTag := n.Kind == Tag && !n.Model && !rec.PublicAt.IsZero()
+		wasPulled := rec.Direct || !rec.Given.IsZero()
+		if isPublicTag && wasPulled && !seen[n.Registry] {
+			seen[n.Registry] = true
+			registries = append(registries, n.Registry)
+		}
+	}
+	return registries
+}

@@ -18,9 +18,15 @@ import (
 // maxTagAge is how old a trusted node's response may be when this node checks whether a tag has moved.
 const maxTagAge = 2 * time.Minute
 
-// Listed reports whether the operator has configured the registry of a repository.
+// Listed reports whether the operator has configured or allowed the registry of a repository.
 func (r *Resolver) Listed(ref oci.Ref) bool {
-	return ref.Model && r.hub != nil || r.registries.Listed(ref.Registry) || strings.EqualFold(ref.Registry, r.cfg.DefaultRegistry)
+	switch {
+	case ref.Model && r.hub != nil:
+		return true
+	case r.registries.Listed(ref.Registry), strings.EqualFold(ref.Registry, r.cfg.DefaultRegistry):
+		return true
+	}
+	return !ref.Model && r.cfg.Allowed != nil && r.cfg.Allowed(oci.Canonical(ref.Registry))
 }
 
 // Authorization returns the header with the operator's own credentials, "" if there are none.

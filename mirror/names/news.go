@@ -78,7 +78,7 @@ func (r *Resolver) hearPublicNews(ctx context.Context, n Name, theirs Report) (e
 	switch {
 	case !refusal && !version:
 		return nil
-	case !r.mayAskForPeer(n.Ref):
+	case !r.MayAskForPeer(n.Ref):
 		return ErrUnlisted
 	case r.Limited(n):
 		return oci.ErrThrottled

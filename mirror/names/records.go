@@ -73,7 +73,8 @@ type Record struct {
 	Earlier []Meaning
 	// Given is the At of the newest version that a client of this host was given.
 	Given time.Time
-	// Direct means that anonymous requests of this node have reached the registry for the name.
+	// Direct means that anonymous requests of this host's clients have reached the registry for the
+	// name. Requests for peers do not count, or they would keep a registry allowed for ever.
 	Direct bool
 	// Labelled is when a peer said that a public manifest is in this repository. That gives no access.
 	Labelled time.Time

@@ -28,6 +28,7 @@ type Config struct {
 	MaxGrants, MaxTags        int
 	Vouch                     []string
 	DefaultRegistry           string
+	Allowed                   func(registry string) bool // may be nil
 	Grants                    grants.Config
 }
 

@@ -106,7 +106,7 @@ func namedBy(n Name, m Meaning, reports []Report) string {
 }
 
 // ErrUnlisted means that other nodes may not make this one ask a registry.
-var ErrUnlisted = errors.New("the registry is neither configured nor used on this host")
+var ErrUnlisted = errors.New("the registry is neither allowed nor used on this host")
 
 // Answer answers another node's question about a valid name. It never asks other nodes.
 func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
@@ -143,15 +143,15 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 	return rep, nil
 }
 
-// mayAskForPeer reports whether this host has configured or uses the registry of a repository.
-func (r *Resolver) mayAskForPeer(ref oci.Ref) bool {
+// MayAskForPeer reports whether the registry of a repository is Listed, or clients of this host use it.
+func (r *Resolver) MayAskForPeer(ref oci.Ref) bool {
 	return r.Listed(ref) || r.usedRegistries.Contains(ref.Registry)
 }
 
 // askForPeer puts an anonymous query to the registry, for a node that waits for the response. A
 // refusal is no error.
 func (r *Resolver) askForPeer(ctx context.Context, q Query) error {
-	if !r.mayAskForPeer(q.Ref) {
+	if !r.MayAskForPeer(q.Ref) {
 		return ErrUnlisted
 	}
 	ctx, leave := context.WithCancelCause(ctx)

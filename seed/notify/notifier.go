@@ -37,6 +37,9 @@ type Config struct {
 	// Registry returns the name of the configured registry at HOST[:PORT]. It must be safe for
 	// concurrent use.
 	Registry func(host string) (string, bool)
+	// Configured reports whether the node's settings have a registry with this name. Notifications
+	// start no jobs for other registries, even if setup has allowed them. Default nil: Jobs decides.
+	Configured func(registry string) bool
 }
 
 // Notifier creates a preheat job for each pushed image.
@@ -90,6 +93,9 @@ func (n *Notifier) Notify(ctx context.Context, events []Event) (Result, error) {
 // NotifyImage creates a job for one pushed image.
 func (n *Notifier) NotifyImage(ctx context.Context, i preheat.Image) (Result, error) {
 	res := Result{Preheats: []preheat.ID{}}
+	if !i.Model && n.cfg.Configured != nil && !n.cfg.Configured(i.Registry) {
+		return res, fmt.Errorf("%w: start the node with --registry %[2]s=https://%[2]s", preheat.ErrUnlisted, i.Registry)
+	}
 	return res, n.create(ctx, i, &res)
 }
 

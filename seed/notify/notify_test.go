@@ -232,3 +232,17 @@ func FuzzParseRule(f *testing.F) {
 		r.Matches(preheat.Image{})
 	})
 }
+
+func TestNotifyImageNeedsAConfiguredRegistry(t *testing.T) {
+	j := new(jobs)
+	n := New(Config{Registry: registry, Configured: func(name string) bool { return name == "hub.example" }}, j)
+	for name, want := range map[string]error{"hub.example": nil, "allowed.example": preheat.ErrUnlisted} {
+		image := preheat.Image{Ref: oci.Ref{Registry: name, Repository: "app"}, Tag: "v1"}
+		if _, err := n.NotifyImage(t.Context(), image); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
+		}
+	}
+	if len(j.created) != 1 {
+		t.Errorf("jobs: %v", j.created)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/meshd-project/meshd/internal/oci"
 )
@@ -44,6 +45,22 @@ func CheckHost(host string) error {
 	}
 	if !valid {
 		return fmt.Errorf("%w: registry %.300q", ErrReference, host)
+	}
+	return nil
+}
+
+// CheckRemote is CheckHost for a registry on another machine. It refuses localhost, and addresses to
+// which a client connects only if they are configured. It looks up no names.
+func CheckRemote(host string) error {
+	if err := CheckHost(host); err != nil {
+		return err
+	}
+	name := strings.ToLower((&url.URL{Host: host}).Hostname())
+	if name == "localhost" || strings.HasSuffix(name, ".localhost") {
+		return fmt.Errorf("%w: %s is this machine", ErrRefused, name)
+	}
+	if a, err := netip.ParseAddr(name); err == nil && kindOf(a)&(public|private) == 0 {
+		return &addressError{a, kindOf(a)}
 	}
 	return nil
 }

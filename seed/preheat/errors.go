@@ -9,7 +9,7 @@ import (
 // Kinds of errors, for errors.Is.
 var (
 	ErrInvalid  = errors.New("invalid")              // malformed request
-	ErrUnlisted = errors.New("registry not allowed") // not in this node's configuration
+	ErrUnlisted = errors.New("registry not allowed") // neither by this node's configuration nor by setup
 	ErrNotFound = errors.New("no such job")
 	ErrUnknown  = errors.New("no such image")             // the registry does not have it
 	ErrDenied   = errors.New("refused by the registry")   // credentials missing, wrong or expired

@@ -180,7 +180,7 @@ func (m *Manager) Create(r Request) (Job, error) {
 func (m *Manager) validate(r Request) (Request, error) {
 	r, err := r.withDefaults()
 	if name := r.Image.Registry; err == nil && !m.origin.Listed(r.Image.Ref) {
-		err = fmt.Errorf("%w: %s is not in this node's configuration: add %s=https://%s to --registry", ErrUnlisted, name, name, name)
+		err = fmt.Errorf("%w: %s", ErrUnlisted, howToAllow(name, "on this host"))
 	}
 	return r, err
 }

@@ -1,8 +1,10 @@
 package preheat
 
 import (
+	"fmt"
 	"strings"
 
+	"github.com/meshd-project/meshd/internal/clientsetup"
 	"github.com/meshd-project/meshd/internal/crashes"
 	"github.com/meshd-project/meshd/seed/unpack"
 )
@@ -12,7 +14,7 @@ var remedies = []struct {
 	cause error
 	do    string
 }{
-	{ErrUnlisted, "add the registry to the node's --registry, or stop keeping the image there"},
+	{ErrUnlisted, "run `sudo meshd setup registry HOST` on the node's host, add the registry to its --registry, or stop keeping the image there"},
 	{errCredentials, "repair the file or the credential helper that credentials= names in the node's --registry"},
 	{ErrDenied, "give the node credentials of its own that may read the image: add NAME=URL,credentials=FILE to its --registry"},
 	{ErrUnknown, "check the name and the node's credentials; if the image was deleted, push it again or stop keeping it"},
@@ -23,6 +25,11 @@ var remedies = []struct {
 	{ErrNotInScope, "keep the image with a --scope that has nodes; `meshd peers` lists seeds and zones"},
 	{crashes.ErrTooMany, "read the node's log, then keep the image again; for --preheat-image, restart the node"},
 	{ErrUnpack, "check the node's --runtime-socket, and that its runtime can pull the image"},
+}
+
+// howToAllow returns the remedy for ErrUnlisted. where names the host of the node.
+func howToAllow(registry, where string) string {
+	return fmt.Sprintf("run `%s` %s, or give the node --registry %[3]s=https://%[3]s", clientsetup.AllowCommand(registry), where, registry)
 }
 
 // Remedy takes a node's reason for not keeping an image, and returns what to do, and the cause.

@@ -93,7 +93,7 @@ func refusal(a answer, ref oci.Ref) error {
 		if ref.Model {
 			return fmt.Errorf("%w on that node: its version of meshd knows no models", ErrUnlisted)
 		}
-		return fmt.Errorf("%w on that node: add %s=https://%s to its --registry", ErrUnlisted, ref.Registry, ref.Registry)
+		return fmt.Errorf("%w on that node: %s", ErrUnlisted, howToAllow(ref.Registry, "there"))
 	case refusedUnknown:
 		return ErrNotFound
 	case refusedSkipped:
