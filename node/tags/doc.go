@@ -18,9 +18,12 @@
 // of a large mesh spread that over up to two minutes for 5,000 members, but tell news at once.
 //
 // A witness that knows less asks the registry itself. It does so only for registries that the
-// operator has configured, or that clients on the same host use. So no peer can make it send a request
-// to another host. If it cannot ask, it takes the word of a host that it trusts. After a 403 or 412, a
-// witness also asks the registry about another image. Its reply tells the host when it did so (checks.go).
+// operator has configured or allowed, or that clients on the same host use. So no peer can make it send a
+// request to another host. If it cannot ask, it takes the word of a host that it trusts. After a 403 or 412,
+// a witness also asks the registry about another image. Its reply tells the host when it did so (checks.go).
+//
+// For `meshd doctor`, a host asks its witnesses whether they can check a registry (coverage.go). Once a
+// witness may ask a registry, it has the hosts repeat the news that it has dropped (retell.go).
 //
 // A mirror of the host may have an old tag, or give a private image to all who can reach it. So what a
 // mirror has said goes only to nodes that ask for a client with the same mirrors (mirrors.go).

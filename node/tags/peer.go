@@ -104,6 +104,21 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	if err := readMessage(s, maxMessage, &sent); err != nil {
 		return err
 	}
+	switch {
+	case sent.Ability != "":
+		able, err := t.abilityFor(ctx, from, sent.Ability)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(s).Encode(reply{Ability: able})
+	case sent.Retell != "":
+		t.retell(ctx, from, sent.Retell)
+		return json.NewEncoder(s).Encode(reply{})
+	}
+	return t.answerAboutName(ctx, from, s, sent)
+}
+
+func (t *Tags) answerAboutName(ctx context.Context, from peer.ID, s io.Writer, sent question) error {
 	began := time.Now()
 	q, f, err := sent.decode()
 	if err != nil {
@@ -158,7 +173,11 @@ func (t *Tags) hear(ctx context.Context, from peer.ID, n names.Name, theirs name
 	if err == nil && theirs.Digest != "" && theirs.Version != t.cfg.Resolver.Report(n).Version {
 		t.askBack(ctx, from, n) // the registry cannot confirm a version from which the tag has moved
 	}
-	if err == nil || t.askBack(ctx, from, n) && !n.Model || errors.Is(err, names.ErrUnlisted) {
+	if err == nil || t.askBack(ctx, from, n) && !n.Model {
+		return nil
+	}
+	if errors.Is(err, names.ErrUnlisted) {
+		t.turnedAway.note(n.Registry, from)
 		return nil
 	}
 	return err

@@ -53,6 +53,7 @@ type member struct {
 	site     *site
 	host     host.Host
 	provided sync.Map
+	allowed  sync.Map // registries
 }
 
 func (m *member) Provide(key digest.Digest)  { m.provided.Store(key, nil) }
@@ -67,10 +68,17 @@ func (m *member) Find(_ context.Context, key digest.Digest, found func([]peer.Ad
 	return nil
 }
 
-func newResolver(from names.Registries) *names.Resolver {
+func (m *member) allows(registry string) bool {
+	_, ok := m.allowed.Load(registry)
+	return ok
+}
+
+func newResolver(from names.Registries) *names.Resolver { return newResolverAllowing(from, nil) }
+
+func newResolverAllowing(from names.Registries, allowed func(string) bool) *names.Resolver {
 	return names.New(names.Config{
 		GrantTTL: time.Minute, StaleTTL: time.Hour, Timeout: time.Minute, ManifestMax: 1 << 20, MaxGrants: 1000, MaxTags: 1000,
-		DefaultRegistry: app.Registry, Vouch: []string{"h.example/vouched"},
+		DefaultRegistry: app.Registry, Vouch: []string{"h.example/vouched"}, Allowed: allowed,
 		StalePrivateTTL: time.Hour, Grants: grants.Config{Share: true, SlowHash: grantstest.QuickHash},
 	}, from)
 }
@@ -89,7 +97,8 @@ func inSite(t *testing.T, test func(s *site, a, b, c *member)) {
 			}
 			client, _ := origin.New(origin.Config{Transport: s, Registries: []origin.Registry{{Host: "hangs.example"}}})
 			defer client.Close()
-			m := &member{Resolver: newResolver(client), site: s, host: h}
+			m := &member{site: s, host: h}
+			m.Resolver = newResolverAllowing(client, m.allows)
 			defer m.Close()
 			m.Tags = New(Config{Resolver: m.Resolver, Directory: m, Seeds: func() []peer.AddrInfo { return nil }}, Libp2p{Host: h})
 			m.trust()
