@@ -24,6 +24,7 @@ import (
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/history"
 	"github.com/meshd-project/meshd/node/p2p"
+	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/keep"
 	"github.com/meshd-project/meshd/seed/notify"
 	"github.com/meshd-project/meshd/seed/preheat"
@@ -44,6 +45,7 @@ type API struct {
 	Limits   *pace.Limits
 	Watch    *fleet.Watch
 	Census   *fleet.Census
+	Tags     *tags.Tags
 
 	Mirror   *mirror.Mirror
 	Clients  *clientmetrics.Metrics

@@ -11,7 +11,9 @@ import (
 func (a *API) getDoctor(w http.ResponseWriter, r *http.Request) error {
 	kept := make(chan []doctor.Check, 1)
 	go func() { kept <- doctor.CheckKept(r.Context(), a.Keeper, admin.Trusted(r)) }()
-	checks := a.Examine(r.Context())
+	coverage := make(chan []doctor.Check, 1)
+	go func() { coverage <- a.checkCoverage(r.Context()) }()
+	checks := append(a.Examine(r.Context()), <-coverage...)
 	checks = append(checks, <-kept...)
 	for i, c := range checks {
 		checks[i] = a.Reword(c)

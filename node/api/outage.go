@@ -83,11 +83,8 @@ type outagePull struct {
 	drill *names.Drill
 }
 
-// The advice of a failed check.
-const (
-	advicePreheat = "while the registry answers: meshd preheat, or meshd pin on a seed"
-	adviceLogin   = "a private image needs --credentials and an earlier pull with them from its repository on this host, or the setting share-grants or vouch"
-)
+// adviceLogin is the advice for an image that may be private.
+const adviceLogin = "a private image needs --credentials and an earlier pull with them from its repository on this host, or the setting share-grants or vouch"
 
 // run fills in the check.
 func (p *outagePull) run(ctx context.Context, platforms []string) {
@@ -96,7 +93,7 @@ func (p *outagePull) run(ctx context.Context, platforms []string) {
 	if err != nil {
 		p.Found = err.Error()
 		if len(p.Missing) > 0 {
-			p.Do = advicePreheat + "; " + adviceLogin
+			p.Do = p.api.preheatAdvice(p.image.Ref) + "; " + adviceLogin
 		}
 		return
 	}
@@ -114,7 +111,7 @@ func (p *outagePull) run(ctx context.Context, platforms []string) {
 	}
 	p.describeSuccess()
 	if problem != "" {
-		p.Level, p.AttestationsMissing, p.Do = doctor.Warn, true, advicePreheat
+		p.Level, p.AttestationsMissing, p.Do = doctor.Warn, true, p.api.preheatAdvice(p.image.Ref)
 		p.Found += "; but not for Docker 29, which pulls attestations too: " + problem
 	}
 }
@@ -143,7 +140,7 @@ func (p *outagePull) findBlobs(ctx context.Context, blobs []preheat.Layer) (prob
 	if len(incomplete) > 0 {
 		problem += " (zones that may have further hosts: " + listSome(incomplete) + ")"
 	}
-	return problem, advicePreheat
+	return problem, p.api.preheatAdvice(p.image.Ref)
 }
 
 func (p *outagePull) isMissing(d digest.Digest) bool { return slices.Contains(p.Missing, d.String()) }

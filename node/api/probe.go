@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/oci"
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/doctor"
 )
@@ -23,5 +25,7 @@ func (a *API) postRegistryProbe(w http.ResponseWriter, r *http.Request) error {
 		return admin.Errorf(http.StatusBadRequest, "%v", err)
 	}
 	p.Authorization = a.Mirror.Unseal(p.Authorization)
-	return admin.WriteJSON(w, http.StatusOK, a.Probe(r.Context(), p))
+	result := a.Probe(r.Context(), p)
+	result.Allowed = clientsetup.Allows(a.Config.Origin.SetupDir, oci.Canonical(p.Registry))
+	return admin.WriteJSON(w, http.StatusOK, result)
 }

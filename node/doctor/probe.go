@@ -52,6 +52,7 @@ type ProbeResult struct {
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 	Error    string   `json:"error,omitempty"`
 	Listed   bool     `json:"listed"`    // the registry is in the node's settings
+	Allowed  bool     `json:"allowed"`   // setup has allowed the registry
 	HasProxy bool     `json:"has_proxy"` // the node reaches registries through a proxy
 	Proxied  bool     `json:"proxied"`   // the node's own proxy serves this registry from the mesh
 }
