@@ -17,13 +17,19 @@ type plan struct {
 	prepare func() error // runs before the first file is written; may be nil
 	family  string       // see findClients
 	clients func(host) []client
+
+	named       []string // registries of the flags, besides host.named
+	isTemporary bool     // the setup lasts as long as a pod, which cannot tell the node anything
 }
 
-// apply computes all edits, shows them, writes them, lets the clients show which way pulls take,
-// prints that and what is left to do, and checks the node.
+// apply computes all edits, shows them, writes them, allows the clients' registries, lets the clients
+// show which way pulls take, prints that and what is left to do, and checks the node.
 func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) error {
 	edits, err := c.edits(p.parts)
 	if err != nil {
+		return err
+	}
+	if err := c.checkPermission(std, edits); err != nil {
 		return err
 	}
 	if p.prepare != nil && !c.DryRun {
@@ -37,6 +43,7 @@ func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) err
 		}
 	}
 	if c.Undo {
+		edits = append(edits, c.allowFound(std.Out, h, p, nil))
 		c.printNextStep(std, edits, nil)
 		return nil
 	}
@@ -45,6 +52,7 @@ func (c *common) apply(ctx context.Context, std cli.Streams, h host, p plan) err
 	}
 	h.reloads = reloadsOf(edits)
 	clients := p.clients(h)
+	edits = append(edits, c.allowFound(std.Out, h, p, clients))
 	routes := c.probe(ctx, h, withCallersRoutes(ctx, h, clients, p.family, ""))
 	printRoutes(std.Out, routes)
 	if advice := unpack.Advice(h.root); advice != "" {

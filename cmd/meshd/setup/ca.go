@@ -20,6 +20,9 @@ import (
 // caName is the name of the certificate's file in the directories of docker and the system.
 const caName = "meshd.crt"
 
+// systemDataDir is the default of --data-dir for root.
+const systemDataDir = "/var/lib/meshd"
+
 // updateTimeout is how long the program that updates the system's certificate store may run.
 const updateTimeout = 2 * time.Minute
 
@@ -39,7 +42,9 @@ func (d caDir) certificate() (path string, data []byte, err error) {
 	data, err = readFile(path)
 	switch {
 	case err != nil:
-		return path, nil, err
+		return path, nil, withSudoAdvice(err)
+	case data == nil && os.Geteuid() != 0 && exists(systemDataDir):
+		return path, nil, needsRootError{fmt.Errorf("%s does not exist, and the system's node has its CA in %s", path, systemDataDir)}
 	case data == nil:
 		return path, nil, fmt.Errorf("%s does not exist: meshd run creates it when it first starts (is --data-dir right?)", path)
 	case !isCA(data):
@@ -118,12 +123,14 @@ func (c *caInstall) putFile(std cli.Streams, path string, data []byte) (bool, er
 	old, err := readFile(path)
 	switch {
 	case err != nil:
-		return false, err
+		return false, withSudoAdvice(err)
 	case bytes.Equal(old, data):
 		fmt.Fprintf(std.Out, "%s: nothing to do\n", path)
 		return false, nil
 	case old != nil && !isCA(old):
 		return false, fmt.Errorf("%s is not a certificate of meshd: the file is not changed", path)
+	case !mayWriteIn(filepath.Dir(target(path))):
+		return false, needsRoot(path)
 	case c.Undo:
 		fmt.Fprintf(std.Out, "%s: removed\n", path)
 		return true, errors.Join(removeFile(path), removeEmpty(filepath.Dir(path)))

@@ -164,7 +164,8 @@ func newOtherRouter(h host, advice string) otherRouter {
 	return otherRouter{readLogins(h.paths(ownDockerConfigs())...).registries(), advice}
 }
 
-func (o otherRouter) registries() []string { return o.loggedIn }
+func (o otherRouter) registries() []string      { return o.loggedIn }
+func (o otherRouter) rootsRegistries() []string { return nil }
 
 func (o otherRouter) route(registry, _ string) Route {
 	r := Route{Registry: registry, PublicWay: NotChecked, PrivateWay: NotChecked, keepsLogin: "it sends its login only to the registry itself"}

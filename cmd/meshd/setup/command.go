@@ -2,8 +2,10 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/daemons"
@@ -15,6 +17,7 @@ type Command struct {
 	Containerd containerdCommand `cmd:"" help:"Make containerd, nerdctl and Kubernetes pull through meshd (hosts.toml, config.toml)."`
 	Podman     podmanCommand     `cmd:"" help:"Make podman, buildah and skopeo pull through meshd (registries.conf.d)."`
 	Crio       crioCommand       `cmd:"" help:"Make CRI-O pull through meshd (registries.conf.d)."`
+	Registry   registryCommand   `cmd:"" help:"Allow a registry on this host's node: for preheats and pins, and to check its tags for other hosts, which they need in an outage."`
 	Routes     routesCommand     `cmd:"" hidden:"" help:"Print the routes of this user's clients for the process that runs under sudo."`
 }
 
@@ -54,10 +57,12 @@ func (c *containerdCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	if c.UntilStopped && !c.DryRun && !c.Undo {
-		return c.keepUntilStopped(ctx, std, h)
-	}
-	return c.setUp(ctx, std, h)
+	return holdingOutput(std, func(std cli.Streams) error {
+		if c.UntilStopped && !c.DryRun && !c.Undo {
+			return c.keepUntilStopped(ctx, std, h)
+		}
+		return c.setUp(ctx, std, h)
+	})
 }
 
 func (c *containerdCommand) setUp(ctx context.Context, std cli.Streams, h host) error {
@@ -85,7 +90,7 @@ func (c *containerdCommand) setUp(ctx context.Context, std cli.Streams, h host) 
 	}
 	h.named.printPrice(std.Out, "containerd")
 	return c.apply(ctx, std, h, plan{
-		parts: append(parts, h.recordPart("containerd", r)), family: "containerd",
+		parts: append(parts, h.recordPart("containerd", r)), family: "containerd", isTemporary: c.UntilStopped,
 		clients: func(h host) []client { return containerdClients(ctx, h, newRouter(h)) },
 	})
 }
@@ -110,6 +115,20 @@ type registriesFlags struct {
 	Insecure []string `sep:"," placeholder:"HOST" help:"Let the node reach this registry or mirror with an unchecked certificate, or else without TLS, until --undo. It is needed if only a user's own registries.conf says insecure. May be repeated."`
 }
 
+// named returns the registries of the flags. The default of --registry, with or without further
+// registries, says nothing about which of them the host uses.
+func (f registriesFlags) named() []string {
+	named := registriesOf(f.Registry)
+	if hasDefault := slices.Equal(sortedSet(named, wellKnown), named); hasDefault {
+		named = withoutWellKnown(named)
+	}
+	return append(named, registriesOf(f.Override)...)
+}
+
+func withoutWellKnown(registries []string) []string {
+	return slices.DeleteFunc(registries, func(name string) bool { return slices.Contains(wellKnown, name) })
+}
+
 type podmanCommand struct {
 	common
 	registriesFlags
@@ -125,9 +144,12 @@ func (c *podmanCommand) Run(ctx context.Context, std cli.Streams) error {
 	if c.User {
 		h = h.forUser()
 	}
-	return c.registries(ctx, std, h, c.registriesFlags, "", plan{
-		family: "podman", clients: func(h host) []client { return podmanClients(ctx, h) },
-	})
+	p := plan{family: "podman", clients: func(h host) []client { return podmanClients(ctx, h) }}
+	err = holdingOutput(std, func(std cli.Streams) error { return c.registries(ctx, std, h, c.registriesFlags, "", p) })
+	if errors.As(err, new(needsRootError)) && !c.User {
+		return fmt.Errorf("%w. To change only your own podman, add --user instead", err)
+	}
+	return err
 }
 
 type crioCommand struct {
@@ -141,8 +163,9 @@ func (c *crioCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	return c.registries(ctx, std, h, c.registriesFlags, "systemctl reload crio", plan{
-		family: "crio", clients: func(h host) []client { return []client{crioClient(ctx, h)} },
+	p := plan{family: "crio", clients: func(h host) []client { return []client{crioClient(ctx, h)} }}
+	return holdingOutput(std, func(std cli.Streams) error {
+		return c.registries(ctx, std, h, c.registriesFlags, "systemctl reload crio", p)
 	})
 }
 
@@ -163,6 +186,7 @@ func (c *common) registries(ctx context.Context, std cli.Streams, h host, f regi
 		return err
 	}
 	p.parts = parts
+	p.named = f.named()
 	if h.userDir == "" {
 		r.NamedInsecure = sortedSet(r.NamedInsecure, registriesOf(f.Insecure))
 		r.Insecure = sortedSet(insecure, r.NamedInsecure)

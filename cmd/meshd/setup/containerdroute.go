@@ -87,7 +87,11 @@ func (c containerdRouter) table(name string) map[string]any {
 }
 
 func (c containerdRouter) registries() []string {
-	names := slices.Concat(registriesIn(c.dirs...), c.loggedIn, registriesOf(slices.Collect(maps.Keys(c.table("configs")))))
+	return slices.Concat(c.rootsRegistries(), c.loggedIn)
+}
+
+func (c containerdRouter) rootsRegistries() []string {
+	names := slices.Concat(registriesIn(c.dirs...), registriesOf(slices.Collect(maps.Keys(c.table("configs")))))
 	if c.root == "/" && exists(containerdSocket) {
 		names = append(names, registriesOfImages(c.images())...)
 	}

@@ -93,6 +93,18 @@ func (h host) storedImages() []string {
 
 func (c containersRouter) registries() []string { return c.used }
 
+// rootsRegistries leaves out setup's own entries, because those include its default registries.
+func (c containersRouter) rootsRegistries() []string {
+	if c.system != nil {
+		return c.system.rootsRegistries()
+	}
+	names := slices.Concat(
+		registriesOf(slices.Collect(maps.Keys(c.users))), registriesIn(c.path(containersCertsDir)),
+		registriesOfImages(daemons.StoredImages(c.path(containersStorage))),
+	)
+	return slices.DeleteFunc(names, func(name string) bool { return c.all.entry(name).Blocked })
+}
+
 // setup returns a command for all registries that the host uses, because --registry replaces the
 // list of the last setup.
 func (c containersRouter) setup(registry string, args ...string) string {

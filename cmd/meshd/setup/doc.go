@@ -18,6 +18,8 @@
 //	block.go            edits of TOML files that leave all other bytes as they are
 //	mirrors.go          where meshd belongs among the mirrors that a client has
 //	record.go           what setup tells the node
+//	allow.go            which registries it allows; meshd setup registry
+//	needsroot.go        what a user without sudo is told
 //	probe.go            --check, and whether the mirror responds
 //	ca.go               meshd ca
 //

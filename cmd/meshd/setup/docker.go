@@ -37,7 +37,7 @@ func (c *dockerCommand) Run(ctx context.Context, std cli.Streams) error {
 			return err
 		}
 		if c.Undo && daemon.Network == daemons.NoNetwork {
-			fmt.Fprintln(std.Out, "note: without sudo, this undoes only the setup of a rootless docker")
+			fmt.Fprintln(std.Out, "note: run this command with sudo for the system's docker. Without sudo, it undoes only the setup of a rootless docker")
 		}
 		h = h.forRootless(daemon.Network)
 	}

@@ -35,15 +35,18 @@ func newDockerRouter(ctx context.Context, h host, install dockerInstall, daemon 
 
 func (d dockerRouter) setup(args ...string) string { return d.command("docker", args...) }
 
-func (d dockerRouter) registries() []string {
+func (d dockerRouter) registries() []string { return slices.Concat(d.rootsRegistries(), d.loggedIn) }
+
+// rootsRegistries counts the images too, because whoever may use the system's docker is as good as root.
+func (d dockerRouter) rootsRegistries() []string {
 	insecure, _ := d.settings.insecure()
 	configured := slices.DeleteFunc(append(insecure, registriesIn(d.install.certs)...), func(name string) bool {
 		return slices.ContainsFunc(d.mirrors(), func(m hostmirrors.Mirror) bool { return isRegistry(m, name) })
 	})
 	if d.daemon.Version == "" {
-		return slices.Concat(configured, d.loggedIn)
+		return configured
 	}
-	return slices.Concat(configured, d.loggedIn, registriesOfImages(d.images()))
+	return slices.Concat(configured, registriesOfImages(d.images()))
 }
 
 func (d dockerRouter) route(registry, _ string) Route {

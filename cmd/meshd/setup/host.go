@@ -50,13 +50,15 @@ func (c *common) host() (host, error) {
 	addr := net.JoinHostPort(name, port)
 	h := host{
 		root: c.Root, addr: addr, local: addr, mirrorsFrom: c.MirrorsFrom,
-		setupDir: cmp.Or(c.SetupDir, clientsetup.DefaultDir), dataDir: c.DataDir, copyProxy: c.CopyProxy && !c.Undo,
+		setupDir: setupDirOrDefault(c.SetupDir), dataDir: c.DataDir, copyProxy: c.CopyProxy && !c.Undo,
 	}
 	if len(h.mirrorsFrom) == 0 {
 		h.mirrorsFrom = hostmirrors.DefaultPaths()
 	}
 	return h, nil
 }
+
+func setupDirOrDefault(dir string) string { return cmp.Or(dir, clientsetup.DefaultDir) }
 
 func (h host) path(p string) string { return filepath.Join(h.root, p) }
 func (h host) url() string          { return "http://" + h.addr }

@@ -25,6 +25,7 @@ type fakeClient struct {
 }
 
 func (*fakeClient) registries() []string        { return nil }
+func (*fakeClient) rootsRegistries() []string   { return nil }
 func (f *fakeClient) route(_, _ string) Route   { return f.files }
 func (*fakeClient) Check(context.Context) error { return nil }
 

@@ -88,6 +88,9 @@ type fault struct{ why, command string }
 type router interface {
 	// registries returns the names that the host's logins, settings and images have.
 	registries() []string
+	// rootsRegistries returns the names in the system's settings and images, which only root can
+	// change.
+	rootsRegistries() []string
 	// route returns the unchecked route for a repository, or for the whole registry if repository
 	// is "".
 	route(registry, repository string) Route

@@ -1,0 +1,100 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
+)
+
+// A user who has forgotten sudo is told just that, without notes and diffs. But some users may run
+// setup without sudo: the files are their own, or nothing changes. So the edits decide.
+
+// needsRootError says that only root may read or change a file.
+type needsRootError struct{ cause error }
+
+func (e needsRootError) Error() string { return "run this command with sudo (" + e.cause.Error() + ")" }
+func (e needsRootError) Unwrap() error { return e.cause }
+
+// needsRoot returns the error for a file that this user may not change.
+func needsRoot(path string) error {
+	return needsRootError{fmt.Errorf("%s: %w", path, fs.ErrPermission)}
+}
+
+// withSudoAdvice turns a denied permission into a needsRootError, unless this is root.
+func withSudoAdvice(err error) error {
+	var denied *fs.PathError
+	if os.Geteuid() == 0 || !errors.Is(err, fs.ErrPermission) || !errors.As(err, &denied) {
+		return err
+	}
+	return needsRoot(denied.Path)
+}
+
+// isPermitted reports whether this user may write an edit.
+func (e edit) isPermitted() bool {
+	if e.link {
+		return !e.changes() || mayWriteIn(filepath.Dir(e.path))
+	}
+	return !e.changes() || mayWriteIn(filepath.Dir(target(e.path)))
+}
+
+// mayWriteIn reports whether this user may replace files in a folder, or may create the folder.
+func mayWriteIn(dir string) bool {
+	err := unix.Access(dir, unix.W_OK)
+	if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+		return mayWriteIn(filepath.Dir(dir))
+	}
+	return os.Geteuid() == 0 || !errors.Is(err, fs.ErrPermission)
+}
+
+// heldOutput keeps back what is written to it, until release.
+type heldOutput struct {
+	to   io.Writer
+	held *bytes.Buffer // nil after release
+}
+
+func (o *heldOutput) Write(p []byte) (int, error) {
+	if o.held != nil {
+		return o.held.Write(p)
+	}
+	return o.to.Write(p)
+}
+
+func (o *heldOutput) release() {
+	if o.held != nil {
+		_, _ = o.held.WriteTo(o.to) // a closed output fails the next Write too
+		o.held = nil
+	}
+}
+
+// holdingOutput runs a setup. Its output appears after checkPermission, or else at its end. If the
+// setup needs root, the error is all that the user sees.
+func holdingOutput(std cli.Streams, setUp func(cli.Streams) error) error {
+	out := &heldOutput{std.Out, new(bytes.Buffer)}
+	err := withSudoAdvice(setUp(cli.Streams{Out: out, Err: std.Err}))
+	if !errors.As(err, new(needsRootError)) {
+		out.release()
+	}
+	return err
+}
+
+// checkPermission returns an error unless this user may write all edits. Otherwise it releases the
+// output.
+func (c *common) checkPermission(std cli.Streams, edits []edit) error {
+	for _, e := range edits {
+		if !c.DryRun && !e.isPermitted() {
+			return needsRoot(e.path)
+		}
+	}
+	if out, ok := std.Out.(*heldOutput); ok {
+		out.release()
+	}
+	return nil
+}
