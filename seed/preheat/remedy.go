@@ -29,7 +29,7 @@ var remedies = []struct {
 
 // howToAllow returns the remedy for ErrUnlisted. where names the host of the node.
 func howToAllow(registry, where string) string {
-	return fmt.Sprintf("run `%s` %s, or give the node --registry %[3]s=https://%[3]s", clientsetup.AllowCommand(registry), where, registry)
+	return fmt.Sprintf("run `%s` %s, or add %[3]s=https://%[3]s to the node's --registry", clientsetup.AllowCommand(registry), where, registry)
 }
 
 // Remedy takes a node's reason for not keeping an image, and returns what to do, and the cause.
