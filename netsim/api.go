@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"fmt"
 	"io"
 
 	"github.com/meshd-project/meshd/netsim/quantity"
@@ -130,6 +131,20 @@ func (s *Scenario) Given(field string) bool { return s.spec().Given(field) }
 // it.
 func (s *Scenario) Refuse(field, format string, args ...any) error {
 	return s.spec().FieldError(field, format, args...)
+}
+
+// WriteWarnings writes a line for each value of the runs that is valid, but may not mean what its
+// author wanted. It names a value once, however many runs of a file have it.
+func WriteWarnings(w io.Writer, runs ...*Scenario) {
+	written := map[string]bool{}
+	for _, s := range runs {
+		for _, warning := range s.spec().Warnings() {
+			if text := warning.Error(); !written[text] {
+				written[text] = true
+				fmt.Fprintf(w, "warning: %s\n", text)
+			}
+		}
+	}
 }
 
 // Slower returns the same experiment on a network whose rates are all divided by factor, with all

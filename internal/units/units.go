@@ -8,6 +8,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // Bytes is a size. Its text is a number with an optional unit: B, K/Ki/KB/KiB, M, G, T. KB, MB, GB
@@ -54,16 +55,50 @@ var errNumber = errors.New("not a number of at least 0 with a known unit")
 // bytes.
 func Size(s string) (float64, error) { return parse(s, byteUnits) }
 
-// PerSecond parses a rate without its "/s" into bytes. Mb with this very spelling means megabits,
-// like Mbit; MB and mb are megabytes.
+// PerSecond parses the text of a Rate into bytes a second. A simulation may use fractions of a byte.
 func PerSecond(s string) (float64, error) {
-	if n := len(s); n > 2 && s[n-1] == 'b' && strings.IndexByte("KMGT", s[n-2]) >= 0 {
-		s += "it"
-	}
-	if v, err := parse(s, bitUnits); err == nil {
+	amount := rateAmount(s)
+	if v, err := parse(amount, bitUnits); err == nil {
 		return v, nil
 	}
-	return parse(s, byteUnits)
+	return parse(amount, byteUnits)
+}
+
+// rateAmount returns the text of a rate without its "/s" or "ps", and with bits spelled out. Mb with
+// this very spelling means megabits, like Mbit; MB and mb are megabytes.
+func rateAmount(s string) string {
+	s = strings.TrimSuffix(strings.TrimSpace(s), "/s")
+	if number, ok := strings.CutSuffix(s, "bps"); ok {
+		return number + "bit"
+	}
+	if number, ok := strings.CutSuffix(s, "Bps"); ok {
+		return number + "B"
+	}
+	if n := len(s); n > 2 && s[n-1] == 'b' && strings.IndexByte("KMGT", s[n-2]) >= 0 {
+		return s + "it"
+	}
+	return s
+}
+
+// RateWarning returns a sentence about a rate that is read as bytes although its author may have
+// meant bits, such as 100mb/s or 100. For all other texts it returns "".
+func RateWarning(s string) string {
+	if v, err := PerSecond(s); err != nil || v == 0 {
+		return ""
+	}
+	amount := strings.TrimSpace(rateAmount(s))
+	number := strings.TrimRightFunc(amount, unicode.IsLetter)
+	prefix, lowerB := strings.CutSuffix(amount[len(number):], "b")
+	if !lowerB && number != amount {
+		return ""
+	}
+	number = strings.TrimSpace(number)
+	decimal, binary := strings.CutSuffix(strings.ToUpper(prefix), "I")
+	bytes := decimal + "B/s"
+	if binary {
+		bytes = decimal + "iB/s"
+	}
+	return fmt.Sprintf("%q is read as bytes, not bits: write %s%s for bytes, or %s%sbit/s for bits", s, number, bytes, number, decimal)
 }
 
 // parse parses a number that is followed by one of the units in table, in upper or lower case. If
@@ -139,13 +174,7 @@ func (r Rate) Both() string {
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (r *Rate) UnmarshalText(text []byte) error {
-	amount := strings.TrimSuffix(strings.TrimSpace(string(text)), "/s")
-	if bits, ok := strings.CutSuffix(amount, "bps"); ok {
-		amount = bits + "bit"
-	} else if bytes, ok := strings.CutSuffix(amount, "Bps"); ok {
-		amount = bytes + "B"
-	}
-	v, err := PerSecond(amount)
+	v, err := PerSecond(string(text))
 	if err != nil || v >= math.MaxInt64 {
 		return fmt.Errorf("%q is not a rate such as 100MB/s or 100Mbit/s", text)
 	}

@@ -92,3 +92,24 @@ func FuzzParseBytes(f *testing.F) {
 		}
 	})
 }
+
+func TestRateWarning(t *testing.T) {
+	for text, want := range map[string]string{
+		"100mb/s":  "write 100MB/s for bytes, or 100Mbit/s for bits",
+		"1.5 gb":   "write 1.5GB/s for bytes, or 1.5Gbit/s for bits",
+		"64kb/s":   "write 64KB/s for bytes, or 64Kbit/s for bits",
+		"100Mib/s": "write 100MiB/s for bytes, or 100Mbit/s for bits",
+		"100Mb /s": "write 100MB/s for bytes, or 100Mbit/s for bits",
+		"1e6":      "write 1e6B/s for bytes, or 1e6bit/s for bits",
+		"100Mb/s":  "",
+		"100mbps":  "",
+		"100MB/s":  "",
+		"100M":     "",
+		"0":        "",
+		"a lamb":   "",
+	} {
+		if _, got, _ := strings.Cut(RateWarning(text), ": "); got != want {
+			t.Errorf("%q: advice %q, want %q", text, got, want)
+		}
+	}
+}

@@ -13,7 +13,8 @@ import (
 // Bytes is a number of bytes. In a scenario: "1.28GB", "64MiB", "4096".
 type Bytes int64
 
-// Rate is bytes per second. For some fields 0 means no limit. In a scenario: "250MB/s", "1Gbit/s".
+// Rate is bytes per second. For some fields 0 means no limit. In a scenario: "250MB/s", "1Gbit/s",
+// "100Mbps".
 type Rate float64
 
 // Duration is a span of virtual time. In a scenario: "30ms", "1m30s".
@@ -42,16 +43,12 @@ const (
 	maxDuration = 1000 * time.Hour
 )
 
-// UnmarshalText reads a rate.
+// UnmarshalText reads a rate as the settings of a node do.
 func (r *Rate) UnmarshalText(text []byte) error {
-	s, ok := strings.CutSuffix(string(text), "/s")
-	if !ok && s != "0" {
-		return fmt.Errorf("%q is not a rate: it has no /s", text)
-	}
-	v, err := units.PerSecond(s)
+	v, err := units.PerSecond(string(text))
 	switch {
 	case err != nil:
-		return fmt.Errorf("%q is %w", text, err)
+		return fmt.Errorf("%q is not a rate of at least 0, such as 100MB/s or 100Mbit/s", text)
 	case v > maxRate:
 		return fmt.Errorf("%q is more than a network carries", text)
 	}

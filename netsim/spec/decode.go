@@ -8,14 +8,18 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/meshd-project/meshd/internal/units"
+	"github.com/meshd-project/meshd/netsim/quantity"
 )
 
 // decoder fills a Scenario from YAML. Unlike yaml.Unmarshal it refuses unknown fields and zeros in
 // fields with the tag check:"positive", and it records the line of each field, so that a later check
 // can name it.
 type decoder struct {
-	file  string
-	lines map[string]int
+	file     string
+	lines    map[string]int
+	warnings []error
 }
 
 func (d *decoder) errorAt(n *yaml.Node, field, format string, args ...any) error {
@@ -38,6 +42,9 @@ func (d *decoder) decode(n *yaml.Node, v reflect.Value, field string) error {
 		if err := u.UnmarshalText([]byte(n.Value)); err != nil {
 			return d.errorAt(n, field, "%v", err)
 		}
+		if _, isRate := u.(*quantity.Rate); isRate {
+			d.checkRate(n, field)
+		}
 		return nil
 	}
 	switch v.Kind() {
@@ -49,6 +56,13 @@ func (d *decoder) decode(n *yaml.Node, v reflect.Value, field string) error {
 		return d.decodeMap(n, v, field)
 	default:
 		return d.decodeScalar(n, v, field)
+	}
+}
+
+// checkRate adds a warning if the author of a rate may have meant bits.
+func (d *decoder) checkRate(n *yaml.Node, field string) {
+	if warning := units.RateWarning(n.Value); warning != "" {
+		d.warnings = append(d.warnings, d.errorAt(n, field, "%s", warning))
 	}
 }
 

@@ -41,3 +41,6 @@ func (s *Scenario) Given(field string) bool {
 	_, ok := s.lines[field]
 	return ok
 }
+
+// Warnings returns an *Error for each valid value that may not mean what its author wanted.
+func (s *Scenario) Warnings() []error { return s.warnings }

@@ -93,7 +93,7 @@ func build(file string, root *yaml.Node) (*Scenario, error) {
 	if err := d.decode(root, reflect.ValueOf(&s).Elem(), ""); err != nil {
 		return nil, err
 	}
-	s.file, s.lines = file, d.lines
+	s.file, s.lines, s.warnings = file, d.lines, d.warnings
 	if err := s.complete(); err != nil {
 		return nil, err
 	}

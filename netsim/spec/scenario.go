@@ -60,9 +60,10 @@ type Scenario struct {
 	// Goals are what a run with meshd has to reach, such as the longest time for the last host.
 	Goals report.Goals
 
-	rollout *Rollout // the one that this run plays
-	file    string
-	lines   map[string]int
+	rollout  *Rollout // the one that this run plays
+	file     string
+	lines    map[string]int
+	warnings []error
 }
 
 // Link is the rate at which a host can send (Up) and receive (Down).

@@ -43,6 +43,7 @@ func Command(t *testing.T, args []string, out, progress io.Writer) error {
 	if err != nil {
 		return err
 	}
+	netsim.WriteWarnings(progress, scenarios...)
 	if err := SetLog(c.Log, c.Level); err != nil {
 		return err
 	}

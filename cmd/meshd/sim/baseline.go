@@ -18,7 +18,7 @@ type baselineCommand struct {
 // Run runs every scenario with every system. For a rival that cannot run a scenario it reports the
 // reason.
 func (c *baselineCommand) Run(ctx context.Context, std cli.Streams) error {
-	runs, err := find(c.Files)
+	runs, err := find(std, c.Files)
 	if err != nil {
 		return err
 	}

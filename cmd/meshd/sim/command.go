@@ -55,9 +55,9 @@ func (f *engineFlags) options() netsim.Options {
 	return netsim.Options{Seed: f.Seed, Workers: f.Workers}
 }
 
-// find reads the scenario files or ready-made scenarios with these names. Commands call it before
-// the first run, so that a mistake in any scenario shows at once.
-func find(names []string) ([]*netsim.Scenario, error) {
+// find reads the scenario files or ready-made scenarios with these names, and prints their warnings.
+// Commands call it before the first run, so that a mistake in any scenario shows at once.
+func find(std cli.Streams, names []string) ([]*netsim.Scenario, error) {
 	var runs []*netsim.Scenario
 	for _, name := range names {
 		some, err := netsim.Find(name)
@@ -72,6 +72,7 @@ func find(names []string) ([]*netsim.Scenario, error) {
 		}
 		runs = append(runs, some...)
 	}
+	netsim.WriteWarnings(std.Err, runs...)
 	return runs, nil
 }
 

@@ -54,7 +54,7 @@ func (c *exploreCommand) Run(ctx context.Context, std cli.Streams) error {
 	if len(c.Files) > 0 {
 		judge = c.judgeFiles
 	}
-	verdicts, err := judge(ctx)
+	verdicts, err := judge(ctx, std)
 	err = errors.Join(err, c.print(std, verdicts))
 	failed := explore.Failed(verdicts)
 	if err == nil && c.Shrink != "" {
@@ -69,7 +69,7 @@ func (c *exploreCommand) Run(ctx context.Context, std cli.Streams) error {
 	return err
 }
 
-func (c *exploreCommand) judgeFleets(ctx context.Context) ([]explore.Verdict, error) {
+func (c *exploreCommand) judgeFleets(ctx context.Context, _ cli.Streams) ([]explore.Verdict, error) {
 	fleets, err := explore.Fleets(c.First, c.Count, c.Family)
 	if err != nil {
 		return nil, err
@@ -87,8 +87,8 @@ func (c *exploreCommand) judgeFleets(ctx context.Context) ([]explore.Verdict, er
 	return explore.JudgeAll(ctx, fleets, c.Workers)
 }
 
-func (c *exploreCommand) judgeFiles(ctx context.Context) ([]explore.Verdict, error) {
-	runs, err := find(c.Files)
+func (c *exploreCommand) judgeFiles(ctx context.Context, std cli.Streams) ([]explore.Verdict, error) {
+	runs, err := find(std, c.Files)
 	if err != nil {
 		return nil, err
 	}

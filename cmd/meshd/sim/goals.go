@@ -22,7 +22,7 @@ type goalsCommand struct {
 
 // Run runs the scenarios that have goals and prints one table. It fails if a goal is missed.
 func (c *goalsCommand) Run(ctx context.Context, std cli.Streams) error {
-	runs, err := c.runs()
+	runs, err := c.runs(std)
 	if err != nil {
 		return err
 	}
@@ -57,12 +57,12 @@ func (c *goalsCommand) Run(ctx context.Context, std cli.Streams) error {
 
 // runs returns the runs that have goals: those of the named scenarios, or of all ready-made ones
 // if none is named.
-func (c *goalsCommand) runs() ([]*netsim.Scenario, error) {
+func (c *goalsCommand) runs(std cli.Streams) ([]*netsim.Scenario, error) {
 	names := c.Names
 	if len(names) == 0 {
 		names = netsim.Ready()
 	}
-	all, err := find(names)
+	all, err := find(std, names)
 	if err != nil {
 		return nil, err
 	}

@@ -64,7 +64,7 @@ func (c *labCommand) Run(ctx context.Context, std cli.Streams) error {
 	default:
 		c.Files = lab.Ready()
 	}
-	runs, err := find(c.Files)
+	runs, err := find(std, c.Files)
 	if err != nil {
 		return err
 	}

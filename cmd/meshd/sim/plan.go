@@ -49,7 +49,7 @@ func (c *planCommand) Validate() error {
 
 // Run makes the plan and prints it.
 func (c *planCommand) Run(ctx context.Context, std cli.Streams) error {
-	rollouts, text, err := c.rollouts(ctx)
+	rollouts, text, err := c.rollouts(ctx, std)
 	if err != nil {
 		return err
 	}
@@ -82,9 +82,9 @@ func (c *planCommand) Run(ctx context.Context, std cli.Streams) error {
 }
 
 // rollouts returns the runs to plan and, if they come from the mesh, the text of their file.
-func (c *planCommand) rollouts(ctx context.Context) ([]*netsim.Scenario, []byte, error) {
+func (c *planCommand) rollouts(ctx context.Context, std cli.Streams) ([]*netsim.Scenario, []byte, error) {
 	if c.File != "" {
-		runs, err := find([]string{c.File})
+		runs, err := find(std, []string{c.File})
 		return runs, nil, err
 	}
 	admin, err := client.New(client.Config{

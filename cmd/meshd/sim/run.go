@@ -47,7 +47,7 @@ func (c *runCommand) Validate() error {
 
 // Run runs the scenarios in order and prints the results of those that ended.
 func (c *runCommand) Run(ctx context.Context, std cli.Streams) error {
-	runs, err := find(c.Files)
+	runs, err := find(std, c.Files)
 	if err != nil {
 		return err
 	}
