@@ -93,3 +93,25 @@ func TestMeasuredResult(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+// A seed among the hosts is one machine. It pulls once, and its time counts in every system.
+func TestSeedsAmongHosts(t *testing.T) {
+	s, p := script(t, `
+zones: [{name: a, hosts: 3, seeds_among_hosts: 1, unreachable: 100%}, {name: b, hosts: 1, seeds_among_hosts: 1}]
+arrivals: [{kind: at_once}, {kind: at_once, seeds: true, at: 9s}]
+`)
+	if len(p.Nodes) != 4 {
+		t.Fatalf("nodes: %+v", p.Nodes)
+	}
+	for i, n := range p.Nodes {
+		if n.Seed != (i >= 2) || !n.Judged || n.Arrives != 0 {
+			t.Errorf("%+v", n)
+		}
+	}
+	for _, system := range Systems {
+		r, err := s.Run(t.Context(), Options{System: system})
+		if err != nil || r.Completed != 4 || r.IntoZone["b"] < 1 {
+			t.Errorf("%s: %v, %+v", system, err, r)
+		}
+	}
+}

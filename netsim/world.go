@@ -87,7 +87,10 @@ func (w *world) fillDisks() {
 // fillCaches puts a layer on the disks of some nodes of a zone, which have announced it.
 func (w *world) fillCaches(b int32, c spec.Cached) {
 	for n, i := range w.Topo.Zones[w.Topo.Scenario.ZoneIndex(c.Zone)] {
-		if seed := w.Topo.Nodes[i].Seed; seed && c.Seeds || !seed && n < c.Hosts {
+		node := &w.Topo.Nodes[i]
+		asSeed := node.Seed && c.Seeds
+		asHost := node.Host && n < c.Hosts
+		if asSeed || asHost {
 			w.fillDisk(i, b, 1)
 			w.discovery.announce(vnet.Update{Kind: updateHoldingGlobal, Node: i, Blob: b})
 		}

@@ -108,13 +108,13 @@ func needsCopy(s *netsim.Scenario, z netsim.Zone) bool {
 	home := func(z netsim.Zone) bool { return z.Name == s.Origin.Zone }
 	seedsPull := slices.ContainsFunc(s.Arrivals, func(a netsim.Arrival) bool { return a.Seeds })
 	switch {
-	case home(z) && z.Seeds > 0 && len(s.Faults) == 0:
+	case home(z) && z.AllSeeds() > 0 && len(s.Faults) == 0:
 		return false
 	case z.Hosts > 0 || seedsPull:
 		return true
 	}
 	return !slices.ContainsFunc(s.Zones, func(o netsim.Zone) bool {
-		return o.Seeds > 0 && (o.Hosts > 0 || home(o))
+		return o.AllSeeds() > 0 && (o.Hosts > 0 || home(o))
 	})
 }
 

@@ -50,7 +50,7 @@ func (l *labRun) forecast(ctx context.Context) (*Forecast, error) {
 
 // makePlan asks the first host, as `meshd sim plan --image` does.
 func (l *labRun) makePlan(ctx context.Context, image string) (*Forecast, error) {
-	n := l.hosts.all[slices.IndexFunc(l.hosts.all, func(h *host) bool { return !h.Seed })]
+	n := l.hosts.all[slices.IndexFunc(l.hosts.all, func(h *host) bool { return h.script.Host })]
 	text, err := plan.Survey(ctx, func(ctx context.Context, path string, out any) error {
 		return testbed.GetJSON(ctx, n.HTTP, "http://"+n.Admin+path, out)
 	}, plan.Question{Image: image})

@@ -186,7 +186,7 @@ func (l *labRun) play(ctx context.Context, img *testbed.Image) (c *clients, befo
 		before = l.usage()
 	})
 	for i, node := range l.script.Nodes {
-		if node.Arrives < 0 || l.opts.system() == systemChain && node.Seed {
+		if node.Arrives < 0 || l.opts.system() == systemChain && !node.Host {
 			continue
 		}
 		pulls.Go(func() {

@@ -112,9 +112,14 @@ func sumLacking(s *netsim.Scenario, z *netsim.Zone, times func(hosts int) int) (
 		}
 		hosts := z.Hosts
 		for _, c := range l.Cached {
-			if c.Zone == z.Name {
-				hosts = min(hosts, max(z.Hosts-c.Hosts, 0))
+			if c.Zone != z.Name {
+				continue
 			}
+			have := c.Hosts
+			if c.Seeds {
+				have += z.SeedsAmongHosts
+			}
+			hosts = min(hosts, max(z.Hosts-have, 0))
 		}
 		n += int64(l.Size) * int64(l.Count) * int64(times(hosts))
 	}

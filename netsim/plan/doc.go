@@ -2,6 +2,7 @@
 // between sites without meshd, with the mesh as it is, and with other seeds.
 //
 //	survey.go    asks a node about its mesh
+//	roles.go     decides which seeds pull like other hosts
 //	traffic.go   adds up the traffic that the hosts report
 //	rates.go     decides which links were full, and so have a known speed
 //	file.go      writes the survey as a scenario, with each value marked as measured or assumed

@@ -89,6 +89,7 @@ func zoneName(name string) string { return strconv.Quote(cmp.Or(name, "(no zone)
 
 // file returns the survey as a scenario file.
 func (s *survey) file() []byte {
+	s.setRoles()
 	f := &scenarioFile{}
 	f.put("", "# A mesh as meshd sim plan found it. Put in the values that you know. A value counts as")
 	f.put("", "# a guess while it equals its entry under \"assumed\". To confirm it, delete that entry.")
@@ -130,19 +131,21 @@ func (s *survey) writeSettings(f *scenarioFile) {
 
 func (s *survey) writeZones(f *scenarioFile) {
 	f.put("", "zones:")
+	if note := s.seedsNote(); note != "" {
+		f.put("", "%s%s", warningPrefix, note)
+	}
 	lines := s.lineInto()
 	for _, z := range s.Zones {
-		hosts := z.Hosts - z.Seeds
 		f.put("", "  - name: %s", zoneName(z.Name))
 		mark := measured
 		if slices.Contains(s.Incomplete, z.Name) {
 			mark = assumed
 			f.put("", "%sZone %s may have more hosts: its known nodes do not answer, or are too old to list the others.", warningPrefix, zoneName(z.Name))
 		}
-		f.put(mark, "    hosts: %d", hosts)
-		f.put(measured, "    seeds: %d", z.Seeds)
-		if n := s.unreachable(z.Name); n > 0 && hosts > 0 {
-			f.put(measured, "    unreachable: %.1f%%", 100*min(float64(n)/float64(hosts), 1))
+		f.put(mark, "    hosts: %d", s.pullers(z))
+		s.writeSeeds(f, z)
+		if n, ordinary := s.unreachable(z.Name), z.Hosts-z.Seeds; n > 0 && ordinary > 0 {
+			f.put(measured, "    unreachable: %.1f%%", 100*min(float64(n)/float64(ordinary), 1))
 		}
 		f.putRTT("    rtt: ", s.rtt(z.Name, z.Name), 500*time.Microsecond)
 		link, in := s.link(z.Name), lines[z.Name]
@@ -154,13 +157,26 @@ func (s *survey) writeZones(f *scenarioFile) {
 		}
 		f.putRate("    in", in)
 		f.putRate("    out", out)
-		f.putLimits("    limits", s.limits(z.Name, false))
-		f.putLimits("    seed_limits", s.limits(z.Name, true))
+		f.putLimits("    limits", s.hostLimits(z.Name))
+		f.putLimits("    seed_limits", s.withRole(z.Name, pullingSeed, untriedSeed, separateSeed).limits())
 		f.put("", "    assumed:")
 		f.putGuess("      link", link)
 		f.putGuess("      in", in)
 		f.putGuess("      out", out)
 	}
+}
+
+// writeSeeds writes how many seeds of a zone are among its hosts, and how many come in addition.
+func (s *survey) writeSeeds(f *scenarioFile, z surveyedZone) {
+	separate := len(s.withRole(z.Name, separateSeed))
+	if among := z.Seeds - separate; among > 0 {
+		mark := measured + ": their clients have pulled"
+		if len(s.withRole(z.Name, untriedSeed)) > 0 {
+			mark = assumed + ": their clients pull too"
+		}
+		f.put(mark, "    seeds_among_hosts: %d", among)
+	}
+	f.put(measured, "    seeds: %d", separate)
 }
 
 func (s *survey) writePairs(f *scenarioFile) {
@@ -193,8 +209,8 @@ func (s *survey) layers() (name string, layers []layer, mark string) {
 func (s *survey) pullingZones() (names []string, hosts int, mark string) {
 	for _, all := range []bool{s.Image != nil, true} {
 		for _, z := range s.Zones {
-			if z.Hosts > z.Seeds && (all || z.Day.Pulled > 0) {
-				names, hosts = append(names, zoneName(z.Name)), hosts+z.Hosts-z.Seeds
+			if n := s.pullers(z); n > 0 && (all || z.Day.Pulled > 0) {
+				names, hosts = append(names, zoneName(z.Name)), hosts+n
 			}
 		}
 		if all {

@@ -157,9 +157,10 @@ func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
 		p.Rollout = r.Image
 	}
 	if p.factor > 1 {
+		small := shrink(s, p.factor)
 		p.Notes = append(p.Notes, fmt.Sprintf("Scaled down to %d of %d hosts. With meshd, the whole fleet takes somewhat longer.",
-			countHosts(shrink(s, p.factor)), p.Hosts))
-		if slices.ContainsFunc(s.Zones, func(z netsim.Zone) bool { return allBehindNAT(&z) }) {
+			countHosts(small), p.Hosts))
+		if slices.ContainsFunc(small.Zones, func(z netsim.Zone) bool { return allBehindNAT(&z) }) {
 			p.Notes = append(p.Notes, "In the whole fleet, more of the hosts behind NAT may turn to the registry. meshd sim run plays all hosts.")
 		}
 	}
@@ -192,13 +193,13 @@ func pulledBytes(s *netsim.Scenario) (n int64) {
 func placements(s *netsim.Scenario) [][]int {
 	all := make([][]int, 5)
 	for _, z := range s.Zones {
-		counts := []int{z.Seeds, 0, 0, 1, 2}
+		counts := []int{z.AllSeeds(), 0, 0, 1, 2}
 		if z.Name == cmp.Or(s.Origin.Zone, s.Zones[0].Name) {
 			counts[2] = 1
 		}
 		for i, n := range counts {
-			if z.Hosts == 0 || z.Unreachable > 0 && n < z.Seeds { // such hosts may need them to forward
-				n = z.Seeds
+			if z.Hosts == 0 || z.Unreachable > 0 && n < z.AllSeeds() { // such hosts may need them to forward
+				n = z.AllSeeds()
 			}
 			all[i] = append(all[i], n)
 		}
@@ -210,6 +211,19 @@ func placements(s *netsim.Scenario) [][]int {
 		}
 	}
 	return distinct
+}
+
+// withSeeds returns a copy of a scenario with so many seeds in each zone. A host that is no longer a
+// seed goes on pulling, and a new seed gets a machine of its own.
+func withSeeds(s *netsim.Scenario, seeds []int) *netsim.Scenario {
+	placed := *s
+	placed.Zones = slices.Clone(s.Zones)
+	for i, n := range seeds {
+		z := &placed.Zones[i]
+		z.SeedsAmongHosts = min(z.SeedsAmongHosts, n)
+		z.Seeds = n - z.SeedsAmongHosts
+	}
+	return &placed
 }
 
 const (
@@ -242,13 +256,14 @@ func (p *planner) simulate(ctx context.Context, name, system string, seeds []int
 
 // play runs one rollout with the seeds of a case, and sets the case's figures for a rollout.
 func (p *planner) play(ctx context.Context, c *Case, whole *netsim.Scenario, system string) error {
-	s, mesh := shrink(whole, p.factor), system == "meshd"
+	mesh := system == "meshd"
+	if mesh {
+		whole = withSeeds(whole, c.Seeds)
+	}
+	s := shrink(whole, p.factor)
 	s.Name, s.Limit, s.Settle = c.Name, netsim.Duration(limit), max(s.Settle, netsim.Duration(settle))
 	s.Faults, s.Liars, s.Warm, s.Churn = nil, nil, nil, netsim.Churn{}
 	if mesh {
-		for z := range s.Zones {
-			s.Zones[z].Seeds = c.Seeds[z]
-		}
 		narrowForNAT(s, whole)
 	} else {
 		narrow(s, whole)

@@ -84,6 +84,7 @@ func TestScaledPlanHasTheBytesOfTheWholeFleet(t *testing.T) {
 	for name, zones := range map[string]string{
 		"behind NAT":             "{name: hq, hosts: 1, seeds: 1}, " + homes + "unreachable: 100%}",
 		"behind NAT with a seed": "{name: hq, hosts: 1, seeds: 1}, " + homes + "unreachable: 100%, seeds: 1}",
+		"seeds among the hosts":  "{name: hq, hosts: 1, seeds: 1}, " + homes + "seeds_among_hosts: 2}",
 		"open":                   "{name: hq, hosts: 1, seeds: 1}, " + homes + "}",
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -134,16 +134,26 @@ func (s *survey) egress() rate {
 	return newRate(s.Hosts.seen(flow.origin), full, readers.fastestLink() > clearly*full, assumedEgress)
 }
 
-// limits returns the rate limits that stand for all seeds, or all other hosts, of a zone. The last
-// host is the one with the lowest download limit. For sending and for reading from the registry, the
-// mesh turns to the nodes with the highest limit, or with none.
-func (s *survey) limits(zone string, seeds bool) (l limits) {
+// hostLimits returns the rate limits that stand for the hosts of a zone. Seeds among the hosts count
+// too, because a plan also tries them as ordinary hosts.
+func (s *survey) hostLimits(zone string) limits {
+	l := s.withRole(zone, ordinaryHost, pullingSeed, untriedSeed).limits()
+	if ordinary := s.withRole(zone, ordinaryHost); len(ordinary) > 0 {
+		own := ordinary.limits()
+		l.Upload, l.Origin = own.Upload, own.Origin
+	}
+	return l
+}
+
+// limits returns the rate limits that stand for all of these nodes. The last host is the one with the
+// lowest download limit. For sending and for reading from the registry, the mesh turns to the nodes
+// with the highest limit, or with none.
+func (hs hosts) limits() (l limits) {
 	var uploads, origins []float64
-	for _, h := range s.Hosts {
-		if t := h.Traffic; h.Zone == zone && h.Seed == seeds {
-			uploads, origins = append(uploads, t.Upload), append(origins, t.Origin)
-			l.Download = min(cmp.Or(l.Download, t.Download), cmp.Or(t.Download, l.Download))
-		}
+	for _, h := range hs {
+		t := h.Traffic
+		uploads, origins = append(uploads, t.Upload), append(origins, t.Origin)
+		l.Download = min(cmp.Or(l.Download, t.Download), cmp.Or(t.Download, l.Download))
 	}
 	highest := func(all []float64) float64 {
 		if len(all) == 0 || slices.Contains(all, 0) {

@@ -30,6 +30,9 @@ func twoSites(t *testing.T, seed, inA, inB traffic) (*Plan, string) {
 		t.Fatal(err)
 	}
 	s.Hosts = hosts{{Zone: "a", Seed: true, Traffic: seed}, {Zone: "a", Traffic: inA}, {Zone: "b", Traffic: inB}, {Zone: "b", Traffic: inB}}
+	for i := range s.Hosts[1:] {
+		s.Hosts[1+i].Month.Pulls = 1
+	}
 	text := string(s.file())
 	return mustPlan(t, text), text
 }

@@ -46,7 +46,10 @@ func shrink(s *netsim.Scenario, factor float64) *netsim.Scenario {
 		z, whole := &small.Zones[i], &s.Zones[i]
 		z.Hosts = max(int(math.Round(float64(z.Hosts)/factor)), min(z.Hosts, 2))
 		if z.Hosts < whole.Hosts {
-			z.Unreachable = netsim.Share(keep(whole.UnreachableHosts(), whole.Hosts, z.Hosts)) / netsim.Share(z.Hosts)
+			// One of the few hosts stands for many, but a seed stands only for itself.
+			z.SeedsAmongHosts = min(z.SeedsAmongHosts, z.Hosts)
+			z.SeparateSeeds()
+			z.Unreachable = netsim.Share(keep(whole.UnreachableHosts(), whole.OrdinaryHosts(), z.Hosts)) / netsim.Share(z.Hosts)
 		}
 	}
 	for i := range small.Layers {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/url"
-	"slices"
 	"time"
 )
 
@@ -22,11 +21,7 @@ type Question struct {
 // lacks stay empty.
 type survey struct {
 	Day   total
-	Zones []struct {
-		Name         string
-		Hosts, Seeds int // Hosts includes the seeds
-		Day          total
-	}
+	Zones []surveyedZone
 	Hosts hosts
 	Image *image
 	// Incomplete has the zones that may have further hosts.
@@ -42,6 +37,12 @@ type survey struct {
 		}
 	}
 	peers []host
+}
+
+type surveyedZone struct {
+	Name         string
+	Hosts, Seeds int // Hosts includes the seeds
+	Day          total
 }
 
 type total struct{ Pulled, Origin, Pulls int64 }
@@ -62,11 +63,15 @@ type host struct {
 	Zone        string
 	Seed        bool
 	Unreachable bool
+	Silent      string // why it did not answer
+	Month       total
 	Traffic     traffic
 	Image       struct {
 		Blobs int
 		Which []bool
 	}
+
+	role role
 }
 
 // has reports whether the host has layer i of an image. Older nodes only count their layers.
@@ -96,8 +101,8 @@ func Survey(ctx context.Context, get Get, q Question) ([]byte, error) {
 	if err := get(ctx, "/v1/peers", &s.peers); err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(s.Hosts, func(h host) bool { return !h.Seed }) {
-		return nil, errors.New("the mesh has only seeds, and a plan needs a host that pulls")
+	if len(s.Zones) == 0 {
+		return nil, errors.New("the node lists no hosts")
 	}
 	return s.file(), nil
 }

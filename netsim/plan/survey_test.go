@@ -29,7 +29,7 @@ func mustSurvey(t *testing.T, q Question, byPath map[string]string) string {
 
 func TestSurveyTakesWhatTheMeshHasMeasured(t *testing.T) {
 	// Each of two hosts gets half of a line of 1 MB/s, and the other half from its neighbour.
-	const far = `{"zone": "b", "traffic": {"step_seconds": 10, "near": 9000000, "upload": 2000000, "steps": [
+	const far = `{"zone": "b", "month": {"pulls": 1}, "traffic": {"step_seconds": 10, "near": 9000000, "upload": 2000000, "steps": [
 		{"at": 10, "zone": 4000000, "other_zone": 4000000, "steady": {"ms": 8000, "zone": 4000000, "other_zone": 4000000}}]}}`
 	s := parse(t, mustSurvey(t, Question{Image: "v7", After: "v6"}, map[string]string{
 		"/v1/fleet?image=v7&traffic=true": `{"day": {"pulled": 3000},
@@ -129,5 +129,90 @@ func TestSurveyOfALargeMeshSaysWhatItHasMissed(t *testing.T) {
 	}
 	if a := parse(t, text).Zones[0]; a.Unreachable != 0.5 {
 		t.Errorf("a host that is no peer of the node does not count as unreachable: %+v", a)
+	}
+}
+
+// meshAnswer returns the response of /v1/fleet for a mesh such as "hhS H". Each word is a zone, and each
+// letter a node: h is a host, s a seed, and ? a seed that does not answer. A capital has pulled.
+func meshAnswer(mesh string, size int) string {
+	var zones, hosts []string
+	for i, nodes := range strings.Fields(mesh) {
+		name := string(rune('a' + i))
+		seeds := 0
+		for _, node := range nodes {
+			seed, pulls, silent := !strings.ContainsRune("hH", node), 0, ""
+			if seed {
+				seeds++
+			}
+			if strings.ContainsRune("HS", node) {
+				pulls = 1
+			}
+			if node == '?' {
+				silent = "timeout"
+			}
+			hosts = append(hosts, fmt.Sprintf(`{"zone": %q, "seed": %t, "month": {"pulls": %d}, "silent": %q}`, name, seed, pulls, silent))
+		}
+		zones = append(zones, fmt.Sprintf(`{"name": %q, "hosts": %d, "seeds": %d}`, name, len(nodes), seeds))
+	}
+	return fmt.Sprintf(`{"zones": [%s], "hosts": [%s], "image": {"name": "v7", "layers": [{"size": %d}]}}`,
+		strings.Join(zones, ","), strings.Join(hosts, ","), size)
+}
+
+// Without meshd, each host that pulls gets a copy from the registry. With it, each zone gets one.
+func TestPlanCountsSeedsThatPull(t *testing.T) {
+	const size = 2_000_000
+	for _, row := range []struct {
+		name, mesh string
+		hosts      []int // that pull, by zone
+		note       string
+	}{
+		{"first mesh", "SHH S", []int{3, 1}, ""},
+		{"first mesh before any pull", "shh s", []int{3, 1}, "assumed to pull like other hosts: 2"},
+		{"first mesh after one pull", "sHh s", []int{3, 1}, "assumed to pull like other hosts: 2"},
+		{"one host", "h", []int{1}, ""},
+		{"one seed", "S", []int{1}, ""},
+		{"only seeds", "Ss sS", []int{2, 2}, "assumed to pull like other hosts: 2"},
+		{"zone without a seed", "S HH", []int{1, 2}, ""},
+		{"seeds on machines of their own", "sHH sH", []int{2, 1}, "in 30 days: 2"},
+		{"seeds of both kinds", "sSH H", []int{2, 1}, "in 30 days: 1"},
+		{"silent seed", "SHH ?", []int{3, 1}, "assumed to pull like other hosts: 1"},
+		{"large mesh", "S" + strings.Repeat("H", 299) + " S SH", []int{300, 1, 2}, ""},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			text := mustSurvey(t, Question{Image: "v7"}, map[string]string{"/v1/fleet?image=v7&traffic=true": meshAnswer(row.mesh, size)})
+			if note := strings.Join(Warnings([]byte(text)), " "); !strings.Contains(note, row.note) || row.note == "" && note != "" {
+				t.Errorf("note %q, want %q", note, row.note)
+			}
+			p, all := mustPlan(t, text), 0
+			for i, nodes := range strings.Fields(row.mesh) {
+				all += row.hosts[i]
+				seeds := len(nodes) - strings.Count(strings.ToLower(nodes), "h")
+				if p.Zones[i].Hosts != row.hosts[i] || p.AsItIs.Seeds[i] != seeds {
+					t.Errorf("zone %d: %d hosts and %d seeds", i, p.Zones[i].Hosts, p.AsItIs.Seeds[i])
+				}
+				if i == 0 { // it has the registry
+					continue
+				}
+				without, now, best := p.Without.Rollout.In[i], p.AsItIs.Rollout.In[i], p.Best.Rollout.In[i]
+				if without != int64(row.hosts[i]*size) || !near(now, size) || !near(best, size) {
+					t.Errorf("into zone %d: %d bytes without meshd, %d as it is, %d with the best seeds", i, without, now, best)
+				}
+			}
+			if p.Hosts != all || p.Without.Rollout.Registry != int64(all*size) || p.AsItIs.LastS == 0 {
+				t.Errorf("%d hosts, %d bytes from the registry without meshd, %.2f s", p.Hosts, p.Without.Rollout.Registry, p.AsItIs.LastS)
+			}
+		})
+	}
+}
+
+// A host keeps its limits if it is no longer a seed, so they are no reason to change the seeds.
+func TestLoneSeedKeepsItsLimits(t *testing.T) {
+	p := mustPlan(t, mustSurvey(t, Question{Image: "v7"}, map[string]string{
+		"/v1/fleet?image=v7&traffic=true": `{"zones": [{"name": "a", "hosts": 1, "seeds": 1}],
+			"hosts": [{"zone": "a", "seed": true, "traffic": {"download": 1000000}}],
+			"image": {"name": "v7", "layers": [{"size": 10000000}]}}`,
+	}))
+	if !near(p.AsItIs.LastS, 10) || !near(p.Best.LastS, 10) {
+		t.Errorf("%.1f s as it is, %.1f s with the best seeds", p.AsItIs.LastS, p.Best.LastS)
 	}
 }

@@ -52,24 +52,27 @@ func Run(ctx context.Context, s *spec.Scenario, system string, workers int, prog
 	if err := checkSupported(s); err != nil {
 		return nil, err
 	}
+	s = forRivals(s)
 	if system != "direct" && !slices.ContainsFunc(s.Zones, func(z spec.Zone) bool { return z.Seeds > 0 }) {
 		return nil, s.FieldError("zones", "%s needs a seed, to read from the registry", system)
 	}
 	if system != "direct" && slices.ContainsFunc(s.Zones, func(z spec.Zone) bool { return s.Lacks(z.Name) < s.ImageSize() }) {
 		return nil, s.FieldError("layers", "%s needs an image that all zones pull and none has a part of", system)
 	}
-	m := newMesh(withoutLimits(s), system)
+	m := newMesh(s, system)
 	m.SetWorkers(workers)
 	err := m.play(ctx, time.Duration(s.Limit), progress)
 	return m.result(system), err
 }
 
-// withoutLimits returns a scenario without the rate limits that are settings of meshd.
-func withoutLimits(s *spec.Scenario) *spec.Scenario {
+// forRivals returns a scenario without the rate limits that are settings of meshd. The seeds of rivals
+// have no clients, so each gets a machine of its own.
+func forRivals(s *spec.Scenario) *spec.Scenario {
 	free := *s
 	free.Zones = slices.Clone(s.Zones)
 	for i := range free.Zones {
 		free.Zones[i].Limits, free.Zones[i].SeedLimits = spec.Limits{}, spec.Limits{}
+		free.Zones[i].SeparateSeeds()
 	}
 	return &free
 }

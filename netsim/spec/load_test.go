@@ -49,6 +49,7 @@ func TestParseErrorsNameLineAndField(t *testing.T) {
 		{"unknown field in a list", "name: x\nzones:\n  - name: a\n    hots: 3\n", 4, "zones[0].hots", "unknown field"},
 		{"field twice", "name: x\nname: y\n", 2, "name", "given twice"},
 		{"rate with an unknown unit", good + "origin:\n  egress: 500baud\n", 7, "origin.egress", "is not a rate"},
+		{"more seeds among hosts than hosts", strings.Replace(two, "b, ", "b, seeds_among_hosts: 99, ", 1), 4, "zones[1].seeds_among_hosts", "is more than"},
 		{"negative rate", good + "origin:\n  egress: -5MB/s\n", 7, "origin.egress", "at least 0"},
 		{"negative number", "name: x\nzones:\n  - name: a\n    hosts: -3\n", 4, "zones[0].hosts", "is negative"},
 		{"word for a number", "name: x\nzones:\n  - name: a\n    hosts: many\n", 4, "zones[0].hosts", "not a whole number"},

@@ -81,13 +81,16 @@ type Zone struct {
 	Count int
 	// Hosts pull the image. Seeds come in addition; they only pull what others request from them.
 	Hosts, Seeds int
+	// SeedsAmongHosts is how many of the hosts are seeds too: the last ones. They pull like other
+	// hosts and have the same links, but they have SeedLimits and can always be dialled.
+	SeedsAmongHosts int
 	// Host and SeedHost override the links given for all zones.
 	Host, SeedHost Link
 	// Out and In are the rates of the zone's pipe to all other zones. Default wan.out, wan.in.
 	Out, In quantity.Rate
 	// RTT between two hosts of the zone. Default 500us.
 	RTT quantity.Duration `yaml:"rtt"`
-	// Unreachable is the share of the hosts that no other node can dial, as behind NAT.
+	// Unreachable is the share of the ordinary hosts that no other node can dial, as behind NAT.
 	Unreachable quantity.Share
 	// Limits and SeedLimits are those of meshd on each host and on each seed. Rivals ignore them.
 	Limits, SeedLimits Limits
@@ -106,7 +109,24 @@ type Guess struct{ Rate, Seen quantity.Rate }
 func (z *Zone) Closed() bool { return z.Seeds+z.Hosts <= z.UnreachableHosts() }
 
 // UnreachableHosts returns the number of hosts that no other node can dial.
-func (z *Zone) UnreachableHosts() int { return int(float64(z.Unreachable)*float64(z.Hosts) + 0.5) }
+func (z *Zone) UnreachableHosts() int {
+	return int(float64(z.Unreachable)*float64(z.OrdinaryHosts()) + 0.5)
+}
+
+// OrdinaryHosts returns the number of hosts that are not seeds.
+func (z *Zone) OrdinaryHosts() int { return z.Hosts - z.SeedsAmongHosts }
+
+// AllSeeds returns the number of seeds, including those among the hosts.
+func (z *Zone) AllSeeds() int { return z.Seeds + z.SeedsAmongHosts }
+
+// SeparateSeeds moves each seed among the hosts to a machine of its own. The hosts go on pulling.
+func (z *Zone) SeparateSeeds() {
+	if z.Seeds == 0 && z.SeedsAmongHosts > 0 {
+		z.SeedHost = z.Host
+	}
+	z.Seeds += z.SeedsAmongHosts
+	z.SeedsAmongHosts = 0
+}
 
 // WAN is the network between zones.
 type WAN struct {

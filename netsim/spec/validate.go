@@ -79,6 +79,8 @@ func (s *Scenario) checkZones() error {
 			return s.FieldError(at+".name", "there are two zones %q", z.Name)
 		case z.Hosts+z.Seeds == 0:
 			return s.FieldError(at, "has neither hosts nor seeds")
+		case z.SeedsAmongHosts > z.Hosts:
+			return s.FieldError(at+".seeds_among_hosts", "is more than the %d hosts of the zone", z.Hosts)
 		}
 	}
 	if !slices.ContainsFunc(s.Zones, func(z Zone) bool { return !z.Closed() }) {

@@ -42,7 +42,7 @@ func Arrivals(t *Topology) []swarm.Time {
 	}
 	for k, a := range t.Scenario.Arrivals {
 		if a.Seeds {
-			place(k, a, t.pulling(t.Seeds))
+			place(k, a, t.pulling(t.separateSeeds()))
 		}
 		if a.Share > 0 {
 			n := int(float64(a.Share)*float64(len(t.pulling(t.Hosts))) + 0.5)
@@ -57,6 +57,11 @@ func Arrivals(t *Topology) []swarm.Time {
 	}
 	place(len(t.Scenario.Arrivals), rest, left)
 	return at
+}
+
+// separateSeeds returns the seeds that are not hosts.
+func (t *Topology) separateSeeds() []int32 {
+	return slices.DeleteFunc(slices.Clone(t.Seeds), func(i int32) bool { return t.Nodes[i].Host })
 }
 
 // pulling returns those of some nodes whose zones pull in this run.

@@ -112,11 +112,11 @@ func (t *Topology) pairRates(zone int) []float64 {
 	return rates
 }
 
-// Judged reports whether a node counts in the times of a result. It returns false for seeds, for
-// hosts of a slow class, for liars, and in zones that do not pull.
+// Judged reports whether a node counts in the times of a result. It returns false for seeds that are
+// not hosts, for hosts of a slow class, for liars, and in zones that do not pull.
 func (t *Topology) Judged(i int32) bool {
 	n := &t.Nodes[i]
-	return !n.Seed && !n.slow && n.Lie == Honest && t.pulls(i)
+	return n.Host && !n.slow && n.Lie == Honest && t.pulls(i)
 }
 
 // Missing is how many bytes of the image are missing at the start.

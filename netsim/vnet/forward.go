@@ -6,7 +6,7 @@ const noForwarder = -1
 // drawUnreachable draws the hosts that no other node can dial.
 func (t *Topology) drawUnreachable() {
 	for z, zone := range t.Scenario.Zones {
-		for _, i := range t.Sample(t.Zones[z][:zone.Hosts], zone.UnreachableHosts(), keyUnreachable<<32) {
+		for _, i := range t.Sample(t.Zones[z][:zone.OrdinaryHosts()], zone.UnreachableHosts(), keyUnreachable<<32) {
 			t.Nodes[i].Unreachable = true
 		}
 	}

@@ -25,11 +25,12 @@ type Script struct {
 	Bound    report.Bound
 }
 
-// Node is a host or a seed.
+// Node is a host, a seed, or both.
 type Node struct {
 	Name     string // "a-1", "b-seed-2"
 	Zone     int    // index in Scenario.Zones
 	Seed     bool
+	Host     bool // a host may be a seed too
 	Judged   bool // the node counts in the times of a result
 	Up, Down quantity.Rate
 	// Arrives is when its client begins to pull, from the start of the scenario; -1: it has no
@@ -73,7 +74,7 @@ func NewScript(s *spec.Scenario) *Script {
 	}
 	at := Arrivals(t)
 	for i, n := range t.Nodes {
-		one := Node{Name: n.Name, Zone: int(n.Zone), Seed: n.Seed, Judged: t.Judged(int32(i)), Up: quantity.Rate(n.Up), Down: quantity.Rate(n.Down), Arrives: -1}
+		one := Node{Name: n.Name, Zone: int(n.Zone), Seed: n.Seed, Host: n.Host, Judged: t.Judged(int32(i)), Up: quantity.Rate(n.Up), Down: quantity.Rate(n.Down), Arrives: -1}
 		if at[i] != Never {
 			one.Arrives = at[i].Sub(PullStart)
 		}
@@ -124,7 +125,7 @@ func (t *Topology) hit(f spec.Fault, key uint64) (Harm, []int32) {
 		relays := slices.DeleteFunc(slices.Clone(t.Hosts), func(i int32) bool { return !t.Nodes[i].Relay })
 		return HarmKill, t.Sample(relays, f.KillRelays, key)
 	case f.Restart > 0:
-		nodes := slices.Concat(t.Hosts, t.Seeds)
+		nodes := slices.Concat(t.Hosts, t.separateSeeds())
 		return HarmRestart, t.Sample(nodes, int(float64(f.Restart)*float64(len(nodes))+0.5), key)
 	case f.Kill > 0:
 		return HarmKill, t.DrawHosts(f.Kill, key)

@@ -11,12 +11,13 @@ import (
 	"github.com/meshd-project/meshd/netsim/spec"
 )
 
-// NodeSpec is a host or a seed.
+// NodeSpec is a host, a seed, or both.
 type NodeSpec struct {
 	ID       swarm.PeerID
 	Name     string
 	Zone     int32
 	Seed     bool
+	Host     bool // it pulls the image; a host may be a seed too
 	Relay    bool
 	slow     bool // of a slow class: not judged
 	Lie      Lie
@@ -32,7 +33,7 @@ type Topology struct {
 	Scenario   *spec.Scenario
 	Nodes      []NodeSpec
 	Zones      [][]int32 // nodes of each zone, hosts before seeds
-	Hosts      []int32   // all nodes but the seeds
+	Hosts      []int32   // including those that are seeds too
 	Seeds      []int32
 	Refs       []swarm.MemberRef // by node
 	ZoneOf     []int32           // by node: the same as Nodes[i].Zone, in less memory
@@ -81,7 +82,11 @@ func NewTopology(s *spec.Scenario) *Topology {
 	t := &Topology{Scenario: s, Salt: Mix(s.Seed), Zones: make([][]int32, len(s.Zones))}
 	for zi, z := range s.Zones {
 		for i := range z.Hosts {
-			t.add(zi, NodeSpec{Name: fmt.Sprintf("%s-%d", z.Name, i+1), Relay: i < s.Mesh.Relays, Up: float64(z.Host.Up), Down: float64(z.Host.Down)})
+			seed := i >= z.OrdinaryHosts()
+			t.add(zi, NodeSpec{
+				Name: fmt.Sprintf("%s-%d", z.Name, i+1), Host: true, Seed: seed, Relay: seed || i < s.Mesh.Relays,
+				Up: float64(z.Host.Up), Down: float64(z.Host.Down),
+			})
 		}
 		for i := range z.Seeds {
 			t.add(zi, NodeSpec{Name: fmt.Sprintf("%s-seed-%d", z.Name, i+1), Seed: true, Relay: true, Up: float64(z.SeedHost.Up), Down: float64(z.SeedHost.Down)})
@@ -91,7 +96,8 @@ func NewTopology(s *spec.Scenario) *Topology {
 	for i, n := range t.Nodes {
 		if n.Seed {
 			t.Seeds = append(t.Seeds, int32(i))
-		} else {
+		}
+		if n.Host {
 			t.Hosts = append(t.Hosts, int32(i))
 		}
 		if n.Seed || n.Relay {
