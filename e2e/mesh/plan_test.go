@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -98,5 +99,20 @@ func TestPlanTellsTheTruthAboutAMesh(t *testing.T) {
 	seed.SetLimits(t, "--origin", "80Mbit/s")
 	if _, scenario := makePlan(t, hosts[0]); !strings.Contains(scenario, "seed_limits: {download: 0, upload: 0, origin: 80.00Mbit/s}") {
 		t.Errorf("the limit of the seed is missing in\n%s", scenario)
+	}
+}
+
+// In a first mesh, the seeds are among the hosts. The plan counts them before any pull, and after one.
+func TestPlanCountsSeedsThatPull(t *testing.T) {
+	t.Parallel()
+	m := harness.NewMesh(t, harness.SeedIn("hq"), harness.NodeIn("hq"), harness.NodeIn("hq"), harness.SeedIn("site"))
+	for i, mark := range []string{"assumed", "measured"} {
+		img := m.Registry.PushImage(t, "library/"+mark, int64(1+i), 4*harness.MiB)
+		p, scenario := makePlan(t, m.Nodes[1], "--image", harness.RegistryHost+"/"+img.Repo+":"+img.Tag)
+		marked := regexp.MustCompile(`seeds_among_hosts: 1 +# `+mark).FindAllString(scenario, -1)
+		if copies := p.Without.Rollout.Registry / (4 * harness.MiB); copies != 4 || len(marked) != 2 {
+			t.Errorf("%d copies without meshd, want 4 and two seeds that are %s to pull in\n%s", copies, mark, scenario)
+		}
+		checkPlannedBytes(t, m, m.Nodes, img)
 	}
 }
