@@ -98,30 +98,60 @@ func (r *Reader) waited(took time.Duration) {
 	r.waits = append(r.waits, pieceWait{i, time.Now().Add(-took), took})
 }
 
-// report adds what the reader has delivered since the last report to the client's Delivery.
+// report adds what the reader has delivered since the last report to the client's Delivery, and for
+// whom it has waited.
 func (r *Reader) report() {
 	if r.delivery == nil {
 		return
 	}
-	defer func() { r.reported, r.waits = r.off, nil }()
+	r.withSuppliers(r.reportFrom)
+	r.waits = nil
+}
+
+// reportProgress adds delivered bytes to the client's Delivery while the reader goes on. It stops at a
+// piece that is still arriving, because nobody knows yet who will have sent that.
+func (r *Reader) reportProgress() {
+	if r.delivery == nil || r.off-r.reported < copySize {
+		return
+	}
+	r.withSuppliers(func(p *pieces) {
+		for r.reported < r.off && r.supplier(p, p.layout.Piece(r.reported)).Source != "" {
+			r.reportPiece(p)
+		}
+	})
+}
+
+// withSuppliers calls report with the pieces that say who has sent the blob. If all of the blob was on
+// the disk before, it reports the bytes itself.
+func (r *Reader) withSuppliers(report func(*pieces)) {
 	switch {
 	case r.pull != nil:
-		r.pull.state.reportReader(r)
+		r.pull.state.withPieces(report)
 	case r.prefetched != nil:
-		r.reportFrom(r.prefetched)
+		report(r.prefetched)
 	default:
 		r.delivery.Add(Supplier{Source: fromDisk}, r.off-r.reported, 0)
+		r.reported = r.off
 	}
+}
+
+// reportPiece adds the delivered bytes of the first piece that is not fully reported.
+func (r *Reader) reportPiece(p *pieces) {
+	i := p.layout.Piece(r.reported)
+	off, n := p.layout.Span(i)
+	end := min(off+n, r.off)
+	if end <= r.reported { // the pull has started again, and has no such piece
+		r.reported = r.off
+		return
+	}
+	r.delivery.Add(r.supplier(p, i), end-r.reported, 0)
+	r.reported = end
 }
 
 // reportFrom does the work of report. p says who has sent the pieces.
 func (r *Reader) reportFrom(p *pieces) {
-	for i := p.layout.Piece(r.reported); r.off > r.reported; i++ {
-		off, n := p.layout.Span(i)
-		if n == 0 || off >= r.off {
-			break
-		}
-		r.delivery.Add(r.supplier(p, i), min(off+n, r.off)-max(off, r.reported), 0)
+	for r.reported < r.off {
+		r.reportPiece(p)
 	}
 	for _, w := range r.waits {
 		bookWait(r.delivery, w, p.supplier(w.piece), r.pull.originAsked.Load(), r.x.lost.Load())

@@ -221,9 +221,9 @@ func (s *blobState) firstSupplier() Supplier {
 	return s.pieces.supplier(0)
 }
 
-// reportReader adds to the Delivery of r who has sent its bytes. Unlike sources it copies nothing.
-func (s *blobState) reportReader(r *Reader) {
+// withPieces calls read with the pieces, while it holds the lock. Unlike sources it copies nothing.
+func (s *blobState) withPieces(read func(*pieces)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.reportFrom(&s.pieces)
+	read(&s.pieces)
 }
