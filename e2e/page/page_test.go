@@ -35,6 +35,7 @@ func TestPageFollowsMesh(t *testing.T) {
 	defer cancel()
 	go func() { pulled <- harness.HTTPPull(ctx, n.Mirror(), img) }()
 	b.wait(t, `/library.page.*(from this zone|from the registry)/s.test(document.querySelector("#arriving").textContent)`)
+	b.wait(t, `/library.page.*running.*\d MiB from/s.test(document.querySelector("#past").textContent)`)
 	b.picture(t, "pull")
 	m.Registry.Proxy.SetBehaviour(harness.Behaviour{})
 	harness.Must(t, <-pulled)

@@ -137,11 +137,14 @@ type current struct {
 	waits    map[exchange.Supplier]time.Duration
 	again    map[string]int64 // bytes of second copies, by reason
 	counted  map[string]int64 // bytes of each layer or file that are in Size
+	// running has the requests for layers or files that have not ended. Pull lacks their bytes.
+	running map[*exchange.Delivery]bool
 }
 
 // end adds a request that has ended to the pull.
 func (c *current) end(o *outcome.Outcome, d *exchange.Delivery, began, now time.Time) {
 	c.active--
+	delete(c.running, d)
 	c.last = now
 	c.busy += now.Sub(began)
 	c.Public = c.Public || o.Public
@@ -166,17 +169,34 @@ func (c *current) end(o *outcome.Outcome, d *exchange.Delivery, began, now time.
 		c.addSecondCopy(s.SecondCopy, n.Bytes)
 		s.SecondCopy = ""
 		c.waits[s] += n.Waited
-		switch s.Source {
-		case "disk":
-			c.BytesIn.Disk += n.Bytes
-		case "zone":
-			c.BytesIn.Zone += n.Bytes
-		case "other_zone":
-			c.BytesIn.OtherZone += n.Bytes
-		case "origin":
-			c.BytesIn.Origin += n.Bytes
+		c.addBytes(s, n.Bytes)
+	}
+}
+
+// addBytes counts bytes that the client got from a supplier.
+func (p *Pull) addBytes(from exchange.Supplier, bytes int64) {
+	switch from.Source {
+	case "disk":
+		p.BytesIn.Disk += bytes
+	case "zone":
+		p.BytesIn.Zone += bytes
+	case "other_zone":
+		p.BytesIn.OtherZone += bytes
+	case "origin":
+		p.BytesIn.Origin += bytes
+	}
+}
+
+// withRunning returns the pull with the bytes that its running requests have got so far.
+func (c *current) withRunning() Pull {
+	p := c.Pull
+	for d := range c.running {
+		from, _ := d.Total()
+		for s, n := range from {
+			p.addBytes(s, n.Bytes)
 		}
 	}
+	return p
 }
 
 // addSecondCopy counts bytes that were read from the registry again for a reason, unless that is "".
@@ -194,7 +214,7 @@ func (c *current) addSecondCopy(reason string, bytes int64) {
 
 // summary returns the pull as it is now. name returns the name of a peer.
 func (c *current) summary(now time.Time, name func(peer.ID) string) Pull {
-	p := c.Pull
+	p := c.withRunning()
 	if c.active == 0 {
 		now = c.last
 	}

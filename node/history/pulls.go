@@ -71,7 +71,7 @@ func (p *Pulls) Begin(r *http.Request) (ctx context.Context, end func(complete b
 	ctx, o = outcome.Watch(ctx, func() {
 		if of == nil {
 			key = clientImage{clientName(r), clip(o.Image)}
-			of = p.begin(key, o, r.Method == http.MethodHead, began)
+			of = p.begin(key, o, delivery, r.Method == http.MethodHead, began)
 		}
 		if len(o.Parts) > 0 {
 			of = p.addManifest(key, of, o)
@@ -109,7 +109,7 @@ func clip(s string) string {
 }
 
 // begin adds a request to the current pull of an image, and starts one if there is none.
-func (p *Pulls) begin(key clientImage, o *outcome.Outcome, head bool, now time.Time) *current {
+func (p *Pulls) begin(key clientImage, o *outcome.Outcome, d *exchange.Delivery, head bool, now time.Time) *current {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.endIfIdle(key, now)
@@ -122,6 +122,7 @@ func (p *Pulls) begin(key clientImage, o *outcome.Outcome, head bool, now time.T
 		c = &current{
 			Pull:     Pull{ID: p.lastID, Image: key.image, Client: key.client, Started: now.UTC().Truncate(time.Millisecond)},
 			problems: make(map[string]problem), waits: make(map[exchange.Supplier]time.Duration), parts: make(map[string]bool),
+			running: make(map[*exchange.Delivery]bool),
 		}
 		p.current[key] = append(p.current[key], c)
 	}
@@ -129,7 +130,10 @@ func (p *Pulls) begin(key clientImage, o *outcome.Outcome, head bool, now time.T
 		c.Image, c.version = clip(key.image+o.Version), o.Version
 	}
 	c.active++
-	c.content = c.content || o.Content
+	if o.Content {
+		c.content = true
+		c.running[d] = true
+	}
 	return c
 }
 

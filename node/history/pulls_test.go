@@ -91,6 +91,29 @@ func TestRequestsBecomePulls(t *testing.T) {
 	}
 }
 
+// A pull shows the bytes of a layer while that is on its way, and counts them once.
+func TestRunningPullShowsItsBytes(t *testing.T) {
+	p := newPulls()
+	want := func(result Result, bytes int64) {
+		t.Helper()
+		if got := p.Since(time.Time{}); len(got) != 1 || got[0].Result != result || got[0].BytesIn.Zone != bytes {
+			t.Errorf("want %s with %d bytes: %+v", result, bytes, got)
+		}
+	}
+	peer := exchange.Supplier{Source: "zone", Peer: "7"}
+	p.get(func(o *outcome.Outcome, d *exchange.Delivery) {
+		layer(o, "r/app")
+		d.Add(peer, 1000, 0)
+		want(Running, 1000)
+		p.get(func(o *outcome.Outcome, d *exchange.Delivery) {
+			layer(o, "r/app")
+			d.Add(peer, 5, 0)
+		})
+		want(Running, 1005)
+	})
+	want(Done, 1005)
+}
+
 // The summary says for whom the client waited, in the time of the pull: two requests side by side
 // that wait 20 s each are a wait of 20 s.
 func TestSlowPullNamesItsSupplier(t *testing.T) {

@@ -178,7 +178,8 @@ let arriving = 0; // layers, when last asked
 async function refreshPulls() {
   const { pulls, history, trouble } = await ask("/v1/pulls");
   if (pulls.length < arriving) reloadCache();
-  if (pulls.length !== arriving || trouble !== failures) reloadPast();
+  const underWay = pulls.length || arriving || past.some((p) => p.result === "running");
+  if (underWay || trouble !== failures) reloadPast();
   if (trouble !== failures) {
     failures = trouble || "";
     drawProblems();
@@ -268,7 +269,7 @@ async function refreshPast() {
 function drawPast() {
   const waits = { zone: "this zone", other_zone: "other zones", origin: "the registry", peers: "peers, in vain", "": "bytes that nobody sent" };
   const bad = (p) => ["failed", "refused", "bypassed"].includes(p.result);
-  table("past", headOf("Image", "Result", "Started", "Took", "Got", "Waited for"), past.filter((p) => bad(p) || !byId("only-failed").checked).map((p) => element("tr", {},
+  table("past", headOf("Image", "Result", "Started", "Took", "Client got", "Waited for"), past.filter((p) => bad(p) || !byId("only-failed").checked).map((p) => element("tr", {},
     cell(p.image, "text name"),
     cell(`${p.result}${p.slow ? ", slow" : ""}${p.cause ? `: ${p.cause}` : ""}`, bad(p) ? "text name bad" : p.slow ? "text warn" : "text"),
     cell(`${ago(p.started)} ago`), cell(p.seconds < 1 ? "< 1 s" : duration(p.seconds), "number"),
