@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"os"
 	"strings"
 
 	"github.com/opencontainers/go-digest"
@@ -20,8 +19,7 @@ import (
 
 // openTraces prepares to send traces. It returns nil unless the environment names a collector.
 func openTraces(cfg *Config, m *mesh, c *closers) *tracing.Tracer {
-	host, _ := os.Hostname()
-	t, closeTraces := otlp.Open(otlp.Node{ID: m.host.ID().String(), Host: host, Version: cfg.Version, Zone: m.zone.Name, Seed: cfg.Seed})
+	t, closeTraces := otlp.Open(otlp.Node{ID: m.host.ID().String(), Host: cfg.DisplayName(), Version: cfg.Version, Zone: m.zone.Name, Seed: cfg.Seed})
 	if t != nil {
 		c.add(closeTraces)
 	}

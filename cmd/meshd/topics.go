@@ -16,7 +16,7 @@ var topics = []struct {
 }{
 	{
 		title: "General",
-		flags: []string{"config", "data-dir", "log-level", "log-format"},
+		flags: []string{"config", "data-dir", "host-name", "log-level", "log-format"},
 		pages: []string{"docs/install.md", "docs/admin.md"},
 	},
 	{

@@ -33,7 +33,7 @@ func allowFleetTimeout(w http.ResponseWriter) {
 func (a *API) FleetAnswer(_ context.Context, q fleet.Question) fleet.Answer {
 	h := a.history()
 	out := fleet.Answer{
-		Host: hostName(), Version: a.Config.Version, Zone: a.Zone.Name, Seed: a.Config.Seed, Day: h.Day, Month: h.Month, Trouble: a.troubles(h), Kept: a.Keeper.Reports(),
+		Host: a.Config.DisplayName(), Version: a.Config.Version, Zone: a.Zone.Name, Seed: a.Config.Seed, Day: h.Day, Month: h.Month, Trouble: a.troubles(h), Kept: a.Keeper.Reports(),
 	}
 	if len(q.Blobs) > 0 {
 		out.Image = a.share(q.Blobs)

@@ -33,6 +33,7 @@ func TestValidate(t *testing.T) {
 	}{
 		{"default", func(*Config) {}, ""},
 		{"no data dir", func(c *Config) { c.DataDir = "" }, "--data-dir"},
+		{"host name with a space", func(c *Config) { c.HostName = "node 1" }, "--host-name"},
 		{"zone in upper case", func(c *Config) { c.Zone = "DC1" }, "--zone"},
 		{"zone too long", func(c *Config) { c.Zone = strings.Repeat("a", 64) }, "--zone"},
 		{"reserved zone", func(c *Config) { c.Zone = "default" }, "reserved"},

@@ -6,6 +6,7 @@ import (
 	"net"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -27,6 +28,9 @@ import (
 // reportFunc records a mistake in the value of a flag. flag is its name without the dashes.
 type reportFunc func(flag, format string, args ...any)
 
+// hostNamePattern matches the names that reach peers unchanged, and "".
+var hostNamePattern = regexp.MustCompile(`^[\w.-]{0,64}$`)
+
 // Validate returns an error with all mistakes at once, each with its flag.
 func (c *Config) Validate() error {
 	var errs []error
@@ -35,6 +39,9 @@ func (c *Config) Validate() error {
 	}
 	if c.DataDir == "" {
 		report("data-dir", "is empty")
+	}
+	if !hostNamePattern.MatchString(c.HostName) {
+		report("host-name", "%q: want at most 64 letters, digits, '.', '-' and '_'", c.HostName)
 	}
 	c.validateZone(report)
 	for _, a := range []struct{ flag, addr string }{
