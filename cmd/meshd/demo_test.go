@@ -3,14 +3,19 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
+	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/meshd-project/meshd/e2e/testkit"
+	"github.com/meshd-project/meshd/netsim/testbed"
 )
 
 // Ctrl-C stops a demo at any time, and no process and no file is left.
@@ -76,4 +81,43 @@ func mentioning(text string) []string {
 		}
 	}
 	return found
+}
+
+// The nodes of the demo run on one machine, but each has its own name, and its peers know that name.
+func TestDemoNodesHaveNamesOfTheirOwn(t *testing.T) {
+	testkit.Long(t)
+	tmp := t.TempDir()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	cmd := exec.CommandContext(ctx, "meshd", "demo", "--nodes", "2", "--zones", "1", "--size", "1MiB", "--keep")
+	cmd.Env = append(os.Environ(), "TMPDIR="+tmp, "MESHD_SETUP_DIR="+tmp, "MESHD_MIRRORS_FROM="+tmp)
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		cancel()
+		_ = cmd.Wait()
+	})
+	admin := ""
+	for lines := bufio.NewScanner(out); admin == "" && lines.Scan(); {
+		_, admin, _ = strings.Cut(strings.TrimSuffix(lines.Text(), "/v1/status"), " status ")
+	}
+	type named struct{ Host string }
+	var self named
+	var peers []named
+	var fleet struct{ Hosts []named }
+	for path, to := range map[string]any{"/v1/status": &self, "/v1/peers": &peers, "/v1/fleet": &fleet} {
+		if err := testbed.GetJSON(ctx, http.DefaultClient, admin+path, to); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = "{node-1} [{node-2}] [{node-1} {node-2}]"
+	slices.SortFunc(fleet.Hosts, func(a, b named) int { return strings.Compare(a.Host, b.Host) })
+	if got := fmt.Sprint(self, peers, fleet.Hosts); got != want {
+		t.Errorf("the node, its peers and the fleet are %s, want %s", got, want)
+	}
 }

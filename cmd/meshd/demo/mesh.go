@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/meshd-project/meshd/netsim/testbed"
@@ -48,7 +49,9 @@ func (m *mesh) start(ctx context.Context, nodes, zones, seedsPerZone int) error 
 	}
 	err = testbed.StartMesh(ctx, program, m.dir, m.nodes, func(i int) (*testbed.Process, error) {
 		n := m.nodes[i]
-		return testbed.Start(filepath.Base(n.Dir), n.Dir+".log", exec.Command(program, append(n.Arguments(m.dir), flags...)...))
+		name := filepath.Base(n.Dir)
+		args := slices.Concat(n.Arguments(m.dir), flags, []string{"--host-name", name})
+		return testbed.Start(name, n.Dir+".log", exec.Command(program, args...))
 	})
 	m.joined = err == nil
 	return err
