@@ -58,6 +58,7 @@ type Error = spec.Error
 // What a run showed.
 type (
 	Result       = report.Result
+	Caption      = report.Caption
 	ZoneTime     = report.ZoneTime
 	HostTime     = report.HostTime
 	LinkLoad     = report.LinkLoad
@@ -122,6 +123,9 @@ func (s *Scenario) Rollout() *Rollout { return s.spec().Rollout() }
 // Lacks returns how many bytes each host of a zone has to get in this run. It ignores Warm and
 // Layer.Cached.
 func (s *Scenario) Lacks(zone string) int64 { return s.spec().Lacks(zone) }
+
+// Caption returns the name of the run in words, for pictures.
+func (s *Scenario) Caption() Caption { return s.spec().Caption() }
 
 // Given reports whether the scenario file sets a field, such as "faults[1].slow".
 func (s *Scenario) Given(field string) bool { return s.spec().Given(field) }

@@ -33,6 +33,7 @@ func (s *Scenario) Result(p *Script, m *Measured) *Result {
 		Scenario: s.Name, System: m.System, Seed: s.Seed, Nodes: len(p.Nodes), Zones: len(s.Zones), Bytes: m.Image,
 		OriginRequests: m.OriginRequests, BySource: m.BySource, Quarantines: m.Quarantines, WrongBytes: m.WrongBytes, WallS: m.Wall.Seconds(),
 	}
+	r.Caption = s.Caption()
 	var outcomes []report.Outcome
 	for i, n := range p.Nodes {
 		if n.Arrives >= 0 {

@@ -73,6 +73,7 @@ func (s *Scenario) Run(ctx context.Context, opts Options) (*Result, error) {
 	if r == nil {
 		return nil, err
 	}
+	r.Caption = one.Caption()
 	r.WallS = time.Since(began).Seconds()
 	var stalled *report.StalledError
 	if errors.As(err, &stalled) {

@@ -4,4 +4,10 @@
 // A run fills a Result with SetOutcomes, SetBound and SetCopies. Result.JSON writes it in full;
 // WriteTable writes several results below each other; WriteGoals compares them with Goals; Plot
 // draws them.
+//
+//	plot.go         decides which pictures a run gets
+//	completion.go   draws how many hosts are done over time
+//	traffic.go      draws the traffic over time, with a chart for each source or link
+//	chart.go        has the type, colours and axes of all charts
+//	picture.go      puts headings, charts and a legend below each other, and writes the files
 package report

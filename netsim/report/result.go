@@ -79,6 +79,9 @@ type Result struct {
 	// seed.
 	WallS float64 `json:"-"`
 
+	// Caption names the run in pictures. If it is empty, they show Scenario.
+	Caption Caption `json:"-"`
+
 	Hosts  []HostTime           `json:"-"` // see WriteHosts
 	Curve  []float64            `json:"-"` // sorted completion times of judged hosts, in seconds
 	Series map[string][]float64 `json:"-"` // bytes per second by source, with one value for each BinS
@@ -86,6 +89,21 @@ type Result struct {
 	// Between has the bytes from each zone to each zone, in the order of the scenario. Its last row
 	// has those from the registry.
 	Between [][]int64 `json:"-"`
+}
+
+// Caption is the name of a run in words.
+type Caption struct {
+	Scenario string // the name in the scenario file
+	Variant  string // what tells the run apart from the others of that file: "link into site: 50 Mbit/s"
+}
+
+// With returns the caption with more words in its variant.
+func (c Caption) With(words string) Caption {
+	if c.Variant != "" {
+		c.Variant += ", "
+	}
+	c.Variant += words
+	return c
 }
 
 // Bin is the time that one value in a series stands for.

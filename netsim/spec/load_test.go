@@ -175,6 +175,26 @@ func TestExpandSweepsOverAnyField(t *testing.T) {
 	}
 }
 
+func TestCaptionSaysInWordsWhatASweepHasSet(t *testing.T) {
+	const file = "name: my sites\nzones: [{name: hq, count: 2, hosts: 1}, {name: site, hosts: 1}]\nlayers: [{size: 1MB}]\nfaults: [{kill: 5%}]\n"
+	for sweeps, want := range map[string]string{
+		``: "",
+		`{field: "zones[1].in", values: [50Mbit/s]}`:                                  "link into site: 50 Mbit/s",
+		`{field: "layers[0].size", values: [1.5GB]}, {field: wan.rtt, values: [9ms]}`: "size of layer 1: 1.5 GB, round trip between zones: 9 ms",
+		`{field: "zones[1].limits.upload", values: [1MB/s]}`:                          "zones site limits upload: 1 MB/s",
+		`{field: "faults[0].at", values: [1m30s]}`:                                    "faults 1 at: 1m30s",
+		`{field: network.initial_window, values: [1460]}`:                             "network initial window: 1460",
+	} {
+		runs, err := ExpandText("s.yaml", []byte(file+"sweep: ["+sweeps+"]"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := runs[0].Caption(); got.Scenario != "my sites" || got.Variant != want {
+			t.Errorf("%s: %+v, want %q", sweeps, got, want)
+		}
+	}
+}
+
 // A field in the "with" of a sweep changes along with the swept field, but is not part of the
 // run's name.
 func TestSweepChangesOtherFields(t *testing.T) {

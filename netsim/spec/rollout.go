@@ -54,7 +54,8 @@ func (s *Scenario) rolloutRuns() []*Scenario {
 	for i, r := range slices.SortedStableFunc(slices.Values(s.Rollouts), func(a, b Rollout) int { return cmp.Compare(a.At, b.At) }) {
 		setDefault(&r.Times, 1)
 		run := *s
-		run.Name, run.rollout, run.Layers = fmt.Sprintf("%s rollout=%d", s.Name, i+1), &r, nil
+		run.rollout, run.Layers = &r, nil
+		run.addVariant(variant{suffix: fmt.Sprintf(" rollout=%d", i+1), words: fmt.Sprintf("rollout %d: %s", i+1, r.Image)})
 		if r.Over > 0 {
 			run.Arrivals = []Arrival{{Kind: "rolling", Over: r.Over}}
 		}

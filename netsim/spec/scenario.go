@@ -61,6 +61,7 @@ type Scenario struct {
 	Goals report.Goals
 
 	rollout  *Rollout // the one that this run plays
+	variant  variant
 	file     string
 	lines    map[string]int
 	warnings []error

@@ -22,17 +22,17 @@ func ExpandText(file string, text []byte) ([]*Scenario, error) {
 		if err != nil {
 			return nil, err
 		}
-		var names []string
+		var variants []variant
 		for i, v := range set {
 			sw := first.Sweep[i]
 			if err := first.assign(root, fmt.Sprintf("sweep[%d]", i), sw.Field, sw.Values, v); err != nil {
 				return nil, err
 			}
-			names = append(names, sw.Field+"="+sw.Values[v])
+			variants = append(variants, sweptVariant(root, sw.Field, sw.Values[v]))
 			repeated := slices.Contains(slices.Delete(slices.Clone(sw.Values), v, v+1), sw.Values[v])
 			for k, w := range sw.With {
 				if repeated { // then only these tell the runs apart
-					names = append(names, w.Field+"="+w.Values[v])
+					variants = append(variants, sweptVariant(root, w.Field, w.Values[v]))
 				}
 				if err := first.assign(root, fmt.Sprintf("sweep[%d].with[%d]", i, k), w.Field, w.Values, v); err != nil {
 					return nil, err
@@ -43,7 +43,9 @@ func ExpandText(file string, text []byte) ([]*Scenario, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.Name = strings.Join(append([]string{s.Name}, names...), " ")
+		for _, v := range variants {
+			s.addVariant(v)
+		}
 		runs = append(runs, s.rolloutRuns()...)
 	}
 	return runs, nil

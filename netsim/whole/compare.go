@@ -79,6 +79,7 @@ func plot(dir string, runs []*comparison) error {
 	add := func(r netsim.Result, player string) {
 		name, _, _ := strings.Cut(r.Scenario, " ")
 		r.Scenario += " " + player
+		r.Caption = r.Caption.With(player)
 		curves[name] = append(curves[name], &r)
 	}
 	for _, c := range runs {

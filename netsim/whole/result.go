@@ -28,6 +28,7 @@ type pullOutcome struct {
 func (r *run) resultOf(pulls []pullOutcome) *Result {
 	s := r.scenario
 	result := &Result{Result: netsim.Result{Scenario: s.Name, System: System, Seed: s.Seed, Nodes: s.Nodes(), Zones: len(s.Zones)}}
+	result.Caption = s.Caption()
 	result.Bytes = r.bytesOfOneCopy(pulls)
 	var outcomes []report.Outcome
 	var partners []int
