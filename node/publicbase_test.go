@@ -2,8 +2,10 @@ package node
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/opencontainers/go-digest"
@@ -38,17 +40,28 @@ func newSharedBase(t *testing.T, nodes int) sharedBase {
 		}
 		s.nodes = append(s.nodes, launch(t, c, nil))
 	}
+	// A zone hears of one blob only three times a minute, so each try announces another one.
+	for _, n := range s.nodes[1:] {
+		var tried []digest.Digest
+		eventually(t, "gossip", func() bool {
+			next := digest.FromString(fmt.Sprint(n.mirrorURL("/"), len(tried)))
+			s.nodes[0].mesh.gossip.Announce(next, true)
+			tried = append(tried, next)
+			return slices.ContainsFunc(tried, n.knowsHolderOf)
+		})
+	}
 	if status, _ := get(t, s.nodes[0].mirrorURL(path)); status != http.StatusOK {
 		t.Fatalf("public pull: %d", status)
 	}
 	for _, n := range s.nodes[1:] {
-		eventually(t, "the announcement", func() bool {
-			s.nodes[0].mesh.gossip.Announce(s.digest, true) // gossip may not have flowed at first
-			inZone, _ := n.mesh.gossip.HasWhole(s.digest)
-			return inZone
-		})
+		eventually(t, "the announcement", func() bool { return n.knowsHolderOf(s.digest) })
 	}
 	return s
+}
+
+func (n *testNode) knowsHolderOf(d digest.Digest) bool {
+	inZone, _ := n.mesh.gossip.HasWhole(d)
+	return inZone
 }
 
 func (s sharedBase) pull(t *testing.T, n *testNode, repository string) (status int, body []byte) {

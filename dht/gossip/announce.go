@@ -42,14 +42,19 @@ func (g *Gossip) runPublisher(ctx context.Context) error {
 	const gather = 20 * time.Millisecond // announcements made within this time share a message
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+	isGathering := false // further announcements must not put the message off
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-g.wakeFlush:
-			timer.Reset(gather)
+			if !isGathering {
+				timer.Reset(gather)
+			}
+			isGathering = true
 			continue
 		case <-timer.C:
+			isGathering = false
 		}
 		timer.Reset(max(gather, min(g.publishQueued(ctx), g.publishForwards(ctx))))
 	}

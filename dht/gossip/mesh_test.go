@@ -392,6 +392,22 @@ func TestFewMembersAnnounceTheSameBlob(t *testing.T) {
 	})
 }
 
+func TestSteadyAnnouncementsDoNotDelayTheFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, quit := mesh(t, Config{Zone: "a"}, Config{Zone: "a"})
+		defer quit()
+		nodes[0].connect(t, nodes[1])
+		time.Sleep(25 * time.Second)
+		for i := range 20 {
+			nodes[0].Announce(testDigest(fmt.Sprint(i)), true)
+			time.Sleep(10 * time.Millisecond)
+		}
+		if len(nodes[1].Holders(testDigest("0"))) != 1 {
+			t.Error("the first blob is not announced after 200 ms")
+		}
+	})
+}
+
 // movableHost is a host whose address may change.
 type movableHost struct {
 	host.Host
