@@ -13,14 +13,15 @@ const module = "github.com/meshd-project/meshd"
 // downwards only: cmd -> node -> {mirror, seed, dht, exchange} -> exchange/{swarm, wire, store}.
 // The test fails for a package that is not listed, so that whoever adds one decides on its place.
 var allowed = map[string][]string{
-	"cmd/meshd":         {"cmd/meshd/cli", "cmd/meshd/daemons", "cmd/meshd/demo", "cmd/meshd/get", "cmd/meshd/join", "cmd/meshd/setup", "cmd/meshd/sim", "cmd/meshd/usage", "node", "node/admin", "node/admin/client", "node/trust", "exchange", "exchange/store", "seed/file", "seed/origin", "seed/preheat"},
-	"cmd/meshd/cli":     {"node/admin/client", "node/config", "node/doctor"},
-	"cmd/meshd/join":    {"cmd/meshd/cli", "cmd/meshd/daemons", "cmd/meshd/setup", "node/admin", "node/api", "node/bootstrap", "node/config", "node/doctor", "node/p2p"},
+	"cmd/meshd":         {"cmd/meshd/cli", "cmd/meshd/daemons", "cmd/meshd/demo", "cmd/meshd/get", "cmd/meshd/join", "cmd/meshd/setup", "cmd/meshd/sim", "cmd/meshd/unit", "cmd/meshd/usage", "node", "node/admin", "node/admin/client", "node/api", "node/config", "node/history", "node/trust", "exchange", "exchange/store", "seed/file", "seed/origin", "seed/preheat"},
+	"cmd/meshd/cli":     {"node/admin/client", "node/api", "node/config", "node/doctor"},
+	"cmd/meshd/join":    {"cmd/meshd/cli", "cmd/meshd/setup", "cmd/meshd/unit", "node/admin", "node/api", "node/bootstrap", "node/config", "node/doctor", "node/p2p"},
 	"cmd/meshd/get":     {"cmd/meshd/cli", "mirror/gateway", "mirror/hub", "node", "seed/file", "seed/platform", "seed/preheat"},
 	"cmd/meshd/demo":    {"cmd/meshd/cli", "mirror/hub/hubtest", "netsim/testbed", "node"},
 	"cmd/meshd/daemons": {},
 	"cmd/meshd/setup":   {"cmd/meshd/cli", "cmd/meshd/daemons", "node", "node/doctor", "seed/origin"},
 	"cmd/meshd/sim":     {"cmd/meshd/cli", "netsim", "netsim/explore", "netsim/lab", "netsim/plan", "netsim/testbed", "node", "node/admin/client"},
+	"cmd/meshd/unit":    {"cmd/meshd/daemons", "node/config"},
 	"cmd/meshd/usage":   {},
 	"node": {
 		"node/admin", "node/api", "node/bootstrap", "node/catalog", "node/clientmetrics", "node/config", "mirror/backend", "node/doctor", "node/evidence",
@@ -30,8 +31,8 @@ var allowed = map[string][]string{
 	},
 	"node/api": {
 		"node/admin", "node/catalog", "node/clientmetrics", "node/config", "mirror/backend", "node/doctor", "node/evidence", "mirror/files", "node/fleet",
-		"node/history", "node/p2p", "node/topology", "node/trust", "node/zonesource", "mirror", "mirror/gateway", "mirror/names", "seed/keep", "seed/notify",
-		"seed/preheat", "seed/storage", "dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store",
+		"node/history", "node/p2p", "node/tags", "node/topology", "node/trust", "node/zonesource", "mirror", "mirror/gateway", "mirror/names", "seed/keep", "seed/notify",
+		"seed/origin", "seed/preheat", "seed/storage", "dht", "dht/gossip", "exchange", "exchange/pace", "exchange/store",
 	},
 	"node/doctor": {
 		"node/bootstrap", "node/config", "node/p2p", "node/reach", "node/topology", "node/trust", "node/zonesource", "seed/keep", "seed/origin", "seed/storage", "seed/unpack", "exchange", "exchange/store",
@@ -49,7 +50,7 @@ var allowed = map[string][]string{
 	"node/hostimages":          {"exchange/store", "seed/origin"},
 	"node/logins":              {"seed/origin"},
 	"node/evidence":            {"exchange"},
-	"node/tags":                {"mirror/grants", "mirror/names"},
+	"node/tags":                {"mirror/grants", "mirror/names", "seed/origin"},
 	"node/catalog":             {"exchange/store"},
 	"node/topology":            {"dht/gossip", "node/p2p"},
 	"node/admin":               {},

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
@@ -52,12 +51,4 @@ func printJSON(w io.Writer, v any) error {
 	return err
 }
 
-// singleLine replaces control characters, so that text from other hosts cannot break a table.
-func singleLine(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f {
-			return ' '
-		}
-		return r
-	}, s)
-}
+func singleLine(s string) string { return cli.SingleLine(s) }

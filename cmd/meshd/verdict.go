@@ -21,7 +21,7 @@ const aloneForUnknownReason = "If this host should have peers, `meshd doctor` sa
 // printVerdict prints the first lines of `meshd status`: the size of the mesh, the share of bytes
 // from peers, and any trouble.
 func printVerdict(w io.Writer, s *node.Status) {
-	fmt.Fprintf(w, "%s %s", meshSizeText(s), peerShareText(s))
+	fmt.Fprintf(w, "%s %s", cli.MeshSize(s), peerShareText(s))
 	if s.Verdict == nil { // a node of an earlier release
 		fmt.Fprintln(w)
 		if s.Peers == 0 {
@@ -38,16 +38,6 @@ func printVerdict(w io.Writer, s *node.Status) {
 	for _, t := range troubles {
 		fmt.Fprintf(w, "Trouble: %s\n", singleLine(t))
 	}
-}
-
-func meshSizeText(s *node.Status) string {
-	switch {
-	case s.Peers == 0:
-		return "This host is alone."
-	case s.Verdict != nil && s.Verdict.Hosts > 1:
-		return fmt.Sprintf("In a mesh of %d hosts.", s.Verdict.Hosts)
-	}
-	return fmt.Sprintf("In a mesh of which this node knows %d hosts.", s.Members+1)
 }
 
 func peerShareText(s *node.Status) string {

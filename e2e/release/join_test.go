@@ -119,7 +119,7 @@ func testMistakes(t *testing.T, inviter, h dockerHost, invitation string) {
 		before := h.files()
 		out, err := h.pipe(t, input, line)
 		if err == nil {
-			t.Error("join has succeeded")
+			t.Errorf("%s has succeeded", line)
 		}
 		wantText(t, out, want...)
 		if after := h.files(); after != before {
@@ -138,8 +138,15 @@ func testMistakes(t *testing.T, inviter, h dockerHost, invitation string) {
 		h.wantState(t, before)
 	})
 	t.Run("no sudo", func(t *testing.T) {
-		refused(t, invitation, "meshd join --yes", "meshd: run this with sudo")
+		refused(t, invitation, "meshd join --yes", "run this command with sudo")
 		refused(t, "", "meshd invite", "sudo")
+	})
+	t.Run("typo in the settings", func(t *testing.T) {
+		harness.Must(t, h.shell("echo 'boostrap: [first]' >>/etc/meshd/meshd.yaml; ! systemctl restart meshd"))
+		for _, command := range []string{"join --yes", "invite", "doctor", "status"} {
+			refused(t, invitation, "sudo meshd "+command, `unknown key "boostrap"`)
+		}
+		harness.Must(t, h.shell("sed -i /^boostrap/d /etc/meshd/meshd.yaml; systemctl restart meshd"))
 	})
 	t.Run("control port closed", func(t *testing.T) {
 		defer inviter.closePort(t, 65003)()

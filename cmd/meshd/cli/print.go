@@ -8,6 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/meshd-project/meshd/node/api"
 	"github.com/meshd-project/meshd/node/doctor"
 )
 
@@ -21,6 +22,17 @@ func PrintChecks(out io.Writer, checks []doctor.Check) error {
 		}
 	}
 	return w.Flush()
+}
+
+// MeshSize says in a sentence how large the mesh is. It needs the status of /v1/status?check=true.
+func MeshSize(s *api.Status) string {
+	switch {
+	case s.Peers == 0:
+		return "This host is alone."
+	case s.Verdict != nil && s.Verdict.Hosts > 1:
+		return fmt.Sprintf("In a mesh of %d hosts.", s.Verdict.Hosts)
+	}
+	return fmt.Sprintf("In a mesh of which this node knows %d hosts.", s.Members+1)
 }
 
 // SingleLine replaces control characters, so that text from other hosts cannot break a table.

@@ -42,8 +42,8 @@ func (c clients) offerSetup(ctx context.Context, yes bool) (ran bool, err error)
 
 func commandLine(offer setup.Offer) string { return cli.ShellLine(offer.Command...) }
 
-// runSetup runs setup and the reloads that it asks for. Of setup's output it shows only the notes,
-// because its table is outdated after the reload.
+// runSetup runs setup and the reloads that it asks for. Of setup's output it shows only the notes
+// and the registries that it has allowed, because its table is outdated after the reload.
 func (c clients) runSetup(ctx context.Context, offer setup.Offer) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -57,7 +57,7 @@ func (c clients) runSetup(ctx context.Context, offer setup.Offer) error {
 	}
 	c.user.tell("Ran: %s", commandLine(offer))
 	for line := range strings.SplitSeq(string(out), "\n") {
-		if strings.HasPrefix(line, "note: ") {
+		if strings.HasPrefix(line, "note: ") || strings.HasPrefix(line, "allowed for ") {
 			c.user.tell("%s", line)
 		}
 		if step, ok := strings.CutPrefix(line, "then: "); ok {

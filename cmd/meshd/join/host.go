@@ -17,15 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
-	"github.com/meshd-project/meshd/cmd/meshd/daemons"
+	"github.com/meshd-project/meshd/cmd/meshd/unit"
 	"github.com/meshd-project/meshd/internal/sudo"
 	"github.com/meshd-project/meshd/node/config"
-)
-
-// The files of the package.
-const (
-	defaultConfig = "/etc/meshd/meshd.yaml"
-	defaultKey    = "/etc/meshd/mesh.key"
 )
 
 // ReadSettings returns the settings that `meshd run` has with some flags.
@@ -40,29 +34,30 @@ type host struct {
 
 // findHost returns the host with the files that the flags name, or else those of the service.
 func findHost(ctx context.Context, configFile, keyFile string, read ReadSettings) (h host, err error) {
-	unit := findService(ctx)
-	h.configFile, err = filepath.Abs(cmp.Or(configFile, unit.flag("--config"), defaultConfig))
+	installed, _ := unit.Installed(ctx)
+	h.configFile, err = filepath.Abs(cmp.Or(configFile, installed.Setting("config"), config.ServiceFile))
 	if err != nil {
 		return h, err
 	}
-	if unit.flag("--config") != h.configFile {
-		unit = service{}
-	}
-	if !mayWrite(h.configFile) || unit.exists() && os.Geteuid() != 0 {
-		return h, fmt.Errorf("run this with sudo: it changes %s", filepath.Dir(h.configFile))
+	isServices := installed.Setting("config") == h.configFile
+	if !mayWrite(h.configFile) || isServices && os.Geteuid() != 0 {
+		return h, fmt.Errorf("run this command with sudo: it changes %s", filepath.Dir(h.configFile))
 	}
 
-	flags := unit.flagsForJoin()
+	var flags []string
+	if isServices {
+		flags = flagsForJoin(installed)
+	}
 	if _, err := os.Stat(h.configFile); err == nil {
 		flags = append(flags, "--config", h.configFile)
 	}
 	if h.settings, err = read(flags); err != nil {
 		return h, cli.Usagef("%w", err)
 	}
-	beside := filepath.Join(filepath.Dir(h.configFile), filepath.Base(defaultKey))
+	beside := filepath.Join(filepath.Dir(h.configFile), filepath.Base(config.ServiceMeshKey))
 	h.keyFile, err = filepath.Abs(cmp.Or(keyFile, h.settings.P2P.MeshKey, beside))
-	if unit.exists() && h.settings.P2P.MeshKey == h.keyFile {
-		h.service = &unit
+	if isServices && h.settings.P2P.MeshKey == h.keyFile {
+		h.service = &service{user: installed.User}
 	}
 	return h, err
 }
@@ -123,37 +118,19 @@ func ownerOf(file string) owner {
 	return owner{int(stat.Uid), int(stat.Gid)}
 }
 
-// service is the systemd unit meshd.service. The zero value means that there is none.
-type service struct {
-	args daemons.Args
-	user string
-}
-
-// findService asks systemd, because the operator may have changed the unit.
-func findService(ctx context.Context) service {
-	property := func(name string) string {
-		return strings.TrimSpace(daemons.Output(ctx, "systemctl", "show", "--value", "--property", name, "meshd.service"))
-	}
-	_, args, _ := strings.Cut(property("ExecStart"), "argv[]=")
-	args, _, _ = strings.Cut(args, " ; ")
-	return service{args: strings.Fields(args), user: property("User")}
-}
-
-func (s service) exists() bool { return len(s.args) > 0 }
-
-// flag returns the value that the service gives to a flag, "" if none.
-func (s service) flag(name string) string { return cmp.Or(s.args.Values(name)...) }
-
-// flagsForJoin returns those of the service's flags that say where the node and its files are.
+// flagsForJoin returns those of the service's settings that say where the node and its files are.
 // The others may have variables, which only systemd can expand.
-func (s service) flagsForJoin() (flags []string) {
-	for _, name := range []string{"--mesh-key", "--data-dir", "--admin-addr", "--admin-token-file"} {
-		if value := s.flag(name); value != "" {
-			flags = append(flags, name, value)
+func flagsForJoin(s unit.Service) (flags []string) {
+	for _, name := range []string{"mesh-key", "data-dir", "admin-addr", "admin-token-file"} {
+		if value := s.Setting(name); value != "" {
+			flags = append(flags, "--"+name, value)
 		}
 	}
 	return flags
 }
+
+// service is the systemd unit meshd.service.
+type service struct{ user string }
 
 // do runs systemctl with a verb, such as restart.
 func (s service) do(ctx context.Context, verb string) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -24,18 +25,19 @@ func (c clients) tellVerdict(ctx context.Context) (api.Status, error) {
 	if err := cli.PrintChecks(c.user.out, rows); err != nil {
 		return api.Status{}, err
 	}
-	status, err := statusOf(ctx, c.admin)
+	var status api.Status
+	err := c.admin.Do(ctx, http.MethodGet, "/v1/status?check=true", nil, &status)
 	if err == nil {
-		c.user.tell("%s %s", meshSize(status), verdictOn(routes))
+		c.user.tell("%s %s", meshSize(&status), verdictOn(routes))
 	}
 	return status, err
 }
 
-func meshSize(s api.Status) string {
-	if s.Members == 0 {
-		return "No other host is in this mesh yet."
+func meshSize(s *api.Status) string {
+	if s.Peers == 0 { // the next sentence refers to the mesh
+		return "No other host is in the mesh yet."
 	}
-	return fmt.Sprintf("In a mesh of %d hosts.", s.Members+1)
+	return cli.MeshSize(s)
 }
 
 // verdictOn says in a sentence for each client whether its pulls use the mesh.

@@ -1,5 +1,5 @@
 // Package unit finds out how meshd's systemd service runs on this host, and checks whether it can
-// start. The commands of meshd use it to say why no node responds.
+// start. The commands of meshd use it to say why no node responds, and join to find its files.
 //
 //	unit.go   the service's command line, user and environment
 //	check.go  `meshd run --check` with those
@@ -25,6 +25,8 @@ type Service struct {
 	Groups []string // in addition to those of the user
 	// HoldsSockets means that systemd keeps ports open for the node's next start.
 	HoldsSockets bool
+
+	hasHiddenSettings bool // some come from variables that only systemd reads
 }
 
 // packaged is the service of deploy/meshd.service.
@@ -33,20 +35,28 @@ var packaged = Service{
 	User: "meshd",
 }
 
-// Find asks systemd for the service, so that changes by `systemctl edit` count. If systemd does not
-// know it, but its settings file exists, Find assumes the service as it ships.
+// Find returns the service if all its settings are known, because a check with a part of them could
+// find faults that the service does not have. If systemd does not know the service, but its settings
+// file exists, Find assumes the service as it ships.
 func Find(ctx context.Context) (s Service, ok bool) {
-	const properties = "ExecStart,Environment,EnvironmentFiles,User,SupplementaryGroups,NFileDescriptorStore"
-	shown := daemons.Output(ctx, "systemctl", "show", "--property="+properties, "meshd.service")
-	if strings.Contains(shown, "argv[]=") {
-		return parse(shown)
+	if shown := show(ctx); strings.Contains(shown, "argv[]=") {
+		s, ok = parse(shown)
+		return s, ok && !s.hasHiddenSettings
 	}
 	_, err := os.Stat(config.ServiceFile)
 	return packaged, err == nil
 }
 
-// parse reads the output of `systemctl show`. ok is false if that does not tell all settings, because a
-// check with a part of them could find faults that the service does not have.
+// Installed returns the service if systemd has one that starts `meshd run`.
+func Installed(ctx context.Context) (s Service, ok bool) { return parse(show(ctx)) }
+
+// show asks systemd for the service, so that changes by `systemctl edit` count.
+func show(ctx context.Context) string {
+	const properties = "ExecStart,Environment,EnvironmentFiles,User,SupplementaryGroups,NFileDescriptorStore"
+	return daemons.Output(ctx, "systemctl", "show", "--property="+properties, "meshd.service")
+}
+
+// parse reads the output of `systemctl show`. ok is false unless the command is `meshd run`.
 func parse(shown string) (s Service, ok bool) {
 	properties := make(map[string]string)
 	for line := range strings.Lines(shown) {
@@ -59,13 +69,12 @@ func parse(shown string) (s Service, ok bool) {
 	if len(words) < 2 || filepath.Base(words[0]) != "meshd" || words[1] != "run" {
 		return s, false
 	}
-	if strings.Contains(command, "$") || properties["EnvironmentFiles"] != "" {
-		return s, false
-	}
 	return Service{
 		Args: words[2:], Env: splitQuoted(properties["Environment"]),
 		User: properties["User"], Groups: strings.Fields(properties["SupplementaryGroups"]),
 		HoldsSockets: cmp.Or(properties["NFileDescriptorStore"], "0") != "0",
+
+		hasHiddenSettings: strings.Contains(command, "$") || properties["EnvironmentFiles"] != "",
 	}, true
 }
 

@@ -30,7 +30,7 @@ func TestServiceWithHiddenSettingsIsNotChecked(t *testing.T) {
 		"variable":            shown("/usr/bin/meshd run $OPTIONS", ""),
 		"file with variables": shown("/usr/bin/meshd run", "EnvironmentFiles=/etc/default/meshd (ignore_errors=no)\n"),
 	} {
-		if s, ok := parse(text); ok {
+		if s, ok := parse(text); ok && !s.hasHiddenSettings {
 			t.Errorf("%s: %+v", name, s)
 		}
 	}
