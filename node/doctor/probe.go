@@ -51,10 +51,12 @@ const (
 type ProbeResult struct {
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 	Error    string   `json:"error,omitempty"`
-	Listed   bool     `json:"listed"`    // the registry is in the node's settings
-	Allowed  bool     `json:"allowed"`   // setup has allowed the registry
-	HasProxy bool     `json:"has_proxy"` // the node reaches registries through a proxy
-	Proxied  bool     `json:"proxied"`   // the node's own proxy serves this registry from the mesh
+	// Status is that of the registry's error response for an image that does not exist, or 0.
+	Status   int  `json:"status,omitempty"`
+	Listed   bool `json:"listed"`    // the registry is in the node's settings
+	Allowed  bool `json:"allowed"`   // setup has allowed the registry
+	HasProxy bool `json:"has_proxy"` // the node reaches registries through a proxy
+	Proxied  bool `json:"proxied"`   // the node's own proxy serves this registry from the mesh
 }
 
 // Probe finds out whether the node can read from a registry.
@@ -64,6 +66,7 @@ func (n *Node) Probe(ctx context.Context, p Probe) ProbeResult {
 	result := ProbeResult{Listed: n.Origin.Listed(p.Registry), HasProxy: n.HasProxy(), Proxied: n.Proxied(p.Registry)}
 	err := n.tryProbe(ctx, p)
 	result.Obstacle = obstacleOf(err)
+	result.Status = oci.Status(err)
 	if result.Obstacle != NoObstacle {
 		result.Error = firstLine(err)
 	}
