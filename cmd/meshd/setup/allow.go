@@ -31,7 +31,7 @@ var rootsLoginFiles = []string{
 }
 
 // allowedRecord returns the name of the record with the allowed registries of a client. It is apart
-// from the client's own record, because it is written later, and never has a secret.
+// from the client's own record, because it is written later.
 func allowedRecord(client string) string {
 	if client == "crio" {
 		client = containersRecord
@@ -45,7 +45,7 @@ func (h host) allowedEdit(client string, add []string, remove func(string) bool)
 	name := allowedRecord(client)
 	old, err := h.readRecord(name)
 	if err != nil {
-		return edit{}, nil, err
+		return edit{}, nil, withSudoAdvice(err)
 	}
 	allowed := slices.DeleteFunc(sortedSet(old.Allowed, add), remove)
 	text, _ := json.MarshalIndent(clientsetup.Settings{Allowed: allowed}, "", "  ") // strings always marshal
@@ -62,9 +62,10 @@ func (c *common) allowFound(w io.Writer, h host, p plan, clients []client) edit 
 	}
 	remove := func(registry string) bool { return c.Undo || h.dropped.has(registry) }
 	e, allowed, err := h.allowedEdit(p.family, h.foundRegistries(p, clients), remove)
-	if h.isRootless() && !e.isPermitted() {
+	if h.isRootless() && (err != nil || !e.isPermitted()) {
 		return edit{} // this is the user's own client
 	}
+	e.access = h.onlyForNode() // the names are from logins and images that other users cannot see
 	if err == nil && !c.DryRun {
 		err = e.write()
 	}
@@ -74,6 +75,9 @@ func (c *common) allowFound(w io.Writer, h host, p plan, clients []client) edit 
 		return edit{}
 	case len(allowed) > 0:
 		printAllowed(w, allowed)
+		if !exists(h.path(h.dataDir)) {
+			fmt.Fprintf(w, "note: only root can read that list, because the node's --data-dir %s does not exist. If the node runs as another user, repeat this command after its start\n", h.dataDir)
+		}
 	case e.changes():
 		fmt.Fprintln(w, "the registries that this setup had allowed are taken back")
 	}
@@ -130,15 +134,17 @@ func (c *registryCommand) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	printAllowed(std.Out, registries)
+	if !c.DryRun && c.Root == "/" {
+		var errs []error
+		for _, registry := range registries {
+			errs = append(errs, c.try(ctx, std.Out, registry))
+		}
+		if err := errors.Join(errs...); err != nil {
+			return err
+		}
+	}
 	c.printEnd(std.Out, e.changes())
-	if c.DryRun || c.Root != "/" {
-		return nil
-	}
-	var errs []error
-	for _, registry := range registries {
-		errs = append(errs, c.try(ctx, std.Out, registry))
-	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // registries returns the checked names of the arguments.
@@ -172,6 +178,8 @@ func (c *registryCommand) takeBack(w io.Writer, h host, registries []string) err
 	if changed {
 		fmt.Fprintf(w, "no longer allowed by setup: %s\n", strings.Join(registries, ", "))
 	}
+	fmt.Fprintln(w, "note: the node still checks tags for peers in a registry from which this host's own clients have pulled public images")
+	fmt.Fprintln(w, "note: the next setup of a client allows a registry again if it finds it in the host's logins, settings or images")
 	c.printEnd(w, changed)
 	return nil
 }
@@ -201,14 +209,26 @@ func (c *registryCommand) printEnd(w io.Writer, changed bool) {
 func (c *registryCommand) try(ctx context.Context, w io.Writer, registry string) error {
 	var result doctor.ProbeResult
 	err := c.Do(ctx, http.MethodPost, "/v1/doctor/registry", doctor.Probe{Registry: registry}, &result)
-	switch {
-	case err != nil:
+	if err != nil {
 		fmt.Fprintf(w, "it is not checked whether the node reaches %s: %v\n", registry, err)
+		return nil
+	}
+	return judgeProbe(w, registry, result)
+}
+
+// judgeProbe prints the result of try, or returns it as an error.
+func judgeProbe(w io.Writer, registry string, result doctor.ProbeResult) error {
+	stays := fmt.Sprintf("It stays allowed until you run `%s`", clientsetup.AllowCommand("--undo", registry))
+	switch {
 	case !result.Allowed && !result.Listed:
 		return fmt.Errorf("the running node does not allow %s: upgrade and restart it, or give this command the node's --setup-dir", registry)
 	case result.Obstacle != doctor.NoObstacle:
-		return fmt.Errorf("the node cannot read from %s (%s). If that registry needs a CA, plain HTTP or a proxy, add it to the node's setting `registry` (docs/registries.md)",
-			registry, strings.Join(strings.Fields(result.Error), " "))
+		return fmt.Errorf("the node cannot read from %s (%s). If that registry needs a CA, plain HTTP or a proxy, add it to the node's setting `registry` (docs/registries.md). %s",
+			registry, strings.Join(strings.Fields(result.Error), " "), stays)
+	case result.Status == http.StatusTooManyRequests, result.Status >= http.StatusInternalServerError:
+		return fmt.Errorf("the node cannot read from %s now: that registry responds with %d. %s", registry, result.Status, stays)
+	case result.Status == http.StatusForbidden:
+		fmt.Fprintf(w, "%s responds with 403 for a test image: it may refuse this host, or only hide which images exist. To find out, run `meshd doctor` on another host that has pulled from it\n", registry)
 	default:
 		fmt.Fprintf(w, "the node reaches %s\n", registry)
 	}

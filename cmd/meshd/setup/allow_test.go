@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/node/doctor"
 )
 
 // allowedIn returns the registries that a node below root allows.
@@ -81,6 +82,59 @@ func TestSetupAllowsOnlyWhatRootControls(t *testing.T) {
 	}
 }
 
+func TestOnlyTheNodeCanReadTheFoundRegistries(t *testing.T) {
+	root := t.TempDir()
+	tree{"root/.docker/config.json": loginAt("a.example", "b.example")}.write(t, root)
+	check := func(uid int) {
+		t.Helper()
+		if got := accessOf(filepath.Join(root, clientsetup.DefaultDir, "podman-registries.json")); got.mode != 0o600 || got.uid != uid {
+			t.Errorf("the record has %+v, want mode 0600 for user %d", got, uid)
+		}
+	}
+	const note = "only root can read that list"
+	if said := mustSetUp(t, root, "podman --data-dir /data"); !strings.Contains(said, note) {
+		t.Errorf("without a data directory, setup says:\n%s", said)
+	}
+	check(os.Geteuid())
+
+	data := filepath.Join(root, "data")
+	if err := os.Mkdir(data, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	_ = os.Chown(data, 4242, 4242) // this works only for root
+	if said := mustSetUp(t, root, "podman --data-dir /data"); strings.Contains(said, note) {
+		t.Errorf("with a data directory, setup says:\n%s", said)
+	}
+	check(accessOf(data).uid)
+	mustSetUp(t, root, "registry --undo a.example")
+	check(accessOf(data).uid)
+}
+
+func TestSetupRegistrySaysHowTheRegistryResponds(t *testing.T) {
+	const undo = "`sudo meshd setup registry --undo a.example`"
+	for _, row := range []struct {
+		result      doctor.ProbeResult
+		says, fails string
+	}{
+		{result: doctor.ProbeResult{Status: 401}, says: "the node reaches a.example"},
+		{result: doctor.ProbeResult{Status: 404}, says: "the node reaches a.example"},
+		{result: doctor.ProbeResult{Status: 403}, says: "it may refuse this host"},
+		{result: doctor.ProbeResult{Status: 429}, fails: "responds with 429"},
+		{result: doctor.ProbeResult{Status: 503}, fails: "responds with 503"},
+		{result: doctor.ProbeResult{Obstacle: doctor.Unreachable}, fails: undo},
+	} {
+		var said strings.Builder
+		row.result.Allowed = true
+		if err := judgeProbe(&said, "a.example", row.result); err != nil {
+			if row.fails == "" || !strings.Contains(err.Error(), row.fails) {
+				t.Errorf("%+v: %v", row.result, err)
+			}
+		} else if row.fails != "" || !strings.Contains(said.String(), row.says) {
+			t.Errorf("%+v: setup says %q", row.result, said.String())
+		}
+	}
+}
+
 func TestUsersOwnSetupAllowsNothing(t *testing.T) {
 	root := t.TempDir()
 	if mustSetUp(t, root, "podman --user --registry ann.example"); len(allowedIn(t, root)) > 0 {
@@ -113,6 +167,7 @@ func TestSetupRegistry(t *testing.T) {
 		{"podman --registry b.example", "", []string{"a.example", "b.example"}},
 		{"registry --undo b.example", "no longer allowed by setup: b.example", []string{"a.example"}},
 		{"registry --undo a.example", "no longer allowed by setup: a.example", nil},
+		{"registry --undo a.example", "own clients have pulled public images\nnote: the next setup of a client allows", nil},
 		{"registry --undo a.example", "nothing to change", nil},
 	} {
 		said := mustSetUp(t, root, step.line)

@@ -3,7 +3,6 @@ package setup
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -42,13 +41,14 @@ func (h host) recordPart(client string, r record) part {
 	p := filePart(h.recordFile(client), append(text, '\n'))
 	p.unwanted = string(text) == "{}"
 	if strings.Contains(string(text), "@") {
-		p.access = onlyFor(os.Geteuid())
-		if exists(h.path(h.dataDir)) {
-			p.access = onlyFor(accessOf(h.path(h.dataDir)).uid)
-		}
+		p.access = h.onlyForNode()
 	}
 	return p
 }
+
+// onlyForNode returns the access to a file that only the owner of the node's data directory may read.
+// Without that directory, it is only for the user who runs setup.
+func (h host) onlyForNode() *access { return onlyFor(accessOf(h.path(h.dataDir)).uid) }
 
 // unknownInsecure returns those of some insecure registries that the node does not know as such.
 func (r record) unknownInsecure(registries []string) []string {
