@@ -50,7 +50,7 @@ var allowed = map[string][]string{
 	"node/hostimages":          {"exchange/store", "seed/origin"},
 	"node/logins":              {"seed/origin"},
 	"node/evidence":            {"exchange"},
-	"node/tags":                {"mirror/grants", "mirror/names", "seed/origin"},
+	"node/tags":                {"mirror/grants", "mirror/names"},
 	"node/catalog":             {"exchange/store"},
 	"node/topology":            {"dht/gossip", "node/p2p"},
 	"node/admin":               {},

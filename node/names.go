@@ -8,7 +8,6 @@ import (
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/backend"
 	"github.com/meshd-project/meshd/mirror/names"
-	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/fleet"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/keep"
@@ -30,7 +29,6 @@ func openNameService(cfg *Config, id *identity, f *front, up *upstream, m *mesh,
 	s.tags = tags.New(tags.Config{
 		Resolver: s.resolver, Trusted: trusted.all, Believed: trusted.among, Seeds: m.seeds.all, Directory: m.dht, Mirrors: up.client.TagMirrors,
 		Members: m.gossip.Count,
-		Reaches: func(ctx context.Context, registry string) bool { return doctor.Reaches(ctx, up.client, registry) },
 	}, tags.Libp2p{Host: m.host, Addrs: trusted.addrs})
 	s.file = openTagsFile(s.path, id.derivedKey(forTags), f.mirror)
 	s.finder = fleet.Finder{Host: m.host, Likely: m.likelyHolders, Providers: m.dht.Find}

@@ -125,6 +125,7 @@ func TestOutageWorksAfterDoctorsCommand(t *testing.T) {
 	first, second, third := s.Nodes[0], s.Nodes[1], s.Nodes[2]
 	before, after, private := s.pushTo(t, wanted, "team/before"), s.pushTo(t, wanted, "team/after"), s.pushTo(t, wanted, "private/app")
 
+	follow(t, second, "sudo meshd setup registry "+wanted) // that is no pull, so doctor must not name it
 	harness.Must(t, pull(t, second, private, login))
 	if rows := outageRows(t, second); len(rows) > 0 {
 		t.Errorf("the command would not help a private image, but doctor says %q", rows)
@@ -140,10 +141,25 @@ func TestOutageWorksAfterDoctorsCommand(t *testing.T) {
 		}
 	}
 	advice := rows[0]
-	follow(t, first, advice)
-	if rows := outageRows(t, second); len(rows) != 1 || !strings.HasPrefix(rows[0], "ok: ") {
-		t.Errorf("after the command, doctor says %q", rows)
+	if !strings.Contains(advice, "a client of this host has pulled public images from "+wanted+", such as "+nameOf(before)) {
+		t.Errorf("doctor does not say why it names the registry: %s", advice)
 	}
+	s.set(always(http.StatusServiceUnavailable))
+	_, err := first.Run(t, "setup", "registry", wanted, "--setup-dir", setupDir(first))
+	if !strings.Contains(fmt.Sprint(err), "responds with 503") {
+		t.Errorf("in an outage, the command ends with %v", err)
+	}
+	if rows := outageRows(t, second); len(rows) != 1 || !strings.Contains(rows[0], "is not known to the trusted node") {
+		t.Errorf("the first host cannot check the tag, but doctor says %q", rows)
+	}
+	s.set(always(0))
+	follow(t, first, advice)
+	second.WaitFor(t, "doctor's ok", time.Minute, func() error {
+		if rows := outageRows(t, second); len(rows) != 1 || !strings.HasPrefix(rows[0], "ok: hosts that trust ") {
+			return fmt.Errorf("doctor says %q", rows)
+		}
+		return nil
+	})
 	harness.Must(t, pull(t, second, after, ""))
 	for _, img := range []*harness.Image{before, after} {
 		third.WaitFor(t, "the tag at the first host", time.Minute, func() error {
@@ -164,7 +180,7 @@ func TestOutageWorksAfterDoctorsCommand(t *testing.T) {
 
 	s.set(always(0))
 	follow(t, first, advice, "--undo")
-	if rows := outageRows(t, second); len(rows) != 1 || rows[0] != advice {
+	if rows := outageRows(t, second); len(rows) != 1 || !strings.Contains(rows[0], "is not allowed on the trusted node") {
 		t.Errorf("after --undo, doctor says %q", rows)
 	}
 }
@@ -258,7 +274,7 @@ func TestDoctorIsSilentOnALoneHost(t *testing.T) {
 	}
 }
 
-func TestDoctorCallsAnOldTrustedNodeUnchecked(t *testing.T) {
+func TestDoctorAsksAnOldTrustedNodeToo(t *testing.T) {
 	old := harness.MeshdOf(t, lastWithoutAllow)
 	if !offline(t) {
 		return
@@ -266,12 +282,12 @@ func TestDoctorCallsAnOldTrustedNodeUnchecked(t *testing.T) {
 	s := newUnlistedSite(t)
 	s.Start(t, harness.NodeSpec{Zone: "one", Binary: old}, host)
 	harness.Must(t, pull(t, s.Nodes[1], s.pushTo(t, wanted, "team/app"), ""))
-	if rows := outageRows(t, s.Nodes[1]); len(rows) != 1 || !strings.HasPrefix(rows[0], "skip: not checked") {
+	if rows := outageRows(t, s.Nodes[1]); len(rows) != 1 || !strings.Contains(rows[0], "of an earlier release -> upgrade") {
 		t.Errorf("doctor says %q", rows)
 	}
-	_, err := s.Nodes[0].Run(t, "setup", "registry", wanted, "--setup-dir", setupDir(s.Nodes[0]))
-	if !strings.Contains(fmt.Sprint(err), "upgrade and restart it") {
-		t.Errorf("the command for an old node ends with %v", err)
+	out, err := s.Nodes[0].Run(t, "setup", "registry", wanted, "--setup-dir", setupDir(s.Nodes[0]))
+	if !strings.Contains(fmt.Sprint(err), "upgrade and restart it") || strings.Contains(out, "no restart") {
+		t.Errorf("the command for an old node ends with %v after %q", err, out)
 	}
 }
 

@@ -61,18 +61,13 @@ func (r *Resolver) Witnessed() []Record {
 	})
 }
 
-// PulledRegistries returns the registries from which this host's clients have lately pulled public
-// images by tag, the last used first.
-func (r *Resolver) PulledRegistries() (registries []string) {
-	seen := make(map[string]bool)
-	for _, rec := range r.Witnessed() {
-		n := rec.Name
-		isPublicTag := n.Kind == Tag && !n.Model && !rec.PublicAt.IsZero()
+// PulledTags returns the public tags of images that this host's clients have lately pulled, the last
+// used first. It leaves out narrow responses, which other nodes do not adopt.
+func (r *Resolver) PulledTags() []Record {
+	return slices.DeleteFunc(r.Witnessed(), func(rec Record) bool {
+		isImageTag := rec.Name.hasVersions() && !rec.Name.Model
+		isShared := !r.standing(rec).PublicAt.IsZero() && !rec.Narrow
 		wasPulled := rec.Direct || !rec.Given.IsZero()
-		if isPublicTag && wasPulled && !seen[n.Registry] {
-			seen[n.Registry] = true
-			registries = append(registries, n.Registry)
-		}
-	}
-	return registries
+		return !isImageTag || !isShared || !wasPulled
+	})
 }

@@ -4,15 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshd-project/meshd/internal/clientsetup"
+	"github.com/meshd-project/meshd/internal/hostmirrors"
 	"github.com/meshd-project/meshd/internal/oci"
+	"github.com/meshd-project/meshd/mirror/names"
 	"github.com/meshd-project/meshd/node/doctor"
 	"github.com/meshd-project/meshd/node/tags"
 	"github.com/meshd-project/meshd/seed/origin"
@@ -23,90 +24,88 @@ const (
 	maxCoverages    = 32              // registries that one run of doctor asks about
 )
 
-// checkCoverage returns the rows of `meshd doctor` that say whether other hosts could resolve this
-// host's public tags in an outage.
+// checkCoverage returns the rows of `meshd doctor` that say whether the trusted nodes know the public
+// tags that this host has pulled. Users without the admin token see them too.
 func (a *API) checkCoverage(ctx context.Context) []doctor.Check {
 	if a.Config.Mirror.Stale == 0 || len(a.Topology.Members()) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, coverageTimeout)
 	defer cancel()
-	registries := a.usedRegistries()
-	coverages := make([]tags.Coverage, len(registries))
+	pulled := byRegistry(a.Mirror.Names().PulledTags())
+	coverages := make([]tags.Coverage, len(pulled))
 	var all sync.WaitGroup
-	for i, registry := range registries {
-		all.Go(func() { coverages[i] = a.Tags.Coverage(ctx, registry) })
+	for i, registry := range slices.Sorted(maps.Keys(pulled)) {
+		all.Go(func() { coverages[i] = a.Tags.Coverage(ctx, pulled[registry]) })
 	}
 	all.Wait()
-	return coverageChecks(registries, coverages, a.hostNames())
+	return coverageChecks(coverages, a.hostNames())
 }
 
-// usedRegistries returns the registries that setup has allowed on this host, and those from which
-// its clients have pulled public tags. It leaves out those that no other host can mean.
-func (a *API) usedRegistries() []string {
-	noted, _ := clientsetup.ReadAll(a.Config.Origin.SetupDir) // the node logs the error elsewhere
-	var used []string
-	for _, registry := range slices.Concat(noted.Allowed, a.Mirror.Names().PulledRegistries()) {
-		if origin.CheckRemote(registry) == nil && !slices.Contains(used, registry) {
-			used = append(used, registry)
+// byRegistry groups the tags of the first maxCoverages registries. It leaves out the registries that
+// no other host can mean.
+func byRegistry(pulled []names.Record) map[string][]names.Record {
+	groups := make(map[string][]names.Record)
+	for _, rec := range pulled {
+		registry := rec.Name.Registry
+		if groups[registry] != nil || len(groups) < maxCoverages && origin.CheckRemote(registry) == nil {
+			groups[registry] = append(groups[registry], rec)
 		}
 	}
-	return slices.Sorted(slices.Values(used[:min(len(used), maxCoverages)]))
+	return groups
 }
 
 // coverageChecks returns one row for all registries with the same result. hosts has the names of
 // the nodes.
-func coverageChecks(registries []string, coverages []tags.Coverage, hosts map[string]string) (checks []doctor.Check) {
-	var results []string
-	alike := make(map[string][]int) // positions, by result
+func coverageChecks(coverages []tags.Coverage, hosts map[string]string) (checks []doctor.Check) {
+	isAlike := func(a, b tags.Coverage) bool { return a.Finding == b.Finding && slices.Equal(a.Nodes, b.Nodes) }
 	for i, c := range coverages {
-		result := fmt.Sprint(c)
-		if alike[result] == nil {
-			results = append(results, result)
+		isShown := slices.ContainsFunc(coverages[:i], func(other tags.Coverage) bool { return isAlike(c, other) })
+		if isShown || c.Finding == tags.NoWitness {
+			continue
 		}
-		alike[result] = append(alike[result], i)
-	}
-	for _, result := range results {
-		var names []string
-		for _, i := range alike[result] {
-			names = append(names, registries[i])
+		var registries, nodes []string
+		for _, other := range coverages[i:] {
+			if isAlike(c, other) {
+				registries = append(registries, other.Tag.Registry)
+			}
 		}
-		checks = append(checks, describeCoverage(names, coverages[alike[result][0]], hosts)...)
+		for _, id := range c.Nodes {
+			nodes = append(nodes, cmp.Or(hosts[id.String()], id.String()))
+		}
+		checks = append(checks, describeCoverage(c, registries, nodes))
 	}
 	return checks
 }
 
-// describeCoverage returns the rows for registries with one result.
-func describeCoverage(registries []string, c tags.Coverage, hosts map[string]string) (checks []doctor.Check) {
-	add := func(level doctor.Level, found, do string) {
-		checks = append(checks, doctor.Check{Level: level, What: "outages", Found: found, Do: do})
+// describeCoverage returns the row for some registries with the result c, whose nodes have some names.
+func describeCoverage(c tags.Coverage, registries, nodes []string) doctor.Check {
+	which, where := strings.Join(registries, ", "), strings.Join(nodes, " and ")
+	trusted := "the trusted node " + where
+	if len(nodes) > 1 {
+		trusted = "the trusted nodes " + where
 	}
-	namesOf := func(ids []peer.ID) (names []string) {
-		for _, id := range ids {
-			names = append(names, cmp.Or(hosts[id.String()], id.String()))
-		}
-		return names
+	risk := fmt.Sprintf("a client of this host has pulled public images from %s, such as %s. In an outage, other hosts may fail to pull them by tag: ", which, c.Tag)
+	allow := fmt.Sprintf("on %s, run: %s", where, clientsetup.AllowCommand(registries...))
+	row := func(level doctor.Level, found, do string) doctor.Check {
+		return doctor.Check{Level: level, What: "outages", Found: found, Do: do}
 	}
-	which := strings.Join(registries, ", ")
-	warn := func(ids []peer.ID, cause, purpose string) {
-		where := strings.Join(namesOf(ids), " and ")
-		add(doctor.Warn, fmt.Sprintf("in an outage of %s, other hosts could not pull its public images by tag: %s %s", which, cause, where),
-			fmt.Sprintf("%son %s, run: %s", purpose, where, clientsetup.AllowCommand(registries...)))
+	switch c.Finding {
+	case tags.Known:
+		return row(doctor.OK, fmt.Sprintf("hosts that trust %s can look up a sample of the public tags that this host has pulled from %s", where, which), "")
+	case tags.NoReply:
+		return row(doctor.Skipped, fmt.Sprintf("not checked whether other hosts can look up this host's public tags of %s: no reply from %s", which, trusted), "")
+	case tags.NotAllowed:
+		return row(doctor.Warn, risk+"checking them is not allowed on "+trusted, allow)
+	case tags.OldRelease:
+		return row(doctor.Warn, risk+"that tag is not known to "+trusted+", of an earlier release", "upgrade meshd there. Then, "+allow)
 	}
-	if c.Covered {
-		add(doctor.OK, fmt.Sprintf("a trusted node learns the public tags of %s: %s", which, listSome(namesOf(c.Learning))), "")
+	if c.Tag.Runtime != hostmirrors.NoRuntime {
+		return row(doctor.Warn, risk+"that tag may be from a mirror of this host, and is not known to "+trusted,
+			"give all hosts the same mirrors for that registry, also the trusted nodes (docs/mirrors.md)")
 	}
-	if len(c.Unknown) > 0 {
-		add(doctor.Skipped, fmt.Sprintf("not checked whether a trusted node can check the tags of %s: no reply from %s, which may be of an earlier release",
-			which, listSome(namesOf(c.Unknown))), "")
-	}
-	if len(c.NotAllowed) > 0 {
-		warn(c.NotAllowed, "that registry is not allowed on the trusted node", "")
-	}
-	if len(c.Unreached) > 0 {
-		warn(c.Unreached, "that registry cannot be reached from the trusted node", "to see why, ")
-	}
-	return checks
+	return row(doctor.Warn, risk+"that tag is not known to "+trusted+", although checking it is allowed there",
+		"if this lasts, pull the image again. To see whether the registry responds there, "+allow)
 }
 
 // preheatAdvice says how to get an image into the mesh. It begins with what the nodes need to accept

@@ -4,155 +4,95 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshd-project/meshd/internal/oci"
-	"github.com/meshd-project/meshd/seed/origin"
+	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// reachTimeout is how long a witness tries a registry for Coverage. It is less than askTimeout.
-const reachTimeout = 4 * time.Second
+// maxSample is how many tags Coverage asks about.
+const maxSample = 4
 
-// ability is a witness's reply to the question whether it learns the asker's tags of a registry.
-type ability string
+// Finding is what a witness replies about a public tag of this host. A greater one is better.
+type Finding int
 
+// The findings.
 const (
-	abilityUnknown ability = ""            // it has not replied, or is of an earlier release
-	learns         ability = "learns"      // it reaches the registry, or takes the asker's word
-	notAllowed     ability = "not-allowed" // its operator has not allowed the registry
-	unreached      ability = "unreached"   // it may ask the registry, and gets no response
+	NoWitness  Finding = iota // this host needs no witness, or has none
+	OldRelease                // the witness lacks the tag, and is too old to say why
+	NotAllowed                // its operator has not allowed the registry
+	Missing                   // it lacks the tag, although it may learn it
+	NoReply                   // it may know the tag or not
+	Known                     // it gives this host's version of the tag to anonymous clients
 )
 
-// Coverage says whether the witnesses learn the public tags that this host pulls from a registry.
-// Only then can other hosts resolve these tags in an outage. If all lists are empty, this host needs
-// no witness or has none.
+// Coverage says whether the witnesses know some public tags of this host. Other hosts can resolve
+// only such tags in an outage.
 type Coverage struct {
-	// Covered means that each tag has a witness among Learning.
-	Covered bool
-	// Learning has the witnesses that reach the registry, or that trust this host.
-	Learning []peer.ID
-	// Unknown has the witnesses that have not told. It is set only if their replies could make the
-	// registry Covered.
-	Unknown []peer.ID
-	// NotAllowed and Unreached have as many witnesses as have to change for the registry to be
-	// Covered. They are set only if Unknown is empty.
-	NotAllowed, Unreached []peer.ID
+	// Finding is that of the worst tag. For each tag, the best of its witnesses counts.
+	Finding Finding
+	Tag     names.Name // one with that finding
+	Nodes   []peer.ID  // the witnesses with that finding, sorted
 }
 
-// Coverage asks the witnesses about a registry. Each of them that may ask the registry tries it.
-func (t *Tags) Coverage(ctx context.Context, registry string) Coverage {
+// Coverage asks the witnesses what they remember of a few tags, which are spread evenly over a list.
+// That causes no request to a registry.
+func (t *Tags) Coverage(ctx context.Context, tags []names.Record) (worst Coverage) {
 	self := t.network.ID()
-	trusted := t.cfg.Trusted(ctx)
-	if slices.Contains(trusted, self) || t.believes(ctx, self) {
+	w := witnesses{trusted: t.cfg.Trusted(ctx), seeds: t.cfg.Believed(ctx, t.cfg.Seeds())}
+	if slices.Contains(w.trusted, self) || t.believes(ctx, self) {
 		return Coverage{} // hosts with the same settings ask this one
 	}
-	seeds := t.cfg.Believed(ctx, t.cfg.Seeds())
-	return coverageOf(t.askAbilities(ctx, registry, slices.Concat(trusted, seeds)), trusted, seeds)
-}
-
-// askAbilities asks up to maxRecalled of some nodes at once.
-func (t *Tags) askAbilities(ctx context.Context, registry string, nodes []peer.ID) map[peer.ID]ability {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	nodes = ranked(registry, nodes)
-	nodes = nodes[:min(len(nodes), maxRecalled)]
-	replies := make([]reply, len(nodes))
+	sample := make([]Coverage, min(len(tags), maxSample))
 	var all sync.WaitGroup
-	for i, id := range nodes {
-		all.Go(func() { replies[i], _ = t.send(ctx, id, question{Ability: registry}) }) // an error leaves it unknown
+	for i := range sample {
+		rec := tags[i*(len(tags)-1)/max(len(sample)-1, 1)]
+		all.Go(func() { sample[i] = t.coverageOf(ctx, rec, w.of(rec.Name, witnesses{})) })
 	}
 	all.Wait()
-	abilities := make(map[peer.ID]ability)
-	for i, id := range nodes {
-		abilities[id] = replies[i].Ability
-	}
-	return abilities
-}
-
-// coverageOf judges the replies of some groups of nodes. Each group gives every name askedNodes
-// witnesses, so one group in which enough nodes learn the tags will do.
-func coverageOf(abilities map[peer.ID]ability, groups ...[]peer.ID) (best Coverage) {
-	for _, group := range groups {
-		c := coverageByGroup(abilities, group)
-		if c.rank() > best.rank() {
-			best = c
+	for i, c := range sample {
+		switch {
+		case i == 0, c.Finding < worst.Finding:
+			worst = c
+		case c.Finding == worst.Finding:
+			worst.Nodes = slices.Compact(slices.Sorted(slices.Values(append(worst.Nodes, c.Nodes...))))
 		}
 	}
-	return best
+	return worst
 }
 
-// rank orders coverages from no witnesses to covered.
-func (c Coverage) rank() int {
-	switch {
-	case c.Covered:
-		return 3
-	case len(c.Unknown) > 0:
-		return 2
-	case len(c.NotAllowed)+len(c.Unreached) > 0:
-		return 1
+// coverageOf asks the witnesses of one tag.
+func (t *Tags) coverageOf(ctx context.Context, rec names.Record, witnesses []peer.ID) Coverage {
+	findings := make([]Finding, len(witnesses))
+	var all sync.WaitGroup
+	for i, id := range witnesses {
+		all.Go(func() { findings[i] = t.findingAt(ctx, id, rec) })
 	}
-	return 0
-}
-
-func coverageByGroup(abilities map[peer.ID]ability, group []peer.ID) Coverage {
-	var learning, unknown, refusing, cutOff []peer.ID
-	for _, id := range group {
-		switch abilities[id] {
-		case learns:
-			learning = append(learning, id)
-		case notAllowed:
-			refusing = append(refusing, id)
-		case unreached:
-			cutOff = append(cutOff, id)
-		default:
-			unknown = append(unknown, id)
+	all.Wait()
+	c := Coverage{Tag: rec.Name, Finding: slices.Max(append(findings, NoWitness))}
+	for i, id := range witnesses {
+		if findings[i] == c.Finding {
+			c.Nodes = append(c.Nodes, id)
 		}
 	}
-	// Any askedNodes of the group may be the witnesses of a name, and one of them has to learn it.
-	lacking := max(len(group)-askedNodes+1, 1) - len(learning)
-	switch {
-	case lacking <= 0:
-		return Coverage{Covered: true, Learning: learning}
-	case lacking <= len(unknown):
-		return Coverage{Unknown: unknown}
-	}
-	lacking -= len(unknown)
-	refusing = refusing[:min(lacking, len(refusing))]
-	lacking -= len(refusing)
-	return Coverage{NotAllowed: refusing, Unreached: cutOff[:min(lacking, len(cutOff))]}
+	return c
 }
 
-// abilityFor replies to a member's question for its Coverage.
-func (t *Tags) abilityFor(ctx context.Context, from peer.ID, registry string) (ability, error) {
-	if origin.CheckHost(registry) != nil {
-		return abilityUnknown, errMessage
+func (t *Tags) findingAt(ctx context.Context, witness peer.ID, rec names.Record) Finding {
+	r, err := t.askAbility(ctx, witness, rec.Name)
+	if err != nil || r.Report == nil {
+		return NoReply
 	}
-	registry = oci.Canonical(registry)
+	rep, err := r.Report.decode(rec.Name, r.asked)
 	switch {
-	case t.believes(ctx, from):
-		return learns, nil
-	case !t.mayCheck(registry):
-		t.turnedAway.note(registry, from) // its news may have come before this run
-		return notAllowed, nil
-	case t.cfg.Reaches == nil:
-		return abilityUnknown, nil
+	case err != nil:
+		return NoReply
+	case r.Ability == notAllowed: // it may still know this tag, but learns no further one
+		return NotAllowed
+	case hasPublicVersion(rep, rec.Version) && t.cfg.Resolver.StillCounts(rep.Meaning):
+		return Known
+	case r.Ability == abilityUnknown:
+		return OldRelease
 	}
-	release, ok := t.lookups.Try(registry)
-	if !ok {
-		return abilityUnknown, nil
-	}
-	defer release()
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
-	defer cancel()
-	if !t.cfg.Reaches(ctx, registry) {
-		return unreached, nil
-	}
-	return learns, nil
-}
-
-// mayCheck reports whether peers may make this node ask a registry about tags.
-func (t *Tags) mayCheck(registry string) bool {
-	return t.cfg.Resolver.MayAskForPeer(oci.Ref{Registry: registry})
+	return Missing
 }

@@ -2,11 +2,14 @@ package tags
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
-	"reflect"
+	"io"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -19,33 +22,92 @@ import (
 // unlisted is a tag of a registry that no member has in its settings.
 var unlisted = names.TagName(oci.Ref{Registry: "other.example", Repository: "team/app"}, "v1")
 
-func TestCoverageAsksTheWitness(t *testing.T) {
-	inSite(t, func(s *site, host, witness, silent *member) {
-		var reaches atomic.Bool
-		var tries atomic.Int32
-		witness.cfg.Reaches = func(context.Context, string) bool { tries.Add(1); return reaches.Load() }
+// checkCoverage compares the coverage of all tags that a host has pulled. It must not ask the registry.
+func (m *member) checkCoverage(when string, want Finding, nodes ...*member) {
+	s := m.site
+	s.t.Helper()
+	var ids []peer.ID
+	for _, n := range nodes {
+		ids = append(ids, n.host.ID())
+	}
+	slices.Sort(ids)
+	before := s.Sent(origintest.Manifests)
+	if got := m.Coverage(s.ctx, m.PulledTags()); got.Finding != want || !slices.Equal(got.Nodes, ids) {
+		s.t.Errorf("%s: got %+v, want %v at %v", when, got, want, ids)
+	}
+	if s.Sent(origintest.Manifests) != before {
+		s.t.Errorf("%s: the registry was asked", when)
+	}
+}
+
+// serveAsOldRelease answers as 45fca8a1 does for a registry that it may not ask, and counts the questions.
+func (m *member) serveAsOldRelease(questions *atomic.Int64) (stop func()) {
+	return m.network.Serve(func(_ context.Context, _ peer.ID, s io.ReadWriter) error {
+		questions.Add(1)
+		if err := readMessage(s, maxMessage, new(question)); err != nil {
+			return err
+		}
+		return json.NewEncoder(s).Encode(reply{Report: &report{}})
+	})
+}
+
+func TestCoverageSaysWhatTheWitnessesKnow(t *testing.T) {
+	inSite(t, func(s *site, host, witness, other *member) {
+		s.push(unlisted)
+		host.pull(unlisted)
 		s.run(witness)
-		ids := []peer.ID{witness.host.ID()}
-		check := func(when string, want Coverage) {
-			t.Helper()
-			if got := host.Coverage(s.ctx, unlisted.Registry); !reflect.DeepEqual(normalized(got), want) {
-				t.Errorf("%s: got %+v, want %+v", when, got, want)
+		host.checkCoverage("nobody is trusted", NoWitness)
+		host.trust(witness, host)
+		host.checkCoverage("the host is trusted", NoWitness)
+		host.trust(other)
+		host.checkCoverage("stopped", NoReply, other)
+		stop := other.serveAsOldRelease(new(atomic.Int64))
+		host.checkCoverage("old", OldRelease, other)
+		stop()
+		s.run(other)
+		host.trust(witness, other)
+		host.checkCoverage("not allowed", NotAllowed, witness, other)
+		witness.allowed.Store(unlisted.Registry, nil)
+		host.checkCoverage("allowed, but not told", Missing, witness)
+		witness.knows(unlisted, "another image")
+		host.checkCoverage("another version", Missing, witness)
+		time.Sleep(time.Second)
+		host.pull(unlisted)
+		s.run(host)
+		time.Sleep(time.Second)
+		host.checkCoverage("told", Known, witness)
+	})
+}
+
+func TestWitnessThatTheRegistryRefusesCoversNothing(t *testing.T) {
+	for _, status := range []int{http.StatusForbidden, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+		inSite(t, func(s *site, host, witness, _ *member) {
+			s.push(name)
+			host.pull(name)
+			s.Intercept(origintest.Manifests, func(w http.ResponseWriter, _ *http.Request, _ http.Handler) { w.WriteHeader(status) })
+			host.trust(witness)
+			s.run(witness, host)
+			time.Sleep(time.Minute)
+			if got := host.Coverage(s.ctx, host.PulledTags()); got.Finding == Known {
+				t.Errorf("%d: %+v", status, got)
+			}
+		})
+	}
+}
+
+func TestCoverageIncludesTheOldestTag(t *testing.T) {
+	inSite(t, func(s *site, host, witness, _ *member) {
+		for i := range 3 * maxSample {
+			n := names.TagName(app, fmt.Sprint("v", i))
+			s.push(n)
+			host.pull(n)
+			if i > 0 {
+				witness.pull(n)
 			}
 		}
-		check("nobody is trusted", Coverage{})
-		host.trust(witness, host)
-		check("the host is trusted", Coverage{})
-		host.trust(silent)
-		check("no reply", Coverage{Unknown: []peer.ID{silent.host.ID()}})
 		host.trust(witness)
-		check("not allowed", Coverage{NotAllowed: ids})
-		if tries.Load() > 0 {
-			t.Error("the witness has tried a registry that it has not allowed")
-		}
-		witness.allowed.Store(unlisted.Registry, nil)
-		check("unreachable", Coverage{Unreached: ids})
-		reaches.Store(true)
-		check("allowed", Coverage{Covered: true, Learning: ids})
+		s.run(witness)
+		host.checkCoverage("only the oldest is missing", Missing, witness)
 	})
 }
 
@@ -53,96 +115,77 @@ func TestWitnessThatTrustsTheHostNeedsNoRegistry(t *testing.T) {
 	inSite(t, func(s *site, host, witness, _ *member) {
 		host.trust(witness)
 		witness.trust(host)
-		s.run(witness)
-		if got := host.Coverage(s.ctx, unlisted.Registry); !got.Covered {
-			t.Errorf("%+v", got)
-		}
+		s.run(witness, host)
+		s.push(unlisted)
+		host.pull(unlisted)
+		time.Sleep(time.Second)
+		host.checkCoverage("trusted", Known, witness)
 	})
-}
-
-// normalized replaces empty lists by nil.
-func normalized(c Coverage) Coverage {
-	c.NotAllowed = append([]peer.ID(nil), c.NotAllowed...)
-	c.Unreached = append([]peer.ID(nil), c.Unreached...)
-	return c
-}
-
-// For all abilities of up to four trusted nodes, Covered is compared with the real choice of witnesses.
-// The advice has to be enough.
-func TestCoveredMeansThatEachNameHasALearningWitness(t *testing.T) {
-	kinds := []ability{learns, notAllowed, unreached, abilityUnknown}
-	for size, cases := 1, len(kinds); size <= 4; size, cases = size+1, cases*len(kinds) {
-		group := []peer.ID{"a", "b", "c", "d"}[:size]
-		var choices [][]peer.ID
-		for i := range 200 {
-			choices = append(choices, first(askedNodes, names.TagName(oci.Ref{Registry: "h.example", Repository: fmt.Sprint(i)}, "v1"), group))
-		}
-		for code := range cases {
-			abilities := make(map[peer.ID]ability)
-			for i, id := range group {
-				abilities[id] = kinds[code>>(2*i)&3]
-			}
-			isCovered := func() bool {
-				return !slices.ContainsFunc(choices, func(witnesses []peer.ID) bool {
-					return !slices.ContainsFunc(witnesses, func(id peer.ID) bool { return abilities[id] == learns })
-				})
-			}
-			c := coverageOf(abilities, group, nil)
-			if c.Covered != isCovered() {
-				t.Fatalf("%v: %+v", abilities, c)
-			}
-			for _, id := range group {
-				if abilities[id] == abilityUnknown {
-					abilities[id] = learns
-				}
-			}
-			if warns := len(c.NotAllowed)+len(c.Unreached) > 0; warns == isCovered() {
-				t.Fatalf("with the best replies of silent nodes, %v: %+v", abilities, c)
-			}
-			for _, id := range slices.Concat(c.NotAllowed, c.Unreached) {
-				abilities[id] = learns
-			}
-			if !isCovered() {
-				t.Fatalf("after the advice, %v: %+v", abilities, c)
-			}
-		}
-	}
 }
 
 func TestWitnessCatchesUpOnceARegistryIsAllowed(t *testing.T) {
-	inSite(t, func(s *site, host, witness, _ *member) {
-		host.trust(witness)
-		s.run(host, witness)
-		d := s.push(unlisted)
-		host.pull(unlisted)
-		time.Sleep(20 * time.Minute)
-		if heads := s.Sent(origintest.Manifests).Heads; heads != 1 || witness.Report(unlisted).Digest != "" {
-			t.Fatalf("the witness has asked a registry that it has not allowed: %d questions", heads)
-		}
-		witness.allowed.Store(unlisted.Registry, nil)
-		time.Sleep(2 * allowedInterval)
-		if witness.Report(unlisted).Digest != d {
-			t.Error("the witness has not learnt the tag")
-		}
-		witness.allowed.Clear()
-		if witness.mayCheck(unlisted.Registry) {
-			t.Error("the witness's own checks keep the registry allowed")
-		}
-	})
+	for _, change := range []string{"none", "restart", "upgrade"} {
+		inSite(t, func(s *site, host, witness, _ *member) {
+			start := func() (stop func()) { return New(witness.cfg, witness.network).runUntilStopped(s) }
+			first := start
+			if change == "upgrade" {
+				first = func() func() { return witness.serveAsOldRelease(new(atomic.Int64)) }
+			}
+			stop := first()
+			host.trust(witness)
+			s.run(host)
+			d := s.push(unlisted)
+			host.pull(unlisted)
+			time.Sleep(20 * time.Minute)
+			if heads := s.Sent(origintest.Manifests).Heads; heads != 1 || witness.Report(unlisted).Digest != "" {
+				t.Fatalf("the witness has asked a registry that it has not allowed: %d questions", heads)
+			}
+			if change != "none" {
+				stop()
+				time.Sleep(10 * time.Minute)
+				start()
+			}
+			witness.allowed.Store(unlisted.Registry, nil)
+			time.Sleep(10 * time.Second)
+			if witness.Report(unlisted).Digest != d {
+				t.Errorf("%s: the witness has not learnt the tag", change)
+			}
+			witness.allowed.Clear()
+			if witness.MayAskForPeer(unlisted.Ref) {
+				t.Error("the witness's own checks keep the registry allowed")
+			}
+		})
+	}
 }
 
-func TestOnlyTrustedNodesMakeAHostRetell(t *testing.T) {
-	inSite(t, func(s *site, host, witness, stranger *member) {
+func (t *Tags) runUntilStopped(s *site) (stop func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	s.running.Go(func() { _ = t.Run(ctx) })
+	synctest.Wait()
+	return func() {
+		cancel()
+		synctest.Wait()
+	}
+}
+
+// The number of questions does not depend on the number of dropped tags.
+func TestHostOfALargeMeshRarelyAsksAboutDroppedNews(t *testing.T) {
+	inSite(t, func(s *site, host, witness, _ *member) {
+		var questions atomic.Int64
+		defer witness.serveAsOldRelease(&questions)()
 		host.trust(witness)
-		s.run(host, witness)
-		s.push(name)
-		host.knows(name, "image") // that is no news
-		for _, asker := range []*member{stranger, witness} {
-			asker.askToRetell(s.ctx, name.Registry, []peer.ID{host.host.ID()})
-			time.Sleep(time.Minute)
-			if told := witness.Report(name).Digest != ""; told != (asker == witness) {
-				t.Errorf("told is %v", told)
-			}
+		host.cfg.Members = func() int { return 5000 }
+		s.run(host)
+		for i := range 20 {
+			n := names.TagName(unlisted.Ref, fmt.Sprint("v", i))
+			s.push(n)
+			host.pull(n)
+		}
+		time.Sleep(5 * time.Minute)
+		questions.Store(0)
+		time.Sleep(time.Hour)
+		if got := questions.Load(); got != 6 {
+			t.Errorf("%d questions in an hour, want 6", got)
 		}
 	})
 }

@@ -22,8 +22,8 @@
 // request to another host. If it cannot ask, it takes the word of a host that it trusts. After a 403 or 412,
 // a witness also asks the registry about another image. Its reply tells the host when it did so (checks.go).
 //
-// For `meshd doctor`, a host asks its witnesses whether they can check a registry (coverage.go). Once a
-// witness may ask a registry, it has the hosts repeat the news that it has dropped (retell.go).
+// A host repeats the news that a witness has dropped, once that witness may ask the registry (retell.go).
+// For `meshd doctor`, it asks its witnesses whether they know the tags that it has pulled (coverage.go).
 //
 // A mirror of the host may have an old tag, or give a private image to all who can reach it. So what a
 // mirror has said goes only to nodes that ask for a client with the same mirrors (mirrors.go).

@@ -49,9 +49,7 @@ type question struct {
 	Blob    bool       `json:"blob,omitempty"`     // the digest in the name is that of a blob
 	AskBack bool       `json:"ask_back,omitempty"` // the node has news about the Login
 
-	// A question with one of these registries has no name. Earlier releases do not reply to it.
-	Ability string `json:"ability,omitempty"` // does the node learn the asker's tags? See coverage.go
-	Retell  string `json:"retell,omitempty"`  // the asker may check the tags now. See retell.go
+	AskAbility bool `json:"ask_ability,omitempty"` // see retell.go
 }
 
 // setLogin makes q ask about a login. Earlier releases refuse the name of a blob, so it has the
@@ -77,7 +75,7 @@ type reply struct {
 	// Took is how long the node has worked on the question, in ns. Earlier releases leave it out.
 	Took time.Duration `json:"took,omitempty"`
 
-	Ability ability `json:"ability,omitempty"` // only for a question with an Ability
+	Ability ability `json:"ability,omitempty"` // only for a question with AskAbility
 
 	asked time.Time // when the question was sent
 }

@@ -30,6 +30,8 @@ type news struct {
 	tags  *Tags
 	woken chan struct{}
 	told  *lru.Cache[topic, telling]
+	// dropped has a tag of each registry whose news a witness has dropped.
+	dropped *lru.Cache[address, names.Name]
 
 	mu       sync.Mutex          // guards inbox, outboxes, and the letters of each outbox
 	inbox    map[topic]time.Time // when each name is to be handed to its witnesses
@@ -75,6 +77,7 @@ func newNews(t *Tags) *news {
 	return &news{
 		tags: t, woken: make(chan struct{}, 1), told: lrucache.New[topic, telling](maxNews / 4),
 		inbox: make(map[topic]time.Time), outboxes: make(map[address]*outbox),
+		dropped: lrucache.New[address, names.Name](maxDropped),
 	}
 }
 
@@ -178,17 +181,24 @@ func (s *news) reconcile(ctx context.Context, w, before witnesses) {
 	s.mu.Unlock()
 	due := time.Now().Add(s.retellDelay())
 	s.retellGrants(ctx, w, before, due)
+	s.forgetDropped(w)
 	for _, rec := range s.tags.cfg.Resolver.Witnessed() {
-		if n := s.tags.cfg.Resolver.BranchOf(rec.Name); n.Kind != names.Manifest || !rec.At.IsZero() {
-			to, l := w.of(n, before), letter{about: topic{Name: n}, at: rec.At, due: due}
-			if n.Kind == names.Manifest {
-				l.at = time.Time{} // tags go first, because the witness's checks have a budget
-			}
-			s.mu.Lock()
-			s.post(ctx, l, to)
-			s.mu.Unlock()
-		}
+		s.postAgain(ctx, rec, due, w.of(s.tags.cfg.Resolver.BranchOf(rec.Name), before)...)
 	}
+}
+
+// postAgain has some witnesses told of a record, although its news is old.
+func (s *news) postAgain(ctx context.Context, rec names.Record, due time.Time, to ...peer.ID) {
+	l := letter{about: topic{Name: s.tags.cfg.Resolver.BranchOf(rec.Name)}, at: rec.At, due: due}
+	if l.about.Kind == names.Manifest {
+		if rec.At.IsZero() {
+			return
+		}
+		l.at = time.Time{} // tags go first, because the witness's checks have a budget
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.post(ctx, l, to)
 }
 
 // retellDelay returns how long this node waits before it tells a new witness its old names. All hosts

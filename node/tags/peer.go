@@ -80,6 +80,7 @@ func (t *Tags) tellPeer(ctx context.Context, id peer.ID, about topic) error {
 	}
 	q := t.newsForOldPeer(n, own)
 	q.News = encodeReport(own)
+	q.AskAbility = true
 	r, err := t.send(ctx, id, q)
 	if err != nil {
 		return err
@@ -91,6 +92,9 @@ func (t *Tags) tellPeer(ctx context.Context, id peer.ID, about topic) error {
 	theirs, err := r.Report.decode(n, time.Now())
 	if err != nil {
 		return nil // the news has arrived
+	}
+	if r.Ability != learns {
+		t.news.noteIfDropped(id, n, own, theirs)
 	}
 	if !own.Unchecked.IsZero() {
 		t.checks.note(id, n, r)
@@ -104,21 +108,6 @@ func (t *Tags) answer(ctx context.Context, from peer.ID, s io.ReadWriter) error 
 	if err := readMessage(s, maxMessage, &sent); err != nil {
 		return err
 	}
-	switch {
-	case sent.Ability != "":
-		able, err := t.abilityFor(ctx, from, sent.Ability)
-		if err != nil {
-			return err
-		}
-		return json.NewEncoder(s).Encode(reply{Ability: able})
-	case sent.Retell != "":
-		t.retell(ctx, from, sent.Retell)
-		return json.NewEncoder(s).Encode(reply{})
-	}
-	return t.answerAboutName(ctx, from, s, sent)
-}
-
-func (t *Tags) answerAboutName(ctx context.Context, from peer.ID, s io.Writer, sent question) error {
 	began := time.Now()
 	q, f, err := sent.decode()
 	if err != nil {
@@ -137,6 +126,9 @@ func (t *Tags) answerAboutName(ctx context.Context, from peer.ID, s io.Writer, s
 		t.announce(q.Name)
 	}
 	out := t.replyForOldPeer(q, f, rep)
+	if sent.AskAbility {
+		out.Ability = t.abilityFor(ctx, from, q.Name)
+	}
 	out.Took = time.Since(began)
 	out.Report, out.Failed = encodeReport(rep), err != nil
 	out.Grants = rep.Grants
@@ -177,8 +169,7 @@ func (t *Tags) hear(ctx context.Context, from peer.ID, n names.Name, theirs name
 		return nil
 	}
 	if errors.Is(err, names.ErrUnlisted) {
-		t.turnedAway.note(n.Registry, from)
-		return nil
+		return nil // see retell.go
 	}
 	return err
 }

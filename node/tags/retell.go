@@ -2,123 +2,107 @@ package tags
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/meshd-project/meshd/internal/lrucache"
 	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// A witness drops news about a registry that it may not ask. If its operator allows the registry
-// later, the witness asks those hosts to tell their names again. So images that were pulled before
-// work in an outage too.
+// A witness drops news about a registry that it may not ask. The host remembers that, and asks the
+// witness from time to time whether this has changed. Then it tells the names of that registry again.
+// So it does not matter whether the witness was restarted or upgraded in between. A host that
+// restarts tells all its names anyway.
+
+// maxDropped is for how many pairs of a witness and a registry a host remembers dropped news.
+const maxDropped = 64
+
+// ability says whether a witness learns the asker's tags of a registry.
+type ability string
 
 const (
-	allowedInterval = 2 * time.Second // between two looks at whether a registry is allowed now
-
-	maxAwayRegistries = 256
-	maxAwayHosts      = 8192 // for each registry
+	abilityUnknown ability = ""            // the witness is of an earlier release
+	learns         ability = "learns"      // it may ask the registry, or takes the asker's word
+	notAllowed     ability = "not-allowed" // its operator has not allowed the registry
 )
 
-// turnedAway remembers the hosts whose news this node could not check. It is safe for concurrent use.
-type turnedAway struct {
-	noted chan struct{} // gets a value after each note
-
-	mu    sync.Mutex                               // guards the maps in hosts
-	hosts *lru.Cache[string, map[peer.ID]struct{}] // by registry
+// abilityFor returns this node's ability to learn a name from a member. It asks no registry.
+func (t *Tags) abilityFor(ctx context.Context, from peer.ID, n names.Name) ability {
+	if t.cfg.Resolver.MayAskForPeer(n.Ref) || t.believes(ctx, from) {
+		return learns
+	}
+	return notAllowed
 }
 
-func newTurnedAway() *turnedAway {
-	return &turnedAway{noted: make(chan struct{}, 1), hosts: lrucache.New[string, map[peer.ID]struct{}](maxAwayRegistries)}
+// askAbility asks a witness for its ability, and what it remembers of a name.
+func (t *Tags) askAbility(ctx context.Context, witness peer.ID, n names.Name) (reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	q := t.newQuestion(n, plainForm, remembered, longestAge)
+	q.AskAbility = true
+	return t.send(ctx, witness, q)
 }
 
-func (a *turnedAway) note(registry string, host peer.ID) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	hosts, ok := a.hosts.Get(registry)
+// hasPublicVersion reports whether a report gives a version to anonymous clients.
+func hasPublicVersion(rep names.Report, version names.Hash) bool {
+	return slices.ContainsFunc(names.EachVersion(rep), func(r names.Report) bool {
+		return r.Version == version && !r.PublicAt.IsZero()
+	})
+}
+
+// noteIfDropped remembers a public tag that a witness lacks after it was told.
+func (s *news) noteIfDropped(witness peer.ID, n names.Name, own, theirs names.Report) {
+	isPublicTag := n.Kind == names.Tag && !own.PublicAt.IsZero()
+	if isPublicTag && !hasPublicVersion(theirs, own.Version) {
+		s.dropped.Add(address{witness, n.Registry}, n)
+	}
+}
+
+// forgetDropped forgets the nodes that are no witnesses any more. If they return, they are told all names.
+func (s *news) forgetDropped(w witnesses) {
+	for _, a := range s.dropped.Keys() {
+		if !slices.Contains(w.trusted, a.to) && !slices.Contains(w.seeds, a.to) {
+			s.dropped.Remove(a)
+		}
+	}
+}
+
+// retellDropped tells dropped news again once its witness can learn it, until ctx is done.
+func (s *news) retellDropped(ctx context.Context) {
+	for sleep.For(ctx, s.abilityInterval()) {
+		var all sync.WaitGroup
+		for _, a := range s.dropped.Keys() {
+			all.Go(func() { s.retellIfAble(ctx, a) })
+		}
+		all.Wait()
+	}
+}
+
+// abilityInterval grows with the mesh, so that a witness gets about one question a second for a registry.
+func (s *news) abilityInterval() time.Duration {
+	members := 0
+	if count := s.tags.cfg.Members; count != nil {
+		members = count()
+	}
+	return min(max(time.Duration(members)*time.Second, firstRetry), names.NewsInterval)
+}
+
+func (s *news) retellIfAble(ctx context.Context, a address) {
+	n, ok := s.dropped.Peek(a)
 	if !ok {
-		hosts = make(map[peer.ID]struct{})
-		a.hosts.Add(registry, hosts)
-	}
-	if len(hosts) < maxAwayHosts {
-		hosts[host] = struct{}{}
-	}
-	wake(a.noted)
-}
-
-// take returns the hosts of a registry, and forgets them.
-func (a *turnedAway) take(registry string) []peer.ID {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	hosts, _ := a.hosts.Peek(registry)
-	a.hosts.Remove(registry)
-	return slices.Collect(maps.Keys(hosts))
-}
-
-// awaitAllowed asks for the news that this node has dropped, as soon as it may check that news. It
-// returns when ctx is done.
-func (t *Tags) awaitAllowed(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.turnedAway.noted:
-		}
-		for t.turnedAway.hosts.Len() > 0 && sleep.For(ctx, allowedInterval) {
-			for _, registry := range t.turnedAway.hosts.Keys() {
-				if t.mayCheck(registry) {
-					t.askToRetell(ctx, registry, t.turnedAway.take(registry))
-				}
-			}
-		}
-	}
-}
-
-// askToRetell asks each host once. A host that is down tells all its names when it starts.
-func (t *Tags) askToRetell(ctx context.Context, registry string, hosts []peer.ID) {
-	var all errgroup.Group
-	all.SetLimit(retellAtOnce)
-	for _, id := range hosts {
-		all.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, askTimeout)
-			defer cancel()
-			_, err := t.send(ctx, id, question{Retell: registry})
-			return err
-		})
-	}
-	_ = all.Wait() // send logs the errors
-}
-
-// retell has the names of a registry told again, if a trusted node asks for that.
-func (t *Tags) retell(ctx context.Context, from peer.ID, registry string) {
-	if !slices.Contains(t.cfg.Trusted(ctx), from) && !t.believes(ctx, from) {
 		return
 	}
-	var all []names.Name
-	for _, rec := range t.cfg.Resolver.Witnessed() {
-		if rec.Name.Registry == registry && !rec.At.IsZero() {
-			all = append(all, rec.Name)
-		}
+	if r, _ := s.tags.askAbility(ctx, a.to, n); r.Ability != learns { // send logs the error
+		return
 	}
-	t.news.addAgain(all)
-}
-
-// addAgain has names told although their news is old.
-func (s *news) addAgain(all []names.Name) {
+	s.dropped.Remove(a)
 	due := time.Now().Add(s.retellDelay())
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, n := range all {
-		if _, waits := s.inbox[topic{Name: n}]; !waits && len(s.inbox) < maxNews {
-			s.inbox[topic{Name: n}] = due
+	for _, rec := range s.tags.cfg.Resolver.Witnessed() {
+		if rec.Name.Registry == a.registry {
+			s.postAgain(ctx, rec, due, a.to)
 		}
 	}
-	wake(s.woken)
 }

@@ -52,8 +52,6 @@ type Config struct {
 	Directory Directory
 	// Mirrors returns the mirrors that name the tags of a registry for a runtime. It may be nil.
 	Mirrors func(registry string, runtime names.Runtime) []hostmirrors.Mirror
-	// Reaches tries a registry, and reports whether it responds to this node. It may be nil.
-	Reaches func(ctx context.Context, registry string) bool
 }
 
 // Handler answers one question of a member.
@@ -94,8 +92,6 @@ type Tags struct {
 	news    *news
 	logins  askedLogins
 	checks  checks
-	// turnedAway has the hosts whose news was about a registry that this node may not ask.
-	turnedAway *turnedAway
 	// informants has the node that last had a grant for a tag of each repository. The Directory
 	// does not find that node for the parts of the image.
 	informants *lru.Cache[oci.Ref, peer.ID]
@@ -110,7 +106,6 @@ func New(cfg Config, n Network) *Tags {
 	t.news = newNews(t)
 	t.logins = newAskedLogins()
 	t.checks = newChecks()
-	t.turnedAway = newTurnedAway()
 	t.informants = lrucache.New[oci.Ref, peer.ID](maxOutboxes)
 	return t
 }
@@ -121,7 +116,7 @@ func (t *Tags) Run(ctx context.Context) error {
 	defer t.network.Serve(t.answer)()
 	var all sync.WaitGroup
 	all.Go(func() { t.news.run(ctx) })
-	all.Go(func() { t.awaitAllowed(ctx) })
+	all.Go(func() { t.news.retellDropped(ctx) })
 	for ok := true; ok; ok = sleep.For(ctx, announceInterval) {
 		t.announceAll()
 	}
