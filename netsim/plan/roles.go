@@ -14,31 +14,35 @@ const (
 	ordinaryHost role = iota
 	pullingSeed       // its clients have pulled
 	untriedSeed       // nothing is known, so the plan assumes that its clients pull
-	separateSeed      // it has pulled nothing while most hosts have
+	separateSeed      // it has pulled nothing, in a fleet in which many hosts have
 )
+
+// fleetHosts is how many ordinary hosts must have pulled before the plan takes an idle seed for a
+// machine of its own. In a smaller mesh, its clients may simply not have pulled yet.
+const fleetHosts = 10
 
 func (h *host) hasPulled() bool { return h.Month.Pulled > 0 || h.Month.Pulls > 0 }
 
 // setRoles sets the role of each node.
 func (s *survey) setRoles() {
-	var ordinary, pulled int
+	pulled := 0
+	hasOrdinaryHosts := map[string]bool{} // by zone
 	for _, h := range s.Hosts {
 		if h.Seed {
 			continue
 		}
-		ordinary++
+		hasOrdinaryHosts[h.Zone] = true
 		if h.hasPulled() {
 			pulled++
 		}
 	}
-	mostHavePulled := 2*pulled > ordinary
 	for i := range s.Hosts {
 		switch h := &s.Hosts[i]; {
 		case !h.Seed:
 			h.role = ordinaryHost
 		case h.hasPulled():
 			h.role = pullingSeed
-		case mostHavePulled && h.Silent == "":
+		case pulled >= fleetHosts && hasOrdinaryHosts[h.Zone] && h.Silent == "":
 			h.role = separateSeed
 		default:
 			h.role = untriedSeed

@@ -41,10 +41,10 @@ func TestSurveyTakesWhatTheMeshHasMeasured(t *testing.T) {
 		"/v1/peers":          `[{"zone": "b", "unreachable": true}]`,
 	}))
 	a, b := s.Zones[0], s.Zones[1]
-	if a.Hosts != 1 || a.Seeds != 1 || !near(b.In, 1e6) || !near(b.Assumed.Link.Seen, 9e6) || !near(b.Limits.Upload, 2e6) || b.Unreachable != 0.5 {
+	if a.Hosts != 2 || a.SeedsAmongHosts != 1 || a.Seeds != 0 || !near(b.In, 1e6) || !near(b.Assumed.Link.Seen, 9e6) || !near(b.Limits.Upload, 2e6) || b.Unreachable != 0.5 {
 		t.Errorf("zones: %+v", s.Zones)
 	}
-	if s.Origin.Zone != "a" || s.WAN.Pairs[0].RTT != 80e6 || s.Lacks("b") != 100 || s.Rollout().Times != 10 {
+	if s.Origin.Zone != "a" || s.WAN.Pairs[0].RTT != 80e6 || s.Lacks("b") != 100 || s.Rollout().Times != 7.5 {
 		t.Errorf("registry %+v, pairs %v, %d bytes lack, %+v", s.Origin, s.WAN.Pairs, s.Lacks("b"), s.Rollout())
 	}
 }
@@ -173,9 +173,12 @@ func TestPlanCountsSeedsThatPull(t *testing.T) {
 		{"one seed", "S", []int{1}, ""},
 		{"only seeds", "Ss sS", []int{2, 2}, "assumed to pull like other hosts: 2"},
 		{"zone without a seed", "S HH", []int{1, 2}, ""},
-		{"seeds on machines of their own", "sHH sH", []int{2, 1}, "in 30 days: 2"},
-		{"seeds of both kinds", "sSH H", []int{2, 1}, "in 30 days: 1"},
-		{"silent seed", "SHH ?", []int{3, 1}, "assumed to pull like other hosts: 1"},
+		{"first mesh after both ordinary hosts have pulled", "sHH s", []int{3, 1}, "assumed to pull like other hosts: 2"},
+		{"too few pulls to tell", "sHHHHHHHH sH", []int{9, 2}, "assumed to pull like other hosts: 2"},
+		{"seeds on machines of their own", "sHHHHHHHHH sH", []int{9, 1}, "in 30 days: 2"},
+		{"seeds of both kinds", "sSHHHHHHHHH H", []int{10, 1}, "in 30 days: 1"},
+		{"fleet with a site that has only a seed", "sHHHHHHHHHH s", []int{10, 1}, "in 30 days: 1. Seeds that are assumed to pull like other hosts: 1"},
+		{"silent seed", "SHHHHHHHHH ?H", []int{10, 2}, "assumed to pull like other hosts: 1"},
 		{"large mesh", "S" + strings.Repeat("H", 299) + " S SH", []int{300, 1, 2}, ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -214,5 +217,14 @@ func TestLoneSeedKeepsItsLimits(t *testing.T) {
 	}))
 	if !near(p.AsItIs.LastS, 10) || !near(p.Best.LastS, 10) {
 		t.Errorf("%.1f s as it is, %.1f s with the best seeds", p.AsItIs.LastS, p.Best.LastS)
+	}
+}
+
+// The bytes of a day include manifests, so they are a little more than those of the layers.
+func TestRolloutsOfADayAreRounded(t *testing.T) {
+	for times, want := range map[float64]string{1.001: "1", 0.5004: "0.5", 0.001: "0.001", 2.54: "2.5", 123.4: "123", 12345: "12345"} {
+		if got := rolloutsText(times); got != want {
+			t.Errorf("%v: got %s, want %s", times, got, want)
+		}
 	}
 }

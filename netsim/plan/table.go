@@ -42,7 +42,7 @@ func (p *Plan) rows() []row {
 	add("seeds", func(c *Case) string { return p.seedsText(c.Seeds) })
 	rows = append(rows, row{Label: "One rollout"})
 	addTraffic(func(c *Case) *Traffic { return &c.Rollout })
-	rows = append(rows, row{Label: fmt.Sprintf("A day (rollouts: %.4g)", p.DayRollouts)})
+	rows = append(rows, row{Label: "A day (rollouts: " + rolloutsText(p.DayRollouts) + ")"})
 	addTraffic(func(c *Case) *Traffic { return &c.Day })
 	rows = append(rows, row{Label: "Time of one rollout"})
 	add("last host", func(c *Case) string {
@@ -102,4 +102,12 @@ func seconds(s float64) string {
 		return fmt.Sprintf("%.1f min", s/60)
 	}
 	return fmt.Sprintf("%.1f s", s)
+}
+
+// rolloutsText returns a number of rollouts as a whole number, or with two digits if it is small.
+func rolloutsText(n float64) string {
+	if n >= 10 {
+		return fmt.Sprintf("%.0f", n)
+	}
+	return fmt.Sprintf("%.2g", n)
 }
