@@ -37,10 +37,24 @@ func (configFlag) BeforeResolve(ctx *kong.Context, trace *kong.Path) error {
 	}
 	path, _ := ctx.FlagValue(trace.Flag).(configFlag)
 	c, err := readConfig(string(path))
-	if err == nil {
-		ctx.AddResolver(c)
+	if err != nil {
+		return err
 	}
-	return err
+	ctx.AddResolver(c)
+	return c.checkValues(ctx)
+}
+
+// checkValues returns the first error that Resolve would return. kong would put a flag before it.
+func (c *fileConfig) checkValues(ctx *kong.Context) error {
+	for _, f := range runFlags(ctx.Model) {
+		if isOnCommandLine(ctx, f) {
+			continue
+		}
+		if _, err := c.Resolve(ctx, nil, f); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func readConfig(path string) (*fileConfig, error) {
@@ -109,6 +123,10 @@ func (c *fileConfig) Validate(app *kong.Application) error {
 // isSetting reports whether a flag of `meshd run` is also a key of the file.
 func isSetting(f *kong.Flag) bool { return f.Name != "config" && f.Name != "help" && f.Name != "check" }
 
+func isOnCommandLine(ctx *kong.Context, f *kong.Flag) bool {
+	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag == f && !p.Resolved })
+}
+
 // hasVariable reports whether the environment has a value for a flag.
 func hasVariable(f *kong.Flag) bool {
 	return slices.ContainsFunc(f.Envs, func(name string) bool {
@@ -140,9 +158,12 @@ func (c *fileConfig) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (an
 // same later, but its error would not name the line.
 func (c *fileConfig) try(flag *kong.Flag, at *yaml.Node, text string) error {
 	token := kong.Token{Type: kong.FlagValueToken, Value: text}
-	err := flag.Parse(kong.ScanFromTokens(token), reflect.New(flag.Target.Type()).Elem())
-	if err != nil {
-		return c.errorf(at, "%w", err)
+	value := reflect.New(flag.Target.Type()).Elem()
+	if err := flag.Parse(kong.ScanFromTokens(token), value); err != nil {
+		return c.errorf(at, "%s: %s", flag.Name, strings.TrimPrefix(err.Error(), flag.ShortSummary()+": "))
+	}
+	if flag.Enum != "" && !flag.EnumMap()[value.String()] {
+		return c.errorf(at, "%s: %q: want one of %s", flag.Name, text, strings.Join(flag.EnumSlice(), ", "))
 	}
 	return nil
 }

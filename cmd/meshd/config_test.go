@@ -197,22 +197,26 @@ func TestInvalidConfigFile(t *testing.T) {
 		{"list for a single value", "zone: [a, b]\n", ":1: zone: want one value"},
 		{"map in a list", "bootstrap:\n  - mdns\n  - a: b\n", ":3: bootstrap: want a value"},
 		{"bad registry", "registry:\n  - docker.io=https://a\n  - docker.io\n", ":3: "},
-		{"registry without address", "registry:\n  - host: a\n", ":2: --registry: a: want a URL"},
-		{"empty list of addresses", "registry:\n  - host: a\n    url: []\n", ":2: --registry: a: want a URL"},
+		{"registry without address", "registry:\n  - host: a\n", ":2: registry: a: want a URL"},
+		{"empty list of addresses", "registry:\n  - host: a\n    url: []\n", ":2: registry: a: want a URL"},
 		{"list for a file", "registry:\n  - host: a\n    url: https://a\n    ca: [b, c]\n", ":4: registry: ca: want one value"},
-		{"certificate without key", "registry:\n  - host: a\n    url: https://a\n    cert: b\n", ":2: --registry: a: cert and key go together"},
+		{"certificate without key", "registry:\n  - host: a\n    url: https://a\n    cert: b\n", ":2: registry: a: cert and key go together"},
 		{"registry key twice", "registry:\n  - host: a\n    url: https://a.example\n    url: https://b.example\n", `:4: registry: duplicate key "url"`},
 		{"unknown registry key", "registry:\n  - host: a\n    uri: b\n", `:3: registry: unknown key "uri"`},
 		{"bad proxy rule", "proxy-rule:\n  - a=mesh\n  - a=tunnel\n", `:3: `},
 		{"unknown proxy rule key", "proxy-rule:\n  - host: a\n    do: b\n", `:3: proxy-rule: key "do"`},
 		{"host and regexp", "proxy-rule:\n  - host: a\n    regexp: b\n", `:3: proxy-rule: key "regexp"`},
-		{"bad log level", "log-level: loud\n", "log-level"},
+		{"bad log level", "log-level: loud\n", `:1: log-level: "loud": want one of debug, info, warn, error`},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			if _, err := parse(t, "--config", configFile(t, row.text)); err == nil || !strings.Contains(err.Error(), row.want) {
-				t.Errorf("got %v, want it to contain %q", err, row.want)
+			_, err := parse(t, "--config", configFile(t, row.text))
+			if err == nil || !strings.Contains(err.Error(), row.want) || strings.HasPrefix(err.Error(), "--") {
+				t.Errorf("got %v, want %q and no flag before it", err, row.want)
 			}
 		})
+	}
+	if _, err := parse(t, "--config", configFile(t, "log-level: loud\nlog-format: JSON\n"), "--log-level", "warn"); err != nil {
+		t.Errorf("a flag overrides the invalid value: %v", err)
 	}
 	if _, err := parse(t, "--config", filepath.Join(t.TempDir(), "absent.yaml")); err == nil {
 		t.Error("a missing file is accepted")
