@@ -24,9 +24,6 @@ type Config struct {
 	// the same: containerd 1.6 asks for no other during a pull. 32 bytes; default: random ones.
 	TokenKey []byte
 
-	// Advice rewords the errors that name settings of the node by their flags. Default none.
-	Advice func(message string) string
-
 	// Checks knows the made-up pulls of setup and doctor, which Stats leave out. Default none.
 	Checks *routecheck.Node
 

@@ -150,16 +150,6 @@ type problem struct {
 	body   []byte      // OCI error JSON
 
 	registryDown bool // the status is a 503 of the registry, not of this node
-
-	code, message string // in body; empty if the body is the registry's
-}
-
-// reworded returns the problem with Config.Advice applied to this node's own message.
-func (p problem) reworded(advice func(string) string) problem {
-	if advice != nil && p.message != "" {
-		p.body = errorBody(p.code, advice(p.message))
-	}
-	return p
 }
 
 // problemOf returns the answer to a request that failed with err.
@@ -185,7 +175,6 @@ func problemOf(err error, rq request) problem {
 	if r.cause == nil || errors.Is(r.cause, names.ErrNotShared) { // the reason lies at the registry
 		message += ": " + reason(cause)
 	}
-	p.code, p.message = code, message
 	p.body = errorBody(code, message)
 	return p
 }

@@ -79,13 +79,6 @@ func TestErrorTable(t *testing.T) {
 	}
 }
 
-func TestAdviceRewordsTheNodesMessage(t *testing.T) {
-	p := problemOf(store.ErrNoSpace, request{}).reworded(strings.NewReplacer("--cache-size", "the size in the file").Replace)
-	if !strings.HasSuffix(p.text(request{}), "raise the size in the file") || codeOf(p.body) != codeUnavailable {
-		t.Errorf("got %s", p.body)
-	}
-}
-
 func TestErrorsWithoutRow(t *testing.T) {
 	for name, c := range map[string]struct {
 		err    error

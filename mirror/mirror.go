@@ -170,7 +170,7 @@ func (m *Mirror) fail(w http.ResponseWriter, r *http.Request, rq request, err er
 		log.Debugw("asking the client for its login", "ref", rq.Ref.String(), "err", err)
 		err = names.ErrTryLogin
 	}
-	p := problemOf(err, rq).reworded(m.cfg.Advice)
+	p := problemOf(err, rq)
 	o.Status, o.Problem, o.RegistryDown = p.status, p.text(rq), p.registryDown
 	o.Bypass = m.bypassReason(r, rq, err)
 	o.NoTypo = o.Bypass != "" && m.rulesOutTypo(r, rq, err)

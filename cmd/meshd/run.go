@@ -69,8 +69,7 @@ func (r *runCommand) config() node.Config {
 func (r *runCommand) sourceOf(parsed *kong.Context) config.Source {
 	source := config.Source{File: string(r.Config)}
 	for _, f := range runFlags(parsed.Model) {
-		isFlag := func(p *kong.Path) bool { return p.Flag == f && !p.Resolved }
-		overrides := slices.ContainsFunc(parsed.Path, isFlag) || hasVariable(f)
+		overrides := isOnCommandLine(parsed, f) || hasVariable(f)
 		if overrides && isSetting(f) {
 			source.Overridden = append(source.Overridden, f.Name)
 		}
@@ -84,7 +83,13 @@ type rewordedError struct {
 	source config.Source
 }
 
-func (e rewordedError) Error() string { return e.source.Advice(e.error.Error()) }
+func (e rewordedError) Error() string {
+	faults := strings.Split(e.error.Error(), "\n")
+	for i, fault := range faults {
+		faults[i] = e.source.Fault(fault)
+	}
+	return strings.Join(faults, "\n")
+}
 
 func (e rewordedError) Unwrap() error { return e.error }
 

@@ -22,7 +22,7 @@ func check(ctx context.Context, c node.Config, std cli.Streams) error {
 		return err
 	}
 	for _, doubt := range node.Doubts(c) {
-		fmt.Fprintf(std.Err, "warning: %s\n", c.Source.Advice(doubt))
+		fmt.Fprintf(std.Err, "warning: %s\n", c.Source.Fault(doubt))
 	}
 	for _, limit := range []struct {
 		flag string

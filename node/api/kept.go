@@ -160,9 +160,7 @@ func (a *API) addKept(r *http.Request, report *fleet.Report) {
 	}
 	for i := range report.Hosts {
 		for k := range report.Hosts[i].Kept {
-			kept := &report.Hosts[i].Kept[k]
-			kept.Reason = a.Config.Source.Keys(kept.Reason)
-			if !shown[kept.ID] && !admin.Trusted(r) {
+			if kept := &report.Hosts[i].Kept[k]; !shown[kept.ID] && !admin.Trusted(r) {
 				kept.Reason = ""
 			}
 		}

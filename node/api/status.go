@@ -85,7 +85,7 @@ type Zone struct {
 // Status returns the state of the node.
 func (a *API) Status() Status {
 	s := Status{
-		PeerID: a.Host.ID().String(), Host: a.Config.DisplayName(), Version: a.Config.Version, Zone: a.Zone.Name, ZoneSource: a.Zone.Source, ZoneProblem: a.Config.Source.Advice(a.Zone.Problem),
+		PeerID: a.Host.ID().String(), Host: a.Config.DisplayName(), Version: a.Config.Version, Zone: a.Zone.Name, ZoneSource: a.Zone.Source, ZoneProblem: a.Config.Source.Fault(a.Zone.Problem),
 		ZoneNext: a.NextZone(), MeshKeys: a.meshKeys(), Seed: a.Config.Seed, Relay: a.Gossip.Relay(),
 		Peers: a.Topology.Connected(), Members: len(a.Topology.Members()), Lost: len(a.Watch.Lost()), Addrs: []string{},
 		Uptime: time.Since(a.Started).Seconds(), CoordinateError: float64(a.Topology.Coordinate().Error),

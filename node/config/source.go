@@ -17,8 +17,9 @@ const (
 // Source says where the settings of a node come from.
 //
 // Messages in all packages name a setting by its flag, and use it as a noun: "set --bootstrap", not
-// "start it with --bootstrap". Where a message leaves the node, Advice or Keys rewords it for an
-// operator who edits a file.
+// "start it with --bootstrap". The methods reword a message for an operator who edits a file.
+// Advice and Keys are only for text that meshd has written. Fault is for a message that may quote a
+// user, a registry or another host.
 type Source struct {
 	File       string   // the YAML file, "" if there is none
 	Overridden []string // settings that a flag or a variable gives, so that the file cannot change them
@@ -33,41 +34,50 @@ func (c *Config) UsesServiceFiles() bool {
 // Keys replaces the flags in a message by their keys in the file: --bootstrap becomes `bootstrap`.
 // Other flags stay: those that override the file, and those that are part of a command.
 func (s Source) Keys(message string) string {
-	text, _ := s.reword(message, "")
+	text, _ := s.reword(message, flagOrVerbatim, "")
 	return text
 }
 
-// Advice is like Keys, but also names the file once in each line that has a key.
-func (s Source) Advice(message string) string {
-	lines := strings.Split(message, "\n")
-	for i, line := range lines {
-		text, placed := s.reword(line, " in "+s.File)
-		if text != line && !placed {
-			text += " (settings are in " + s.File + ")"
-		}
-		lines[i] = text
-	}
-	return strings.Join(lines, "\n")
-}
+// Advice is like Keys, but also names the file once.
+func (s Source) Advice(message string) string { return s.rewordWithFile(message, flagOrVerbatim) }
 
-// flagOrVerbatim matches a flag, whose name is the submatch. It also matches the text in which flags
-// have to stay: code, a quoted value, and a command of meshd up to the end of its clause.
-var flagOrVerbatim = regexp.MustCompile("`[^`]*`" + `|"[^"]*"|(?:^|[ (])meshd:? [^;,()]*|\B--([a-z][a-z0-9-]*)`)
+// Fault is like Advice, but replaces only a flag with which the message begins.
+func (s Source) Fault(message string) string { return s.rewordWithFile(message, leadingFlag) }
+
+// In these patterns, the submatch is a flag.
+var (
+	leadingFlag = regexp.MustCompile(`^(--[a-z][a-z0-9-]*)`)
+	// flagOrVerbatim matches a flag at the start of a word. It also matches the text in which flags
+	// have to stay: code, a quoted value, and a command of meshd up to the end of its clause.
+	flagOrVerbatim = regexp.MustCompile("`[^`]*`" + `|"(?:[^"\\]|\\.)*"|(?:^|[ (])(?:meshd:? [^;,()]*|(--[a-z][a-z0-9-]*))`)
+)
+
+func (s Source) rewordWithFile(message string, flags *regexp.Regexp) string {
+	text, placed := s.reword(message, flags, " in "+s.File)
+	if text != message && !placed {
+		text += " (settings are in " + s.File + ")"
+	}
+	return text
+}
 
 // reword replaces flags by keys. It puts place after the first key that ends a clause, and reports
 // whether there was such a key.
-func (s Source) reword(message, place string) (text string, placed bool) {
+func (s Source) reword(message string, flags *regexp.Regexp, place string) (text string, placed bool) {
 	if s.File == "" {
 		return message, false
 	}
 	var out strings.Builder
 	copied := 0 // bytes of message
-	for _, at := range flagOrVerbatim.FindAllStringSubmatchIndex(message, -1) {
-		start, end := at[0], at[1]
-		if at[2] < 0 || !s.isKey(message[at[2]:end]) {
+	for _, at := range flags.FindAllStringSubmatchIndex(message, -1) {
+		start, end := at[2], at[3]
+		if start < 0 {
 			continue
 		}
-		out.WriteString(message[copied:start] + "`" + message[at[2]:end] + "`")
+		name := strings.TrimPrefix(message[start:end], "--")
+		if !s.isKey(name) {
+			continue
+		}
+		out.WriteString(message[copied:start] + "`" + name + "`")
 		copied = end
 		if !placed && endsClause(message[end:]) {
 			out.WriteString(place)

@@ -16,7 +16,6 @@ func TestAdviceNamesTheSettingWhereTheOperatorChangesIt(t *testing.T) {
 		{"two settings", "correct --zone-from, or set --zone; then restart", "correct `zone-from` in /m.yaml, or set `zone`; then restart"},
 		{"list", "set --zone, --seed or --vouch", "set `zone`, `seed` or `vouch` in /m.yaml"},
 		{"middle of a clause", "lower --min-free a little", "lower `min-free` a little (settings are in /m.yaml)"},
-		{"two lines", "--zone: bad\n--seed-tunnel: bad", "`zone` in /m.yaml: bad\n`seed-tunnel` in /m.yaml: bad"},
 		{"overridden", "make room under --data-dir or raise --cache-size", "make room under --data-dir or raise `cache-size` in /m.yaml"},
 		{"after a command", "raise it (meshd limits --help; or set --upload-limit)", "raise it (meshd limits --help; or set `upload-limit` in /m.yaml)"},
 		{"after a path", "/var/lib/meshd is full: lower --cache-size", "/var/lib/meshd is full: lower `cache-size` in /m.yaml"},
@@ -25,6 +24,10 @@ func TestAdviceNamesTheSettingWhereTheOperatorChangesIt(t *testing.T) {
 		{"other program", "podman pull --tls-verify=false", ""},
 		{"quoted value", `"--zone" is no peer id`, ""},
 		{"part of a name", "no such image: a.example/app--seed", ""},
+		{"name with three dashes", "no such image: a.example/a---seed", ""},
+		{"tag", "no such image: a.example/x:v1.--zone", ""},
+		{"path", "add it to /etc/meshd/--zone", ""},
+		{"value with quotes", `"a\" --zone \"" is no address`, ""},
 		{"flag of the client", "admin token required (meshd: --admin-token-file)", ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -42,6 +45,19 @@ func TestAdviceNamesTheSettingWhereTheOperatorChangesIt(t *testing.T) {
 	}
 	if got := source.Keys("set --bootstrap"); got != "set `bootstrap`" {
 		t.Errorf("Keys: %s", got)
+	}
+}
+
+func TestFaultKeepsWhatItQuotes(t *testing.T) {
+	for message, want := range map[string]string{
+		"--allow-peers: open /my --zone: no such file": "`allow-peers` in /m.yaml: open /my --zone: no such file",
+		"--cache-size is 1 bytes":                      "`cache-size` is 1 bytes (settings are in /m.yaml)",
+		"500: log in with npm --registry":              "500: log in with npm --registry",
+		"500: try\n--registry":                         "500: try\n--registry",
+	} {
+		if got := (Source{File: "/m.yaml"}).Fault(message); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
 	}
 }
 

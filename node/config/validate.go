@@ -35,7 +35,7 @@ var hostNamePattern = regexp.MustCompile(`^[\w.-]{0,64}$`)
 func (c *Config) Validate() error {
 	var errs []error
 	report := func(flag, format string, args ...any) {
-		errs = append(errs, fmt.Errorf("--%s: %s", flag, fmt.Sprintf(format, args...)))
+		errs = append(errs, fmt.Errorf("--%s: %s", flag, fmt.Sprintf(c.Source.Keys(format), args...)))
 	}
 	if c.DataDir == "" {
 		report("data-dir", "is empty")

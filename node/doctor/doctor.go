@@ -111,14 +111,8 @@ func (n *Node) Examine(ctx context.Context) []Check {
 // Reword makes a check name settings as the operator gives them: by their flags, or by their keys in
 // the node's file.
 func (n *Node) Reword(c Check) Check {
-	source := n.Config.Source
-	adviceNamesFile := source.Advice(c.Do) != c.Do
-	if adviceNamesFile || c.Level == OK {
-		c.Found = source.Keys(c.Found)
-	} else {
-		c.Found = source.Advice(c.Found)
-	}
-	c.Do = source.Advice(c.Do)
+	c.Found = n.Config.Source.Fault(c.Found)
+	c.Do = n.Config.Source.Advice(c.Do)
 	return c
 }
 

@@ -48,7 +48,7 @@ func (n *Node) checkMeshKey() Check {
 	if path == "" {
 		if len(n.Config.P2P.Bootstrap) > 0 {
 			return Check{
-				Fail, "mesh key", "none, although --bootstrap is given: a node without the key can join no mesh",
+				Fail, "mesh key", "none, although a bootstrap address is given: a node without the key can join no mesh",
 				"set --mesh-key, and use the same key on every host",
 			}
 		}

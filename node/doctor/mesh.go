@@ -133,7 +133,7 @@ func (m *mesh) checkPeers() []Check {
 	case len(m.leftOut) > 0:
 		return one(Skipped, "peers", "none: see the allow list check", "")
 	case m.answered():
-		return one(Fail, "peers", "none, although the node of --bootstrap answers",
+		return one(Fail, "peers", "none, although the bootstrap node answers",
 			"wait a few seconds if this node has just started; else the others refuse "+m.self.String()+": look for it in their --allow-peers and /v1/revoked")
 	case m.otherVersion != "":
 		return one(Fail, "peers", fmt.Sprintf("none connected of %d known: %s", m.known, m.otherVersion),
@@ -142,11 +142,12 @@ func (m *mesh) checkPeers() []Check {
 		return one(Skipped, "peers", "none: see the bootstrap check; meanwhile pulls go to the registry", "")
 	case m.known > 0:
 		return one(Fail, "peers", fmt.Sprintf("none connected of %d known", m.known),
-			"open the port of --p2p-addr between the hosts; if it is open, the others may refuse this node: see their /v1/revoked and --allow-peers")
+			"start meshd on the other hosts. If it runs there, open the port of --p2p-addr between the hosts; "+
+				"if that is open, the others may refuse this node: see their /v1/revoked and --allow-peers")
 	case !m.bootstrap:
-		return one(Warn, "peers", "none, and no --bootstrap is given", m.adviceForFirstNode("to join a mesh, set --bootstrap, unless other nodes name this node in theirs"))
+		return one(Warn, "peers", "none, and no bootstrap address is given", m.adviceForFirstNode("to join a mesh, set --bootstrap, unless other nodes name this node in theirs"))
 	}
-	return one(Warn, "peers", "none: --bootstrap has led to no other node yet", m.adviceForFirstNode("start the other nodes, or add one of them to --bootstrap"))
+	return one(Warn, "peers", "none: the bootstrap addresses have led to no other node yet", m.adviceForFirstNode("start the other nodes, or add one of them to --bootstrap"))
 }
 
 func (m *mesh) checkBootstrap() []Check {
@@ -166,7 +167,7 @@ func (m *mesh) checkBootstrap() []Check {
 		return one(Fail, "bootstrap", "the clocks of this host and of the bootstrap node differ: "+firstLine(err), "set both clocks: timedatectl set-ntp true")
 	}
 	if errors.As(err, new(*net.DNSError)) {
-		return one(Fail, "bootstrap", "no node answers: "+firstLine(err), "correct the name of --bootstrap, or check the name servers of this host")
+		return one(Fail, "bootstrap", "no node answers: "+firstLine(err), "correct the name in --bootstrap, or check the name servers of this host")
 	}
 	if version := unroutable(err); version != "" {
 		return one(Fail, "bootstrap", fmt.Sprintf("no node answers: this host has no %s connection: %s", version, firstLine(err)),
@@ -198,6 +199,6 @@ func (m *mesh) checkAllowList() []Check {
 	for _, id := range m.leftOut {
 		ids = append(ids, id.String())
 	}
-	return one(level, "allow list", "--allow-peers leaves out the node of --bootstrap: "+strings.Join(ids, ", "),
+	return one(level, "allow list", "--allow-peers leaves out the bootstrap node: "+strings.Join(ids, ", "),
 		"add it to "+m.allowFile+", which is read again within seconds")
 }
