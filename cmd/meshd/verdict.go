@@ -15,26 +15,35 @@ import (
 // at most.
 const aloneTimeout = 5 * time.Second
 
-// aloneForUnknownReason is what to say about a node of an earlier release that has no peers.
+// aloneForUnknownReason is what to say about a node without peers that gives no reason, such as
+// one of an earlier release.
 const aloneForUnknownReason = "If this host should have peers, `meshd doctor` says why it has none."
+
+// noTroubleFound ends a verdict without trouble. The check is quick because it leaves out much.
+const noTroubleFound = "A quick check found no trouble. `meshd doctor` checks the rest, such as registries and clients."
 
 // printVerdict prints the first lines of `meshd status`: the size of the mesh, the share of bytes
 // from peers, and any trouble.
 func printVerdict(w io.Writer, s *node.Status) {
-	fmt.Fprintf(w, "%s %s", cli.MeshSize(s), peerShareText(s))
+	fmt.Fprintf(w, "%s %s\n", cli.MeshSize(s), peerShareText(s))
 	if s.Verdict == nil { // a node of an earlier release
-		fmt.Fprintln(w)
 		if s.Peers == 0 {
 			fmt.Fprintln(w, aloneForUnknownReason)
 		}
 		return
 	}
+	alone := s.Verdict.Alone
 	troubles := troublesOf(s)
-	if len(troubles) == 0 && !isMistake(s.Verdict.Alone) {
-		fmt.Fprint(w, " The node reports no trouble.")
+	switch {
+	case isMistake(alone):
+		printAlone(w, alone)
+	case len(troubles) > 0: // advice on how to get peers would seem to be the remedy
+	case s.Peers == 0 && alone == nil:
+		fmt.Fprintln(w, aloneForUnknownReason)
+	default:
+		printAlone(w, alone)
+		fmt.Fprintln(w, noTroubleFound)
 	}
-	fmt.Fprintln(w)
-	printAlone(w, s.Verdict.Alone)
 	for _, t := range troubles {
 		fmt.Fprintf(w, "Trouble: %s\n", singleLine(t))
 	}
@@ -49,7 +58,7 @@ func peerShareText(s *node.Status) string {
 	return fmt.Sprintf("%.0f %% of the bytes came from peers since the node started.", 100*float64(fromPeers)/float64(all))
 }
 
-// troublesOf returns what `meshd fleet` would say about the node, and what only its status has.
+// troublesOf returns the problems in the verdict, and those in other fields of the status.
 func troublesOf(s *node.Status) []string {
 	troubles := s.Verdict.Trouble
 	if s.Lost > 0 {

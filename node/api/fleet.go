@@ -143,7 +143,7 @@ func (a *API) getFleet(w http.ResponseWriter, r *http.Request) error {
 func (a *API) askFleet(ctx context.Context, members []topology.Member, q fleet.Question) []fleet.Host {
 	self := fleet.Host{PeerID: a.Host.ID().String(), Answer: a.FleetAnswer(ctx, q)}
 	var own sync.WaitGroup
-	own.Go(func() { self.Trouble = append(self.Trouble, a.portTrouble(ctx)...) })
+	own.Go(func() { self.Trouble = append(self.Trouble, a.TroubleSeenByPeers(ctx)...) })
 	hosts := fleet.Ask(ctx, a.Host, members, q, a.Reach.Closed)
 	own.Wait()
 	fleet.NameClosed(&self, hosts)

@@ -3,17 +3,19 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 
 	"github.com/meshd-project/meshd/node/admin"
 	"github.com/meshd-project/meshd/node/doctor"
 )
 
-// Verdict sums up how a node is. It is part of the response of /v1/status?check=true.
+// Verdict is the result of a quick check of a node. It is part of the response of
+// /v1/status?check=true. The check asks no registry.
 type Verdict struct {
 	// Hosts is the size of the mesh, this node included. It is 0 if the node cannot count them quickly.
 	Hosts int `json:"hosts"`
-	// Trouble has the sentences that /v1/fleet has for this node, except for that about Alone.
+	// Trouble has a sentence for each problem that was found, except for the one in Alone.
 	Trouble []string `json:"trouble"`
 	// Alone says why no peer is connected. Its level is ok if that may be on purpose.
 	Alone *doctor.Check `json:"alone,omitempty"`
@@ -22,37 +24,39 @@ type Verdict struct {
 // getStatus responds with the state of the node. With ?check=true it adds a Verdict, for which it
 // asks other hosts.
 func (a *API) getStatus(w http.ResponseWriter, r *http.Request) error {
-	var verdict *Verdict
-	if r.URL.Query().Get("check") == "true" {
-		// Concurrent requests share the result, so that they do not multiply the traffic to other hosts.
-		shared, _, _ := a.verdicts.Do("", func() (any, error) { return a.verdict(context.WithoutCancel(r.Context())), nil })
-		verdict = shared.(*Verdict)
+	if r.URL.Query().Get("check") != "true" {
+		return admin.WriteJSON(w, http.StatusOK, a.Status())
 	}
-	s := a.Status()
-	s.Verdict = verdict
-	return admin.WriteJSON(w, http.StatusOK, s)
+	// Concurrent requests share the result, so that they do not multiply the traffic to other hosts.
+	shared, _, _ := a.verdicts.Do("", func() (any, error) { return a.checkedStatus(context.WithoutCancel(r.Context())), nil })
+	return admin.WriteJSON(w, http.StatusOK, shared)
 }
 
-func (a *API) verdict(ctx context.Context) *Verdict {
-	v := &Verdict{Trouble: a.troubles(a.history())}
+// checkedStatus returns the state of the node with a Verdict.
+func (a *API) checkedStatus(ctx context.Context) Status {
+	v := &Verdict{}
+	var missing []string
 	var asking sync.WaitGroup
+	asking.Go(func() { missing = a.MissingMembers(ctx) })
 	asking.Go(func() { v.Hosts = a.Census.Count(ctx) })
-	asking.Go(func() { v.Alone = a.WhyAlone(ctx) })
-	v.Trouble = append(v.Trouble, a.portTrouble(ctx)...)
+	seenByPeers := a.TroubleSeenByPeers(ctx)
 	asking.Wait()
-	return v
+
+	// Asking may have shown that peers are gone, so everything else is read afterwards.
+	s := a.Status()
+	if s.Peers == 0 {
+		v.Alone = a.WhyAlone(ctx)
+		if v.Alone == nil { // a peer has connected meanwhile
+			s = a.Status()
+		}
+	}
+	v.Trouble = append(a.troubles(s.History), slices.Concat(seenByPeers, missing)...)
+	s.Verdict = v
+	return s
 }
 
 // getAlone responds with the check that says why no peer is connected, or with null if one is.
 func (a *API) getAlone(w http.ResponseWriter, r *http.Request) error {
 	shared, _, _ := a.verdicts.Do("alone", func() (any, error) { return a.WhyAlone(context.WithoutCancel(r.Context())), nil })
 	return admin.WriteJSON(w, http.StatusOK, shared)
-}
-
-// portTrouble returns a sentence if other hosts cannot connect to a port of this node.
-func (a *API) portTrouble(ctx context.Context) []string {
-	if closed := a.ClosedPorts(ctx); closed != "" {
-		return []string{closed + " cannot be reached"}
-	}
-	return nil
 }

@@ -66,6 +66,21 @@ type test struct {
 // look tries the ports of other hosts, and lets some of them try those of this node.
 func (n *Node) look(ctx context.Context) survey {
 	list := n.otherHosts()
+	control, data := make([]error, len(list)), make([]error, len(list))
+	var wg sync.WaitGroup
+	for i, h := range list {
+		wg.Go(func() { control[i], data[i] = n.Reach.Try(ctx, h) })
+	}
+	s := n.askAround(ctx, list)
+	wg.Wait()
+	for i := range s.hosts {
+		s.hosts[i].control, s.hosts[i].data = control[i], data[i]
+	}
+	return s
+}
+
+// askAround lets some of the listed hosts try the ports of this node. It does not try theirs.
+func (n *Node) askAround(ctx context.Context, list []topology.Member) survey {
 	s := survey{hosts: make([]otherHost, len(list)), ports: n.ownPorts()}
 	for _, a := range n.Host.Addrs() {
 		if _, addr, err := manet.DialArgs(a); err == nil {
@@ -76,13 +91,10 @@ func (n *Node) look(ctx context.Context) survey {
 	var mu sync.Mutex // guards s.tests
 	asked := 0
 	for i, h := range list {
-		wg.Go(func() {
-			s.hosts[i] = describe(h)
-			if h.Via != "" {
-				s.hosts[i].via = n.Topology.Name(h.Via)
-			}
-			s.hosts[i].control, s.hosts[i].data = n.Reach.Try(ctx, h)
-		})
+		s.hosts[i] = describe(h)
+		if h.Via != "" {
+			s.hosts[i].via = n.Topology.Name(h.Via)
+		}
 		if !h.Connected || h.Via != "" || asked == maxAsked {
 			continue
 		}
@@ -187,27 +199,32 @@ func (s *survey) names(addr string) bool {
 	})
 }
 
-// checkKeys names the hosts with another mesh key. This node is in the mesh, or has not found it yet.
-// A host that is known here is judged by how its port answers, because those that report strangers
-// remember them for a minute after the key was corrected, on either side.
-func (m *mesh) checkKeys() []Check {
-	var others []string
-	known := slices.Clone(m.own)
-	for _, h := range m.hosts {
+// withOtherKey returns the names of the hosts with another mesh key, sorted. A host that is known
+// here is judged by how its port answers, because those that report strangers remember them for a
+// minute after the key was corrected, on either side.
+func (s *survey) withOtherKey() (others []string) {
+	known := slices.Clone(s.own)
+	for _, h := range s.hosts {
 		known = append(known, h.addrs...)
 		if h.hasOtherKey() {
 			others = append(others, h.name)
 		}
 	}
-	for _, ip := range m.strangers {
+	for _, ip := range s.strangers {
 		if !isAt(known, ip) {
 			others = append(others, ip)
 		}
 	}
+	slices.Sort(others)
+	return others
+}
+
+// checkKeys names the hosts with another mesh key. This node is in the mesh, or has not found it yet.
+func (m *mesh) checkKeys() []Check {
+	others := m.withOtherKey()
 	if len(others) == 0 {
 		return one(OK, "mesh key", cmp.Or(m.keyFile, "none"), "")
 	}
-	slices.Sort(others)
 	return one(Warn, "mesh key", "not the same on "+someOf(others)+", which cannot join the mesh",
 		"run `meshd doctor` there. A host of another mesh must not get this key: correct its --bootstrap, if that names this mesh")
 }
@@ -313,37 +330,6 @@ func someOf(names []string) string {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text
-}
-
-// ClosedPorts names the ports of this node to which none of a few members can connect, "" if one can or
-// none has tried.
-func (n *Node) ClosedPorts(ctx context.Context) string {
-	var members []topology.Member
-	for _, h := range n.otherHosts() {
-		if h.Connected && h.Via == "" && len(members) < maxAsked {
-			members = append(members, h)
-		}
-	}
-	answers := make([]*reach.Answer, len(members))
-	var wg sync.WaitGroup
-	for i, h := range members {
-		wg.Go(func() {
-			if a, err := n.Reach.Ask(ctx, h.ID); err == nil {
-				answers[i] = &a
-			}
-		})
-	}
-	wg.Wait()
-	control, data, tried := false, false, false
-	for _, a := range answers {
-		if a != nil {
-			control, data, tried = control || a.Control, data || a.Data, true
-		}
-	}
-	if !tried {
-		return ""
-	}
-	return n.ownPorts().Closed(control, data)
 }
 
 // ownPorts returns the ports on which this node listens.
