@@ -54,7 +54,7 @@ func TestTunnelLeadsOnlyWhereTheOperatorAllows(t *testing.T) {
 	if w.criPull(other.Repo) == nil || c.hasSeen("other.test") {
 		t.Error("the seed has connected to a registry that it does not list")
 	}
-	if !strings.Contains(w.process.Output(), "--seed-tunnel-allow") {
+	if !strings.Contains(w.process.Output(), "setting seed-tunnel-allow") {
 		t.Error("the host's log does not name the setting")
 	}
 

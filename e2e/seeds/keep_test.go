@@ -80,7 +80,7 @@ func TestPreheatUnpacksInDockerAndPodman(t *testing.T) {
 	img := m.Registry.PushImage(t, "library/unpacked", 8, 2*harness.MiB)
 
 	out, err := m.Nodes[0].Run(t, "preheat", "unpacked", "--unpack", "--wait")
-	if err == nil || !strings.Contains(out, "2 of 3 nodes have it, 1 failed") || !strings.Contains(out, "set its --runtime-socket") {
+	if err == nil || !strings.Contains(out, "2 of 3 nodes have it, 1 failed") || !strings.Contains(out, "lacks the setting runtime-socket") {
 		t.Errorf("one host does not allow to unpack, but: %s%v", out, err)
 	}
 	m.CheckCopies(t, img.Size, harness.MaxCopies)

@@ -151,7 +151,7 @@ func (k *Keeper) End(i preheat.Image, scope preheat.Scope) error {
 	case slices.ContainsFunc(k.set.live(), matches):
 		return k.put(&Wish{Image: i.String(), Scope: scope, Ended: true})
 	case slices.ContainsFunc(k.own, matches):
-		return fmt.Errorf("%w: %s is kept by the configuration of hosts (--preheat-image)", preheat.ErrInvalid, i)
+		return fmt.Errorf("%w: %s is kept by the configuration of hosts (the setting preheat-image)", preheat.ErrInvalid, i)
 	case scope != "":
 		return fmt.Errorf("%w: %s is not kept for the scope %.80s", preheat.ErrNotFound, i, scope)
 	}

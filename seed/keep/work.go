@@ -292,7 +292,7 @@ func (t *task) end(res result) time.Duration {
 		t.failed++
 		return min(firstRetry<<min(t.failed-1, 10), checkInterval)
 	case t.wish.Unpack && !t.request.Unpack:
-		r.State, r.Reason, r.Digest = Fetched, "not unpacked: set --runtime-socket on that host", res.digest
+		r.State, r.Reason, r.Digest = Fetched, "not unpacked: that host lacks the setting runtime-socket", res.digest
 	default:
 		r.State, r.Reason, r.Digest = Ready, res.note, res.digest
 	}

@@ -94,7 +94,7 @@ func (n *Notifier) Notify(ctx context.Context, events []Event) (Result, error) {
 func (n *Notifier) NotifyImage(ctx context.Context, i preheat.Image) (Result, error) {
 	res := Result{Preheats: []preheat.ID{}}
 	if !i.Model && n.cfg.Configured != nil && !n.cfg.Configured(i.Registry) {
-		return res, fmt.Errorf("%w: add %[2]s=https://%[2]s to the node's --registry", preheat.ErrUnlisted, i.Registry)
+		return res, fmt.Errorf("%w: add %[2]s=https://%[2]s to the node's setting registry", preheat.ErrUnlisted, i.Registry)
 	}
 	return res, n.create(ctx, i, &res)
 }

@@ -123,7 +123,7 @@ func (ep *endpoint) explainAddress(u *url.URL, err error) error {
 		cause = ErrLoopback
 	}
 	if !ep.configured && (refused.kind == private || isLocal) {
-		remedy = fmt.Sprintf(" (to allow that, add %s=%s://%s to --registry)", ep.name, ep.base.Scheme, ep.base.Host)
+		remedy = fmt.Sprintf(" (to allow that, add %s=%s://%s to the setting registry)", ep.name, ep.base.Scheme, ep.base.Host)
 	}
 	return fmt.Errorf("%w: %s has the %s address %s%s", cause, clip(u.Host), refused.kind, refused.addr, remedy)
 }

@@ -93,7 +93,7 @@ func (e *Error) Error() string {
 	if e.redirected {
 		fmt.Fprintf(&b, " from %s, where the registry keeps its blobs", clip(e.host))
 		if e.Status == http.StatusForbidden || e.Status == http.StatusUnauthorized {
-			b.WriteString(" (option proxy of --registry helps if it admits only some addresses)")
+			b.WriteString(" (option proxy of the setting registry helps if it admits only some addresses)")
 		}
 	}
 	for i, c := range e.Codes {

@@ -19,7 +19,7 @@ import (
 const tokenServerTTL = time.Minute
 
 // ErrNotCarried means that a seed's operator has not allowed connections to an address.
-var ErrNotCarried = errors.New("not a registry of the seed, and not in its --seed-tunnel-allow")
+var ErrNotCarried = errors.New("not a registry of the seed, and not in its setting seed-tunnel-allow")
 
 // Exit is a seed's end of the tunnel: it decides where other members may connect to. It is safe for
 // concurrent use.

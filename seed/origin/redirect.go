@@ -120,7 +120,7 @@ func (ep *endpoint) checkURL(u *url.URL, allowHTTP bool) error {
 	case u.Scheme != "https" && u.Scheme != "http":
 		return fmt.Errorf("%w: scheme %s", ErrRefused, clip(u.Scheme))
 	case u.Scheme == "http" && !ep.allowHTTP && !allowHTTP:
-		return fmt.Errorf("%w: http://%s, because the registry itself uses https (option insecure of --registry allows that)", ErrRefused, clip(u.Host))
+		return fmt.Errorf("%w: http://%s, because the registry itself uses https (option insecure of the setting registry allows that)", ErrRefused, clip(u.Host))
 	case u.User != nil:
 		return fmt.Errorf("%w: URL of %s contains credentials", ErrRefused, clip(u.Host))
 	}

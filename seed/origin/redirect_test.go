@@ -211,7 +211,7 @@ func TestErrorsAfterRedirect(t *testing.T) {
 // An address that meshd refuses may be fine for the operator, for example if a public registry keeps
 // its blobs in a private network. The client reads which host it is, and which setting allows it.
 func TestRefusedAddressNamesTheSetting(t *testing.T) {
-	const remedy = " (to allow that, add reg.test=https://reg.test to --registry)"
+	const remedy = " (to allow that, add reg.test=https://reg.test to the setting registry)"
 	for _, tt := range []struct {
 		name, own, storage string
 		configured         bool
@@ -251,7 +251,7 @@ func TestRefusalOfStorageIsExplained(t *testing.T) {
 		http.Redirect(w, r, "http://storage.test/x?signature=secret", http.StatusTemporaryRedirect)
 	})
 	_, err := f.client(plain()).Blob(t.Context(), wholeBlob())
-	if err == nil || !strings.Contains(err.Error(), "403 Forbidden from storage.test") || !strings.Contains(err.Error(), "proxy of --registry") || strings.Contains(err.Error(), "secret") {
+	if err == nil || !strings.Contains(err.Error(), "403 Forbidden from storage.test") || !strings.Contains(err.Error(), "proxy of the setting registry") || strings.Contains(err.Error(), "secret") {
 		t.Error(err)
 	}
 }

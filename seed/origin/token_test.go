@@ -266,7 +266,7 @@ func TestTokenServerNamedByHTTP(t *testing.T) {
 				f.names["reg.test"] = netip.MustParseAddr("10.0.0.1")
 			}
 			err := pull(f.client(Config{Registries: []Registry{{Host: "reg.test", URL: "https://reg.test:8443"}}}), tt.login)
-			if !errors.Is(err, tt.want) || err != nil && !strings.Contains(err.Error(), "option insecure of --registry") {
+			if !errors.Is(err, tt.want) || err != nil && !strings.Contains(err.Error(), "option insecure of the setting registry") {
 				t.Errorf("got %v, want %v", err, tt.want)
 			}
 			if clear != tt.clear {

@@ -61,7 +61,7 @@ func (c *Client) fetchToken(ctx context.Context, ep *endpoint, ownKind addressKi
 		return "", 0, err
 	}
 	log.Warnw("token server does not support https, and a login is never sent in clear text", "origin", ep.name, "addr", u.Host, "err", err)
-	return "", 0, fmt.Errorf("%w: the registry wants the login in clear text at http://%s (set its external URL to https, or option insecure of --registry)", ErrRefused, clip(u.Host))
+	return "", 0, fmt.Errorf("%w: the registry wants the login in clear text at http://%s (set its external URL to https, or option insecure of the setting registry)", ErrRefused, clip(u.Host))
 }
 
 // tokenURL returns the URL of a request for a token.

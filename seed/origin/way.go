@@ -39,7 +39,7 @@ func (ep *endpoint) wayTo(ctx context.Context, u *url.URL, allowed addressKinds,
 	addrs, err := ep.proxies.Check(ctx, route.Target{URL: u, Control: allowed.control, Referred: !trusted, Unverified: ep.unverified})
 	switch {
 	case errors.Is(err, route.ErrUnverified) && blob:
-		return way{}, fmt.Errorf("%w: %s://%s through a proxy (option http-storage of --registry allows that)", ErrRefused, u.Scheme, clip(u.Host))
+		return way{}, fmt.Errorf("%w: %s://%s through a proxy (option http-storage of the setting registry allows that)", ErrRefused, u.Scheme, clip(u.Host))
 	case errors.Is(err, route.ErrUnverified):
 		return way{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	case err != nil:

@@ -72,9 +72,9 @@ func (m *Manager) fetchHere(ctx context.Context, o fetchOrder, authorization str
 	case m.cfg.Runtime != nil:
 		return note, nil
 	case m.cfg.Self.Seed:
-		return "", fmt.Errorf("%w: a seed without --runtime-socket only fetches the layers", ErrSkipped)
+		return "", fmt.Errorf("%w: a seed without the setting runtime-socket only fetches the layers", ErrSkipped)
 	}
-	return "", fmt.Errorf("%w: not allowed on that host: set its --runtime-socket", ErrUnpack)
+	return "", fmt.Errorf("%w: not allowed on that host: it lacks the setting runtime-socket", ErrUnpack)
 }
 
 // manifests returns the digests of the manifests that an order names.

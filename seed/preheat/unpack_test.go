@@ -95,7 +95,7 @@ func TestPreheatUnpacks(t *testing.T) {
 		if len(job.Nodes) != len(nodes) {
 			t.Fatalf("%d nodes, want all", len(job.Nodes))
 		}
-		for i, want := range []string{"", "", "the disk is full", "set its --runtime-socket", "version of meshd"} {
+		for i, want := range []string{"", "", "the disk is full", "lacks the setting runtime-socket", "version of meshd"} {
 			n := job.Nodes[i]
 			if (n.State == Succeeded) != (want == "") || !strings.Contains(n.Reason, want) || strings.Count(n.Reason, "not unpacked") > 1 {
 				t.Errorf("node %d: %s %q, want %q", i, n.State, n.Reason, want)
