@@ -64,7 +64,7 @@
   when: joins | bool
   block:
     - name: Get an invitation
-      ansible.builtin.command: meshd invite
+      ansible.builtin.command: "meshd invite --address {{ inviter | default(groups['seeds'][0]) }}"
       delegate_to: "{{ inviter | default(groups['seeds'][0]) }}"
       register: invitation
       changed_when: false
@@ -82,7 +82,8 @@
       ansible.builtin.fail:
         msg: >-
           {{ invitation.stderr | default(invitation.msg) if invitation is failed
-             else joined.stdout | default('') ~ ' ' ~ joined.stderr | default('') }}
+             else joined.stdout | default('') ~ ' ' ~ joined.stderr | default('') }}.
+          To invite from another host of the mesh, add -e inviter=HOST.
 
 - name: See which services there are
   ansible.builtin.service_facts:

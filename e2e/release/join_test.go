@@ -72,6 +72,14 @@ func testJoin(t *testing.T, dist string, registry *harness.Registry) {
 		wantSent(t, 0)
 	})
 
+	t.Run("Docker is stopped", func(t *testing.T) {
+		harness.Must(t, third.shell("meshd setup docker --undo; systemctl stop docker docker.socket"))
+		out, err := third.pipe(t, invitation, "sudo meshd join --yes")
+		harness.Must(t, err)
+		wantEnd(t, out, "In a mesh of 3 hosts. It is not checked whether Docker's pulls use it.")
+		harness.Must(t, third.shell("test ! -e /etc/containerd/certs.d; systemctl start docker; meshd setup docker --check debian:13"))
+	})
+
 	t.Run("another mesh", func(t *testing.T) { testLeaving(t, second, third) })
 }
 
@@ -153,8 +161,14 @@ func testMistakes(t *testing.T, inviter, h dockerHost, invitation string) {
 		refused(t, invitation, "sudo meshd join --yes", "let TCP port 65003 through", "has not joined")
 		stillPulls()
 	})
+	t.Run("terminal closed", func(t *testing.T) {
+		defer inviter.closePort(t, 65003)()
+		hangUp := `exec 3<&0; meshd join <&3 & until grep -q ^bootstrap /etc/meshd/meshd.yaml; do sleep 0.1; done; kill -HUP $!; wait $!`
+		refused(t, invitation, "sudo sh -c '"+hangUp+"'", "interrupted")
+		stillPulls()
+	})
 	t.Run("wrong key", func(t *testing.T) {
-		ofAnotherMesh := h.otherInvitation(t, "10.0.0.1")
+		ofAnotherMesh := h.otherInvitation(t, "10.0.0.1:65003")
 		refused(t, ofAnotherMesh, "sudo meshd join --yes", "10.0.0.1:65003 does not have the key", "has not joined")
 		stillPulls()
 	})
@@ -185,8 +199,9 @@ func testLeaving(t *testing.T, founder, h dockerHost) {
 	if err == nil || !strings.Contains(out, "--leave") {
 		t.Errorf("without a terminal: %v", err)
 	}
-	if _, err := h.atTerminal(t, "sudo meshd join", map[string]string{pastePrompt: invitation, leavePrompt: ""}); err == nil {
-		t.Error("Enter alone has left the mesh")
+	out, err = h.atTerminal(t, "sudo meshd join", map[string]string{pastePrompt: invitation, leavePrompt: ""})
+	if err == nil || !strings.Contains(out, leavePrompt) {
+		t.Errorf("with Enter alone: %v", err)
 	}
 	h.wantState(t, before)
 

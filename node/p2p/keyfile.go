@@ -164,36 +164,23 @@ func readKeyFile(path string, read func(string) ([]byte, error)) ([]byte, []mesh
 	return raw, keys, nil
 }
 
-// SecretKeys are the keys of a key file themselves, the newest first. An invitation carries them.
-type SecretKeys [][]byte
+// SecretKey is a mesh key itself, as an invitation carries it.
+type SecretKey []byte
 
-// ReadSecretKeys returns the keys in a key file, whatever its permissions.
-func ReadSecretKeys(path string) (SecretKeys, error) {
+// ReadSecretKeys returns the keys in a key file, the newest first, whatever the file's permissions.
+func ReadSecretKeys(path string) (secrets []SecretKey, err error) {
 	_, keys, err := readKeyFile(path, os.ReadFile)
-	var secrets SecretKeys
 	for _, k := range keys {
-		secrets = append(secrets, k.psk)
+		secrets = append(secrets, SecretKey(k.psk))
 	}
 	return secrets, err
 }
 
-// File returns the content of a key file with these keys, or an error if no node would accept it.
-func (s SecretKeys) File() ([]byte, error) {
-	var text []byte
-	for _, psk := range s {
-		if len(psk) != keySize {
-			return nil, errNotKeyFile
-		}
-		text = append(text, meshKey{psk: psk}.text()...)
-	}
-	_, err := parseMeshKeys(text)
-	return text, err
-}
+// IsValid reports whether the key has the right length.
+func (s SecretKey) IsValid() bool { return len(s) == keySize }
 
-// IDs returns the ids of the keys, which are not secret.
-func (s SecretKeys) IDs() (ids []string) {
-	for _, psk := range s {
-		ids = append(ids, newMeshKey(psk).id)
-	}
-	return ids
-}
+// File returns the content of a key file with this key.
+func (s SecretKey) File() []byte { return []byte(meshKey{psk: pnet.PSK(s)}.text()) }
+
+// ID returns the id of the key, which is not secret.
+func (s SecretKey) ID() string { return newMeshKey(pnet.PSK(s)).id }

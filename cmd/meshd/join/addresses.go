@@ -11,8 +11,10 @@ import (
 
 const dialTimeout = 3 * time.Second
 
-// bootstrap returns the setting for this host: the inviting node, and the nodes that it trusts.
-func (inv invitation) bootstrap(ctx context.Context) (list []string) {
+// bootstrap returns the setting for this host: the values that it keeps, the inviting node, and the
+// nodes that the inviting node trusts.
+func (inv invitation) bootstrap(ctx context.Context, kept []string) []string {
+	list := slices.Clone(kept)
 	for _, addr := range slices.Concat(usableAddrs(ctx, inv.Addrs), inv.Trusted) {
 		if !slices.Contains(list, addr) {
 			list = append(list, addr)

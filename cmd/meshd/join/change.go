@@ -62,66 +62,70 @@ type change struct {
 
 	newKey     bool   // the key file changes
 	backup     string // the file that gets the old key, "" if there is none
+	isSameMesh bool   // the host has a key of the inviting mesh already
 	leavesMesh bool   // the node has met hosts that do not have the invitation's key
 }
 
-// planChange returns what has to be written for some keys and settings.
-func planChange(h host, keys p2p.SecretKeys, settings []setting) (*change, error) {
-	c := &change{}
-	if err := c.planKey(h, keys); err != nil {
-		return nil, err
-	}
-	return c, c.add(h.configFile, func(f *file) (err error) {
-		f.content, err = withSettings(h.configFile, f.content, settings)
-		return err
-	})
-}
-
-func (c *change) planKey(h host, keys p2p.SecretKeys) error {
+// planKey begins a change with what has to be written for an invitation's key. hasMembers says
+// whether the running node knows other hosts.
+func planKey(h host, inv invitation, hasMembers bool) (*change, error) {
 	oldKeys, _ := p2p.ReadSecretKeys(h.keyFile) // a damaged file is replaced
-	oldIDs, newIDs := oldKeys.IDs(), keys.IDs()
-	if slices.Contains(oldIDs, newIDs[0]) {
-		return nil // the file may have a newer key too, if the invitation is older than a rotation
+	has := func(id string) bool {
+		return slices.ContainsFunc(oldKeys, func(k p2p.SecretKey) bool { return k.ID() == id })
 	}
-	c.newKey = true
-	isSameMesh := slices.ContainsFunc(oldIDs, func(id string) bool { return slices.Contains(newIDs, id) })
-	if !isSameMesh {
-		if err := c.planLeaving(h); err != nil {
-			return err
+	if has(inv.Key.ID()) {
+		return &change{isSameMesh: true}, nil // during a rotation, the file keeps its other key
+	}
+	c := &change{newKey: true, isSameMesh: has(inv.OlderKeyID)}
+	if !c.isSameMesh {
+		if err := c.planLeaving(h, hasMembers); err != nil {
+			return nil, err
 		}
 	}
-	if err := c.planBackup(h, oldIDs); err != nil {
-		return err
+	if err := c.planBackup(h, oldKeys); err != nil {
+		return nil, err
 	}
-	return c.add(h.keyFile, func(f *file) (err error) {
+	return c, c.add(h.keyFile, func(f *file) error {
 		f.mode = 0o600
 		f.owner = h.keyOwner()
-		f.content, err = keys.File()
-		return err
+		f.content = inv.Key.File()
+		return nil
 	})
 }
 
 // planLeaving makes the node forget its old mesh. It would keep dialing those hosts, and report
 // them as lost.
-func (c *change) planLeaving(h host) error {
-	return c.add(h.peersFile(), func(f *file) error {
-		c.leavesMesh = len(f.content) > 0
-		f.content = nil
-		return nil
-	})
+func (c *change) planLeaving(h host, hasMembers bool) error {
+	peers, err := readFile(h.peersFile())
+	c.leavesMesh = hasMembers || len(peers.content) > 0
+	if c.leavesMesh { // a young node writes the file when it stops
+		c.edits = append(c.edits, edit{before: peers, after: file{path: peers.path}})
+	}
+	return err
 }
 
 // planBackup copies the key file. The copy has the key's id in its name, so that later joins do not
 // overwrite it.
-func (c *change) planBackup(h host, ids []string) error {
+func (c *change) planBackup(h host, keys []p2p.SecretKey) error {
 	old, err := readFile(h.keyFile)
 	if err != nil || len(old.content) == 0 {
 		return err
 	}
-	c.backup = h.keyFile + "." + append(ids, "damaged")[0] + ".bak"
+	id := "damaged"
+	if len(keys) > 0 {
+		id = keys[0].ID()
+	}
+	c.backup = h.keyFile + "." + id + ".bak"
 	return c.add(c.backup, func(f *file) error {
 		*f = file{path: f.path, content: old.content, mode: 0o600, owner: thisUser()}
 		return nil
+	})
+}
+
+func (c *change) planSettings(h host, settings []setting) error {
+	return c.add(h.configFile, func(f *file) (err error) {
+		f.content, err = withSettings(h.configFile, f.content, settings)
+		return err
 	})
 }
 

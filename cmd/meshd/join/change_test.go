@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/meshd-project/meshd/cmd/meshd/setup"
+	"github.com/meshd-project/meshd/node/api"
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
@@ -20,14 +21,19 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func keyFile(keys ...p2p.SecretKey) (text []byte) {
+	for _, k := range keys {
+		text = append(text, k.File()...)
+	}
+	return text
+}
+
 // newHost returns a host whose node has some keys, and has met other hosts.
-func newHost(t *testing.T, keys p2p.SecretKeys) host {
+func newHost(t *testing.T, keys ...p2p.SecretKey) host {
 	dir := t.TempDir()
 	h := host{configFile: filepath.Join(dir, "meshd.yaml"), keyFile: filepath.Join(dir, "mesh.key")}
 	h.settings.DataDir = dir
-	text, err := keys.File()
-	must(t, err)
-	must(t, os.WriteFile(h.keyFile, text, 0o640))
+	must(t, os.WriteFile(h.keyFile, keyFile(keys...), 0o640))
 	must(t, os.WriteFile(h.configFile, []byte("seed: true\n"), 0o640))
 	must(t, os.WriteFile(h.peersFile(), []byte("/ip4/10.0.0.9/tcp/65003\n"), 0o600))
 	return h
@@ -48,29 +54,29 @@ func filesOf(t *testing.T, h host) map[string]string {
 func TestOnlyAnotherMeshsKeyLeavesTheMesh(t *testing.T) {
 	old, next, other := key(1), key(2), key(3)
 	for _, c := range []struct {
-		name                string
-		has, invited, wants p2p.SecretKeys
-		leaves              bool
+		name           string
+		has            []p2p.SecretKey
+		invitation     invitation
+		newKey, leaves bool
 	}{
-		{"the same key", p2p.SecretKeys{old}, p2p.SecretKeys{old}, p2p.SecretKeys{old}, false},
-		{"during a rotation", p2p.SecretKeys{old}, p2p.SecretKeys{next, old}, p2p.SecretKeys{next, old}, false},
-		{"invited before the rotation", p2p.SecretKeys{next, old}, p2p.SecretKeys{old}, p2p.SecretKeys{next, old}, false},
-		{"another mesh", p2p.SecretKeys{old}, p2p.SecretKeys{other}, p2p.SecretKeys{other}, true},
+		{"the same key", []p2p.SecretKey{old}, invitation{Key: old}, false, false},
+		{"during a rotation", []p2p.SecretKey{old}, invitation{Key: next, OlderKeyID: old.ID()}, true, false},
+		{"invited before the rotation", []p2p.SecretKey{next, old}, invitation{Key: old}, false, false},
+		{"another mesh", []p2p.SecretKey{old}, invitation{Key: other}, true, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			h := newHost(t, c.has)
+			h := newHost(t, c.has...)
 			before := filesOf(t, h)
-			change, err := planChange(h, c.invited, []setting{{"zone", "a"}})
+			change, err := planKey(h, c.invitation, false)
 			must(t, err)
+			must(t, change.planSettings(h, []setting{{"zone", "a"}}))
 			must(t, change.write())
 
 			want := maps.Clone(before)
 			want["meshd.yaml"] += "zone: a\n"
-			if !slices.Equal(c.has.IDs(), c.wants.IDs()) {
-				oldText, _ := c.has.File()
-				newText, _ := c.wants.File()
-				want["mesh.key."+c.has.IDs()[0]+".bak"] = "600 " + string(oldText)
-				want["mesh.key"] = "600 " + string(newText)
+			if c.newKey {
+				want["mesh.key."+c.has[0].ID()+".bak"] = "600 " + string(keyFile(c.has...))
+				want["mesh.key"] = "600 " + string(c.invitation.Key.File())
 			}
 			if c.leaves {
 				delete(want, "peers")
@@ -87,13 +93,41 @@ func TestOnlyAnotherMeshsKeyLeavesTheMesh(t *testing.T) {
 	}
 }
 
+func TestMeshCountsBeforeTheNodeHasSavedItsPeers(t *testing.T) {
+	h := newHost(t, key(1))
+	must(t, os.Remove(h.peersFile()))
+	for _, hasMembers := range []bool{false, true} {
+		if change, err := planKey(h, invitation{Key: key(2)}, hasMembers); err != nil || change.leavesMesh != hasMembers {
+			t.Errorf("with members %v: %+v, %v", hasMembers, change, err)
+		}
+	}
+}
+
+func TestJoinWithinAMeshOnlyAddsToBootstrap(t *testing.T) {
+	j := joining{Command: &Command{}, invitation: invitation{PeerID: "first", Addrs: []string{"a:1"}}}
+	for _, c := range []struct {
+		has        []string
+		isSameMesh bool
+		want       string
+	}{
+		{[]string{"mdns", "b:1"}, true, "[bootstrap: [mdns, b:1, a:1]]"},
+		{[]string{"b:1", "a:1"}, true, "[]"},
+		{[]string{"b:1"}, false, "[bootstrap: [a:1]]"},
+	} {
+		j.host.settings.P2P.Bootstrap = c.has
+		if got := fmt.Sprint(j.settings(t.Context(), api.Status{}, c.isSameMesh)); got != c.want {
+			t.Errorf("got %s, want %s", got, c.want)
+		}
+	}
+}
+
 func TestLinkToTheSettingsStays(t *testing.T) {
-	h := newHost(t, p2p.SecretKeys{key(1)})
+	h := newHost(t, key(1))
 	target := filepath.Join(t.TempDir(), "managed.yaml")
 	must(t, os.Rename(h.configFile, target))
 	must(t, os.Symlink(target, h.configFile))
-	change, err := planChange(h, p2p.SecretKeys{key(1)}, []setting{{"zone", "a"}})
-	must(t, err)
+	change := &change{}
+	must(t, change.planSettings(h, []setting{{"zone", "a"}}))
 	must(t, change.write())
 	if text, _ := os.ReadFile(target); string(text) != "seed: true\nzone: a\n" {
 		t.Errorf("the link's target has %q", text)
@@ -116,7 +150,7 @@ func TestBootstrapHasOneWorkingAddressOfTheInviter(t *testing.T) {
 		{[]string{own, closed}, []string{own, closed, "dns:seeds"}},
 	} {
 		inv := invitation{Addrs: c.addrs, Trusted: []string{"dns:seeds", c.want[0]}}
-		if got := inv.bootstrap(t.Context()); !slices.Equal(got, c.want) {
+		if got := inv.bootstrap(t.Context(), nil); !slices.Equal(got, c.want) {
 			t.Errorf("got %v, want %v", got, c.want)
 		}
 	}

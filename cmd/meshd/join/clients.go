@@ -27,10 +27,14 @@ func displayName(client string) string {
 
 // offerSetup offers `meshd setup` for each client that needs it, and reports whether it has run any.
 func (c clients) offerSetup(ctx context.Context, yes bool) (ran bool, err error) {
-	for _, offer := range setup.FindRuntimes(ctx, c.admin).Offers(ctx) {
+	for _, offer := range setup.FindForJoin(ctx, c.admin).Offers(ctx) {
 		name := displayName(offer.Client)
 		question := fmt.Sprintf("Make %s on this host pull through meshd? No container is stopped.", name)
-		if !yes && !c.user.agrees(ctx, question, usuallyYes) {
+		agreed := yes || c.user.agrees(ctx, question, usuallyYes)
+		if ctx.Err() != nil {
+			return ran, errInterrupted
+		}
+		if !agreed {
 			c.user.tell("To make %s on this host pull through meshd, run: sudo %s", name, commandLine(offer))
 			continue
 		}
@@ -72,7 +76,7 @@ func (c clients) runSetup(ctx context.Context, offer setup.Offer) error {
 func (c clients) takeStep(ctx context.Context, command string) error {
 	unit, isReload := strings.CutPrefix(command, "systemctl reload ")
 	if !isReload || runQuietly(ctx, "systemctl", "is-active", unit) != nil {
-		c.user.tell("Left for you to do: %s", command)
+		c.user.tell("Left for you to do, if the client is running: %s", command)
 		return nil
 	}
 	if err := runQuietly(ctx, "systemctl", "reload", unit); err != nil {

@@ -44,8 +44,15 @@ func findHost(ctx context.Context, configFile, keyFile string, read ReadSettings
 		return h, fmt.Errorf("run this command with sudo: it changes %s", filepath.Dir(h.configFile))
 	}
 
+	if configFile == "" && unit.IsMasked(ctx) {
+		return h, errors.New("the service is masked. First run: sudo systemctl unmask meshd")
+	}
+
 	var flags []string
 	if isServices {
+		if installed.Setting("bootstrap") != "" {
+			return h, errors.New("the service sets bootstrap by a flag or a variable, which would override the file. Remove that first: sudo systemctl edit meshd")
+		}
 		flags = flagsForJoin(installed)
 	}
 	if _, err := os.Stat(h.configFile); err == nil {

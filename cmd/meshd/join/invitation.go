@@ -34,10 +34,13 @@ var (
 
 // invitation is what a host needs to join a mesh.
 type invitation struct {
-	Keys    p2p.SecretKeys `json:"keys"`
-	PeerID  string         `json:"id"`              // of the inviting node
-	Addrs   []string       `json:"at"`              // of the inviting node; one of them is enough
-	Trusted []string       `json:"trust,omitempty"` // the nodes that it trusts
+	// Key is the newest mesh key. During a rotation the older one is only named by its id: the line
+	// outlives the rotation, and must not bring that key back.
+	Key        p2p.SecretKey `json:"key"`
+	OlderKeyID string        `json:"older,omitempty"`
+	PeerID     string        `json:"id"`              // of the inviting node
+	Addrs      []string      `json:"at"`              // of the inviting node; one of them is enough
+	Trusted    []string      `json:"trust,omitempty"` // the nodes that it trusts
 }
 
 // line returns the invitation as text. It is a secret.
@@ -74,9 +77,9 @@ func parseInvitation(line []byte) (inv invitation, err error) {
 	return inv, inv.check()
 }
 
-// check returns an error unless a node can start with the keys and addresses.
+// check returns an error unless a node can start with the key and addresses.
 func (inv invitation) check() error {
-	if _, err := inv.Keys.File(); err != nil {
+	if !inv.Key.IsValid() {
 		return errors.New("the invitation has no valid mesh key")
 	}
 	if len(inv.Addrs) == 0 {

@@ -14,11 +14,11 @@ import (
 	"github.com/meshd-project/meshd/node/p2p"
 )
 
-func key(b byte) []byte { return bytes.Repeat([]byte{b}, 32) }
+func key(b byte) p2p.SecretKey { return bytes.Repeat([]byte{b}, 32) }
 
 func example() invitation {
 	return invitation{
-		Keys: p2p.SecretKeys{key(2), key(1)}, PeerID: "12D3KooW", Addrs: []string{"10.0.0.1:65003", "[fd00::1]:65003"},
+		Key: key(2), OlderKeyID: key(1).ID(), PeerID: "12D3KooW", Addrs: []string{"10.0.0.1:65003", "[fd00::1]:65003"},
 		Trusted: []string{"dns:seeds.example"},
 	}
 }
@@ -81,9 +81,8 @@ func TestEveryCutAndEveryTypoIsRefused(t *testing.T) {
 
 func TestInvitationNamesOnlyKeysAndAddresses(t *testing.T) {
 	for name, change := range map[string]func(*invitation){
-		"no key":          func(inv *invitation) { inv.Keys = nil },
-		"a short key":     func(inv *invitation) { inv.Keys[0] = inv.Keys[0][1:] },
-		"three keys":      func(inv *invitation) { inv.Keys = append(inv.Keys, key(3)) },
+		"no key":          func(inv *invitation) { inv.Key = nil },
+		"a short key":     func(inv *invitation) { inv.Key = inv.Key[1:] },
 		"no address":      func(inv *invitation) { inv.Addrs = nil },
 		"a file":          func(inv *invitation) { inv.Trusted = []string{"file:/etc/hosts"} },
 		"mdns":            func(inv *invitation) { inv.Addrs = []string{"mdns"} },
@@ -94,6 +93,14 @@ func TestInvitationNamesOnlyKeysAndAddresses(t *testing.T) {
 		change(&inv)
 		if _, err := parseInvitation([]byte(inv.line())); err == nil {
 			t.Errorf("%s: accepted", name)
+		}
+	}
+}
+
+func TestAddressGetsTheNodesPort(t *testing.T) {
+	for address, want := range map[string]string{"first": "first:7003", "first:1": "first:1", "fd00::1": "[fd00::1]:7003", "[fd00::1]": "[fd00::1]:7003"} {
+		if got := withPortOf("10.0.0.1:7003", address); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/http"
 	"strings"
 
@@ -26,9 +27,14 @@ On the new host, run "sudo meshd join" and paste the line above. Any number of h
 Keep it secret: it has the mesh key, so whoever has it can join and read the images of this mesh.
 `
 
+var restrictionNotes = map[string]string{
+	"allow-peers":     `This node has allow-peers. First add the new host's peer id, which "meshd status" shows there, to that list on all hosts.`,
+	"operator-public": "This node has operator-public. Join does not copy that, so set it on the new host too.",
+}
+
 // Run prints the invitation, and nothing else, to standard output.
 func (c *InviteCommand) Run(ctx context.Context, std cli.Streams) error {
-	if c.Address != "" && !isAddress(c.Address) {
+	if c.Address != "" && !isAddress(withPortOf(":1", c.Address)) {
 		return cli.Usagef("--address %q: want HOST or HOST:PORT", c.Address)
 	}
 	about, err := c.askNode(ctx)
@@ -43,9 +49,8 @@ func (c *InviteCommand) Run(ctx context.Context, std cli.Streams) error {
 		return err
 	}
 	fmt.Fprint(std.Err, whatToDo)
-	if len(about.Restrictions) > 0 {
-		fmt.Fprintf(std.Err, "This node has %s, which join does not copy to the new host (docs/membership.md).\n",
-			strings.Join(about.Restrictions, " and "))
+	for _, setting := range about.Restrictions {
+		fmt.Fprintln(std.Err, restrictionNotes[setting])
 	}
 
 	// If the line goes into a pipe, the program at its other end may be asking questions.
@@ -80,9 +85,12 @@ func (c *InviteCommand) invitationLine(about api.Invite) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	inv := invitation{Keys: keys, PeerID: about.PeerID, Addrs: about.Addrs, Trusted: about.Trusted}
-	if c.Address != "" {
-		inv.Addrs = []string{c.Address}
+	inv := invitation{Key: keys[0], PeerID: about.PeerID, Addrs: about.Addrs, Trusted: about.Trusted}
+	if len(keys) > 1 {
+		inv.OlderKeyID = keys[1].ID()
+	}
+	if c.Address != "" && len(about.Addrs) > 0 {
+		inv.Addrs = []string{withPortOf(about.Addrs[0], c.Address)}
 	}
 	if err := inv.check(); err != nil {
 		return "", err
@@ -93,4 +101,13 @@ func (c *InviteCommand) invitationLine(about api.Invite) (string, error) {
 			len(inv.Addrs)+len(inv.Trusted))
 	}
 	return line, nil
+}
+
+// withPortOf returns an address as HOST:PORT. If it has no port, it gets that of the node's address.
+func withPortOf(nodes, address string) string {
+	if _, _, err := net.SplitHostPort(address); err == nil {
+		return address
+	}
+	_, port, _ := net.SplitHostPort(nodes)
+	return net.JoinHostPort(strings.Trim(address, "[]"), port)
 }

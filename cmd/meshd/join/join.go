@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/signal"
 	"slices"
+	"syscall"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/node/api"
@@ -52,6 +54,10 @@ func (c *Command) Run(ctx context.Context, std cli.Streams, read ReadSettings) e
 	if err != nil {
 		return fmt.Errorf("%w. Nothing was changed", err)
 	}
+	// If the terminal or the ssh connection closes, join still has to put the old files back.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
+	defer stop()
 	j := joining{Command: c, host: h, invitation: inv, user: user{out: std.Out, canAsk: isTerminal(std.Err)}}
 	return j.run(ctx)
 }
@@ -74,6 +80,9 @@ func (c *Command) followSettings(node config.Config) {
 	c.AdminTokenFile = cmp.Or(c.AdminTokenFile, node.Admin.TokenFile)
 }
 
+var errOtherMesh = errors.New("this host is in a mesh with other hosts, and the invitation does not have their key. Nothing was changed. " +
+	"If the invitation is outdated or from the wrong host, get another one. If this host should leave its mesh, give --leave")
+
 // joining is one run of `meshd join`.
 type joining struct {
 	*Command
@@ -84,13 +93,16 @@ type joining struct {
 
 func (j *joining) run(ctx context.Context) error {
 	before, _ := statusOf(ctx, &j.AdminFlags) // the node need not run
-	settings := j.settings(ctx, before)
-	change, err := planChange(j.host, j.invitation.Keys, settings)
+	change, err := planKey(j.host, j.invitation, before.Members > 0)
 	if err != nil {
 		return err
 	}
+	settings := j.settings(ctx, before, change.isSameMesh)
+	if err := change.planSettings(j.host, settings); err != nil {
+		return err
+	}
 	if change.leavesMesh && !j.mayLeave(ctx) {
-		return errors.New("this host belongs to another mesh, which has other hosts. To leave that mesh, give --leave. Nothing was changed")
+		return errOtherMesh
 	}
 	if j.host.service == nil {
 		return j.writeFiles(change, settings)
@@ -106,6 +118,9 @@ func (j *joining) run(ctx context.Context) error {
 	}
 	clients := clients{admin: &j.AdminFlags, user: j.user}
 	_, failure := clients.offerSetup(ctx, j.Yes)
+	if ctx.Err() != nil {
+		return errors.New("interrupted. This host is in the mesh; to set up its clients, run join again")
+	}
 	after, err := clients.tellVerdict(ctx)
 	if err == nil && j.Zone != "" && after.Zone != j.Zone {
 		err = fmt.Errorf("the node's zone is %s, not %s: a flag or variable of the service overrides the file", after.Zone, j.Zone)
@@ -121,10 +136,17 @@ func statusOf(ctx context.Context, node *cli.AdminFlags) (s api.Status, err erro
 // isInviter reports whether the node with this status has made the invitation.
 func (j *joining) isInviter(s api.Status) bool { return s.PeerID == j.invitation.PeerID }
 
-// settings returns what join writes into meshd.yaml.
-func (j *joining) settings(ctx context.Context, node api.Status) (list []setting) {
+// settings returns what join writes into meshd.yaml. Within a mesh, the operator's choice of
+// `bootstrap` stays and join only adds to it, because that setting also says which nodes are trusted.
+func (j *joining) settings(ctx context.Context, node api.Status, isSameMesh bool) (list []setting) {
+	var kept []string
+	if isSameMesh {
+		kept = j.host.settings.P2P.Bootstrap
+	}
 	if !j.isInviter(node) {
-		list = append(list, setting{"bootstrap", j.invitation.bootstrap(ctx)})
+		if addrs := j.invitation.bootstrap(ctx, kept); len(addrs) > len(kept) {
+			list = append(list, setting{"bootstrap", addrs})
+		}
 	}
 	if j.Zone != "" {
 		list = append(list, setting{"zone", j.Zone})
@@ -133,7 +155,7 @@ func (j *joining) settings(ctx context.Context, node api.Status) (list []setting
 }
 
 func (j *joining) mayLeave(ctx context.Context) bool {
-	const question = "This host belongs to another mesh, which has other hosts. The new mesh could read the images in its cache. Leave the old mesh?"
+	const question = "This host is in a mesh with other hosts, and the invitation does not have their key.\nThe new mesh could read the images in this host's cache. Leave the old mesh?"
 	return j.Leave || j.user.agrees(ctx, question, usuallyNo)
 }
 
@@ -191,5 +213,8 @@ func (j *joining) tellChange(change *change, settings []setting) {
 	}
 	for _, s := range settings {
 		j.user.tell("%s has %s", j.host.configFile, s)
+	}
+	if old := j.host.settings.P2P.Bootstrap; len(old) > 0 && !change.isSameMesh {
+		j.user.tell("Before, it had %s", setting{"bootstrap", old})
 	}
 }

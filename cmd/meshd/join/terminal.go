@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/term"
 
@@ -45,12 +46,17 @@ func askForInvitation(in io.Reader, prompts io.Writer) ([]byte, error) {
 		io.Reader
 		io.Writer
 	}{in, prompts}
-	line, err := term.NewTerminal(screen, "").ReadPassword(`Paste the line from "meshd invite" (it is not shown), and press Enter: `)
-	if errors.Is(err, io.EOF) { // Ctrl-C or Ctrl-D
-		fmt.Fprint(prompts, "\r\n")
-		return nil, errInterrupted
+	terminal := term.NewTerminal(screen, "")
+	for {
+		line, err := terminal.ReadPassword(`Paste the line from "meshd invite" (it is not shown), and press Enter: `)
+		if errors.Is(err, io.EOF) { // Ctrl-C or Ctrl-D
+			fmt.Fprint(prompts, "\r\n")
+			return nil, errInterrupted
+		}
+		if err != nil || strings.TrimSpace(line) != "" { // a copied line may begin with a line break
+			return []byte(line), err
+		}
 	}
-	return []byte(line), err
 }
 
 // readUpToInvitation returns the text up to the end of the first line that has an invitation. It
@@ -118,6 +124,7 @@ func (u user) agrees(ctx context.Context, question, choices string) bool {
 		return false
 	}
 	defer tty.Close()
+	discardTypedAhead(tty)
 	fmt.Fprintf(tty, "%s %s ", question, choices)
 	line, err := unlessInterrupted(ctx, func() ([]byte, error) { return bufio.NewReader(tty).ReadBytes('\n') })
 	if err != nil {
@@ -129,4 +136,13 @@ func (u user) agrees(ctx context.Context, question, choices string) bool {
 		return choices == usuallyYes
 	}
 	return answer == "y" || answer == "yes"
+}
+
+// discardTypedAhead drops what was typed before a question. An Enter too many after the invitation
+// is no answer.
+func discardTypedAhead(tty *os.File) {
+	if tty.SetReadDeadline(time.Now().Add(50*time.Millisecond)) == nil {
+		_, _ = io.Copy(io.Discard, tty)
+		_ = tty.SetReadDeadline(time.Time{})
+	}
 }

@@ -17,13 +17,18 @@ import (
 // tellVerdict lets the clients pull, and prints doctor's rows about their routes and then the
 // verdict. It returns the status on which that is based.
 func (c clients) tellVerdict(ctx context.Context) (api.Status, error) {
-	routes := setup.FindRuntimes(ctx, c.admin).Routes(ctx)
+	runtimes := setup.FindForJoin(ctx, c.admin)
+	routes := runtimes.Routes(ctx)
 	var rows []doctor.Check
 	for _, r := range routes {
 		rows = append(rows, r.Check())
 	}
 	if err := cli.PrintChecks(c.user.out, rows); err != nil {
 		return api.Status{}, err
+	}
+	if runtimes.DockerIsStopped() {
+		c.user.tell(`Docker is not running. Once it is, "sudo meshd doctor" checks its pulls.`)
+		routes = append(routes, setup.Route{Client: "docker", PublicWay: setup.NotChecked})
 	}
 	var status api.Status
 	err := c.admin.Do(ctx, http.MethodGet, "/v1/status?check=true", nil, &status)
@@ -35,7 +40,7 @@ func (c clients) tellVerdict(ctx context.Context) (api.Status, error) {
 
 func meshSize(s *api.Status) string {
 	if s.Peers == 0 { // the next sentence refers to the mesh
-		return "No other host is in the mesh yet."
+		return "This host is alone in its mesh so far."
 	}
 	return cli.MeshSize(s)
 }

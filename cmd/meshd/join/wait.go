@@ -80,7 +80,7 @@ func (j *joining) waitForPeer(ctx context.Context) (checks meshChecks, err error
 }
 
 func (j *joining) hasKey(s api.Status) bool {
-	id := j.invitation.Keys.IDs()[0]
+	id := j.invitation.Key.ID()
 	return slices.ContainsFunc(s.MeshKeys, func(k p2p.MeshKey) bool { return k.ID == id })
 }
 
@@ -91,7 +91,7 @@ func (j *joining) judge(ctx context.Context, checks meshChecks) error {
 	for _, c := range checks {
 		isAtInviter := c.What == "ports of others" && strings.Contains(c.Found, "("+j.invitersIP(ctx)+")")
 		if c.Level == doctor.Fail || isAtInviter {
-			return errors.New("this host is in the mesh, but a port is closed. Its clients pull as before. Open the port, and run join again")
+			return errors.New("this host is in the mesh, but a port is closed, so join has set up no client. Open the port, and run join again")
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
@@ -13,6 +14,16 @@ type Offer struct {
 	Command []string // the words of the command that sets it up, beginning with meshd
 }
 
+// FindForJoin is like FindRuntimes. But beside a stopped docker, it takes a containerd without
+// images for that docker's own, and not for a client.
+func FindForJoin(ctx context.Context, admin *cli.AdminFlags) Runtimes {
+	r := FindRuntimes(ctx, admin)
+	if r.DockerIsStopped() {
+		r.clients = slices.DeleteFunc(r.clients, func(c client) bool { return c.isUnusedContainerd(r.host) })
+	}
+	return r
+}
+
 // Offers returns the clients that root can set up, and whose files do not name the node. It lets no
 // client pull.
 func (r Runtimes) Offers(ctx context.Context) (offers []Offer) {
@@ -20,6 +31,10 @@ func (r Runtimes) Offers(ctx context.Context) (offers []Offer) {
 		return nil
 	}
 	clients := slices.Clone(r.clients)
+	if r.DockerIsStopped() {
+		install := installOf(dockerInstalls(r.host, 0), r.Docker)
+		clients = append(clients, client{name: "docker", router: newDockerRouter(ctx, r.host, install, r.Docker)})
+	}
 	if isInstalled("podman") { // doctor leaves it out until it has images
 		clients = append(clients, client{name: "podman", router: newContainersRouter(ctx, r.host, "podman")})
 	}
@@ -30,6 +45,16 @@ func (r Runtimes) Offers(ctx context.Context) (offers []Offer) {
 		}
 	}
 	return offers
+}
+
+// DockerIsStopped reports whether this host has a dockerd that does not respond. It has no routes.
+func (r Runtimes) DockerIsStopped() bool {
+	return r.admin != nil && r.Docker.Version == "" && isInstalled("dockerd")
+}
+
+func (c client) isUnusedContainerd(h host) bool {
+	router, ok := c.router.(containerdRouter)
+	return ok && len(router.images()) == 0 && !c.isSetUp(h, oci.DockerHub)
 }
 
 // family returns the subcommand of setup that configures the client, "" if none does.

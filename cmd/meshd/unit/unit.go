@@ -50,6 +50,11 @@ func Find(ctx context.Context) (s Service, ok bool) {
 // Installed returns the service if systemd has one that starts `meshd run`.
 func Installed(ctx context.Context) (s Service, ok bool) { return parse(show(ctx)) }
 
+// IsMasked reports whether the operator has forbidden systemd to start the service.
+func IsMasked(ctx context.Context) bool {
+	return strings.Contains(daemons.Output(ctx, "systemctl", "show", "--property=LoadState", "meshd.service"), "=masked")
+}
+
 // show asks systemd for the service, so that changes by `systemctl edit` count.
 func show(ctx context.Context) string {
 	const properties = "ExecStart,Environment,EnvironmentFiles,User,SupplementaryGroups,NFileDescriptorStore"
