@@ -511,9 +511,9 @@ func TestOutageMessages(t *testing.T) {
 			retry  string // Retry-After
 			want   string
 		}{
-			{errNoRoute, 502, "", "--tag-peers"},
-			{&fakeError{status: 502}, 502, "", "--tag-peers"}, // what the registry client reports without an answer
-			{&fakeError{status: 503, header: http.Header{"Retry-After": {"120"}}}, 503, "120", "--tag-peers"},
+			{errNoRoute, 502, "", "the setting tag-peers"},
+			{&fakeError{status: 502}, 502, "", "the setting tag-peers"}, // what the registry client reports without an answer
+			{&fakeError{status: 503, header: http.Header{"Retry-After": {"120"}}}, 503, "120", "the setting tag-peers"},
 			{&fakeError{status: 429}, 429, "1", "limits requests"},
 		} {
 			w, _ := withPeers(t, Config{})

@@ -147,7 +147,7 @@ func testMistakes(t *testing.T, inviter, h dockerHost, invitation string) {
 	})
 	t.Run("no sudo", func(t *testing.T) {
 		refused(t, invitation, "meshd join --yes", "run this command with sudo")
-		refused(t, "", "meshd invite", "sudo")
+		refused(t, "", "meshd invite", "run this command with sudo")
 	})
 	t.Run("typo in the settings", func(t *testing.T) {
 		harness.Must(t, h.shell("echo 'boostrap: [first]' >>/etc/meshd/meshd.yaml; ! systemctl restart meshd"))

@@ -48,7 +48,7 @@ func TestDecide(t *testing.T) {
 		{"Docker Hub's tokens", "", "auth.docker.io:443", here, "direct", false},
 		{"another host", "", "example.com:443", here, "direct", false},
 		{"another host for clients elsewhere", "", "example.com:443", elsewhere, "other machines", false},
-		{"a port that is not allowed", "", "example.com:22", here, "--proxy-rule example.com:22=direct", false},
+		{"a port that is not allowed", "", "example.com:22", here, "example.com:22=direct to the setting proxy-rule", false},
 		{"a port of a registry's address", "", "example.com:8443", here, "direct", false},
 		{"a rule allows its port", "example.com:22=direct", "example.com:22", here, "direct", true},
 		{"a rule without port allows none", "example.com=direct", "example.com:22", here, "port 22", true},

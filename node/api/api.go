@@ -83,7 +83,7 @@ func (a *API) Routes() []admin.Route {
 		{Method: http.MethodGet, Path: "/v1/revoked", Handle: admin.Show(func(context.Context) any { return a.revoked() })},
 		{Method: http.MethodPut, Path: "/v1/revoked", Handle: a.putRevoked},
 		{Method: http.MethodGet, Path: "/v1/access", Handle: getAccess},
-		{Method: http.MethodGet, Path: "/v1/invite", Handle: admin.TrustedOnly(a.getInvite)},
+		{Method: http.MethodGet, Path: "/v1/invite", Handle: a.getInvite},
 		{Method: http.MethodGet, Path: "/v1/doctor", Handle: admin.OneAtATime(0, a.getDoctor)},
 		{Method: http.MethodGet, Path: "/v1/doctor/alone", Handle: a.getAlone},
 		{Method: http.MethodPost, Path: "/v1/doctor/outage", Handle: admin.TrustedOnly(admin.OneAtATime(outageWait, a.postOutage))},

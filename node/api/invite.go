@@ -15,7 +15,7 @@ import (
 )
 
 // Invite is the response of /v1/invite: what a new host has to know of this node. It names the key
-// file, but does not have the key, so the admin token alone lets nobody into the mesh.
+// file, but does not have the key, so the admin API lets nobody into the mesh.
 type Invite struct {
 	PeerID  string   `json:"peer_id"`
 	KeyFile string   `json:"mesh_key_file"` // "" if the node has no --mesh-key

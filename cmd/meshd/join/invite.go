@@ -80,7 +80,7 @@ func (c *InviteCommand) askNode(ctx context.Context) (about api.Invite, err erro
 func (c *InviteCommand) invitationLine(about api.Invite) (string, error) {
 	keys, err := p2p.ReadSecretKeys(about.KeyFile)
 	if errors.Is(err, fs.ErrPermission) {
-		return "", fmt.Errorf("run this command with sudo: %w", err)
+		return "", fmt.Errorf("run this command with sudo: it reads %s", about.KeyFile)
 	}
 	if err != nil {
 		return "", err
