@@ -180,8 +180,24 @@ func TestOutageWorksAfterDoctorsCommand(t *testing.T) {
 
 	s.set(always(0))
 	follow(t, first, advice, "--undo")
-	if rows := outageRows(t, second); len(rows) != 1 || !strings.Contains(rows[0], "is not allowed on the trusted node") {
-		t.Errorf("after --undo, doctor says %q", rows)
+	if _, err := first.Run(t, "pin", nameOf(after)); !strings.Contains(fmt.Sprint(err), "registry not allowed") {
+		t.Errorf("after --undo, a pin ends with %v", err)
+	}
+
+	// The first host still serves these tags to others, so it still has to learn of a refusal.
+	s.set(always(http.StatusUnauthorized))
+	if pull(t, second, after, "") == nil {
+		t.Fatal("the image has not turned private")
+	}
+	first.WaitFor(t, "the refusal at the first host", time.Minute, func() error {
+		if out, err := first.Run(t, "doctor", "--outage", nameOf(after)); err == nil {
+			return fmt.Errorf("doctor says %s", out)
+		}
+		return nil
+	})
+	s.set(always(http.StatusServiceUnavailable))
+	if pull(t, third, after, "") == nil {
+		t.Error("the third host serves an image that has turned private")
 	}
 }
 

@@ -67,7 +67,6 @@ func (r *Resolver) PulledTags() []Record {
 	return slices.DeleteFunc(r.Witnessed(), func(rec Record) bool {
 		isImageTag := rec.Name.hasVersions() && !rec.Name.Model
 		isShared := !r.standing(rec).PublicAt.IsZero() && !rec.Narrow
-		wasPulled := rec.Direct || !rec.Given.IsZero()
-		return !isImageTag || !isShared || !wasPulled
+		return !isImageTag || !isShared || rec.Given.IsZero()
 	})
 }

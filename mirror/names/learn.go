@@ -90,10 +90,7 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	m.Narrow = q.Kind == Tag && !oci.AcceptsAll(q.Accept)
 	r.ledger.liftRefusal(q.Auth, q.Name, at)
 	r.learn(q.Name, m, func(rec *Record) {
-		rec.asked, rec.accept = at, hashOf(q.Accept)
-		if public && q.by == client {
-			rec.Direct = true
-		}
+		rec.asked, rec.accept, rec.Direct = at, hashOf(q.Accept), rec.Direct || public
 		if m.Narrow {
 			rec.platform = doc.Digest
 		}

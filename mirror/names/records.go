@@ -73,8 +73,8 @@ type Record struct {
 	Earlier []Meaning
 	// Given is the At of the newest version that a client of this host was given.
 	Given time.Time
-	// Direct means that anonymous requests of this host's clients have reached the registry for the
-	// name. Requests for peers do not count, or they would keep a registry allowed for ever.
+	// Direct means that anonymous requests of this node have reached the registry for the name. Those
+	// for peers count too: a node that gives a tag to others has to be able to check a refusal of it.
 	Direct bool
 	// Labelled is when a peer said that a public manifest is in this repository. That gives no access.
 	Labelled time.Time

@@ -143,7 +143,8 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 	return rep, nil
 }
 
-// MayAskForPeer reports whether the registry of a repository is Listed, or clients of this host use it.
+// MayAskForPeer reports whether the registry of a repository is Listed, or this node has
+// already got public names from it.
 func (r *Resolver) MayAskForPeer(ref oci.Ref) bool {
 	return r.Listed(ref) || r.usedRegistries.Contains(ref.Registry)
 }

@@ -151,8 +151,8 @@ func TestWitnessCatchesUpOnceARegistryIsAllowed(t *testing.T) {
 				t.Errorf("%s: the witness has not learnt the tag", change)
 			}
 			witness.allowed.Clear()
-			if witness.MayAskForPeer(unlisted.Ref) {
-				t.Error("the witness's own checks keep the registry allowed")
+			if !witness.MayAskForPeer(unlisted.Ref) {
+				t.Error("the witness gives the tag to others, but could not check a refusal of it")
 			}
 		})
 	}

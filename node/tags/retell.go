@@ -100,8 +100,12 @@ func (s *news) retellIfAble(ctx context.Context, a address) {
 	}
 	s.dropped.Remove(a)
 	due := time.Now().Add(s.retellDelay())
+	w := s.lookForWitnesses(ctx, witnesses{})
 	for _, rec := range s.tags.cfg.Resolver.Witnessed() {
-		if rec.Name.Registry == a.registry {
+		if rec.Name.Registry != a.registry {
+			continue
+		}
+		if slices.Contains(w.of(s.tags.cfg.Resolver.BranchOf(rec.Name), witnesses{}), a.to) {
 			s.postAgain(ctx, rec, due, a.to)
 		}
 	}

@@ -76,7 +76,7 @@ func (c *common) allowFound(w io.Writer, h host, p plan, clients []client) edit 
 	case len(allowed) > 0:
 		printAllowed(w, allowed)
 		if !exists(h.path(h.dataDir)) {
-			fmt.Fprintf(w, "note: only root can read that list, because the node's --data-dir %s does not exist. If the node runs as another user, repeat this command after its start\n", h.dataDir)
+			fmt.Fprintf(w, "note: only root can read that list, because the node's --data-dir %s does not exist. If the node runs as another user, repeat this command while it runs, with its --data-dir\n", h.dataDir)
 		}
 	case e.changes():
 		fmt.Fprintln(w, "the registries that this setup had allowed are taken back")
@@ -178,7 +178,7 @@ func (c *registryCommand) takeBack(w io.Writer, h host, registries []string) err
 	if changed {
 		fmt.Fprintf(w, "no longer allowed by setup: %s\n", strings.Join(registries, ", "))
 	}
-	fmt.Fprintln(w, "note: the node still checks tags for peers in a registry from which this host's own clients have pulled public images")
+	fmt.Fprintln(w, "note: the node still checks tags for peers in a registry from which it already knows public tags (docs/registries.md)")
 	fmt.Fprintln(w, "note: the next setup of a client allows a registry again if it finds it in the host's logins, settings or images")
 	c.printEnd(w, changed)
 	return nil

@@ -167,7 +167,7 @@ func TestSetupRegistry(t *testing.T) {
 		{"podman --registry b.example", "", []string{"a.example", "b.example"}},
 		{"registry --undo b.example", "no longer allowed by setup: b.example", []string{"a.example"}},
 		{"registry --undo a.example", "no longer allowed by setup: a.example", nil},
-		{"registry --undo a.example", "own clients have pulled public images\nnote: the next setup of a client allows", nil},
+		{"registry --undo a.example", "already knows public tags (docs/registries.md)\nnote: the next setup of a client allows", nil},
 		{"registry --undo a.example", "nothing to change", nil},
 	} {
 		said := mustSetUp(t, root, step.line)
