@@ -18,13 +18,6 @@
     allow_downgrade: true
   when: package is search('\.rpm$')
 
-- name: Decide how this host gets into the mesh
-  ansible.builtin.set_fact:
-    has_key_file: "{{ has_file }}"
-    joins: "{{ not has_file | bool and inventory_hostname != inviter | default(groups['seeds'][0]) }}"
-  vars:
-    has_file: "{{ query('fileglob', 'mesh.key') | length > 0 }}"
-
 - name: Copy the mesh key, if there is one beside the playbook # meshd reads a new one within seconds
   ansible.builtin.copy:
     src: mesh.key
@@ -32,7 +25,41 @@
     owner: meshd
     mode: "0600"
   diff: false
-  when: has_key_file | bool
+  when: query('fileglob', 'mesh.key') | length > 0
+
+- name: Read the ids of this host's mesh keys, and of the inviting host's # the ids are not secret
+  ansible.builtin.command: meshd key show /etc/meshd/mesh.key
+  delegate_to: "{{ item }}"
+  loop: ["{{ inventory_hostname }}", "{{ inviting_host }}"]
+  register: ids
+  changed_when: false
+  when: query('fileglob', 'mesh.key') | length == 0
+
+- name: Join the mesh, if this host lacks its key
+  when:
+    - ids is not skipped
+    - ids.results[0].stdout_lines | intersect(ids.results[1].stdout_lines) | length == 0
+  block:
+    - name: Get an invitation
+      ansible.builtin.command: "meshd invite --address {{ inviting_host }}"
+      delegate_to: "{{ inviting_host }}"
+      register: invitation
+      changed_when: false
+      no_log: true # it is a secret
+
+    - name: Join # waits for a peer, and fails if a port is closed
+      ansible.builtin.command:
+        cmd: meshd join
+        stdin: "{{ invitation.stdout }}"
+      register: joined
+      no_log: true
+  rescue:
+    - name: Say why the host has not joined # no_log has hidden it
+      ansible.builtin.fail:
+        msg: >-
+          {{ invitation.stderr | default(invitation.msg) if invitation is failed
+             else joined.stdout | default('') ~ ' ' ~ joined.stderr | default('') }}.
+          To invite from another host of the mesh, add -e inviter=HOST.
 
 - name: Write the settings that differ between hosts # the other lines of the file stay
   ansible.builtin.lineinfile:
@@ -43,7 +70,6 @@
     - {key: zone, value: "{{ zone }}"}
     - {key: seed, value: "{{ seed }}"}
     - {key: bootstrap, value: "{{ groups['seeds'] | map('regex_replace', '^', 'dns:') }}"}
-  when: item.key != 'bootstrap' or not joins | bool # join writes bootstrap
   register: settings
 
 - name: Check the settings, before a restart # exit code 1 or 2 if meshd could not start with them
@@ -59,31 +85,6 @@
     name: meshd
     enabled: true
     state: "{{ 'restarted' if settings is changed else 'started' }}"
-
-- name: Join the mesh
-  when: joins | bool
-  block:
-    - name: Get an invitation
-      ansible.builtin.command: "meshd invite --address {{ inviter | default(groups['seeds'][0]) }}"
-      delegate_to: "{{ inviter | default(groups['seeds'][0]) }}"
-      register: invitation
-      changed_when: false
-      no_log: true # it is a secret
-
-    - name: Join # waits for a peer, and fails if a port is closed
-      ansible.builtin.command:
-        cmd: meshd join
-        stdin: "{{ invitation.stdout }}"
-      register: joined
-      changed_when: "'need no change' not in joined.stdout | default('')"
-      no_log: true
-  rescue:
-    - name: Say why the host has not joined # no_log has hidden it
-      ansible.builtin.fail:
-        msg: >-
-          {{ invitation.stderr | default(invitation.msg) if invitation is failed
-             else joined.stdout | default('') ~ ' ' ~ joined.stderr | default('') }}.
-          To invite from another host of the mesh, add -e inviter=HOST.
 
 - name: See which services there are
   ansible.builtin.service_facts:

@@ -10,7 +10,9 @@
   serial: 1
   any_errors_fatal: true
   become: true
-  vars: {seed: true}
+  vars:
+    seed: true
+    inviting_host: "{{ inviter | default(groups['seeds'][0]) }}"
   tasks:
     - ansible.builtin.import_tasks: host.yml
 
@@ -19,6 +21,8 @@
   serial: ["1", "10%"]
   any_errors_fatal: true
   become: true
-  vars: {seed: false}
+  vars:
+    seed: false
+    inviting_host: "{{ inviter | default(groups['seeds'][0]) }}"
   tasks:
     - ansible.builtin.import_tasks: host.yml

@@ -76,8 +76,9 @@ func testJoin(t *testing.T, dist string, registry *harness.Registry) {
 		harness.Must(t, third.shell("meshd setup docker --undo; systemctl stop docker docker.socket"))
 		out, err := third.pipe(t, invitation, "sudo meshd join --yes")
 		harness.Must(t, err)
+		wantText(t, out, "Docker is not running. Once it is, run: sudo meshd setup docker")
 		wantEnd(t, out, "In a mesh of 3 hosts. It is not checked whether Docker's pulls use it.")
-		harness.Must(t, third.shell("test ! -e /etc/containerd/certs.d; systemctl start docker; meshd setup docker --check debian:13"))
+		harness.Must(t, third.shell("test ! -e /etc/containerd/certs.d; test ! -e /etc/docker/daemon.json; systemctl start docker; meshd join --yes <<EOF\n"+invitation+"\nEOF"))
 	})
 
 	t.Run("another mesh", func(t *testing.T) { testLeaving(t, second, third) })

@@ -34,6 +34,16 @@ type Spec struct {
 // IsAddress reports whether the value names nodes by an address or a DNS name.
 func (s Spec) IsAddress() bool { return s.kind == kindAddr }
 
+// IsSame reports whether two values of --bootstrap are spellings of the same address.
+func IsSame(a, b string) bool {
+	first, errA := parseAddr(a)
+	second, errB := parseAddr(b)
+	if errA != nil || errB != nil {
+		return false
+	}
+	return first.addr.Equal(second.addr) && first.id == second.id
+}
+
 // Parse parses a value of --bootstrap: HOST[:PORT], a multiaddr, dns:NAME[:PORT], file:PATH or mdns.
 func Parse(s string) (Spec, error) {
 	if path, ok := strings.CutPrefix(s, "file:"); ok && path != "" {

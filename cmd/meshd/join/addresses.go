@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/meshd-project/meshd/node/bootstrap"
 )
 
 const dialTimeout = 3 * time.Second
@@ -16,7 +18,7 @@ const dialTimeout = 3 * time.Second
 func (inv invitation) bootstrap(ctx context.Context, kept []string) []string {
 	list := slices.Clone(kept)
 	for _, addr := range slices.Concat(usableAddrs(ctx, inv.Addrs), inv.Trusted) {
-		if !slices.Contains(list, addr) {
+		if !slices.ContainsFunc(list, func(value string) bool { return bootstrap.IsSame(value, addr) }) {
 			list = append(list, addr)
 		}
 	}

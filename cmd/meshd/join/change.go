@@ -70,17 +70,19 @@ type change struct {
 // whether the running node knows other hosts.
 func planKey(h host, inv invitation, hasMembers bool) (*change, error) {
 	oldKeys, _ := p2p.ReadSecretKeys(h.keyFile) // a damaged file is replaced
-	has := func(id string) bool {
-		return slices.ContainsFunc(oldKeys, func(k p2p.SecretKey) bool { return k.ID() == id })
+	find := func(id string) int {
+		return slices.IndexFunc(oldKeys, func(k p2p.SecretKey) bool { return k.ID() == id })
 	}
-	if has(inv.Key.ID()) {
+	if find(inv.Key.ID()) >= 0 {
 		return &change{isSameMesh: true}, nil // during a rotation, the file keeps its other key
 	}
-	c := &change{newKey: true, isSameMesh: has(inv.OlderKeyID)}
-	if !c.isSameMesh {
-		if err := c.planLeaving(h, hasMembers); err != nil {
-			return nil, err
-		}
+	c := &change{newKey: true}
+	content := inv.Key.File()
+	if i := find(inv.OlderKeyID); i >= 0 {
+		c.isSameMesh = true
+		content = append(content, oldKeys[i].File()...) // for the hosts that lack the new key so far
+	} else if err := c.planLeaving(h, hasMembers); err != nil {
+		return nil, err
 	}
 	if err := c.planBackup(h, oldKeys); err != nil {
 		return nil, err
@@ -88,7 +90,7 @@ func planKey(h host, inv invitation, hasMembers bool) (*change, error) {
 	return c, c.add(h.keyFile, func(f *file) error {
 		f.mode = 0o600
 		f.owner = h.keyOwner()
-		f.content = inv.Key.File()
+		f.content = content
 		return nil
 	})
 }

@@ -78,6 +78,9 @@ func TestOnlyAnotherMeshsKeyLeavesTheMesh(t *testing.T) {
 				want["mesh.key."+c.has[0].ID()+".bak"] = "600 " + string(keyFile(c.has...))
 				want["mesh.key"] = "600 " + string(c.invitation.Key.File())
 			}
+			if c.newKey && !c.leaves {
+				want["mesh.key"] += string(old.File())
+			}
 			if c.leaves {
 				delete(want, "peers")
 			}
@@ -104,15 +107,16 @@ func TestMeshCountsBeforeTheNodeHasSavedItsPeers(t *testing.T) {
 }
 
 func TestJoinWithinAMeshOnlyAddsToBootstrap(t *testing.T) {
-	j := joining{Command: &Command{}, invitation: invitation{PeerID: "first", Addrs: []string{"a:1"}}}
+	j := joining{Command: &Command{}, invitation: invitation{PeerID: "first", Addrs: []string{"a:1"}, Trusted: []string{"seed:65003"}}}
 	for _, c := range []struct {
 		has        []string
 		isSameMesh bool
 		want       string
 	}{
-		{[]string{"mdns", "b:1"}, true, "[bootstrap: [mdns, b:1, a:1]]"},
-		{[]string{"b:1", "a:1"}, true, "[]"},
-		{[]string{"b:1"}, false, "[bootstrap: [a:1]]"},
+		{[]string{"mdns", "b:1"}, true, "[bootstrap: [mdns, b:1, a:1, seed:65003]]"},
+		{[]string{"b:1", "a:1", "dns:seed"}, true, "[]"},
+		{[]string{"a:1", "seed"}, true, "[]"},
+		{[]string{"b:1"}, false, "[bootstrap: [a:1, seed:65003]]"},
 	} {
 		j.host.settings.P2P.Bootstrap = c.has
 		if got := fmt.Sprint(j.settings(t.Context(), api.Status{}, c.isSameMesh)); got != c.want {

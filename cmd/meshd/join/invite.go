@@ -41,14 +41,17 @@ func (c *InviteCommand) Run(ctx context.Context, std cli.Streams) error {
 	if err != nil {
 		return err
 	}
-	line, err := c.invitationLine(about)
+	inv, err := c.invitation(about)
 	if err != nil {
 		return err
 	}
-	if err := cli.WriteSecret(std.Out, line+"\n"); err != nil {
+	if err := cli.WriteSecret(std.Out, inv.line()+"\n"); err != nil {
 		return err
 	}
 	fmt.Fprint(std.Err, whatToDo)
+	if inv.OlderKeyID != "" {
+		fmt.Fprintln(std.Err, "The mesh key is being rotated. A new host gets only the new key, so first give that key to all hosts of the mesh.")
+	}
 	for _, setting := range about.Restrictions {
 		fmt.Fprintln(std.Err, restrictionNotes[setting])
 	}
@@ -77,15 +80,15 @@ func (c *InviteCommand) askNode(ctx context.Context) (about api.Invite, err erro
 	return about, nil
 }
 
-func (c *InviteCommand) invitationLine(about api.Invite) (string, error) {
+func (c *InviteCommand) invitation(about api.Invite) (inv invitation, err error) {
 	keys, err := p2p.ReadSecretKeys(about.KeyFile)
 	if errors.Is(err, fs.ErrPermission) {
-		return "", fmt.Errorf("run this command with sudo: it reads %s", about.KeyFile)
+		return inv, fmt.Errorf("run this command with sudo: it reads %s", about.KeyFile)
 	}
 	if err != nil {
-		return "", err
+		return inv, err
 	}
-	inv := invitation{Key: keys[0], PeerID: about.PeerID, Addrs: about.Addrs, Trusted: about.Trusted}
+	inv = invitation{Key: keys[0], PeerID: about.PeerID, Addrs: about.Addrs, Trusted: about.Trusted}
 	if len(keys) > 1 {
 		inv.OlderKeyID = keys[1].ID()
 	}
@@ -93,14 +96,13 @@ func (c *InviteCommand) invitationLine(about api.Invite) (string, error) {
 		inv.Addrs = []string{withPortOf(about.Addrs[0], c.Address)}
 	}
 	if err := inv.check(); err != nil {
-		return "", err
+		return inv, err
 	}
-	line := inv.line()
-	if len(line) > maxLine {
-		return "", fmt.Errorf("%d addresses are too many for one line: give this node a DNS name for them in bootstrap, or give --address",
+	if len(inv.line()) > maxLine {
+		return inv, fmt.Errorf("%d addresses are too many for one line: give this node a DNS name for them in bootstrap, or give --address",
 			len(inv.Addrs)+len(inv.Trusted))
 	}
-	return line, nil
+	return inv, nil
 }
 
 // withPortOf returns an address as HOST:PORT. If it has no port, it gets that of the node's address.

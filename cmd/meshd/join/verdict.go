@@ -27,7 +27,7 @@ func (c clients) tellVerdict(ctx context.Context) (api.Status, error) {
 		return api.Status{}, err
 	}
 	if runtimes.DockerIsStopped() {
-		c.user.tell(`Docker is not running. Once it is, "sudo meshd doctor" checks its pulls.`)
+		c.user.tell("Docker is not running. Once it is, run: sudo meshd setup docker")
 		routes = append(routes, setup.Route{Client: "docker", PublicWay: setup.NotChecked})
 	}
 	var status api.Status

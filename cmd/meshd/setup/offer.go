@@ -25,16 +25,13 @@ func FindForJoin(ctx context.Context, admin *cli.AdminFlags) Runtimes {
 }
 
 // Offers returns the clients that root can set up, and whose files do not name the node. It lets no
-// client pull.
+// client pull. It leaves out a stopped docker, because only a running one shows all its flags: with
+// --registry-mirror, a mirror in daemon.json would keep it from starting.
 func (r Runtimes) Offers(ctx context.Context) (offers []Offer) {
 	if r.admin == nil || r.host.isRootless() {
 		return nil
 	}
 	clients := slices.Clone(r.clients)
-	if r.DockerIsStopped() {
-		install := installOf(dockerInstalls(r.host, 0), r.Docker)
-		clients = append(clients, client{name: "docker", router: newDockerRouter(ctx, r.host, install, r.Docker)})
-	}
 	if isInstalled("podman") { // doctor leaves it out until it has images
 		clients = append(clients, client{name: "podman", router: newContainersRouter(ctx, r.host, "podman")})
 	}
