@@ -18,9 +18,10 @@
 // of a large mesh spread that over up to two minutes for 5,000 members, but tell news at once.
 //
 // A witness that knows less asks the registry itself. It does so only for registries that the
-// operator has configured or allowed, or from which it already knows public tags. So no peer can make it
-// send a request to another host. If it cannot ask, it takes the word of a host that it trusts. After a 403 or 412,
-// a witness also asks the registry about another image. Its reply tells the host when it did so (checks.go).
+// operator has configured or allowed, or from which it already knows public tags. So no peer can
+// make it send a request to another host. If it cannot ask, it takes the word of a host that it
+// trusts. After a 403 or 412, a witness also asks the registry about another image. Its reply tells
+// the host when it did so (checks.go).
 //
 // A host repeats the news that a witness has dropped, once that witness may ask the registry (retell.go).
 // For `meshd doctor`, it asks its witnesses whether they know the tags that it has pulled (coverage.go).
