@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/meshd-project/meshd/internal/atomicfile"
 	"github.com/meshd-project/meshd/node/p2p"
@@ -21,22 +23,35 @@ type file struct {
 	owner   owner
 }
 
-// readFile returns the present state of a file. It follows links, so that writing keeps them.
+// readFile returns the present state of a file. It refuses a symbolic link: the node's user could
+// put one into the data directory, and have root read or remove its target.
 func readFile(path string) (file, error) {
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
-	f := file{path: path, mode: 0o644, owner: ownerOf(path)}
-	info, err := os.Stat(path)
+	f := file{path: path, mode: 0o644, owner: thisUser()}
+	opened, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return f, nil
 	}
 	if err != nil {
 		return f, err
 	}
+	defer opened.Close()
+	info, err := opened.Stat()
+	if err != nil {
+		return f, err
+	}
 	f.mode = info.Mode().Perm()
-	f.content, err = os.ReadFile(path)
+	f.owner = ownerIn(info)
+	f.content, err = io.ReadAll(opened)
 	return f, err
+}
+
+// readOperatorsFile is readFile for the settings and the key. It follows the operator's links, so
+// that writing keeps them.
+func readOperatorsFile(path string) (file, error) {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	return readFile(path)
 }
 
 // write gives the file this state, in one step.
@@ -109,7 +124,7 @@ func (c *change) planLeaving(h host, hasMembers bool) error {
 // planBackup copies the key file. The copy has the key's id in its name, so that later joins do not
 // overwrite it.
 func (c *change) planBackup(h host, keys []p2p.SecretKey) error {
-	old, err := readFile(h.keyFile)
+	old, err := readOperatorsFile(h.keyFile)
 	if err != nil || len(old.content) == 0 {
 		return err
 	}
@@ -133,7 +148,7 @@ func (c *change) planSettings(h host, settings []setting) error {
 
 // add notes an edit of a file, unless the content stays as it is.
 func (c *change) add(path string, modify func(*file) error) error {
-	before, err := readFile(path)
+	before, err := readOperatorsFile(path)
 	if err != nil {
 		return err
 	}

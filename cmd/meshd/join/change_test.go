@@ -125,6 +125,16 @@ func TestJoinWithinAMeshOnlyAddsToBootstrap(t *testing.T) {
 	}
 }
 
+// The node's user owns the data directory, and join runs as root.
+func TestLinkInTheDataDirectoryIsNotFollowed(t *testing.T) {
+	h := newHost(t, key(1))
+	must(t, os.Remove(h.peersFile()))
+	must(t, os.Symlink(h.configFile, h.peersFile()))
+	if change, err := planKey(h, invitation{Key: key(2)}, true); err == nil {
+		t.Errorf("join would remove %s", change.edits[0].after.path)
+	}
+}
+
 func TestLinkToTheSettingsStays(t *testing.T) {
 	h := newHost(t, key(1))
 	target := filepath.Join(t.TempDir(), "managed.yaml")

@@ -121,6 +121,10 @@ func ownerOf(file string) owner {
 	if err != nil {
 		return thisUser()
 	}
+	return ownerIn(info)
+}
+
+func ownerIn(info fs.FileInfo) owner {
 	stat := info.Sys().(*syscall.Stat_t)
 	return owner{int(stat.Uid), int(stat.Gid)}
 }
