@@ -116,7 +116,8 @@ func (t *Topology) pairRates(zone int) []float64 {
 // not hosts, for hosts of a slow class, for liars, and in zones that do not pull.
 func (t *Topology) Judged(i int32) bool {
 	n := &t.Nodes[i]
-	return n.Host && !n.slow && n.Lie == Honest && t.pulls(i)
+	isOrdinary := !n.slow && n.Lie == Honest
+	return n.Host && isOrdinary && t.pulls(i)
 }
 
 // Missing is how many bytes of the image are missing at the start.

@@ -1,6 +1,7 @@
 // Package cli has what the subcommands of meshd share: their outputs, the error for a wrong
 // command line, the flags for the admin API, and the names under which images are pulled through
-// the node on this host.
+// the node on this host. print.go has the texts that several commands print, and permission.go
+// tells whether a command needs sudo.
 package cli
 
 import (

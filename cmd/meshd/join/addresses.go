@@ -25,9 +25,9 @@ func (inv invitation) bootstrap(ctx context.Context, kept []string) []string {
 	return list
 }
 
-// usableAddrs returns the first address of a host to which this host can connect, or all if it can
-// connect to none. The others may be in networks that this host is not in, where they belong to
-// strangers, and doctor would warn of them for ever.
+// usableAddrs returns the first of the inviting host's addresses that accepts a connection, or all of
+// them if none does. The other addresses may be in networks that this host cannot reach, and doctor
+// would keep warning about them.
 func usableAddrs(ctx context.Context, addrs []string) []string {
 	if len(addrs) == 1 {
 		return addrs

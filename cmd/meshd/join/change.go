@@ -115,7 +115,7 @@ func planKey(h host, inv invitation, hasMembers bool) (*change, error) {
 func (c *change) planLeaving(h host, hasMembers bool) error {
 	peers, err := readFile(h.peersFile())
 	c.leavesMesh = hasMembers || len(peers.content) > 0
-	if c.leavesMesh { // a young node writes the file when it stops
+	if c.leavesMesh { // even if the file is missing now, the node writes it when it stops
 		c.edits = append(c.edits, edit{before: peers, after: file{path: peers.path}})
 	}
 	return err

@@ -14,8 +14,6 @@ import (
 	"strings"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 	"github.com/meshd-project/meshd/cmd/meshd/unit"
 	"github.com/meshd-project/meshd/internal/sudo"
@@ -39,8 +37,9 @@ func findHost(ctx context.Context, configFile, keyFile string, read ReadSettings
 	if err != nil {
 		return h, err
 	}
-	isServices := installed.Setting("config") == h.configFile
-	if !mayWrite(h.configFile) || isServices && os.Geteuid() != 0 {
+	serviceReadsIt := installed.Setting("config") == h.configFile
+	lacksRoot := serviceReadsIt && os.Geteuid() != 0
+	if lacksRoot || !cli.MayWriteIn(filepath.Dir(h.configFile)) {
 		return h, fmt.Errorf("run this command with sudo: it changes %s", filepath.Dir(h.configFile))
 	}
 
@@ -49,7 +48,7 @@ func findHost(ctx context.Context, configFile, keyFile string, read ReadSettings
 	}
 
 	var flags []string
-	if isServices {
+	if serviceReadsIt {
 		if installed.Setting("bootstrap") != "" {
 			return h, errors.New("the service sets bootstrap by a flag or a variable, which would override the file. Remove that first: sudo systemctl edit meshd")
 		}
@@ -63,20 +62,10 @@ func findHost(ctx context.Context, configFile, keyFile string, read ReadSettings
 	}
 	beside := filepath.Join(filepath.Dir(h.configFile), filepath.Base(config.ServiceMeshKey))
 	h.keyFile, err = filepath.Abs(cmp.Or(keyFile, h.settings.P2P.MeshKey, beside))
-	if isServices && h.settings.P2P.MeshKey == h.keyFile {
+	if serviceReadsIt && h.settings.P2P.MeshKey == h.keyFile {
 		h.service = &service{user: installed.User}
 	}
 	return h, err
-}
-
-// mayWrite reports whether this user may replace or make a file, with its directories.
-func mayWrite(file string) bool {
-	dir := filepath.Dir(file)
-	err := unix.Access(dir, unix.W_OK)
-	if errors.Is(err, fs.ErrNotExist) {
-		return mayWrite(dir)
-	}
-	return !errors.Is(err, fs.ErrPermission)
 }
 
 // peersFile is where the node remembers the members of its mesh.

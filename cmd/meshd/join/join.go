@@ -113,7 +113,7 @@ func (j *joining) run(ctx context.Context) error {
 		return err
 	}
 	j.tellChange(change, settings)
-	if err := j.judge(ctx, checks); err != nil {
+	if err := j.checkPorts(ctx, checks); err != nil {
 		return err
 	}
 	clients := clients{admin: &j.AdminFlags, user: j.user}

@@ -39,7 +39,7 @@ func (c clients) tellVerdict(ctx context.Context) (api.Status, error) {
 }
 
 func meshSize(s *api.Status) string {
-	if s.Peers == 0 { // the next sentence refers to the mesh
+	if s.Peers == 0 { // "it" in the next sentence has to mean the mesh
 		return "This host is alone in its mesh so far."
 	}
 	return cli.MeshSize(s)

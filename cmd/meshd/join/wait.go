@@ -19,8 +19,8 @@ import (
 
 const (
 	pollInterval = 100 * time.Millisecond
-	// A node usually has a peer within a second. Each time that this long has passed without one,
-	// join asks doctor whether there is a point in waiting.
+	// A node usually has a peer within a second. Until it has one, join asks doctor for the reason
+	// at this interval.
 	doctorInterval = 5 * time.Second
 	peerTimeout    = 45 * time.Second
 )
@@ -43,8 +43,9 @@ func (j *joining) askDoctor(ctx context.Context) (meshChecks, error) {
 
 func (m meshChecks) print(u user) { _ = cli.PrintChecks(u.out, m) }
 
-// areHopeless reports whether waiting will bring no peer. That a node has no peers is no reason.
-func (m meshChecks) areHopeless() bool {
+// haveCause reports whether doctor has found why no peer connects, so that waiting will not help.
+// The check "peers" only repeats that none is connected.
+func (m meshChecks) haveCause() bool {
 	return slices.ContainsFunc(m, func(c doctor.Check) bool { return c.Level == doctor.Fail && c.What != "peers" })
 }
 
@@ -65,11 +66,12 @@ func (j *joining) waitForPeer(ctx context.Context) (checks meshChecks, err error
 		case j.isInviter(s):
 			return nil, nil
 		case s.Peers > 0:
-			// Doctor refuses while it works for somebody else.
-			if checks, err = j.askDoctor(ctx); err == nil || isLate {
+			// The node runs one doctor at a time, so after an error the loop asks again.
+			checks, err = j.askDoctor(ctx)
+			if err == nil || isLate {
 				return checks, err
 			}
-		case isLate || checks.areHopeless():
+		case isLate || checks.haveCause():
 			return checks, errNoPeer
 		case time.Now().After(nextDoctor):
 			checks, _ = j.askDoctor(ctx)
@@ -84,9 +86,9 @@ func (j *joining) hasKey(s api.Status) bool {
 	return slices.ContainsFunc(s.MeshKeys, func(k p2p.MeshKey) bool { return k.ID == id })
 }
 
-// judge prints the checks of a node that has a peer. It returns an error if a port of this host or
+// checkPorts prints the checks of a node that has a peer. It returns an error if a port of this host or
 // of the inviting host is closed. Trouble at other hosts must not keep all new hosts out.
-func (j *joining) judge(ctx context.Context, checks meshChecks) error {
+func (j *joining) checkPorts(ctx context.Context, checks meshChecks) error {
 	checks.print(j.user)
 	for _, c := range checks {
 		isAtInviter := c.What == "ports of others" && strings.Contains(c.Found, "("+j.invitersIP(ctx)+")")
@@ -100,7 +102,7 @@ func (j *joining) judge(ctx context.Context, checks meshChecks) error {
 // invitersIP returns the address by which doctor names the inviting host.
 func (j *joining) invitersIP(ctx context.Context) (ip string) {
 	var peers []api.Peer
-	_ = j.Do(ctx, http.MethodGet, "/v1/peers", nil, &peers) // without it, doctor's text is a warning
+	_ = j.Do(ctx, http.MethodGet, "/v1/peers", nil, &peers) // after an error, the closed port stays a warning
 	if i := slices.IndexFunc(peers, func(p api.Peer) bool { return p.PeerID == j.invitation.PeerID }); i >= 0 {
 		ip, _, _ = net.SplitHostPort(peers[i].DataAddr)
 	}

@@ -129,7 +129,7 @@ func (c *caInstall) putFile(std cli.Streams, path string, data []byte) (bool, er
 		return false, nil
 	case old != nil && !isCA(old):
 		return false, fmt.Errorf("%s is not a certificate of meshd: the file is not changed", path)
-	case !mayWriteIn(filepath.Dir(target(path))):
+	case !cli.MayWriteIn(filepath.Dir(target(path))):
 		return false, needsRoot(path)
 	case c.Undo:
 		fmt.Fprintf(std.Out, "%s: removed\n", path)

@@ -9,8 +9,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 )
 
@@ -40,18 +38,9 @@ func withSudoAdvice(err error) error {
 // isPermitted reports whether this user may write an edit.
 func (e edit) isPermitted() bool {
 	if e.link {
-		return !e.changes() || mayWriteIn(filepath.Dir(e.path))
+		return !e.changes() || cli.MayWriteIn(filepath.Dir(e.path))
 	}
-	return !e.changes() || mayWriteIn(filepath.Dir(target(e.path)))
-}
-
-// mayWriteIn reports whether this user may replace files in a folder, or may create the folder.
-func mayWriteIn(dir string) bool {
-	err := unix.Access(dir, unix.W_OK)
-	if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
-		return mayWriteIn(filepath.Dir(dir))
-	}
-	return os.Geteuid() == 0 || !errors.Is(err, fs.ErrPermission)
+	return !e.changes() || cli.MayWriteIn(filepath.Dir(target(e.path)))
 }
 
 // heldOutput keeps back what is written to it, until release.

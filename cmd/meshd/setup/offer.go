@@ -14,8 +14,8 @@ type Offer struct {
 	Command []string // the words of the command that sets it up, beginning with meshd
 }
 
-// FindForJoin is like FindRuntimes. But beside a stopped docker, it takes a containerd without
-// images for that docker's own, and not for a client.
+// FindForJoin is like FindRuntimes. But if docker is stopped, it leaves out a containerd that has no
+// images and is not set up, because that containerd is only there to run docker's containers.
 func FindForJoin(ctx context.Context, admin *cli.AdminFlags) Runtimes {
 	r := FindRuntimes(ctx, admin)
 	if r.DockerIsStopped() {
@@ -44,7 +44,8 @@ func (r Runtimes) Offers(ctx context.Context) (offers []Offer) {
 	return offers
 }
 
-// DockerIsStopped reports whether this host has a dockerd that does not respond. It has no routes.
+// DockerIsStopped reports whether this host has a dockerd that does not respond. Routes has no
+// rows for such a docker.
 func (r Runtimes) DockerIsStopped() bool {
 	return r.admin != nil && r.Docker.Version == "" && isInstalled("dockerd")
 }
