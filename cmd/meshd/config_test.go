@@ -268,7 +268,7 @@ func settings(t *testing.T) []*kong.Flag {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return slices.DeleteFunc(slices.Clone(runFlags(parser.Model)), func(f *kong.Flag) bool { return f.Name == "help" || f.Name == "check" })
+	return slices.DeleteFunc(slices.Clone(runFlags(parser.Model)), func(f *kong.Flag) bool { return f.Hidden || f.Name == "help" || f.Name == "check" })
 }
 
 func TestHelpListsEnvironmentVariables(t *testing.T) {

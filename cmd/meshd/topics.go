@@ -8,7 +8,8 @@ import (
 )
 
 // topics groups and orders the settings of `meshd run`, for --help and docs/configuration.md.
-// Every setting needs a topic. Run `make generate` after a change.
+// Every setting that is not hidden needs a topic.
+// Run `make generate` after a change.
 var topics = []struct {
 	title string
 	flags []string
@@ -16,7 +17,7 @@ var topics = []struct {
 }{
 	{
 		title: "General",
-		flags: []string{"config", "data-dir", "host-name", "log-level", "log-format"},
+		flags: []string{"config", "data-dir", "log-level", "log-format"},
 		pages: []string{"docs/install.md", "docs/admin.md"},
 	},
 	{
