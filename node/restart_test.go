@@ -46,7 +46,6 @@ func launchWithRestarts(t *testing.T, c Config) *testNode {
 		case <-time.After(time.Minute):
 			t.Error("the node does not end")
 		}
-		http.DefaultClient.CloseIdleConnections()
 	}
 	t.Cleanup(tn.stop)
 	return tn

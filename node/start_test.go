@@ -103,7 +103,6 @@ func TestSlowStartPassesPullsToTheRegistry(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	http.DefaultClient.CloseIdleConnections()
 }
 
 // A node that is stopped while its store is opening does not wait for the store, but for the pull that
@@ -153,7 +152,6 @@ func TestStopDuringSlowStart(t *testing.T) {
 	if err := <-done; !errors.Is(err, errStopped) {
 		t.Errorf("got %v", err)
 	}
-	http.DefaultClient.CloseIdleConnections()
 	finishStore()
 	eventually(t, "the parts to close", func() bool {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(admin, "http://"))

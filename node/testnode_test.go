@@ -21,6 +21,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testkit.ShareNoConnections()
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreTopFunction("github.com/ipfs/go-log/v2/writer.(*MirrorWriter).logRoutine"),
 	)
@@ -93,7 +94,6 @@ func launchProcess(t *testing.T, p *process, before func(*node)) *testNode {
 		case <-time.After(time.Minute):
 			t.Error("the node does not end")
 		}
-		http.DefaultClient.CloseIdleConnections()
 	})
 	t.Cleanup(tn.stop)
 	eventually(t, "the node to be ready", func() bool { return n.readiness.check() == nil })

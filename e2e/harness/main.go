@@ -23,6 +23,7 @@ func Main(m *testing.M) {
 	if !testkit.Named() {
 		_ = flag.Set("test.run", samples)
 	}
+	testkit.ShareNoConnections()
 	code := m.Run()
 	table.Print(os.Stderr)
 	os.Exit(code)

@@ -65,7 +65,10 @@ func StartProxy(t testing.TB, addr, upstream string) *Proxy {
 	l, err := net.Listen("tcp", addr)
 	Must(t, err)
 	p := &Proxy{Addr: addr, sum: Counts{ByDigest: map[string]int64{}}}
+	transport := &http.Transport{} // keeps its connections, as the proxy before a real registry does
+	t.Cleanup(transport.CloseIdleConnections)
 	p.next = &httputil.ReverseProxy{
+		Transport:     transport,
 		Rewrite:       func(r *httputil.ProxyRequest) { r.SetURL(to); r.Out.Host = r.In.Host },
 		BufferPool:    &bufferPool{},
 		FlushInterval: -1,
