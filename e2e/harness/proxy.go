@@ -65,7 +65,7 @@ func StartProxy(t testing.TB, addr, upstream string) *Proxy {
 	l, err := net.Listen("tcp", addr)
 	Must(t, err)
 	p := &Proxy{Addr: addr, sum: Counts{ByDigest: map[string]int64{}}}
-	transport := &http.Transport{} // keeps its connections, as the proxy before a real registry does
+	transport := &http.Transport{} // unlike the default transport of the tests, it reuses connections
 	t.Cleanup(transport.CloseIdleConnections)
 	p.next = &httputil.ReverseProxy{
 		Transport:     transport,
