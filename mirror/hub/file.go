@@ -70,22 +70,42 @@ func (h *Hub) sendFile(w http.ResponseWriter, r *http.Request, rt route) error {
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(nil))
 		return nil
 	}
-	content, err := h.files.HubFile(f.locate(rt.repository, f.Commit), Access{
-		Authorization: auth, Limited: h.names.Limited(names.TagName(rt.ref(), "")), Private: f.Private, OrPublic: f.Stale, FromPeers: f.Vouched,
-	})
-	if err == nil {
-		err = h.gateway.ServeFile(w, r, content)
+	err = h.sendContent(w, r, rt, f)
+	if isPublicNow := !f.Private && !f.Stale; isPublicNow && isHubFailure(err) {
+		// The mesh may have fetched the file while it was private.
+		if view, ok := h.names.ViewInOutage(r.Context(), rt.query(auth), err); ok && view.Private {
+			f.View = view
+			o.Public = false
+			err = h.sendContent(w, r, rt, f)
+		}
 	}
 	if !f.Private {
 		auth = "" // the mesh has asked without the token
 	}
-	if err = h.explain(r, rt, err); isDenial(err) || oci.IsGone(err) || oci.IsLimit(err) {
+	if isDenial(err) || oci.IsGone(err) || oci.IsLimit(err) {
 		h.learnRefusal(rt, auth, err, h.names.Now())
 	}
 	if auth != authorization(r) && (isDenial(err) || oci.IsLimit(err)) {
 		return errNotPublic
 	}
 	return err
+}
+
+// sendContent has the mesh deliver a file under the name that the client may use.
+func (h *Hub) sendContent(w http.ResponseWriter, r *http.Request, rt route, f found) error {
+	content, err := h.files.HubFile(f.locate(rt.repository, f.Commit), Access{
+		Authorization: authorization(r), Limited: h.names.Limited(names.TagName(rt.ref(), "")),
+		Private: f.Private, OrPublic: f.Stale, FromPeers: f.Vouched,
+	})
+	if err == nil {
+		err = h.gateway.ServeFile(w, r, content)
+	}
+	return h.explain(r, rt, err)
+}
+
+// isHubFailure reports whether an error of sendContent may mean that the hub is down.
+func isHubFailure(err error) bool {
+	return errors.Is(err, errForward) || oci.Status(err) >= http.StatusInternalServerError
 }
 
 // explain returns the error for a file that the mesh has not delivered: the hub's own answer. If the hub

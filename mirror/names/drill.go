@@ -88,7 +88,7 @@ func (d *Drill) Referrers(ctx context.Context, attestation oci.Image) (Listing, 
 }
 
 func (d *Drill) modelManifest(ctx context.Context, revision string) (Document, error) {
-	v, ok := d.away.viewInOutage(ctx, ModelQuery{Caller: d.client, Revision: revision}, ErrAway)
+	v, ok := d.away.ViewInOutage(ctx, ModelQuery{Caller: d.client, Revision: revision}, ErrAway)
 	files, complete := d.away.hub.Files(d.client.Ref, v.Commit)
 	if !ok || !complete {
 		return Document{}, fmt.Errorf("neither this host nor a trusted node can list the files of the revision %s for this client", revision)
@@ -126,7 +126,7 @@ func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest) []digest.
 
 func (d *Drill) file(ctx context.Context, f ModelFile) []digest.Digest {
 	d.model.Path = f.Path
-	v, ok := d.away.viewInOutage(ctx, d.model, ErrAway)
+	v, ok := d.away.ViewInOutage(ctx, d.model, ErrAway)
 	switch d.add(v.Basis); {
 	case !ok:
 		return nil

@@ -88,7 +88,7 @@ func Model[V any](ctx context.Context, r *Resolver, q ModelQuery, known func(Vie
 		}
 	}
 	fallback := func(ctx context.Context, cause error) (none V, _ error) {
-		if view, ok := r.viewInOutage(ctx, q, cause); ok {
+		if view, ok := r.ViewInOutage(ctx, q, cause); ok {
 			if value, ok := known(view); ok {
 				r.logOutage("hub unavailable, using its last answer", "ref", q.Ref.String(), "err", cause)
 				r.noteModelServed(q, view.Commit)
@@ -149,9 +149,9 @@ func (r *Resolver) recentView(q ModelQuery) (View, bool) {
 	return v, q.by == client && (!v.Private || own && q.Auth != anonymous)
 }
 
-// viewInOutage answers a query that has failed at the hub with cause. It has the sources of
+// ViewInOutage answers a query that has failed at the hub with cause. It has the sources of
 // inOutage, in their order.
-func (r *Resolver) viewInOutage(ctx context.Context, q ModelQuery, cause error) (v View, ok bool) {
+func (r *Resolver) ViewInOutage(ctx context.Context, q ModelQuery, cause error) (v View, ok bool) {
 	r.withLogin(ctx, q.Auth, q.name(), func(login Hash) bool {
 		v, ok = r.viewWithoutHub(ctx, q, login, cause)
 		return ok || !oci.IsOutage(cause)
