@@ -49,6 +49,10 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 		default:
 			r.refused(ctx, q.Auth, q.Name, err)
 			r.recheckPublic(ctx, q, err)
+			if image := r.contentOf(q.Name); image != q.Name && r.ledger.isUnknownTo(q.Auth, image) {
+				q.Name = image // strangers may have lost the tag, and still have its digest
+				r.recheckPublic(ctx, q, err)
+			}
 		}
 		return doc, err
 	})
