@@ -218,6 +218,7 @@ func (r *Resolver) vouchFor(n Name, rep *Report, pins []Pin) {
 func (r *Resolver) isDeleted(ctx context.Context, n Name, private bool) bool {
 	q, err := r.operatorQuery(ctx, n)
 	if err == nil {
+		r.denials.Remove(r.repositoryKey(q.caller())) // a 401 from before the 404 would count as a deletion
 		err = r.refresh(ctx, q)
 	}
 	cannotTell := errors.Is(err, errNoCredentials) || isRefusal(err) && !oci.IsForbidden(err) // that may be a scanner
