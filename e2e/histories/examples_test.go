@@ -11,13 +11,28 @@ import (
 
 // inExample runs a test with a seed and two hosts in memory.
 func inExample(t *testing.T, grants sharing, test func(*history, *inMemory)) {
+	r := newRegistry(http.StatusUnauthorized)
+	r.spec.sharing = grants
+	withRegistry(t, r, test)
+}
+
+// withRegistry is like inExample, for a registry that the test has made.
+func withRegistry(t *testing.T, r *registry, test func(*history, *inMemory)) {
 	credentials := secretFile(t, "user:"+operatorPassword)
 	synctest.Test(t, func(t *testing.T) {
-		r := newRegistry(http.StatusUnauthorized)
-		r.spec.sharing = grants
 		c := newInMemory(t, r, credentials)
 		defer c.close()
 		test(newHistory(t, r, c), c)
+	})
+}
+
+// playIn plays steps that are all about one repository.
+func playIn(t *testing.T, r *registry, repository string, steps []step) {
+	withRegistry(t, r, func(h *history, _ *inMemory) {
+		for _, s := range steps {
+			s.Repository = repository
+			h.play(s)
+		}
 	})
 }
 

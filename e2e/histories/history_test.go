@@ -330,11 +330,12 @@ func (h *history) pull(s step, n name) error {
 	whole, limited := s.Action != "manifest", h.health != broken
 	asksDoctor := whole && !limited && !n.isList()
 	var promised bool
+	var until time.Time
 	var got string
 	var err error
 	h.atWork(func() {
 		if asksDoctor {
-			promised, _ = h.cluster.doctor(s.Node, n.image(), c.password)
+			promised, until = h.cluster.doctor(s.Node, n.image(), c.password)
 		}
 		got, err = c.pull(whole)
 	})
@@ -352,7 +353,8 @@ func (h *history) pull(s step, n name) error {
 		}
 		// doctor checks with the password, which containerd does not send for a public image.
 		passwordUnused := err == nil && c.token == "" && h.spec.wasBlockedFor(c.request)
-		if asksDoctor && promised != (err == nil) && !passwordUnused {
+		expired := promised && !until.IsZero() && time.Now().After(until) // as doctor has said it would
+		if asksDoctor && promised != (err == nil) && !passwordUnused && !expired {
 			h.fail("%s, but doctor has said %t", what, promised)
 		}
 	case got != "" && status != http.StatusOK && h.mayOutliveDeletion(n, got):

@@ -1,0 +1,69 @@
+package histories
+
+import (
+	"net/http"
+	"testing"
+	"time"
+)
+
+// The examples in this file are about repositories that turn private or public.
+
+// The hub has just called a model public, but the mesh has its files only under their private names.
+func TestTokenGetsPrivateFilesOfAModelThatHasJustTurnedPublic(t *testing.T) {
+	playIn(t, newRegistry(http.StatusUnauthorized), model, []step{
+		{Action: "hide"},
+		{Action: "pull", Password: 1},
+		{Action: "show"},
+		{Action: "manifest"},
+		{Action: "outage", Password: 1},
+	})
+}
+
+// A 404 for strangers ends only the tag. The block that a password meets then has to end the digest.
+func TestBlockedImageThatHasTurnedPrivateEndsForStrangers(t *testing.T) {
+	const host = 2
+	playIn(t, newRegistry(http.StatusNotFound), "lib", []step{
+		{Action: "pull", Node: host},
+		{Action: "block"},
+		{Action: "hide"},
+		{Action: "pull", Node: host, Password: 1},
+		{Action: "outage", Node: host, Password: 1},
+	})
+}
+
+// A project is restored seconds after the seed's own login has got a 401 there. The registry hides the
+// image from strangers, and the seed must not take that for a deletion of its pin.
+func TestCachedDenialIsNoProofOfADeletion(t *testing.T) {
+	r := newRegistry(http.StatusNotFound)
+	r.spec.vouch, r.spec.sharing = true, fromSeed
+	playIn(t, r, "lib", []step{
+		{Action: "pin"},
+		{Action: "hide"},
+		{Action: "pull", Pause: 5 * time.Second},
+		{Action: "unmake"},
+		{Action: "outage", Node: 2},
+		{Action: "push"},
+		{Action: "pull", Node: 2, Pause: 5 * time.Second},
+		{Action: "unmake", Pause: time.Second},
+		{Action: "pull", Password: 1},
+	})
+}
+
+// The registry has refused a password the manifest of one platform, at the seed. Another host hears
+// of that only when it asks about this manifest, after it has served the index.
+func TestIndexDoesNotLiftTheRefusalOfAPlatformForAMember(t *testing.T) {
+	const otherTag = 3
+	r := newRegistry(http.StatusUnauthorized)
+	r.harbor, r.spec.sharing = true, fromAnyone
+	playIn(t, r, "app", []step{
+		{Action: "pull"},
+		{Action: "push"}, {Action: "push"}, {Action: "push"}, {Action: "push"},
+		{Action: "hide"},
+		{Action: "push", Choice: otherTag},
+		{Action: "pull", Node: 1, Choice: otherTag, Password: 1},
+		{Action: "ban"},
+		{Action: "pull", Password: 1, Eager: true},
+		{Action: "pull", Node: 1, Password: 1},
+		{Action: "outage", Node: 2, Password: 1},
+	})
+}
