@@ -67,3 +67,40 @@ func TestIndexDoesNotLiftTheRefusalOfAPlatformForAMember(t *testing.T) {
 		{Action: "outage", Node: 2, Password: 1},
 	})
 }
+
+// A repository turns private while the registry limits strangers, so the index still counts as public.
+// containerd sends its new password only for the platform, which that password has got through the index.
+func TestPasswordGetsThePlatformOfAnIndexThatItHasGotAsAStranger(t *testing.T) {
+	const host, newHost, outage = 1, 2, 3
+	for where, node := range map[string]int{"after a restart": host, "on a new host": newHost} {
+		t.Run(where, func(t *testing.T) {
+			r := newRegistry(http.StatusNotFound)
+			r.spec.sharing = fromAnyone
+			withRegistry(t, r, func(h *history, c *inMemory) {
+				for _, s := range []step{
+					{Action: "digest"},
+					{Action: "push"},
+					{Action: "ban"},
+					{Action: "pull"}, // the host checks the seed's 403, and gets only the index
+					{Action: "limit"},
+					{Action: "hide"},
+					{Action: "pull", Node: host, Password: 1},
+					{Action: "revoke"},
+					{Action: "digest", Node: host, Password: 1},
+					{Action: "restart", Node: host},
+					{Action: "replace", Node: newHost},
+					{Action: "health", Choice: outage},
+					{Action: "manifest", Node: node}, // the node hears that the index was public
+				} {
+					s.Repository = "app"
+					h.play(s)
+				}
+				// A step would ask doctor first, and that fetches the password's grants.
+				containerd := client{request: request{node, h.password(1), name{"app", "main"}}, via: c.via(node)}
+				if _, err := containerd.pull(true); err != nil {
+					h.fail("%v", err)
+				}
+			})
+		})
+	}
+}
