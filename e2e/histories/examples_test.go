@@ -245,3 +245,23 @@ func TestVersionWithUnconfirmedLayersIsNotChosen(t *testing.T) {
 		}
 	})
 }
+
+// A new trusted node checks a host's old news of a list, and is the only one to see the signature.
+// Then it is replaced.
+func TestListThatAWitnessHasReadOutlivesIt(t *testing.T) {
+	const witness, host = 1, 2
+	inVouchingMesh(t, fromAnyone, func(h *history) {
+		h.harbor = true
+		for _, s := range []step{
+			{Action: "referrers", Node: host},
+			{Action: "replace", Node: witness},
+			{Action: "sign"},
+			{Action: "pull"}, // the witness may now ask that registry
+			{Action: "replace", Node: witness},
+			{Action: "outage"},
+		} {
+			s.Repository = "app"
+			h.play(s)
+		}
+	})
+}

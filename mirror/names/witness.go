@@ -167,6 +167,7 @@ func (r *Resolver) askForPeer(ctx context.Context, q Query) error {
 // refresh asks the registry about a name of any kind, so that its response is recorded.
 func (r *Resolver) refresh(ctx context.Context, q Query) (err error) {
 	if subject, ok := q.Subject(); ok {
+		defer r.passOnNewList(q, r.SharedReport(q.Name).Meaning)
 		if _, reader := r.ledger.own(q.Auth, subject); !reader {
 			head := headOf(q.Auth, subject, q.by) // tells what a 404 means
 			head.background = q.background
