@@ -179,6 +179,9 @@ func (l *ledger) own(auth string, n Name) (g Grant, ok bool) {
 		return Grant{}, false
 	}
 	g = Grant{entry: l.raw(auth, n), holder: auth}
+	if g.blocked {
+		return Grant{}, false // this node may have heard of that only after the index has covered it
+	}
 	if refused := l.refusedAt(auth, n); !refused.IsZero() {
 		if !g.at.After(refused) {
 			return Grant{}, false
