@@ -202,3 +202,26 @@ func TestRestartInNewZoneWaitsForPulls(t *testing.T) {
 		t.Errorf("a pull after the restart: %d", code)
 	}
 }
+
+// A request to the admin API that has begun when the node restarts gets its response.
+func TestRestartAnswersTheLastAdminRequest(t *testing.T) {
+	n := launch(t, testConfig(t, ""), nil)
+	conn, err := net.Dial("tcp", n.listeners.admin.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	get(t, n.adminURL("/healthz")) // the server accepts connections in their order
+
+	finished := make(chan struct{})
+	go func() {
+		defer close(finished)
+		n.servers.finishAdmin(t.Context())
+	}()
+	<-n.servers.adminAccepting
+	fmt.Fprint(conn, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	if response, err := io.ReadAll(conn); !bytes.HasPrefix(response, []byte("HTTP/1.1 200")) {
+		t.Errorf("got %q, %v", response, err)
+	}
+	<-finished
+}

@@ -9,12 +9,14 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshd-project/meshd/internal/fileperm"
 	"github.com/meshd-project/meshd/internal/renewed"
+	"github.com/meshd-project/meshd/internal/sleep"
 	"github.com/meshd-project/meshd/internal/sockets"
 	"github.com/meshd-project/meshd/internal/textfile"
 	"github.com/meshd-project/meshd/mirror"
@@ -40,11 +42,13 @@ type servers struct {
 	models        *http.Server // nil without --models-addr
 	preheat       *http.Server // nil unless servePreheat was called
 
-	mirrorConns, modelsConns *sockets.ConnLimit
+	mirrorConns, modelsConns, adminConns *sockets.ConnLimit
+	adminAccepting                       chan struct{} // closed when the admin server accepts no more connections
 
 	running       *errgroup.Group // all that answer requests
 	serving       context.Context // ends when one of them has failed, or all have ended
 	clientsServed sync.Once
+	restarts      atomic.Bool // finishAdmin has closed a listener
 }
 
 func openServers(p *process, l *listeners, f *front, ready *readiness, complete *late[*api.API], c *closers) (*servers, error) {
@@ -54,11 +58,12 @@ func openServers(p *process, l *listeners, f *front, ready *readiness, complete 
 	}
 	s := &servers{
 		listeners: l, proxy: f.proxy, mirror: mirror.NewServer(p.requests.Handler(f.port)), admin: adminServer, metrics: metricsServer,
-		mirrorConns: f.conns, modelsConns: sockets.NewConnLimit(maxMirrorConns),
+		mirrorConns: f.conns, modelsConns: sockets.NewConnLimit(maxMirrorConns), adminConns: sockets.NewConnLimit(maxAdminConns),
 	}
 	s.running, s.serving = errgroup.WithContext(context.Background())
 	f.conns.Apply(s.mirror)
-	s.serve("admin", s.admin, l.admin)
+	s.adminConns.Apply(s.admin)
+	s.adminAccepting = s.serve("admin", s.admin, l.admin)
 	if s.metrics != nil {
 		s.serve("metrics address", s.metrics, l.metrics)
 	}
@@ -75,18 +80,22 @@ func openServers(p *process, l *listeners, f *front, ready *readiness, complete 
 }
 
 // serve answers requests on l until the server is closed. It uses TLS if the server has a certificate. If the
-// server fails, the node stops.
-func (s *servers) serve(name string, server *http.Server, l net.Listener) {
+// server fails, the node stops. The channel is closed when the server accepts no more connections.
+func (s *servers) serve(name string, server *http.Server, l net.Listener) chan struct{} {
 	if server.TLSConfig != nil {
 		l = tls.NewListener(l, server.TLSConfig)
 	}
+	accepting := make(chan struct{})
 	s.running.Go(func() error {
+		defer close(accepting)
 		err := server.Serve(l)
-		if !errors.Is(err, http.ErrServerClosed) && !s.listeners.leftToSuccessor.Load() {
+		isOnPurpose := errors.Is(err, http.ErrServerClosed) || s.listeners.leftToSuccessor.Load() || s.restarts.Load()
+		if !isOnPurpose {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		return nil
 	})
+	return accepting
 }
 
 // servePreheat begins to answer on --preheat-addr.
@@ -129,6 +138,17 @@ func (s *servers) drain(ctx context.Context) error {
 		others.Go(func() error { return shutdown(ctx, s.models) })
 	}
 	return errors.Join(shutdown(ctx, s.mirror), others.Wait())
+}
+
+// finishAdmin answers the admin API's last requests before a restart, until ctx ends. New connections wait
+// in the listen queue. Shutdown would drop a connection whose request it has not read yet.
+func (s *servers) finishAdmin(ctx context.Context) {
+	s.restarts.Store(true)
+	_ = s.listeners.admin.Close()
+	<-s.adminAccepting
+	s.admin.SetKeepAlivesEnabled(false)
+	for s.adminConns.Len() > 0 && sleep.For(ctx, clientsPoll) {
+	}
 }
 
 // shutdown waits until a server has answered its requests. When ctx ends, it closes the connections.

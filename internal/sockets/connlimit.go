@@ -90,6 +90,13 @@ func (l *ConnLimit) update(c net.Conn, state http.ConnState) (excess net.Conn) {
 	return excess
 }
 
+// Len returns how many connections are open.
+func (l *ConnLimit) Len() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.active) + len(l.idle)
+}
+
 // AllIdle reports whether no request is being answered and no tunnel is open.
 func (l *ConnLimit) AllIdle() bool {
 	l.mu.Lock()
