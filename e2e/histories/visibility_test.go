@@ -57,7 +57,10 @@ func TestIndexDoesNotLiftTheRefusalOfAPlatformForAMember(t *testing.T) {
 	r.harbor, r.spec.sharing = true, fromAnyone
 	playIn(t, r, "app", []step{
 		{Action: "pull"},
-		{Action: "push"}, {Action: "push"}, {Action: "push"}, {Action: "push"},
+		{Action: "push"},
+		{Action: "push"},
+		{Action: "push"},
+		{Action: "push"},
 		{Action: "hide"},
 		{Action: "push", Choice: otherTag},
 		{Action: "pull", Node: 1, Choice: otherTag, Password: 1},
