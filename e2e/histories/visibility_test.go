@@ -107,3 +107,21 @@ func TestPasswordGetsThePlatformOfAnIndexThatItHasGotAsAStranger(t *testing.T) {
 		})
 	}
 }
+
+// A client with a password asks for a tag just before it is pushed, as cosign does for a signature. The
+// node then gets the public tag with a token that is older than the password's 404.
+func TestPasswordGetsAPublicTagThatWasMissingAMomentBefore(t *testing.T) {
+	const host, otherTag = 1, 3
+	inExample(t, notShared, func(h *history, _ *inMemory) {
+		h.playApp(
+			step{Action: "pull", Node: host, Pause: time.Second}, // the node gets its anonymous token
+			step{Action: "pull", Node: host, Choice: otherTag, Password: 1, Eager: true, Pause: time.Second},
+			step{Action: "push", Choice: otherTag, Pause: time.Second},
+			step{Action: "pull", Node: host, Choice: otherTag, Password: 1, Eager: true},
+			step{Action: "health", Choice: brokenHealth},
+		)
+		if err := h.ask(host, name{"app", "other"}); err != nil {
+			h.fail("%v", err)
+		}
+	})
+}

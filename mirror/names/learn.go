@@ -63,6 +63,9 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 		r.unbar(q.Auth, q.Name, at)
 	}
 	p := r.permissionBy(q.decision, at, q.Auth, q.Name, own)
+	if public && q.Login != "" { // the client's login may have met the name while it was missing
+		p.at = later(p.at, r.permissionBy(q.decision, at, q.Login, q.Name, own).at)
+	}
 	m := Means(Target{Digest: doc.Digest}, at, false)
 	r.ledger.allow(q.Auth, own, entry{permission: p, size: doc.Size, confirmed: true})
 	r.ledger.cover(q.Auth, q.Ref, doc, p)
