@@ -125,3 +125,17 @@ func TestPasswordGetsAPublicTagThatWasMissingAMomentBefore(t *testing.T) {
 		}
 	})
 }
+
+// Under a limit for strangers, a host has fetched a public image with a password, so the mesh has only
+// private copies. At the seed that password has a grant for the manifest, but none that the registry has
+// confirmed for the blobs.
+func TestPasswordGetsVouchedPrivateCopyOfAPublicBlob(t *testing.T) {
+	const host = 2
+	r := newRegistry(http.StatusForbidden)
+	r.spec.vouch = true
+	withRegistry(t, r, func(h *history, _ *inMemory) {
+		h.playApp(step{Action: "scan", Node: host, Password: 1}, step{Action: "drift", Choice: 3, Eager: true})
+		h.play(step{Action: "move", Node: 1, Repository: "lib", Choice: 10, Eager: true})
+		h.playApp(step{Action: "limit"}, step{Action: "scan", Node: host, Choice: 3, Password: 1})
+	})
+}

@@ -97,7 +97,8 @@ func (r *Resolver) isPublicBlob(ctx context.Context, n Name, g Grant) bool {
 	public, current := r.lastVisibility(n, g)
 	switch {
 	case g.stale && !g.forRange:
-		return public && !r.confirmed(n, g) // a confirmed blob is looked for under both names
+		// A blob is looked for under both names if it is confirmed, or if a trusted node can confirm it.
+		return public && !r.confirmed(n, g) && !r.Vouches(n.Ref)
 	case current:
 		return public
 	case g.forRange && (g.stale || r.visible.Contains(imageOf(n, g)) || !r.ledger.refusedAt(anonymous, n).IsZero()):
