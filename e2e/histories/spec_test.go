@@ -370,8 +370,9 @@ func (s *spec) overdue() string {
 			return r.node == seed && r.name == h.name && r.order > atSeed.order && r.version != "" && r.version != atSeed.version
 		})
 		seedRefused := s.last(func(r response) bool { return r.node == seed && r.ends(h.name) })
-		imageAtSeed := s.last(func(r response) bool {
-			return r.node == seed && r.password == "" && r.name == name{h.repository, atSeed.version}
+		endedAtSeed := s.last(func(r response) bool { // a ban closes the repository for the seed's own clients
+			refused := r.node == seed && r.password == "" && r.repository == h.repository && r.isForbidden()
+			return refused && (r.banned || r.reference == atSeed.version)
 		})
 		renewed := s.last(func(r response) bool { // a node may take a trusted node's refusal for its own
 			adopted := s.sharing == fromAnyone && r.password == "" && r.status == http.StatusUnauthorized && r.ends(h.name)
@@ -386,7 +387,7 @@ func (s *spec) overdue() string {
 		case atSeed.banned, !s.last(func(r response) bool { return r.banned }).at.Before(host.at): // the seed has tried
 		case host.version != "" && min(host.order, seedRefused.order) > h.order: // the host has only checked that refusal
 		case host.version == "" && newest.order > 0: // the seed has seen a private version, and gives strangers none
-		case host.version == "" && imageAtSeed.isForbidden() && imageAtSeed.order > atSeed.order: // it has ended that image already
+		case host.version == "" && endedAtSeed.order > atSeed.order: // it gives strangers nothing already
 		case !outdated && (host.version != "" || host.order > s.started[h.node]):
 			return fmt.Sprintf("the seed has missed %+v", host)
 		}
