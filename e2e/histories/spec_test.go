@@ -371,8 +371,9 @@ func (s *spec) overdue() string {
 		})
 		seedRefused := s.last(func(r response) bool { return r.node == seed && r.ends(h.name) })
 		endedAtSeed := s.last(func(r response) bool { // a ban closes the repository for the seed's own clients
-			refused := r.node == seed && r.password == "" && r.repository == h.repository && r.isForbidden()
-			return refused && (r.banned || r.reference == atSeed.version)
+			toSeed := r.node == seed && r.password == "" && r.repository == h.repository
+			endsImage := r.banned || r.reference == atSeed.version
+			return toSeed && r.isForbidden() && endsImage
 		})
 		renewed := s.last(func(r response) bool { // a node may take a trusted node's refusal for its own
 			adopted := s.sharing == fromAnyone && r.password == "" && r.status == http.StatusUnauthorized && r.ends(h.name)

@@ -63,7 +63,8 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 		r.unbar(q.Auth, q.Name, at)
 	}
 	p := r.permissionBy(q.decision, at, q.Auth, q.Name, own)
-	if public && q.Login != "" { // the client's login may have met the name while it was missing
+	if public && q.Login != "" {
+		// The client's login may have got a 404 before the name was pushed. This response ends that too.
 		p.at = later(p.at, r.permissionBy(q.decision, at, q.Login, q.Name, own).at)
 	}
 	m := Means(Target{Digest: doc.Digest}, at, false)

@@ -180,7 +180,7 @@ func (l *ledger) own(auth string, n Name) (g Grant, ok bool) {
 	}
 	g = Grant{entry: l.raw(auth, n), holder: auth}
 	if g.blocked {
-		return Grant{}, false // this node may have heard of that only after the index has covered it
+		return Grant{}, false // news of the block may have come after a permission for the index
 	}
 	if refused := l.refusedAt(auth, n); !refused.IsZero() {
 		if !g.at.After(refused) {
