@@ -218,7 +218,7 @@ func TestRestartAnswersTheLastAdminRequest(t *testing.T) {
 		defer close(finished)
 		n.servers.finishAdmin(t.Context())
 	}()
-	<-n.servers.adminAccepting
+	<-n.servers.adminStopped
 	fmt.Fprint(conn, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	if response, err := io.ReadAll(conn); !bytes.HasPrefix(response, []byte("HTTP/1.1 200")) {
 		t.Errorf("got %q, %v", response, err)

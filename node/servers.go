@@ -43,7 +43,7 @@ type servers struct {
 	preheat       *http.Server // nil unless servePreheat was called
 
 	mirrorConns, modelsConns, adminConns *sockets.ConnLimit
-	adminAccepting                       chan struct{} // closed when the admin server accepts no more connections
+	adminStopped                         chan struct{} // closed when the admin server accepts no more connections
 
 	running       *errgroup.Group // all that answer requests
 	serving       context.Context // ends when one of them has failed, or all have ended
@@ -63,7 +63,7 @@ func openServers(p *process, l *listeners, f *front, ready *readiness, complete 
 	s.running, s.serving = errgroup.WithContext(context.Background())
 	f.conns.Apply(s.mirror)
 	s.adminConns.Apply(s.admin)
-	s.adminAccepting = s.serve("admin", s.admin, l.admin)
+	s.adminStopped = s.serve("admin", s.admin, l.admin)
 	if s.metrics != nil {
 		s.serve("metrics address", s.metrics, l.metrics)
 	}
@@ -85,9 +85,9 @@ func (s *servers) serve(name string, server *http.Server, l net.Listener) chan s
 	if server.TLSConfig != nil {
 		l = tls.NewListener(l, server.TLSConfig)
 	}
-	accepting := make(chan struct{})
+	stopped := make(chan struct{})
 	s.running.Go(func() error {
-		defer close(accepting)
+		defer close(stopped)
 		err := server.Serve(l)
 		isOnPurpose := errors.Is(err, http.ErrServerClosed) || s.listeners.leftToSuccessor.Load() || s.restarts.Load()
 		if !isOnPurpose {
@@ -95,7 +95,7 @@ func (s *servers) serve(name string, server *http.Server, l net.Listener) chan s
 		}
 		return nil
 	})
-	return accepting
+	return stopped
 }
 
 // servePreheat begins to answer on --preheat-addr.
@@ -145,7 +145,7 @@ func (s *servers) drain(ctx context.Context) error {
 func (s *servers) finishAdmin(ctx context.Context) {
 	s.restarts.Store(true)
 	_ = s.listeners.admin.Close()
-	<-s.adminAccepting
+	<-s.adminStopped
 	s.admin.SetKeepAlivesEnabled(false)
 	for s.adminConns.Len() > 0 && sleep.For(ctx, clientsPoll) {
 	}
