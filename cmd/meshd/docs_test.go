@@ -1,77 +1,141 @@
 package main
 
 import (
-	"bytes"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/meshd-project/meshd/cmd/meshd/cli"
 )
 
-// pages returns the text of all pages of the manual by path.
-func pages(t *testing.T) map[string]string {
+// readFiles returns the text of the files in the repository that keep accepts, by their path from
+// the module's root. It leaves out hidden directories and what the build has made.
+func readFiles(t *testing.T, keep func(name string) bool) map[string]string {
 	t.Helper()
+	root := os.DirFS(moduleRoot)
 	texts := map[string]string{}
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/dev/*.md", "netsim/scenarios/*.md"} {
-		files, err := filepath.Glob(filepath.Join(moduleRoot, pattern))
-		if err != nil || len(files) == 0 {
-			t.Fatalf("no pages match %s: %v", pattern, err)
+	err := fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
 		}
-		for _, file := range files {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			texts[file] = string(text)
+		hiddenOrBuilt := name[0] == '.' || name == "bin" || name == "dist"
+		if d.IsDir() && hiddenOrBuilt {
+			return fs.SkipDir
 		}
+		if !d.Type().IsRegular() || !keep(name) {
+			return nil
+		}
+		text, err := fs.ReadFile(root, name)
+		texts[name] = string(text)
+		return err
+	})
+	if err != nil || len(texts) == 0 {
+		t.Fatalf("read %d files: %v", len(texts), err)
 	}
 	return texts
 }
 
+// pages returns the text of all Markdown files by path. Each path begins with moduleRoot.
+func pages(t *testing.T) map[string]string {
+	t.Helper()
+	texts := map[string]string{}
+	for name, text := range readFiles(t, func(name string) bool { return strings.HasSuffix(name, ".md") }) {
+		texts[filepath.Join(moduleRoot, name)] = text
+	}
+	return texts
+}
+
+var (
+	codeBlock     = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
+	headingLine   = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notInAnchor   = regexp.MustCompile(`[^\pL\pN_ -]`)
+	inlineLink    = regexp.MustCompile(`\]\(([^)\s]+)(?:\s+"[^"]*")?\)`)
+	referenceLink = regexp.MustCompile(`(?m)^\[[^\]]+\]: +(\S+)`)
+)
+
 // anchors returns the names by which links find the headings of a page, as GitHub makes them.
+// The second heading with the same text gets the suffix -1, and so on.
 func anchors(text string) map[string]bool {
-	code := regexp.MustCompile("(?ms)^ *```.*?^ *```$")
 	found := map[string]bool{}
-	for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(code.ReplaceAllString(text, ""), -1) {
-		name := regexp.MustCompile(`[^\w -]`).ReplaceAllString(strings.ToLower(heading[1]), "")
-		found[strings.ReplaceAll(name, " ", "-")] = true
+	for _, heading := range headingLine.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
+		title := strings.ToLower(inlineLink.ReplaceAllString(heading[1], ""))
+		base := strings.ReplaceAll(notInAnchor.ReplaceAllString(title, ""), " ", "-")
+		name := base
+		for n := 1; found[name]; n++ {
+			name = base + "-" + strconv.Itoa(n)
+		}
+		found[name] = true
 	}
 	return found
+}
+
+// pageLink is a link to a file of the repository.
+type pageLink struct {
+	target string // the file's path, which begins with moduleRoot
+	anchor string // empty if the link names no heading
+}
+
+// linksOf returns the links of a page, except for those to other sites.
+func linksOf(page, text string) []pageLink {
+	var links []pageLink
+	matches := slices.Concat(inlineLink.FindAllStringSubmatch(text, -1), referenceLink.FindAllStringSubmatch(text, -1))
+	for _, match := range matches {
+		if strings.Contains(match[1], "://") {
+			continue
+		}
+		path, anchor, _ := strings.Cut(match[1], "#")
+		target := page
+		if path != "" {
+			target = filepath.Join(filepath.Dir(page), path)
+		}
+		links = append(links, pageLink{target, anchor})
+	}
+	return links
+}
+
+// checkLink fails the test if a link in the file source leads to no file, or to no heading.
+func checkLink(t *testing.T, texts map[string]string, source string, link pageLink) {
+	t.Helper()
+	if _, err := os.Stat(link.target); err != nil {
+		t.Errorf("%s: %v", source, err)
+	} else if link.anchor != "" && !anchors(texts[link.target])[link.anchor] {
+		t.Errorf("%s: %s has no heading #%s", source, link.target, link.anchor)
+	}
 }
 
 func TestLinksOfManualWork(t *testing.T) {
 	texts := pages(t)
 	for page, text := range texts {
-		for _, link := range regexp.MustCompile(`\]\(([^)\s]+)\)`).FindAllStringSubmatch(text, -1) {
-			if strings.Contains(link[1], "://") {
-				continue
-			}
-			path, anchor, _ := strings.Cut(link[1], "#")
-			target := page
-			if path != "" {
-				target = filepath.Join(filepath.Dir(page), path)
-			}
-			if _, err := os.Stat(target); err != nil {
-				t.Errorf("%s: %v", page, err)
-			} else if anchor != "" && !anchors(texts[target])[anchor] {
-				t.Errorf("%s: %s has no heading #%s", page, target, anchor)
-			}
+		for _, link := range linksOf(page, text) {
+			checkLink(t, texts, page, link)
 		}
 	}
 }
 
-func TestReadmeLinksEveryPage(t *testing.T) {
+// A reader gets from the README to every page by way of the indexes. A link from any other page
+// does not count, because nobody would look for it there.
+func TestIndexesOfManualLeadToEveryPage(t *testing.T) {
 	texts := pages(t)
-	readme := texts[filepath.Join(moduleRoot, "README.md")]
+	indexes := []string{"README.md", "docs/README.md", "docs/dev/architecture.md"} // each is linked by one before it
+	reached := map[string]bool{filepath.Join(moduleRoot, indexes[0]): true}
+	for _, name := range indexes {
+		index := filepath.Join(moduleRoot, name)
+		if !reached[index] {
+			t.Fatalf("no earlier index links to %s", name)
+		}
+		for _, link := range linksOf(index, texts[index]) {
+			reached[link.target] = true
+		}
+	}
 	for page := range texts {
-		name := "docs/" + filepath.Base(page)
-		if page == filepath.Join(moduleRoot, name) && !strings.Contains(readme, "]("+name) {
-			t.Errorf("README.md has no link to %s", name)
+		if !reached[page] {
+			t.Errorf("%s is in none of the indexes %v", page, indexes)
 		}
 	}
 }
@@ -90,33 +154,21 @@ func TestWebPageLinksToTheManual(t *testing.T) {
 	}
 }
 
-// Messages and comments in Go files and in deploy/ name only pages that exist.
+// Go files, the Makefile and the files in deploy/ name only pages and headings that exist.
 func TestPagesNamedInSourcesExist(t *testing.T) {
-	texts, root := pages(t), os.DirFS(moduleRoot)
-	// After a directory other than "..", the path belongs to another project.
-	named := regexp.MustCompile(`(?:[^\w/]|\.\./)(docs/[\w/-]+\.md)`)
-	err := fs.WalkDir(root, ".", func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && path != "." && (path[0] == '.' || path == "bin" || path == "dist"):
-			return fs.SkipDir
-		case !d.Type().IsRegular() || !strings.HasSuffix(path, ".go") && !strings.HasPrefix(path, "deploy/"):
-			return nil
-		}
-		source, err := fs.ReadFile(root, path)
-		if err != nil || !bytes.Contains(source, []byte("docs/")) {
-			return err
-		}
-		for _, page := range named.FindAllStringSubmatch(string(source), -1) {
-			if _, ok := texts[filepath.Join(moduleRoot, page[1])]; !ok {
-				t.Errorf("%s names %s, which does not exist", path, page[1])
-			}
-		}
-		return nil
+	texts := pages(t)
+	sources := readFiles(t, func(name string) bool {
+		return strings.HasSuffix(name, ".go") || strings.HasPrefix(name, "deploy/") || name == "Makefile"
 	})
-	if err != nil {
-		t.Fatal(err)
+	// After a directory other than "..", the path belongs to another project.
+	named := regexp.MustCompile(`(?:[^\w/]|\.\./)(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+	for name, source := range sources {
+		if !strings.Contains(source, "docs/") {
+			continue
+		}
+		for _, match := range named.FindAllStringSubmatch(source, -1) {
+			checkLink(t, texts, name, pageLink{filepath.Join(moduleRoot, match[1]), match[2]})
+		}
 	}
 }
 
