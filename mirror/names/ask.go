@@ -77,7 +77,8 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 		return value, err == nil, err
 	}
 	if cause := r.lastFailure(c); cause != nil {
-		if value, err = fallback(ctx, cause); err == nil || errors.Is(err, ErrTryLogin) {
+		value, err = fallback(ctx, cause)
+		if err == nil || errors.Is(err, ErrTryLogin) {
 			return value, true, err
 		}
 	}
@@ -91,7 +92,8 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 	defer reached()
 	value, err = askIfReached(origin.WhenReached(wait, reached), ask)
 	if errors.Is(err, errUnreached) {
-		if value, err = fallback(unreached, err); err != nil && unreached.Err() == nil {
+		value, err = fallback(unreached, err)
+		if err != nil && unreached.Err() == nil {
 			return value, false, err
 		}
 		value, err = ask(wait) // it is too early to serve an old answer
@@ -104,7 +106,8 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 			err = cmp.Or(r.registries.Waiting(c.Ref.Registry), ErrAway)
 		}
 		cause := err
-		if value, err = fallback(ctx, cause); err == nil || errors.Is(err, ErrTryLogin) && !oci.IsLimit(cause) {
+		value, err = fallback(ctx, cause)
+		if err == nil || errors.Is(err, ErrTryLogin) && !oci.IsLimit(cause) {
 			r.noteFailure(c, cause)
 			return value, true, err
 		}

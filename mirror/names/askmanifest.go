@@ -32,7 +32,8 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 		scope = oneQuestion
 	}
 	doc, err := askOnce(ctx, r, q.caller(), question, scope, func(ctx context.Context) (Document, error) {
-		q, at := r.withDecision(q), r.clock.now()
+		q := r.withDecision(q)
+		at := r.clock.now()
 		doc, err := r.headOrGet(ctx, q)
 		switch _, aboutReferrers := q.Subject(); {
 		case err == nil && !oci.IsSchema1(doc.MediaType):
@@ -44,7 +45,9 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 		case q.Kind == Tag && oci.IsGone(err) && !oci.AcceptsAll(q.Accept):
 			// Registries also say so if they have the tag only in a format that the client does not take.
 			q := q
-			q.Accept, q.Head, q.Final404 = oci.AcceptAll, true, true
+			q.Accept = oci.AcceptAll
+			q.Head = true
+			q.Final404 = true
 			_, _ = r.ask(ctx, q)
 		default:
 			r.refused(ctx, q.Auth, q.Name, err)
@@ -71,7 +74,8 @@ func (r *Resolver) recheckPublic(ctx context.Context, q Query, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	again := headOf(anonymous, q.Name, q.by)
-	again.Final404, again.background = q.Final404, true
+	again.Final404 = q.Final404
+	again.background = true
 	if _, err := r.ask(ctx, again); isSilence(err) {
 		r.doubts.Add(q.Name, struct{}{})
 	}
@@ -180,11 +184,13 @@ func (r *Resolver) content(ctx context.Context, q Query, head Document) (Documen
 		if r.Limited(q.Name) {
 			want.Authorization = q.Auth
 		}
-		if doc, ok = r.fromMesh(ctx, want, head.MediaType); ok {
+		doc, ok = r.fromMesh(ctx, want, head.MediaType)
+		if ok {
 			r.keep(c, doc)
 		}
 	}
-	doc.askedAt, doc.Warnings = head.askedAt, head.Warnings
+	doc.askedAt = head.askedAt
+	doc.Warnings = head.Warnings
 	return doc, ok
 }
 
@@ -228,7 +234,8 @@ func (r *Resolver) send(ctx context.Context, q Query, noneMatch digest.Digest) (
 		Ref: q.Ref, Method: q.method(), Path: "manifests/" + q.Reference(), Header: h, Authorization: q.Auth, Final404: q.Final404, Final429: q.LoginNext,
 		Runtime: q.Runtime, Background: q.background, Decision: q.decision,
 	})
-	if err = r.classify(ctx, q.Auth, q.Name, err); err != nil {
+	err = r.classify(ctx, q.Auth, q.Name, err)
+	if err != nil {
 		return nil, fmt.Errorf("%s manifest %s of %s: %w", strings.ToLower(q.method()), q.Reference(), q.Ref, err)
 	}
 	if !oci.IsHTML(resp.Header) {

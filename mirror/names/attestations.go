@@ -49,7 +49,9 @@ func (r *Resolver) ReferrersForDocker(ctx context.Context, q Query) (List, error
 		return l, err
 	}
 	subject := q
-	subject.Name, subject.Accept, subject.Head = ManifestName(q.Ref, q.Digest), oci.AcceptAll, false
+	subject.Name = ManifestName(q.Ref, q.Digest)
+	subject.Accept = oci.AcceptAll
+	subject.Head = false
 	if _, hidden := r.Manifest(ctx, subject); hidden != nil {
 		return l, err // the registry may respond with a 404 to all requests of this client
 	}
@@ -71,11 +73,14 @@ func lacksAPI(err error) bool {
 // listingByTag answers a query for referrers from the tag that lists them.
 func (r *Resolver) listingByTag(ctx context.Context, q Query) (Listing, error) {
 	q.Name = TagName(q.Ref, oci.ReferrersTag(q.Digest)).For(q.Runtime)
-	q.Accept, q.Head, q.Final404 = oci.AcceptAll, false, true
+	q.Accept = oci.AcceptAll
+	q.Head = false
+	q.Final404 = true
 	doc, err := r.Manifest(ctx, q)
 	l := List{doc.Data, http.Header{"Content-Type": {v1.MediaTypeImageIndex}, "Warning": doc.Warnings}, doc.Basis}
 	if errors.Is(err, oci.ErrNotFound) || oci.IsGone(err) {
-		l.Data, err = []byte(emptyIndex), nil
+		l.Data = []byte(emptyIndex)
+		err = nil
 	}
 	return Listing{l, doc}, err
 }
@@ -133,7 +138,8 @@ func (r *Resolver) learnReferrers(ctx context.Context, attestation oci.Image, pr
 // Of its List, only Data is set.
 func (r *Resolver) recentListing(ctx context.Context, attestation oci.Image) (l Listing, ok bool) {
 	api, tag := r.referrersOf(attestation.Ref, attestation.Digest)
-	if l.Stored, ok = r.recentResponse(ctx, api); ok && l.Stored.missing {
+	l.Stored, ok = r.recentResponse(ctx, api)
+	if ok && l.Stored.missing {
 		l.Stored, ok = r.recentResponse(ctx, tag)
 		l.Data = l.Stored.Data
 		return l, ok

@@ -16,7 +16,8 @@ import (
 
 // bar records a 403.
 func (r *Resolver) bar(auth string, n Name) {
-	scope, now := n.scope(barred), r.clock.now()
+	scope := n.scope(barred)
+	now := r.clock.now()
 	switch {
 	case auth == anonymous:
 		r.ledger.refuseAnonymous(RefusalKey{Key: r.ledger.key(anonymous, scope), Local: true}, now)

@@ -114,11 +114,13 @@ func (r *Resolver) askIfHeld(ctx context.Context, c Caller, d digest.Digest) (Gr
 
 // headBlob sends q with a token that is newer than some time, and records the response.
 func (r *Resolver) headBlob(ctx context.Context, q origin.BlobRequest, tokenSince time.Time) (Grant, error) {
-	n, auth := BlobName(q.Ref, q.Digest), q.Authorization
+	n := BlobName(q.Ref, q.Digest)
+	auth := q.Authorization
 	q.Decision = r.decisionSince(auth, n, tokenSince)
 	at := r.clock.now()
 	size, err := r.registries.HeadBlob(ctx, q)
-	if err = r.classify(ctx, auth, n, err); err != nil {
+	err = r.classify(ctx, auth, n, err)
+	if err != nil {
 		r.refused(ctx, auth, n, err)
 		return Grant{}, fmt.Errorf("head blob %s of %s: %w", q.Digest, q.Ref, err)
 	}
@@ -226,7 +228,10 @@ func inRegistry(n Name) Name {
 
 // forgetSize removes the size from a grant for a blob, because it has turned out to be wrong.
 func (r *Resolver) forgetSize(n Name, g Grant) {
-	r.ledger.change(r.ledger.key(g.holder, n), func(e *entry) { e.size, e.confirmed = -1, false })
+	r.ledger.change(r.ledger.key(g.holder, n), func(e *entry) {
+		e.size = -1
+		e.confirmed = false
+	})
 	r.ledger.refusedAt(g.holder, n) // keeps the order of eviction
 }
 

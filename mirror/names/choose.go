@@ -73,7 +73,8 @@ func choose(stocks []stock, lastGiven bool) int {
 			return i
 		}
 	}
-	best, last := 0, len(stocks)-1
+	best := 0
+	last := len(stocks) - 1
 	for i, s := range stocks {
 		if s.parts > stocks[best].parts {
 			best = i

@@ -59,8 +59,9 @@ func verified(d digest.Digest, mediaType string, data []byte) (Document, bool) {
 // keep stores a copy of a manifest, under its private name unless anybody may read it.
 // Otherwise a client could read it with another registry's grant for the same digest.
 func (r *Resolver) keep(c Caller, doc Document) {
+	doc.Warnings = nil
 	var err error
-	switch doc.Warnings = nil; {
+	switch {
 	case oci.IsSchema1(doc.MediaType):
 		return
 	case c.Auth == anonymous:
@@ -119,7 +120,8 @@ func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, 
 		return doc, ok
 	}
 	doc, ok = r.fromMesh(ctx, fromPeers(n.Ref, n.Digest, -1, private), "")
-	if ok = ok && (n.Model || doc.Size <= r.cfg.ManifestMax); ok && !private {
+	ok = ok && (n.Model || doc.Size <= r.cfg.ManifestMax)
+	if ok && !private {
 		r.keep(Caller{Ref: n.Ref}, doc)
 	}
 	return doc, ok

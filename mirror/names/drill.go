@@ -31,8 +31,12 @@ type Drill struct {
 func (r *Resolver) NewDrill(c Caller) *Drill {
 	c.Ref.Registry = oci.Canonical(c.Ref.Registry)
 	r.coverRestored(c.Ref) // the copy does not know which manifests are still unread
-	away, mesh := newResolver(r.cfg, awayRegistries{r.registries}, r.grants), *r.mesh()
-	away.hub, away.hasher, away.ledger.hasher, away.logOutage = r.hub, r.hasher, r.ledger.hasher, func(string, ...any) {}
+	away := newResolver(r.cfg, awayRegistries{r.registries}, r.grants)
+	away.hub = r.hub
+	away.hasher = r.hasher
+	away.ledger.hasher = r.ledger.hasher
+	away.logOutage = func(string, ...any) {}
+	mesh := *r.mesh()
 	mesh.Witnesses = awayWitnesses{mesh.Witnesses}
 	away.Join(mesh)
 	copyCache(away.ledger.entries, r.ledger.entries)
@@ -66,7 +70,8 @@ func (d *Drill) Manifest(ctx context.Context, i oci.Image) (Document, error) {
 	n := d.away.nameOf(i)
 	doc, err := d.away.inOutage(ctx, Query{Name: n, Auth: d.client.Auth, Accept: oci.AcceptAll}, ErrAway)
 	if err == nil && !doc.missing {
-		if d.add(doc.Basis); n.Kind == Tag { // clients then ask for its digest
+		d.add(doc.Basis)
+		if n.Kind == Tag { // clients then ask for its digest
 			return d.Manifest(ctx, oci.Image{Ref: i.Ref, Digest: doc.Digest})
 		}
 		return doc, nil
@@ -94,7 +99,8 @@ func (d *Drill) modelManifest(ctx context.Context, revision string) (Document, e
 		return Document{}, fmt.Errorf("neither this host nor a trusted node can list the files of the revision %s for this client", revision)
 	}
 	d.add(v.Basis)
-	d.model, d.files = ModelQuery{Caller: d.client, Revision: v.Commit}, make(map[digest.Digest]ModelFile)
+	d.model = ModelQuery{Caller: d.client, Revision: v.Commit}
+	d.files = make(map[digest.Digest]ModelFile)
 	for _, f := range files {
 		d.files[f.Public] = f
 	}
@@ -127,7 +133,8 @@ func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest) []digest.
 func (d *Drill) file(ctx context.Context, f ModelFile) []digest.Digest {
 	d.model.Path = f.Path
 	v, ok := d.away.ViewInOutage(ctx, d.model, ErrAway)
-	switch d.add(v.Basis); {
+	d.add(v.Basis)
+	switch {
 	case !ok:
 		return nil
 	case v.Private:

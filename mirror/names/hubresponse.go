@@ -39,7 +39,8 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 			r.ledger.allow(anonymous, whole, entry{permission: askedAt(resp.At)})
 			r.forgetPrivateList(whole)
 		} else { // a company's hub may mean everybody who has a token
-			resp.Audience, resp.AllFiles = Untold, true
+			resp.Audience = Untold
+			resp.AllFiles = true
 		}
 	case Gated:
 		r.closeGate(n, false)
@@ -59,8 +60,10 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 	}
 	r.ledger.allow(q.Auth, fileName(q.Ref, resp.Commit, q.Path), entry{permission: p})
 
-	m, known := Means(Target{Commit: resp.Commit}, resp.At, resp.Audience == Everybody), r.meaning(whole)
-	m.Digest, m.PublicAt = known.Digest, later(m.PublicAt, known.PublicAt)
+	m := Means(Target{Commit: resp.Commit}, resp.At, resp.Audience == Everybody)
+	known := r.meaning(whole)
+	m.Digest = known.Digest
+	m.PublicAt = later(m.PublicAt, known.PublicAt)
 	r.learn(n, m, func(rec *Record) { rec.asked = resp.At })
 	if n == whole && resp.Audience == Everybody {
 		r.eachRevision(whole, func(branch Name, m Meaning) {
@@ -76,7 +79,8 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 
 // noteHubLogin is noteLogin for a response of the hub.
 func (r *Resolver) noteHubLogin(q ModelQuery, resp HubResponse) {
-	n, whole := q.name(), TagName(q.Ref, resp.Commit)
+	n := q.name()
+	whole := TagName(q.Ref, resp.Commit)
 	r.noteHeld(whole, resp.At)
 	r.noteHeld(n.scope(repository), resp.At)
 	if n != whole { // a permission for the commit would be one for all its files
@@ -122,7 +126,8 @@ const (
 
 // HubRefused records a refusal of the hub, which came as err.
 func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
-	n, part := q.name(), fileName(q.Ref, r.CommitOf(q.Ref, q.Revision), q.Path)
+	n := q.name()
+	part := fileName(q.Ref, r.CommitOf(q.Ref, q.Revision), q.Path)
 	// A node whose address is banned and a node that is served would otherwise take turns for ever.
 	isNews := !oci.IsForbidden(err) || !r.wasJustRefused(q.Auth, n)
 	save := r.beginRefusal(q.Auth, n)
@@ -173,7 +178,11 @@ func (r *Resolver) closeGate(n Name, wasOpen bool) {
 func (r *Resolver) NeedsToken(ref oci.Ref, revision string, calledPublic time.Time) bool {
 	n := TagName(ref, revision)
 	refused := r.ledger.refusedAt(anonymous, n)
-	return r.Limited(n) || age(refused) < PublicTTL && refused.After(calledPublic) && r.meaning(n).PublicAt.IsZero()
+	if r.Limited(n) {
+		return true
+	}
+	justRefused := age(refused) < PublicTTL && refused.After(calledPublic)
+	return justRefused && r.meaning(n).PublicAt.IsZero()
 }
 
 // IsPublicModel reports whether everybody may read all files of a commit, as the hub has said last.

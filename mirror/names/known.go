@@ -32,10 +32,12 @@ func (r *Resolver) Known() (out []Known) {
 	for _, rec := range all {
 		n := rec.Name
 		k := Known{Image: oci.Image{Ref: n.Ref, Tag: n.Tag, Digest: rec.Digest}, Private: r.standing(rec).PublicAt.IsZero()}
-		if n.Kind != Tag && n.Kind != Manifest || rec.Digest == "" || rec.isLost() || listed[k.Image] {
+		exists := rec.Digest != "" && !rec.isLost()
+		if !n.isImage() || !exists || listed[k.Image] {
 			continue
 		}
-		if k.Private && (n.Model || n.Kind == Manifest && pulled[rec.Digest]) {
+		publicElsewhere := n.Kind == Manifest && pulled[rec.Digest]
+		if k.Private && (n.Model || publicElsewhere) {
 			continue
 		}
 		if _, assumed := r.ledger.own(anonymous, n); n.Kind == Manifest && (assumed || r.isLabelled(rec)) {
@@ -44,7 +46,8 @@ func (r *Resolver) Known() (out []Known) {
 		if doc, ok := r.private.Peek(ManifestName(n.Ref, rec.Digest)); ok && k.Private {
 			k.Document = doc.Data
 		}
-		out, listed[k.Image] = append(out, k), true
+		out = append(out, k)
+		listed[k.Image] = true
 	}
 	return out
 }
@@ -57,7 +60,10 @@ func (r *Resolver) isLabelled(rec Record) bool {
 func (r *Resolver) Witnessed() []Record {
 	return slices.DeleteFunc(r.records.all(), func(rec Record) bool {
 		n := rec.Name
-		return n == Name{} || n.Kind == Blob || !r.Vouches(n.Ref) && age(r.standing(rec).At) >= r.cfg.maxAge()
+		if n == (Name{}) || n.Kind == Blob {
+			return true // only tags, manifests and lists with a known name count
+		}
+		return !r.Vouches(n.Ref) && age(r.standing(rec).At) >= r.cfg.maxAge()
 	})
 }
 

@@ -58,7 +58,8 @@ func (r *Resolver) remember(n Name) {
 
 // allowed records the registry's response to a query that was sent at some time.
 func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
-	public, own := q.Auth == anonymous, ManifestName(q.Ref, doc.Digest)
+	public := q.Auth == anonymous
+	own := ManifestName(q.Ref, doc.Digest)
 	if q.decision != nil {
 		r.unbar(q.Auth, q.Name, at)
 	}
@@ -94,7 +95,9 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	m.Narrow = q.Kind == Tag && !oci.AcceptsAll(q.Accept)
 	r.ledger.liftRefusal(q.Auth, q.Name, at)
 	r.learn(q.Name, m, func(rec *Record) {
-		rec.asked, rec.accept, rec.Direct = at, hashOf(q.Accept), rec.Direct || public
+		rec.asked = at
+		rec.accept = hashOf(q.Accept)
+		rec.Direct = rec.Direct || public
 		if m.Narrow {
 			rec.platform = doc.Digest
 		}
@@ -128,7 +131,8 @@ const unknownDigest digest.Digest = "unknown"
 // Pushed records that a tag was pushed through this node, so that no client here gets its former
 // image. d is the new one, or "" if the registry does not tell.
 func (r *Resolver) Pushed(tag Name, d digest.Digest) {
-	if r.pushes.Add(1); tag.Kind != Tag {
+	r.pushes.Add(1)
+	if tag.Kind != Tag {
 		return
 	}
 	m := Meaning{Version: Target{Digest: cmp.Or(d, unknownDigest)}.Version(), At: r.clock.now()}
@@ -162,7 +166,8 @@ func (r *Resolver) meaning(n Name) Meaning { return r.standing(r.records.get(n))
 
 // standing is meaning for a record that is at hand.
 func (r *Resolver) standing(rec Record) Meaning {
-	m, n := rec.Meaning, rec.Name
+	m := rec.Meaning
+	n := rec.Name
 	if n.Kind == Manifest || n.Kind == Blob {
 		if at := r.ledger.raw(anonymous, n).at; !at.IsZero() {
 			m = m.merge(Means(Target{Digest: n.Digest}, at, true))

@@ -226,7 +226,8 @@ func (l *ledger) allow(auth string, n Name, add entry) Grant {
 	g := Grant{holder: auth, entry: l.change(l.key(auth, n), func(e *entry) {
 		e.blocked = e.blocked && !add.at.After(e.refused)
 		newer := !add.at.Before(e.at)
-		if add.size >= 0 && (e.size < 0 || add.confirmed || newer && !e.confirmed) {
+		sizeIsBetter := add.confirmed || newer && !e.confirmed
+		if add.size >= 0 && (e.size < 0 || sizeIsBetter) {
 			e.size = add.size
 		}
 		if add.via != "" && (newer || e.via == "") {

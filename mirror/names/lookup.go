@@ -90,7 +90,9 @@ func (r *Resolver) recheckTag(ctx context.Context, auth string, n Name) (digest.
 }
 
 func (r *Resolver) lookUp(ctx context.Context, i oci.Image, q Query) (doc Document, err error) {
-	switch q.Name, q.Accept = r.nameOf(i), oci.AcceptAll; {
+	q.Name = r.nameOf(i)
+	q.Accept = oci.AcceptAll
+	switch {
 	case !q.Valid():
 		err = fmt.Errorf("%w: %.300q", origin.ErrReference, i)
 	case q.Model:
@@ -126,8 +128,11 @@ func (r *Resolver) Fetching(ctx context.Context, i oci.Image, attestations []dig
 		i.Digest = ""
 	}
 	n := r.nameOf(i)
-	switch m := r.meaning(n); {
-	case !n.Valid(), m.Digest == fetched && age(m.At) < maxTagAge && (private || !m.PublicAt.IsZero()):
+	m := r.meaning(n)
+	justResolved := m.Digest == fetched && age(m.At) < maxTagAge
+	upToDate := justResolved && (private || !m.PublicAt.IsZero())
+	switch {
+	case !n.Valid(), upToDate:
 	case !private && i.Tag != "":
 		if m, ok := r.askWitness(ctx, n, maxTagAge); ok && m.Digest == fetched {
 			r.tell(n)

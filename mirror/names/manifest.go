@@ -97,7 +97,8 @@ func (r *Resolver) resolve(ctx context.Context, q Query) (Document, error) {
 	}, func(ctx context.Context, cause error) (Document, error) { return r.inOutage(ctx, q, cause) })
 	if oci.IsGone(err) && q.Login == "" { // the registry may only hide the image from strangers
 		if vouched, ok := r.vouched(ctx, q, anyVersion, err); ok {
-			doc, err = vouched, nil
+			doc = vouched
+			err = nil
 		}
 	}
 	if doc.missing {
@@ -131,7 +132,8 @@ func (r *Resolver) recent(ctx context.Context, q Query) (Document, bool) {
 // freshCopy returns a manifest that is here, if the caller has a fresh grant for it.
 func (r *Resolver) freshCopy(c Caller, d digest.Digest) (doc Document, ok bool) {
 	if g, fresh := r.ledger.fresh(c.Auth, ManifestName(c.Ref, d)); fresh {
-		if doc, ok = r.local(c, d); ok {
+		doc, ok = r.local(c, d)
+		if ok {
 			r.ledger.cover(c.Auth, c.Ref, doc, g.permission)
 		}
 	}
@@ -178,7 +180,8 @@ func (r *Resolver) relayed(ctx context.Context, q Query) (Document, bool) {
 		r.askWitness(ctx, content, r.cfg.GrantTTL) // that node downloads only what is asked for by digest
 	}
 	doc, ok := r.copyOf(ctx, content, false)
-	if ok = ok && q.accepts(doc); ok {
+	ok = ok && q.accepts(doc)
+	if ok {
 		q.Auth = anonymous
 		r.allowed(q, doc, m.PublicAt)
 	}

@@ -134,7 +134,8 @@ func (r *Resolver) Branches(ref oci.Ref) map[string]string {
 
 // recentView answers a query from responses that are so new that the hub need not be asked.
 func (r *Resolver) recentView(q ModelQuery) (View, bool) {
-	v, ttl := View{Commit: r.CommitOf(q.Ref, q.Revision)}, PublicTTL
+	v := View{Commit: r.CommitOf(q.Ref, q.Revision)}
+	ttl := PublicTTL
 	if v.Commit != q.Revision {
 		if age(r.records.get(q.name()).asked) >= r.cfg.TagTTL || r.ledger.isUnknownTo(q.Auth, q.name()) {
 			return View{}, false
@@ -146,7 +147,8 @@ func (r *Resolver) recentView(q ModelQuery) (View, bool) {
 	one, _ := r.ledger.own(anonymous, part)
 	_, own := r.ledger.fresh(q.Auth, part)
 	v.Private = age(later(all.asked, one.asked)) >= ttl
-	return v, q.by == client && (!v.Private || own && q.Auth != anonymous)
+	tokenMayRead := own && q.Auth != anonymous
+	return v, q.by == client && (!v.Private || tokenMayRead)
 }
 
 // ViewInOutage answers a query that has failed at the hub with cause. It has the sources of
@@ -160,7 +162,8 @@ func (r *Resolver) ViewInOutage(ctx context.Context, q ModelQuery, cause error) 
 }
 
 func (r *Resolver) viewWithoutHub(ctx context.Context, q ModelQuery, login Hash, cause error) (v View, ok bool) {
-	n, outage := q.name(), oci.IsOutage(cause)
+	n := q.name()
+	outage := oci.IsOutage(cause)
 	version := anyVersion
 	if outage {
 		known := r.hasView(q)
@@ -225,11 +228,13 @@ func (r *Resolver) commitInOutage(ctx context.Context, q ModelQuery, cause error
 // lastView is grantFor for models. What the hub has given to the client's token counts as private,
 // because the mesh has got it under its private name.
 func (r *Resolver) lastView(q ModelQuery, m Meaning) (View, bool) {
-	n, v := q.name(), View{Commit: m.Commit, Stale: true}
+	n := q.name()
+	v := View{Commit: m.Commit, Stale: true}
 	if oci.IsCommit(q.Revision) {
 		v.Commit = q.Revision
 	}
-	whole, part := TagName(q.Ref, v.Commit), fileName(q.Ref, v.Commit, q.Path)
+	whole := TagName(q.Ref, v.Commit)
+	part := fileName(q.Ref, v.Commit, q.Path)
 	for _, holder := range []string{q.Auth, anonymous} {
 		if r.hasEnded(holder, n, m) {
 			break
@@ -243,7 +248,8 @@ func (r *Resolver) lastView(q ModelQuery, m Meaning) (View, bool) {
 		if n != whole {
 			at = earlier(at, r.records.get(n).At)
 		}
-		v.Private, v.Until = holder != anonymous, at.Add(r.cfg.staleFor(holder))
+		v.Private = holder != anonymous
+		v.Until = at.Add(r.cfg.staleFor(holder))
 		unknown := r.ledger.isUnknownTo(holder, n) || r.ledger.isUnknownTo(q.Auth, n)
 		if unknown && !m.PublicAt.After(r.ledger.refusalOf(q.Auth, n)) {
 			continue

@@ -27,7 +27,8 @@ func (r *Resolver) WantsList(ref oci.Ref, commit string) bool {
 // SaveList stores the list of a commit's files. The next run and other nodes then find it by the
 // commit and its branches.
 func (r *Resolver) SaveList(ref oci.Ref, commit string) {
-	whole, public := TagName(ref, commit), r.IsPublicModel(ref, commit)
+	whole := TagName(ref, commit)
+	public := r.IsPublicModel(ref, commit)
 	if old, ok := r.local(Caller{Ref: ref}, r.records.get(whole).Digest); ok && !r.hub.Complete(ref, commit) {
 		_, _ = r.hub.AddList(ref, old.Data) // an earlier run may have known more files
 	}

@@ -109,9 +109,17 @@ func (n Name) Valid() bool {
 	case n.Kind == Tag:
 		return oci.ValidTag(n.Tag)
 	}
-	_, err := oci.ParseDigest(n.Digest.String())
-	return err == nil && (n.Kind == Manifest || n.Kind == Blob || n.Kind == Referrers && filterQuery.MatchString(n.Filter))
+	if _, err := oci.ParseDigest(n.Digest.String()); err != nil {
+		return false
+	}
+	if n.Kind == Referrers {
+		return filterQuery.MatchString(n.Filter)
+	}
+	return n.Kind == Manifest || n.Kind == Blob
 }
+
+// isImage reports whether n names an image or a model, by tag or by digest.
+func (n Name) isImage() bool { return n.Kind == Tag || n.Kind == Manifest }
 
 // Subject returns the manifest whose referrers a name is about. Registries without an API for
 // referrers keep them in tags such as sha256-HEX.sig.

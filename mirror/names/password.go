@@ -108,7 +108,7 @@ func (r *Resolver) askOtherRepository(ctx context.Context, auth string, refused 
 	for _, rec := range r.records.all() {
 		image := ManifestName(rec.Name.Ref, rec.Digest)
 		elsewhere := image.Registry == refused.Registry && image.Ref != refused.Ref
-		if !elsewhere || rec.Name.Kind != Tag && rec.Name.Kind != Manifest {
+		if !elsewhere || !rec.Name.isImage() {
 			continue
 		}
 		if _, granted := r.ledger.own(auth, image); granted && r.isMember(auth, image) {

@@ -198,7 +198,8 @@ func (r *Resolver) pinnedAs(p Pin, n Name) (_ Target, ok bool) {
 		if m.At.IsZero() || p.Image.Digest != "" && n.Kind == Tag {
 			return Target{}, false
 		}
-		p.Pinned, p.Manifests = m.Target, []digest.Digest{m.Digest}
+		p.Pinned = m.Target
+		p.Manifests = []digest.Digest{m.Digest}
 	}
 	if n.Kind == Manifest {
 		return Target{Digest: n.Digest}, slices.Contains(p.Manifests, n.Digest)
@@ -210,7 +211,8 @@ func (r *Resolver) pinnedAs(p Pin, n Name) (_ Target, ok bool) {
 			}
 		}
 	}
-	return p.Pinned, n.Kind == Tag && p.Pinned.Digest != "" && (n.Tag == p.Image.Tag || n.Tag == p.Pinned.Commit)
+	namesPin := n.Tag == p.Image.Tag || n.Tag == p.Pinned.Commit
+	return p.Pinned, n.Kind == Tag && p.Pinned.Digest != "" && namesPin
 }
 
 func (r *Resolver) isPinned(n Name) bool {
@@ -231,7 +233,8 @@ func (r *Resolver) savePins(pins []Pin) {
 				if n.isPinned(n.Last) {
 					n.Named = n.Last.At
 				}
-				n.Last, outdated = m, true
+				n.Last = m
+				outdated = true
 			}
 		}
 		if outdated && !pins[i].Kept {

@@ -101,10 +101,11 @@ func (r *Resolver) isPublicBlob(ctx context.Context, n Name, g Grant) bool {
 		return public && !r.confirmed(n, g) && !r.Vouches(n.Ref)
 	case current:
 		return public
-	case g.forRange && (g.stale || r.visible.Contains(imageOf(n, g)) || !r.ledger.refusedAt(anonymous, n).IsZero()):
-		// The reader waits only if the blob may need the credentials now.
+	case g.forRange && r.mayAskInBackground(n, g):
 		renewal := r.renewals.start(imageOf(n, g).Key(), func(ctx context.Context) error { return r.askVisibility(ctx, n, g) })
-		if !public || g.stale || renewal == nil || renewal.silent(ctx, loginRangePatience) {
+		// The reader waits only if the blob was public, and so may have begun to need the credentials.
+		worthWaiting := public && !g.stale && renewal != nil
+		if !worthWaiting || renewal.silent(ctx, loginRangePatience) {
 			return public
 		}
 	default:
@@ -112,6 +113,12 @@ func (r *Resolver) isPublicBlob(ctx context.Context, n Name, g Grant) bool {
 	}
 	public, current = r.lastVisibility(n, g)
 	return public && current
+}
+
+// mayAskInBackground reports whether a range can be served before the registry has said if its blob
+// is public. That is so in an outage, and if the registry has answered that question before.
+func (r *Resolver) mayAskInBackground(n Name, g Grant) bool {
+	return g.stale || r.visible.Contains(imageOf(n, g)) || !r.ledger.refusedAt(anonymous, n).IsZero()
 }
 
 // askVisibility asks the registry for a blob without credentials, and records a clear response.

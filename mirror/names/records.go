@@ -57,7 +57,9 @@ func (m Meaning) merge(other Meaning) Meaning {
 		return m
 	}
 	m.Target = Target{cmp.Or(m.Digest, other.Digest), cmp.Or(m.Commit, other.Commit), m.Missing || other.Missing}
-	m.At, m.PublicAt, m.LostAt = later(m.At, other.At), later(m.PublicAt, other.PublicAt), later(m.LostAt, other.LostAt)
+	m.At = later(m.At, other.At)
+	m.PublicAt = later(m.PublicAt, other.PublicAt)
+	m.LostAt = later(m.LostAt, other.LostAt)
 	m.Narrow = m.Narrow && other.Narrow
 	return m
 }
@@ -146,7 +148,8 @@ func (t *records) lookUp(n Name, key Hash) Record {
 	if !ok {
 		rec, _ = t.cacheOf(n).Get(key)
 	}
-	rec.Name, rec.Key = cmp.Or(n, rec.Name), key
+	rec.Name = cmp.Or(n, rec.Name)
+	rec.Key = key
 	return rec
 }
 
@@ -164,7 +167,8 @@ func (t *records) get(n Name) Record {
 		if plain.At.After(rec.At) {
 			rec = plain
 		}
-		rec.Meaning, rec.Earlier = merged.Meaning, merged.Earlier
+		rec.Meaning = merged.Meaning
+		rec.Earlier = merged.Earlier
 		rec.Given = later(merged.Given, plain.Given)
 	}
 	return rec

@@ -94,9 +94,11 @@ func (r *Resolver) Referrers(ctx context.Context, q Query) (List, error) {
 // askList asks the registry for referrers, and records its response.
 func (r *Resolver) askList(ctx context.Context, q Query) (List, error) {
 	l, err := askOnce(ctx, r, q.caller(), fmt.Sprintln(q.Kind, q.background, q.Digest, q.Filter, q.Runtime, q.Accept), oneQuestion, func(ctx context.Context) (List, error) {
-		q, at := r.withDecision(q), r.clock.now()
+		q := r.withDecision(q)
+		at := r.clock.now()
 		l, err := r.fetchList(ctx, q, "referrers/"+q.Digest.String())
-		switch err = r.classify(ctx, q.Auth, q.Name, err); {
+		err = r.classify(ctx, q.Auth, q.Name, err)
+		switch {
 		case !q.Valid():
 		case err == nil:
 			r.noteList(q, l, at)
@@ -114,16 +116,21 @@ func (r *Resolver) askList(ctx context.Context, q Query) (List, error) {
 // noteList records a list of referrers. If it has changed, the lists with other filters may have
 // too, so the registry is asked for those that this node remembers.
 func (r *Resolver) noteList(q Query, l List, at time.Time) {
-	doc, before := l.saved(), r.records.get(q.Name).Digest
+	doc := l.saved()
+	before := r.records.get(q.Name).Digest
 	r.noteReadable(q.Ref)
 	r.keep(q.caller(), doc)
 	r.allowed(q, doc, at)
-	if doc.Digest == before || before == "" && l.isStorable() && len(oci.Parts(l.Data)) == 0 {
-		return
+	if doc.Digest == before {
+		return // the list has not changed
+	}
+	if before == "" && l.isStorable() && len(oci.Parts(l.Data)) == 0 {
+		return // the first list is empty, so no other list can lack a referrer
 	}
 	for _, rec := range r.records.in(q.Ref) {
 		other := q
-		if other.Filter = rec.Name.Filter; other.Name == rec.Name && at.Sub(rec.At) > time.Second {
+		other.Filter = rec.Name.Filter
+		if other.Name == rec.Name && at.Sub(rec.At) > time.Second {
 			r.renewals.start(r.ledger.key(q.Auth, rec.Name), func(ctx context.Context) error { return r.check(ctx, other, urgent) })
 		}
 	}
@@ -161,7 +168,9 @@ func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
 	missing := oci.IsGone(err) || errors.Is(err, ErrNoReferrers)
 	_, reader := r.ledger.own(q.Auth, subject)
 	_, fresh := r.ledger.fresh(q.Auth, subject)
-	if !missing && (reader || r.isOpen(q.Ref)) || reader && (!fresh || r.records.get(q.Name).Digest != "") {
+	// After a 401 or 403, a caller that could read the subject may have lost that right.
+	mayHaveLostAccess := !missing && (reader || r.isOpen(q.Ref))
+	if mayHaveLostAccess || reader && r.isMissingSuspect(q.Name, fresh) {
 		_, unreadable := r.ask(ctx, headOf(q.Auth, subject, q.by))
 		reader = unreadable == nil
 	}
@@ -181,6 +190,12 @@ func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
 	default:
 		r.refusedAlone(q.Auth, q.Name)
 	}
+}
+
+// isMissingSuspect reports whether a 404 for referrers may be the registry's way to hide them. That
+// is so if the caller's grant for their subject is not fresh, or if there was a list before.
+func (r *Resolver) isMissingSuspect(referrers Name, freshGrant bool) bool {
+	return !freshGrant || r.records.get(referrers).Digest != ""
 }
 
 func (r *Resolver) fetchList(ctx context.Context, q Query, path string) (List, error) {

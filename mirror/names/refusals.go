@@ -197,7 +197,7 @@ func (r *Resolver) otherImages(auth string, refused Name) (images []Name) {
 	parent := ManifestName(refused.Ref, r.ledger.raw(auth, refused).via)
 	for _, rec := range r.records.in(refused.Ref) {
 		image := ManifestName(refused.Ref, rec.Digest)
-		if rec.Name.Kind != Tag && rec.Name.Kind != Manifest || rec.Digest == "" {
+		if !rec.Name.isImage() || rec.Digest == "" {
 			continue
 		}
 		if image != parent && !slices.Contains(images, image) && r.wasReadable(auth, rec, image) {

@@ -72,7 +72,8 @@ func (rs *renewals) start(key Hash, ask func(context.Context) error) *renewal {
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 		rs.running--
-		r.ended, r.err = time.Now(), err
+		r.ended = time.Now()
+		r.err = err
 		close(r.done)
 	})
 	return r

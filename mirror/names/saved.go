@@ -48,7 +48,8 @@ func (r *Resolver) Saved() Saved {
 		}
 		byDigest := n.Kind == Manifest || n.Kind == Blob
 		if g, _ := r.ledger.own(anonymous, n); byDigest {
-			out.Assumed, out.Size = g.assumed, g.size
+			out.Assumed = g.assumed
+			out.Size = g.size
 		}
 		if r.isLabelled(rec) {
 			out.Labelled = rec.Labelled
@@ -61,7 +62,9 @@ func (r *Resolver) Saved() Saved {
 		case slices.ContainsFunc(out.Earlier, func(m Meaning) bool { return !m.PublicAt.IsZero() }):
 			out.Target = Target{}
 		default:
-			out.Name, out.Target, out.Direct = Name{}, Target{}, false
+			out.Name = Name{}
+			out.Target = Target{}
+			out.Direct = false
 		}
 		s.Records = append(s.Records, out)
 	}
@@ -114,7 +117,8 @@ func (r *Resolver) restoreVersion(saved Record) {
 		return
 	}
 	r.learn(n, saved.Meaning, func(rec *Record) {
-		rec.Direct, rec.Labelled = rec.Direct || saved.Direct, later(rec.Labelled, saved.Labelled)
+		rec.Direct = rec.Direct || saved.Direct
+		rec.Labelled = later(rec.Labelled, saved.Labelled)
 		rec.Given = later(rec.Given, saved.Given)
 	})
 	switch p := (permission{at: saved.PublicAt, assumed: saved.Assumed}); {

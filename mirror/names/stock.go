@@ -38,7 +38,8 @@ const (
 // stockOf searches the mesh for the parts of a version of a tag. It fetches only manifests. Clients
 // share the search, and its result for OutageTTL.
 func (r *Resolver) stockOf(ctx context.Context, tag Name, o option) stock {
-	c, question := Caller{Ref: tag.Ref}, fmt.Sprintln("stock", o.Target, o.private, o.onlyConfirmed)
+	c := Caller{Ref: tag.Ref}
+	question := fmt.Sprintln("stock", o.Target, o.private, o.onlyConfirmed)
 	if s, ok := r.stocks.Get(r.questionKey(c, question)); ok && age(s.at) < OutageTTL {
 		return s
 	}

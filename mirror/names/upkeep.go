@@ -108,9 +108,11 @@ func (r *Resolver) due(pinned []pinnedName, refused retries) (due []Name) {
 // askAgain asks the registry about a name without credentials.
 func (r *Resolver) askAgain(ctx context.Context, n Name, pinned []pinnedName) error {
 	err := r.check(ctx, headOf(anonymous, n, ownNode), timely)
-	m, wasPrivate := r.meaning(n), r.doubts.Contains(n)
+	m := r.meaning(n)
+	wasPrivate := r.doubts.Contains(n)
 	for _, p := range pinned {
-		if err != nil || p.pin.Kept || p.Name != n || p.Pinned == (Target{}) {
+		holdsVersion := p.Name == n && !p.pin.Kept && p.Pinned != Target{}
+		if err != nil || !holdsVersion {
 			continue
 		}
 		if p.isPinned(m) {
@@ -122,7 +124,8 @@ func (r *Resolver) askAgain(ctx context.Context, n Name, pinned []pinnedName) er
 			signal(r.upkeepDue) // for its digest
 		}
 	}
-	if err == nil && wasPrivate && !n.Model && n.Kind != Referrers && m.Digest != "" {
+	hasManifest := !n.Model && n.Kind != Referrers && m.Digest != ""
+	if err == nil && wasPrivate && hasManifest {
 		err = r.publish(ctx, ManifestName(n.Ref, m.Digest), 0)
 	}
 	if !isSilence(err) {

@@ -31,7 +31,8 @@ func (rec *Record) add(m Meaning) {
 	for i := 1; i < len(all); i++ { // a deletion of the tag ends all versions before it
 		all[i].LostAt = later(all[i].LostAt, all[i-1].LostAt)
 	}
-	rec.Meaning, rec.Earlier = all[0], all[1:]
+	rec.Meaning = all[0]
+	rec.Earlier = all[1:]
 }
 
 // Versions returns a new slice with all versions of a record, the newest first.
@@ -69,7 +70,8 @@ func fixedName(tag Name, t Target) Name {
 // standingVersions is standing for all versions of a record, the newest first. An earlier version
 // stays public as long as the registry confirms both the tag and the version's fixed name.
 func (r *Resolver) standingVersions(rec Record) []Meaning {
-	n, all := rec.Name, []Meaning{r.standing(rec)}
+	n := rec.Name
+	all := []Meaning{r.standing(rec)}
 	for _, m := range rec.Earlier {
 		fixed := r.meaning(fixedName(n, m.Target))
 		if n.Model && fixed.Digest != "" {
@@ -111,7 +113,8 @@ func (r *Resolver) noteServed(n Name, t Target) {
 	if !n.hasVersions() {
 		return
 	}
-	known, version := r.records.get(n), t.Version()
+	known := r.records.get(n)
+	version := t.Version()
 	for _, m := range known.Versions() {
 		if m.Version == version && m.At.After(known.Given) {
 			r.records.change(n, n.Key(), func(rec *Record) {

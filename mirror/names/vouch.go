@@ -47,7 +47,10 @@ func (r *Resolver) Vouches(ref oci.Ref) bool { return r.vouch.MatchString(ref.St
 // mayVouch reports whether trusted nodes may answer after an error of the registry. A 429 does not
 // count, because clients can provoke it.
 func (r *Resolver) mayVouch(ref oci.Ref, cause error) bool {
-	return r.Vouches(ref) && (oci.IsGone(cause) || isSilence(cause) && !oci.IsLimit(cause))
+	if !r.Vouches(ref) {
+		return false
+	}
+	return oci.IsGone(cause) || isSilence(cause) && !oci.IsLimit(cause)
 }
 
 // mayNeedVouchedCopy reports whether even a fresh permission may not be enough. In an outage, the
@@ -75,10 +78,12 @@ func (r *Resolver) vouched(ctx context.Context, q Query, version Hash, cause err
 	}
 	r.words.Add(content, w)
 	for _, p := range oci.Parts(doc.Data) {
-		w.Digest, w.size = p.Digest, p.Size
+		w.Digest = p.Digest
+		w.size = p.Size
 		r.words.Add(partName(q.Ref, p), w)
 	}
-	doc.Basis, doc.Warnings = w.Basis, []string{`299 - "the registry does not serve this image; a trusted node vouches for it"`}
+	doc.Basis = w.Basis
+	doc.Warnings = []string{`299 - "the registry does not serve this image; a trusted node vouches for it"`}
 	r.logOutage("a trusted node vouches for an image", "ref", q.Ref.String(), "blob", doc.Digest, "peer", w.From, "err", cause)
 	return doc, true
 }
@@ -90,14 +95,16 @@ func (r *Resolver) wordFor(ctx context.Context, auth string, n Name, version Has
 		return word{}, false
 	}
 	w, ok = r.askWord(ctx, n, version, oci.IsGone(cause))
-	for part, depth := n, 0; !ok && depth <= maxNesting; depth++ {
+	part := n
+	for depth := 0; !ok && depth <= maxNesting; depth++ {
 		via := cmp.Or(r.ledger.raw(auth, part).via, r.ledger.raw(anonymous, part).via)
 		if via == "" {
 			break
 		}
 		part = ManifestName(n.Ref, via)
 		w, ok = r.askWord(ctx, part, anyVersion, oci.IsGone(cause))
-		w.Digest, w.size = n.Digest, -1
+		w.Digest = n.Digest
+		w.size = -1
 	}
 	return w, ok
 }
@@ -198,14 +205,23 @@ func (r *Resolver) StillCounts(m Meaning) bool { return !m.isLost() && age(m.At)
 // vouchFor adds this node's word to its report about a name.
 func (r *Resolver) vouchFor(n Name, rep *Report, pins []Pin) {
 	for _, p := range pins {
-		if t, ok := r.pinnedAs(p, n); ok && (rep.At.IsZero() || rep.Version == t.Version() || rep.Digest == t.Digest) {
-			if t.Commit = cmp.Or(t.Commit, rep.Commit); p.Private && !rep.PublicAt.IsZero() {
-				t.Digest = cmp.Or(rep.Digest, t.Digest) // a model that has turned public has another list
-			}
-			rep.Target, rep.Version, rep.Pinned = t, t.Version(), true
-			rep.Private = p.Private
-			break
+		t, ok := r.pinnedAs(p, n)
+		if !ok {
+			continue
 		}
+		knowsOtherVersion := !rep.At.IsZero() && rep.Version != t.Version() && rep.Digest != t.Digest
+		if knowsOtherVersion {
+			continue
+		}
+		t.Commit = cmp.Or(t.Commit, rep.Commit)
+		if p.Private && !rep.PublicAt.IsZero() {
+			t.Digest = cmp.Or(rep.Digest, t.Digest) // a model that has turned public has another list
+		}
+		rep.Target = t
+		rep.Version = t.Version()
+		rep.Pinned = true
+		rep.Private = p.Private
+		break
 	}
 	rep.Vouched = rep.Pinned || !r.isImageLost(n, rep.Target)
 	if r.isOnlyForLogins(n, rep.Meaning) && !(rep.Pinned && r.hasPublicCopy(ManifestName(n.Ref, rep.Digest))) {

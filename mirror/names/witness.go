@@ -90,7 +90,8 @@ func (r *Resolver) askWitness(ctx context.Context, n Name, maxAge time.Duration)
 	for _, rep := range r.mesh().Witnesses.Ask(ctx, Question{Name: n, Mode: Current, MaxAge: max(maxAge, 0)}) {
 		r.Adopt(n, rep)
 		m = r.meaning(n)
-		ok = !rep.PublicAt.IsZero() && !m.PublicAt.IsZero() && m.Version == rep.Version && m.Digest != ""
+		public := !rep.PublicAt.IsZero() && !m.PublicAt.IsZero()
+		ok = public && m.Version == rep.Version && m.Digest != ""
 	}
 	return m, ok
 }
@@ -116,7 +117,9 @@ func (r *Resolver) Answer(ctx context.Context, q Question) (Report, error) {
 	rep := r.SharedReport(q.Name)
 	// A node asks for a Current manifest only if it cannot download that manifest itself.
 	download := q.Mode == Current && q.Kind == Manifest && !r.hasPublicCopy(q.Name)
-	if download || q.Mode == Current && (age(rep.PublicAt) > q.MaxAge || rep.Digest == "" && !rep.Missing) {
+	lacksTarget := rep.Digest == "" && !rep.Missing
+	outdated := q.Mode == Current && (age(rep.PublicAt) > q.MaxAge || lacksTarget)
+	if download || outdated {
 		query := headOf(anonymous, q.Name, peer)
 		query.Head = !download
 		query.tokenSince = time.Now().Add(-q.MaxAge)
