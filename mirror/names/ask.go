@@ -34,8 +34,8 @@ var (
 	ErrTryLogin = errors.New("a login may help")
 )
 
-// failures has the recent errors of registries. They spare requests for some seconds, and decide
-// nothing about later outages.
+// failures holds the recent errors of registries. A cached error saves requests for a few seconds.
+// It has no effect on what is served in a later outage.
 type failures struct {
 	denials   *lru.Cache[salted.Hash, denial]
 	outages   *lru.Cache[oci.Ref, time.Time]  // when each repository may be asked about again
@@ -62,15 +62,16 @@ func newCalls(grantTTL time.Duration) calls {
 	return calls{origin.NewCalls[salted.Hash, any](), newRenewals(grantTTL)}
 }
 
-// answerOr returns the registry's answer to a question about a repository, which it gets by calling
-// ask. If the registry cannot answer, or needs longer than StalePatience, fallback may return what the
-// registry said before, or what other nodes know. Then stale is true. A slower question runs on in
-// the background, and its answer counts for the next client.
+// answerOr returns the registry's answer to a question about a repository, which it gets by
+// calling ask. If the registry cannot answer, or needs longer than StalePatience, fallback may
+// return what the registry said before, or what other nodes know. Then stale is true. A slow
+// request goes on in the background, and its answer counts for the next client.
 //
-// If fallback has no answer either, the client waits as it would without the mirror: some registries
-// need minutes, for example a cache that has to get the image first. ErrTryLogin from fallback
-// ends the wait, and so may a registry without a connection (ownway.go). If that connection comes while
-// fallback is searching, the context of fallback ends.
+// If fallback has no answer either, the client waits as it would without the mirror: some
+// registries need minutes, for example a cache that has to get the image first. The wait ends
+// early if fallback returns ErrTryLogin. For some clients it also ends if this node cannot connect
+// to the registry (ownway.go). If the connection succeeds after all while fallback is searching,
+// the context of fallback is cancelled.
 func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(context.Context) (V, error), fallback func(context.Context, error) (V, error)) (value V, stale bool, err error) {
 	if r.needsProxy(ctx, c.Ref) {
 		value, err = fallback(ctx, ErrNeedsProxy)
@@ -118,8 +119,8 @@ func answerOr[V any](ctx context.Context, r *Resolver, c Caller, ask func(contex
 	}
 }
 
-// noteFailure lets earlier answers serve at once for a while. A 429 concerns only the caller's own
-// credentials.
+// noteFailure records that the registry has failed. For OutageTTL, clients then get earlier
+// responses without waiting for the registry. A 429 counts only for the caller's own credentials.
 func (r *Resolver) noteFailure(c Caller, cause error) {
 	until := time.Now().Add(OutageTTL)
 	if oci.IsLimit(cause) {
@@ -203,8 +204,9 @@ type denial struct {
 	until time.Time
 }
 
-// cachedDenial returns the registry's recent refusal of a question or its repository, nil if there is
-// none. Once the registry has failed, the rules for outages apply instead.
+// cachedDenial returns the registry's recent refusal of a question or of its whole repository, or
+// nil. It ignores a refusal if the registry has failed since, because then the rules for outages
+// apply.
 func (r *Resolver) cachedDenial(c Caller, question salted.Hash) error {
 	failed, _ := r.failed.Get(c.Ref.Registry)
 	for _, key := range []salted.Hash{r.repositoryKey(c), question} {
@@ -223,8 +225,9 @@ func (r *Resolver) questionKey(c Caller, question string) salted.Hash {
 	return r.hasher.Sum(c.Auth, c.Ref.Encoded().Registry, c.Ref.Repository, question)
 }
 
-// classify returns the error of a request for a name, and notes a rate limit. If something in front
-// of the registry may have sent it, the result is oci.ErrPage, which does not count as a refusal.
+// classify returns the error of a request for a name, and records a rate limit. If a firewall or a
+// sign-in page in front of the registry may have sent the error, classify returns oci.ErrPage,
+// which does not count as a refusal.
 func (r *Resolver) classify(ctx context.Context, auth string, n Name, err error) error {
 	if auth == anonymous {
 		r.NoteLimit(n, err)

@@ -15,8 +15,8 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// meshPatience is how long the mesh may take for a manifest, in addition to a multiple of the time
-// that the registry needs for an answer. A peer may hang.
+// The mesh may take meshPatience to deliver a manifest, plus a multiple of the registry's response
+// time. The limit is needed because a peer may hang.
 const (
 	meshPatience    = 2 * time.Second
 	maxMeshPatience = 15 * time.Second // in all
@@ -43,7 +43,8 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 		case q.optional && isRefusal(err):
 			r.refusedAlone(q.Auth, q.Name)
 		case q.Kind == Tag && oci.IsGone(err) && !oci.AcceptsAll(q.Accept):
-			// Registries also say so if they have the tag only in a format that the client does not take.
+			// A registry also sends a 404 if it has the tag only in a format that the client does
+			// not accept. So ask again, and accept all formats.
 			q := q
 			q.Accept = oci.AcceptAll
 			q.Head = true
@@ -53,7 +54,7 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 			r.refused(ctx, q.Auth, q.Name, err)
 			r.recheckPublic(ctx, q, err)
 			if image := r.contentOf(q.Name); image != q.Name && r.ledger.isUnknownTo(q.Auth, image) {
-				q.Name = image // strangers may have lost the tag, and still have its digest
+				q.Name = image // anonymous clients may have lost the tag, and still have its digest
 				r.recheckPublic(ctx, q, err)
 			}
 		}
@@ -68,7 +69,7 @@ func (r *Resolver) ask(ctx context.Context, q Query) (Document, error) {
 // recheckPublic repeats a query without credentials, if the registry has said that a public name is
 // deleted or blocked. That refusal counts only for the credentials, but is probably meant for all.
 func (r *Resolver) recheckPublic(ctx context.Context, q Query, err error) {
-	if q.Auth == anonymous || !isAboutName(err) || r.meaning(q.Name).PublicAt.IsZero() {
+	if q.Auth == anonymous || !isAboutName(err) || r.newestVersion(q.Name).PublicAt.IsZero() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -77,7 +78,7 @@ func (r *Resolver) recheckPublic(ctx context.Context, q Query, err error) {
 	again.Final404 = q.Final404
 	again.background = true
 	if _, err := r.ask(ctx, again); isSilence(err) {
-		r.doubts.Add(q.Name, struct{}{})
+		r.rechecks.Add(q.Name, struct{}{})
 	}
 }
 
@@ -135,9 +136,10 @@ func (r *Resolver) get(ctx context.Context, q Query) (Document, error) {
 	return r.download(ctx, q, last)
 }
 
-// identify asks the registry by HEAD which manifest the caller may read, unless it has just said
-// so. If it still is last, or the registry does not support HEAD, the result has the manifest's
-// bytes. known is false if the answer lacks the headers that identify a manifest.
+// identify asks the registry by HEAD which manifest the caller may read, unless the caller has a
+// fresh grant for that digest. The result includes the manifest's bytes if the manifest is the
+// same as last, or if the registry does not support HEAD. known is false if the response lacks the
+// headers that identify a manifest.
 func (r *Resolver) identify(ctx context.Context, q Query, last Document) (doc Document, known bool, err error) {
 	if g, fresh := r.ledger.fresh(q.Auth, q.Name); fresh && q.Kind == Manifest && r.mayFetch(q.Name, g) {
 		return Document{Digest: q.Digest, Size: g.size, askedAt: g.asked}, true, nil
@@ -178,7 +180,7 @@ func (r *Resolver) content(ctx context.Context, q Query, head Document) (Documen
 		if c.Auth != anonymous && !r.WantsLogin(q.Ref) && r.askPublic(ctx, ManifestName(q.Ref, head.Digest)) {
 			c = c.Anonymous()
 		}
-		// Without the size, which is wrong in some responses to a HEAD.
+		// Leave out the size, because some registries send a wrong one in response to a HEAD.
 		want := fromAnywhere(c.Ref, head.Digest, -1)
 		want.Authorization = c.Auth
 		if r.Limited(q.Name) {

@@ -119,7 +119,8 @@ func (r *Resolver) listing(ctx context.Context, attestation oci.Image, q Query) 
 	}
 }
 
-// learnReferrers does the work of Fetching for one attestation.
+// learnReferrers looks up one attestation and its referrers for Fetching, so that this node knows
+// them in an outage.
 func (r *Resolver) learnReferrers(ctx context.Context, attestation oci.Image, private bool, auth string) {
 	if !private {
 		if _, ok := r.recentListing(ctx, attestation); ok {
@@ -134,8 +135,8 @@ func (r *Resolver) learnReferrers(ctx context.Context, attestation oci.Image, pr
 	}
 }
 
-// recentListing returns the public list that this node or a trusted one has got within maxTagAge.
-// Of its List, only Data is set.
+// recentListing returns the public list that this node or a trusted node has got within maxTagAge.
+// In the result's List, only Data is set.
 func (r *Resolver) recentListing(ctx context.Context, attestation oci.Image) (l Listing, ok bool) {
 	api, tag := r.referrersOf(attestation.Ref, attestation.Digest)
 	l.Stored, ok = r.recentResponse(ctx, api)
@@ -151,10 +152,10 @@ func (r *Resolver) recentListing(ctx context.Context, attestation oci.Image) (l 
 }
 
 func (r *Resolver) recentResponse(ctx context.Context, n Name) (Document, bool) {
-	if age(r.meaning(n).PublicAt) > maxTagAge {
+	if age(r.newestVersion(n).PublicAt) > maxTagAge {
 		r.askWitness(ctx, n, maxTagAge)
 	}
-	switch m := r.meaning(n); {
+	switch m := r.newestVersion(n); {
 	case age(m.PublicAt) > maxTagAge:
 		return Document{}, false
 	case m.Missing:

@@ -10,9 +10,10 @@ import (
 	"github.com/meshd-project/meshd/mirror/grants"
 )
 
-// A 403 may be meant for this host's address alone, so what the registry says to other nodes cannot
-// lift it. After a 403 the caller is barred from the repository: none of its grants counts. That
-// ends when the registry allows this node something there, or when checkBar gets a 404.
+// A 403 may be meant for this host's address alone, so what the registry says to other nodes
+// cannot lift it. After a 403 the caller is barred from the repository: none of its grants counts.
+// The bar ends when the registry allows this node something in that repository, or when checkBar
+// gets a 404.
 
 // bar records a 403.
 func (r *Resolver) bar(auth string, n Name) {
@@ -29,7 +30,7 @@ func (r *Resolver) bar(auth string, n Name) {
 // barredAt returns when a caller was barred from the repository of n, or zero.
 func (l *ledger) barredAt(auth string, n Name) time.Time { return l.use(auth, n.scope(barred)) }
 
-// unbar lifts a bar that is older than some time.
+// unbar lifts the caller's bar if it is older than at.
 func (r *Resolver) unbar(auth string, n Name, at time.Time) {
 	switch scope := n.scope(barred); {
 	case auth == anonymous:

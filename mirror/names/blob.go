@@ -45,8 +45,9 @@ func (r *Resolver) blobGrant(ctx context.Context, c Caller, d digest.Digest) (Gr
 	return g, err
 }
 
-// HeadBlob asks the registry whether the caller may read a blob, also if it has said so before. The
-// old response serves in an outage. A 404 is final, because a client may be about to push the blob.
+// HeadBlob asks the registry whether the caller may read a blob, even if the caller has a fresh
+// grant. In an outage, the earlier response is used. A 404 is final, because a client may be about
+// to push the blob.
 func (r *Resolver) HeadBlob(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
 	r.coverRestored(c.Ref)
 	return r.askBlobOrStale(ctx, c, d, true)
@@ -64,8 +65,8 @@ func (r *Resolver) askBlobOrStale(ctx context.Context, c Caller, d digest.Digest
 		}
 		if !ok || g.holder == anonymous {
 			// The trusted node may have the blob only under its private name.
-			if vouched, err := r.vouchedBlob(ctx, c.Auth, n, cause); !ok || err == nil && vouched.word.private {
-				return vouched, err
+			if other, err := r.vouchedBlob(ctx, c.Auth, n, cause); !ok || err == nil && other.vouched.private {
+				return other, err
 			}
 		}
 		r.noteStale(n, g)
@@ -74,14 +75,14 @@ func (r *Resolver) askBlobOrStale(ctx context.Context, c Caller, d digest.Digest
 	return g, err
 }
 
-// vouchedBlob returns a grant if everybody may read a blob after an error of the registry, else that
-// error.
+// vouchedBlob returns a grant if a trusted node vouches for a blob after the registry has failed
+// with cause. Otherwise it returns cause.
 func (r *Resolver) vouchedBlob(ctx context.Context, auth string, n Name, cause error) (Grant, error) {
-	w, ok := r.wordFor(ctx, auth, n, anyVersion, cause)
+	vr, ok := r.vouchedReportFor(ctx, auth, n, anyVersion, cause)
 	if !ok {
 		return Grant{}, cause
 	}
-	return Grant{entry: entry{size: w.size}, until: w.Until, word: &w}, nil
+	return Grant{entry: entry{size: vr.size}, until: vr.Until, vouched: &vr}, nil
 }
 
 // renewManifest asks the registry about a manifest that the caller could read before. That renews
@@ -103,8 +104,8 @@ func (r *Resolver) askBlob(ctx context.Context, c Caller, d digest.Digest, final
 	})
 }
 
-// askIfHeld is askBlob for a caller who has a grant, and only needs to hear that the repository has
-// the blob. The token of that grant will do.
+// askIfHeld asks the registry whether the repository has a blob. Unlike askBlob, it is for a
+// caller that has a grant already, so the token behind that grant is new enough.
 func (r *Resolver) askIfHeld(ctx context.Context, c Caller, d digest.Digest) (Grant, error) {
 	return askOnce(ctx, r, c, "held "+d.String(), wholeRepository, func(ctx context.Context) (Grant, error) {
 		r.stats.originAsks.Add(1)
@@ -112,7 +113,7 @@ func (r *Resolver) askIfHeld(ctx context.Context, c Caller, d digest.Digest) (Gr
 	})
 }
 
-// headBlob sends q with a token that is newer than some time, and records the response.
+// headBlob sends q with a token that is newer than tokenSince, and records the response.
 func (r *Resolver) headBlob(ctx context.Context, q origin.BlobRequest, tokenSince time.Time) (Grant, error) {
 	n := BlobName(q.Ref, q.Digest)
 	auth := q.Authorization
@@ -130,11 +131,11 @@ func (r *Resolver) headBlob(ctx context.Context, q origin.BlobRequest, tokenSinc
 	return r.ledger.allow(auth, n, entry{permission: r.permissionBy(q.Decision, at, auth, n), size: max(size, -1), confirmed: true}), nil
 }
 
-// requestFor returns what the mesh is asked for if a caller may read a blob by the grant g. A public
-// blob is fetched without credentials, unless anonymous requests are limited.
+// requestFor returns the request to the mesh for a blob that the grant g lets a caller read. A
+// public blob is fetched without credentials, unless anonymous requests are rate limited.
 func (r *Resolver) requestFor(ctx context.Context, ref oci.Ref, d digest.Digest, g Grant) fetch.Request {
-	if g.word != nil {
-		return fromPeers(ref, d, g.size, g.word.private)
+	if g.vouched != nil {
+		return fromPeers(ref, d, g.size, g.vouched.private)
 	}
 	q := fromAnywhere(ref, d, g.sizeHint())
 	g.stale = g.stale || r.lastFailure(Caller{ref, g.holder}) != nil
@@ -148,9 +149,10 @@ func (r *Resolver) requestFor(ctx context.Context, ref oci.Ref, d digest.Digest,
 	return q
 }
 
-// confirmBlob makes sure that the registry has a private blob in the caller's repository, if g, the
-// caller's grant, only comes from a manifest. Call it when the mesh has begun to deliver the blob: if
-// that comes from the registry, the registry has confirmed it.
+// confirmBlob makes sure that the caller's repository really has a private blob, in case the grant
+// g only comes from a manifest that names it. Call it when the mesh has begun to deliver the blob.
+// If the mesh reads the blob from the registry, that is confirmation enough, and no request is
+// needed.
 func (r *Resolver) confirmBlob(ctx context.Context, c Caller, d digest.Digest, g Grant) error {
 	n := BlobName(c.Ref, d)
 	first := !r.isHeld(n)
@@ -192,8 +194,8 @@ func (r *Resolver) askConfirmation(ctx context.Context, c Caller, n Name, g Gran
 	return err
 }
 
-// ConfirmFetched is confirmBlob for a private blob that a preheat or a pin has fetched. In an
-// outage, it would be too late for the first pull to ask.
+// ConfirmFetched has the registry confirm a private blob that a preheat or a pin has fetched, see
+// confirmBlob. This cannot wait for the first pull, which may come in an outage.
 func (r *Resolver) ConfirmFetched(ctx context.Context, c Caller, d digest.Digest) {
 	g, granted := r.ledger.own(c.Auth, BlobName(c.Ref, d))
 	if c.Auth == anonymous || !granted || r.Away(c.Ref) {
@@ -212,8 +214,8 @@ func (r *Resolver) confirmed(n Name, g Grant) bool {
 	return g.stale && !r.ledger.raw(g.holder, inRegistry(n)).at.IsZero()
 }
 
-// noteGiven records that the registry has given the caller a blob. So the repository has it, and the
-// credentials may read it, whichever repository's manifest names it.
+// noteGiven records that the registry has given the caller a blob. That proves two things: the
+// repository has the blob, and the credentials may read it through a manifest of any repository.
 func (r *Resolver) noteGiven(auth string, n Name) {
 	at := r.clock.now()
 	r.noteHeld(n, at)
@@ -235,9 +237,9 @@ func (r *Resolver) forgetSize(n Name, g Grant) {
 	r.ledger.refusedAt(g.holder, n) // keeps the order of eviction
 }
 
-// MayPrefetch returns what the caller's request for a blob would fetch. ok is false if that takes a
-// question to the registry. A prefetch asks none, because a refusal or an outage would be cached and
-// then hit the caller's own requests.
+// MayPrefetch returns what the caller's request for a blob would fetch. ok is false if the
+// registry would have to be asked first. A prefetch never asks, because a refusal or an outage
+// would be cached and then hit the caller's own requests.
 func (r *Resolver) MayPrefetch(c Caller, d digest.Digest) (w fetch.Request, ok bool) {
 	n := BlobName(c.Ref, d)
 	g, ok := r.ledger.fresh(c.Auth, n)

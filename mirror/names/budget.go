@@ -49,8 +49,9 @@ type budgets struct {
 // pause says when the next check after a 429 may be sent.
 type pause struct {
 	until time.Time
-	// retryAfter is the time that the registry has named. Urgent and earned checks do not wait for
-	// it, because the registry has responded to another node.
+	// retryAfter is the time in the registry's Retry-After header. Urgent and earned checks do not
+	// wait for it, because they follow a response that the registry has just given to another
+	// node.
 	retryAfter time.Time
 }
 
@@ -58,7 +59,8 @@ func (p pause) holds(class priority) bool {
 	return time.Now().Before(p.until) || class > urgent && time.Now().Before(p.retryAfter)
 }
 
-// account is what a registry counts a node's requests for.
+// account is the unit by which a registry limits this node's requests: with credentials or
+// without.
 type account struct {
 	registry  string
 	anonymous bool
@@ -87,7 +89,8 @@ func (b *budgets) spend(a account, p priority, check func() error) error {
 	return err
 }
 
-// take takes a token. After a pause only one check gets one, as a trial whether the limit has ended.
+// take takes a token. After a pause, only one check gets a token. That check is a trial, which
+// shows whether the rate limit has ended.
 func (b *budgets) take(a account, p priority) (ok, trial bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -107,8 +110,8 @@ func (b *budgets) take(a account, p priority) (ok, trial bool) {
 	return p == earned || bucket.Allow(), trial
 }
 
-// check is refresh within the budget. Callers with the same query at the same time share one call and
-// one token, because all hosts of a rollout tell the same news.
+// check calls refresh if the budget allows it. Callers with the same query at the same time share
+// one call and one token, because all hosts of a rollout send the same news.
 func (r *Resolver) check(ctx context.Context, q Query, p priority) error {
 	q.background = true
 	_, err := Share(ctx, r, q.caller(), fmt.Sprintln("check", q.Key(), q.by, p), func(ctx context.Context) (any, error) {

@@ -15,11 +15,13 @@ type option struct {
 	onlyConfirmed bool
 }
 
-// grantCheck reports whether the registry has allowed a version to a client, and whether to its credentials.
+// grantCheck reports whether the registry has allowed a version to a client. private means that it
+// has allowed the version to the client's credentials, and not to everybody.
 type grantCheck func(Meaning) (private, ok bool)
 
 // versionInOutage returns the version of a name that a client gets after an error of the registry.
-// The result itself gives no access: if the client may have no version, it is the newest.
+// The result itself gives no access. If the client may have no version at all, the result is the
+// newest version.
 func (r *Resolver) versionInOutage(ctx context.Context, q Query, cause error, granted grantCheck) Meaning {
 	all := r.candidates(q.Name)
 	if len(all) == 1 {
@@ -28,9 +30,9 @@ func (r *Resolver) versionInOutage(ctx context.Context, q Query, cause error, gr
 	var options []option
 	for _, m := range all {
 		private, ok := granted(m)
-		if w, vouched := r.wordFor(ctx, q.Auth, q.Name, m.Version, cause); vouched && q.by == client {
-			m.Target = w.Target
-			options = append(options, option{Meaning: m, private: private || w.private})
+		if vr, vouched := r.vouchedReportFor(ctx, q.Auth, q.Name, m.Version, cause); vouched && q.by == client {
+			m.Target = vr.Target
+			options = append(options, option{Meaning: m, private: private || vr.private})
 		} else if ok {
 			options = append(options, option{Meaning: m, private: private, onlyConfirmed: !r.SharesGrants()})
 		}
@@ -62,11 +64,13 @@ func (r *Resolver) stocksOf(ctx context.Context, n Name, options []option) []sto
 	return stocks
 }
 
-// choose returns the position of the newest complete version. stocks begins with the newest version.
+// choose returns the position of the newest complete version. stocks begins with the newest
+// version.
 //
-// If none is complete, clients may still need only a part: some files of a model, or the ranges of a
-// lazy pull. Then the version with the most parts wins. lastGiven says that a client of this host was
-// given the last version. That one wins a tie, because the client may still have the rest.
+// If no version is complete, clients may still need only a part: some files of a model, or the
+// ranges of a lazy pull. Then the version with the most parts wins. lastGiven says that a client
+// of this host was given the last version in stocks. That version wins a tie, because the client
+// may still have the rest.
 func choose(stocks []stock, lastGiven bool) int {
 	for _, wanted := range []stockLevel{complete, lacksAttestations} {
 		if i := slices.IndexFunc(stocks, func(s stock) bool { return s.level == wanted }); i >= 0 {

@@ -82,7 +82,7 @@ func (r *Resolver) fromMesh(ctx context.Context, want fetch.Request, mediaType s
 	ctx, cancel := context.WithTimeout(ctx, maxMeshPatience)
 	defer cancel()
 	want.Kind = fetch.Manifest
-	want.From &^= fetch.Seeds // they do not know which digests are those of manifests
+	want.From &^= fetch.Seeds // seeds do not know which digests belong to manifests
 	data, err := r.mesh().Content.Manifest(ctx, want)
 	if err == nil && !oci.Matches(want.Digest, data) {
 		err = oci.ErrCorrupt
@@ -94,12 +94,12 @@ func (r *Resolver) fromMesh(ctx context.Context, want fetch.Request, mediaType s
 	return newDocument(want.Digest, mediaType, data), true
 }
 
-// fromAnywhere returns what the mesh is asked for if the registry has allowed the content.
+// fromAnywhere returns the request to the mesh for content that the registry has allowed.
 func fromAnywhere(ref oci.Ref, d digest.Digest, size int64) fetch.Request {
 	return fetch.Request{Ref: ref, Digest: d, Size: size, From: fetch.Mesh | fetch.Containerd | fetch.Direct}
 }
 
-// fromPeers returns what the mesh is asked for if the registry is not to be asked.
+// fromPeers returns a request to the mesh that never reaches the registry.
 func fromPeers(ref oci.Ref, d digest.Digest, size int64, private bool) fetch.Request {
 	if private {
 		return fetch.Request{Ref: ref, Digest: d, Size: size, Private: true, PublicName: d, From: fetch.Peers | fetch.Seeds}
@@ -107,8 +107,8 @@ func fromPeers(ref oci.Ref, d digest.Digest, size int64, private bool) fetch.Req
 	return fetch.Request{Digest: d, Size: size, From: fetch.Peers | fetch.Seeds}
 }
 
-// copyOf finds a manifest here or at peers, without the registry. Only with private may it be a
-// private copy.
+// copyOf finds a manifest on this node or at peers, without the registry. It returns a private
+// copy only if private is true.
 func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, bool) {
 	if private {
 		if doc, ok := r.privateCopy(n); ok {
@@ -127,8 +127,9 @@ func (r *Resolver) copyOf(ctx context.Context, n Name, private bool) (Document, 
 	return doc, ok
 }
 
-// mayFetch reports whether a grant is enough to get a manifest from the mesh. One to credentials
-// that only comes from an index is not: the index may name private content of another repository.
+// mayFetch reports whether a grant is enough to get a manifest from the mesh. A grant to
+// credentials is not enough if it only comes from an index, because the index may name private
+// content of another repository.
 func (r *Resolver) mayFetch(n Name, g Grant) bool {
 	return g.holder == anonymous || r.confirmed(n, g)
 }

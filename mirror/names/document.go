@@ -27,8 +27,8 @@ type Document struct {
 	missing bool // see Target.Missing
 }
 
-// Basis says why a client gets something although the registry does not give it now. Otherwise it is
-// empty.
+// Basis says why a client gets something that the registry does not give now. It is empty if the
+// registry has given the content.
 type Basis struct {
 	Since   time.Time // when the registry last named it, unless it is named by digest or vouched for
 	Until   time.Time // when that stops serving; zero while it is pinned or kept

@@ -11,10 +11,10 @@ type Audience uint8
 
 // The audiences.
 const (
-	Untold    Audience = iota
-	Everybody          // all files
-	Gated              // everybody gets the lists, and perhaps some files
-	Members            // nobody else gets anything
+	Untold    Audience = iota // the response does not say
+	Everybody                 // everybody may read all files
+	Gated                     // everybody gets the lists, and perhaps some files
+	Members                   // the model is private: anonymous clients get nothing
 )
 
 // HubResponse is what the hub has said in a response to a ModelQuery.
@@ -28,10 +28,11 @@ type HubResponse struct {
 // Now returns the time for a request that is about to be sent.
 func (r *Resolver) Now() time.Time { return r.clock.now() }
 
-// HubAllowed records a response of the hub. Only one about a file spares later questions: the hub
-// lists the files of a gated model for everybody.
+// HubAllowed records a response of the hub. Only a response about a file saves later requests to
+// the hub. A list proves less, because the hub lists the files of a gated model for everybody.
 func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
-	n, whole := q.name(), TagName(q.Ref, resp.Commit)
+	n := q.name()
+	whole := TagName(q.Ref, resp.Commit)
 	r.noteReadable(q.Ref)
 	switch resp.Audience {
 	case Everybody:
@@ -61,7 +62,7 @@ func (r *Resolver) HubAllowed(q ModelQuery, resp HubResponse) {
 	r.ledger.allow(q.Auth, fileName(q.Ref, resp.Commit, q.Path), entry{permission: p})
 
 	m := Means(Target{Commit: resp.Commit}, resp.At, resp.Audience == Everybody)
-	known := r.meaning(whole)
+	known := r.newestVersion(whole)
 	m.Digest = known.Digest
 	m.PublicAt = later(m.PublicAt, known.PublicAt)
 	r.learn(n, m, func(rec *Record) { rec.asked = resp.At })
@@ -86,14 +87,14 @@ func (r *Resolver) noteHubLogin(q ModelQuery, resp HubResponse) {
 	if n != whole { // a permission for the commit would be one for all its files
 		r.noteLogin(q.Auth, n, resp.At)
 	}
-	if resp.Audience == Members || resp.AllFiles && r.isMember(q.Auth, n) {
-		r.addMember(q.Auth, n, resp.At)
+	if resp.Audience == Members || resp.AllFiles && r.hasRepositoryGrant(q.Auth, n) {
+		r.addRepositoryGrant(q.Auth, n, resp.At)
 	}
 	r.tellGrants(q.Auth, r.BranchOf(n))
 }
 
-// BranchOf returns the branch by which a client has just found a commit, or else n. News of both
-// would make a trusted node ask the hub twice.
+// BranchOf returns the branch by which a client has just found the commit n. If there is none, it
+// returns n. News of both the branch and the commit would make a trusted node ask the hub twice.
 func (r *Resolver) BranchOf(n Name) Name {
 	if commit := n; n.Model && oci.IsCommit(n.Tag) {
 		r.eachRevision(commit, func(branch Name, m Meaning) {
@@ -128,7 +129,8 @@ const (
 func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
 	n := q.name()
 	part := fileName(q.Ref, r.CommitOf(q.Ref, q.Revision), q.Path)
-	// A node whose address is banned and a node that is served would otherwise take turns for ever.
+	// A repeated 403 is no news. Otherwise a node whose address is banned and a node that the hub
+	// serves would make each other ask again for ever.
 	isNews := !oci.IsForbidden(err) || !r.wasJustRefused(q.Auth, n)
 	save := r.beginRefusal(q.Auth, n)
 	defer save()
@@ -161,11 +163,12 @@ func (r *Resolver) HubRefused(q ModelQuery, kind Refusal, err error) {
 // wasJustRefused reports whether the hub's last response about a revision was a recent refusal.
 func (r *Resolver) wasJustRefused(auth string, n Name) bool {
 	refused := r.ledger.refusedAt(auth, n)
-	return age(refused) < maxTagAge && refused.After(r.meaning(n).At)
+	return age(refused) < maxTagAge && refused.After(r.newestVersion(n).At)
 }
 
-// closeGate records that not all files of a model are for everybody. If they were, or if the
-// refused file was, the rules have changed, and no earlier permission to anonymous clients counts.
+// closeGate records that some files of a model are not public. If the whole model or the refused
+// file was public before (wasOpen), the model's rules have changed. Then no earlier permission to
+// anonymous clients counts.
 func (r *Resolver) closeGate(n Name, wasOpen bool) {
 	if wasOpen || r.isOpen(n.Ref) {
 		r.refuse(anonymous, n.scope(repository))
@@ -173,8 +176,8 @@ func (r *Resolver) closeGate(n Name, wasOpen bool) {
 	r.refuse(anonymous, n.scope(gate))
 }
 
-// NeedsToken reports whether the hub has just limited anonymous requests, or has refused them a revision
-// since it last called that public.
+// NeedsToken reports whether a request needs a token. That is so if the hub has just rate limited
+// anonymous requests, or has refused them the revision after the time calledPublic.
 func (r *Resolver) NeedsToken(ref oci.Ref, revision string, calledPublic time.Time) bool {
 	n := TagName(ref, revision)
 	refused := r.ledger.refusedAt(anonymous, n)
@@ -182,10 +185,10 @@ func (r *Resolver) NeedsToken(ref oci.Ref, revision string, calledPublic time.Ti
 		return true
 	}
 	justRefused := age(refused) < PublicTTL && refused.After(calledPublic)
-	return justRefused && r.meaning(n).PublicAt.IsZero()
+	return justRefused && r.newestVersion(n).PublicAt.IsZero()
 }
 
 // IsPublicModel reports whether everybody may read all files of a commit, as the hub has said last.
 func (r *Resolver) IsPublicModel(ref oci.Ref, commit string) bool {
-	return age(r.meaning(TagName(ref, commit)).PublicAt) < max(r.cfg.StaleTTL, PublicTTL)
+	return age(r.newestVersion(TagName(ref, commit)).PublicAt) < max(r.cfg.StaleTTL, PublicTTL)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Registries is the way to the registries. Like all interfaces of this package, it has to be safe
-// for concurrent use. origin.Client describes the methods.
+// Registries sends requests to the registries. Like all interfaces of this package, it has to be
+// safe for concurrent use. origin.Client describes the methods.
 type Registries interface {
 	Do(context.Context, origin.Request) (*http.Response, error)
 	HeadBlob(context.Context, origin.BlobRequest) (size int64, err error)
@@ -31,7 +31,7 @@ type Registries interface {
 	Authorization(ctx context.Context, registry string) (string, error)
 }
 
-// Mesh is what a complete node adds to the registries. Each field may be nil.
+// Mesh has the sources that a complete node has besides the registries. Each field may be nil.
 type Mesh struct {
 	Disk      Disk
 	Content   Content
@@ -59,8 +59,8 @@ type Disk interface {
 type Content interface {
 	// AnyConnected waits until this node has looked for other nodes, and reports whether there are any.
 	AnyConnected(ctx context.Context) bool
-	// Manifest returns a manifest from this disk or a peer, else from the registry, which one node
-	// asks for all. The resolver verifies the digest.
+	// Manifest returns a manifest from this disk or a peer. If no node has it, one node reads it
+	// from the registry for all. The resolver verifies the digest.
 	Manifest(ctx context.Context, w fetch.Request) ([]byte, error)
 	// Publish gives a private blob on this disk its public name, if the registry gives it to
 	// anonymous requests. It does nothing if the blob is not here.
@@ -69,7 +69,8 @@ type Content interface {
 
 // Inventory tells which blobs and manifests the mesh has completely. It fetches nothing.
 type Inventory interface {
-	// PrivateName returns the name in the mesh of a private copy. That of a public copy is its digest.
+	// PrivateName returns the name of a private copy in the mesh. A public copy is named by its
+	// digest.
 	PrivateName(ref oci.Ref, d digest.Digest) digest.Digest
 	// IsHere reports whether this node has a blob.
 	IsHere(name digest.Digest) bool
@@ -78,12 +79,14 @@ type Inventory interface {
 	Count(ctx context.Context, blobs [][]digest.Digest) int
 }
 
-// Witnesses are the nodes that the operator trusts with what a registry has said. This node may be
-// among them.
+// Witnesses are the trusted nodes: this node believes them when they report what a registry has
+// said. This node may be among them.
 type Witnesses interface {
-	// Ask puts a question for Resolver.Answer to them, and returns the reports of those that respond.
+	// Ask sends a question to the trusted nodes, which pass it to Resolver.Answer. It returns the
+	// reports of those that respond.
 	Ask(ctx context.Context, q Question) []Report
-	// Tell has some of them call Resolver.Hear for a name, now or when they can. It does not wait.
+	// Tell sends news of a name to some trusted nodes, now or when they can be reached. They pass
+	// it to Resolver.Hear. Tell does not wait.
 	Tell(n Name)
 	// TellGrants is Tell for Resolver.HearGrants. n may be a scope, which is not Valid.
 	TellGrants(n Name, login Hash, refused bool)

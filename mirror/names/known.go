@@ -24,14 +24,14 @@ func (r *Resolver) Known() (out []Known) {
 	all := r.records.all()
 	pulled := make(map[digest.Digest]bool) // a label does not rename what anonymous clients have got
 	for _, rec := range all {
-		if rec.Name.Kind == Manifest && !r.standing(rec).PublicAt.IsZero() {
+		if rec.Name.Kind == Manifest && !r.newestVersionOf(rec).PublicAt.IsZero() {
 			pulled[rec.Digest] = true
 		}
 	}
 	listed := make(map[oci.Image]bool) // several runtimes may have the same response
 	for _, rec := range all {
 		n := rec.Name
-		k := Known{Image: oci.Image{Ref: n.Ref, Tag: n.Tag, Digest: rec.Digest}, Private: r.standing(rec).PublicAt.IsZero()}
+		k := Known{Image: oci.Image{Ref: n.Ref, Tag: n.Tag, Digest: rec.Digest}, Private: r.newestVersionOf(rec).PublicAt.IsZero()}
 		exists := rec.Digest != "" && !rec.isLost()
 		if !n.isImage() || !exists || listed[k.Image] {
 			continue
@@ -56,14 +56,14 @@ func (r *Resolver) isLabelled(rec Record) bool {
 	return !rec.Labelled.IsZero() && rec.Labelled.After(r.ledger.refusedAt(anonymous, rec.Name))
 }
 
-// Witnessed returns the records about which other nodes may want to ask this one in an outage.
+// Witnessed returns the records that other nodes may ask this node about in an outage.
 func (r *Resolver) Witnessed() []Record {
 	return slices.DeleteFunc(r.records.all(), func(rec Record) bool {
 		n := rec.Name
 		if n == (Name{}) || n.Kind == Blob {
 			return true // only tags, manifests and lists with a known name count
 		}
-		return !r.Vouches(n.Ref) && age(r.standing(rec).At) >= r.cfg.maxAge()
+		return !r.Vouches(n.Ref) && age(r.newestVersionOf(rec).At) >= r.cfg.maxAge()
 	})
 }
 
@@ -72,7 +72,7 @@ func (r *Resolver) Witnessed() []Record {
 func (r *Resolver) PulledTags() []Record {
 	return slices.DeleteFunc(r.Witnessed(), func(rec Record) bool {
 		isImageTag := rec.Name.hasVersions() && !rec.Name.Model
-		isShared := !r.standing(rec).PublicAt.IsZero() && !rec.Narrow
+		isShared := !r.newestVersionOf(rec).PublicAt.IsZero() && !rec.Narrow
 		return !isImageTag || !isShared || rec.Given.IsZero()
 	})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/meshd-project/meshd/mirror/grants"
 )
 
-// learn merges a response into the record of a name. If the response is the newest version, also
-// may change the rest of the record.
+// learn merges a response into the record of a name. If the response has the newest version, learn
+// then calls the function also, if that is not nil, to change the rest of the record.
 func (r *Resolver) learn(n Name, m Meaning, also func(*Record)) {
 	r.records.change(n, n.Key(), func(rec *Record) {
 		before := *rec
@@ -56,7 +56,7 @@ func (r *Resolver) remember(n Name) {
 	r.learn(n, Means(Target{Digest: n.Digest}, time.Time{}, false), nil)
 }
 
-// allowed records the registry's response to a query that was sent at some time.
+// allowed records that the registry has answered a query with doc. at is when the query was sent.
 func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	public := q.Auth == anonymous
 	own := ManifestName(q.Ref, doc.Digest)
@@ -79,7 +79,7 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 		r.ledger.save(q.Auth, q.scope(unchecked), grants.Entry{Allowed: p.at})
 		r.ledger.save(q.Auth, q.scope(registry), grants.Entry{Allowed: p.at})
 		defer func() { // both need the new record
-			r.checkMember(q, p.at)
+			r.checkRepositoryGrant(q, p.at)
 			r.tellGrants(q.Auth, q.Name)
 		}()
 	}
@@ -104,7 +104,7 @@ func (r *Resolver) allowed(q Query, doc Document, at time.Time) {
 	})
 }
 
-// contentOf returns the name for which a caller needs a grant to get what n meant last.
+// contentOf returns the name for which a caller needs a grant to get the newest version of n.
 func (r *Resolver) contentOf(n Name) Name {
 	if n.Kind != Tag && n.Kind != Referrers {
 		return n
@@ -129,7 +129,7 @@ func contentName(n Name, t Target) Name {
 const unknownDigest digest.Digest = "unknown"
 
 // Pushed records that a tag was pushed through this node, so that no client here gets its former
-// image. d is the new one, or "" if the registry does not tell.
+// image. d is the digest of the new image, or "" if the registry has not sent it.
 func (r *Resolver) Pushed(tag Name, d digest.Digest) {
 	r.pushes.Add(1)
 	if tag.Kind != Tag {
@@ -161,11 +161,12 @@ func (r *Resolver) Label(ref oci.Ref, d digest.Digest) {
 	r.learn(ManifestName(ref, d), Means(Target{Digest: d}, time.Time{}, false), func(rec *Record) { rec.Labelled = r.clock.now() })
 }
 
-// meaning returns what a name means. PublicAt is zero if a refusal has come since.
-func (r *Resolver) meaning(n Name) Meaning { return r.standing(r.records.get(n)) }
+// newestVersion returns the newest known version of a name. Its PublicAt is zero if the registry
+// has refused the name to anonymous clients since.
+func (r *Resolver) newestVersion(n Name) Meaning { return r.newestVersionOf(r.records.get(n)) }
 
-// standing is meaning for a record that is at hand.
-func (r *Resolver) standing(rec Record) Meaning {
+// newestVersionOf is newestVersion for a record that the caller already has.
+func (r *Resolver) newestVersionOf(rec Record) Meaning {
 	m := rec.Meaning
 	n := rec.Name
 	if n.Kind == Manifest || n.Kind == Blob {

@@ -15,12 +15,17 @@ import (
 
 // permission says when a caller was last allowed to read something.
 type permission struct {
-	at      time.Time // by the registry, as this node or a trusted one has heard
-	asked   time.Time // the same, if it may spare a question while the registry responds
-	assumed time.Time // by nobody: the registry was away, and the mesh had a public copy
+	// at is when the registry last allowed it, to this node or to a trusted node.
+	at time.Time
+	// asked is like at, but only for a response that can make a grant fresh.
+	asked time.Time
+	// assumed is when this node took the content for public, because the registry was down and the
+	// mesh had a public copy.
+	assumed time.Time
 }
 
-// askedAt returns the permission in the response to a request that was sent at some time.
+// askedAt returns the permission that the registry has given to a request that was sent at this
+// time.
 func askedAt(at time.Time) permission { return permission{at: at, asked: at} }
 
 // entry is what the registry has said to one caller about one name.
@@ -43,14 +48,17 @@ type Grant struct {
 	until    time.Time // when it stops serving in an outage; zero for a pinned image
 	stale    bool      // it serves because the registry does not respond
 	forRange bool      // it is a result of AllowRange
-	member   bool      // the registry has given the content only to others, see members.go
-	word     *word     // set if a trusted node has given it, and not the registry
+	// ofRepository means that the grant follows from a repository grant. The registry has given this
+	// content only to other credentials (repositorygrants.go).
+	ofRepository bool
+	vouched      *vouchedReport // set if the grant comes from a trusted node, and not from the registry
 }
 
 // Size returns the size of the content in bytes, or -1.
 func (g Grant) Size() int64 { return g.size }
 
-// maxPage is the length up to which the response to a HEAD of a blob may be that of an error page.
+// maxPage is the size of the largest error page that we expect. If a HEAD for a blob returns no
+// more than this length, it may be the length of such a page.
 const maxPage = 64 << 10
 
 // sizeHint returns the size to tell the mesh, or -1.
@@ -69,13 +77,15 @@ func (g Grant) sizeHint() int64 {
 type ledger struct {
 	cfg    *Config
 	hasher salted.Hasher
-	// logins has the registry's own responses to credentials again, with those of earlier runs and
-	// other nodes. Reading an entry merges the two. What only logins has never makes a grant fresh.
+	// logins has a second copy of the registry's own responses to credentials, together with those
+	// of earlier runs and of other nodes. The method read merges logins and entries. A permission
+	// that is only in logins never makes a grant fresh.
 	logins *grants.Store
 
 	mu      sync.Mutex // held to change an entry
 	entries *lru.Cache[Hash, entry]
-	// refusals has the refusals to anonymous clients again, for the next run.
+	// refusals has a second copy of the refusals to anonymous clients, which is saved for the next
+	// run.
 	refusals *lru.Cache[RefusalKey, time.Time]
 }
 
@@ -215,8 +225,8 @@ func (l *ledger) stale(auth string, n Name) (Grant, bool) {
 	return g, ok
 }
 
-// allow records a permission. A size that came with the registry's own response counts more than
-// one that a manifest claims.
+// allow records a permission. A size from the registry's own response replaces a size that a
+// manifest claims.
 func (l *ledger) allow(auth string, n Name, add entry) Grant {
 	if add.via == "" {
 		l.save(auth, n, grants.Entry{Allowed: add.at})
@@ -242,7 +252,8 @@ func (l *ledger) allow(auth string, n Name, add entry) Grant {
 	return g
 }
 
-// liftRefusal records a permission for a name that needs no entry unless it was refused before.
+// liftRefusal records a permission for a name only if that name was refused before. Otherwise the
+// name needs no entry.
 func (l *ledger) liftRefusal(auth string, n Name, at time.Time) {
 	if l.isUnknownTo(auth, n) {
 		l.allow(auth, n, entry{permission: permission{at: at}, size: -1})
@@ -267,7 +278,8 @@ func (l *ledger) refuse(auth string, n Name, at time.Time) {
 	}
 }
 
-// refusalAt returns a refusal of credentials. A local one does not count for other hosts.
+// refusalAt returns the entry for a refusal of credentials. A local refusal does not count for
+// other hosts.
 func refusalAt(at time.Time, local bool) grants.Entry {
 	if local {
 		return grants.Entry{RefusedHere: at}

@@ -64,8 +64,8 @@ func TestPinnedRecordIsNotEvicted(t *testing.T) {
 	for i := range 10 {
 		r.learn(TagName(app, fmt.Sprint(i)), Means(Target{Digest: "image"}, time.Now(), true), nil)
 	}
-	if n := len(r.records.all()); n != 5 || r.meaning(pinned).Digest != "image" {
-		t.Errorf("%d records, the pinned one: %+v", n, r.meaning(pinned))
+	if n := len(r.records.all()); n != 5 || r.newestVersion(pinned).Digest != "image" {
+		t.Errorf("%d records, the pinned one: %+v", n, r.newestVersion(pinned))
 	}
 }
 

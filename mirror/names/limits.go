@@ -11,8 +11,9 @@ import (
 // limitTTL is how long credentials are used at once after a 429 to an anonymous request.
 const limitTTL = time.Minute
 
-// limitOf returns towards which limit a request counts. Docker Hub limits only requests for
-// manifests. The layers of a public image then stay public, although its manifest needs credentials.
+// limitOf returns the key of the rate limit that a request counts towards. Blobs have their own
+// key, because Docker Hub limits only requests for manifests. The layers of a public image then
+// stay public, although its manifest needs credentials.
 func limitOf(n Name) Name {
 	if n.Kind == Blob {
 		return n.scope(Blob)
@@ -33,16 +34,17 @@ func (r *Resolver) Limited(n Name) bool {
 	return age(at) < limitTTL
 }
 
-// LoginMayHelp reports whether a request that has failed with err without credentials may succeed
-// with them, although the registry has not asked for any. Credentials have a limit of their own, and
-// in an outage they have their earlier grants, perhaps on other nodes.
+// LoginMayHelp reports whether an anonymous request that has failed with err may succeed with
+// credentials, although the registry has not asked for any. Credentials have a rate limit of their
+// own. In an outage they may have earlier grants, here or on other nodes.
 func (r *Resolver) LoginMayHelp(ref oci.Ref, err error) bool {
 	mayHaveGrant := r.SharesGrants() || age(r.lastLogin(Name{Ref: ref})) < r.cfg.StalePrivateTTL
 	return oci.IsLimit(err) || isSilence(err) && mayHaveGrant
 }
 
-// LoginWorked reports whether a client's credentials are to be sent at once: the registry has given
-// the same content to them, and not to anonymous clients since.
+// LoginWorked reports whether a client's credentials should be sent without an anonymous attempt.
+// That is so if the registry has given the same content to them, and has not given it to anonymous
+// clients since.
 func (r *Resolver) LoginWorked(ctx context.Context, auth string, n Name) bool {
 	if n.Kind == Referrers {
 		n, _ = n.Subject()
@@ -51,7 +53,7 @@ func (r *Resolver) LoginWorked(ctx context.Context, auth string, n Name) bool {
 	if !ok && n.Kind == Blob {
 		return r.mayResume(ctx, auth, n)
 	}
-	return ok && (n.Kind != Tag || g.at.After(r.meaning(n).PublicAt))
+	return ok && (n.Kind != Tag || g.at.After(r.newestVersion(n).PublicAt))
 }
 
 // mayResume reports whether a caller could read a private blob before the node restarted. A pull

@@ -10,7 +10,8 @@ import (
 
 // This file connects the resolver with the store of grants, which outlasts a restart.
 
-// How long a client waits for the slow hash of its credentials, which may queue behind made-up ones.
+// These timeouts say how long a client waits for the slow hash of its credentials. The hash may
+// have to queue behind those of made-up credentials.
 const (
 	downloadHashTimeout = 250 * time.Millisecond // while its blob is downloading anyway
 	optionalHashTimeout = 500 * time.Millisecond // if its request may succeed without the hash
@@ -25,7 +26,7 @@ func loginFor(auth string, n Name) grants.Login {
 // accessKey is Key for permissions and refusals, which count for every runtime.
 func (n Name) accessKey() Hash { return n.For(hostmirrors.NoRuntime).Key() }
 
-// claimLogin makes the ledger know what earlier runs have saved of some credentials. It returns
+// claimLogin loads into the ledger what earlier runs have saved about some credentials. It returns
 // their hash for a Question, or zero if grants are not shared. ok is false after a timeout.
 func (r *Resolver) claimLogin(ctx context.Context, auth string, n Name, timeout time.Duration) (login Hash, ok bool) {
 	if auth == anonymous {
@@ -41,8 +42,8 @@ func (r *Resolver) claimLogin(ctx context.Context, auth string, n Name, timeout 
 	return login, ctx.Err() == nil
 }
 
-// withLogin calls serve with the result of claimLogin. If that takes long, serve first tries without
-// it, because the content may be public.
+// withLogin calls serve with the result of claimLogin. If the hash takes long, serve first tries
+// without it, because the content may be public.
 func (r *Resolver) withLogin(ctx context.Context, auth string, n Name, serve func(login Hash) bool) {
 	login, claimed := r.claimLogin(ctx, auth, n, optionalHashTimeout)
 	served := serve(login)
@@ -55,8 +56,9 @@ func (r *Resolver) withLogin(ctx context.Context, auth string, n Name, serve fun
 	}
 }
 
-// beginRefusal is called before the refusal of a name is recorded, because its reach depends on
-// the saved permissions. Call save before the client hears of the refusal.
+// beginRefusal loads the saved permissions of some credentials, because they decide how far a
+// refusal reaches. Call it before the refusal of a name is recorded, and call save before the
+// client gets the refusal.
 func (r *Resolver) beginRefusal(auth string, n Name) (save func()) {
 	if auth == anonymous {
 		return func() {}
@@ -97,7 +99,7 @@ func (r *Resolver) lastLogin(n Name) time.Time {
 func (r *Resolver) noteBlobRead(auth string, n Name, at time.Time) {
 	r.ledger.save(auth, n, grants.Entry{Allowed: at})
 	if r.strangers.Contains(n) { // the node may only just have learnt that the image is private
-		r.noteMember(auth, n, at)
+		r.noteRepositoryGrant(auth, n, at)
 	}
 	r.tellGrants(auth, n)
 }

@@ -29,7 +29,7 @@ func (r *Resolver) Listed(ref oci.Ref) bool {
 	return !ref.Model && r.cfg.Allowed != nil && r.cfg.Allowed(oci.Canonical(ref.Registry))
 }
 
-// Authorization returns the header with the operator's own credentials, "" if there are none.
+// Authorization returns the header with the operator's own credentials, or "" if there are none.
 func (r *Resolver) Authorization(ctx context.Context, ref oci.Ref) (string, error) {
 	if ref.Model && r.hub != nil {
 		return r.hub.Authorization()
@@ -37,8 +37,9 @@ func (r *Resolver) Authorization(ctx context.Context, ref oci.Ref) (string, erro
 	return r.registries.Authorization(ctx, ref.Registry)
 }
 
-// nameOf returns the name by which this node itself asks for an image. With both a tag and a
-// digest, the digest counts. Only the hub knows no digests.
+// nameOf returns the name by which this node itself asks for an image. If the image has both a tag
+// and a digest, the digest counts. A model is always named by its tag, because the hub knows no
+// digests.
 func (r *Resolver) nameOf(i oci.Image) Name {
 	i.Registry = oci.Canonical(i.Registry)
 	switch {
@@ -56,19 +57,19 @@ func (r *Resolver) Lookup(ctx context.Context, i oci.Image, auth string) (Docume
 	return r.lookUp(ctx, i, Query{Auth: auth, by: ownNode, now: i.Digest == ""})
 }
 
-// Digest returns the digest that a tag names. Unless now is true, that may be a trusted node's
-// response and some minutes old, so that a registry gets few questions about a kept image.
+// Digest returns the digest that a tag names. Unless now is true, the result may come from a
+// trusted node and be some minutes old. So a registry gets few requests about a kept image.
 func (r *Resolver) Digest(ctx context.Context, i oci.Image, auth string, now bool) (digest.Digest, error) {
 	switch n := r.nameOf(i); {
 	case !now:
 		if m, ok := r.askWitness(ctx, n, maxTagAge); ok {
 			return m.Digest, nil
 		}
-		if _, known := r.grantFor(auth, n, r.meaning(n)); known && !n.Model {
+		if _, known := r.grantFor(auth, n, r.newestVersion(n)); known && !n.Model {
 			return r.recheckTag(ctx, auth, n)
 		}
 	case r.cfg.TagShare > 0:
-		r.askWitness(ctx, n, 0) // or the runtime might get an older response from that node
+		r.askWitness(ctx, n, 0) // Refresh the trusted node too, or the runtime might get an older response from it.
 	}
 	doc, err := r.lookUp(ctx, i, Query{Auth: auth, Head: true, Final404: true, by: ownNode, now: now})
 	return doc.Digest, err
@@ -86,7 +87,7 @@ func (r *Resolver) recheckTag(ctx context.Context, auth string, n Name) (digest.
 	if err != nil && !isSilence(err) {
 		return "", err
 	}
-	return r.meaning(n).Digest, nil
+	return r.newestVersion(n).Digest, nil
 }
 
 func (r *Resolver) lookUp(ctx context.Context, i oci.Image, q Query) (doc Document, err error) {
@@ -113,22 +114,23 @@ func (r *Resolver) Public(ctx context.Context, i oci.Image, auth string, manifes
 	if i.Model {
 		return r.hub.IsPublicLayer(i.Ref, blob)
 	}
-	if !r.askPublic(ctx, n) || r.meaning(n).Digest != manifest {
+	if !r.askPublic(ctx, n) || r.newestVersion(n).Digest != manifest {
 		return false
 	}
 	g, fresh := r.ledger.fresh(auth, BlobName(n.Ref, blob))
 	return !fresh || r.lastFailure(Caller{n.Ref, auth}) != nil || r.isPublicBlob(ctx, BlobName(n.Ref, blob), g)
 }
 
-// Fetching makes this node and the trusted ones know an image that another node has it fetch. It
-// believes only a trusted node or the registry.
+// Fetching is called when another node has asked this one to fetch an image. It makes sure that
+// this node and the trusted nodes know the image's names. It takes these only from a trusted node
+// or from the registry.
 func (r *Resolver) Fetching(ctx context.Context, i oci.Image, attestations []digest.Digest, private bool, auth string) {
 	fetched := i.Digest
 	if i.Tag != "" {
 		i.Digest = ""
 	}
 	n := r.nameOf(i)
-	m := r.meaning(n)
+	m := r.newestVersion(n)
 	justResolved := m.Digest == fetched && age(m.At) < maxTagAge
 	upToDate := justResolved && (private || !m.PublicAt.IsZero())
 	switch {

@@ -32,10 +32,11 @@ type Query struct {
 	now        bool // neither Config.TagTTL nor Config.TagShare applies
 	optional   bool // see LookupArtifact
 	background bool // see origin.Request
-	// only is the one version whose manifest is worth a download, or anyVersion.
+	// only limits a GET to one version: the manifest of any other version is not downloaded. With
+	// anyVersion there is no limit.
 	only Hash
 
-	polls      bool             // it only watches a tag, so a token that is older than usual will do
+	polls      bool             // the query only watches a tag, so an older token than usual will do
 	tokenSince time.Time        // an older token cannot answer this query
 	decision   *origin.Decision // set while the registry is asked, see withDecision
 }
@@ -45,7 +46,7 @@ type asker uint8
 
 const (
 	client  asker = iota
-	ownNode       // a preheat, a pin or a kept image; no trusted node vouches to it
+	ownNode       // a preheat, a pin or a kept image, for which vouching does not count
 	peer          // another node, which needs no news of the response
 )
 
@@ -95,7 +96,7 @@ func (r *Resolver) resolve(ctx context.Context, q Query) (Document, error) {
 		}
 		return doc, err
 	}, func(ctx context.Context, cause error) (Document, error) { return r.inOutage(ctx, q, cause) })
-	if oci.IsGone(err) && q.Login == "" { // the registry may only hide the image from strangers
+	if oci.IsGone(err) && q.Login == "" { // the registry may only be hiding the image from anonymous clients
 		if vouched, ok := r.vouched(ctx, q, anyVersion, err); ok {
 			doc = vouched
 			err = nil
@@ -140,14 +141,14 @@ func (r *Resolver) freshCopy(c Caller, d digest.Digest) (doc Document, ok bool) 
 	return doc, ok
 }
 
-// sameResponse reports whether the registry would respond to q with doc, its last response for the
-// tag. Registries choose a manifest by the Accept header, and prefer an index.
+// sameResponse reports whether the registry would respond to q with doc, which was its last
+// response for the tag. Registries choose a manifest by the Accept header, and prefer an index.
 func sameResponse(q Query, tag Record, doc Document) bool {
 	return tag.accept == hashOf(q.Accept) || oci.IsIndex(doc.MediaType) && oci.Accepts(q.Accept, doc.MediaType)
 }
 
-// shared answers a query for a public tag by a trusted node that has asked the registry within
-// Config.TagShare.
+// shared answers a query for a public tag with the report of a trusted node that has asked the
+// registry within Config.TagShare.
 func (r *Resolver) shared(ctx context.Context, q Query) (Document, bool) {
 	if r.cfg.TagShare <= 0 || q.Auth != anonymous || !r.mesh().Content.AnyConnected(ctx) {
 		return Document{}, false
@@ -203,7 +204,7 @@ func (r *Resolver) fromRegistry(ctx context.Context, q Query) (Document, error) 
 	return doc, nil
 }
 
-// headOf returns the query with which this node itself asks what a name means.
+// headOf returns the query with which this node itself asks what a name stands for.
 func headOf(auth string, n Name, by asker) Query {
 	return Query{Name: n, Auth: auth, Accept: oci.AcceptAll, Head: true, by: by, now: true}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// A revision of a model is a tag, and the list of its files is a manifest. But the hub allows files
-// one by one, and clients want a file before anybody knows all others. So package hub talks to the
-// hub and remembers the files of each commit. It reports each response here (hubresponse.go), and
-// asks here which commit a client gets.
+// The resolver treats a revision of a model as a tag, and the list of its files as a manifest. But
+// the hub allows files one by one, and clients want a file before anybody knows all the others. So
+// package hub talks to the hub and remembers the files of each commit. It passes each response to
+// the resolver (hubresponse.go), and asks the resolver which commit a client gets.
 
 // Hub knows the files of commits. Package hub implements it.
 type Hub interface {
@@ -32,7 +32,7 @@ type Hub interface {
 	AddList(ref oci.Ref, manifest []byte) (commit string, err error)
 	// IsPublicLayer reports whether a layer of a result of List has its public name.
 	IsPublicLayer(ref oci.Ref, d digest.Digest) bool
-	// SaveLists calls Resolver.SaveList for the commits of which it knows more files than before.
+	// SaveLists calls Resolver.SaveList for each commit that has more known files than before.
 	SaveLists()
 	// Authorization returns the header with the operator's own token, "" if there is none.
 	Authorization() (string, error)
@@ -67,7 +67,7 @@ func fileName(ref oci.Ref, commit, path string) Name {
 	return Name{Ref: ref, Kind: file, Tag: commit, path: path}
 }
 
-// View is the commit from which a client may have what it asks for.
+// View is the commit from which a client's request about a model is served.
 type View struct {
 	Commit  string
 	Private bool // the mesh has it under its private name
@@ -78,8 +78,9 @@ type View struct {
 // ErrNoFile is the kind of a 404 that only says that a commit lacks a file.
 var ErrNoFile = errors.New("no such file")
 
-// Model answers a query about a model. ask puts it to the hub. known answers from the files of a
-// commit that are in memory, and returns false if too few are.
+// Model answers a query about a model. The function ask sends the query to the hub. The function
+// known answers it from the files of a commit that are in memory, and returns false if these are
+// not enough.
 func Model[V any](ctx context.Context, r *Resolver, q ModelQuery, known func(View) (V, bool), ask func(context.Context) (V, error)) (V, error) {
 	if view, ok := r.recentView(q); ok && !r.mayNeedVouchedCopy(q.Ref) {
 		if value, ok := known(view); ok {
@@ -151,8 +152,8 @@ func (r *Resolver) recentView(q ModelQuery) (View, bool) {
 	return v, q.by == client && (!v.Private || tokenMayRead)
 }
 
-// ViewInOutage answers a query that has failed at the hub with cause. It has the sources of
-// inOutage, in their order.
+// ViewInOutage answers a query that has failed at the hub with cause. It tries the same sources as
+// inOutage, in the same order.
 func (r *Resolver) ViewInOutage(ctx context.Context, q ModelQuery, cause error) (v View, ok bool) {
 	r.withLogin(ctx, q.Auth, q.name(), func(login Hash) bool {
 		v, ok = r.viewWithoutHub(ctx, q, login, cause)
@@ -178,18 +179,19 @@ func (r *Resolver) viewWithoutHub(ctx context.Context, q ModelQuery, login Hash,
 			v.From = namedBy(n, m, reports)
 		}
 	}
-	// A client that needs no word may still need the trusted node's list, or its private copies.
+	// Ask for a vouched report even if the client has a view already. It may still need the
+	// trusted node's list of files, or its private copies.
 	if q.by == client {
-		if w, vouched := r.wordFor(ctx, q.Auth, n, version, cause); vouched {
-			w.private = r.mayHavePrivateFiles(q.Ref, w)
-			if commit := r.loadList(ctx, q.Ref, w.Target, w.private); !ok || w.private && !v.Private {
-				return View{Commit: commit, Private: w.private, Stale: true, Basis: w.Basis}, commit != ""
+		if vr, vouched := r.vouchedReportFor(ctx, q.Auth, n, version, cause); vouched {
+			vr.private = r.mayHavePrivateFiles(q.Ref, vr)
+			if commit := r.loadList(ctx, q.Ref, vr.Target, vr.private); !ok || vr.private && !v.Private {
+				return View{Commit: commit, Private: vr.private, Stale: true, Basis: vr.Basis}, commit != ""
 			}
 		}
 	}
 	if !ok && outage && r.learnAnyway(ctx, n) {
-		r.loadPublicLists(ctx, n, r.meaning(n), nil)
-		return r.lastView(q, r.meaning(n))
+		r.loadPublicLists(ctx, n, r.newestVersion(n), nil)
+		return r.lastView(q, r.newestVersion(n))
 	}
 	return v, ok
 }
@@ -205,7 +207,7 @@ func (r *Resolver) hasView(q ModelQuery) bool {
 // commitInOutage is versionInOutage for models. It also loads the list of the commit's files.
 func (r *Resolver) commitInOutage(ctx context.Context, q ModelQuery, cause error, reports []Report) Meaning {
 	n := q.name()
-	if newest := r.meaning(n); newest.Commit == "" {
+	if newest := r.newestVersion(n); newest.Commit == "" {
 		r.loadPublicLists(ctx, n, newest, reports) // finds the commit in the list of an earlier release
 	}
 	var recalls sync.WaitGroup
@@ -225,8 +227,9 @@ func (r *Resolver) commitInOutage(ctx context.Context, q ModelQuery, cause error
 	return m
 }
 
-// lastView is grantFor for models. What the hub has given to the client's token counts as private,
-// because the mesh has got it under its private name.
+// lastView returns the view of one version that a client may have in an outage, as grantFor does
+// for images. What the hub has given to the client's token counts as private, because the mesh has
+// fetched it under its private name.
 func (r *Resolver) lastView(q ModelQuery, m Meaning) (View, bool) {
 	n := q.name()
 	v := View{Commit: m.Commit, Stale: true}
@@ -243,7 +246,7 @@ func (r *Resolver) lastView(q ModelQuery, m Meaning) (View, bool) {
 		one, _ := r.ledger.own(holder, part)
 		at := later(all.at, one.at)
 		if holder == anonymous && r.cfg.maxAge() > 0 {
-			at = later(at, r.meaning(whole).PublicAt)
+			at = later(at, r.newestVersion(whole).PublicAt)
 		}
 		if n != whole {
 			at = earlier(at, r.records.get(n).At)
@@ -258,14 +261,14 @@ func (r *Resolver) lastView(q ModelQuery, m Meaning) (View, bool) {
 			return v, true
 		}
 	}
-	return r.memberView(q, m)
+	return r.viewByRepositoryGrant(q, m)
 }
 
-// memberView is memberGrantFor for models.
-func (r *Resolver) memberView(q ModelQuery, m Meaning) (View, bool) {
+// viewByRepositoryGrant is versionByRepositoryGrant for models.
+func (r *Resolver) viewByRepositoryGrant(q ModelQuery, m Meaning) (View, bool) {
 	n := q.name()
-	g, ok := r.asMember(q.Auth, fixedName(n, m.Target))
-	until := earlier(g.until, m.At.Add(r.cfg.memberImageTTL()))
+	g, ok := r.byRepositoryGrant(q.Auth, fixedName(n, m.Target))
+	until := earlier(g.until, m.At.Add(r.cfg.repositoryImageTTL()))
 	switch {
 	case !ok, age(until) >= 0, r.hasEnded(q.Auth, n, m):
 		return View{}, false
@@ -281,7 +284,7 @@ func (r *Resolver) modelManifest(ctx context.Context, q Query, want digest.Diges
 		data, err := r.hub.List(q.Ref, commit, private)
 		return newDocument(digest.FromBytes(data), "", data), err
 	}
-	if m := r.meaning(q.Name); want != "" && m.Digest == want && !m.PublicAt.IsZero() {
+	if m := r.newestVersion(q.Name); want != "" && m.Digest == want && !m.PublicAt.IsZero() {
 		if doc, err := list(r.loadList(ctx, q.Ref, m.Target, false), false); err == nil && doc.Digest == want {
 			return doc, nil
 		}
@@ -291,9 +294,9 @@ func (r *Resolver) modelManifest(ctx context.Context, q Query, want digest.Diges
 		if stillListing.Load() && v.Commit != r.CommitOf(q.Ref, q.Tag) {
 			return Document{}, false
 		}
-		_, member := r.ledger.own(q.Auth, TagName(q.Ref, v.Commit))
+		_, granted := r.ledger.own(q.Auth, TagName(q.Ref, v.Commit))
 		public := r.IsPublicModel(q.Ref, v.Commit)
-		allowed := public || member
+		allowed := public || granted
 		// A slow hub may still be sending pages, so check this before the list is made.
 		if !allowed || !r.hub.Complete(q.Ref, v.Commit) {
 			return Document{}, false

@@ -15,7 +15,7 @@ const MaxList = 24 << 20
 
 // WantsList reports whether some client could use the list of a commit's files in an outage.
 // Clients find the list by the record of the commit. The hub may know the files before there is
-// such a record, because a Drill shares the hub's memory but keeps its records to itself.
+// such a record, because an outage check (Drill) shares the hub's memory but has its own records.
 func (r *Resolver) WantsList(ref oci.Ref, commit string) bool {
 	whole := TagName(ref, commit)
 	if r.records.get(whole).Commit == "" {
@@ -62,7 +62,7 @@ func (r *Resolver) saveLists() {
 // forgetPrivateList drops the list of a commit that is turning public, because it has the private
 // names of the files.
 func (r *Resolver) forgetPrivateList(commit Name) {
-	if m := r.meaning(commit); m.Digest != "" && m.PublicAt.IsZero() && !r.hasPublicCopy(ManifestName(commit.Ref, m.Digest)) {
+	if m := r.newestVersion(commit); m.Digest != "" && m.PublicAt.IsZero() && !r.hasPublicCopy(ManifestName(commit.Ref, m.Digest)) {
 		r.setList(commit, "")
 	}
 }
@@ -73,7 +73,7 @@ func (r *Resolver) setList(commit Name, list digest.Digest) {
 
 // loadPublicLists makes the files of a public version known, from this disk or from peers.
 func (r *Resolver) loadPublicLists(ctx context.Context, n Name, m Meaning, reports []Report) {
-	whole := r.meaning(TagName(n.Ref, m.Commit))
+	whole := r.newestVersion(TagName(n.Ref, m.Commit))
 	for _, rep := range append([]Report{{Meaning: m}, {Meaning: whole}}, EachVersion(reports...)...) {
 		if rep.Version != m.Version || age(rep.PublicAt) >= r.cfg.maxAge() {
 			continue

@@ -130,9 +130,9 @@ func (n Name) Subject() (subject Name, ok bool) {
 	return ManifestName(n.Ref, n.Digest), n.Kind == Referrers
 }
 
-// hasVersions reports whether an outage may fall back on what a name meant earlier. That is so for
-// tags and branches, but not for the tags of referrers: an earlier list would hide signatures. An empty
-// name stands for a private tag of an earlier run.
+// hasVersions reports whether an outage may fall back on an earlier version of a name. That is so
+// for tags and branches, but not for the tags of referrers, because an earlier list would hide
+// signatures. An empty name stands for a private tag of an earlier run.
 func (n Name) hasVersions() bool {
 	_, aboutReferrers := n.Subject()
 	return n.Kind == Tag && !aboutReferrers || n == Name{}

@@ -9,12 +9,12 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Every refusal counts, whoever has asked. This file takes those that the resolver's own questions
-// do not meet.
+// Every refusal counts, no matter which part of the node sent the request. This file records the
+// refusals of requests that the resolver has not sent itself.
 
-// Overhear records the refusal of a download, of the anonymous request that precedes a password, or
-// of a password under test. It is for origin.Client.WatchRefusals. The refusal may be older than a
-// permission that is being recorded, so it is no proof for noteMember.
+// Overhear records the refusal of a download, of the anonymous request that precedes a password,
+// or of a password under test. It is the callback for origin.Client.WatchRefusals. The refusal may
+// be older than a permission that is being recorded, so it is no proof for noteRepositoryGrant.
 func (r *Resolver) Overhear(ctx context.Context, no origin.Refusal) {
 	if no.Subject == origin.OfPassword {
 		r.NoteRefusal(Caller{no.Ref, no.Authorization})

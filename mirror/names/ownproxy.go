@@ -10,9 +10,10 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// A client may have the company's proxy while this node has none. If the node gets no connection,
-// such a client is sent to the registry at once, unless the mesh has all that it asks for. That
-// exception saves copies, and keeps pulls working if the registry is down for the client too.
+// A client may use the company's proxy while this node has none. If the node cannot connect to the
+// registry, it sends such a client there at once, unless the mesh has all that the client asks
+// for. That exception saves downloads, and keeps pulls working if the registry is down for the
+// client too.
 
 // ErrNeedsProxy means that the client should ask the registry through its own proxy.
 var ErrNeedsProxy = fmt.Errorf("%w, and lacks the client's proxy", errUnreached)
@@ -20,8 +21,8 @@ var ErrNeedsProxy = fmt.Errorf("%w, and lacks the client's proxy", errUnreached)
 // tagCheckTimeout is how long such a client waits for a trusted node to ask the registry.
 const tagCheckTimeout = 2 * time.Second
 
-// needsProxy reports whether the rules of this file apply to a request. A repository that this node
-// has read, even before a restart, is in an ordinary outage.
+// needsProxy reports whether the rules of this file apply to a request. They do not if this node
+// has ever read the repository, even before a restart. Then the failure is an ordinary outage.
 func (r *Resolver) needsProxy(ctx context.Context, ref oci.Ref) bool {
 	if ctx.Value(ownWayKey{}) == nil || ref.Model || r.isReadable(ref) {
 		return false
@@ -64,10 +65,11 @@ func (r *Resolver) isKnownToMesh(ctx context.Context, n Name) bool {
 		return r.isInMesh(ctx, n.Ref, n.Digest)
 	}
 	r.recall(ctx, Question{Name: n}, true)
-	return r.Vouches(n.Ref) || r.meaning(n).Target != Target{}
+	return r.Vouches(n.Ref) || r.newestVersion(n).Target != Target{}
 }
 
-// currentDigest returns what the registry says about a tag to a trusted node, or "" if none tells.
+// currentDigest has a trusted node ask the registry for the digest of a tag. It returns "" if no
+// trusted node knows.
 func (r *Resolver) currentDigest(ctx context.Context, n Name) digest.Digest {
 	if n.Kind != Tag {
 		return ""

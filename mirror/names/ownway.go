@@ -11,13 +11,14 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// errUnreached means that this node may lack a way to the registry that the client has: a name
-// server, a proxy or a mirror.
+// errUnreached means that this node cannot connect to the registry, although the client perhaps
+// can. The client may have a name server, a proxy or a mirror that this node lacks.
 var errUnreached = fmt.Errorf("%w: meshd gets no connection to it", ErrAway)
 
 const (
-	// peerBlockedTimeout is how long another node's question waits for a registry that has never
-	// given this node a connection. Its client has waited already, and it may ask a second node.
+	// peerBlockedTimeout is how long another node's question waits for a registry to which this
+	// node has never connected. It is short because that node's client has waited already, and
+	// that node may ask a second trusted node.
 	peerBlockedTimeout = 700 * time.Millisecond
 	// blockedCheckInterval is how often a waiting request looks at the dials.
 	blockedCheckInterval = 50 * time.Millisecond
@@ -39,8 +40,9 @@ func WithOwnWay(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ownWayKey{}, certainOwnWay)
 }
 
-// WithLikelyOwnWay marks a request that looks the same whether meshd is the client's mirror or part
-// of the image's name. It fails early only with ErrNeedsProxy.
+// WithLikelyOwnWay marks the request of a client that probably asks the registry itself if the
+// mirror fails. The request does not show whether meshd is the client's mirror or part of the
+// image's name. It fails early only with ErrNeedsProxy.
 func WithLikelyOwnWay(ctx context.Context) context.Context {
 	return context.WithValue(ctx, ownWayKey{}, likelyOwnWay)
 }
@@ -59,8 +61,8 @@ func (r *Resolver) leaveIfBlocked(ctx context.Context, ref oci.Ref, leave func()
 	}
 }
 
-// askIfReached calls ask. For a client with a way of its own, it returns errUnreached soon if the
-// registry gives no connection.
+// askIfReached calls ask. If the client can ask the registry itself (WithOwnWay), askIfReached
+// returns errUnreached soon when this node cannot connect.
 func askIfReached[V any](ctx context.Context, ask func(context.Context) (V, error)) (V, error) {
 	if ctx.Value(ownWayKey{}) != certainOwnWay {
 		return ask(ctx)

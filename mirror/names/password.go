@@ -14,8 +14,8 @@ import (
 // Many registries send the same 401 for a wrong password and for a missing right. The refusal counts
 // for its repository at once. It covers the whole registry only if the password itself fails.
 
-// passwordPatience is how long a refused client waits for the test. It must not wait so long that the
-// registry counts as down. Harbor needs 1.5 s to refuse a password.
+// passwordPatience is how long a refused client waits for the test of its password. The wait must
+// not be so long that the registry counts as down. Harbor needs 1.5 s to refuse a password.
 const passwordPatience = 2500 * time.Millisecond
 
 // isPassword reports whether credentials are a user and password. Tokens cannot be tested.
@@ -32,8 +32,8 @@ func (r *Resolver) couldRead(auth string, n Name) bool {
 	return !r.ledger.raw(auth, n).at.IsZero() || !r.ledger.raw(auth, r.contentOf(n)).at.IsZero()
 }
 
-// checkPassword makes the error about one name count for the whole registry, if the password fails.
-// Refusals at the same time share one test.
+// checkPassword tests a password after the registry has refused it one name. If the password
+// fails, the refusal counts for the whole registry. Concurrent refusals share one test.
 func (r *Resolver) checkPassword(ctx context.Context, auth string, n Name, err error) {
 	suspect := r.suggestsBadCredentials(auth, n, err)
 	if !isPassword(auth) || !suspect && !errors.Is(err, origin.ErrPasswordUnchecked) {
@@ -79,9 +79,9 @@ func (r *Resolver) passwordFails(ctx context.Context, auth string, n Name, err e
 		return true
 	case origin.LoginAccepted:
 		if errors.Is(err, origin.ErrPasswordUnchecked) {
-			return false // that registry's login is known to check passwords
+			return false // this registry's login endpoint is known to check passwords
 		}
-		// Other logins may take a wrong password for none.
+		// The login endpoints of other registries may treat a wrong password as anonymous.
 		return oci.Status(r.askOtherRepository(ctx, auth, n)) == http.StatusUnauthorized
 	default:
 		return r.suggestsBadCredentials(auth, n, err) && r.askOtherRepository(ctx, auth, n) != nil
@@ -101,7 +101,7 @@ func (r *Resolver) isWorthTesting(auth string, n Name) bool {
 var errNoOtherRepository = errors.New("the password has read no other private repository")
 
 // askOtherRepository asks the registry, with a new token, about a private image that a password
-// could read elsewhere. A public one would prove nothing.
+// could read in another repository. A public image would prove nothing.
 func (r *Resolver) askOtherRepository(ctx context.Context, auth string, refused Name) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -111,7 +111,7 @@ func (r *Resolver) askOtherRepository(ctx context.Context, auth string, refused 
 		if !elsewhere || !rec.Name.isImage() {
 			continue
 		}
-		if _, granted := r.ledger.own(auth, image); granted && r.isMember(auth, image) {
+		if _, granted := r.ledger.own(auth, image); granted && r.hasRepositoryGrant(auth, image) {
 			q := headOf(auth, image, ownNode)
 			q.tokenSince = time.Now()
 			return r.probe(ctx, q)

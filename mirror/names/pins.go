@@ -34,11 +34,11 @@ func (p PinNote) SamePin(other PinNote) bool {
 	})
 }
 
-// NameNote says what a name meant when it was pinned, and what it means now.
+// NameNote has the version of a name that was pinned, and its newest version.
 type NameNote struct {
 	Pinned Target  `json:"pinned"`
 	Last   Meaning `json:"last"` // empty in the pins of earlier releases
-	// Named is when the name last meant Pinned, if that is not Last.
+	// Named is when the name last stood for Pinned. It matters only if Last is another version.
 	Named time.Time `json:"named,omitzero"`
 }
 
@@ -97,12 +97,12 @@ type Pins interface {
 // NoteFor returns the note for a new pin of an image, for which Lookup has returned a digest. Call
 // PinsChanged when the pin is stored.
 func (r *Resolver) NoteFor(i oci.Image, d digest.Digest, attestations, signatures []digest.Digest) PinNote {
-	m := r.meaning(r.nameOf(i))
+	m := r.newestVersion(r.nameOf(i))
 	out := PinNote{NameNote: NameNote{Pinned: Target{Digest: d, Commit: m.Commit}, Last: m}}
 	add := func(kind Kind, digests []digest.Digest) {
 		for _, d := range digests {
 			note := AttestedNote{Kind: kind, Digest: d}
-			if m := r.meaning(r.attestedName(i.Ref, note)); !m.At.IsZero() {
+			if m := r.newestVersion(r.attestedName(i.Ref, note)); !m.At.IsZero() {
 				note.NameNote = NameNote{Pinned: m.Target, Last: m}
 				out.Attested = append(out.Attested, note)
 			}
@@ -114,7 +114,8 @@ func (r *Resolver) NoteFor(i oci.Image, d digest.Digest, attestations, signature
 	return out
 }
 
-// PinsChanged keeps the names of the pins in memory, and takes in their notes. It returns the pins.
+// PinsChanged keeps the records of pinned names from being evicted, and loads the notes of the
+// pins. It returns the pins.
 func (r *Resolver) PinsChanged() []Pin {
 	r.pinChanges.Lock()
 	defer r.pinChanges.Unlock()
@@ -137,7 +138,8 @@ func (r *Resolver) PinsChanged() []Pin {
 	return pins
 }
 
-// longAgo dates a pinned version whose tag an earlier release has seen move.
+// longAgo is the date of a pinned version if its tag has moved under an earlier release, which did
+// not save NameNote.Named.
 var longAgo = time.Unix(0, 0)
 
 // holdVersion keeps the pinned version among those of its tag, also after the tag has moved.
@@ -193,8 +195,8 @@ func (r *Resolver) pinnedAs(p Pin, n Name) (_ Target, ok bool) {
 	if p.Image.Ref != n.Ref {
 		return Target{}, false
 	}
-	if p.Kept { // any member can have an image kept, so only the registry says what it is
-		m := r.meaning(r.nameOf(p.Image))
+	if p.Kept { // any node can ask for an image to be kept, so only the registry says what it is
+		m := r.newestVersion(r.nameOf(p.Image))
 		if m.At.IsZero() || p.Image.Digest != "" && n.Kind == Tag {
 			return Target{}, false
 		}
@@ -228,7 +230,7 @@ func (r *Resolver) savePins(pins []Pin) {
 	for i := range pins {
 		outdated := false
 		for _, n := range r.namesOf(pins[i : i+1]) {
-			m := r.meaning(n.Name)
+			m := r.newestVersion(n.Name)
 			if !m.At.IsZero() && (m.Version != n.Last.Version || m.PublicAt.Sub(n.Last.PublicAt).Abs() > r.renewInterval()/2) {
 				if n.isPinned(n.Last) {
 					n.Named = n.Last.At

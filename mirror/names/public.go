@@ -8,8 +8,8 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// What was only read with credentials is private, until the registry gives it to an anonymous
-// request. This file sends those requests.
+// Content that was only read with credentials counts as private, until the registry gives it to an
+// anonymous request. This file sends those requests.
 
 const (
 	// After the registry has said that something is public, it is not asked again for PublicTTL;
@@ -22,7 +22,7 @@ const (
 
 // IsPublic reports whether anonymous clients could read a name when the registry was last asked.
 func (r *Resolver) IsPublic(n Name) bool {
-	_, ok := r.grantFor(anonymous, n, r.meaning(n))
+	_, ok := r.grantFor(anonymous, n, r.newestVersion(n))
 	if n.Kind == Blob {
 		_, ok = r.ledger.own(anonymous, n)
 	}
@@ -37,10 +37,10 @@ func (r *Resolver) WantsLogin(ref oci.Ref) bool {
 }
 
 // askPublic reports whether anonymous clients may read a tag or manifest. If the registry does not
-// tell, its last response counts, and it is asked again later.
+// respond, its last response counts, and the name is rechecked later.
 func (r *Resolver) askPublic(ctx context.Context, n Name) bool {
 	switch {
-	case age(r.meaning(n).PublicAt) < r.cfg.GrantTTL:
+	case age(r.newestVersion(n).PublicAt) < r.cfg.GrantTTL:
 		return true
 	case age(r.ledger.refusedAt(anonymous, n)) < r.cfg.RefusalTTL, r.Away(n.Ref):
 	default:
@@ -49,10 +49,10 @@ func (r *Resolver) askPublic(ctx context.Context, n Name) bool {
 		q := headOf(anonymous, n, ownNode)
 		q.LoginNext = true
 		if _, err := r.ask(ctx, q); isSilence(err) {
-			r.doubts.Add(n, struct{}{})
+			r.rechecks.Add(n, struct{}{})
 		}
 	}
-	return !r.meaning(n).PublicAt.IsZero()
+	return !r.newestVersion(n).PublicAt.IsZero()
 }
 
 // visibility is the registry's response to an anonymous request for one blob of an image. It counts
@@ -97,7 +97,8 @@ func (r *Resolver) isPublicBlob(ctx context.Context, n Name, g Grant) bool {
 	public, current := r.lastVisibility(n, g)
 	switch {
 	case g.stale && !g.forRange:
-		// A blob is looked for under both names if it is confirmed, or if a trusted node can confirm it.
+		// In an outage, a blob that counts as private is looked for under both names. That needs a
+		// confirmation, which this node has already or a trusted node can give.
 		return public && !r.confirmed(n, g) && !r.Vouches(n.Ref)
 	case current:
 		return public
@@ -129,13 +130,13 @@ func (r *Resolver) askVisibility(ctx context.Context, n Name, g Grant) error {
 		r.visible.Add(imageOf(n, g), visibility{err == nil, r.clock.now()})
 	}
 	if oci.IsLimit(err) && g.via != "" {
-		r.doubts.Add(imageOf(n, g), struct{}{})
+		r.rechecks.Add(imageOf(n, g), struct{}{})
 	}
 	return err
 }
 
-// publish gives the parts of a manifest that were stored as private ones their public names. The
-// registry has to give each of them to an anonymous request.
+// publish gives public names to the parts of a manifest that were stored under private names. The
+// registry has to give each part to an anonymous request first.
 func (r *Resolver) publish(ctx context.Context, n Name, depth int) error {
 	if !r.ledger.raw(anonymous, n).confirmed {
 		if _, err := r.ask(ctx, headOf(anonymous, n, ownNode)); err != nil {

@@ -39,7 +39,7 @@ func (r *Resolver) AllowBlob(ctx context.Context, c Caller, d digest.Digest) (Bl
 // Size returns the size of the blob in bytes as the registry or a manifest has told it, or -1.
 func (a BlobAccess) Size() int64 { return a.grant.size }
 
-// Read has the blob opened, and has it sent once it is certain that the caller may have that copy.
+// Read opens the blob, and sends it once it is certain that the caller may have that copy.
 func (a BlobAccess) Read(ctx context.Context, to BlobReader) error {
 	r := a.resolver
 	q := r.requestFor(ctx, a.caller.Ref, a.digest, a.grant)
@@ -73,8 +73,8 @@ func (a BlobAccess) read(ctx context.Context, q fetch.Request, to BlobReader) (s
 	return to.Send(blob)
 }
 
-// confirm has the registry confirm that the repository has the blob. A public copy on this disk
-// goes without that only if the registry cannot tell.
+// confirm has the registry confirm that the repository has the blob. If the registry cannot
+// answer, a public copy on this disk is sent without confirmation.
 func (a BlobAccess) confirm(ctx context.Context, q fetch.Request, to BlobReader) error {
 	inOutage := q.PublicName != ""
 	if inOutage && to.HasPublicCopy() {
@@ -87,7 +87,8 @@ func (a BlobAccess) confirm(ctx context.Context, q fetch.Request, to BlobReader)
 	return err
 }
 
-// open tries again without the size if that may have been wrong, in the manifest or in one response.
+// open opens the blob. If the blob seems corrupt, open tries again without the size, because the
+// manifest or one response may have had a wrong size.
 func (a BlobAccess) open(q fetch.Request, to BlobReader) (send.Content, error) {
 	hint := q.Size
 	blob, err := to.Open(q)

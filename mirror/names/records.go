@@ -23,23 +23,25 @@ type Target struct {
 	Missing bool          `json:"missing,omitempty"` // there are no referrers: readers get a 404
 }
 
-// Version returns a hash that tells the target from others without giving it away.
+// Version returns a hash that identifies the target without revealing its digest or commit.
 func (t Target) Version() Hash {
 	return hashOf("version", cmp.Or(t.Commit, t.Digest.String()))
 }
 
-// Meaning is one version of a name, with the registry's last responses about it to any credentials.
+// Meaning is one version of a name, such as the image that a tag names. It has the times of the
+// registry's last responses about that version, to any credentials.
 type Meaning struct {
 	Target             // empty if this node may not know it
 	Version  Hash      `json:"version,omitzero"` // of the Target
 	At       time.Time `json:"at,omitzero"`      // when the registry last named this version
 	PublicAt time.Time `json:"public,omitzero"`  // when it last allowed this version to anonymous clients
 	LostAt   time.Time `json:"lost,omitzero"`    // when it was found deleted or, with vouch, blocked
-	// Narrow means that the client took no index, so the registry may have chosen a platform for it.
+	// Narrow means that the client accepted no index, so the registry may have chosen a platform
+	// for it.
 	Narrow bool `json:"narrow,omitempty"`
 }
 
-// Means returns the meaning in a response to a request that was sent at some time.
+// Means returns the version that a response has named. at is when the request was sent.
 func Means(t Target, at time.Time, public bool) Meaning {
 	m := Meaning{Target: t, Version: t.Version(), At: at}
 	if public {
@@ -48,7 +50,7 @@ func Means(t Target, at time.Time, public bool) Meaning {
 	return m
 }
 
-// merge returns what follows from two responses about a name. Of two versions, the newer one stays.
+// merge combines two responses about a name. If they name different versions, the newer one wins.
 func (m Meaning) merge(other Meaning) Meaning {
 	if other.Version != m.Version {
 		if other.At.After(m.At) || m.Version == (Hash{}) {

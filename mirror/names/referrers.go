@@ -18,8 +18,8 @@ import (
 )
 
 // Some clients ask for the referrers of a manifest during a pull, and fail on any error but a 404.
-// So the registry's last response serves in an outage, as that for a tag does. No response is ever
-// made up: an empty list or a 404 would hide signatures.
+// So in an outage they get the registry's last response, as they do for a tag. No response is ever
+// made up, because an empty list or a 404 would hide signatures.
 
 // ListMax is the maximum size of a list of tags or referrers, in bytes.
 const ListMax = 16 << 20
@@ -125,7 +125,7 @@ func (r *Resolver) noteList(q Query, l List, at time.Time) {
 		return // the list has not changed
 	}
 	if before == "" && l.isStorable() && len(oci.Parts(l.Data)) == 0 {
-		return // the first list is empty, so no other list can lack a referrer
+		return // a first list that is empty does not count as a change
 	}
 	for _, rec := range r.records.in(q.Ref) {
 		other := q
@@ -136,9 +136,9 @@ func (r *Resolver) noteList(q Query, l List, at time.Time) {
 	}
 }
 
-// retireList handles the news that a list of referrers has changed. This node's own list may hide a
-// signature, so it stops serving that list until it has read the new one from the registry. The news
-// of any member counts, because it can only take a list away.
+// retireList handles the news that a list of referrers has changed. This node's own list may hide
+// a signature, so the node stops serving that list until it has read the new one from the
+// registry. News from any node counts, trusted or not, because it can only take a list away.
 func (r *Resolver) retireList(n Name, theirs Meaning) {
 	_, aboutReferrers := n.Subject()
 	own := r.records.get(n)
@@ -180,7 +180,7 @@ func (r *Resolver) referrersRefused(ctx context.Context, q Query, err error) {
 	case missing:
 		r.ledger.liftRefusal(q.Auth, q.Name, at)
 		if !errors.Is(err, origin.ErrFromMirror) {
-			q.Runtime = hostmirrors.NoRuntime // the word of the registry counts for all clients
+			q.Runtime = hostmirrors.NoRuntime // the registry's own response counts for all clients
 		}
 		r.learn(q.Name, Means(Target{Missing: true}, at, q.Auth == anonymous), nil)
 		if q.Auth != anonymous {

@@ -56,15 +56,16 @@ func (r *Resolver) refusedInRepository(ctx context.Context, auth string, n Name,
 		if r.IsBlocked(Caller{n.Ref, auth}, err) {
 			r.noteBlocked(auth, n, at)
 		}
-	case r.isMemberInDoubt(auth, n, err):
+	case r.mayHaveLostRepositoryGrant(auth, n, err):
 		r.refusedOutright(auth, n, err)
-		r.recheckMember(ctx, auth, n)
+		r.recheckRepositoryGrant(ctx, auth, n)
 	default:
 		r.refusedOutright(auth, n, err)
 	}
 }
 
-// noteBlocked keeps a blocked image from members, and stops trusted nodes from vouching for it.
+// noteBlocked excludes a blocked image from repository grants, and stops trusted nodes from
+// vouching for it.
 func (r *Resolver) noteBlocked(auth string, n Name, at time.Time) {
 	if auth != anonymous {
 		r.withdraw(n, at)
@@ -89,8 +90,9 @@ func (r *Resolver) refusedAlone(auth string, n Name) {
 	r.refuse(auth, n)
 }
 
-// refusedOutright records a refusal whose scope needs no check. A 404 counts for the name. If the
-// client's own token is invalid, that counts for the whole registry. All else counts for the repository.
+// refusedOutright records a refusal whose scope needs no check. A 404 counts for the name. An
+// invalid token of the client counts for the whole registry. Any other refusal counts for the
+// repository.
 func (r *Resolver) refusedOutright(auth string, n Name, err error) {
 	if !isRefusal(err) {
 		return
@@ -217,13 +219,14 @@ func (r *Resolver) otherImages(auth string, refused Name) (images []Name) {
 func (r *Resolver) wasReadable(auth string, rec Record, image Name) bool {
 	allowed := later(r.ledger.raw(auth, image).at, later(rec.PublicAt, rec.Labelled))
 	if r.isHeld(image) && !r.ledger.isUnknownTo(auth, image) {
-		allowed = later(allowed, r.ledger.raw(auth, image.scope(repository)).at) // as a member
+		allowed = later(allowed, r.ledger.raw(auth, image.scope(repository)).at) // by a repository grant
 	}
 	return allowed.After(r.ledger.surelyRefusedAt(auth, image))
 }
 
-// probe asks the registry whether a caller may read a manifest. It records a permission, and keeps
-// a blocked image from members. The caller records what a refusal means for its credentials.
+// probe asks the registry whether a caller may read a manifest. It records a permission, and
+// excludes a blocked image from repository grants. It does not record a refusal for the
+// credentials: the function that calls it does.
 func (r *Resolver) probe(ctx context.Context, q Query) error {
 	q = r.withDecision(q)
 	q.background = true
@@ -243,9 +246,9 @@ func (r *Resolver) probe(ctx context.Context, q Query) error {
 	return nil
 }
 
-// refuse records a refusal for a name or a scope. It counts for other hosts only if this node could
-// read the repository before. Otherwise the registry may only refuse this node's address. A
-// refusal of credentials as such always counts.
+// refuse records a refusal for a name or a scope. It counts for other hosts only if this node
+// could read the repository before, because otherwise the registry may be refusing only this
+// node's address. A refusal of credentials for the whole registry always counts for other hosts.
 func (r *Resolver) refuse(auth string, scope Name) {
 	r.outages.Remove(scope.Ref) // the registry is there
 	if auth != anonymous {
@@ -286,7 +289,7 @@ func (r *Resolver) noteLost(auth string, n Name) {
 	if auth == anonymous {
 		reader = r.wasLastPublic(n, m) && r.isReadable(n.Ref)
 	}
-	if auth != anonymous && (reader || r.isMember(auth, n)) {
+	if auth != anonymous && (reader || r.hasRepositoryGrant(auth, n)) {
 		r.withdraw(n, r.clock.now())
 	}
 	if reader {
@@ -294,8 +297,8 @@ func (r *Resolver) noteLost(auth string, n Name) {
 	}
 }
 
-// wasLastPublic reports whether the last response about a name went to an anonymous request. Its
-// PublicAt may be earlier than its At, by the age of the token.
+// wasLastPublic reports whether the last response about a name went to an anonymous request. Even
+// then m.PublicAt may be earlier than m.At, because PublicAt has the date of the token.
 func (r *Resolver) wasLastPublic(n Name, m Meaning) bool {
 	byOldToken := m.At.Sub(m.PublicAt) < r.cfg.GrantTTL && !r.lastLogin(n).After(m.PublicAt)
 	return byOldToken || !m.PublicAt.Before(m.At)

@@ -19,7 +19,8 @@ const (
 // renewals asks the registry again about earlier answers, in the background. A question runs to its
 // end, also if no client waits for it. It is safe for concurrent use.
 type renewals struct {
-	// silentTTL is for how long a question without an answer spares clients the wait for the next.
+	// silentTTL is how long the result of a renewal is passed on to the next one. If the registry
+	// did not respond, clients do not wait for that next renewal.
 	silentTTL time.Duration
 	life      context.Context // ends with close
 	end       context.CancelFunc
@@ -96,9 +97,9 @@ func (r *renewal) isDone() bool {
 	}
 }
 
-// silent reports whether the registry leaves the question unanswered. It waits for the answer until
-// the renewal is as old as patience, so that all clients together wait once. If the registry has
-// failed the renewal before, it does not wait, and that failure counts until the answer is here.
+// silent reports whether the registry leaves the question unanswered. It waits for the answer
+// until the renewal is as old as patience, so that all clients share one deadline. If the previous
+// renewal has failed, silent does not wait, and goes by that failure until the answer is here.
 func (r *renewal) silent(ctx context.Context, patience time.Duration) bool {
 	if r.previous == nil {
 		wait, cancel := context.WithDeadline(ctx, r.begun.Add(patience))

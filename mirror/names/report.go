@@ -18,8 +18,8 @@ type Report struct {
 	Pinned  bool // it has pinned or keeps the Target
 	Private bool // the mesh has the Target under its private names
 
-	// Earlier has the versions that a tag named before, the newest first. Each has only a Meaning and
-	// the fields for vouching.
+	// Earlier has the versions that a tag named before, the newest first. In each of them, only
+	// Meaning and the fields for vouching are set.
 	Earlier []Report
 
 	Grants grants.Excerpt // of Question.Login
@@ -28,7 +28,7 @@ type Report struct {
 	Own  bool   // that node is this one
 }
 
-// EachVersion returns some reports, each followed by those about its earlier versions.
+// EachVersion returns the given reports, each followed by the reports about its earlier versions.
 func EachVersion(reports ...Report) (all []Report) {
 	for _, rep := range reports {
 		all = append(all, rep)
@@ -61,7 +61,7 @@ func (all Refusals) refusedAt() time.Time {
 
 // Report returns what this node remembers about the newest version of a name.
 func (r *Resolver) Report(n Name) Report {
-	rep := Report{Meaning: r.disclose(n, r.meaning(n))}
+	rep := Report{Meaning: r.disclose(n, r.newestVersion(n))}
 	rep.Refusals = refusalsOf(n, func(scope Name) time.Time { return r.ledger.refusalOf(anonymous, scope) })
 	rep.Opened, _ = r.opened.Peek(n.Ref)
 	return rep
@@ -76,11 +76,11 @@ func (r *Resolver) SharedReport(n Name) Report {
 		rep.Meaning = heard
 	}
 	image := fixedName(n, rep.Target)
-	if n.hasVersions() && r.ledger.sharedRefusal(image).After(later(rep.PublicAt, r.meaning(image).PublicAt)) {
+	if n.hasVersions() && r.ledger.sharedRefusal(image).After(later(rep.PublicAt, r.newestVersion(image).PublicAt)) {
 		rep.PublicAt = time.Time{} // earlier releases would not ask about the image itself
 		rep.Meaning = r.disclose(n, rep.Meaning)
 	}
-	versions := r.standingVersions(r.records.get(n))[1:]
+	versions := r.versionsOf(r.records.get(n))[1:]
 	for _, m := range versions[:min(len(versions), MaxEarlier)] {
 		rep.Earlier = append(rep.Earlier, Report{Meaning: r.disclose(n, m)})
 	}
@@ -96,13 +96,14 @@ func (r *Resolver) disclose(n Name, m Meaning) Meaning {
 	return m
 }
 
-// Adopt takes the report of a trusted node as if the registry had said all that to this node. Its
-// permissions are used in an outage. But a later permission also ends an unchecked refusal at once, so
-// this node's own fresh grants count again while the registry responds.
+// Adopt takes the report of a trusted node as if the registry had said all that to this node. The
+// report's permissions are used in an outage. They also have one effect while the registry
+// responds: a newer permission ends an unchecked refusal, so that this node's own fresh grants
+// count again.
 func (r *Resolver) Adopt(n Name, rep Report) {
 	r.noteOpen(n.Ref, rep.Opened)
 	r.adoptRefusals(n, rep.Refusals)
-	own := r.standingVersions(r.records.get(n))
+	own := r.versionsOf(r.records.get(n))
 	for _, theirs := range EachVersion(rep) {
 		i := slices.IndexFunc(own, theirs.isSameVersion)
 		isNew := i < 0 || own[i].merge(theirs.Meaning) != own[i]

@@ -35,8 +35,9 @@ type Config struct {
 // servesPrivate reports whether private images work in an outage.
 func (c *Config) servesPrivate() bool { return c.StalePrivateTTL > c.GrantTTL }
 
-// memberImageTTL returns for how long members get an image after the registry has last given it.
-func (c *Config) memberImageTTL() time.Duration { return max(c.StaleTTL, c.StalePrivateTTL) }
+// repositoryImageTTL returns for how long a repository grant covers an image after the registry
+// has last given that image to anybody.
+func (c *Config) repositoryImageTTL() time.Duration { return max(c.StaleTTL, c.StalePrivateTTL) }
 
 // staleFor returns for how long a permission to these credentials serves in an outage.
 func (c *Config) staleFor(auth string) time.Duration {
@@ -46,7 +47,8 @@ func (c *Config) staleFor(auth string) time.Duration {
 	return c.StalePrivateTTL
 }
 
-// maxAge returns how old another node's word may be in an outage. It is 0 if that does not count.
+// maxAge returns how old another node's report may be in an outage. It is 0 if such reports do not
+// count.
 func (c *Config) maxAge() time.Duration {
 	if c.StaleTTL <= c.GrantTTL {
 		return 0
@@ -73,7 +75,7 @@ type Resolver struct {
 	hasher     salted.Hasher
 	grants     *grants.Store
 	stats      counters
-	logOutage  func(msg string, keysAndValues ...any) // a Drill logs nothing
+	logOutage  func(msg string, keysAndValues ...any) // an outage check logs nothing
 
 	knowledge
 	failures
@@ -81,13 +83,13 @@ type Resolver struct {
 
 	started        time.Time
 	clock          clock
-	pushes         atomic.Uint64 // through this node; a later query does not join an earlier one
+	pushes         atomic.Uint64 // counts pushes through this node, so that no query joins one from before a push
 	changed        chan struct{}
 	upkeepDue      chan struct{} // gets a value when Run should not wait for its next round
 	budgets        *budgets
-	words          *lru.Cache[Name, word]
-	recalls        *lru.Cache[Question, recollection]
-	doubts         *lru.Cache[Name, struct{}]  // asked for with credentials while anonymous requests were limited
+	vouchedReports *lru.Cache[Name, vouchedReport]
+	recalls        *lru.Cache[Question, cachedReports]
+	rechecks       *lru.Cache[Name, struct{}]  // read with credentials; Run asks whether they are public too
 	strangers      *lru.Cache[Name, time.Time] // when an anonymous request for that very name was refused
 	onlyLacksRight *lru.Cache[Hash, time.Time] // when a password passed its test after a repository had refused it
 	heardLists     *lru.Cache[Name, Meaning]   // the newest known version of lists that this node has not read
@@ -97,7 +99,7 @@ type Resolver struct {
 	pinChanges     sync.Mutex // held from reading the list of pins until the records follow it
 }
 
-// knowledge is what the registries have said. A Drill works on a copy.
+// knowledge is what the registries have said. An outage check (Drill) works on a copy.
 type knowledge struct {
 	ledger         *ledger
 	records        *records
@@ -110,17 +112,22 @@ type knowledge struct {
 
 // New returns a resolver that asks only the registries, until Join. Close it after use.
 func New(cfg Config, from Registries) *Resolver {
-	return newResolver(cfg, from, grants.Open(cfg.Grants, cfg.memberImageTTL(), maxSavedGrants))
+	return newResolver(cfg, from, grants.Open(cfg.Grants, cfg.repositoryImageTTL(), maxSavedGrants))
 }
 
 func newResolver(cfg Config, from Registries, saved *grants.Store) *Resolver {
 	r := &Resolver{
 		cfg: cfg, registries: from, vouch: compileVouch(cfg.Vouch), hasher: salted.New(), logOutage: log.Infow,
-		failures: newFailures(), calls: newCalls(cfg.GrantTTL), changed: make(chan struct{}, 1), upkeepDue: make(chan struct{}, 1),
-		words: lrucache.New[Name, word](cfg.MaxGrants), recalls: lrucache.New[Question, recollection](maxOutages),
-		doubts: lrucache.New[Name, struct{}](cfg.MaxTags), budgets: newBudgets(), started: time.Now(),
-		stocks: lrucache.New[salted.Hash, stock](maxOutages), strangers: lrucache.New[Name, time.Time](maxOutages), grants: saved,
-		onlyLacksRight: lrucache.New[Hash, time.Time](maxDenials), heardLists: lrucache.New[Name, Meaning](cfg.MaxTags),
+		failures: newFailures(), calls: newCalls(cfg.GrantTTL), budgets: newBudgets(), grants: saved, started: time.Now(),
+		changed:        make(chan struct{}, 1),
+		upkeepDue:      make(chan struct{}, 1),
+		vouchedReports: lrucache.New[Name, vouchedReport](cfg.MaxGrants),
+		recalls:        lrucache.New[Question, cachedReports](maxOutages),
+		rechecks:       lrucache.New[Name, struct{}](cfg.MaxTags),
+		stocks:         lrucache.New[salted.Hash, stock](maxOutages),
+		strangers:      lrucache.New[Name, time.Time](maxOutages),
+		onlyLacksRight: lrucache.New[Hash, time.Time](maxDenials),
+		heardLists:     lrucache.New[Name, Meaning](cfg.MaxTags),
 	}
 	r.knowledge = knowledge{
 		ledger: newLedger(&r.cfg, saved), records: newRecords(cfg.MaxTags), private: lrucache.New[Name, Document](maxPrivates),

@@ -10,8 +10,9 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// Saved is what the next run needs in an outage. It has nothing of credentials. Only its Secret
-// records have private names that are not vouched for. The others have hashes of such names.
+// Saved is what the next run needs in an outage. It contains nothing about credentials. A private
+// name that is not vouched for appears only in records that are marked Secret. The other records
+// have only the hash of such a name.
 type Saved struct {
 	Records  []Record
 	Refusals map[RefusalKey]time.Time
@@ -35,7 +36,7 @@ func (r *Resolver) Saved() Saved {
 	s := Saved{Refusals: make(map[RefusalKey]time.Time), Readable: r.readable.Keys()}
 	for _, rec := range r.records.all() {
 		n := rec.Name
-		versions := r.standingVersions(rec)
+		versions := r.versionsOf(rec)
 		out := Record{Name: n, Key: rec.Key, Meaning: versions[0], Earlier: versions[1:], Given: rec.Given, Direct: rec.Direct}
 		if r.hasSecrets(out) {
 			secret := out
@@ -76,7 +77,7 @@ func (r *Resolver) Saved() Saved {
 
 // hasSecrets reports whether a record has a private version that credentials may get in an outage.
 func (r *Resolver) hasSecrets(rec Record) bool {
-	isPrivate := func(m Meaning) bool { return m.PublicAt.IsZero() && age(m.At) < r.cfg.memberImageTTL() }
+	isPrivate := func(m Meaning) bool { return m.PublicAt.IsZero() && age(m.At) < r.cfg.repositoryImageTTL() }
 	return r.cfg.servesPrivate() && slices.ContainsFunc(rec.Versions(), isPrivate) && !r.lastLogin(rec.Name).IsZero()
 }
 
@@ -131,7 +132,7 @@ func (r *Resolver) restoreVersion(saved Record) {
 	}
 }
 
-// uncovered are the public manifests of an earlier run whose grants do not cover their blobs yet.
+// uncovered has the public manifests of an earlier run whose grants do not cover their blobs yet.
 // Reading thousands of manifests would delay the start, so each is read when a client first asks
 // for a blob of its repository.
 type uncovered struct {

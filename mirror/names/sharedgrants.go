@@ -63,8 +63,9 @@ func (rep *Report) Confirms(n Name) bool {
 	return later(rep.Grants.Content[n.accessKey()].Allowed, rep.Grants.Login[inRegistry(n).accessKey()].Allowed) != time.Time{}
 }
 
-// HearGrants takes the report that another node has given after Witnesses.TellGrants. Refusals
-// count from every node, because a node needs the credentials to know their hash.
+// HearGrants takes the report that another node has given after Witnesses.TellGrants. Permissions
+// count only from a trusted node. Refusals count from every node, because only a node that has
+// seen the credentials knows their hash.
 func (r *Resolver) HearGrants(q Question, rep Report, trusted bool) {
 	if !trusted {
 		r.grants.Adopt(q.Login, rep.Grants.OnlyRefusals())
@@ -72,7 +73,7 @@ func (r *Resolver) HearGrants(q Question, rep Report, trusted bool) {
 	}
 	r.grants.Adopt(q.Login, rep.Grants)
 	// Hear checks public and vouched names with the registry.
-	public := !rep.PublicAt.IsZero() || !r.meaning(q.Name).PublicAt.IsZero()
+	public := !rep.PublicAt.IsZero() || !r.newestVersion(q.Name).PublicAt.IsZero()
 	if !public && !r.Vouches(q.Ref) {
 		r.Adopt(q.Name, Report{Meaning: rep.Meaning, Earlier: rep.Earlier})
 	}

@@ -35,8 +35,8 @@ const (
 	complete
 )
 
-// stockOf searches the mesh for the parts of a version of a tag. It fetches only manifests. Clients
-// share the search, and its result for OutageTTL.
+// stockOf searches the mesh for the parts of a version of a tag. It fetches only manifests.
+// Concurrent clients share one search, and its result is cached for OutageTTL.
 func (r *Resolver) stockOf(ctx context.Context, tag Name, o option) stock {
 	c := Caller{Ref: tag.Ref}
 	question := fmt.Sprintln("stock", o.Target, o.private, o.onlyConfirmed)
@@ -116,7 +116,7 @@ func (s *imageSearch) hasImage(ctx context.Context, d digest.Digest, depth int) 
 
 func (s *imageSearch) manifest(ctx context.Context, d digest.Digest) (oci.Manifest, bool) {
 	n := ManifestName(s.ref, d)
-	// To fetch a manifest that nobody has takes longer than to ask for it.
+	// Ask whether any node has the manifest first, because a fetch takes longer to fail.
 	if !s.r.isHere(n) && s.r.mesh().Inventory.Count(ctx, [][]digest.Digest{s.namesOf(d)}) == 0 {
 		return oci.Manifest{}, false
 	}

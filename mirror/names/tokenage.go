@@ -6,15 +6,15 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Many registries decide about a client's rights when they issue a token. Harbor accepts that token
-// for half an hour, whatever happens to the account. So a permission is no newer than the token that
-// got it, and only a young token renews one.
+// Many registries decide about a client's rights when they issue a token. Harbor accepts that
+// token for half an hour, whatever happens to the account. So a permission has the date of the
+// token that was used to get it, and only a recent token renews a permission.
 
 // renewalAge returns the age at which a token no longer renews a grant. It is less than GrantTTL, so
 // that a new grant stays fresh for a while.
 func (c *Config) renewalAge() time.Duration { return c.GrantTTL / 4 * 3 }
 
-// withDecision returns q for a question that is about to be sent.
+// withDecision returns q with the limit for the age of its token. Call it just before q is sent.
 func (r *Resolver) withDecision(q Query) Query {
 	limit := r.renewalLimit()
 	if q.polls { // the permission only has to stay good for an outage
@@ -27,23 +27,23 @@ func (r *Resolver) withDecision(q Query) Query {
 // renewalLimit returns the date of the newest token that is too old to renew a grant.
 func (r *Resolver) renewalLimit() time.Time { return time.Now().Add(-r.cfg.renewalAge()) }
 
-// decisionSince returns a decision for which the token has to be newer than some time. It also has
-// to be newer than the refusals of the whole repository, which an older token cannot lift.
+// decisionSince returns a decision that needs a token newer than since. The token also has to be
+// newer than the refusals of the whole repository, which an older token cannot lift.
 func (r *Resolver) decisionSince(auth string, n Name, since time.Time) *origin.Decision {
 	scope := n.scope(repository)
 	since = later(since, r.ledger.refusedAt(auth, scope))
-	if auth != anonymous && !r.isMember(auth, n) {
+	if auth != anonymous && !r.hasRepositoryGrant(auth, n) {
 		// While the repository was public, a wrong password may have got a token that works.
 		since = later(since, r.ledger.refusedAt(anonymous, scope))
 	}
 	return &origin.Decision{TokenSince: since.Add(time.Nanosecond)}
 }
 
-// permissionBy returns the permission in the response to a request that was sent at some time. d is
-// nil if the response did not come from the registry.
+// permissionBy returns the permission that a response gives. sent is when the request was sent. d
+// is nil if the response did not come from the registry.
 //
-// Even with an old token, the response shows that the given names are not deleted or blocked now. So
-// in an outage, the permission counts as newer than earlier refusals of those names.
+// Even with an old token, the response shows that the given names are not deleted or blocked now.
+// So in an outage, the permission counts as newer than earlier refusals of those names.
 func (r *Resolver) permissionBy(d *origin.Decision, sent time.Time, auth string, given ...Name) permission {
 	if d == nil || d.TokenDate.IsZero() {
 		return askedAt(sent)

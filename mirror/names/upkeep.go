@@ -10,9 +10,9 @@ import (
 // upkeepInterval is how often the resolver looks for questions that are due.
 const upkeepInterval = 30 * time.Second
 
-// Run asks registries what no client asks, until ctx is done: whether pinned names still mean the
-// same, and whether what was read during a rate limit is public. Otherwise these names would not
-// serve when an outage comes.
+// Run sends the requests that no client causes, until ctx is done. It checks whether pinned names
+// still stand for the same version, and whether names that were read with credentials during a
+// rate limit are public. Otherwise these names could not be served when an outage comes.
 func (r *Resolver) Run(ctx context.Context) error {
 	var refused retries
 	for ctx.Err() == nil {
@@ -26,7 +26,7 @@ func (r *Resolver) Run(ctx context.Context) error {
 				err := r.askAgain(ctx, n, pinned)
 				failed[n.Registry] = isSilence(err)
 				if !isSilence(err) {
-					refused.note(n, !r.meaning(n).PublicAt.IsZero())
+					refused.note(n, !r.newestVersion(n).PublicAt.IsZero())
 				}
 			}
 		}
@@ -44,9 +44,10 @@ func (r *Resolver) Run(ctx context.Context) error {
 // renewInterval returns how often the registry is asked about a pin: daily by default.
 func (r *Resolver) renewInterval() time.Duration { return max(r.cfg.StaleTTL/7, time.Minute) }
 
-// retries has the pins of public images that a refusal has ended. That may have been brief, or meant
-// for another tag. So the registry is asked about the pin at once. If it refuses that too, but then
-// allows something else in the repository, it is asked again after ever longer pauses.
+// retries has the pinned public images that a refusal has made unavailable. The refusal may have
+// been brief, or meant for another tag, so Run asks the registry about the pin at once. If the
+// registry refuses the pin too, but then allows something else in the repository, Run asks again
+// after ever longer pauses.
 type retries map[Name]retry
 
 type retry struct {
@@ -63,15 +64,16 @@ func (all retries) note(n Name, public bool) {
 	}
 }
 
-// refusedPins returns the retries of the pins that anonymous clients may not have. A private pin is
-// asked about at the usual interval, which the refusals to other nodes do not restart.
+// refusedPins returns the retries for the pins that anonymous clients may not have. A private pin
+// is checked at the usual interval. Refusals that other nodes have got do not restart that
+// interval.
 func (r *Resolver) refusedPins(pinned []pinnedName, before retries) retries {
 	now := make(retries)
 	longest := r.renewInterval() - upkeepInterval
 	for _, p := range pinned {
 		n := p.Name
 		switch {
-		case !r.meaning(n).PublicAt.IsZero():
+		case !r.newestVersion(n).PublicAt.IsZero():
 		case !p.pin.Private:
 			now[n] = retry{before[n].last, min(before[n].pause, longest)}
 		case now[n] == retry{}: // a public pin of the same name comes first
@@ -91,16 +93,16 @@ func (r *Resolver) due(pinned []pinnedName, refused retries) (due []Name) {
 		n := p.Name
 		next, ok := refused[n]
 		if !ok {
-			next.last = later(r.meaning(n).PublicAt, r.ledger.refusedAt(anonymous, n))
+			next.last = later(r.newestVersion(n).PublicAt, r.ledger.refusedAt(anonymous, n))
 		}
 		if opened, _ := r.opened.Peek(n.Ref); !ok || opened.Before(next.last) {
 			next.pause = r.renewInterval() - upkeepInterval
 		}
-		if !p.pin.Kept && age(next.last) >= next.pause && !r.doubts.Contains(n) {
+		if !p.pin.Kept && age(next.last) >= next.pause && !r.rechecks.Contains(n) {
 			due = append(due, n)
 		}
 	}
-	due = append(due, r.doubts.Keys()...)
+	due = append(due, r.rechecks.Keys()...)
 	rand.Shuffle(len(due), func(i, j int) { due[i], due[j] = due[j], due[i] })
 	return due
 }
@@ -108,8 +110,8 @@ func (r *Resolver) due(pinned []pinnedName, refused retries) (due []Name) {
 // askAgain asks the registry about a name without credentials.
 func (r *Resolver) askAgain(ctx context.Context, n Name, pinned []pinnedName) error {
 	err := r.check(ctx, headOf(anonymous, n, ownNode), timely)
-	m := r.meaning(n)
-	wasPrivate := r.doubts.Contains(n)
+	m := r.newestVersion(n)
+	wasPrivate := r.rechecks.Contains(n)
 	for _, p := range pinned {
 		holdsVersion := p.Name == n && !p.pin.Kept && p.Pinned != Target{}
 		if err != nil || !holdsVersion {
@@ -129,7 +131,7 @@ func (r *Resolver) askAgain(ctx context.Context, n Name, pinned []pinnedName) er
 		err = r.publish(ctx, ManifestName(n.Ref, m.Digest), 0)
 	}
 	if !isSilence(err) {
-		r.doubts.Remove(n)
+		r.rechecks.Remove(n)
 	}
 	return err
 }

@@ -40,8 +40,8 @@ func (rec Record) Versions() []Meaning { return append([]Meaning{rec.Meaning}, r
 
 func (m Meaning) isSameVersion(other Meaning) bool { return m.Version == other.Version }
 
-// trim drops earlier versions until a record has at most MaxEarlier. Those whose manifest this node
-// has never fetched go first, and the pinned one stays.
+// trim drops earlier versions until a record has at most MaxEarlier. It first drops versions whose
+// manifest is not on this node, and never drops the pinned version.
 func (r *Resolver) trim(rec *Record) {
 	for len(rec.Earlier) > MaxEarlier {
 		drop := -1
@@ -67,13 +67,14 @@ func fixedName(tag Name, t Target) Name {
 	return ManifestName(tag.Ref, t.Digest)
 }
 
-// standingVersions is standing for all versions of a record, the newest first. An earlier version
-// stays public as long as the registry confirms both the tag and the version's fixed name.
-func (r *Resolver) standingVersions(rec Record) []Meaning {
+// versionsOf returns all versions of a record, the newest first. As in newestVersion, PublicAt is
+// zero if a refusal has come since. An earlier version stays public as long as the registry
+// confirms both the tag and the version's fixed name.
+func (r *Resolver) versionsOf(rec Record) []Meaning {
 	n := rec.Name
-	all := []Meaning{r.standing(rec)}
+	all := []Meaning{r.newestVersionOf(rec)}
 	for _, m := range rec.Earlier {
-		fixed := r.meaning(fixedName(n, m.Target))
+		fixed := r.newestVersion(fixedName(n, m.Target))
 		if n.Model && fixed.Digest != "" {
 			m.Digest = fixed.Digest // the commit's list of files may have grown
 		}
@@ -105,7 +106,7 @@ func (r *Resolver) hasEnded(auth string, n Name, m Meaning) bool {
 func (r *Resolver) candidates(n Name) []Meaning {
 	rec := r.records.get(n)
 	rec.Earlier = slices.DeleteFunc(slices.Clone(rec.Earlier), func(m Meaning) bool { return m.At.Before(rec.Given) })
-	return r.standingVersions(rec)
+	return r.versionsOf(rec)
 }
 
 // noteServed records that a client of this host was given a version of a tag.

@@ -13,22 +13,23 @@ import (
 )
 
 const (
-	// A trusted node's word counts for manifestWordTTL for the manifests of an image, and for
-	// blobWordTTL for its blobs, which a pull may request much later.
-	manifestWordTTL = time.Minute
-	blobWordTTL     = time.Hour
+	// A vouched report counts for manifestVouchTTL for the manifests of an image. It counts for
+	// blobVouchTTL for the blobs, which a pull may request much later.
+	manifestVouchTTL = time.Minute
+	blobVouchTTL     = time.Hour
 
 	maxNesting = 4 // of indexes
 )
 
-// word is what trusted nodes have said about a name in the registry's place.
-type word struct {
+// vouchedReport combines the reports of the trusted nodes that vouch for a name. It lets every
+// client have the content while the registry does not give it.
+type vouchedReport struct {
 	Target
 	Basis
 	at      time.Time
 	size    int64 // bytes, or -1
 	private bool  // the mesh may have the content under its private names
-	deleted bool  // it counts after a 404 too
+	deleted bool  // the report also counts after a 404 from the registry
 }
 
 // compileVouch returns an expression for Config.Vouch. Without patterns it matches no repository.
@@ -57,44 +58,45 @@ func (r *Resolver) mayVouch(ref oci.Ref, cause error) bool {
 // mesh may have only a private copy of what has just turned public.
 func (r *Resolver) mayNeedVouchedCopy(ref oci.Ref) bool { return r.Away(ref) && r.Vouches(ref) }
 
-// vouched answers a client's query by the word of a trusted node, after an error of the registry.
+// vouched answers a client's query from a vouched report, after an error of the registry.
 func (r *Resolver) vouched(ctx context.Context, q Query, version Hash, cause error) (Document, bool) {
 	if q.by != client {
 		return Document{}, false
 	}
-	w, ok := r.wordFor(ctx, q.Auth, q.Name, version, cause)
-	if !ok || w.Missing {
+	vr, ok := r.vouchedReportFor(ctx, q.Auth, q.Name, version, cause)
+	if !ok || vr.Missing {
 		return Document{missing: true}, ok
 	}
-	content := ManifestName(q.Ref, w.Digest)
-	doc, ok := r.copyOf(ctx, content, w.private)
-	if !ok && !w.private {
+	content := ManifestName(q.Ref, vr.Digest)
+	doc, ok := r.copyOf(ctx, content, vr.private)
+	if !ok && !vr.private {
 		// The image is public now, but the mesh may have fetched it while it was private.
-		w.private = true
-		doc, ok = r.copyOf(ctx, content, w.private)
+		vr.private = true
+		doc, ok = r.copyOf(ctx, content, vr.private)
 	}
 	if !ok || !q.accepts(doc) {
 		return Document{}, false
 	}
-	r.words.Add(content, w)
+	r.vouchedReports.Add(content, vr)
 	for _, p := range oci.Parts(doc.Data) {
-		w.Digest = p.Digest
-		w.size = p.Size
-		r.words.Add(partName(q.Ref, p), w)
+		vr.Digest = p.Digest
+		vr.size = p.Size
+		r.vouchedReports.Add(partName(q.Ref, p), vr)
 	}
-	doc.Basis = w.Basis
+	doc.Basis = vr.Basis
 	doc.Warnings = []string{`299 - "the registry does not serve this image; a trusted node vouches for it"`}
-	r.logOutage("a trusted node vouches for an image", "ref", q.Ref.String(), "blob", doc.Digest, "peer", w.From, "err", cause)
+	r.logOutage("a trusted node vouches for an image", "ref", q.Ref.String(), "blob", doc.Digest, "peer", vr.From, "err", cause)
 	return doc, true
 }
 
-// wordFor returns the word by which everybody may have a version of a name after an error of the
-// registry. The word for a manifest that a client has read counts for its parts.
-func (r *Resolver) wordFor(ctx context.Context, auth string, n Name, version Hash, cause error) (w word, ok bool) {
+// vouchedReportFor returns the vouched report that lets everybody have a version of a name after
+// an error of the registry. The report for a manifest that a client has read also counts for its
+// parts.
+func (r *Resolver) vouchedReportFor(ctx context.Context, auth string, n Name, version Hash, cause error) (vr vouchedReport, ok bool) {
 	if !r.mayVouch(n.Ref, cause) {
-		return word{}, false
+		return vouchedReport{}, false
 	}
-	w, ok = r.askWord(ctx, n, version, oci.IsGone(cause))
+	vr, ok = r.askVouchedReport(ctx, n, version, oci.IsGone(cause))
 	part := n
 	for depth := 0; !ok && depth <= maxNesting; depth++ {
 		via := cmp.Or(r.ledger.raw(auth, part).via, r.ledger.raw(anonymous, part).via)
@@ -102,21 +104,22 @@ func (r *Resolver) wordFor(ctx context.Context, auth string, n Name, version Has
 			break
 		}
 		part = ManifestName(n.Ref, via)
-		w, ok = r.askWord(ctx, part, anyVersion, oci.IsGone(cause))
-		w.Digest = n.Digest
-		w.size = -1
+		vr, ok = r.askVouchedReport(ctx, part, anyVersion, oci.IsGone(cause))
+		vr.Digest = n.Digest
+		vr.size = -1
 	}
-	return w, ok
+	return vr, ok
 }
 
-// askWord returns a recent word for exactly this name, or asks the trusted nodes for one.
-func (r *Resolver) askWord(ctx context.Context, n Name, version Hash, deleted bool) (word, bool) {
-	w, _ := r.words.Get(n)
+// askVouchedReport returns a recent vouched report for exactly this name, or asks the trusted
+// nodes for one.
+func (r *Resolver) askVouchedReport(ctx context.Context, n Name, version Hash, deleted bool) (vouchedReport, bool) {
+	vr, _ := r.vouchedReports.Get(n)
 	if n.Kind == Blob {
-		return w, age(w.at) < blobWordTTL && (w.deleted || !deleted)
+		return vr, age(vr.at) < blobVouchTTL && (vr.deleted || !deleted)
 	}
-	if age(w.at) < manifestWordTTL && (w.deleted || !deleted) {
-		return w, true
+	if age(vr.at) < manifestVouchTTL && (vr.deleted || !deleted) {
+		return vr, true
 	}
 	q := Question{Name: n}
 	if deleted {
@@ -127,25 +130,26 @@ func (r *Resolver) askWord(ctx context.Context, n Name, version Hash, deleted bo
 		if version != anyVersion && version != m.Version {
 			continue
 		}
-		w, ok := r.wordAmong(reports, m, deleted)
-		pinned := w.Until.IsZero()
-		if ok && (pinned || !r.isImageLost(n, w.Target)) {
-			return w, true
+		vr, ok := r.combineReports(reports, m, deleted)
+		pinned := vr.Until.IsZero()
+		if ok && (pinned || !r.isImageLost(n, vr.Target)) {
+			return vr, true
 		}
 	}
-	return word{}, false
+	return vouchedReport{}, false
 }
 
 // anyVersion asks for no particular version. Of several, the newest counts.
 var anyVersion Hash
 
-// wordAmong returns the word that some reports give for one version, or for any if that is empty.
-// The newest report comes first, and pins count before other reports.
+// combineReports returns the vouched report that follows from some reports for the version m, or
+// for any version if m is empty. reports begins with the newest. Reports of pins count before the
+// others.
 //
-// Each node knows only a part: one that has seen a version turn public does not know that the mesh
-// has fetched it under its private names, and one may lack a model's list of files. So the word
-// combines all reports that count for the version, whichever of them has arrived first.
-func (r *Resolver) wordAmong(reports []Report, m Meaning, deleted bool) (word, bool) {
+// Each node knows only a part. A node that has seen a version turn public does not know that the
+// mesh has fetched it under its private names, and a node may lack a model's list of files. So the
+// result combines all reports that count for the version, whichever of them has arrived first.
+func (r *Resolver) combineReports(reports []Report, m Meaning, deleted bool) (vouchedReport, bool) {
 	var pinned, recent []Report
 	for _, rep := range reports {
 		otherVersion := !m.At.IsZero() && rep.Version != m.Version
@@ -159,32 +163,33 @@ func (r *Resolver) wordAmong(reports []Report, m Meaning, deleted bool) (word, b
 	}
 	counting := slices.Concat(pinned, recent)
 	if len(counting) == 0 {
-		return word{}, false
+		return vouchedReport{}, false
 	}
 	best := counting[0]
-	w := word{Target: best.Target, Basis: Basis{From: best.From, Vouched: true}, at: time.Now(), size: -1, deleted: deleted}
+	vr := vouchedReport{Target: best.Target, Basis: Basis{From: best.From, Vouched: true}, at: time.Now(), size: -1, deleted: deleted}
 	if !best.Pinned {
-		w.Until = best.At.Add(r.cfg.maxAge())
+		vr.Until = best.At.Add(r.cfg.maxAge())
 	}
 	for _, rep := range counting {
 		if rep.Version == best.Version {
-			w.private = w.private || rep.Private
-			w.Digest = cmp.Or(w.Digest, rep.Digest)
+			vr.private = vr.private || rep.Private
+			vr.Digest = cmp.Or(vr.Digest, rep.Digest)
 		}
 	}
-	return w, true
+	return vr, true
 }
 
 // mayHavePrivateFiles reports whether the mesh may have the files of a vouched commit under their
-// private names. Trusted nodes may say so only of the branch, by which a client has just found the
-// commit. So such a word also counts for the client's later requests, which name the commit.
-func (r *Resolver) mayHavePrivateFiles(ref oci.Ref, w word) bool {
-	files := fileName(ref, w.Commit, "")
-	if w.private {
-		r.words.Add(files, w)
+// private names. Trusted nodes may have reported that only for the branch by which a client has
+// just found the commit. So such a report is cached for the client's later requests, which name
+// the commit.
+func (r *Resolver) mayHavePrivateFiles(ref oci.Ref, vr vouchedReport) bool {
+	files := fileName(ref, vr.Commit, "")
+	if vr.private {
+		r.vouchedReports.Add(files, vr)
 	}
-	last, _ := r.words.Get(files)
-	return age(last.at) < blobWordTTL
+	last, _ := r.vouchedReports.Get(files)
+	return age(last.at) < blobVouchTTL
 }
 
 // isOnlyForLogins reports whether this node knows a version of a name only as a private one.
@@ -199,10 +204,11 @@ func (r *Resolver) isImageLost(n Name, t Target) bool {
 	return n.hasVersions() && r.records.get(fixedName(n, t)).isLost()
 }
 
-// StillCounts reports whether trusted nodes may vouch for a response although nobody has pinned it.
+// StillCounts reports whether a version is recent enough for trusted nodes to vouch for it without
+// a pin.
 func (r *Resolver) StillCounts(m Meaning) bool { return !m.isLost() && age(m.At) < r.cfg.maxAge() }
 
-// vouchFor adds this node's word to its report about a name.
+// vouchFor fills in the fields for vouching in this node's report about a name.
 func (r *Resolver) vouchFor(n Name, rep *Report, pins []Pin) {
 	for _, p := range pins {
 		t, ok := r.pinnedAs(p, n)

@@ -9,7 +9,7 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-func TestWordDoesNotDependOnOrderOfReports(t *testing.T) {
+func TestVouchedReportDoesNotDependOnOrderOfReports(t *testing.T) {
 	r, now := &Resolver{cfg: Config{StaleTTL: time.Hour}}, time.Now()
 	listed := Target{Commit: strings.Repeat("a", 40), Digest: digest.FromString("list")}
 	public := Report{Meaning: Means(listed, now, true), Vouched: true}
@@ -33,9 +33,9 @@ func TestWordDoesNotDependOnOrderOfReports(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for range 2 {
-				w, ok := r.wordAmong(row.reports, Meaning{}, row.deleted)
-				if !ok || w.Target != listed || w.private != row.wantPrivate {
-					t.Errorf("got %+v, %t; want %+v with private = %t", w, ok, listed, row.wantPrivate)
+				vr, ok := r.combineReports(row.reports, Meaning{}, row.deleted)
+				if !ok || vr.Target != listed || vr.private != row.wantPrivate {
+					t.Errorf("got %+v, %t; want %+v with private = %t", vr, ok, listed, row.wantPrivate)
 				}
 				slices.Reverse(row.reports)
 			}

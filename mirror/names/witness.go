@@ -11,7 +11,7 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// Mode says from what a node answers a Question.
+// Mode says from which source a node answers a Question.
 type Mode uint8
 
 // The modes.
@@ -32,8 +32,8 @@ type Question struct {
 	Optional bool
 }
 
-// recollection is the result of a question to the trusted nodes.
-type recollection struct {
+// cachedReports has the reports that the trusted nodes have given for one question.
+type cachedReports struct {
 	at      time.Time
 	reports []Report
 }
@@ -59,16 +59,16 @@ func (r *Resolver) recall(ctx context.Context, q Question, reuse bool) []Report 
 		r.renewOwnReport(ctx, q, reports)
 	}
 	if ctx.Err() == nil {
-		r.recalls.Add(key, recollection{time.Now(), reports})
+		r.recalls.Add(key, cachedReports{time.Now(), reports})
 	}
 	return reports
 }
 
 func newestFirst(a, b Report) int { return b.At.Compare(a.At) }
 
-// renewOwnReport replaces this node's report, if it is among the reports, after the node has adopted
-// the others. So the first request of a pull gets the same reports as the later ones, and a Drill
-// gets those that the pull would get.
+// renewOwnReport replaces this node's report, if it is among the reports, after the node has
+// adopted the others. So the first request of a pull gets the same reports as the later ones, and
+// an outage check gets the same reports as the pull would.
 func (r *Resolver) renewOwnReport(ctx context.Context, q Question, reports []Report) {
 	i := slices.IndexFunc(reports, func(rep Report) bool { return rep.Own })
 	if i < 0 {
@@ -84,12 +84,13 @@ func (r *Resolver) renewOwnReport(ctx context.Context, q Question, reports []Rep
 	slices.SortStableFunc(reports, newestFirst)
 }
 
-// askWitness returns what a public name meant at most maxAge ago. A trusted node asks the registry
-// if need be. ok is false if none tells, or if this node knows better.
+// askWitness returns the version that a public name had at most maxAge ago. A trusted node asks
+// the registry if need be. ok is false if no trusted node knows, or if this node has a newer
+// response.
 func (r *Resolver) askWitness(ctx context.Context, n Name, maxAge time.Duration) (m Meaning, ok bool) {
 	for _, rep := range r.mesh().Witnesses.Ask(ctx, Question{Name: n, Mode: Current, MaxAge: max(maxAge, 0)}) {
 		r.Adopt(n, rep)
-		m = r.meaning(n)
+		m = r.newestVersion(n)
 		public := !rep.PublicAt.IsZero() && !m.PublicAt.IsZero()
 		ok = public && m.Version == rep.Version && m.Digest != ""
 	}

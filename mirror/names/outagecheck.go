@@ -13,11 +13,13 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Drill answers the requests of one pull as the resolver would if the registry were away now. It
-// runs the same code on a copy of all that the resolver knows, with no way to a registry. It shares
-// the saved grants, to which it adds only what trusted nodes report. Only one goroutine may use it.
+// Drill is the outage check of meshd doctor --outage. It answers the requests of one pull as the
+// resolver would if the registry were down now. It runs the same code on a copy of the resolver's
+// records and ledger, and that copy cannot reach any registry. The check shares the saved grants
+// with the resolver, and adds nothing to them but what trusted nodes report. Only one goroutine
+// may use a Drill.
 type Drill struct {
-	Basis // of all responses so far: the first Until, and the first From
+	Basis // of all responses so far: the earliest Until, and the first From
 	// Unconfirmed has the blobs of which the client would get no private copy, see confirmBlob.
 	Unconfirmed []digest.Digest
 
@@ -27,7 +29,7 @@ type Drill struct {
 	files  map[digest.Digest]ModelFile // of the model, by their public names
 }
 
-// NewDrill begins a drill for a client. Close it after use.
+// NewDrill begins an outage check for a client. Close it after use.
 func (r *Resolver) NewDrill(c Caller) *Drill {
 	c.Ref.Registry = oci.Canonical(c.Ref.Registry)
 	r.coverRestored(c.Ref) // the copy does not know which manifests are still unread
@@ -42,7 +44,7 @@ func (r *Resolver) NewDrill(c Caller) *Drill {
 	copyCache(away.ledger.entries, r.ledger.entries)
 	copyCache(away.ledger.refusals, r.ledger.refusals)
 	copyCache(away.private, r.private)
-	copyCache(away.words, r.words)
+	copyCache(away.vouchedReports, r.vouchedReports)
 	copyCache(away.visible, r.visible)
 	away.attested.Store(r.NeedsAttestations())
 	copyCache(away.stocks, r.stocks)
@@ -59,7 +61,7 @@ func copyCache[K comparable, V any](to, from *lru.Cache[K, V]) {
 	}
 }
 
-// Close ends the drill.
+// Close ends the outage check.
 func (d *Drill) Close() { d.away.endCalls() }
 
 // Manifest returns the manifest that the client would get. It fetches it from peers if need be.
@@ -108,8 +110,9 @@ func (d *Drill) modelManifest(ctx context.Context, revision string) (Document, e
 	return newDocument(digest.FromBytes(data), "", data), err
 }
 
-// Blob returns the names in the mesh under which the pull would find a blob of the manifests so far.
-// It returns none if the client would be refused. private is the blob's private name.
+// Blob returns the names in the mesh under which the pull would find a blob. The blob belongs to a
+// manifest that Manifest has returned, and private is its private name. Blob returns no names if
+// the client would be refused.
 func (d *Drill) Blob(ctx context.Context, blob, private digest.Digest) []digest.Digest {
 	if f, ok := d.files[blob]; ok {
 		return d.file(ctx, f)

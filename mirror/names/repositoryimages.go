@@ -8,20 +8,20 @@ import (
 	"github.com/meshd-project/meshd/mirror/grants"
 )
 
-// This file says what the members of a repository (members.go) get in an outage.
+// This file says which images a repository grant (repositorygrants.go) gives in an outage.
 
-// asMember returns the grant that a caller has for a manifest or commit as a member of its
-// repository. A member gets blobs only through their manifests.
-func (r *Resolver) asMember(auth string, n Name) (Grant, bool) {
-	at := r.memberAt(auth, n)
-	until := earlier(at.Add(r.cfg.StalePrivateTTL), r.lastGiven(auth, n).Add(r.cfg.memberImageTTL()))
+// byRepositoryGrant returns the grant for a manifest or commit that follows from the caller's
+// repository grant. A repository grant gives blobs only through their manifests.
+func (r *Resolver) byRepositoryGrant(auth string, n Name) (Grant, bool) {
+	at := r.repositoryGrantAt(auth, n)
+	until := earlier(at.Add(r.cfg.StalePrivateTTL), r.lastGiven(auth, n).Add(r.cfg.repositoryImageTTL()))
 	if !r.cfg.servesPrivate() || age(until) >= 0 {
 		return Grant{}, false
 	}
 	if !r.grants.IsClaimed(loginFor(auth, n)) {
 		return Grant{}, false // without the login's slow hash, we might miss a saved refusal
 	}
-	g := Grant{entry: entry{permission: permission{at: at}, size: -1}, holder: auth, until: until, stale: true, member: true}
+	g := Grant{entry: entry{permission: permission{at: at}, size: -1}, holder: auth, until: until, stale: true, ofRepository: true}
 	return g, !r.isWithheld(auth, n)
 }
 
@@ -32,10 +32,10 @@ func (r *Resolver) lastGiven(auth string, n Name) time.Time {
 	return later(r.grants.Content(n.accessKey()).Allowed, r.grants.Content(index.accessKey()).Allowed)
 }
 
-// memberGrantFor is grantFor for members.
-func (r *Resolver) memberGrantFor(auth string, n Name, m Meaning) (Grant, bool) {
-	g, ok := r.asMember(auth, contentName(n, m.Target))
-	g.until = earlier(g.until, m.At.Add(r.cfg.memberImageTTL()))
+// versionByRepositoryGrant is like byRepositoryGrant, for one version of a tag or of a list.
+func (r *Resolver) versionByRepositoryGrant(auth string, n Name, m Meaning) (Grant, bool) {
+	g, ok := r.byRepositoryGrant(auth, contentName(n, m.Target))
+	g.until = earlier(g.until, m.At.Add(r.cfg.repositoryImageTTL()))
 	return g, ok && age(g.until) < 0 && !r.isVersionWithheld(auth, n, m)
 }
 
@@ -43,27 +43,30 @@ func (r *Resolver) isVersionWithheld(auth string, n Name, m Meaning) bool {
 	return m.isLost() || r.isWithheld(auth, n)
 }
 
-// coverStale extends a grant for a manifest to its parts during an outage. A member's grant covers only
-// blobs: trusted nodes tell whether a manifest is withheld when they are asked about that manifest.
+// coverStale extends a grant for a manifest to its parts during an outage. If the grant follows
+// from a repository grant, it covers only blobs. A manifest needs its own check, because trusted
+// nodes report that it is withheld only when they are asked about that manifest.
 func (r *Resolver) coverStale(ref oci.Ref, doc Document, g Grant) {
 	for _, p := range oci.Parts(doc.Data) {
 		switch part := partName(ref, p); {
-		case g.member && p.Manifest:
+		case g.ofRepository && p.Manifest:
 			r.ledger.allow(g.holder, part, entry{size: -1, via: doc.Digest}) // records only the index, for lastGiven
-		case !g.member || !r.isWithheld(g.holder, part):
+		case !g.ofRepository || !r.isWithheld(g.holder, part):
 			r.ledger.allow(g.holder, part, entry{permission: g.permission, size: p.Size, via: doc.Digest})
 		}
 	}
 }
 
-// withheldKey is the key of a login's last refusal in response to a name, however far that refusal
-// reaches. A permission for another image can lift a refusal of the repository, but not this one.
+// withheldKey returns the key under which a login's last refusal of this very name is saved,
+// whatever the scope of that refusal was. A permission for another image can lift a refusal of the
+// repository, but it cannot lift this entry.
 func withheldKey(n Name) Hash {
 	key := n.accessKey()
 	return hashOf("withheld", string(key[:]))
 }
 
-// withhold keeps a refused name and its manifests from a caller that is a member, or becomes one.
+// withhold excludes a refused name and its manifests from the caller's repository grant, even if
+// the caller gets that grant only later.
 func (r *Resolver) withhold(auth string, n Name) {
 	if auth == anonymous {
 		return
@@ -78,8 +81,9 @@ func (r *Resolver) withheldAt(auth string, n Name) time.Time {
 	return r.grants.Get(loginFor(auth, n), withheldKey(n)).LastRefusal()
 }
 
-// withdraw keeps a deleted or blocked name and its manifests from all members. With shared grants,
-// this node may hear only later that the registry has given that name to somebody.
+// withdraw excludes a deleted or blocked name and its manifests from all repository grants. With
+// shared grants it records even names that this node has never seen allowed, because it may hear
+// of such a permission later.
 func (r *Resolver) withdraw(n Name, at time.Time) {
 	for _, name := range r.withManifests(n) {
 		if r.isHeld(name) || r.SharesGrants() {
@@ -102,8 +106,9 @@ func (r *Resolver) withManifests(n Name) []Name {
 	return append(imagesIn(n.Ref, index), image, n)
 }
 
-// isWithheld reports whether a member must not get a name. The refusal of a tag or an index
-// also counts for the images that it names, unless the registry has allowed them since.
+// isWithheld reports whether a name is excluded from the caller's repository grant. The refusal of
+// a tag or an index also counts for the images that it names, unless the registry has allowed them
+// since.
 func (r *Resolver) isWithheld(auth string, n Name) bool {
 	if content := r.grants.Content(n.accessKey()); content.Refused.After(content.Allowed) {
 		return true
