@@ -11,10 +11,11 @@ import (
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// A witness that hears of a 403 or 412 checks whether the registry still allows another image of the
-// repository. That happens only moments after the refusal. A later report of the witness is dated too
-// early by the time that the question was under way, so the check may seem to have come first. But
-// the reply to the news proves the order, and this node keeps that date to correct later reports.
+// A witness that hears of a 403 or 412 checks whether the registry still allows another image of
+// the repository. That happens only moments after the refusal. When the witness later sends a
+// report, this node dates it too early, by the time that the question was under way. So the check
+// may seem to have come before the refusal. But the witness's reply to the news proves the true
+// order, and this node keeps the date from that reply to correct later reports.
 
 // maxChecks is how many checks of witnesses a node remembers.
 const maxChecks = 4096

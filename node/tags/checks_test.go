@@ -63,7 +63,7 @@ func TestBlockedImageEndsNoOtherIfTheWitnessIsBusy(t *testing.T) {
 
 				time.Sleep(time.Until(outage))
 				if host.Report(name).ClosedAt().IsZero() {
-					t.Error("the word of the witness has ended a refusal before the outage")
+					t.Error("the report of the witness has ended a refusal before the outage")
 				}
 				for _, rep := range host.Ask(s.ctx, names.Question{Name: name}) {
 					host.Adopt(name, rep)

@@ -13,7 +13,7 @@ import (
 // maxSample is how many tags Coverage asks about.
 const maxSample = 4
 
-// Finding is what a witness replies about a public tag of this host. A greater one is better.
+// Finding says what a witness knows about a public tag of this host. A greater value is better.
 type Finding int
 
 // The findings.

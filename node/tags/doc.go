@@ -3,25 +3,27 @@
 // # Who is asked
 //
 // Everything else in the mesh is checked against a digest, whoever sent it. A tag cannot be checked:
-// a member that lies about one could make other hosts run its own image. So a node believes only
-// the members that its operator has named (Config.Trusted).
+// a node that lies about one could make other hosts run its own image. So a node believes only the
+// nodes that its operator has named (Config.Trusted).
 //
-// In an outage it asks those, the trusted seeds, and the trusted nodes that have announced a hash of
-// the name in the DHT (holders.go). A response keeps its age when it is passed on.
+// In an outage, a node asks these trusted nodes, the trusted seeds, and the trusted nodes that
+// have announced a hash of the name in the DHT (holders.go). A response keeps its age when it is
+// passed on.
 //
 // # Who is told
 //
-// Each name has up to four witnesses, chosen by rendezvous hashing: two trusted nodes and two trusted
-// seeds. One of each pair is the same for all names of a repository.
-// A host tells them what the registry has said (news.go), and repeats that until they have
-// taken it in (outbox.go). A witness that is new, or has been away, is told all its names. The hosts
-// of a large mesh spread that over up to two minutes for 5,000 members, but tell news at once.
+// Each name has up to four witnesses, which are the trusted nodes that hosts keep informed about
+// it. They are chosen by rendezvous hashing: two trusted nodes and two trusted seeds. One of each
+// pair is the same for all names of a repository. A host sends them news of what the registry has
+// said (news.go), and repeats it until they have accepted it (outbox.go). A witness that is new,
+// or has been away, is told all its names. In a large mesh the hosts spread that over time, up to
+// two minutes for 5,000 members. Fresh news is always sent at once.
 //
-// A witness that knows less asks the registry itself. It does so only for registries that the
-// operator has configured or allowed, or from which it already knows public tags. So no peer can
-// make it send a request to another host. If it cannot ask, it takes the word of a host that it
-// trusts. After a 403 or 412, a witness also asks the registry about another image. Its reply tells
-// the host when it did so (checks.go).
+// A witness that knows less than the host asks the registry itself. It does so only for registries
+// that the operator has configured or allowed, or from which it already knows public tags. So no
+// peer can make it send a request to another host. If the witness cannot ask, it adopts the host's
+// report, provided that it trusts that host. After a 403 or 412, a witness also asks the registry
+// about another image. Its reply tells the host when it did so (checks.go).
 //
 // A host repeats the news that a witness has dropped, once that witness may ask the registry (retell.go).
 // For `meshd doctor`, it asks its witnesses whether they know the tags that it has pulled (coverage.go).
@@ -32,8 +34,9 @@
 // # Credentials
 //
 // If grants are shared, a question may have the slow hash of a login, and the reply then has that
-// login's grants (grants.go). A witness cannot check such news with the registry. It asks the host
-// back, and takes the grants if it trusts that host. Otherwise it takes only the refusals.
+// login's grants (grants.go). A witness cannot check such news with the registry. So it asks the
+// host for the grants, and takes them if it trusts that host. Otherwise it takes only the
+// refusals.
 //
 // # Protocol
 //
@@ -42,7 +45,7 @@
 //
 // # The tags file
 //
-// One JSON object a line (file.go). Earlier releases read the public and vouched names in it, and skip
-// the rest. encoding.go has their forms of names, for the file and the protocol. Lines with other
-// private names are encrypted (sealed.go).
+// Each row of the file is one JSON object on a line of its own (file.go). Earlier releases read
+// the public and vouched names in it, and skip the rest. encoding.go has their forms of names, for
+// the file and the protocol. Rows with other private names are encrypted (sealed.go).
 package tags

@@ -10,8 +10,8 @@ import (
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// Earlier releases know only tags. So in messages and in the tags file, every name has the shape of a
-// tag. Only this package knows how.
+// Earlier releases know only tags. So in messages and in the tags file, every name is encoded in
+// the shape of a tag. Only this package knows that encoding.
 
 // encodedName is a name in that shape.
 type encodedName struct {

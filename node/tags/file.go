@@ -16,22 +16,22 @@ import (
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// line is a line of the tags file. It replaces earlier lines with the same Key or, if it has none,
-// with the same name.
-type line struct {
-	lineFields
+// row is one entry of the tags file. It replaces earlier rows with the same Key or, if it has no
+// Key, with the same name.
+type row struct {
+	rowFields
 	Earlier []names.Meaning `json:"earlier,omitempty"` // of the Record
 }
 
-func (l line) equal(other line) bool {
-	return l.lineFields == other.lineFields && slices.Equal(l.Earlier, other.Earlier)
+func (l row) equal(other row) bool {
+	return l.rowFields == other.rowFields && slices.Equal(l.Earlier, other.Earlier)
 }
 
-// lineFields is the part of a line that can be compared with ==.
-type lineFields struct {
-	oldLine
+// rowFields is the part of a row that can be compared with ==.
+type rowFields struct {
+	oldRow
 	Gone     bool        `json:"gone,omitempty"`   // the node has forgotten it
-	Secret   bool        `json:"secret,omitempty"` // the file has it in a sealedLine
+	Secret   bool        `json:"secret,omitempty"` // the file has it in a sealedRow
 	Key      names.Hash  `json:"key,omitzero"`
 	Record   savedRecord `json:"record,omitzero"`
 	Refusal  names.Hash  `json:"refusal,omitzero"`  // the name or scope that anonymous clients were refused at At
@@ -39,8 +39,8 @@ type lineFields struct {
 	Readable names.Hash  `json:"readable,omitzero"` // an element of names.Saved.Readable
 }
 
-// oldLine is what earlier releases write and read. They skip a line without a repository.
-type oldLine struct {
+// oldRow is what earlier releases write and read. They skip a row without a repository.
+type oldRow struct {
 	encodedName               // Tag is "" for a manifest
 	Digest      digest.Digest `json:"digest,omitempty"`
 	At          time.Time     `json:"at,omitzero"`
@@ -63,35 +63,35 @@ type savedRecord struct {
 
 const recordFormat = 1
 
-// lineKey says which lines replace each other.
-type lineKey struct {
+// rowKey says which rows replace each other.
+type rowKey struct {
 	key, readable names.Hash
 	secret        bool
 	refusal       names.RefusalKey
-	old           oldLine // only what names it
+	old           oldRow // only what names it
 }
 
-func (l line) key() lineKey {
-	k := lineKey{key: l.Key, secret: l.Secret, readable: l.Readable, refusal: names.RefusalKey{Key: l.Refusal, Local: l.Local}}
-	if k == (lineKey{}) {
+func (l row) key() rowKey {
+	k := rowKey{key: l.Key, secret: l.Secret, readable: l.Readable, refusal: names.RefusalKey{Key: l.Refusal, Local: l.Local}}
+	if k == (rowKey{}) {
 		k.old = l.named()
 	}
 	return k
 }
 
-// named returns the fields by which earlier releases tell lines apart.
-func (l oldLine) named() oldLine {
+// named returns the fields by which earlier releases tell rows apart.
+func (l oldRow) named() oldRow {
 	if l.Tag == "" {
-		return oldLine{encodedName: l.encodedName, Digest: l.Digest}
+		return oldRow{encodedName: l.encodedName, Digest: l.Digest}
 	}
-	return oldLine{encodedName: l.encodedName}
+	return oldRow{encodedName: l.encodedName}
 }
 
-func encodeRecord(rec names.Record) line {
+func encodeRecord(rec names.Record) row {
 	n := rec.Name
-	l := line{Earlier: rec.Earlier, lineFields: lineFields{
-		oldLine: oldLine{Prefixed: rec.Prefixed, Size: rec.Size, Hearsay: !rec.Direct, Runtime: n.Runtime},
-		Key:     rec.Key, Secret: rec.Secret, Record: savedRecord{encodeName(n), rec.Meaning, rec.Labelled, rec.Assumed, rec.Given, recordFormat},
+	l := row{Earlier: rec.Earlier, rowFields: rowFields{
+		oldRow: oldRow{Prefixed: rec.Prefixed, Size: rec.Size, Hearsay: !rec.Direct, Runtime: n.Runtime},
+		Key:    rec.Key, Secret: rec.Secret, Record: savedRecord{encodeName(n), rec.Meaning, rec.Labelled, rec.Assumed, rec.Given, recordFormat},
 	}}
 	granted := cmp.Or(rec.PublicAt, rec.Assumed)
 	switch f, d := publicForm(n, rec.Target); {
@@ -106,7 +106,7 @@ func encodeRecord(rec names.Record) line {
 	return l
 }
 
-func (l line) decodeRecord() names.Record {
+func (l row) decodeRecord() names.Record {
 	rec := names.Record{Key: l.Key, Meaning: l.Record.Meaning, Labelled: l.Record.Labelled, Assumed: l.Record.Assumed, Earlier: l.Earlier, Given: l.Record.Given}
 	switch {
 	case l.Record.Name != encodedName{}:
@@ -136,14 +136,15 @@ type File struct {
 	current func() names.Saved
 	aead    cipher.AEAD
 	clock   lateClock
-	written map[lineKey]line
+	written map[rowKey]row
 }
 
-// ReadFile returns what a tags file has, also with an error. It skips invalid lines. current returns
-// what the file is to have from now on. key has 32 bytes, and encrypts private names.
+// ReadFile reads a tags file. It skips invalid rows, and returns what it has read even if there is
+// an error. The function current returns what the file should contain from now on. key has 32
+// bytes, and encrypts private names.
 func ReadFile(r io.Reader, key []byte, current func() names.Saved) (*File, names.Saved, error) {
 	f := &File{current: current, aead: seal.New(key)}
-	byKey := make(map[lineKey]line)
+	byKey := make(map[rowKey]row)
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
 		switch l, err := f.unmarshal(lines.Bytes()); {
@@ -171,9 +172,10 @@ func ReadFile(r io.Reader, key []byte, current func() names.Saved) (*File, names
 	return f, s, lines.Err()
 }
 
-// addRecordTo adds the record of a line to s. Earlier releases did not save which versions clients were
-// given, or which repositories the node had read. It is safe to assume that both hold for each record.
-func (l line) addRecordTo(s *names.Saved) {
+// addRecordTo adds the record of a row to s. Earlier releases did not save which versions clients
+// were given, or which repositories the node had read. For their records, it is safe to assume
+// that a client was given the version, and that the node has read the repository.
+func (l row) addRecordTo(s *names.Saved) {
 	rec := l.decodeRecord()
 	if l.Record.Format == 0 {
 		rec.Given = rec.At
@@ -201,19 +203,19 @@ func addCommits(records []names.Record) {
 	}
 }
 
-// Text returns all lines.
+// Text returns all rows.
 func (f *File) Text() []byte {
 	f.written = nil
 	return append([]byte(grantsMark), f.Changes()...)
 }
 
-// Changes returns the lines to append to what Text and Changes have returned so far.
+// Changes returns the rows to append to what Text and Changes have returned so far.
 func (f *File) Changes() (text []byte) {
 	s, before := f.current(), f.written
 	changeTimes(s, f.clock.toSave)
-	f.written = make(map[lineKey]line, len(before))
-	var gone, changed []line
-	write := func(l line) {
+	f.written = make(map[rowKey]row, len(before))
+	var gone, changed []row
+	write := func(l row) {
 		f.written[l.key()] = l
 		if !before[l.key()].equal(l) {
 			changed = append(changed, l)
@@ -223,14 +225,14 @@ func (f *File) Changes() (text []byte) {
 		write(encodeRecord(rec))
 	}
 	for key, at := range s.Refusals {
-		write(line{lineFields: lineFields{oldLine: oldLine{At: at}, Refusal: key.Key, Local: key.Local}})
+		write(row{rowFields: rowFields{oldRow: oldRow{At: at}, Refusal: key.Key, Local: key.Local}})
 	}
 	for _, key := range s.Readable {
-		write(line{lineFields: lineFields{Readable: key}})
+		write(row{rowFields: rowFields{Readable: key}})
 	}
 	for key, old := range before {
 		if now, ok := f.written[key]; !ok || now.named() != old.named() {
-			gone = append(gone, line{lineFields: lineFields{oldLine: old.named(), Gone: true, Secret: old.Secret, Key: old.Key, Refusal: old.Refusal, Local: old.Local, Readable: old.Readable}})
+			gone = append(gone, row{rowFields: rowFields{oldRow: old.named(), Gone: true, Secret: old.Secret, Key: old.Key, Refusal: old.Refusal, Local: old.Local, Readable: old.Readable}})
 		}
 	}
 	for _, l := range append(gone, sorted(changed)...) {
@@ -239,12 +241,12 @@ func (f *File) Changes() (text []byte) {
 	return text
 }
 
-// sorted puts the oldest lines first, because the resolver forgets records in the order in which it
+// sorted puts the oldest rows first, because the resolver forgets records in the order in which it
 // has got them.
-func sorted(lines []line) []line {
-	slices.SortFunc(lines, func(a, b line) int {
+func sorted(rows []row) []row {
+	slices.SortFunc(rows, func(a, b row) int {
 		return cmp.Or(cmp.Or(a.Record.At, a.At).Compare(cmp.Or(b.Record.At, b.At)), bytes.Compare(a.Key[:], b.Key[:]), cmp.Compare(a.Tag, b.Tag),
 			bytes.Compare(a.Readable[:], b.Readable[:]))
 	})
-	return lines
+	return rows
 }

@@ -21,7 +21,7 @@ var (
 	commit = strings.Repeat("c", 40)
 )
 
-// oldFile has each kind of line that release 18e2bda5 writes.
+// oldFile has each kind of row that release 18e2bda5 writes.
 var oldFile = strings.NewReplacer("APP", `"registry":"h.example","repository":"team/app"`, "HUB", `"registry":"hub.file.invalid","repository":"models/Org/M"`,
 	"IS", `"digest":"`+image.String()+`"`, "NONE", `"digest":"`+missingDigest.String()+`"`, "AT", `"1999-12-31T23:59:00Z"`, "HEX", image.Encoded(), "COMMIT", commit,
 ).Replace(`{APP,"tag":"v1",IS,"at":AT}
@@ -46,10 +46,10 @@ func restore(t *testing.T, text string) (*names.Resolver, *File) {
 }
 
 // asOldRelease returns the names and digests that an earlier release finds in a file.
-func asOldRelease(text string) map[oldLine]digest.Digest {
-	found := make(map[oldLine]digest.Digest)
+func asOldRelease(text string) map[oldRow]digest.Digest {
+	found := make(map[oldRow]digest.Digest)
 	for s := range strings.Lines(text) {
-		var l line
+		var l row
 		_ = json.Unmarshal([]byte(s), &l)
 		if found[l.named()] = l.Digest; l.Gone || l.Repository == "" {
 			delete(found, l.named())

@@ -17,19 +17,21 @@ import (
 // TellGrants implements names.Witnesses.
 func (t *Tags) TellGrants(n names.Name, login names.Hash, refused bool) {
 	if !n.Valid() {
-		// Messages have no form for a scope, but the report about any tag in it has its refusals.
+		// A message cannot name a scope. So name a made-up tag in that scope, because the report
+		// about any tag has the refusals of its scopes.
 		n.Repository = cmp.Or(n.Repository, "any")
 		n = names.TagName(n.Ref, "any")
 	}
-	about, now := topic{n, login}, gist{version: t.cfg.Resolver.Report(n).Version, lost: refused}
+	about, now := topic{n, login}, summary{version: t.cfg.Resolver.Report(n).Version, lost: refused}
 	last, told := t.news.told.Get(about)
-	if told && last.gist == now && n.Kind == names.Blob {
+	if told && last.summary == now && n.Kind == names.Blob {
 		return // the news about its manifest renews the grant
 	}
 	t.news.add(about, now)
 }
 
-// tellGrants has a witness ask this node about a login.
+// tellGrants tells a witness that there is news about a login. The witness then asks this node for
+// the grants.
 func (t *Tags) tellGrants(ctx context.Context, to peer.ID, about topic) error {
 	if to == t.network.ID() {
 		return nil
@@ -63,8 +65,8 @@ func (t *Tags) hearGrants(ctx context.Context, from peer.ID, q names.Question) e
 	return nil
 }
 
-// All untrusted members together may ask about so many new logins. Otherwise they could test
-// passwords as fast as they can hash them.
+// These constants limit how many new logins all untrusted members together may ask about.
+// Otherwise they could test passwords as fast as they can hash them.
 const (
 	newLoginsPerSecond = 4
 	newLoginsBurst     = 256
@@ -105,7 +107,7 @@ func (s *news) retellGrants(ctx context.Context, w, before witnesses, due time.T
 	defer s.mu.Unlock()
 	for _, about := range s.told.Keys() {
 		if about.login != (names.Hash{}) {
-			s.post(ctx, letter{about: about, due: due}, w.of(about.Name, before))
+			s.post(ctx, pendingNews{about: about, due: due}, w.of(about.Name, before))
 		}
 	}
 }

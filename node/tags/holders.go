@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	maxRecalled = 16 // of the trusted nodes, how many recall asks besides the holders
-	// youngerWait is how long recall waits for a younger answer after the first one.
+	maxRecalled = 16 // how many trusted nodes recall asks, besides the holders
+	// youngerWait is how long recall waits for a newer report after the first usable one.
 	youngerWait = time.Second
 
 	announceInterval = 30 * time.Second
@@ -28,8 +28,8 @@ type Directory interface {
 	Find(ctx context.Context, key digest.Digest, found func([]peer.AddrInfo)) error
 }
 
-// keys returns the keys of a name in the Directory. Earlier releases have one for each form. Nobody
-// is needed to say what a digest means, so a manifest has a key only if it is vouched for.
+// keys returns the keys of a name in the Directory. Earlier releases have one key for each form. A
+// digest needs no node to resolve it, so a manifest has a key only if it is vouched for.
 func (t *Tags) keys(n names.Name) (keys []digest.Digest) {
 	if n.Kind == names.Blob {
 		return nil
@@ -71,8 +71,9 @@ func (t *Tags) announceAll() {
 	}
 }
 
-// recall puts a question to the trusted nodes, and to the believed seeds and holders of the name, all
-// at once. Once the client could be served, the others have youngerWait.
+// recall asks all of these nodes at once: the trusted nodes, and those seeds and holders of the
+// name that this node believes. As soon as one report is enough to serve the client, the other
+// nodes have youngerWait to respond.
 func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -97,7 +98,7 @@ func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report
 					hurry()
 				}
 				if len(reports) > 0 && reports[0].Confirms(q.Name) {
-					t.noteInformant(q.Name, id)
+					t.noteConfirmedBy(q.Name, id)
 					if q.Kind == names.Blob {
 						cancel() // the question about its manifest has waited for refusals
 					}
@@ -118,7 +119,7 @@ func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report
 		ask(first(maxRecalled, q.Name, t.cfg.Believed(check, nodes)))
 	}
 	running.Go(func() { askIfBelieved(t.cfg.Seeds()) })
-	if id, ok := t.informants.Get(q.Ref); ok {
+	if id, ok := t.confirmedBy.Get(q.Ref); ok {
 		running.Go(func() { askIfBelieved([]peer.AddrInfo{{ID: id}}) })
 	}
 	// Each holder is checked by itself, so that a dead one holds up neither the others nor the search.
@@ -134,9 +135,9 @@ func (t *Tags) recall(ctx context.Context, q names.Question) (all []names.Report
 	return all
 }
 
-func (t *Tags) noteInformant(n names.Name, id peer.ID) {
+func (t *Tags) noteConfirmedBy(n names.Name, id peer.ID) {
 	if n.Kind == names.Tag && id != t.network.ID() {
-		t.informants.Add(n.Ref, id)
+		t.confirmedBy.Add(n.Ref, id)
 	}
 }
 

@@ -27,7 +27,8 @@ func newLateClock(saved names.Saved) (c lateClock) {
 	return c
 }
 
-// restored returns a saved time as one of this clock. The newest is as old as this process.
+// restored converts a saved time to this run's clock. If the clock is behind, the newest saved
+// time becomes the start of this process.
 func (c lateClock) restored(at time.Time) time.Time {
 	if c.behind == 0 {
 		return at

@@ -23,7 +23,8 @@ const (
 	longestAge     = 365 * 24 * time.Hour
 )
 
-// kind says from what a node answers a question. The first releases take each for current.
+// kind says from which source a node answers a question. The first releases treat every kind as
+// current.
 type kind string
 
 const (
@@ -52,8 +53,8 @@ type question struct {
 	AskAbility bool `json:"ask_ability,omitempty"` // see retell.go
 }
 
-// setLogin makes q ask about a login. Earlier releases refuse the name of a blob, so it has the
-// form of a manifest's.
+// setLogin makes q ask about a login. Earlier releases refuse the name of a blob, so a blob is
+// encoded like a manifest.
 func (q *question) setLogin(n names.Name, login names.Hash) {
 	q.Login = login
 	if n.Kind == names.Blob {
@@ -121,7 +122,7 @@ func encodeReportAt(r names.Report, now time.Time) *report {
 
 var errMessage = errors.New("invalid message about a tag")
 
-// decode checks a report about a name, which was made at about some time.
+// decode checks and converts a report about a name. made is about when the report was written.
 func (r *report) decode(n names.Name, made time.Time) (names.Report, error) {
 	out := names.Report{Meaning: names.Meaning{Target: r.Target, Version: r.Version, Narrow: r.Narrow}, Vouched: r.Vouched, Pinned: r.Pinned, Private: r.Private}
 	for key, at := range timesOf(&out) {
@@ -145,8 +146,8 @@ func (r *report) decode(n names.Name, made time.Time) (names.Report, error) {
 	return out, nil
 }
 
-// fits reports whether a name can have a target. Not even a trusted node chooses what a digest or a
-// commit means.
+// fits reports whether a name can have a target. Not even a trusted node may make a digest or a
+// commit stand for other content.
 func fits(n names.Name, t names.Target) bool {
 	_, invalid := oci.ParseDigest(t.Digest.String())
 	_, aboutReferrers := n.Subject()

@@ -24,8 +24,9 @@ func (t *Tags) mirrors(n names.Name) (hashes []string) {
 	return hashes
 }
 
-// runtimeLike returns the runtime whose answers a peer with some mirrors may get: the first that has
-// mirrors, all of which the peer has too. If there is none, the peer gets only what the registry says.
+// runtimeLike returns the runtime whose answers a peer may get, given the peer's mirrors. That is
+// the first runtime that has mirrors, and only mirrors that the peer has too. If there is none,
+// the peer gets only what the registry says.
 func (t *Tags) runtimeLike(n names.Name, theirs []string) hostmirrors.Runtime {
 	for _, runtime := range hostmirrors.Runtimes() {
 		own := t.mirrors(n.For(runtime))

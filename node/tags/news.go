@@ -24,8 +24,9 @@ const (
 	retellPause  = 25 * time.Millisecond // between two further hosts, on average
 )
 
-// news tells the witnesses of each name what this node has heard from the registry, until they have
-// taken it in. A node that becomes a witness is told all names for which it is one.
+// news tells the witnesses of each name what this node has heard from the registry. It repeats
+// that until they have accepted it. A node that becomes a witness is told all names that it is a
+// witness for.
 type news struct {
 	tags  *Tags
 	woken chan struct{}
@@ -33,7 +34,7 @@ type news struct {
 	// dropped has a tag of each registry whose news a witness has dropped.
 	dropped *lru.Cache[address, names.Name]
 
-	mu       sync.Mutex          // guards inbox, outboxes, and the letters of each outbox
+	mu       sync.Mutex          // guards inbox, outboxes, and the pending news of each outbox
 	inbox    map[topic]time.Time // when each name is to be handed to its witnesses
 	outboxes map[address]*outbox // each has a goroutine, which removes it when it is empty
 	senders  sync.WaitGroup
@@ -47,24 +48,25 @@ type topic struct {
 
 // telling is the last news about a topic.
 type telling struct {
-	gist gist
-	at   time.Time
+	summary summary
+	at      time.Time
 }
 
-// gist is what matters of a report.
-type gist struct {
+// summary has the parts of a report whose change has to be told at once.
+type summary struct {
 	version      names.Hash
 	public, lost bool
 }
 
-// witnesses are the nodes among which those of each name are chosen.
+// witnesses has the nodes from which the witnesses of each name are chosen.
 type witnesses struct {
 	trusted, seeds []peer.ID
 	allSeeds       []peer.ID // also those that are not believed
 	at             time.Time
 }
 
-// of returns the witnesses of a name that were none before. A seed that has been away is new.
+// of returns the witnesses of a name, without those that were its witnesses in before. A seed that
+// has been away counts as new.
 func (w witnesses) of(n names.Name, before witnesses) []peer.ID {
 	added := func(now, before []peer.ID) []peer.ID {
 		old := first(askedNodes, n, before)
@@ -87,19 +89,19 @@ func (t *Tags) Tell(n names.Name) {
 	if !rep.At.IsZero() {
 		t.announce(n)
 	}
-	t.news.add(topic{Name: n}, gist{rep.Version, !rep.PublicAt.IsZero(), rep.LostAt.After(rep.At)})
+	t.news.add(topic{Name: n}, summary{rep.Version, !rep.PublicAt.IsZero(), rep.LostAt.After(rep.At)})
 }
 
-// add has a topic told at once, or after repeatPause if the news is the same as the last.
-func (s *news) add(n topic, g gist) {
+// add schedules news about a topic: at once, or after repeatPause if its summary has not changed.
+func (s *news) add(n topic, g summary) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := telling{g, time.Now()}
 	last, _ := s.told.Get(n)
-	if _, waits := s.inbox[n]; waits && last.gist == now.gist || !waits && len(s.inbox) >= maxNews {
+	if _, waits := s.inbox[n]; waits && last.summary == now.summary || !waits && len(s.inbox) >= maxNews {
 		return
 	}
-	if next := last.at.Add(repeatPause); last.gist == now.gist && next.After(now.at) {
+	if next := last.at.Add(repeatPause); last.summary == now.summary && next.After(now.at) {
 		now.at = next
 	}
 	s.told.Add(n, now)
@@ -132,7 +134,7 @@ func (s *news) run(ctx context.Context) {
 			}
 			if time.Until(due) <= 0 {
 				delete(s.inbox, n)
-				s.post(ctx, letter{about: n, at: due}, w.of(n.Name, witnesses{}))
+				s.post(ctx, pendingNews{about: n, at: due}, w.of(n.Name, witnesses{}))
 			}
 		}
 		s.mu.Unlock()
@@ -167,7 +169,7 @@ func (s *news) lookForWitnesses(ctx context.Context, last witnesses) witnesses {
 func (s *news) reconcile(ctx context.Context, w, before witnesses) {
 	s.mu.Lock()
 	for _, o := range s.outboxes {
-		for n, l := range o.letters {
+		for n, l := range o.pending {
 			due := time.Now()
 			if l.failures == 0 && l.due.After(due) {
 				due = l.due // it waits for retellDelay
@@ -176,7 +178,7 @@ func (s *news) reconcile(ctx context.Context, w, before witnesses) {
 				s.inbox[n] = due
 			}
 		}
-		clear(o.letters)
+		clear(o.pending)
 	}
 	s.mu.Unlock()
 	due := time.Now().Add(s.retellDelay())
@@ -187,9 +189,9 @@ func (s *news) reconcile(ctx context.Context, w, before witnesses) {
 	}
 }
 
-// postAgain has some witnesses told of a record, although its news is old.
+// postAgain posts a record to some witnesses, although its news is old.
 func (s *news) postAgain(ctx context.Context, rec names.Record, due time.Time, to ...peer.ID) {
-	l := letter{about: topic{Name: s.tags.cfg.Resolver.BranchOf(rec.Name)}, at: rec.At, due: due}
+	l := pendingNews{about: topic{Name: s.tags.cfg.Resolver.BranchOf(rec.Name)}, at: rec.At, due: due}
 	if l.about.Kind == names.Manifest {
 		if rec.At.IsZero() {
 			return

@@ -40,8 +40,8 @@ func (t *Tags) askOldPeer(ctx context.Context, id peer.ID, q names.Question, fir
 	return reports
 }
 
-// newsForOldPeer returns the question that makes such a node learn a public name, or say what it
-// remembers of another.
+// newsForOldPeer returns the question that stands for news at a node of an earlier release. It
+// makes that node learn a public name. For any other name, it only asks what that node remembers.
 func (t *Tags) newsForOldPeer(n names.Name, own names.Report) question {
 	if own.At.IsZero() || own.PublicAt.IsZero() && !n.Model {
 		return t.newQuestion(n, plainForm, remembered, longestAge)
@@ -50,7 +50,8 @@ func (t *Tags) newsForOldPeer(n names.Name, own names.Report) question {
 	return t.newQuestion(n, f, current, time.Since(own.At)+names.NewsInterval)
 }
 
-// tellOldPeer has the node ask the registry again, if its reply to the news contradicts it.
+// tellOldPeer makes a node of an earlier release ask the registry again, if its reply contradicts
+// the news.
 func (t *Tags) tellOldPeer(ctx context.Context, id peer.ID, n names.Name, own names.Report, r reply) {
 	f, d := publicForm(n, own.Target)
 	agrees := r.Digest == d && !own.PublicAt.IsZero() || n.Model && d == "" && own.ClosedAt().IsZero()
@@ -65,7 +66,7 @@ func (t *Tags) tellOldPeer(ctx context.Context, id peer.ID, n names.Name, own na
 	}
 }
 
-// replyForOldPeer returns what such a node can read of a report.
+// replyForOldPeer returns the part of a report that a node of an earlier release can read.
 func (t *Tags) replyForOldPeer(q names.Question, asked form, rep names.Report) reply {
 	age := func(at time.Time) int64 { return time.Since(at).Milliseconds() + 1 } // rounded up
 	switch f, d := publicForm(q.Name, rep.Target); {

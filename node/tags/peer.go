@@ -42,7 +42,7 @@ func (t *Tags) send(ctx context.Context, to peer.ID, q question) (r reply, err e
 
 var errNotAsked = errors.New("the node could not ask the registry")
 
-// askPeer returns the report of another node. One of an earlier release may give several.
+// askPeer returns the report of another node. A node of an earlier release may give several.
 func (t *Tags) askPeer(ctx context.Context, id peer.ID, q names.Question) []names.Report {
 	sent := t.newQuestion(q.Name, plainForm, kinds[q.Mode], q.MaxAge)
 	sent.setLogin(q.Name, q.Login)
@@ -174,8 +174,9 @@ func (t *Tags) hear(ctx context.Context, from peer.ID, n names.Name, theirs name
 	return err
 }
 
-// askBack learns a name from a member if that is believed, because this node cannot ask the registry.
-// So a seed that has copied an image of an unlisted registry still knows the tag when the host has left.
+// askBack adopts a member's own report about a name, if this node trusts that member. It is for
+// news that this node cannot check with the registry. So a seed that has copied an image of an
+// unlisted registry still knows the tag when the host has left.
 func (t *Tags) askBack(ctx context.Context, from peer.ID, n names.Name) (learnt bool) {
 	if !t.believes(ctx, from) {
 		return false

@@ -13,9 +13,9 @@ import (
 )
 
 // A witness drops news about a registry that it may not ask. The host remembers that, and asks the
-// witness from time to time whether this has changed. Then it tells the names of that registry again.
-// So it does not matter whether the witness was restarted or upgraded in between. A host that
-// restarts tells all its names anyway.
+// witness from time to time whether it may ask now. If so, the host tells the names of that
+// registry again. This works whether or not the witness was restarted or upgraded in between. A
+// host that restarts tells all its names anyway.
 
 // maxDropped is for how many pairs of a witness and a registry a host remembers dropped news.
 const maxDropped = 64
@@ -25,7 +25,7 @@ type ability string
 
 const (
 	abilityUnknown ability = ""            // the witness is of an earlier release
-	learns         ability = "learns"      // it may ask the registry, or takes the asker's word
+	learns         ability = "learns"      // it may ask the registry, or it trusts the asker's reports
 	notAllowed     ability = "not-allowed" // its operator has not allowed the registry
 )
 

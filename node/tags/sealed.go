@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// grantsMark is the first line of the file. Releases that save no grants drop it when they start,
-// which shows that the grants file may lack refusals.
+// grantsMark is the first line of the file. Releases that save no grants drop it when they start.
+// So if it is missing, such a release has run, and the grants file may lack refusals.
 const grantsMark = `{"grants":true}` + "\n"
 
 // HasGrantsMark reports whether a tags file was last written by a release that saves grants.
@@ -15,29 +15,29 @@ func HasGrantsMark(file io.Reader) bool {
 	return string(first) == grantsMark
 }
 
-// sealedLine is an encrypted line with private names.
-type sealedLine struct {
+// sealedRow is an encrypted row with private names.
+type sealedRow struct {
 	Sealed []byte `json:"sealed"`
 }
 
-func (f *File) marshal(l line) []byte {
+func (f *File) marshal(l row) []byte {
 	data, _ := json.Marshal(l) // strings, bytes and times always marshal
 	if l.Secret {
-		data, _ = json.Marshal(sealedLine{f.aead.Seal(nil, nil, data, nil)})
+		data, _ = json.Marshal(sealedRow{f.aead.Seal(nil, nil, data, nil)})
 	}
 	return data
 }
 
-func (f *File) unmarshal(data []byte) (line, error) {
+func (f *File) unmarshal(data []byte) (row, error) {
 	var either struct {
-		line
-		sealedLine
+		row
+		sealedRow
 	}
 	err := json.Unmarshal(data, &either)
 	if err != nil || either.Sealed == nil {
-		return either.line, err
+		return either.row, err
 	}
-	var l line
+	var l row
 	data, err = f.aead.Open(nil, nil, either.Sealed, nil)
 	if err == nil {
 		err = json.Unmarshal(data, &l)

@@ -30,7 +30,7 @@ import (
 var log = logging.Logger("meshd/tags")
 
 const (
-	askedNodes = 2               // trusted nodes that are asked to ask the registry, one after the other
+	askedNodes = 2               // how many trusted nodes are asked for a current response, one after the other
 	askTimeout = 5 * time.Second // for one node
 	maxStreams = 1024            // streams of peers served at the same time: a rollout asks at once
 	maxLookups = 768             // of those, how many may wait for one registry
@@ -42,7 +42,7 @@ type Config struct {
 	// Trusted returns a few nodes whose reports this node uses, the same on all nodes. This node may be
 	// among them.
 	Trusted func(ctx context.Context) []peer.ID
-	// Believed returns those of some nodes whose reports this node uses.
+	// Believed returns those of the given nodes whose reports this node uses.
 	Believed func(ctx context.Context, nodes []peer.AddrInfo) []peer.ID
 	// Seeds returns the other seeds that can be used now. It does not wait.
 	Seeds func() []peer.AddrInfo
@@ -92,21 +92,23 @@ type Tags struct {
 	news    *news
 	logins  askedLogins
 	checks  checks
-	// informants has the node that last had a grant for a tag of each repository. The Directory
-	// does not find that node for the parts of the image.
-	informants *lru.Cache[oci.Ref, peer.ID]
+	// confirmedBy has, for each repository, the node that last reported a grant for one of its
+	// tags. That node is asked about the parts of the image too, for which the Directory would not
+	// find it.
+	confirmedBy *lru.Cache[oci.Ref, peer.ID]
 
 	mu        sync.Mutex                  // guards announced, and orders the calls of Provide and Withdraw
 	announced map[digest.Digest]time.Time // when each key was last announced
 }
 
-// New returns Tags that can ask other nodes. They answer and tell them during Run.
+// New returns Tags that can ask other nodes at once. It answers questions and sends news only
+// while Run is running.
 func New(cfg Config, n Network) *Tags {
 	t := &Tags{cfg: cfg, network: n, announced: make(map[digest.Digest]time.Time), lookups: share.New(maxStreams, maxLookups)}
 	t.news = newNews(t)
 	t.logins = newAskedLogins()
 	t.checks = newChecks()
-	t.informants = lrucache.New[oci.Ref, peer.ID](maxOutboxes)
+	t.confirmedBy = lrucache.New[oci.Ref, peer.ID](maxOutboxes)
 	return t
 }
 
@@ -154,8 +156,8 @@ func (t *Tags) askOne(ctx context.Context, id peer.ID, q names.Question) (report
 }
 
 // first returns up to count different nodes, those that rank first for a name. The node that ranks
-// first for the repository is among the first two. So one witness hears of all names in a repository,
-// and can tell whether a refusal is about one image or about all.
+// first for the whole repository is always among the first two. So one witness hears of all names
+// in a repository, and can tell whether a refusal is about one image or about all.
 func first(count int, n names.Name, nodes []peer.ID) []peer.ID {
 	nodes = ranked(encodeName(n).String(), nodes)
 	if len(nodes) > askedNodes {

@@ -269,7 +269,7 @@ func TestTagsFromAMirrorStayAmongHostsWithThatMirror(t *testing.T) {
 }
 
 // FuzzMessages: a name that a peer sends leads to no other path at the registry, and no report gives a
-// digest another meaning or lies in the future.
+// digest another target or lies in the future.
 func FuzzMessages(f *testing.F) {
 	d, other := digest.FromString("image"), names.Target{Digest: digest.FromString("other")}
 	for _, tag := range []string{"v1", "../x", d.String(), "vouch/v1", "referrers/" + d.String() + "?artifactType=a%2Fb", "referrers/" + d.String() + "?x=#", "manifests/a/b"} {
