@@ -44,8 +44,9 @@ func (e Entry) merge(other Entry) Entry {
 	return e
 }
 
-// moved returns the entry as another clock dates it. from and to are one moment by the two clocks.
-// The new times share the monotonic reading of to, so setting the clock keeps their order.
+// moved converts the entry's times to another clock. from and to are the same moment by the old
+// and the new clock. The new times share the monotonic reading of to, so setting the clock keeps
+// their order.
 func (e Entry) moved(from, to time.Time) Entry {
 	for _, at := range e.times() {
 		if !at.IsZero() {

@@ -93,8 +93,8 @@ func (l Login) salt() Hash {
 func (s *Store) fastHash(l Login) Hash { return s.fastHasher.Sum(l.Registry, l.Auth) }
 func (s *Store) idOf(slow Hash) Hash   { return s.keyed("login", slow) }
 
-// userHash narrows down which unclaimed accounts may be a login's. It has only two bytes, because
-// some registries take a token as the user's name.
+// userHash narrows down which unclaimed accounts may belong to a login. It keeps only two bytes of
+// the hash, because at some registries the user's name is a secret token.
 func (s *Store) userHash(l Login) Hash {
 	sum := s.keyed("user", l.salt())
 	return Hash{1, sum[0], sum[1]}
@@ -217,13 +217,13 @@ func (s *Store) setHash(a *account, slow Hash) {
 		a.proven = a.proven || saved.proven
 		for name, e := range saved.entries {
 			if saved.user == (Hash{}) { // Adopt could not tell whose account this is
-				e = s.withoutDoubtfulPermission(e, s.userLossKey(a.user))
+				e = s.withoutSuspectPermission(e, s.userLossKey(a.user))
 			}
 			s.merge(a, name, e)
 		}
 		s.remove(saved)
 	}
-	s.endDoubt(a)
+	s.releaseSuspended(a)
 	a.id = id
 	s.byID[id] = a
 	for name, e := range a.entries {

@@ -48,7 +48,8 @@ type journal struct {
 
 func newJournal(s Storage, key []byte) *journal { return &journal{storage: s, aead: seal.New(key)} }
 
-// read returns the rows of the file. If the clock is behind them, it dates the newest one now.
+// read returns the rows of the file. If the clock is behind the newest row, read moves all rows
+// back in time, so that the newest is dated now.
 func (j *journal) read() (rows []row, err error) {
 	data, err := j.storage.Read()
 	if err != nil || data == nil {

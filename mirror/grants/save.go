@@ -26,7 +26,7 @@ type changes struct {
 	rewrite bool // the file has to be written anew
 }
 
-// Whether a save waits for the disk although it has no refusal.
+// These arguments of save say whether it waits for the disk even if it has written no refusal.
 const (
 	andSync     = true
 	withoutSync = false
@@ -91,9 +91,9 @@ func (s *Store) noteDroppedHashes() {
 	}
 }
 
-// noteLostRefusals makes up for the refusals of an account that will never have a slow hash. They
-// may be meant for any unclaimed account of the same user, so those lose their permissions. Other
-// users lose nothing. The caller holds s.mu.
+// noteLostRefusals handles the refusals of an account that will never have a slow hash. They may
+// be meant for any unclaimed account of the same user, so those accounts lose their permissions.
+// Other users lose nothing. The caller holds s.mu.
 func (s *Store) noteLostRefusals(a *account) {
 	if !a.hasRefusal() {
 		return
@@ -107,27 +107,29 @@ func (s *Store) noteLostRefusals(a *account) {
 		}
 	}
 	s.merge(s.content, s.userLossKey(a.user), Entry{Refused: time.Now()})
-	s.endDoubt(a)
+	s.releaseSuspended(a)
 	s.noteRewrite()
 }
 
 // userLossKey names the entry in s.content that says when a user's refusals were last lost.
 func (s *Store) userLossKey(user Hash) Hash { return s.keyed("loss", user) }
 
-// withoutDoubtfulPermission returns another node's entry without its permission, if that is older
-// than the loss under key. The caller holds s.mu.
-func (s *Store) withoutDoubtfulPermission(e Entry, key Hash) Entry {
+// withoutSuspectPermission returns another node's entry without its permission, if the permission
+// is older than the loss of refusals that key names. A lost refusal may have ended it. The caller
+// holds s.mu.
+func (s *Store) withoutSuspectPermission(e Entry, key Hash) Entry {
 	if e.Allowed.Before(s.content.entries[key].Refused) {
 		return e.refusals()
 	}
 	return e
 }
 
-// suspendFor leaves the unclaimed accounts out of the file for which the refusals of an account
-// without a slow hash may count. The caller holds s.mu.
+// suspendFor is called for a refused account that has no slow hash yet. Its refusals may count for
+// the unclaimed accounts of the same user, so suspendFor leaves those out of the file. The caller
+// holds s.mu.
 func (s *Store) suspendFor(a *account) {
 	for _, other := range s.unclaimedOf(a.user) {
-		s.doubtful[a] = struct{}{}
+		s.refusedUnhashed[a] = struct{}{}
 		if !other.suspended {
 			other.suspended = true
 			s.noteRewrite()
@@ -135,12 +137,13 @@ func (s *Store) suspendFor(a *account) {
 	}
 }
 
-// endDoubt is called when the refusals of an account can no longer count for another. After the last
-// such account, the suspended ones return to the file. The caller holds s.mu.
-func (s *Store) endDoubt(a *account) {
-	_, wasDoubtful := s.doubtful[a]
-	delete(s.doubtful, a)
-	if !wasDoubtful || len(s.doubtful) > 0 {
+// releaseSuspended is called when the refusals of an account can no longer count for another
+// account. If it was the last one in s.refusedUnhashed, the suspended accounts return to the file.
+// The caller holds s.mu.
+func (s *Store) releaseSuspended(a *account) {
+	_, wasListed := s.refusedUnhashed[a]
+	delete(s.refusedUnhashed, a)
+	if !wasListed || len(s.refusedUnhashed) > 0 {
 		return
 	}
 	for other := range s.unclaimed {
@@ -159,7 +162,7 @@ func (s *Store) load() {
 	}
 	lost := err != nil
 	for _, r := range rows {
-		if r.id == contentID && r.name == doubtKey {
+		if r.id == contentID && r.name == suspendedKey {
 			lost = true
 			continue
 		}
@@ -272,8 +275,8 @@ func (s *Store) takeChanges(mayAppend bool) (rows []row, taken changes) {
 		}
 		return rows, taken
 	}
-	if len(s.doubtful) > 0 {
-		rows = append(rows, row{id: contentID, name: doubtKey})
+	if len(s.refusedUnhashed) > 0 {
+		rows = append(rows, row{id: contentID, name: suspendedKey})
 	}
 	for _, a := range s.byID {
 		for name := range a.entries {

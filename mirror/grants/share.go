@@ -13,8 +13,8 @@ type Excerpt struct {
 	Made    time.Time      `json:"made"`
 }
 
-// WhenHashed calls f with the slow hash of a login for which Put was called, unless the budget does
-// not allow that hash. It does not wait.
+// WhenHashed calls f in the background with the slow hash of a login, once that is computed. It
+// does nothing if Put was never called for the login, or if the budget does not allow the hash.
 func (s *Store) WhenHashed(l Login, f func(slow Hash)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,7 +29,8 @@ func (s *Store) WhenHashed(l Login, f func(slow Hash)) {
 	})
 }
 
-// Excerpt returns the entries for some names, of the login with a slow hash and of the content.
+// Excerpt returns the entries for some names: those of the login with this slow hash, and those
+// about the content.
 func (s *Store) Excerpt(slow Hash, names []Hash) Excerpt {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,8 +55,8 @@ func (a *account) shared(names []Hash, now time.Time) map[Hash]Entry {
 	return found
 }
 
-// Received returns an excerpt with the times of this node's clock. Another node has made it between
-// asked and now. If the two clocks agree on that, the times stay as they are.
+// Received converts an excerpt to the times of this node's clock. The other node has made the
+// excerpt between asked and now. If x.Made lies in that interval, the times stay as they are.
 func (x Excerpt) Received(asked time.Time) Excerpt {
 	now := time.Now()
 	delay := min(max(now.Sub(x.Made), 0), now.Sub(asked))
@@ -95,8 +96,8 @@ func (s *Store) Adopt(slow Hash, x Excerpt) {
 	a := s.accountWithID(s.idOf(slow))
 	a.proven = a.proven || x.Proven
 	for name, e := range x.Login {
-		e = s.withoutDoubtfulPermission(e, lossKey)
-		e = s.withoutDoubtfulPermission(e, s.userLossKey(a.user))
+		e = s.withoutSuspectPermission(e, lossKey)
+		e = s.withoutSuspectPermission(e, s.userLossKey(a.user))
 		s.merge(a, name, e)
 	}
 	for name, e := range x.Content {

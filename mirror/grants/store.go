@@ -42,8 +42,8 @@ type account struct {
 	suspended bool
 }
 
-// Store has the accounts of logins, and entries about content whichever login has asked for it. It
-// is bounded and safe for concurrent use.
+// Store has the accounts of logins. It also has entries about content, which do not depend on the
+// login that has asked for it. It is bounded and safe for concurrent use.
 type Store struct {
 	cfg        Config
 	maxAge     time.Duration
@@ -62,10 +62,11 @@ type Store struct {
 	byLogin   map[Hash]*account // by the fast hash
 	byID      map[Hash]*account
 	unclaimed map[*account]struct{}
-	// doubtful has the refused accounts without a slow hash, because of which others are suspended.
-	doubtful map[*account]struct{}
-	size     int // entries, plus accountSize for each account
-	unsaved  changes
+	// refusedUnhashed has the refused accounts without a slow hash. Other accounts are suspended
+	// because of them.
+	refusedUnhashed map[*account]struct{}
+	size            int // entries, plus accountSize for each account
+	unsaved         changes
 }
 
 // contentID is the id of Store.content.
@@ -75,8 +76,8 @@ var contentID = Hash{1}
 var (
 	// lossKey has the last start at which refusals may have been lost.
 	lossKey = Hash{1}
-	// doubtKey is only in the file, while Store.doubtful has an account.
-	doubtKey = Hash{2}
+	// suspendedKey is only in the file, while Store.refusedUnhashed has an account.
+	suspendedKey = Hash{2}
 )
 
 // Open returns a store with what the last run has saved. It forgets logins about which the registry
@@ -88,7 +89,7 @@ func Open(cfg Config, maxAge time.Duration, maxEntries int) *Store {
 	s := &Store{
 		cfg: cfg, maxAge: maxAge, maxEntries: maxEntries, fastHasher: salted.New(), budgets: newBudgets(),
 		closed: make(chan struct{}), changed: make(chan struct{}, 1), writing: make(chan struct{}, 1),
-		byLogin: make(map[Hash]*account), unclaimed: make(map[*account]struct{}), doubtful: make(map[*account]struct{}),
+		byLogin: make(map[Hash]*account), unclaimed: make(map[*account]struct{}), refusedUnhashed: make(map[*account]struct{}),
 		content: &account{entries: make(map[Hash]Entry), id: contentID, proven: true},
 	}
 	s.byID = map[Hash]*account{contentID: s.content}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// accountSize is for how many entries an account counts besides its own.
+// accountSize is how many entries an account itself counts as, towards the limit of the store.
 const accountSize = 8
 
 // trim frees a quarter of a full store. Logins that may be made up go first, then the oldest
@@ -60,7 +60,7 @@ func (s *Store) forget(a *account) {
 		}
 	}
 	s.remove(a)
-	s.endDoubt(a)
+	s.releaseSuspended(a)
 }
 
 func (a *account) hasRefusal() bool {
