@@ -37,9 +37,10 @@
 //
 // # Signed URLs
 //
-// A signed URL may expire during a download. So if a client wants the whole file, it is requested once,
-// before anything else: the response goes on for as long as it takes. Each node keeps its own response
-// open, unread, until one of them has read the file for all.
+// A signed URL may expire during a download. So if a client wants the whole file, the node
+// requests it once, before anything else, and that response may then take as long as it needs.
+// Each node keeps its own response open and unread, until one of the nodes has read the file for
+// all.
 //
 // If a client wants a range, a first request checks the URL, usually for one byte. The mesh fetches
 // only the pieces of that range. The range is passed through if the URL is about to expire, or if nobody
@@ -75,11 +76,12 @@
 // hashing, which remember the first root for an hour. Clients that cannot trust the members should
 // request a digest.
 //
-// The first root may itself be from a bad response. So a node with another root reads the file from
-// the origin once more, in one response. If the bytes differ from its own, it drops its own. If
-// they are the same, it has disproved the first root, and the witnesses forget that. A node also
-// disproves its own root if the origin contradicts it while a client is being served. The file then
-// has another ETag on that node and on the witnesses, so that If-Range does not resume there.
+// The first root may itself be from a bad response. So a node with another root reads the file
+// from the origin once more, in one response. If the bytes differ from its own copy, it drops that
+// copy. If they are the same, it has disproved the first root, and the nodes that remember the
+// root (the file's witnesses) forget it. A node also disproves its own root if the origin
+// contradicts it while a client is being served. The file then has another ETag on that node and
+// on the witnesses, so that If-Range does not resume there.
 //
 // # Lifecycle and concurrency
 //

@@ -11,8 +11,8 @@ import (
 // earlyTTL is how long the answer to a signed URL waits for somebody who reads it.
 const earlyTTL = 10 * time.Minute
 
-// earlyBody is the answer to a request for a whole file, which was sent while its signed URL was valid.
-// One reader may take it. Nothing of it is read before, so that the server stops sending.
+// earlyBody is the response to a request for a whole file, which was sent while its signed URL was
+// valid. One reader may take it. Until then nothing is read, so that the server pauses.
 type earlyBody struct {
 	mu     sync.Mutex
 	body   *file.Body // nil: taken or closed

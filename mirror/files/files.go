@@ -68,12 +68,13 @@ type Mesh struct {
 	Exchange Exchange
 	// Members returns the connected members.
 	Members func() []peer.ID
-	// KnownToAll returns the nodes that all members of a large mesh know, which may include this one. It
-	// returns none in a small mesh, and may be nil.
+	// KnownToAll returns the nodes that all members of a large mesh know. This node may be among
+	// them. In a small mesh it returns none. The field may be nil.
 	KnownToAll func() []peer.ID
 	// Address returns a member's address to show to users, "" if unknown.
 	Address func(peer.ID) string
-	// Used is told of each file of the hub that a client has read and that is whole here. It may be nil.
+	// Used is called for each file of the hub that a client has read and that is complete on this
+	// node. It may be nil.
 	Used func(exchange.Used)
 }
 

@@ -38,9 +38,9 @@ func (s source) checkGit(body io.ReadCloser) io.ReadCloser {
 
 // gitChecks compares complete files with their names in git. It is safe for concurrent use.
 //
-// A name that is not proven comes from an ETag, and caches of the hub may take the plain SHA-1 for
-// that, or anything else. So a file that matches neither is refused only once. If the same bytes come
-// again, this hub's ETags say nothing about the content.
+// A name that is not proven comes from an ETag. Caches of the hub may use the plain SHA-1 as the
+// ETag, or anything else. So a file that matches neither hash is refused only once. If the same
+// bytes come again, this hub's ETags say nothing about the content.
 type gitChecks struct {
 	// names outlasts the sources, because a range may complete a file after its client has left.
 	names *lru.Cache[digest.Digest, gitName]
@@ -63,7 +63,8 @@ const (
 	opaque
 )
 
-// check reports whether a file is right, if its name in git decides that.
+// check compares a file with its name in git. decided is false if that name cannot tell whether
+// the file is right.
 func (g *gitChecks) check(name digest.Digest, stored *io.SectionReader) (right, decided bool) {
 	want, ok := g.names.Get(name)
 	if !ok {
@@ -89,7 +90,7 @@ func (g *gitChecks) check(name digest.Digest, stored *io.SectionReader) (right, 
 		g.etags = opaque
 		return false, false
 	case g.etags == untried && swarm.LayoutOf(stored.Size()).Pieces() > 1:
-		return false, false // the client has got a part, so a mere doubt would fail its download
+		return false, false // the client has got a part, so an uncertain mismatch would fail its download
 	}
 	g.refused.Add(got, struct{}{})
 	return false, true

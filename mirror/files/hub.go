@@ -36,8 +36,8 @@ type Hub struct {
 	RootCAs func() *x509.CertPool // as in Config
 }
 
-// mayBeAt reports whether the hub, or a server that it redirects to, may have an address although
-// it is of this machine or link-local: if the hub's own URL has such an address.
+// mayBeAt reports whether the hub, or a server that it redirects to, may be at an address that is
+// on this machine or link-local. That is allowed only if the hub's own URL has such an address.
 func (h *Hub) mayBeAt(to netip.AddrPort) bool {
 	own, err := netip.ParseAddr(h.URL.Hostname())
 	if err != nil {
@@ -148,8 +148,8 @@ func (f *Files) HubName(h hub.File, private bool) digest.Digest {
 	return name
 }
 
-// FetchHub fetches files that HubFile has returned onto the disk, for nobody to read yet. progress is called
-// with the number of bytes on disk.
+// FetchHub fetches files that HubFile has returned onto the disk, while no client waits for them.
+// progress is called with the number of bytes on disk.
 func (f *Files) FetchHub(ctx context.Context, files []gateway.File, progress func(int64)) error {
 	var before int64
 	for _, file := range files {

@@ -62,8 +62,8 @@ func (f *Files) checkConflict(name digest.Digest) error {
 	return nil
 }
 
-// checkResume returns an error for the rest of a file that has just failed its check. The client may
-// have the start of the wrong content, and no digest would tell it so.
+// checkResume returns an error if a client resumes a file that has just failed its check. The
+// client may have the start of the wrong content, and has no digest by which it would notice.
 func (f *Files) checkResume(name digest.Digest) error {
 	if c, _ := f.conflicts.Get(name); time.Since(c.at) < conflictTTL {
 		return clientError(exchange.ErrSealed)
@@ -158,8 +158,8 @@ func (f *Files) askWitness(ctx context.Context, id peer.ID, name digest.Digest, 
 }
 
 // witnesses returns the nodes that remember the root of a file. These are the highest ranked by
-// rendezvous hash, among this node and the connected members. In a large mesh each node is connected
-// to other members, so only those count that all know.
+// rendezvous hash, among this node and the connected members. In a large mesh, nodes are connected
+// to different members, so only the members that all nodes know are ranked.
 func (f *Files) witnesses(name digest.Digest) []peer.ID {
 	all := []peer.ID{f.mesh.Host.ID()}
 	if f.mesh.Members != nil {

@@ -79,8 +79,8 @@ func (s source) send(ctx context.Context, off, n int64) (*file.Body, error) {
 	return body, err
 }
 
-// final marks an error as one that the exchange does not try again after: the hub has refused the first
-// request for a file. The client hears of it at once, and knows best how long to wait.
+// final marks an error so that the exchange does not retry, if the hub has refused the first
+// request for a file. The client then gets the refusal at once, and knows best how long to wait.
 func (s source) final(err error) error {
 	var e *file.Error
 	if s.begun == nil || s.begun.Load() || !errors.As(err, &e) || e.Status < 400 {

@@ -3,8 +3,8 @@
 //
 // # What it owns
 //
-// The HTTP surface: which request means which file, conditions, ranges, and error answers. The
-// files come from [Files], which package node implements.
+// The gateway owns the HTTP surface: which request means which file, conditions, ranges, and error
+// answers. The files come from [Files], which package mirror/files implements.
 //
 //	GET, HEAD /mesh/<url>    <url> as it is, with its query: /mesh/https://files.example/a.tar?x=1
 //
@@ -34,9 +34,9 @@
 //
 // # Who may ask
 //
-// Every program that reaches the port, which is the mirror's, on loopback. A web page in a browser
-// on this host may not: the Host header has to be an IP address or localhost, and cross-site
-// requests are refused.
+// Every program that reaches the port may ask. It is the mirror's port, on loopback. But a web
+// page in a browser on this host may not: the Host header has to be an IP address or localhost,
+// and cross-site requests are refused.
 //
 // # Files in reading order
 //

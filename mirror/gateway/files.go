@@ -58,7 +58,7 @@ type Info struct {
 	Header http.Header // describes the content: its type, its encoding and so on
 }
 
-// Described is a send.Content that may know its headers better than Info did before File.Open.
+// Described is a send.Content that may have more accurate headers than Info had before File.Open.
 type Described interface {
 	// Header returns the headers that replace Info.Header, or nil if those are right.
 	Header() http.Header
@@ -94,7 +94,7 @@ type Error struct {
 // ErrBusy refuses a request because too many are being answered.
 var ErrBusy = &Error{Code: Throttled, Status: http.StatusServiceUnavailable, RetryAfter: time.Second, Err: errors.New("too many files at once")}
 
-// Answer is the head of an answer without the file.
+// Answer has the status and the headers of a response that did not bring the file.
 type Answer struct {
 	Status int
 	Header http.Header

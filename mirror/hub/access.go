@@ -30,7 +30,7 @@ func (h *Hub) learnRefusal(rt route, auth string, err error, at time.Time) {
 		return
 	}
 	switch q, code := rt.query(auth), no.header.Get("X-Error-Code"); {
-	case code == "EntryNotFound": // the client may hear that again while the hub is away
+	case code == "EntryNotFound": // the client may get the same 404 in an outage
 		commit := no.header.Get("X-Repo-Commit")
 		if _, _, absent := h.memory.find(rt.repository, commit, rt.path); absent {
 			h.names.HubAllowed(q, names.HubResponse{At: at, Commit: commit})
@@ -46,8 +46,8 @@ func (h *Hub) learnRefusal(rt route, auth string, err error, at time.Time) {
 	}
 }
 
-// isDenial reports whether an error is a denial in the hub's own words. A bare 403 may come from a
-// firewall, or from the hub's storage after a signature has expired.
+// isDenial reports whether an error is a denial that the hub itself has sent. A bare 403 may come
+// from a firewall, or from the hub's storage after a signature has expired.
 func isDenial(err error) bool {
 	var no *answer
 	return errors.As(err, &no) && no.denies() && (no.status == http.StatusUnauthorized || no.header.Get("X-Error-Code") != "")
@@ -61,14 +61,16 @@ const (
 	describePatience = 2 * time.Second
 )
 
-// openHub needs no token for what it calls public. Other hubs have to show that with a file.
+// openHub is the one hub whose public repositories are known to need no token. Any other hub has
+// to prove that by serving a file to an anonymous request.
 const openHub = "huggingface.co"
 
-// askVisibility asks the hub whether all files of a repository are for everybody, after it has
-// given one of them without credentials. If they are, the other files in the commit's list need no
-// question of their own, and other nodes may have the list.
+// askVisibility asks the hub whether all files of a repository are public. It is called after the
+// hub has given one of them without credentials. If all are public, the other files in the
+// commit's list need no request of their own, and other nodes may have the list.
 func (h *Hub) askVisibility(ctx context.Context, r repository, commit string) {
-	if is, _ := h.memory.revision(r, commit); time.Since(is.calledPublic) < describeInterval { // it has told a token
+	if is, _ := h.memory.revision(r, commit); time.Since(is.calledPublic) < describeInterval {
+		// The hub has just called the repository public, perhaps to a client with a token.
 		h.allowed(route{repository: r, revision: commit}, "", names.HubResponse{At: is.calledPublic, Commit: commit, Audience: names.Everybody})
 	}
 	if at, _ := h.described.Get(revisionKey{r, commit}); time.Since(at) < describeInterval || !h.memory.listed(r, commit) {

@@ -26,8 +26,8 @@ const (
 	model   = "models/org/m"
 )
 
-// gated gives the card to everybody, and all other files to the token "member".
-var gated = hubtest.Repository{Gated: true, Tokens: []string{"member"}, Open: []string{card}}
+// gated gives the card to everybody, and all other files to the token "reader".
+var gated = hubtest.Repository{Gated: true, Tokens: []string{"reader"}, Open: []string{card}}
 
 // modelSite is a site with one model, whose permissions do not expire during a test.
 type modelSite struct {
@@ -85,8 +85,8 @@ func (s modelSite) wantFetchedWith(authorization string) {
 func TestAnswerAboutFileHoldsForThatFile(t *testing.T) {
 	for name, before := range map[string]func(s modelSite){
 		"card first":      func(s modelSite) { s.wantFile(200, card, "") },
-		"lists first":     func(s modelSite) { s.wantLists(200, "member") },
-		"weights first":   func(s modelSite) { s.wantFile(200, weights, "member") },
+		"lists first":     func(s modelSite) { s.wantLists(200, "reader") },
+		"weights first":   func(s modelSite) { s.wantFile(200, weights, "reader") },
 		"card by a guest": func(s modelSite) { s.wantLists(200, "guest"); s.wantFile(200, card, "guest") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -94,20 +94,20 @@ func TestAnswerAboutFileHoldsForThatFile(t *testing.T) {
 			before(s)
 			s.wantFile(200, card, "")
 			s.wantFetchedWith("")
-			s.wantFile(200, weights, "member")
-			s.wantFetchedWith(bearer + "member")
+			s.wantFile(200, weights, "reader")
+			s.wantFetchedWith(bearer + "reader")
 			s.wantFile(200, card, "guest")
 			s.wantFile(403, weights, "guest")
 			s.wantFile(401, weights, "")
-			s.wantLists(200, "member")
-			s.wantFile(404, "optional", "member")
+			s.wantLists(200, "reader")
+			s.wantFile(404, "optional", "reader")
 			s.wantFile(403, "optional", "guest")
 
 			s.SetStatus(http.StatusServiceUnavailable)
-			s.wantLists(200, "member")
-			s.wantFile(200, weights, "member")
-			s.wantFetchedWith(bearer + "member")
-			s.wantFile(404, "optional", "member")
+			s.wantLists(200, "reader")
+			s.wantFile(200, weights, "reader")
+			s.wantFetchedWith(bearer + "reader")
+			s.wantFile(404, "optional", "reader")
 			for _, token := range []string{"", "guest"} {
 				s.wantFile(200, card, token)
 				s.wantFile(503, weights, token)
@@ -124,7 +124,7 @@ func TestGatedModelIsNotShared(t *testing.T) {
 		t.Fatal("the public model is not saved")
 	}
 	s.SetAccess(model, gated)
-	s.want(200, http.MethodGet, "/api/models/org/m/revision/main", "member")
+	s.want(200, http.MethodGet, "/api/models/org/m/revision/main", "reader")
 	s.wantFile(200, card, "")
 	if tags := s.handler().names.Known(); len(tags) > 0 {
 		t.Errorf("saved: %v", tags)
@@ -148,52 +148,52 @@ func (p onePeer) Ask(context.Context, names.Question) []names.Report {
 	return []names.Report{{Meaning: names.Means(names.Target{Digest: digest.FromBytes(p.manifest)}, time.Now(), true)}}
 }
 
-// An older node may call a gated model public. A member's token is used all the same.
+// An older node may call a gated model public. The token of a client with access is used all the same.
 func TestWrongPeerDoesNotCostTheToken(t *testing.T) {
 	s := newModelSite(t, gated)
 	h := s.handler()
 	other := New(Config{URL: h.client.base, Transport: http.DefaultTransport}, newResolver(t, mirror.Config{}, documents{}), s.files)
-	manifest, err := lookUp(t, other, bearer+"member")
+	manifest, err := lookUp(t, other, bearer+"reader")
 	if err != nil {
 		t.Fatal(err)
 	}
 	h.names.Join(names.Mesh{Content: onePeer{manifest}, Witnesses: onePeer{manifest}})
 	s.Fail(1, http.StatusServiceUnavailable)
 	s.wantFile(200, card, "") // the peer is asked
-	s.want(200, http.MethodGet, "/org/m/resolve/"+s.commit+"/config", "member")
-	s.wantFetchedWith(bearer + "member")
+	s.want(200, http.MethodGet, "/org/m/resolve/"+s.commit+"/config", "reader")
+	s.wantFetchedWith(bearer + "reader")
 	s.wantFile(401, weights, "")
 }
 
-// A public model becomes gated. Members go on at once, and all others lose it.
+// A public model becomes gated. Clients with access go on at once, and all others lose it.
 func TestModelBecomesGated(t *testing.T) {
 	s := newModelSite(t, hubtest.Repository{})
 	s.wantFile(200, "config", "")
 	s.wantLists(200, "")
 	s.SetAccess(model, gated)
-	s.want(200, http.MethodGet, "/org/m/resolve/"+s.commit+"/"+weights, "member")
-	s.wantFetchedWith(bearer + "member")
+	s.want(200, http.MethodGet, "/org/m/resolve/"+s.commit+"/"+weights, "reader")
+	s.wantFetchedWith(bearer + "reader")
 	s.wantFile(401, "config", "")
 }
 
 // One refusal ends all that a token was allowed.
 func TestRevokedTokenLosesAllFiles(t *testing.T) {
 	s := newModelSite(t, gated)
-	s.wantFile(200, weights, "member")
+	s.wantFile(200, weights, "reader")
 	s.SetAccess(model, hubtest.Repository{Gated: true})
-	s.wantFile(403, "config", "member")
+	s.wantFile(403, "config", "reader")
 	s.SetStatus(http.StatusServiceUnavailable)
-	s.wantFile(503, weights, "member")
+	s.wantFile(503, weights, "reader")
 }
 
 // A private repository has no open files, so one file proves access to all while the hub is away.
 func TestPrivateModelInOutage(t *testing.T) {
-	s := newModelSite(t, hubtest.Repository{Private: true, Tokens: []string{"member"}})
-	s.wantLists(200, "member")
-	s.wantFile(200, card, "member")
+	s := newModelSite(t, hubtest.Repository{Private: true, Tokens: []string{"reader"}})
+	s.wantLists(200, "reader")
+	s.wantFile(200, card, "reader")
 	s.SetStatus(http.StatusServiceUnavailable)
-	s.wantLists(200, "member")
-	s.wantFile(200, weights, "member")
+	s.wantLists(200, "reader")
+	s.wantFile(200, weights, "reader")
 	for _, token := range []string{"", "guest"} {
 		s.wantLists(503, token)
 		s.wantFile(503, weights, token)
@@ -202,14 +202,14 @@ func TestPrivateModelInOutage(t *testing.T) {
 
 func TestPreheatOfGatedModelNeedsAccess(t *testing.T) {
 	s := newModelSite(t, gated)
-	for token, want := range map[string]error{"": oci.ErrDenied, bearer + "guest": oci.ErrDenied, bearer + "member": nil} {
+	for token, want := range map[string]error{"": oci.ErrDenied, bearer + "guest": oci.ErrDenied, bearer + "reader": nil} {
 		if _, err := lookUp(t, s.handler(), token); !errors.Is(err, want) {
 			t.Errorf("with %q: %v, want %v", token, err, want)
 		}
 	}
 }
 
-// A list in which the hub hides digests from a guest does not hide the files from a member.
+// A list in which the hub hides digests from a guest does not hide the files from a client with access.
 func TestListWithHiddenDigestsIsIncomplete(t *testing.T) {
 	s := newModelSite(t, gated)
 	s.Front = func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -222,7 +222,7 @@ func TestListWithHiddenDigestsIsIncomplete(t *testing.T) {
 		_, _ = w.Write(regexp.MustCompile(`[0-9a-f]{64}`).ReplaceAll(whole.Body.Bytes(), bytes.Repeat([]byte("*"), 64)))
 	}
 	s.wantLists(200, "guest")
-	manifest, err := lookUp(t, s.handler(), bearer+"member")
+	manifest, err := lookUp(t, s.handler(), bearer+"reader")
 	if err != nil || !strings.Contains(string(manifest), weights) {
 		t.Errorf("%s, %v", manifest, err)
 	}
@@ -261,8 +261,8 @@ func TestPublicModelBehindALogin(t *testing.T) {
 		}
 		next.ServeHTTP(w, r)
 	}
-	s.wantLists(200, "member")
+	s.wantLists(200, "reader")
 	s.wantFile(401, weights, "")
-	s.wantFile(200, weights, "member")
-	s.wantFetchedWith(bearer + "member")
+	s.wantFile(200, weights, "reader")
+	s.wantFetchedWith(bearer + "reader")
 }

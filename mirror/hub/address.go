@@ -9,7 +9,7 @@ import (
 )
 
 // Prefix is the path that clients may have in the hub's address: HF_ENDPOINT is http://HOST:PORT
-// or http://HOST:PORT/hf. All that is below Prefix is for the hub.
+// or http://HOST:PORT/hf. Every path below Prefix is for the hub.
 const Prefix = "/hf"
 
 // URLHeader in a request asks the node which hub it uses. The same header in the response has the
@@ -27,9 +27,9 @@ func (h *Hub) tellURL(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(URLHeader, at.String())
 }
 
-// Match reports whether a request is for the hub. The port is that of images and plain files too,
-// whose credentials must not reach the hub. So a request without Prefix has to have one of the
-// hub's paths, or come from one of its clients.
+// Match reports whether a request is for the hub. The same port also serves images and plain
+// files, and their credentials must not reach the hub. So a request without Prefix has to have one
+// of the hub's paths, or come from one of the hub's clients.
 func Match(r *http.Request) bool {
 	switch path := r.URL.EscapedPath(); {
 	case r.URL.Host != "" || r.Method == http.MethodConnect:
@@ -69,8 +69,8 @@ func hubPath(r *http.Request) string {
 	return "/" + strings.TrimLeft(strings.TrimPrefix(r.URL.EscapedPath(), prefixOf(r)), "/")
 }
 
-// localPath returns the path at this node for an escaped path at the hub. It has the client's own
-// prefix, unless only Prefix leads there.
+// localPath returns the path at this node for an escaped path at the hub. The result has the
+// client's own prefix, unless the path would reach the hub only with Prefix.
 func localPath(prefix, escaped string) string {
 	if escaped = "/" + strings.TrimLeft(escaped, "/"); !isHubPath(escaped) {
 		prefix = Prefix

@@ -255,9 +255,9 @@ func TestBranchesWhileHubIsAway(t *testing.T) {
 		repository  hubtest.Repository
 	}{
 		{"public", "", hubtest.Repository{}},
-		{"public, with a token", "member", hubtest.Repository{}},
-		{"gated", "member", gated},
-		{"private", "member", hubtest.Repository{Private: true, Tokens: []string{"member"}}},
+		{"public, with a token", "reader", hubtest.Repository{}},
+		{"gated", "reader", gated},
+		{"private", "reader", hubtest.Repository{Private: true, Tokens: []string{"reader"}}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			s := newModelSite(t, row.repository)

@@ -27,8 +27,8 @@ const (
 // HEAD, and then once 60 s.
 const askTimeout = 30 * time.Second
 
-// client sends requests to the hub. It follows redirects within the hub, which answers them for small
-// files and for a repository that was renamed, and returns those to other hosts.
+// client sends requests to the hub. It follows redirects within the hub, which the hub sends for
+// small files and for a renamed repository. It returns redirects to other hosts to its caller.
 type client struct {
 	base *url.URL // without a slash at its end
 	http http.Client
@@ -42,7 +42,7 @@ func newClient(at *url.URL, transport http.RoundTripper) client {
 		case to.Scheme != base.Scheme || to.Host != base.Host || to.User != nil:
 			return http.ErrUseLastResponse
 		case next.Method == http.MethodHead && next.Response.Header.Get("X-Linked-Size") != "":
-			return http.ErrUseLastResponse // it says all about the file
+			return http.ErrUseLastResponse // this response already describes the file
 		case len(via) >= maxRedirects:
 			return fmt.Errorf("%w: more than %d redirects", errAnswer, maxRedirects)
 		}
@@ -50,8 +50,8 @@ func newClient(at *url.URL, transport http.RoundTripper) client {
 	}}}
 }
 
-// ask sends a request without a body. path may have a query. An answer of 400 or more is an *answer as an
-// error.
+// ask sends a request without a body. path may have a query. If the status is 400 or more, the
+// error is an *answer.
 func (c client) ask(ctx context.Context, method, path, authorization string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, c.base.String()+path, nil)
 	if err != nil {
@@ -63,7 +63,7 @@ func (c client) ask(ctx context.Context, method, path, authorization string) (*h
 	return c.do(req)
 }
 
-// do does what ask does for any request.
+// do is like ask, for any request.
 func (c client) do(req *http.Request) (*http.Response, error) {
 	if req.UserAgent() == "" {
 		req.Header.Set("User-Agent", "meshd")
@@ -81,8 +81,8 @@ func (c client) do(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// redirected returns the path and query to which the hub has redirected a request for a file, if the file
-// is there; "" if it did not redirect.
+// redirected returns the path and query at which the hub has served a file after a redirect. It
+// returns "" if there was no redirect, or if the file was not there.
 func (c client) redirected(resp *http.Response) string {
 	if resp.Request.Response == nil || resp.StatusCode != http.StatusOK {
 		return ""
@@ -90,7 +90,8 @@ func (c client) redirected(resp *http.Response) string {
 	return strings.TrimPrefix(resp.Request.URL.RequestURI(), c.base.EscapedPath())
 }
 
-// header returns a header of the last answer that has it: redirects within the hub have some too.
+// header returns a header from the last response in a chain of redirects that has it. Redirects
+// within the hub carry some of the headers.
 func header(resp *http.Response, name string) string {
 	for ; resp != nil; resp = resp.Request.Response {
 		if v := resp.Header.Get(name); v != "" {
@@ -100,7 +101,8 @@ func header(resp *http.Response, name string) string {
 	return ""
 }
 
-// answer is an answer of the hub, or one in its place. With a status of 400 or more it is an error.
+// answer is a response of the hub, or one that this node makes in its place. With a status of 400
+// or more it is an error.
 type answer struct {
 	status int
 	header http.Header
@@ -167,8 +169,8 @@ func (a *answer) write(w http.ResponseWriter, asked *http.Request) {
 	for name, values := range a.header {
 		w.Header()[name] = values
 	}
-	// The hub does not say whether a repository is private or missing. The Python client knows what
-	// that means at https URLs only, and goes by this header elsewhere.
+	// The hub does not say whether a repository is private or missing. The Python client
+	// understands a bare 401 only from an https URL. From any other URL it needs this header.
 	if a.status == http.StatusUnauthorized && a.header.Get("X-Error-Code") == "" && a.header.Get("X-Error-Message") != invalidToken {
 		w.Header().Set("X-Error-Code", "RepoNotFound")
 	}

@@ -33,41 +33,44 @@
 //
 // # As for images
 //
-// A revision is a tag, and the list of its files a manifest (manifest.go, lists.go). This package reports each
-// response of the hub to package names, which decides which commit a client gets, also during an outage.
+// The resolver treats a revision as a tag, and the list of its files as a manifest (manifest.go,
+// lists.go). This package reports each response of the hub to package names, which decides which
+// commit a client gets, also during an outage.
 //
-// Clients are not answered from manifests, because they want a file before anybody knows all others: the hub's
-// answer about a revision names only some files of a large repository, or none, and may take long. So the hub
-// is asked about the wanted file alone, and only its list of all files, when each of its pages has come, tells
-// that a file is missing.
+// Clients are not answered from manifests, because they want a file before anybody knows all the
+// others. The hub's answer about a revision may take long, and names only some files of a large
+// repository, or none. So the hub is asked about the wanted file alone. This node knows by itself
+// that a file is missing only when it has all pages of the hub's list of files.
 //
-// Which commit a branch is, the hub tells each time. A request for a file of a branch is redirected to the
-// same file at the commit, so that a client gets one version although the branch moves.
+// The hub is asked each time which commit a branch is at. A request for a file of a branch is
+// redirected to the same file at that commit, so that a client gets one version although the branch
+// moves.
 //
 // # Access
 //
-// What the hub says of one file holds for that file: it gives the card of a gated model to
-// everybody, and the weights only to some. So a client gets a file from here only if the hub has
-// lately given this file to everybody or to the client's credentials. Credentials go to the hub
-// only.
+// What the hub says about one file holds only for that file. For example, it gives the card of a
+// gated model to everybody, and the weights only to some. So a client gets a file from here only
+// if the hub has lately given this file to everybody or to the client's credentials. Credentials
+// go to the hub only.
 //
-// Only the hub's answer about a repository tells that all its files are public. Only then do lists
-// and files come from memory without a question of their own, and only then is a list saved or
-// given to other nodes, unless it is pinned or vouched for. A list proves nothing about files: the
-// hub lists those of a gated repository for everybody.
+// Only the hub's answer about a repository shows that all its files are public. After that answer,
+// lists and files come from memory without a question of their own. Without it, a list is saved or
+// given to other nodes only if it is pinned or vouched for. A list proves nothing about files,
+// because the hub lists those of a gated repository for everybody.
 //
-// While the hub is away, clients that it has given a list get lists, and a client that it has
-// given one file of a private repository that is not gated gets all of them.
+// In an outage, a client gets lists if the hub has given it a list before. It gets all files of a
+// private repository that is not gated if the hub has given it one of them.
 //
-// A refusal goes to the client as it is. Only the status may differ, because each version of the Python client
-// tries again after others (python.go).
+// A refusal goes to the client as it is. Only the status may differ, because the versions of the
+// Python client retry after different statuses (python.go).
 //
 // # The hub's own transfer
 //
-// The hub offers its files in pieces from servers of its own (Xet), and clients that see this offer
-// bypass every mirror. So lists and files that are answered here lack it, except for the HEAD of a
-// file that the Python client takes in no other way (maxPlain). All other answers keep it: uploads
-// need it, and so does what the mesh does not serve.
+// The hub offers its files in pieces from servers of its own (Xet), and clients that see this
+// offer bypass every mirror. So this package leaves the offer out of the lists and files that it
+// answers itself. The exception is the HEAD of a file so large that the Python client takes it in
+// no other way (maxPlain). All other answers keep the offer, because uploads need it, and so does
+// everything that the mesh does not serve.
 //
 // # Concurrency
 //

@@ -9,8 +9,9 @@ import (
 // second and tries five more times, which outlasts the 20 s that a node may take to stop.
 const drainRetryAfter = "4"
 
-// Drain makes clients that repeat their requests wait with their next file until the node is back.
-// The end of the node could cut that file off, and not all of them resume. Other requests are served.
+// Drain makes clients that retry wait with their next file until the node is back. If the node
+// stopped in the middle of that file, not all of these clients would resume. Other requests are
+// still served.
 func (h *Hub) Drain() { h.draining.Store(true) }
 
 // postpone tells a client to try again later if Drain asks for that, and reports whether it did.

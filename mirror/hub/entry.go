@@ -20,12 +20,13 @@ type entry struct {
 	// tag is the name that clients keep the file under: the SHA-256 of the content of a large file,
 	// and else the file's name in git, a SHA-1.
 	tag string
-	// git and pointer are set for large files: the name of the pointer that git has in their place, and
-	// its size.
+	// git and pointer are set for large files, for which git stores only a pointer file. git is
+	// the name of that pointer in git, and pointer is its size.
 	git     string
 	pointer int64
-	// proven: the tag is made from the content as above, because the hub has listed it. An ETag in an
-	// answer about one file looks the same, but caches of the hub make theirs in other ways.
+	// proven means that tag is known to be a hash of the content as above, because the hub has
+	// listed it. An ETag in an answer about one file looks the same, but caches of the hub make
+	// their ETags in other ways.
 	proven bool
 	// at is where the hub has redirected a question about the file to; "" if that is unknown.
 	at string
@@ -145,7 +146,8 @@ func (e entry) listed() treeEntry {
 	return t
 }
 
-// valid reports whether the hub has told size and name of a file whose path stays within the commit.
+// valid reports whether the entry has a size and a well-formed hash, and a path that stays within
+// the commit.
 func (e entry) valid() bool {
 	return fs.ValidPath(e.path) && e.path != "." && e.size >= 0 && (oci.IsCommit(e.tag) || isSHA256(e.tag)) && (e.git == "" || oci.IsCommit(e.git))
 }

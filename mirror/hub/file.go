@@ -108,8 +108,9 @@ func isHubFailure(err error) bool {
 	return errors.Is(err, errForward) || oci.Status(err) >= http.StatusInternalServerError
 }
 
-// explain returns the error for a file that the mesh has not delivered: the hub's own answer. If the hub
-// has not refused the file, only it can help the client.
+// explain returns the error for a file that the mesh has not delivered. If the hub has refused the
+// file, that is the hub's own answer. Most other errors become errForward, because only the hub
+// can help the client then.
 func (h *Hub) explain(r *http.Request, rt route, err error) error {
 	var problem *gateway.Error
 	switch {
@@ -147,8 +148,8 @@ func (h *Hub) recall(rt route, v names.View) (f found, known bool) {
 	return f, known || absent
 }
 
-// ask asks the hub about a file: without credentials first, unless the repository is known to need them,
-// because what everybody may read is shared with everybody.
+// ask asks the hub about a file. It tries without credentials first, unless the repository is
+// known to need them, so that a public file is shared with everybody.
 func (h *Hub) ask(ctx context.Context, rt route, auth string) (found, error) {
 	commit := h.names.CommitOf(rt.ref(), rt.revision)
 	if is, _ := h.memory.revision(rt.repository, commit); auth != "" && !h.names.NeedsToken(rt.ref(), rt.revision, is.calledPublic) {
@@ -193,7 +194,7 @@ func (h *Hub) head(ctx context.Context, rt route, auth string) (found, error) {
 	f.Private = auth != "" && !h.names.IsPublicModel(rt.ref(), f.Commit)
 	h.memory.add(rt.repository, f.Commit, []entry{f.entry})
 	is, _ := h.memory.revision(rt.repository, f.Commit)
-	h.names.HubAllowed(rt.query(auth), names.HubResponse{At: at, Commit: f.Commit, AllFiles: is.membersOnly})
+	h.names.HubAllowed(rt.query(auth), names.HubResponse{At: at, Commit: f.Commit, AllFiles: is.isPrivate})
 	return f, nil
 }
 

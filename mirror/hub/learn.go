@@ -56,7 +56,7 @@ func (h *Hub) learnRevision(rt route, query url.Values, data []byte, at time.Tim
 	var about map[string]json.RawMessage
 	_ = json.Unmarshal(data, &about) // as above
 	delete(about, "siblings")
-	is := revision{told: true, membersOnly: info.Private && !info.gated()}
+	is := revision{told: true, isPrivate: info.Private && !info.gated()}
 	if info.audience() == names.Everybody {
 		is.calledPublic = at
 	}
@@ -103,8 +103,9 @@ func pageOf(query url.Values) string {
 	return page.Encode()
 }
 
-// learnFiles remembers the files in a list of the hub's, and returns the list without their names in the
-// hub's own transfer. next is the query for the next page, nil if there is none.
+// learnFiles remembers the files in a list from the hub. It returns the list without the files'
+// hashes for the hub's own transfer (Xet). next is the query for the next page, or nil if there is
+// none.
 func (h *Hub) learnFiles(rt route, query url.Values, data []byte, next url.Values, commit string) []byte {
 	var list []map[string]json.RawMessage
 	var files []treeEntry

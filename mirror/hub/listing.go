@@ -85,9 +85,10 @@ func (s *snapshot) list(dir string, recursive bool) []treeEntry {
 	return found
 }
 
-// readPathsInfo returns the paths that a client asks about. ok is false if only the hub can answer, because
-// the client also wants the last commit that changed each file. The JavaScript client, which sends JSON, wants
-// that for each file that it downloads, and does not use it: it goes without.
+// readPathsInfo returns the paths that a client asks about. ok is false if only the hub can
+// answer, because the client also wants the last commit that changed each file. The JavaScript
+// client, which sends JSON, asks for that commit with each file that it downloads, but does not
+// use it. So it is answered without the commit.
 func readPathsInfo(header http.Header, body []byte) (wanted []string, ok bool) {
 	switch kind, _, _ := mime.ParseMediaType(header.Get("Content-Type")); kind {
 	case "application/json":

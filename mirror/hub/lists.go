@@ -15,8 +15,9 @@ import (
 
 var errRevision error = oci.NoOutage("invalid name of a revision")
 
-// Load implements names.Hub. If not everybody may read the files, the hub has to allow the caller the
-// largest: it gives small ones, such as the card of a gated model, to everybody.
+// Load implements names.Hub. If the files are not public, Load checks that the hub gives the
+// caller the largest file. A small file would prove nothing, because the hub gives some of them to
+// everybody, such as the card of a gated model.
 func (h *Hub) Load(ctx context.Context, c names.Caller, revision string) (commit string, err error) {
 	r, ok := parseRepository(c.Ref.Repository)
 	if !ok || !(route{repository: r, revision: revision}).valid() {
@@ -74,7 +75,7 @@ func (h *Hub) AddList(ref oci.Ref, manifest []byte) (commit string, err error) {
 	return s.commit, nil
 }
 
-// listState tells a list of files from an earlier one of the same commit.
+// listState summarizes a list of files, to detect that it has changed since it was saved.
 type listState struct {
 	files            int
 	complete, public bool

@@ -57,7 +57,8 @@ func TryAgain(err error) (wait time.Duration, again bool) {
 	return retryafter.Of(no.header), true
 }
 
-// load asks the hub for all files of a revision. Only its list of them, page by page, has all.
+// load asks the hub for all files of a revision. Only the hub's paged list (tree) is sure to have
+// all of them.
 func (h *Hub) load(ctx context.Context, r repository, name, auth string) (*snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
@@ -85,8 +86,8 @@ func (h *Hub) load(ctx context.Context, r repository, name, auth string) (*snaps
 // loadTimeout is how long the hub may take to list all files of a revision.
 const loadTimeout = 5 * time.Minute
 
-// get does what fetch does for a question of this node's own, and returns the query for the next page if the
-// answer has one.
+// get is like fetch, for a question that this node asks by itself. It returns the query for the
+// next page, if there is one.
 func (h *Hub) get(ctx context.Context, path, auth string) (next url.Values, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, path, nil)
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 	"github.com/meshd-project/meshd/internal/oci"
 )
 
-// The files of a commit can be written as an OCI manifest, which has a layer for each of them. All
-// nodes write the same one, so the mesh shares it by its digest, and whatever knows the manifests of
-// images knows the files of a model.
+// The files of a commit can be written as an OCI manifest, with one layer for each file. All nodes
+// write the same manifest, so the mesh shares it by its digest. And all code that handles the
+// manifests of images can handle the files of a model.
 
 // ManifestType is the media type of a snapshot's manifest.
 const ManifestType = v1.MediaTypeImageManifest

@@ -37,8 +37,9 @@ type revisionKey struct {
 type revision struct {
 	told  bool   // the hub was asked for the revision, and has named some or all of its files
 	about []byte // its answer without the files; nil if it is not known
-	// membersOnly: the repository is private and not gated, so who may read one file may read all.
-	membersOnly bool
+	// isPrivate means that the repository is private and not gated, so whoever may read one file
+	// may read all.
+	isPrivate bool
 	// calledPublic is when the hub said that the repository is public, perhaps to a token.
 	calledPublic time.Time
 }

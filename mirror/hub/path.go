@@ -76,9 +76,10 @@ var (
 // questions are what the verbs in apiPath ask for.
 var questions = map[string]question{"": info, "revision": info, "tree": tree, "paths-info": pathsInfo, "refs": refs}
 
-// parsePath parses an escaped path below the hub's address. A path that means nothing to this
-// package has the question other. Some paths below the name of a repository look like the name of another
-// one (glue/parquet). Only the hub can tell them apart, and does, because it answers info.
+// parsePath parses an escaped path below the hub's address. A path that this package does not
+// handle has the question other. Some paths below a repository look like the name of another
+// repository, such as glue/parquet. They are parsed as info. That does no harm, because the hub
+// answers that question and can tell the two apart.
 func parsePath(escaped string) route {
 	if len(escaped) > maxPath {
 		return route{}

@@ -12,9 +12,9 @@ import (
 
 // A preheat treats a revision as an image, whose layers are those of the manifest.
 
-// Keep takes a manifest of a public repository from another node, which wants this one to fetch its
-// layers (Layer). Clients get no answers from it, because only the hub and trusted nodes may say what a
-// revision contains.
+// Keep takes the manifest of a public repository from another node, which wants this node to fetch
+// its layers (Layer). No client is answered from that manifest, because only the hub and trusted
+// nodes may say what a revision contains.
 func (h *Hub) Keep(repository string, data []byte) error {
 	r, ok := parseRepository(repository)
 	if !ok {

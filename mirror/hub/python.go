@@ -27,9 +27,9 @@ func ResumesOnlyAfterTimeout(r *http.Request) bool {
 	return python && v.before(1, 20) && asksForFile(r)
 }
 
-// repeatable returns the status that makes a client try again, for the status of a failure that may
-// pass. Up to 0.36 the Python client repeats requests for further pages of a list only after 429.
-// Later versions repeat a GET of a file only after 429.
+// repeatable takes the status of a failure that may be temporary, and returns a status after which
+// the client tries again. Up to 0.36 the Python client repeats requests for further pages of a
+// list only after a 429. Later versions repeat a GET of a file only after a 429.
 func repeatable(r *http.Request, status int) int {
 	v, python := pythonVersionOf(r)
 	switch {

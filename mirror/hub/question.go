@@ -66,8 +66,9 @@ func (h *Hub) answer(w http.ResponseWriter, r *http.Request, rt route) (*answer,
 	})
 }
 
-// known answers a question from what the hub has said, as the hub would. A stale answer may have less: it is
-// for when the hub does not answer. The result is nil if too little is known.
+// known answers a question from what the hub has said before, as the hub would. stale means that
+// the hub is unavailable, so that an incomplete answer will do. The result is nil if too little is
+// known.
 func (h *Hub) known(r *http.Request, rt route, body []byte, commit string, stale bool) *answer {
 	is, _ := h.memory.revision(rt.repository, commit)
 	s := h.memory.snapshot(rt.repository, commit)
@@ -101,8 +102,8 @@ func (is revision) describe(r repository, s *snapshot) any {
 	return about
 }
 
-// answerRefs lists the branches that are known of a repository, with the route's own branch at a commit.
-// The result is nil if none is known.
+// answerRefs lists the known branches of a repository, with the branch rt.revision at commit. The
+// result is nil if no branch is known.
 func (h *Hub) answerRefs(rt route, commit string) *answer {
 	commits := h.names.Branches(rt.ref())
 	if len(commits) == 0 {

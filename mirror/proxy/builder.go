@@ -13,9 +13,10 @@ import (
 // the daemon itself sends the user and password.
 const basicChallenge = `Basic realm="meshd"`
 
-// challengeBuilder is refusedPull for BuildKit. It asks for the password in an outage. A client
-// that has only a token cannot respond to that. So at other times it asks only if the token server
-// takes nothing but passwords, and the operator has chosen the registry with setup.
+// challengeBuilder is refusedPull for BuildKit. In an outage it asks for the password with a Basic
+// challenge. A client that has only a token cannot respond to that. So at other times it asks for
+// the password only if the token server takes nothing but passwords, and the operator has chosen
+// the registry with setup.
 func (x relay) challengeBuilder(r *http.Request) (*http.Response, error) {
 	if r.Header.Get("Authorization") != "" {
 		return x.refuseBuilder(r)

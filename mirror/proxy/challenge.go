@@ -15,7 +15,7 @@ const (
 	ownTokenPath = "/v2/_meshd/token"
 )
 
-// challengeKey says to which request without credentials a challenge was the response.
+// challengeKey identifies the anonymous request that a remembered challenge has answered.
 type challengeKey struct {
 	client     string // relay.client
 	local      bool
@@ -52,7 +52,8 @@ func (x relay) refusedPull(r *http.Request) (*http.Response, error) {
 }
 
 // challenge returns the registry's response to a request without credentials. In an outage it
-// returns the last challenge, or else one that leads to ownTokenPath.
+// returns the registry's last challenge. If it knows none, it returns a challenge that leads to
+// ownTokenPath.
 func (x relay) challenge(r *http.Request, repository string) (*http.Response, error) {
 	key := challengeKey{x.client.String(), x.local, repository}
 	last, known := x.challenges.Get(key)

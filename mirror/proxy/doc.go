@@ -68,12 +68,12 @@
 //
 // # What it refuses
 //
-// Targets that are no host name or address; other ports; addresses that [Dialer] refuses
-// (loopback, link-local, the node's own ports); more tunnels to one host than [Config].MaxTunnels.
-// The reason is in the status line as well as in the body, because Go's clients (docker,
-// containerd, podman) show only the status line of a refused CONNECT. The proxy does not support
-// HTTP/2, WebSocket upgrades of forwarded requests, and certificates by SNI: the name in CONNECT
-// counts.
+// The proxy refuses targets that are no host name or address, ports that are not allowed,
+// addresses that [Dialer] refuses (loopback, link-local, the node's own ports), and more tunnels
+// to one host than [Config].MaxTunnels. The reason is in the status line as well as in the body,
+// because Go's clients (docker, containerd, podman) show only the status line of a refused
+// CONNECT. The proxy does not support HTTP/2, WebSocket upgrades of forwarded requests, and
+// certificates by SNI: the name in CONNECT counts.
 //
 // # Specification
 //

@@ -51,8 +51,8 @@ func restore(pr *httputil.ProxyRequest) {
 	pr.Out.Header.Del("Connection")
 }
 
-// relocate changes a Location at base, the registry's configured address. It then leads to client,
-// the address that the client uses for the registry.
+// relocate rewrites a Location at base, the registry's configured address, so that it leads to
+// client, the address that the client uses for the registry.
 func relocate(h http.Header, base, client *url.URL) {
 	u, err := url.Parse(h.Get("Location"))
 	if err != nil || u.Host == "" || !strings.EqualFold(u.Host, base.Host) {

@@ -26,8 +26,9 @@ func (p *Proxy) serveRegistry(w http.ResponseWriter, r *http.Request, d decision
 	}
 }
 
-// servePull lets the mirror respond, to the login behind the client's token if that is known. It
-// drops the response if the client needs the registry's challenge instead.
+// servePull lets the mirror respond to a pull. If the proxy knows the login behind the client's
+// token, the mirror gets that login. servePull drops the mirror's response if the client needs the
+// registry's challenge instead.
 func (p *Proxy) servePull(w http.ResponseWriter, r *http.Request, d decision) *filter {
 	repository, _ := mirror.Pulled(r)
 	key := p.tokens.key(d.ref(repository), r.Header.Get("Authorization"))
@@ -54,8 +55,9 @@ func (p *Proxy) servePull(w http.ResponseWriter, r *http.Request, d decision) *f
 
 func isChallenge(status int) bool { return status == http.StatusUnauthorized }
 
-// mayHideChallenge reports whether a status of the mirror may be the response to the node's
-// anonymous token, while the client has not been asked for its login yet.
+// mayHideChallenge reports whether the mirror's status may only be the registry's response to the
+// node's anonymous token. A client that has not been asked for its login yet may then need a
+// challenge instead.
 func mayHideChallenge(r *http.Request, status int) bool {
 	if r.Header.Get("Authorization") != "" {
 		return false
@@ -86,8 +88,8 @@ func (p *Proxy) registryChallenges(r *http.Request, d decision) bool {
 	return isChallenge(resp.StatusCode)
 }
 
-// mayLackToken reports whether a status of the mirror may hold only for a login, and not for the
-// client's token. A 403 may be cached from an earlier token.
+// mayLackToken reports whether a request that has failed at the mirror with the login may succeed
+// with the client's own token. A 403 may be cached from an earlier token.
 func mayLackToken(status int) bool {
 	return isChallenge(status) || status == http.StatusForbidden || status >= http.StatusInternalServerError
 }

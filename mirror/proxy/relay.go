@@ -15,8 +15,8 @@ import (
 
 const (
 	pingPath = "/v2/"
-	// The proxy waits for shortTimeout if its own response is as good as that of a slow registry.
-	// Otherwise it waits for longTimeout. Docker gives up a ping or a token after 15 s.
+	// The proxy waits for the registry for shortTimeout if it can give an equally good response
+	// itself. Otherwise it waits for longTimeout. Docker gives up a ping or a token after 15 s.
 	shortTimeout = 3 * time.Second
 	longTimeout  = 12 * time.Second
 	// maxRemembered bounds each of the tables of tokens, challenges and token servers.
@@ -71,7 +71,8 @@ func (d decision) ref(repository string) oci.Ref {
 	return ref
 }
 
-// noteRefusal ends what a login may read in an outage: in a repository, or in all if that is "".
+// noteRefusal records that a login was refused, which ends its access in an outage. That counts
+// for one repository, or for all if repository is "".
 func (x relay) noteRefusal(repository, login string) {
 	x.cfg.Access.NoteRefusal(names.Caller{Ref: x.ref(repository), Auth: login})
 }

@@ -106,7 +106,9 @@ func (x relay) token(r *http.Request, s *tokenServer) (resp *http.Response, err 
 	return resp, nil
 }
 
-// tokenWithoutServer responds at ownTokenPath. Logins and pushes get the failure of another ping.
+// tokenWithoutServer responds at ownTokenPath. A pull gets a token of the proxy. For a login or a
+// push, the proxy pings the registry again and returns that failure, or a 503 if the registry is
+// back.
 func (x relay) tokenWithoutServer(r *http.Request) (*http.Response, error) {
 	if q := parseTokenRequest(r); len(q.pulls) > 0 {
 		return x.ownToken(q), nil
@@ -155,7 +157,8 @@ func (x relay) noteToken(q tokenRequest, body []byte) {
 	}
 }
 
-// remember lets a token stand for its login at the mirror, and the login use it at the registry.
+// remember records a token in both directions: at the mirror the token stands for its login, and
+// at the registry the node uses the token for that login.
 func (x relay) remember(q tokenRequest, token string, life time.Duration) {
 	x.tokens.accepted.Add(x.tokens.key(x.ref(""), q.login), struct{}{})
 	for _, repository := range q.pulls {
@@ -166,7 +169,8 @@ func (x relay) remember(q tokenRequest, token string, life time.Duration) {
 	}
 }
 
-// noteNoToken tells the mirror of a token server's refusal, because the client stops here.
+// noteNoToken tells the mirror of a token server's refusal. The client gives up after that
+// refusal, so the mirror would never see it.
 func (x relay) noteNoToken(ctx context.Context, q tokenRequest, resp *http.Response) {
 	switch {
 	case isChallenge(resp.StatusCode) && x.refusesAllLogins(ctx):

@@ -69,8 +69,8 @@ func (x relay) tokenServerIn(h http.Header) *tokenServer {
 	return s
 }
 
-// isJustNamed reports whether the registry has just responded. Then a late token is no sign of an
-// outage.
+// isJustNamed reports whether the registry has just named this server in a challenge. The registry
+// is up then, so a slow token is no sign of an outage.
 func (s *tokenServer) isJustNamed() bool {
 	at := s.named.Load()
 	return at != nil && time.Since(*at) < shortTimeout

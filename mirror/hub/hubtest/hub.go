@@ -1,9 +1,9 @@
-// Package hubtest is a hub for models and datasets that runs in a test. It answers as huggingface.co
-// does, and as badly: each answer takes a while, the line has a rate, and each address gets so many
-// answers. The answer about a revision names only the first files, and the list of all files has pages. Each
-// file is redirected: a large one to a second server, with a signature that expires. The hub offers its own
-// transfer (Xet) by headers and in listings, and knows private and gated repositories. It counts what it
-// sends.
+// Package hubtest is a hub for models and datasets that runs in a test. It answers as
+// huggingface.co does, and has the same limits: each answer takes a while, the link has a rate,
+// and each address gets only so many answers. The answer about a revision names only the first
+// files, and the list of all files has pages. Each file is redirected: a large one to a second
+// server, with a signature that expires. The hub offers its own transfer (Xet) by headers and in
+// listings, and knows private and gated repositories. It counts what it sends.
 package hubtest
 
 import (
@@ -47,7 +47,8 @@ type Hub struct {
 	Brief bool
 	// Distance is how long each answer takes. Default 100 ms.
 	Distance time.Duration
-	// Line limits the bytes a second of all answers with files; nil is no limit. Default 100 MiB.
+	// Line is the hub's network link. It limits the bytes a second of all answers with files. nil
+	// is no limit. Default 100 MiB.
 	Line *rate.Limiter
 	// Siblings is how many files the answer about a revision names. Default 20.
 	Siblings int
@@ -362,8 +363,8 @@ func (h *Hub) serveHub(w http.ResponseWriter, r *http.Request) {
 	path := strings.TrimSuffix(strings.Join(parts[:3], "/"), "/")
 	repo := h.repos[path]
 	token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
-	member := repo != nil && slices.Contains(repo.Tokens, token)
-	if repo == nil || repo.Private && !member {
+	hasAccess := repo != nil && slices.Contains(repo.Tokens, token)
+	if repo == nil || repo.Private && !hasAccess {
 		if token == "" {
 			refuse(w, http.StatusUnauthorized, "", "Invalid username or password.")
 		} else {
@@ -376,7 +377,7 @@ func (h *Hub) serveHub(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	open := slices.ContainsFunc(repo.Open, func(name string) bool { return strings.HasSuffix(r.URL.Path, "/"+name) })
-	if repo.Gated && !member && !open {
+	if repo.Gated && !hasAccess && !open {
 		status := http.StatusForbidden
 		if token == "" {
 			status = http.StatusUnauthorized
