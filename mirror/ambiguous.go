@@ -19,28 +19,32 @@ import (
 // lab.test/app.
 
 const (
-	maxReadings = 4096
+	maxChoices = 4096
 	// shortTTL is how long pulls by tag go to the repository of the short name, before the mirror
 	// asks for the whole name again.
 	shortTTL = time.Minute
 )
 
-// meaning is the repository that an ambiguous name turned out to mean.
-type meaning struct {
+// repositoryChoice says which of its two repositories an ambiguous name turned out to mean.
+type repositoryChoice struct {
 	short bool      // the repository is the name without the registry in front
 	at    time.Time // when the registry served a manifest of it
 }
 
-// meanings remembers which repository each ambiguous name means. The key is the repository with
-// the whole name.
-type meanings struct{ known *lru.Cache[oci.Ref, meaning] }
+// repositoryChoices remembers which repository each ambiguous name means. The key is the
+// repository with the whole name.
+type repositoryChoices struct {
+	known *lru.Cache[oci.Ref, repositoryChoice]
+}
 
-func newMeanings() meanings { return meanings{lrucache.New[oci.Ref, meaning](maxReadings)} }
+func newRepositoryChoices() repositoryChoices {
+	return repositoryChoices{lrucache.New[oci.Ref, repositoryChoice](maxChoices)}
+}
 
 // wholeName returns the repository that has exactly this name, with the registry in front:
 // lab.test/app in the example above. ref is the repository that resolve has found for the name.
-// The result is false if that is the same one, or if the registry cannot have a repository with
-// such a name. Docker Hub has no names that repeat the registry.
+// The second result is false if both are the same repository, or if the registry cannot have a
+// repository with such a name. Docker Hub has no names that repeat the registry.
 func wholeName(name string, ref oci.Ref) (oci.Ref, bool) {
 	whole := oci.Ref{Registry: ref.Registry, Repository: name}
 	return whole, name != ref.Repository && ref.Registry != oci.DockerHub && oci.ValidRepository(name)
@@ -51,11 +55,12 @@ func prefixed(ref oci.Ref) oci.Ref {
 	return oci.Ref{Registry: ref.Registry, Repository: ref.Registry + "/" + ref.Repository}
 }
 
-// Saved returns what the resolver saves, and which repositories clients name with the registry in front.
+// Saved returns what the resolver saves. It also marks the repositories that clients name with the
+// registry in front.
 func (m *Mirror) Saved() names.Saved {
 	s := m.names.Saved()
 	for i, rec := range s.Records {
-		known, _ := m.meanings.known.Peek(prefixed(rec.Name.Ref))
+		known, _ := m.choices.known.Peek(prefixed(rec.Name.Ref))
 		s.Records[i].Prefixed = known.short
 	}
 	return s
@@ -66,7 +71,7 @@ func (m *Mirror) Restore(s names.Saved) {
 	m.names.Restore(s)
 	for _, rec := range s.Records {
 		if rec.Prefixed {
-			m.meanings.known.ContainsOrAdd(prefixed(rec.Name.Ref), meaning{short: true, at: rec.At})
+			m.choices.known.ContainsOrAdd(prefixed(rec.Name.Ref), repositoryChoice{short: true, at: rec.At})
 		}
 	}
 }
@@ -77,7 +82,7 @@ func (m *Mirror) Restore(s names.Saved) {
 func (m *Mirror) serveAmbiguous(w http.ResponseWriter, r *http.Request, rq request) error {
 	whole, short := rq, rq
 	whole.Ref = rq.whole
-	known, ok := m.meanings.known.Get(rq.whole)
+	known, ok := m.choices.known.Get(rq.whole)
 	switch {
 	case ok && !known.short:
 		return m.serveRepository(w, r, whole)
@@ -86,7 +91,7 @@ func (m *Mirror) serveAmbiguous(w http.ResponseWriter, r *http.Request, rq reque
 	}
 	err := m.serveRepository(w, r, whole)
 	if err == nil {
-		m.meanings.found(rq, false)
+		m.choices.found(rq, false)
 		return nil
 	}
 	if !oci.IsRefusal(err) && !(ok && oci.IsOutage(err)) {
@@ -94,7 +99,7 @@ func (m *Mirror) serveAmbiguous(w http.ResponseWriter, r *http.Request, rq reque
 	}
 	shortErr := m.serveRepository(w, r, short)
 	if shortErr == nil {
-		m.meanings.found(rq, true)
+		m.choices.found(rq, true)
 		return nil
 	}
 	if oci.IsRefusal(shortErr) && oci.Status(shortErr) != http.StatusUnauthorized {
@@ -103,19 +108,20 @@ func (m *Mirror) serveAmbiguous(w http.ResponseWriter, r *http.Request, rq reque
 	return shortErr
 }
 
-// choosePushed sets the repository of a push with a name that can mean two. If an earlier pull has
-// shown which one is meant, it is that. Otherwise it is the one that exists. If neither or both
-// exist, it is the one with the whole name. All requests of a push get the same one.
+// choosePushed chooses the repository for a push whose name can mean two repositories. If an
+// earlier pull has shown which one is meant, the push goes there. Otherwise it goes to the
+// repository that exists. If neither or both exist, it goes to the one with the whole name. All
+// requests of a push get the same repository.
 func (m *Mirror) choosePushed(ctx context.Context, rq request) request {
 	if rq.whole.Repository == "" {
 		return rq
 	}
-	known, ok := m.meanings.known.Get(rq.whole)
+	known, ok := m.choices.known.Get(rq.whole)
 	if !ok {
 		whole, short := rq.caller, rq.caller
 		whole.Ref = rq.whole
-		known = meaning{short: !m.exists(ctx, whole) && m.exists(ctx, short), at: time.Now()}
-		m.meanings.known.Add(rq.whole, known)
+		known = repositoryChoice{short: !m.exists(ctx, whole) && m.exists(ctx, short), at: time.Now()}
+		m.choices.known.Add(rq.whole, known)
 	}
 	if !known.short {
 		rq.Ref = rq.whole
@@ -140,8 +146,8 @@ func (m *Mirror) exists(ctx context.Context, c caller) bool {
 // found is called when a repository has answered a request. If it served a manifest, found
 // remembers that the ambiguous name means this repository: the one with the short name if short is
 // true. Other answers prove nothing: some registries serve a blob under every name.
-func (s meanings) found(rq request, short bool) {
+func (s repositoryChoices) found(rq request, short bool) {
 	if rq.endpoint == endpointManifest {
-		s.known.Add(rq.whole, meaning{short: short, at: time.Now()})
+		s.known.Add(rq.whole, repositoryChoice{short: short, at: time.Now()})
 	}
 }

@@ -67,10 +67,10 @@ func TestNameThatRepeatsTheRegistry(t *testing.T) {
 	}
 }
 
-// TestMeaningOfANameIsRemembered: once the whole name has answered, the mirror does not fall back
+// TestRepositoryOfAnAmbiguousNameIsRemembered: once the whole name has answered, the mirror does not fall back
 // to the shorter one. If a repository appears under the whole name, the next pulls use it. A short
 // name in use stays in use while the registry is away.
-func TestMeaningOfANameIsRemembered(t *testing.T) {
+func TestRepositoryOfAnAmbiguousNameIsRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, Config{})
 		defer w.Close()
@@ -109,9 +109,9 @@ func TestBrokenRegistryDoesNotChangeTheImage(t *testing.T) {
 	})
 }
 
-// TestMeaningSurvivesARestart: if the registry is away after a restart, a tag that was pulled by a
+// TestRepositoryChoiceSurvivesARestart: if the registry is away after a restart, a tag that was pulled by a
 // name with the registry in front is found again. The whole name means no other repository then.
-func TestMeaningSurvivesARestart(t *testing.T) {
+func TestRepositoryChoiceSurvivesARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, Config{})
 		defer w.Close()

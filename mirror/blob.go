@@ -53,7 +53,8 @@ func (m *Mirror) serveBlob(w http.ResponseWriter, r *http.Request, rq request) e
 	return err
 }
 
-// respond sends the blob for a request that arrived at the time began, or hands the request over.
+// respond sends the blob for a request that arrived at the time began. If the blob does not begin
+// in time, it fails the request so that the client tries its next source (failover.go).
 func (d *delivery) respond(w http.ResponseWriter, began time.Time, access names.BlobAccess) error {
 	ctx, cancel := context.WithCancelCause(d.r.Context())
 	defer cancel(nil)
@@ -63,16 +64,16 @@ func (d *delivery) respond(w http.ResponseWriter, began time.Time, access names.
 		return d.response.End(nil)
 	}
 	d.scheduleHeader(began, access)
-	d.stopHandover = d.scheduleHandover(began, cancel)
-	defer d.stopHandover()
+	d.stopFailover = d.scheduleFailover(began, cancel)
+	defer d.stopFailover()
 	err := access.Read(ctx, d)
-	if err != nil && errors.Is(context.Cause(ctx), errHandover) {
-		err = errHandover
+	if err != nil && errors.Is(context.Cause(ctx), errFailover) {
+		err = errFailover
 	}
 	return d.response.End(err)
 }
 
-// allowBlob returns the permission by which the client may have what it asks for by a GET.
+// allowBlob returns the client's permission for the blob or the range that its GET asks for.
 func (m *Mirror) allowBlob(r *http.Request, rq request) (names.BlobAccess, error) {
 	if r.Header.Get("Range") == "" {
 		return m.names.AllowBlob(r.Context(), rq.caller, rq.digest)
@@ -89,7 +90,7 @@ type delivery struct {
 	response     *send.Response
 	followed     partRequest
 	sent         int64  // bytes that the client has got
-	stopHandover func() // see scheduleHandover
+	stopFailover func() // see scheduleFailover
 }
 
 // answer describes the response for a blob of some size, which may be -1.
@@ -99,7 +100,7 @@ func (d *delivery) answer(size int64) send.Answer {
 		Header: http.Header{"Content-Type": {oci.TypeUnknown}, "Docker-Content-Digest": {d.rq.digest.String()}},
 		Sent: func(n int64) {
 			if d.sent == 0 {
-				d.stopHandover()
+				d.stopFailover()
 			}
 			d.sent += n
 			d.m.stats.add(&d.m.stats.BlobBytes, n)
@@ -117,7 +118,7 @@ func (d *delivery) HasPublicCopy() bool {
 // Open implements [names.BlobReader].
 func (d *delivery) Open(q fetch.Request) (send.Content, error) {
 	if !q.From.Has(fetch.Direct) {
-		d.stopHandover() // other nodes stand in for a registry that is down or refuses the client
+		d.stopFailover() // other nodes stand in for a registry that is down or refuses the client
 	}
 	d.followed.allowed() // only now is it known whether the repository is public
 	q.Position = d.m.positions.of(blobIn{d.rq.Ref, d.rq.digest})
@@ -146,8 +147,8 @@ func (d *delivery) Send(blob send.Content) (int64, error) {
 	return d.sent, blobError(err)
 }
 
-// clientPatience is how long a client may wait for a mesh that has failed.
-// CRI-O 1.30 to 1.32 cancel a pull after 10 s without any.
+// clientPatience returns how long a client may wait for a mesh that has failed. CRI-O 1.30 to 1.32
+// cancel a pull after 10 s without progress.
 func clientPatience(r *http.Request) time.Duration {
 	if strings.HasPrefix(r.UserAgent(), "cri-o/") {
 		return 6 * time.Second
@@ -175,7 +176,7 @@ func (d *delivery) cut(err error) {
 	d.m.stats.add(&d.m.stats.Aborted, 1)
 	o := outcome.Of(d.r.Context())
 	o.Problem = problemOf(err, d.rq).text(d.rq)
-	hungUp := d.r.Context().Err() != nil && !errors.Is(err, errHandover)
+	hungUp := d.r.Context().Err() != nil && !errors.Is(err, errFailover)
 	o.Left = hungUp || errors.Is(err, send.ErrClient)
 	if o.Left {
 		log.Debugw("client left during a blob", "blob", d.rq.digest, "ref", d.rq.Ref.String(), "bytes", d.sent, "err", err)

@@ -17,16 +17,17 @@ import (
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// A snapshotter such as stargz or SOCI fetches layers in containerd's place, with settings and
-// logins of its own. If those are wrong, it goes to the registry and nothing fails. The only sign is
-// that containerd gets the manifest of a new image here, and nobody gets a layer.
+// A snapshotter such as stargz or SOCI fetches layers for containerd, with settings and logins of
+// its own. If those are wrong, the snapshotter goes to the registry and nothing fails. The only
+// sign is that containerd gets the manifest of a new image here, and nobody gets a layer.
 
 const (
 	maxWatchedLayers       = 4096
 	maxWatchedRepositories = 256
-	layerDelay             = 2 * time.Second // after which a pull has asked for a layer, usually
-	// layerLead is how long before a manifest a layer may have been served in the same pull.
-	// containerd may fetch the manifests of other platforms beside the layers of its own.
+	layerDelay             = 2 * time.Second // how long a pull usually needs to ask for its first layer
+	// layerLead is how long before a manifest a layer of the same pull may have been served. That
+	// happens because containerd may fetch the manifests of other platforms while it fetches the
+	// layers of its own.
 	layerLead = time.Minute
 )
 
@@ -82,9 +83,9 @@ func (b *bypassWatch) change(ref oci.Ref, edit func(*watchedPull)) {
 	b.pulls.Add(ref, p)
 }
 
-// Bypassed returns the registries, sorted, of which containerd has got an image's manifest here
-// since some time, but nobody has got any of its layers. If such a pull has just begun, Bypassed
-// waits for its layers, for layerDelay at most.
+// Bypassed returns the sorted registries whose layers seem to bypass this node: after since,
+// containerd has got an image's manifest here, but nobody has got any of its layers. If such a
+// pull has just begun, Bypassed waits for its layers, for layerDelay at most.
 func (m *Mirror) Bypassed(ctx context.Context, since time.Time) (registries []string) {
 	asked := time.Now()
 	isSuspect := func(p watchedPull) bool {

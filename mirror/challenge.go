@@ -11,14 +11,15 @@ import (
 	"github.com/meshd-project/meshd/mirror/outcome"
 )
 
-// Docker and BuildKit keep their credentials from a mirror, and go on to the registry when we
+// Docker and BuildKit do not send their credentials to a mirror, and go on to the registry when we
 // refuse them. If the registry fails too, containerd's resolver reports one of the two errors. It
 // prefers a status such as 401 to a 404, a 404 to a failed authorization, and else the first
 // error. So our refusal has to end as a failed authorization, or it would hide the registry's "not
 // found".
 //
-// It still hides a failed authorization at the registry. There are two kinds, and we choose the one
-// that the registry is more likely to cause: a challenge with an error, or a refused token request.
+// Our refusal still hides a failed authorization at the registry. An authorization can fail in two
+// ways: by a challenge with an error, or by a refused token request. We choose the way that the
+// registry is more likely to cause.
 
 // needsLogin is a query parameter with which the token endpoint refuses anonymous clients.
 const needsLogin = "needs_login"
@@ -43,9 +44,10 @@ func challenge(r *http.Request, rq request, err error) string {
 }
 
 // buildsByPath reports whether BuildKit asks for an image whose name begins with our loopback
-// address. BuildKit lets the docker command fetch tokens, which cannot reach that address from a
-// container. So it gets a Basic challenge. It responds only with the credentials that are stored
-// for that address, which the token endpoint would get too.
+// address. BuildKit lets the docker command fetch tokens, and from a container that command cannot
+// reach the address. So BuildKit gets a Basic challenge. That reveals nothing: BuildKit responds
+// only with the credentials that are stored for that address, which the token endpoint would get
+// too.
 func buildsByPath(r *http.Request, rq request) bool {
 	if !isBuildKit(r) || rq.query.Has("ns") {
 		return false
@@ -89,7 +91,8 @@ func lacksUsersLogin(rq request, err error) bool {
 	return refused && (rq.Auth == "" || rq.source == fromHeader)
 }
 
-// bypassReason returns why a refused client may get its image past this node, or "" if it will not.
+// bypassReason returns why a refused client may get its image from the registry instead of this
+// node, or "" if it will not.
 func (m *Mirror) bypassReason(r *http.Request, rq request, err error) outcome.Bypass {
 	// podman's requests to a mirror look like pulls by path. Only those through the proxy have ns.
 	isPodman := podmanAgent.MatchString(r.UserAgent()) && !rq.query.Has("ns")
@@ -117,8 +120,9 @@ func (m *Mirror) rulesOutTypo(r *http.Request, rq request, err error) bool {
 	return false
 }
 
-// hidesRegistryError reports whether a 403 has to become a challenge. Some registries send a 403 to
-// strangers, and Docker would report it in place of what the registry says to the user.
+// hidesRegistryError reports whether a 403 has to become a challenge. Some registries send a 403
+// to anonymous clients. Docker would report our 403 in place of what the registry then says to the
+// user's login.
 func (m *Mirror) hidesRegistryError(r *http.Request, rq request, err error) bool {
 	switch registry := rq.Ref.Registry; {
 	case !isDockerd(r) && !isBuildKit(r), r.Method != http.MethodHead:

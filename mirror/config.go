@@ -16,12 +16,14 @@ type Config struct {
 	// DefaultRegistry is the registry for image names that do not name one. Default docker.io.
 	DefaultRegistry string
 
-	// Allowed reports whether the operator has allowed a registry without settings, for preheats, pins
-	// and the questions of peers about tags. Default nil: none is.
+	// Allowed reports whether the operator has allowed a registry that has no settings. That
+	// counts for preheats, pins and the questions of peers about tags. The default, nil, allows
+	// none.
 	Allowed func(registry string) bool
 
-	// TokenKey encrypts the logins in the tokens of clients. Tokens are valid after a restart if the key is
-	// the same: containerd 1.6 asks for no other during a pull. 32 bytes; default: random ones.
+	// TokenKey encrypts the logins in the tokens of clients. Tokens stay valid after a restart if
+	// the key is the same. That matters because containerd 1.6 asks for no new token during a
+	// pull. The key has 32 bytes. Default: a random key.
 	TokenKey []byte
 
 	// Checks knows the made-up pulls of setup and doctor, which Stats leave out. Default none.
@@ -34,15 +36,17 @@ type Config struct {
 	// list, or whether a client may read a blob. A client waits for that long only if the registry
 	// answers at /v2/ and nobody else knows the answer. Default 2 min.
 	ManifestTimeout time.Duration
-	// StallTimeout is how long the mesh may deliver no new byte of a blob, after the first one,
-	// before the same happens for the rest. Default 60 s.
+	// StallTimeout is how long the mesh may deliver no new byte of a blob after the first one.
+	// After that, the registry is asked for the rest, unless the mesh still expects it. Default 60
+	// s.
 	StallTimeout time.Duration
 	// WriteTimeout is how long a client may take to accept the next chunk of a body, which is at
 	// most 1 MiB, or to send the next bytes of a push. Default 15 min, because some clients pack or
 	// unpack a layer meanwhile.
 	WriteTimeout time.Duration
-	// BodyTimeout is how long the body of a pull's request may take to arrive, although a pull
-	// should have none, and the rest of a push that has ended. Default 10 s.
+	// BodyTimeout is how long the mirror waits for a request body that it does not need: the body
+	// of a pull's request, which should have none, or the rest of a push that has ended. Default
+	// 10 s.
 	BodyTimeout time.Duration
 
 	// ManifestMax is the largest manifest in bytes that is passed on. Default 4 MiB, which every
@@ -74,8 +78,8 @@ type Config struct {
 	// MaxGrants is how many permissions and refusals are kept in memory, about 300 bytes each. A new
 	// one replaces the least recently used. Default 65536.
 	MaxGrants int
-	// MaxTags is for how many tags the mirror remembers the manifest, and for how many manifests
-	// the repository. Default 4096.
+	// MaxTags is how many tags the mirror remembers. The same limit applies to manifests that it
+	// remembers by digest. Default 4096.
 	MaxTags int
 
 	// MaxRequests is how many requests for one repository are served at once. A registry may have

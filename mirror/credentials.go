@@ -14,8 +14,8 @@ type authSource int
 const (
 	// forRegistry credentials go to the registry as they are.
 	forRegistry authSource = iota
-	// forMirror is the response to our challenge: a login for the mirror's name, or none
-	// (logins.go).
+	// forMirror credentials are the client's response to our challenge. They are a login for the
+	// mirror's name, or empty (logins.go).
 	forMirror
 	// fromHeader is a login in the runtime's hosts.toml for this registry (headerlogin.go). It may
 	// have come in a token of the mirror.
@@ -32,9 +32,9 @@ func (s authSource) follows(err error) bool {
 	return oci.Status(err) >= http.StatusBadRequest
 }
 
-// serveRepository answers a pull from the repository rq.Ref. In place of an outage or a 429, it
-// challenges a client that may have another login. A client without one returns with a token all
-// the same, and then gets the real error.
+// serveRepository answers a pull from the repository rq.Ref. If the pull meets an outage or a 429,
+// and the client may have a login that it has not sent, the client gets a challenge instead of the
+// error. A client without a login returns with a token all the same, and then gets the real error.
 func (m *Mirror) serveRepository(w http.ResponseWriter, r *http.Request, rq request) error {
 	if rq.Ref == (oci.Ref{}) {
 		return m.serveEndpoint(w, r, rq)
@@ -116,8 +116,8 @@ func (m *Mirror) serveWithLogin(w http.ResponseWriter, r *http.Request, rq reque
 	if !anonymousLast {
 		return err
 	}
-	// A useless login must not be worse than none. And if the image is gone or blocked, anonymous clients
-	// lose it too.
+	// Try anonymously too, because a useless login must not be worse than none. And if the image
+	// is gone or blocked, this request makes anonymous clients lose it too.
 	aboutImage := oci.IsGone(err) || m.names.IsBlocked(rq.caller, err)
 	if aboutImage {
 		rq.loginNext, rq.nextLogin = true, rq.Auth // no earlier response may overrule the refusal

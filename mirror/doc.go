@@ -35,12 +35,12 @@
 //	manifest.go     bring manifests to the client
 //	blob.go         bring blobs to the client
 //	earlyheader.go  the header of a late blob, before containerd gives up
-//	handover.go     sends containerd on to its next source if a blob does not begin
+//	failover.go     sends containerd on to its next source if a blob does not begin
 //	positions.go    where layers are in their images, so that the lowest is fetched first
 //	prefetch.go     fetch the upper layers of an image before the client requests them, and the
 //	                rules for that; layers.go finds them in a manifest, and lookahead.go says how
-//	                many bytes the line has room for
-//	bypass.go       notices that a snapshotter reads layers past this node, for meshd doctor
+//	                many bytes the link has room for
+//	bypass.go       notices that a snapshotter bypasses this node, for meshd doctor
 //	list.go         tags and referrers
 //	push.go         pushes and deletions
 //	login.go        the token endpoint; token.go encrypts the tokens
@@ -87,8 +87,9 @@
 // grant for that manifest get it without a question. Within Config.TagShare, anonymous clients get
 // the manifest that a trusted node names for a public tag.
 //
-// A mirror of the host names tags only for the runtime that lists it. Shared questions, the table of
-// tags and questions to other nodes keep its answers apart. Other clients get what the registry says.
+// Another mirror of the host resolves tags only for the runtime that lists it. So its answers are
+// kept apart from the registry's: in shared questions, in the table of tags and in questions to
+// other nodes. Other clients get what the registry says.
 //
 // # Logging in
 //
@@ -100,8 +101,8 @@
 // that is refused. It never sends the token itself to anybody. A token that has expired, was changed or
 // is another node's gets a 401 with a fresh challenge.
 //
-// One challenge names an endpoint that refuses anonymous clients: the one for a dockerd that will
-// go on to the registry (challenge.go).
+// One challenge is an exception, and names a token endpoint that refuses anonymous clients. It is
+// sent to a dockerd that will go on to the registry (challenge.go).
 //
 // containerd begins without a login and sends it only after a 401. So a request without any
 // Authorization is also challenged in place of a 429, and in place of an outage if the registry has
@@ -141,27 +142,27 @@
 // # Streaming
 //
 // The status line of a blob is written together with its first byte. If the mesh has not delivered
-// that within Config.FirstByteTimeout and no longer expects it, the registry is asked for it.
-// Until then every failure is
-// an OCI error with a fitting status. If the mesh fails later, the registry sends the rest, unless
-// the client has got wrong bytes. If that fails too, the connection is aborted
-// ([http.ErrAbortHandler]), so only an HTTP server may call the handler. Package mirror/send
-// writes to the client.
+// that byte within Config.FirstByteTimeout and no longer expects it, the registry is asked. Until
+// the first byte, every failure is an OCI error with a fitting status. If the mesh fails later,
+// the registry sends the rest, unless the client has got wrong bytes. If that fails too, the
+// connection is aborted ([http.ErrAbortHandler]), so only an HTTP server may call the handler.
+// Package mirror/send writes to the client.
 //
 // # Lifecycle and concurrency
 //
 // [New] starts nothing. [Mirror.ServeHTTP] is safe for concurrent use. Questions to a registry run
-// in goroutines of their own, because several clients share them: a question is cancelled when the
-// last of its clients leaves, unless it has run for some seconds: then it goes on for a minute, for the
-// next client (origin.Calls). To stop, call [Mirror.Drain] (new pulls get 503), [Mirror.Finish]
-// (waits for the others), then the server's Shutdown, then [Mirror.Close] (cancels open questions and
-// prefetches, and waits for them).
+// in goroutines of their own, because several clients share them. A question is cancelled when the
+// last of its clients leaves. But if it has run for some seconds already, it goes on for a minute,
+// for the next client (origin.Calls). To stop, call [Mirror.Drain] (new pulls get 503),
+// [Mirror.Finish] (waits for the others), then the server's Shutdown, then [Mirror.Close] (cancels
+// open questions and prefetches, and waits for them).
 //
 // # What it refuses
 //
-// Absolute request URIs (it is no proxy); names, digests and queries outside the grammar; endless
-// bodies on a pull; manifests above Config.ManifestMax. It sends a Basic challenge only to
-// BuildKit on loopback (buildsByPath): dockerd would respond with its password for Docker Hub.
+// The mirror refuses absolute request URIs, because it is no proxy. It also refuses names, digests
+// and queries outside the grammar, endless bodies on a pull, and manifests above
+// Config.ManifestMax. It sends a Basic challenge only to BuildKit on loopback (buildsByPath),
+// because dockerd would respond with its password for Docker Hub.
 //
 // # Specification
 //

@@ -32,8 +32,8 @@ type drain struct {
 	mu         sync.Mutex
 	started    bool // by Drain
 	restarting bool // by DrainForRestart
-	// expected are the parts of manifests that clients have got and not requested yet. A client that
-	// has some of them already does not request those.
+	// expected has the parts that clients have not requested yet, of the manifests that they have
+	// got. A client never requests the parts that it has already.
 	expected map[digest.Digest]struct{}
 	pulled   time.Time // when a manifest or blob was served last
 	pushed   time.Time // when a request of a push was served last

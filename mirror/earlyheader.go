@@ -14,13 +14,14 @@ import (
 	"github.com/meshd-project/meshd/mirror/names"
 )
 
-// containerd 2.3 and the clients built on it wait only 30 s for the header of a response, but minutes
-// for its body. A blob may take longer than 30 s to begin: it waits for its turn at the registry, or a
-// cache has to fetch it first. So these clients get the header alone after headerTimeout.
+// containerd 2.3 and the clients built on it wait only 30 s for the header of a response, but
+// minutes for its body. A blob may take longer than 30 s to begin: it waits for its turn at the
+// registry, or a cache has to fetch it first. So these clients get the header alone after
+// headerTimeout.
 //
-// If the blob fails after that, the mirror can only cut the connection. The client repeats its request,
-// and then gets the error, so that it turns to its next mirror or to the registry.
-// handover.go does the same with a blob that neither fails nor begins.
+// If the blob fails after that, the mirror can only cut the connection. The client repeats its
+// request, and then gets the error, so that it turns to its next mirror or to the registry.
+// failover.go does the same with a blob that neither fails nor begins.
 
 const (
 	headerTimeout = 25 * time.Second
@@ -62,7 +63,7 @@ func (d *delivery) lateError() error {
 	}
 	key, ttl := d.key(), lateErrorTTL
 	last, _ := d.m.lateErrors.errs.Get(key)
-	if errors.Is(last.err, errHandover) {
+	if errors.Is(last.err, errFailover) {
 		// The repeated request may queue behind containerd's other downloads. It gets the error only
 		// once, because a client that asks yet again has no other source.
 		ttl = content.OriginTimeout

@@ -137,10 +137,10 @@ var rows = []row{
 var unreachable = row{nil, http.StatusBadGateway, codeUnavailable, "no usable answer from the registry (run `meshd doctor` to test it)"}
 
 // retryAfter is the Retry-After header, in seconds, of each 429, and of each 503 for which the
-// registry has named no time. For a 429 it is short even if the registry asked for a longer wait:
-// podman would wait that long (up to a minute) five times before it tries the registry instead of
-// the mirror. The registry gets no more requests because of it: this node sends it none of this
-// kind until the longer wait is over.
+// registry has named no time. For a 429 it is short even if the registry has asked for a longer
+// wait. Otherwise podman would wait that long, up to a minute, five times before it tries the
+// registry instead of the mirror. The short wait causes no extra requests to the registry, because
+// this node sends no requests of that kind until the longer wait is over.
 const retryAfter = "1"
 
 // problem is an error as the client gets it.

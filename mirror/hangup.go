@@ -26,9 +26,10 @@ func (m *Mirror) shouldHangUp(r *http.Request, rq request, err error) bool {
 	return errors.As(err, &untrusted) || errors.Is(err, names.ErrNeedsProxy) || m.origin.BlockedFor(rq.Ref.Registry) > 0
 }
 
-// leaveErrorToRegistry ends a request for which shouldHangUp is true, and reports whether it could.
-// Docker also reports a closed connection in place of the registry's refusal. So if it is known to
-// have a proxy, it gets a challenge whose failure names both causes.
+// leaveErrorToRegistry ends a request for which shouldHangUp is true, and reports whether it
+// could. It usually closes the connection. But if the registry then refuses Docker, Docker reports
+// the closed connection instead of the refusal. So a Docker that is known to have a proxy gets a
+// challenge, which fails with a message that names both possible causes.
 func leaveErrorToRegistry(w http.ResponseWriter, r *http.Request, rq request, err error) bool {
 	if !isDockerd(r) || HasOwnToken(r.Header) || !errors.Is(err, names.ErrNeedsProxy) {
 		return hangUp(w)
@@ -46,8 +47,9 @@ func isForLocalRegistry(r *http.Request, err error) bool {
 	return asksMirror(r) && usesContainerdResolver(r) && errors.Is(err, origin.ErrLoopback)
 }
 
-// leaveToLocalRegistry sends a runtime on, with the response that is least likely to hide an error
-// of the registry. The pull is none of this node's, so it is no failure.
+// leaveToLocalRegistry makes a runtime go on to the registry. It chooses the response that is
+// least likely to hide an error of the registry. This node is not responsible for the pull, so it
+// does not count a failure.
 func leaveToLocalRegistry(w http.ResponseWriter, r *http.Request, rq request, err error) {
 	outcome.Of(r.Context()).Ignored = true
 	log.Debugw("leaving a registry on loopback to the client", "ref", rq.Ref.String(), "err", err)

@@ -18,11 +18,11 @@ import (
 	"github.com/meshd-project/meshd/internal/salted"
 )
 
-// A runtime sends the login header of its hosts.toml with every request. If the password is
-// outdated, pulls still work by the user's own login, so it may stay there for long. Some
-// registries lock an account after a few wrong passwords.
+// A runtime sends the login header of its hosts.toml with every request. If the password in it is
+// outdated, pulls still work by the user's own login, so nobody may notice for a long time. But
+// some registries lock an account after a few wrong passwords, so the mirror pauses such a header.
 const (
-	maxHeaderRefusals = 3           // in a row, after which the header is held back
+	maxHeaderRefusals = 3           // in a row, after which the header is paused
 	firstHeaderPause  = time.Minute // it doubles with each further refusal
 	maxPauseDoublings = 4
 	// Refusals for one repository within sameRefusal count once, because they come from a cache.
@@ -62,13 +62,13 @@ func (m *Mirror) notePullSecret(w http.ResponseWriter, r *http.Request) {
 	m.pauses.addPullSecret("Basic " + base64.StdEncoding.EncodeToString([]byte(login)))
 }
 
-// mayHidePullSecret reports whether a login header may stand in front of the pull's own
-// credentials, such as a pod's secret. containerd sends those only after a 401. It begins with the
-// header twice: when it resolves the name, and when it fetches the content.
+// mayHidePullSecret reports whether the pull may have credentials of its own, such as a pod's
+// secret, besides the login header that it has sent. containerd sends those only after a 401. It
+// begins with the header twice: when it resolves the name, and when it fetches the content.
 //
 // A needless challenge does harm, because the client then sends its token in place of the header.
-// So there is one only where the registry has refused the header, in this run or an earlier one.
-// There is none for dockerd and BuildKit, which keep the user's login from a mirror.
+// So the result is true only where the registry has refused the header, in this run or an earlier
+// one. It is false for dockerd and BuildKit, which do not send the user's login to a mirror.
 func (m *Mirror) mayHidePullSecret(r *http.Request, rq request) bool {
 	isContainerd := !isDockerd(r) && !isBuildKit(r)
 	if !isContainerd || !hasLoginHeader(r) || m.pauses.works(rq.caller) {
@@ -77,8 +77,9 @@ func (m *Mirror) mayHidePullSecret(r *http.Request, rq request) bool {
 	return m.pauses.isUseless(rq.caller) || m.names.WasRefused(rq.caller)
 }
 
-// noteHeader takes the result of a request with a login header. A pause begins with a test of the
-// password, because some registries refuse a mistyped name in the same way.
+// noteHeader takes the result of a request with a login header. When a pause begins, it tests the
+// password and ends the pause if the password works. Some registries refuse a mistyped name in the
+// same way as a wrong password.
 func (m *Mirror) noteHeader(ctx context.Context, c caller, err error) {
 	begun := m.pauses.note(c, err)
 	if begun && m.origin.AcceptsLogin(context.WithoutCancel(ctx), c.Ref.Registry, c.Auth) {
@@ -86,13 +87,13 @@ func (m *Mirror) noteHeader(ctx context.Context, c caller, err error) {
 	}
 }
 
-// headerPauses holds back the login headers whose password a registry keeps refusing. It is bounded
+// headerPauses pauses the login headers whose password a registry keeps refusing. It is bounded
 // and safe for concurrent use.
 type headerPauses struct {
 	hasher salted.Hasher
-	// worked says for each repository whether a header's last use has worked or has got a 401. It
-	// is never paused where it has worked, because some registries refuse a missing right like a
-	// wrong password.
+	// worked says for each repository whether a header's last use has worked or has got a 401. A
+	// header is never paused for a repository in which it has worked, because some registries
+	// refuse a missing right like a wrong password.
 	worked *lru.Cache[salted.Hash, bool]
 	// pullSecrets says when a pull has last offered a login as its own.
 	pullSecrets *lru.Cache[salted.Hash, time.Time]
@@ -152,7 +153,7 @@ func (h *headerPauses) works(c caller) bool {
 }
 
 // isUseless reports whether the registry has refused the last use of the caller's header in its
-// repository. If there was none, it reports whether the password is outdated.
+// repository. If the header was never used there, it reports whether the password is outdated.
 func (h *headerPauses) isUseless(c caller) bool {
 	if worked, used := h.worked.Peek(h.repositoryKey(c)); used {
 		return !worked

@@ -34,7 +34,7 @@ func loginMayReveal(r *http.Request, rq request, err error) bool {
 	case isBuildKit(r): // it may not reach the token endpoint, see limitedbuild.go
 		return false
 	}
-	return !isDockerd(r) || !asksMirror(r) // dockerd keeps the user's login from a mirror
+	return !isDockerd(r) || !asksMirror(r) // dockerd does not send the user's login to a mirror
 }
 
 // withheld404s keeps the errors that were replaced by a challenge, so that the registry is not asked
@@ -65,8 +65,9 @@ func (w withheld404s) add(r *http.Request, rq request, err error) {
 	w.errors.Add(questionOf(r, rq), withheld404{err, time.Now()})
 }
 
-// take returns the error for the anonymous try of a client that has returned with a token, or nil.
-// Each error is used once. A new pull drops it, because the image may have been pushed meanwhile.
+// take returns the withheld 404, or nil, for the anonymous attempt of a client that has returned
+// with a token. Each error is used once. A new pull drops the error, because the image may have
+// been pushed meanwhile.
 func (w withheld404s) take(r *http.Request, rq request) error {
 	if rq.Auth != "" {
 		return nil

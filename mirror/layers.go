@@ -26,9 +26,9 @@ type imageParts struct {
 	layers []oci.Part // the lowest first, each once, with known sizes
 }
 
-// imagePartsOf returns the parts of an image. ok is false if the manifest is not that of an image
-// whose layers are unpacked one upon the other. Clients pick single layers of artifacts, signatures
-// and nydus images.
+// imagePartsOf returns the parts of an image. ok is false unless the manifest is that of an image
+// whose layers are unpacked one upon the other. So it is false for artifacts, signatures and nydus
+// images, of which clients fetch only single layers.
 func imagePartsOf(data []byte) (parts imageParts, ok bool) {
 	m, _ := oci.ParseManifest(data)
 	if m.Config == nil || m.ArtifactType != "" {

@@ -51,13 +51,13 @@ func (l *logins) MayUse(c caller) bool {
 	return false
 }
 
-// IsForDefault reports whether the login in a request that names no registry is for the default
-// one. It is if the operator has chosen that registry.
+// IsForDefault reports whether the login in a request that names no registry is meant for the
+// default registry. That is always so if the operator has chosen the default registry.
 //
-// Docker Hub is the default if nobody chose. Lazy pullers send such requests with the login of another
-// registry, and so does everybody who leaves the registry out of 127.0.0.1:65001/REGISTRY/IMAGE. So
-// Docker Hub gets the login only if it has accepted it before, or from a dockerd that uses this mirror
-// for Docker Hub.
+// Otherwise the default is Docker Hub. Lazy pullers send such requests with the login of another
+// registry, and so does everybody who leaves the registry out of 127.0.0.1:65001/REGISTRY/IMAGE.
+// So Docker Hub gets the login only if it has accepted that login before, or if the request comes
+// from a dockerd, which uses this mirror for Docker Hub.
 func (l *logins) IsForDefault(c caller, userAgent string) bool {
 	if c.Ref.Registry != oci.DockerHub {
 		return true

@@ -26,7 +26,7 @@ type Mirror struct {
 	origin     Registries
 	logins     *logins
 	pauses     *headerPauses
-	meanings   meanings
+	choices    repositoryChoices
 	sealer     sealer
 	stats      *counters
 	requests   *share.Slots // by registry and repository
@@ -34,25 +34,25 @@ type Mirror struct {
 	bypasses   *bypassWatch
 	positions  positions
 	lateErrors lateErrors
-	handovers  handovers
+	failovers  failovers
 	withheld   withheld404s
 
 	prefetcher  *prefetcher
 	limitChecks *limitChecks
 }
 
-// New returns a mirror that passes everything on from the registries, until its reader has joined the
-// mesh. It starts no goroutine.
+// New returns a mirror. Until its reader has joined the mesh, the mirror gets everything from the
+// registries. New starts no goroutine.
 func New(cfg Config, from Registries) *Mirror {
 	cfg = cfg.withDefaults()
 	resolver := names.New(cfg.forNames(), from)
 	from.WatchRefusals(resolver.Overhear)
 	layers := newPositions()
 	m := &Mirror{
-		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), meanings: newMeanings(),
+		cfg: cfg, names: resolver, origin: from, stats: new(counters), sealer: newSealer(cfg.TokenKey), choices: newRepositoryChoices(),
 		requests: share.New(3*cfg.MaxRequests, 3*cfg.MaxRequests/2, cfg.MaxRequests), bypasses: newBypassWatch(),
 		positions: layers, prefetcher: newPrefetcher(resolver, layers), limitChecks: newLimitChecks(),
-		lateErrors: newLateErrors(), handovers: newHandovers(), pauses: newHeaderPauses(), content: content.NewReader(),
+		lateErrors: newLateErrors(), failovers: newFailovers(), pauses: newHeaderPauses(), content: content.NewReader(),
 		withheld: newWithheld404s(),
 	}
 	m.logins = newLogins(func(registry string) bool {

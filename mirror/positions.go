@@ -19,16 +19,16 @@ const (
 	longPull = time.Hour
 )
 
-// positions knows where layers are in the images whose manifests clients have read. For a layer of
-// several images of a repository, the latest counts. A layer has no position while images that have it
-// on different lower layers are pulled, or one image would wait for the base of another. positions is
-// bounded and safe for concurrent use.
+// positions knows where each layer is in the images whose manifests clients have read. If several
+// images of a repository have a layer, the latest image counts. A layer has no position while it
+// is pulled for images that have different layers below it. Otherwise one image would wait for the
+// base of another. positions is bounded and safe for concurrent use.
 type positions struct {
 	known *lru.Cache[blobIn, fetch.Position]
 	bases *lru.Cache[digest.Digest, base]
 }
 
-// base is what a layer lies on, in the latest image of any repository.
+// base describes the layers below a layer, in the latest image of any repository.
 type base struct {
 	checksum   uint32 // of the digests of the lower layers
 	seenAt     time.Time

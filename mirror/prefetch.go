@@ -34,9 +34,9 @@ const (
 type Prefetcher interface {
 	// HasRoom reports whether the cache can hold all these blobs, if it evicts what nobody uses.
 	HasRoom(wants []fetch.Request) bool
-	// Prefetch begins to bring a blob onto the disk, behind those that clients wait for. ctx ends
-	// when the client is not expected any more. The caller calls wait, which returns when the blob
-	// is on disk, the fetch has failed, or ctx has ended.
+	// Prefetch begins to bring a blob onto the disk, at a lower priority than blobs that clients
+	// wait for. ctx ends when the client is not expected any more. The caller calls wait, which
+	// returns when the blob is on disk, the fetch has failed, or ctx has ended.
 	Prefetch(ctx context.Context, want fetch.Request) (wait func() error)
 	// Expedite keeps a layer that is being fetched from waiting for lower layers.
 	Expedite(ref oci.Ref, layer digest.Digest)
@@ -47,8 +47,8 @@ type Prefetcher interface {
 //
 //   - A client is an address, a User-Agent, credentials and a repository. It has read the manifest
 //     of an image here, and has requested prefetchFrom whole layers of it.
-//   - The layers above the highest one that it has requested are fetched, the lowest first. It
-//     has those that it skipped.
+//   - The layers above the highest one that it has requested are fetched, the lowest first. We
+//     assume that the client already has the layers that it has skipped.
 //   - Together they have no more bytes than its lookahead allows. Larger layers are left out.
 //   - While its requests also fit another image whose manifest it has read, only the layers of
 //     both are fetched.
@@ -156,8 +156,8 @@ func (p *prefetcher) forget(gone func(*imagePull) bool) {
 	})
 }
 
-// forgetClient forgets all images of a client. If some stayed, they could be mistaken for the one
-// that it pulls. The caller holds p.mu.
+// forgetClient forgets all images of a client. If some stayed, they could be mistaken for the
+// image that the client is pulling. The caller holds p.mu.
 func (p *prefetcher) forgetClient(client salted.Hash) {
 	p.forget(func(pull *imagePull) bool { return pull.client == client })
 }

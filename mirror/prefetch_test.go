@@ -406,7 +406,7 @@ func TestPrefetchTakesOnlyAnIdleLine(t *testing.T) {
 	}{
 		"round trips are the limit":     {roundTrip, roundTrip, []int{100 * kB, 100 * kB, 300 * kB, 300 * kB, 300 * kB}, []int{3, 4}},
 		"a large layer is left out":     {roundTrip, roundTrip, []int{100 * kB, 100 * kB, 700 * kB, 300 * kB}, []int{4}},
-		"a full line":                   {roundTrip, 3 * roundTrip, []int{100 * kB, 100 * kB, 100 * kB, kB}, []int{4}},
+		"a full link":                   {roundTrip, 3 * roundTrip, []int{100 * kB, 100 * kB, 100 * kB, kB}, []int{4}},
 		"lower layers from a neighbour": {roundTrip, time.Millisecond, []int{100 * kB, 100 * kB, 100 * kB, kB}, []int{4}},
 		"a registry nearby":             {time.Millisecond, time.Millisecond, []int{kB, kB, kB}, nil},
 		"never more than maxAhead":      {roundTrip, roundTrip, []int{4000 * kB, kB, maxAhead + 1}, nil},

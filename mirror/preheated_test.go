@@ -18,11 +18,11 @@ func TestPreheatConfirmsPrivateBlobsForAnOutage(t *testing.T) {
 	}
 	blob := oci.Parts(doc.Data)[0].Digest
 	for _, confirmed := range []bool{false, true} {
-		drill := w.Names().NewDrill(c)
-		found := drill.Blob(t.Context(), blob, "private")
-		drill.Close()
-		if (len(found) == 2) != confirmed || (len(drill.Unconfirmed) == 0) != confirmed {
-			t.Errorf("confirmed %t: names %v, unconfirmed %v", confirmed, found, drill.Unconfirmed)
+		check := w.Names().NewDrill(c)
+		found := check.Blob(t.Context(), blob, "private")
+		check.Close()
+		if (len(found) == 2) != confirmed || (len(check.Unconfirmed) == 0) != confirmed {
+			t.Errorf("confirmed %t: names %v, unconfirmed %v", confirmed, found, check.Unconfirmed)
 		}
 		w.Names().ConfirmFetched(t.Context(), c, blob)
 	}

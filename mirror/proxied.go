@@ -27,8 +27,8 @@ func WithProxyLogin(r *http.Request, login string) *http.Request {
 
 func hasProxyLogin(r *http.Request) bool { return r.Context().Value(proxyLoginKey{}) != nil }
 
-// NewProxyToken returns a token that only the proxy can give a meaning. The mirror responds to it
-// with a 401, and never sends it to a registry.
+// NewProxyToken returns a token that only the proxy can interpret. The mirror responds to it with
+// a 401, and never sends it to a registry.
 func NewProxyToken() string { return tokenMark + rand.Text() }
 
 // HasOwnToken reports whether a request has a token that meshd has made.
@@ -40,5 +40,6 @@ func HasOwnToken(h http.Header) bool {
 // builderAgent matches BuildKit's User-Agent. In Docker 20.10 it is that of containerd's library.
 var builderAgent = regexp.MustCompile(`(?i)buildkit|^containerd/1\.[0-6]\..*\+unknown$`)
 
-// IsBuilder reports whether a request may come from BuildKit, which fetches tokens past the proxy.
+// IsBuilder reports whether a request may come from BuildKit, whose requests for tokens bypass the
+// proxy.
 func IsBuilder(r *http.Request) bool { return builderAgent.MatchString(r.UserAgent()) }

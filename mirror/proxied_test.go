@@ -12,10 +12,10 @@ func TestRightsAreCheckedAgainForANewToken(t *testing.T) {
 	repo := w.origin.repo("h.example", "team/app")
 	byDigest := appPath + "manifests/" + w.addImage(repo, "latest", 10).manifest.String()
 	for _, step := range []struct {
-		member string
-		want   int
+		allowed string
+		want    int
 	}{{me.Auth, 200}, {basic("other:secret"), 401}, {me.Auth, 200}} {
-		repo.login(step.member)
+		repo.login(step.allowed)
 		w.names.NoteToken(me)
 		wantStatus(t, w.do("GET", byDigest, "Authorization", me.Auth), step.want)
 	}

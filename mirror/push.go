@@ -33,8 +33,9 @@ func (rq request) rights() string {
 	return "pull"
 }
 
-// pushHeaders are the client's headers that the registry gets, pushAnswers the registry's headers
-// that the client gets. The client also gets Location, as relocate returns it, and warnings.
+// pushHeaders are the client's headers that the registry gets. pushAnswers are the registry's
+// headers that the client gets. The client also gets warnings, and the Location that relocate
+// returns.
 var (
 	pushHeaders = []string{"Content-Type", "Content-Range", "Range", "Accept"}
 	pushAnswers = []string{

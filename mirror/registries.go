@@ -8,10 +8,10 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Registries is the way to the registries. Client does the work.
+// Registries sends the mirror's requests to the registries, through Client.
 type Registries struct {
 	*origin.Client
-	// Blobs reads blobs from the registries for one client, past the mesh.
+	// Blobs reads blobs from the registries for one client, without the mesh.
 	Blobs content.Source
 	// Trace begins the span of a question to a registry. The function that it returns ends the span.
 	// It may be nil.

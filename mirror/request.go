@@ -37,12 +37,14 @@ type request struct {
 	whole oci.Ref
 	// source says how Auth has come.
 	source authSource
-	// withheld: the client sent a login that may be for another registry, so that auth is "".
+	// withheld means that Auth was emptied, because the client's login may be for another
+	// registry.
 	withheld bool
-	// loginNext: if this anonymous request fails, one with the client's login may follow.
+	// loginNext means that a request with the client's login may follow if this anonymous one
+	// fails.
 	loginNext bool
 	nextLogin string // that login, if the client has sent it
-	// push: the request goes to the registry as it is.
+	// push means that the request goes to the registry as it is.
 	push bool
 }
 

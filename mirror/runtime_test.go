@@ -72,7 +72,7 @@ func TestMirrorOfTheHostNamesTagsOnlyForItsRuntime(t *testing.T) {
 			{"docker/29", "/v2/app/manifests/v1?ns=h.example", moved},
 		} {
 			got := w.do(http.MethodGet, c.target, "User-Agent", c.agent).Header().Get("Docker-Content-Digest")
-			if got != c.want.String() && (c.want != old || got != moved.String() || when == "at first") { // the registry's word is right for all
+			if got != c.want.String() && (c.want != old || got != moved.String() || when == "at first") { // the registry's response is right for all
 				t.Errorf("%s, %s got %q, want %s", when, c.agent, got, c.want)
 			}
 		}

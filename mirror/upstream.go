@@ -44,8 +44,8 @@ func resolve(name, ns, defaultRegistry string, configured func(string) bool) (oc
 	return oci.Ref{Registry: registry, Repository: repository}, nil
 }
 
-// namedRegistry splits the name in a path into registry and repository. The registry is that of the
-// parameter ns, if there is one. It is "" if neither of them names a registry.
+// namedRegistry splits the name in a path into registry and repository. The registry is that of
+// the parameter ns, if there is one. It is "" if neither ns nor the name has a registry.
 func namedRegistry(name, ns string, configured func(string) bool) (registry, repository string) {
 	first, rest, more := strings.Cut(name, "/")
 	switch {

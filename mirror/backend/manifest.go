@@ -27,8 +27,8 @@ func PrivateName(ref oci.Ref, d digest.Digest) (digest.Digest, error) {
 	return store.Scoped(ref.Encoded().Registry, d)
 }
 
-// Get implements names.Disk. Manifests from this disk do not pass the exchange, so Get and Put offer
-// them to the seeds.
+// Get implements names.Disk. The exchange does not see manifests that are read from this disk, so
+// Get and Put themselves offer them to the seeds.
 func (b *Mesh) Get(d digest.Digest) (mediaType string, data []byte, ok bool) {
 	if _, scoped := store.Content(d); scoped {
 		return "", nil, false

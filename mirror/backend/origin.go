@@ -24,13 +24,14 @@ import (
 // exchange.Origin.
 type Origin struct {
 	client          *origin.Client
-	defaultRegistry string // peers may ask this node to read from it, as from the configured registries
+	defaultRegistry string // peers may ask this node to read from it, although it is not configured
 	files           *files.Files
 	noteRead        NoteRead
 	published       sync.Map // the open private copy, by digest, of each blob that Mesh.Publish is working on
 }
 
-// NoteRead is told how a request to a listed registry has begun.
+// NoteRead is called when a request to a listed registry has got its response header, or has
+// failed.
 type NoteRead func(ctx context.Context, q origin.BlobRequest, began time.Time, err error)
 
 // NewOrigin returns an Origin. noteRead may be nil.

@@ -92,7 +92,8 @@ func preheatError(err error) error {
 	return err
 }
 
-// PreheatBlobs returns what fetches blobs and files in the background, and keeps manifests.
+// PreheatBlobs returns the preheat.Blobs of this node, which fetches blobs and files in the
+// background, and keeps manifests.
 func (b *Mesh) PreheatBlobs(r *names.Resolver, h *hub.Hub) preheat.Blobs {
 	return preheatBlobs{b, r, h}
 }
@@ -103,8 +104,8 @@ type preheatBlobs struct {
 	hub   *hub.Hub
 }
 
-// Fetch reads a private model from the hub only on the node that runs the job: others would need to
-// know the paths of its files.
+// Fetch brings a blob or a file onto the disk. Only the node that runs the job reads a private
+// model from the hub, because other nodes do not know the paths of its files.
 func (b preheatBlobs) Fetch(ctx context.Context, w preheat.Want, progress func(int64)) error {
 	if !w.Ref.Model {
 		err := b.fetchLayer(ctx, preheatWant(w), progress)

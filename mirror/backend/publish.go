@@ -15,8 +15,8 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Publish implements names.Content. The exchange fetches the blob under its public name, and reads
-// the private copy in the registry's place. Pins then hold the public copy.
+// Publish implements names.Content. It has the exchange fetch the blob under its public name, with
+// the private copy as the origin instead of the registry. Pins then hold the public copy.
 func (b *Mesh) Publish(ctx context.Context, ref oci.Ref, d digest.Digest) error {
 	private, _ := PrivateName(ref, d)
 	if info, err := b.Store.Stat(private); err != nil || !info.Complete {

@@ -203,7 +203,8 @@ func (c *Content) open(ctx context.Context, q fetch.Request) (source send.Conten
 	return source, err
 }
 
-// openMesh lets a blob give its room on the disk to the client if the origin can send the rest.
+// openMesh opens the content in the mesh. If the origin can still send the rest, it allows the
+// exchange to give the blob's room on the disk to the client (exchange.ErrGaveWay).
 func (c *Content) openMesh(ctx context.Context, q fetch.Request) (send.Content, error) {
 	if c.read.BeforeMesh != nil {
 		c.read.BeforeMesh()
@@ -216,7 +217,8 @@ func (c *Content) openMesh(ctx context.Context, q fetch.Request) (send.Content, 
 	return source, err
 }
 
-// probe returns an error unless the origin sends the first byte, of content with the same size.
+// probe tests whether the origin could send the rest. It returns an error unless the origin sends
+// the first byte and reports the same size.
 func (c *Content) probe(ctx context.Context) error {
 	ctx, _ = exchange.WithDelivery(ctx) // the client does not get this byte
 	q := c.read.Request
@@ -233,7 +235,8 @@ func (c *Content) probe(ctx context.Context) error {
 	return source.WriteRange(ctx, io.Discard, 0, 1)
 }
 
-// logFallback logs a turn from the mesh to the origin. For some ranges that is the usual way.
+// logFallback logs a switch from the mesh to the origin. For some ranges that is the usual way, so
+// it is logged only at the debug level.
 func (c *Content) logFallback() {
 	if c.step.via != viaOrigin || c.meshErr == nil {
 		return

@@ -125,8 +125,8 @@ func (p *passedOn) writeBody(ctx context.Context, w io.Writer, off, n int64) (in
 // copySize is how many bytes are passed on at a time.
 const copySize = 128 << 10
 
-// copy writes the next n bytes of a response to w, or all if n is negative. It goes before background
-// transfers at the rate limits.
+// copy writes the next n bytes of a response to w, or all if n is negative. At the rate limits, it
+// has priority over background transfers.
 func (d *Direct) copy(ctx context.Context, w io.Writer, body io.Reader, n int64) (written int64, err error) {
 	size := int64(copySize)
 	if n >= 0 {

@@ -21,7 +21,7 @@ var ErrStall = errors.New("no data in time")
 type failure uint8
 
 const (
-	// ofSource lies with this node or its peers. The next source is tried.
+	// ofSource means that the failure lies with this node or its peers. The next source is tried.
 	ofSource failure = iota
 	// ofOrigin means that the origin has been tried, and is unavailable. Only the mesh may still help.
 	ofOrigin

@@ -53,7 +53,8 @@ func (x Exchange) Prefetch(ctx context.Context, q fetch.Request) (wait func() er
 	return x.Exchange.Prefetch(ctx, q)
 }
 
-// privateHeadStart is how long a blob with a public name is looked for under its private name alone.
+// privateHeadStart is how long the search for a private copy runs before the public copy is looked
+// for too.
 const privateHeadStart = 500 * time.Millisecond
 
 // Open implements Mesh. It takes the public copy of a private blob if peers deliver that first: a host

@@ -84,8 +84,9 @@ func (o *output) finish() error {
 // rereadTimeout is how long reread waits for the next bytes. They are on disk, or gone.
 const rereadTimeout = 10 * time.Second
 
-// reread takes the bytes that a source has delivered before, as far as it still has them, so that the
-// origin need not send them for the digest. It fails only if they have proved wrong.
+// reread reads again the bytes that a source has delivered before, as far as the source still has
+// them. They are needed to check the digest, and this way the origin need not send them. reread
+// fails only if they have proved wrong.
 func (o *output) reread(ctx context.Context, source send.Content) error {
 	if o.furthest == 0 {
 		return nil
@@ -94,7 +95,7 @@ func (o *output) reread(ctx context.Context, source send.Content) error {
 	defer enough()
 	dog := watchdog{first: rereadTimeout, next: rereadTimeout}
 	err := dog.watch(ctx, rereader{o, enough}, func(ctx context.Context, w io.Writer) error {
-		return source.WriteRange(ctx, w, 0, o.n) // of a shorter range, the last byte would be held back
+		return source.WriteRange(ctx, w, 0, o.n) // with a shorter range, the source would hold back its last byte
 	})
 	if failureOf(err) == ofContent {
 		return err

@@ -9,13 +9,14 @@ import (
 )
 
 const (
-	// wholeFrom is the size of a range in bytes from which on its client is believed to want all of the
-	// content: it resumes a download, or reads several parts at once.
+	// wholeFrom is the size in bytes from which a range suggests that the client wants all of the
+	// content. Such a client resumes a download, or reads several parts at once.
 	wholeFrom = 16 << 20
 	// linkTimeout is how long the mesh may take to open a range of a signed URL. A peer that reads
 	// the whole file in one response may take long to get that far.
 	linkTimeout = 5 * time.Second
-	// slowRate is the speed, in bytes a second, at which a range has to end before its URL expires.
+	// slowRate is the speed in bytes a second that is assumed when the plan checks whether a range
+	// can be read before its URL expires.
 	slowRate = 1 << 20
 )
 
@@ -47,7 +48,7 @@ const (
 	viaParts        // one request to the origin for all ranges
 )
 
-// condition says when a step is taken. That shows only when its turn has come.
+// condition says when a step is taken. It is evaluated only when the step's turn has come.
 type condition uint8
 
 const (
@@ -134,7 +135,8 @@ func inOrder(ranges []byterange.Span) bool {
 	return true
 }
 
-// stepsForLink plans n bytes of a signed URL, which has to be valid still when the mesh has failed.
+// stepsForLink returns the steps for n bytes of a signed URL. If the mesh fails, the URL has to be
+// valid still, so that the origin can be read.
 func stepsForLink(n int64, f facts) []step {
 	spare := f.link.Lifetime - 2*linkTimeout
 	worthKeeping := f.link.Shared && !f.noRoom

@@ -63,7 +63,7 @@ type Options struct {
 type Reader struct {
 	joined  atomic.Pointer[joined]
 	inParts *lru.Cache[digest.Digest, time.Time] // when a client asked for the first byte of a file
-	links   *lru.Cache[digest.Digest, time.Time] // links read in ranges, and when the mesh last failed one
+	links   *lru.Cache[digest.Digest, time.Time] // signed URLs read in ranges, and when the mesh last failed for each
 }
 
 type joined struct {
@@ -155,9 +155,10 @@ func (r *Reader) factsAbout(read Read, node *joined) facts {
 	return f
 }
 
-// noteRange reports whether a client that asks for a range wants the whole file in the end. Those
-// that use many connections ask for the first byte, to learn the size, and then for all parts at once.
-// Those that read a table or a header of a file begin elsewhere, or want more than a byte.
+// noteRange reports whether a client that asks for a range wants the whole file in the end.
+// Clients that use many connections ask for the first byte, to learn the size, and then for all
+// parts at once. Clients that read only a table or a header of a file begin elsewhere, or want
+// more than one byte.
 func (r *Reader) noteRange(q fetch.Request) (inParts bool) {
 	if first := q.First(); first.Off == 0 && first.Len == 1 {
 		r.inParts.Add(q.Digest, time.Now())

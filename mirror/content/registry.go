@@ -16,8 +16,9 @@ import (
 	"github.com/meshd-project/meshd/seed/origin"
 )
 
-// Registry is the Source that passes blobs on from their registries. Besides what the mesh fails to
-// deliver, these are private blobs whose digest is not sha256: the mesh has no names for them.
+// Registry is the Source that passes blobs on from their registries. It serves what the mesh fails
+// to deliver. It also serves private blobs whose digest is not sha256, because the mesh has no
+// names for them.
 type Registry struct {
 	Client *origin.Client
 	Direct *Direct
@@ -54,8 +55,9 @@ func (r Registry) Open(ctx context.Context, q fetch.Request) (_ send.Content, er
 	})
 }
 
-// requestFor returns the request for the whole blob. Nobody ever verifies a range that is passed on,
-// so a damaged mirror of the host would fail every try of a client that does not use it by itself.
+// requestFor returns the request for the whole blob. Nobody verifies a range that is passed on, so
+// a damaged mirror of the host would make every try of the client fail. For ranges the registry is
+// therefore asked first, unless the client would use that mirror by itself.
 func (r Registry) requestFor(q fetch.Request) origin.BlobRequest {
 	avoidsMirrors := q.Extent != fetch.Whole && !q.From.Has(fetch.HostMirrors)
 	return origin.BlobRequest{

@@ -1,17 +1,19 @@
 // Package ollama lets `ollama pull` use the mirror.
 //
-// Ollama asks for the manifest, for the size of each layer, and then for the whole layer without
-// reading it: only to learn from the Location header where the layer is. From there it gets the layer
-// in ranges, with another User-Agent. So an answer has a Location even if it has the status 200.
+// Ollama asks for the manifest, and for the size of each layer. Then it requests the whole layer
+// without reading it, only to learn from the Location header where the layer is. From that
+// location it gets the layer in ranges, with another User-Agent. So a response has a Location even
+// if it has the status 200.
 //
-// Through the proxy, versions up to 0.17 get the ranges from this node too. Later ones, such as 0.40, get
-// them from the registry itself, whatever proxy is set. So that request does not start a fetch there.
+// Through the proxy, versions up to 0.17 get the ranges from this node too. Later ones, such as
+// 0.40, get them from the registry itself, whatever proxy is set. So a request for the whole layer
+// that comes through the proxy does not start a fetch.
 //
 // For some models newer versions use a second downloader, ollama-transfer/1.0. It gets each layer with a plain
 // GET and needs no Location.
 //
-// A name at Ollama has no room for both this node's address and a registry. So the registry is
-// Ollama's own.
+// Ollama's model names have no room for both this node's address and a registry. So the registry
+// is always Ollama's own.
 package ollama
 
 import (

@@ -17,7 +17,7 @@ type Outcome struct {
 	Left    bool   // the client has left before the end
 
 	RegistryDown bool // Status is a 503 of the registry, not of this node
-	Ignored      bool // the request was neither served nor has it failed, so it counts for no pull
+	Ignored      bool // the request counts for no pull, neither as served nor as failed
 
 	Resolves bool   // the request looks up an image's name, as the first one of a pull does
 	Bypass   Bypass // set if the client was refused, and will ask the registry unless it returns
@@ -40,8 +40,8 @@ const (
 
 type key struct{}
 
-// Watch returns a context for a request, and the Outcome that its handlers fill in. They call named
-// each time that they know the image, or its parts.
+// Watch returns a context for a request, and the Outcome that its handlers fill in. named is
+// called whenever a handler has set the image or its parts.
 func Watch(ctx context.Context, named func()) (context.Context, *Outcome) {
 	o := &Outcome{named: named}
 	return context.WithValue(ctx, key{}, o), o
@@ -63,7 +63,8 @@ func (o *Outcome) Name(image, version, part string) {
 	}
 }
 
-// Manifest says what the manifest lists that a request gets, before the client can ask for that.
+// Manifest records the parts and the subject of the manifest that a request gets. Call it before
+// the client can ask for those parts.
 func (o *Outcome) Manifest(parts []string, subject string) {
 	o.Parts, o.Subject = parts, subject
 	if o.named != nil && o.Image != "" {

@@ -32,15 +32,15 @@ type body struct {
 	mu      sync.Mutex // guards the next fields until the headers are sent
 	started bool       // the headers are sent
 	failed  bool       // the caller answers
-	opened  bool       // Size is that of the open content
+	opened  bool       // Size comes from the open content itself, and is no longer a guess
 	status  int
 	parts   []byterange.Span
 	frame   byterange.Multipart // empty unless there are several parts
 
 	head []byte // the piece of the frame that goes out before the next byte
 	left int64  // bytes of the present part that are still to be sent; negative if unknown
-	// sentAll: the last byte of the answer is written, and the client was there when that write
-	// began.
+	// sentAll means that the last byte of the answer is written, and that the client was still
+	// connected when that write began.
 	sentAll bool
 }
 
@@ -132,7 +132,7 @@ func (b *body) end(err error) error {
 // return an error that does not matter.
 func (b *body) extend() { _ = b.control.SetWriteDeadline(time.Now().Add(b.WriteTimeout)) }
 
-// begin sends all that goes before the next byte.
+// begin sends whatever has to precede the next byte: the headers, and the head of a part.
 func (b *body) begin() error {
 	b.mu.Lock()
 	b.start()

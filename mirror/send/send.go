@@ -57,7 +57,7 @@ type Answer struct {
 // ErrClient is the kind of errors in writing to the client.
 var ErrClient = errors.New("the client does not take the bytes")
 
-// ErrResized is how Content.WriteRange says, before the first byte, that Size has changed.
+// ErrResized is returned by Content.WriteRange, before the first byte, if Size has changed.
 var ErrResized = errors.New("the content has another size")
 
 // Send answers a GET or HEAD. If it returns an error, nothing was sent, and the caller has to
@@ -102,8 +102,9 @@ func (a Answer) Prepare(w http.ResponseWriter, r *http.Request) *Response {
 	return &Response{body: b}
 }
 
-// SendHeaderAfter makes the header go out alone if the first byte takes longer than wait. size is the
-// expected size of the whole. If it is -1, the client then gets the whole, without a Content-Length.
+// SendHeaderAfter makes the header go out alone if the first byte takes longer than wait. size is
+// the expected size of the whole content. If size is -1, such a header has no Content-Length, and
+// the client gets the whole content.
 func (r *Response) SendHeaderAfter(wait time.Duration, size int64) {
 	if !r.body.headerOnly {
 		r.early = time.AfterFunc(wait, func() { r.body.startEarly(size) })
@@ -191,9 +192,9 @@ func (b *body) choose(size int64) (err error) {
 // ETag returns the header for a tag.
 func ETag(tag string) string { return `"` + tag + `"` }
 
-// Names reports whether the values of If-Match or If-None-Match name a tag. It compares weakly, and
-// accepts tags without quotes, which some registry clients send. If there is no tag, only "*" names
-// it.
+// Names reports whether the values of If-Match or If-None-Match name a tag. It compares weakly,
+// and accepts tags without quotes, which some registry clients send. An empty tag matches only
+// "*".
 func Names(values []string, tag string) bool {
 	for _, line := range values {
 		for item := range strings.SplitSeq(line, ",") {

@@ -23,12 +23,12 @@ type queuedBlobs struct {
 
 func (q queuedBlobs) IsQueued(context.Context, oci.Ref) bool { return time.Now().Before(q.until) }
 
-func TestClientOfAHangingBlobIsHandedOver(t *testing.T) {
+func TestClientOfAHangingBlobFailsOver(t *testing.T) {
 	const (
 		cut     = 0 // in place of a status
 		timeout = http.StatusGatewayTimeout
 		late    = 5 * time.Minute // when the blobs begin
-		first   = handoverTimeout
+		first   = failoverTimeout
 	)
 	type step struct {
 		pause  time.Duration // before the request
@@ -37,26 +37,26 @@ func TestClientOfAHangingBlobIsHandedOver(t *testing.T) {
 		status int
 		took   time.Duration
 	}
-	handedOver := []step{{status: cut, took: first}, {status: timeout}}
+	failedOver := []step{{status: cut, took: first}, {status: timeout}}
 	for name, row := range map[string]struct {
 		byName   bool
 		settings []origin.Registry
 		queued   time.Duration
 		steps    []step
 	}{
-		"one layer":                  {steps: handedOver},
-		"the next layer":             {steps: append(handedOver, step{blob: 1, status: timeout, took: minHandoverTimeout})},
-		"a layer of a later pull":    {steps: append(handedOver, step{pause: first, blob: 1, status: cut, took: first})},
-		"a later chunk is cut":       {steps: append(handedOver, step{blob: 1, ranges: "bytes=500-", status: cut, took: first})},
+		"one layer":                  {steps: failedOver},
+		"the next layer":             {steps: append(failedOver, step{blob: 1, status: timeout, took: minFailoverTimeout})},
+		"a layer of a later pull":    {steps: append(failedOver, step{pause: first, blob: 1, status: cut, took: first})},
+		"a later chunk is cut":       {steps: append(failedOver, step{blob: 1, ranges: "bytes=500-", status: cut, took: first})},
 		"the repetition comes late":  {steps: []step{{status: cut, took: first}, {pause: time.Minute, status: timeout}}},
 		"meshd is in the image name": {byName: true, steps: []step{{status: 200, took: late}}},
 		"the layer is queued":        {queued: time.Hour, steps: []step{{status: 200, took: late}}},
 		"it hangs after the queue":   {queued: time.Minute, steps: []step{{status: cut, took: time.Minute}}},
 		"only meshd may reach the registry": {
 			settings: []origin.Registry{{Host: "h.example", Proxy: "http://proxy.example"}},
-			steps:    []step{{status: cut, took: lastHandoverTimeout}, {status: timeout}},
+			steps:    []step{{status: cut, took: lastFailoverTimeout}, {status: timeout}},
 		},
-		"the client has no other source": {steps: append(handedOver,
+		"the client has no other source": {steps: append(failedOver,
 			step{status: cut, took: 2 * first}, step{status: timeout}, step{status: 200, took: late - 3*first})},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,11 +97,11 @@ func TestClientOfAHangingBlobIsHandedOver(t *testing.T) {
 	}
 }
 
-func TestBlobThatHasBegunIsNotHandedOver(t *testing.T) {
+func TestBlobThatHasBegunCausesNoFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d, b, _ := newBlobWorld(t, Config{}, 1<<20)
 		defer w.Close()
-		b.hangAt, b.expected = 1000, time.Now().Add(2*handoverTimeout)
+		b.hangAt, b.expected = 1000, time.Now().Add(2*failoverTimeout)
 		w.direct.add(b.data)
 		if rec := w.do("GET", "/v2/team/app/blobs/"+d.String()+"?ns=h.example"); rec.Body.Len() != len(b.data) {
 			t.Errorf("status %d with %d bytes", rec.Code, rec.Body.Len())
@@ -116,8 +116,8 @@ type vouchingPeers struct {
 }
 
 func (p vouchingPeers) Ask(context.Context, names.Question) []names.Report {
-	meaning := names.Means(names.Target{Digest: p.manifest}, time.Now(), false)
-	return []names.Report{{Meaning: meaning, Vouched: true, Pinned: true, Private: true}}
+	version := names.Means(names.Target{Digest: p.manifest}, time.Now(), false)
+	return []names.Report{{Meaning: version, Vouched: true, Pinned: true, Private: true}}
 }
 
 func TestClientWaitsForTheMeshInAnOutage(t *testing.T) {
@@ -125,8 +125,8 @@ func TestClientWaitsForTheMeshInAnOutage(t *testing.T) {
 		vouched bool
 		late    time.Duration
 	}{
-		"the node knows the image": {late: 2 * handoverTimeout},
-		"a trusted node vouches":   {vouched: true, late: lastHandoverTimeout + time.Minute},
+		"the node knows the image": {late: 2 * failoverTimeout},
+		"a trusted node vouches":   {vouched: true, late: lastFailoverTimeout + time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
