@@ -25,14 +25,24 @@ func (ds *discovery) arbiters(s Scope) []*member {
 	var set []*member
 	if s == ScopeZone {
 		set = ds.firstRanked(arbiterCount, func(m *member) bool { return m.Zone == ds.cfg.Zone })
-	} else if set = ds.firstRanked(maxSeedArbiters, func(m *member) bool { return m.Seed }); len(set) == 0 {
-		set = ds.firstRanked(arbiterCount, func(m *member) bool { return m.Relay })
-		if len(set) == 0 || len(ds.members.all) <= ds.cfg.SmallMesh {
-			set = ds.firstRanked(arbiterCount, func(*member) bool { return true })
-		}
+	} else {
+		set = ds.chooseOriginArbiters()
 	}
 	*cache = arbiterSet{epoch: ds.members.epoch, ignored: len(ds.ignored), set: set}
 	return set
+}
+
+// chooseOriginArbiters computes the arbiters for ScopeOrigin, as arbiters describes them.
+func (ds *discovery) chooseOriginArbiters() []*member {
+	seeds := ds.firstRanked(maxSeedArbiters, func(m *member) bool { return m.Seed })
+	if len(seeds) > 0 {
+		return seeds
+	}
+	relays := ds.firstRanked(arbiterCount, func(m *member) bool { return m.Relay })
+	if len(relays) > 0 && len(ds.members.all) > ds.cfg.SmallMesh {
+		return relays
+	}
+	return ds.firstRanked(arbiterCount, func(*member) bool { return true })
 }
 
 // forgetArbiters makes arbiters compute its answers anew.
@@ -52,7 +62,11 @@ func (ds *discovery) firstRanked(n int, ok func(*member) bool) []*member {
 func (ds *discovery) firstOf(n int, key uint64, ok func(*member) bool) []*member {
 	set := make([]*member, 0, n+1)
 	for _, m := range ds.members.all {
-		if !ok(m) || len(set) == n && outranks(key, set[n-1], m) || ds.isolated(m) {
+		if !ok(m) {
+			continue
+		}
+		ranksTooLow := len(set) == n && outranks(key, set[n-1], m)
+		if ranksTooLow || ds.isolated(m) {
 			continue
 		}
 		if slices.Contains(ds.ignored, m.ID) || slices.Contains(ds.b.trust.rejected, m.ID) || ds.excludes(m) {
@@ -96,7 +110,9 @@ func topRanked(key uint64, ms []*member) *member {
 	var best *member
 	var high uint64
 	for _, m := range ms {
-		if w := mix(key ^ m.key); best == nil || w > high || w == high && m.ID < best.ID {
+		w := mix(key ^ m.key)
+		winsTie := best != nil && w == high && m.ID < best.ID
+		if best == nil || w > high || winsTie {
 			best, high = m, w
 		}
 	}

@@ -101,7 +101,7 @@ func (ra *rangeAsks) noteRefusal(why OriginErrorKind) bool {
 func (ra *rangeAsks) take(r reader) (off, end int64) {
 	b := ra.b
 	for i, last := b.ahead(r); i < last; i++ {
-		if ra.pieces.Has(i) || b.have.Has(i) || b.underWay(i) || b.avail.near.Has(i) || b.avail.far.Has(i) {
+		if ra.pieces.Has(i) || b.hasSource(i) {
 			continue
 		}
 		ra.pieces.Set(i)

@@ -138,13 +138,16 @@ func (as *asks) answerWaiting() {
 func (e *env) mayFetchFor(m *member, origin OriginRef) bool {
 	var anywhere, ofRegistry, unproven, unprovenOfImage int
 	count := func(ref OriginRef, proven bool) {
-		if anywhere++; ref.Registry != origin.Registry {
+		anywhere++
+		if ref.Registry != origin.Registry {
 			return
 		}
-		if ofRegistry++; proven {
+		ofRegistry++
+		if proven {
 			return
 		}
-		if unproven++; ref == origin {
+		unproven++
+		if ref == origin {
 			unprovenOfImage++
 		}
 	}
@@ -158,7 +161,9 @@ func (e *env) mayFetchFor(m *member, origin OriginRef) bool {
 			count(past.origin, false)
 		}
 	}
-	return anywhere < 2*maxSessionsFor && ofRegistry < maxSessionsFor && unproven < maxUnproven && unprovenOfImage < maxUnprovenOfImage
+	hasRoomForSession := anywhere < 2*maxSessionsFor && ofRegistry < maxSessionsFor
+	hasRoomForUnproven := unproven < maxUnproven && unprovenOfImage < maxUnprovenOfImage
+	return hasRoomForSession && hasRoomForUnproven
 }
 
 func (m miss) counts(now Time) bool { return now.Sub(m.at) < refusalMemory }

@@ -14,7 +14,10 @@ const slack = time.Second
 
 func (a *awaitedPiece) update() {
 	b := a.b
-	if p := b.firstAwaited(); p != a.piece || a.since == 0 || b.size < 0 || !b.origin.works() {
+	p := b.firstAwaited()
+	isNewWait := p != a.piece || a.since == 0
+	waitCounts := b.size >= 0 && b.origin.works()
+	if isNewWait || !waitCounts {
 		a.piece, a.since = p, a.now
 	}
 }

@@ -53,7 +53,10 @@ func (o *originReads) awaitReader(by PeerID) {
 // unknown, rejected or ignored, or that has said that it does not want the blob.
 func (o *originReads) mayBeReading(id PeerID) bool {
 	m := o.member(id)
-	if m == nil || m == o.me || o.b.trust.rejects(m) || slices.Contains(o.b.discovery.ignored, id) {
+	if m == nil || m == o.me {
+		return false
+	}
+	if o.b.trust.rejects(m) || slices.Contains(o.b.discovery.ignored, id) {
 		return false
 	}
 	if n := m.in(o.b); n != nil {

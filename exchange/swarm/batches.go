@@ -53,7 +53,10 @@ func (ns *neighbourhood) nextInRing(list []PieceIndex) (next *neighbour) {
 	distance := func(n *neighbour) uint64 { return n.peer.key - ns.me.key }
 	for _, n := range ns.all {
 		inRing := n.isDirect() && n.wants() && !n.peer.Seed
-		if inRing && n.lacksAny(list) && (next == nil || distance(n) < distance(next)) {
+		if !inRing || !n.lacksAny(list) {
+			continue
+		}
+		if next == nil || distance(n) < distance(next) {
 			next = n
 		}
 	}

@@ -109,8 +109,9 @@ func (ds *discovery) seekHolders() {
 // are neighbours. If a node of a small mesh has no neighbours, no member has the blob or wants it.
 // But there may be nodes that it does not know.
 func (ds *discovery) searchFurther() {
+	maySearch := ds.b.state.incomplete() && !ds.askedDriver && ds.b.cells.isScout()
 	alone := len(ds.b.neighbours.all) == 0 || ds.b.neighbours.allOnlyWait()
-	if ds.b.state.incomplete() && !ds.askedDriver && alone && ds.b.cells.isScout() {
+	if maySearch && alone {
 		ds.findProviders()
 	}
 }
@@ -174,10 +175,16 @@ func (ds *discovery) forgetRefusals() { ds.refused, ds.passed = nil, nil }
 // read the origin itself. A firewall may let only seeds reach it.
 func (ds *discovery) returnToSeeds() {
 	b := ds.b
-	if b.origin.tries == 0 && !b.origin.dead || ds.me.Seed || ds.wrongReads > maxWrongReads || ds.now < ds.retryAt || b.offered() {
+	originFails := b.origin.tries != 0 || b.origin.dead
+	if !originFails || ds.me.Seed {
 		return
 	}
-	if forgiven := b.trust.forgiveSeeds(); !forgiven && len(ds.refused) == len(ds.passed) {
+	mayAskAgain := ds.wrongReads <= maxWrongReads && ds.now >= ds.retryAt
+	if !mayAskAgain || b.offered() {
+		return
+	}
+	forgiven := b.trust.forgiveSeeds()
+	if !forgiven && len(ds.refused) == len(ds.passed) {
 		return
 	}
 	ds.forgetRefusals()
@@ -258,7 +265,8 @@ func (ds *discovery) handleRefuse(from PeerID, why OriginErrorKind) {
 		return
 	}
 	if why == OriginWrongBytes && ds.b.state.incomplete() {
-		if ds.wrongReads++; ds.wrongReads <= maxWrongReads { // the origin's next response may be right
+		ds.wrongReads++
+		if ds.wrongReads <= maxWrongReads { // the origin's next response may be right
 			ds.askSeed(ds.member(from))
 			ds.b.work()
 			return
@@ -345,8 +353,11 @@ func (ds *discovery) done() bool {
 	}
 	// All members of a small mesh were greeted. A small blob is not worth waiting for unknown ones.
 	allAsked := ds.b.small && len(ds.members.all) <= ds.cfg.AskAll && ds.b.origin.works()
-	return (!ds.searching || allAsked) && len(ds.queries) == 0 &&
-		!slices.ContainsFunc(ds.b.neighbours.all, func(n *neighbour) bool { return !n.replied })
+	if ds.searching && !allAsked {
+		return false
+	}
+	owesReply := func(n *neighbour) bool { return !n.replied }
+	return len(ds.queries) == 0 && !slices.ContainsFunc(ds.b.neighbours.all, owesReply)
 }
 
 // mayReadOrigin reports whether the search has gone far enough to read from the origin. A seed that peers
@@ -377,8 +388,14 @@ func (ds *discovery) willingSeeds() []*member {
 	}
 	var out []*member
 	for _, m := range ds.members.allSeeds() {
-		ok := !slices.Contains(ds.refused, m.ID) && !slices.Contains(ds.ignored, m.ID) && !ds.b.trust.rejects(m)
-		if ok && !ds.excludes(m) && (m != ds.me || !ds.b.origin.dead) {
+		if slices.Contains(ds.refused, m.ID) || slices.Contains(ds.ignored, m.ID) {
+			continue
+		}
+		if ds.b.trust.rejects(m) || ds.excludes(m) {
+			continue
+		}
+		cannotRead := m == ds.me && ds.b.origin.dead
+		if !cannotRead {
 			out = append(out, m)
 		}
 	}

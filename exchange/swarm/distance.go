@@ -81,7 +81,9 @@ func (b *blob) handleDistance(e OriginProbed) {
 	}
 	ds.own = e.RTT
 	for _, m := range b.members.all {
-		if b.isFar(m) && (m.Seed && b.me.Seed || !m.Seed && !b.me.Seed && m.neighbourhoods != nil) {
+		bothSeeds := m.Seed && b.me.Seed
+		neighbouringHosts := !m.Seed && !b.me.Seed && m.neighbourhoods != nil
+		if b.isFar(m) && (bothSeeds || neighbouringHosts) {
 			b.send(m.ID, OriginDistance{Digest: b.digest, Origin: e.Origin, RTT: ds.own})
 		}
 	}

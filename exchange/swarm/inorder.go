@@ -16,7 +16,8 @@ func (rs *requests) pullsAlone() bool {
 // takesInOrder reports whether a neighbour is asked for the pieces that clients need next. A neighbour
 // that lags is not, because clients would wait for each of its pieces.
 func (rs *requests) takesInOrder(n *neighbour) bool {
-	return n.near && !n.peer.slow && !n.peer.lags() && rs.pullsAlone()
+	keepsPace := !n.peer.slow && !n.peer.lags()
+	return n.near && keepsPace && rs.pullsAlone()
 }
 
 // nextInOrder returns the piece of a set that is the shortest way ahead of a local reader. If no reader

@@ -9,7 +9,12 @@ func (ds *discovery) excludes(m *member) bool { return ds.inZone && m != nil && 
 
 // checkZone turns to other zones if there is no origin to read, and our zone sends nothing.
 func (ds *discovery) checkZone() {
-	if b := ds.b; ds.inZone && b.origin.ref.Zero() && ds.done() && (b.neighbours.countNear() == 0 || b.stillFor() > probeTime) {
+	b := ds.b
+	dependsOnZone := ds.inZone && b.origin.ref.Zero()
+	if !dependsOnZone || !ds.done() {
+		return
+	}
+	if b.neighbours.countNear() == 0 || b.stillFor() > probeTime {
 		ds.includeAllZones()
 	}
 }

@@ -66,7 +66,8 @@ func (ls *leaseBook) decide(from PeerID, cl Claim) Verdict {
 	var granted []uint32
 	n := 0
 	eachUnit(cl.Units, func(u uint32) {
-		if n++; n > maxClaim && from != ls.cfg.Self {
+		n++
+		if n > maxClaim && from != ls.cfg.Self {
 			return
 		}
 		k := leaseKey{zone: zone, unit: u, scope: cl.Scope}
@@ -104,8 +105,12 @@ func (v *Verdict) deny(u uint32, holder PeerID, done bool) {
 // exception: a node that distrusts whoever brought a unit in may release that unit and then claim it.
 // Such a release frees the unit only for its sender, because the same message withdraws a claim.
 func (ls *leaseBook) note(k leaseKey, from PeerID, s ClaimState) {
+	if ls.distrusted(ls.member(from)) && s != ClaimRelease {
+		return
+	}
 	old, ok := ls.held[k]
-	if ls.distrusted(ls.member(from)) && s != ClaimRelease || ok && old.holder != from && old.until > ls.now && !old.done {
+	inUse := ok && old.until > ls.now && !old.done
+	if inUse && old.holder != from {
 		return
 	}
 	switch s {
@@ -201,7 +206,9 @@ func (ls *leaseBook) holder(k leaseKey, asker PeerID) (holder PeerID, done, ok b
 		return ls.cfg.Self, false, true // we distrust the asker and would not take the unit from it
 	}
 	l, found := ls.held[k]
-	if found && l.until > ls.now && l.holder != asker && l.doubter != asker && !ls.distrusted(ls.member(l.holder)) {
+	valid := found && l.until > ls.now
+	bindsAsker := l.holder != asker && l.doubter != asker
+	if valid && bindsAsker && !ls.distrusted(ls.member(l.holder)) {
 		return l.holder, l.done, true
 	}
 	if asker != ls.cfg.Self && ls.b.state.knowsPieces() && ls.b.holdsUnit(k) {

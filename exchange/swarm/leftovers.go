@@ -91,7 +91,8 @@ func (b *blob) lacksSource() bool {
 func (o *originReads) failsAll() bool {
 	failed := o.dead || o.ref.Zero() || o.tries > o.cfg.OriginRetries
 	silent := o.b.stillFor() > o.stretched(nearlyDone) || o.b.pause.isLong()
-	return failed && len(o.fetches) == 0 && !o.b.discovery.awaitsSeeds() || silent
+	nobodyReads := failed && len(o.fetches) == 0 && !o.b.discovery.awaitsSeeds()
+	return nobodyReads || silent
 }
 
 // staleRanges returns our pieces that a session for the whole blob reads again: those of ranges, except

@@ -29,6 +29,9 @@ type line struct {
 // warm reports whether bytes came so recently that TCP goes on at full speed.
 func (l *line) warm(now Time) bool { return l.movedAt != 0 && now.Sub(l.movedAt) < warmTime }
 
+// isUnused reports whether the line has never carried bytes, and has no request.
+func (l *line) isUnused() bool { return l.requests == 0 && l.movedAt == 0 }
+
 // lines is the connections to one peer; nil until it is asked for a piece.
 type lines []line
 
@@ -46,16 +49,18 @@ func (ls lines) choose(now Time, n int64, allOpen bool) (best, wait int) {
 	for i := range ls {
 		l := &ls[i]
 		x, full := cold+tripCost*l.requests, l.requests >= coldQueued
+		connectedAhead := i == 0 || allOpen
 		switch rate := l.path.rate(); {
 		case l.warm(now) && rate > 0:
 			x = scaleWait(l.requests, fastest/rate)
 			full = x >= MaxQueued && l.requests > 0
 		case l.warm(now):
 			x = l.requests
-		case i > 0 && !allOpen && l.requests == 0 && l.movedAt == 0:
+		case !connectedAhead && l.isUnused():
 			x += tripCost * dialTrips
 		}
-		if l.follows == 0 && !full && (best < 0 || x < wait) {
+		takesRequest := l.follows == 0 && !full
+		if takesRequest && (best < 0 || x < wait) {
 			best, wait = i, x
 		}
 	}
@@ -110,7 +115,8 @@ func (im *imports) warmLinesSuffice(p PieceIndex) bool {
 	}
 	ours := im.missing / int64(im.importers())
 	return slices.ContainsFunc(im.b.neighbours.all, func(n *neighbour) bool {
-		if n.near || !im.isWarm(n) || !n.hasWhole(p) || im.state(n.peer) >= paused {
+		hasWarmLine := !n.near && im.isWarm(n)
+		if !hasWarmLine || !n.hasWhole(p) || im.state(n.peer) >= paused {
 			return false
 		}
 		path := im.source(n.peer).path
@@ -132,7 +138,8 @@ func (d *dealings) takeLine(now Time, r request) (int, passage) {
 	}
 	i, _ := d.lines.choose(now, r.passage.bytes, r.to.Seed)
 	l := &d.lines[i]
-	if l.requests++; r.holdsLine {
+	l.requests++
+	if r.holdsLine {
 		l.follows++
 	}
 	if !l.warm(now) {
@@ -146,7 +153,8 @@ func (d *dealings) takeLine(now Time, r request) (int, passage) {
 func (d *dealings) freeLine(r request) {
 	l := &d.lines[r.line-1]
 	r.onLine.end()
-	if l.requests--; r.holdsLine {
+	l.requests--
+	if r.holdsLine {
 		l.follows--
 	}
 }

@@ -70,9 +70,14 @@ func (b *blob) checkAwaited() {
 // clientsAreLate reports whether clients have got nothing for a time in which the origin is known to
 // send many pieces.
 func (b *blob) clientsAreLate() bool {
+	if len(b.readers) == 0 || b.cfg.WaitForPeers || b.size < 0 {
+		return false
+	}
 	still := b.stillFor()
-	return len(b.readers) > 0 && !b.cfg.WaitForPeers && b.size >= 0 && still > b.stretched(slack) &&
-		b.origin.speed().near > 0 && b.origin.isSooner(still)
+	if still <= b.stretched(slack) {
+		return false
+	}
+	return b.origin.speed().near > 0 && b.origin.isSooner(still)
 }
 
 // checkPeer asks a peer for a sign of life, unless it was heard a moment ago. m may be nil.
@@ -81,7 +86,11 @@ func (b *blob) checkPeer(m *member) {
 	if b.state.incomplete() {
 		quiet = min(max(checkTime, b.now.Sub(b.wantedAt)/10), probeTime)
 	}
-	if m == nil || m == b.me || m.owesSign() || m.heardAt != 0 && b.now.Sub(m.heardAt) < quiet+m.RTT {
+	if m == nil || m == b.me {
+		return
+	}
+	heardLately := m.heardAt != 0 && b.now.Sub(m.heardAt) < quiet+m.RTT
+	if heardLately || m.owesSign() {
 		return
 	}
 	if b.liveness.deadline() == never {
@@ -195,7 +204,8 @@ func (l *liveness) tick() {
 	var silent []PeerID
 	for i := range l.questions {
 		q := &l.questions[i]
-		if q.waited += passed; !q.silent && q.waited > l.patienceWith(*q) {
+		q.waited += passed
+		if !q.silent && q.waited > l.patienceWith(*q) {
 			q.silent, silent = true, append(silent, q.to.ID)
 			for n := q.to.neighbourhoods; n != nil; n = n.next {
 				q.blobs = append(q.blobs, n.b)
@@ -213,10 +223,13 @@ func (l *liveness) tick() {
 // again. It is also longest while several peers owe an answer and none has ever answered: all hosts
 // may be that slow. Otherwise a peer whose last answer was slow gets more time.
 func (l *liveness) patienceWith(q question) time.Duration {
-	switch trips := 2 * q.to.RTT; {
+	trips := 2 * q.to.RTT
+	slowLinks := l.fullPieceTime >= PassTime
+	allMayBeSlow := l.answerTime == 0 && len(l.questions) > 1
+	switch {
 	case q.urgent:
 		return silenceTime + trips
-	case l.cfg.WaitForPeers || l.fullPieceTime >= PassTime || l.answerTime == 0 && len(l.questions) > 1:
+	case l.cfg.WaitForPeers || slowLinks || allMayBeSlow:
 		return l.cfg.ClaimTimeout
 	default:
 		usual := l.stretched(silenceTime) + trips + l.busyTime()

@@ -44,7 +44,9 @@ func (p *originPause) noteServed() { p.servedAt = cmp.Or(p.servedAt, p.now) }
 
 // check tells the neighbours if this node waits for the origin.
 func (p *originPause) check() {
-	if o := &p.b.origin; !o.unreachable && p.now.Sub(p.toldAt) >= noticeInterval && slices.ContainsFunc(o.fetches, p.holdsUp) {
+	o := &p.b.origin
+	noticeDue := p.now.Sub(p.toldAt) >= noticeInterval
+	if !o.unreachable && noticeDue && slices.ContainsFunc(o.fetches, p.holdsUp) {
 		p.wait()
 		p.tell(0)
 	}
@@ -54,8 +56,14 @@ func (p *originPause) check() {
 // middle of an answer would have timed out, so it probably waits for our disk.
 func (p *originPause) holdsUp(f *fetch) bool {
 	still := p.now.Sub(max(f.sentAt, f.speed.updated))
-	long := still >= noticeInterval || f.why == NothingComes && !f.flows() && still >= lastResortTurn/2 // before the next turn
-	return !f.overtakes() && long && (!f.flows() || still < StallTime)
+	waitsForDisk := f.flows() && still >= StallTime
+	if f.overtakes() || waitsForDisk {
+		return false
+	}
+	if f.why == NothingComes && !f.flows() {
+		return still >= lastResortTurn/2 // the notice must come before the next node takes its last resort
+	}
+	return still >= noticeInterval
 }
 
 // handle notes that a neighbour waits for the origin, or knows of a node that does. While the size
@@ -68,7 +76,8 @@ func (p *originPause) handle(from *member, msg OriginPauses) {
 	if !p.isRecent(p.heardAt) {
 		p.servedAt = 0
 	}
-	if p.heardAt = p.now; p.lasts() && !p.triesWithoutRace(from.ID) {
+	p.heardAt = p.now
+	if p.lasts() && !p.triesWithoutRace(from.ID) {
 		p.wait()
 	}
 	if msg.Hops < maxHops && len(p.members.all) > p.cfg.AskAll && p.now.Sub(max(p.toldAt, b.bytesAt)) >= noticeInterval {

@@ -61,8 +61,11 @@ func (ms *members) penalise(id PeerID, why Failure) {
 	half := float64(ms.now.Sub(m.penaltyAt)) / float64(penaltyHalfLife)
 	m.penalty = m.penalty*math.Exp2(-half) + p
 	m.penaltyAt = ms.now
-	if m.penalty < quarantinePoints || ms.distrusted(m) && why != FailedProtocol || ms.isolated(m) {
+	if m.penalty < quarantinePoints || ms.isolated(m) {
 		return
+	}
+	if ms.distrusted(m) && why != FailedProtocol {
+		return // only a protocol error makes a running quarantine harsher
 	}
 	if ms.now.Sub(m.bannedUntil) > time.Hour {
 		m.strikes = 0
@@ -85,7 +88,8 @@ func (ms *members) noteWrongBlob(m *member, wantedAt Time) {
 	if m.wrongBlobs > 0 && wantedAt <= m.wrongBlobAt || ms.isolated(m) {
 		return
 	}
-	if m.own(); ms.now.Sub(m.wrongBlobAt) > time.Hour {
+	m.own()
+	if ms.now.Sub(m.wrongBlobAt) > time.Hour {
 		m.wrongBlobs = 0
 	}
 	m.wrongBlobs, m.wrongBlobAt = m.wrongBlobs+1, ms.now

@@ -21,7 +21,8 @@ func (r *race) countFetches() (n int) {
 
 // canRace reports whether single pieces can be read from the origin now.
 func (o *originReads) canRace() bool {
-	return o.b.state == fetching && !o.noRange && o.works() && o.mayRead() && !o.isSplitting()
+	canReadRanges := o.b.state == fetching && !o.noRange && o.works()
+	return canReadRanges && o.mayRead() && !o.isSplitting()
 }
 
 // raceOrder is what a race reads: first what nobody has, and last what a peer is sending.
@@ -46,7 +47,8 @@ func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
 		for b := range r.blobs {
 			ok := func(p PieceIndex) bool {
 				_, n := b.layout.Span(p)
-				return b.wants(p) && fits(b, p) && (why != TimesOrigin || n >= MinPieceSize)
+				tooShortToTime := why == TimesOrigin && n < MinPieceSize
+				return b.wants(p) && fits(b, p) && !tooShortToTime
 			}
 			if first, n := b.lastRun(b.piecesIn(bytes), ok); n > 0 && b.origin.canRace() {
 				return b, b.origin.fetchRun(first, n, why)
@@ -75,7 +77,8 @@ func (t *pieceTable) piecesIn(bytes int64) int { return max(int(bytes/t.layout.P
 // lastRun returns the last run of limit pieces for which ok holds, or else the longest.
 func (t *pieceTable) lastRun(limit int, ok func(PieceIndex) bool) (first PieceIndex, n int) {
 	for p, run := len(t.pieces)-1, 0; p >= 0 && n < limit; p-- {
-		if run++; !ok(PieceIndex(p)) {
+		run++
+		if !ok(PieceIndex(p)) {
 			run = 0
 		} else if run > n {
 			first, n = PieceIndex(p), run

@@ -83,7 +83,8 @@ func (r *race) mayBegin(b *blob) bool {
 	if r.doubtsNeighbour(b) {
 		return true
 	}
-	if due = max(due, st.heldUntil); r.now < due || r.now < due.Add(r.turn(b)) {
+	due = max(due, st.heldUntil)
+	if r.now < due || r.now < due.Add(r.turn(b)) {
 		return false
 	}
 	if !r.affords(MinPieceSize) {
@@ -133,7 +134,11 @@ func (r *race) blamesProcessors(missing int64) bool {
 func (r *race) doubtsNeighbour(b *blob) bool {
 	st := &r.start
 	waited := r.now.Sub(max(r.since, st.endedAt))
-	return waited >= MaxHoldTime && (st.endedAt == 0 || r.originMayWin()) && b.rankInZone(st.heldBy) == 0
+	if waited < MaxHoldTime {
+		return false
+	}
+	worthTrying := st.endedAt == 0 || r.originMayWin()
+	return worthTrying && b.rankInZone(st.heldBy) == 0
 }
 
 // turn returns how long this node leaves the race to the hosts that rank before it. In a large mesh
@@ -256,7 +261,8 @@ func (b *blob) handleRace(from *member, msg Race) {
 		return
 	}
 	isNew := msg.Spent > b.spent
-	if b.spent = max(b.spent, min(msg.Spent, MaxBlobSize)); msg.News == RaceWon {
+	b.spent = max(b.spent, min(msg.Spent, MaxBlobSize))
+	if msg.News == RaceWon {
 		b.spent = 0
 	}
 	if r := b.race(); r != nil && r.hear(from.ID, msg.News) {

@@ -48,7 +48,9 @@ func (rv *rendezvous) addJoiner(j joiner) {
 func (rv *rendezvous) membersFor(asker PeerID, zone string) []MemberRef {
 	refs := rv.partners(asker, zone)
 	room := rv.cfg.Neighbours
-	if (rv.b.state.wanted() || rv.b.state == held) && (zone == rv.cfg.Zone || len(refs) > 0) {
+	inSwarm := rv.b.state.wanted() || rv.b.state == held
+	askerImports := len(refs) > 0
+	if inSwarm && (zone == rv.cfg.Zone || askerImports) {
 		room--
 		refs = append(refs, MemberRef{ID: rv.cfg.Self, Zone: rv.cfg.Zone})
 	}

@@ -57,7 +57,10 @@ func (b *blob) retract() {
 // joinRepair is called when a neighbour is repairing the blob. This node does the same, unless it has
 // pieces or is about to get some from peers.
 func (b *blob) joinRepair() {
-	if b.repairing || !b.state.incomplete() || b.have.Count() > 0 || len(b.requests.all) > 0 {
+	if b.repairing || !b.state.incomplete() {
+		return
+	}
+	if b.have.Count() > 0 || len(b.requests.all) > 0 {
 		return
 	}
 	b.repairing = true
@@ -88,7 +91,8 @@ func (tr *trust) handleRetract(from PeerID) {
 	b.neighbours.noteRetraction(m.in(b))
 	// The driver may have stored a wrong piece without telling us yet. With no other piece, dropping it costs nothing.
 	firstIsComing := b.have.Count() == 0 && len(b.requests.all) > 0
-	if b.state.fetches() && (b.reliesOn(from) || firstIsComing && !b.repairing) {
+	firstMayBeWrong := firstIsComing && !b.repairing
+	if b.state.fetches() && (b.reliesOn(from) || firstMayBeWrong) {
 		tr.startOverWithout(tr.withoutRetracted(b.signers()))
 	}
 	b.requests.cancelPeer(m)
@@ -112,7 +116,10 @@ func (ns *neighbourhood) noteRetraction(n *neighbour) {
 // mayHaveWrongPiece reports whether a neighbour may still have the piece because of which this node is
 // repairing the blob. n may be nil.
 func (tr *trust) mayHaveWrongPiece(n *neighbour) bool {
-	return n != nil && tr.b.repairing && n.stock == unverifiedPieces && !n.repairing && !tr.takesLeftovers
+	if n == nil || !tr.b.repairing || tr.takesLeftovers {
+		return false
+	}
+	return n.stock == unverifiedPieces && !n.repairing
 }
 
 // handleDisproved starts a session for ranges over, because another copy disagrees with its pieces.

@@ -49,7 +49,11 @@ func (ns *neighbourhood) takesRoom(n *neighbour, why introduction) bool {
 func (ns *neighbourhood) turnsAway(m *member) bool {
 	b := ns.b
 	forItself := b.state.incomplete() && !b.forPeers
-	return ns.me.Seed && !m.Seed && m.Zone != ns.cfg.Zone && !forItself && !b.rendezvous.enlisted(m.ID, m.Zone)
+	if !ns.me.Seed || forItself {
+		return false
+	}
+	isFarHost := !m.Seed && m.Zone != ns.cfg.Zone
+	return isFarHost && !b.rendezvous.enlisted(m.ID, m.Zone)
 }
 
 // handleTurnedAway removes a neighbour that had no room for our connection.

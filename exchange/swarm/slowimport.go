@@ -44,8 +44,9 @@ func (im *imports) isSlow(r request) bool {
 // request clearly sooner than in d. It returns nil if there is none.
 func (im *imports) quickerProvider(r request, d time.Duration) *neighbour {
 	for _, n := range im.b.neighbours.all {
-		other := !n.near && n.peer != r.to && n.peer.Zone != detourZone
-		if other && n.hasWhole(r.piece) && im.mayAsk(n) && im.isSooner(n.peer, d) {
+		isOtherFarPeer := !n.near && n.peer != r.to && n.peer.Zone != detourZone
+		canSendNow := isOtherFarPeer && n.hasWhole(r.piece) && im.mayAsk(n)
+		if canSendNow && im.isSooner(n.peer, d) {
 			return n
 		}
 	}

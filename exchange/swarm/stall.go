@@ -51,7 +51,7 @@ func (b *blob) checkProgress() {
 		b.discovery.searchFurther()
 		noSource = true
 	}
-	failed := noSource && b.discovery.done() && !b.offered() && !b.discovery.awaitsSeeds() || still > StallTime
+	failed := noSource && b.peersHaveNothing() || still > StallTime
 	switch {
 	case (failed || still > StallTime/2) && b.neighbours.forgiveSlow():
 		b.progressed()
@@ -64,6 +64,12 @@ func (b *blob) checkProgress() {
 		b.origin.beginBypass()
 		b.neighbours.distrustBusy()
 	}
+}
+
+// peersHaveNothing reports whether the search is over, no neighbour offers a missing piece, and no seed
+// may fetch the blob.
+func (b *blob) peersHaveNothing() bool {
+	return b.discovery.done() && !b.offered() && !b.discovery.awaitsSeeds()
 }
 
 // shareProgress counts the bytes of other blobs of the image as progress of this one, because layers
@@ -85,7 +91,10 @@ func (s *session) stillFor() time.Duration { return s.now.Sub(max(s.progressAt, 
 // hasReadAll reports whether a seed that only reads for other zones has nothing left to do: all that it
 // lacks is in other zones.
 func (b *blob) hasReadAll() bool {
-	return b.readsOnly && b.state == fetching && len(b.requests.all) == 0 && !b.lacks(atOriginOnly) && !b.lacks(inZone)
+	if !b.readsOnly || b.state != fetching {
+		return false
+	}
+	return len(b.requests.all) == 0 && !b.lacks(atOriginOnly) && !b.lacks(inZone)
 }
 
 // abandoned reports whether the local readers have been gone for so long that the session ends. A

@@ -66,7 +66,8 @@ func (st *stream) handleStreamOnly(e StreamOnly) {
 		b.resize(e.Size)
 	}
 	b.becomeStreaming(e.Have, e.Suspect)
-	if b.endPeerRanges(""); len(b.readers) == 0 {
+	b.endPeerRanges("")
+	if len(b.readers) == 0 {
 		b.giveUp(GaveUpStore)
 		return
 	}
@@ -126,7 +127,8 @@ func (st *stream) chooseTarget(unread Bitmap) {
 		}
 	}
 	for _, f := range slices.Clone(b.origin.fetches) {
-		if st.shorten(f); !st.awaits(f) {
+		st.shorten(f)
+		if !st.awaits(f) {
 			b.origin.stop(f)
 		}
 	}
@@ -256,11 +258,11 @@ func (st *stream) bringsNow(f *fetch) bool {
 // more than the given bytes, but there may always be one.
 func (st *stream) runLength(first PieceIndex, bytes int64) int {
 	b := st.b
-	a, n := b.avail, 0
+	n := 0
 	for limit := b.piecesIn(bytes); n < limit; n++ {
 		i := first + PieceIndex(n)
-		other := n > 0 && b.target.Has(i) && !b.target.Has(i-1)
-		if other || !st.needed.Has(i) || b.have.Has(i) || a.busy.Has(i) || a.near.Has(i) || a.far.Has(i) {
+		beginsOtherWindow := n > 0 && b.target.Has(i) && !b.target.Has(i-1)
+		if beginsOtherWindow || !st.needed.Has(i) || b.hasSource(i) {
 			break
 		}
 	}
@@ -279,8 +281,9 @@ func (st *stream) importPieces() {
 		st.searchedAt = st.now
 		b.discovery.searchAgain()
 	}
-	wanted := slices.ContainsFunc(b.neighbours.all, func(n *neighbour) bool { return n.near && n.wants() })
-	if !b.lacks(inOtherZones) || wanted && still < importIdle || !b.imports.allowed() {
+	wantedInZone := slices.ContainsFunc(b.neighbours.all, func(n *neighbour) bool { return n.near && n.wants() })
+	leavesToNeighbour := wantedInZone && still < importIdle
+	if !b.lacks(inOtherZones) || leavesToNeighbour || !b.imports.allowed() {
 		return
 	}
 	b.imports.refresh()

@@ -146,12 +146,21 @@ func (tr *trust) forgiveSeeds() (forgiven bool) {
 
 // useless reports whether this node asks a peer for no piece of the blob.
 func (tr *trust) useless(m *member) bool {
-	return tr.originOnly || tr.rejects(m) || tr.b.discovery.excludes(m) || tr.passesOver(m.in(tr.b))
+	if tr.originOnly {
+		return true // no peer is asked
+	}
+	return tr.rejects(m) || tr.b.discovery.excludes(m) || tr.passesOver(m.in(tr.b))
 }
 
-// rejects reports whether this node distrusts a peer, in general or with this blob.
+// rejects reports whether this node distrusts a peer, in general or with this blob. m may be nil.
 func (tr *trust) rejects(m *member) bool {
-	return tr.distrusted(m) || m != nil && slices.Contains(tr.rejected, m.ID) || tr.b.repairing && tr.mayHaveWrongPiece(m.in(tr.b))
+	if m == nil {
+		return false
+	}
+	if tr.distrusted(m) || slices.Contains(tr.rejected, m.ID) {
+		return true
+	}
+	return tr.b.repairing && tr.mayHaveWrongPiece(m.in(tr.b))
 }
 
 // signers returns the nodes whose signed hashes the pieces of this session rely on.

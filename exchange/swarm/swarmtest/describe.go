@@ -24,7 +24,9 @@ func Describe(v any) string {
 	words := []string{s.Type().Name()}
 	for i := range s.NumField() {
 		name := strings.ToLower(s.Type().Field(i).Name)
-		if s.Field(i).IsZero() && name != "piece" && name != "first" || slices.Contains([]string{"digest", "load", "timeout"}, name) {
+		isPieceNumber := name == "piece" || name == "first"
+		isIgnored := slices.Contains([]string{"digest", "load", "timeout"}, name)
+		if isIgnored || s.Field(i).IsZero() && !isPieceNumber {
 			continue
 		}
 		switch x := s.Field(i).Interface().(type) {

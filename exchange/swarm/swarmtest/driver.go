@@ -115,12 +115,14 @@ func (nd *Node) requestPiece(a swarm.RequestPiece) {
 		}
 		took := time.Duration(float64(size) / rate * float64(time.Second))
 		n.after(lat, func() {
-			if started = true; !ended {
+			started = true
+			if !ended {
 				nd.Step(swarm.PieceStarted{Digest: a.Digest, Piece: a.Piece, From: a.To})
 			}
 		})
 		n.progress(lat, size, rate, func(got int64) bool {
-			if ended || from.Dead || from.Stopped || nd.cutOff[from.ID] || nd.cancelled[key(a.To, a.Piece)] {
+			senderGone := from.Dead || from.Stopped || nd.cutOff[from.ID]
+			if ended || senderGone || nd.cancelled[key(a.To, a.Piece)] {
 				return false
 			}
 			nd.Step(swarm.PieceProgressed{Digest: a.Digest, Piece: a.Piece, From: a.To, Bytes: got})
@@ -274,7 +276,8 @@ func (nd *Node) probeOrigin(a swarm.ProbeOrigin) {
 // number of bytes still to come.
 func (nd *Node) readUnsized(a swarm.FetchOrigin, left int64) {
 	n := nd.net
-	if nd.NeverFinishes || nd.Dead || nd.Stopped || nd.stoppedFetches[a.Fetch] {
+	halted := nd.Dead || nd.Stopped
+	if nd.NeverFinishes || halted || nd.stoppedFetches[a.Fetch] {
 		return
 	}
 	if n.Origin.Silent {

@@ -14,7 +14,8 @@ func (nd *Node) blockAll(from *Node, m swarm.Message) {
 	var answers []swarm.Message
 	switch m := m.(type) {
 	case swarm.Hello:
-		if full.Reply = true; !m.Reply {
+		full.Reply = true
+		if !m.Reply {
 			answers = append(answers, full)
 		}
 	case swarm.AskSeed:
