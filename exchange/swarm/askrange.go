@@ -72,7 +72,9 @@ func (ra *rangeAsks) send() {
 		seed.own().lateUntil = ra.now.Add(lateSeedTime)
 	}
 	if seed.ID != ra.to || ra.now.Sub(ra.sinceAt) >= claimRetry {
-		ra.to, ra.pieces, ra.sinceAt = seed.ID, NewBitmap(len(b.pieces)), ra.now
+		ra.to = seed.ID
+		ra.pieces = NewBitmap(len(b.pieces))
+		ra.sinceAt = ra.now
 	}
 	for _, r := range b.readers {
 		if off, end := ra.take(r); off < end {
@@ -92,7 +94,8 @@ func (ra *rangeAsks) noteRefusal(why OriginErrorKind) bool {
 	if ra.whole || why != OriginRefused || !slices.ContainsFunc(ra.b.readers, isRest) {
 		return false
 	}
-	ra.whole, ra.to = true, ""
+	ra.whole = true
+	ra.to = ""
 	return true
 }
 

@@ -35,7 +35,8 @@ type ask struct {
 // handle answers a request. The seed fetches the blob or refuses. It fetches for another zone only if
 // it is to read the origin for that (see distance.go).
 func (as *asks) handle(a ask) {
-	b, from := as.b, a.from.ID
+	b := as.b
+	from := a.from.ID
 	b.active = as.now
 	refuse := func(why OriginErrorKind) { as.send(from, Refuse{Digest: b.digest, Kind: why}) }
 	forZone := a.from.Zone == as.cfg.Zone && !a.from.Seed // another seed may be asking for a third zone

@@ -34,14 +34,25 @@ type query struct {
 
 // reset forgets what earlier sessions found out about peers.
 func (ds *discovery) reset() {
-	ds.refused, ds.passed, ds.ignored, ds.left, ds.queries = nil, nil, nil, nil, nil
-	ds.askedDriver, ds.insisted, ds.hurried, ds.wrongReads = false, false, false, 0
-	ds.beganAt, ds.inZone = ds.now, ds.cfg.KeepInZone
+	ds.refused = nil
+	ds.passed = nil
+	ds.ignored = nil
+	ds.left = nil
+	ds.queries = nil
+	ds.askedDriver = false
+	ds.insisted = false
+	ds.hurried = false
+	ds.wrongReads = 0
+	ds.beganAt = ds.now
+	ds.inZone = ds.cfg.KeepInZone
 	ds.forgetArbiters()
 }
 
 // end stops waiting for answers.
-func (ds *discovery) end() { ds.queries, ds.searching = nil, false }
+func (ds *discovery) end() {
+	ds.queries = nil
+	ds.searching = false
+}
 
 // handleLeft notes that a peer does not want the blob.
 func (ds *discovery) handleLeft(id PeerID) {
@@ -117,7 +128,8 @@ func (ds *discovery) searchFurther() {
 }
 
 func (ds *discovery) findProviders() {
-	ds.askedDriver, ds.searching = true, true
+	ds.askedDriver = true
+	ds.searching = true
 	ds.emit(FindProviders{Digest: ds.b.digest, Patient: !ds.me.Seed && !ds.b.isSparse() && ds.awaitsSeeds()})
 }
 
@@ -169,7 +181,10 @@ func (ds *discovery) askSeedFor(m *member, off, end int64) {
 }
 
 // forgetRefusals lets the seeds be asked again that have refused the blob.
-func (ds *discovery) forgetRefusals() { ds.refused, ds.passed = nil, nil }
+func (ds *discovery) forgetRefusals() {
+	ds.refused = nil
+	ds.passed = nil
+}
 
 // returnToSeeds asks the seeds again that have refused the blob or sent wrong bytes, if this node cannot
 // read the origin itself. A firewall may let only seeds reach it.
@@ -301,7 +316,8 @@ func (ds *discovery) insist() {
 		ds.queries = append(ds.queries, query{id: id, at: ds.now, seed: true})
 		ds.send(id, Insist{Digest: ds.b.digest, Size: ds.b.size, Origin: ds.b.origin.ref})
 	}
-	ds.passed, ds.insisted = nil, true
+	ds.passed = nil
+	ds.insisted = true
 }
 
 // asked reports whether a Join or, with seed, an AskSeed to a peer has no answer yet.

@@ -71,7 +71,8 @@ func (b *blob) measureDistance(ref OriginRef, readers []*member) {
 func (b *blob) handleDistance(e OriginProbed) {
 	ds := b.distancesTo(e.Origin)
 	if !ds.measured {
-		ds.measured, ds.settledAt = true, min(ds.settledAt, b.now.Add(b.now.Sub(ds.askedAt)+peerMargin*b.lag()))
+		ds.measured = true
+		ds.settledAt = min(ds.settledAt, b.now.Add(b.now.Sub(ds.askedAt)+peerMargin*b.lag()))
 	}
 	for _, waiting := range b.scheduled {
 		waiting.wake = b.now

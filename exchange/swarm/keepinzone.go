@@ -24,7 +24,9 @@ func (ds *discovery) includeAllZones() {
 	if !ds.inZone || !ds.b.state.incomplete() {
 		return
 	}
-	ds.inZone, ds.askedDriver, ds.beganAt = false, false, ds.now
+	ds.inZone = false
+	ds.askedDriver = false
+	ds.beganAt = ds.now
 	ds.forgetArbiters()
 	ds.b.claims.renewNow()
 	ds.b.neighbours.greetKnown()

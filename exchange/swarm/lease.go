@@ -160,7 +160,8 @@ func (ls *leaseBook) drop(k leaseKey) {
 		for k, l := range ls.held {
 			few[k] = l
 		}
-		ls.held, ls.peak = few, left
+		ls.held = few
+		ls.peak = left
 	}
 }
 

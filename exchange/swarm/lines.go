@@ -48,7 +48,8 @@ func (ls lines) choose(now Time, n int64, allOpen bool) (best, wait int) {
 	best = -1
 	for i := range ls {
 		l := &ls[i]
-		x, full := cold+tripCost*l.requests, l.requests >= coldQueued
+		x := cold + tripCost*l.requests
+		full := l.requests >= coldQueued
 		connectedAhead := i == 0 || allOpen
 		switch rate := l.path.rate(); {
 		case l.warm(now) && rate > 0:

@@ -206,7 +206,8 @@ func (l *liveness) tick() {
 		q := &l.questions[i]
 		q.waited += passed
 		if !q.silent && q.waited > l.patienceWith(*q) {
-			q.silent, silent = true, append(silent, q.to.ID)
+			q.silent = true
+			silent = append(silent, q.to.ID)
 			for n := q.to.neighbourhoods; n != nil; n = n.next {
 				q.blobs = append(q.blobs, n.b)
 			}

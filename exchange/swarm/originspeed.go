@@ -96,7 +96,8 @@ func (o *originReads) measureSpeed(n int64, complete bool) {
 	}
 	s := o.speed()
 	s.own.add(o.now, n)
-	rate, lasted := s.own.at(o.now), s.own.lasted(o.now)
+	rate := s.own.at(o.now)
+	lasted := s.own.lasted(o.now)
 	if lasted < firstSpan {
 		return
 	}

@@ -24,7 +24,8 @@ func (ps *passing) begin(p PieceIndex) {
 	if !b.shares() || b.have.Has(p) || slices.Contains(ps.begun, p) {
 		return
 	}
-	ps.begun, ps.news = append(ps.begun, p), append(ps.news, p)
+	ps.begun = append(ps.begun, p)
+	ps.news = append(ps.news, p)
 	for _, n := range b.neighbours.all {
 		if slices.Contains(n.arriving, p) {
 			b.neighbours.forgetPiece(n, p)
@@ -47,7 +48,9 @@ func (ps *passing) beginRead(p PieceIndex) {
 // end is called when a piece has arrived.
 func (ps *passing) end(p PieceIndex) {
 	is := func(q PieceIndex) bool { return p == q }
-	ps.begun, ps.news, ps.read = slices.DeleteFunc(ps.begun, is), slices.DeleteFunc(ps.news, is), slices.DeleteFunc(ps.read, is)
+	ps.begun = slices.DeleteFunc(ps.begun, is)
+	ps.news = slices.DeleteFunc(ps.news, is)
+	ps.read = slices.DeleteFunc(ps.read, is)
 }
 
 // maxFollowers is how many neighbours are told that a piece is arriving: most of the others would only be
@@ -60,7 +63,8 @@ func (ps *passing) peerLost(p PieceIndex) { ps.lost = ps.lost || slices.Contains
 // originLost notes that a piece does not come any more from the origin.
 func (ps *passing) originLost(p PieceIndex) {
 	if i := slices.Index(ps.read, p); i >= 0 {
-		ps.read, ps.lost = slices.Delete(ps.read, i, i+1), true
+		ps.read = slices.Delete(ps.read, i, i+1)
+		ps.lost = true
 	}
 }
 
@@ -119,7 +123,8 @@ func (ps *passing) announce() {
 		return
 	}
 	var msg Message = Arriving{Digest: ps.b.digest, Load: ps.uploads.load(), Pieces: runsOf(list)}
-	all, told := ps.b.neighbours.all, 0
+	all := ps.b.neighbours.all
+	told := 0
 	for _, i := range ps.rng.Perm(len(all)) {
 		n := all[i]
 		if told == maxFollowers && !ps.b.requests.crowd {

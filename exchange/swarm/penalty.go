@@ -92,7 +92,8 @@ func (ms *members) noteWrongBlob(m *member, wantedAt Time) {
 	if ms.now.Sub(m.wrongBlobAt) > time.Hour {
 		m.wrongBlobs = 0
 	}
-	m.wrongBlobs, m.wrongBlobAt = m.wrongBlobs+1, ms.now
+	m.wrongBlobs = m.wrongBlobs + 1
+	m.wrongBlobAt = ms.now
 	switch m.wrongBlobs {
 	case 1:
 		ms.pause(m, time.Second)

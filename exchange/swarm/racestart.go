@@ -74,7 +74,8 @@ func (r *race) mayBegin(b *blob) bool {
 		return false
 	}
 	if st.slowSince == 0 { // a fast start must not hide that the peers are slow now
-		st.slowSince, r.peers = max(r.now, 1), speed{since: r.now, updated: r.now}
+		st.slowSince = max(r.now, 1)
+		r.peers = speed{since: r.now, updated: r.now}
 	}
 	due := max(r.since.Add(r.stretched(racePatience)), st.slowSince.Add(r.stretched(settleTime)), st.notBefore)
 	if r.now < due {
@@ -178,7 +179,10 @@ func (r *race) originMayWin() bool {
 	return r.beats(cmp.Or(r.shown, r.origin().near/2), r.usualRate()) || r.peersHaveSlowed()
 }
 
-func (r *race) noteLoss() { r.start.lostAt, r.start.beforeLoss = r.now, r.fromPeers }
+func (r *race) noteLoss() {
+	r.start.lostAt = r.now
+	r.start.beforeLoss = r.fromPeers
+}
 
 // peersHaveSlowed reports whether the peers were clearly faster before the last lost race than they
 // have been since. That race then says little, because fast peers end a race before TCP is up to
@@ -198,7 +202,8 @@ func (r *race) affords(n int64) bool {
 	var size, spent int64
 	for _, b := range r.order {
 		if b.origin.ref == r.image && (b.state.fetches() || b.wantedAt >= r.since.Add(-pullGap)) {
-			size, spent = size+max(b.size, 0), spent+b.spent
+			size = size + max(b.size, 0)
+			spent = spent + b.spent
 		}
 	}
 	var waited time.Duration
@@ -211,7 +216,10 @@ func (r *race) affords(n int64) bool {
 // nextTry returns when the next race may begin, if one ends now.
 func (r *race) nextTry() Time { return r.now.Add(min(r.now.Sub(r.since), MaxHoldTime)) }
 
-func (r *race) backOff() { r.start.endedAt, r.start.notBefore = r.now, r.nextTry() }
+func (r *race) backOff() {
+	r.start.endedAt = r.now
+	r.start.notBefore = r.nextTry()
+}
 
 // tellRunning keeps the other hosts of the zone from beginning a race while ours is running.
 func (r *race) tellRunning() {
@@ -287,7 +295,8 @@ func (r *race) hear(from PeerID, news RaceNews) bool {
 		r.noteLoss() // the host that lost may be done before the peers slow down
 	case st.open:
 	case news == RaceWon:
-		st.open, st.heldUntil = true, r.now.Add(r.stretched(raceRound))
+		st.open = true
+		st.heldUntil = r.now.Add(r.stretched(raceRound))
 		return true
 	case news == RaceRuns:
 		st.heldUntil = max(before, r.now.Add(r.noticeMemory()))

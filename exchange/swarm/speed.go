@@ -25,18 +25,31 @@ const (
 // start begins to measure, or goes on after a pause.
 func (s *speed) start(now Time) {
 	if !s.running {
-		s.since, s.updated, s.running = now.Add(-s.updated.Sub(s.since)), now, true
+		s.since = now.Add(-s.updated.Sub(s.since))
+		s.updated = now
+		s.running = true
 	}
 }
 
 // restart forgets what has been measured so far.
-func (s *speed) restart(now Time) { s.bytes, s.since, s.updated = 0, now, now }
+func (s *speed) restart(now Time) {
+	s.bytes = 0
+	s.since = now
+	s.updated = now
+}
 
 // stop begins a pause, which does not count.
-func (s *speed) stop(now Time) { s.bytes, s.updated, s.running = s.decayed(now), now, false }
+func (s *speed) stop(now Time) {
+	s.bytes = s.decayed(now)
+	s.updated = now
+	s.running = false
+}
 
 // add counts n bytes.
-func (s *speed) add(now Time, n int64) { s.bytes, s.updated = s.decayed(now)+float64(n), now }
+func (s *speed) add(now Time, n int64) {
+	s.bytes = s.decayed(now) + float64(n)
+	s.updated = now
+}
 
 // lasted returns for how long the measurement has run; 0 during a pause.
 func (s *speed) lasted(now Time) time.Duration {

@@ -65,7 +65,8 @@ func (o *originReads) maySplit() bool { return o.b.state == fetching && o.b.perS
 // isSlowAtWholeStripes reports whether this node needs long for the whole stripes that it has leased. It
 // cannot tell before TCP is up to speed.
 func (o *originReads) isSlowAtWholeStripes() bool {
-	b, s := o.b, o.speed()
+	b := o.b
+	s := o.speed()
 	hasQuickPieces := s.pieceTime != 0 && s.pieceTime < PassTime
 	if hasQuickPieces || s.own.lasted(o.now) < s.startTime() {
 		return false

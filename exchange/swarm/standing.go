@@ -44,7 +44,9 @@ func (s *standing) handlePiece(slowly bool) {
 	if s.busySince != 0 {
 		s.resume()
 	}
-	s.busySince, s.slow, s.hasSent = 0, slowly, true
+	s.busySince = 0
+	s.slow = slowly
+	s.hasSent = true
 }
 
 // resume ends a pause: the peer has room for requests.
@@ -75,7 +77,8 @@ func (e *env) isolated(m *member) bool { return e.state(m) == isolated }
 
 // pause stops requests to a peer for a moment.
 func (e *env) pause(m *member, d time.Duration) {
-	m.own().pausedUntil, m.pausedFor = e.now.Add(d), OriginRef{}
+	m.own().pausedUntil = e.now.Add(d)
+	m.pausedFor = OriginRef{}
 }
 
 // distrust stops all requests to a peer for d and ignores the pieces that it announces. The peer
@@ -83,7 +86,9 @@ func (e *env) pause(m *member, d time.Duration) {
 // everything from the origin. It also remains an arbiter, because one node's own view must not
 // change who the arbiters are.
 func (ms *members) distrust(m *member, d time.Duration, why Failure) {
-	m.own().bannedUntil, m.refused, m.slow = ms.now.Add(d), false, why == FailedSlow
+	m.own().bannedUntil = ms.now.Add(d)
+	m.refused = false
+	m.slow = why == FailedSlow
 	ms.emit(Quarantine{Peer: m.ID, Until: ms.driverTime(m.bannedUntil), Why: why})
 	for _, b := range ms.order {
 		n := m.in(b)
@@ -99,7 +104,9 @@ func (ms *members) distrust(m *member, d time.Duration, why Failure) {
 // isolate stops all dealings with a peer for d: we request nothing from it and refuse what it
 // requests.
 func (ms *members) isolate(m *member, d time.Duration, why Failure) {
-	m.own().bannedUntil, m.refused, m.slow = max(m.bannedUntil, ms.now.Add(d)), true, false
+	m.own().bannedUntil = max(m.bannedUntil, ms.now.Add(d))
+	m.refused = true
+	m.slow = false
 	ms.emit(Quarantine{Peer: m.ID, Until: ms.driverTime(m.bannedUntil), Why: why, Refuse: true})
 	ms.rolesChanged() // it is no arbiter either
 	ms.uploads.refusePeer(m.ID)
@@ -111,7 +118,8 @@ func (ns *neighbourhood) forgiveSlow() bool {
 	any := false
 	for _, n := range ns.all {
 		if n.peer.slow && ns.state(n.peer) == distrusted {
-			n.peer.bannedUntil, any = ns.now, true
+			n.peer.bannedUntil = ns.now
+			any = true
 			ns.emit(Quarantine{Peer: n.peer.ID, Until: ns.driverTime(ns.now), Why: FailedSlow})
 			ns.send(n.peer.ID, ns.b.hello(false))
 		}

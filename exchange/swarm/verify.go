@@ -61,7 +61,8 @@ func (tr *trust) convict() {
 			tr.members.noteWrongBlob(m, tr.b.wantedAt)
 		}
 	}
-	tr.suspects, tr.originOnly = nil, false
+	tr.suspects = nil
+	tr.originOnly = false
 }
 
 // handleVerifyFailed handles a blob whose pieces all match their signed hashes but whose digest

@@ -56,7 +56,8 @@ func (nd *Node) act(a swarm.Action) {
 	case swarm.Distrust:
 		nd.distrust[a.Attester] = !a.Ends // all attesters are members here
 	case swarm.GiveUp:
-		nd.GaveUp, nd.GaveUpAt = a.Reason, nd.net.now
+		nd.GaveUp = a.Reason
+		nd.GaveUpAt = nd.net.now
 	case swarm.Quarantine:
 		nd.Quarantined = append(nd.Quarantined, a.Peer)
 	}
@@ -77,7 +78,9 @@ func key(to swarm.PeerID, p swarm.PieceIndex) string { return fmt.Sprint(to, "/"
 // requestPiece simulates a piece request: its latency, the provider's decision, and the
 // transfer.
 func (nd *Node) requestPiece(a swarm.RequestPiece) {
-	n, from, start := nd.net, nd.net.node(a.To), nd.net.now
+	n := nd.net
+	from := nd.net.node(a.To)
+	start := nd.net.now
 	delete(nd.cancelled, key(a.To, a.Piece))
 	ended := false
 	end := func(ev swarm.Event) {
@@ -184,7 +187,8 @@ type sentPiece struct {
 // receive checks and stores a piece that came from another node, as the real driver does.
 func (nd *Node) receive(a swarm.RequestPiece, from *Node, piece sentPiece, took time.Duration, end func(swarm.Event)) {
 	failed := swarm.PieceFailed{Digest: a.Digest, Piece: a.Piece, From: a.To}
-	by, size := piece.attester, piece.size
+	by := piece.attester
+	size := piece.size
 	switch {
 	case from.SendsCorrupt:
 		failed.Why = swarm.FailedHash
@@ -228,7 +232,9 @@ func (nd *Node) storePiece(p swarm.PieceIndex, by, liar swarm.PeerID) {
 
 // fetchOrigin simulates a request to the origin, piece by piece.
 func (nd *Node) fetchOrigin(a swarm.FetchOrigin) {
-	n, o, l := nd.net, &nd.net.Origin, swarm.LayoutOf(nd.net.Size)
+	n := nd.net
+	o := &nd.net.Origin
+	l := swarm.LayoutOf(nd.net.Size)
 	if o.Fail != 0 && (o.FailFor == nil || o.FailFor(nd.ID)) {
 		n.after(n.LatencyBetweenZones, func() { nd.Step(swarm.OriginFailed{Digest: a.Digest, Fetch: a.Fetch, Kind: o.Fail}) })
 		return
@@ -262,7 +268,8 @@ func (nd *Node) fetchOrigin(a swarm.FetchOrigin) {
 
 // probeOrigin simulates a measurement of the origin.
 func (nd *Node) probeOrigin(a swarm.ProbeOrigin) {
-	n, o := nd.net, &nd.net.Origin
+	n := nd.net
+	o := &nd.net.Origin
 	result := swarm.OriginProbed{Digest: a.Digest, Origin: a.Origin, Access: a.Access}
 	if o.Fail == 0 || o.FailFor != nil && !o.FailFor(nd.ID) {
 		result.RTT = cmp.Or(nd.OriginRTT, n.LatencyBetweenZones)
@@ -320,7 +327,8 @@ func (nd *Node) readPieces(a swarm.FetchOrigin, i, last int) {
 	if nd.OriginRate > 0 {
 		rate = nd.OriginRate
 	}
-	took, sent := time.Duration(float64(size)/rate*float64(time.Second)), size
+	took := time.Duration(float64(size) / rate * float64(time.Second))
+	sent := size
 	if n.Origin.NoSize { // readUnsized has read it
 		took, sent = 0, 0
 	}

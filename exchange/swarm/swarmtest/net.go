@@ -63,9 +63,13 @@ func New(size int64) *Net {
 func (n *Net) Add(zone string, seed bool) *Node {
 	id := swarm.PeerID(fmt.Sprintf("n%d", len(n.nodes)))
 	cfg := n.Config
-	cfg.Self, cfg.Zone, cfg.Seed = id, zone, seed
+	cfg.Self = id
+	cfg.Zone = zone
+	cfg.Seed = seed
 	node := &Node{ID: id, Zone: zone, Seed: seed, Core: swarm.New(cfg, 1), net: n, SlowFactor: 1}
-	node.distrust, node.stoppedFetches, node.cancelled = map[swarm.PeerID]bool{}, map[uint64]bool{}, map[string]bool{}
+	node.distrust = map[swarm.PeerID]bool{}
+	node.stoppedFetches = map[uint64]bool{}
+	node.cancelled = map[string]bool{}
 	node.uploads = map[uint64]func(bool, swarm.RefusePiece){}
 	node.reset()
 	n.nodes = append(n.nodes, node)
@@ -81,11 +85,16 @@ func (n *Net) Add(zone string, seed bool) *Node {
 // NextBlob replaces the blob by another of the same size, and forgets the results. The cores keep what
 // they have learnt. Nothing may be under way.
 func (n *Net) NextBlob() {
-	n.Digest, n.Origin.Sent = digest.FromString(string(n.Digest)), 0
+	n.Digest = digest.FromString(string(n.Digest))
+	n.Origin.Sent = 0
 	for _, nd := range n.nodes {
 		nd.reset()
 		clear(nd.cancelled)
-		nd.DoneAt, nd.FromOrigin, nd.FromZone, nd.FromOtherZones, nd.Duplicate = 0, 0, 0, 0, 0
+		nd.DoneAt = 0
+		nd.FromOrigin = 0
+		nd.FromZone = 0
+		nd.FromOtherZones = 0
+		nd.Duplicate = 0
 	}
 }
 
@@ -116,7 +125,8 @@ func (n *Net) Cut(a, b string, heal bool) {
 			if x.Zone != a || y.Zone != b {
 				continue
 			}
-			x.cutOff, y.cutOff = setMember(x.cutOff, y.ID, !heal), setMember(y.cutOff, x.ID, !heal)
+			x.cutOff = setMember(x.cutOff, y.ID, !heal)
+			y.cutOff = setMember(y.cutOff, x.ID, !heal)
 			if heal {
 				x.Step(swarm.Member{ID: y.ID, Zone: y.Zone, Seed: y.Seed})
 				y.Step(swarm.Member{ID: x.ID, Zone: x.Zone, Seed: x.Seed})

@@ -55,7 +55,8 @@ type Node struct {
 
 func (nd *Node) reset() {
 	nd.have = swarm.NewBitmap(swarm.LayoutOf(nd.net.Size).Pieces())
-	nd.corrupt, nd.attester = map[swarm.PieceIndex]swarm.PeerID{}, map[swarm.PieceIndex]swarm.PeerID{}
+	nd.corrupt = map[swarm.PieceIndex]swarm.PeerID{}
+	nd.attester = map[swarm.PieceIndex]swarm.PeerID{}
 }
 
 // Want makes the node want the blob and opens a reader for all of it. size is -1 if it does not
