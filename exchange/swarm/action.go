@@ -153,7 +153,7 @@ type (
 		ForRanges bool
 		Why       Reason
 		// MayWait lets the driver leave the response unread between two pieces, for up to MaxLayerWait,
-		// while lower layers or earlier pieces fill the line. It reports that by OriginDeferred.
+		// while lower layers or earlier pieces fill the link. It reports that by OriginDeferred.
 		MayWait bool
 		Layer   Layer
 	}

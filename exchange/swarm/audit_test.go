@@ -59,7 +59,7 @@ func (a *auditor) rule(holds bool, format string, args ...any) {
 // of all blobs.
 func (a *auditor) members() {
 	c := a.c
-	a.rule(reflect.DeepEqual(*strangers, dealings{shared: true, slowness: 1}), "strangers have changed: %+v", *strangers)
+	a.rule(reflect.DeepEqual(*strangers, peerStats{shared: true, slowness: 1}), "strangers have changed: %+v", *strangers)
 	for i, m := range c.members.all {
 		a.rule(c.member(m.ID) == m, "member %s is not found by its id", m.ID)
 		a.rule(i == 0 || c.members.all[i-1].ID < m.ID, "members out of order at %s", m.ID)
@@ -157,11 +157,11 @@ func (a *auditor) paths() {
 	c, bytes := a.c, map[*path]int64{}
 	for _, b := range c.order {
 		for _, r := range b.requests.all {
-			bytes[r.passage.path] += r.passage.bytes
+			bytes[r.sample.path] += r.sample.bytes
 		}
 	}
 	for _, q := range c.uploads.active {
-		bytes[q.passage.path] += q.passage.bytes
+		bytes[q.sample.path] += q.sample.bytes
 	}
 	for _, z := range slices.Concat(c.zones.all, c.uploads.toZones.all) {
 		a.rule(z.underWay == bytes[&z.path], "zone %s: %d bytes under way by the counter, in fact %d", z.zone, z.underWay, bytes[&z.path])

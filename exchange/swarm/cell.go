@@ -9,7 +9,7 @@ import (
 // host. So a large zone is cut into cells of about Config.Cell hosts, and a host joins the swarm at the
 // introducer of its cell. Only the first few hosts of each cell go on as scouts: they join at the
 // arbiters, search for providers, claim stripes of the origin and import from other zones. The others
-// are followers, and get the blob from the hosts that came before them.
+// are dependents: they get the blob from the hosts that came before them.
 //
 // The zone is cut twice, in independent ways, so each host is in two cells. Pieces therefore pass
 // between cells everywhere, and one dead introducer delays nobody. Introducers grant nothing, so nodes
@@ -23,8 +23,8 @@ type cellRole uint8
 
 const (
 	scout     cellRole = iota // it goes to the arbiters itself, as all nodes of a small zone do
-	newcomer                  // no introducer has responded yet
-	follower                  // enough hosts of its cells came earlier
+	newcomer                  // no introducer has responded yet, so its role is still open
+	dependent                 // enough hosts of its cells came earlier, so it relies on them
 	lateScout                 // it relied on other hosts at first, but now goes to the arbiters too
 )
 
@@ -48,17 +48,17 @@ func (c *cells) enter() {
 		return
 	}
 	c.join()
-	if len(c.awaited) > 0 && c.mayFollow() {
+	if len(c.awaited) > 0 && c.mayDepend() {
 		c.role = newcomer
 		return
 	}
 	c.searchWithoutIntroducers()
 }
 
-// mayFollow reports whether this node may be a follower. A node has to be a scout if it fetches only
+// mayDepend reports whether this node may be a dependent. A node has to be a scout if it fetches only
 // some pieces, or if its own request to the origin has failed. An arbiter of the origin is a scout too,
 // because it then notices sooner if the holder of a lease hangs.
-func (c *cells) mayFollow() bool {
+func (c *cells) mayDepend() bool {
 	isArbiter := slices.Contains(c.b.discovery.arbiters(ScopeOrigin), c.me)
 	return !isArbiter && !c.b.isSparse() && c.b.origin.works()
 }
@@ -134,7 +134,7 @@ func (c *cells) handleMembers(from PeerID, refs []MemberRef) bool {
 	case earlier < c.scoutsPerCell():
 		c.becomeScout(scout)
 	case c.role == newcomer:
-		c.role = follower
+		c.role = dependent
 	}
 	return true
 }
@@ -159,16 +159,16 @@ func (c *cells) forgetPeer(id PeerID) {
 func (c *cells) check() {
 	switch {
 	case c.isScout():
-	case !c.mayFollow() || c.waitsInVain():
+	case !c.mayDepend() || c.waitsInVain():
 		c.becomeScout(lateScout)
 	case c.role == newcomer && c.now.Sub(c.askedAt) >= c.cfg.Discover:
 		c.join()
 	}
 }
 
-// followerPatience is how long a follower waits while nothing comes. It waits longer for each neighbour
-// that ranks before it, so that the followers do not all go to the arbiters at once.
-const followerPatience = 1500 * time.Millisecond
+// dependentPatience is how long a dependent waits while nothing comes. It waits longer for each neighbour
+// that ranks before it, so that the dependents do not all go to the arbiters at once.
+const dependentPatience = 1500 * time.Millisecond
 
 // waitsInVain reports whether nobody seems to bring the blob. A seed of our zone needs no scouts to bring it.
 func (c *cells) waitsInVain() bool {
@@ -184,14 +184,14 @@ func (c *cells) waitsInVain() bool {
 		return true // a neighbour has given up, probably a scout
 	}
 	mayBring := func(n *neighbour) bool { return !n.replied || n.mayFetch() || n.stock == verifiedBlob }
-	if c.role == follower && !slices.ContainsFunc(b.neighbours.all, mayBring) {
+	if c.role == dependent && !slices.ContainsFunc(b.neighbours.all, mayBring) {
 		return true
 	}
 	if b.pause.goesOn() && !b.discovery.awaitsSeeds() {
 		// A pause counts as progress, but the origin may be silent only for the scouts.
 		return b.pause.length() > b.lastResortDelay()
 	}
-	return b.hasWaitedInTurn(followerPatience)
+	return b.hasWaitedInTurn(dependentPatience)
 }
 
 // becomeScout makes this node go to the arbiters and search for providers. role is scout or lateScout.

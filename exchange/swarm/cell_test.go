@@ -79,7 +79,7 @@ func rollOut(n *swarmtest.Net) []*swarmtest.Node {
 	return hosts
 }
 
-func TestFollowersReplaceScoutsThatDie(t *testing.T) {
+func TestDependentsReplaceScoutsThatDie(t *testing.T) {
 	n := newNetWithCells(4 * mib)
 	n.Origin.Wait = 100 * time.Millisecond
 	for _, nd := range rollOut(n)[:20] {
@@ -89,8 +89,8 @@ func TestFollowersReplaceScoutsThatDie(t *testing.T) {
 	checkPulled(t, n, 1, 1)
 }
 
-// Some followers have only the first hosts as neighbours. They must find others before they race the origin.
-func TestFollowersReplaceNeighboursThatHang(t *testing.T) {
+// Some dependents have only the first hosts as neighbours. They must find others before they race the origin.
+func TestDependentsReplaceNeighboursThatHang(t *testing.T) {
 	for _, row := range []struct{ name, seedZone string }{{"no seed", ""}, {"a near seed", "a"}, {"a far seed", "b"}} {
 		t.Run(row.name, func(t *testing.T) {
 			n := newNetWithCells(4 * mib)
@@ -131,7 +131,7 @@ func TestNoHostTalksToItsWholeZone(t *testing.T) {
 	}
 }
 
-// While the origin pauses, the followers go to the arbiters one after the other. They keep their neighbours.
+// While the origin pauses, the dependents go to the arbiters one after the other. They keep their neighbours.
 func TestLateScoutsTakeFewNewNeighbours(t *testing.T) {
 	partners := func(pause time.Duration) int {
 		n := swarmtest.New(mib)
@@ -178,7 +178,7 @@ func TestHangingIntroducersDelayLittle(t *testing.T) {
 	}
 }
 
-func TestFollowersReadIfTheOriginRefusesTheScouts(t *testing.T) {
+func TestDependentsReadIfTheOriginRefusesTheScouts(t *testing.T) {
 	n := newNetWithCells(4 * mib)
 	hosts := rollOut(n)
 	refused := map[swarm.PeerID]bool{}
@@ -246,7 +246,7 @@ func TestFullArbitersGrantNoSecondCopy(t *testing.T) {
 }
 
 // Only an arbiter can tell that the seed is still reading a blob whose size the origin does not tell.
-func TestFollowersWaitForASlowBlobOfUnknownSize(t *testing.T) {
+func TestDependentsWaitForASlowBlobOfUnknownSize(t *testing.T) {
 	n := newNetWithCells(4 * mib)
 	n.Origin.NoSize = true
 	n.Origin.Rate = 40e3
@@ -260,7 +260,7 @@ func TestFollowersWaitForASlowBlobOfUnknownSize(t *testing.T) {
 }
 
 // The origin may be silent for the scouts alone, as behind a firewall that drops packets.
-func TestFollowersBecomeScoutsWhileTheOriginIsSilent(t *testing.T) {
+func TestDependentsBecomeScoutsWhileTheOriginIsSilent(t *testing.T) {
 	n := newNetWithCells(4 * mib)
 	n.Origin.Resumes = time.Minute
 	claimed := map[swarm.PeerID]bool{}

@@ -64,7 +64,7 @@ func TestMembersWithoutRoomArePassedOver(t *testing.T) {
 				}
 			}
 		}
-		s.step(Member{ID: "seed", Zone: "a", Seed: true}) // so that the node stays a follower
+		s.step(Member{ID: "seed", Zone: "a", Seed: true}) // so that the node stays a dependent
 		for _, ev := range refusals {
 			s.step(ev)
 		}

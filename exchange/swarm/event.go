@@ -76,7 +76,8 @@ type (
 		Unreachable bool
 		// Forwarded: pieces between the member and this node pass such a third node.
 		Forwarded bool
-		// Detour: that third node is in neither's zone, so pieces from the member cross two lines.
+		// Detour says that the third node is in a third zone, so that pieces from the member cross
+		// two links between zones.
 		Detour bool
 	}
 	// MemberLost reports that the connection to a peer broke or that it left.

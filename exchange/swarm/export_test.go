@@ -4,5 +4,5 @@ package swarm
 const (
 	LastResort = lastResort
 	ClaimRetry = claimRetry
-	Handover   = handover
+	Handover   = handoverTime
 )

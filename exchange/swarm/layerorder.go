@@ -85,8 +85,8 @@ func (rs *requests) goesAfter() (lowest *blob) {
 }
 
 // letLowerLayerAsk lets the lowest layer request all that it can. It reports whether this blob may
-// follow, because that layer is short of providers and not of bandwidth.
-func (rs *requests) letLowerLayerAsk() (mayFollow bool) {
+// request pieces too, because that layer is short of providers and not of bandwidth.
+func (rs *requests) letLowerLayerAsk() (mayAskToo bool) {
 	lower := rs.goesAfter()
 	if lower == nil {
 		return true

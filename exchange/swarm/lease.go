@@ -13,10 +13,10 @@ type leases map[leaseKey]lease
 // lease says that one node, and no other, brings a unit out of the origin or into a zone. It
 // ends by release, by the loss of its holder, or if it is not renewed.
 type lease struct {
-	holder  PeerID
-	done    bool
-	until   Time
-	doubter PeerID // the last other node that has released the unit after it was done
+	holder     PeerID
+	done       bool
+	until      Time
+	disputedBy PeerID // the last node that distrusts the holder and has released the done unit: see note
 }
 
 // leaseKey names a unit. It includes the zone for a piece that is to be imported, because each
@@ -122,7 +122,7 @@ func (ls *leaseBook) note(k leaseKey, from PeerID, s ClaimState) {
 		if ok && old.holder == from {
 			ls.drop(k)
 		} else if old.done {
-			old.doubter = from
+			old.disputedBy = from
 			ls.held[k] = old
 		}
 	}
@@ -174,8 +174,9 @@ func (ls *leaseBook) dropAllOf(id PeerID) {
 	}
 }
 
-// doubtAllOf lets the leases of a node end soon unless it renews them. Its releases may have been lost.
-func (ls *leaseBook) doubtAllOf(id PeerID) {
+// shortenAllOf makes the leases of a node end soon unless it renews them. It is called after a
+// broken connection, on which the node's releases may have been lost.
+func (ls *leaseBook) shortenAllOf(id PeerID) {
 	for k, l := range ls.held {
 		if l.holder == id && !l.done {
 			l.until = min(l.until, ls.now.Add(probeTime))
@@ -208,7 +209,7 @@ func (ls *leaseBook) holder(k leaseKey, asker PeerID) (holder PeerID, done, ok b
 	}
 	l, found := ls.held[k]
 	valid := found && l.until > ls.now
-	bindsAsker := l.holder != asker && l.doubter != asker
+	bindsAsker := l.holder != asker && l.disputedBy != asker
 	if valid && bindsAsker && !ls.distrusted(ls.member(l.holder)) {
 		return l.holder, l.done, true
 	}

@@ -131,13 +131,13 @@ func (ls lines) hasRoom(now Time) bool {
 	return i >= 0
 }
 
-// takeLine counts a request on the best line. It returns the number of that, from 1 on, and the passage
-// on it.
-func (d *dealings) takeLine(now Time, r request) (int, passage) {
+// takeLine counts a request on the best line. It returns the number of that line, from 1 on, and
+// the sample that measures the request there.
+func (d *peerStats) takeLine(now Time, r request) (int, rateSample) {
 	if d.lines == nil {
 		d.lines = make(lines, MaxLines)
 	}
-	i, _ := d.lines.choose(now, r.passage.bytes, r.to.Seed)
+	i, _ := d.lines.choose(now, r.sample.bytes, r.to.Seed)
 	l := &d.lines[i]
 	l.requests++
 	if r.holdsLine {
@@ -146,14 +146,14 @@ func (d *dealings) takeLine(now Time, r request) (int, passage) {
 	if !l.warm(now) {
 		l.path.forgetRate()
 	}
-	l.path.noteRTT(now, r.passage.path.rtt)
-	return i + 1, l.path.begin(now, r.passage.bytes)
+	l.path.noteRTT(now, r.sample.path.rtt)
+	return i + 1, l.path.begin(now, r.sample.bytes)
 }
 
 // freeLine undoes takeLine.
-func (d *dealings) freeLine(r request) {
+func (d *peerStats) freeLine(r request) {
 	l := &d.lines[r.line-1]
-	r.onLine.end()
+	r.lineSample.end()
 	l.requests--
 	if r.holdsLine {
 		l.follows--
@@ -171,7 +171,7 @@ func (rs *requests) openLine(p PieceIndex, at *member) {
 
 // moved notes that bytes of a request have come.
 func (r request) moved(now Time) {
-	if r.line > 0 && r.passage.bytes > smallPiece {
+	if r.line > 0 && r.sample.bytes > smallPiece {
 		r.to.lines[r.line-1].movedAt = max(now, 1)
 	}
 }

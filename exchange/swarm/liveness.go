@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A process that hangs keeps its connections, and so does a line that is cut for some seconds. So a
+// A process that hangs keeps its connections, and so does a link that is cut for some seconds. So a
 // node asks a peer for which it waits for a sign of life. A peer that gives none is silent: it is
 // no member, for any blob, until something comes from it. Its work then goes to others, as if it
 // had left.
@@ -34,9 +34,10 @@ const (
 	silenceTime = time.Second
 )
 
-// checkAwaited checks the peers for which the blob waits: those that are to send a piece, seeds that are to
-// read one, arbiters and the holders of leases. If nothing comes at all, it checks all neighbours: they
-// may be gone together, with a line or a rack. A follower does that sooner, because it awaits nobody else.
+// checkAwaited asks the peers for which the blob waits for a sign of life. These are the peers that
+// are to send a piece, the seeds that are to read one, the arbiters, and the holders of leases. If
+// nothing comes at all, it asks all neighbours, because a failed link or rack may have taken them
+// all away. A dependent (cell.go) does that sooner, because it waits for nobody else.
 func (b *blob) checkAwaited() {
 	if b.now.Sub(b.wantedAt) < checkTime || b.now.Sub(b.checkedAt) < checkTime/5 {
 		return
@@ -59,8 +60,8 @@ func (b *blob) checkAwaited() {
 	if b.clientsAreLate() {
 		b.liveness.hurry()
 	}
-	doubtsNeighbours := b.liveness.suspects() || !b.cells.isScout()
-	if still >= probeTime || still >= checkTime && doubtsNeighbours {
+	checksSooner := b.liveness.suspects() || !b.cells.isScout()
+	if still >= probeTime || still >= checkTime && checksSooner {
 		for _, n := range b.neighbours.all {
 			b.checkPeer(n.peer)
 		}
@@ -116,7 +117,7 @@ func (b *blob) askForSign(m *member) {
 }
 
 // owesSign reports whether the peer has not answered the last request for a sign of life.
-func (d *dealings) owesSign() bool { return d.askedAt > d.heardAt }
+func (d *peerStats) owesSign() bool { return d.askedAt > d.heardAt }
 
 func (l *liveness) find(id PeerID) int {
 	return slices.IndexFunc(l.questions, func(q question) bool { return q.to.ID == id })
@@ -141,7 +142,7 @@ func (l *liveness) heard(id PeerID) {
 // would read them from the origin once more.
 func (l *liveness) readmit(q question) {
 	ev := q.to.Member
-	if q.to.sharesLine {
+	if q.to.sharesLink {
 		ev.Zone = l.cfg.Zone
 	}
 	l.emit(Silent{Peer: ev.ID, Over: true})

@@ -82,7 +82,7 @@ func TestPeerThatAnswersIsNeverSilent(t *testing.T) {
 func TestSilentPeerIsSoForAllBlobs(t *testing.T) {
 	s := awaitHangingSeed(t)
 	s.untilSilent(tickInterval)
-	if begun, _ := fetchesOf(s.pass(2 * handover)); len(begun) != 1 || begun[0].Why != FirstCopy {
+	if begun, _ := fetchesOf(s.pass(2 * handoverTime)); len(begun) != 1 || begun[0].Why != FirstCopy {
 		t.Errorf("the host reads %+v, want the first copy", begun)
 	}
 	s.step(Member{ID: "seed", Zone: "a", Seed: true, RTT: time.Millisecond}) // gossip still names it
@@ -155,7 +155,7 @@ func TestLeaseOutlastsItsConnectionForAMoment(t *testing.T) {
 func TestHostStopsReadingWhenTheSeedIsBack(t *testing.T) {
 	s := awaitHangingSeed(t)
 	s.untilSilent(tickInterval)
-	begun, _ := fetchesOf(s.pass(2 * handover))
+	begun, _ := fetchesOf(s.pass(2 * handoverTime))
 	if _, stopped := fetchesOf(s.have(hangingSize, true, "seed")); len(begun) != 1 || !slices.Equal(stopped, []uint64{begun[0].Fetch}) {
 		t.Errorf("the host has begun %+v, and stops %v", begun, stopped)
 	}

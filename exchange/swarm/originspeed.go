@@ -83,7 +83,7 @@ func (o *originReads) handleSpeed(from *member, msg OriginSpeed) {
 	rate := min(float64(msg.Rate), maxSpeed)
 	s := o.speed()
 	readsNow := rate > 0 && !msg.Past
-	if from.sharesLine && (readsNow || rate > s.near) {
+	if from.sharesLink && (readsNow || rate > s.near) {
 		s.near = rate
 	}
 }
@@ -143,14 +143,14 @@ func (o *originReads) tellSpeed(rate float64) {
 	}
 }
 
-// startTime returns how long a node has to read until its rate is that of its line.
+// startTime returns how long a node has to read until it reaches the rate of its link.
 func (s *originSpeed) startTime() time.Duration {
 	return firstSpan + 2*coldTrips*max(s.distances.own, s.path.rtt)
 }
 
 // introduce tells a new neighbour of our zone how fast the origin has sent, and what races have cost.
 func (o *originReads) introduce(n *neighbour) {
-	if b := o.b; b.spent > 0 && n.peer.sharesLine {
+	if b := o.b; b.spent > 0 && n.peer.sharesLink {
 		o.send(n.peer.ID, Race{Digest: b.digest, Spent: b.spent, Hops: maxHops})
 	}
 	if rate := o.speed().near; rate > 0 && n.near && !o.ref.Zero() {

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// carry keeps the window of a path full for some time, on a line with a rate in bytes a second.
+// carry keeps the window of a path full for some time, on a link with a rate in bytes a second.
 func carry(p *path, now Time, rate float64, d time.Duration) Time {
 	type piece struct {
-		passage
+		rateSample
 		due Time
 	}
 	var queue []piece
@@ -28,7 +28,7 @@ func carry(p *path, now Time, rate float64, d time.Duration) Time {
 	return now
 }
 
-func TestPathFindsTheRateOfItsLine(t *testing.T) {
+func TestPathFindsTheRateOfItsLink(t *testing.T) {
 	const rtt = 100 * time.Millisecond
 	p, now := &path{rtt: rtt}, Time(time.Second)
 	for _, step := range []struct {
@@ -36,7 +36,7 @@ func TestPathFindsTheRateOfItsLine(t *testing.T) {
 		rate float64
 		time time.Duration
 	}{
-		{"a fat line, within ten round trips", 1.25e9, 10 * rtt},
+		{"a fat link, within ten round trips", 1.25e9, 10 * rtt},
 		{"it becomes thinner", 125e6, 15 * time.Second},
 		{"and wider again", 500e6, 10 * rtt},
 	} {
@@ -47,7 +47,7 @@ func TestPathFindsTheRateOfItsLine(t *testing.T) {
 	}
 }
 
-// Single pieces come more slowly than a long line could carry them. That says nothing about the line.
+// Single pieces come more slowly than a long link could carry them. That says nothing about the link.
 func TestPathKeepsItsRateAcrossSmallPulls(t *testing.T) {
 	p := &path{rtt: 100 * time.Millisecond}
 	now := carry(p, Time(time.Second), 125e6, 5*time.Second)

@@ -16,7 +16,7 @@ type record struct {
 	wrongBlobs  int  // blobs for which it has signed wrong hashes, forgotten after an hour without one
 	wrongBlobAt Time // when the last of them was counted
 
-	standing
+	reputation
 }
 
 // penaltyPoints returns how many penalty points a peer gets for a failure. It returns 0 for a

@@ -23,8 +23,8 @@ const (
 	threeSteps = 7 * MinPieceSize
 	// turnTime is the time between two hosts that would begin a race together.
 	turnTime = 50 * time.Millisecond
-	// MaxHoldTime is the longest wait after a lost race, and the longest time for which the word of
-	// one neighbour keeps a zone from racing.
+	// MaxHoldTime is the longest wait after a lost race. It is also the longest time for which the
+	// reports of one neighbour keep a zone from racing.
 	MaxHoldTime = 2 * time.Minute
 )
 
@@ -81,7 +81,7 @@ func (r *race) mayBegin(b *blob) bool {
 	if r.now < due {
 		return false
 	}
-	if r.doubtsNeighbour(b) {
+	if r.mustRecheckOrigin(b) {
 		return true
 	}
 	due = max(due, st.heldUntil)
@@ -130,9 +130,9 @@ func (r *race) blamesProcessors(missing int64) bool {
 	return r.isOverloaded() && !crawls && timeFor(missing, r.usualRate()) <= overloadedPatience
 }
 
-// doubtsNeighbour reports whether this node tests the origin whatever a neighbour has said, since
-// that may be a lie. One host of the zone does so after MaxHoldTime.
-func (r *race) doubtsNeighbour(b *blob) bool {
+// mustRecheckOrigin reports whether this node tests the origin whatever a neighbour has reported,
+// because the report may be false. One host of the zone does so after MaxHoldTime.
+func (r *race) mustRecheckOrigin(b *blob) bool {
 	st := &r.start
 	waited := r.now.Sub(max(r.since, st.endedAt))
 	if waited < MaxHoldTime {
@@ -165,7 +165,7 @@ func (r *race) waveTime() time.Duration {
 }
 
 // ranksBefore reports whether a member is a host of our zone that races before this node.
-func (e *env) ranksBefore(m *member) bool { return m.sharesLine && !m.Seed && m.key > e.me.key }
+func (e *env) ranksBefore(m *member) bool { return m.sharesLink && !m.Seed && m.key > e.me.key }
 
 // rankInZone counts the hosts of our zone, except one, that lack the blob and rank before this node.
 func (b *blob) rankInZone(except PeerID) int {
@@ -257,7 +257,7 @@ func (b *blob) tellRace(news RaceNews) {
 
 func (b *blob) tellZone(msg Race) {
 	for _, n := range b.neighbours.all {
-		if n.peer.sharesLine {
+		if n.peer.sharesLink {
 			b.send(n.peer.ID, msg)
 		}
 	}
@@ -265,7 +265,7 @@ func (b *blob) tellZone(msg Race) {
 
 // handleRace notes what a host of our zone says of a race, and passes news on in a large mesh.
 func (b *blob) handleRace(from *member, msg Race) {
-	if !from.sharesLine {
+	if !from.sharesLink {
 		return
 	}
 	isNew := msg.Spent > b.spent

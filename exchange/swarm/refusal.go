@@ -99,7 +99,7 @@ func (o *originReads) handleAccess(failure OriginErrorKind) {
 func (cs *claims) retrySoon(holder PeerID) {
 	for u, cl := range cs.stripes {
 		if cl.state == denied && cl.node == holder {
-			cs.stripes[u].at = min(cl.at, cs.now.Add(handover))
+			cs.stripes[u].at = min(cl.at, cs.now.Add(handoverTime))
 		}
 	}
 }

@@ -12,8 +12,9 @@ import "slices"
 //   - A node that has no pieces yet joins the repair.
 //
 // A node that retracts its hashes has shown that it checks what it signs, and is trusted once more. All
-// other signers of the dropped pieces are rejected. A signer that drops its pieces on a neighbour's word
-// does not retract. It rejects itself too, so that it agrees with the others on who reads the origin.
+// other signers of the dropped pieces are rejected. A signer that drops its pieces only because a neighbour
+// has retracted does not retract. It rejects itself too, so that it agrees with the others on who reads
+// the origin.
 
 // startOverWithout drops all pieces, because one of them is wrong, and fetches them again without the
 // suspected signers. A node that cannot read the origin rejects nobody, because it has no other source.
@@ -32,7 +33,7 @@ func (tr *trust) startOverWithout(suspected []PeerID) {
 	b.neighbours.greetAgain("")
 	b.progressed()
 	b.claims.renewNow()
-	b.origin.delay(handover) // until all retractions have come, nodes disagree about the arbiters
+	b.origin.delay(handoverTime) // until all retractions have come, nodes disagree about the arbiters
 }
 
 // dropPieces drops all pieces, gives back their leases, and begins the repair.

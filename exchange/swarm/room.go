@@ -33,9 +33,10 @@ func (ns *neighbourhood) roomFor(m *member, why introduction) bool {
 	return n < 4*ns.cfg.Importers // the importers of a zone change as nodes join
 }
 
-// takesRoom reports whether a neighbour counts against the limit for new ones of some kind. The followers
-// of a scout greet it at once, and must not keep it from greeting the other scouts and the providers.
-// A late scout has its neighbours already. It takes more from the arbiters only if too few are left.
+// takesRoom reports whether neighbour n counts against the limit for a new neighbour that we met in
+// the given way. The dependents of a scout greet it at once. They must not keep it from greeting
+// the other scouts and the providers. A late scout has its neighbours already, so it takes more
+// from the arbiters only if too few are left.
 func (ns *neighbourhood) takesRoom(n *neighbour, why introduction) bool {
 	if why == byRendezvous && ns.b.cells.role == lateScout {
 		return true

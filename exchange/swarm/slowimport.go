@@ -22,7 +22,7 @@ func (im *imports) moveSlow() {
 		}
 		left := rs.remaining(r)
 		if n := im.quickerProvider(r, left); n != nil {
-			r.passage.abandon(im.now.Add(left))
+			r.sample.abandon(im.now.Add(left))
 			rs.start(r.piece, n)
 			rs.cancel(r)
 		}

@@ -73,7 +73,7 @@ func (b *blob) peersHaveNothing() bool {
 }
 
 // shareProgress counts the bytes of other blobs of the image as progress of this one, because layers
-// take turns on a thin line.
+// take turns on a thin link.
 func (s *session) shareProgress(b *blob) {
 	if s.stillFor() < stillTime/2 {
 		return // without a look at all blobs

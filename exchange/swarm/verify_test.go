@@ -9,7 +9,7 @@ import (
 )
 
 // A liar has signed wrong hashes, and the arbiter says that the liar has the blob already. After the
-// failed verification this node has to read the origin after the handover, and to ask the liar for nothing.
+// failed verification this node has to read the origin after handoverTime, and to ask the liar for nothing.
 func TestFailedVerificationDoesNotWaitForLiar(t *testing.T) {
 	const size = 1 << 20
 	s := newSeedScript(t)
@@ -29,7 +29,7 @@ func TestFailedVerificationDoesNotWaitForLiar(t *testing.T) {
 	s.pass(DefaultConfig().Discover)
 	acts := s.step(VerifyFailed{Digest: s.d})
 	acts = append(acts, s.step(Received{From: "host", Msg: full})...)
-	acts = append(acts, s.pass(handover+tickInterval)...)
+	acts = append(acts, s.pass(handoverTime+tickInterval)...)
 	again := s.step(Received{From: "other", Msg: Verdict{
 		Digest: s.d, Scope: ScopeOrigin, Denied: []Denial{{Units: Units{Count: 1}, Holder: "host", Done: true}},
 	}})

@@ -2,8 +2,9 @@ package swarm
 
 import "time"
 
-// standing is how this node treats a peer that it asks for pieces. state tells the result.
-type standing struct {
+// reputation is how well a peer has lately answered our requests for pieces. env.state derives from
+// it how the peer is treated.
+type reputation struct {
 	slow        bool // its last piece came slowly or not at all
 	hasSent     bool // a piece has come from it
 	busySince   Time // since when it refuses all our requests as busy; 0: it does not
@@ -25,11 +26,11 @@ const (
 )
 
 // becomeSlow is called when a piece from the peer comes slowly, or not at all.
-func (s *standing) becomeSlow() { s.slow = true }
+func (s *reputation) becomeSlow() { s.slow = true }
 
 // handleRefusal notes that the peer is paused because it is too busy for a request of a blob. If the
 // piece is still arriving there, it may have room for whole ones.
-func (s *standing) handleRefusal(b *blob, r request) {
+func (s *reputation) handleRefusal(b *blob, r request) {
 	switch {
 	case r.follows:
 		s.pausedFor = b.origin.ref
@@ -40,7 +41,7 @@ func (s *standing) handleRefusal(b *blob, r request) {
 
 // handlePiece notes that the peer has sent a piece, perhaps slowly.
 // A peer that was too busy has room for the next request then.
-func (s *standing) handlePiece(slowly bool) {
+func (s *reputation) handlePiece(slowly bool) {
 	if s.busySince != 0 {
 		s.resume()
 	}
@@ -50,7 +51,7 @@ func (s *standing) handlePiece(slowly bool) {
 }
 
 // resume ends a pause: the peer has room for requests.
-func (s *standing) resume() { s.pausedUntil = 0 }
+func (s *reputation) resume() { s.pausedUntil = 0 }
 
 // state returns how a peer is treated now. An unknown peer is usable.
 func (e *env) state(m *member) peerState {
@@ -72,7 +73,7 @@ func (e *env) state(m *member) peerState {
 // distrusted reports whether we request nothing from a peer for long.
 func (e *env) distrusted(m *member) bool { return e.state(m) >= distrusted }
 
-// isolated reports whether we refuse all dealings with a peer.
+// isolated reports whether we neither request anything from a peer nor serve it.
 func (e *env) isolated(m *member) bool { return e.state(m) == isolated }
 
 // pause stops requests to a peer for a moment.
@@ -101,8 +102,7 @@ func (ms *members) distrust(m *member, d time.Duration, why Failure) {
 	}
 }
 
-// isolate stops all dealings with a peer for d: we request nothing from it and refuse what it
-// requests.
+// isolate cuts a peer off for d: we request nothing from it and refuse what it requests.
 func (ms *members) isolate(m *member, d time.Duration, why Failure) {
 	m.own().bannedUntil = max(m.bannedUntil, ms.now.Add(d))
 	m.refused = true
@@ -115,14 +115,14 @@ func (ms *members) isolate(m *member, d time.Duration, why Failure) {
 // forgiveSlow trusts the peers again that were distrusted for being slow, and reports whether there
 // were such peers. It is called when nothing comes from anybody else.
 func (ns *neighbourhood) forgiveSlow() bool {
-	any := false
+	forgiven := false
 	for _, n := range ns.all {
 		if n.peer.slow && ns.state(n.peer) == distrusted {
 			n.peer.bannedUntil = ns.now
-			any = true
+			forgiven = true
 			ns.emit(Quarantine{Peer: n.peer.ID, Until: ns.driverTime(ns.now), Why: FailedSlow})
 			ns.send(n.peer.ID, ns.b.hello(false))
 		}
 	}
-	return any
+	return forgiven
 }
