@@ -40,8 +40,9 @@ func (b *blob) isUnread(p PieceIndex) bool { return b.pieces[p].fetch == 0 }
 // Other readers work from the start of a blob, so the run is taken from its end, unless a client has
 // waited long. A step takes a short piece, which shows no rate, only for such a client.
 func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
-	if b, f := r.requestAwaited(bytes, why, (*blob).needsOrigin); f != nil {
-		return b, f
+	awaited, f := r.requestAwaited(bytes, why, (*blob).needsOrigin)
+	if f != nil {
+		return awaited, f
 	}
 	for _, fits := range raceOrder {
 		for b := range r.blobs {

@@ -273,8 +273,9 @@ func (b *blob) handleRace(from *member, msg Race) {
 	if msg.News == RaceWon {
 		b.spent = 0
 	}
-	if r := b.race(); r != nil && r.hear(from.ID, msg.News) {
-		isNew = true
+	if r := b.race(); r != nil {
+		changedMuch := r.hear(from.ID, msg.News)
+		isNew = isNew || changedMuch
 	}
 	if isNew && msg.Hops < maxHops && len(b.members.all) > b.cfg.AskAll {
 		msg.Hops++

@@ -52,11 +52,14 @@ func (b *blob) checkProgress() {
 		noSource = true
 	}
 	failed := noSource && b.peersHaveNothing() || still > StallTime
-	switch {
-	case (failed || still > StallTime/2) && b.neighbours.forgiveSlow():
-		b.progressed()
-		return
-	case failed:
+	if failed || still > StallTime/2 {
+		forgiven := b.neighbours.forgiveSlow()
+		if forgiven {
+			b.progressed()
+			return
+		}
+	}
+	if failed {
 		b.giveUp(GaveUpOrigin)
 		return
 	}

@@ -215,18 +215,22 @@ func (st *stream) readOrigin() {
 	b := st.b
 	for _, r := range b.readers {
 		p, missing := b.firstMissing(r)
-		if !missing || r.mayPassOn {
+		if !missing || r.mayPassOn || !b.needsOrigin(p) {
 			continue
 		}
 		limit := max(parallelFetches, len(b.readers))
 		if b.origin.noRange {
 			limit = 1
 		}
-		switch {
-		case !b.needsOrigin(p) || len(b.origin.fetches) >= limit && !st.stopAhead():
-		case b.origin.noRange:
+		if len(b.origin.fetches) >= limit {
+			stopped := st.stopAhead()
+			if !stopped {
+				continue
+			}
+		}
+		if b.origin.noRange {
 			b.origin.request(FetchOrigin{Why: NoRoom})
-		default:
+		} else {
 			b.origin.fetchRun(p, st.runLength(p, st.cfg.RunBytes), NoRoom)
 		}
 	}
