@@ -20,8 +20,8 @@ const (
 	GaveUpStore     GiveUpReason = 4 // the store had no room for it, or could not write it
 )
 
-// Reason says why a node reads from the origin. With any but FirstCopy, the bytes may leave the
-// origin a second time.
+// Reason says why a node reads from the origin. With any reason other than FirstCopy, the bytes may
+// leave the origin a second time.
 type Reason uint8
 
 const (
@@ -74,15 +74,17 @@ type (
 		Size   int64
 		Sparse bool // each piece takes its room when it comes
 	}
-	// ReserveBlob says that a blob which was begun for ranges is now fetched whole. It asks for the room
-	// of the whole, and only a failure is answered. The pieces in Stale count as missing. Readers of
-	// ranges may have them until the origin or a peer begins to replace them; then the driver drops them.
+	// ReserveBlob says that a blob which was begun for ranges is now fetched whole. It asks the
+	// store for room for the whole blob, and only a failure is answered. The pieces in Stale count
+	// as missing. Readers of ranges may still read them until the origin or a peer begins to
+	// replace them; then the driver drops them.
 	ReserveBlob struct {
 		Digest digest.Digest
 		Stale  Bitmap
 	}
 
-	// ReuseStale takes back the Stale of ReserveBlob. Answered by Held, if the blob is still open.
+	// ReuseStale makes the pieces that ReserveBlob named in Stale count again. Answered by Held, if
+	// the blob is still open.
 	ReuseStale struct{ Digest digest.Digest }
 
 	// SetWindow says which pieces of a streamed blob (StreamOnly) the driver keeps in memory:
@@ -94,8 +96,9 @@ type (
 		Now, Later, Passed Bitmap
 	}
 
-	// PassOn ends a reader with Reading.MayPassOn. Its next piece cannot be kept, and only the origin has
-	// it. Whole pieces would cost the origin more than the range does.
+	// PassOn hands a reader with Reading.MayPassOn back to the driver, which reads its range from
+	// the origin. The core does so if the reader's next piece cannot be stored and only the origin
+	// has it. Whole pieces would then cost the origin more than the range does.
 	PassOn struct {
 		Digest digest.Digest
 		Reader uint64
@@ -111,7 +114,7 @@ type (
 		// Passable: this node can pass the first blocks of the piece on while the others arrive. That
 		// is not worth it if pieces take a few milliseconds.
 		Passable bool
-		// Follows: the piece was still arriving at the peer.
+		// Follows says that the piece was still arriving at the peer when it was requested.
 		Follows bool
 		// Line is the connection to the peer on which to send the request, from 1 to MaxLines. It is
 		// sent at once, and answered after those before it. With 0 the request needs a connection
@@ -146,8 +149,9 @@ type (
 		Count  uint32
 		Bytes  int64 // unknown size: read this many bytes; 0: no limit
 		Offset int64 // with Bytes: where they begin. The fetch fails unless a piece begins there
-		// Passable: the first piece is to be passed on while it arrives (OriginStarted). Each further one
-		// is if the piece before it took PassTime.
+		// Passable says that the first piece is to be passed on while it arrives (OriginStarted).
+		// Each further piece is passed on in this way if the piece before it took at least
+		// PassTime.
 		Passable bool
 		// ForRanges says that the session fetches only ranges, so no digest check will follow.
 		ForRanges bool

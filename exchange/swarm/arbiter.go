@@ -48,7 +48,8 @@ func (ds *discovery) chooseOriginArbiters() []*member {
 // forgetArbiters makes arbiters compute its answers anew.
 func (ds *discovery) forgetArbiters() { ds.arbiterSets = [2]arbiterSet{{ignored: -1}, {ignored: -1}} }
 
-// firstRanked is firstOf among the members that can be reached or, if there are none, among all.
+// firstRanked returns the n members that rank highest for the blob, among those that satisfy ok. It
+// takes unreachable members only if no reachable one qualifies.
 func (ds *discovery) firstRanked(n int, ok func(*member) bool) []*member {
 	if set := ds.firstOf(n, ds.b.key, func(m *member) bool { return !m.Unreachable && ok(m) }); len(set) > 0 {
 		return set

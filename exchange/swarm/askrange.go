@@ -10,8 +10,8 @@ import (
 // it does not matter how a client cuts a download into ranges: each piece leaves the origin once, also
 // if the hosts have no room for it or cannot reach the origin.
 
-// maxPeerRanges is how many ranges of one blob a seed reads for peers at a time. A peer asks again for
-// a range that found no place.
+// maxPeerRanges is how many ranges of one blob a seed reads for peers at a time. The seed ignores
+// further ranges, and their peers ask again.
 const maxPeerRanges = 256
 
 // rangeAsks is what a session for ranges has asked a seed for.
@@ -20,7 +20,7 @@ type rangeAsks struct {
 	to      PeerID
 	pieces  Bitmap // asked for since sinceAt
 	sinceAt Time
-	waitsAt Time // since when readers have waited for the seed without a piece; 0: they do not
+	waitsAt Time // since when readers have waited for the seed's next piece; 0: they do not wait
 	whole   bool // the seed is asked for the whole blob instead: see noteRefusal
 }
 
@@ -87,8 +87,9 @@ func (ra *rangeAsks) send() {
 	}
 }
 
-// noteRefusal reports whether the seed that has just refused is asked again at once, for the whole blob.
-// Old seeds read no ranges, and no seed reads them from a mirror that this host lacks.
+// noteRefusal handles a seed's refusal of a range. It reports whether this node asks the seed again
+// at once, for the whole blob. That may succeed, because old seeds read no ranges, and no seed
+// reads ranges from a mirror that this host lacks.
 func (ra *rangeAsks) noteRefusal(why OriginErrorKind) bool {
 	isRest := func(r reader) bool { return r.kind == restOfBlob }
 	if ra.whole || why != OriginRefused || !slices.ContainsFunc(ra.b.readers, isRest) {

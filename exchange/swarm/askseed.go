@@ -8,9 +8,10 @@ const (
 	// maxSessionsFor is far above the number of layers of an image, and keeps a peer from filling a
 	// seed's disk with parts of blobs.
 	maxSessionsFor = 256
-	// maxUnproven is how many of them may be without the origin's confirmation that they exist, and
-	// maxUnprovenOfImage how many of one repository. Blobs that the origin does not have count for
-	// refusalMemory longer, so that a peer cannot make a seed flood the registry.
+	// maxUnproven is how many of those blobs may be unproven: the origin has not yet confirmed that
+	// they exist. maxUnprovenOfImage is the same limit for one repository. A blob that the origin
+	// does not have goes on counting for refusalMemory, so that a peer cannot make a seed flood the
+	// registry.
 	maxUnproven, maxUnprovenOfImage = 128, 16
 )
 
@@ -20,10 +21,10 @@ type miss struct {
 	at     Time
 }
 
-// asks are the requests of peers that this node, as a seed, bring a blob into the mesh.
+// asks handles the requests in which peers ask this seed to bring a blob into the mesh.
 type asks struct {
 	part
-	waiting []ask // from other zones, until the seeds know how far the origin is
+	waiting []ask // requests from other zones, which wait until the seeds know how far the origin is
 }
 
 type ask struct {
@@ -32,8 +33,8 @@ type ask struct {
 	insists bool
 }
 
-// handle answers a request. The seed fetches the blob or refuses. It fetches for another zone only if
-// it is to read the origin for that (see distance.go).
+// handle answers a request: the seed fetches the blob or refuses. It fetches for another zone only
+// if it is among the seeds that are nearest to the origin (see distance.go).
 func (as *asks) handle(a ask) {
 	b := as.b
 	from := a.from.ID

@@ -22,8 +22,8 @@ type batch struct {
 	since  Time
 }
 
-// batchSize returns of how many pieces the neighbours hear at a time. Batches shrink towards both
-// ends of a blob, where clients wait for each hop.
+// batchSize returns how many pieces are announced to the neighbours at a time. Batches shrink
+// towards both ends of a blob, where clients wait for each hop.
 func (ns *neighbourhood) batchSize() int {
 	b := ns.b
 	if !ns.isOneSmallZone() {
@@ -36,13 +36,14 @@ func (ns *neighbourhood) batchSize() int {
 		return 1 // hosts behind NAT form no ring
 	}
 	if b.origin.readsUnleased {
-		return 1 // only the news keep others from reading the same pieces
+		return 1 // without a lease, only announcements keep others from reading the same pieces
 	}
 	return min(maxBatch, b.missing/2, b.have.Count())
 }
 
-// passesWhole reports whether pieces go round the ring whole, although they take long to arrive here.
-// They then do so because the origin is slow or processors are busy, and blocks would only add work.
+// passesWhole reports whether pieces go round the ring whole, although they take long to arrive
+// here. In a ring they take long because the origin is slow or processors are busy, so passing on
+// single blocks would only add work.
 func (ns *neighbourhood) passesWhole() bool {
 	slowest := max(ns.fullPieceTime, ns.b.origin.speed().pieceTime)
 	return slowest < stillTime && ns.batchSize() >= maxBatch/4

@@ -39,8 +39,8 @@ type cells struct {
 // isScout reports whether this node goes to the arbiters itself.
 func (c *cells) isScout() bool { return c.role == scout || c.role == lateScout }
 
-// enter begins a session. In a large zone this node joins at its introducers. It does so even if it has to
-// be a scout, because the scouts alone may be too few to serve it.
+// enter begins a session. In a large zone this node sends Join to its introducers. It does so even
+// if it has to be a scout, because the other scouts alone may be too few to serve it.
 func (c *cells) enter() {
 	c.role = scout
 	c.awaited = nil
@@ -89,9 +89,10 @@ func (c *cells) count() int {
 	return (c.members.inZone[c.cfg.Zone] + c.cfg.Cell - 1) / c.cfg.Cell
 }
 
-// introducer returns the introducer of our cell in one cut, nil if it has none. All blobs of a
-// repository have the same one, so that an image costs no more connections than a layer. No host has two
-// such jobs: each may be an introducer in one cut only, and arbiters are left out.
+// introducer returns the introducer of our cell in one cut, or nil if the cell has none. All blobs
+// of a repository have the same introducer, so that an image costs no more connections than a
+// layer. No host has two such jobs: a host may be an introducer in one cut only, and arbiters are
+// left out.
 func (c *cells) introducer(cut uint64) *member {
 	count := uint64(c.count())
 	cellOf := func(m *member) uint64 { return mix(m.key+cut) % count }
@@ -139,8 +140,8 @@ func (c *cells) handleMembers(from PeerID, refs []MemberRef) bool {
 	return true
 }
 
-// mayRelyOn reports whether a host that came earlier would read the origin for us. One that cannot be
-// reached leaves that to others.
+// mayRelyOn reports whether a host that came earlier would read the origin for us. A host that
+// cannot be reached would not: it leaves the origin to others.
 func (c *cells) mayRelyOn(id PeerID) bool {
 	m := c.member(id)
 	return m != nil && m != c.me && !m.Unreachable
@@ -170,7 +171,8 @@ func (c *cells) check() {
 // that ranks before it, so that the dependents do not all go to the arbiters at once.
 const dependentPatience = 1500 * time.Millisecond
 
-// waitsInVain reports whether nobody seems to bring the blob. A seed of our zone needs no scouts to bring it.
+// waitsInVain reports whether nobody seems to bring the blob. It returns false while a seed of our
+// zone may fetch the blob, because a seed needs no scouts.
 func (c *cells) waitsInVain() bool {
 	b := c.b
 	if b.origin.takesOver() {

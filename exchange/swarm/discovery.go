@@ -10,7 +10,7 @@ type discovery struct {
 	part
 	beganAt     Time          // when the search began
 	inZone      bool          // other zones are left out: see keepinzone.go
-	askedDriver bool          // for providers, in this session
+	askedDriver bool          // the driver was asked for providers, in this session
 	insisted    bool          // seeds were asked again, in this session
 	hurried     bool          // the driver was asked for an urgent search, in this session
 	searching   bool          // FindProviders is under way
@@ -18,10 +18,10 @@ type discovery struct {
 	seedAskedAt Time          // when the last AskSeed was sent
 	ignored     []PeerID      // did not answer in time: not used as arbiters or seeds of this blob
 	refused     []PeerID      // seeds that cannot fetch it
-	retryAt     Time          // when they may be asked again, if the origin fails us too
+	retryAt     Time          // when those seeds may be asked again, if the origin fails us too
 	wrongReads  int           // refusals of seeds that had read wrong bytes
-	passed      []PeerID      // those of them that only left it to other seeds
-	left        []PeerID      // said that they do not want it
+	passed      []PeerID      // seeds in refused that only left the blob to other seeds
+	left        []PeerID      // peers that said that they do not want the blob
 	arbiterSets [2]arbiterSet // by Scope
 }
 
@@ -186,8 +186,9 @@ func (ds *discovery) forgetRefusals() {
 	ds.passed = nil
 }
 
-// returnToSeeds asks the seeds again that have refused the blob or sent wrong bytes, if this node cannot
-// read the origin itself. A firewall may let only seeds reach it.
+// returnToSeeds is for a node that cannot read the origin itself, as when a firewall lets only
+// seeds reach it. The node then turns again to the seeds that have refused the blob or sent wrong
+// bytes.
 func (ds *discovery) returnToSeeds() {
 	b := ds.b
 	originFails := b.origin.tries != 0 || b.origin.dead
@@ -208,7 +209,8 @@ func (ds *discovery) returnToSeeds() {
 	}
 }
 
-// maxWrongReads is how often a session has seeds read a blob again that they have got wrong.
+// maxWrongReads is how often a session asks seeds to read a blob again after they have read wrong
+// bytes.
 const maxWrongReads = 1
 
 // allowAnotherRead is called for each new try of a client. Without meshd that try would reach the origin,
@@ -306,7 +308,8 @@ func (ds *discovery) recallSeed(id PeerID) {
 	}
 }
 
-// insist asks the seeds again that have left the blob to others, if none of those is left.
+// insist is for seeds that have left the blob to better placed ones. If no willing seed remains, it
+// asks them again.
 func (ds *discovery) insist() {
 	if len(ds.passed) == 0 || len(ds.willingSeeds()) > 0 {
 		return

@@ -6,16 +6,17 @@ import (
 )
 
 // If the nodes that could read a blob are in several zones, those that are clearly nearest to the
-// registry do: the bytes pass them anyway. If it is equally far from all, those of zones that want the
-// blob do. So such a node measures its round trip to a registry when it first needs a blob from there
-// (ProbeOrigin), and tells the others (OriginDistance). A zone that has not told counts as far.
+// registry read it, because the bytes pass their zone anyway. If the registry is equally far from
+// all, the nodes in zones that want the blob read it. So such a node measures its round trip to a
+// registry when it first needs a blob from there (ProbeOrigin), and tells the others
+// (OriginDistance). A zone that has not told its distance counts as far.
 
 // distances is how far one registry is from the zones.
 type distances struct {
 	own       time.Duration // 0: unknown
 	askedAt   Time          // when the last measurement began; 0: never
-	settledAt Time          // until then the first measurement may take, and those of other seeds
-	measured  bool          // the first has ended, with or without success
+	settledAt Time          // how long we wait for our first measurement, and for those of other seeds
+	measured  bool          // the first measurement has ended, with or without success
 	others    []zoneDistance
 }
 
@@ -65,9 +66,10 @@ func (b *blob) measureDistance(ref OriginRef, readers []*member) {
 	}
 }
 
-// handleDistance notes the outcome of a measurement and tells it to the others that could read. A
-// seed that is as near began its own a little earlier or later, so the first one waits as long again
-// for what the others tell, and longer if hosts are busy.
+// handleDistance notes the outcome of a measurement, and tells it to the other nodes that could
+// read. Another seed that is equally near began its measurement a little earlier or later. So after
+// its first measurement this node waits as long again for the results of the others, and longer if
+// hosts are busy.
 func (b *blob) handleDistance(e OriginProbed) {
 	ds := b.distancesTo(e.Origin)
 	if !ds.measured {
@@ -90,7 +92,7 @@ func (b *blob) handleDistance(e OriginProbed) {
 	}
 }
 
-// learnDistance notes what a node tells, and answers with the distance of this one.
+// learnDistance notes the distance that another node reports, and answers with our own.
 func (e *env) learnDistance(from *member, msg OriginDistance) {
 	if !e.isFar(from) || msg.RTT <= 0 {
 		return
@@ -115,8 +117,9 @@ func (e *env) distanceOf(m *member, ref OriginRef) time.Duration {
 	return 0
 }
 
-// nearest returns those of some nodes than which none is clearly nearer to a registry: by half the
-// round trip between this node and them.
+// nearest returns the nodes that are nearest to a registry. It drops a node whose distance is
+// unknown, or is clearly greater than the least one: by half the round trip between this node and
+// them. If no distance is known, it returns all nodes.
 func (e *env) nearest(nodes []*member, ref OriginRef) []*member {
 	var best *member
 	var least time.Duration

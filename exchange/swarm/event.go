@@ -9,7 +9,7 @@ import (
 // Event is something that happened. The driver hands it to Step. Events are named in the past
 // tense.
 type Event interface {
-	blob() digest.Digest // that it is about; empty if it is about the mesh or an upload
+	blob() digest.Digest // the blob that the event is about; empty if it is about the mesh or an upload
 }
 
 // Class says how urgently this node wants a blob.
@@ -116,8 +116,9 @@ type (
 		// Sparse means that only the pieces that local readers need are fetched. It requires Size.
 		// If Wanted comes again without Sparse, the session fetches the whole blob.
 		Sparse bool
-		// Rest, with Sparse, has all other pieces fetched as one more range. Unlike a session for the whole
-		// blob, that keeps the leftovers of earlier ranges. It does not apply with Oversized.
+		// Rest, together with Sparse, makes the session fetch all other pieces as one more range.
+		// Unlike a session for the whole blob, such a session keeps the leftovers of earlier
+		// ranges. Rest does not apply with Oversized.
 		Rest bool
 		// Oversized, with Sparse, says that the store has no room for the whole blob. Most says that clients
 		// have asked for over half of it.

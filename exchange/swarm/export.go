@@ -6,8 +6,8 @@ package swarm
 // path is.
 const maxFarUploads = 64
 
-// noteRoundTrips updates the paths of all waiting exports. That has to come before one is chosen, or the
-// requests of a zone would be judged by different round trips.
+// noteRoundTrips updates the round trips on the paths of all waiting exports. It must run before an
+// export is chosen. Otherwise the requests of one zone would be judged by different round trips.
 func (u *uploads) noteRoundTrips() {
 	for _, q := range u.queue {
 		if q.far {

@@ -7,9 +7,10 @@ import (
 )
 
 // Runtimes unpack the layers of an image in order, each when it is complete. So the lowest layer is
-// fetched first, and is unpacked while the others download. Those get the places that it cannot use,
-// and a turn now and then (turns.go). The driver puts the origin's responses in the same order
-// (FetchOrigin.MayWait). A layer does not wait if some client needs no lower one (urgency.go).
+// fetched first, and is unpacked while the others download. The higher layers get the places at
+// peers that the lowest cannot use, and a turn now and then (turns.go). The driver puts the
+// origin's responses in the same order (FetchOrigin.MayWait). A layer does not wait if some client
+// needs no lower one (urgency.go).
 
 // Layer is the position of a blob in a container image. The zero value is for all other blobs, such
 // as the shards of a model, which have no order.
@@ -18,8 +19,8 @@ type Layer struct {
 	Number uint16 // 1 is the lowest
 }
 
-// MaxLayerWait is how long a layer waits for lower ones before it gets a piece. Neither clients nor
-// other nodes take that for a stall.
+// MaxLayerWait is how long a layer waits for lower ones before it gets a piece. It is so short that
+// neither clients nor other nodes take the wait for a stall.
 const MaxLayerWait = time.Second
 
 // learnLayer gives a position to a session that began without one, as a preheat does. It is too late
@@ -41,7 +42,8 @@ func (l Layer) isBelow(other Layer) bool {
 }
 
 // IsSmall reports whether all pieces of a blob can be requested from one peer at once. Such a layer
-// does not wait for lower ones: clients request only a few at a time, so it would block the next.
+// does not wait for lower ones. Clients request only a few layers at a time, so a waiting small
+// layer would keep them from requesting the next.
 func (l Layout) IsSmall() bool { return l.Pieces() <= maxPlaces }
 
 // mayWait reports whether the blob may be held back for bytes that are needed sooner. A client that
@@ -60,8 +62,8 @@ func (b *blob) hasWaited() bool {
 	return b.awaited.waitsOver(MaxLayerWait) || b.now.Sub(b.progressAt) > MaxLayerWait
 }
 
-// mayGoFirst reports whether higher layers leave their peers to this one. While its end is still at the
-// origin, that would not complete it sooner.
+// mayGoFirst reports whether higher layers leave their peers to this one. They do not while some of
+// its pieces are only at the origin, because the layer would not be complete any sooner.
 func (b *blob) mayGoFirst() bool { return b.state.fetches() && !b.lacks(atOriginOnly) }
 
 // takesShareOf reports whether the blob gets the requests that a higher layer could have had.

@@ -12,8 +12,8 @@ import "slices"
 // all pieces. A node that has no room for the whole blob can never do that. So once its clients have
 // asked for most of such a blob, it takes leftovers only from seeds.
 
-// hasLeftovers reports whether our pieces are leftovers. All pieces together are not: they have
-// been verified, or soon will be.
+// hasLeftovers reports whether our pieces are leftovers. A complete set of pieces does not count as
+// leftovers, because it has been verified or soon will be.
 func (b *blob) hasLeftovers() bool {
 	if b.state == partial {
 		return b.missing > 0
@@ -21,8 +21,9 @@ func (b *blob) hasLeftovers() bool {
 	return b.state.wanted() && b.kind.onlyRanges()
 }
 
-// passesOver reports whether this node ignores the pieces of a neighbour for as long as there is another
-// source: they are leftovers, or from before a repair. Nor does it wait for that neighbour to fetch the blob.
+// passesOver reports whether this node ignores the pieces of a neighbour for as long as there is
+// another source. It does so if they are leftovers, or date from before a repair. This node then
+// does not wait for that neighbour to fetch the blob either.
 func (tr *trust) passesOver(n *neighbour) bool {
 	if tr.mayHaveWrongPiece(n) {
 		return true

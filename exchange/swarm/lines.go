@@ -3,16 +3,17 @@ package swarm
 import "slices"
 
 // A far peer may have to send a hundred pieces in one round trip. The requests for them share a few
-// connections (RequestPiece.Line), on which the peer answers them in order. One connection would not
-// do: Linux sends at most 4 MiB in a round trip, and several start sooner. Their rates differ tenfold
-// if TCP has left slow start early on some, so each gets requests in proportion to its own.
+// connections, called lines (RequestPiece.Line), on which the peer answers them in order. One line
+// would not do: Linux sends at most 4 MiB in a round trip, and several lines reach full speed
+// sooner. The rates of lines differ tenfold if TCP has left slow start early on some, so each line
+// gets requests in proportion to its rate.
 
 const (
 	// MaxLines is how many connections carry the requests to one peer of another zone.
 	MaxLines = 8
 	// MaxQueued is how many requests may be under way on one of them.
 	MaxQueued = 16
-	// coldQueued is how many while its rate is not known.
+	// coldQueued is how many requests may be under way on a line whose rate is not known.
 	coldQueued = 4
 	// tripCost compares cold lines with warm ones: one round trip counts as this many queued pieces.
 	tripCost = 6
@@ -35,10 +36,10 @@ func (l *line) isUnused() bool { return l.requests == 0 && l.movedAt == 0 }
 // lines is the connections to one peer; nil until it is asked for a piece.
 type lines []line
 
-// choose returns the line that brings n bytes soonest, and for how many pieces of the fastest line
-// they would wait there. A cold line needs round trips to gain speed, and more if it is not connected
-// yet. In a small mesh the driver connects the first line ahead of time, and all lines to a seed
-// (allOpen). choose returns -1 if all lines are full.
+// choose returns the line that brings n bytes soonest, and how long the request would wait there.
+// The wait is counted in pieces of the fastest line. A cold line needs round trips to gain speed,
+// and more of them if it is not connected yet. In a small mesh the driver connects the first line
+// ahead of time, and all lines to a seed (allOpen). choose returns -1 if all lines are full.
 func (ls lines) choose(now Time, n int64, allOpen bool) (best, wait int) {
 	cold := int(coldTrips * tripCost * min(n, MinPieceSize) / MinPieceSize)
 	if ls == nil {
@@ -104,12 +105,14 @@ func (im *imports) inPiecesOfZone(n *neighbour, wait int) int {
 	return scaleWait(wait, best/own)
 }
 
-// scaleWait returns for how many pieces a request waits if all takes some times as long.
+// scaleWait converts a wait behind some pieces on a line that is some times slower into a wait in
+// pieces of the faster line.
 func scaleWait(pieces int, times float64) int { return int(min(float64(pieces+1)*times, 1<<20)) - 1 }
 
-// warmLinesSuffice reports whether a piece can come on a warm line, and so little is missing that a new
-// line would still be starting when all else is here. They do not suffice if pieces wait there for longer
-// than a new line needs to start.
+// warmLinesSuffice reports whether a piece is to come on a warm line only. That is so if a warm
+// line can bring it, and so little is missing that a new line would still be starting when all else
+// is here. Warm lines do not suffice if pieces wait on them for longer than a new line needs to
+// start.
 func (im *imports) warmLinesSuffice(p PieceIndex) bool {
 	if _, n := im.b.layout.Span(p); n <= smallPiece {
 		return false

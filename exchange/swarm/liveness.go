@@ -20,10 +20,10 @@ type liveness struct {
 // question is a request for a sign of life that has no answer yet.
 type question struct {
 	to     *member
-	waited time.Duration // while this process ran
+	waited time.Duration // counts only the time for which this process ran
 	urgent bool          // clients cannot spare a long wait
-	silent bool          // to is no member now
-	blobs  []*blob       // for which it was a neighbour until then
+	silent bool          // the peer has been removed from the members
+	blobs  []*blob       // the blobs for which it was a neighbour until then
 }
 
 const (
@@ -197,8 +197,9 @@ func (l *liveness) deadline() Time {
 	return never
 }
 
-// tick removes the members that have left their question unanswered for too long. A call that comes
-// late counts no more than two ticks: this host was busy, and the answer may be waiting for it.
+// tick removes the members that have left their question unanswered for too long. A late call adds
+// no more than two ticks to the wait, because this host was busy and may not have seen the answer
+// yet.
 func (l *liveness) tick() {
 	passed := min(l.now.Sub(l.countedAt), 2*tickInterval)
 	l.countedAt = l.now

@@ -18,7 +18,7 @@ type originSpeed struct {
 	told        float64 // the rate that the neighbours were told last
 	toldAt      Time
 	pieceTime   time.Duration // between the last two pieces of a fetch; 0 while unknown
-	inflow      speed         // of its blobs, from peers and as first copies
+	inflow      speed         // how fast its blobs come in, from peers and as first copies
 	path        path
 	connections connections
 	distances   distances
@@ -31,11 +31,12 @@ const (
 	maxSpeed = 100e9
 	// maxOrigins is how many registries originSpeeds knows. The oldest one is forgotten.
 	maxOrigins = 32
-	// A reading of firstSpan, or of measuredBytes, shows how fast an origin sends at least: a new
-	// connection is slow. Only one of fullSpan shows that it sends no faster.
+	// A measurement over firstSpan, or over measuredBytes, gives only a lower bound for the
+	// origin's speed, because a new connection is slow. Only a measurement over fullSpan shows that
+	// the origin sends no faster.
 	firstSpan, fullSpan = 300 * time.Millisecond, 2 * time.Second
 	measuredBytes       = 1 << 20
-	// rateMemory is how long it counts what a node said about how fast it reads.
+	// rateMemory is how long a node's report of its reading speed stays valid.
 	rateMemory = 3 * time.Second
 )
 
@@ -109,8 +110,9 @@ func (o *originReads) measureSpeed(n int64, complete bool) {
 	}
 }
 
-// endSpeed is called when a fetch has ended. After the last one it tells the neighbours the rate of
-// a short reading, and that this node has stopped.
+// endSpeed is called when a fetch has ended. After the last fetch it tells the neighbours that this
+// node has stopped reading. Before that it tells them the rate, if the reading was too short to
+// have told it or was faster than usual.
 func (o *originReads) endSpeed() {
 	s := o.speed()
 	if !s.own.running || o.countFetches() > 0 {

@@ -53,8 +53,9 @@ func (ps *passing) end(p PieceIndex) {
 	ps.read = slices.DeleteFunc(ps.read, is)
 }
 
-// maxFollowers is how many neighbours are told that a piece is arriving: most of the others would only be
-// refused. A crowd on slow links is told at once, so that no uplink idles.
+// maxFollowers is how many neighbours are told that a piece is arriving, and so may become its
+// followers. Most further neighbours would only be refused. In a crowd on slow links all neighbours
+// are told, so that no uplink idles.
 const maxFollowers = 10
 
 // peerLost notes that a piece does not come any more from one of the peers that were asked for it.

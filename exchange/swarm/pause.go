@@ -85,8 +85,9 @@ func (p *originPause) handle(from *member, msg OriginPauses) {
 	}
 }
 
-// triesWithoutRace reports whether this is the host that tries for itself where no race is possible.
-// It does so as a last resort. The node that waits for the origin cannot be that host.
+// triesWithoutRace reports whether this node is the one host of its zone that tries the origin
+// itself during a pause, although it cannot race. It then reads as a last resort. The node that
+// already waits for the origin (waiting) cannot be that host.
 func (p *originPause) triesWithoutRace(waiting PeerID) bool {
 	b := p.b
 	tries := !b.origin.canRace()

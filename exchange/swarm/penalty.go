@@ -38,8 +38,9 @@ func penaltyPoints(why Failure) float64 {
 }
 
 // isNewFault reports whether a failed request counts against its peer. One stall or cut ends all
-// the requests that are under way, so it counts once. But each request counts if the peer has never
-// sent a piece: a firewall may close its port. None counts if the peer itself waits for the piece.
+// requests that are under way, so only the first of them counts. But each request counts if the
+// peer has never sent a piece, because a firewall may block its port. A timeout or cut does not
+// count if the peer itself waits for the piece.
 func (r request) isNewFault(why Failure) bool {
 	if why != FailedTimeout && why != FailedReset {
 		return true

@@ -25,7 +25,8 @@ func (o *originReads) canRace() bool {
 	return canReadRanges && o.mayRead() && !o.isSplitting()
 }
 
-// raceOrder is what a race reads: first what nobody has, and last what a peer is sending.
+// raceOrder lists the kinds of pieces in the order in which a race reads them: first those that
+// nobody has, and last those that a peer is sending.
 var raceOrder = []func(*blob, PieceIndex) bool{
 	(*blob).needsOrigin,
 	func(b *blob, p PieceIndex) bool { return !b.underWay(p) && !b.avail.near.Has(p) },
@@ -36,9 +37,10 @@ var raceOrder = []func(*blob, PieceIndex) bool{
 // isUnread reports whether this node has not requested a piece from the origin.
 func (b *blob) isUnread(p PieceIndex) bool { return b.pieces[p].fetch == 0 }
 
-// request reads one run of about so many bytes from the origin. The fetch is nil if there is none.
-// Other readers work from the start of a blob, so the run is taken from its end, unless a client has
-// waited long. A step takes a short piece, which shows no rate, only for such a client.
+// request reads one run of about so many bytes from the origin. It returns a nil fetch if there is
+// nothing to read. Other readers work from the start of a blob, so the run is taken from the end,
+// unless a client has waited long. A short piece shows no rate, so a step of a race takes one only
+// for such a client.
 func (r *race) request(bytes int64, why Reason) (*blob, *fetch) {
 	awaited, f := r.requestAwaited(bytes, why, (*blob).needsOrigin)
 	if f != nil {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// The hosts of a zone take turns to race, and pay for lost races from one budget. They keep the
-// account with the blobs, so that hosts that pull later learn of it. After a lost race the zone waits
-// as long again as the pull has lasted. Once a race is won, the other slow hosts run their own, in waves
-// that double in size. A lost race ends that.
+// The hosts of a zone take turns to race, and pay for lost races from one budget. They record the
+// spent bytes with each blob, so that hosts that pull later learn of them. After a lost race the
+// zone waits as long again as the pull has lasted. Once a race is won, the other slow hosts run
+// their own races, in waves that double in size. A lost race ends the waves.
 
 const (
 	// A pull is slow if it has lasted for racePatience and needs over nearlyDone more. The estimate
@@ -173,8 +173,8 @@ func (b *blob) rankInZone(except PeerID) int {
 }
 
 // originMayWin reports whether our last step would be ahead of the peers as they are now. Before
-// the first step, half the rate at which our zone has read counts: two readers may have to share it.
-// The origin also gets another chance if the peers have slowed down.
+// the first step, it assumes half the rate at which our zone has read, because two readers may have
+// to share that rate. The origin also gets another chance if the peers have slowed down.
 func (r *race) originMayWin() bool {
 	return r.beats(cmp.Or(r.shown, r.origin().near/2), r.usualRate()) || r.peersHaveSlowed()
 }
@@ -283,8 +283,9 @@ func (b *blob) handleRace(from *member, msg Race) {
 	}
 }
 
-// hear holds back our own race, and reports whether the news has changed much. What a winner reads
-// may be enough for all, so this node first watches that for a round.
+// hear handles a neighbour's news of a race, which holds back our own. It reports whether the news
+// has changed much. After a won race this node waits for one round, because what the winner reads
+// may be enough for all.
 func (r *race) hear(from PeerID, news RaceNews) bool {
 	st := &r.start
 	before := st.heldUntil

@@ -69,8 +69,9 @@ func (b *blob) joinRepair() {
 	b.neighbours.greetAgain("")
 }
 
-// endOldRepair is called before a session for the whole blob. Some seconds after the last one, the wrong
-// piece remains only among leftovers, which such a session passes over anyway.
+// endOldRepair ends a repair that an earlier session began. It is called before a session for the
+// whole blob. Some seconds after the earlier session, the wrong piece remains only among leftovers,
+// which the new session passes over anyway.
 func (b *blob) endOldRepair() {
 	b.repairing = b.repairing && b.now.Sub(b.progressAt) < probeTime
 }

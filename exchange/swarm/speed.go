@@ -107,8 +107,8 @@ func (t *transfer) finish(now Time, n int64) int64 {
 }
 
 // remaining estimates how long a transfer still needs for n bytes, counted from the start of its
-// present piece. One that waits in a queue, or for its first report, will probably wait as long
-// again.
+// present piece. A transfer that waits in a queue, or has not reported progress yet, will probably
+// wait as long again as it has so far.
 func (t *transfer) remaining(now Time, n int64) time.Duration {
 	switch {
 	case t.held:

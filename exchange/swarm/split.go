@@ -108,8 +108,9 @@ func (o *originReads) endSplitRequests() {
 	o.stopIf(func(f *fetch) bool { return f.shortened && f.left() <= 0 })
 }
 
-// prolong lets a shortened request bring one more piece, unless a neighbour is getting one of the pieces
-// that were cut off. Only that proves that the origin answers ranges.
+// prolong lets a shortened request bring one more piece, unless a neighbour is getting one of the
+// pieces that were cut off. Until a neighbour gets one, nothing proves that the origin answers
+// ranges.
 func (o *originReads) prolong(f *fetch) {
 	done := int(f.next - f.first)
 	rest := f.unsplit - done

@@ -8,9 +8,9 @@ import (
 // lastResortTurn is the time between two nodes that go to the origin as a last resort.
 const lastResortTurn = 500 * time.Millisecond
 
-// checkProgress ends a session that nobody reads or that cannot go on. After long without
-// progress it lets this node read from the origin without a lease: the node that should have read
-// did not.
+// checkProgress ends a session that nobody reads or that cannot go on. After a long time without
+// progress it lets this node read from the origin without a lease, because the node that should
+// have read the blob has failed to.
 func (b *blob) checkProgress() {
 	if !b.state.incomplete() {
 		return
@@ -40,7 +40,7 @@ func (b *blob) checkProgress() {
 		return
 	}
 	if b.behind {
-		b.progressed() // it may get nothing because this node wants it so
+		b.progressed() // this node holds the blob back itself, so the wait is no stall
 	}
 	if len(b.requests.all) > 0 {
 		return
@@ -79,7 +79,7 @@ func (b *blob) peersHaveNothing() bool {
 // take turns on a thin link.
 func (s *session) shareProgress(b *blob) {
 	if s.stillFor() < stillTime/2 {
-		return // without a look at all blobs
+		return // this spares a scan of all blobs
 	}
 	for _, other := range s.scheduled {
 		if other.bytesAt > s.imageAt && sameImage(other, b) {

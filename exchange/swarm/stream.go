@@ -29,9 +29,9 @@ const streamLinger = 2 * time.Second
 // is at least two pieces.
 func WindowBytes(l Layout) int64 { return max(streamWindow, 2*l.PieceSize) }
 
-// shares reports whether peers can get what this node fetches of the blob. If not, it takes no
-// leases, passes nothing on and is no seed; fetch brings the pieces. Other files need to know no
-// more.
+// shares reports whether peers can get what this node fetches of the blob. If they cannot, the node
+// takes no leases, passes nothing on and does not act as a seed, and stream.fetch brings the
+// pieces. The other files need to know nothing else about streaming.
 func (b *blob) shares() bool { return b.state != streaming }
 
 // shared returns the pieces that peers may get from us.

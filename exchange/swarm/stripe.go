@@ -3,9 +3,9 @@ package swarm
 // A stripe is the run of pieces that one lease lets a node read from the origin. A whole stripe has
 // Config.StripeBytes. Those of a small blob may be split into short ones (split.go).
 //
-// Whole stripes are numbered from 0, and short ones from the number after the last whole one. A number
-// names no pieces while its stripe is not in use: a whole one that is split, or a short one of a whole one
-// that is not.
+// Whole stripes are numbered from 0, and short ones from the number after the last whole one. The number
+// of a stripe that is not in use names no pieces. A whole stripe is in use until it is split, and its
+// short stripes are in use from then on.
 
 const (
 	// fewStripes is how many whole stripes a small blob has at most. Zones can share a larger one as it is.

@@ -57,7 +57,7 @@ func (ns *neighbourhood) distrustBusy() {
 	}
 }
 
-// ignore stops using a peer that does not answer as an arbiter or a seed of the blob.
+// ignore stops using a peer as an arbiter or a seed of the blob, because the peer does not answer.
 func (ds *discovery) ignore(id PeerID) {
 	if !slices.Contains(ds.ignored, id) {
 		ds.b.claims.handOver(id)

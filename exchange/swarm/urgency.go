@@ -51,8 +51,9 @@ func (u *urgency) isNextHere() bool {
 	return u.nextSince != 0 && u.now.Sub(u.nextSince) >= requestSpread
 }
 
-// handleAsk declares the layer urgent for a peer that will send no Urgent: the layer is the lowest of
-// its image, or it knows no position. An Insist has none, but its sender may know it.
+// handleAsk declares the layer urgent for a peer that will send no Urgent, because the layer is the
+// lowest of its image or the peer does not know its position. An Insist does not count: it carries
+// no position, although its sender may know one.
 func (u *urgency) handleAsk(a ask) {
 	if a.Layer.Number <= 1 && !a.insists {
 		u.declare()

@@ -66,12 +66,13 @@ func (tr *trust) convict() {
 }
 
 // handleVerifyFailed handles a blob whose pieces all match their signed hashes but whose digest
-// does not match: an attester lied or the origin is corrupt. All pieces are dropped and fetched
-// again from others. If the same hashes come again, or others lie too, this node reads the whole
-// blob from the origin: if that is wrong too, the origin is corrupt. After the first lie only
-// hashes signed by members are accepted, although a stranger in another zone may have signed
-// honestly. A node that has read everything itself starts again if the wrong bytes may be from a
-// mirror or from an earlier pull.
+// does not match. Either an attester lied or the origin is corrupt. All pieces are dropped and
+// fetched again from other nodes. If the same hashes come again, or the others lie too, this node
+// reads the whole blob from the origin. If that is wrong too, the origin is corrupt.
+//
+// After the first lie only hashes signed by members are accepted, although a stranger in another
+// zone may have signed honestly. A node that has read everything itself starts again only if the
+// wrong bytes may be from a mirror or from an earlier pull.
 func (tr *trust) handleVerifyFailed(e VerifyFailed) {
 	b := tr.b
 	if b.state == verifying {
