@@ -16,7 +16,7 @@ type lease struct {
 	holder     PeerID
 	done       bool
 	until      Time
-	disputedBy PeerID // the last node that distrusts the holder and has released the done unit: see note
+	disputedBy PeerID // the last other node that has released the done unit, to claim it anew (leaseBook.note)
 }
 
 // leaseKey names a unit. It includes the zone for a piece that is to be imported, because each

@@ -93,7 +93,7 @@ func (ms *members) noteWrongBlob(m *member, wantedAt Time) {
 	if ms.now.Sub(m.wrongBlobAt) > time.Hour {
 		m.wrongBlobs = 0
 	}
-	m.wrongBlobs = m.wrongBlobs + 1
+	m.wrongBlobs++
 	m.wrongBlobAt = ms.now
 	switch m.wrongBlobs {
 	case 1:

@@ -202,8 +202,8 @@ func (r *race) affords(n int64) bool {
 	var size, spent int64
 	for _, b := range r.order {
 		if b.origin.ref == r.image && (b.state.fetches() || b.wantedAt >= r.since.Add(-pullGap)) {
-			size = size + max(b.size, 0)
-			spent = spent + b.spent
+			size += max(b.size, 0)
+			spent += b.spent
 		}
 	}
 	var waited time.Duration

@@ -146,8 +146,8 @@ func (st *stream) placeWindows(room int) {
 		for i, end := b.ahead(r); i < end && left > 0 && room > 0; i++ {
 			if st.needed.Has(i) && !target.Has(i) {
 				target.Set(i)
-				left = left - 1
-				room = room - 1
+				left--
+				room--
 			}
 		}
 	}
