@@ -141,7 +141,7 @@ func TestDeadHoldersDoNotHideTheLiving(t *testing.T) {
 }
 
 // Node 1 holds the blobs. Its records are in place again long before its next regular round.
-func TestRecordsOutliveTheirKeepers(t *testing.T) {
+func TestRecordsOutliveTheirServers(t *testing.T) {
 	testkit.Long(t)
 	const size = 20
 	for name, row := range map[string]struct {
@@ -160,7 +160,7 @@ func TestRecordsOutliveTheirKeepers(t *testing.T) {
 				time.Sleep(5 * time.Second)
 			}
 		}},
-		"the keepers of one record leave": {size, func(m *changingMesh) {
+		"the servers of one record leave": {size, func(m *changingMesh) {
 			for i := 2; i < size-1; i++ {
 				if m.keeps(m.nodes[i], 1, 0) {
 					m.remove(i)
@@ -195,7 +195,7 @@ func (m *changingMesh) keeps(n *DHT, holder, blob int) bool {
 // mustHaveCopies checks that most of the nodes that are closest to each record of a holder have it.
 func (m *changingMesh) mustHaveCopies(holder int) {
 	m.t.Helper()
-	living, nodes := new(keeperMap), make(map[peer.ID]*DHT)
+	living, nodes := new(serverMap), make(map[peer.ID]*DHT)
 	for i, h := range m.hosts {
 		if len(h.Network().Peers()) > 0 {
 			living.add(h.ID())
@@ -204,20 +204,20 @@ func (m *changingMesh) mustHaveCopies(holder int) {
 	}
 	for blob := range churnBlobs {
 		copies := 0
-		closest := assign([]record{globalRecord(numbered(blob))}, living.keepers, smallBucket)
+		closest := assign([]record{globalRecord(numbered(blob))}, living.servers, smallBucket)
 		for id := range closest {
 			if m.keeps(nodes[id], holder, blob) {
 				copies++
 			}
 		}
 		if 2*copies < len(closest) {
-			m.t.Errorf("%d of its %d keepers know of blob %d", copies, len(closest), blob)
+			m.t.Errorf("%d of its %d servers know of blob %d", copies, len(closest), blob)
 		}
 	}
 }
 
 // A host that closes connections because it has too many must not be dialed again and again.
-func TestKeepersAreAskedOnlyWithReason(t *testing.T) {
+func TestServersAreAskedOnlyWithReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startChangingMesh(t, 4, 4, inOneZone)
 		provideMany(m.nodes[1], churnBlobs)
@@ -236,11 +236,11 @@ func TestKeepersAreAskedOnlyWithReason(t *testing.T) {
 		step("idle", 0, func() {})
 		step("a connection closes", 1, hangUp)
 		step("it closes again", 0, hangUp)
-		step("the keeper calls", 1, func() { m.connect(2, 1) })
+		step("the server calls", 1, func() { m.connect(2, 1) })
 	})
 }
 
-func TestKeepersNameEachHolderThatIsNotConnected(t *testing.T) {
+func TestServersNameEachHolderThatIsNotConnected(t *testing.T) {
 	s, r := newLeases(Config{}.withDefaults()), globalRecord(numbered(0))
 	for _, id := range []peer.ID{"a", "b", "c", "d", "e"} {
 		s.apply(id, update{kind: change, add: []position{r.at}})

@@ -86,7 +86,7 @@ type DHT struct {
 	own         *ownRecords  // that name this node
 	leases      *leases      // records that this node keeps for providers
 	records     *recordStore // the same for old nodes, which send them one by one
-	doubts      doubts
+	suspects    suspects
 	stopUpdates func() // ends the answers to updates
 
 	requests                       requests
@@ -152,7 +152,7 @@ func (d *DHT) isConnected(id peer.ID) bool {
 // Run places and renews this node's records and adapts the bucket size until ctx is done. It
 // returns nil when its goroutines have ended.
 func (d *DHT) Run(ctx context.Context) error {
-	watch := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { d.doubts.add(c.RemotePeer()) }}
+	watch := &network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) { d.suspects.add(c.RemotePeer()) }}
 	d.host.Network().Notify(watch)
 	defer d.host.Network().StopNotify(watch)
 	var wg sync.WaitGroup

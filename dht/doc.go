@@ -6,15 +6,15 @@
 //
 //	DHT.Provide             provide.go     queues the blob (ownrecords.go)
 //	DHT.announce            provide.go     sends what is queued, and starts a round when one is due
-//	DHT.explore             keepers.go     finds the nodes around the keys
-//	assign                  position.go    chooses the closest of them as keepers of each record
-//	sendChanges, renewAll   place.go       send each keeper one update (update.go)
-//	DHT.repair              repair.go      does so again for keepers that may have restarted
-//	leases.apply            leases.go      at the keeper: stores the records
+//	DHT.explore             servers.go     finds the nodes around the keys
+//	assign                  position.go    chooses the closest of them as servers of each record
+//	sendChanges, renewAll   place.go       send each server one update (update.go)
+//	DHT.repair              repair.go      does so again for servers that may have restarted
+//	leases.apply            leases.go      at the server: stores the records
 //	DHT.Find, lookup        find.go        a third node looks a key up, with kad-dht
-//	datastore.Query         datastore.go   at the keeper: gives kad-dht the providers
+//	datastore.Query         datastore.go   at the server: gives kad-dht the providers
 //
-// In a large mesh, sparseRound (sparse.go), findKeepers (keyspace.go) and check (sample.go) replace the
+// In a large mesh, sparseRound (sparse.go), findServers (keyspace.go) and check (sample.go) replace the
 // steps from explore to repair. Locate (locate.go) finds the addresses of a node.
 //
 // key.go computes keys, table.go owns the kad-dht and its bucket size, members.go has the interface
@@ -35,15 +35,15 @@
 //
 // # The cost follows what changes
 //
-// A record is the first 8 bytes of its key's position. A node sends each keeper its new and
-// withdrawn records, many in one message. All records of a provider at a keeper form one lease,
+// A record is the first 8 bytes of its key's position. A node sends each server its new and
+// withdrawn records, many in one message. All records of a provider at a server form one lease,
 // which each message renews for RecordTTL.
 //
-// A round starts at 0.3 to 0.45 of RecordTTL, and after a failure. In it the node finds its keepers
-// again and sends each the checksum of its share. Only a keeper that has something else gets the
+// A round starts at 0.3 to 0.45 of RecordTTL, and after a failure. In it the node finds its servers
+// again and sends each the checksum of its share. Only a server that has something else gets the
 // whole share.
 //
-// Every holder announces every blob. Keepers limit their answers instead, which would else cost the
+// Every holder announces every blob. Servers limit their answers instead, which would else cost the
 // square of the mesh: to ZoneAnnouncers holders under a zone key, GlobalAnnouncers of each zone
 // under a global key, and all seeds. When a large zone gets a blob, only the highest ranked members
 // announce it at once (Members.ZoneRank). The others wait, about a second for every eight members.
@@ -56,24 +56,24 @@
 //
 // In a small mesh a node learns of these changes from its connections, and sends no messages for them.
 //
-//	a holder stops or dies   keepers name connected holders first
-//	a keeper restarts        its connection closes, and within 30 s it gets the checksum
-//	keepers stay away        a round starts when a record has lost a third of them
-//	keepers join             a round starts when a quarter of the node's neighbours in the key
+//	a holder stops or dies   servers name connected holders first
+//	a server restarts        its connection closes, and within 30 s it gets the checksum
+//	servers stay away        a round starts when a record has lost a third of them
+//	servers join             a round starts when a quarter of the node's neighbours in the key
 //	                         space are new, or the number of members has changed by a quarter
 //
 // # Large meshes
 //
-// With a whole bucket of keepers for each record, a few hundred blobs would connect a node to all
+// With a whole bucket of servers for each record, a few hundred blobs would connect a node to all
 // others. So from 200 known members on, a node cuts the key space into regions of at most ten nodes, and
 // gives all its records in a region to three of them. A search asks the ten or twenty nodes closest to
-// its key, so it meets these three, in every release. A round dials at most six keepers for each blob,
+// its key, so it meets these three, in every release. A round dials at most six servers for each blob,
 // and fewer than half of all nodes.
 //
 // These connections close again (package topology), so they tell nothing of restarts. Instead the node
-// checks two random keepers every 15 s, and more if one of them or a neighbour has failed.
+// checks two random servers every 15 s, and more if one of them or a neighbour has failed.
 // A round starts when an eighth of the sample are gone, have lost records, or have been displaced by
-// newcomers. Keepers do not know which holders are dead, so a search dials the holders that they name.
+// newcomers. Servers do not know which holders are dead, so a search dials the holders that they name.
 // If it finds none soon, it also asks the neighbours in its zone.
 //
 // Holders of a popular blob could leave its announcement to a few others. They do not, because the
@@ -93,7 +93,7 @@
 //
 // Nodes without that protocol search in the same way, so they find leased records. They place their
 // own with Kademlia's ADD_PROVIDER, of which a node keeps 1<<20. If fewer than three of the closest
-// keepers of a record understand updates, three old nodes get it in that way, in every round.
+// servers of a record understand updates, three old nodes get it in that way, in every round.
 //
 // # Bucket size
 //

@@ -59,11 +59,11 @@ const (
 	holdersAtOnce = 16
 	slowDial      = 400 * time.Millisecond
 	holderTimeout = 5 * time.Second
-	maxNamed      = 1024 // holders that a search takes from keepers
+	maxNamed      = 1024 // holders that a search takes from servers
 )
 
 // findLiving calls tell with the providers of a key that are connected or take a connection, until it
-// has found Config.ZoneAnnouncers. The keepers of a large mesh cannot tell which providers are dead.
+// has found Config.ZoneAnnouncers. The servers of a large mesh cannot tell which providers are dead.
 func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.AddrInfo)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -86,7 +86,7 @@ func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.Addr
 		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 		defer cancel()
 		err := d.host.Connect(ctx, p)
-		if err != nil && len(p.Addrs) == 0 && d.cfg.Members.Count() >= d.cfg.Sizes.Large { // old keepers lack keepAddrs
+		if err != nil && len(p.Addrs) == 0 && d.cfg.Members.Count() >= d.cfg.Sizes.Large { // old servers lack keepAddrs
 			p.Addrs = d.Locate(ctx, p.ID, nil)
 			err = d.host.Connect(ctx, p)
 		}
@@ -110,7 +110,7 @@ func (d *DHT) findLiving(ctx context.Context, key cid.Cid, tell func([]peer.Addr
 }
 
 // askNeighbours calls tell with the neighbours in this zone that hold a blob themselves. A small zone of a
-// large mesh has hardly any keepers, so searches are slow, and fail if the zone is cut off. But all its
+// large mesh has hardly any servers, so searches are slow, and fail if the zone is cut off. But all its
 // members are neighbours.
 func (d *DHT) askNeighbours(ctx context.Context, blob digest.Digest, tell func([]peer.AddrInfo)) {
 	ctx, cancel := context.WithTimeout(ctx, holderTimeout)

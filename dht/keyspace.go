@@ -26,7 +26,7 @@ const (
 // keySpace has the nodes of a large mesh that this node has heard of in one round. It is safe for
 // concurrent use.
 type keySpace struct {
-	self   keeper
+	self   server
 	inZone func(peer.ID) bool
 
 	mu     sync.Mutex // guards the fields below
@@ -36,12 +36,12 @@ type keySpace struct {
 
 // contact is a node with its addresses. They are not in the peerstore, because few nodes are dialed.
 type contact struct {
-	keeper
+	server
 	addrs []ma.Multiaddr
 }
 
 func newKeySpace(self peer.ID, inZone func(peer.ID) bool) *keySpace {
-	return &keySpace{self: keeperOf(self), inZone: inZone, failed: make(map[peer.ID]contact)}
+	return &keySpace{self: serverOf(self), inZone: inZone, failed: make(map[peer.ID]contact)}
 }
 
 // search returns the index of the first node at or after a position.
@@ -83,7 +83,7 @@ func (s *keySpace) dropped() []contact {
 // the candidates to keep its records, the best first.
 //
 // Each provider orders the nodes of a region differently, which spreads the load of popular keys. One
-// keeper is in our zone if possible, in case the zone is cut off. If the region has too few nodes, the
+// server is in our zone if possible, in case the zone is cut off. If the region has too few nodes, the
 // closest ones outside it follow.
 func (s *keySpace) around(at position) (region, []contact) {
 	s.mu.Lock()
@@ -97,22 +97,22 @@ func (s *keySpace) around(at position) (region, []contact) {
 		}
 	}
 	// The low halves of positions are independent of the region.
-	keepers := sortedBy(inside, func(c contact) position { return (c.at ^ s.self.at) << 32 })
-	if i := slices.IndexFunc(keepers, func(c contact) bool { return s.inZone(c.id) }); i >= minCopies {
-		keepers[minCopies-1], keepers[i] = keepers[i], keepers[minCopies-1]
+	servers := sortedBy(inside, func(c contact) position { return (c.at ^ s.self.at) << 32 })
+	if i := slices.IndexFunc(servers, func(c contact) bool { return s.inZone(c.id) }); i >= minCopies {
+		servers[minCopies-1], servers[i] = servers[i], servers[minCopies-1]
 	}
-	if len(keepers) < minCopies {
-		keepers = append(keepers, sortedBy(outside, func(c contact) position { return c.at ^ at })...)
+	if len(servers) < minCopies {
+		servers = append(servers, sortedBy(outside, func(c contact) position { return c.at ^ at })...)
 	}
-	return r, keepers[:min(len(keepers), regionSize)]
+	return r, servers[:min(len(servers), regionSize)]
 }
 
 func sortedBy(nodes []contact, key func(contact) position) []contact {
 	return slices.SortedFunc(slices.Values(nodes), func(a, b contact) int { return cmp.Compare(key(a), key(b)) })
 }
 
-// closerThan returns how many known nodes are closer to a position than a keeper is.
-func (s *keySpace) closerThan(k keeper, at position) (n int) {
+// closerThan returns how many known nodes are closer to a position than a server is.
+func (s *keySpace) closerThan(k server, at position) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.nodes {
@@ -123,18 +123,18 @@ func (s *keySpace) closerThan(k keeper, at position) (n int) {
 	return n
 }
 
-// findKeepers returns the region of a record, and keepers for it that have just responded. It asks the
-// keepers that it would choose now for closer nodes, until the choice stays the same. Unlike a search of
+// findServers returns the region of a record, and servers for it that have just responded. It asks the
+// servers that it would choose now for closer nodes, until the choice stays the same. Unlike a search of
 // kad-dht, it dials hardly any node that gets no records.
-func (d *DHT) findKeepers(ctx context.Context, s *keySpace, r record) (region, []contact) {
+func (d *DHT) findServers(ctx context.Context, s *keySpace, r record) (region, []contact) {
 	const maxRequests = 256
 	asked := make(map[peer.ID]bool)
 	isAsked := func(c contact) bool { return asked[c.id] }
 	for atOnce := 1; ; {
 		found, candidates := s.around(r.at)
-		keepers := candidates[:min(len(candidates), minCopies)]
-		if !slices.ContainsFunc(keepers, func(c contact) bool { return !isAsked(c) }) {
-			return found, keepers
+		servers := candidates[:min(len(candidates), minCopies)]
+		if !slices.ContainsFunc(servers, func(c contact) bool { return !isAsked(c) }) {
+			return found, servers
 		}
 		if len(asked) >= maxRequests || ctx.Err() != nil {
 			return found, nil
@@ -168,7 +168,7 @@ func (d *DHT) askForCloser(ctx context.Context, c contact, key []byte) (closer [
 	response, err := k.MessageSender().SendRequest(ctx, c.id, pb.NewMessage(pb.Message_FIND_NODE, key, 0))
 	named := response.GetCloserPeers()
 	for _, p := range pb.PBPeersToPeerInfos(named[:min(len(named), 2*meshsize.Default().LargeBucket)]) {
-		closer = append(closer, contact{keeperOf(p.ID), d.usableAddrs(p.Addrs)})
+		closer = append(closer, contact{serverOf(p.ID), d.usableAddrs(p.Addrs)})
 	}
 	return closer, err
 }

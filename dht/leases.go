@@ -30,7 +30,7 @@ type leases struct {
 
 // lease is the records of one provider.
 type lease struct {
-	keeper  // the provider
+	server  // the provider
 	zone    string
 	seed    bool
 	renewed time.Time
@@ -44,7 +44,7 @@ type lease struct {
 func newLeases(cfg Config) *leases { return &leases{cfg: cfg, byProvider: make(map[peer.ID]*lease)} }
 
 // find returns the list for a position, and where in it the position is or belongs. It chooses the
-// list by low bits, because the high ones are similar for all keys of a keeper.
+// list by low bits, because the high ones are similar for all keys of a server.
 func (l *lease) find(at position) (list *[]position, i int, found bool) {
 	list = &l.lists[at>>1%position(len(l.lists))]
 	i, found = slices.BinarySearch(*list, at)
@@ -80,7 +80,7 @@ func (s *leases) apply(from peer.ID, u update) (differs bool) {
 		s.drop(l)
 	}
 	if l == nil || u.kind == replace {
-		l = &lease{keeper: keeperOf(from)}
+		l = &lease{server: serverOf(from)}
 	}
 	l.zone, l.seed, l.renewed = u.zone, u.seed, time.Now()
 	for _, at := range u.remove {
@@ -137,9 +137,9 @@ func (s *leases) count(without peer.ID) int {
 // providers returns the providers to name for a key: all seeds, and of each zone
 // Config.ZoneAnnouncers others, or Config.GlobalAnnouncers for a global key.
 //
-// Connected providers come first, the closest to the key, so that all keepers name the same ones.
+// Connected providers come first, the closest to the key, so that all servers name the same ones.
 // The others may be dead. They only fill an answer up to Config.ZoneAnnouncers, and are drawn at
-// random, so that the living among them are named by some keeper. If there is still room, a zone
+// random, so that the living among them are named by some server. If there is still room, a zone
 // without a connected provider gets more of them.
 func (s *leases) providers(key []byte, connected func(peer.ID) bool) []peer.ID {
 	at, now := positionOf(key), time.Now()

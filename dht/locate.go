@@ -25,7 +25,7 @@ func (d *DHT) Locate(ctx context.Context, id peer.ID, first []peer.ID) (addrs []
 		}
 		asked = true
 		requests.Go(func() {
-			closer, _ := d.askForCloser(ctx, contact{keeper: keeperOf(other)}, []byte(id))
+			closer, _ := d.askForCloser(ctx, contact{server: serverOf(other)}, []byte(id))
 			for _, c := range closer {
 				if c.id == id && len(c.addrs) > 0 {
 					found(c.addrs)

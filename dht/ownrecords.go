@@ -14,7 +14,7 @@ const (
 	withdrawDelay = 30 * time.Second // the same for blobs that are gone
 )
 
-// ownRecords knows which blobs this node announces, and queues the changes that the keepers have
+// ownRecords knows which blobs this node announces, and queues the changes that the servers have
 // yet to hear of.
 type ownRecords struct {
 	zone string
@@ -148,7 +148,7 @@ func (o *ownRecords) records(whole, partial []digest.Digest) []record {
 	return out
 }
 
-// markPlaced notes that keepers have these records.
+// markPlaced notes that servers have these records.
 func (o *ownRecords) markPlaced(records []record) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

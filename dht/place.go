@@ -14,41 +14,41 @@ import (
 )
 
 const (
-	keepersAtOnce = 8 // that this node talks to
-	// minCopies is how many keepers must have a record. If fewer of them understand updates, old
+	serversAtOnce = 8 // that this node talks to
+	// minCopies is how many servers must have a record. If fewer of them understand updates, old
 	// nodes get the record too.
 	minCopies = 3
 )
 
-var errNoKeeper = errors.New("no node has taken some of the records")
+var errNoServer = errors.New("no node has taken some of the records")
 
-// denseRound is a round in a small mesh. Each record goes to a whole bucket of keepers, and the node
+// denseRound is a round in a small mesh. Each record goes to a whole bucket of servers, and the node
 // stays connected to them.
 type denseRound struct {
 	*DHT
-	keepers *keeperMap
+	servers *serverMap
 }
 
 func (d denseRound) check(ctx context.Context) (needsRound bool) {
-	return d.repair(ctx, d.keepers) || d.hasManyNewcomers(d.keepers)
+	return d.repair(ctx, d.servers) || d.hasManyNewcomers(d.servers)
 }
 
-// renewAll finds the keepers of all records of this node, and renews their shares.
+// renewAll finds the servers of all records of this node, and renews their shares.
 func (d denseRound) renewAll(ctx context.Context) error {
-	m := d.keepers
+	m := d.servers
 	records := d.own.takeAll()
 	if err := d.explore(ctx, m, records); err != nil {
 		return err
 	}
 	_, copies := d.table.current()
-	shares := assign(records, m.keepers, copies)
+	shares := assign(records, m.servers, copies)
 	return d.place(ctx, m, records, func(id peer.ID) error {
 		_, err := d.renew(ctx, id, positions(records, shares[id]))
 		return err
 	})
 }
 
-// renew compares a share with what its keeper has, and sends it if they differ.
+// renew compares a share with what its server has, and sends it if they differ.
 func (d *DHT) renew(ctx context.Context, id peer.ID, share []position) (differs bool, err error) {
 	differs, err = d.send(ctx, id, update{kind: compare, sum: checksum(share)})
 	if err == nil && differs {
@@ -57,16 +57,16 @@ func (d *DHT) renew(ctx context.Context, id peer.ID, share []position) (differs 
 	return differs, err
 }
 
-// sendChanges tells the keepers of the records that are new or gone. A keeper that misses this is
+// sendChanges tells the servers of the records that are new or gone. A server that misses this is
 // corrected by repair.
 func (d denseRound) sendChanges(ctx context.Context) error {
-	m := d.keepers
+	m := d.servers
 	add, remove := d.own.takeChanges()
 	if err := d.explore(ctx, m, add); err != nil {
 		return err
 	}
 	_, copies := d.table.current()
-	added, removed := assign(add, m.keepers, copies), assign(remove, m.keepers, copies)
+	added, removed := assign(add, m.servers, copies), assign(remove, m.servers, copies)
 	return d.place(ctx, m, add, func(id peer.ID) (err error) {
 		if added[id] != nil || removed[id] != nil {
 			_, err = d.send(ctx, id, update{kind: change, add: positions(add, added[id]), remove: positions(remove, removed[id])})
@@ -75,13 +75,13 @@ func (d denseRound) sendChanges(ctx context.Context) error {
 	})
 }
 
-// place calls tell for each keeper, to give it its share of the records. Then it gives those
+// place calls tell for each server, to give it its share of the records. Then it gives those
 // records to old nodes that have too few copies. It fails if a record has none.
-func (d *DHT) place(ctx context.Context, m *keeperMap, records []record, tell func(peer.ID) error) error {
-	errs := forEach(m.keepers, tell)
-	// Only the closest keepers count: a node with small buckets asks no others.
-	copies := d.countCopies(records, assign(records, m.keepers, smallBucket), errs)
-	old := slices.DeleteFunc(slices.Clone(m.keepers), func(k keeper) bool { return !isOldNode(errs[k.id]) })
+func (d *DHT) place(ctx context.Context, m *serverMap, records []record, tell func(peer.ID) error) error {
+	errs := forEach(m.servers, tell)
+	// Only the closest servers count: a node with small buckets asks no others.
+	copies := d.countCopies(records, assign(records, m.servers, smallBucket), errs)
+	old := slices.DeleteFunc(slices.Clone(m.servers), func(k server) bool { return !isOldNode(errs[k.id]) })
 	var rare []record
 	var before []uint8 // their copies
 	for i, r := range records {
@@ -93,7 +93,7 @@ func (d *DHT) place(ctx context.Context, m *keeperMap, records []record, tell fu
 	errs = forEach(old, func(id peer.ID) error { return d.putSingly(ctx, id, rare, shares[id]) })
 	for i, n := range d.countCopies(rare, shares, errs) {
 		if before[i]+n == 0 {
-			return errNoKeeper
+			return errNoServer
 		}
 	}
 	d.placed.Add(int64(len(records)))
@@ -104,15 +104,15 @@ func (d *DHT) place(ctx context.Context, m *keeperMap, records []record, tell fu
 // isOldNode reports whether an update has failed because the node does not know the protocol.
 func isOldNode(err error) bool { return errors.Is(err, multistream.ErrNotSupported[protocol.ID]{}) }
 
-// forEach calls f for each keeper, and returns the errors.
-func forEach(keepers []keeper, f func(peer.ID) error) map[peer.ID]error {
+// forEach calls f for each server, and returns the errors.
+func forEach(servers []server, f func(peer.ID) error) map[peer.ID]error {
 	var (
 		calls errgroup.Group
 		mu    sync.Mutex
 	)
 	errs := make(map[peer.ID]error)
-	calls.SetLimit(keepersAtOnce)
-	for _, k := range keepers {
+	calls.SetLimit(serversAtOnce)
+	for _, k := range servers {
 		calls.Go(func() error {
 			if err := f(k.id); err != nil {
 				mu.Lock()
@@ -126,7 +126,7 @@ func forEach(keepers []keeper, f func(peer.ID) error) map[peer.ID]error {
 	return errs
 }
 
-// countCopies returns for each record how many keepers have taken it. This node's own copy is
+// countCopies returns for each record how many servers have taken it. This node's own copy is
 // enough, because it lasts as long as the node can serve the blob.
 func (d *DHT) countCopies(records []record, shares map[peer.ID][]span, errs map[peer.ID]error) []uint8 {
 	copies := make([]uint8, len(records))

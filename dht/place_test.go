@@ -44,7 +44,7 @@ func mustFind(t *testing.T, from, holder *DHT, n int) {
 	}
 }
 
-// Thousands of blobs take two messages to each node, and their renewal one. A keeper that has lost
+// Thousands of blobs take two messages to each node, and their renewal one. A server that has lost
 // them gets them again, and they expire when their holder falls silent.
 func TestMessagesDoNotGrowWithBlobs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -155,10 +155,10 @@ func TestRoundsComeEarlyOnlyWhenNeeded(t *testing.T) {
 	}
 }
 
-func TestRecordsGoToTheClosestKeepers(t *testing.T) {
+func TestRecordsGoToTheClosestServers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m, salt := new(keeperMap), rapid.Int().Draw(t, "salt")
-		for i := range rapid.IntRange(0, 60).Draw(t, "keepers") {
+		m, salt := new(serverMap), rapid.Int().Draw(t, "salt")
+		for i := range rapid.IntRange(0, 60).Draw(t, "servers") {
 			m.add(peer.ID(fmt.Sprint(salt, i)))
 		}
 		var records []record
@@ -169,15 +169,15 @@ func TestRecordsGoToTheClosestKeepers(t *testing.T) {
 		copies := rapid.IntRange(1, meshsize.Default().LargeBucket).Draw(t, "copies")
 		want := make(map[peer.ID][]position)
 		for _, r := range records {
-			closest := slices.SortedFunc(slices.Values(m.keepers), func(a, b keeper) int { return cmp.Compare(a.at^r.at, b.at^r.at) })
+			closest := slices.SortedFunc(slices.Values(m.servers), func(a, b server) int { return cmp.Compare(a.at^r.at, b.at^r.at) })
 			for _, k := range closest[:min(copies, len(closest))] {
 				want[k.id] = append(want[k.id], r.at)
 			}
 		}
-		shares := assign(records, m.keepers, copies)
-		for _, k := range m.keepers {
+		shares := assign(records, m.servers, copies)
+		for _, k := range m.servers {
 			if got := positions(records, shares[k.id]); !slices.Equal(got, want[k.id]) {
-				t.Fatalf("keeper at %x gets %x, want %x", k.at, got, want[k.id])
+				t.Fatalf("server at %x gets %x, want %x", k.at, got, want[k.id])
 			}
 		}
 	})

@@ -50,43 +50,43 @@ func sortRecords(records []record) {
 	slices.SortFunc(records, func(a, b record) int { return cmp.Compare(a.at, b.at) })
 }
 
-// keeper is a node that stores records.
-type keeper struct {
+// server is a node that stores records.
+type server struct {
 	at position
 	id peer.ID
 }
 
-func keeperOf(id peer.ID) keeper { return keeper{positionOf([]byte(id)), id} }
+func serverOf(id peer.ID) server { return server{positionOf([]byte(id)), id} }
 
 // span is the records from one index of a list up to, but without, another.
 type span struct{ from, to int }
 
-// assign returns for each keeper the records to which it is one of the closest: each record goes to
-// as many keepers as copies says. Both lists are sorted by position.
-func assign(records []record, keepers []keeper, copies int) map[peer.ID][]span {
+// assign returns for each server the records to which it is one of the closest: each record goes to
+// as many servers as copies says. Both lists are sorted by position.
+func assign(records []record, servers []server, copies int) map[peer.ID][]span {
 	out := make(map[peer.ID][]span)
-	// walk gives the records of s to n of the keepers. Above bit, the positions of the keepers are
+	// walk gives the records of s to n of the servers. Above bit, the positions of the servers are
 	// all the same, and so are those of the records.
-	var walk func(s span, keepers []keeper, n int, bit position)
-	walk = func(s span, keepers []keeper, n int, bit position) {
+	var walk func(s span, servers []server, n int, bit position)
+	walk = func(s span, servers []server, n int, bit position) {
 		if s.from == s.to || n <= 0 {
 			return
 		}
-		if len(keepers) <= n || bit == 0 {
-			for _, k := range keepers {
+		if len(servers) <= n || bit == 0 {
+			for _, k := range servers {
 				out[k.id] = append(out[k.id], s)
 			}
 			return
 		}
 		i, _ := slices.BinarySearchFunc(records[s.from:s.to], bit, func(r record, bit position) int { return cmp.Compare(r.at&bit, bit) })
-		j, _ := slices.BinarySearchFunc(keepers, bit, func(k keeper, bit position) int { return cmp.Compare(k.at&bit, bit) })
+		j, _ := slices.BinarySearchFunc(servers, bit, func(k server, bit position) int { return cmp.Compare(k.at&bit, bit) })
 		low, high := span{s.from, s.from + i}, span{s.from + i, s.to}
-		walk(low, keepers[:j], n, bit>>1)
-		walk(low, keepers[j:], n-j, bit>>1)
-		walk(high, keepers[j:], n, bit>>1)
-		walk(high, keepers[:j], n-len(keepers[j:]), bit>>1)
+		walk(low, servers[:j], n, bit>>1)
+		walk(low, servers[j:], n-j, bit>>1)
+		walk(high, servers[j:], n, bit>>1)
+		walk(high, servers[:j], n-len(servers[j:]), bit>>1)
 	}
-	walk(span{0, len(records)}, keepers, copies, 1<<63)
+	walk(span{0, len(records)}, servers, copies, 1<<63)
 	return out
 }
 

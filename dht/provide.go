@@ -18,7 +18,7 @@ func (d *DHT) Provide(blob digest.Digest) {
 		if d.cfg.Seed || before < d.cfg.ZoneAnnouncers {
 			return gatherDelay
 		}
-		// The whole zone may just have got the blob. Its keepers hear from eight nodes a second.
+		// The whole zone may just have got the blob. Its servers hear from eight nodes a second.
 		return 3*gatherDelay + rand.N(time.Duration(of)*time.Second/8+1)
 	})
 }
@@ -26,7 +26,7 @@ func (d *DHT) Provide(blob digest.Digest) {
 // ProvidePart announces in this node's zone that it holds a part of a blob, for RecordTTL from now.
 func (d *DHT) ProvidePart(blob digest.Digest) { d.own.addPart(blob, d.cfg.RecordTTL) }
 
-// Withdraw ends the announcement of a blob. The keepers hear of it within withdrawDelay.
+// Withdraw ends the announcement of a blob. The servers hear of it within withdrawDelay.
 func (d *DHT) Withdraw(blob digest.Digest) { d.own.withdraw(blob) }
 
 const (
@@ -45,7 +45,7 @@ type rounds struct {
 }
 
 // due reports whether it is time for a round. That is early if the mesh has grown or shrunk by a
-// quarter, because then many records belong to other keepers, or if it has become large. A node of a
+// quarter, because then many records belong to other servers, or if it has become large. A node of a
 // large mesh knows too few of the members to tell its size, and relies on round.check.
 func (r *rounds) due(now time.Time, members int) bool {
 	fewer, more := min(members, r.members), max(members, r.members)
@@ -59,7 +59,7 @@ func (r *rounds) begin(now time.Time, members int) {
 	r.next = now.Add(time.Duration((0.3 + 0.15*rand.Float64()) * float64(r.ttl)))
 }
 
-// hurry brings the next round forward, because the keepers have changed.
+// hurry brings the next round forward, because the servers have changed.
 func (r *rounds) hurry() {
 	if at := r.last.Add(settleTime); at.Before(r.next) {
 		r.next = at
@@ -77,23 +77,23 @@ func (r *rounds) failed(now time.Time) {
 // round places this node's records, from one renewal of all of them to the next. Its methods are called
 // one at a time.
 type round interface {
-	// renewAll gives all records to their keepers. It is called first.
+	// renewAll gives all records to their servers. It is called first.
 	renewAll(context.Context) error
-	// sendChanges tells the keepers of the records that are new or gone.
+	// sendChanges tells the servers of the records that are new or gone.
 	sendChanges(context.Context) error
-	// check looks for keepers that have lost records, and reports whether a new round is needed.
+	// check looks for servers that have lost records, and reports whether a new round is needed.
 	check(context.Context) (needsRound bool)
 }
 
 func (d *DHT) newRound(members int) round {
-	d.doubts.reset()
+	d.suspects.reset()
 	if members >= d.cfg.Sizes.Large {
 		return d.newSparseRound()
 	}
-	return denseRound{d, newKeeperMap(d.host.ID(), d.host.Network().Peers())}
+	return denseRound{d, newServerMap(d.host.ID(), d.host.Network().Peers())}
 }
 
-// announce sends the changes of this node's records, renews all of them and repairs keepers, each
+// announce sends the changes of this node's records, renews all of them and repairs servers, each
 // when it is due, until ctx is done. The first change starts the first round.
 func (d *DHT) announce(ctx context.Context) {
 	var current round

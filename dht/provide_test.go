@@ -17,7 +17,7 @@ import (
 
 var crowdSize = flag.Int("nodes", 24, "nodes in the test of a flash crowd, an even number")
 
-// countProviders returns how many providers all keepers of a key name together.
+// countProviders returns how many providers all servers of a key name together.
 func countProviders(t *testing.T, from *DHT, key cid.Cid) int {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -31,7 +31,7 @@ func countProviders(t *testing.T, from *DHT, key cid.Cid) int {
 	return len(seen)
 }
 
-// When all nodes of two zones get a layer in the same second, the keepers name only ZoneAnnouncers
+// When all nodes of two zones get a layer in the same second, the servers name only ZoneAnnouncers
 // of them under a zone's key, and GlobalAnnouncers of each zone under the global key. They always
 // name the seed.
 func TestFlashCrowdGetsShortAnswers(t *testing.T) {
@@ -48,7 +48,7 @@ func TestFlashCrowdGetsShortAnswers(t *testing.T) {
 			n.Provide(d)
 		}
 		time.Sleep(10*time.Second + time.Duration(n)*time.Second/8)
-		// The nodes do not quite agree on the keepers, so some of these name other providers.
+		// The nodes do not quite agree on the servers, so some of these name other providers.
 		if got := countProviders(t, nodes[0], zoneKey("z1", d)); got < enough+1 || got > enough+4 {
 			t.Errorf("%d providers under a zone key, want about %d and the seed", got, enough)
 		}

@@ -9,17 +9,17 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// A check asks smallSample keepers. If there is a sign that nodes restart or leave, it asks largeSample.
+// A check asks smallSample servers. If there is a sign that nodes restart or leave, it asks largeSample.
 const (
 	smallSample = 2
 	largeSample = 16
 )
 
-// check reports whether an eighth of the keepers are of no use any more. Until then, about one record in
-// 500 has lost all its keepers. A round is also needed when a part of the mesh is back.
+// check reports whether an eighth of the servers are of no use any more. Until then, about one record in
+// 500 has lost all its servers. A round is also needed when a part of the mesh is back.
 func (r *sparseRound) check(ctx context.Context) (needsRound bool) {
-	neighbourLost := r.doubts.hasAny(r.neighbours)
-	r.doubts.reset()
+	neighbourLost := r.suspects.hasAny(r.neighbours)
+	r.suspects.reset()
 	r.neighbours = r.cfg.Neighbours()
 	if (neighbourLost || r.lostShare(ctx, smallSample) > 0) && r.lostShare(ctx, largeSample) >= 1.0/8 {
 		return true
@@ -27,34 +27,34 @@ func (r *sparseRound) check(ctx context.Context) (needsRound bool) {
 	return r.manyAreBack(ctx)
 }
 
-// lostShare asks n random keepers, and returns the fraction of them that fail checkKeeper.
+// lostShare asks n random servers, and returns the fraction of them that fail checkServer.
 func (r *sparseRound) lostShare(ctx context.Context, n int) float64 {
 	all := slices.DeleteFunc(slices.Collect(maps.Values(r.shares)), func(s *share) bool { return s.sent == nil })
-	var sample []keeper
+	var sample []server
 	for _, i := range rand.Perm(len(all))[:min(len(all), n)] {
-		sample = append(sample, all[i].keeper)
+		sample = append(sample, all[i].server)
 	}
-	lost := forEach(sample, func(id peer.ID) error { return r.checkKeeper(ctx, r.shares[id]) })
+	lost := forEach(sample, func(id peer.ID) error { return r.checkServer(ctx, r.shares[id]) })
 	return float64(len(lost)) / float64(max(len(sample), 1))
 }
 
-// checkKeeper fails if a keeper is gone, has restarted, or is no longer among the nodes that a search
+// checkServer fails if a server is gone, has restarted, or is no longer among the nodes that a search
 // for its records asks.
-func (r *sparseRound) checkKeeper(ctx context.Context, s *share) error {
+func (r *sparseRound) checkServer(ctx context.Context, s *share) error {
 	closer, err := r.askForCloser(ctx, s.contact, s.example.key(r.cfg.Zone))
 	if err != nil {
 		return err
 	}
 	r.space.add(closer...)
 	differs, err := r.send(ctx, s.id, update{kind: compare, sum: s.sent.sum})
-	if err == nil && (differs || r.space.closerThan(s.keeper, s.example.at) >= regionSize) {
-		return errNoKeeper
+	if err == nil && (differs || r.space.closerThan(s.server, s.example.at) >= regionSize) {
+		return errNoServer
 	}
 	return err
 }
 
 // manyAreBack reports whether many nodes failed in this round, and a random one of them responds again.
-// Searches then end at those nodes, and miss the keepers that have taken their place.
+// Searches then end at those nodes, and miss the servers that have taken their place.
 func (r *sparseRound) manyAreBack(ctx context.Context) bool {
 	dropped := r.space.dropped()
 	if 4*len(dropped) <= len(r.shares) {

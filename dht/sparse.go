@@ -15,7 +15,7 @@ const (
 	regionsPerSecond = 20 // bounds the connections that are open at a time
 )
 
-// sparseRound is a round in a large mesh. Each record gets minCopies keepers, and the node does not
+// sparseRound is a round in a large mesh. Each record gets minCopies servers, and the node does not
 // stay connected to them. It also keeps all its records itself, for the neighbours that ask it (find.go).
 type sparseRound struct {
 	*DHT
@@ -27,12 +27,12 @@ type sparseRound struct {
 	shares map[peer.ID]*share
 }
 
-// share is what a keeper has got in this round.
+// share is what a server has got in this round.
 type share struct {
 	contact
 
 	turn    chan struct{} // is full while an update is sent, and guards the fields below
-	sent    *lease        // what the keeper should have; nil until it has dropped the records of earlier rounds
+	sent    *lease        // what the server should have; nil until it has dropped the records of earlier rounds
 	example record        // one of the records that it has got
 }
 
@@ -66,15 +66,15 @@ func (r *sparseRound) add(ctx context.Context, records []record) error {
 	return nil
 }
 
-// sendFunc sends the records of a region to one of its keepers. The caller has the share's turn.
+// sendFunc sends the records of a region to one of its servers. The caller has the share's turn.
 type sendFunc func(context.Context, *share, []record) error
 
-// eachRegion sends records, which are sorted by position, to the keepers of their regions. It fails if
-// some have reached no keeper.
+// eachRegion sends records, which are sorted by position, to the servers of their regions. It fails if
+// some have reached no server.
 func (r *sparseRound) eachRegion(ctx context.Context, records []record, send sendFunc) error {
 	k, _ := r.table.current()
 	for _, id := range k.RoutingTable().ListPeers() {
-		r.space.add(contact{keeper: keeperOf(id)})
+		r.space.add(contact{server: serverOf(id)})
 	}
 	var sectors errgroup.Group
 	for len(records) > 0 {
@@ -91,10 +91,10 @@ func (r *sparseRound) sendSector(ctx context.Context, records []record, send sen
 			return err
 		}
 		r.looks.Add(1)
-		found, keepers := r.findKeepers(ctx, r.space, records[0])
+		found, servers := r.findServers(ctx, r.space, records[0])
 		inside, rest := found.cut(records)
 		copies := 0
-		for _, c := range keepers {
+		for _, c := range servers {
 			s := r.shareOf(c)
 			s.turn <- struct{}{}
 			if send(ctx, s, inside) == nil {
@@ -103,7 +103,7 @@ func (r *sparseRound) sendSector(ctx context.Context, records []record, send sen
 			<-s.turn
 		}
 		if records = rest; copies == 0 {
-			err = errNoKeeper
+			err = errNoServer
 		}
 	}
 	return err

@@ -60,7 +60,7 @@ func TestLargeMeshKeepsThreeCopies(t *testing.T) {
 	})
 }
 
-func TestLargeMeshReplacesDeadKeepers(t *testing.T) {
+func TestLargeMeshReplacesDeadServers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 24
 		m := startChangingMesh(t, size, size, onlyOneIsLarge)
@@ -81,7 +81,7 @@ func TestLargeMeshReplacesDeadKeepers(t *testing.T) {
 	})
 }
 
-// The keepers of a large mesh have no connections to the holders, so they name dead ones too.
+// The servers of a large mesh have no connections to the holders, so they name dead ones too.
 func TestSearchFindsTheLivingAmongUnconnectedHolders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startChangingMesh(t, 3, 3, func(i int) Config { return Config{Zone: fmt.Sprint("z", i)} })
@@ -100,7 +100,7 @@ func TestSearchFindsTheLivingAmongUnconnectedHolders(t *testing.T) {
 }
 
 // Node 2 neither has records nor anybody in its routing table, as when its zone is cut off.
-func TestNeighbourIsFoundWithoutKeepers(t *testing.T) {
+func TestNeighbourIsFoundWithoutServers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startChangingMesh(t, 3, 0, nil)
 		holder := []peer.ID{m.hosts[1].ID()}
@@ -125,7 +125,7 @@ func TestNeighbourIsFoundWithoutKeepers(t *testing.T) {
 	})
 }
 
-func TestKeeperKnowsTheAddressOfAHolderAsLongAsItsRecord(t *testing.T) {
+func TestServerKnowsTheAddressOfAHolderAsLongAsItsRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startChangingMesh(t, 2, 2, onlyOneIsLarge)
 		provide(t, m.nodes[1], numbered(0))
@@ -158,27 +158,27 @@ func TestLocate(t *testing.T) {
 	})
 }
 
-// Whatever the size of the mesh, the keepers of a key are among the nodes that a search for it asks.
-func TestKeepersAreCloseToTheirKey(t *testing.T) {
+// Whatever the size of the mesh, the servers of a key are among the nodes that a search for it asks.
+func TestServersAreCloseToTheirKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		name, size := rapid.String().Draw(t, "name"), rapid.IntRange(0, 5000).Draw(t, "size")
 		s := newKeySpace("self", func(id peer.ID) bool { return id[len(id)-1] == '0' })
 		for i := range size {
-			s.add(contact{keeper: keeperOf(peer.ID(fmt.Sprint(name, i)))})
+			s.add(contact{server: serverOf(peer.ID(fmt.Sprint(name, i)))})
 		}
 		at := position(rapid.Uint64().Draw(t, "key"))
-		found, keepers := s.around(at)
-		keepers = keepers[:min(len(keepers), minCopies)]
+		found, servers := s.around(at)
+		servers = servers[:min(len(servers), minCopies)]
 		near := func(c contact) bool { return s.inZone(c.id) && found.contains(c.at) }
-		if slices.ContainsFunc(s.nodes, near) && !slices.ContainsFunc(keepers, near) {
-			t.Fatal("no keeper is in our zone")
+		if slices.ContainsFunc(s.nodes, near) && !slices.ContainsFunc(servers, near) {
+			t.Fatal("no server is in our zone")
 		}
-		if len(keepers) != min(size, minCopies) {
-			t.Fatalf("%d keepers", len(keepers))
+		if len(servers) != min(size, minCopies) {
+			t.Fatalf("%d servers", len(servers))
 		}
-		for _, c := range keepers {
-			if n := s.closerThan(c.keeper, at); n >= smallBucket {
-				t.Fatalf("%d nodes are closer than a keeper", n)
+		for _, c := range servers {
+			if n := s.closerThan(c.server, at); n >= smallBucket {
+				t.Fatalf("%d nodes are closer than a server", n)
 			}
 		}
 	})

@@ -25,7 +25,7 @@ const (
 	maxUpdate = 2*8*maxPerProvider + 16<<10 // bytes
 )
 
-// updateKind says what a keeper is to do with the records of the node that sends an update.
+// updateKind says what a server is to do with the records of the node that sends an update.
 type updateKind uint8
 
 const (
@@ -34,7 +34,7 @@ const (
 	replace                       // drop them all, and add some
 )
 
-// update is the message of a provider to a keeper. Each one renews all records of the provider
+// update is the message of a provider to a server. Each one renews all records of the provider
 // there.
 type update struct {
 	kind        updateKind
@@ -98,7 +98,7 @@ func readUpdate(r io.Reader) (u update, err error) {
 	return u, c.End()
 }
 
-// send sends an update to a keeper, which may be this node. differs is the answer to compare.
+// send sends an update to a server, which may be this node. differs is the answer to compare.
 func (d *DHT) send(ctx context.Context, to peer.ID, u update) (differs bool, err error) {
 	u.zone, u.seed = d.cfg.Zone, d.cfg.Seed
 	if to == d.host.ID() {
@@ -118,12 +118,12 @@ func (d *DHT) send(ctx context.Context, to peer.ID, u update) (differs bool, err
 		return binary.Read(s, binary.BigEndian, &differs)
 	})
 	if err != nil && !isOldNode(err) {
-		d.doubts.add(to)
+		d.suspects.add(to)
 	}
 	return differs, err
 }
 
-// ownAddrs returns the addresses that this node's records name. Each keeper drops those that it
+// ownAddrs returns the addresses that this node's records name. Each server drops those that it
 // cannot use.
 func (d *DHT) ownAddrs() []ma.Multiaddr {
 	all := d.host.Addrs()

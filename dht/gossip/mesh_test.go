@@ -151,7 +151,7 @@ func TestGossipAcrossZones(t *testing.T) {
 		}
 		nodes, quit := mesh(t, configs...)
 		defer quit()
-		for i, n := range nodes { // a ring in each zone and a line of seeds, so that hellos alone do not reach all nodes
+		for i, n := range nodes { // a ring in each zone and a chain of seeds, so that hellos alone do not reach all nodes
 			zone := i / perZone
 			n.connect(t, nodes[zone*perZone+(i+1)%perZone])
 			n.connect(t, nodes[zone*perZone+(i+2)%perZone])

@@ -16,11 +16,11 @@ import (
 // exploreTimeout is how long one search for the nodes around a key may take.
 const exploreTimeout = 20 * time.Second
 
-// keeperMap has the nodes around this node's keys, and the node itself. One search finds those of a
+// serverMap has the nodes around this node's keys, and the node itself. One search finds those of a
 // whole region of the key space, so the number of searches depends on the size of the mesh, and not
 // on the number of keys.
-type keeperMap struct {
-	keepers  []keeper // sorted by position
+type serverMap struct {
+	servers  []server // sorted by position
 	explored []region
 	met      []peer.ID // the nodes that were connected when the round began
 }
@@ -41,30 +41,30 @@ func (r region) cut(records []record) (inside, rest []record) {
 
 func commonBits(a, b position) int { return bits.LeadingZeros64(uint64(a ^ b)) }
 
-func newKeeperMap(self peer.ID, connected []peer.ID) *keeperMap {
-	m := &keeperMap{met: connected}
+func newServerMap(self peer.ID, connected []peer.ID) *serverMap {
+	m := &serverMap{met: connected}
 	m.add(self)
 	return m
 }
 
-// add adds a keeper, unless it is known.
-func (m *keeperMap) add(id peer.ID) {
+// add adds a server, unless it is known.
+func (m *serverMap) add(id peer.ID) {
 	at := positionOf([]byte(id))
-	i, known := slices.BinarySearchFunc(m.keepers, at, func(k keeper, at position) int { return cmp.Compare(k.at, at) })
+	i, known := slices.BinarySearchFunc(m.servers, at, func(k server, at position) int { return cmp.Compare(k.at, at) })
 	if !known {
-		m.keepers = slices.Insert(m.keepers, i, keeper{at, id})
+		m.servers = slices.Insert(m.servers, i, server{at, id})
 	}
 }
 
 // knows reports whether a node was in the mesh in time for the round.
-func (m *keeperMap) knows(id peer.ID) bool {
-	return slices.Contains(m.met, id) || slices.ContainsFunc(m.keepers, func(k keeper) bool { return k.id == id })
+func (m *serverMap) knows(id peer.ID) bool {
+	return slices.Contains(m.met, id) || slices.ContainsFunc(m.servers, func(k server) bool { return k.id == id })
 }
 
 // hasManyNewcomers reports whether a quarter of this node's neighbours in the key space have joined
 // since the round. A node that joins dials its neighbours, so they are a fair sample of the mesh.
-// About a quarter of the keepers are then new too, and have no records.
-func (d *DHT) hasManyNewcomers(m *keeperMap) bool {
+// About a quarter of the servers are then new too, and have no records.
+func (d *DHT) hasManyNewcomers(m *serverMap) bool {
 	_, bucket := d.table.current()
 	neighbours := kb.SortClosestPeers(d.host.Network().Peers(), kb.ConvertPeerID(d.host.ID()))
 	neighbours = neighbours[:min(bucket, len(neighbours))]
@@ -74,7 +74,7 @@ func (d *DHT) hasManyNewcomers(m *keeperMap) bool {
 
 // explore adds the nodes around those records to m that lie in no explored region. The records are
 // sorted by position.
-func (d *DHT) explore(ctx context.Context, m *keeperMap, records []record) error {
+func (d *DHT) explore(ctx context.Context, m *serverMap, records []record) error {
 	current := -1 // the region of the last record
 	for _, r := range records {
 		if current >= 0 && m.explored[current].contains(r.at) {
