@@ -210,7 +210,7 @@ func TestBlocksArePassedOnAsTheyCome(t *testing.T) {
 	testkit.Eventually(t, "three blocks", func() bool { return r.here() == 3*testBlock })
 
 	r.pull.state.mu.Lock()
-	if ready, arriving := r.pull.state.keeper.readable(0, int64(len(data)), false); ready != 0 || arriving == nil {
+	if ready, arriving := r.pull.state.pieceStore.readable(0, int64(len(data)), false); ready != 0 || arriving == nil {
 		t.Errorf("a local reader gets %d bytes before proofWait", ready)
 	}
 	r.pull.state.mu.Unlock()

@@ -57,7 +57,7 @@
 //	pull.go         one blob on its way, and the table of all
 //	state.go        blobState: what is here of that blob, its phases, and what its lock promises.
 //	                Only state*.go take that lock: state_disk.go for the file and its writers,
-//	                state_read.go for readers, uploads and reports, state_keeper.go for the keeper
+//	                state_read.go for readers, uploads and reports, state_piecestore.go for the piece store
 //	                of the pieces, state_arrival.go, state_leftovers.go and state_window.go for the
 //	                files of those names
 //	pieces.go       which pieces are here, and who has sent them

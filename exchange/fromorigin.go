@@ -301,7 +301,7 @@ func (f *originFetch) reserveForPeers(end swarm.PieceIndex) error {
 // readPieces reads the pieces before end into buffers, and hands them to hashPieces through the
 // channel read.
 func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.PieceIndex, read chan<- arrivedPiece) error {
-	// The core may not have known the size. A spool file takes nothing of the line.
+	// The core may not have known the size. A spool file takes nothing of the link.
 	f.MayWait = f.MayWait && !f.layout.IsSmall() && !f.body.spooled
 	response := f.order.Add(f.FetchOrigin, f.body, &f.socket)
 	defer response.End()
@@ -335,7 +335,7 @@ func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.
 		if buf == nil {
 			continue
 		}
-		if !run.handOver(ctx, arrivedPiece{index: i, restarts: f.restarts, data: buf, from: originSupplier(f.reason)}, read) {
+		if !run.sendToHasher(ctx, arrivedPiece{index: i, restarts: f.restarts, data: buf, from: originSupplier(f.reason)}, read) {
 			f.buffers.put(buf)
 			return ctx.Err()
 		}
@@ -533,7 +533,7 @@ func (f *originFetch) tell(i swarm.PieceIndex, hash swarm.Hash) {
 }
 
 // tellUnneeded tells the core of a piece that was not kept. Either the piece is on disk already, which
-// the core does not know, or it would not have asked for it. Or the keeper has no use for it
+// the core does not know, or it would not have asked for it. Or the piece store has no use for it
 // now, and the core has to know that this fetch does not bring it again.
 func (f *originFetch) tellUnneeded(i swarm.PieceIndex, hash swarm.Hash) {
 	here, current, partial := f.pull.state.findPiece(f.restarts, i)

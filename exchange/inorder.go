@@ -67,9 +67,9 @@ func (rs *originRuns) awaitTurn(ctx context.Context, r *originRun, first swarm.P
 	}
 }
 
-// handOver sends a piece that the run has read to the goroutine that hashes it. It returns false if
+// sendToHasher sends a piece that the run has read to the goroutine that hashes it. It returns false if
 // ctx ends first.
-func (r *originRun) handOver(ctx context.Context, piece arrivedPiece, to chan<- arrivedPiece) bool {
+func (r *originRun) sendToHasher(ctx context.Context, piece arrivedPiece, to chan<- arrivedPiece) bool {
 	if len(to) == cap(to) {
 		r.setWaiting(true)
 		defer r.setWaiting(false)

@@ -24,7 +24,7 @@ func readRun(ctx context.Context, rs *originRuns, first, end swarm.PieceIndex, p
 		defer close(read)
 		for range end - first {
 			time.Sleep(p.origin)
-			run.handOver(ctx, arrivedPiece{}, read)
+			run.sendToHasher(ctx, arrivedPiece{}, read)
 		}
 	}()
 	for range read {

@@ -157,7 +157,7 @@ func (ro imageRollout) play(t *testing.T, ordered bool) (ends [][]time.Duration)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		if ro.SharedLink {
-			o.line = make(chan struct{}, 1)
+			o.link = make(chan struct{}, 1)
 		}
 		var configs []nodeConfig
 		for _, h := range ro.Hosts {

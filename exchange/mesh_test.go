@@ -58,7 +58,7 @@ type fakeOrigin struct {
 	before  int64         // bytes that a body sends before it blocks at gate
 	auth    string        // the header that clients have to send
 	slow    time.Duration // before each read
-	line    chan struct{} // if set, all requests share one line: a slow read takes its one place, for 32 KiB
+	link    chan struct{} // if set, all requests share one link: a slow read takes its one place, for 32 KiB
 	vanish  bool          // only the first call of Blob finds the blob
 	badAt   int64         // > 0: the next body that has the byte at this offset has it wrong
 
@@ -153,9 +153,9 @@ func (b *fakeBody) Read(p []byte) (int, error) {
 			return 0, b.ctx.Err()
 		}
 	}
-	if line := b.o.line; line != nil {
-		line <- struct{}{}
-		defer func() { <-line }()
+	if link := b.o.link; link != nil {
+		link <- struct{}{}
+		defer func() { <-link }()
 		p = p[:min(len(p), 32<<10)]
 	}
 	if b.slow > 0 {

@@ -108,12 +108,12 @@ func TestSlowPeerIsReplacedByOrigin(t *testing.T) {
 
 // A seed reads from a registry that needs eight seconds for a piece. Its peers learn that from the
 // bytes that come, and wait for it: one of them loses a race, and the pull takes hardly longer than
-// the line needs.
-func TestSlowLineCarriesBlobOnce(t *testing.T) {
+// the link needs.
+func TestSlowLinkCarriesBlobOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		data, d := content(3<<20, 78)
 		o := newOrigin(data)
-		o.slow, o.line = 500*time.Millisecond, make(chan struct{}, 1)
+		o.slow, o.link = 500*time.Millisecond, make(chan struct{}, 1)
 		hosts, ports := simulated(t, 3)
 		var all []*node
 		for i, h := range hosts {
@@ -123,7 +123,7 @@ func TestSlowLineCarriesBlobOnce(t *testing.T) {
 		began := time.Now()
 		pullAll(all[1:], want(d, int64(len(data))), data)
 		if took := time.Since(began); took > 58*time.Second || o.sent.Load() > int64(len(data))+swarm.MinPieceSize {
-			t.Errorf("it took %v, the line needs 48 s and 8 for a piece; the registry sent %s copies", took, copies(o, data))
+			t.Errorf("it took %v, the link needs 48 s and 8 for a piece; the registry sent %s copies", took, copies(o, data))
 		}
 	})
 }

@@ -205,7 +205,7 @@ func (t *pulls) finish(p *pull) {
 			delete(t.closing, p.digest)
 		}
 		t.mu.Unlock()
-		p.state.closeKeeper()
+		p.state.closePieceStore()
 		close(p.finished)
 		p.release()
 	})

@@ -54,7 +54,7 @@ func (s *storage) repair(p *pull) bool {
 	p.state.awaitWrites() // a piece is in the store a moment before the pull's state has it
 	lost, repairs := p.state.losePieces(dropped)
 	s.post(pullEvent{swarm.PiecesLost{Digest: p.digest, Pieces: lost}, p})
-	if repairs > maxRepairs && p.state.currentKeeper().refusal() == nil {
+	if repairs > maxRepairs && p.state.currentPieceStore().refusal() == nil {
 		s.diskFailed(p, partial.Size(), partial.Size(), fmt.Errorf("keep %s: %d times: %w", p.digest, repairs, store.ErrCorrupt))
 	}
 	return true

@@ -14,7 +14,7 @@ import (
 // state*.go take its lock or touch what the lock guards.
 //
 // These things are one state, because they have to agree whenever mu is free:
-//   - all pieces in pieces.have can be read from the keeper
+//   - all pieces in pieces.have can be read from the piece store
 //   - arrivals has only pieces that are missing
 //   - whoever has changed something that others wait for has called signal
 //
@@ -26,19 +26,19 @@ type blobState struct {
 	users  *users          // of the pull
 	left   <-chan struct{} // as in pull
 
-	mu       sync.Mutex    // guards the fields below, and each arrivalState and windowState
-	changed  chan struct{} // closed and replaced by signal
-	phase    phase
-	err      error // why the pull failed
-	flowing  bool  // bytes have come, or the origin has answered that they will
-	restarts int   // counts how often all pieces were dropped
-	doubted  bool  // the blob has failed its digest check before: see readable
-	pieces   pieces
-	arrivals map[swarm.PieceIndex]*arrival // pieces of which some blocks are here
-	disk     diskBlob
-	proven   []span // all pieces, once the blob has matched its digest; outlasts the pull's files
-	ranges   rangeState
-	keeper   pieceKeeper // takes pieces, and gives them to readers
+	mu         sync.Mutex    // guards the fields below, and each arrivalState and windowState
+	changed    chan struct{} // closed and replaced by signal
+	phase      phase
+	err        error // why the pull failed
+	flowing    bool  // bytes have come, or the origin has answered that they will
+	restarts   int   // counts how often all pieces were dropped
+	suspect    bool  // the blob has failed its digest check before: see readable
+	pieces     pieces
+	arrivals   map[swarm.PieceIndex]*arrival // pieces of which some blocks are here
+	disk       diskBlob
+	proven     []span // all pieces, once the blob has matched its digest; outlasts the pull's files
+	ranges     rangeState
+	pieceStore pieceStore // takes pieces, and gives them to readers
 }
 
 // phase is how far a pull is, as its readers see it.
@@ -58,7 +58,7 @@ func newBlobState(d digest.Digest, u *users, left <-chan struct{}) *blobState {
 		pieces: pieces{size: -1},
 		disk:   diskBlob{openSize: -1, writes: make(map[swarm.PieceIndex]chan struct{})},
 	}
-	s.keeper = onDisk{s}
+	s.pieceStore = onDisk{s}
 	return s
 }
 
@@ -135,7 +135,7 @@ func (s *blobState) discard(end error) {
 	if s.pieces.size >= 0 {
 		s.pieces = newPieces(s.pieces.size, swarm.NewBitmap(s.pieces.layout.Pieces()))
 	}
-	s.flowing, s.doubted, s.ranges.stale = false, true, swarm.Bitmap{}
+	s.flowing, s.suspect, s.ranges.stale = false, true, swarm.Bitmap{}
 	s.disk.resets++
 	s.signal()
 }

@@ -108,7 +108,7 @@ func (s *blobState) newArrival(st *storage, p *pull, i swarm.PieceIndex, state s
 // its digest check comes in whole pieces, so that the signer of each is known in advance. The caller
 // holds s.mu.
 func (s *blobState) keepsBlocks(i swarm.PieceIndex) bool {
-	return s.mayWrite(i) && !s.doubted
+	return s.mayWrite(i) && !s.suspect
 }
 
 // blocksOf returns the arrival of piece i, and how many of its bytes are here. here is 0

@@ -54,7 +54,7 @@ func (s *blobState) takePartial() (partial *store.Partial, full bool) {
 	defer s.mu.Unlock()
 	partial = s.disk.partial
 	s.disk.partial = nil
-	full = errors.Is(s.keeper.refusal(), store.ErrNoSpace) || errors.Is(s.disk.err, store.ErrNoSpace)
+	full = errors.Is(s.pieceStore.refusal(), store.ErrNoSpace) || errors.Is(s.disk.err, store.ErrNoSpace)
 	return partial, full
 }
 
@@ -134,7 +134,7 @@ func (s *blobState) findPiece(restarts int, i swarm.PieceIndex) (here, current b
 // mayWrite reports whether piece i is missing and can go into the blob's file. The caller holds
 // s.mu.
 func (s *blobState) mayWrite(i swarm.PieceIndex) bool {
-	return s.phase == filling && s.keeper.refusal() == nil && !s.pieces.have.Has(i)
+	return s.phase == filling && s.pieceStore.refusal() == nil && !s.pieces.have.Has(i)
 }
 
 // claimWrite makes the caller the only writer of a piece, waiting for another writer to finish. It

@@ -37,7 +37,7 @@ func (s *blobState) isResumed() bool {
 func (s *blobState) storesUnverified(off, end int64) (restarts int, stored bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if off >= end || s.phase != filling || s.keeper.refusal() != nil {
+	if off >= end || s.phase != filling || s.pieceStore.refusal() != nil {
 		return 0, false
 	}
 	for i := s.pieces.layout.Piece(off); i <= s.pieces.layout.Piece(end-1); i++ {
@@ -53,7 +53,7 @@ func (s *blobState) markStale(stale swarm.Bitmap) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ranges = rangeState{sorted: true, stale: stale}
-	if s.keeper.refusal() != nil {
+	if s.pieceStore.refusal() != nil {
 		s.removeStale()
 	}
 	s.signal()
@@ -138,7 +138,7 @@ func (s *blobState) reuseStale() (size int64, have swarm.Bitmap, ok bool) {
 // piece. Only readers of sparse ranges may have those. The caller holds s.mu.
 func (s *blobState) beforeStale(r *Reader, ready int64) int64 {
 	switch {
-	case r.sparse || s.phase != filling || s.keeper.refusal() != nil:
+	case r.sparse || s.phase != filling || s.pieceStore.refusal() != nil:
 		return ready
 	case !s.ranges.sorted && s.disk.partial != nil && s.disk.partial.FromRanges():
 		return r.off // any piece may turn out to be stale
@@ -155,7 +155,7 @@ func (s *blobState) beforeStale(r *Reader, ready int64) int64 {
 // awaitsVerification returns for how long a reader of the whole blob still waits for its digest check
 // (see Reader.cautiousUntil). The caller holds s.mu.
 func (s *blobState) awaitsVerification(r *Reader) time.Duration {
-	if s.phase != filling || s.keeper.refusal() != nil {
+	if s.phase != filling || s.pieceStore.refusal() != nil {
 		return 0
 	}
 	return max(time.Until(r.cautiousUntil), 0)

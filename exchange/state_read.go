@@ -28,10 +28,10 @@ func (s *blobState) expectsBytes(off int64, part bool) bool {
 	case off >= s.pieces.size:
 		return s.flowing
 	case s.pieces.layout.Pieces() == 1: // it is delivered whole or not at all
-		end, _ := s.keeper.readable(off, off+1, false)
+		end, _ := s.pieceStore.readable(off, off+1, false)
 		return end > off
 	}
-	end, _ := s.keeper.readable(off, off+1, true)
+	end, _ := s.pieceStore.readable(off, off+1, true)
 	return s.flowing || part && end > off
 }
 
@@ -56,8 +56,8 @@ func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, hel
 	if held = s.awaitsVerification(r); held > 0 {
 		return s.changed, nil, held, nil
 	}
-	r.keeper, r.pieceSize, r.losses = s.keeper, s.pieces.layout.PieceSize, s.disk.losses
-	r.ready, r.arriving = s.keeper.readable(r.off, r.end, r.part)
+	r.keeper, r.pieceSize, r.losses = s.pieceStore, s.pieces.layout.PieceSize, s.disk.losses
+	r.ready, r.arriving = s.pieceStore.readable(r.off, r.end, r.part)
 	r.ready = s.beforeStale(r, r.ready)
 	if s.addToReceipt(&r.receipt, r.start, r.ready); r.ready > r.off {
 		return nil, nil, 0, nil
@@ -90,7 +90,7 @@ func (s *blobState) provenRest(r *Reader) []span {
 // spanOf describes a piece that is here. The caller holds s.mu.
 func (s *blobState) spanOf(i swarm.PieceIndex) span {
 	off, n := s.pieces.layout.Span(i)
-	return span{off, n, s.keeper.hash(i)}
+	return span{off, n, s.pieceStore.hash(i)}
 }
 
 // addToReceipt notes the complete pieces that have bytes from start up to end. The caller holds
@@ -196,14 +196,14 @@ type storeProgress struct {
 func (s *blobState) storing() storeProgress {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return storeProgress{s.pieces.size, s.pieces.bytes(), cmp.Or(s.keeper.refusal(), s.err, s.disk.err), s.changed}
+	return storeProgress{s.pieces.size, s.pieces.bytes(), cmp.Or(s.pieceStore.refusal(), s.err, s.disk.err), s.changed}
 }
 
 // describe fills in what the status of a pull says about its pieces.
 func (s *blobState) describe(status *Pull) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	status.Size, status.Have, status.Streamed = s.pieces.size, s.pieces.bytes(), s.keeper.refusal() != nil
+	status.Size, status.Have, status.Streamed = s.pieces.size, s.pieces.bytes(), s.pieceStore.refusal() != nil
 	status.Pieces, status.Map = s.pieces.sources()
 }
 

@@ -18,13 +18,13 @@ type windowState struct {
 	disproved  int                               // 1 + blob.restarts at the last digest mismatch
 }
 
-// useWindow makes the new window w the keeper of a blob of the given size, unless a window is the
-// keeper already. It returns the keeper, or nil if w.err is not the disk's fault, no client reads
+// useWindow makes the new window w the piece store of a blob of the given size, unless a window is the
+// piece store already. It returns the piece store, or nil if w.err is not the disk's fault, no client reads
 // the blob, memory is short, or no digest can prove the bytes.
-func (s *blobState) useWindow(w *window, size int64) (keeper *window, opened bool) {
+func (s *blobState) useWindow(w *window, size int64) (current *window, opened bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if earlier, ok := s.keeper.(*window); ok {
+	if earlier, ok := s.pieceStore.(*window); ok {
 		return earlier, false
 	}
 	defer s.signal()
@@ -52,7 +52,7 @@ func (s *blobState) useWindow(w *window, size int64) (keeper *window, opened boo
 	if s.phase == opening {
 		s.pieces = newPieces(size, swarm.NewBitmap(l.Pieces()))
 	}
-	s.phase, s.keeper = filling, w
+	s.phase, s.pieceStore = filling, w
 	s.removeStale()
 	return w, true
 }
@@ -62,7 +62,7 @@ func (s *blobState) useWindow(w *window, size int64) (keeper *window, opened boo
 func (s *blobState) moveWindow(a swarm.SetWindow) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w, ok := s.keeper.(*window)
+	w, ok := s.pieceStore.(*window)
 	if !ok {
 		return
 	}
@@ -84,7 +84,7 @@ func (s *blobState) moveWindow(a swarm.SetWindow) {
 func (s *blobState) passOn(reader uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w, ok := s.keeper.(*window); ok {
+	if w, ok := s.pieceStore.(*window); ok {
 		w.passedOn[reader] = true
 		s.signal()
 	}
@@ -92,7 +92,7 @@ func (s *blobState) passOn(reader uint64) {
 
 // errorFor returns why a reader cannot go on, or nil. The caller holds s.mu.
 func (s *blobState) errorFor(reader uint64) error {
-	if w, ok := s.keeper.(*window); ok && s.err == nil && w.passedOn[reader] {
+	if w, ok := s.pieceStore.(*window); ok && s.err == nil && w.passedOn[reader] {
 		delete(w.passedOn, reader)
 		return w.err
 	}
@@ -104,7 +104,7 @@ func (s *blobState) errorFor(reader uint64) error {
 func (s *blobState) showPiece(i swarm.PieceIndex, hash swarm.Hash) (here bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w, ok := s.keeper.(*window); ok {
+	if w, ok := s.pieceStore.(*window); ok {
 		if piece, ok := w.piece(i); ok && piece.att.Hash == hash && !s.pieces.have.Has(i) {
 			delete(s.arrivals, i) // its missing blocks do not come into the file
 			s.addPiece(i, piece.att, piece.from)

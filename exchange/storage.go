@@ -165,14 +165,14 @@ type arrivedPiece struct {
 	from     Supplier
 }
 
-// keepPiece gives a piece to the pull's keeper, which wakes the readers. kept is false if the piece
-// was not needed: it was here already, the keeper has no use for it, or the pull has failed or
+// keepPiece gives a piece to the pull's piece store, which wakes the readers. kept is false if the piece
+// was not needed: it was here already, the piece store has no use for it, or the pull has failed or
 // dropped all pieces since the piece was asked for. After an error the pull ends.
 func (s *storage) keepPiece(ctx context.Context, p *pull, piece arrivedPiece) (kept bool, err error) {
-	for { // if the keeper is replaced meanwhile, the new one gets the piece
-		k := p.state.currentKeeper()
+	for { // if the piece store is replaced meanwhile, the new one gets the piece
+		k := p.state.currentPieceStore()
 		kept, err = k.keep(ctx, s, p, piece)
-		if kept || err != nil || k == p.state.currentKeeper() {
+		if kept || err != nil || k == p.state.currentPieceStore() {
 			return kept, err
 		}
 	}

@@ -20,7 +20,7 @@ const maxCaution = 3 * time.Second
 // wait is worth that only if there is a better source to try: the blob may come from a mirror, or has
 // pieces from an earlier pull.
 func (h *Handle) caution(r *Reader) time.Duration {
-	if r.isWhole() && h.last == nil && h.size <= maxDoubted && (h.pull.mirrors.maySupply() || h.pull.state.isResumed()) {
+	if r.isWhole() && h.last == nil && h.size <= maxSuspectSize && (h.pull.mirrors.maySupply() || h.pull.state.isResumed()) {
 		return maxCaution
 	}
 	return 0

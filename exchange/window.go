@@ -9,7 +9,7 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// window is the keeper of a pull whose blob the disk refuses. It streams the blob through memory to
+// window is the piece store of a pull whose blob the disk refuses. It streams the blob through memory to
 // the local readers, and the core says which pieces to keep (swarm.SetWindow). Pieces that are on
 // disk already stay there, and peers get only those.
 //

@@ -152,7 +152,7 @@ func TestNoRoomWaitsForReaders(t *testing.T) {
 		readers = append(readers, r)
 	}
 	p := n.pulls.get(d)
-	w := p.state.currentKeeper().(*window)
+	w := p.state.currentPieceStore().(*window)
 	held := func() (bytes int64, full bool) {
 		p.state.mu.Lock()
 		defer p.state.mu.Unlock()
@@ -208,7 +208,7 @@ func TestDiskFailsDuringPull(t *testing.T) {
 	if !full.storage.diskFailed(p, int64(len(data)), 1, broken) {
 		t.Fatal("the blob is not streamed")
 	}
-	onDisk := p.state.currentKeeper().(*window).streamOnly().Have.Count()
+	onDisk := p.state.currentPieceStore().(*window).streamOnly().Have.Count()
 	if onDisk < 10 {
 		t.Fatalf("%d pieces on disk", onDisk)
 	}
@@ -293,7 +293,7 @@ func TestNoRoomDetectsPieceThatChanges(t *testing.T) {
 	if _, err := io.ReadFull(r, make([]byte, 1000)); err != nil {
 		t.Fatal(err)
 	}
-	w := h.pull.state.currentKeeper().(*window)
+	w := h.pull.state.currentPieceStore().(*window)
 	w.blob.mu.Lock()
 	piece := w.pieces[0]
 	piece.data = make([]byte, len(piece.data))

@@ -18,7 +18,7 @@ import (
 
 // registry sends in virtual time. Its connections have no buffers, so a response that waits gets nothing.
 type registry struct {
-	line, perConnection float64 // bytes a second
+	link, perConnection float64 // bytes a second
 	sending             atomic.Int64
 }
 
@@ -27,7 +27,7 @@ func (r *registry) Read(p []byte) (int, error) {
 	defer r.sending.Add(-1)
 	r.sending.Add(1)
 	time.Sleep(time.Nanosecond) // for the others that begin now
-	rate := min(r.perConnection, r.line/float64(r.sending.Load()))
+	rate := min(r.perConnection, r.link/float64(r.sending.Load()))
 	time.Sleep(time.Duration(float64(n) / rate * float64(time.Second)))
 	return n, nil
 }
@@ -80,7 +80,7 @@ func layers(n int, pieces uint32) (list []swarm.FetchOrigin) {
 	return list
 }
 
-func TestWhatGoesFirstOnAFullLine(t *testing.T) {
+func TestWhatGoesFirstOnAFullLink(t *testing.T) {
 	for name, row := range map[string]struct {
 		change  func(i int, f *swarm.FetchOrigin)
 		ordered bool
@@ -97,7 +97,7 @@ func TestWhatGoesFirstOnAFullLine(t *testing.T) {
 		for i := range fetches {
 			row.change(i, &fetches[i])
 		}
-		out := readAll(t, fetches, (&registry{line: 25e6, perConnection: 1e9}).body)
+		out := readAll(t, fetches, (&registry{link: 25e6, perConnection: 1e9}).body)
 		inOrder := out.ended[0] < 0.5*out.ended[2] && out.ended[1] < 0.8*out.ended[2]
 		if inOrder != row.ordered || (out.longestWait > 0) != row.ordered {
 			t.Errorf("%s: %+v", name, out)
@@ -109,13 +109,13 @@ func TestWhatGoesFirstOnAFullLine(t *testing.T) {
 func TestOrderCostsLittle(t *testing.T) {
 	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		r := &registry{line: 1e6 * float64(2+random.IntN(200)), perConnection: 1e6 * float64(1+random.IntN(100))}
+		r := &registry{link: 1e6 * float64(2+random.IntN(200)), perConnection: 1e6 * float64(1+random.IntN(100))}
 		fetches := layers(2+random.IntN(7), 10+random.Uint32N(120))
 		out := readAll(t, fetches, r.body)
-		each := min(r.perConnection, r.line/float64(len(fetches)))
+		each := min(r.perConnection, r.link/float64(len(fetches)))
 		unordered := float64(fetches[0].Count) * swarm.MinPieceSize / each
 		if slices.Max(out.ended) > unordered/enough+0.5 || out.longestWait > swarm.MaxLayerWait+sampleInterval {
-			t.Errorf("seed %d, line %g, connection %g: %+v; without order %.2f s", seed, r.line, r.perConnection, out, unordered)
+			t.Errorf("seed %d, link %g, connection %g: %+v; without order %.2f s", seed, r.link, r.perConnection, out, unordered)
 		}
 	}
 }
@@ -135,11 +135,11 @@ func (h *hanging) Read(p []byte) (int, error) {
 }
 
 func TestLowestLayerThatHangsHoldsUpNoOther(t *testing.T) {
-	r := &registry{line: 25e6, perConnection: 1e9}
+	r := &registry{link: 25e6, perConnection: 1e9}
 	bodies := []io.Reader{&hanging{r, 256}, r, r}
 	out := readAll(t, layers(3, 64), func(i int) io.Reader { return bodies[i] })
 	if out.ended[2] > 4 {
-		t.Errorf("%+v; the line needs 3.4 s", out)
+		t.Errorf("%+v; the link needs 3.4 s", out)
 	}
 }
 

@@ -44,7 +44,7 @@ const (
 type width struct {
 	phase      phase
 	fullRate   float64 // bytes a second; while measuring, those of the last span
-	lineIsFull bool    // one or two responses have brought enough
+	linkIsFull bool    // one or two responses have brought enough
 	shortfall  float64 // bytes that have lately not arrived because responses waited
 
 	last, spanStart, tryStart sample
@@ -125,7 +125,7 @@ func (w *width) compare(s sample) {
 	case arrived > growth*w.fullRate: // all of them may bring still more
 		w.measureAgain(s)
 	case read >= enough*w.fullRate:
-		w.lineIsFull = true
+		w.linkIsFull = true
 	}
 }
 
@@ -138,9 +138,9 @@ func (w *width) widen(s sample) {
 	}
 	w.become(readingAll, s)
 	w.pause = min(max(4*w.pause, firstPause), maxPause)
-	if w.lineIsFull { // the origin may only have paused
+	if w.linkIsFull { // the origin may only have paused
 		w.pause = firstPause
 	}
-	w.lineIsFull = false
+	w.linkIsFull = false
 	w.measureAt = s.at.Add(w.pause)
 }

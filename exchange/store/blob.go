@@ -54,7 +54,7 @@ func (s *Store) get(ctx context.Context, d digest.Digest, use bool) (*Blob, erro
 		s.unref(e)
 		return nil, err
 	}
-	if err := b.checkDoubted(ctx); err != nil {
+	if err := b.checkUnconfirmed(ctx); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
 	if use {

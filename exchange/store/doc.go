@@ -112,7 +112,7 @@
 // # Other places for complete blobs
 //
 // With Config.ExternalDir a Store serves blobs in place from the directory of another program
-// (external.go, handover.go). Keeper is the interface of other storage for complete blobs, such as
+// (external.go, borrow.go). Keeper is the interface of other storage for complete blobs, such as
 // buckets.
 //
 // # Concurrency

@@ -20,9 +20,9 @@ const (
 
 // entry is the store's record of one blob, complete or not.
 type entry struct {
-	digest  digest.Digest
-	doubted atomic.Bool // Open has found it unsynced, and it has not been checked since
-	retired atomic.Bool // it was found damaged, and a new pull may write to its file
+	digest      digest.Digest
+	unconfirmed atomic.Bool // Open has found it unsynced, and it has not been checked since
+	retired     atomic.Bool // it was found damaged, and a new pull may write to its file
 
 	// Guarded by Store.mu.
 	layout      pieceLayout

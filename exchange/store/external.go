@@ -231,7 +231,7 @@ func (s *Store) verifyExternal(ctx context.Context, e *entry, f *os.File) bool {
 
 // dropOwnCopy deletes the store's own copy of a blob after openVerified, and reports whether it did.
 // From then on the store serves the external file, and compares it with the same checksums.
-// Open Blobs keep the old file. borrowed may be nil (handover.go).
+// Open Blobs keep the old file. borrowed may be nil (borrow.go).
 func (s *Store) dropOwnCopy(e *entry, borrowed *os.File) bool {
 	var out removal
 	defer s.deleteFiles(&out)

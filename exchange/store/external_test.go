@@ -258,7 +258,7 @@ func TestEmptyContentDirOfContainerd2IsRecognized(t *testing.T) {
 
 func TestOwnCopyOutlastsADamagedExternalFile(t *testing.T) {
 	for name, replace := range map[string]func(*Store, context.Context){
-		"right after the pull": func(s *Store, ctx context.Context) { s.handOver(ctx) },
+		"right after the pull": func(s *Store, ctx context.Context) { s.borrowExternal(ctx) },
 		"later":                (*Store).syncExternal,
 	} {
 		t.Run(name, func(t *testing.T) {

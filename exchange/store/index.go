@@ -26,7 +26,7 @@ const (
 	// Open reads the sidecars of the blobs that are newer than the file.
 	saveIndexEvery = 10 * time.Minute
 	// The file is written whole. So Run waits until one blob in indexShare has changed, the
-	// useLog has more lines than the file has blobs, or the file is indexMaxAge old.
+	// useLog has more records than the file has blobs, or the file is indexMaxAge old.
 	indexShare  = 10
 	indexMaxAge = 12 * time.Hour
 	// writtenBackAfter is how long the kernel may take to write a file to disk that nobody syncs. The

@@ -122,7 +122,7 @@ func TestKillKeepsOrderOfEviction(t *testing.T) {
 			}
 			commitBlob(t, s, hot)
 		},
-		"read, before a line that is torn": func(t *testing.T, s *Store) {
+		"read, before a record that is torn": func(t *testing.T, s *Store) {
 			mustRead(t, s, hot)
 			s.uses.add(digest.FromBytes(sample(1, smallPieces)), s.now())
 			edit(t, s.paths.uses(), cut(10))

@@ -25,7 +25,7 @@ func (s *Store) Run(ctx context.Context) error {
 	work.Go(func() { s.settle(ctx) })
 	work.Go(func() { s.watchDisk(ctx) })
 	if s.external != nil {
-		work.Go(func() { s.runHandOver(ctx) })
+		work.Go(func() { s.runBorrowing(ctx) })
 	}
 	if s.cfg.ScrubRate > 0 {
 		work.Go(func() { s.scrub(ctx) })

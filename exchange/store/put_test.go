@@ -120,7 +120,7 @@ func TestMediaTypeKeepsUnsyncedMark(t *testing.T) {
 	if err := s.Put(d, manifestType, data); err != nil {
 		t.Fatal(err)
 	}
-	if !s.reopened(t).entries[d].doubted.Load() {
+	if !s.reopened(t).entries[d].unconfirmed.Load() {
 		t.Error("an unsynced blob is trusted after a restart")
 	}
 }

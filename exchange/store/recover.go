@@ -147,7 +147,7 @@ func (s *Store) recoverBlob(d digest.Digest, info, meta fs.FileInfo) {
 		e.used, e.class = meta.ModTime(), classOfSidecar(meta.Mode())
 	}
 	if meta != nil && meta.Mode()&unsyncedMark != 0 {
-		e.doubted.Store(true)
+		e.unconfirmed.Store(true)
 		s.unsynced.add(e, 0)
 	}
 	e.stamped = e.used

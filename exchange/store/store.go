@@ -36,7 +36,7 @@ type Store struct {
 	hashing    chan struct{}
 	rehashed   atomic.Int64        // see Rehashed
 	writingOut *semaphore.Weighted // bytes of maxWritingOut
-	committed  chan struct{}       // signals a new blob to runHandOver
+	committed  chan struct{}       // signals a new blob to runBorrowing
 	// syncFailed is set from a failed sync in Run until one in Commit works. Nothing is postponed
 	// meanwhile, so that callers hear of a broken disk.
 	syncFailed atomic.Bool
@@ -73,7 +73,7 @@ type Store struct {
 	forClients  map[*entry]struct{} // see clientBytes
 	leftovers   leftovers
 	unsynced    unsyncedSet
-	borrowed    map[*entry]*os.File // see handover.go; a change needs entry.load too
+	borrowed    map[*entry]*os.File // see borrow.go; a change needs entry.load too
 	evictions   Evictions
 	trashSeq    uint64
 	pins        pinSet

@@ -100,7 +100,7 @@ func (s *Store) syncDue(ctx context.Context) {
 
 // syncBlob makes a complete blob durable, or drops it if the disk fails.
 func (s *Store) syncBlob(ctx context.Context, e *entry) {
-	if e.doubted.Load() {
+	if e.unconfirmed.Load() {
 		b, err := s.get(ctx, e.digest, false)
 		if err != nil {
 			return
@@ -141,9 +141,9 @@ func (s *Store) syncMediaType(e *entry) {
 	}
 }
 
-// checkDoubted checks all of a blob that Open has found marked, unless that has been done.
-func (b *Blob) checkDoubted(ctx context.Context) error {
-	for off := int64(0); off < b.Size() && b.e.doubted.Load(); off += b.PieceSize() {
+// checkUnconfirmed checks all of a blob that Open has found marked, unless that has been done.
+func (b *Blob) checkUnconfirmed(ctx context.Context) error {
+	for off := int64(0); off < b.Size() && b.e.unconfirmed.Load(); off += b.PieceSize() {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -151,6 +151,6 @@ func (b *Blob) checkDoubted(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", ErrNotFound, err)
 		}
 	}
-	b.e.doubted.Store(false)
+	b.e.unconfirmed.Store(false)
 	return nil
 }

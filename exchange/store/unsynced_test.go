@@ -95,8 +95,8 @@ func TestPostponedBlobIsSyncedLater(t *testing.T) {
 			if s.syncDue(t.Context()); disk.calls.Load() != 2 {
 				t.Errorf("%d syncs, want those of file and directory", disk.calls.Load())
 			}
-			if s.reopened(t).entries[d].doubted.Load() {
-				t.Error("a synced blob is doubted after a restart")
+			if s.reopened(t).entries[d].unconfirmed.Load() {
+				t.Error("a synced blob is unconfirmed after a restart")
 			}
 		})
 	}
@@ -172,22 +172,22 @@ func TestDirtyBytesAreBounded(t *testing.T) {
 	})
 }
 
-// handedOver returns a store that has replaced its copy of a blob by the external file.
-func handedOver(t *testing.T, data []byte) (*Store, digest.Digest) {
+// storeWithBorrowed returns a store that has replaced its copy of a blob by the external file.
+func storeWithBorrowed(t *testing.T, data []byte) (*Store, digest.Digest) {
 	t.Helper()
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		t.Skip("needs Linux")
 	}
 	s := externalStore(t, func(c *Config) { c.Capacity = int64(len(data)) })
 	disk, d := watchDisk(s), mustCache(t, s, data)
-	s.handOver(t.Context())
+	s.borrowExternal(t.Context())
 	b, err := s.Get(d)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
 	writeExternal(t, s, data)
-	s.handOver(t.Context())
+	s.borrowExternal(t.Context())
 	wantContent(t, b, data)
 	if _, err := os.Stat(s.paths.blob(d)); err == nil || s.Usage().Bytes != 0 || disk.calls.Load() != 0 {
 		t.Fatalf("own copy: %v, %+v, %d syncs", err, s.Usage(), disk.calls.Load())
@@ -195,9 +195,9 @@ func handedOver(t *testing.T, data []byte) (*Store, digest.Digest) {
 	return s, d
 }
 
-func TestHandedOverBlobStaysExternal(t *testing.T) {
+func TestBorrowedBlobStaysExternal(t *testing.T) {
 	data := sample(1, 4*smallPieces)
-	s, _ := handedOver(t, data)
+	s, _ := storeWithBorrowed(t, data)
 	c := newClock(s)
 	c.t = c.t.Add(externalMinAge)
 	if s.reviewBorrowed(t.Context()); len(s.borrowed) != 0 || s.Usage().Bytes != 0 {
@@ -210,7 +210,7 @@ func TestDiscardedLayerIsCopiedBack(t *testing.T) {
 	for _, fate := range []string{"kept", "damaged", "no room"} {
 		t.Run(fate, func(t *testing.T) {
 			data := sample(1, 4*smallPieces)
-			s, d := handedOver(t, data)
+			s, d := storeWithBorrowed(t, data)
 			switch fate {
 			case "damaged":
 				damageByte(t, s.external.path(d), smallPieces, false)
@@ -239,7 +239,7 @@ func TestDiscardedLayerIsCopiedBack(t *testing.T) {
 
 func TestPinnedBlobOutlastsItsExternalFile(t *testing.T) {
 	data := sample(1, 4*smallPieces)
-	s, d := handedOver(t, data)
+	s, d := storeWithBorrowed(t, data)
 	mustPin(t, s, "pin", time.Time{}, d)
 	s.copyPinned(t.Context())
 	if err := os.Remove(s.external.path(d)); err != nil {

@@ -15,14 +15,14 @@ import (
 )
 
 // useLog is the file of the uses that are newer than the index file, which may be hours old after a
-// kill. A line has the time in Unix nanoseconds, a space and the blob's name. The file is never
-// synced, and errors are ignored: a lost line only changes the order of eviction.
+// kill. A record is a line of text with the time in Unix nanoseconds, a space and the blob's name. The file is never
+// synced, and errors are ignored: a lost record only changes the order of eviction.
 type useLog struct {
 	path   string
 	needed atomic.Bool // there is an index file; without one, Open takes the times of the sidecars
 
-	mu    sync.Mutex // guards the file and lines; taken before Store.mu
-	lines int
+	mu      sync.Mutex // guards the file and records; taken before Store.mu
+	records int
 }
 
 func appendUse(b []byte, d digest.Digest, used time.Time) []byte {
@@ -42,17 +42,17 @@ func (l *useLog) add(d digest.Digest, used time.Time) {
 		err = errors.Join(err, f.Close())
 	}
 	if err == nil {
-		l.lines++
+		l.records++
 	}
 }
 
 func (l *useLog) len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.lines
+	return l.records
 }
 
-// replay calls visit for each line that it can read.
+// replay calls visit for each record that it can read.
 func (l *useLog) replay(visit func(digest.Digest, time.Time)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +61,7 @@ func (l *useLog) replay(visit func(digest.Digest, time.Time)) {
 		return
 	}
 	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); l.lines++ {
+	for lines := bufio.NewScanner(f); lines.Scan(); l.records++ {
 		when, name, _ := strings.Cut(lines.Text(), " ")
 		if nanos, err := strconv.ParseInt(when, 10, 64); err == nil {
 			visit(digest.Digest(name), time.Unix(0, nanos))
@@ -78,7 +78,7 @@ func (l *useLog) restart(current func() map[digest.Digest]time.Time) {
 	for d, used := range uses {
 		text = appendUse(text, d, used)
 	}
-	if l.lines = len(uses); l.lines == 0 {
+	if l.records = len(uses); l.records == 0 {
 		_ = os.Remove(l.path)
 	} else {
 		_ = os.WriteFile(l.path, text, 0o600)

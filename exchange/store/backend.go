@@ -10,18 +10,18 @@ import (
 )
 
 // Keeper stores complete blobs under their names. All methods may be called from any goroutine.
-// Callers do not retry: a keeper that needs retries does them itself. Errors name the blob.
+// Callers do not retry: a backend that needs retries does them itself. Errors name the blob.
 type Keeper interface {
-	// Open opens a blob for reading. It returns ErrNotFound if the keeper does not have the whole
-	// blob. Callers verify what they read: neither the Outline nor the bytes of a keeper are
+	// Open opens a blob for reading. It returns ErrNotFound if the backend does not have the whole
+	// blob. Callers verify what they read: neither the Outline nor the bytes of a backend are
 	// trusted. ctx applies to Open alone, not to later reads of the Object.
 	Open(ctx context.Context, d digest.Digest) (Object, error)
 	// Keep reads o.Size bytes from r and stores them as the blob d, completely or not at all. It
-	// returns when they are as durable as the keeper makes them. If the keeper has the blob
+	// returns when they are as durable as the backend makes them. If the backend has the blob
 	// already, Keep does nothing. It returns ErrDigestMismatch if the bytes do not match d or the
-	// pieces do not match o, and ErrNoSpace if the keeper is full.
+	// pieces do not match o, and ErrNoSpace if the backend is full.
 	Keep(ctx context.Context, d digest.Digest, o Outline, r io.ReaderAt) error
-	// Drop removes a blob. It is no error if the keeper does not have it.
+	// Drop removes a blob. It is no error if the backend does not have it.
 	Drop(ctx context.Context, d digest.Digest) error
 }
 
@@ -39,7 +39,7 @@ type Object interface {
 // CopyVerified copies a blob from r to w, piece by piece from the start. It compares the hash of
 // every piece with o, and the digest of all bytes with d, unless d is a File, which has no digest.
 // On a mismatch it returns ErrDigestMismatch before it writes the last piece, so w never gets the
-// whole of a wrong blob. Keepers use it in Keep.
+// whole of a wrong blob. Backends use it in Keep.
 func CopyVerified(ctx context.Context, w io.Writer, d digest.Digest, o Outline, r io.ReaderAt) error {
 	if err := checkDigest(d); err != nil {
 		return err

@@ -19,10 +19,10 @@ import (
 // copies it back if it loses its name.
 
 const (
-	// The store looks for the external files of unsynced blobs after each pause of handOverPause, and of
-	// handOverPauseEach for each such blob.
-	handOverPause     = 20 * time.Millisecond
-	handOverPauseEach = 2 * time.Millisecond
+	// The store looks for the external files of unsynced blobs after each pause of borrowPause, and of
+	// borrowPauseEach for each such blob.
+	borrowPause     = 20 * time.Millisecond
+	borrowPauseEach = 2 * time.Millisecond
 	// maxBorrowed is how many files may be borrowed. Further blobs are left to syncExternal.
 	maxBorrowed = 1024
 )
@@ -33,14 +33,14 @@ const descriptorDir = "/proc/self/fd/"
 // descriptorPath returns a name that opens a file again, also after it was deleted.
 func descriptorPath(f *os.File) string { return descriptorDir + strconv.Itoa(int(f.Fd())) }
 
-// runHandOver calls handOver while blobs wait for it, until ctx is done.
-func (s *Store) runHandOver(ctx context.Context) {
+// runBorrowing calls borrowExternal while blobs wait for it, until ctx is done.
+func (s *Store) runBorrowing(ctx context.Context) {
 	if _, err := os.Stat(descriptorDir); err != nil {
 		return
 	}
 	for ctx.Err() == nil {
-		if waiting := s.handOver(ctx); waiting > 0 {
-			sleep.For(ctx, handOverPause+time.Duration(waiting)*handOverPauseEach)
+		if waiting := s.borrowExternal(ctx); waiting > 0 {
+			sleep.For(ctx, borrowPause+time.Duration(waiting)*borrowPauseEach)
 			continue
 		}
 		select {
@@ -50,8 +50,8 @@ func (s *Store) runHandOver(ctx context.Context) {
 	}
 }
 
-// handOver replaces unsynced blobs by their external files, and returns how many it has tried.
-func (s *Store) handOver(ctx context.Context) int {
+// borrowExternal replaces unsynced blobs by their external files, and returns how many it has tried.
+func (s *Store) borrowExternal(ctx context.Context) int {
 	list := s.listUnsynced(func(e *entry) bool { return e.state == stateComplete && len(s.borrowed) < maxBorrowed })
 	for _, e := range list {
 		if f := s.openVerified(ctx, e); f != nil && !s.dropOwnCopy(e, f) {

@@ -6,9 +6,9 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// pieceKeeper holds the pieces of a pull. It is onDisk, unless diskFailed (window.go) has replaced
+// pieceStore holds the pieces of a pull. It is onDisk, unless diskFailed (window.go) has replaced
 // that. The caller holds blobState.mu, except for keep, read and refusal.
-type pieceKeeper interface {
+type pieceStore interface {
 	// hasRoom reports whether an origin fetch may go on to piece i now.
 	hasRoom(i swarm.PieceIndex) bool
 	// keep takes a piece. The results are those of keepPiece.
@@ -22,7 +22,7 @@ type pieceKeeper interface {
 	read(r *Reader, b []byte) (int, error)
 	// refusal returns why pieces do not go into the blob's file, or nil while they do.
 	refusal() error
-	// close frees what the keeper holds, when the pull has finished.
+	// close frees what the piece store holds, when the pull has finished.
 	close()
 }
 
@@ -46,7 +46,7 @@ func (s onDisk) hash(i swarm.PieceIndex) swarm.Hash {
 // readable returns how far a local reader at offset off may read (ready). The last piece is held
 // back until the whole blob is verified. The reader of a part gets the last piece earlier, as long
 // as other pieces are missing. If the blob has failed its digest check before, all of it is held
-// back (see maxDoubted): delivered bytes cannot be taken back, and a client that tries again
+// back (see maxSuspectSize): delivered bytes cannot be taken back, and a client that tries again
 // should succeed. If the piece at off is still arriving, readable also returns its arrival. The
 // caller holds s.mu.
 func (s onDisk) readable(off, end int64, part bool) (ready int64, arriving *arrival) {
@@ -55,7 +55,7 @@ func (s onDisk) readable(off, end int64, part bool) (ready int64, arriving *arri
 	switch {
 	case s.phase == verified:
 		return end, nil
-	case s.phase != filling, s.doubted && !part && s.pieces.size <= maxDoubted:
+	case s.phase != filling, s.suspect && !part && s.pieces.size <= maxSuspectSize:
 		return off, nil
 	case part && s.pieces.count < l.Pieces():
 		last++
@@ -74,22 +74,22 @@ func (s onDisk) readable(off, end int64, part bool) (ready int64, arriving *arri
 	return min(ready, end), arriving
 }
 
-// currentKeeper returns the keeper. useWindow may replace it at any time.
-func (s *blobState) currentKeeper() pieceKeeper {
+// currentPieceStore returns the piece store. useWindow may replace it at any time.
+func (s *blobState) currentPieceStore() pieceStore {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.keeper
+	return s.pieceStore
 }
 
-// closeKeeper frees what the keeper holds, when the pull has finished.
-func (s *blobState) closeKeeper() {
+// closePieceStore frees what the piece store holds, when the pull has finished.
+func (s *blobState) closePieceStore() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.keeper.close()
+	s.pieceStore.close()
 }
 
 // awaitRoom waits until an origin fetch may go on to piece i, or all pieces were dropped since the
 // fetch began. It returns false if stop is closed first.
 func (s *blobState) awaitRoom(stop <-chan struct{}, restarts int, i swarm.PieceIndex) bool {
-	return s.await(stop, func() bool { return s.keeper.hasRoom(i) || s.restarts != restarts })
+	return s.await(stop, func() bool { return s.pieceStore.hasRoom(i) || s.restarts != restarts })
 }
