@@ -117,7 +117,7 @@ func (s *Scenario) spec() *spec.Scenario { return (*spec.Scenario)(s) }
 // Nodes returns the number of hosts and seeds.
 func (s *Scenario) Nodes() int { return s.spec().Nodes() }
 
-// Rollout returns the rollout that this run plays, nil if the scenario has none.
+// Rollout returns the rollout that this run simulates, nil if the scenario has none.
 func (s *Scenario) Rollout() *Rollout { return s.spec().Rollout() }
 
 // Lacks returns how many bytes each host of a zone has to get in this run. It ignores Warm and

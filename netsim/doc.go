@@ -10,7 +10,7 @@
 //  2. Scenario.Run starts the run. For meshd, newWorld makes a vnet.Topology, which draws
 //     everything random, a vnet.Engine, and a host for each node. It also schedules when hosts
 //     begin to pull (schedule.go) and the faults (fault.go). If the nodes are not new, their
-//     earlier pulls are played first (earlier.go).
+//     earlier pulls are run first (earlier.go).
 //  3. world.play calls vnet.Engine.Run. The engine hands each host its events (host.Handle).
 //     The host translates them for its core (host.step) and carries out the core's actions
 //     (host.execute): it sends messages (messages.go), transfers pieces (transfer.go) and reads

@@ -21,7 +21,7 @@ const (
 	quietTime = 2 * time.Minute
 )
 
-// playEarlier plays the earlier pulls of the scenario, and gives the cores to the hosts of w.
+// playEarlier runs the earlier pulls of the scenario, and gives the cores to the hosts of w.
 func (w *world) playEarlier(ctx context.Context, workers int) error {
 	s := w.Topo.Scenario
 	for n := range s.EarlierPulls {

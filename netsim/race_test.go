@@ -41,7 +41,7 @@ func TestFastHostDoesNotWaitForSlowHolder(t *testing.T) {
 	}
 }
 
-// The layers take turns on a line of 4 Mbit/s, so some get nothing for minutes.
+// The layers take turns on a link of 4 Mbit/s, so some get nothing for minutes.
 func TestWaitForPeersWaits(t *testing.T) {
 	testkit.Long(t)
 	if r := runFile(t, "testdata/wait-gives-up.yaml"); r.Failed > 0 || r.OriginCopies != 1 {

@@ -45,7 +45,7 @@ const sampleMixes = 3
 
 func TestSampleOfMixes(t *testing.T) { playMixes(t, 0, sampleMixes) }
 
-// playMixes plays the seeds from first up to, but not including, end.
+// playMixes runs the seeds from first up to, but not including, end.
 func playMixes(t *testing.T, first, end uint64) {
 	for seed := first; seed < end; seed++ {
 		text := randomMix(rand.New(rand.NewPCG(seed, 1)))

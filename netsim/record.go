@@ -86,7 +86,7 @@ func (r *recorder) close() error {
 // follow tell more.
 func (h *host) recordEvent(ev swarm.Event) {
 	if _, tick := ev.(swarm.Tick); !tick {
-		h.recordLine("event", ev, nil)
+		h.writeRecord("event", ev, nil)
 	}
 }
 
@@ -99,7 +99,7 @@ func (h *host) recordAction(a swarm.Action) {
 	case swarm.RefusePiece:
 		u = h.uploadOf(a.Xfer)
 	}
-	h.recordLine("action", a, u)
+	h.writeRecord("action", a, u)
 }
 
 func (h *host) uploadOf(xfer uint64) *upload {
@@ -109,9 +109,9 @@ func (h *host) uploadOf(xfer uint64) *upload {
 	return nil
 }
 
-// recordLine writes an event or an action into the host's journal; kind says which it is. u is the
+// writeRecord writes an event or an action into the host's journal; kind says which it is. u is the
 // upload that it is about, if it is about one.
-func (h *host) recordLine(kind string, v any, u *upload) {
+func (h *host) writeRecord(kind string, v any, u *upload) {
 	l := h.journal
 	if len(l.buf) == 0 {
 		h.update(updateRecord, 0)

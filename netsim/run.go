@@ -82,7 +82,7 @@ func (s *Scenario) Run(ctx context.Context, opts Options) (*Result, error) {
 	return r, err
 }
 
-// checkSimulated refuses the fields that only whole nodes can play.
+// checkSimulated refuses the fields that only whole nodes can run.
 func (s *Scenario) checkSimulated() error {
 	const hint = "it needs whole nodes (make sim-whole)"
 	if s.Pull.Own {

@@ -20,7 +20,7 @@ var families = []family{
 	{"one-zone", 1, 1, func(*drawer) {}},
 	{"many-zones", 2, 5, func(*drawer) {}},
 	{"rolling", 1, 4, (*drawer).rollOut},
-	{"thin-sites", 2, 4, (*drawer).thinLines},
+	{"thin-sites", 2, 4, (*drawer).thinSites},
 	{"busy", 1, 3, (*drawer).busyHosts},
 	{"faults", 1, 3, (*drawer).addFault},
 }
@@ -221,9 +221,9 @@ func (d *drawer) rollOut() {
 	d.over = time.Duration(hosts) * oneOf[time.Duration](d, 1, 2, 5, 10, 30, 90) * time.Second
 }
 
-// thinLines turns all zones but the first into sites behind thin lines, which may send less than
+// thinSites turns all zones but the first into sites behind thin links, which may send less than
 // they receive.
-func (d *drawer) thinLines() {
+func (d *drawer) thinSites() {
 	for i := 1; i < len(d.zones); i++ {
 		z := &d.zones[i]
 		z.link, z.seedLink = 1000, 1000

@@ -65,7 +65,7 @@ type zone struct {
 	hosts, seeds   int
 	link, seedLink mbit
 	uplink         mbit // what a host can send; 0: as much as link
-	in, out        mbit // of its line to all others
+	in, out        mbit // of its link to all others
 	x, y           int  // its place, in milliseconds of round trip
 	unreachable    int  // per cent of its hosts
 }
@@ -215,7 +215,7 @@ func (f Fleet) pieces() int {
 	return sum * (hosts + seeds)
 }
 
-// leastTime returns how long the image takes over the slowest link or line that it has to pass.
+// leastTime returns how long the image takes over the slowest link of a host or zone that it has to pass.
 func (f Fleet) leastTime() time.Duration {
 	slowest := f.registry.egress
 	for i, z := range f.zones {

@@ -65,7 +65,7 @@ func TestSampleOfFleets(t *testing.T) {
 	judgeFleets(t, 101, 5, "")
 }
 
-// judgeFleets plays fleets of a family from the seed first on, and checks that all their hosts get
+// judgeFleets runs fleets of a family from the seed first on, and checks that all their hosts get
 // the image.
 func judgeFleets(t *testing.T, first uint64, count int, family string) []Verdict {
 	t.Helper()

@@ -23,7 +23,7 @@ type Forecast struct {
 }
 
 // Write writes the planned and the measured figures, and reports whether they agree. The error of a
-// line that carries less than the image is a share of the image.
+// link that carries less than the image is a share of the image.
 func (f *Forecast) Write(w io.Writer) (right bool, err error) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "figure\tplan\tlab\terror")

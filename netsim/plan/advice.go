@@ -34,7 +34,7 @@ func (p *planner) beats(c, o *Case) bool {
 }
 
 // timesKnown reports whether the times of two placements can be compared. Other seeds read from the
-// registry over other lines, so that takes the registry's true zone.
+// registry over other links, so that takes the registry's true zone.
 func (p *planner) timesKnown(a, b *Case) bool {
 	return !a.TimeAssumed && !b.TimeAssumed && !registryGuessed(p.rollouts[0])
 }
@@ -103,19 +103,19 @@ func (p *planner) seedAdvice() string {
 	return fmt.Sprintf("Change the seeds to %s: %s.", p.seedsText(best.Seeds), strings.Join(gains, "; "))
 }
 
-// lineAdvice returns a sentence about a line of known speed that sets the time, or "".
-func (p *planner) lineAdvice() string {
+// linkAdvice returns a sentence about a link of known speed that sets the time, or "".
+func (p *planner) linkAdvice() string {
 	now, s := &p.AsItIs, p.rollouts[p.main]
-	line, ok := strings.CutPrefix(now.result.Bound, "pipe ")
+	link, ok := strings.CutPrefix(now.result.Bound, "pipe ")
 	if !ok || now.TimeAssumed || now.result.BoundS <= now.LastS/2 || slices.ContainsFunc(s.Zones, func(z netsim.Zone) bool {
-		return line == "into "+z.Name && isGuess(z.In, z.Assumed.In) || line == "out of "+z.Name && isGuess(z.Out, z.Assumed.Out)
+		return link == "into "+z.Name && isGuess(z.In, z.Assumed.In) || link == "out of "+z.Name && isGuess(z.Out, z.Assumed.Out)
 	}) {
 		return ""
 	}
 	if registryGuessed(s) {
-		return fmt.Sprintf("The line %s sets the time: widen it, or preheat the image.", line)
+		return fmt.Sprintf("The link %s sets the time: widen it, or preheat the image.", link)
 	}
-	return fmt.Sprintf("The line %s sets the time, and other seeds do not help: widen it, or preheat the image.", line)
+	return fmt.Sprintf("The link %s sets the time, and other seeds do not help: widen it, or preheat the image.", link)
 }
 
 // seedsText returns a placement of seeds in words.

@@ -26,7 +26,7 @@ func registryGuessed(s *netsim.Scenario) bool {
 // timeAssumed reports whether the time of a case rests on an assumed rate. It does not if a known
 // link alone needs most of that time, and the assumed links have been seen to keep up with it.
 func timeAssumed(s *netsim.Scenario, c *Case, mesh bool) bool {
-	if !mesh && registryGuessed(s) { // then nobody knows which lines the copies cross
+	if !mesh && registryGuessed(s) { // then nobody knows which links the copies cross
 		return true
 	}
 	var known, guessed float64 // seconds that the slowest link of each kind needs

@@ -134,7 +134,7 @@ func (s *survey) writeZones(f *scenarioFile) {
 	if note := s.seedsNote(); note != "" {
 		f.put("", "%s%s", warningPrefix, note)
 	}
-	lines := s.lineInto()
+	linksIn := s.linkInto()
 	for _, z := range s.Zones {
 		f.put("", "  - name: %s", zoneName(z.Name))
 		mark := measured
@@ -148,8 +148,8 @@ func (s *survey) writeZones(f *scenarioFile) {
 			f.put(measured, "    unreachable: %.1f%%", 100*min(float64(n)/float64(ordinary), 1))
 		}
 		f.putRTT("    rtt: ", s.rtt(z.Name, z.Name), 500*time.Microsecond)
-		link, in := s.link(z.Name), lines[z.Name]
-		out := s.lineOut(z.Name, in)
+		link, in := s.link(z.Name), linksIn[z.Name]
+		out := s.linkOut(z.Name, in)
 		for _, kind := range []string{"host", "seed_host"} {
 			f.put("", "    %s:", kind)
 			f.putRate("      up", link)

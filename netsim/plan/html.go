@@ -42,7 +42,7 @@ type matrixRow struct {
 
 type matrixCell struct {
 	Bytes   string
-	Crosses bool    // they pass a line between sites
+	Crosses bool    // they pass a link between sites
 	Shade   float64 // their share of the most that cross in any cell of the plan
 }
 

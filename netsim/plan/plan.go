@@ -23,7 +23,7 @@ type Plan struct {
 	Notes       []string `json:"notes,omitempty"`
 }
 
-// Zone is a site and its line to all others, with rates in bytes a second.
+// Zone is a site and its link to all others, with rates in bytes a second.
 type Zone struct {
 	Name     string      `json:"name"`
 	Hosts    int         `json:"hosts"`
@@ -48,7 +48,7 @@ type Case struct {
 // Traffic is bytes by where they flow. Its lists are in the order of Plan.Zones.
 type Traffic struct {
 	Registry int64   `json:"registry"`
-	In       []int64 `json:"in"` // over the line of each zone
+	In       []int64 `json:"in"` // over the link of each zone
 	Out      []int64 `json:"out"`
 	// Between has a row for each sending zone and a last one for the registry, and a column for each
 	// receiving zone.
@@ -97,7 +97,7 @@ func Make(ctx context.Context, rollouts []*netsim.Scenario, run Run) (*Plan, err
 	if err := p.useCaches(ctx); err != nil {
 		return nil, err
 	}
-	p.Advice = cmp.Or(p.Advice, p.lineAdvice())
+	p.Advice = cmp.Or(p.Advice, p.linkAdvice())
 	if overtakesPeers(rollouts[p.main], &p.AsItIs) {
 		p.Notes = append(p.Notes, "Peers are slow, so hosts read from the registry too. Those bytes are uncertain: they depend on its speed, and on when each pull begins.")
 	}
@@ -108,7 +108,7 @@ func isCached(s *netsim.Scenario) bool {
 	return slices.ContainsFunc(s.Layers, func(l netsim.Layer) bool { return len(l.Cached) > 0 })
 }
 
-// useCaches plays Plan.Rollout again with the layers that meshd has cached. The figures of a day and
+// useCaches runs Plan.Rollout again with the layers that meshd has cached. The figures of a day and
 // the places of seeds are about images to come, so they count no cache.
 func (p *planner) useCaches(ctx context.Context) error {
 	s := p.rollouts[p.main]
@@ -140,7 +140,7 @@ func Runs(rollouts []*netsim.Scenario) int {
 func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
 	s := rollouts[0]
 	if len(s.Sweep) > 0 {
-		return nil, s.Refuse("sweep", "a plan is for one fleet; meshd sim run plays sweeps")
+		return nil, s.Refuse("sweep", "a plan is for one fleet; meshd use meshd sim run for sweeps")
 	}
 	p := &planner{rollouts: rollouts, factor: shrinkFactor(rollouts), run: run}
 	for _, z := range s.Zones {
@@ -161,11 +161,11 @@ func newPlanner(rollouts []*netsim.Scenario, run Run) (*planner, error) {
 		p.Notes = append(p.Notes, fmt.Sprintf("Scaled down to %d of %d hosts. With meshd, the whole fleet takes somewhat longer.",
 			countHosts(small), p.Hosts))
 		if slices.ContainsFunc(small.Zones, func(z netsim.Zone) bool { return allBehindNAT(&z) }) {
-			p.Notes = append(p.Notes, "In the whole fleet, more of the hosts behind NAT may turn to the registry. meshd sim run plays all hosts.")
+			p.Notes = append(p.Notes, "In the whole fleet, more of the hosts behind NAT may turn to the registry. meshd sim run simulates all hosts.")
 		}
 	}
 	if s.Origin.Zone != "" && s.Origin.Zone == s.Origin.Assumed.Zone {
-		p.Notes = append(p.Notes, fmt.Sprintf("The registry is assumed to be in %s. If it is not, its bytes cross other lines.", s.Origin.Zone))
+		p.Notes = append(p.Notes, fmt.Sprintf("The registry is assumed to be in %s. If it is not, its bytes cross other links.", s.Origin.Zone))
 	}
 	if len(s.Faults)+len(s.Liars)+len(s.Warm) > 0 || s.Churn.Rate > 0 {
 		p.Notes = append(p.Notes, "The scenario's faults, liars, warm and churn are left out.")
@@ -228,7 +228,7 @@ func withSeeds(s *netsim.Scenario, seeds []int) *netsim.Scenario {
 
 const (
 	settle = 10 * time.Second // after the last pull, to count what seeds fetch afterwards
-	limit  = 1000 * time.Hour // without meshd, a large fleet behind a thin line takes days
+	limit  = 1000 * time.Hour // without meshd, a large fleet behind a thin link takes days
 )
 
 // simulate runs all rollouts with a system and some seeds, and with nothing cached.

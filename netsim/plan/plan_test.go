@@ -36,7 +36,7 @@ func near[T int64 | float64 | netsim.Rate](got, want T) bool {
 	return math.Abs(float64(got-want)) <= 0.05*float64(want)
 }
 
-func TestPlanCountsWhatCrossesALine(t *testing.T) {
+func TestPlanCountsWhatCrossesALink(t *testing.T) {
 	p := mustPlan(t, `name: x
 zones: [{name: hq, hosts: 1, seeds: 1}, {name: site, hosts: 3, in: 100Mbit/s}, {name: idle, hosts: 2}]
 layers: [{name: base, size: 8MB, present_in: [hq, site]}, {name: app, size: 20MB}]
@@ -49,7 +49,7 @@ rollouts: [{image: app, zones: [hq, site], times: 10}]
 	if now := p.AsItIs; !near(now.Rollout.In[1], 20e6) || now.Rollout.In[2] != 0 || !near(now.Day.In[1], 200e6) {
 		t.Errorf("as it is: %+v", now)
 	}
-	if !strings.Contains(p.Advice, "line into site") {
+	if !strings.Contains(p.Advice, "link into site") {
 		t.Errorf("advice: %q", p.Advice)
 	}
 }
@@ -125,9 +125,9 @@ layers: [{size: 1MB, cached: [{zone: b, hosts: 1}]}]
 func TestNoAdviceRestsOnAnAssumption(t *testing.T) {
 	const guess = "{rate: 8Mbit/s, seen: 8Mbit/s}"
 	for _, tc := range []struct{ name, zones, origin, advice string }{
-		{"known line", "{name: a, seeds: 1}, {name: b, hosts: 2, in: 8Mbit/s}", "{}", "line into b"},
-		{"assumed line", "{name: a, seeds: 1}, {name: b, hosts: 2, in: 8Mbit/s, assumed: {in: " + guess + "}}", "{}", ""},
-		{"corrected line", "{name: a, seeds: 1}, {name: b, hosts: 2, in: 9Mbit/s, assumed: {in: " + guess + "}}", "{}", "line into b"},
+		{"known link", "{name: a, seeds: 1}, {name: b, hosts: 2, in: 8Mbit/s}", "{}", "link into b"},
+		{"assumed link", "{name: a, seeds: 1}, {name: b, hosts: 2, in: 8Mbit/s, assumed: {in: " + guess + "}}", "{}", ""},
+		{"corrected link", "{name: a, seeds: 1}, {name: b, hosts: 2, in: 9Mbit/s, assumed: {in: " + guess + "}}", "{}", "link into b"},
 		{"seed far from the registry", "{name: a, hosts: 2}, {name: b, hosts: 1, seeds: 1}, {name: c, hosts: 1}", "{zone: a}", "Change the seeds"},
 		{"seed far from an assumed registry", "{name: a, hosts: 2}, {name: b, hosts: 1, seeds: 1}, {name: c, hosts: 1}", "{zone: a, assumed: {zone: a}}", ""},
 		{"hosts behind NAT, wherever the registry is", "{name: a, seeds: 1}, {name: b, hosts: 8, unreachable: 100%, in: 80Mbit/s}", "{assumed: {zone: a}}", "Change the seeds"},

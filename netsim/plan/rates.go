@@ -11,9 +11,9 @@ import (
 
 // Rates that a plan assumes for links that were never full, in bytes a second.
 const (
-	assumedLink   = 250e6
-	assumedLine   = 1.25e9
-	assumedEgress = 500e6
+	assumedLink     = 250e6
+	assumedZoneLink = 1.25e9
+	assumedEgress   = 500e6
 )
 
 // clearly is the factor by which one rate has to exceed another to count as higher.
@@ -78,8 +78,8 @@ func (s *survey) link(zone string) rate {
 	return newRate(seen, full, false, assumedLink)
 }
 
-// lineInto returns the speed of the line into each zone.
-func (s *survey) lineInto() map[string]rate {
+// linkInto returns the speed of the link into each zone.
+func (s *survey) linkInto() map[string]rate {
 	home, _ := s.home()
 	senders, _ := s.hostsIn(home)
 	seen, full, fastest := map[string]float64{}, map[string]float64{}, 0.0
@@ -101,25 +101,25 @@ func (s *survey) lineInto() map[string]rate {
 		})
 		fastest = max(fastest, cmp.Or(full[z.Name], seen[z.Name]))
 	}
-	lines, sent := map[string]rate{}, senders.fastestLink()
+	links, sent := map[string]rate{}, senders.fastestLink()
 	for _, z := range s.Zones {
 		inside, _ := s.hostsIn(z.Name)
 		r := full[z.Name]
-		// Zones that are equally slow may all have waited for the line of the zone that sends.
+		// Zones that are equally slow may all have waited for the link of the zone that sends.
 		alone := min(inside.fastestLink(), sent) > clearly*r && (len(s.Zones) == 2 || fastest > clearly*r)
-		lines[z.Name] = newRate(seen[z.Name], r, alone, assumedLine)
+		links[z.Name] = newRate(seen[z.Name], r, alone, assumedZoneLink)
 	}
-	return lines
+	return links
 }
 
-// lineOut returns the speed of the line out of a zone, which is never known. in is that of the other
+// linkOut returns the speed of the link out of a zone, which is never known. in is that of the other
 // direction.
-func (s *survey) lineOut(zone string, in rate) rate {
+func (s *survey) linkOut(zone string, in rate) rate {
 	if home, _ := s.home(); zone != home {
 		return rate{perSecond: in.perSecond}
 	}
 	_, outside := s.hostsIn(zone)
-	return newRate(outside.seen(flow.imported), 0, false, assumedLine)
+	return newRate(outside.seen(flow.imported), 0, false, assumedZoneLink)
 }
 
 // egress returns the rate at which the registry sends.

@@ -53,7 +53,7 @@ func TestSmallPullsDoNotMakeLinksLookSlow(t *testing.T) {
 	if err := p.WriteText(&table); err != nil {
 		t.Fatal(err)
 	}
-	if _, last, _ := strings.Cut(table.String(), "last host"); strings.Count(last, "s (assumed)") != 3 || strings.Contains(last, "line of") || p.Advice != "" {
+	if _, last, _ := strings.Cut(table.String(), "last host"); strings.Count(last, "s (assumed)") != 3 || strings.Contains(last, "link of") || p.Advice != "" {
 		t.Errorf("want the times last, marked as assumed, and no advice:\n%s", &table)
 	}
 }
@@ -62,7 +62,7 @@ func TestOriginLimitOfASeedSlowsOnlyTheMesh(t *testing.T) {
 	seed := transfer(10, true, 0, 0, 1)
 	seed.Origin = 1e6
 	p, text := twoSites(t, seed, transfer(10, true, 1, 0, 0), transfer(10, true, 0.5, 0.5, 0))
-	if s := parse(t, text); s.Origin.Egress != assumedEgress || s.Zones[1].In != assumedLine || s.Zones[0].SeedLimits.Origin != 1e6 {
+	if s := parse(t, text); s.Origin.Egress != assumedEgress || s.Zones[1].In != assumedZoneLink || s.Zones[0].SeedLimits.Origin != 1e6 {
 		t.Errorf("the limit was taken for the speed of a link:\n%s", text)
 	}
 	if w := p.Without; w.LastS > 4 || !w.TimeAssumed {
@@ -73,10 +73,10 @@ func TestOriginLimitOfASeedSlowsOnlyTheMesh(t *testing.T) {
 	}
 }
 
-func TestFullLineGivesAKnownTime(t *testing.T) {
+func TestFullLinkGivesAKnownTime(t *testing.T) {
 	inA, inB := withNear(transfer(1, false, 20, 0, 0), 20e6), withNear(transfer(10, true, 0.5, 0.5, 0), 20e6)
 	p, text := twoSites(t, transfer(2, true, 0, 0, 12), inA, inB)
-	if now := p.AsItIs; now.LastS < 24 || now.LastS > 30 || now.TimeAssumed || !strings.Contains(p.Advice, "line into b") {
+	if now := p.AsItIs; now.LastS < 24 || now.LastS > 30 || now.TimeAssumed || !strings.Contains(p.Advice, "link into b") {
 		t.Errorf("%.1f s, assumed: %t, advice %q, of\n%s", now.LastS, now.TimeAssumed, p.Advice, text)
 	}
 	if !p.Without.TimeAssumed {

@@ -9,7 +9,7 @@ import (
 )
 
 // Limits of the fleet that a plan simulates, so that it takes less than a minute. Very large
-// images, very thin lines and very many zones take longer.
+// images, very thin links and very many zones take longer.
 const (
 	minHosts  = 12
 	maxHosts  = 100
@@ -73,7 +73,7 @@ func keep(n, all, few int) int {
 }
 
 // allBehindNAT reports whether no host of a zone can be dialled. Such hosts cannot send to each other,
-// so each copy loads a seed of the zone or the zone's line.
+// so each copy loads a seed of the zone or the zone's link.
 func allBehindNAT(z *netsim.Zone) bool { return z.Hosts > 0 && z.UnreachableHosts() >= z.Hosts }
 
 // narrowForNAT slows the links down that serve hosts behind NAT one by one, as far as a shrunk

@@ -28,7 +28,7 @@ func mustSurvey(t *testing.T, q Question, byPath map[string]string) string {
 }
 
 func TestSurveyTakesWhatTheMeshHasMeasured(t *testing.T) {
-	// Each of two hosts gets half of a line of 1 MB/s, and the other half from its neighbour.
+	// Each of two hosts gets half of a link of 1 MB/s, and the other half from its neighbour.
 	const far = `{"zone": "b", "month": {"pulls": 1}, "traffic": {"step_seconds": 10, "near": 9000000, "upload": 2000000, "steps": [
 		{"at": 10, "zone": 4000000, "other_zone": 4000000, "steady": {"ms": 8000, "zone": 4000000, "other_zone": 4000000}}]}}`
 	s := parse(t, mustSurvey(t, Question{Image: "v7", After: "v6"}, map[string]string{

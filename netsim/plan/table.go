@@ -35,7 +35,7 @@ func (p *Plan) rows() []row {
 	addTraffic := func(of func(*Case) *Traffic) {
 		add("from the registry", func(c *Case) string { return size(of(c).Registry) })
 		for i, z := range p.Zones {
-			add("line of "+z.Name+", in / out", func(c *Case) string { return size(of(c).In[i]) + " / " + size(of(c).Out[i]) })
+			add("link of "+z.Name+", in / out", func(c *Case) string { return size(of(c).In[i]) + " / " + size(of(c).Out[i]) })
 		}
 	}
 	add("", func(c *Case) string { return c.Name })

@@ -1,6 +1,6 @@
 name: far-large-layer
 about: >
-  One layer of 384 MiB crosses a line of 1 Gbit/s and 120 ms, which needs 3.2 s for it. One connection carries a
+  One layer of 384 MiB crosses a link of 1 Gbit/s and 120 ms, which needs 3.2 s for it. One connection carries a
   fraction of that. Is the host done after 5 s?
 host: {up: 1Gbit/s, down: 1Gbit/s}
 seed_host: {up: 1Gbit/s, down: 1Gbit/s}

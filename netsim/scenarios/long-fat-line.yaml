@@ -1,5 +1,5 @@
 name: long-fat-line
-about: one large layer over a line of 2 Gbit/s and 80 ms. It leaves the registry once, and fills the line
+about: one large layer over a link of 2 Gbit/s and 80 ms. It leaves the registry once, and fills the link
 host: {up: 2Gbit/s, down: 2Gbit/s}
 seed_host: {up: 2Gbit/s, down: 2Gbit/s}
 zones:

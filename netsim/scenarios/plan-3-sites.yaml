@@ -1,6 +1,6 @@
 name: plan-3-sites
 about: >
-  A head office with the registry, and two sites behind lines of 12 and 8 Mbit/s. With meshd sim lab --plan: does a plan
+  A head office with the registry, and two sites behind links of 12 and 8 Mbit/s. With meshd sim lab --plan: does a plan
   from the running mesh predict the next rollout?
 host: {up: 40Mbit/s, down: 40Mbit/s}
 seed_host: {up: 40Mbit/s, down: 40Mbit/s}

@@ -1,6 +1,6 @@
 name: rivals-8
 about: >
-  Eight hosts of a site pull an image of four layers from a registry behind a line of 20 Mbit/s. What do meshd,
+  Eight hosts of a site pull an image of four layers from a registry behind a link of 20 Mbit/s. What do meshd,
   Spegel, a caching proxy and no mirror make of it?
 host: {up: 50Mbit/s, down: 50Mbit/s}
 network: {overhead: 4.6%}

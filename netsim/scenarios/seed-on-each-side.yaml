@@ -1,7 +1,7 @@
 name: seed-on-each-side
 about: >
   Two data centres 100 ms apart have a seed each, and a host far from the registry pulls. Does the image cross the
-  line once, or do bytes flow back?
+  link once, or do bytes flow back?
 host: {up: 1Gbit/s, down: 1Gbit/s}
 seed_host: {up: 1Gbit/s, down: 1Gbit/s}
 zones:

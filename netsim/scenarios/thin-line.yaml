@@ -1,6 +1,6 @@
 name: thin-line
 about: >
-  A seed and a host share a line of 0.1 MB/s to the registry, so a piece takes five seconds. The line carries the
+  A seed and a host share a link of 0.1 MB/s to the registry, so a piece takes five seconds. The link carries the
   layer once, and the piece of a lost race.
 origin: {egress: 100kB/s}
 zones: [{name: a, hosts: 1, seeds: 1}]

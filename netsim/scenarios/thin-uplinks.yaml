@@ -1,5 +1,5 @@
 name: thin-uplinks
-about: Hosts on lines of 80 Mbit/s down and 5 up pull at once. The registry would give each of them the whole line.
+about: Hosts on links of 80 Mbit/s down and 5 up pull at once. The registry would give each of them the whole link.
 host: {up: 5Mbit/s, down: 80Mbit/s}
 origin: {egress: 4Gbit/s}
 zones: [{name: a, hosts: 6}]

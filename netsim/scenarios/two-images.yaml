@@ -1,7 +1,7 @@
 name: two-images
 about: >
   Two versions of an image share their base. The second goes to one site first, and later to all. Does only what a site
-  lacks cross its line?
+  lacks cross its link?
 host: {up: 1Gbit/s, down: 1Gbit/s}
 seed_host: {up: 1Gbit/s, down: 1Gbit/s}
 zones:

@@ -24,7 +24,7 @@ type Rollout struct {
 	Times float64           `check:"positive"` // how often a day it happens, for plans. Default 1
 }
 
-// Rollout returns the rollout that this run plays, nil if the scenario has none.
+// Rollout returns the rollout that this run simulates, nil if the scenario has none.
 func (s *Scenario) Rollout() *Rollout { return s.rollout }
 
 // Pulls reports whether the hosts of a zone pull in this run.

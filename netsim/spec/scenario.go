@@ -60,7 +60,7 @@ type Scenario struct {
 	// Goals are what a run with meshd has to reach, such as the longest time for the last host.
 	Goals report.Goals
 
-	rollout  *Rollout // the one that this run plays
+	rollout  *Rollout // the one that this run simulates
 	variant  variant
 	file     string
 	lines    map[string]int

@@ -14,14 +14,14 @@ const (
 	maxBytes = 16 << 30 // on all disks together
 )
 
-// refusal is a field that whole nodes cannot play, if it applies.
+// refusal is a field that whole nodes cannot run, if it applies.
 type refusal struct {
 	applies bool
 	field   string
 	why     string
 }
 
-// Check returns an error if whole nodes cannot play a scenario. The error names the first such field,
+// Check returns an error if whole nodes cannot run a scenario. The error names the first such field,
 // with its line.
 func Check(s *netsim.Scenario) error {
 	for _, r := range slices.Concat(sizeRefusals(s), nodeRefusals(s), networkRefusals(s), pullRefusals(s)) {

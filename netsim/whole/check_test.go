@@ -37,7 +37,7 @@ func TestCheckNamesLineAndField(t *testing.T) {
 	}
 }
 
-func TestReadyScenariosCanBePlayed(t *testing.T) {
+func TestReadyScenariosCanBeRun(t *testing.T) {
 	files, err := ready.ReadDir("scenarios")
 	if err != nil {
 		t.Fatal(err)

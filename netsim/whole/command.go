@@ -28,11 +28,11 @@ type command struct {
 	Level   string   `default:"info" enum:"debug,info,warn" help:"Level of that log: debug, info or warn."`
 }
 
-// Command plays the scenarios that a command line names, and writes a table to out. It tells its progress
+// Command runs the scenarios that a command line names, and writes a table to out. It tells its progress
 // to progress. It fails if the whole nodes miss a goal.
 func Command(t *testing.T, args []string, out, progress io.Writer) error {
 	var c command
-	parser, err := kong.New(&c, kong.Name("sim-whole"), kong.Description("Play scenarios with whole nodes, beside the policy alone."))
+	parser, err := kong.New(&c, kong.Name("sim-whole"), kong.Description("Run scenarios with whole nodes, beside the policy alone."))
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func Command(t *testing.T, args []string, out, progress io.Writer) error {
 	return c.write(out, runs)
 }
 
-// scenarios returns all runs, or an error if one of them cannot be played.
+// scenarios returns all runs, or an error if one of them cannot be run.
 func (c *command) scenarios() ([]*netsim.Scenario, error) {
 	var all []*netsim.Scenario
 	for _, name := range c.Names {
@@ -84,7 +84,7 @@ func (c *command) scenarios() ([]*netsim.Scenario, error) {
 	return all, nil
 }
 
-// playWithProgress plays a scenario, and writes its phases with the real time that has passed.
+// playWithProgress runs a scenario, and writes its phases with the real time that has passed.
 func playWithProgress(t *testing.T, s *netsim.Scenario, w io.Writer) (*Result, error) {
 	phases, written, began := make(chan string), make(chan struct{}), time.Now()
 	go func() { // outside the bubble, where the clock is real

@@ -23,7 +23,7 @@ type comparison struct {
 	policyErr error
 }
 
-// simulate plays a scenario with the policy alone. Its clients pull the same blobs as those of whole
+// simulate runs a scenario with the policy alone. Its clients pull the same blobs as those of whole
 // nodes: a manifest, a config and the layers.
 func simulate(ctx context.Context, s *netsim.Scenario) (*netsim.Result, error) {
 	same := *s
@@ -38,7 +38,7 @@ func (c *comparison) missed() []report.Score { return c.goals.Missed(&c.whole.Re
 // writeTable writes two lines for each run, followed by failed pulls and missed goals.
 func writeTable(w io.Writer, runs []*comparison) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "scenario\tplayed by\tnodes\tdone\tfailed\torigin\tinto a zone\tmedian\tlast\tpartners\tmost\tconnections\twall s\t")
+	fmt.Fprintln(t, "scenario\trun by\tnodes\tdone\tfailed\torigin\tinto a zone\tmedian\tlast\tpartners\tmost\tconnections\twall s\t")
 	var notes strings.Builder
 	for _, c := range runs {
 		writeRow(t, &c.whole.Result, "whole nodes", fmt.Sprint(c.whole.MostConnections))
@@ -54,8 +54,8 @@ func writeTable(w io.Writer, runs []*comparison) error {
 	return err
 }
 
-func writeRow(t *tabwriter.Writer, r *netsim.Result, player, connections string) {
-	fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%.3f\t%.3f\t%.2f\t%.2f\t%d\t%d\t%s\t%.0f\t\n", r.Scenario, player, r.Nodes,
+func writeRow(t *tabwriter.Writer, r *netsim.Result, runBy, connections string) {
+	fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%.3f\t%.3f\t%.2f\t%.2f\t%d\t%d\t%s\t%.0f\t\n", r.Scenario, runBy, r.Nodes,
 		r.Completed+r.OthersCompleted, r.Failed, r.OriginCopies, r.ZoneCopiesMax, r.MedianS, r.LastS,
 		r.Partners, r.MostPartners, connections, r.WallS)
 }
@@ -76,10 +76,10 @@ func (c *comparison) writeNotes(notes *strings.Builder) {
 // plot draws the completion curves of the runs of each scenario into a folder of dir that has its name.
 func plot(dir string, runs []*comparison) error {
 	curves := make(map[string][]*netsim.Result)
-	add := func(r netsim.Result, player string) {
+	add := func(r netsim.Result, runBy string) {
 		name, _, _ := strings.Cut(r.Scenario, " ")
-		r.Scenario += " " + player
-		r.Caption = r.Caption.With(player)
+		r.Scenario += " " + runBy
+		r.Caption = r.Caption.With(runBy)
 		curves[name] = append(curves[name], &r)
 	}
 	for _, c := range runs {

@@ -1,11 +1,11 @@
-// Package whole plays the scenarios of package netsim with whole nodes. It calls node.Run many times in
+// Package whole runs the scenarios of package netsim with whole nodes. It calls node.Run many times in
 // one process, on the virtual clock of testing/synctest and on a network in memory (package memnet). So
 // unlike the simulator it runs gossip, the DHT, libp2p's connections, the store and the mirror. Work takes
 // no time on that clock, so a slow machine does not distort a result.
 //
 // # A run
 //
-//  1. Find reads a scenario (scenarios.go), and Check refuses the fields that whole nodes cannot play
+//  1. Find reads a scenario (scenarios.go), and Check refuses the fields that whole nodes cannot run
 //     (check.go). The scenario's Script says who pulls when, and whom the faults hit.
 //  2. Play (play.go) makes the network (wiring.go), the images (image.go), a registry (registry.go) and a
 //     name server (nameserver.go). Each node gets a data directory and its settings (install.go), and a
@@ -15,7 +15,7 @@
 //  4. The Result (result.go) has the times of the clients, the bytes that the registry and the nodes have
 //     counted, and with whom the nodes have talked (partners.go).
 //
-// Command is `make sim-whole` (command.go). It also plays each scenario with the policy alone, and writes
+// Command is `make sim-whole` (command.go). It also runs each scenario with the policy alone, and writes
 // both results below each other (compare.go).
 //
 // # Limits

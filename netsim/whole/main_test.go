@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 // TestCommandLine is `make sim-whole`, which passes its arguments after those of the test binary.
 func TestCommandLine(t *testing.T) {
 	if flag.NArg() == 0 {
-		t.Skip("plays the scenarios that `make sim-whole` names")
+		t.Skip("runs the scenarios that `make sim-whole` names")
 	}
 	if err := Command(t, flag.Args(), os.Stdout, os.Stderr); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -140,7 +140,7 @@ func (r *run) formMesh(ctx context.Context) error {
 	return nil
 }
 
-// followScript plays the arrivals and the faults. It returns when all pulls have ended and the scenario's
+// followScript runs the arrivals and the faults. It returns when all pulls have ended and the scenario's
 // time to settle has passed. Later faults do not happen.
 func (r *run) followScript(ctx context.Context, wanted []*image) ([]pullOutcome, error) {
 	r.beginScript()

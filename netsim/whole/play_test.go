@@ -8,11 +8,11 @@ import (
 	"github.com/meshd-project/meshd/netsim"
 )
 
-// testHosts is the number of hosts with which the tests play the ready-made scenarios. The cost grows with
+// testHosts is the number of hosts with which the tests run the ready-made scenarios. The cost grows with
 // its square, and with lowered sizes these hosts are still a large mesh after a tenth has died.
 const testHosts = 24
 
-// playSmall plays the runs of a ready-made scenario with testHosts hosts. It checks their goals and that
+// playSmall runs the runs of a ready-made scenario with testHosts hosts. It checks their goals and that
 // the registry has sent each byte once, and then calls check.
 func playSmall(t *testing.T, name string, check func(*testing.T, *Result)) {
 	if testing.Short() {

@@ -1,5 +1,5 @@
 name: full-line
-about: Imports fill the line of a site, whose hosts cannot reach each other. The registry would only take a share of it.
+about: Imports fill the link of a site, whose hosts cannot reach each other. The registry would only take a share of it.
 zones:
   - {name: hq, hosts: 1, seeds: 1, in: 10Gbit/s, out: 10Gbit/s}
   - {name: site, hosts: 3, unreachable: 100%, in: 100Mbit/s, out: 100Mbit/s}

@@ -1,5 +1,5 @@
 name: starved-layer
-about: A thin line has room for one piece at a time. No layer may wait so long that its host turns to the registry.
+about: A thin link has room for one piece at a time. No layer may wait so long that its host turns to the registry.
 zones:
   - {name: hq, seeds: 1}
   - {name: site, hosts: 3, unreachable: 100%, in: 50Mbit/s, out: 50Mbit/s}

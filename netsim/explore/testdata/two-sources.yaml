@@ -1,5 +1,5 @@
 name: two-sources
-about: Two zones have the image. A third needs both of their lines.
+about: Two zones have the image. A third needs both of their links.
 seed: 300578
 zones:
   - {name: a, in: 1Gbit/s, out: 1Gbit/s, hosts: 4, host: {up: 10Gbit/s, down: 10Gbit/s}, unreachable: 30%}
