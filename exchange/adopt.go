@@ -8,8 +8,9 @@ import (
 	"github.com/meshd-project/meshd/internal/fetch"
 )
 
-// Adopt offers a blob of the store's external directory to clients and peers (store.Adopt). Only the DHT
-// is told: gossip about all old blobs of all nodes would be too much.
+// Adopt offers a blob of the store's external directory to clients and peers (store.Adopt). It
+// announces the blob only in the DHT, because gossip about all old blobs of all nodes would cause
+// too much traffic.
 func (x *Exchange) Adopt(ctx context.Context, name digest.Digest) error {
 	if err := x.store.AdoptContext(ctx, name); err != nil {
 		return err
@@ -30,5 +31,5 @@ func (x *Exchange) adoptFor(q fetch.Request) bool {
 	return err == nil
 }
 
-// Busy reports whether anybody on this node waits for a blob that is on its way.
+// Busy reports whether any caller on this node waits for a blob that is being fetched.
 func (x *Exchange) Busy() bool { return x.waiting.Load() > 0 }

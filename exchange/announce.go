@@ -11,12 +11,13 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// provideDelay is how long a node waits before it tells the DHT of a new blob. The layers of an
-// image then share their messages, which do not slow down the pull. Gossip tells at once.
+// provideDelay is how long a node waits before it announces a new blob in the DHT. The layers of an
+// image then share their DHT messages, and these messages do not slow down the pull. Gossip
+// announces a blob at once.
 const provideDelay = 5 * time.Second
 
 // announce tells gossip that this node has a blob, or if holding is false, that it is bringing the
-// blob into the zone. The DHT hears later, and only of blobs that are still here.
+// blob into the zone. The DHT is told later, and only if the blob is still in the store.
 func (x *Exchange) announce(d digest.Digest, holding bool) {
 	if x.gossip != nil {
 		x.gossip.Announce(d, holding)
@@ -37,7 +38,7 @@ func (x *Exchange) provideLater(d digest.Digest) {
 	}
 }
 
-// provide tells the DHT of a blob in the store. Only the zone hears of a partial one.
+// provide announces a stored blob in the DHT. A partial blob is announced only in this zone.
 func (x *Exchange) provide(d digest.Digest) {
 	switch b, err := x.store.Stat(d); {
 	case err != nil || x.providers == nil:
@@ -73,8 +74,8 @@ func (n *newBlobs) take() []digest.Digest {
 // to read. They fit into one message. The others are found in the DHT.
 const maxGossiped = 64
 
-// When a node that has just started announces the blobs on its disk. That has to be soon: until
-// then no peer knows that a restarted node has them.
+// These times say when a node that has just started announces the blobs on its disk. It has to do
+// so soon, because until then no peer knows that the restarted node has them.
 const (
 	peerPoll      = 500 * time.Millisecond // how often to look for the first peer
 	firstAnnounce = time.Second            // after the first peer; gossip has neighbours by then

@@ -12,16 +12,18 @@ import (
 )
 
 const (
-	// maxArrivals is how many pieces of one blob may be here in part. Further ones are fetched whole.
+	// maxArrivals is how many pieces of one blob may be partly received at a time. Further pieces
+	// are fetched whole.
 	maxArrivals = 1024
 	// blockWait is how long a peer waits for the next block of a piece that this node is receiving.
 	blockWait = 2 * time.Second
 	// proofWait is how long local readers wait for a piece from peers to be proven. After that they get
 	// its blocks as they come: some clients give up if they get nothing for ten seconds.
 	proofWait = time.Second
-	// wholeTime is how long a peer's pieces are taken only as a whole after it sent wrong blocks.
+	// wholeTime is how long this node accepts only whole pieces from a peer that has sent wrong
+	// blocks.
 	wholeTime = time.Hour
-	// maxWholeOnly is of how many such peers the node remembers that.
+	// maxWholeOnly is how many such peers the node remembers.
 	maxWholeOnly = 1024
 )
 
@@ -34,9 +36,10 @@ var (
 // blob's file at once. From there, peers and readers get it while the rest of the piece is still on its
 // way. If the sender is lost, the next one sends only the blocks that are missing.
 //
-// A block alone proves nothing. So the last block is held back until the whole piece matches the hash
-// that its attester signed: nobody gets all of a wrong piece from an honest node. A peer that sends all of
-// one has therefore lied. One that breaks off may have got the wrong blocks from somebody else.
+// A single block cannot be verified. So the last block is held back until the whole piece matches
+// the hash that its attester signed, and an honest node never sends all of a wrong piece. A peer
+// that does send all of a wrong piece has therefore lied. A peer that breaks off may only have
+// received the wrong blocks from another peer.
 type arrival struct {
 	storage  *storage
 	pull     *pull
@@ -49,8 +52,9 @@ type arrival struct {
 
 	adding sync.Mutex    // held while blocks are added; guards sum and gatherer
 	sum    *store.Summer // of the blocks that are here, unless they are gathered
-	// gatherer is the response that has brought all blocks so far and has them in its buffer, so that
-	// they can be hashed with checkpoints at the end. nil: blocks are hashed as they come.
+	// gatherer is the response that has brought all blocks so far and keeps them in its buffer, so
+	// that they can be hashed with checkpoints at the end. If it is nil, blocks are hashed as they
+	// come.
 	gatherer *Supplier
 
 	arrivalState
@@ -103,7 +107,7 @@ func (a *arrival) addBlocks(b blocks) (added int64, err error) {
 	}
 	var refused error
 	switch {
-	case a.isDropped(): // by a write that came first, and may have left other bytes in the file
+	case a.isDropped(): // another write came first, and may have left other bytes in the file
 	case last:
 		refused = partial.FinishPiece(int(a.index), at, b.data, here.hash, step, att.Proof())
 	default:
@@ -116,8 +120,9 @@ func (a *arrival) addBlocks(b blocks) (added int64, err error) {
 	return int64(len(b.data)), err
 }
 
-// hashBlocks takes the next blocks, and returns what identifies the piece up to their end. After the
-// last block that is always the hash. The caller holds a.adding.
+// hashBlocks adds the next blocks to the piece's hash, or notes that they are gathered. It returns
+// what identifies the piece up to their end, which after the last block is always the hash. The
+// caller holds a.adding.
 func (a *arrival) hashBlocks(b blocks) (blockContent, store.Step) {
 	if b.at == 0 {
 		a.sum = store.NewSummer(a.n, a.state)
@@ -161,9 +166,10 @@ func (a *arrival) stopGathering() {
 	}
 }
 
-// disprove drops the blocks, because the piece is wrong; err says why. If one answer brought all of
-// it, its sender is to blame, and disprove returns err. Several senders may have had the blocks from
-// others. In both cases their pieces are passed on only as a whole from now on.
+// disprove drops the blocks, because the piece is wrong; err says why. If a single response brought
+// the whole piece, its sender is to blame, and disprove returns err. If there were several senders,
+// none is blamed, because each may have received its blocks from other peers. In both cases this
+// node accepts only whole pieces from the senders for wholeTime.
 func (a *arrival) disprove(err error) error {
 	from, here := a.abandon()
 	a.storage.counters.duplicate.Add(here)
@@ -215,8 +221,9 @@ func (a *arrival) await(ctx context.Context, off int64) (end int64, err error) {
 	}
 }
 
-// ReadAt reads blocks at offset off of the blob. It never returns bytes that have replaced them.
-// If the disk has changed them, the piece is repaired when it is read after its end has come.
+// ReadAt reads blocks at offset off of the blob. It fails if other bytes have replaced the blocks
+// in the file. If the disk has damaged the blocks, the piece is repaired by the first read after it
+// is complete.
 func (a *arrival) ReadAt(b []byte, off int64) (int, error) {
 	f := a.beginRead()
 	if f == nil {

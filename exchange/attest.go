@@ -56,8 +56,8 @@ func checkSignature(signer swarm.PeerID, text, signature []byte) error {
 	return nil
 }
 
-// How much a pull remembers of a blob that did not match its digest, in order to prove later
-// which peers lied.
+// These limits say how much a pull remembers of a blob that did not match its digest. The pull
+// needs that to prove later which peers lied.
 const (
 	maxDisputed = 16 << 10 // attestations, some 150 bytes each
 	maxEvidence = 4        // proofs against one peer

@@ -9,11 +9,12 @@ import (
 // buffers lends memory for pieces and blocks on their way from the network to the disk. The size of
 // each buffer is a power of two.
 //
-// Nobody waits for a buffer: slow senders may hold theirs for minutes. Instead, a piece for which
-// there is no room goes to the disk block by block, which needs a sixteenth of the memory. Blocks
-// may go beyond the limit, and so may the pieces that have to come whole: those of a blob that is not
-// stored or has been wrong, those of a peer that has sent wrong blocks, and second copies.
-// While half of the limit is free, pieces in blocks get larger buffers (download.receiveBlocks).
+// get never waits for a free buffer, because slow senders may hold theirs for minutes. Instead, a
+// piece for which there is no room goes to the disk block by block, which needs a sixteenth of the
+// memory. Blocks may exceed the limit. So may pieces that have to come whole: pieces of a blob that
+// is not stored or has failed its digest check, pieces from a peer that has sent wrong blocks, and
+// second copies. While half of the limit is free, pieces that come in blocks get larger buffers
+// (download.receiveBlocks).
 type buffers struct {
 	limit int64
 	lent  atomic.Int64 // bytes

@@ -25,7 +25,7 @@ import (
 const hashesProtocol protocol.ID = "/meshd/hashes/1"
 
 const (
-	maxComparisons = 16 // at a time, of this node and for others
+	maxComparisons = 16 // at a time, both for those that this node starts and those that it serves
 	compareTimeout = 30 * time.Second
 	maxCompared    = 4096 // partial blobs whose last comparison is remembered
 	maxNameLine    = 256

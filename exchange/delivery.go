@@ -11,11 +11,14 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// Supplier is one from whom a client's bytes came.
+// Supplier is a source of the bytes that a client got.
 type Supplier struct {
-	Source string  // disk, zone, other_zone, origin; "" while nobody has sent the bytes; see also waits.go
+	// Source is disk, zone, other_zone or origin, or one of the values in waits.go. It is "" while
+	// the bytes are missing.
+	Source string
 	Peer   peer.ID // with zone, other_zone and no_answer
-	// SecondCopy is, with origin, why the bytes were read although they may have left it before.
+	// SecondCopy is set only if Source is origin. It says why this node read the bytes although the
+	// origin may have sent them to the mesh before.
 	SecondCopy string
 }
 
@@ -25,8 +28,8 @@ type Supply struct {
 	Waited time.Duration
 }
 
-// Delivery adds up, for the request of a client, who has sent its bytes, and for whom it waited. Any
-// goroutine may use it. A nil *Delivery ignores everything.
+// Delivery adds up, for one request of a client, how many bytes each supplier has sent and how long
+// the client waited for it. Any goroutine may use it. A nil *Delivery ignores everything.
 type Delivery struct {
 	mu     sync.Mutex
 	opened time.Time
@@ -108,8 +111,8 @@ func (r *Reader) report() {
 	r.waits = nil
 }
 
-// reportProgress adds delivered bytes to the client's Delivery while the reader goes on. It stops at a
-// piece that is still arriving, because nobody knows yet who will have sent that.
+// reportProgress adds delivered bytes to the client's Delivery while the reader goes on. It stops
+// at a piece that is still arriving, because the supplier of that piece is not known yet.
 func (r *Reader) reportProgress() {
 	if r.delivery == nil || r.off-r.reported < copySize {
 		return
@@ -121,8 +124,8 @@ func (r *Reader) reportProgress() {
 	})
 }
 
-// withSuppliers calls report with the pieces that say who has sent the blob. If all of the blob was on
-// the disk before, it reports the bytes itself.
+// withSuppliers calls report with the table of who has sent each piece. If the whole blob was on
+// disk before, there is no such table, and withSuppliers reports the bytes as coming from the disk.
 func (r *Reader) withSuppliers(report func(*pieces)) {
 	switch {
 	case r.pull != nil:
@@ -158,8 +161,8 @@ func (r *Reader) reportFrom(p *pieces) {
 	}
 }
 
-// supplier returns who has sent piece i of p. A piece that a prefetch has left on disk counts for
-// the one who sent it then.
+// supplier returns who has sent piece i of p. A piece that a prefetch has left on disk is credited
+// to the supplier that sent it to the prefetch.
 func (r *Reader) supplier(p *pieces, i swarm.PieceIndex) Supplier {
 	from := p.supplier(i)
 	if r.prefetched != nil && (r.pull == nil || from.Source == fromDisk) {

@@ -11,13 +11,15 @@ import (
 	"github.com/meshd-project/meshd/internal/fetch"
 )
 
-// demand is a request, together with the call that has made it.
+// demand is a fetch.Request, together with what the calling method (Open, Fetch, Copy or Prefetch)
+// adds to it.
 type demand struct {
 	fetch.Request
 	purpose purpose
 	holder  peer.ID    // set by Copy: a node of this zone that has the blob
 	waiting trace.Span // of the client
-	// ownNameOnly keeps a private blob from being fetched as a public copy, which has just failed.
+	// ownNameOnly keeps a private blob from being fetched under its public name. Open sets it after
+	// such a fetch has failed.
 	ownNameOnly bool
 }
 
@@ -47,7 +49,8 @@ func (w demand) origin() swarm.OriginRef {
 	return wire.OriginOf(w.Ref)
 }
 
-// class returns the priority of the fetch. A client waits for a manifest even if it is stored first.
+// class returns the priority of the fetch. A manifest is in the foreground even if it is fetched to
+// the disk first, because a client waits for it.
 func (w demand) class() swarm.Class {
 	clientWaits := w.purpose == toRead || w.Kind == fetch.Manifest
 	if clientWaits && w.Extent != fetch.RangesThenPreheat {

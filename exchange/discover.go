@@ -16,7 +16,7 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// How long a search for holders of a blob may take, and how much it may do.
+// These limits say how long a search for holders of a blob may take, and how much it may do.
 const (
 	findTimeout       = 10 * time.Second
 	introduceTimeout  = 3 * time.Second
@@ -94,8 +94,9 @@ func (x *Exchange) askGossip(life context.Context, d digest.Digest) (enough bool
 	return len(near) >= enoughNear && x.reachesAny(life, near)
 }
 
-// reachesAny reports whether one of some holders is connected, or takes a connection. In a large mesh
-// gossip goes on naming holders that have died, because this node had no connection that could break.
+// reachesAny reports whether one of the holders is connected, or accepts a connection. In a large
+// mesh gossip goes on naming holders that have died: this node had no connection to them, so it saw
+// none break.
 func (x *Exchange) reachesAny(life context.Context, holders []peer.ID) bool {
 	if slices.ContainsFunc(holders, func(id peer.ID) bool { return x.host.Network().Connectedness(id) == network.Connected }) {
 		return true
@@ -114,15 +115,15 @@ func (x *Exchange) reachesAny(life context.Context, holders []peer.ID) bool {
 	return errors.Is(ctx.Err(), context.Canceled)
 }
 
-// gossipWait returns how long a search waits for announcements that are under way: next to nothing
-// in a small mesh.
+// gossipWait returns how long a search waits for announcements that are under way. The wait is very
+// short in a small mesh.
 func (x *Exchange) gossipWait() time.Duration {
 	wait := min(time.Duration(x.peers.Count())*gossipWaitEach, gossipWaitMost)
 	return wait/2 + rand.N(wait/2+1)
 }
 
-// tellProviders tells the core of holders of a blob, of each as soon as its zone is known. All
-// peers whose zone is unknown are asked for it at the same time.
+// tellProviders tells the core of each holder of a blob as soon as that holder's zone is known. It
+// asks all peers whose zone is unknown at the same time.
 func (x *Exchange) tellProviders(life context.Context, d digest.Digest, found []peer.AddrInfo) {
 	ctx, cancel := context.WithTimeout(life, introduceTimeout)
 	defer cancel()

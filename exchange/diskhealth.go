@@ -60,7 +60,7 @@ func remedy(err error) string {
 }
 
 // failed notes that the store could not take a blob of need bytes, because of err. It logs the
-// error unless the one before has the same remedy.
+// error unless the previous error had the same remedy.
 func (h *diskHealth) failed(need int64, err error) {
 	if !isDiskError(err) || errors.Is(err, store.ErrNoSpareRoom) {
 		return
@@ -76,9 +76,9 @@ func (h *diskHealth) failed(need int64, err error) {
 	h.err, h.need = err, need
 }
 
-// recovered notes that the disk takes blobs again. With onlyRoom there is room for a blob again:
-// that ends only a lack of room. Any other fault of the disk is over when a blob has been made
-// durable.
+// recovered notes that the disk takes blobs again. If onlyRoom is true, the caller has only found
+// room for a blob, which ends a lack of space but no other fault. Other faults end when a blob has
+// been made durable.
 func (h *diskHealth) recovered(onlyRoom bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

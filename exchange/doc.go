@@ -57,9 +57,9 @@
 //	pull.go         one blob on its way, and the table of all
 //	state.go        blobState: what is here of that blob, its phases, and what its lock promises.
 //	                Only state*.go take that lock: state_disk.go for the file and its writers,
-//	                state_read.go for readers, uploads and reports, state_piecestore.go for the piece store
-//	                of the pieces, state_arrival.go, state_leftovers.go and state_window.go for the
-//	                files of those names
+//	                state_read.go for readers, uploads and reports, state_piecestore.go for
+//	                where the pieces are held, and state_arrival.go, state_leftovers.go and
+//	                state_window.go for the files of those names
 //	pieces.go       which pieces are here, and who has sent them
 //	users.go        for whom a pull stays open
 //	storage.go      storage: open a pull's blob on disk, and write to it
@@ -81,7 +81,7 @@
 //	ranges.go       several ranges at once: whether their pieces are worth it, and fetching them together
 //	offers.go       which pieces peers have, for that decision
 //	seeds.go        what seeds do beyond public blobs: their logins, their copies, their tunnels
-//	throttled.go    which registries refuse requests as too many, here or at a seed
+//	throttled.go    which registries rate limit this node or a seed
 //	limitedseed.go  hosts read a private blob themselves while their seed's account is limited
 //	origins.go      where a pull's blob can be read, and which origin is to blame
 //	probe.go        measure how far an origin is
@@ -134,9 +134,10 @@
 // the piece from the origin or holds the whole verified blob. The signature covers digest, blob
 // size, piece index and hash.
 //
-// On slow links blocks of a piece go to peers, and after a second to local readers, before the piece is
-// complete. A node gives away the last block only once the piece is proven (arrival.go). So whoever sends
-// all of a wrong piece has lied, and those who got only some of its blocks fail.
+// On slow links the blocks of a piece go to peers before the piece is complete, and after a second
+// to local readers too. A node gives away the last block only once the piece is proven
+// (arrival.go). So a peer that sends all of a wrong piece has lied. Transfers and readers that got
+// only some of its blocks fail.
 //
 // A reader returns the last byte of its range only when all bytes of the range are checked: a range
 // that ends among blocks from peers waits for the whole piece.
@@ -155,10 +156,10 @@
 // last piece on its attested hash alone, since a part proves nothing about the whole. Lazy pullers
 // need that: the index that they read first is at the end of the blob.
 //
-// Pieces that nobody is about to verify are leftovers. Readers of ranges get them. A pull of the
-// whole blob keeps those of its own node's interrupted pull, and takes others only if it has no
-// other source (leftovers.go, here and in the core). A client that repeats a range gets it from the
-// origin (reread.go).
+// Leftovers are pieces of a blob that no node is about to verify as a whole. Readers of ranges get
+// them. A pull of the whole blob keeps the leftovers of an interrupted pull on its own node, and
+// takes other leftovers only if it has no other source (leftovers.go, here and in the core). A
+// client that repeats a range gets it from the origin (reread.go).
 //
 // A file has no digest. Its pieces are trusted on their attested hashes, and Config.Seal finds out
 // whether nodes have different bytes under one name. That is treated like a digest mismatch.

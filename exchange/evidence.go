@@ -15,9 +15,9 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// Evidence proves that a peer signed a hash for a piece that is not the hash of that piece in the
-// blob that matches the digest. Whoever has the blob can compute the right hash; others have to
-// take this node's word for it.
+// Evidence proves that a peer signed a wrong hash for a piece: the hash differs from that of the
+// same piece in the blob that matches the digest. Anyone who has the blob can compute the right
+// hash. Others have to trust this node that it is right.
 type Evidence struct {
 	Time      time.Time     `json:"time"`
 	Peer      peer.ID       `json:"peer"`
@@ -51,8 +51,8 @@ func (e Evidence) Check() error {
 // maxHeldEvidence is how many proofs wait in heldEvidence. The oldest go first.
 const maxHeldEvidence = 256
 
-// heldEvidence has the proofs against peers that are not quarantined. One wrong blob blames nobody: the
-// peer's registry may have misled it.
+// heldEvidence has the proofs against peers that are not quarantined. One wrong blob is not enough
+// to blame a peer, because its registry may have sent it wrong bytes.
 type heldEvidence struct {
 	mu     sync.Mutex
 	proofs []Evidence

@@ -45,7 +45,7 @@ type Exchange struct {
 	transfers transfers      // running requests to peers and the origin
 	peers     *control.Peers // who they are, and messages to and from them
 	port      *dataport.Port // pieces to and from them
-	newMember chan struct{}  // signals that there may be another one; capacity 1
+	newMember chan struct{}  // signals that a member may have been added; capacity 1
 
 	// These parts move pieces. None of them knows the Exchange.
 	storage     *storage
@@ -59,18 +59,20 @@ type Exchange struct {
 	prefetches prefetches          // blobs that clients are expected to open
 	newBlobs   newBlobs            // that the DHT has yet to hear of
 	mirrors    *mirrorNotes        // blobs that are read from the registry first
-	throttled  recent[string]      // registries that have refused a seed
+	throttled  recent[string]      // registries that have rate limited a seed
 
-	compared      *lru.Cache[digest.Digest, int64] // partial blobs, and their bytes at that time (compare.go)
+	// compared has the partial blobs that were compared with a verified copy, and how many bytes
+	// each had then (compare.go).
+	compared      *lru.Cache[digest.Digest, int64]
 	comparisons   *semaphore.Weighted
-	rangeLogs     *lru.Cache[digest.Digest, *rangeLog] // (retries.go)
+	rangeLogs     *lru.Cache[digest.Digest, *rangeLog] // the ranges that clients have got of each blob (retries.go)
 	failedRereads recent[string]                       // by registry (reread.go)
 
 	readInRanges *lru.Cache[digest.Digest, swarm.Bitmap] // pieces that clients have asked for (leftovers.go)
 
-	lost atomic.Pointer[lostPeer] // (waits.go)
+	lost atomic.Pointer[lostPeer] // the member that was lost last (waits.go)
 
-	watchedAsks *semaphore.Weighted // (limitedseed.go)
+	watchedAsks *semaphore.Weighted // limits the requests of hosts that a seed watches (limitedseed.go)
 
 	buffers  *buffers     // memory for pieces on their way from the network to the disk
 	waiting  atomic.Int64 // open handles of blobs that are on their way

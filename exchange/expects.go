@@ -15,14 +15,16 @@ import (
 // loopPatience is how long the event loop may take to answer before it counts as stuck.
 const loopPatience = 10 * time.Second
 
-// question is an event that the loop answers by a look at the core.
+// question is an event that the loop handles by calling ask with the core, instead of stepping the
+// core.
 type question struct {
 	swarm.Event
 	ask func(*swarm.Core)
 }
 
-// Expects reports whether it is worth waiting for more bytes of a blob that is being fetched. They
-// may take minutes if the origin pauses, and reading it a second time would gain nothing then.
+// Expects reports whether it is worth waiting for more bytes of a blob that is being fetched. The
+// bytes may take minutes if the origin pauses, and a second read from that origin would be no
+// faster.
 func (x *Exchange) Expects(ctx context.Context, q fetch.Request) bool {
 	return x.expects(ctx, x.pullName(q), q.OriginDown)
 }
@@ -31,8 +33,8 @@ func (x *Exchange) expects(ctx context.Context, name digest.Digest, peersOnly bo
 	return x.askCore(ctx, func(c *swarm.Core) bool { return c.Expects(name, peersOnly) })
 }
 
-// IsQueued reports whether a late blob of a repository probably waits for its turn: its registry
-// limits downloads, or bytes of the repository are arriving.
+// IsQueued reports whether a blob of the repository that is late is probably only queued. That is
+// so if its registry limits downloads, or if other bytes of the repository are arriving.
 func (x *Exchange) IsQueued(ctx context.Context, ref oci.Ref) bool {
 	o := wire.OriginOf(ref)
 	return x.isThrottled(o.Registry) || x.askCore(ctx, func(c *swarm.Core) bool { return c.Receives(o) })

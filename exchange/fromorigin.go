@@ -37,8 +37,9 @@ type originError struct {
 
 func (e *originError) Error() string { return e.text }
 
-// peersReadError is the error of a read for a peer. A local client that has come meanwhile has other
-// credentials, or may read a registry that is not listed.
+// peersReadError marks the error of an origin read that this node made for a peer. The error need
+// not apply to a local client that has joined meanwhile: the client has other credentials, and may
+// read a registry that is not listed.
 type peersReadError struct{ error }
 
 func (e peersReadError) Unwrap() error { return e.error }
@@ -259,7 +260,7 @@ func (f *originFetch) copyPieces(ctx context.Context) error {
 	}
 	run, done := f.pull.runs.begin(end)
 	defer done()
-	if f.stateAt(0).Known() { // else the order saves no pass
+	if f.stateAt(0).Known() { // without a known state, reading in order saves no pass of the hash
 		f.pull.runs.awaitTurn(ctx, run, f.First)
 	}
 	g, ctx := errgroup.WithContext(ctx)
@@ -301,7 +302,8 @@ func (f *originFetch) reserveForPeers(end swarm.PieceIndex) error {
 // readPieces reads the pieces before end into buffers, and hands them to hashPieces through the
 // channel read.
 func (f *originFetch) readPieces(ctx context.Context, run *originRun, end swarm.PieceIndex, read chan<- arrivedPiece) error {
-	// The core may not have known the size. A spool file takes nothing of the link.
+	// The core may not have known the size when it set MayWait. A spool file need not wait either,
+	// because reading it does not use the link.
 	f.MayWait = f.MayWait && !f.layout.IsSmall() && !f.body.spooled
 	response := f.order.Add(f.FetchOrigin, f.body, &f.socket)
 	defer response.End()
@@ -355,9 +357,9 @@ func (f *originFetch) expectEnd() error {
 	return nil
 }
 
-// wrongSize returns the error for an answer that has more or fewer bytes than expected. If the answer
-// is the whole blob, everybody believed in a wrong size, and wrongSize tells the core. An answer
-// without a length shows that only at its end.
+// wrongSize returns the error for a response that has more or fewer bytes than expected. If the
+// response is the whole blob, the size that the nodes have assumed is wrong, and wrongSize tells
+// the core so. A response without a length shows that only at its end.
 func (f *originFetch) wrongSize(than string) error {
 	if !f.body.Ranged {
 		f.post(swarm.OriginSized{Digest: f.Digest, Fetch: f.Fetch, Size: -1})
@@ -417,8 +419,8 @@ func (f *originFetch) finishWhole(ctx context.Context, a *arrival, at int64, blo
 	return buf, f.fill(ctx, buf[at+int64(copy(buf[at:], block)):])
 }
 
-// fill reads all of buf from the body. It counts the bytes and keeps to the rate limits, except for
-// a spool file: that was done when its bytes came from the origin.
+// fill reads all of buf from the body. It counts the bytes and keeps to the rate limits, unless the
+// body is a spool file, whose bytes were counted and limited when they came from the origin.
 func (f *originFetch) fill(ctx context.Context, buf []byte) error {
 	if f.body.spooled {
 		if _, err := io.ReadFull(f.body, buf); err != nil {
@@ -453,8 +455,9 @@ func (rs *originReads) readPaced(ctx context.Context, p *pull, why swarm.Reason,
 	return n, waited, err
 }
 
-// hashPieces hashes each piece for itself and for the blob's digest in one pass. That has to be done
-// in order, from a known state, and pays only on some processors. Other pieces go on without a hash.
+// hashPieces computes the hash of each piece and advances the blob's digest in one pass. That works
+// only for pieces in order, from a known state, and is faster only on some processors. hashPieces
+// forwards other pieces without a hash.
 func (f *originFetch) hashPieces(read <-chan arrivedPiece, hashed chan<- arrivedPiece) {
 	var state store.State // at the start of piece next
 	var next swarm.PieceIndex
@@ -532,9 +535,10 @@ func (f *originFetch) tell(i swarm.PieceIndex, hash swarm.Hash) {
 	f.post(swarm.OriginPiece{Digest: f.Digest, Fetch: f.Fetch, Piece: i, Hash: hash})
 }
 
-// tellUnneeded tells the core of a piece that was not kept. Either the piece is on disk already, which
-// the core does not know, or it would not have asked for it. Or the piece store has no use for it
-// now, and the core has to know that this fetch does not bring it again.
+// tellUnneeded tells the core of a piece that was not kept. There are two cases. The piece may be
+// on disk already; the core does not know that, or it would not have asked for the piece. Or the
+// piece store has no use for the piece now, and the core has to know that this fetch will not bring
+// it again.
 func (f *originFetch) tellUnneeded(i swarm.PieceIndex, hash swarm.Hash) {
 	here, current, partial := f.pull.state.findPiece(f.restarts, i)
 	switch {

@@ -20,8 +20,8 @@ import (
 
 var errTimeout = errors.New("piece took too long")
 
-// pieceError says why a request for a piece failed: for the log, and in the form in which the core
-// is told.
+// pieceError says why a request for a piece failed. It has an error for the log, and the reason in
+// the form that the core needs.
 type pieceError struct {
 	why  swarm.Failure
 	wait time.Duration
@@ -164,7 +164,7 @@ func (d *download) transfer(ctx context.Context) error {
 		d.tryPost(swarm.PieceProgressed{Digest: d.Digest, Piece: d.Piece, From: d.To, Bytes: min(got, d.n), Held: held})
 	}}
 	d.body.begin(d.start)
-	if !d.Follows && d.n >= swarm.MinPieceSize { // a smaller one takes no longer than its way here
+	if !d.Follows && d.n >= swarm.MinPieceSize { // a smaller piece measures the latency, not the speed
 		d.speeds.begin(peer.ID(d.To), time.Now())
 		defer func() { d.speeds.end(peer.ID(d.To), d.received, time.Now()) }()
 	}
@@ -369,7 +369,7 @@ func (d *download) checkHeader(resp *http.Response) error {
 	d.start = d.n - length
 	if d.start != 0 && d.start != int64(d.first)*wire.BlockSize(d.size) {
 		why := swarm.FailedProtocol
-		if length >= 0 && length <= swarm.MaxPieceSize { // a liar may have told one of the two a wrong size of the blob
+		if length >= 0 && length <= swarm.MaxPieceSize { // a liar may have told either node a wrong size of the blob
 			why = swarm.FailedNotFound
 		}
 		return failure(why, "%d bytes for a piece of %d", length, d.n)
@@ -384,8 +384,8 @@ func (d *download) checkHeader(resp *http.Response) error {
 	return d.checkAttestation(swarm.FailedProtocol)
 }
 
-// checkAttestation checks the signature of the attestation, and whether this node trusts its signer. A
-// wrong signature fails the download with the reason wrong.
+// checkAttestation checks the signature of the attestation, and whether this node trusts its
+// signer. A wrong signature fails the download with the reason given in the parameter wrong.
 func (d *download) checkAttestation(wrong swarm.Failure) error {
 	if err := checkAttestation(d.att, d.Digest, d.size, d.Piece); err != nil {
 		return failure(wrong, "attestation: %w", err)
@@ -399,8 +399,8 @@ func (d *download) checkAttestation(wrong swarm.Failure) error {
 	return nil
 }
 
-// read fills buf from the body. If it fails, the bytes count as received in vain
-// (Status.DuplicateBytes).
+// read fills buf from the body. If it fails, the bytes that it has read count as received but not
+// used (Status.DuplicateBytes).
 func (d *download) read(ctx context.Context, buf []byte) error {
 	sameZone := d.from.Source == fromZone
 	total, ofBlob := d.counters.in.peer(sameZone), d.pull.bytesIn.peer(sameZone)

@@ -22,8 +22,8 @@ var ErrGaveWay = fmt.Errorf("the cache gives way to the client: %w", store.ErrNo
 // probePatience is how long the origin may take to prove that it would send the rest.
 const probePatience = 3 * time.Second
 
-// MayGiveWay lets WriteRange end with ErrGaveWay. Before that it calls probe, which reads a byte of the
-// blob from the origin. If that fails, the range goes on from the cache.
+// MayGiveWay lets WriteRange end with ErrGaveWay. WriteRange first calls probe, which reads a byte
+// of the blob from the origin. If the probe fails, WriteRange goes on reading from the cache.
 func (h *Handle) MayGiveWay(probe func(context.Context) error) { h.probe = probe }
 
 // originHasRest returns a function that runs the probe once and reports whether it succeeded. It returns
@@ -39,9 +39,10 @@ func (h *Handle) originHasRest(ctx context.Context) func() bool {
 	})
 }
 
-// giveWay returns ErrGaveWay if the client cannot write the rest of its range while the blob is on the
-// disk. A blob that is still arriving leaves as much room for each other download under way, and
-// its pull ends. A verified one may be the only copy, so it stays while its own rest fits.
+// giveWay returns ErrGaveWay if the client has no room to write the rest of its range while the
+// blob is on the disk. If the blob is still arriving, giveWay demands that much room for each
+// download under way, and ends the pull if the room is lacking. A verified blob may be the only
+// copy, so it stays as long as the rest of this one range fits.
 func (r *Reader) giveWay() error {
 	if r.originHasRest == nil {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/meshd-project/meshd/internal/fetch"
 )
 
-// Handle is an open blob: of known size, with its bytes on disk or on their way. It keeps the blob
-// from eviction.
+// Handle is an open blob. Its size is known, and its bytes are on disk or on their way. The blob is
+// not evicted while the handle is open.
 type Handle struct {
 	x    *Exchange
 	pull *pull       // nil if the blob was complete at Open
@@ -30,8 +30,10 @@ type Handle struct {
 	ahead []pieceRun                  // of the ranges that the client has yet to read, if there are several
 	probe func(context.Context) error // of MayGiveWay; nil: the blob never gives way
 
-	mu          sync.Mutex
-	placeholder uint64 // id of a made-up reader, for the core, until there is a real one; 0: none
+	mu sync.Mutex
+	// placeholder is the id of a reader that the core is told of until the client has a real one.
+	// It is 0 if there is none.
+	placeholder uint64
 	closed      bool
 }
 
@@ -104,9 +106,10 @@ func (h *Handle) Reader(off, n int64) (*Reader, error) {
 }
 
 // WriteRange writes n bytes from offset off to w as they arrive, or all bytes from there if n < 0.
-// It ends with ctx. One goroutine may call it. It closes the reader of the range before only when
-// it has the next one, so that the exchange goes on fetching the blob. All ranges of a handle count
-// as one answer: if the blob proves wrong after the first, the others fail.
+// It ends with ctx. Only one goroutine may call it. It closes the reader of the previous range only
+// after it has opened the next reader, so that the exchange goes on fetching the blob. All ranges
+// of a handle count as one response: if the blob proves wrong after the first range, the others
+// fail.
 func (h *Handle) WriteRange(ctx context.Context, w io.Writer, off, n int64) error {
 	r, err := h.Reader(off, n)
 	if err != nil {
@@ -136,7 +139,8 @@ func (h *Handle) closeLast() {
 	}
 }
 
-// dropPlaceholder tells the core that the handle's made-up reader is gone. The caller holds h.mu.
+// dropPlaceholder tells the core that the handle's placeholder reader is gone. The caller holds
+// h.mu.
 func (h *Handle) dropPlaceholder() {
 	if h.placeholder != 0 {
 		h.x.post(swarm.ReadClosed{Digest: h.pull.digest, Reader: h.placeholder})

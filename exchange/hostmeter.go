@@ -17,28 +17,31 @@ import (
 type hostMeter struct {
 	at           swarm.Time    // of the last measurement
 	used, waited time.Duration // what processorTime returned then
-	ticks        machineTicks  // and readMachineTicks
+	ticks        machineTicks  // what readMachineTicks returned then
 	recent       usage
 }
 
-// usage is how processors were used in a session so far, mostly in the last seconds. All is in seconds.
+// usage sums up how the processors were used during a session. Older measurements decay, so the
+// last seconds count most. All fields are in seconds.
 type usage struct {
 	used, waited float64 // by this process
-	loaded       float64 // passed, times the load of the machine
+	loaded       float64 // passed, multiplied by the load of the machine
 	passed       float64
 }
 
 const (
 	hostInterval = 250 * time.Millisecond // between two measurements
 	hostSpan     = time.Second            // the age at which a measurement counts for a third
-	assumedWork  = time.Second            // before the first one: a host is often busy when a pull begins
+	assumedWork  = time.Second            // until the first measurement: a host is often busy when a pull begins
 
-	// Below easyLoad processors hold nothing up. From fullLoad on, all work of this node counts.
+	// Below easyLoad the processors do not slow this node down. From fullLoad on, all of its work
+	// counts.
 	easyLoad, fullLoad = 0.6, 0.85
 )
 
-// measureHost returns how busy this host is and how fast this node may read from origins. It is due from time
-// to time while a session lasts. After a pause the measurement begins anew; until then the host counts as busy.
+// measureHost returns how busy this host is and how fast this node may read from origins. due is
+// false if the last measurement is less than hostInterval old. After a pause between sessions the
+// measurement starts again, and the host counts as busy until the next one.
 func (x *Exchange) measureHost() (ev swarm.HostMeasured, due bool) {
 	m, now := &x.loop.meter, x.now()
 	passed := now.Sub(m.at)
@@ -69,9 +72,9 @@ func (u *usage) add(passed, used, waited time.Duration, load float64) {
 	u.loaded, u.passed = old*u.loaded+load*passed.Seconds(), old*u.passed+passed.Seconds()
 }
 
-// work returns how much processor time this process needs in each second, as far as that holds it up. It
-// does if the machine is full, if the process fills the processors that it may use, or if it mostly waits
-// for them, as under a quota.
+// work returns how much processor time this process needs in each second, to the extent that the
+// processors slow it down. They do if the machine is fully loaded, if the process fills the
+// processors that it may use, or if it mostly waits for them, as under a quota.
 func (u usage) work(processors int) time.Duration {
 	work := (u.used + u.waited) / u.passed
 	if work == 0 {
@@ -88,7 +91,7 @@ type machineTicks struct{ all, idle int64 }
 // readMachineTicks reads the first line of /proc/stat. It returns zeros if there is none.
 func readMachineTicks(path string) (t machineTicks) {
 	line, _, _ := strings.Cut(readStart(path), "\n")
-	const idle, steal = 4, 8 // columns; those after steal repeat time of the others
+	const idle, steal = 4, 8 // columns; those after steal count time that is in earlier ones too
 	words := strings.Fields(line)
 	for i := 1; i < len(words) && i <= steal; i++ {
 		n, _ := strconv.ParseInt(words[i], 10, 64)
@@ -107,8 +110,9 @@ func (t machineTicks) loadSince(old machineTicks) float64 {
 	return 1 - float64(t.idle-old.idle)/float64(t.all-old.all)
 }
 
-// processorTime returns for how long the threads of a process have used a processor so far, and waited for one.
-// It reads the folder in which Linux describes them. Other systems do not tell; then both are 0.
+// processorTime returns how long the threads of a process have used a processor so far, and how
+// long they have waited for one. It reads the directory in which Linux describes the threads. On
+// other systems both results are 0.
 func processorTime(threads string) (used, waited time.Duration) {
 	list, _ := os.ReadDir(threads)
 	for _, thread := range list {

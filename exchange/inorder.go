@@ -8,15 +8,17 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// The core reads a large blob in runs of pieces, on several connections at a time. Only the run at
-// the front knows the state of the blob's digest, so the others are hashed twice. That is worth it
-// while the origin is the limit. If this host is the limit, a second connection adds nothing. A run
-// then leaves its answer in the socket until the run before it has ended.
+// The core reads a large blob in runs of pieces, on several connections at a time. Only the first
+// run knows the state of the blob's digest, so the pieces of the other runs are hashed twice. That
+// is worth it while the origin is the bottleneck. If this host is the bottleneck, a second
+// connection adds nothing. A run then leaves its response in the socket until the run before it has
+// ended.
 
 const (
-	// backlogTime is for how long this host counts as the limit after it has held a run up.
+	// backlogTime is how long this host counts as the bottleneck after it has delayed a run.
 	backlogTime = 20 * time.Millisecond
-	// maxTurnWait is how long a run waits at most. The core doubts a silent run only later.
+	// maxTurnWait is how long a run waits at most. It is shorter than the time after which the core
+	// suspects that a silent run has stalled.
 	maxTurnWait = time.Second
 )
 
@@ -25,12 +27,12 @@ type originRuns struct {
 	byEnd sync.Map // *originRun, by the index of the piece after its last one
 }
 
-// originRun is pieces that come in one answer of the origin.
+// originRun is a sequence of pieces that come in one response of the origin.
 type originRun struct {
 	ended chan struct{}
 
 	mu      sync.Mutex // guards the fields below
-	waiting bool       // for its turn, or to hand a piece over
+	waiting bool       // for its turn, or for the hasher to take a piece
 	backlog time.Time  // when its pieces last came faster than this host took them
 }
 
@@ -59,7 +61,7 @@ func (rs *originRuns) awaitTurn(ctx context.Context, r *originRun, first swarm.P
 		case <-time.After(backlogTime / 4):
 			continue
 		case <-before.ended:
-			r.noteBacklog() // for the run after it, until it has read a few pieces
+			r.noteBacklog() // makes the next run wait too, until r has read a few pieces
 		case <-timeout:
 		case <-ctx.Done():
 		}

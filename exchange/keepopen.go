@@ -57,8 +57,9 @@ func (x *Exchange) useConnections(ctx context.Context, used map[peer.ID]bool) {
 	}
 }
 
-// greet uses the connections to a peer that a pull would begin with: one, or all lines to a seed of
-// another zone. Each of them would cost two long round trips.
+// greet sends a request on each connection to a peer that a pull would begin with. That is one
+// connection, or all lines if the peer is a seed of another zone. Opening one of those during a
+// pull would cost two long round trips.
 func (x *Exchange) greet(ctx context.Context, id peer.ID) error {
 	m, _ := x.peers.Lookup(id)
 	if m.Zone == x.cfg.Zone {

@@ -9,12 +9,14 @@ import (
 	"github.com/meshd-project/meshd/internal/fetch"
 )
 
-// A pull of the whole blob reads the pieces again that range clients have left, because nobody has
-// verified them (swarm/leftovers.go). They are stale until they have come again. They stay on disk unless
-// one comes with other bytes, so that a pull that fails in an outage takes nothing away from lazy pullers.
+// A pull of the whole blob fetches again the pieces that readers of ranges have left, because no
+// node has verified them (swarm/leftovers.go). Such pieces are stale until they have come again.
+// They stay on disk unless one of them comes with other bytes. So a pull that fails in an outage
+// takes nothing away from lazy pullers.
 
-// continuesRanges reports whether a client wants the end of a blob of which this node has ranges. It has
-// probably read those itself, and a pull of the whole blob would read them again.
+// continuesRanges reports whether a client wants the end of a blob of which this node has fetched
+// ranges. The client has probably read those ranges itself, and a pull of the whole blob would
+// fetch them again.
 func (x *Exchange) continuesRanges(w demand) bool {
 	if w.Extent != fetch.RangesThenRest || w.part().off == 0 || w.part().end != w.Size {
 		return false
@@ -95,8 +97,8 @@ func (s *storage) confirmsStale(p *pull, piece arrivedPiece) bool {
 	return verdict == sameAsStale || verdict == lastOfStale
 }
 
-// forgetStale drops the stale pieces from the pull and the store. The others no longer count as pieces of
-// ranges. The caller holds p.dropping.
+// forgetStale drops the stale pieces from the pull and the store. The remaining pieces then no
+// longer count as fetched for ranges. The caller holds p.dropping.
 func (s *storage) forgetStale(p *pull) {
 	partial, stale := p.state.takeStale()
 	if partial == nil {
@@ -107,8 +109,8 @@ func (s *storage) forgetStale(p *pull) {
 	}
 }
 
-// awaitDrop waits until the store has dropped the stale pieces that the pull has just made missing. The
-// blocks of such a piece cannot be written before.
+// awaitDrop waits until the store has dropped the stale pieces that the pull has just made missing.
+// Until then, the blocks of such a piece cannot be written.
 func (p *pull) awaitDrop() {
 	p.dropping.Lock()
 	defer p.dropping.Unlock()

@@ -19,14 +19,15 @@ import (
 // egress or credentials have no other source.
 
 const (
-	// heldUpTime is how long a limited seed gets nothing of a blob before it reports that, unless
-	// its first read fails sooner. The retry after a single refusal takes less.
+	// heldUpTime is how long a rate-limited seed may receive no byte of a blob before it reports
+	// that. It reports sooner if its first read fails. The retry after a single refusal takes less
+	// than this.
 	heldUpTime = 500 * time.Millisecond
 	// heldUpInterval is how often the seed checks. The pull may begin only after the request.
 	heldUpInterval = 50 * time.Millisecond
 	// maxWatchedAsks is how many requests of hosts a seed watches at a time.
 	maxWatchedAsks = 1024
-	// loginTestTimeout is how long a host waits for that byte.
+	// loginTestTimeout is how long a host waits for the byte that tests its own credentials.
 	loginTestTimeout = 5 * time.Second
 )
 
@@ -54,8 +55,9 @@ func (x *Exchange) awaitHeldUp(ctx context.Context, ask swarm.AskSeed) bool {
 	return false
 }
 
-// leaveLimitedSeed gives the core a refusal in the seed's place, if this node can read the private
-// blob itself. The seed still grants the leases, so the hosts read one copy between them.
+// leaveLimitedSeed stops waiting for a rate-limited seed if this node can read the private blob
+// itself. It does so by giving the core a refusal as if the seed had sent it. The seed still grants
+// the leases, so the hosts read one copy between them.
 func (x *Exchange) leaveLimitedSeed(ctx context.Context, seed peer.ID, p *pull) {
 	ref := p.origins.responsible()
 	if x.cfg.SeedLogins == nil || !x.cfg.SeedLogins.Has(seed, ref.Registry) {
@@ -76,8 +78,9 @@ func (x *Exchange) leaveLimitedSeed(ctx context.Context, seed peer.ID, p *pull) 
 	})
 }
 
-// sendsToClient reports whether a local client's credentials get the first byte of the blob. A HEAD
-// would not tell: it is often not limited, nor redirected to the storage.
+// sendsToClient reports whether the origin sends the first byte of the blob for a local client's
+// credentials. A HEAD request would not show that: it is often neither rate limited nor redirected
+// to the storage.
 func (rs *originReads) sendsToClient(ctx context.Context, p *pull, ref swarm.OriginRef) bool {
 	authorization, _ := p.origins.use(ref)
 	content, err := contentAt(p.digest, ref)

@@ -118,12 +118,12 @@ func (x *Exchange) step(ctx context.Context, ev swarm.Event) {
 		x.act(ctx, a)
 		l.actions[i] = nil
 	}
-	if e, ok := ev.(swarm.Received); ok { // only now, because the message may have made a seed begin its pull
+	if e, ok := ev.(swarm.Received); ok { // after the step, because the message may have made a seed begin its pull
 		x.noteOffer(peer.ID(e.From), e.Msg)
 	}
 }
 
-// inTurn is two events. The core gets no other event between them.
+// inTurn is a pair of events that the core gets with no other event between them.
 type inTurn struct {
 	swarm.Event
 	next swarm.Event
@@ -153,7 +153,8 @@ func (x *Exchange) refresh(ev swarm.Event) (current swarm.Event, ok bool) {
 }
 
 // act carries out one action of the core. It never waits: whatever takes time runs in goroutines.
-// There cannot be too many of them, since the core limits how much it asks for at a time.
+// The number of these goroutines is bounded, because the core limits how much it asks for at a
+// time.
 func (x *Exchange) act(ctx context.Context, a swarm.Action) {
 	switch a := a.(type) {
 	case swarm.Send:

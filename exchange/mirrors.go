@@ -20,8 +20,8 @@ import (
 // A node that does read from a mirror tells its neighbours, so that their clients wait for the digest check.
 
 const (
-	mirrorNoteTime = time.Hour // how long each case counts
-	maxMirrorNotes = 4096      // blobs that are remembered for each
+	mirrorNoteTime = time.Hour // how long each of these cases is remembered
+	maxMirrorNotes = 4096      // blobs that are remembered for each case
 )
 
 // mirrorNotes remembers these cases beyond the end of a pull. It is safe for concurrent use.
@@ -62,7 +62,8 @@ func (mn *mirrorNotes) openOrigin(ctx context.Context, origin Origin, p *pull, q
 		ctx, keepRunning = p.mirrors.whileRegistryFirst(ctx)
 	}
 	body, err := origin.Blob(ctx, q)
-	// A response without a range cannot be resumed, and one from the mirror is what a new request would get.
+	// Let the request finish even if a host with a mirror joins. A response without a range cannot
+	// be resumed, and if the mirror has responded, a new request would get the same response.
 	if keepRunning != nil && (!body.Ranged || body.FromMirror) {
 		keepRunning()
 	}
@@ -82,15 +83,16 @@ func (mn *mirrorNotes) readsForMirrorless(p *pull, registry string) bool {
 	return p.mirrors.ofClient() != hasMirror && mn.wantedWithoutMirror.has(p.digest) && mn.hasMirror(registry)
 }
 
-// errRangeFromMirror ends a seed's read of a range for a host without a mirror, if only the seed's mirror
-// responds. Nobody would notice a damaged range.
+// errRangeFromMirror ends a seed's read of a range for a host without a mirror, if only the seed's
+// mirror responds. A range has no digest, so damage to it would go unnoticed.
 var errRangeFromMirror = &originError{swarm.OriginRefused, "only a mirror sends the range, and the host that wants it does not use mirrors"}
 
 // mirrorFaults is when the mirrors of a registry have sent the last two wrong blobs.
 type mirrorFaults struct{ last, before time.Time }
 
-// repeated reports whether a seed has to stop using these mirrors. Its hosts cannot tell it from a liar,
-// and a third wrong blob would make them refuse it for a day.
+// repeated reports whether a seed has to stop using these mirrors. Its hosts cannot tell a seed
+// with a bad mirror from a lying seed, and a third wrong blob would make them refuse the seed for a
+// day.
 func (f mirrorFaults) repeated() bool {
 	return time.Since(f.last) < mirrorNoteTime && f.last.Sub(f.before) < mirrorNoteTime
 }
@@ -170,9 +172,10 @@ func (m *mirrorUse) maySupply() bool { return m.areRead() || m.atPeer.Load() }
 // noteDiscard notes that all pieces are dropped, and reports whether some were from a mirror of this host.
 func (m *mirrorUse) noteDiscard() bool { return m.suspect.Swap(false) }
 
-// blame is called when a pull's blob has proved wrong. A peer may have read it from a mirror that
-// this host has too. blame reports whether the next try has another source than this one, which
-// has read from a mirror.
+// blame is called when a pull's blob has proved wrong. The next attempt asks the registry first
+// even if this node read from no mirror, because a peer may have read the blob from a mirror that
+// this host uses too. blame reports whether this attempt read from a mirror and the next one will
+// have another source.
 func (mn *mirrorNotes) blame(p *pull) bool {
 	before := mn.provedWrong.has(p.digest)
 	mn.provedWrong.add(p.digest)

@@ -15,8 +15,8 @@ func (x *Exchange) Heard(from netip.Addr, within time.Duration) bool {
 	return x.port.Heard(from, within)
 }
 
-// HostSilent is told, again and again, of a peer whose host has not answered for some seconds.
-// Others then take over its work until it answers.
+// HostSilent is called repeatedly for a peer whose host has not responded for some seconds. Other
+// peers then take over its work until it responds.
 func (x *Exchange) HostSilent(id peer.ID) { x.tryPost(swarm.HostSilent{ID: swarm.PeerID(id)}) }
 
 // unanswered tells Config.Network of a peer that has sent nothing after a message to it.

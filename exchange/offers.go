@@ -97,9 +97,9 @@ func (o *offers) isLeftover(i swarm.PieceIndex) bool {
 	return int(i) < len(o.leftover) && o.leftover[i]
 }
 
-// await reports whether enough becomes true before all members have answered. enough is told which
-// pieces are offered, and how many peers use the blob. Peers have the time patience from the first
-// call on, so that only the first of many reads waits for them.
+// await reports whether enough returns true before all members have answered. enough gets the
+// pieces that are offered, and the number of peers that use the blob. The timeout patience counts
+// from the first call of await, so that only the first of many reads waits for the peers.
 func (o *offers) await(stop <-chan struct{}, members int, patience time.Duration, enough func(offered []bool, users int) bool) bool {
 	for {
 		o.mu.Lock()

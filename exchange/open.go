@@ -59,7 +59,8 @@ func (x *Exchange) Open(ctx context.Context, q fetch.Request) (*Handle, error) {
 	}
 }
 
-// mayConcernOthers reports whether a pull has failed for a reason that need not hold for its latest client.
+// mayConcernOthers reports whether a pull has failed for a reason that may apply only to other
+// clients or peers, so that its latest client should try again.
 func (x *Exchange) mayConcernOthers(p *pull, err error) bool {
 	if errors.Is(err, ErrAbandoned) || errors.As(err, &peersReadError{}) {
 		return true

@@ -25,7 +25,7 @@ type origins struct {
 	mixed       bool                         // clients have named different credentials for one origin
 	failures    map[swarm.OriginRef]int
 	sources     []swarm.OriginRef // that have sent pieces, in the order in which they began to
-	err         error             // of the last fetch that failed
+	err         error             // of the last origin fetch that failed
 	refused     *RefusedError     // by a seed
 }
 
@@ -62,8 +62,9 @@ func dependsOnCredentials(kind swarm.OriginErrorKind) bool {
 	return kind == swarm.OriginUnauthorized || kind == swarm.OriginNotFound
 }
 
-// replaceRefused switches to the credentials of another local client after a refusal. It returns false
-// if there are none. So the expired password of a preheat does not fail the pull of a client.
+// replaceRefused switches to the credentials of another local client after a refusal. It returns
+// false if there are none. This keeps the expired password of a preheat from failing a client's
+// pull.
 func (o *origins) replaceRefused(ref swarm.OriginRef, refused string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -164,8 +165,8 @@ func (o *origins) responsible() swarm.OriginRef {
 	return o.named
 }
 
-// repository returns the name of the responsible origin for the log. It is empty on a node that got
-// the blob from peers for other nodes, since they name only the digest.
+// repository returns the name of the responsible origin for the log. The name is empty if this node
+// fetched the blob from peers on behalf of other nodes, because those name only the digest.
 func (o *origins) repository() string {
 	ref := o.responsible()
 	if ref.Zero() {

@@ -25,7 +25,7 @@ type peerSpeed struct {
 	bytes   float64       // that came within busy
 	busy    time.Duration // in which the peer was sending something
 	sending int           // pieces on their way now
-	since   time.Time     // up to here busy is counted
+	since   time.Time     // the time up to which busy has been counted
 }
 
 // begin notes that a peer begins to send a piece.
@@ -53,7 +53,7 @@ func (s *peerSpeeds) end(id peer.ID, bytes int64, now time.Time) {
 	p.pass(now)
 	p.sending--
 	p.bytes += float64(bytes)
-	if p.busy > speedWindow { // what is long ago counts less and less
+	if p.busy > speedWindow { // older measurements count less and less
 		p.bytes, p.busy = p.bytes/2, p.busy/2
 	}
 }

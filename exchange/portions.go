@@ -9,18 +9,20 @@ import (
 )
 
 const (
-	// maxPortion is how many bytes a read of an origin waits for at most. It is the smallest block.
+	// maxPortion is the most bytes that a read from an origin waits for. It is the size of the
+	// smallest block.
 	maxPortion = swarm.MinPieceSize / wire.BlocksPerPiece
-	// portionWait is for how long it waits for them. Then it takes what has arrived, so that an origin
-	// that trickles is seen to make progress.
+	// portionWait is how long a read waits for them. It then takes what has arrived, so that a very
+	// slow origin is still seen to make progress.
 	portionWait = swarm.ProgressInterval / 2
-	// heldByTLS is more than the bytes of an incomplete record, which have left the socket but cannot
-	// be read yet.
+	// heldByTLS is an upper bound for the size of an incomplete TLS record. Its bytes have left the
+	// socket, but cannot be read yet.
 	heldByTLS = 17 << 10
 )
 
-// portions reads a slow response of an origin. It keeps the kernel from waking the reader for each
-// packet, which costs more than all the work on the bytes.
+// portions reads a slow response of an origin in portions of up to maxPortion bytes. It keeps the
+// kernel from waking the reader for each packet, which would cost more than all the work on the
+// bytes.
 type portions struct {
 	io.Reader
 	setWakeSize func(bytes int) // of the response's socket

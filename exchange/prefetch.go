@@ -19,7 +19,7 @@ import (
 //
 // A prefetch differs from Fetch in these ways:
 //   - The core knows of no reader.
-//   - It does not begin if the registry has lately refused requests as too many.
+//   - It does not begin if the registry has recently rate limited requests.
 //   - It ends at the first failure of an origin, so that the client does not inherit the pause
 //     before the next attempt.
 //   - It ends when a blob that somebody needs now finds no room on disk.
@@ -179,7 +179,7 @@ func (t *prefetches) counts() (bytes, unused int64) {
 	return t.bytes, t.unused
 }
 
-// received returns how many bytes the pieces have that came over the network.
+// received returns the total size of the pieces that came over the network.
 func (p *pieces) received() (bytes int64) {
 	for i, from := range p.from {
 		if from.Source != "" && from.Source != fromDisk {

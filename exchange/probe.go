@@ -67,8 +67,8 @@ func (rs *originReads) checkAccess(ctx context.Context, a swarm.ProbeOrigin) swa
 	return kind
 }
 
-// timeAnswer returns the round trip to an origin: the shorter of two, since a server may need long
-// for the first. Any answer counts.
+// timeAnswer returns the round-trip time to an origin. It takes the shorter of two requests,
+// because a server may be slow to answer the first. A response with any status counts.
 func (rs *originReads) timeAnswer(ctx context.Context, a swarm.ProbeOrigin) (rtt time.Duration, err error) {
 	authorization, err := rs.mayRead(ctx, rs.pulls.get(a.Digest), a.Origin)
 	if err != nil {
@@ -91,8 +91,9 @@ func (rs *originReads) timeAnswer(ctx context.Context, a swarm.ProbeOrigin) (rtt
 	return rtt, err
 }
 
-// traceRoundTrips returns a context for HTTP requests, and a function that tells how long the last of
-// them waited for its answer: after logins and redirects, that is the one to where the blob is.
+// traceRoundTrips returns a context for HTTP requests, and a function that returns how long the
+// last request waited for its response. After authentication and redirects, the last request is the
+// one to the server that has the blob.
 func traceRoundTrips(ctx context.Context) (context.Context, func() time.Duration) {
 	var mu sync.Mutex
 	var sent time.Time

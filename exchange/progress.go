@@ -9,8 +9,8 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// deadline ends a request that takes too long. The request can be given more time, for instance as
-// much as this node itself has held it up.
+// deadline ends a request that takes too long. It can be extended, for instance by the time for
+// which this node itself has delayed the request.
 type deadline struct {
 	mu    sync.Mutex
 	timer *time.Timer // nil: no end
@@ -36,7 +36,7 @@ func (t *deadline) extend(d time.Duration) {
 	t.timer.Reset(time.Until(t.end))
 }
 
-// pause stops the time until the caller calls resume, which returns how long that was.
+// pause stops the clock until the caller calls resume, which returns the length of the pause.
 func (t *deadline) pause() (resume func() time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,7 +71,7 @@ type progress struct {
 	waited   time.Duration // for our own rate limits and disk, since then
 }
 
-// begin starts to wait for the next report, with some bytes of the piece here.
+// begin starts a new reporting interval. got is how many bytes of the piece are here.
 func (p *progress) begin(got int64) { p.got, p.reported, p.waited = got, time.Now(), 0 }
 
 func (p *progress) Read(b []byte) (int, error) {

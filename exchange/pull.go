@@ -21,8 +21,8 @@ import (
 type pull struct {
 	digest   digest.Digest
 	started  time.Time
-	previous *pull         // the last pull of the digest, if its partial blob is still open
-	left     chan struct{} // closed when the table of pulls has another one for the digest, or none
+	previous *pull         // an earlier pull of the digest, if its partial blob is still open
+	left     chan struct{} // closed when this pull is no longer the active one for its digest
 	finished chan struct{} // closed when the pull's own partial blob is closed
 	finish   sync.Once
 
@@ -31,7 +31,7 @@ type pull struct {
 	users     users       // for whom the pull stays open
 	origins   origins     // where the blob can be read
 	mirrors   *mirrorUse  // whether it is read through the host's mirrors
-	runs      originRuns  // what is being read there
+	runs      originRuns  // the responses of the origin that are being read
 	attesters attesters   // whose signed hashes are accepted
 	unsized   unsizedRead // progress of reading a blob of unknown size
 	offers    offers      // what peers have of the blob
@@ -48,9 +48,9 @@ type pull struct {
 	// of it (reread.go).
 	requestedWhole atomic.Bool
 
-	originAsked   atomic.Pointer[time.Time] // for the first time (waits.go)
+	originAsked   atomic.Pointer[time.Time] // when the origin was first asked (waits.go)
 	loggedReasons atomic.Uint32             // a bit for each swarm.Reason (reasons.go)
-	limitedSeeds  sync.Map                  // by peer.ID: have reported a rate limit (limitedseed.go)
+	limitedSeeds  sync.Map                  // by peer.ID: seeds that have reported a rate limit (limitedseed.go)
 }
 
 func newPull(d digest.Digest, previous *pull) *pull {
@@ -194,8 +194,8 @@ func (x *Exchange) endPull(p *pull, err error) {
 	})
 }
 
-// finish removes a pull from the table of pulls. Further calls do nothing. From then
-// on the store alone answers for its digest.
+// finish removes a pull from the table of pulls. Further calls do nothing. From then on, requests
+// for its digest go to the store.
 func (t *pulls) finish(p *pull) {
 	p.finish.Do(func() {
 		p.endTrace()
@@ -219,7 +219,7 @@ func (p *pull) release() {
 	}
 }
 
-// traceOf returns the record of the blob's fetch, nil if there is none.
+// traceOf returns the trace of the blob's fetch, nil if there is none.
 func (t *pulls) traceOf(d digest.Digest) *tracing.Blob {
 	if p := t.get(d); p != nil {
 		return p.trace
@@ -227,7 +227,7 @@ func (t *pulls) traceOf(d digest.Digest) *tracing.Blob {
 	return nil
 }
 
-// endTrace ends the record of a pull that has finished.
+// endTrace ends the trace of a pull that has finished.
 func (p *pull) endTrace() {
 	size, err := p.state.outcome()
 	p.trace.End(size, p.bytesIn.origin.Load(), err != nil && !errors.Is(err, ErrAbandoned) && !errors.Is(err, ErrClosed))

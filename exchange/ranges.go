@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// fewPieces is how many pieces are always worth fetching: one small read may touch two.
+	// fewPieces is how many pieces are always worth fetching, because one small read may span two.
 	fewPieces = 2
-	// maxWaste is how many times the wanted bytes their pieces may cost if no peer uses the blob.
+	// maxWaste limits the size of the fetched pieces, as a multiple of the wanted bytes, if no peer
+	// uses the blob.
 	maxWaste = 3
 	// maxAhead is how many runs of pieces a handle fetches at a time.
 	maxAhead = 16
@@ -40,9 +41,10 @@ func (x *Exchange) Offered(ctx context.Context, q fetch.Request) bool {
 	return offered
 }
 
-// awaitOffers greets the peers, and reports whether enough becomes true within swarm.Config.Discover.
-// enough is told how many pieces of the ranges nobody has, and how many peers use the blob. Nothing
-// is fetched. known is false if the blob cannot be opened with the requested size.
+// awaitOffers asks the peers what they have of a blob, and reports whether enough returns true
+// within swarm.Config.Discover. enough gets the number of pieces of the ranges that no node has,
+// and the number of peers that use the blob. Nothing is fetched. known is false if the blob cannot
+// be opened with the requested size.
 func (x *Exchange) awaitOffers(ctx context.Context, q fetch.Request, enough func(missing, users int) bool) (ok, known bool) {
 	missing := coveringPieces(swarm.LayoutOf(q.Size), q.Ranges)
 	if enough(len(missing), 0) {
@@ -79,7 +81,8 @@ func coveringPieces(l swarm.Layout, spans []byterange.Span) (pieces []swarm.Piec
 	return slices.Compact(pieces)
 }
 
-// pieceRun is ranges in adjacent pieces, from the first byte to the last.
+// pieceRun is a group of ranges that lie in adjacent pieces. It reaches from the start of the first
+// range to the end of the last.
 type pieceRun struct {
 	off, end int64
 	ranges   int    // that the client has yet to read
@@ -89,7 +92,7 @@ type pieceRun struct {
 // readAhead has the pieces of several ranges fetched together, while the client reads one range after
 // the other. The core sees a reader for each run of pieces.
 func (h *Handle) readAhead() {
-	if len(h.want.Ranges) < 2 || h.pull.status().Streamed { // the little memory is for the present range
+	if len(h.want.Ranges) < 2 || h.pull.status().Streamed { // a window has room only for the current range
 		return
 	}
 	l := swarm.LayoutOf(h.size)

@@ -38,7 +38,8 @@ func originSupplier(why swarm.Reason) Supplier {
 	return Supplier{Source: fromOrigin, SecondCopy: reasonNames[why]}
 }
 
-// reasonFor returns why piece i is read from the origin. The driver may know more than the core.
+// reasonFor returns why piece i is read from the origin. This package sometimes knows a more exact
+// reason than the core.
 func (f *originFetch) reasonFor(i swarm.PieceIndex) swarm.Reason {
 	switch p := f.pull; {
 	case f.Why != swarm.FirstCopy:

@@ -32,10 +32,11 @@ func (x *Exchange) asksSeeds(w demand) bool {
 	return !w.IsPrivate() || x.cfg.SeedLogins != nil && x.cfg.SeedLogins.Any(w.origin().Registry)
 }
 
-// refusesUnasked reports whether a message asks a seed for something that the seed cannot read: a
-// range, if it is of an older release, or a private blob without credentials. If so, it gives the
-// core a refusal in the seed's place. The seed must not get the message: it would copy a private
-// blob from peers, even if it is set to keep none.
+// refusesUnasked reports whether a message asks a seed for something that the seed cannot read. A
+// seed of an older release cannot read a range, and a seed without credentials cannot read a
+// private blob. In these cases refusesUnasked gives the core a refusal as if the seed had sent it.
+// The seed must not get the message, because it would copy a private blob from peers even if it is
+// set to keep none.
 func (x *Exchange) refusesUnasked(a swarm.Send) bool {
 	ask, ok := a.Msg.(swarm.AskSeed)
 	if !ok {
@@ -75,7 +76,7 @@ func (h *Handle) reportUse() {
 	}
 	content, private := store.Content(w.Digest)
 	used := Used{Digest: content, Size: size, Origin: w.origin(), Private: private, Manifest: w.Kind == fetch.Manifest}
-	if w.IsPrivate() && !private && !used.Manifest { // a public copy has served for a private repository
+	if w.IsPrivate() && !private && !used.Manifest { // a public copy was used for a private repository
 		used.Origin = swarm.OriginRef{}
 	}
 	h.x.cfg.Used(used)
@@ -104,7 +105,7 @@ func (x *Exchange) Copy(ctx context.Context, from peer.ID, u Used) error {
 	return x.fetchToDisk(ctx, demand{Request: q, purpose: toStore, holder: from}, nil)
 }
 
-// errTunnelled ends a read that would bring through a seed's tunnel what peers bring anyway.
+// errTunnelled refuses a read through a seed's tunnel for bytes that peers will bring anyway.
 var errTunnelled = &originError{swarm.OriginUnreachable, "the registry is reached only through a seed, waiting for peers instead"}
 
 // isNeeded reports whether a blob would not arrive at all without a read for this reason.

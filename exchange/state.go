@@ -9,18 +9,18 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// blobState is what is here of a pull's blob: its pieces, the blocks of those that are arriving,
-// its file, and its window. Its methods are the transitions and the questions. Only the files
-// state*.go take its lock or touch what the lock guards.
+// blobState is what this node has of a pull's blob: its pieces, the blocks of arriving pieces, its
+// file, and its window. Its methods either change that state or query it. Only the files state*.go
+// take its lock or touch what the lock guards.
 //
 // These things are one state, because they have to agree whenever mu is free:
 //   - all pieces in pieces.have can be read from the piece store
 //   - arrivals has only pieces that are missing
 //   - whoever has changed something that others wait for has called signal
 //
-// Nobody reads or writes the blob while holding mu. Whoever does I/O therefore compares restarts
-// before and after. arrival.adding and Handle.mu are taken before mu; the locks of users, of a
-// Delivery and of the store's blobs after it.
+// No code reads or writes the blob while it holds mu. Code that does I/O therefore compares
+// restarts before and after. Lock order: arrival.adding and Handle.mu are taken before mu. The
+// locks of users, of a Delivery and of the store's blobs are taken after mu.
 type blobState struct {
 	digest digest.Digest
 	users  *users          // of the pull
@@ -105,7 +105,7 @@ func (s *blobState) becomeVerified() {
 	s.noteVerified()
 }
 
-// noteVerified is becomeVerified for a caller that holds s.mu.
+// noteVerified does the work of becomeVerified. The caller holds s.mu.
 func (s *blobState) noteVerified() {
 	s.phase = verified
 	s.proven = make([]span, s.pieces.layout.Pieces())
@@ -213,8 +213,8 @@ func (s *blobState) fail(err error) {
 	s.users.close()
 }
 
-// restart makes whatever is being written or read of the blob worthless. The caller holds s.mu, and
-// calls signal.
+// restart invalidates all reads and writes of the blob that are under way. The caller holds s.mu,
+// and calls signal.
 func (s *blobState) restart() {
 	s.restarts++
 	s.proven = nil

@@ -20,14 +20,15 @@ type arrivalState struct {
 	direct     int64            // how many of them this node has read from the origin itself
 	att        wire.Attestation // known once the piece is complete
 	from       []*Supplier      // one for each answer that brought blocks
-	fromOrigin bool             // the origin is sending the blocks, and nobody else may
+	fromOrigin bool             // the origin is sending the blocks, so no peer may add any
 	senders    int              // running transfers that bring blocks
 	dropped    bool             // the file may have other bytes now
-	damaged    bool             // the disk has changed blocks: nobody gets more before the piece is repaired
+	damaged    bool             // the disk has changed blocks: readers get no more until the piece is repaired
 	changed    chan struct{}    // closed at the next change; nil while nobody waits for it
 }
 
-// blockContent identifies the first blocks of a piece without the file, by one of its fields.
+// blockContent identifies the first blocks of a piece without reading the file. It has either their
+// hash or the blocks themselves.
 type blockContent struct {
 	hash     swarm.Hash
 	gathered []byte // the blocks themselves, in the buffer of arrival.gatherer
@@ -76,8 +77,8 @@ func (s *blobState) joinArrival(d *download) *arrival {
 }
 
 // originArrival returns an arrival for a piece that this node is about to read from the origin. It
-// returns nil if the blocks are of no use one by one: the piece has only one, is here already or comes
-// from a peer too.
+// returns nil if single blocks are of no use: the piece has only one block, is here already, or is
+// also arriving from a peer.
 func (s *blobState) originArrival(f *originFetch, i swarm.PieceIndex, state store.State) *arrival {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -111,8 +112,8 @@ func (s *blobState) keepsBlocks(i swarm.PieceIndex) bool {
 	return s.mayWrite(i) && !s.suspect
 }
 
-// blocksOf returns the arrival of piece i, and how many of its bytes are here. here is 0
-// if no arrival has begun at the given value of restarts.
+// blocksOf returns the arrival of piece i, and how many of its bytes are here. here is 0 if there
+// is no arrival, or if it began at another value of restarts.
 func (s *blobState) blocksOf(restarts int, i swarm.PieceIndex) (a *arrival, here int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,7 +155,7 @@ type writtenBlock struct {
 }
 
 // endBlockWrite ends the claim on the piece; ok says whether the store took the block. It reports
-// whether the block is here now. With the last block, the piece is.
+// whether the block is here now. The last block completes the piece.
 func (a *arrival) endBlockWrite(b writtenBlock, ok bool) (added bool) {
 	s := a.blob
 	s.mu.Lock()
@@ -243,8 +244,8 @@ func (a *arrival) arrivedAfter(off int64) (end int64, changed <-chan struct{}, l
 	return end, changed, lost
 }
 
-// beginRead returns the file that has the blocks, nil if it is closed. endRead says whether the
-// bytes that the caller reads from it count.
+// beginRead returns the file that has the blocks, or nil if the file is closed. After reading, the
+// caller asks endRead whether the bytes are valid.
 func (a *arrival) beginRead() blobFile {
 	a.blob.mu.Lock()
 	defer a.blob.mu.Unlock()

@@ -69,8 +69,8 @@ func (s *blobState) closeFiles() {
 	}
 }
 
-// noteStoreFailure notes that the store cannot take the blob, and reports whether that is news.
-// Clients that come from now on start another pull.
+// noteStoreFailure notes that the store cannot take the blob, and reports whether this is the first
+// such failure. Clients that come from now on start another pull.
 func (s *blobState) noteStoreFailure(err error) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,8 +88,9 @@ func (s *blobState) storeFailure() error {
 	return s.disk.err
 }
 
-// openedSize returns the size of the blob that the pull has room for; -1 if there is none yet,
-// as while nobody knows the size. The core may start a fetch before disk.openSize is set.
+// openedSize returns the size of the blob that the pull has room for. It returns -1 if the pull has
+// no room yet, for example while the size is unknown. It does not use disk.openSize, because the
+// core may start a fetch before that is set.
 func (s *blobState) openedSize() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,9 +108,10 @@ func (s *blobState) allowWrites(size int64) {
 	s.signal()
 }
 
-// awaitWritable is for a fetch that the origin has answered. It waits until allowWrites was called
-// with the given size, and then lets readers expect bytes. It returns restarts and the layout of that
-// moment, or the error of a pull that has failed. ok is false if stop is closed first.
+// awaitWritable is called by a fetch once the origin has responded. It waits until allowWrites was
+// called with the given size, and then lets readers expect bytes. It returns restarts and the
+// layout of that moment, or the error of a pull that has failed. ok is false if stop is closed
+// first.
 func (s *blobState) awaitWritable(stop <-chan struct{}, size int64) (restarts int, l swarm.Layout, ok bool, err error) {
 	ok = s.await(stop, func() bool {
 		open := s.pieces.size == size && s.disk.openSize == size

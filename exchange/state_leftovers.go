@@ -11,7 +11,7 @@ import (
 // a part of blobState.
 type rangeState struct {
 	sorted bool         // the core has said which of them are stale
-	stale  swarm.Bitmap // of length 0 until then, after takeStale, and with a window
+	stale  swarm.Bitmap // empty before that, after takeStale, and if the pull uses a window
 }
 
 // hasRanges reports whether pieces in the blob's file were fetched for ranges.
@@ -32,8 +32,8 @@ func (s *blobState) isResumed() bool {
 	return false
 }
 
-// storesUnverified reports whether there are bytes from off up to end, and the file has them all
-// while the blob is not verified.
+// storesUnverified reports whether the file has all bytes from off up to end while the blob is not
+// yet verified. It returns false for an empty range.
 func (s *blobState) storesUnverified(off, end int64) (restarts int, stored bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,8 +88,8 @@ func (s *blobState) compareStale(piece arrivedPiece) staleVerdict {
 	return sameAsStale
 }
 
-// takeStale makes the stale pieces missing, and returns them for the caller to drop from the partial
-// blob. That is nil if there is nothing to do.
+// takeStale marks the stale pieces as missing, and returns them for the caller to drop from the
+// partial blob. The partial blob is nil if there is nothing to do.
 func (s *blobState) takeStale() (*store.Partial, []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,8 +106,8 @@ func (s *blobState) removeStale() []int {
 	return s.removePieces(stale)
 }
 
-// removePieces keeps readers from pieces in the file, and returns those that were here. The caller
-// holds s.mu.
+// removePieces marks pieces as missing, so that readers no longer get them from the file. It
+// returns those that were here. The caller holds s.mu.
 func (s *blobState) removePieces(set swarm.Bitmap) (removed []int) {
 	for i := range set.Len() {
 		if piece := swarm.PieceIndex(i); set.Has(piece) && s.pieces.remove(piece) {
@@ -134,8 +134,8 @@ func (s *blobState) reuseStale() (size int64, have swarm.Bitmap, ok bool) {
 	return s.pieces.size, s.pieces.have.Clone(), true
 }
 
-// beforeStale returns how far a reader may read of the bytes before offset ready without getting a stale
-// piece. Only readers of sparse ranges may have those. The caller holds s.mu.
+// beforeStale returns the offset, at most ready, up to which a reader can read without getting a
+// stale piece. Only readers of sparse ranges may get stale pieces. The caller holds s.mu.
 func (s *blobState) beforeStale(r *Reader, ready int64) int64 {
 	switch {
 	case r.sparse || s.phase != filling || s.pieceStore.refusal() != nil:

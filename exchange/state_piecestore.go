@@ -6,8 +6,8 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// pieceStore holds the pieces of a pull. It is onDisk, unless diskFailed (window.go) has replaced
-// that. The caller holds blobState.mu, except for keep, read and refusal.
+// pieceStore holds the pieces of a pull. It is an onDisk, until diskFailed (window.go) replaces
+// that with a window. The caller holds blobState.mu, except for keep, read and refusal.
 type pieceStore interface {
 	// hasRoom reports whether an origin fetch may go on to piece i now.
 	hasRoom(i swarm.PieceIndex) bool

@@ -9,7 +9,7 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// What readers, uploads and reports ask a blobState.
+// This file has the queries that readers, uploads and status reports make of a blobState.
 
 // prospect reports whether a reader that starts at offset off can expect bytes; part is true if it
 // wants less than the whole blob. size is -1 while unknown. changed is closed at the next change,
@@ -35,9 +35,10 @@ func (s *blobState) expectsBytes(off int64, part bool) bool {
 	return s.flowing || part && end > off
 }
 
-// updateReader sets how far r may read, and where. changed is nil if the byte at r's offset may be
-// read. Else changed is closed when the state changes. If the piece at the offset is arriving, block
-// is closed when its next block is here, or held is for how long its blocks are held back.
+// updateReader sets how far r may read, and from which piece store. changed is nil if the byte at
+// r's offset may be read. Otherwise changed is closed when the state changes. If the piece at the
+// offset is arriving, one of two results is set too: block is closed when the next block is here,
+// and held is how long the blocks are still held back.
 func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, held time.Duration, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,8 +71,8 @@ func (s *blobState) updateReader(r *Reader) (changed, block <-chan struct{}, hel
 	return s.changed, block, held, nil
 }
 
-// hasDroppedFor reports whether bytes that r may have read were dropped since. The caller holds
-// s.mu.
+// hasDroppedFor reports whether bytes that r may have read have been dropped after the read. The
+// caller holds s.mu.
 func (s *blobState) hasDroppedFor(r *Reader) bool {
 	return s.restarts != r.restarts || r.receipt.arrival != nil && r.receipt.arrival.dropped
 }
@@ -173,8 +174,9 @@ func (s *blobState) missing() swarm.Bitmap {
 	return missing
 }
 
-// awaitMissing waits until the blob is open, or stop is closed. If a blob of the given size is
-// being filled then, fills is true, and the pieces that are here are deleted from wanted.
+// awaitMissing waits until the blob is open, or stop is closed. If the blob then has the given size
+// and is still being fetched, fills is true, and the result is wanted without the pieces that are
+// here.
 func (s *blobState) awaitMissing(stop <-chan struct{}, size int64, wanted []swarm.PieceIndex) (_ []swarm.PieceIndex, fills bool) {
 	s.await(stop, func() bool {
 		if fills = s.phase == filling && s.pieces.size == size; fills {

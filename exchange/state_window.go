@@ -18,9 +18,9 @@ type windowState struct {
 	disproved  int                               // 1 + blob.restarts at the last digest mismatch
 }
 
-// useWindow makes the new window w the piece store of a blob of the given size, unless a window is the
-// piece store already. It returns the piece store, or nil if w.err is not the disk's fault, no client reads
-// the blob, memory is short, or no digest can prove the bytes.
+// useWindow makes the new window w the piece store of a blob of the given size, unless the pull has
+// a window already. It returns the window in use. It returns nil if w.err is not the disk's fault,
+// no client reads the blob, memory is short, or no digest can prove the bytes.
 func (s *blobState) useWindow(w *window, size int64) (current *window, opened bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,7 @@ func (s *blobState) moveWindow(a swarm.SetWindow) {
 		return
 	}
 	if s.removePieces(a.Passed); w.now.Equal(a.Now) && w.later.Equal(a.Later) {
-		return // a reader that was woken would report its offset again, and so on for ever
+		return // a reader that was woken would report its offset again, in an endless loop
 	}
 	w.now, w.later = a.Now, a.Later
 	for i := range w.pieces {
@@ -161,8 +161,8 @@ func (w *window) pieceAt(restarts int, off int64) (_ windowPiece, here bool) {
 	return windowPiece{s.pieces.layout, w.hash(i), piece.data}, s.pieces.have.Has(i) && s.restarts == restarts
 }
 
-// noteMismatch notes that a reader has found the digest wrong, and reports whether that is news.
-// restarts is the reader's.
+// noteMismatch notes that a reader has found a digest mismatch, and reports whether it is the first
+// to do so since the last restart. restarts is the reader's value of that counter.
 func (w *window) noteMismatch(restarts int) (first bool) {
 	s := w.blob
 	s.mu.Lock()
@@ -201,7 +201,8 @@ func (w *window) close() {
 	clear(w.pieces)
 }
 
-// readable allows one piece at a time, even the last one: read checks it first.
+// readable allows one piece at a time. It allows the last piece too, because read checks the digest
+// before it returns any of it.
 func (w *window) readable(off, end int64, _ bool) (ready int64, _ *arrival) {
 	i := w.blob.pieces.layout.Piece(off)
 	if !w.blob.pieces.have.Has(i) {

@@ -24,8 +24,9 @@ type Status struct {
 	StreamedBytes  int64         `json:"streamed_bytes"`     // delivered to local readers from memory, and not stored
 	NotKept        *Shortage     `json:"not_kept,omitempty"` // why blobs are not stored; absent while they are
 
-	// PrefetchedBytes came before a client opened their blob. They are counted when a client opens
-	// it, or when none is expected any more: then they are PrefetchedUnusedBytes too.
+	// PrefetchedBytes counts the bytes that came before a client opened their blob. They are added
+	// when a client opens the blob, or when no client is expected any more. In the second case they
+	// are added to PrefetchedUnusedBytes too.
 	PrefetchedBytes       int64 `json:"prefetched_bytes"`
 	PrefetchedUnusedBytes int64 `json:"prefetched_unused_bytes"`
 
@@ -65,7 +66,8 @@ type Pull struct {
 	Reader peer.ID `json:"reader,omitempty"`
 	// Spooled is how many bytes this node has read of the blob from an origin that tells no size.
 	Spooled int64 `json:"spooled,omitempty"`
-	// Streamed: the blob goes to its readers and is not stored, because the disk does not take it.
+	// Streamed is true if the blob goes to its readers without being stored, because the disk does
+	// not take it.
 	Streamed bool `json:"streamed,omitempty"`
 }
 

@@ -62,8 +62,9 @@ func (x *Exchange) openBlob(a swarm.OpenBlob) {
 	})
 }
 
-// withRoom calls take, which takes room in the store for a pull. If there is none, prefetches give
-// way unless their blobs rank higher, and withRoom calls it again.
+// withRoom calls take, which reserves room in the store for a pull. If there is no room, withRoom
+// ends the prefetches and calls take again, unless the prefetched blobs rank higher than the
+// pull's.
 func (s *storage) withRoom(p *pull, take func() error) error {
 	err := take()
 	if errors.Is(err, store.ErrNoSpace) && !errors.Is(err, store.ErrNoSpareRoom) && !p.users.onlyPrefetched() {

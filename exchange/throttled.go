@@ -9,8 +9,8 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// Nothing is prefetched from a registry that says it gets too many requests. If a seed reads for its
-// hosts, only the seed sees those refusals, so it reports them to the hosts that ask it for blobs.
+// Nothing is prefetched from a registry that limits the rate of requests. If a seed reads for its
+// hosts, only the seed sees the refusals, so it reports them to the hosts that ask it for blobs.
 
 const (
 	throttledTime = 5 * time.Minute // how long a seed's report counts
@@ -19,13 +19,14 @@ const (
 
 var errThrottled = errors.New("the registry has lately refused requests as too many")
 
-// isThrottled reports whether a registry has lately refused this node or one of its seeds.
+// isThrottled reports whether a registry has recently rate limited this node or one of its seeds.
 func (x *Exchange) isThrottled(registry string) bool {
 	return x.throttled.has(registry) || x.cfg.Throttled(registry)
 }
 
-// tellThrottled answers a request for a blob with swarm.Throttled if the blob's registry has lately
-// refused this node. For a private blob, it waits until that blob is held up (limitedseed.go).
+// tellThrottled answers a request for a blob with swarm.Throttled if the blob's registry has
+// recently rate limited this node. For a private blob, it waits until that blob is held up
+// (limitedseed.go).
 func (x *Exchange) tellThrottled(ctx context.Context, to peer.ID, ask swarm.AskSeed) {
 	watched := isPrivate(ask.Digest) && x.watchedAsks.TryAcquire(1)
 	switch {

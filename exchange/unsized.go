@@ -19,8 +19,9 @@ import (
 const (
 	maxSpool = 64 << 30 // bytes
 
-	// A body that comes slower than spoolRate (bytes a second) is given up once it is spoolGrace
-	// late. Otherwise nobody would get the blob, since no other node reads it meanwhile.
+	// A body that comes slower than spoolRate (bytes a second) is given up once it has fallen
+	// behind that rate by spoolGrace. Otherwise no node would get the blob, because no other node
+	// reads it meanwhile.
 	spoolGrace = time.Minute
 	spoolRate  = 1 << 10
 )
@@ -88,8 +89,8 @@ func (b *sizedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// spool reads a body of unknown size to its end, into a file that the store makes the blob's own if
-// it takes the blob. It returns the file as a body of known size.
+// spool reads a body of unknown size to its end, into a spool file. If the store takes the blob,
+// that file becomes the blob's file. spool returns the file as a body of known size.
 func (f *originFetch) spool(ctx context.Context, body OriginBody) (OriginBody, error) {
 	defer body.Close()
 	if body.Offset != 0 {

@@ -9,13 +9,13 @@ import (
 	"github.com/meshd-project/meshd/internal/fetch"
 )
 
-// users knows for whom a pull and its files stay open.
+// users tracks the handles, readers and uploads that keep a pull and its files open.
 type users struct {
 	mu         sync.Mutex // guards the fields below
 	refs       int        // handles, uploads under way, and the pull itself until it has finished
 	clients    int        // handles that will be read, as opposed to those of Fetch and Prefetch
 	prefetches int        // handles of Prefetch
-	needed     bool       // there is or was a handle other than those
+	needed     bool       // there is or was a handle that is not of Prefetch
 	forClient  bool       // there is or was a handle of a client, or of a prefetch for one
 	forDisk    bool       // there is or was a handle of Fetch
 	parts      []part     // of the handles that want only these bytes, ordered by offset
@@ -28,8 +28,8 @@ type users struct {
 // part is the bytes of a blob from off up to end.
 type part struct{ off, end int64 }
 
-// join adds the handle of a client, and returns a number for its made-up reader. ok is false if the
-// pull takes no clients any more.
+// join adds the handle of a client, and returns a number for its placeholder reader. ok is false if
+// the pull takes no clients any more.
 func (u *users) join(w demand) (reader uint64, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -88,7 +88,8 @@ func (u *users) partsCover(size int64) bool {
 	return size > 0 && end >= size
 }
 
-// onlyPrefetched reports whether prefetches want the blob, and nobody else on this node has.
+// onlyPrefetched reports whether prefetches want the blob, and no other caller on this node has
+// asked for it.
 func (u *users) onlyPrefetched() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -12,13 +12,14 @@ import (
 	"github.com/opencontainers/go-digest"
 )
 
-// maxCaution is how long a client may wait for the digest check of a blob that it could be given.
+// maxCaution is how long a client may be made to wait for the digest check of a blob whose bytes
+// are already arriving.
 const maxCaution = 3 * time.Second
 
-// caution returns for how long after Open a reader gets nothing of a blob that is not verified yet. A
-// client that has got wrong bytes fails, while one that has got none goes on with the right ones. The
-// wait is worth that only if there is a better source to try: the blob may come from a mirror, or has
-// pieces from an earlier pull.
+// caution returns how long after Open a reader gets nothing of a blob that is not verified yet. A
+// client that has got wrong bytes fails, while a client that has got none goes on with the right
+// bytes. So waiting helps, but only if there is a better source to try. That is the case if the
+// blob may come from a mirror, or has pieces from an earlier pull.
 func (h *Handle) caution(r *Reader) time.Duration {
 	if r.isWhole() && h.last == nil && h.size <= maxSuspectSize && (h.pull.mirrors.maySupply() || h.pull.state.isResumed()) {
 		return maxCaution

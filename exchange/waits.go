@@ -7,13 +7,14 @@ import (
 	"github.com/meshd-project/meshd/exchange/swarm"
 )
 
-// Sources of a Supplier for whom a client has waited in vain.
+// These are values of Supplier.Source for sources that a client waited for, but that did not
+// deliver.
 const (
 	fromNoAnswer = "no_answer" // a peer that was lost during the wait
 	fromPeers    = "peers"     // the mesh, before the registry was asked
 )
 
-// lossSpread is how far apart the losses of hosts that vanished together may be noticed.
+// lossSpread is how much time may pass between noticing the losses of hosts that vanished together.
 const lossSpread = 250 * time.Millisecond
 
 // lostPeer is the member that was lost last.
@@ -40,9 +41,10 @@ func (x *Exchange) bookFetch(d *Delivery, p *pull, since time.Time) {
 	bookWait(d, pieceWait{since: since, took: time.Since(since)}, supplier, p.originAsked.Load(), x.lost.Load())
 }
 
-// bookWait adds a wait for a piece to a Delivery. Whoever sent the piece in the end is not to
-// blame for the time before a peer was given up, and the registry not for the time before it was
-// asked. originAsked and lost are nil if that has not happened.
+// bookWait adds a wait for a piece to a Delivery, and divides it among those who caused it. The
+// time until a peer was given up is charged to that peer, and the time until the registry was asked
+// to the mesh. The rest is charged to the supplier of the piece. originAsked is nil if the registry
+// was not asked, and lost is nil if no peer was lost.
 func bookWait(d *Delivery, w pieceWait, supplier Supplier, originAsked *time.Time, lost *lostPeer) {
 	at, end := w.since, w.since.Add(w.took)
 	bookUntil := func(s Supplier, t time.Time) {

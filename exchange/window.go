@@ -14,8 +14,8 @@ import (
 // disk already stay there, and peers get only those.
 //
 // The store cannot verify such a blob, so each reader checks the digest itself (prove). That is not
-// needed if the blob was verified, and the disk then failed to make it durable. A piece that has to be
-// fetched again must then have its hash in the verified blob.
+// needed if the blob was verified, and the disk then failed to make it durable. A piece that is
+// fetched again must then have the same hash as in the verified blob.
 type window struct {
 	storage *storage
 	p       *pull
@@ -45,9 +45,9 @@ func (s *storage) diskFailed(p *pull, size, need int64, err error) bool {
 	return true
 }
 
-// reported is called when the core learns of a piece. Only now do readers get a piece in memory:
-// when one of them finds the digest wrong, the core has to know who attested each piece. consumed
-// is true if the piece is not here: the window never took it, or it has been dropped since.
+// reported is called when the core learns of a piece. Readers get a piece in memory only from then
+// on, because the core has to know who attested each piece when a reader finds a digest mismatch.
+// consumed is true if the piece is not here: the window never took it, or has dropped it since.
 func (x *Exchange) reported(d digest.Digest, i swarm.PieceIndex, hash swarm.Hash) (consumed bool) {
 	p := x.pulls.get(d)
 	return p != nil && !p.state.showPiece(i, hash)
@@ -87,12 +87,12 @@ func (w *window) read(r *Reader, b []byte) (n int, err error) {
 type proof struct {
 	sum  hash.Hash
 	to   int64      // bytes that went into sum
-	last swarm.Hash // of the last piece that did
+	last swarm.Hash // the hash of the last piece that went into sum
 }
 
-// prove adds the piece at the reader's offset to its running digest, and checks that after the last
-// piece. data is nil if the piece is in the file. The digest also lacks what the reader got before the
-// disk was full: reading that again takes about 0.6 s per GB.
+// prove adds the piece at the reader's offset to the reader's running digest, and checks the digest
+// after the last piece. data is nil if the piece is in the file. prove first adds the bytes that
+// the reader got before the disk was full. Reading those again takes about 0.6 s per GB.
 func (w *window) prove(r *Reader, l swarm.Layout, hash swarm.Hash, data []byte) error {
 	off, n := l.Span(l.Piece(r.off))
 	s, end := &r.proof, off+n
